@@ -19,7 +19,7 @@
 // Each batch goes through these steps:
 //
 //	0  validate every record       invalid data never reaches a file
-//	1  write once with O_APPEND    a short write is truncated
+//	1  write with O_APPEND         a short write is truncated
 //	2  fdatasync (SyncAlways)      the batch now survives a power loss
 //	3  check name, inode and size  detects a save by another program
 //	4  append the index entries    publishes the batch to all processes

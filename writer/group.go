@@ -17,6 +17,8 @@ type group struct {
 	since  time.Time // when the first caller added its records
 	result result    // outcome for all callers; valid once done is closed
 
+	borrowed bool // buf may be a caller's memory, so no later group can reuse it
+
 	// A group of atomic appends has the open batch journal, and an entry to store in it for each
 	// append with an idempotency key. Both are nil in other groups.
 	journal *batches.Journal
@@ -48,6 +50,18 @@ func (g *group) add(data [][]byte) {
 	}
 }
 
+// borrow is add for an empty group and for records that are already joined as lines, which it does not copy. lines must
+// have no spare capacity, so that a later add moves them instead of writing past them.
+func (g *group) borrow(data [][]byte, lines []byte) {
+	g.buf, g.borrowed = lines, true
+	g.ends = slices.Grow(g.ends, len(data))
+	end := int64(0)
+	for _, rec := range data {
+		end += int64(len(rec)) + 1
+		g.ends = append(g.ends, end)
+	}
+}
+
 // part returns the outcome of the n records that start at index at of the group.
 func (g *group) part(at, n int) result {
 	r := g.result
@@ -60,10 +74,11 @@ func (g *group) part(at, n int) result {
 }
 
 // appendGrouped adds data to the group of concurrent appends that will be written next, and waits until that group
-// is stored. One group is written at a time, by one of its callers, while the next one collects records.
-func (w *Writer) appendGrouped(data [][]byte) result {
+// is stored. One group is written at a time, by one of its callers, while the next one collects records. lines is
+// data as it is to be stored, or nil if the caller does not have that.
+func (w *Writer) appendGrouped(data [][]byte, lines []byte) result {
 	w.mu.Lock()
-	g, at, err := w.join(data)
+	g, at, err := w.join(data, lines)
 	if err != nil {
 		w.mu.Unlock()
 		return result{err: err}
@@ -87,7 +102,7 @@ func (w *Writer) appendGrouped(data [][]byte) result {
 
 // join adds data to the group that will be committed next, and waits if that group is full. It
 // returns the group and the index in it of the first record of data. The caller holds mu.
-func (w *Writer) join(data [][]byte) (g *group, at int, err error) {
+func (w *Writer) join(data [][]byte, lines []byte) (g *group, at int, err error) {
 	size := lineBytes(data)
 	for {
 		if err := w.admit(false); err != nil {
@@ -103,7 +118,11 @@ func (w *Writer) join(data [][]byte) (g *group, at int, err error) {
 		w.changed.Wait()
 	}
 	at = len(g.ends)
-	g.add(data)
+	if at == 0 && lines != nil {
+		g.borrow(data, lines)
+	} else {
+		g.add(data)
+	}
 	return g, at, nil
 }
 
@@ -208,7 +227,9 @@ func (w *Writer) finishGroup(g *group, stored int, err error) {
 		w.accept(g.ends[:stored], g.buf, start)
 		w.stats.group.Observe(uint64(max(0, time.Since(g.since))))
 	}
-	if cap(g.buf) <= defaultBatch { // larger buffers are released
+	if g.borrowed {
+		w.spare = groupBuffers{ends: g.ends}
+	} else if cap(g.buf) <= defaultBatch { // larger buffers are released
 		w.spare = groupBuffers{g.buf, g.ends}
 	} else {
 		w.spare = groupBuffers{}
@@ -240,7 +261,11 @@ func (w *Writer) accept(ends []int64, lines []byte, start int64) {
 // records stored. If the error matches [segment.ErrUncertain], more may have been stored.
 func (w *Writer) store(g *group) (stored int, err error) {
 	a, buf, ends := w.active, g.buf, g.ends
-	if err := a.Write(buf); err != nil {
+	write := a.Write
+	if w.syncs(g) {
+		write = a.WriteBeforeSync
+	}
+	if err := write(buf); err != nil {
 		return 0, w.syncRollback(g, err)
 	}
 	if err := w.syncBatch(g); err != nil {

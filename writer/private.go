@@ -44,9 +44,27 @@ func (o *privateOptions) Valid(data [][]byte) bool {
 	return err == nil
 }
 
-// AppendValid is [Writer.AppendBatch] for records that Valid has accepted.
+// AppendValid is [Writer.AppendBatch] for records that Valid has accepted. The byte after each record, if it is within the
+// record's capacity, must not change during the call either.
 func (w *privateWriter) AppendValid(data [][]byte) (first uint64, err error) {
-	return (*Writer)(w).appendValid(data, nil)
+	return (*Writer)(w).appendValid(data, joinedLines(data), nil)
+}
+
+// joinedLines returns the memory that holds data, if the records are consecutive lines of one buffer, as they are after
+// a read of a file. Otherwise it returns nil. The result has no spare capacity.
+func joinedLines(data [][]byte) []byte {
+	if len(data) == 0 {
+		return nil
+	}
+	buf, start := data[0][:cap(data[0])], 0
+	for _, rec := range data {
+		end := start + len(rec)
+		if len(rec) == 0 || end >= len(buf) || &rec[0] != &buf[start] || buf[end] != '\n' {
+			return nil
+		}
+		start = end + 1
+	}
+	return buf[:start:start]
 }
 
 // NewWriter starts a Writer on a recovered segment and takes ownership of active.

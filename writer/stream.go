@@ -56,7 +56,7 @@ func (w *Writer) ReadFrom(r io.Reader) (int64, error) {
 	if err := w.checkWritable(); err != nil {
 		return 0, &BatchError{Err: err}
 	}
-	return private.Of(&w.opts).ReadLines(r, func(lines [][]byte) (uint64, error) { return w.appendValid(lines, nil) })
+	return private.Of(&w.opts).ReadLines(r, func(lines [][]byte) (uint64, error) { return w.appendValid(lines, nil, nil) })
 }
 
 // ReadLines implements [Writer.ReadFrom] for any destination. It passes validated lines to

@@ -90,11 +90,12 @@ func (w *Writer) append(data [][]byte, expect *uint64) (uint64, error) {
 	if err != nil {
 		return 0, &BatchError{Err: err}
 	}
-	return w.appendValid(data, expect)
+	return w.appendValid(data, nil, expect)
 }
 
-// appendValid stores records that passed validation.
-func (w *Writer) appendValid(data [][]byte, expect *uint64) (uint64, error) {
+// appendValid stores records that passed validation. If lines is not nil, it holds the same records, each followed by a
+// newline, and may be written without a copy.
+func (w *Writer) appendValid(data [][]byte, lines []byte, expect *uint64) (uint64, error) {
 	var r result
 	switch {
 	case len(data) == 0 && expect == nil:
@@ -102,7 +103,7 @@ func (w *Writer) appendValid(data [][]byte, expect *uint64) (uint64, error) {
 	case expect != nil || lineBytes(data) > w.batchLimit || w.opts.SegmentRecords > 0 && uint64(len(data)) > w.opts.SegmentRecords:
 		r = w.appendExclusive(data, expect)
 	case w.opts.Sync == SyncAlways || w.shared():
-		r = w.appendGrouped(data)
+		r = w.appendGrouped(data, lines)
 	default:
 		r = w.appendDirect(data)
 	}

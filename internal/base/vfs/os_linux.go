@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"errors"
 	"io/fs"
 
 	"golang.org/x/sys/unix"
@@ -11,6 +12,15 @@ const searchOnly = unix.O_PATH
 
 // Sync uses fdatasync, which flushes the content and size but not the timestamps.
 func (f *osFile) Sync() error { return f.control("sync", unix.Fdatasync) }
+
+// StartSync implements [SyncStarter].
+func (f *osFile) StartSync() error {
+	err := f.control("sync", func(fd int) error { return unix.SyncFileRange(fd, 0, 0, unix.SYNC_FILE_RANGE_WRITE) })
+	if errors.Is(err, errors.ErrUnsupported) || errors.Is(err, fs.ErrPermission) {
+		return nil // A sandbox may refuse the call, and Sync does not depend on it.
+	}
+	return err
+}
 
 // networkKinds maps the superblock magic numbers of network file systems to their names. On those,
 // flock and mmap give weaker guarantees. FUSE counts as local, because its backend is unknown.

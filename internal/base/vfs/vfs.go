@@ -89,6 +89,13 @@ type File interface {
 	Close() error
 }
 
+// SyncStarter is a [File] that can start the work of a later Sync.
+type SyncStarter interface {
+	// StartSync starts to write the file's changes to the disk, and does not wait for that. It makes nothing durable.
+	// If one of those writes fails later, the next Sync reports it.
+	StartSync() error
+}
+
 // Info describes a file. Two Infos with the same Dev and Ino describe the
 // same file as long as one of its handles is open.
 type Info struct {

@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -126,11 +127,44 @@ func (a *Active) prepare() error {
 // (full disk, quota, file size limit) it truncates the file, so that a partial line cannot merge with the next record.
 // The error matches [ErrUncertain] if the truncation fails, or if it is skipped because another program also wrote to
 // the file.
-func (a *Active) Write(p []byte) error {
+func (a *Active) Write(p []byte) error { return a.writeWith(vfs.File.Write, p) }
+
+// WriteBeforeSync is like Write, for a caller that syncs p next. It writes a large p in pieces, so that the disk can
+// store one while the kernel copies the next.
+//
+//	between two pieces   result
+//	a kill               whole lines without index entries, as after a smaller batch
+//	a power loss         any part of them, as always before the sync
+//	a failure            all pieces are truncated
+func (a *Active) WriteBeforeSync(p []byte) error { return a.writeWith(writePieces, p) }
+
+// writePieces appends the whole lines p to f. Each piece ends with a line, so that an append by another program cannot
+// land inside a record.
+func writePieces(f vfs.File, p []byte) (n int, err error) {
+	const pieceBytes = 768 << 10
+	for len(p)-n > pieceBytes*3/2 {
+		size := pieceBytes + bytes.IndexByte(p[n+pieceBytes:], '\n') + 1
+		written, err := f.Write(p[n : n+size])
+		n += written
+		if err != nil || n == len(p) {
+			return n, err
+		}
+		if starter, ok := f.(vfs.SyncStarter); ok {
+			if err := starter.StartSync(); err != nil {
+				return n, uncertain{err} // As after a failed sync, the kernel may have dropped unwritten pages.
+			}
+		}
+	}
+	written, err := f.Write(p[n:])
+	return n + written, err
+}
+
+// writeWith passes the records file and p to write, and truncates the file if that fails.
+func (a *Active) writeWith(write func(vfs.File, []byte) (int, error), p []byte) error {
 	if err := a.prepare(); err != nil {
 		return err
 	}
-	n, err := a.rec.Write(p)
+	n, err := write(a.rec, p)
 	if err == nil {
 		return nil
 	}
