@@ -21,6 +21,7 @@ func BenchmarkCursorPipe(b *testing.B) {
 			for _, side := range []string{"cat", "jlq"} {
 				b.Run(s.name+"/"+c.name+"/"+side, func(b *testing.B) {
 					want := pipeTo(b, io.Discard, d.expand(b, c.args)...)
+					require.Positive(b, want)
 					var m Meter
 					for b.Loop() {
 						args := d.expand(b, c.args)

@@ -23,7 +23,7 @@ func BenchmarkFollowCommand(b *testing.B) {
 		}
 		runRoute(b, func(dir string) route { return commandRoute(b, dir, sendFile, "tail", "-f", RecordsPath(dir)) })
 	})
-	b.Run("jlq", func(b *testing.B) { runTailRoute(b, newFixtures(b).jlq(b), partition.SyncOS) })
+	b.Run("jlq", func(b *testing.B) { runTailRoute(b, partition.SyncOS) })
 }
 
 // BenchmarkFollowDurable is the same for a record that is synced before it is seen. The peer is
@@ -33,7 +33,7 @@ func BenchmarkFollowDurable(b *testing.B) {
 		address := startValkey(b)
 		runRoute(b, func(dir string) route { return valkeyRoute(b, address, dir) })
 	})
-	b.Run("jlq", func(b *testing.B) { runTailRoute(b, newFixtures(b).jlq(b), partition.SyncAlways) })
+	b.Run("jlq", func(b *testing.B) { runTailRoute(b, partition.SyncAlways) })
 }
 
 // route carries records to a follower. send and receive run concurrently.
@@ -43,7 +43,8 @@ type route struct {
 	close   func() error
 }
 
-func runTailRoute(b *testing.B, jlq string, mode partition.SyncMode) {
+func runTailRoute(b *testing.B, mode partition.SyncMode) {
+	jlq := newFixtures(b).jlq(b)
 	runRoute(b, func(dir string) route { return commandRoute(b, dir, sendJLQ(mode), jlq, "tail", "-f", dir) })
 }
 

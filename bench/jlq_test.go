@@ -112,7 +112,7 @@ func TestEveryReaderGivesTheSet(t *testing.T) {
 	log := openReader(t, dir)
 	for name, scan := range map[string]func() (Tally, error){
 		"jlq": log.tally, "jlq-next": log.tallyNext,
-		"naive": tallied(dir, NaiveScan), "naive-reuse": tallied(dir, NaiveScanReuse), "naive-lines": tallied(dir, ScanLines),
+		"naive": tallied(dir, NaiveScan), "naive-reuse": tallied(dir, NaiveScanReuse), "scanner": tallied(dir, ScanLines),
 	} {
 		got, err := scan()
 		require.NoError(t, err, name)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/service/workload"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -24,7 +25,7 @@ func topicScans(top *topic.Topic) map[string]func() (Tally, error) {
 		"by-time":      func() (Tally, error) { return tallyTopic(top, nil) },
 		"backward":     func() (Tally, error) { return tallyTopic(top, &topic.ReadOptions{Backward: true}) },
 		"naive": func() (Tally, error) {
-			return tallyEach(top, func(p *partition.Partition) (Tally, error) { return tallied(p.Path(), ScanLines)() })
+			return tallyEach(top, func(p *partition.Partition) (Tally, error) { return scanBaseline(p.Path(), workload.ScanLines)() })
 		},
 	}
 }

@@ -96,8 +96,8 @@ func (f *files) openWriter(l *link, start uint64, size int) error {
 		// Storing topic.json syncs the names of all partitions, before any record is copied.
 		private.Of(&opts).SetParentSynced()
 	}
-	// A link that copies must sync even an idle partition, because a killed run may have stored a checkpoint, an ID or
-	// idempotency keys without a sync, and this run reports them as copied.
+	// Only a preparing link may postpone its syncs. One that copies must sync even an idle partition, because a killed
+	// run may have stored a checkpoint, an ID or idempotency keys without a sync, and this run reports them as copied.
 	if l.preparing {
 		private.Of(&opts).PostponeSyncs()
 	}

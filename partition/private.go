@@ -43,7 +43,7 @@ func (o *privateOptions) Valid(records [][]byte) bool {
 
 // AppendValid stores records that the caller has already validated with the options of p, so a local log does not validate
 // them again. It calls the function stored for each run of consecutive offsets that were appended, even if the rest of the
-// append fails.
+// append fails. The byte after each record, if it is within the record's capacity, must not change during the call.
 func (p *privatePartition) AppendValid(ctx context.Context, data [][]byte, stored func(first uint64, n int)) error {
 	local, ok := p.appender.(fileAppender)
 	if !ok {

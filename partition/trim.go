@@ -74,9 +74,10 @@ type trimmer struct {
 	live     *segment.Live  // names the active segment; nil if writer is nil
 
 	// These fields are nil unless the log is a partition directory that is open for writing.
-	meta      *metaWriter
-	journal   *batchJournal
-	postponed *postponedSyncs
+	meta    *metaWriter
+	journal *batchJournal
+
+	postponed *postponedSyncs // must run before a trim; nil unless local files are open for writing
 
 	mu sync.Mutex // is held during a trim, and by callers that must not overlap one
 	// A trim of an audit log saves those hashes of dropped records that later proofs need. savedEdge is the new start

@@ -191,7 +191,7 @@ func (row *row) last() Record {
 }
 
 // checkpointPeriod is the time between two saves of a cursor. It bounds the output that a killed
-// command prints again when it is restarted.
+// command prints again when it is restarted, apart from the blocks that wait for a slow pipe.
 const checkpointPeriod = 250 * time.Millisecond
 
 // checkpoints periodically calls save with the current cursor, if that has moved, until ctx ends.

@@ -48,7 +48,7 @@ func (w *privateWriter) Entries(key batches.Key) ([]batches.Entry, error) {
 // Prepare validates records, and returns them as they are to be stored.
 func (w *privateWriter) Prepare(data [][]byte) ([][]byte, error) { return w.opts.prepare(data) }
 
-// Fit returns how many leading records of data fit in one write and one segment. The result is at least 1.
+// Fit returns how many leading records of data fit in one batch and one segment. The result is at least 1.
 func (w *privateWriter) Fit(data [][]byte) int { return (*Writer)(w).fit(data) }
 
 // Paused blocks appends and calls do with the next offset. do may then use the batch journal, the file that
@@ -123,7 +123,7 @@ func (w *Writer) runAtomic(c *atomicCall) {
 	}
 }
 
-// fitAtomics returns how many of the queued atomic appends fit in one write. The caller holds mu.
+// fitAtomics returns how many of the queued atomic appends fit in one batch. The caller holds mu.
 func (w *Writer) fitAtomics() int {
 	records, size := 0, int64(0)
 	for i, c := range w.atomics {
@@ -135,7 +135,7 @@ func (w *Writer) fitAtomics() int {
 	return len(w.atomics)
 }
 
-// commitAtomics stores, in one write, the calls whose idempotency key and expected offset allow it.
+// commitAtomics stores, in one batch, the calls whose idempotency key and expected offset allow it.
 // It sets the errors of the other calls. The caller has exclusive access, and does not hold mu.
 func (w *Writer) commitAtomics(calls []*atomicCall) result {
 	if err := w.checkOwner(); err != nil {

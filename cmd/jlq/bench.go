@@ -23,7 +23,7 @@ import (
 
 const benchLong = `bench measures how fast a log is read. It never writes to LOG or locks it.
 
-  sequential   one reader reads every record in order, as it has done before
+  sequential   one reader repeats a scan of every record in order
   parallel     several readers each read an equal share of the records
   random       one reader fetches up to 20,000 records by offset; needs an index
   first-scan   a new reader opens the log and reads every record in order
@@ -37,8 +37,8 @@ A scan has three baselines, which read the same bytes into a buffer of 256 KiB:
 The baseline of a random read is one pread(2) at a position that is already known. For a
 compressed segment, every baseline includes the decoding. Each ratio is jlq's time divided
 by that of the baseline to its left, so below 1 is faster. Only jlq compares checksums: in
-every scan, and in the first random read of each block. A line on stderr says whether the
-records have any; those of a plain file do not.
+every scan, and in the first random read of each block. Without --json, a line on stderr
+says whether the records have any; those of a plain file do not.
 Records appended during the run are ignored. Use -o to measure part of a large log.
 
 Without LOG, bench runs the five workloads of the original Haskell queue, in a

@@ -85,7 +85,8 @@ func (t *dfa) row(s state, mark int32) int32 {
 		return row
 	}
 	t.bytes += 4<<t.m.shift + 8*len(s.insts) + 64
-	if t.bytes > maxDFABytes && len(t.states) > 4 {
+	const fixedRows = 4 // row 0 and the three states in which a search can start
+	if t.bytes > maxDFABytes && len(t.states) > fixedRows {
 		return full
 	}
 	s.insts = slices.Clone(s.insts)
@@ -96,7 +97,7 @@ func (t *dfa) row(s state, mark int32) int32 {
 	return row
 }
 
-// find searches for a match that starts at or after at. That is the start of a line, or of a character in the last line.
+// find searches for a match from position at, which must start a line, or a character in the last line of block.
 // From position until on, find stops as soon as no match is under way. The mark tells the result:
 //
 //   - matched: pos is in the first matching line. It may be the position of the newline, or len(block).

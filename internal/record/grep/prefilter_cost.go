@@ -11,8 +11,8 @@ import (
 // first block. It samples again after a fixed amount of work, which a choice that no longer fits uses up quickly.
 
 const (
-	sampleBytes = 32 << 10
-	sampleGain  = 2000 // the work between two samples, as a number of scans of the sample
+	sampleBytes    = 32 << 10
+	scansPerSample = 2000 // the work between two samples, as a number of scans of the sample
 )
 
 // These are relative costs.
@@ -59,7 +59,7 @@ func (f *prefilter) choose(sample []byte) {
 		tried[i] = f.try(&f.clauses[i], sample, &counts)
 	}
 	slices.SortStableFunc(tried, func(a, b clauseSearch) int { return cmp.Compare(a.cost, b.cost) })
-	f.budget = sampleGain * int64(len(sample))
+	f.budget = scansPerSample * int64(len(sample))
 	f.chosen = f.chosen[:0]
 	if tried[0].cost > f.engine.perByte*len(sample) {
 		return

@@ -13,7 +13,7 @@ import (
 const (
 	maxLiterals = 8   // in one clause; each costs a pass over the data
 	maxClauses  = 8   // of one pattern; each is tried on a sample of the data
-	maxLength   = 256 // the bytes from which a literal is no longer extended
+	maxLength   = 256 // a literal of this many bytes is not extended
 
 	// maxAlternatives limits the alternatives that are examined just for the bytes that they can match.
 	maxAlternatives = 64

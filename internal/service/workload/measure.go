@@ -80,7 +80,7 @@ func (b *Bench) measure(ctx context.Context, r Result, trials ...trial) error {
 		r.BaselineSeconds = median(seconds[1])
 		r.Ratio = r.Seconds / r.BaselineSeconds
 	}
-	if len(trials) > 2 {
+	if len(trials) > 3 {
 		r.LinesSeconds, r.ScannerSeconds = median(seconds[2]), median(seconds[3])
 		r.LinesRatio, r.ScannerRatio = r.Seconds/r.LinesSeconds, r.Seconds/r.ScannerSeconds
 	}

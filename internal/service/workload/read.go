@@ -75,7 +75,8 @@ func (b *Bench) Scan(ctx context.Context, name string, ranges []Range, readers i
 		}
 	}
 
-	advance := b.tracker(ctx, result, 4)
+	baselines := []Baseline{ReadBlocks, SplitLines, ScanLines}
+	advance := b.tracker(ctx, result, int64(1+len(baselines)))
 	buffers := make([][BlockBytes]byte, readers)
 	concurrently := func(read func(i int) error) trial {
 		return timed(func() error {
@@ -96,7 +97,7 @@ func (b *Bench) Scan(ctx context.Context, name string, ranges []Range, readers i
 		}
 		return nil
 	})}
-	for _, baseline := range []Baseline{ReadBlocks, SplitLines, ScanLines} {
+	for _, baseline := range baselines {
 		trials = append(trials, concurrently(func(i int) error { return readExtents(extents[i], baseline, buffers[i][:], advance) }))
 	}
 	return b.measure(ctx, result, trials...)

@@ -7,7 +7,7 @@
 //
 // # Crash table
 //
-// A local writer stores the requests of concurrent callers with one write to one segment. In this table, the mark is
+// A local writer stores the requests of concurrent callers as one batch in one segment. In this table, the mark is
 // one byte appended to the index, and the intent is the journal's description of the write:
 //
 //	a crash before this step       leaves                          recovery
