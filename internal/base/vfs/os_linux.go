@@ -16,7 +16,7 @@ func (f *osFile) Sync() error { return f.control("sync", unix.Fdatasync) }
 // StartSync implements [SyncStarter].
 func (f *osFile) StartSync() error {
 	err := f.control("sync", func(fd int) error { return unix.SyncFileRange(fd, 0, 0, unix.SYNC_FILE_RANGE_WRITE) })
-	if errors.Is(err, errors.ErrUnsupported) || errors.Is(err, fs.ErrPermission) {
+	if errors.Is(err, errors.ErrUnsupported) || errors.Is(err, fs.ErrPermission) || errors.Is(err, unix.EINVAL) {
 		return nil // A sandbox may refuse the call, and Sync does not depend on it.
 	}
 	return err
