@@ -56,8 +56,11 @@ func (d dataset) runFirstScreen(b *testing.B, offset int, args []string) {
 			took, shown := t.await(want, screenLimit)
 			m.add("ms/run", millis(took))
 			if !shown {
+				require.True(b, isPeer, "%s does not show %s:\n%s", t.cmd, want, t.text())
 				// A peer that has come to rest shows the wrong place, which says nothing about its speed.
-				require.True(b, isPeer && t.cpuPercent(200*time.Millisecond) > 10, "%s does not show %s:\n%s", t.cmd, want, t.text())
+				if t.cpuPercent(200*time.Millisecond) <= 10 {
+					b.Skipf("%s is idle, but does not show %s:\n%s", t.cmd, want, t.text())
+				}
 				m.add("stopped", 1)
 			}
 		}()
