@@ -3,6 +3,8 @@ package bench
 import (
 	"io"
 	"os"
+
+	"example.com/jlq/internal/service/workload"
 )
 
 // readBlock is what the scan of jlq reads at once.
@@ -46,6 +48,19 @@ func (w *Writes) Append(batch [][]byte) error {
 
 // Close closes the file.
 func (w *Writes) Close() error { return w.f.Close() }
+
+// Reads reads a whole file in large blocks without examining them, and returns the number of bytes read.
+func Reads(path string) (total int64, err error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return 0, err
+	}
+	defer f.Close()
+	if _, err := workload.ReadBlocks(f, make([]byte, workload.BlockBytes)); err != nil {
+		return 0, err
+	}
+	return f.Seek(0, io.SeekCurrent)
+}
 
 // Serial is Mapped with reads that wait for each other: each takes the last
 // byte of the one before into its address, with a weight of nothing that the

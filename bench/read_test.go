@@ -112,12 +112,13 @@ func scanBaseline(dir string, baseline workload.Baseline) func() (Tally, error) 
 
 func runReads(b *testing.B, set *Set, dir string) {
 	b.Helper()
-	read := scanBaseline(dir, workload.ReadBlocks)
 	var m Meter
 	for b.Loop() {
+		var n int64
 		var err error
-		m.Measure(set.Len(), func() { _, err = read() })
+		m.Measure(set.Len(), func() { n, err = Reads(RecordsPath(dir)) })
 		require.NoError(b, err)
+		require.Equal(b, set.Size(), n)
 	}
 	m.Rate(set.Size())
 	m.Report(b)
