@@ -40,7 +40,7 @@ var (
 
 const (
 	root   = "../../.."
-	latest = "55e54f91" // the newest release, 0.4.0
+	latest = "2e9076c3" // the newest release, 0.5.0
 
 	beforeJournal  = "a05cdbe9" // the last release that has no batch journal
 	beforeClusters = "9dfcf1d"  // the only release that has no clusters
