@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"regexp"
 	"sync"
+	"time"
 
 	"example.com/jlq/internal/record/jsonl"
 )
@@ -41,6 +42,24 @@ func NeedsLayout(field string, raw []byte) bool {
 	}
 	_, readable := jsonl.ValueTime(raw)
 	return !readable
+}
+
+// startsWithYear reports whether a raw value is a string that starts like "2026-03". Such dates sort as text.
+func startsWithYear(raw []byte) bool {
+	return kindOf(raw) == kindString && len(raw) > 5 && leadingDigits(raw[1:]) == 4 && raw[5] == '-'
+}
+
+// startOfDate returns the time of a literal such as "2026-03-12T08:00:00Z" or "2026-03", or else zero.
+func startOfDate(literal *operand) time.Time {
+	if !startsWithYear(literal.raw) {
+		return time.Time{}
+	}
+	for _, text := range []string{literal.text, literal.text + "-01"} {
+		if t, ok := jsonl.ValueTime([]byte(`"` + text + `"`)); ok {
+			return t
+		}
+	}
+	return time.Time{}
 }
 
 // doubtDates records that two strings were ordered as text although one is a date that cannot be read. It reports

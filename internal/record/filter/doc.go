@@ -63,5 +63,6 @@
 // above 990 for .amount > 990.
 //
 // A Filter is immutable and safe for concurrent use. A [Watch] runs it for one
-// query and warns if it does not fit the records.
+// query and warns if it does not fit the records. [Filter.Strict] is for a step that
+// cannot be undone.
 package filter

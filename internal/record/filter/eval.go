@@ -39,7 +39,7 @@ type expr struct {
 	list        []operand      // the values that opIn accepts
 	pattern     *regexp.Regexp // the regular expression of opMatch
 	text        []byte         // the string that opPrefix, opSuffix and opContains search for
-	start       int            // the position of a single condition in the filter's text
+	start, end  int            // the byte range of a single condition in the filter's text
 	// indirect is set if an operand is a path that contains [], or is the function level().
 	indirect bool
 	numeric  bool // left is compared only with number literals
@@ -49,6 +49,7 @@ type expr struct {
 	// literal date that cannot be read, such as "01/02/2026".
 	leftName  string
 	looseDate bool
+	date      time.Time // in a comparison of order with a string such as "2026-03", the start of that date; otherwise zero
 	// plainKinds has a bit for each kind of JSON value that is unsurprising on the left of this condition. If a value
 	// of such a kind fails an equality or a search, the filter does not warn about its type.
 	plainKinds uint8

@@ -11,6 +11,7 @@ import (
 // Filter is a compiled expression. It is immutable.
 type Filter struct {
 	text     string
+	now      time.Time // the time from which relative times count
 	root     *expr
 	tree     node      // all paths that the filter reads
 	slots    int       // the number of values that are extracted or computed for each record
@@ -21,6 +22,9 @@ type Filter struct {
 	origin         jsonl.Origin // supplies the value of source()
 	timed          bool         // the expression contains a time, such as @-3h
 	expectsNoLevel bool         // a condition tests whether the record has a level, so records without one cause no warning
+
+	strict bool     // a match that rests on a guess is an error
+	absent fieldSet // in a strict filter, the fields that are tested for null although no record has them
 
 	levelFirst bool                              // the first condition is on level(), so the level alone may decide the result
 	byLevel    [jsonl.LevelFatal + 1]levelResult // the result for each level, where the level alone decides it
@@ -44,7 +48,7 @@ func CompileAt(text string, now time.Time) (*Filter, error) {
 	if p.rest() != "" {
 		return nil, p.unexpected()
 	}
-	f := &Filter{text: text, root: root, slots: len(p.paths), calls: p.calls, timed: p.timed}
+	f := &Filter{text: text, now: now, root: root, slots: len(p.paths), calls: p.calls, timed: p.timed}
 	for slot, path := range p.paths {
 		if !slices.ContainsFunc(f.calls, func(c call) bool { return c.slot == slot }) {
 			f.tree.add(path, slot)
@@ -121,6 +125,11 @@ func (f *Filter) decide(line []byte, s *lineScanner, notes *Notes) (bool, error)
 	ok := f.root.eval(&d)
 	if d.broken {
 		return false, broken(line)
+	}
+	if ok && f.strict {
+		if guess := f.findGuess(f.root, &d, true); guess != nil {
+			return false, guess
+		}
 	}
 	if notes != nil && d.doubts.beyond(&notes.known) {
 		notes.addDoubts(f.root, &d)

@@ -117,7 +117,7 @@ func (f *Filter) levelAdvice(line []byte) string {
 	if rival != 0 && other != nil {
 		raw = other
 	}
-	path, value := findLevelField(nil, line, raw)
+	path, value := findField(nil, line, raw)
 	field, example := formatPath(path), human.Excerpt(line)
 	if value != nil {
 		example = human.Excerpt([]byte(field)) + " is " + human.Excerpt(value)
@@ -212,9 +212,9 @@ var (
 	levelWord = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?i)^"(debug|info|warn|warning|error|fatal)"$`) })
 )
 
-// findLevelField returns the field of obj whose value is raw or, if raw is nil, the first one
+// findField returns the field of obj whose value is raw or, if raw is nil, the first one
 // that evidently names a level. parent is the path of obj. value is nil if there is none.
-func findLevelField(parent []step, obj, raw []byte) (path []step, value []byte) {
+func findField(parent []step, obj, raw []byte) (path []step, value []byte) {
 	const maxDepth = 4
 	jsonl.Members(obj, func(key, v []byte) {
 		if value != nil {
@@ -224,7 +224,7 @@ func findLevelField(parent []step, obj, raw []byte) (path []step, value []byte) 
 		if sameBytes(v, raw) || raw == nil && len(v) > 3 && jsonl.NamedLevel(v) != 0 && (levelKey().Match(key) || levelWord().Match(v)) {
 			path, value = child, v
 		} else if len(child) < maxDepth {
-			path, value = findLevelField(child, v, raw)
+			path, value = findField(child, v, raw)
 		}
 	})
 	return path, value

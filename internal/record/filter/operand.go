@@ -240,7 +240,7 @@ func (p *parser) time() (operand, error) {
 		return operand{}, p.fail(start, "%v", err)
 	}
 	p.timed = true
-	o := operand{isTime: true, time: t}
+	o := operand{isTime: true, time: t, start: start, end: p.pos}
 	if text == t.Format("20060102") || text == t.Format("200601021504") {
 		o.raw = []byte(text)
 	}

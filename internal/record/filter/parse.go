@@ -118,7 +118,7 @@ func (p *parser) condition() (*expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	e.start = start
+	e.start, e.end = start, p.pos
 	e.indirect = len(e.left.rest)+len(e.right.rest) > 0 || e.left.convert == toLevel
 	return e, p.checkConversion(e)
 }

@@ -1,0 +1,179 @@
+package filter
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/record/jsonl"
+)
+
+// GuessError is the error of a [Filter.Strict] for a record whose match is not certain.
+type GuessError struct {
+	flaw
+	filter *Filter
+	in     *expr // the single condition whose result is the guess
+	result bool
+	record []byte
+}
+
+// Error says why the record matches. The text is safe to print on a terminal.
+func (g *GuessError) Error() string {
+	const matches = "the record matches only because "
+	switch g.cause {
+	case lacksLevel:
+		return matches + "it has no known level"
+	case hasRivalLevel:
+		return matches + "of a guess about its level"
+	}
+	if g.value == nil {
+		return matches + g.name() + " is missing"
+	}
+	return matches + g.name() + " is " + human.Excerpt(g.value) + map[cause]string{
+		notConverted: ", which the filter's function cannot read",
+		notDated:     ", which cannot be compared with that time",
+		wrongType:    ", which was tested by its type, not by its content",
+		misread:      ", which was compared as written, not by what it means",
+	}[g.cause]
+}
+
+// name returns the operand of the flaw as the user wrote it.
+func (g *GuessError) name() string { return g.filter.text[g.operand.start:g.operand.end] }
+
+// Corrected returns the filter that the user probably meant, or else one that leaves out records like this one. It may
+// still guess about other records. It is nil if there is no such filter. The error is that of has, or else advice
+// about a choice that only the user can make.
+func (g *GuessError) Corrected(has HasField) (*Filter, error) {
+	f, e := g.filter, g.in
+	compile := func(edits ...edit) (*Filter, error) { return CompileAt(f.edited(edits), f.now) }
+	switch {
+	case g.cause == hasRivalLevel:
+		return nil, errors.New("a level has two readings" + f.levelAdvice(bytes.TrimSpace(g.record)))
+	case e.op.orders() && NeedsLayout(e.leftName, g.value) && !e.right.isTime && e.date.IsZero():
+		return nil, errors.New("to select by date, give a range such as @:2026-01-31 with " + jsonl.SuggestLayouts(e.leftName, g.value))
+	}
+
+	// The warnings of a query know how to replace a field, and how to compare values by their meaning.
+	var absent []absence
+	for i := range f.fields {
+		field := &f.fields[i]
+		if g.operand == nil || g.value != nil || field.bit != g.operand.field {
+			continue
+		}
+		found, err := has(field.name)
+		switch meant := g.replacement(field); {
+		case err != nil:
+			return nil, err
+		case found:
+		case field.name == ".level" && e.comparesWith(namesLevel) && jsonl.Detect(g.record).Level != 0:
+			return compile(edit{e.left.start, e.left.end, LevelField})
+		case meant != nil:
+			absent = append(absent, absence{field, meant})
+		}
+	}
+	lenient := *f
+	lenient.strict = false
+	w := lenient.Watch(false, func(error) {})
+	if absent == nil {
+		if _, err := w.Match(g.record, true, nil); err != nil {
+			return nil, err
+		}
+	}
+	if text := w.corrected(w.known.Load(), absent); text != f.edited(nil) {
+		return CompileAt(text, f.now)
+	}
+
+	switch {
+	case g.cause == notDated && !e.right.isTime:
+		return compile(edit{e.right.start, e.right.end, "@" + e.date.UTC().Format(time.RFC3339Nano)})
+	case g.cause == wrongType && e.numeric:
+		return compile(edit{e.left.start, e.left.end, "number(" + g.name() + ")"})
+	}
+	guard, condition := g.guard(), strings.TrimSpace(f.text[e.start:e.end])
+	text := guard + " && " + condition
+	switch {
+	case guard == "":
+		return nil, nil
+	case !g.result:
+		text = "(!(" + guard + ") || " + condition + ")"
+	case strings.HasSuffix(strings.TrimSpace(f.text[:e.start]), "!"):
+		text = "(" + text + ")"
+	}
+	return compile(edit{e.start, e.start + len(condition), text})
+}
+
+func namesLevel(literal *operand) bool {
+	_, err := jsonl.ParseLevel(literal.text)
+	return err == nil
+}
+
+// replacement returns the field of the record that the user may have meant by one that it lacks, or nil.
+func (g *GuessError) replacement(missing *field) []step {
+	meant, _ := suggest(missing.path, [][]byte{g.record})
+	// Only a general name stands for the record's own time. One such as expires_at means another time.
+	if name := strings.ToLower(strings.Trim(missing.name, `."@_`)); meant == nil && (name == "ts" || name == "time" || name == "timestamp") {
+		return timePath(g.record, "")
+	}
+	return meant
+}
+
+// guard returns a condition that is false for records with this flaw, or "" if there is none.
+func (g *GuessError) guard() string {
+	if g.cause == lacksLevel {
+		return `level() >= "trace"` // A comparison with null would also accept the levels that have two readings.
+	}
+	e, name := g.in, g.name()
+	format := ""
+	switch {
+	case len(g.operand.rest) > 0 && kindOf(g.value) == kindNull:
+		format = `exists(%[1]s) && !(%[1]s == null)`
+	case g.value == nil:
+		format = `exists(%s)`
+	case g.cause == notConverted:
+		format = conversionNames[e.left.convert].function + `(%s) != null`
+	case kindOf(g.value) == kindNull:
+		format = `%s != null`
+	case e.right.isTime:
+		format = `%s >= @1990-01-01`
+	case g.cause == lacksValue:
+		format = `!(%s in ["", "-"])`
+	case e.op == opTruthy:
+		format = `%s == true`
+	case g.cause == wrongType:
+		format = typeGuards[e.acceptedTypes(e.right.raw)]
+	}
+	if format == "" {
+		return ""
+	}
+	return fmt.Sprintf(format, name)
+}
+
+// typeGuards has the conditions that hold only for a path with one of these types.
+var typeGuards = map[Types]string{
+	Booleans:         `%s in [true, false]`,
+	Strings:          `startswith(%s, "")`,
+	Strings | Arrays: `%[1]s >= "" && %[1]s < {}`,
+	Arrays:           `%[1]s >= [] && %[1]s < {}`,
+	Objects:          `%s >= {}`,
+}
+
+// TimePath returns the path at which a filter finds the timestamp of record, or "" if a filter would not read the same
+// time there. field is as for [jsonl.FindTime].
+func TimePath(record []byte, field string) string {
+	if path := timePath(record, field); path != nil {
+		return formatPath(path)
+	}
+	return ""
+}
+
+func timePath(record []byte, field string) []step {
+	t, raw := jsonl.FindTime(record, field)
+	if plain, ok := jsonl.ValueTime(raw); !ok || !plain.Equal(t) {
+		return nil
+	}
+	path, _ := findField(nil, bytes.TrimSpace(jsonl.SkipBOM(record)), raw)
+	return path
+}

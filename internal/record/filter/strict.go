@@ -1,0 +1,257 @@
+package filter
+
+import (
+	"bytes"
+	"iter"
+	"slices"
+	"time"
+
+	"example.com/jlq/internal/record/jsonl"
+)
+
+// This file decides whether a match is certain enough for a step that cannot be undone.
+
+// HasField reports whether any record of a log has the field with the given path, such as .a[].b.
+type HasField func(path string) (bool, error)
+
+// Strict returns a filter that matches the same records as f, but fails with a [*GuessError] for a record that matches
+// only because a field is missing, null or of another type, or because a time or a level is doubtful. A doubt that
+// leaves a record out is no error.
+//
+// exists() states what to do without a field. So does a test such as .a == null or !.a, unless no record has the field,
+// whose name is then probably wrong. The error is that of has.
+func (f *Filter) Strict(has HasField) (*Filter, error) {
+	strict := *f
+	strict.strict = true
+	for e, want := range f.conditions() {
+		if !e.testsNull() || e.left.path == nil || e.test(new(doc), nil, e.right.raw) != want {
+			continue
+		}
+		found, err := has(formatPath(e.left.path))
+		if err != nil {
+			return nil, err
+		}
+		if !found {
+			strict.absent |= e.left.field
+		}
+	}
+	return &strict, nil
+}
+
+// Cutoffs yields the times before which the filter selects records, such as that of .ts < @-3h, with their spelling.
+func (f *Filter) Cutoffs() iter.Seq2[string, time.Time] {
+	return func(yield func(string, time.Time) bool) {
+		for e, want := range f.conditions() {
+			t := e.date
+			if e.right.isTime {
+				t = e.right.time
+			}
+			if !t.IsZero() && e.op.orders() && e.op.holds(-1) == want && !yield(f.text[e.right.start:e.right.end], t) {
+				return
+			}
+		}
+	}
+}
+
+// conditions yields each single condition, and the result with which it helps a record to match.
+func (f *Filter) conditions() iter.Seq2[*expr, bool] {
+	return func(yield func(*expr, bool) bool) {
+		var visit func(e *expr, want bool) bool
+		visit = func(e *expr, want bool) bool {
+			switch e.op {
+			case opNot:
+				return visit(e.a, !want)
+			case opAnd, opOr:
+				return visit(e.a, want) && visit(e.b, want)
+			}
+			return yield(e, want)
+		}
+		visit(f.root, true)
+	}
+}
+
+// findGuess returns a guess without which e would not have the given result for the record d, or nil.
+func (f *Filter) findGuess(e *expr, d *doc, result bool) *GuessError {
+	switch {
+	case e.op == opNot:
+		return f.findGuess(e.a, d, !result)
+	case e.op == opAnd && result, e.op == opOr && !result: // The result needs both sides.
+		if guess := f.findGuess(e.a, d, result); guess != nil {
+			return guess
+		}
+		return f.findGuess(e.b, d, result)
+	case e.op == opAnd, e.op == opOr: // One certain side is enough.
+		if e.a.eval(d) != result {
+			return f.findGuess(e.b, d, result)
+		}
+		guess := f.findGuess(e.a, d, result)
+		if guess == nil || e.b.eval(d) == result && f.findGuess(e.b, d, result) == nil {
+			return nil
+		}
+		return guess
+	case !e.left.isPath, e.op == opExists:
+		return nil
+	}
+
+	var found flaw
+	switch {
+	case e.left.convert == toLevel && d.level() == 0 && !e.testsNull():
+		found.cause = lacksLevel
+	case e.left.convert == toLevel && d.rival != 0 && e.forLevel[d.rival] != result && !f.expectsNoLevel:
+		found.cause = hasRivalLevel
+	case e.left.convert == toLevel:
+	case e.indirect:
+		found = f.flawOfElements(e, d, result)
+	default:
+		found = f.flawOf(e, e.left.value(d), e.right.value(d), result, d.doubts != facts{})
+	}
+	if found.cause == 0 {
+		return nil
+	}
+	found.value = bytes.Clone(found.value)
+	return &GuessError{flaw: found, filter: f, in: e, result: result, record: bytes.Clone(d.line())}
+}
+
+// flaw says why the result of one condition is a guess. The zero value means that it is certain.
+type flaw struct {
+	cause   cause
+	operand *operand // nil for level()
+	value   []byte   // the operand's value in the record; nil if it is missing
+}
+
+type cause uint8
+
+const (
+	lacksLevel    cause = iota + 1
+	hasRivalLevel       // the level has another reading, which changes the result
+	lacksValue          // the value is missing or null, or is a placeholder in a comparison of order
+	notConverted        // number() or a like function cannot read the value
+	notDated            // the value is compared with a time, but is none, or is an implausible one
+	wrongType
+	misread // the value was compared as written, and its meaning gives another result
+)
+
+// flawOf examines the single condition e, which had the given result for these values. doubted may be false only if
+// evaluating it has recorded no doubt, which saves a second evaluation.
+func (f *Filter) flawOf(e *expr, left, right []byte, result, doubted bool) flaw {
+	for i, o := range [...]*operand{&e.left, &e.right} {
+		value := [...][]byte{left, right}[i]
+		switch unconverted := o.isPath && e.left.convert != asIs && e.left.convert.apply(value) == nil; {
+		case !o.isPath:
+		case value == nil && (!e.testsNull() || f.absent&o.field != 0):
+			return flaw{lacksValue, o, value}
+		case e.testsType(), (unconverted || kindOf(value) == kindNull) && e.testsNull():
+			return flaw{}
+		case unconverted:
+			return flaw{notConverted, o, value}
+		case kindOf(value) == kindNull, e.op.orders() && IsPlaceholder(value):
+			return flaw{lacksValue, o, value}
+		}
+	}
+
+	var again doc
+	if doubted {
+		e.test(&again, left, right)
+	}
+	switch {
+	case again.doubts[notTime] != 0, e.right.isTime && e.unsetTime(left), !e.date.IsZero() && !startsWithYear(left):
+		return flaw{notDated, &e.left, left}
+	case e.left.convert != asIs, e.right.isTime:
+	case e.acceptedTypes(right)&typeOfKind[kindOf(left)] == 0:
+		return flaw{wrongType, &e.left, left}
+	case again.doubts != facts{}, result == (e.op == opNotEqual) && e.respellsLevel(left):
+		return flaw{misread, &e.left, left}
+	}
+	return flaw{}
+}
+
+// flawOfElements is flawOf for a condition with []. It is certainly true if it is for one element, and certainly false
+// if it is for all.
+func (f *Filter) flawOfElements(e *expr, d *doc, result bool) (found flaw) {
+	rights := appendValues(nil, e.right.value(d), e.right.rest)
+	for _, left := range appendValues(nil, e.left.value(d), e.left.rest) {
+		for _, right := range rights {
+			if result && !e.test(new(doc), left, right) {
+				continue
+			}
+			found = f.flawOf(e, left, right, result, true)
+			if certain := found.cause == 0; certain == result {
+				return found
+			}
+		}
+	}
+	return found
+}
+
+// appendValues appends the values to which steps lead from value. A [] without an array leads to one missing value.
+func appendValues(all [][]byte, value []byte, steps []step) [][]byte {
+	switch {
+	case len(steps) == 0:
+		return append(all, value)
+	case !steps[0].any:
+		return appendValues(all, steps[0].child(value), steps[1:])
+	case kindOf(value) != kindArray:
+		return append(all, nil)
+	}
+	for element := range jsonl.Elements(value) {
+		all = appendValues(all, element, steps[1:])
+	}
+	return all
+}
+
+// testsNull reports whether the single condition e says what a null value means.
+func (e *expr) testsNull() bool {
+	isNull := func(o operand) bool { return string(o.raw) == "null" }
+	return e.op == opTruthy || isNull(e.right) || slices.ContainsFunc(e.list, isNull)
+}
+
+// testsType reports whether the single condition e is a way to ask for a type, such as .a >= [] or startswith(.a, "").
+func (e *expr) testsType() bool {
+	switch string(e.right.raw) {
+	case "null":
+		return true
+	case "false", "true", `""`, "[]", "{}":
+		return e.op.orders()
+	}
+	return e.op == opPrefix && len(e.text) == 0
+}
+
+// acceptedTypes returns the types of the left operand whose content the single condition e examines. right is the value
+// of its right operand.
+func (e *expr) acceptedTypes(right []byte) (types Types) {
+	switch e.op {
+	case opTruthy:
+		return ^types
+	case opMatch, opPrefix, opSuffix:
+		return Strings
+	case opContains:
+		return Strings | Arrays
+	}
+	for i := range e.list {
+		types |= typeOfKind[e.list[i].kind]
+	}
+	return types | typeOfKind[kindOf(right)]
+}
+
+// unsetTime reports whether e compares a calendar time with a value that only stands for one: a small number, such as a
+// duration, or the time of a clock that was never set.
+func (e *expr) unsetTime(value []byte) bool {
+	if UnixUnit(value) != 0 || startsWithYear(value) && value[1] == '2' || !jsonl.Plausible(e.right.time) {
+		return false // The first two tests save most values from being parsed again.
+	}
+	t, ok := jsonl.ValueTime(value)
+	if n := Number(value); ok && n != nil {
+		return t.Year() < 1990 && len(n) != len(e.right.raw) && string(n) != t.Format("20060102")
+	}
+	return ok && (t.IsZero() || t.Unix() == 0)
+}
+
+// respellsLevel reports whether e tests for equality with a level, and value has another name for that level.
+func (e *expr) respellsLevel(value []byte) bool {
+	if e.op != opEqual && e.op != opNotEqual && e.op != opIn || kindOf(value) != kindString {
+		return false
+	}
+	level := jsonl.NamedLevel(value)
+	same := func(o operand) bool { return o.kind == kindString && jsonl.NamedLevel(o.raw) == level }
+	return level != 0 && (same(e.right) || slices.ContainsFunc(e.list, same)) && levelKey().MatchString(formatPath(e.left.path))
+}

@@ -1,0 +1,148 @@
+package filter
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/testplan"
+)
+
+// fieldsOf searches the given records.
+func fieldsOf(records ...string) HasField {
+	return func(path string) (bool, error) {
+		f, err := Compile("exists(" + path + ")")
+		return err == nil && slices.ContainsFunc(records, func(record string) bool {
+			ok, err := f.Match([]byte(record))
+			return ok && err == nil
+		}), err
+	}
+}
+
+// guessOf returns the guess that f makes about record, or nil. Apart from that, a strict filter must agree with f.
+func guessOf(t *testing.T, f *Filter, has HasField, record string) *GuessError {
+	t.Helper()
+	want, err := f.Match([]byte(record))
+	require.NoError(t, err)
+	strict, err := f.Strict(has)
+	require.NoError(t, err)
+	got, err := strict.Match([]byte(record))
+	guess, guessed := errors.AsType[*GuessError](err)
+	require.Equal(t, err != nil, guessed)
+	require.Equal(t, want, got || guessed, "%s on %s", f, record)
+	return guess
+}
+
+func TestStrict(t *testing.T) {
+	const certain, advice = "certain", "advice instead of a filter"
+	for _, c := range [][3]string{
+		{`.timestamp < "2026-03"`, `{"ts":"2026-03-12T08:00:00Z"}`, `.ts < "2026-03"`},
+		{`.expires_at < "2026-03"`, `{"ts":"2026-03-12T08:00:00Z"}`, `exists(.expires_at) && .expires_at < "2026-03"`},
+		{`.levle != "error"`, `{"level":"error"}`, `.level != "error"`},
+		{`.uesr == null`, `{"user":1}`, `.user == null`},
+		{`!.kepe`, `{"keep":true}`, `!.keep`},
+		{`.a < 5`, `{}`, `exists(.a) && .a < 5`},
+		{`.a < 5`, `{"a":null}`, `.a != null && .a < 5`},
+		{`.a != "x"`, `{}`, `exists(.a) && .a != "x"`},
+		{`!(.a >= 5)`, `{}`, `!((!(exists(.a)) || .a >= 5))`},
+		{`.a > 5`, `{"a":"3"}`, `number(.a) > 5`},
+		{`.a != 5`, `{"a":"5"}`, `number(.a) != 5`},
+		{`.a != "x"`, `{"a":{"name":"x"}}`, `startswith(.a, "") && .a != "x"`},
+		{`.a != true`, `{"a":"yes"}`, `.a in [true, false] && .a != true`},
+		{`.a`, `{"a":"false"}`, `.a == true && .a`},
+		{`.a < "9"`, `{"a":"10"}`, `number(.a) < 9`},
+		{`number(.a) != 5`, `{"a":"5 kg"}`, `number(.a) != null && number(.a) != 5`},
+		{`.a < "2026-03"`, `{"a":1790000000}`, `.a < @2026-03-01T00:00:00Z`},
+		{`.a < "2026-03"`, `{"a":""}`, `!(.a in ["", "-"]) && .a < "2026-03"`},
+		{`.a < "2026-03"`, `{"a":"12/31/2026"}`, `.a < @2026-03-01T00:00:00Z`},
+		{`.a < "12/31/2025"`, `{"a":"01/02/2026"}`, advice},
+		{`.a < @2026-03-01`, `{"a":12}`, `.a >= @1990-01-01 && .a < @2026-03-01`},
+		{`.a < @2026-03-01`, `{"a":"0001-01-01T00:00:00Z"}`, `.a >= @1990-01-01 && .a < @2026-03-01`},
+		{`.a[].n < 5`, `{"a":[{"n":7},{}]}`, `number(.a[].n) < 5`},
+		{`.level != "error"`, `{"level":"ERROR"}`, `level() != "error"`},
+		{`.level != "error"`, `{"levelname":"INFO"}`, `level() != "error"`},
+		{`.level < "warn"`, `{"level":"error"}`, `level() < "warn"`},
+		{`level() != "error"`, `{}`, `level() >= "trace" && level() != "error"`},
+		{`level() <= "info"`, `{"level":"info","severity":"ERROR"}`, advice},
+
+		{`.a == 5`, `{"a":"5"}`, certain},
+		{`.a > 5`, `{}`, certain},
+		{`.a < 5 || .b == 1`, `{"b":1}`, certain},
+		{`.a < 5 || !exists(.a)`, `{}`, certain},
+		{`!(.a == 5 && .b == 1)`, `{"b":2}`, certain},
+		{`.a == null`, `{}`, certain},
+		{`!.a`, `{}`, certain},
+		{`!exists(.nowhere)`, `{}`, certain},
+		{`.a[].n < 5`, `{"a":[{},{"n":3}]}`, certain},
+		{`!(.a[] == 5)`, `{"a":[]}`, certain},
+		{`.a < @2026-03-01`, `{"a":"1985-04-12"}`, certain},
+		{`.a < "2026-03"`, `{"a":"2026-02"}`, certain},
+		{`level() == null`, `{}`, certain},
+		{`level() <= "info" && level() != null`, `{"level":"info","severity":"ERROR"}`, certain},
+	} {
+		t.Run(c[0], func(t *testing.T) {
+			f, err := Compile(c[0])
+			require.NoError(t, err)
+			has, got := fieldsOf(c[1], `{"a":1}`), certain
+			if guess := guessOf(t, f, has, c[1]); guess != nil {
+				better, err := guess.Corrected(has)
+				require.Equal(t, better == nil, err != nil)
+				got = advice
+				if better != nil {
+					got = better.String()
+					require.Nil(t, guessOf(t, better, has, c[1]), got)
+				}
+			}
+			require.Equal(t, c[2], got, c[1])
+		})
+	}
+}
+
+// A certain match of a record without a field must hold for every value of that field, and corrections must come to an
+// end for any record.
+func TestStrictRandom(t *testing.T) {
+	rng := testplan.Rand(t)
+	pick := func(from ...string) string { return from[rng.IntN(len(from))] }
+	values := []string{`null`, `true`, `1`, `7`, `"5"`, `"x"`, `""`, `[1]`, `{}`, `"2026-01-02"`}
+	var expression func(depth int) string
+	expression = func(depth int) string {
+		if depth > 0 {
+			return pick("", "!", "!!") + "(" + expression(rng.IntN(depth)) + pick(" && ", " || ") + expression(rng.IntN(depth)) + ")"
+		}
+		condition := pick("F < 5", "5 <= F", "F != 7", `F == "x"`, `F > "m"`, "F in [1, 7]", `contains(F, "x")`, "F < @2026-03-01", "number(F) != 1", "F != true")
+		return pick("", "!", "!!") + strings.Replace(condition, "F", pick(".a", ".b"), 1)
+	}
+	has := fieldsOf(`{"a":1,"b":1}`)
+	for range testplan.Count(300, 3000, 100_000) {
+		f, err := Compile(expression(rng.IntN(3)))
+		require.NoError(t, err)
+		a := pick(values...)
+		record := `{"a":` + a + `}`
+		matches, err := f.Match([]byte(record))
+		require.NoError(t, err)
+		guess := guessOf(t, f, has, record)
+		for _, b := range values {
+			completed, err := f.Match(fmt.Appendf(nil, `{"a":%s,"b":%s}`, a, b))
+			require.NoError(t, err)
+			require.True(t, completed || !matches || guess != nil, "%s on %s with %s", f, record, b)
+		}
+		for round := 0; guess != nil; round++ {
+			require.Less(t, round, 16, "%s on %s", f, record)
+			better, err := guess.Corrected(has)
+			require.NoError(t, err)
+			require.NotNil(t, better, "%s on %s", f, record)
+			f, guess = better, guessOf(t, better, has, record)
+		}
+	}
+}
+
+func TestCutoffs(t *testing.T) {
+	f, err := Compile(`.a < @-6m && .b > @-7m && !(.c >= "2099-01") && @-8m > .d && .e < 5`)
+	require.NoError(t, err)
+	require.Equal(t, []string{`"2099-01"`, "@-6m", "@-8m"}, slices.Sorted(maps.Keys(maps.Collect(f.Cutoffs()))))
+}
