@@ -33,7 +33,7 @@ var ErrIncomplete = errors.New("some records may still hold what was to be erase
 // Selection says what to erase. Exactly one field must be set.
 type Selection struct {
 	// Ranges selects whole records by offset. A range is clamped to the log, unless it is Single: it then names one
-	// record, which must exist. A range from an offset or from the start also selects the dead letters of its trimmed
+	// record, which must exist. A range of offsets or times also selects the dead letters of its trimmed
 	// records. In a topic, each range must name its partition.
 	Ranges []query.Range
 
@@ -75,6 +75,9 @@ type Options struct {
 // crash, the same call finishes the work. Selecting nothing is not an error. With an error, the report covers what was
 // done before it.
 //
+// Run also fails before any change, even in a dry run, if a record is selected only because a field is missing or has
+// another type, or because of a doubtful time or level. The error then suggests a filter that states the intent.
+//
 // Readers, shared writers and consumers can keep running. If another kind of writer has selected records in its active
 // segment, Run erases the others, and returns an error that matches [partition.ErrLocked].
 func Run(ctx context.Context, path string, what Selection, opts *Options) (Report, error) {
@@ -94,10 +97,8 @@ func Run(ctx context.Context, path string, what Selection, opts *Options) (Repor
 			return Report{}, err
 		}
 	}
-	for _, p := range parts {
-		if err := p.search(ctx); err != nil {
-			return Report{}, err
-		}
+	if err := j.searchAll(ctx, parts); err != nil {
+		return Report{}, err
 	}
 
 	// A failure in one partition does not keep the secret in the others.

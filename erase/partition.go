@@ -27,7 +27,7 @@ type part struct {
 	ranges []query.Range // those of the selection that concern this partition
 	entry  erasure.Entry // what search has found
 
-	trimmed []erasure.Range // selected offsets below the start of the log, which only dead letters may still have
+	trimmed trimmed
 }
 
 func (p *part) location() store.Location { return store.Local(p.fs, p.Path) }
@@ -175,7 +175,7 @@ func (p *part) eraseLetters(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	entries := append(list.Entries(), erasure.Entry{Records: p.trimmed})
+	entries := append(list.Entries(), erasure.Entry{Records: p.trimmed.offsets})
 	if !p.Execute {
 		entries = append(entries, p.entry)
 	}
@@ -183,10 +183,21 @@ func (p *part) eraseLetters(ctx context.Context) error {
 	missed := false
 	letters := erasure.Letters{Source: list, Time: p.time, Reason: p.Reason, Execute: p.Execute, AllowNetwork: p.AllowNetwork}
 	if p.Where != nil {
-		letters.Where = func(record []byte) (bool, error) {
+		letters.Where = func(_ uint64, record []byte) bool {
 			match, err := p.Where.Match(record)
 			missed = missed || err != nil && !jsonl.IsBlank(record)
-			return match && err == nil, nil
+			return match && err == nil
+		}
+	} else {
+		letters.Where = func(offset uint64, record []byte) bool {
+			if offset >= p.trimmed.start {
+				return false
+			}
+			selected, certain := p.trimmed.byTime(record)
+			if !certain {
+				p.miss(KindDeadLetters, p.paths.Dead.Path())
+			}
+			return selected
 		}
 	}
 	if p.Text != "" {

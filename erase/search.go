@@ -6,7 +6,10 @@ import (
 	"fmt"
 
 	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/storage/erasure"
+	"example.com/jlq/internal/storage/timesearch"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
 )
@@ -14,10 +17,39 @@ import (
 // errTooMany is the error for a selection that does not fit into one list of erasures, or into memory.
 var errTooMany = fmt.Errorf("the selection has more than %d separate ranges or occurrences; erase a part of it at a time, or copy the records to keep into a new log", erasure.MaxItems)
 
+// searchAll searches every partition. It replaces j.Where by a filter that fails where it would have to guess.
+func (j *job) searchAll(ctx context.Context, parts scope) error {
+	var given *filter.Filter
+	if j.Where != nil {
+		given = private.Of(j.Where).Compiled()
+		strict, err := given.Strict(parts.hasField(ctx))
+		if err != nil {
+			return err
+		}
+		j.Where = private.Of(j.Where).With(strict)
+	}
+	for _, p := range parts {
+		err := p.search(ctx)
+		if _, guessed := errors.AsType[*filter.GuessError](err); guessed {
+			return parts.advise(ctx, err, given)
+		} else if err != nil {
+			return err
+		}
+		if p.reachesTrimmed() {
+			j.miss(KindTrimmedRecords, j.paths.Dir.Path())
+		}
+	}
+	return nil
+}
+
 // search sets p.entry to the selected bytes of the partition's records.
 func (p *part) search(ctx context.Context) error {
 	p.entry = erasure.Entry{Time: p.time, Reason: p.Reason}
-	return p.read(p.Path, func(log *reader.Log) error {
+	return p.read(p.Path, func(log *reader.Log) (err error) {
+		p.trimmed.start, _, err = log.Bounds(ctx)
+		if err != nil {
+			return err
+		}
 		if len(p.ranges) > 0 {
 			return p.searchOffsets(ctx, log)
 		}
@@ -29,10 +61,6 @@ func (p *part) search(ctx context.Context) error {
 // someone may have put an old segment back.
 func (p *part) searchOffsets(ctx context.Context, log *reader.Log) error {
 	source := query.FromLog(log)
-	start, _, err := log.Bounds(ctx)
-	if err != nil {
-		return err
-	}
 	var wanted erasure.Entry
 	for _, r := range p.ranges {
 		r.Partition = nil
@@ -46,12 +74,18 @@ func (p *part) searchOffsets(ctx context.Context, log *reader.Log) error {
 				return fmt.Errorf("%s: %w", p.Path, err)
 			}
 			span.To = min(span.To, span.From+1)
-		} else if gone := trimmedPart(r, span, start); gone.From < gone.To {
-			p.trimmed = append(p.trimmed, gone)
 		}
-		if span.From < span.To {
-			wanted.Records = append(wanted.Records, erasure.Range{From: span.From, To: span.To})
+		times := timesearch.Range{Since: r.From.Time, Until: r.To.Time, Field: p.Times.Field}
+		p.trimmed.add(r, span, times)
+		if span.From == span.To {
+			continue
 		}
+		if r.From.Kind == query.AtTime || r.To.Kind == query.AtTime {
+			if err := p.checkTimes(ctx, log, times, span); err != nil {
+				return err
+			}
+		}
+		wanted.Records = append(wanted.Records, erasure.Range{From: span.From, To: span.To})
 	}
 	list, err := erasure.Load(p.location())
 	if err != nil {
@@ -64,19 +98,6 @@ func (p *part) searchOffsets(ctx context.Context, log *reader.Log) error {
 		}
 		return p.add(&p.entry, rec.Offset)
 	})
-}
-
-// trimmedPart returns the offsets of r below start, the first offset of the log. Resolving r has given span. A time or a
-// distance from the end tells nothing about those offsets, unless it ends the range within the log.
-func trimmedPart(r query.Range, span reader.Span, start uint64) (gone erasure.Range) {
-	switch {
-	case r.From.Kind == query.AtTime || r.From.Kind == query.BeforeEnd || r.From.Kind == query.AtEnd:
-	case r.To.Kind == query.AtOffset && r.To.N != reader.Earliest:
-		gone = erasure.Range{From: r.From.N, To: min(r.To.N, start)}
-	case r.To.Kind == query.AtEnd || r.To == query.Bound{} || span.To > start:
-		gone = erasure.Range{From: r.From.N, To: start}
-	}
-	return gone
 }
 
 // eachRecord calls use for the records in ranges.
@@ -112,6 +133,10 @@ func (p *part) scan(ctx context.Context, log *reader.Log) error {
 				p.Progress(min(p.searched, p.size), p.size)
 			}
 		case query.Invalid, query.TooLarge:
+			if guess, ok := errors.AsType[*filter.GuessError](e.Err); ok {
+				cancel(fmt.Errorf("%s: nothing was erased: at offset %d, %w", p.Path, e.ID.Offset, guess))
+				return
+			}
 			// This runs beside the search for matches, so it has a limit of its own.
 			if len(untested.Records) >= erasure.MaxItems {
 				cancel(errTooMany)
@@ -121,7 +146,7 @@ func (p *part) scan(ctx context.Context, log *reader.Log) error {
 				untested.Add(e.ID.Offset + i)
 			}
 		case query.Warning:
-			if p.Logger != nil {
+			if p.Logger != nil && ctx.Err() == nil { // A refusal has its own advice.
 				notice.Log(p.Logger, e.Notice())
 			}
 		}
@@ -141,6 +166,9 @@ func (p *part) scan(ctx context.Context, log *reader.Log) error {
 		}
 		return p.add(&unmasked, rec.ID.Offset)
 	})
+	if ctx.Err() != nil { // The query may have ended before it noticed.
+		return context.Cause(ctx)
+	}
 	if err != nil && !errors.Is(err, query.ErrSkipped) {
 		return err
 	}

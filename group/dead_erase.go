@@ -175,10 +175,8 @@ func (e *letterEraser) change(rec reader.Record) (masked []byte, whole bool, err
 	if source.Erased(l.Offset) {
 		return nil, true, nil
 	}
-	if e.Where != nil && l.Data() != nil {
-		if whole, err = e.Where(l.Data()); whole || err != nil {
-			return nil, whole, err
-		}
+	if e.Where != nil && l.Data() != nil && e.Where(l.Offset, l.Data()) {
+		return nil, true, nil
 	}
 	if e.Text == nil && !source.Changes(l.Offset, l.Offset+1) {
 		return nil, false, nil

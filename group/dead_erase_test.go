@@ -37,7 +37,7 @@ func TestEraseWholeLettersBesideAMember(t *testing.T) {
 		kill(t, m, 0, 1, 3, 4)
 		what := erasure.Letters{
 			Source: erasure.NewList(records(1, 2)),
-			Where:  func(record []byte) (bool, error) { return string(record) == `{"n":4}`, nil },
+			Where:  func(_ uint64, record []byte) bool { return string(record) == `{"n":4}` },
 		}
 		require.Equal(t, [2]uint64{2, 0}, eraseDead(t, mem, what))
 		require.Len(t, listed(t, g), 4, "a dry run changes nothing")

@@ -23,9 +23,24 @@ import (
 // The warnings come at the end, or as soon as possible if the query follows a log or reads
 // a pipe. They never change the results.
 type Filter struct {
+	filterKey //lint:ignore U1000 private.Of uses it
+
 	compiled *filter.Filter
 	watch    *filter.Watch // collects the data for warnings; set only in a running query's own copy
 }
+
+type (
+	filterKey     = private.Key[*privateFilter]
+	privateFilter Filter
+)
+
+func (*privateFilter) Bind(f *Filter) *privateFilter { return (*privateFilter)(f) }
+
+// Compiled returns the expression of f.
+func (f *privateFilter) Compiled() *filter.Filter { return f.compiled }
+
+// With returns a Filter for another expression.
+func (*privateFilter) With(compiled *filter.Filter) *Filter { return &Filter{compiled: compiled} }
 
 // CompileFilter compiles an expression over the fields of a JSON record:
 //
@@ -193,7 +208,7 @@ func (r *run) watchFilter() {
 		}
 		return true
 	}
-	r.Filter = &Filter{r.Filter.compiled, watch}
+	r.Filter = &Filter{compiled: r.Filter.compiled, watch: watch}
 }
 
 // finishFilterWatch sends the filter's remaining warnings. err is the outcome of the query. Some
@@ -226,7 +241,7 @@ func (f *Filter) from(name string) *Filter {
 	case !f.compiled.UsesSource():
 		return f
 	case f.watch != nil:
-		return &Filter{f.compiled, f.watch.From(name)}
+		return &Filter{compiled: f.compiled, watch: f.watch.From(name)}
 	}
 	return &Filter{compiled: f.compiled.From(name)}
 }

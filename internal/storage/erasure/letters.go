@@ -7,7 +7,7 @@ type Letters struct {
 	// Source holds the erasures of the partition that the records came from. A dry run includes the planned ones.
 	Source *List
 	// Where, if set, selects further dead letters by their record, which the partition may no longer have.
-	Where func(record []byte) (bool, error)
+	Where func(offset uint64, record []byte) bool
 	// Text, if set, returns the bytes to mask in a JSON value. The offsets of the masks are ignored.
 	Text func(value []byte) []Mask
 

@@ -1,0 +1,137 @@
+package erase
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/record/filter"
+	"example.com/jlq/internal/storage/erasure"
+	"example.com/jlq/internal/storage/timesearch"
+	"example.com/jlq/query"
+	"example.com/jlq/reader"
+)
+
+// This file refuses a selection that rests on a guess, and finds a filter that does not.
+
+// scope is the partitions in which a filter is tried.
+type scope []*part
+
+// count returns the number of records that f selects, and stops at limit unless that is 0. It passes over lines that
+// are not JSON, and fails at the first guess of a strict filter.
+func (s scope) count(ctx context.Context, f *filter.Filter, limit uint64) (n uint64, err error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	q := query.Query{Filter: private.Of(&query.Filter{}).With(f), NoSearchIndex: true, Notify: func(e query.Event) {
+		if guess, ok := errors.AsType[*filter.GuessError](e.Err); ok {
+			cancel(guess)
+		}
+	}}
+	if limit > 0 {
+		q.Take = query.First(limit)
+	}
+	for _, p := range s {
+		err := p.read(p.Path, func(log *reader.Log) error {
+			_, err := query.FromLog(log).Run(ctx, &q, func(*query.Record) error {
+				n++
+				return nil
+			})
+			return err
+		})
+		switch {
+		case ctx.Err() != nil:
+			return n, context.Cause(ctx)
+		case err != nil && !errors.Is(err, query.ErrSkipped):
+			return n, err
+		case limit > 0 && n >= limit:
+			return n, nil
+		}
+	}
+	return n, nil
+}
+
+// hasField returns a function that searches the partitions for a field.
+func (s scope) hasField(ctx context.Context) filter.HasField {
+	return func(path string) (bool, error) {
+		f, err := filter.Compile("exists(" + path + ")")
+		if err != nil {
+			return false, err
+		}
+		n, err := s.count(ctx, f, 1)
+		return n > 0, err
+	}
+}
+
+// advise returns refusal together with a filter that [Run] accepts, if it finds one. It corrects f for the first record
+// about which that guesses, and repeats this until a whole search meets no guess.
+func (s scope) advise(ctx context.Context, refusal error, f *filter.Filter) error {
+	const maxCorrections = 16
+	has := s.hasField(ctx)
+	for i := 0; f != nil && i < maxCorrections; i++ {
+		strict, err := f.Strict(has)
+		if err != nil {
+			return fmt.Errorf("%w; %w", refusal, err)
+		}
+		n, err := s.count(ctx, strict, 0)
+		if err == nil {
+			return fmt.Errorf("%w; for a filter that selects %s with certainty, try %s", refusal, human.Count(n, "record"), human.ShellQuote(f.String()))
+		}
+		if guess, ok := errors.AsType[*filter.GuessError](err); ok {
+			f, err = guess.Corrected(has)
+		}
+		if err != nil {
+			return fmt.Errorf("%w; %w", refusal, err)
+		}
+	}
+	return refusal
+}
+
+// checkTimes fails unless the records of span certainly lie in times. A search by time finds only the two ends of a
+// span, so the records between them may have any time, or none.
+func (p *part) checkTimes(ctx context.Context, log *reader.Log, times timesearch.Range, span reader.Span) error {
+	tally := timesearch.NewTally(times.Side(time.Time{}), times.Since, times.Until)
+	var problem, path string
+	dated := false
+	err := eachRecord(ctx, log, []erasure.Range{{From: span.From, To: span.To}}, func(rec reader.Record) error {
+		t, kind := times.Classify(rec.Data)
+		tally.Add(kind, 0, rec.Data)
+		if kind == timesearch.Dated && !dated {
+			dated, path = true, filter.TimePath(rec.Data, times.Field)
+		}
+		if kind == timesearch.Dated && !times.Holds(t) && problem == "" {
+			problem = fmt.Sprintf("the log is not in time order, so the range includes offset %d of %s", rec.Offset, t.UTC().Format(time.RFC3339Nano))
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	tally.Reach(times.Side(timesearch.Never))
+	if d := tally.Doubt(); d.Matters || d.Of > 0 && d.Records == d.Of {
+		problem = "the range includes records whose time is missing or doubtful"
+	}
+	if problem == "" {
+		return nil
+	}
+
+	refusal := fmt.Errorf("%s: nothing was erased: %s; to erase all of it anyway, give the offsets %d:%d", p.Path, problem, span.From, span.To)
+	if path == "" {
+		return refusal
+	}
+	var conditions []string
+	if !times.Since.IsZero() {
+		conditions = append(conditions, path+" >= @"+times.Since.Format(time.RFC3339Nano))
+	}
+	if !times.Until.IsZero() {
+		conditions = append(conditions, path+" < @"+times.Until.Format(time.RFC3339Nano))
+	}
+	f, err := filter.Compile(strings.Join(conditions, " && "))
+	if err != nil {
+		return fmt.Errorf("%w; %w", refusal, err)
+	}
+	return scope{p}.advise(ctx, refusal, f)
+}

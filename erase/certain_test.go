@@ -1,0 +1,29 @@
+package erase
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/query"
+)
+
+func TestGuessChangesNothing(t *testing.T) {
+	mem := newLog(t)
+	put(t, mem, seg3+".torn-900", record(1)+"\n"+`{"note":"only copy"}`+"\n")
+	run := func(expr string) error {
+		where, err := query.CompileFilter(expr, time.Now())
+		require.NoError(t, err)
+		_, err = Run(t.Context(), "log", Selection{Where: where}, &Options{Execute: true, fs: mem})
+		return err
+	}
+	before := holders(t, mem, "log", secret)
+	require.ErrorContains(t, run(`.uesr != "bob"`), `selects 3 records with certainty, try '.user != "bob"'`)
+	require.Equal(t, before, holders(t, mem, "log", secret))
+
+	require.NoError(t, run(`.user != "bob"`))
+	require.Empty(t, holders(t, mem, "log", secret))
+	require.Len(t, holders(t, mem, "log", "nothing to hide"), 3)
+	require.Len(t, holders(t, mem, "log", "only copy"), 1, "a quarantined line is not erased on a guess either")
+}
