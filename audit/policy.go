@@ -10,6 +10,7 @@ import (
 
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/settings"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
@@ -54,6 +55,7 @@ func SignPolicy(ctx context.Context, path string, opts *partition.Options, chang
 	if policy.MaxAge < 0 || policy.SignInterval != 0 && policy.SignInterval < time.Second {
 		return fmt.Errorf("%s: %w: the age limit must not be negative, and the signing interval must be 0 or at least 1s", path, fs.ErrInvalid)
 	}
+	settings.WarnOfUnit(o.Logger, path, "Policy.MaxAge", policy.MaxAge)
 	for i, dir := range dirs {
 		err := amend(ctx, dir, o, func(p *partition.Partition) error { return private.Of(p).SignPolicy(merkle.Policy(policy)) })
 		if err != nil && i > 0 {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -235,7 +236,7 @@ func storeConfig(loc store.Location, opts Options, replace bool, change func(*Co
 	}
 
 	c, _, err := readConfig(loc)
-	data, err := changeConfig(loc, c, err, replace, change)
+	data, err := changeConfig(loc, o.Logger, c, err, replace, change)
 	if err != nil {
 		return err
 	}
@@ -248,7 +249,7 @@ func storeConfig(loc store.Location, opts Options, replace bool, change func(*Co
 func swapConfig(loc store.Location, o *Options, replace bool, change func(*Config) error) error {
 	_, err := loc.Stat()
 	if errors.Is(err, fs.ErrNotExist) && !o.NoCreate && !strings.Contains(loc.Name(), "/") {
-		if _, err := changeConfig(loc, Config{}, nil, replace, change); err != nil {
+		if _, err := changeConfig(loc, o.Logger, Config{}, nil, replace, change); err != nil {
 			return err // the change is tried first, so that refused settings create no log
 		}
 		_, err = loc.OpenOrCreateLog(context.Background(), 0)
@@ -266,14 +267,14 @@ func swapConfig(loc store.Location, o *Options, replace bool, change func(*Confi
 		if old != nil {
 			c, _, err = parseConfig(file.String(), old, nil)
 		}
-		return changeConfig(loc, c, err, replace, change)
+		return changeConfig(loc, o.Logger, c, err, replace, change)
 	})
 }
 
 // changeConfig applies change to c, checks the result, and returns it as the new content of
 // jlq-config.json. c and err are the result of reading that file. If replace is set, an err that
 // reports invalid settings is ignored.
-func changeConfig(loc store.Location, c Config, err error, replace bool, change func(*Config) error) ([]byte, error) {
+func changeConfig(loc store.Location, logger *slog.Logger, c Config, err error, replace bool, change func(*Config) error) ([]byte, error) {
 	if _, invalid := errors.AsType[*ConfigError](err); err != nil && !(invalid && replace) {
 		return nil, err
 	}
@@ -287,6 +288,8 @@ func changeConfig(loc store.Location, c Config, err error, replace bool, change 
 	if _, err := settings.Parse(data); err != nil {
 		return nil, fmt.Errorf("%s: %w: %w", loc, fs.ErrInvalid, err)
 	}
+	limits := Retention{MaxAge: c.MaxAge, MaxHeldAge: c.MaxHeldAge}
+	limits.warnOfUnits(logger, loc.String())
 	return data, nil
 }
 

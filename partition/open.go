@@ -39,6 +39,7 @@ func Open(path string, opts *Options) (*Partition, error) {
 		return nil, err
 	}
 	p := &Partition{target: target{opts: o, loc: store.Resolve(o.FS, path)}}
+	o.Retention.warnOfUnits(o.Logger, p.loc.String())
 	if !p.loc.Can(store.Segments) {
 		if err := p.openStore(); err != nil {
 			return nil, err

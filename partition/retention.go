@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"slices"
 	"time"
 
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/storage/settings"
 )
 
 // Retention limits how much a log keeps. The zero value keeps everything.
@@ -39,6 +41,8 @@ type Retention struct {
 	// unless it is empty. 0 means no limit.
 	MaxSegments int
 	// MaxAge is how long to keep a segment after its last append. 0 means no limit.
+	// A number without a unit, such as 28, is in nanoseconds, and causes a warning even without a Logger.
+	//
 	// Age comes from the modification time of the records file, not from timestamps
 	// in the records. If the segment's index and checksum file are both older, the
 	// later of their times is used, so saving or touching the records has no effect.
@@ -94,6 +98,12 @@ func (r *Retention) check() error {
 		return fmt.Errorf("%w: hold limits must not be negative: MaxHeldBytes %d, MaxHeldAge %v", fs.ErrInvalid, r.MaxHeldBytes, r.MaxHeldAge)
 	}
 	return nil
+}
+
+// warnOfUnits warns of each age limit that looks like a number without a unit.
+func (r *Retention) warnOfUnits(logger *slog.Logger, path string) {
+	settings.WarnOfUnit(logger, path, "MaxAge", r.MaxAge)
+	settings.WarnOfUnit(logger, path, "MaxHeldAge", r.MaxHeldAge)
 }
 
 // TrimPolicy selects the segments that [Partition.ApplyTrim] drops: those below

@@ -34,6 +34,7 @@ func (p *Partition) Trim(before uint64) error {
 // PlanTrim reports what [Partition.ApplyTrim] would do, and why. It changes
 // nothing, and also works on a read-only partition.
 func (p *Partition) PlanTrim(policy TrimPolicy) (TrimPlan, error) {
+	policy.warnOfUnits(p.opts.Logger, p.loc.String())
 	return p.trimmer.preview(&policy)
 }
 
@@ -57,6 +58,7 @@ func (p *Partition) ApplyTrim(policy TrimPolicy) (TrimPlan, error) {
 	if policy.Sign && p.audit.signing == nil {
 		return TrimPlan{}, fmt.Errorf("%s: %w", p.loc, ErrNoKey)
 	}
+	policy.warnOfUnits(p.opts.Logger, p.loc.String())
 	return p.trimmer.trim(&policy, true)
 }
 

@@ -1,7 +1,6 @@
 package reader
 
 import (
-	"cmp"
 	"context"
 	"log/slog"
 	"slices"
@@ -80,20 +79,6 @@ func (l *Log) OffsetAt(ctx context.Context, t time.Time, field string) (uint64, 
 // OffsetSince is like [Log.OffsetAt] for r.Since, with the field, slack and Scan setting
 // of r. It ignores r.Until.
 func (l *Log) OffsetSince(ctx context.Context, r TimeRange) (uint64, error) {
-	return l.offsetSince(ctx, r, false)
-}
-
-// TrimOffset is like [Log.OffsetSince], but always tests every readable record before the
-// result. Use it to delete by time: whatever the order of the log, none of those records
-// is at or after r.Since. Unlike r.Scan, it does not read the rest of a large sorted log.
-// Records that do not match their checksum count as damaged, unless OnMismatch is set.
-func (l *Log) TrimOffset(ctx context.Context, r TimeRange) (uint64, error) {
-	return (*privateLog)(l).WithNotices(cmp.Or(l.opts.OnMismatch, MismatchFail), nil).offsetSince(ctx, r, true)
-}
-
-// offsetSince returns the offset of the first record at or after r.Since. With verify, it tests every
-// record before that offset instead of trusting their order.
-func (l *Log) offsetSince(ctx context.Context, r TimeRange, verify bool) (uint64, error) {
 	start, next, err := l.Bounds(ctx)
 	if err != nil {
 		return next, err
@@ -103,7 +88,7 @@ func (l *Log) offsetSince(ctx context.Context, r TimeRange, verify bool) (uint64
 	}
 	r.Until = time.Time{}
 	s := l.searchOffsets(ctx, &r, start, next)
-	offset, err := s.Offset(verify)
+	offset, err := s.Offset()
 	if err == nil && offset == next {
 		err = l.skipEnd(l.opts.quietSkip())
 	}

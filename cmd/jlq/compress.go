@@ -56,7 +56,7 @@ func (a *app) compressCmd() *cobra.Command {
   jlq compress --undo orders`,
 		Args: wantArgs(1, 1, "one LOG"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			path, err := c.before.parse(cmd, args[0])
+			path, err := c.before.parse(c.app, cmd, args[0])
 			if err != nil {
 				return err
 			}

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode"
 
 	"github.com/spf13/cobra"
 
@@ -206,10 +205,6 @@ func (c *configCommand) store(cmd *cobra.Command, path string) error {
 			c.report("%s: max-held-bytes and max-held-age have no effect without a retention limit", path)
 		}
 		return nil
-	}
-	// Retention is often specified in months, and this mistake would delete the log.
-	if minutes, ok := strings.CutSuffix(cmd.Flag("max-age").Value.String(), "m"); ok && !strings.ContainsFunc(minutes, unicode.IsLetter) {
-		c.report("%s: max-age is %s minutes, not months", path, minutes)
 	}
 	var excess uint64
 	err = c.eachPartition(cmd.Context(), path, false, func(path string) error {

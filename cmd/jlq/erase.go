@@ -12,6 +12,8 @@ import (
 
 	"example.com/jlq/erase"
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
@@ -25,6 +27,11 @@ With OFFSETs or --where, each record becomes a blank line of the same length. An
 as in 'jlq get': N, -N, @TIME or a range, and in a topic a record ID such as orders-0@42.
 While the log grows, -N names another record on each run. Consumers and queries that parse
 records omit erased ones, and get reports them.
+
+erase changes nothing if a record is selected only because a field is missing, null or of
+another type, or because of a doubtful time or level. It then exits with code 2, also in a dry
+run, and prints a filter that needs no guess. To select records without a field, say so, as in
+'!exists(.ts) || .ts < @-30d'.
 
 With --text or --text-file, each occurrence in a JSON string or key becomes as many * as it
 had bytes, however it is escaped, and the record stays valid. Case matters. In a line that
@@ -142,7 +149,13 @@ func (c *eraseCommand) selection(cmd *cobra.Command, path string, args []string)
 			}
 		}
 		what.Where, err = c.where.compile(cmd)
-		return what, err
+		if err != nil {
+			return what, err
+		}
+		for text, t := range private.Of(what.Where).Compiled().Cutoffs() {
+			c.warnOfCutoff(text, t)
+		}
+		return what, nil
 	case len(c.texts) > 0:
 		what.Text = c.texts[0]
 	case len(c.files) > 0:
@@ -163,6 +176,11 @@ func (c *eraseCommand) selection(cmd *cobra.Command, path string, args []string)
 			return what, err
 		} else if whole {
 			return what, ambiguousOffset(path, text)
+		}
+		if r.From.Kind == query.AtStart && r.To.Kind == query.AtTime {
+			c.warnOfCutoff(text, r.To.Time)
+		} else if text == ":" {
+			c.report("both ends of the range are empty, so it selects every record; write start:end to avoid this warning")
 		}
 		what.Ranges = append(what.Ranges, r)
 	}
@@ -224,6 +242,8 @@ func (c *eraseCommand) explain(path string, err error) error {
 			fmt.Errorf("%s is a plain file, and erase works only on a partition or topic", path),
 			"copy it with 'jlq append NEW " + log + "', erase in NEW, and delete the file",
 		}
+	case hasType[*filter.GuessError](err):
+		return &usageError{err, "to erase such records too, give their offsets, or test for them with == or !exists(); 'jlq stat --fields " + log + "' lists the fields"}
 	case errors.Is(err, partition.ErrNoKey):
 		return &usageError{err, "pass the secret key with --signing-key FILE"}
 	case errors.Is(err, partition.ErrNotAudit):

@@ -40,11 +40,14 @@ func (a *app) warnOfRepeats(cmd *cobra.Command, args []string) error {
 // flags, it would turn off a protection.
 var (
 	neverEmpty = []string{"checkpoint", "expect-offset", "idempotency-key", "public-key", "retained-from", "signed-within", "signing-key"}
-	// These have a safe default, or another check that prevents the worst.
-	warnIfEmpty = []string{"alerts", "tls-cert", "tls-key", "tlsca", "token-file"}
+	// These have a safe default, or another check that prevents the worst. Without a limit, a stored one may apply.
+	warnIfEmpty = []string{
+		"alerts", "tls-cert", "tls-key", "tlsca", "token-file",
+		"before", "keep-bytes", "keep-records", "keep-segments", "max-age", "max-held-age", "max-held-bytes", "new-keep-bytes", "new-max-age",
+	}
 )
 
-// checkEmpty rejects or reports a protection whose flag or variable is set but empty.
+// checkEmpty rejects or reports a protection or a limit whose flag or variable is set but empty.
 func (a *app) checkEmpty(cmd *cobra.Command, args []string) error {
 	for _, name := range slices.Concat(neverEmpty, warnIfEmpty) {
 		f := cmd.Flags().Lookup(name)

@@ -140,7 +140,7 @@ func (f *beforeFlags) add(cmd *cobra.Command, usage string) {
 
 // parse checks the flags and returns the log that they apply to: path, or the
 // partition that a record ID names.
-func (f *beforeFlags) parse(cmd *cobra.Command, path string) (log string, err error) {
+func (f *beforeFlags) parse(a *app, cmd *cobra.Command, path string) (log string, err error) {
 	var before query.Range
 	if f.text != "" {
 		now := zoneOf(cmd).now()
@@ -157,6 +157,9 @@ func (f *beforeFlags) parse(cmd *cobra.Command, path string) (log string, err er
 		}
 	}
 	f.bound = before.From
+	if f.bound.Kind == query.AtTime {
+		a.warnOfCutoff("--before "+f.text, f.bound.Time)
+	}
 	if f.field != "" && f.bound.Kind != query.AtTime {
 		flags := jsonl.TimeFlags(string(f.field))
 		err = fmt.Errorf("%s: %s requires --before @TIME", cmd.Name(), strings.Fields(flags)[0])

@@ -85,6 +85,7 @@ func (a *app) rootWith(commands ...*cobra.Command) *cobra.Command {
 			line := commandLine{a, cmd, args}
 			a.ui.CanAdd = line.canAdd
 			line.warnOfIgnored()
+			line.warnOfLimits()
 			return a.connect(cmd, args)
 		},
 		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true},

@@ -106,7 +106,7 @@ func (a *app) serveCmd() *cobra.Command {
 		c.NewKeepBytes, err = human.ParseSize(text, 1, math.MaxInt64)
 		return err
 	}), "new-keep-bytes", "store --keep-bytes `BYTES` with each new log (see 'jlq help config')")
-	f.Var((*ageFlag)(&c.NewMaxAge), "new-max-age", "store --max-age `AGE` with each new log")
+	f.Var(parsed("DURATION", (*ageFlag)(&c.NewMaxAge).Set), "new-max-age", "store --max-age `AGE` with each new log")
 	f.IntVar(&c.MaxQueries, "max-queries", 32, "allow `N` concurrent queries")
 	f.IntVar(&c.MaxWaiting, "max-waiting", 1000, "allow `N` concurrent live tails and fetches")
 	f.Var((*ageFlag)(&c.ClientTimeout), "client-timeout", "disconnect a client that stalls for this long")

@@ -41,7 +41,8 @@ the segment does not expire.
 
 To use the timestamps in the records, pass --before @TIME; see --time-field.
 trim then reads the records that it would drop and stops at the first one at or after
-TIME, so it is safe on a log that is not in time order.
+TIME, so it is safe on a log that is not in time order. It drops a record whose time is
+missing or doubtful only if a later record, or the last append to its segment, is before TIME.
 
 trim keeps records that a registered consumer group has not consumed, and names the
 group. --max-held-bytes and --max-held-age limit this protection, and --force disables
@@ -157,7 +158,7 @@ func (c *trimCommand) run(cmd *cobra.Command, args []string) (err error) {
 			return &usageError{err: errors.New("trim: no limit is set"), hint: "add --before, --keep-records, --keep-bytes, --keep-segments or --max-age, or store a limit with 'jlq config'"}
 		}
 	}
-	if path, err = c.before.parse(cmd, path); err != nil {
+	if path, err = c.before.parse(c.app, cmd, path); err != nil {
 		return err
 	}
 	key, err := c.key.load(c.app)
@@ -286,7 +287,7 @@ func (c *trimCommand) plan(ctx context.Context, path string, dryRun bool, progre
 	}
 	switch {
 	case c.before.bound.Kind == query.AtTime:
-		private.Of(&policy).SetBeforeReason("has or follows a record that is not older than " + stamp(c.before.bound.Time.Truncate(time.Second)))
+		private.Of(&policy).SetBeforeReason("has or follows a record that is not known to be older than " + stamp(c.before.bound.Time.Truncate(time.Second)))
 	case c.expired:
 		private.Of(&policy).SetBeforeReason("has not expired")
 	case c.before.text != "" && policy.Before == 0:

@@ -24,8 +24,8 @@ type unreadable struct {
 // find chooses how to search the log. If the log is small, has a search index or must be scanned, find runs a survey,
 // which is one pass that works in any order. It then sets s.surveyed, and leaves up to keep spans in s.found. Otherwise
 // it checks the time order and calls binary, the caller's binary search. If neither method works, it sets s.Scan, and the
-// caller must test every record. With fresh, it reuses no earlier survey.
-func (s *Search) find(keep int, fresh bool, binary func() error) (err error) {
+// caller must test every record.
+func (s *Search) find(keep int, binary func() error) (err error) {
 	survey := func(save bool) error {
 		if s.Damaged {
 			return nil
@@ -43,7 +43,7 @@ func (s *Search) find(keep int, fresh bool, binary func() error) (err error) {
 		return err
 	}
 	if indexed := s.Notes.Zones != nil; s.small || indexed || s.Scan {
-		if err := survey(!indexed && !s.Scan && !fresh); err != nil || s.surveyed {
+		if err := survey(!indexed && !s.Scan); err != nil || s.surveyed {
 			return err
 		}
 	}
@@ -58,7 +58,7 @@ func (s *Search) find(keep int, fresh bool, binary func() error) (err error) {
 	}
 	_, s.Scan = errors.AsType[*unorderedError](err)
 	if !s.Scan {
-		s.Notes.Assumed = s.Notes.Assumed || err == nil && !s.small && !s.stated && !fresh
+		s.Notes.Assumed = s.Notes.Assumed || err == nil && !s.small && !s.stated
 		return err
 	}
 	switch {
@@ -89,12 +89,12 @@ func (r *Range) Side(t time.Time) int {
 }
 
 // scan sets s.found by testing every record, or with firstOnly, every record up to the
-// first one in the range.
+// first one in the range. It calls usable for each record in order, and ignores the time of those that it rejects.
 //
 // Unreadable records are an error if a bound of the range lies between the readable records around them, because they
 // could then be on either side. Otherwise they count as having the time of the record before them. Those in the range are
 // reported when the caller reads them, and scan warns of the others.
-func (s *Search) scan(firstOnly bool) error {
+func (s *Search) scan(firstOnly bool, usable func(probe) bool) error {
 	s.found, s.unreadable = nil, unreadable{}
 	var omitted unreadable
 	at, side, timed := s.Start, s.Side(time.Time{}), false
@@ -119,7 +119,7 @@ func (s *Search) scan(firstOnly bool) error {
 	}
 	var failed error
 	err := s.walk(s.Start, s.End, true, func(p probe) bool {
-		if !p.timed {
+		if !usable(p) {
 			return true
 		}
 		timed = true

@@ -27,6 +27,8 @@ type probe struct {
 	data    []byte // the record; valid only until the callback that receives the probe returns
 }
 
+func (p probe) hasTime() bool { return p.timed }
+
 // NoTime returns ErrNoTime with an explanation that is based on the first record that is a JSON object.
 func (s *Search) NoTime() error {
 	var object []byte
@@ -261,9 +263,9 @@ func (s *Search) Spans() ([]Span, error) {
 	if s.Start == s.End {
 		return nil, nil
 	}
-	err := s.find(math.MaxInt, false, s.search)
+	err := s.find(math.MaxInt, s.search)
 	if err == nil && s.Scan && !s.surveyed {
-		err = s.scan(false)
+		err = s.scan(false, probe.hasTime)
 	}
 	if err == nil && s.untimed && !s.surveyed {
 		err = s.sampleDoubt(s.found)
@@ -274,16 +276,15 @@ func (s *Search) Spans() ([]Span, error) {
 	return s.found, nil
 }
 
-// Offset returns the offset or byte position of the first record at or after s.Since, or s.End. If verify is set, it
-// tests every readable record before the result. s.Until must be zero.
-func (s *Search) Offset(verify bool) (key uint64, err error) {
-	err = s.find(1, verify, func() (err error) {
+// Offset returns the offset or byte position of the first record at or after s.Since, or s.End. s.Until must be zero.
+func (s *Search) Offset() (key uint64, err error) {
+	err = s.find(1, func() (err error) {
 		key, err = s.boundary(s.Since)
 		return err
 	})
-	if err == nil && (s.surveyed || s.Scan || verify) {
+	if err == nil && (s.surveyed || s.Scan) {
 		if !s.surveyed {
-			err = s.scan(true)
+			err = s.scan(true, probe.hasTime)
 		}
 		key = s.End
 		if len(s.found) > 0 {

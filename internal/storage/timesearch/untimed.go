@@ -218,6 +218,8 @@ func Explain(line []byte, field string) string {
 			advice = "the named field does not seem to hold a date"
 		}
 		return fmt.Sprintf("for example, %s has only %s, which is read as %s; %s", example, human.Excerpt(raw), formatTime(t), advice)
+	case Dated: // Only a trim or an erasure doubts such a time.
+		return fmt.Sprintf("for example, %s has the time of a clock that was never set", example)
 	case Text:
 		return "for example, this line is not a JSON object: " + example
 	}

@@ -1,0 +1,89 @@
+package partition
+
+import (
+	"bytes"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/reader"
+)
+
+func TestTrimOffsetNeedsCertainty(t *testing.T) {
+	cutoff := time.Date(2021, 6, 1, 12, 0, 0, 0, time.UTC)
+	lines := map[string]string{
+		"old":      `{"ts":"2020-01-01T00:00:00Z"}`,
+		"new":      `{"ts":"2022-01-01T00:00:00Z"}`,
+		"renamed":  `{"when":"2022-01-01T00:00:00Z"}`,
+		"layout":   `{"ts":"01/02/2022 10:00"}`,
+		"duration": `{"time":12}`,
+		"huge":     `{"time":5000000000}`,
+		"unset":    `{"ts":"1970-01-01T00:00:05Z"}`,
+		"day":      `{"ts":"2021-06-01"}`,
+		"rivals":   `{"ts":"2020-01-01T00:00:00Z","time":"2022-01-01T00:00:00Z"}`,
+		"text":     `"stray"`,
+	}
+	for _, c := range []struct {
+		records string // one for each segment
+		aged    int    // the number of segments whose last append is before the cutoff
+		want    uint64
+		warns   bool
+	}{
+		{"old old new", 0, 2, false},
+		{"old renamed renamed", 0, 1, true},
+		{"old layout new", 0, 1, true},
+		{"old unset", 0, 1, true},
+		{"old day", 0, 1, true},
+		{"old rivals", 0, 1, true},
+		{"duration duration", 0, 0, true},
+		{"text renamed duration huge old new", 0, 5, false},
+		{"old renamed renamed", 2, 2, true},
+		{"renamed renamed", 1, 1, true},
+		{"old text new", 3, 2, false},
+	} {
+		t.Run(fmt.Sprint(c.records, c.aged), func(t *testing.T) {
+			dir, warned := filepath.Join(t.TempDir(), "log"), false
+			p, err := Open(dir, &Options{SegmentRecords: 1, Notify: func(n *reader.Notice) { warned = warned || n.Code == notice.TimeUncertain }})
+			require.NoError(t, err)
+			for name := range strings.FieldsSeq(c.records) {
+				_, err := p.Append([]byte(lines[name]))
+				require.NoError(t, err)
+			}
+			for _, path := range p.Log().Info().Paths[:c.aged] {
+				require.NoError(t, os.Chtimes(path, time.Time{}, cutoff.Add(-time.Hour)))
+			}
+			offset, err := p.Log().TrimOffset(t.Context(), reader.TimeRange{Since: cutoff})
+			require.NoError(t, err)
+			require.Equal(t, c.want, offset)
+			require.Equal(t, c.warns, warned)
+
+			_, err = p.Log().TrimOffset(t.Context(), reader.TimeRange{Since: cutoff, Field: "misspelled"})
+			require.ErrorIs(t, err, reader.ErrNoTime)
+			require.NoError(t, p.Close())
+		})
+	}
+}
+
+func TestAgeWithoutUnitWarns(t *testing.T) {
+	var logged bytes.Buffer
+	defer slog.SetDefault(slog.Default())
+	slog.SetDefault(slog.New(slog.NewTextHandler(&logged, nil)))
+	for age, want := range map[time.Duration]int{28: 3, 28 * 86400: 3, 28 * time.Millisecond: 0, 28 * time.Hour: 0} {
+		logged.Reset()
+		dir, limits := filepath.Join(t.TempDir(), "log"), Retention{MaxAge: age}
+		p, err := Open(dir, &Options{SegmentRecords: 1, Retention: limits})
+		require.NoError(t, err)
+		_, err = p.ApplyTrim(TrimPolicy{Retention: limits})
+		require.NoError(t, err)
+		require.NoError(t, p.Close())
+		require.NoError(t, WriteConfig(dir, nil, Config{MaxAge: age}))
+		require.Equal(t, want, strings.Count(logged.String(), "MaxAge is only"), age)
+	}
+}
