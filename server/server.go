@@ -260,20 +260,21 @@ func (s *Server) shutDown() error {
 	s.requests.Wait()
 	s.background.Wait()
 	var err error
-	for key, con := range s.consumers.byKey { // no other goroutine remains, so this needs no locks
+	for key, con := range s.consumers.byKey { // no other goroutine uses them now, so this needs no locks
 		if key.logIsGone() { // its last commit has no place, which is no failure of the shutdown
 			s.leaveOrWarn(key, con, con.membership)
 		}
 		err = errors.Join(err, con.leave())
 	}
-	for _, l := range s.catalog.logs {
-		err = errors.Join(err, l.close())
-	}
-	s.catalog.closeFences()
+	// The last notifications read the records that they quote, so the logs are closed after them.
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	if alertErr := s.alerts.Close(ctx); alertErr != nil {
 		err = errors.Join(err, fmt.Errorf("alerts: %w", alertErr))
 	}
+	for _, l := range s.catalog.logs {
+		err = errors.Join(err, l.close())
+	}
+	s.catalog.closeFences()
 	return err
 }

@@ -62,6 +62,7 @@ type job struct {
 	notification
 	Receiver string    `json:"receiver"`
 	progress *Delivery // the state of this delivery; guarded by Manager.mu
+	sample   sample    // the record that the summary names; zero after a restart
 }
 
 // deliver sends j with retries. Later jobs of the receiver wait, which keeps them in order.
@@ -70,8 +71,9 @@ func (m *Manager) deliver(ctx context.Context, to receiver, j job) {
 	wait, closing := m.backoff, m.closing
 	m.mu.Unlock()
 	for attempt := 1; ctx.Err() == nil; attempt++ {
+		n := m.quoted(ctx, j) // The record may have been erased since the last attempt.
 		limited, cancel := context.WithTimeout(ctx, attemptTimeout)
-		err := to.send(limited, j.notification)
+		err := to.send(limited, n)
 		if partial, ok := errors.AsType[partialError](err); ok {
 			to = partial.rest
 		}

@@ -34,7 +34,8 @@ type Log struct {
 	Name string
 	inspect.Overview
 	Err error // why the overview is incomplete, or nil
-	// Use opens the named log, and calls use with its path and source.
+	// Use opens the named log, and calls use with its path and source. Deliveries call it too, concurrently and
+	// until the Manager is closed.
 	Use func(name string, use func(path string, s *query.Source) error) error
 }
 
@@ -165,15 +166,15 @@ func (m *Manager) Update(ctx context.Context, now time.Time, logs []Log, outage 
 			case e.State == old.State:
 				e.Since = old.Since
 			case e.State == stateFiring:
-				m.announce(e.Alert, w.Notify, "has "+strings.Join(e.over, " and "))
+				m.announce(e, w.Notify, "has "+strings.Join(e.over, " and "))
 			case known:
-				m.announce(e.Alert, w.Notify, "is within its limits again")
+				m.announce(e, w.Notify, "is within its limits again")
 			}
 			next[id], save = e, save || e.State != old.State
 		}
 		for _, e := range w.sorted() {
 			if _, exists := next[groupID{e.Log, e.Group}]; !exists && e.State == stateFiring {
-				m.announce(Alert{Rule: e.Rule, Log: e.Log, Group: e.Group, Since: now}, w.Notify, "no longer exists")
+				m.announce(entry{Alert: Alert{Rule: e.Rule, Log: e.Log, Group: e.Group, Since: now}}, w.Notify, "no longer exists")
 				save = true
 			}
 		}
@@ -236,7 +237,7 @@ func (m *Manager) Waits(log string) inspect.Waits {
 
 // announce records that a has changed its state, and queues the notifications.
 // what completes a sentence about the log or group. The caller holds m.mu.
-func (m *Manager) announce(a Alert, receivers []string, what string) {
+func (m *Manager) announce(a entry, receivers []string, what string) {
 	state, level := stateResolved, slog.LevelInfo
 	if a.State == stateFiring {
 		state, level = stateFiring, slog.LevelWarn
@@ -247,11 +248,11 @@ func (m *Manager) announce(a Alert, receivers []string, what string) {
 	}
 	n.Summary = strings.ToUpper(n.subject()[:1]) + n.subject()[1:] + " " + what + "."
 	m.logger.Log(context.Background(), level, "alert "+state, "rule", n.Rule, "summary", n.Summary)
-	m.enqueue(n, receivers)
+	m.enqueue(n, a.Progress.sample, receivers)
 }
 
 // enqueue adds an event and its deliveries. The caller holds m.mu until it has saved the state.
-func (m *Manager) enqueue(n notification, receivers []string) {
+func (m *Manager) enqueue(n notification, s sample, receivers []string) {
 	e := Event{
 		Time: n.Time, Rule: n.Rule, Log: n.Log, Group: n.Group, State: n.State, Summary: n.Summary,
 		Deliveries: make([]Delivery, len(receivers)),
@@ -260,7 +261,7 @@ func (m *Manager) enqueue(n notification, receivers []string) {
 	m.events = m.events[max(len(m.events)-maxEvents, 0):]
 	for i, name := range receivers {
 		e.Deliveries[i] = Delivery{Receiver: name, State: statePending}
-		queue, j := m.queues[name], job{n, name, &e.Deliveries[i]}
+		queue, j := m.queues[name], job{n, name, &e.Deliveries[i], s}
 		if queue == nil {
 			m.fail(j, "the receiver was removed")
 			continue

@@ -37,7 +37,7 @@ type progress struct {
 	File    rotation.Position `json:"file,omitzero"`
 	Byte    int64             `json:"position,omitempty"` // the position in File at which reading continues
 	Counts  []bucket          `json:"counts,omitempty"`
-	Example string            `json:"example,omitempty"`
+	sample  sample            // a recent match; zero if there was none since the server started
 }
 
 // These are arrays because the stored state has that form.
@@ -78,9 +78,13 @@ func (w *watch) advance(ctx context.Context, now, deadline time.Time, e *entry, 
 	if live && e.State != "" { // or a window shorter than the interval would miss matches
 		arrived = now
 	}
+	sampled := false
 	count := func(r *query.Record) error {
 		if n := len(p.Counts); n == 0 || arrived.Sub(p.Counts[n-1].began()) > w.window/60+time.Millisecond {
-			p.Counts, p.Example = append(p.Counts, bucket{arrived.UnixMilli(), 0}), excerpt(r.Data)
+			p.Counts = append(p.Counts, bucket{arrived.UnixMilli(), 0})
+		}
+		if !sampled {
+			p.sample, sampled = newSample(l, r), true
 		}
 		p.Counts[len(p.Counts)-1][1]++
 		return nil
@@ -143,7 +147,11 @@ func (w *watch) measureLog(ctx context.Context, now, deadline time.Time, e entry
 		e.over = append(e.over, fmt.Sprintf("had no new record for %s (limit %s)", roundAge(silence), human.Age(w.maxSilence)))
 	}
 	if w.window > 0 && w.above(e.Matches, w.MaxMatches, e.State == stateFiring) {
-		e.over = append(e.over, fmt.Sprintf("%s in the last %s (limit %d), such as %s", human.Count(e.Matches, "matching record"), human.Age(w.window), w.MaxMatches, p.Example))
+		text := fmt.Sprintf("%s in the last %s (limit %d)", human.Count(e.Matches, "matching record"), human.Age(w.window), w.MaxMatches)
+		if p.sample.name != "" {
+			text += suchAs + p.sample.name
+		}
+		e.over = append(e.over, text)
 	}
 	if err != nil || e.hold {
 		e.Error = cmp.Or(err, errors.New("some new records have not been read yet")).Error()

@@ -84,7 +84,11 @@ func (s *site) measure(names ...string) Status {
 		defer source.Close()
 		l := Log{Name: name, Use: func(_ string, use func(string, *query.Source) error) error {
 			s.reads++
-			return use(s.path(name), source)
+			opened, err := query.Open(s.path(name), &query.Options{Framing: query.Lines}) // a delivery outlasts source
+			if err != nil {
+				return err
+			}
+			return errors.Join(use(s.path(name), opened), opened.Close())
 		}}
 		l.Overview, l.Err = inspect.Describe(s.Context(), store.Resolve(nil, s.path(name)), source, nil)
 		logs = append(logs, l)
@@ -116,7 +120,8 @@ func TestMatchesCountByArrival(t *testing.T) {
 
 			s.start(errorRule)
 			s.add(target, bad)
-			require.Equal(t, `Log "`+name+"\" has 3 matching records in the last 1h (limit 2), such as `"+strings.TrimSpace(bad)+"`.", s.measure(name).Events[0].Summary)
+			sample := map[string]string{"a.jsonl": excerpt([]byte(bad)), "app": "record 8", "orders": "record orders-1@8"}[name]
+			require.Equal(t, `Log "`+name+"\" has 3 matching records in the last 1h (limit 2), such as "+sample+".", s.measure(name).Events[0].Summary)
 			s.start(errorRule)
 			s.expect(name, 3)
 			require.Empty(t, s.Status().Events)

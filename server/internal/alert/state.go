@@ -61,7 +61,8 @@ func (m *Manager) restore() {
 	}
 	m.waits = s.Waits
 	for _, j := range s.Pending {
-		m.enqueue(j.notification, []string{j.Receiver})
+		j.Summary = withoutQuote(j.Summary)
+		m.enqueue(j.notification, sample{}, []string{j.Receiver})
 	}
 	for _, old := range s.Rules {
 		w := &watch{}
@@ -78,7 +79,7 @@ func (m *Manager) restore() {
 			if (w.Group == "") == (e.Group == "") && match(w.Log, e.Log) && match(w.Group, e.Group) && w.alerts != nil {
 				w.alerts[groupID{e.Log, e.Group}] = e
 			} else if e.State == stateFiring {
-				m.announce(Alert{Rule: e.Rule, Log: e.Log, Group: e.Group, Since: time.Now()}, old.Notify, "is no longer covered by the rule")
+				m.announce(entry{Alert: Alert{Rule: e.Rule, Log: e.Log, Group: e.Group, Since: time.Now()}}, old.Notify, "is no longer covered by the rule")
 			}
 		}
 	}

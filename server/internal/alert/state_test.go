@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"regexp"
 	"testing"
 	"time"
 
@@ -96,5 +97,15 @@ func TestGoldenState(t *testing.T) {
 	require.Len(t, m.Status().Alerts, 3)
 	saved, err := os.ReadFile(c.stateFile)
 	require.NoError(t, err)
-	require.JSONEq(t, string(golden), string(saved))
+	withoutText := regexp.MustCompile(`,\s*"example": .*`).ReplaceAll(golden, nil)
+	require.JSONEq(t, string(withoutText), string(saved))
+}
+
+func TestStoredQuoteIsDropped(t *testing.T) {
+	s := newSite(t)
+	const summary = "Log has 1 matching record in the last 5m (limit 0)"
+	old := `{"format":1,"pending":[{"receiver":"a","summary":"` + summary + ", such as `hunter2`." + `"}]}`
+	require.NoError(t, os.WriteFile(s.file+".state", []byte(old), 0o600))
+	s.start(errorRule)
+	require.Equal(t, summary+".", s.Status().Events[0].Summary)
 }
