@@ -41,6 +41,30 @@ func TestLateLocalTimeIsReported(t *testing.T) {
 	require.Equal(t, 1, strings.Count(f.get("inbox/records"), `"local_time"`))
 }
 
+func TestKeptLocalTimeIsInTheResponse(t *testing.T) {
+	f := start(t)
+	const line, document = `"{\"time\":\"2026-01-02 07:07:00\"}"`, `{"time":"2026-01-02 07:07:00","timereported":"2026-01-02T12:00:00Z"}`
+	for _, c := range []struct {
+		route, body string
+		status      int
+		reply       string
+	}{
+		{"/loki/api/v1/push", `{"streams":[{"values":[["1767355200000000000",` + line + `]]}]}`, http.StatusNoContent, `^$`},
+		{"/_bulk", `{"index":{}}` + "\n" + document, http.StatusOK, `"errors":false`},
+		{"/app/_doc", document, http.StatusCreated, `"created"`},
+		{"/v1/logs", `{"resourceLogs":[{"scopeLogs":[{"logRecords":[{"observedTimeUnixNano":"1767355200000000000","body":{"stringValue":` + line + `}}]}]}]}`,
+			http.StatusOK, `without a zone.*"rejectedLogRecords":"0"`},
+	} {
+		resp := f.send("POST "+c.route, strings.NewReader(c.body), "Content-Type", "application/json")
+		reply, err := io.ReadAll(resp.Body)
+		require.NoError(t, err)
+		require.NoError(t, resp.Body.Close())
+		require.Equal(t, c.status, resp.StatusCode)
+		require.Contains(t, resp.Header.Get("Jlq-Warning"), "without a zone", c.route)
+		require.Regexp(t, c.reply, string(reply))
+	}
+}
+
 func TestLokiPush(t *testing.T) {
 	f := start(t, func(o *Options) { o.MaxBodyBytes = 1000 })
 	f.pushJSON(http.StatusNoContent, "", gzipped(t, lokiBody), "Content-Encoding", "gzip")

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 
 	"example.com/jlq/internal/service/ingest"
@@ -68,9 +69,6 @@ func (c *call) ship() error {
 	case err != nil:
 		return failure(http.StatusBadRequest, "%v", err)
 	}
-	if events.LocalTimes {
-		c.server.refusals.warn(c, http.StatusOK, "records have a time without a zone, which differs from the shipper's and is read as UTC; make the logger write a zone, or query with the time field FIELD@ZONE")
-	}
 	if err := c.store(events, batch, true, new(ingest.Result)); err != nil {
 		// The operator can end a lock, a full disk or a missing key. Shippers drop a batch
 		// after most other statuses, and those of OTLP even after 500.
@@ -79,6 +77,11 @@ func (c *call) ship() error {
 			return e
 		}
 		return failure(http.StatusServiceUnavailable, "%s", e.Message)
+	}
+	if events.LocalTimes {
+		c.server.refusals.warn(c, http.StatusOK, protocol.LocalTimesWarning)
+		// Loki's 204 has no body, and some clients of Elasticsearch expect its exact keys.
+		c.Header().Set("Jlq-Warning", strconv.QuoteToASCII(protocol.LocalTimesWarning))
 	}
 	return c.exchange.Reply(c, events)
 }

@@ -1,9 +1,6 @@
 package jsonl
 
-import (
-	"slices"
-	"time"
-)
+import "time"
 
 // Origin is the name and time of a record's source. They come from outside the record: from text before it on its line,
 // from a wrapper such as Docker's, or from its file.
@@ -79,26 +76,4 @@ func loggedTime(object []byte) (t time.Time, raw []byte, certain bool) {
 	}
 	t, raw = refineTime(object, &d.known)
 	return t, raw, certain
-}
-
-// LocalTime returns the raw value of the [LoggedTime] of object if that has no zone and, read as UTC, disagrees with
-// shipped, the time that a log shipper gives to the same event. The value shares memory with object.
-//
-// zoned reports that the offset of a zone explains the difference, so that shipped is the true time. Otherwise the
-// shipper has read the event late, and neither time can be trusted.
-func LocalTime(object []byte, shipped time.Time) (raw []byte, zoned bool) {
-	t, raw, certain := loggedTime(object)
-	ahead := t.Sub(shipped)
-	if !certain || ahead.Abs() < timeTolerance || len(raw) <= len(`"2006-01-02"`) || new(timeDetector).hasZone(raw) {
-		return nil, false
-	}
-	offset := ahead.Round(15 * time.Minute)
-	return raw, (ahead-offset).Abs() < timeTolerance && isZoneOffset(offset.Hours())
-}
-
-// isZoneOffset reports whether some time zone is that many hours ahead of UTC. Accepting every quarter of an hour would
-// mistake more of a shipper's backlog for local times.
-func isZoneOffset(hours float64) bool {
-	fractional := []float64{-9.5, -3.5, -2.5, 3.5, 4.5, 5.5, 5.75, 6.5, 8.75, 9.5, 10.5, 12.75, 13.75}
-	return hours >= -11 && hours <= 14 && (hours == float64(int(hours)) || slices.Contains(fractional, hours))
 }

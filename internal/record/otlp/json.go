@@ -30,6 +30,7 @@ func (r *Reader) ReadJSON(in []byte) bool {
 	c := converter{Reader: r, Cursor: wire.Cursor{Text: in}, out: make([]byte, 0, len(in)/2)}
 	c.message(request)
 	r.Batch = c.out
+	r.zones, r.surveyed = jsonl.Zones{}, false
 	return r.Err == nil
 }
 

@@ -2,7 +2,6 @@ package otlp
 
 import (
 	"bytes"
-	"cmp"
 	"strconv"
 	"time"
 
@@ -17,11 +16,12 @@ func (r *Reader) setResource(message, url []byte) {
 		r.shared = append(separate(r.shared[:len(r.shared)-1]), `"resource":`...)
 		r.shared = append(append(r.shared, rest...), '}')
 	}
-	r.resource, r.service = r.resource[:0], ""
+	r.resource, r.service, r.sender = r.resource[:0], "", 0
 	jsonl.Members(r.shared, func(key, value []byte) {
 		if r.Fits(len(r.shared) + 24*len(r.resource)) { // two slices cost as much as 24 bytes of a line
 			r.resource = append(r.resource, [2][]byte{key, value})
 		}
+		r.sender = r.sender.With(key, value)
 		isName := string(key) == "service.name" || string(key) == "k8s.pod.name" && r.service == ""
 		if isName && value[0] == '"' && len(value) > len(`""`) {
 			r.service = string(jsonl.AppendUnescaped(nil, wire.Unquote(value)))
@@ -38,25 +38,8 @@ func (r *Reader) flatten(record []byte) jsonl.Origin {
 	f := r.fields(record, logRecord)
 	r.body = r.appendValue(r.body[:0], anyValue, f[bodyField])
 	structured := r.structured()
-	at, observed := unixNano(f[timeField]), unixNano(f[observedField])
-	origin := jsonl.Origin{Name: r.service, Time: cmp.Or(at, observed, r.Received)}
-	untimed := func(object []byte) bool {
-		if !observed.IsZero() {
-			if _, logged := jsonl.LoggedTime(object); !logged {
-				return true
-			}
-			// A local time would be read as UTC, so it yields to an observed time that is the same instant.
-			local, zoned := jsonl.LocalTime(object, observed)
-			r.LocalTimes = r.LocalTimes || local != nil && !zoned
-			return zoned
-		}
-		t, ok := jsonl.Time(object, "")
-		return origin.Replaces(object, "", t, ok)
-	}
-	// A logger's time in the body or in an attribute is closer to the event than that of its collection.
-	if at.IsZero() && untimed(structured) && untimed(r.appendList(r.line[:0], logRecord, record, attributesField)) {
-		at, observed = origin.Time, time.Time{}
-	}
+	times := r.chooseTime(record, structured, f[timeField], f[observedField])
+	at, observed := times.at, times.observed
 	level := f[levelField]
 	if n := number(integer, f[severityField]); level == nil && n > 0 && n <= uint64(4*len(severities)) {
 		level = []byte(severities[(n-1)/4])
@@ -65,13 +48,10 @@ func (r *Reader) flatten(record []byte) jsonl.Origin {
 	r.keys = keySet{list: append(r.keys.list[:0], '\n'), copies: 2}
 	if !at.IsZero() {
 		r.line = appendTime(r.ownKey("time", "ts"), at)
-		// Detection prefers the timestamp of a few loggers even to time. That is wrong if it lacks a zone.
-		if bytes.Contains(structured, []byte(`timestamp"`)) {
-			if _, zoned := jsonl.LocalTime(structured, at); zoned {
-				r.keys.claim([]byte("timestamp"))
-				r.keys.claim([]byte("@timestamp"))
-			}
-		}
+	}
+	if times.hideTimestamp {
+		r.keys.claim([]byte("timestamp"))
+		r.keys.claim([]byte("@timestamp"))
 	}
 	if level != nil {
 		r.line = r.appendString(r.ownKey("level", "@l", "levelname", "level_name", "LevelDisplayName", "levelno"), level)
@@ -106,7 +86,11 @@ func (r *Reader) flatten(record []byte) jsonl.Origin {
 		r.line = append(r.key("resource.", member[0]), member[1]...)
 	}
 	r.line = append(r.line, '}')
-	return origin
+	if times.doubted && !r.LocalTimes {
+		detected, _ := jsonl.Time(r.line, "")
+		r.LocalTimes = !detected.Equal(times.origin.Time)
+	}
+	return times.origin
 }
 
 // structured returns the compact object that the body is or holds as a string, or nil.

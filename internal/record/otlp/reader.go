@@ -16,7 +16,7 @@ type Reader struct {
 	Batch       []byte    // the unread part of an ExportLogsServiceRequest in protobuf
 	Received    time.Time // the time of a record that has none; may be zero
 	Foreign     bool      // set if the batch has an unknown field that could hold records
-	LocalTimes  bool      // set if a line keeps a time without a zone that disagrees with its observed time
+	LocalTimes  bool      // set if a line keeps a time without a zone that disagrees with the shipper's
 	wire.Budget           // limits memory; its Err also reports a malformed batch
 
 	scopes, records       []byte      // the unread parts of the current ResourceLogs and ScopeLogs
@@ -26,18 +26,30 @@ type Reader struct {
 	line, body, unescaped []byte
 	keys                  keySet // the keys already written to line
 	depth                 int    // the nesting depth of the value that is being written
+
+	sender   jsonl.Sender // identifies the current resource
+	zones    jsonl.Zones  // the offsets of the local times in the batch
+	surveyed bool         // zones also covers the unread records
 }
 
 // Next returns the line of the next record without a newline, or nil at the end and after an
 // error. The line is valid until the next call.
 func (r *Reader) Next() ([]byte, jsonl.Origin) {
+	if record, ok := r.nextRecord(); ok {
+		if origin := r.flatten(record); r.Err == nil {
+			return r.line, origin
+		}
+	}
+	return nil, jsonl.Origin{}
+}
+
+// nextRecord returns the next LogRecord, and makes its scope and resource the current ones.
+func (r *Reader) nextRecord() (record []byte, ok bool) {
 	for r.Err == nil && len(r.records)+len(r.scopes)+len(r.Batch) > 0 {
 		switch {
 		case len(r.records) > 0:
 			if n, record := r.next(&r.records, scopeLogs); n == childrenField {
-				if origin := r.flatten(record); r.Err == nil {
-					return r.line, origin
-				}
+				return record, true
 			}
 		case len(r.scopes) > 0:
 			if n, logs := r.next(&r.scopes, resourceLogs); n == childrenField {
@@ -51,7 +63,7 @@ func (r *Reader) Next() ([]byte, jsonl.Origin) {
 			r.setResource(f[headerField], f[urlField])
 		}
 	}
-	return nil, jsonl.Origin{}
+	return nil, false
 }
 
 // next removes the first known field from a message of kind k. The number is 0 if there is none.

@@ -63,6 +63,11 @@ func nextDocument(action string, body []byte) (document, rest []byte) {
 }
 
 func (b *bulk) Decode(body []byte, out *Events) error {
+	return b.decodeAgreed(out, func() error { return b.decodeActions(body, out) })
+}
+
+func (b *bulk) decodeActions(body []byte, out *Events) error {
+	b.actions = b.actions[:0]
 	body, err := repairUTF8(bytes.TrimFunc(body, isSeparator), out)
 	for len(body) > 0 && err == nil {
 		_, action, metadata, rest := nextLine(body)
@@ -90,13 +95,17 @@ func (b *bulk) add(action string, metadata, document []byte, out *Events) error 
 	if err := b.begin(document); err != nil {
 		return out.Refuse("invalid document: " + err.Error())
 	}
+	b.extra = readLabels(b.extra[:0], metadata, "action")
+	if len(b.index.value) > len(`""`) && findPair(b.extra, b.index.key) == nil {
+		b.extra = append(b.extra, b.index)
+	}
 	// timereported and priority are of rsyslog's template, and most other shippers add @timestamp. The arrival is no
 	// better than a guess.
 	arrival := jsonl.Origin{Time: out.Received}
 	reported, _ := jsonl.ValueTime(findPair(b.fields, []byte("timereported")))
 	stamp, _ := jsonl.ValueTime(findPair(b.fields, []byte("@timestamp")))
 	if shipped := cmp.Or(reported, stamp); jsonl.Plausible(shipped) {
-		if err := b.replaceLocalTime(shipped, out); err != nil {
+		if err := b.replaceLocalTime(shipped, b.sender, out); err != nil {
 			return err
 		}
 	}
@@ -106,12 +115,19 @@ func (b *bulk) add(action string, metadata, document []byte, out *Events) error 
 		b.putTime(out.Received)
 	}
 	b.putLevel(findPair(b.fields, []byte("priority")))
-	b.extra = readLabels(b.extra[:0], metadata, "action")
-	if len(b.index.value) > len(`""`) && findPair(b.extra, b.index.key) == nil {
-		b.extra = append(b.extra, b.index)
-	}
 	b.putAll("action.", b.extra)
 	return out.Add(append(b.record, '}'))
+}
+
+// sender identifies the source of the current document by its index, and by the host and file that rsyslog or Filebeat
+// adds. Plain keys such as host and file are not used, because an application may give them a new value in each line.
+func (b *bulk) sender() jsonl.Sender {
+	s := jsonl.Sender(0).With(b.index.key, findPair(b.extra, b.index.key))
+	for _, path := range [...][]string{{"fromhost"}, {"host", "name"}, {"log", "file", "path"}} {
+		value, _ := jsonl.Field(findPair(b.fields, []byte(path[0])), path[1:]...)
+		s = s.With([]byte(path[0]), value)
+	}
+	return s
 }
 
 // Reply has an item for each action. Fluent Bit searches a long response for `"errors":false,"items":[`.

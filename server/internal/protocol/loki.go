@@ -28,7 +28,7 @@ func (l *loki) Decode(body []byte, out *Events) error {
 	if strings.HasPrefix(strings.ToLower(l.req.Header.Get("Content-Type")), "application/json") {
 		decode = l.decodeJSON
 	}
-	err := decode(body, out)
+	err := l.decodeAgreed(out, func() error { return decode(body, out) })
 	if err == nil && out.Count == 0 {
 		return fmt.Errorf("the body has no entries; %w", errLokiShape)
 	}
@@ -51,7 +51,7 @@ func (l *loki) add(sent time.Time, stamp, line, metadata []byte, out *Events) er
 	l.metadata = readLabels(l.metadata[:0], metadata, "metadata")
 	isText := l.begin(object) != nil
 	if stamped {
-		if err := l.replaceLocalTime(sent, out); err != nil {
+		if err := l.replaceLocalTime(sent, l.sender, out); err != nil {
 			return err
 		}
 	}
@@ -76,6 +76,17 @@ func (l *loki) add(sent time.Time, stamp, line, metadata []byte, out *Events) er
 		return l.budget.Err
 	}
 	return out.Add(append(l.record, '}'))
+}
+
+// sender identifies the source of the current stream by its labels. It omits a level, which divides one file among
+// several streams.
+func (l *loki) sender() (s jsonl.Sender) {
+	for _, label := range l.labels {
+		if level, _ := jsonl.KeyRole(label.key); !level && string(label.key) != "detected_level" {
+			s = s.With(label.key, label.value)
+		}
+	}
+	return s
 }
 
 // Reply succeeds if anything was stored. After Loki's 400, winston-loki would repeat the batch for ever.

@@ -62,6 +62,9 @@ type merger struct {
 	level   jsonl.Level     // the level of record, or 0 if it is not known yet
 	scanned jsonl.Structure // the positions of the members of own
 	budget  wire.Budget
+
+	zones        jsonl.Zones // the offsets of the local times in the request
+	contradicted bool        // a time was replaced, but a later entry of its sender has another offset
 }
 
 // begin starts a record with the fields of a JSON object. After an error, the record is empty.
@@ -134,28 +137,6 @@ func (m *merger) putLevel(value []byte) {
 		m.level = jsonl.NamedLevel(value)
 		m.putFree(value, "level", "severity", "log_level")
 	}
-}
-
-// replaceLocalTime gives the record the time shipped, if its logger wrote the same instant as a local time without a
-// zone. Every query would read that as UTC. It must be called before any field is added.
-//
-// The value is replaced, and kept as local_time. An added field would not do, because a logger's own field is preferred.
-func (m *merger) replaceLocalTime(shipped time.Time, out *Events) error {
-	local, zoned := jsonl.LocalTime(m.own, shipped)
-	if !zoned {
-		out.LocalTimes = out.LocalTimes || local != nil
-		return nil
-	}
-	start := 0 // of local in m.own, where an earlier field may have an equal value
-	for &m.own[start] != &local[0] {
-		start++
-	}
-	if err := m.begin(slices.Concat(m.own[:start], m.quoteTime(shipped), m.own[start+len(local):])); err != nil {
-		return err
-	}
-	err := m.replaceLocalTime(shipped, out) // Another local time may now be the one that is detected.
-	m.putFree(local, "local_time")
-	return err
 }
 
 // putTime gives the record the time t, unless its logger wrote one. It returns the record's time.

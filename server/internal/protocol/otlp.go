@@ -48,13 +48,21 @@ func (x otlpExchange) Decode(body []byte, out *Events) error {
 	return r.Err
 }
 
-// Reply writes an ExportLogsServiceResponse.
+// Reply writes an ExportLogsServiceResponse. In OTLP, a warning is a partial success that rejects no record.
 func (x otlpExchange) Reply(w http.ResponseWriter, events *Events) error {
-	if len(events.Refused) == 0 {
+	var messages []string
+	count := len(events.Refused)
+	if count > 0 {
+		first := events.Refused[0]
+		messages = append(messages, fmt.Sprintf("log record %d: %s", first.Number+1, first.Reason))
+	}
+	if events.LocalTimes {
+		messages = append(messages, LocalTimesWarning)
+	}
+	if len(messages) == 0 {
 		return x.respond(w, http.StatusOK, nil, struct{}{})
 	}
-	count, first := len(events.Refused), events.Refused[0]
-	message := fmt.Sprintf("log record %d: %s", first.Number+1, first.Reason)
+	message := strings.Join(messages, "; ")
 	partial := protowire.AppendVarint(protowire.AppendTag(nil, rejectedLogRecords, protowire.VarintType), uint64(count))
 	partial = appendText(partial, errorMessage, message)
 	return x.respond(w, http.StatusOK, protowire.AppendBytes(protowire.AppendTag(nil, partialSuccess, protowire.BytesType), partial),
