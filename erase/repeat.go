@@ -3,6 +3,7 @@ package erase
 import (
 	"context"
 	"math"
+	"slices"
 
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/erasure"
@@ -19,8 +20,8 @@ func (*privateOptions) Bind(o *Options) *privateOptions { return (*privateOption
 
 // Repeat carries out the erasures of another log in its copy, the partition at loc, whose first offset is start. They
 // keep their times and reasons. The steps are those of [part.apply], so Repeat also finishes an interrupted call. It
-// returns the places that it cannot reach.
-func (o *privateOptions) Repeat(ctx context.Context, loc store.Location, start uint64, list *erasure.List) (_ []Unreached, err error) {
+// returns the places that may still hold records of list, or of earlier, the erasures that the copy has finished before.
+func (o *privateOptions) Repeat(ctx context.Context, loc store.Location, start uint64, list, earlier *erasure.List) (_ []Unreached, err error) {
 	j := &job{Options: Options(*o)}
 	j.Execute, j.fs = true, loc.FS()
 	j.paths, err = offsets.Locate(loc)
@@ -42,6 +43,22 @@ func (o *privateOptions) Repeat(ctx context.Context, loc store.Location, start u
 	for _, e := range list.Entries() {
 		j.time, j.Reason = e.Time, e.Reason // dead letters are listed under the latest erasure
 	}
-	err = p.eraseLetters(ctx)
+	if err := p.eraseLetters(ctx); err != nil {
+		return nil, err
+	}
+
+	// A record that arrived erased can be in a quarantine file too, if a crash tore an earlier attempt to copy it. Its
+	// content is not there to confirm that, so a dry run only names such files.
+	j.Execute = false
+	p.Scrubbed, p.Removed = nil, nil
+	retained = earlier.Within(start, math.MaxUint64)
+	p.entry.Records = retained.Changed()
+	if err := p.scrubFiles(ctx); err != nil {
+		return nil, err
+	}
+	for _, path := range slices.Concat(p.Scrubbed, p.Removed) {
+		j.miss(KindQuarantine, path)
+	}
+	err = j.findCopies(false)
 	return j.unreached, err
 }

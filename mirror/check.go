@@ -25,8 +25,8 @@ import (
 // running. If the destination is behind, Check gives a running mirror three seconds to catch up. opts may be nil, and
 // must not set Follow or Erasures.
 //
-// Records that only one of the logs has erased count as identical. If the destination still holds any, the Logger
-// receives a warning, as in [Copy].
+// A destination that still holds what the source has erased is [Behind], even where records cannot be erased. Records
+// that only the destination has erased count as identical.
 //
 // Differences and damage are in the report. An error means that the check is incomplete,
 // for example because a log does not exist or cannot be read. The report then has no verdict.
@@ -397,7 +397,7 @@ func (c *checker) records(ctx context.Context, l *link, dest *openLog, start, en
 			c.addRange(Different, l.to.String(), offset, offset+1, differ)
 		}
 	}
-	if err := c.noteErasures(l, dest, first, next); err != nil {
+	if err := c.noteErasures(ctx, l, first, next); err != nil {
 		return err
 	}
 	return alone(next, math.MaxUint64)

@@ -58,6 +58,7 @@ func TestCluster(t *testing.T) {
 		add(t, topic.PartitionPath(to, 0), opts, 1, 0)
 	})
 
+	t.Run("unapplied erasures", func(t *testing.T) { testRemembered(t, c.Path("unapplied"), partition.Options{}) })
 	t.Run("erasures", func(t *testing.T) { testErasedBeforeCopy(t, c.Path("erased")) })
 
 	t.Run("keys", func(t *testing.T) {

@@ -98,6 +98,9 @@ func (l *link) compare(ctx context.Context, recovered bool) error {
 		if !again || before.log != l.identity.Log || before.next != l.next {
 			doubt, err = l.judgeID(common, !again && l.copiedBefore(l.earlierHold))
 		}
+		if err == nil {
+			err = l.refuseDoubtfulErasures(ctx, doubt)
+		}
 		if err != nil || !recovered {
 			return err
 		}
@@ -108,7 +111,8 @@ func (l *link) compare(ctx context.Context, recovered bool) error {
 }
 
 // commonRecords compares the last records that dest and the source both hold, and returns a short
-// hash of each. start and end are the bounds of the source.
+// hash of each. The hash is "" for a record that matches only by its length, because it is erased. start and end are
+// the bounds of the source.
 func (l *link) commonRecords(ctx context.Context, dest *openLog, start, end uint64) ([]string, error) {
 	first := max(start, l.start, l.next-min(l.next, overlap))
 	until := max(first, min(end, l.next))
@@ -142,6 +146,11 @@ func (l *link) commonRecords(ctx context.Context, dest *openLog, start, end uint
 			i++
 		}
 		if i == len(got) {
+			for k := range got {
+				if erased.Erased(first + uint64(k)) {
+					got[k] = ""
+				}
+			}
 			return got, l.damagedCopy(err)
 		}
 		offset, tried := first+uint64(i), erased

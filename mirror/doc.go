@@ -42,6 +42,11 @@
 // Comparisons ignore the bytes that either log lists as erased. Records on a cluster or in object storage never change,
 // so the list there has only those that arrived erased.
 //
+// Any destination remembers its unapplied erasures in partition.json.unapplied. That is a separate file, because readers
+// and repairs apply what the ordinary list has. Copy cannot tell a restore from a mirror of a mirror, so it treats both
+// alike: the erasures that the source remembers are applied with Options.Erasures, and otherwise reported and remembered
+// in turn. A destination forgets an erasure once the source has the record again and does not remember the erasure.
+//
 // # Identity
 //
 // A copy has the ID of its source, so a position in one is valid in the other. A destination
@@ -131,6 +136,8 @@
 //	replace the frontier         a stale frontier; the next update hashes the whole stream once
 //	apply an erasure             the old records, and their signed erasure in an audit log; package
 //	                             erase has the steps, which the next call with Options.Erasures repeats
+//	remember the other erasures  the old list, which is replaced atomically; it may lack new erasures,
+//	                             and those that were applied meanwhile are ignored
 //	list the new digests         records that no group has consumed yet
 //	copy the dead letters        the old and the new versions, both replaceable
 //	replace redrive.json         dead letters that are pending, though the source may have settled them

@@ -9,6 +9,7 @@ import (
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/segment"
@@ -61,7 +62,7 @@ type backend interface {
 	storeHashes(c *merkle.Checkpoint, level int, first int64, parts hashParts) error
 	// storeCheckpoint stores c, after the records that it covers. tree is the Merkle tree of those records.
 	storeCheckpoint(ctx context.Context, l *link, c *merkle.Checkpoint, history []byte, tree *merkle.Frontier) error
-	// storeFile durably replaces a small file of a log on a cluster or in object storage.
+	// storeFile durably replaces a small file of the open log.
 	storeFile(ctx context.Context, name string, data []byte) error
 	close() error
 
@@ -132,15 +133,24 @@ type openLog struct {
 	at        endpoint
 	plain     bool // the log is a plain file
 	segmented bool // the log is a local partition directory
+
+	remembered     *erasure.List // the unapplied erasures that were read last
+	rememberedFile store.Info    // describes their file at that time
 }
 
 // read opens the log at e for reading. With wholeLines, a last line without a newline is not a
 // record.
 func (j *job) read(e endpoint, wholeLines bool) (*openLog, error) {
-	log, err := reader.Open(e.Path(), &reader.Options{FS: j.fs, MaxRecordBytes: math.MaxInt32, WholeLines: wholeLines, Logger: j.Logger})
+	return j.readWith(e, reader.Options{WholeLines: wholeLines})
+}
+
+// readWith opens the log at e for reading, with opts and the options that every read of a mirror needs.
+func (j *job) readWith(e endpoint, opts reader.Options) (*openLog, error) {
+	opts.FS, opts.MaxRecordBytes, opts.Logger = j.fs, math.MaxInt32, j.Logger
+	log, err := reader.Open(e.Path(), &opts)
 	if err != nil {
 		return nil, err
 	}
 	plain := private.Of(log).Local().Plain
-	return &openLog{log, e, plain, !plain && e.Can(store.Segments)}, nil
+	return &openLog{Log: log, at: e, plain: plain, segmented: !plain && e.Can(store.Segments)}, nil
 }

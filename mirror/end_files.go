@@ -231,9 +231,8 @@ func (f *files) storeCheckpoint(ctx context.Context, _ *link, c *merkle.Checkpoi
 	return err
 }
 
-// storeFile is never needed, because the writer of a partition keeps those files.
-func (f *files) storeFile(context.Context, string, []byte) error {
-	return f.Error("write", errors.ErrUnsupported)
+func (f *files) storeFile(_ context.Context, name string, data []byte) error {
+	return vfs.ReplaceFile(vfs.Like(f.FS(), f.Join(filename.Partition).Path()), f.Join(name).Path(), data, 0)
 }
 
 func (f *files) close() (err error) {

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"math"
 	"strings"
+	"time"
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/human"
@@ -25,7 +26,7 @@ func (l *link) bothErasures(dest *openLog) (*erasure.List, error) {
 		return nil, err
 	}
 	b, err := private.Of(dest.Log).Erasures()
-	return erasure.NewList(append(a.Entries(), b.Entries()...)...), err
+	return union(a, b), err
 }
 
 // erasedIn returns the lines of the records [first, next) as they are once list is applied.
@@ -67,7 +68,7 @@ func (l *link) listErased(ctx context.Context, b *batch) error {
 	if !bytes.Equal(erasedIn(l.erasedAhead, b.first, b.next(), b.lines), b.lines) {
 		return diverged(l.from, l.to, "it lists an erasure at %s, past its end, but the source has not erased that; "+
 			"erase it in the source, or run 'jlq repair %s' to forget the erasure",
-			offsetsText([]erasure.Entry{l.erasedAhead.Within(b.first, b.next())}), human.ShellPath(l.to.String()))
+			offsetsText(l.erasedAhead.Clip(b.first, b.next())), human.ShellPath(l.to.String()))
 	}
 	if b.lines[0] != erasure.Blank && !bytes.Contains(b.lines, []byte{'\n', erasure.Blank}) && bytes.IndexByte(b.lines, erasure.Asterisk) < 0 {
 		return nil
@@ -100,66 +101,54 @@ func (l *link) listErased(ctx context.Context, b *batch) error {
 	return err
 }
 
-// unapplied returns the parts of the source's erasures, list, that the destination lacks at its offsets from on.
-func (l *link) unapplied(list *erasure.List, from uint64) (entries []erasure.Entry, err error) {
-	if !list.Changes(from, l.next) {
-		return nil, nil
-	}
-	own, err := erasure.Load(l.to.Location)
-	if err != nil {
-		return nil, err
-	}
-	finished := own.WithoutPending()
-	for _, e := range list.Entries() {
-		// A follower gets to an erasure that is in progress when it ends.
-		if e = finished.Unlisted(e.Within(from, l.next)); !e.Empty() && !(e.Pending && l.Follow) {
-			entries = append(entries, e)
+// noteErasures reports the erasures that only one of the logs has. Both hold the records [first, next). A running mirror
+// has until c.deadline to apply or remember them.
+func (c *checker) noteErasures(ctx context.Context, l *link, first, next uint64) error {
+	for {
+		b, dest, err := l.readBacklog(ctx, l.start)
+		if err != nil {
+			return err
 		}
+		unknown := without(b.inherited, dest.remembered)
+		curable := unknown != nil || b.direct != nil && l.to.Can(store.Segments)
+		if curable && time.Now().Before(c.deadline) && sleep(ctx, retry) == nil {
+			continue
+		}
+		source, err := l.source.erasures()
+		if err != nil {
+			return err
+		}
+		add := func(v Verdict, list *erasure.List, reason string) {
+			all := list.Within(0, math.MaxUint64)
+			for _, r := range all.Changed() {
+				c.addRange(v, l.to.String(), r.From, r.To, reason)
+			}
+		}
+		add(Identical, without(dest.listed.Clip(first, next), source.listed), "erased only in the copy")
+		add(Behind, b.direct, "erased only in the source")
+		add(Behind, unknown, "only the source remembers an erasure")
+		l.warnOfBacklog(l.to.Location, b)
+		return nil
 	}
-	return entries, nil
 }
 
-// updateErasures deals with the records that the source has erased after they were copied. It applies those erasures if
-// Options.Erasures is set, and otherwise warns of them. before is the destination's next offset at the previous call.
-func (l *link) updateErasures(ctx context.Context, before uint64) error {
-	list, err := private.Of(l.source.Log).Erasures()
-	if err != nil || list == l.erased && !list.Changes(before, l.next) {
-		return err
+// warnOfBacklog names the erased records that the partition dest holds.
+func (j *job) warnOfBacklog(dest store.Location, b backlog) {
+	remedy := j.erasureRemedy(dest)
+	if b.direct != nil {
+		j.warnOfKept(dest, "the copy still holds what the source has erased at %s; %s", offsetsText(b.direct), remedy)
 	}
-	l.erased = list
-	if l.Erasures && list != nil {
-		return l.applyErasures(ctx, list)
+	if b.inherited != nil {
+		if !dest.Can(store.Segments) {
+			remedy = "nothing can be erased there, so mirror to a directory with --erasures, and from that to a new destination"
+		}
+		j.warnOfKept(dest, "the copy holds what was erased at %s, because the source has not applied that erasure; %s", offsetsText(b.inherited), remedy)
 	}
-	entries, err := l.unapplied(list, l.start)
-	l.warnOfErasures(l.to.Location, entries)
-	return err
 }
 
-// noteErasures reports the erasures that only one of the logs has. Both hold the records [first, next).
-func (c *checker) noteErasures(l *link, dest *openLog, first, next uint64) error {
-	list, err := private.Of(l.source.Log).Erasures()
-	if err != nil {
-		return err
-	}
-	own, err := private.Of(dest.Log).Erasures()
-	if err != nil {
-		return err
-	}
-	extra := list.Unlisted(own.Within(first, next))
-	for _, r := range extra.Changed() {
-		c.addRange(Identical, l.to.String(), r.From, r.To, "erased only in the copy")
-	}
-	entries, err := l.unapplied(list, l.start)
-	l.warnOfErasures(l.to.Location, entries)
-	return err
-}
-
-// warnOfErasures names the records that the partition dest holds although the source has erased them.
-func (j *job) warnOfErasures(dest store.Location, entries []erasure.Entry) {
-	if len(entries) == 0 {
-		return
-	}
-	n := notice.Newf(notice.ErasedKept, dest.String(), "the copy still holds what the source has erased at %s; %s", offsetsText(entries), j.erasureRemedy(dest))
+// warnOfKept warns once that the partition at loc holds erased records.
+func (j *job) warnOfKept(loc store.Location, format string, args ...any) {
+	n := notice.Newf(notice.ErasedKept, loc.String(), format, args...)
 	if _, repeated := j.warned.LoadOrStore(n.Error(), true); !repeated {
 		notice.Log(j.Logger, n)
 	}
@@ -167,13 +156,12 @@ func (j *job) warnOfErasures(dest store.Location, entries []erasure.Entry) {
 
 // signedAsErased returns an error if the source erased the record at offset before it became an audit log, and the
 // destination still holds that record. No checkpoint of the source can then match the destination.
-func (l *link) signedAsErased(offset uint64) error {
-	list, err := private.Of(l.source.Log).Erasures()
-	if err != nil || l.signed != nil {
-		return err
+func (l *link) signedAsErased(ctx context.Context, offset uint64) error {
+	if l.signed != nil {
+		return nil
 	}
-	entries, err := l.unapplied(list, l.start)
-	if err != nil || !erasure.NewList(entries...).Changes(offset, offset+1) {
+	b, _, err := l.readBacklog(ctx, l.start)
+	if err != nil || !b.direct.Changes(offset, offset+1) {
 		return err
 	}
 	return diverged(l.from, l.to, "it still holds what the source erased at offset %d before 'jlq audit init' signed the result; %s", offset, l.erasureRemedy(l.to.Location))
@@ -194,10 +182,10 @@ func (j *job) erasureRemedy(dest store.Location) string {
 	return fmt.Sprintf("to erase that too, %s: jlq mirror %s %s %s", action, flags, human.ShellPath(log.from.String()), human.ShellPath(log.to.String()))
 }
 
-// offsetsText names the records that entries change, as in "offsets 3, 7 to 9".
-func offsetsText(entries []erasure.Entry) string {
+// offsetsText names the records that list changes, as in "offsets 3, 7 to 9".
+func offsetsText(list *erasure.List) string {
 	const most = 10
-	all := erasure.NewList(entries...).Within(0, math.MaxUint64)
+	all := list.Within(0, math.MaxUint64)
 	ranges := all.Changed()
 	var parts []string
 	for _, r := range ranges[:min(len(ranges), most)] {

@@ -2,7 +2,10 @@ package mirror
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
+	"math"
 
 	"example.com/jlq/erase"
 	"example.com/jlq/internal/base/filename"
@@ -10,21 +13,32 @@ import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/reader"
 )
 
-// applyErasures erases in the local destination what the source has listed in wanted, as far as its records bear
-// that out. It also finishes the work of an interrupted call.
-func (l *link) applyErasures(ctx context.Context, wanted *erasure.List) error {
+// applyErasures applies the erasures that the local destination lacks, as far as the records of both logs bear them
+// out. It also finishes the work of an interrupted call.
+func (l *link) applyErasures(ctx context.Context) error {
 	// Dead letters can outlive their records, so include the offsets that the destination has trimmed.
-	entries, err := l.unapplied(wanted, 0)
+	b, dest, err := l.readBacklog(ctx, 0)
+	if err != nil || b.all() == nil && dest.listed == nil {
+		return err
+	}
+	if l.Follow { // A follower gets to an erasure that is in progress when it ends.
+		b.direct = b.direct.WithoutPending()
+	}
+	// A damaged or misplaced list must not destroy the copy of a record that still exists.
+	confirmed, err := l.goneFrom(ctx, l.from, b.direct)
+	if err != nil {
+		return l.source.damaged(err)
+	}
+	list := union(confirmed, b.inherited)
+	others, err := l.otherRecords(ctx, list)
 	if err != nil {
 		return err
 	}
-	confirmed, err := l.confirmErasures(ctx, entries)
-	if err != nil {
-		return err
-	}
-	list := erasure.NewList(confirmed...)
+	list = without(list, others)
+
 	// This mirror is the writer, so Erase could not roll the active segment itself.
 	writer := l.to.backend.(*files).writer
 	if pairs := private.Of(writer.Log()).Files(); list.Changes(pairs[len(pairs)-1].Base, l.next) {
@@ -32,69 +46,212 @@ func (l *link) applyErasures(ctx context.Context, wanted *erasure.List) error {
 			return err
 		}
 	}
+	earlier := dest.listed.WithoutPending().Clip(l.start, l.next)
 	opts := erase.Options{AllowNetwork: l.AllowNetwork, Logger: l.Logger}
-	unreached, err := private.Of(&opts).Repeat(ctx, l.to.Location, l.start, list)
+	unreached, err := private.Of(&opts).Repeat(ctx, l.to.Location, l.start, list, earlier)
 	if err != nil {
 		return l.damagedCopy(err)
 	}
 	for _, u := range unreached {
-		l.warnOnce("not erased, so it may still hold erased records: " + u.Name)
+		l.warnOfUnreached(u.Name)
 	}
 	held := list.Within(l.start, l.next)
 	l.mu.Lock()
 	l.result.Erased += erasure.Count(held.Changed())
 	l.mu.Unlock()
+	if err := l.warnOfReturned(ctx, earlier); err != nil {
+		return err
+	}
+	if err := l.warnOfSource(ctx, union(earlier, list)); err != nil {
+		return err
+	}
 
-	var refused []erasure.Entry
-	for _, e := range entries {
-		if e = list.Unlisted(e); !e.Empty() {
-			refused = append(refused, e)
-		}
+	if refused := without(b.direct, confirmed); refused != nil {
+		err = &segment.CorruptError{Path: l.from.Join(filename.Erasures).String(), Offset: spans(refused)[0].From, Position: -1,
+			Err: fmt.Errorf("the source lists an erasure at %s that it has not carried out, so the copy keeps those records; run 'jlq verify %s'",
+				offsetsText(refused), human.ShellPath(l.from.String()))}
 	}
-	if len(refused) == 0 {
-		return nil
+	if others != nil {
+		err = errors.Join(err, diverged(l.from, l.to, "what it holds at %s is not what the source has erased there, so it is kept; "+
+			"select the records with 'jlq erase %s'", offsetsText(others), human.ShellPath(l.to.String())))
 	}
-	err = &segment.CorruptError{Path: l.from.Join(filename.Erasures).String(), Offset: refused[0].Changed()[0].From, Position: -1,
-		Err: fmt.Errorf("the source lists an erasure at %s that it has not carried out, so the copy keeps those records; run 'jlq verify %s'",
-			offsetsText(refused), human.ShellPath(l.from.String()))}
-	if l.Follow {
+	if err != nil && l.Follow {
 		l.warnOnce(err.Error())
 		return nil
 	}
 	return err
 }
 
-// confirmErasures returns the parts of entries whose records are blank or masked in the source, or trimmed from it. A
-// damaged or misplaced list can then not destroy the copy of a record that still exists.
-func (l *link) confirmErasures(ctx context.Context, entries []erasure.Entry) (confirmed []erasure.Entry, err error) {
-	if len(entries) == 0 {
+// refuseDoubtfulErasures returns an error if Options.Erasures would destroy records of a destination that may not be a
+// copy of the source. doubt is the reason why it may be another log, or "". The call must precede the opening of the
+// destination's writer, which replaces its validation mode.
+func (l *link) refuseDoubtfulErasures(ctx context.Context, doubt string) error {
+	if !l.Erasures {
+		return nil
+	}
+	if doubt == "" && l.source.segmented && l.lettersOf == nil {
+		// A mirror never validates strictly, and a producer does by default.
+		from, _, fromErr := segment.ReadMeta(l.fs, l.from.Path())
+		to, _, toErr := segment.ReadMeta(l.fs, l.to.Path())
+		if err := errors.Join(fromErr, toErr); err != nil {
+			return err
+		}
+		if to.Validate == segment.ValidateStrictName && from.Validate != segment.ValidateStrictName {
+			doubt = "a producer wrote to it last, and the source seems to be its backup"
+		}
+	}
+	if doubt == "" {
+		return nil
+	}
+	b, dest, err := l.readBacklog(ctx, l.start)
+	fresh := without(b.all(), dest.remembered)
+	if err != nil || fresh == nil {
+		return err
+	}
+	return diverged(l.from, l.to, "%s; nothing was erased at %s; if it is the copy, mirror once without --erasures, and then with it", doubt, offsetsText(fresh))
+}
+
+// spans returns ascending ranges that cover the records of list. Records that are close share a range, because each read
+// has to check a whole block.
+func spans(list *erasure.List) (ranges []erasure.Range) {
+	const near = 256
+	all := list.Within(0, math.MaxUint64)
+	for _, r := range all.Changed() {
+		if last := len(ranges) - 1; last >= 0 && r.From-ranges[last].To < near {
+			ranges[last].To = r.To
+		} else {
+			ranges = append(ranges, r)
+		}
+	}
+	return ranges
+}
+
+// goneFrom returns the part of list whose records are blank or masked in the files of the log at e, or trimmed from it.
+func (l *link) goneFrom(ctx context.Context, e endpoint, list *erasure.List) (*erasure.List, error) {
+	if list == nil {
 		return nil, nil
 	}
-	source, err := l.read(l.from, false) // l.source may have files open that the erasure has replaced
+	// The log is opened again, because an earlier reader may have files open that the erasure has replaced.
+	var opts reader.Options
+	private.Of(&opts).ShowUnerased()
+	log, err := l.readWith(e, opts)
 	if err != nil {
 		return nil, err
 	}
-	defer source.Close() // it was only read
-	start, end, err := source.Bounds(ctx)
+	defer log.Close() // it was only read
+	start, end, err := log.Bounds(ctx)
 	if err != nil {
 		return nil, err
 	}
-	for _, e := range entries {
-		shown := e.Within(0, start)
-		retained := e.Within(start, end)
-		for _, r := range retained.Changed() {
-			for c := range source.scan(ctx, r.From, r.To) {
+	entries := list.Entries()
+	gone := make([]erasure.Entry, len(entries))
+	for i, e := range entries {
+		gone[i] = e.Within(0, start)
+	}
+	for _, r := range spans(list.Clip(start, end)) {
+		for c := range log.scan(ctx, r.From, r.To) {
+			if c.err != nil && !trimmed(c) && list.Changes(c.first, c.next) {
+				return nil, c.err
+			}
+			for i, e := range entries {
 				part := shownIn(e, c)
 				if trimmed(c) {
 					part = e.Within(c.first, c.next)
-				} else if c.err != nil {
-					return nil, source.damaged(c.err)
 				}
-				shown.Records = append(shown.Records, part.Records...)
-				shown.Masks = append(shown.Masks, part.Masks...)
+				gone[i].Records = append(gone[i].Records, part.Records...)
+				gone[i].Masks = append(gone[i].Masks, part.Masks...)
 			}
 		}
-		confirmed = append(confirmed, shown)
 	}
-	return confirmed, nil
+	return erasure.NewList(gone...), nil
+}
+
+// otherRecords returns those records of list that would differ between the logs even after the erasure, as they do if
+// one log was edited. Erasing them in the destination would destroy the wrong bytes, and could leave the right ones.
+func (l *link) otherRecords(ctx context.Context, list *erasure.List) (*erasure.List, error) {
+	if list == nil {
+		return nil, nil
+	}
+	dest, err := l.read(l.to, false)
+	if err != nil {
+		return nil, err
+	}
+	defer dest.Close() // it was only read
+	start, next, err := dest.Bounds(ctx)
+	if err != nil {
+		return nil, err
+	}
+	erased, err := l.bothErasures(dest)
+	if err != nil {
+		return nil, err
+	}
+	erased = union(erased, list)
+	var others erasure.Entry
+	for _, r := range spans(list.Clip(start, next)) {
+		for a, b := range l.scanBoth(ctx, dest, r.From, r.To) {
+			if trimmed(a) || trimmed(b) || !list.Changes(a.first, a.next) {
+				continue
+			}
+			if err := errors.Join(l.source.damaged(a.err), l.damagedCopy(b.err)); err != nil {
+				return nil, err
+			}
+			a.lines, b.lines = erasedIn(erased, a.first, a.next, a.lines), erasedIn(erased, b.first, b.next, b.lines)
+			for offset := range differences(a, b) {
+				if list.Changes(offset, offset+1) {
+					others.Add(offset)
+				}
+			}
+		}
+	}
+	return erasure.NewList(others), nil
+}
+
+// warnOfUnreached names a file or directory of the destination that Options.Erasures leaves as it is.
+func (j *job) warnOfUnreached(path string) {
+	j.warnOnce("not erased, so it may still hold erased records: " + path)
+}
+
+// warnOfDeletedPartitions names the partitions that the source has deleted and whose files the destination still has.
+// Their lists of erasures were deleted with them.
+func (j *job) warnOfDeletedPartitions(deleted []int) error {
+	for _, i := range deleted {
+		dir := j.to.partition(i)
+		if _, err := dir.Stat(); err == nil {
+			j.warnOfUnreached(dir.String() + ", a partition that the source has deleted")
+		} else if !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
+}
+
+// warnOfReturned names the records that the destination holds although it has applied their erasures, as after an old
+// file was put back.
+func (l *link) warnOfReturned(ctx context.Context, applied *erasure.List) error {
+	gone, err := l.goneFrom(ctx, l.to, applied)
+	if isDamage(err) {
+		l.warnOnce("cannot confirm the earlier erasures of the copy: " + l.damagedCopy(err).Error())
+		return nil
+	}
+	if returned := without(applied, gone); err == nil && returned != nil {
+		l.warnOfKept(l.to.Location, "the copy again holds what it had erased at %s; run 'jlq repair %s'", offsetsText(returned), human.ShellPath(l.to.String()))
+	}
+	return err
+}
+
+// warnOfSource names the records that the source holds although the destination has applied their erasures. Otherwise
+// a call with swapped arguments would seem to have erased them in the backup.
+func (l *link) warnOfSource(ctx context.Context, applied *erasure.List) error {
+	if l.lettersOf != nil {
+		return nil // A copy masks more of a dead letter than its source, because it does not know the text.
+	}
+	start, end, err := l.source.Bounds(ctx)
+	if err != nil {
+		return err
+	}
+	source, err := l.source.erasures()
+	if kept := without(applied.Clip(start, end), source.listed); err == nil && kept != nil {
+		l.warnOfKept(l.from.Location, "the source still holds what %s has erased at %s; --erasures changes only the destination", l.to, offsetsText(kept))
+	}
+	return err
 }

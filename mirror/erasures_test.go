@@ -18,6 +18,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/erasure"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
@@ -100,8 +101,9 @@ func TestErasedAfterCopy(t *testing.T) {
 		require.Contains(t, copyLogged(t, from, to, Options{}), held+"to erase that too, run: jlq mirror --erasures "+from+" "+to)
 		require.Contains(t, copyLogged(t, from, url+"/log", Options{}), held+"nothing can be erased there")
 	}
-	requireVerdict(t, from, to, Identical, trimmedSource)
-	requireVerdict(t, from, url+"/log", Identical, trimmedSource)
+	for _, dest := range []string{to, url + "/log"} {
+		requireVerdict(t, from, dest, Behind, trimmedSource, "3 to 4: erased only in the source", "17: erased", "29: erased")
+	}
 	after, err := load(nil, to)
 	require.NoError(t, err)
 	require.True(t, strings.HasPrefix(after.Lines, before.Lines))
@@ -127,7 +129,7 @@ func TestErasedOnlyInCopy(t *testing.T) {
 		mustCopy(t, from, to)
 		eraseIn(t, to, partition.Options{}, e)
 		add(t, from, nil, 5, 0)
-		require.Empty(t, copyLogged(t, from, to, Options{Erasures: true}))
+		require.Contains(t, copyLogged(t, from, to, Options{Erasures: true}), "the source still holds")
 		requireVerdict(t, from, to, Identical, "erased only in the copy")
 		got, err := load(nil, to)
 		require.NoError(t, err)
@@ -179,6 +181,7 @@ func TestErasedWhileFollowing(t *testing.T) {
 				requireSame(t, mem, "/from", "/to")
 			} else {
 				require.Equal(t, 1, strings.Count(logged.String(), "still holds"), logged.String())
+				require.Equal(t, []erasure.Entry{masked(9)}, rememberedBy(t, mem, "/to"))
 			}
 		})
 	}
@@ -245,4 +248,58 @@ func TestErasedBeforeAuditInit(t *testing.T) {
 	require.Empty(t, copyLogged(t, from, to, Options{Erasures: true}))
 	requireSame(t, nil, from, to)
 	requireSigned(t, from, to, key)
+}
+
+func TestErasuresSwapped(t *testing.T) {
+	log, backup := paths(t)
+	add(t, log, nil, 10, 0)
+	mustCopy(t, log, backup)
+	eraseIn(t, backup, partition.Options{}, blanked(5, 6))
+	for range 2 {
+		_, err := Copy(t.Context(), backup, log, &Options{Erasures: true})
+		requireDiverged(t, err, "nothing was erased at offset 5")
+	}
+	require.Contains(t, linesOf(t, log), `{"n":5}`)
+	copyLogged(t, backup, log, Options{})
+	copyLogged(t, backup, log, Options{Erasures: true})
+	requireSame(t, nil, backup, log)
+}
+
+func TestErasuresOfAnotherLog(t *testing.T) {
+	for erased, want := range map[uint64]string{10: "no records show", 1: "nothing was erased"} {
+		from, other := paths(t)
+		add(t, from, nil, 10, 0)
+		add(t, other, nil, 10, 0)
+		eraseIn(t, from, partition.Options{}, blanked(0, erased))
+		_, err := Copy(t.Context(), from, other, &Options{Erasures: true})
+		requireDiverged(t, err, want)
+		require.NotContains(t, linesOf(t, other), " ")
+	}
+}
+
+func TestErasuresOfEditedRecord(t *testing.T) {
+	from, to := paths(t)
+	add(t, from, nil, overlap+10, 0)
+	mustCopy(t, from, to)
+	edited := strings.Replace(linesOf(t, from), `{"n":3}`, `{"x":4}`, 1)
+	require.NoError(t, os.WriteFile(segment.PairAt(from, 0).Records, []byte(edited), 0o600))
+	_, err := partition.Repair(t.Context(), from, nil, partition.RepairOptions{Execute: true})
+	require.NoError(t, err)
+	eraseIn(t, from, partition.Options{}, masked(3), masked(4))
+	_, err = Copy(t.Context(), from, to, &Options{Erasures: true})
+	requireDiverged(t, err, "at offset 3 is not what the source has erased")
+	require.Contains(t, linesOf(t, to), `{"n":3}`+"\n"+`{"*":4}`)
+}
+
+func TestErasuresNameLaterCopies(t *testing.T) {
+	from, to := paths(t)
+	add(t, from, nil, 10, 0)
+	old := linesOf(t, from)
+	eraseIn(t, from, partition.Options{}, blanked(0, 1))
+	mustCopy(t, from, to)
+	edit(t, to, nil, func(p *partition.Partition) { require.NoError(t, p.Roll()) })
+	for name, want := range map[string]string{".torn-0": ".torn-0", ".jsonl~": ".jsonl~", ".jsonl": "again holds what it had erased at offset 0"} {
+		require.NoError(t, os.WriteFile(filepath.Join(to, "00000000000000000000"+name), []byte(old), 0o600))
+		require.Contains(t, copyLogged(t, from, to, Options{Erasures: true}), want)
+	}
 }

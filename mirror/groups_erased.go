@@ -1,24 +1,59 @@
 package mirror
 
 import (
+	"cmp"
+	"context"
 	"fmt"
+	"io/fs"
 	"maps"
 	"slices"
 
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
-	"example.com/jlq/internal/storage/erasure"
+	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
 )
 
 // outdated reports whether have, the copy of the dead letters want, is to be updated.
 func (j *job) outdated(want, have deadState) bool {
-	return !sameLetters(want, have) || j.Erasures && (len(have.unerased(want)) > 0 || have.erased.Pending() != nil)
+	unapplied := have.backlog(want).all()
+	if j.Erasures && (unapplied != nil || have.erased.listed.Pending() != nil) {
+		return true
+	}
+	return !sameLetters(want, have) || !sameBytes(unapplied, have.erased.remembered)
 }
 
-// unerased returns the erasures of the dead letters want that their copy d lacks.
-func (d deadState) unerased(want deadState) []erasure.Entry {
-	return erasure.NewList(d.erased.Unlisted(want.erased.Within(d.start, d.next))).Entries()
+// backlog returns the erasures of the dead letters want that their copy d has not applied.
+func (d deadState) backlog(want deadState) backlog {
+	return backlogOf(want.erased, d.erased, d.start, d.next)
+}
+
+// warnOfLetters names the dead letters that the destination keeps after Options.Erasures without Options.Groups. The
+// erasures of the log itself do not cover a dead letter whose record was trimmed, or a text in its error.
+func (j *job) warnOfLetters(ctx context.Context) error {
+	paths, err := offsets.Locate(j.to.Location)
+	if err != nil {
+		return err
+	}
+	if names, err := paths.Dead.List(); len(names) == 0 || j.from.Can(store.Archival) {
+		return ignore(err, fs.ErrNotExist)
+	}
+	source, err := j.snapshot(ctx, j.from)
+	if err != nil {
+		return err
+	}
+	dest, err := j.snapshot(ctx, j.to)
+	if err != nil {
+		return err
+	}
+	for _, name := range slices.Sorted(maps.Keys(dest.groups)) {
+		if err := cmp.Or(source.groups[name].err, dest.groups[name].err); err != nil {
+			j.warnOnce("cannot compare the dead letters, so those of the copy may hold erased records", "log", j.to.String(), "group", name, "error", err)
+			continue
+		}
+		j.warnErased(source, dest, name)
+	}
+	return nil
 }
 
 // warnErased warns of dead letters of the named group that were deleted or erased in the source but remain in the
@@ -28,10 +63,10 @@ func (j *job) warnErased(source, dest *snapshot, name string) {
 	for _, number := range slices.Sorted(maps.Keys(copied.dead)) {
 		have := copied.dead[number]
 		want, exists := source.groups[name].dead[number]
-		if exists && !j.Erasures {
+		if exists && !(j.Erasures && j.Groups) {
 			letters := j.child(want.at, have.at)
 			letters.lettersOf = j
-			letters.warnOfErasures(have.at, have.unerased(want))
+			letters.warnOfBacklog(have.at, have.backlog(want))
 		}
 		if !exists {
 			if copied.entries != nil && !replaceable(source, dest, offsetsItem(name), offsetsDigest(copied.entries)) {

@@ -18,7 +18,6 @@ import (
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/private"
-	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/rotation"
@@ -61,10 +60,10 @@ type groupState struct {
 type deadState struct {
 	at          store.Location // the log that holds the dead letters
 	id          position.ID
-	start, next uint64        // the bounds of that log
-	last        string        // short hash of the last dead letter
-	erased      *erasure.List // the erasures of that log
-	redrive     []byte        // content of redrive.json; nil without redrives
+	start, next uint64   // the bounds of that log
+	last        string   // short hash of the last dead letter
+	erased      erasures // the erasures of that log
+	redrive     []byte   // content of redrive.json; nil without redrives
 }
 
 // portable returns a group's entries without the fields that apply only to the source's own consumers and files: Gen
@@ -235,7 +234,7 @@ func (j *job) readDead(ctx context.Context, paths offsets.Paths, group string) (
 			d.last, err = private.Of(log.Log).CheckBefore(d.next)
 		}
 		if err == nil {
-			d.erased, err = private.Of(log.Log).Erasures()
+			d.erased, err = log.erasures()
 		}
 		if err == nil {
 			// Count the lines without index entries too. A power loss can remove the entry of a dead letter after the
@@ -260,6 +259,6 @@ func (j *job) readDead(ctx context.Context, paths offsets.Paths, group string) (
 // sameLetters reports whether the dead-letter log b is an up-to-date copy of a: it has the same ID,
 // and ends with the same dead letter, unless an erasure has changed that.
 func sameLetters(a, b deadState) bool {
-	changed := a.erased.Changes(a.next-1, a.next) || b.erased.Changes(a.next-1, a.next)
+	changed := a.erased.listed.Changes(a.next-1, a.next) || b.erased.listed.Changes(a.next-1, a.next)
 	return a.next == b.next && (a.last == b.last || a.start == a.next || changed) && (a.id == b.id || a.id == "")
 }

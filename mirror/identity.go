@@ -33,12 +33,14 @@ func (l *link) judgeID(common []string, held bool) (doubt string, err error) {
 	if l.destID != "" && l.destID == l.identity.Log || l.next == 0 || l.signed != nil {
 		return "", nil // for an audit log, the checkpoints have already shown that it is the same log
 	}
+	// An erased record has no hash, because it matches any record of its length.
+	common = slices.DeleteFunc(slices.Clone(common), func(check string) bool { return check == "" })
 	// Unrelated logs can share a header or a heartbeat, so one repeated record proves nothing.
 	varied := slices.ContainsFunc(common, func(check string) bool { return check != common[0] })
 	switch {
 	case !replaced(l.destID, l.identity.Log):
 		if len(common) == 0 && !l.empty() && !held && !l.source.plain {
-			doubt = "the source has dropped every record of the copy, and has no group of this mirror, so nothing shows that it is the same log"
+			doubt = "the source has dropped or erased every record of the copy, and has no group of this mirror, so nothing shows that it is the same log"
 		}
 		return doubt, nil
 	case l.destID.Provisional() && (varied || held):

@@ -54,7 +54,12 @@ func (o original) Hashes(level int, index int64, dst []byte) error {
 // have expired.
 func (l *link) update(ctx context.Context) error {
 	before := l.next
-	if err := l.copyPresent(ctx); err != nil {
+	if err := l.copyPresent(ctx); isDamage(err) {
+		// Damage stops every run at the same record, so the erasures of the records before it cannot wait.
+		b, rememberErr := l.rememberErasures(ctx)
+		l.warnOfBacklog(l.to.Location, b)
+		return cmp.Or(l.explainUnreadable(ctx, err), rememberErr)
+	} else if err != nil {
 		return l.explainUnreadable(ctx, err)
 	}
 	if err := l.reconcile(ctx, before); err != nil {

@@ -54,9 +54,9 @@ type link struct {
 	// erasedAhead holds the erasures that a local destination listed past its end when it was opened.
 	erasedAhead *erasure.List
 
-	keys     keyed         // the keyed batches among the records that are being copied
-	keysLost bool          // the source is known to have idempotency keys that cannot be copied
-	erased   *erasure.List // the erasures of the source that were last applied or reported
+	keys     keyed     // the keyed batches among the records that are being copied
+	keysLost bool      // the source is known to have idempotency keys that cannot be copied
+	handled  *erasures // the lists of the source that were last applied or remembered; nil before that
 }
 
 // run copies the partition once, or until ctx ends if the job follows.

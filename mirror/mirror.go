@@ -63,6 +63,9 @@ type Options struct {
 	// and quarantine files. Otherwise the Logger receives a warning with their offsets, so that one mistake cannot
 	// destroy a record and its backup. Records that are erased before they are copied arrive erased in any case. The
 	// destination must be local.
+	//
+	// A destination remembers the erasures that it has not applied. When it is the source, as in a restore, those are
+	// applied or reported like its own.
 	Erasures bool
 
 	// All copies or compares every log of a directory, or of a cluster whose path has no log
@@ -194,7 +197,10 @@ func (j *job) copyLog(ctx context.Context, from, to store.Location) (err error) 
 	if j.Groups {
 		return j.withGroups(ctx, j.copyRecords)
 	}
-	return j.copyRecords(ctx)
+	if err := j.copyRecords(ctx); err != nil || !j.Erasures {
+		return err
+	}
+	return j.warnOfLetters(ctx)
 }
 
 func (j *job) copyRecords(ctx context.Context) error {

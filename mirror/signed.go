@@ -163,7 +163,7 @@ func (l *link) wrongRoot(ctx context.Context, c *merkle.Checkpoint, first uint64
 			return err
 		}
 		for offset := range differences(a, b) {
-			return cmp.Or(l.signedAsErased(offset), l.differs(ctx, offset))
+			return cmp.Or(l.signedAsErased(ctx, offset), l.differs(ctx, offset))
 		}
 	}
 	what := integrity.RecordRange(first, c.Next()-first)

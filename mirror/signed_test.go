@@ -31,7 +31,11 @@ func copySignedErasures(t *testing.T, existing, fresh string) {
 				_, err := Copy(t.Context(), pair[0], pair[1], nil)
 				require.NoError(t, err)
 			}
-			requireVerdict(t, from, to, Identical)
+			if remaining > 0 {
+				requireVerdict(t, from, to, Behind, "250 to 299: erased only in the source")
+			} else {
+				requireVerdict(t, from, to, Identical)
+			}
 			requireSigned(t, from, restored, opts.SigningKey)
 			r, err := verify(nil, restored, opts.SigningKey)
 			require.NoError(t, err)

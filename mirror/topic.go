@@ -168,6 +168,11 @@ func (j *job) prepareTopic(ctx context.Context, m *topic.Meta) error {
 		delete(j.at, i)
 	}
 	j.mu.Unlock()
+	if j.Erasures {
+		if err := j.warnOfDeletedPartitions(m.Deleted); err != nil {
+			return err
+		}
+	}
 	want, err := j.wanted(&old, m)
 	if err != nil {
 		return err

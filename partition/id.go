@@ -27,7 +27,7 @@ func (o *fileOwner) identifyNew() error {
 	}
 	// Remove what a deleted log has left. Its ID file would pass its owner and mode to the new one,
 	// and its idempotency keys and erasures do not apply to this log.
-	for _, name := range []string{filename.ID, filename.Batches, filename.Erasures} {
+	for _, name := range []string{filename.ID, filename.Batches, filename.Erasures, filename.Unapplied} {
 		if err := ignoreMissing(o.opts.FS.Remove(filepath.Join(o.local.Path, name))); err != nil {
 			return err
 		}

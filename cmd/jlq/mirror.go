@@ -36,6 +36,9 @@ Records that 'jlq erase' has changed are copied as they are now. If TO already h
 content, it keeps that, so that one mistake cannot destroy the backup too, and each run warns.
 --erasures erases them in TO, with its dead letters and quarantine files. On a cluster or in
 a bucket that is impossible: mirror to a new destination, and then delete the old one.
+TO remembers the erasures that it has not applied. A restore from it applies them with
+--erasures, and otherwise names the records that return. To keep those for good, remove
+partition.json.unapplied from the restored log.
 
 With --groups, mirror also copies the offsets, dead letters and redrives of the consumer
 groups, and the stored settings. A later run updates them. A group that was used or changed
@@ -62,7 +65,7 @@ With --check, mirror changes nothing. It reads all of both logs, and prints each
 differs, is damaged or is missing. Writers and another mirror may be running. The exit code is:
 
   0  identical: TO holds every record that FROM had when the check began
-  1  behind: TO lacks only the latest records or changes, which mirror can copy
+  1  behind: TO lacks only the latest records, erasures or other changes
   4  different: records differ, TO has others or lacks earlier ones, or a log is damaged
 
 With -f, mirror also copies new records and partitions until it is interrupted. It registers

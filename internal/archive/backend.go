@@ -94,7 +94,7 @@ func (b *backend) Read(name string, limit int64) ([]byte, error) {
 
 // file returns a small file of the log or topic dir. Those of groups and settings never exist.
 func (b *backend) file(ctx context.Context, dir, name string) ([]byte, error) {
-	inHead := name == filename.Erasures || name == filename.Batches
+	inHead := name == filename.Erasures || name == filename.Unapplied || name == filename.Batches
 	if name != filename.Topic && name != filename.Checkpoint && name != filename.History && !inHead {
 		return nil, fs.ErrNotExist
 	}

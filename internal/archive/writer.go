@@ -120,7 +120,7 @@ func (w *Writer) SetID(ctx context.Context, id position.ID) error {
 	return w.amend(ctx, func(h *head) { h.LogID = id })
 }
 
-// StoreFile replaces the log's list of erasures, or its note of idempotency keys. name is that of the file in the
+// StoreFile replaces one of the log's lists of erasures, or its note of idempotency keys. name is that of the file in the
 // local layout, and data is JSON. It publishes no records. The error matches [store.ErrTooLarge] above maxFileBytes.
 func (w *Writer) StoreFile(ctx context.Context, name string, data []byte) error {
 	if len(data) > maxFileBytes {

@@ -137,6 +137,8 @@ var table = []row{
 	{false, Erasures, isTemp, Other, OfPartition, Transient, 0, beforePartition},
 	{false, Erasures + BadExt, nil, Other, OfPartition, Salvaged, 0, beforePartition},
 	{false, Erasures + LockExt, nil, Other, OfPartition, Transient, 0, beforePartition},
+	{false, Unapplied, nil, Other, OfPartition, Metadata, 0, reserved | beforePartition},
+	{false, Unapplied, isTemp, Other, OfPartition, Transient, 0, beforePartition},
 	{false, DirLock, nil, Other, OfPartition, Transient, 0, beforePartition},
 
 	// A topic can be deleted again until topic.json is gone. Its locks outlive that file.

@@ -16,6 +16,7 @@ const (
 	ID        = Partition + ".id" // older releases can create a log beside a file with this prefix
 	Batches   = Partition + ".batches"
 	Erasures  = Partition + ".erasures"
+	Unapplied = Partition + ".unapplied" // the erasures that a mirror remembers, but has not applied
 	Topic     = "topic.json"
 	TopicLock = Topic + LockExt   // is created before topic.json, and stays
 	Config    = "jlq-config.json" // users may keep their own config.json with a log

@@ -293,7 +293,9 @@ func (m *model) copyToMirror() {
 	require.NoError(m, err)
 	report, err := mirror.Check(m.Context(), m.mirror, m.bucket+"/log", nil)
 	require.NoError(m, err)
-	require.Equal(m, mirror.Identical, report.Verdict, "%+v", report)
+	for _, f := range report.Findings { // A bucket cannot apply an erasure.
+		require.True(m, f.Verdict == mirror.Identical || f.Reason == "erased only in the source", "%+v", report)
+	}
 }
 
 func (m *model) consume() {

@@ -62,8 +62,19 @@ func Exceeds(dir store.Location, next uint64) (bool, error) {
 
 // Load reads the list of the partition at dir. It returns nil if nothing was erased. An invalid file gives a
 // [*segment.CorruptError], and a newer format an error that matches [segment.ErrNewerFormat].
-func Load(dir store.Location) (*List, error) {
-	file := dir.Join(filename.Erasures)
+func Load(dir store.Location) (*List, error) { return load(dir.Join(filename.Erasures)) }
+
+// LoadUnapplied reads the erasures that the partition at dir remembers from the log that it was copied from. The partition
+// still holds those records, unless its own list has them too. The results are as for [Load].
+func LoadUnapplied(dir store.Location) (*List, error) {
+	list, err := load(dir.Join(filename.Unapplied))
+	if errors.As(err, new(*segment.CorruptError)) {
+		err = fmt.Errorf("%w; the file lists erased records that this copy still holds; remove it to continue without that list", err)
+	}
+	return list, err
+}
+
+func load(file store.Location) (*List, error) {
 	data, err := file.Read(maxFileBytes)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil

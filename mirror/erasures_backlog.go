@@ -1,0 +1,155 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"slices"
+	"syscall"
+
+	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/storage/erasure"
+	"example.com/jlq/internal/storage/store"
+)
+
+// erasures holds the two lists of one partition.
+type erasures struct {
+	listed     *erasure.List // what was erased in the partition itself
+	remembered *erasure.List // what was erased in a log that it was copied from, and that it may still hold
+}
+
+// backlog holds the erasures that a destination has not applied. Its lists are disjoint.
+type backlog struct {
+	direct    *erasure.List // the source has applied these, so the destination may have the last copy of the records
+	inherited *erasure.List // the source only remembers these
+}
+
+func (b backlog) all() *erasure.List { return union(b.direct, b.inherited) }
+
+// backlogOf returns the erasures of source at the offsets [from, to) that dest has not finished.
+func backlogOf(source, dest erasures, from, to uint64) backlog {
+	applied := dest.listed.WithoutPending()
+	return backlog{
+		direct:    without(source.listed.Clip(from, to), applied),
+		inherited: without(source.remembered.Clip(from, to), applied, source.listed),
+	}
+}
+
+// union returns the entries of both lists.
+func union(a, b *erasure.List) *erasure.List {
+	return erasure.NewList(slices.Concat(a.Entries(), b.Entries())...)
+}
+
+// without returns the part of list that none of the others has.
+func without(list *erasure.List, others ...*erasure.List) *erasure.List {
+	entries := list.Entries()
+	for _, other := range others {
+		for i, e := range entries {
+			entries[i] = other.Unlisted(e)
+		}
+	}
+	return erasure.NewList(entries...)
+}
+
+// sameBytes reports whether two lists erase the same bytes.
+func sameBytes(a, b *erasure.List) bool { return without(a, b) == nil && without(b, a) == nil }
+
+// erasures returns the current lists of log. The results of two calls are equal unless a file has changed.
+func (log *openLog) erasures() (erasures, error) {
+	if log.plain {
+		return erasures{}, nil
+	}
+	// A mirror lists an erasure before it stops remembering it, so reading in the opposite order misses none.
+	file, err := log.at.Join(filename.Unapplied).Stat()
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		log.remembered, file, err = nil, store.Info{}, nil
+	case err == nil && !file.Unchanged(log.rememberedFile):
+		log.remembered, err = erasure.LoadUnapplied(log.at.Location)
+	}
+	if err != nil {
+		return erasures{}, err
+	}
+	log.rememberedFile = file
+	listed, err := private.Of(log.Log).Erasures()
+	return erasures{listed, log.remembered}, err
+}
+
+// readBacklog returns the erasures that the destination has not applied at its offsets from on, and its own lists.
+func (l *link) readBacklog(ctx context.Context, from uint64) (b backlog, dest erasures, err error) {
+	dest.remembered, err = erasure.LoadUnapplied(l.to.Location)
+	if err == nil {
+		dest.listed, err = erasure.Load(l.to.Location)
+	}
+	if ignore(err, syscall.ENOTDIR) != nil { // The destination of a check may be a plain file.
+		return b, dest, err
+	}
+	source, err := l.source.erasures()
+	if err != nil {
+		return b, dest, err
+	}
+	b = backlogOf(source, dest, from, l.next)
+
+	// A source can lose its list, or drop trimmed records from it. So an erasure that only the destination remembers
+	// stays valid until the source has the record again.
+	forgotten := without(dest.remembered.Clip(from, l.next), dest.listed.WithoutPending(), b.direct, b.inherited)
+	gone, err := l.goneFrom(ctx, l.from, forgotten)
+	if isDamage(err) {
+		gone, err = forgotten, nil
+	}
+	b.direct = union(b.direct, gone)
+	return b, dest, err
+}
+
+// updateErasures deals with the erasures that the destination has not applied. It applies them if Options.Erasures is
+// set, and remembers those that remain. before is the destination's next offset at the previous call.
+func (l *link) updateErasures(ctx context.Context, before uint64) error {
+	source, err := l.source.erasures()
+	if err != nil {
+		return err
+	}
+	arrived := source.listed.Changes(before, l.next) || source.remembered.Changes(before, l.next)
+	if l.handled != nil && *l.handled == source && !arrived {
+		return nil
+	}
+	var failed error
+	if l.Erasures {
+		failed = l.applyErasures(ctx)
+	}
+	b, err := l.rememberErasures(ctx)
+	if !l.Erasures {
+		l.warnOfBacklog(l.to.Location, b)
+	}
+	if err := cmp.Or(failed, err); err != nil {
+		return err
+	}
+	l.handled = &source
+	return nil
+}
+
+// rememberErasures stores in the destination which erasures it has not applied, and returns them.
+func (l *link) rememberErasures(ctx context.Context) (backlog, error) {
+	b, dest, err := l.readBacklog(ctx, l.start)
+	if err != nil {
+		return backlog{}, err
+	}
+	list := b.all().Finished()
+	if sameBytes(list, dest.remembered) {
+		return b, nil
+	}
+	if undone := without(dest.remembered.Clip(l.start, l.next), list, dest.listed); undone != nil {
+		l.warnOnce("the source again holds what was erased at "+offsetsText(undone)+", so the copy forgets that erasure", "log", l.to.String())
+	}
+	data, err := list.Encode()
+	if err == nil {
+		err = l.to.storeFile(ctx, filename.Unapplied, data)
+	}
+	if errors.Is(err, erasure.ErrTooMany) || errors.Is(err, store.ErrTooLarge) || errors.Is(err, fs.ErrPermission) {
+		l.warnOnce("the copy cannot remember the latest erasures, so a restore from it brings their records back without a warning",
+			"log", l.to.String(), "error", err)
+		return b, nil
+	}
+	return b, err
+}
