@@ -189,6 +189,42 @@ func TestOnlySignedErasuresVerify(t *testing.T) {
 	}
 }
 
+func TestErasureNotesAreSigned(t *testing.T) {
+	l := newLedger(t, 400)
+	var scattered []uint64
+	for n := range uint64(maxErasedRanges + 2) {
+		scattered = append(scattered, 2*n)
+	}
+	l.erase(scattered...)
+	l.erase(299, 300)
+	notes := func(erased int) (found []Problem) {
+		r, _ := l.verify(l.opts.FS) // a damaged list fails
+		require.EqualValues(t, erased, r.Partitions[0].Totals.Erased)
+		for _, p := range r.Partitions[0].Problems {
+			if p.Kind == partition.KindErased {
+				found = append(found, Problem{Offset: p.Offset, Records: p.Records, Reason: p.Reason})
+			}
+		}
+		return found
+	}
+	report, want := l.passes(), notes(104)
+	require.Equal(t, ledgerPair(0).Records, report.Problems[0].Path)
+	require.Len(t, want, maxErasedRanges+2)
+	require.Contains(t, want[maxErasedRanges].Reason, "2 more records from offset 200 on")
+	require.Equal(t, "records 299 to 300: erased with a signature at "+report.Erasures[1].Time.Format(time.RFC3339)+` (reason: "request 7")`, want[maxErasedRanges+1].Reason)
+
+	edited := entryOf(2, 299)
+	edited.Reason = "another"
+	l.list(edited)
+	require.Equal(t, want, notes(104))
+	l.write(ledgerFile(filename.Erasures), []byte("{"))
+	require.Equal(t, want, notes(104))
+	l.remove(ledgerFile(filename.Erasures))
+	require.Equal(t, want, notes(104))
+	l.trim(300)
+	require.Equal(t, want, notes(1))
+}
+
 func TestErasureBesideSharedWriter(t *testing.T) {
 	l := newLedger(t, 10)
 	l.opts.Shared = true

@@ -2,17 +2,23 @@ package audit
 
 import (
 	"errors"
+	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/integrity"
 	"example.com/jlq/internal/storage/erasure"
-	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/partition"
 )
+
+// maxErasedRanges is how many ranges of one erasure get a note each. A limit for the whole log would let old erasures
+// hide a new one.
+const maxErasedRanges = 100
 
 // Erasure is a signed event that allows blank lines to replace records. The log keeps the hash of each of those records,
 // so anyone who can read the log can confirm a guess of one.
@@ -44,9 +50,14 @@ func (v *verifier) erasedMeanwhile() (bool, error) {
 	return len(now.Entries()) != len(v.listed.Entries()) || (now.Pending() == nil) != (v.listed.Pending() == nil), err
 }
 
-// reportErasures lists the signed erasures, and compares the unsigned list with them. blank holds the signed erasures
-// for which the scan found a blank line.
-func (v *verifier) reportErasures(blank merkle.Erased) {
+// reportErasures lists the signed erasures, and compares the unsigned list with them.
+func (v *verifier) reportErasures(scan *scanner) {
+	blank := scan.blank
+	// A record that was erased before the log became an audit log was signed as a blank line, and has no event.
+	v.Totals.Erased = erasure.Count(v.erased.Lacking(v.listed.Within(v.Trimmed.To, max(v.Trimmed.To, v.PreInit.To)).Records))
+	for _, run := range blank {
+		v.Totals.Erased += run.To() - run.From
+	}
 	for _, e := range v.erasures {
 		found := Erasure{Time: e.Time, Reason: e.Reason}
 		var all erasure.Entry
@@ -77,5 +88,31 @@ func (v *verifier) reportErasures(blank merkle.Erased) {
 			reason += "; run 'jlq repair " + human.ShellPath(v.dir) + "' to preview removing it from the list" + behindAdvice
 		}
 		v.Problems = append(v.Problems, Problem{Kind: KindAuditFile, Path: v.loc.Join(filename.Erasures).Path(), Offset: first.From, Records: first.Len(), Reason: reason})
+	}
+	for _, e := range v.Erasures {
+		v.noteErasure(e, scan.located)
+	}
+}
+
+// noteErasure adds the notes about a signed erasure. Their offsets and reasons depend on e alone, so that an auditor
+// can recognize them in a later run, even after a trim. located supplies the file and bytes of some ranges.
+func (v *verifier) noteErasure(e Erasure, located []Problem) {
+	reason := "erased with a signature " + (&erasure.Entry{Time: e.Time, Reason: e.Reason}).When()
+	shown := min(len(e.Records), maxErasedRanges)
+	for _, r := range e.Records[:shown] {
+		note := Problem{Kind: partition.KindErased, Path: v.dir, Offset: r.From, Records: r.Len(), Note: true}
+		if i := slices.IndexFunc(located, func(p Problem) bool { return p.Offset == r.From && p.Records == r.Len() }); i >= 0 {
+			note.Path, note.Position, note.Length = located[i].Path, located[i].Position, located[i].Length
+		}
+		note.Reason = integrity.RecordRange(r.From, r.Len()) + ": " + reason
+		v.Problems = append(v.Problems, note)
+	}
+	if rest := e.Records[shown:]; len(rest) > 0 {
+		note := Problem{Kind: partition.KindErased, Path: v.dir, Offset: rest[0].From, Note: true}
+		for _, r := range rest {
+			note.Records += r.Len()
+		}
+		note.Reason = fmt.Sprintf("%s from offset %d on: %s", segment.Plural(note.Records, "more record"), note.Offset, reason)
+		v.Problems = append(v.Problems, note)
 	}
 }

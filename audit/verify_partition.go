@@ -152,7 +152,7 @@ func (v *verifier) attempt(ctx context.Context) (err error) {
 	from := max(start, v.Signed.To)
 	v.Unsigned = Range{from, max(from, scan.end)}
 	if v.Key != "" && v.history != nil {
-		v.reportErasures(scan.blank)
+		v.reportErasures(scan)
 	}
 	if v.Err() != nil {
 		removeRepairAdvice(scan.problems)

@@ -81,7 +81,8 @@ type PartitionReport struct {
 
 	// Problems starts with the findings of the audit checks. It holds the first change to the records and at most 1,000
 	// later ones, at most 10 findings of each kind about saved checkpoints, and at most 1,000 findings of the checks
-	// that any log gets. Omitted counts the findings beyond these limits, except for notes.
+	// that any log gets. Omitted counts the findings beyond these limits, except for notes. The notes of
+	// [partition.KindErased] describe Erasures: one for each of the first 100 ranges of an erasure, and one for the rest.
 	Problems []Problem          `json:"-"`
 	Omitted  int                `json:"omitted"`
 	Totals   partition.Verified `json:"-"` // how much was read for the checks that any log gets

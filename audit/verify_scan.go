@@ -37,6 +37,7 @@ type scanner struct {
 	done     bool // the scan has run
 	err      error
 	problems []Problem
+	located  []Problem     // the notes about erased records that the unsigned list gives; only their places are used
 	blank    merkle.Erased // the signed erasures for which a blank line was found
 	// gap is the first run of records in want that are missing or misplaced. If there is none, it is the empty range at
 	// want.To.
@@ -143,6 +144,11 @@ func (s *scanner) report(p integrity.Problem) bool {
 		return true // The line may be blank without being listed, as in a copy. Its hash shows any other change.
 	}
 	switch p.Kind {
+	case partition.KindErased:
+		if p.Length > 0 {
+			s.located = append(s.located, Problem(p))
+		}
+		return true
 	case partition.KindAhead, partition.KindShift, partition.KindSplit:
 		p.Note = unsigned && p.Position >= s.durable
 	case partition.KindRecord, partition.KindNUL, partition.KindTail:

@@ -230,6 +230,8 @@ func (c *verifyCommand) show(p partition.Problem) (err error) {
 		switch {
 		case slices.Contains(strictKinds, p.Kind), p.Kind == partition.KindBatches, filepath.Base(p.Path) == filename.Erasures:
 			where = ""
+		case p.Kind == partition.KindErased && p.Length == 0: // The reason names the records.
+			where = ""
 		case p.Length > 0 || !slices.Contains(auditKinds, p.Kind):
 			where += fmt.Sprintf(", %sposition %d: ", length, p.Position)
 		case p.Records > 0:

@@ -132,6 +132,10 @@ func (c *verifyCommand) showPartition(p audit.PartitionReport) error {
 		if found.Note {
 			notes++
 		}
+		// Scripts recognize the line of an erasure that they have seen, so it must not change with the log's files.
+		if found.Kind == partition.KindErased && !c.json {
+			found.Path, found.Length = p.Path, 0
+		}
 		if err := c.show(found); err != nil {
 			return err
 		}
