@@ -83,24 +83,9 @@ func (l *link) applyErasures(ctx context.Context) error {
 }
 
 // refuseDoubtfulErasures returns an error if Options.Erasures would destroy records of a destination that may not be a
-// copy of the source. doubt is the reason why it may be another log, or "". The call must precede the opening of the
-// destination's writer, which replaces its validation mode.
+// copy of the source. doubt is the reason why it may be another log, or "".
 func (l *link) refuseDoubtfulErasures(ctx context.Context, doubt string) error {
-	if !l.Erasures {
-		return nil
-	}
-	if doubt == "" && l.source.segmented && l.lettersOf == nil {
-		// A mirror never validates strictly, and a producer does by default.
-		from, _, fromErr := segment.ReadMeta(l.fs, l.from.Path())
-		to, _, toErr := segment.ReadMeta(l.fs, l.to.Path())
-		if err := errors.Join(fromErr, toErr); err != nil {
-			return err
-		}
-		if to.Validate == segment.ValidateStrictName && from.Validate != segment.ValidateStrictName {
-			doubt = "a producer wrote to it last, and the source seems to be its backup"
-		}
-	}
-	if doubt == "" {
+	if !l.Erasures || doubt == "" {
 		return nil
 	}
 	b, dest, err := l.readBacklog(ctx, l.start)

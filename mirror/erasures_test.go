@@ -250,21 +250,6 @@ func TestErasedBeforeAuditInit(t *testing.T) {
 	requireSigned(t, from, to, key)
 }
 
-func TestErasuresSwapped(t *testing.T) {
-	log, backup := paths(t)
-	add(t, log, nil, 10, 0)
-	mustCopy(t, log, backup)
-	eraseIn(t, backup, partition.Options{}, blanked(5, 6))
-	for range 2 {
-		_, err := Copy(t.Context(), backup, log, &Options{Erasures: true})
-		requireDiverged(t, err, "nothing was erased at offset 5")
-	}
-	require.Contains(t, linesOf(t, log), `{"n":5}`)
-	copyLogged(t, backup, log, Options{})
-	copyLogged(t, backup, log, Options{Erasures: true})
-	requireSame(t, nil, backup, log)
-}
-
 func TestErasuresOfAnotherLog(t *testing.T) {
 	for erased, want := range map[uint64]string{10: "no records show", 1: "nothing was erased"} {
 		from, other := paths(t)
