@@ -338,7 +338,7 @@ func TestUnreached(t *testing.T) {
 	report, err := Run(t.Context(), "log", Selection{Text: secret}, &Options{Execute: true, fs: mem})
 	require.NoError(t, err)
 	require.Equal(t, []Unreached{
-		{KindTrimmedSegment, filepath.FromSlash(seg0 + ".jsonl.zst")}, {KindQuarantine, filepath.FromSlash(seg0 + ".zst.bad")},
+		{KindTrimmedRecords, "log"}, {KindTrimmedSegment, filepath.FromSlash(seg0 + ".jsonl.zst")}, {KindQuarantine, filepath.FromSlash(seg0 + ".zst.bad")},
 		{KindUnknownFile, filepath.FromSlash(seg3 + ".jsonl~")}, {KindUnknownFile, filepath.FromSlash("log/sedA1b2C3")}, {KindMirror, "mirror-0a1b2c3d"},
 	}, report.Unreached)
 	require.NotContains(t, content(t, mem, seg0+".torn-7"), secret)

@@ -37,6 +37,7 @@ import (
 
 	"example.com/jlq/audit"
 	"example.com/jlq/internal/record/tally"
+	"example.com/jlq/internal/storage/settings"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/server/internal/alert"
 )
@@ -171,6 +172,7 @@ func New(path string, opts *Options) (*Server, error) {
 	o.lockWait = cmp.Or(o.lockWait, 3*time.Second)
 	o.maxIdle = cmp.Or(o.maxIdle, min(cmp.Or(store.OpenLimit(), 1<<20)/16, 1024)) // a written partition has about six files open
 	o.maxSpoolBytes, o.countBytes = cmp.Or(o.maxSpoolBytes, 4<<30), cmp.Or(o.countBytes, 4<<20)
+	settings.WarnOfUnit(o.Logger, store.Resolve(nil, path).String(), "NewMaxAge", o.NewMaxAge)
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 
 	var rules *alert.Config
