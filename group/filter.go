@@ -64,8 +64,12 @@ func (s *stream) beforeBlank(most uint64) uint64 {
 // matches reports whether a record passes Options.Tags and Options.Where. After an error, the
 // caller makes the record a dead letter.
 func (s *stream) matches(rec reader.Record) (bool, error) {
-	if len(s.opts.Tags) > 0 && !tagged(rec.Data, s.opts.TagField, s.opts.Tags) {
-		return false, nil
+	if len(s.opts.Tags) > 0 {
+		raw, found := tagField(rec.Data, s.opts.TagField)
+		s.m.doubts.observeTag(rec.Data, found)
+		if !found || !tagged(raw, s.opts.Tags) {
+			return false, nil
+		}
 	}
 	if s.opts.Where == nil {
 		return true, nil
@@ -73,16 +77,18 @@ func (s *stream) matches(rec reader.Record) (bool, error) {
 	return s.opts.Where(rec.Data)
 }
 
-// tagged reports whether a field of a record is one of the tags, or an array that contains
-// one. A name with dots is tried first as one key, and then as a path.
-func tagged(data []byte, field string, tags []string) bool {
-	raw, ok := jsonl.Field(data, field)
-	if !ok && strings.Contains(field, ".") {
-		raw, ok = jsonl.Field(data, strings.Split(field, ".")...)
+// tagField returns a field of a record. A name with dots is tried first as one key, and then as a path, which may
+// start with a dot.
+func tagField(data []byte, field string) (raw []byte, found bool) {
+	raw, found = jsonl.Field(data, field)
+	if !found && strings.Contains(field, ".") {
+		return jsonl.Field(data, strings.Split(strings.TrimPrefix(field, "."), ".")...)
 	}
-	if !ok {
-		return false
-	}
+	return raw, found
+}
+
+// tagged reports whether a JSON value is one of the tags, or an array that contains one.
+func tagged(raw []byte, tags []string) bool {
 	if raw[0] != '[' {
 		return slices.Contains(tags, tagOf(raw))
 	}

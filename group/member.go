@@ -23,8 +23,9 @@ import (
 type Member struct {
 	memberKey //lint:ignore U1000 private.Of uses it
 
-	g    *Group
-	info atomic.Pointer[MemberInfo] // nil with Options.NoCommit
+	g      *Group
+	doubts *doubts
+	info   atomic.Pointer[MemberInfo] // nil with Options.NoCommit
 
 	ctx           context.Context // canceled by Close or by a fatal error
 	cancel        context.CancelCauseFunc
@@ -87,8 +88,12 @@ var errMemberClosed = fmt.Errorf("group: the member was closed: %w", fs.ErrClose
 // release partitions, which takes seconds at most, or when they exit. ctx
 // applies only to the Join call.
 func (g *Group) Join(ctx context.Context) (*Member, error) {
+	doubts, err := newDoubts(g)
+	if err != nil {
+		return nil, err
+	}
 	m := &Member{
-		g: g, done: make(chan struct{}), commitRequest: make(chan struct{}, 1), wake: make(chan struct{}, 1),
+		g: g, doubts: doubts, done: make(chan struct{}), commitRequest: make(chan struct{}, 1), wake: make(chan struct{}, 1),
 		claimRequest: make(chan struct{}, 1), streams: map[int]*stream{}, failed: map[int]failure{},
 		roundTurn: make(chan struct{}, 1),
 		committer: offsets.NewCommitter(g.src.paths, g.name, g.opts.Mode, g.opts.Logger, g.confirmEntry),
@@ -212,6 +217,7 @@ func (m *Member) Close() error {
 		m.cancel(errMemberClosed)
 		<-m.done
 		m.closeErr = errors.Join(m.releasePartitions(m.Partitions()), m.settleOffsets(), m.releaseAll())
+		m.doubts.close()
 	})
 	return m.closeErr
 }

@@ -175,6 +175,9 @@ func (p *loop) round() (*Message, error) {
 		return nil, errRetryLater
 	}
 	maps.DeleteFunc(p.seen, func(s *stream, _ bool) bool { return len(p.seen) > len(list) && !slices.Contains(list, s) })
+	if len(list) > 0 && (pending == 0 && p.toEnd || len(p.tails) == len(list) && !p.m.Rotating()) {
+		p.m.doubts.caughtUp()
+	}
 	if p.toEnd && pending == 0 && (len(list) > 0 || p.m.noneExpected()) {
 		return nil, cmp.Or(p.m.nextReport(), errEnd)
 	}

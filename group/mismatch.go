@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 
 	"example.com/jlq/internal/base/notice"
@@ -57,9 +58,16 @@ func (g *Group) warnOfMissed(path, reason string) {
 func (g *Group) warn(n *reader.Notice) {
 	if g.opts.Notify != nil {
 		g.opts.Notify(n)
-	} else {
-		g.warned.Warn(g.opts.Logger, n)
+		return
 	}
+	logger := g.opts.Logger
+	switch n.Code {
+	case notice.FieldAbsent, notice.FilterDoubtful, notice.TimeUncertain, notice.RecordsPassed:
+		if logger == notice.NoLogger { // Otherwise the group would skip records in silence.
+			logger = slog.Default()
+		}
+	}
+	g.warned.Warn(logger, n)
 }
 
 // needsRepair reports whether err is about records that differ from what was written.

@@ -87,12 +87,15 @@ type Options struct {
 	// Tags, if not empty, selects the records whose TagField equals one of the tags
 	// or is an array that contains one. Other records are skipped and count as
 	// consumed. The default TagField is "tag".
+	//
+	// If a tag is empty, or no record that a member reads has TagField, notices say so
+	// and name the offsets at which the member started. [Group.Reset] goes back to them.
 	Tags     []string
 	TagField string
 
 	// Where, if set, selects the records to deliver. It must not retain data or call
 	// methods of the member. If it returns an error, the record becomes a dead
-	// letter.
+	// letter. Rejected records count as consumed, without a notice.
 	Where func(data []byte) (bool, error)
 
 	// Decode, if set, computes Message.Value. It must not retain data. If it returns
@@ -112,7 +115,7 @@ type Options struct {
 	OnMismatch reader.MismatchPolicy
 
 	// Notify receives, in place of Logger, the notices about records that are delivered,
-	// missed, searched by time or listed as dead letters. It may be called concurrently, and
+	// passed over, missed, searched by time or listed as dead letters. It may be called concurrently, and
 	// repeatedly for one problem. It must not call methods of a member or a message.
 	Notify func(*reader.Notice)
 
@@ -140,7 +143,7 @@ type Options struct {
 
 	// Logger receives background events, such as rebalances and recovery from a
 	// damaged offsets file. Nil disables logging, except that a checksum mismatch
-	// goes to [slog.Default].
+	// and a doubt about Tags or a start time go to [slog.Default].
 	Logger *slog.Logger
 
 	// FS replaces the operating system's file system.

@@ -202,6 +202,10 @@ func (s *stream) nextRecord() (*Message, deferred, error) {
 		if match || rejected != nil {
 			return s.deliver(rec, rejected)
 		}
+		if !s.passed {
+			s.passed = true
+			s.m.doubts.passOver(s.claim, rec.Offset)
+		}
 		s.window.pass(rec.Offset + 1)
 	}
 	return nil, nil, errYield

@@ -36,6 +36,7 @@ type stream struct {
 	// it, which invalidates them.
 	session   *session
 	paused    bool
+	passed    bool   // Options.Where or Options.Tags has rejected a record
 	stopped   bool   // delivery has ended
 	crashed   bool   // a handler panicked, which counts as a consumer crash
 	loopEnded bool   // no iteration is active, so no ack is expected for cur

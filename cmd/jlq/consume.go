@@ -35,6 +35,10 @@ committed offsets. Without -f, consume stops at the end offset that each partiti
 when it was first read. With -f, it waits for new records. On a signal it finishes the
 records in flight, commits, and exits with code 130 or 143.
 
+Records that --where, --level or --tag reject count as consumed. If the selection looks like a
+mistake, as when no record has its field, consume warns and prints the command that takes
+the group back to where this run started. Use --no-commit to try a selection first.
+
 If a plain file is rotated, the group finishes the old file and continues at offset 0 of the
 next. If the old file is gone, or a partition cannot be read, consume reports it and exits with
 an error: without -f after the other partitions, and with -f after a few seconds.
@@ -101,7 +105,8 @@ type consumeCommand struct {
 	printer *render.Printer // prints the records; nil with --exec
 	events  *render.Events  // shows how much --where has scanned; nil without a filter, or with --follow
 	runner  *jq.Runner      // runs --jq; nil without that flag
-	watch   *filter.Watch   // applies --where and --level; nil without those flags
+	filter  *filter.Filter  // combines --where and --level; nil without those flags
+	watch   *filter.Watch   // applies filter once the group is joined
 	member  *group.Member
 	idle    *idle.Timer // ends the run after --timeout or --idle-timeout; nil without those flags
 	invalid uint64      // the number of records on which --where, --jq or -F failed
@@ -238,12 +243,12 @@ func (c *consumeCommand) configure(cmd *cobra.Command) error {
 		if _, err := c.where.compile(cmd); err != nil {
 			return err
 		}
-		// A group is not read by a query, so consume watches the filter itself.
+		// A group is not read by a query, so its member watches the filter.
 		f, err := filter.CompileAt(c.where.Text(), zoneOf(cmd).now())
 		if err != nil {
 			return err
 		}
-		c.watch = f.From(c.sourceName()).Watch(c.follow && !c.exitAtEnd, func(warning error) { c.report("%s: in this run, %v", c.path, warning) })
+		c.filter = f.From(c.sourceName())
 		c.opts.Where = func(data []byte) (bool, error) {
 			if c.events != nil {
 				c.events.Notify(query.Event{Kind: query.Scanned, Bytes: int64(len(data)) + 1})

@@ -64,6 +64,9 @@ func (c *consumeCommand) run(cmd *cobra.Command) error {
 	if err != nil {
 		return c.explain(err)
 	}
+	if c.filter != nil {
+		c.watch = private.Of(c.member).Watch(c.filter, c.follow)
+	}
 	if c.idle != nil {
 		c.idle.Unless(c.member.Rotating)
 	}
@@ -115,10 +118,6 @@ func (c *consumeCommand) finish(dead uint64, err error) error {
 	if closeErr := c.member.Close(); closeErr != nil && !errors.Is(err, closeErr) {
 		c.complain(c.explain(err))
 		err = closeErr // a failed commit decides the exit code
-	}
-	if c.watch != nil {
-		// With --exec, limit is not counted down, so it may have been reached.
-		c.watch.Finish(err == nil && (c.limit < 0 || c.limit > 0 && c.exec == ""))
 	}
 	if dead > 0 && c.opts.NoCommit {
 		c.report("%s: skipped %s that could not be processed", c.path, ui.Records(dead))

@@ -45,6 +45,7 @@ const (
 	RangeBeyondEnd     Code = "range_beyond_end"
 	PositionUnverified Code = "position_unverified"
 	CountEstimated     Code = "count_estimated"
+	RecordsPassed      Code = "records_passed"
 )
 
 // The read has found another way to the same result.

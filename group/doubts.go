@@ -1,0 +1,164 @@
+package group
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/record/filter"
+	"example.com/jlq/internal/storage/rotation"
+)
+
+// doubts warns if a member's tags or filter do not fit the records. The group commits the records that it passes
+// over, so doubts then also reports where the member started. It is safe for concurrent use.
+type doubts struct {
+	g *Group
+
+	// tags watches for Options.TagField. It is nil if there are no tags, and once a record has had that field.
+	tags  atomic.Pointer[filter.Watch]
+	where *filter.Watch // the filter behind Options.Where, or nil if that is not known
+
+	// These fields belong to the goroutine that iterates over the messages.
+	backlogRead bool // the member has reached the end of its partitions
+	judged      bool // later records cannot show that a field is absent
+
+	mu     sync.Mutex
+	raised bool              // there has been a warning
+	starts map[int]*runStart // has an entry for each partition in which a record was passed over
+}
+
+// runStart is where a member began to read a partition.
+type runStart struct {
+	offset   uint64
+	file     *rotation.File // the plain file that offset refers to; nil for other logs
+	reported bool
+}
+
+func newDoubts(g *Group) (*doubts, error) {
+	d := &doubts{g: g, starts: map[int]*runStart{}}
+	if len(g.opts.Tags) == 0 {
+		return d, nil
+	}
+	path := ""
+	for key := range strings.SplitSeq(strings.TrimPrefix(g.opts.TagField, "."), ".") {
+		path += filter.KeyPath(key)
+	}
+	field, err := filter.Compile(path)
+	if err != nil {
+		return nil, fmt.Errorf("group: tag field: %w", err)
+	}
+	d.tags.Store(field.Watch(true, func(warning error) {
+		d.raise(notice.FieldAbsent, fmt.Errorf("the tag field may be wrong: %w", warning))
+	}))
+	return d, nil
+}
+
+// Watch returns a watch of f whose warnings the member reports. Options.Where must pass each record to it. live is as
+// for [filter.Filter.Watch]. Call Watch before the first iteration.
+func (m *privateMember) Watch(f *filter.Filter, live bool) *filter.Watch {
+	d := m.doubts
+	d.where = f.Watch(live, func(warning error) {
+		code := notice.FilterDoubtful
+		if _, absent := errors.AsType[*filter.AbsentError](warning); absent {
+			code = notice.FieldAbsent
+		}
+		d.raise(code, warning)
+	})
+	d.where.WarnLog = func(_ int, warning error) { d.raise(notice.LevelUncertain, warning) }
+	return d.where
+}
+
+// observeTag notes whether a record has the tag field.
+func (d *doubts) observeTag(data []byte, found bool) {
+	switch watch := d.tags.Load(); {
+	case watch == nil:
+	case found:
+		d.tags.Store(nil)
+	case watch.WantsSamples():
+		_, _ = watch.Match(data, false, nil) // A line that is not JSON has no tag, which is not an error.
+	}
+}
+
+// passOver notes the first record that the tags or the filter reject after c was claimed.
+func (d *doubts) passOver(c *claim, offset uint64) {
+	d.mu.Lock()
+	first := len(d.starts) == 0
+	if d.starts[c.number] == nil {
+		d.starts[c.number] = &runStart{offset: min(c.next, offset), file: c.file} // Seek can lead before c.next.
+	}
+	d.reportStarts()
+	d.mu.Unlock()
+	if first && slices.Contains(d.g.opts.Tags, "") {
+		d.raise(notice.FilterDoubtful, errors.New("a tag is empty, and matches only an empty string"))
+	}
+}
+
+// caughtUp is called whenever the member has read all of its partitions to their ends. A follower may never be closed,
+// so absent fields are reported here: after the backlog, and again once enough records have arrived. A few new records
+// do not count, because a field may just be rare.
+func (d *doubts) caughtUp() {
+	if d.judged {
+		return
+	}
+	d.judged = !slices.ContainsFunc(d.watches(), (*filter.Watch).WantsSamples)
+	if d.judged || !d.backlogRead {
+		for _, watch := range d.watches() {
+			watch.Finish(true)
+		}
+	}
+	d.backlogRead = true
+}
+
+// close gives the remaining warnings. An absent field counts even if unread records may have it, provided that the
+// member has passed over a record.
+func (d *doubts) close() {
+	d.mu.Lock()
+	passed := len(d.starts) > 0
+	d.mu.Unlock()
+	for _, watch := range d.watches() {
+		watch.Finish(passed)
+	}
+}
+
+func (d *doubts) watches() []*filter.Watch {
+	return slices.DeleteFunc([]*filter.Watch{d.tags.Load(), d.where}, func(w *filter.Watch) bool { return w == nil })
+}
+
+// raise reports a doubt, and then where the member started.
+func (d *doubts) raise(code notice.Code, warning error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.g.warn(notice.Newf(code, d.g.src.loc.String(), "in this run, %w", warning))
+	d.raised = true
+	d.reportStarts()
+}
+
+// reportStarts says how to go back in each partition, once there has been a warning. The caller holds d.mu.
+func (d *doubts) reportStarts() {
+	g := d.g
+	if !d.raised || g.opts.NoCommit {
+		return
+	}
+	for _, number := range slices.Sorted(maps.Keys(d.starts)) {
+		start := d.starts[number]
+		if start.reported {
+			continue
+		}
+		start.reported = true
+		path := g.src.log(number).String()
+		reset := "jlq group reset " + human.ShellPath(path) + " " + g.name
+		advice := fmt.Sprintf("; to go back, stop its consumers and run: %s %d", reset, start.offset)
+		if start.file != nil && start.file.State().Name != g.src.paths.Path {
+			// A reset reaches only the current file.
+			advice = fmt.Sprintf(" of the file that was rotated to %s; read the rotated files with 'jlq cat', "+
+				"and to go back in the current one, stop its consumers and run: %s start", start.file.State().Name, reset)
+		}
+		g.warn(notice.Newf(notice.RecordsPassed, path, "group %s has passed over records since it started at offset %d%s", g.name, start.offset, advice))
+	}
+}
