@@ -8,8 +8,10 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/storage/position"
 )
 
@@ -74,6 +76,8 @@ type progress interface {
 	// cursor returns the cursor after the last record that was passed or, if next is not nil, after
 	// next.
 	cursor(next *Record) (Cursor, error)
+	// describeStart says where the query starts, for a message. It must be called before the first read.
+	describeStart() string
 	close()
 }
 
@@ -81,13 +85,18 @@ type progress interface {
 type tracker struct {
 	current *Record // the stored record that is being delivered, or nil between records
 
-	mu       sync.Mutex // guards progress and moved, which the goroutine that saves the cursor also uses
+	watch       atomic.Pointer[filter.Watch] // the filter of a follower, for as long as a field may prove absent
+	backlogRead bool                         // the cursor has come to rest before; only the goroutine that saves it uses this
+
+	mu       sync.Mutex // guards the fields below, which the goroutine that saves the cursor also uses
 	progress progress
-	moved    bool // progress has changed since the cursor was last saved
+	moved    bool   // progress has changed since the cursor was last saved
+	passed   uint64 // the number of rows that the cursor has moved past
 }
 
 // resumeCursor replaces the start of the query by Query.Cursor. If it succeeds, it sets r.tracker.
-func (r *run) resumeCursor() (err error) {
+// callerResumes is false if the cursor only serves to read a set of rotated files once.
+func (r *run) resumeCursor(callerResumes bool) (err error) {
 	s, saved := r.source, *r.Cursor
 	switch {
 	case s.members != nil:
@@ -113,6 +122,9 @@ func (r *run) resumeCursor() (err error) {
 	}
 	if err != nil {
 		return err
+	}
+	if callerResumes {
+		r.notices.cursorStart.Store(new(t.progress.describeStart()))
 	}
 	if r.Take.kind == takeLast {
 		r.Take = Take{}
@@ -172,6 +184,7 @@ func (t *tracker) track(rows stream) stream {
 			t.mu.Lock()
 			defer t.mu.Unlock()
 			t.moved = true
+			t.passed++
 			return cmp.Or(t.progress.pass(&stored), err)
 		})
 	}
@@ -198,6 +211,7 @@ const checkpointPeriod = 250 * time.Millisecond
 func (t *tracker) checkpoints(ctx context.Context, save func(Cursor) error) error {
 	tick := time.NewTicker(checkpointPeriod)
 	defer tick.Stop()
+	var passed uint64 // the value of t.passed at the previous tick
 	for {
 		select {
 		case <-ctx.Done():
@@ -210,8 +224,13 @@ func (t *tracker) checkpoints(ctx context.Context, save func(Cursor) error) erro
 		if t.moved {
 			at, err = t.progress.cursor(nil)
 		}
+		resting := t.passed == passed
+		passed = t.passed
 		t.moved = false
 		t.mu.Unlock()
+		if resting {
+			t.caughtUp()
+		}
 		if at != (Cursor{}) {
 			err = save(at)
 		}

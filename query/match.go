@@ -194,9 +194,11 @@ func (r *run) watchFilter() {
 	}
 	watch := r.Filter.compiled.Watch(endless, func(err error) {
 		r.notices.notify(warning(notice.Newf(filterCode(err), r.source.path, "%s%w", scope, err)))
+		r.notices.reportCursorStart()
 	})
 	watch.WarnLog = func(member int, err error) {
 		r.notices.warn(notice.LevelUncertain, r.source.sources()[member].path, err.Error())
+		r.notices.reportCursorStart()
 	}
 	watch.Selects = func(line []byte) bool {
 		if r.notices.quiet.Load() && !r.Follow || !r.Grep.selects(line) {
@@ -209,6 +211,9 @@ func (r *run) watchFilter() {
 		return true
 	}
 	r.Filter = &Filter{compiled: r.Filter.compiled, watch: watch}
+	if r.tracker != nil && r.Follow {
+		r.tracker.watch.Store(watch)
+	}
 }
 
 // finishFilterWatch sends the filter's remaining warnings. err is the outcome of the query. Some
@@ -227,6 +232,10 @@ func (r *run) finishFilterWatch(err error) {
 		complete = complete && r.results.matched*max(r.Step, 1) < r.Take.n
 	case takeFraction:
 		complete = complete && r.Take.fraction == 1
+	}
+	if r.notices.cursorStart.Load() != nil && (r.results.matched == 0 || !r.Filter.watch.WantsSamples()) {
+		// The cursor has passed the records that lack a field, even if later ones have it.
+		complete = true
 	}
 	if complete && slices.ContainsFunc(r.inputs, func(in *input) bool { return len(in.skipped) > 0 }) {
 		r.Filter.watch.FinishSkipped()

@@ -32,8 +32,9 @@ type notifier struct {
 	afterPass bool        // an earlier pass has already reported every invalid, blank or oversized line
 	quiet     atomic.Bool // skipped records are not reported, because another read of them does that
 
-	seen            notice.Collector // the problems that were reported
-	escapesReported atomic.Bool      // the warning about matches that JSON escapes hide was sent
+	seen            notice.Collector       // the problems that were reported
+	escapesReported atomic.Bool            // the warning about matches that JSON escapes hide was sent
+	cursorStart     atomic.Pointer[string] // where Query.Cursor started; nil without one, and once that was reported
 	// timesReported is the set of sources whose unusable timestamps were reported. Its keys are their indexes in a
 	// [Union].
 	timesReported sync.Map
@@ -97,6 +98,7 @@ func (n *notifier) notifyTrimmed(path string, id topic.ID, gone *partition.Range
 func (n *notifier) reportHiddenMatch(member int) {
 	if !n.escapesReported.Swap(true) {
 		n.warn(notice.MatchEscaped, n.source.sources()[member].path, `some records match only if their JSON escapes, such as \u00e9 or \n, are decoded`)
+		n.reportCursorStart()
 	}
 }
 

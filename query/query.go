@@ -74,7 +74,8 @@ type Query struct {
 	// to an earlier state, the error matches [reader.ErrDiverged]. Unread records that were trimmed or rotated away
 	// give a [Trimmed] or [Warning] event. The source must be a partition, a topic, or an uncompressed file, which is
 	// then read together with the older files that log rotation made of it. The range must have no end, and the
-	// results must keep their order.
+	// results must keep their order. The cursor also passes the records that Filter or Grep rejects, so a [Warning]
+	// about those is followed by one that says where it started.
 	Cursor *Cursor
 
 	// Times selects records by their timestamps, if Since or Until is set. Its

@@ -169,6 +169,7 @@ func (r *run) open(ctx context.Context, s *Source) error {
 	if r.frontEnd.feed != nil {
 		s = s.extensible()
 	}
+	callerResumes := r.Cursor != nil
 	if s.rotated != nil {
 		r.Cursor = cmp.Or(r.Cursor, &Cursor{})
 	}
@@ -213,7 +214,7 @@ func (r *run) open(ctx context.Context, s *Source) error {
 	ctx, r.cancel = context.WithCancelCause(ctx)
 	r.bind(ctx, s)
 	if r.Cursor != nil {
-		if err := r.resumeCursor(); err != nil {
+		if err := r.resumeCursor(callerResumes); err != nil {
 			return err
 		}
 	}

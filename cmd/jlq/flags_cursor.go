@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/service/cursorfile"
 	"example.com/jlq/internal/service/render"
@@ -22,7 +23,8 @@ and needs no write access to the log. -o, --since and tail's -n apply only if FI
 or empty. If the log was replaced, truncated or restored to an earlier state, the command prints
 nothing and exits with code 4. Trimmed records and expired files give a warning. The last line
 of a file waits for its newline. A run without a match exits with code 1, as any filter does,
-and each run of -F csv prints its own table.
+and each run of -F csv prints its own table. The cursor also passes the records that a filter
+rejects, so a warning about the filter comes with the command that takes the cursor back.
 
 A record counts as written once a pipe has accepted it; to confirm each one, use 'jlq consume'.
 After a kill or a failed write, the next run repeats up to 250 ms of output, or about 1 MB if
@@ -70,6 +72,17 @@ func (s *source) printFromCursor(ctx context.Context, path string, q *query.Quer
 	p.Console.Out.KeepLinesWhole()
 	q.Cursor = new(file.Cursor)
 	private.Of(q).SetCheckpoint(file.Save)
+	goBack := "rm " + human.ShellPath(file.Path)
+	if file.Cursor != (query.Cursor{}) {
+		goBack = fmt.Sprintf("echo %s >%s", human.ShellQuote(file.Cursor.String()), human.ShellPath(file.Path))
+	}
+	notify := q.Notify
+	q.Notify = func(e query.Event) {
+		notify(e)
+		if n := e.Notice(); n != nil && n.Code == notice.RecordsPassed {
+			p.Console.Hint("to go back once this command has ended, run: " + goBack)
+		}
+	}
 
 	stats, err := s.print(ctx, q, p)
 	switch failed := errors.Join(file.Save(stats.Cursor), file.Close()); {

@@ -1,0 +1,55 @@
+package query
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"example.com/jlq/internal/base/notice"
+)
+
+// A cursor moves past the records that a query rejects. If the selection is in doubt, the query therefore says where
+// the cursor started.
+
+// reportCursorStart follows a warning about the selection. It does nothing without Query.Cursor, or if it has been
+// called before.
+func (n *notifier) reportCursorStart() {
+	if start := n.cursorStart.Swap(nil); start != nil {
+		n.warn(notice.RecordsPassed, n.source.path, "the cursor passes over the records that were not selected; it started at "+*start)
+	}
+}
+
+func (p *logProgress) describeStart() string {
+	var parts []string
+	for _, n := range slices.Sorted(maps.Keys(p.start)) {
+		part := fmt.Sprintf("offset %d", p.start[n].Offset)
+		if p.run.source.topic != nil {
+			part += fmt.Sprintf(" of partition %d", n)
+		}
+		parts = append(parts, part)
+	}
+	return strings.Join(parts, ", ")
+}
+
+func (p *fileProgress) describeStart() string {
+	return fmt.Sprintf("offset %d of %s", max(p.at.offset, p.skip.Offset), p.walker.File().State().Name)
+}
+
+// caughtUp is called whenever the saved cursor has come to rest. A follower may never end, so the absent fields of its
+// filter are reported here: after the backlog, and again once enough records have arrived. A few new records do not
+// count, because a field may just be rare.
+func (t *tracker) caughtUp() {
+	watch := t.watch.Load()
+	if watch == nil {
+		return
+	}
+	enough := !watch.WantsSamples()
+	if enough || !t.backlogRead {
+		watch.Finish(true)
+	}
+	t.backlogRead = true
+	if enough {
+		t.watch.Store(nil)
+	}
+}
