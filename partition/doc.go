@@ -51,8 +51,9 @@
 // The first three files form a segment, which is named for the offset of its
 // first record. The log rolls to a new segment when it reaches a limit such as
 // [Options.SegmentBytes], or when [Partition.Roll] is called. Only the last
-// segment, the active one, is written to. The others are sealed and do not
-// change. [Retention] and [Partition.Trim] drop the oldest segments.
+// segment, the active one, is appended to. The others are sealed, and their records
+// change only in an erasure or a repair. [Retention] and [Partition.Trim] drop the
+// oldest segments.
 //
 // Any other JSON-lines file can be opened as a plain file, which is a log with
 // one segment. The index of app.jsonl is app.jsonl.index. Every line is a record,

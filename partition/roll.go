@@ -18,8 +18,8 @@ var ErrEmptySegment = writer.ErrEmpty
 // from opening one with segment or retention limits.
 var ErrNoSegments = writer.ErrNoSegments
 
-// Roll seals the active segment and durably starts a new one. A sealed segment's
-// files never change. If the active segment is empty, the error matches
+// Roll seals the active segment and durably starts a new one. A sealed segment gets
+// no more records. If the active segment is empty, the error matches
 // [ErrEmptySegment]. If the new segment cannot be created, Roll returns the error
 // and appends continue in the current one.
 func (p *Partition) Roll() error {

@@ -16,10 +16,13 @@ func (a *app) rollCmd() *cobra.Command {
 		Use:        "roll LOG",
 		SuggestFor: []string{"seal", "rotate"},
 		Short:      "seal the active segment and start a new one",
-		Long: `roll seals the active segment of a partition and starts a new one. The files of a sealed
-segment never change, so you can copy them, or compress or move them and restore them
-later. roll takes the writer lock and runs crash recovery first. If the active segment
-is empty, roll does nothing and exits with code 1.
+		Long: `roll seals the active segment of a partition and starts a new one. It takes the writer lock
+and runs crash recovery first. If the active segment is empty, roll does nothing and exits
+with code 1.
+
+A sealed segment gets no more records, so you can compress it, or move it and restore it
+later. 'jlq erase' and 'jlq repair' can still change its files, even without changing their
+sizes, so a backup must compare modification times.
 
 On a topic, roll processes every partition. Empty active segments cause exit code 1 only
 if no segment was sealed.
