@@ -1,6 +1,7 @@
 package partition_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -176,6 +177,9 @@ func ExamplePartition_Records() {
 	for rec, err := range p.Records(1) {
 		if err != nil {
 			log.Fatal(err)
+		}
+		if len(bytes.TrimSpace(rec.Data)) == 0 {
+			continue // an erased record is a blank line
 		}
 		var order struct{ ID int }
 		if err := rec.Decode(&order); err != nil {

@@ -99,6 +99,10 @@ func (c *appendCommand) reportFailure(err error) {
 		c.hint("use --max-record to raise the size limit, or --input array to store each element as a record")
 	case !ok:
 		c.hint("use --max-record to raise the size limit")
+	case errors.Is(err, jsonl.ErrEmpty) && c.Expect != nil:
+		c.hint(`ignoring a blank line, such as an erased record, would shift the later offsets; to store {} in its place, pipe the input through: ` +
+			`perl -pe '$|=1; s/^\s*\n/{}\n/'`)
+		return
 	case errors.Is(err, jsonl.ErrEmpty):
 		c.hint("remove --on-bad fail to ignore blank lines")
 		return
