@@ -24,10 +24,6 @@ type doubts struct {
 	tags  atomic.Pointer[filter.Watch]
 	where *filter.Watch // the filter behind Options.Where, or nil if that is not known
 
-	// These fields belong to the goroutine that iterates over the messages.
-	backlogRead bool // the member has reached the end of its partitions
-	judged      bool // later records cannot show that a field is absent
-
 	mu     sync.Mutex
 	raised bool              // there has been a warning
 	starts map[int]*runStart // has an entry for each partition in which a record was passed over
@@ -99,20 +95,10 @@ func (d *doubts) passOver(c *claim, offset uint64) {
 	}
 }
 
-// caughtUp is called whenever the member has read all of its partitions to their ends. A follower may never be closed,
-// so absent fields are reported here: after the backlog, and again once enough records have arrived. A few new records
-// do not count, because a field may just be rare.
+// caughtUp is called whenever the member has read all of its partitions to their ends.
 func (d *doubts) caughtUp() {
-	if d.judged {
-		return
-	}
-	d.judged = !slices.ContainsFunc(d.watches(), (*filter.Watch).WantsSamples)
-	if d.judged || !d.backlogRead {
-		for _, watch := range d.watches() {
-			watch.Finish(true)
-		}
-	}
-	d.backlogRead = true
+	d.tags.Load().CaughtUp()
+	d.where.CaughtUp()
 }
 
 // close gives the remaining warnings. An absent field counts even if unread records may have it, provided that the
@@ -121,13 +107,11 @@ func (d *doubts) close() {
 	d.mu.Lock()
 	passed := len(d.starts) > 0
 	d.mu.Unlock()
-	for _, watch := range d.watches() {
-		watch.Finish(passed)
+	for _, watch := range []*filter.Watch{d.tags.Load(), d.where} {
+		if watch != nil {
+			watch.Finish(passed)
+		}
 	}
-}
-
-func (d *doubts) watches() []*filter.Watch {
-	return slices.DeleteFunc([]*filter.Watch{d.tags.Load(), d.where}, func(w *filter.Watch) bool { return w == nil })
 }
 
 // raise reports a doubt, and then where the member started.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 
 	"example.com/jlq/internal/base/notice"
@@ -63,9 +62,7 @@ func (g *Group) warn(n *reader.Notice) {
 	logger := g.opts.Logger
 	switch n.Code {
 	case notice.FieldAbsent, notice.FilterDoubtful, notice.TimeUncertain, notice.RecordsPassed:
-		if logger == notice.NoLogger { // Otherwise the group would skip records in silence.
-			logger = slog.Default()
-		}
+		logger = notice.OrDefault(logger) // Otherwise the group would skip records in silence.
 	}
 	g.warned.Warn(logger, n)
 }

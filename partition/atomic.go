@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
@@ -160,13 +159,9 @@ func (p *privatePartition) Entries(ctx context.Context, key batches.Key) ([]batc
 }
 
 // WarnStoredAgain warns that the batch e repeats an earlier batch with the same idempotency key,
-// whose records the log has lost. Readers may have seen both.
+// whose records the log has lost. Readers may have seen both, so it warns even without a Logger.
 func (p *privatePartition) WarnStoredAgain(e batches.Entry) {
-	logger := p.opts.Logger
-	if logger == notice.NoLogger { // warn even without a Logger, because duplicates must not go unnoticed
-		logger = slog.Default()
-	}
-	logger.Warn(fmt.Sprintf("stored records again from offset %d, because the log no longer has them as their idempotency key stored them; "+
+	notice.OrDefault(p.opts.Logger).Warn(fmt.Sprintf("stored records again from offset %d, because the log no longer has them as their idempotency key stored them; "+
 		"readers may get them twice", e.First), "log", p.loc.String())
 }
 

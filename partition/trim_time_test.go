@@ -27,7 +27,7 @@ func TestTrimOffsetNeedsCertainty(t *testing.T) {
 		"huge":     `{"time":5000000000}`,
 		"unset":    `{"ts":"1970-01-01T00:00:05Z"}`,
 		"day":      `{"ts":"2021-06-01"}`,
-		"rivals":   `{"ts":"2020-01-01T00:00:00Z","time":"2022-01-01T00:00:00Z"}`,
+		"rivals":   `{"lvl":"info","msg":"m","t":"2022-01-01T00:00:00Z","timestamp":1577836800}`,
 		"text":     `"stray"`,
 	}
 	for _, c := range []struct {

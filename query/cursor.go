@@ -85,8 +85,7 @@ type progress interface {
 type tracker struct {
 	current *Record // the stored record that is being delivered, or nil between records
 
-	watch       atomic.Pointer[filter.Watch] // the filter of a follower, for as long as a field may prove absent
-	backlogRead bool                         // the cursor has come to rest before; only the goroutine that saves it uses this
+	watch atomic.Pointer[filter.Watch] // watches the filter of a follower; otherwise nil
 
 	mu       sync.Mutex // guards the fields below, which the goroutine that saves the cursor also uses
 	progress progress
@@ -229,7 +228,7 @@ func (t *tracker) checkpoints(ctx context.Context, save func(Cursor) error) erro
 		t.moved = false
 		t.mu.Unlock()
 		if resting {
-			t.caughtUp()
+			t.watch.Load().CaughtUp()
 		}
 		if at != (Cursor{}) {
 			err = save(at)

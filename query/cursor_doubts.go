@@ -35,21 +35,3 @@ func (p *logProgress) describeStart() string {
 func (p *fileProgress) describeStart() string {
 	return fmt.Sprintf("offset %d of %s", max(p.at.offset, p.skip.Offset), p.walker.File().State().Name)
 }
-
-// caughtUp is called whenever the saved cursor has come to rest. A follower may never end, so the absent fields of its
-// filter are reported here: after the backlog, and again once enough records have arrived. A few new records do not
-// count, because a field may just be rare.
-func (t *tracker) caughtUp() {
-	watch := t.watch.Load()
-	if watch == nil {
-		return
-	}
-	enough := !watch.WantsSamples()
-	if enough || !t.backlogRead {
-		watch.Finish(true)
-	}
-	t.backlogRead = true
-	if enough {
-		t.watch.Store(nil)
-	}
-}

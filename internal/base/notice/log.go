@@ -7,6 +7,14 @@ import (
 // NoLogger stands for a Logger option that is nil. It discards everything.
 var NoLogger = slog.New(slog.DiscardHandler)
 
+// OrDefault returns logger, or [slog.Default] in place of nil or [NoLogger]. It is for a warning that must not be dropped.
+func OrDefault(logger *slog.Logger) *slog.Logger {
+	if logger == nil || logger == NoLogger {
+		return slog.Default()
+	}
+	return logger
+}
+
 // Warn passes n to [Log] unless it is a repeat.
 func (c *Collector) Warn(logger *slog.Logger, n *Notice) {
 	if c.Add(n) {
@@ -17,8 +25,8 @@ func (c *Collector) Warn(logger *slog.Logger, n *Notice) {
 // Log writes n as a warning, with its code and the remedy for a Go program. In place of
 // [NoLogger], a notice of damaged or wrong records goes to [slog.Default].
 func Log(logger *slog.Logger, n *Notice) {
-	if logger == NoLogger && n.AffectsResult && IsDamage(n.Code) {
-		logger = slog.Default()
+	if n.AffectsResult && IsDamage(n.Code) {
+		logger = OrDefault(logger)
 	}
 	text := n.Error()
 	switch {

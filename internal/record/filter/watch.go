@@ -40,6 +40,10 @@ type findings struct {
 	live  bool // the input may never end, so warnings are given as soon as possible
 	warn  func(error)
 
+	// Only CaughtUp uses these.
+	backlogRead bool // it has been called before
+	judged      bool // later records cannot show that a field is absent
+
 	// Workers read these without the lock, to skip work that is no longer needed.
 	known   atomic.Pointer[facts] // what the records so far have shown about each field
 	sampled atomic.Bool           // no more sample records are needed
@@ -305,6 +309,20 @@ func (w *Watch) Observe(notes *Notes) {
 	notes.list = nil
 	w.known.Store(&known)
 	w.sampled.Store(w.budget.spent())
+}
+
+// CaughtUp is for a follower that saves its position, and that has read all records so far. It may never reach
+// [Watch.Finish], so absent fields are reported after its backlog, and again once enough records have arrived. A few
+// new records do not count, because a field may just be rare. Calls must not overlap. w may be nil.
+func (w *Watch) CaughtUp() {
+	if w == nil || w.judged {
+		return
+	}
+	w.judged = !w.WantsSamples()
+	if w.judged || !w.backlogRead {
+		w.Finish(true)
+	}
+	w.backlogRead = true
 }
 
 // Finish gives the remaining warnings. complete reports that the query read its whole

@@ -14,8 +14,5 @@ func WarnOfUnit(logger *slog.Logger, log, option string, age time.Duration) {
 	if age <= 0 || age >= time.Second || age%time.Millisecond == 0 {
 		return
 	}
-	if logger == nil || logger == notice.NoLogger {
-		logger = slog.Default()
-	}
-	logger.Warn(fmt.Sprintf("%s is only %v, because a time.Duration counts nanoseconds, so records expire at once; for days, multiply by 24*time.Hour", option, age), "log", log)
+	notice.OrDefault(logger).Warn(fmt.Sprintf("%s is only %v, because a time.Duration counts nanoseconds, so records expire at once; for days, multiply by 24*time.Hour", option, age), "log", log)
 }
