@@ -125,6 +125,9 @@ func (a RepairAction) restoreText(tense func(planned, done string) string) strin
 	if a.Saved != "" {
 		text += fmt.Sprintf("%s %s in %s and ", tense("save", "saved"), segment.Plural(uint64(a.Length), "byte"), filepath.Base(a.Saved))
 	}
+	if a.Records == 0 && a.Length == 0 {
+		return text + tense("create", "created") + " an empty file"
+	}
 	if a.Records == 0 {
 		return text + tense("remove", "removed") + " the bytes"
 	}

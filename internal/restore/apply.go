@@ -37,7 +37,9 @@ func (p *planner) dropUnsafe() {
 
 // apply reports the plan, and executes it if the job says so. The package comment has the crash table.
 func (p *planner) apply() error {
-	rewrites := len(p.hunks) > 0 || p.badTable && !p.broken
+	// A roll leaves a last segment without records. Its index shows that it had none, or else the copy ends there.
+	empty := p.handle == nil && p.following == noNext && p.k == 0 && (p.index != nil || p.source.end == p.pair.Base)
+	rewrites := len(p.hunks) > 0 || (p.badTable || empty) && !p.broken
 	first := len(p.Changes)
 	for _, h := range p.hunks {
 		change, err := p.save(h)
@@ -47,7 +49,11 @@ func (p *planner) apply() error {
 		p.Changes = append(p.Changes, change)
 	}
 	if rewrites && len(p.Changes) == first {
-		p.Changes = append(p.Changes, Change{Path: p.path(), Segment: p.pair.Base, Offset: p.pair.Base, Records: p.k, Reason: "the seek table is damaged or missing, but the content is intact"})
+		reason := "the seek table is damaged or missing, but the content is intact"
+		if empty {
+			reason = "the last segment is missing, and nothing shows that it had records"
+		}
+		p.Changes = append(p.Changes, Change{Path: p.path(), Segment: p.pair.Base, Offset: p.pair.Base, Records: p.k, Reason: reason})
 	}
 	reindexes := p.wrongIndex && !p.broken
 	if reindexes {
@@ -111,6 +117,7 @@ func (p *planner) save(h hunk) (c Change, err error) {
 			break
 		}
 	}
+	var old io.ReaderAt = &p.local
 	what, note := "damaged or changed", ""
 	switch {
 	case p.handle == nil:
@@ -128,17 +135,21 @@ func (p *planner) save(h hunk) (c Change, err error) {
 		if h.size != c.Length {
 			from, to = p.pair.Base, p.following
 		}
+		c.Saved = p.pair.QuarantinePath(h.start)
 		if p.erasures.Changes(from, to) {
-			note = "; the old bytes are not saved, because they may include erased ones"
-		} else {
-			c.Saved = p.pair.QuarantinePath(h.start)
+			old = displaced{&p.spool, p.spool.size - h.start}
+			if p.onlyErases(h) || !p.scrub(h) {
+				c.Saved, note = "", "; the old bytes are not saved, because they may include erased ones"
+			} else if p.replacesErased() {
+				note = "; the old lines may include erased data, so check the saved file"
+			}
 		}
 	}
 	c.Reason = what + "; " + h.evidence + note
 	if p.Execute && c.Saved != "" && p.err == nil {
 		p.Begun = true
 		model := vfs.Like(p.FS, p.path())
-		c.Saved, err = segment.Quarantine(model, p.pair, &p.local, h.start, h.end, p.Perm)
+		c.Saved, err = segment.Quarantine(model, p.pair, old, h.start, h.end, p.Perm)
 	}
 	return c, errors.Join(p.err, err)
 }

@@ -103,3 +103,32 @@ func TestNewerRecordsAreNotOverwritten(t *testing.T) {
 	}
 	w.requireLog(records(0, total))
 }
+
+func TestCrashWhileCreatingEmptySegment(t *testing.T) {
+	for step, done := 0, false; !done; step++ {
+		w := world{t, vfstest.NewMem()}
+		w.fill("/log", 1, records(0, 1))
+		w.fill("/copy", 1, records(0, 1))
+		w.write("/copy/partition.json.id", w.read("/log/partition.json.id"))
+		p, err := partition.Open("/log", options(w.fs))
+		require.NoError(t, err)
+		require.NoError(t, p.Roll())
+		require.NoError(t, p.Close())
+		w.remove(1, "jsonl", "index")
+		left := step
+		_, err = partition.Repair(t.Context(), "/log", options(vfstest.NewFault(w.fs, func(op vfstest.Op) error {
+			if changesLog(op) {
+				left--
+			}
+			if left < 0 {
+				return vfstest.ErrCrashed
+			}
+			return nil
+		})), restore)
+		w.fs, done = w.fs.Crash(vfstest.CrashConfig{}), left >= 0
+		if err != nil {
+			require.Empty(t, w.repair(restore).Left)
+		}
+		w.requireLog(records(0, 1))
+	}
+}

@@ -8,6 +8,7 @@
 //	blocks.go   rebuilds the other blocks, and accepts one only if its checksum matches
 //	lines.go    compares the records that have no checksum, or a wrong one, line by line
 //	signed.go   supplies the signed hashes of an audit log, which overrule a checksum
+//	erased.go   keeps erased records out of the quarantine files
 //	apply.go    rewrites the segment
 //
 // The new bytes of one segment wait in a temporary file, so memory does not grow with the damage.

@@ -26,9 +26,13 @@ type stretch struct {
 // up to the position end. If open is set, any lines after the records that the log must have are left as they are.
 func (p *planner) compare(next uint64, end int64, open bool) {
 	s := stretch{next, end, open}
-	// If a line was inserted or deleted, only the copy can show which.
-	lines := p.countLines(p.at, end)
-	all := p.k+lines < next || p.k+lines > next && !open || p.source.unsaved
+	// If a line was inserted or deleted, only the copy can show which. A line that is not erased as listed may have moved too.
+	k, all := p.k, p.source.unsaved
+	for _, line := range p.lines(&p.local, p.at, end) {
+		all = all || p.exposed(k, line)
+		k++
+	}
+	all = all || k < next || k > next && !open
 	for p.proceeds() {
 		for _, line := range p.lines(&p.local, p.at, end) {
 			if !p.expects(s, p.k, p.out) || !p.intact(s, line, all) {
@@ -73,7 +77,7 @@ func (p *planner) plausible(k uint64, line []byte, position int64) bool {
 	if verdict := p.judge(k, line); verdict == genuine || verdict == forged {
 		return verdict == genuine
 	}
-	if k < p.indexed && p.entry(k+1)-p.entry(k) != int64(len(line)) {
+	if k < p.indexed && p.entry(k+1)-p.entry(k) != int64(len(line)) || p.exposed(k, line) {
 		return false
 	}
 	return p.erasures.Explains(p.pair.Base+k, line[:len(line)-1]) || p.valid(line, position) && !p.isGap(k, line, position)

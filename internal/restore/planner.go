@@ -31,6 +31,7 @@ type planner struct {
 	indexFile   vfs.File
 	indexed     uint64 // the number of records for which the index is plausible
 	quarantined segment.Quarantined
+	originals   map[uint64]bool // the hashes of the erased records as the copy has them; nil until they are needed
 
 	count     uint64 // the number of records that the segment must have; the last one may have more
 	synced    int64  // the size that the last segment must have

@@ -440,3 +440,12 @@ func TestUnsavedFile(t *testing.T) {
 		w.requireLog(records(0, total))
 	}
 }
+
+// A segment with an erasure is overwritten with the file of another, whose last records the copy lacks.
+func TestOtherRecordsAreSavedBesideErasures(t *testing.T) {
+	w := newWorld(t)
+	w.erase("/log", erasure.Entry{Records: []erasure.Range{{From: 195, To: 196}}})
+	require.NoError(t, w.fs.Rename(file(200, "jsonl"), file(100, "jsonl")))
+	report := w.repair(restore)
+	require.True(t, bytes.Contains(w.read(report.Actions[0].Saved), bytes.Join(records(backedUp, total), []byte("\n"))))
+}
