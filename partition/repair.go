@@ -20,6 +20,7 @@ type RepairOptions struct {
 	// Renumber allows a repair that may change the offsets of records. That happens if
 	// lines were moved or were inserted into the last segment, if the old index and checksums do
 	// not show which lines were deleted, or if the number of lost records is unknown.
+	// It also allows Repair to keep a line at an erased offset that may be another record, and to unlist that erasure.
 	// Without Renumber, such a log is left unchanged.
 	//
 	// There is one exception. If a segment ends with lines of equal length, deleting one
@@ -49,6 +50,8 @@ type RepairOptions struct {
 	// The new bytes must match the log's checksums, and in an audit log its signed hashes. Where neither survives, the copy must
 	// have the log's ID and match its index and the neighboring records, and the action is [ActionUnconfirmed]. Erased
 	// records stay erased. Even a dry run needs room for the restored bytes of one segment in [os.TempDir].
+	//
+	// Dead letters are separate partitions, which need their own calls.
 	//
 	// From may also name a file BASE.unsaved-OFFSET. The error matches [io/fs.ErrInvalid] if From is another log or
 	// the log itself, or if Renumber, AddChecksums or Rewind is set too.
@@ -86,7 +89,9 @@ type RepairReport struct {
 // changed or renumbered records are forgotten, as are those in damaged parts of their journal.
 //
 // Erased records stay as they are. Repair finishes an interrupted erasure, and erases records again that an old
-// copy has brought back. If offsets change, so does the list of erasures. A damaged list is rebuilt from the blank lines.
+// copy has brought back. It erases only lines that the checksums, the index or a signed hash identify, and reports others
+// in Shifts, or for an audit log in Left. If offsets change, so does the list of erasures.
+// A damaged list is rebuilt from the blank lines.
 //
 // A compressed segment whose records must change is decompressed first, and the original
 // is kept as <base>.zst.bad. A compressed segment that another program has saved without a zstd seek table is

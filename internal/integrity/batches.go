@@ -104,7 +104,7 @@ func (p *planner) repairedRecords(yield func([]byte) bool) {
 		}
 		from = d.end
 	}
-	intact(min(p.end, p.size))
+	intact(min(p.end-growth(p.splices), p.size))
 }
 
 // knownEnd returns the offset after the repaired log. If later records may yet be restored, it

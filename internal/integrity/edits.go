@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"example.com/jlq/internal/storage/checksum"
+	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -23,6 +24,7 @@ type splice struct {
 	start, end int64  // the position of the lines in the edited file
 	size       int64  // the bytes of the blank lines that are written there
 	to         int64  // their position after the repair
+	erased     uint64 // how many of the deleted records were erased before, and so are no loss
 	saved      string // the quarantine file that holds the lines, or marks the blank lines as gaps
 }
 
@@ -98,7 +100,9 @@ func (p *planner) newMatcher(count uint64) *matcher {
 		p.fail(readError(p.Records, err))
 		return buf
 	}
-	m.fits = func(record, line int64) bool { return !p.erasures.Erased(p.Base+uint64(record)) || p.isBlank(m, line) }
+	m.fits = func(record, line int64) bool {
+		return !p.erasures.finished.Erased(p.Base+uint64(record)) || p.isBlank(m, line)
+	}
 	if !p.Local.Plain {
 		var err error
 		m.blocks, err = checksum.ReadAll(p.FS, p.Checksums())
@@ -143,10 +147,12 @@ func (p *planner) matchEdits(count uint64, audited bool) {
 	}
 	invalid := p.open != nil || len(p.damages) > 0
 	last := m.regions[len(m.regions)-1]
+	// Blank lines that have moved or are exactly the missing ones show a deletion, even if all lengths are equal.
+	blanksMoved := m.prefix(last) < last.now.len() && (p.listed.stray || len(m.doubts) == 0)
 	switch atEnd := !p.stale && !p.hiddenEdit && last.old.from == last.now.from && last.old.to == m.old.count; {
 	case atEnd && last.growth() > 0 && m.active:
 		return
-	case atEnd && last.growth() < 0:
+	case atEnd && last.growth() < 0 && !blanksMoved:
 		p.doubts = m.doubts // This is repaired as a truncation, which it resembles.
 		return
 	case p.lines > p.claimed && !m.active && len(m.doubts) > 0 && invalid:
@@ -165,6 +171,7 @@ func (p *planner) matchEdits(count uint64, audited bool) {
 	for _, c := range m.changes {
 		s := splice{region: c, start: m.now.start(c.now.from), end: m.now.start(c.now.to), size: m.old.start(c.old.to) - m.old.start(c.old.from)}
 		s.to, s.saved = s.start+growth(p.splices), p.QuarantinePath(s.start)
+		s.erased = erasure.Count(p.erasures.Within(p.Base+uint64(c.old.from), p.Base+uint64(c.old.to)).Records)
 		p.splices = append(p.splices, s)
 		p.records = uint64(int64(p.records) - c.growth())
 	}
@@ -186,7 +193,7 @@ func (p *planner) matchEdits(count uint64, audited bool) {
 		}
 	}
 	if len(p.splices) > 0 {
-		p.placeErasures(m)
+		p.listed.intact = nil // The classifier has counted these lines without the splices.
 	}
 }
 
@@ -252,32 +259,6 @@ func (e *editPlan) nameMark(mark byteRange, path string) {
 	}
 }
 
-// placeErasures replaces what the classifier has assumed about the listed records, because the splices put them back
-// at their offsets.
-func (p *planner) placeErasures(m *matcher) {
-	listed := p.erasures.Within(p.Base, p.Base+p.records)
-	p.listed = segmentErasures{unerased: p.listed.unerased}
-	if p.renumber == "" {
-		p.listed.unerased.Records = nil
-	}
-	for _, r := range listed.Changed() {
-		for offset := r.From; offset < r.To; offset++ {
-			record := int64(offset - p.Base)
-			if _, doubtful := p.doubtAt(record); doubtful {
-				line := int64(sort.Search(int(m.now.count), func(line int) bool { return p.recordOf(int64(line)+1) > record }))
-				if !p.erasures.Erased(offset) || line < m.now.count && p.recordOf(line) == record && !p.isBlank(m, line) {
-					continue
-				}
-			}
-			if runs := p.listed.intact; len(runs) > 0 && runs[len(runs)-1].from+runs[len(runs)-1].n == offset {
-				runs[len(runs)-1].n++
-			} else {
-				p.listed.intact = append(runs, movedRun{offset, offset, 1})
-			}
-		}
-	}
-}
-
 // doubtAt returns the doubt that includes a record.
 func (e *editPlan) doubtAt(record int64) (doubt, bool) {
 	i := sort.Search(len(e.doubts), func(i int) bool { return e.doubts[i].to > record })
@@ -302,6 +283,13 @@ func (p *planner) splicedRecords(yield func([]byte) bool) {
 			return
 		}
 		line++
+	}
+	for _, s := range splices {
+		for range s.old.len() {
+			if !yield(nil) {
+				return
+			}
+		}
 	}
 }
 

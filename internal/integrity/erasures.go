@@ -74,7 +74,7 @@ const (
 var stateReasons = [...]string{
 	blanked:  "erased",
 	masked:   "text was erased",
-	unerased: "the file still holds what was erased, as after an old copy was put back",
+	unerased: "not erased as listed: an old copy was put back, or an edit has moved other records here",
 	unfit:    "the erased text cannot be located, because the record was edited",
 }
 

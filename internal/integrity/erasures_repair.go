@@ -7,10 +7,10 @@ import (
 	"math"
 	"slices"
 	"sort"
+	"strings"
 	"time"
 
 	"example.com/jlq/internal/base/filename"
-	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/merkle"
@@ -29,12 +29,23 @@ import (
 //
 // The list is corrected first, because otherwise a later repair could erase a record that has moved to a listed offset.
 
+// eraseAgain is the advice for erased data that a repair cannot locate. The old offsets may now name other records.
+const eraseAgain = "remove any data that is back with 'jlq erase --where' or 'jlq erase --text'"
+
 // segmentErasures is what the planner has seen of the listed lines of one segment.
 type segmentErasures struct {
-	intact   []movedRun    // the lines that are erased or masked as listed
-	unerased erasure.Entry // in Records, the lines that still have listed bytes
-	unfit    erasure.Entry // in Records, the lines whose masks cannot be applied
-	stray    bool          // a blank line is not listed
+	intact  []movedRun // the lines that are erased or masked as listed
+	differs bool       // a listed line is not intact
+	moved   bool       // an intact line is not at its listed offset
+	stray   bool       // a blank line is not listed
+
+	// These hold, in Records, the offsets at which the list would change a line of the repaired segment.
+	identified erasure.Entry // the line is the record that was erased
+	unknown    erasure.Entry // it may be another record
+	unfit      erasure.Entry // its masks would make it invalid
+	unsigned   erasure.Entry // the key holder of the audit log has not signed its erasure
+
+	damaged bool // an invalid line is neither erased nor replaced by this repair
 }
 
 // movedRun holds n lines that are listed from the offset from on, and have the offsets from to on after the repair.
@@ -47,6 +58,10 @@ type erasurePlan struct {
 	pending *erasure.List // the part of those entries that may be applied
 	actions []Action
 	left    []string
+	doubts  []string // the lines that leave the list although they may be erased records, which needs Renumber
+
+	signed      merkle.Erased // the erasures that the key holder of an audit log has signed
+	historyRead bool          // the log is an audit log whose history could be read, so signed is complete
 }
 
 // lockErasures excludes erasures, and reads their list. It creates no lock file, so it is called again after the
@@ -72,21 +87,14 @@ func (r *repairer) lockErasures() error {
 // takeErased notes how the line that takeLine has just counted compares with the list.
 func (p *planner) takeErased() {
 	s, origin := &p.listed, p.erased.origin
-	// After an edit, origins can be out of order. The offsets are then in doubt, and the lines are not used.
-	add := func(e *erasure.Entry) {
-		if n := len(e.Records); n == 0 || e.Records[n-1].To <= origin {
-			e.Add(origin)
-		}
-	}
 	switch p.erased.state {
 	case stray:
 		s.stray = true
-	case unerased:
-		add(&s.unerased)
-	case unfit:
-		add(&s.unfit)
+	case unerased, unfit:
+		s.differs = true
 	case blanked, masked:
 		to := p.Base + p.records - 1
+		s.moved = s.moved || to != origin
 		if n := len(s.intact) - 1; n >= 0 && s.intact[n].from+s.intact[n].n == origin && s.intact[n].to+s.intact[n].n == to {
 			s.intact[n].n++
 		} else if n < 0 || s.intact[n].from+s.intact[n].n <= origin {
@@ -121,10 +129,6 @@ func (r *repairer) planErasures() error {
 	} else if r.erasures.List == nil {
 		return nil
 	}
-	signed, known, err := r.signedErasures()
-	if err != nil {
-		return err
-	}
 	entries := r.erasures.Entries()
 	// correct passes the listed offsets [from, to) through move, and adds an action if that changes any.
 	correct := func(from, to uint64, reason string, move func(uint64) (uint64, bool)) {
@@ -142,26 +146,21 @@ func (r *repairer) planErasures() error {
 			plan.actions = append(plan.actions, a)
 		}
 	}
-	unlist := func(ranges []erasure.Range, reason string, keep func(uint64) bool) {
-		if listed := erasure.NewList(erasure.Entry{Records: ranges}); listed != nil {
-			correct(ranges[0].From, listed.End(), reason, func(offset uint64) (uint64, bool) {
-				return offset, !listed.Erased(offset) || keep != nil && keep(offset)
-			})
+	unlist := func(lines erasure.Entry, reason string) {
+		if listed := erasure.NewList(lines); listed != nil {
+			correct(lines.Records[0].From, listed.End(), reason, func(offset uint64) (uint64, bool) { return offset, !listed.Erased(offset) })
 		}
 	}
-	check := "; check what they hold, and erase it again with 'jlq erase'"
+	check := "; " + eraseAgain
 	var again []erasure.Range
 	for i, p := range r.plans {
 		end := uint64(math.MaxUint64)
 		if i+1 < len(r.plans) {
 			end = r.plans[i+1].Base
 		}
-		misplaced, err := r.misplaced(p)
 		switch {
-		case err != nil:
-			return err
 		case p.unrepairable != "" || !r.erasures.Changes(p.Base, end):
-		case p.renumber != "":
+		case p.movesErasures():
 			runs := p.located()
 			correct(p.Base, min(end, max(p.Base+p.records, p.Base+p.wasIndexed)), "an edit has moved or removed erased records", func(offset uint64) (uint64, bool) {
 				i := sort.Search(len(runs), func(i int) bool { return runs[i].from+runs[i].n > offset })
@@ -170,18 +169,23 @@ func (r *repairer) planErasures() error {
 				}
 				return runs[i].to + offset - runs[i].from, true
 			})
-			if !p.listed.unerased.Empty() {
+			if p.listed.differs {
 				r.Warn(p.path + ": some lines may hold erased records again, but their offsets are in doubt" + check)
 			}
-		case misplaced:
-			unlist(p.listed.unerased.Records, "lines seem to have changed places, so other records may be at the offsets of erased ones"+check, nil)
 		default:
-			if known {
-				listed := erasure.Entry{Records: slices.Concat(p.listed.unerased.Records, p.listed.unfit.Records)}
-				unlist(listed.Changed(), "records are listed as erased, but the key holder did not sign that", signed)
+			if plan.historyRead {
+				unlist(p.listed.unsigned, "records are listed as erased, but the key holder did not sign that")
 			}
-			unlist(p.listed.unfit.Records, "records were edited after text was erased in them"+check, nil)
-			again = append(again, p.listed.unerased.Records...)
+			unlist(p.listed.unfit, "records were edited after text was erased in them"+check)
+			unlist(p.listed.unknown, "the lines at listed offsets may be other records, so they are kept"+check)
+			again = append(again, p.listed.identified.Records...)
+			if !p.listed.unknown.Empty() {
+				plan.doubts = append(plan.doubts, fmt.Sprintf("%s: %s; %s, or keep the lines with --renumber, and then %s",
+					p.path, p.listed.unknownText(), segment.RestoreAdvice(r.Local.Path), eraseAgain))
+			}
+		}
+		if p.listed.damaged && p.unrepairable == "" {
+			plan.left = append(plan.left, p.path+": an invalid line was in the place of an erased record; run 'jlq repair' again after this repair")
 		}
 	}
 	list := erasure.NewList(entries...)
@@ -204,54 +208,48 @@ func (r *repairer) planErasures() error {
 	entries = plan.list.Pending().Entries()
 	for i := 0; r.audited && i < len(entries); i++ {
 		entries[i].Masks = nil
-		entries[i] = entries[i].Moved(0, r.erasures.End(), func(offset uint64) (uint64, bool) { return offset, signed(offset) })
+		entries[i] = entries[i].Moved(0, r.erasures.End(), func(offset uint64) (uint64, bool) {
+			_, signed := plan.signed.Leaf(offset)
+			return offset, signed
+		})
 	}
 	plan.pending = erasure.NewList(entries...)
 	r.describeErasures()
 	return nil
 }
 
-// misplaced reports whether the listed lines that are not erased may be other records, which an edit has moved there.
-// A moved blank line shows that. Moved masks do not, so after an edit the checksums must confirm that they still fit.
-// An audit log is never masked.
-func (r *repairer) misplaced(p *plan) (bool, error) {
-	lines := p.listed.unerased
-	if lines.Empty() || p.listed.stray {
-		return !lines.Empty(), nil
+// unknownText names the listed offsets whose lines are not identified.
+func (s *segmentErasures) unknownText() string {
+	const shown = 20
+	var names []string
+	for i, run := range s.unknown.Records {
+		if i == shown {
+			names = append(names, fmt.Sprintf("and %d more", erasure.Count(s.unknown.Records[i:])))
+			break
+		}
+		names = append(names, RecordRange(run.From, run.To-run.From))
 	}
-	hasMask := func(run erasure.Range) bool { return len(r.erasures.Within(run.From, run.To).Masks) > 0 }
-	if r.audited || len(p.changed) == 0 || p.indexReason != "" || !slices.ContainsFunc(lines.Records, hasMask) {
-		return false, nil
-	}
-	h, err := r.Open(p.Pair)
-	if err != nil {
-		return false, err
-	}
-	defer h.Close() // it was only read
-	_, err = r.erasures.Try(&segment.Rewrite{FS: r.FS, Segment: h, Step: r.step})
-	if _, damaged := errors.AsType[*segment.CorruptError](err); damaged {
-		return true, nil
-	}
-	return false, err
+	return "cannot tell whether erased data has come back, or other records have moved to the place of " + strings.Join(names, ", ")
 }
 
 // describeErasures adds the actions that apply the pending entries.
 func (r *repairer) describeErasures() {
 	plan, before := &r.erasurePlan, len(r.erasurePlan.actions)
+	unfinished := r.erasures.Pending()
 	for _, p := range r.plans {
+		interrupted := unfinished.Changes(p.Base, p.Base+p.records)
+		if p.unrepairable == "" && (p.listed.differs || interrupted) && (p.changesRecords() || growth(p.splices) < 0 || interrupted && len(p.splices) > 0) {
+			r.Warn(fmt.Sprintf("segment %d, or the bytes that repair saves from it, may still hold erased records; afterwards, %s", p.Base, eraseAgain))
+		}
 		listed := plan.pending.Within(p.Base, p.Base+p.records)
 		if p.unrepairable != "" || listed.Empty() {
 			continue
 		}
-		changed, reason := listed.Changed(), stateReasons[unerased]
-		if r.erasures.Pending().Changes(p.Base, p.Base+p.records) {
+		changed, reason := listed.Changed(), "the file still holds what was erased, as after an old copy was put back"
+		if interrupted {
 			reason = "an erasure was interrupted"
 		}
 		plan.actions = append(plan.actions, Action{Action: "erase", Path: p.path, Offset: changed[0].From, Records: erasure.Count(changed), Reason: reason})
-		if p.changesRecords() && !p.listed.unerased.Empty() {
-			r.Warn(fmt.Sprintf("the damaged bytes that repair saves from segment %d may include erased records; repeat 'jlq erase' on %s afterwards",
-				p.Base, human.ShellPath(r.Local.Path)))
-		}
 	}
 	if plan.list.Pending() != nil && len(plan.actions) == before {
 		// It must not stay pending, or it would block later erasures. The records count as put back if they return.
@@ -276,25 +274,22 @@ func (r *repairer) planNewList() {
 		Saved: r.erasuresPath() + filename.BadExt, Reason: fmt.Sprintf("the list of erasures is damaged (%v)", r.erasures.damaged)}}
 }
 
-// signedErasures returns a function that reports whether the record at an offset may be erased. In an audit log that
-// needs a signature, because anyone who can write to the log can change the list. known is false unless the log is
-// one, and its history can be read.
-func (r *repairer) signedErasures() (signed func(offset uint64) bool, known bool, err error) {
+// readSignedErasures reads the erasures in the history of an audit log. Only those may be applied, because anyone who
+// can write to the log can change the list.
+func (r *repairer) readSignedErasures() error {
+	if !r.audited || r.erasures.List == nil {
+		return nil
+	}
 	var authority merkle.Authority
-	if r.audited {
-		var head *merkle.Checkpoint
-		if head, err = merkle.ReadCheckpoint(r.FS, r.Local.Path); err == nil {
-			authority, err = merkle.AuthorityAt(r.location(), head)
-		}
-		known = err == nil
+	head, err := merkle.ReadCheckpoint(r.FS, r.Local.Path)
+	if err == nil {
+		authority, err = merkle.AuthorityAt(r.location(), head)
 	}
 	if errors.Is(err, merkle.ErrMismatch) {
-		authority, err = merkle.Authority{}, nil // planAudit reports it
+		return nil // planAudit reports it
 	}
-	return func(offset uint64) bool {
-		_, ok := authority.Erased.Leaf(offset)
-		return ok && r.erasures.Erased(offset)
-	}, known, err
+	r.erasurePlan.signed, r.erasurePlan.historyRead = authority.Erased, err == nil
+	return err
 }
 
 // saveErasures stores the corrected list, if the repair needs it.

@@ -185,11 +185,16 @@ func (r *repairer) planSegment(pair segment.Pair, next uint64) (*plan, error) {
 		}
 	}
 	p.cutUnfinished()
+	p.planIndex()
+	p.planChecksums(r.opts.AddChecksums)
+	p.identifyErased(r.audited, r.erasurePlan.signed)
+	if r.audited && !p.listed.unknown.Empty() {
+		// A signed erasure must stay in the list, or a restore would bring its record back.
+		p.unrepairable = p.listed.unknownText() + "; " + segment.AuditAdvice(r.Local.Path)
+	}
 	if p.unrepairable == "" {
 		r.journal.Compare(p.Base, p.Base+p.records, p.splicedRecords, p.hasErased)
 	}
-	p.planIndex()
-	p.planChecksums(r.opts.AddChecksums)
 	if p.unrepairable == "" && !r.audited && !r.Local.Plain {
 		p.placeBookmarks(r.bookmarks, count)
 	}

@@ -105,6 +105,9 @@ func (l *Log) Repair(ctx context.Context, opts RepairOptions) (report Report, er
 			return report, err
 		}
 	}
+	if err := r.readSignedErasures(); err != nil {
+		return report, err
+	}
 	if err := r.planLog(); err != nil {
 		return report, err
 	}

@@ -3,6 +3,7 @@ package integrity
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -16,7 +17,7 @@ type Report struct {
 	Missing      []uint64
 	Begun, Done  bool
 	Edited       bool
-	FirstShift   uint64 // the first offset that may change, if there are Shifts
+	FirstShift   uint64 // the first offset that may change, or the highest offset if none is known
 }
 
 // Action is documented as partition.RepairAction, to which it converts.
@@ -30,7 +31,7 @@ type Action struct {
 
 // report describes the plans, before or after they are applied.
 func (r *repairer) report(done bool) Report {
-	report, change := Report{Done: done, Missing: slices.Clone(r.missing)}, "change"
+	report, change := Report{Done: done, Missing: slices.Clone(r.missing), FirstShift: math.MaxUint64}, "change"
 	if done {
 		change = "have changed"
 	}
@@ -64,9 +65,7 @@ func (r *repairer) report(done bool) Report {
 			}
 		}
 		if p.renumber != "" {
-			if len(report.Shifts) == 0 {
-				report.FirstShift = p.Base + p.renumberFrom
-			}
+			report.FirstShift = min(report.FirstShift, p.Base+p.renumberFrom)
 			report.Shifts = append(report.Shifts, fmt.Sprintf("%s: %s may %s: %s", p.Records, p.shifted(), change, p.renumber))
 		}
 		edited := len(p.changed) > 0 || p.matched && (len(p.splices) > 0 || strings.HasPrefix(p.indexReason, "an edit"))
@@ -106,6 +105,7 @@ func (r *repairer) report(done bool) Report {
 	for _, a := range r.erasurePlan.actions {
 		add(a)
 	}
+	report.Shifts = append(report.Shifts, r.erasurePlan.doubts...)
 	report.Left = append(report.Left, r.erasurePlan.left...)
 	if r.audit.left != "" {
 		report.Left = append(report.Left, r.audit.left)
@@ -125,7 +125,7 @@ func (p *plan) actions(add func(Action)) {
 			Position: d.start, Length: d.end - d.start, Reason: d.reason, Saved: d.saved})
 	}
 	for _, s := range p.splices {
-		a := Action{Action: "fill", Path: p.path, Offset: p.Base + uint64(s.old.from), Records: uint64(s.old.len()), Lost: uint64(s.old.len()),
+		a := Action{Action: "fill", Path: p.path, Offset: p.Base + uint64(s.old.from), Records: uint64(s.old.len()), Lost: uint64(s.old.len()) - s.erased,
 			Position: s.to, Reason: "an edit deleted " + segment.Plural(uint64(s.old.len()), "line"), Saved: s.saved}
 		if s.size == 0 {
 			a.Action, a.Position, a.Length = "surplus", s.start, s.end-s.start

@@ -1,0 +1,170 @@
+package integrity
+
+import (
+	"bytes"
+	"slices"
+
+	"golang.org/x/mod/sumdb/tlog"
+
+	"example.com/jlq/internal/storage/checksum"
+	"example.com/jlq/internal/storage/erasure"
+	"example.com/jlq/internal/storage/merkle"
+)
+
+// This file decides which lines a repair may erase. A line is exposed if it is at a listed offset after the repair, and
+// the list would change it. Its offset proves nothing, because an edit can move any record there.
+
+// exposure is the result of comparing a repaired segment with the list and the old checksums. Its entries use only Records.
+type exposure struct {
+	lines   erasure.Entry // the exposed lines, apart from the unfit ones
+	unfit   erasure.Entry // the lines that their masks would make invalid
+	invalid erasure.Entry // the invalid lines that the classifier took for half-erased records
+	signed  erasure.Entry // the exposed lines that have the hash which the key holder signed as erased
+
+	unchanged erasure.Entry // the records of the blocks that match their checksums as they are
+	confirmed erasure.Entry // those, and the records of the blocks that match once the list is applied
+}
+
+// identifyErased divides the exposed lines into those that are known to be the erased records, and the others. signed
+// holds the erasures that the key holder of an audit log has signed.
+func (p *planner) identifyErased(audited bool, signed merkle.Erased) {
+	end := p.Base + p.records
+	if p.unrepairable != "" || !p.erasures.Changes(p.Base, end) || !p.needed() && !p.listed.differs {
+		return
+	}
+	found := p.findExposed(signed)
+	unchanged, confirmed := erasure.NewList(found.unchanged), erasure.NewList(found.confirmed)
+	hasHash, invalid, pending := erasure.NewList(found.signed), erasure.NewList(found.invalid), p.erasures.Pending()
+	hasRival := p.rivals(confirmed)
+	unedited := !p.stale && len(p.splices) == 0 && len(p.changed) == 0 && p.renumber == "" && !p.listed.stray
+
+	p.listed.unfit = found.unfit
+	for _, run := range found.lines.Records {
+		for offset := run.From; offset < run.To; offset++ {
+			_, isSigned := signed.Leaf(offset)
+			identified := false
+			switch {
+			case audited && (!isSigned || !p.erasures.Erased(offset)):
+				p.listed.unsigned.Add(offset)
+				continue
+			case hasHash.Erased(offset):
+				identified = true
+			case audited && !invalid.Erased(offset) && !pending.Erased(offset):
+				// Neither damage nor a half-finished erasure explains the other hash, so this is another record.
+			case unchanged.Erased(offset):
+				identified = !p.listed.stray
+			case confirmed.Erased(offset), unedited:
+				// A checksum from after the erasure says nothing about the erased bytes, so only the length is known.
+				identified = !hasRival(offset)
+			}
+			if identified {
+				p.listed.identified.Add(offset)
+			} else {
+				p.listed.unknown.Add(offset)
+			}
+		}
+	}
+	if !p.movesErasures() {
+		found.invalid = erasure.NewList(p.listed.identified).Unlisted(found.invalid)
+	}
+	p.listed.damaged = !found.invalid.Empty()
+
+	// A blank line that has left its listed offset would count as damage after the repair, unless it is marked as a gap.
+	unlocated := len(p.located()) < len(p.listed.intact)
+	if n := len(p.blanks); n > 0 && len(p.splices) == 0 && (unlocated || p.listed.moved && !p.movesErasures()) {
+		p.marks = append(p.marks, byteRange{p.blanks[0].start, p.blanks[n-1].end})
+	}
+
+	// Among lines of equal length, a deleted blank line looks like a shorter file from before the erasure.
+	for _, s := range p.splices {
+		first := p.Base + uint64(s.old.from)
+		if s.erased > 0 && !p.stale && p.renumber == "" && !confirmed.Erased(first) {
+			p.renumberFrom = uint64(s.old.from)
+			p.renumber = "no checksum confirms that the deleted lines were those of erased records"
+			p.doubts = []doubt{{span: span{s.old.from, int64(p.records)}}}
+		}
+	}
+}
+
+// findExposed reads the records as they are after the repair.
+func (p *planner) findExposed(signed merkle.Erased) (found exposure) {
+	blocks, err := checksum.ReadAll(p.FS, p.Checksums())
+	p.fail(err)
+	var (
+		k                   uint64
+		position            int64
+		erased              []byte
+		sumAsIs, sumApplied uint32
+	)
+	for record := range p.splicedRecords {
+		offset := p.Base + k
+		if record == nil && k+1 < p.ordered {
+			record = bytes.Repeat([]byte{erasure.Blank}, int(min(p.entry(k+1)-p.entry(k)-1, uint64(p.limit))))
+		}
+		erased = append(erased[:0], record...)
+		p.erasures.Apply(offset, erased)
+		if p.listed.differs && len(record) > 0 && !erasure.IsBlank(record) && p.validate(position, record) != nil {
+			found.invalid.Add(offset)
+		}
+		switch {
+		case bytes.Equal(record, erased):
+		case !p.erasures.Erased(offset) && p.validate(position, erased) != nil:
+			found.unfit.Add(offset)
+		default:
+			found.lines.Add(offset)
+			if leaf, ok := signed.Leaf(offset); ok && leaf == tlog.RecordHash(record) {
+				found.signed.Add(offset)
+			}
+		}
+
+		if len(blocks) > 0 && blocks[0].First == k {
+			sumAsIs, sumApplied = 0, 0
+		}
+		sumAsIs = checksum.Update(checksum.Update(sumAsIs, record), lineEnd)
+		sumApplied = checksum.Update(checksum.Update(sumApplied, erased), lineEnd)
+		position += int64(len(record)) + 1
+		k++
+		for ; len(blocks) > 0 && blocks[0].Next <= k; blocks = blocks[1:] {
+			b := blocks[0]
+			records := erasure.Range{From: p.Base + b.First, To: p.Base + b.Next}
+			if b.CRC == sumAsIs {
+				found.unchanged.Records = append(found.unchanged.Records, records)
+			}
+			if b.CRC == sumAsIs || b.CRC == sumApplied {
+				found.confirmed.Records = append(found.confirmed.Records, records)
+			}
+		}
+	}
+	return found
+}
+
+var lineEnd = []byte{'\n'}
+
+// rivals returns a function that reports whether another record of the segment could have taken the place of the one
+// at an offset. Such a record has the same length, was not erased, and is not confirmed to be at its own offset.
+func (p *planner) rivals(confirmed *erasure.List) func(offset uint64) bool {
+	unaccounted := func(k uint64) bool { return !confirmed.Erased(p.Base+k) && !p.erasures.Erased(p.Base+k) }
+	lengths := map[uint64]int{}
+	for k := range max(p.records, p.claimed) {
+		if !unaccounted(k) {
+			continue
+		}
+		if k+1 >= p.ordered {
+			return func(uint64) bool { return true } // The index does not have its length.
+		}
+		lengths[p.entry(k+1)-p.entry(k)]++
+	}
+	return func(offset uint64) bool {
+		k := offset - p.Base
+		if k+1 >= p.ordered {
+			return len(lengths) > 0
+		}
+		n := lengths[p.entry(k+1)-p.entry(k)]
+		return n > 1 || n == 1 && !unaccounted(k)
+	}
+}
+
+// movesErasures reports whether erased or masked lines were found at other offsets, to which the list must follow them.
+func (p *plan) movesErasures() bool {
+	return p.renumber != "" && slices.ContainsFunc(p.located(), func(run movedRun) bool { return run.from != run.to })
+}
