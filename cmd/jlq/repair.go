@@ -28,7 +28,7 @@ damage, such as a failing disk, a manual edit or an incomplete copy.
 If you have a copy of the log, start with --from COPY. It restores damaged, edited and missing
 records and whole segments, and keeps the records that are newer than the copy. COPY is a
 mirror or a copy of the files, in a directory, on a cluster or in a bucket. For a topic it is
-the copy of the topic. Dead letters are separate logs, so name their directory to restore them.
+the copy of the topic. Dead letters are restored too, unless their directory was removed.
 
 The new bytes must match the log's checksums, and in an audit log its signed hashes. Where
 neither survives, COPY must have the log's ID and match its index and the neighboring records,
@@ -55,6 +55,9 @@ repair names the offsets that may change and requires --renumber. It moves consu
 that they skip no record. Among lines of equal length, an edit can go unnoticed: at the end
 of a segment, a deletion looks like a truncation, of which repair warns, and an insertion
 like an append.
+
+repair erases records again that an older file has brought back. If such a line could be
+another record, it stops. Use --from then, or keep the line with --renumber and erase again.
 
 An editor saves a compressed segment without its seek table, which makes it unreadable. If the
 whole file can be decoded, repair compresses it again, and treats any edit as in a plain
@@ -153,10 +156,7 @@ func (c *repairCommand) run(ctx context.Context, path string) error {
 	}
 	dirs, err := inspect.DeadLetterLogs(store.Resolve(nil, path))
 	for _, dir := range dirs {
-		if failed := c.repair(ctx, dir, partition.RepairOptions{Execute: c.how.Execute, Renumber: c.how.Renumber}, true); failed != nil {
-			c.complain(result)
-			result = failed
-		}
+		result = c.lastError(result, c.repair(ctx, dir, partition.RepairOptions{Execute: c.how.Execute, Renumber: c.how.Renumber}, true))
 	}
 	return cmp.Or(result, err)
 }

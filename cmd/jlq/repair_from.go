@@ -48,22 +48,38 @@ func (c *repairCommand) restore(cmd *cobra.Command, path string) (err error) {
 	})
 }
 
-// restorePartition restores one partition, and prints the outcome and the next step.
+// restorePartition restores one partition, and then its dead letters.
 func (c *repairCommand) restorePartition(ctx context.Context, source store.Location, path string) error {
-	bar := c.ui.Progress("repair " + path)
-	r, err := partition.Repair(ctx, path, &partition.Options{MaxRecordBytes: int(c.max), Logger: c.logger(), Progress: bar.Set},
-		partition.RepairOptions{From: source.Path(), Execute: c.how.Execute})
-	bar.Finish()
+	r, err := c.restoreLog(ctx, source.Path(), path)
 	if err != nil {
-		if r.Begun {
-			c.report("%s: the repair was interrupted, which loses no records; run it again to finish", path)
-		}
 		e, ok := errors.AsType[*fs.PathError](err)
 		if ok && filepath.Clean(e.Path) == filepath.Clean(path) && (errors.Is(err, fs.ErrNotExist) || errors.Is(err, partition.ErrNotLog)) {
 			return &usageError{err, "if it was lost, run 'jlq mirror " + human.ShellPath(source.String()) + " " + human.ShellPath(path) + "', and repeat any erasure that the copy lacks"}
 		}
 		return err
 	}
+	result := c.summarizeRestore(r, path, source, path)
+	if result != nil && exitCode(result) != exitInvalid {
+		return result
+	}
+	return c.lastError(result, c.restoreDeadLetters(ctx, source, path))
+}
+
+// restoreLog restores the records of a partition, or the dead letters of one group.
+func (c *repairCommand) restoreLog(ctx context.Context, from, path string) (partition.RepairReport, error) {
+	bar := c.ui.Progress("repair " + path)
+	r, err := partition.Repair(ctx, path, &partition.Options{MaxRecordBytes: int(c.max), Logger: c.logger(), Progress: bar.Set},
+		partition.RepairOptions{From: from, Execute: c.how.Execute})
+	bar.Finish()
+	if err != nil && r.Begun {
+		c.report("%s: the repair was interrupted, which loses no records; run it again to finish", path)
+	}
+	return r, err
+}
+
+// summarizeRestore prints the outcome for the log at path, and the next step. That log is the partition at owner, whose
+// copy is source, or holds dead letters of it.
+func (c *repairCommand) summarizeRestore(r partition.RepairReport, path string, source store.Location, owner string) error {
 	if err := c.print(r); err != nil {
 		return err
 	}
@@ -80,7 +96,7 @@ func (c *repairCommand) restorePartition(ctx context.Context, source store.Locat
 	for _, text := range r.Left {
 		c.report("cannot be restored: %s", text)
 	}
-	n, log := len(r.Actions), human.ShellPath(path)
+	n, log := len(r.Actions), human.ShellPath(owner)
 	note := textIf(unconfirmed > 0, fmt.Sprintf(" (%d unconfirmed)", unconfirmed))
 	switch {
 	case n > 0 && r.Done:
