@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -13,6 +14,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/testplan"
 )
@@ -461,6 +464,37 @@ func TestCrashInRecovery(t *testing.T) {
 			m.crashes(t, nil) // within the opening that makes the log
 		}
 		m.crashes(t, []crashOp{first})
+	})
+}
+
+// TestCrashAfterIndexRebuilt is a case of TestCrashInRecovery that needs three crashes. A power loss damages the index.
+// The recovery is killed just after it has renamed a new index into place, and the power fails again in the next one.
+func TestCrashAfterIndexRebuilt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		open := trackOpened(t)
+		s := newSession(t, open, dirLog, SyncOS, 0)
+		s.append(3)
+		s.end()
+		mem := s.mem.Crash(vfstest.CrashConfig{Data: vfstest.DataKept, Names: vfstest.NamesKept})
+		require.NoError(t, vfs.ReplaceFile(mem, dirLog.pair().Index, nil, 0o600))
+		for _, last := range []string{dirLog.pair().Index, filepath.Join(dirLog.path, filename.Partition)} {
+			point := &crashPoint{}
+			_, err := open.open(dirLog, vfstest.NewFault(mem, func(op vfstest.Op) error {
+				if op.Kind == vfstest.OpRename && op.To == last {
+					defer point.halt()
+				}
+				return point.hook(op)
+			}), SyncOS)
+			require.ErrorIs(t, err, vfstest.ErrCrashed)
+			mem = mem.Kill()
+		}
+		for seed := range uint64(32) {
+			after := mem.Crash(vfstest.CrashConfig{Names: vfstest.NamesSubset, Seed: seed})
+			r, err := OpenReader(dirLog.path, &Options{FS: after})
+			require.NoError(t, err)
+			require.NoError(t, errors.Join(r.Log().CheckEnd(), r.Close()), "a reader must not report a loss")
+			dirLog.requireSurvived(t, open, after, promise{sent: s.sent, atLeast: 3}, SyncOS, func() string { return fmt.Sprint("seed ", seed) })
+		}
 	})
 }
 

@@ -69,6 +69,7 @@ type RecoverOptions struct {
 //	rewrite unsynced records    the same as after the original crash
 //	repair the index            the next recovery derives it again
 //	sync, if no step has yet    a killed recovery's truncation may be undone, and is repeated
+//	sync the directory          a killed recovery's new index may be undone, and is derived again
 //	save partition.json         the next recovery finds no damage, and saves it
 func Recover(fsys vfs.FS, dir string, found []Files, opts RecoverOptions) (*Active, uint64, Report, error) {
 	c := chain{fsys: fsys, dir: dir, opts: opts}
@@ -352,6 +353,14 @@ func (r *recovery) saveMeta() error {
 	if old := r.opts.Meta; old == nil || m != *old {
 		if err := r.syncTruncation(); err != nil {
 			return err
+		}
+		// A killed process may have created a segment, or renamed a rebuilt index into place, without syncing the directory.
+		// A power loss could then undo that, but keep the partition.json that relies on it. If this recovery has created
+		// the segment, it has synced the directory already.
+		if !r.report.Created {
+			if err := r.fsys.SyncDir(r.dir); err != nil {
+				return err
+			}
 		}
 		err := WriteMeta(r.fsys, r.dir, m, r.opts.Perm)
 		if old == nil || !vfs.IsDiskFull(err) || m.Synced.Position < old.Synced.Position {

@@ -132,11 +132,6 @@ func (c *chain) finishRoll() error {
 	if err := r.create(); err != nil {
 		return err
 	}
-	// The files that the roll created may not be durable yet. They must be durable before
-	// partition.json names their segment.
-	if err := c.fsys.SyncDir(c.dir); err != nil {
-		return err
-	}
 	if err := r.survey(); err != nil {
 		return err
 	}
