@@ -30,8 +30,8 @@ const eraseLockWait = 3 * time.Second
 // quarantine files. It returns the parts of the entries that are listed afterwards, even if they were before.
 //
 // Nothing is listed if an offset is past the end of the log, which gives a [*RangeError], or if an affected block is
-// damaged or its segment is missing. The active segment is rolled if an entry concerns it. If a writer that does not
-// share the log prevents that, Erase applies the rest, and then returns an error that matches [ErrLocked].
+// damaged or its segment is missing or not writable. The active segment is rolled if an entry concerns it. If a writer
+// that does not share the log prevents that, Erase applies the rest, and then returns an error that matches [ErrLocked].
 // Options.Progress receives the bytes of the affected segments.
 //
 // In an audit log, Erase first signs the erasure with [Options.SigningKey], unless the history covers it already. It
@@ -80,6 +80,9 @@ func (o *privateOptions) Erase(ctx context.Context, dir string, entries ...erasu
 	if !needed {
 		return listed, busy
 	}
+	if err := t.mayRewrite(wanted); err != nil {
+		return nil, err
+	}
 	list, err = t.addErasures(list, listed)
 	if err != nil {
 		return nil, err
@@ -90,10 +93,14 @@ func (o *privateOptions) Erase(ctx context.Context, dir string, entries ...erasu
 	return listed, busy
 }
 
-// MayErase returns the error for which Erase would refuse any change of the partition at loc, or nil.
-func (o *privateOptions) MayErase(loc store.Location) error {
-	_, err := o.locateForErase(loc, nil)
-	return err
+// MayErase returns the error for which Erase would refuse any change of the partition at loc, or could not change the
+// files that the entries concern. It changes nothing, and does not look for damage.
+func (o *privateOptions) MayErase(loc store.Location, entries ...erasure.Entry) error {
+	t, err := o.locateForErase(loc, nil)
+	if err != nil {
+		return err
+	}
+	return t.mayRewrite(erasure.NewList(entries...))
 }
 
 // locateForErase returns the target for a partition, if the entries are valid and its records can be changed.

@@ -49,7 +49,8 @@ func secretBatch() (batch [][]byte) {
 	return batch
 }
 
-// erasable returns a log of secretLines whose first ten are sealed, in the form "plain", "compressed" or "unsummed".
+// erasable returns a log of secretLines whose first ten are sealed, in the form "plain", "compressed", "both" or
+// "unsummed".
 func erasable(t *testing.T, form string) *vfstest.Mem {
 	mem := vfstest.NewMem()
 	p := mustOpen(t, "p", &Options{FS: mem, SegmentRecords: 10})
@@ -58,6 +59,10 @@ func erasable(t *testing.T, form string) *vfstest.Mem {
 	switch form {
 	case "compressed":
 		mustConvert(t, mem, false)
+	case "both":
+		text := fileText(t, mem, firstPair.Records)
+		mustConvert(t, mem, false)
+		require.NoError(t, vfs.ReplaceFile(mem, firstPair.Records, []byte(text), 0o600))
 	case "unsummed":
 		require.NoError(t, mem.Remove(firstPair.Checksums()))
 	}
@@ -147,7 +152,7 @@ type eraseStep struct {
 
 // eachEraseStep runs test for the operations that can change a file. Below level full, it takes a sample.
 func eachEraseStep(t *testing.T, test func(*testing.T, eraseStep)) {
-	for _, form := range []string{"plain", "compressed", "unsummed"} {
+	for _, form := range []string{"plain", "compressed", "both", "unsummed"} {
 		t.Run(form, func(t *testing.T) {
 			start := erasable(t, form)
 			counted := vfstest.NewFault(copyOf(start), nil)
@@ -219,7 +224,8 @@ func TestEraseIOError(t *testing.T) {
 // These orders guard against states that only an unlucky power loss, or another process, would show.
 func TestEraseOrder(t *testing.T) {
 	for form, want := range map[string]string{
-		"plain":      "sync crc, write jsonl, sync jsonl",
+		"plain":      "sync crc, sync jsonl, write jsonl, sync jsonl",
+		"both":       "sync crc, sync jsonl, write jsonl, sync jsonl",
 		"compressed": "sync crc, write tmp, sync tmp, rename tmp, syncdir",
 	} {
 		counted := vfstest.NewFault(erasable(t, form), nil)
@@ -235,7 +241,44 @@ func TestEraseOrder(t *testing.T) {
 			}
 		}
 		const save = "write list, sync list, rename list, syncdir"
-		require.Equal(t, "syncdir, "+save+", remove search, syncdir, write crc, "+want+", "+save, strings.Join(slices.Compact(steps), ", "))
+		first := "syncdir, "
+		if form == "both" {
+			first += "sync jsonl, syncdir, remove jsonl.zst, syncdir, "
+		}
+		require.Equal(t, first+save+", remove search, syncdir, write crc, "+want+", "+save, strings.Join(slices.Compact(steps), ", "))
+	}
+}
+
+// A user who does not own a segment cannot set its time, so the erasure replaces the file.
+func TestEraseCrashAsOtherUser(t *testing.T) {
+	start := erasable(t, "plain")
+	asOther := func(mem *vfstest.Mem, point *crashPoint) error {
+		return eraseIn(t, vfstest.NewFault(mem, func(op vfstest.Op) error {
+			if op.Kind == vfstest.OpSync && op.Path == firstPair.Records {
+				return syscall.EACCES
+			}
+			return point.hook(op)
+		}), secrets)
+	}
+	mem, whole := copyOf(start), &crashPoint{}
+	before, err := mem.Stat(firstPair.Records)
+	require.NoError(t, err)
+	require.NoError(t, asOther(mem, whole))
+	after, err := mem.Stat(firstPair.Records)
+	require.NoError(t, err)
+	require.Equal(t, time.Second, after.ModTime.Sub(before.ModTime))
+	requireErased(t, mem.Crash(vfstest.CrashConfig{}))
+
+	var points []int
+	for n := range whole.n {
+		points = append(points, n+1)
+	}
+	for _, at := range testplan.Sample(t, points, 3, 12) {
+		mem := copyOf(start)
+		if err := asOther(mem, &crashPoint{at: at}); err != nil {
+			require.ErrorIs(t, err, vfstest.ErrCrashed)
+		}
+		eachLostState(t, mem, func(after *vfstest.Mem, n int) { requireFinishable(t, after, n) })
 	}
 }
 

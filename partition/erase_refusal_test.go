@@ -26,6 +26,7 @@ func TestEraseRefusesBeforeListing(t *testing.T) {
 		"added line": {"unsummed", func(m *vfstest.Mem) {
 			saveInPlace(t, m, firstPair.Records, fileText(t, m, firstPair.Records)+"1\n")
 		}, "run 'jlq repair p' first"},
+		"two forms":  {"both", func(m *vfstest.Mem) { overwrite(t, m, firstPair.Compressed(), 30, "????") }, "files differ"},
 		"no index":   {"plain", func(m *vfstest.Mem) { require.NoError(t, m.Remove(firstPair.Index)) }, "the index is missing"},
 		"no segment": {"plain", func(m *vfstest.Mem) { require.NoError(t, m.Remove(firstPair.Records)) }, "missing"},
 		"no meta":    {"plain", func(m *vfstest.Mem) { require.NoError(t, m.Remove("p/"+filename.Partition)) }, "run 'jlq roll p'"},

@@ -7,6 +7,7 @@ import (
 	"math"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/erasure"
@@ -51,6 +52,23 @@ func (t *target) affectedBy(list *erasure.List) (affected []affectedSegment, err
 		}
 	}
 	return affected, err
+}
+
+// mayRewrite returns an error if this process cannot store the list of erasures, or change a segment that wanted concerns.
+func (t *target) mayRewrite(wanted *erasure.List) error {
+	if wanted == nil {
+		return nil
+	}
+	affected, err := t.affectedBy(wanted)
+	if err != nil {
+		return err
+	}
+	for _, s := range affected {
+		if err := t.segments().MayRewrite(s.Pair); err != nil {
+			return fmt.Errorf("cannot erase in segment %d: %w", s.Base, err)
+		}
+	}
+	return vfs.CheckRemove(t.opts.FS, t.loc.Join(filename.Erasures).Path())
 }
 
 // tryErasures returns the damage that would keep wanted from being applied, so that it is not listed in vain.

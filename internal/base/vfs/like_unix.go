@@ -94,3 +94,27 @@ func CheckGroup(fsys FS, model string) error {
 	return fmt.Errorf("new files cannot keep group %d, because this user is not a member; "+
 		"add the user to the group, then set the group and mode of the log's files again", file.GID)
 }
+
+// CheckRemove returns an error if this process may not remove the named file, or rename another to that name. The file
+// need not exist.
+func CheckRemove(fsys FS, name string) error {
+	if fsys != OS {
+		return nil
+	}
+	if err := unix.Faccessat(unix.AT_FDCWD, Parent(name), unix.W_OK, unix.AT_EACCESS); err != nil {
+		return &fs.PathError{Op: "write", Path: Parent(name), Err: err}
+	}
+	user := os.Geteuid()
+	dir, err := OS.Stat(Parent(name))
+	if err != nil || dir.Mode&fs.ModeSticky == 0 || user == 0 || user == dir.UID {
+		return err
+	}
+	file, err := OS.Lstat(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil || user == file.UID {
+		return err
+	}
+	return &fs.PathError{Op: "replace", Path: name, Err: fmt.Errorf("%w, because its directory has the sticky bit", fs.ErrPermission)}
+}

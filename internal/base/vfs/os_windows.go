@@ -107,6 +107,9 @@ func (ownership) apply(*osFile, fs.FileMode) error     { return nil }
 // CheckGroup returns nil: new files inherit access from their directory.
 func CheckGroup(FS, string) error { return nil }
 
+// CheckRemove returns nil: only an attempt shows whether a file can be removed.
+func CheckRemove(FS, string) error { return nil }
+
 func (osFS) Mkdir(name string, perm fs.FileMode) error {
 	if err := checkFences("mkdir", name); err != nil {
 		return err

@@ -28,6 +28,17 @@ func OpenRegular(fsys FS, name string) (File, Info, error) {
 	return f, info, nil
 }
 
+// CheckWrite returns an error if the named file exists, and this process cannot open it for reading and writing.
+func CheckWrite(fsys FS, name string) error {
+	f, err := fsys.Open(name, os.O_RDWR, 0)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	return f.Close()
+}
+
 // ErrTooLarge is returned by [ReadFile] for a file beyond the limit.
 var ErrTooLarge = errors.New("file is too large")
 

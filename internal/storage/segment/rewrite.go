@@ -92,26 +92,67 @@ func (s Set) LockMissing(p Pair, model string) (_ *Rewrite, err error) {
 	return r, nil
 }
 
-// dropCompressed removes the compressed file that an interrupted conversion has left beside the same records. It
-// would keep the old bytes.
+// MayRewrite returns an error if a rewrite of the segment would fail for lack of permission, because its file is a link,
+// or because it exists in two forms that differ. It changes nothing and takes no lock. A missing file is not an error.
+func (s Set) MayRewrite(p Pair) error {
+	err := s.eitherForm(func(compressed bool) error {
+		if compressed {
+			return RequireRegular(s.FS, p.Compressed())
+		}
+		return RequireRegular(s.FS, p.Records)
+	})
+	if err != nil {
+		return ignoreMissing(err)
+	}
+	for _, name := range []string{p.Records, p.Checksums()} {
+		if err := vfs.CheckWrite(s.FS, name); err != nil {
+			return err
+		}
+	}
+	for _, name := range []string{p.Records, p.Compressed(), p.Search()} {
+		if err := vfs.CheckRemove(s.FS, name); err != nil {
+			return err
+		}
+	}
+	return s.CompareForms(p)
+}
+
+// CompareForms returns an error that matches [ErrCopiesDiffer] if the segment has an uncompressed file, which readers
+// use, and also a compressed one that does not hold the same records.
+func (s Set) CompareForms(p Pair) error {
+	h, err := s.open(p, p.Records)
+	if err != nil {
+		return ignoreMissing(err)
+	}
+	defer h.Close() // The file was only read, so the error does not matter.
+	c := Conversion{FS: s.FS, Pair: p, Step: func(int64) error { return nil }}
+	return ignoreMissing(c.compare(h, p.Compressed(), ErrCopiesDiffer))
+}
+
+// dropCompressed removes the compressed file that a user or an interrupted conversion has left beside the same records.
+// It would keep the old bytes. The effect of a power loss before each step:
+//
+//	sync the uncompressed file and its name   the compressed file still has the records
+//	remove the compressed file                both forms are complete
+//	sync the directory                        the compressed file may reappear, and is still equal
 func (r *Rewrite) dropCompressed() error {
 	h := r.Segment
-	c := Conversion{FS: r.FS, Pair: h.Pair, Step: func(int64) error { return nil }}
-	if err := c.compare(h, h.Compressed(), ErrCopiesDiffer); err != nil {
+	if err := (Set{FS: r.FS}).CompareForms(h.Pair); err != nil {
 		return err
 	}
+	dir := vfs.Parent(h.Records)
 	// A user may have created the uncompressed file without a sync.
 	f, err := r.FS.Open(h.Records, os.O_RDWR, 0)
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(f.Sync(), f.Close(), vfs.SyncParent(r.FS, h.Records)); err != nil {
+	if err := errors.Join(f.Sync(), f.Close(), r.FS.SyncDir(dir)); err != nil {
 		return err
 	}
 	if err := r.FS.Remove(h.Compressed()); err != nil {
 		return err
 	}
-	return vfs.SyncParent(r.FS, h.Records)
+	return r.FS.SyncDir(dir)
 }
 
 // Close releases the locks.
@@ -127,7 +168,7 @@ func (r *Rewrite) Close() (err error) {
 //
 // If the file is uncompressed and no splice changes a size, it is overwritten in place. That needs no free space, and
 // readers that have the file open see the change. A crash can then leave a mix of old and new bytes within the splices.
-// Any other file is replaced atomically, in the same form.
+// Any other file is replaced atomically, in the same form. So is a file that belongs to another user.
 func (r *Rewrite) Apply(splices []Splice, renewed checksum.Blocks) error {
 	h := r.Segment
 	if len(splices) == 0 && !r.atomic {
@@ -143,7 +184,11 @@ func (r *Rewrite) Apply(splices []Splice, renewed checksum.Blocks) error {
 	if r.atomic || h.IsCompressed || slices.ContainsFunc(splices, func(s Splice) bool { return s.Size != s.End-s.Start }) {
 		write = r.replace
 	}
-	if err := write(splices); err != nil {
+	err := write(splices)
+	if errors.Is(err, errNotOwner) {
+		err = r.replace(splices)
+	}
+	if err != nil {
 		return err
 	}
 	// Another process may have indexed the old records meanwhile.
@@ -171,8 +216,11 @@ func (s substitute) ReadAt(p []byte, position int64) (int, error) {
 	return s.content.ReadAt(p, position)
 }
 
+var errNotOwner = errors.New("only the owner of a file can keep its modification time")
+
 // overwrite writes the splices into the uncompressed file. It also writes bytes that look right already, because after
-// a failed sync they may be only in the page cache.
+// a failed sync they may be only in the page cache. If the file would lose its age, overwrite changes nothing and
+// returns errNotOwner.
 func (r *Rewrite) overwrite(splices []Splice) (err error) {
 	if err := r.Check(); err != nil {
 		return err
@@ -186,6 +234,12 @@ func (r *Rewrite) overwrite(splices []Splice) (err error) {
 		return err
 	} else if !info.Same(r.original) || info.Size != r.original.Size {
 		return &fs.PathError{Op: "rewrite", Path: f.Name(), Err: ErrEdited}
+	}
+	// Setting the time that the file already has shows whether it can be set back after the writes.
+	if err := f.SyncModTime(r.original.ModTime); errors.Is(err, fs.ErrPermission) {
+		return errNotOwner
+	} else if err != nil {
+		return err
 	}
 	for _, s := range splices {
 		if err := r.Step(s.Start); err != nil {
