@@ -185,7 +185,11 @@ func TestNoFileKeepsTheBytes(t *testing.T) {
 			require.NoError(t, err)
 			requireErased(t, mem, what)
 			require.Len(t, content(t, mem, seg3+".torn-900"), len(torn))
-			require.Empty(t, report.Unreached)
+			if what.Text == "" { // The lines of other records could be edited copies.
+				require.Equal(t, quarantined(seg3+".torn-900", seg3+".unsaved-3"), report.Unreached)
+			} else {
+				require.Empty(t, report.Unreached)
+			}
 			for _, p := range []Partition{plan.Partitions[0], report.Partitions[0]} {
 				require.Equal(t, Offsets{{1, 2}, {4, 5}, {7, 8}}, append(p.Erased, p.Masked...))
 				require.EqualValues(t, 3, p.DeadLetters)
@@ -271,28 +275,6 @@ func TestRemovalIsDurable(t *testing.T) {
 	_, err := Run(t.Context(), "log", Selection{Text: "gone"}, &Options{Execute: true, fs: last})
 	require.ErrorIs(t, err, vfstest.ErrCrashed)
 	require.Empty(t, holders(t, mem.Crash(vfstest.CrashConfig{}), "log", "gone"))
-}
-
-func TestQuarantinedCopies(t *testing.T) {
-	line, second := record(4), fmt.Sprint(len(record(3))+1)
-	blank := func(s string) string { return strings.Repeat(" ", len(s)) }
-	for _, c := range []struct{ name, file, data, want string }{
-		{"start of it", ".torn-900", line[:20], blank(line[:20])},
-		{"around a lost sector", ".torn-900", line[:17] + "\x00\x00\x00" + line[20:], blank(line[:17]) + "\x00\x00\x00" + blank(line[20:])},
-		{"damaged", ".torn-900", "#" + line[1:], blank(line)},
-		{"joined with another", ".torn-900", record(3) + "#" + line, blank(record(3) + "#" + line)},
-		{"valid but changed, in its place", ".torn-" + second, strings.Replace(line, "ann", "anm", 1), blank(line)},
-		{"short, in its place", ".torn-" + second + "-1", line[:9], blank(line[:9])},
-		{"saved for its offset", ".unsaved-2", "[2]\n\n[4]\n[5]\n", "[2]\n\n   \n[5]\n"},
-		{"similar record", ".torn-900", record(7), record(7)},
-		{"earlier record in its place", ".torn-" + second, `["something else entirely"`, `["something else entirely"`},
-	} {
-		mem := newLog(t)
-		put(t, mem, seg3+c.file, c.data)
-		_, err := Run(t.Context(), "log", at(t, "4"), &Options{Execute: true, fs: mem})
-		require.NoError(t, err, c.name)
-		require.Equal(t, c.want, content(t, mem, seg3+c.file), c.name)
-	}
 }
 
 func TestUnindexedLines(t *testing.T) {

@@ -3,12 +3,14 @@ package erase
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"maps"
 	"math"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 
 	"example.com/jlq/internal/base/filename"
@@ -26,39 +28,69 @@ func (j *job) miss(kind, name string) {
 	}
 }
 
-// scrubFiles handles the files beside the segments of the partition and of its dead letters.
+// scrubFiles handles the files beside the segments of the partition and of its dead letters. It is the first step that
+// destroys anything, so it begins by checking that the later steps can change their files too.
 func (p *part) scrubFiles(ctx context.Context) error {
-	files, err := p.sortFiles(p.Path, false)
+	dead, err := p.deadDirs()
 	if err != nil {
 		return err
 	}
-	groups, err := p.paths.Dead.List()
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	for _, name := range groups {
-		dir := p.paths.DeadDir(name, p.Number)
-		if _, err := dir.Stat(); offsets.CheckName(name) != nil || errors.Is(err, syscall.ENOTDIR) {
-			p.miss(KindUnknownFile, p.paths.Dead.Join(name).Path())
-			continue
-		} else if errors.Is(err, fs.ErrNotExist) {
-			continue
-		}
-		if err := p.recoverTail(dir.Path(), nil); err != nil && !errors.Is(err, partition.ErrNotLog) {
+	if p.Execute {
+		if err := p.checkAccess(ctx, dead); errors.Is(err, fs.ErrPermission) {
+			return fmt.Errorf("%w; change the permissions or run as the owner, and repeat the erasure", err)
+		} else if err != nil {
 			return err
 		}
-		more, err := p.sortFiles(dir.Path(), true)
+	}
+	stored, err := erasure.Load(p.location())
+	if err != nil {
+		return err
+	}
+	// Earlier erasures count too, because this call may repeat one that was interrupted before its report. The list
+	// can be large, and only a log with quarantine files needs it.
+	erased := sync.OnceValue(func() *erasure.List {
+		return erasure.NewList(append(stored.Entries(), p.entry, erasure.Entry{Records: p.trimmed})...)
+	})
+	files, err := p.sortFiles(p.Path, false, erased)
+	if err != nil {
+		return err
+	}
+	for _, dir := range dead {
+		if err := p.recoverTail(dir, nil); err != nil && !errors.Is(err, partition.ErrNotLog) {
+			return err
+		}
+		more, err := p.sortFiles(dir, true, erased)
 		if err != nil {
 			return err
 		}
 		files = append(files, more...)
 	}
-	return p.scrubQuarantines(ctx, files)
+	if len(files) == 0 {
+		return nil
+	}
+	return p.scrubQuarantines(ctx, files, stored, erased())
+}
+
+// deadDirs returns the directories in which groups keep dead letters of the partition. It reports stray files among them.
+func (p *part) deadDirs() (dirs []string, err error) {
+	groups, err := p.paths.Dead.List()
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	for _, name := range groups {
+		dir := p.paths.DeadDir(name, p.Number)
+		if _, err := dir.Stat(); offsets.CheckName(name) != nil || errors.Is(err, syscall.ENOTDIR) {
+			p.miss(KindUnknownFile, p.paths.Dead.Join(name).Path())
+		} else if !errors.Is(err, fs.ErrNotExist) {
+			dirs = append(dirs, dir.Path())
+		}
+	}
+	return dirs, nil
 }
 
 // sortFiles returns the quarantine files in dir that can be edited. It removes or reports the other files there that
-// may hold erased bytes. dead says that dir holds dead letters.
-func (p *part) sortFiles(dir string, dead bool) (files []quarantine, err error) {
+// may hold erased bytes. dead says that dir holds dead letters, and erased lists this erasure and all earlier ones.
+func (p *part) sortFiles(dir string, dead bool, erased func() *erasure.List) (files []quarantine, err error) {
 	names, err := p.fs.List(dir)
 	if err != nil {
 		return nil, err
@@ -67,22 +99,41 @@ func (p *part) sortFiles(dir string, dead bool) (files []quarantine, err error) 
 	if err != nil {
 		return nil, err
 	}
-	selected := erasure.NewList(p.entry)
 	for i, name := range names {
 		path := filepath.Join(dir, name)
-		switch n := filename.Classify(name); {
+		n := filename.Classify(name)
+		concerns := func(list *erasure.List) bool {
+			if dead { // A dead letter can hold a record of any segment.
+				return list.Changes(0, math.MaxUint64)
+			}
+			return list.Changes(n.Base, nextBase(names[i:], n.Base))
+		}
+		switch {
 		case !filename.InLog(name):
 			p.miss(KindUnknownFile, path)
 		case (n.Kind == filename.Records || n.Kind == filename.Compressed) && n.Base < meta.Start:
 			p.miss(KindTrimmedSegment, path)
+		case n.Kind == filename.Compressed:
+			// If the segment also has an uncompressed file, the search has read only that one.
+			err = segment.Set{FS: p.fs}.CompareForms(segment.PairAt(dir, n.Base))
+			if errors.Is(err, segment.ErrCopiesDiffer) || errors.Is(err, fs.ErrPermission) {
+				p.miss(KindUnknownFile, path)
+				err = nil
+			}
 		case n.Kind == filename.Conversion:
 			err = p.removeLeftover(path)
 		case n.Kind != filename.Quarantine:
 		case !strings.Contains(name, filename.BadExt):
-			files = append(files, newQuarantine(path, n.Base, dead))
-		case dead && selected != nil, !dead && selected.Changes(n.Base, nextBase(names[i:], n.Base)):
+			info, err := p.fs.Lstat(path)
+			if err != nil {
+				return nil, err
+			}
+			q := newQuarantine(path, n.Base, dead)
+			q.size, q.concerned = info.Size, concerns(erased())
+			files = append(files, q)
+		case concerns(erasure.NewList(p.entry)):
 			err = p.remove(path)
-		case len(p.ranges) == 0: // it may hold records that the segment has lost
+		case concerns(erased()), len(p.ranges) == 0: // it may hold records that the segment has lost
 			p.miss(KindQuarantine, path)
 		}
 		if err != nil {

@@ -31,6 +31,10 @@ type quarantine struct {
 	torn  bool
 	start uint64 // POSITION or OFFSET
 	dead  bool   // the lines are dead letters
+	size  int64
+
+	concerned bool // the file was saved from a segment that has, or is about to get, an erased record
+	suspect   bool // the file keeps a line that may hold erased bytes
 }
 
 func newQuarantine(path string, base uint64, dead bool) quarantine {
@@ -38,7 +42,7 @@ func newQuarantine(path string, base uint64, dead bool) quarantine {
 	_, number, _ := strings.Cut(name, "-")
 	number, _, _ = strings.Cut(number, "-")
 	start, _ := strconv.ParseUint(number, 10, 63) // it has only digits; if it overflows, it is the start of no record
-	return quarantine{path, base, strings.Contains(name, filename.TornInfix), start, dead}
+	return quarantine{path: path, base: base, torn: strings.Contains(name, filename.TornInfix), start: start, dead: dead}
 }
 
 // piece is a line of a quarantine file, or the part of one between NUL bytes, which stand for lost data.
@@ -49,11 +53,9 @@ type piece struct {
 	line     uint64 // counted from 0
 }
 
-// scrubQuarantines overwrites the text, or the copies of the selected records, in files.
-func (p *part) scrubQuarantines(ctx context.Context, files []quarantine) error {
-	if len(files) == 0 {
-		return nil
-	}
+// scrubQuarantines overwrites the text, or the copies of the selected records, in files. It reports the files that may
+// still hold an edited or damaged copy. stored lists the earlier erasures, and erased also this one.
+func (p *part) scrubQuarantines(ctx context.Context, files []quarantine, stored, erased *erasure.List) error {
 	scrubAll := func(edit func(piece)) error {
 		for i := range files {
 			if err := p.scrub(ctx, &files[i], edit); err != nil {
@@ -63,12 +65,19 @@ func (p *part) scrubQuarantines(ctx context.Context, files []quarantine) error {
 		return nil
 	}
 	if p.Text != "" {
-		return scrubAll(func(c piece) { maskPiece(c.data, []byte(p.Text)) })
+		text := []byte(p.Text)
+		return scrubAll(func(c piece) {
+			maskPiece(c.data, text)
+			c.file.suspect = c.file.suspect || hasHalf(c.data, text)
+		})
 	}
 	return p.read(p.Path, func(log *reader.Log) error {
-		selected, segments := erasure.NewList(p.entry), log.Info().Segments
-		batch := newOriginals(selected, p.Where)
+		segments := log.Info().Segments
+		batch := newOriginals(erased, p.Where, files)
 		err := eachRecord(ctx, log, p.entry.Records, func(rec reader.Record) error {
+			if stored.Explains(rec.Offset, rec.Data) {
+				return nil // This blank line must not be taken for one that a repair has left.
+			}
 			for len(segments) > 1 && segments[1].Base <= rec.Offset {
 				segments = segments[1:]
 			}
@@ -77,13 +86,17 @@ func (p *part) scrubQuarantines(ctx context.Context, files []quarantine) error {
 				return nil
 			}
 			full := batch
-			batch = newOriginals(selected, p.Where)
+			batch = newOriginals(erased, p.Where, files)
 			return scrubAll(full.blank)
 		})
 		if err != nil {
 			return err
 		}
-		return scrubAll(batch.blank)
+		// Only the last pass shows which lines remain.
+		return scrubAll(func(c piece) {
+			batch.blank(c)
+			c.file.suspect = c.file.suspect || batch.mayRemainIn(c)
+		})
 	})
 }
 
@@ -133,7 +146,7 @@ func (p *part) scrub(ctx context.Context, q *quarantine, edit func(piece)) (err 
 		c.position += int64(len(token))
 		c.line += uint64(bytes.Count(token, []byte("\n")))
 	}
-	if err := pieces.Err(); err == bufio.ErrTooLong {
+	if err := pieces.Err(); err == bufio.ErrTooLong || err == nil && q.suspect {
 		p.miss(KindQuarantine, q.path)
 	} else if err != nil {
 		return err
@@ -177,4 +190,10 @@ func maskPiece(data, text []byte) {
 	for _, m := range masks {
 		erasure.Fill(data[m.Start:m.End], erasure.Asterisk)
 	}
+}
+
+// hasHalf reports whether data has the first or the second half of text, as it does after an edit within the other half.
+func hasHalf(data, text []byte) bool {
+	n := min(max(len(text)/2, minCutText), len(text))
+	return len(occurrences(data, text[:n], false, maxNesting)) > 0 || len(occurrences(data, text[len(text)-n:], false, maxNesting)) > 0
 }

@@ -105,3 +105,29 @@ func TestPrivateLogInPublicDirectory(t *testing.T) {
 		jlq consume -g bad --max-attempts 1 --exec false private || test $? = 4; ls private/dead/bad/0`)
 	require.Empty(t, run(nil, `find private -mindepth 1 -perm /077`))
 }
+
+// An erasure by another member of the log's group completes, or changes nothing.
+func TestEraseByGroupMember(t *testing.T) {
+	testplan.From(t, testplan.CI)
+	_, run := sharedLogs(t)
+	owner := &syscall.Credential{Uid: serviceUID, Gid: readersGID}
+	member := &syscall.Credential{Uid: serviceUID + 1, Gid: serviceGID, Groups: []uint32{readersGID}}
+	run(owner, `seq -f '"secret%g"' 3 | jlq append --mode 0660 --segment-records 2 log
+		jlq compress log
+		echo '"secret4"' | jlq append log; jlq roll log; echo '"secret5"' | jlq append log
+		for torn in 1 2; do printf '"secret%s' $torn >>log/00000000000000000004.jsonl; jlq append log </dev/null; done
+		jlq consume -g bad --max-attempts 1 --exec false log || test $? = 4
+		touch -d @1000000000 log/*.jsonl*
+		jlq index --search log`)
+
+	const state = `find copy -type f | sort | xargs cksum`
+	for _, change := range []string{"g-w copy/*2.jsonl", "g-w copy/*2.crc", "g-w copy/*.torn-*-1", "g-w copy/dead/bad/0/*.jsonl", "g-w copy/dead/bad/0", "g-w copy", "+t copy"} {
+		before := run(owner, "rm -rf copy; cp -a log copy; chmod "+change+"; "+state)
+		require.Contains(t, run(member, `! jlq erase --text secret --execute copy`), "run as the owner", change)
+		require.Equal(t, before, run(owner, state), change)
+	}
+
+	require.Empty(t, run(member, `jlq erase --text secret --execute log >/dev/null`))
+	require.Equal(t, "1000000001\n1000000001\n", run(owner, `stat -c %Y log/*0.jsonl.zst log/*2.jsonl`))
+	require.NotContains(t, run(owner, `jlq verify log; echo 1 | jlq append log; jlq cat log; find log -type f | xargs cat`), "secret")
+}
