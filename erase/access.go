@@ -3,6 +3,8 @@ package erase
 import (
 	"context"
 	"errors"
+	"fmt"
+	"io/fs"
 	"math"
 	"path/filepath"
 	"strings"
@@ -17,8 +19,20 @@ import (
 )
 
 // checkAccess returns an error if the erasure would stop halfway in this partition, at a file that it cannot change.
-// The parameter dead lists the directories of the partition's dead letters.
-func (p *part) checkAccess(ctx context.Context, dead []string) error {
+// A dry run needs no such access.
+func (p *part) checkAccess(ctx context.Context) (err error) {
+	if !p.Execute {
+		return nil
+	}
+	defer func() {
+		if errors.Is(err, fs.ErrPermission) {
+			err = fmt.Errorf("%w; change the permissions or run as the owner, and repeat the erasure", err)
+		}
+	}()
+	dead, err := p.deadDirs()
+	if err != nil {
+		return err
+	}
 	opts := private.Of(p.writerOptions(nil))
 	if err := opts.MayErase(p.location(), p.entry); err != nil {
 		return err

@@ -71,9 +71,9 @@ type Options struct {
 // quarantine files. An erased record becomes a blank line of the same length. The log remembers the offsets, the time
 // and the reason, but not the text or the filter.
 //
-// Run changes no record until it has searched every partition, and fails if it meets damage there. After any error or
-// crash, the same call finishes the work. Selecting nothing is not an error. With an error, the report covers what was
-// done before it.
+// Run changes no record until it has searched every partition, and fails if it meets damage or a file that it may not
+// write. After any error or crash, the same call finishes the work. Selecting nothing is not an error. With an error,
+// the report covers what was done before it.
 //
 // Run also fails before any change, even in a dry run, if a record is selected only because a field is missing or has
 // another type, or because of a doubtful time or level. The error then suggests a filter that states the intent.
@@ -99,6 +99,11 @@ func Run(ctx context.Context, path string, what Selection, opts *Options) (Repor
 	}
 	if err := j.searchAll(ctx, parts); err != nil {
 		return Report{}, err
+	}
+	for _, p := range parts {
+		if err := p.checkAccess(ctx); err != nil {
+			return Report{}, err
+		}
 	}
 
 	// A failure in one partition does not keep the secret in the others.

@@ -3,7 +3,6 @@ package erase
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"maps"
 	"math"
@@ -28,19 +27,11 @@ func (j *job) miss(kind, name string) {
 	}
 }
 
-// scrubFiles handles the files beside the segments of the partition and of its dead letters. It is the first step that
-// destroys anything, so it begins by checking that the later steps can change their files too.
+// scrubFiles handles the files beside the segments of the partition and of its dead letters.
 func (p *part) scrubFiles(ctx context.Context) error {
 	dead, err := p.deadDirs()
 	if err != nil {
 		return err
-	}
-	if p.Execute {
-		if err := p.checkAccess(ctx, dead); errors.Is(err, fs.ErrPermission) {
-			return fmt.Errorf("%w; change the permissions or run as the owner, and repeat the erasure", err)
-		} else if err != nil {
-			return err
-		}
 	}
 	stored, err := erasure.Load(p.location())
 	if err != nil {
@@ -49,7 +40,7 @@ func (p *part) scrubFiles(ctx context.Context) error {
 	// Earlier erasures count too, because this call may repeat one that was interrupted before its report. The list
 	// can be large, and only a log with quarantine files needs it.
 	erased := sync.OnceValue(func() *erasure.List {
-		return erasure.NewList(append(stored.Entries(), p.entry, erasure.Entry{Records: p.trimmed})...)
+		return erasure.NewList(append(stored.Entries(), p.entry, erasure.Entry{Records: p.trimmed.offsets})...)
 	})
 	files, err := p.sortFiles(p.Path, false, erased)
 	if err != nil {
@@ -129,7 +120,8 @@ func (p *part) sortFiles(dir string, dead bool, erased func() *erasure.List) (fi
 				return nil, err
 			}
 			q := newQuarantine(path, n.Base, dead)
-			q.size, q.concerned = info.Size, concerns(erased())
+			q.size = info.Size
+			q.concerned = concerns(erased()) || p.trimmed.unknown && n.Base < p.trimmed.start
 			files = append(files, q)
 		case concerns(erasure.NewList(p.entry)):
 			err = p.remove(path)

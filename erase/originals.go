@@ -2,11 +2,13 @@ package erase
 
 import (
 	"bytes"
+	"errors"
 	"math"
 	"slices"
 	"sort"
 	"strconv"
 
+	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/query"
@@ -72,7 +74,7 @@ func (o *originals) blank(c piece) {
 		whole = i < len(o.records) && o.records[i].offset == offset && jsonl.IsBlank(o.records[i].data) && len(o.records[i].data) == len(c.data)
 	}
 	line = bytes.TrimSpace(line)
-	if whole || o.isCopy(line) || o.blankFragments(c.file, line) {
+	if whole || o.isCopy(c.file, line) || o.blankFragments(c.file, line) {
 		erasure.Fill(c.data, erasure.Blank)
 	}
 }
@@ -128,17 +130,20 @@ func (o *originals) savedElsewhere(q *quarantine, from, to int64) bool {
 	})
 }
 
-// isCopy reports whether line is one of the records, or matches the filter.
-func (o *originals) isCopy(line []byte) bool {
+// isCopy reports whether line is one of the records, or matches the filter. It marks q, the line's file, as suspect if
+// that match is not certain.
+func (o *originals) isCopy(q *quarantine, line []byte) bool {
 	if o.exact[string(line)] {
 		return true
 	}
-	if o.where != nil {
-		if match, err := o.where.Match(line); err == nil {
-			return match
-		}
+	if o.where == nil {
+		return false
 	}
-	return false
+	match, err := o.where.Match(line)
+	if _, guessed := errors.AsType[*filter.GuessError](err); guessed {
+		q.suspect = true
+	}
+	return match && err == nil
 }
 
 // blankFragments compares a damaged line of q with the records. It reports whether the whole line is a part of one.

@@ -3,7 +3,6 @@ package erase
 import (
 	"context"
 	"math"
-	"slices"
 
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/erasure"
@@ -20,8 +19,8 @@ func (*privateOptions) Bind(o *Options) *privateOptions { return (*privateOption
 
 // Repeat carries out the erasures of another log in its copy, the partition at loc, whose first offset is start. They
 // keep their times and reasons. The steps are those of [part.apply], so Repeat also finishes an interrupted call. It
-// returns the places that may still hold records of list, or of earlier, the erasures that the copy has finished before.
-func (o *privateOptions) Repeat(ctx context.Context, loc store.Location, start uint64, list, earlier *erasure.List) (_ []Unreached, err error) {
+// returns the places that may still hold records of list, or of an earlier erasure.
+func (o *privateOptions) Repeat(ctx context.Context, loc store.Location, start uint64, list *erasure.List) (_ []Unreached, err error) {
 	j := &job{Options: Options(*o)}
 	j.Execute, j.fs = true, loc.FS()
 	j.paths, err = offsets.Locate(loc)
@@ -32,10 +31,11 @@ func (o *privateOptions) Repeat(ctx context.Context, loc store.Location, start u
 	// The list does not have a masked text, so a quarantine file loses its whole copy of such a record.
 	retained := list.Within(start, math.MaxUint64)
 	p.entry.Records = retained.Changed()
-	if !p.entry.Empty() {
-		if err := p.scrubFiles(ctx); err != nil {
-			return nil, err
-		}
+	if err := p.checkAccess(ctx); err != nil {
+		return nil, err
+	}
+	if err := p.scrubFiles(ctx); err != nil {
+		return nil, err
 	}
 	if _, err := private.Of(p.writerOptions(nil)).Erase(ctx, p.Path, list.Entries()...); err != nil {
 		return nil, err
@@ -45,19 +45,6 @@ func (o *privateOptions) Repeat(ctx context.Context, loc store.Location, start u
 	}
 	if err := p.eraseLetters(ctx); err != nil {
 		return nil, err
-	}
-
-	// A record that arrived erased can be in a quarantine file too, if a crash tore an earlier attempt to copy it. Its
-	// content is not there to confirm that, so a dry run only names such files.
-	j.Execute = false
-	p.Scrubbed, p.Removed = nil, nil
-	retained = earlier.Within(start, math.MaxUint64)
-	p.entry.Records = retained.Changed()
-	if err := p.scrubFiles(ctx); err != nil {
-		return nil, err
-	}
-	for _, path := range slices.Concat(p.Scrubbed, p.Removed) {
-		j.miss(KindQuarantine, path)
 	}
 	err = j.findCopies(false)
 	return j.unreached, err

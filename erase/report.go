@@ -74,7 +74,7 @@ const (
 	KindUnknownFile    = "unknown_file" // a file that jlq did not make, such as an editor's backup
 	KindTrimmedSegment = "segment"      // a segment below the start of the log, as after the restore of a backup
 	KindTrimmedRecords = "trimmed"      // a log that has trimmed records which may be selected; a backup may still have them
-	KindQuarantine     = "quarantine"   // a quarantine file that is compressed, is a link, or has a line that is too long
+	KindQuarantine     = "quarantine"   // a quarantine file that cannot be searched, or may hold an edited or damaged copy
 	KindUnindexedLines = "unindexed"    // a partition with lines that a crashed writer left; Execute reaches them
 	KindDeadLetters    = "dead_letters" // dead letters that the selection cannot test, or in which the text cannot be masked
 	KindReason         = "reason"       // a list of erasures in which an earlier reason has the text

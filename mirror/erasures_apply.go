@@ -48,7 +48,7 @@ func (l *link) applyErasures(ctx context.Context) error {
 	}
 	earlier := dest.listed.WithoutPending().Clip(l.start, l.next)
 	opts := erase.Options{AllowNetwork: l.AllowNetwork, Logger: l.Logger}
-	unreached, err := private.Of(&opts).Repeat(ctx, l.to.Location, l.start, list, earlier)
+	unreached, err := private.Of(&opts).Repeat(ctx, l.to.Location, l.start, list)
 	if err != nil {
 		return l.damagedCopy(err)
 	}
