@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/integrity"
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
@@ -92,7 +93,23 @@ func (j *Job) Run(ctx context.Context) (_ Result, err error) {
 	for err == nil && base != noNext {
 		base, err = r.restoreSegment(base)
 	}
+	r.warnOfReturned()
 	return r.Result, err
+}
+
+// warnOfReturned names the restored records whose erasure only the copy remembers, as when the log has lost its list.
+// They are not erased again, because the user may have undone that erasure.
+func (r *restorer) warnOfReturned() {
+	for _, c := range r.Changes {
+		if c.Index {
+			continue
+		}
+		returned := r.erasures.Unlisted(r.source.unapplied.Within(c.Offset, c.Offset+c.Records))
+		for _, span := range returned.Changed() {
+			r.Warn(fmt.Sprintf("the copy remembers an erasure of %s that the log does not list, so the old content returns; repeat it with 'jlq erase'",
+				integrity.RecordRange(span.From, span.To-span.From)))
+		}
+	}
 }
 
 // readLayout lists the segments, and returns the base of the first one, which may be missing.

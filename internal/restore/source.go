@@ -21,10 +21,11 @@ import (
 
 // source is the copy.
 type source struct {
-	log      *reader.Log
-	erasures *erasure.List // those of the copy, which may differ from the log's
-	start    uint64        // the offset of its first record
-	end      uint64        // the offset after its last record
+	log       *reader.Log
+	erasures  *erasure.List // those of the copy, which may differ from the log's
+	unapplied *erasure.List // the erasures that the copy remembers, but has not applied
+	start     uint64        // the offset of its first record
+	end       uint64        // the offset after its last record
 
 	// sameID is set if the copy is known to be of this log. Otherwise only checksums and signatures can show that.
 	sameID bool
@@ -73,6 +74,9 @@ func (r *restorer) openSource() (_ *source, err error) {
 		loc = loc.Dir()
 	} else {
 		s.erasures, err = erasure.Load(loc)
+		if err == nil {
+			s.unapplied, err = erasure.LoadUnapplied(loc)
+		}
 	}
 	if err != nil {
 		return nil, err
