@@ -72,7 +72,7 @@ func TestReadmeIsShort(t *testing.T) {
 }
 
 // reference lists the pages under docs/ that are for looking things up. The others are guides.
-var reference = []string{"architecture.md", "commands.md", "edge-cases.md", "format.md", "guarantees.md", "http-api.md"}
+var reference = []string{"architecture.md", "commands.md", "compatibility.md", "edge-cases.md", "format.md", "guarantees.md", "http-api.md"}
 
 func TestGuidesAreShort(t *testing.T) {
 	for _, page := range pages(t) {
