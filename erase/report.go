@@ -57,6 +57,7 @@ func (o Offsets) Count() (n uint64) {
 }
 
 func offsetsOf(ranges []erasure.Range) (o Offsets) {
+	o = slices.Grow(o, len(ranges))
 	for _, r := range ranges {
 		o = append(o, Span(r))
 	}

@@ -117,6 +117,7 @@ func (f *Filter) collectFields() {
 		visit(e.a, negated || e.op == opNot)
 		visit(e.b, negated)
 		e.numeric = e.comparesWith(func(o *operand) bool { return o.kind == kindNumber })
+		e.onLevel = suggestsLevel(formatPath(e.left.path))
 		e.readings = e.findReadings()
 		e.plainKinds = e.findPlainKinds()
 		if e.op.orders() {

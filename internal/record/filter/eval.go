@@ -43,6 +43,7 @@ type expr struct {
 	// indirect is set if an operand is a path that contains [], or is the function level().
 	indirect bool
 	numeric  bool // left is compared only with number literals
+	onLevel  bool // the name of the left operand suggests that it holds a level
 	// readings lists the possible meanings of the right operand, such as a level, a number or a time, likeliest first.
 	readings []reading
 	// In a comparison of order, leftName is the path of the left operand, and looseDate is set if the right one is a

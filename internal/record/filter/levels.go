@@ -207,10 +207,13 @@ func (e *expr) pythonCondition(field string, value []byte) string {
 	return field + " in [" + strings.Join(numbers, ", ") + "]"
 }
 
-var (
-	levelKey  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?i)lev|lvl|sev|prio`) })
-	levelWord = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?i)^"(debug|info|warn|warning|error|fatal)"$`) })
-)
+var levelWord = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?i)^"(debug|info|warn|warning|error|fatal)"$`) })
+
+// suggestsLevel reports whether a key or a path looks like that of a level.
+func suggestsLevel(name string) bool {
+	name = strings.ToLower(name)
+	return slices.ContainsFunc([]string{"lev", "lvl", "sev", "prio"}, func(part string) bool { return strings.Contains(name, part) })
+}
 
 // findField returns the field of obj whose value is raw or, if raw is nil, the first one
 // that evidently names a level. parent is the path of obj. value is nil if there is none.
@@ -221,7 +224,7 @@ func findField(parent []step, obj, raw []byte) (path []step, value []byte) {
 			return
 		}
 		child := append(slices.Clip(parent), step{key: string(jsonl.AppendUnescaped(nil, key))})
-		if sameBytes(v, raw) || raw == nil && len(v) > 3 && jsonl.NamedLevel(v) != 0 && (levelKey().Match(key) || levelWord().Match(v)) {
+		if sameBytes(v, raw) || raw == nil && len(v) > 3 && jsonl.NamedLevel(v) != 0 && (suggestsLevel(string(key)) || levelWord().Match(v)) {
 			path, value = child, v
 		} else if len(child) < maxDepth {
 			path, value = findField(child, v, raw)

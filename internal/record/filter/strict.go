@@ -89,7 +89,7 @@ func (f *Filter) findGuess(e *expr, d *doc, result bool) *GuessError {
 			return nil
 		}
 		return guess
-	case !e.left.isPath, e.op == opExists:
+	case !e.left.isPath, e.op == opExists, !e.indirect && e.isOrdinary(e.left.value(d)) && d.doubts == facts{}:
 		return nil
 	}
 
@@ -110,6 +110,18 @@ func (f *Filter) findGuess(e *expr, d *doc, result bool) *GuessError {
 	}
 	found.value = bytes.Clone(found.value)
 	return &GuessError{flaw: found, filter: f, in: e, result: result, record: bytes.Clone(d.line())}
+}
+
+// isOrdinary reports whether value has the form that the single condition e expects. It is a quick test for the common
+// comparisons, so false means nothing.
+func (e *expr) isOrdinary(value []byte) bool {
+	switch {
+	case e.numeric:
+		return kindOf(value) == kindNumber
+	case e.right.isTime, !e.date.IsZero():
+		return startsWithYear(value) && value[1] == '2' || e.right.isTime && UnixUnit(value) != 0
+	}
+	return e.right.kind == kindString && !e.onLevel && TypeOf(value) == Strings
 }
 
 // flaw says why the result of one condition is a guess. The zero value means that it is certain.
@@ -236,8 +248,8 @@ func (e *expr) acceptedTypes(right []byte) (types Types) {
 // unsetTime reports whether e compares a calendar time with a value that only stands for one: a small number, such as a
 // duration, or the time of a clock that was never set.
 func (e *expr) unsetTime(value []byte) bool {
-	if UnixUnit(value) != 0 || startsWithYear(value) && value[1] == '2' || !jsonl.Plausible(e.right.time) {
-		return false // The first two tests save most values from being parsed again.
+	if !jsonl.Plausible(e.right.time) {
+		return false
 	}
 	t, ok := jsonl.ValueTime(value)
 	if n := Number(value); ok && n != nil {
@@ -248,10 +260,10 @@ func (e *expr) unsetTime(value []byte) bool {
 
 // respellsLevel reports whether e tests for equality with a level, and value has another name for that level.
 func (e *expr) respellsLevel(value []byte) bool {
-	if e.op != opEqual && e.op != opNotEqual && e.op != opIn || kindOf(value) != kindString {
+	if !e.onLevel || e.op.orders() || kindOf(value) != kindString {
 		return false
 	}
 	level := jsonl.NamedLevel(value)
 	same := func(o operand) bool { return o.kind == kindString && jsonl.NamedLevel(o.raw) == level }
-	return level != 0 && (same(e.right) || slices.ContainsFunc(e.list, same)) && levelKey().MatchString(formatPath(e.left.path))
+	return level != 0 && (same(e.right) || slices.ContainsFunc(e.list, same))
 }

@@ -56,10 +56,9 @@ func (e *Entry) When() string {
 
 // Within returns the part of e that concerns the offsets [from, to).
 func (e Entry) Within(from, to uint64) Entry {
-	records := rangesWithin(e.Records, from, to)
-	e.Records = nil
-	for _, r := range records {
-		e.Records = append(e.Records, Range{max(r.From, from), min(r.To, to)})
+	e.Records = append([]Range(nil), rangesWithin(e.Records, from, to)...)
+	for i, r := range e.Records {
+		e.Records[i] = Range{max(r.From, from), min(r.To, to)}
 	}
 	e.Masks = slices.Clone(masksWithin(e.Masks, from, to))
 	return e
@@ -96,13 +95,19 @@ func NewList(entries ...Entry) *List {
 			continue
 		}
 		l.entries = append(l.entries, e)
-		l.all.Records = append(l.all.Records, e.Records...)
+		if l.all.Records == nil && separate(e.Records) {
+			l.all.Records = slices.Clip(e.Records) // An erasure builds several lists of one entry, which may be large.
+		} else {
+			l.all.Records = append(l.all.Records, e.Records...)
+		}
 		l.all.Masks = append(l.all.Masks, e.Masks...)
 	}
 	if len(l.entries) == 0 {
 		return nil
 	}
-	l.all.Records = merge(l.all.Records)
+	if !separate(l.all.Records) {
+		l.all.Records = merge(l.all.Records)
+	}
 	slices.SortStableFunc(l.all.Masks, func(a, b Mask) int { return cmp.Compare(a.Offset, b.Offset) })
 	return l
 }
@@ -176,6 +181,16 @@ func Fill(text []byte, b byte) {
 	for i := range text {
 		text[i] = b
 	}
+}
+
+// separate reports whether ranges ascend, and neither overlap nor touch.
+func separate(ranges []Range) bool {
+	for i := 1; i < len(ranges); i++ {
+		if ranges[i].From <= ranges[i-1].To {
+			return false
+		}
+	}
+	return true
 }
 
 // merge sorts ranges in place, and joins those that overlap or touch.
