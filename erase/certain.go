@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/storage/erasure"
@@ -54,7 +55,7 @@ func (s scope) count(ctx context.Context, f *filter.Filter, limit uint64) (n uin
 	return n, nil
 }
 
-// hasField returns a function that searches the partitions for a field.
+// hasField returns a function that searches the partitions for a field, and warns if no record has it.
 func (s scope) hasField(ctx context.Context) filter.HasField {
 	return func(path string) (bool, error) {
 		f, err := filter.Compile("exists(" + path + ")")
@@ -62,6 +63,9 @@ func (s scope) hasField(ctx context.Context) filter.HasField {
 			return false, err
 		}
 		n, err := s.count(ctx, f, 1)
+		if err == nil && n == 0 && len(s) > 0 && s[0].Logger != nil {
+			notice.Log(s[0].Logger, notice.Newf(notice.FieldAbsent, s[0].paths.Dir.Path(), "no record has the field %s; use 'jlq stat --fields' to list the fields", path))
+		}
 		return n > 0, err
 	}
 }
@@ -103,7 +107,7 @@ func (p *part) checkTimes(ctx context.Context, log *reader.Log, times timesearch
 			dated, path = true, filter.TimePath(rec.Data, times.Field)
 		}
 		if kind == timesearch.Dated && !times.Holds(t) && problem == "" {
-			problem = fmt.Sprintf("the log is not in time order, so the range includes offset %d of %s", rec.Offset, t.UTC().Format(time.RFC3339Nano))
+			problem = fmt.Sprintf("the log is not in time order, so the range includes offset %d, whose time is %s", rec.Offset, t.UTC().Format(time.RFC3339Nano))
 		}
 		return nil
 	})
@@ -111,7 +115,8 @@ func (p *part) checkTimes(ctx context.Context, log *reader.Log, times timesearch
 		return err
 	}
 	tally.Reach(times.Side(timesearch.Never))
-	if d := tally.Doubt(); d.Matters || d.Of > 0 && d.Records == d.Of {
+	d := tally.Doubt()
+	if d.Matters || d.Of > 0 && d.Records == d.Of {
 		problem = "the range includes records whose time is missing or doubtful"
 	}
 	if problem == "" {
@@ -119,7 +124,7 @@ func (p *part) checkTimes(ctx context.Context, log *reader.Log, times timesearch
 	}
 
 	refusal := fmt.Errorf("%s: nothing was erased: %s; to erase all of it anyway, give the offsets %d:%d", p.Path, problem, span.From, span.To)
-	if path == "" {
+	if path == "" || d.Kind == timesearch.Day { // A filter would take a date for its midnight.
 		return refusal
 	}
 	var conditions []string

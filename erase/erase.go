@@ -76,7 +76,8 @@ type Options struct {
 // the report covers what was done before it.
 //
 // Run also fails before any change, even in a dry run, if a record is selected only because a field is missing or has
-// another type, or because of a doubtful time or level. The error then suggests a filter that states the intent.
+// another type, or because of a doubtful time or level. The error then suggests a filter that states the intent,
+// if Run finds one.
 //
 // Readers, shared writers and consumers can keep running. If another kind of writer has selected records in its active
 // segment, Run erases the others, and returns an error that matches [partition.ErrLocked].

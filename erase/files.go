@@ -121,7 +121,7 @@ func (p *part) sortFiles(dir string, dead bool, erased func() *erasure.List) (fi
 			}
 			q := newQuarantine(path, n.Base, dead)
 			q.size = info.Size
-			q.concerned = concerns(erased()) || p.trimmed.unknown && n.Base < p.trimmed.start
+			q.concerned = concerns(erased()) || (p.trimmed.unknown || p.Where != nil) && n.Base < p.trimmed.start
 			files = append(files, q)
 		case concerns(erasure.NewList(p.entry)):
 			err = p.remove(path)

@@ -24,7 +24,7 @@ const minFragment = 16
 // edits move lines, a truncation gives their place to later records, and two records may differ in one byte. So a line
 // is blanked only if it is identified, and otherwise its file is reported.
 type originals struct {
-	erased *erasure.List // all of those records, and the ones that were erased before
+	erased *erasure.List // the records of this erasure and of all earlier ones
 	files  []quarantine  // all quarantine files of the partition
 	where  *query.Filter // selects further lines, unless it is nil
 

@@ -59,13 +59,7 @@ func newDoubts(g *Group) (*doubts, error) {
 // for [filter.Filter.Watch]. Call Watch before the first iteration.
 func (m *privateMember) Watch(f *filter.Filter, live bool) *filter.Watch {
 	d := m.doubts
-	d.where = f.Watch(live, func(warning error) {
-		code := notice.FilterDoubtful
-		if _, absent := errors.AsType[*filter.AbsentError](warning); absent {
-			code = notice.FieldAbsent
-		}
-		d.raise(code, warning)
-	})
+	d.where = f.Watch(live, func(warning error) { d.raise(filter.Code(warning), warning) })
 	d.where.WarnLog = func(_ int, warning error) { d.raise(notice.LevelUncertain, warning) }
 	return d.where
 }

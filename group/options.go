@@ -185,9 +185,9 @@ func (o *Options) withDefaults() Options {
 
 // logFailure is the default of Options.OnError.
 func logFailure(logger *slog.Logger, err error) {
-	if logger == notice.NoLogger && needsRepair(err) {
+	if needsRepair(err) {
 		// Without a logger, Handle would silently stop delivering at an edited record.
-		logger = slog.Default()
+		logger = notice.OrDefault(logger)
 	}
 	logger.Error("cannot consume a partition", "error", err)
 }

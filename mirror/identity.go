@@ -40,7 +40,7 @@ func (l *link) judgeID(common []string, held bool) (doubt string, err error) {
 	switch {
 	case !replaced(l.destID, l.identity.Log):
 		if len(common) == 0 && !l.empty() && !held && !l.source.plain {
-			doubt = "the source has dropped or erased every record of the copy, and has no group of this mirror, so nothing shows that it is the same log"
+			doubt = "the source has dropped or erased the last records of the copy, and has no group of this mirror, so nothing shows that it is the same log"
 		}
 		return doubt, nil
 	case l.destID.Provisional() && (varied || held):

@@ -15,7 +15,7 @@ type Verdict int
 // Values of [Verdict].
 const (
 	Identical Verdict = iota + 1 // the destination holds all that the source had when the check began
-	Behind                       // the destination is an earlier state of the source, which [Copy] can update
+	Behind                       // the destination is an earlier state of the source, or still holds what the source has erased
 	Different                    // the logs differ in another way, or one of them is damaged
 )
 

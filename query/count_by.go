@@ -120,7 +120,7 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 		if q != nil && (q.matches() || q.Latest != "" || q.timed() || !q.wholeRange() || q.Take.kind != takeAll || q.Step > 1) {
 			scope = "among the selected records, "
 		}
-		opts.Share = g.Share.compiled.Watch(false, func(err error) { warn(filterCode(err), "share: %s%v", scope, err) })
+		opts.Share = g.Share.compiled.Watch(false, func(err error) { warn(filter.Code(err), "share: %s%v", scope, err) })
 		opts.Share.WarnLog = func(member int, err error) { warnOf(notice.LevelUncertain, s.sources()[member].path, "share: %v", err) }
 	}
 	scan.parent.histogram = newHistogram(&scan, opts)

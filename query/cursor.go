@@ -223,7 +223,7 @@ func (t *tracker) checkpoints(ctx context.Context, save func(Cursor) error) erro
 		if t.moved {
 			at, err = t.progress.cursor(nil)
 		}
-		resting := t.passed == passed
+		resting := passed > 0 && t.passed == passed // Before the first row, the read may just be slow to start.
 		passed = t.passed
 		t.moved = false
 		t.mu.Unlock()

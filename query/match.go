@@ -193,7 +193,7 @@ func (r *run) watchFilter() {
 		scope = "in the selected range, "
 	}
 	watch := r.Filter.compiled.Watch(endless, func(err error) {
-		r.notices.notify(warning(notice.Newf(filterCode(err), r.source.path, "%s%w", scope, err)))
+		r.notices.notify(warning(notice.Newf(filter.Code(err), r.source.path, "%s%w", scope, err)))
 		r.notices.reportCursorStart()
 	})
 	watch.WarnLog = func(member int, err error) {

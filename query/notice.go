@@ -2,14 +2,12 @@ package query
 
 import (
 	"cmp"
-	"errors"
 	"strings"
 	"sync"
 	"sync/atomic"
 
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
-	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/storage/timesearch"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
@@ -152,14 +150,6 @@ func (in *input) warn(code notice.Code, err error) { in.notify(notice.New(code, 
 // notify sends n as a Warning event about this input.
 func (in *input) notify(n *reader.Notice) {
 	in.run.notices.notify(Event{Kind: Warning, Path: in.path, ID: in.id, Err: n})
-}
-
-// filterCode returns the code for a warning of a [filter.Watch].
-func filterCode(err error) notice.Code {
-	if _, absent := errors.AsType[*filter.AbsentError](err); absent {
-		return notice.FieldAbsent
-	}
-	return notice.FilterDoubtful
 }
 
 // pointNotices returns a callback that passes each distinct notice of the reader to notify, as a

@@ -30,8 +30,8 @@ records omit erased ones, and get reports them.
 
 erase changes nothing if a record is selected only because a field is missing, null or of
 another type, or because of a doubtful time or level. It then exits with code 2, also in a dry
-run, and prints a filter that needs no guess. To select records without a field, say so, as in
-'!exists(.ts) || .ts < @-30d'.
+run, and prints a filter that needs no guess if it finds one. To select records without a field,
+say so, as in '!exists(.ts) || .ts < @-30d'.
 
 With --text or --text-file, each occurrence in a JSON string or key becomes as many * as it
 had bytes, however it is escaped, and the record stays valid. Case matters. In a line that
@@ -152,8 +152,15 @@ func (c *eraseCommand) selection(cmd *cobra.Command, path string, args []string)
 		if err != nil {
 			return what, err
 		}
-		for text, t := range private.Of(what.Where).Compiled().Cutoffs() {
+		compiled := private.Of(what.Where).Compiled()
+		if compiled.HasTime() && strings.LastIndex(timeSearchOf(cmd).Field, "@") > 0 {
+			return what, badUsage(cmd, "--where would ignore the zone in --time-field; select a range instead, such as @:2026-01-31")
+		}
+		for text, t := range compiled.Cutoffs() {
 			c.warnOfCutoff(text, t)
+		}
+		if compiled.SearchesEmpty() {
+			c.report("--where searches for an empty text, which is in every string")
 		}
 		return what, nil
 	case len(c.texts) > 0:
@@ -177,7 +184,7 @@ func (c *eraseCommand) selection(cmd *cobra.Command, path string, args []string)
 		} else if whole {
 			return what, ambiguousOffset(path, text)
 		}
-		if r.From.Kind == query.AtStart && r.To.Kind == query.AtTime {
+		if r.To.Kind == query.AtTime {
 			c.warnOfCutoff(text, r.To.Time)
 		} else if text == ":" {
 			c.report("both ends of the range are empty, so it selects every record; write start:end to avoid this warning")
@@ -243,7 +250,7 @@ func (c *eraseCommand) explain(path string, err error) error {
 			"copy it with 'jlq append NEW " + log + "', erase in NEW, and delete the file",
 		}
 	case hasType[*filter.GuessError](err):
-		return &usageError{err, "to erase such records too, give their offsets, or test for them with == or !exists(); 'jlq stat --fields " + log + "' lists the fields"}
+		return &usageError{err, "to erase such records too, give their offsets, or test for them with == or !exists()"}
 	case errors.Is(err, partition.ErrNoKey):
 		return &usageError{err, "pass the secret key with --signing-key FILE"}
 	case errors.Is(err, partition.ErrNotAudit):

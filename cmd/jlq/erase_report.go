@@ -11,7 +11,7 @@ import (
 
 // unreachedText explains each kind of [erase.Unreached], given its name and the log.
 var unreachedText = map[string]string{
-	erase.KindUnknownFile:    "%[1]s is not a file of the log, and may keep the old content; check it, or delete it",
+	erase.KindUnknownFile:    "%[1]s is not a file of the log, and may keep the old content; check it before you delete it",
 	erase.KindTrimmedSegment: "%[1]s is a trimmed segment, and may keep the old content; check it, or delete it",
 	erase.KindTrimmedRecords: "the records that %[1]s has trimmed; if a backup still has them, run 'jlq erase' on the backup too",
 	erase.KindQuarantine:     "%[1]s is a quarantine file that may keep the old content, for example in an edited line; check it, or delete it if you do not need it",

@@ -17,7 +17,7 @@ type Report struct {
 	Missing      []uint64
 	Begun, Done  bool
 	Edited       bool
-	FirstShift   uint64 // the first offset that may change, or the highest offset if none is known
+	FirstShift   uint64 // the first offset that may change, or math.MaxUint64 if none is known
 }
 
 // Action is documented as partition.RepairAction, to which it converts.

@@ -14,7 +14,8 @@ func (p *planner) exposed(k uint64, line []byte) bool {
 	return p.erasures.Changes(offset, offset+1) && !bytes.Equal(line, p.erased(offset, line))
 }
 
-// replacesErased reports whether a record is restored that an erasure has changed. Otherwise all of them are in place.
+// replacesErased reports whether the replaced bytes may hold erased data: they cover an erased offset, or the segment
+// cannot be restored completely.
 func (p *planner) replacesErased() bool {
 	return p.broken || slices.ContainsFunc(p.hunks, func(h hunk) bool { return p.erasures.Changes(p.pair.Base+h.first, p.pair.Base+h.next) })
 }

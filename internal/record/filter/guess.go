@@ -28,6 +28,8 @@ func (g *GuessError) Error() string {
 		return matches + "it has no known level"
 	case hasRivalLevel:
 		return matches + "of a guess about its level"
+	case quotedField:
+		return matches + human.Excerpt(g.value) + " is a string, not a field"
 	}
 	if g.value == nil {
 		return matches + g.name() + " is missing"
@@ -52,6 +54,17 @@ func (g *GuessError) Corrected(has HasField) (*Filter, error) {
 	switch {
 	case g.cause == hasRivalLevel:
 		return nil, errors.New("a level has two readings" + f.levelAdvice(bytes.TrimSpace(g.record)))
+	case g.cause == quotedField:
+		return compile(edit{e.left.start, e.left.end, KeyPath(e.left.text)})
+	case e.op == opNotEqual && kindOf(g.value) == kindArray && e.left.convert == asIs && (e.right.kind == kindString || e.numeric):
+		// With != and [], one other element would be enough to select a record.
+		return compile(edit{e.start, max(e.left.end, e.right.end), "!(" + g.name() + "[] == " + f.text[e.right.start:e.right.end] + ")"})
+	case e.ordersTimeByText(g.value):
+		text := strings.TrimPrefix(e.right.text, "@")
+		if _, err := jsonl.ParseMoment(text, f.now); err != nil || strings.Contains(text, " ") {
+			return nil, errors.New("write a time without quotes, as in @2026-01-31 or @-30d")
+		}
+		return compile(edit{e.right.start, e.right.end, "@" + text})
 	case e.op.orders() && NeedsLayout(e.leftName, g.value) && !e.right.isTime && e.date.IsZero():
 		return nil, errors.New("to select by date, give a range such as @:2026-01-31 with " + jsonl.SuggestLayouts(e.leftName, g.value))
 	}
@@ -82,7 +95,11 @@ func (g *GuessError) Corrected(has HasField) (*Filter, error) {
 			return nil, err
 		}
 	}
-	if text := w.corrected(w.known.Load(), absent); text != f.edited(nil) {
+	known := *w.known.Load()
+	for i := range known { // Correcting other fields could select more records than the user asked for.
+		known[i] &= e.left.field | e.right.field
+	}
+	if text := w.corrected(&known, absent); text != f.edited(nil) {
 		return CompileAt(text, f.now)
 	}
 
@@ -154,8 +171,8 @@ func (g *GuessError) guard() string {
 // typeGuards has the conditions that hold only for a path with one of these types.
 var typeGuards = map[Types]string{
 	Booleans:         `%s in [true, false]`,
-	Strings:          `startswith(%s, "")`,
-	Strings | Arrays: `%[1]s >= "" && %[1]s < {}`,
+	Strings:          `%s =~ "^"`,
+	Strings | Arrays: `(%[1]s =~ "^" || %[1]s >= [] && %[1]s < {})`,
 	Arrays:           `%[1]s >= [] && %[1]s < {}`,
 	Objects:          `%s >= {}`,
 }

@@ -19,19 +19,19 @@ type HasField func(path string) (bool, error)
 // leaves a record out is no error.
 //
 // exists() states what to do without a field. So does a test such as .a == null or !.a, unless no record has the field,
-// whose name is then probably wrong. The error is that of has.
+// whose name is then probably wrong. Strict asks has about the fields of all these tests, and returns its error.
 func (f *Filter) Strict(has HasField) (*Filter, error) {
 	strict := *f
 	strict.strict = true
 	for e, want := range f.conditions() {
-		if !e.testsNull() || e.left.path == nil || e.test(new(doc), nil, e.right.raw) != want {
+		if !e.testsNull() && !e.isExists() || e.left.path == nil || e.test(new(doc), nil, e.right.raw) != want {
 			continue
 		}
 		found, err := has(formatPath(e.left.path))
 		if err != nil {
 			return nil, err
 		}
-		if !found {
+		if !found && !e.isExists() {
 			strict.absent |= e.left.field
 		}
 	}
@@ -42,15 +42,30 @@ func (f *Filter) Strict(has HasField) (*Filter, error) {
 func (f *Filter) Cutoffs() iter.Seq2[string, time.Time] {
 	return func(yield func(string, time.Time) bool) {
 		for e, want := range f.conditions() {
-			t := e.date
-			if e.right.isTime {
-				t = e.right.time
-			}
+			t := e.moment()
 			if !t.IsZero() && e.op.orders() && e.op.holds(-1) == want && !yield(f.text[e.right.start:e.right.end], t) {
 				return
 			}
 		}
 	}
+}
+
+// SearchesEmpty reports whether the filter selects by a search for an empty text, which is in every string.
+func (f *Filter) SearchesEmpty() bool {
+	for e, want := range f.conditions() {
+		if want && (e.op >= opPrefix && len(e.text) == 0 || e.op == opMatch && e.pattern.String() == "") {
+			return true
+		}
+	}
+	return false
+}
+
+// moment returns the time that the single condition e compares with, written with @ or as a string, or else zero.
+func (e *expr) moment() time.Time {
+	if e.right.isTime {
+		return e.right.time
+	}
+	return e.date
 }
 
 // conditions yields each single condition, and the result with which it helps a record to match.
@@ -89,12 +104,16 @@ func (f *Filter) findGuess(e *expr, d *doc, result bool) *GuessError {
 			return nil
 		}
 		return guess
-	case !e.left.isPath, e.op == opExists, !e.indirect && e.isOrdinary(e.left.value(d)) && d.doubts == facts{}:
+	case e.op == opExists, !e.indirect && e.isOrdinary(e.left.value(d)) && d.doubts == facts{}:
 		return nil
 	}
 
 	var found flaw
 	switch {
+	case !e.left.isPath:
+		if e.left.kind == kindString && (step{key: e.left.text}).child(d.line()) != nil {
+			found = flaw{quotedField, &e.left, e.left.raw}
+		}
 	case e.left.convert == toLevel && d.level() == 0 && !e.testsNull():
 		found.cause = lacksLevel
 	case e.left.convert == toLevel && d.rival != 0 && e.forLevel[d.rival] != result && !f.expectsNoLevel:
@@ -121,7 +140,7 @@ func (e *expr) isOrdinary(value []byte) bool {
 	case e.right.isTime, !e.date.IsZero():
 		return startsWithYear(value) && value[1] == '2' || e.right.isTime && UnixUnit(value) != 0
 	}
-	return e.right.kind == kindString && !e.onLevel && TypeOf(value) == Strings
+	return e.left.isPath && e.right.kind == kindString && !e.onLevel && TypeOf(value) == Strings && !startsWithYear(value)
 }
 
 // flaw says why the result of one condition is a guess. The zero value means that it is certain.
@@ -139,6 +158,7 @@ const (
 	lacksValue          // the value is missing or null, or is a placeholder in a comparison of order
 	notConverted        // number() or a like function cannot read the value
 	notDated            // the value is compared with a time, but is none, or is an implausible one
+	quotedField         // two literals are compared, and the first is the name of a field
 	wrongType
 	misread // the value was compared as written, and its meaning gives another result
 )
@@ -166,7 +186,7 @@ func (f *Filter) flawOf(e *expr, left, right []byte, result, doubted bool) flaw 
 		e.test(&again, left, right)
 	}
 	switch {
-	case again.doubts[notTime] != 0, e.right.isTime && e.unsetTime(left), !e.date.IsZero() && !startsWithYear(left):
+	case again.doubts[notTime] != 0, e.unsetTime(left), !e.date.IsZero() && !startsWithYear(left), e.ordersTimeByText(left):
 		return flaw{notDated, &e.left, left}
 	case e.left.convert != asIs, e.right.isTime:
 	case e.acceptedTypes(right)&typeOfKind[kindOf(left)] == 0:
@@ -217,15 +237,15 @@ func (e *expr) testsNull() bool {
 	return e.op == opTruthy || isNull(e.right) || slices.ContainsFunc(e.list, isNull)
 }
 
-// testsType reports whether the single condition e is a way to ask for a type, such as .a >= [] or startswith(.a, "").
+// testsType reports whether the single condition e is a way to ask for a type, such as .a >= [] or .a =~ "^".
 func (e *expr) testsType() bool {
 	switch string(e.right.raw) {
 	case "null":
 		return true
-	case "false", "true", `""`, "[]", "{}":
+	case "false", "true", "[]", "{}":
 		return e.op.orders()
 	}
-	return e.op == opPrefix && len(e.text) == 0
+	return e.op == opMatch && e.pattern.String() == "^"
 }
 
 // acceptedTypes returns the types of the left operand whose content the single condition e examines. right is the value
@@ -248,14 +268,27 @@ func (e *expr) acceptedTypes(right []byte) (types Types) {
 // unsetTime reports whether e compares a calendar time with a value that only stands for one: a small number, such as a
 // duration, or the time of a clock that was never set.
 func (e *expr) unsetTime(value []byte) bool {
-	if !jsonl.Plausible(e.right.time) {
+	if !jsonl.Plausible(e.moment()) {
 		return false
 	}
 	t, ok := jsonl.ValueTime(value)
 	if n := Number(value); ok && n != nil {
 		return t.Year() < 1990 && len(n) != len(e.right.raw) && string(n) != t.Format("20060102")
 	}
-	return ok && (t.IsZero() || t.Unix() == 0)
+	return ok && (t.IsZero() || t.UTC().Year() == 1970 && bytes.IndexByte(value, ':') >= 0) // A date alone comes from no clock.
+}
+
+// ordersTimeByText reports whether value is a time, and e orders it against a string that is none, such as "@-30d".
+func (e *expr) ordersTimeByText(value []byte) bool {
+	if !e.op.orders() || e.right.kind != kindString || !startsWithYear(value) {
+		return false
+	}
+	isYear := len(e.right.text) == 4 && Number(e.right.raw) != nil
+	if isYear || startsWithYear(e.right.raw) || !e.right.time.IsZero() {
+		return false
+	}
+	_, isTime := jsonl.ValueTime(value)
+	return isTime
 }
 
 // respellsLevel reports whether e tests for equality with a level, and value has another name for that level.

@@ -52,7 +52,12 @@ func TestStrict(t *testing.T) {
 		{`!(.a >= 5)`, `{}`, `!((!(exists(.a)) || .a >= 5))`},
 		{`.a > 5`, `{"a":"3"}`, `number(.a) > 5`},
 		{`.a != 5`, `{"a":"5"}`, `number(.a) != 5`},
-		{`.a != "x"`, `{"a":{"name":"x"}}`, `startswith(.a, "") && .a != "x"`},
+		{`.a != "x"`, `{"a":{"name":"x"}}`, `.a =~ "^" && .a != "x"`},
+		{`.a != "keep"`, `{"a":["keep","x"]}`, `!(.a[] == "keep")`},
+		{`"level" != "error"`, `{"level":"error"}`, `.level != "error"`},
+		{`.a < "@-30d"`, `{"a":"2026-03-12T08:00:00Z"}`, `.a < @-30d`},
+		{`.a > ""`, `{"a":"2026-03-12T08:00:00Z"}`, advice},
+		{`.a < "2027"`, `{"a":"2026-03-12T08:00:00Z"}`, certain},
 		{`.a != true`, `{"a":"yes"}`, `.a in [true, false] && .a != true`},
 		{`.a`, `{"a":"false"}`, `.a == true && .a`},
 		{`.a < "9"`, `{"a":"10"}`, `number(.a) < 9`},
@@ -63,6 +68,7 @@ func TestStrict(t *testing.T) {
 		{`.a < "12/31/2025"`, `{"a":"01/02/2026"}`, advice},
 		{`.a < @2026-03-01`, `{"a":12}`, `.a >= @1990-01-01 && .a < @2026-03-01`},
 		{`.a < @2026-03-01`, `{"a":"0001-01-01T00:00:00Z"}`, `.a >= @1990-01-01 && .a < @2026-03-01`},
+		{`.a < @2026-03-01`, `{"a":"1970-01-01T00:05:00Z"}`, `.a >= @1990-01-01 && .a < @2026-03-01`},
 		{`.a[].n < 5`, `{"a":[{"n":7},{}]}`, `number(.a[].n) < 5`},
 		{`.level != "error"`, `{"level":"ERROR"}`, `level() != "error"`},
 		{`.level != "error"`, `{"levelname":"INFO"}`, `level() != "error"`},
@@ -108,13 +114,13 @@ func TestStrict(t *testing.T) {
 func TestStrictRandom(t *testing.T) {
 	rng := testplan.Rand(t)
 	pick := func(from ...string) string { return from[rng.IntN(len(from))] }
-	values := []string{`null`, `true`, `1`, `7`, `"5"`, `"x"`, `""`, `[1]`, `{}`, `"2026-01-02"`}
+	values := []string{`null`, `true`, `1`, `7`, `"5"`, `"x"`, `""`, `[1]`, `{}`, `"2026-01-02"`, `"0001-01-01T00:00:00Z"`}
 	var expression func(depth int) string
 	expression = func(depth int) string {
 		if depth > 0 {
 			return pick("", "!", "!!") + "(" + expression(rng.IntN(depth)) + pick(" && ", " || ") + expression(rng.IntN(depth)) + ")"
 		}
-		condition := pick("F < 5", "5 <= F", "F != 7", `F == "x"`, `F > "m"`, "F in [1, 7]", `contains(F, "x")`, "F < @2026-03-01", "number(F) != 1", "F != true")
+		condition := pick("F < 5", "5 <= F", "F != 7", `F == "x"`, `F > "m"`, "F in [1, 7]", `contains(F, "x")`, "F < @2026-03-01", "number(F) != 1", "F != true", `F < "2026-03"`)
 		return pick("", "!", "!!") + strings.Replace(condition, "F", pick(".a", ".b"), 1)
 	}
 	has := fieldsOf(`{"a":1,"b":1}`)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/jsonl"
 )
 
@@ -25,6 +26,14 @@ type AbsentError struct {
 	// Matched warns that records matched only because a field is missing, or is nil if none did. It replaces this
 	// warning if other logs of the query have the fields.
 	Matched error
+}
+
+// Code returns the code for a warning of a [Watch].
+func Code(err error) notice.Code {
+	if _, absent := errors.AsType[*AbsentError](err); absent {
+		return notice.FieldAbsent
+	}
+	return notice.FilterDoubtful
 }
 
 // excused returns the absent fields that are only tested with exists and resemble no

@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"math"
+	"slices"
 	"strconv"
 
 	"example.com/jlq/internal/base/filename"
@@ -158,11 +159,13 @@ func (l *List) Encode() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	data, err := json.Marshal(document{Format: format, End: l.End(), CRC: new(checksum.Update(0, raw)), Entries: raw})
-	if err == nil && len(data) >= maxFileBytes {
-		err = ErrTooMany
+	// Marshaling a document would copy the entries three more times, and they can take tens of megabytes.
+	head := fmt.Appendf(nil, `{"format":%d,"end":%d,"crc":%d,"erasures":`, format, l.End(), checksum.Update(0, raw))
+	data := slices.Concat(head, raw, []byte("}\n"))
+	if len(data) > maxFileBytes {
+		return nil, ErrTooMany
 	}
-	return append(data, '\n'), err
+	return data, nil
 }
 
 // Save atomically and durably stores l as the list of the partition at dir. For a local partition, the caller

@@ -85,5 +85,10 @@ func (s *Search) Expired(storedBefore func(from uint64) (uint64, error)) (uint64
 	if err != nil {
 		return 0, err
 	}
+	small, err := s.Log.Small()
+	if err != nil {
+		return 0, err
+	}
+	s.Scan = s.Scan || small // All the rest of a small log is searched for old records that have to stay.
 	return expired, s.WarnOfOlder(recent)
 }
