@@ -120,7 +120,7 @@ func TestStrictRandom(t *testing.T) {
 		if depth > 0 {
 			return pick("", "!", "!!") + "(" + expression(rng.IntN(depth)) + pick(" && ", " || ") + expression(rng.IntN(depth)) + ")"
 		}
-		condition := pick("F < 5", "5 <= F", "F != 7", `F == "x"`, `F > "m"`, "F in [1, 7]", `contains(F, "x")`, "F < @2026-03-01", "number(F) != 1", "F != true", `F < "2026-03"`)
+		condition := pick("F < 5", "5 <= F", "F != 7", `F == "x"`, `F != "m"`, "F in [1, 7]", `contains(F, "x")`, "F < @2026-03-01", "number(F) != 1", "F != true", `F < "2026-03"`)
 		return pick("", "!", "!!") + strings.Replace(condition, "F", pick(".a", ".b"), 1)
 	}
 	has := fieldsOf(`{"a":1,"b":1}`)
