@@ -35,6 +35,7 @@ func (p *planner) compare(next uint64, end int64, open bool) {
 	all = all || k < next || k > next && !open
 	for p.proceeds() {
 		for _, line := range p.lines(&p.local, p.at, end) {
+			p.checkListed(line)
 			if !p.expects(s, p.k, p.out) || !p.intact(s, line, all) {
 				break
 			}

@@ -93,21 +93,22 @@ func (j *Job) Run(ctx context.Context) (_ Result, err error) {
 	for err == nil && base != noNext {
 		base, err = r.restoreSegment(base)
 	}
-	r.warnOfReturned()
+	r.warnOfReturned("the copy", r.source.unapplied)
+	r.warnOfReturned("the audit history", r.signed.erasures())
 	return r.Result, err
 }
 
-// warnOfReturned names the restored records whose erasure only the copy remembers, as when the log has lost its list.
+// warnOfReturned names the restored records whose erasure only witness remembers, as when the log has lost its list.
 // They are not erased again, because the user may have undone that erasure.
-func (r *restorer) warnOfReturned() {
+func (r *restorer) warnOfReturned(witness string, remembered *erasure.List) {
 	for _, c := range r.Changes {
 		if c.Index {
 			continue
 		}
-		returned := r.erasures.Unlisted(r.source.unapplied.Within(c.Offset, c.Offset+c.Records))
+		returned := r.erasures.Unlisted(remembered.Within(c.Offset, c.Offset+c.Records))
 		for _, span := range returned.Changed() {
-			r.Warn(fmt.Sprintf("the copy remembers an erasure of %s that the log does not list, so the old content returns; repeat it with 'jlq erase'",
-				integrity.RecordRange(span.From, span.To-span.From)))
+			r.Warn(fmt.Sprintf("%s remembers an erasure of %s that the log does not list, so the old content returns; repeat it with 'jlq erase'",
+				witness, integrity.RecordRange(span.From, span.To-span.From)))
 		}
 	}
 }

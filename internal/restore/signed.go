@@ -3,9 +3,11 @@ package restore
 import (
 	"bytes"
 	"errors"
+	"fmt"
 
 	"golang.org/x/mod/sumdb/tlog"
 
+	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
@@ -13,7 +15,8 @@ import (
 
 // signed supplies the hashes of an audit log's records, as far as they lead to its signed root.
 type signed struct {
-	head *merkle.Checkpoint
+	head   *merkle.Checkpoint
+	erased merkle.Erased
 	// candidates are tried in order. The first reads the stored hashes. If those are lost, the others derive them from
 	// the records of the log and of the copy.
 	candidates []*merkle.Trusted
@@ -21,9 +24,10 @@ type signed struct {
 
 // openSigned returns nil unless the log has a valid checkpoint. The repair that follows reports an invalid one.
 func (r *restorer) openSigned() (*signed, error) {
+	var erased merkle.Erased
 	head, err := merkle.ReadCheckpoint(r.FS, r.Local.Path)
 	if err == nil {
-		_, err = merkle.HistoryText(store.Local(r.FS, r.Local.Path), head) // This checks the signature.
+		erased, err = merkle.ErasedAt(store.Local(r.FS, r.Local.Path), head) // This checks the signature.
 	}
 	if errors.Is(err, merkle.ErrNotAudit) || errors.Is(err, merkle.ErrMismatch) {
 		return nil, nil
@@ -34,7 +38,7 @@ func (r *restorer) openSigned() (*signed, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &signed{head: head}
+	s := &signed{head: head, erased: erased}
 	for _, read := range []merkle.HashSource{tree.Read, r.derive(tree, head, false), r.derive(tree, head, true)} {
 		s.candidates = append(s.candidates, merkle.Trust(read, r.Local.Path, head))
 	}
@@ -75,6 +79,31 @@ func (r *restorer) derive(tree *merkle.Tree, head *merkle.Checkpoint, useCopy bo
 			}
 		}
 		return nil
+	}
+}
+
+// erasures returns the signed erasures as a list. s may be nil.
+func (s *signed) erasures() *erasure.List {
+	if s == nil {
+		return nil
+	}
+	var all erasure.Entry
+	for _, run := range s.erased {
+		all.Records = append(all.Records, erasure.Range{From: run.From, To: run.To()})
+	}
+	return erasure.NewList(all)
+}
+
+// checkListed stops the restore if line, the next one, was left by a signed erasure that the log no longer lists. It
+// would otherwise be replaced like damage.
+func (p *planner) checkListed(line []byte) {
+	offset := p.pair.Base + p.k
+	if p.signed == nil || line == nil || !erasure.IsBlank(line[:len(line)-1]) || p.erasures.Erased(offset) {
+		return
+	}
+	if _, ok := p.signed.erased.Leaf(offset); ok && !p.isGap(p.k, line, p.at) {
+		p.fail(fmt.Errorf("%s: record %d was erased with a signature, but the list of erasures lacks it, so it could come back; "+
+			"repeat 'jlq erase' with the offsets that 'jlq verify' shows as erased, and then this command", p.Local.Path, offset))
 	}
 }
 

@@ -1,0 +1,54 @@
+package restore_test
+
+import (
+	"log/slog"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/storage/erasure"
+	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/partition"
+)
+
+func TestSignedErasureWithoutList(t *testing.T) {
+	w := world{t, vfstest.NewMem()}
+	text, _, err := merkle.GenerateKey("test")
+	require.NoError(t, err)
+	signing := options(w.fs)
+	signing.SigningKey, err = merkle.ParseKey(text)
+	require.NoError(t, err)
+	p, err := partition.Open("/log", signing)
+	require.NoError(t, err)
+	_, err = p.AppendBatch(records(0, 6))
+	require.NoError(t, err)
+	require.NoError(t, p.Close())
+	w.fill("/copy", 6, records(0, 6))
+	w.write("/copy/partition.json.id", w.read("/log/partition.json.id"))
+
+	// The second round follows the advice of the error.
+	for range 2 {
+		_, err = private.Of(signing).Erase(t.Context(), "/log", erasure.Entry{Records: []erasure.Range{{From: 4, To: 5}}})
+		require.NoError(t, err)
+		require.Empty(t, w.repair(restore).Actions)
+		require.NoError(t, w.fs.Remove("/log/partition.json.erasures"))
+		before := w.files()
+		_, err = partition.Repair(t.Context(), "/log", options(w.fs), restore)
+		require.ErrorContains(t, err, "record 4 was erased with a signature")
+		require.Equal(t, before, w.files())
+	}
+
+	// Without the blank line, nothing shows whether the erasure was undone.
+	w.remove(0, "jsonl")
+	require.NotEmpty(t, w.repair(partition.RepairOptions{From: "/copy"}).Left, "the checksum covers the blank line")
+	w.remove(0, "crc")
+	var warnings strings.Builder
+	_, err = partition.Repair(t.Context(), "/log", &partition.Options{FS: w.fs, Logger: slog.New(slog.NewTextHandler(&warnings, nil))}, restore)
+	require.NoError(t, err)
+	require.Contains(t, warnings.String(), "the audit history remembers an erasure of record 4")
+	w.requireLog(records(0, 6))
+	require.Empty(t, w.repair(restore).Actions)
+}
