@@ -35,6 +35,9 @@ func (j *job) searchAll(ctx context.Context, parts scope) error {
 		} else if err != nil {
 			return err
 		}
+		if err := p.checkLetters(ctx); err != nil {
+			return err
+		}
 		if p.reachesTrimmed() {
 			j.miss(KindTrimmedRecords, j.paths.Dir.Path())
 		}

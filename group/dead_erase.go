@@ -27,6 +27,18 @@ import (
 // The caller must list the erasure in the partition itself first. From then on, running members keep the listed bytes
 // out of new dead letters.
 func (o *privateOptions) EraseDead(ctx context.Context, path string, what erasure.Letters) (count erasure.LetterCount, err error) {
+	return o.runEraser(ctx, path, letterEraser{Letters: what})
+}
+
+// VisitDead calls visit for each dead letter that EraseDead would match with a record by its offset. dir is the
+// dead-letter partition, and number is the offset there. VisitDead changes nothing, and fails as EraseDead does.
+func (o *privateOptions) VisitDead(ctx context.Context, path string, visit func(dir string, number uint64, l *Letter)) error {
+	_, err := o.runEraser(ctx, path, letterEraser{visit: visit})
+	return err
+}
+
+// runEraser completes e, and runs it on the dead letters of each group.
+func (o *privateOptions) runEraser(ctx context.Context, path string, e letterEraser) (count erasure.LetterCount, err error) {
 	opts := (*Options)(o).withDefaults()
 	loc := store.Resolve(opts.FS, path)
 	paths, err := offsets.Locate(loc)
@@ -44,13 +56,13 @@ func (o *privateOptions) EraseDead(ctx context.Context, path string, what erasur
 	if err != nil {
 		return count, err
 	}
-	id, err := private.Of(log).ID(ctx)
+	e.log, err = private.Of(log).ID(ctx)
 	if err := errors.Join(err, log.Close()); err != nil {
 		return count, err
 	}
-	e := letterEraser{Letters: what, log: id, opts: partition.Options{
-		MaxRecordBytes: maxLetter, OnMismatch: reader.MismatchIgnore, AllowNetwork: what.AllowNetwork, FS: opts.FS, Logger: opts.Logger,
-	}}
+	e.opts = partition.Options{
+		MaxRecordBytes: maxLetter, OnMismatch: reader.MismatchIgnore, AllowNetwork: e.AllowNetwork, FS: opts.FS, Logger: opts.Logger,
+	}
 	for _, name := range names {
 		dir := paths.DeadDir(name, paths.Partition)
 		if _, err := dir.Stat(); offsets.CheckName(name) != nil || errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
@@ -72,6 +84,8 @@ type letterEraser struct {
 	erasure.Letters
 	log  position.ID       // the ID of the partition that the records came from
 	opts partition.Options // for the dead-letter partitions
+
+	visit func(dir string, number uint64, l *Letter) // may be nil
 }
 
 // eraseIn erases in the dead-letter partition at dir, and adds to count.
@@ -148,7 +162,7 @@ func (e *letterEraser) scan(ctx context.Context, dir store.Location, from *uint6
 		if jsonl.IsBlank(rec.Data) {
 			continue
 		}
-		masked, whole, err := e.change(rec)
+		masked, whole, err := e.change(dir, rec)
 		switch {
 		case err != nil && unread == nil:
 			unread = fmt.Errorf("dead letter %d: %w; to erase it, run 'jlq erase --execute %s %d'", rec.Offset, err, human.ShellPath(dir.Path()), rec.Offset)
@@ -163,7 +177,7 @@ func (e *letterEraser) scan(ctx context.Context, dir store.Location, from *uint6
 }
 
 // change reports whether the dead letter in rec must be erased whole. Otherwise it may return a masked copy of its line.
-func (e *letterEraser) change(rec reader.Record) (masked []byte, whole bool, err error) {
+func (e *letterEraser) change(dir store.Location, rec reader.Record) (masked []byte, whole bool, err error) {
 	var l Letter
 	if err := rec.Decode(&l); err != nil {
 		return nil, false, err
@@ -171,6 +185,9 @@ func (e *letterEraser) change(rec reader.Record) (masked []byte, whole bool, err
 	var source *erasure.List
 	if l.Lost == 0 && mayBeSameLog(position.ID(l.LogID), e.log) {
 		source = e.Source
+		if e.visit != nil {
+			e.visit(dir.Path(), rec.Offset, &l)
+		}
 	}
 	if source.Erased(l.Offset) {
 		return nil, true, nil
