@@ -151,46 +151,6 @@ func (l *link) goneFrom(ctx context.Context, e endpoint, list *erasure.List) (*e
 	return erasure.NewList(gone...), nil
 }
 
-// otherRecords returns those records of list that would differ between the logs even after the erasure, as they do if
-// one log was edited. Erasing them in the destination would destroy the wrong bytes, and could leave the right ones.
-func (l *link) otherRecords(ctx context.Context, list *erasure.List) (*erasure.List, error) {
-	if list == nil {
-		return nil, nil
-	}
-	dest, err := l.read(l.to, false)
-	if err != nil {
-		return nil, err
-	}
-	defer dest.Close() // it was only read
-	start, next, err := dest.Bounds(ctx)
-	if err != nil {
-		return nil, err
-	}
-	erased, err := l.bothErasures(dest)
-	if err != nil {
-		return nil, err
-	}
-	erased = union(erased, list)
-	var others erasure.Entry
-	for _, r := range spans(list.Clip(start, next)) {
-		for a, b := range l.scanBoth(ctx, dest, r.From, r.To) {
-			if trimmed(a) || trimmed(b) || !list.Changes(a.first, a.next) {
-				continue
-			}
-			if err := errors.Join(l.source.damaged(a.err), l.damagedCopy(b.err)); err != nil {
-				return nil, err
-			}
-			a.lines, b.lines = erasedIn(erased, a.first, a.next, a.lines), erasedIn(erased, b.first, b.next, b.lines)
-			for offset := range differences(a, b) {
-				if list.Changes(offset, offset+1) {
-					others.Add(offset)
-				}
-			}
-		}
-	}
-	return erasure.NewList(others), nil
-}
-
 // warnOfUnreached names a file or directory of the destination that Options.Erasures leaves as it is.
 func (j *job) warnOfUnreached(path string) {
 	j.warnOnce("not erased, so it may still hold erased records: " + path)

@@ -129,13 +129,16 @@ func (l *link) updateErasures(ctx context.Context, before uint64) error {
 	return nil
 }
 
-// rememberErasures stores in the destination which erasures it has not applied, and returns them.
+// rememberErasures returns the erasures that the destination has not applied, and stores the confirmed ones there.
 func (l *link) rememberErasures(ctx context.Context) (backlog, error) {
 	b, dest, err := l.readBacklog(ctx, l.start)
 	if err != nil {
 		return backlog{}, err
 	}
-	list := b.all().Finished()
+	list, err := l.confirmedPart(ctx, b, dest.remembered)
+	if err != nil {
+		return b, err
+	}
 	if sameBytes(list, dest.remembered) {
 		return b, nil
 	}
@@ -152,4 +155,31 @@ func (l *link) rememberErasures(ctx context.Context) (backlog, error) {
 		return b, nil
 	}
 	return b, err
+}
+
+// confirmedPart returns b without the erasures that the records of either log contradict. A restore cannot check that,
+// because it has only one of the logs. The records of the erasures in remembered are not read again.
+func (l *link) confirmedPart(ctx context.Context, b backlog, remembered *erasure.List) (*erasure.List, error) {
+	// An erasure whose records cannot be read is kept, or a restore would bring them back without a warning.
+	const unchecked = "cannot compare the latest erasures with the records, so the copy remembers them unchecked"
+	direct := without(b.direct, remembered)
+	gone, err := l.goneFrom(ctx, l.from, direct)
+	if isDamage(err) {
+		l.warnOnce(unchecked, "log", l.to.String(), "error", err)
+		gone = direct
+	} else if err != nil {
+		return nil, err
+	}
+	fresh := union(gone, without(b.inherited, remembered))
+	others, err := l.otherRecords(ctx, fresh)
+	if err != nil && ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	} else if err != nil { // A bucket may have expired the records, or moved them to cold storage.
+		l.warnOnce(unchecked, "log", l.to.String(), "error", err)
+	}
+	if others == nil && sameBytes(gone, direct) {
+		return b.all().Finished(), nil
+	}
+	obsolete := without(remembered, b.all())
+	return union(without(remembered, obsolete), without(fresh, others)).Finished(), nil
 }

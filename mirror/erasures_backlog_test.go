@@ -17,6 +17,7 @@ import (
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
+	"example.com/jlq/topic"
 )
 
 func rememberedBy(t *testing.T, fsys vfs.FS, path string) []erasure.Entry {
@@ -101,6 +102,28 @@ func TestRememberedGolden(t *testing.T) {
 	require.NoError(t, os.Truncate(filepath.Join(backup, filename.Unapplied), 30))
 	_, err = Copy(t.Context(), backup, restored, nil)
 	require.ErrorContains(t, err, "remove it to continue")
+}
+
+func TestRememberedReachLetters(t *testing.T) {
+	for _, part := range []string{"", "0"} {
+		from, backup := paths(t)
+		if part != "" {
+			require.NoError(t, topic.Create(from, 1, nil))
+		}
+		add(t, filepath.Join(from, part), nil, 4, 0)
+		consume(t, openGroup(t, nil, from, "g"), 4, 0, 1, 2)
+		copyGroups(t, from, backup)
+		eraseIn(t, filepath.Join(from, part), partition.Options{}, blanked(1, 2), masked(2))
+		copyLogged(t, from, backup, Options{})
+		_, restored := paths(t)
+		for range 2 {
+			copyLogged(t, backup, restored, Options{Groups: true, Erasures: true})
+			letters := linesOf(t, filepath.Join(restored, "dead", "g", "0"))
+			require.NotRegexp(t, `"n":[12]`, letters)
+			require.Contains(t, letters, `{"n":0}`)
+			require.Contains(t, letters, `{"*":2}`)
+		}
+	}
 }
 
 func TestRememberedOutlivesList(t *testing.T) {

@@ -145,6 +145,7 @@ func TestErasureNotCarriedOut(t *testing.T) {
 	require.NoError(t, erasure.NewList(blanked(2, 3), masked(5)).Save(store.Resolve(nil, from), 0))
 	_, err := Copy(t.Context(), from, to, &Options{Erasures: true})
 	require.ErrorContains(t, err, "lists an erasure at offsets 2, 5")
+	require.Empty(t, rememberedBy(t, nil, to))
 	requireSame(t, nil, from, to)
 	mustCopy(t, from, to+"-new")
 	require.Empty(t, erasuresOf(t, nil, to+"-new"))
@@ -274,6 +275,25 @@ func TestErasuresOfEditedRecord(t *testing.T) {
 	_, err = Copy(t.Context(), from, to, &Options{Erasures: true})
 	requireDiverged(t, err, "at offset 3 is not what the source has erased")
 	require.Contains(t, linesOf(t, to), `{"n":3}`+"\n"+`{"*":4}`)
+	require.Empty(t, rememberedBy(t, nil, to))
+}
+
+func TestErasuresOfMovedRecord(t *testing.T) {
+	from, to := paths(t)
+	add(t, from, nil, overlap+10, 0)
+	mustCopy(t, from, to)
+	swapped := strings.NewReplacer(":0}", ":1}", ":1}", ":0}").Replace(linesOf(t, from))
+	require.NoError(t, os.WriteFile(segment.PairAt(from, 0).Records, []byte(swapped), 0o600))
+	_, err := partition.Repair(t.Context(), from, nil, partition.RepairOptions{Execute: true})
+	require.NoError(t, err)
+	eraseIn(t, from, partition.Options{}, blanked(0, 1), blanked(2, 3))
+	for range 2 {
+		require.Contains(t, copyLogged(t, from, to, Options{}), "erased at offsets 0, 2")
+		require.Equal(t, []erasure.Entry{blanked(2, 3)}, rememberedBy(t, nil, to))
+	}
+	_, err = Copy(t.Context(), from, to, &Options{Erasures: true})
+	requireDiverged(t, err, "at offset 0 is not what the source has erased")
+	require.Contains(t, linesOf(t, to), `{"n":0}`+"\n"+`{"n":1}`+"\n       \n")
 }
 
 func TestErasuresNameLaterCopies(t *testing.T) {

@@ -112,21 +112,29 @@ func (j *job) storeGroups(ctx context.Context, source *snapshot) error {
 		return err
 	}
 
+	updated := map[int]bool{} // the partitions that may have new dead letters
 	for _, name := range changed {
 		for number, d := range source.groups[name].dead {
 			if refused[name] == nil {
+				updated[number] = updated[number] || j.outdated(d, dest.groups[name].dead[number])
 				refused[name] = j.storeDead(ctx, dest.paths, name, number, d, dest.groups[name].dead[number])
 			}
+		}
+	}
+	var errs []error
+	for _, number := range slices.Sorted(maps.Keys(updated)) {
+		if j.Erasures && updated[number] {
+			errs = append(errs, j.eraseInLetters(ctx, dest.paths, number))
 		}
 	}
 	changed = slices.DeleteFunc(changed, func(name string) bool { return refused[name] != nil })
 	storedOffsets, err := j.storeOffsets(source, dest, changed)
 	if err != nil {
-		return err
+		return errors.Join(append(errs, err)...)
 	}
 	// Store the settings last. They may turn on retention, which must see the groups' offsets to keep their unread
 	// records.
-	errs := []error{j.storeSettings(settings, dest, &ledger)}
+	errs = append(errs, j.storeSettings(settings, dest, &ledger))
 
 	copied := 0
 	for _, name := range groupNames(source, dest) {

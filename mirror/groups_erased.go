@@ -8,8 +8,11 @@ import (
 	"maps"
 	"slices"
 
+	"example.com/jlq/group"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
 )
@@ -26,6 +29,28 @@ func (j *job) outdated(want, have deadState) bool {
 // backlog returns the erasures of the dead letters want that their copy d has not applied.
 func (d deadState) backlog(want deadState) backlog {
 	return backlogOf(want.erased, d.erased, d.start, d.next)
+}
+
+// eraseInLetters applies the erasures of one partition of the destination to its dead letters. Those are copied after
+// the records were erased, and a source that only remembers an erasure still has the record in them.
+func (j *job) eraseInLetters(ctx context.Context, paths offsets.Paths, number int) error {
+	if slices.Contains(paths.Deleted, number) {
+		return nil
+	}
+	to := j.to
+	if paths.Partition < 0 {
+		to = to.partition(number)
+	}
+	list, err := erasure.Load(to.Location)
+	if err != nil || list == nil {
+		return err
+	}
+	letters := erasure.Letters{Source: list, Execute: true, AllowNetwork: j.AllowNetwork}
+	for _, e := range list.Entries() {
+		letters.Time, letters.Reason = e.Time, e.Reason // dead letters are listed under the latest erasure
+	}
+	_, err = private.Of(&group.Options{Logger: j.Logger, FS: j.fs}).EraseDead(ctx, to.Path(), letters)
+	return err
 }
 
 // warnOfLetters names the dead letters that the destination keeps after Options.Erasures without Options.Groups. The

@@ -1,0 +1,87 @@
+package mirror
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"errors"
+
+	"example.com/jlq/internal/storage/erasure"
+)
+
+const (
+	neighbors    = 128     // how many records on each side of an erasure are compared
+	maxDisplaced = 1 << 16 // how many differing records near an erasure are told apart
+)
+
+// otherRecords returns those records of list that are not what the source has erased, as happens if one log was edited.
+// They would differ even after the erasure, or the source still has them at a nearby offset. Erasing them in the
+// destination would destroy the wrong bytes, and could leave the right ones.
+func (l *link) otherRecords(ctx context.Context, list *erasure.List) (*erasure.List, error) {
+	if list == nil {
+		return nil, nil
+	}
+	dest, err := l.read(l.to, false)
+	if err != nil {
+		return nil, err
+	}
+	defer dest.Close() // it was only read
+	start, next, err := dest.Bounds(ctx)
+	if err != nil {
+		return nil, err
+	}
+	erased, err := l.bothErasures(dest)
+	if err != nil {
+		return nil, err
+	}
+	erased = union(erased, list)
+	_, end, err := l.source.Bounds(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var others, moved erasure.Entry
+	for _, r := range spans(list.Clip(start, next)) {
+		// Only records at offsets where the logs differ count as displaced, because a log may well repeat a record.
+		displaced := map[[sha256.Size]byte]bool{}
+		from := r.From - min(neighbors, r.From-start)
+		to := max(r.To, min(r.To+neighbors, next, end))
+		for a, b := range l.scanBoth(ctx, dest, from, to) {
+			err := errors.Join(l.source.damaged(a.err), l.damagedCopy(b.err))
+			if trimmed(a) || trimmed(b) || err != nil && !list.Changes(a.first, a.next) {
+				continue
+			}
+			if err != nil {
+				return nil, err
+			}
+			a.lines, b.lines = erasedIn(erased, a.first, a.next, a.lines), erasedIn(erased, b.first, b.next, b.lines)
+			for offset := range differences(a, b) {
+				if list.Changes(offset, offset+1) {
+					others.Add(offset)
+				} else if len(displaced) < maxDisplaced {
+					a.cut(offset)
+					displaced[lineHash(a.cut(offset+1))] = true
+				}
+			}
+		}
+		if len(displaced) == 0 {
+			continue
+		}
+		for c := range dest.scan(ctx, r.From, r.To) {
+			if trimmed(c) || !list.Changes(c.first, c.next) {
+				continue
+			}
+			if c.err != nil {
+				return nil, l.damagedCopy(c.err)
+			}
+			for offset := c.first; offset < c.next; offset++ {
+				line := c.cut(offset + 1)
+				if list.Changes(offset, offset+1) && (displaced[lineHash(line)] || len(displaced) == maxDisplaced) {
+					moved.Add(offset)
+				}
+			}
+		}
+	}
+	return erasure.NewList(others, moved), nil
+}
+
+func lineHash(line []byte) [sha256.Size]byte { return sha256.Sum256(bytes.TrimSuffix(line, newline)) }
