@@ -176,7 +176,7 @@ func TestRedriveAfterErasure(t *testing.T) {
 		eraseRecords(t, mem, append(entries, records(4))...)
 		eraseDead(t, mem, erasure.Letters{
 			Source: erasure.NewList(entries...), Execute: true,
-			Where: func(record []byte) (bool, error) { return string(record) == `{"n":0}`, nil },
+			Where: func(_ uint64, record []byte) bool { return string(record) == `{"n":0}` },
 		})
 		first.Dead(nil)
 		require.Equal(t, `{"*":2}{"*":3}`, drained(t, m, dataOf))

@@ -16,7 +16,7 @@ var unreachedText = map[string]string{
 	erase.KindTrimmedRecords: "the records that %[1]s has trimmed; if a backup still has them, run 'jlq erase' on the backup too",
 	erase.KindQuarantine:     "%[1]s is a quarantine file that may keep the old content, for example in an edited line; check it, or delete it if you do not need it",
 	erase.KindUnindexedLines: "%[1]s has lines after the end of its index, which only --execute searches",
-	erase.KindDeadLetters:    "some dead letters in %[1]s cannot be tested or masked; erasing a record by its offset also erases those, and 'jlq dead list %[2]s' shows them",
+	erase.KindDeadLetters:    "some dead letters in %[1]s cannot be tested or masked, or no longer agree with their offsets; check them with 'jlq dead list %[2]s', and try another form of selection",
 	erase.KindReason:         "%[1]s keeps the text in the reason of an earlier erasure, which jlq cannot change",
 	erase.KindMirror:         "the mirror with the consumer group %[1]s keeps the old content; for a directory, run 'jlq mirror --erasures %[2]s COPY'",
 }

@@ -94,7 +94,7 @@ func TestRetentionGivesTheTrueReason(t *testing.T) {
 	messages(t, "config log --segment-records=1")
 	messages(t, "append log")
 	messages(t, "append log")
-	require.Contains(t, messages(t, "trim log --before=@2025-01-01"), "segment 0 has or follows a record that is not older than 2025-01-01T00:00:00Z")
+	require.Contains(t, messages(t, "trim log --before=@2025-01-01"), "segment 0 has or follows a record that is not known to be older than 2025-01-01T00:00:00Z")
 	require.Contains(t, messages(t, "trim log --before=0"), "segment 0 is not below offset 0")
 
 	t.Setenv("JLQ_KEEP_RECORDS", "1")
