@@ -38,7 +38,7 @@ content, it keeps that, so that one mistake cannot destroy the backup too, and e
 a bucket that is impossible: mirror to a new destination, and then delete the old one.
 TO remembers the erasures that it has not applied. A restore from it applies them with
 --erasures, and otherwise names the records that return. To keep those for good, remove
-partition.json.unapplied from the restored log.
+every partition.json.unapplied from the restored log, also among its dead letters.
 
 With --groups, mirror also copies the offsets, dead letters and redrives of the consumer
 groups, and the stored settings. A later run updates them. A group that was used or changed

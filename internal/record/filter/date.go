@@ -49,8 +49,13 @@ func startsWithYear(raw []byte) bool {
 	return kindOf(raw) == kindString && len(raw) > 5 && leadingDigits(raw[1:]) == 4 && raw[5] == '-'
 }
 
-// startOfDate returns the time of a literal such as "2026-03-12T08:00:00Z" or "2026-03", or else zero.
-func startOfDate(literal *operand) time.Time {
+// findDate returns the time of a right operand such as "2026-03-12T08:00:00Z" or "2026-03", or else zero. A number such
+// as 20260312 counts if the name of the field suggests a time.
+func (e *expr) findDate() time.Time {
+	literal := &e.right
+	if t, err := time.Parse("20060102", string(literal.raw)); err == nil && e.numeric && jsonl.Plausible(t) && NamesTime(e.leftName) {
+		return t
+	}
 	if !startsWithYear(literal.raw) {
 		return time.Time{}
 	}

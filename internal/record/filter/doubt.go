@@ -123,7 +123,7 @@ func (f *Filter) collectFields() {
 		if e.op.orders() {
 			e.leftName = formatPath(e.left.path)
 			e.looseDate = NeedsLayout(e.leftName, e.right.raw)
-			e.date = startOfDate(&e.right)
+			e.date = e.findDate()
 		}
 		for _, o := range []*operand{&e.left, &e.right} {
 			if !o.isPath || o.computed {

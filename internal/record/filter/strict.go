@@ -60,7 +60,7 @@ func (f *Filter) SearchesEmpty() bool {
 	return false
 }
 
-// moment returns the time that the single condition e compares with, written with @ or as a string, or else zero.
+// moment returns the time that the single condition e compares with, written with or without @, or else zero.
 func (e *expr) moment() time.Time {
 	if e.right.isTime {
 		return e.right.time
@@ -136,7 +136,7 @@ func (f *Filter) findGuess(e *expr, d *doc, result bool) *GuessError {
 func (e *expr) isOrdinary(value []byte) bool {
 	switch {
 	case e.numeric:
-		return kindOf(value) == kindNumber
+		return kindOf(value) == kindNumber && (e.date.IsZero() || UnixUnit(value) == 0)
 	case e.right.isTime, !e.date.IsZero():
 		return startsWithYear(value) && value[1] == '2' || e.right.isTime && UnixUnit(value) != 0
 	}
@@ -186,6 +186,7 @@ func (f *Filter) flawOf(e *expr, left, right []byte, result, doubted bool) flaw 
 		e.test(&again, left, right)
 	}
 	switch {
+	case e.isOrdinary(left) && again.doubts == facts{}:
 	case again.doubts[notTime] != 0, e.unsetTime(left), !e.date.IsZero() && !startsWithYear(left), e.ordersTimeByText(left):
 		return flaw{notDated, &e.left, left}
 	case e.left.convert != asIs, e.right.isTime:
