@@ -40,8 +40,9 @@ func (o *privateOptions) Repeat(ctx context.Context, loc store.Location, start u
 	if _, err := private.Of(p.writerOptions(nil)).Erase(ctx, p.Path, list.Entries()...); err != nil {
 		return nil, err
 	}
-	for _, e := range list.Entries() {
-		j.time, j.Reason = e.Time, e.Reason // dead letters are listed under the latest erasure
+	if list != nil {
+		latest := list.Latest() // The dead letters are listed under this erasure.
+		j.time, j.Reason = latest.Time, latest.Reason
 	}
 	if err := p.eraseLetters(ctx); err != nil {
 		return nil, err

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math"
 	"strings"
 	"time"
 
@@ -26,7 +25,7 @@ func (l *link) bothErasures(dest *openLog) (*erasure.List, error) {
 		return nil, err
 	}
 	b, err := private.Of(dest.Log).Erasures()
-	return union(a, b), err
+	return erasure.Union(a, b), err
 }
 
 // erasedIn returns the lines of the records [first, next) as they are once list is applied.
@@ -109,7 +108,7 @@ func (c *checker) noteErasures(ctx context.Context, l *link, first, next uint64)
 		if err != nil {
 			return err
 		}
-		unknown := without(b.inherited, dest.remembered)
+		unknown := erasure.Without(b.inherited, dest.remembered)
 		curable := unknown != nil || b.direct != nil && l.to.Can(store.Segments)
 		if curable && time.Now().Before(c.deadline) && sleep(ctx, retry) == nil {
 			continue
@@ -119,12 +118,11 @@ func (c *checker) noteErasures(ctx context.Context, l *link, first, next uint64)
 			return err
 		}
 		add := func(v Verdict, list *erasure.List, reason string) {
-			all := list.Within(0, math.MaxUint64)
-			for _, r := range all.Changed() {
+			for _, r := range list.Changed() {
 				c.addRange(v, l.to.String(), r.From, r.To, reason)
 			}
 		}
-		add(Identical, without(dest.listed.Clip(first, next), source.listed), "erased only in the copy")
+		add(Identical, erasure.Without(dest.listed.Clip(first, next), source.listed), "erased only in the copy")
 		add(Behind, b.direct, "erased only in the source")
 		add(Behind, unknown, "only the source remembers an erasure")
 		l.warnOfBacklog(l.to.Location, b)
@@ -185,8 +183,7 @@ func (j *job) erasureRemedy(dest store.Location) string {
 // offsetsText names the records that list changes, as in "offsets 3, 7 to 9".
 func offsetsText(list *erasure.List) string {
 	const most = 10
-	all := list.Within(0, math.MaxUint64)
-	ranges := all.Changed()
+	ranges := list.Changed()
 	var parts []string
 	for _, r := range ranges[:min(len(ranges), most)] {
 		if r.To-r.From == 1 {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math"
 
 	"example.com/jlq/erase"
 	"example.com/jlq/internal/base/filename"
@@ -32,12 +31,12 @@ func (l *link) applyErasures(ctx context.Context) error {
 	if err != nil {
 		return l.source.damaged(err)
 	}
-	list := union(confirmed, b.inherited)
+	list := erasure.Union(confirmed, b.inherited)
 	others, err := l.otherRecords(ctx, list)
 	if err != nil {
 		return err
 	}
-	list = without(list, others)
+	list = erasure.Without(list, others)
 
 	// This mirror is the writer, so Erase could not roll the active segment itself.
 	writer := l.to.backend.(*files).writer
@@ -62,11 +61,11 @@ func (l *link) applyErasures(ctx context.Context) error {
 	if err := l.warnOfReturned(ctx, earlier); err != nil {
 		return err
 	}
-	if err := l.warnOfSource(ctx, union(earlier, list)); err != nil {
+	if err := l.warnOfSource(ctx, erasure.Union(earlier, list)); err != nil {
 		return err
 	}
 
-	if refused := without(b.direct, confirmed); refused != nil {
+	if refused := erasure.Without(b.direct, confirmed); refused != nil {
 		err = &segment.CorruptError{Path: l.from.Join(filename.Erasures).String(), Offset: spans(refused)[0].From, Position: -1,
 			Err: fmt.Errorf("the source lists an erasure at %s that it has not carried out, so the copy keeps those records; run 'jlq verify %s'",
 				offsetsText(refused), human.ShellPath(l.from.String()))}
@@ -89,7 +88,7 @@ func (l *link) refuseDoubtfulErasures(ctx context.Context, doubt string) error {
 		return nil
 	}
 	b, dest, err := l.readBacklog(ctx, l.start)
-	fresh := without(b.all(), dest.remembered)
+	fresh := erasure.Without(b.all(), dest.remembered)
 	if err != nil || fresh == nil {
 		return err
 	}
@@ -100,8 +99,7 @@ func (l *link) refuseDoubtfulErasures(ctx context.Context, doubt string) error {
 // has to check a whole block.
 func spans(list *erasure.List) (ranges []erasure.Range) {
 	const near = 256
-	all := list.Within(0, math.MaxUint64)
-	for _, r := range all.Changed() {
+	for _, r := range list.Changed() {
 		if last := len(ranges) - 1; last >= 0 && r.From-ranges[last].To < near {
 			ranges[last].To = r.To
 		} else {
@@ -178,7 +176,7 @@ func (l *link) warnOfReturned(ctx context.Context, applied *erasure.List) error 
 		l.warnOnce("cannot confirm the earlier erasures of the copy: " + l.damagedCopy(err).Error())
 		return nil
 	}
-	if returned := without(applied, gone); err == nil && returned != nil {
+	if returned := erasure.Without(applied, gone); err == nil && returned != nil {
 		l.warnOfKept(l.to.Location, "the copy again holds what it had erased at %s; run 'jlq repair %s'", offsetsText(returned), human.ShellPath(l.to.String()))
 	}
 	return err
@@ -195,7 +193,7 @@ func (l *link) warnOfSource(ctx context.Context, applied *erasure.List) error {
 		return err
 	}
 	source, err := l.source.erasures()
-	if kept := without(applied.Clip(start, end), source.listed); err == nil && kept != nil {
+	if kept := erasure.Without(applied.Clip(start, end), source.listed); err == nil && kept != nil {
 		l.warnOfKept(l.from.Location, "the source still holds what %s has erased at %s; --erasures changes only the destination", l.to, offsetsText(kept))
 	}
 	return err

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-	"slices"
 	"syscall"
 
 	"example.com/jlq/internal/base/filename"
@@ -26,35 +25,21 @@ type backlog struct {
 	inherited *erasure.List // the source only remembers these
 }
 
-func (b backlog) all() *erasure.List { return union(b.direct, b.inherited) }
+func (b backlog) all() *erasure.List { return erasure.Union(b.direct, b.inherited) }
 
 // backlogOf returns the erasures of source at the offsets [from, to) that dest has not finished.
 func backlogOf(source, dest erasures, from, to uint64) backlog {
 	applied := dest.listed.WithoutPending()
 	return backlog{
-		direct:    without(source.listed.Clip(from, to), applied),
-		inherited: without(source.remembered.Clip(from, to), applied, source.listed),
+		direct:    erasure.Without(source.listed.Clip(from, to), applied),
+		inherited: erasure.Without(source.remembered.Clip(from, to), applied, source.listed),
 	}
-}
-
-// union returns the entries of both lists.
-func union(a, b *erasure.List) *erasure.List {
-	return erasure.NewList(slices.Concat(a.Entries(), b.Entries())...)
-}
-
-// without returns the part of list that none of the others has.
-func without(list *erasure.List, others ...*erasure.List) *erasure.List {
-	entries := list.Entries()
-	for _, other := range others {
-		for i, e := range entries {
-			entries[i] = other.Unlisted(e)
-		}
-	}
-	return erasure.NewList(entries...)
 }
 
 // sameBytes reports whether two lists erase the same bytes.
-func sameBytes(a, b *erasure.List) bool { return without(a, b) == nil && without(b, a) == nil }
+func sameBytes(a, b *erasure.List) bool {
+	return erasure.Without(a, b) == nil && erasure.Without(b, a) == nil
+}
 
 // erasures returns the current lists of log. The results of two calls are equal unless a file has changed.
 func (log *openLog) erasures() (erasures, error) {
@@ -94,12 +79,12 @@ func (l *link) readBacklog(ctx context.Context, from uint64) (b backlog, dest er
 
 	// A source can lose its list, or drop trimmed records from it. So an erasure that only the destination remembers
 	// stays valid until the source has the record again.
-	forgotten := without(dest.remembered.Clip(from, l.next), dest.listed.WithoutPending(), b.direct, b.inherited)
+	forgotten := erasure.Without(dest.remembered.Clip(from, l.next), dest.listed.WithoutPending(), b.direct, b.inherited)
 	gone, err := l.goneFrom(ctx, l.from, forgotten)
 	if isDamage(err) {
 		gone, err = forgotten, nil
 	}
-	b.direct = union(b.direct, gone)
+	b.direct = erasure.Union(b.direct, gone)
 	return b, dest, err
 }
 
@@ -142,7 +127,7 @@ func (l *link) rememberErasures(ctx context.Context) (backlog, error) {
 	if sameBytes(list, dest.remembered) {
 		return b, nil
 	}
-	if undone := without(dest.remembered.Clip(l.start, l.next), list, dest.listed); undone != nil {
+	if undone := erasure.Without(dest.remembered.Clip(l.start, l.next), list, dest.listed); undone != nil {
 		l.warnOnce("the source again holds what was erased at "+offsetsText(undone)+", so the copy forgets that erasure", "log", l.to.String())
 	}
 	data, err := list.Encode()
@@ -162,7 +147,7 @@ func (l *link) rememberErasures(ctx context.Context) (backlog, error) {
 func (l *link) confirmedPart(ctx context.Context, b backlog, remembered *erasure.List) (*erasure.List, error) {
 	// An erasure whose records cannot be read is kept, or a restore would bring them back without a warning.
 	const unchecked = "cannot compare the latest erasures with the records, so the copy remembers them unchecked"
-	direct := without(b.direct, remembered)
+	direct := erasure.Without(b.direct, remembered)
 	gone, err := l.goneFrom(ctx, l.from, direct)
 	if isDamage(err) {
 		l.warnOnce(unchecked, "log", l.to.String(), "error", err)
@@ -170,7 +155,7 @@ func (l *link) confirmedPart(ctx context.Context, b backlog, remembered *erasure
 	} else if err != nil {
 		return nil, err
 	}
-	fresh := union(gone, without(b.inherited, remembered))
+	fresh := erasure.Union(gone, erasure.Without(b.inherited, remembered))
 	others, err := l.otherRecords(ctx, fresh)
 	if err != nil && ctx.Err() != nil {
 		return nil, context.Cause(ctx)
@@ -180,6 +165,6 @@ func (l *link) confirmedPart(ctx context.Context, b backlog, remembered *erasure
 	if others == nil && sameBytes(gone, direct) {
 		return b.all().Finished(), nil
 	}
-	obsolete := without(remembered, b.all())
-	return union(without(remembered, obsolete), without(fresh, others)).Finished(), nil
+	obsolete := erasure.Without(remembered, b.all())
+	return erasure.Union(erasure.Without(remembered, obsolete), erasure.Without(fresh, others)).Finished(), nil
 }

@@ -34,7 +34,7 @@ func (l *link) otherRecords(ctx context.Context, list *erasure.List) (*erasure.L
 	if err != nil {
 		return nil, err
 	}
-	erased = union(erased, list)
+	erased = erasure.Union(erased, list)
 	_, end, err := l.source.Bounds(ctx)
 	if err != nil {
 		return nil, err

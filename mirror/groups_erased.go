@@ -45,10 +45,8 @@ func (j *job) eraseInLetters(ctx context.Context, paths offsets.Paths, number in
 	if err != nil || list == nil {
 		return err
 	}
-	letters := erasure.Letters{Source: list, Execute: true, AllowNetwork: j.AllowNetwork}
-	for _, e := range list.Entries() {
-		letters.Time, letters.Reason = e.Time, e.Reason // dead letters are listed under the latest erasure
-	}
+	latest := list.Latest() // The dead letters are listed under this erasure.
+	letters := erasure.Letters{Source: list, Time: latest.Time, Reason: latest.Reason, Execute: true, AllowNetwork: j.AllowNetwork}
 	_, err = private.Of(&group.Options{Logger: j.Logger, FS: j.fs}).EraseDead(ctx, to.Path(), letters)
 	return err
 }

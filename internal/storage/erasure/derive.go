@@ -31,6 +31,36 @@ func (l *List) Clip(from, to uint64) *List {
 	return NewList(entries...)
 }
 
+// Union returns the entries of both lists.
+func Union(a, b *List) *List { return NewList(slices.Concat(a.Entries(), b.Entries())...) }
+
+// Without returns the part of list that none of the others has.
+func Without(list *List, others ...*List) *List {
+	entries := list.Entries()
+	for _, other := range others {
+		for i, e := range entries {
+			entries[i] = other.Unlisted(e)
+		}
+	}
+	return NewList(entries...)
+}
+
+// Changed returns the offsets of all records that l erases or masks, in ascending order.
+func (l *List) Changed() []Range {
+	if l == nil {
+		return nil
+	}
+	return l.all.Changed()
+}
+
+// Latest returns the last entry, or a zero one for an empty list.
+func (l *List) Latest() Entry {
+	if l == nil {
+		return Entry{}
+	}
+	return l.entries[len(l.entries)-1]
+}
+
 // Unlisted returns the part of e that l does not list yet.
 func (l *List) Unlisted(e Entry) Entry {
 	if l == nil {
