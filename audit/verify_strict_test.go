@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -470,4 +471,12 @@ func TestInitRefusesAPlantedPartition(t *testing.T) {
 		_, err := Verify(t.Context(), s.path, &VerifyOptions{PublicKeys: []*PublicKey{key.Public()}})
 		require.ErrorIs(t, err, ErrMismatch)
 	}
+}
+
+func TestPolicyAgeWithoutUnit(t *testing.T) {
+	var logged strings.Builder
+	l := &ledger{T: t, opts: partition.Options{FS: vfstest.NewMem(), SigningKey: memoryKey(t), Logger: slog.New(slog.NewTextHandler(&logged, nil))}}
+	l.append(0, 1)
+	l.signPolicy(Policy{MaxAge: 28})
+	require.Contains(t, logged.String(), "Policy.MaxAge is only 28ns")
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -218,6 +219,14 @@ func TestNewRejectsBadOptions(t *testing.T) {
 	}
 	_, err := New(filepath.Join(dir, "missing"), &Options{Token: token})
 	require.ErrorIs(t, err, os.ErrNotExist)
+}
+
+func TestNewMaxAgeWithoutUnit(t *testing.T) {
+	var logged strings.Builder
+	s, err := New(t.TempDir(), &Options{Token: token, Write: true, NewMaxAge: 28, Logger: slog.New(slog.NewTextHandler(&logged, nil))})
+	require.NoError(t, err)
+	require.NoError(t, s.Close())
+	require.Contains(t, logged.String(), "NewMaxAge is only 28ns")
 }
 
 func TestCloseDrains(t *testing.T) {

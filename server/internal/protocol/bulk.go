@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
+	"strings"
 	"unicode"
 
 	"example.com/jlq/internal/record/jsonl"
@@ -123,9 +124,13 @@ func (b *bulk) add(action string, metadata, document []byte, out *Events) error 
 // adds. Plain keys such as host and file are not used, because an application may give them a new value in each line.
 func (b *bulk) sender() jsonl.Sender {
 	s := jsonl.Sender(0).With(b.index.key, findPair(b.extra, b.index.key))
-	for _, path := range [...][]string{{"fromhost"}, {"host", "name"}, {"log", "file", "path"}} {
-		value, _ := jsonl.Field(findPair(b.fields, []byte(path[0])), path[1:]...)
-		s = s.With([]byte(path[0]), value)
+	for _, name := range [...]string{"fromhost", "host.name", "log.file.path"} {
+		value := findPair(b.fields, []byte(name))
+		if value == nil {
+			path := strings.Split(name, ".")
+			value, _ = jsonl.Field(findPair(b.fields, []byte(path[0])), path[1:]...)
+		}
+		s = s.With([]byte(name), value)
 	}
 	return s
 }

@@ -8,8 +8,8 @@ import (
 )
 
 // LocalTimesWarning describes [Events.LocalTimes] to the shipper and to the operator.
-const LocalTimesWarning = "records keep a time without a zone, which is read as UTC, because no single offset explains how it differs from the shipper's; " +
-	"unless it is UTC, make the logger write a zone, or query with the time field FIELD@ZONE"
+const LocalTimesWarning = "records keep a time without a zone, which is read as UTC; no single offset explains how these times differ from the shipper's; " +
+	"if they are local times, make the logger write a zone, or query with the time field FIELD@ZONE"
 
 // decodeAgreed calls decode, which adds all events of a request to out. If a later entry has contradicted the offset by
 // which a time was replaced, it discards the events and calls decode again. All offsets are known by then.
@@ -51,7 +51,8 @@ func (m *merger) replaceLocalTime(shipped time.Time, sender func() jsonl.Sender,
 		return nil
 	}
 	var originals [][]byte
-	for agreed := offset; offset == agreed; {
+	agreed := offset
+	for local != nil && offset == agreed {
 		start := 0 // of local in m.own, where an earlier field may have an equal value
 		for &m.own[start] != &local[0] {
 			start++

@@ -35,6 +35,7 @@ func TestLocalTimesMustAgree(t *testing.T) {
 		"loki":      {loki, `{"stream":{"job":"SOURCE","level":"LEVEL"},"values":[["NANOS",LINE]]}`},
 		"index":     {bulk, `{"index":{"_index":"SOURCE"}}` + "\n" + `{FIELDS,"@timestamp":"STAMP"}`},
 		"filebeat":  {bulk, `{"index":{}}` + "\n" + `{FIELDS,"@timestamp":"STAMP","log":{"file":{"path":"SOURCE"}}}`},
+		"flat host": {bulk, `{"index":{}}` + "\n" + `{FIELDS,"@timestamp":"STAMP","host.name":"SOURCE"}`},
 		"rsyslog":   {bulk, `{"index":{}}` + "\n" + `{FIELDS,"timereported":"STAMP","fromhost":"SOURCE"}`},
 		"otlp":      {otlp, resource + `"scopeLogs":[{"logRecords":[{"observedTimeUnixNano":"NANOS","body":{"stringValue":LINE}}]}]}`},
 		"otlp file": {otlp, `{"scopeLogs":[{"logRecords":[{"observedTimeUnixNano":"NANOS","body":{"stringValue":LINE},"attributes":[{"key":"log.file.name","value":{"stringValue":"SOURCE"}}]}]}]}`},
