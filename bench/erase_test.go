@@ -52,6 +52,46 @@ func BenchmarkRewrite(b *testing.B) {
 	}
 }
 
+// BenchmarkEraseWhere erases by filter in a new log of a million records, and with -big also of ten million. The selected
+// records are scattered. The peer writes the other lines to a synced file with grep and dd.
+func BenchmarkEraseWhere(b *testing.B) {
+	jlq, set := jlqtest.Binary(b), JSON(ManyRecords)
+	sizes := []int{ManyRecords}
+	if *big {
+		sizes = append(sizes, 10*ManyRecords)
+	}
+	selections := []struct{ name, filter, pattern string }{
+		{"0.001%", `.amount == 500`, `"amount":500\.00,`},
+		{"1%", `.amount < 10`, `"amount":[0-9]\.`},
+	}
+	for _, n := range sizes {
+		dir, scratch := filepath.Join(b.TempDir(), "log"), filepath.Join(b.TempDir(), "scratch")
+		recreate := func() error {
+			if err := os.RemoveAll(dir); err != nil {
+				return err
+			}
+			p, err := partition.Open(dir, nil)
+			if err != nil {
+				return err
+			}
+			for stored := 0; stored < n && err == nil; stored += set.Len() {
+				err = appendAll(jlqStore{p}, set, commandBatch)
+			}
+			return errors.Join(err, p.Close())
+		}
+		for _, s := range selections {
+			name := fmt.Sprintf("n=%d/%s/", n, s.name)
+			b.Run(name+"grep", func(b *testing.B) {
+				const rewrite = `LC_ALL=C grep -hv "$0" "$1"/*.jsonl | dd of="$2" bs=1M conv=fsync`
+				runJLQ(b, "sh", []string{"-c", rewrite, s.pattern, dir, scratch}, recreate)
+			})
+			b.Run(name+"jlq", func(b *testing.B) {
+				runJLQ(b, jlq, []string{"erase", "--execute", "--where", s.filter, dir}, recreate)
+			})
+		}
+	}
+}
+
 func invertByte(path string, position int64) error {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
