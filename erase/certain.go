@@ -70,8 +70,8 @@ func (s scope) hasField(ctx context.Context) filter.HasField {
 	}
 }
 
-// advise returns refusal together with a filter that [Run] accepts, if it finds one. It corrects f for the first record
-// about which that guesses, and repeats this until a whole search meets no guess.
+// advise adds to refusal a filter that [Run] accepts, if it finds one. It corrects f for the first uncertain match, and
+// searches again until every match is certain.
 func (s scope) advise(ctx context.Context, refusal error, f *filter.Filter) error {
 	const maxCorrections = 16
 	has := s.hasField(ctx)

@@ -56,7 +56,7 @@ func (p *part) matchesLetter(l *group.Letter) bool {
 	return match && err == nil
 }
 
-// mayHold reports whether l can be a copy of record, which the log with the erasures in list has at its offset.
+// mayHold reports whether l can be a copy of record, the log's record at l.Offset. list holds the log's erasures.
 func mayHold(l *group.Letter, record []byte, list *erasure.List) bool {
 	if jsonl.IsBlank(record) {
 		return true

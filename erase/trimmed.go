@@ -39,8 +39,8 @@ func (t *trimmed) add(r query.Range, span reader.Span, times timesearch.Range) {
 	}
 }
 
-// byTime reports whether the timestamp of a trimmed record selects it. certain is false if the record may be meant
-// although it is not selected.
+// byTime reports whether the timestamp of a trimmed record selects it. certain is false if the record is not selected,
+// but a range may include it.
 func (t *trimmed) byTime(record []byte) (selected, certain bool) {
 	certain = !t.unknown
 	for _, times := range t.times {

@@ -37,7 +37,7 @@ func (o *privateOptions) VisitDead(ctx context.Context, path string, visit func(
 	return err
 }
 
-// runEraser completes e, and runs it on the dead letters of each group.
+// runEraser sets e.log and e.opts for the partition at path, and runs e on the dead letters of each group.
 func (o *privateOptions) runEraser(ctx context.Context, path string, e letterEraser) (count erasure.LetterCount, err error) {
 	opts := (*Options)(o).withDefaults()
 	loc := store.Resolve(opts.FS, path)

@@ -66,7 +66,8 @@ func (m *privateMember) Watch(f *filter.Filter, live bool) *filter.Watch {
 
 // observeTag notes whether a record has the tag field.
 func (d *doubts) observeTag(data []byte, found bool) {
-	switch watch := d.tags.Load(); {
+	watch := d.tags.Load()
+	switch {
 	case watch == nil:
 	case found:
 		d.tags.Store(nil)

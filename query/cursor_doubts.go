@@ -9,11 +9,8 @@ import (
 	"example.com/jlq/internal/base/notice"
 )
 
-// A cursor moves past the records that a query rejects. If the selection is in doubt, the query therefore says where
-// the cursor started.
-
-// reportCursorStart follows a warning about the selection. It does nothing without Query.Cursor, or if it has been
-// called before.
+// reportCursorStart warns that the cursor moves past the records that the query rejects, and says where it started. Call
+// it after a warning about the selection. It warns at most once, and only with Query.Cursor.
 func (n *notifier) reportCursorStart() {
 	if start := n.cursorStart.Swap(nil); start != nil {
 		n.warn(notice.RecordsPassed, n.source.path, "the cursor passes over the records that were not selected; it started at "+*start)

@@ -11,10 +11,11 @@ import (
 	"example.com/jlq/internal/storage/merkle"
 )
 
-// This file decides which lines a repair may erase. A line is exposed if it is at a listed offset after the repair, and
-// the list would change it. Its offset proves nothing, because an edit can move any record there.
+// This file decides which lines a repair may erase. The offset of a line proves nothing, because an edit can move any
+// record there.
 
-// exposure is the result of comparing a repaired segment with the list and the old checksums. Its entries use only Records.
+// exposure compares a repaired segment with the list of erasures and the old checksums. A line is exposed if applying
+// that list would change it. Each field is a set of offsets, held in Records.
 type exposure struct {
 	lines   erasure.Entry // the exposed lines, apart from the unfit ones
 	unfit   erasure.Entry // the lines that their masks would make invalid
@@ -22,7 +23,7 @@ type exposure struct {
 	signed  erasure.Entry // the exposed lines that have the hash which the key holder signed as erased
 
 	unchanged erasure.Entry // the records of the blocks that match their checksums as they are
-	confirmed erasure.Entry // those, and the records of the blocks that match once the list is applied
+	confirmed erasure.Entry // the records of the blocks that match their checksums, before or after the erasures are applied
 }
 
 // identifyErased divides the exposed lines into those that are known to be the erased records, and the others. signed

@@ -238,7 +238,9 @@ func (r *repairer) describeErasures() {
 	unfinished := r.erasures.Pending()
 	for _, p := range r.plans {
 		interrupted := unfinished.Changes(p.Base, p.Base+p.records)
-		if p.unrepairable == "" && (p.listed.differs || interrupted) && (p.changesRecords() || growth(p.splices) < 0 || interrupted && len(p.splices) > 0) {
+		mayHoldErased := p.listed.differs || interrupted
+		rewritten := p.changesRecords() || growth(p.splices) < 0 || interrupted && len(p.splices) > 0
+		if p.unrepairable == "" && mayHoldErased && rewritten {
 			r.Warn(fmt.Sprintf("segment %d, or the bytes that repair saves from it, may still hold erased records; afterwards, %s", p.Base, eraseAgain))
 		}
 		listed := plan.pending.Within(p.Base, p.Base+p.records)

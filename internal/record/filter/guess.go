@@ -77,7 +77,8 @@ func (g *GuessError) Corrected(has HasField) (*Filter, error) {
 			continue
 		}
 		found, err := has(field.name)
-		switch meant := g.replacement(field); {
+		meant := g.replacement(field)
+		switch {
 		case err != nil:
 			return nil, err
 		case found:

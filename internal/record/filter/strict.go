@@ -131,8 +131,8 @@ func (f *Filter) findGuess(e *expr, d *doc, result bool) *GuessError {
 	return &GuessError{flaw: found, filter: f, in: e, result: result, record: bytes.Clone(d.line())}
 }
 
-// isOrdinary reports whether value has the form that the single condition e expects. It is a quick test for the common
-// comparisons, so false means nothing.
+// isOrdinary reports whether value has the form that the single condition e expects. It is a shortcut for the common
+// comparisons. After false, the value needs the full check.
 func (e *expr) isOrdinary(value []byte) bool {
 	switch {
 	case e.numeric:
@@ -157,18 +157,19 @@ const (
 	hasRivalLevel       // the level has another reading, which changes the result
 	lacksValue          // the value is missing or null, or is a placeholder in a comparison of order
 	notConverted        // number() or a like function cannot read the value
-	notDated            // the value is compared with a time, but is none, or is an implausible one
+	notDated            // the value is compared with a time, but is not a plausible time
 	quotedField         // two literals are compared, and the first is the name of a field
 	wrongType
 	misread // the value was compared as written, and its meaning gives another result
 )
 
-// flawOf examines the single condition e, which had the given result for these values. doubted may be false only if
-// evaluating it has recorded no doubt, which saves a second evaluation.
+// flawOf examines the single condition e, which had the given result for these values. If doubted is false, that
+// evaluation has recorded no doubt, and flawOf does not repeat it.
 func (f *Filter) flawOf(e *expr, left, right []byte, result, doubted bool) flaw {
 	for i, o := range [...]*operand{&e.left, &e.right} {
 		value := [...][]byte{left, right}[i]
-		switch unconverted := o.isPath && e.left.convert != asIs && e.left.convert.apply(value) == nil; {
+		unconverted := o.isPath && e.left.convert != asIs && e.left.convert.apply(value) == nil
+		switch {
 		case !o.isPath:
 		case value == nil && (!e.testsNull() || f.absent&o.field != 0):
 			return flaw{lacksValue, o, value}

@@ -42,7 +42,7 @@ type findings struct {
 
 	// Only CaughtUp uses these.
 	backlogRead bool // it has been called before
-	judged      bool // later records cannot show that a field is absent
+	judged      bool // enough records have been sampled, so it has nothing more to report
 
 	// Workers read these without the lock, to skip work that is no longer needed.
 	known   atomic.Pointer[facts] // what the records so far have shown about each field

@@ -14,8 +14,9 @@ const noZone = time.Duration(math.MinInt64)
 // LocalTime returns the raw value of the [LoggedTime] of object if that has no zone, and otherwise nil. The value shares
 // memory with object. shipped is the time that a log shipper gives to the same event.
 //
-// offset is that of the zone in which both are the same instant, so it is 0 if they agree. It is only an input for
-// [Zones], because a line that the shipper has read an hour late also seems to have an offset.
+// offset is the offset from UTC that makes both times the same instant. It is 0 if they agree or raw is nil, and noZone if
+// no zone fits. One entry does not prove a zone, because a line that the shipper has read an hour late looks the same.
+// Pass the offset to [Zones.Add].
 func LocalTime(object []byte, shipped time.Time) (raw []byte, offset time.Duration) {
 	t, raw, certain := loggedTime(object)
 	// The suffix saves parsing the most common form again.

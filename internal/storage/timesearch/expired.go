@@ -22,7 +22,8 @@ func (r *Range) Classify(line []byte) (time.Time, Kind) {
 // however it is written. Against small numbers, the log counts from its own start, so such times are Dated.
 func (r *Range) kindOf(p probe) Kind {
 	kind := KindOf(p.data, r.Field, p.time, p.timed, p.rivaled).Within(p.data, r.Field, p.time, r.Since, r.Until)
-	switch calendar := jsonl.Plausible(r.Since) || jsonl.Plausible(r.Until); {
+	calendar := jsonl.Plausible(r.Since) || jsonl.Plausible(r.Until)
+	switch {
 	case kind == Number && !calendar:
 		return Dated
 	case kind == Dated && calendar && !jsonl.Plausible(p.time) && p.time.UTC().Year() == 1970:
@@ -46,7 +47,7 @@ func (s *Search) Expired(storedBefore func(from uint64) (uint64, error)) (uint64
 		timed = timed || p.timed
 		return kind < Number // A stray number must not stop retention, even if it reads as a time in the future.
 	})
-	// A field that the user named and no record has is a mistake, and does not call for the age of the segments.
+	// If no record has the time field that the user named, using the age of the segments would hide that mistake.
 	if err != nil && (!errors.Is(err, ErrNoTime) || !timed && !jsonl.DetectsTime(s.Field)) {
 		return 0, err
 	}
