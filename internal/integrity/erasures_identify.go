@@ -43,26 +43,26 @@ func (p *planner) identifyErased(audited bool, signed merkle.Erased) {
 	for _, run := range found.lines.Records {
 		for offset := run.From; offset < run.To; offset++ {
 			_, isSigned := signed.Leaf(offset)
-			identified := false
+			verdict := &p.listed.unknown
 			switch {
 			case audited && (!isSigned || !p.erasures.Erased(offset)):
-				p.listed.unsigned.Add(offset)
-				continue
+				verdict = &p.listed.unsigned
 			case hasHash.Erased(offset):
-				identified = true
+				verdict = &p.listed.identified
 			case audited && !invalid.Erased(offset) && !pending.Erased(offset):
 				// Neither damage nor a half-finished erasure explains the other hash, so this is another record.
 			case unchanged.Erased(offset):
-				identified = !p.listed.stray
-			case confirmed.Erased(offset), unedited:
+				if !p.listed.stray {
+					verdict = &p.listed.identified
+				}
+			case (confirmed.Erased(offset) || unedited) && !hasRival(offset):
 				// A checksum from after the erasure says nothing about the erased bytes, so only the length is known.
-				identified = !hasRival(offset)
+				verdict = &p.listed.identified
+				if !audited {
+					p.listed.byLength.Add(offset)
+				}
 			}
-			if identified {
-				p.listed.identified.Add(offset)
-			} else {
-				p.listed.unknown.Add(offset)
-			}
+			verdict.Add(offset)
 		}
 	}
 	if !p.movesErasures() {
@@ -83,6 +83,24 @@ func (p *planner) identifyErased(audited bool, signed merkle.Erased) {
 			p.renumberFrom = uint64(s.old.from)
 			p.renumber = "no checksum confirms that the deleted lines were those of erased records"
 			p.doubts = []doubt{{span: span{s.old.from, int64(p.records)}}}
+		}
+	}
+}
+
+// doubtLengths withdraws the identifications that rest on a length alone if another segment is missing or has lost
+// records. An edit or a renamed file may have moved those records to the listed offsets.
+func (r *repairer) doubtLengths() {
+	var losers []*plan
+	for _, p := range r.plans {
+		if p.unrepairable != "" || len(p.damages) > 0 || len(p.splices) > 0 || len(p.changed) > 0 || p.lostTail > 0 {
+			losers = append(losers, p)
+		}
+	}
+	for _, p := range r.plans {
+		if len(r.missing) > 0 || slices.ContainsFunc(losers, func(other *plan) bool { return other != p }) {
+			s := &p.listed
+			s.identified = erasure.NewList(s.byLength).Unlisted(s.identified)
+			s.unknown.Records = erasure.NewList(s.unknown, s.byLength).Changed()
 		}
 	}
 }
