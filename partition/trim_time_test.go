@@ -28,6 +28,10 @@ func TestTrimOffsetNeedsCertainty(t *testing.T) {
 		"unset":    `{"ts":"1970-01-01T00:00:05Z"}`,
 		"day":      `{"ts":"2021-06-01"}`,
 		"rivals":   `{"lvl":"info","msg":"m","t":"2022-01-01T00:00:00Z","timestamp":1577836800}`,
+		"created":  `{"created_at":"2020-01-01T00:00:00Z","expires_at":"2098-01-01T00:00:00Z"}`,
+		"both":     `{"when":"2022-01-01T00:00:00Z","created_at":"2020-01-01T00:00:00Z"}`,
+		"logged":   `{"ts":"2020-01-01T00:00:00Z","when":"2022-01-01T00:00:00Z"}`,
+		"earlier":  `{"when":"2020-01-01T00:00:00Z"}`,
 		"text":     `"stray"`,
 	}
 	for _, c := range []struct {
@@ -43,7 +47,11 @@ func TestTrimOffsetNeedsCertainty(t *testing.T) {
 		{"old day", 0, 1, true},
 		{"old rivals", 0, 1, true},
 		{"duration duration", 0, 0, true},
-		{"text renamed duration huge old new", 0, 5, false},
+		{"text earlier duration huge old new", 0, 5, false},
+		{"old renamed old", 0, 1, true},
+		{"old renamed old", 3, 3, false},
+		{"created logged both", 0, 2, true},
+		{"both both", 1, 1, true},
 		{"old renamed renamed", 2, 2, true},
 		{"renamed renamed", 1, 1, true},
 		{"old text new", 3, 2, false},

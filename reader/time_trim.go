@@ -12,9 +12,10 @@ import (
 // TrimOffset returns the offset below which every record is certainly older than r.Since. Use it to delete by time.
 // Unlike [Log.OffsetSince], it tests every readable record before the result, so the log may be in any order.
 //
-// A record whose time is missing or doubtful counts as older only if a later record is older, or if the last append to
-// its segment was before r.Since. On a cluster, the time at which the record was stored counts instead, and in a bucket
-// that of the upload. TrimOffset stops at any other such record, and raises a [Notice].
+// A record whose time is missing or doubtful counts as older if the last append to its segment was before r.Since. On a
+// cluster, the time at which the record was stored counts instead, and in a bucket that of the upload. It also counts as
+// older if a later record is older, unless one of its own fields has a time between r.Since and now. TrimOffset stops at
+// any other such record, and raises a [Notice].
 //
 // The errors are those of [Log.OffsetAt]. Records that do not match their checksum count as damaged, unless OnMismatch
 // is set.

@@ -206,3 +206,19 @@ func namesTime(name string) bool {
 		[]string{"stamp", "date", "created", "updated", "epoch", "_at", "_ts", ".ts"},
 		func(suffix string) bool { return strings.HasSuffix(lower, suffix) })
 }
+
+// FieldWithTime returns the name of a top-level field of rec that holds a timestamp in [from, to], or "".
+func FieldWithTime(rec []byte, from, to time.Time) (name string) {
+	obj, _ := soleValue(SkipBOM(rec))
+	found := false
+	membersUntil(obj, &found, func(key, value []byte) {
+		t, kind := fieldTime(key, value, "", time.UTC)
+		if kind != timestamp || t.Before(from) || t.After(to) {
+			return
+		}
+		if _, isNumber := parseUnix(unquote(value)); !isNumber || namesTime(string(key)) {
+			name, found = string(AppendUnescaped(nil, key)), true
+		}
+	})
+	return name
+}

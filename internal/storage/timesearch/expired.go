@@ -1,7 +1,10 @@
 package timesearch
 
 import (
+	"bytes"
+	"cmp"
 	"errors"
+	"fmt"
 	"time"
 
 	"example.com/jlq/internal/base/human"
@@ -20,6 +23,9 @@ func (r *Range) Classify(line []byte) (time.Time, Kind) {
 
 // kindOf is [KindOf] for the bounds of r. Against calendar dates, the time of a clock that was never set is a Number,
 // however it is written. Against small numbers, the log counts from its own start, so such times are Dated.
+//
+// A detected time that no logger wrote, such as created_at, is Rivaled if it makes a record old that also has a new time.
+// That happens after a program has renamed its time field.
 func (r *Range) kindOf(p probe) Kind {
 	kind := KindOf(p.data, r.Field, p.time, p.timed, p.rivaled).Within(p.data, r.Field, p.time, r.Since, r.Until)
 	calendar := jsonl.Plausible(r.Since) || jsonl.Plausible(r.Until)
@@ -28,20 +34,51 @@ func (r *Range) kindOf(p probe) Kind {
 		return Dated
 	case kind == Dated && calendar && !jsonl.Plausible(p.time) && p.time.UTC().Year() == 1970:
 		return Number
+	case kind == Dated && jsonl.DetectsTime(r.Field) && p.time.Before(r.cutoff()):
+		if _, logged := jsonl.LoggedTime(bytes.TrimSpace(jsonl.SkipBOM(p.data))); !logged && r.newField(p.data) != "" {
+			return Rivaled
+		}
 	}
 	return kind
+}
+
+// cutoff returns the last bound of r.
+func (r *Range) cutoff() time.Time { return cmp.Or(r.Until, r.Since) }
+
+// newField returns a field of line with a time between the cutoff and now, or "". A time in the future, such as that of
+// an expiry, says nothing about the age of a record.
+func (r *Range) newField(line []byte) string {
+	const ahead = 15 * time.Hour // a local time is read as UTC
+	return jsonl.FieldWithTime(line, r.cutoff(), time.Now().Add(ahead))
+}
+
+// Explain says why the time of a line that is neither Dated nor blank is in doubt, and what to do.
+func (r *Range) Explain(line []byte) string {
+	_, kind := r.Classify(line)
+	_, _, rivaled := new(jsonl.Origin).ReadTime(line, r.Field)
+	switch {
+	case rivaled:
+		return "for example, " + jsonl.ExplainRival(line, r.Field)
+	case kind == Rivaled:
+		return fmt.Sprintf("for example, %s has a newer time in %q; name the right field with --time-field", human.Excerpt(line), r.newField(line))
+	case kind == Day:
+		return "the first has only a date, and that time divides its day"
+	}
+	return Explain(line, r.Field)
 }
 
 // Expired returns the offset below which all records are certainly older than s.Since. It tests each of them, so the
 // log may be in any order. s.Until must be zero.
 //
-// A record whose time is missing or doubtful is old enough if a later record is, or if it was stored before s.Since.
+// A record whose time is missing or doubtful is old enough if it was stored before s.Since. It is also old enough if a
+// later record is, unless one of its fields has a new time, because that later record may just have arrived late.
 // storedBefore returns the offset up to which the records from a given offset on were stored that early.
 func (s *Search) Expired(storedBefore func(from uint64) (uint64, error)) (uint64, error) {
-	expired, timed := s.Start, false
+	expired, timed, seemsNew := s.Start, false, false
 	err := s.scan(true, func(p probe) bool {
 		kind := s.kindOf(p)
-		if kind == Dated && p.time.Before(s.Since) || kind == blank && p.From == expired {
+		seemsNew = seemsNew || kind != Dated && s.newField(p.data) != ""
+		if kind == Dated && p.time.Before(s.Since) && !seemsNew || kind == blank && p.From == expired {
 			expired = p.To
 		}
 		timed = timed || p.timed
@@ -68,19 +105,11 @@ func (s *Search) Expired(storedBefore func(from uint64) (uint64, error)) (uint64
 	}
 
 	err = s.walk(expired, recent, true, func(p probe) bool {
-		var why string
-		switch s.kindOf(p) {
-		case blank:
+		if kind := s.kindOf(p); kind == Dated || kind == blank {
 			return true
-		case Rivaled:
-			why = "for example, " + jsonl.ExplainRival(p.data, s.Field)
-		case Day:
-			why = "the first has only a date, and that time divides its day"
-		default:
-			why = Explain(p.data, s.Field)
 		}
-		s.Notify(notice.Newf(notice.TimeUncertain, s.Name, "no usable time in %s from offset %d, which may therefore be newer than %s; %s",
-			human.Count(recent-p.From, "record"), p.From, formatTime(s.Since.Truncate(time.Second)), why))
+		s.Notify(notice.Newf(notice.TimeUncertain, s.Name, "no usable time at offset %d, so %s from there may be newer than %s; %s",
+			p.From, human.Count(recent-p.From, "record"), formatTime(s.Since.Truncate(time.Second)), s.Explain(p.data)))
 		return false
 	})
 	if err != nil {
