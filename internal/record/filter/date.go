@@ -27,6 +27,11 @@ var looseDate = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?i)^"\[?(?:(?:mon|tue|wed|thu|fri|sat|sun)[a-z]*,? )?(?:` + numbers + `|` + dotted + `|` + unsure + `|` + named + `)(?:"$|[ ,T:-]+\d\d?[:.]\d\d)`)
 })
 
+// sortableDate matches a year, a month or a date whose order as text is its order in time. Any text may follow a date.
+var sortableDate = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^\d{4}(-(0[1-9]|1[0-2])(-(0[1-9]|[12]\d|3[01])(\D.*)?)?)?$`)
+})
+
 // NeedsLayout reports whether a raw value of field is a date that only a time layout can read, such as "12/31/2025" or
 // "Dec 31 08:00:00". The order of such dates as text is not their order in time.
 func NeedsLayout(field string, raw []byte) bool {
@@ -56,7 +61,7 @@ func (e *expr) findDate() time.Time {
 	if t, err := time.Parse("20060102", string(literal.raw)); err == nil && e.numeric && jsonl.Plausible(t) && NamesTime(e.leftName) {
 		return t
 	}
-	if !startsWithYear(literal.raw) {
+	if !startsWithYear(literal.raw) || !sortableDate().MatchString(literal.text) {
 		return time.Time{}
 	}
 	for _, text := range []string{literal.text, literal.text + "-01"} {

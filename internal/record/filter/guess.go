@@ -65,7 +65,9 @@ func (g *GuessError) Corrected(has HasField) (*Filter, error) {
 			return nil, errors.New("write a time without quotes, as in @2026-01-31 or @-30d")
 		}
 		return compile(edit{e.right.start, e.right.end, "@" + text})
-	case e.op.orders() && NeedsLayout(e.leftName, g.value) && !e.right.isTime && e.date.IsZero():
+	case e.ordersLevelByText(g.value):
+		return nil, fmt.Errorf("%s is not a level; to compare levels, use a filter such as 'level() < \"warn\"'", human.Excerpt(e.right.raw))
+	case e.op.orders() && NeedsLayout(e.leftName, g.value) && !e.right.isTime:
 		return nil, errors.New("to select by date, give a range such as @:2026-01-31 with " + jsonl.SuggestLayouts(e.leftName, g.value))
 	}
 
@@ -77,7 +79,7 @@ func (g *GuessError) Corrected(has HasField) (*Filter, error) {
 			continue
 		}
 		found, err := has(field.name)
-		meant := g.replacement(field)
+		meant := replacement(field.path, g.record)
 		switch {
 		case err != nil:
 			return nil, err
@@ -128,13 +130,18 @@ func namesLevel(literal *operand) bool {
 	return err == nil
 }
 
-// replacement returns the field of the record that the user may have meant by one that it lacks, or nil.
-func (g *GuessError) replacement(missing *field) []step {
-	meant, _ := suggest(missing.path, [][]byte{g.record})
-	// Only a general name stands for the record's own time. One such as expires_at means another time.
-	if name := strings.ToLower(strings.Trim(missing.name, `."@_`)); meant == nil && (name == "ts" || name == "time" || name == "timestamp") {
-		return timePath(g.record, "")
+// replacement returns the field of record that the user may have meant by the missing one, or nil.
+func replacement(missing []step, record []byte) []step {
+	// Only a general name stands for the logger's time. One such as expires_at means another time.
+	name := strings.ToLower(strings.Trim(formatPath(missing), `."@_`))
+	if name == "ts" || name == "time" || name == "timestamp" {
+		if _, logged := jsonl.LoggedTime(bytes.TrimSpace(record)); logged {
+			if path := timePath(record, ""); path != nil {
+				return path
+			}
+		}
 	}
+	meant, _ := suggest(missing, [][]byte{record})
 	return meant
 }
 

@@ -18,8 +18,9 @@ type HasField func(path string) (bool, error)
 // only because a field is missing, null or of another type, or because a time or a level is doubtful. A doubt that
 // leaves a record out is no error.
 //
-// exists() states what to do without a field. So does a test such as .a == null or !.a, unless no record has the field,
-// whose name is then probably wrong. Strict asks has about the fields of all these tests, and returns its error.
+// A test such as .a == null or !.a states what to do without a field. If no record has the field, its name is probably
+// wrong, and such a test is a guess. !exists(.a) is then a guess only for a record with a field that was probably meant.
+// Strict asks has about the fields of all these tests, and returns its error.
 func (f *Filter) Strict(has HasField) (*Filter, error) {
 	strict := *f
 	strict.strict = true
@@ -31,7 +32,7 @@ func (f *Filter) Strict(has HasField) (*Filter, error) {
 		if err != nil {
 			return nil, err
 		}
-		if !found && !e.isExists() {
+		if !found {
 			strict.absent |= e.left.field
 		}
 	}
@@ -104,6 +105,11 @@ func (f *Filter) findGuess(e *expr, d *doc, result bool) *GuessError {
 			return nil
 		}
 		return guess
+	case e.isExists() && !result && f.absent&e.left.field != 0:
+		if replacement(e.left.path, d.line()) == nil {
+			return nil
+		}
+		return &GuessError{flaw: flaw{lacksValue, &e.left, nil}, filter: f, in: e, result: result, record: bytes.Clone(d.line())}
 	case e.op == opExists, !e.indirect && e.isOrdinary(e.left.value(d)) && d.doubts == facts{}:
 		return nil
 	}
@@ -191,6 +197,8 @@ func (f *Filter) flawOf(e *expr, left, right []byte, result, doubted bool) flaw 
 	case again.doubts[notTime] != 0, e.unsetTime(left), !e.date.IsZero() && !startsWithYear(left), e.ordersTimeByText(left):
 		return flaw{notDated, &e.left, left}
 	case e.left.convert != asIs, e.right.isTime:
+	case e.ordersLevelByText(left):
+		return flaw{misread, &e.left, left}
 	case e.acceptedTypes(right)&typeOfKind[kindOf(left)] == 0:
 		return flaw{wrongType, &e.left, left}
 	case again.doubts != facts{}, result == (e.op == opNotEqual) && e.respellsLevel(left):
@@ -280,17 +288,22 @@ func (e *expr) unsetTime(value []byte) bool {
 	return ok && (t.IsZero() || t.UTC().Year() == 1970 && bytes.IndexByte(value, ':') >= 0) // A date alone comes from no clock.
 }
 
-// ordersTimeByText reports whether value is a time, and e orders it against a string that is none, such as "@-30d".
+// ordersTimeByText reports whether value is a time, and e orders it against a string that is none, such as "@-30d" or "2026-6".
 func (e *expr) ordersTimeByText(value []byte) bool {
 	if !e.op.orders() || e.right.kind != kindString || !startsWithYear(value) {
 		return false
 	}
-	isYear := len(e.right.text) == 4 && Number(e.right.raw) != nil
-	if isYear || startsWithYear(e.right.raw) || !e.right.time.IsZero() {
+	if sortableDate().MatchString(e.right.text) || !e.right.time.IsZero() {
 		return false
 	}
 	_, isTime := jsonl.ValueTime(value)
 	return isTime
+}
+
+// ordersLevelByText reports whether value names a level, and e orders it against a string that is none, such as "wran".
+func (e *expr) ordersLevelByText(value []byte) bool {
+	return e.onLevel && e.op.orders() && e.right.kind == kindString && kindOf(value) == kindString &&
+		jsonl.NamedLevel(value) != 0 && jsonl.NamedLevel(e.right.raw) == 0
 }
 
 // respellsLevel reports whether e tests for equality with a level, and value has another name for that level.
