@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"strings"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/filter"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/timesearch"
 	"example.com/jlq/query"
@@ -82,7 +84,11 @@ func (s scope) advise(ctx context.Context, refusal error, f *filter.Filter) erro
 		}
 		n, err := s.count(ctx, strict, 0)
 		if err == nil {
-			return fmt.Errorf("%w; for a filter that selects %s with certainty, try %s", refusal, human.Count(n, "record"), human.ShellQuote(f.String()))
+			selected := human.Count(n, "record")
+			if len(s) == 1 && s[0].Path != s[0].paths.Dir.Path() {
+				selected += " of " + s[0].Path // The filter would select more in the whole topic.
+			}
+			return fmt.Errorf("%w; for a filter that selects %s with certainty, try %s", refusal, selected, human.ShellQuote(f.String()))
 		}
 		if guess, ok := errors.AsType[*filter.GuessError](err); ok {
 			f, err = guess.Corrected(has)
@@ -92,6 +98,38 @@ func (s scope) advise(ctx context.Context, refusal error, f *filter.Filter) erro
 		}
 	}
 	return refusal
+}
+
+// recordAt returns the span of the only record with the time times.Since, or an empty span if there is none. first is
+// the first record at or after that time. A read would take that record, but it may have any later time, and it is
+// another one after each erasure.
+func (p *part) recordAt(log *reader.Log, times timesearch.Range, first uint64) (reader.Span, error) {
+	// A time may omit the last digits of a record's fraction of a second.
+	precision := time.Second
+	for time.Duration(times.Since.Nanosecond())%precision != 0 {
+		precision /= 10
+	}
+	found, wanted := reader.Span{From: first, To: first}, times.Since.UTC().Format(time.RFC3339Nano)
+	for rec, err := range log.Range(first, math.MaxUint64) {
+		if err != nil {
+			return found, err
+		}
+		if jsonl.IsBlank(rec.Data) {
+			continue
+		}
+		if t, kind := times.Classify(rec.Data); kind > timesearch.Number || t.Before(times.Since) || t.Sub(times.Since) >= precision {
+			break
+		}
+		if found.From < found.To {
+			return found, fmt.Errorf("%s: nothing was erased: more than one record has the time %s, such as those at offsets %d and %d; give offsets or a range",
+				p.Path, wanted, found.From, rec.Offset)
+		}
+		found = reader.Span{From: rec.Offset, To: rec.Offset + 1}
+	}
+	if found.From == found.To && p.Logger != nil {
+		notice.Log(p.Logger, notice.Newf(notice.TimeUncertain, p.Path, "no record has the time %s; the range @:%[1]s selects the older ones", wanted))
+	}
+	return found, nil
 }
 
 // checkTimes fails unless the records of span certainly lie in times. A search by time finds only the two ends of a
@@ -119,11 +157,14 @@ func (p *part) checkTimes(ctx context.Context, log *reader.Log, times timesearch
 	if d.Matters || d.Of > 0 && d.Records == d.Of {
 		problem = "the range includes records whose time is missing or doubtful"
 	}
+	if d.Kind == timesearch.Rivaled {
+		problem += "; " + times.Explain(d.Example)
+	}
 	if problem == "" {
 		return nil
 	}
 
-	refusal := fmt.Errorf("%s: nothing was erased: %s; to erase all of it anyway, give the offsets %d:%d", p.Path, problem, span.From, span.To)
+	refusal := fmt.Errorf("%s: nothing was erased: %s; to erase all of it anyway, give the offsets %d:%d for %[1]s", p.Path, problem, span.From, span.To)
 	if path == "" || d.Kind == timesearch.Day { // A filter would take a date for its midnight.
 		return refusal
 	}

@@ -33,8 +33,8 @@ var ErrIncomplete = errors.New("some records may still hold what was to be erase
 // Selection says what to erase. Exactly one field must be set.
 type Selection struct {
 	// Ranges selects whole records by offset. A range is clamped to the log, unless it is Single: it then names one
-	// record, which must exist. A range of offsets or times also selects the dead letters of its trimmed
-	// records. In a topic, each range must name its partition.
+	// record, which must exist. A Single time selects only a record with that time, if there is one. A range of offsets
+	// or times also selects the dead letters of its trimmed records. In a topic, each range must name its partition.
 	Ranges []query.Range
 
 	// Where selects the whole records that match.

@@ -71,14 +71,19 @@ func (p *part) searchOffsets(ctx context.Context, log *reader.Log) error {
 		if err != nil {
 			return err
 		}
-		if r.Single {
+		times := timesearch.Range{Since: r.From.Time, Until: r.To.Time, Field: p.Times.Field}
+		if r.Single && r.From.Kind == query.AtTime {
+			span, err = p.recordAt(log, times, span.From)
+			if err != nil {
+				return err
+			}
+		} else if r.Single {
 			// Resolve has clamped the offset, and so may have chosen another record.
 			if _, err := source.Get(ctx, &query.Query{Range: r, Times: p.Times}, nil); err != nil && !errors.Is(err, reader.ErrErased) {
 				return fmt.Errorf("%s: %w", p.Path, err)
 			}
 			span.To = min(span.To, span.From+1)
 		}
-		times := timesearch.Range{Since: r.From.Time, Until: r.To.Time, Field: p.Times.Field}
 		p.trimmed.add(r, span, times)
 		if span.From == span.To {
 			continue

@@ -24,7 +24,9 @@ func (t *trimmed) add(r query.Range, span reader.Span, times timesearch.Range) {
 		}
 	}
 	switch {
-	case t.start == 0, r.Single, r.From.Kind == query.AtEnd:
+	case t.start == 0, r.From.Kind == query.AtEnd:
+	case r.Single:
+		t.unknown = t.unknown || r.From.Kind == query.AtTime && span == reader.Span{From: t.start, To: t.start}
 	case (r.From.Kind == query.AtTime || r.To.Kind == query.AtTime) && !r.HasOffset():
 		t.times = append(t.times, times)
 		t.unknown = t.unknown || span.From == t.start

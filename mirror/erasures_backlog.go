@@ -128,7 +128,8 @@ func (l *link) rememberErasures(ctx context.Context) (backlog, error) {
 		return b, nil
 	}
 	if undone := erasure.Without(dest.remembered.Clip(l.start, l.next), list, dest.listed); undone != nil {
-		l.warnOnce("the source again holds what was erased at "+offsetsText(undone)+", so the copy forgets that erasure", "log", l.to.String())
+		l.warnOnce("the source again holds what was erased at "+offsetsText(undone)+", so the copy forgets that erasure; "+
+			"if the source was restored from older files, repeat the erasure there", "log", l.to.String())
 	}
 	data, err := list.Encode()
 	if err == nil {

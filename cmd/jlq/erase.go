@@ -25,8 +25,9 @@ undone. Offsets and byte positions stay, so groups, cursors and running readers 
 
 With OFFSETs or --where, each record becomes a blank line of the same length. An OFFSET is
 as in 'jlq get': N, -N, @TIME or a range, and in a topic a record ID such as orders-0@42.
-While the log grows, -N names another record on each run. Consumers and queries that parse
-records omit erased ones, and get reports them.
+While the log grows, -N names another record on each run. @TIME must be the time of exactly
+one record, to the second or better. Consumers and queries that parse records omit erased
+ones, and get reports them.
 
 erase changes nothing if a record is selected only because a field is missing, null or of
 another type, or because of a doubtful time or level. It then exits with code 2, also in a dry

@@ -51,6 +51,6 @@ func (a *app) warnOfMinutes(subject, text string) {
 		return
 	}
 	if n, err := strconv.ParseFloat(m[1], 64); err == nil && n > 0 {
-		a.report("%s is %v minutes, not months; change the age to %.0fd for months, or to %.0fs to avoid this warning", subject, n, 30*n, 60*n)
+		a.report("%s is %v minute%s, not months; change the age to %.0fd for months, or to %.0fs to avoid this warning", subject, n, textIf(n != 1, "s"), 30*n, 60*n)
 	}
 }

@@ -28,7 +28,7 @@ damage, such as a failing disk, a manual edit or an incomplete copy.
 If you have a copy of the log, start with --from COPY. It restores damaged, edited and missing
 records and whole segments, and keeps the records that are newer than the copy. COPY is a
 mirror or a copy of the files, in a directory, on a cluster or in a bucket. For a topic it is
-the copy of the topic. Dead letters are restored too, unless their directory was removed.
+the copy of the topic. Dead letters are restored too, unless all their files are gone.
 
 The new bytes must match the log's checksums, and in an audit log its signed hashes. Where
 neither survives, COPY must have the log's ID and match its index and the neighboring records,

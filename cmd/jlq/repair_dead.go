@@ -59,7 +59,7 @@ func (c *repairCommand) restoreDeadLetters(ctx context.Context, source store.Loc
 	}
 	// Removing the directory is how a user deletes dead letters, so it is no sign of damage.
 	for _, other := range copies {
-		c.report("%s: the dead letters in %s are not restored; the log has no directory for them, so they may have been deleted on purpose",
+		c.report("%s: the dead letters in %s are not restored; the log has none of their files, so they may have been deleted on purpose",
 			path, store.Resolve(nil, other))
 	}
 	if changed || len(dirs) > 0 && result == nil && c.how.Execute {
