@@ -27,20 +27,19 @@ import (
 // The caller must list the erasure in the partition itself first. From then on, running members keep the listed bytes
 // out of new dead letters.
 func (o *privateOptions) EraseDead(ctx context.Context, path string, what erasure.Letters) (count erasure.LetterCount, err error) {
-	return o.runEraser(ctx, path, letterEraser{Letters: what})
+	return o.runEraser(ctx, store.Resolve(o.FS, path), letterEraser{Letters: what})
 }
 
 // VisitDead calls visit for each dead letter that EraseDead would match with a record by its offset. dir is the
 // dead-letter partition, and number is the offset there. VisitDead changes nothing, and fails as EraseDead does.
 func (o *privateOptions) VisitDead(ctx context.Context, path string, visit func(dir string, number uint64, l *Letter)) error {
-	_, err := o.runEraser(ctx, path, letterEraser{visit: visit})
+	_, err := o.runEraser(ctx, store.Resolve(o.FS, path), letterEraser{visit: visit})
 	return err
 }
 
-// runEraser sets e.log and e.opts for the partition at path, and runs e on the dead letters of each group.
-func (o *privateOptions) runEraser(ctx context.Context, path string, e letterEraser) (count erasure.LetterCount, err error) {
+// runEraser sets e.log and e.opts for the partition at loc, and runs e on the dead letters of each group.
+func (o *privateOptions) runEraser(ctx context.Context, loc store.Location, e letterEraser) (count erasure.LetterCount, err error) {
 	opts := (*Options)(o).withDefaults()
-	loc := store.Resolve(opts.FS, path)
 	paths, err := offsets.Locate(loc)
 	if err != nil {
 		return count, err
@@ -52,7 +51,7 @@ func (o *privateOptions) runEraser(ctx context.Context, path string, e letterEra
 	if err != nil {
 		return count, ifExists(err)
 	}
-	log, err := reader.Open(path, opts.forReader(loc.FS()))
+	log, err := reader.Open(loc.Path(), opts.forReader(loc.FS()))
 	if err != nil {
 		return count, err
 	}
