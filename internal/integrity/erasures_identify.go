@@ -58,11 +58,12 @@ func (p *planner) identifyErased(audited bool, signed merkle.Erased) {
 			case (confirmed.Erased(offset) || unedited) && !hasRival(offset):
 				// A checksum from after the erasure says nothing about the erased bytes, so only the length is known.
 				verdict = &p.listed.identified
-				if !audited {
-					p.listed.byLength.Add(offset)
-				}
 			}
 			verdict.Add(offset)
+			// An unfinished erasure that has not changed a block has just read those records, so they are certain.
+			if verdict == &p.listed.identified && !audited && !(pending.Erased(offset) && unchanged.Erased(offset)) {
+				p.listed.provisional.Add(offset)
+			}
 		}
 	}
 	if !p.movesErasures() {
@@ -87,20 +88,22 @@ func (p *planner) identifyErased(audited bool, signed merkle.Erased) {
 	}
 }
 
-// doubtLengths withdraws the identifications that rest on a length alone if another segment is missing or has lost
+// doubtProvisional withdraws the provisional identifications in a segment if another segment is missing or has lost
 // records. An edit or a renamed file may have moved those records to the listed offsets.
-func (r *repairer) doubtLengths() {
-	var losers []*plan
+func (r *repairer) doubtProvisional() {
+	var incomplete []*plan
 	for _, p := range r.plans {
-		if p.unrepairable != "" || len(p.damages) > 0 || len(p.splices) > 0 || len(p.changed) > 0 || p.lostTail > 0 {
-			losers = append(losers, p)
+		if p.unrepairable != "" || len(p.damages) > 0 || len(p.splices) > 0 || len(p.changed) > 0 || p.lostTail > 0 || p.listed.stray {
+			incomplete = append(incomplete, p)
 		}
 	}
 	for _, p := range r.plans {
-		if len(r.missing) > 0 || slices.ContainsFunc(losers, func(other *plan) bool { return other != p }) {
-			s := &p.listed
-			s.identified = erasure.NewList(s.byLength).Unlisted(s.identified)
-			s.unknown.Records = erasure.NewList(s.unknown, s.byLength).Changed()
+		s := &p.listed
+		elsewhere := len(r.missing) > 0 || slices.ContainsFunc(incomplete, func(other *plan) bool { return other != p })
+		if elsewhere && !s.provisional.Empty() {
+			s.identified = erasure.NewList(s.provisional).Unlisted(s.identified)
+			s.unknown.Records = erasure.NewList(s.unknown, s.provisional).Changed()
+			p.newChecksums = true // The old ones may describe the lines as erased.
 		}
 	}
 }

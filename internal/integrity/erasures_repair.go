@@ -41,10 +41,11 @@ type segmentErasures struct {
 
 	// These hold, in Records, the offsets at which the list would change a line of the repaired segment.
 	identified erasure.Entry // the line is the record that was erased
-	byLength   erasure.Entry // the part of identified for which only the length of the line shows that
 	unknown    erasure.Entry // it may be another record
 	unfit      erasure.Entry // its masks would make it invalid
 	unsigned   erasure.Entry // the key holder of the audit log has not signed its erasure
+
+	provisional erasure.Entry // the part of identified that holds only if no line has come from another segment
 
 	damaged bool // an invalid line is neither erased nor replaced by this repair
 }
@@ -130,7 +131,7 @@ func (r *repairer) planErasures() error {
 	} else if r.erasures.List == nil {
 		return nil
 	}
-	r.doubtLengths()
+	r.doubtProvisional()
 	entries := r.erasures.Entries()
 	// correct passes the listed offsets [from, to) through move, and adds an action if that changes any.
 	correct := func(from, to uint64, reason string, move func(uint64) (uint64, bool)) {

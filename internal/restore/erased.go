@@ -3,9 +3,12 @@ package restore
 import (
 	"bytes"
 	"hash/maphash"
+	"math"
 	"slices"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/erasure"
+	"example.com/jlq/reader"
 )
 
 // exposed reports whether line, taken as record k, has bytes that the log lists as erased.
@@ -20,7 +23,7 @@ func (p *planner) replacesErased() bool {
 	return p.broken || slices.ContainsFunc(p.hunks, func(h hunk) bool { return p.erasures.Changes(p.pair.Base+h.first, p.pair.Base+h.next) })
 }
 
-// onlyErases reports whether h does nothing but apply the erasures, in a segment whose other records are all in place
+// onlyErases reports whether h does nothing but apply the erasures, in a log whose other records are all in place
 // after the restore. Its old bytes then hold no other record.
 func (p *planner) onlyErases(h hunk) bool {
 	if p.broken || h.evidence == byNeighbors || h.size != h.end-h.start {
@@ -33,6 +36,24 @@ func (p *planner) onlyErases(h hunk) bool {
 			return false
 		}
 		offset++
+	}
+	if p.restIntact == nil {
+		p.restIntact = new(p.following == noNext || p.intactFrom(p.following))
+	}
+	return *p.restIntact && len(p.Left) == 0
+}
+
+// intactFrom reports whether the log still has all its records from an offset on. Any error counts as a loss.
+func (r *restorer) intactFrom(offset uint64) bool {
+	log, err := r.openLog()
+	if err != nil {
+		return false
+	}
+	defer log.Close() // It was only read.
+	for rec, err := range private.Of(log).WithNotices(reader.MismatchFail, nil).Range(offset, math.MaxUint64) {
+		if err != nil || r.ctx.Err() != nil || erasure.IsBlank(rec.Data) && !r.erasures.Erased(rec.Offset) {
+			return false
+		}
 	}
 	return true
 }

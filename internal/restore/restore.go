@@ -62,6 +62,10 @@ type restorer struct {
 	files       []segment.Files // the retained segments that have a records file
 	traces      []uint64        // the bases that other files name, ascending; some may be stale
 	done, total int64
+
+	// restIntact says whether the segments that were still to be restored had all their records. It is nil until a
+	// segment needs to know.
+	restIntact *bool
 }
 
 // noNext is the base of the segment after the last one.
