@@ -12,7 +12,6 @@ import (
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/filter"
-	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/timesearch"
 	"example.com/jlq/query"
@@ -104,20 +103,21 @@ func (s scope) advise(ctx context.Context, refusal error, f *filter.Filter) erro
 // the first record at or after that time. A read would take that record, but it may have any later time, and it is
 // another one after each erasure.
 func (p *part) recordAt(log *reader.Log, times timesearch.Range, first uint64) (reader.Span, error) {
-	// A time may omit the last digits of a record's fraction of a second.
+	// A time may be given in seconds, milliseconds or microseconds, although the record has more digits.
 	precision := time.Second
 	for time.Duration(times.Since.Nanosecond())%precision != 0 {
-		precision /= 10
+		precision /= 1000
 	}
 	found, wanted := reader.Span{From: first, To: first}, times.Since.UTC().Format(time.RFC3339Nano)
 	for rec, err := range log.Range(first, math.MaxUint64) {
 		if err != nil {
 			return found, err
 		}
-		if jsonl.IsBlank(rec.Data) {
-			continue
+		t, kind := times.Classify(rec.Data)
+		if kind > timesearch.Number {
+			continue // It has no time.
 		}
-		if t, kind := times.Classify(rec.Data); kind > timesearch.Number || t.Before(times.Since) || t.Sub(times.Since) >= precision {
+		if t.Before(times.Since) || t.Sub(times.Since) >= precision {
 			break
 		}
 		if found.From < found.To {
@@ -127,7 +127,7 @@ func (p *part) recordAt(log *reader.Log, times timesearch.Range, first uint64) (
 		found = reader.Span{From: rec.Offset, To: rec.Offset + 1}
 	}
 	if found.From == found.To && p.Logger != nil {
-		notice.Log(p.Logger, notice.Newf(notice.TimeUncertain, p.Path, "no record has the time %s; the range @:%[1]s selects the older ones", wanted))
+		notice.Log(p.Logger, notice.Newf(notice.TimeUncertain, p.Path, "the search for %s found no record with exactly that time; give an offset, or a range such as @:%[1]s for the older records", wanted))
 	}
 	return found, nil
 }

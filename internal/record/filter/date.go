@@ -27,9 +27,9 @@ var looseDate = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?i)^"\[?(?:(?:mon|tue|wed|thu|fri|sat|sun)[a-z]*,? )?(?:` + numbers + `|` + dotted + `|` + unsure + `|` + named + `)(?:"$|[ ,T:-]+\d\d?[:.]\d\d)`)
 })
 
-// sortableDate matches a year, a month or a date whose order as text is its order in time. Any text may follow a date.
+// sortableDate matches a year, a month, a date or a time whose order as text is its order in time.
 var sortableDate = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`^\d{4}(-(0[1-9]|1[0-2])(-(0[1-9]|[12]\d|3[01])(\D.*)?)?)?$`)
+	return regexp.MustCompile(`^\d{4}(-(0[1-9]|1[0-2])(-(0[1-9]|[12]\d|3[01])([T ]\d\d(\D.*)?)?)?)?$`)
 })
 
 // NeedsLayout reports whether a raw value of field is a date that only a time layout can read, such as "12/31/2025" or

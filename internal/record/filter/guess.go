@@ -54,6 +54,8 @@ func (g *GuessError) Corrected(has HasField) (*Filter, error) {
 	switch {
 	case g.cause == hasRivalLevel:
 		return nil, errors.New("a level has two readings" + f.levelAdvice(bytes.TrimSpace(g.record)))
+	case e.isExists() && replacement(e.left.path, g.record) == nil:
+		return nil, errors.New("the record has its time in another field")
 	case g.cause == quotedField:
 		return compile(edit{e.left.start, e.left.end, KeyPath(e.left.text)})
 	case e.op == opNotEqual && kindOf(g.value) == kindArray && e.left.convert == asIs && (e.right.kind == kindString || e.numeric):
@@ -132,17 +134,19 @@ func namesLevel(literal *operand) bool {
 
 // replacement returns the field of record that the user may have meant by the missing one, or nil.
 func replacement(missing []step, record []byte) []step {
-	// Only a general name stands for the logger's time. One such as expires_at means another time.
-	name := strings.ToLower(strings.Trim(formatPath(missing), `."@_`))
-	if name == "ts" || name == "time" || name == "timestamp" {
-		if _, logged := jsonl.LoggedTime(bytes.TrimSpace(record)); logged {
-			if path := timePath(record, ""); path != nil {
-				return path
-			}
+	if _, logged := jsonl.LoggedTime(bytes.TrimSpace(record)); logged && isGeneralTime(missing) {
+		if path := timePath(record, ""); path != nil {
+			return path
 		}
 	}
 	meant, _ := suggest(missing, [][]byte{record})
 	return meant
+}
+
+// isGeneralTime reports whether a field's name stands for the time of the record itself, unlike one such as expires_at.
+func isGeneralTime(path []step) bool {
+	name := strings.ToLower(strings.Trim(formatPath(path), `."@_`))
+	return name == "ts" || name == "time" || name == "timestamp"
 }
 
 // guard returns a condition that is false for records with this flaw, or "" if there is none.

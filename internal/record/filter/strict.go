@@ -106,7 +106,8 @@ func (f *Filter) findGuess(e *expr, d *doc, result bool) *GuessError {
 		}
 		return guess
 	case e.isExists() && !result && f.absent&e.left.field != 0:
-		if replacement(e.left.path, d.line()) == nil {
+		_, timed := jsonl.Time(d.line(), "")
+		if !(timed && isGeneralTime(e.left.path)) && replacement(e.left.path, d.line()) == nil {
 			return nil
 		}
 		return &GuessError{flaw: flaw{lacksValue, &e.left, nil}, filter: f, in: e, result: result, record: bytes.Clone(d.line())}
@@ -293,7 +294,9 @@ func (e *expr) ordersTimeByText(value []byte) bool {
 	if !e.op.orders() || e.right.kind != kindString || !startsWithYear(value) {
 		return false
 	}
-	if sortableDate().MatchString(e.right.text) || !e.right.time.IsZero() {
+	const separator = len(`"2006-01-02`) // the position of the T or the space
+	otherSeparator := min(len(value), len(e.right.raw)) > separator+1 && value[separator] != e.right.raw[separator]
+	if !e.right.time.IsZero() || sortableDate().MatchString(e.right.text) && !otherSeparator {
 		return false
 	}
 	_, isTime := jsonl.ValueTime(value)

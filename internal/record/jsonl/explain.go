@@ -212,11 +212,7 @@ func FieldWithTime(rec []byte, from, to time.Time) (name string) {
 	obj, _ := soleValue(SkipBOM(rec))
 	found := false
 	membersUntil(obj, &found, func(key, value []byte) {
-		t, kind := fieldTime(key, value, "", time.UTC)
-		if kind != timestamp || t.Before(from) || t.After(to) {
-			return
-		}
-		if _, isNumber := parseUnix(unquote(value)); !isNumber || namesTime(string(key)) {
+		if t, kind := fieldTime(key, value, "", time.UTC); kind == timestamp && !t.Before(from) && !t.After(to) {
 			name, found = string(AppendUnescaped(nil, key)), true
 		}
 	})
