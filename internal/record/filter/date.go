@@ -61,7 +61,7 @@ func (e *expr) findDate() time.Time {
 	if t, err := time.Parse("20060102", string(literal.raw)); err == nil && e.numeric && jsonl.Plausible(t) && NamesTime(e.leftName) {
 		return t
 	}
-	if !startsWithYear(literal.raw) || !sortableDate().MatchString(literal.text) {
+	if !startsWithYear(literal.raw) || !e.sortable {
 		return time.Time{}
 	}
 	for _, text := range []string{literal.text, literal.text + "-01"} {
@@ -70,6 +70,13 @@ func (e *expr) findDate() time.Time {
 		}
 	}
 	return time.Time{}
+}
+
+// sortsWith reports whether the right operand of e can be ordered as text against value, a string that starts with a
+// date. If both have a time of day, the same character must precede it.
+func (e *expr) sortsWith(value []byte) bool {
+	const separator = len(`"2006-01-02`)
+	return e.sortable && (min(len(value), len(e.right.raw)) <= separator+1 || value[separator] == e.right.raw[separator])
 }
 
 // doubtDates records that two strings were ordered as text although one is a date that cannot be read. It reports

@@ -123,6 +123,7 @@ func (f *Filter) collectFields() {
 		if e.op.orders() {
 			e.leftName = formatPath(e.left.path)
 			e.looseDate = NeedsLayout(e.leftName, e.right.raw)
+			e.sortable = e.right.kind == kindString && sortableDate().MatchString(e.right.text)
 			e.date = e.findDate()
 		}
 		for _, o := range []*operand{&e.left, &e.right} {

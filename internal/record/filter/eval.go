@@ -50,6 +50,7 @@ type expr struct {
 	// literal date that cannot be read, such as "01/02/2026".
 	leftName  string
 	looseDate bool
+	sortable  bool      // in a comparison of order, the right operand is a literal time that sorts as text
 	date      time.Time // in a comparison of order with a literal such as "2026-03", the start of that date; otherwise zero
 	// plainKinds has a bit for each kind of JSON value that is unsurprising on the left of this condition. If a value
 	// of such a kind fails an equality or a search, the filter does not warn about its type.

@@ -144,8 +144,10 @@ func (e *expr) isOrdinary(value []byte) bool {
 	switch {
 	case e.numeric:
 		return kindOf(value) == kindNumber && (e.date.IsZero() || UnixUnit(value) == 0)
-	case e.right.isTime, !e.date.IsZero():
-		return startsWithYear(value) && value[1] == '2' || e.right.isTime && UnixUnit(value) != 0
+	case e.right.isTime:
+		return startsWithYear(value) && value[1] == '2' || UnixUnit(value) != 0
+	case e.sortable:
+		return startsWithYear(value) && value[1] == '2' && e.sortsWith(value)
 	}
 	return e.left.isPath && e.right.kind == kindString && !e.onLevel && TypeOf(value) == Strings && !startsWithYear(value)
 }
@@ -294,9 +296,7 @@ func (e *expr) ordersTimeByText(value []byte) bool {
 	if !e.op.orders() || e.right.kind != kindString || !startsWithYear(value) {
 		return false
 	}
-	const separator = len(`"2006-01-02`) // the position of the T or the space
-	otherSeparator := min(len(value), len(e.right.raw)) > separator+1 && value[separator] != e.right.raw[separator]
-	if !e.right.time.IsZero() || sortableDate().MatchString(e.right.text) && !otherSeparator {
+	if !e.right.time.IsZero() || e.sortsWith(value) {
 		return false
 	}
 	_, isTime := jsonl.ValueTime(value)
