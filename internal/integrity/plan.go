@@ -61,6 +61,7 @@ type plan struct {
 
 	damages     []damage // the ranges whose lost records are replaced by blank lines
 	tail        *damage  // the damaged end of the log, to be truncated; nil if there is none
+	holes       bool     // a line has NUL bytes, which may have replaced newlines
 	void        bool     // an interrupted atomic append is to be dropped from the batch journal
 	lostTail    uint64   // the number of indexed records after the new end
 	newline     bool     // the last record lacks only its newline
@@ -122,7 +123,6 @@ type planner struct {
 	// staleAtLast is set if the latest record that was read and has an index entry does not end where that entry says.
 	staleAtLast bool
 
-	holes      bool       // a line has NUL bytes, which may have replaced newlines
 	pageStarts []int64    // the position of the first line of each page of a lineTable
 	blanks     byteRanges // the gaps and erased records
 }
