@@ -15,3 +15,7 @@ func Exhausted(err error) bool {
 func RaiseLimit() string {
 	return fmt.Sprintf("raise the limit of %d open files (ulimit -n)", OpenLimit())
 }
+
+// Shortage reports whether err means a lack of disk space or of descriptors. Either can pass while the program runs, so
+// a consumer or a follower pauses and tries again. A writer must still never repeat a failed sync.
+func Shortage(err error) bool { return NoSpace(err) || Exhausted(err) }
