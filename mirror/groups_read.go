@@ -66,13 +66,14 @@ type deadState struct {
 	redrive     []byte   // content of redrive.json; nil without redrives
 }
 
-// portable returns a group's entries without the fields that apply only to the source's own consumers and files: Gen
-// and Held, which describe a claim of the partition, and the identity of a plain file. The count of how often that file
-// was rotated stays, because dead letters refer to it. The result is nil if entries is nil.
+// portable returns a group's entries without the fields that apply only to the source's own consumers and files: those
+// that describe a claim of the partition or its crashes, and the identity of a plain file. The count of how often that
+// file was rotated stays, because dead letters refer to it. The result is nil if entries is nil.
 func portable(entries map[string]offsets.Entry) map[string]offsets.Entry {
 	entries = maps.Clone(entries)
 	for key, e := range entries {
-		e.Gen, e.Held, e.File = 0, false, offsets.PlainFile{Rotations: e.File.Rotations}
+		e.Gen, e.Held, e.Leases, e.Suspects = 0, false, false, offsets.Suspects{}
+		e.File = offsets.PlainFile{Rotations: e.File.Rotations}
 		entries[key] = e
 	}
 	return entries

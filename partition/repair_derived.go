@@ -49,7 +49,7 @@ func repairGroups(t *target, next uint64, execute bool, report *RepairReport) er
 			if e.Next > next {
 				e = offsets.Entry{Next: next, Gen: e.Gen, Log: e.Log}
 			}
-			e.Progress = offsets.Progress{}
+			e.Progress, e.Suspects = offsets.Progress{}, offsets.Suspects{}
 			e.Gen++ // a new generation makes the commits of a still running consumer fail
 			f.Set(group, key, e)
 			actions = append(actions, RepairAction{Action: ActionGroup, Path: groupStore.File, Offset: e.Next, Done: execute,

@@ -73,7 +73,7 @@ func (e *editedGroups) move(execute bool) error {
 			if g.committed.Reason != "" {
 				entry = offsets.Entry{Next: e.actions[i].Offset, Check: g.committed.Check, Gen: entry.Gen, Log: entry.Log}
 			}
-			entry.Progress = offsets.Progress{}
+			entry.Progress, entry.Suspects = offsets.Progress{}, offsets.Suspects{}
 			entry.Gen++ // a new generation makes the commits of a still running consumer fail
 			f.Set(g.name, key, entry)
 		}

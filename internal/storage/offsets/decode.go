@@ -148,6 +148,10 @@ func (d decoder) entry() (e Entry, err error) {
 			e.Held, err = value[bool](d)
 		case "attempts":
 			e.Attempts, err = number[int](d, 0, maxAttempts)
+		case "leases":
+			e.Leases, err = value[bool](d)
+		case "suspects":
+			e.Suspects, err = d.suspects()
 		case "progress":
 			e.Progress, err = d.progress()
 		case "file":

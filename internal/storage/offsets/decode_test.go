@@ -93,6 +93,7 @@ func TestDecodeRefuses(t *testing.T) {
 // FuzzDecode: what is taken is written in one way, and read as the same.
 func FuzzDecode(f *testing.F) {
 	f.Add(golden(f))
+	f.Add([]byte(entryOf(`"next":0,"leases":true,"suspects":{"crashes":2,"end":9,"turn":"alone","offset":3,"blamed":1}`)))
 	f.Add([]byte(entryOf(`"next":0,"progress":{"acked":[[1,5],[6,9]],"nacks":[[0,2]]}`)))
 	f.Add([]byte(entryOf(`"next":18446744073709551615`)))
 	f.Add([]byte(`{"format":1,"groups":{"g":{"0":{"next":5},"0":{"next":1}}}}`))

@@ -39,7 +39,11 @@ type Entry struct {
 	// identifies the log.
 	Log position.ID `json:"log,omitempty"`
 
+	// Leases means that the holder is a server, whose clients process the records. Its crash is no evidence against them.
+	Leases bool `json:"leases,omitempty"`
+
 	Progress Progress  `json:"progress,omitzero"`
+	Suspects Suspects  `json:"suspects,omitzero"`
 	File     PlainFile `json:"file,omitzero"`
 }
 
