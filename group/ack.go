@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"example.com/jlq/internal/base/notice"
 )
 
 // ack locks s.mu and marks m as done, unless m was already acked or nacked. It is the slow path of Message.Ack, whose
@@ -29,7 +31,17 @@ func (s *stream) clearCurrent(m *Message) {
 	}
 }
 
-func (s *stream) backoff() backoff { return backoff{s.opts.RetryDelay, s.opts.RetryMax, s.jitter} }
+// nack counts a failed attempt of m, which the caller has resolved, and schedules the next one. The caller holds s.mu.
+func (s *stream) nack(m *Message, due time.Time) (retry *Message) {
+	if _, redriven := m.redriven(); !redriven {
+		s.retry.nacks[m.Offset]++
+		if m.Offset < s.suspects.watchTo {
+			s.suspects.nacked.add(m.Offset)
+		}
+	}
+	notify(s.m.wake)
+	return s.scheduleRetry(m, due, m.Attempts+1)
+}
 
 // scheduleRetry schedules the record of m for redelivery as a new message. The record
 // stays in flight, so the committed offset cannot pass it.
@@ -62,6 +74,7 @@ func (s *stream) writeDead(m *Message, reason error) {
 	if m.session == s.session {
 		if err == nil {
 			s.errs.deadStreak = streak{}
+			s.m.deadLettered.Add(1)
 			s.clearCurrent(m)
 			s.finish(m)
 		} else {
@@ -69,22 +82,15 @@ func (s *stream) writeDead(m *Message, reason error) {
 			// instead of delivering the record to the consumer.
 			s.errs.unreported = append(s.errs.unreported, &PartitionError{Partition: s.claim.number, Err: fmt.Errorf("cannot write the dead letter for record %s: %w", m, err)})
 			s.errs.deadStreak.add(err)
+			s.m.noteShortage(err)
 			retry := s.scheduleRetry(m, time.Now().Add(s.failureDelay(s.errs.deadStreak)), m.Attempts)
 			retry.extra = m.extraWith(func(x *extra) { x.deadReason = reason })
 		}
 	}
 	s.mu.Unlock()
 	if _, crashed := errors.AsType[crashCountError](reason); crashed && err == nil {
-		s.opts.Logger.Warn("dead-lettered a record that repeatedly crashed its consumer", "path", s.claim.path,
+		notice.OrDefault(s.opts.Logger).Warn("dead-lettered a record that repeatedly crashed its consumer", "path", s.claim.path,
 			"group", s.m.g.name, "offset", m.Offset, "attempts", m.Attempts)
 	}
 	notify(s.m.wake)
-}
-
-// crashCountError is the dead-letter reason of a record that keeps crashing its consumers. Its value is the number
-// of crashes.
-type crashCountError int
-
-func (n crashCountError) Error() string {
-	return fmt.Sprintf("consumer crashed %d times while processing the record", int(n))
 }

@@ -87,6 +87,7 @@ func (m *Member) deliverFrom(c *claim, lost *LostError) {
 // fail starts the backoff for a partition that cannot be claimed. It reports err unless
 // it repeats the previous error.
 func (m *Member) fail(number int, err error) {
+	m.noteShortage(err)
 	m.mu.Lock()
 	f := m.failed[number]
 	repeated := f.text == err.Error()

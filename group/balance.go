@@ -54,6 +54,7 @@ func (m *Member) run() {
 		case now := <-poll.C:
 			m.reportOnce(taskErasures, m.pollErasures(now))
 			poll.Reset(m.rebalance())
+			m.endPause()
 		}
 	}
 }
@@ -98,6 +99,7 @@ func (m *Member) reportOnce(task int, err error) {
 	}
 	repeated := text == m.lastError[task]
 	m.lastError[task] = text
+	m.noteShortage(err)
 	switch save, ok := errors.AsType[*SaveError](err); {
 	case err == nil || repeated:
 	case ok && errors.Is(save.Err, vfs.ErrLocked):

@@ -82,7 +82,7 @@ func TestBurstBesideCommits(t *testing.T) {
 	observer.Go(func() {
 		for !done.Load() {
 			least := acked.Load()
-			next, _, _ := s.progress()
+			next, _, _, _ := s.progress()
 			if most := acking.Load(); next < least || next > most {
 				t.Errorf("would commit %d after %d to %d acks", next, least, most)
 				return

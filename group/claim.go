@@ -43,12 +43,10 @@ type claim struct {
 	missed      error             // describes records that may have been missed, until it is reported
 	skippedFile bool              // the file of the committed offset is gone, and file is a later one
 
-	// next is the offset at which delivery begins. attempts counts the consumer crashes with that record in
-	// flight. suspect means that an earlier holder crashed with records in flight, so the first records are
-	// delivered and committed one at a time to find the cause.
-	next     uint64
-	attempts int
-	suspect  bool
+	next     uint64 // the offset at which delivery begins
+	logEnd   uint64 // the offset at which the log ended when it was claimed
+	attempts int    // the number of consumer crashes with the record at next in flight
+	crashed  bool   // the previous holder crashed with records in flight
 
 	// floating means that the group is new, and starts at whichever record is the oldest when it first reads.
 	// backlog then holds the offsets that the log had when it was claimed. Records of backlog that are trimmed
@@ -57,11 +55,12 @@ type claim struct {
 	backlog  reader.Span
 
 	// These fields repeat what the offsets file has for this partition: the committed offset, the hash of the
-	// record before it, the later acks and nacks, and the Held flag, which says that records are in flight.
-	// Member.commitMu guards them.
+	// record before it, the later acks and nacks, the suspects of a crash, and the Held flag, which says that records
+	// are in flight. Member.commitMu guards them.
 	committed uint64
 	check     string
 	progress  offsets.Progress
+	suspects  offsets.Suspects
 	heldFlag  bool
 
 	// Member.commitMu also guards these.
@@ -169,6 +168,7 @@ func (c *claim) validate(ctx context.Context, e offsets.Entry) (*LostError, erro
 		return nil, err
 	}
 	start, next := now.Start, now.Next
+	c.logEnd = next
 	if e.Next > next && c.inCopy() {
 		c.next = next
 		return nil, nil
@@ -228,11 +228,12 @@ func (c *claim) takeGeneration(f *offsets.File, next uint64) error {
 	e.Log = c.id
 	e.Progress = c.progress // drops acks and nacks of records that the log no longer has
 	c.identify(&e)
-	c.suspect = e.Held || e.Attempts > 0
-	if e.Held {
-		e.Held = false
-		e.Attempts++
+	c.crashed = e.Held && !e.Leases
+	if c.crashed {
+		e.CountCrash()
 	}
+	e.Held, e.Leases = false, c.g.opts.leases
+	c.suspects = e.Suspects
 	f.Set(c.g.name, c.key, e)
 	c.gen, c.committed, c.check, c.attempts = e.Gen, e.Next, e.Check, e.Attempts
 	if c.next != c.committed {

@@ -95,12 +95,12 @@ func TestClaimAfterADeath(t *testing.T) {
 	change(t, g, func(e *offsets.Entry) { e.Next = 3 })
 	c, _, err := taken(t, g)
 	require.NoError(t, err)
-	require.False(t, c.suspect)
+	require.Zero(t, c.suspects)
 	for died := 1; died < 4; died++ {
 		change(t, g, func(e *offsets.Entry) { e.Held = true })
 		c, _, err = taken(t, g)
 		require.NoError(t, err)
-		require.True(t, c.suspect)
+		require.Equal(t, died, c.suspects.Crashes)
 		require.Equal(t, died, c.attempts)
 		e := entry(t, g)
 		require.False(t, e.Held, "nothing is delivered yet")
@@ -108,7 +108,7 @@ func TestClaimAfterADeath(t *testing.T) {
 	}
 	c, _, err = taken(t, g)
 	require.NoError(t, err)
-	require.True(t, c.suspect, "one that died before it delivered any does not make the record innocent")
+	require.Equal(t, 3, c.suspects.Crashes, "one that died before it delivered any does not make the record innocent")
 	require.Equal(t, 3, c.attempts)
 }
 

@@ -14,6 +14,7 @@ type commitEntry struct {
 	next     uint64           // the offset to commit
 	check    string           // short hash of the record before next
 	progress offsets.Progress // acks and nacks above next
+	suspects offsets.Suspects // the records that can have crashed an earlier holder
 	heldFlag bool             // the value for offsets.Entry.Held: whether records are still in flight
 	lost     error            // why the claim has ended, or nil: another holder took over, or the log was replaced
 }
@@ -33,18 +34,21 @@ func (v *commitEntry) revert() {
 // commit stores which records are finished, in one replacement of the offsets file. Each element of streams delivers
 // the records of one partition. Its delivery ends with an error if another member has taken that partition or its log
 // was replaced. A partition that cannot be read does not keep the others from being committed.
-func (m *Member) commit(streams []*stream) error { return m.commitWith(m.committer.Replace, streams) }
+func (m *Member) commit(streams []*stream) error {
+	return m.commitWith(m.committer.Replace, streams, true)
+}
 
 // commitToJournal commits the partitions that the streams deliver, by appending to the journal of the
 // offsets file. That is faster than replacing the file, so it is used when delivery or a caller has to wait for the commit.
 func (m *Member) commitToJournal(streams []*stream) error {
 	m.journaling.Store(true)
-	return m.commitWith(m.committer.Append, streams)
+	return m.commitWith(m.committer.Append, streams, true)
 }
 
 // commitWith calls Options.BeforeCommit, and then stores which records are finished, with one call of save. Each of the
-// streams delivers one partition. commitWith releases any partition that the member turns out to have lost.
-func (m *Member) commitWith(save saver, streams []*stream) error {
+// streams delivers one partition. commitWith releases any partition that the member turns out to have lost. Unless acks is
+// set, it stores only whether records are in flight, and the suspects of a crash.
+func (m *Member) commitWith(save saver, streams []*stream, acks bool) error {
 	if m.g.opts.NoCommit {
 		return nil
 	}
@@ -62,11 +66,14 @@ func (m *Member) commitWith(save saver, streams []*stream) error {
 	}
 	if len(all) > 0 {
 		var flushErr error
-		if flush := m.g.opts.BeforeCommit; flush != nil {
+		if flush := m.g.opts.BeforeCommit; flush != nil && acks {
 			flushErr = flush()
 		}
 		if flushErr != nil {
-			// The consumer could not save its results, so no offset may advance. The entries are still written to
+			flushErr = flushError{flushErr}
+		}
+		if flushErr != nil || !acks {
+			// The consumer has not saved its results, so no offset may advance. The entries are still written to
 			// clear their Held flags, which say that records are in flight. The partition's next holder would otherwise
 			// count a consumer crash.
 			for i := range all {
@@ -84,6 +91,12 @@ func (m *Member) commitWith(save saver, streams []*stream) error {
 	return err
 }
 
+// flushError is an error of Options.BeforeCommit. The consumer may have lost results, so it must get the error even if
+// the cause, such as a full disk, is temporary.
+type flushError struct{ error }
+
+func (e flushError) Unwrap() error { return e.error }
+
 // planEntry returns what a commit would store for the partition that s delivers. ok is false if nothing has changed.
 // The caller holds Member.commitMu.
 func planEntry(s *stream) (v commitEntry, ok bool, err error) {
@@ -96,12 +109,12 @@ func planEntry(s *stream) (v commitEntry, ok bool, err error) {
 	// Delivery works in the opposite order: it counts a record as in flight, and then reads mayDeliver. Either this
 	// commit sees the record, or delivery stores the flag again.
 	held := c.mayDeliver.Swap(false)
-	next, progress, idle := s.progress()
+	next, progress, suspects, idle := s.progress()
 	if held && !idle {
 		c.mayDeliver.Store(true)
 	}
 	v = commitEntry{s: s, next: max(next, c.committed), heldFlag: c.heldFlag && !idle}
-	v.progress = progress.From(v.next)
+	v.progress, v.suspects = progress.From(v.next), suspects
 	if v.advances() {
 		v.check, v.progress.Check, err = s.checks(v.next, v.progress.End())
 	}
@@ -113,7 +126,7 @@ func planEntry(s *stream) (v commitEntry, ok bool, err error) {
 		s.abort()
 		v.heldFlag, v.lost, err = false, err, nil
 	}
-	return v, v.advances() || v.heldFlag != c.heldFlag || v.lost != nil, err
+	return v, v.advances() || v.heldFlag != c.heldFlag || v.suspects != c.suspects || v.lost != nil, err
 }
 
 // writeCommit stores the entries in the offsets file, and updates their claims to match. Its error
@@ -135,7 +148,7 @@ func (m *Member) writeCommit(save saver, all []commitEntry) error {
 			if v.next > c.committed {
 				c.committed, c.check = v.next, v.check
 			}
-			c.progress, c.heldFlag = v.progress, v.heldFlag
+			c.progress, c.suspects, c.heldFlag = v.progress, v.suspects, v.heldFlag
 		} else {
 			// The failed write may or may not have cleared the flag on disk. Assume that it did, so that the next
 			// delivery stores the flag again.
@@ -179,7 +192,7 @@ func (v *commitEntry) put(f offsets.Entries) error {
 		}
 	}
 	e.Progress = v.progress.From(e.Next)
-	e.Held = v.heldFlag
+	e.Held, e.Suspects = v.heldFlag, v.suspects
 	e.Log = c.id // an older release of jlq may have rewritten the entry without the log's ID
 	c.identify(&e)
 	f.Set(c.g.name, c.key, e)

@@ -14,6 +14,7 @@ import (
 
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/partition"
 )
 
@@ -231,7 +232,7 @@ func TestHandleFinishesWhatIsInHands(t *testing.T) {
 			return ctx.Err()
 		}), context.DeadlineExceeded)
 		require.NoError(t, m.Close())
-		require.Equal(t, uint64(4), entry(t, g).Next, "three, and the one that was handed over")
+		require.Equal(t, offsets.Entry{Next: 3, Check: entry(t, g).Check, Gen: 1}, entry(t, g), "the record that waited for a worker is not started")
 		require.Empty(t, listed(t, g))
 	})
 }

@@ -126,9 +126,13 @@
 //     begins at the registered start offset.
 //   - The generation was incremented. Nothing was delivered, so delivery begins
 //     at the committed offset.
-//   - The Held flag was set, or records were delivered but not
-//     committed. A record may have caused the crash, so the next holder counts an
-//     attempt and redelivers from the committed offset, one record at a time.
+//   - The Held flag was set, or records were delivered but not committed. A record
+//     may have caused the crash, so the next holder counts an attempt and redelivers
+//     from the committed offset. For some seconds, it commits ahead of delivery how
+//     far it may go.
+//   - Such a commit completed. The unfinished records below its end are suspects. The
+//     next holder delivers them one at a time, each after a commit that names it.
+//   - A commit named a suspect that ran alone. The crash is blamed on that record only.
 //   - Acks and nacks above the committed offset were committed. Acked records
 //     are skipped and nack counts continue. No attempt is counted if all
 //     unfinished records were waiting for a retry.

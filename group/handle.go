@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"runtime/debug"
 	"sync"
+	"sync/atomic"
 )
 
 // PanicError reports that a handler panicked.
@@ -28,14 +29,14 @@ func (e *PanicError) Error() string {
 // The messages of a partition are handled in order, one at a time, unless
 // Options.Parallel is set. A message and its Data are valid until fn returns.
 //
-// When ctx is done, Handle stops fetching messages and waits for the running
-// calls. The context passed to fn is not canceled with ctx. It is canceled when
+// When ctx is done, Handle starts no further call and waits for the running
+// ones. The context passed to fn is not canceled with ctx. It is canceled when
 // the member loses the partition, because another member then receives the
-// record.
+// record. To end a call early without using an attempt, call [Message.Release].
 //
 // If fn panics, Handle waits for the other calls and returns a [*PanicError].
-// The panic counts as a consumer crash: the next holder of the partition
-// receives the record with its attempt count increased, and with no other record of the partition in flight.
+// The panic counts as an attempt, and the record is due again at once. After
+// Options.MaxAttempts it becomes a dead letter. Call Handle again to continue.
 func (m *Member) Handle(ctx context.Context, fn func(context.Context, *Message) error) error {
 	return m.handle(ctx, fn, loop{})
 }
@@ -47,16 +48,35 @@ func (m *Member) HandleToEnd(ctx context.Context, fn func(context.Context, *Mess
 	return m.handle(ctx, fn, loop{toEnd: true, awaitAcks: true})
 }
 
-func (m *Member) handle(ctx context.Context, fn func(context.Context, *Message) error, how loop) error {
+func (m *Member) handle(ctx context.Context, fn func(context.Context, *Message) error, how loop) (err error) {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
+	var panicked atomic.Pointer[PanicError]
+	defer func() { // runs after the workers have ended
+		first := panicked.Load()
+		if first == nil {
+			return
+		}
+		err = first
+		// Many programs exit at this error. Without a commit, the next holder would have to search for the record.
+		if m.g.opts.CommitEvery > 0 && m.ctx.Err() == nil {
+			if err := m.CommitSync(); err != nil {
+				m.g.opts.OnError(err)
+			}
+		}
+	}()
 	how.serial = !m.g.opts.Parallel
 	base := context.WithoutCancel(ctx)
 	call := func(c *handlerContext, msg *Message) {
+		if ctx.Err() != nil || m.ctx.Err() != nil || msg.ctx.Err() != nil { // msg can have waited long for a worker
+			msg.Release()
+			return
+		}
 		defer func() {
 			if v := recover(); v != nil {
-				msg.stream.crash(msg)
-				stop(&PanicError{Record: msg.String(), Value: v, Stack: debug.Stack()})
+				panicked.CompareAndSwap(nil, &PanicError{Record: msg.String(), Value: v, Stack: debug.Stack()})
+				stop(panicked.Load())
+				msg.failByPanic(v)
 			}
 		}()
 		if err := fn(c.of(base, msg), msg); err != nil {
@@ -130,16 +150,17 @@ func (c *handlerContext) end() {
 	}
 }
 
-// crash leaves m unfinished after its handler panicked. The offsets file keeps the partition's Held flag, which says
-// that records are in flight, so the next member to claim the partition treats the panic as a consumer crash.
-func (s *stream) crash(m *Message) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if !m.resolve() || m.session != s.session {
+// failByPanic counts an attempt of m, whose handler has panicked with value. Unlike Nack, it lets no later record overtake
+// m. Options.RetryFor excuses only the first of several panics in a row, because each of them ends Handle.
+func (m *Message) failByPanic(value any) {
+	s := m.stream
+	if limit := s.opts.MaxAttempts; m.Last() || limit > 0 && m.recentAttempts() >= limit && !m.afterNack {
+		m.Dead(fmt.Errorf("the handler panicked: %v", value))
 		return
 	}
-	s.clearCurrent(m)
-	s.unacked--
-	s.crashed, s.stopped = true, true
-	s.wakeDrain()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if m.resolve() && m.session == s.session {
+		s.nack(m, noDelay())
+	}
 }

@@ -90,7 +90,7 @@ func (m *Member) aboutToDeliver(c *claim) (all []*claim) {
 		return nil
 	}
 	for _, s := range *m.list.Load() {
-		if o := s.claim; o != c && !o.heldFlag && !o.suspect && s.readAhead() {
+		if o := s.claim; o != c && !o.heldFlag && o.suspects.Crashes == 0 && s.readAhead() {
 			all = append(all, o)
 		}
 	}

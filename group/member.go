@@ -36,6 +36,8 @@ type Member struct {
 	wake          chan struct{} // wakes the delivery loop
 	// quota is how many more records the current partition may deliver before delivery moves to another partition.
 	quota     int
+	search    crashSearch
+	peeking   bool // the message that is being fetched is released at once; only the fetching goroutine uses this
 	closeOnce sync.Once
 	closeErr  error
 
@@ -55,6 +57,10 @@ type Member struct {
 	streams map[int]*stream // the delivery state of each partition that the member holds, by number
 	reports []error         // errors for Messages to yield
 	failed  map[int]failure // partitions that could not be claimed
+
+	pause        pause
+	blockedAt    time.Time     // when the member last warned that delivery is blocked; only the fetching goroutine uses this
+	deadLettered atomic.Uint64 // the number of records that the member has given up
 
 	rotating atomic.Bool // the member is waiting to move on from a rotated file
 

@@ -38,6 +38,8 @@ type Message struct {
 	extra  *extra // usually nil, which keeps messages small
 	state  atomic.Uint32
 	copied bool // Data is a private copy; guarded by session.stream.mu
+
+	afterNack bool // the previous attempt is known to have ended in a nack, and not in a panic
 }
 
 // These are the states of a Message. Each message belongs to a [stream], which delivers one partition. Ack changes the
@@ -61,7 +63,7 @@ func (m *Message) Ack() {
 
 // Nack reports that processing failed with err. The record is delivered again
 // after the retry delay, while later records continue. After Options.MaxAttempts
-// it becomes a dead letter, which is durable when Nack returns.
+// or Options.RetryFor it becomes a dead letter, which is durable when Nack returns.
 func (m *Message) Nack(err error) {
 	s := m.stream
 	s.mu.Lock()
@@ -74,15 +76,9 @@ func (m *Message) Nack(err error) {
 		s.writeDead(m, err)
 		return
 	}
-	if _, redriven := m.redriven(); !redriven {
-		s.retry.nacks[m.Offset]++
-	}
-	// A dead letter that is delivered again has its limit raised by its earlier attempts. Subtract those, so that
-	// its backoff starts again at the shortest delay.
-	attempts := m.Attempts - max(0, m.limit()-s.opts.MaxAttempts)
-	s.scheduleRetry(m, time.Now().Add(s.backoff().delay(attempts)), m.Attempts+1)
+	retry := s.nack(m, time.Now().Add(s.backoff.delay(m.recentAttempts())))
+	retry.afterNack = true
 	s.mu.Unlock()
-	notify(s.m.wake)
 }
 
 // Last reports whether this is the last attempt: a Nack makes the record a
@@ -147,7 +143,7 @@ type extra struct {
 	limit      int    // attempt limit of a redriven message
 	lost       uint64 // number of unreadable records that the message represents
 	deadReason error  // if set, dead-letter the message instead of delivering it
-	unprepared bool   // writing the offsets file before delivery failed, so the consumer never got the message
+	unprepared bool   // the delivery was postponed, so the consumer never got the message
 	// rejected is used only if unprepared is set. If it is not nil, the message becomes a dead letter with this reason
 	// once the offsets file has been written.
 	rejected error
@@ -179,8 +175,11 @@ func (m *Message) limit() int {
 	if m.extra != nil && m.extra.limit > 0 {
 		return m.extra.limit
 	}
-	return m.stream.opts.MaxAttempts
+	return m.stream.maxAttempts
 }
+
+// recentAttempts is m.Attempts without those that came before a dead letter was redriven. Its limit is raised by that many.
+func (m *Message) recentAttempts() int { return m.Attempts - max(0, m.limit()-m.stream.maxAttempts) }
 
 // session is the state that the messages of one partition share until the member seeks in that partition or gives it up.
 type session struct {

@@ -27,6 +27,7 @@ var errIterating = errors.New("group: another loop or Puller is already reading 
 // A [*PartitionError] affects one partition: the loop may continue, and the
 // partition resumes when it can. Any other error ends the iteration. That error
 // is the cause of ctx if ctx is done, and matches [io/fs.ErrClosed] after Close.
+// A full disk or a lack of descriptors is no error: the member warns and retries.
 //
 // Breaking out of the loop loses no records, and the iterator can be reused. A
 // member allows one iteration at a time.
@@ -37,7 +38,8 @@ func (m *Member) Messages(ctx context.Context) iter.Seq2[*Message, error] {
 // MessagesToEnd is like [Member.Messages], but stops at the end offset that each
 // partition had when the iteration first read it. It ends without an error once no retries are pending. If other
 // members hold all partitions, it waits until it gets a partition. If another program has rotated a plain file, it also
-// reads the newer files, each once all messages of the previous file are finished.
+// reads the newer files, each once all messages of the previous file are finished. A full disk or a lack of descriptors
+// is an error here.
 func (m *Member) MessagesToEnd(ctx context.Context) iter.Seq2[*Message, error] {
 	return m.messages(ctx, loop{toEnd: true})
 }
@@ -110,15 +112,18 @@ func (p *loop) next() (*Message, error) {
 				return msg, nil
 			}
 			p.m.quota = 0
-			if isConsumerError(err) {
+			if isConsumerError(err) && !p.pausesAt(err) {
 				return nil, err
 			}
 		}
-		if msg, err := p.round(); msg != nil || err != errRetryLater {
+		if msg, err := p.round(); msg != nil || err != errRetryLater && !p.pausesAt(err) {
 			return msg, err
 		}
 	}
 }
+
+// pausesAt reports whether the loop waits for err to pass, instead of returning it.
+func (p *loop) pausesAt(err error) bool { return !p.toEnd && !p.noWait && p.m.pausesAt(err) }
 
 // isConsumerError reports whether err is a real error for the consumer, and not one of the values
 // with which stream.pull says that its partition has no message now.
@@ -143,6 +148,12 @@ func (p *loop) round() (*Message, error) {
 	list := *held
 	now := time.Now()
 	p.tails, p.due = p.tails[:0], now.Add(maxSleep)
+	search := &p.m.search
+	suspect := search.nextTurn(held)
+	if suspect != nil {
+		p.i = slices.Index(list, suspect) + len(list) - 1
+	}
+	turnEnd := search.waitUntil(suspect, now)
 	busy, pending := false, 0
 	for range list {
 		p.i++
@@ -152,15 +163,20 @@ func (p *loop) round() (*Message, error) {
 		}
 		var msg *Message
 		err := p.attach(s)
-		if err == nil {
+		if err == nil && turnEnd.IsZero() {
 			msg, err = s.pull()
 		}
 		switch {
 		case msg != nil:
 			p.s, p.m.quota = s, roundRobinBatch-1
+			if search.active() {
+				p.m.quota = 0 // the next record may have to wait for a turn
+			}
 			return msg, nil
 		case isConsumerError(err):
 			return nil, err
+		case err == errYield && s == suspect:
+			return nil, errRetryLater // no other partition may start a record before the suspect's turn
 		case err == errYield:
 			busy = true
 		case err == errEnd:
@@ -183,6 +199,10 @@ func (p *loop) round() (*Message, error) {
 	}
 	if p.noWait {
 		return nil, ErrNone
+	}
+	p.m.reportFull(blockedAfter)
+	if !turnEnd.IsZero() {
+		p.due = turnEnd // a retry that is due has to wait too
 	}
 	return nil, cmp.Or(p.waiter.Wait(p.ctx, p.m.wake, time.Until(p.due), p.tails...), errRetryLater)
 }

@@ -54,13 +54,20 @@ type Options struct {
 	DrainTimeout time.Duration
 
 	// MaxAttempts is the number of deliveries after which a failing record becomes a dead letter. The default is
-	// 5; a negative value means no limit. A consumer crash counts as an attempt. The count is committed, so it
-	// survives a restart. If the first crash happens during the last attempt, the record gets one more, unless
-	// MaxAttempts is 1.
+	// 5; a negative value means no limit. The count is committed, so it survives a restart.
+	//
+	// A consumer crash counts as an attempt. Crashes alone make a dead letter only of a record that is found to cause
+	// them, which can take a few more deliveries. If MaxAttempts is 1, any crash makes one of the first
+	// unfinished record.
 	MaxAttempts int
 
+	// RetryFor, if positive, retries a nacked record until its delays add up to this time, however many attempts
+	// that takes. Set it to outlast an outage: the default attempts take three seconds in all. Crashes and panics
+	// still count against MaxAttempts. A restart skips the current delay, which counts nonetheless.
+	RetryFor time.Duration
+
 	// RetryDelay is the delay before the first retry. It doubles with each attempt,
-	// up to RetryMax. Random jitter shortens each delay by up to half. The defaults
+	// up to RetryMax. Jitter shortens each delay by up to half. The defaults
 	// are 200 ms and 30 s. Delays are not stored: after a restart, retries are due
 	// immediately. Records of a partition that wait equally long are retried in the
 	// order of their nacks, or in offset order if several are due.
@@ -70,9 +77,9 @@ type Options struct {
 	// partition. The defaults are 1,024 and 64 MiB. Delivery blocks at either limit.
 	// A record larger than MaxInFlightBytes is delivered alone.
 	//
-	// After a consumer crash, the next MaxInFlight records are delivered one at a
-	// time. A consumer that collects batches must therefore also ack incomplete
-	// batches.
+	// After repeated crashes, some records are delivered one at a time, and each
+	// holds up the next for two seconds unless it is acked. A consumer that collects
+	// batches should therefore also ack incomplete batches.
 	MaxInFlight      int
 	MaxInFlightBytes int64
 
@@ -122,12 +129,13 @@ type Options struct {
 	// Workers is the number of messages that [Member.Handle] processes concurrently.
 	// The default is 1, or GOMAXPROCS if Parallel is set. Parallel allows messages
 	// of the same partition to be processed concurrently and out of order. The
-	// committed offset never passes an unfinished record.
+	// committed offset never passes an unfinished record. Parallel also lets any
+	// loop reorder records in the search for one that crashes its consumer.
 	Workers  int
 	Parallel bool
 
 	// OnError receives each [*PartitionError] during [Member.Handle]. By default
-	// these errors are logged to Logger.
+	// these errors are logged.
 	OnError func(error)
 
 	// Member is the name shown in member lists. The default is the program name.
@@ -142,14 +150,17 @@ type Options struct {
 	Poll time.Duration
 
 	// Logger receives background events, such as rebalances and recovery from a
-	// damaged offsets file. Nil disables logging, except that a checksum mismatch
-	// and a doubt about Tags or a start time go to [slog.Default].
+	// damaged offsets file. Nil disables logging, except that [slog.Default] gets
+	// a checksum mismatch, a doubt about Tags or a start time, and the reasons why
+	// delivery stands still.
 	Logger *slog.Logger
 
 	// FS replaces the operating system's file system.
 	//
 	// Deprecated: FS exists for jlq's own tests.
 	FS vfs.FS
+
+	leases bool // the member passes its records on to HTTP clients
 }
 
 type privateKey = private.Key[*privateOptions]
@@ -159,6 +170,9 @@ type privateOptions Options
 
 // Bind implements [private.Of].
 func (*privateOptions) Bind(o *Options) *privateOptions { return (*privateOptions)(o) }
+
+// Lease makes the options those of a server, which leases the records to its clients. The records cannot crash such a member.
+func (o *privateOptions) Lease() { o.leases = true }
 
 func (o *Options) withDefaults() Options {
 	out := *cmp.Or(o, &Options{})
@@ -178,16 +192,7 @@ func (o *Options) withDefaults() Options {
 	}
 	out.Workers = max(out.Workers, 1)
 	if logger := out.Logger; out.OnError == nil {
-		out.OnError = func(err error) { logFailure(logger, err) }
+		out.OnError = func(err error) { notice.OrDefault(logger).Error("cannot consume a partition", "error", err) }
 	}
 	return out
-}
-
-// logFailure is the default of Options.OnError.
-func logFailure(logger *slog.Logger, err error) {
-	if needsRepair(err) {
-		// Without a logger, Handle would silently stop delivering at an edited record.
-		logger = notice.OrDefault(logger)
-	}
-	logger.Error("cannot consume a partition", "error", err)
 }

@@ -176,14 +176,13 @@ func TestPoisonIsCounted(t *testing.T) {
 	t.Parallel()
 	path := t.TempDir() + "/log"
 	fill(t, vfs.OS, path, 20)
-	for attempt := 1; attempt <= 4; attempt++ {
+	for attempt := 1; attempt <= 5; attempt++ {
 		c := startMember(t, path, "JLQ_POISON=0@7")
 		<-c.ended
 		got := c.said("got")
-		want := fmt.Sprintf("0@7 %d", max(1, attempt-1))
-		require.Equal(t, want, got[len(got)-1], "attempt %d: %v", attempt, got)
-		if attempt > 2 {
-			require.Len(t, got, 1, "what was before it is committed")
+		require.Regexp(t, "^0@7 ", got[len(got)-1], "attempt %d: %v", attempt, got)
+		if attempt > 3 { // it has crashed alone, so all crashes count against it
+			require.Equal(t, []string{fmt.Sprint("0@7 ", attempt)}, got, "what was before it is committed")
 		}
 	}
 }

@@ -9,10 +9,10 @@ import (
 	"example.com/jlq/internal/storage/position"
 )
 
-// progress returns what a commit stores: the offset below which every record is finished, and the
-// acks and nacks of later records. The caller must set p.Check, the hash of the last record that p covers. idle reports
-// that no record is being processed, so that none could cause a crash.
-func (s *stream) progress() (next uint64, p offsets.Progress, idle bool) {
+// progress returns what a commit stores: the offset below which every record is finished, the acks and nacks of
+// later records, and the suspects of a crash. The caller must set p.Check, the hash of the last record that p covers.
+// idle reports that no record is being processed, so that none could cause a crash.
+func (s *stream) progress() (next uint64, p offsets.Progress, suspects offsets.Suspects, idle bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.finishAcked()
@@ -30,7 +30,7 @@ func (s *stream) progress() (next uint64, p offsets.Progress, idle bool) {
 			p.Nacks = append(p.Nacks, [2]uint64{offset, uint64(min(s.retry.nacks[offset], offsets.MaxNacks))})
 		}
 	}
-	return next, p, s.unacked == 0 && s.redrive.inFlight == 0 && !s.crashed
+	return next, p, s.remainingSuspects(), s.unacked == 0 && s.redrive.inFlight == 0
 }
 
 // finished returns the offsets after the first unfinished record whose records are finished, which means that they need

@@ -98,7 +98,7 @@ func TestCrashesAndNacksAddUp(t *testing.T) {
 // range separates it from the committed offset.
 func TestCrashAfterAnAckedRangeIsIsolated(t *testing.T) {
 	opts := slowRetry
-	opts.MaxInFlight = 4
+	opts.MaxInFlight, opts.CommitEvery = 4, time.Hour
 	bubble(t, 50, opts, func(t *testing.T, _ *vfstest.Mem, g *Group) {
 		runOnce(t, g, 0, 49)
 		m := join(t, g)

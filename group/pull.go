@@ -7,6 +7,7 @@ import (
 	"io"
 	"time"
 
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 )
@@ -67,6 +68,14 @@ func (s *stream) next() (m *Message, work deferred, err error) {
 	}
 	s.errs.resume = time.Time{} // a time in the past would wake the delivery loop endlessly
 	s.errs.streak.last = nil
+	if s.m.search.mustCommitTurn && (s.opts.Where != nil || s.m.peeking) {
+		return nil, s.m.commitTurn, nil
+	}
+	if s.suspectGoesFirst() {
+		if m, work, err = s.nextRecord(); err != errBlocked && err != errEnd {
+			return m, work, err
+		}
+	}
 	if m, work = s.nextRedelivery(); m != nil || work != nil {
 		return m, work, nil
 	}
@@ -144,7 +153,7 @@ func (s *stream) deliverRetry(m *Message) (*Message, deferred) {
 	case x != nil && x.unprepared:
 		x.unprepared = false
 		return nil, func() (*Message, error) { return s.prepare(m, x.rejected) }
-	case !s.claim.mayDeliver.Load(), s.m.g.src.restorable():
+	case s.mustSaveFirst(), s.m.g.src.restorable():
 		// While m waited, its record may have been erased, or a commit may have cleared the flag in the offsets file that
 		// says that records are in flight. prepare handles both before m is delivered.
 		return nil, func() (*Message, error) { return s.prepare(m, nil) }
@@ -176,9 +185,10 @@ func (s *stream) nextRecord() (*Message, deferred, error) {
 			work, err := s.readFailed(err)
 			return nil, work, err
 		}
-		if work, err := s.admit(rec); work != nil || err != nil {
+		// The lease on the partition can have run out while rec was read.
+		if s.claim.expired() || !s.admits(rec) {
 			s.cursor.unread(rec)
-			return nil, work, err
+			return nil, nil, errBlocked
 		}
 		omit, err := s.omits(&rec)
 		if err != nil {
@@ -211,40 +221,19 @@ func (s *stream) nextRecord() (*Message, deferred, error) {
 	return nil, nil, errYield
 }
 
-// admit returns why a record cannot be delivered now, or a step that must come first. For the first records after a
-// consumer crash, each is delivered only when nothing is in flight and all earlier records are committed. If the
-// consumer crashes again, the committed offset then identifies the record that caused the crash.
-func (s *stream) admit(rec reader.Record) (work deferred, err error) {
-	// Wait if the lease on the partition ran out while rec was read, or if too much is in flight.
-	if s.claim.expired() || !s.window.admits(int64(len(rec.Data)), s.opts.MaxInFlight, s.opts.MaxInFlightBytes) {
-		return nil, errBlocked
+// admits reports whether the limits on the records in flight leave room for rec.
+func (s *stream) admits(rec reader.Record) bool {
+	room := s.window.admits(int64(len(rec.Data)), s.opts.MaxInFlight, s.opts.MaxInFlightBytes)
+	if room {
+		s.full = fullState{}
+	} else if s.full.since.IsZero() {
+		s.full.since = time.Now()
 	}
-	if rec.Offset >= s.retry.isolateTo {
-		return nil, nil
-	}
-	if s.window.open > 0 {
-		return nil, errBlocked
-	}
-	if rec.Offset != s.retry.committed {
-		return s.commitToCursor, nil
-	}
-	return nil, nil
+	return room
 }
 
-// commitToCursor commits all records before the one that was read but is not delivered yet.
-func (s *stream) commitToCursor() (*Message, error) {
-	s.mu.Lock()
-	s.window.pass(s.cursor.record.Offset) // all earlier records are finished or filtered out
-	at := s.cursor.record.Offset
-	s.mu.Unlock()
-	if err := s.m.commitToJournal([]*stream{s}); err != nil {
-		return nil, err
-	}
-	s.mu.Lock()
-	s.retry.committed = at
-	s.mu.Unlock()
-	return nil, nil
-}
+// mustSaveFirst reports whether the offsets file may need a change before a record is delivered.
+func (s *stream) mustSaveFirst() bool { return !s.claim.mayDeliver.Load() || s.m.search.active() }
 
 // deliver creates the message for a record. The record is in flight from here on, so no
 // commit can pass it. If rejected is not nil, the record becomes a dead letter.
@@ -258,21 +247,24 @@ func (s *stream) deliver(rec reader.Record, rejected error) (*Message, deferred,
 	m.state.Store(current)
 	s.window.deliver(rec.Offset, int64(len(rec.Data)))
 	s.unacked++
-	if s.retry.crashes > 0 && rec.Offset == s.claim.next {
-		m.Attempts += s.retry.crashes
-		// Dead-letter the record if crashes have used up its attempts. One crash is not enough, unless the limit is 1,
-		// because other records were in flight then and may have caused it. A second crash does point to this record,
-		// because records are delivered one at a time after the first.
-		if limit := s.opts.MaxAttempts; limit > 0 && m.Attempts > limit && s.retry.crashes >= min(limit, 2) {
-			m.Attempts--
-			rejected = crashCountError(s.retry.crashes)
-		}
+	if crashes := s.chargeCrashes(m); crashes != nil {
+		rejected = crashes
 	}
-	if rejected == nil && s.opts.Decode == nil && s.claim.mayDeliver.Load() {
+	if m.Offset < s.suspects.first && rejected == nil {
+		s.postpone(m, nil)
+		return nil, nil, errYield
+	}
+	if rejected == nil && s.opts.Decode == nil && !s.mustSaveFirst() {
 		s.cur = m
 		return m, nil, nil
 	}
 	return nil, func() (*Message, error) { return s.prepare(m, rejected) }, nil
+}
+
+// postpone puts m, which the consumer has not received, into the retry queue. It is due at once.
+func (s *stream) postpone(m *Message, rejected error) {
+	retry := s.scheduleRetry(m, noDelay(), m.Attempts)
+	retry.extra = m.extraWith(func(x *extra) { x.unprepared, x.rejected = true, rejected })
 }
 
 // prepare does the steps of delivering m that must run without the stream's lock: it stores in the offsets file
@@ -281,7 +273,11 @@ func (s *stream) deliver(rec reader.Record, rejected error) (*Message, deferred,
 // erased record.
 func (s *stream) prepare(m *Message, rejected error) (*Message, error) {
 	var err error
-	if !s.claim.mayDeliver.Load() {
+	processed := rejected == nil && !s.m.peeking // only then can the record crash its consumer
+	if processed && s.m.search.active() {
+		err = s.m.noteDelivery(m)
+	}
+	if err == nil && !s.m.peeking && !s.claim.mayDeliver.Load() {
 		// hold stores that the partition has records in flight, so that the next member to claim it counts a crash as a
 		// delivery attempt.
 		err = s.m.hold(s)
@@ -298,8 +294,7 @@ func (s *stream) prepare(m *Message, rejected error) (*Message, error) {
 		} else if m.session == s.session {
 			// The caller suspends the partition after this error. Queue m as a retry that is already due, so
 			// that it comes first when the partition resumes.
-			retry := s.scheduleRetry(m, time.Now(), m.Attempts)
-			retry.extra = m.extraWith(func(x *extra) { x.unprepared, x.rejected = true, rejected })
+			s.postpone(m, rejected)
 		}
 		return nil, err
 	}
@@ -353,7 +348,7 @@ func (s *stream) readFailed(err error) (work deferred, _ error) {
 	if errors.Is(err, reader.ErrClosed) {
 		return nil, err
 	}
-	if s.opts.SkipDamage {
+	if s.opts.SkipDamage && !vfs.Shortage(err) {
 		if work, failed := s.skipDamage(err); work != nil || failed != nil {
 			return work, failed
 		}

@@ -35,7 +35,8 @@ func (m *Member) Puller() (*Puller, error) {
 }
 
 // Next blocks until a message is available, ctx is done or the member is closed.
-// If it returns an error, no message was consumed.
+// If it returns an error, no message was consumed. Like [Member.Messages], it
+// waits while the disk is full or descriptors are lacking.
 func (p *Puller) Next(ctx context.Context) (*Message, error) {
 	p.p.ctx, p.p.noWait = ctx, false
 	return p.p.next()
@@ -59,7 +60,7 @@ func (p *Puller) Close() {
 
 type pullerKey = private.Key[*privatePuller]
 
-// privatePuller has the methods that package server needs to lease messages.
+// privatePuller has the methods that packages server and queue need.
 type privatePuller Puller
 
 // Bind implements [private.Of].
@@ -68,6 +69,23 @@ func (*privatePuller) Bind(p *Puller) *privatePuller { return (*privatePuller)(p
 // Order makes Next and TryNext skip a partition while one of its messages awaits an ack, a nack
 // or its retry delay. Retries then come first, in offset order. Call it before the first fetch.
 func (p *privatePuller) Order() { p.p.ordered, p.p.serial = true, true }
+
+// Peek is like [Puller.TryNext] for a caller that releases the message without processing it. A crash therefore costs the
+// record no attempt.
+func (p *privatePuller) Peek() (*Message, error) {
+	p.p.m.peeking = true
+	defer func() { p.p.m.peeking = false }()
+	return (*Puller)(p).TryNext()
+}
+
+// Poll is like [Puller.TryNext] for a caller that is going to wait. It warns of a shortage instead of returning it.
+func (p *privatePuller) Poll() (*Message, error) {
+	for {
+		if msg, err := (*Puller)(p).TryNext(); !p.p.m.pausesAt(err) {
+			return msg, err
+		}
+	}
+}
 
 // TryMore returns another message without blocking, so that the caller can build a batch. If Order was called, the
 // message comes from the same partition as the previous one, even while that one is in flight. Otherwise TryMore

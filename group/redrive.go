@@ -189,8 +189,8 @@ func (s *stream) loadLetter(number uint64, now *session) (*Message, error) {
 		return nil, unread
 	}
 	x.rotation, x.logID = letter.Rotation, letter.LogID
-	if limit > 0 {
-		x.limit = letter.Attempts + limit
+	if s.maxAttempts > 0 {
+		x.limit = letter.Attempts + s.maxAttempts
 	}
 	m := &Message{Attempts: letter.Attempts + tried, session: now, extra: x, copied: true}
 	m.Offset, m.Data = letter.Offset, data

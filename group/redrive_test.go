@@ -191,7 +191,7 @@ func TestLetterThatCannotBeWritten(t *testing.T) {
 		var full atomic.Bool
 		g := open(t, vfstest.NewFault(mem, func(op vfstest.Op) error {
 			if full.Load() && op.Kind.Changes() && strings.Contains(op.Path, "dead") {
-				return syscall.ENOSPC
+				return syscall.EIO
 			}
 			return nil
 		}), "log", Options{})
@@ -199,7 +199,7 @@ func TestLetterThatCannotBeWritten(t *testing.T) {
 		m, told, given := join(t, g), 0, 0
 		for msg, err := range m.Messages(t.Context()) {
 			if err != nil {
-				require.ErrorIs(t, err, syscall.ENOSPC)
+				require.ErrorIs(t, err, syscall.EIO)
 				told++
 				require.NoError(t, m.CommitSync())
 				require.Equal(t, uint64(1), entry(t, g).Next)

@@ -2,7 +2,11 @@ package group
 
 import (
 	"container/heap"
+	"hash/crc32"
+	"slices"
 	"time"
+
+	"example.com/jlq/internal/storage/offsets"
 )
 
 // retryState tracks the records of a claimed partition that have failed, by a nack or a crash.
@@ -12,16 +16,10 @@ type retryState struct {
 	// crashes is the number of times that a consumer crashed while it was handling the record at which this member began
 	// to deliver the partition.
 	crashes int
-
-	// After a crash, the records below isolateTo are delivered and committed one at a time.
-	isolateTo uint64
-	committed uint64 // the offset last committed while records were delivered one at a time
 }
 
-// idle reports whether no earlier failure affects the record at offset next.
-func (r *retryState) idle(next uint64) bool {
-	return len(r.queue) == 0 && len(r.nacks) == 0 && r.crashes == 0 && next >= r.isolateTo
-}
+// idle reports whether no earlier failure affects the next record.
+func (r *retryState) idle() bool { return len(r.queue) == 0 && len(r.nacks) == 0 }
 
 // backoff computes retry delays. The delay doubles with each attempt, up to limit. Jitter removes up to half of
 // it, so partitions that failed together are not retried together. Each partition keeps one jitter value, so that
@@ -31,10 +29,32 @@ type backoff struct {
 	jitter       float64 // in [0, 1)
 }
 
+// newBackoff returns the backoff of a group's partition. Every holder gets the same jitter, so that a stored nack count
+// stands for the same time after a restart.
+func newBackoff(c *claim) backoff {
+	hash := crc32.ChecksumIEEE([]byte(c.g.name + "/" + c.key))
+	return backoff{c.g.opts.RetryDelay, c.g.opts.RetryMax, float64(hash) / (1 << 32)}
+}
+
+// attemptsFor returns the lowest number of attempts whose delays add up to at least total.
+func (b backoff) attemptsFor(total time.Duration) int {
+	attempts := 1
+	for ; total > 0 && attempts <= maxDoublings; attempts++ {
+		total -= b.delay(attempts)
+	}
+	if total > 0 { // the remaining delays are equal
+		attempts += int(min((total-1)/max(b.delay(attempts), 1)+1, offsets.MaxNacks-maxDoublings))
+	}
+	return attempts
+}
+
+// maxDoublings is the number of attempts after which a delay is at its limit.
+const maxDoublings = 32
+
 // delay returns the delay after an attempt, counted from 1.
 func (b backoff) delay(attempt int) time.Duration {
 	d := b.limit
-	if shift := max(attempt, 1) - 1; shift < 32 && b.first < b.limit>>shift {
+	if shift := max(attempt, 1) - 1; shift < maxDoublings && b.first < b.limit>>shift {
 		d = b.first << shift
 	}
 	return max(d-time.Duration(b.jitter*float64(d/2)), 0)
@@ -70,6 +90,11 @@ func (r *retries) take(now time.Time) *Message {
 		}
 	}
 	return heap.Pop(r).(retry).msg
+}
+
+// hasUndelayed reports whether a record that match selects by its offset waits with no delay, as one does that was released.
+func (r *retries) hasUndelayed(match func(offset uint64) bool) bool {
+	return r.due().Equal(noDelay()) && slices.ContainsFunc(*r, func(x retry) bool { return x.due.Equal(noDelay()) && match(x.msg.Offset) })
 }
 
 // due returns the earliest retry time, or zero if there is none.

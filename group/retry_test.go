@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/testplan"
 )
 
 func TestBackoffDoublesUpToItsMost(t *testing.T) {
@@ -58,4 +60,20 @@ func TestRetriesComeWhenDue(t *testing.T) {
 		}
 	}
 	require.Equal(t, []uint64{1, 2, 3, 1, 1}, got)
+}
+
+func TestAttemptsForATime(t *testing.T) {
+	rng := testplan.Rand(t)
+	for range 200 {
+		b := backoff{time.Duration(1+rng.IntN(2000)) * time.Millisecond, time.Duration(1+rng.IntN(60)) * time.Second, rng.Float64()}
+		total := time.Duration(1 + rng.Int64N(int64(2*time.Hour)))
+		attempts := b.attemptsFor(total)
+		var waited time.Duration
+		for attempt := 1; attempt < attempts; attempt++ {
+			require.Less(t, waited, total, "%+v", b)
+			waited += b.delay(attempt)
+		}
+		require.GreaterOrEqual(t, waited, total, "%+v", b)
+	}
+	require.Greater(t, backoff{-1, -1, 0}.attemptsFor(time.Hour), 1<<20, "without a delay")
 }

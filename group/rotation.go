@@ -52,7 +52,7 @@ func (g *Group) atCurrent(e offsets.Entry) (offsets.Entry, error) {
 	}
 	rotated, found, err := rotation.Remaining(g.src.fs, g.src.paths.Path, e.File.Fingerprint)
 	if len(rotated) > 0 {
-		e.Next, e.Progress = 0, offsets.Progress{}
+		e.Next, e.Progress, e.Suspects = 0, offsets.Progress{}, offsets.Suspects{}
 	}
 	if len(rotated) > 0 || !found {
 		e.File = offsets.PlainFile{Rotations: e.File.Rotations + 1}

@@ -372,7 +372,7 @@ func TestStalled(t *testing.T) {
 			}), "app.log", Options{CommitEvery: -1}))
 			failure = cause
 			_, err := consumeAll(t, m, true)
-			require.ErrorIs(t, err, cause)
+			require.Equal(t, stalls, errors.Is(err, cause), "a full disk is only a pause")
 			require.Equal(t, stalls, m.Stalled() != nil)
 			failure = nil
 			got, err := consumeAll(t, m, true)

@@ -30,7 +30,7 @@ func (k *streak) add(err error) {
 	k.count++
 	k.last = err
 	switch {
-	case vfs.NoSpace(err), slices.ContainsFunc(transient, func(kind error) bool { return errors.Is(err, kind) }):
+	case vfs.Shortage(err), slices.ContainsFunc(transient, func(kind error) bool { return errors.Is(err, kind) }):
 		k.since, k.stalled = time.Time{}, nil
 	case k.since.IsZero():
 		k.since = time.Now()
@@ -41,7 +41,7 @@ func (k *streak) add(err error) {
 
 // Stalled returns a [*PartitionError] if a partition has failed for several seconds in a
 // way that needs an operator, such as damage, a missing file or [ErrLogTruncated]. It
-// returns nil otherwise; a full disk and an unavailable cluster do not count.
+// returns nil otherwise; a full disk, a lack of descriptors and an unavailable cluster do not count.
 //
 // [Member.Messages] yields such an error only once, and the member keeps retrying. A
 // service can poll Stalled and exit, so that the failure is noticed.

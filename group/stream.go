@@ -3,7 +3,6 @@ package group
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"time"
 
 	"example.com/jlq/internal/base/private"
@@ -21,10 +20,12 @@ type stream struct {
 	claim   *claim
 	opts    *Options
 	dead    *deadLetters
-	filters bool    // Options.Where or Options.Tags is set
-	plain   bool    // the log is a plain file
-	jitter  float64 // random factor in [0, 1) that shortens this stream's retry delays
-	burst   burst   // the records that are being delivered without the lock
+	filters bool  // Options.Where or Options.Tags is set
+	plain   bool  // the log is a plain file
+	burst   burst // the records that are being delivered without the lock
+
+	backoff     backoff
+	maxAttempts int // the attempts of a record that is nacked each time: Options.MaxAttempts, or as many as Options.RetryFor needs
 
 	mu      streamLock
 	changed chan struct{} // signaled by an ack or nack once delivery has stopped
@@ -38,7 +39,6 @@ type stream struct {
 	paused    bool
 	passed    bool   // Options.Where or Options.Tags has rejected a record
 	stopped   bool   // delivery has ended
-	crashed   bool   // a handler panicked, which counts as a consumer crash
 	loopEnded bool   // no iteration is active, so no ack is expected for cur
 	serial    bool   // the iteration takes one message at a time
 	ordered   bool   // a record that waits for its retry blocks the later ones
@@ -51,6 +51,9 @@ type stream struct {
 	redrive  redrive
 	errs     errorState
 
+	suspects suspects
+	full     fullState
+
 	// tail is the state of delivery at the end of a plain file, which another program may rename and replace.
 	tail tailState
 	// notices holds the reader's warnings that records may be wrong, for records that the consumer has not finished.
@@ -60,8 +63,7 @@ type stream struct {
 	stuck   time.Time // when stuckAt was first seen to have this value
 }
 
-// newStream returns the state for delivering the records of the partition that c has claimed. After a consumer crash,
-// the records that may have been in flight are delivered one at a time.
+// newStream returns the state for delivering the records of the partition that c has claimed.
 func newStream(m *Member, c *claim) *stream {
 	s := &stream{
 		m: m, claim: c, opts: &m.g.opts, dead: m.g.deadLetters(c.number),
@@ -69,8 +71,12 @@ func newStream(m *Member, c *claim) *stream {
 		plain:   private.Of(c.log).Local().Plain,
 		changed: make(chan struct{}, 1), window: newWindow(c.next), until: noEnd,
 		cursor: cursor{acked: c.progress.Acked},
-		retry:  retryState{nacks: map[uint64]int{}, crashes: c.attempts, committed: c.committed},
-		tail:   tailState{size: -1}, jitter: rand.Float64(),
+		retry:  retryState{nacks: map[uint64]int{}, crashes: c.attempts},
+		tail:   tailState{size: -1}, suspects: newSuspects(c),
+		backoff: newBackoff(c), maxAttempts: m.g.opts.MaxAttempts,
+	}
+	if s.opts.RetryFor > 0 {
+		s.maxAttempts = s.backoff.attemptsFor(s.opts.RetryFor)
 	}
 	s.mu.stream = s
 	s.erasures.list = c.erasedBefore
@@ -82,9 +88,6 @@ func newStream(m *Member, c *claim) *stream {
 		s.retry.nacks[n[0]] = int(n[1])
 	}
 	s.session = newSession(s)
-	if c.suspect {
-		s.retry.isolateTo = s.cursor.acked.skip(c.next, uint64(s.opts.MaxInFlight))
-	}
 	return s
 }
 
@@ -144,7 +147,7 @@ func (s *stream) seek(offset uint64) {
 	clear(s.retry.nacks)
 	s.cursor.seek(offset)
 	s.window = newWindow(offset)
-	s.retry.isolateTo = 0
+	s.suspects.first, s.full = 0, fullState{}
 	s.claim.backlog = reader.Span{}
 	s.errs.reset()
 	s.mu.Unlock()

@@ -34,7 +34,7 @@ func (e *errorState) reset() { e.streak, e.resume, e.reported = streak{}, time.T
 // but only up to claimBackoff, so that delivery resumes soon after the disk recovers even if Options.RetryDelay is
 // long.
 func (s *stream) failureDelay(k streak) time.Duration {
-	return min(s.backoff().delay(k.count), claimBackoff)
+	return min(s.backoff.delay(k.count), claimBackoff)
 }
 
 // lockAndFail suspends the partition after err, and returns the error for the delivery loop. The
@@ -50,6 +50,7 @@ func (s *stream) lockAndFail(err error) error {
 func (s *stream) fail(err error) error {
 	s.m.rotating.Store(false)
 	s.errs.streak.add(err)
+	s.m.noteShortage(err)
 	s.errs.resume = time.Now().Add(s.failureDelay(s.errs.streak))
 	if s.errs.reported == err.Error() {
 		return errRetryLater

@@ -1,0 +1,221 @@
+package group
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/jlq/internal/base/vfs/vfstest"
+)
+
+const serviceWorkers = 8
+
+// service runs Handle on the topic "orders" as a service manager would: it starts a killed process again, and the process
+// calls Handle again after a panic or a cancellation. It must be used in a bubble of fake time.
+type service struct {
+	t    *testing.T
+	opts Options
+	// job processes a record. ctx ends when the process is killed.
+	job func(ctx context.Context, msg *Message) error
+
+	ended chan struct{}
+
+	mu       sync.Mutex
+	mem      *vfstest.Mem
+	shortage error // the error of every operation that opens or writes a file, or nil
+	life     context.Context
+	die      context.CancelFunc // ends life, the context of the current process
+	cancel   context.CancelFunc // ends the current call of Handle
+	stopping bool
+	running  map[string]bool // the records that the current process is working on
+	started  map[string]int  // how often each record was started
+	finished map[string]bool
+	jobs     int // the number of jobs that have succeeded, including repeats
+	logged   strings.Builder
+}
+
+// startService creates the topic, and starts to consume it.
+func startService(t *testing.T, partitions, records int, opts Options, job func(*service, context.Context, *Message) error) *service {
+	s := &service{t: t, opts: opts, mem: vfstest.NewMem(), ended: make(chan struct{}), started: map[string]int{}, finished: map[string]bool{}}
+	s.job = func(ctx context.Context, msg *Message) error { return job(s, ctx, msg) }
+	s.opts.Workers, s.opts.Parallel = serviceWorkers, true
+	s.opts.Logger = slog.New(slog.NewTextHandler(s, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	newTopic(t, s.mem, partitions, records)
+	go func() {
+		defer close(s.ended)
+		for s.runProcess() {
+			time.Sleep(100 * time.Millisecond)
+		}
+	}()
+	t.Cleanup(s.stop)
+	synctest.Wait()
+	return s
+}
+
+// Write collects the warnings.
+func (s *service) Write(line []byte) (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.logged.Write(line)
+}
+
+// locked returns the result of get, which may use the fields that the mutex guards.
+func locked[T any](s *service, get func() T) T {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return get()
+}
+
+func (s *service) warnings(text string) int {
+	return locked(s, func() int { return strings.Count(s.logged.String(), text) })
+}
+
+func (s *service) finishedCount() int { return locked(s, func() int { return len(s.finished) }) }
+
+// runProcess is one life of the process. It reports whether the service is to be started again.
+func (s *service) runProcess() bool {
+	s.mu.Lock()
+	if s.stopping {
+		s.mu.Unlock()
+		return false
+	}
+	life, die := context.WithCancel(context.Background())
+	defer die()
+	running := map[string]bool{}
+	s.life, s.die, s.running = life, die, running
+	opts := s.opts
+	opts.FS = vfstest.NewFault(s.mem, func(op vfstest.Op) error {
+		if op.Kind != vfstest.OpOpen && op.Kind != vfstest.OpWrite && op.Kind != vfstest.OpWriteAt {
+			return nil
+		}
+		return locked(s, func() error { return s.shortage })
+	})
+	s.mu.Unlock()
+	g, err := Open("orders", "g", &opts)
+	var m *Member
+	if err == nil {
+		m, err = g.Join(life)
+	}
+	if err != nil {
+		return true // a process cannot start during a shortage
+	}
+	for life.Err() == nil {
+		ctx, cancel := context.WithCancel(life)
+		s.mu.Lock()
+		s.cancel = cancel
+		s.mu.Unlock()
+		err := m.Handle(ctx, func(_ context.Context, msg *Message) error { return s.handle(life, running, msg) })
+		if _, panicked := errors.AsType[*PanicError](err); !panicked && ctx.Err() == nil {
+			s.t.Errorf("Handle has ended: %v", err)
+		}
+		cancel()
+	}
+	if err := m.Close(); err != nil && !errors.Is(err, vfstest.ErrCrashed) && !isShortage(err) {
+		s.t.Errorf("Close: %v", err)
+	}
+	return true
+}
+
+// handle runs the job for msg, and keeps count.
+func (s *service) handle(life context.Context, running map[string]bool, msg *Message) error {
+	id := msg.String()
+	s.mu.Lock()
+	if life.Err() != nil {
+		s.mu.Unlock()
+		return life.Err()
+	}
+	running[id] = true
+	s.started[id]++
+	s.mu.Unlock()
+	err := errors.New("panicked")
+	defer func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(running, id)
+		if err == nil && life.Err() == nil {
+			s.finished[id] = true
+			s.jobs++
+		}
+	}()
+	err = s.job(life, msg)
+	return err
+}
+
+// kill ends the process whose context is life, unless it has ended already.
+func (s *service) kill(life context.Context) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if life.Err() == nil {
+		s.mem = s.mem.Kill()
+		s.die()
+	}
+}
+
+// killNow ends the current process.
+func (s *service) killNow() { s.kill(locked(s, func() context.Context { return s.life })) }
+
+func (s *service) setShortage(err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.shortage = err
+}
+
+func (s *service) stop() {
+	s.mu.Lock()
+	s.stopping = true
+	s.mu.Unlock()
+	s.killNow()
+	<-s.ended
+	time.Sleep(time.Minute) // the timers of the dead processes expire
+}
+
+// group opens the group on the current file system.
+func (s *service) group() *Group {
+	return open(s.t, locked(s, func() *vfstest.Mem { return s.mem }), "orders", Options{})
+}
+
+// deadLetters returns the IDs of the records that are dead letters.
+func (s *service) deadLetters() (ids []string) {
+	for _, l := range listed(s.t, s.group()) {
+		ids = append(ids, fmt.Sprintf("%s@%d", l.Partition, l.Offset))
+	}
+	return ids
+}
+
+// rate returns how many jobs succeed during the given time.
+func (s *service) rate(during time.Duration) int {
+	jobs := func() int { return s.jobs }
+	before := locked(s, jobs)
+	pass(during)
+	return locked(s, jobs) - before
+}
+
+// pass lets time pass.
+func pass(d time.Duration) {
+	time.Sleep(d)
+	synctest.Wait()
+}
+
+// busy takes the given time, unless the process is killed first.
+func busy(life context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-life.Done():
+		return life.Err()
+	}
+}
+
+// crashAfter kills the process after the given time.
+func (s *service) crashAfter(life context.Context, d time.Duration) error {
+	if busy(life, d) == nil {
+		s.kill(life)
+	}
+	return life.Err()
+}

@@ -1,0 +1,220 @@
+package group
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/partition"
+	"example.com/jlq/topic"
+)
+
+func TestShortageIsAPause(t *testing.T) {
+	for _, shortage := range []error{syscall.ENOSPC, syscall.EMFILE} {
+		synctest.Test(t, func(t *testing.T) {
+			s := startService(t, 3, 1000, Options{SkipDamage: true}, func(_ *service, life context.Context, msg *Message) error {
+				if msg.Offset == 20 {
+					msg.Dead(errors.New("no good"))
+				}
+				return busy(life, jobTime)
+			})
+			for pauses := 1; pauses <= 2; pauses++ {
+				s.setShortage(shortage)
+				pass(20 * time.Second)
+				require.Equal(t, pauses, s.warnings("out of disk space or file descriptors"))
+				require.Equal(t, pauses-1, s.warnings("has resumed"))
+				s.setShortage(nil)
+				pass(10 * time.Second)
+				require.Equal(t, pauses, s.warnings("has resumed"))
+				require.Equal(t, fullRate, s.rate(time.Second))
+			}
+			pass(2 * time.Minute)
+			require.Equal(t, 3000, s.finishedCount())
+			require.Len(t, s.deadLetters(), 3)
+			require.Equal(t, 4, s.warnings("level="), "nothing else is logged")
+		})
+	}
+}
+
+// A consumer that could not save its results must hear of it, even if the cause was a full disk.
+func TestFullDiskInBeforeCommitIsAnError(t *testing.T) {
+	bubble(t, 1, Options{BeforeCommit: func() error { return syscall.ENOSPC }}, func(t *testing.T, _ *vfstest.Mem, g *Group) {
+		m := join(t, g)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		require.ErrorIs(t, m.Handle(ctx, func(context.Context, *Message) error { return nil }), syscall.ENOSPC)
+		require.ErrorIs(t, m.Close(), syscall.ENOSPC)
+	})
+}
+
+func TestRetryForOutlastsAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		recovery := time.Now().Add(59 * time.Minute)
+		s := startService(t, 1, 30, Options{RetryFor: time.Hour, MaxInFlight: 20}, func(_ *service, _ context.Context, msg *Message) error {
+			if time.Now().Before(recovery) || msg.Offset == 3 {
+				return errors.New("the database is down")
+			}
+			return nil
+		})
+		pass(30 * time.Minute)
+		require.Equal(t, 1, s.warnings("delivery is blocked"))
+		pass(2 * time.Second)
+		s.killNow()
+		pass(29 * time.Minute)
+		require.Empty(t, s.deadLetters())
+		pass(2 * time.Minute)
+		require.Equal(t, 29, s.finishedCount())
+		require.Equal(t, []string{"orders-0@3"}, s.deadLetters())
+	})
+}
+
+func TestHandleContinuesAfterPanics(t *testing.T) {
+	bubble(t, 4, Options{MaxAttempts: 3, RetryFor: time.Hour}, func(t *testing.T, _ *vfstest.Mem, g *Group) {
+		m := join(t, g)
+		var order []uint64
+		handle := func(_ context.Context, msg *Message) error {
+			order = append(order, msg.Offset)
+			if msg.Offset == 1 {
+				panic("a bug")
+			}
+			return nil
+		}
+		for range 3 {
+			require.IsType(t, &PanicError{}, m.HandleToEnd(t.Context(), handle))
+			require.False(t, entry(t, g).Held, "a program that exits now has not crashed with records in flight")
+		}
+		require.NoError(t, m.HandleToEnd(t.Context(), handle))
+		require.Equal(t, []uint64{0, 1, 1, 1, 2, 3}, order)
+		require.Equal(t, "the handler panicked: a bug", listed(t, g)[0].Error)
+		require.NoError(t, m.Close())
+	})
+}
+
+func TestOnePanicAfterAnOutageIsRetried(t *testing.T) {
+	bubble(t, 1, Options{RetryFor: time.Hour}, func(t *testing.T, _ *vfstest.Mem, g *Group) {
+		m := join(t, g)
+		handle := func(_ context.Context, msg *Message) error {
+			if msg.Attempts < 10 {
+				return errors.New("the database is down")
+			} else if msg.Attempts == 10 {
+				panic("a bug")
+			}
+			return nil
+		}
+		require.IsType(t, &PanicError{}, m.HandleToEnd(t.Context(), handle))
+		require.NoError(t, errors.Join(m.HandleToEnd(t.Context(), handle), m.Close()))
+		require.Empty(t, listed(t, g))
+	})
+}
+
+// While a record is deliverable and a worker is free, the worker gets it. The model mixes every kind of fault. Once they
+// stop, every record must finish, with all workers in use.
+func TestWorkGoesOn(t *testing.T) {
+	seeds := testplan.Rand(t)
+	for range testplan.Count(2, 15, 500) {
+		rng := rand.New(rand.NewPCG(seeds.Uint64(), 0))
+		synctest.Test(t, func(t *testing.T) { mixFaults(t, rng) })
+	}
+}
+
+// The kinds of job in TestWorkGoesOn. The others are ordinary.
+const (
+	jobCrashes = iota
+	jobHangs
+	jobPanicsOnce
+	jobFails
+)
+
+func mixFaults(t *testing.T, rng *rand.Rand) {
+	const records = 150
+	partitions := 1 + rng.IntN(3)
+	kinds, kindOf := make([][]int, partitions), map[string]int{}
+	for p := range kinds {
+		kinds[p] = slices.Repeat([]int{-1}, records)
+	}
+	for kind, most := range []int{jobCrashes: 3, jobHangs: 2, jobPanicsOnce: 4, jobFails: 30} {
+		for range rng.IntN(most + 1) {
+			kinds[rng.IntN(partitions)][rng.IntN(records)] = kind
+		}
+	}
+	faulty, endFaults := context.WithCancel(t.Context())
+	defer endFaults()
+	s := startService(t, partitions, records, Options{RetryFor: time.Hour}, func(s *service, life context.Context, msg *Message) error {
+		kind := -1
+		if msg.Offset < records {
+			kind = kinds[msg.Partition()][msg.Offset]
+		}
+		starts := locked(s, func() int {
+			kindOf[msg.String()] = kind
+			return s.started[msg.String()]
+		})
+		switch {
+		case kind == jobCrashes:
+			return s.crashAfter(life, time.Duration(msg.Offset%3)*jobTime)
+		case kind == jobPanicsOnce && starts == 1:
+			panic("a bug")
+		case kind == jobFails && faulty.Err() == nil:
+			return errors.New("the database is down")
+		}
+		for kind == jobHangs && faulty.Err() == nil && busy(life, time.Second) == nil {
+		}
+		return busy(life, jobTime)
+	})
+
+	struck := map[string]bool{} // the records that were running at a kill that no record caused
+	for range rng.IntN(10) {
+		pass(time.Duration(rng.IntN(6000)) * time.Millisecond)
+		switch rng.IntN(4) {
+		case 0:
+			s.mu.Lock()
+			for id := range s.running {
+				struck[id] = true
+			}
+			s.mu.Unlock()
+			s.killNow()
+		case 1:
+			locked(s, func() context.CancelFunc { return s.cancel })()
+		case 2:
+			s.setShortage([]error{syscall.ENOSPC, syscall.EMFILE}[rng.IntN(2)])
+		case 3:
+			s.setShortage(nil)
+		}
+	}
+	pass(time.Duration(rng.IntN(100)) * time.Second)
+	s.setShortage(nil)
+	endFaults()
+
+	pass(3 * time.Minute)
+	dead := s.deadLetters()
+	s.mu.Lock()
+	for id, kind := range kindOf {
+		switch {
+		case kind == jobCrashes:
+			require.Contains(t, dead, id)
+		case slices.Contains(dead, id):
+			// Kills that strike a record often enough cannot be told from crashes that it causes.
+			require.True(t, struck[id] || s.started[id] >= 5, "%s of kind %d is a dead letter after %d starts", id, kind, s.started[id])
+		default:
+			require.True(t, s.finished[id], "%s of kind %d", id, kind)
+		}
+	}
+	require.Len(t, kindOf, partitions*records)
+	mem := s.mem
+	s.mu.Unlock()
+
+	p, err := partition.Open(topic.PartitionPath("orders", 0), &partition.Options{FS: mem})
+	require.NoError(t, err)
+	_, err = p.AppendBatch(slices.Repeat([][]byte{[]byte("1")}, 5*fullRate))
+	require.NoError(t, errors.Join(err, p.Close()))
+	pass(1500 * time.Millisecond)
+	require.Equal(t, 2*fullRate, s.rate(2*time.Second))
+}
