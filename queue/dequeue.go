@@ -6,6 +6,7 @@ import (
 	"io/fs"
 
 	"example.com/jlq/group"
+	"example.com/jlq/internal/base/private"
 )
 
 // ErrElsewhere is returned by [Queue.TryDequeue] and [Queue.Peek] while another
@@ -15,7 +16,8 @@ var ErrElsewhere = errors.New("the queue is held by another consumer")
 // Dequeue returns the next value, blocking until one is available. If ctx is
 // done, it returns the cause and consumes nothing. Other errors name the log. An
 // error that affects only some records, such as values trimmed before they were
-// consumed, is returned once, and the next call continues.
+// consumed, is returned once, and the next call continues. While the disk is full
+// or descriptors are lacking, Dequeue warns and waits.
 func (q *Queue[T]) Dequeue(ctx context.Context) (*Item[T], error) {
 	for {
 		item, err := q.dequeue(ctx)
@@ -32,10 +34,14 @@ func (q *Queue[T]) dequeue(ctx context.Context) (*Item[T], error) {
 		return nil, err
 	}
 	defer q.release()
-	item, err := q.tryNext(ctx)
-	if !errors.Is(err, ErrEmpty) && !errors.Is(err, ErrElsewhere) {
+	if err := q.openPuller(ctx); err != nil {
+		return nil, err
+	}
+	item, err := q.nextItem(private.Of(q.puller).Poll)
+	if !errors.Is(err, group.ErrNone) {
 		return item, err
 	}
+	private.Of(q.puller).ReportBlocked(true)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(q.ctx, func() { cancel(closedError(q.p.Path())) })()
@@ -49,60 +55,53 @@ func (q *Queue[T]) dequeue(ctx context.Context) (*Item[T], error) {
 }
 
 // TryDequeue returns the next value without blocking, or [ErrEmpty]. A nacked
-// value is not available until its retry is due.
+// value is not available until its retry is due. Values that are held back by
+// damage or by Delivery.MaxInFlight also cause ErrEmpty, with a warning.
 func (q *Queue[T]) TryDequeue() (*Item[T], error) {
 	if err := q.preempt(); err != nil {
 		return nil, err
 	}
 	defer q.release()
-	return q.tryNext(q.ctx)
+	return q.tryNext((*group.Puller).TryNext)
 }
 
-// Peek returns the next value without consuming it, or [ErrEmpty]. Another
-// goroutine may dequeue the value before the caller does.
+// Peek returns the next value without consuming it, or [ErrEmpty]. It counts as no
+// attempt. Another goroutine may dequeue the value before the caller does.
 func (q *Queue[T]) Peek() (v T, err error) {
 	if err := q.preempt(); err != nil {
 		return v, err
 	}
 	defer q.release()
-	if q.peekedItem() == nil {
-		item, err := q.tryNext(q.ctx)
-		if err != nil {
-			return v, err
-		}
-		q.peeked = item
-		q.inFlight.Add(-1)
+	item, err := q.tryNext(func(p *group.Puller) (*group.Message, error) { return private.Of(p).Peek() })
+	if err != nil {
+		return v, err
 	}
-	return q.peeked.Value, nil
+	item.Release()
+	return item.Value, nil
 }
 
-// peekedItem returns the item that Peek fetched, or nil. The caller holds the lock.
-func (q *Queue[T]) peekedItem() *Item[T] {
-	if q.peeked != nil && q.peeked.msg.Context().Err() != nil {
-		q.peeked = nil // the claim is lost: the value is delivered again, maybe to another process
-	}
-	return q.peeked
-}
-
-// tryNext returns an available value. The caller holds the lock. ctx applies
-// only to joining the group.
-func (q *Queue[T]) tryNext(ctx context.Context) (*Item[T], error) {
-	if item := q.peekedItem(); item != nil {
-		q.peeked = nil
-		q.inFlight.Add(1)
-		return item, nil
-	}
-	if err := q.join(ctx); err != nil {
+// tryNext returns a value that fetch gets without blocking. The caller holds the lock.
+func (q *Queue[T]) tryNext(fetch func(*group.Puller) (*group.Message, error)) (*Item[T], error) {
+	if err := q.openPuller(q.ctx); err != nil {
 		return nil, err
 	}
-	if q.puller == nil {
-		var err error
-		q.puller, err = q.member.Puller()
-		if err != nil {
-			return nil, err
-		}
+	item, err := q.nextItem(func() (*group.Message, error) { return fetch(q.puller) })
+	if !errors.Is(err, group.ErrNone) {
+		return item, err
 	}
-	return q.nextItem(q.puller.TryNext)
+	private.Of(q.puller).ReportBlocked(false)
+	if !q.consuming() {
+		return nil, ErrElsewhere
+	}
+	return nil, ErrEmpty
+}
+
+// openPuller sets q.puller if it is nil. The caller holds the lock. ctx applies only to joining the group.
+func (q *Queue[T]) openPuller(ctx context.Context) (err error) {
+	if err = q.join(ctx); err == nil && q.puller == nil {
+		q.puller, err = q.member.Puller()
+	}
+	return err
 }
 
 // join joins the group on the first dequeue. A process that only enqueues must
@@ -129,19 +128,29 @@ func (q *Queue[T]) nextItem(next func() (*group.Message, error)) (*Item[T], erro
 	for {
 		msg, err := next()
 		switch {
-		case errors.Is(err, group.ErrNone) && !q.consuming():
-			return nil, ErrElsewhere
-		case errors.Is(err, group.ErrNone):
-			return nil, ErrEmpty
 		case err != nil && q.closed.Load() && !errors.Is(err, fs.ErrClosed):
 			return nil, closedError(q.p.Path())
 		case err != nil:
 			return nil, err
 		}
-		if item := q.decode(msg); item != nil {
+		if item := q.decodeOrNack(msg); item != nil {
 			return item, nil
 		}
 	}
+}
+
+// decodeOrNack is like decode, but nacks the message if the codec panics. It would otherwise stay in flight for as long as
+// a caller that recovers keeps the queue open.
+func (q *Queue[T]) decodeOrNack(msg *group.Message) *Item[T] {
+	returned := false
+	defer func() {
+		if !returned {
+			msg.Nack(errors.New("the codec panicked"))
+		}
+	}()
+	item := q.decode(msg)
+	returned = true
+	return item
 }
 
 // decode returns a message as an Item in flight. If the message does not decode, it is

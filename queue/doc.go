@@ -37,8 +37,9 @@
 //
 // A dequeued value is in flight until [Item.Ack], [Item.Nack] or [Item.Dead] is
 // called. Nack retries the value after a delay, and dead-letters it after the
-// last attempt. Dead dead-letters it immediately. [Queue.Handle] is a loop that
-// calls a function for each value, and acks or nacks according to its result.
+// last attempt. Dead dead-letters it immediately. [Item.Release] gives it back
+// without counting an attempt. [Queue.Handle] is a loop that calls a function for
+// each value, and acks or nacks according to its result.
 //
 // Delivery is at least once: if the process exits for any reason, every value
 // without a committed ack is delivered again. Acks make no system call. They are

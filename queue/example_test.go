@@ -299,6 +299,7 @@ func ExampleQueue_Handle() {
 	path, remove := scratch()
 	defer remove()
 	opts := &queue.Options[Job]{}
+	opts.Delivery.RetryFor = 24 * time.Hour // outlasts an outage
 	opts.Delivery.RetryDelay = time.Millisecond
 	q := open(path, opts)
 	defer closeQueue(q)

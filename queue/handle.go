@@ -5,14 +5,15 @@ import (
 	"errors"
 
 	"example.com/jlq/group"
+	"example.com/jlq/internal/base/notice"
 )
 
 var errHandling = errors.New("queue: Handle is already consuming the values of this Queue")
 
 // Handle calls fn for each value. It runs until ctx is done, the queue is closed or the
 // consumer fails, and returns the cause. An item is acked if fn returns nil and nacked
-// otherwise, unless fn has already acked, nacked or dead-lettered it. While another Queue
-// is the consumer, Handle waits.
+// otherwise, unless fn has already acked, nacked, dead-lettered or released it. While another
+// Queue is the consumer, Handle waits.
 //
 // Values are handled in order, each after all earlier items are acked or nacked, unless
 // Options.Delivery.Parallel is set. [group.Member.Handle] describes workers, the context
@@ -25,6 +26,17 @@ func (q *Queue[T]) Handle(ctx context.Context, fn func(context.Context, *Item[T]
 		return err
 	}
 	defer q.handling.Store(false)
+	d := &q.opts.Delivery
+	logger := notice.OrDefault(d.Logger)
+	if n := q.InFlight(); n > 0 && !d.Parallel {
+		logger.Warn("Handle waits until the items that were dequeued before are acked, nacked or released", "path", q.Path(), "items", n)
+	}
+	if d.Workers > 1 && !d.Parallel {
+		q.warnOfWorkers.Do(func() {
+			logger.Warn("the values of a queue are handled one at a time, whatever Delivery.Workers is; "+
+				"set Delivery.Parallel to handle them concurrently and in any order", "path", q.Path(), "workers", d.Workers)
+		})
+	}
 	err := q.member.Handle(ctx, func(ctx context.Context, msg *group.Message) error {
 		item := q.decode(msg)
 		if item == nil {
@@ -48,10 +60,6 @@ func (q *Queue[T]) startHandling(ctx context.Context) error {
 	defer q.release()
 	if err := q.join(ctx); err != nil {
 		return err
-	}
-	if item := q.peekedItem(); item != nil {
-		item.msg.Release()
-		q.peeked = nil
 	}
 	q.closePuller()
 	q.handling.Store(true)

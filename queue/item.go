@@ -6,10 +6,10 @@ import (
 	"example.com/jlq/group"
 )
 
-// Item is a dequeued value. It is in flight until Ack, Nack or Dead is called,
-// from any goroutine. Further calls are ignored. A call is also ignored after
-// the queue was closed or another process took over; the value is then delivered
-// again.
+// Item is a dequeued value. It is in flight until Ack, Nack, Dead or Release is
+// called, from any goroutine. Further calls are ignored. A call is also ignored
+// after the queue was closed or another process took over; the value is then
+// delivered again.
 type Item[T any] struct {
 	Value    T
 	Offset   uint64 // offset of the record in the log
@@ -30,8 +30,8 @@ func (i *Item[T]) Ack() {
 
 // Nack reports that processing failed with err. The value is delivered again
 // after the retry delay, while later values continue. After
-// Options.Delivery.MaxAttempts it becomes a dead letter, which is durable when
-// Nack returns.
+// Options.Delivery.MaxAttempts or RetryFor it becomes a dead letter, which is
+// durable when Nack returns.
 func (i *Item[T]) Nack(err error) {
 	if i.resolve() {
 		i.msg.Nack(err)
@@ -46,7 +46,15 @@ func (i *Item[T]) Dead(reason error) {
 	}
 }
 
-// resolve reports whether this is the first Ack, Nack or Dead of the item.
+// Release gives the value back unprocessed, for example at shutdown. Unlike Nack,
+// it counts no attempt, and the value is available again at once.
+func (i *Item[T]) Release() {
+	if i.resolve() {
+		i.msg.Release()
+	}
+}
+
+// resolve reports whether this is the first Ack, Nack, Dead or Release of the item.
 func (i *Item[T]) resolve() bool {
 	if i.resolved.Swap(true) {
 		return false

@@ -23,12 +23,11 @@ type Queue[T any] struct {
 	group *group.Group
 	opts  Options[T]
 
-	// lock guards the next three fields. It is a channel, so that a context can end the
+	// lock guards the next two fields. It is a channel, so that a context can end the
 	// wait for it.
 	lock   chan struct{}
 	member *group.Member // nil until the first dequeue
 	puller *group.Puller // fetches values for Dequeue; created on demand, and nil again once Handle has taken over
-	peeked *Item[T]      // fetched by Peek; the next dequeue returns it
 
 	handling   atomic.Bool                             // Handle is running; set under the lock
 	contenders atomic.Int64                            // the number of non-blocking calls that are waiting for the lock
@@ -40,6 +39,8 @@ type Queue[T any] struct {
 
 	inFlight atomic.Int64 // dequeued items awaiting an ack or nack
 	dropper  *dropper     // removes consumed segments; nil unless Options.DropConsumed is set
+
+	warnOfWorkers sync.Once
 
 	records sync.Pool // *[]byte buffers for encoding values
 }
@@ -202,14 +203,11 @@ func (q *Queue[T]) Len() (n int, err error) {
 		}
 		err = failed
 	}
-	if q.peekedItem() != nil {
-		n++
-	}
 	return n, err
 }
 
 // InFlight returns the number of items dequeued from this Queue that have not
-// been acked, nacked or dead-lettered.
+// been acked, nacked, dead-lettered or released.
 func (q *Queue[T]) InFlight() int { return int(q.inFlight.Load()) }
 
 // consuming reports whether this Queue is the consumer.
