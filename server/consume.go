@@ -16,6 +16,7 @@ import (
 	"example.com/jlq/group"
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/service/grammar"
 	"example.com/jlq/internal/service/inspect"
@@ -67,10 +68,12 @@ func (s *Server) fetch(c *call) error {
 		return err
 	}
 	c.endAtShutdown()
-	m, err := con.join(c.ctx, l.loc.Path(), c.req.PathValue("group"), ordered, &group.Options{
-		Start: to, Member: memberName(ordered), OnMismatch: onMismatch, Logger: s.opts.Logger,
-		MaxAttempts: s.opts.MaxAttempts, RetryDelay: s.opts.RetryDelay, RetryMax: max(s.opts.RetryDelay, 30*time.Second),
-	})
+	opts := &group.Options{
+		Start: to, Member: memberName(ordered), OnMismatch: onMismatch, Logger: s.opts.Logger, MaxAttempts: s.opts.MaxAttempts,
+		RetryFor: s.opts.RetryFor, RetryDelay: s.opts.RetryDelay, RetryMax: max(s.opts.RetryDelay, 30*time.Second),
+	}
+	private.Of(opts).Lease()
+	m, err := con.join(c.ctx, l.loc.Path(), c.req.PathValue("group"), ordered, opts)
 	if err != nil {
 		c.turnedAway = hasType[*apiError](err)
 		return err
@@ -93,11 +96,14 @@ func (s *Server) fetch(c *call) error {
 	if err == nil && len(leases) == 0 {
 		err = private.Of(m.member).Failing()
 	}
-	if err != nil && !hasType[*group.PartitionError](err) { // the member cannot continue
+	if err != nil && !hasType[*group.PartitionError](err) && !vfs.Shortage(err) { // the member cannot continue
 		return errors.Join(err, con.leaveIf(m))
 	}
 	if err != nil && len(leases) == 0 {
 		return err
+	}
+	if len(leases) == 0 {
+		err = private.Of(m.member).Full() // becomes a notice, because the log would look empty
 	}
 	buf := replyBuffers.Get().(*[]byte)
 	defer replyBuffers.Put(buf)

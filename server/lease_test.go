@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -299,4 +301,27 @@ func TestLeaseModel(t *testing.T) {
 			require.EqualValues(t, dead, backlog.DeadLetters)
 		})
 	}
+}
+
+func TestRetryForReplacesMaxAttempts(t *testing.T) {
+	f := start(t, func(o *Options) { o.MaxAttempts, o.RetryFor, o.RetryDelay = 1, time.Hour, time.Nanosecond })
+	const g = "app/groups/g/"
+	for attempt := 1; attempt <= 3; attempt++ {
+		batch := f.fetch(g + inOrder + "&limit=1&wait=5m")
+		require.Equal(t, fmt.Sprint("0/", attempt), brief(batch))
+		f.post(g+"nack", receipts(batch, ""))
+	}
+}
+
+func TestFetchSaysThatTooManyAreLeased(t *testing.T) {
+	f := start(t)
+	f.post("many/records", strings.Repeat("{}\n", 1100))
+	const fetch = "many/groups/g/fetch?wait=0s&lease=1h&limit=1000"
+	require.Len(t, f.fetch(fetch), 1000)
+	require.Len(t, f.fetch(fetch), 24)
+	require.Regexp(t, `^\{"messages":\[\],.*"input_incomplete".*limit of records in flight`, f.post(fetch, ""))
+
+	data, err := os.ReadFile(filepath.Join(f.dir, "many", "offsets.json"))
+	require.NoError(t, err)
+	require.Contains(t, string(data), `"leases":true`, "a crash of the server would be no attempt")
 }

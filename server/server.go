@@ -90,6 +90,8 @@ type Options struct {
 	// reaches 30 seconds. Their defaults are those of [example.com/jlq/group.Options].
 	MaxAttempts int
 	RetryDelay  time.Duration
+	// RetryFor, if positive, replaces MaxAttempts. A fetched record is retried until its delays add up to this time.
+	RetryFor time.Duration
 
 	// AlertsFile is the path of a file of alert rules; see docs/alerts.md.
 	AlertsFile string
@@ -163,7 +165,7 @@ func New(path string, opts *Options) (*Server, error) {
 	if err := checkTokens(&o); err != nil {
 		return nil, err
 	}
-	if min(o.Every, o.ClientTimeout, o.RetryDelay, o.NewMaxAge) < 0 || min(o.MaxBodyBytes, o.MaxQueries, o.MaxWaiting, o.MaxLogs) < 0 || o.NewKeepBytes < 0 {
+	if min(o.Every, o.ClientTimeout, o.RetryDelay, o.RetryFor, o.NewMaxAge) < 0 || min(o.MaxBodyBytes, o.MaxQueries, o.MaxWaiting, o.MaxLogs) < 0 || o.NewKeepBytes < 0 {
 		return nil, errors.New("server: intervals and limits must not be negative")
 	}
 	o.Hosts, o.Secrets, o.AppendTokens = slices.Clone(o.Hosts), slices.Clone(o.Secrets), slices.Clone(o.AppendTokens)
