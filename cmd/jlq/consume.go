@@ -58,7 +58,8 @@ JLQ_OFFSET and JLQ_ATTEMPTS (starting at 1). Exit code 0 acknowledges the record
 126 and 127 (not executable, not found) stop consume. Any other code schedules a retry
 while later records continue. The delay starts at --retry-delay and doubles each time.
 After --max-attempts the record becomes a dead letter (see 'jlq help dead'), which stores the
-last line of the command's stderr.
+last line of the command's stderr. The default attempts take three seconds in all, so give a
+service --retry-for, such as 24h. Otherwise a short outage makes dead letters of its backlog.
 
 Commands run one at a time, in offset order within each partition. --parallel N runs up
 to N at once, in any order. During a rebalance, a partition is handed over when its commands
@@ -72,15 +73,21 @@ finished command left in the background keep running. A command cannot read the 
 
 A restart does not repeat the records that succeeded after a failing one, and attempt
 counts continue, for up to 1,024 unfinished records per partition. The retry delay is
-not stored. After a kill, the work since the last commit (--commit-every) is repeated.
+not stored. After a kill, the work since the last commit (--commit-every) is repeated. If
+consume is killed again before it has passed that work, it says so, and runs the records
+that were in flight one at a time, to find one that crashes it.
+
+With -f, a full disk or a lack of file descriptors is a pause. consume warns, keeps trying,
+and says when it has resumed.
 
 With --jq, a record on which the program fails becomes a dead letter at once, after any
 output it produced. halt_error ends consume without consuming the record. halt consumes it,
 and so does null | halt_error(0), which means the same.
 
-Dead letters are reported on stderr. The exit code is 4 if --jq, --where or -F failed on
-a record; dead letters from --exec leave it 0. If retention removed records before the
-group consumed them, consume reports them, continues, and exits with code 2.`
+Dead letters are reported on stderr: on exit, and with -f also as they happen, at most once
+a minute. The exit code is 4 if --jq, --where or -F failed on a record; dead letters from
+--exec leave it 0. If retention removed records before the group consumed them, consume
+reports them, continues, and exits with code 2.`
 
 // consumeCommand holds the flags and the state of 'jlq consume'.
 type consumeCommand struct {
@@ -111,6 +118,8 @@ type consumeCommand struct {
 	idle    *idle.Timer // ends the run after --timeout or --idle-timeout; nil without those flags
 	invalid uint64      // the number of records on which --where, --jq or -F failed
 	code    int         // exit code of the partition errors reported so far
+
+	deadReported uint64 // the number of dead letters that were reported
 }
 
 func (a *app) consumeCmd() *cobra.Command {
@@ -120,7 +129,7 @@ func (a *app) consumeCmd() *cobra.Command {
 		Short: "read records as a member of a consumer group",
 		Long:  consumeLong,
 		Example: `  jlq consume -g billing orders
-  jlq consume -f -g mailer --exec 'mail -s "an order" shop@example.com' orders
+  jlq consume -f -g mailer --retry-for 24h --exec 'mail shop@example.com' orders
   jlq consume -f -g audit -o end --where 'level() == "error"' app.jsonl`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if c.group != "" || len(args) == 0 || len(args) > 2 {
@@ -163,6 +172,7 @@ func (a *app) consumeCmd() *cobra.Command {
 	f.StringVar(&c.exec, "exec", "", "run `CMD` for each record instead of printing it; exit code 0 acknowledges the record")
 	f.IntVar(&c.parallel, "parallel", 1, "with --exec, run up to `N` commands at once, in any order")
 	f.IntVar(&c.opts.MaxAttempts, "max-attempts", 5, "dead-letter a record after `N` attempts; -1 means no limit")
+	f.VarPF((*ageFlag)(&c.opts.RetryFor), "retry-for", "", "with --exec, retry a failing record for this long; --max-attempts then limits only crashes").DefValue = ""
 	f.VarPF((*ageFlag)(&c.opts.RetryDelay), "retry-delay", "", "with --exec, delay before the first retry; doubles with each attempt (default 200ms)").DefValue = ""
 	return cmd
 }
@@ -178,6 +188,8 @@ func (c *consumeCommand) checkFlags(cmd *cobra.Command) error {
 		return errors.New("--parallel requires --exec")
 	case c.exec == "" && changed("retry-delay"):
 		return errors.New("--retry-delay requires --exec")
+	case c.exec == "" && changed("retry-for"):
+		return errors.New("--retry-for requires --exec")
 	case c.exec == "":
 		return nil
 	case c.opts.NoCommit:
@@ -264,6 +276,7 @@ func (c *consumeCommand) configure(cmd *cobra.Command) error {
 		}
 	}
 	if c.exec != "" {
+		c.opts.Parallel = c.parallel > 1
 		c.opts.DrainTimeout = math.MaxInt64 // the next consumer must not start on a record that is still being handled
 	}
 	if c.onMismatch.value == "warn" {

@@ -8,6 +8,7 @@ import (
 	"iter"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"example.com/jlq/cmd/jlq/internal/shell"
@@ -74,22 +75,14 @@ func (c *consumeCommand) run(cmd *cobra.Command) error {
 		c.idle.Start()
 	}
 	c.out.OnHangup(cancel) // after Join, so that a closed pipe still leads to a commit
+	var monitor sync.WaitGroup
 	if c.follow {
-		// Exit when a partition has failed for good, so that a service manager notices.
-		// Without -f, the consumer ends with the other partitions.
-		go func() {
-			for tick := time.Tick(100 * time.Millisecond); ctx.Err() == nil; <-tick {
-				if err := c.member.Stalled(); err != nil {
-					cancel(&codeError{exitCode(err), fmt.Errorf("giving up, because the error persists: %v", c.explain(err))})
-				}
-			}
-		}()
+		monitor.Go(func() { c.monitor(ctx, cancel) })
 	}
 
-	var dead uint64
 	if c.exec != "" {
 		defer c.command.Close()
-		pool := shell.Pool{Runner: c.command, Parallel: c.parallel, Limit: int64(c.limit), Idle: c.idle}
+		pool := shell.Pool{Runner: c.command, Parallel: c.parallel, Limit: int64(c.limit), Follow: c.follow, Idle: c.idle}
 		if ui.IsTerminal(c.ui.Stderr) {
 			pool.Stopping = func(running int) {
 				if hasType[signalError](context.Cause(ctx)) {
@@ -97,10 +90,12 @@ func (c *consumeCommand) run(cmd *cobra.Command) error {
 				}
 			}
 		}
-		dead, err = pool.Consume(ctx, c.member, c.messages)
+		err = pool.Consume(ctx, c.member, c.messages)
 	} else if c.limit != 0 {
 		err = c.print(ctx)
 	}
+	cancel(nil)
+	monitor.Wait()
 	if errors.Is(err, idle.ErrTimeout) && c.idleTimeout > 0 {
 		err = nil
 	} else if errors.Is(err, idle.ErrTimeout) && len(c.member.Partitions()) == 0 {
@@ -110,20 +105,51 @@ func (c *consumeCommand) run(cmd *cobra.Command) error {
 			err = &group.HeldError{Group: c.group, Partition: lags[i].Partition, Holder: *lags[i].Member}
 		}
 	}
-	return c.finish(dead+c.invalid, err)
+	return c.finish(err)
 }
 
-// finish leaves the group after delivery ended with err.
-func (c *consumeCommand) finish(dead uint64, err error) error {
-	if closeErr := c.member.Close(); closeErr != nil && !errors.Is(err, closeErr) {
-		c.complain(c.explain(err))
-		err = closeErr // a failed commit decides the exit code
+// deadReportEvery is the least time between two reports of dead letters while consume follows its log.
+const deadReportEvery = time.Minute
+
+// monitor runs beside a consumer that follows its log, until ctx is done. It reports new dead letters. It stops the
+// consumer when a partition has failed for good, so that a service manager notices.
+func (c *consumeCommand) monitor(ctx context.Context, stop context.CancelCauseFunc) {
+	var reported time.Time
+	for tick := time.Tick(100 * time.Millisecond); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick:
+		}
+		if err := c.member.Stalled(); err != nil {
+			stop(&codeError{exitCode(err), fmt.Errorf("giving up, because the error persists: %v", c.explain(err))})
+		}
+		if time.Since(reported) >= deadReportEvery && c.reportDead() {
+			reported = time.Now()
+		}
 	}
+}
+
+// reportDead reports the dead letters since its last report, and returns false if there are none.
+func (c *consumeCommand) reportDead() bool {
+	total := private.Of(c.member).DeadLettered()
+	dead := total - c.deadReported
+	c.deadReported = total
 	if dead > 0 && c.opts.NoCommit {
 		c.report("%s: skipped %s that could not be processed", c.path, ui.Records(dead))
 	} else if dead > 0 {
 		c.report("%s: %s dead-lettered; run 'jlq dead list -g %s %s' for details", c.path, ui.Records(dead), c.group, human.ShellPath(c.path))
 	}
+	return dead > 0
+}
+
+// finish leaves the group after delivery ended with err.
+func (c *consumeCommand) finish(err error) error {
+	if closeErr := c.member.Close(); closeErr != nil && !errors.Is(err, closeErr) {
+		c.complain(c.explain(err))
+		err = closeErr // a failed commit decides the exit code
+	}
+	c.reportDead()
 	if (err == nil || errors.Is(err, idle.ErrTimeout)) && c.limit != 0 {
 		// Other commands print this line, so it would otherwise seem lost.
 		unterminated, readErr := inspect.Unterminated(c.loc)
@@ -221,7 +247,7 @@ func (c *consumeCommand) explain(err error) error {
 		err = one.Err // its path already names the partition
 	}
 	err = withPath(c.path, err)
-	if _, unsaved := errors.AsType[*group.SaveError](err); unsaved && !errors.Is(err, store.ErrUnavailable) {
+	if _, unsaved := errors.AsType[*group.SaveError](err); unsaved && c.exec == "" && !errors.Is(err, store.ErrUnavailable) {
 		return &usageError{err: err, hint: "use --no-commit to read without saving offsets"}
 	}
 	return groupError(err, c.path)

@@ -68,7 +68,7 @@ var ignoredFlags = []struct {
 	{"import", "validate wrap max-record signing-key allow-network " + strings.Join(settingNames(), " "), commandLine.withOffsetsFile},
 	{"mirror", "object-lock", withFlag("check")},
 	{"seek", "verbose zone scan", withFlag("check")},
-	{"serve", "max-body max-attempts retry-delay max-logs new-keep-bytes new-max-age signing-key", withoutFlag("write")},
+	{"serve", "max-body max-attempts retry-for retry-delay max-logs new-keep-bytes new-max-age signing-key", withoutFlag("write")},
 	{"serve", "allow-http", withFlag("tls-cert")},
 	{"stat", "explain no-search-index", withoutFlag("fields")},
 	{"stat", "segments", withFlag("watch")},

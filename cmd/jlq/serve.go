@@ -97,6 +97,7 @@ func (a *app) serveCmd() *cobra.Command {
 	f.BoolVar(&c.allowHTTP, "allow-http", false, "allow unencrypted HTTP on an address other than loopback")
 	f.StringSliceVar(&c.Hosts, "allow-host", nil, "accept `NAME` in the Host header (repeatable)")
 	f.IntVar(&c.MaxAttempts, "max-attempts", 5, "dead-letter a fetched record after `N` attempts; -1 means no limit")
+	f.VarPF((*ageFlag)(&c.RetryFor), "retry-for", "", "retry a fetched record for this long, in place of --max-attempts").DefValue = ""
 	f.Var((*ageFlag)(&c.RetryDelay), "retry-delay", "delay before the first retry of a fetched record; doubles with each attempt")
 	f.StringVar(&c.AlertsFile, "alerts", "", "apply the alert rules in `FILE` (see docs/alerts.md)")
 	f.Var((*ageFlag)(&c.Every), "measure-every", "interval between measurements of rates and lag")

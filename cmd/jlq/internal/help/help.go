@@ -42,7 +42,7 @@ var (
 		{"Following", "follow timeout idle-timeout exit-at-end retry"},
 		{"Consumer group", "group commit-every no-commit no-wait"},
 		{"Running a command", "exec parallel"},
-		{"Retries", "max-attempts retry-delay"},
+		{"Retries", "max-attempts retry-for retry-delay"},
 		{"Network and access", "listen discover write token-file read-token-file append-token-file tls-cert tls-key allow-http allow-host"},
 		{"Limits", "max-body max-logs max-queries max-waiting client-timeout"},
 		{"Writing", "sync validate compact atomic idempotency-key expect-offset shared key mode allow-network"},

@@ -122,8 +122,9 @@ func summaries() map[string]summary {
 			{"exec", "run CMD for each record, and retry if it fails"},
 			{"parallel", "with --exec, run up to N commands at once"},
 			{"max-attempts", "dead-letter a record after N attempts (default 5)"},
+			{"retry-for", "retry a record for this long instead, such as 24h"},
 			{"no-commit", "read without moving the group"},
-			format,
+			{"format", "print as raw, json, log, csv, a template and more"},
 		}},
 		"jlq count": {logNote, []commonFlag{
 			offset, where, level, since, until,

@@ -12,10 +12,11 @@ import (
 
 	"example.com/jlq/group"
 	"example.com/jlq/internal/base/idle"
+	"example.com/jlq/internal/base/private"
 )
 
 // retryPause is the delay after a pass that made no progress, which happens while
-// a partition backs off after an error.
+// a partition backs off after an error. It is also the delay before a command is started again during a shortage.
 const retryPause = 100 * time.Millisecond
 
 // signalSkew is how much later than a command this process may get the same signal.
@@ -32,6 +33,7 @@ type Pool struct {
 	Runner   *Runner
 	Parallel int         // maximum number of concurrent commands, at least 1
 	Limit    int64       // how many records to ack or dead-letter before stopping; negative means no limit
+	Follow   bool        // a command that cannot start for lack of descriptors is tried again, instead of ending Consume
 	Idle     *idle.Timer // an optional timer for inactivity, which the pool stops while any command runs
 
 	// Stopping, if not nil, is called with the number of running commands if the context of Consume ends while
@@ -41,8 +43,7 @@ type Pool struct {
 	mu         sync.Mutex
 	exited     sync.Cond // signaled when a command exits
 	running    int
-	finished   int64 // the number of records that were acked or became dead letters
-	dead       uint64
+	finished   int64             // the number of records that were acked or became dead letters
 	unfinished map[recordID]bool // the records whose command is running or waits for a retry
 	cannotRun  error             // the last error that matched ErrCannotRun, or nil
 }
@@ -52,12 +53,12 @@ type recordID struct {
 	offset    uint64
 }
 
-// Consume processes the messages of m and returns the number of dead letters.
+// Consume processes the messages of m.
 // messages is m.Messages, m.MessagesToEnd or a wrapper of one. Consume stops at
 // the end of the messages, at Limit, when ctx is done, or at the first error. It
 // always waits for the running commands. A record costs no attempt if its command
 // fails with [ErrCannotRun], or while Consume is stopping.
-func (p *Pool) Consume(ctx context.Context, m *group.Member, messages func(context.Context) iter.Seq2[*group.Message, error]) (dead uint64, err error) {
+func (p *Pool) Consume(ctx context.Context, m *group.Member, messages func(context.Context) iter.Seq2[*group.Message, error]) (err error) {
 	defer context.AfterFunc(ctx, func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -84,10 +85,10 @@ func (p *Pool) Consume(ctx context.Context, m *group.Member, messages func(conte
 			p.unfinished[recordID{msg.Partition(), msg.Offset}] = true
 			p.mu.Unlock()
 			if p.Parallel == 1 {
-				p.process(ctx, stop, msg)
+				p.process(ctx, stop, m, msg)
 			} else {
 				msg.Keep()
-				commands.Go(func() { p.process(ctx, stop, msg) })
+				commands.Go(func() { p.process(ctx, stop, m, msg) })
 			}
 			// A message fetched before it can start would be withheld from other members.
 			if !p.waitForSlot() {
@@ -114,14 +115,31 @@ func (p *Pool) Consume(ctx context.Context, m *group.Member, messages func(conte
 	if err = context.Cause(ctx); p.cannotRun != nil && errors.Is(err, idle.ErrTimeout) {
 		err = p.cannotRun
 	}
-	return p.dead, err
+	return err
 }
 
-// process runs the command for msg and acks or nacks it.
-func (p *Pool) process(ctx context.Context, stop context.CancelCauseFunc, msg *group.Message) {
+// run runs the command for msg, a message of m. It starts none once the consumer is stopping, and then returns the cause.
+func (p *Pool) run(ctx context.Context, m *group.Member, msg *group.Message) error {
+	for !stopping(ctx) {
+		err := p.Runner.Run(msg.Context(), slices.Concat(msg.Data, []byte{'\n'}),
+			fmt.Sprint("JLQ_PARTITION=", msg.Partition()), fmt.Sprint("JLQ_OFFSET=", msg.Offset), fmt.Sprint("JLQ_ATTEMPTS=", msg.Attempts))
+		if !p.Follow || msg.Context().Err() != nil || !private.Of(m).PausesAt(err) {
+			return err
+		}
+		time.Sleep(retryPause)
+	}
+	return context.Cause(ctx)
+}
+
+// stopping reports whether ctx has ended for a reason other than the idle timer, which can expire just as a message arrives.
+func stopping(ctx context.Context) bool {
+	return ctx.Err() != nil && !errors.Is(context.Cause(ctx), idle.ErrTimeout)
+}
+
+// process runs the command for msg, a message of m, and acks or nacks it.
+func (p *Pool) process(ctx context.Context, stop context.CancelCauseFunc, m *group.Member, msg *group.Message) {
 	id, last := recordID{msg.Partition(), msg.Offset}, msg.Last()
-	err := p.Runner.Run(msg.Context(), slices.Concat(msg.Data, []byte{'\n'}),
-		fmt.Sprint("JLQ_PARTITION=", id.partition), fmt.Sprint("JLQ_OFFSET=", id.offset), fmt.Sprint("JLQ_ATTEMPTS=", msg.Attempts))
+	err := p.run(ctx, m, msg)
 	if signaled := stoppedBySignal(err); signaled || err != nil && last {
 		// A service manager signals every process, in no fixed order.
 		skew := handledSkew
@@ -135,7 +153,7 @@ func (p *Pool) process(ctx context.Context, stop context.CancelCauseFunc, msg *g
 		}
 	}
 	dead := false
-	switch cause := context.Cause(ctx); {
+	switch {
 	case err == nil:
 		msg.Ack()
 	case msg.Context().Err() != nil: // another member has the record now
@@ -143,7 +161,7 @@ func (p *Pool) process(ctx context.Context, stop context.CancelCauseFunc, msg *g
 	case errors.Is(err, ErrCannotRun):
 		stop(err)
 		msg.Release()
-	case cause != nil && !errors.Is(cause, idle.ErrTimeout):
+	case stopping(ctx):
 		// Whatever stops the consumer, such as a signal or a closed stdout, may be why the command failed.
 		msg.Release()
 	default:
@@ -159,9 +177,6 @@ func (p *Pool) process(ctx context.Context, stop context.CancelCauseFunc, msg *g
 	}
 	if errors.Is(err, ErrCannotRun) {
 		p.cannotRun = err
-	}
-	if dead {
-		p.dead++
 	}
 	if dead || err == nil {
 		p.finished++

@@ -16,6 +16,7 @@ import (
 
 	"example.com/jlq/group"
 	"example.com/jlq/internal/base/idle"
+	"example.com/jlq/internal/base/private"
 )
 
 // join returns a member of a group on a new plain file with n records.
@@ -38,9 +39,9 @@ func TestPoolRetriesAndStopsAtTheLimit(t *testing.T) {
 	}{{1, -1, 0}, {4, -1, 0}, {4, 3, 5}, {4, 0, 8}} {
 		g, m := join(t, 8, group.Options{MaxAttempts: 2, RetryDelay: time.Nanosecond})
 		p := Pool{Runner: &Runner{Command: "exit 1", Stderr: io.Discard}, Parallel: c.parallel, Limit: c.limit}
-		dead, err := p.Consume(t.Context(), m, m.MessagesToEnd)
+		err := p.Consume(t.Context(), m, m.MessagesToEnd)
 		require.NoError(t, err)
-		require.Equal(t, 8-c.lag, dead)
+		require.Equal(t, 8-c.lag, private.Of(m).DeadLettered())
 		require.NoError(t, m.Close())
 		lags, err := g.Lag(t.Context())
 		require.NoError(t, err)
@@ -53,7 +54,7 @@ func TestPoolRetriesAndStopsAtTheLimit(t *testing.T) {
 func TestPoolDoesNotWaitForReleasedPartitions(t *testing.T) {
 	_, m := join(t, 1, group.Options{RetryDelay: time.Hour})
 	p := Pool{Runner: &Runner{Command: "exit 1", Stderr: io.Discard}, Parallel: 1, Limit: -1}
-	dead, err := p.Consume(t.Context(), m, func(ctx context.Context) iter.Seq2[*group.Message, error] {
+	err := p.Consume(t.Context(), m, func(ctx context.Context) iter.Seq2[*group.Message, error] {
 		return func(yield func(*group.Message, error) bool) {
 			m.MessagesToEnd(ctx)(func(msg *group.Message, err error) bool {
 				yield(msg, err)
@@ -63,13 +64,13 @@ func TestPoolDoesNotWaitForReleasedPartitions(t *testing.T) {
 		}
 	})
 	require.NoError(t, err, "a second pass would find the member closed")
-	require.Zero(t, dead)
+	require.Zero(t, private.Of(m).DeadLettered())
 }
 
 func TestPoolReleasesRecordsIfTheCommandCannotRun(t *testing.T) {
 	g, m := join(t, 3, group.Options{MaxAttempts: 1, DrainTimeout: time.Hour})
 	p := Pool{Runner: &Runner{Command: "exit 127", Stderr: io.Discard}, Parallel: 2, Limit: -1}
-	_, err := p.Consume(t.Context(), m, m.MessagesToEnd)
+	err := p.Consume(t.Context(), m, m.MessagesToEnd)
 	require.ErrorIs(t, err, ErrCannotRun)
 	flight := m.InFlight()[0]
 	require.Equal(t, flight.Records, flight.Waiting, "Close would wait for the others")
@@ -85,7 +86,7 @@ func TestTimeoutDoesNotHideThatTheCommandCannotRun(t *testing.T) {
 	ctx, cancel := context.WithCancelCause(t.Context())
 	defer cancel(nil)
 	p := Pool{Runner: &Runner{Command: "exit 127", Stderr: io.Discard}, Parallel: 1, Limit: -1}
-	_, err := p.Consume(ctx, m, func(ctx context.Context) iter.Seq2[*group.Message, error] {
+	err := p.Consume(ctx, m, func(ctx context.Context) iter.Seq2[*group.Message, error] {
 		return func(yield func(*group.Message, error) bool) {
 			m.MessagesToEnd(ctx)(func(msg *group.Message, err error) bool {
 				cancel(idle.ErrTimeout)
@@ -111,7 +112,7 @@ func TestIdleTimerRunsOnlyBetweenCommands(t *testing.T) {
 		finished = p.finished
 		cancel(cause)
 	})
-	_, err := p.Consume(ctx, m, m.Messages)
+	err := p.Consume(ctx, m, m.Messages)
 	require.ErrorIs(t, err, idle.ErrTimeout)
 	require.EqualValues(t, 3, finished)
 	require.NoError(t, m.Close())
@@ -134,7 +135,7 @@ func TestFailureDuringShutdownCostsNoAttempt(t *testing.T) {
 			defer cancel()
 			result := make(chan error)
 			go func() {
-				_, err := (&Pool{Runner: r, Parallel: 1, Limit: -1}).Consume(ctx, m, m.Messages)
+				err := (&Pool{Runner: r, Parallel: 1, Limit: -1}).Consume(ctx, m, m.Messages)
 				result <- err
 			}()
 			await(t, filepath.Join(dir, "state"), "ready")
@@ -146,7 +147,7 @@ func TestFailureDuringShutdownCostsNoAttempt(t *testing.T) {
 			m, err := g.Join(t.Context())
 			require.NoError(t, err)
 			r, dir = inDir(t, `echo $JLQ_ATTEMPTS >attempts`)
-			_, err = (&Pool{Runner: r, Parallel: 1, Limit: -1}).Consume(t.Context(), m, m.MessagesToEnd)
+			err = (&Pool{Runner: r, Parallel: 1, Limit: -1}).Consume(t.Context(), m, m.MessagesToEnd)
 			require.NoError(t, err)
 			require.NoError(t, m.Close())
 			attempts, err := os.ReadFile(filepath.Join(dir, "attempts"))
@@ -161,21 +162,19 @@ func TestSignalWithoutShutdownCostsAnAttempt(t *testing.T) {
 	signalSkew = time.Millisecond
 	_, m := join(t, 1, group.Options{MaxAttempts: 1})
 	r, _ := inDir(t, `kill -TERM $$`)
-	dead, err := (&Pool{Runner: r, Parallel: 1, Limit: -1}).Consume(t.Context(), m, m.MessagesToEnd)
+	err := (&Pool{Runner: r, Parallel: 1, Limit: -1}).Consume(t.Context(), m, m.MessagesToEnd)
 	require.NoError(t, err)
-	require.EqualValues(t, 1, dead)
+	require.EqualValues(t, 1, private.Of(m).DeadLettered())
 	require.NoError(t, m.Close())
 }
 
 func TestCommandEndsWhenItsPartitionIsLost(t *testing.T) {
 	_, m := join(t, 1, group.Options{MaxAttempts: 1, DrainTimeout: time.Nanosecond})
 	r, dir := inDir(t, `echo ready >state; exec sleep 600`)
-	dead := make(chan uint64)
-	go func() {
-		n, _ := (&Pool{Runner: r, Parallel: 1, Limit: -1}).Consume(t.Context(), m, m.Messages) // the member is closed
-		dead <- n
-	}()
+	ended := make(chan error)
+	go func() { ended <- (&Pool{Runner: r, Parallel: 1, Limit: -1}).Consume(t.Context(), m, m.Messages) }()
 	await(t, filepath.Join(dir, "state"), "ready")
 	require.NoError(t, m.Close())
-	require.Zero(t, <-dead)
+	require.Error(t, <-ended, "the member is closed")
+	require.Zero(t, private.Of(m).DeadLettered())
 }
