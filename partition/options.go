@@ -142,7 +142,8 @@ type Options struct {
 	AllowNetwork bool
 
 	// Poll is how often a follower checks for records from another process, in
-	// addition to file system notifications. 0 means 100 ms.
+	// addition to file system notifications. 0 means 100 ms, or a second where
+	// notifications announce every append, as they do for a local log on Linux.
 	Poll time.Duration
 
 	// Retain copies each record that is read, so that its Data remains valid. This

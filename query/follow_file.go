@@ -3,7 +3,6 @@ package query
 import (
 	"io"
 	"math"
-	"time"
 
 	"example.com/jlq/internal/base/idle"
 	"example.com/jlq/internal/base/notice"
@@ -12,10 +11,6 @@ import (
 	"example.com/jlq/internal/storage/rotation"
 	"example.com/jlq/reader"
 )
-
-// pollPeriod is how often a followed file is checked if no notification arrives. Polling is needed because a write
-// to a file that was rotated away causes no notification.
-const pollPeriod = 100 * time.Millisecond
 
 // growingFile is an io.Reader for a file that another program is still writing, and may rotate (rename and replace).
 // Read waits at the end of the file, and returns io.EOF once it has moved on to the next file.
@@ -105,7 +100,7 @@ func (g *growingFile) pause(rotated bool) error {
 		// A parent query that takes its records from this one must not count the wait as idle time either.
 		defer idle.Busy(g.run.ctx, 0)()
 	}
-	return private.Of(&g.waiter).WaitFile(g.run.ctx, g.path, pollPeriod)
+	return private.Of(&g.waiter).WaitFile(g.run.ctx, g.path, g.walker.File().Opened(), g.read)
 }
 
 func (g *growingFile) close() {

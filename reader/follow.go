@@ -79,8 +79,8 @@ func (l *Log) follow(ctx context.Context, newReader func(purpose) *Reader, start
 		f.r.startFollowing(ctx)
 		read, release := f.read, f.r.recycle
 		if r, ok := f.r.cursor.(*plainCursor); ok {
-			file := &fileFollower{log: r.files, current: &generation{r: r}}
-			read, release = file.read, file.close
+			f.file = &fileFollower{log: r.files, current: &generation{r: r}}
+			read, release = f.file.read, f.file.close
 		}
 		defer func() {
 			if err := f.waiter.Close(); err != nil {
@@ -94,10 +94,13 @@ func (l *Log) follow(ctx context.Context, newReader func(purpose) *Reader, start
 		}
 		for ctx.Err() == nil {
 			rec, err := read()
-			if err == nil && !yield(rec, nil) {
-				return
-			}
-			if err == io.EOF {
+			switch err {
+			case nil:
+				f.yielded++
+				if !yield(rec, nil) {
+					return
+				}
+			case io.EOF:
 				err = f.wait(ctx)
 			}
 			if err != nil && err != errAgain {
@@ -122,9 +125,11 @@ const rebuildWait = time.Minute
 // follower is the state of one iteration of Follow. If the log is a plain file that another program
 // writes, a [fileFollower] does the reading, and the follower only waits.
 type follower struct {
-	log    *Log
-	r      *Reader
-	waiter Waiter
+	log     *Log
+	r       *Reader
+	file    *fileFollower // nil unless the log is such a file
+	waiter  Waiter
+	yielded uint64 // the number of records so far
 
 	missed  time.Time // since when the index has been missing, or zero
 	retried bool      // the last read failed, perhaps only because the index was being rebuilt
@@ -198,6 +203,15 @@ func (f *follower) wait(ctx context.Context) error {
 	if l.live != nil {
 		return l.live.Wait(ctx, f.r.next)
 	}
-	f.waiter.watch(Place{Log: l})
-	return f.waiter.sleep(ctx, nil, l.opts.Poll)
+	watched := f.waiter.watch(Place{Log: l}) == watchedPoll
+	switch {
+	case l.opts.pollGiven:
+		watched = false
+	case f.file != nil: // A write to a rotated file raises no event for the log's path.
+		watched = watched && f.file.named && len(f.file.rotated) == 0
+	default: // A backend may have no notifications, and no event ends the wait for an index that is not rebuilt.
+		_, local := l.externalPartition()
+		watched = watched && local && !f.retried && f.missed.IsZero()
+	}
+	return f.waiter.rest(ctx, l.opts.Poll, watched, f.yielded)
 }

@@ -107,7 +107,8 @@ type Options struct {
 	Counting func(position, size int64)
 
 	// Poll is how often Follow checks for records from another process when no file
-	// notification arrives. The default is 100 ms.
+	// notification arrives. The default is 100 ms, or a second where notifications
+	// announce every append, as they do for a local log on Linux.
 	Poll time.Duration
 
 	// Logger receives events that the reader handles itself, such as a replaced file, an
@@ -126,6 +127,7 @@ type Options struct {
 	FS vfs.FS
 
 	name          string // replaces the path of a temporary copy in messages; takes precedence over Name
+	pollGiven     bool   // the caller set Poll, so it applies even to a log that is watched
 	unmappedScans bool   // scans never map a segment into memory
 	omitErased    bool   // blocks of lines leave out the erased records
 	showUnerased  bool   // old bytes are delivered as stored, although a finished erasure lists them
@@ -141,6 +143,7 @@ func (o *Options) filled() Options {
 	if o != nil {
 		f = *o
 	}
+	f.pollGiven = f.Poll > 0
 	f.Poll, f.FS = cmp.Or(max(f.Poll, 0), defaultPoll), cmp.Or(f.FS, vfs.OS)
 	f.Logger = cmp.Or(f.Logger, notice.NoLogger)
 	return f

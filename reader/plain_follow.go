@@ -34,6 +34,7 @@ type fileFollower struct {
 	rotated []*generation
 	reading *generation // the file whose block was loaded last, or nil
 	removed bool        // the file is missing, and the logger has been told
+	named   bool        // at the last check, the log's path was the only name of the current file
 }
 
 // generation is one file of a rotating log, which has or once had the log's name, together with r, which reads it.
@@ -235,9 +236,13 @@ func (f *fileFollower) advance() error {
 		return err
 	}
 	if next != nil {
+		f.named = false
 		return f.moveTo(next)
 	}
-	_, err = l.opts.FS.Stat(l.path)
+	f.named = soleName(l.opts.FS, l.path, f.current.file.Opened())
+	if !f.named {
+		_, err = l.opts.FS.Stat(l.path)
+	}
 	removed := errors.Is(err, fs.ErrNotExist)
 	if removed && !f.removed {
 		l.logger.Info("file was removed; waiting for it to reappear", "path", l.path)

@@ -2,6 +2,7 @@ package reader
 
 import (
 	"context"
+	"runtime"
 	"sync"
 	"time"
 
@@ -44,6 +45,12 @@ type Waiter struct {
 	subs     map[target]subscription // holds nil for a target that could not be watched
 	retry    time.Time               // when to try again to watch such targets
 	acquired bool                    // Close must call filewatch.Release
+
+	// These fields choose the interval of a follower.
+	timedOut bool      // the last sleep ended without a notification
+	progress uint64    // how far the follower had read before that sleep
+	deaf     bool      // records have arrived without a notification, and there has been none since
+	due      time.Time // when a log that is watched is checked next
 }
 
 // Wait returns nil when one of the logs in the list at may have new records, when it has received from the channel
@@ -52,7 +59,8 @@ type Waiter struct {
 //
 // Writers in this process wake it directly. Other logs are watched and also
 // checked once a second. They are checked every Options.Poll if they cannot be
-// watched, and on macOS and the BSDs, where a new segment raises no event.
+// watched, as on a network file system or without a free descriptor, and on macOS
+// and the BSDs, where a new segment raises no event.
 func (w *Waiter) Wait(ctx context.Context, wake <-chan struct{}, limit time.Duration, at ...Place) error {
 	if poll := w.watch(at...); poll > 0 {
 		limit = min(limit, poll)
@@ -73,13 +81,14 @@ func (w *Waiter) Wait(ctx context.Context, wake <-chan struct{}, limit time.Dura
 	return w.sleep(ctx, wake, limit)
 }
 
-// WaitFile is like Wait for one plain file that is not open as a [Log]. It waits for at most the duration limit, which
-// therefore is the polling interval if the file cannot be watched.
-func (p *privateWaiter) WaitFile(ctx context.Context, path string, limit time.Duration) error {
+// WaitFile is like Wait for the follower of a plain file that is not open as a [Log]. opened describes the file that
+// it reads, which may no longer be the one at path, and read is its position there.
+func (p *privateWaiter) WaitFile(ctx context.Context, path string, opened vfs.Info, read int64) error {
 	w := (*Waiter)(p)
 	w.init()
 	t := target{files: filewatch.PlainFile(path)}
-	if s := w.subs[t]; s == nil && time.Now().After(w.retry) || s != nil && s.Stale() {
+	s := w.subs[t]
+	if s == nil && time.Now().After(w.retry) || s != nil && s.Stale() {
 		w.unsubscribe(t)
 		var err error
 		w.subs[t], err = w.watchPath(t)
@@ -88,7 +97,34 @@ func (p *privateWaiter) WaitFile(ctx context.Context, path string, limit time.Du
 		}
 		return nil // Do not sleep: the file may have grown before the watch began.
 	}
-	return w.sleep(ctx, nil, limit)
+	watched := s != nil && !s.Partial() && soleName(vfs.OS, path, opened)
+	return w.rest(ctx, defaultPoll, watched, uint64(read))
+}
+
+// soleName reports whether path is the only name of the file that opened describes. A watch of path misses the writes
+// to a file that was rotated away, and those that use another name, such as the target of a symbolic link.
+func soleName(fsys vfs.FS, path string, opened vfs.Info) bool {
+	info, err := fsys.Lstat(path)
+	return err == nil && info.Same(opened) && info.Links <= 1
+}
+
+// rest blocks until a follower should read again, which is at a notification or after the duration poll. If watched is
+// set, every append should raise a notification, so the log is checked only once a second. progress is any number that
+// changes when the follower reads a record.
+func (w *Waiter) rest(ctx context.Context, poll time.Duration, watched bool, progress uint64) error {
+	// Some file systems accept a watch and then stay silent, as FUSE does for changes in its backend.
+	w.deaf = w.timedOut && (w.deaf || progress != w.progress)
+	w.progress = progress
+	// Only inotify reports every write. Windows can delay the event for a file that stays open.
+	if watched && !w.deaf && runtime.GOOS == "linux" {
+		// A notification does not postpone the check, because a reader looks for removed files only once a second.
+		now := time.Now()
+		if !now.Before(w.due) {
+			w.due = now.Add(watchedPoll)
+		}
+		poll = w.due.Sub(now)
+	}
+	return w.sleep(ctx, nil, poll)
 }
 
 func (w *Waiter) init() {
@@ -102,11 +138,13 @@ func (w *Waiter) init() {
 func (w *Waiter) sleep(ctx context.Context, wake <-chan struct{}, limit time.Duration) error {
 	timer := time.NewTimer(limit)
 	defer timer.Stop()
+	w.timedOut = false
 	select {
 	case <-ctx.Done():
 	case <-wake:
 	case <-w.changed:
 	case <-timer.C:
+		w.timedOut = true
 	}
 	return context.Cause(ctx)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/reader"
 )
 
@@ -49,15 +50,17 @@ func TestWaiterIsWokenByAnyLog(t *testing.T) {
 	require.ErrorIs(t, w.Wait(ctx, nil, time.Hour, places...), context.Canceled)
 }
 
-// A file that is not open as a log ends the wait too, long before it would be polled.
+// A file that is not open as a log ends the wait too.
 func TestWaiterIsWokenByFile(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "a.log")
 	require.NoError(t, os.WriteFile(name, []byte("1\n"), 0o600))
 	var w reader.Waiter
 	defer func() { require.NoError(t, w.Close()) }()
-	require.NoError(t, private.Of(&w).WaitFile(t.Context(), name, time.Hour)) // watching has begun
+	info, err := vfs.OS.Stat(name)
+	require.NoError(t, err)
+	require.NoError(t, private.Of(&w).WaitFile(t.Context(), name, info, 2)) // watching has begun
 	require.NoError(t, os.WriteFile(name, []byte("1\n2\n"), 0o600))
-	require.NoError(t, private.Of(&w).WaitFile(t.Context(), name, time.Hour))
+	require.NoError(t, private.Of(&w).WaitFile(t.Context(), name, info, 2))
 }
 
 func TestReplacedTellsAnotherFile(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 	"github.com/fsnotify/fsnotify"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/vfs"
 )
 
 // FilesOnly is true on systems with kqueue. Watching a directory there opens every file in it, so
@@ -65,6 +66,7 @@ type notifier struct {
 type Subscription struct {
 	target  Target
 	changed chan<- struct{}
+	remote  bool // the target may be on a network file system, where the writes of other machines raise no event
 	stale   atomic.Bool
 }
 
@@ -72,7 +74,7 @@ type Subscription struct {
 func (s *Subscription) Stale() bool { return s.stale.Load() }
 
 // Partial reports whether some changes raise no event, so that the log must be polled too.
-func (s *Subscription) Partial() bool { return FilesOnly }
+func (s *Subscription) Partial() bool { return FilesOnly || s.remote }
 
 // Acquire starts the watcher unless it is running. After a success, the caller must call Release.
 func Acquire() error {
@@ -117,12 +119,17 @@ func Subscribe(t Target, changed chan<- struct{}) (*Subscription, error) {
 	if err != nil {
 		return nil, err
 	}
+	remote := false
+	if fsys, ok := vfs.OS.(vfs.Networker); ok {
+		kind, err := fsys.Network(path)
+		remote = kind != "" || err != nil
+	}
 	n.control.Lock()
 	defer n.control.Unlock()
 	if err := n.watcher.Add(path); err != nil {
 		return nil, err
 	}
-	s := &Subscription{target: Target{path: path, name: t.name}, changed: changed}
+	s := &Subscription{target: Target{path: path, name: t.name}, changed: changed, remote: remote}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.subs[path] = append(n.subs[path], s)
