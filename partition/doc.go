@@ -99,9 +99,10 @@
 //   - Invalid UTF-8 in a json.RawMessage or from MarshalJSON is an error. In a Go
 //     string it becomes U+FFFD as usual.
 //
-// On amd64 and arm64, the codec is [sonic]. Decoding falls back to the slower
-// encoding/json if the destination is not a zero value or contains a map with
-// non-string keys. sonic is known to differ from encoding/json in these cases:
+// On amd64 and arm64, the codec is [sonic], unless the Go version is newer than sonic
+// supports. Decoding falls back to the slower encoding/json if the destination is not
+// a zero value or contains a map with non-string keys. sonic is known to differ from
+// encoding/json in these cases:
 //
 //   - It does not escape U+2028, and writes a backspace as \u0008 instead of \b.
 //   - If the values of a repeated key decode into maps, it merges the maps instead
@@ -111,7 +112,8 @@
 //   - After a type mismatch or invalid UTF-8, custom marshal methods may be called
 //     twice.
 //
-// Build with -tags jlq_nosonic to use encoding/json everywhere.
+// Build with -tags jlq_nosonic to use encoding/json everywhere. A program needs that where
+// it may not make memory executable, as under systemd's MemoryDenyWriteExecute=yes.
 //
 // # Statistics
 //

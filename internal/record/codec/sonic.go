@@ -1,4 +1,4 @@
-//go:build (amd64 || arm64) && !jlq_nosonic
+//go:build (amd64 || arm64) && !go1.28 && !jlq_nosonic
 
 package codec
 
