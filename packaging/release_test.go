@@ -79,8 +79,8 @@ func TestExtras(t *testing.T) {
 	require.FileExists(t, filepath.Join(dir, "man", "jlq-append.1"))
 }
 
-// TestDockerfile: images are pinned, what is copied is there, and nothing runs
-// as root.
+// TestDockerfile: images are pinned to a minor version, what is copied is there, and
+// nothing runs as root.
 func TestDockerfile(t *testing.T) {
 	text := strings.ReplaceAll(read(t, "Dockerfile"), "\\\n", " ")
 	ignored := strings.Fields(read(t, ".dockerignore"))
@@ -94,7 +94,7 @@ func TestDockerfile(t *testing.T) {
 		instructions[words[0]]++
 		switch words[0] {
 		case "FROM":
-			require.True(t, stages[words[1]] || regexp.MustCompile(`:\d+\.\d+\.\d+-`).MatchString(words[1]), "not pinned: %s", words[1])
+			require.True(t, stages[words[1]] || regexp.MustCompile(`:\d+\.\d+-`).MatchString(words[1]), "not pinned: %s", words[1])
 			if len(words) == 4 {
 				stages[words[3]] = true
 			}
@@ -113,8 +113,16 @@ func TestDockerfile(t *testing.T) {
 	}
 	require.Equal(t, 1, instructions["USER"])
 	require.Equal(t, 1, instructions["ENTRYPOINT"])
+	require.Contains(t, text, "chmod 1777 /out/root/tmp\n")
+	require.Contains(t, text, "COPY --from=build /out/root/ /\n")
+}
+
+func TestBuildsUseLatestPatchOfGo(t *testing.T) {
 	version := regexp.MustCompile(`(?m)^go (\d+\.\d+)`).FindStringSubmatch(read(t, "go.mod"))[1]
-	require.Contains(t, text, "FROM golang:"+version+".")
+	require.Contains(t, read(t, "Dockerfile"), "FROM golang:"+version+"-")
+	workflow := read(t, ".github/workflows/test.yml")
+	require.Contains(t, workflow, "go-version: "+strconv.Quote(version))
+	require.Contains(t, workflow, "check-latest: true")
 }
 
 // copied are the sources of a COPY that are in the source tree.

@@ -19,5 +19,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          # go.mod names the oldest release that works, not the latest patch.
+          go-version: "1.26"
+          check-latest: true
       - run: go test ./...
