@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -21,10 +22,10 @@ import (
 
 // detached returns a command with its own process group, so that Ctrl-C in a
 // terminal does not reach it.
-func detached(name string, args ...string) *exec.Cmd {
+func detached(name string, args ...string) *child {
 	cmd := exec.Command(name, args...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	return cmd
+	return &child{cmd}
 }
 
 // ignoreTerminalStops makes a command that reads the terminal get an error. By default, the
@@ -32,9 +33,15 @@ func detached(name string, args ...string) *exec.Cmd {
 var ignoreTerminalStops = sync.OnceFunc(func() { signal.Ignore(syscall.SIGTTIN, syscall.SIGTTOU) })
 
 func checkSyntax(text string) error {
-	out, err := detached("sh", "-n", "-c", text).CombinedOutput()
-	if err != nil && len(out) > 0 {
-		return errors.New(string(bytes.TrimSpace(out)))
+	var out bytes.Buffer
+	cmd := detached("sh", "-n", "-c", text)
+	cmd.Stdout, cmd.Stderr = &out, &out
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	err := cmd.Wait()
+	if err != nil && out.Len() > 0 {
+		return errors.New(strings.TrimSpace(out.String()))
 	}
 	return err
 }

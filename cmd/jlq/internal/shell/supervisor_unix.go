@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -34,7 +33,7 @@ done`
 type supervisor struct {
 	mu      sync.Mutex
 	running map[string]int // the process group of each running command, by the ID of its run
-	cmd     *exec.Cmd      // the supervising process; nil until the first command runs
+	cmd     *child         // the supervising process; nil until the first command runs
 	input   io.WriteCloser
 }
 
