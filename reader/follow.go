@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/base/shortage"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/segment"
 )
@@ -23,6 +25,9 @@ import (
 // the partition is replaced, or loses or changes the last record that was yielded, the error
 // matches [ErrDiverged].
 //
+// If a read fails for lack of disk space or file descriptors, Follow logs a warning, even without Options.Logger, and
+// tries again until it succeeds. Only the first read fails for lack of descriptors.
+//
 // If a plain file is rotated, Follow reads the old file to its last newline, then any
 // files that were rotated after it, and then the new one. Each starts at offset 0. After
 // a copy and truncation, it finishes the copy. The last four old files stay open, and a
@@ -31,7 +36,13 @@ import (
 // file is rewritten, and waits if it is removed. Options.Logger receives these events.
 // Follow raises a [Notice] whenever records may have been missed.
 func (l *Log) Follow(ctx context.Context, from uint64) iter.Seq2[Record, error] {
-	return l.follow(ctx, l.source.newReader, func(r *Reader) error {
+	return (*privateLog)(l).FollowOn(ctx, from, false)
+}
+
+// FollowOn is [Log.Follow]. If underway is set, it continues the work of an earlier follower, so even its first read
+// waits for a free file descriptor.
+func (l *privateLog) FollowOn(ctx context.Context, from uint64, underway bool) iter.Seq2[Record, error] {
+	return (*Log)(l).follow(ctx, underway, l.source.newReader, func(r *Reader) error {
 		r.startAt(from)
 		return nil
 	})
@@ -40,7 +51,7 @@ func (l *Log) Follow(ctx context.Context, from uint64) iter.Seq2[Record, error] 
 // FollowTail is like [Log.Follow] but starts with the last n records. Offsets may be
 // unknown, as with [Log.Tail].
 func (l *Log) FollowTail(ctx context.Context, n uint64) iter.Seq2[Record, error] {
-	return l.follow(ctx, l.source.newReader, func(r *Reader) error {
+	return l.follow(ctx, false, l.source.newReader, func(r *Reader) error {
 		r.tail = &n
 		return nil
 	})
@@ -54,7 +65,7 @@ func (l *Log) FollowAt(ctx context.Context, position int64) iter.Seq2[Record, er
 		return func(yield func(Record, error) bool) { yield(Record{}, err) }
 	}
 	newReader := func(p purpose) *Reader { return &files.newPlainCursor(p).Reader }
-	return l.follow(ctx, newReader, func(reader *Reader) error {
+	return l.follow(ctx, false, newReader, func(reader *Reader) error {
 		r := reader.cursor.(*plainCursor)
 		_, size, err := r.openFile()
 		if err != nil {
@@ -66,8 +77,8 @@ func (l *Log) FollowAt(ctx context.Context, position int64) iter.Seq2[Record, er
 }
 
 // follow yields records and waits for more until ctx ends or the log is closed. newReader makes its Reader,
-// and start moves that to the first record.
-func (l *Log) follow(ctx context.Context, newReader func(purpose) *Reader, start func(*Reader) error) iter.Seq2[Record, error] {
+// and start moves that to the first record. underway makes even the first read wait for a free file descriptor.
+func (l *Log) follow(ctx context.Context, underway bool, newReader func(purpose) *Reader, start func(*Reader) error) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
 		ctx, cancel := context.WithCancelCause(ctx)
 		defer cancel(nil)
@@ -92,16 +103,21 @@ func (l *Log) follow(ctx context.Context, newReader func(purpose) *Reader, start
 			yield(Record{}, err)
 			return
 		}
+		pause := shortage.Pause{Logger: l.logger, Log: l.displayName(), Underway: underway}
 		for ctx.Err() == nil {
 			rec, err := read()
 			switch err {
 			case nil:
+				pause.End()
 				f.yielded++
 				if !yield(rec, nil) {
 					return
 				}
 			case io.EOF:
+				pause.End()
 				err = f.wait(ctx)
+			default:
+				err = pause.Wait(ctx, err)
 			}
 			if err != nil && err != errAgain {
 				yield(Record{}, err)
@@ -143,7 +159,11 @@ func (f *follower) read() (Record, error) {
 		f.begun, f.retried, f.missed = true, false, time.Time{}
 		return rec, err
 	}
-	if f.indexWithdrawn(err) {
+	withdrawn, failed := f.indexWithdrawn(err)
+	if vfs.Shortage(failed) {
+		return Record{}, failed // It is unknown whether err is damage, so nothing may be skipped.
+	}
+	if withdrawn {
 		if !f.missed.IsZero() && time.Since(f.missed) > rebuildWait {
 			return Record{}, fmt.Errorf("%s: %w", f.log.loc,
 				mismatch("the index ends before offset %d and was not rebuilt within %v", f.r.next, rebuildWait))
@@ -162,28 +182,28 @@ func (f *follower) read() (Record, error) {
 
 // indexWithdrawn reports whether err arose because the index was removed or truncated
 // below the current offset. The records still exist, so the follower waits for a
-// repair or the next writer to rebuild it.
-func (f *follower) indexWithdrawn(err error) bool {
+// repair or the next writer to rebuild it. failed is the error of reading the log's bounds.
+func (f *follower) indexWithdrawn(err error) (withdrawn bool, failed error) {
 	l := f.log
 	if !f.begun || l.live != nil {
-		return false
+		return false, nil
 	}
 	_, beyond := errors.AsType[*segment.RangeError](err)
 	if !beyond && !errors.Is(err, segment.ErrIndexMismatch) || errors.Is(err, ErrTruncated) {
-		return false
+		return false, nil
 	}
 	start, next, failed := l.source.watermark()
 	if failed != nil || f.r.next < start {
-		return false
+		return false, failed
 	}
 	if next > f.r.next {
-		return beyond // The record was out of range, but is available again.
+		return beyond, nil // The record was out of range, but is available again.
 	}
 	if !l.hasUnindexed() {
 		// No lines follow the end of the index. Either the records are lost too, and waiting is wrong because new ones
 		// would reuse their offsets, or the index was rebuilt just now. Allow one more read to tell which.
 		f.retried = !f.retried
-		return f.retried
+		return f.retried, nil
 	}
 	if f.missed.IsZero() {
 		f.missed = time.Now()
@@ -191,7 +211,7 @@ func (f *follower) indexWithdrawn(err error) bool {
 			"index ends before the current offset; waiting for it to be rebuilt (read %d, index %d)", f.r.next, next))
 	}
 	f.r.cursor.releaseSegment()
-	return true
+	return true, nil
 }
 
 // errAgain tells the loop of a follower to read again without waiting, unless its context is done.

@@ -497,14 +497,20 @@ func TestFollowIndexBack(t *testing.T) {
 	f := newFollower(t, d.open(t, "", Options{}))
 	require.NoError(t, f.r.Seek(100))
 	f.begun = true
-	require.True(t, f.indexWithdrawn(&segment.RangeError{Offset: 100}))
+	require.True(t, withdrawn(t, f, &segment.RangeError{Offset: 100}))
 	rec, err := f.read()
 	require.NoError(t, err)
 	require.EqualValues(t, 100, rec.Offset)
-	require.False(t, f.indexWithdrawn(&segment.CorruptError{Err: segment.ErrIndexMismatch}), "an index that reaches further is wrong")
+	require.False(t, withdrawn(t, f, &segment.CorruptError{Err: segment.ErrIndexMismatch}), "an index that reaches further is wrong")
 }
 
 // newFollower returns a follower that the test drives step by step.
+func withdrawn(t *testing.T, f *follower, cause error) bool {
+	is, err := f.indexWithdrawn(cause)
+	require.NoError(t, err)
+	return is
+}
+
 func newFollower(t *testing.T, l *Log) *follower {
 	f := &follower{log: l, r: l.Reader(0)}
 	t.Cleanup(func() { require.NoError(t, f.waiter.Close()) })

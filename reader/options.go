@@ -113,7 +113,7 @@ type Options struct {
 
 	// Logger receives events that the reader handles itself, such as a replaced file, an
 	// ignored index, or a log that is not in time order. Nil discards them, except that
-	// a warning of records that may be wrong goes to [slog.Default].
+	// a warning of records that may be wrong, and the pauses of a follower, go to [slog.Default].
 	Logger *slog.Logger
 
 	// Name replaces the path of a temporary copy in the messages of searches by time.

@@ -56,7 +56,7 @@ func (r *partitionCursor) forward() (err error) {
 	if disturbed {
 		if result, failed := r.resume(); failed != nil || result.Diverged() {
 			r.block.n, r.bad = 0, badRange{}
-			if err == io.EOF {
+			if err == io.EOF || vfs.Shortage(failed) { // After a shortage, the next attempt finds any damage again.
 				err = nil
 			}
 			return cmp.Or(result.Err(r.log.displayName()), err, failed)

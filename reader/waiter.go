@@ -120,7 +120,9 @@ func (w *Waiter) rest(ctx context.Context, poll time.Duration, watched bool, pro
 		// A notification does not postpone the check, because a reader looks for removed files only once a second.
 		now := time.Now()
 		if !now.Before(w.due) {
-			w.due = now.Add(watchedPoll)
+			// Waking a thread costs more than the check, so followers that are due at about the same time wake together.
+			const slot = 40 * time.Millisecond
+			w.due = now.Add(watchedPoll + (slot-time.Duration(now.UnixNano())%slot)%slot)
 		}
 		poll = w.due.Sub(now)
 	}

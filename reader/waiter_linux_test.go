@@ -2,15 +2,20 @@ package reader
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/reader/internal/filewatch"
 )
 
@@ -95,4 +100,100 @@ func TestWatchFilesWatchesOnlyTheActiveIndex(t *testing.T) {
 	require.Equal(t, []string{active}, filewatch.Watched(), "a rebuilt index is watched again")
 	writeSegment(t, dir, 1)
 	requireEvent(t, f)
+}
+
+// A follower relies on notifications only where they announce every record. It then schedules its check in Waiter.due.
+func TestFollowerRestsOnlyIfWatched(t *testing.T) {
+	plain := func(t *testing.T, d disk) string { return d.write(t, "app.log", text("1")) }
+	segments := func(t *testing.T, d disk) string { return filepath.Dir(writeSegment(t, d.dir, 0)) }
+	linked := func(link func(string, string) error) func(*testing.T, disk) string {
+		return func(t *testing.T, d disk) string {
+			require.NoError(t, link(plain(t, d), d.path("link.log")))
+			return d.path("link.log")
+		}
+	}
+	rename := func(t *testing.T, d disk) { require.NoError(t, os.Rename(d.path("app.log"), d.path("app.log.1"))) }
+	for name, c := range map[string]struct {
+		create func(*testing.T, disk) string
+		change func(*testing.T, disk)
+		opts   Options
+		rests  bool
+	}{
+		"partition":     {create: segments, rests: true},
+		"rolled":        {create: segments, change: func(t *testing.T, d disk) { writeSegment(t, d.dir, 1) }, rests: true},
+		"file":          {create: plain, rests: true},
+		"explicit poll": {create: segments, opts: Options{Poll: defaultPoll}},
+		"unwatchable":   {create: segments, opts: Options{FS: vfstest.NewFault(vfs.OS, func(vfstest.Op) error { return nil })}},
+		"symbolic link": {create: linked(os.Symlink)},
+		"hard link":     {create: linked(os.Link)},
+		"renamed":       {create: plain, change: rename},
+		"rotated": {create: plain, change: func(t *testing.T, d disk) {
+			rename(t, d)
+			d.write(t, "app.log", text("2"))
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			d := osDisk(t)
+			l, err := Open(c.create(t, d), &c.opts)
+			require.NoError(t, err)
+			t.Cleanup(func() { require.NoError(t, l.Close()) })
+			f := newFollower(t, l)
+			read := f.read
+			if r, ok := f.r.cursor.(*plainCursor); ok {
+				f.file = &fileFollower{log: r.files, current: &generation{r: r}}
+				defer f.file.close()
+				read = f.file.read
+			}
+			_, err = read()
+			require.NoError(t, err)
+			if c.change != nil {
+				c.change(t, d)
+			}
+			for err == nil || err == errAgain {
+				_, err = read()
+			}
+			require.Equal(t, io.EOF, err)
+			require.NoError(t, f.wait(t.Context()))
+			require.Equal(t, c.rests, !f.waiter.due.IsZero())
+		})
+	}
+}
+
+func TestRestAdaptsToNotifications(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var w Waiter
+		w.init()
+		rest := func(progress uint64) time.Duration {
+			began := time.Now()
+			require.NoError(t, w.rest(t.Context(), defaultPoll, true, progress))
+			return time.Since(began)
+		}
+		notify := func() { filewatch.Signal(w.changed) }
+		require.Equal(t, watchedPoll, rest(0))
+
+		time.AfterFunc(watchedPoll/4, notify)
+		require.Equal(t, watchedPoll/4, rest(0))
+		require.Equal(t, watchedPoll*3/4, rest(1), "a notification does not postpone the check")
+
+		require.Equal(t, defaultPoll, rest(2), "a record came without a notification")
+		require.Equal(t, defaultPoll, rest(2))
+		notify()
+		require.Zero(t, rest(2))
+		require.InEpsilon(t, watchedPoll, rest(3), 0.04)
+	})
+}
+
+func TestWaiterNeedsNoDescriptor(t *testing.T) {
+	l, err := Open(filepath.Dir(writeSegment(t, t.TempDir(), 0)), nil)
+	require.NoError(t, err)
+	defer func() { require.NoError(t, l.Close()) }()
+	var limit syscall.Rlimit
+	require.NoError(t, syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit))
+	require.NoError(t, syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Max: limit.Max}))
+	defer func() { require.NoError(t, syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit)) }()
+
+	var w Waiter
+	require.NoError(t, w.Wait(t.Context(), nil, time.Hour, Place{l, 1}))
+	require.False(t, w.acquired)
+	require.NoError(t, w.Close())
 }

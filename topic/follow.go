@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/base/shortage"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
@@ -22,7 +23,8 @@ import (
 // from maps partitions to start offsets. Other partitions, including those added
 // later, start at their first retained record. Existing records come in the order
 // that opts selects; its Spans and Backward are ignored. New records come in order
-// of arrival. Follow runs one goroutine per partition until the loop ends.
+// of arrival. Follow runs one goroutine per partition until the loop ends. It pauses
+// at a lack of disk space or file descriptors, as [reader.Log.Follow] does.
 func (t *Topic) Follow(ctx context.Context, from map[int]uint64, opts *ReadOptions) iter.Seq2[Record, error] {
 	o := opts.orDefault()
 	o.Backward = false
@@ -31,7 +33,13 @@ func (t *Topic) Follow(ctx context.Context, from map[int]uint64, opts *ReadOptio
 		maps.Copy(next, from)
 		maps.DeleteFunc(next, func(_ int, offset uint64) bool { return offset == reader.Earliest })
 		ends := position.Set{}
-		err := t.catchUp(ctx, next, ends, o, yield)
+		pause := t.newPause(false)
+		err := pause.Retry(ctx, func() error {
+			return t.catchUp(ctx, next, ends, o, func(rec Record, err error) bool {
+				pause.End()
+				return yield(rec, err)
+			})
+		})
 		if err == nil {
 			err = t.follow(ctx, next, ends, o, yield)
 		}
@@ -39,6 +47,11 @@ func (t *Topic) Follow(ctx context.Context, from map[int]uint64, opts *ReadOptio
 			yield(Record{}, err)
 		}
 	}
+}
+
+// newPause returns the state of a goroutine that follows t. underway says that following has begun already.
+func (t *Topic) newPause(underway bool) *shortage.Pause {
+	return &shortage.Pause{Logger: t.opts.Partition.Logger, Log: t.dir.String(), Underway: underway}
 }
 
 // catchUp yields the existing records and advances next past them. It adds to ends the position
@@ -99,6 +112,7 @@ func (t *Topic) follow(ctx context.Context, next map[int]uint64, ends position.S
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	arrivals, stop := make(chan arrival), map[int]context.CancelFunc{}
+	pause := t.newPause(false)
 
 	// reconcile follows exactly the partitions that are visible to consumers.
 	reconcile := func() error {
@@ -124,22 +138,26 @@ func (t *Topic) follow(ctx context.Context, next map[int]uint64, ends position.S
 			if !known {
 				from = reader.Earliest
 			}
-			running.Go(func() { pump(own, i, o.view(i, p.Log()), ends[i], from, o.Skip != nil, arrivals) })
+			starting := t.newPause(pause.Underway)
+			running.Go(func() { pump(own, starting, i, o.view(i, p.Log()), ends[i], from, o.Skip != nil, arrivals) })
 		}
 		return nil
 	}
 
 	tick := time.NewTicker(t.opts.Reload)
 	defer tick.Stop()
-	name, err := t.Meta().Name, reconcile()
+	name, err := t.Meta().Name, pause.Retry(ctx, reconcile)
 	for err == nil {
 		select {
 		case <-ctx.Done():
 			err = context.Cause(ctx)
 		case <-tick.C:
-			if err = t.Refresh(); err == nil {
-				err = reconcile()
-			}
+			err = pause.Retry(ctx, func() error {
+				if err := t.Refresh(); err != nil {
+					return err
+				}
+				return reconcile()
+			})
 		case a := <-arrivals:
 			switch i := a.partition; {
 			case stop[i] == nil || ctx.Err() != nil: // sent just before its pump was stopped
@@ -157,7 +175,7 @@ func (t *Topic) follow(ctx context.Context, next map[int]uint64, ends position.S
 				if e, ok := errors.AsType[*partition.RangeError](err); ok && e.Gone() > 0 && o.Dropped != nil {
 					o.Dropped(i, e)
 					next[i] = e.Start
-					err = reconcile()
+					err = pause.Retry(ctx, reconcile)
 				} else if v := t.current.Load(); v.gone == nil && !slices.Contains(v.meta.Consumed(), i) {
 					err = nil // the partition was hidden or deleted, but the topic remains
 				}
@@ -169,7 +187,7 @@ func (t *Topic) follow(ctx context.Context, next map[int]uint64, ends position.S
 
 // pump sends copies of the records of partition i until ctx is done. It sends an error
 // instead if seen belongs to another history of the partition.
-func pump(ctx context.Context, i int, log *reader.Log, seen position.Position, from uint64, skip bool, to chan<- arrival) {
+func pump(ctx context.Context, pause *shortage.Pause, i int, log *reader.Log, seen position.Position, from uint64, skip bool, to chan<- arrival) {
 	send := func(a arrival) error {
 		select {
 		case to <- a:
@@ -180,14 +198,15 @@ func pump(ctx context.Context, i int, log *reader.Log, seen position.Position, f
 	if seen.Check == "" {
 		seen.Offset = 0 // the end may be that of lost records, which were reported
 	}
-	if err := private.Of(log).Confirm(ctx, seen); err != nil {
+	underway := pause.Underway
+	if err := pause.Retry(ctx, func() error { return private.Of(log).Confirm(ctx, seen) }); err != nil {
 		_ = send(arrival{partition: i, err: err}) // it fails only if nobody listens
 		return
 	}
 	if skip {
 		log = skipping(log, func(d partition.Damage) error { return send(arrival{partition: i, damage: &d}) })
 	}
-	for rec, err := range log.Follow(ctx, from) {
+	for rec, err := range private.Of(log).FollowOn(ctx, from, underway) {
 		if ctx.Err() != nil || send(arrival{partition: i, rec: rec.Clone(), err: err}) != nil {
 			return
 		}

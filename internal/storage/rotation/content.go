@@ -3,7 +3,6 @@ package rotation
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -34,7 +33,10 @@ type content struct {
 // read returns up to n bytes from position off.
 func (c *content) read(off, n int64) []byte {
 	text, hole, err := c.load(off, n)
-	c.hole, c.err = hole, cmp.Or(c.err, err)
+	c.hole = hole
+	if c.err == nil || vfs.Shortage(err) {
+		c.err = err
+	}
 	return text
 }
 
@@ -48,10 +50,13 @@ func (c *content) head() []byte {
 
 func (c *content) isEmpty() bool { return len(c.head()) == 0 && c.err == nil }
 
-// firstTime returns the first timestamp near the start of the file, or the zero time. It does not record a failure to
-// read the file, because the caller can do without the time.
+// firstTime returns the first timestamp near the start of the file, or the zero time. It records a failure to read the
+// file only if that is temporary, because the caller can do without the time.
 func (c *content) firstTime() time.Time {
-	start, _, _ := c.load(0, 16<<10)
+	start, _, err := c.load(0, 16<<10)
+	if vfs.Shortage(err) {
+		c.err = err
+	}
 	text := frame.NewReader(bytes.NewReader(start), frame.Options{Stored: true})
 	for lines := bufio.NewScanner(text); lines.Scan(); {
 		if at, ok := jsonl.Time(jsonl.SkipBOM(lines.Bytes()), ""); ok {

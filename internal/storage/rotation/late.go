@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"time"
+
+	"example.com/jlq/internal/base/vfs"
 )
 
 // Left identifies the file that a [Walker] most recently read to its end and left for a newer one. The program that
@@ -44,7 +46,10 @@ func (w *Walker) CheckLeft(now bool) (Left, error) {
 	if left.file == nil {
 		// Report a failure only as a notice, because a damaged compressed file among the rotated ones must not stop the
 		// reader.
-		if err := examine(w.fsys, w.path, w.openLeft); err != nil {
+		if err := examine(w.fsys, w.path, w.openLeft); vfs.Shortage(err) {
+			left.due = time.Time{}
+			return left.Left, err
+		} else if err != nil {
 			w.notify(doubtf("%s: cannot check the previous file for late records: %w", w.path, err))
 		}
 		if left.file == nil {
@@ -57,7 +62,8 @@ func (w *Walker) CheckLeft(now bool) (Left, error) {
 	}
 	state := left.file.State()
 	if info.Size > left.Size && !state.Rewritten {
-		if s := findInode(w.fsys, w.path, info.Ino); s != nil {
+		// If the directory cannot be listed, the notice has the file's last known name.
+		if s, err := findInode(w.fsys, w.path, info.Ino); err == nil && s != nil {
 			state.Name = s.Path
 		}
 		w.notify(&LateError{w.path, state.Name, left.Size})

@@ -252,6 +252,9 @@ func (w *watch) successor(f *File, info vfs.Info, l *listing) (*Successor, error
 		}
 		return f.fit(s)
 	}})
+	if err := l.moved(); err != nil {
+		return nil, err
+	}
 	if r.at != nil && r.at != l.current {
 		if state.Fingerprint.Empty && !r.at.Info.Same(info) {
 			r.later, r.gap = []*Sibling{r.at}, nil

@@ -1,6 +1,7 @@
 package rotation
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -43,6 +44,9 @@ type listing struct {
 	files   []*Sibling                  // the rotated files, oldest first
 	renamed func(inode uint64) *Sibling // finds a file under any other name
 	traces  func() []*Sibling           // lists files such as app-2026-03-01.log.zip; see findTraces
+
+	found  []*Sibling // the files that renamed has returned
+	failed error      // the first error of renamed or traces in listing the directory
 }
 
 // examine calls use with a listing of the log at path. It starts again if the files move meanwhile.
@@ -53,8 +57,18 @@ func examine(fsys vfs.FS, path string, use func(*listing) error) error {
 		if err != nil {
 			return err
 		}
-		l := &listing{path: path, renamed: func(inode uint64) *Sibling { return findInode(fsys, path, inode) }}
-		l.traces = sync.OnceValue(func() []*Sibling { return findTraces(fsys, path) })
+		l := &listing{path: path}
+		l.renamed = func(inode uint64) *Sibling {
+			s, err := findInode(fsys, path, inode)
+			l.found = append(l.found, s)
+			l.failed = cmp.Or(l.failed, err)
+			return s
+		}
+		l.traces = sync.OnceValue(func() []*Sibling {
+			traces, err := findTraces(fsys, path)
+			l.failed = cmp.Or(l.failed, err)
+			return traces
+		})
 		l.current, err = describe(fsys, path, false)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
@@ -65,7 +79,10 @@ func examine(fsys vfs.FS, path string, use func(*listing) error) error {
 		}
 		// If path is a symbolic link, its target may be named like a rotated file. Leave that one out.
 		files := resolveTwins(filter(l.files, func(s *Sibling) bool { return l.current == nil || !s.Info.Same(l.current.Info) }))
-		if l.moved() != nil || !slices.EqualFunc(first, l.files, func(a, b *Sibling) bool { return a.Path == b.Path && a.Info.Same(b.Info) }) {
+		if err := l.moved(); err != nil {
+			return err
+		}
+		if !slices.EqualFunc(first, l.files, func(a, b *Sibling) bool { return a.Path == b.Path && a.Info.Same(b.Info) }) {
 			return moved(path)
 		}
 		l.files = inOrder(files)
@@ -74,10 +91,18 @@ func examine(fsys vfs.FS, path string, use func(*listing) error) error {
 }
 
 // moved returns [ErrMoved] if one of the listed files was no longer at its path when it was read. The listing is then
-// out of date.
+// out of date. It also returns a lack of descriptors, which would otherwise make a file seem empty or missing.
 func (l *listing) moved() error {
+	if vfs.Shortage(l.failed) {
+		return l.failed
+	}
+	for _, s := range l.found {
+		if s != nil && vfs.Shortage(s.err) {
+			return s.err
+		}
+	}
 	for _, s := range append([]*Sibling{l.current}, l.files...) {
-		if s != nil && errors.Is(s.err, ErrMoved) {
+		if s != nil && (errors.Is(s.err, ErrMoved) || vfs.Shortage(s.err)) {
 			return s.err
 		}
 	}
@@ -205,11 +230,11 @@ func describeNamed(fsys vfs.FS, path string) (*Sibling, error) {
 var backupSuffixes = []string{"~", ".bak", ".orig"}
 
 // findInode searches the directory of path for an inode under any other name, except that of a backup.
-func findInode(fsys vfs.FS, path string, inode uint64) *Sibling {
+func findInode(fsys vfs.FS, path string, inode uint64) (*Sibling, error) {
 	dir, base := filepath.Dir(path), filepath.Base(path)
 	names, err := fsys.List(dir)
 	if err != nil {
-		return nil // Treat the file as not found. A caller that needs it reports that.
+		return nil, err
 	}
 	for _, name := range names {
 		if suffix, ok := strings.CutPrefix(respell(name, base), base); ok && (suffix == "" || slices.Contains(backupSuffixes, suffix)) {
@@ -219,17 +244,17 @@ func findInode(fsys vfs.FS, path string, inode uint64) *Sibling {
 		s.Info, err = fsys.Lstat(s.Path)
 		if err == nil && s.Info.Ino == inode && s.Info.Mode.IsRegular() {
 			s.attach(fsys)
-			return s
+			return s, nil
 		}
 	}
-	return nil
+	return nil, nil
 }
 
 // findTraces returns the files that are named like a rotated file of path with a date, followed by one or two unknown
 // extensions, such as .zip or .tar.gz. Only their names are known.
-func findTraces(fsys vfs.FS, path string) (traces []*Sibling) {
+func findTraces(fsys vfs.FS, path string) (traces []*Sibling, err error) {
 	dir, base := filepath.Dir(path), filepath.Base(path)
-	names, _ := fsys.List(dir) // The caller has just listed the directory, and has handled any error.
+	names, err := fsys.List(dir)
 	for _, name := range names {
 		stem := respell(name, base)
 		for cuts := range 3 {
@@ -243,7 +268,7 @@ func findTraces(fsys vfs.FS, path string) (traces []*Sibling) {
 			stem = strings.TrimSuffix(stem, filepath.Ext(stem))
 		}
 	}
-	return traces
+	return traces, err
 }
 
 // ErrMoved reports that files were renamed while they were being examined. The caller
