@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/shortage"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/store"
 )
@@ -229,6 +230,7 @@ func (j *job) followAll(ctx context.Context) error {
 
 	var logs []entry
 	var listed time.Time
+	pause := shortage.Pause{Logger: j.Logger, Log: j.from.String()}
 	for crowded := false; ; {
 		for _, f := range followers {
 			if f.job == nil {
@@ -259,8 +261,11 @@ func (j *job) followAll(ctx context.Context) error {
 		}
 
 		if !j.from.Can(store.Archival) || time.Since(listed) >= relistBucket {
-			var err error
-			if logs, err = j.list(); err != nil {
+			err := pause.Retry(ctx, func() (err error) {
+				logs, err = j.list()
+				return err
+			})
+			if err != nil {
 				return err
 			}
 			listed = time.Now()

@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"log/slog"
 	"math"
 	"os"
 	"path/filepath"
 
 	"example.com/jlq/audit"
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/foreign"
@@ -106,6 +108,9 @@ func (f *files) openWriter(l *link, start uint64, size int) error {
 	opts.TailCache = -1
 	opts.AllowNetwork = l.AllowNetwork
 	opts.Logger = l.Logger
+	if l.Logger != notice.NoLogger {
+		opts.Logger = slog.New(writerLog{l.Logger.Handler(), l.job})
+	}
 	opts.FS = l.fs
 	f.writer, err = private.Of(&opts).OpenMirror(f.Path(), start, l.identity.Log, c != nil)
 	return err

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/position"
@@ -81,6 +82,10 @@ func (l *link) run(ctx context.Context) error {
 	})
 	if err != nil || !l.Follow {
 		return err
+	}
+	if l.starting.Add(-1) == 0 {
+		l.pause.End()
+		l.repeats.Store(nil)
 	}
 	if l.to.Can(store.Archival) {
 		plain := l.source.plain
@@ -229,9 +234,13 @@ func (l *link) reopenReplaced(ctx context.Context) error {
 }
 
 // close closes both logs. It returns err if that is not nil, and otherwise the first error in
-// closing.
+// closing. A shortage is joined with an error in closing the destination, because no pause may follow a failed sync.
 func (l *link) close(err error) error {
-	err = cmp.Or(err, l.to.close())
+	failed := l.to.close()
+	if failed != nil && vfs.Shortage(err) {
+		err = errors.Join(err, failed)
+	}
+	err = cmp.Or(err, failed)
 	if l.source != nil {
 		err = cmp.Or(err, l.source.Close())
 	}

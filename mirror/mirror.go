@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"example.com/jlq/internal/archive"
+	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/base/shortage"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/foreign"
 	"example.com/jlq/internal/storage/offsets"
@@ -42,6 +44,9 @@ type Options struct {
 	// registers a consumer group with the source, so that retention keeps the records
 	// that are not copied yet. The group remains after Copy returns; see [Result].
 	// A copy to object storage registers the group even without Follow.
+	//
+	// A following copy pauses while a disk is full or no file descriptor is free. It fails instead if it cannot open
+	// the destination, if descriptors run out before it has first caught up, or if a sync fails.
 	Follow bool
 
 	// MaxLag is the longest that a record waits before it is copied to object storage, if Follow is set. A shorter one
@@ -96,7 +101,8 @@ type Options struct {
 	Checking func(done, total int64)
 
 	// Logger receives events that no call reports, such as a recovery or a group that
-	// cannot be registered. nil disables logging.
+	// cannot be registered. Nil discards them, except that pauses and warnings of damaged
+	// records go to [slog.Default].
 	Logger *slog.Logger
 
 	fs       vfs.FS        // for tests; nil means the operating system
@@ -203,13 +209,30 @@ func (j *job) copyLog(ctx context.Context, from, to store.Location) (err error) 
 	return j.warnOfLetters(ctx)
 }
 
+// copyRecords copies the records of a log or topic. After a shortage, a following job opens both logs again, and
+// continues as a new run would.
 func (j *job) copyRecords(ctx context.Context) error {
+	j.pause = shortage.Pause{Logger: j.Logger, Log: j.to.String()}
+	for {
+		err := j.copyPartitions(ctx)
+		if err == nil || !j.Follow || !j.started.Load() {
+			return err
+		}
+		if err := j.pause.Wait(ctx, err); err != nil {
+			return err
+		}
+		j.repeats.CompareAndSwap(nil, new(sync.Map))
+	}
+}
+
+func (j *job) copyPartitions(ctx context.Context) error {
 	if j.ofTopic {
 		return j.copyTopic(ctx)
 	}
 	if err := j.checkSource(ctx); err != nil {
 		return err
 	}
+	j.starting.Store(1)
 	return (&link{job: j, from: j.from, to: j.to}).run(ctx)
 }
 
@@ -247,7 +270,7 @@ func newJob(opts *Options) *job {
 		j.Options = *opts
 	}
 	j.fs, j.patience = cmp.Or(j.fs, vfs.OS), cmp.Or(j.patience, defaultPatience)
-	j.Logger = cmp.Or(j.Logger, slog.New(slog.DiscardHandler))
+	j.Logger = cmp.Or(j.Logger, notice.NoLogger)
 	return j
 }
 
@@ -265,6 +288,30 @@ func (j *job) warnOnce(message string, args ...any) {
 	if _, repeated := j.warned.LoadOrStore(fmt.Sprint(message, args), true); !repeated {
 		j.Logger.Warn(message, args...)
 	}
+}
+
+// writerLog is the log handler for a writer of the destination. During a pause it drops repeats, because each attempt
+// opens a new writer, which meets the same shortage.
+type writerLog struct {
+	slog.Handler
+	job *job
+}
+
+func (h writerLog) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return writerLog{h.Handler.WithAttrs(attrs), h.job}
+}
+
+func (h writerLog) Handle(ctx context.Context, r slog.Record) error {
+	if seen := h.job.repeats.Load(); seen != nil {
+		text := r.Message
+		for attr := range r.Attrs {
+			text += " " + attr.String()
+		}
+		if _, repeated := seen.LoadOrStore(text, true); repeated {
+			return nil
+		}
+	}
+	return h.Handler.Handle(ctx, r)
 }
 
 // setEndpoints sets the source and the destination, and checks that they differ.
@@ -303,6 +350,12 @@ type job struct {
 	slots      chan struct{} // has an element for each partition that is being copied
 	started    atomic.Bool   // the destination has passed its checks
 	hasRecords atomic.Bool   // a log of the destination was found with records
+
+	// starting counts the partitions of a following job that have yet to catch up since they were opened. The last
+	// one to do so ends the pause.
+	starting atomic.Int64
+	pause    shortage.Pause
+	repeats  atomic.Pointer[sync.Map] // the messages of the destination's writers during the pause; nil outside one
 
 	lettersOf *job // if this job is for dead letters, the job for their log
 

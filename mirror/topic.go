@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"example.com/jlq/internal/archive"
+	"example.com/jlq/internal/base/shortage"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/topic"
@@ -60,6 +61,7 @@ func (j *job) copyTopic(ctx context.Context) error {
 				})
 				watching.Go(func() { j.keepRenewing(pass, before) })
 			}
+			j.starting.Store(int64(len(m.All())))
 			err = j.each(pass, &m, m.All(), (*link).run)
 			if !j.Follow && (err == nil || isDamage(err)) {
 				// In object storage, rewrite each partition's catalog, the list of its objects, even if one partition
@@ -80,7 +82,7 @@ func (j *job) copyTopic(ctx context.Context) error {
 			return context.Cause(ctx)
 		}
 		// If topic.json has changed, the error may come from a deleted partition, so start again.
-		if err == nil || unchanged() {
+		if err == nil || shortage.FailedSync(err) || unchanged() {
 			return err
 		}
 	}
@@ -93,17 +95,22 @@ func (j *job) each(ctx context.Context, m *topic.Meta, numbers []int, do func(*l
 	defer cancel(nil)
 	var running sync.WaitGroup
 	damage := make([]error, len(numbers))
+	unsynced := make([]error, len(numbers))
 	for k, i := range numbers {
 		running.Go(func() {
 			if err := do(j.link(m, i), ctx); !j.Follow && isDamage(err) {
 				damage[k] = err
 			} else if err != nil {
+				if shortage.FailedSync(err) {
+					unsynced[k] = err
+				}
 				cancel(err)
 			}
 		})
 	}
 	running.Wait()
-	return cmp.Or(context.Cause(ctx), cmp.Or(damage...))
+	// A failed sync must end the job, even if another partition met a shortage first.
+	return cmp.Or(cmp.Or(unsynced...), context.Cause(ctx), cmp.Or(damage...))
 }
 
 // link returns the link for partition i of the topic m.
