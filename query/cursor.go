@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"example.com/jlq/internal/base/shortage"
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/storage/position"
 )
@@ -89,8 +90,9 @@ type tracker struct {
 
 	mu       sync.Mutex // guards the fields below, which the goroutine that saves the cursor also uses
 	progress progress
-	moved    bool   // progress has changed since the cursor was last saved
-	passed   uint64 // the number of rows that the cursor has moved past
+	moved    bool          // progress has changed since the cursor was last saved
+	passed   uint64        // the number of rows that the cursor has moved past
+	stalled  chan struct{} // if not nil, the next row waits for it; it is closed once the cursor is saved again
 }
 
 // resumeCursor replaces the start of the query by Query.Cursor. If it succeeds, it sets r.tracker.
@@ -137,7 +139,11 @@ func (r *run) resumeCursor(callerResumes bool) (err error) {
 	r.OptionalOffsets = false
 	if r.frontEnd.checkpoint != nil {
 		r.background.Go(func() {
-			if err := t.checkpoints(r.ctx, r.frontEnd.checkpoint); err != nil {
+			var pause *shortage.Pause
+			if r.Follow {
+				pause = s.newPause(false)
+			}
+			if err := t.checkpoints(r.ctx, r.frontEnd.checkpoint, pause); err != nil {
 				r.cancel(err)
 			}
 		})
@@ -181,10 +187,16 @@ func (t *tracker) track(rows stream) stream {
 				return err
 			}
 			t.mu.Lock()
-			defer t.mu.Unlock()
 			t.moved = true
 			t.passed++
-			return cmp.Or(t.progress.pass(&stored), err)
+			err = cmp.Or(t.progress.pass(&stored), err)
+			stalled := t.stalled
+			t.stalled = nil
+			t.mu.Unlock()
+			if stalled != nil {
+				<-stalled
+			}
+			return err
 		})
 	}
 }
@@ -206,8 +218,9 @@ func (row *row) last() Record {
 // command prints again when it is restarted, apart from the blocks that wait for a slow pipe.
 const checkpointPeriod = 250 * time.Millisecond
 
-// checkpoints periodically calls save with the current cursor, if that has moved, until ctx ends.
-func (t *tracker) checkpoints(ctx context.Context, save func(Cursor) error) error {
+// checkpoints periodically calls save with the current cursor, if that has moved, until ctx ends. If pause is not
+// nil, it waits for a shortage to pass.
+func (t *tracker) checkpoints(ctx context.Context, save func(Cursor) error, pause *shortage.Pause) error {
 	tick := time.NewTicker(checkpointPeriod)
 	defer tick.Stop()
 	var passed uint64 // the value of t.passed at the previous tick
@@ -233,8 +246,37 @@ func (t *tracker) checkpoints(ctx context.Context, save func(Cursor) error) erro
 		if at != (Cursor{}) {
 			err = save(at)
 		}
+		if pause != nil && err != nil {
+			err = t.saveAgain(ctx, save, pause, err)
+		} else if pause != nil {
+			pause.End()
+		}
 		if err != nil {
 			return err
 		}
 	}
+}
+
+// saveAgain repeats a save of the cursor for as long as it fails for a shortage. err is the result of the first attempt.
+// The query stands still meanwhile, because a kill would repeat all that it delivers after the saved cursor.
+func (t *tracker) saveAgain(ctx context.Context, save func(Cursor) error, pause *shortage.Pause, err error) error {
+	stalled := make(chan struct{})
+	defer close(stalled)
+	t.mu.Lock()
+	t.stalled = stalled
+	t.mu.Unlock()
+	for err != nil {
+		if err := pause.Wait(ctx, err); err != nil {
+			return err
+		}
+		var at Cursor
+		t.mu.Lock()
+		at, err = t.progress.cursor(nil)
+		t.mu.Unlock()
+		if at != (Cursor{}) {
+			err = save(at)
+		}
+	}
+	pause.End()
+	return nil
 }

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/idle"
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/base/shortage"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/timesearch"
 	"example.com/jlq/partition"
@@ -39,13 +41,22 @@ func (in *input) arrivals(live records) arrivals {
 			for rec, err := range live {
 				if gone := trimmed(err); gone != nil {
 					in.run.notices.notifyTrimmed(in.path, in.id, gone)
-					live, resume = in.log.Follow(in.ctx, gone.Start), true
+					live, resume = private.Of(in.log).FollowOn(in.ctx, gone.Start, true), true
 				} else if !yield(arrival{topic.Record{Record: rec, ID: in.id}, in.member, in.origins.at(rec.Position)}, err) {
 					return
 				}
 			}
 		}
 	}
+}
+
+// newPause returns the state of a step of the query that waits while s lacks disk space or file descriptors.
+func (s *Source) newPause(underway bool) *shortage.Pause {
+	pause := &shortage.Pause{Log: s.path, Underway: underway}
+	if s.opts != nil {
+		pause.Logger = s.opts.Logger
+	}
+	return pause
 }
 
 // followStart finds where to start following a single log, and returns its records from there. It runs

@@ -7,6 +7,7 @@ import (
 	"example.com/jlq/internal/base/idle"
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/base/shortage"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/rotation"
 	"example.com/jlq/reader"
@@ -24,6 +25,7 @@ type growingFile struct {
 	// left is set when reading has moved on to another file. Read returns io.EOF until the caller clears it.
 	left   bool
 	waiter reader.Waiter
+	short  *shortage.Pause // waits for disk space or a file descriptor; nil unless the query follows
 }
 
 // open opens the file of the saved position from, even if another program has since renamed (rotated) it. If from is
@@ -32,6 +34,10 @@ func (g *growingFile) open(fsys vfs.FS, from rotation.Position, opts rotation.Op
 	g.limit = math.MaxInt64
 	opts.Settle, opts.Notify = g.run.Follow, func(n *notice.Notice) { g.run.notices.notify(warning(n)) }
 	opts.Hurry = g.run.parent.forFeed
+	if g.run.Follow {
+		g.short = g.run.source.newPause(true)
+		g.short.Log = g.path
+	}
 	g.walker, err = rotation.Resume(fsys, g.path, from, opts)
 	return err
 }
@@ -57,16 +63,30 @@ func openGrowing(d *decoder) (*growingFile, error) {
 }
 
 func (g *growingFile) Read(p []byte) (int, error) {
-	for !g.left {
-		n, err := g.walker.File().ReadAt(p[:min(int64(len(p)), max(0, g.limit-g.read))], g.read)
+	var n int
+	var step rotation.Step
+	try := func() (err error) {
+		n, err = g.walker.File().ReadAt(p[:min(int64(len(p)), max(0, g.limit-g.read))], g.read)
 		if err != nil && err != io.EOF {
-			return 0, err
+			return err
 		}
 		if n > 0 {
+			return nil
+		}
+		step, err = g.atEnd()
+		return err
+	}
+	for !g.left {
+		var err error
+		if g.short != nil {
+			err = g.short.Retry(g.run.ctx, try)
+		} else {
+			err = try()
+		}
+		if err == nil && n > 0 {
 			g.read += int64(n)
 			return n, nil
 		}
-		step, err := g.atEnd()
 		if err == nil && (step == rotation.End || step == rotation.Settling) {
 			err = g.pause(step == rotation.Settling)
 		}

@@ -31,7 +31,7 @@ type Options struct {
 
 	// Logger receives events such as that a followed file was replaced, and the reader's notices
 	// that no Query.Notify takes. Nil discards them, except that a warning of damaged or wrong
-	// records goes to [slog.Default].
+	// records, and the pauses of a follower, go to [slog.Default].
 	Logger *slog.Logger
 
 	// OnMismatch is the policy for records that do not match their checksum, in queries whose

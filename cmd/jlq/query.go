@@ -176,6 +176,9 @@ func (a *app) printLogs(cmd *cobra.Command, logs []string, f *printFlags, adjust
 	return a.queryLogs(logs, &f.selectFlags, q, true, func(s *source) error {
 		ctx, cancel := liveOutput(cmd.Context(), a.out, q.Follow || s.hasPipe() && q.Sort == nil && f.valueFlag() == "")
 		defer cancel(nil)
+		if q.Follow {
+			a.out.WaitForSpace(cmd.Context(), a.logger())
+		}
 		if f.vimgrep {
 			lines, warn := a.locate(ctx, s, render.Shown{File: true})
 			defer warn()

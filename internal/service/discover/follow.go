@@ -9,10 +9,12 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"example.com/jlq/internal/base/idle"
 	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/base/shortage"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/rotation"
 	"example.com/jlq/internal/storage/store"
@@ -39,6 +41,7 @@ type follower struct {
 	displaced []seenFile          // the files whose path another file has recently taken, as in a rotation
 	slots     chan struct{}       // a semaphore that limits how many files stay open while waiting for records
 	running   sync.WaitGroup
+	starved   atomic.Pointer[error] // a shortage that has ended a read since the last listing, or nil
 }
 
 // seenFile is a file as it was last listed.
@@ -70,12 +73,20 @@ func (s *Search) Follow(ctx context.Context, opts *query.Options, rest map[strin
 		}
 	}
 	f.remember(s.logs)
+	short := shortage.Pause{Log: s.roots[0].path, Underway: true}
+	if opts != nil {
+		short.Logger = opts.Logger
+	}
 	for ctx.Err() == nil {
 		begun, done := time.Now(), idle.Busy(ctx, scanPeriod)
 		logs, err := s.list()
 		pause := max(scanPeriod, 5*time.Since(begun)) // a large tree must not occupy a processor
 		if err != nil {
-			f.fail(err)
+			done()
+			if err := short.Wait(ctx, err); err != nil {
+				f.fail(err)
+			}
+			continue
 		}
 		s.logs = logs
 		for _, log := range logs {
@@ -84,6 +95,11 @@ func (s *Search) Follow(ctx context.Context, opts *query.Options, rest map[strin
 		f.remember(logs)
 		f.forget()
 		done()
+		if starved := f.starved.Swap(nil); starved == nil {
+			short.End()
+		} else if err := short.Wait(ctx, *starved); err != nil {
+			f.fail(err)
+		}
 		select {
 		case <-ctx.Done():
 		case <-time.After(pause):

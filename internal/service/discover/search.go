@@ -34,6 +34,8 @@ type Search struct {
 	follow  bool
 
 	warned, warnedBefore map[string]bool // the warnings of this listing and of the previous one, so that none is repeated
+
+	short error // the shortage that made the last listing of a follower incomplete, or nil
 }
 
 // root is one of the paths of a search.
@@ -124,7 +126,7 @@ func realPath(path string) string {
 
 // list returns the logs as they are now.
 func (s *Search) list() (logs []*Log, _ error) {
-	s.Others = nil
+	s.Others, s.short = nil, nil
 	s.warnedBefore, s.warned = s.warned, map[string]bool{}
 	taken := map[string]bool{} // real paths
 	var links []string
@@ -171,7 +173,7 @@ func (s *Search) list() (logs []*Log, _ error) {
 			s.leaveOut(link, errors.New("it is a symbolic link; name it as an argument to read it"))
 		}
 	}
-	return logs, nil
+	return logs, s.short
 }
 
 // names reports whether a file is itself one of the paths of the search.
@@ -212,6 +214,10 @@ func (s *Search) reportOthers(log *Log) {
 }
 
 func (s *Search) leaveOut(path string, cause error) {
+	if s.follow && vfs.Shortage(cause) {
+		s.short = cause
+		return
+	}
 	if e, ok := errors.AsType[*fs.PathError](cause); ok {
 		cause = e.Err
 	}

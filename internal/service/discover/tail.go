@@ -169,6 +169,9 @@ func (t *tail) run(ctx context.Context, path string, follow bool, idle time.Dura
 	case err == nil, err == query.ErrSkipped, errors.Is(err, errInTopic):
 		return true
 	case ctx.Err() != nil:
+	case vfs.Shortage(err):
+		t.read = nil
+		t.starved.Store(&err)
 	case errors.Is(err, rotation.ErrMoved), errors.Is(err, vfs.ErrGone):
 		t.read = nil
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, partition.ErrNotLog), t.hadFiles && !exists(path):

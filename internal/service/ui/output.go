@@ -2,9 +2,11 @@ package ui
 
 import (
 	"bufio"
+	"context"
 	"encoding/json"
 	"errors"
 	"io"
+	"log/slog"
 	"os"
 	"slices"
 	"strings"
@@ -15,6 +17,7 @@ import (
 	"golang.org/x/term"
 
 	"example.com/jlq/internal/base/idle"
+	"example.com/jlq/internal/base/shortage"
 	"example.com/jlq/internal/record/recordfmt"
 )
 
@@ -201,6 +204,37 @@ func (o *Output) Follow(failed func(error)) {
 	}
 	// Errors are sticky and reach failed.
 	o.timer = time.AfterFunc(flushDelay, func() { _ = o.Flush() })
+}
+
+// WaitForSpace makes writes to a regular file wait while its disk is full, until ctx ends. logger is told of each pause.
+func (o *Output) WaitForSpace(ctx context.Context, logger *slog.Logger) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.IsFile() && o.flush() == nil {
+		o.buf.Reset(&patientWriter{ctx, o.Raw, shortage.Pause{Logger: logger, Log: "stdout"}})
+	}
+}
+
+// patientWriter continues a write that has filled the disk, once there is space again.
+type patientWriter struct {
+	ctx   context.Context
+	to    io.Writer
+	pause shortage.Pause
+}
+
+func (w *patientWriter) Write(p []byte) (written int, err error) {
+	for {
+		n, err := w.to.Write(p[written:])
+		written += n
+		if err == nil {
+			w.pause.End()
+			return written, nil
+		}
+		// Even after a signal, the error is that of the write, because output is missing.
+		if w.pause.Wait(w.ctx, err) != nil {
+			return written, err
+		}
+	}
 }
 
 // BeforeWrite calls do once, before the next byte is written.
