@@ -231,12 +231,12 @@ func (g *generation) close() {
 // advance moves to the file that follows the current one. It returns io.EOF if there is none.
 func (f *fileFollower) advance() error {
 	l := f.log
+	f.named = false
 	next, err := f.current.walker.Peek()
 	if err != nil {
 		return err
 	}
 	if next != nil {
-		f.named = false
 		return f.moveTo(next)
 	}
 	f.named = soleName(l.opts.FS, l.path, f.current.file.Opened())

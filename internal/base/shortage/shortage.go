@@ -38,7 +38,7 @@ func (p *Pause) Wait(ctx context.Context, err error) error {
 	if !vfs.Shortage(err) || vfs.Exhausted(err) && !p.Underway || FailedSync(err) {
 		return err
 	}
-	if p.delay == 0 {
+	if p.delay == 0 && ctx.Err() == nil {
 		lack := "disk space"
 		if vfs.Exhausted(err) {
 			lack = "file descriptors"
