@@ -8,10 +8,12 @@ import (
 
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/base/shortage"
 	"example.com/jlq/internal/base/vfs"
 )
 
-// pause tracks a lack of disk space or descriptors, which a consumer that follows its log waits out.
+// pause tracks a lack of disk space or descriptors, which a consumer that follows its log waits out. Commits, claims
+// and reads each retry by themselves, so no single success shows that the pause is over.
 type pause struct {
 	mu     sync.Mutex
 	began  time.Time // when the member warned; zero while there is no pause
@@ -48,7 +50,7 @@ func (m *Member) pausesAt(err error) bool {
 	p.failed = time.Now()
 	if p.began.IsZero() {
 		p.began = p.failed
-		notice.OrDefault(m.g.opts.Logger).Warn("out of disk space or file descriptors; the consumer keeps trying",
+		notice.OrDefault(m.g.opts.Logger).Warn(shortage.Message(err),
 			"path", m.g.src.paths.Path, "group", m.g.name, "since", p.began.Format(time.RFC3339), "error", err)
 	}
 	return true
@@ -65,7 +67,7 @@ func (m *Member) endPause() {
 	if p.began.IsZero() || time.Since(p.failed) < max(pauseEndsAfter, 2*m.g.opts.CommitEvery) {
 		return
 	}
-	notice.OrDefault(m.g.opts.Logger).Warn("the consumer has resumed",
+	notice.OrDefault(m.g.opts.Logger).Warn("resumed",
 		"path", m.g.src.paths.Path, "group", m.g.name, "since", p.failed.Format(time.RFC3339))
 	p.began = time.Time{}
 }

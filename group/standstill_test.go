@@ -30,11 +30,11 @@ func TestShortageIsAPause(t *testing.T) {
 			for pauses := 1; pauses <= 2; pauses++ {
 				s.setShortage(shortage)
 				pass(20 * time.Second)
-				require.Equal(t, pauses, s.warnings("out of disk space or file descriptors"))
-				require.Equal(t, pauses-1, s.warnings("has resumed"))
+				require.Equal(t, pauses, s.warnings("paused for lack of"))
+				require.Equal(t, pauses-1, s.warnings("resumed"))
 				s.setShortage(nil)
 				pass(10 * time.Second)
-				require.Equal(t, pauses, s.warnings("has resumed"))
+				require.Equal(t, pauses, s.warnings("resumed"))
 				require.Equal(t, fullRate, s.rate(time.Second))
 			}
 			pass(2 * time.Minute)

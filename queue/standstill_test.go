@@ -149,6 +149,6 @@ func TestDequeueWaitsForDiskSpace(t *testing.T) {
 		item.Ack()
 		time.Sleep(time.Minute)
 		require.NoError(t, q.Close())
-		require.Regexp(t, `\A.*out of disk space.*\n.*has resumed.*\n\z`, warnings.String())
+		require.Regexp(t, `\A.*paused for lack of disk space.*\n.*resumed.*\n\z`, warnings.String())
 	})
 }

@@ -50,6 +50,9 @@ func (c *consumeCommand) run(cmd *cobra.Command) error {
 	ctx, cancel := context.WithCancelCause(parent)
 	defer cancel(nil)
 	c.out.Follow(cancel)
+	if c.follow {
+		c.out.WaitForSpace(parent, c.logger())
+	}
 	if c.where.Given() && !c.follow {
 		c.events = render.NewEvents(c.ui, c.path, func() int64 { return -1 }, true)
 		defer c.events.Finish()

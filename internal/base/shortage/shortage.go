@@ -39,11 +39,7 @@ func (p *Pause) Wait(ctx context.Context, err error) error {
 		return err
 	}
 	if p.delay == 0 && ctx.Err() == nil {
-		lack := "disk space"
-		if vfs.Exhausted(err) {
-			lack = "file descriptors"
-		}
-		notice.OrDefault(p.Logger).Warn("paused for lack of "+lack, "log", p.Log, "error", err)
+		notice.OrDefault(p.Logger).Warn(Message(err), "log", p.Log, "error", err)
 	}
 	p.delay = min(max(2*p.delay, firstDelay), maxDelay)
 	defer idle.Busy(ctx, 0)() // An idle timeout would suggest that no records had arrived.
@@ -52,6 +48,14 @@ func (p *Pause) Wait(ctx context.Context, err error) error {
 	case <-ctx.Done():
 	}
 	return context.Cause(ctx)
+}
+
+// Message returns the warning for a pause that err begins.
+func Message(err error) string {
+	if vfs.Exhausted(err) {
+		return "paused for lack of file descriptors"
+	}
+	return "paused for lack of disk space"
 }
 
 // End notes that an attempt has succeeded, and logs that if it ends a pause.
