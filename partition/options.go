@@ -112,6 +112,9 @@ type Options struct {
 	// followers in this process without file reads. 0 means 2 MiB, and a negative
 	// value disables it. Memory is allocated as the cache fills. A shared writer has
 	// no cache.
+	//
+	// Unless the size is positive, the cache shrinks to 64 KiB after about a second without appends.
+	// If an editor overwrites the active segment in place, the writer can restore only cached records.
 	TailCache int
 
 	// Shared lets several processes append to the log. For each batch, a shared

@@ -12,6 +12,10 @@ import (
 // the newest records, which are lost if the writer exits before it has noticed and restored them.
 const watchInterval = 500 * time.Millisecond
 
+// idleAfter is how long a writer must have had no append before it releases its buffers. It is a little under two
+// intervals of the watcher, so that a late tick does not add a third.
+const idleAfter = 900 * time.Millisecond
+
 // reconcile handles checkErr, the result of checking that no other program has changed the records
 // file. It returns nil if the check passed, or if an editor saved the file without changing a
 // record and any records that the save dropped were restored. unaccepted holds the lines of a batch
@@ -77,11 +81,13 @@ func (w *Writer) edited() (vfs.Info, bool) {
 }
 
 // watcher runs in the background and checks whether an editor has saved the records file, which an
-// idle writer would not otherwise notice. It then starts a sync, which examines the file.
+// idle writer would not otherwise notice. It then starts a sync, which examines the file. It also
+// releases the buffers of a writer that has become idle.
 func (w *Writer) watcher() {
 	ticker := time.NewTicker(watchInterval)
 	defer ticker.Stop()
 	var handled vfs.Info
+	seen, lastAppend := w.live.Next(), time.Time{} // lastAppend is zero while there is nothing to release
 	for {
 		select {
 		case <-ticker.C:
@@ -94,5 +100,27 @@ func (w *Writer) watcher() {
 				w.warn(err.Error())
 			}
 		}
+		if next := w.live.Next(); next != seen {
+			seen, lastAppend = next, time.Now()
+		} else if !lastAppend.IsZero() && time.Since(lastAppend) >= idleAfter && w.releaseBuffers() {
+			lastAppend = time.Time{}
+		}
 	}
+}
+
+// releaseBuffers releases the memory that only speeds up appends, and shrinks a cache of recent records whose size the
+// caller did not choose. It does nothing and returns false if an append is in progress.
+func (w *Writer) releaseBuffers() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.leading || w.tickets.busy() || len(w.live.Pending()) > 0 {
+		return false
+	}
+	w.spare, w.buf, w.ends = groupBuffers{}, nil, nil
+	w.active.ReleaseBuffer()
+	w.live.ReleaseBuffer()
+	if w.opts.TailCache <= 0 {
+		w.live.Shrink()
+	}
+	return true
 }

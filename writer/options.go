@@ -111,6 +111,7 @@ type Options struct {
 	Batch int64
 	// TailCache is the size in bytes of the cache of recent records; 0 means 2 MiB,
 	// and a negative value disables it. SyncBuffered always uses at least 512 KiB.
+	// Unless the size is positive, the cache shrinks to 64 KiB after about a second without appends.
 	TailCache int
 
 	// SegmentBytes, SegmentRecords and SegmentAge limit the size and age of the active

@@ -261,6 +261,9 @@ func (a *Active) check(name string, opened vfs.Info, size int64) error {
 	return nil
 }
 
+// ReleaseBuffer releases the memory in which [Active.Publish] encodes entries. It must not run during that call.
+func (a *Active) ReleaseBuffer() { a.scratch = nil }
+
 // Publish appends entries to the index, which makes their records visible to every process. ends holds the
 // position after each record, and k is the number of entries written. On failure it removes a partial entry,
 // except for the one byte that [Active.Announce] wrote to tell recovery that an atomic append is in flight.

@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"bytes"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -96,6 +97,42 @@ func (l *Live) recent() []byte {
 	}
 	slices.Reverse(parts)
 	return slices.Concat(parts...)
+}
+
+// Shrink reduces the cache of recent lines to its newest lines that fit in [IdleTail] bytes. Later appends let the cache
+// grow again. All records must already be in the index file, where readers find the others.
+func (l *Live) Shrink() {
+	r := &l.tailCache
+	if r.memory.Load() <= IdleTail {
+		return
+	}
+	lines := l.recent()
+	r.clear()
+	var ends []int64
+	start := len(lines)
+	for start > 0 {
+		previous := bytes.LastIndexByte(lines[:start-1], '\n') + 1
+		if len(lines)-previous+4*(len(ends)+1) > IdleTail {
+			break
+		}
+		ends = append(ends, l.end()-int64(len(lines)-start))
+		start = previous
+	}
+	if len(ends) == 0 {
+		return
+	}
+	slices.Reverse(ends)
+	// The chunk has no spare room, which would take the place of lines.
+	r.open = &chunk{bytes: make([]byte, len(lines)-start), ends: make([]uint32, len(ends))}
+	r.memory.Add(r.open.memory())
+	r.add(l.Base(), l.Next()-uint64(len(ends)), ends, lines[start:])
+}
+
+// ReleaseBuffer releases the memory that held the positions of earlier batches.
+func (l *Live) ReleaseBuffer() {
+	l.tail.mu.Lock()
+	defer l.tail.mu.Unlock()
+	l.tail.positions = slices.Clone(l.tail.positions)
 }
 
 // Tail returns the memory use and the limit of the cache of recent lines.

@@ -12,6 +12,10 @@ const (
 	// It is also small enough to stay in the CPU cache.
 	DefaultTail = 2 << 20
 
+	// IdleTail is the size in bytes to which [Live.Shrink] reduces the tail cache. The lines that stay let the writer
+	// restore its latest records if an editor overwrites the file.
+	IdleTail = 64 << 10
+
 	// cacheSlots is the maximum number of chunks.
 	cacheSlots = 16
 
@@ -111,6 +115,18 @@ func (r *tailCache) evict(c *chunk) (free bool) {
 	return c.pins.Load() == 0
 }
 
+// clear evicts all chunks and releases their memory. All lines must be in the records file.
+func (r *tailCache) clear() {
+	r.seal()
+	for r.oldestChunk <= r.newest.Load() {
+		r.evict(r.slots[r.oldestChunk%cacheSlots].Load())
+	}
+	for i := range r.slots {
+		r.slots[i].Store(nil)
+	}
+	r.size, r.unwritten = 0, nil
+}
+
 // add makes lines visible to readers. They start at offset first, in the segment that begins at offset base. ends holds
 // the position after each of them in that segment. The lines are copied unless they were encoded directly in the chunk
 // that [tailCache.room] returned.
@@ -194,7 +210,7 @@ func (r *tailCache) hold(offset uint64) *chunk {
 	}
 	for number := r.newest.Load(); number > 0; number-- {
 		c := r.slots[number%cacheSlots].Load()
-		if !c.pin(number) {
+		if c == nil || !c.pin(number) {
 			return nil // this chunk and all older ones were evicted
 		}
 		if offset >= c.first && offset-c.first < uint64(c.lines.Load()) {
