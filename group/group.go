@@ -1,10 +1,12 @@
 package group
 
 import (
+	"cmp"
 	"fmt"
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
@@ -30,6 +32,7 @@ func Open(path, name string, opts *Options) (*Group, error) {
 	if err := offsets.CheckName(name); err != nil {
 		return nil, fmt.Errorf("group: %w", err)
 	}
+	o.FS = vfs.Anchor(o.FS, path)
 	loc := store.Resolve(o.FS, path)
 	if err := loc.Writable("consume"); err != nil {
 		return nil, err
@@ -45,7 +48,9 @@ func Open(path, name string, opts *Options) (*Group, error) {
 // Members read recent records from the writer's memory, and appends wake them
 // directly. The partition must stay open while the group is in use.
 func OpenOn(p *partition.Partition, name string, opts *Options) (*Group, error) {
-	g, err := Open(p.Path(), name, opts)
+	o := *cmp.Or(opts, &Options{})
+	o.FS = cmp.Or(o.FS, private.Of(p.Log()).OS()) // The working directory may have changed since p was opened.
+	g, err := Open(p.Path(), name, &o)
 	if err != nil {
 		return nil, err
 	}

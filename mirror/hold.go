@@ -15,6 +15,7 @@ import (
 
 	"example.com/jlq/internal/archive"
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
@@ -29,7 +30,7 @@ const maxHoldPause = 5 * time.Minute
 // destination has them. The name is derived from the destination's address.
 func (j *job) holdName() (string, error) {
 	to := j.to.Join().String()
-	if abs, err := filepath.Abs(to); err == nil && j.to.Can(store.Segments) {
+	if abs, err := filepath.Abs(vfs.Reach(j.fs, to)); err == nil && j.to.Can(store.Segments) {
 		to = abs
 	}
 	if j.to.Can(store.Archival) { // two stores can have buckets of one name

@@ -162,6 +162,7 @@ func diverged(from, to endpoint, format string, args ...any) error {
 // an error. Its records are durable, and another call continues after them.
 func Copy(ctx context.Context, from, to string, opts *Options) (Result, error) {
 	j := newJob(opts)
+	j.fs = vfs.Anchor(j.fs, from, to)
 	source, dest := store.Resolve(j.fs, from), store.Resolve(j.fs, to)
 	err := j.checkErasuresOption(dest)
 	if err != nil {

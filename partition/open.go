@@ -32,12 +32,14 @@ import (
 // Open applies the log's stored [Config]. If that is invalid, the error is a
 // [*ConfigError].
 //
+// A relative path keeps its meaning if the process later changes its working directory.
 // path may also be a URL; see [example.com/jlq/cluster].
 func Open(path string, opts *Options) (*Partition, error) {
 	o := opts.withDefaults()
 	if err := errors.Join(o.writer().Check(), o.Retention.check(), o.checkShared()); err != nil {
 		return nil, err
 	}
+	o.FS = vfs.Anchor(o.FS, path)
 	p := &Partition{target: target{opts: o, loc: store.Resolve(o.FS, path)}}
 	o.Retention.warnOfUnits(o.Logger, p.loc.String())
 	if !p.loc.Can(store.Segments) {
@@ -66,6 +68,7 @@ func Open(path string, opts *Options) (*Partition, error) {
 // log return [ErrReadOnly]. opts may be nil.
 func OpenReader(path string, opts *Options) (*Partition, error) {
 	o := opts.withDefaults()
+	o.FS = vfs.Anchor(o.FS, path)
 	log, err := reader.Open(path, o.reader())
 	if err != nil {
 		return nil, err

@@ -76,7 +76,7 @@ func isDamagedTopic(err error) bool {
 
 // hasSearchIndex reports whether any segment has a search index.
 func (t *target) hasSearchIndex() (bool, error) {
-	if t.opts.FS != vfs.OS { // queries use a search index only on the real file system
+	if !vfs.IsOS(t.opts.FS) { // queries use a search index only on the real file system
 		return false, nil
 	}
 	names, err := t.opts.FS.List(t.local.Path)

@@ -105,7 +105,7 @@ func (in *input) cacheableBlocks(spans []reader.Span) (blocks []cacheable) {
 			continue
 		}
 		if stamped != files[0] {
-			stamped, stamp = files[0], stampOf(files[0])
+			stamped, stamp = files[0], stampOf(log.OS(), files[0])
 		}
 		key := tally.Key{Selection: selection, From: b.From, To: b.To, Bytes: b.End - b.Position, Sum: b.Sum()}
 		blocks = append(blocks, cacheable{reader.Span{From: b.From, To: b.To}, key, stamp, tick})
@@ -115,10 +115,10 @@ func (in *input) cacheableBlocks(spans []reader.Span) (blocks []cacheable) {
 
 // stampOf returns a value that changes whenever any file of a segment does. It returns zero if a file
 // cannot be examined, or changed so recently that another change could get the same timestamp.
-func stampOf(file segment.Pair) tally.Digest {
+func stampOf(fsys vfs.FS, file segment.Pair) tally.Digest {
 	var stamps []any
 	for _, path := range []string{file.Records, file.Compressed(), file.Index, file.Checksums()} {
-		stamp, err := vfs.StampFile(vfs.OS, path)
+		stamp, err := vfs.StampFile(fsys, path)
 		if err != nil || stamp.Recent() {
 			return tally.Digest{}
 		}

@@ -23,6 +23,9 @@ type selectedFS struct {
 	selects func(name string) bool
 }
 
+// Unwrap returns the file system of which f is a view.
+func (f selectedFS) Unwrap() vfs.FS { return f.FS }
+
 func (f selectedFS) List(dir string) ([]string, error) {
 	names, err := f.FS.List(dir)
 	return slices.DeleteFunc(names, func(name string) bool { return !f.selects(name) }), err
@@ -34,18 +37,18 @@ func (f selectedFS) List(dir string) ([]string, error) {
 // stopped, stays visible.
 func (s *Source) setFS(log, reached string) vfs.FS {
 	if name := filepath.Base(log); rotation.Dated(name) != name {
-		return vfs.OS
+		return s.files()
 	}
 	set := cmp.Or(s.rotated, &rotatedSet{named: []string{s.path}})
 	matches := set.matches
 	if matches == nil {
 		matches = rotation.UpTo(log, set.named)
-		names, _ := vfs.OS.List(filepath.Dir(log)) // The walker lists the directory again, and reports a failure.
+		names, _ := s.files().List(filepath.Dir(log)) // The walker lists the directory again, and reports a failure.
 		if !slices.ContainsFunc(names, func(name string) bool { return !matches(name) }) {
-			return vfs.OS // The newest file is named, so a follower goes on to those that appear later.
+			return s.files() // The newest file is named, so a follower goes on to those that appear later.
 		}
 	}
-	return selectedFS{vfs.OS, func(name string) bool {
+	return selectedFS{s.files(), func(name string) bool {
 		return matches(name) || reached != "" && strings.HasPrefix(name, reached)
 	}}
 }

@@ -126,7 +126,7 @@ func (d *decoder) decode(raw io.Reader) error {
 		}
 		raw = io.NewSectionReader(s.file, 0, info.Size)
 	} else if raw == nil {
-		file, err := vfs.OpenOS(s.path)
+		file, err := vfs.OpenOS(vfs.Reach(s.fs, s.path))
 		if err != nil {
 			return err
 		}

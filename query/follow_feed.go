@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/rotation"
 	"example.com/jlq/reader"
@@ -49,11 +48,11 @@ func identifyFiles(inputs []*input) error {
 		if !in.source.plain || in.source.format.Compression != "" || in.run.final(in.source) {
 			continue
 		}
-		start, err := rotation.StartOf(vfs.OS, in.path)
+		start, err := rotation.StartOf(in.source.files(), in.path)
 		// An empty file has no content to identify it, so identify it by the rotated files before it.
 		if err == nil && start.Empty {
 			var w *rotation.Walker
-			if w, err = rotation.Resume(vfs.OS, in.path, rotation.Position{}, rotation.Options{}); err == nil {
+			if w, err = rotation.Resume(in.source.files(), in.path, rotation.Position{}, rotation.Options{}); err == nil {
 				start, err = w.Position(0)
 				err = cmp.Or(err, w.Close())
 			}

@@ -59,7 +59,7 @@ func openGrowing(d *decoder) (*growingFile, error) {
 		}
 		return step, err
 	}
-	return g, g.open(vfs.OS, rotation.Position{}, rotation.Options{Restart: true})
+	return g, g.open(d.source.files(), rotation.Position{}, rotation.Options{Restart: true})
 }
 
 func (g *growingFile) Read(p []byte) (int, error) {
@@ -120,7 +120,7 @@ func (g *growingFile) pause(rotated bool) error {
 		// A parent query that takes its records from this one must not count the wait as idle time either.
 		defer idle.Busy(g.run.ctx, 0)()
 	}
-	return private.Of(&g.waiter).WaitFile(g.run.ctx, g.path, g.walker.File().Opened(), g.read)
+	return private.Of(&g.waiter).WaitFile(g.run.ctx, vfs.Reach(g.run.source.fs, g.path), g.walker.File().Opened(), g.read)
 }
 
 func (g *growingFile) close() {

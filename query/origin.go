@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
 )
@@ -35,7 +36,7 @@ func (s *Source) names() []string {
 	for i, s := range sources {
 		path := s.path
 		if base := filepath.Base(path); base == "." || base == ".." {
-			if absolute, err := filepath.Abs(path); err == nil {
+			if absolute, err := filepath.Abs(vfs.Reach(s.fs, path)); err == nil {
 				path = absolute
 			}
 		}

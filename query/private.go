@@ -2,6 +2,7 @@ package query
 
 import (
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/tally"
 	"example.com/jlq/reader"
 )
@@ -59,7 +60,7 @@ func (*privateQuery) SetPartition(s *Source, n int) { s.log.ID.Partition = n }
 // zero Cursor starts no earlier than the oldest of the named files. Every query of the source has the limits of one with
 // Query.Cursor, except that it may have Query.Context. If matches is not nil, files with other names are left out.
 func (*privateQuery) RotatedSet(path string, named []string, matches func(name string) bool, opts *Options) *Source {
-	return &Source{path: path, opts: new(*opts), plain: true, streamed: true, rotated: &rotatedSet{named, matches}}
+	return &Source{path: path, fs: vfs.Anchor(nil, path), opts: new(*opts), plain: true, streamed: true, rotated: &rotatedSet{named, matches}}
 }
 
 // SetOnMismatch overrides what Query.OnBad implies for checksum mismatches. With reader.MismatchFail, even a count

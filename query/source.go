@@ -52,6 +52,7 @@ type Source struct {
 	sourceKey //lint:ignore U1000 private.Of uses it
 
 	path  string
+	fs    vfs.FS    // the file system in which path is found; nil means the operating system's
 	opts  *Options  // the options given to Open or FromReader; nil if the log or topic is borrowed
 	owned io.Closer // what Close closes; nil if everything is borrowed
 
@@ -105,7 +106,11 @@ func Open(path string, opts *Options) (*Source, error) {
 	}
 	if loc.Can(store.Segments) {
 		if info, err := os.Stat(path); err == nil && info.Mode()&fs.ModeNamedPipe != 0 {
-			return FromReader(path, nil, opts) // Opening a FIFO blocks, so that is left to the query.
+			s, err := FromReader(path, nil, opts) // Opening a FIFO blocks, so that is left to the query.
+			if err == nil {
+				s.fs = vfs.Anchor(nil, path)
+			}
+			return s, err
 		}
 	}
 	log, err := reader.Open(path, &reader.Options{MaxRecordBytes: opts.MaxRecordBytes, Counting: opts.Counting, Logger: opts.Logger, OnMismatch: opts.OnMismatch, RejectNUL: true})
@@ -125,7 +130,7 @@ func Open(path string, opts *Options) (*Source, error) {
 // FromLog returns a source that borrows an open log, such as the one returned by
 // [partition.Partition.Log]. Query.OnBad overrides the log's Skip option.
 func FromLog(log *reader.Log) *Source {
-	s := &Source{path: log.Path(), log: Input{Log: log}, plain: private.Of(log).Local().Plain}
+	s := &Source{path: log.Path(), fs: private.Of(log).OS(), log: Input{Log: log}, plain: private.Of(log).Local().Plain}
 	// Find the topic and partition for record IDs. An error is ignored, so that a partition stays readable even if its
 	// topic.json is damaged.
 	if place, err := offsets.Locate(private.Of(log).Location()); err == nil {
@@ -137,6 +142,10 @@ func FromLog(log *reader.Log) *Source {
 // FromTopic returns a source that borrows an open topic. Query.OnBad overrides the
 // topic's Skip option.
 func FromTopic(t *topic.Topic) *Source { return &Source{path: t.Path(), topic: t} }
+
+// files returns the operating system's file system, in which a relative s.path keeps the meaning that it had when s was
+// opened.
+func (s *Source) files() vfs.FS { return vfs.Base(s.fs) }
 
 // Close closes what [Open] or [Source.Spool] opened. It does not close anything borrowed.
 func (s *Source) Close() error {

@@ -63,7 +63,7 @@ func FromReader(name string, r io.Reader, opts *Options) (*Source, error) {
 // detectFormat sets s.format from the content of the file. If the file must be decoded, because its
 // stored lines are not its records, s becomes a stream.
 func (s *Source) detectFormat() error {
-	file, info, err := vfs.OpenRegular(vfs.Rationed(vfs.OS), s.path)
+	file, info, err := vfs.OpenRegular(vfs.Rationed(s.files()), s.path)
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/internal/storage/timesearch"
@@ -62,8 +63,10 @@ type shared struct {
 // Open opens the partition directory or JSON-lines file at path for reading. It
 // takes no lock and writes nothing. A damaged log can be opened; reads of the
 // damaged part fail. path may also be a URL; see [example.com/jlq/cluster].
+// A relative path keeps its meaning if the process later changes its working directory.
 func Open(path string, opts *Options) (*Log, error) {
 	filled := opts.filled()
+	filled.FS = vfs.Anchor(filled.FS, path)
 	loc := store.Resolve(filled.FS, path)
 	if !loc.Can(store.Segments) {
 		return openBackend(new(shared).init(loc, path, nil, filled))

@@ -55,6 +55,10 @@ func (l *privateLog) KeepScansUnmapped() { l.opts.unmappedScans = true }
 // Location returns where the log is stored.
 func (l *privateLog) Location() store.Location { return l.loc }
 
+// OS returns the operating system's file system, in which a relative path of the log leads to the log even after a change
+// of the working directory.
+func (l *privateLog) OS() vfs.FS { return vfs.Base(l.loc.FS()) }
+
 // Local returns the path of the log, and whether it is a plain file.
 func (l *privateLog) Local() segment.LocalLog {
 	files := l.source.files()

@@ -220,9 +220,10 @@ func (l *fileSource) watchTarget() target {
 // watch subscribes w to the files of t. It returns nil for a simulated file system, of which the
 // kernel knows nothing.
 func (l *fileSource) watch(w *Waiter, t target) (subscription, error) {
-	if pinned, ok := l.opts.FS.(*rotation.Pinned); l.opts.FS != vfs.OS && !(ok && pinned.FS == vfs.OS) {
+	if pinned, ok := l.opts.FS.(*rotation.Pinned); !vfs.IsOS(l.opts.FS) && !(ok && vfs.IsOS(pinned.FS)) {
 		return nil, nil
 	}
+	t.files = t.files.In(l.opts.FS)
 	return w.watchPath(t)
 }
 

@@ -60,6 +60,9 @@ func newRoot(loc store.Location, opts *Options) (*root, error) {
 		if kind, err := inspect.DirKind(r.dir); kind == "" {
 			if opts.Discover && loc.Can(store.Segments) {
 				r.dir, r.tree = loc, newTree(loc.Path(), opts)
+			} else if loc.Can(store.Segments) {
+				// Requests open logs by their paths, long after the working directory may have changed.
+				r.dir = store.Local(loc.FS(), store.Absolute(r.dir.Path()))
 			}
 			return r, err
 		}

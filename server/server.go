@@ -169,6 +169,9 @@ func New(path string, opts *Options) (*Server, error) {
 		return nil, errors.New("server: intervals and limits must not be negative")
 	}
 	o.Hosts, o.Secrets, o.AppendTokens = slices.Clone(o.Hosts), slices.Clone(o.Secrets), slices.Clone(o.AppendTokens)
+	for i, secret := range o.Secrets {
+		o.Secrets[i] = store.Absolute(secret) // A secret stays hidden after a change of the working directory.
+	}
 	o.Every = cmp.Or(o.Every, 5*time.Second)
 	o.MaxBodyBytes = cmp.Or(o.MaxBodyBytes, 32<<20)
 	o.ClientTimeout = cmp.Or(o.ClientTimeout, 30*time.Second)

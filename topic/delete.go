@@ -227,7 +227,7 @@ func wholeLog(dir store.Location) (store.Location, error) {
 				"remove it with rm, along with the index and group files whose names start with its name")
 		}
 		// A relative path may not show which topic it is in.
-		if abs, err := filepath.Abs(dir.Path()); err == nil && dir.FS() == vfs.OS {
+		if abs, err := filepath.Abs(vfs.Reach(dir.FS(), dir.Path())); err == nil && vfs.IsOS(dir.FS()) {
 			full = store.Local(nil, abs)
 			if base := filepath.Base(dir.Path()); base == "." || base == ".." {
 				dir = full

@@ -128,6 +128,7 @@ func (t *Topic) openWriters(files int) (*Topic, error) {
 // Partitions are opened on demand.
 func OpenReader(dir string, opts *Options) (*Topic, error) {
 	o := opts.withDefaults()
+	o.Partition.FS = vfs.Anchor(o.fs(), dir)
 	t := &Topic{dir: store.Resolve(o.fs(), dir), opts: o, stop: make(chan struct{})}
 	info, m, err := t.read()
 	if err != nil {

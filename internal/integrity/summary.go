@@ -8,7 +8,6 @@ import (
 	"example.com/jlq/index"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/private"
-	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/segment"
@@ -59,7 +58,7 @@ type SegmentSummary struct {
 // way, its error wraps [segment.ErrIndexMismatch].
 func Summarize(ctx context.Context, log *reader.Log, info reader.Info, next uint64, measure func(seg reader.SegmentInfo, n uint64) (end int64, err error)) *Summary {
 	s := new(Summary)
-	ly := &layout{Log: &Log{Set: private.Of(log).Local().Segments(vfs.OS), MaxLine: jsonl.DefaultMaxBytes}}
+	ly := &layout{Log: &Log{Set: private.Of(log).Local().Segments(private.Of(log).OS()), MaxLine: jsonl.DefaultMaxBytes}}
 	activeIndex := s.readActiveIndex(log, info, next)
 	if !info.Bare {
 		meta, ok, err := segment.ReadMeta(ly.FS, ly.Local.Path)

@@ -69,13 +69,13 @@ func unlessMissing(err error) error {
 
 // Remove removes the search index of a log. A log without one is not an error.
 func Remove(log *reader.Log) error {
-	files, err := filesOf(vfs.OS, log)
+	files, err := filesOf(private.Of(log).OS(), log)
 	if err == nil && private.Of(log).Local().Plain && len(files) > 0 {
 		return files[0].removeSidecar()
 	} else if err != nil {
 		return err
 	}
-	return removeSegments(vfs.OS, log, false)
+	return removeSegments(private.Of(log).OS(), log, false)
 }
 
 // removeSegments removes the sidecars in a partition: all, or only those without records.

@@ -54,7 +54,7 @@ func Load(ctx context.Context, log *reader.Log, q Lookup) (*Index, error) {
 		return stored.LoadIndex(ctx, q)
 	}
 	within, timeField, need := q.Within, q.Times.Field, q.Need
-	files, err := filesOf(vfs.OS, log)
+	files, err := filesOf(private.Of(log).OS(), log)
 	if err != nil {
 		return nil, nil // reading the records reports err
 	}
@@ -105,11 +105,12 @@ func Exists(log *reader.Log) bool {
 		_, ok := private.Of(log).Remote().(Stored)
 		return ok
 	}
+	fsys := private.Of(log).OS()
 	if private.Of(log).Local().Plain {
-		_, err := vfs.OS.Stat(private.Of(log).Local().Segments(vfs.OS).Pair(0).Search())
+		_, err := fsys.Stat(private.Of(log).Local().Segments(fsys).Pair(0).Search())
 		return err == nil
 	}
-	names, err := vfs.OS.List(log.Path())
+	names, err := fsys.List(log.Path())
 	return err == nil && slices.ContainsFunc(names, func(name string) bool { return strings.HasSuffix(name, filename.SearchExt) })
 }
 
@@ -137,7 +138,7 @@ type Status struct {
 // that a query cannot notice. It writes nothing. To correct a wrong sidecar, call
 // [Update] with Options.Verify.
 func Check(ctx context.Context, log *reader.Log) (status Status, err error) {
-	files, err := filesOf(vfs.OS, log)
+	files, err := filesOf(private.Of(log).OS(), log)
 	for _, r := range files {
 		var covered int64
 		err := r.read(func(s *opened) error {

@@ -154,12 +154,12 @@ func TestStaleAfterInodeIsReused(t *testing.T) {
 	path := indexedFile(t, 30)
 	first, err := vfs.OS.Stat(path)
 	require.NoError(t, err)
-	born := vfs.BirthTime(path, first.Ino)
+	born := vfs.BirthTime(vfs.OS, path, first.Ino)
 	if born == 0 {
 		t.Skip("the file system has no creation times")
 	}
 	second := first
-	for vfs.BirthTime(path, second.Ino) == born { // the clock of files is coarse
+	for vfs.BirthTime(vfs.OS, path, second.Ino) == born { // the clock of files is coarse
 		require.NoError(t, os.WriteFile(path+".new", bytes.Replace(lines(0, 31), []byte("r0003"), []byte("x0003"), 1), 0o644))
 		require.NoError(t, os.Rename(path+".new", path))
 		second, err = vfs.OS.Stat(path)

@@ -77,7 +77,7 @@ func (s *opened) verify(ctx context.Context, lines bool) (err error) {
 func (r *recordsFile) stamp(info vfs.Info) stamp {
 	s := stamp{info.Size, info.ModTime.UnixNano(), info.Ino}
 	if r.store.Local.Plain { // compression can remove the name of an open segment at any time
-		s.identity ^= uint64(vfs.BirthTime(r.Records, info.Ino))
+		s.identity ^= uint64(vfs.BirthTime(r.store.FS, r.Records, info.Ino))
 	}
 	return s
 }

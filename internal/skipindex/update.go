@@ -68,7 +68,7 @@ func (r *Report) add(s *opened) {
 // does not stop the others. If ctx ends, Update keeps the blocks that are done.
 func Update(ctx context.Context, log *reader.Log, opts *Options) (Report, error) {
 	u := &updater{Options: *cmp.Or(opts, &Options{}), ctx: ctx, log: log}
-	u.FS, u.BlockBytes = cmp.Or(u.FS, vfs.OS), cmp.Or(u.BlockBytes, BlockBytes)
+	u.FS, u.BlockBytes = cmp.Or(u.FS, private.Of(log).OS()), cmp.Or(u.BlockBytes, BlockBytes)
 	if u.Workers <= 0 {
 		u.Workers = min(runtime.GOMAXPROCS(0), 4) // each one holds up to about 20 MiB
 	}
@@ -117,7 +117,7 @@ func Update(ctx context.Context, log *reader.Log, opts *Options) (Report, error)
 // changes it first. The result is "" if there is no such sidecar. fsys may be nil.
 func TimeField(fsys vfs.FS, log *reader.Log) string {
 	for _, pair := range private.Of(log).Files() {
-		file, _, err := vfs.OpenRegular(cmp.Or(fsys, vfs.OS), pair.Search())
+		file, _, err := vfs.OpenRegular(cmp.Or(fsys, private.Of(log).OS()), pair.Search())
 		if err != nil {
 			continue // Update reports or replaces a sidecar that cannot be read
 		}

@@ -3,4 +3,4 @@
 package vfs
 
 // BirthTime returns 0, because only Linux is asked for the creation time of a file.
-func BirthTime(path string, ino uint64) int64 { return 0 }
+func BirthTime(fsys FS, path string, ino uint64) int64 { return 0 }

@@ -12,8 +12,8 @@ import (
 
 var _ Director = osFS{}
 
-func (osFS) OpenDirect(name string) (File, error) {
-	f, err := openHandle(name, os.O_RDWR|unix.O_DIRECT, 0)
+func (o osFS) OpenDirect(name string) (File, error) {
+	f, err := o.wd.openHandle(name, os.O_RDWR|unix.O_DIRECT, 0)
 	if err != nil {
 		return nil, unsupported(err)
 	}

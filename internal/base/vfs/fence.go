@@ -79,7 +79,7 @@ func OpenOS(name string) (*os.File, error) {
 	if _, ok := fenced(name); !ok {
 		return openShared(name)
 	}
-	f, err := openExisting(name, os.O_RDONLY)
+	f, err := osFS{}.wd.openExisting(name, os.O_RDONLY)
 	if err != nil {
 		return nil, err
 	}

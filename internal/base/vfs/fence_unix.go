@@ -12,12 +12,12 @@ import (
 
 // beneath runs a system call on name, and retries it after EINTR. Within a [Fence], it passes the
 // descriptor of the directory and the last element, which call must not follow.
-func beneath(name string, call func(dir int, name string) error) error {
+func (wd *workDir) beneath(name string, call func(dir int, name string) error) error {
 	start, ok := fenced(name)
 	if !ok {
-		return retry(func() error { return call(unix.AT_FDCWD, name) })
+		return wd.at(func(dir int) error { return call(dir, name) })
 	}
-	return descend(unix.AT_FDCWD, strings.TrimRight(name, "/"), start, call)
+	return wd.at(func(dir int) error { return descend(dir, strings.TrimRight(name, "/"), start, call) })
 }
 
 // descend is beneath for a path relative to dir, whose elements from the position start are fenced.
@@ -49,9 +49,9 @@ func openNoFollow(dir int, name string, flag int, perm fs.FileMode) (fd int, err
 
 // statFenced does not check the first element of a longer path, which would triple the system calls
 // of every check of a writer. The owner of the fence looks at that element itself.
-func statFenced(path string, start int, st *unix.Stat_t) error {
+func statFenced(dir int, path string, start int, st *unix.Stat_t) error {
 	start += strings.IndexByte(path[start:], '/') + 1
-	return descend(unix.AT_FDCWD, path, start, func(dir int, name string) error { return statNoFollow(dir, name, st) })
+	return descend(dir, path, start, func(dir int, name string) error { return statNoFollow(dir, name, st) })
 }
 
 func statNoFollow(dir int, name string, st *unix.Stat_t) error {
@@ -62,14 +62,19 @@ func statNoFollow(dir int, name string, st *unix.Stat_t) error {
 	return err
 }
 
-// openFile is [os.OpenFile] that honors fences.
-func openFile(name string, flag int, perm fs.FileMode) (*os.File, error) {
-	if _, ok := fenced(name); !ok {
+// openFile is [os.OpenFile] that starts at wd and honors fences.
+func (wd *workDir) openFile(name string, flag int, perm fs.FileMode) (*os.File, error) {
+	_, isFenced := fenced(name)
+	if !isFenced && wd == nil {
 		return os.OpenFile(name, flag, perm)
 	}
 	var fd int
-	err := beneath(name, func(dir int, name string) (err error) {
-		fd, err = openNoFollow(dir, name, flag, perm)
+	err := wd.beneath(name, func(dir int, name string) (err error) {
+		if isFenced {
+			fd, err = openNoFollow(dir, name, flag, perm)
+		} else {
+			fd, err = unix.Openat(dir, name, flag|unix.O_CLOEXEC, uint32(perm.Perm()))
+		}
 		return err
 	})
 	if err != nil {
@@ -79,9 +84,9 @@ func openFile(name string, flag int, perm fs.FileMode) (*os.File, error) {
 }
 
 // beneathBoth is beneath for a rename or a link.
-func beneathBoth(op, oldname, newname string, call func(oldDir int, oldname string, newDir int, newname string) error) error {
-	err := beneath(oldname, func(oldDir int, oldname string) error {
-		return beneath(newname, func(newDir int, newname string) error { return call(oldDir, oldname, newDir, newname) })
+func (wd *workDir) beneathBoth(op, oldname, newname string, call func(oldDir int, oldname string, newDir int, newname string) error) error {
+	err := wd.beneath(oldname, func(oldDir int, oldname string) error {
+		return wd.beneath(newname, func(newDir int, newname string) error { return call(oldDir, oldname, newDir, newname) })
 	})
 	if err != nil {
 		return linkError(op, oldname, newname, err)

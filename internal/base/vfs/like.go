@@ -49,6 +49,9 @@ type likeFS struct {
 	models []string
 }
 
+// Unwrap returns the file system of which l is a view.
+func (l likeFS) Unwrap() FS { return l.FS }
+
 func (l likeFS) Open(name string, flag int, perm fs.FileMode) (File, error) {
 	if flag&os.O_CREATE == 0 {
 		return l.FS.Open(name, flag, perm)
@@ -109,8 +112,8 @@ func (o ownership) on(fsys FS) FS {
 	if l, ok := fsys.(likeFS); ok {
 		fsys = l.FS
 	}
-	if _, ok := fsys.(urlFS); ok {
-		return urlFS{osFS{o}}
+	if u, ok := fsys.(urlFS); ok {
+		return urlFS{osFS{o, u.wd}}
 	}
 	return fsys
 }

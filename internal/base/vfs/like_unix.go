@@ -35,7 +35,7 @@ func (o ownership) apply(f *osFile, perm fs.FileMode) error {
 	if o.model != nil {
 		want = *o.model
 	} else if o.fromParent || root {
-		parent, err := OS.Stat(Parent(f.Name()))
+		parent, err := osFS{wd: f.wd}.Stat(Parent(f.Name()))
 		if err != nil {
 			return err
 		}
@@ -76,10 +76,10 @@ func ignoreNoModes(err error) error {
 // CheckGroup returns an error if the group of model has access that it will
 // lose on the files that this process creates in the same directory.
 func CheckGroup(fsys FS, model string) error {
-	if fsys != OS || os.Geteuid() == 0 {
+	if !IsOS(fsys) || os.Geteuid() == 0 {
 		return nil
 	}
-	file, err := OS.Stat(model)
+	file, err := fsys.Stat(model)
 	if err != nil || file.GID == os.Getegid() || withoutGroup(file.Mode) == file.Mode {
 		return err
 	}
@@ -87,7 +87,7 @@ func CheckGroup(fsys FS, model string) error {
 	if err != nil || slices.Contains(groups, file.GID) {
 		return err
 	}
-	dir, err := OS.Stat(Parent(model))
+	dir, err := fsys.Stat(Parent(model))
 	if err != nil || dir.GID == file.GID && (dir.Mode&fs.ModeSetgid != 0 || runtime.GOOS == "darwin") {
 		return err
 	}
@@ -98,18 +98,19 @@ func CheckGroup(fsys FS, model string) error {
 // CheckRemove returns an error if this process may not remove the named file, or rename another to that name. The file
 // need not exist.
 func CheckRemove(fsys FS, name string) error {
-	if fsys != OS {
+	if !IsOS(fsys) {
 		return nil
 	}
-	if err := unix.Faccessat(unix.AT_FDCWD, Parent(name), unix.W_OK, unix.AT_EACCESS); err != nil {
+	err := workDirOf(fsys).at(func(dir int) error { return unix.Faccessat(dir, Parent(name), unix.W_OK, unix.AT_EACCESS) })
+	if err != nil {
 		return &fs.PathError{Op: "write", Path: Parent(name), Err: err}
 	}
 	user := os.Geteuid()
-	dir, err := OS.Stat(Parent(name))
+	dir, err := fsys.Stat(Parent(name))
 	if err != nil || dir.Mode&fs.ModeSticky == 0 || user == 0 || user == dir.UID {
 		return err
 	}
-	file, err := OS.Lstat(name)
+	file, err := fsys.Lstat(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

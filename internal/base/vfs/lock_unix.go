@@ -16,8 +16,8 @@ type osLock struct {
 	info Info
 }
 
-func (osFS) Lock(name string) (Lock, error) {
-	file, err := openExisting(name, os.O_RDONLY)
+func (o osFS) Lock(name string) (Lock, error) {
+	file, err := o.wd.openExisting(name, os.O_RDONLY)
 	if err != nil {
 		return nil, withOp(err, "lock")
 	}

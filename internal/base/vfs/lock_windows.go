@@ -30,7 +30,7 @@ func (o osFS) Lock(name string) (Lock, error) {
 	if info.Mode.IsDir() {
 		path, flag = filepath.Join(name, filename.DirLock), os.O_RDWR|os.O_CREATE
 	}
-	file, err := OS.Open(path, flag, 0o600)
+	file, err := urlFS{osFS{wd: o.wd}}.Open(path, flag, 0o600)
 	if err != nil {
 		return nil, withOp(err, "lock")
 	}

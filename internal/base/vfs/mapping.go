@@ -36,14 +36,15 @@ func (o osFS) Map(name string) (Mapping, error) {
 		if !before.Mode.IsRegular() {
 			return nil, &fs.PathError{Op: "map", Path: name, Err: ErrNotRegular}
 		}
-		r, err := mmap.Open(name)
+		path := o.wd.reach(name)
+		r, err := mmap.Open(path)
 		if err != nil {
 			if pe, ok := errors.AsType[*fs.PathError](err); ok {
 				err = pe.Err
 			}
 			return nil, &fs.PathError{Op: "map", Path: name, Err: err}
 		}
-		after, err := o.Stat(name)
+		after, err := OS.Stat(path)
 		if err == nil && after.Same(before) {
 			return &mapping{r, name, after}, nil
 		}

@@ -17,7 +17,10 @@ import (
 // also a [Mapper], and everywhere a [Networker]. It refuses URLs with [ErrNeedsFiles].
 var OS FS = urlFS{}
 
-type osFS struct{ own ownership }
+type osFS struct {
+	own ownership
+	wd  *workDir // where relative names start
+}
 
 var (
 	_ Networker = osFS{}
@@ -36,7 +39,7 @@ const openTries = 4
 
 func (o osFS) Open(name string, flag int, perm fs.FileMode) (File, error) {
 	if flag&os.O_CREATE == 0 {
-		return openExisting(name, flag)
+		return o.wd.openExisting(name, flag)
 	}
 	if flag&os.O_EXCL != 0 {
 		return o.create(name, flag, perm)
@@ -44,7 +47,7 @@ func (o osFS) Open(name string, flag int, perm fs.FileMode) (File, error) {
 	// perm applies only if this call creates the file, and only O_EXCL shows that. A dangling
 	// symbolic link fails both attempts, so no file is created through it.
 	for try := 1; ; try++ {
-		f, err := openExisting(name, flag&^os.O_CREATE)
+		f, err := o.wd.openExisting(name, flag&^os.O_CREATE)
 		if !errors.Is(err, fs.ErrNotExist) {
 			return f, err
 		}
@@ -60,8 +63,8 @@ func (o osFS) Open(name string, flag int, perm fs.FileMode) (File, error) {
 // openExisting opens a regular file or a directory. It checks the file type before opening, because
 // opening a FIFO or a device can have side effects. It checks again afterwards, because the file
 // may have been replaced in between.
-func openExisting(name string, flag int) (File, error) {
-	info, err := OS.Stat(name)
+func (wd *workDir) openExisting(name string, flag int) (File, error) {
+	info, err := urlFS{osFS{wd: wd}}.Stat(name)
 	if err != nil {
 		return nil, withOp(err, "open")
 	}
@@ -71,7 +74,7 @@ func openExisting(name string, flag int) (File, error) {
 	if info.Mode.IsDir() && flag&(os.O_WRONLY|os.O_RDWR) != 0 {
 		return nil, &fs.PathError{Op: "open", Path: name, Err: syscall.EISDIR}
 	}
-	f, err := openHandle(name, flag, 0)
+	f, err := wd.openHandle(name, flag, 0)
 	if err != nil {
 		return nil, err
 	}
@@ -89,9 +92,9 @@ func openExisting(name string, flag int) (File, error) {
 // the file is removed.
 func (o osFS) create(name string, flag int, perm fs.FileMode) (File, error) {
 	perm = cmp.Or(perm, 0o600)
-	f, err := openHandle(name, flag, o.own.initial(perm))
+	f, err := o.wd.openHandle(name, flag, o.own.initial(perm))
 	if err != nil {
-		return nil, explainCreate(name, err)
+		return nil, o.wd.explainCreate(name, err)
 	}
 	if err := o.own.apply(f, perm); err != nil {
 		f.Close()
@@ -117,50 +120,41 @@ func withOp(err error, op string) error {
 	return err
 }
 
-// pathError converts an *os.LinkError to a path error.
-func pathError(err error) error {
-	le, ok := errors.AsType[*os.LinkError](err)
-	if !ok {
-		return err
-	}
-	return linkError(le.Op, le.Old, le.New, le.Err)
-}
-
 // linkError returns the path error of a rename or link.
 func linkError(op, oldname, newname string, err error) error {
 	return &fs.PathError{Op: op, Path: oldname, Err: fmt.Errorf("to %s: %w", newname, err)}
 }
 
 // OpenDir opens a directory of [OS], for a caller that may not need all of its names.
-func OpenDir(dir string) (*os.File, error) { return openDir(dir) }
+func OpenDir(dir string) (*os.File, error) { return osFS{}.wd.openDir(dir) }
 
 func (o osFS) List(dir string) ([]string, error) {
-	names, err := listAll(dir)
+	names, err := o.listAll(dir)
 	slices.Sort(names)
 	return slices.DeleteFunc(names, func(name string) bool { return o.isDesktopFile(dir, name) }), err
 }
 
 // Remove also removes a directory that holds only desktop files, because List shows it as empty.
 func (o osFS) Remove(name string) error {
-	err := remove(name)
+	err := o.wd.remove(name)
 	if !errors.Is(err, fs.ErrExist) { // The error for a directory that is not empty matches ErrExist.
 		return err
 	}
-	left, listErr := listAll(name)
+	left, listErr := o.listAll(name)
 	if listErr != nil || slices.ContainsFunc(left, func(entry string) bool { return !o.isDesktopFile(name, entry) }) {
 		return err
 	}
 	for _, entry := range left {
-		if err := remove(filepath.Join(name, entry)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := o.wd.remove(filepath.Join(name, entry)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
-	return remove(name)
+	return o.wd.remove(name)
 }
 
 // listAll returns the names in a directory, including those of desktop files.
-func listAll(dir string) ([]string, error) {
-	d, err := openDir(dir)
+func (o osFS) listAll(dir string) ([]string, error) {
+	d, err := o.wd.openDir(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -182,6 +176,7 @@ func (o osFS) isDesktopFile(dir, name string) bool {
 type osFile struct {
 	*os.File
 	append bool
+	wd     *workDir // where the name of the file starts
 }
 
 func (f *osFile) Write(p []byte) (int, error) {

@@ -15,9 +15,9 @@ func (f *osFile) Sync() error { return f.File.Sync() }
 // lockHolder returns 0, because macOS has no table of flocks.
 func lockHolder(Info) int { return 0 }
 
-func (osFS) Network(dir string) (string, error) {
+func (o osFS) Network(dir string) (string, error) {
 	var st unix.Statfs_t
-	if err := retry(func() error { return unix.Statfs(dir, &st) }); err != nil {
+	if err := retry(func() error { return unix.Statfs(o.wd.reach(dir), &st) }); err != nil {
 		return "", &fs.PathError{Op: "statfs", Path: dir, Err: err}
 	}
 	if st.Flags&unix.MNT_LOCAL != 0 {

@@ -39,9 +39,9 @@ var networkKinds = map[uint32]string{
 	0x47504653:            "gpfs",
 }
 
-func (osFS) Network(dir string) (string, error) {
+func (o osFS) Network(dir string) (string, error) {
 	var st unix.Statfs_t
-	if err := retry(func() error { return unix.Statfs(dir, &st) }); err != nil {
+	if err := retry(func() error { return unix.Statfs(o.wd.reach(dir), &st) }); err != nil {
 		return "", &fs.PathError{Op: "statfs", Path: dir, Err: err}
 	}
 	return networkKinds[uint32(st.Type)], nil

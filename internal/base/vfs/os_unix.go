@@ -19,30 +19,30 @@ func openShared(name string) (*os.File, error) { return os.Open(name) }
 
 // openHandle opens with O_NONBLOCK, so that it does not block on a FIFO that just replaced the
 // file. The flag has no effect on regular files.
-func openHandle(name string, flag int, perm fs.FileMode) (*osFile, error) {
-	f, err := openFile(name, flag|unix.O_NONBLOCK, perm)
+func (wd *workDir) openHandle(name string, flag int, perm fs.FileMode) (*osFile, error) {
+	f, err := wd.openFile(name, flag|unix.O_NONBLOCK, perm)
 	if err != nil {
 		return nil, err
 	}
-	return &osFile{File: f, append: flag&os.O_APPEND != 0}, nil
+	return &osFile{File: f, append: flag&os.O_APPEND != 0, wd: wd}, nil
 }
 
-func openDir(dir string) (*os.File, error) {
-	return openFile(dir, os.O_RDONLY|unix.O_DIRECTORY|unix.O_NONBLOCK, 0)
+func (wd *workDir) openDir(dir string) (*os.File, error) {
+	return wd.openFile(dir, os.O_RDONLY|unix.O_DIRECTORY|unix.O_NONBLOCK, 0)
 }
 
 func (o osFS) Mkdir(name string, perm fs.FileMode) error {
-	if err := beneath(name, func(dir int, name string) error { return unix.Mkdirat(dir, name, uint32(perm.Perm())) }); err != nil {
-		return explainCreate(name, &fs.PathError{Op: "mkdir", Path: name, Err: err})
+	if err := o.wd.beneath(name, func(dir int, name string) error { return unix.Mkdirat(dir, name, uint32(perm.Perm())) }); err != nil {
+		return o.wd.explainCreate(name, &fs.PathError{Op: "mkdir", Path: name, Err: err})
 	}
 	// O_NOFOLLOW keeps root from changing the target of a link that took the name.
 	const flag = os.O_RDONLY | unix.O_DIRECTORY | unix.O_NOFOLLOW
 	name = strings.TrimRight(name, "/")
-	d, err := openHandle(name, flag, 0)
+	d, err := o.wd.openHandle(name, flag, 0)
 	if errors.Is(err, fs.ErrPermission) && os.Geteuid() != 0 {
 		// The umask removed the owner's read permission.
-		if err = os.Chmod(name, 0o700); err == nil {
-			d, err = openHandle(name, flag, 0)
+		if err = os.Chmod(o.wd.reach(name), 0o700); err == nil {
+			d, err = o.wd.openHandle(name, flag, 0)
 		}
 	}
 	if err == nil {
@@ -55,26 +55,33 @@ func (o osFS) Mkdir(name string, perm fs.FileMode) error {
 }
 
 func (fsys osFS) Rename(oldname, newname string) error {
-	// os.Rename checks for a directory too, but would ignore an I/O error.
+	// The system call would replace an empty directory. Like os.Rename, allow only another spelling of the same
+	// name, as on a file system that ignores case. Unlike os.Rename, do not ignore an I/O error.
 	info, err := fsys.Lstat(newname)
 	switch {
 	case errors.Is(err, unix.EIO), errors.Is(err, ErrLink):
 		return err
 	case err == nil && info.Mode.IsDir():
-		return pathError(os.Rename(oldname, newname))
+		old, err := fsys.Lstat(oldname)
+		if err != nil {
+			return linkError("rename", oldname, newname, errors.Unwrap(err))
+		}
+		if oldname == newname || !old.Same(info) {
+			return linkError("rename", oldname, newname, unix.EEXIST)
+		}
 	}
-	return beneathBoth("rename", oldname, newname, unix.Renameat)
+	return fsys.wd.beneathBoth("rename", oldname, newname, unix.Renameat)
 }
 
-func (osFS) Link(oldname, newname string) error {
-	return beneathBoth("link", oldname, newname, func(oldDir int, oldname string, newDir int, newname string) error {
+func (o osFS) Link(oldname, newname string) error {
+	return o.wd.beneathBoth("link", oldname, newname, func(oldDir int, oldname string, newDir int, newname string) error {
 		return unix.Linkat(oldDir, oldname, newDir, newname, 0)
 	})
 }
 
 // remove unlinks a file or an empty directory.
-func remove(name string) error {
-	err := beneath(name, func(dir int, name string) error {
+func (wd *workDir) remove(name string) error {
+	err := wd.beneath(name, func(dir int, name string) error {
 		asFile := unix.Unlinkat(dir, name, 0)
 		if asFile == nil || asFile == unix.EINTR {
 			return asFile
@@ -90,8 +97,8 @@ func remove(name string) error {
 	return nil
 }
 
-func (osFS) SyncDir(dir string) error {
-	d, err := openDir(dir)
+func (o osFS) SyncDir(dir string) error {
+	d, err := o.wd.openDir(dir)
 	if err != nil {
 		return err
 	}
@@ -102,19 +109,19 @@ func (osFS) SyncDir(dir string) error {
 	return errors.Join(err, d.Close())
 }
 
-func (osFS) Stat(name string) (Info, error) { return statPath("stat", name, 0) }
-func (osFS) Lstat(name string) (Info, error) {
-	return statPath("lstat", name, unix.AT_SYMLINK_NOFOLLOW)
+func (o osFS) Stat(name string) (Info, error) { return o.wd.statPath("stat", name, 0) }
+func (o osFS) Lstat(name string) (Info, error) {
+	return o.wd.statPath("lstat", name, unix.AT_SYMLINK_NOFOLLOW)
 }
 
-func statPath(op, name string, flags int) (Info, error) {
+func (wd *workDir) statPath(op, name string, flags int) (Info, error) {
 	var st unix.Stat_t
-	var err error
-	if start, ok := fenced(name); ok {
-		err = statFenced(strings.TrimRight(name, "/"), start, &st)
-	} else {
-		err = retry(func() error { return unix.Fstatat(unix.AT_FDCWD, name, &st, flags) })
-	}
+	err := wd.at(func(dir int) error {
+		if start, ok := fenced(name); ok {
+			return statFenced(dir, strings.TrimRight(name, "/"), start, &st)
+		}
+		return unix.Fstatat(dir, name, &st, flags)
+	})
 	if err != nil {
 		return Info{}, &fs.PathError{Op: op, Path: name, Err: err}
 	}
@@ -125,7 +132,7 @@ func (f *osFile) SyncModTime(t time.Time) error {
 	ts, err := unix.TimeToTimespec(t)
 	if err == nil {
 		// The portable call that takes a descriptor rounds to microseconds.
-		err = beneath(f.Name(), func(dir int, name string) error {
+		err = f.wd.beneath(f.Name(), func(dir int, name string) error {
 			return unix.UtimesNanoAt(dir, name, []unix.Timespec{ts, ts}, unix.AT_SYMLINK_NOFOLLOW)
 		})
 	}

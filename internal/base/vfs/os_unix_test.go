@@ -51,7 +51,7 @@ func TestOnlyRegularFiles(t *testing.T) {
 
 	// Also one that takes the name after it was looked at does not block.
 	err := within(t, "open", func() error {
-		f, err := openHandle(fifo, os.O_RDONLY, 0)
+		f, err := osFS{}.wd.openHandle(fifo, os.O_RDONLY, 0)
 		if err == nil {
 			f.Close()
 		}

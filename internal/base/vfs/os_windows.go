@@ -19,7 +19,7 @@ var noSpaceErrors = []error{
 
 // openShared opens a file of any type for reading, and lets other programs rename or delete it.
 func openShared(name string) (*os.File, error) {
-	f, err := openHandle(name, os.O_RDONLY, 0)
+	f, err := osFS{}.wd.openHandle(name, os.O_RDONLY, 0)
 	if err != nil {
 		return nil, err
 	}
@@ -31,7 +31,7 @@ func Interruptible(f *os.File) io.Reader { return f }
 
 // openHandle opens with FILE_SHARE_DELETE, which package os omits, so that a file can be replaced
 // or removed while readers have it open.
-func openHandle(name string, flag int, perm fs.FileMode) (*osFile, error) {
+func (wd *workDir) openHandle(name string, flag int, perm fs.FileMode) (*osFile, error) {
 	var access, attrs uint32 = windows.GENERIC_READ, windows.FILE_ATTRIBUTE_NORMAL
 	switch {
 	case flag&os.O_RDWR != 0:
@@ -49,7 +49,7 @@ func openHandle(name string, flag int, perm fs.FileMode) (*osFile, error) {
 			attrs |= windows.FILE_ATTRIBUTE_READONLY
 		}
 	}
-	f, err := createFile("open", name, access, disposition, attrs)
+	f, err := wd.createFile("open", name, access, disposition, attrs)
 	if err != nil {
 		return nil, err
 	}
@@ -64,12 +64,12 @@ func openHandle(name string, flag int, perm fs.FileMode) (*osFile, error) {
 }
 
 // createFile calls CreateFile with all sharing modes.
-func createFile(op, name string, access, disposition, attrs uint32) (*osFile, error) {
+func (wd *workDir) createFile(op, name string, access, disposition, attrs uint32) (*osFile, error) {
 	const share = windows.FILE_SHARE_READ | windows.FILE_SHARE_WRITE | windows.FILE_SHARE_DELETE
-	if err := checkFences(op, name); err != nil {
+	if err := wd.checkFences(op, name); err != nil {
 		return nil, err
 	}
-	p, err := windows.UTF16PtrFromString(name)
+	p, err := windows.UTF16PtrFromString(wd.join(name))
 	if err != nil {
 		return nil, &fs.PathError{Op: op, Path: name, Err: err}
 	}
@@ -80,11 +80,11 @@ func createFile(op, name string, access, disposition, attrs uint32) (*osFile, er
 	if err != nil {
 		return nil, &fs.PathError{Op: op, Path: name, Err: err}
 	}
-	return &osFile{File: os.NewFile(uintptr(h), name)}, nil
+	return &osFile{File: os.NewFile(uintptr(h), name), wd: wd}, nil
 }
 
-func openDir(dir string) (*os.File, error) {
-	f, err := openExisting(dir, os.O_RDONLY)
+func (wd *workDir) openDir(dir string) (*os.File, error) {
+	f, err := wd.openExisting(dir, os.O_RDONLY)
 	if err != nil {
 		return nil, err
 	}
@@ -110,38 +110,39 @@ func CheckGroup(FS, string) error { return nil }
 // CheckRemove returns nil: only an attempt shows whether a file can be removed.
 func CheckRemove(FS, string) error { return nil }
 
-func (osFS) Mkdir(name string, perm fs.FileMode) error {
-	if err := checkFences("mkdir", name); err != nil {
+func (o osFS) Mkdir(name string, perm fs.FileMode) error {
+	if err := o.wd.checkFences("mkdir", name); err != nil {
 		return err
 	}
-	return explainCreate(name, os.Mkdir(name, perm))
+	return o.wd.explainCreate(name, asNamed(os.Mkdir(o.wd.join(name), perm), name))
 }
 
 // remove deletes a file or an empty directory.
-func remove(name string) error {
-	if err := checkFences("remove", filepath.Dir(name)); err != nil {
+func (wd *workDir) remove(name string) error {
+	if err := wd.checkFences("remove", filepath.Dir(name)); err != nil {
 		return err
 	}
-	err := os.Remove(name)
+	path := wd.join(name)
+	err := os.Remove(path)
 	// Explorer marks a directory that has a desktop.ini as read-only, which prevents only its removal.
 	if errors.Is(err, fs.ErrPermission) {
-		info, statErr := os.Lstat(name)
-		if statErr == nil && info.IsDir() && os.Chmod(name, 0o700) == nil {
-			return os.Remove(name)
+		info, statErr := os.Lstat(path)
+		if statErr == nil && info.IsDir() && os.Chmod(path, 0o700) == nil {
+			err = os.Remove(path)
 		}
 	}
-	return err
+	return asNamed(err, name)
 }
 
-func (osFS) Link(oldname, newname string) error {
-	if err := checkFences("link", oldname, newname); err != nil {
+func (o osFS) Link(oldname, newname string) error {
+	if err := o.wd.checkFences("link", oldname, newname); err != nil {
 		return err
 	}
-	return pathError(os.Link(oldname, newname))
+	return asNamed(os.Link(o.wd.join(oldname), o.wd.join(newname)), oldname, newname)
 }
 
 // checkFences fails if a name is or passes through a symbolic link within a [Fence].
-func checkFences(op string, names ...string) error {
+func (wd *workDir) checkFences(op string, names ...string) error {
 	for _, name := range names {
 		start, ok := fenced(name)
 		for end := start + 1; ok && end <= len(name); end++ {
@@ -149,7 +150,7 @@ func checkFences(op string, names ...string) error {
 				continue
 			}
 			// The operation itself reports any other error.
-			if info, err := os.Lstat(name[:end]); err == nil && info.Mode()&fs.ModeSymlink != 0 {
+			if info, err := os.Lstat(wd.join(name[:end])); err == nil && info.Mode()&fs.ModeSymlink != 0 {
 				return &fs.PathError{Op: op, Path: name, Err: ErrLink}
 			}
 		}
@@ -159,17 +160,17 @@ func checkFences(op string, names ...string) error {
 
 // Rename uses an [os.Root] if both names are in one directory, because that requests POSIX
 // semantics. A plain rename cannot replace a file that is open.
-func (osFS) Rename(oldname, newname string) error {
-	if err := checkFences("rename", oldname, newname); err != nil {
+func (o osFS) Rename(oldname, newname string) error {
+	if err := o.wd.checkFences("rename", oldname, newname); err != nil {
 		return err
 	}
 	dir := filepath.Dir(newname)
 	if filepath.Dir(oldname) != dir {
-		return pathError(os.Rename(oldname, newname))
+		return asNamed(os.Rename(o.wd.join(oldname), o.wd.join(newname)), oldname, newname)
 	}
-	root, err := os.OpenRoot(dir)
+	root, err := os.OpenRoot(o.wd.join(dir))
 	if err != nil {
-		return withOp(err, "rename")
+		return withOp(asNamed(err, dir), "rename")
 	}
 	defer root.Close()
 	err = root.Rename(filepath.Base(oldname), filepath.Base(newname))
@@ -181,22 +182,22 @@ func (osFS) Rename(oldname, newname string) error {
 
 // SyncDir only checks that the directory exists. Windows cannot flush a directory, and NTFS
 // persists names in the order of its journal.
-func (osFS) SyncDir(dir string) error {
-	d, err := openDir(dir)
+func (o osFS) SyncDir(dir string) error {
+	d, err := o.wd.openDir(dir)
 	if err != nil {
 		return err
 	}
 	return d.Close()
 }
 
-func (osFS) Stat(name string) (Info, error) { return statPath("stat", name, 0) }
+func (o osFS) Stat(name string) (Info, error) { return o.wd.statPath("stat", name, 0) }
 
-func (osFS) Lstat(name string) (Info, error) {
-	return statPath("lstat", name, windows.FILE_FLAG_OPEN_REPARSE_POINT)
+func (o osFS) Lstat(name string) (Info, error) {
+	return o.wd.statPath("lstat", name, windows.FILE_FLAG_OPEN_REPARSE_POINT)
 }
 
-func statPath(op, name string, attrs uint32) (Info, error) {
-	f, err := createFile(op, name, windows.FILE_READ_ATTRIBUTES, windows.OPEN_EXISTING,
+func (wd *workDir) statPath(op, name string, attrs uint32) (Info, error) {
+	f, err := wd.createFile(op, name, windows.FILE_READ_ATTRIBUTES, windows.OPEN_EXISTING,
 		attrs|windows.FILE_FLAG_BACKUP_SEMANTICS)
 	if err != nil {
 		return Info{}, err
@@ -272,8 +273,8 @@ func (f *osFile) appendBytes(p []byte) (int, error) {
 	return written, err
 }
 
-func (osFS) Network(dir string) (string, error) {
-	abs, err := filepath.Abs(dir)
+func (o osFS) Network(dir string) (string, error) {
+	abs, err := filepath.Abs(o.wd.join(dir))
 	if err != nil {
 		return "", err
 	}

@@ -19,12 +19,12 @@ func Parent(path string) string {
 
 // explainCreate returns err, the result of creating name. If the cause is a missing parent
 // directory, it returns an [*fs.PathError] for that directory instead.
-func explainCreate(name string, err error) error {
+func (wd *workDir) explainCreate(name string, err error) error {
 	if !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	dir := Parent(name)
-	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
+	if _, err := os.Stat(wd.reach(dir)); errors.Is(err, fs.ErrNotExist) {
 		// The error keeps the form that os.IsNotExist recognizes.
 		return &fs.PathError{Op: "create " + name + ": missing parent directory", Path: dir, Err: errors.Unwrap(err)}
 	}

@@ -18,24 +18,32 @@ import (
 var ErrGone = errors.New("the file was removed or rewritten before it was read to its end")
 
 // Rationed returns a file system in which any number of files can be open for reading. It
-// returns fsys itself unless that is [OS].
+// returns fsys itself unless [IsOS] holds for that.
 //
 // Files keep their descriptors until they have used half of [OpenLimit]. Further files share a
 // few descriptors, and are opened again when they are read. Such a file is found after a rename
 // within its directory. If it was removed or rewritten, reads fail with [ErrGone].
 func Rationed(fsys FS) FS {
-	if fsys != OS {
-		return fsys
+	if u, ok := fsys.(urlFS); ok {
+		return rationedFS{u, descriptors}
 	}
-	return descriptors
+	return fsys
 }
+
+// rationedFS is a file system whose read-only files get their descriptors from a ration.
+type rationedFS struct {
+	urlFS
+	*ration
+}
+
+// Unwrap returns the file system of which r is a view.
+func (r rationedFS) Unwrap() FS { return r.urlFS }
 
 var descriptors = newRation(OpenLimit())
 
-// ration is a file system that limits the descriptors of read-only files. The first files keep a
+// ration limits the descriptors of read-only files. The first files keep a
 // descriptor of their own, and the others take turns at a few shared ones.
 type ration struct {
-	urlFS
 	most  int64         // the limit on files with a descriptor of their own
 	kept  atomic.Int64  // the number of such files now
 	turn  atomic.Uint32 // counts the files that were assigned a shared descriptor, to spread them evenly
@@ -59,12 +67,12 @@ func newRation(limit int) *ration {
 }
 
 // Open implements [FS].
-func (r *ration) Open(name string, flag int, perm fs.FileMode) (File, error) {
+func (r rationedFS) Open(name string, flag int, perm fs.FileMode) (File, error) {
 	file, err := r.urlFS.Open(name, flag, perm)
 	if err != nil || flag != os.O_RDONLY {
 		return file, err
 	}
-	f := &rationedFile{File: file, ration: r}
+	f := &rationedFile{File: file, fsys: r.urlFS, ration: r.ration}
 	if r.kept.Add(1) <= r.most {
 		f.own.Store(&file)
 		return f, nil
@@ -72,7 +80,7 @@ func (r *ration) Open(name string, flag int, perm fs.FileMode) (File, error) {
 	r.kept.Add(-1)
 	f.info, err = file.Stat()
 	if err == nil && f.info.Mode.IsRegular() {
-		f.stamp, f.born = f.info.Stamp(), BirthTime(name, f.info.Ino)
+		f.stamp, f.born = f.info.Stamp(), BirthTime(r, name, f.info.Ino)
 		f.head, err = headSum(file, f.info.Size)
 	}
 	f.seat = &r.seats[r.turn.Add(1)%uint32(len(r.seats))]
@@ -85,6 +93,7 @@ type rationedFile struct {
 	// File is the handle with which the file was first opened, and may be closed by now. It is used only for its Name
 	// method and to refuse writes.
 	File
+	fsys   FS // where the file is opened again
 	ration *ration
 	own    atomic.Pointer[File] // the file's own descriptor; nil if it uses the shared one
 	closed atomic.Bool
@@ -194,16 +203,16 @@ func (f *rationedFile) reopen() (File, error) {
 		return file, err
 	}
 	dir := filepath.Dir(f.Name())
-	if target, err := filepath.EvalSymlinks(f.Name()); err == nil {
+	if target, err := filepath.EvalSymlinks(Reach(f.fsys, f.Name())); err == nil {
 		dir = filepath.Dir(LocalPath(target))
 	}
-	names, err := r.List(dir)
+	names, err := f.fsys.List(dir)
 	if Exhausted(err) { // after other errors, the file counts as gone
 		return nil, err
 	}
 	r.renamed = map[[2]uint64]string{}
 	for _, name := range names {
-		if info, err := r.Stat(filepath.Join(dir, name)); err == nil {
+		if info, err := f.fsys.Stat(filepath.Join(dir, name)); err == nil {
 			r.renamed[[2]uint64{info.Dev, info.Ino}] = filepath.Join(dir, name)
 		}
 	}
@@ -215,7 +224,7 @@ func (f *rationedFile) reopen() (File, error) {
 
 // openIfSame returns nil and no error if name is missing or is another file.
 func (f *rationedFile) openIfSame(name string) (File, error) {
-	file, info, err := OpenRegular(OS, name)
+	file, info, err := OpenRegular(f.fsys, name)
 	if name == "" || errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	} else if err != nil {
@@ -225,7 +234,7 @@ func (f *rationedFile) openIfSame(name string) (File, error) {
 	if same && f.stamp.Compare(info.Stamp()) != Unchanged {
 		var head uint32
 		head, err = headSum(file, f.info.Size)
-		same = err == nil && head == f.head && BirthTime(name, info.Ino) == f.born
+		same = err == nil && head == f.head && BirthTime(f.fsys, name, info.Ino) == f.born
 	}
 	if !same {
 		return nil, errors.Join(err, file.Close())

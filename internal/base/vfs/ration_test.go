@@ -12,8 +12,8 @@ import (
 )
 
 // rationedFiles opens n files, of which the first two keep their descriptors.
-func rationedFiles(t *testing.T, n int) (r *ration, files []File) {
-	r, dir := newRation(4), t.TempDir()
+func rationedFiles(t *testing.T, n int) (r rationedFS, files []File) {
+	r, dir := rationedFS{ration: newRation(4)}, t.TempDir()
 	for i := range n {
 		path := filepath.Join(dir, fmt.Sprint(i))
 		require.NoError(t, os.WriteFile(path, fmt.Appendf(nil, "file %d", i), 0o600))

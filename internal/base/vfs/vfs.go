@@ -5,6 +5,7 @@
 // [Mapper], [Networker], [Director] and [Labeler] are optional interfaces.
 // [Replace] replaces a small file atomically. [Like] gives new files the owner,
 // group and mode of their log. A [Fence] keeps [OS] from following symbolic links.
+// [Anchor] lets relative names outlast a change of the working directory.
 package vfs
 
 import (

@@ -200,7 +200,7 @@ func partitionByAnyName(dir store.Location) (Paths, bool, error) {
 	}
 	full := filepath.Clean(path) // A trailing slash would hide a symbolic link.
 	if base := filepath.Base(full); base == "." || base == ".." {
-		if full, err = filepath.Abs(path); err != nil {
+		if full, err = filepath.Abs(vfs.Reach(fsys, path)); err != nil {
 			return Paths{}, false, err
 		}
 		if paths, ok, err = partitionOf(store.Local(fsys, full)); err != nil || ok {
@@ -221,7 +221,7 @@ func followLink(fsys vfs.FS, path string) (string, error) {
 	if err != nil || info.Mode&fs.ModeSymlink == 0 {
 		return path, err
 	}
-	target, err := filepath.EvalSymlinks(path)
+	target, err := filepath.EvalSymlinks(vfs.Reach(fsys, path))
 	return vfs.LocalPath(target), err
 }
 

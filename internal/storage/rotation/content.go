@@ -68,8 +68,8 @@ func (c *content) firstTime() time.Time {
 
 // attach sets the creation time of s, and prepares s.content to read the file on demand.
 func (s *Sibling) attach(fsys vfs.FS) {
-	if fsys == vfs.OS && !s.Compressed {
-		s.created = vfs.BirthTime(s.Path, s.Info.Ino)
+	if vfs.IsOS(fsys) && !s.Compressed {
+		s.created = vfs.BirthTime(fsys, s.Path, s.Info.Ino)
 	}
 	listed := *s
 	s.content = &content{load: func(off, n int64) ([]byte, int64, error) {

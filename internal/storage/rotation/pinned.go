@@ -16,6 +16,9 @@ type Pinned struct {
 // f. Closing a file of the view does not close f.
 func (f *File) Pin() *Pinned { return &Pinned{f.fsys, f} }
 
+// Unwrap returns the file system of which p is a view.
+func (p *Pinned) Unwrap() vfs.FS { return p.FS }
+
 // checkVisible returns fs.ErrNotExist if the files beside the log, such as its index, do not describe the
 // pinned file. That is so once the log's path names a newer file. It is also so if the pinned file starts with NUL
 // bytes: reads of the pinned file omit them, but the positions in an index would count them.

@@ -154,7 +154,7 @@ func FilesFrom(fsys vfs.FS, path string, named []string) (paths []string, err er
 func list(fsys vfs.FS, path string) (all []*Sibling, err error) {
 	paths := []string{path}
 	if info, err := fsys.Lstat(path); err == nil && info.Mode&fs.ModeSymlink != 0 {
-		if target, err := filepath.EvalSymlinks(path); err == nil {
+		if target, err := filepath.EvalSymlinks(vfs.Reach(fsys, path)); err == nil {
 			paths = append(paths, vfs.LocalPath(target))
 		}
 	}

@@ -42,7 +42,7 @@ var errStillSaving = errors.New("the file changed again while it was being resto
 
 // Editable reports whether the segment is on the operating system's file system, where other programs can edit
 // it.
-func (a *Active) Editable() bool { return a.fsys == vfs.OS }
+func (a *Active) Editable() bool { return vfs.IsOS(a.fsys) }
 
 // Edited returns the records file that is now at the path. It reports whether that
 // is a different file, or one in which no line ends at position end. It may run

@@ -49,6 +49,9 @@ func OpenLimit() int { return vfs.OpenLimit() }
 // Windows rotate the file while it is open.
 func OpenFile(path string) (*os.File, error) { return vfs.OpenOS(path) }
 
+// Absolute returns a path that names the same local file from any working directory, if there is one.
+func Absolute(path string) string { return vfs.Absolute(path) }
+
 // NoSpace reports whether err means that a disk, a quota or the storage of a cluster is full.
 func NoSpace(err error) bool { return vfs.NoSpace(err) }
 

@@ -45,6 +45,12 @@ func PlainFile(path string) Target {
 	return Target{path: filepath.Dir(path), name: filepath.Base(path)}
 }
 
+// In returns the target that t names in fsys, whose relative paths need not start in the working directory.
+func (t Target) In(fsys vfs.FS) Target {
+	t.path = vfs.Reach(fsys, t.path)
+	return t
+}
+
 // shared is the only notifier of the process.
 var shared notifier
 
