@@ -34,7 +34,6 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"sync"
 
 	"example.com/jlq/internal/base/vfs"
@@ -68,19 +67,32 @@ type Writer struct {
 	path string
 	opts Options
 
+	// mu guards the next four fields. It is never held during I/O, so that lines can gather during an fsync.
 	mu       sync.Mutex
-	closed   bool
+	closed   bool   // Close also holds storing to set it, so either lock allows a read
 	partial  []byte // the start of a line whose newline has not arrived
 	overlong bool   // the current line is too large to store, so its remaining bytes also go to OnError
-	failure  error  // the first failure since the last Sync
+	forming  *batch // the lines that will be stored next; nil if there are none
 
+	reporting sync.Mutex // serializes the calls of OnError, and guards failure; it is taken last
+	failure   error      // the first failure since the last Sync
+
+	storing    sync.Mutex           // guards the fields below; it is taken before mu
 	log        *partition.Partition // nil while the log cannot be opened
 	next       uint64               // the offset after the last record known to be stored
 	lastHash   uint64               // the hash of that record
 	lastFailed failedOpen
 }
 
-// Open opens or creates the log at path. Its errors are those of [partition.Open].
+// batch holds the lines of concurrent calls of Write, which share one append and its fsync. The lines are the
+// callers' memory, so each caller waits until the batch is done.
+type batch struct {
+	lines [][]byte
+	done  sync.WaitGroup
+}
+
+// Open opens or creates the log at path, and creates any missing parent directories
+// unless Options.Log.NoCreate is set. Its errors are those of [partition.Open].
 // For an audit log without Options.Log.SigningKey, it fails with [partition.ErrNoKey].
 // It refuses a URL.
 func Open(path string, opts *Options) (*Writer, error) {
@@ -88,14 +100,8 @@ func Open(path string, opts *Options) (*Writer, error) {
 		return nil, cmp.Or(loc.Writable("open"), loc.Error("open", errors.New("a logger must not wait for a cluster; log to a local path, and copy it with 'jlq mirror -f'")))
 	}
 	w := &Writer{path: path, opts: *cmp.Or(opts, &Options{})}
-	if w.opts.Log.FS == nil {
-		// Reopening must find the same log after a change of working directory.
-		abs, err := filepath.Abs(path)
-		if err != nil {
-			return nil, err
-		}
-		w.path, w.opts.Log.FS = abs, vfs.OS
-	}
+	// Reopening must find the same log after a change of working directory.
+	w.opts.Log.FS = vfs.Anchor(w.opts.Log.FS, path)
 	if w.opts.Log.Logger == nil {
 		w.opts.Log.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	}
@@ -110,19 +116,63 @@ func Open(path string, opts *Options) (*Writer, error) {
 
 // Write stores the lines in p and does not retain p. It skips blank lines and
 // holds an incomplete line until the rest arrives. A line that is not a valid
-// record does not affect the others.
+// record does not affect the others. Concurrent calls share one fsync, and each
+// returns when its own lines are stored or reported.
 //
 // Write returns an error, [fs.ErrClosed], only after Close. All failures go to
 // [Options.OnError].
 func (w *Writer) Write(p []byte) (int, error) {
+	b, first, err := w.join(p)
+	if err != nil {
+		// Wait for Close to finish, which would otherwise return this failure as its own.
+		w.storing.Lock()
+		defer w.storing.Unlock()
+		w.report(err, bytes.TrimSuffix(p, []byte("\n")))
+		return 0, err
+	}
+	if first {
+		// Other callers add their lines to b while this one waits for the previous batch.
+		w.storing.Lock()
+		defer w.storing.Unlock()
+		w.storeForming()
+	} else if b != nil {
+		b.done.Wait()
+	}
+	return len(p), nil
+}
+
+// join adds the lines that p completes to the batch that will be stored next, and returns that batch, or nil if there
+// are no such lines. If first is true, the batch is new and the caller must store it.
+func (w *Writer) join(p []byte) (b *batch, first bool, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.closed {
-		w.report(fs.ErrClosed, bytes.TrimSuffix(p, []byte("\n")))
-		return 0, fs.ErrClosed
+		return nil, false, fs.ErrClosed
 	}
-	w.store(w.split(p))
-	return len(p), nil
+	lines := w.split(p)
+	switch {
+	case len(lines) == 0:
+		return nil, false, nil
+	case w.forming != nil:
+		w.forming.lines = append(w.forming.lines, lines...)
+		return w.forming, false, nil
+	}
+	w.forming = &batch{lines: lines}
+	w.forming.done.Add(1)
+	return w.forming, true, nil
+}
+
+// storeForming stores the batch that has gathered, unless Close has done so, and wakes its callers. The caller holds
+// w.storing.
+func (w *Writer) storeForming() {
+	w.mu.Lock()
+	b := w.forming
+	w.forming = nil
+	w.mu.Unlock()
+	if b != nil {
+		defer b.done.Done() // even if OnError panics
+		w.store(b.lines)
+	}
 }
 
 // split returns the lines that p completes, without their line endings.
@@ -154,8 +204,8 @@ func (w *Writer) split(p []byte) (lines [][]byte) {
 // Sync makes the stored lines durable. It returns the first failure since the
 // previous Sync, so nil means that every complete line written in between is durable.
 func (w *Writer) Sync() error {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+	w.storing.Lock()
+	defer w.storing.Unlock()
 	if w.closed {
 		return fs.ErrClosed
 	}
@@ -164,6 +214,13 @@ func (w *Writer) Sync() error {
 			w.release(err)
 		}
 	}
+	return w.takeFailure()
+}
+
+// takeFailure returns the first failure since its previous call.
+func (w *Writer) takeFailure() error {
+	w.reporting.Lock()
+	defer w.reporting.Unlock()
 	err := w.failure
 	w.failure = nil
 	return err
@@ -172,19 +229,22 @@ func (w *Writer) Sync() error {
 // Close stores a final line that lacks its newline, syncs and closes the log. It
 // returns the first failure since the last Sync. Flush a buffered logger first.
 func (w *Writer) Close() error {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+	w.storing.Lock()
+	defer w.storing.Unlock()
 	if w.closed {
 		return fs.ErrClosed
 	}
-	w.closed = true
+	w.mu.Lock()
+	w.closed = true // From here no Write changes the batch or the partial line.
+	w.mu.Unlock()
+	w.storeForming()
 	if len(w.partial) > 0 {
 		w.store(w.split([]byte("\n")))
 	}
 	if w.log != nil {
 		w.release(nil)
 	}
-	return w.failure
+	return w.takeFailure()
 }
 
 func (w *Writer) report(err error, lines ...[]byte) {
@@ -196,6 +256,8 @@ func (w *Writer) report(err error, lines ...[]byte) {
 		err = fmt.Errorf("lines not stored: %w", err)
 	}
 	err = fmt.Errorf("log %s: %w", w.path, err)
+	w.reporting.Lock()
+	defer w.reporting.Unlock()
 	if w.failure == nil {
 		w.failure = err
 	}

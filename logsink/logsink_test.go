@@ -1,6 +1,8 @@
 package logsink
 
 import (
+	"sync/atomic"
+	"runtime"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -14,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/partition"
@@ -148,11 +151,97 @@ func TestClusterIsRefused(t *testing.T) {
 	require.ErrorContains(t, err, "nats://host/app: a logger must not wait for a cluster")
 }
 
-func TestOpenNamesMissingParent(t *testing.T) {
-	dir := filepath.Join(t.TempDir(), "data")
-	for _, name := range []string{"app", "app.jsonl"} {
-		_, err := Open(filepath.Join(dir, name), nil)
-		require.ErrorContains(t, err, "missing parent directory "+dir+":")
+func TestOpenCreatesParents(t *testing.T) {
+	for _, path := range []string{"var/log/app", "var/log/app.jsonl"} {
+		fsys := vfstest.NewMem()
+		_, err := Open(path, &Options{Log: partition.Options{FS: fsys, NoCreate: true}})
 		require.ErrorIs(t, err, fs.ErrNotExist)
+		// A process was killed after it created the first directory.
+		require.NoError(t, fsys.Mkdir("var", 0o700))
+
+		s := openSink(t, path, partition.Options{FS: fsys, Mode: 0o640})
+		s.write("1\n")
+		s.opts.Log.FS = fsys.Crash(vfstest.CrashConfig{})
+		require.Equal(t, []string{"1"}, s.finish())
+		info, err := s.opts.Log.FS.Stat("var/log")
+		require.NoError(t, err)
+		require.EqualValues(t, 0o750, info.Mode.Perm())
 	}
+}
+
+// The lines that arrive during an fsync share the next one, although one of them is invalid, and Close stores them.
+func TestWritesShareFsync(t *testing.T) {
+	for _, closing := range []bool{false, true} {
+		var armed atomic.Bool
+		syncing, resume := make(chan struct{}), make(chan struct{})
+		s := openSink(t, "p", partition.Options{FS: vfstest.NewFault(vfstest.NewMem(), func(op vfstest.Op) error {
+			if op.Kind == vfstest.OpSync && armed.Swap(false) {
+				close(syncing)
+				<-resume
+			}
+			return nil
+		})})
+		log := s.log
+		armed.Store(true)
+		var writers sync.WaitGroup
+		writers.Go(func() { s.write("0\n") })
+		<-syncing
+		if closing {
+			writers.Go(func() { require.ErrorContains(t, s.Close(), "not stored") })
+		}
+		want := []string{"0"}
+		for i := 1; i <= 20; i++ {
+			line := "invalid"
+			if i < 20 {
+				line = fmt.Sprint(i)
+				want = append(want, line)
+			}
+			writers.Go(func() { s.write(line + "\n") })
+			for joined := false; !joined; runtime.Gosched() {
+				s.mu.Lock()
+				joined = s.forming != nil && len(s.forming.lines) == i
+				s.mu.Unlock()
+			}
+		}
+		close(resume)
+		writers.Wait()
+		require.EqualValues(t, 2, log.Writer().Stats().Batches)
+		require.Equal(t, []string{"invalid"}, s.failed)
+		if closing {
+			s = openSink(t, "p", s.opts.Log)
+		}
+		require.Equal(t, want, s.finish())
+	}
+}
+
+// Each line of a race with Close is stored in the order of its goroutine, or is reported.
+func TestWritesRaceWithClose(t *testing.T) {
+	testplan.Concurrent(t)
+	s := openSink(t, "p", partition.Options{FS: vfstest.NewMem()})
+	var writers, started sync.WaitGroup
+	written := make([]int, 8)
+	started.Add(len(written))
+	for g := range written {
+		writers.Go(func() {
+			for ; ; written[g]++ {
+				if written[g] == 100 {
+					started.Done()
+				}
+				if _, err := fmt.Fprintf(s, "[%d,%d]\n", g, written[g]); err != nil {
+					return
+				}
+			}
+		})
+	}
+	started.Wait()
+	require.NoError(t, s.Close())
+	writers.Wait()
+	require.Len(t, s.failed, len(written))
+	stored := make([]int, len(written))
+	for _, record := range openSink(t, "p", s.opts.Log).finish() {
+		g := int(record[1] - '0')
+		require.Equal(t, fmt.Sprintf("[%d,%d]", g, stored[g]), record)
+		stored[g]++
+	}
+	require.Equal(t, written, stored)
 }
