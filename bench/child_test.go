@@ -40,9 +40,9 @@ var jobs = map[string]func(dir string, n int) error{
 
 	"heap":            childHeap(reader.MismatchDefault),
 	"heap-unchecked":  childHeap(reader.MismatchIgnore),
-	"idle-one": childIdleHeap(partition.SyncOS, 1),
-	"idle-batches": childIdleHeap(partition.SyncAlways, 5000),
-	"idle-buffered": childIdleHeap(partition.SyncBuffered, 1),
+	"idle-one":        childIdleHeap(partition.SyncOS, 1),
+	"idle-batches":    childIdleHeap(partition.SyncAlways, 5000),
+	"idle-buffered":   childIdleHeap(partition.SyncBuffered, 1),
 	"traced-requests": childTracedRequests,
 }
 

@@ -1,10 +1,10 @@
 package bench
 
 import (
-	"runtime"
 	"bytes"
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
 	"testing"
 	"time"
