@@ -247,7 +247,7 @@ func (d *deadLetters) get(number uint64, view func(*reader.Log) *reader.Log) (l 
 	data, err := view(p.Log()).Get(number)
 	if needsRepair(err) {
 		d.p = nil // close the partition, because a repair needs its lock
-		return l, errors.Join(withRemedy(err, d.dir.String()), p.Close())
+		return l, errors.Join(withRemedy(err, d.opts.FS, d.dir.String()), p.Close())
 	} else if err != nil {
 		return l, err
 	}

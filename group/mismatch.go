@@ -72,12 +72,12 @@ func needsRepair(err error) bool {
 	return errors.Is(err, partition.ErrChecksum) || errors.Is(err, jsonl.ErrNUL)
 }
 
-// withRemedy adds advice to err if it reports changed records in the log at path.
-func withRemedy(err error, path string) error {
+// withRemedy adds advice to err if it reports changed records in the log at path in fsys.
+func withRemedy(err error, fsys vfs.FS, path string) error {
 	if !needsRepair(err) {
 		return err
 	}
-	return fmt.Errorf("%w; %s", err, segment.EditAdvice(vfs.OS, path))
+	return fmt.Errorf("%w; %s", err, segment.EditAdvice(vfs.Base(fsys), path))
 }
 
 // keepNotice remembers a notice about records that may be wrong, until those records are acked or dead-lettered. It is

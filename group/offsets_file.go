@@ -163,7 +163,7 @@ func (g *Group) startEntry(ctx context.Context, number int, to To, announced uin
 	// group start after records that it should get.
 	e.Next, err = to.resolve(ctx, private.Of(log).WithNotices(g.opts.OnMismatch, g.warn), 0)
 	if err != nil {
-		return e, withRemedy(err, log.Path())
+		return e, withRemedy(err, g.opts.FS, log.Path())
 	}
 	at, err := private.Of(log).PositionAt(ctx, e.Next)
 	if err != nil {

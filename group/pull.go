@@ -354,5 +354,5 @@ func (s *stream) readFailed(err error) (work deferred, _ error) {
 		}
 	}
 	s.cursor.seek(s.cursor.r.Offset())
-	return nil, s.fail(withRemedy(err, s.claim.path))
+	return nil, s.fail(withRemedy(err, s.opts.FS, s.claim.path))
 }

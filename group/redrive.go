@@ -171,7 +171,7 @@ func (s *stream) loadLetter(number uint64, now *session) (*Message, error) {
 	if needsRepair(unread) {
 		// The original record is damaged. Return before counting an attempt, so that none is used up until a
 		// repair.
-		return nil, withRemedy(unread, s.claim.path)
+		return nil, withRemedy(unread, s.opts.FS, s.claim.path)
 	}
 	tried, limit := 0, s.opts.MaxAttempts
 	err = s.dead.updateRedrive(func(m *redriveState) {
