@@ -50,7 +50,7 @@ func (s *stream) scheduleRetry(m *Message, due time.Time, attempts int) *Message
 	s.clearCurrent(m)
 	retry := &Message{
 		Record: m.Record, Attempts: attempts, Value: m.Value, copied: true,
-		session: m.session, extra: m.extra,
+		session: m.session, extra: m.extra, afterNack: m.afterNack,
 	}
 	if s.ordered {
 		// Delay the whole partition instead of this record, so that no later record overtakes it.

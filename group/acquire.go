@@ -28,6 +28,7 @@ func (m *Member) claimSome(ctx context.Context, numbers []int, count int) (got i
 				continue
 			}
 			got++
+			m.lastGen[b.number] = b.gen
 			if err := b.lock.Publish(); err != nil {
 				m.report(&PartitionError{Partition: b.number, Err: err})
 			}
@@ -51,7 +52,7 @@ func (m *Member) lockSome(ctx context.Context, numbers []int, count int) (locked
 			continue
 		}
 		c := m.g.newClaim(n)
-		c.floating = m.floating
+		c.floating, c.lastGen = m.floating, m.lastGen[n]
 		switch err := c.acquire(m.Info().ID); {
 		case errors.Is(err, fs.ErrExist):
 			m.mu.Lock()

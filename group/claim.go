@@ -30,6 +30,7 @@ type claim struct {
 	lock    store.Lock  // nil with Options.NoCommit
 	expires bool        // the lock is a lease; cached to save a call for each record
 	gen     uint64      // the generation; 0 until it is taken
+	lastGen uint64      // the generation of the member's previous claim of the partition, or 0
 
 	id    position.ID       // the ID of the log when it was claimed
 	began position.Position // where delivery began
@@ -224,11 +225,13 @@ func (c *claim) takeGeneration(f *offsets.File, next uint64) error {
 	if c.erasedBefore.Changes(e.Next-1, e.Next) {
 		e.Check = c.began.Check // the old hash could confirm a guess of the erased record
 	}
+	own := c.lastGen != 0 && e.Gen == c.lastGen // the member is alive, but could not store its release
 	e.Gen++
 	e.Log = c.id
 	e.Progress = c.progress // drops acks and nacks of records that the log no longer has
 	c.identify(&e)
-	c.crashed = e.Held && !e.Leases
+	e.SuspectNext()
+	c.crashed = e.Held && !e.Leases && !own
 	if c.crashed {
 		e.CountCrash()
 	}

@@ -157,8 +157,9 @@ func (m *Member) commitSuspects() error {
 // Options.Where or after a peek. A crash there is then not blamed on the record that had the turn. commitTurn returns no
 // message.
 func (m *Member) commitTurn() (*Message, error) {
-	m.search.mustCommitTurn = false
-	return nil, m.commitSuspects()
+	err := m.commitSuspects()
+	m.search.mustCommitTurn = err != nil
+	return nil, err
 }
 
 // extendWatch lets each partition deliver one more step of records, or ends its watch. interval is the time between two
@@ -210,7 +211,7 @@ func (c *crashSearch) giveTurn(msg *Message, now time.Time) {
 
 // endTurns is called before the delivery of a record that is not isolated. A crash is then no evidence against any one
 // suspect, with one exception: a single suspect is still running, and is in its last attempt. No other record has been
-// running at all those crashes. Without the exception, a record that crashes its consumer after its turn would do so
+// running at every earlier crash. Without the exception, a record that crashes its consumer after its turn would do so
 // forever.
 func (c *crashSearch) endTurns() {
 	c.inTurn, c.ambiguous = false, false

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"math"
 	"slices"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -302,6 +304,46 @@ func TestCrashAfterPeekBlamesNoOtherRecord(t *testing.T) {
 				msg.Ack()
 			}
 		}))
+	})
+}
+
+func TestCrashesOfARedrivenRecordAreItsOwn(t *testing.T) {
+	bubble(t, 2, Options{}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
+		m := join(t, g)
+		take(t, m, 1)[0].Dead(errors.New("no good"))
+		require.NoError(t, m.Close())
+		_, err := g.Redrive(t.Context(), func(DeadLetter) bool { return true })
+		require.NoError(t, err)
+		crashes := 0
+		crashLoop(t, mem, Options{RetryFor: time.Hour}, func(m *Member) bool {
+			msg := take(t, m, 1)[0]
+			if msg.Offset == 0 {
+				crashes++
+				return true
+			}
+			require.Equal(t, 1, msg.Attempts)
+			return false
+		})
+		require.Equal(t, 5, crashes)
+	})
+}
+
+// A member that could not store its release of a partition, as on a full disk, knows that it has not crashed.
+func TestUnsavedReleaseIsNoCrash(t *testing.T) {
+	bubble(t, 1, Options{}, func(t *testing.T, mem *vfstest.Mem, _ *Group) {
+		var full atomic.Bool
+		m := join(t, open(t, vfstest.NewFault(mem, func(op vfstest.Op) error {
+			if full.Load() && op.Kind == vfstest.OpWrite {
+				return syscall.ENOSPC
+			}
+			return nil
+		}), "log", Options{MaxAttempts: 1}))
+		take(t, m, 1)
+		full.Store(true)
+		require.ErrorIs(t, m.releasePartitions([]int{0}), syscall.ENOSPC)
+		full.Store(false)
+		require.Equal(t, 1, take(t, m, 1)[0].Attempts)
+		require.NoError(t, m.Close())
 	})
 }
 

@@ -161,6 +161,7 @@ func (m *Message) failByPanic(value any) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if m.resolve() && m.session == s.session {
-		s.nack(m, noDelay())
+		retry := s.nack(m, noDelay())
+		retry.afterNack = false
 	}
 }

@@ -168,7 +168,7 @@ func (l *PartitionLag) measure(ctx context.Context, c *claim, e offsets.Entry, n
 	if l.Lag == 0 {
 		return
 	}
-	oldest := acked.skip(from, 0)
+	oldest := acked.skip(from)
 	data, err := c.log.Get(oldest)
 	if errors.Is(err, reader.ErrErased) {
 		// An erased record has no timestamp, so use that of the next record.

@@ -71,6 +71,7 @@ type Member struct {
 	roster     *roster
 	lastError  [taskCount]string // text of the last error of each periodic task
 	registered []int             // partitions known to be in the offsets file
+	lastGen    map[int]uint64    // the generation of the member's latest claim of each partition
 	// floating is set only during Join, if the group is new and starts at the oldest record of a log on a cluster. Records
 	// that are trimmed before the first read are then not reported as lost.
 	floating      bool
@@ -101,7 +102,7 @@ func (g *Group) Join(ctx context.Context) (*Member, error) {
 	m := &Member{
 		g: g, doubts: doubts, done: make(chan struct{}), commitRequest: make(chan struct{}, 1), wake: make(chan struct{}, 1),
 		claimRequest: make(chan struct{}, 1), streams: map[int]*stream{}, failed: map[int]failure{},
-		roundTurn: make(chan struct{}, 1),
+		roundTurn: make(chan struct{}, 1), lastGen: map[int]uint64{},
 		committer: offsets.NewCommitter(g.src.paths, g.name, g.opts.Mode, g.opts.Logger, g.confirmEntry),
 	}
 	m.ctx, m.cancel = context.WithCancelCause(context.Background())

@@ -39,7 +39,7 @@ func (m *Member) Messages(ctx context.Context) iter.Seq2[*Message, error] {
 // partition had when the iteration first read it. It ends without an error once no retries are pending. If other
 // members hold all partitions, it waits until it gets a partition. If another program has rotated a plain file, it also
 // reads the newer files, each once all messages of the previous file are finished. A full disk or a lack of descriptors
-// is an error here.
+// is an error here. A partition that is paused counts as finished.
 func (m *Member) MessagesToEnd(ctx context.Context) iter.Seq2[*Message, error] {
 	return m.messages(ctx, loop{toEnd: true})
 }

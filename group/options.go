@@ -78,8 +78,8 @@ type Options struct {
 	// A record larger than MaxInFlightBytes is delivered alone.
 	//
 	// After repeated crashes, some records are delivered one at a time, and each
-	// holds up the next for two seconds unless it is acked. A consumer that collects
-	// batches should therefore also ack incomplete batches.
+	// holds up the next for two seconds to a minute unless it is acked. A consumer that
+	// collects batches should therefore also ack incomplete batches.
 	MaxInFlight      int
 	MaxInFlightBytes int64
 
@@ -145,8 +145,8 @@ type Options struct {
 	// New directories also get the matching search bits.
 	Mode fs.FileMode
 
-	// Poll is the interval at which a member checks for new records, in addition to
-	// file system notifications. The default is 100 ms.
+	// Poll is the interval at which a member checks for new records where file system
+	// notifications cannot be relied on. The default is 100 ms.
 	Poll time.Duration
 
 	// Logger receives background events, such as rebalances and recovery from a

@@ -20,7 +20,7 @@ func (s *stream) progress() (next uint64, p offsets.Progress, suspects offsets.S
 		s.stuckSince(s.window.frontier(), time.Now())
 	}
 	acked := s.finished()
-	next = acked.skip(s.window.frontier(), 0)
+	next = acked.skip(s.window.frontier())
 	acked = acked[acked.at(next):]
 	p.Acked = acked[:min(len(acked), offsets.MaxPairs)]
 	for _, offset := range slices.Sorted(maps.Keys(s.retry.nacks)) {

@@ -167,7 +167,7 @@ func (s *stream) nextRecord() (*Message, deferred, error) {
 	for range skipBatch {
 		if len(s.cursor.acked) > 0 {
 			// Move past the records that an earlier holder of the partition finished.
-			if to := s.cursor.acked.skip(s.window.next, 0); to > s.window.next {
+			if to := s.cursor.acked.skip(s.window.next); to > s.window.next {
 				s.window.pass(to)
 				s.cursor.seek(to)
 			}
@@ -277,7 +277,8 @@ func (s *stream) prepare(m *Message, rejected error) (*Message, error) {
 	if processed && s.m.search.active() {
 		err = s.m.noteDelivery(m)
 	}
-	if err == nil && !s.m.peeking && !s.claim.mayDeliver.Load() {
+	_, redriven := m.redriven() // its attempts are stored with the dead letters, and must not count against another record
+	if err == nil && !s.m.peeking && !redriven && !s.claim.mayDeliver.Load() {
 		// hold stores that the partition has records in flight, so that the next member to claim it counts a crash as a
 		// delivery attempt.
 		err = s.m.hold(s)

@@ -87,15 +87,13 @@ func (r ranges) missing(from, to uint64) uint64 {
 	return n
 }
 
-// skip returns the nth number, counted from 0, that is at least from and is not
-// in the set.
-func (r ranges) skip(from, n uint64) uint64 {
-	to := from + n
+// skip returns the first number that is at least from and is not in the set.
+func (r ranges) skip(from uint64) uint64 {
 	for _, x := range r[r.at(from):] {
-		if x[0] > to {
+		if x[0] > from {
 			break
 		}
-		to += x[1] - max(x[0], from)
+		from = x[1]
 	}
-	return to
+	return from
 }

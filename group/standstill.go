@@ -59,6 +59,13 @@ func (m *Member) pausesAt(err error) bool {
 // PausesAt lets a shortage in the consumer's own work join the member's pause. It reports whether err is one.
 func (m *privateMember) PausesAt(err error) bool { return (*Member)(m).pausesAt(err) }
 
+// Paused reports whether the member is waiting for a shortage to pass.
+func (m *privateMember) Paused() bool {
+	m.pause.mu.Lock()
+	defer m.pause.mu.Unlock()
+	return !m.pause.began.IsZero()
+}
+
 // endPause says that the member has resumed, once its operations no longer fail.
 func (m *Member) endPause() {
 	p := &m.pause
@@ -122,11 +129,13 @@ func (m *Member) warnBlocked(reason error) bool {
 }
 
 // ReportBlocked is for a caller that got [ErrNone], and is about to say that the log is empty or, if waits is set, to wait.
-// It warns if a partition has failed, because that error is returned only once, or has too many records in flight.
+// It warns if a partition has failed, because that error is returned only once, or if records are held back.
 func (p *privatePuller) ReportBlocked(waits bool) {
 	m := p.p.m
 	if err := private.Of(m).Failing(); err != nil && !isShortage(err) {
 		m.warnBlocked(err)
+	} else if !waits && !m.search.waitEnd.IsZero() {
+		m.warnBlocked(errors.New("a record that was in flight at a crash is running alone"))
 	} else if !waits {
 		m.reportFull(0)
 	}

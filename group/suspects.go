@@ -97,7 +97,7 @@ func (s *stream) remainingSuspects() offsets.Suspects {
 		x.Blamed, x.Culprit = 0, 0
 	}
 	if x.isolateTo > 0 && s.clearedTo(x.isolateTo) {
-		x.Crashes = 1 // the later records were not delivered before the last crash but one
+		x.Crashes = 1 // only the latest crash can involve the remaining records
 	}
 	return x.Suspects
 }

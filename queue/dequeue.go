@@ -56,7 +56,8 @@ func (q *Queue[T]) dequeue(ctx context.Context) (*Item[T], error) {
 
 // TryDequeue returns the next value without blocking, or [ErrEmpty]. A nacked
 // value is not available until its retry is due. Values that are held back by
-// damage or by Delivery.MaxInFlight also cause ErrEmpty, with a warning.
+// damage, by Delivery.MaxInFlight, or by the search for a value that crashes its
+// consumer also cause ErrEmpty, with a warning.
 func (q *Queue[T]) TryDequeue() (*Item[T], error) {
 	if err := q.preempt(); err != nil {
 		return nil, err

@@ -29,13 +29,18 @@ const (
 // EndTurn leaves no record with a turn.
 func (s *Suspects) EndTurn() { s.Turn, s.Offset = "", 0 }
 
+// SuspectNext converts the crashes of an entry without suspects, as releases up to 0.5.0 store it. After one crash, those
+// deliver the record at Next alone. A claim calls it even if the last holder has not crashed, so that the new holder does the same.
+func (e *Entry) SuspectNext() {
+	nacked := len(e.Progress.Nacks) > 0 && e.Progress.Nacks[0][0] == e.Next
+	if e.Suspects.Crashes == 0 && e.Attempts > 0 && !nacked {
+		e.Suspects = Suspects{Crashes: min(e.Attempts, maxCrashes), End: e.Next + 1, Turn: TurnAlone, Offset: e.Next}
+	}
+}
+
 // CountCrash notes that the holder of the partition died with records in flight.
 func (e *Entry) CountCrash() {
 	s := &e.Suspects
-	if nacked := len(e.Progress.Nacks) > 0 && e.Progress.Nacks[0][0] == e.Next; s.Crashes == 0 && e.Attempts > 0 && !nacked {
-		// Releases up to 0.5.0 store no suspects. After one crash, they deliver the record at Next alone.
-		*s = Suspects{Crashes: min(e.Attempts, maxCrashes), End: e.Next + 1, Turn: TurnAlone, Offset: e.Next}
-	}
 	switch {
 	case s.Turn != TurnAlone:
 		s.Crashes = min(s.Crashes+1, maxCrashes)

@@ -46,6 +46,7 @@ func TestCountCrash(t *testing.T) {
 			Entry{Next: 3, Attempts: 1, Suspects: Suspects{Crashes: 2, Turn: TurnAlone, Offset: 3, Blamed: 1, Culprit: 3}},
 		},
 	} {
+		c.before.SuspectNext()
 		c.before.CountCrash()
 		require.Equal(t, c.want, c.before, name)
 	}
