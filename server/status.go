@@ -204,7 +204,8 @@ func (s *Server) stat(c *call) error {
 	} else if l.set.copied {
 		return refuse(errNotLines, "%s has no segments, because it is rotated, compressed or not one JSON value per line", l.name)
 	}
-	status, err := inspect.Stat(c.ctx, l.loc, nil)
+	r, _ := s.catalog.resolve(l.name)
+	status, err := inspect.Stat(c.ctx, r.asGiven(l), nil)
 	if err != nil {
 		return err
 	}
