@@ -111,8 +111,9 @@ func (r *Runner) run(ctx context.Context, input []byte, env []string, stderr io.
 			go func() { _ = cat.Wait() }() // it fails only if stderr does
 		}
 	}
-	if err == nil {
-		return unsupervised
+	if err == nil && unsupervised != nil {
+		// The cause is not wrapped, because it would look like a shortage that kept the command from starting.
+		return fmt.Errorf("the command ran unsupervised: %v", unsupervised)
 	}
 	return err
 }

@@ -6,10 +6,12 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
-	"path/filepath"
 	"strconv"
 	"sync"
 	"syscall"
+	"time"
+
+	"example.com/jlq/internal/base/vfs"
 )
 
 // child is a command with its own process group. It must be run only with Start and Wait, which keep its exit status
@@ -24,6 +26,9 @@ var children = struct {
 
 // Start starts the command.
 func (c child) Start() error {
+	if os.Getpid() != 1 {
+		return c.Cmd.Start()
+	}
 	adoptOrphans()
 	children.Lock()
 	defer children.Unlock()
@@ -48,26 +53,25 @@ func (c child) Wait() error {
 // adoptOrphans makes process 1 of a container do the work of init for as long as it lives. Every process whose parent
 // has exited becomes its child. Unless it is reaped, it stays in its process group as a zombie, and seems to be running.
 var adoptOrphans = sync.OnceFunc(func() {
-	if os.Getpid() != 1 {
-		return
-	}
 	exited := make(chan os.Signal, 1)
 	signal.Notify(exited, syscall.SIGCHLD)
 	go func() {
 		for range exited {
-			reapOrphans()
+			for vfs.Exhausted(reapOrphans()) { // After other errors, such as a missing /proc, another attempt would not help.
+				time.Sleep(time.Second)
+			}
 		}
 	}()
 })
 
 // reapOrphans collects the children that have exited, except those that this process has started. Other packages start
 // theirs in the process group of this process, as for a helper that supplies credentials.
-func reapOrphans() {
-	dirs, _ := filepath.Glob("/proc/[0-9]*") // the pattern is valid
+func reapOrphans() error {
+	dirs, err := os.ReadDir("/proc")
 	children.Lock()
 	defer children.Unlock()
 	for _, dir := range dirs {
-		pid, err := strconv.Atoi(filepath.Base(dir))
+		pid, err := strconv.Atoi(dir.Name())
 		if _, started := children.byPID[pid]; started || err != nil {
 			continue
 		}
@@ -75,4 +79,5 @@ func reapOrphans() {
 			_, _ = syscall.Wait4(pid, nil, syscall.WNOHANG, nil) // It fails only if the process is not a child.
 		}
 	}
+	return err
 }
