@@ -67,7 +67,7 @@ type Writer struct {
 	path string
 	opts Options
 
-	// mu guards the next four fields. It is never held during I/O, so that lines can gather during an fsync.
+	// mu guards the next four fields. It is not held during an append, so that lines can gather during an fsync.
 	mu       sync.Mutex
 	closed   bool   // Close also holds storing to set it, so either lock allows a read
 	partial  []byte // the start of a line whose newline has not arrived

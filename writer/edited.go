@@ -87,7 +87,7 @@ func (w *Writer) watcher() {
 	ticker := time.NewTicker(watchInterval)
 	defer ticker.Stop()
 	var handled vfs.Info
-	seen, lastAppend := w.live.Next(), time.Time{} // lastAppend is zero while there is nothing to release
+	seen, lastAppend := w.live.Next(), time.Now() // lastAppend is zero while there is nothing to release
 	for {
 		select {
 		case <-ticker.C:
