@@ -78,7 +78,7 @@ consume is killed again before it has passed that work, it says so, and runs the
 that were in flight one at a time, to find one that crashes it.
 
 With -f, a full disk or a lack of file descriptors is a pause. consume warns, keeps trying,
-and says when it has resumed.
+and says when it has resumed. It does stop if the stdout of its commands is full.
 
 With --jq, a record on which the program fails becomes a dead letter at once, after any
 output it produced. halt_error ends consume without consuming the record. halt consumes it,

@@ -72,7 +72,7 @@ func (c *consumeCommand) run(cmd *cobra.Command) error {
 		c.watch = private.Of(c.member).Watch(c.filter, c.follow)
 	}
 	if c.idle != nil {
-		c.idle.Unless(c.member.Rotating)
+		c.idle.Unless(func() bool { return c.member.Rotating() || private.Of(c.member).Paused() })
 	}
 	if c.idleTimeout > 0 {
 		c.idle.Start()

@@ -69,7 +69,7 @@ func (p *Pause) End() {
 // resume is separate from End, so that End is inlined in the loop over a follower's records.
 func (p *Pause) resume() {
 	p.delay = 0
-	notice.OrDefault(p.Logger).Info("resumed", "log", p.Log)
+	notice.OrDefault(p.Logger).Warn("resumed", "log", p.Log)
 }
 
 // Retry calls try until it succeeds, or until [Pause.Wait] returns an error.
