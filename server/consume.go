@@ -16,12 +16,12 @@ import (
 	"example.com/jlq/group"
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
-	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/service/grammar"
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
@@ -96,7 +96,7 @@ func (s *Server) fetch(c *call) error {
 	if err == nil && len(leases) == 0 {
 		err = private.Of(m.member).Failing()
 	}
-	if err != nil && !hasType[*group.PartitionError](err) && !vfs.Shortage(err) { // the member cannot continue
+	if err != nil && !hasType[*group.PartitionError](err) && !store.Shortage(err) { // the member cannot continue
 		return errors.Join(err, con.leaveIf(m))
 	}
 	if err != nil && len(leases) == 0 {

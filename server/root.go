@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"sync/atomic"
 
-	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/service/discover"
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/storage/store"
@@ -19,8 +18,7 @@ type root struct {
 	// label is the name that clients use for the single log. For a directory, clients use label/NAME for each log in it. If
 	// label is "", the logs are served under their names in dir.
 	label string
-	// given is dir as the operator spelled it, if that was made absolute. It is anchored at the working directory of that time.
-	given *store.Location
+	given string // the path of dir as the operator spelled it, if that was made absolute
 	opts  *Options
 	space namespace
 	// fence holds the paths of the local logs served so far, in which file operations refuse to follow symbolic links.
@@ -65,7 +63,7 @@ func newRoot(loc store.Location, opts *Options) (*root, error) {
 				r.dir, r.tree = loc, newTree(loc.Path(), opts)
 			} else if loc.Can(store.Segments) {
 				// Requests open logs by their paths, long after the working directory may have changed.
-				r.given = new(store.Local(vfs.Anchor(loc.FS(), r.dir.Path()), r.dir.Path()))
+				r.given = r.dir.Path()
 				r.dir = store.Local(loc.FS(), store.Absolute(r.dir.Path()))
 			}
 			return r, err
@@ -78,10 +76,10 @@ func newRoot(loc store.Location, opts *Options) (*root, error) {
 // asGiven returns the location of l, a log in r, by the path that the operator gave. The path is absolute if the working
 // directory has changed since.
 func (r *root) asGiven(l *openLog) store.Location {
-	if r.given == nil || l.loc.Path() != r.dir.Join(l.local).Path() || vfs.Reach(r.given.FS(), ".") != "." {
+	if r.given == "" || l.loc.Path() != r.dir.Join(l.local).Path() || store.Absolute(r.given) != r.dir.Path() {
 		return l.loc
 	}
-	return r.given.Join(l.local)
+	return store.Local(r.dir.FS(), r.given).Join(l.local)
 }
 
 // hasOther reports whether the directory r has an entry with a name that is not the file at loc.

@@ -55,6 +55,9 @@ func Absolute(path string) string { return vfs.Absolute(path) }
 // NoSpace reports whether err means that a disk, a quota or the storage of a cluster is full.
 func NoSpace(err error) bool { return vfs.NoSpace(err) }
 
+// Shortage reports whether err means a lack of space or of file descriptors.
+func Shortage(err error) bool { return vfs.Shortage(err) }
+
 // Stamp tells whether a local file has changed.
 type Stamp = vfs.Stamp
 
