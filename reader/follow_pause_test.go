@@ -96,7 +96,7 @@ func TestFollowPausesAtEveryStep(t *testing.T) {
 					require.LessOrEqual(t, pauses, 1, about)
 					require.Equal(t, pauses, strings.Count(said.String(), "resumed"), about)
 					others := strings.Count(said.String(), "copied and truncated")
-					require.Equal(t, pauses+others, strings.Count(said.String(), "level=WARN"), about)
+					require.Equal(t, 2*pauses+others, strings.Count(said.String(), "level=WARN"), about)
 				})
 			}
 		}
