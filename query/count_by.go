@@ -101,12 +101,10 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 	}
 	warn := func(code notice.Code, layout string, args ...any) { warnOf(code, s.path, layout, args...) }
 	columns, err := g.columns(warn)
-	if err == nil && scan.Filter == nil {
-		scan.Filter, err = CompileFilter(anyValidRecord, time.Time{})
-	}
 	if err != nil {
 		return nil, err
 	}
+	scan.Filter = cmp.Or(scan.Filter, validRecords)
 
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)

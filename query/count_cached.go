@@ -209,7 +209,7 @@ func (in *input) countBlock(ctx context.Context, b cacheable, out *cachedTask) {
 			t.partial, visit = ticks, t.add
 			t.setOrigin(nil)
 		}
-		if !in.readBlock(ctx, b, visit) || t.hidden || slices.ContainsFunc(t.entries, func(e entry) bool { return e.err != nil }) {
+		if !in.readBlock(ctx, b, visit) || t.patterns.Missed != 0 || slices.ContainsFunc(t.entries, func(e entry) bool { return e.err != nil }) {
 			return
 		}
 		if !found {
@@ -221,6 +221,9 @@ func (in *input) countBlock(ctx context.Context, b cacheable, out *cachedTask) {
 	table := out.partial.(*tally.Table)
 	out.intact, out.counted, out.notes = true, table.AddTicks(counted.Ticks), counted.Notes
 	out.addBulk(int(table.Records))
+	if table.Records > 0 && r.frontEnd.patterns != nil {
+		out.patterns = r.frontEnd.patterns.AfterMatch()
+	}
 }
 
 // readBlock passes the lines of b to visit. It reports whether they are undamaged and have the

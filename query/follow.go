@@ -211,6 +211,7 @@ func (r *run) follow(live arrivals) stream {
 		var timeout time.Duration
 		if r.Follow { // A query with a cursor in a plain file uses this function even without Follow.
 			timeout = r.IdleTimeout
+			r.endlessPatterns()
 			r.notices.notify(Event{Kind: Following})
 		}
 		timer := idle.NewTimer(timeout, r.cancel)

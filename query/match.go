@@ -74,6 +74,7 @@ type Grep struct {
 	matcher *grep.Matcher
 	source  *grepSource // the arguments of CompileGrep; a pointer, so that Grep stays comparable
 	and     *Grep       // further patterns that a record must also match, or nil
+	added   bool        // the viewer has generated the patterns, so they get no warnings
 }
 
 // grepSource holds the arguments of CompileGrep. They are kept so that a query that finds a search index can derive from
@@ -93,10 +94,11 @@ type (
 // Bind is for [private.Of].
 func (*privateGrep) Bind(g *Grep) *privateGrep { return (*privateGrep)(g) }
 
-// IgnoreColors makes g skip the color codes in a record. It must be called before g is used.
-func (g *privateGrep) IgnoreColors() {
-	g.matcher.IgnoreColors()
-	g.source.ignoresColors = true
+// WithoutColors returns a Grep like g that skips the color codes in a record.
+func (g *privateGrep) WithoutColors() *Grep {
+	source := *g.source
+	source.ignoresColors = true
+	return &Grep{matcher: g.matcher.WithoutColors(), source: &source}
 }
 
 // GrepOptions configures [CompileGrep]. Nil is the same as the zero value.
@@ -115,7 +117,9 @@ type GrepOptions struct {
 
 // CompileGrep compiles regular expressions in the syntax of package regexp. A record
 // matches if any pattern matches its stored line. A query reports a [Warning] if it meets
-// a record that would match only with GrepOptions.Decoded.
+// a record that would match only with GrepOptions.Decoded. It also warns of a pattern
+// that was probably meant as literal text or for GNU grep, or that has \b beside a letter
+// that is not ASCII. The warnings never change the results.
 func CompileGrep(patterns []string, opts *GrepOptions) (*Grep, error) {
 	matcher, err := grep.Compile(patterns, (*grep.Options)(opts))
 	if err != nil {
@@ -138,12 +142,22 @@ func (g *Grep) selects(line []byte) bool {
 	return g == nil
 }
 
+// validatesOnlyMatches reports whether a line that Grep rejects need not be parsed. That is so if the query has a filter
+// only because it reads the fields of its results, as a count by field or a sort does.
+func (r *run) validatesOnlyMatches() bool {
+	implied := r.Grep != nil && r.Filter != nil && r.Filter.compiled == validRecords.compiled
+	return implied && r.OnBad == Report && r.Context == nil && r.ends == nil
+}
+
 // classify applies Filter and Grep to one line, and returns its kind of row. source is the value of the filter function
 // source(), and valid says that the line is known to be JSON. The filter adds the data for its warnings to notes. An
 // error means that the line is a bad record, to which the caller must apply Query.OnBad.
 func (r *run) classify(line []byte, source string, valid bool, notes *filter.Notes) (rowKind, error) {
 	if err := r.bad.blankOrNULError(line); err != nil || r.omits(line) {
 		return excluded, err
+	}
+	if r.validatesOnlyMatches() && !r.Grep.selects(line) {
+		return excluded, nil
 	}
 	var err error
 	ok := true
@@ -157,26 +171,6 @@ func (r *run) classify(line []byte, source string, valid bool, notes *filter.Not
 		return excluded, err
 	}
 	return candidate, err
-}
-
-// hidesMatch reports whether Query.Grep would treat one of the lines differently if their JSON escapes were decoded.
-// Lines that Query.Filter rejects do not count. Once the query has warned of such a line, hidesMatch returns false
-// without looking.
-func (r *run) hidesMatch(lines []byte, source string) bool {
-	// A Source.CountBy that caches its counts keeps looking even after the warning. It must not cache a block with such a
-	// line, because later queries would skip that block and give no warning.
-	if r.Grep == nil || r.notices.unheard || r.notices.escapesReported.Load() && r.parent.histogram == nil {
-		return false
-	}
-	for line := range r.Grep.matcher.Hidden(lines) {
-		if r.Filter == nil {
-			return true
-		}
-		if ok, err := r.Filter.compiled.From(source).Match(line); ok && err == nil {
-			return true
-		}
-	}
-	return false
 }
 
 // watchFilter replaces r.Filter by a copy that warns if the filter does not fit the records, for example if it names a

@@ -30,9 +30,8 @@ type notifier struct {
 	afterPass bool        // an earlier pass has already reported every invalid, blank or oversized line
 	quiet     atomic.Bool // skipped records are not reported, because another read of them does that
 
-	seen            notice.Collector       // the problems that were reported
-	escapesReported atomic.Bool            // the warning about matches that JSON escapes hide was sent
-	cursorStart     atomic.Pointer[string] // where Query.Cursor started; nil without one, and once that was reported
+	seen        notice.Collector       // the problems that were reported
+	cursorStart atomic.Pointer[string] // where Query.Cursor started; nil without one, and once that was reported
 	// timesReported is the set of sources whose unusable timestamps were reported. Its keys are their indexes in a
 	// [Union].
 	timesReported sync.Map
@@ -89,15 +88,6 @@ func (n *notifier) warn(code notice.Code, path, text string) {
 func (n *notifier) notifyTrimmed(path string, id topic.ID, gone *partition.RangeError) {
 	id.Offset = gone.Offset
 	n.notify(Event{Kind: Trimmed, Path: path, ID: id, Records: gone.Start - gone.Offset, Err: gone})
-}
-
-// reportHiddenMatch warns that JSON escapes keep Grep from matching a record. member is the index of the record's
-// source in a union of sources, or 0 for a single source. It warns only once for the whole query.
-func (n *notifier) reportHiddenMatch(member int) {
-	if !n.escapesReported.Swap(true) {
-		n.warn(notice.MatchEscaped, n.source.sources()[member].path, `some records match only if their JSON escapes, such as \u00e9 or \n, are decoded`)
-		n.reportCursorStart()
-	}
 }
 
 // forReader returns a callback that turns the notices of the reader of one log into Warning

@@ -71,7 +71,7 @@ func (q *privateQuery) SetInteractive() {
 
 // AddGrep restricts q to the records that also match g.
 func (q *privateQuery) AddGrep(g *Grep) {
-	q.Grep = &Grep{matcher: g.matcher, source: g.source, and: q.Grep}
+	q.Grep = &Grep{matcher: g.matcher, source: g.source, and: q.Grep, added: true}
 }
 
 // Pin returns a source that reads the plain files that s names now, even after log rotation renames them. The

@@ -127,10 +127,8 @@ func (r *run) chooseAccess(bulk bool) accessPath {
 	return accessPath{"scan forward", needStart, r.bad.screen(r.forward), doesScan}
 }
 
-// anyValidRecord is a filter that only validates the records.
-const anyValidRecord = "true"
-
-var validRecords, _ = CompileFilter(anyValidRecord, time.Time{}) // This expression always compiles.
+// validRecords is a filter that only validates the records.
+var validRecords, _ = CompileFilter("true", time.Time{}) // This expression always compiles.
 
 // prepareKeys creates the state for Query.Sort and Query.Related. Those and Query.Latest need valid JSON, so if such a
 // query has no filter, it gets one that only rejects invalid records.
@@ -151,7 +149,7 @@ func (r *run) prepareKeys() {
 // path does itself, and first is the most matches to deliver.
 func (r *run) chooseStages(does duties, first uint64) (stages []stage) {
 	limited := first != unlimited
-	validates := r.Filter != nil && r.Filter.compiled.String() == anyValidRecord
+	validates := r.Filter != nil && r.Filter.compiled.OnlyValidates()
 	for _, s := range [...]struct {
 		used, pushedDown bool
 		stage

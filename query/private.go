@@ -3,6 +3,7 @@ package query
 import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/internal/record/tally"
 	"example.com/jlq/reader"
 )
@@ -31,6 +32,7 @@ type frontEndOptions struct {
 	defersGroups bool                  // CountBy leaves Counts.Groups empty, and groups are built on demand
 	checkpoint   func(Cursor) error    // periodically saves the cursor of a running query; may be nil
 	feed         feed                  // supplies the new records of a following query; may be nil
+	patterns     *grep.Watch           // warns of mistakes in Query.Grep; a run that needs one and has none makes its own
 }
 
 // SetReads lists the fields that the caller takes from the results, named as in Grouping.By. If the

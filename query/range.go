@@ -176,39 +176,27 @@ func parseBound(text string) (Bound, error) {
 	return Bound{Kind: AtOffset, N: n}, nil
 }
 
-// parseTimes parses the text after an @. Timestamps contain colons, so the
-// separator is the last colon that has a time, or nothing, on each side.
+// parseTimes parses the text after an @.
 func (r *Range) parseTimes(text string, now time.Time) error {
 	t, err := jsonl.ParseMoment(text, now)
 	if err == nil {
 		r.From, r.Single = Bound{Kind: AtTime, Time: t}, true
 		return nil
 	}
-	parse := func(side string, open Bound) (Bound, bool) {
-		// One or two digits are part of a time of day, not seconds since 1970.
-		if len(side) < 3 {
-			return open, side == ""
-		}
-		t, err := jsonl.ParseMoment(side, now)
-		return Bound{Kind: AtTime, Time: t}, err == nil
+	from, to, ok := jsonl.SplitMoments(text, now)
+	if !ok {
+		return err
 	}
-	for i := strings.LastIndexByte(text, ':'); i >= 0 && text != ":"; i = strings.LastIndexByte(text[:i], ':') {
-		right := text[i+1:]
-		if right != "@" {
-			right = strings.TrimPrefix(right, "@")
-		}
-		from, fromOK := parse(text[:i], r.From)
-		to, toOK := parse(right, r.To)
-		if !fromOK || !toOK {
-			continue
-		}
-		if from.Kind == AtTime && to.Kind == AtTime && to.Time.Before(from.Time) {
-			return fmt.Errorf("the end (%s) is before the start (%s)", to.Time.UTC().Format(time.RFC3339), from.Time.UTC().Format(time.RFC3339))
-		}
-		r.From, r.To = from, to
-		return nil
+	if t, err := jsonl.ParseMoment(from, now); err == nil { // Otherwise that end is open.
+		r.From = Bound{Kind: AtTime, Time: t}
 	}
-	return err
+	if t, err := jsonl.ParseMoment(to, now); err == nil {
+		r.To = Bound{Kind: AtTime, Time: t}
+	}
+	if r.From.Kind == AtTime && r.To.Kind == AtTime && r.To.Time.Before(r.From.Time) {
+		return fmt.Errorf("the end (%s) is before the start (%s)", r.To.Time.UTC().Format(time.RFC3339), r.From.Time.UTC().Format(time.RFC3339))
+	}
+	return nil
 }
 
 // resolver converts bounds to offsets in one log. It looks up the end of the log

@@ -143,12 +143,13 @@ func (r *run) emitRecord(out *row, id topic.ID, rec reader.Record, emit func(*ro
 		out.kind, out.err = excluded, nil
 		return emit(out)
 	}
-	if r.hidesMatch(rec.Data, out.Origin.Name) {
-		r.notices.reportHiddenMatch(out.Source)
+	var notes *filter.Notes
+	if r.Filter != nil { // This allocation would be a fifth of the time of a text search.
+		notes = new(filter.Notes)
 	}
-	var notes filter.Notes
-	out.kind, out.err = r.classify(rec.Data, out.Origin.Name, false, &notes)
-	r.observe(out.Source, &notes)
+	out.kind, out.err = r.classify(rec.Data, out.Origin.Name, false, notes)
+	r.observe(out.Source, notes)
+	r.observePatterns(out.Source, r.examinePatterns(rec.Data, out.Origin.Name, out.kind == match))
 	if out.kind == match && r.relation != nil {
 		var related bool
 		related, out.err = r.relates(&r.relation.serial, &out.Record, true)

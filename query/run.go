@@ -89,8 +89,9 @@ type run struct {
 	ends  map[logKey]reader.Span
 	words func() *words.Need // returns the words that every match contains, and computes them only once
 
-	erasures   *bool // the result of hasErasures; nil until it is needed
-	sequential bool  // at least one input cannot be searched, so each of its records is tested against the range
+	erasures     *bool // the result of hasErasures; nil until it is needed
+	ownsPatterns bool  // the run has made frontEnd.patterns, so the search ends with it
+	sequential   bool  // at least one input cannot be searched, so each of its records is tested against the range
 
 	// busy counts the readers whose current wait does not count toward Query.IdleTimeout, such as a wait for a remote
 	// log to answer.
@@ -121,6 +122,7 @@ func (r *run) execute(ctx context.Context, s *Source, each func(*row) error) (st
 	if err := r.open(ctx, s); err != nil {
 		return Stats{}, err
 	}
+	r.watchPatterns()
 	if err := r.runEarlierPasses(); err != nil {
 		return r.stats(), err
 	}
@@ -273,6 +275,7 @@ func (r *run) conclude(err error) error {
 		}
 	}
 	r.finishFilterWatch(err)
+	r.reportPatterns(r.source.path, true)
 	if stats := r.stats(); err == nil && (stats.Failed > 0 || stats.Skipped > 0 && r.OnBad == Report) {
 		return ErrSkipped
 	}

@@ -10,6 +10,7 @@ import (
 
 	"example.com/jlq/internal/base/inorder"
 	"example.com/jlq/internal/record/filter"
+	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/internal/record/jq"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/tally"
@@ -32,11 +33,11 @@ type task struct {
 	runner  *jq.Runner   // runs Query.JQ; created on first use
 	// jqEnded means that the worker has stopped running Query.JQ in this task. A later stage of the query runs it on the
 	// remaining matches.
-	jqEnded bool
-	hidden  bool // Grep would treat some line differently if its JSON escapes were decoded
-	matches uint64
-	scanned int64 // the number of bytes that were read
-	err     error // the error that ended the read, after the last entry
+	jqEnded  bool
+	patterns grep.Evidence // the data for the warnings about Query.Grep
+	matches  uint64
+	scanned  int64 // the number of bytes that were read
+	err      error // the error that ended the read, after the last entry
 
 	// key is the latest timestamp so far, including those of records that do not
 	// match. Merging matches by it gives the same order as merging all records first.
@@ -79,11 +80,10 @@ func (in *input) scan(tasks iter.Seq[*task]) stream {
 		for t := range tasks {
 			in.run.notices.notify(Event{Kind: Scanned, Bytes: t.scanned})
 			in.run.observe(in.member, &t.notes)
-			// Warn that JSON escapes kept a record from matching. A count that has reached its limit needs no warning, because
-			// more matches would not change it.
-			if t.hidden && !(in.run.form.countOnly && t.full()) {
-				in.run.notices.reportHiddenMatch(in.member)
+			if in.run.form.countOnly && t.full() {
+				t.patterns.Missed = 0 // More matches would not change a count that has reached its limit.
 			}
+			in.run.observePatterns(in.member, t.patterns)
 			out.partial = t.partial
 			start := 0
 			for i := range t.entries {
@@ -271,8 +271,10 @@ func (t *task) add(lines reader.Lines) {
 	if r.bulk && r.form.format != nil && t.format == nil {
 		t.format = r.form.format()
 	}
-	t.hidden = t.hidden || r.hidesMatch(block, t.in.name)
-	onlyGrep := !r.merged && r.Grep != nil && r.Grep.and == nil && r.Filter == nil && !r.bad.skipsFiller
+	before := t.matches
+	defer func() { t.patterns.Add(r.examinePatterns(block, t.in.name, t.matches > before)) }()
+	grepsBlock := !r.merged && r.Grep != nil && r.Grep.and == nil && !r.bad.skipsFiller
+	onlyGrep := grepsBlock && r.Filter == nil
 	onlyFilter := !r.merged && r.latest == nil && r.Filter != nil && r.Grep == nil && r.Context == nil && (len(t.origins) == 0 || !r.Filter.compiled.UsesSource())
 	table, isTable := t.partial.(*tally.Table)
 
@@ -301,6 +303,10 @@ func (t *task) add(lines reader.Lines) {
 			previous = end
 		}
 		t.addCandidates(previous, len(block))
+	case grepsBlock && r.validatesOnlyMatches():
+		for start, end := range r.Grep.matcher.Runs(block) {
+			t.addEachLine(lines, start, end)
+		}
 	case onlyFilter:
 		r.Filter.from(t.in.name).scan(block, lines.Valid, &t.notes, func(start, end int, err error) bool {
 			kind := match
@@ -311,7 +317,7 @@ func (t *task) add(lines reader.Lines) {
 			return !t.full()
 		})
 	default:
-		t.addEachLine(lines)
+		t.addEachLine(lines, 0, len(block))
 	}
 }
 
@@ -337,8 +343,8 @@ func (t *task) countLines(table *tally.Table, valid bool) {
 	table.Flush()
 }
 
-// addEachLine classifies the lines of the block one at a time.
-func (t *task) addEachLine(lines reader.Lines) {
+// addEachLine classifies the lines of t.block[from:to] one at a time. With Query.Latest, that must be the whole block.
+func (t *task) addEachLine(lines reader.Lines, from, to int) {
 	r, block := t.run, t.block
 	var kept survivors
 	if r.latest != nil {
@@ -348,7 +354,7 @@ func (t *task) addEachLine(lines reader.Lines) {
 			t.latest = r.latest.serial.fork()
 		}
 	}
-	for start, offset := 0, lines.First; start < len(block) && !t.full(); offset++ {
+	for start, offset := from, lines.First; start < to && !t.full(); offset++ {
 		end := start + bytes.IndexByte(block[start:], '\n')
 		line := block[start:end:end]
 		t.seekOrigin(start)

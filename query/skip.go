@@ -135,6 +135,9 @@ func (r *run) neededWords() *words.Need {
 		if r.Grep.source.ignoresColors { // The index joins a word to the end of the color code before it, as in 31merror.
 			need = words.Any(need, words.Template(`\u001b`))
 		}
+		if w := r.frontEnd.patterns; w != nil {
+			need = w.OrMissed(need)
+		}
 		parts = append(parts, need)
 	}
 	return words.All(parts...)

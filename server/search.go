@@ -75,7 +75,7 @@ func (s *Server) search(c *call) error {
 	}
 	var count, skipped, total, failed, warned, affected uint64
 	var absent []string
-	var overall notes
+	overall := q.found.notes()
 	logs, problems, all := []logResult{}, []logResult{}, none
 	for r := range inorder.EachN(c.ctx, min(runtime.GOMAXPROCS(0), maxOpen), slices.Values(names), work) {
 		if r.Name == "" {

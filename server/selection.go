@@ -47,6 +47,9 @@ func (p *params) selection() *selection {
 	if !q.Times.Until.IsZero() && q.Times.Until.Before(q.Times.Since) {
 		p.reject("until", errors.New("the time is before since"))
 	}
+	if doubt := grammar.DoubtfulRange(q.now, p.values.Get("since"), p.values.Get("until"), p.values.Get("offset")); doubt != nil {
+		q.Notify(warningEvent(doubt.Code, "%w", doubt.Err))
+	}
 
 	var err error
 	if where := (grammar.Where{Exprs: p.texts("where"), Level: parsed(p, "level", 0, jsonl.ParseLevel)}); where.Given() {

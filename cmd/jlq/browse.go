@@ -86,7 +86,7 @@ func (a *app) browseCmd() *cobra.Command {
 		RunE: c.run,
 	}
 	c.addRange(cmd, "the range to show")
-	c.where.add(cmd)
+	c.addMatch(cmd)
 	c.addValueFlags(cmd)
 	flags := cmd.Flags()
 	flags.Var(&c.order, "order", "merge partitions and LOGs by time, or show one after another")
@@ -195,6 +195,11 @@ func (c *browseCommand) catFlags(cmd *cobra.Command, logs int) (args []string) {
 		value := f.Value.String()
 		switch f.Name {
 		case "order", "offset", "where", "level", "related", "recursive", "fields", "follow", "spool-limit", "s3-header": // a header may hold a key
+			return
+		case "grep":
+			for _, pattern := range c.patterns {
+				args = append(args, "--grep", pattern)
+			}
 			return
 		case "since", "until": // a relative time would move
 			value = stamp(f.Value.(*momentFlag).time)

@@ -72,7 +72,7 @@ Both flags read the logs twice, and first copy a pipe or compressed file to $TMP
 		RunE: func(cmd *cobra.Command, args []string) error { return a.printLogs(cmd, args, f, nil) },
 	}
 	f.addCat(cmd)
-	f.where.add(cmd)
+	f.addMatch(cmd)
 	return cmd
 }
 

@@ -41,8 +41,8 @@ complete JSON object or array. A plain count includes blank lines and erased rec
 --where true omits them. count reports the number of erased records, and of blank lines in a
 plain file. It reads an indexed file that has any blank lines.
 
---where reads the range and counts the matches (see 'jlq help filter'). --on-bad also reads
-the range, and so finds damage that the index does not show.
+--where and --grep read the range and count the matches (see 'jlq help filter'). --on-bad also
+reads the range, and so finds damage that the index does not show.
 
 --by counts each combination of values, the most frequent first. Ties are ordered by value.
 Fields are named as for --fields, and a missing field is null. Values are compared exactly,
@@ -98,6 +98,7 @@ count. For a topic it prints a record ID for each partition, including hidden on
   jlq count --by level,user.id --top 10 app.jsonl
   jlq count --every 5m --where 'level() == "error"' app.jsonl
   jlq count --every 1d --zone Europe/Berlin --stats amount --json orders
+  jlq count --by level --grep '(?i)timed? out' app.jsonl
   jlq count --latest user.id --by level app.jsonl
   jlq count --by host --distinct user.id app.jsonl
   jlq count --every 1m --share 'level() >= "error"' app.jsonl
@@ -108,7 +109,7 @@ count. For a topic it prints a record ID for each partition, including hidden on
 		RunE: c.run,
 	}
 	c.add(cmd, "the range to count")
-	c.where.add(cmd)
+	c.addMatch(cmd)
 	c.addValueFlags(cmd)
 	c.groups.add(cmd)
 	cmd.Flags().BoolVar(&c.json, "json", false, "print one JSON object per group")
@@ -133,8 +134,8 @@ func (c *countCommand) run(cmd *cobra.Command, args []string) error {
 		return usagef("count: --next takes one LOG")
 	case c.next && (grouped || c.json):
 		return usagef("count: --next cannot be combined with --by, --every, --stats, --distinct, --share or --json")
-	case c.next && (c.ranged() || c.where.Given() || c.latest != ""):
-		return usagef("count: --next cannot be combined with -o, --since, --until, --where, --level or --latest")
+	case c.next && (c.ranged() || c.matches() || c.latest != ""):
+		return usagef("count: --next cannot be combined with -o, --since, --until, --where, --level, --grep or --latest")
 	case c.next && cmd.Flags().Changed("on-bad"):
 		return usagef("count: --next cannot be combined with --on-bad")
 	}

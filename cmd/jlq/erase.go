@@ -14,6 +14,7 @@ import (
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/filter"
+	"example.com/jlq/internal/service/grammar"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
@@ -179,6 +180,9 @@ func (c *eraseCommand) selection(cmd *cobra.Command, path string, args []string)
 		r, err := query.ParseRange(text, zoneOf(cmd).now())
 		if err != nil {
 			return what, &usageError{err: err}
+		}
+		if doubt := grammar.DoubtfulRange(zoneOf(cmd).now(), "", "", text); doubt != nil {
+			return what, badUsage(cmd, "%w", doubt)
 		}
 		if _, whole, err := within(path, r.Partition); err != nil {
 			return what, err

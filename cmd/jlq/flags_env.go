@@ -22,7 +22,7 @@ const envPrefix = "JLQ_"
 // move data, remove a protection, or apply to a single invocation.
 var commandLineOnly = []string{
 	"help", "version", "all", "allow-http", "allow-network", "before", "cursor-file", "discover", "distinct", "drop", "erasures", "exec", "execute", "expect-offset",
-	"file", "force", "idempotency-key", "input", "latest", "level", "new-key", "object-lock", "offset", "on-mismatch", "partition", "partitions", "plain", "regexp",
+	"file", "force", "grep", "idempotency-key", "input", "latest", "level", "new-key", "object-lock", "offset", "on-mismatch", "partition", "partitions", "plain", "regexp",
 	"related", "renumber", "search", "skip-expired", "sort", "witness-key", "write",
 }
 

@@ -16,6 +16,7 @@ import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/frame"
+	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/service/grammar"
 	"example.com/jlq/query"
@@ -88,6 +89,7 @@ type selectFlags struct {
 	field        fieldFlag
 	slack        reader.TimeRange // --slack and --scan; only the fields Slack, SlackTime and Scan are set
 	where        whereFlag        // --where and --level, or the EXPR argument of 'jlq filter'
+	patterns     []string         // --grep
 
 	latest, related        string // the fields that --latest and --related name, or ""
 	explain, noSearchIndex bool
@@ -131,16 +133,26 @@ func (f *selectFlags) query(cmd *cobra.Command) (q *query.Query, err error) {
 	}
 	q.Latest = f.latest
 	q.Related = f.related
-	if f.related != "" && !f.where.Given() && cmd.Name() != "grep" {
-		return nil, &usageError{fmt.Errorf("%s: --related requires --where or --level", cmd.Name()), "select the records to start from, as in: --level error --related " + human.ShellQuote(f.related)}
+	if f.related != "" && !f.matches() && cmd.Name() != "grep" {
+		return nil, &usageError{fmt.Errorf("%s: --related requires --where, --level or --grep", cmd.Name()), "select the records to start from, as in: --level error --related " + human.ShellQuote(f.related)}
 	}
 	if f.where.Given() {
 		q.Filter, err = f.where.compile(cmd)
+	}
+	if err == nil && f.patterns != nil {
+		q.Grep, err = compileGrep(f.patterns, &query.GrepOptions{}, grep.Plain, `put literal text between \Q and \E`)
 	}
 	if err == nil && f.until.text != "" && f.until.time.Before(f.since.time) {
 		err = &usageError{fmt.Errorf("%s: --until (%s) is before --since (%s)", cmd.Name(), stamp(f.until.time), stamp(f.since.time)), seeHelp(cmd)}
 	}
 	return q, err
+}
+
+// warnOfRange warns if the range in the flags probably selects more than was meant.
+func (l commandLine) warnOfRange() {
+	if doubt := grammar.DoubtfulRange(zoneOf(l.cmd).now(), l.value("since"), l.value("until"), l.value("offset")); doubt != nil {
+		l.ui.Warn(doubt)
+	}
 }
 
 // rangeFlag is -o.

@@ -15,8 +15,11 @@ import (
 	"github.com/spf13/pflag"
 
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/grep"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/service/render"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/partition"
@@ -26,8 +29,13 @@ import (
 const grepLong = `grep prints the records that match PATTERN, unchanged and in order. It uses all cores.
 PATTERN is an RE2 regular expression (Perl syntax without look-around and back-references),
 or a literal string with -F. It is matched against the stored line: a trailing carriage
-return is part of the line. To test the value of a field, add --where. For a long list of
-IDs, use -F -f FILE: their number barely affects its speed.
+return is part of the line, but a byte order mark is not. To test the value of a field, add
+--where. For a long list of IDs, use -F -f FILE: their number barely affects its speed. To
+follow a log or to count by field, give the PATTERN to tail or count with --grep.
+
+grep warns if a pattern matches nothing but would match as literal text, or in the syntax of
+GNU grep, where \| separates alternatives. [|] is a literal bar without that doubt. \b knows
+only ASCII letters, and grep warns if another letter is beside it; -w knows all letters.
 
 Some loggers store "é" as "\u00e9", "<" as "\u003c" or "/" as "\/". grep warns if such an
 escape hides a match. --decoded matches each line with its JSON escapes replaced, and still
@@ -92,19 +100,21 @@ func (c *grepCommand) run(cmd *cobra.Command, logs []string) error {
 	given := cmd.Flags().Changed("regexp") || cmd.Flags().Changed("file")
 	positional := !given && len(logs) > 0
 	if positional {
-		c.patterns, logs = logs[:1], logs[1:]
+		c.expressions, logs = logs[:1], logs[1:]
 	}
 	if logs = expandWildcards(c.orStdin(logs)); len(logs) == 0 || !positional && !given {
 		return &usageError{errors.New("grep: expected a PATTERN and a LOG, or -e PATTERN and a LOG"), seeHelp(cmd)}
 	}
-	patterns, err := query.CompileGrep(c.patterns, &c.options)
-	if e, ok := errors.AsType[*grep.Error](err); ok && c.options.Fixed {
-		return &usageError{errors.New(e.String()), "use 'LC_ALL=C grep -a PATTERN FILE' to search for arbitrary bytes"}
-	} else if ok {
-		return &usageError{errors.New(e.String()), cmp.Or(c.syntaxHint(cmd), "use -F for a literal string; patterns are RE2: https://github.com/google/re2/wiki/Syntax")}
-	} else if err != nil {
+	dialect := grep.Plain
+	if cmd.Flags().Changed("extended-regexp") {
+		dialect = grep.Extended
+	}
+	c.addFromFiles()
+	patterns, err := compileGrep(c.expressions, &c.options, dialect, "use -F for a literal string")
+	if err != nil {
 		return err
 	}
+	c.watch = private.Of(patterns).Watch(dialect)
 	if c.recursive { // each log is then searched by itself
 		found, err := c.findLogs(withoutOwnFiles(logs), c.readFlags, false)
 		if err != nil {
@@ -141,8 +151,8 @@ func (c *grepCommand) run(cmd *cobra.Command, logs []string) error {
 		}
 		found = found || matches > 0
 		switch {
-		case len(logs) == 1 && positional && errors.Is(err, fs.ErrNotExist) && exists(c.patterns[0]) && strings.Trim(c.patterns[0], ".") != "":
-			return &usageError{err, fmt.Sprintf("the PATTERN comes before the LOG: jlq grep %s %s", human.ShellQuote(logs[0]), human.ShellPath(c.patterns[0]))}
+		case len(logs) == 1 && positional && errors.Is(err, fs.ErrNotExist) && exists(c.expressions[0]) && strings.Trim(c.expressions[0], ".") != "":
+			return &usageError{err, fmt.Sprintf("the PATTERN comes before the LOG: jlq grep %s %s", human.ShellQuote(logs[0]), human.ShellPath(c.expressions[0]))}
 		case len(logs) == 1 && err != nil, exitCode(err) >= exitSignal:
 			return err
 		}
@@ -152,10 +162,10 @@ func (c *grepCommand) run(cmd *cobra.Command, logs []string) error {
 		}
 		worst = max(worst, exitCode(err))
 	}
+	for _, doubt := range c.watch.Due(true) {
+		c.ui.Warn(notice.New(doubt.Code(), "", doubt))
+	}
 	if !found {
-		if worst == exitOK && !c.options.Invert {
-			c.hint(c.syntaxHint(cmd))
-		}
 		worst = max(worst, exitMissing)
 	}
 	return silent(worst)
@@ -174,6 +184,10 @@ func (c *grepCommand) search(cmd *cobra.Command, logs []string, patterns *query.
 		return 0, err
 	}
 	q.Grep = patterns
+	private.Of(q).SharePatternWatch(c.watch)
+	if q.JQ == nil && !c.options.Invert && c.useColor(c.format.color.value) {
+		p.Highlight(patterns)
+	}
 	if c.context.largest() >= 0 && !c.only && c.valueFlag() == "" {
 		q.Context = c.context.size()
 		if err := c.checkContext(q.Context.Before); err != nil {
@@ -244,7 +258,9 @@ type grepCommand struct {
 	*app
 	printFlags
 	options                             query.GrepOptions
-	patterns                            []string
+	expressions                         []string    // PATTERN, or those of -e
+	fromFiles                           []string    // the lines of the files of -f, with any carriage returns
+	watch                               *grep.Watch // warns once for all LOGs if a pattern was meant differently
 	count, quiet                        bool
 	filesWithMatches, filesWithoutMatch bool
 	only, names, noNames, lineNumber    bool
@@ -270,7 +286,7 @@ func (c *grepCommand) addFlags(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.Bool("help", false, "help for grep") // -h is --no-filename
 	flags.VarP(parsed("PATTERN", func(text string) error {
-		c.patterns = append(c.patterns, text)
+		c.expressions = append(c.expressions, text)
 		return nil
 	}), "regexp", "e", "search for `PATTERN`; all arguments are then LOGs (repeatable)")
 	flags.VarP(parsed("FILE", c.readPatterns), "file", "f", "read patterns from `FILE`, one per line; - is stdin")
@@ -321,20 +337,7 @@ func (c *grepCommand) addFlags(cmd *cobra.Command) {
 	})
 }
 
-// syntaxHint corrects the first pattern that seems to use the syntax of GNU grep. It
-// returns "" if there is none.
-func (c *grepCommand) syntaxHint(cmd *cobra.Command) string {
-	if c.options.Fixed || c.quiet {
-		return ""
-	}
-	for _, pattern := range c.patterns {
-		if translated, escape := grep.FromGNU(pattern, cmd.Flags().Changed("extended-regexp")); escape != "" {
-			return fmt.Sprintf("patterns are RE2, in which %s matches a literal %s; did you mean %s?", escape, escape[1:], human.ShellQuote(translated))
-		}
-	}
-	return ""
-}
-
+// readPatterns reads a file of patterns. One from Windows may be in UTF-16, or have byte order marks.
 func (c *grepCommand) readPatterns(path string) error {
 	const maxBytes = 8 << 20 // 100,000 SHA-256 digests fit
 	in := c.stdin
@@ -346,12 +349,25 @@ func (c *grepCommand) readPatterns(path string) error {
 		defer file.Close() // read-only
 		in = file
 	}
-	data, err := io.ReadAll(io.LimitReader(in, maxBytes+1))
+	data, err := io.ReadAll(io.LimitReader(frame.NewReader(in, frame.Options{Kind: frame.Lines, Text: true}), maxBytes+1))
 	if len(data) > maxBytes {
 		return fmt.Errorf("%s: more than %s of patterns", path, human.Size(maxBytes))
 	}
-	if text := strings.TrimSuffix(string(data), "\n"); text != "" {
-		c.patterns = append(c.patterns, strings.Split(text, "\n")...)
+	if text := strings.TrimSuffix(string(jsonl.SkipBOM(data)), "\n"); text != "" && text != "\r" {
+		c.fromFiles = append(c.fromFiles, strings.Split(text, "\n")...)
 	}
 	return err
+}
+
+// addFromFiles adds the lines of the files of -f to the patterns. A carriage return is part of the line ending. With -x it
+// may also be part of the pattern, because it is part of a record's line.
+func (c *grepCommand) addFromFiles() {
+	for _, line := range c.fromFiles {
+		line = string(jsonl.SkipBOM([]byte(line)))
+		pattern, crlf := strings.CutSuffix(line, "\r")
+		c.expressions = append(c.expressions, pattern)
+		if crlf && c.options.Line {
+			c.expressions = append(c.expressions, line)
+		}
+	}
 }

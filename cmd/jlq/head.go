@@ -20,7 +20,7 @@ func (a *app) headCmd() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error { return a.printLogs(cmd, args, f, nil) },
 	}
 	f.add(cmd, "the range to read", "print N records")
-	f.where.add(cmd)
+	f.addMatch(cmd)
 	f.addStep(cmd)
 	f.addSort(cmd)
 	f.addValueFlags(cmd)

@@ -160,12 +160,15 @@ func (a *app) printLogs(cmd *cobra.Command, logs []string, f *printFlags, adjust
 	}
 	if f.context.largest() > 0 {
 		q.Context = f.context.size()
-		if q.Filter == nil {
-			return &usageError{errors.New("-A, -B and -C require --where or --level"), "use -o A:B to print a range"}
+		if !f.matches() {
+			return &usageError{errors.New("-A, -B and -C require --where, --level or --grep"), "use -o A:B to print a range"}
 		}
 		if err := f.checkContext(max(q.Context.Before, q.Context.After)); err != nil {
 			return err
 		}
+	}
+	if q.Grep != nil && q.JQ == nil && a.useColor(f.format.color.value) {
+		p.Highlight(q.Grep)
 	}
 	if adjust != nil {
 		adjust(q)
@@ -191,7 +194,7 @@ func (a *app) printLogs(cmd *cobra.Command, logs []string, f *printFlags, adjust
 		} else {
 			stats, err = s.print(ctx, q, p)
 		}
-		if err == nil && stats.Results == 0 && (q.Filter != nil || q.JQ != nil) {
+		if err == nil && stats.Results == 0 && (f.matches() || q.JQ != nil) {
 			return silent(exitMissing)
 		}
 		return err
@@ -216,7 +219,7 @@ func (s *source) print(ctx context.Context, q *query.Query, p *render.Printer) (
 		return s.Copy(ctx, q, p.Console.Out)
 	}
 	stats, err = s.Print(ctx, q, p.Console.Out, p.Fork, func(rec *query.Record, valid bool) error {
-		if rec.Gap && q.Grep == nil {
+		if rec.Gap && p.Prefix == nil {
 			if err := p.Separate(); err != nil {
 				return err
 			}

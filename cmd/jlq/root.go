@@ -86,6 +86,7 @@ func (a *app) rootWith(commands ...*cobra.Command) *cobra.Command {
 			a.ui.CanAdd = line.canAdd
 			line.warnOfIgnored()
 			line.warnOfLimits()
+			line.warnOfRange()
 			return a.connect(cmd, args)
 		},
 		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true},

@@ -56,7 +56,7 @@ func (a *app) sampleCmd() *cobra.Command {
 		},
 	}
 	f.add(cmd, "the range to sample", "choose N records (default 10)")
-	f.where.add(cmd)
+	f.addMatch(cmd)
 	cmd.Flags().VarP(parsed("SHARE", func(text string) (err error) {
 		share, err = sample.ParseProbability(text)
 		return err

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/service/grammar"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
@@ -49,7 +50,7 @@ func (a *app) seekCmd() *cobra.Command {
 		Long:       seekLong,
 		Example: `  jlq seek orders @-3h
   jlq cat -o $(jlq seek --zone Europe/Berlin app.jsonl \
-    "@2026-01-02 09:00:17:00") app.jsonl
+    "@2026-01-02 09:00:2026-01-02 17:00") app.jsonl
   jlq seek --check --time-field event.created app.jsonl`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if c.check {
@@ -80,9 +81,13 @@ func (c *seekCommand) run(cmd *cobra.Command, path string, args []string) (err e
 	now := zoneOf(cmd).now()
 	ranges := make([]query.Range, len(args))
 	for i, arg := range args {
-		ranges[i], err = query.ParseRange("@"+strings.TrimPrefix(arg, "@"), now)
+		text := "@" + strings.TrimPrefix(arg, "@")
+		ranges[i], err = query.ParseRange(text, now)
 		if err != nil {
 			return &usageError{fmt.Errorf("seek: %w", errors.Unwrap(err)), seeHelp(cmd)}
+		}
+		if doubt := grammar.DoubtfulRange(now, "", "", text); doubt != nil {
+			c.ui.Warn(doubt)
 		}
 	}
 	s, err := c.openSeekable(cmd.Context(), path, nil, c.readFlags)

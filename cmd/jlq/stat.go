@@ -105,7 +105,7 @@ func (a *app) statCmd() *cobra.Command {
 	}
 	a.stdinFirst(cmd)
 	c.selectFlags.add(cmd, "with --fields, read only this range")
-	c.where.add(cmd)
+	c.addMatch(cmd)
 	cmd.Flags().BoolVar(&c.fields, "fields", false, "read the records and describe their fields")
 	cmd.Flags().BoolVar(&c.json, "json", false, "print one JSON object, or one per line with --watch")
 	cmd.Flags().BoolVar(&c.segments, "segments", false, "list all segments, even on a terminal")
@@ -114,7 +114,7 @@ func (a *app) statCmd() *cobra.Command {
 }
 
 // fieldsFlags are the flags that stat refuses without --fields.
-var fieldsFlags = []string{"level", "offset", "on-bad", "recursive", "scan", "since", "slack", "time-field", "time-layout", "until", "where", "zone"}
+var fieldsFlags = []string{"grep", "level", "offset", "on-bad", "recursive", "scan", "since", "slack", "time-field", "time-layout", "until", "where", "zone"}
 
 func (c *statCommand) run(cmd *cobra.Command, args []string) error {
 	if c.fields && (cmd.Flags().Changed("watch") || c.segments) {
@@ -247,7 +247,7 @@ func (c *statCommand) showStatus(ctx context.Context, path string) error {
 
 // showFields implements stat --fields.
 func (c *statCommand) showFields(cmd *cobra.Command, logs []string) error {
-	filtered := c.where.Given()
+	filtered := c.matches()
 	if len(c.where.Exprs) == 0 {
 		c.where.Exprs = []string{"true"} // a filter validates the records, which a profile requires
 	}

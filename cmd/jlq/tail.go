@@ -30,9 +30,9 @@ func (a *app) tailCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "tail LOG…",
 		Short: "print the last records and optionally follow the log",
-		Long: `tail prints the last 10 records of a log or of a range. With --where it searches backward
-for the last 10 matches; -n 0 avoids that search. For a topic it prints the newest records
-(see --order).
+		Long: `tail prints the last 10 records of a log or of a range. With --where or --grep it searches
+backward for the last 10 matches; -n 0 avoids that search. For a topic it prints the newest
+records (see --order).
 
 With -f, tail then prints each new record as soon as its line is complete. It follows new
 segments and new partitions. If retention removes unread records, tail reports their offsets
@@ -45,7 +45,7 @@ continues with the new one. It also prints lines that are added to the old file 
 may have been missed, for example because the file was truncated without a copy, tail warns.
 
 An interrupt ends -f with exit code 130. --idle-timeout and -e end it with exit code 0, or
-1 if --where matched nothing.
+1 if --where or --grep matched nothing.
 
 ` + logsHelp + `
 
@@ -55,6 +55,7 @@ To follow a rotated set, name only its current file, or quote a wildcard: 'app-*
 With --recursive, -f also prints each new log from its first record.`,
 		Example: `  jlq tail -n 3 orders
   jlq tail -f app.jsonl
+  jlq tail -f --grep 'timed? out' app.jsonl
   jlq tail --order time app.jsonl*
   jlq tail -f --retry --idle-timeout 1m \
     --where 'level() == "error"' -B 5 app.jsonl
@@ -63,7 +64,7 @@ With --recursive, -f also prints each new log from its first record.`,
 		RunE: c.run,
 	}
 	c.add(cmd, "the range to read; with -f, the position to start at", "print N records (default 10)")
-	c.where.add(cmd)
+	c.addMatch(cmd)
 	c.context.add(cmd, "match")
 	c.addValueFlags(cmd)
 	c.addSort(cmd)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/internal/record/jsonl"
 )
 
@@ -32,9 +33,9 @@ func (e *expr) misses(value, right []byte, depth int) (found bool) {
 	case e.op == opEqual || e.op == opNotEqual:
 		return sameContent(value, right)
 	case k == kindString:
-		return e.searches(value)
+		return e.searches(value, new(grep.Evidence))
 	case e.op == opMatch:
-		return k == kindNumber && e.matches(value)
+		return k == kindNumber && e.pattern.matches(value, new(grep.Evidence))
 	}
 	return k == kindNumber && quoteFor(string(e.text)) == "" && e.holds(value)
 }

@@ -2,9 +2,9 @@ package filter
 
 import (
 	"bytes"
-	"regexp"
 	"time"
 
+	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/internal/record/jsonl"
 )
 
@@ -36,10 +36,10 @@ type expr struct {
 	op          op
 	a, b        *expr // the operands of opAnd and opOr; opNot uses only a
 	left, right operand
-	list        []operand      // the values that opIn accepts
-	pattern     *regexp.Regexp // the regular expression of opMatch
-	text        []byte         // the string that opPrefix, opSuffix and opContains search for
-	start, end  int            // the byte range of a single condition in the filter's text
+	list        []operand    // the values that opIn accepts
+	pattern     *regularExpr // the regular expression of opMatch
+	text        []byte       // the string that opPrefix, opSuffix and opContains search for
+	start, end  int          // the byte range of a single condition in the filter's text
 	// indirect is set if an operand is a path that contains [], or is the function level().
 	indirect bool
 	numeric  bool // left is compared only with number literals
@@ -165,7 +165,7 @@ func (e *expr) test(d *doc, left, right []byte) bool {
 	case opExists:
 		return left != nil
 	case opMatch, opPrefix, opSuffix, opContains:
-		found := e.searches(left)
+		found := e.searches(left, &d.patterns)
 		if !found {
 			e.doubtMiss(d, left, nil)
 		}
@@ -260,25 +260,19 @@ func (e *expr) comparesTime(d *doc, left []byte) bool {
 	return e.op.holds(t.Compare(e.right.time))
 }
 
-// searches applies a string condition to a string, or contains to an array.
-func (e *expr) searches(value []byte) bool {
+// searches applies a string condition to a string, or contains to an array. It adds to evidence what a regular
+// expression finds about its doubt.
+func (e *expr) searches(value []byte, evidence *grep.Evidence) bool {
 	switch kindOf(value) {
 	case kindString:
 		if e.op == opMatch {
-			return e.matches(inside(value))
+			return e.pattern.matches(inside(value), evidence)
 		}
 		return e.holds(inside(value))
 	case kindArray:
 		return e.op == opContains && e.hasElement(value)
 	}
 	return false
-}
-
-func (e *expr) matches(text []byte) bool {
-	if bytes.IndexByte(text, '\\') >= 0 {
-		text = jsonl.AppendUnescaped(nil, text)
-	}
-	return e.pattern.Match(text)
 }
 
 // holds reports whether the raw string text begins with, ends with or contains e.text.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/internal/record/jsonl"
 )
 
@@ -17,6 +18,8 @@ type Filter struct {
 	slots    int       // the number of values that are extracted or computed for each record
 	required []literal // every matching line contains one of these, so other lines are skipped; nil skips none
 	fields   []field   // the distinct paths, which warnings refer to
+
+	doubts []*grep.Doubt // the signs that regular expressions were meant differently
 
 	calls          []call       // the functions, such as source(), whose values the filter needs
 	origin         jsonl.Origin // supplies the value of source()
@@ -48,7 +51,7 @@ func CompileAt(text string, now time.Time) (*Filter, error) {
 	if p.rest() != "" {
 		return nil, p.unexpected()
 	}
-	f := &Filter{text: text, now: now, root: root, slots: len(p.paths), calls: p.calls, timed: p.timed}
+	f := &Filter{text: text, now: now, root: root, slots: len(p.paths), calls: p.calls, doubts: p.doubts, timed: p.timed}
 	for slot, path := range p.paths {
 		if !slices.ContainsFunc(f.calls, func(c call) bool { return c.slot == slot }) {
 			f.tree.add(path, slot)
@@ -130,6 +133,9 @@ func (f *Filter) decide(line []byte, s *lineScanner, notes *Notes) (bool, error)
 		if guess := f.findGuess(f.root, &d, true); guess != nil {
 			return false, guess
 		}
+	}
+	if notes != nil {
+		notes.patterns.Add(d.patterns)
 	}
 	if notes != nil && d.doubts.beyond(&notes.known) {
 		notes.addDoubts(f.root, &d)

@@ -28,6 +28,8 @@ func (g *GuessError) Error() string {
 		return matches + "it has no known level"
 	case hasRivalLevel:
 		return matches + "of a guess about its level"
+	case doubtedPattern:
+		return matches + "of a pattern that may be meant differently"
 	case quotedField:
 		return matches + human.Excerpt(g.value) + " is a string, not a field"
 	}
@@ -52,6 +54,8 @@ func (g *GuessError) Corrected(has HasField) (*Filter, error) {
 	f, e := g.filter, g.in
 	compile := func(edits ...edit) (*Filter, error) { return CompileAt(f.edited(edits), f.now) }
 	switch {
+	case g.cause == doubtedPattern:
+		return nil, e.pattern.doubt
 	case g.cause == hasRivalLevel:
 		return nil, errors.New("a level has two readings" + f.levelAdvice(bytes.TrimSpace(g.record)))
 	case e.isExists() && replacement(e.left.path, g.record) == nil:

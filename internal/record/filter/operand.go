@@ -2,8 +2,6 @@ package filter
 
 import (
 	"errors"
-	"regexp"
-	"regexp/syntax"
 	"slices"
 	"strconv"
 	"strings"
@@ -197,24 +195,6 @@ func (p *parser) text() (string, error) {
 	}
 	o, err := p.json()
 	return o.text, err
-}
-
-// regexp reads a pattern.
-func (p *parser) regexp() (*regexp.Regexp, error) {
-	p.space()
-	start := p.pos
-	text, err := p.text()
-	if err != nil {
-		return nil, err
-	}
-	re, err := regexp.Compile(text)
-	if e, ok := errors.AsType[*syntax.Error](err); ok {
-		return nil, p.fail(start, "%s in the regular expression: %s", e.Code, strconv.Quote(e.Expr))
-	}
-	if err != nil {
-		return nil, p.fail(start, "%v", err)
-	}
-	return re, nil
 }
 
 // time reads @TIME or @"TIME".

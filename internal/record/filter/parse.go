@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"example.com/jlq/internal/record/grep"
 )
 
 // maxNesting bounds parentheses and negations, and with them the stack.
@@ -21,6 +23,8 @@ type parser struct {
 	paths [][]step
 	calls []call
 	timed bool // the expression so far contains a time, such as @-3h
+
+	doubts []*grep.Doubt // about the regular expressions so far
 }
 
 func (p *parser) fail(pos int, format string, args ...any) error {

@@ -73,7 +73,7 @@ func (n *literal) valueMayMatch(block []byte, i int) bool {
 	var d doc
 	end := jsonl.SkipValue(block, i)
 	// A Watch must see "500" where the filter expects 500.
-	return n.leaf.test(&d, block[i:end:end], n.leaf.right.raw) || d.broken || d.doubts.beyond(&facts{})
+	return n.leaf.test(&d, block[i:end:end], n.leaf.right.raw) || d.broken || d.doubts.beyond(&facts{}) || d.patterns.Missed != 0
 }
 
 // requiredLiterals returns literals of which every matching line contains

@@ -26,5 +26,5 @@ func (n *Notes) Detach() (_ Notes, size int) {
 	for _, found := range n.list {
 		size += int(unsafe.Sizeof(found)) + len(found.example)
 	}
-	return Notes{levels: n.levels, list: n.list}, size + len(n.levels.first)
+	return Notes{levels: n.levels, patterns: n.patterns, list: n.list}, size + len(n.levels.first)
 }

@@ -105,6 +105,8 @@ func (f *Filter) findGuess(e *expr, d *doc, result bool) *GuessError {
 			return nil
 		}
 		return guess
+	case e.op == opMatch && e.pattern.doubt != nil && (e.pattern.doubt.Certain() || !result && d.patterns.Missed&e.pattern.bit != 0):
+		return &GuessError{flaw: flaw{cause: doubtedPattern}, filter: f, in: e, result: result}
 	case e.isExists() && !result && f.absent&e.left.field != 0:
 		_, timed := jsonl.Time(d.line(), "")
 		if !(timed && isGeneralTime(e.left.path)) && replacement(e.left.path, d.line()) == nil {
@@ -162,12 +164,13 @@ type flaw struct {
 type cause uint8
 
 const (
-	lacksLevel    cause = iota + 1
-	hasRivalLevel       // the level has another reading, which changes the result
-	lacksValue          // the value is missing or null, or is a placeholder in a comparison of order
-	notConverted        // number() or a like function cannot read the value
-	notDated            // the value is compared with a time, but is not a plausible time
-	quotedField         // two literals are compared, and the first is the name of a field
+	lacksLevel     cause = iota + 1
+	hasRivalLevel        // the level has another reading, which changes the result
+	lacksValue           // the value is missing or null, or is a placeholder in a comparison of order
+	notConverted         // number() or a like function cannot read the value
+	notDated             // the value is compared with a time, but is not a plausible time
+	quotedField          // two literals are compared, and the first is the name of a field
+	doubtedPattern       // the regular expression was probably meant differently
 	wrongType
 	misread // the value was compared as written, and its meaning gives another result
 )

@@ -3,6 +3,7 @@ package filter
 import (
 	"slices"
 
+	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/internal/record/jsonl"
 )
 
@@ -18,6 +19,8 @@ type doc struct {
 	// without selects doubtful comparisons to treat as false, in order to test whether the filter's result depends on
 	// them. 0 selects none.
 	without doubtClass
+
+	patterns grep.Evidence // what evaluation has shown about the doubts about regular expressions
 
 	scanner     *lineScanner // detects the level for level()
 	levelRead   bool         // the level has been detected, so the fields below are valid

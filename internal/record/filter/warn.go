@@ -10,6 +10,7 @@ import (
 
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/internal/record/jsonl"
 )
 
@@ -32,6 +33,9 @@ type AbsentError struct {
 func Code(err error) notice.Code {
 	if _, absent := errors.AsType[*AbsentError](err); absent {
 		return notice.FieldAbsent
+	}
+	if doubt, ok := errors.AsType[*grep.Doubt](err); ok {
+		return doubt.Code()
 	}
 	return notice.FilterDoubtful
 }

@@ -8,6 +8,7 @@ import (
 	"unicode"
 
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/rare"
 )
@@ -39,6 +40,8 @@ type findings struct {
 	given facts
 	live  bool // the input may never end, so warnings are given as soon as possible
 	warn  func(error)
+
+	patterns *grep.Watch // follows the doubts about regular expressions
 
 	// Only CaughtUp uses these.
 	backlogRead bool // it has been called before
@@ -74,6 +77,7 @@ type Notes struct {
 
 	watch    *Watch
 	levels   levelTally
+	patterns grep.Evidence
 	list     []note
 	known    facts
 	budget   sampleBudget
@@ -91,7 +95,10 @@ type note struct {
 // the input may never end, so it warns as soon as it can instead of in [Watch.Finish].
 // Calls of warn do not overlap.
 func (f *Filter) Watch(live bool, warn func(error)) *Watch {
-	w := &Watch{f, &findings{live: live, warn: warn, levels: map[int]*levelTally{}}}
+	w := &Watch{f, &findings{live: live, warn: warn, levels: map[int]*levelTally{}, patterns: grep.NewWatch(f.doubts)}}
+	if live {
+		w.patterns.Endless()
+	}
 	known := new(facts)
 	for _, field := range f.fields {
 		o := *field.uses[0].operand
@@ -274,6 +281,10 @@ func (w *Watch) Observe(notes *Notes) {
 	if notes.levels.first != nil {
 		w.observeLevels(notes)
 	}
+	if w.filter.doubts != nil {
+		w.patterns.Observe(notes.patterns)
+		w.reportPatterns(false)
+	}
 	if len(notes.list) == 0 {
 		return
 	}
@@ -328,6 +339,7 @@ func (w *Watch) CaughtUp() {
 // Finish gives the remaining warnings. complete reports that the query read its whole
 // range. Otherwise a field that it did not see may be in the other records.
 func (w *Watch) Finish(complete bool) {
+	w.reportPatterns(true)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	known := w.known.Load()

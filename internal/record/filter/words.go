@@ -29,7 +29,7 @@ func (e *expr) words() *words.Need {
 		}
 		return words.Any(choices...)
 	case opMatch:
-		return words.Regexp(e.pattern.String(), false)
+		return e.pattern.words()
 	case opPrefix:
 		return words.Template(string(e.text) + words.Wildcard)
 	case opSuffix:
@@ -118,6 +118,7 @@ func appendPlainNumber(dst, raw []byte) []byte {
 // FinishSkipped is [Watch.Finish] for a query that skipped records by their words. It
 // reports an absent field only if the records that were read suggest a replacement.
 func (w *Watch) FinishSkipped() {
+	w.reportPatterns(true)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	known := w.known.Load()

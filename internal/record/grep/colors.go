@@ -7,9 +7,13 @@ import (
 	"example.com/jlq/internal/record/rare"
 )
 
-// IgnoreColors makes m match each line as [DropColors] returns it. Results and positions still refer
-// to the stored line. It must be called before m is used.
-func (m *Matcher) IgnoreColors() { m.ignoresColors = true }
+// WithoutColors returns a Matcher like m that matches each line as [DropColors] returns it. Results and positions still
+// refer to the stored line.
+func (m *Matcher) WithoutColors() *Matcher {
+	other, _ := Compile(m.patterns, &m.opts) // They have compiled before.
+	other.ignoresColors = true
+	return other
+}
 
 // DropColors returns text without its ANSI color codes. If there are any, the result is built in buf, which
 // may be nil. Otherwise it is text itself. Valid JSON stays valid.

@@ -20,7 +20,7 @@ func TestIgnoreColors(t *testing.T) {
 		require.NoError(t, err)
 		m, err := Compile([]string{pattern}, &Options{Decoded: true})
 		require.NoError(t, err)
-		m.IgnoreColors()
+		m = m.WithoutColors()
 		found := func(m *Matcher, line string) (texts []string) {
 			m.Find([]byte(line), func(start, end int) bool {
 				texts = append(texts, string(DropColors(nil, []byte(line[start:end]))))

@@ -33,12 +33,16 @@ func appendDecoded(dst, text []byte) []byte {
 
 // decode returns text as the patterns see it. The result is valid until the next call.
 func (s *search) decode(text []byte) []byte {
+	if s.m.ignoresBOM && hasBOM(text) {
+		s.unmarked = appendWithoutBOMs(s.unmarked[:0], text)
+		text = s.unmarked
+	}
 	if s.m.ignoresColors {
 		if plain := DropColors(s.plain, text); len(plain) < len(text) {
 			s.plain, text = plain, plain
 		}
 	}
-	if !s.m.decoded || !hasEscapes(text) {
+	if !s.m.opts.Decoded || !hasEscapes(text) {
 		return text
 	}
 	s.decoded = appendDecoded(s.decoded[:0], text)

@@ -65,14 +65,14 @@ func TestDecodedSearchAndHiddenMatches(t *testing.T) {
 			}
 			require.Equal(t, string(want), string(got), "%s %+v", pattern, opts)
 			require.Equal(t, bytes.Count(want, newline), decoded.Count(block), "%s %+v", pattern, opts)
-			require.Equal(t, hidden, slices.Collect(raw.Hidden(block)), "%s %+v", pattern, opts)
-			require.Empty(t, slices.Collect(decoded.Hidden(block)))
+			require.Equal(t, hidden, slices.Collect(raw.hidden(block)), "%s %+v", pattern, opts)
+			require.Empty(t, slices.Collect(decoded.hidden(block)))
 		}
 	}
 }
 
 func TestCommonPatternsNeedNoSecondSearch(t *testing.T) {
-	for _, pattern := range []string{"timeout", `"level":"(error|warn)"`, `conn.*refused`, `user-[0-9]+`} {
+	for _, pattern := range []string{"timeout", `(error|warn)ing`, `conn.*refused`, `user-[0-9]+`} {
 		m, err := Compile([]string{pattern}, nil)
 		require.NoError(t, err)
 		require.Empty(t, m.suspects.clauses, pattern)

@@ -10,8 +10,14 @@
 // A pattern is a fixed string or a regular expression in the syntax of package
 // regexp. It is matched against one line without its newline, so ^ and $ match at
 // the ends of the line. A carriage return before the newline is part of the line.
+// For ^ and Options.Line, a byte order mark is not, unless a pattern names it.
 // Invalid UTF-8 is matched as U+FFFD, so it matches . and [^a] and does not hide
 // the rest of the line.
+//
+// # Mistaken patterns
+//
+// A pattern always keeps its meaning. [Suspect] finds the signs that it was meant
+// differently, and a [Watch] decides from the records whether to warn of them.
 //
 // # Search strategies
 //

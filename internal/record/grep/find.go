@@ -1,14 +1,23 @@
 package grep
 
-import "unicode/utf8"
+import (
+	"bytes"
+	"unicode/utf8"
+
+	"example.com/jlq/internal/record/jsonl"
+)
 
 // Find calls each for the non-empty, non-overlapping, leftmost-first matches in
 // line, until each returns false. line has no newline.
 func (m *Matcher) Find(line []byte, each func(start, end int) bool) {
+	if m.ignoresBOM && bytes.HasPrefix(line, []byte(jsonl.BOM)) {
+		m.Find(line[len(jsonl.BOM):], func(start, end int) bool { return each(len(jsonl.BOM)+start, len(jsonl.BOM)+end) })
+		return
+	}
 	if m.ignoresColors {
 		line, each = DropColors(nil, line), aroundColors(line, each)
 	}
-	if m.decoded && hasEscapes(line) {
+	if m.opts.Decoded && hasEscapes(line) {
 		m.findDecoded(line, each)
 	} else {
 		m.find(line, each)

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"unicode"
 	"unicode/utf8"
+
+	"example.com/jlq/internal/record/jsonl"
 )
 
 // Options control how patterns are parsed and matched.
@@ -45,19 +47,20 @@ func (e *Error) String() string {
 
 // Matcher finds the lines that any of some patterns matches.
 type Matcher struct {
-	invert   bool
+	patterns []string // each is one line
+	opts     Options  // IgnoreCase includes the effect of SmartCase
 	required requirement
 	set      *literalSet // used instead of re, rest and nfa if all patterns are literals; otherwise nil
 	re       *regexp.Regexp
 	// rest finds the second and later matches in a line, if matches must be whole words.
 	rest     *regexp.Regexp
 	word     bool
-	nfa      *nfa // the source of each search's DFA; nil if the pattern is too large for one
-	never    bool // there are no patterns
-	decoded  bool
+	nfa      *nfa        // the source of each search's DFA; nil if the pattern is too large for one
+	never    bool        // there are no patterns
 	suspects requirement // met by the lines in which JSON escapes may hide a match; has no clauses if they cannot
 	idle     sync.Pool   // unused values of type *search
 
+	ignoresBOM    bool // lines are matched without their byte order marks
 	ignoresColors bool // lines are matched without their ANSI color codes
 }
 
@@ -76,16 +79,18 @@ func Compile(patterns []string, opts *Options) (*Matcher, error) {
 		all = slices.AppendSeq(all, strings.SplitSeq(p, "\n"))
 	}
 	fold := opts.IgnoreCase || opts.SmartCase && !slices.ContainsFunc(all, func(p string) bool { return hasUpper(p, opts.Fixed) })
-	m := &Matcher{invert: opts.Invert, never: len(all) == 0, word: opts.Word && !opts.Line, decoded: opts.Decoded}
+	m := &Matcher{patterns: all, opts: *opts, never: len(all) == 0, word: opts.Word && !opts.Line}
+	m.opts.IgnoreCase, m.opts.SmartCase = fold, false
 	m.idle.New = func() any { return m.newSearch() }
 	if texts := literalTexts(all, opts.Fixed, fold); len(texts) > 0 {
 		m.set = newLiteralSet(texts, fold, opts)
 		m.required = requiredByTexts(texts, fold, opts.Word || opts.Line)
+		m.ignoresBOM = opts.Line && !slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(text, jsonl.BOM) })
 	} else if err := m.compileRegexp(all, fold, opts); err != nil {
 		return nil, err
 	}
-	if !m.decoded && !m.never && (m.word || slices.ContainsFunc(all, func(p string) bool { return namesEscapable(p, opts.Fixed) })) {
-		m.suspects = m.required.whenEscaped()
+	if !opts.Decoded && !m.never {
+		m.suspects = m.findSuspects()
 	}
 	return m, nil
 }
@@ -98,6 +103,7 @@ func (m *Matcher) compileRegexp(patterns []string, fold bool, opts *Options) (er
 	}
 	var distinct, groups []string
 	seen := map[string]bool{}
+	anchored := opts.Line
 	// Each pattern is checked by itself, so that an error can point into it.
 	for _, p := range patterns {
 		if seen[p] {
@@ -111,8 +117,10 @@ func (m *Matcher) compileRegexp(patterns []string, fold bool, opts *Options) (er
 			p = regexp.QuoteMeta(p)
 		} else if tree, err := syntax.Parse(p, syntax.Perl); err != nil {
 			return patternError(p, err)
-		} else if namesNewline(tree) {
+		} else if anyNode(tree, namesNewline) {
 			return &Error{Pattern: p, Err: errors.New(`\n cannot match, because each record is a single line`), at: strings.Index(p, `\n`)}
+		} else if anyNode(tree, isLineStart) {
+			anchored = true
 		}
 		groups = append(groups, group+p+")")
 	}
@@ -137,6 +145,7 @@ func (m *Matcher) compileRegexp(patterns []string, fold bool, opts *Options) (er
 	if err != nil {
 		return patternError(expr, err)
 	}
+	m.ignoresBOM = anchored && !anyNode(tree, namesBOM)
 	m.required = requiredBy(tree.Simplify())
 	prog, err := syntax.Compile(tree.Simplify())
 	if err != nil {
@@ -146,12 +155,14 @@ func (m *Matcher) compileRegexp(patterns []string, fold bool, opts *Options) (er
 	return nil
 }
 
-// namesNewline reports whether re has a literal newline, which no line can match.
+// anyNode reports whether re or any part of it satisfies is.
+func anyNode(re *syntax.Regexp, is func(*syntax.Regexp) bool) bool {
+	return is(re) || slices.ContainsFunc(re.Sub, func(sub *syntax.Regexp) bool { return anyNode(sub, is) })
+}
+
+// namesNewline reports whether re is a literal with a newline, which no line can match.
 func namesNewline(re *syntax.Regexp) bool {
-	if re.Op == syntax.OpLiteral && slices.Contains(re.Rune, '\n') {
-		return true
-	}
-	return slices.ContainsFunc(re.Sub, namesNewline)
+	return re.Op == syntax.OpLiteral && slices.Contains(re.Rune, '\n')
 }
 
 // patternError converts an error of package syntax to an [*Error].

@@ -26,7 +26,7 @@ func compile(t testing.TB, opts Options, patterns ...string) checked {
 	if m.set == nil {
 		return checked{m, m}
 	}
-	oracle := &Matcher{invert: m.invert, word: m.word}
+	oracle := &Matcher{opts: m.opts, word: m.word}
 	require.NoError(t, oracle.compileRegexp(strings.Split(strings.Join(patterns, "\n"), "\n"), m.set.folder != nil, &opts))
 	return checked{m, oracle}
 }
@@ -173,7 +173,7 @@ func TestErrors(t *testing.T) {
 // regexpRuns are the lines of a block that match, asked one by one.
 func regexpRuns(m *Matcher, block []byte) (out []string) {
 	for _, line := range linesOf(block) {
-		if m.re.Match(bytes.TrimSuffix(line, newline)) != m.invert {
+		if m.re.Match(bytes.TrimSuffix(line, newline)) != m.opts.Invert {
 			out = append(out, string(line))
 		}
 	}
@@ -216,7 +216,7 @@ func requireAgree(t testing.TB, m checked, block []byte) {
 		if m.set != nil {
 			require.Equal(t, spans(m.oracle, line), spans(m.Matcher, line), "%q %q", m.oracle.re, line)
 		}
-		if match != m.invert {
+		if match != m.opts.Invert {
 			want = append(want, string(line))
 		}
 	}
@@ -234,7 +234,7 @@ func requireAgree(t testing.TB, m checked, block []byte) {
 			}
 			at = end
 		}
-		if !m.invert {
+		if !m.opts.Invert {
 			require.Equal(t, want, walked, "walked: %q", m.oracle.re)
 		}
 	}
@@ -405,4 +405,4 @@ func sampleBlock() (block []byte) {
 }
 
 // Matches is Selects without Options.Invert.
-func (m *Matcher) Matches(line []byte) bool { return m.Selects(line) != m.invert }
+func (m *Matcher) Matches(line []byte) bool { return m.Selects(line) != m.opts.Invert }

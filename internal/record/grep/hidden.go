@@ -8,10 +8,10 @@ import (
 	"unicode/utf8"
 )
 
-// Hidden yields the lines of block, without their newlines, that match only with Options.Decoded.
+// hidden yields the lines of block, without their newlines, that match only with Options.Decoded.
 // It yields none if that option is set. To stay cheap, it assumes that no logger escapes an ASCII
 // letter, a digit or other plain punctuation.
-func (m *Matcher) Hidden(block []byte) iter.Seq[[]byte] {
+func (m *Matcher) hidden(block []byte) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		if len(m.suspects.clauses) == 0 || !hasEscapes(block) {
 			return
@@ -30,10 +30,14 @@ func (m *Matcher) Hidden(block []byte) iter.Seq[[]byte] {
 			}
 			at = end
 			line := withoutNewline(block[start:end])
-			if !hasEscapes(line) || s.matches(line) {
+			if !hasEscapes(line) {
 				continue
 			}
-			s.decoded = appendDecoded(s.decoded[:0], line)
+			text := s.decode(line)
+			if s.matches(text) {
+				continue
+			}
+			s.decoded = appendDecoded(s.decoded[:0], text)
 			if s.matches(s.decoded) && !yield(line) {
 				return
 			}
@@ -41,13 +45,32 @@ func (m *Matcher) Hidden(block []byte) iter.Seq[[]byte] {
 	}
 }
 
+// findSuspects returns the requirement for the lines in which JSON escapes may hide a match. It has no clauses if they
+// cannot.
+func (m *Matcher) findSuspects() requirement {
+	namesKey := false
+	for _, p := range m.patterns {
+		if strings.Contains(p, `":`) {
+			namesKey = true
+			p = strings.ReplaceAll(strings.ReplaceAll(p, `\"`, `_`), `"`, `_`)
+		}
+		if m.word || namesEscapable(p, m.opts.Fixed) {
+			return m.required.whenEscaped(`\`)
+		}
+	}
+	if namesKey { // Such patterns are common and match many lines, so only the rare ones with a quoted key are examined.
+		return m.required.whenEscaped(`\":`, `\u0022:`)
+	}
+	return requirement{}
+}
+
 // escapable reports whether some JSON encoder writes r as an escape.
 func escapable(r rune) bool {
 	return r < ' ' || r >= utf8.RuneSelf-1 || strings.ContainsRune("\"\\/<>&'=+`", r)
 }
 
-// whenEscaped returns the requirement for a stored line that has escapes, and meets q once they are decoded.
-func (q *requirement) whenEscaped() requirement {
+// whenEscaped returns the requirement for a stored line that has one of the escapes, and meets q once it is decoded.
+func (q *requirement) whenEscaped(escapes ...string) requirement {
 	var clauses []clause
 	for _, c := range q.clauses {
 		// Any piece of a literal can stand for it. The nth clause takes the nth piece of each, or else its last.
@@ -65,9 +88,7 @@ func (q *requirement) whenEscaped() requirement {
 			clauses = append(clauses, nth)
 		}
 	}
-	var backslash byteSet
-	backslash.add('\\')
-	return requirement{append(strongest(clauses), clause{literals: []literal{{backslash}}}), q.exceptions}
+	return requirement{append(strongest(clauses), requiredByTexts(escapes, false, true).clauses...), q.exceptions}
 }
 
 // unescapable returns the pieces of t that no logger escapes, or else one empty piece.
@@ -91,9 +112,6 @@ func (t literal) unescapable() (pieces []literal) {
 
 // namesEscapable reports whether a valid pattern can depend on the spelling of an escapable character.
 func namesEscapable(pattern string, fixed bool) bool {
-	if strings.Contains(pattern, `":`) { // the quotes of such a pattern mean the record's own
-		pattern = strings.ReplaceAll(strings.ReplaceAll(pattern, `\"`, `_`), `"`, `_`)
-	}
 	if fixed || !strings.ContainsAny(pattern, `\.+[(`) {
 		return strings.ContainsFunc(pattern, escapable)
 	}

@@ -167,7 +167,7 @@ func TestBlockUnlikeItsSample(t *testing.T) {
 	start, end := s.next(block, 0)
 	require.True(t, s.prefilter.gaveUp())
 	require.Equal(t, capitals+"x/\n", string(block[start:end]))
-	require.Len(t, slices.Collect(m.Hidden(block)), 1)
+	require.Len(t, slices.Collect(m.hidden(block)), 1)
 }
 
 func TestLongLiteral(t *testing.T) {

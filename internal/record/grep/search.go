@@ -20,6 +20,7 @@ type search struct {
 	folded    []byte    // a buffer for one case-folded line
 	decoded   []byte    // a buffer for a line or block without its JSON escapes
 	plain     []byte    // a buffer for a line or block without its color codes
+	unmarked  []byte    // a buffer for a line or block without its byte order marks
 }
 
 func (m *Matcher) newSearch() *search {
@@ -42,11 +43,27 @@ func (m *Matcher) release(s *search) {
 // Selects reports whether a line, without its newline, is selected.
 func (m *Matcher) Selects(line []byte) bool {
 	if m.never {
-		return m.invert
+		return m.opts.Invert
 	}
 	s := m.acquire()
 	defer m.release(s)
-	return s.matches(s.decode(line)) != m.invert
+	line = s.decode(line)
+	if len(line) == 0 { // As a block, it would have no lines.
+		return s.matches(line) != m.opts.Invert
+	}
+	s.begin(line)
+	s.counting = true
+	start, _ := s.next(line, 0)
+	matched := start < len(line)
+	return matched != m.opts.Invert
+}
+
+// selectsAny reports whether a line of block is selected.
+func (m *Matcher) selectsAny(block []byte) bool {
+	for range m.Runs(block) {
+		return true
+	}
+	return false
 }
 
 // Runs yields the byte range of each selected line of block, including its
@@ -72,7 +89,7 @@ func (s *search) runs(block []byte, counting bool) iter.Seq2[int, int] {
 		for at := 0; at < len(block); {
 			start, end := s.next(block, at)
 			from, to := start, end
-			if s.m.invert {
+			if s.m.opts.Invert {
 				from, to = at, start
 			}
 			if from < to && !yield(from, to) {
@@ -88,8 +105,8 @@ func (m *Matcher) Count(block []byte) (n int) {
 	s := m.acquire()
 	defer m.release(s)
 	block = s.decode(block)
-	for start, end := range s.runs(block, !m.invert) {
-		if !m.invert {
+	for start, end := range s.runs(block, !m.opts.Invert) {
+		if !m.opts.Invert {
 			n++
 			continue
 		}

@@ -49,11 +49,49 @@ func ParseMoment(text string, now time.Time) (time.Time, error) {
 	if t, ok := parseClockIn([]byte(text), now.Location()); ok {
 		return t, nil
 	}
-	c := clock{text: plainSpaces([]byte(text))}
-	if at := midnight.Add(c.hours()); !c.bad && c.end() {
-		return wallTime(at, now.Location()), nil
+	if since, ok := timeOfDay(text); ok {
+		return wallTime(midnight.Add(since), now.Location()), nil
 	}
 	return time.Time{}, fmt.Errorf("%q is not a time; %s", text, momentHelp)
+}
+
+// timeOfDay parses a time without a date, such as 17:00, as the time since midnight.
+func timeOfDay(text string) (time.Duration, bool) {
+	c := clock{text: plainSpaces([]byte(text))}
+	since := c.hours()
+	return since, !c.bad && c.end()
+}
+
+// SplitMoments divides T1:T2 or T1:@T2 into two texts, each of which is empty or valid for [ParseMoment]. Times contain
+// colons, so the separator is the last colon that has a time, or nothing, on each side.
+func SplitMoments(text string, now time.Time) (from, to string, ok bool) {
+	valid := func(side string) bool {
+		_, err := ParseMoment(side, now)
+		return side == "" || err == nil && len(side) > 2 // One or two digits are part of a time of day, not seconds since 1970.
+	}
+	for i := strings.LastIndexByte(text, ':'); i >= 0 && text != ":"; i = strings.LastIndexByte(text[:i], ':') {
+		from, to = text[:i], text[i+1:]
+		if to != "@" {
+			to = strings.TrimPrefix(to, "@")
+		}
+		if valid(from) && valid(to) {
+			return from, to, true
+		}
+	}
+	return "", "", false
+}
+
+// CheckRangeEnd returns a warning if a range starts on a past date and ends with a time of day. That time is today's, but
+// was probably meant on the same date. from and to are as for [ParseMoment].
+func CheckRangeEnd(from, to string, now time.Time) error {
+	start, err := ParseMoment(from, now)
+	_, bare := timeOfDay(to)
+	isAge := strings.HasPrefix(from, "-") || strings.HasSuffix(from, " ago")
+	date, today := start.In(now.Location()).Format(time.DateOnly), now.Format(time.DateOnly)
+	if err != nil || !bare || isAge || date >= today {
+		return nil
+	}
+	return fmt.Errorf("the range starts on %s, but %s means today; write the end with its date, as in '%[1]s %[2]s' or '%[3]s %[2]s'", date, to, today)
 }
 
 // isYear reports whether text is a year from 1900 to 2099. As Unix seconds it would be

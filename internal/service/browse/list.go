@@ -94,7 +94,7 @@ func (m *Model) whyEmpty() string {
 		return "The read stopped before it found a record. Move up or down to continue it."
 	case len(m.selection.words) > 0:
 		return `No record has these words. To compare a field, start with a dot: .service == "web"`
-	case m.selection.query.Filter != nil:
+	case m.selection.query.Filter != nil, m.selection.query.Grep != nil:
 		return "No record matches the filter."
 	case m.live():
 		return "Waiting for records."

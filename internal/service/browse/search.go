@@ -29,10 +29,10 @@ type search struct {
 func compileShown(patterns []string, opts query.GrepOptions) (*query.Grep, error) {
 	opts.Decoded = true
 	g, err := query.CompileGrep(patterns, &opts)
-	if err == nil {
-		private.Of(g).IgnoreColors()
+	if err != nil {
+		return nil, err
 	}
-	return g, err
+	return private.Of(g).WithoutColors(), nil
 }
 
 // searchFor starts a search, and goes to its nth match. Empty text repeats the last search.

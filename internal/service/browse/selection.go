@@ -125,7 +125,7 @@ const maxWorkers = 8
 func (s *selection) compile(c *Config) (err error) {
 	s.now, s.query = time.Now().In(c.Zone), c.Query
 	q := &s.query
-	q.Filter, q.Grep, q.Related = nil, nil, s.related
+	q.Filter, q.Related = nil, s.related
 	q.Workers = min(runtime.GOMAXPROCS(0), maxWorkers)
 	private.Of(q).SetInteractive()
 	private.Of(q).SetReads([]string{filter.LevelField, "msg"})

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/jlq/group"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/recordfmt"
 	"example.com/jlq/query"
@@ -23,6 +24,24 @@ func Time(text string, now time.Time) (time.Time, error) {
 		return now.Add(-age), nil
 	}
 	return jsonl.ParseMoment(strings.TrimPrefix(text, "@"), now)
+}
+
+// DoubtfulRange returns a warning if the times since and until, or those in one of the ranges, probably select more than was
+// meant. Otherwise it returns nil. Texts that are empty or have no times are ignored.
+func DoubtfulRange(now time.Time, since, until string, ranges ...string) *reader.Notice {
+	doubt := jsonl.CheckRangeEnd(strings.TrimPrefix(since, "@"), strings.TrimPrefix(until, "@"), now)
+	for _, text := range ranges {
+		r, err := query.ParseRange(text, now)
+		if err == nil && r.To.Kind == query.AtTime && doubt == nil {
+			_, times, _ := strings.Cut(text, "@") // A record ID may come first, which leaves a second @.
+			from, to, _ := jsonl.SplitMoments(strings.TrimPrefix(times, "@"), now)
+			doubt = jsonl.CheckRangeEnd(from, to, now)
+		}
+	}
+	if doubt == nil {
+		return nil
+	}
+	return notice.New(notice.RangeDoubtful, "", doubt)
 }
 
 // Zone parses "local", the name of a time zone, or an offset from UTC.

@@ -30,6 +30,7 @@ const (
 	pathColor      = "\x1b[35m"
 	numberColor    = "\x1b[32m"
 	separatorColor = "\x1b[36m"
+	colorOff       = "\x1b[0m"
 )
 
 // Plain reports whether Append would add nothing to a record without a gap.
@@ -118,7 +119,7 @@ func (g *Grep) appendPrefix(dst []byte, rec *query.Record, at int) []byte {
 func (g *Grep) paint(dst []byte, color string, text []byte) []byte {
 	switch {
 	case g.Color && color != "" && len(text) > 0:
-		return append(g.paint(append(dst, color...), "", text), "\x1b[0m"...)
+		return append(g.paint(append(dst, color...), "", text), colorOff...)
 	case g.Escape:
 		return recordfmt.AppendVisible(dst, text)
 	}

@@ -37,10 +37,11 @@ type Printer struct {
 	RawText bool                      // the records are unquoted strings from a jq program, which may span lines
 	Prefix  func(query.Record) []byte // if not nil, returns the text that starts each line of a record
 
-	own      scratch
-	buf      []byte
-	rejected int
-	printed  bool
+	highlight *query.Grep // finds the text to color, or nil
+	own       scratch
+	buf       []byte
+	rejected  int
+	printed   bool
 	// named counts the keys that a warning has named because the CSV or TSV output has no column for them.
 	named int
 	// fields, if not nil, lists the fields of the first records. It is used to suggest a similar name if the user asks for
@@ -101,8 +102,8 @@ func (p *Printer) print(rec *query.Record, data []byte, valid bool) (err error) 
 
 // scratch holds the buffers that one goroutine needs to format records.
 type scratch struct {
-	rec  recordfmt.Record // kept here because a local variable would be allocated on the heap for each record
-	text []byte
+	rec               recordfmt.Record // kept here because a local variable would be allocated on the heap for each record
+	text, highlighted []byte
 }
 
 // append appends data, which stands for rec, in a layout and with the prefixes of p.
@@ -111,15 +112,23 @@ func (s *scratch) append(dst []byte, p *Printer, layout *recordfmt.Layout, rec *
 		Topic: rec.ID.Topic, Partition: rec.ID.Partition, Offset: rec.ID.Offset, Position: rec.Position,
 		Data: data, Checked: valid || p.Valid && !rec.Context, Origin: jsonl.Origin(rec.Origin),
 	}
-	if p.Prefix == nil {
+	if p.Prefix == nil && p.highlight == nil {
 		return layout.Append(dst, &s.rec)
 	}
 	s.text, err = layout.Append(s.text[:0], &s.rec)
 	if err != nil {
 		return dst, err
 	}
+	text := s.text
+	if p.highlight != nil && !rec.Context {
+		s.highlighted = appendHighlighted(s.highlighted[:0], text, p.highlight)
+		text = s.highlighted
+	}
+	if p.Prefix == nil {
+		return append(dst, text...), nil
+	}
 	prefix := p.Prefix(*rec)
-	for line := range bytes.Lines(s.text) {
+	for line := range bytes.Lines(text) {
 		dst = append(append(append(dst, prefix...), bytes.TrimSuffix(line, []byte{'\n'})...), '\n')
 	}
 	return dst, nil

@@ -8,6 +8,7 @@ import (
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/frame"
+	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -40,7 +41,7 @@ func (c *Console) Describe(n *notice.Notice) (text, hint string) {
 	case n.Code == notice.TimeOrderAssumed:
 		text += "; for an exact result, add --scan"
 	case n.Code == notice.MatchEscaped:
-		text += "; to search the decoded text, add --decoded"
+		text += "; to search the decoded text, use 'jlq grep --decoded'"
 	case n.Code == notice.TimeUnordered:
 		text += "; to select each record by its own timestamp, use 'jlq cat' with --since or --until"
 	case n.Code == notice.LineUnfinished:
@@ -48,6 +49,9 @@ func (c *Console) Describe(n *notice.Notice) (text, hint string) {
 	}
 	if cause, ok := errors.AsType[*notice.Preventable](n); ok {
 		text += ", or run: " + cause.Command
+	}
+	if cause, ok := errors.AsType[*grep.Doubt](n); ok && cause.Literal() {
+		text += "; for literal text, add --fixed-strings (-F)"
 	}
 	if cause, ok := errors.AsType[*frame.AmbiguousError](n); ok && cause.Reason == "" {
 		hint = fmt.Sprintf("use --input %s to read the records in it, or --input lines to silence this warning", cause.Maybe)

@@ -33,7 +33,7 @@ var (
 	}
 	flagCategories = []category{
 		{"Matching", "regexp file fixed-strings ignore-case smart-case invert-match word-regexp line-regexp decoded"},
-		{"Selection", "offset number where level latest related sort since until slack scan time-field time-layout zone reverse step order tag tag-field " +
+		{"Selection", "offset number where level grep latest related sort since until slack scan time-field time-layout zone reverse step order tag tag-field " +
 			"before-context after-context context max-count seed share shuffle"},
 		{"Grouping", "by every top stats distinct share"},
 		{"Output", "format jq raw-output jq-memory raw-cells fields offsets ids color pager no-newline json count " +

@@ -21,6 +21,7 @@ func summaries() map[string]summary {
 		offset  = commonFlag{"offset", "read only a range: 100:200, -10 (the last ten), @-1h"}
 		where   = commonFlag{"where", "select records, such as '.status >= 500'"}
 		level   = commonFlag{"level", "select records at LEVEL or above, such as warn"}
+		grep    = commonFlag{"grep", "select records that match a text pattern"}
 		since   = commonFlag{"since", "select records from TIME on, such as -3h or 2026-01-02"}
 		until   = commonFlag{"until", "select records before TIME"}
 		number  = commonFlag{"number", "print at most N records"}
@@ -88,13 +89,13 @@ func summaries() map[string]summary {
 			json,
 		}},
 		"jlq browse": {logNote + "\nIt opens at the end. Press h for the keys, and q to quit.", []commonFlag{
-			where, level, since, until,
+			where, level, grep, since, until,
 			{"follow", "show new records as they arrive"},
 			{"fields", "show these fields as columns, such as service,user.id"},
 			timeField, zone,
 		}},
 		"jlq cat": {logNote, []commonFlag{
-			offset, number, reverse, where, level, since, until,
+			offset, number, reverse, where, level, grep, since, until,
 			{"sort", "sort by fields, such as latency_ms:desc"},
 			format, fields, jq, offsets,
 		}},
@@ -127,7 +128,7 @@ func summaries() map[string]summary {
 			{"format", "print as raw, json, log, csv, a template and more"},
 		}},
 		"jlq count": {logNote, []commonFlag{
-			offset, where, level, since, until,
+			offset, where, level, grep, since, until,
 			{"by", "count by the values of fields, such as level,user.id"},
 			{"every", "count in time buckets, such as 5m or 1d"},
 			{"top", "print only the N largest groups"},
@@ -203,7 +204,7 @@ EXPR tests fields, and joins the tests with && || ! and parentheses:
 		}},
 		"jlq head": {logNote, []commonFlag{
 			{"number", "print N records (default 10)"},
-			offset, where, level, since, format, fields, offsets,
+			offset, where, level, grep, since, format, fields, offsets,
 		}},
 		"jlq help": {note: "Without an argument, it lists the commands and help topics."},
 		"jlq import": {"FROM is the records file of a two-file partition, or EQueue's offsets file.\nUse 'jlq append' for any other JSON lines.", []commonFlag{
@@ -264,7 +265,7 @@ EXPR tests fields, and joins the tests with && || ! and parentheses:
 			{"follow", "wait for new records"},
 			{"offset", "read only a range; with -f, start at this offset"},
 			{"retry", "with -f, wait for the log to be created"},
-			where, level, since, format, fields, jq, offsets,
+			where, level, grep, since, format, fields, jq, offsets,
 		}},
 		"jlq topic":               {note: "Each partition is a separate log. Most commands accept a topic as their LOG."},
 		"jlq topic add-partition": {flags: []commonFlag{{"number", "add N partitions (default 1)"}}},

@@ -12,11 +12,11 @@ var gnuToken = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?s)\\Q.*?(?:\\E|$)|\[\^?\]?(?:\[:\w+:\]|\\.|[^\]])*\]|\\?\{(?:\d+,?\d*|,\d+)\\?\}|\\?.`)
 })
 
-// FromGNU translates a pattern that seems to be written for GNU grep into RE2. It
+// fromGNU translates a pattern that seems to be written for GNU grep into RE2. It
 // also returns the first escape that is an operator only in GNU grep. Both results are
 // empty if there is no such escape or no valid translation. extended means that the
 // pattern is known not to be a basic regular expression, as with grep -E.
-func FromGNU(pattern string, extended bool) (translated, escape string) {
+func fromGNU(pattern string, extended bool) (translated, escape string) {
 	if !strings.Contains(pattern, `\`) {
 		return "", ""
 	}
@@ -27,7 +27,10 @@ func FromGNU(pattern string, extended bool) (translated, escape string) {
 	// A pattern with bare operators escapes the others on purpose. The exception is a
 	// list of literal alternatives, such as main()\|init().
 	alternatives := slices.Contains(tokens, `\|`) && !slices.Contains(tokens, "|")
-	basic := !extended && !slices.Contains(tokens, `\d`) && (alternatives || !slices.ContainsFunc(tokens, isOperator))
+	// Parentheses that nothing repeats, and a final \?, would be useless as operators.
+	useful := slices.ContainsFunc(tokens, func(t string) bool { return t == `\|` || t == `\+` || strings.HasPrefix(t, `\{`) }) ||
+		slices.Contains(tokens[:len(tokens)-1], `\?`) || strings.Contains(pattern, `\)*`)
+	basic := !extended && useful && !slices.Contains(tokens, `\d`) && (alternatives || !slices.ContainsFunc(tokens, isOperator))
 	for i, t := range tokens {
 		switch {
 		case t == `\<` || t == `\>`:

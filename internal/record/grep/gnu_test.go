@@ -17,6 +17,7 @@ func TestFromGNU(t *testing.T) {
 		`^$\|fatal`:           `^$|fatal`,
 		`\<id\>`:              `\bid\b`,
 		`\<(a|b)\+`:           `\b(a|b)\+`,
+		`\(ab\)*c`:            `(ab)*c`,
 		`\(ab\)\+c\?`:         `(ab)+c?`,
 		`[0-9]\{3\}x\{,2\}`:   `[0-9]{3}x{0,2}`,
 		`main(\|a{2}`:         `main\(|a\{2}`,
@@ -24,18 +25,19 @@ func TestFromGNU(t *testing.T) {
 
 		`plain`: "", `a\\|b`: "", `[\<]`: "", `\Qa\|b\E`: "", `\(\w+\)`: "", `\(\d\)`: "",
 		`\{"a":1\}`: "", `\+49`: "", `C\+\+`: "", `main\(`: "", `\|`: "", `a\`: "",
+		`\(timeout\)`: "", `/search\?`: "",
 	} {
-		got, _ := FromGNU(pattern, false)
+		got, _ := fromGNU(pattern, false)
 		require.Equal(t, want, got, pattern)
 	}
-	got, escape := FromGNU(`a\|b\>`, true)
+	got, escape := fromGNU(`a\|b\>`, true)
 	require.Equal(t, []string{`a\|b\b`, `\>`}, []string{got, escape})
 }
 
 func TestFromGNUInvertsEscaping(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		want := rapid.StringMatching(`a(b\+|é\?|\(c\|d\)|e\{1,2\}|\|f){1,5}`).Draw(t, "pattern")
-		got, _ := FromGNU(regexp.QuoteMeta(want), false)
+		want := rapid.StringMatching(`a(b\+|é\?|\(c\|d\)|e\{1,2\}|\|f){1,5}z`).Draw(t, "pattern")
+		got, _ := fromGNU(regexp.QuoteMeta(want), false)
 		require.Equal(t, want, got)
 	})
 }
@@ -43,7 +45,7 @@ func TestFromGNUInvertsEscaping(t *testing.T) {
 func FuzzFromGNU(f *testing.F) {
 	f.Add(`\<\(a\|[b]\)\{2\}`, false)
 	f.Fuzz(func(t *testing.T, pattern string, extended bool) {
-		translated, escape := FromGNU(pattern, extended)
+		translated, escape := fromGNU(pattern, extended)
 		require.Equal(t, translated == "", escape == "")
 		require.True(t, strings.Contains(pattern, escape))
 	})

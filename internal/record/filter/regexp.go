@@ -1,0 +1,94 @@
+package filter
+
+import (
+	"bytes"
+	"errors"
+	"regexp"
+	"regexp/syntax"
+	"strconv"
+	"strings"
+
+	"example.com/jlq/internal/record/grep"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/words"
+)
+
+// regularExpr is the right side of =~.
+type regularExpr struct {
+	*regexp.Regexp
+	doubt *grep.Doubt    // the sign that it was meant differently, or nil
+	bit   grep.DoubtSet  // identifies doubt among those of the filter
+	meant *regexp.Regexp // the correction that doubt proposes, or nil
+}
+
+// regexp reads a pattern.
+func (p *parser) regexp() (*regularExpr, error) {
+	p.space()
+	start := p.pos
+	text, err := p.text()
+	if err != nil {
+		return nil, err
+	}
+	re, err := regexp.Compile(text)
+	if e, ok := errors.AsType[*syntax.Error](err); ok {
+		return nil, p.fail(start, "%s in the regular expression: %s", e.Code, strconv.Quote(e.Expr))
+	}
+	if err != nil {
+		return nil, p.fail(start, "%v", err)
+	}
+	r := &regularExpr{Regexp: re}
+	if !strings.Contains(p.src[start:p.pos], `\u0008`) { // That spelling of a backspace is deliberate.
+		p.suspect(r)
+	}
+	return r, nil
+}
+
+// suspect sets the doubt about r, if there is one, and adds it to those of the filter.
+func (p *parser) suspect(r *regularExpr) {
+	doubt := grep.Suspect(r.String(), grep.Quoted)
+	if doubt == nil || len(p.doubts) == grep.MaxDoubts {
+		return
+	}
+	if !doubt.Certain() {
+		meant, err := regexp.Compile(doubt.Meant)
+		if err != nil {
+			return // No record can be evidence for an invalid correction.
+		}
+		r.meant = meant
+	}
+	r.doubt, r.bit = doubt, 1<<len(p.doubts)
+	p.doubts = append(p.doubts, doubt)
+}
+
+// matches reports whether r matches the raw string text. It adds what that shows about r.doubt to evidence.
+func (r *regularExpr) matches(text []byte, evidence *grep.Evidence) bool {
+	if bytes.IndexByte(text, '\\') >= 0 {
+		text = jsonl.AppendUnescaped(nil, text)
+	}
+	if r.Match(text) {
+		evidence.Matched |= r.bit
+		return true
+	}
+	if r.meant != nil && bytes.Contains(text, r.doubt.Text) && r.meant.Match(text) {
+		evidence.Missed |= r.bit
+	}
+	return false
+}
+
+// words returns the words of a string that r matches, or that is evidence of its doubt.
+func (r *regularExpr) words() *words.Need {
+	need := words.Regexp(r.String(), false)
+	if r.meant != nil {
+		return words.Any(need, words.Regexp(r.meant.String(), false))
+	}
+	return need
+}
+
+// reportPatterns gives the warnings about patterns that are due. ended says that there are no more records.
+func (w *Watch) reportPatterns(ended bool) {
+	for _, doubt := range w.patterns.Due(ended) {
+		w.mu.Lock()
+		w.warn(doubt)
+		w.mu.Unlock()
+	}
+}

@@ -1,0 +1,186 @@
+package grep
+
+import (
+	"fmt"
+	"regexp"
+	"regexp/syntax"
+	"slices"
+	"strings"
+	"sync"
+	"unicode"
+	"unicode/utf8"
+
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/record/jsonl"
+)
+
+// Dialect is the way in which the user has written a pattern.
+type Dialect uint8
+
+// The dialects.
+const (
+	Plain    Dialect = iota // as an argument
+	Extended                // as an argument of grep -E, so it is no basic regular expression
+	Quoted                  // as a JSON string, such as that of a filter
+)
+
+// Doubt is a sign that a pattern was meant differently. Its message gives the correction. A [Watch] decides from the
+// records whether it deserves a warning.
+type Doubt struct {
+	Meant string // the corrected pattern, if only the records can show whether it was meant; otherwise ""
+	Text  []byte // a text that every match of Meant contains; may be empty
+
+	slip    slip
+	dialect Dialect
+	pattern string // empty if the doubt is about a list of patterns
+	detail  string // the escape or letter that the message names
+}
+
+// slip is a kind of mistake in a pattern.
+type slip uint8
+
+const (
+	gnuOperator  slip = iota + 1 // an escape such as \| is an operator only in GNU grep
+	pastedText                   // literal text has characters that are operators
+	backspace                    // \b has been read as a string's escape
+	wideBoundary                 // \b stands beside a letter that is not ASCII
+	jsonEscape                   // the records spell the text with JSON escapes
+)
+
+// Suspect returns the doubt that a regular expression raises by its form, or nil. The pattern need not be valid.
+func Suspect(pattern string, dialect Dialect) *Doubt {
+	d := &Doubt{dialect: dialect, pattern: pattern}
+	if strings.Contains(pattern, "\b") && dialect == Quoted {
+		d.slip = backspace
+	} else if letter := wideLetterAtBoundary(pattern); letter != 0 {
+		d.slip, d.detail = wideBoundary, string(letter)
+	} else if meant, escape := fromGNU(pattern, dialect == Extended); meant != "" {
+		d.slip, d.Meant, d.detail = gnuOperator, meant, escape
+	} else if meant, text := fromPasted(pattern); meant != "" {
+		d.slip, d.Meant, d.Text = pastedText, meant, []byte(text)
+	} else {
+		return nil
+	}
+	return d
+}
+
+// Certain reports whether the pattern is mistaken whatever the records hold.
+func (d *Doubt) Certain() bool { return d.slip == backspace || d.slip == wideBoundary }
+
+// Literal reports whether the user probably needs Options.Fixed.
+func (d *Doubt) Literal() bool { return d.slip == pastedText && d.dialect != Quoted }
+
+// Code returns the code of the warning.
+func (d *Doubt) Code() notice.Code {
+	if d.slip == jsonEscape {
+		return notice.MatchEscaped
+	}
+	return notice.PatternDoubtful
+}
+
+// Error describes the mistake and its correction.
+func (d *Doubt) Error() string {
+	pattern := d.spell(d.pattern)
+	switch {
+	case d.slip == backspace:
+		return fmt.Sprintf(`\b in a string is a backspace, not a word boundary; try %s`, d.spell(strings.ReplaceAll(d.pattern, "\b", `\b`)))
+	case d.slip == wideBoundary:
+		return fmt.Sprintf(`\b in %s finds no word boundary beside %s, because it knows only ASCII letters; write %s before a word and %s after it`,
+			pattern, d.detail, d.spell(`(^|\PL)`), d.spell(`(\PL|$)`))
+	case d.slip == gnuOperator:
+		return fmt.Sprintf("patterns are RE2, in which %s matches a literal %s; try %s", d.detail, d.detail[1:], d.spell(d.Meant))
+	case d.slip == pastedText && d.pattern == "":
+		return "some records contain the text of a pattern but do not match it, because characters such as ?, + and ( are operators"
+	case d.slip == pastedText:
+		return fmt.Sprintf("some records contain the text %s but do not match it, because characters such as ?, + and ( are operators; try %s", pattern, d.spell(d.Meant))
+	}
+	return `some records match only if their JSON escapes, such as \u00e9 or \n, are decoded`
+}
+
+// spell returns a pattern as the user must type it.
+func (d *Doubt) spell(pattern string) string {
+	if d.dialect == Quoted {
+		return string(jsonl.AppendQuoted(nil, pattern))
+	}
+	return human.ShellQuote(pattern)
+}
+
+// deliberate matches the forms that only the author of a regular expression writes: an escape, an alternative, a flag,
+// a repeated dot, class or group, and a class that is negated or has a range.
+var deliberate = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`[\\|]|\(\?|\.[*+]|[\])][*+?{]|\[\^|\[[^\]]*(a-[fz]|A-[FZ]|\d-\d)`)
+})
+
+// fromPasted returns the pattern that matches the text of pattern literally, or "" if that was hardly meant. A leading
+// (?i) and anchors at the ends keep their meaning. text is the literal part, unless its case is ignored.
+func fromPasted(pattern string) (meant, text string) {
+	rest, folded := strings.CutPrefix(pattern, "(?i)")
+	rest = strings.TrimPrefix(rest, "^")
+	text = strings.TrimSuffix(rest, "$")
+	if !strings.ContainsAny(text, "?+*([^$") || deliberate().MatchString(text) {
+		return "", ""
+	}
+	meant = pattern[:len(pattern)-len(rest)] + regexp.QuoteMeta(text) + rest[len(text):]
+	if folded {
+		return meant, ""
+	}
+	return meant, text
+}
+
+// wideLetterAtBoundary returns a letter that is not ASCII and has a \b beside it in pattern, or 0. A \b that has an
+// ASCII word on its other side does not count, because it works.
+func wideLetterAtBoundary(pattern string) rune {
+	if !strings.Contains(pattern, `\b`) {
+		return 0
+	}
+	tree, err := syntax.Parse(pattern, syntax.Perl)
+	if err != nil {
+		return 0
+	}
+	return findWideBoundary(tree)
+}
+
+func findWideBoundary(re *syntax.Regexp) rune {
+	isWide := func(r rune) bool { return r >= utf8.RuneSelf && unicode.IsLetter(r) }
+	for i, sub := range re.Sub {
+		if letter := findWideBoundary(sub); letter != 0 {
+			return letter
+		}
+		if re.Op != syntax.OpConcat || sub.Op != syntax.OpWordBoundary {
+			continue
+		}
+		var sides [2][]rune
+		if i > 0 {
+			sides[0] = outerRunes(re.Sub[i-1], true)
+		}
+		if i+1 < len(re.Sub) {
+			sides[1] = outerRunes(re.Sub[i+1], false)
+		}
+		for side, runes := range sides {
+			if at := slices.IndexFunc(runes, isWide); at >= 0 && !slices.ContainsFunc(sides[1-side], syntax.IsWordChar) {
+				return runes[at]
+			}
+		}
+	}
+	return 0
+}
+
+// outerRunes returns characters with which a match of re starts, or ends if last is set. A class is represented by its
+// lowest character.
+func outerRunes(re *syntax.Regexp, last bool) (runes []rune) {
+	switch {
+	case re.Op == syntax.OpLiteral && last:
+		return re.Rune[len(re.Rune)-1:]
+	case len(re.Rune) > 0:
+		return re.Rune[:1]
+	case re.Op == syntax.OpConcat && last:
+		return outerRunes(re.Sub[len(re.Sub)-1], last)
+	case re.Op == syntax.OpConcat:
+		return outerRunes(re.Sub[0], last)
+	}
+	for _, sub := range re.Sub {
+		runes = append(runes, outerRunes(sub, last)...)
+	}
+	return runes
+}

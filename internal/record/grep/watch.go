@@ -1,0 +1,183 @@
+package grep
+
+import (
+	"cmp"
+	"slices"
+	"sync/atomic"
+
+	"example.com/jlq/internal/record/words"
+)
+
+// DoubtSet has one bit for each doubt of a [Watch], by its index.
+type DoubtSet uint8
+
+// MaxDoubts is the number of doubts that a [Watch] can follow.
+const MaxDoubts = 8
+
+// Evidence is what some records show about the doubts of a [Watch].
+type Evidence struct {
+	Matched DoubtSet // a record matches the pattern as it is written
+	Missed  DoubtSet // a record matches only what may have been meant
+}
+
+// Add adds other to e.
+func (e *Evidence) Add(other Evidence) {
+	e.Matched |= other.Matched
+	e.Missed |= other.Missed
+}
+
+// Watch decides which doubts about the patterns of a search deserve a warning. A doubt does if it is certain, or if a
+// record was missed because of it. A pattern that matches any record is presumed to be right, so most warnings must
+// wait for the end of the search. A Watch is safe for concurrent use.
+type Watch struct {
+	doubts   []*Doubt
+	searches []doubtSearch // for each doubt; nil if the caller finds the evidence itself
+	matcher  *Matcher      // has the patterns that searches examine
+
+	matched, missed, reported atomic.Uint32 // each is a DoubtSet
+	endless                   atomic.Bool
+}
+
+// doubtSearch finds the evidence about one doubt in lines. Both matchers are nil for a certain doubt.
+type doubtSearch struct {
+	written *Matcher // nil if a match of the patterns does not clear the doubt
+	meant   *Matcher // nil for the doubt about JSON escapes
+}
+
+// NewWatch returns a Watch for up to [MaxDoubts] doubts, whose evidence the caller finds.
+func NewWatch(doubts []*Doubt) *Watch {
+	w := &Watch{doubts: doubts}
+	for i, d := range doubts {
+		if d.Certain() {
+			w.missed.Or(1 << i)
+		}
+	}
+	return w
+}
+
+// Watch returns a Watch for the patterns of m, whose evidence [Watch.Examine] finds.
+func (m *Matcher) Watch(dialect Dialect) *Watch {
+	var doubts []*Doubt
+	var pasted []string
+	for i := 0; i < len(m.patterns) && !m.opts.Fixed; i++ {
+		d := Suspect(m.patterns[i], dialect)
+		if d != nil && d.slip == pastedText {
+			pasted = append(pasted, d.Meant)
+		}
+		if d != nil && len(doubts) < MaxDoubts-2 {
+			doubts = append(doubts, d)
+		}
+	}
+	searches := make([]doubtSearch, len(doubts))
+	for i, d := range doubts {
+		if !d.Certain() {
+			searches[i] = doubtSearch{written: m.with(d.pattern), meant: m.with(d.Meant)}
+		}
+	}
+	// A long list of pasted texts takes one search for all of them.
+	if len(doubts) == MaxDoubts-2 && pasted != nil {
+		doubts = append(doubts, &Doubt{slip: pastedText})
+		searches = append(searches, doubtSearch{meant: m.with(pasted...)})
+	}
+	if len(m.suspects.clauses) > 0 {
+		doubts = append(doubts, &Doubt{slip: jsonEscape})
+		searches = append(searches, doubtSearch{})
+	}
+	w := NewWatch(doubts)
+	w.searches, w.matcher = searches, m
+	return w
+}
+
+// with returns a Matcher for other patterns that selects the lines which they match under the options of m.
+func (m *Matcher) with(patterns ...string) *Matcher {
+	opts := m.opts
+	opts.Invert = false
+	other, err := Compile(patterns, &opts)
+	if err != nil {
+		other, _ = Compile(nil, nil) // A correction that is invalid has no evidence. An empty list always compiles.
+	}
+	return other
+}
+
+// OrMissed extends need, the words of a selected line, to the lines that are evidence of a doubt. A search index must
+// not skip those.
+func (w *Watch) OrMissed(need *words.Need) *words.Need {
+	needs := []*words.Need{need}
+	for _, s := range w.searches {
+		if s.meant != nil {
+			needs = append(needs, Words(s.meant.patterns, s.meant.opts))
+		}
+	}
+	return words.Any(needs...)
+}
+
+// Examine returns the evidence in a block of lines. selected says that the search has selected one of them, which spares
+// a second search of the other blocks. A missed line counts only if wanted returns true for it. Unless again is set,
+// Examine ignores the doubts for which a missed line has been observed.
+func (w *Watch) Examine(block []byte, selected, again bool, wanted func(line []byte) bool) (found Evidence) {
+	matched, missed := DoubtSet(w.matched.Load()), DoubtSet(w.missed.Load())
+	for i, s := range w.searches {
+		bit := DoubtSet(1) << i
+		if matched&bit != 0 || w.doubts[i].Certain() {
+			continue
+		}
+		if s.written != nil && (selected || w.matcher.opts.Invert) && s.written.selectsAny(block) {
+			found.Matched |= bit
+		} else if (missed&bit == 0 || again) && s.misses(w.matcher, block, wanted) {
+			found.Missed |= bit
+		}
+	}
+	return found
+}
+
+// misses reports whether block has a wanted line that m does not match, but would if the doubt were corrected.
+func (s doubtSearch) misses(m *Matcher, block []byte, wanted func(line []byte) bool) bool {
+	missed := func(line []byte) bool { return m.Selects(line) == m.opts.Invert && wanted(line) }
+	if s.meant != nil {
+		for start, end := range s.meant.Runs(block) {
+			if missed(withoutNewline(block[start:end])) {
+				return true
+			}
+		}
+	}
+	for line := range cmp.Or(s.meant, m).hidden(block) { // JSON escapes may hide the corrected pattern too.
+		if missed(line) {
+			return true
+		}
+	}
+	return false
+}
+
+// AfterMatch returns the evidence of a selected line that is not at hand. It is presumed to match every pattern.
+func (w *Watch) AfterMatch() (found Evidence) {
+	for i, s := range w.searches {
+		if s.written != nil {
+			found.Matched |= 1 << i
+		}
+	}
+	return found
+}
+
+// Observe adds evidence to w.
+func (w *Watch) Observe(e Evidence) {
+	w.matched.Or(uint32(e.Matched))
+	w.missed.Or(uint32(e.Missed))
+}
+
+// Endless says that the search may never end, so that no warning can wait for the end.
+func (w *Watch) Endless() { w.endless.Store(true) }
+
+// Due returns the doubts that deserve a warning now, and have not been returned before. ended says that there are no
+// more records.
+func (w *Watch) Due(ended bool) (due []*Doubt) {
+	open := w.missed.Load() &^ w.matched.Load() &^ w.reported.Load()
+	for i := 0; open>>i != 0; i++ {
+		bit := uint32(1) << i
+		settled := ended || w.endless.Load() || w.doubts[i].Meant == ""
+		if open&bit != 0 && settled && w.reported.Or(bit)&bit == 0 {
+			due = append(due, w.doubts[i])
+		}
+	}
+	// One warning for each kind of mistake is enough.
+	return slices.CompactFunc(due, func(a, b *Doubt) bool { return a.slip == b.slip })
+}

@@ -1,0 +1,39 @@
+package render
+
+import (
+	"bytes"
+
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/query"
+)
+
+// Highlight makes p color the matches of patterns in the text that it prints. That text has colors of its own, which the
+// patterns do not see. It must be called before the first record.
+func (p *Printer) Highlight(patterns *query.Grep) {
+	p.highlight = private.Of(patterns).WithoutColors()
+}
+
+// appendHighlighted appends formatted text with the matches of patterns in the color of a match. After each match, the
+// text's own color continues.
+func appendHighlighted(dst, text []byte, patterns *query.Grep) []byte {
+	for line := range bytes.Lines(text) {
+		var color []byte // the last color code before line[done]
+		done := 0
+		for start, end := range patterns.Find(bytes.TrimSuffix(line, []byte{'\n'})) {
+			dst = append(dst, line[done:start]...)
+			dst = append(dst, colorOff+matchColor...)
+			for i := done; i < end; i++ {
+				if line[i] == '\x1b' { // The layout escapes those of a record, so this starts a color code.
+					color = line[i : i+bytes.IndexByte(line[i:], 'm')+1]
+					i += len(color) - 1
+				} else if i >= start {
+					dst = append(dst, line[i])
+				}
+			}
+			dst = append(append(dst, colorOff...), color...)
+			done = end
+		}
+		dst = append(dst, line[done:]...)
+	}
+	return dst
+}
