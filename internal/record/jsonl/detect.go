@@ -229,7 +229,7 @@ func (d *detector) collect(f *knownField, value []byte) {
 	case f.role == levelRole:
 		d.levels++
 		text := unquote(value)
-		if n, ok := atoi(text); ok && len(text) <= 5 {
+		if n, ok := levelNumber(text); ok {
 			d.numeric |= 1 << f.id
 			if f.scale != nil && (d.number.losesTo(f) || d.batch && n > d.n) {
 				d.number, d.n = candidate{f, value}, n

@@ -62,7 +62,7 @@ func ParseLevel(name string) (Level, error) {
 }
 
 // NamedLevel returns the level that a raw JSON string names, or 0. It applies slog's offsets, as
-// in WARN+4, and ignores other text after the letters, as in PostgreSQL's DEBUG1 and MongoDB's D2.
+// in WARN+4. It ignores padding, and other text after the letters, as in PostgreSQL's DEBUG1 and MongoDB's D2.
 func NamedLevel(raw []byte) Level {
 	switch string(raw) { // spares most records the map
 	case `"debug"`, `"DEBUG"`:
@@ -78,6 +78,7 @@ func NamedLevel(raw []byte) Level {
 	if len(text) == len(raw) {
 		return 0
 	}
+	text = trimPadding(text)
 	const otlpEnum = "SEVERITY_NUMBER_"
 	if len(text) > len(otlpEnum) && string(text[:len(otlpEnum)]) == otlpEnum {
 		text = text[len(otlpEnum):]
@@ -85,6 +86,7 @@ func NamedLevel(raw []byte) Level {
 	if bytes.HasPrefix(text, []byte(`\u001b[`)) { // the colors of zap and winston
 		_, text, _ = bytes.Cut(text, []byte("m"))
 		text, _, _ = bytes.Cut(text, []byte(`\u001b[`))
+		text = trimPadding(text)
 	}
 	var word [16]byte
 	if len(text) > len(word) {
@@ -107,6 +109,28 @@ func NamedLevel(raw []byte) Level {
 		}
 	}
 	return levelByName[string(word[:n])]
+}
+
+// levelNumber parses the unquoted value of a level field as a whole number of at most five digits. It accepts 40.0,
+// because an export that stores all numbers as floats writes that.
+func levelNumber(text []byte) (n int, ok bool) {
+	text = trimPadding(text)
+	end := digits(text, 0)
+	if end == 0 || end > 5 || end < len(text) && string(bytes.TrimRight(text[end:], "0")) != "." {
+		return 0, false
+	}
+	return atoi(text[:end])
+}
+
+// trimPadding removes the spaces with which a format such as %5level aligns a level.
+func trimPadding(text []byte) []byte {
+	for len(text) > 0 && text[0] == ' ' {
+		text = text[1:]
+	}
+	for len(text) > 0 && text[len(text)-1] == ' ' {
+		text = text[:len(text)-1]
+	}
+	return text
 }
 
 func isLetter(c byte) bool { return 'a' <= c|0x20 && c|0x20 <= 'z' }

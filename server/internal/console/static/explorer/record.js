@@ -28,7 +28,7 @@ function otherMembers({ members }, { time, level, message }) {
   const find = (keys, matches) => members.find(({ key, value }) => keys.test(key) && matches(unquote(value.text)));
   const shown = [
     time && find(timeKeys, (text) => isTime(text, time)),
-    level && find(levelKeys, (text) => text.toLowerCase().startsWith(level) || levelNumbers[Number(text)] === level),
+    level && find(levelKeys, (text) => text.trim().toLowerCase().startsWith(level) || levelNumbers[Number(text)] === level),
     message && (find(/^@?(m|msg|message)$/i, (text) => text === message) ?? find(/^/, (text) => text === message)),
   ];
   return members.filter((member) => !shown.includes(member));
