@@ -36,8 +36,7 @@ var plainKeys = []string{severityField: "severity_number", droppedField: "droppe
 // flatten writes a log record to r.line. Of equal keys, the first keeps its name.
 func (r *Reader) flatten(record []byte) jsonl.Origin {
 	f := r.fields(record, logRecord)
-	r.body = r.appendValue(r.body[:0], anyValue, f[bodyField])
-	structured := r.structured()
+	structured := r.readBody(f[bodyField])
 	times := r.chooseTime(record, structured, f[timeField], f[observedField])
 	at, observed := times.at, times.observed
 	level := f[levelField]
@@ -93,20 +92,22 @@ func (r *Reader) flatten(record []byte) jsonl.Origin {
 	return times.origin
 }
 
-// structured returns the compact object that the body is or holds as a string, or nil.
-func (r *Reader) structured() []byte {
+// readBody converts the body of a record to JSON in r.body. If the body is an object, or holds one as a string, it
+// returns that object in compact form. Otherwise it returns nil.
+func (r *Reader) readBody(body []byte) []byte {
+	k, value := r.content(body)
+	if object := bytes.TrimSpace(value); k == text && bytes.HasPrefix(object, []byte("{")) {
+		object = r.Repair(object)
+		if n, ok := jsonl.FirstValue(object); ok && n == len(object) {
+			r.body = jsonl.AppendCompact(r.body[:0], object)
+			return r.body
+		}
+	}
+	r.body = r.appendValue(r.body[:0], k, value)
 	if r.body[0] == '{' {
 		return r.body
 	}
-	if r.body[0] != '"' || bytes.IndexByte(r.body, '{') < 0 {
-		return nil
-	}
-	r.unescaped = jsonl.AppendUnescaped(r.unescaped[:0], wire.Unquote(r.body))
-	text := bytes.TrimSpace(r.unescaped)
-	if n, ok := jsonl.FirstValue(text); !ok || n < len(text) || text[0] != '{' {
-		return nil
-	}
-	return jsonl.AppendCompact(r.body[:0], text)
+	return nil
 }
 
 // ownKey returns the line with the start of a member for one of OTLP's own fields. It also takes

@@ -19,13 +19,13 @@ type Reader struct {
 	LocalTimes  bool      // set if a line keeps a time without a zone that disagrees with the shipper's
 	wire.Budget           // limits memory; its Err also reports a malformed batch
 
-	scopes, records       []byte      // the unread parts of the current ResourceLogs and ScopeLogs
-	scope, shared         []byte      // the current scope and resource, as JSON objects
-	resource              [][2][]byte // the key and value of each member of the JSON object in shared
-	service               string      // the service or pod name of the current resource
-	line, body, unescaped []byte
-	keys                  keySet // the keys already written to line
-	depth                 int    // the nesting depth of the value that is being written
+	scopes, records []byte      // the unread parts of the current ResourceLogs and ScopeLogs
+	scope, shared   []byte      // the current scope and resource, as JSON objects
+	resource        [][2][]byte // the key and value of each member of the JSON object in shared
+	service         string      // the service or pod name of the current resource
+	line, body      []byte
+	keys            keySet // the keys already written to line
+	depth           int    // the nesting depth of the value that is being written
 
 	sender   jsonl.Sender // identifies the current resource
 	zones    jsonl.Zones  // the offsets of the local times in the batch

@@ -73,8 +73,7 @@ func (r *Reader) survey() {
 	ahead.Reserve = r.Reserve
 	for record, ok := ahead.nextRecord(); ok; record, ok = ahead.nextRecord() {
 		f := ahead.fields(record, logRecord)
-		ahead.body = ahead.appendValue(ahead.body[:0], anyValue, f[bodyField])
-		ahead.chooseTime(record, ahead.structured(), f[timeField], f[observedField])
+		ahead.chooseTime(record, ahead.readBody(f[bodyField]), f[timeField], f[observedField])
 	}
 	r.zones, r.surveyed = ahead.zones, true
 	r.Err = cmp.Or(r.Err, ahead.Err)

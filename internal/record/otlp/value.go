@@ -12,13 +12,19 @@ import (
 // maxDepth is more than the JSON encoding can hold. A deeper value is kept as its protobuf in base64.
 const maxDepth = 334
 
+// content returns what an AnyValue holds. The kind is anyValue if it is empty.
+func (r *Reader) content(message []byte) (k kind, value []byte) {
+	k = anyValue
+	for n, field := r.next(&message, anyValue); n > 0; n, field = r.next(&message, anyValue) {
+		k, value = schema[anyValue][n].kind, field
+	}
+	return k, value
+}
+
 // appendValue converts the value of a protobuf field to plain JSON.
 func (r *Reader) appendValue(dst []byte, k kind, value []byte) []byte {
-	if k == anyValue { // it stays one if it is empty
-		message := value
-		for n, content := r.next(&message, anyValue); n > 0; n, content = r.next(&message, anyValue) {
-			k, value = schema[anyValue][n].kind, content
-		}
+	if k == anyValue {
+		k, value = r.content(value)
 	}
 	if (k == arrayValue || k == kvlistValue) && r.depth >= maxDepth {
 		k = blob

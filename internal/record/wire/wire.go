@@ -4,6 +4,7 @@
 package wire
 
 import (
+	"bytes"
 	"fmt"
 	"math"
 	"unicode/utf8"
@@ -126,4 +127,43 @@ func (b *Budget) Quote(dst, text []byte, newline string) []byte {
 		text = text[n:]
 	}
 	return append(dst, '"')
+}
+
+// RepairUTF8 returns JSON in which the bytes that are not UTF-8 are spelled as [jsonl.AppendEscaped] does. Shippers pass
+// such bytes on. It returns text itself if there are none. reserve is as in a [Budget].
+//
+// JSON that is held in a string must be unescaped first. Otherwise that would leave it with the invalid escape \x.
+func RepairUTF8(text []byte, reserve func(n int) error) ([]byte, error) {
+	if utf8.Valid(text) {
+		return text, nil
+	}
+	size := len(text) + len(`\\xNN`)*(len(text)-len(bytes.ToValidUTF8(text, nil)))
+	if reserve != nil {
+		if err := reserve(size); err != nil {
+			return nil, err
+		}
+	}
+	repaired := make([]byte, 0, size)
+	for len(text) > 0 {
+		r, n := utf8.DecodeRune(text)
+		if r == utf8.RuneError {
+			repaired, _ = jsonl.AppendEscaped(repaired, text[:n], math.MaxInt)
+		} else {
+			repaired = append(repaired, text[:n]...)
+		}
+		text = text[n:]
+	}
+	return repaired, nil
+}
+
+// Repair is like [RepairUTF8], but for a part of one line. It returns nil once b.Err is set.
+func (b *Budget) Repair(text []byte) []byte {
+	if b.Err != nil {
+		return nil
+	}
+	text, b.Err = RepairUTF8(text, b.Reserve)
+	if !b.Fits(len(text)) {
+		return nil
+	}
+	return text
 }

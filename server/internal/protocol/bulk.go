@@ -9,6 +9,7 @@ import (
 	"unicode"
 
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/wire"
 )
 
 // bulk is a request to the bulk API of Elasticsearch.
@@ -69,7 +70,7 @@ func (b *bulk) Decode(body []byte, out *Events) error {
 
 func (b *bulk) decodeActions(body []byte, out *Events) error {
 	b.actions = b.actions[:0]
-	body, err := repairUTF8(bytes.TrimFunc(body, isSeparator), out)
+	body, err := wire.RepairUTF8(bytes.TrimFunc(body, isSeparator), out.Reserve)
 	for len(body) > 0 && err == nil {
 		_, action, metadata, rest := nextLine(body)
 		document, rest := nextDocument(action, rest)

@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/wire"
 )
 
 // document is a request to the index API of Elasticsearch, which takes one event.
@@ -15,7 +16,7 @@ type document struct{ *bulk }
 func Document(req *http.Request) Exchange { return document{newBulk(req)} }
 
 func (d document) Decode(body []byte, out *Events) error {
-	body, err := repairUTF8(bytes.TrimSpace(jsonl.SkipBOM(body)), out)
+	body, err := wire.RepairUTF8(bytes.TrimSpace(jsonl.SkipBOM(body)), out.Reserve)
 	if err != nil {
 		return err
 	}

@@ -44,12 +44,12 @@ func (l *loki) add(sent time.Time, stamp, line, metadata []byte, out *Events) er
 	if !stamped {
 		at = out.Received
 	}
-	object := bytes.TrimSpace(line)
-	if bytes.IndexByte(object, '\n') >= 0 {
-		object, _ = jsonl.Compact(nil, object) // nil unless it is JSON
-	}
 	l.metadata = readLabels(l.metadata[:0], metadata, "metadata")
-	isText := l.begin(object) != nil
+	object := bytes.TrimSpace(line)
+	isText := l.beginObject(object) != nil
+	if isText && bytes.HasPrefix(object, []byte("{")) { // its only fault may be a byte that is not UTF-8
+		isText = l.beginObject(l.budget.Repair(object)) != nil
+	}
 	if stamped {
 		if err := l.replaceLocalTime(sent, l.sender, out); err != nil {
 			return err
@@ -66,7 +66,7 @@ func (l *loki) add(sent time.Time, stamp, line, metadata []byte, out *Events) er
 	}
 	// Loki's timestamp is kept if it is not the record's time. 0 means that there is none.
 	if sent.IsZero() && stamp != nil {
-		l.putFree(stamp, "loki_ts")
+		l.putFree(l.budget.Repair(stamp), "loki_ts")
 	} else if sent.Unix() != 0 && !sent.Equal(own) {
 		l.putFree(l.quoteTime(sent), "loki_ts")
 	}
@@ -76,6 +76,14 @@ func (l *loki) add(sent time.Time, stamp, line, metadata []byte, out *Events) er
 		return l.budget.Err
 	}
 	return out.Add(append(l.record, '}'))
+}
+
+// beginObject is like begin, but the object may span lines.
+func (l *loki) beginObject(object []byte) error {
+	if bytes.IndexByte(object, '\n') >= 0 {
+		object, _ = jsonl.Compact(nil, object) // nil unless it is JSON
+	}
+	return l.begin(object)
 }
 
 // sender identifies the source of the current stream by its labels. It omits a level, which divides one file among

@@ -13,19 +13,21 @@ import (
 
 var errLokiShape = errors.New(`expected {"streams":[{"stream":{LABELS},"values":[["TIME","LINE",{METADATA}]]}]}`)
 
-func (l *loki) decodeJSON(body []byte, out *Events) (err error) {
+func (l *loki) decodeJSON(body []byte, out *Events) error {
 	body = bytes.TrimSpace(body)
 	if jsonl.CheckStrict(body, -1) != nil { // it may only span lines, or have bytes that are not UTF-8
-		if body, err = repairUTF8(body, out); err != nil {
+		if err := out.Reserve(len(body)); err != nil {
 			return err
 		}
-		if body, err = jsonl.Compact(nil, body); err != nil {
+		// The invalid bytes stay in the body, because a line can be repaired only after it is unescaped.
+		if err := jsonl.CheckText(bytes.ToValidUTF8(body, []byte("?"))); err != nil {
 			return fmt.Errorf("the body is not JSON: %w", err)
 		}
+		body = jsonl.AppendCompact(make([]byte, 0, len(body)), body)
 	}
 	c := &wire.Cursor{Text: body}
 	return eachElement(c, "streams", "", out, func() error {
-		l.labels = readLabels(l.labels[:0], findLabels(*c), "labels")
+		l.labels = readLabels(l.labels[:0], l.budget.Repair(findLabels(*c)), "labels")
 		return eachElement(c, "values", "stream", out, func() error { return l.jsonEntry(c, out) })
 	})
 }
@@ -79,7 +81,7 @@ func (l *loki) jsonEntry(c *wire.Cursor, out *Events) error {
 		l.buf = jsonl.AppendUnescaped(l.buf[:0], wire.Unquote(line))
 		line = l.buf
 	}
-	return l.add(lokiTime(stamp), stamp, line, metadata, out)
+	return l.add(lokiTime(stamp), stamp, line, l.budget.Repair(metadata), out)
 }
 
 // lokiTime returns the zero time if raw is not a time. Loki's unit is the nanosecond, but some clients

@@ -360,3 +360,55 @@ func TestLocalTimeYieldsToTheShipper(t *testing.T) {
 		}
 	}
 }
+
+// A byte that is not UTF-8 is spelled in the same way on every route, and costs a line none of its fields.
+func TestInvalidByteKeepsTheFields(t *testing.T) {
+	const line = `{"time":"2026-01-02T11:00:00Z","level":"error","msg":"caf` + "\xe9" + ` \\xe9 \\` + "\xff" + `","k` + "\xe9" + `":7}`
+	const want = `{"time":"2026-01-02T11:00:00Z","level":"error","msg":"caf\\xe9 \\xe9 \\\\xff","k\\xe9":7`
+	pretty := strings.ReplaceAll(line, `,"`, ",\n \"")
+	labels, metadata := []string{"l", "\xe9"}, []string{"m\xe9", "\xe9"}
+	request := func(contentType string) *http.Request {
+		return &http.Request{Header: http.Header{"Content-Type": {contentType}}}
+	}
+	otlpBatch := []byte(line)
+	for _, number := range []protowire.Number{1, 5, 2, 2, 1} { // from the string of the body up to the request
+		otlpBatch = lokiField(nil, number, otlpBatch)
+	}
+	for name, c := range map[string]struct {
+		begin             func(*http.Request) Exchange
+		contentType, body string
+	}{
+		"bulk":          {Bulk, "", `{"create":{}}` + "\n" + line},
+		"document":      {Document, "", pretty},
+		"loki protobuf": {Loki, "", string(snappy.Encode(nil, lokiStream(`{l="\xe9"}`, lokiEntry{lokiNoon, line, nil, metadata}.entry())))},
+		"loki string":   {Loki, "application/json", string(lokiEntry{lokiNoon, line, labels, metadata}.json())},
+		"loki pretty":   {Loki, "application/json", string(lokiEntry{lokiNoon, pretty, labels, metadata}.json())},
+		"loki object":   {Loki, "application/json", `{"streams":[{"values":[["` + "\xe9" + `",` + pretty + `]]}]}`},
+		"otlp protobuf": {OTLP, otlpProtobuf, string(otlpBatch)},
+		"otlp json": {OTLP, otlpJSON,
+			`{"resourceLogs":[{"scopeLogs":[{"logRecords":[{"body":{"stringValue":` + string(jsonl.AppendQuoted(nil, pretty)) + `}}]}]}]}`},
+	} {
+		out := pushEvents()
+		require.NoError(t, c.begin(request(c.contentType)).Decode([]byte(c.body), out), name)
+		require.Len(t, out.Records, 1, name)
+		require.NoError(t, jsonl.CheckStrict(out.Records[0], -1), name)
+		require.Contains(t, recordLines(out), want, name)
+
+		// The request fails, whichever reservation of memory is the first to be refused.
+		for allowed := 0; ; allowed++ {
+			calls, out := 0, pushEvents()
+			out.Reserve = func(int) error {
+				calls++
+				if calls > allowed {
+					return errors.New("busy")
+				}
+				return nil
+			}
+			err := c.begin(request(c.contentType)).Decode([]byte(c.body), out)
+			if calls <= allowed {
+				break
+			}
+			require.ErrorContains(t, err, "busy", name)
+		}
+	}
+}

@@ -6,7 +6,6 @@ import (
 	"math"
 	"slices"
 	"time"
-	"unicode/utf8"
 
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/wire"
@@ -155,25 +154,3 @@ func (m *merger) quoteTime(t time.Time) []byte {
 }
 
 func (m *merger) quote(dst, text []byte) []byte { return m.budget.Quote(dst, text, `\u000a`) }
-
-// repairUTF8 spells invalid bytes, which shippers in C pass on, as [jsonl.AppendEscaped] does.
-func repairUTF8(text []byte, out *Events) ([]byte, error) {
-	if utf8.Valid(text) {
-		return text, nil
-	}
-	size := len(text) + len(`\\xNN`)*(len(text)-len(bytes.ToValidUTF8(text, nil)))
-	if err := out.Reserve(size); err != nil {
-		return nil, err
-	}
-	repaired := make([]byte, 0, size)
-	for len(text) > 0 {
-		r, n := utf8.DecodeRune(text)
-		if r == utf8.RuneError {
-			repaired, _ = jsonl.AppendEscaped(repaired, text[:n], math.MaxInt)
-		} else {
-			repaired = append(repaired, text[:n]...)
-		}
-		text = text[n:]
-	}
-	return repaired, nil
-}
