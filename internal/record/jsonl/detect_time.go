@@ -178,6 +178,7 @@ type timeCandidate struct {
 type timeDetector struct {
 	record     []byte
 	layout     string
+	ignored    *knownField   // a field that is not read, or nil
 	known      timeCandidate // the best timestamp in a field that a known logger writes
 	guess      timeCandidate // a timestamp in another field whose name ends in "time" or "timestamp"
 	number     timeCandidate // any other number in ts, time, timestamp or @timestamp
@@ -209,6 +210,7 @@ func (d *timeDetector) walk(obj []byte, parent *knownField) bool {
 					d.guesses++
 				}
 			}
+		case f == d.ignored:
 		case f.role == parentRole:
 			d.descend(value, f)
 		case !d.known.losesTo(f):

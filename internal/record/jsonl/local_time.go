@@ -19,8 +19,16 @@ const noZone = time.Duration(math.MinInt64)
 // Pass the offset to [Zones.Add].
 func LocalTime(object []byte, shipped time.Time) (raw []byte, offset time.Duration) {
 	t, raw, certain := loggedTime(object)
+	if !certain {
+		return nil, 0
+	}
+	return LocalOffset(t, raw, shipped)
+}
+
+// LocalOffset is like [LocalTime], for the time t that was read from raw.
+func LocalOffset(t time.Time, raw []byte, shipped time.Time) (local []byte, offset time.Duration) {
 	// The suffix saves parsing the most common form again.
-	if !certain || len(raw) <= len(`"2006-01-02"`) || bytes.HasSuffix(raw, []byte(`Z"`)) || new(timeDetector).hasZone(raw) {
+	if len(raw) <= len(`"2006-01-02"`) || bytes.HasSuffix(raw, []byte(`Z"`)) || new(timeDetector).hasZone(raw) {
 		return nil, 0
 	}
 	ahead := t.Sub(shipped)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"time"
 	"unicode"
 
 	"example.com/jlq/internal/record/jsonl"
@@ -105,20 +106,49 @@ func (b *bulk) add(action string, metadata, document []byte, out *Events) error 
 	// better than a guess.
 	arrival := jsonl.Origin{Time: out.Received}
 	reported, _ := jsonl.ValueTime(findPair(b.fields, []byte("timereported")))
-	stamp, _ := jsonl.ValueTime(findPair(b.fields, []byte("@timestamp")))
-	if shipped := cmp.Or(reported, stamp); jsonl.Plausible(shipped) {
+	own, raw := jsonl.FindTime(document, "")
+	stamp, rawStamp := own, findPair(b.fields, []byte("@timestamp"))
+	stampWins := raw != nil && bytes.Equal(raw, rawStamp)
+	if !stampWins {
+		stamp, _ = jsonl.ValueTime(rawStamp)
+	}
+	if stampWins && reported.IsZero() {
+		b.putLoggerTime(stamp, out)
+	} else if shipped := cmp.Or(reported, stamp); jsonl.Plausible(shipped) {
 		if err := b.replaceLocalTime(shipped, b.sender, out); err != nil {
 			return err
 		}
 	}
 	if !reported.IsZero() {
 		b.putTime(reported)
-	} else if own, ok := jsonl.Time(document, ""); arrival.Replaces(document, "", own, ok) {
+	} else if arrival.Replaces(document, "", own, raw != nil) {
 		b.putTime(out.Received)
 	}
 	b.putLevel(findPair(b.fields, []byte("priority")))
 	b.putAll("action.", b.extra)
 	return out.Add(append(b.record, '}'))
+}
+
+// putLoggerTime makes the logger's time count in a document whose detected time is stamp, the value of @timestamp. A
+// shipper such as Filebeat adds that field with the time at which it read the line.
+//
+// The logger's time is copied to a field that detection prefers. @timestamp stays, so that a query warns if the two are
+// far apart, and a trim does not rely on either.
+func (b *bulk) putLoggerTime(stamp time.Time, out *Events) {
+	logged, raw := jsonl.TimeBehindStamp(b.own)
+	if raw == nil {
+		return
+	}
+	// A local time is copied as it is, because the copy must not claim a zone.
+	value, offset := jsonl.LocalOffset(logged, raw, stamp)
+	if value == nil {
+		value = b.quoteTime(logged)
+	} else if b.zoneAgreed(b.sender(), offset, out) {
+		return
+	}
+	if !logged.Equal(stamp) {
+		b.putFree(value, "time", "ts")
+	}
 }
 
 // sender identifies the source of the current document by its index, and by the host and file that rsyslog or Filebeat

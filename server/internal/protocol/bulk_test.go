@@ -1,16 +1,19 @@
 package protocol
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/record/jsonl"
 )
 
 func pushBulk(index string, body []byte) (*Events, Exchange, error) {
@@ -102,4 +105,79 @@ func FuzzBulk(f *testing.F) {
 			require.Len(t, bulkItems(t, exchange, out), out.Count)
 		}
 	})
+}
+
+// filebeatFields are those that Filebeat adds after @timestamp.
+var filebeatFields = []string{`"log":{"offset":0,"file":{"path":"app.log"}}`, `"input":{"type":"filestream"}`, `"agent":{"type":"filebeat"}`}
+
+// pushStamped sends members between a shipper's @timestamp and its other fields, and returns the record.
+func pushStamped(t *testing.T, stamp time.Time, members []string) []byte {
+	document := fmt.Sprintf(`{"@timestamp":%q,%s}`, stamp.Format(time.RFC3339Nano), strings.Join(members, ","))
+	out, _, err := pushBulk("", []byte(`{"create":{}}`+"\n"+document))
+	require.NoError(t, err)
+	require.Len(t, out.Records, 1)
+	require.Contains(t, recordLines(out), strings.TrimSuffix(document, "}"))
+	return out.Records[0]
+}
+
+func TestLoggerTimeBeatsTimeOfReading(t *testing.T) {
+	logged := time.Date(2026, 1, 2, 12, 0, 0, 0, time.UTC)
+	values := strings.NewReplacer("$T", `"2026-01-02T12:00:00Z"`, "$S", fmt.Sprint(logged.Unix()))
+	r := testplan.Rand(t)
+	for _, c := range []struct {
+		members      string
+		filebeatOnly bool // only Filebeat's fields show that @timestamp is not the application's
+	}{
+		{members: `"L":"INFO"|"T":$T|"M":"m"`},
+		{members: `"asctime":"2026-01-02 12:00:00,000"|"levelname":"INFO"|"message":"m"`},
+		{members: `"asctime":"2026-01-02 07:00:00,000"|"created":$S.0|"levelname":"INFO"|"message":"m"`},
+		{members: `"created":$S.0|"levelno":20|"message":"m"`},
+		{members: `"text":"m"|"record":{"level":{"name":"INFO"},"time":{"timestamp":$S.0}}`},
+		{members: `"@t":$T|"@mt":"m"|"time":0.25`},
+		{members: `"datetime":$T|"level_name":"INFO"|"message":"m"`},
+		{members: `"instant":{"epochSecond":$S,"nanoOfSecond":0}|"level":"INFO"|"message":"m"`},
+		{members: `"level":30|"time":$S000|"pid":1|"msg":"m"`},
+		{members: `"level":"info"|"time":$S|"message":"m"`, filebeatOnly: true},
+		{members: `"t":{"$date":$T}|"s":"I"|"msg":"m"`, filebeatOnly: true},
+		{members: `"time_iso8601":$T|"request":"GET /"`, filebeatOnly: true},
+	} {
+		for _, late := range []time.Duration{2 * time.Second, 73 * time.Hour, 1000 * time.Hour} {
+			members := strings.Split(values.Replace(c.members), "|")
+			var records [][]byte
+			if !c.filebeatOnly {
+				records = append(records, pushStamped(t, logged.Add(late), members))
+			}
+			members = append(members, filebeatFields...)
+			for range 10 {
+				r.Shuffle(len(members), func(i, j int) { members[i], members[j] = members[j], members[i] })
+				records = append(records, pushStamped(t, logged.Add(late), members))
+			}
+			for _, record := range records {
+				got, _, rivaled := new(jsonl.Origin).ReadTime(record, "")
+				require.Equal(t, logged, got, "%s", record)
+				require.Equal(t, late > time.Minute, rivaled, "%s", record)
+			}
+		}
+	}
+}
+
+func TestOwnTimestampStays(t *testing.T) {
+	const other = `"2020-01-01T00:00:00Z"`
+	for _, members := range [][]string{
+		{`"level":"info"`, `"eventTime":` + other, `"message":"m"`},
+		{`"level":"info"`, `"time":1500000000`, `"msg":"m"`},
+		{`"T":` + other},
+		append([]string{`"@version":"1"`, `"eventTime":` + other}, filebeatFields...),
+		append([]string{`"log.level":"info"`, `"time":1500000000`}, filebeatFields...),
+		append([]string{`"@message":"m"`, `"t":` + other}, filebeatFields...),
+		append([]string{`"created":` + other, `"expire_time":` + other}, filebeatFields...),
+		append([]string{`"receiveTimestamp":` + other}, filebeatFields...),
+		append([]string{`"asctime":"2026-01-02 07:00:00,000"`}, filebeatFields...),
+		append([]string{`"L":"INFO"`, `"T":"2026-01-02T12:00:00.000000005Z"`}, filebeatFields...),
+	} {
+		record := pushStamped(t, lokiNoon, members)
+		require.True(t, bytes.HasSuffix(record, []byte(members[len(members)-1]+"}")), "a field was added: %s", record)
+		got, _ := jsonl.Time(record, "")
+		require.Equal(t, lokiNoon, got, "%s", record)
+	}
 }

@@ -32,6 +32,19 @@ func (m *merger) decodeAgreed(out *Events, decode func() error) error {
 	return decode()
 }
 
+// zoneAgreed notes the offset of an entry's local time from its shipper's time. It reports whether all entries of that
+// sender so far have this offset, and it is that of a zone other than UTC. The shipper's time is then the better one.
+func (m *merger) zoneAgreed(from jsonl.Sender, offset time.Duration, out *Events) bool {
+	agreedEarlier := m.zones.Local(from)
+	m.zones.Add(from, offset)
+	if m.zones.Local(from) {
+		return true
+	}
+	m.contradicted = m.contradicted || agreedEarlier
+	out.LocalTimes = out.LocalTimes || offset != 0
+	return false
+}
+
 // replaceLocalTime gives the record the time shipped, if its logger wrote the same instant as a local time without a
 // zone, and all entries of its sender so far have that offset. Every query would read the local time as UTC. It must be
 // called before any field is added.
@@ -39,15 +52,7 @@ func (m *merger) decodeAgreed(out *Events, decode func() error) error {
 // The value is replaced, and kept as local_time. An added field would not do, because a logger's own field is preferred.
 func (m *merger) replaceLocalTime(shipped time.Time, sender func() jsonl.Sender, out *Events) error {
 	local, offset := jsonl.LocalTime(m.own, shipped)
-	if local == nil {
-		return nil
-	}
-	from := sender()
-	replacedEarlier := m.zones.Local(from)
-	m.zones.Add(from, offset)
-	if !m.zones.Local(from) {
-		m.contradicted = m.contradicted || replacedEarlier
-		out.LocalTimes = out.LocalTimes || offset != 0
+	if local == nil || !m.zoneAgreed(sender(), offset, out) {
 		return nil
 	}
 	var originals [][]byte

@@ -36,6 +36,9 @@ func TestLocalTimesMustAgree(t *testing.T) {
 		"index":     {bulk, `{"index":{"_index":"SOURCE"}}` + "\n" + `{FIELDS,"@timestamp":"STAMP"}`},
 		"filebeat":  {bulk, `{"index":{}}` + "\n" + `{FIELDS,"@timestamp":"STAMP","log":{"file":{"path":"SOURCE"}}}`},
 		"flat host": {bulk, `{"index":{}}` + "\n" + `{FIELDS,"@timestamp":"STAMP","host.name":"SOURCE"}`},
+		"python":    {bulk, `{"index":{"_index":"SOURCE"}}` + "\n" + `{"asctime":LOGGED,"levelname":"INFO","message":"m","@timestamp":"STAMP"}`},
+		"shuffled":  {bulk, `{"index":{"_index":"SOURCE"}}` + "\n" + `{"@timestamp":"STAMP","message":"m","asctime":LOGGED}`},
+		"header":    {bulk, `{"index":{"_index":"SOURCE"}}` + "\n" + `{"datetime":LOGGED,"level":"info","message":"m","@timestamp":"STAMP"}`},
 		"rsyslog":   {bulk, `{"index":{}}` + "\n" + `{FIELDS,"timereported":"STAMP","fromhost":"SOURCE"}`},
 		"otlp":      {otlp, resource + `"scopeLogs":[{"logRecords":[{"observedTimeUnixNano":"NANOS","body":{"stringValue":LINE}}]}]}`},
 		"otlp file": {otlp, `{"scopeLogs":[{"logRecords":[{"observedTimeUnixNano":"NANOS","body":{"stringValue":LINE},"attributes":[{"key":"log.file.name","value":{"stringValue":"SOURCE"}}]}]}]}`},
@@ -58,7 +61,7 @@ func TestLocalTimesMustAgree(t *testing.T) {
 				clock, replaced := strings.CutSuffix(entry[1:], "*")
 				logged := `"2026-01-02T` + clock + `"`
 				fields := `"time":` + logged + `,"level":"info","msg":"m"`
-				body = append(body, strings.NewReplacer("SOURCE", entry[:1], "LEVEL", []string{"info", "error"}[i%2], "FIELDS", fields,
+				body = append(body, strings.NewReplacer("SOURCE", entry[:1], "LEVEL", []string{"info", "error"}[i%2], "FIELDS", fields, "LOGGED", logged,
 					"LINE", fmt.Sprintf("%q", "{"+fields+"}"), "NANOS", fmt.Sprint(lokiNoon.UnixNano()), "STAMP", lokiNoon.Format(time.RFC3339Nano)).Replace(p.entry))
 				at, _ := jsonl.ValueTime([]byte(logged))
 				if replaced {
