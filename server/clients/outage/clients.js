@@ -23,22 +23,23 @@ const sdk = (program, args) => (to) => {
   return toInput(to.run(program, args, Object.fromEntries(variables)));
 };
 
-function configFile(to, start, title) {
+// The input follows the guide's text, whose limits on the size of a line apply only to later inputs.
+function configFile(to, input, title, header = "") {
   const path = join(to.dir, "config");
-  writeFileSync(path, `${start}\n${fill(block(title), to)}`);
+  writeFileSync(path, `${header}\n${fill(block(title), to)}\n${input}\n`);
   return path;
 }
 
 function rsyslog(to) {
-  const input = `global(workDirectory="${to.dir}") module(load="imfile") input(type="imfile" file="${to.FILE}" tag="shop")`;
-  to.run("rsyslogd", ["-n", "-i", "NONE", "-f", configFile(to, input, "rsyslog")]);
+  const input = `module(load="imfile") input(type="imfile" file="${to.FILE}" tag="shop")`;
+  to.run("rsyslogd", ["-n", "-i", "NONE", "-f", configFile(to, input, "rsyslog", `global(workDirectory="${to.dir}")`)]);
   return toFile(to);
 }
 
 const syslogNG = (title) => (to) => {
-  const input = `@version: 3.38\nsource s_src { file("${to.FILE}" flags(no-parse)); };`;
+  const input = `source s_src { file("${to.FILE}" flags(no-parse)); };`;
   const state = ["persist-file", "pidfile", "control"].map((name) => `--${name}=${join(to.dir, name)}`);
-  to.run("syslog-ng", ["-F", "--no-caps", "-f", configFile(to, input, title), ...state]);
+  to.run("syslog-ng", ["-F", "--no-caps", "-f", configFile(to, input, title, "@version: 3.38"), ...state]);
   return toFile(to);
 };
 
