@@ -5,13 +5,16 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"iter"
 	"slices"
 	"sync"
 	"time"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/idle"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/shortage"
 	"example.com/jlq/internal/record/jsonl"
@@ -78,6 +81,8 @@ func (r *run) followStart(in *input) (records, error) {
 			err = nil // A log without timestamps is no error here, because records that arrive later may have them.
 		}
 		return in.log.Follow(r.ctx, in.floating(in.firstOffset())), err
+	case r.frontEnd.nth > 1 && r.Cursor == nil:
+		return in.followWhenReached(from.N)
 	case !search && (from.Kind != BeforeEnd || !r.OptionalOffsets):
 		offset, err := in.offset(from)
 		if r.source.plain {
@@ -120,6 +125,29 @@ func (r *run) followStart(in *input) (records, error) {
 		return in.log.Follow(r.ctx, in.floating(offset-min(before, offset-in.start))), nil
 	}
 	return in.log.FollowTail(r.ctx, before), nil
+}
+
+// followWhenReached follows the log from offset. If the log ends earlier, it warns, and omits the new records before
+// that offset. It omits nothing of a file that has replaced the present one, whose offsets restart.
+func (in *input) followWhenReached(offset uint64) (records, error) {
+	if err := in.loadBounds(); err != nil {
+		return nil, err
+	}
+	if offset <= in.next {
+		return in.log.Follow(in.ctx, offset), nil
+	}
+	in.warn(notice.RangeBeyondEnd, fmt.Errorf("%s: the log ends before record %d; skipping the next %s", in.path, offset+1, human.Count(offset-in.next, "record")))
+	live, next := in.log.Follow(in.ctx, in.next), in.next
+	return func(yield func(reader.Record, error) bool) {
+		skipping := true
+		for rec, err := range live {
+			skipping = skipping && err == nil && next <= rec.Offset && rec.Offset < offset
+			next = rec.Offset + 1
+			if !skipping && !yield(rec, err) {
+				return
+			}
+		}
+	}, nil
 }
 
 // firstOffset returns the start of the resolved range, or the end of the log if the
@@ -291,7 +319,8 @@ func (r *run) followSources(emit func(*row) error) error {
 		}
 	}
 
-	r.inputs = slices.DeleteFunc(r.inputs, (*input).pipe)
+	withPipes := r.inputs
+	r.inputs = slices.DeleteFunc(slices.Clone(withPipes), (*input).pipe)
 	if r.Take.kind == takeLast {
 		if err := r.last(emit); err != nil {
 			return err
@@ -313,7 +342,11 @@ func (r *run) followSources(emit func(*row) error) error {
 		for i, from := range ends {
 			live.add(r.topicArrivals(i, from))
 		}
-		return r.follow(live.all)(emit)
+		err := r.follow(live.all)(emit)
+		if err == nil && r.frontEnd.nth > 1 { // The stream has ended, perhaps before that record.
+			reportBeyondEnd(withPipes, r.Range.From)
+		}
+		return err
 	})(emit)
 }
 

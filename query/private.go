@@ -33,6 +33,7 @@ type frontEndOptions struct {
 	checkpoint   func(Cursor) error    // periodically saves the cursor of a running query; may be nil
 	feed         feed                  // supplies the new records of a following query; may be nil
 	patterns     *grep.Watch           // warns of mistakes in Query.Grep; a run that needs one and has none makes its own
+	nth          uint64                // the number of the first record to read, counted from 1; 0 leaves that to Query.Range
 }
 
 // SetReads lists the fields that the caller takes from the results, named as in Grouping.By. If the
@@ -46,6 +47,11 @@ func (q *privateQuery) SetCheckpoint(save func(Cursor) error) { q.frontEnd.check
 
 // SetFeed makes a query with Follow take its new records from f.
 func (q *privateQuery) SetFeed(f feed) { q.frontEnd.feed = f }
+
+// StartAtNth makes a query without a Range start at the nth record, which has offset n-1 even after a trim. The query
+// warns if that record was trimmed or lies beyond the end, where a follower waits for it. If n is above 1, the source
+// must be one partition, file or stream.
+func (q *privateQuery) StartAtNth(n uint64) { q.frontEnd.nth = n }
 
 // SetCache lets [Source.CountBy] keep in c the counts that it groups by time and by log level, so that later queries
 // can reuse them.

@@ -113,8 +113,8 @@ func reportUntimed(inputs []*input) error {
 }
 
 // reportTrimmed warns of a range whose first offsets were trimmed. A range from offset 0 that still
-// has records gets no warning, because 0 may just mean the start. Call it after the first read, which
-// finds the start of each log.
+// has records gets no warning, because 0 may just mean the start, unless the caller counts records.
+// Call it after the first read, which finds the start of each log.
 func reportTrimmed(inputs []*input) {
 	for _, in := range inputs {
 		from, to := in.bounds()
@@ -126,7 +126,7 @@ func reportTrimmed(inputs []*input) {
 			end = to.N
 		}
 		// If the bounds cannot be loaded, the read reports the cause.
-		if from.N < min(start, end) && (from.N > 0 || end <= start) && in.loadBounds() == nil {
+		if from.N < min(start, end) && (from.N > 0 || end <= start || in.run.frontEnd.nth > 0) && in.loadBounds() == nil {
 			in.notify(in.trimmedNotice(&partition.RangeError{Offset: from.N, Start: start, Next: in.next}, end))
 		}
 	}

@@ -176,6 +176,11 @@ func (r *run) open(ctx context.Context, s *Source) error {
 		r.Cursor = cmp.Or(r.Cursor, &Cursor{})
 	}
 	path := s.path
+	if n := r.frontEnd.nth; n > 0 && s.single() && s.rotated == nil {
+		r.Range.From = Bound{Kind: AtOffset, N: n - 1}
+	} else if n > 1 && (r.Cursor == nil || *r.Cursor == Cursor{}) { // A saved cursor replaces the start anyway.
+		return fmt.Errorf("%s: record %d is ambiguous, because each file and each partition counts its own records; name only one of them", path, n)
+	}
 	s, err := s.narrow(r.Range)
 	if err != nil {
 		return err

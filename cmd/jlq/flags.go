@@ -89,7 +89,7 @@ func (c *countFlag) String() string {
 
 func (c *countFlag) Set(text string) error {
 	if strings.HasPrefix(text, "+") {
-		return fmt.Errorf("%q is not a number of records; use -o N to start at offset N (offsets start at 0)", text)
+		return fmt.Errorf("%q is not a number of records; only 'jlq tail -n +N' starts at the Nth record", text)
 	}
 	n, err := strconv.ParseInt(text, 10, 63)
 	if err != nil || n < 0 {

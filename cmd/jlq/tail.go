@@ -8,12 +8,14 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/query"
 )
@@ -21,6 +23,7 @@ import (
 type tailCommand struct {
 	*app
 	printFlags
+	nth                  uint64 // the N of -n +N, or 0
 	idle                 ageFlag
 	follow, atEnd, retry bool
 }
@@ -33,6 +36,11 @@ func (a *app) tailCmd() *cobra.Command {
 		Long: `tail prints the last 10 records of a log or of a range. With --where or --grep it searches
 backward for the last 10 matches; -n 0 avoids that search. For a topic it prints the newest
 records (see --order).
+
+-n +N prints everything from the Nth record of one file, stream or partition. It counts from 1,
+and includes records that were trimmed or do not match, so it starts at offset N-1. tail warns
+if that record was trimmed or is beyond the end, where -f waits for it. -n +1 prints all
+records, also of a topic, several LOGs or a range.
 
 With -f, tail then prints each new record as soon as its line is complete. It follows new
 segments and new partitions. If retention removes unread records, tail reports their offsets
@@ -54,6 +62,7 @@ record of a pipe as it arrives. New records of several LOGs are printed in order
 To follow a rotated set, name only its current file, or quote a wildcard: 'app-*.log'.
 With --recursive, -f also prints each new log from its first record.`,
 		Example: `  jlq tail -n 3 orders
+  jlq tail -n +101 app.jsonl
   jlq tail -f app.jsonl
   jlq tail -f --grep 'timed? out' app.jsonl
   jlq tail --order time app.jsonl*
@@ -63,13 +72,14 @@ With --recursive, -f also prints each new log from its first record.`,
 		Args: a.wantLogs,
 		RunE: c.run,
 	}
-	c.add(cmd, "the range to read; with -f, the position to start at", "print N records (default 10)")
+	c.add(cmd, "the range to read; with -f, the position to start at", "print the last N records (default 10), or with +N all from the Nth")
 	c.addMatch(cmd)
 	c.context.add(cmd, "match")
 	c.addValueFlags(cmd)
 	c.addSort(cmd)
 	c.addCursor(cmd)
 	flags := cmd.Flags()
+	flags.Lookup("number").Value = parsed("N", c.setNumber)
 	flags.Lookup("sort").Hidden = true // it only explains what to run instead
 	flags.BoolVarP(&c.follow, "follow", "f", false, "wait for new records")
 	flags.Var(&c.idle, "idle-timeout", "with -f, exit when no record arrives for this long")
@@ -78,12 +88,29 @@ With --recursive, -f also prints each new log from its first record.`,
 	return cmd
 }
 
+// setNumber parses the N or +N of -n. As in GNU and BSD tail, +0 means +1.
+func (c *tailCommand) setNumber(text string) error {
+	c.nth, c.limit = 0, -1
+	digits, fromStart := strings.CutPrefix(text, "+")
+	if !fromStart {
+		return c.limit.Set(text)
+	}
+	n, err := strconv.ParseUint(digits, 10, 63)
+	if err != nil {
+		return fmt.Errorf("%q is not the number of a record", text)
+	}
+	c.nth = max(n, 1)
+	return nil
+}
+
 func (c *tailCommand) run(cmd *cobra.Command, args []string) error {
 	switch {
 	case c.sort != nil:
 		return &usageError{errors.New("tail: --sort is not supported"), "for the greatest values, run: jlq cat --sort FIELD:desc -n 10 LOG"}
 	case c.follow && c.valueFlag() != "":
 		return &usageError{fmt.Errorf("tail: %s cannot be combined with -f, because it reads the log twice", c.valueFlag()), "remove -f"}
+	case c.nth > 1 && c.ranged():
+		return &usageError{errors.New("tail: -n +N cannot be combined with -o, --since or --until"), "use -n +1 to print all records of a range"}
 	case c.follow && (c.ranged() && c.limit >= 0 || c.offsets.To.Kind != query.AtEnd || c.until.text != ""):
 		return &usageError{errors.New("tail: -f takes -n, or --since, or -o with a range that has no end"), seeHelp(cmd)}
 	case !c.follow && (c.idle > 0 || c.retry):
@@ -100,8 +127,11 @@ func (c *tailCommand) run(cmd *cobra.Command, args []string) error {
 	}
 	return c.printLogs(cmd, args, &c.printFlags, func(q *query.Query) {
 		q.Take = query.Last(uint64(c.limit))
-		if c.follow && c.ranged() {
+		if c.nth > 0 || c.follow && c.ranged() {
 			q.Take = query.Take{}
+		}
+		if !c.ranged() {
+			private.Of(q).StartAtNth(c.nth)
 		}
 		q.Follow = c.follow && !c.atEnd
 		if q.Follow {
