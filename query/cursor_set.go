@@ -56,12 +56,13 @@ func (s *Source) setFS(log, reached string) vfs.FS {
 // startInSet returns the file of a rotated set in which a query with the zero Cursor starts, and the offset in that file.
 func (r *run) startInSet() (start rotation.Position, offset uint64, err error) {
 	s := r.source
-	paths, err := rotation.FilesFrom(s.setFS(s.path, ""), s.path, s.rotated.named)
+	fsys := rotation.Without(s.setFS(s.path, ""), r.frontEnd.omitFile)
+	paths, err := rotation.FilesFrom(fsys, s.path, s.rotated.named)
 	if err != nil {
 		return start, 0, err
 	}
 	if r.Take.kind != takeLast && r.Range.From.Kind == AtStart {
-		start, err = rotation.StartIn(s.setFS(s.path, ""), s.path, paths[0])
+		start, err = rotation.StartIn(fsys, s.path, paths[0])
 		return start, 0, err
 	}
 	// The files are closed before reading begins, because an open file keeps its disk space after a deletion.
@@ -79,7 +80,7 @@ func (r *run) startInSet() (start rotation.Position, offset uint64, err error) {
 	if err != nil {
 		return start, 0, err
 	}
-	start, err = rotation.StartIn(s.setFS(s.path, ""), s.path, paths[member])
+	start, err = rotation.StartIn(fsys, s.path, paths[member])
 	return start, offset, err
 }
 

@@ -52,7 +52,7 @@ func identifyFiles(inputs []*input) error {
 		// An empty file has no content to identify it, so identify it by the rotated files before it.
 		if err == nil && start.Empty {
 			var w *rotation.Walker
-			if w, err = rotation.Resume(in.source.files(), in.path, rotation.Position{}, rotation.Options{}); err == nil {
+			if w, err = rotation.Resume(rotation.Without(in.source.files(), in.run.frontEnd.omitFile), in.path, rotation.Position{}, rotation.Options{}); err == nil {
 				start, err = w.Position(0)
 				err = cmp.Or(err, w.Close())
 			}
@@ -100,6 +100,7 @@ func unreadQueries(inputs []*input, all Query) (map[string]Query, error) {
 func (r *run) fed(yield func(arrival, error) bool) {
 	all := Query{OnBad: r.OnBad, Order: r.Order, Positions: r.Positions}
 	all.parent = parentOptions{parsedLater: r.parses(), forFeed: true}
+	all.frontEnd.omitFile = r.frontEnd.omitFile
 	all.Times.Field = r.Times.Field
 	all.Notify = func(e Event) {
 		if e.Kind != Scanned && e.Kind != Following {

@@ -38,7 +38,7 @@ func (g *growingFile) open(fsys vfs.FS, from rotation.Position, opts rotation.Op
 		g.short = g.run.source.newPause(true)
 		g.short.Log = g.path
 	}
-	g.walker, err = rotation.Resume(fsys, g.path, from, opts)
+	g.walker, err = rotation.Resume(rotation.Without(fsys, g.run.frontEnd.omitFile), g.path, from, opts)
 	return err
 }
 

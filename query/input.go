@@ -117,6 +117,7 @@ func (in *input) openViews(log *reader.Log) {
 	}
 	opts.LostEnd = func(d reader.Damage) error { in.lost.Store(&d); return nil }
 	view := log.View(r.ctx, opts)
+	private.Of(view).OmitFiles(r.frontEnd.omitFile)
 	if r.rereads() || r.ends != nil || r.paging.interactive { // These queries read the log more than once.
 		private.Of(view).KeepScansUnmapped()
 	}

@@ -33,6 +33,7 @@ type frontEndOptions struct {
 	checkpoint   func(Cursor) error    // periodically saves the cursor of a running query; may be nil
 	feed         feed                  // supplies the new records of a following query; may be nil
 	patterns     *grep.Watch           // warns of mistakes in Query.Grep; a run that needs one and has none makes its own
+	omitFile     func(string) bool     // selects the paths that are not part of any rotated log; may be nil
 	nth          uint64                // the number of the first record to read, counted from 1; 0 leaves that to Query.Range
 }
 
@@ -47,6 +48,10 @@ func (q *privateQuery) SetCheckpoint(save func(Cursor) error) { q.frontEnd.check
 
 // SetFeed makes a query with Follow take its new records from f.
 func (q *privateQuery) SetFeed(f feed) { q.frontEnd.feed = f }
+
+// OmitFiles keeps a query from moving on to a file of a rotated log if omit returns true for its path. omit may be called
+// from several goroutines.
+func (q *privateQuery) OmitFiles(omit func(path string) bool) { q.frontEnd.omitFile = omit }
 
 // StartAtNth makes a query without a Range start at the nth record, which has offset n-1 even after a trim. The query
 // warns if that record was trimmed or lies beyond the end, where a follower waits for it. If n is above 1, the source

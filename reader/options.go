@@ -132,6 +132,8 @@ type Options struct {
 	omitErased    bool   // blocks of lines leave out the erased records
 	showUnerased  bool   // old bytes are delivered as stored, although a finished erasure lists them
 	smallBlocks   bool   // every read uses the small blocks of a follower
+	// omitFile selects files that a follower of a plain file does not take for a part of the log. It may be nil.
+	omitFile func(path string) bool
 	// origins supplies timestamps that decoding removed from the records of a stream, because they were in a text
 	// prefix or in a wrapper such as Docker's. It may be nil.
 	origins jsonl.Origins

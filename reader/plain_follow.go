@@ -115,7 +115,7 @@ func (f *fileFollower) adopt(g *generation) (err error) {
 	}
 	seg.refs.Add(1)
 	opts := rotation.Options{Notify: func(n *notice.Notice) { f.log.missed(n.Err) }}
-	g.walker, err = rotation.Adopt(f.log.opts.FS, f.log.path, borrowed{seg.Rec, seg}, opts)
+	g.walker, err = rotation.Adopt(rotation.Without(f.log.opts.FS, f.log.opts.omitFile), f.log.path, borrowed{seg.Rec, seg}, opts)
 	if err != nil {
 		return err
 	}

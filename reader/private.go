@@ -52,6 +52,9 @@ func (l *privateLog) UseSmallBlocks() { l.opts.smallBlocks = true }
 // reads a log twice would otherwise hold all of it in resident memory.
 func (l *privateLog) KeepScansUnmapped() { l.opts.unmappedScans = true }
 
+// OmitFiles keeps the followers of l, a new result of [Log.View], from moving on to a file for which omit returns true.
+func (l *privateLog) OmitFiles(omit func(path string) bool) { l.opts.omitFile = omit }
+
 // Location returns where the log is stored.
 func (l *privateLog) Location() store.Location { return l.loc }
 

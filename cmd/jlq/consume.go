@@ -146,6 +146,9 @@ func (a *app) consumeCmd() *cobra.Command {
 			if err := c.configure(cmd); err != nil {
 				return err
 			}
+			if err := c.refuseOutput(c.path); err != nil {
+				return err
+			}
 			return c.run(cmd)
 		},
 	}

@@ -115,8 +115,11 @@ func (c *grepCommand) run(cmd *cobra.Command, logs []string) error {
 		return err
 	}
 	c.watch = private.Of(patterns).Watch(dialect)
+	if c.quiet { // it prints nothing that it could read
+		c.output = nil
+	}
 	if c.recursive { // each log is then searched by itself
-		found, err := c.findLogs(withoutOwnFiles(logs), c.readFlags, false)
+		found, err := c.findLogs(c.withoutOwnFiles(logs), c.readFlags, false)
 		if err != nil {
 			return err
 		}
@@ -138,7 +141,7 @@ func (c *grepCommand) run(cmd *cobra.Command, logs []string) error {
 			return &usageError{fmt.Errorf("grep: %s reads several LOGs as one, but -c, -l, -L and -q report on each", c.valueFlag()), "use 'jlq count --where EXPR " + c.valueFlag() + " FIELD' for a total"}
 		}
 	}
-	searched := withoutOwnFiles(logs)
+	searched := c.withoutOwnFiles(logs)
 	if !c.summary() { // a summary lists every file, even a copy
 		searched = c.withoutCopies(searched)
 	}

@@ -31,6 +31,7 @@ import (
 	"example.com/jlq/cmd/jlq/internal/help"
 	_ "example.com/jlq/cmd/jlq/internal/startup" // postpones the first garbage collection
 	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/service/discover"
 	"example.com/jlq/internal/service/ui"
 )
 
@@ -88,8 +89,9 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 // app is one run of the program.
 type app struct {
 	stdin        io.Reader
-	out          *ui.Output  // stdout, buffered
-	ui           *ui.Console // stderr: messages and progress bars
+	out          *ui.Output       // stdout, buffered
+	ui           *ui.Console      // stderr: messages and progress bars
+	output       *discover.Output // keeps the file that is stdout from being read; nil if there is no need
 	lastReported error
 
 	args     []string // the command line, after shorthands such as 'head -5' have been expanded
@@ -105,7 +107,7 @@ type app struct {
 
 func newApp(stdin io.Reader, stdout, stderr io.Writer) *app {
 	console := ui.New(stdout, stderr)
-	return &app{stdin: stdin, out: console.Out, ui: console, variablesApply: map[*pflag.Flag]func([]string) bool{}}
+	return &app{stdin: stdin, out: console.Out, ui: console, output: discover.NewOutput(stdout, console.Warn), variablesApply: map[*pflag.Flag]func([]string) bool{}}
 }
 
 // report prints a message to stderr.

@@ -57,6 +57,9 @@ func (a *app) openAll(paths []string, id *topic.ID, f readFlags) (_ *source, err
 				return nil, err
 			}
 		}
+		if err := a.refuseOutput(path); err != nil {
+			return nil, err
+		}
 		counting := a.ui.Counting(path)
 		opts := f.options()
 		opts.Logger = a.logger()
@@ -224,6 +227,14 @@ func (a *app) piped() bool {
 
 // isStdin reports whether a LOG stands for stdin rather than for a log named "-".
 func (a *app) isStdin(path string) bool { return path == stdinArg && (a.piped() || !exists(path)) }
+
+// logName returns the name of a LOG in messages.
+func (a *app) logName(path string) string {
+	if a.isStdin(path) {
+		return stdinName
+	}
+	return path
+}
 
 // wantLogs accepts any number of logs, or none if stdin is piped.
 func (a *app) wantLogs(cmd *cobra.Command, args []string) error {

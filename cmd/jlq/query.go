@@ -58,7 +58,10 @@ func (a *app) queryLogs(logs []string, f *selectFlags, q *query.Query, streaming
 
 // openSelected opens the logs of q, which with --recursive are those beneath args.
 func (a *app) openSelected(args []string, f *selectFlags, q *query.Query) (*source, error) {
-	paths := withoutOwnFiles(expandWildcards(args))
+	if a.output != nil {
+		private.Of(q).OmitFiles(a.output.LeavesOut)
+	}
+	paths := a.withoutOwnFiles(expandWildcards(args))
 	if !f.recursive {
 		wildcard := slices.IndexFunc(args, isWildcard)
 		if q.Cursor != nil || q.Follow && wildcard >= 0 {

@@ -34,7 +34,7 @@ func (a *app) findLogs(paths []string, f readFlags, follow bool) (*discover.Sear
 	if follow && slices.ContainsFunc(paths, isPipe) {
 		return nil, &usageError{errors.New("tail: -f --recursive cannot read a pipe"), "name a directory, or remove --recursive"}
 	}
-	found, err := discover.NewSearch(paths, frame.Kind(f.options().Framing), follow, a.ui.Warn)
+	found, err := discover.NewSearch(paths, frame.Kind(f.options().Framing), follow, a.output, a.ui.Warn)
 	if err != nil {
 		return nil, err
 	}
@@ -78,7 +78,7 @@ func (a *app) eachLog(ctx context.Context, args []string, recursive bool, unfit 
 	if len(args) == 1 && !recursive {
 		return do(args[0])
 	}
-	logs, worst := withoutOwnFiles(args), exitOK
+	logs, worst := a.withoutOwnFiles(args), exitOK
 	if recursive {
 		found, err := a.findLogs(logs, readFlags{}, false)
 		if err != nil {

@@ -135,6 +135,9 @@ func (c *statCommand) run(cmd *cobra.Command, args []string) error {
 	if err := c.watch.check(cmd, "watch"); err != nil {
 		return err
 	}
+	if err := c.refuseOutput(args[0]); err != nil {
+		return err
+	}
 	c.keepPrefixes = true
 	if c.watch.interval > 0 && c.isStream(args[0], c.readFlags) {
 		return usagef("stat: %s: --watch requires a log that is stored as plain lines", args[0])

@@ -150,7 +150,7 @@ func (c *tailCommand) awaitLog(ctx context.Context, path string) error {
 	hasFiles := store.Resolve(nil, path).Can(store.Segments)
 	for first := true; ; first = false {
 		if isWildcard(path) {
-			if len(filesOfSet(path)) > 0 {
+			if len(slices.DeleteFunc(filesOfSet(path), c.isOutput)) > 0 {
 				return nil
 			}
 		} else if !hasFiles {

@@ -113,6 +113,9 @@ saved has at most 1,000 entries, and saved_omitted counts any others.
 
 // runLog verifies a file, partition or topic.
 func (c *verifyCommand) runLog(ctx context.Context, path string) error {
+	if err := c.refuseOutput(path); err != nil {
+		return err
+	}
 	if len(c.checkpoints) > 0 || len(c.publicKeys) > 0 {
 		return c.runAudit(ctx, path)
 	}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -107,10 +108,35 @@ func withoutAliases(paths []string, follow bool) []string {
 	return without(paths, func(path string) bool { return dropped[path] })
 }
 
-// withoutOwnFiles drops the files that jlq keeps beside a plain file and those of a desktop, unless nothing
-// else is named.
-func withoutOwnFiles(logs []string) []string {
-	return without(without(logs, isDesktopFile), discover.IsOwnFile)
+// withoutOwnFiles drops the files that jlq keeps beside a plain file, those of a desktop and the command's own output,
+// unless nothing else is named.
+func (a *app) withoutOwnFiles(logs []string) []string {
+	logs = without(without(logs, isDesktopFile), discover.IsOwnFile)
+	rest := without(logs, a.isOutput)
+	if len(rest) < len(logs) {
+		for _, path := range logs {
+			if a.isOutput(path) {
+				a.output.Report(a.logName(path))
+			}
+		}
+	}
+	return rest
+}
+
+// isOutput reports whether stdout writes to a LOG.
+func (a *app) isOutput(path string) bool {
+	if a.isStdin(path) {
+		return a.output.Is(a.stdin)
+	}
+	return a.output.Holds(path)
+}
+
+// refuseOutput fails if stdout writes to a LOG that the command cannot do without.
+func (a *app) refuseOutput(path string) error {
+	if !a.isOutput(path) {
+		return nil
+	}
+	return &usageError{fmt.Errorf("%s: cannot be read, because stdout writes to it", a.logName(path)), "redirect the output to another file"}
 }
 
 // without drops the unwanted paths, unless that would leave none.

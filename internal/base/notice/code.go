@@ -67,6 +67,9 @@ const (
 	LocationIndirect Code = "location_indirect" // they are, but FILE is not a plain text file
 )
 
+// OutputOmitted means that a command does not read a log because it prints to it.
+const OutputOmitted Code = "output_omitted"
+
 // DeadLettersKept means that a mirror's copy holds dead letters that its source has deleted.
 const DeadLettersKept Code = "dead_letters_kept"
 
@@ -77,7 +80,7 @@ const ErasedKept Code = "erased_kept"
 func (c Code) harmless() bool {
 	switch c {
 	case ChecksumsUnreadable, BlankLine, IndexIgnored, IndexAwaited, SearchIndexIgnored, TimeScanned, FileRotated, ColumnRenamed, FlagIgnored,
-		DeadLettersKept, ErasedKept, LocationIndirect:
+		DeadLettersKept, ErasedKept, LocationIndirect, OutputOmitted:
 		return true
 	}
 	return false

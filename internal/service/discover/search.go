@@ -47,11 +47,12 @@ type root struct {
 
 // NewSearch finds the logs beneath each of paths that is a directory, and takes any other path for
 // a log. It tells notify, once, about each possible log that it leaves out. input is how the files
-// will be read. follow means that an unfinished first line can wait for [Search.Follow].
-func NewSearch(paths []string, input frame.Kind, follow bool, notify func(*notice.Notice)) (*Search, error) {
+// will be read. follow means that an unfinished first line can wait for [Search.Follow]. output, which may be nil, is left
+// out of every directory.
+func NewSearch(paths []string, input frame.Kind, follow bool, output *Output, notify func(*notice.Notice)) (*Search, error) {
 	s := &Search{notify: notify, follow: follow, inSet: map[string]bool{}, rotated: map[string]bool{}}
 	for _, path := range paths {
-		s.roots = append(s.roots, root{path, realPath(path), treeAt(path, Options{datasets: true, input: input})})
+		s.roots = append(s.roots, root{path, realPath(path), treeAt(path, Options{datasets: true, input: input, output: output})})
 	}
 	var err error
 	s.logs, err = s.list()

@@ -45,6 +45,8 @@ type Options struct {
 	// input is another way of delimiting records. It is tried on a file that does not look like a log when read in the
 	// detected way.
 	input frame.Kind
+
+	output *Output // the file that the command prints to, which is never a log; may be nil
 }
 
 // Tree remembers what it has found beneath a directory. It is safe for concurrent use.
@@ -209,6 +211,9 @@ func (t *Tree) findOnce(f *folder, name string) (*Log, error) {
 	var files []*File
 	var logs []string
 	for _, member := range f.sets[base] {
+		if t.opts.output.LeavesOut(filepath.Join(f.path, member)) {
+			continue
+		}
 		file := Examine(filepath.Join(f.path, member), named, f.examined[base], t.opts)
 		if managed && member == base && file.Err == nil {
 			file.IsLog = true
@@ -292,6 +297,7 @@ func (t *Tree) List() (*Listing, error) {
 			return nil, err
 		case err != nil:
 			note(dir, err)
+		case now.isLog && t.opts.output.LeavesOut(filepath.Clean(now.path)):
 		case now.isLog:
 			l.Logs = append(l.Logs, &Log{Name: dir, Path: filepath.Clean(now.path), Whole: true})
 		default:

@@ -73,6 +73,9 @@ func examine(fsys vfs.FS, path string, use func(*listing) error) error {
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
+		if l.current != nil && omitted(fsys, path) {
+			l.current = nil
+		}
 		l.files, err = list(fsys, path)
 		if err != nil {
 			return err
@@ -181,7 +184,7 @@ func list(fsys vfs.FS, path string) (all []*Sibling, err error) {
 				return nil, err
 			}
 			s.attach(fsys)
-			if s.Info.Mode.IsRegular() && !slices.ContainsFunc(all, func(o *Sibling) bool { return o.Info.Same(s.Info) }) {
+			if s.Info.Mode.IsRegular() && !omitted(fsys, s.Path) && !slices.ContainsFunc(all, func(o *Sibling) bool { return o.Info.Same(s.Info) }) {
 				all = append(all, &s)
 			}
 		}
