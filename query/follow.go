@@ -300,6 +300,8 @@ func (r *run) followSources(emit func(*row) error) error {
 		switch {
 		case in.source.topic != nil:
 			ends[in.member][in.id.Partition] = in.next
+		case in.source.null:
+			live.open++ // Like an empty file, it keeps the follower waiting.
 		case in.pipe() || in.source.grows():
 			streams = append(streams, in)
 		case !in.source.streamed && !r.final(in.source):

@@ -45,7 +45,7 @@ func (s *Source) extensible() *Source {
 // file even if another program has rotated it by then.
 func identifyFiles(inputs []*input) error {
 	for _, in := range inputs {
-		if !in.source.plain || in.source.format.Compression != "" || in.run.final(in.source) {
+		if !in.source.plain || in.pipe() || in.source.format.Compression != "" || in.run.final(in.source) {
 			continue
 		}
 		start, err := rotation.StartOf(in.source.files(), in.path)

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
+	"strings"
 	"sync/atomic"
 
 	"example.com/jlq/internal/base/private"
@@ -73,6 +74,7 @@ type Source struct {
 	file     vfs.File     // the file of a stream, if it is a regular file
 	reader   io.Reader    // the reader that FromReader received; nil for a FIFO, which the query opens
 	consumed *atomic.Bool // a query has started to read the pipe
+	null     bool         // the source is the null device, which is read as an empty pipe
 }
 
 // Input is one log of a [Source]. It is valid until the source is closed.
@@ -86,7 +88,7 @@ type Input struct {
 }
 
 // Open opens a topic, a partition, a file or a FIFO for reading. It detects the format
-// of a file from its content; see [Framing]. The caller must close the source.
+// of a file from its content; see [Framing]. [os.DevNull] is an empty stream. The caller must close the source.
 func Open(path string, opts *Options) (*Source, error) {
 	opts = cmp.Or(opts, &Options{})
 	if err := opts.Framing.validate(); err != nil {
@@ -105,10 +107,18 @@ func Open(path string, opts *Options) (*Source, error) {
 		return s, nil
 	}
 	if loc.Can(store.Segments) {
-		if info, err := os.Stat(path); err == nil && info.Mode()&fs.ModeNamedPipe != 0 {
+		switch info, err := os.Stat(path); {
+		case err != nil: // reader.Open reports it.
+		case info.Mode()&fs.ModeNamedPipe != 0:
 			s, err := FromReader(path, nil, opts) // Opening a FIFO blocks, so that is left to the query.
 			if err == nil {
 				s.fs = vfs.Anchor(nil, path)
+			}
+			return s, err
+		case isNullDevice(info):
+			s, err := FromReader(path, strings.NewReader(""), opts)
+			if err == nil {
+				s.null = true
 			}
 			return s, err
 		}
@@ -125,6 +135,15 @@ func Open(path string, opts *Options) (*Source, error) {
 		}
 	}
 	return s, nil
+}
+
+// isNullDevice reports whether info describes [os.DevNull].
+func isNullDevice(info fs.FileInfo) bool {
+	if info.Mode()&fs.ModeCharDevice == 0 {
+		return false
+	}
+	null, err := os.Stat(os.DevNull)
+	return err == nil && os.SameFile(info, null)
 }
 
 // FromLog returns a source that borrows an open log, such as the one returned by
