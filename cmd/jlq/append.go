@@ -189,6 +189,12 @@ func (c *appendCommand) run(cmd *cobra.Command, args []string) error {
 	if len(files) == 0 {
 		files = []string{"-"}
 	}
+	if c.ack { // The printed offsets are valid JSON, and would be stored as records.
+		files = c.withoutOutput(files)
+		if err := c.refuseOutput(files[0]); err != nil {
+			return err
+		}
+	}
 	if err := cmp.Or(c.settings.configure("append", path, &c.opts), c.configure(), checkAppendArgs(path, files)); err != nil {
 		return err
 	}

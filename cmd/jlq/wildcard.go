@@ -111,7 +111,11 @@ func withoutAliases(paths []string, follow bool) []string {
 // withoutOwnFiles drops the files that jlq keeps beside a plain file, those of a desktop and the command's own output,
 // unless nothing else is named.
 func (a *app) withoutOwnFiles(logs []string) []string {
-	logs = without(without(logs, isDesktopFile), discover.IsOwnFile)
+	return a.withoutOutput(without(without(logs, isDesktopFile), discover.IsOwnFile))
+}
+
+// withoutOutput drops the logs that stdout writes to, with a warning, unless nothing else is named.
+func (a *app) withoutOutput(logs []string) []string {
 	rest := without(logs, a.isOutput)
 	if len(rest) < len(logs) {
 		for _, path := range logs {
