@@ -37,9 +37,9 @@ Sorting precedes -n, --step and --jq. Besides a field, a key can be:
 With -n N, cat holds about 2N records, unless both --step and --jq are given.
 It fails if the records need more than 1 GiB.
 
---related FIELD prints each record whose FIELD has the same value as in a match of --where or
---level, in any of the LOGs. Values compare as in 'count --by', except that 123 equals "123".
-Likewise, true equals "true". Timestamps must have the same spelling.
+--related FIELD prints each record whose FIELD has the same value as in a match of --where,
+--level or --grep, in any of the LOGs. Values compare as in 'count --by', except that 123 equals
+"123". Likewise, true equals "true". Timestamps must have the same spelling.
 A missing field, null and "" relate to nothing, and a warning counts such matches.
 -o, --since and --until limit both the matches and the related records. -n limits the output.
 cat fails if the values need more than 256 MiB.

@@ -50,6 +50,7 @@ Strings are ordered as text. A warning says if that gives a level, number, time,
 size or version the wrong result, or if a value that is compared with @TIME is not a time.
 Warnings also cover 5 against "5", true against "true", a value inside an array or object, one
 time in two spellings or units, and a value with digits that number() or the like cannot read.
+A regular expression gets the warnings of 'jlq help grep', and one for "\b", a backspace.
 A search index can skip the records that would cause a warning.
 For records whose level is missing, unknown or ambiguous, see 'jlq help loggers'.
 Warnings do not change the results, and change the exit code only with --fail-on-warning.
