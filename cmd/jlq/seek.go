@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/internal/record/jsonl"
-	"example.com/jlq/internal/service/grammar"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
@@ -81,13 +80,9 @@ func (c *seekCommand) run(cmd *cobra.Command, path string, args []string) (err e
 	now := zoneOf(cmd).now()
 	ranges := make([]query.Range, len(args))
 	for i, arg := range args {
-		text := "@" + strings.TrimPrefix(arg, "@")
-		ranges[i], err = query.ParseRange(text, now)
+		ranges[i], err = query.ParseRange("@"+strings.TrimPrefix(arg, "@"), now)
 		if err != nil {
 			return &usageError{fmt.Errorf("seek: %w", errors.Unwrap(err)), seeHelp(cmd)}
-		}
-		if doubt := grammar.DoubtfulRange(now, "", "", text); doubt != nil {
-			c.ui.Warn(doubt)
 		}
 	}
 	s, err := c.openSeekable(cmd.Context(), path, nil, c.readFlags)
