@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"unsafe"
 
 	"example.com/jlq/internal/record/jsonl"
 )
@@ -45,14 +46,62 @@ func Marshal(v any) ([]byte, error) {
 // value, Unmarshal returns a [*jsonl.SyntaxError] and leaves v unchanged. If it does not
 // fit v, the error is that of encoding/json, which names the field. A byte order mark is skipped.
 func Unmarshal(rec []byte, v any) error {
-	text := jsonl.SkipBOM(rec)
-	if err := jsonl.CheckText(text); err != nil {
-		if syntax, ok := errors.AsType[*jsonl.SyntaxError](err); ok {
-			syntax.Position += len(rec) - len(text)
-		}
+	text, err := validText(rec)
+	if err != nil {
 		return err
 	}
-	return decode(text, v)
+	// The decoder gets zero values only, because nothing else can be restored for a second attempt.
+	p := reflect.ValueOf(v)
+	if p.Kind() != reflect.Pointer || p.IsNil() || !pointsToZero(p) {
+		return decodeStd(text, v)
+	}
+	return decodeZero(text, v, traitsOf(p.Type()))
+}
+
+// validText returns rec without its byte order mark, or an error if the rest is not one JSON value.
+func validText(rec []byte) ([]byte, error) {
+	text := jsonl.SkipBOM(rec)
+	err := jsonl.CheckText(text)
+	if err == nil {
+		return text, nil
+	}
+	if syntax, ok := errors.AsType[*jsonl.SyntaxError](err); ok {
+		syntax.Position += len(rec) - len(text)
+	}
+	return nil, err
+}
+
+// pointsToZero reports whether the pointer p, which is not nil, points to a zero value. It first looks for memory that
+// is all zeros, as that of a new variable is, because IsZero visits each field of a struct.
+func pointsToZero(p reflect.Value) bool {
+	v := p.Elem()
+	memory := unsafe.Slice((*byte)(p.UnsafePointer()), v.Type().Size())
+	return bytes.Count(memory, []byte{0}) == len(memory) || v.IsZero()
+}
+
+// Decoder decodes many records into values of type T. Create it with [NewDecoder].
+type Decoder[T any] struct{ traits traits }
+
+// NewDecoder returns a Decoder for T.
+func NewDecoder[T any]() Decoder[T] { return Decoder[T]{traitsOf(reflect.TypeFor[*T]())} }
+
+// Decode is [Unmarshal] into *v, which must be zero. If valid is set, the caller guarantees that rec passes
+// [jsonl.CheckStrict], and it is not checked again. The value does not point into *v, so the caller may copy it and
+// then reuse *v.
+func (d Decoder[T]) Decode(rec []byte, valid bool, v *T) (err error) {
+	if !valid {
+		if rec, err = validText(rec); err != nil {
+			return err
+		}
+	}
+	if !d.traits.aliases {
+		return decodeZero(rec, v, d.traits)
+	}
+	// An unmarshaler may store a pointer to a part of its receiver.
+	own := new(T)
+	err = decodeZero(rec, own, d.traits)
+	*v = *own
+	return err
 }
 
 func encodeStd(v any) ([]byte, error) {

@@ -106,6 +106,58 @@ func TestUnmarshalCopies(t *testing.T) {
 	}
 }
 
+// keeper keeps the argument of its unmarshaler.
+type keeper struct{ text []byte }
+
+func (k *keeper) UnmarshalText(text []byte) error {
+	k.text = text
+	return nil
+}
+
+// TestDecodedValuesOwnTheirMemory has a type for each way in which sonic makes a string. With SONIC_USE_OPTDEC=1, it
+// tests the decoder for arm64 on amd64.
+func TestDecodedValuesOwnTheirMemory(t *testing.T) {
+	type name string
+	ownsMemory[string](t, `"abc"`)
+	ownsMemory[*name](t, `"a\nc"`)
+	ownsMemory[[]string](t, `["abc","d\ne"]`)
+	ownsMemory[[2]name](t, `["abc","def"]`)
+	ownsMemory[[]byte](t, `"YWJj"`)
+	ownsMemory[map[string]string](t, `{"abc":"def","g\n":"h"}`)
+	ownsMemory[map[name][]name](t, `{"abc":["def"]}`)
+	ownsMemory[map[string]int](t, `{"abc":1}`)
+	ownsMemory[map[string]struct{ S string }](t, `{"abc":{"S":"def"}}`)
+	ownsMemory[any](t, `{"abc":["def",1]}`)
+	ownsMemory[struct{ V any }](t, `{"V":"abc"}`)
+	ownsMemory[[]json.Number](t, `[123,"456"]`)
+	ownsMemory[[]json.RawMessage](t, `[{"abc":1}]`)
+	ownsMemory[[]keeper](t, `["abc"]`)
+	ownsMemory[[]time.Time](t, `["2026-01-02T03:04:05Z"]`)
+	ownsMemory[struct {
+		S string `json:",string"`
+	}](t, `{"S":"\"abc\""}`)
+
+	ownsMemory[struct{ N int8 }](t, `{"N":1234}`)
+	ownsMemory[[]float32](t, `[1e99]`)
+	ownsMemory[[]time.Time](t, `["yesterday"]`)
+}
+
+// ownsMemory checks that the value and the error for text are right after the record was overwritten.
+func ownsMemory[T any](t *testing.T, text string) {
+	t.Helper()
+	var want, unmarshaled, decoded T
+	wantErr := Unmarshal([]byte(text), new(T))
+	require.Equal(t, json.Unmarshal([]byte(text), &want) == nil, wantErr == nil, text)
+	rec := []byte(text)
+	errs := []error{Unmarshal(rec, &unmarshaled), NewDecoder[T]().Decode(rec, true, &decoded)}
+	require.Equal(t, text, string(rec))
+	clear(rec)
+	require.Equal(t, []error{wantErr, wantErr}, errs, text)
+	if wantErr == nil {
+		require.Equal(t, []T{want, want}, []T{unmarshaled, decoded}, text)
+	}
+}
+
 func TestUnmarshalBadArguments(t *testing.T) {
 	var v any
 	require.NoError(t, Unmarshal([]byte(jsonl.BOM+`{"a":[1]}`), &v))

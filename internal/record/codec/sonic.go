@@ -5,16 +5,16 @@ package codec
 import (
 	"errors"
 	"reflect"
+	"sync"
 	"unicode/utf8"
+	"unsafe"
 
 	"github.com/bytedance/sonic"
+	"github.com/bytedance/sonic/decoder"
 )
 
-var (
-	// ValidateString is off, because it would also rewrite the output of marshalers.
-	encoder = sonic.Config{SortMapKeys: true, CompactMarshaler: true}.Froze()
-	decoder = sonic.Config{CopyString: true, ValidateString: true}.Froze()
-)
+// ValidateString is off, because it would also rewrite the output of marshalers.
+var encoder = sonic.Config{SortMapKeys: true, CompactMarshaler: true}.Froze()
 
 func encode(v any) ([]byte, error) {
 	rec, err := encoder.Marshal(v)
@@ -24,20 +24,43 @@ func encode(v any) ([]byte, error) {
 	return rec, err
 }
 
-func decode(rec []byte, v any) error {
-	// sonic truncates integer map keys. It also gets zero values only, because
-	// nothing else can be restored for the second attempt.
-	p := reflect.ValueOf(v)
-	if p.Kind() != reflect.Pointer || p.IsNil() || !p.Elem().IsZero() || traitsOf(p.Type()).parsedKeys {
-		return decodeStd(rec, v)
+// decodeZero decodes rec, which is valid JSON, into the zero value that v points to. tr describes the type of v.
+func decodeZero(rec []byte, v any, tr traits) error {
+	if tr.parsedKeys {
+		return decodeStd(rec, v) // sonic truncates integer map keys
 	}
-	err := decoder.Unmarshal(rec, v)
+	if !tr.aliases {
+		// The decoder copies each string, so it can read the record in place.
+		if decodeText(unsafe.String(unsafe.SliceData(rec), len(rec)), v) == nil {
+			return nil
+		}
+		// An error can refer to the record, so it must come from a copy.
+		reflect.ValueOf(v).Elem().SetZero()
+	}
+	err := decodeText(string(rec), v)
 	if _, ok := errors.AsType[sonicError](err); !ok {
 		return err
 	}
 	// sonic's errors span several lines and do not name the field.
-	p.Elem().SetZero()
+	reflect.ValueOf(v).Elem().SetZero()
 	return decodeStd(rec, v)
+}
+
+// decoders saves the allocation that sonic.Unmarshal makes for each call.
+var decoders = sync.Pool{New: func() any {
+	d := decoder.NewDecoder("")
+	d.CopyString() // Otherwise a string that the caller keeps would hold its whole record in memory.
+	return d
+}}
+
+// decodeText decodes text with sonic, which validates neither its strings nor its end.
+func decodeText(text string, v any) error {
+	d := decoders.Get().(*decoder.Decoder)
+	d.Reset(text)
+	err := d.Decode(v)
+	d.Reset("")
+	decoders.Put(d)
+	return err
 }
 
 // sonicError is the only method set that sonic's error types have in common.

@@ -9,4 +9,4 @@ package codec
 
 func encode(v any) ([]byte, error) { return encodeStd(v) }
 
-func decode(rec []byte, v any) error { return decodeStd(rec, v) }
+func decodeZero(rec []byte, v any, _ traits) error { return decodeStd(rec, v) }

@@ -4,7 +4,9 @@ import (
 	"encoding"
 	"encoding/json"
 	"reflect"
+	"strings"
 	"sync"
+	"time"
 )
 
 // traits are the properties of a Go type that need special handling by the codec.
@@ -14,12 +16,16 @@ type traits struct {
 	// encoded.
 	inspect    bool
 	parsedKeys bool // the type contains a map whose keys are not strings
+	aliases    bool // a decoded value may point into the decoder's input, or into itself
 }
 
 var (
 	traitsCache   sync.Map // reflect.Type to traits
 	jsonMarshaler = reflect.TypeFor[json.Marshaler]()
 	textMarshaler = reflect.TypeFor[encoding.TextMarshaler]()
+
+	jsonUnmarshaler = reflect.TypeFor[json.Unmarshaler]()
+	textUnmarshaler = reflect.TypeFor[encoding.TextUnmarshaler]()
 )
 
 func traitsOf(t reflect.Type) traits {
@@ -37,6 +43,7 @@ func traitsOf(t reflect.Type) traits {
 	})
 	walkType(t, map[reflect.Type]bool{}, func(t reflect.Type) bool {
 		tr.parsedKeys = tr.parsedKeys || t.Kind() == reflect.Map && t.Key().Kind() != reflect.String
+		tr.aliases = tr.aliases || mayAlias(t)
 		return true
 	})
 	traitsCache.Store(t, tr)
@@ -78,6 +85,28 @@ func marshalerOf(t reflect.Type) reflect.Type {
 		}
 	}
 	return nil
+}
+
+// mayAlias reports whether a decoded t, apart from its members, may point into the decoder's input or into itself. An
+// unmarshaler can keep its argument or its receiver, although those of time.Time do not. On arm64, sonic ignores its option
+// to copy strings for an interface, a json.Number, and a field with the option "string".
+func mayAlias(t reflect.Type) bool {
+	p := reflect.PointerTo(t)
+	switch {
+	case t == reflect.TypeFor[time.Time]():
+		return false
+	case p.Implements(jsonUnmarshaler), p.Implements(textUnmarshaler):
+		return true
+	case t.Kind() == reflect.Map:
+		return mayAlias(t.Key())
+	case t.Kind() == reflect.Struct:
+		for f := range t.Fields() {
+			if strings.Contains(f.Tag.Get("json"), ",string") {
+				return true
+			}
+		}
+	}
+	return t.Kind() == reflect.Interface || t == reflect.TypeFor[json.Number]()
 }
 
 func needsAddress(t reflect.Type) (needs bool) {
