@@ -27,7 +27,7 @@ var (
 	ErrTooLarge = jsonl.ErrTooLarge
 	// ErrNewline means that a record contains a newline. See [Options.Compact].
 	ErrNewline = jsonl.ErrNewline
-	// ErrErased means that [Partition.Get] was asked for a record that was erased.
+	// ErrErased means that [Partition.Get] or [reader.Record.Decode] was asked for a record that was erased.
 	ErrErased = reader.ErrErased
 	// ErrIndexMismatch means that an index does not match its records file.
 	ErrIndexMismatch = segment.ErrIndexMismatch

@@ -1,7 +1,6 @@
 package partition_test
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -178,11 +177,10 @@ func ExamplePartition_Records() {
 		if err != nil {
 			log.Fatal(err)
 		}
-		if len(bytes.TrimSpace(rec.Data)) == 0 {
-			continue // an erased record is a blank line
-		}
 		var order struct{ ID int }
-		if err := rec.Decode(&order); err != nil {
+		if err := rec.Decode(&order); errors.Is(err, partition.ErrErased) {
+			continue
+		} else if err != nil {
 			log.Fatal(err)
 		}
 		fmt.Println(rec.Offset, order.ID)

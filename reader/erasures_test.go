@@ -67,6 +67,22 @@ func masking(offset uint64) erasure.Entry {
 	return erasure.Entry{Masks: []erasure.Mask{{Offset: offset, Start: 19, End: 26}}}
 }
 
+func TestDecodeErased(t *testing.T) {
+	e := newErasable(t)
+	e.erase(erasing(3))
+	for rec, err := range e.log.Records(0) {
+		require.NoError(t, err)
+		err = rec.Decode(new(any))
+		if rec.Offset == 3 {
+			require.ErrorIs(t, err, reader.ErrErased)
+			require.ErrorAs(t, err, new(*partition.SyntaxError))
+		} else {
+			require.NoError(t, err)
+		}
+	}
+	require.NotErrorIs(t, reader.Record{Data: []byte(" x")}.Decode(new(any)), reader.ErrErased)
+}
+
 func TestGetErased(t *testing.T) {
 	e := newErasable(t)
 	for range 100 { // This maps the segment.

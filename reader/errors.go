@@ -16,6 +16,7 @@ import (
 var ErrDiverged = position.ErrDiverged
 
 // ErrErased is matched by the error of [Log.Get] for a record that was erased. The message says when and why.
+// The error of [Record.Decode] for such a record matches it too.
 var ErrErased = errors.New("the record was erased")
 
 func (l *Log) errFilesChanging() error {

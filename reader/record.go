@@ -2,9 +2,11 @@ package reader
 
 import (
 	"bytes"
+	"fmt"
 	"math"
 
 	"example.com/jlq/internal/record/codec"
+	"example.com/jlq/internal/storage/erasure"
 )
 
 // UnknownOffset is the offset of a record in a plain file whose preceding lines were
@@ -38,5 +40,15 @@ func (r Record) Clone() Record {
 }
 
 // Decode unmarshals Data as JSON into v. Nothing in v refers to Data. A leading byte
-// order mark is skipped.
-func (r Record) Decode(v any) error { return codec.Unmarshal(r.Data, v) }
+// order mark is skipped. To decode a whole log, [Values] is faster.
+//
+// For an erased record, which is a line of spaces, the error matches [ErrErased]. Decode
+// sees only Data, so it reports the same for any other such line, as a repair leaves in
+// place of a lost record. [Values] and [Log.Get] tell the two apart.
+func (r Record) Decode(v any) error {
+	err := codec.Unmarshal(r.Data, v)
+	if err != nil && erasure.IsBlank(r.Data) {
+		return fmt.Errorf("%w, or is blank for another reason: %w", ErrErased, err)
+	}
+	return err
+}
