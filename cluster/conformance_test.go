@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -282,6 +283,14 @@ func testRead(t *testing.T, host newHost) {
 	check(p.Backward(size), reversed(span(0, size)))
 	check(p.Backward(2), []int{1, 0})
 	check(p.Backward(0), nil)
+
+	next := 10
+	for rec, err := range reader.Values[json.RawMessage](p, 10) {
+		require.NoError(t, err)
+		require.Equal(t, reader.Decoded[json.RawMessage]{Offset: uint64(next), Value: record(next)}, rec)
+		next++
+	}
+	require.Equal(t, size, next)
 
 	var out bytes.Buffer
 	cursor := p.Reader(10)

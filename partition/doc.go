@@ -26,8 +26,9 @@
 //	}
 //
 // In these loops, rec.Data is valid only until the next iteration; see [Record].
-// [Partition.AppendValue] stores a Go value, and [Partition.AppendBatch] stores many
-// records with one fsync. [Partition.AppendAtomic] stores all of them or none, and can
+// [Partition.AppendValue] stores a Go value, and [reader.Values] replays a log into Go
+// values on all cores. [Partition.AppendBatch] stores many records with one fsync.
+// [Partition.AppendAtomic] stores all of them or none, and can
 // be safe to repeat. A process that only reads calls [OpenReader] instead of Open, and so
 // leaves the lock to the writer.
 //
@@ -88,7 +89,7 @@
 //
 // # Go values
 //
-// [Partition.AppendValue] and [reader.Record.Decode] follow the rules of
+// [Partition.AppendValue], [reader.Values] and [reader.Record.Decode] follow the rules of
 // encoding/json, with these differences:
 //
 //   - The characters <, > and & are not escaped.

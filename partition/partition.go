@@ -157,7 +157,7 @@ func (p *Partition) GetInto(dst []byte, offset uint64) ([]byte, error) {
 // Records yields the records from offset from to the end of the log as of the
 // start of the iteration. If from has been trimmed, it yields a [*RangeError];
 // use [Earliest] to start at the first retained record. The sequence ends after
-// an error, and can be reused.
+// an error, and can be reused. To decode the records, use [reader.Values].
 func (p *Partition) Records(from uint64) iter.Seq2[Record, error] { return p.log.Records(from) }
 
 // Backward yields the records below offset before, newest first. If a trim overtakes

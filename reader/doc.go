@@ -2,7 +2,7 @@
 // follows it as it grows. A log is a partition directory or a plain JSON-lines file.
 //
 // Start with [Open]. Then use [Log.Get] for one record, [Log.Records] for all records from an
-// offset on, or [Log.Follow] to wait for new ones too.
+// offset on, or [Log.Follow] to wait for new ones too. To replay a log into Go values, use [Values].
 //
 //	log, err := reader.Open("orders/0", nil) // or "app.jsonl"
 //	if err != nil {
@@ -20,6 +20,7 @@
 //
 //	To read                               Use           It gives you
 //	from an offset to the end             Records       records; an offset outside the log is an error
+//	the same, into Go values              Values        offsets and values, decoded on all cores
 //	the offsets [from, to)                Range         records; offsets outside the log are ignored
 //	the newest records first              Backward      records
 //	from an offset, and then new records  Follow        records, until the context ends
@@ -38,7 +39,8 @@
 // A sequence does no work until it is iterated, and releases its resources when the
 // loop ends. Unless it follows the log, it stops at the high watermark (the offset
 // of the next append) as of the start of the iteration. An error is yielded once,
-// with a zero [Record], and ends the sequence.
+// with a zero [Record], and ends the sequence. Only [Values] can continue, after a
+// record that does not decode.
 //
 // # Validation
 //
@@ -83,8 +85,8 @@
 //
 // A [Log] is safe for concurrent use, and [Log.View] gives each user its own context
 // and damage policy. A [Reader] or an iteration belongs to one goroutine. Only
-// following and waiting start goroutines, and those end with the loop or the
-// [Waiter].
+// [Values], following and waiting start goroutines, and those end with the loop or
+// the [Waiter].
 //
 // Reading locks, writes and creates no files, so a crash leaves nothing to clean up.
 // In a partition, lines after the end of the index belong to a running or crashed

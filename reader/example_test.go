@@ -53,6 +53,32 @@ func Example() {
 	// 2 87 {"ts":"2024-05-01T10:00:09Z","msg":"stop"}
 }
 
+func ExampleValues() {
+	path, remove := sample(threeLines)
+	defer remove()
+	log, err := reader.Open(path, nil)
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	defer log.Close()
+	type event struct {
+		TS  time.Time
+		Msg string
+	}
+	for rec, err := range reader.Values[event](log, reader.Earliest) {
+		if err != nil {
+			fmt.Println(err)
+			return
+		}
+		fmt.Println(rec.Offset, rec.Value.TS.Format(time.TimeOnly), rec.Value.Msg)
+	}
+	// Output:
+	// 0 10:00:00 start
+	// 1 10:00:07 work
+	// 2 10:00:09 stop
+}
+
 func ExampleLog_Get() {
 	path, remove := sample(threeLines)
 	defer remove()

@@ -176,6 +176,7 @@ func (m *model) checkLibrary(partition int) {
 	defer log.Close()
 	p := m.parts[partition]
 	next := p.start
+	var unerased, decoded []string
 	for record, err := range log.Records(uint64(p.start)) {
 		require.NoError(m, err)
 		require.Less(m, next, p.next)
@@ -186,10 +187,16 @@ func (m *model) checkLibrary(partition int) {
 		} else {
 			require.NoError(m, err)
 			require.Equal(m, p.sent[next].line, string(data)+"\n")
+			unerased = append(unerased, fmt.Sprintf("%d %s", next, data))
 		}
 		next++
 	}
 	require.Equal(m, p.next, next)
+	for record, err := range reader.Values[json.RawMessage](log, uint64(p.start)) {
+		require.NoError(m, err)
+		decoded = append(decoded, fmt.Sprintf("%d %s", record.Offset, record.Value))
+	}
+	require.Equal(m, unerased, decoded)
 }
 
 // checkPositions saves the position at the end of each partition, and resumes all that were saved.
