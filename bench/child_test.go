@@ -29,6 +29,7 @@ var jobs = map[string]func(dir string, n int) error{
 	"append-one":   childAppend(partition.SyncOS, 1, closeAndReport),
 	"sync-one":     childAppend(partition.SyncAlways, 1, (*partition.Partition).Close),
 	"scan":         childScan,
+	"values":       childValues,
 	"get":          childGet,
 	"follow":       childFollow,
 	"follow-pipe":  childFollowPipe,
