@@ -139,7 +139,7 @@ func (r *run) startInFiles(s *Source) (member int, offset uint64, err error) {
 		return 0, 0, err
 	}
 	if from.Kind == AtOffset && from.N > end && last == 0 {
-		return 0, 0, beyondEnd(s.path, from.N, end)
+		return 0, 0, r.beyondEnd(s.path, from.N, end)
 	}
 	first, err := r.firstOffsets(s, q)
 	if r.Follow && errors.Is(err, reader.ErrNoTime) {

@@ -95,7 +95,7 @@ func (r *run) startPositions() (position.Set, error) {
 	}
 	for n, span := range spans {
 		if from := r.Range.From; from.Kind == AtOffset && from.N > span.To {
-			return nil, beyondEnd(r.source.path, from.N, span.To)
+			return nil, r.beyondEnd(r.source.path, from.N, span.To)
 		}
 		start[n] = position.Position{Offset: span.From}
 	}

@@ -127,27 +127,20 @@ func (r *run) followStart(in *input) (records, error) {
 	return in.log.FollowTail(r.ctx, before), nil
 }
 
-// followWhenReached follows the log from offset. If the log ends earlier, it warns, and omits the new records before
-// that offset. It omits nothing of a file that has replaced the present one, whose offsets restart.
+// followWhenReached follows the log from offset. If the log ends earlier, it warns, and sets in.run.awaited.
 func (in *input) followWhenReached(offset uint64) (records, error) {
 	if err := in.loadBounds(); err != nil {
 		return nil, err
 	}
-	if offset <= in.next {
-		return in.log.Follow(in.ctx, offset), nil
+	if offset > in.next {
+		in.warn(notice.RangeBeyondEnd, fmt.Errorf("%s: the log ends before record %d; skipping the next %s", in.path, offset+1, human.Count(offset-in.next, "record")))
 	}
-	in.warn(notice.RangeBeyondEnd, fmt.Errorf("%s: the log ends before record %d; skipping the next %s", in.path, offset+1, human.Count(offset-in.next, "record")))
-	live, next := in.log.Follow(in.ctx, in.next), in.next
-	return func(yield func(reader.Record, error) bool) {
-		skipping := true
-		for rec, err := range live {
-			skipping = skipping && err == nil && next <= rec.Offset && rec.Offset < offset
-			next = rec.Offset + 1
-			if !skipping && !yield(rec, err) {
-				return
-			}
-		}
-	}, nil
+	end := in.next
+	if in.source.plain && end > 0 {
+		end-- // The last line may lack its newline, and a follower cannot start after such a line.
+	}
+	in.run.awaited = reader.Span{From: min(offset, end), To: offset}
+	return in.log.Follow(in.ctx, in.run.awaited.From), nil
 }
 
 // firstOffset returns the start of the resolved range, or the end of the log if the
@@ -272,7 +265,13 @@ func (r *run) follow(live arrivals) stream {
 			trailing := r.blank == omitTrailing && r.OnBad != Skip && r.source.plain && jsonl.IsBlank(rec.Data)
 			out.Origin = originOf(rec.lineOrigin, r.names[rec.member])
 			out.Source = rec.member
-			if !tooEarly[log] && !trailing {
+			// A lower offset belongs to a file that has replaced the first one, of which nothing is omitted.
+			awaited := r.awaited.From <= rec.Offset && rec.Offset < r.awaited.To
+			r.awaited.From = rec.Offset + 1
+			if !awaited {
+				r.awaited.To = 0
+			}
+			if !tooEarly[log] && !trailing && !awaited {
 				if err := r.emitRecord(&out, rec.ID, rec.Record.Record, emit); err != nil {
 					return err
 				}

@@ -147,11 +147,15 @@ func reportBeyondEnd(inputs []*input, from Bound) {
 		return // The read has already reported this error if it affects the result.
 	}
 	if from.N > in.next {
-		in.warn(notice.RangeBeyondEnd, beyondEnd(in.path, from.N, in.next))
+		in.warn(notice.RangeBeyondEnd, in.run.beyondEnd(in.path, from.N, in.next))
 	}
 }
 
-func beyondEnd(path string, from, next uint64) error {
+// beyondEnd describes a range that starts at the offset from, after the end of the log at path.
+func (r *run) beyondEnd(path string, from, next uint64) error {
+	if r.frontEnd.nth > 0 {
+		return fmt.Errorf("%s: the log ends after record %d, before record %d", path, next, from+1)
+	}
 	return fmt.Errorf("%s: the range starts at offset %d, but the log ends at %d; if that offset was saved earlier, the log was replaced or truncated", path, from, next)
 }
 

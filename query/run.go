@@ -89,6 +89,8 @@ type run struct {
 	ends  map[logKey]reader.Span
 	words func() *words.Need // returns the words that every match contains, and computes them only once
 
+	awaited reader.Span // the offsets that a follower has yet to pass before the record of [privateQuery.StartAtNth]
+
 	erasures     *bool // the result of hasErasures; nil until it is needed
 	ownsPatterns bool  // the run has made frontEnd.patterns, so the search ends with it
 	sequential   bool  // at least one input cannot be searched, so each of its records is tested against the range

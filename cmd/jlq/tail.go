@@ -39,8 +39,8 @@ records (see --order).
 
 -n +N prints everything from the Nth record of one file, stream or partition. It counts from 1,
 and includes records that were trimmed or do not match, so it starts at offset N-1. tail warns
-if that record was trimmed or is beyond the end, where -f waits for it. -n +1 prints all
-records, also of a topic, several LOGs or a range.
+if that record was trimmed or is beyond the end, where -f without a cursor waits for it.
+-n +1 prints all records, also of a topic, several LOGs or a range.
 
 With -f, tail then prints each new record as soon as its line is complete. It follows new
 segments and new partitions. If retention removes unread records, tail reports their offsets
