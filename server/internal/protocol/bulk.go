@@ -136,7 +136,8 @@ func (b *bulk) add(action string, metadata, document []byte, out *Events) error 
 // far apart, and a trim does not rely on either.
 func (b *bulk) putLoggerTime(stamp time.Time, out *Events) {
 	logged, raw := jsonl.TimeBehindStamp(b.own)
-	if raw == nil {
+	// A line is read after it was written, so a later time is that of something else. A day covers every zone.
+	if raw == nil || logged.Sub(stamp) > 24*time.Hour {
 		return
 	}
 	// A local time is copied as it is, because the copy must not claim a zone.

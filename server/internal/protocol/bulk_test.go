@@ -171,6 +171,7 @@ func TestOwnTimestampStays(t *testing.T) {
 		append([]string{`"log.level":"info"`, `"time":1500000000`}, filebeatFields...),
 		append([]string{`"@message":"m"`, `"t":` + other}, filebeatFields...),
 		append([]string{`"created":` + other, `"expire_time":` + other}, filebeatFields...),
+		append([]string{`"datetime":"2027-06-01T10:00:00Z"`}, filebeatFields...),
 		append([]string{`"receiveTimestamp":` + other}, filebeatFields...),
 		append([]string{`"asctime":"2026-01-02 07:00:00,000"`}, filebeatFields...),
 		append([]string{`"L":"INFO"`, `"T":"2026-01-02T12:00:00.000000005Z"`}, filebeatFields...),
