@@ -14,6 +14,7 @@ import (
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/filter"
+	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/internal/service/grammar"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/partition"
@@ -254,6 +255,8 @@ func (c *eraseCommand) explain(path string, err error) error {
 			fmt.Errorf("%s is a plain file, and erase works only on a partition or topic", path),
 			"copy it with 'jlq append NEW " + log + "', erase in NEW, and delete the file",
 		}
+	case hasType[*grep.Doubt](err): // It has its own advice.
+		return &usageError{err: err}
 	case hasType[*filter.GuessError](err):
 		return &usageError{err, "to erase such records too, give their offsets, or test for them with == or !exists()"}
 	case errors.Is(err, partition.ErrNoKey):

@@ -18,7 +18,7 @@ func (f *selectFlags) addMatch(cmd *cobra.Command) {
 			return errors.New("expected a pattern")
 		}
 		return nil
-	}), "grep", `select records whose stored line matches PATTERN, as 'jlq grep' does; (?i) ignores case, and \Q…\E quotes text; if repeated, any may match`)
+	}), "grep", `select records whose line matches PATTERN, as 'jlq grep' does; (?i) ignores case, and \Q…\E quotes text; if repeated, any may match`)
 }
 
 // matches reports whether a flag selects records by their content.

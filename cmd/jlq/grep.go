@@ -356,7 +356,7 @@ func (c *grepCommand) readPatterns(path string) error {
 	if len(data) > maxBytes {
 		return fmt.Errorf("%s: more than %s of patterns", path, human.Size(maxBytes))
 	}
-	if text := strings.TrimSuffix(string(jsonl.SkipBOM(data)), "\n"); text != "" && text != "\r" {
+	if text := strings.TrimSuffix(string(jsonl.SkipBOM(data)), "\n"); text != "" {
 		c.fromFiles = append(c.fromFiles, strings.Split(text, "\n")...)
 	}
 	return err
@@ -368,7 +368,9 @@ func (c *grepCommand) addFromFiles() {
 	for _, line := range c.fromFiles {
 		line = string(jsonl.SkipBOM([]byte(line)))
 		pattern, crlf := strings.CutSuffix(line, "\r")
-		c.expressions = append(c.expressions, pattern)
+		if line != "\r" || c.options.Line { // A stray blank line would select every record.
+			c.expressions = append(c.expressions, pattern)
+		}
 		if crlf && c.options.Line {
 			c.expressions = append(c.expressions, line)
 		}

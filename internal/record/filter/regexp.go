@@ -66,7 +66,9 @@ func (r *regularExpr) matches(text []byte, evidence *grep.Evidence) bool {
 		text = jsonl.AppendUnescaped(nil, text)
 	}
 	if r.Match(text) {
-		evidence.Matched |= r.bit
+		if r.meant != nil { // No match clears a certain doubt.
+			evidence.Matched |= r.bit
+		}
 		return true
 	}
 	if r.meant != nil && bytes.Contains(text, r.doubt.Text) && r.meant.Match(text) {

@@ -19,7 +19,7 @@ func (m *Matcher) WithoutColors() *Matcher {
 // may be nil. Otherwise it is text itself. Valid JSON stays valid.
 func DropColors(buf, text []byte) []byte {
 	buf, done := buf[:0], 0
-	for start, end := range colorCodes(text) {
+	for start, end := range ColorCodes(text) {
 		buf, done = append(buf, text[done:start]...), end
 	}
 	if done == 0 {
@@ -28,8 +28,8 @@ func DropColors(buf, text []byte) []byte {
 	return append(buf, text[done:]...)
 }
 
-// colorCodes yields the start and end of each color code. Its ESC is a byte or a JSON escape.
-func colorCodes(text []byte) iter.Seq2[int, int] {
+// ColorCodes yields the start and end of each color code. Its ESC is a byte or a JSON escape.
+func ColorCodes(text []byte) iter.Seq2[int, int] {
 	return func(yield func(start, end int) bool) {
 		// Each spelling is searched for again only after it was passed, so that the time is linear.
 		raw, escaped := -1, -1
@@ -81,7 +81,7 @@ func colorLength(text []byte) int {
 // The matches must be in order.
 func aroundColors(line []byte, each func(start, end int) bool) func(start, end int) bool {
 	var codes [][2]int
-	for start, end := range colorCodes(line) {
+	for start, end := range ColorCodes(line) {
 		codes = append(codes, [2]int{start, end})
 	}
 	dropped := 0

@@ -3,12 +3,8 @@ package grep
 import (
 	"fmt"
 	"regexp"
-	"regexp/syntax"
-	"slices"
 	"strings"
 	"sync"
-	"unicode"
-	"unicode/utf8"
 
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
@@ -87,7 +83,7 @@ func (d *Doubt) Error() string {
 		return fmt.Sprintf(`\b in a string is a backspace, not a word boundary; try %s`, d.spell(strings.ReplaceAll(d.pattern, "\b", `\b`)))
 	case d.slip == wideBoundary:
 		return fmt.Sprintf(`\b in %s finds no word boundary beside %s, because it knows only ASCII letters; write %s before a word and %s after it`,
-			pattern, d.detail, d.spell(`(^|\PL)`), d.spell(`(\PL|$)`))
+			pattern, d.detail, d.spell(wordStart), d.spell(wordEnd))
 	case d.slip == gnuOperator:
 		return fmt.Sprintf("patterns are RE2, in which %s matches a literal %s; try %s", d.detail, d.detail[1:], d.spell(d.Meant))
 	case d.slip == pastedText && d.pattern == "":
@@ -126,61 +122,4 @@ func fromPasted(pattern string) (meant, text string) {
 		return meant, ""
 	}
 	return meant, text
-}
-
-// wideLetterAtBoundary returns a letter that is not ASCII and has a \b beside it in pattern, or 0. A \b that has an
-// ASCII word on its other side does not count, because it works.
-func wideLetterAtBoundary(pattern string) rune {
-	if !strings.Contains(pattern, `\b`) {
-		return 0
-	}
-	tree, err := syntax.Parse(pattern, syntax.Perl)
-	if err != nil {
-		return 0
-	}
-	return findWideBoundary(tree)
-}
-
-func findWideBoundary(re *syntax.Regexp) rune {
-	isWide := func(r rune) bool { return r >= utf8.RuneSelf && unicode.IsLetter(r) }
-	for i, sub := range re.Sub {
-		if letter := findWideBoundary(sub); letter != 0 {
-			return letter
-		}
-		if re.Op != syntax.OpConcat || sub.Op != syntax.OpWordBoundary {
-			continue
-		}
-		var sides [2][]rune
-		if i > 0 {
-			sides[0] = outerRunes(re.Sub[i-1], true)
-		}
-		if i+1 < len(re.Sub) {
-			sides[1] = outerRunes(re.Sub[i+1], false)
-		}
-		for side, runes := range sides {
-			if at := slices.IndexFunc(runes, isWide); at >= 0 && !slices.ContainsFunc(sides[1-side], syntax.IsWordChar) {
-				return runes[at]
-			}
-		}
-	}
-	return 0
-}
-
-// outerRunes returns characters with which a match of re starts, or ends if last is set. A class is represented by its
-// lowest character.
-func outerRunes(re *syntax.Regexp, last bool) (runes []rune) {
-	switch {
-	case re.Op == syntax.OpLiteral && last:
-		return re.Rune[len(re.Rune)-1:]
-	case len(re.Rune) > 0:
-		return re.Rune[:1]
-	case re.Op == syntax.OpConcat && last:
-		return outerRunes(re.Sub[len(re.Sub)-1], last)
-	case re.Op == syntax.OpConcat:
-		return outerRunes(re.Sub[0], last)
-	}
-	for _, sub := range re.Sub {
-		runes = append(runes, outerRunes(sub, last)...)
-	}
-	return runes
 }

@@ -13,10 +13,10 @@ func TestSuspect(t *testing.T) {
 	for want, patterns := range map[slip][]string{
 		gnuOperator:  {`error\|fatal`, `\<id\>`, `[0-9]\+ ms`},
 		pastedText:   {`/search?q=tea`, `failed (timeout)`, `shop+eu@example.com`, `[main] started`, `cost $5`, `(?i)^failed (timeout)$`},
-		wideBoundary: {`\bécole`, `café\b`, `\b(tea|café)\b`, `(?i)\b[а-я]+\b`, `x|(\bü)`},
+		wideBoundary: {`\bécole`, `café\b`, `\b(tea|café)\b`, `(?i)\b[а-я]+\b`, `x|(\bü)`, `\bcafés?\b`, `\bcaf[eé]\b`, `\b(u|ü)ber`},
 		0: {
 			`timeout`, `api.example.com`, `^\{`, `^start$`, `(error|fatal)`, `conn.*refused`, `conn(ection)? refused`, `user-[0-9]`, `[^ ]`,
-			`\d+`, `(?s)a`, `\Qa+b\E`, `\(timeout\)`, `a[|]b`, `\bnaïve\b`, `错误\bERROR\b`, `\b\pL+\b`, `\b€`, "a\bc",
+			`\d+`, `(?s)a`, `\Qa+b\E`, `\(timeout\)`, `a[|]b`, `\bnaïve\b`, `错误\bERROR\b`, `(?i)\b[a-z]+\b`, `\b\S+é?x\b`, `\b[^é]`, `\b€`, "a\bc",
 		},
 	} {
 		for _, pattern := range patterns {

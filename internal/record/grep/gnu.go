@@ -31,10 +31,17 @@ func fromGNU(pattern string, extended bool) (translated, escape string) {
 	useful := slices.ContainsFunc(tokens, func(t string) bool { return t == `\|` || t == `\+` || strings.HasPrefix(t, `\{`) }) ||
 		slices.Contains(tokens[:len(tokens)-1], `\?`) || strings.Contains(pattern, `\)*`)
 	basic := !extended && useful && !slices.Contains(tokens, `\d`) && (alternatives || !slices.ContainsFunc(tokens, isOperator))
+	wide := strings.ContainsFunc(pattern, isWideLetter)
 	for i, t := range tokens {
 		switch {
-		case t == `\<` || t == `\>`:
+		case (t == `\<` || t == `\>`) && !wide:
 			tokens[i] = `\b`
+		case t == `\<`:
+			tokens[i] = wordStart
+		case t == `\>`:
+			tokens[i] = wordEnd
+		case t == "+" && i > 0 && len(tokens[i-1]) > 1 && tokens[i-1][0] == '[':
+			// A plus after a class is meant as an operator, even beside \|.
 		case basic && t[0] == '\\' && isOperator(t[1:]):
 			tokens[i] = strings.NewReplacer(`\`, "", "{,", "{0,").Replace(t)
 		case basic && isOperator(t):

@@ -113,6 +113,9 @@ func (m *Matcher) compileRegexp(patterns []string, fold bool, opts *Options) (er
 		if !utf8.ValidString(p) {
 			return &Error{Pattern: p, Err: errors.New("invalid UTF-8"), at: -1}
 		}
+		if !opts.Fixed && endsInQuote(p) {
+			p += `\E` // The quote would otherwise include the end of the group.
+		}
 		if opts.Fixed {
 			p = regexp.QuoteMeta(p)
 		} else if tree, err := syntax.Parse(p, syntax.Perl); err != nil {
@@ -153,6 +156,16 @@ func (m *Matcher) compileRegexp(patterns []string, fold bool, opts *Options) (er
 	}
 	m.nfa = newNFA(prog)
 	return nil
+}
+
+// endsInQuote reports whether a valid pattern has a \Q without \E. Only then is it valid with another \E.
+func endsInQuote(pattern string) bool {
+	if !strings.Contains(pattern, `\Q`) {
+		return false
+	}
+	_, invalid := syntax.Parse(pattern, syntax.Perl)
+	_, stray := syntax.Parse(pattern+`\E`, syntax.Perl)
+	return invalid == nil && stray == nil
 }
 
 // anyNode reports whether re or any part of it satisfies is.

@@ -43,9 +43,6 @@ func literalTexts(patterns []string, fixed, fold bool) []string {
 	texts := make([]string, len(patterns))
 	for i, text := range patterns {
 		if !fixed && strings.ContainsAny(text, `\.+*?()|[]{}^$`) {
-			if strings.Contains(text, `\Q`) {
-				return nil // without \E, it is valid alone but not in an alternation
-			}
 			re, err := syntax.Parse(text, flags)
 			if err != nil || re.Op != syntax.OpLiteral || re.Flags&syntax.FoldCase != flags&syntax.FoldCase || namesNewline(re) {
 				return nil

@@ -60,7 +60,7 @@ func TestLiteralSetAgrees(t *testing.T) {
 
 func TestLiteralTexts(t *testing.T) {
 	require.Equal(t, []string{"req-1", "10.0.0.1", ""}, literalTexts([]string{"req-1", `10\.0\.0\.1`, ""}, false, false))
-	for _, pattern := range []string{`a.b`, `(?i)a`, `[aA]`, `a\nb`, `a(`, `(a)`, `\Qa`, "a\uFFFD", "\xff", `\x{D800}`} {
+	for _, pattern := range []string{`a.b`, `(?i)a`, `[aA]`, `a\nb`, `a(`, `(a)`, "a\uFFFD", "\xff", `\x{D800}`} {
 		require.Nil(t, literalTexts([]string{"a", pattern}, false, false), pattern)
 	}
 	require.Nil(t, literalTexts([]string{`(?-i)a`}, false, true))

@@ -29,14 +29,19 @@ func Time(text string, now time.Time) (time.Time, error) {
 // DoubtfulRange returns a warning if the times since and until, or those in one of the ranges, probably select more than was
 // meant. Otherwise it returns nil. Texts that are empty or have no times are ignored.
 func DoubtfulRange(now time.Time, since, until string, ranges ...string) *reader.Notice {
-	doubt := jsonl.CheckRangeEnd(strings.TrimPrefix(since, "@"), strings.TrimPrefix(until, "@"), now)
+	since, until = strings.TrimPrefix(since, "@"), strings.TrimPrefix(until, "@")
+	doubt := jsonl.CheckRangeEnd(since, until, now)
 	for _, text := range ranges {
 		r, err := query.ParseRange(text, now)
-		if err == nil && r.To.Kind == query.AtTime && doubt == nil {
-			_, times, _ := strings.Cut(text, "@") // A record ID may come first, which leaves a second @.
-			from, to, _ := jsonl.SplitMoments(strings.TrimPrefix(times, "@"), now)
-			doubt = jsonl.CheckRangeEnd(from, to, now)
+		if err != nil || r.From.Kind != query.AtTime && r.To.Kind != query.AtTime {
+			continue
 		}
+		_, times, _ := strings.Cut(text, "@")
+		from, to := strings.TrimPrefix(times, "@"), "" // After a partition, the times have an @ of their own.
+		if !r.Single {
+			from, to, _ = jsonl.SplitMoments(from, now)
+		}
+		doubt = cmp.Or(doubt, jsonl.CheckRangeEnd(cmp.Or(from, since), cmp.Or(to, until), now))
 	}
 	if doubt == nil {
 		return nil

@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/query"
 )
 
@@ -17,19 +18,19 @@ func (p *Printer) Highlight(patterns *query.Grep) {
 // text's own color continues.
 func appendHighlighted(dst, text []byte, patterns *query.Grep) []byte {
 	for line := range bytes.Lines(text) {
-		var color []byte // the last color code before line[done]
+		var color []byte // the last color code in line[:done]
 		done := 0
 		for start, end := range patterns.Find(bytes.TrimSuffix(line, []byte{'\n'})) {
 			dst = append(dst, line[done:start]...)
 			dst = append(dst, colorOff+matchColor...)
-			for i := done; i < end; i++ {
-				if line[i] == '\x1b' { // The layout escapes those of a record, so this starts a color code.
-					color = line[i : i+bytes.IndexByte(line[i:], 'm')+1]
-					i += len(color) - 1
-				} else if i >= start {
-					dst = append(dst, line[i])
+			for from, to := range grep.ColorCodes(line[done:end]) {
+				if code := line[done+from : done+to]; code[0] == '\x1b' { // A code in a JSON escape is printed as text.
+					color = code
+					dst = append(dst, line[start:max(start, done+from)]...)
+					start = max(start, done+to)
 				}
 			}
+			dst = append(dst, line[start:end]...)
 			dst = append(append(dst, colorOff...), color...)
 			done = end
 		}
