@@ -39,8 +39,8 @@
 // A sequence does no work until it is iterated, and releases its resources when the
 // loop ends. Unless it follows the log, it stops at the high watermark (the offset
 // of the next append) as of the start of the iteration. An error is yielded once,
-// with a zero [Record], and ends the sequence. Only [Values] can continue, after a
-// record that does not decode.
+// with a zero [Record], and ends the sequence. [Values] differs: it can continue
+// after a record that does not decode.
 //
 // # Validation
 //

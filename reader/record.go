@@ -48,7 +48,7 @@ func (r Record) Clone() Record {
 func (r Record) Decode(v any) error {
 	err := codec.Unmarshal(r.Data, v)
 	if err != nil && erasure.IsBlank(r.Data) {
-		return fmt.Errorf("%w, or is blank for another reason: %w", ErrErased, err)
+		return fmt.Errorf("%w (or is blank for another reason): %w", ErrErased, err)
 	}
 	return err
 }

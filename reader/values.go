@@ -25,18 +25,20 @@ type Decoded[T any] struct {
 // values share no memory with the log or with each other, and may be kept.
 //
 // For a record that does not decode, Values yields its Offset, a zero Value, and an error that names the offset and
-// wraps the cause. The loop may continue with the next record. Any other error is that of Records: it comes with a zero
-// Decoded after all earlier records, and ends the sequence.
+// wraps the cause. The loop may continue with the next record. Any other error is that of Records. It follows all
+// earlier records, has the Offset [UnknownOffset], and ends the sequence.
 //
 // The UnmarshalJSON and UnmarshalText methods within T run concurrently on other goroutines, and ahead of the loop. If one
-// panics, the loop gets the earlier records and then panics with the same value. No such method is running once the loop has
-// ended, however it ends. Options.Skip and Options.Notify run on the goroutine of the loop. Skip is called after the
+// panics, the loop gets the earlier records and then panics. To show the method in the stack trace, it decodes that record
+// a second time. No such method is running once the loop has ended, however it ends.
+//
+// Options.Skip and Options.Notify run on the goroutine of the loop. Skip is called after the
 // earlier records were yielded, whereas a notice can come sooner.
 //
 // Values reads ahead by about 256 KiB for each core, and by at most 32 MiB unless one record is larger. These limits
 // count the bytes of each record and the size of T, but not the memory that a value points to.
 func Values[T any](log interface{ Reader(from uint64) *Reader }, from uint64) iter.Seq2[Decoded[T], error] {
-	// A scan has larger reads than the cursor, and does not need the checks that let a cursor pause.
+	// The cursor only identifies the log. A scan has larger reads, and needs none of the checks that let a cursor pause.
 	l := log.Reader(from).log
 	return func(yield func(Decoded[T], error) bool) {
 		s := &valueScan[T]{
@@ -172,7 +174,7 @@ func (s *valueScan[T]) yieldOldest() bool {
 	// The cursor is ahead of the loop, so it would notice a Close or a canceled context too late, or never.
 	if err := s.log.alive(); err != nil {
 		s.stopped.Store(true)
-		s.yield(Decoded[T]{}, err)
+		s.yield(Decoded[T]{Offset: UnknownOffset}, err)
 		return false
 	}
 	for i := range b.decoded {
@@ -189,7 +191,7 @@ func (s *valueScan[T]) yieldOldest() bool {
 	if b.panicked != nil {
 		// If the panic recurs here, its stack trace shows the method that caused it.
 		r := &b.results[b.decoded]
-		r.err = s.decoder.Decode(b.data[r.start:r.end], r.valid, new(T))
+		_ = s.decoder.Decode(b.data[r.start:r.end], r.valid, new(T)) // The panic takes precedence over an error.
 		panic(b.panicked)
 	}
 	if b.decoded < len(b.results) {
@@ -219,7 +221,7 @@ func (s *valueScan[T]) flush() bool {
 // fail yields err after all records that were added, unless the iteration ends before that.
 func (s *valueScan[T]) fail(err error) {
 	if s.flush() {
-		s.yield(Decoded[T]{}, err)
+		s.yield(Decoded[T]{Offset: UnknownOffset}, err)
 	}
 }
 

@@ -80,7 +80,7 @@ func requireLikeRecords[T any](t require.TestingT, path string, opts reader.Opti
 	for rec, err := range log.Records(from) {
 		var v T
 		if err != nil {
-			events = append(events, reader.Decoded[T]{}, err.Error())
+			events = append(events, reader.Decoded[T]{Offset: reader.UnknownOffset}, err.Error())
 		} else if err := rec.Decode(&v); err == nil {
 			events = append(events, reader.Decoded[T]{Offset: rec.Offset, Value: v})
 		} else {
