@@ -143,6 +143,17 @@ func (in *input) followWhenReached(offset uint64) (records, error) {
 	return in.log.Follow(in.ctx, in.run.awaited.From), nil
 }
 
+// precedesNth reports whether the next record of a follower is in r.awaited, and removes it from there. Any other record
+// ends the wait, such as the first of a file that has replaced the original one.
+func (r *run) precedesNth(offset uint64) bool {
+	if offset < r.awaited.From || offset >= r.awaited.To {
+		r.awaited = reader.Span{}
+		return false
+	}
+	r.awaited.From = offset + 1
+	return true
+}
+
 // firstOffset returns the start of the resolved range, or the end of the log if the
 // range is empty.
 func (in *input) firstOffset() uint64 {
@@ -265,13 +276,7 @@ func (r *run) follow(live arrivals) stream {
 			trailing := r.blank == omitTrailing && r.OnBad != Skip && r.source.plain && jsonl.IsBlank(rec.Data)
 			out.Origin = originOf(rec.lineOrigin, r.names[rec.member])
 			out.Source = rec.member
-			// A lower offset belongs to a file that has replaced the first one, of which nothing is omitted.
-			awaited := r.awaited.From <= rec.Offset && rec.Offset < r.awaited.To
-			r.awaited.From = rec.Offset + 1
-			if !awaited {
-				r.awaited.To = 0
-			}
-			if !tooEarly[log] && !trailing && !awaited {
+			if !r.precedesNth(rec.Offset) && !tooEarly[log] && !trailing {
 				if err := r.emitRecord(&out, rec.ID, rec.Record.Record, emit); err != nil {
 					return err
 				}

@@ -156,7 +156,8 @@ func (r *run) classify(line []byte, source string, valid bool, notes *filter.Not
 	if err := r.bad.blankOrNULError(line); err != nil || r.omits(line) {
 		return excluded, err
 	}
-	if r.validatesOnlyMatches() && !r.Grep.selects(line) {
+	searched := r.validatesOnlyMatches()
+	if searched && !r.Grep.selects(line) {
 		return excluded, nil
 	}
 	var err error
@@ -165,7 +166,7 @@ func (r *run) classify(line []byte, source string, valid bool, notes *filter.Not
 		ok, err = r.Filter.from(source).match(line, valid, notes)
 	}
 	switch {
-	case ok && r.Grep.selects(line):
+	case ok && (searched || r.Grep.selects(line)):
 		return match, nil
 	case r.Context == nil, !ok && r.Grep != nil:
 		return excluded, err

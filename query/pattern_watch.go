@@ -45,8 +45,8 @@ func (r *run) examinePatterns(lines []byte, source string, selected bool) grep.E
 	if r.Grep == nil || r.frontEnd.patterns == nil {
 		return grep.Evidence{}
 	}
-	// A Source.CountBy that caches its counts keeps looking even after the warning. It must not cache a block with a
-	// missed line, because later queries would skip that block and give no warning.
+	// A Source.CountBy that caches its counts keeps looking even after the warning, unless a match clears the doubt. It
+	// must not cache a block with a missed line, because later queries would skip that block and give no warning.
 	again := r.parent.histogram != nil
 	return r.frontEnd.patterns.Examine(lines, selected, again, func(line []byte) bool {
 		if r.Filter == nil {

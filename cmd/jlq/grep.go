@@ -115,6 +115,11 @@ func (c *grepCommand) run(cmd *cobra.Command, logs []string) error {
 		return err
 	}
 	c.watch = private.Of(patterns).Watch(dialect)
+	defer func() {
+		for _, doubt := range c.watch.Due(true) {
+			c.ui.Warn(notice.New(doubt.Code(), "", doubt))
+		}
+	}()
 	if c.quiet { // it prints nothing that it could read
 		c.output = nil
 	}
@@ -164,9 +169,6 @@ func (c *grepCommand) run(cmd *cobra.Command, logs []string) error {
 			return nil
 		}
 		worst = max(worst, exitCode(err))
-	}
-	for _, doubt := range c.watch.Due(true) {
-		c.ui.Warn(notice.New(doubt.Code(), "", doubt))
 	}
 	if !found {
 		worst = max(worst, exitMissing)

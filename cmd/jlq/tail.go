@@ -39,7 +39,7 @@ records (see --order).
 
 -n +N prints everything from the Nth record of one file, stream or partition. It counts from 1,
 and includes records that were trimmed or do not match, so it starts at offset N-1. tail warns
-if that record was trimmed or is beyond the end, where -f without a cursor waits for it.
+if that record was trimmed or is beyond the end. With -f and no cursor, it then waits for it.
 -n +1 prints all records, also of a topic, several LOGs or a range.
 
 With -f, tail then prints each new record as soon as its line is complete. It follows new

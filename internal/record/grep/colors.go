@@ -10,9 +10,10 @@ import (
 // WithoutColors returns a Matcher like m that matches each line as [DropColors] returns it. Results and positions still
 // refer to the stored line.
 func (m *Matcher) WithoutColors() *Matcher {
-	other, _ := Compile(m.patterns, &m.opts) // They have compiled before.
+	other := *m
 	other.ignoresColors = true
-	return other
+	other.idle = other.newPool()
+	return &other
 }
 
 // DropColors returns text without its ANSI color codes. If there are any, the result is built in buf, which

@@ -109,17 +109,18 @@ var deliberate = sync.OnceValue(func() *regexp.Regexp {
 })
 
 // fromPasted returns the pattern that matches the text of pattern literally, or "" if that was hardly meant. A leading
-// (?i) and anchors at the ends keep their meaning. text is the literal part, unless its case is ignored.
+// (?i) and anchors at the ends keep their meaning. Every match contains text.
 func fromPasted(pattern string) (meant, text string) {
 	rest, folded := strings.CutPrefix(pattern, "(?i)")
 	rest = strings.TrimPrefix(rest, "^")
 	text = strings.TrimSuffix(rest, "$")
-	if !strings.ContainsAny(text, "?+*([^$") || deliberate().MatchString(text) {
+	operator := strings.IndexAny(text, "?+*([^$")
+	if operator < 0 || deliberate().MatchString(text) {
 		return "", ""
 	}
 	meant = pattern[:len(pattern)-len(rest)] + regexp.QuoteMeta(text) + rest[len(text):]
 	if folded {
-		return meant, ""
+		return meant, text[operator : operator+1]
 	}
 	return meant, text
 }

@@ -27,10 +27,7 @@ func fromGNU(pattern string, extended bool) (translated, escape string) {
 	// A pattern with bare operators escapes the others on purpose. The exception is a
 	// list of literal alternatives, such as main()\|init().
 	alternatives := slices.Contains(tokens, `\|`) && !slices.Contains(tokens, "|")
-	// Parentheses that nothing repeats, and a final \?, would be useless as operators.
-	useful := slices.ContainsFunc(tokens, func(t string) bool { return t == `\|` || t == `\+` || strings.HasPrefix(t, `\{`) }) ||
-		slices.Contains(tokens[:len(tokens)-1], `\?`) || strings.Contains(pattern, `\)*`)
-	basic := !extended && useful && !slices.Contains(tokens, `\d`) && (alternatives || !slices.ContainsFunc(tokens, isOperator))
+	basic := !extended && hasGNUEffect(tokens) && !slices.Contains(tokens, `\d`) && (alternatives || !slices.ContainsFunc(tokens, isOperator))
 	wide := strings.ContainsFunc(pattern, isWideLetter)
 	for i, t := range tokens {
 		switch {
@@ -60,4 +57,19 @@ func fromGNU(pattern string, extended bool) (translated, escape string) {
 		return "", ""
 	}
 	return translated, escape
+}
+
+// hasGNUEffect reports whether the escapes among tokens would change what a search finds if they were operators.
+// Parentheses that nothing repeats would not, and neither would a final \?. Such escapes are meant literally.
+func hasGNUEffect(tokens []string) bool {
+	for i, t := range tokens {
+		last := i == len(tokens)-1
+		switch {
+		case t == `\|`, t == `\+`, strings.HasPrefix(t, `\{`):
+			return true
+		case t == `\?` && !last, t == `\)` && !last && tokens[i+1] == "*":
+			return true
+		}
+	}
+	return false
 }

@@ -58,7 +58,7 @@ type Matcher struct {
 	nfa      *nfa        // the source of each search's DFA; nil if the pattern is too large for one
 	never    bool        // there are no patterns
 	suspects requirement // met by the lines in which JSON escapes may hide a match; has no clauses if they cannot
-	idle     sync.Pool   // unused values of type *search
+	idle     *sync.Pool  // unused values of type *search
 
 	ignoresBOM    bool // lines are matched without their byte order marks
 	ignoresColors bool // lines are matched without their ANSI color codes
@@ -81,7 +81,7 @@ func Compile(patterns []string, opts *Options) (*Matcher, error) {
 	fold := opts.IgnoreCase || opts.SmartCase && !slices.ContainsFunc(all, func(p string) bool { return hasUpper(p, opts.Fixed) })
 	m := &Matcher{patterns: all, opts: *opts, never: len(all) == 0, word: opts.Word && !opts.Line}
 	m.opts.IgnoreCase, m.opts.SmartCase = fold, false
-	m.idle.New = func() any { return m.newSearch() }
+	m.idle = m.newPool()
 	if texts := literalTexts(all, opts.Fixed, fold); len(texts) > 0 {
 		m.set = newLiteralSet(texts, fold, opts)
 		m.required = requiredByTexts(texts, fold, opts.Word || opts.Line)

@@ -52,6 +52,7 @@ func (m *Matcher) findSuspects() requirement {
 	for _, p := range m.patterns {
 		if strings.Contains(p, `":`) {
 			namesKey = true
+			// The test below must see only the other characters that can be escaped.
 			p = strings.ReplaceAll(strings.ReplaceAll(p, `\"`, `_`), `"`, `_`)
 		}
 		if m.word || namesEscapable(p, m.opts.Fixed) {

@@ -3,6 +3,7 @@ package grep
 import (
 	"bytes"
 	"iter"
+	"sync"
 	"unicode/utf8"
 
 	"example.com/jlq/internal/record/rare"
@@ -31,6 +32,11 @@ func (m *Matcher) newSearch() *search {
 		s.dfa = newDFA(m.nfa)
 	}
 	return s
+}
+
+// newPool returns an empty pool of searches with m.
+func (m *Matcher) newPool() *sync.Pool {
+	return &sync.Pool{New: func() any { return m.newSearch() }}
 }
 
 func (m *Matcher) acquire() *search { return m.idle.Get().(*search) }

@@ -2,7 +2,6 @@ package grep
 
 import (
 	"cmp"
-	"slices"
 	"sync/atomic"
 
 	"example.com/jlq/internal/record/words"
@@ -34,8 +33,9 @@ type Watch struct {
 	searches []doubtSearch // for each doubt; nil if the caller finds the evidence itself
 	matcher  *Matcher      // has the patterns that searches examine
 
-	matched, missed, reported atomic.Uint32 // each is a DoubtSet
-	endless                   atomic.Bool
+	matched, missed atomic.Uint32 // each is a DoubtSet
+	reported        atomic.Uint32 // has a bit for each kind of slip that Due has returned
+	endless         atomic.Bool
 }
 
 // doubtSearch finds the evidence about one doubt in lines. Both matchers are nil for a certain doubt.
@@ -57,15 +57,16 @@ func NewWatch(doubts []*Doubt) *Watch {
 
 // Watch returns a Watch for the patterns of m, whose evidence [Watch.Examine] finds.
 func (m *Matcher) Watch(dialect Dialect) *Watch {
+	const maxSingle = MaxDoubts - 2 // That leaves room for the rest of a long list, and for JSON escapes.
 	var doubts []*Doubt
-	var pasted []string
+	var pasted []string // the corrections of the pasted texts that have no doubt of their own
 	for i := 0; i < len(m.patterns) && !m.opts.Fixed; i++ {
-		d := Suspect(m.patterns[i], dialect)
-		if d != nil && d.slip == pastedText {
-			pasted = append(pasted, d.Meant)
-		}
-		if d != nil && len(doubts) < MaxDoubts-2 {
+		switch d := Suspect(m.patterns[i], dialect); {
+		case d == nil:
+		case len(doubts) < maxSingle:
 			doubts = append(doubts, d)
+		case d.slip == pastedText:
+			pasted = append(pasted, d.Meant)
 		}
 	}
 	searches := make([]doubtSearch, len(doubts))
@@ -74,8 +75,7 @@ func (m *Matcher) Watch(dialect Dialect) *Watch {
 			searches[i] = doubtSearch{written: m.with(d.pattern), meant: m.with(d.Meant)}
 		}
 	}
-	// A long list of pasted texts takes one search for all of them.
-	if len(doubts) == MaxDoubts-2 && pasted != nil {
+	if pasted != nil { // They share one search. A match of one of them says nothing about the others.
 		doubts = append(doubts, &Doubt{slip: pastedText})
 		searches = append(searches, doubtSearch{meant: m.with(pasted...)})
 	}
@@ -167,17 +167,17 @@ func (w *Watch) Observe(e Evidence) {
 // Endless says that the search may never end, so that no warning can wait for the end.
 func (w *Watch) Endless() { w.endless.Store(true) }
 
-// Due returns the doubts that deserve a warning now, and have not been returned before. ended says that there are no
-// more records.
+// Due returns the doubts that deserve a warning now. It returns only one of each kind, even in several calls. ended says
+// that there are no more records.
 func (w *Watch) Due(ended bool) (due []*Doubt) {
-	open := w.missed.Load() &^ w.matched.Load() &^ w.reported.Load()
+	open := w.missed.Load() &^ w.matched.Load()
 	for i := 0; open>>i != 0; i++ {
-		bit := uint32(1) << i
-		settled := ended || w.endless.Load() || w.doubts[i].Meant == ""
-		if open&bit != 0 && settled && w.reported.Or(bit)&bit == 0 {
-			due = append(due, w.doubts[i])
+		d := w.doubts[i]
+		kind := uint32(1) << d.slip
+		settled := ended || w.endless.Load() || d.Meant == ""
+		if open>>i&1 != 0 && settled && w.reported.Or(kind)&kind == 0 {
+			due = append(due, d)
 		}
 	}
-	// One warning for each kind of mistake is enough.
-	return slices.CompactFunc(due, func(a, b *Doubt) bool { return a.slip == b.slip })
+	return due
 }

@@ -25,7 +25,8 @@ func LocalTime(object []byte, shipped time.Time) (raw []byte, offset time.Durati
 	return LocalOffset(t, raw, shipped)
 }
 
-// LocalOffset is like [LocalTime], for the time t that was read from raw.
+// LocalOffset is [LocalTime] for the time t, which was read from raw. local is raw if that has no zone, and otherwise nil.
+// offset is how far t is ahead of shipped.
 func LocalOffset(t time.Time, raw []byte, shipped time.Time) (local []byte, offset time.Duration) {
 	// The suffix saves parsing the most common form again.
 	if len(raw) <= len(`"2006-01-02"`) || bytes.HasSuffix(raw, []byte(`Z"`)) || new(timeDetector).hasZone(raw) {

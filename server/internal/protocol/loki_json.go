@@ -16,7 +16,7 @@ var errLokiShape = errors.New(`expected {"streams":[{"stream":{LABELS},"values":
 func (l *loki) decodeJSON(body []byte, out *Events) error {
 	body = bytes.TrimSpace(body)
 	if jsonl.CheckStrict(body, -1) != nil { // it may only span lines, or have bytes that are not UTF-8
-		if err := out.Reserve(len(body)); err != nil {
+		if err := out.Reserve(2 * len(body)); err != nil { // for the two copies below
 			return err
 		}
 		// The invalid bytes stay in the body, because a line can be repaired only after it is unescaped.
