@@ -98,7 +98,7 @@
 //     struct field of type map[string]big.Int, encoding fails. Use
 //     map[string]*big.Int there.
 //   - Invalid UTF-8 in a json.RawMessage or from MarshalJSON is an error. In a Go
-//     string it becomes U+FFFD as usual.
+//     string it is stored as U+FFFD as usual. A line with invalid UTF-8 does not decode.
 //
 // On amd64 and arm64, the codec is [sonic], unless the Go version is newer than sonic
 // supports. Decoding falls back to the slower encoding/json if the destination is not
@@ -107,7 +107,8 @@
 //
 //   - It does not escape U+2028, and writes a backspace as \u0008 instead of \b.
 //   - If the values of a repeated key decode into maps, it merges the maps instead
-//     of keeping the last.
+//     of keeping the last. A null does not replace an earlier value of its key.
+//   - It decodes -0 as 0.
 //   - It rounds a float32 twice, which in rare cases changes the last bit.
 //   - It encodes an empty map with bool keys instead of returning an error.
 //   - After a type mismatch or invalid UTF-8, custom marshal methods may be called

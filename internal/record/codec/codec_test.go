@@ -244,6 +244,16 @@ func (a *appending) UnmarshalJSON(data []byte) error {
 	return nil
 }
 
+func TestUnmarshalBase64(t *testing.T) {
+	for _, text := range []string{"QQ==", "QUI=", "QUJD", "QQ=", "QUJDQQ=", "QUJD=", "=", "QQ"} {
+		rec := []byte(`{"name":"abc=","bytes":"` + text + `"}`)
+		var got, want order
+		wantErr := json.Unmarshal(rec, &want)
+		require.Equal(t, wantErr, Unmarshal(rec, &got), text)
+		require.Equal(t, want.Bytes, got.Bytes, text)
+	}
+}
+
 func TestUnmarshalDecodesOnce(t *testing.T) {
 	type target struct {
 		A       appending

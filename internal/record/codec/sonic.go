@@ -3,6 +3,7 @@
 package codec
 
 import (
+	"bytes"
 	"errors"
 	"reflect"
 	"sync"
@@ -29,6 +30,9 @@ func decodeZero(rec []byte, v any, tr traits) error {
 	if tr.parsedKeys {
 		return decodeStd(rec, v) // sonic truncates integer map keys
 	}
+	if tr.base64 && hasShortPadding(rec) {
+		return decodeStd(rec, v) // sonic accepts such base64, and writes its last byte beyond the slice that it has allocated
+	}
 	if !tr.aliases {
 		// The decoder copies each string, so it can read the record in place.
 		if decodeText(unsafe.String(unsafe.SliceData(rec), len(rec)), v) == nil {
@@ -44,6 +48,20 @@ func decodeZero(rec []byte, v any, tr traits) error {
 	// sonic's errors span several lines and do not name the field.
 	reflect.ValueOf(v).Elem().SetZero()
 	return decodeStd(rec, v)
+}
+
+// hasShortPadding reports whether rec may have a string that ends with = although its length is no multiple of 4.
+func hasShortPadding(rec []byte) bool {
+	for {
+		before, after, found := bytes.Cut(rec, []byte(`="`))
+		if !found {
+			return false
+		}
+		if length := len(before) - bytes.LastIndexByte(before, '"'); length%4 != 0 {
+			return true
+		}
+		rec = after
+	}
 }
 
 // decoders saves the allocation that sonic.Unmarshal makes for each call.

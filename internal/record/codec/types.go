@@ -16,6 +16,7 @@ type traits struct {
 	// encoded.
 	inspect    bool
 	parsedKeys bool // the type contains a map whose keys are not strings
+	base64     bool // the type contains a slice of bytes
 	aliases    bool // a decoded value may point into the decoder's input, or into itself
 }
 
@@ -43,6 +44,7 @@ func traitsOf(t reflect.Type) traits {
 	})
 	walkType(t, map[reflect.Type]bool{}, func(t reflect.Type) bool {
 		tr.parsedKeys = tr.parsedKeys || t.Kind() == reflect.Map && t.Key().Kind() != reflect.String
+		tr.base64 = tr.base64 || t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Uint8
 		tr.aliases = tr.aliases || mayAlias(t)
 		return true
 	})
