@@ -35,7 +35,7 @@ func compileGrep(patterns []string, opts *query.GrepOptions, dialect grep.Dialec
 	hint := quoting + "; patterns are RE2: https://github.com/google/re2/wiki/Syntax"
 	if opts.Fixed {
 		hint = "use 'LC_ALL=C grep -a PATTERN FILE' to search for arbitrary bytes"
-	} else if doubt := grep.Suspect(invalid.Pattern, dialect); doubt != nil && !doubt.Literal() {
+	} else if doubt := grep.Suspect(invalid.Pattern, dialect); doubt != nil && doubt.Text == nil { // Pasted text needs quoting.
 		hint = doubt.Error()
 	}
 	return nil, &usageError{errors.New(invalid.String()), hint}

@@ -33,9 +33,10 @@ return is part of the line, but a byte order mark is not. To test the value of a
 --where. For a long list of IDs, use -F -f FILE: their number barely affects its speed. To
 follow a log or to count by field, give the PATTERN to tail or count with --grep.
 
-grep warns if a pattern matches nothing but would match as literal text, or in the syntax of
-GNU grep, where \| separates alternatives. [|] is a literal bar without that doubt. \b knows
-only ASCII letters, and grep warns if another letter is beside it; -w knows all letters.
+grep warns if a pattern matches nothing but would match as literal text, or with the operators
+of GNU grep, such as \|. [|] is a literal bar without that doubt. Text such as file(s) or [main]
+gets the warning even if it matches other records. \b knows only ASCII letters, and grep warns
+if another letter is beside it; -w knows all letters.
 
 Some loggers store "é" as "\u00e9", "<" as "\u003c" or "/" as "\/". grep warns if such an
 escape hides a match. --decoded matches each line with its JSON escapes replaced, and still

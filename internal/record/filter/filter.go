@@ -129,6 +129,11 @@ func (f *Filter) decide(line []byte, s *lineScanner, notes *Notes) (bool, error)
 	if d.broken {
 		return false, broken(line)
 	}
+	if f.strict && d.patterns.Missed != 0 {
+		if err := f.missedByGuess(&d); err != nil {
+			return false, err
+		}
+	}
 	if ok && f.strict {
 		if guess := f.findGuess(f.root, &d, true); guess != nil {
 			return false, guess

@@ -29,7 +29,7 @@ func (g *GuessError) Error() string {
 	case hasRivalLevel:
 		return matches + "of a guess about its level"
 	case doubtedPattern:
-		return "the match is not certain, because a pattern may be meant differently"
+		return "the selection is not certain, because a pattern may be meant differently"
 	case quotedField:
 		return matches + human.Excerpt(g.value) + " is a string, not a field"
 	}

@@ -49,7 +49,7 @@ func TestCompileRefuses(t *testing.T) {
 		{`.a == 1x`, `       ^`, `'x' after the value`},
 		{`.a == "x`, `        ^`, `unexpected end in a string`},
 		{`.a =~ "\d"`, `        ^`, `'d' in a string escape (a literal backslash must be written as \\)`},
-		{`.a =~ "("`, `      ^`, "missing closing ) in the regular expression: \"(\""},
+		{`.a =~ "("`, `      ^`, "missing closing ) in the regular expression: \"(\"; for literal text, use contains()"},
 		{`.a =~ .b`, `      ^`, `expected a string in double quotes`},
 		{`"a" =~ "b"`, `^`, `the left side of =~ must be a path such as .a`},
 		{`1 in [1]`, `^`, `the left side of in must be a path such as .a`},

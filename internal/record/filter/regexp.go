@@ -31,7 +31,7 @@ func (p *parser) regexp() (*regularExpr, error) {
 	}
 	re, err := regexp.Compile(text)
 	if e, ok := errors.AsType[*syntax.Error](err); ok {
-		return nil, p.fail(start, "%s in the regular expression: %s", e.Code, strconv.Quote(e.Expr))
+		return nil, p.fail(start, "%s in the regular expression: %s; for literal text, use contains()", e.Code, strconv.Quote(e.Expr))
 	}
 	if err != nil {
 		return nil, p.fail(start, "%v", err)
@@ -66,7 +66,7 @@ func (r *regularExpr) matches(text []byte, evidence *grep.Evidence) bool {
 		text = jsonl.AppendUnescaped(nil, text)
 	}
 	if r.Match(text) {
-		if r.meant != nil { // No match clears a certain doubt.
+		if r.doubt != nil && r.doubt.Clearable() {
 			evidence.Matched |= r.bit
 		}
 		return true
@@ -84,6 +84,17 @@ func (r *regularExpr) words() *words.Need {
 		return words.Any(need, words.Regexp(r.meant.String(), false))
 	}
 	return need
+}
+
+// missedByGuess returns an error if the record d shows that a pattern was meant as literal text, and no match can clear that
+// doubt. The records that the pattern does match are then the wrong ones.
+func (f *Filter) missedByGuess(d *doc) error {
+	for e := range f.conditions() {
+		if e.op == opMatch && d.patterns.Missed&e.pattern.bit != 0 && !e.pattern.doubt.Clearable() {
+			return &GuessError{flaw: flaw{cause: doubtedPattern}, filter: f, in: e}
+		}
+	}
+	return nil
 }
 
 // reportPatterns gives the warnings about patterns that are due. ended says that there are no more records.

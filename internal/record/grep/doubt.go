@@ -31,6 +31,8 @@ type Doubt struct {
 	dialect Dialect
 	pattern string // empty if the doubt is about a list of patterns
 	detail  string // the escape or letter that the message names
+
+	clearable bool
 }
 
 // slip is a kind of mistake in a pattern.
@@ -53,8 +55,10 @@ func Suspect(pattern string, dialect Dialect) *Doubt {
 		d.slip, d.detail = wideBoundary, string(letter)
 	} else if meant, escape := fromGNU(pattern, dialect == Extended); meant != "" {
 		d.slip, d.Meant, d.detail = gnuOperator, meant, escape
+		d.clearable = true
 	} else if meant, text := fromPasted(pattern); meant != "" {
 		d.slip, d.Meant, d.Text = pastedText, meant, []byte(text)
+		d.clearable = !bracketed().MatchString(strings.TrimPrefix(pattern, "(?i)"))
 	} else {
 		return nil
 	}
@@ -64,8 +68,13 @@ func Suspect(pattern string, dialect Dialect) *Doubt {
 // Certain reports whether the pattern is mistaken whatever the records hold.
 func (d *Doubt) Certain() bool { return d.slip == backspace || d.slip == wideBoundary }
 
-// Literal reports whether the user probably needs Options.Fixed.
-func (d *Doubt) Literal() bool { return d.slip == pastedText && d.dialect != Quoted }
+// Clearable reports whether one record that matches the pattern shows that it is right.
+func (d *Doubt) Clearable() bool { return d.clearable }
+
+// Literal reports whether Options.Fixed corrects the pattern.
+func (d *Doubt) Literal() bool {
+	return d.slip == pastedText && d.dialect != Quoted && d.Meant == regexp.QuoteMeta(d.pattern)
+}
 
 // Code returns the code of the warning.
 func (d *Doubt) Code() notice.Code {
@@ -82,14 +91,14 @@ func (d *Doubt) Error() string {
 	case d.slip == backspace:
 		return fmt.Sprintf(`\b in a string is a backspace, not a word boundary; try %s`, d.spell(strings.ReplaceAll(d.pattern, "\b", `\b`)))
 	case d.slip == wideBoundary:
-		return fmt.Sprintf(`\b in %s finds no word boundary beside %s, because it knows only ASCII letters; write %s before a word and %s after it`,
+		return fmt.Sprintf(`\b in %s finds no word boundary beside a letter such as %s, because it knows only ASCII letters; write %s before a word and %s after it`,
 			pattern, d.detail, d.spell(wordStart), d.spell(wordEnd))
 	case d.slip == gnuOperator:
-		return fmt.Sprintf("patterns are RE2, in which %s matches a literal %s; try %s", d.detail, d.detail[1:], d.spell(d.Meant))
+		return fmt.Sprintf("patterns are RE2, in which %s matches a literal %s; if you mean that, write [%[2]s], and otherwise try %s", d.detail, d.detail[1:], d.spell(d.Meant))
 	case d.slip == pastedText && d.pattern == "":
-		return "some records contain the text of a pattern but do not match it, because characters such as ?, + and ( are operators"
+		return "a pattern does not match some records that contain its text, because characters such as ?, + and ( are operators"
 	case d.slip == pastedText:
-		return fmt.Sprintf("some records contain the text %s but do not match it, because characters such as ?, + and ( are operators; try %s", pattern, d.spell(d.Meant))
+		return fmt.Sprintf("%s does not match some records that contain its text, because characters such as ?, + and ( are operators; try %s", pattern, d.spell(d.Meant))
 	}
 	return `some records match only if their JSON escapes, such as \u00e9 or \n, are decoded`
 }
@@ -107,6 +116,9 @@ func (d *Doubt) spell(pattern string) string {
 var deliberate = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`[\\|]|\(\?|\.[*+]|[\])][*+?{]|\[\^|\[[^\]]*(a-[fz]|A-[FZ]|\d-\d)`)
 })
+
+// bracketed matches text such as file(s) or [main]. As an expression it may well match other records, but is hardly of use.
+var bracketed = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\(|\[[^\]]{3,}\]`) })
 
 // fromPasted returns the pattern that matches the text of pattern literally, or "" if that was hardly meant. A leading
 // (?i) and anchors at the ends keep their meaning. Every match contains text.

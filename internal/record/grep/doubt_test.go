@@ -93,6 +93,8 @@ func TestWatch(t *testing.T) {
 		"neither reading matches":    {Options{}, []string{`a\|b`, "c+d"}, []string{"x\n"}, nil},
 		"fixed":                      {Options{Fixed: true}, []string{`a\|b`}, []string{"b\n"}, nil},
 		"pasted, in another case":    {Options{SmartCase: true}, []string{`a+b`}, []string{"A+B\n"}, []slip{pastedText}},
+		"pasted, with a match":       {Options{}, []string{`file(s)`}, []string{"files\n", "file(s)\n"}, []slip{pastedText}},
+		"a match clears an operator": {Options{}, []string{`timed? out`}, []string{"timed? out\n", "time out\n"}, nil},
 		"pasted and escaped":         {Options{}, []string{`q=1&r+s`}, []string{`q=1\u0026r+s` + "\n"}, []slip{pastedText}},
 		"the last of a long list":    {Options{}, list, []string{"/aq=tea\n/j?q=tea\n"}, []slip{pastedText}},
 		"boundary, with a match":     {Options{}, []string{`café\b`}, []string{"cafés\n"}, []slip{wideBoundary}},

@@ -52,8 +52,8 @@ func fromGNU(pattern string, extended bool) (translated, escape string) {
 		return "", ""
 	}
 	translated = strings.Join(tokens, "")
-	// A translation that matches empty text, such as | for \|, would select every line.
-	if re, err := regexp.Compile(translated); err != nil || re.MatchString("") && re.MatchString("\x00") {
+	// A translation that matches any text with a space, such as | for \|, would select nearly every line.
+	if re, err := regexp.Compile(translated); err != nil || re.MatchString("\x00 \x00") {
 		return "", ""
 	}
 	return translated, escape

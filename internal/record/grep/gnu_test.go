@@ -27,7 +27,7 @@ func TestFromGNU(t *testing.T) {
 
 		`plain`: "", `a\\|b`: "", `[\<]`: "", `\Qa\|b\E`: "", `\(\w+\)`: "", `\(\d\)`: "",
 		`\{"a":1\}`: "", `\+49`: "", `C\+\+`: "", `main\(`: "", `\|`: "", `a\`: "",
-		`\(timeout\)`: "", `/search\?`: "",
+		`\(timeout\)`: "", ` \| `: "", `/search\?`: "",
 	} {
 		got, _ := fromGNU(pattern, false)
 		require.Equal(t, want, got, pattern)

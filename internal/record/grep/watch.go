@@ -26,7 +26,7 @@ func (e *Evidence) Add(other Evidence) {
 }
 
 // Watch decides which doubts about the patterns of a search deserve a warning. A doubt does if it is certain, or if a
-// record was missed because of it. A pattern that matches any record is presumed to be right, so most warnings must
+// record was missed because of it. A match of any record can clear some doubts, so their warnings must
 // wait for the end of the search. A Watch is safe for concurrent use.
 type Watch struct {
 	doubts   []*Doubt
@@ -72,7 +72,10 @@ func (m *Matcher) Watch(dialect Dialect) *Watch {
 	searches := make([]doubtSearch, len(doubts))
 	for i, d := range doubts {
 		if !d.Certain() {
-			searches[i] = doubtSearch{written: m.with(d.pattern), meant: m.with(d.Meant)}
+			searches[i].meant = m.with(d.Meant)
+		}
+		if d.clearable {
+			searches[i].written = m.with(d.pattern)
 		}
 	}
 	if pasted != nil { // They share one search. A match of one of them says nothing about the others.
@@ -174,7 +177,7 @@ func (w *Watch) Due(ended bool) (due []*Doubt) {
 	for i := 0; open>>i != 0; i++ {
 		d := w.doubts[i]
 		kind := uint32(1) << d.slip
-		settled := ended || w.endless.Load() || d.Meant == ""
+		settled := ended || w.endless.Load() || !d.clearable
 		if open>>i&1 != 0 && settled && w.reported.Or(kind)&kind == 0 {
 			due = append(due, d)
 		}
