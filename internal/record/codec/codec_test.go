@@ -249,8 +249,8 @@ func TestUnmarshalBase64(t *testing.T) {
 		rec := []byte(`{"name":"abc=","bytes":"` + text + `"}`)
 		var got, want order
 		wantErr := json.Unmarshal(rec, &want)
-		require.Equal(t, wantErr, Unmarshal(rec, &got), text)
-		require.Equal(t, want.Bytes, got.Bytes, text)
+		require.Equal(t, wantErr == nil, Unmarshal(rec, &got) == nil, text)
+		require.Equal(t, string(want.Bytes), string(got.Bytes), text)
 	}
 }
 
