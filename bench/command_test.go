@@ -17,7 +17,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/dev/jlqtest"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/partition"
@@ -104,14 +103,14 @@ func runOpenRead(b *testing.B, dir string, n int) {
 	var m Meter
 	for b.Loop() {
 		var err error
-		m.Measure(1, func() { err = openRead(dir, n, nil) })
+		m.Measure(1, func() { err = openRead(dir, n) })
 		require.NoError(b, err)
 	}
 	m.Report(b)
 }
 
-func openRead(dir string, n int, fs vfs.FS) error {
-	p, err := partition.OpenReader(dir, &partition.Options{FS: fs})
+func openRead(dir string, n int) error {
+	p, err := partition.OpenReader(dir, nil)
 	if err != nil {
 		return err
 	}

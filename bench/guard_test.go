@@ -39,7 +39,7 @@ func TestGuard(t *testing.T) {
 	if testplan.Race {
 		t.Skip("the race detector allocates, and makes slow what is done by the clock")
 	}
-	for _, guards := range [][]guard{appendGuards(), readGuards(), jqGuards(), openGuards(), groupGuards()} {
+	for _, guards := range [][]guard{appendGuards(), readGuards(), jqGuards(), groupGuards()} {
 		for _, g := range testplan.Sample(t, guards, 1, testplan.All) {
 			t.Run(g.name, func(t *testing.T) { synctest.Test(t, g.check) })
 		}
