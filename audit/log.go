@@ -7,10 +7,10 @@ import (
 	"strconv"
 	"syscall"
 
-	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/topic"
 )
 
@@ -41,7 +41,7 @@ func members(loc store.Location) (dirs []store.Location, m *topic.Meta, err erro
 	} else if !ok {
 		return []store.Location{loc}, nil, nil
 	}
-	meta, err := private.Of(&topic.Options{}).ReadMeta(loc)
+	meta, err := topicfile.Read(loc)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -66,7 +66,7 @@ func partitions(loc store.Location) (dirs []string, m *topic.Meta, err error) {
 // isTopic reports whether loc is a topic or a partition. Anything else is an error.
 func isTopic(loc store.Location) (bool, error) {
 	if !loc.Can(store.Segments) {
-		ok, err := private.Of(&topic.Options{}).IsTopic(loc)
+		ok, err := topicfile.Exists(loc)
 		if !ok && err == nil {
 			_, err = loc.Stat()
 		}

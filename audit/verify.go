@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/filename"
-	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/integrity"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/topic"
 )
 
@@ -146,7 +146,7 @@ func Verify(ctx context.Context, path string, opts *VerifyOptions) (r Report, er
 		return r, r.Err()
 	}
 
-	now, err := private.Of(&topic.Options{}).ReadMeta(loc) // partitions may have been added meanwhile
+	now, err := topicfile.Read(loc) // partitions may have been added meanwhile
 	if err != nil {
 		return r, err
 	}

@@ -28,11 +28,12 @@ type scope []*part
 func (s scope) count(ctx context.Context, f *filter.Filter, limit uint64) (n uint64, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	q := query.Query{Filter: private.Of(&query.Filter{}).With(f), NoSearchIndex: true, Notify: func(e query.Event) {
+	q := query.Query{Filter: new(query.Filter), NoSearchIndex: true, Notify: func(e query.Event) {
 		if guess, ok := errors.AsType[*filter.GuessError](e.Err); ok {
 			cancel(guess)
 		}
 	}}
+	private.Of(q.Filter).SetCompiled(f)
 	if limit > 0 {
 		q.Take = query.First(limit)
 	}

@@ -14,12 +14,12 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
@@ -184,7 +184,7 @@ func (j *job) partitions(loc store.Location) (parts []*part, err error) {
 	}
 	dirs, numbers := map[int]string{j.paths.Partition: path}, []int{j.paths.Partition}
 	if j.paths.Partition < 0 {
-		meta, err := private.Of(&topic.Options{}).ReadMeta(loc)
+		meta, err := topicfile.Read(loc)
 		if err != nil {
 			return nil, err
 		}

@@ -6,9 +6,8 @@ import (
 	"errors"
 	"fmt"
 
-	"example.com/jlq/group"
 	"example.com/jlq/internal/base/human"
-	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/deadletter"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/position"
@@ -25,7 +24,7 @@ func (p *part) checkLetters(ctx context.Context) error {
 		return err
 	}
 	return p.read(p.Path, func(log *reader.Log) (refusal error) {
-		check := func(dir string, number uint64, l *group.Letter) {
+		check := func(dir string, number uint64, l *deadletter.Letter) {
 			changes := selected.Changes(l.Offset, l.Offset+1)
 			if refusal != nil || l.Offset < p.trimmed.start || !changes && len(p.ranges) == 0 || p.matchesLetter(l) {
 				return
@@ -42,13 +41,13 @@ func (p *part) checkLetters(ctx context.Context) error {
 			}
 		}
 		// Unreadable dead letters must not keep a secret in the log. eraseLetters meets the same error, and returns it.
-		_ = private.Of(&group.Options{FS: p.fs}).VisitDead(ctx, p.Path, check)
+		_, _ = deadletter.Erase(ctx, p.location(), deadletter.Erasure{Visit: check})
 		return errors.Join(refusal, context.Cause(ctx))
 	})
 }
 
 // matchesLetter reports whether the filter selects l by its own record.
-func (p *part) matchesLetter(l *group.Letter) bool {
+func (p *part) matchesLetter(l *deadletter.Letter) bool {
 	if p.Where == nil || l.Left {
 		return false
 	}
@@ -57,7 +56,7 @@ func (p *part) matchesLetter(l *group.Letter) bool {
 }
 
 // mayHold reports whether l can be a copy of record, the log's record at l.Offset. list holds the log's erasures.
-func mayHold(l *group.Letter, record []byte, list *erasure.List) bool {
+func mayHold(l *deadletter.Letter, record []byte, list *erasure.List) bool {
 	if jsonl.IsBlank(record) {
 		return true
 	}

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"example.com/jlq/group"
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/deadletter"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/merkle"
@@ -181,7 +181,7 @@ func (p *part) eraseLetters(ctx context.Context) error {
 	}
 	list = erasure.NewList(entries...)
 	missed := false
-	letters := erasure.Letters{Source: list, Time: p.time, Reason: p.Reason, Execute: p.Execute, AllowNetwork: p.AllowNetwork}
+	letters := deadletter.Erasure{Source: list, Time: p.time, Reason: p.Reason, Execute: p.Execute, AllowNetwork: p.AllowNetwork, Logger: p.Logger}
 	if p.Where != nil {
 		letters.Where = func(_ uint64, record []byte) bool {
 			match, err := p.Where.Match(record)
@@ -207,7 +207,7 @@ func (p *part) eraseLetters(ctx context.Context) error {
 			return masks
 		}
 	}
-	count, err := private.Of(&group.Options{Logger: p.Logger, FS: p.fs}).EraseDead(ctx, p.Path, letters)
+	count, err := deadletter.Erase(ctx, p.location(), letters)
 	p.DeadLetters += count.Erased + count.Masked
 	if missed {
 		p.incomplete = true

@@ -26,7 +26,8 @@ func (j *job) searchAll(ctx context.Context, parts scope) error {
 		if err != nil {
 			return err
 		}
-		j.Where = private.Of(j.Where).With(strict)
+		j.Where = new(query.Filter) // The caller's filter must not change.
+		private.Of(j.Where).SetCompiled(strict)
 	}
 	for _, p := range parts {
 		err := p.search(ctx)

@@ -13,6 +13,7 @@ import (
 
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/deadletter"
 	"example.com/jlq/internal/record/codec"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/erasure"
@@ -75,10 +76,7 @@ func (l *Letter) Data() []byte {
 	return l.RecordB64
 }
 
-const (
-	maxReason = 4 << 10  // limit on Letter.Error, in bytes
-	maxLetter = 64 << 20 // limit on an encoded dead letter, in bytes
-)
+const maxReason = 4 << 10 // limit on Letter.Error, in bytes
 
 // deadLetters stores the dead letters of one partition. They go to a separate partition, which is opened on first use. It
 // is safe for concurrent use.
@@ -129,7 +127,7 @@ func (s *stream) newLetter(m *Message, data []byte, reason error) *Letter {
 
 // write stores a dead letter durably, and returns its offset in the dead-letter partition.
 func (d *deadLetters) write(l *Letter) (number uint64, err error) {
-	line, err := l.line(min(maxLetter, d.dir.MaxBytes()))
+	line, err := l.line(min(deadletter.MaxBytes, d.dir.MaxBytes()))
 	if err != nil {
 		return 0, err
 	}
@@ -189,7 +187,7 @@ func (d *deadLetters) open() (*partition.Partition, error) {
 		return nil, err
 	}
 	p, err := partition.Open(d.dir.Path(), &partition.Options{
-		MaxRecordBytes: maxLetter, Override: partition.AllSettings, Mode: mode, Logger: d.opts.Logger, FS: d.opts.FS,
+		MaxRecordBytes: deadletter.MaxBytes, Override: partition.AllSettings, Mode: mode, Logger: d.opts.Logger, FS: d.opts.FS,
 		Shared: d.dir.Can(store.Segments), // an erasure must be able to roll the active segment
 	})
 	d.p = p

@@ -9,10 +9,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/deadletter"
 	"example.com/jlq/internal/storage/erasure"
+	"example.com/jlq/internal/storage/store"
 )
 
 // records returns the erasure of whole records.
@@ -24,9 +25,9 @@ func records(offsets ...uint64) (e erasure.Entry) {
 }
 
 // eraseDead applies what to the dead letters of "log", and returns how many were erased and masked.
-func eraseDead(t *testing.T, fsys vfs.FS, what erasure.Letters) [2]uint64 {
+func eraseDead(t *testing.T, fsys vfs.FS, what deadletter.Erasure) [2]uint64 {
 	t.Helper()
-	count, err := private.Of(&Options{FS: fsys}).EraseDead(t.Context(), "log", what)
+	count, err := deadletter.Erase(t.Context(), store.Local(fsys, "log"), what)
 	require.NoError(t, err)
 	return [2]uint64{count.Erased, count.Masked}
 }
@@ -35,7 +36,7 @@ func TestEraseWholeLettersBesideAMember(t *testing.T) {
 	bubble(t, 5, Options{}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
 		m := join(t, g)
 		kill(t, m, 0, 1, 3, 4)
-		what := erasure.Letters{
+		what := deadletter.Erasure{
 			Source: erasure.NewList(records(1, 2)),
 			Where:  func(_ uint64, record []byte) bool { return string(record) == `{"n":4}` },
 		}
@@ -65,12 +66,12 @@ func TestMaskLetters(t *testing.T) {
 	}
 	source := erasure.NewList(erasure.Entry{Masks: []erasure.Mask{{Offset: 0, Start: 7, End: 8}}})
 	for name, c := range map[string]struct {
-		what   erasure.Letters
+		what   deadletter.Erasure
 		counts [2]uint64
 		want   []string
 	}{
-		"text": {erasure.Letters{Source: source, Text: text}, [2]uint64{1, 3}, []string{`{"a":"*"} a bu*`, `{"a":"******"} *****`, `{"a":1} a bu*`}},
-		"list": {erasure.Letters{Source: source}, [2]uint64{0, 1}, []string{`{"a":"*"} *****`, `{"a":"\u0067"} a bug`, `"g" no JSON a bug`, `{"a":1} a bug`}},
+		"text": {deadletter.Erasure{Source: source, Text: text}, [2]uint64{1, 3}, []string{`{"a":"*"} a bu*`, `{"a":"******"} *****`, `{"a":1} a bu*`}},
+		"list": {deadletter.Erasure{Source: source}, [2]uint64{0, 1}, []string{`{"a":"*"} *****`, `{"a":"\u0067"} a bug`, `"g" no JSON a bug`, `{"a":1} a bug`}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"iter"
 	"slices"
 	"strconv"
 
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/deadletter"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 )
@@ -71,12 +71,12 @@ func (g *Group) lettersOf(ctx context.Context, number int, yield func(DeadLetter
 	if err != nil {
 		return false, err
 	}
-	opts := partition.Options{MaxRecordBytes: maxLetter, Notify: g.warn, FS: g.opts.FS, Logger: g.opts.Logger}
+	opts := partition.Options{MaxRecordBytes: deadletter.MaxBytes, Notify: g.warn, FS: g.opts.FS, Logger: g.opts.Logger}
 	if g.opts.OnMismatch == reader.MismatchIgnore {
 		opts.OnMismatch = reader.MismatchIgnore
 	}
 	p, err := partition.OpenReader(d.dir.Path(), &opts)
-	if noLetters(err) {
+	if deadletter.None(err) {
 		return true, nil
 	}
 	if err != nil {
@@ -112,12 +112,6 @@ func (g *Group) lettersOf(ctx context.Context, number int, yield func(DeadLetter
 		}
 	}
 	return true, nil
-}
-
-// noLetters reports whether err, from opening a dead-letter partition, means that no dead letter was stored. Its
-// writer may have crashed before the first one.
-func noLetters(err error) bool {
-	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, partition.ErrNotLog)
 }
 
 // lastLetters reads log, a partition of dead letters, and maps each original record to the offset of its latest dead

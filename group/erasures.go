@@ -95,7 +95,7 @@ func (s *stream) refresh(m *Message) (data []byte, erased bool, err error) {
 		case err == nil && !letter.Left:
 			data = letter.Data()
 		}
-		if !mayBeSameLog(position.ID(m.extra.logID), s.claim.id) {
+		if !position.ID(m.extra.logID).MayBe(s.claim.id) {
 			return data, false, nil
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/deadletter"
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/partition"
@@ -174,7 +175,7 @@ func TestRedriveAfterErasure(t *testing.T) {
 		first := take(t, m, 1)[0]
 		entries := []erasure.Entry{records(1), keyMask(2), keyMask(3)}
 		eraseRecords(t, mem, append(entries, records(4))...)
-		eraseDead(t, mem, erasure.Letters{
+		eraseDead(t, mem, deadletter.Erasure{
 			Source: erasure.NewList(entries...), Execute: true,
 			Where: func(_ uint64, record []byte) bool { return string(record) == `{"n":0}` },
 		})

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/reader"
 )
 
@@ -25,6 +26,8 @@ import (
 //
 // A retry is a new Message with a higher Attempts.
 type Message struct {
+	messageKey //lint:ignore U1000 private.Of uses it
+
 	reader.Record
 
 	// Value is the result of Options.Decode.
@@ -41,6 +44,19 @@ type Message struct {
 
 	afterNack bool // the previous attempt is known to have ended in a nack, and not in a panic
 }
+
+type (
+	messageKey     = private.Key[*privateMessage]
+	privateMessage Message
+)
+
+// Bind implements [private.Of].
+func (*privateMessage) Bind(m *Message) *privateMessage { return (*privateMessage)(m) }
+
+// Held reports whether the member still has the partition of m, so that no other member can have received the record.
+// The context of m alone does not show that, because the partition's lease can expire first while a cluster is
+// unreachable. Any goroutine may call Held.
+func (m *privateMessage) Held() bool { return m.ctx.Err() == nil && !m.stream.claim.expired() }
 
 // These are the states of a Message. Each message belongs to a [stream], which delivers one partition. Ack changes the
 // state from current to acked without the stream's lock, which makes it cheap. The stream notices that at the next

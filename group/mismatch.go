@@ -90,8 +90,8 @@ func (s *stream) keepNotice(n *reader.Notice) {
 }
 
 // Notice returns the reason why the record of msg may be wrong, or nil. msg must not have been acked or dead-lettered yet.
-func (*privatePuller) Notice(msg *Message) *reader.Notice {
-	if _, redriven := msg.redriven(); redriven {
+func (msg *privateMessage) Notice() *reader.Notice {
+	if _, redriven := (*Message)(msg).redriven(); redriven {
 		if msg.extra.notice == nil {
 			return nil
 		}

@@ -267,7 +267,7 @@ func TestRedriveOfChangedRecord(t *testing.T) {
 				defer p.Close()
 				msg, err := p.TryNext()
 				require.NoError(t, err)
-				require.ErrorIs(t, private.Of(p).Notice(msg), partition.ErrChecksum)
+				require.ErrorIs(t, private.Of(msg).Notice(), partition.ErrChecksum)
 			})
 		})
 	}

@@ -109,13 +109,6 @@ func (p *privatePuller) TryMore() (*Message, error) {
 	return msg, err
 }
 
-// Holds reports whether the member still has the partition of msg, so that no other member can have received the
-// record. The context of msg alone does not show that, because the partition's lease can expire first while a
-// cluster is unreachable. Any goroutine may call Holds.
-func (*privatePuller) Holds(msg *Message) bool {
-	return msg.ctx.Err() == nil && !msg.stream.claim.expired()
-}
-
 // Waiting returns the number of records still to be delivered from the member's
 // partitions. It includes pending retries and records that a filter will skip.
 func (m *Member) Waiting(ctx context.Context) (n uint64, err error) {

@@ -136,10 +136,10 @@ func TestOrderedPullerWaitsForTheRetry(t *testing.T) {
 		require.Equal(t, []uint64{0, 1, 2}, offsetsOf(batch))
 		_, err = private.Of(p).TryMore()
 		require.ErrorIs(t, err, ErrNone)
-		require.True(t, private.Of(p).Holds(first))
+		require.True(t, private.Of(first).Held())
 		p.Close()
 		require.NoError(t, m.Close())
-		require.False(t, private.Of(p).Holds(first))
+		require.False(t, private.Of(first).Held())
 	})
 }
 

@@ -156,7 +156,7 @@ func (s *stream) loadLetter(number uint64, now *session) (*Message, error) {
 		unread = errors.New("the record was too large to store, and its file has been rotated")
 	} else if letter.Left {
 		data, unread = view(s.claim.log).Get(letter.Offset)
-		if errors.Is(unread, partition.ErrErased) && mayBeSameLog(position.ID(letter.LogID), s.claim.id) {
+		if errors.Is(unread, partition.ErrErased) && position.ID(letter.LogID).MayBe(s.claim.id) {
 			return nil, s.dead.updateRedrive(func(m *redriveState) { m.settle(number) })
 		}
 		var result position.Result

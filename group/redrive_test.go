@@ -16,6 +16,7 @@ import (
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/deadletter"
 	"example.com/jlq/internal/record/codec"
 )
 
@@ -282,7 +283,7 @@ func TestCommitSyncSettlesRedrivenRecords(t *testing.T) {
 
 func TestDeadLetterKeepsTheWhitespaceOfItsRecord(t *testing.T) {
 	const record = `{"a": 1.50,  "b": ["<\u00e9>" ]}`
-	line, err := (&Letter{Group: "g", Record: []byte(record)}).line(maxLetter)
+	line, err := (&Letter{Group: "g", Record: []byte(record)}).line(deadletter.MaxBytes)
 	require.NoError(t, err)
 	var stored Letter
 	require.NoError(t, codec.Unmarshal(line, &stored))

@@ -6,13 +6,12 @@ import (
 	"slices"
 	"strconv"
 
-	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/reader"
-	"example.com/jlq/topic"
 )
 
 // source is the topic, partition or plain file that a group consumes.
@@ -50,7 +49,7 @@ func (s *source) partitions() ([]int, error) {
 	if s.paths.Topic == "" {
 		return []int{0}, nil
 	}
-	meta, err := private.Of(&topic.Options{}).ReadMeta(s.paths.Dir)
+	meta, err := topicfile.Read(s.paths.Dir)
 	if err != nil {
 		return nil, err
 	}

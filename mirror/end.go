@@ -14,6 +14,7 @@ import (
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
 )
@@ -113,7 +114,7 @@ func (e endpoint) pin() (check func() error, err error) {
 }
 
 func (e endpoint) topicMeta() (topic.Meta, error) {
-	return private.Of(&topic.Options{}).ReadMeta(e.Location)
+	return topicfile.Read(e.Location)
 }
 
 // checkpoint returns the checkpoint of a log, or nil if it is not an audit log.

@@ -8,10 +8,9 @@ import (
 	"maps"
 	"slices"
 
-	"example.com/jlq/group"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
-	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/deadletter"
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
@@ -46,8 +45,8 @@ func (j *job) eraseInLetters(ctx context.Context, paths offsets.Paths, number in
 		return err
 	}
 	latest := list.Latest() // The dead letters are listed under this erasure.
-	letters := erasure.Letters{Source: list, Time: latest.Time, Reason: latest.Reason, Execute: true, AllowNetwork: j.AllowNetwork}
-	_, err = private.Of(&group.Options{Logger: j.Logger, FS: j.fs}).EraseDead(ctx, to.Path(), letters)
+	letters := deadletter.Erasure{Source: list, Time: latest.Time, Reason: latest.Reason, Execute: true, AllowNetwork: j.AllowNetwork, Logger: j.Logger}
+	_, err = deadletter.Erase(ctx, to.Location, letters)
 	return err
 }
 

@@ -14,12 +14,11 @@ import (
 	"time"
 
 	"example.com/jlq/internal/archive"
-	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/reader"
-	"example.com/jlq/topic"
 )
 
 // maxHoldPause is the longest time between two attempts to update the mirror's consumer group in
@@ -221,7 +220,7 @@ func (j *job) withOthers(paths offsets.Paths, own progress) map[int]progress {
 	if own != (progress{}) {
 		at[paths.Partition] = own
 	}
-	m, _ := private.Of(&topic.Options{}).ReadMeta(paths.Dir)
+	m, _ := topicfile.Read(paths.Dir)
 	for _, i := range m.All() {
 		if i == paths.Partition {
 			continue

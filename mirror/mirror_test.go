@@ -23,6 +23,7 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
@@ -83,8 +84,8 @@ func load(fsys vfs.FS, path string) (c content, err error) {
 
 func requireSame(t *testing.T, fsys vfs.FS, from, to string) {
 	t.Helper()
-	if m, err := private.Of(&topic.Options{}).ReadMeta(store.Resolve(fsys, from)); err == nil {
-		got, err := private.Of(&topic.Options{}).ReadMeta(store.Resolve(fsys, to))
+	if m, err := topicfile.Read(store.Resolve(fsys, from)); err == nil {
+		got, err := topicfile.Read(store.Resolve(fsys, to))
 		require.NoError(t, err)
 		require.Equal(t, m, got)
 		for _, i := range m.All() {

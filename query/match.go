@@ -39,8 +39,8 @@ func (*privateFilter) Bind(f *Filter) *privateFilter { return (*privateFilter)(f
 // Compiled returns the expression of f.
 func (f *privateFilter) Compiled() *filter.Filter { return f.compiled }
 
-// With returns a Filter for another expression.
-func (*privateFilter) With(compiled *filter.Filter) *Filter { return &Filter{compiled: compiled} }
+// SetCompiled replaces the expression of f.
+func (f *privateFilter) SetCompiled(compiled *filter.Filter) { f.compiled = compiled }
 
 // CompileFilter compiles an expression over the fields of a JSON record:
 //

@@ -67,13 +67,13 @@ func (q *privateQuery) SetCache(c *tally.Cache) { q.frontEnd.cache = c }
 func (q *privateQuery) DeferGroups() { q.frontEnd.defersGroups = true }
 
 // SetPartition sets the partition number that s, a single file, has in record IDs and in Query.Spans.
-func (*privateQuery) SetPartition(s *Source, n int) { s.log.ID.Partition = n }
+func (s *privateSource) SetPartition(n int) { s.log.ID.Partition = n }
 
-// RotatedSet returns a source for all files of the rotated or dated log at path, which need not exist. A query with the
+// SetRotated makes s read all files of the rotated or dated log at path, which need not exist. A query with the
 // zero Cursor starts no earlier than the oldest of the named files. Every query of the source has the limits of one with
 // Query.Cursor, except that it may have Query.Context. If matches is not nil, files with other names are left out.
-func (*privateQuery) RotatedSet(path string, named []string, matches func(name string) bool, opts *Options) *Source {
-	return &Source{path: path, fs: vfs.Anchor(nil, path), opts: new(*opts), plain: true, streamed: true, rotated: &rotatedSet{named, matches}}
+func (s *privateSource) SetRotated(path string, named []string, matches func(name string) bool, opts *Options) {
+	*s = privateSource{path: path, fs: vfs.Anchor(nil, path), opts: new(*opts), plain: true, streamed: true, rotated: &rotatedSet{named, matches}}
 }
 
 // SetOnMismatch overrides what Query.OnBad implies for checksum mismatches. With reader.MismatchFail, even a count

@@ -16,6 +16,7 @@ import (
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
@@ -95,7 +96,7 @@ func Open(path string, opts *Options) (*Source, error) {
 		return nil, err
 	}
 	loc := store.Resolve(nil, path)
-	if isTopic, err := private.Of(&topic.Options{}).IsTopic(loc); err != nil {
+	if isTopic, err := topicfile.Exists(loc); err != nil {
 		return nil, err
 	} else if isTopic {
 		t, err := topic.OpenReader(path, &topic.Options{Partition: partition.Options{MaxRecordBytes: opts.MaxRecordBytes, Logger: opts.Logger, OnMismatch: opts.OnMismatch}})

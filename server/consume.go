@@ -168,7 +168,7 @@ func appendFetched(dst []byte, leases []lease, problems notes) ([]byte, error) {
 func (m *membership) notes(log string, leases []lease, failed error) notes {
 	found := findings{log: log}
 	for _, l := range leases {
-		if n := private.Of(m.puller).Notice(l.message); n != nil {
+		if n := private.Of(l.message).Notice(); n != nil {
 			found.add(query.Event{Kind: query.Warning, Path: n.Log, ID: topic.ID{Partition: l.message.Partition()}, Err: n})
 		}
 	}

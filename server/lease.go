@@ -44,7 +44,7 @@ func (m *membership) renew(receipts []string, length time.Duration) map[string]b
 	now, renewed := time.Now(), map[string]bool{}
 	for _, receipt := range receipts {
 		// expire may be about to nack an overdue message.
-		if l, ok := m.leases[receipt]; ok && !now.After(l.until) && private.Of(m.puller).Holds(l.message) {
+		if l, ok := m.leases[receipt]; ok && !now.After(l.until) && private.Of(l.message).Held() {
 			l.until = now.Add(cmp.Or(length, l.length))
 			m.leases[receipt], renewed[receipt] = l, true
 		}

@@ -82,7 +82,7 @@ func (c *catalog) openCopy(l *openLog) (err error) {
 		s.appendable = s.last.Format.Plain()
 	}
 	if err == nil {
-		private.Of(&query.Query{}).SetPartition(l.source, l.set.partition)
+		private.Of(l.source).SetPartition(l.set.partition)
 	}
 	return err
 }

@@ -11,6 +11,7 @@ import (
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/topicfile"
 )
 
 // backend has the administrative steps that depend on how a topic is stored.
@@ -57,7 +58,7 @@ type streams struct{ store.Location }
 // lock takes no lock, because the backend detects concurrent updates. It removes the
 // partitions that an interrupted deletion left.
 func (s streams) lock() (*segment.Locks, error) {
-	m, err := readMeta(s.Location)
+	m, err := topicfile.Read(s.Location)
 	if err != nil {
 		return nil, err
 	}
@@ -100,7 +101,7 @@ func (s streams) create(m Meta) error {
 		if err := s.addPartitions(&created, m.Partitions); err != nil {
 			return nil, err
 		}
-		return created.encode()
+		return topicfile.Encode(created)
 	})
 }
 

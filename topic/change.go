@@ -10,6 +10,7 @@ import (
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/topicfile"
 )
 
 // Audience selects the clients from which a partition is hidden.
@@ -21,7 +22,7 @@ const (
 	Consumers                      // consumer groups and reads of the whole topic
 )
 
-func (m *Meta) equal(o *Meta) bool { return reflect.DeepEqual(m.clone(), o.clone()) }
+func equalMeta(a, b *Meta) bool { return reflect.DeepEqual(cloneMeta(a), cloneMeta(b)) }
 
 // AddPartitions adds n empty partitions and returns the new metadata. Most keys
 // then map to a different partition. Existing records are not moved. An audit topic
@@ -87,7 +88,7 @@ func Unhide(dir string, partition int, from Audience, opts *Options) (Meta, erro
 
 func setHidden(dir store.Location, partition int, from Audience, o *Options, set func([]int) []int) (Meta, error) {
 	return change(dir, o, func(m *Meta) error {
-		if err := m.need(dir, partition); err != nil {
+		if err := needPartition(m, dir, partition); err != nil {
 			return err
 		}
 		if from&Producers != 0 {
@@ -116,23 +117,23 @@ func change(dir store.Location, o *Options, edit func(*Meta) error) (m Meta, err
 	file := dir.Join(filename.Topic)
 	err = file.Update(o.Partition.Mode, func(old []byte) (_ []byte, err error) {
 		if old == nil {
-			return nil, missingMeta(dir)
+			return nil, topicfile.Missing(dir)
 		}
-		if m, err = decodeMeta(file, old); err != nil {
+		if m, err = topicfile.Decode(file, old); err != nil {
 			return nil, err
 		}
-		edited := m.clone()
+		edited := cloneMeta(&m)
 		if err := edit(&edited); err != nil {
 			return nil, err
 		}
-		if edited.equal(&m) {
+		if equalMeta(&edited, &m) {
 			return nil, errUnchanged
 		}
-		if err := edited.check(); err != nil {
+		if err := topicfile.Check(&edited); err != nil {
 			return nil, file.Error("change", err)
 		}
 		m = edited
-		return m.encode()
+		return topicfile.Encode(m)
 	})
 	if err == errUnchanged {
 		err = nil

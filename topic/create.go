@@ -15,6 +15,7 @@ import (
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/partition"
 )
 
@@ -51,7 +52,7 @@ func Create(dir string, partitions int, opts *Options) error {
 	if err := loc.Writable("create"); err != nil {
 		return err
 	}
-	if err := m.check(); err != nil {
+	if err := topicfile.Check(&m); err != nil {
 		return loc.Error("create", err)
 	}
 	return backendOf(loc, &o).create(m)
@@ -148,7 +149,7 @@ func makePartitions(o *Options, dir string, m *Meta, from int, perm fs.FileMode)
 
 // refuseUsed returns an error unless d holds only what an interrupted Create leaves.
 func (d directory) refuseUsed() error {
-	_, err := readMeta(d.Location)
+	_, err := topicfile.Read(d.Location)
 	switch {
 	case err == nil:
 		return d.Error("create", ErrExists)

@@ -14,6 +14,7 @@ import (
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/partition"
 )
 
@@ -95,9 +96,9 @@ func Delete(dir string, what Deletion, opts *Options) (plan DeletePlan, err erro
 	if len(plan.Against()) > 0 && !what.Force {
 		return plan, &RefusedError{Path: d.dir.Path(), Plan: plan}
 	}
-	m := d.meta.clone()
+	m := cloneMeta(&d.meta)
 	for _, i := range d.numbers {
-		m.delete(i)
+		listAsDeleted(&m, i)
 	}
 	if plan.Whole {
 		m.Name, m.Deleted = deletedName, slices.Sorted(slices.Values(append(m.Deleted, m.All()...)))
@@ -118,8 +119,8 @@ func (d *deletion) errChanged() error {
 	return d.dir.Error("delete", fmt.Errorf("%s changed during the deletion; check the topic and try again", filename.Topic))
 }
 
-// delete marks partition i as deleted.
-func (m *Meta) delete(i int) {
+// listAsDeleted records in m that partition i is deleted.
+func listAsDeleted(m *Meta, i int) {
 	drop := func(list []int) []int {
 		return slices.DeleteFunc(list, func(n int) bool { return n == i })
 	}
@@ -132,15 +133,15 @@ func (m *Meta) delete(i int) {
 // false if the deletion goes on without that mark.
 func (d *deletion) markDeleted(m Meta) (bool, error) {
 	listed := d.meta.Name != ""
-	if m.equal(&d.meta) || !listed && !d.dir.Can(store.Segments) { // store.Logs.Remove closes the name itself
+	if equalMeta(&m, &d.meta) || !listed && !d.dir.Can(store.Segments) { // store.Logs.Remove closes the name itself
 		return listed, nil
 	}
 	err := d.dir.Join(filename.Topic).Update(d.o.Partition.Mode, func(old []byte) ([]byte, error) {
-		now, err := parseMeta(old)
-		if listed != (err == nil) || listed && !now.equal(&d.meta) && !now.equal(&m) {
+		now, err := topicfile.Parse(old)
+		if listed != (err == nil) || listed && !equalMeta(&now, &d.meta) && !equalMeta(&now, &m) {
 			return nil, d.errChanged()
 		}
-		return m.encode()
+		return topicfile.Encode(m)
 	})
 	// A deletion is the remedy for full storage. If it is interrupted too, the log is damaged,
 	// and repeating it needs Force.
@@ -194,7 +195,7 @@ func (d *deletion) refuseMembers() error {
 func isHeld(lock store.Location) (bool, error) {
 	present, err := lock.Present(false)
 	if present { // a backend can list a name whose lease has ended
-		_, err = lock.Read(maxMetaBytes)
+		_, err = lock.Read(topicfile.MaxBytes)
 	}
 	return present && err == nil, ifExists(err)
 }
@@ -246,7 +247,7 @@ func wholeLog(dir store.Location) (store.Location, error) {
 		return refuse("holds the dead letters of another log",
 			"run 'jlq dead skip' to dismiss them, or 'jlq trim --keep-records 0' to drop them")
 	}
-	if _, err := readMeta(parent); errors.Is(err, ErrNotTopic) && dir.Can(store.Segments) {
+	if _, err := topicfile.Read(parent); errors.Is(err, ErrNotTopic) && dir.Can(store.Segments) {
 		return dir, nil
 	} else if err != nil && !unlisted(err) {
 		return dir, err

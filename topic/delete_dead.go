@@ -10,6 +10,7 @@ import (
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
@@ -48,7 +49,7 @@ func (d *deletion) countPending(dir store.Location) (uint64, error) {
 		return 0, err
 	} else if err == nil {
 		if err := json.Unmarshal(data, &state); err != nil {
-			return 0, corrupt(file.String(), err)
+			return 0, &partition.CorruptError{Path: file.String(), Offset: segment.UnknownOffset, Err: err}
 		}
 	}
 	// A dead letter can be larger than the records of its log.

@@ -16,6 +16,7 @@ import (
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/partition"
 )
 
@@ -168,7 +169,7 @@ func unlisted(err error) bool {
 
 // load finds the partitions to delete.
 func (d *deletion) load() (err error) {
-	d.meta, err = readMeta(d.dir)
+	d.meta, err = topicfile.Read(d.dir)
 	d.paths = offsets.In(d.dir, d.meta.Name)
 	if unlisted(err) && d.what.Partitions == nil {
 		found, surveyErr := d.backend.survey(err)
@@ -190,7 +191,7 @@ func (d *deletion) load() (err error) {
 		d.numbers = slices.Compact(slices.Sorted(slices.Values(d.what.Partitions)))
 	}
 	for _, i := range d.numbers {
-		if err := d.meta.need(d.dir, i); err != nil {
+		if err := needPartition(&d.meta, d.dir, i); err != nil {
 			return err
 		}
 	}

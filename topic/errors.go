@@ -7,11 +7,12 @@ import (
 
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/topicfile"
 )
 
 var (
 	// ErrNotTopic reports a directory without a topic.json.
-	ErrNotTopic = errors.New("not a topic: it has no topic.json")
+	ErrNotTopic = topicfile.ErrNotTopic
 	// ErrExists is returned by [Create] if the topic already exists.
 	ErrExists = errors.New("topic already exists")
 	// ErrNewerFormat reports a topic.json in a format that requires a newer jlq.
@@ -40,11 +41,6 @@ func (e *PartitionError) Error() string {
 
 // Is reports whether target is [fs.ErrNotExist].
 func (e *PartitionError) Is(target error) bool { return target == fs.ErrNotExist }
-
-// corrupt returns a CorruptError for the whole of topic.json.
-func corrupt(path string, err error) error {
-	return &segment.CorruptError{Path: path, Offset: segment.UnknownOffset, Err: err}
-}
 
 // GoneError reports that an open topic was deleted or moved.
 type GoneError struct {

@@ -1,14 +1,11 @@
 package topic
 
 import (
-	"context"
 	"errors"
 	"io/fs"
 
-	"example.com/jlq/internal/base/filename"
-	"example.com/jlq/internal/base/private"
-	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/topicfile"
 )
 
 // Listed is one topic that [List] found.
@@ -41,7 +38,7 @@ func List(root string, opts *Options) ([]Listed, error) {
 			continue // a dangling link or a file
 		}
 		t := Listed{Dir: dir.Path()}
-		t.Meta, t.Err = readMeta(dir)
+		t.Meta, t.Err = topicfile.Read(dir)
 		if errors.Is(t.Err, ErrNotTopic) {
 			continue
 		}
@@ -54,22 +51,6 @@ func List(root string, opts *Options) ([]Listed, error) {
 // cluster is unavailable; [ReadMeta] reports that as an error.
 func IsTopic(dir string, opts *Options) bool {
 	o := opts.withDefaults()
-	ok, _ := private.Of(&o).IsTopic(store.Resolve(o.fs(), dir))
+	ok, _ := topicfile.Exists(store.Resolve(o.fs(), dir))
 	return ok
-}
-
-// IsTopic fails if an outage would make a topic look like a log. Other errors are left to the
-// attempt to open dir as a log.
-func (*privateOptions) IsTopic(dir store.Location) (bool, error) {
-	_, err := dir.Join(filename.Topic).Stat()
-	if errors.Is(err, store.ErrLink) {
-		return true, nil // reading it reports the link
-	}
-	if err == nil || errors.Is(err, fs.ErrNotExist) || dir.Can(store.Segments) {
-		return err == nil, nil
-	}
-	if _, asLog := dir.OpenLog(context.Background()); errors.Is(asLog, segment.ErrTopic) || errors.Is(asLog, store.ErrUnavailable) {
-		return false, err
-	}
-	return false, nil
 }

@@ -11,6 +11,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/partition"
 )
 
@@ -60,7 +61,7 @@ func TestMetaDamaged(t *testing.T) {
 		"hidden negative":       `{"format":1,"name":"orders","partitions":2,"hidden":{"consumers":[-1]}}`,
 		"deleted twice":         `{"format":1,"name":"orders","partitions":2,"deleted":[1,1]}`,
 		"deleted out of order":  `{"format":1,"name":"orders","partitions":2,"deleted":[1,0]}`,
-		"larger than it can be": good + strings.Repeat(" ", maxMetaBytes),
+		"larger than it can be": good + strings.Repeat(" ", topicfile.MaxBytes),
 	} {
 		t.Run(name, func(t *testing.T) {
 			mem, opts := newTopic(t, 2)
@@ -70,7 +71,7 @@ func TestMetaDamaged(t *testing.T) {
 				require.ErrorAs(t, err, &corrupt, what)
 				require.Equal(t, "orders/topic.json", corrupt.Path)
 			}
-			after, err := vfs.ReadFile(mem, "orders/topic.json", 2*maxMetaBytes)
+			after, err := vfs.ReadFile(mem, "orders/topic.json", 2*topicfile.MaxBytes)
 			require.NoError(t, err)
 			require.Equal(t, bytes, string(after))
 			found, err := List(".", opts)

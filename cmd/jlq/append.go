@@ -20,9 +20,9 @@ import (
 	"example.com/jlq/internal/record/foreign"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/service/ingest"
-	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -327,7 +327,7 @@ func checkAppendArgs(path string, files []string) error {
 func (c *appendCommand) openDestination(path string) (err error) {
 	bar := c.ui.Progress("index " + path)
 	defer bar.Finish()
-	c.isTopic, err = inspect.IsTopic(c.loc)
+	c.isTopic, err = topicfile.Exists(c.loc)
 	if err != nil {
 		return err
 	} else if !c.isTopic {

@@ -99,6 +99,7 @@ func (a *app) openRotatedSet(args []string, f readFlags, q *query.Query) *source
 	}
 	opts := f.options()
 	opts.Logger = a.logger()
-	set := private.Of(q).RotatedSet(log, paths, matcherOfSet(filepath.Base(log), args), opts)
+	set := new(query.Source)
+	private.Of(set).SetRotated(log, paths, matcherOfSet(filepath.Base(log), args), opts)
 	return &source{Source: set, path: log, names: []string{log}, opened: []*query.Source{set}}
 }

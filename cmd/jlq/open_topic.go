@@ -11,9 +11,9 @@ import (
 	"example.com/jlq/cmd/jlq/internal/help"
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/human"
-	"example.com/jlq/internal/service/inspect"
 	groups "example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -22,7 +22,7 @@ import (
 // topic at path. If in is nil, it returns path and whether that is a topic.
 func within(path string, in *topic.ID) (log string, whole bool, err error) {
 	loc := store.Resolve(nil, path)
-	isTopic, err := inspect.IsTopic(loc)
+	isTopic, err := topicfile.Exists(loc)
 	if in == nil || err != nil {
 		return path, isTopic, err
 	}
@@ -41,7 +41,7 @@ func within(path string, in *topic.ID) (log string, whole bool, err error) {
 	if !isTopic {
 		return path, false, nil
 	}
-	m, err := inspect.ReadTopic(loc)
+	m, err := topicfile.Read(loc)
 	if err == nil && !m.Has(in.Partition) {
 		err = missing("%s: partition %s does not exist; the topic has partitions %v", path, key, m.All())
 	}
@@ -53,12 +53,12 @@ func within(path string, in *topic.ID) (log string, whole bool, err error) {
 // no partition succeeded.
 func (a *app) eachPartition(ctx context.Context, path string, anyIsEnough bool, do func(path string) error) error {
 	loc := store.Resolve(nil, path)
-	if ok, err := inspect.IsTopic(loc); err != nil {
+	if ok, err := topicfile.Exists(loc); err != nil {
 		return err
 	} else if !ok {
 		return do(path)
 	}
-	m, err := inspect.ReadTopic(loc)
+	m, err := topicfile.Read(loc)
 	if err != nil {
 		return err
 	}
@@ -81,7 +81,7 @@ func (a *app) eachPartition(ctx context.Context, path string, anyIsEnough bool, 
 
 // ambiguousOffset rejects an offset that names no partition of the topic at path.
 func ambiguousOffset(path, text string) error {
-	m, err := inspect.ReadTopic(store.Resolve(nil, path))
+	m, err := topicfile.Read(store.Resolve(nil, path))
 	if err != nil {
 		return err
 	}

@@ -7,9 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"example.com/jlq/group"
 	"example.com/jlq/internal/base/human"
-	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/deadletter"
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/internal/storage/erasure"
@@ -72,11 +71,12 @@ func (c *repairCommand) restoreDeadLetters(ctx context.Context, source store.Loc
 // that ran while they were lost. If none were restored, it only checks them, because an earlier restore may have been
 // interrupted before this step.
 func (c *repairCommand) eraseDeadLetters(ctx context.Context, path string, restored bool) error {
-	list, err := erasure.Load(store.Resolve(nil, path))
+	loc := store.Resolve(nil, path)
+	list, err := erasure.Load(loc)
 	if list == nil {
 		return err
 	}
-	count, err := private.Of(&group.Options{Logger: c.logger()}).EraseDead(ctx, path, erasure.Letters{Source: list, Execute: restored})
+	count, err := deadletter.Erase(ctx, loc, deadletter.Erasure{Source: list, Execute: restored, Logger: c.logger()})
 	n := count.Erased + count.Masked
 	if err != nil || n == 0 {
 		return err

@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/internal/base/human"
-	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/partition"
 )
 
@@ -29,13 +29,13 @@ func (c *repairCommand) restore(cmd *cobra.Command, path string) (err error) {
 		return err
 	}
 	source := store.Resolve(nil, from)
-	isTopic, err := inspect.IsTopic(store.Resolve(nil, path))
+	isTopic, err := topicfile.Exists(store.Resolve(nil, path))
 	if err != nil {
 		return err
 	} else if !isTopic {
 		return c.restorePartition(cmd.Context(), source, path)
 	}
-	if ok, err := inspect.IsTopic(source); err != nil {
+	if ok, err := topicfile.Exists(source); err != nil {
 		return err
 	} else if !ok {
 		return &usageError{

@@ -20,6 +20,7 @@ import (
 	"example.com/jlq/internal/service/render"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
 )
@@ -159,7 +160,7 @@ reports the problems on stderr and exits with code 4.`,
 		Example: "  jlq topic show orders\n  jlq topic show --json orders | jq .records",
 		Args:    wantArgs(1, 1, "one TOPIC"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if _, err := inspect.ReadTopic(store.Resolve(nil, args[0])); err != nil {
+			if _, err := topicfile.Read(store.Resolve(nil, args[0])); err != nil {
 				return topicError(args[0], err)
 			}
 			return c.showStatus(cmd.Context(), args[0])

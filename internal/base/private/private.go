@@ -16,6 +16,8 @@
 //
 // Another package then calls private.Of(log).Files(). The compiler checks that call, and
 // neither go doc nor another module can see the method.
+//
+// A private method must need its receiver. Code that needs none is a plain function of an internal package.
 package private
 
 // Key names the view V of the type that embeds it. It has no size if it is not the last field.

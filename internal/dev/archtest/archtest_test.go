@@ -31,6 +31,7 @@ var layers = [][]string{
 	{"bucket", "cluster", "mirror"},
 	{"audit", "erase", "query"},
 	{"queue", "group", "topic", "logsink"},
+	{"internal/deadletter"},
 	{"partition"},
 	{"internal/archive", "internal/integrity", "internal/restore"},
 	{"internal/skipindex"},

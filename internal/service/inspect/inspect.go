@@ -20,11 +20,11 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/filename"
-	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
 )
@@ -69,20 +69,12 @@ func gaugeFor(loc store.Location) gauge {
 	return streamGauge{}
 }
 
-// ReadTopic reads the topic.json in dir. The error matches [topic.ErrNotTopic] if dir is not a topic.
-func ReadTopic(dir store.Location) (topic.Meta, error) {
-	return private.Of(&topic.Options{}).ReadMeta(dir)
-}
-
-// IsTopic reports whether loc is a topic. It fails if an outage would make one look like a log.
-func IsTopic(loc store.Location) (bool, error) { return private.Of(&topic.Options{}).IsTopic(loc) }
-
 // topicAt returns the metadata of the topic at loc, or nil if it is not a topic.
 func topicAt(loc store.Location) (*topic.Meta, error) {
-	if ok, err := IsTopic(loc); !ok {
+	if ok, err := topicfile.Exists(loc); !ok {
 		return nil, err
 	}
-	meta, err := ReadTopic(loc)
+	meta, err := topicfile.Read(loc)
 	return &meta, err
 }
 
@@ -91,7 +83,7 @@ func topicAt(loc store.Location) (*topic.Meta, error) {
 func DirKind(dir store.Location) (string, error) { return gaugeFor(dir).kind(dir) }
 
 func (fileGauge) kind(loc store.Location) (string, error) {
-	if ok, err := IsTopic(loc); ok {
+	if ok, err := topicfile.Exists(loc); ok {
 		return KindTopic, err
 	}
 	dir := loc.Path()

@@ -12,6 +12,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/topicfile"
 )
 
 // Growth is the data appended during one interval to a segment, to a partition of
@@ -108,7 +109,7 @@ func (w *Watcher) Sample() ([]Growth, error) {
 
 	numbers := []int{0}
 	if w.Topic {
-		meta, err := ReadTopic(w.loc)
+		meta, err := topicfile.Read(w.loc)
 		if err := w.track(w.loc.String(), err, false); err != nil || w.removed[w.loc.String()] {
 			return nil, err
 		}

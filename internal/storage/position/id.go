@@ -33,6 +33,11 @@ func ProvisionalID(native string) ID { return ID("0" + Check([]byte(native))[1:]
 // before then gets a different ID, so a differing provisional ID does not prove that the log was replaced.
 func (id ID) Provisional() bool { return strings.HasPrefix(string(id), "0") }
 
+// MayBe reports whether id and other can belong to the same log, because they are equal or prove nothing.
+func (id ID) MayBe(other ID) bool {
+	return id == other || id == "" || other == "" || id.Provisional() && other.Provisional()
+}
+
 // Valid reports whether id has the form of an ID.
 func (id ID) Valid() bool { return isDigest(string(id)) }
 

@@ -20,8 +20,8 @@ import (
 	"example.com/jlq/group"
 	"example.com/jlq/internal/record/fieldstats"
 	"example.com/jlq/internal/record/jsonl"
-	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
@@ -173,7 +173,7 @@ func offsets(ctx context.Context, args []string) ([]string, cobra.ShellCompDirec
 	if len(args) == 0 {
 		return offers, noFiles
 	}
-	if meta, err := inspect.ReadTopic(store.Resolve(nil, args[0])); err == nil {
+	if meta, err := topicfile.Read(store.Resolve(nil, args[0])); err == nil {
 		// ReadMeta rejects a topic name that holds shell syntax.
 		for _, n := range meta.All() {
 			offers = append(offers, fmt.Sprintf("%s-%d@\tin partition %[2]d", meta.Name, n))
@@ -212,7 +212,7 @@ func fields(ctx context.Context, args []string) (paths []string) {
 			}
 		}
 	}
-	if meta, err := inspect.ReadTopic(store.Resolve(nil, args[0])); err == nil {
+	if meta, err := topicfile.Read(store.Resolve(nil, args[0])); err == nil {
 		for _, n := range meta.All() {
 			withLog(ctx, topic.PartitionPath(args[0], n), sample)
 		}

@@ -1,15 +1,17 @@
-package topic
+package topicfile
 
 import (
 	"encoding/json"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/storage/offsets"
 )
 
-// FuzzParseMeta: whatever topic.json holds, it is refused, or it is a topic
+// FuzzParse checks that whatever topic.json holds, it is refused, or it is a topic
 // whose names and numbers can be trusted and which is written back as it was.
-func FuzzParseMeta(f *testing.F) {
+func FuzzParse(f *testing.F) {
 	for _, seed := range []string{
 		`{"format":1,"name":"orders","partitions":4}`,
 		`{"format":1,"name":"a-1","partitions":3,"hidden":{"producers":[0,2],"consumers":[2]},"deleted":[1]}`,
@@ -19,11 +21,11 @@ func FuzzParseMeta(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		m, err := parseMeta(data)
+		m, err := Parse(data)
 		if err != nil {
 			return
 		}
-		require.NoError(t, CheckName(m.Name))
+		require.NoError(t, offsets.CheckName(m.Name))
 		require.LessOrEqual(t, m.Partitions, MaxPartitions)
 		require.Equal(t, m.Partitions, len(m.All())+len(m.Deleted))
 		for _, lists := range [][]int{m.Produced(), m.Consumed()} {
@@ -31,7 +33,7 @@ func FuzzParseMeta(f *testing.F) {
 		}
 		line, err := json.Marshal(m)
 		require.NoError(t, err)
-		again, err := parseMeta(line)
+		again, err := Parse(line)
 		require.NoError(t, err)
 		more, err := json.Marshal(again)
 		require.NoError(t, err)

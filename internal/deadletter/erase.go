@@ -1,4 +1,4 @@
-package group
+package deadletter
 
 import (
 	"bytes"
@@ -7,10 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"syscall"
 	"time"
 
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/erasure"
@@ -21,25 +23,38 @@ import (
 	"example.com/jlq/reader"
 )
 
-// EraseDead erases or masks the copies of records that all groups keep as dead letters of the local partition at
-// path. It continues with the other groups after an error. It may be repeated, and then finishes an interrupted call.
+// Erasure selects what to erase in the dead letters of one partition.
+type Erasure struct {
+	// Source holds the erasures of the partition that the records came from. A dry run includes the planned ones.
+	Source *erasure.List
+	// Where, if set, selects further dead letters by their record, which the partition may no longer have.
+	Where func(offset uint64, record []byte) bool
+	// Text, if set, returns the bytes to mask in a JSON value. The offsets of the masks are ignored.
+	Text func(value []byte) []erasure.Mask
+	// Visit, if set, receives each dead letter that Erase looks up in Source. dir is the dead-letter partition, and
+	// number is the offset of the dead letter there.
+	Visit func(dir string, number uint64, l *Letter)
+
+	Time    time.Time // zero means now
+	Reason  string
+	Execute bool // otherwise the dead letters are only counted
+
+	AllowNetwork bool         // the dead letters may be on a network file system
+	Logger       *slog.Logger // receives warnings; may be nil
+}
+
+// Count is the outcome of an [Erasure].
+type Count struct {
+	Erased uint64 // dead letters that become blank lines
+	Masked uint64 // dead letters in which some bytes become asterisks
+}
+
+// Erase erases or masks the copies of records that all groups keep as dead letters of the local partition at loc. It
+// continues with the other groups after an error. It may be repeated, and then finishes an interrupted call.
 //
 // The caller must list the erasure in the partition itself first. From then on, running members keep the listed bytes
 // out of new dead letters.
-func (o *privateOptions) EraseDead(ctx context.Context, path string, what erasure.Letters) (count erasure.LetterCount, err error) {
-	return o.runEraser(ctx, store.Resolve(o.FS, path), letterEraser{Letters: what})
-}
-
-// VisitDead calls visit for each dead letter that EraseDead would match with a record by its offset. dir is the
-// dead-letter partition, and number is the offset there. VisitDead changes nothing, and fails as EraseDead does.
-func (o *privateOptions) VisitDead(ctx context.Context, path string, visit func(dir string, number uint64, l *Letter)) error {
-	_, err := o.runEraser(ctx, store.Resolve(o.FS, path), letterEraser{visit: visit})
-	return err
-}
-
-// runEraser sets e.log and e.opts for the partition at loc, and runs e on the dead letters of each group.
-func (o *privateOptions) runEraser(ctx context.Context, loc store.Location, e letterEraser) (count erasure.LetterCount, err error) {
-	opts := (*Options)(o).withDefaults()
+func Erase(ctx context.Context, loc store.Location, what Erasure) (count Count, err error) {
 	paths, err := offsets.Locate(loc)
 	if err != nil {
 		return count, err
@@ -48,10 +63,14 @@ func (o *privateOptions) runEraser(ctx context.Context, loc store.Location, e le
 		return count, loc.Error("erase", errors.New("dead letters are erased for one partition of a topic at a time"))
 	}
 	names, err := paths.Dead.List()
-	if err != nil {
-		return count, ifExists(err)
+	if errors.Is(err, fs.ErrNotExist) {
+		return count, nil
+	} else if err != nil {
+		return count, err
 	}
-	log, err := reader.Open(loc.Path(), opts.forReader(loc.FS()))
+	e := eraser{Erasure: what}
+	logger := cmp.Or(what.Logger, notice.NoLogger)
+	log, err := reader.Open(loc.Path(), &reader.Options{WholeLines: true, OnMismatch: reader.MismatchIgnore, Logger: logger, FS: loc.FS()})
 	if err != nil {
 		return count, err
 	}
@@ -60,7 +79,7 @@ func (o *privateOptions) runEraser(ctx context.Context, loc store.Location, e le
 		return count, err
 	}
 	e.opts = partition.Options{
-		MaxRecordBytes: maxLetter, OnMismatch: reader.MismatchIgnore, AllowNetwork: e.AllowNetwork, FS: opts.FS, Logger: opts.Logger,
+		MaxRecordBytes: MaxBytes, OnMismatch: reader.MismatchIgnore, AllowNetwork: e.AllowNetwork, FS: loc.FS(), Logger: logger,
 	}
 	for _, name := range names {
 		dir := paths.DeadDir(name, paths.Partition)
@@ -78,17 +97,15 @@ func (o *privateOptions) runEraser(ctx context.Context, loc store.Location, e le
 	return count, err
 }
 
-// letterEraser applies one erasure to dead-letter partitions.
-type letterEraser struct {
-	erasure.Letters
+// eraser applies one erasure to dead-letter partitions.
+type eraser struct {
+	Erasure
 	log  position.ID       // the ID of the partition that the records came from
 	opts partition.Options // for the dead-letter partitions
-
-	visit func(dir string, number uint64, l *Letter) // may be nil
 }
 
 // eraseIn erases in the dead-letter partition at dir, and adds to count.
-func (e *letterEraser) eraseIn(ctx context.Context, dir store.Location, count *erasure.LetterCount) (err error) {
+func (e *eraser) eraseIn(ctx context.Context, dir store.Location, count *Count) (err error) {
 	if e.Execute {
 		if err := e.recover(ctx, dir); err != nil {
 			return err
@@ -118,7 +135,7 @@ func (e *letterEraser) eraseIn(ctx context.Context, dir store.Location, count *e
 
 // recover makes the dead letters visible whose index entries a power loss has removed, and finishes an interrupted
 // erasure.
-func (e *letterEraser) recover(ctx context.Context, dir store.Location) error {
+func (e *eraser) recover(ctx context.Context, dir store.Location) error {
 	opts, err := private.Of(&e.opts).Inherit(dir.Path())
 	if err != nil {
 		return err
@@ -129,7 +146,7 @@ func (e *letterEraser) recover(ctx context.Context, dir store.Location) error {
 		err = p.Close()
 	}
 	// A writer that keeps the lock has done the recovery itself.
-	if err != nil && !errors.Is(err, partition.ErrLocked) && !noLetters(err) {
+	if err != nil && !errors.Is(err, partition.ErrLocked) && !None(err) {
 		return err
 	}
 	list, err := erasure.Load(dir)
@@ -141,9 +158,9 @@ func (e *letterEraser) recover(ctx context.Context, dir store.Location) error {
 
 // scan adds the changes for the dead letters from the offset *from on to entry, and advances *from. It reads past a
 // dead letter that it cannot judge, and returns the error for the first one.
-func (e *letterEraser) scan(ctx context.Context, dir store.Location, from *uint64, entry *erasure.Entry) (err error) {
+func (e *eraser) scan(ctx context.Context, dir store.Location, from *uint64, entry *erasure.Entry) (err error) {
 	p, err := partition.OpenReader(dir.Path(), &e.opts)
-	if noLetters(err) {
+	if None(err) {
 		return nil
 	} else if err != nil {
 		return err
@@ -176,16 +193,16 @@ func (e *letterEraser) scan(ctx context.Context, dir store.Location, from *uint6
 }
 
 // change reports whether the dead letter in rec must be erased whole. Otherwise it may return a masked copy of its line.
-func (e *letterEraser) change(dir store.Location, rec reader.Record) (masked []byte, whole bool, err error) {
+func (e *eraser) change(dir store.Location, rec reader.Record) (masked []byte, whole bool, err error) {
 	var l Letter
 	if err := rec.Decode(&l); err != nil {
 		return nil, false, err
 	}
 	var source *erasure.List
-	if l.Lost == 0 && mayBeSameLog(position.ID(l.LogID), e.log) {
+	if l.Lost == 0 && position.ID(l.LogID).MayBe(e.log) {
 		source = e.Source
-		if e.visit != nil {
-			e.visit(dir.Path(), rec.Offset, &l)
+		if e.Visit != nil {
+			e.Visit(dir.Path(), rec.Offset, &l)
 		}
 	}
 	if source.Erased(l.Offset) {
@@ -227,7 +244,7 @@ func (e *letterEraser) change(dir store.Location, rec reader.Record) (masked []b
 }
 
 // maskText overwrites the text in a JSON value, and reports whether an occurrence had an escape.
-func (e *letterEraser) maskText(value []byte) (escaped bool) {
+func (e *eraser) maskText(value []byte) (escaped bool) {
 	if e.Text == nil || len(value) == 0 {
 		return false
 	}
@@ -252,9 +269,4 @@ func appendMasks(masks []erasure.Mask, offset uint64, line, masked []byte) []era
 		start = end
 	}
 	return masks
-}
-
-// mayBeSameLog reports whether a dead letter with the ID saved can come from the log whose ID is now.
-func mayBeSameLog(saved, now position.ID) bool {
-	return saved == now || saved == "" || now == "" || saved.Provisional() && now.Provisional()
 }
