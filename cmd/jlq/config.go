@@ -13,7 +13,7 @@ import (
 
 	"example.com/jlq/audit"
 	"example.com/jlq/internal/base/human"
-	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/service/trim"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/internal/storage/settings"
 	"example.com/jlq/internal/storage/store"
@@ -208,17 +208,9 @@ func (c *configCommand) store(cmd *cobra.Command, path string) error {
 	}
 	var excess uint64
 	err = c.eachPartition(cmd.Context(), path, false, func(path string) error {
-		var plan partition.TrimPlan
 		bar := c.ui.Progress("measure " + path)
 		defer bar.Finish()
-		p, err := partition.OpenReader(path, &partition.Options{Progress: bar.Set})
-		if err == nil {
-			defer p.Close()
-			policy := partition.TrimPolicy{Retention: retentionOf(config)}
-			private.Of(&policy).SetRoutine()
-			private.Of(&policy).SetContext(cmd.Context())
-			plan, err = p.PlanTrim(policy)
-		}
+		plan, err := trim.Job{Retention: retentionOf(config), Stored: true, Progress: bar.Set}.Run(cmd.Context(), store.Resolve(nil, path))
 		if err != nil { // The settings are stored, so the command has not failed.
 			c.report("%s: cannot determine which records exceed the limits: %v", path, err)
 		}

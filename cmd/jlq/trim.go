@@ -5,20 +5,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/service/inspect"
+	"example.com/jlq/internal/service/trim"
 	"example.com/jlq/internal/service/ui"
-	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/settings"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
+	"example.com/jlq/reader"
 )
 
 const trimLong = `trim drops the oldest segments of a partition. By default it is a dry run that shows
@@ -83,18 +81,12 @@ type trimCommand struct {
 	keep   settingFlags
 	before beforeFlags
 	key    signingKeyFlag
-	stored bool // no flag sets a limit, so the limits come from jlq-config.json
-	// expired is set if the log is in object storage and no flag sets a limit. The command then drops only the objects
-	// that have expired.
-	expired bool
 	// variables is the clause that ends a message about dropped records if environment variables selected them.
 	variables string
 	zone      *time.Location // the zone in which the table shows times
 
-	execute bool
-	force   bool
-	json    bool
-	network bool
+	job  trim.Job
+	json bool
 }
 
 func (a *app) trimCmd() *cobra.Command {
@@ -116,10 +108,10 @@ func (a *app) trimCmd() *cobra.Command {
 	c.keep.add(cmd, partition.RetentionLimits|holdLimits)
 	c.key.add(cmd)
 	cmd.Flag("signing-key").Usage = "sign the trim of an audit log with the secret key in `FILE`"
-	f.BoolVar(&c.execute, "execute", false, "drop the segments instead of showing a dry run")
-	f.BoolVar(&c.force, "force", false, "also drop records that a consumer group has not consumed")
+	f.BoolVar(&c.job.Execute, "execute", false, "drop the segments instead of showing a dry run")
+	f.BoolVar(&c.job.Force, "force", false, "also drop records that a consumer group has not consumed")
 	f.BoolVar(&c.json, "json", false, "print one JSON object")
-	f.BoolVar(&c.network, "allow-network", false, networkUsage)
+	f.BoolVar(&c.job.AllowNetwork, "allow-network", false, networkUsage)
 	return cmd
 }
 
@@ -140,9 +132,9 @@ func (c *trimCommand) run(cmd *cobra.Command, args []string) (err error) {
 	if archival && c.key != "" {
 		return &usageError{errors.New("trim: a copy in object storage cannot be signed"), authorizeCopy}
 	}
-	c.expired = unlimited && archival
-	c.stored = unlimited && !archival
-	if c.stored {
+	c.job.Expired = unlimited && archival
+	c.job.Stored = unlimited && !archival
+	if c.job.Stored {
 		if c.key != "" {
 			return badUsage(cmd, "--signing-key needs --before, --max-age or a --keep flag, because anyone can edit the stored limits")
 		}
@@ -161,152 +153,71 @@ func (c *trimCommand) run(cmd *cobra.Command, args []string) (err error) {
 	if path, err = c.before.parse(c.app, cmd, path); err != nil {
 		return err
 	}
-	key, err := c.key.load(c.app)
+	c.job.SigningKey, err = c.key.load(c.app)
 	if err != nil {
 		return err
 	}
-	return c.eachPartition(cmd.Context(), path, true, func(path string) error { return c.trim(cmd.Context(), path, key) })
+	c.job.Retention = retentionOf(c.keep.values)
+	c.job.All = c.keep.zero(partition.SettingMaxRecords) || c.keep.zero(partition.SettingMaxSegments)
+	if c.before.text != "" {
+		c.job.Before = c.resolveBefore
+	}
+	c.job.MaxRecordBytes = int(c.max)
+	c.job.Logger = c.logger()
+	return c.eachPartition(cmd.Context(), path, true, func(path string) error { return c.trim(cmd.Context(), store.Resolve(nil, path)) })
 }
 
-func (c *trimCommand) trim(ctx context.Context, path string, key *partition.SigningKey) error {
-	if store.Resolve(nil, path).Can(store.Archival) {
-		return c.trimArchive(ctx, path)
+// resolveBefore is the [trim.Job.Before] of --before.
+func (c *trimCommand) resolveBefore(ctx context.Context, log *reader.Log) (offset uint64, keeps string, err error) {
+	offset, err = c.before.offset(ctx, log)
+	switch {
+	case c.before.bound.Kind == query.AtTime:
+		keeps = "has or follows a record that is not known to be older than " + stamp(c.before.bound.Time.Truncate(time.Second))
+	case offset == 0:
+		keeps = "is not below offset 0"
 	}
+	return offset, keeps, err
+}
+
+// trim runs the job on one partition, and prints its result.
+func (c *trimCommand) trim(ctx context.Context, loc store.Location) error {
+	path := loc.Path()
 	bar := c.ui.Progress("measure " + path)
-	defer bar.Finish()
-	if key != nil { // opening an empty log with a key would make it an audit log
-		loc := store.Resolve(nil, path)
-		if err := loc.Need("sign", store.Signing); err != nil {
-			return err
-		}
-		if err := merkle.CheckSigner(loc.FS(), path, key); err != nil {
-			return damaged(path, noLog(path, err))
-		}
-	}
-	// The dry run spares a local log its lock. Elsewhere it would only measure the records twice.
-	direct := c.execute && !store.Resolve(nil, path).Can(store.Segments)
-	plan, policy, err := c.plan(ctx, path, !direct, bar.Set)
-	if err != nil {
-		return named(path, err)
-	}
-	if n, _, _ := plan.Dropped(); direct || c.execute && n > 0 {
-		var p *partition.Partition
-		if direct {
-			p, err = partition.Open(path, &partition.Options{Override: partition.AllSettings, NoCreate: true, Logger: c.logger(), Progress: bar.Set})
-		} else {
-			p, err = private.Of(&partition.Options{Logger: c.logger(), AllowNetwork: c.network, SigningKey: key}).Reopen(path)
-		}
-		if err == nil {
-			plan, err = p.ApplyTrim(policy)
-			err = cmp.Or(err, p.Close())
-		}
-		if errors.Is(err, partition.ErrLocked) {
-			return &usageError{err, "stop the writer first, or let it trim: store limits with 'jlq config' and restart it"}
-		}
-		if err != nil && !plan.Done {
-			return damaged(path, named(path, err))
-		}
-	}
+	c.job.Progress = bar.Set
+	result, failed := c.job.Run(ctx, loc)
 	bar.Finish()
-	if err := c.printPlan(ctx, path, &plan); err != nil {
+	if result.VersionsRemain {
+		c.report("%s: earlier versions behind delete markers still hold records below offset %d; after the trim, jlq no longer reads them", path, result.ExpiredBelow)
+	}
+	switch {
+	case failed == nil, result.Done:
+	case errors.Is(failed, partition.ErrLocked):
+		return &usageError{failed, "stop the writer first, or let it trim: store limits with 'jlq config' and restart it"}
+	case loc.Can(store.Segments):
+		return damaged(path, named(path, noLog(path, failed)))
+	default:
+		return named(path, noLog(path, failed))
+	}
+	if err := c.printResult(ctx, loc, &result); err != nil {
 		return err
 	}
-	if n, _, _ := plan.Dropped(); n == 0 && err == nil {
+	if n, _, _ := result.Dropped(); n == 0 && failed == nil {
 		return silent(exitMissing)
 	}
-	return err // If set, the segments are dropped but some of their files remain.
+	if loc.Can(store.Archival) && !c.job.Expired {
+		c.report("%s: trim deletes no object; use a lifecycle rule or the store's tools for that", path)
+	}
+	return failed // If set, the segments are dropped but some of their files remain.
 }
 
 // authorizeCopy tells how the trim of a copy passes a strict verification.
 const authorizeCopy = "the key holder can sign a policy or a trim that covers these records in the source; then run the mirror"
 
-// trimArchive is trim for a log in object storage, which has no writer to open.
-func (c *trimCommand) trimArchive(ctx context.Context, path string) error {
-	log, err := store.Resolve(nil, path).OpenArchive(ctx)
-	if err != nil {
-		return noLog(path, err)
-	}
-	var expired *store.Damage
-	if c.expired {
-		if expired, err = log.Expired(ctx); err != nil {
-			return named(path, err)
-		}
-		c.before.bound.N = 0
-		if expired != nil {
-			c.before.bound.N = expired.Offset + expired.Records
-		}
-	}
-	plan, _, err := c.plan(ctx, path, true, nil)
-	if err != nil {
-		return named(path, err)
-	}
-	if expired != nil {
-		end := c.before.bound.N
-		if slices.ContainsFunc(plan.Segments, func(s partition.TrimSegment) bool { return s.Base < end && end < s.Base+s.Records }) {
-			return expired // it names the page that cannot be divided
-		}
-		// The versions of the youngest object are the last to be removed.
-		if gone, err := log.Missing(ctx, end-1); err != nil {
-			return named(path, err)
-		} else if gone == nil {
-			c.report("%s: earlier versions behind delete markers still hold records below offset %d; after the trim, jlq no longer reads them", path, end)
-		}
-	}
-	if c.execute && plan.NewStart > plan.Start {
-		if err := log.Trim(ctx, plan.NewStart); err != nil {
-			return named(path, err)
-		}
-		plan.Done = true
-	}
-	if err := c.printPlan(ctx, path, &plan); err != nil {
-		return err
-	}
-	if plan.NewStart == plan.Start {
-		return silent(exitMissing)
-	}
-	if !c.expired {
-		c.report("%s: trim deletes no object; use a lifecycle rule or the store's tools for that", path)
-	}
-	return nil
-}
-
-// plan returns the policy and, with dryRun, its outcome. It does not take the writer lock.
-func (c *trimCommand) plan(ctx context.Context, path string, dryRun bool, progress func(done, total int64)) (plan partition.TrimPlan, policy partition.TrimPolicy, err error) {
-	p, err := c.openReadOnly(path, c.readFlags, progress)
-	if err != nil {
-		return plan, policy, err
-	}
-	defer p.Close()
-	policy = partition.TrimPolicy{Retention: retentionOf(c.keep.values), Force: c.force, Sign: c.key != ""}
-	if c.stored {
-		private.Of(&policy).SetRoutine()
-	}
-	policy.Before, err = c.before.offset(ctx, p.Log())
-	if err != nil {
-		return plan, policy, err
-	}
-	switch {
-	case c.before.bound.Kind == query.AtTime:
-		private.Of(&policy).SetBeforeReason("has or follows a record that is not known to be older than " + stamp(c.before.bound.Time.Truncate(time.Second)))
-	case c.expired:
-		private.Of(&policy).SetBeforeReason("has not expired")
-	case c.before.text != "" && policy.Before == 0:
-		private.Of(&policy).SetBeforeReason("is not below offset 0")
-	}
-	if c.keep.zero(partition.SettingMaxRecords) || c.keep.zero(partition.SettingMaxSegments) {
-		policy.Before = math.MaxUint64
-	}
-	private.Of(&policy).SetContext(ctx)
-	if dryRun {
-		plan, err = p.PlanTrim(policy)
-	}
-	return plan, policy, err
-}
-
-// printPlan prints the plan on stdout and a summary on stderr.
-func (c *trimCommand) printPlan(ctx context.Context, path string, plan *partition.TrimPlan) (err error) {
+// printResult prints the plan on stdout and a summary on stderr.
+func (c *trimCommand) printResult(ctx context.Context, loc store.Location, result *trim.Result) (err error) {
+	path, plan := loc.Path(), &result.TrimPlan
 	n, records, bytes := plan.Dropped()
-	copies, copiesErr := inspect.Copies(ctx, store.Resolve(nil, path), plan.NewStart)
+	copies, copiesErr := inspect.Copies(ctx, loc, plan.NewStart)
 	var copiesUnknown string
 	if copiesErr != nil {
 		copiesUnknown = copiesErr.Error()
@@ -332,7 +243,7 @@ func (c *trimCommand) printPlan(ctx context.Context, path string, plan *partitio
 	}
 	if plan.Unauthorized {
 		remedy := "add --signing-key to authorize it"
-		if store.Resolve(nil, path).Can(store.Archival) {
+		if loc.Can(store.Archival) {
 			remedy = authorizeCopy
 		} else if plan.Done {
 			remedy = "the key holder can accept it with 'jlq audit accept'"
@@ -380,7 +291,7 @@ func (c *trimCommand) printPlan(ctx context.Context, path string, plan *partitio
 		dropped = fmt.Sprintf("%s (about %s on each replica)", ui.Records(records), size)
 	}
 	switch {
-	case c.expired && c.before.bound.N == 0:
+	case c.job.Expired && result.ExpiredBelow == 0:
 		c.report("%s: nothing to drop: no object has expired", path)
 	case plan.Ranges && len(plan.Segments) == 0:
 		c.report("%s: nothing to drop: there are no records", path)
