@@ -218,7 +218,9 @@ func New(path string, opts *Options) (*Server, error) {
 		s.mux.HandleFunc(r.pattern, func(w http.ResponseWriter, req *http.Request) { s.serve(r, nil, w, req) })
 	}
 	s.mux.HandleFunc(unrouted, s.serveUnrouted)
-	s.handleShippers()
+	for _, r := range shipperRoutes() {
+		s.mux.HandleFunc(r.pattern, func(w http.ResponseWriter, req *http.Request) { s.serve(r.route, r.begin(req), w, req) })
+	}
 	s.close = sync.OnceValue(s.shutDown)
 	s.background.Go(s.monitor)
 	s.background.Go(s.countLater)

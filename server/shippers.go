@@ -15,12 +15,16 @@ import (
 // inbox is the log of a shipper whose URL names none.
 const inbox = "inbox"
 
-// handleShippers adds the routes of each protocol, for the inbox and for a named log.
-func (s *Server) handleShippers() {
+// shipperRoute is a route that speaks the protocol of a log shipper.
+type shipperRoute struct {
+	route
+	begin func(*http.Request) protocol.Exchange
+}
+
+// shipperRoutes returns the routes of each protocol, for the inbox and for a named log.
+func shipperRoutes() (all []shipperRoute) {
 	handle := func(pattern string, begin func(*http.Request) protocol.Exchange, handler func(*call) error) {
-		s.mux.HandleFunc(pattern, func(w http.ResponseWriter, req *http.Request) {
-			s.serve(route{pattern, mayShip, nil, handler}, begin(req), w, req)
-		})
+		all = append(all, shipperRoute{route{pattern, mayShip, nil, handler}, begin})
 	}
 	for _, prefix := range []string{"", "/ingest/{log}"} {
 		handle("POST "+prefix+"/v1/logs", protocol.OTLP, (*call).ship)
@@ -41,6 +45,7 @@ func (s *Server) handleShippers() {
 	for _, path := range []string{"", "/{$}", "/{index}/_refresh"} {
 		handle("GET /ingest/{log}"+path, protocol.Bulk, (*call).probe)
 	}
+	return all
 }
 
 // ship stores the events of a shipper's request. Unknown parameters are ignored, because

@@ -16,7 +16,7 @@ import (
 	"example.com/jlq/internal/dev/testplan"
 )
 
-var updateReference = flag.Bool("update", false, "regenerate docs/commands.md and docs/browse.svg")
+var updateReference = flag.Bool("update", false, "regenerate docs/commands.md, docs/browse.svg and testdata/surface/commands.txt")
 
 func TestCommandReference(t *testing.T) {
 	const path, regenerate = "../../docs/commands.md", "go test ./cmd/jlq -run TestCommandReference -update"
