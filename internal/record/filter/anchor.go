@@ -9,8 +9,9 @@ import (
 	"example.com/jlq/internal/record/rare"
 )
 
-// anchored is a text that is searched for by its rarest byte. It has no backslash or control
-// character, and its quotes are the ends of a JSON string.
+// anchored is a text and the position of its rarest byte, which a search for the text looks for
+// first. The text has no backslash or control character, and any quote in it is the start or the
+// end of a JSON string.
 type anchored struct {
 	text   string
 	at     int    // the index in text of its rarest byte

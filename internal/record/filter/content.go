@@ -11,9 +11,10 @@ import (
 
 // This file finds the conditions that fail only because of the type of a value.
 
-// misses reports whether an equality or a search, which has failed, would hold for the content of
-// value: for its text, or for a value in it. It accepts only what the prefilter lets through, so
-// that warnings do not depend on whether that ran.
+// misses reports whether the equality or search e, which has failed for value, would hold if the
+// type of value were ignored: for its text, or for a value nested in it. right is the value of the
+// other operand, and depth counts the containers around value. misses accepts only what the
+// prefilter lets through, so that warnings do not depend on whether the prefilter ran.
 func (e *expr) misses(value, right []byte, depth int) (found bool) {
 	const maxDepth = 2 // as in {"$date":{"$numberLong":"1"}}
 	k := kindOf(value)
@@ -62,8 +63,9 @@ func sameContent(scalar, other []byte) bool {
 	return bytes.Equal(Unquoted(scalar), Unquoted(other))
 }
 
-// quoteFor returns the quote that the prefilter may require next to the text of a string. There is
-// none if the text can also be in a number or boolean, which a [Watch] must see.
+// quoteFor returns the quote that the prefilter may require next to text, which a condition
+// searches for in strings. It returns "" if text could also be a number or a boolean. The prefilter
+// must pass such records, so that a [Watch] can warn about their type.
 func quoteFor(text string) string {
 	if text == "true" || text == "false" || text != "" && strings.Trim(text, "-.0123456789") == "" {
 		return ""

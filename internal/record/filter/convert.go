@@ -20,12 +20,14 @@ const (
 	toDuration
 	toSize
 	toVersion
-	toTime // has no function, because @TIME implies it
+	// toTime has no function in the filter language, because a time such as @-3h implies it.
+	toTime
 )
 
 var conversions = map[string]conversion{"number": toNumber, "level": toLevel, "duration": toDuration, "size": toSize, "version": toVersion}
 
-// conversionNames has the function of each conversion, and an example of a quantity.
+// conversionNames holds the name of each conversion's function. For a duration, a size or a
+// version, it also holds a valid value for error messages.
 var conversionNames = [...]struct{ function, example string }{
 	toNumber:     {"number", ""},
 	toNamedLevel: {"level", ""},
@@ -56,8 +58,9 @@ func (p *parser) conversion(c conversion) (operand, error) {
 	return o, err
 }
 
-// checkConversion rejects a condition that a converted value could never satisfy, and
-// replaces names and quantities by numbers. A conversion of one path also applies to the other.
+// checkConversion rejects a condition that a converted value could never satisfy. It replaces
+// literals such as "warn" and "10MB" by the numbers that they convert to. If e compares two paths,
+// a conversion of either one applies to both.
 func (p *parser) checkConversion(e *expr) error {
 	c := max(e.left.convert, e.right.convert)
 	e.left.convert = c
@@ -108,8 +111,8 @@ func (e *expr) others() (all []*operand) {
 
 var digits = []byte("0123456789")
 
-// apply returns a JSON number, or nil if value has none. For toLevel, value is the result of
-// levelNumber.
+// apply converts a raw value to a JSON number. It returns nil if c cannot read the value. For
+// toLevel, value must already be the number of a level, and is returned unchanged.
 func (c conversion) apply(value []byte) []byte {
 	switch c {
 	case toNumber:
@@ -122,8 +125,9 @@ func (c conversion) apply(value []byte) []byte {
 	return c.quantity(value)
 }
 
-// Convert returns the JSON number by which a filter orders function(PATH) if PATH has the raw
-// value, or nil if the function cannot read it. The result may be part of value.
+// Convert applies the filter function of the given name, such as "duration", to a raw value. It
+// returns the JSON number by which a filter orders the value, or nil if the function cannot read
+// it. The result may share memory with value.
 func Convert(function string, value []byte) []byte {
 	if function == "level" {
 		return toNamedLevel.apply(value)

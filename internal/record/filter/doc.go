@@ -63,6 +63,6 @@
 // above 990 for .amount > 990.
 //
 // A Filter is immutable and safe for concurrent use. A [Watch] runs it for one
-// query and warns if it does not fit the records. [Filter.Strict] is for a step that
-// cannot be undone.
+// query and warns if it does not fit the records. [Filter.Strict] makes a doubtful
+// match an error, for operations that cannot be undone.
 package filter

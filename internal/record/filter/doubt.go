@@ -10,33 +10,34 @@ import (
 // A doubt is a comparison whose result follows from the types of its values, so that
 // it is probably not what the user meant. Evaluation records doubts as it meets them.
 
-// fieldSet has one bit for each of Filter.fields.
+// fieldSet is a set of the paths in a filter. Bit i stands for Filter.fields[i].
 type fieldSet uint64
 
 // maxFields is the number of distinct paths that can cause warnings.
 const maxFields = 64
 
-// fact is something that a record shows about a field.
+// fact is something that a record has shown about a field. Most facts are doubts: signs that a comparison did not do
+// what the user meant.
 type fact uint8
 
 const (
-	present        fact = iota
-	stringAsNumber      // a string was compared with a number
-	missingBelow        // a comparison was true because the field is missing
-	nullBelow           // or because it is null
-	numberAsString      // its first value is a number, but it is compared with "500"
-	arrayAsScalar       // its first value is an array, but it is compared with a scalar
-	otherLevels         // its first value is a level such as 30 or "INFO", but it is compared with "error"
-	textOrder           // the order of two values differs from that of the levels, numbers or times in them
-	holdsLevel          // the value in that comparison was the record's level
-	notTime             // a value that is no time was compared with one
-	otherType           // a value's type decided a condition in any other way
-	unconverted         // number() or a like function could not read a value that has digits
-	dateOrder           // a date that only a layout can read was ordered as text
+	present        fact = iota // a record has the field
+	stringAsNumber             // a string was compared with a number
+	missingBelow               // a comparison was true because the field is missing
+	nullBelow                  // a comparison was true because the field is null
+	numberAsString             // the field's first value is a number, but is compared with a string such as "500"
+	arrayAsScalar              // the field's first value is an array, but is compared with a scalar
+	otherLevels                // the field's first value is a level such as 30 or "INFO", but is compared with "error"
+	textOrder                  // the order of two values differs from that of the levels, numbers or times in them
+	holdsLevel                 // the value that caused textOrder was the record's level
+	notTime                    // a value that is not a time was compared with a time
+	otherType                  // a value's type decided a condition in any other way
+	unconverted                // a function such as number() could not read a value that has digits
+	dateOrder                  // a date that only a layout can read was ordered as text
 	factCount
 )
 
-// facts holds the fields of which each fact is known.
+// facts holds, for each kind of fact, the set of fields for which it has been seen.
 type facts [factCount]fieldSet
 
 func (f *facts) add(other *facts) {
@@ -65,7 +66,7 @@ const (
 	dateDoubts
 )
 
-// valueDoubts has the doubt of each class whose warning shows a value.
+// valueDoubts maps a class of doubts to the fact that records it. It omits nullDoubts, whose warning shows no value.
 var valueDoubts = [...]fact{
 	stringDoubts: stringAsNumber, textDoubts: textOrder, timeDoubts: notTime, typeDoubts: otherType,
 	conversionDoubts: unconverted, dateDoubts: dateOrder,
@@ -87,11 +88,11 @@ type field struct {
 	parent   bool // the path of another field starts with this one
 }
 
-// use is one occurrence of a field.
+// use is one occurrence of a field in a filter expression.
 type use struct {
-	in *expr
+	in *expr // the single condition in which the field occurs
 	*operand
-	negated bool
+	negated bool // the condition is inside a negation
 }
 
 // always reports whether every condition on the field satisfies ok.
@@ -107,7 +108,8 @@ func (e *expr) comparesWith(ok func(*operand) bool) bool {
 	return e.left.convert == asIs && len(others) > 0 && !slices.ContainsFunc(others, func(o *operand) bool { return !ok(o) })
 }
 
-// collectFields fills f.fields and marks the comparisons that can be doubtful.
+// collectFields fills f.fields. It also stores in each condition what evaluation needs in order to recognize a doubtful
+// comparison.
 func (f *Filter) collectFields() {
 	var visit func(e *expr, negated bool)
 	visit = func(e *expr, negated bool) {
@@ -166,15 +168,15 @@ func (f *Filter) collectFields() {
 			e := u.in
 			field.optional = field.optional || tested && (field.parent || u.negated || !e.isExists())
 			lower := e.op.orders() && (u.operand == &e.left) == (e.op <= opLessEqual)
-			// No guard applies to a single element, so only number() can correct a path with [].
+			// A test such as exists() cannot be tied to one element, so only number() can correct a path with [].
 			correctable := e.numeric || len(u.rest) == 0 && (e.right.isPath || e.right.kind > kindTrue)
 			u.belowAll = lower && correctable && e.left.convert == asIs && !tested && !u.negated
 		}
 	}
 }
 
-// doubtOrder records the doubts about ordering left and right. It reports whether the
-// comparison must count as false.
+// doubtOrder checks whether the types of left and right, and not their content, decide their order. If so, it records
+// that doubt in d. It reports whether the comparison must count as false, because d.without selects the doubt.
 func (e *expr) doubtOrder(d *doc, left, right []byte) bool {
 	switch l, r := TypeOf(left), TypeOf(right); {
 	case l == Strings && r == Strings:
@@ -183,7 +185,7 @@ func (e *expr) doubtOrder(d *doc, left, right []byte) bool {
 	case l == Strings && r == Numbers, l|r == Numbers|Strings && e.right.isPath: // number() corrects these
 	case e.right.isPath && r&(Numbers|Strings) == 0:
 		return d.doubtValue(otherType, &e.right, right)
-	case r&(Numbers|Strings) != 0: // other literals are a way to test the type
+	case r&(Numbers|Strings) != 0: // a comparison with any other literal deliberately tests the type
 		return d.doubtValue(otherType, &e.left, left)
 	}
 	lower, higher := &e.left, &e.right
@@ -205,19 +207,22 @@ func (e *expr) doubtOrder(d *doc, left, right []byte) bool {
 	return d.without == nullDoubts
 }
 
-// doubtEqual is doubtOrder for a string that is tested for equality with numbers.
+// doubtEqual records a doubt in d if the string left holds a number with which e tests it for equality, as in "500" ==
+// 500. It reports whether the comparison must count as false.
 func (e *expr) doubtEqual(d *doc, left []byte) bool {
 	n := Number(left)
 	return n != nil && (e.among(d, n) || e.op != opIn && d.equal(n, e.right.raw, &e.right)) && d.doubtValue(stringAsNumber, &e.left, left)
 }
 
-// misreads reports whether a comparison has another result for what its values mean.
+// misreads reports whether the comparison e would have another result if its values were compared by their meaning,
+// such as a level or a time, and not as they are written.
 func (e *expr) misreads(d *doc, left, right []byte) bool {
 	c, order := e.meantOrder(left, right)
 	return c != asIs && e.op.holds(order) != e.op.holds(d.order(left, right, &e.right))
 }
 
-// doubtMiss is doubtOrder for an equality or a search that has failed.
+// doubtMiss is called when an equality or a search has failed. It records a doubt in d if only the type of a value
+// caused that, and reports whether the comparison must count as false.
 func (e *expr) doubtMiss(d *doc, left, right []byte) bool {
 	switch k := kindOf(left); {
 	case e.plainKinds&(1<<k) != 0, e.right.isPath && k == kindOf(right):
@@ -229,7 +234,8 @@ func (e *expr) doubtMiss(d *doc, left, right []byte) bool {
 	return false
 }
 
-// findPlainKinds returns a bit for each kind of value that doubtMiss need not examine.
+// findPlainKinds returns a bit for each kind of JSON value whose type needs no warning if it fails the equality or
+// search e.
 func (e *expr) findPlainKinds() uint8 {
 	kinds := uint8(1 << kindNull)
 	for k := kindFalse; k <= kindObject; k++ {
@@ -237,7 +243,7 @@ func (e *expr) findPlainKinds() uint8 {
 			kinds |= 1 << k
 		}
 	}
-	if e.op >= opMatch || e.numeric { // doubtEqual has the strings of a numeric condition
+	if e.op >= opMatch || e.numeric { // doubtEqual examines the strings that are compared with numbers
 		kinds |= 1 << kindString
 	}
 	if e.left.convert != asIs || e.op < opMatch && e.comparesWith(func(o *operand) bool { return !o.isPath && o.kind == kindNull }) {
@@ -246,14 +252,16 @@ func (e *expr) findPlainKinds() uint8 {
 	return kinds
 }
 
-// doubtUnconverted is doubtOrder for a value of o that the conversion of e cannot read. Words such
-// as "timeout" hold no quantity, and a comparison with null expects such values.
+// doubtUnconverted records a doubt in d about a value of o that the conversion of e cannot read. It reports whether the
+// comparison must count as false. A word without digits, such as "timeout", raises no doubt. Neither does a comparison
+// with null, which expects unreadable values.
 func (e *expr) doubtUnconverted(d *doc, o *operand, value []byte) bool {
 	compares := e.op == opIn || e.right.isPath || e.right.kind == kindNumber
 	return compares && bytes.ContainsAny(value, "0123456789") && d.doubtValue(unconverted, o, value)
 }
 
-// doubtValue records one of valueDoubts. It reports whether the comparison must count as false.
+// doubtValue records a doubt about the field of o, whose value in the record is value. If d.without selects that doubt,
+// it keeps value as an example for the warning and returns true: the comparison must then count as false.
 func (d *doc) doubtValue(doubt fact, o *operand, value []byte) bool {
 	d.doubts[doubt] |= o.field
 	if o.field == 0 || valueDoubts[d.without] != doubt {
@@ -272,8 +280,8 @@ type verdict struct {
 	example []byte // the record's value in a doubtful comparison, for the warning
 }
 
-// judge evaluates e with the comparisons of the class d.without as unknown. A doubt
-// is thus dropped if the rest of the expression decides the result anyway.
+// judge evaluates e in three-valued logic, in which a comparison is unknown if it raises a doubt of the class
+// d.without. The result therefore omits a doubt if the rest of the expression decides the outcome anyway.
 func (e *expr) judge(d *doc) (v verdict) {
 	switch e.op {
 	case opNot:

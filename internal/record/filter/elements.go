@@ -36,8 +36,8 @@ type innerField struct {
 	mayBeKey bool
 }
 
-// NewElements prepares to find fields that are named as for [Fields.Add]. Arrays may be
-// nested. It is an error if two are not, because their elements have no pairing.
+// NewElements prepares to find fields that are named as for [Fields.Add]. The arrays of the fields must be the same or
+// nested in each other. Separate arrays are an error, because their elements cannot be paired.
 func NewElements(names []string) (*Elements, error) {
 	e := &Elements{Depths: make([]int, len(names))}
 	var outermost, deepest string
@@ -102,7 +102,8 @@ func elementPath(name string) []step {
 	return path
 }
 
-// Find is [Fields.Find]. Walk sets the values of the fields in arrays.
+// Find is like [Fields.Find], but leaves nil the values of the fields that are inside arrays. [Elements.Walk] sets
+// those.
 func (e *Elements) Find(rec []byte, checked bool) ([][]byte, error) {
 	values, err := e.Fields.Find(rec, checked)
 	if err != nil {
@@ -120,8 +121,9 @@ func (e *Elements) Find(rec []byte, checked bool) ([][]byte, error) {
 	return values[:len(e.Depths)], nil
 }
 
-// Walk calls visit for each element of the latest record, before the elements nested in it.
-// The outermost have depth 1. The values of Find are current up to that depth.
+// Walk calls visit for each array element in the latest record, before the elements nested in it. Elements of the
+// outermost array have depth 1. During a call, the slice that Find returned holds the current value of each field that
+// is nested at most depth deep.
 func (e *Elements) Walk(visit func(depth int)) {
 	if len(e.inner) > 0 {
 		e.walk(e.found[len(e.Depths)], 1, slices.Max(e.Depths), visit)

@@ -16,7 +16,7 @@ const (
 	opTruthy // left is neither false nor null
 	opAnd
 	opOr
-	opNot // of a
+	opNot
 	opEqual
 	opNotEqual
 	opLess
@@ -40,7 +40,7 @@ type expr struct {
 	pattern     *regularExpr // the regular expression of opMatch
 	text        []byte       // the string that opPrefix, opSuffix and opContains search for
 	start, end  int          // the byte range of a single condition in the filter's text
-	// indirect is set if an operand is a path that contains [], or is the function level().
+	// indirect is set if an operand is level() or a path that contains []. Its value cannot simply be read from a slot.
 	indirect bool
 	numeric  bool // left is compared only with number literals
 	onLevel  bool // the name of the left operand suggests that it holds a level
@@ -191,7 +191,7 @@ func (e *expr) test(d *doc, left, right []byte) bool {
 
 func (o op) orders() bool { return opLess <= o && o <= opGreaterEqual }
 
-// holds reports whether the comparison is true of values in that order.
+// holds reports whether the comparison o is true of two values whose order is given as by [cmp.Compare].
 func (o op) holds(order int) bool {
 	switch o {
 	case opEqual:
@@ -208,7 +208,7 @@ func (o op) holds(order int) bool {
 	return order >= 0
 }
 
-// equal compares left with right, which is the value of o.
+// equal reports whether left equals right, which is the value of o.
 func (d *doc) equal(left, right []byte, o *operand) bool {
 	if o.isPath || o.kind != kindString {
 		return d.order(left, right, o) == 0
@@ -229,8 +229,8 @@ func (d *doc) order(left, right []byte, o *operand) int {
 	return CompareValues(left, right)
 }
 
-// whole validates raw, as CompareValues requires. The skipping scanner accepts malformed
-// numbers and keywords, and does not bound nesting. whole does not allocate.
+// whole reports whether raw is safe for CompareValues, and sets d.broken if not. The scanner that extracted raw accepts
+// malformed numbers and keywords, and does not bound nesting. whole does not allocate.
 func (d *doc) whole(raw []byte) bool {
 	if len(raw) == 0 || raw[0] == '"' || jsonl.CheckStrict(raw, -1) == nil {
 		return true
@@ -260,8 +260,8 @@ func (e *expr) comparesTime(d *doc, left []byte) bool {
 	return e.op.holds(t.Compare(e.right.time))
 }
 
-// searches applies a string condition to a string, or contains to an array. It adds to evidence what a regular
-// expression finds about its doubt.
+// searches reports whether value satisfies e, which is =~, startswith, endswith or contains. Only contains also accepts
+// an array. For =~, it adds to evidence any sign of whether the pattern was meant differently.
 func (e *expr) searches(value []byte, evidence *grep.Evidence) bool {
 	switch kindOf(value) {
 	case kindString:
@@ -290,7 +290,7 @@ func (e *expr) holds(text []byte) bool {
 	return bytes.Contains(text, e.text)
 }
 
-// hasElement reports whether an element of the array is the string text.
+// hasElement reports whether an element of the array is the string e.text.
 func (e *expr) hasElement(array []byte) bool {
 	for v := range jsonl.Elements(array) {
 		if v[0] == '"' && jsonl.StringIs(inside(v), string(e.text)) {

@@ -56,8 +56,8 @@ func (e *expr) resultFor(l jsonl.Level) levelResult {
 	return levelResult{e.left.convert == toLevel, e.forLevel[l]}
 }
 
-// resultFor returns the result for a record with these roles, which may be nil. It is not known
-// if the level is missing or has a rival, because a Watch must count such records.
+// resultFor returns the result of f for a record whose level is in roles, which may be nil. If the level is missing or
+// ambiguous, the result is not known: the record must be evaluated in full, so that a Watch can count it.
 func (f *Filter) resultFor(roles *jsonl.Roles) levelResult {
 	if roles == nil || roles.Rival != 0 {
 		return levelResult{}

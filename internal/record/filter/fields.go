@@ -45,10 +45,10 @@ type Fields struct {
 	calls uint8 // counts the calls of Find; a record is sampled when it is 0
 }
 
-// wantedMember is a member of a sequence at which some paths start.
+// wantedMember is a top-level member of a record at which some of the wanted paths start.
 type wantedMember struct {
-	index int
-	node  *node
+	index int   // the member's position in the record
+	node  *node // the tree of the paths below it
 }
 
 // take says where the value of one field comes from: a key or a path in the record, a function, or the
@@ -118,7 +118,7 @@ func (f *Fields) Add(text string) (int, error) {
 	}
 	f.takes, f.texts, f.met = append(f.takes, t), append(f.texts, text), append(f.met, false)
 	f.unmet++
-	f.sequences = jsonl.Sequences{} // their Data lacks the new field
+	f.sequences = jsonl.Sequences{} // the cached members lack the new field
 	f.level = f.level || t.level
 	twoReadings := min(t.literal, t.path) >= 0
 	ownSlot := max(t.literal, t.path) == len(f.takes)-1
@@ -214,7 +214,8 @@ func (f *Fields) scanPays(rec []byte) bool {
 	return end > 0 && skipCost*before+searchCost >= after+len(rec)/bytesPerValue
 }
 
-// read is like [doc.read], but compares the keys only once for each sequence.
+// read fills f.doc.slots from rec, and returns false if rec is malformed. It looks up the top-level keys only once for
+// all records that have the same keys.
 func (f *Fields) read(rec []byte) bool {
 	d, s := &f.doc, &f.structure
 	clear(d.slots)
@@ -284,14 +285,15 @@ func ParseElementPath(text string) ([]step, error) {
 	return o.path, err
 }
 
-// loosePath reads a path that has no dot in front.
+// loosePath parses a path without a leading dot, such as user.id. If text is not valid in a filter, as with
+// user-info.id, it is split at its dots. The result is nil if a part is empty.
 func loosePath(text string) []step {
 	if p, err := ParsePath("." + text); err == nil {
 		return p
 	}
 	var p []step
 	for key := range strings.SplitSeq(text, ".") {
-		if key == "" {
+		if key == "" { // text can only be a single key
 			return nil // it can only be a name
 		}
 		p = append(p, step{key: key})

@@ -19,7 +19,7 @@ type Filter struct {
 	required []literal // every matching line contains one of these, so other lines are skipped; nil skips none
 	fields   []field   // the distinct paths, which warnings refer to
 
-	doubts []*grep.Doubt // the signs that regular expressions were meant differently
+	doubts []*grep.Doubt // the signs that a regular expression in the filter was meant differently
 
 	calls          []call       // the functions, such as source(), whose values the filter needs
 	origin         jsonl.Origin // supplies the value of source()
@@ -69,7 +69,8 @@ func CompileAt(text string, now time.Time) (*Filter, error) {
 // String returns the source text of the expression.
 func (f *Filter) String() string { return f.text }
 
-// OnlyValidates reports whether the expression is true, which every valid record matches.
+// OnlyValidates reports whether the expression is the constant true, which every valid
+// record matches.
 func (f *Filter) OnlyValidates() bool { return f.root.op == opTrue }
 
 // Match reports whether line matches the filter. line has no newline and is not

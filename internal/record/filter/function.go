@@ -6,8 +6,8 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 )
 
-// call is a use of source() or pattern() in an expression. Its value fills a slot, as that
-// of a path does. level() is a conversion instead, because its values are not ordered as text.
+// call is a use of source() or pattern() in an expression. Its value is stored in a slot, like the
+// value of a path. level() is a conversion instead, because levels are not ordered as text.
 type call struct {
 	slot int
 	name string
@@ -22,7 +22,8 @@ func (p *parser) computed(name string) (operand, error) {
 	if !p.take(")") {
 		return operand{}, p.fail(p.pos, `%s takes no argument: %[1]s == "text"`, name)
 	}
-	slot := intern(&p.paths, []step{{key: name, element: true}}) // no path has such a step
+	// No real path has a step with both a key and element set, so this slot is the function's own.
+	slot := intern(&p.paths, []step{{key: name, element: true}})
 	if !slices.ContainsFunc(p.calls, func(c call) bool { return c.slot == slot }) {
 		p.calls = append(p.calls, call{slot, name, fieldFunctions[name]})
 	}
@@ -34,7 +35,8 @@ func (f *Filter) UsesSource() bool {
 	return slices.ContainsFunc(f.calls, func(c call) bool { return c.name == SourceField })
 }
 
-// From returns the filter for the records whose source() is name. Otherwise it is null.
+// From returns a copy of f for which source() is name. In a filter that was not made by From,
+// source() is null.
 func (f *Filter) From(name string) *Filter {
 	bound := *f
 	bound.origin = jsonl.Origin{Name: name}

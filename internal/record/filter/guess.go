@@ -15,7 +15,7 @@ import (
 type GuessError struct {
 	flaw
 	filter *Filter
-	in     *expr // the single condition whose result is the guess
+	in     *expr // the single condition whose result is not certain
 	result bool
 	record []byte
 }
@@ -44,12 +44,12 @@ func (g *GuessError) Error() string {
 	}[g.cause]
 }
 
-// name returns the operand of the flaw as the user wrote it.
+// name returns the operand that caused the error, as the user wrote it.
 func (g *GuessError) name() string { return g.filter.text[g.operand.start:g.operand.end] }
 
-// Corrected returns the filter that the user probably meant, or else one that leaves out records like this one. It may
-// still guess about other records. It is nil if there is no such filter. The error is that of has, or else advice
-// about a choice that only the user can make.
+// Corrected returns the filter that the user probably meant, or else one that leaves out records like this one. The new
+// filter may still be uncertain about other records. It is nil if there is no such filter. An error either comes from
+// has, or is advice about a choice that only the user can make.
 func (g *GuessError) Corrected(has HasField) (*Filter, error) {
 	f, e := g.filter, g.in
 	compile := func(edits ...edit) (*Filter, error) { return CompileAt(f.edited(edits), f.now) }
@@ -77,7 +77,7 @@ func (g *GuessError) Corrected(has HasField) (*Filter, error) {
 		return nil, errors.New("to select by date, give a range such as @:2026-01-31 with " + jsonl.SuggestLayouts(e.leftName, g.value))
 	}
 
-	// The warnings of a query know how to replace a field, and how to compare values by their meaning.
+	// Reuse the corrections of a Watch, which can replace a missing field and compare values by their meaning.
 	var absent []absence
 	for i := range f.fields {
 		field := &f.fields[i]
@@ -153,7 +153,8 @@ func isGeneralTime(path []step) bool {
 	return name == "ts" || name == "time" || name == "timestamp"
 }
 
-// guard returns a condition that is false for records with this flaw, or "" if there is none.
+// guard returns a condition that is false for records that are uncertain for the same reason as this one, or "" if
+// there is none.
 func (g *GuessError) guard() string {
 	if g.cause == lacksLevel {
 		return `level() >= "trace"` // A comparison with null would also accept the levels that have two readings.
@@ -184,7 +185,7 @@ func (g *GuessError) guard() string {
 	return fmt.Sprintf(format, name)
 }
 
-// typeGuards has the conditions that hold only for a path with one of these types.
+// typeGuards maps a set of types to the format of a condition that holds only if a path has one of them.
 var typeGuards = map[Types]string{
 	Booleans:         `%s in [true, false]`,
 	Strings:          `%s =~ "^"`,

@@ -2,8 +2,8 @@ package filter
 
 import "strings"
 
-// FirstKeys returns the top-level key of each field that the filter reads, or the name of the
-// function, such as [LevelField].
+// FirstKeys returns the top-level key of each field that the filter reads. For a function, it
+// returns the name, such as [LevelField].
 func (f *Filter) FirstKeys() (keys []string) {
 	for _, field := range f.fields {
 		keys = append(keys, FirstKey(field.name))

@@ -15,7 +15,7 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 )
 
-// A Watch counts, for each log, the records whose level is uncertain and decides their result.
+// This file counts, for each log, the records whose level is uncertain and could change whether they match.
 
 // The ways in which a level is uncertain.
 const (
@@ -41,7 +41,8 @@ type levelTally struct {
 	warned bool
 }
 
-// addLevel counts an evaluated record if another level would change its result.
+// addLevel counts the record d, whose level is missing or ambiguous, if another level would change the filter's result
+// for it. It overwrites d.found.
 func (n *Notes) addLevel(root *expr, d *doc, result bool) {
 	problem, lowest, highest := noLevel, jsonl.LevelTrace, jsonl.LevelFatal
 	if d.rival != 0 {
@@ -111,7 +112,8 @@ func (w *Watch) finishLevels() {
 	}
 }
 
-// levelAdvice shows a record with an uncertain level, and the filters that settle the matter.
+// levelAdvice returns the end of a warning about uncertain levels. It shows line as an example, and suggests filters
+// that say how to treat such records.
 func (f *Filter) levelAdvice(line []byte) string {
 	level, rival, raw, other := jsonl.ReadLevel(line, nil)
 	if rival != 0 && other != nil {
@@ -137,7 +139,8 @@ func (f *Filter) levelAdvice(line []byte) string {
 		text := f.text[e.start:end] + " || "
 		switch {
 		case rival != 0 && other != nil:
-			// The other field decides in the records that have it, or else that have this number.
+			// The rival field decides in the records in which it names a level. If it holds a number, it decides in the
+			// records that have the same number.
 			has, lacks, holds := "level("+field+") != null && ", "level("+field+") == null", before+"level("+field+")"+after
 			if jsonl.NamedLevel(other) == 0 {
 				has, lacks, holds = field+" == "+string(other)+" && ", field+" != "+string(other), strconv.FormatBool(e.test(new(doc), levelNumber(rival), e.right.raw))
@@ -151,7 +154,7 @@ func (f *Filter) levelAdvice(line []byte) string {
 				text = strings.TrimPrefix(text, "level() != null && ")
 			}
 		case u.negated != e.test(new(doc), nil, e.right.raw):
-			text = "" // they are already included
+			text = "" // the filter already includes such records
 		case value != nil && human.Excerpt(value) == string(value) && !u.negated:
 			text += field + " == " + string(value)
 		case !u.negated:
@@ -187,7 +190,8 @@ func (f *Filter) levelUses() []use {
 	return nil
 }
 
-// pythonCondition restates a condition on level() for a field that has Python's numbers, like value.
+// pythonCondition restates the condition e on level() as a condition on field, which holds Python's level numbers.
+// value is an example of the field's values.
 func (e *expr) pythonCondition(field string, value []byte) string {
 	if kindOf(value) == kindString {
 		field = "number(" + field + ")"

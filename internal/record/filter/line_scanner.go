@@ -19,16 +19,18 @@ type lineScanner struct {
 	hasRoles bool // roles describes the current line
 }
 
-// lineScanners keeps the sequences between calls, because a Filter is immutable.
+// lineScanners keeps the scanners' caches of key sequences between calls. A Filter cannot hold them, because it is
+// immutable.
 var lineScanners = sync.Pool{New: func() any { return new(lineScanner) }}
 
-// start moves to another line. scanned reports that the caller fills in the structure.
+// start prepares s for another line. scanned promises that the caller will fill in s.structure.
 func (s *lineScanner) start(scanned bool) {
 	s.structure.Reset()
 	s.scanned, s.hasRoles = scanned, false
 }
 
-// findRoles returns the result of [jsonl.Sequence.Roles] for the current line.
+// findRoles returns the members of the current line that hold its level, message, logger and caller. It returns nil if
+// the cache of key sequences cannot tell.
 func (s *lineScanner) findRoles(line []byte) *jsonl.Roles {
 	if !s.scanned {
 		s.structure.Scan(line)

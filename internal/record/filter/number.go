@@ -29,7 +29,8 @@ func parseNumber(raw []byte) (_ number, ok bool) {
 	return n, length > 0 && length == len(raw)
 }
 
-// leadingNumber is parseNumber for the start of text. The length is 0 if it fails.
+// leadingNumber parses the number at the start of text, and returns its length. The
+// length is 0 unless the number has at most 19 digits and no exponent.
 func leadingNumber(text []byte) (n number, length int) {
 	first := 0
 	if len(text) > 0 && text[0] == '-' {
@@ -141,14 +142,14 @@ func parseDecimal(raw []byte) (d decimal) {
 	d.digits = raw[first:]
 	d.point = int64(whole - first)
 	if first > whole {
-		d.point++ // the point itself is no digit
+		d.point++ // the decimal point is not a digit
 	}
 	if len(exponent) == 0 {
 		return d
 	}
 	if e, err := strconv.ParseInt(string(exponent), 10, 62); err == nil {
 		d.point += e
-	} else if e, ok := new(big.Int).SetString(string(exponent), 10); ok { // always, for valid JSON
+	} else if e, ok := new(big.Int).SetString(string(exponent), 10); ok { // valid JSON always parses
 		d.huge = e.Add(e, big.NewInt(d.point))
 	}
 	return d

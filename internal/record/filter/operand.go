@@ -93,8 +93,8 @@ func (p *parser) path() (operand, error) {
 	return operand{isPath: true, path: path, slot: intern(&p.paths, path[:fixed]), rest: path[fixed:], start: start, end: p.pos}, nil
 }
 
-// step reads one step of a path; ok is false at its end. Only the first may be
-// nothing but a dot, which is the record itself.
+// step reads one step of a path. ok is false at the end of the path. If first is set, a
+// dot by itself is allowed, and stands for the whole record.
 func (p *parser) step(first bool) (s step, ok bool, err error) {
 	rest := p.src[p.pos:]
 	switch {

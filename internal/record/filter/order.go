@@ -40,7 +40,8 @@ func AppendOrder(dst, raw []byte) []byte {
 	return dst
 }
 
-// appendTextOrder appends text and a final 0, which it keeps out of the text.
+// appendTextOrder appends text and a terminating 0. It escapes the bytes 0 and 1 in text, in a way
+// that preserves their order.
 func appendTextOrder(dst, text []byte) []byte {
 	for _, c := range text {
 		if c <= 1 {
@@ -51,7 +52,8 @@ func appendTextOrder(dst, text []byte) []byte {
 	return append(dst, 0)
 }
 
-// appendOrder appends the sign, the position of the point, and the digits.
+// appendOrder appends a key that sorts as d does among numbers. It consists of the sign, the
+// position of the decimal point, and the digits.
 func (d decimal) appendOrder(dst []byte) []byte {
 	if dst = append(dst, byte(d.sign+1)); d.sign == 0 {
 		return dst
@@ -66,7 +68,7 @@ func (d decimal) appendOrder(dst []byte) []byte {
 			ReverseOrder(dst[start:])
 		}
 	}
-	end := len(dst) // of the digits without trailing zeros
+	end := len(dst) // will be the end of the last digit that is not zero
 	for _, digit := range d.digits {
 		if digit != '.' {
 			if dst = append(dst, digit); digit != '0' {

@@ -11,7 +11,8 @@ import (
 	"example.com/jlq/internal/record/grep"
 )
 
-// maxNesting bounds parentheses and negations, and with them the stack.
+// maxNesting limits the depth of parentheses and negations, and the length of a path, so
+// that recursion is bounded.
 const maxNesting = 200
 
 // parser reads an expression from left to right.
@@ -24,7 +25,7 @@ type parser struct {
 	calls []call
 	timed bool // the expression so far contains a time, such as @-3h
 
-	doubts []*grep.Doubt // about the regular expressions so far
+	doubts []*grep.Doubt // the signs that a regular expression so far was meant differently
 }
 
 func (p *parser) fail(pos int, format string, args ...any) error {
@@ -82,7 +83,8 @@ func (p *parser) chain(op op, mark, word string, next func() (*expr, error)) (*e
 	return e, err
 }
 
-// nested runs read one level deeper.
+// nested calls read, and fails instead if the expression is already nested maxNesting
+// deep.
 func (p *parser) nested(read func() (*expr, error)) (*expr, error) {
 	if p.depth == maxNesting {
 		return nil, p.fail(p.pos, "nested deeper than %d levels", maxNesting)
@@ -127,7 +129,8 @@ func (p *parser) condition() (*expr, error) {
 	return e, p.checkConversion(e)
 }
 
-// comparisons lists the binary operators. Each precedes its own prefixes.
+// comparisons lists the binary operators. <= and >= come before < and >, so that the
+// longer symbol is tried first.
 var comparisons = []struct {
 	symbol  string
 	op      op
@@ -180,7 +183,7 @@ func (p *parser) comparison(start int, left operand) (*expr, error) {
 	return &expr{op: opFalse}, nil
 }
 
-// in reads the list after the keyword.
+// in reads the list that follows the keyword "in".
 func (p *parser) in(start int, left operand) (*expr, error) {
 	if !left.isPath {
 		return nil, p.fail(start, "the left side of in must be a path such as .a")
@@ -207,7 +210,8 @@ func (p *parser) in(start int, left operand) (*expr, error) {
 	return e, nil
 }
 
-// functions take a path and, except for exists, a string.
+// functions lists the functions that are conditions. Each takes a path and, except for
+// exists, a string.
 var functions = map[string]op{"exists": opExists, "startswith": opPrefix, "endswith": opSuffix, "contains": opContains}
 
 // Calls returns the start of a call of each function, such as "exists(", in sorted order.
@@ -230,7 +234,8 @@ func (p *parser) peekCall() string {
 	return word
 }
 
-// call reads a call that is a condition. It returns nil if there is none.
+// call reads a function call that is a condition, such as exists(.a). It returns nil if
+// no such call comes next.
 func (p *parser) call() (*expr, error) {
 	word := p.peekCall()
 	if word == "" || conversions[word] != asIs || fieldFunctions[word+"()"] != nil {

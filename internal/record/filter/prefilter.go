@@ -18,8 +18,8 @@ import (
 // maxLiterals limits the size of a set of required literals.
 const maxLiterals = 4
 
-// literal is a required literal. If leaf is set, text is a quoted key, and the value
-// after it must satisfy leaf.
+// literal is a text that the prefilter searches for. If leaf is set, the text is a quoted
+// key, and the value after it must satisfy the condition leaf.
 type literal struct {
 	anchored
 	leaf *expr
@@ -59,7 +59,7 @@ func (n *literal) next(block []byte, at int) int {
 // It leaves containers and invalid values to the parser.
 func (n *literal) valueMayMatch(block []byte, i int) bool {
 	if i = jsonl.SkipSpace(block, i); i == len(block) || block[i] != ':' {
-		return false // the text was a value itself
+		return false // the text was a string value, not a key
 	}
 	i = jsonl.SkipSpace(block, i+1)
 	if i == len(block) || block[i] == '{' || block[i] == '[' || !jsonl.BeginsValue(block[i]) {
@@ -72,7 +72,8 @@ func (n *literal) valueMayMatch(block []byte, i int) bool {
 	}
 	var d doc
 	end := jsonl.SkipValue(block, i)
-	// A Watch must see "500" where the filter expects 500.
+	// A doubtful line passes too, such as one with "500" where the filter expects 500, so
+	// that a Watch can warn of it.
 	return n.leaf.test(&d, block[i:end:end], n.leaf.right.raw) || d.broken || d.doubts.beyond(&facts{}) || d.patterns.Missed != 0
 }
 
@@ -114,8 +115,8 @@ func (e *expr) requiredLiterals() (set []literal) {
 	return set
 }
 
-// requiredKey returns the last key of the condition's path, unless the condition
-// is true for a missing field.
+// requiredKey returns the last key of the condition's path as a required literal. It
+// returns nil if there is no such key, or if the condition can hold without it.
 func (e *expr) requiredKey() []literal {
 	path := e.left.path
 	if !e.left.isPath || e.right.isPath || len(path) == 0 || path[len(path)-1].element {

@@ -32,7 +32,7 @@ func (c conversion) quantity(value []byte) []byte {
 	switch c {
 	case toDuration:
 		text = strings.ReplaceAll(text, " ", "")
-		d, err := time.ParseDuration(text) // unlike an age, it may be negative
+		d, err := time.ParseDuration(text) // unlike ParseAge, this accepts a negative duration
 		if err != nil && strings.ContainsAny(text, "wd") {
 			d, err = jsonl.ParseAge(text)
 		}
@@ -58,7 +58,8 @@ func (c conversion) quantity(value []byte) []byte {
 				copy(number[1+15*(i+1)-len(part):], part)
 			}
 			if m[2] != "" {
-				// Its name becomes the fraction, in which a run of digits counts by its value.
+				// The name of the prerelease becomes the fraction. A run of digits in it sorts by
+				// its value.
 				number = append(number[:len(number)-1], "0."...)
 				for _, part := range versionPart().FindAllString(m[2], -1) {
 					if '0' <= part[0] && part[0] <= '9' {
@@ -74,7 +75,8 @@ func (c conversion) quantity(value []byte) []byte {
 	return nil
 }
 
-// reading is a meaning of a string literal, and its value under that conversion.
+// reading is one way to interpret a literal, such as a duration or a version. number is the
+// literal's value under that conversion, and is nil for a time.
 type reading struct {
 	conversion
 	number []byte
@@ -111,12 +113,13 @@ func (e *expr) findReadings() (all []reading) {
 	return all
 }
 
-// SuggestsVersion reports whether a raw string that version() can read is worth a hint. It
-// needs a point or a v, which "500" and "2026-03" lack.
+// SuggestsVersion reports whether a raw string that version() can read is likely to be a version.
+// That takes a dot or a v, which "500" and "2026-03" lack.
 func SuggestsVersion(raw []byte) bool { return bytes.ContainsAny(raw, ".vV") }
 
-// meantOrder compares value with right, the other operand of e, under the first reading that fits both. It
-// returns asIs if there is none.
+// meantOrder compares value with right, the other operand of e, by their meaning. It uses the first
+// of e.readings that can read value, and returns that conversion and the order. The conversion is
+// asIs if none fits.
 func (e *expr) meantOrder(value, right []byte) (conversion, int) {
 	if e.right.isPath {
 		return e.meantOrderOfFields(value, right)

@@ -16,7 +16,7 @@ import (
 // regularExpr is the right side of =~.
 type regularExpr struct {
 	*regexp.Regexp
-	doubt *grep.Doubt    // the sign that it was meant differently, or nil
+	doubt *grep.Doubt    // the sign that the pattern was meant differently, or nil
 	bit   grep.DoubtSet  // identifies doubt among those of the filter
 	meant *regexp.Regexp // the correction that doubt proposes, or nil
 }
@@ -43,7 +43,7 @@ func (p *parser) regexp() (*regularExpr, error) {
 	return r, nil
 }
 
-// suspect sets the doubt about r, if there is one, and adds it to those of the filter.
+// suspect looks for a sign that r was meant differently. It stores any such doubt in r, and adds it to p.doubts.
 func (p *parser) suspect(r *regularExpr) {
 	doubt := grep.Suspect(r.String(), grep.Quoted)
 	if doubt == nil || len(p.doubts) == grep.MaxDoubts {
@@ -60,7 +60,8 @@ func (p *parser) suspect(r *regularExpr) {
 	p.doubts = append(p.doubts, doubt)
 }
 
-// matches reports whether r matches the raw string text. It adds what that shows about r.doubt to evidence.
+// matches reports whether r matches text, the content of a JSON string. It notes in evidence if text clears the doubt
+// about r, or if it matches only the corrected pattern.
 func (r *regularExpr) matches(text []byte, evidence *grep.Evidence) bool {
 	if bytes.IndexByte(text, '\\') >= 0 {
 		text = jsonl.AppendUnescaped(nil, text)
@@ -77,7 +78,8 @@ func (r *regularExpr) matches(text []byte, evidence *grep.Evidence) bool {
 	return false
 }
 
-// words returns the words of a string that r matches, or that is evidence of its doubt.
+// words returns the words that a string has if it matches r or the correction r.meant. A search index must not skip the
+// latter, because they cause a warning.
 func (r *regularExpr) words() *words.Need {
 	need := words.Regexp(r.String(), false)
 	if r.meant != nil {
@@ -97,7 +99,7 @@ func (f *Filter) missedByGuess(d *doc) error {
 	return nil
 }
 
-// reportPatterns gives the warnings about patterns that are due. ended says that there are no more records.
+// reportPatterns gives the pending warnings about regular expressions. ended says that there are no more records.
 func (w *Watch) reportPatterns(ended bool) {
 	for _, doubt := range w.patterns.Due(ended) {
 		w.mu.Lock()

@@ -8,7 +8,8 @@ import "unsafe"
 // determine which records match.
 func (f *Filter) HasTime() bool { return f.timed }
 
-// knownTo returns the facts that notes need not record again.
+// knownTo returns the facts that notes need not record. Complete notes are reused by other queries,
+// so they cannot rely on what this query has learned.
 func (w *Watch) knownTo(notes *Notes) *facts {
 	if notes.Complete {
 		return &w.given
@@ -16,12 +17,13 @@ func (w *Watch) knownTo(notes *Notes) *facts {
 	return w.known.Load()
 }
 
-// WantsSamples reports whether the next records may be kept to suggest a field. Until it
-// returns false, Complete notes cannot replace ordinary ones.
+// WantsSamples reports whether w still collects sample records, from which it suggests a
+// replacement for an absent field. Notes with Complete set hold no samples, so they must not be
+// used until it returns false.
 func (w *Watch) WantsSamples() bool { return w.known.Load()[present] != w.all && !w.sampled.Load() }
 
-// Detach returns the findings of Complete notes, and their size in bytes. Any watch of the same
-// expression may observe a copy of the result.
+// Detach returns a copy of the findings in n, which must have Complete set, and their size in
+// bytes. Any Watch of the same expression may observe a copy of the result.
 func (n *Notes) Detach() (_ Notes, size int) {
 	for _, found := range n.list {
 		size += int(unsafe.Sizeof(found)) + len(found.example)

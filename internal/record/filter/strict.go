@@ -18,9 +18,10 @@ type HasField func(path string) (bool, error)
 // only because a field is missing, null or of another type, or because a time or a level is doubtful. A doubt that
 // leaves a record out is no error.
 //
-// A test such as .a == null or !.a states what to do without a field. If no record has the field, its name is probably
-// wrong, and such a test is a guess. !exists(.a) is then a guess only for a record with a field that was probably meant.
-// Strict asks has about the fields of all these tests, and returns its error.
+// A test such as .a == null or !.a deliberately selects records without the field. If no record has the field, however,
+// its name is probably wrong, and such a match is an error too. For !exists(.a), it is an error only if the record has
+// another field that was probably meant. Strict calls has for the field of each such test, and returns any error from
+// it.
 func (f *Filter) Strict(has HasField) (*Filter, error) {
 	strict := *f
 	strict.strict = true
@@ -39,7 +40,8 @@ func (f *Filter) Strict(has HasField) (*Filter, error) {
 	return &strict, nil
 }
 
-// Cutoffs yields the times before which the filter selects records, such as that of .ts < @-3h, with their spelling.
+// Cutoffs yields each time before which the filter selects records, such as @-3h in .ts < @-3h. It yields the time as
+// it is written in the filter, and its value.
 func (f *Filter) Cutoffs() iter.Seq2[string, time.Time] {
 	return func(yield func(string, time.Time) bool) {
 		for e, want := range f.conditions() {
@@ -69,7 +71,8 @@ func (e *expr) moment() time.Time {
 	return e.date
 }
 
-// conditions yields each single condition, and the result with which it helps a record to match.
+// conditions yields each single condition of the filter, and the result that it must have to help a record match. That
+// is false under an odd number of negations.
 func (f *Filter) conditions() iter.Seq2[*expr, bool] {
 	return func(yield func(*expr, bool) bool) {
 		var visit func(e *expr, want bool) bool
@@ -86,7 +89,8 @@ func (f *Filter) conditions() iter.Seq2[*expr, bool] {
 	}
 }
 
-// findGuess returns a guess without which e would not have the given result for the record d, or nil.
+// findGuess checks whether it is certain that e has the given result for the record d. It returns nil if so, and
+// otherwise the error for a doubtful condition on which the result depends.
 func (f *Filter) findGuess(e *expr, d *doc, result bool) *GuessError {
 	switch {
 	case e.op == opNot:
@@ -141,7 +145,7 @@ func (f *Filter) findGuess(e *expr, d *doc, result bool) *GuessError {
 }
 
 // isOrdinary reports whether value has the form that the single condition e expects. It is a shortcut for the common
-// comparisons. After false, the value needs the full check.
+// comparisons, so false means only that the value needs the full check.
 func (e *expr) isOrdinary(value []byte) bool {
 	switch {
 	case e.numeric:
@@ -165,18 +169,18 @@ type cause uint8
 
 const (
 	lacksLevel     cause = iota + 1
-	hasRivalLevel        // the level has another reading, which changes the result
+	hasRivalLevel        // the record may mean another level, which changes the result
 	lacksValue           // the value is missing or null, or is a placeholder in a comparison of order
-	notConverted         // number() or a like function cannot read the value
+	notConverted         // a function such as number() cannot read the value
 	notDated             // the value is compared with a time, but is not a plausible time
 	quotedField          // two literals are compared, and the first is the name of a field
 	doubtedPattern       // the regular expression was probably meant differently
-	wrongType
-	misread // the value was compared as written, and its meaning gives another result
+	wrongType            // the value's type decided the result, not its content
+	misread              // the value was compared as written, and its meaning gives another result
 )
 
-// flawOf examines the single condition e, which had the given result for these values. If doubted is false, that
-// evaluation has recorded no doubt, and flawOf does not repeat it.
+// flawOf returns the reason why the result of the single condition e for left and right is not certain, or the zero
+// flaw. doubted says that the evaluation may have recorded a doubt, so that flawOf must repeat it to learn which.
 func (f *Filter) flawOf(e *expr, left, right []byte, result, doubted bool) flaw {
 	for i, o := range [...]*operand{&e.left, &e.right} {
 		value := [...][]byte{left, right}[i]
@@ -213,8 +217,8 @@ func (f *Filter) flawOf(e *expr, left, right []byte, result, doubted bool) flaw 
 	return flaw{}
 }
 
-// flawOfElements is flawOf for a condition with []. It is certainly true if it is for one element, and certainly false
-// if it is for all.
+// flawOfElements is flawOf for a condition with []. A true result is certain if it is certain for one element, and a
+// false result if it is certain for all elements.
 func (f *Filter) flawOfElements(e *expr, d *doc, result bool) (found flaw) {
 	rights := appendValues(nil, e.right.value(d), e.right.rest)
 	for _, left := range appendValues(nil, e.left.value(d), e.left.rest) {
@@ -247,7 +251,7 @@ func appendValues(all [][]byte, value []byte, steps []step) [][]byte {
 	return all
 }
 
-// testsNull reports whether the single condition e says what a null value means.
+// testsNull reports whether the single condition e deliberately tests for null, as .a and .a == null do.
 func (e *expr) testsNull() bool {
 	isNull := func(o operand) bool { return string(o.raw) == "null" }
 	return e.op == opTruthy || isNull(e.right) || slices.ContainsFunc(e.list, isNull)
@@ -281,8 +285,8 @@ func (e *expr) acceptedTypes(right []byte) (types Types) {
 	return types | typeOfKind[kindOf(right)]
 }
 
-// unsetTime reports whether e compares a calendar time with a value that only stands for one: a small number, such as a
-// duration, or the time of a clock that was never set.
+// unsetTime reports whether e compares a calendar time with a value that parses as a time but is not a real one. Such a
+// value is a small number, such as a duration, or the time of a clock that was never set.
 func (e *expr) unsetTime(value []byte) bool {
 	if !jsonl.Plausible(e.moment()) {
 		return false
@@ -294,7 +298,8 @@ func (e *expr) unsetTime(value []byte) bool {
 	return ok && (t.IsZero() || t.UTC().Year() == 1970 && bytes.IndexByte(value, ':') >= 0) // A date alone comes from no clock.
 }
 
-// ordersTimeByText reports whether value is a time, and e orders it against a string that is none, such as "@-30d" or "2026-6".
+// ordersTimeByText reports whether value is a time, and e orders it as text against a string that is not a time, such
+// as "@-30d" or "2026-6".
 func (e *expr) ordersTimeByText(value []byte) bool {
 	if !e.op.orders() || e.right.kind != kindString || !startsWithYear(value) {
 		return false
@@ -306,7 +311,8 @@ func (e *expr) ordersTimeByText(value []byte) bool {
 	return isTime
 }
 
-// ordersLevelByText reports whether value names a level, and e orders it against a string that is none, such as "wran".
+// ordersLevelByText reports whether value names a level, and e orders it as text against a string that is not a level,
+// such as "wran".
 func (e *expr) ordersLevelByText(value []byte) bool {
 	return e.onLevel && e.op.orders() && e.right.kind == kindString && kindOf(value) == kindString &&
 		jsonl.NamedLevel(value) != 0 && jsonl.NamedLevel(e.right.raw) == 0

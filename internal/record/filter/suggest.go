@@ -32,7 +32,7 @@ func Suggest(field string, samples [][]byte) string {
 func suggest(want []step, samples [][]byte) (meant []step, how similarity) {
 	// These limits bound the time spent on huge records.
 	const maxDepth = 16
-	budget := 100_000 // values
+	budget := 100_000 // the number of values that may still be visited
 
 	wantKeys, indexes := splitPath(want)
 	best := []int{int(unrelated)}

@@ -75,7 +75,8 @@ func TypeOf(raw []byte) Types {
 	return typeOfKind[kindOf(raw)]
 }
 
-// SpellingOf is like TypeOf, and also notes what [Types.Respelled] needs.
+// SpellingOf is like TypeOf, but also marks a string that holds a number or a boolean, so that
+// [Types.Respelled] can detect it.
 func SpellingOf(raw []byte) Types {
 	t := TypeOf(raw)
 	if t == Strings {
@@ -92,10 +93,12 @@ func SpellingOf(raw []byte) Types {
 // Mixed reports whether t, which comes from TypeOf, has several types.
 func (t Types) Mixed() bool { return t&(t-1) != 0 }
 
-// Wrapped reports whether a value may occur both by itself and in an array or object.
+// Wrapped reports whether t has both containers and numbers or strings. The same value may then
+// occur both by itself and in an array or object.
 func (t Types) Wrapped() bool { return t&(Arrays|Objects) != 0 && t&(Numbers|Strings) != 0 }
 
-// Respelled reports whether a value may occur both by itself and in a string.
+// Respelled reports whether t, which comes from SpellingOf, has numbers or booleans both with and
+// without quotes, such as 7 and "7".
 func (t Types) Respelled() bool {
 	return t&Numbers != 0 && t&quotedNumbers != 0 || t&Booleans != 0 && t&quotedBooleans != 0
 }
@@ -119,8 +122,8 @@ var timeName = sync.OnceValue(func() *regexp.Regexp {
 // not sizes or durations.
 func NamesTime(field string) bool { return timeName().MatchString(field) }
 
-// UnixUnit returns one bit for a raw number that has the digits of a recent Unix time in seconds,
-// ms, µs or ns. It returns 0 for any other value.
+// UnixUnit guesses the unit of a raw Unix time from its number of digits. It returns 1 for seconds,
+// 2 for ms, 4 for µs and 8 for ns. It returns 0 for a value that cannot be a recent Unix time.
 func UnixUnit(raw []byte) uint8 {
 	switch n := leadingDigits(raw); n {
 	case 10, 13, 16, 19:

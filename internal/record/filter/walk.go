@@ -20,7 +20,7 @@ type doc struct {
 	// them. 0 selects none.
 	without doubtClass
 
-	patterns grep.Evidence // what evaluation has shown about the doubts about regular expressions
+	patterns grep.Evidence // what evaluation has shown about regular expressions that may be mistaken
 
 	scanner     *lineScanner // detects the level for level()
 	levelRead   bool         // the level has been detected, so the fields below are valid
@@ -116,8 +116,9 @@ func (d *doc) forget(n *node) {
 // searchBytes is about how many bytes can be walked in the time of one search for a key.
 const searchBytes = 16
 
-// object is value for an object. If mayStop is set, it may return len(line) once no key
-// of n occurs in the rest of the line. It cannot stop sooner: the last duplicate wins.
+// object extracts the paths under n from the object at line[i]. It returns the position after the object, or -1 if it
+// is malformed. If mayStop is set, it may return len(line) once no key of n occurs in the rest of the line. It cannot
+// stop as soon as it has seen each key, because the last of duplicate keys wins.
 func (d *doc) object(n *node, line []byte, i int, mayStop bool) int {
 	if i = jsonl.SkipSpace(line, i+1); i < len(line) && line[i] == '}' {
 		return i + 1
@@ -162,7 +163,8 @@ func (d *doc) object(n *node, line []byte, i int, mayStop bool) int {
 	return -1
 }
 
-// array is value for an array.
+// array extracts the paths under n from the array at line[i]. It returns the position after the array, or -1 if it is
+// malformed.
 func (d *doc) array(n *node, line []byte, i int) int {
 	count := 0
 	if n.negates {
@@ -192,7 +194,8 @@ func (d *doc) array(n *node, line []byte, i int) int {
 	return -1
 }
 
-// element is value for element number at, in an array of count elements.
+// element extracts the paths under n from the array element at line[i]. The element has the index at, and count is the
+// length of the array if n has a negative index. It returns the position after the element, or -1 if it is malformed.
 func (d *doc) element(n *node, line []byte, i, at, count int) int {
 	end := 0
 	for _, c := range n.indexes {

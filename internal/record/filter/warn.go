@@ -24,8 +24,8 @@ type absence struct {
 type AbsentError struct {
 	error
 	Fields []string
-	// Matched warns that records matched only because a field is missing, or is nil if none did. It replaces this
-	// warning if other logs of the query have the fields.
+	// Matched is a warning that some records matched only because a field is missing, or nil if none did. The caller
+	// gives it instead of the AbsentError if other logs of the query have the fields.
 	Matched error
 }
 
@@ -72,8 +72,9 @@ func (w *Watch) absences(known *facts, atEnd bool) (all []absence) {
 	return all
 }
 
-// report gives the warnings that were not given yet. Each shows the expression with
-// all corrections. when qualifies the claim that a field is absent.
+// report gives the warnings about known and absent that have not been given yet. They suggest the expression with all
+// corrections applied. when is empty or a phrase such as " so far", which follows "no record" in the warning about
+// absent fields.
 func (w *Watch) report(known facts, absent []absence, when string) {
 	var unknown fieldSet
 	replaced := false
@@ -82,7 +83,7 @@ func (w *Watch) report(known facts, absent []absence, when string) {
 		unknown, replaced = unknown|a.bit, replaced || a.meant != nil
 	}
 	matchedAbsent := known[missingBelow] & unknown
-	known[missingBelow] &^= w.warnedAbsent // the name is wrong, so a guard would not help
+	known[missingBelow] &^= w.warnedAbsent // the field's name is wrong, so exists() would not help
 	if unknown == 0 && known == (facts{present: known[present]}) {
 		return
 	}
@@ -121,7 +122,8 @@ func (w *Watch) report(known facts, absent []absence, when string) {
 	if known[otherLevels]&^known[textOrder] != 0 {
 		once(otherLevels, "a level in "+names(known[otherLevels])+" is a number or has a different letter case or name")
 	}
-	if !w.warned[otherLevels] || known[textOrder] != known[otherLevels] { // else it has the same correction
+	// The warning about levels has the same correction, so one about the same fields would repeat it.
+	if !w.warned[otherLevels] || known[textOrder] != known[otherLevels] {
 		once(textOrder, fmt.Sprintf("values in %s, such as %s, were compared as written, not by what they mean", names(known[textOrder]), w.examples[textOrder]))
 	}
 	// No edit of the expression is sure to correct these.
@@ -153,7 +155,8 @@ func (w *Watch) report(known facts, absent []absence, when string) {
 	}
 }
 
-// typeAdvice says how to reach the content of a value that starts with example.
+// typeAdvice says how a filter can test the content of a value, of which example is an excerpt. It returns forScalar
+// unless the value is an object or an array.
 func typeAdvice(example, forScalar string) string {
 	switch kindOf([]byte(example)) {
 	case kindObject:

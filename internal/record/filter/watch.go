@@ -41,11 +41,11 @@ type findings struct {
 	live  bool // the input may never end, so warnings are given as soon as possible
 	warn  func(error)
 
-	patterns *grep.Watch // follows the doubts about regular expressions
+	patterns *grep.Watch // decides which regular expressions deserve a warning
 
 	// Only CaughtUp uses these.
-	backlogRead bool // it has been called before
-	judged      bool // enough records have been sampled, so it has nothing more to report
+	backlogRead bool // CaughtUp has been called before
+	judged      bool // enough records have been sampled, so CaughtUp has nothing more to report
 
 	// Workers read these without the lock, to skip work that is no longer needed.
 	known   atomic.Pointer[facts] // what the records so far have shown about each field
@@ -181,13 +181,14 @@ func (w *Watch) findFields(block []byte, notes *Notes) {
 	}
 }
 
-// firstValue returns what the first record with the field shows. Later records are
-// checked only if they pass the prefilter. block starts with line.
+// firstValue returns the field's value in line, the first record that has the field, and any sign that the filter
+// expects another type or spelling. Later records cannot be relied on for this, because the prefilter may skip them.
+// block starts with line.
 func (f *field) firstValue(line, block []byte) (found facts, value []byte) {
 	found = facts{present: f.bit}
 	value = bytes.TrimSpace(line)
 	for _, s := range f.path {
-		value = s.child(value) // takes [] as [0]
+		value = s.child(value) // [] selects the first element here
 	}
 	quotesNumber := func(e *expr) bool {
 		return e.comparesWith(func(o *operand) bool { return o.kind == kindString && Number(o.raw) != nil })
@@ -215,9 +216,9 @@ func (f *field) firstValue(line, block []byte) (found facts, value []byte) {
 	return found, value
 }
 
-// misspellsLevels reports whether value is the level of line, and the field is compared
-// only with level names in another letter case, or for which the start of block has another
-// name. A number differs from every name.
+// misspellsLevels reports whether the filter compares the field with level names that the log spells differently. value
+// must be the level of line. The spelling differs if all the names have another letter case than value, or if a record
+// near the start of block has another name for one of those levels. A number differs from every name.
 func (f *field) misspellsLevels(line, value, block []byte) bool {
 	if !sameBytes(value, jsonl.Detect(line).RawLevel) {
 		return false
@@ -276,7 +277,7 @@ func (n *Notes) addDoubts(root *expr, d *doc) {
 	d.without = 0
 }
 
-// Observe takes the findings out of notes.
+// Observe moves the findings from notes to w, and gives the warnings that are due. Call it in reading order.
 func (w *Watch) Observe(notes *Notes) {
 	if notes.levels.first != nil {
 		w.observeLevels(notes)
@@ -310,7 +311,7 @@ func (w *Watch) Observe(notes *Notes) {
 				absent = w.absences(&known, false)
 			}
 			if w.budget.spent() {
-				known[present] |= w.excused(&known) // ends the search for them
+				known[present] |= w.excused(&known) // stops the search for fields that need no warning
 			}
 		}
 		if w.live && (n.sample == nil || absent != nil) {
@@ -322,9 +323,10 @@ func (w *Watch) Observe(notes *Notes) {
 	w.sampled.Store(w.budget.spent())
 }
 
-// CaughtUp is for a follower that saves its position, and that has read all records so far. It may never reach
-// [Watch.Finish], so absent fields are reported after its backlog, and again once enough records have arrived. A few
-// new records do not count, because a field may just be rare. Calls must not overlap. w may be nil.
+// CaughtUp tells w that a follower which saves its position has read all records so far. Such a follower may never
+// reach [Watch.Finish], so CaughtUp gives the warnings on its first call, and again once enough records have been
+// sampled. It does not judge by a few new records, because a field may just be rare. Calls must not overlap. w may be
+// nil.
 func (w *Watch) CaughtUp() {
 	if w == nil || w.judged {
 		return
