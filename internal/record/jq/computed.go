@@ -5,17 +5,18 @@ import (
 	"encoding/json"
 )
 
-// The text of a computed number can mean something else in a record. The float 3 is printed like
-// the integer, but rounds in a large product. Only a stored 0 is negated to -0. So the evaluator
-// remembers the latest numbers by the address of their text, which also saves parsing them.
+// The JSON text of a computed number can lose information. The float 3 is printed like the integer 3, but unlike the
+// integer it is rounded in a large product. And gojq negates a 0 from a record to -0, but not a computed integer 0. The
+// evaluator therefore remembers the latest computed numbers by the address of their text, which also saves parsing them
+// again.
 
-// computed is a number that is not from the record.
+// computed is a number that the program has produced, together with its JSON text.
 type computed struct {
 	number
 	text []byte
 }
 
-// misleading reports whether the text alone gives gojq another value.
+// misleading reports whether gojq would get another value by parsing c.text, as it does for zero and for a whole float.
 func (c *computed) misleading() bool { return c.value == 0 || c.float && c.whole() }
 
 const ringSize = 16
@@ -48,8 +49,8 @@ func (e *evaluator) remember(text []byte, n number) {
 	r.added++
 }
 
-// recall returns the number that was remembered for v. If there is none, but v may be a copy of
-// a misleading one, the evaluator becomes unsure.
+// recall returns the computed number whose text is v, if it is remembered. If it is not, v may still be a copy of a
+// computed number whose text loses information. The evaluator then becomes unsure, so that gojq takes over.
 func (e *evaluator) recall(v []byte) (n number, ok bool) {
 	if e.computed.added == 0 || within(view(v), view(e.record)) {
 		return n, false

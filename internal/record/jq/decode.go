@@ -25,8 +25,9 @@ type document struct {
 	projected  map[string]any // the result if only some members of an object are decoded; reused
 }
 
-// decode decodes a value of the evaluator. Of an object, it may decode only the members in p.
-// The result and the recorded spans are valid until the next call.
+// decode converts data, a valid JSON value, to a gojq value. If data is an object, decode may leave
+// out the members that are not in p. The result and the recorded spans are valid until the next
+// call.
 func (d *document) decode(data []byte, p *projection) any {
 	if d.data == nil || &data[0] != &d.data[0] { // several parts of a program often have the same input
 		d.reset(data)
@@ -142,7 +143,8 @@ func (d *document) string(start int) (string, int) {
 	if strings.IndexByte(s, '\\') < 0 {
 		return s, end
 	}
-	// A conversion would give all equal strings of one byte the same address.
+	// Spans are found by address, and string(b) would give all equal strings of one byte the same
+	// address.
 	s = view(jsonl.AppendUnescaped(make([]byte, 0, len(s)), d.data[start+1:end-1]))
 	d.escaped.add(span{unsafe.Pointer(unsafe.StringData(s)), len(s), start, end})
 	return s, end

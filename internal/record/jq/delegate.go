@@ -6,7 +6,8 @@ import (
 
 // This file passes expressions from the evaluator to gojq.
 
-// query compiles any expression.
+// query compiles q to a step. Unlike expression, it never returns nil: if q is outside the subset,
+// the step runs it in gojq.
 func (s *subset) query(q *gojq.Query) step {
 	before := len(s.delegated)
 	if run := s.expression(q); run != nil {
@@ -18,14 +19,16 @@ func (s *subset) query(q *gojq.Query) step {
 
 func (s *subset) delegate(q *gojq.Query) step {
 	if len(s.bound) > 0 && usesAny(q, s.bound...) {
-		return func(e *evaluator, _ []byte) { e.unsure = true } // gojq has to run the binding too
+		// Only the evaluator has the variable, so gojq must run the enclosing binding too.
+		return func(e *evaluator, _ []byte) { e.unsure = true }
 	}
 	i := len(s.program.parts)
 	s.program.parts = append(s.program.parts, newPart(q))
 	return func(e *evaluator, in []byte) { e.runner.delegate(i, in) }
 }
 
-// orDelegate leaves q to gojq for the inputs that run, its compiled form, is unsure about.
+// orDelegate returns a step that tries run, the compiled form of q. If that makes the evaluator
+// unsure, the step discards its outputs and runs q in gojq instead.
 func (s *subset) orDelegate(q *gojq.Query, run step) step {
 	delegate := s.delegate(q)
 	return func(e *evaluator, in []byte) {
@@ -41,7 +44,8 @@ func (s *subset) orDelegate(q *gojq.Query, run step) step {
 	}
 }
 
-// delegate is the step that runs part i in gojq.
+// delegate runs part i of the program in gojq on the input in, and pushes the results onto the
+// evaluator's stack.
 func (r *Runner) delegate(i int, in []byte) {
 	e := &r.evaluator
 	if e.unsure {
@@ -64,5 +68,5 @@ func (r *Runner) delegate(i int, in []byte) {
 			e.push(e.built[start:])
 		}
 	}
-	e.unsure, e.failed = true, true // the run of the whole program reports the error in its place
+	e.unsure, e.failed = true, true // gojq will run the whole program, and report any error at the right point
 }

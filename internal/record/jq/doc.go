@@ -35,11 +35,11 @@
 //	==  !=  <  <=  >  >=  +  -  *  /               operators
 //	=  |=  //=  +=  -=  *=  /=  del                edits at paths of keys and []
 //
-// It also has the few functions in functions.go. It gives any other expression to gojq, and
-// decodes only the members of its input that the expression can read.
+// The evaluator also implements a few common functions, such as length and test. It gives any other
+// expression to gojq, and decodes only the members of its input that the expression can read.
 //
-// gojq defines the meaning of the subset. It runs the whole program on every record on which
-// that fails, grows large, or does something rare.
+// gojq defines the meaning of the subset. If the evaluator meets an error, a large result or a rare
+// case, gojq runs the whole program on that record instead.
 //
 // # Restrictions
 //

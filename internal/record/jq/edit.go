@@ -54,7 +54,8 @@ var updates = map[gojq.Operator]gojq.Operator{
 	gojq.OpUpdateAdd: gojq.OpAdd, gojq.OpUpdateSub: gojq.OpSub, gojq.OpUpdateMul: gojq.OpMul, gojq.OpUpdateDiv: gojq.OpDiv,
 }
 
-// assignment compiles =, |=, //= and the keys of updates.
+// assignment compiles =, |=, //=, +=, -=, *= and /=. It returns nil if the left side is not made of
+// keys and [].
 func (s *subset) assignment(q *gojq.Query) step {
 	root := new(target)
 	if !s.addPaths(root, q.Left) {
@@ -93,8 +94,9 @@ func (s *subset) deletion(paths *gojq.Query) step {
 	}
 }
 
-// edit applies change to the leaves of t in a value, and copies the rest. A nil change deletes
-// them, and out is nil for a deleted value. reached is false if empty arrays end every path.
+// edit returns a copy of in with change applied to the values at the leaves of t. A nil change
+// deletes those values, and out is nil if in itself is deleted. reached is false if no leaf was
+// reached, because every path led into an empty array.
 func (e *evaluator) edit(t *target, in []byte, change step) (out []byte, reached bool) {
 	switch {
 	case t.children == nil && change == nil:
@@ -146,7 +148,7 @@ func (e *evaluator) edit(t *target, in []byte, change step) (out []byte, reached
 	return e.closeObject(base), true
 }
 
-// merge returns the sum of two objects.
+// merge returns a + b for two objects. A member of b replaces the member of a with the same key.
 func (e *evaluator) merge(a, b []byte) []byte {
 	switch {
 	case a[jsonl.SkipSpace(a, 1)] == '}':
@@ -176,7 +178,7 @@ func (e *evaluator) openObject(in []byte) {
 	}
 }
 
-// closeObject removes the members from base on, and returns their object.
+// closeObject removes the members from e.open[base] on, and returns the JSON object that they form.
 func (e *evaluator) closeObject(base int) []byte {
 	start := len(e.built)
 	e.built = append(e.built, '{')

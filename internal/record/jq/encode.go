@@ -18,15 +18,15 @@ import (
 type encoder struct {
 	doc       *document // the decoded input, whose unchanged values are copied as stored
 	order     *order
-	evaluator *evaluator // is told of each computed number and invalid UTF-8 string, whose JSON text loses information
+	evaluator *evaluator // is told of computed numbers and invalid UTF-8, whose JSON text loses information
 	meter     *meter     // limits memory, because a small value with shared parts can have a huge text
 
 	dst     []byte
 	members []member // a stack of the members of the objects that are being written
 }
 
-// append appends v to dst. It returns a [*Failure] if v, inside depth more levels, is not a
-// valid record.
+// append appends v to dst as JSON. depth is the number of containers in which the result may be
+// placed. It returns a [*Failure] if v cannot be encoded, or would then be nested too deeply.
 func (e *encoder) append(dst []byte, v any, depth int) (out []byte, err error) {
 	e.dst, e.members = dst, e.members[:0]
 	if err := e.value(v, depth); err != nil {

@@ -33,14 +33,14 @@ type evaluator struct {
 	// time.
 	credit int64
 
-	unsure  bool
+	unsure  bool // gojq must redo the current expression, so the steps' outputs no longer count
 	failed  bool // the evaluator is unsure, and gojq must run the whole program
 	metered bool // gojq has run on this record, so the memory meter is running
 
 	misses uint // consecutive records for which gojq had to run the whole program
 }
 
-// These limits leave a program that grows or runs long to gojq, which has a meter.
+// A program that exceeds these limits is left to gojq, whose memory is measured and which can be canceled.
 const (
 	maxPushed   = 1 << 14  // outputs of all steps for one record
 	maxBuilt    = 64 << 10 // bytes, in addition to builtFactor times the record
@@ -59,7 +59,7 @@ func (e *evaluator) evaluate(s *subset, raw bool) bool {
 	e.credit = maxBuilt + passFactor*int64(len(e.record))
 	e.computed.added, e.computed.lost = 0, false
 	e.unsure, e.failed, e.metered = false, false, false
-	// A miss costs the time of both ways, so after many in a row it tries only some records.
+	// A record that falls back to gojq is run twice. After many such records in a row, try only one in every 32.
 	const patience = 32
 	e.misses++
 	if s == nil || e.misses > patience && e.misses%patience != 0 || mayExceedDepth(e.line, s.levels) {
@@ -81,14 +81,16 @@ func (e *evaluator) evaluate(s *subset, raw bool) bool {
 	return !e.unsure
 }
 
-// mayExceedDepth reports whether line could be too deep inside so many more levels.
+// mayExceedDepth reports whether line could exceed the depth limit once a program has wrapped it in levels more
+// containers.
 func mayExceedDepth(line []byte, levels int) bool {
 	room := jsonl.MaxDepth - levels
 	return levels > 0 && len(line)/2 > room && bytes.Count(line, []byte("{"))+bytes.Count(line, []byte("[")) > room
 }
 
 func (e *evaluator) push(v []byte) {
-	if !e.isRecord(v) || e.structure.Len() == 0 { // a listed member is found without a scan
+	// A scanned record costs no credit, because its members are found without reading it again.
+	if !e.isRecord(v) || e.structure.Len() == 0 {
 		e.credit -= int64(len(v))
 	}
 	e.pushed++
@@ -115,7 +117,7 @@ func (e *evaluator) pushString(text []byte) {
 	}
 }
 
-// one returns the output of a step that should have exactly one.
+// one runs s and returns its only output. If s has none or several, the evaluator becomes unsure.
 func (e *evaluator) one(s step, in []byte) []byte {
 	base := len(e.stack)
 	s(e, in)
@@ -127,7 +129,7 @@ func (e *evaluator) one(s step, in []byte) []byte {
 	return outputs[0]
 }
 
-// each returns the one output of each step. They are valid until the next push.
+// each runs the steps on in, and returns the only output of each. The result is valid until the next push.
 func (e *evaluator) each(steps []step, in []byte) [][]byte {
 	base := len(e.stack)
 	for _, s := range steps {
@@ -213,7 +215,8 @@ func (e *evaluator) element(in []byte, i int) []byte {
 	return null
 }
 
-// elements is .[] for an array. gojq visits the members of an object in sorted order.
+// elements pushes the elements of an array, as .[] does. It leaves an object to gojq, which visits the members in
+// sorted order.
 func (e *evaluator) elements(in []byte) {
 	e.unsure = e.unsure || in[0] != '['
 	for v := range jsonl.Elements(in) {
@@ -277,7 +280,7 @@ func (e *evaluator) operate(op gojq.Operator, a, b []byte) {
 	}
 }
 
-// compare orders two values as gojq does. A filter differs only in that it never rounds a number.
+// compare orders two values as gojq does. That is the order of a filter, except that gojq may round numbers.
 func (e *evaluator) compare(a, b []byte) int {
 	if x, _, _, ok := jsonl.ShortDecimal(a); ok {
 		if y, _, _, ok := jsonl.ShortDecimal(b); ok {
@@ -288,7 +291,7 @@ func (e *evaluator) compare(a, b []byte) int {
 	case isNumber(a) && isNumber(b):
 		return gojq.Compare(e.decodeNumber(a, view(a)), e.decodeNumber(b, view(b)))
 	case isContainer(a) && a[0] == b[0] && min(len(a), len(b)) > len("[]"):
-		e.unsure = true // they may hold such numbers
+		e.unsure = true // they may hold numbers that gojq would round
 		return 0
 	}
 	return filter.CompareValues(a, b)

@@ -15,10 +15,10 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 )
 
-// A function belongs in this file only if it is common, and much cheaper than a call of gojq.
-// It handles the usual types, and becomes unsure for the rest.
+// A function belongs in this file only if it is common, and much cheaper than a call of gojq. Each
+// handles the usual types of input, and leaves the others to gojq by making the evaluator unsure.
 
-// functions holds the functions without arguments, and the formats.
+// functions holds the steps for jq's functions without arguments, and for formats such as @csv.
 var functions = map[string]step{
 	"empty":          func(*evaluator, []byte) {},
 	"not":            func(e *evaluator, in []byte) { e.pushBool(isFalsy(in)) },
@@ -78,16 +78,18 @@ func (s *subset) function(f *gojq.Func) step {
 func regexpTest(pattern string) step {
 	re, err := regexp.Compile(pattern)
 	if err != nil {
-		return nil // gojq reports it for each record
+		return nil // gojq reports the invalid pattern for each record
 	}
 	return func(e *evaluator, in []byte) { e.pushBool(re.Match(e.text(in))) }
 }
 
-// substitution replaces the first limit matches. It leaves maxPushed matches to gojq.
+// substitution returns the step for sub or gsub, which replaces the first limit matches of pattern.
+// The step leaves a string with maxPushed matches to gojq. The result is nil if gojq must always
+// handle the pattern.
 func substitution(pattern, replacement string, limit int) step {
 	re, err := regexp.Compile(pattern)
 	if err != nil {
-		return nil // gojq reports it for each record
+		return nil // gojq reports the invalid pattern for each record
 	}
 	// Unlike Go, gojq accepts an empty match directly after another match.
 	if parsed, err := syntax.Parse(pattern, syntax.Perl); err != nil || mayMatchEmpty(parsed) {
@@ -108,7 +110,8 @@ func substitution(pattern, replacement string, limit int) step {
 			text, done = append(append(text, old[done:m[0]]...), replacement...), m[1]
 		}
 		e.scratch = append(text, old[done:]...)
-		// gojq decides whether what is left of a string keeps its spelling.
+		// The remainder may be a substring of the record, in which gojq's result would keep DEL
+		// unescaped.
 		if replacement == "" && bytes.IndexByte(old, 0x7f) >= 0 {
 			e.unsure = true
 		}
@@ -130,7 +133,8 @@ func mayMatchEmpty(re *syntax.Regexp) bool {
 	return true
 }
 
-// length leaves numbers and objects, whose keys may repeat, to gojq.
+// length pushes the length of an array, a string or null. It leaves numbers to gojq, and also
+// objects, whose keys may repeat.
 func (e *evaluator) length(in []byte) {
 	n := 0
 	if in[0] == '[' {
@@ -147,7 +151,8 @@ func rounding(round func(float64) float64) step {
 	return func(e *evaluator, in []byte) { e.pushNumber(number{round(e.number(in).value), true}) }
 }
 
-// caseChange changes the case of the 26 letters from first on.
+// caseChange returns a step that switches the case of the 26 ASCII letters that start at first,
+// which is 'a' or 'A'.
 func caseChange(first byte) step {
 	var changed [256]byte
 	for c := range changed {
@@ -194,8 +199,9 @@ func (e *evaluator) split(in, separator []byte) {
 	e.push(e.built[start:])
 }
 
-// joinCells joins the scalars of an array, and puts quote around the strings. replacements holds
-// pairs of a character that JSON escapes and its replacement.
+// joinCells returns a step that joins the scalars of an array with separator, and puts quote around
+// the strings. replacements holds pairs of an old and a new text. Each old text must be a character
+// that JSON escapes, because strings without escapes are copied as they are.
 func joinCells(separator, quote string, replacements ...string) step {
 	replacer := strings.NewReplacer(replacements...)
 	return func(e *evaluator, in []byte) {

@@ -2,8 +2,8 @@ package jq
 
 import "github.com/itchyny/gojq"
 
-// part is a program, or an expression in it, for gojq. It refers to none of the program's own
-// variables and functions outside itself.
+// part is a whole program, or an expression in it, that gojq runs. It refers to no variable or
+// function that the program defines outside the part.
 type part struct {
 	query      *gojq.Query
 	projection projection
@@ -26,7 +26,7 @@ type machine struct {
 	between bool // run has delivered all results of the last input, and can take another
 }
 
-// endOfResults follows the results of each input.
+// endOfResults is the value that a machine's run emits after the results of each input.
 type endOfResults struct{}
 
 // Next implements [gojq.Iter] for the inputs.
@@ -61,7 +61,8 @@ func (r *Runner) startPart(i int, input []byte) (_ *machine, err error) {
 	return m, nil
 }
 
-// compile compiles q for m. No program can spell the names that have a percent sign.
+// compile compiles q so that it reads its inputs from m. The helper functions have a percent sign
+// in their names, so that no program can call or redefine them.
 func (r *Runner) compile(q *gojq.Query, m *machine) (*gojq.Code, error) {
 	p := r.program
 	options := []gojq.CompilerOption{
@@ -85,8 +86,9 @@ func (r *Runner) compile(q *gojq.Query, m *machine) (*gojq.Code, error) {
 	return gojq.Compile(q, options...)
 }
 
-// pause stops the meter once gojq has finished with a record. gojq keeps its stacks and its last
-// values. They can only be large after a run that the meter has measured, so that drops them.
+// pause stops the meter once gojq has finished with a record. gojq retains its stacks and its last
+// values, which can be large only if the program ran long enough to be measured. In that case,
+// pause discards the runs to free that memory.
 func (r *Runner) pause() {
 	if r.meter.measured {
 		r.meter.measured = false

@@ -17,8 +17,8 @@ const (
 	// recordFactor is the memory allowed on top of the limit for each byte of the
 	// largest record. Decoded values are many times larger than their text.
 	recordFactor = 100
-	// maxStack limits built-in functions that recurse into a value. It is far
-	// enough below Go's limit, which is fatal, to be noticed in time.
+	// maxStack limits the stack of built-in functions that recurse into a value. Exceeding Go's own limit is fatal, so
+	// this one is low enough to be noticed first.
 	maxStack = 64 << 20
 	// samplePeriod is how often memory is measured while a program runs.
 	samplePeriod = 5 * time.Millisecond
@@ -75,7 +75,7 @@ type meter struct {
 	stuckBase int64 // heap size when the pending measurement was requested
 }
 
-// start begins a record.
+// start prepares m to measure the program's run on rec.
 func (m *meter) start(ctx context.Context, rec Record) {
 	m.Context, m.err, m.fresh, m.slack = ctx, nil, true, 0
 	rec.Data = nil
@@ -84,7 +84,7 @@ func (m *meter) start(ctx context.Context, rec Record) {
 	m.mu.Unlock()
 }
 
-// resume is called before the program runs.
+// resume starts or continues the measuring. It must be called before gojq runs.
 func (m *meter) resume() {
 	m.mu.Lock()
 	m.running = true
@@ -114,7 +114,7 @@ func (m *meter) pause() {
 		return
 	}
 	if m.err != nil {
-		runtime.GC() // or the next runner would start on top of this one's garbage
+		runtime.GC() // otherwise the next runner would start with this runner's garbage on the heap
 	}
 	m.hasToken = false
 	<-m.budget.token
@@ -126,8 +126,8 @@ var closed = func() chan struct{} {
 	return c
 }()
 
-// Done returns a closed channel if the program must stop. Unlike that of other
-// contexts, its result can only be polled.
+// Done returns a closed channel if the program must stop, and otherwise nil. A caller must therefore poll Done, and
+// cannot wait on its result as with other contexts.
 func (m *meter) Done() <-chan struct{} {
 	if m.Err() != nil {
 		return closed
@@ -162,7 +162,7 @@ func (m *meter) measure() error {
 		m.hasToken = true
 		m.resume()
 		m.last, _ = memoryInUse()
-		m.base += max(0, m.last-before) // other runners allocated this
+		m.base += max(0, m.last-before) // other runners allocated this while m waited for the token
 	}
 	if b.exceeded != nil && b.exceeded.Record.Offset < m.record.Offset {
 		return b.exceeded // an earlier record already ends the command

@@ -10,7 +10,8 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 )
 
-// number is an integer or a float of gojq. An integer is below maxExact.
+// number is a numeric value as gojq sees it: a float, or an integer whose magnitude is
+// below maxExact.
 type number struct {
 	value float64
 	float bool
@@ -21,7 +22,8 @@ const maxExact = 1 << 53
 
 func (n number) whole() bool { return n.value == math.Trunc(n.value) }
 
-// appendNumber appends n as gojq prints it. JSON has no text for NaN and the infinities.
+// appendNumber appends n as gojq prints it. exact is false for NaN and the infinities,
+// which JSON cannot represent.
 func appendNumber(dst []byte, n number) (_ []byte, exact bool) {
 	size := math.Abs(n.value)
 	switch {
@@ -36,7 +38,7 @@ func appendNumber(dst []byte, n number) (_ []byte, exact bool) {
 	return append(dst, text...), err == nil && size <= math.MaxFloat64
 }
 
-// appendComputed appends n and remembers it.
+// appendComputed appends the text of n, and remembers which number that text stands for.
 func (e *evaluator) appendComputed(dst []byte, n number) []byte {
 	out, exact := appendNumber(dst, n)
 	e.remember(out[len(dst):], n)

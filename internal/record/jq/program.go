@@ -64,7 +64,8 @@ func Compile(text string, memory int64) (*Program, error) {
 // String returns the source text of the program.
 func (p *Program) String() string { return p.text }
 
-// Keys returns top-level keys that the program reads. It may read others too.
+// Keys returns some of the top-level keys that the program reads. The list may be
+// incomplete.
 func (p *Program) Keys() []string { return p.parts[wholeProgram].projection.names }
 
 // Direct reports whether the program runs without gojq on ordinary records.

@@ -14,13 +14,14 @@ type projection struct {
 	all   bool // the program may read any field
 	names []string
 
-	// ranksAll makes the order of keys in results, and so of CSV columns, follow all keys of the record, not only those in
-	// names. It is set for expressions such as try and reduce, to keep the order that release 0.3.0 gives them.
+	// ranksAll affects the order of the keys in results, and so of CSV columns. If it is set, that order follows all
+	// keys of the record, and not only those in names. It is set for expressions such as try and reduce, to keep the
+	// order that release 0.3.0 gives them.
 	ranksAll bool
 }
 
-// query analyzes a query whose input is the record. result means that its output is
-// only printed. Printing the whole record needs no field, because its bytes are copied.
+// query adds the fields that q reads when its input is the record. result means that the output of q is only printed.
+// Printing the whole record needs no field, because its bytes are copied.
 func (n *projection) query(q *gojq.Query, result bool) {
 	switch {
 	case q == nil:
@@ -138,7 +139,8 @@ func (n *projection) term(t *gojq.Term, result bool) {
 	}
 }
 
-// field adds the field that a name or a string selects. A computed one can be any field.
+// field adds the field with the given name or, if name is empty, the field that s names. If s is not a constant, it can
+// name any field.
 func (n *projection) field(name string, s *gojq.String) {
 	if name = cmp.Or(name, plainString(s)); name == "" {
 		n.all = true

@@ -79,7 +79,7 @@ func (r *Runner) Run(ctx context.Context, rec Record, yield func(result []byte) 
 func (r *Runner) Start(ctx context.Context, rec Record) (err error) {
 	e := &r.evaluator
 	r.ctx, r.record, r.direct, r.running = ctx, rec, nil, nil
-	r.doc.data = nil // this record may have the address of the last one
+	r.doc.data = nil // this record may reuse the buffer of the previous one, so forget what was decoded
 	r.order.reset()
 	r.program.budget.allow(len(rec.Data))
 	if err := e.scan(rec.Data); err != nil {

@@ -18,7 +18,7 @@ type scanned struct {
 	escapedKey bool // a key in listed has an escape in the record
 }
 
-// scan replaces the record. It returns the error of [jsonl.CheckStrict].
+// scan validates line and makes it the current record. It returns the error of [jsonl.CheckStrict].
 func (s *scanned) scan(line []byte) error {
 	s.line, s.listed, s.plain, s.escapedKey = jsonl.SkipBOM(line), s.listed[:0], false, false
 	if err := s.structure.Check(s.line); err != nil {
@@ -60,7 +60,8 @@ func (s *scanned) key(spelling []byte) string {
 	return view(jsonl.AppendUnescaped(nil, spelling))
 }
 
-// lookUp returns the value of key in any object, or nil. The last duplicate wins.
+// lookUp returns the value of key in object, or nil. object may be the record or any other object.
+// The last duplicate wins.
 func (s *scanned) lookUp(object []byte, key string) []byte {
 	if !s.isRecord(object) {
 		v, _ := jsonl.Field(object, key)

@@ -8,12 +8,13 @@ import (
 	"github.com/itchyny/gojq"
 )
 
-// Two operations turn a number into an allocation of gigabytes in one step, too
-// fast for a meter: assigning to an array index and repeating a string. This file
+// Two operations can turn a number into an allocation of gigabytes in one step, too fast for the
+// sampling of memory to notice: assigning to an array index and repeating a string. This file
 // rewrites a program so that it checks the number first.
 
-// checkedPaths yields the paths of f after checking them. It is defined before
-// the program, which may redefine path and getpath.
+// checkedPaths defines the jq function _checked(f), which selects the same paths as f but first
+// checks their array indexes. It is defined before the program, which may redefine path and
+// getpath.
 const checkedPaths = `def _checked(f): getpath(path(f) | _check_path);`
 
 // checkedBuiltins shadow the built-in functions that assign to a path.
@@ -23,8 +24,9 @@ var checkedBuiltins = map[string]string{
 	"fromstream": `def _fromstream(f): fromstream(f); def fromstream(f): _fromstream(f | ((.[0]? | _check_path | empty), .));`,
 }
 
-// addSizeChecks rewrites query in place. called holds the functions that it calls. The result
-// must be defined before the query, and before any expression from it.
+// addSizeChecks rewrites query in place, so that it checks array indexes and repetition counts
+// before it allocates. called holds the functions that query calls. The returned definitions must
+// be compiled with query, and with any expression taken from it.
 func addSizeChecks(query *gojq.Query, called map[string]bool) ([]*gojq.FuncDef, error) {
 	var nodes []*gojq.Query
 	visit(reflect.ValueOf(query), func(node any) {
@@ -78,7 +80,8 @@ func operation(left *gojq.Query, op gojq.Operator, right *gojq.Query) *gojq.Quer
 	return &gojq.Query{Left: left, Op: op, Right: right}
 }
 
-// mayHaveLargeIndex is false for paths such as .a, .a[].b and .a[0], which need no check.
+// mayHaveLargeIndex reports whether an assignment to path could create a huge array. It is false
+// for paths such as .a, .a[].b and .a[0].
 func mayHaveLargeIndex(path *gojq.Query) (may bool) {
 	visit(reflect.ValueOf(path), func(node any) {
 		switch n := node.(type) {
@@ -102,7 +105,8 @@ func numberLiteral(q *gojq.Query) (float64, bool) {
 	return n, err == nil
 }
 
-// checkPath returns the path v, or an error if the arrays on it cannot fit.
+// checkPath returns the path v, or an error if assigning to it could create arrays beyond the
+// memory limit.
 func (b *budget) checkPath(v any, _ []any) any {
 	const elementBytes = 16
 	path, _ := v.([]any) // gojq reports other types
@@ -118,7 +122,7 @@ func (b *budget) checkPath(v any, _ []any) any {
 	return v
 }
 
-// checkRepeat returns v, or an error if v * args[0] is a string that cannot fit.
+// checkRepeat returns v, or an error if v * args[0] would be a string beyond the memory limit.
 func (b *budget) checkRepeat(v any, args []any) any {
 	for _, operands := range [][2]any{{v, args[0]}, {args[0], v}} {
 		if text, ok := operands[0].(string); ok {

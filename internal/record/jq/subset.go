@@ -23,8 +23,9 @@ type subset struct {
 	bound   []string // during compilation, the names of the variables in scope, outermost first
 }
 
-// subsetOf adds the expressions that gojq may run to p.parts. It returns nil if gojq must run
-// the whole program. That includes one that writes messages, because a record can be run twice.
+// subsetOf compiles q to steps, and adds the expressions that gojq may run to p.parts. It returns
+// nil if gojq must always run the whole program. That includes a program that calls debug or
+// stderr, whose messages would be repeated when a record falls back to gojq.
 func subsetOf(p *Program, q *gojq.Query) *subset {
 	s := &subset{program: p}
 	s.run = s.expression(q)
@@ -88,7 +89,8 @@ func (s *subset) expression(q *gojq.Query) step {
 	return nil
 }
 
-// binding compiles "f as $name | body", unless gojq needs the variable.
+// binding compiles "f as $name | body". It returns nil if a part of body that always runs in gojq
+// uses the variable.
 func (s *subset) binding(q *gojq.Query) step {
 	name := q.Patterns[0].Name
 	if len(q.Patterns) > 1 || name == "" || slices.Contains(s.bound, name) {
@@ -114,7 +116,9 @@ func (s *subset) binding(q *gojq.Query) step {
 	})
 }
 
-// pipeline keeps a value that gojq has produced in gojq, instead of printing and decoding it.
+// pipeline compiles "left | right". It returns nil if the pipe would pass a result of gojq to
+// another call of gojq. One call for the whole pipeline is cheaper than printing and decoding the
+// value in between.
 func (s *subset) pipeline(q *gojq.Query) step {
 	before := len(s.delegated)
 	left := s.expression(q.Left)
@@ -157,18 +161,19 @@ func branch(condition, then, otherwise step) step {
 	}
 }
 
-// path compiles a term with its suffixes. A ? needs no step, because gojq handles every error.
+// path compiles a term with its suffixes, such as .a[0]?. The suffix ? needs no step of its own,
+// because an error makes the evaluator unsure, and gojq then runs the term.
 func (s *subset) path(q *gojq.Query) step {
 	t := q.Term
 	run := s.term(t)
 	if run == nil {
 		return nil
 	}
-	partial := t.Func != nil || t.Str != nil && t.Str.Queries != nil // it is unsure about some valid inputs
+	partial := t.Func != nil || t.Str != nil && t.Str.Queries != nil // the step is unsure about some valid inputs
 	for _, suffix := range t.SuffixList {
 		switch {
 		case suffix.Optional && t.Type != gojq.TermTypeIndex && t.Type != gojq.TermTypeIdentity && s.delegated != nil:
-			return nil // an error that leaves gojq is slow
+			return nil // an error in a delegated part would make gojq rerun the whole program, which is slow
 		case suffix.Optional:
 			partial = true
 		case suffix.Iter:

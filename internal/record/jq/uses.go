@@ -37,7 +37,7 @@ func usesOf(query *gojq.Query) uses {
 	return u
 }
 
-// usesAny reports whether q refers to one of some variables.
+// usesAny reports whether q refers to one of the named variables.
 func usesAny(q *gojq.Query, names ...string) bool {
 	called := usesOf(q).called
 	return slices.ContainsFunc(names, func(name string) bool { return called[name] })
