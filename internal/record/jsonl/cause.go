@@ -10,7 +10,8 @@ import (
 	"unicode/utf8"
 )
 
-// Causes that another way of splitting the input would remove.
+// These causes of a syntax error mean that the input is in another format, which the --input flag
+// can select.
 const (
 	causeSeveral  = "several values on one line"
 	causeCR       = "lines that end in CR instead of a newline"
@@ -35,7 +36,7 @@ var inputForCause = map[string]string{
 // wrap a [*SyntaxError].
 func SuggestInput(err error) string {
 	if syntax, ok := errors.AsType[*SyntaxError](err); ok && strings.HasSuffix(syntax.Reason, wantEnd.where(false)+" (trailing comma)") {
-		return "values" // unlike a comma inside the record
+		return "values" // the comma follows a complete value, and is not inside the record
 	}
 	return inputForCause[Cause(err)]
 }
@@ -53,8 +54,9 @@ func Cause(err error) string {
 	return syntax.Reason
 }
 
-// likelyCause names the usual reason for the failure that scan reported, or returns "".
-// d is not blank. The result quotes only known words, so it is safe to print.
+// likelyCause names the usual mistake behind a syntax error in d, or returns "". pos and reason are
+// the results of scan, and d must not be blank. The result quotes only known words, so it is safe
+// to print.
 func likelyCause(d []byte, pos int, reason string) string {
 	const space = " \t\r\n"
 	line, before, rest := bytes.Trim(d, space), bytes.Trim(d[:pos], space), d[pos:]
@@ -132,7 +134,8 @@ func likelyCause(d []byte, pos int, reason string) string {
 	return ""
 }
 
-// logfmtStart matches two pairs, which may follow the prefix of Docker, kubectl, CRI, syslog or Heroku.
+// logfmtStart matches a line that starts with two key=value pairs. They may follow the prefix that
+// Docker, kubectl, CRI, syslog or Heroku adds.
 var logfmtStart = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^(?:[^={]*(?:\||\[pod/\S+\]|:\d\d[\d.,+Z-]*(?: std(?:out|err) [FP]| [^ =]+ [^ =]+:)?|\]:)(?: |\x1b\[[\d;]*m)+)?` +
 		`[\w.@-]+=(?:"(?:[^"\\]|\\.)*"|[^ "]*) [\w.@-]+=`)

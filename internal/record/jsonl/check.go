@@ -81,8 +81,9 @@ func checkFrame(rec []byte) error {
 // ErrUnterminated is matched by the warning about a last line that is not [Complete].
 var ErrUnterminated = errors.New("did not read the last line, which has no newline and may be unfinished")
 
-// Complete reports whether rec is one JSON object or array of any size, so that a last
-// line without a newline is not torn. A number or keyword could have been truncated.
+// Complete reports whether rec is one JSON object or array of any size. A last line
+// without a newline is then known not to be torn. A number or keyword does not count,
+// because it could have been truncated.
 func Complete(rec []byte) bool {
 	rec = SkipBOM(rec)
 	i := SkipSpace(rec, 0)

@@ -78,8 +78,9 @@ func plainSpaces(text []byte) []byte {
 	return text
 }
 
-// date reads a date that has only one meaning: its year has four digits, and it starts
-// with the year, names the month, or has dots. It returns midnight in UTC.
+// date reads a date and returns its midnight in UTC. It accepts only unambiguous forms: the year
+// must have four digits, and the date must start with the year, name the month, or have dots as in
+// 2.3.2026.
 func (c *clock) date() (time.Time, bool) {
 	const gap = " ,./-"
 	if c.name(weekdayNames) > 0 {
@@ -147,8 +148,8 @@ var (
 	weekdayNames = strings.Fields("monday tuesday wednesday thursday friday saturday sunday")
 )
 
-// name reads one of names, or at least its first three letters, and returns its number from 1.
-// It returns 0 and reads nothing if there is none.
+// name reads one of names, or an abbreviation of at least three letters, and returns its index plus
+// 1. If no name comes next, it reads nothing and returns 0.
 func (c *clock) name(names []string) int {
 	n := 0
 	for c.pos+n < len(c.text) && isLetter(c.text[c.pos+n]) {
@@ -235,7 +236,7 @@ func (c *clock) must(set string) {
 // second counts as the following second.
 func (c *clock) hours() time.Duration {
 	hour, sep := c.upTo(2, 0, 23), ":"
-	if c.take(".") { // Oracle, Db2
+	if c.take(".") { // Oracle and Db2 write 15.04.05
 		sep = "."
 	} else {
 		c.must(sep)
@@ -256,7 +257,7 @@ func (c *clock) hours() time.Duration {
 			}
 		}
 	} else if sep == "." || c.pos == start+1 {
-		c.bad = true // more likely a number, or cut short
+		c.bad = true // a text such as 15.04 is more likely a number, and 15:4 is cut short
 	}
 	if pm, ok := c.meridiem(); ok {
 		hour = c.hourOfDay(hour, pm)
@@ -309,7 +310,7 @@ func (c *clock) zone(wall time.Time, loc *time.Location) (ahead time.Duration) {
 		c.text = c.text[:c.pos+i] // Java repeats the zone: +01:00[Europe/Paris]
 	}
 	if i := bytes.IndexByte(c.text[c.pos:], '('); i > 1 && c.text[len(c.text)-1] == ')' && c.text[c.pos+i-1] == ' ' {
-		c.text = c.text[:c.pos+i-1] // so do JavaScript and mail: GMT+0100 (Central European Standard Time)
+		c.text = c.text[:c.pos+i-1] // JavaScript and mail repeat it too: GMT+0100 (Central European Standard Time)
 	}
 	c.takeAll(" ")
 	start := c.pos

@@ -5,8 +5,8 @@ const floatDigits = 15
 
 var powersOfTen = [floatDigits]float64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14}
 
-// ShortDecimal parses a valid value if it is a number of at most 15 bytes, without an exponent.
-// The number is units / 10^places, and nearest is the nearest float64.
+// ShortDecimal parses v, a valid JSON value, if it is a number of at most 15 bytes without an
+// exponent. The number is units / 10^places, and nearest is the nearest float64.
 func ShortDecimal(v []byte) (nearest float64, units int64, places int, ok bool) {
 	if len(v) == 0 || len(v) > floatDigits {
 		return 0, 0, 0, false

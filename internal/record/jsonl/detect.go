@@ -26,7 +26,8 @@ func (s *Structure) Detect(rec []byte) Entry {
 	return d.entry(rec, s)
 }
 
-// entry chooses among the collected fields of rec.
+// entry chooses the level, message, logger and caller among the fields that d has collected from rec. scanned is the
+// structure of rec, or nil.
 func (d *detector) entry(rec []byte, scanned *Structure) Entry {
 	var logger *signature
 	if d.levels > 1 || d.messages > 1 || d.number.raw != nil || d.order[keySerilog] != 0 {
@@ -40,7 +41,7 @@ func (d *detector) entry(rec []byte, scanned *Structure) Entry {
 		if own.best[messageRole].raw != nil {
 			message = own.best[messageRole]
 		}
-		// Python writes levelno too, which serves if the name is "Level 25".
+		// Python calls a custom level "Level 25", which is no known name. The level from levelno is then kept.
 		if l, f := own.level(logger); l != level && (l != 0 || from.id != keyLevelno || logger.keys[0] == keyLevel) {
 			level, from, d.unknown, d.rival = l, f, own.unknown, 0
 		}
@@ -64,9 +65,10 @@ func (d *detector) entry(rec []byte, scanned *Structure) Entry {
 	return e
 }
 
-// findRival sets d.rival to the highest level that another field of rec states, if one differs from level.
+// findRival looks for fields of rec that state a level other than level. It sets d.rival to the highest such level, and
+// d.rivalRaw to its value.
 func (d *detector) findRival(rec []byte, scanned *Structure, level Level) {
-	// A Python name settles the meaning of a number.
+	// A number does not disagree with a name that it matches on Python's scale.
 	if n := d.number; n.raw != nil && d.named != 0 && d.named != pythonScale.level(d.n) && d.numbered != level {
 		d.rival, d.rivalRaw = d.numbered, n.raw
 	}
@@ -79,7 +81,9 @@ func (d *detector) findRival(rec []byte, scanned *Structure, level Level) {
 	}
 }
 
-// level chooses between the best name and the best number, and sets d.rival. logger may be nil.
+// level returns the record's level and the field that it comes from, which is either the best field with a name or the
+// best with a number. It sets d.rival if the number may mean another level in Python. logger is the logger that wrote
+// the record, or nil.
 func (d *detector) level(logger *signature) (Level, candidate) {
 	name := d.best[levelRole]
 	if d.number.raw == nil {
@@ -116,12 +120,12 @@ func (d *detector) level(logger *signature) (Level, candidate) {
 	return d.named, name
 }
 
-// ReadLevel returns the level of rec, or 0, and the reasons to doubt it. A batch of OpenTelemetry
-// records has the highest level in the batch. If rival is not 0, nothing in rec
-// settles whether that is meant instead. It is the level of another field, whose value is other,
-// or if other is nil, the meaning of a number in Python.
-// raw is the value that was read, or else the first one in a level field, or nil.
-// scanned is the structure of rec, or nil.
+// ReadLevel returns the level of rec, or 0, and the reasons to doubt it. A batch of OpenTelemetry records has the
+// highest level in the batch. scanned is the structure of rec, or nil.
+//
+// rival is a different level that rec may mean instead, or 0. If it comes from a second level field, other is the value
+// of that field. Otherwise other is nil, and rival is what the level's number means in Python. raw is the value from
+// which level was read, or else the first unknown value in a level field, or nil.
 func ReadLevel(rec []byte, scanned *Structure) (level, rival Level, raw, other []byte) {
 	var d detector
 	if !d.read(rec, scanned) {
@@ -206,7 +210,7 @@ func (d *detector) collect(f *knownField, value []byte) {
 			d.seen |= 1 << f.id
 			d.order[f.id] = uint8(bits.OnesCount64(uint64(d.seen)))
 		} else if f.role == levelRole {
-			return // see losesTo
+			return // the first of duplicate keys wins, because loggers write their own fields first
 		}
 	}
 	switch {
@@ -247,7 +251,7 @@ func (d *detector) collect(f *knownField, value []byte) {
 				d.names |= 1 << l
 			}
 			if l == d.rival {
-				d.rivalRaw = value // for findRival
+				d.rivalRaw = value // findRival has asked for the value that names this level
 			}
 		}
 	case f.role == pythonRole:

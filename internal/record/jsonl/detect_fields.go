@@ -88,14 +88,14 @@ const (
 	timeRole         role = iota
 	fallbackTimeRole      // a time that may belong to the subject of the record, not to the event
 	levelRole
-	scaleRole
-	pythonRole
-	signatureRole // only serves in signatures
-	serilogRole   // marks Serilog's compact format, which omits the level Information
+	scaleRole     // the field shows how the record's logger numbers its levels
+	pythonRole    // the field suggests that Python wrote the record
+	signatureRole // the field only helps to identify a logger
+	serilogRole   // the field marks Serilog's compact format, which omits the level Information
 	messageRole
 	loggerRole
 	callerRole
-	parentRole // only contains other fields
+	parentRole // the field only contains other fields
 	roles
 )
 
@@ -161,7 +161,7 @@ func (f *knownField) add(key string) *knownField {
 
 // child looks up a key, which may contain escapes. It returns nil for an unknown key.
 func (f *knownField) child(key []byte) *knownField {
-	// A known key needs no escapes, so it can only have the six-byte kind.
+	// A known key has no character that needs an escape, so only a six-byte escape such as \u0061 can spell it.
 	if len(key) >= 6 && slices.Contains(key[:len(key)-5], '\\') {
 		var buf [64]byte
 		key = AppendUnescaped(buf[:0], key)
@@ -184,7 +184,8 @@ func (f *knownField) plainChild(key []byte) *knownField {
 
 func bucket(key []byte) byte { return byte(len(key))*17 + key[0]*5 + key[len(key)-1] }
 
-// KeyRole reports whether a key, without its quotes, may decide a record's level, or its time or message.
+// KeyRole reports what a top-level key, without its quotes, may decide about a record: its level, and its time or
+// message.
 func KeyRole(key []byte) (level, timeOrMessage bool) {
 	t, f := timeFields().child(key), entryFields().child(key)
 	return f != nil && (f.role == levelRole || f.role == pythonRole), t != nil && t.role != parentRole || f != nil && f.role == messageRole

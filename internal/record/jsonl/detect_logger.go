@@ -18,13 +18,14 @@ type signature struct {
 	scale          scale  // what the logger's level numbers mean; nil if it writes names
 }
 
-// signatures lists the loggers. Of those that fit, the one that starts first in the record
-// wins, and then the one listed first. A key ends in ! for the level and in : for the message.
+// signatures lists the known loggers. If several fit a record, the logger whose first key comes
+// earliest in the record wins, and then the logger that is listed first. The suffix ! marks the key
+// of the level, and : that of the message.
 var signatures = []signature{
 	sign("level! time pid hostname msg:", defaultScale), // pino
 	sign("level! time pid hostname", defaultScale),
 	sign("level! msg: time v", defaultScale),            // bunyan
-	sign("hostname level! msg: pid time", defaultScale), // either, with sorted keys
+	sign("hostname level! msg: pid time", defaultScale), // pino or bunyan, with sorted keys
 	sign("level! time msg:", defaultScale),              // pino without base fields
 	sign("level! time message:", nil),                   // zerolog
 	sign("level! msg: time", nil),                       // logrus
@@ -69,7 +70,9 @@ func idOfKey(key string) keyID {
 	return keyID(slices.Index(signatureKeys, key))
 }
 
-// sign parses a row of signatures. A key that ends in ? is a level that may be absent.
+// sign returns the signature for a list of keys that are separated by spaces. The suffix ! marks
+// the key of the level, ? a level that may be absent, and : the message. numbers is the scale of
+// the logger's levels, or nil if it writes names.
 func sign(keys string, numbers scale) signature {
 	s := signature{scale: numbers}
 	for key := range strings.FieldsSeq(keys) {
@@ -120,9 +123,10 @@ func (d *detector) logger() (best *signature) {
 	return best
 }
 
-// kubernetesLevel returns the level of a record in the JSON format of Kubernetes, or 0. That
-// format has the verbosity v in every record but an error. An error may also lack err, but
-// nothing then tells it from the record of a logger without levels.
+// kubernetesLevel returns the level of a record in the JSON format of Kubernetes, or 0. In that
+// format, an error has no verbosity key v, and every other record has one. An error is recognized
+// only if it has the key err. Without that key, it looks like the record of a logger without
+// levels.
 func (d *detector) kubernetesLevel() Level {
 	switch {
 	case d.order[keyCaller] == 0 || d.order[keyTS] != 1 || !d.inOrder(keyTS, keyCaller, keyMsg):

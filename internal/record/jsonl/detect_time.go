@@ -16,7 +16,7 @@ import (
 // ambiguous abbreviation. [WithLayout] adds a layout to it. If field names no
 // field, Time uses the first of these:
 //
-//  1. a timestamp in a field that a known logger writes; of several, see ownTime
+//  1. a timestamp in a field that a known logger writes, preferably the logger's own
 //  2. the only timestamp in a field whose name ends in "time" or "timestamp"
 //  3. any number in ts, time, timestamp or @timestamp
 //
@@ -68,8 +68,8 @@ func findTime(rec []byte, field string) (t time.Time, raw, rival []byte) {
 	return time.Time{}, nil, nil
 }
 
-// leadingTime is a shortcut for the many loggers that start a record with ts or time, in RFC 3339.
-// raw is nil unless walk would end with that member.
+// leadingTime is a shortcut for the many loggers that start a record with ts or time, in RFC 3339. It returns that time
+// and its raw value. raw is nil if the record starts differently, or if a later field could be a better choice.
 func (d *timeDetector) leadingTime() (t time.Time, raw []byte) {
 	obj := d.record
 	var key []byte
@@ -97,7 +97,8 @@ func (d *timeDetector) leadingTime() (t time.Time, raw []byte) {
 	return t, obj[start:end:end]
 }
 
-// refineTime handles the time fields whose meaning depends on another member of obj.
+// refineTime returns the time of obj and its raw value, given the chosen field c. That is usually the time in c, but
+// for a few keys another member completes or replaces it.
 func refineTime(obj []byte, c *timeCandidate) (time.Time, []byte) {
 	switch {
 	case c.key == "timestampSeconds":
@@ -113,7 +114,7 @@ func refineTime(obj []byte, c *timeCandidate) (time.Time, []byte) {
 		_, next, _ := bytes.Cut(obj, c.raw)
 		if next = bytes.TrimLeft(next, ", "); bytes.HasPrefix(obj, []byte(`{"level"`)) &&
 			(bytes.HasPrefix(next, []byte(`"pid"`)) || bytes.HasPrefix(next, []byte(`"message"`))) {
-			break // pino and zerolog write their own time there
+			break // pino and zerolog write their own time in this position
 		}
 		if t, raw, kind := namedTime(obj, "@timestamp"); kind == timestamp && t.Sub(c.time).Abs() > 30*24*time.Hour {
 			return t, raw
@@ -235,8 +236,9 @@ func (d *timeDetector) walk(obj []byte, parent *knownField) bool {
 	})
 }
 
-// unrivaled reports whether the rest of the record cannot displace f, a standard field that
-// has just been read. The first cases spare the usual loggers a search of the whole record.
+// unrivaled reports whether f, a standard time field that has just been read, is sure to hold the record's time
+// whatever follows it. The switch recognizes the usual loggers by their first keys, which spares a search of the whole
+// record.
 func (d *timeDetector) unrivaled(f *knownField) bool {
 	rest := d.record[d.read:]
 	switch {
@@ -244,7 +246,8 @@ func (d *timeDetector) unrivaled(f *knownField) bool {
 	case d.visited == 1 && f.rank == 0 && bytes.HasPrefix(rest, []byte(`,"level"`)), d.visited == 2 && bytes.HasPrefix(rest, []byte(`,"pid"`)):
 		return true
 	case d.visited == 1 && f.rank == 0:
-		// Only structlog can start with an attribute. Its last key is known, and has a short value.
+		// The leading ts is the logger's, unless structlog wrote the record and put an attribute first. A record of
+		// structlog ends in "timestamp" or "level", with a short value.
 		i := len(rest) - 1
 		for stop := max(0, i-40); i > stop && (rest[i] != ':' || rest[i-1] != '"'); {
 			i--
@@ -253,7 +256,8 @@ func (d *timeDetector) unrivaled(f *knownField) bool {
 			return true
 		}
 	case d.visited == 1 && bytes.HasPrefix(rest, []byte(`,"level"`)), d.visited == 2 && bytes.HasPrefix(d.record, []byte(`{"level"`)):
-		// The header of ownTime. In zap, logger and caller may precede msg.
+		// A time that stands next to the level and before the message is the logger's own. In zap, logger and caller
+		// may precede msg.
 		for i := 0; i < 3 && !bytes.HasPrefix(rest, []byte(`,"t`)); i++ {
 			if bytes.HasPrefix(rest, []byte(`,"msg"`)) || d.visited == 1 && bytes.HasPrefix(rest, []byte(`,"message"`)) {
 				return true
@@ -264,8 +268,9 @@ func (d *timeDetector) unrivaled(f *knownField) bool {
 	return !mayHaveTimeKey(d.record[d.read:], standardTimes[:3])
 }
 
-// descend walks an object, or the objects in an array up to the first with a time.
-// Inlined into walk's callback, its loop would move every detector to the heap.
+// descend collects the times in value, which is an object or an array of objects. In an array, it stops at the first
+// object with a time. It must not be inlined, because its loop in walk's callback would move every detector to the
+// heap.
 //
 //go:noinline
 func (d *timeDetector) descend(value []byte, f *knownField) {

@@ -11,11 +11,11 @@ import (
 // Reasons for rejecting a record. All except [ErrTooLarge] are wrapped in a
 // [*SyntaxError].
 var (
-	ErrNewline  = errors.New("newline in a record")         // by both checks
-	ErrNUL      = errors.New("NUL byte in a record")        // by both checks
-	ErrEmpty    = errors.New("empty record")                // no bytes; in the strict check also only white space
-	ErrTooLarge = errors.New("record too large")            // by both checks, before they read the record
-	ErrDepth    = errors.New("record is nested too deeply") // beyond MaxDepth
+	ErrNewline  = errors.New("newline in a record")         // from CheckStrict and CheckFrame
+	ErrNUL      = errors.New("NUL byte in a record")        // from CheckStrict and CheckFrame
+	ErrEmpty    = errors.New("empty record")                // no bytes or, for CheckStrict, only white space
+	ErrTooLarge = errors.New("record too large")            // from both checks, before they read the record
+	ErrDepth    = errors.New("record is nested too deeply") // deeper than MaxDepth
 	ErrUTF8     = errors.New("invalid UTF-8 in a record")   // anywhere, not only in strings
 )
 
@@ -26,7 +26,7 @@ type SyntaxError struct {
 	Position int
 	// Reason is a one-line description without control characters.
 	Reason string
-	// Err is the sentinel for the kind, or nil for plain bad syntax.
+	// Err is the reason as a sentinel, such as [ErrNUL], or nil for ordinary bad syntax.
 	Err error
 }
 

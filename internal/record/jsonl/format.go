@@ -31,7 +31,8 @@ func AppendCompact(dst, src []byte) []byte {
 	return dst
 }
 
-// maxIndented limits the indented form of a short record, in bytes.
+// maxIndented limits the size of a record's indented form, in bytes. A record that is
+// larger than an eighth of this may grow to eight times its size.
 const maxIndented = 8 * DefaultMaxBytes
 
 // Indent is like [Compact], but puts each member and element on its own line, with one

@@ -13,7 +13,8 @@ import (
 	"example.com/jlq/internal/base/human"
 )
 
-// layoutMark separates FIELD@ZONE from a layout. No argument or variable can contain it.
+// layoutMark separates FIELD@ZONE from a layout. It is NUL, which no command-line argument or
+// environment variable can contain.
 const layoutMark = "\x00"
 
 // CutLayout splits the result of [WithLayout] into FIELD@ZONE and a strftime layout. Each may be empty.
@@ -22,10 +23,12 @@ func CutLayout(field string) (name, layout string) {
 	return name, layout
 }
 
-// DetectsTime reports whether field leaves it to [Time] to choose the field of each record.
+// DetectsTime reports whether field names no field, so that [Time] detects the time field of each
+// record.
 func DetectsTime(field string) bool { return field == "" || field[0] == layoutMark[0] }
 
-// TimeFlags returns the flags that select field, quoted for a shell.
+// TimeFlags returns the --time-field and --time-layout flags that stand for field, quoted for a
+// shell.
 func TimeFlags(field string) string {
 	var flags []string
 	name, layout := CutLayout(field)
@@ -55,7 +58,8 @@ var (
 	}
 	composites = map[byte]string{'F': "%Y-%m-%d", 'D': "%m/%d/%y", 'T': "%H:%M:%S", 'R': "%H:%M"}
 
-	// In fromGoLayout, an element precedes those that it starts with.
+	// fromGoLayout converts a layout of package time to strftime. The first match wins, so an
+	// element is listed before any that is a prefix of it.
 	fromGoLayout = strings.NewReplacer(
 		"January", "%B", "Jan", "%b", "Monday", "%A", "Mon", "%a", "MST", "%Z", "PM", "%p", "pm", "%p",
 		"Z07:00", "%z", "Z0700", "%z", "Z07", "%z", "-07:00", "%z", "-0700", "%z", "-07", "%z",
@@ -66,15 +70,17 @@ var (
 // layoutFlags may follow a %. They affect only how strftime pads.
 const layoutFlags = "-_^:0369"
 
-// WithLayout returns the field with which [Time] reads values in layout, which is a format
-// of strftime or, if it has no %, of [time.Parse]. field and layout may be empty.
+// WithLayout attaches layout to field, so that [Time] reads values in that layout when it is given
+// the result. layout is a format of strftime or, if it has no %, of [time.Parse]. field and layout
+// may be empty.
 func WithLayout(field, layout string) (string, error) {
 	if layout == "" {
 		return field, nil
 	}
 	converted := layout
 	if !strings.Contains(layout, "%") {
-		// %S reads a fraction by itself.
+		// Drop the fraction from the layout, because %S also reads any fraction that follows the
+		// seconds.
 		converted = fromGoLayout.Replace(regexp.MustCompile(`5[.,](0+|9+)`).ReplaceAllString(layout, "5"))
 	}
 	parts, err := layoutParts(converted)
@@ -116,7 +122,8 @@ func layoutParts(layout string) (map[string]bool, error) {
 	return parts, nil
 }
 
-// layoutReader holds what a layout has read so far.
+// layoutReader parses a text by a strftime layout, and holds the parts of the time that it has read
+// so far.
 type layoutReader struct {
 	clock
 	year, month, day, yearDay, hour, minute, second int
@@ -146,7 +153,8 @@ func parseLayout(raw []byte, layout string, loc *time.Location) (time.Time, bool
 	month, day := time.Month(max(r.month, 1)), cmp.Or(r.day, r.yearDay)
 	date := time.Date(r.year, month, day, 0, 0, 0, 0, time.UTC)
 	if !r.hasYear {
-		// The margin covers zones and fast clocks. February 29 can be eight years back.
+		// Choose the latest year in which the date is not in the future. A margin of two days
+		// allows for zones and fast clocks. The last February 29 can be eight years back.
 		latest := time.Now().UTC().AddDate(0, 0, 2)
 		for r.year = latest.Year() + 1; r.year > latest.Year()-8; {
 			r.year--
@@ -225,7 +233,8 @@ func (r *layoutReader) read(layout string) {
 		case 'f', 'L', 'N':
 			r.fraction = r.clock.fraction()
 		case 'z', 'Z':
-			// The meaning of a name depends on the date, which may come later. An offset outranks a name.
+			// The zone is parsed later, because the meaning of a name depends on the date. If the
+			// layout has both, the offset of %z wins over the name of %Z.
 			for !r.end() && isLetter(r.text[r.pos]) {
 				r.pos++
 			}

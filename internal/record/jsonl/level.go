@@ -64,7 +64,7 @@ func ParseLevel(name string) (Level, error) {
 // NamedLevel returns the level that a raw JSON string names, or 0. It applies slog's offsets, as
 // in WARN+4. It ignores padding, and other text after the letters, as in PostgreSQL's DEBUG1 and MongoDB's D2.
 func NamedLevel(raw []byte) Level {
-	switch string(raw) { // spares most records the map
+	switch string(raw) { // the common names need no map lookup
 	case `"debug"`, `"DEBUG"`:
 		return LevelDebug
 	case `"info"`, `"INFO"`:
@@ -83,7 +83,7 @@ func NamedLevel(raw []byte) Level {
 	if len(text) > len(otlpEnum) && string(text[:len(otlpEnum)]) == otlpEnum {
 		text = text[len(otlpEnum):]
 	}
-	if bytes.HasPrefix(text, []byte(`\u001b[`)) { // the colors of zap and winston
+	if bytes.HasPrefix(text, []byte(`\u001b[`)) { // zap and winston can wrap the level in color codes
 		_, text, _ = bytes.Cut(text, []byte("m"))
 		text, _, _ = bytes.Cut(text, []byte(`\u001b[`))
 		text = trimPadding(text)
@@ -100,10 +100,10 @@ func NamedLevel(raw []byte) Level {
 		return [...]Level{0, LevelTrace, LevelDebug, LevelInfo, LevelWarn, LevelError, LevelFatal}[strings.IndexByte("TDIWEF", text[0])+1]
 	}
 	if string(text) == "Verbose" {
-		return LevelTrace // in Serilog; winston's "verbose" is not below debug
+		return LevelTrace // this is Serilog's lowest level, whereas winston's "verbose" is not below debug
 	}
 	if n+1 < len(text) && (text[n] == '+' || text[n] == '-') {
-		steps := slices.Index([]string{"DEBUG", "INFO", "WARN", "ERROR"}, string(text[:n])) // each is 4 above the last
+		steps := slices.Index([]string{"DEBUG", "INFO", "WARN", "ERROR"}, string(text[:n])) // slog's levels are 4 apart
 		if offset, err := strconv.ParseInt(string(text[n:]), 10, 16); err == nil && steps >= 0 {
 			return [...]Level{LevelDebug, LevelInfo, LevelWarn, LevelError}[min(max(4*steps+int(offset), 0)/4, 3)]
 		}
@@ -135,7 +135,8 @@ func trimPadding(text []byte) []byte {
 
 func isLetter(c byte) bool { return 'a' <= c|0x20 && c|0x20 <= 'z' }
 
-// scale maps a logger's numbers to levels. Each step lasts until the next one.
+// scale maps a logger's numbers to levels. Its steps ascend, and each covers the numbers up to the next step. The level
+// 0 marks numbers that have no meaning.
 type scale []struct {
 	from  int
 	level Level
@@ -159,7 +160,7 @@ var (
 	logbackScale  = scale{{5000, LevelTrace}, {10000, LevelDebug}, {20000, LevelInfo}, {30000, LevelWarn}, {40000, LevelError}, {50000, LevelFatal}}
 )
 
-// level returns 0 if n is not on the scale.
+// level returns the level that n stands for, or 0 if n is not on the scale.
 func (s scale) level(n int) (l Level) {
 	for _, step := range s {
 		if n < step.from {

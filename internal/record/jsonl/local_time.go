@@ -8,11 +8,11 @@ import (
 	"time"
 )
 
-// noZone stands for a difference between two times that the offset of no zone explains.
+// noZone is a special offset. It means that no time zone explains the difference between two times.
 const noZone = time.Duration(math.MinInt64)
 
-// LocalTime returns the raw value of the [LoggedTime] of object if that has no zone, and otherwise nil. The value shares
-// memory with object. shipped is the time that a log shipper gives to the same event.
+// LocalTime checks whether the [LoggedTime] of object is a local time, without a zone. If so, raw is its value, which
+// shares memory with object. Otherwise raw is nil. shipped is the time that a log shipper gives to the same event.
 //
 // offset is the offset from UTC that makes both times the same instant. It is 0 if they agree or raw is nil, and noZone if
 // no zone fits. One entry does not prove a zone, because a line that the shipper has read an hour late looks the same.
@@ -25,8 +25,8 @@ func LocalTime(object []byte, shipped time.Time) (raw []byte, offset time.Durati
 	return LocalOffset(t, raw, shipped)
 }
 
-// LocalOffset is [LocalTime] for the time t, which was read from raw. local is raw if that has no zone, and otherwise nil.
-// offset is how far t is ahead of shipped.
+// LocalOffset is like [LocalTime] for a time t that the caller has already read from raw. local is raw if that has no
+// zone, and otherwise nil. offset is how far t is ahead of shipped.
 func LocalOffset(t time.Time, raw []byte, shipped time.Time) (local []byte, offset time.Duration) {
 	// The suffix saves parsing the most common form again.
 	if len(raw) <= len(`"2006-01-02"`) || bytes.HasSuffix(raw, []byte(`Z"`)) || new(timeDetector).hasZone(raw) {

@@ -2,12 +2,14 @@ package jsonl
 
 import "strconv"
 
-// AppendMessage appends the text of a raw value such as Entry.Message, and reports whether it has
-// any. journalctl writes text with control characters as an array of bytes.
+// AppendMessage appends the text of a raw value such as Entry.Message, and reports whether the
+// value holds text. Besides a string, it accepts the array of bytes that journalctl writes for text
+// with control characters.
 func AppendMessage(dst, raw []byte) (_ []byte, ok bool) { return appendJournalValue(dst, raw, true) }
 
-// appendJournalValue decodes a string, an array of bytes or, if repeats is set, the array of
-// these that stands for a repeated field. It puts each value on its own line.
+// appendJournalValue appends the text of a string or of an array of bytes. If repeats is set, it
+// also accepts an array of such values, which is how journalctl writes a repeated field, and puts
+// each on its own line.
 func appendJournalValue(dst, value []byte, repeats bool) (_ []byte, ok bool) {
 	if value[0] != '[' {
 		return AppendUnescaped(dst, unquote(value)), value[0] == '"'

@@ -15,8 +15,8 @@ func (o *Origin) TimeOf(rec []byte, field string) (time.Time, bool) {
 	return t, ok
 }
 
-// ReadTime is [Origin.TimeOf], and also reports whether another field that could hold the time
-// disagrees with it. See [ExplainRival].
+// ReadTime is like [Origin.TimeOf]. rivaled reports that another field could hold the record's time and disagrees with
+// t. [ExplainRival] describes that conflict.
 func (o *Origin) ReadTime(rec []byte, field string) (t time.Time, ok, rivaled bool) {
 	t, raw, rival := findTime(rec, field)
 	if o.Replaces(rec, field, t, raw != nil) {
@@ -25,9 +25,10 @@ func (o *Origin) ReadTime(rec []byte, field string) (t time.Time, ok, rivaled bo
 	return t, raw != nil, rival != nil
 }
 
-// Replaces reports whether the origin's time serves rec, for which [Time] returned t and ok.
-// A small number under the key time is probably a duration, but one under ts is the logger's own
-// clock. A field that the user named has no substitute.
+// Replaces reports whether the origin's time should be used for rec, instead of the results t and ok that [Time]
+// returned for it. That is the case if rec has no time, or only an implausible number under the key time, which is
+// probably a duration. Such a number under ts is kept, because it is the logger's own clock. A field that the user
+// named is never replaced.
 func (o *Origin) Replaces(rec []byte, field string, t time.Time, ok bool) bool {
 	if o == nil || o.Time.IsZero() || !DetectsTime(field) || ok && Plausible(t) {
 		return false
@@ -51,8 +52,9 @@ func (find Origins) ReadTime(rec []byte, field string, position int64) (t time.T
 	return t, ok, rivaled, err
 }
 
-// LoggedTime is like [Time], but accepts only a timestamp that a logger wrote. Any other, such as
-// created_at or expire_time, is a guess, and the timestamp of a protocol is better.
+// LoggedTime is like [Time], but accepts only a timestamp that a logger wrote. A field such as created_at or
+// expire_time may not be the time of the event, so a caller should prefer the time that came with the record's
+// protocol.
 func LoggedTime(object []byte) (time.Time, bool) {
 	t, _, certain := loggedTime(object)
 	return t, certain

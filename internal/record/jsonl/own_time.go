@@ -8,15 +8,16 @@ import (
 	"time"
 )
 
-// This file handles a record with several times. The order of timeFields decides, unless the keys
-// show which time the logger wrote. Otherwise a time that disagrees is a rival, which is reported.
+// This file chooses among several times in one record. If the keys show which time the logger wrote, that one is used.
+// Otherwise the order of timeFields decides, and a time that disagrees with the chosen one is reported as its rival.
 // Each record is judged alone, so that every way of reading a log agrees.
 
-// timeTolerance is how far two times of one event may differ, such as when it happened and arrived.
+// timeTolerance is how far two times of one event may differ, such as the time when it happened and the time when it
+// arrived.
 const timeTolerance = time.Minute
 
-// timeSignatures has runs of adjacent keys that identify a logger's time, beyond the rule in ownTime.
-// first and last are the keys that start and end its records, if those are fixed.
+// timeSignatures lists runs of adjacent keys that identify a logger, and so show which key holds the time that it
+// wrote. first and last are the keys with which the logger starts and ends its records, or "" if those vary.
 var timeSignatures = []struct {
 	first, last string
 	keys        []string
@@ -57,8 +58,8 @@ type timeMember struct {
 
 func (m timeMember) is(key string) bool { return string(m.key) == key }
 
-// settle sets d.known to the logger's own time and returns true, if the record shows which that
-// is. Otherwise it sets d.rival to a time that disagrees with d.known, if there is one.
+// settle chooses among several times in the record. If the keys show which one the logger wrote, it makes that d.known
+// and returns true. Otherwise it sets d.rival to a time that disagrees with d.known, if there is one.
 func (d *timeDetector) settle() bool {
 	members := make([]timeMember, 0, 16)
 	Members(d.record, func(key, value []byte) {
@@ -83,7 +84,7 @@ func (d *timeDetector) settle() bool {
 	}
 	t, raw := refineTime(d.record, &d.known)
 	for i := range members {
-		// No flag could choose between duplicates.
+		// A duplicate of the chosen key is not a rival, because --time-field could not choose between them.
 		if m := &members[i]; m.raw != nil && m.knownField != d.known.knownField && !d.sameInstant(m, t, raw, timeTolerance) {
 			d.rival = m.raw
 			break
@@ -98,7 +99,8 @@ func (d *timeDetector) sameInstant(m *timeMember, t time.Time, raw []byte, toler
 		return d.known.key == "@timestamp" || bytes.Contains(m.raw, t.AppendFormat(nil, "04:05"))
 	}
 	apart := m.time.Truncate(time.Second).Sub(t.Truncate(time.Second)).Abs()
-	// Of a local time and the same instant with a zone, only the second is right.
+	// A local time can be the same instant as t, a zone offset apart. That counts only if t has the zone, because t is
+	// the time that will be used.
 	return apart < tolerance ||
 		apart < 15*time.Hour && (apart-apart.Round(15*time.Minute)).Abs() < tolerance && !d.hasZone(m.raw) && d.hasZone(raw)
 }

@@ -30,7 +30,7 @@ func (d *lastDate) parseRFC3339(s []byte) (time.Time, bool) {
 	}
 	seconds := d.seconds + int64(hour*3600+minute*60+second)
 
-	end := len(s) - 1 // of the fraction
+	end := len(s) - 1 // the end of the fraction, where the zone starts
 	if s[end] != 'Z' {
 		end -= 5
 		zone := s[end:][:6]
@@ -48,7 +48,8 @@ func (d *lastDate) parseRFC3339(s []byte) (time.Time, bool) {
 	return time.Unix(seconds, nanos).UTC(), ok
 }
 
-// set replaces the date if text is a valid one.
+// set stores the date in text in d. It returns false, and leaves d unchanged, if the date is
+// invalid.
 func (d *lastDate) set(text *[len("2006-01-02T")]byte) bool {
 	date, ok := threePairs(text[2:10], '-')
 	year, month, day := pair(text[0], text[1])*100+date&0xff, date>>24&0xff, date>>48
@@ -60,7 +61,8 @@ func (d *lastDate) set(text *[len("2006-01-02T")]byte) bool {
 			return false
 		}
 	}
-	// The leap days of this many years precede the date. An extra cycle of 400 keeps it positive.
+	// years counts the years whose leap days precede the date. Adding one cycle of 400 years keeps
+	// it positive.
 	years := uint32(year) + 400
 	if month <= 2 {
 		years--
@@ -74,7 +76,8 @@ func (d *lastDate) set(text *[len("2006-01-02T")]byte) bool {
 // daysBefore has the days before each month of a common year, and before the next year.
 var daysBefore = [...]uint64{0, 31, 59, 90, 120, 151, 181, 212, 243, 273, 304, 334, 365}
 
-// threePairs reads eight bytes such as 15:04:05 at once. The numbers start at bits 0, 24 and 48.
+// threePairs parses three two-digit numbers with a separator between them, such as 15:04:05, as one
+// 64-bit word. In the result, the numbers start at bits 0, 24 and 48.
 func threePairs(s []byte, separator uint64) (numbers uint64, ok bool) {
 	w := binary.LittleEndian.Uint64(s) ^ (0x3030_00_3030_00_3030 | separator<<40 | separator<<16)
 	// The addition sets the high bit of a digit above 9, and of a separator that has not become 0.
@@ -82,7 +85,8 @@ func threePairs(s []byte, separator uint64) (numbers uint64, ok bool) {
 	return (w*10 + w>>8) & 0x00ff_00_00ff_00_00ff, wrong == 0
 }
 
-// pair returns the value of two digits. For other bytes, it is out of every range.
+// pair returns the value of two digits. If either byte is not a digit, it returns 10000, which
+// fails every range check.
 func pair(a, b byte) uint64 {
 	if a-'0' > 9 || b-'0' > 9 {
 		return 10000
@@ -99,5 +103,6 @@ func parseNanos(s []byte) (nanos int64, ok bool) {
 	return int64(n * nanosPerUnit[len(s)-1]), ok
 }
 
-// nanosPerUnit is indexed by the number of digits in a fraction.
+// nanosPerUnit[n] is the number of nanoseconds that the last digit of an n-digit fraction stands
+// for.
 var nanosPerUnit = [...]int{1e9, 1e8, 1e7, 1e6, 1e5, 1e4, 1e3, 100, 10, 1}

@@ -12,7 +12,8 @@ const (
 	wantEnd
 )
 
-// nesting is the stack of open containers. One bit for each avoids recursion and allocation.
+// nesting is the stack of open containers. It takes one bit for each, so that the scanner needs no
+// recursion or allocation.
 type nesting struct {
 	depth   int
 	object  bool // the innermost container is an object
@@ -91,7 +92,7 @@ func scan(d []byte, newlines bool) (pos int, reason string) {
 			}
 			if may&wantKey != 0 {
 				may = wantColon
-				if i < len(d) && d[i] == ':' { // the usual case saves an iteration
+				if i < len(d) && d[i] == ':' { // taking the colon here saves an iteration
 					may = wantValue
 					i++
 				}

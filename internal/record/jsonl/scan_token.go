@@ -51,8 +51,9 @@ func scanRunes(d []byte, i int) int {
 	return i
 }
 
-// plain skips ordinary string bytes, 8 at a time. It returns the position of the first
-// special byte, or one less than 8 bytes from the end.
+// plain skips the bytes of a string that need no check, 8 at a time. It returns the position of the
+// first quote, backslash, control or non-ASCII byte. It may stop earlier, once fewer than 8 bytes
+// remain.
 func plain(d []byte, i int) int {
 	for i+8 <= len(d) {
 		if m := special(binary.LittleEndian.Uint64(d[i:])); m != 0 {

@@ -2,14 +2,14 @@ package jsonl
 
 import "slices"
 
-// Besides the keys, a detector reads little of most records: the values of the level fields, and
-// whether some other values are strings. A Sequence caches the detector's result for each
-// combination of these. planRoles must therefore list every value that the detector depends on.
+// The detection of a record's level, message, logger and caller depends on little besides its keys: on the values of
+// the level fields, and on whether some other values are strings. A Sequence caches the result for each combination of
+// these. planRoles must therefore list every value that the detection depends on.
 
 const (
-	maxOutcomes   = 16 // for each sequence
+	maxOutcomes   = 16 // the most results that are cached for one sequence of keys
 	slotBits      = 6  // the hash table of outcomes is sparse, so that a search rarely takes a second step
-	maxLevelWords = 4  // in the level fields of a record
+	maxLevelWords = 4  // the most 8-byte words that the level values of a cached record may take
 )
 
 // Roles holds the level of a record, and the indexes of the members that hold its level, message,
@@ -55,7 +55,7 @@ func planRoles(rec []byte, s *Structure) (p rolePlan) {
 		if f == nil {
 			continue
 		}
-		if f.children != nil || f.key == "MESSAGE" { // see isJournalText
+		if f.children != nil || f.key == "MESSAGE" { // journalctl may write MESSAGE as an array
 			p.parents = append(p.parents, i)
 		}
 		switch f.role {
@@ -72,8 +72,9 @@ func planRoles(rec []byte, s *Structure) (p rolePlan) {
 	return p
 }
 
-// Roles returns the roles of the members of rec. The caller must not modify them. It returns nil
-// if they cannot be cached, as when a nested field may have a role. [Sequence.Detect] always works.
+// Roles returns the level of rec, and which of its members hold the level, message, logger and caller. The caller must
+// not modify the result. It is nil if it cannot be cached, as when a nested field may hold one of these. The caller can
+// then use [Sequence.Detect], which always works.
 func (q *Sequence) Roles(rec []byte, s *Structure) *Roles {
 	if q == nil {
 		return nil
@@ -137,7 +138,7 @@ func (q *Sequence) Detect(rec []byte, s *Structure) Entry {
 	return s.Detect(rec)
 }
 
-// Level returns the first two results of [ReadLevel].
+// Level returns the level of rec, or 0. rival is a different level that rec may mean instead, or 0.
 func (q *Sequence) Level(rec []byte, s *Structure) (level, rival Level) {
 	if r := q.Roles(rec, s); r != nil {
 		return r.Level, r.Rival

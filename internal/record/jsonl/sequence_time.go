@@ -17,7 +17,7 @@ func planTime(rec []byte, s *Structure) timePlan {
 		case f == nil, f.role == fallbackTimeRole && !f.mayBeOwn():
 		case f.role == parentRole:
 			p.parents = append(p.parents, uint8(i))
-		case p.member >= 0, f.role != timeRole, f.key == "timestampSeconds": // see refineTime
+		case p.member >= 0, f.role != timeRole, f.key == "timestampSeconds": // timestampSeconds needs timestampNanos too
 			return timePlan{member: -1}
 		default:
 			p.member = i
@@ -26,8 +26,8 @@ func planTime(rec []byte, s *Structure) timePlan {
 	return p
 }
 
-// TimeMember returns the index of the only member that can hold the detected time of rec, or -1.
-// If its value is in RFC 3339 and is not the zero time, that is the record's time, and has no rival.
+// TimeMember returns the index of the only member that can hold the detected time of rec, or -1. If that member's value
+// is in RFC 3339 and is not the zero time, it is the record's time, and no other field disagrees with it.
 func (q *Sequence) TimeMember(rec []byte, s *Structure) int {
 	if q == nil {
 		return -1
@@ -40,7 +40,8 @@ func (q *Sequence) TimeMember(rec []byte, s *Structure) int {
 	return q.time.member
 }
 
-// FindTime is like the function [FindTime]. rivaled is as for [Origin.ReadTime].
+// FindTime is like the function [FindTime]. rivaled reports that another field could hold the record's time and
+// disagrees with t.
 func (q *Sequence) FindTime(rec []byte, s *Structure, field string) (t time.Time, raw []byte, rivaled bool) {
 	if i := q.TimeMember(rec, s); i >= 0 && field == "" {
 		raw = s.Raw(rec, i)

@@ -7,8 +7,9 @@ import (
 	"time"
 )
 
-// TimeBehindStamp is for an object whose detected time is @timestamp. If a log shipper has added that field, it returns
-// the time that the logger wrote, and its raw value. raw is nil if there is none, or if @timestamp may be the logger's.
+// TimeBehindStamp returns the time that the logger wrote in an object to which a log shipper has added @timestamp, and
+// its raw value. Call it only if the detected time of object is @timestamp. raw is nil if there is no other time, or if
+// the logger itself may have written @timestamp.
 func TimeBehindStamp(object []byte) (t time.Time, raw []byte) {
 	d := timeDetector{record: object, ignored: timeFields().plainChild([]byte("@timestamp"))}
 	if !d.walk(object, timeFields()) || d.known.raw == nil || !d.known.mayBeOwn() {

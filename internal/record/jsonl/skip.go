@@ -13,7 +13,7 @@ import (
 
 var (
 	isDelimiter = byteSet(" \t\r\n,:{}[]\"")
-	isScalar    = byteSet("0123456789+-.eEtrufalsn") // occurs in a number, true, false or null
+	isScalar    = byteSet("0123456789+-.eEtrufalsn") // the bytes that occur in a number, true, false or null
 )
 
 func byteSet(members string) (set [256]bool) {

@@ -12,7 +12,7 @@ import (
 const (
 	windowBytes    = 32            // how much the vector scanner reads at once
 	maxVectorBytes = math.MaxInt32 // positions must fit in memberBounds
-	maxMembers     = 64            // that a Structure lists
+	maxMembers     = 64            // the most members that a Structure lists
 )
 
 // memberBounds holds the start and end of a member's key, with its quotes, and those of its value.
@@ -49,9 +49,9 @@ func vectorScan(rec []byte, members []memberBounds) (v vectorResult) {
 	return vectorResult{end == size, escapes, ascii, count}
 }
 
-// Structure validates a record and keeps what that scan has found, so that the search for a
-// field need not read the record again. The other methods must be given the same record. The
-// zero value knows nothing about it.
+// Structure validates a record and keeps the positions of its top-level members, so that the search
+// for a field need not read the record again. Its methods must be given the record that was scanned
+// last. The zero value lists no members.
 type Structure struct {
 	found   vectorResult
 	members [maxMembers]memberBounds
@@ -64,7 +64,7 @@ func (s *Structure) Reset() { s.found.parsed = false }
 func (s *Structure) Scan(rec []byte) { s.found = vectorScan(rec, s.members[:]) }
 
 // ScanLine is [Structure.Scan] for the first line of block, and returns its length without the
-// newline. It saves the search for that newline.
+// newline. The scan finds that newline, which saves the caller a separate search.
 func (s *Structure) ScanLine(block []byte) int {
 	if !hasVector || len(block) < windowBytes || len(block) > maxVectorBytes || block[len(block)-1] != '\n' {
 		if end := bytes.IndexByte(block, '\n'); end >= 0 {
@@ -134,7 +134,8 @@ func (s *Structure) Raw(rec []byte, i int) []byte {
 	return rec[start:end:end]
 }
 
-// Member returns the value of the last of the [Structure.Len] members that is called name, or nil.
+// Member returns the value of the last member that is called name, or nil. It also returns nil if
+// [Structure.Len] is 0.
 func (s *Structure) Member(rec []byte, name string) []byte {
 	for i := s.Len() - 1; i >= 0; i-- {
 		// The first byte rules out most keys.

@@ -11,16 +11,17 @@ var hasVector = cpu.X86.HasAVX2 && cpu.X86.HasBMI1 && cpu.X86.HasBMI2
 // must have at least [windowBytes], and end in a newline or a closing bracket. Nothing outside
 // it is read. internal/dev/tools/avx2 generates the code.
 //
-// count is the number of members of the object. They are in members, which must not be empty,
-// unless there are too many. ascii may be false because of bytes after the value.
+// count is the number of members of the object. Their bounds are stored in members if they all fit.
+// members must not be empty. ascii may be false because of bytes after the value.
 //
-// The flags are not adjacent, because the compiler would then read both with one load, which stalls.
+// The two boolean results are not adjacent, because the compiler would then read both with one
+// load, which stalls.
 //
 //go:noescape
 func scanAVX2(data []byte, members [][4]uint32) (end int, escapes bool, count int, ascii bool)
 
-// skipTextAVX2 returns the length of a prefix of block in which a visible ASCII character follows each
-// newline. The prefix is within 64 bytes of the longest.
+// skipTextAVX2 returns the length of a prefix of block in which a visible ASCII character follows
+// each newline. It may be up to 64 bytes shorter than the longest such prefix.
 //
 //go:noescape
 func skipTextAVX2(block []byte) int

@@ -18,9 +18,10 @@ var zoneHours = map[string]float64{
 	"NST": -3.5, "NDT": -2.5, "EST": -5, "EDT": -4, "MST": -7, "MDT": -6, "AKST": -9, "AKDT": -8, "HST": -10, "HDT": -9,
 }
 
-// ambiguousZones suggests zones for the abbreviations that the user must resolve.
-// The summer names are included, because a log that spans a clock change would
-// otherwise lose the times of its winter records without an error.
+// ambiguousZones suggests zones for the abbreviations that have several meanings, which
+// the user must resolve. Their summer names count as ambiguous too. Otherwise a log that
+// spans a clock change would be accepted, and silently lose the times of its winter
+// records.
 var ambiguousZones = map[string][]string{
 	"CST": {"America/Chicago", "Asia/Shanghai"}, "CDT": {"America/Chicago", "America/Havana"},
 	"PST": {"America/Los_Angeles", "Asia/Manila"}, "PDT": {"America/Los_Angeles"},
@@ -28,8 +29,9 @@ var ambiguousZones = map[string][]string{
 	"AST": {"America/Halifax", "+03:00"}, "ADT": {"America/Halifax"},
 }
 
-// abbreviationOffset returns the UTC offset of a zone abbreviation. loc resolves
-// an ambiguous one if it uses that name near wall, or if it is an unnamed offset.
+// abbreviationOffset returns the UTC offset of a zone abbreviation at the wall-clock time
+// wall. An ambiguous or unknown name takes the offset of loc, if loc uses that name
+// within a day of wall or is a fixed offset without a name.
 func abbreviationOffset(name []byte, wall time.Time, loc *time.Location) (time.Duration, bool) {
 	if hours, ok := zoneHours[string(name)]; ok {
 		return time.Duration(hours * float64(time.Hour)), true
@@ -71,7 +73,8 @@ func loadZone(name string) *time.Location {
 	}
 	var loc *time.Location
 	c := clock{text: []byte(name)}
-	// GMT+1 is east of Greenwich in JavaScript and west of it in TZ, so it is not a name.
+	// GMT+1 is rejected, because it is east of Greenwich in JavaScript but west of it in
+	// the TZ variable.
 	if offset := c.zone(time.Time{}, time.UTC); !c.bad && c.end() && strings.IndexAny(name, "+-") < 3 {
 		loc = time.FixedZone("", int(offset/time.Second))
 	} else if loaded, err := time.LoadLocation(name); err == nil {
