@@ -20,7 +20,8 @@ func namesBOM(re *syntax.Regexp) bool {
 	return re.Op == syntax.OpLiteral && slices.Contains(re.Rune, '\ufeff')
 }
 
-// hasBOM first looks for one byte, which is faster and which most text lacks.
+// hasBOM reports whether text contains a byte order mark. It first looks for the mark's first byte, which is faster and
+// which most text lacks.
 func hasBOM(text []byte) bool {
 	first := bytes.IndexByte(text, jsonl.BOM[0])
 	return first >= 0 && rare.Index(text, jsonl.BOM, 1, first) < len(text)

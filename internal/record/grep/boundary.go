@@ -53,8 +53,9 @@ func isWideLetter(r rune) bool {
 	return r >= utf8.RuneSelf && unicode.IsLetter(r) && r != '\u017f' && r != '\u212a'
 }
 
-// outerRunes returns characters with which a match of the concatenated parts can start, or end if last is set. A class is
-// represented by the bounds of its ranges, and a negated one by nothing. optional says that the match can be empty.
+// outerRunes returns characters with which a match of the concatenated parts can start or, if last is set, end. For a
+// character class it returns only the bounds of the ranges, and for a negated class nothing. optional says that the
+// match can be empty.
 func outerRunes(parts []*syntax.Regexp, last bool) (runes []rune, optional bool) {
 	optional = true
 	for i := 0; i < len(parts) && optional; i++ {

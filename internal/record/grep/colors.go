@@ -29,10 +29,11 @@ func DropColors(buf, text []byte) []byte {
 	return append(buf, text[done:]...)
 }
 
-// ColorCodes yields the start and end of each color code. Its ESC is a byte or a JSON escape.
+// ColorCodes yields the start and end of each ANSI color code in text. The ESC that starts a code may be a raw byte or
+// the JSON escape \u001b.
 func ColorCodes(text []byte) iter.Seq2[int, int] {
 	return func(yield func(start, end int) bool) {
-		// Each spelling is searched for again only after it was passed, so that the time is linear.
+		// raw and escaped cache the next ESC in each spelling, so that the time is linear.
 		raw, escaped := -1, -1
 		for at := 0; ; {
 			if raw < at {
@@ -64,8 +65,8 @@ func ColorCodes(text []byte) iter.Seq2[int, int] {
 	}
 }
 
-// colorLength returns the length of the color code that text continues after an ESC, or 0. Besides "[…m", it
-// accepts "[K" and "(B", which grep, gcc and tput write with their colors.
+// colorLength is given the text after an ESC. It returns the length of the rest of the color code, or 0 if there is
+// none. Besides "[…m", it accepts "[K" and "(B", which grep, gcc and tput write with their colors.
 func colorLength(text []byte) int {
 	if bytes.HasPrefix(text, []byte("(B")) || bytes.HasPrefix(text, []byte("[K")) {
 		return 2
@@ -78,8 +79,8 @@ func colorLength(text []byte) int {
 	return len(text) - len(rest) + 1
 }
 
-// aroundColors returns a function that passes a match in DropColors(line) on to each, as positions in line.
-// The matches must be in order.
+// aroundColors wraps each for matches that were found in line without its color codes. The returned function converts a
+// match to positions in line itself, and calls each. It must be given the matches in order.
 func aroundColors(line []byte, each func(start, end int) bool) func(start, end int) bool {
 	var codes [][2]int
 	for start, end := range ColorCodes(line) {

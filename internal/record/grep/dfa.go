@@ -30,7 +30,7 @@ type dfa struct {
 	disabled bool // the states filled their memory too quickly, so the caller must search another way
 }
 
-// Marks are transitions that do not lead to a row.
+// These marks are the special values of a transition, which is otherwise the index of a row.
 const (
 	unknown = 0  // not computed yet
 	matched = -1 // the line matches
@@ -72,7 +72,8 @@ func (t *dfa) startAt(block []byte, at int) int32 {
 	return t.within[bit(syntax.IsWordChar(rune(block[at-1])))]
 }
 
-// row returns the row of a state.
+// row returns the row of the state s, and adds one if s is new. It returns full if there is no room for that. If mark
+// is not unknown, there is no state, and row returns mark.
 func (t *dfa) row(s state, mark int32) int32 {
 	if mark != unknown {
 		return mark

@@ -10,8 +10,8 @@ import (
 type state struct {
 	insts  []uint32
 	waits  bool // one of the assertions depends on the next character
-	first  bool // the state is at the start of a line; set only if waits is
-	isWord bool // the previous character is a word character; set only if waits is
+	first  bool // the state is at the start of a line; set only if waits is true
+	isWord bool // the previous character is a word character; set only if waits is true
 }
 
 // stateBuilder computes DFA states by subset construction.

@@ -16,8 +16,8 @@ type Dialect uint8
 
 // The dialects.
 const (
-	Plain    Dialect = iota // as an argument
-	Extended                // as an argument of grep -E, so it is no basic regular expression
+	Plain    Dialect = iota // as a command-line argument
+	Extended                // as an argument of grep -E, so it is not a basic regular expression
 	Quoted                  // as a JSON string, such as that of a filter
 )
 
@@ -32,7 +32,7 @@ type Doubt struct {
 	pattern string // empty if the doubt is about a list of patterns
 	detail  string // the escape or letter that the message names
 
-	clearable bool
+	clearable bool // one record that matches the pattern shows that it is right
 }
 
 // slip is a kind of mistake in a pattern.
@@ -46,7 +46,8 @@ const (
 	jsonEscape                   // the records spell the text with JSON escapes
 )
 
-// Suspect returns the doubt that a regular expression raises by its form, or nil. The pattern need not be valid.
+// Suspect looks for a sign that a regular expression was meant differently, judging by its text alone. It returns nil
+// if there is none. The pattern need not be valid.
 func Suspect(pattern string, dialect Dialect) *Doubt {
 	d := &Doubt{dialect: dialect, pattern: pattern}
 	if strings.Contains(pattern, "\b") && dialect == Quoted {
@@ -117,11 +118,13 @@ var deliberate = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`[\\|]|\(\?|\.[*+]|[\])][*+?{]|\[\^|\[[^\]]*(a-[fz]|A-[FZ]|\d-\d)`)
 })
 
-// bracketed matches text such as file(s) or [main]. As an expression it may well match other records, but is hardly of use.
+// bracketed matches text such as file(s) or [main]. Read as a regular expression, such text may match some records by
+// accident, so a match does not show that it was meant as one.
 var bracketed = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\(|\[[^\]]{3,}\]`) })
 
-// fromPasted returns the pattern that matches the text of pattern literally, or "" if that was hardly meant. A leading
-// (?i) and anchors at the ends keep their meaning. Every match contains text.
+// fromPasted handles a pattern that looks like pasted text with characters that happen to be operators. meant is the
+// pattern that matches this text literally, and every match of meant contains text. A leading (?i) and anchors at the
+// ends keep their meaning. Both results are "" if the pattern has no operators, or uses them deliberately.
 func fromPasted(pattern string) (meant, text string) {
 	rest, folded := strings.CutPrefix(pattern, "(?i)")
 	rest = strings.TrimPrefix(rest, "^")

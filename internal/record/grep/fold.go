@@ -7,9 +7,9 @@ import (
 	"unicode/utf8"
 )
 
-// folder maps all cases of a letter to one, so that folded texts can be compared
-// as bytes. It is indexed by rune and covers only the letters of the patterns. Zero
-// leaves a rune unchanged.
+// folder maps all cases of a letter to one, so that folded texts can be compared as
+// bytes. It is indexed by rune and covers only ASCII and the letters of the patterns. An
+// entry of 0 leaves the rune unchanged.
 type folder []rune
 
 // newFolder returns a folder for the letters of texts.
@@ -27,7 +27,7 @@ func newFolder(texts []string) folder {
 			}
 		}
 	}
-	for r := 'a'; r <= 'z'; r++ { // fold lowers ASCII without the table
+	for r := 'a'; r <= 'z'; r++ { // ASCII must fold to lower case, as it does in copyLower
 		add(r)
 	}
 	for _, text := range texts {

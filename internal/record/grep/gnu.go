@@ -24,8 +24,8 @@ func fromGNU(pattern string, extended bool) (translated, escape string) {
 	isOperator := func(t string) bool {
 		return len(t) == 1 && strings.Contains("()|+?", t) || len(t) > 1 && t[0] == '{'
 	}
-	// A pattern with bare operators escapes the others on purpose. The exception is a
-	// list of literal alternatives, such as main()\|init().
+	// If a pattern has unescaped operators, it is not a basic regular expression, and its escapes are deliberate. The
+	// exception is a list of literal alternatives, such as main()\|init().
 	alternatives := slices.Contains(tokens, `\|`) && !slices.Contains(tokens, "|")
 	basic := !extended && hasGNUEffect(tokens) && !slices.Contains(tokens, `\d`) && (alternatives || !slices.ContainsFunc(tokens, isOperator))
 	wide := strings.ContainsFunc(pattern, isWideLetter)

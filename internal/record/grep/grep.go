@@ -45,7 +45,7 @@ func (e *Error) String() string {
 	return fmt.Sprintf("%v\n  %s\n  %s^", e.Err, e.Pattern, strings.Repeat(" ", utf8.RuneCountInString(e.Pattern[:e.at])))
 }
 
-// Matcher finds the lines that any of some patterns matches.
+// Matcher finds the lines that match at least one of its patterns.
 type Matcher struct {
 	patterns []string // each is one line
 	opts     Options  // IgnoreCase includes the effect of SmartCase
@@ -53,12 +53,14 @@ type Matcher struct {
 	set      *literalSet // used instead of re, rest and nfa if all patterns are literals; otherwise nil
 	re       *regexp.Regexp
 	// rest finds the second and later matches in a line, if matches must be whole words.
-	rest     *regexp.Regexp
-	word     bool
-	nfa      *nfa        // the source of each search's DFA; nil if the pattern is too large for one
-	never    bool        // there are no patterns
-	suspects requirement // met by the lines in which JSON escapes may hide a match; has no clauses if they cannot
-	idle     *sync.Pool  // unused values of type *search
+	rest  *regexp.Regexp
+	word  bool
+	nfa   *nfa // the source of each search's DFA; nil if the pattern is too large for one
+	never bool // there are no patterns
+	// suspects is what a line must contain if JSON escapes hide a match in it. It has no clauses if
+	// they cannot hide one.
+	suspects requirement
+	idle     *sync.Pool // unused values of type *search
 
 	ignoresBOM    bool // lines are matched without their byte order marks
 	ignoresColors bool // lines are matched without their ANSI color codes

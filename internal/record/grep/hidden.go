@@ -45,21 +45,21 @@ func (m *Matcher) hidden(block []byte) iter.Seq[[]byte] {
 	}
 }
 
-// findSuspects returns the requirement for the lines in which JSON escapes may hide a match. It has no clauses if they
-// cannot.
+// findSuspects returns what a stored line must contain if it matches only once its JSON escapes are decoded. The result
+// has no clauses if escapes cannot hide a match of the patterns.
 func (m *Matcher) findSuspects() requirement {
 	namesKey := false
 	for _, p := range m.patterns {
 		if strings.Contains(p, `":`) {
 			namesKey = true
-			// The test below must see only the other characters that can be escaped.
+			// The quotes of a key are handled after the loop, so hide them from namesEscapable.
 			p = strings.ReplaceAll(strings.ReplaceAll(p, `\"`, `_`), `"`, `_`)
 		}
 		if m.word || namesEscapable(p, m.opts.Fixed) {
 			return m.required.whenEscaped(`\`)
 		}
 	}
-	if namesKey { // Such patterns are common and match many lines, so only the rare ones with a quoted key are examined.
+	if namesKey { // Patterns with a key are common and match many lines, so examine only the lines with an escaped key.
 		return m.required.whenEscaped(`\":`, `\u0022:`)
 	}
 	return requirement{}
@@ -74,7 +74,8 @@ func escapable(r rune) bool {
 func (q *requirement) whenEscaped(escapes ...string) requirement {
 	var clauses []clause
 	for _, c := range q.clauses {
-		// Any piece of a literal can stand for it. The nth clause takes the nth piece of each, or else its last.
+		// The stored line still has each piece of a literal that cannot be escaped. The nth new clause takes the nth
+		// piece of each literal, or its last piece if it has fewer.
 		var pieces [][]literal
 		most := 0
 		for i, t := range c.literals {
@@ -135,7 +136,7 @@ func matchesEscapable(re *syntax.Regexp) bool {
 	case syntax.OpAnyChar, syntax.OpAnyCharNotNL, syntax.OpWordBoundary, syntax.OpNoWordBoundary:
 		return true
 	case syntax.OpStar, syntax.OpPlus:
-		if re.Sub[0].Op == syntax.OpAnyCharNotNL { // it matches any spelling
+		if re.Sub[0].Op == syntax.OpAnyCharNotNL { // .* and .+ match a character whether or not it is escaped
 			return false
 		}
 	}

@@ -59,7 +59,7 @@ func (s *byteSet) all() iter.Seq[byte] {
 // any case. No position allows a newline.
 type literal []byteSet
 
-// commonPrefix returns how many leading bytes of data t allows. data must be at least as long as t.
+// commonPrefix returns how many leading bytes of data match t. data must be at least as long as t.
 func (t literal) commonPrefix(data []byte) int {
 	for i, c := range data[:len(t)] {
 		if !t[i].has(c) {
@@ -69,7 +69,7 @@ func (t literal) commonPrefix(data []byte) int {
 	return len(t)
 }
 
-// probe returns the narrowest test that passes all the bytes which position i allows.
+// probe returns the strictest test of one byte that accepts every byte which t allows at position i.
 func (t literal) probe(i int) rare.Probe {
 	inAny, inAll := byte(0), ^byte(0)
 	for c := range t[i].all() {

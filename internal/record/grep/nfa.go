@@ -27,7 +27,8 @@ const (
 	maxMembers = 1 << 22
 )
 
-// newNFA returns nil if the expression is too large for a DFA.
+// newNFA computes the character classes of prog. It returns nil if the expression is too
+// large for a DFA.
 func newNFA(prog *syntax.Prog) *nfa {
 	if len(prog.Inst) > maxProgram {
 		return nil

@@ -2,31 +2,32 @@ package grep
 
 import "example.com/jlq/internal/record/rare"
 
-// prefilter finds the lines of a block that meet a requirement. It scans the block for the clause that is cheapest to
-// find, and looks for the other clauses only in the lines that have that one.
+// prefilter finds the lines of a block that may match a pattern. The pattern requires some clauses, each of which is a
+// choice among a few literals. The prefilter scans the block for the clause that is cheapest to find, and looks for the
+// others only in the lines that have it.
 type prefilter struct {
 	*requirement
 	engine engineCosts
 
 	chosen []clauseSearch // the clauses that are worth a search, cheapest first; may be empty
-	budget int64          // the cost that remains until the clauses are chosen again
+	budget int64          // the work that may still be done before the clauses are chosen again
 	block  []byte
 	spent  int64 // the cost of comparing literals in block
 }
 
-// clauseSearch is a clause that is prepared for the data at hand.
+// clauseSearch is the search for one clause, tuned to a sample of the data.
 type clauseSearch struct {
 	*clause
 	searches []literalSearch
-	cost     int  // of searching a sample for the clause and running the engine on its occurrences
+	cost     int  // the cost of searching the sample for the clause and of checking each occurrence
 	common   bool // most of the sample is in lines that have the clause
 }
 
 // literalSearch is the search for one literal.
 type literalSearch struct {
 	literal
-	probes rare.Probes // tests for a few of its bytes, which seldom pass elsewhere
-	next   int         // its next occurrence in the block; stale once the search has passed that position
+	probes rare.Probes // tests for a few of the literal's bytes, chosen to pass seldom elsewhere
+	next   int         // the literal's next occurrence in the block; stale once the search has passed it
 }
 
 // begin starts the search of a block. If it returns false, the caller must examine every line instead.

@@ -7,31 +7,32 @@ import (
 	"example.com/jlq/internal/record/rare"
 )
 
-// The best clause, and the best bytes of each literal, depend on the data. A prefilter therefore samples the start of its
-// first block. It samples again after a fixed amount of work, which a choice that no longer fits uses up quickly.
+// The best clause, and the best bytes of each literal, depend on the data. A prefilter therefore samples the start of
+// its first block. It samples again after a fixed amount of work, so a choice that has become slow is soon replaced.
 
 const (
 	sampleBytes    = 32 << 10
 	scansPerSample = 2000 // the work between two samples, as a number of scans of the sample
 )
 
-// These are relative costs.
+// These are the relative costs of the steps of a search.
 const (
-	perByte         = 1    // of scanning one byte for a literal with vector instructions
-	perScalarByte   = 4    // of scanning it without them
-	perHit          = 400  // of comparing a literal at one position
-	perComparedByte = 15   // of each byte that agrees in that comparison
-	perDFAStart     = 1000 // of running the DFA around one occurrence
-	perDFAByte      = 30   // of one DFA transition
-	perSetLine      = 3000 // of searching one line for a set of literals
-	perGram         = 16   // of reading one gram in a gramFilter
-	perFoldByte     = 6    // of folding one byte
+	perByte         = 1    // scanning one byte for a literal with vector instructions
+	perScalarByte   = 4    // scanning one byte without vector instructions
+	perHit          = 400  // comparing a literal at one position
+	perComparedByte = 15   // each byte that agrees in that comparison
+	perDFAStart     = 1000 // running the DFA around one occurrence
+	perDFAByte      = 30   // one DFA transition
+	perSetLine      = 3000 // searching one line for a set of literals
+	perGram         = 16   // reading one gram in a gramFilter
+	perFoldByte     = 6    // folding the case of one byte
 )
 
-// engineCosts describes the search that a prefilter spares.
+// engineCosts holds the costs of the engine, which is the DFA or the literal set that decides whether a line matches. A
+// prefilter uses them to judge whether it saves time.
 type engineCosts struct {
-	perByte       int // without the prefilter
-	perOccurrence int // with it
+	perByte       int // the cost of each byte if the engine searches the whole block
+	perOccurrence int // the cost of checking one occurrence that the prefilter has found
 }
 
 func (m *Matcher) engineCosts() engineCosts {
@@ -102,8 +103,9 @@ func (f *prefilter) try(required *clause, sample []byte, counts *[256]int) claus
 	return c
 }
 
-// chooseProbes selects the bytes of t to scan for. The first is the rarest in sample. Each further one rules out the
-// most places that those before it let through, because the bytes of a log are far from independent.
+// chooseProbes selects the bytes of t to scan for. The first is the rarest in sample. The bytes of a log are far from
+// independent, so each further one is chosen not for its rarity, but to reject the most positions that pass the earlier
+// ones. counts has the number of each byte in sample.
 func (t literal) chooseProbes(sample []byte, counts *[256]int) (chosen rare.Probes) {
 	probes, frequency := make([]rare.Probe, len(t)), make([]int, len(t))
 	for i := range t {

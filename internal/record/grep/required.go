@@ -11,11 +11,12 @@ import (
 // This file derives from a pattern the literals that its matches must contain.
 
 const (
-	maxLiterals = 8   // in one clause; each costs a pass over the data
-	maxClauses  = 8   // of one pattern; each is tried on a sample of the data
+	maxLiterals = 8   // the most literals in one clause; each costs a pass over the data
+	maxClauses  = 8   // the most clauses of one pattern; each is tried on a sample of the data
 	maxLength   = 256 // a literal of this many bytes is not extended
 
-	// maxAlternatives limits the alternatives that are examined just for the bytes that they can match.
+	// maxAlternatives limits the analysis of an alternation that yields no literals. Beyond this many alternatives, it
+	// is assumed to match any byte.
 	maxAlternatives = 64
 )
 
@@ -48,10 +49,11 @@ func strongest(clauses []clause) []clause {
 
 // requirement is what a line must contain to match a pattern.
 type requirement struct {
-	clauses []clause // all of these, unless the line has one of the exceptions
+	clauses []clause // a matching line satisfies all of these, unless it has one of the exceptions
 
-	// exceptions are characters that the literals leave out, because they are longer than another case of the same
-	// letter. They are rare. An example is the Kelvin sign, which is a case of k.
+	// exceptions lists rare characters that can match although the literals leave them out. Each takes more bytes than
+	// another case of the same letter, so it does not fit a literal of fixed length. An example is the Kelvin sign,
+	// which is a case of k.
 	exceptions []string
 }
 
@@ -93,11 +95,11 @@ func requiredByTexts(texts []string, fold, bounded bool) requirement {
 	return q
 }
 
-// part is a piece of a concatenation.
+// part describes what one piece of a concatenation in a regular expression can match.
 type part struct {
 	literals []literal // every text that the part matches is one of these; nil if there would be too many
-	exact    bool      // the part also matches every one of them, wherever it stands
-	inner    []clause  // if literals is nil, what the part's text contains
+	exact    bool      // the part matches each of literals, whatever surrounds it
+	inner    []clause  // if literals is nil, the clauses that every match of the part satisfies
 	bytes    byteSet   // the bytes that the part can match
 }
 
@@ -190,7 +192,7 @@ func (q *requirement) split(parts []part, re *syntax.Regexp) []part {
 // either returns the part that matches any of the alternatives.
 func (q *requirement) either(alternatives ...*syntax.Regexp) part {
 	p := part{exact: true}
-	var some clause // has the strongest clause of each alternative
+	var some clause // joins the strongest clause of each alternative
 	listed, required := true, true
 	for _, re := range alternatives {
 		if !listed && !required && len(alternatives) > maxAlternatives {
@@ -256,7 +258,7 @@ func (q *requirement) character(ranges []rune) (p part) {
 			q.exceptions = append(q.exceptions, text)
 		}
 	}
-	// The bytes of several characters can combine to one that is not allowed.
+	// If several characters of more than one byte are allowed, their bytes can combine to a character that is not.
 	p.literals, p.exact = []literal{t}, len(t) == 1 || len(allowed) == 1
 	return p
 }

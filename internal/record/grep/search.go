@@ -87,7 +87,8 @@ func (m *Matcher) Runs(block []byte) iter.Seq2[int, int] {
 	}
 }
 
-// runs is Runs without decoding. With counting, a range may start anywhere in its line.
+// runs is Runs without decoding. If counting is set, the caller only counts lines, so a range may start anywhere in its
+// line.
 func (s *search) runs(block []byte, counting bool) iter.Seq2[int, int] {
 	return func(yield func(start, end int) bool) {
 		s.begin(block)

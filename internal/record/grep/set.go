@@ -95,7 +95,7 @@ func newLiteralSet(texts []string, fold bool, opts *Options) *literalSet {
 	return set
 }
 
-// spansLines reports whether a setScan can search a block of several lines as stored.
+// spansLines reports whether the set can search a whole block at once, instead of line by line.
 func (set *literalSet) spansLines() bool { return set.filters != nil && set.folder == nil }
 
 // setScan is a search of one text, which must be folded if case is ignored.
@@ -152,7 +152,7 @@ func (set *literalSet) matchLength(text []byte) int {
 	if i < 0 {
 		return -1
 	}
-	// A member that is a prefix of text is the floor or one of its ancestors.
+	// Any member that is a prefix of text is members[i] or is reached from it through the parent links.
 	floor, common := set.members[i].text, 0
 	for common < min(len(floor), len(text)) && floor[common] == text[common] {
 		common++
@@ -183,7 +183,8 @@ func (set *literalSet) floor(text []byte) int {
 	return low - 1
 }
 
-// isWord is the complement of notWord for the results of utf8.DecodeRune.
+// isWord reports whether r can be part of a word. It ignores its second argument, so that it can take the results of
+// utf8.DecodeRune.
 func isWord(r rune, _ int) bool { return words.Allows(r) }
 
 // afterRune returns the position after the character at text[at]. At the end of

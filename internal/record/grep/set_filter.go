@@ -30,7 +30,8 @@ type gramFilter struct {
 	lengths []int
 }
 
-// hint has a bit for each offset, followed by a bit for each of gramFilter.lengths.
+// hint describes the members of a literalSet that contain some gram. Its low maxStride bits mark the offsets of the
+// gram in those members. The bits above them mark the lengths of their keys, by index in gramFilter.lengths.
 type hint uint32
 
 const (
@@ -39,8 +40,10 @@ const (
 	minGram    = 4 // bytes; shorter grams match too often to be worth a longer stride
 	maxGram    = 8
 
-	ampleLength = 10 // bytes; a filter for longer members would not repay its pass
-	maxFilters  = 5  // for lengths from 1, 2, 4, 8 and 16
+	// If the shortest member of a filter has ampleLength bytes, that filter takes all longer members too. Another pass
+	// over the text would cost more than it saves.
+	ampleLength = 10
+	maxFilters  = 5 // the filters start at lengths of at least 1, 2, 4, 8 and 16
 )
 
 // newGramFilters returns at most maxFilters filters for members, none of which is
@@ -68,8 +71,8 @@ func newGramFilters(members []member) (filters []*gramFilter) {
 // newGramFilter returns the filter for texts, given their distinct lengths in
 // ascending order.
 func newGramFilter(texts []string, lengths []int) *gramFilter {
-	// Short grams allow a long stride, but most grams of decimal digits must remain
-	// absent from the filter.
+	// Short grams allow a long stride. But if the members are decimal IDs, a gram must be long enough that most runs of
+	// digits are not in the filter.
 	shortest, digits := lengths[0], len(strconv.Itoa(len(texts)))
 	gram := min(max(shortest/2+1, digits+1, minGram), maxGram, shortest)
 	stride := min(shortest-gram+1, maxStride)
@@ -147,13 +150,14 @@ func (f *gramFilter) hasKey(text []byte, n int) bool {
 	return f.keys.has(key) && f.keys.has(key*gramFactor)
 }
 
-// hintFor hashes again, so that a false positive in grams is not one in hints.
+// hintFor returns the hint for the gram with the given hash. It mixes the hash again, so that grams which collide in
+// f.grams seldom collide in f.hints too.
 func (f *gramFilter) hintFor(hash uint64) *hint {
 	hash = (hash ^ hash>>32) * hintFactor
 	return &f.hints[hash>>32*uint64(len(f.hints))>>32]
 }
 
-// The factors of two multiplicative hashes. Any odd numbers with well-mixed bits do.
+// These are the factors of two multiplicative hashes. Any odd numbers with well-mixed bits would do.
 const (
 	gramFactor = 0x9E3779B97F4A7C15
 	hintFactor = 0xC2B2AE3D27D4EB4F

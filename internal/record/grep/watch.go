@@ -25,23 +25,25 @@ func (e *Evidence) Add(other Evidence) {
 	e.Missed |= other.Missed
 }
 
-// Watch decides which doubts about the patterns of a search deserve a warning. A doubt does if it is certain, or if a
-// record was missed because of it. A match of any record can clear some doubts, so their warnings must
-// wait for the end of the search. A Watch is safe for concurrent use.
+// Watch decides which doubts about the patterns of a search deserve a warning. A doubt is a sign that a pattern was
+// meant differently. It deserves a warning if it is certain, or if a record matches only the corrected pattern. Some
+// doubts are cleared by any record that matches the pattern as written, so their warnings must wait for the end of the
+// search. A Watch is safe for concurrent use.
 type Watch struct {
 	doubts   []*Doubt
-	searches []doubtSearch // for each doubt; nil if the caller finds the evidence itself
-	matcher  *Matcher      // has the patterns that searches examine
+	searches []doubtSearch // one for each doubt; nil if the caller finds the evidence itself
+	matcher  *Matcher      // the user's patterns; nil if searches is
 
 	matched, missed atomic.Uint32 // each is a DoubtSet
 	reported        atomic.Uint32 // has a bit for each kind of slip that Due has returned
 	endless         atomic.Bool
 }
 
-// doubtSearch finds the evidence about one doubt in lines. Both matchers are nil for a certain doubt.
+// doubtSearch finds the evidence about one doubt in lines. Both matchers are nil for a certain doubt, which needs no
+// evidence.
 type doubtSearch struct {
-	written *Matcher // nil if a match of the patterns does not clear the doubt
-	meant   *Matcher // nil for the doubt about JSON escapes
+	written *Matcher // the pattern as written; nil if a match does not clear the doubt
+	meant   *Matcher // the corrected pattern; nil for the doubt about JSON escapes
 }
 
 // NewWatch returns a Watch for up to [MaxDoubts] doubts, whose evidence the caller finds.
@@ -57,7 +59,8 @@ func NewWatch(doubts []*Doubt) *Watch {
 
 // Watch returns a Watch for the patterns of m, whose evidence [Watch.Examine] finds.
 func (m *Matcher) Watch(dialect Dialect) *Watch {
-	const maxSingle = MaxDoubts - 2 // That leaves room for the rest of a long list, and for JSON escapes.
+	// Two doubts are reserved: one for all further pasted texts, and one for JSON escapes.
+	const maxSingle = MaxDoubts - 2
 	var doubts []*Doubt
 	var pasted []string // the corrections of the pasted texts that have no doubt of their own
 	for i := 0; i < len(m.patterns) && !m.opts.Fixed; i++ {
@@ -78,7 +81,7 @@ func (m *Matcher) Watch(dialect Dialect) *Watch {
 			searches[i].written = m.with(d.pattern)
 		}
 	}
-	if pasted != nil { // They share one search. A match of one of them says nothing about the others.
+	if pasted != nil { // These share one doubt, which no match clears: a match of one says nothing about the others.
 		doubts = append(doubts, &Doubt{slip: pastedText})
 		searches = append(searches, doubtSearch{meant: m.with(pasted...)})
 	}
@@ -91,7 +94,7 @@ func (m *Matcher) Watch(dialect Dialect) *Watch {
 	return w
 }
 
-// with returns a Matcher for other patterns that selects the lines which they match under the options of m.
+// with returns a Matcher for other patterns. It has the options of m, except that it is never inverted.
 func (m *Matcher) with(patterns ...string) *Matcher {
 	opts := m.opts
 	opts.Invert = false
@@ -102,8 +105,8 @@ func (m *Matcher) with(patterns ...string) *Matcher {
 	return other
 }
 
-// OrMissed extends need, the words of a selected line, to the lines that are evidence of a doubt. A search index must
-// not skip those.
+// OrMissed takes need, the words that a selected line has, and widens it to the lines that match only a corrected
+// pattern. A search index must not skip those lines, because they cause a warning.
 func (w *Watch) OrMissed(need *words.Need) *words.Need {
 	needs := []*words.Need{need}
 	for _, s := range w.searches {
@@ -114,9 +117,10 @@ func (w *Watch) OrMissed(need *words.Need) *words.Need {
 	return words.Any(needs...)
 }
 
-// Examine returns the evidence in a block of lines. selected says that the search has selected one of them, which spares
-// a second search of the other blocks. A missed line counts only if wanted returns true for it. Unless again is set,
-// Examine ignores the doubts for which a missed line has been observed.
+// Examine returns the evidence in a block of lines. selected says that the search has selected a line of this block. If
+// it has not, Examine can skip the search for the patterns as written. A line that only a corrected pattern matches
+// counts only if wanted returns true for it. Once such a line has been observed for a doubt, Examine looks for another
+// only if again is set.
 func (w *Watch) Examine(block []byte, selected, again bool, wanted func(line []byte) bool) (found Evidence) {
 	matched, missed := DoubtSet(w.matched.Load()), DoubtSet(w.missed.Load())
 	for i, s := range w.searches {
@@ -151,7 +155,8 @@ func (s doubtSearch) misses(m *Matcher, block []byte, wanted func(line []byte) b
 	return false
 }
 
-// AfterMatch returns the evidence of a selected line that is not at hand. It is presumed to match every pattern.
+// AfterMatch returns the evidence for a line that the search has selected, if the caller cannot pass that line to
+// Examine. The line is presumed to match every pattern.
 func (w *Watch) AfterMatch() (found Evidence) {
 	for i, s := range w.searches {
 		if s.written != nil {
