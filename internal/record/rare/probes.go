@@ -23,7 +23,8 @@ func (p Probe) skip(data []byte, from, to int) int {
 	switch bits.OnesCount8(p.Ignored) {
 	case 0:
 	case 1:
-		// Two bytes pass. The limit bounds the search for one of them that is wasted if the other comes first.
+		// Two byte values pass, so search for each. The limit bounds the work that the first search wastes if the other
+		// value comes earlier.
 		data = data[:min(to, from+2048)]
 		data = data[:OrEnd(bytes.IndexByte(data[from:], p.Value), from, data)]
 	default:
@@ -32,7 +33,8 @@ func (p Probe) skip(data []byte, from, to int) int {
 	return OrEnd(bytes.IndexByte(data[from:], p.Value&^p.Ignored), from, data)
 }
 
-// Probes are tests that a text must all pass. The first should be the one that passes least often. They need not differ.
+// Probes is three tests, all of which a text must pass. The test that passes least often should come first. A test may
+// be repeated.
 type Probes [3]Probe
 
 // Find returns the first position in [from, to) at which a text passes all the tests, or else to. data must have the

@@ -80,7 +80,7 @@ func OrEnd(i, at int, data []byte) int {
 	return at + i
 }
 
-// Tally detects a prefilter that rejects too few lines to be worth running.
+// Tally measures a prefilter, to detect when it rejects too few lines to be worth running.
 type Tally struct {
 	skipped int // bytes in the lines that the prefilter rejected
 	read    int // bytes in the lines that it let through
@@ -95,5 +95,5 @@ func (t *Tally) Add(skipped, read int) {
 	t.read += read
 }
 
-// Most reports whether most lines were read.
+// Most reports whether the prefilter has let through more bytes than it has rejected, once there are enough to judge.
 func (t *Tally) Most() bool { return t.read > fairSample && t.skipped < t.read }
