@@ -55,7 +55,8 @@ func (n *Need) Holds(has func(Hash) bool) bool {
 	return !n.any
 }
 
-// String describes the start of a non-nil condition, such as "(a or b) and c".
+// String describes a non-nil condition, such as "(a or b) and c". It abbreviates long lists of
+// parts.
 func (n *Need) String() string {
 	const maxParts = 6
 	if n.parts == nil {
@@ -81,8 +82,9 @@ func (n *Need) String() string {
 // Wildcard stands for any text in a template. It does not occur in valid UTF-8.
 const Wildcard = "\xff"
 
-// Template returns the words of a text that has no word directly before or after it.
-// It omits words that touch a [Wildcard], because they may be parts of longer ones.
+// Template returns the condition that a line has the words of text. The caller must know that no
+// word character adjoins text in the line, or else put a [Wildcard] at that end. Words that touch a
+// Wildcard are omitted, because they may be parts of longer ones.
 func Template(text string) *Need {
 	var all []*Need
 	Each([]byte(text), func(h Hash, start, end int) {
@@ -95,8 +97,9 @@ func Template(text string) *Need {
 	return combine(all, false)
 }
 
-// Regexp returns the words of any text that contains a match of expr. If whole is set,
-// the match has no word directly before or after it. An invalid expr needs no words.
+// Regexp returns a condition that the words of a text satisfy if it contains a match of expr. whole
+// promises that no word character adjoins the match. For an invalid expr it returns nil, which
+// every text satisfies.
 func Regexp(expr string, whole bool) *Need {
 	re, err := syntax.Parse(expr, syntax.Perl)
 	if err != nil {
@@ -112,7 +115,8 @@ func Regexp(expr string, whole bool) *Need {
 	return Any(choices...)
 }
 
-// templates returns at least one template. Each match of re fits one of them.
+// templates returns one or more texts, in which [Wildcard] stands for anything. Each match of re
+// fits one of them.
 func templates(re *syntax.Regexp) (all []string) {
 	const maxProduct, maxClass = 256, 4
 	switch re.Op {

@@ -19,7 +19,8 @@ const (
 	fnvPrime  = 1099511628211
 )
 
-// foldedASCII caches fold. It is 0 for the bytes of other characters.
+// foldedASCII holds the result of fold for each ASCII character. It is 0 for a byte that
+// is not ASCII or cannot be part of a word.
 var foldedASCII = func() (table [256]byte) {
 	for c := range rune(utf8.RuneSelf) {
 		if c == '_' || '0' <= c && c <= '9' || 'A' <= c && c <= 'Z' {
