@@ -39,7 +39,7 @@ func Append(dst, message []byte) []byte {
 		n, mask := next(s, previous)
 		switch {
 		case mask == "<time>" && bytes.HasSuffix(dst[start:], []byte("<time> ")):
-			dst = dst[:len(dst)-1] // a date and its time of day
+			dst = dst[:len(dst)-1] // a date and the time of day after it share one placeholder
 		case mask != "":
 			dst = append(dst, mask...)
 		case s[0] == '"' || s[0] == '\\':
@@ -53,7 +53,8 @@ func Append(dst, message []byte) []byte {
 	return append(bytes.TrimSuffix(dst, []byte(" ")), '"')
 }
 
-// next returns the length of the token at the start of s, and its placeholder if it has one.
+// next returns the length of the token at the start of s, and the placeholder that replaces it, or
+// "" if it is kept. previous is the last byte of the pattern so far.
 func next(s []byte, previous byte) (n int, mask string) {
 	if !is(s[0], alnum) {
 		return punctuation(s, previous)
@@ -65,7 +66,7 @@ func next(s []byte, previous byte) (n int, mask string) {
 	}
 	name := s[:n]
 	if classes&digit == 0 && at(s, n) == ' ' && n != 3 && classes&nonHex != 0 {
-		return n, "" // the usual case
+		return n, "" // most tokens are ordinary words
 	}
 	if local := n + span(s[n:], alnum, "._+-"); at(s, local) == '@' {
 		domain := bytes.TrimRight(s[local+1:][:span(s[local+1:], alnum, ".-")], ".-")
@@ -109,7 +110,9 @@ func next(s []byte, previous byte) (n int, mask string) {
 // quotes are the pairs of marks around a quoted value.
 var quotes = [][2]string{{`"`, `"`}, {"'", "'"}, {"`", "`"}, {"`", "'"}, {"“", "”"}, {"‘", "’"}}
 
-// punctuation is next for a token that starts with neither a letter nor a digit.
+// punctuation returns the length and the placeholder of a token that starts with neither a letter
+// nor a digit, such as a quoted string or a negative number. previous is the last byte of the
+// pattern so far.
 func punctuation(s []byte, previous byte) (n int, mask string) {
 	switch c := s[0]; {
 	case c == '?' && previous != ' ' && at(s, 1+span(s[1:], alnum, "_-.%[]")) == '=':
@@ -208,7 +211,8 @@ var (
 	sizeUnits = set("B k K M G kB KB MB GB TB kb mb gb Ki Mi Gi KiB MiB GiB TiB")
 )
 
-// quantity is next for a number, a version, a size or a duration. It returns 0 for other text.
+// quantity returns the length and the placeholder of the number, version, size or duration at the
+// start of s. The length is 0 for other text.
 func quantity(s []byte) (n int, mask string) {
 	if n = span(s, digit, ""); n == 0 {
 		return 0, ""
@@ -238,7 +242,8 @@ func quantity(s []byte) (n int, mask string) {
 	return 0, ""
 }
 
-// terms are words with digits that are not variable. No rule tells s3 from u3, a user.
+// terms lists technical words that contain digits but must not be masked. It takes a list, because
+// no rule can tell the service s3 from a user called u3.
 var terms = set(`2fa 2xx 3xx 4xx 5xx aes128 aes256 amd64 arm64 base32 base64 crc32 e2e ec2 ed25519 ext4 float32 float64
 	h2 h3 h264 http1 http2 http3 i18n int8 int16 int32 int64 ip4 ip6 ipv4 ipv6 k8s log4j md5 mp3 mp4 oauth2 p50 p90 p95 p99 pop3
 	python3 route53 s3 sha1 sha256 sha-256 sha512 socks5 sqlite3 ssh2 tcp4 tcp6 tls1 tlsv1 udp4 udp6 uint8 uint16 uint32 uint64
@@ -303,7 +308,7 @@ func at(s []byte, i int) byte {
 	return ' '
 }
 
-// span counts the bytes at the start of s that are of a class or among others.
+// span counts the leading bytes of s that belong to the class of, or occur in others.
 func span(s []byte, of class, others string) (n int) {
 	for n < len(s) && (is(s[n], of) || others != "" && strings.IndexByte(others, s[n]) >= 0) {
 		n++
@@ -313,8 +318,8 @@ func span(s []byte, of class, others string) (n int) {
 
 var runs = [256]class{'9': digit, 'x': hex, 'a': letter}
 
-// shape returns the length of the start of s that has a form, or 0. In the form, 9 stands
-// for one or more digits, x for hexadecimal digits and a for letters.
+// shape returns the length of the prefix of s that fits form, or 0. In form, 9 stands for one or
+// more digits, x for hexadecimal digits and a for letters. Any other byte stands for itself.
 func shape(s []byte, form string) (n int) {
 	for i := range len(form) {
 		run := runs[form[i]]
