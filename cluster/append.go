@@ -33,8 +33,8 @@ const (
 	// incomplete batches for a stream.
 	maxAppends = 16
 
-	// receiptBytes is how often a batch asks the server for a reply. On a slow link, those replies
-	// show that the batch is still arriving.
+	// receiptBytes is the number of bytes after which a batch asks the server for another reply. On a slow link, those
+	// replies show that the batch is still arriving.
 	receiptBytes = 16 << 10
 )
 
@@ -145,7 +145,8 @@ func (b *batch) attempt(ctx context.Context) error {
 	return b.try(ctx)
 }
 
-// try sends the next part on the current condition, and notes what a failure means for the next attempt.
+// try sends the next part with the current expected sequence number, and notes what a failure means for the
+// next attempt.
 func (b *batch) try(ctx context.Context) error {
 	b.sent = true
 	err := b.send(ctx)
@@ -161,13 +162,14 @@ func (b *batch) try(ctx context.Context) error {
 	return err
 }
 
-// lowerMaxBatch reports whether err refuses a batch of up to count records as too large, and notes the limit.
+// lowerMaxBatch reports whether err is the server's refusal of a batch as too large. If so, it stores the server's
+// limit in s.maxBatch. The refused batch had at most count records.
 func (s *backend) lowerMaxBatch(err error, count int) bool {
 	e, ok := errors.AsType[*jetstream.APIError](err)
 	if !ok || e.ErrorCode != codeBatchTooLarge {
 		return false
 	}
-	// Only the text gives the limit.
+	// The server states its limit only as the last word of the description.
 	limit, _ := strconv.Atoi(e.Description[strings.LastIndexByte(e.Description, ' ')+1:])
 	if old := min(int(s.maxBatch.Load()), count); limit < 1 || limit > old {
 		limit = max(old/2, 1)
@@ -176,9 +178,9 @@ func (s *backend) lowerMaxBatch(err error, count int) bool {
 	return true
 }
 
-// prepare chooses a condition if there is none, and checks that the stream is still the one that
-// was opened. A lane that this writer has just used needs no check, because its condition is
-// false in any other stream.
+// prepare chooses a lane and its expected sequence number if b has none, and checks that the stream is still the one
+// that was opened. A lane that this writer has just used needs no check, because its expected sequence number would not
+// match in a stream that was created again.
 func (b *batch) prepare(ctx context.Context) error {
 	if b.suffix == "" {
 		suffix := randomLane()
@@ -207,9 +209,9 @@ func (b *batch) prepare(ctx context.Context) error {
 	return nil
 }
 
-// settle finds out what became of the records that were sent. The condition changes only when it
-// is certain that they cannot satisfy it any more, because a reply proves nothing while two
-// servers take themselves for the leader.
+// settle finds out whether the records of the previous attempt were stored. It changes the expected sequence number
+// only when those records can no longer satisfy it, since they could otherwise be stored twice. An error reply does not
+// prove that, because two servers may be acting as the leader.
 func (b *batch) settle(ctx context.Context) error {
 	next := query{Sequence: b.last + 1}
 	if !b.exact {
@@ -224,7 +226,7 @@ func (b *batch) settle(ctx context.Context) error {
 	found := err == nil
 	info, err := b.identify(ctx)
 	if err == nil && !found && (b.unknown || b.exact && info.State.LastSeq < b.last) {
-		_, err = b.confirm(ctx, info) // a leader that is cut off could hide the records, and a trim
+		_, err = b.confirm(ctx, info) // a leader without a majority may lack both the records and a later trim
 	}
 	switch {
 	case err != nil:
@@ -237,8 +239,9 @@ func (b *batch) settle(ctx context.Context) error {
 	case found:
 		b.lane, b.sent, b.unknown = lane{}, false, false
 	case !b.exact:
-		// Retention may have emptied the lane, or another writer used it up to the floor. Records that
-		// are still on their way arrive above the floor, and make this condition false too.
+		// Retention may have emptied the lane, or another writer may have appended to it at or below b.floor. It is
+		// safe to expect that sequence number instead: if the earlier attempt still arrives, it is stored above
+		// b.floor, and the new attempt then fails.
 		m, err := b.get(ctx, b.stream, query{LastOn: b.subject + b.suffix})
 		if err != nil && err != errNoMessage {
 			return err
@@ -250,8 +253,8 @@ func (b *batch) settle(ctx context.Context) error {
 	return nil
 }
 
-// countStored is given a stored record, and counts those that were stored with it. The condition
-// for the rest becomes that they directly follow.
+// countStored counts the records that the server has stored, given that b.records[index] has the given sequence number.
+// It then requires that the remaining records directly follow them.
 func (b *batch) countStored(ctx context.Context, index int, sequence uint64) error {
 	b.unknown = true // a server that stored only some of them may still store the others
 	before := sequence - uint64(index) - 1
@@ -296,14 +299,15 @@ func (b *batch) send(ctx context.Context) error {
 	if b.checksWrongSubject() && !b.exact && len(part) > 1 {
 		msg.Header.Set(jetstream.ExpectedLastSubjSeqSubjHeader, b.subject+b.suffix)
 	}
-	var awaited int // the records that have asked for a reply and have none yet
+	var awaited int // the number of requested replies that have not arrived
 	publish := func(inbox string) error {
 		// The server may still hold part of an earlier attempt under that attempt's ID.
 		id, sequence := rand.Text()[:13], []string{""}
 		b.attempts[id] = b.stored
 		msg.Header.Set(batchIDHeader, id)
 		msg.Header[batchSequenceHeader] = sequence
-		unanswered := receiptBytes // a full server refuses the first record, and then steps down
+		// The first record also asks for a reply, because a full server refuses it and then steps down.
+		unanswered := receiptBytes
 		for i, record := range part {
 			msg.Data, msg.Reply, sequence[0] = record, "", strconv.Itoa(i+1)
 			if i == len(part)-1 {
@@ -336,8 +340,8 @@ func (b *batch) send(ctx context.Context) error {
 			if len(m.Data) > 0 {
 				return true, decode(m.Data, &ack)
 			}
-			// This is a receipt, or the notice that nobody received a record. When a full server steps
-			// down, those notices can overtake its refusal, so only the last reply ends the wait.
+			// An empty reply is a receipt, or a notice that no server received a record. When a full server steps down,
+			// such notices can arrive before its refusal, so only the last reply ends the wait.
 			awaited--
 			if awaited == 0 {
 				return true, transient{nats.ErrNoResponders}

@@ -56,7 +56,7 @@ func (l *log) appendKeyed(r batches.Request) (batches.Entry, error) {
 	case b.unknown:
 		return batches.Entry{}, fmt.Errorf("%w; %w", err, store.ErrUnknown)
 	default:
-		_ = l.settleKey(ctx, r.Key, b.id) // a write that stays listed is like that of a killed client
+		_ = l.settleKey(ctx, r.Key, b.id) // if this fails, the next client settles the intent, as it does after a crash
 		return batches.Entry{}, err
 	}
 	free = b.lane
@@ -66,14 +66,15 @@ func (l *log) appendKeyed(r batches.Request) (batches.Entry, error) {
 	once, stop := l.within(ctx, firstAttempt)
 	defer stop()
 	if l.saveKey(once, b.key) != nil {
-		_ = l.settleKey(ctx, r.Key, "") // the records prove the outcome, and a trim tries again
+		_ = l.settleKey(ctx, r.Key, "") // if this fails too, the records still show the outcome, and a trim stores it
 	}
 	return b.key.last(), nil
 }
 
-// attempt finds out what the key has stored, and then tries once to store the batch.
+// attempt looks up which batches are stored under the key. Unless this batch is among them, it then tries
+// once to store it.
 func (b *keyedBatch) attempt(ctx context.Context) error {
-	// The end is read first, so the key accounts for every record before it.
+	// The end of the log is read before the key, so that the key's state covers every record before that end.
 	info, err := b.identify(ctx)
 	if err != nil {
 		return err
@@ -92,7 +93,7 @@ func (b *keyedBatch) attempt(ctx context.Context) error {
 		return err
 	}
 	if err = b.resolve(ctx, k); err == errKeyUntraceable && !b.unknown && len(k.Intent.Writes) == 1 && k.Intent.Writes[b.id] == b.entry {
-		k.Intent = nil // the server has refused its only write
+		k.Intent = nil // this batch is the intent's only write, and it is known not to be stored
 	} else if err != nil {
 		return err
 	}
@@ -129,8 +130,9 @@ func (b *keyedBatch) attempt(ctx context.Context) error {
 	if err := b.checkRoom(ctx, b.records); err != nil {
 		return err
 	}
-	// A trim can empty a lane again, and would then admit a delayed copy. A restart can complete a split
-	// batch. The end of the log shows both, because it never goes back.
+	// A trim can empty a lane again, which would let a delayed copy of this batch be stored. A server that
+	// restarts can store the rest of a split batch. Requiring an unchanged end of the log guards against
+	// both, because the end never moves back.
 	b.end = b.want.Expect
 	if (b.last == 0 || k.last().Cut > 0) && b.conflicts < guardedAttempts {
 		b.end = &end
@@ -139,7 +141,7 @@ func (b *keyedBatch) attempt(ctx context.Context) error {
 	switch _, refused := errors.AsType[refusal](err); {
 	case err == nil:
 		k.complete(b.id, b.last-uint64(len(b.records)), 0)
-	case refused: // with one replica, it may have stored all but the last record
+	case refused: // a stream with one replica may have stored all but the last record
 		b.refused = err
 		return transient{err}
 	case errors.Is(err, store.ErrConflict):
@@ -148,7 +150,8 @@ func (b *keyedBatch) attempt(ctx context.Context) error {
 	return err
 }
 
-// announce adds the write to the key's intent, or to a new one above end, and takes on its condition.
+// announce lists this write in the key's intent, and makes b use the intent's lane. If the key has no intent,
+// announce creates one whose floor is end, the last sequence number of the log.
 func (b *keyedBatch) announce(ctx context.Context, end uint64) error {
 	k := b.key
 	if k.Intent == nil {

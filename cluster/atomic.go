@@ -22,7 +22,7 @@ func errTooMany(limit int) error {
 
 func (l *log) AppendAtomic(r batches.Request) (batches.Entry, error) {
 	if len(r.Records) > int(l.maxBatch.Load()) {
-		return batches.Entry{}, errTooMany(l.MaxAtomic()) // the limit may be lower still
+		return batches.Entry{}, errTooMany(l.MaxAtomic()) // the server's limit may be lower than the known one
 	}
 	if r.Key != (batches.Key{}) {
 		return l.appendKeyed(r)
@@ -32,7 +32,7 @@ func (l *log) AppendAtomic(r batches.Request) (batches.Entry, error) {
 	}
 	first, stored, err := l.append(r.Expect, r.Records, true)
 	if err != nil && stored > 0 {
-		if errors.Is(err, store.ErrConflict) { // that would mean that nothing was stored
+		if errors.Is(err, store.ErrConflict) { // callers would take ErrConflict to mean that nothing was stored
 			err = errors.New("another writer appended after them")
 		}
 		if !errors.Is(err, store.ErrUnknown) {
@@ -43,8 +43,9 @@ func (l *log) AppendAtomic(r batches.Request) (batches.Entry, error) {
 	return batches.Entry{First: first, Count: uint32(stored)}, err
 }
 
-// MaxAtomic sends the last message of a batch that was never begun. The server refuses it, and
-// states its limit if that batch would exceed it.
+// MaxAtomic returns the most records that the server accepts in an atomic batch. To learn that limit,
+// it sends a message that claims a high position in a batch that was never begun. The server refuses
+// the message, and states its limit if the position exceeds it.
 func (l *log) MaxAtomic() int {
 	if !l.probed.Load() {
 		probe := &nats.Msg{Subject: l.inlet + ".at", Header: nats.Header{
@@ -63,13 +64,13 @@ func (l *log) MaxAtomic() int {
 			return err
 		})
 		l.probed.Store(err == nil)
-		l.probeFailed.Store(err != nil) // the append reports a failure that lasts
+		l.probeFailed.Store(err != nil) // if the failure lasts, the next append reports it
 	}
 	return int(l.maxBatch.Load())
 }
 
-// checkRoom refuses records that the account's storage limit would split. The server tests the
-// limits of a stream before it stores a batch, but with one replica it tests this one for each record.
+// checkRoom refuses a batch that would exceed the account's storage limit. With one replica, the
+// server tests that limit for each record, and would store only the start of the batch.
 func (l *log) checkRoom(ctx context.Context, records [][]byte) error {
 	if l.replicas > 1 || len(records) == 1 {
 		return nil

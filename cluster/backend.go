@@ -66,7 +66,8 @@ type backend struct {
 
 func (*backend) Capabilities() store.Capability { return store.Replication | store.Retention }
 
-// MaxBytes returns the lowest limit of its partitions for a topic.
+// MaxBytes returns the size limit of a record in the named log. For a topic, that is the lowest limit
+// of its partitions.
 func (s *backend) MaxBytes(name string) int {
 	s.limitsMu.RLock()
 	defer s.limitsMu.RUnlock()
@@ -79,7 +80,7 @@ func (s *backend) MaxBytes(name string) int {
 	return limit
 }
 
-// noteLimit records the max_msg_size of a log's stream, which is not positive if it has none.
+// noteLimit remembers maxMessage, the max_msg_size of a log's stream. Zero or less means no limit.
 func (s *backend) noteLimit(name string, maxMessage int) {
 	s.limitsMu.Lock()
 	defer s.limitsMu.Unlock()
@@ -105,8 +106,8 @@ func escape(name, separator string) (string, error) {
 
 func unescape(element string) string { return strings.ReplaceAll(element, "=", ".") }
 
-// logName matches a log, a partition and its dead letters. With any other name, the subjects of
-// two logs could overlap.
+// logName matches the valid names of logs: NAME, NAME/PARTITION and, for dead letters, NAME/dead/GROUP/PARTITION.
+// With any other name, the subjects of two logs could overlap.
 var logName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[^/]+((/dead/[^/]+)?/(0|[1-9][0-9]*))?$`) })
 
 // newLog returns the log with a name, which need not exist. A log outside a topic uses the
@@ -166,7 +167,8 @@ func (s *backend) OpenLog(ctx context.Context, name string) (store.Log, error) {
 	return l, nil
 }
 
-// RootID uses the stream of partition 0, which exists as long as its topic does.
+// RootID identifies the log or topic that contains name. It uses the stream of partition 0, which
+// exists as long as its topic does.
 func (s *backend) RootID(name string) (id string, err error) {
 	root, _, _ := strings.Cut(name, "/")
 	l, err := s.newLog(root)
@@ -208,7 +210,7 @@ func (s *backend) List(dir string) (names []string, err error) {
 	return slices.Compact(names), err
 }
 
-// listLogs returns the names that have a partition 0.
+// listLogs returns the names of all logs and topics. It finds each by the stream of its partition 0.
 func (s *backend) listLogs() ([]string, error) {
 	names, err := s.streamNames("jlq.*.0.*")
 	for i, stream := range names {

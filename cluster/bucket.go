@@ -13,8 +13,8 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// Small files are the entries of the key-value bucket jlq. The client's key-value API is not
-// used, because it reads from replicas that may lack the latest write.
+// Small files, such as the offsets of consumer groups, are entries of the key-value bucket named jlq. The NATS client's
+// key-value API is not used, because it reads from replicas that may lack the latest write.
 const (
 	bucketStream  = "KV_jlq"
 	bucketSubject = "$KV.jlq."
@@ -36,8 +36,8 @@ type bucket struct {
 type bucketState struct {
 	replicas  int
 	contested bool // a former leader may not have stepped down yet, and may still answer with stale data
-	// socket is the connection over which the description was obtained. It holds only for that one, because a connection
-	// to another server may reach another leader.
+	// socket is the TCP connection on which the description arrived. The description is valid only for that connection,
+	// because another server may reach another leader.
 	socket *socket
 	until  time.Time // no other leader can be elected before this time
 }
@@ -51,8 +51,8 @@ func (s *backend) bucketConfig() jetstream.StreamConfig {
 	}
 }
 
-// confirmBucket checks that the bucket's leader has every write that was acknowledged before the
-// operation began. That mostly needs no request. If there is no bucket, it returns fs.ErrNotExist.
+// confirmBucket checks that the bucket's leader has every write that was acknowledged before the operation began. It
+// reuses a recent confirmation, so it seldom needs a request. If there is no bucket, it returns fs.ErrNotExist.
 func (s *backend) confirmBucket(ctx context.Context) (*bucketState, error) {
 	socket := s.link.socket.Load()
 	if known := s.bucket.known.Load(); known != nil && known.socket == socket && began(ctx).Before(known.until) {
@@ -74,8 +74,8 @@ func (s *backend) confirmBucket(ctx context.Context) (*bucketState, error) {
 	return known, nil
 }
 
-// confirmNames checks an answer about which streams exist. The server that gives those does not
-// say whether it still has a majority, so the bucket's leader stands in for it.
+// confirmNames checks that a reply about which streams exist is current. Such a reply does not show whether its server
+// still has a majority, so confirmNames checks the leader of the bucket instead.
 func (s *backend) confirmNames(ctx context.Context) error {
 	if _, err := s.confirmBucket(ctx); err != fs.ErrNotExist {
 		return err
@@ -83,9 +83,9 @@ func (s *backend) confirmNames(ctx context.Context) error {
 	return nil
 }
 
-// protectBucket gives the bucket as many replicas as the logs that were opened, if it is known to
-// have fewer. Writers call it, so it also repairs a bucket that an earlier release created. A
-// failure is only a warning, because the write is as safe as the earlier ones.
+// protectBucket adds replicas to the bucket if it is known to have fewer than a log that was opened. Writers call it,
+// so it also repairs a bucket that an earlier release created. A failure causes only a warning, because it leaves the
+// bucket no less safe than before.
 func (s *backend) protectBucket() {
 	b := &s.bucket
 	needed, known := b.needed.Load(), b.known.Load()
@@ -119,8 +119,8 @@ func (s *backend) protectBucket() {
 	}
 }
 
-// setReplicas updates the bucket. It passes on the other settings as text, because the server may
-// have some that the client does not know.
+// setReplicas changes the bucket's number of replicas. It passes on the other settings as raw JSON, because the server
+// may have some that the client does not know.
 func (s *backend) setReplicas(ctx context.Context, replicas uint64) error {
 	var info struct{ Config map[string]json.RawMessage }
 	if err := s.api(ctx, "STREAM.INFO."+bucketStream, struct{}{}, &info); err != nil {

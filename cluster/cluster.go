@@ -70,7 +70,7 @@ func (s *backend) connect(servers string) error {
 	enabled, _ := s.conn.ConnectedServerJetStream()
 	s.clustered, s.domain = s.conn.ConnectedClusterName() != "", cmp.Or(s.opts.Domain, s.conn.ConnectedDomain())
 	switch {
-	case s.opts.Domain != "": // another server may store the logs; an append checks their streams
+	case s.opts.Domain != "": // the logs may be on another server, whose version each append checks
 	case parseVersion(version) < versionAtomicBatches:
 		err = fmt.Errorf("the server has version %q; atomic batches need nats-server 2.12 or later", version)
 	case !enabled && !s.clustered:
@@ -83,7 +83,7 @@ func (s *backend) connect(servers string) error {
 	ctx, stop := context.WithCancel(context.Background())
 	go s.link.watch(ctx, s.conn)
 	s.close = func() {
-		s.conn.Close() // it may wait for a write that only the watch can end
+		s.conn.Close() // Close may wait for a blocked write, which link.watch must still be running to end
 		stop()
 	}
 	s.maxBytes = int(s.conn.MaxPayload()) - headerBytes

@@ -17,8 +17,9 @@ import (
 const (
 	defaultReplicas = 3
 
-	// In an account that requires a size limit, a stream gets this share of the storage that is not
-	// reserved yet, because a limit reserves its size. unlimitedShare stands in if that is unknown.
+	// If an account requires a size limit, a new stream gets 1/storageShare of the account's unreserved
+	// storage, but at least smallestShare bytes. It cannot have all of it, because the server reserves the
+	// whole limit. If the account's storage is unlimited, the stream gets unlimitedShare bytes.
 	storageShare   = 16
 	unlimitedShare = 1 << 30
 	smallestShare  = 64 << 10
@@ -50,7 +51,8 @@ func (l *log) config(first uint64, id position.ID) jetstream.StreamConfig {
 	return config
 }
 
-// subjectIn returns the form of l.subject that only a stream in a domain has.
+// subjectIn returns l.subject with the name of a JetStream domain inserted, so that only a stream in
+// that domain matches it.
 func (l *log) subjectIn(domain string) string {
 	return strings.Replace(l.subject, ".", ".~"+domain+".", 1)
 }
@@ -62,9 +64,9 @@ func (s *backend) CreateLog(name string, first uint64, id position.ID) error {
 	}
 	err = s.retry(context.Background(), func(ctx context.Context) error {
 		config := l.config(first, id)
-		// Further partitions and dead letters are as safe as the first partition.
+		// By default, later partitions and dead letters get as many replicas as partition 0.
 		if root, _, nested := strings.Cut(name, "/"); nested && config.Replicas == 0 && name != root+"/0" {
-			model, _ := s.newLog(root) // name contains it, so it is valid
+			model, _ := s.newLog(root) // root is a prefix of a valid name, so this cannot fail
 			if info, err := s.describe(ctx, model.stream, "", 0); err == nil {
 				config.Replicas = info.Config.Replicas
 			} else if err != fs.ErrNotExist {
@@ -88,7 +90,7 @@ func (s *backend) CreateLog(name string, first uint64, id position.ID) error {
 		l.created = info.Created
 		err = l.pinCreation(ctx, info)
 		if errors.Is(err, fs.ErrPermission) {
-			return nil // only an append with an idempotency key depends on it, and reports this
+			return nil // only an append with an idempotency key needs the stored time, and it reports the error
 		}
 		return err
 	})
@@ -114,10 +116,13 @@ func (s *backend) createStream(ctx context.Context, config jetstream.StreamConfi
 		switch {
 		case err == fs.ErrExist:
 			return nil
-		case hasCode(err, codeSingleServer) && asked.Replicas == 0 && config.Replicas > 1: // it is behind a leaf node
+		case hasCode(err, codeSingleServer) && asked.Replicas == 0 && config.Replicas > 1:
+			// The JetStream domain is a single server behind a leaf node.
 			config.Replicas = 1
 		case hasCode(err, codeNeedsMaxBytes) && config.MaxBytes == 0 && config.Discard == jetstream.DiscardOld:
-			config.MaxBytes, asked.MaxBytes = keyStreamBytes, keyStreamBytes // a smaller share would drop keys silently
+			// Only a stream of idempotency keys discards old messages. With a smaller
+			// limit, it would drop keys silently.
+			config.MaxBytes, asked.MaxBytes = keyStreamBytes, keyStreamBytes
 		case hasCode(err, codeNeedsMaxBytes) && config.MaxBytes == 0:
 			config.MaxBytes, err = s.share(ctx, config.Replicas)
 			if err != nil {
@@ -134,13 +139,14 @@ func (s *backend) createStream(ctx context.Context, config jetstream.StreamConfi
 	}
 }
 
-// share returns the size limit of a new stream.
+// share returns the size limit for a new stream in an account that requires one.
 func (s *backend) share(ctx context.Context, replicas int) (int64, error) {
 	var account jetstream.AccountInfo
 	if err := s.api(ctx, "INFO", struct{}{}, &account); err != nil {
 		return 0, err
 	}
-	// The limit of a tier counts one replica. That of an account without tiers counts all.
+	// The storage limit of a tier counts the bytes of one replica. The limit of an account without
+	// tiers counts those of all replicas.
 	tier, ok := account.Tiers["R"+strconv.Itoa(replicas)]
 	if ok {
 		replicas = 1

@@ -32,10 +32,14 @@
 //
 // # Reads
 //
-// A read takes the end of a log, and each small file, from the leader of its stream. It accepts
-// the reply only if the leader has heard from a majority too recently for another to have been
-// elected. Records come from any replica. Their stream's time of creation is checked afterwards,
-// unless their own time shows that they are from the stream that was opened.
+// Each log is one NATS stream. Metadata, such as the offsets of consumer groups, is kept as small files
+// in a key-value bucket. A client reads these files and the end of a log from the leader of their
+// stream. It accepts the reply only if a majority has answered that leader so recently that no other
+// can have been elected.
+//
+// Records come from any replica. The client then checks the stream's time of creation, in case the log
+// was deleted and created again. It may omit that check if a record's timestamp shows that the record
+// is from the stream that was opened.
 //
 // # Failures of an append
 //
@@ -54,21 +58,22 @@
 //
 // A part is atomic, except on a stream with one replica. There the server stores the records
 // one by one, and stops at a storage limit, usually without a reply. The client counts the
-// stored records by their batch ID, and sends the rest on the condition that they directly
-// follow. If that fails too, BatchError.Stored has the count. Unknown is then set, because a
-// server that restarts stores the rest of the batch if no other message has followed it. An
-// older server instead skips the records that do not fit, so the client checks for a gap.
+// stored records by their batch ID, and sends the rest on the condition that they directly follow. If
+// that fails too, BatchError.Stored has the count. BatchError.Unknown is then set, because a server
+// that restarts stores the rest of the batch if no other message has followed it. An older server skips
+// the records that do not fit and continues, so the client also checks for a gap.
 //
-// AppendAtomic therefore first compares the batch with the free storage of the account. A client
-// cannot see that of the server, so max_file_store can still split the batch.
+// AppendAtomic therefore first compares the batch with the free storage of the account. A client cannot
+// see the free storage of the server, so the server's max_file_store can still split the batch.
 //
 // # Failures of an append with a key
 //
-// The server has no transaction across streams. A second stream has one message for each key,
-// which changes only by compare-and-set. A writer first adds its ID and its entry to the key's
-// intent, which names a subject of the log and a floor. Every write of that intent has the
-// condition that it is the first on that subject above the floor. So at most one is stored, nobody
-// waits for a lock, and any client can read the outcome from the log.
+// The server has no transaction across streams. A second stream has one message for each idempotency
+// key, and that message changes only by compare-and-set. Before a writer sends its batch, it lists
+// itself in the key's intent, which announces the writes that are about to be sent. The intent names a
+// subject of the log and a sequence number, called the floor. Each listed write has the condition that
+// it is the first message on that subject above the floor. So at most one is stored, nobody waits for a
+// lock, and any client can read the outcome from the log.
 //
 //	failure                             the next client finds        result
 //	killed before the intent            no intent                    it stores a new intent
@@ -79,11 +84,13 @@
 //	the log was created again           no message for the new log   the key is new
 //	a purge passed the floor            no evidence                  the key is refused
 //
-// A lost reply is handled in the same way. To avoid the last row, a trim first stores the outcome
-// of each intent, or raises its floor. It misses an intent that arrives later with an older floor.
+// A lost reply is handled in the same way. So that a trim does not destroy the evidence, it first
+// stores the outcome of each intent, or raises the floor of one that has no outcome yet. It misses an
+// intent that is stored later with an older floor.
 //
-// A trim can make the condition on an empty subject true again. A batch on such a subject also
-// requires that the log has not grown. It drops that condition after three conflicts.
+// A trim can empty a subject, and so make the condition of a delayed copy of a batch true again. A
+// batch on an empty subject therefore also requires that the log has not grown. The writer drops that
+// requirement after three conflicts.
 //
 // docs/format.md describes the streams.
 package cluster

@@ -19,7 +19,7 @@ const (
 	codeAccountFull     jetstream.ErrorCode = 10002
 	codeStarting        jetstream.ErrorCode = 10004
 	codeNoPeers         jetstream.ErrorCode = 10005
-	codeNotClustered    jetstream.ErrorCode = 10006 // as on a server that is starting
+	codeNotClustered    jetstream.ErrorCode = 10006 // also sent by a server that is starting
 	codeNoLeader        jetstream.ErrorCode = 10008
 	codeNotLeader       jetstream.ErrorCode = 10009
 	codeServerFull      jetstream.ErrorCode = 10023
@@ -31,7 +31,7 @@ const (
 	codeNoStream        jetstream.ErrorCode = 10059
 	codeWrongSequence   jetstream.ErrorCode = 10071
 	codeSingleServer    jetstream.ErrorCode = 10074
-	codeStoreFailed     jetstream.ErrorCode = 10077 // also at a limit of the stream
+	codeStoreFailed     jetstream.ErrorCode = 10077 // also sent when the stream has reached one of its limits
 	codeNeedsMaxBytes   jetstream.ErrorCode = 10113
 	codeOffline         jetstream.ErrorCode = 10118
 	codeNoTier          jetstream.ErrorCode = 10120
@@ -46,8 +46,8 @@ const (
 // outageCodes lists the errors of a server that does not reach a leader.
 var outageCodes = []jetstream.ErrorCode{codeStarting, codeNotClustered, codeNoLeader, codeNotLeader}
 
-// transientCodes lists the other errors after which a request is repeated, with what to do if
-// they last.
+// transientCodes lists the errors, apart from outageCodes, after which a request is repeated. The
+// text explains the error to the user if it lasts until the timeout.
 var transientCodes = map[jetstream.ErrorCode]string{
 	codeNoPeers:         "the replicas cannot be placed; start more servers, free space on them, or use fewer replicas",
 	codeOffline:         "every server that stores the stream is down",
@@ -70,9 +70,9 @@ var remedies = map[jetstream.ErrorCode]string{
 var (
 	// errNoMessage reports that a stream exists, but lacks the requested message.
 	errNoMessage = errors.New("no such message")
-	// errStranger reports a reply to a write that is not from its stream.
+	// errStranger reports a reply that did not come from the expected stream.
 	errStranger = errors.New("another program or stream answers the subjects of jlq")
-	// errNoReply ends an attempt that has used its time.
+	// errNoReply is the cause with which an attempt is canceled at its time limit.
 	errNoReply = errors.New("no reply")
 )
 
@@ -111,7 +111,7 @@ type errClosed struct{}
 func (errClosed) Error() string        { return "the connection to the cluster is closed" }
 func (errClosed) Is(target error) bool { return target == fs.ErrClosed }
 
-// classify converts an error reply.
+// classify converts an error reply of the server to a sentinel error, a transient error or a refusal.
 func classify(e *jetstream.APIError) error {
 	switch e.ErrorCode {
 	case codeNoStream:
@@ -142,7 +142,8 @@ func isOutage(err error) bool {
 	})
 }
 
-// unavailable explains a timeout whose last attempt failed with err, or had not begun.
+// unavailable returns the error for an operation that has timed out. err is the failure of its last
+// attempt, or nil if it made none.
 func (s *backend) unavailable(err error) error {
 	const majority = "check that a majority of the servers are running, reach each other and have free storage"
 	var reason string

@@ -28,7 +28,8 @@ type entry struct {
 	exists bool // false if there is no message, or if it is the delete marker that 'nats kv del' leaves
 }
 
-// entry returns a version that is not older than the operation.
+// entry tries once to read the bucket's entry for subject. The result includes every write that was
+// acknowledged before the operation began.
 func (s *backend) entry(ctx context.Context, subject string) (entry, error) {
 	var m message
 	confirmed, err := s.confirmBucket(ctx)
@@ -50,10 +51,10 @@ func (s *backend) entry(ctx context.Context, subject string) (entry, error) {
 	return entry{}, nil
 }
 
-// newest reads the last message on a subject of the bucket while two servers may answer as its
-// leader. Only the first reply reaches a client, and it does not name its server. So newest reads
-// twice, around a question whose reply does: a deposed leader would have to be the first to reply
-// both times, but not in between.
+// newest reads the last message on a subject of the bucket while two servers may answer as its leader. A
+// client sees only the first reply, which does not name its server. So newest reads twice, confirms the leader
+// in between, and returns the newer message. The result is stale only if the deposed leader replies first to
+// both reads, but not to the confirmation.
 func (s *backend) newest(ctx context.Context, subject string) (message, error) {
 	first, err := s.get(ctx, bucketStream, query{LastOn: subject})
 	if err != nil && err != errNoMessage {
@@ -126,14 +127,15 @@ func (s *backend) Update(name string, _ fs.FileMode, change func(old []byte) ([]
 		return err
 	}
 	id := rand.Text()
-	var seen uint64         // the latest version that change was given
-	defer s.protectBucket() // by then the bucket is known
+	var seen uint64         // the sequence number of the newest version that was passed to change
+	defer s.protectBucket() // deferred, because it needs the description of the bucket that the update reads
 	return s.retry(context.Background(), func(ctx context.Context) error {
 		e, err := s.entry(ctx, subject)
 		if err != nil || e.header(writeHeader) == id {
 			return err
 		}
-		// An earlier attempt may have been stored. If so, the last call of change must be the one that counts.
+		// An earlier attempt may have been stored. The caller relies on the last call of change, so change
+		// must never see an older version than before.
 		if e.Sequence > 0 && e.Sequence < seen {
 			return transient{errors.New("a server answers with an old version of the file")}
 		}

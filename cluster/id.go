@@ -12,7 +12,8 @@ import (
 	"example.com/jlq/internal/storage/position"
 )
 
-// logID returns the ID of the log in a stream. Releases up to 0.3.0 store none.
+// logID returns the ID of the log in a stream. Releases up to 0.3.0 store none, so it then derives one from the
+// stream's name and time of creation.
 func (info *streamInfo) logID() position.ID {
 	if id := position.ID(info.Config.Metadata[idKey]); id.Valid() {
 		return id
@@ -63,7 +64,7 @@ func (l *log) updateMetadata(ctx context.Context, changes map[string]string) err
 	if err := l.api(ctx, "STREAM.INFO."+l.stream, struct{}{}, &stored); err != nil {
 		return err
 	}
-	// An update has no condition, so the stream is checked directly before it.
+	// The server cannot make an update conditional, so the stream's identity is checked directly before it.
 	info, err := l.identify(ctx)
 	if err != nil {
 		return err

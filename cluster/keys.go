@@ -49,7 +49,7 @@ type intent struct {
 	Writes map[string]keyEntry `json:"writes"`
 }
 
-// keyEntry is stored as in a local journal, in base64.
+// keyEntry is a batches.Entry whose JSON form is its binary encoding in base64.
 type keyEntry batches.Entry
 
 func (e keyEntry) MarshalJSON() ([]byte, error) { return json.Marshal(batches.Entry(e).Append(nil)) }
@@ -67,7 +67,7 @@ func (e *keyEntry) UnmarshalJSON(text []byte) error {
 	return nil
 }
 
-// last returns the zero Entry if the key has none.
+// last returns the key's newest entry, or the zero Entry if it has none.
 func (k *keyState) last() batches.Entry {
 	if len(k.Entries) == 0 {
 		return batches.Entry{}
@@ -75,7 +75,8 @@ func (k *keyState) last() batches.Entry {
 	return batches.Entry(k.Entries[len(k.Entries)-1])
 }
 
-// complete replaces the intent by the entry of the write that was stored at the offset first.
+// complete ends the intent, and adds the entry of the write that was stored at the offset first. cut is the number of
+// records that are missing from the end of that write.
 func (k *keyState) complete(write string, first uint64, cut uint32) {
 	e := k.Intent.Writes[write]
 	e.First, e.Cut, e.Lost = first, cut, cut > 0
@@ -85,8 +86,9 @@ func (k *keyState) complete(write string, first uint64, cut uint32) {
 
 func (l *log) keyStream() string { return "jlq-keys~" + strings.TrimPrefix(l.stream, streamPrefix) }
 
-// findKeyStream returns nil if the log has no key stream, or the user has no way to see one. It asks
-// for a listing first, because a user without keys may have permissions only for the log's own stream.
+// findKeyStream describes the stream of the log's idempotency keys. It returns nil if there is none, or if the user is
+// not permitted to see it. It lists the streams first, because a user who needs no keys may have permission to
+// describe only the log's own stream.
 func (l *log) findKeyStream() (*streamInfo, error) {
 	names, err := l.streamNames(strings.Replace(l.subject, ".", ".*.", 1) + ".*")
 	listed := slices.Contains(names, l.keyStream())
@@ -100,13 +102,14 @@ func (l *log) findKeyStream() (*streamInfo, error) {
 	return info, err
 }
 
-// HasKeys relies on the first append with a key, which creates the key stream.
+// HasKeys reports whether the log has a stream of idempotency keys, which the first append with a key creates.
 func (l *log) HasKeys() (bool, error) {
 	info, err := l.findKeyStream()
 	return info != nil, err
 }
 
-// keyConfig has subjects that the permissions for logs cover, but that no listing of logs matches.
+// keyConfig returns the settings of the stream of idempotency keys. Its subjects are chosen so that the permissions
+// for logs cover them, but no listing of logs matches them.
 func (l *log) keyConfig(replicas int) jetstream.StreamConfig {
 	return jetstream.StreamConfig{
 		Name: l.keyStream(), Subjects: []string{l.subjectIn("~"+l.home) + ".*"}, Storage: jetstream.FileStorage,
@@ -115,12 +118,14 @@ func (l *log) keyConfig(replicas int) jetstream.StreamConfig {
 	}
 }
 
-// keySubject includes the log's time of creation, because release 0.3.0 deletes a log without its keys.
+// keySubject returns the subject that holds the state of key. It includes the log's time of creation, because release
+// 0.3.0 deletes a log without its keys, and a new log must not inherit them.
 func keySubject(config jetstream.StreamConfig, created int64, key batches.Key) string {
 	return fmt.Sprintf("%s%x-%x", strings.TrimSuffix(config.Subjects[0], "*"), created, key[:])
 }
 
-// loadKey returns fs.ErrNotExist if the log has no key stream.
+// loadKey reads the state of an idempotency key, which is empty for a new key. It returns fs.ErrNotExist if the log
+// has no stream of keys.
 func (l *log) loadKey(ctx context.Context, key batches.Key) (*keyState, error) {
 	info, err := l.info(ctx, l.keyStream(), "")
 	if err != nil {
@@ -131,7 +136,8 @@ func (l *log) loadKey(ctx context.Context, key batches.Key) (*keyState, error) {
 	}
 	k := &keyState{subject: keySubject(info.Config, l.created.UnixNano(), key)}
 	m, err := l.get(ctx, l.keyStream(), query{LastOn: k.subject})
-	// Release 0.4.0 stores a key under the time that the server reports, even after a restart has changed that.
+	// Release 0.4.0 builds the subject from the time of creation that the server reports, even after a
+	// restart has changed that time.
 	if other := keySubject(info.Config, l.reported.Load(), key); err == errNoMessage && other != k.subject {
 		m, err = l.get(ctx, l.keyStream(), query{LastOn: other})
 		if err == nil {
@@ -150,9 +156,10 @@ func (l *log) loadKey(ctx context.Context, key batches.Key) (*keyState, error) {
 	return k, nil
 }
 
-// saveKey tries once to replace the version of k that was loaded. It never replaces a later one.
+// saveKey tries once to store k, on the condition that the stored state has not changed since k was loaded.
 func (l *log) saveKey(ctx context.Context, k *keyState) error {
-	if k.Intent == nil && len(k.Entries) == 0 { // failed appends must not displace keys
+	if k.Intent == nil && len(k.Entries) == 0 {
+		// Remove an empty state, so that failed appends do not push other keys out of the stream.
 		return l.api(ctx, "STREAM.PURGE."+l.keyStream(), map[string]any{"filter": k.subject, "seq": k.revision + 1}, &struct{}{})
 	}
 	data, err := json.Marshal(k)
@@ -175,7 +182,8 @@ func (l *log) saveKey(ctx context.Context, k *keyState) error {
 
 var errKeyUntraceable = errors.New("an append with this idempotency key was interrupted, and the records that would show whether it was stored are gone; check what the consumers received, and use a new key for what is missing")
 
-// resolve ends the intent of k, in memory, if its lane shows the outcome.
+// resolve looks in the log for the outcome of k's intent. If one of the intent's writes was stored, it adds that
+// write's entry to k. If another write came first, it drops the intent. It does not save k.
 func (l *log) resolve(ctx context.Context, k *keyState) error {
 	if k.Intent == nil {
 		return nil
@@ -194,7 +202,7 @@ func (l *log) resolve(ctx context.Context, k *keyState) error {
 	}
 	info, err := l.identify(ctx)
 	if err == nil && !stored {
-		_, err = l.confirm(ctx, info) // a leader that is cut off could hide the records, and a trim
+		_, err = l.confirm(ctx, info) // a leader without a majority may lack both the records and a later trim
 	}
 	switch {
 	case err != nil:
@@ -202,7 +210,7 @@ func (l *log) resolve(ctx context.Context, k *keyState) error {
 	case stored && (cut == 0 || info.State.FirstSeq <= m.Sequence):
 		k.complete(write, m.Sequence-1, cut)
 	case info.State.FirstSeq > k.Intent.Floor+1:
-		// A trim settles the key first, but it may have done so after k was loaded.
+		// A trim has dropped the evidence. It stores the outcome first, but may have done so after k was loaded.
 		if now, err := l.get(ctx, l.keyStream(), query{LastOn: k.subject}); err != nil && err != errNoMessage {
 			return err
 		} else if now.Sequence != k.revision {
@@ -239,8 +247,9 @@ func (l *log) Entries(ctx context.Context, key batches.Key) (entries []batches.E
 	return entries, err
 }
 
-// settleKey stores the outcome of a key's intent. If there is none yet, it raises the floor to the
-// end of the log, and withdraws the write refused, which may be "".
+// settleKey stores the outcome of a key's intent. If there is no outcome yet, it raises the intent's floor to the end
+// of the log, so that a trim cannot drop the evidence. It then also removes from the intent the write whose ID is
+// refused, which may be "".
 func (l *log) settleKey(ctx context.Context, key batches.Key, refused string) error {
 	end := l.seen.Load()
 	return l.retry(ctx, func(ctx context.Context) error {
@@ -262,8 +271,8 @@ func (l *log) settleKey(ctx context.Context, key batches.Key, refused string) er
 	})
 }
 
-// SettleKeys reads the key stream from where the last call stopped. An intent without an outcome
-// is stored again, so the next call finds it too.
+// SettleKeys calls settleKey for each intent in the stream of keys, continuing where the previous call stopped. An
+// intent without an outcome is stored again, so the next call finds it too.
 func (l *log) SettleKeys(ctx context.Context) error {
 	info, err := l.findKeyStream()
 	if err != nil || info == nil {

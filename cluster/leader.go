@@ -9,10 +9,9 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// A leader that is cut off goes on answering for up to 20 seconds, although the other replicas
-// elect a successor. These limits follow from the constants in raft.go of nats-server: a leader
-// sends a heartbeat every one or two seconds, and a replica that hears none starts an election
-// after four to nine.
+// A leader that has lost contact with the other replicas goes on answering for up to 20 seconds, although they elect a
+// successor. The limits below follow from the constants in raft.go of nats-server: a leader sends a heartbeat every one
+// or two seconds, and a replica that hears none starts an election after four to nine seconds.
 const (
 	// loyal is how long after its last reply a replica has certainly not started an election.
 	loyal = 3 * time.Second
@@ -58,11 +57,11 @@ func (s *backend) info(ctx context.Context, stream, filter string) (*streamInfo,
 	return info, err
 }
 
-// leadership names one server's lead of one stream.
+// leadership identifies one server as the leader of one stream.
 type leadership struct{ stream, server string }
 
-// confirm returns a transient error unless info is from a server that was the only leader at
-// some time after the operation began. Nobody else can be elected before until.
+// confirm returns a transient error unless info is from a server that was the only leader at some time after the
+// operation began. No other leader can be elected before the time until.
 //
 // JetStream has no linearizable read. A leader's reply counts only if a majority has answered that
 // leader in the last three seconds, because an election needs four seconds of silence. A read can
@@ -79,8 +78,9 @@ func (s *backend) confirm(ctx context.Context, info *streamInfo) (until time.Tim
 	if until, err = info.confirm(began(ctx)); info.Cluster == nil {
 		return until, err
 	}
-	// When a partition heals, a deposed leader receives old replies before the news of its successor.
-	// The operations that were waiting for it would all be answered at that moment.
+	// When a network partition heals, a deposed leader receives delayed replies from its replicas before it learns of
+	// its successor. All waiting operations would accept its answer at that moment, so a leader that has just lacked a
+	// majority is not trusted yet.
 	lead := leadership{info.Config.Name, info.Cluster.Leader}
 	if errors.Is(err, errCutOff) {
 		s.cutOff.Store(lead, time.Now())
@@ -90,7 +90,8 @@ func (s *backend) confirm(ctx context.Context, info *streamInfo) (until time.Tim
 	return until, err
 }
 
-// confirm is [backend.confirm] for an operation that began at since, without earlier replies.
+// confirm checks the leader for an operation that began at since, using only this description. A majority must have
+// answered the leader recently. No other leader can be elected before the time until.
 func (info *streamInfo) confirm(since time.Time) (until time.Time, err error) {
 	if info.Cluster == nil {
 		return info.asked.Add(loyal), nil
@@ -112,17 +113,19 @@ func (info *streamInfo) confirm(since time.Time) (until time.Time, err error) {
 			fresh++
 		}
 	}
-	switch majority := (len(peers) + 1) / 2; { // besides the leader
+	switch majority := (len(peers) + 1) / 2; { // the number of peers that form a majority together with the leader
 	case recent < majority:
 		return until, transient{errCutOff}
 	case oldest >= loyal && fresh < majority:
-		// A replica votes even while it hears its leader, so only a later reply proves anything.
+		// A peer has been silent for long enough to start an election. The others would vote even while they hear their
+		// leader, so only replies from after the start of the operation prove anything.
 		return until, transient{errUnsure}
 	}
 	return info.asked.Add(loyal - oldest), nil
 }
 
-// contested reports whether a deposed leader may become reachable before it has stepped down.
+// contested reports whether a deposed leader may still answer requests. That is possible if a replica is silent, or if
+// the current leader was elected recently.
 func (info *streamInfo) contested() bool {
 	return info.Cluster != nil && slices.ContainsFunc(info.Cluster.Replicas, func(p *jetstream.PeerInfo) bool {
 		since := info.Cluster.LeaderSince
@@ -130,7 +133,7 @@ func (info *streamInfo) contested() bool {
 	})
 }
 
-// id tells a stream from an earlier or later one of the same name.
+// id returns a name that distinguishes the stream from an earlier or later one of the same name.
 func (info *streamInfo) id() string {
 	return info.Config.Name + "@" + info.Created.Format(time.RFC3339Nano)
 }

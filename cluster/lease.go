@@ -45,7 +45,8 @@ func (s *backend) Lock(name string, _ store.LockKind, _ fs.FileMode, data []byte
 	return l, nil
 }
 
-// Present is always true, because the server removes an expired lease.
+// Present reports whether an existing lease has a live holder. That is always so, because the
+// server removes an expired lease.
 func (*backend) Present(string, bool) (bool, error) { return true, nil }
 
 // write tries once to acquire or renew the lease.
@@ -53,7 +54,7 @@ func (l *lease) write(ctx context.Context) error {
 	sent := time.Now()
 	sequence, err := l.put(ctx, l.msg, l.sequence)
 	if err == nil {
-		// The margin allows for a new leader whose clock is ahead.
+		// The holder treats the lease as expired a tenth early, in case a new leader's clock is ahead.
 		l.sequence = sequence
 		l.until.Store(new(sent.Add(l.opts.Lease - l.opts.Lease/10)))
 	}

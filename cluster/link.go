@@ -14,21 +14,21 @@ const (
 	// beat is the pause between two pings.
 	beat = time.Second
 
-	// silentBeats is the number of beats without any traffic after which a server is left.
+	// silentBeats is the number of beats without any traffic after which the client closes the connection.
 	silentBeats = 4
 
-	// queued is the delay of a ping, or of a write, that shows other data ahead of it.
+	// queued is the delay above which a ping or a write is taken to have waited behind other data.
 	queued = 250 * time.Millisecond
 
-	// slowestUpload is the rate in bytes per second that is assumed while a single message is on
-	// its way, because a server says nothing until it has all of it.
+	// slowestUpload is the rate, in bytes per second, that is assumed for sending one large message. Progress
+	// cannot be measured, because the server says nothing until it has the whole message.
 	slowestUpload = 32 << 10
 )
 
 var errSilent = fmt.Errorf("the server sent nothing for %v", silentBeats*beat)
 
-// link tells a slow network from a dead one. The NATS client cannot: it measures only the
-// delay of its pings, which wait behind the records in both directions.
+// link distinguishes a slow network from a dead one. The NATS client cannot do so, because it
+// measures only the delay of its pings, which wait behind the records in both directions.
 type link struct {
 	socket  atomic.Pointer[socket] // the latest connection
 	pinging atomic.Bool
@@ -62,8 +62,8 @@ func (l *link) Dial(network, address string) (net.Conn, error) {
 	return s, nil
 }
 
-// watch pings the server, and closes a socket that has fallen silent, until ctx ends. It
-// counts beats instead of time, so that the suspension of this process is not silence.
+// watch pings the server, and closes a socket that has fallen silent, until ctx ends. It counts intervals
+// instead of elapsed time, so that a suspension of this process is not mistaken for a silent server.
 func (l *link) watch(ctx context.Context, conn *nats.Conn) {
 	for {
 		before := clock()
@@ -86,13 +86,13 @@ func (l *link) watch(ctx context.Context, conn *nats.Conn) {
 	}
 }
 
-// ping returns when the server replies or the connection is lost.
+// ping sends one ping, and waits until the server replies or the connection is lost.
 func (l *link) ping(s *socket, conn *nats.Conn) {
 	defer l.pinging.Store(false)
 	uploading := s.uploading.Load()
 	s.pinged.Store(clock())
 	if conn.FlushTimeout(24*time.Hour) == nil {
-		s.uploading.CompareAndSwap(uploading, 0) // the ping was behind that message
+		s.uploading.CompareAndSwap(uploading, 0) // the server has received any large message that preceded the ping
 	}
 	s.pinged.Store(0)
 }
@@ -104,8 +104,9 @@ func (l *link) congested() bool {
 	return pinged != 0 && now-pinged > int64(queued) && s.activeSince(max(pinged, now-int64(2*beat)))
 }
 
-// upload allows for the silence while a message of size bytes is sent. It leaves half of the
-// operation's timeout for another server, in case this one is dead.
+// upload notes that a message of size bytes is about to be sent, so that the server's silence
+// meanwhile does not count as a failure. It allows at most half of timeout, which leaves time to
+// try another server if this one is dead.
 func (l *link) upload(size int, timeout time.Duration) {
 	if size > slowestUpload {
 		l.socket.Load().uploading.Store(clock() + int64(min(time.Duration(size)*time.Second/slowestUpload, timeout/2)))
@@ -122,7 +123,8 @@ func (s *socket) Read(p []byte) (int, error) {
 	return n, s.explain(err)
 }
 
-// Write counts only a write that had to wait, because a dead connection still fills its buffer.
+// Write sends p. It counts as traffic only if it had to wait, because writes to a dead connection
+// succeed at once until the buffer is full.
 func (s *socket) Write(p []byte) (written int, err error) {
 	const piece = 64 << 10
 	for written < len(p) && err == nil {

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// A server disconnects a client whose pending replies take ten seconds to send, and they
-	// delay its leases. So reads start small, and grow while the link is fast enough.
+	// A server disconnects a client whose pending replies take ten seconds to send, and large replies also delay the
+	// renewal of leases. So reads start small, and grow while the link is fast enough.
 	firstReadBytes = 64 << 10
 	leastReadBytes = 4 << 10
 
@@ -41,7 +41,8 @@ type log struct {
 	appends chan lane
 
 	serverVersion atomic.Uint64 // the version of the server that last described the stream
-	// reported is the time of creation that this server gave, in Unix nanoseconds. An older server can change it.
+	// reported is the stream's time of creation as the server last gave it, in Unix nanoseconds. It can differ from
+	// created, because an older server can change it in a restart.
 	reported atomic.Int64
 
 	seen atomic.Uint64 // the highest end offset seen so far
@@ -58,15 +59,16 @@ type log struct {
 	probeFailed atomic.Bool
 }
 
-// raise sets v to n, unless it is higher.
+// raise sets v to n if n is greater.
 func raise(v *atomic.Uint64, n uint64) {
 	for old := v.Load(); old < n && !v.CompareAndSwap(old, n); {
 		old = v.Load()
 	}
 }
 
-// identify describes the stream, possibly as it was some seconds ago. It fails if the stream is not
-// the one that was opened. Everything that was read before a successful call is from that one.
+// identify returns a description of the stream, which may be some seconds old. It fails if the log has been
+// deleted or created again since it was opened. A successful call therefore proves that all earlier reads
+// were from the stream that was opened.
 func (l *log) identify(ctx context.Context) (*streamInfo, error) {
 	info, err := l.describe(ctx, l.stream, "", 0)
 	if err != nil {
@@ -119,8 +121,8 @@ func (l *log) State(ctx context.Context) (store.State, error) {
 	return state, nil
 }
 
-// Read asks any replica, which needs no consumer on the server. A replica holds only
-// committed records, but may lack the latest ones. The leader decides whether one is missing.
+// Read reads from any replica by direct gets, which need no consumer on the server. A replica holds only committed
+// records, but may lack the latest ones, so only the leader decides that a record is missing.
 func (l *log) Read(ctx context.Context, from, to uint64, maxBytes int) (records [][]byte, err error) {
 	slot, timeout, err := take(ctx, l.backend, l.reads, l.timeout())
 	if err != nil {
@@ -139,7 +141,8 @@ func (l *log) Read(ctx context.Context, from, to uint64, maxBytes int) (records 
 			} else if err == errNoMessage {
 				break
 			} else if err != nil {
-				count = 1 // only the leader says that the stream is gone, or allows no direct reads
+				// The next attempt asks the leader, which also answers if the stream is gone or allows no direct gets.
+				count = 1
 				return err
 			}
 		}
@@ -158,8 +161,8 @@ func (l *log) Read(ctx context.Context, from, to uint64, maxBytes int) (records 
 	return records, nil
 }
 
-// confirmMissing returns store.ErrMissing, unless the server that lacked the record at an offset
-// may have been cut off.
+// confirmMissing is called when a server lacks the record at offset. It returns store.ErrMissing if the record is
+// really missing, and a transient error if that server may have been out of date.
 func (l *log) confirmMissing(ctx context.Context, offset uint64) error {
 	info, err := l.identify(ctx)
 	if err != nil {
@@ -172,7 +175,7 @@ func (l *log) confirmMissing(ctx context.Context, offset uint64) error {
 		return err
 	}
 	if offset < info.State.LastSeq && info.State.NumDeleted == 0 {
-		return transient{errShorter} // it was another server
+		return transient{errShorter} // the record exists, so the server that lacked it was out of date
 	}
 	return store.ErrMissing
 }
@@ -186,8 +189,8 @@ func (l *log) readBatch(ctx context.Context, stream string, from, count uint64, 
 		return l.readSingly(ctx, stream, from, count, maxBytes)
 	}
 	size := l.readBytes.Load()
-	// Headers would double the cost. The final message shows whether any record is missing. But a key
-	// stream has gaps, so it needs the header in which each reply names the one before it.
+	// Records are read without headers, which would double the cost. The final reply then shows whether any was lost. A
+	// stream of keys has gaps, so it needs the header in which each reply names the previous one.
 	chained := stream != l.stream
 	request, err := json.Marshal(query{Sequence: from + 1, Batch: count, MaxBytes: int(min(int64(maxBytes), size)), NoHeaders: !chained})
 	if err != nil {

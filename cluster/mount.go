@@ -10,7 +10,7 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-// mounted is a connection that serves URLs.
+// mounted is a connection that is registered with package store, which passes it the URLs that begin with prefix.
 type mounted struct {
 	address string
 	backend *backend
@@ -26,8 +26,9 @@ var mounts struct {
 	all []*mounted
 }
 
-// mount returns the connection that serves address with the options of s, and takes ownership of s. A path is
-// all that identifies a connection, so only connections with equal options can have equal paths.
+// mount registers s under address, and takes ownership of it. If an open connection has the same address and options,
+// mount closes s and returns that connection. A connection with other options gets a different prefix, because
+// callers select a connection by URL alone.
 func mount(address string, s *backend) *mounted {
 	mounts.Lock()
 	defer mounts.Unlock()
@@ -54,7 +55,7 @@ func mount(address string, s *backend) *mounted {
 	}
 }
 
-// release closes the connection after its last user.
+// release drops one user of the connection, and closes the connection if that was the last.
 func (m *mounted) release() {
 	mounts.Lock()
 	defer mounts.Unlock()

@@ -66,7 +66,7 @@ const (
 	DefaultLease   = 15 * time.Second
 )
 
-// silent is one value, so that equal options stay equal.
+// silent is the default logger. All connections share it, so that their Options compare equal.
 var silent = slog.New(slog.DiscardHandler)
 
 func (o *Options) withDefaults() (Options, error) {
@@ -92,7 +92,7 @@ var hostPort = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(
 // takeAddress moves the credentials in address to o. It returns the rest of the address, and
 // the list of servers in the client's syntax.
 func (o *Options) takeAddress(address string) (public, servers string, err error) {
-	// The address is not quoted, because a malformed one may hide a secret anywhere.
+	// The error does not quote the address, because a malformed one may contain a secret anywhere.
 	invalid := errors.New("invalid cluster address; use nats://HOST:PORT or nats://HOST:PORT,HOST:PORT, and percent-encode special characters in credentials")
 	scheme, hosts, _ := strings.Cut(address, "://")
 	if !store.IsURL(scheme + "://") {
@@ -127,7 +127,7 @@ func (o *Options) client() ([]nats.Option, error) {
 		nats.MaxReconnects(-1), nats.ReconnectWait(250 * time.Millisecond),
 		// A buffered write could be stored long after it was reported as failed.
 		nats.ReconnectBufSize(-1),
-		// A link decides when a server is dead.
+		// The client's own checks are off, because the type link decides when a server is dead.
 		nats.PingInterval(0), nats.FlusherTimeout(0), nats.ReconnectOnFlusherError(),
 		nats.DisconnectErrHandler(func(_ *nats.Conn, err error) {
 			if err != nil {
@@ -141,7 +141,7 @@ func (o *Options) client() ([]nats.Option, error) {
 		options = append(options, nats.Token(token))
 	}
 	for _, file := range [][2]string{{"credentials", o.Credentials}, {"NKey", o.NKey}, {"TLS key", o.TLSKey}} {
-		// The path is not quoted, because it may be the secret itself by mistake.
+		// The error does not quote the path, because the user may have passed the secret itself by mistake.
 		if _, err := os.Stat(file[1]); file[1] != "" && err != nil {
 			return nil, fmt.Errorf("cannot read the %s file: %v", file[0], errors.Unwrap(err))
 		}
@@ -176,7 +176,8 @@ func explainConnect(err error, secure bool) error {
 		return fmt.Errorf("%w: %v; check the credentials", os.ErrPermission, err)
 	case errors.As(err, new(x509.UnknownAuthorityError)):
 		return fmt.Errorf("cannot connect: %v; specify the CA that signed the server's certificate", err)
-	case secure && isNetwork && network.Op != "dial" && !network.Timeout(): // in TLS 1.3, the refusal follows the handshake
+	case secure && isNetwork && network.Op != "dial" && !network.Timeout():
+		// In TLS 1.3, a server refuses the client's certificate only after the handshake.
 		return fmt.Errorf("the server closed the TLS connection: %v; check whether it requires a client certificate", err)
 	case isNetwork && network.Op == "remote error": // a TLS alert
 	case isNetwork, errors.Is(err, nats.ErrNoServers), errors.Is(err, io.EOF):

@@ -10,7 +10,8 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// maxSingleReads limits the requests that [log.readSingly] has in flight, because they cannot limit the size of a reply.
+// maxSingleReads limits the requests that [log.readSingly] has in flight. A request for one message cannot limit the
+// size of its reply, so only their number bounds the pending bytes.
 const maxSingleReads = 64
 
 // readSingly is [log.readBatch] for a server that must not be asked for several messages at once. It sends rounds of
@@ -34,7 +35,8 @@ func (l *log) readSingly(ctx context.Context, stream string, from, count uint64,
 		// The replicas share the requests, so the replies arrive in any order.
 		found, awaited := map[string][]byte{}, round
 		err := l.exchange(ctx, subject, int(round), send, func(m *nats.Msg) (done bool, _ error) {
-			// The server adds its header after those of the message. A reply without a message has none.
+			// The server adds its sequence header after the message's own, so the last one counts. The reply for a
+			// missing message has none.
 			if sequences := m.Header.Values(jetstream.SequenceHeader); len(sequences) > 0 {
 				found[sequences[len(sequences)-1]] = m.Data
 			}

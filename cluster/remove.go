@@ -11,11 +11,12 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// deletedKey marks, in its metadata, the stream of a partition 0 that stays only to keep its name.
-// The value is the name that was deleted: that of the partition, or of its whole log.
+// deletedKey is the key of a stream's metadata that marks partition 0 as deleted. The stream
+// remains only to reserve the name. The value is the name that was deleted, which is that of the
+// partition or of its whole log.
 const deletedKey = "jlq.deleted"
 
-// errDeleted reports a name that has this mark.
+// errDeleted reports a log whose stream still exists, but is marked as deleted.
 type errDeleted struct{}
 
 func (errDeleted) Error() string {
@@ -39,8 +40,9 @@ func (s *backend) ListLogs(name string) (names []string, err error) {
 	return names, err
 }
 
-// Remove removes the stream of partition 0 last, because no new log can take the name while
-// that exists. Every step can be repeated. An interruption leaves one of these states:
+// Remove deletes a log, a topic or a partition. It deletes the stream of partition 0 last, because
+// no new log can take the name while that stream exists. Every step can be repeated. An
+// interruption leaves one of these states:
 //
 //	before this step                  state
 //	close the stream of partition 0   unchanged
@@ -60,7 +62,7 @@ func (s *backend) Remove(name string) error {
 	if err != nil {
 		return err
 	}
-	if _, err := l.findKeyStream(); err != nil { // a user who cannot reach the keys must not begin
+	if _, err := l.findKeyStream(); err != nil { // fail before any change if the idempotency keys cannot be reached
 		return err
 	}
 	_, partition, inTopic := strings.Cut(name, "/")
@@ -129,8 +131,9 @@ func (s *backend) ownStream(stream string) (info *streamInfo, err error) {
 	return info, err
 }
 
-// checkNotRecreated stops a deletion that another one has overtaken, if the name is in use again.
-// was describes the stream at the start, and is nil if there was none.
+// checkNotRecreated fails if the stream has been created since a deletion began, so that a slow
+// deletion does not remove a new log of the same name. was describes the stream at the start of the
+// deletion, and is nil if there was none.
 func (s *backend) checkNotRecreated(stream string, was *streamInfo) error {
 	now, err := s.ownStream(stream)
 	if err == nil && now != nil && (was == nil || now.id() != was.id()) {
@@ -139,8 +142,9 @@ func (s *backend) checkNotRecreated(stream string, was *streamInfo) error {
 	return err
 }
 
-// whileExists retries step with the current state of the stream that was, which may be nil.
-// The server's operations have no condition, and a retry must not reach a new log of that name.
+// whileExists retries step with a current description of the stream that was describes. It does
+// nothing if was is nil, or if that stream is gone or replaced. The server cannot make step
+// conditional, so this check keeps a retry from changing a new log of the same name.
 func (s *backend) whileExists(was *streamInfo, step func(context.Context, *streamInfo) error) error {
 	if was == nil {
 		return nil
@@ -192,6 +196,6 @@ func (l *log) emptyAndSeal(ctx context.Context, info *streamInfo) (err error) {
 		return nil
 	}
 	config.Sealed, config.Subjects = true, l.config(0, "").Subjects
-	config.MaxBytes = min(config.MaxBytes, 1) // returns the storage that a limit reserves
+	config.MaxBytes = min(config.MaxBytes, 1) // releases the storage that the server has reserved for the size limit
 	return l.api(ctx, "STREAM.UPDATE."+l.stream, config, &struct{}{})
 }

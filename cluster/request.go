@@ -38,8 +38,8 @@ func decode(reply []byte, result any) error {
 	return json.Unmarshal(reply, result)
 }
 
-// exchange is for requests on a subject that have up to n replies. It calls send with their
-// inbox, and then receive for each reply until that is done or fails.
+// exchange makes a request on subject that can have up to n replies. It calls send with the inbox for the
+// replies, and then calls receive for each reply until receive reports that it is done or fails.
 func (s *backend) exchange(ctx context.Context, subject string, n int, send func(inbox string) error, receive func(*nats.Msg) (done bool, _ error)) error {
 	replies := make(chan *nats.Msg, n)
 	sub, err := s.conn.ChanSubscribe(s.conn.NewInbox(), replies)
@@ -62,7 +62,8 @@ func (s *backend) exchange(ctx context.Context, subject string, n int, send func
 	}
 }
 
-// unsubscribe ends a subscription. That fails only if it has ended with its connection.
+// unsubscribe ends a subscription. It ignores the error, which means only that the subscription has
+// already ended with its connection.
 func unsubscribe(sub *nats.Subscription) { _ = sub.Unsubscribe() }
 
 // sendError classifies the failure of a request on a subject.
@@ -80,11 +81,12 @@ func (s *backend) sendError(subject string, err error) error {
 	return transient{err}
 }
 
-// asyncError saves a refusal of the server, which otherwise looks like a lost reply.
+// asyncError saves a permission error for sendError. The server reports it apart from the request,
+// which would otherwise look as if its reply were lost.
 func (s *backend) asyncError(_ *nats.Conn, _ *nats.Subscription, err error) {
 	if quoted := strings.Split(err.Error(), `"`); errors.Is(err, nats.ErrPermissionViolation) && len(quoted) > 1 {
 		if strings.HasPrefix(quoted[1], nats.InboxPrefix) {
-			quoted[1] = nats.InboxPrefix // no reply can arrive
+			quoted[1] = nats.InboxPrefix // without an inbox no request gets a reply, so the error applies to all
 		}
 		s.denied.Store(quoted[1], err)
 	}
@@ -138,8 +140,8 @@ func (m *message) header(name string) string {
 	return headers.Get(name)
 }
 
-// get reads one message from a server that takes itself for the leader of a stream. The message
-// is committed, but a leader that is cut off lacks later ones; see [backend.info].
+// get reads one message from a server that acts as the leader of a stream. The message is
+// committed, but a leader that has lost its majority may lack later ones.
 func (s *backend) get(ctx context.Context, stream string, q query) (message, error) {
 	var reply struct{ Message message }
 	err := s.api(ctx, "STREAM.MSG.GET."+stream, q, &reply)

@@ -10,15 +10,15 @@ import (
 )
 
 const (
-	firstAttempt = 2 * time.Second // each attempt that times out makes the next one longer
+	firstAttempt = 2 * time.Second // the time limit of the first attempt; each timeout makes the next limit longer
 	maxPause     = 250 * time.Millisecond
 
 	// afterOutage is the timeout of an operation that directly follows a timeout. Without it,
 	// cleaning up after the failure would wait the whole timeout for each of its steps.
 	afterOutage = time.Second
 
-	// failoverPause is the least time between two changes of the server. Two of them outlast an
-	// election, so a client does not come back to the first of three servers meanwhile.
+	// failoverPause is the least time between two moves to another server. Two pauses outlast an
+	// election, so a client does not return to the first of three servers before the election ends.
 	failoverPause = 5 * time.Second
 )
 
@@ -47,9 +47,9 @@ func take[T any](ctx context.Context, s *backend, pool chan T, timeout time.Dura
 	}
 }
 
-// within returns a context that ends after limit, and a function that ends it and returns its
-// age. The time during which the link is congested does not count towards limit. The time during
-// which this process is suspended does not count at all.
+// within returns a context that ends after limit, and a function that cancels it and returns the
+// elapsed time. Time during which the link is congested does not count towards limit. Time during
+// which this process is suspended counts neither towards limit nor as elapsed.
 func (s *backend) within(ctx context.Context, limit time.Duration) (_ context.Context, stop func() time.Duration) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	begun, step := time.Now(), max(min(limit/4, beat/2), time.Millisecond)
@@ -79,7 +79,8 @@ func (s *backend) within(ctx context.Context, limit time.Duration) (_ context.Co
 
 type beganKey struct{}
 
-// began returns when the operation began that ctx is an attempt of.
+// began returns the start time of the operation that ctx belongs to, which is the same for all its
+// attempts. Outside an operation, it returns the current time.
 func began(ctx context.Context) time.Time {
 	if t, ok := ctx.Value(beganKey{}).(time.Time); ok {
 		return t
@@ -92,7 +93,8 @@ func (s *backend) retry(ctx context.Context, try func(context.Context) error) er
 	return s.retryFor(ctx, s.timeout(), firstAttempt, try)
 }
 
-// retryFor is retry with a timeout, and a limit for the first attempt.
+// retryFor calls try until its error is not transient, or timeout has passed. limit is the time
+// limit of the first attempt.
 func (s *backend) retryFor(ctx context.Context, timeout, limit time.Duration, try func(context.Context) error) error {
 	ctx = context.WithValue(ctx, beganKey{}, began(ctx))
 	var full error           // the refusal of a server whose storage is full
@@ -102,14 +104,15 @@ func (s *backend) retryFor(ctx context.Context, timeout, limit time.Duration, tr
 		err := try(attempt)
 		spent := stop()
 		if hasCode(err, codeServerFull) && s.clustered {
-			// It steps down at once. Unless a successor has room, there will be no leader.
+			// A full server steps down at once. Unless a successor has room there will be no
+			// leader, so the wait is shortened.
 			full, err, left = err, transient{err}, min(left, spent+firstAttempt)
 		}
 		again, ok := errors.AsType[transient](err)
 		switch {
 		case !ok:
 			return err
-		case context.Cause(ctx) == errNoReply: // this is part of an attempt, which is repeated
+		case context.Cause(ctx) == errNoReply: // an enclosing attempt has timed out, and its own loop retries
 			return transient{errNoReply}
 		case ctx.Err() != nil:
 			return context.Cause(ctx)

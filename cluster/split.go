@@ -11,7 +11,8 @@ import (
 )
 
 var (
-	// errSplit reports the one failure of an atomic append that a client can neither foresee nor undo.
+	// errSplit reports an atomic batch of which the server stored only the start, because its storage was full. A
+	// client can neither foresee nor undo that.
 	errSplit = fmt.Errorf("the server reached a storage limit within the batch, and keeps its first records; free space, and set the account's limit below max_file_store (%w); %w", syscall.ENOSPC, store.ErrUnknown)
 
 	// errGap reports a batch that an older server has stored without some records in its middle.
@@ -20,9 +21,9 @@ var (
 	errSplitTrimmed = errors.New("a storage limit split a batch with this idempotency key, and a trim has dropped its first records; check what the consumers received, and use a new key for what is missing")
 )
 
-// countBatch returns how many records of a batch are stored after the sequence number before. That
-// is at least low and at most high. It is usually high, so the search begins there. indexOf returns
-// the index of a message in the batch, if it is part of it.
+// countBatch returns how many records of a batch are stored after the sequence number before. It makes a binary search
+// between the counts low and high, and tries high first because that is the usual result. indexOf returns the index of
+// a message in the batch, if it is part of it.
 func (l *log) countBatch(ctx context.Context, before uint64, low, high int, indexOf func(*message) (int, bool)) (int, error) {
 	for n := high; low < high; n = (low + high + 1) / 2 {
 		m, err := l.get(ctx, l.stream, query{Sequence: before + uint64(n)})
@@ -51,8 +52,8 @@ func (l *log) countCut(ctx context.Context, first *message, count uint32) (uint3
 	return count - uint32(stored), err
 }
 
-// checkNoGap returns errGap if the server has acknowledged the next count records at the sequence number last, but has
-// left out some of them.
+// checkNoGap returns errGap if the server has left out some of the count records that it has just acknowledged, as an
+// older server does at a storage limit. last is the acknowledged sequence number.
 func (b *batch) checkNoGap(ctx context.Context, count int, last uint64) error {
 	if count == 1 || b.replicas > 1 || b.serverVersion.Load() >= versionGaplessBatches {
 		return nil
@@ -70,12 +71,13 @@ func (b *batch) checkNoGap(ctx context.Context, count int, last uint64) error {
 			return nil
 		}
 	}
-	b.sent = false // the outcome is known, and no count of leading records describes it
+	b.sent = false // there is nothing to settle, because the stored records are not a prefix of the batch
 	return errGap
 }
 
-// recount updates the last entry of k, in memory, if its batch was split. A server that restarts
-// completes such a batch if nothing has followed it, so earlier entries cannot change.
+// recount counts the missing records of k's last entry again if a storage limit split its batch, because a server that
+// restarts may store the rest. That happens only if no message has followed the batch, so earlier entries cannot
+// change. It does not save k.
 func (l *log) recount(ctx context.Context, k *keyState) error {
 	if k.last().Cut == 0 {
 		return nil

@@ -56,10 +56,10 @@ func (l *log) find(ctx context.Context, q query) (m message, err error) {
 	return m, err
 }
 
-// Trim purges up to a sequence number, which is safe to repeat.
+// Trim drops the records below the offset before. It purges up to a sequence number, which is safe to repeat.
 func (l *log) Trim(ctx context.Context, before uint64) error {
 	return l.retry(ctx, func(ctx context.Context) error {
-		// A purge has no condition, so the stream's identity is checked directly before it.
+		// The server cannot make a purge conditional, so the stream's identity is checked directly before it.
 		switch state, err := l.State(ctx); {
 		case err != nil || before <= state.Start:
 			return err

@@ -12,8 +12,9 @@ const (
 	versionAtomicBatches = 2_012_000
 	// Versions 2.12.0 and 2.12.1 deadlock a stream if a write arrives while they answer a request for several messages.
 	versionBatchReads = 2_012_002
-	// In a JetStream domain, a stream stores a record under another subject than the one that it was published on. For
-	// a batch or a replicated stream, an older server looks for the expected sequence number on the published one.
+	// In a JetStream domain, a stream stores a record under another subject than the one that it was
+	// published on. For a batch or a replicated stream, an older server wrongly compares the expected
+	// sequence number with that of the published subject.
 	versionDomainConditions = 2_012_008
 	// An older server can change the time of creation of a stream. A single server does so if it restarts, updates the
 	// stream and restarts again. In a cluster, a restart can bring back the time at which one replica was set up, or that
@@ -41,7 +42,9 @@ func (info *streamInfo) serverVersion() uint64 {
 	return parseVersion(info.Config.Metadata[serverVersionKey])
 }
 
-// checksWrongSubject reports whether the server looks for the last message of a lane on a subject that is always empty.
+// checksWrongSubject reports whether the server compares an expected sequence number with the subject that a record is
+// published on, instead of the one that it is stored under. Older servers do so in a JetStream domain, where the
+// published subject is always empty.
 func (l *log) checksWrongSubject() bool {
 	return l.inlet != l.subject && l.serverVersion.Load() < versionDomainConditions
 }
@@ -55,8 +58,9 @@ func (b *batch) checkServer(info *streamInfo) error {
 		}
 		return err
 	}
-	// A header that names the right subject is enough only for one replica. While a batch is being replicated, such a
-	// server keeps that name in a buffer that it reuses, and so accepts a second batch with the same condition.
+	// A header that names the right subject corrects such a server only if the stream has one replica. While
+	// a batch is being replicated, the server keeps that name in a buffer that it reuses, and so accepts a
+	// second batch with the same condition.
 	if b.checksWrongSubject() && info.Config.Replicas > 1 && !b.exact {
 		return fmt.Errorf("nats-server %s could store an append to a replicated log twice in the JetStream domain %q; upgrade the servers to 2.12.8 or later",
 			info.Config.Metadata[serverVersionKey], b.home)
