@@ -7,30 +7,32 @@ import (
 	"example.com/jlq/internal/record/words"
 )
 
-// A filter is a blocked Bloom filter: all bits of a word are in one bucket. Each bucket
-// ends with a checksum, so a lookup reads and verifies only that bucket.
+// Each block of lines has a Bloom filter, which is divided into buckets. All bits of a word are in one
+// bucket, and each bucket ends with a checksum, so a lookup reads and verifies only that bucket.
 const (
 	bucketBytes = 128
 	bucketBits  = 8 * (bucketBytes - 4)
 	bitsPerWord = 12
 	maxProbes   = 8
 
-	// minRatio is the least number of bytes of lines for each byte of their filter. It keeps
-	// the index under 5% of a log with very many distinct words, at the cost of precision.
+	// minRatio is the least ratio of the size of a block's lines to the size of its filter. It keeps the
+	// index under 5% of a log with very many distinct words, at the cost of more false positives.
 	minRatio   = 22
 	maxBuckets = maxBlockBytes / minRatio / bucketBytes
 )
 
 func (b *Block) bucketOf(h words.Hash) int { return int(uint64(h>>32) * uint64(b.buckets) >> 32) }
 
-// nextBit advances the sequence of bits that starts at the hash of a word.
+// nextBit advances state, which starts as the hash of a word, and returns the word's next bit in
+// its bucket as a byte index and a mask.
 func nextBit(state *words.Hash) (index uint64, mask byte) {
 	*state *= 0xd1342543de82ef95
 	bit := uint64(*state>>32) * bucketBits >> 32
 	return bit / 8, 1 << (bit % 8)
 }
 
-// appendFilter appends the buckets of b, without their checksums.
+// appendFilter appends the Bloom filter of b for the words in set. The checksums of its
+// buckets are left zero.
 func (b *Block) appendFilter(dst []byte, set *wordSet) []byte {
 	start, size := len(dst), b.buckets*bucketBytes
 	dst = slices.Grow(dst, size)[:start+size]
@@ -57,7 +59,7 @@ type prober struct {
 	err   error
 }
 
-// lacks reports whether the filter of b proves that no line satisfies need.
+// lacks reports whether the Bloom filter of b proves that no line has the words that need requires.
 func (p *prober) lacks(b *Block, need *words.Need) (bool, error) {
 	p.block, p.reads, p.whole = b, 0, false
 	return !need.Holds(p.has) && p.err == nil, p.err

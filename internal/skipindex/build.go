@@ -37,9 +37,8 @@ var errTruncated = errors.New("the file was truncated while it was being indexed
 
 var chunks = sync.Pool{New: func() any { return new(chunk) }}
 
-// split yields the whole lines of records[from:to] in chunks of up to size bytes, or of
-// one longer line. The consumer returns them to the pool. If whole is set, split omits
-// the last lines unless they fill a chunk.
+// split yields the whole lines of records[from:to] in chunks of up to size bytes, or of one longer line. The consumer
+// must return each chunk to the pool chunks. If whole is set, split stops when fewer than size bytes remain.
 func split(ctx context.Context, records io.ReaderAt, from, to int64, size int, whole bool) iter.Seq[*chunk] {
 	return func(yield func(*chunk) bool) {
 		for from < to && (!whole || to-from >= int64(size)) {
@@ -57,8 +56,8 @@ func split(ctx context.Context, records io.ReaderAt, from, to int64, size int, w
 	}
 }
 
-// read reads lines from c.Position and sets c.End and c.sum, unless there is no newline
-// before to.
+// read reads about size bytes of whole lines from c.Position, and sets c.End and c.sum. c.End stays 0 if there is
+// no newline before the position to.
 func (c *chunk) read(ctx context.Context, records io.ReaderAt, to int64, size int) error {
 	c.lines = c.lines[:0]
 	for at := c.Position; at < to && c.End == 0; {
@@ -99,7 +98,7 @@ type scratch struct {
 	respelled []byte
 }
 
-// index computes the entry and the filter of c.
+// index computes the summary and the Bloom filter of c's lines, and counts the lines in c.To.
 func (c *chunk) index(s *scratch, timeField string) {
 	s.set.reset()
 	words.Each(c.lines, s.set.add)
@@ -146,7 +145,8 @@ func (c *chunk) index(s *scratch, timeField string) {
 	c.filter = c.appendFilter(c.filter[:0], &s.set)
 }
 
-// sealed returns the entry and the filter of c as they are stored in the sidecar of the segment at base.
+// sealed returns the entry and the Bloom filter of c with their checksums, as they are stored in the search index
+// file. base is the first offset of the segment.
 func (c *chunk) sealed(base uint64) []byte {
 	data := append(c.encode(base), c.filter...)
 	for n := range c.buckets {

@@ -20,8 +20,8 @@ import (
 	"example.com/jlq/reader"
 )
 
-// lock waits for the lock of the open sidecar and describes the file. It returns errSidecarRemoved
-// if the previous holder removed the file.
+// lock waits for the lock of file, the open search index of r, and returns the file's current
+// metadata. It returns errSidecarRemoved if the previous holder of the lock removed the file.
 func (r *recordsFile) lock(ctx context.Context, file vfs.File) (vfs.Lock, vfs.Info, error) {
 	lock, err := r.store.FS.Lock(r.Search())
 	for ; errors.Is(err, vfs.ErrLocked); lock, err = r.store.FS.Lock(r.Search()) {
@@ -47,8 +47,8 @@ func (r *recordsFile) lock(ctx context.Context, file vfs.File) (vfs.Lock, vfs.In
 	return nil, vfs.Info{}, err
 }
 
-// removeSidecar removes the sidecar of r, if it has one. Beside a plain file, the name
-// may belong to a file of the user, which must not be lost.
+// removeSidecar removes the search index file of r, if there is one. Beside a plain file, an
+// unrelated file of the user may have that name, so its content is checked first.
 func (r *recordsFile) removeSidecar() error {
 	if r.store.Local.Plain {
 		if ours, err := segment.IsSearchFile(r.store.FS, r.Search()); err != nil {
@@ -78,7 +78,8 @@ func Remove(log *reader.Log) error {
 	return removeSegments(private.Of(log).OS(), log, false)
 }
 
-// removeSegments removes the sidecars in a partition: all, or only those without records.
+// removeSegments removes the search index files of a partition. With onlyOrphans, it removes only
+// those whose segment no longer exists.
 func removeSegments(fsys vfs.FS, log *reader.Log, onlyOrphans bool) error {
 	if private.Of(log).Local().Plain {
 		return nil
@@ -128,8 +129,8 @@ func filesOf(fsys vfs.FS, log *reader.Log) ([]recordsFile, error) {
 	return files, nil
 }
 
-// published returns the position up to which h may be indexed. A writer can still roll
-// back the lines that are not in the offset index of a segment.
+// published returns the position up to which the records in h may be indexed. In a segment, that excludes the
+// lines that are not in the offset index yet, because a writer can still roll them back.
 func (r *recordsFile) published(h *segment.Handle) (int64, error) {
 	if r.store.Local.Plain {
 		return h.RecInfo.Size, nil
@@ -142,7 +143,7 @@ func (r *recordsFile) published(h *segment.Handle) (int64, error) {
 	return min(end, h.RecInfo.Size), err
 }
 
-// linesAfter returns the size of the published whole lines after a position.
+// linesAfter returns how many bytes of whole lines follow position and could be indexed.
 func (r *recordsFile) linesAfter(position int64) (_ int64, err error) {
 	h, err := r.store.Open(r.Pair)
 	if err != nil {

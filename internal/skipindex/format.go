@@ -32,9 +32,10 @@ import (
 )
 
 const (
-	// version must change with the layout, the words of a line, or the detection of timestamps.
+	// version must be raised with any change to the file's layout, to how a line is split into words, or to the
+	// detection of timestamps.
 	version = 2
-	// A sidecar of oldTimesVersion differs only in the rules that gave its time bounds.
+	// oldTimesVersion is an earlier version that differs only in how it detected timestamps.
 	oldTimesVersion = 1
 
 	headerBytes   = 256
@@ -59,7 +60,7 @@ func sealed(p []byte, seed uint32) bool {
 	return be.Uint32(p[len(p)-4:]) == crc32.Update(seed, castagnoli, p[:len(p)-4])
 }
 
-// readFull reads from a sidecar. Missing bytes are damage.
+// readFull fills p from the position at of a search index file. It returns errDamaged if the file is too short.
 func readFull(f io.ReaderAt, p []byte, at int64) error {
 	n, err := f.ReadAt(p, at)
 	if n == len(p) {
@@ -89,7 +90,7 @@ type stamp struct {
 	identity uint64
 }
 
-// unicodeVersion identifies the tables that define words.
+// unicodeVersion identifies the Unicode tables, which determine how lines are split into words.
 var unicodeVersion = crc32.Checksum([]byte(unicode.Version), castagnoli)
 
 func (h *header) encode() []byte {
@@ -134,7 +135,7 @@ const (
 	Opaque                     // a line is damaged or very long, so the block must be read
 	Timed                      // a line has a timestamp
 	Inherits                   // the first line has no timestamp
-	Dated                      // every line has a real timestamp; release 9e84d87 never sets this flag or the next
+	Dated                      // every line has a real timestamp; release 0.2.0 sets neither Dated nor Doubtful
 	Doubtful                   // the time of a line is unreadable, ambiguous or only an implausible number
 )
 
@@ -164,7 +165,7 @@ type Block struct {
 	filter int64 // the position of the filter in the search index file
 }
 
-// encode returns the entry of a block in the segment at base, and sets b.seed.
+// encode returns the stored entry of b, and sets b.seed. base is the first offset of the block's segment.
 func (b *Block) encode(base uint64) []byte {
 	p := make([]byte, 0, entryBytes)
 	p = be.AppendUint64(be.AppendUint64(p, b.To-base), uint64(b.End))
@@ -179,7 +180,7 @@ func (b *Block) encode(base uint64) []byte {
 	return p
 }
 
-// readBlocks reads the entries of a sidecar for the segment at base.
+// readBlocks reads the entry of each block from a search index file. base is the first offset of its segment.
 func readBlocks(f io.ReaderAt, h header, base uint64) (blocks []Block, err error) {
 	p := make([]byte, entryBytes)
 	timeAt := func(i int) time.Time { return time.Unix(int64(be.Uint64(p[i:])), int64(be.Uint32(p[i+8:]))).UTC() }

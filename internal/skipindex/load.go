@@ -22,7 +22,7 @@ import (
 type Index struct {
 	// Blocks are in ascending order. Records without a usable sidecar leave gaps.
 	Blocks []Block
-	// Uncovered is the size of those records, in bytes.
+	// Uncovered is the size in bytes of the records that no block describes.
 	Uncovered int64
 	// OtherTimeField reports that the earliest and latest times of some blocks do not suit the query. Either they come
 	// from the field that TimeField names, which is not the requested one, or an earlier release computed them by other
@@ -44,11 +44,11 @@ type Lookup struct {
 	Need   *words.Need      // the words that a matching record must have; nil if any record may match
 }
 
-// Load reads the search index of the files that hold q.Within. In that span it sets
-// Block.Lacks by q.Need. For a plain file, it also passes the positions of the blocks to log, so that
-// reads need not count lines. It returns nil if ctx ends or log cannot be listed.
+// Load reads the search index of the files that hold the offsets q.Within, and sets Lacks on each block in that range
+// that cannot satisfy q.Need. For a plain file, it also passes the positions of the blocks to log, so that reads need
+// not count lines. It returns nil if ctx ends or the files of log cannot be listed.
 //
-// The error is a failure to reach a [Stored] index. To read every record instead could take days.
+// Load fails only if a [Stored] index cannot be reached, because reading every remote record instead could take days.
 func Load(ctx context.Context, log *reader.Log, q Lookup) (*Index, error) {
 	if stored, ok := private.Of(log).Remote().(Stored); ok {
 		return stored.LoadIndex(ctx, q)
@@ -99,7 +99,8 @@ func Load(ctx context.Context, log *reader.Log, q Lookup) (*Index, error) {
 	return x, nil
 }
 
-// Exists reports whether a log has a sidecar. It costs one lookup, however many segments there are.
+// Exists reports whether a log has a search index. It costs one stat or one listing of a directory, however
+// many segments there are.
 func Exists(log *reader.Log) bool {
 	if !private.Of(log).Location().Can(store.Segments) {
 		_, ok := private.Of(log).Remote().(Stored)

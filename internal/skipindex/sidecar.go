@@ -12,7 +12,7 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// opened is a sidecar together with the records that it describes.
+// opened is an open search index file, together with the records file that it describes.
 type opened struct {
 	header
 	blocks  []Block
@@ -28,8 +28,8 @@ func (s *opened) covered() int64 {
 	return s.blocks[len(s.blocks)-1].End
 }
 
-// read opens the sidecar of r and calls use. The error is a [*Problem] if the sidecar or
-// use is at fault, and matches fs.ErrNotExist if either file is missing.
+// read opens the search index file of r and passes it to use. The error is a [*Problem] if that file is
+// unusable or use fails. It matches fs.ErrNotExist if that file or the records file is missing.
 func (r *recordsFile) read(use func(*opened) error) (err error) {
 	file, info, err := vfs.OpenRegular(r.store.FS, r.Search())
 	if errors.Is(err, fs.ErrNotExist) {
@@ -60,7 +60,8 @@ func (r *recordsFile) read(use func(*opened) error) (err error) {
 	return nil
 }
 
-// verify checks every filter and, if lines is set, the lines of every block.
+// verify checks the checksums of every Bloom filter. If lines is set, it also compares the lines of
+// every block with their checksum.
 func (s *opened) verify(ctx context.Context, lines bool) (err error) {
 	p := prober{file: s.file}
 	for i := 0; i < len(s.blocks) && err == nil; i++ {
@@ -76,13 +77,14 @@ func (s *opened) verify(ctx context.Context, lines bool) (err error) {
 
 func (r *recordsFile) stamp(info vfs.Info) stamp {
 	s := stamp{info.Size, info.ModTime.UnixNano(), info.Ino}
-	if r.store.Local.Plain { // compression can remove the name of an open segment at any time
+	if r.store.Local.Plain {
+		// The time of creation is looked up by name, which a segment can lose to compression at any time.
 		s.identity ^= uint64(vfs.BirthTime(r.store.FS, r.Records, info.Ino))
 	}
 	return s
 }
 
-// The reasons why a sidecar is stale.
+// These errors say why a search index file no longer describes its records.
 var (
 	errShorter  = errors.New("the records were truncated after it was built")
 	errModified = errors.New("the records were modified after it was built")
@@ -99,7 +101,8 @@ func (r *recordsFile) readSidecar(f io.ReaderAt, h *segment.Handle) (header, []B
 	if err != nil || len(blocks) == 0 {
 		return head, nil, err
 	}
-	// The file must be examined after the header, which a concurrent update may have advanced.
+	// The records file is examined after the header was read, because a concurrent update
+	// may have advanced the header.
 	info, err := h.Rec.Stat()
 	if err != nil {
 		return head, nil, err
@@ -111,14 +114,15 @@ func (r *recordsFile) readSidecar(f io.ReaderAt, h *segment.Handle) (header, []B
 	case now.size < then.size || now.size < last.End || last.To > r.next:
 		err = errShorter
 	case now.size == then.size && now.modTime != then.modTime:
-		// An append changes the time before the size, so check again.
+		// An append changes the modification time before the size, so check again.
 		if info, err = h.Rec.Stat(); err == nil && info.Size == then.size {
 			err = errModified
 		} else if err == nil {
 			return r.readSidecar(f, h)
 		}
 	case now.size > then.size || r.next == noNext:
-		// Any edit that changes a length moves the last block, and recovery rewrites it.
+		// Checking the last block is enough: an edit that changes the length of any line moves it,
+		// and recovery rewrites the end of the file.
 		err = last.compare(h.Rec)
 	}
 	return head, blocks, err

@@ -9,14 +9,15 @@ import (
 	"example.com/jlq/internal/record/words"
 )
 
-// Stored is a store.Log that keeps a sidecar for each part of its records, such as an object in a bucket.
+// Stored is a store.Log that has its own search index, such as a log in a bucket with one index
+// file for each object.
 type Stored interface {
-	// LoadIndex is [Load].
+	// LoadIndex looks up q in the log's search index, as [Load] does for local files.
 	LoadIndex(ctx context.Context, q Lookup) (*Index, error)
 }
 
-// Build returns the sidecar of lines that never change, and their summary. The first record
-// has the offset base.
+// Build returns the content of a search index file for lines that never change, and a summary of all the
+// lines. The first line has the offset base.
 func Build(ctx context.Context, lines []byte, base uint64, timeField string) (sidecar []byte, all Summary, err error) {
 	sidecar = make([]byte, headerBytes)
 	var work scratch
@@ -39,7 +40,8 @@ func Build(ctx context.Context, lines []byte, base uint64, timeField string) (si
 	return sidecar, all, nil
 }
 
-// Probe returns the blocks of a result of [Build], and sets their Lacks by need.
+// Probe returns the blocks of a search index file that [Build] made, and sets Lacks on those
+// that cannot satisfy need.
 func Probe(sidecar []byte, base uint64, need *words.Need) ([]Block, error) {
 	p := prober{file: bytes.NewReader(sidecar)}
 	head, err := readHeader(p.file)
@@ -68,8 +70,8 @@ func (s *Summary) Add(next Summary) {
 	s.Flags = (s.Flags|next.Flags)&^(Inherits|Dated) | s.Flags&Inherits | s.Flags&next.Flags&Dated
 }
 
-// Decides reports whether the blocks that s summarizes would add nothing to a lookup: their records
-// are all outside its times, or all inside and it needs no words.
+// Decides reports whether s alone answers q, so that the entries of its blocks need not be read. That is
+// so if all records are outside q.Times, or if all are inside and q needs no words.
 func (s *Summary) Decides(q Lookup) bool {
 	if s.Flags&(Dated|Opaque) != Dated {
 		return false
@@ -79,7 +81,8 @@ func (s *Summary) Decides(q Lookup) bool {
 	return outside || q.Need == nil && q.Times.Holds(s.Min) && q.Times.Holds(s.Max)
 }
 
-// summaryJSON is the stored form of a Summary. RFC 3339 cannot express every timestamp of a record.
+// summaryJSON is the stored form of a Summary. It holds times as numbers, because RFC 3339 cannot express
+// every timestamp of a record.
 type summaryJSON struct {
 	Longest int64       `json:"longest"`
 	Flags   Flags       `json:"flags"`

@@ -112,9 +112,9 @@ func Update(ctx context.Context, log *reader.Log, opts *Options) (Report, error)
 	return u.report, cmp.Or(err, removeErr)
 }
 
-// TimeField returns the Options.TimeField that extends the search index of a log instead
-// of replacing it. That is the field of the oldest readable sidecar, because [Update]
-// changes it first. The result is "" if there is no such sidecar. fsys may be nil.
+// TimeField returns the time field of a log's search index, with which [Update] extends the index instead of
+// rebuilding it. It reads the oldest readable file, because an interrupted change of the field has reached that file
+// first. The result is "" if no file is readable. fsys may be nil.
 func TimeField(fsys vfs.FS, log *reader.Log) string {
 	for _, pair := range private.Of(log).Files() {
 		file, _, err := vfs.OpenRegular(cmp.Or(fsys, private.Of(log).OS()), pair.Search())
@@ -143,7 +143,7 @@ func (u *updater) progress(position int64) {
 	}
 }
 
-// errSidecarRemoved restarts the update of a sidecar.
+// errSidecarRemoved reports that a search index file was removed during its update, which must then start again.
 var errSidecarRemoved = errors.New("the sidecar was removed")
 
 // update brings the sidecar of one records file up to date.
@@ -200,9 +200,10 @@ func (u *updater) update(r *recordsFile) (err error) {
 	return err
 }
 
-// reuse reads an existing sidecar into s, or returns the reason to replace it.
+// reuse reads an existing search index file into s. An error is the reason why the file must be rebuilt.
 func (u *updater) reuse(r *recordsFile, s *opened, info vfs.Info) (err error) {
-	// Each update of a growing file can add a short block.
+	// Each update of a growing file can add a short block. spareBlocks is how many extra blocks are
+	// tolerated before a rebuild.
 	const spareBlocks = 64
 	records := s.records.RecInfo
 	wider := info.Mode.Perm() &^ records.Mode.Perm() & 0o044
@@ -227,8 +228,8 @@ func (u *updater) reuse(r *recordsFile, s *opened, info vfs.Info) (err error) {
 	return s.verify(u.ctx, u.Verify)
 }
 
-// intact reports whether the records [from, to) match their checksums. If they do not, their words
-// and times are not those that were written, so a query must read and report them.
+// intact reports whether the records [from, to) match the log's checksums. If they do not, their words and times are
+// not the original ones, so a query must read the block and report the damage.
 func (u *updater) intact(from, to uint64) bool {
 	// A cancellation must not be stored as damage.
 	log := u.log.View(context.WithoutCancel(u.ctx), reader.ViewOptions{OnMismatch: reader.MismatchWarn, SkipLarge: func(reader.Damage) error { return nil }})
@@ -240,9 +241,9 @@ func (u *updater) intact(from, to uint64) bool {
 	return true
 }
 
-// extend appends the blocks after the last one in s.
+// extend indexes the records after the last block of s, and commits the new blocks by rewriting the header.
 func (u *updater) extend(r *recordsFile, s *opened) error {
-	const commitBlocks = 256 // the most work that a crash loses
+	const commitBlocks = 256 // the most blocks between two commits, which bounds the work that a crash loses
 	to, err := r.published(s.records)
 	if err != nil || to <= s.covered() {
 		return err
