@@ -10,9 +10,9 @@ import (
 // knows whether that was stored.
 type pendingItem struct{ skipped, more, continued, wrapped bool }
 
-// acknowledge takes the IDs of the next records that are waiting. It passes one ID for each line to
-// Ack, and counts the wrapped lines. A partition stores a prefix of its records, so a line whose last
-// record is stored is complete.
+// acknowledge matches ids with the next records in a.waiting, passes one ID for each input line to Ack, and
+// counts the lines that were stored as text. A line that was split into several records gets the ID of its last
+// one. That proves the whole line stored, because a partition stores its records in order.
 func (a *Appender) acknowledge(ids []topic.ID) error {
 	a.acks = slices.Grow(a.acks[:0], len(ids))
 	n := 0

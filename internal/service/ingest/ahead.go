@@ -9,19 +9,19 @@ import (
 )
 
 // scanAhead returns a replacement for s.next that prepares the next batch while the caller stores
-// one. Batches are still stored one at a time, so a failure stops all later ones. The caller
-// may read split.SkippedBOM after the first batch, and the other fields of s only after an error.
-// It must cancel ctx and call stop at the end.
+// the current one. Batches are still stored one at a time, so a failure stops all later ones. The
+// caller may read s.split.SkippedBOM after the first batch, and the other fields of s only after an
+// error. It must cancel ctx and call stop at the end.
 //
-// It suits only input that never pauses. In a pipe, it would end a batch before the records that
-// arrive during an fsync could join it.
+// scanAhead suits only input that never pauses. With a pipe, it would end a batch before the
+// records that arrive during an fsync could join it.
 func (a *Appender) scanAhead(ctx context.Context, s *scanner) (next func(context.Context) ([]item, error), stop func()) {
 	type batch struct {
 		items []item
 		err   error
 	}
 	batches, stopped := make(chan batch), make(chan struct{})
-	// Topics and clusters validate what they get in any case.
+	// Topics and clusters always validate records themselves, so validating them here would gain nothing.
 	validate := !a.To.opts.Topic && a.To.loc.Can(store.Segments)
 	go func() {
 		var records [][]byte
@@ -47,8 +47,8 @@ func (a *Appender) scanAhead(ctx context.Context, s *scanner) (next func(context
 	return next, func() { close(stopped) }
 }
 
-// markValid marks items as valid if all of them are. Otherwise the log finds and explains the
-// invalid ones. It returns the buffer records for reuse.
+// markValid marks items as valid if all of them are. Otherwise it marks none, and the append
+// reports the invalid ones. records is an empty buffer, which markValid returns for reuse.
 func (a *Appender) markValid(items []item, records [][]byte) [][]byte {
 	for i := range items {
 		if !items[i].blank {

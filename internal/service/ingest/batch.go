@@ -47,8 +47,8 @@ func (b *Batch) partitionKey(i int, data []byte) (key []byte) {
 	return key
 }
 
-// KeepTogether sets Keys so that the records of a split line go to one partition of a topic,
-// and so stay in order. lines has the line of each record.
+// KeepTogether sets Keys so that the records into which one input line was split go to one partition of a topic, and so
+// stay in order. lines holds the number of each record's input line.
 func (b *Batch) KeepTogether(lines []int) {
 	b.Keys = nil
 	for i := 1; i < len(lines); i++ {
@@ -62,10 +62,11 @@ func (b *Batch) KeepTogether(lines []int) {
 	}
 }
 
-// NotStored stands for a record without an ID.
+// NotStored takes the place of the ID of a record that was not stored.
 var NotStored = topic.ID{Partition: -1}
 
-// UnknownOffset is in the ID of a repeated record whose offset the log has forgotten.
+// UnknownOffset is the offset in the ID of a record that an earlier append with the same idempotency key stored, if the
+// log no longer remembers where.
 const UnknownOffset uint64 = math.MaxUint64
 
 // Routing selects where records go. By default, a topic distributes them round-robin.
@@ -88,7 +89,8 @@ type Routing struct {
 	IdempotencyKey string
 }
 
-// sequenced reports whether the records are stored through a [sequence].
+// sequenced reports whether the append is atomic or has an idempotency key. Such an append is stored through
+// a [sequence].
 func (r *Routing) sequenced() bool { return r.Atomic || r.IdempotencyKey != "" }
 
 // The errors of a [Routing] that does not suit its destination.

@@ -121,8 +121,9 @@ func (d *Destination) CheckRouting(r Routing) error {
 	return nil
 }
 
-// CheckLog returns an error that matches [partition.ErrNotAtomic] if r needs a partition, and opening
-// the destination would create or change a plain file. An open log refuses such an append itself.
+// CheckLog returns an error that matches [partition.ErrNotAtomic] if r is atomic or has an idempotency key, and the
+// destination is or would become a plain file. An open log refuses such an append itself, but opening it would already
+// create or change the file.
 func (d *Destination) CheckLog(r Routing) error {
 	if !r.sequenced() || d.opts.Topic || !d.loc.Can(store.Segments) || d.current() != nil {
 		return nil
@@ -148,7 +149,7 @@ func (d *Destination) check(record []byte) error {
 	return private.Of(&d.opts.Log).Check(record, d.loc.MaxBytes())
 }
 
-// Create creates the log without records, unless r expects it to have some.
+// Create creates an empty log. It fails with a *partition.ConflictError if r expects an offset other than 0.
 func (d *Destination) Create(r Routing) error {
 	if err := d.CheckLog(r); err != nil {
 		return err
@@ -173,13 +174,14 @@ func (d *Destination) Partitions() (open []*partition.Partition, err error) {
 	return open, err
 }
 
-// use calls f with the open target. If that has failed permanently, a resident destination
-// closes it, so that the next call reopens and recovers the log.
+// use calls f with the open log or topic, which it opens if necessary. With Options.Resident, it closes a writer that
+// has failed permanently, so that the next call reopens and recovers the log.
 func (d *Destination) use(f func(target) error) (err error) {
 	for {
 		var config partition.Config
 		if d.opts.Resident {
-			// A writer keeps its settings, so it would still drop records after a limit is removed.
+			// A writer keeps the settings that it was opened with, so it is reopened when they change. Otherwise it
+			// would still drop records after a retention limit was removed.
 			if config, err = d.settings(); err != nil {
 				return err
 			}
@@ -220,9 +222,9 @@ type recentConfig struct {
 	file vfs.Stamp // the state of the local settings file just before it was read; zero if there is none
 }
 
-// settings returns the stored settings. From a cluster it reads them at most once a second, so
-// that an append pays no round trip. A writer there reads them itself before it drops records.
-// It reads those of a local log again as soon as their file has changed.
+// settings returns the log's stored settings, which it caches for up to a second. On a cluster, that saves an append a
+// round trip, and is safe because a writer there reads the settings itself before it drops records. For a local log,
+// the cache is used only while the settings file is unchanged.
 func (d *Destination) settings() (partition.Config, error) {
 	file, reusable := vfs.Stamp{}, d.loc.Can(store.Replication)
 	if d.loc.Can(store.Segments) {
@@ -238,24 +240,24 @@ func (d *Destination) settings() (partition.Config, error) {
 	return config, err
 }
 
-// settingsFile describes the file with the settings of a local log. ok is false if the settings
-// could change without a change of the result.
+// settingsFile returns the stamp of a local log's settings file. ok is false if the settings could change without a
+// change of that stamp, so that they must not be cached.
 func (d *Destination) settingsFile() (file vfs.Stamp, ok bool) {
 	if _, numbered := offsets.ParsePartition(filepath.Base(d.loc.Path())); numbered {
-		return vfs.Stamp{}, false // it may have those of a topic
+		return vfs.Stamp{}, false // a partition of a topic may inherit the topic's settings
 	}
 	file, err := vfs.StampFile(d.loc.FS(), d.loc.Join(filename.Config).Path())
 	return file, err == nil && !file.Recent()
 }
 
-// needsReopen reports whether a new writer might succeed. A key is missing if the log became
-// an audit log after it was opened.
+// needsReopen reports whether an append that failed with err might succeed with a new writer. That includes ErrNoKey,
+// which occurs if the log became an audit log after it was opened.
 func (d *Destination) needsReopen(err error) bool {
 	return d.opts.Resident && (errors.Is(err, partition.ErrPoisoned) || errors.Is(err, partition.ErrReplaced) ||
 		errors.Is(err, partition.ErrForeignWrite) || errors.Is(err, partition.ErrNoKey))
 }
 
-// openOnce starts a session. Concurrent calls share one attempt, so that appends to a locked
+// openOnce opens the log or topic, unless it is open. Concurrent calls share one attempt, so that appends to a locked
 // log all fail after one wait.
 func (d *Destination) openOnce(config partition.Config) error {
 	d.mu.Lock()
@@ -295,8 +297,8 @@ func (d *Destination) openTarget() (_ target, err error) {
 		t, err := topic.Open(d.loc.Path(), &topic.Options{Partition: opts})
 		return &topicTarget{t, d.opts.Resident}, err
 	}
-	// An audit log without its key fails here, because opening would record the modes of opts in
-	// partition.json. Open reports any other lasting error.
+	// An audit log without its signing key is refused before it is opened, because opening would record the modes of
+	// opts in partition.json. Open reports any other lasting error.
 	if opts.SigningKey == nil && d.loc.Can(store.Signing) {
 		if err := merkle.CheckSigner(d.loc.FS(), d.loc.Path(), nil); errors.Is(err, merkle.ErrNoKey) || errors.Is(err, syscall.EIO) {
 			return nil, err
@@ -334,10 +336,11 @@ func (d *Destination) current() *session {
 	return d.open
 }
 
-// Suspend closes the log or topic until its next use, and keeps the counts. Other calls may be active.
+// Suspend closes the log or topic until its next use, and keeps the totals for [Destination.Stats]. Unlike Close, it
+// may run concurrently with other calls.
 func (d *Destination) Suspend() error {
 	d.Stats()
-	defer d.Stats() // releases the closed partitions
+	defer d.Stats() // the second call drops the references to the closed partitions
 	s := d.current()
 	if s != nil {
 		var due int64 // 0 without an age limit
@@ -349,12 +352,13 @@ func (d *Destination) Suspend() error {
 	return d.close(s)
 }
 
-// Expire applies the stored age limit if a writer that Suspend closed would have done so by now.
+// Expire trims the records that exceed the log's age limit, in place of a writer that Suspend has closed. It does
+// nothing until that writer would have checked the limit.
 func (d *Destination) Expire() error {
 	if due := d.expiry.Load(); due == 0 || time.Now().UnixNano() < due {
 		return nil
 	}
-	d.expiry.Store(time.Now().Add(time.Minute).UnixNano()) // in case the log cannot be opened
+	d.expiry.Store(time.Now().Add(time.Minute).UnixNano()) // try again in a minute if the log cannot be opened
 	return errors.Join(d.use(func(t target) error {
 		open, err := t.partitions(true)
 		for _, p := range open {
@@ -393,15 +397,16 @@ func (s *Stats) add(other Stats) {
 	s.Fsync.Add(other.Fsync)
 }
 
-// counts keeps the totals from decreasing when a partition is closed.
+// counts remembers the latest Stats of each open partition and the sum of the closed ones, so that the totals do not
+// decrease when a partition is closed.
 type counts struct {
 	mu      sync.Mutex
 	current map[*partition.Partition]Stats
 	closed  Stats
 }
 
-// Stats returns the totals of all partitions that have been open. A partition that its topic
-// has closed counts as of the previous call.
+// Stats returns the totals of all partitions that have been open. For a partition that its topic has closed, it uses
+// the counts that the previous call saw.
 func (d *Destination) Stats() (total Stats) {
 	d.mu.RLock()
 	defer d.mu.RUnlock()

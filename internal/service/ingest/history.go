@@ -59,8 +59,8 @@ type span struct {
 	used uint32 // how many of the batch's records the input has passed
 }
 
-// recall sets the history and the layout. Without lookup it assumes that the key is new, and flush
-// fails with [batches.ErrStale] if it is not.
+// recall loads what earlier appends with the idempotency key have stored, and chooses how records are assigned to
+// partitions. If lookup is false, it assumes that the key is new, and flush fails with [batches.ErrStale] if it is not.
 func (s *sequence) recall(ctx context.Context, t target, lookup bool) (err error) {
 	numbers, count := t.numbers()
 	entries := make([][]batches.Entry, count)
@@ -95,14 +95,15 @@ func (s *sequence) recall(ctx context.Context, t target, lookup bool) (err error
 	slices.SortFunc(s.entries, func(a, b batches.Entry) int { return cmp.Compare(a.To, b.To) })
 	s.checks = s.entries
 	for _, e := range s.checks {
-		if !e.Lost { // a key does not stand for records that the log has lost
+		if !e.Lost { // the input need not match a batch that the log has lost
 			s.horizon, s.final = e.To, s.final || e.Final
 		}
 	}
 	return nil
 }
 
-// compare checks the input against the earlier one, up to and including record s.count.
+// compare fails if the input, up to and including record s.count, is known to differ from the earlier input
+// with the same idempotency key.
 func (s *sequence) compare() error {
 	if s.final && s.count == s.horizon {
 		return s.reused("the earlier input had only %s", segment.Plural(s.horizon, "record"))
@@ -117,8 +118,8 @@ func (s *sequence) compare() error {
 	return nil
 }
 
-// reused returns the error for other input. It says what the key has stored, because a corrected
-// input would store that again under a new key.
+// reused returns the error for an input that differs from the earlier one with its idempotency key. The error says
+// which records the key has stored, because sending the input under a new key would store them again.
 func (s *sequence) reused(format string, args ...any) error {
 	count, first, next := uint64(0), uint64(math.MaxUint64), uint64(0)
 	for _, e := range s.entries {
@@ -145,8 +146,8 @@ func (s *sequence) reused(format string, args ...any) error {
 
 // find marks record s.count as repeated if the log has it from an earlier attempt.
 //
-// If a partition remembers only batches that replaced lost records, nothing shows how far the first
-// attempt got. A repeat can then store later records of the input again.
+// If a partition remembers only the batches that replaced lost records, nothing shows how far the first attempt got. A
+// retry can then store later records of the input a second time.
 func (s *sequence) find(t target, record *slot, data, source []byte) (err error) {
 	share := &s.shares[record.partition]
 	for ; len(share.spans) > 0 && share.spans[0].From <= s.count; share.spans = share.spans[1:] {
@@ -155,8 +156,8 @@ func (s *sequence) find(t target, record *slot, data, source []byte) (err error)
 	}
 	share.open = slices.DeleteFunc(share.open, func(e span) bool { return e.used == e.Count || e.To <= s.count })
 
-	// Without an entry, the record is new unless later ones are stored. In that case its entry is
-	// forgotten, or this is other input, which a comparison will show.
+	// If no remembered batch covers the record, it is new unless later records are stored. In that case either the log
+	// has forgotten its batch, or the input differs, which a later comparison of digests shows.
 	found := len(share.open) == 0 && s.count < share.intact
 	changed := len(share.open) == 0 && len(share.spans) > 0
 	record.offset = UnknownOffset
@@ -167,11 +168,11 @@ func (s *sequence) find(t target, record *slot, data, source []byte) (err error)
 			continue
 		}
 		record.offset = span.First + uint64(span.used-1)
-		replaced := i > 0 // the attempt that made a newer entry missed the record here
+		replaced := i > 0 // a newer batch covers the record too, so a retry found it missing from this one
 		changed = span.Lost || replaced
 		found = !changed
 		if changed && !s.Atomic {
-			// An attempt that stored other lost records again has seen this one.
+			// A retry that stored later lost records again must have found this one in the log.
 			seen := !replaced && s.count < share.refilled
 			if found, err = survives(t, record, data, source, seen); err != nil {
 				return fmt.Errorf("cannot check the records that the idempotency key stored: %w", err)
@@ -188,7 +189,8 @@ func (s *sequence) find(t target, record *slot, data, source []byte) (err error)
 	return nil
 }
 
-// survives reports whether a record of a lost entry is still at its offset. If it is trimmed, the result is seen.
+// survives reports whether a record of a partly lost batch is still at record.offset. If that offset has been trimmed,
+// it returns seen, which says that an earlier retry found the record there.
 func survives(t target, record *slot, data, source []byte, seen bool) (bool, error) {
 	var stored []byte
 	var erased bool
@@ -206,7 +208,8 @@ func survives(t target, record *slot, data, source []byte, seen bool) (bool, err
 	if outside, ok := errors.AsType[*partition.RangeError](err); ok {
 		return outside.Gone() > 0 && seen, nil
 	}
-	// A member that varies precedes those of the source.
+	// A record that differs from its source begins with an added member, such as the current time, that varies between
+	// attempts. Only its length and the members of the source are compared.
 	varies := !bytes.Equal(data, source) && len(source) > 1
 	return erased || bytes.Equal(stored, data) || varies && len(stored) == len(data) && bytes.HasSuffix(stored, source[1:]), err
 }

@@ -35,12 +35,12 @@ type GroupOffset struct {
 	Next             uint64
 }
 
-// ImportOffsets registers the consumer groups of the EQueue offsets file from with
-// the log at to. It returns the imported offsets and the number of other entries.
+// ImportOffsets reads consumer groups from the EQueue offsets file at the path from, and registers
+// them with the log at to. It returns the imported offsets and the number of other entries.
 //
-// If the log is a topic or part of one, name selects a topic in the file and
-// defaults to the log's own. Otherwise it selects one partition, as in orders-3, and
-// may be empty if the file has only one. Only the Logger of opts is used.
+// If the log is a topic or part of one, name selects a topic in the file, and defaults to the log's
+// own topic. Otherwise name selects one partition, as in orders-3, and may be empty if the file has
+// only one. Only the Logger of opts is used.
 func ImportOffsets(from string, to store.Location, name string, opts *partition.Options) (imported []GroupOffset, skipped int, err error) {
 	data, err := vfs.ReadFile(vfs.OS, from, maxOffsetsBytes)
 	if err != nil {

@@ -182,7 +182,7 @@ func (s *source) scan(ctx context.Context, pass string, each func([]item) error)
 	progress := s.Progress(pass + " " + s.path)
 	lines := newScanner(ctx, io.NewSectionReader(s.file, 0, s.size), jsonl.Splitter{KeepBOM: true}, s.Log.MaxRecordBytes)
 	lines.fullBatches = true
-	if !s.Wrap { // the empty string is a record
+	if !s.Wrap { // with Wrap, a blank line is stored as a string like any other
 		lines.blank = blankUnder(s.Log.Validate)
 	}
 	for done := int64(0); ; progress(done, s.size) {

@@ -107,11 +107,11 @@ func (e *InvalidError) Unwrap() error { return e.Err }
 // identifies r in messages. progress, if not nil, is called after each batch with
 // the bytes read and the size of r, or -1 if r is not a regular file.
 //
-// A final line without a newline is a record. With Atomic or IdempotencyKey, that holds only for a
-// regular file, or a whole object or array. Other input that ends within a record gives [frame.ErrCut].
-// Blank lines at the end of r are ignored.
-// Append does not wait for a blocked Read: after an error, one may still be in
-// progress until the caller closes r.
+// A final line without a newline is a record. With Atomic or IdempotencyKey, that holds only if r is a
+// regular file or the line is a whole object or array. Any other such line gives [frame.ErrCut]. Blank lines
+// at the end of r are ignored.
+//
+// Append does not wait for a blocked Read: after an error, one may still be in progress until the caller closes r.
 func (a *Appender) Append(ctx context.Context, name string, r io.Reader, progress func(done, total int64)) error {
 	if err := cmp.Or(a.To.CheckRouting(a.Routing), a.To.CheckLog(a.Routing)); err != nil {
 		return err
@@ -125,7 +125,8 @@ func (a *Appender) Append(ctx context.Context, name string, r io.Reader, progres
 			size = info.Size()
 		}
 	}
-	// A file is read beyond a cancellation, to the end of a line that is stored in part.
+	// Reading a regular file outlasts a cancellation, so that a long line that is already stored in part can
+	// be completed.
 	reading, stopReading := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopReading()
 	ctx, cancel := context.WithCancel(ctx)
@@ -135,13 +136,14 @@ func (a *Appender) Append(ctx context.Context, name string, r io.Reader, progres
 	}
 	counted := &countingReader{r: r}
 	kind := a.Input
-	// These modes define a result for every line, which a guess must not change.
+	// These modes define a result for every line, so detecting another input format would change what they store.
 	if kind == frame.Auto && (a.Compact || a.WrapText || a.Skip != nil || opts.Validate == partition.Frame) {
 		kind = frame.Lines
 	}
 	framing := frame.Options{Kind: kind, Stored: size >= 0, Text: a.WrapText, AddTime: true, Origins: true, MaxBytes: opts.MaxRecordBytes}
 	framing.Batches = new(otlp.Reader)
-	// If a fragment were stored under an idempotency key, the whole input would be refused ever after.
+	// If a truncated record were stored under an idempotency key, a retry with the complete input would be
+	// refused as different.
 	framing.MayBeCut = a.sequenced() && size < 0
 	in := &decoder{r: frame.NewReader(compress.NewReader(counted), framing)}
 	in.format.Store(new(frame.Format))
@@ -149,7 +151,7 @@ func (a *Appender) Append(ctx context.Context, name string, r io.Reader, progres
 	s := newScanner(reading, in, jsonl.Splitter{Values: a.Compact, KeepLaterBOM: verbatim}, opts.MaxRecordBytes)
 	s.mayBeCut = framing.MayBeCut
 	blanks := blankLines{is: blankUnder(opts.Validate)}
-	if a.WrapText { // it ignores the validation mode
+	if a.WrapText { // WrapText ignores the validation mode
 		blanks.is = jsonl.IsBlank
 	}
 	if !a.RejectBlank {
@@ -162,7 +164,8 @@ func (a *Appender) Append(ctx context.Context, name string, r io.Reader, progres
 		next, stop = a.scanAhead(ctx, s)
 		defer stop()
 	}
-	untimed, list := uint64(0), false // list: the only record is an indented object around one
+	// list is set if the only record is an indented object that wraps an array.
+	untimed, list := uint64(0), false
 	defer func() {
 		if untimed > 0 {
 			notice(opts, `%s: dropped the prefix with the only time of %s; to keep it, append the output of: `+
@@ -179,7 +182,7 @@ func (a *Appender) Append(ctx context.Context, name string, r io.Reader, progres
 			err = fmt.Errorf("%w, so its producer may have died; if it is complete, end the last line with a newline, or read it from a file", err)
 		}
 		if err == io.EOF {
-			// Conversion drops prefixes, so it is reported.
+			// A conversion is reported, because it drops any text that precedes the JSON on a line.
 			f := in.format.Load()
 			for _, text := range f.Warnings() {
 				notice(opts, "%s: %s", name, text)
@@ -206,8 +209,8 @@ func (a *Appender) Append(ctx context.Context, name string, r io.Reader, progres
 	}
 }
 
-// Finish ends the input, after every call of Append has succeeded. It stores an atomic input, and
-// fails if the idempotency key has stored a longer one.
+// Finish ends the input, and must be called only if every call of Append has succeeded. It stores an atomic input, and
+// fails if a longer input was stored under the same idempotency key.
 func (a *Appender) Finish() error {
 	if !a.sequenced() {
 		return nil
@@ -216,15 +219,15 @@ func (a *Appender) Finish() error {
 	return cmp.Or(err, a.acknowledge(a.batch.IDs))
 }
 
-// storeUnterminated handles the input after the last newline, when the input has failed or was
-// canceled. If a repeat can bring the whole line, the fragment is dropped. Otherwise it is a record
-// if it is a whole object or array, or text whose rest will never arrive. Any other goes to Rejects.
+// storeUnterminated handles the text after the last newline when the input has failed or was canceled. It drops the
+// text if a retry can supply the whole line. Otherwise it stores a whole object or array, and with WrapText any text
+// whose rest will never arrive. All other text goes to Rejects.
 func (a *Appender) storeUnterminated(name string, s *scanner, blanks *blankLines) error {
 	rest := s.buf[s.pos:]
 	if jsonl.IsBlank(rest) && !s.oversized || s.canceled && s.fullBatches {
 		return nil
 	}
-	// An oversized line ends where its start went, which is the log or Rejects.
+	// The rest of an oversized line goes to the same place as its start, which is the log or Rejects.
 	keep := s.oversized || jsonl.Complete(rest) || a.WrapText && !s.canceled
 	if a.sequenced() {
 		keep = s.oversized && a.Skip != nil
@@ -280,7 +283,7 @@ func (a *Appender) store(name string, items []item) error {
 		spread := a.To.opts.Topic && a.Partition == nil
 		if first := stored; err != nil && !a.sequenced() && (a.Result.Unknown || spread && stored > 0) {
 			if spread {
-				first = 0 // the partitions fail separately
+				first = 0 // each partition fails separately, so any record may be missing
 			}
 			last := len(records) - 1
 			a.Result.Uncertain = fmt.Sprintf("%s to %d", location(name, records[min(first, last)].line, a.reframed), records[last].line)

@@ -31,7 +31,8 @@ func (d *decoder) Read(p []byte) (int, error) {
 // reframed reports whether the lines that Read returns differ in number from those of the input.
 func (d *decoder) reframed() bool { return d.format.Load().Kind.Renumbers() }
 
-// untimed counts the objects among items that lose their only time with their prefix.
+// untimed counts the objects among items that have no timestamp of their own, if the input has timestamps in
+// line prefixes. Those prefixes are not stored.
 func (d *decoder) untimed(items []item) (n uint64) {
 	if !d.stamped.Load() || d.format.Load().Kind.Envelope() {
 		return 0
@@ -44,8 +45,8 @@ func (d *decoder) untimed(items []item) (n uint64) {
 	return n
 }
 
-// Lines splits data into records, which alias it, and returns their line numbers, from 0. It drops
-// a byte order mark at the start of any line, and the blank lines. With keepBlank, those before a record remain.
+// Lines splits data into records, which alias it, and returns their line numbers, counted from 0. It drops a byte order
+// mark at the start of any line. It also drops blank lines, but with keepBlank only those after the last record.
 func Lines(data []byte, keepBlank bool) (records [][]byte, numbers []int) {
 	most := bytes.Count(data, newline) + 1
 	records, numbers = make([][]byte, 0, most), make([]int, 0, most)
@@ -64,7 +65,8 @@ func Lines(data []byte, keepBlank bool) (records [][]byte, numbers []int) {
 	return records, numbers[:len(records)]
 }
 
-// blankUnder returns the test for the lines to pass over. Frame validation stores white space as a record.
+// blankUnder returns the function that recognizes a blank line in the validation mode v. In the mode Frame, only
+// an empty line is blank, because white space is stored as a record.
 func blankUnder(v partition.Validate) func(line []byte) bool {
 	if v == partition.Frame {
 		return func(line []byte) bool { return len(line) == 0 }
@@ -72,11 +74,11 @@ func blankUnder(v partition.Validate) func(line []byte) bool {
 	return jsonl.IsBlank
 }
 
-// maxBlankBytes bounds the blank lines that are held back. More of them do not count as trailing.
+// maxBlankBytes bounds the blank lines that are held back. Beyond it, they are passed on as if a record followed.
 const maxBlankBytes = batchBytes
 
-// blankLines holds back blank lines until a record follows them, because they
-// get neither an error nor an acknowledgment at the end of an input.
+// blankLines holds back blank lines until a record follows them, because blank lines at the end of an input get
+// neither an error nor an acknowledgment.
 type blankLines struct {
 	is   func(line []byte) bool
 	held []item

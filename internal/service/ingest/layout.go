@@ -13,7 +13,8 @@ import (
 	"example.com/jlq/topic"
 )
 
-// layoutHashBits is the size of the hash in a layout's code. The number of partitions precedes it.
+// layoutHashBits is the number of low bits of layout.code that hold a hash of the routing. The higher bits
+// hold the number of partitions.
 const layoutHashBits = 40
 
 var errLayout = fmt.Errorf("%w, or with other routing: to repeat the first append, use the same key field or partition, and restore the partitions that were then visible to producers", partition.ErrKeyReused)
@@ -40,7 +41,8 @@ func (l *layout) route(key []byte, number uint64) int {
 	return l.targets[(l.start+number)%uint64(len(l.targets))]
 }
 
-// chooseLayout selects the layout of the earlier entries, or else one for the first count partitions.
+// chooseLayout sets how records are assigned to the first count partitions. If earlier batches were stored with the
+// idempotency key, it uses their number of partitions, and fails unless the assignment is the same as theirs.
 func (s *sequence) chooseLayout(t target, count int, earlier []batches.Entry) (err error) {
 	switch t := t.(type) {
 	case *logTarget:

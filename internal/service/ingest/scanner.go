@@ -15,15 +15,15 @@ import (
 
 const (
 	batchBytes = 1 << 20 // input that arrives without a pause is stored in batches of about this size
-	readAhead  = 4       // blocks
+	readAhead  = 4       // the number of blocks that are read ahead
 	blockBytes = batchBytes / readAhead
-	// batchItems ends a batch early, because short records take more memory as items than as text.
+	// batchItems is the most items in a batch. It bounds memory, because an item is larger than a short record.
 	batchItems = 32 << 10
 
-	// A large file is stored in larger batches, because each costs an fsync. With the block that
-	// completes it, such a batch still fits in the 4 MiB buffer that a writer keeps.
+	// fileBatchBytes is the largest batch for a regular file. Large batches save fsyncs. Even with the block that
+	// completes it, such a batch fits in the 4 MiB buffer that a writer keeps.
 	fileBatchBytes = 4<<20 - 2*blockBytes
-	// fileBatches is the least number of batches in a file whose batches are larger than batchBytes.
+	// fileBatches is the number of batches into which a file is divided, as far as batchBytes and fileBatchBytes allow.
 	fileBatches = 16
 )
 
@@ -95,8 +95,8 @@ type buffers struct {
 	items          []item
 }
 
-// readsFile prepares s for a regular file of size bytes. The items of next then stay valid
-// during one more call.
+// readsFile prepares s for a regular file of size bytes. The items that next returns then stay valid during the
+// following call too, so that one batch can be stored while the next is scanned.
 func (s *scanner) readsFile(size int64) {
 	s.fullBatches, s.previous = true, &buffers{}
 	s.batch = int(min(max(size/fileBatches, batchBytes), fileBatchBytes))
@@ -142,7 +142,7 @@ func (s *scanner) next(ctx context.Context) ([]item, error) {
 		s.compacted, p.compacted = p.compacted, s.compacted
 		s.bufInUse = true
 		if s.err == nil && len(s.buf)-s.pos < batchBytes {
-			s.fill(ctx) // what a full batch has left must not get an fsync of its own
+			s.fill(ctx) // otherwise the rest of the previous batch would be a small batch with its own fsync
 		}
 		if s.items == nil { // growing in steps would leave four times as much garbage
 			s.items = make([]item, 0, min(bytes.Count(s.buf, newline)+1, batchItems))
@@ -218,7 +218,7 @@ func (s *scanner) fill(ctx context.Context) {
 	}
 	done := ctx.Done()
 	if file := s.previous != nil; file && s.oversized {
-		done = s.stopped // a part of this line may be stored, and its rest is at hand
+		done = s.stopped // ignore a cancellation, because a part of this line may be stored and the file has the rest
 	} else if file && ctx.Err() != nil {
 		s.err, s.canceled = context.Cause(ctx), true
 		return

@@ -15,8 +15,8 @@ import (
 	"example.com/jlq/partition"
 )
 
-// maxHeldBytes is the memory above which a repeat stops waiting for the last comparison with the
-// earlier input, and stores the missing records that have passed an earlier one.
+// maxHeldBytes limits the memory in which a retry holds records while it compares its input with the earlier one. Above
+// the limit, it stores the missing records that have been compared so far, without waiting for the rest.
 var maxHeldBytes = 64 << 20
 
 // ErrSpread reports an atomic append to several partitions.
@@ -69,7 +69,7 @@ type slotState struct {
 
 const slotBytes = 56
 
-// offsetAt returns the offset of record i of a run.
+// offsetAt returns the offset of record i among the consecutive records that r stands for.
 func (r *slot) offsetAt(i uint32) uint64 {
 	if r.offset == UnknownOffset {
 		return UnknownOffset
@@ -77,7 +77,8 @@ func (r *slot) offsetAt(i uint32) uint64 {
 	return r.offset + uint64(i)
 }
 
-// add takes the next records of the input, which must be valid.
+// add takes the next records of the input, which must be valid. It assigns each to a partition, checks whether an
+// earlier attempt stored it, and holds it for flush.
 func (s *sequence) add(t target, b *Batch) error {
 	if !s.Atomic {
 		s.held = slices.Grow(s.held, len(b.Records))
@@ -125,9 +126,11 @@ func (s *sequence) add(t target, b *Batch) error {
 	return nil
 }
 
-// flush stores the records that need not be held any longer, and returns their number for release.
-// b is the latest batch. At its end, a stream has stored everything already, so it never
-// marks an entry as final: its producer may have died.
+// flush stores the held records that need not wait any longer, and returns how many slots of s.held the caller must
+// pass to release. b is the latest batch.
+//
+// A streamed input is stored before its end is known, so none of its batches is marked as final. That is intended,
+// because the stream may have ended only because its producer died.
 func (s *sequence) flush(t target, b *Batch, total *Result) (n int, err error) {
 	base, end := s.count-uint64(len(s.held)), !b.more
 	full := s.missing+len(s.held)*slotBytes > maxHeldBytes
@@ -143,9 +146,9 @@ func (s *sequence) flush(t target, b *Batch, total *Result) (n int, err error) {
 	case full || s.missing == 0:
 		n = int(max(s.verified, base) - base)
 	}
-	// Any number of forgotten records can precede the first comparison, so they cannot all wait for it.
-	// The offsets of records whose batch is forgotten are reported only after the input has been compared
-	// with a remembered batch. The memory limit ends that wait after about a million records.
+	// If the log has forgotten a record's batch, the record is normally reported only after the input has been compared
+	// with a remembered batch. Any number of records can precede that comparison, so the memory limit ends the wait,
+	// after about a million records.
 	if n == 0 && full && s.missing == 0 && slices.ContainsFunc(s.held, func(r slot) bool { return r.offset == UnknownOffset }) {
 		for i := range s.held {
 			s.held[i].offset = UnknownOffset
@@ -173,11 +176,13 @@ func (s *sequence) flush(t target, b *Batch, total *Result) (n int, err error) {
 	return n, err
 }
 
-// storeShare stores a partition's share of held[:n]. base is the number of held[0] in the input.
+// storeShare stores the records of held[:n] that go to the partition p, in as many batches as necessary. base is the
+// number of held[0] in the input, and end says that the input has ended.
 func (s *sequence) storeShare(p *partition.Partition, share *share, base uint64, n int, end bool) error {
 	records, slots := share.records, share.slots
 	share.records, share.slots = records[:0], slots[:0]
-	run := 0 // the leading records that have no repeated one between them, as an entry requires
+	// run counts the leading records with no already stored record between them. Only those can form one batch.
+	run := 0
 	for len(records) > 0 {
 		for run == 0 || run < len(slots) && !s.held[slots[run]].afterGap {
 			run++
@@ -195,7 +200,7 @@ func (s *sequence) storeShare(p *partition.Partition, share *share, base uint64,
 	return nil
 }
 
-// request stores the records of some slots of held as one batch.
+// request stores records as one atomic batch, and marks them as stored. slots holds their indexes in s.held.
 func (s *sequence) request(p *partition.Partition, share *share, in batches.Input, records [][]byte, slots []int) error {
 	r := batches.Request{Records: records, After: share.last}
 	if in.From == 0 && s.repeats == 0 {
@@ -223,7 +228,8 @@ func (s *sequence) request(p *partition.Partition, share *share, in batches.Inpu
 	return nil
 }
 
-// release reports held[:n] as [target.append] does, and copies the records that are still held.
+// release removes held[:n], adds their IDs to b.IDs and their counts to total, and returns how many of their records
+// are stored. It copies the records that are still held, because the caller may reuse their memory.
 func (s *sequence) release(n int, b *Batch, total *Result) (stored int) {
 	if s.spread() && total.PerPartition == nil {
 		total.PerPartition = map[int]uint64{}
@@ -282,7 +288,8 @@ func (s *sequence) release(n int, b *Batch, total *Result) (stored int) {
 
 func (s *sequence) fail(err error) error { return s.to.loc.Error("append", err) }
 
-// eachPartition calls [target.with] concurrently. unknown means that a failed call may have stored records.
+// eachPartition calls f concurrently for each of the numbered partitions of t. hidden permits partitions that are
+// hidden from producers. unknown reports that a failed call may have stored records.
 func eachPartition(t target, numbers []int, hidden bool, f func(int, *partition.Partition) error) (unknown bool, err error) {
 	errs := make([]error, len(numbers))
 	var wg sync.WaitGroup
@@ -297,7 +304,7 @@ func eachPartition(t target, numbers []int, hidden bool, f func(int, *partition.
 		}
 	}
 	wg.Wait()
-	var stale error // it invites another attempt, so it must not hide a failure
+	var stale error // ErrStale makes the caller try again, so any other error takes precedence
 	for k, err := range errs {
 		if batch, ok := errors.AsType[*partition.BatchError](err); ok {
 			unknown, errs[k] = unknown || batch.Unknown, batch.Err
@@ -310,13 +317,15 @@ func eachPartition(t target, numbers []int, hidden bool, f func(int, *partition.
 
 // appendSequence is [target.append] for a batch that is atomic or has an idempotency key.
 func (d *Destination) appendSequence(ctx context.Context, t target, b *Batch, total *Result) (stored int, err error) {
-	// An invalid record must not be counted, so the log would find it too late.
+	// The records are validated here and not by the log, because add must not include an invalid one in the
+	// count and digest.
 	if valid := b.valid || d.loc.Can(store.Segments) && private.Of(&d.opts.Log).Valid(b.Records); !valid {
 		if err := d.CheckRecords(b.Records); err != nil {
 			return 0, err
 		}
 	}
-	// One partition tests the key as it stores. In a topic, any other partition could have it.
+	// A single partition checks the idempotency key as it stores a batch, so a whole input is first tried without a
+	// lookup. In a topic, any other partition could have the key.
 	_, spread := t.(*topicTarget)
 	for lookup := spread || b.more || len(b.Records) == 0; ; lookup = true {
 		s := b.sequence

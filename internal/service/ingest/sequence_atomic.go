@@ -7,8 +7,9 @@ import (
 	"example.com/jlq/partition"
 )
 
-// holdAtomic keeps the record of the last slot, and joins that slot to the previous one if it can.
-// A slot for each small record would take many times the memory of the input.
+// holdAtomic merges the last slot of s.held into the previous one if their records are consecutive
+// and in the same state. A slot for each small record would take many times the memory of the
+// input. If more batches follow, holdAtomic also copies data, the record of that slot, to s.lines.
 func (s *sequence) holdAtomic(data []byte, more bool) {
 	if more {
 		s.lines = append(append(s.lines, data...), '\n')
@@ -22,8 +23,8 @@ func (s *sequence) holdAtomic(data []byte, more bool) {
 	}
 }
 
-// flushAtomic stores an atomic input that ends with the records last. It omits a start that is
-// stored already, unless the log has lost any part of it.
+// flushAtomic stores an atomic input, which consists of s.lines followed by the records last. It
+// omits leading records that an earlier attempt stored, unless the log has lost any of them.
 func (s *sequence) flushAtomic(t target, last [][]byte, total *Result) error {
 	in := batches.Input{To: s.count, Digest: s.digest, Final: true}
 	var slots []int

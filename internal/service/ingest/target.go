@@ -22,7 +22,8 @@ type target interface {
 	route(r Routing) (target, error)
 	// append sets b.IDs, which must be empty, and adds to all counts of total except Stored.
 	append(ctx context.Context, b *Batch, total *Result) (stored int, err error)
-	// partitions returns those that can be opened, and the first error.
+	// partitions returns the partitions that can be opened, and the first error among the others. hidden includes
+	// those that are hidden from producers.
 	partitions(hidden bool) ([]*partition.Partition, error)
 	// numbers returns the numbers of the partitions that exist, and the count of all partitions,
 	// including deleted ones. A single log is partition 0 of 1.
@@ -109,7 +110,7 @@ func (t *topicTarget) with(number int, hidden bool, f func(*partition.Partition)
 	return private.Of(t.Topic).WithWriter(number, f)
 }
 
-// After an error, the records that append stored need not be a prefix of b.
+// append distributes b over the partitions. After an error, the stored records need not be a prefix of b.
 func (t *topicTarget) append(_ context.Context, b *Batch, total *Result) (stored int, err error) {
 	b.keyed = slices.Grow(b.keyed[:0], len(b.Records))
 	for i, data := range b.Records {
@@ -165,7 +166,8 @@ func CheckOutside(logs []*partition.Partition, name string, f *os.File) error {
 		other, err := os.Stat(path)
 		return err == nil && os.SameFile(other, info)
 	}
-	// A file with one link is in one directory. Knowing which saves a stat of every segment.
+	// A file with one link is in only one directory, home. Logs in other directories are then skipped, which saves a
+	// stat of every segment.
 	var home os.FileInfo
 	if links, err := vfs.OS.Stat(name); err == nil && links.Links == 1 && is(name) {
 		if path, err := filepath.EvalSymlinks(name); err == nil {
@@ -180,7 +182,7 @@ func CheckOutside(logs []*partition.Partition, name string, f *os.File) error {
 		for _, pair := range private.Of(p.Log()).Files() {
 			inside = inside || is(pair.Records) || is(pair.Index) || is(pair.Compressed())
 		}
-		// The name identifies compressed segments and audit files.
+		// Other files of the log, such as those of an audit log, are recognized by their reserved names.
 		inside = inside || filename.Classify(info.Name()).Reserved() && is(filepath.Join(p.Path(), info.Name()))
 		if inside {
 			return fmt.Errorf("%s: the file is part of the destination log; use a file outside it", name)

@@ -19,7 +19,8 @@ const (
 	longestEscape = len(`\u0000`)
 )
 
-// splitKey keeps the records of a split line in one partition of a topic, and so in order.
+// splitKey is the routing key of all records that hold parts of a split line. It keeps them in one
+// partition of a topic, and so in order.
 var splitKey = []byte("partial")
 
 // Wrapper stores lines of text in records.
@@ -37,8 +38,8 @@ func NewWrapper(limit int) Wrapper {
 // Usable reports whether a record has room for any text.
 func (w Wrapper) Usable() bool { return w.room >= longestEscape }
 
-// Next returns a record with as much of text as fits. It is marked as partial if there is a
-// rest, or if text itself is only a part of its line.
+// Next returns a record with as much of text as fits, and the rest of text. The record has
+// "partial":true if there is a rest, or if partial says that text is itself only a part of its line.
 func (w Wrapper) Next(text []byte, partial bool) (record, rest []byte) {
 	record = make([]byte, 0, len(w.start)+min(len(text), w.room)+len(wrapPartial))
 	record, rest = jsonl.AppendEscaped(append(record, w.start...), text, w.room)
@@ -48,7 +49,7 @@ func (w Wrapper) Next(text []byte, partial bool) (record, rest []byte) {
 	return append(record, wrapEnd...), nil
 }
 
-// Source returns a record of Next without its time, for [Batch.Sources].
+// Source returns a record that Next made, without its time, for [Batch.Sources].
 func (Wrapper) Source(record []byte) []byte {
 	return slices.Concat(record[:1], record[len(`{"time":"`+wrapTime+`",`):])
 }
@@ -84,7 +85,8 @@ func (a *Appender) wrapText(name string, items []item) []item {
 		if !it.more {
 			text = bytes.TrimSuffix(text, []byte("\r"))
 		}
-		// Text waits until it overfills a record, so that splits do not depend on the sizes of reads.
+		// While more of the line follows, a record is made only once the text overfills it, so that
+		// the splits do not depend on the sizes of reads.
 		for more := true; more && (!it.more || len(text)-utf8.UTFMax > wrapper.room); it.continued = true {
 			part := item{raw: it.raw, line: it.line, continued: it.continued, wrapped: true}
 			part.data, text = wrapper.Next(text, it.cut)
