@@ -8,17 +8,17 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 )
 
-// maxWalk stops the walk of a cyclic value. One level of JSON can take several
-// steps: an interface, a pointer, a struct and embedded structs.
+// maxWalk limits the depth of a walk through a value, which may be cyclic. It exceeds the depth limit of
+// JSON, because one level can take several steps: an interface, a pointer, a struct and embedded structs.
 const maxWalk = 8 * jsonl.MaxDepth
 
 // unchanged is the result for a value that can be encoded as it is.
 var unchanged reflect.Value
 
-// addressable returns a replacement for v, the content of an interface, in which
-// every pointer-receiver marshaler is addressable. JSON encoders silently skip
-// the others, so that a big.Int becomes {}. It copies only the containers that
-// it must change, and never modifies v.
+// addressable returns a replacement for v, the content of an interface, in which every value with a
+// pointer-receiver marshaler is addressable. JSON encoders silently skip that marshaler otherwise,
+// so that a big.Int becomes {}. It returns the zero Value if v needs no change. It copies only the
+// containers that it must change, and never modifies v.
 func addressable(v reflect.Value, depth int) (reflect.Value, error) {
 	if !v.IsValid() {
 		return unchanged, nil
@@ -142,8 +142,8 @@ func shallowCopy(v reflect.Value) reflect.Value {
 	return out
 }
 
-// isPlain is the fast path for common values that need no change: it does not
-// allocate. It gives up on deep values, which may be cyclic.
+// isPlain reports whether v is known to need no change before it is encoded. It is a fast path that
+// does not allocate. It returns false for deep values, which may be cyclic.
 func isPlain(v any, depth int) bool {
 	if depth > 16 {
 		return false

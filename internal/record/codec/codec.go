@@ -50,7 +50,7 @@ func Unmarshal(rec []byte, v any) error {
 	if err != nil {
 		return err
 	}
-	// The decoder gets zero values only, because nothing else can be restored for a second attempt.
+	// decodeZero gets only zero values, because it resets its target before a second attempt.
 	p := reflect.ValueOf(v)
 	if p.Kind() != reflect.Pointer || p.IsNil() || !pointsToZero(p) {
 		return decodeStd(text, v)
@@ -86,8 +86,8 @@ type Decoder[T any] struct{ traits traits }
 func NewDecoder[T any]() Decoder[T] { return Decoder[T]{traitsOf(reflect.TypeFor[*T]())} }
 
 // Decode is [Unmarshal] into *v, which must be zero. If valid is set, the caller guarantees that rec passes
-// [jsonl.CheckStrict], and it is not checked again. The value does not point into *v, so the caller may copy it and
-// then reuse *v.
+// [jsonl.CheckStrict], and it is not checked again. The decoded value holds no pointer into *v, so the
+// caller may copy it and then reuse *v.
 func (d Decoder[T]) Decode(rec []byte, valid bool, v *T) (err error) {
 	if !valid {
 		if rec, err = validText(rec); err != nil {
@@ -112,5 +112,5 @@ func encodeStd(v any) ([]byte, error) {
 	return bytes.TrimSuffix(b.Bytes(), []byte("\n")), err
 }
 
-// decodeStd clones rec, because an UnmarshalJSON method may keep its argument.
+// decodeStd decodes with encoding/json. It clones rec, because an UnmarshalJSON method may keep its argument.
 func decodeStd(rec []byte, v any) error { return json.Unmarshal(bytes.Clone(rec), v) }

@@ -14,7 +14,7 @@ import (
 	"github.com/bytedance/sonic/decoder"
 )
 
-// ValidateString is off, because it would also rewrite the output of marshalers.
+// encoder leaves sonic's option ValidateString off, because that would also rewrite the output of marshalers.
 var encoder = sonic.Config{SortMapKeys: true, CompactMarshaler: true}.Froze()
 
 func encode(v any) ([]byte, error) {
@@ -38,19 +38,20 @@ func decodeZero(rec []byte, v any, tr traits) error {
 		if decodeText(unsafe.String(unsafe.SliceData(rec), len(rec)), v) == nil {
 			return nil
 		}
-		// An error can refer to the record, so it must come from a copy.
+		// An error of sonic can point into rec, so the decoding is repeated on a copy.
 		reflect.ValueOf(v).Elem().SetZero()
 	}
 	err := decodeText(string(rec), v)
 	if _, ok := errors.AsType[sonicError](err); !ok {
 		return err
 	}
-	// sonic's errors span several lines and do not name the field.
+	// encoding/json supplies the error, because sonic's errors span several lines and do not name the field.
 	reflect.ValueOf(v).Elem().SetZero()
 	return decodeStd(rec, v)
 }
 
-// hasShortPadding reports whether rec may have a string that ends with = although its length is no multiple of 4.
+// hasShortPadding reports whether rec may contain base64 with incomplete padding: a string that ends with =
+// although its length is not a multiple of 4.
 func hasShortPadding(rec []byte) bool {
 	for {
 		before, after, found := bytes.Cut(rec, []byte(`="`))
@@ -81,7 +82,7 @@ func decodeText(text string, v any) error {
 	return err
 }
 
-// sonicError is the only method set that sonic's error types have in common.
+// sonicError matches the errors of sonic, whose types have only these methods in common.
 type sonicError interface {
 	error
 	Description() string

@@ -21,7 +21,7 @@ type traits struct {
 }
 
 var (
-	traitsCache   sync.Map // reflect.Type to traits
+	traitsCache   sync.Map // maps a reflect.Type to its traits
 	jsonMarshaler = reflect.TypeFor[json.Marshaler]()
 	textMarshaler = reflect.TypeFor[encoding.TextMarshaler]()
 
