@@ -81,14 +81,14 @@ func (r *reader) Read(p []byte) (n int, err error) {
 	return n, r.err
 }
 
-// open reads only while the input could still become a magic number, so that a pipe
-// whose first line is "1" does not block.
+// open detects the format and returns its decoder. It reads only while the input could still become a
+// magic number, so that a pipe whose first line is "1" does not block.
 func (r *reader) open() (io.Reader, error) {
 	in := bufio.NewReader(&r.raw)
 	for n, more := 1, true; more; n++ {
 		head, err := in.Peek(n)
 		if err != nil {
-			break // the source repeats it
+			break // r.raw returns the error again on the next read
 		}
 		r.format, more = frame.Compression(head)
 	}
@@ -105,14 +105,14 @@ func (r *reader) open() (io.Reader, error) {
 	case "bzip2":
 		return bzip2.NewReader(in), nil
 	case "xz":
-		// The library raises DictCap to what each block declares.
+		// The smallest DictCap is enough, because the library raises it to what each block declares.
 		return xz.ReaderConfig{DictCap: lzma.MinDictCap}.NewReader(&xzInput{in: in})
 	}
 	return in, nil
 }
 
-// source keeps the first error of r. That distinguishes a failed read from damaged
-// data, and a terminal reports its end only once.
+// source remembers the first error of r and repeats it. The error distinguishes a failed read from
+// damaged data. Repeating it matters for a terminal, which reports io.EOF only once.
 type source struct {
 	r   io.Reader
 	err error
@@ -125,8 +125,8 @@ func (s *source) Read(p []byte) (n int, err error) {
 	return n, s.err
 }
 
-// gzipReader joins members. Unlike the library's multistream mode, it skips zero padding
-// and delivers the end of one member without waiting for the next.
+// gzipReader reads concatenated gzip members as one stream. Unlike the library's multistream mode, it
+// skips zero padding, and delivers the end of one member without waiting for the next.
 type gzipReader struct {
 	in     *bufio.Reader
 	member *gzip.Reader

@@ -10,11 +10,11 @@ import (
 	"example.com/jlq/internal/record/frame"
 )
 
-// zstdDecoders saves allocating a window for each of many small files.
+// zstdDecoders holds idle decoders, which saves allocating a window for each of many small files.
 var zstdDecoders sync.Pool
 
-// Preload is like [NewReader] for a file that is read together with many others. If the content
-// is smaller than a decoder, it decodes all of it at once and keeps no decoder.
+// Preload is like [NewReader] for a file that is read together with many others. If the decompressed content
+// takes less memory than a decoder would, Preload decodes all of it at once and keeps no decoder.
 func Preload(file *io.SectionReader) io.Reader {
 	head := make([]byte, min(file.Size(), 16<<10))
 	n, _ := file.ReadAt(head, 0) // the decoder reports an error
@@ -26,8 +26,9 @@ func Preload(file *io.SectionReader) io.Reader {
 	case "gzip":
 		limit = 64 << 10
 	case "bzip2", "xz":
-		// These decoders allocate the megabytes that the header asks for, however short the
-		// content is. With less, they either fail or give the same result.
+		// These decoders allocate the megabytes that the header asks for, however short the content
+		// is. A small file is therefore first tried with a header that asks for less, which either
+		// fails or gives the same result.
 		if int64(n) < file.Size() {
 			break
 		} else if format == "xz" {
@@ -43,11 +44,11 @@ func Preload(file *io.SectionReader) io.Reader {
 	return content
 }
 
-// preload decodes up to limit bytes of r. The result yields all of the content. The error, which
-// the result repeats, is io.EOF if the content was decoded to its end.
+// preload decodes up to limit bytes of r at once, and returns a reader of the whole content. The error is
+// io.EOF if the content was decoded to its end. The reader returns the same error after the decoded bytes.
 func preload(r io.Reader, limit int64) (io.Reader, error) {
 	decoder := &reader{raw: source{r: r}}
-	start, _ := io.ReadAll(io.LimitReader(decoder, limit)) // decoder.err has it
+	start, _ := io.ReadAll(io.LimitReader(decoder, limit)) // decoder.err holds the error
 	if decoder.err != nil {
 		if z, ok := decoder.decoded.(*zstd.Decoder); ok && decoder.err == io.EOF && z.Reset(nil) == nil {
 			zstdDecoders.Put(z)

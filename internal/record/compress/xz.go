@@ -38,7 +38,7 @@ func (x *xzInput) Read(p []byte) (int, error) {
 
 // shrinkDictionary makes the first block of an xz file declare a dictionary of 128 KiB.
 func shrinkDictionary(file []byte) {
-	const start, code = 12, 10 // the size of the stream header; 128 KiB
+	const start, code = 12, 10 // the size of the stream header, and the encoding of 128 KiB
 	if len(file) <= start || file[start] == 0 || len(file) < start+4*int(file[start])+4 {
 		return
 	}
@@ -49,7 +49,8 @@ func shrinkDictionary(file []byte) {
 	}
 }
 
-// dictionarySize returns the bytes that a block header declares, or 0 for other data.
+// dictionarySize returns the dictionary size that an xz block header declares, or 0 if the data is not
+// such a header. sizeByte is the header's first byte, and rest is the remainder.
 func dictionarySize(sizeByte byte, rest []byte) int64 {
 	fields, sum := rest[:len(rest)-4], rest[len(rest)-4:]
 	if crc32.ChecksumIEEE(append([]byte{sizeByte}, fields...)) != binary.LittleEndian.Uint32(sum) {
