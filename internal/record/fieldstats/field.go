@@ -25,7 +25,7 @@ type Field struct {
 	Shortest, Longest uint64 // the smallest and largest length of an array
 }
 
-// Value is a raw JSON value and its count, or 0 if the count is unknown.
+// Value is a raw JSON value and the number of its occurrences. Count is 0 if that is unknown.
 type Value struct {
 	Raw   string
 	Count uint64

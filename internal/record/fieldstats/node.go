@@ -134,7 +134,7 @@ func (n *node) child(p *Profile, key []byte, ordinal int) *node {
 	return c
 }
 
-// each returns the path of the elements, or nil if it would exceed a limit.
+// each returns the node for the elements of arrays at n, or nil if it would exceed a limit.
 func (n *node) each(p *Profile) *node {
 	if n.elements == nil {
 		pathLen := n.pathLen + len("[]")
@@ -224,13 +224,14 @@ func (n *node) number(raw []byte) {
 	}
 }
 
-// text adds a string, given decoded and raw.
+// text adds a string to the ranges of strings and of times. text is its content, and raw is its JSON form.
 func (n *node) text(text, raw []byte) {
 	n.between(text, false)
 	if n.untimed {
 		return
 	}
-	// Digits alone need not be a time. A time is kept whole, so its length is limited.
+	// A string of digits alone need not be a time. Long strings are excluded because a time
+	// is stored without truncation.
 	if at, timed := jsonl.ValueTime(raw); timed && len(text) <= maxStringBytes && bytes.ContainsAny(text, "-:/") {
 		n.timeBound(text, at)
 	} else {

@@ -91,7 +91,7 @@ func (p *Profile) value(n *node, d []byte, i int) (end int) {
 	return end
 }
 
-// object is value for an object.
+// object adds the members of the object at d[i], and returns the position after it.
 func (p *Profile) object(n *node, d []byte, i int) int {
 	i = jsonl.SkipSpace(d, i+1)
 	for ordinal := 0; i < len(d) && d[i] == '"'; ordinal++ {
@@ -126,7 +126,7 @@ func (p *Profile) member(n *node, key []byte, ordinal int, d []byte, i int) int 
 	return p.value(c, d, i)
 }
 
-// array is value for an array.
+// array adds the elements of the array at d[i], and returns the position after it.
 func (p *Profile) array(n *node, d []byte, i int) int {
 	count := uint64(0)
 	i = jsonl.SkipSpace(d, i+1)

@@ -35,8 +35,8 @@ func (s sketch) count() (n uint64, exact bool) {
 	return uint64(math.Round((sketchSize - 1) / share)), false
 }
 
-// Hash is unseeded so that output is reproducible. Collisions only affect the
-// estimate.
+// Hash returns the hash of a value for estimating the number of distinct values. It has no seed, so
+// that estimates are reproducible. Collisions affect only the estimate.
 func Hash(d []byte) uint64 {
 	const k0, k1 = 0xa0761d6478bd642f, 0xe7037ed1a0b428db
 	h := uint64(len(d)) ^ k0
