@@ -1,11 +1,13 @@
 // Package foreign recognizes files that must not be modified as JSON lines.
 //
-// Content alone cannot decide, because unvalidated records can look like any text
-// format. But a writer makes the index durable before it appends, and never stores a
-// NUL byte. A file whose index does not contradict it is therefore accepted, unless it
-// has both the signature of another format and NUL bytes. Earlier versions indexed any file,
-// so validated appends and repairs also refuse indexed JSON that is not one value per line.
-// A repair also refuses indexed text whose last line it would cut.
+// Content alone cannot decide, because a log that does not validate its records can look like any
+// text format. But a jlq writer makes the index durable before it appends, and never stores a NUL
+// byte. A file with an index that fits it is therefore accepted, unless it has both the signature
+// of another format and NUL bytes.
+//
+// Earlier releases indexed any file, so there are two exceptions. Validated appends and
+// repairs refuse indexed JSON that is not one value per line, and a repair refuses
+// indexed text whose last line it would cut.
 //
 // The package only reads, so it adds no state that a crash could leave.
 package foreign
@@ -50,16 +52,16 @@ func (e *Error) Error() string {
 
 func (e *Error) Unwrap() error { return ErrFormat }
 
-// Use is what the caller will do with a file. Each one refuses more than the one before.
+// Use is what the caller will do with a file. Each Use refuses the formats of the previous one, and more.
 type Use int
 
-// The uses, and what each of them begins to refuse.
+// The comment on each Use lists the formats that it is the first to refuse.
 const (
 	AppendText  Use = iota // compression, UTF-16 and known binary formats
 	Verify                 // JSON that is not one value per line, unless it has an index
 	AppendLines            // one array on one line, and other binary data
 	ReadLines              // prefixed JSON
-	AppendJSON             // text without JSON unless it is named like a log; what Verify refuses, even with an index
+	AppendJSON             // text without JSON unless it is named like a log; indexed JSON that is not one value per line
 	Truncate               // several values after the last newline; text without JSON or a final newline
 )
 
@@ -100,7 +102,8 @@ func CheckOpen(ctx context.Context, path string, r io.ReaderAt, size int64, idx 
 		return f.err
 	}
 
-	// An index does not make the last line of a text a torn record: any text can be indexed.
+	// Any text can be indexed, so an index does not prove that an unterminated last line is a torn
+	// record that may be cut.
 	if idx != nil && use == Truncate && f.endsInText() {
 		return &Error{path, format}
 	}
@@ -111,7 +114,7 @@ func CheckOpen(ctx context.Context, path string, r io.ReaderAt, size int64, idx 
 		if use < AppendJSON || !notLines || f.resemblesLog() {
 			format = frame.Format{}
 		}
-	} else if idx == nil && format.Plain() && use > Verify { // with an index, this could be garbage from a power loss
+	} else if idx == nil && format.Plain() && use > Verify { // with an index, odd content could be damage from a power loss
 		switch head := bytes.Clone(jsonl.SkipBOM(f.sample(0))); {
 		case !LinesName(path) && format.Maybe == frame.Array, filepath.Ext(path) == ".json" && f.size <= sampleBytes && oneArray(head):
 			format.Kind = frame.Array
@@ -123,10 +126,12 @@ func CheckOpen(ctx context.Context, path string, r io.ReaderAt, size int64, idx 
 		case format.Maybe == frame.Prefixed:
 			format.Kind = frame.Prefixed
 		case bytes.IndexByte(head, 0) < 0:
-			// A text log may get JSON lines, but its last line is no torn record.
+			// JSON lines may be appended to a text log, but its unterminated last line
+			// must not be cut as a torn record.
 			isLog := LinesName(path) || filepath.Ext(path) == ".log"
 			text = use >= AppendJSON && !isLog || use == Truncate && string(f.sample(size-1)) != "\n"
-		case bytes.ContainsAny(head, "\x01\x02\x03\x04\x05\x06"), !utf8.Valid(head): // NUL bytes alone are a hole
+		case bytes.ContainsAny(head, "\x01\x02\x03\x04\x05\x06"), !utf8.Valid(head):
+			// NUL bytes alone are not enough, because a crash can leave them in a log.
 			format.Binary = "an unknown binary"
 		}
 	}
@@ -142,15 +147,16 @@ func CheckOpen(ctx context.Context, path string, r io.ReaderAt, size int64, idx 
 	return f.err
 }
 
-// Closed reports whether the bytes [start, end) of r begin with an object or array whose
-// brackets close, as those of a torn record do not. Its memory is bounded.
+// Closed reports whether the bytes [start, end) of r begin with an object or array whose brackets
+// close. Those of a partly written record do not. Closed uses bounded memory.
 func Closed(ctx context.Context, r io.ReaderAt, start, end int64) (bool, error) {
 	f := &file{ctx: ctx, r: r, size: end}
 	closed := f.valueEnd(start) > 0
 	return closed, f.err
 }
 
-// file reads samples. After an error, which it keeps, they are empty.
+// file reads parts of the file that is being checked. It keeps the first error in err,
+// and later reads return nothing.
 type file struct {
 	ctx  context.Context
 	r    io.ReaderAt
@@ -159,7 +165,7 @@ type file struct {
 	err  error
 }
 
-// sample returns the bytes at position. They are valid until the next call.
+// sample returns up to sampleBytes bytes from position. They are valid until the next read.
 func (f *file) sample(position int64) []byte { return f.read(position, sampleBytes) }
 
 func (f *file) read(position, length int64) []byte {
@@ -179,8 +185,8 @@ func (f *file) read(position, length int64) []byte {
 	return f.buf[:n]
 }
 
-// fits reports whether the index may belong to f. After a crash, the end of the first
-// record can be missing from either file, or be zero.
+// fits reports whether the index may belong to f, which it does if it says correctly where the first line
+// ends. It also accepts what a crash can leave: an entry or a line that is missing or filled with zeros.
 func (f *file) fits(idx io.ReaderAt) bool {
 	var entry [8]byte
 	_, err := idx.ReadAt(entry[:], int64(len(entry)))
@@ -213,8 +219,8 @@ func (f *file) lineStart(end int64) int64 {
 	return 0
 }
 
-// resemblesLog reports whether f shows signs of a writer: a hole left by a crash, or a
-// record on its last complete line, followed at most by the start of another.
+// resemblesLog reports whether f looks as if jlq wrote it. It must have NUL bytes, as a crash can
+// leave, or a record on its last complete line that is followed at most by the start of another.
 func (f *file) resemblesLog() bool {
 	tail := f.lineStart(f.size)
 	if tail < 0 || bytes.IndexByte(f.sample(0), 0) >= 0 {
@@ -227,8 +233,8 @@ func (f *file) resemblesLog() bool {
 	return start < 0 || opens(f.read(start, 1)) == 0 && f.valueEnd(start) == tail-1
 }
 
-// endsInText reports whether f has no JSON record at either end, and a last line without a
-// newline. NUL bytes are a sign of a crash instead.
+// endsInText reports whether f has no JSON record at either end, and a last line without a newline.
+// It returns false if it finds NUL bytes, because those suggest a crash.
 func (f *file) endsInText() bool {
 	if tail := f.lineStart(f.size); tail < 0 || tail == f.size {
 		return false
@@ -240,8 +246,8 @@ func (f *file) endsInText() bool {
 	return !hasRecord(f.sample(max(0, f.size-sampleBytes))) && f.err == nil
 }
 
-// severalValues reports whether the line at start, which may be -1, holds several values or
-// only the end of an indented one. A torn record does neither.
+// severalValues reports whether the line at start holds several JSON values, or only the closing bracket of
+// an indented one. A partly written record does neither. The result is false if start is negative.
 func (f *file) severalValues(start int64) bool {
 	if start < 0 {
 		return false
@@ -271,7 +277,8 @@ func (f *file) valueEnd(position int64) int64 {
 	return 0
 }
 
-// opens returns the position of an opening bracket that only separators precede, or -1.
+// opens returns the position of the { or [ with which data begins after any separators,
+// or -1 if there is none.
 func opens(data []byte) int {
 	rest := bytes.TrimLeft(jsonl.SkipBOM(data), " \t\r\x1e,")
 	if len(rest) == 0 || rest[0] != '{' && rest[0] != '[' {
@@ -305,7 +312,8 @@ func beginsJSON(data []byte) bool {
 	return n == len(line) || line[0] == '{'
 }
 
-// hasRecord reports whether a line, or the rest of one after a hole, looks like a record.
+// hasRecord reports whether any line of data looks like a record, after skipping the NUL bytes that
+// a crash can leave before it.
 func hasRecord(data []byte) bool {
 	for line := range bytes.SplitSeq(data, []byte("\n")) {
 		if line = bytes.TrimLeft(line, "\x00"); bytes.HasPrefix(line, []byte(`{"`)) || jsonl.Complete(line) {
