@@ -15,12 +15,13 @@ import (
 	"example.com/jlq/internal/record/wire"
 )
 
-// ReadJSON sets Batch from OTLP's JSON encoding, or sets Err and returns false. It finds every
-// fault of the batch. It may allocate twice the size of in, without a call of Reserve.
+// ReadJSON sets Batch from OTLP's JSON encoding, or sets Err and returns false. It checks the whole batch, so
+// Next finds no malformed record later. It may allocate twice the size of in, without a call of Reserve.
 func (r *Reader) ReadJSON(in []byte) bool {
 	in = bytes.TrimSpace(jsonl.SkipBOM(in))
 	if jsonl.CheckStrict(in, -1) != nil {
-		// A batch may span lines, and the Collector passes on bytes that are not UTF-8.
+		// The strict check is too strict here: a batch may span lines, and the OpenTelemetry
+		// Collector passes on bytes that are not UTF-8.
 		valid := bytes.ToValidUTF8(in, []byte("?"))
 		if n, ok := jsonl.FirstValue(valid); !ok || n < len(valid) {
 			r.Err = fmt.Errorf("expected one JSON object of at most %d levels, but found %.20q at byte %d", jsonl.MaxDepth, valid[n:], n)
@@ -34,8 +35,8 @@ func (r *Reader) ReadJSON(in []byte) bool {
 	return r.Err == nil
 }
 
-// Begin is like [Reader.ReadJSON], but also refuses a Foreign batch, because its records would be
-// lost. It resets r after a refusal, so that r can go on to the next line of a file.
+// Begin is like [Reader.ReadJSON], but also refuses a batch with an unknown field that could hold records,
+// because those would be lost. It resets r after a refusal, so that r can go on to the next line of a file.
 func (r *Reader) Begin(line []byte) bool {
 	if r.ReadJSON(line) && !r.Foreign {
 		return true
@@ -82,7 +83,7 @@ func (c *converter) message(k kind) {
 	}
 }
 
-// fieldNumber passes a key, and returns the number of its field, or 0.
+// fieldNumber consumes the next key, and returns its index in fields, or 0 if it is unknown.
 func (c *converter) fieldNumber(fields []field) int {
 	// Comparing the input with each name is faster than finding the end of the key.
 	rest := c.Text[c.At+1:]
@@ -92,7 +93,8 @@ func (c *converter) fieldNumber(fields []field) int {
 			return n
 		}
 	}
-	// Generic protobuf libraries write time_unix_nano. Ignoring such keys would store empty records.
+	// Generic protobuf libraries write keys such as time_unix_nano for timeUnixNano. Ignoring those
+	// keys would store empty records.
 	key := bytes.ReplaceAll(jsonl.AppendUnescaped(nil, wire.Unquote(c.Value())), []byte("_"), nil)
 	return max(0, slices.IndexFunc(fields, func(f field) bool { return bytes.EqualFold(key, []byte(f.name)) }))
 }
@@ -110,7 +112,7 @@ func (c *converter) field(parent kind, n int) {
 	case schema[f.kind] != nil:
 		c.message(f.kind)
 	case c.scalar(f.kind, c.Value()):
-	case parent == anyValue && n == intField: // JavaScript sends 1e21 as one
+	case parent == anyValue && n == intField: // JavaScript sends numbers such as 1e21 as an intValue
 		c.out, c.At = c.out[:tagAt], at
 		c.field(anyValue, doubleField)
 	default:
@@ -158,7 +160,8 @@ func (c *converter) scalar(k kind, raw []byte) bool {
 	return err == nil
 }
 
-// parseInteger also reads the name of a severity, such as SEVERITY_NUMBER_WARN2. An unknown one is 0.
+// parseInteger parses a decimal integer, or the name of a severity such as SEVERITY_NUMBER_WARN2. An
+// unknown severity is 0.
 func parseInteger(value []byte) (uint64, error) {
 	name, ok := bytes.CutPrefix(value, []byte("SEVERITY_NUMBER_"))
 	if !ok {

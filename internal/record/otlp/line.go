@@ -9,7 +9,8 @@ import (
 	"example.com/jlq/internal/record/wire"
 )
 
-// setResource prepares the members that end the line of each record of a resource.
+// setResource makes the Resource in message the current one, and prepares the JSON members with which the line of
+// each of its records ends. url is its schema URL.
 func (r *Reader) setResource(message, url []byte) {
 	r.shared = r.appendList(r.shared[:0], resource, message, listField)
 	if rest := r.appendObject(r.body[:0], resource, message, listField, url); len(rest) > len("{}") {
@@ -18,7 +19,7 @@ func (r *Reader) setResource(message, url []byte) {
 	}
 	r.resource, r.service, r.sender = r.resource[:0], "", 0
 	jsonl.Members(r.shared, func(key, value []byte) {
-		if r.Fits(len(r.shared) + 24*len(r.resource)) { // two slices cost as much as 24 bytes of a line
+		if r.Fits(len(r.shared) + 24*len(r.resource)) { // an element costs as much memory as 24 bytes of a line
 			r.resource = append(r.resource, [2][]byte{key, value})
 		}
 		r.sender = r.sender.With(key, value)
@@ -29,11 +30,12 @@ func (r *Reader) setResource(message, url []byte) {
 	})
 }
 
-// plainKeys has the keys of the fields that a line takes as they are.
+// plainKeys holds the JSON keys of the LogRecord fields that are copied to a line unchanged, by field number.
 var plainKeys = []string{severityField: "severity_number", droppedField: "droppedAttributesCount", flagsField: "flags",
 	traceField: "trace_id", spanField: "span_id", eventField: "eventName"}
 
-// flatten writes a log record to r.line. Of equal keys, the first keeps its name.
+// flatten writes a LogRecord to r.line as one JSON object. If several members have the same key, the first keeps
+// it and the others are renamed.
 func (r *Reader) flatten(record []byte) jsonl.Origin {
 	f := r.fields(record, logRecord)
 	structured := r.readBody(f[bodyField])
@@ -110,8 +112,8 @@ func (r *Reader) readBody(body []byte) []byte {
 	return nil
 }
 
-// ownKey returns the line with the start of a member for one of OTLP's own fields. It also takes
-// the keys after the first, which detection would prefer, so that no attribute overrides the value.
+// ownKey returns r.line with keys[0] appended as the key of one of OTLP's own fields. It also reserves the other
+// keys, which the detection of times, levels and messages would prefer, so that no attribute overrides the field.
 func (r *Reader) ownKey(keys ...string) []byte {
 	for _, key := range keys {
 		r.keys.claim([]byte(key))
@@ -119,11 +121,11 @@ func (r *Reader) ownKey(keys ...string) []byte {
 	return append(append(append(separate(r.line), '"'), keys[0]...), '"', ':')
 }
 
-// key returns the line with the start of a member. A key that is taken gets the prefix, and if
-// that is taken too, a number.
+// key returns r.line with key appended as the start of a member. If the line already has that key, the prefix is
+// added to it. If the result is taken too, a number is appended.
 func (r *Reader) key(prefix string, key []byte) []byte {
 	if !r.Fits(len(r.line) + len(key)) {
-		return r.line[:1] // the line is lost, and must not grow
+		return r.line[:1] // the line will be discarded, and must not grow
 	}
 	line := append(separate(r.line), '"')
 	if r.keys.claim(key) {
@@ -137,7 +139,7 @@ func (r *Reader) key(prefix string, key []byte) []byte {
 	return append(line, '"', ':')
 }
 
-// unixNano returns the zero time for a missing field.
+// unixNano converts a protobuf field of Unix nanoseconds to a time. It returns the zero time for a missing field.
 func unixNano(value []byte) time.Time {
 	if n := number(nanos, value); n != 0 {
 		return time.Unix(int64(n/1e9), int64(n%1e9)).UTC()
@@ -149,14 +151,15 @@ func appendTime(dst []byte, t time.Time) []byte {
 	return append(t.AppendFormat(append(dst, '"'), time.RFC3339Nano), '"')
 }
 
-// keySet holds the keys of one line. A map would take most of the time of a record.
+// keySet holds the keys of one line. With a map, it would take most of the time that converting a record needs.
 type keySet struct {
 	list   []byte    // the keys, with a newline before and after each; an escaped key contains none
 	hashes [512]bool // true at the hash of each key, so that most new keys need no search of list
 	copies int       // the next number to append to a duplicate key
 }
 
-// claim reports whether a key is free, and takes it. To bound the time, it remembers only 8 KiB of keys.
+// claim adds key to the set, and reports whether it was new. To bound the time of a search, the set
+// remembers only 8 KiB of keys.
 func (s *keySet) claim(key []byte) bool {
 	hash, end := 0, len(s.list)
 	if n := len(key); n > 0 {

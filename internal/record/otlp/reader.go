@@ -28,7 +28,7 @@ type Reader struct {
 	depth           int    // the nesting depth of the value that is being written
 
 	sender   jsonl.Sender // identifies the current resource
-	zones    jsonl.Zones  // the offsets of the local times in the batch
+	zones    jsonl.Zones  // the offset from UTC that each sender's times without a zone imply
 	surveyed bool         // zones also covers the unread records
 }
 
@@ -66,7 +66,8 @@ func (r *Reader) nextRecord() (record []byte, ok bool) {
 	return nil, false
 }
 
-// next removes the first known field from a message of kind k. The number is 0 if there is none.
+// next removes fields from the start of a message of kind k, and returns the first known one. The
+// number is 0 if there is none.
 func (r *Reader) next(message *[]byte, k kind) (number int, value []byte) {
 	for len(*message) > 0 && r.Err == nil {
 		n, typ, value, err := wire.NextField(message)
@@ -84,7 +85,8 @@ func (r *Reader) next(message *[]byte, k kind) (number int, value []byte) {
 	return 0, nil
 }
 
-// fields returns the last value of each field. It omits defaults, which an encoder may omit too.
+// fields returns the last value of each field of a message, by field number. A default value is
+// returned as nil, because an encoder may omit it.
 func (r *Reader) fields(message []byte, k kind) (values [eventField + 1][]byte) {
 	for n, value := r.next(&message, k); n > 0; n, value = r.next(&message, k) {
 		f := &schema[k][n]
@@ -95,7 +97,7 @@ func (r *Reader) fields(message []byte, k kind) (values [eventField + 1][]byte) 
 	return values
 }
 
-// pair is a faster fields for a keyValue.
+// pair returns the key and the value of a KeyValue message. It is faster than the method fields.
 func (r *Reader) pair(message []byte) (key, value []byte) {
 	var values [valueField + 1][]byte
 	for len(message) > 0 && r.Err == nil {

@@ -1,6 +1,6 @@
 // Package otlp converts a batch of OpenTelemetry logs to one flat JSON line for each log record.
-// It reads protobuf, which reaches a resource and scope without a scan of their records.
-// JSON is converted to protobuf first, so both encodings give the same lines.
+// It reads protobuf, whose length prefixes let it find a resource and a scope without scanning
+// their records. JSON is converted to protobuf first, so both encodings give the same lines.
 package otlp
 
 import "google.golang.org/protobuf/encoding/protowire"
@@ -16,7 +16,7 @@ const (
 	boolean, integer, flags, double, nanos      kind = 14, 15, 16, 17, 18
 )
 
-// holdsRecords reports whether k is one of the messages around log records.
+// holdsRecords reports whether k is one of the messages that enclose log records.
 func (k kind) holdsRecords() bool { return k == request || k == resourceLogs || k == scopeLogs }
 
 func (k kind) wireType() protowire.Type {
@@ -38,7 +38,7 @@ type field struct {
 	repeated bool
 }
 
-// The numbers of the fields that the code names.
+// These are the protobuf numbers of the fields that the code refers to.
 const (
 	headerField, childrenField, urlField = 1, 2, 3 // of resourceLogs and scopeLogs
 	keyField, valueField                 = 1, 2    // of keyValue

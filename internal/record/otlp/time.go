@@ -12,7 +12,7 @@ import (
 type lineTimes struct {
 	origin        jsonl.Origin
 	at, observed  time.Time // the values of the keys time and observed_time; zero omits the key
-	hideTimestamp bool      // the key timestamp of the body holds a local time, so it needs a prefix
+	hideTimestamp bool      // the body's key timestamp lacks a zone, so it is renamed to hide it from detection
 	doubted       bool      // a time without a zone differs from the shipper's, and no agreed offset explains that
 }
 
@@ -21,7 +21,8 @@ type lineTimes struct {
 func (r *Reader) chooseTime(record, structured, at, observed []byte) lineTimes {
 	t := lineTimes{at: unixNano(at), observed: unixNano(observed)}
 	t.origin = jsonl.Origin{Name: r.service, Time: cmp.Or(t.at, t.observed, r.Received)}
-	// A local time would be read as UTC, so it yields to a time of the shipper that is the same instant.
+	// A time without a zone would be read as UTC. yields reports whether object has one that the shipper's time should
+	// replace, because all records of the sender so far imply the same zone.
 	yields := func(object []byte) bool {
 		local, offset := jsonl.LocalTime(object, t.origin.Time)
 		if local == nil {
@@ -44,11 +45,13 @@ func (r *Reader) chooseTime(record, structured, at, observed []byte) lineTimes {
 		own, ok := jsonl.Time(object, "")
 		return t.origin.Replaces(object, "", own, ok)
 	}
-	// A logger's time in the body or in an attribute is closer to the event than that of its collection.
+	// A time that the logger wrote in the body or in an attribute is closer to the event than the time of collection,
+	// so the latter is used only as a last resort.
 	if t.at.IsZero() && untimed(structured) && untimed(r.appendList(r.line[:0], logRecord, record, attributesField)) {
 		t.at, t.observed = t.origin.Time, time.Time{}
 	}
-	// Detection prefers the timestamp of a few loggers even to time. That is wrong if it lacks a zone.
+	// For a few loggers, detection prefers the key timestamp even to the key time. That is wrong if the
+	// timestamp lacks a zone.
 	t.hideTimestamp = !t.at.IsZero() && bytes.Contains(structured, []byte(`timestamp"`)) && yields(structured)
 	return t
 }
@@ -67,7 +70,8 @@ func (r *Reader) senderOf(record []byte) jsonl.Sender {
 	return sender
 }
 
-// survey adds the offsets of the unread records to r.zones, because a line cannot be changed once it was returned.
+// survey reads ahead, and adds to r.zones the offsets from UTC that the remaining records imply. One of them may
+// contradict a sender's zone, and a line cannot be corrected once it has been returned.
 func (r *Reader) survey() {
 	ahead := Reader{Batch: r.Batch, Received: r.Received, scopes: r.scopes, records: r.records, sender: r.sender, zones: r.zones, surveyed: true}
 	ahead.Reserve = r.Reserve

@@ -9,7 +9,8 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 )
 
-// maxDepth is more than the JSON encoding can hold. A deeper value is kept as its protobuf in base64.
+// maxDepth limits the nesting of values. It exceeds what fits in OTLP's JSON encoding, so only
+// protobuf can reach it. A deeper value is kept as its protobuf in base64.
 const maxDepth = 334
 
 // content returns what an AnyValue holds. The kind is anyValue if it is empty.
@@ -44,7 +45,7 @@ func (r *Reader) appendValue(dst []byte, k kind, value []byte) []byte {
 	case integer, flags:
 		return strconv.AppendInt(dst, int64(number(k, value)), 10)
 	case double:
-		switch x := math.Float64frombits(number(k, value)); { // as JavaScript writes it
+		switch x := math.Float64frombits(number(k, value)); { // formatted as in JavaScript
 		case math.IsNaN(x):
 			return append(dst, `"NaN"`...)
 		case math.IsInf(x, 1):
@@ -82,7 +83,8 @@ func (r *Reader) appendList(dst []byte, k kind, message []byte, number int) []by
 	return append(dst, brackets[1])
 }
 
-// appendObject converts the fields of a message except the number omit, and adds a schema URL.
+// appendObject appends a message as a JSON object, without the field whose number is omit. It adds
+// url as the member schemaUrl unless url is nil.
 func (r *Reader) appendObject(dst []byte, k kind, message []byte, omit int, url []byte) []byte {
 	dst = append(dst, '{')
 	for n, value := range r.fields(message, k) {
@@ -102,7 +104,8 @@ func (r *Reader) appendObject(dst []byte, k kind, message []byte, omit int, url 
 	return append(dst, '}')
 }
 
-// appendString writes a newline as \n, because \u000a would make stack traces hard to read.
+// appendString appends text as a JSON string. It writes a newline as \n, because \u000a would make
+// stack traces hard to read.
 func (r *Reader) appendString(dst, text []byte) []byte { return r.Quote(dst, text, `\n`) }
 
 // separate appends a comma, unless dst ends in the start of an object or array.
