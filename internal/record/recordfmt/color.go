@@ -24,7 +24,8 @@ const (
 	colorOff
 )
 
-// Palette holds the control sequence that starts each class, or "" for no color.
+// Palette holds the terminal escape sequence that starts the color of each class of
+// token, or "" for no color.
 type Palette [colorOff + 1]string
 
 // Colors is a palette that is readable on dark and light backgrounds.

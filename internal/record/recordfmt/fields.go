@@ -49,7 +49,7 @@ func splitFields(list string, elements bool) (fields []string, err error) {
 	return fields, nil
 }
 
-// unquoted returns the position of the first c outside quotes, or -1.
+// unquoted returns the position of the first c in text that is outside double quotes, or -1.
 func unquoted(text string, c byte) int {
 	quoted := false
 	for i := 0; i < len(text); i++ {

@@ -118,16 +118,16 @@ func New(opts Options) (*Layout, error) {
 	return l, err
 }
 
-// Settled reports whether the first records have determined the heading, the columns and
-// the choice of the log format.
+// Settled reports whether the layout no longer depends on further records. The first records
+// determine the heading, the columns and whether the log format is used.
 func (l *Layout) Settled() bool {
 	v, ok := l.form.(*value)
 	return l.began && (!ok || v.log == nil || v.log.chosen)
 }
 
-// Fork returns a layout that continues l, for use on another goroutine. l must be
-// settled, and may then be in use during the call. [Layout.Unmet] and [Layout.Omitted]
-// cover only the fork's own records.
+// Fork returns a layout that continues l, for use on another goroutine. [Layout.Settled] must be
+// true for l, which may then be in use during the call. [Layout.Unmet] and [Layout.Omitted] cover
+// only the fork's own records.
 func (l *Layout) Fork() (*Layout, error) {
 	opts := l.opts
 	opts.Human = false
@@ -164,7 +164,7 @@ func (l *Layout) Positions() bool {
 	return ok && t.uses('b')
 }
 
-// Unmet returns the requested fields that no record had so far, as they were given.
+// Unmet returns the requested fields that no record has had so far, spelled as the user gave them.
 func (l *Layout) Unmet() []string {
 	switch f := l.form.(type) {
 	case *object:
@@ -177,7 +177,8 @@ func (l *Layout) Unmet() []string {
 	return nil
 }
 
-// MaxOmitted limits [Layout.Omitted], because keys may be data, such as IDs.
+// MaxOmitted is the most keys that [Layout.Omitted] returns. Keys may be data, such as IDs, so
+// their number has no other bound.
 const MaxOmitted = 200
 
 // Omitted returns the keys that had no column in a table, in the order of their appearance.
@@ -188,8 +189,8 @@ func (l *Layout) Omitted() []string {
 	return l.table.omitted
 }
 
-// Reads returns the fields that l shows by name or, for the log format, by detection. It must be
-// called before Append.
+// Reads returns the fields that l looks up in each record: the requested ones or, for the log
+// format, the level and the message. It must be called before Append.
 func (l *Layout) Reads() []string {
 	if _, ok := l.form.(*logView); ok {
 		return []string{"level()", "msg"}
@@ -222,12 +223,12 @@ func (l *Layout) Append(dst []byte, rec *Record) ([]byte, error) {
 	return append(dst, l.end...), nil
 }
 
-// Heading appends the heading of an empty result, if the columns were given.
+// Heading appends the heading row of a table that has had no records, if the user named its columns.
 func (l *Layout) Heading(dst []byte) []byte {
 	if l.began || l.table == nil || len(l.table.columns) == 0 {
 		return dst
 	}
-	dst, _ = l.table.heading(dst, nil) // it fails for a record only
+	dst, _ = l.table.heading(dst, nil) // only reading the columns from a record can fail
 	return append(dst, '\n')
 }
 

@@ -40,8 +40,8 @@ type logView struct {
 	buf   []byte
 }
 
-// decide chooses this view if the first JSON record has a time, and a level or a message.
-// It reports whether the decision has been made.
+// decide sets v.chosen if the first JSON record has a time, and a level or a message. It reports
+// whether the decision has been made, which it has not while the lines are not JSON.
 func (v *logView) decide(rec *Record) bool {
 	if v.chosen || v.walker.load(rec) != nil {
 		return v.chosen
@@ -50,7 +50,7 @@ func (v *logView) decide(rec *Record) bool {
 	return true
 }
 
-// look finds the fields that are not shown as pairs. The walker must have loaded rec.
+// look finds the time, level, message, logger and caller of rec, which v.walker must have loaded.
 // If rec has neither a level nor a message, look returns false and does not search for the time.
 func (v *logView) look(rec *Record) bool {
 	text, s := v.walker.text, &v.walker.structure
@@ -75,7 +75,7 @@ func (v *logView) append(dst []byte, rec *Record) ([]byte, error) {
 		v.buf = jsonl.AppendCompact(v.buf[:0], rec.json())
 		return v.opts.appendJSON(dst, v.buf), nil
 	}
-	text := slices.Clip(v.walker.text) // appendShort must not read other records
+	text := slices.Clip(v.walker.text) // appendShort reads up to the capacity, which must not include other records
 	v.begin, v.lines = len(dst), v.lines[:0]
 	v.escapes = !v.walker.structure.Plain(text)
 	v.hidden = v.opts.Visible && visiblePrefix(text) < len(trimNewlines(text))
@@ -97,7 +97,8 @@ func (v *logView) append(dst []byte, rec *Record) ([]byte, error) {
 	return dst, nil
 }
 
-// first identifies a value that shares memory with the record. raw may be nil.
+// first returns the address of the first byte of raw, or nil if raw is empty. The address
+// identifies a value within its record.
 func first(raw []byte) *byte {
 	if len(raw) == 0 {
 		return nil
@@ -105,7 +106,8 @@ func first(raw []byte) *byte {
 	return &raw[0]
 }
 
-// open starts a part of the line with a space, unless it is the first, and with its color.
+// open starts a part of the line, such as the time or the level. It appends a space unless the part
+// is the first, and then the color of c.
 func (v *logView) open(dst []byte, c class) []byte {
 	if len(dst) > v.begin {
 		dst = append(dst, ' ')
@@ -174,7 +176,7 @@ func (v *logView) appendMessage(dst []byte) []byte {
 	return v.close(v.opts.appendShown(v.open(dst, messageText), text), messageText)
 }
 
-// below puts text under the record, each line indented.
+// below adds text to the lines that are shown under the record, and indents each line.
 func (v *logView) below(text []byte) {
 	for line := range bytes.Lines(text) {
 		v.lines = append(v.lines, "\n        "...)
@@ -186,7 +188,8 @@ func (v *logView) below(text []byte) {
 	}
 }
 
-// text returns the content of a string or a message.
+// text returns the unescaped content of a JSON string, or the text of a message that is not a
+// string. The next call may overwrite the result.
 func (v *logView) text(raw []byte) []byte {
 	if raw[0] != '"' {
 		v.plain, _ = jsonl.AppendMessage(v.plain[:0], raw)

@@ -7,9 +7,9 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 )
 
-// This file writes the name=value pairs of the log format in one pass over the record, however
-// deeply it is nested. The search for the end of a token also shows whether it can be copied.
-// The record should be valid JSON. Any other text gives unspecified output, but no panic.
+// This file writes the name=value pairs of the log format in one pass over the record, however deeply it is
+// nested. The search for the end of a string also shows whether the string can be shown without quotes. The
+// record should be valid JSON. Any other text gives unspecified output, but no panic.
 
 // appendPairs appends the members of a record that are not shown separately.
 func (v *logView) appendPairs(dst, text []byte) []byte {
@@ -102,7 +102,7 @@ func (v *logView) appendObject(dst, text []byte, i int) ([]byte, int) {
 	}
 }
 
-// maxShown is how much of one value is shown on a terminal.
+// maxShown is the most bytes of one value that are shown on a terminal.
 const maxShown = 2000
 
 // appendPair appends the member whose value is at text[i], and returns the position after it.
@@ -171,7 +171,8 @@ func appendArray(dst, text []byte, i int) ([]byte, int) {
 	return dst, i
 }
 
-// putBelow puts a raw string under the record if it has several lines, and reports whether it has.
+// putBelow adds the key and the JSON string raw to the lines under the record, if the string has several lines.
+// It reports whether it did so.
 func (v *logView) putBelow(key, raw []byte) bool {
 	text := v.text(raw)
 	if bytes.IndexByte(text, '\n') < 0 {
@@ -195,10 +196,11 @@ func mayHaveNewline(raw []byte) bool {
 	return false
 }
 
-// shortBytes is how much one instruction copies.
+// shortBytes is the number of bytes that one machine instruction copies.
 const shortBytes = 16
 
-// appendShort appends text without a call if it is short. It may read up to the capacity of text.
+// appendShort is append(dst, text...), but copies a short text without a call of memmove. It may read beyond the
+// length of text, up to its capacity.
 func appendShort(dst, text []byte) []byte {
 	if n := len(dst); len(text) <= shortBytes && cap(text) >= shortBytes && n+shortBytes <= cap(dst) {
 		*(*[shortBytes]byte)(dst[n : n+shortBytes]) = [shortBytes]byte(text[:shortBytes])

@@ -10,7 +10,7 @@ import (
 // the next byte.
 const lowBits, highBits = 0x0101010101010101, 0x8080808080808080
 
-// below returns the mask of the bytes of w that are less than c <= 0x80.
+// below returns the mask of the bytes of w that are less than c, which must be at most 0x80.
 func below(w uint64, c byte) uint64 { return (w - lowBits*uint64(c)) &^ w & highBits }
 
 // equal returns the mask of the bytes of w that equal c.
@@ -56,7 +56,8 @@ func skipBare(text []byte, i int) int {
 	return i
 }
 
-// skipBareWords is like skipBare, but faster for long text. It may stop in the last seven bytes.
+// skipBareWords is like skipBare, but tests eight bytes at a time. It does not test the last bytes if
+// fewer than eight remain, so the caller must continue with skipBare.
 func skipBareWords(text []byte, i int) int {
 	for ; i+8 <= len(text); i += 8 {
 		w := binary.LittleEndian.Uint64(text[i : i+8 : i+8])

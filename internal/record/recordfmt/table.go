@@ -137,7 +137,8 @@ func (t *table) find(rec *Record) ([][]byte, error) {
 	return t.values, nil
 }
 
-// visit stores a member in its column. Most records have theirs in column order.
+// visit stores a member of the record in its column. It tries the next column first, because most
+// records have their keys in column order.
 func (t *table) visit(key, value []byte) {
 	if t.next < len(t.columns) && string(key) == t.columns[t.next] {
 		t.values[t.next] = value
@@ -235,7 +236,7 @@ func needsQuotes(text []byte) bool {
 	return indexAny(text, ',', '"', '\n', '\r') < len(text)
 }
 
-// AppendTSV appends text on one line and in one column.
+// AppendTSV appends text as one tsv cell, escaping tabs, newlines, carriage returns and backslashes.
 func AppendTSV(dst, text []byte) []byte {
 	for {
 		i := indexAny(text, '\t', '\n', '\r', '\\')

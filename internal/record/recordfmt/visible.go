@@ -5,13 +5,13 @@ import (
 	"unicode/utf8"
 )
 
-// AppendVisible appends src as it may be shown on a terminal: what could
-// move the cursor, set colours or reorder text is escaped, as \u001b, and
-// bytes that are not UTF-8 as \xff.
+// AppendVisible appends src in a form that is safe to show on a terminal. Characters that could
+// move the cursor, set colors or reorder text are escaped, as in \u001b. Bytes that are not UTF-8
+// are escaped as in \xff.
 func AppendVisible(dst, src []byte) []byte {
 	for len(src) > 0 {
 		n := plainPrefix(src)
-		if n < len(src) { // spares ASCII a call
+		if n < len(src) { // this test saves a call for printable ASCII
 			n += visiblePrefix(src[n:])
 		}
 		dst = append(dst, src[:n]...)

@@ -2,13 +2,14 @@ package recordfmt
 
 import "example.com/jlq/internal/record/jsonl"
 
-// walker validates a record and then visits its members. One scan serves both where possible.
+// walker validates a record and then visits its members. Where possible, the scan that validates
+// the record also finds the members.
 type walker struct {
 	structure jsonl.Structure
 	text      []byte // the current record, without a byte order mark
 }
 
-// load starts on rec. It fails if rec is not JSON.
+// load makes rec the current record. It fails if rec is not JSON.
 func (w *walker) load(rec *Record) error {
 	w.text = rec.json()
 	if !rec.Checked {
