@@ -16,10 +16,11 @@ import (
 )
 
 const (
-	// A sample of at least 1/dense of a range visits every offset, which is cheaper
-	// than drawing and sorting.
+	// dense selects the algorithm. A sample of at least 1/dense of a range is taken by visiting
+	// every offset, which is then cheaper than drawing offsets and sorting them.
 	dense = 4
-	// maxDrawn bounds memory. A larger sample also visits every offset.
+	// maxDrawn is the most offsets that are drawn and sorted in memory. A larger sample is taken by
+	// visiting every offset.
 	maxDrawn = 16 << 20
 )
 
@@ -58,7 +59,7 @@ func Distinct(from, to, n, seed uint64) iter.Seq[uint64] {
 	}
 }
 
-// Shuffle puts offsets in a random order.
+// Shuffle puts the elements of chosen in a random order that seed determines.
 func Shuffle[T any](chosen []T, seed uint64) {
 	rng := random(seed ^ 0x9e3779b97f4a7c15) // independent of the sample with the same seed
 	rng.Shuffle(len(chosen), func(i, j int) { chosen[i], chosen[j] = chosen[j], chosen[i] })
