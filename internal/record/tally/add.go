@@ -32,8 +32,9 @@ func (b *batch) reset() {
 	b.numbers, b.values = b.numbers[:0], b.values[:0]
 }
 
-// Add counts a record, which must be valid JSON. If By has fields in an array, it counts
-// each element instead. Stats and Distinct may lie deeper, and then add all their values.
+// Add counts a record, which must be valid JSON. If Options.By names fields inside an array, Add counts each
+// element instead. Options.Stats and Options.Distinct may name fields in more deeply nested arrays, and then
+// all their values are added.
 func (t *Table) Add(record []byte) {
 	if err := t.AddLine(record, true); err != nil {
 		t.fail(fmt.Errorf("a record is not valid JSON: %w", err))
@@ -56,7 +57,7 @@ func (t *Table) AddLine(line []byte, checked bool) error {
 	}
 	lacksTime := t.clock.Every > 0 && !t.findBucket(line)
 
-	counted := 0 // the depth of what is counted
+	counted := 0 // the array depth of the elements that are counted; 0 counts whole records
 	for _, depth := range t.fields.Depths[:len(t.opts.By)] {
 		counted = max(counted, depth)
 	}
@@ -87,7 +88,8 @@ func (t *Table) AddLine(line []byte, checked bool) error {
 	return nil
 }
 
-// findBucket sets t.bucket for the record that t.fields has read. It reports whether that has a time.
+// findBucket sets t.bucket to the time bucket of record, which t.fields must have read. It reports whether
+// the record has a time.
 func (t *Table) findBucket(record []byte) bool {
 	at, ok, rivaled := t.fields.Time(record, t.opts.TimeField)
 	if !ok {
@@ -107,7 +109,8 @@ func (t *Table) findBucket(record []byte) bool {
 	return true
 }
 
-// extract adds the values of a record, or of an element at some depth, to the batch.
+// extract adds to the batch the field values of a record, if depth is 0, or of an array element at that depth. It
+// starts a new row only if depth equals counted. matches says whether the record matches Options.Share.
 func (t *Table) extract(values [][]byte, depth, counted int, matches bool) {
 	if !t.seenAll {
 		for i, value := range values {
@@ -151,7 +154,8 @@ func (t *Table) extract(values [][]byte, depth, counted int, matches bool) {
 
 func isNull(raw []byte) bool { return raw == nil || raw[0] == 'n' }
 
-// Flush completes the earlier calls of Add. It calls Abort if they exceed a limit.
+// Flush adds the batched records of earlier calls of Add to their groups. It calls Options.Abort if they
+// exceed a limit.
 func (t *Table) Flush() {
 	b, known, start := &t.batch, t.n, 0
 	for i, end := range b.ends {

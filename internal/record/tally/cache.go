@@ -28,8 +28,9 @@ type cell struct {
 	timed bool  // the records have a time, so start is valid
 }
 
-// TickFor returns the length of the ticks for records whose times lie within span. Each length
-// divides the longer ones, and the offsets of today's zones.
+// TickFor returns the length of the ticks, the time buckets of a [Ticks], for records whose times lie within
+// span. Each possible length divides the longer ones and the UTC offsets of all current time zones, so that ticks
+// add up to the usual buckets.
 func TickFor(span time.Duration) time.Duration {
 	const enough = 64
 	for _, tick := range [...]time.Duration{time.Second, 10 * time.Second, time.Minute, 5 * time.Minute} {
@@ -40,11 +41,11 @@ func TickFor(span time.Duration) time.Duration {
 	return 15 * time.Minute
 }
 
-// ticks copies the groups and the findings.
+// ticks returns a compact copy of the table's counts and findings.
 func (t *Table) ticks() *Ticks {
 	t.Flush()
 	ticks := &Ticks{length: t.clock.Every, cells: make([]cell, t.n), findings: t.Findings}
-	ticks.findings.Samples = nil // they correct a misspelled field, and level() is not a field
+	ticks.findings.Samples = nil // samples serve only to correct a misspelled field, and these counts are by level()
 	ticks.findings.seenField = slices.Clone(t.seenField)
 	for i := range t.n {
 		g := t.group(i)
@@ -59,8 +60,8 @@ func (t *Table) ticks() *Ticks {
 	return ticks
 }
 
-// AddTicks adds the records of ticks. If a bucket of t ends within a tick, it returns false,
-// and t must be reset.
+// AddTicks adds the counts in ticks to t. It returns false if a time bucket of t ends within a tick, whose count
+// cannot be divided. t must then be reset.
 func (t *Table) AddTicks(ticks *Ticks) bool {
 	known := t.n
 	for _, c := range ticks.cells {
@@ -106,8 +107,8 @@ type Counted struct {
 	size int // estimated memory in bytes
 }
 
-// NewCounted saves a table that counts one block by [filter.LevelField], in ticks of UTC. notes are
-// those of the filter that chose the records.
+// NewCounted returns a copy of the counts in t for a [Cache]. t must have counted one block by [filter.LevelField], in
+// UTC buckets of a length from [TickFor]. notes are the findings of the filter that selected the records.
 func NewCounted(t *Table, notes *filter.Notes) Counted {
 	const overhead = 1 << 10 // the structures, the key and the levels
 	c := Counted{Ticks: t.ticks()}
@@ -131,8 +132,8 @@ func (c *Cache) Get(key Key) (_ Counted, ok bool) {
 	return counted, ok
 }
 
-// Put adds or replaces counts. It evicts others at random: a repeated scan of a log that is too
-// large would never find a block if the oldest were evicted.
+// Put adds or replaces the counts under key. If the cache is full, it evicts random entries. Evicting the oldest
+// would leave no hits for repeated scans of a log that is larger than the cache.
 func (c *Cache) Put(key Key, counted Counted) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

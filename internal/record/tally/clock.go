@@ -10,11 +10,11 @@ type Clock struct {
 
 	phase time.Duration // how far the bucket boundaries lie after those of time.Time.Truncate
 
-	// The latest result of Start was start, and it holds for all times in [from, to).
+	// These fields cache the latest result of Start, which is start for all times in [from, to).
 	start, from, to time.Time
 
-	// In the Unix seconds [evenFrom, evenTo), a bucket starts every step seconds, because the zone's
-	// offset does not change. This also serves times that are out of order.
+	// Within the Unix seconds [evenFrom, evenTo), the zone's offset does not change, so a bucket starts every
+	// step seconds. Start then needs only a division, even for times that are out of order.
 	evenFrom, evenTo, step int64
 }
 
@@ -47,7 +47,8 @@ func (c *Clock) Start(t time.Time) time.Time {
 		to = next
 	}
 	if !change.IsZero() && (start.Before(change) || start.Equal(change) && c.Every > time.Hour) {
-		// The bucket continues before the change if it has the same wall-clock start there.
+		// The zone's offset changed within this bucket or at its start. The bucket began before the
+		// change if the time just before the change has the same wall-clock start.
 		before, oldOffset := c.floor(change.Add(-1))
 		continues := before.Add(oldOffset).Equal(start.Add(offset))
 		if start, from = change, change; continues {
@@ -58,7 +59,9 @@ func (c *Clock) Start(t time.Time) time.Time {
 	return start
 }
 
-// findEvenPeriod sets evenFrom and evenTo from a result of floor and the bounds of its zone.
+// findEvenPeriod sets evenFrom and evenTo to a period in which the buckets have equal lengths.
+// boundary is the start of one bucket, in Unix seconds. change and next are the changes of the
+// zone's offset before and after it, or zero if there are none.
 func (c *Clock) findEvenPeriod(boundary int64, change, next time.Time) {
 	const reach = 1 << 30 // Start can then divide in 32 bits, which is faster
 	c.step = int64(c.Every / time.Second)
@@ -67,7 +70,8 @@ func (c *Clock) findEvenPeriod(boundary int64, change, next time.Time) {
 	}
 	back := int64(reach)
 	if !change.IsZero() {
-		// In the year in which a zone took on its present rule, change can be too early.
+		// In the year in which a zone adopted its present rule, ZoneBounds can report a
+		// start that is too early.
 		if _, end := change.ZoneBounds(); !end.Equal(next) {
 			return
 		}

@@ -53,7 +53,7 @@ func (d *decimal) trim() {
 	}
 }
 
-// zeros is the most trailing zeros that are written without an exponent.
+// zeros holds as many zeros as a number may end with before it is written with an exponent.
 const zeros = "000000000000000000000000000000"
 
 // append formats d as a JSON number. It uses an exponent only to avoid many zeros.

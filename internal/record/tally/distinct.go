@@ -10,20 +10,24 @@ import (
 	"example.com/jlq/internal/record/fieldstats"
 )
 
-// Distinct values are counted by adaptive sampling (Flajolet, 1990). Each group keeps the
-// fingerprints of its values. If it has more than the table's quota, it keeps only those
-// whose rank starts with some number of zero bits, the fewest that make them fit. The quota
-// is halved whenever the groups together claim more than the budget, so small groups stay
-// exact. Claims only grow with the data, so quota and samples do not depend on its order.
+// Distinct values are counted by adaptive sampling (Flajolet, 1990). Each group keeps the fingerprints of its values,
+// up to a limit called the quota. Beyond that, it keeps only those whose hash starts with a number of zero bits, the
+// fewest that make them fit.
 //
-// The sketch of package fieldstats is a sorted slice, which is too slow for millions of values.
+// A group claims room for as many values as it has seen, but at most the quota. Whenever the claims of all groups
+// exceed the table's budget, the quota is halved, so small groups stay exact. Claims only grow as records are added, so
+// neither the quota nor the samples depend on the order of the records.
+//
+// The sketch of package fieldstats is not used, because its sorted slice is too slow for millions of values.
 
 const (
-	// valueCost is the most bytes that a set needs for a value: 12 in a table that is 3/8 full.
+	// valueCost is the most bytes that a set needs for a value. A slot has 12 bytes, and at least 3/8 of the
+	// slots are in use.
 	valueCost = 32
 	// setBytes estimates the memory of an empty set.
 	setBytes = 64
-	// minQuota is the smallest quota. Below it, a table exceeds MaxBytes instead.
+	// minQuota is the fewest distinct values that a group may be limited to. A table that needs a lower limit fails as
+	// if it had exceeded Options.MaxBytes.
 	minQuota = 4
 )
 
@@ -126,7 +130,7 @@ func (t *Table) postpone(group uint32, f fingerprint) {
 func (t *Table) addPendingValues() {
 	for batch := range slices.Chunk(t.pendingValues, prefetchSize) {
 		var fetched uint32
-		for _, p := range batch { // as in prefetch
+		for _, p := range batch { // load the slots first, so that their cache misses overlap
 			slots := t.values(p.group).slots
 			fetched += slots[p.low&uint32(len(slots)-1)].high
 		}
@@ -148,7 +152,8 @@ func (t *Table) addDistinct(s *valueSet, f fingerprint) {
 	}
 }
 
-// mergeValues adds the set of a table whose quota is at least that of t.
+// mergeValues adds the values in from to the set of a group. from must belong to a table whose quota is at
+// least that of t.
 func (t *Table) mergeValues(group uint32, from *valueSet) {
 	s := t.values(group)
 	before := s.claim(t.quota)
@@ -161,10 +166,10 @@ func (t *Table) mergeValues(group uint32, from *valueSet) {
 	}
 }
 
-// claim accounts for n more values.
+// claim counts n more distinct values against the table's budget, and halves the quota of each group until they fit.
 func (t *Table) claim(n int) {
 	t.claimed += n
-	// Memory is charged by the peak, because the claims after a halving depend on the order.
+	// The memory estimate uses the peak, because the total after a halving depends on the order of the records.
 	if peak := min(t.claimed, t.budget); peak > t.charged {
 		t.grow((peak - t.charged) * valueCost)
 		t.charged = peak
@@ -198,7 +203,8 @@ func (groups Sorted) Distinct(g *Group) (n uint64, standardError float64) {
 	case s.zeros == 0:
 		return uint64(s.n), 0
 	}
-	// The true number exceeds the quota. It can exceed the count only for a field in an array.
+	// The true number exceeds the quota, or the set would not be a sample. It can exceed the group's count
+	// only for a field in an array.
 	if n = max(uint64(s.n)<<s.zeros, uint64(t.quota)+1); !t.Nested {
 		n = min(n, g.Count)
 	}

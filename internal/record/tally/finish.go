@@ -6,9 +6,10 @@ import (
 	"slices"
 )
 
-// Finish returns the groups ordered by time, descending count and value. A positive top
-// keeps the largest groups of each bucket or, without By, the largest buckets and the
-// records without a time. Finish may call Abort. The table accepts no records afterwards.
+// Finish returns the groups ordered by time, descending count and value, and the number that it
+// omitted. If top is positive, it keeps only that many of the largest groups in each time bucket.
+// Without Options.By, it instead keeps that many of the largest buckets, and the group of records
+// without a time. Finish may call Options.Abort. The table accepts no records afterwards.
 func (t *Table) Finish(top int) (_ Sorted, omitted int) {
 	t.Flush()
 	t.addNumbers(t.pending)
@@ -32,7 +33,8 @@ func (t *Table) Finish(top int) (_ Sorted, omitted int) {
 	return Sorted{t, order}, int(t.n) - len(order)
 }
 
-// largest returns the groups that top keeps, in any order.
+// largest returns the top largest groups of each time bucket, in any order. Without Options.By, it
+// returns the top largest buckets and the group without a time.
 func (t *Table) largest(top int) (kept []ranked) {
 	// Each ranking is sorted and cut to top entries whenever it has twice as many.
 	// Most groups then rank below its last entry and are never sorted.
@@ -78,7 +80,8 @@ type Sorted struct {
 // Len returns the number of groups.
 func (s Sorted) Len() int { return len(s.order) }
 
-// Range yields the groups [from, to) and their positions. It reads ahead, as prefetch does.
+// Range yields the groups [from, to) and their positions. It loads the memory of several groups at
+// a time, so that their cache misses overlap.
 func (s Sorted) Range(from, to int) iter.Seq2[int, Group] {
 	return func(yield func(int, Group) bool) {
 		for start := from; start < to; start += prefetchSize {

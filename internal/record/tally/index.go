@@ -8,15 +8,15 @@ import (
 	"unsafe"
 )
 
-// index numbers keys in the order of their first appearance, and has a count for each. It has no
-// pointer for each key, so the garbage collector does not read it.
+// index numbers the keys of groups in the order of their first appearance, and has a count for each. It
+// stores keys without pointers, so that the garbage collector need not scan them.
 type index struct {
 	n       uint32
 	entries column[entry]
 	chunks  [][]byte // the text of the keys
 
-	// The first bits of a hash select a shard. Each shard grows within the processor's cache,
-	// and a merge fills several at once.
+	// shards together form the hash table, and the first bits of a hash select one. A shard is small enough
+	// to grow within the processor's cache, and a merge can fill several in parallel.
 	shards [1 << shardBits]shard
 
 	destinations []destination // the result of the latest merge, kept to reuse its memory
@@ -34,7 +34,7 @@ type entry struct {
 	length       int
 }
 
-// shard is a hash table.
+// shard is one part of the hash table of an index.
 type shard struct {
 	slots []slot // uses linear probing; the length is a power of two
 	used  int
@@ -45,7 +45,7 @@ type slot struct {
 	group uint32 // the number of the key plus 1, or 0 if the slot is free
 }
 
-// unnumbered is the group of a slot that merge has taken for a new key.
+// unnumbered is the value of slot.group while a new key has a slot but no number yet.
 const unnumbered = math.MaxUint32
 
 var seed = maphash.MakeSeed()
@@ -120,7 +120,7 @@ func (x *index) push(key []byte, count uint64) (group uint32) {
 	return x.n - 1
 }
 
-// destination is where merge has put a key.
+// destination says where merge has put a key of the other index. slot is set only if the key was new.
 type destination struct {
 	group uint32
 	slot  *slot
@@ -145,7 +145,8 @@ func (x *index) merge(other *index, workers int) []destination {
 	return x.destinations
 }
 
-// mergeShard sets the destinations of the keys in from, a shard of other. That of a new key has only a slot.
+// mergeShard merges from, a shard of other, into the shard to, and sets the destinations of its keys. A new
+// key gets only a slot, and the caller numbers it.
 func (x *index) mergeShard(to, from *shard, other *index) {
 	to.reserve(from.used) // the slots must not move until they are numbered
 	var batch [2 * prefetchSize]slot
@@ -167,11 +168,11 @@ func (x *index) mergeShard(to, from *shard, other *index) {
 	}
 }
 
-// prefetchSize is about how many reads are issued together.
+// prefetchSize is about how many memory reads are issued together, so that their cache misses overlap.
 const prefetchSize = 64
 
-// prefetch reads the memory that probe will need for some hashes. In a large index, probe waits
-// for one cache miss after another, whereas those of these short loops overlap.
+// prefetch loads into the processor's cache what probe will need for the hashes in batch. In a large index,
+// probe would wait for one cache miss after another, whereas the misses of these short loops overlap.
 func (x *index) prefetch(sh *shard, batch []slot) {
 	var first [2 * prefetchSize]slot
 	for i, s := range batch {

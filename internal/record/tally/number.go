@@ -50,7 +50,7 @@ func parseNumber(raw []byte, scratch *decimal) (n number, ok bool) {
 	return n, true
 }
 
-// decimal converts n. It may store the digits in buf.
+// decimal returns n as a decimal, whose digits may be stored in buf.
 func (n *number) decimal(buf []byte) decimal {
 	if n.long != nil {
 		return *n.long

@@ -10,10 +10,11 @@ import (
 	"sync"
 )
 
-// To compare two groups is to wait for their keys to arrive from memory. So groups are sorted by
-// numbers that abbreviate one part of their order, and only those that tie are read again.
+// Comparing two groups is slow, because their keys are rarely in the processor's cache. Groups are
+// therefore sorted by abbreviations: 64-bit numbers that each stand for one criterion of the order,
+// such as the count. Only groups whose abbreviations tie are read again.
 
-// ranked is the position of a group, and its abbreviation.
+// ranked is the number of a group, with a 64-bit abbreviation of the criterion by which it is being sorted.
 type ranked struct {
 	short uint64
 	group uint32
@@ -27,8 +28,8 @@ type sorter struct {
 	busy         chan struct{} // a semaphore that limits the goroutines that sort at once
 }
 
-// criterion is a part of the order of groups. byValue+n stands for the values in keys that are
-// known to share n bytes.
+// criterion is one of the properties by which groups are ordered, in order of precedence. byValue+n
+// compares the field values of groups whose keys are known to share their first n bytes.
 type criterion int
 
 const (
@@ -63,7 +64,7 @@ func (s *sorter) sortBy(from, to int, c criterion) {
 		c = byValue + criterion(common)
 		next = c
 	}
-	// A range gets its share of the workers, because the other ranges are sorted meanwhile.
+	// This range uses only its share of the workers, because other ranges are being sorted at the same time.
 	if parts := len(order) / max(minParallel, len(s.order)/cap(s.busy)); parts > 1 {
 		inParallel(len(order), parts, func(from, to int) { s.rank(order[from:to], c, start) })
 	} else {
@@ -76,7 +77,8 @@ func (s *sorter) sortBy(from, to int, c criterion) {
 	s.split(from, to, next)
 }
 
-// commonPrefix returns the number of leading bytes that some keys share, which is at least known.
+// commonPrefix returns the number of leading bytes that the keys of the groups in order share. The
+// caller knows that they share at least known bytes.
 func (s *sorter) commonPrefix(order []ranked, known int) int {
 	prefix := s.key(order[0].group)
 	for _, r := range order {
@@ -89,7 +91,8 @@ func (s *sorter) commonPrefix(order []ranked, known int) int {
 	return len(prefix)
 }
 
-// rank sets the abbreviations for c. If that is a value, start is its position in the keys.
+// rank sets the abbreviation of each group in order for the criterion c. If c is byValue or higher,
+// start is the position in the keys of the value to abbreviate.
 func (s *sorter) rank(order []ranked, c criterion, start int) {
 	for i := range order {
 		r := &order[i]
@@ -122,8 +125,9 @@ func leadingBytes(text string, n int) (number uint64) {
 	return number
 }
 
-// abbreviate returns the type of the first of some values, and seven bytes that never contradict
-// [compareValues] among values that share their first common bytes.
+// abbreviate returns a sort key for the first of the NUL-terminated JSON values in values. Its high
+// byte ranks the type, and the other seven abbreviate the value. Among values that share their
+// first common bytes, sort keys may tie but never contradict [compareValues].
 func abbreviate(values string, common int) uint64 {
 	order := typeOrder[values[0]]
 	kind := uint64(order-typeOrder['n']) << 56
@@ -143,16 +147,16 @@ func abbreviate(values string, common int) uint64 {
 	return kind | (raw|1<<63)>>8
 }
 
-// split sorts order[from:to] by abbreviation, and ties by next. It is a radix sort that starts
-// with the highest bits, so its parts soon fit in the cache and can be sorted concurrently.
+// split sorts order[from:to] by abbreviation, and breaks ties by the criterion next. It is a radix sort that
+// starts with the highest bits, so its parts soon fit in the cache and can be sorted concurrently.
 func (s *sorter) split(from, to int, next criterion) {
 	order := s.order[from:to]
-	const few = 40 // for which the table of a radix sort costs more than it saves
+	const few = 40 // up to this many groups, the table of a radix sort costs more than it saves
 	if len(order) <= few {
 		s.insertionSort(from, to, next)
 		return
 	}
-	var differing uint64 // bits
+	var differing uint64 // the bits in which the abbreviations differ
 	for _, r := range order {
 		differing |= r.short ^ order[0].short
 	}
@@ -190,7 +194,7 @@ func (s *sorter) split(from, to int, next criterion) {
 	}
 }
 
-// insertionSort is split for a few groups.
+// insertionSort sorts a short range order[from:to] by abbreviation, and breaks ties by the criterion next.
 func (s *sorter) insertionSort(from, to int, next criterion) {
 	order := s.order[from:to]
 	for i, r := range order {

@@ -51,7 +51,8 @@ func (s *Stats) merge(other *Stats) {
 	}
 }
 
-// extend makes room for n more numbers between low and high.
+// extend counts n more numbers that lie between low and high, and updates the minimum and maximum. It
+// switches to a histogram once there are too many to keep.
 func (s *Stats) extend(n uint64, low, high *number) {
 	if s.n == 0 || low.less(&s.min) {
 		s.min = *low
@@ -88,7 +89,7 @@ func round(v float64) float64 {
 	if math.Abs(v) >= math.Pow10(exponent+1) {
 		exponent++
 	}
-	exponent -= 2 // now that of the third digit
+	exponent -= 2 // the exponent of the third significant digit
 	// Powers of ten are exact up to 10^22.
 	switch {
 	case -22 <= exponent && exponent < 0:
@@ -110,7 +111,8 @@ func (s *Stats) growth() int {
 	return s.size - before
 }
 
-// Summary is the result of [Stats]. Its fields are documented at query.Summary.
+// Summary is the result of [Stats]: how many numbers there were, their sum, bounds and
+// mean, and three percentiles.
 type Summary struct {
 	Count                              uint64
 	Sum, Min, Mean, Max, P50, P95, P99 json.Number

@@ -7,8 +7,9 @@ import (
 	"slices"
 )
 
-// sum adds decimals exactly, without the allocations of math/big. Its value is the
-// total of units × 10^exponent and limbs[i] × limbBase^(low+i). Each limb has its own sign.
+// sum adds decimals exactly, without the allocations of math/big. It holds a large number as limbs,
+// which are digits in base limbBase that each have their own sign. Its value is units × 10^exponent
+// plus the sum of limbs[i] × limbBase^(low+i).
 type sum struct {
 	limbs []int64
 	low   int

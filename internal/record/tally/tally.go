@@ -19,7 +19,8 @@ import (
 // ErrTooManyGroups reports that a table exceeded MaxGroups or MaxBytes.
 var ErrTooManyGroups = errors.New("too many groups")
 
-// Options describes the groups of a [Table]. Fields are named as for [filter.Elements].
+// Options describes the groups of a [Table]. Fields are paths in the filter syntax, in which [] selects each
+// element of an array.
 type Options struct {
 	By        []string
 	Clock     Clock // the zero value means no time buckets
@@ -54,8 +55,8 @@ type Table struct {
 	bytes  int64        // estimated memory, which opts.MaxBytes limits
 	failed bool
 
-	// pending holds the first values of the field opts.Stats in each group. For a small group, passing them on in Merge
-	// costs much less than building a Stats and merging it.
+	// pending holds the first values of the field opts.Stats in each group, which are not in the group's Stats yet. For
+	// a small group, passing them on in Merge costs much less than building a Stats and merging it.
 	pending []pendingNumber
 	spare   [][]float64 // buffers for Stats.values, kept by Reset for reuse
 
@@ -83,7 +84,8 @@ const (
 	// values, apart from their text.
 	groupBytes, valueBytes = 144, 24
 
-	// smallGroup and maxPending limit the pending numbers of a group and of a table.
+	// A number is kept in Table.pending only while its group has counted at most smallGroup records, and fewer than
+	// maxPending numbers are pending.
 	smallGroup, maxPending = 16, 16 << 10
 	maxPendingValues       = 32 << 10
 	maxSpare               = 16
@@ -125,8 +127,8 @@ func (t *Table) Reset() {
 	t.quota, t.claimed, t.charged, t.notes = t.budget, 0, 0, filter.Notes{}
 }
 
-// SetOrigin describes the records of the following calls of Add. log numbers their log in the
-// warnings of Share. It must not change in a table that is merged into another.
+// SetOrigin sets the origin of the records in the following calls of Add. log is the number by which the warnings of
+// Options.Share identify their log. That number must not change in a table that is merged into another.
 func (t *Table) SetOrigin(o jsonl.Origin, log int) {
 	if share := t.opts.Share; share != nil {
 		if o.Name != t.fields.Origin.Name {
@@ -140,10 +142,11 @@ func (t *Table) SetOrigin(o jsonl.Origin, log int) {
 	t.fields.Origin = o
 }
 
-// addNumbers adds numbers to groups that are probably not in the processor's cache.
+// addNumbers adds each number to the statistics of its group. The groups are probably not in the processor's cache, so
+// it loads several at a time, which lets the cache misses overlap.
 func (t *Table) addNumbers(numbers []pendingNumber) {
 	for batch := range slices.Chunk(numbers, prefetchSize) {
-		var fetched int // as in prefetch
+		var fetched int
 		for i := range batch {
 			if s := t.details.get(batch[i].group).Stats; s != nil {
 				fetched += int(s.n) + s.min.exponent + len(s.values)
@@ -214,14 +217,16 @@ func (t *Table) Merge(other *Table) {
 	t.Findings.merge(&other.Findings)
 }
 
-// observe reports the table's findings about Share. They must be reported in reading order.
+// observe passes the table's notes to the filter Options.Share, which makes warnings of them. Tables must call it in
+// the order in which their records were read.
 func (t *Table) observe() {
 	if t.opts.Share != nil {
 		t.opts.Share.Observe(&t.notes)
 	}
 }
 
-// chargeGroups applies the limits to the groups that were added since there were only known.
+// chargeGroups checks the new groups against Options.MaxGroups and Options.MaxBytes. known is the number of groups
+// before they were added.
 func (t *Table) chargeGroups(known uint32) {
 	for group := known; group < t.n && !t.failed; group++ {
 		if int(group) >= t.opts.MaxGroups {
@@ -257,7 +262,7 @@ func (t *Table) Missing() (fields []string) {
 	return fields
 }
 
-// GroupTypes returns the types of each field of By in the first groups.
+// GroupTypes returns, for each field of Options.By, the types that its values have in the first 10,000 groups.
 func (t *Table) GroupTypes() []filter.Types {
 	const enough = 10_000
 	t.Flush()

@@ -40,7 +40,8 @@ func appendCanonical(dst, raw []byte, scratch *decimal) []byte {
 	return append(dst, raw...)
 }
 
-// isShortInteger reports whether a JSON value consists of so few digits that it is canonical.
+// isShortInteger reports whether a JSON value consists only of digits, and is short
+// enough to be canonical as it is.
 func isShortInteger[T string | []byte](value T) bool {
 	for i := range len(value) {
 		if value[i] < '0' || value[i] > '9' {
