@@ -16,7 +16,7 @@ import (
 
 // NextField removes the first field from a message, and returns its value without the tag and length.
 func NextField(message *[]byte) (number protowire.Number, typ protowire.Type, value []byte, err error) {
-	const oneByte = 0x80 // most tags and lengths are varints below it
+	const oneByte = 0x80 // a varint below this value takes one byte, as most tags and lengths do
 	m := *message
 	if len(m) >= 2 && m[0] < oneByte && m[1] < oneByte {
 		number, typ = protowire.DecodeTag(uint64(m[0]))
@@ -37,7 +37,8 @@ func NextField(message *[]byte) (number protowire.Number, typ protowire.Type, va
 	return number, typ, value, nil
 }
 
-// Cursor reads valid JSON in one pass. [jsonl.Members] would scan a value once for each level above it.
+// Cursor reads valid JSON in one pass. Nested calls of [jsonl.Members] would instead scan a value once for
+// each level that encloses it.
 type Cursor struct {
 	Text []byte
 	At   int // the start of the next key, value or closing bracket
@@ -46,7 +47,8 @@ type Cursor struct {
 // Peek returns the first byte of the next token.
 func (c *Cursor) Peek() byte { return c.Text[c.At] }
 
-// Skip passes a token of n bytes. In valid JSON, commas and colons say no more than white space.
+// Skip advances past a token of n bytes, and past the white space, commas and colons that follow. The JSON is valid, so
+// those separators need no check.
 func (c *Cursor) Skip(n int) {
 	text, at := c.Text, c.At+n
 	for at < len(text) && (text[at] == ':' || text[at] == ',' || text[at] <= ' ') {
@@ -55,14 +57,15 @@ func (c *Cursor) Skip(n int) {
 	c.At = at
 }
 
-// Value passes the next key or value, and returns it as it is written.
+// Value consumes the next key or value, and returns it as it is written.
 func (c *Cursor) Value() []byte {
 	value := c.Text[c.At:jsonl.SkipValue(c.Text, c.At)]
 	c.Skip(len(value))
 	return value
 }
 
-// Enter enters the next value if it begins with the bracket. Otherwise it passes it, and returns false.
+// Enter consumes the opening bracket of the next value, if it is the given one. Otherwise it skips the whole
+// value and returns false.
 func (c *Cursor) Enter(bracket byte) bool {
 	if c.Peek() != bracket {
 		c.Value()
@@ -72,7 +75,7 @@ func (c *Cursor) Enter(bracket byte) bool {
 	return true
 }
 
-// More reports whether the current object or array has another element, and otherwise leaves it.
+// More reports whether the current object or array has another element. If not, it consumes the closing bracket.
 func (c *Cursor) More() bool {
 	if next := c.Peek(); next != '}' && next != ']' {
 		return true
@@ -96,7 +99,7 @@ type Budget struct {
 	longest int               // memory has been reserved for lines of up to this many bytes
 }
 
-// Fits reports whether a line may grow to n bytes.
+// Fits reserves memory for a line of n bytes, and reports whether b is still free of errors.
 func (b *Budget) Fits(n int) bool {
 	const buffers, step = 4, 4096
 	if n > b.longest && b.Reserve != nil && b.Err == nil {
@@ -106,8 +109,8 @@ func (b *Budget) Fits(n int) bool {
 	return b.Err == nil
 }
 
-// Quote appends text as a JSON string, like [jsonl.AppendEscaped], and stops when it does not fit.
-// newline is the escape for a newline.
+// Quote appends text as a JSON string, like [jsonl.AppendEscaped]. It stops early, with b.Err set, if memory cannot be
+// reserved. newline is the escape to write for a newline.
 func (b *Budget) Quote(dst, text []byte, newline string) []byte {
 	dst = append(dst, '"')
 	for b.Fits(len(dst)+len(text)) && len(text) > 0 {
@@ -129,10 +132,12 @@ func (b *Budget) Quote(dst, text []byte, newline string) []byte {
 	return append(dst, '"')
 }
 
-// RepairUTF8 returns JSON in which the bytes that are not UTF-8 are spelled as [jsonl.AppendEscaped] does. Shippers pass
-// such bytes on. It returns text itself if there are none. reserve is as in a [Budget].
+// RepairUTF8 returns the JSON text with each byte that is not UTF-8 escaped as by [jsonl.AppendEscaped]. Log
+// shippers pass such bytes on. It returns text itself if there are none. reserve, if not nil, is called
+// before n bytes are allocated.
 //
-// JSON that is held in a string must be unescaped first. Otherwise that would leave it with the invalid escape \x.
+// If a JSON string itself holds JSON, the caller must unescape the string before the repair. Unescaping it afterwards
+// would leave the invalid escape \x in the inner JSON.
 func RepairUTF8(text []byte, reserve func(n int) error) ([]byte, error) {
 	if utf8.Valid(text) {
 		return text, nil
@@ -156,7 +161,8 @@ func RepairUTF8(text []byte, reserve func(n int) error) ([]byte, error) {
 	return repaired, nil
 }
 
-// Repair is like [RepairUTF8], but for a part of one line. It returns nil once b.Err is set.
+// Repair is like [RepairUTF8], but reserves its memory from b and stores an error in b.Err. It returns nil
+// once b.Err is set.
 func (b *Budget) Repair(text []byte) []byte {
 	if b.Err != nil {
 		return nil
