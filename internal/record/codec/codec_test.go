@@ -245,7 +245,7 @@ func (a *appending) UnmarshalJSON(data []byte) error {
 }
 
 func TestUnmarshalBase64(t *testing.T) {
-	for _, text := range []string{"QQ==", "QUI=", "QUJD", "QQ=", "QUJDQQ=", "QUJD=", "=", "QQ"} {
+	for _, text := range []string{"QQ==", "QUI=", "QUJD", "QQ=", "QUJDQQ=", "QUJD=", "=", "QQ", `A\/=`, `A\/==`, `QQ\u003d`, `QQ\u003D\u003D`} {
 		rec := []byte(`{"name":"abc=","bytes":"` + text + `"}`)
 		var got, want order
 		wantErr := json.Unmarshal(rec, &want)

@@ -52,13 +52,18 @@ func decodeZero(rec []byte, v any, tr traits) error {
 
 // hasShortPadding reports whether rec may contain base64 with incomplete padding: a string that ends with =
 // although its length is not a multiple of 4.
+// An escape hides a string's length, and can hide the = itself.
 func hasShortPadding(rec []byte) bool {
+	if bytes.Contains(rec, []byte(`\u003d"`)) || bytes.Contains(rec, []byte(`\u003D"`)) {
+		return true
+	}
 	for {
 		before, after, found := bytes.Cut(rec, []byte(`="`))
 		if !found {
 			return false
 		}
-		if length := len(before) - bytes.LastIndexByte(before, '"'); length%4 != 0 {
+		text := before[bytes.LastIndexByte(before, '"')+1:]
+		if (len(text)+1)%4 != 0 || bytes.IndexByte(text, '\\') >= 0 {
 			return true
 		}
 		rec = after
