@@ -14,7 +14,7 @@ svg { font: 13px system-ui, sans-serif; --paper: #ffffff; --ink: #1f2328; --dim:
 @media (prefers-color-scheme: dark) { svg { --paper: #0d1117; --ink: #e6edf3; --dim: #9198a1; --grid: #30363d; --win: #2f6fbd; --loss: #b5621b } }
 text { fill: var(--ink) } .dim { fill: var(--dim) } .end { text-anchor: end } .mid { text-anchor: middle }
 .paper { fill: var(--paper) } .win { fill: var(--win) } .loss { fill: var(--loss) }
-.grid { stroke: var(--grid) } .range { stroke: var(--ink) } .target { fill: var(--ink) }
+.grid { stroke: var(--grid) } .range { stroke: var(--ink) }
 </style>
 `
 
@@ -32,9 +32,6 @@ func chart(s *samples) string {
 	for _, c := range comparisons {
 		if ratio := c.ratio(s, shapes[0]); len(ratio) > 0 {
 			rows = append(rows, c)
-			if c.target > 0 {
-				ratio = append(ratio, c.target)
-			}
 			least, greatest := ratio.spread()
 			low, high = min(low, math.Floor(math.Log2(least))), max(high, math.Ceil(math.Log2(greatest)))
 		}
@@ -48,7 +45,7 @@ func chart(s *samples) string {
 	b.WriteString(chartStyle)
 	line(`<rect class="paper" width="100%%" height="100%%" rx="6"/>`)
 	line(`<text x="16" y="24" font-weight="600">jlq's time divided by the peer's</text>`)
-	line(`<text class="dim" x="16" y="43">Bar: median. Line: range of the rounds. ◆ Target.</text>`)
+	line(`<text class="dim" x="16" y="43">Bar: median. Line: range of the rounds.</text>`)
 	line(`<text class="dim end" x="%.1f" y="43">← faster</text><text class="dim" x="%.1f" y="43">slower →</text>`, x(1)-8, x(1)+8)
 	for power := low; power <= high; power++ {
 		label := fmt.Sprint(math.Exp2(power))
@@ -67,9 +64,6 @@ func chart(s *samples) string {
 		line(`<text x="16" y="%d">%s</text><text class="dim" x="240" y="%[1]d">%[3]s</text>`, y+4, plain(c.work), plain(c.against))
 		line(`<path class="%s" d="M%.1f %dH%.1fv16H%.1[2]fz"/>`, class, x(1), y-8, x(ratio.median()))
 		line(`<path class="range" d="M%.1f %dH%.1f"/>`, x(least), y, x(greatest))
-		if c.target > 0 {
-			line(`<path class="target" d="M%.1f %dl4 5-4 5-4-5z"/>`, x(c.target), y-5)
-		}
 		line(`<text class="end" x="%d" y="%d">%s</text>`, chartWidth-16, y+4, number(ratio.median()))
 	}
 	line(`</svg>`)

@@ -49,14 +49,15 @@ Each ratio is jlq's time divided by the peer's, so **below 1 is faster**. Audit 
 
 Ranges cover all rounds (%d). The last three columns give the ratio for other shapes of record.
 Milliseconds are for a whole command or request, microseconds are median latencies, and nanoseconds are per record.
+The peer "read+split" is a loop that only reads the file and finds its newlines.
 
-| Work | Against | jlq | Ratio (range) | Target | Flat | Nested | Long |
-|---|---|--:|--:|--:|--:|--:|--:|
+| Work | Against | jlq | Ratio (range) | Flat | Nested | Long |
+|---|---|--:|--:|--:|--:|--:|
 `, chartFile, p.config.rounds)
 	for _, c := range comparisons {
 		ratio := c.ratio(p.samples, shapes[0])
 		own := withUnit(p.samples.of(c.key(shapes[0], c.own)), c.unit)
-		cells := []string{c.work, c.against, own, cmp.Or(withRange(ratio), "not run"), c.targetCell(ratio)}
+		cells := []string{c.work, c.against, own, cmp.Or(withRange(ratio), "not run")}
 		for _, shape := range shapes[1:] {
 			cells = append(cells, withUnit(c.ratio(p.samples, shape), ""))
 		}
@@ -72,7 +73,7 @@ Milliseconds are for a whole command or request, microseconds are median latenci
 	p.writeResources(&b, "Standard, counted in a million groups", "ManyGroups")
 
 	b.WriteString(`
-Peak memory is the highest of the index build and all queries without a row of their own. Its target is 100 MB, plus the groups of a count.
+Peak memory is the highest of the index build and all queries without a row of their own.
 For percentiles, each group keeps up to 4,096 numbers. The larger log is measured once.
 
 A reader remembers which blocks it has checked. This is its heap after random reads throughout the log:
@@ -95,7 +96,7 @@ A reader remembers which blocks it has checked. This is its heap after random re
 * Commands read %s standard records of 255 bytes from the page cache, or half as many bytes of flat (110 bytes), nested (480) or long (2,000) records.
 * jlq reads a partition, which was validated on append. The plain-file filter validates every line. Against ripgrep, `+"`grep`"+` also reads the plain file.
 * DuckDB, ripgrep and the simdjson program read the plain file. DuckDB is given only the columns that it needs. Answers are compared before timing.
-* Scans have the baselines of `+"`jlq bench`"+`, of which read+split reads blocks and finds their lines. Only jlq compares checksums. A first scan includes opening the log.
+* Scans have the baselines of `+"`jlq bench`"+`. Only jlq compares checksums. A first scan includes opening the log.
 * Ratios are taken within a round; the table shows their median.
 * Valkey syncs before each reply, as jlq does. Requests for one record come from 32 connections on loopback.
 * A batch has 100 records. Appends without fsync check only the framing unless marked as validated.

@@ -86,9 +86,9 @@ func TestMarkdown(t *testing.T) {
 	slower := strings.Replace(queryOutput, "100 ms/run 30", "120 ms/run 40", 1)
 	text := page{config: config{rounds: 2}, samples: parsed(t, adapt(output+queryOutput), adapt(output+slower))}.markdown()
 	for _, row := range []string{
-		"| Numeric filter, partition | DuckDB | 110 ms | 0.28 (0.25–0.30) | 0.35 | | | 1.50 |",
-		"| Repeated scan | `read(2)` | 25.0 ns | 2.50 (2.50–2.50) | 1.25, **missed** | | | |",
-		"| Single append | Prometheus wlog | | not run | 1 | | | |",
+		"| Numeric filter, partition | DuckDB | 110 ms | 0.28 (0.25–0.30) | | | 1.50 |",
+		"| Repeated scan | `read(2)` | 25.0 ns | 2.50 (2.50–2.50) | | | |",
+		"| Single append | Prometheus wlog | | not run | | | |",
 		"| Standard | 1,500 ms | 2.50% | 41.9 MB |",
 		"| Standard, ten times as many | | | 31.5 MB |",
 		"| The same, with `--every --stats` | | | 210 MB |",
@@ -108,10 +108,10 @@ BenchmarkLargeViewer/end/lnav-2 1 20000 ms/run 1 stopped
 func TestViewerSection(t *testing.T) {
 	text := page{config: config{records: 1_000_000}, samples: parsed(t, adapt(viewerOutput))}.markdown()
 	for _, line := range []string{
-		"| 256 MB | The end of a plain file | `jlq tail` | 50.0 ms | 20.0 ms | 2.50 | 2, **missed** |",
-		"| 256 MB | | lnav | 50.0 ms | | not run | 0.05 |",
-		"| 2,560 MB | | lnav | 42.0 ms | > 20,000 ms | < 0.003 | 0.05 |",
-		"| 256 MB | Partition | 900 ms | 105 MB, **missed** | 0.000% | 0.50%, **missed** |",
+		"| 256 MB | The end of a plain file | `jlq tail` | 50.0 ms | 20.0 ms | 2.50 |",
+		"| 256 MB | | lnav | 50.0 ms | | not run |",
+		"| 2,560 MB | | lnav | 42.0 ms | > 20,000 ms | < 0.003 |",
+		"| 256 MB | Partition | 900 ms | 105 MB | 0.000% | 0.50% |",
 	} {
 		require.Contains(t, text, line+"\n")
 	}
@@ -133,8 +133,8 @@ BenchmarkRegexp/long/a-2 3 50 ms/run 10 rg-ms
 `))
 	s.rankRegexps()
 	text := page{samples: s}.markdown()
-	require.Contains(t, text, "median of 12 regexps | ripgrep | 12.0 ms | 1.20 (1.20–1.20) | 1.5 | | | 5.00 |")
-	require.Contains(t, text, "worst of 12 regexps | ripgrep | 30.0 ms | 3.00 (3.00–3.00) | 2, **missed** | | | 5.00 |")
+	require.Contains(t, text, "median of 12 regexps | ripgrep | 12.0 ms | 1.20 (1.20–1.20) | | | 5.00 |")
+	require.Contains(t, text, "worst of 12 regexps | ripgrep | 30.0 ms | 3.00 (3.00–3.00) | | | 5.00 |")
 }
 
 func TestCPUName(t *testing.T) {
