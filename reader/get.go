@@ -68,6 +68,14 @@ func (l *Log) GetInto(dst []byte, offset uint64) ([]byte, error) {
 	return l.getWithReader(dst[:0], offset, forGet)
 }
 
+// forward loads what is at offset r.next: one record for [Log.getWithReader], and a whole block for a scan.
+func (r *partitionCursor) forward() error {
+	if r.purpose.pointRead {
+		return r.retry((*partitionCursor).loadRecord)
+	}
+	return r.continueScan()
+}
+
 // loadRecord reads the record at offset r.next from the files of a partition, as a block of one
 // line. It makes a single attempt, and loads nothing if the segment does not have the record.
 func (r *partitionCursor) loadRecord() error {

@@ -31,12 +31,9 @@ type lastRecord struct {
 	scratch []byte       // a buffer for reading the record again
 }
 
-// forward loads the next block. For a long-lived cursor, it also fails if the log was replaced, restored or edited
+// continueScan loads the next block. For a long-lived cursor, it also fails if the log was replaced, restored or edited
 // after the previous block was loaded. That check follows the read, so it also covers a change during the read.
-func (r *partitionCursor) forward() (err error) {
-	if r.purpose.pointRead {
-		return r.retry((*partitionCursor).loadRecord)
-	}
+func (r *partitionCursor) continueScan() (err error) {
 	if !r.purpose.checksHistory || r.log.live != nil {
 		return r.retry((*partitionCursor).nextBlock)
 	}
