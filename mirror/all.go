@@ -30,10 +30,6 @@ const (
 
 	// retryLog is how long a copy with Options.Follow waits before it tries a failed log again.
 	retryLog = 10 * time.Second
-
-	// relistBucket is how often a copy with Options.Follow looks for new logs in a bucket, where each request has a
-	// price.
-	relistBucket = time.Minute
 )
 
 // logJob returns the job that copies or checks one log of a directory, cluster or bucket. Its progress is added to the
@@ -77,10 +73,12 @@ func (j *job) copyEntry(ctx context.Context, e entry, c *job) error {
 	if e.err != nil {
 		return e.err
 	}
-	if err := checkNotPlain(c.to.Location); err != nil {
-		return err
+	if dest, ok := c.to.backend.(directory); ok {
+		if err := dest.refuseStalePlain(); err != nil {
+			return err
+		}
 	}
-	err := c.copyLog(ctx, c.from.Location, c.to.Location)
+	err := c.copyLog(ctx)
 	c.Progress(c.result)
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -139,6 +137,9 @@ func (j *job) errNoLogs() error { return fmt.Errorf("%s: no logs were found", j.
 
 // copyAll copies every log of the source.
 func (j *job) copyAll(ctx context.Context) error {
+	if err := j.checkDirs(); err != nil {
+		return err
+	}
 	logs, err := j.list()
 	if err != nil {
 		return err
@@ -149,11 +150,8 @@ func (j *job) copyAll(ctx context.Context) error {
 		}
 		j.Logger.Info("waiting for the first log", "path", j.from.String())
 	}
-	if j.to.Can(store.Segments) {
-		if err := ignore(j.fs.Mkdir(j.to.Path(), 0o700), fs.ErrExist); err != nil {
-			return err
-		}
-		if err := ignore(vfs.SyncParent(j.fs, j.to.Path()), fs.ErrPermission); err != nil {
+	if dest, ok := j.to.backend.(directory); ok {
+		if err := dest.addRoot(); err != nil {
 			return err
 		}
 	}
@@ -253,14 +251,14 @@ func (j *job) followAll(ctx context.Context) error {
 				if crowded {
 					f.stop()
 					finish(f, <-f.ended)
-					if j.to.Can(store.Archival) { // delay the log's next turn, because each one creates objects in the bucket
+					if _, ok := j.to.backend.(lifecycle); ok { // delay the log's next turn, because each one creates objects
 						f.due = f.due.Add(cmp.Or(j.MaxLag, DefaultMaxLag) / 2)
 					}
 				}
 			}
 		}
 
-		if !j.from.Can(store.Archival) || time.Since(listed) >= relistBucket {
+		if time.Since(listed) >= j.from.listPause {
 			err := pause.Retry(ctx, func() (err error) {
 				logs, err = j.list()
 				return err
@@ -314,6 +312,9 @@ func (j *job) caughtUp() bool {
 
 // checkAll compares every log of the source with its copy.
 func (j *job) checkAll(ctx context.Context) (Report, error) {
+	if err := j.checkDirs(); err != nil {
+		return Report{}, err
+	}
 	logs, err := j.list()
 	if err == nil && len(logs) == 0 {
 		err = j.errNoLogs()
@@ -335,7 +336,7 @@ func (j *job) checkAll(ctx context.Context) (Report, error) {
 			reports[i].Findings = []Finding{{Verdict: Behind, Path: c.to.String(), Reason: "the log is not copied yet"}}
 			return nil
 		}
-		if err = c.setLogs(c.from.Location, c.to.Location); err == nil {
+		if err = c.checkLogs(); err == nil {
 			reports[i], err = c.check(ctx)
 		}
 		return err

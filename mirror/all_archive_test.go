@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/archive/archivetest"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -61,10 +62,11 @@ func TestFollowPrefixListsRarely(t *testing.T) {
 			_, err := Copy(ctx, url+"/logs", restored, &Options{All: true, Follow: true})
 			ended <- err
 		}()
-		time.Sleep(relistBucket / 2)
+		pause := newEndpoint(store.Resolve(nil, url)).listPause
+		time.Sleep(pause / 2)
 		require.Less(t, len(b.Requests()), 10)
 		mustCopy(t, from, url+"/logs/app")
-		time.Sleep(relistBucket)
+		time.Sleep(pause)
 		stop()
 		require.ErrorIs(t, <-ended, context.Canceled)
 		requireSame(t, nil, from, filepath.Join(restored, "app"))

@@ -35,17 +35,14 @@ func (j *job) list() (logs []entry, err error) {
 	for _, name := range names {
 		e, at := entry{name: name, copy: name}, j.from.Join(name)
 		log, plain := true, false
-		if at.Can(store.Segments) {
-			log, plain, e.err = isLog(at)
-			if errors.Is(e.err, fs.ErrNotExist) {
-				if _, err := j.fs.Lstat(at.Path()); err != nil {
-					continue // the entry was removed meanwhile; a broken symbolic link stays an error
-				}
-			}
-		}
-		if at.Can(store.Archival) {
-			log, e.err = isArchive(at)
+		if source, ok := j.from.backend.(listing); ok {
+			log, plain, e.err = source.isLog(at)
 			log = log && filepath.IsLocal(name) // an object's key may contain "..", which must not reach a path
+		}
+		if errors.Is(e.err, fs.ErrNotExist) {
+			if _, err := j.fs.Lstat(at.Path()); err != nil {
+				continue // the entry was removed meanwhile; a broken symbolic link stays an error
+			}
 		}
 		if name == filename.LostAndFound {
 			continue
@@ -55,7 +52,7 @@ func (j *job) list() (logs []entry, err error) {
 			continue
 		}
 		// A local copy is a directory, and a name such as app.jsonl would denote a plain file. So drop the extension.
-		if plain || j.to.Can(store.Segments) && foreign.LinesName(name) {
+		if _, local := j.to.backend.(directory); plain || local && foreign.LinesName(name) {
 			e.copy = cmp.Or(strings.TrimSuffix(name, filepath.Ext(name)), "_")
 		}
 		if err := offsets.CheckName(e.copy); err != nil && j.to.Can(store.Replication) {
@@ -77,8 +74,8 @@ func (j *job) list() (logs []entry, err error) {
 	}
 	for _, name := range others {
 		if !isCompanion(name, isSource) && !sameDir(j.from.Join(name), j.to.Location) {
-			at, reason := j.from.Join(name), "it is not a log"
-			if holdsLogs(at) {
+			at, reason := newEndpoint(j.from.Join(name)), "it is not a log"
+			if at.holdsLogs() {
 				reason = "it is a directory of logs; mirror it separately"
 			}
 			j.warnOnce("skipped, because "+reason, "path", at.String())
@@ -87,20 +84,17 @@ func (j *job) list() (logs []entry, err error) {
 	return logs, nil
 }
 
-// checkNotPlain returns an error if the destination, to, does not exist yet and a plain file has the same name plus an
+// refuseStalePlain returns an error if the destination does not exist yet and a plain file has the same name plus an
 // extension, such as app.jsonl beside app. A restore would otherwise leave that file stale, while its consumers keep
 // reading it.
-func checkNotPlain(to store.Location) error {
-	if !to.Can(store.Segments) {
-		return nil
-	}
-	if _, err := to.Stat(); !errors.Is(err, fs.ErrNotExist) {
+func (f *files) refuseStalePlain() error {
+	if _, err := f.Stat(); !errors.Is(err, fs.ErrNotExist) {
 		return nil // opening the log reports any error
 	}
 	for _, ext := range []string{filename.RecordsExt, ".ndjson", filename.LegacyRecordsExt, ".log"} {
-		file := store.Local(to.FS(), to.Path()+ext)
-		if log, _, err := isLog(file); log && err == nil {
-			return fmt.Errorf("%s: %w: mirror cannot update a plain file; move it away to get the log as the directory %s", file, fs.ErrInvalid, to)
+		file := store.Local(f.FS(), f.Path()+ext)
+		if log, _, err := f.isLog(file); log && err == nil {
+			return fmt.Errorf("%s: %w: mirror cannot update a plain file; move it away to get the log as the directory %s", file, fs.ErrInvalid, f)
 		}
 	}
 	return nil
@@ -124,9 +118,8 @@ func isCompanion(name string, logs map[string]bool) bool {
 	return false
 }
 
-// isLog reports whether a local path is a log, and whether it is a plain file. It recognizes the same logs as 'jlq
-// serve', except that it follows a symbolic link and includes damaged topics.
-func isLog(at store.Location) (log, plain bool, err error) {
+// isLog recognizes the same logs as 'jlq serve', except that it follows a symbolic link and includes damaged topics.
+func (*files) isLog(at store.Location) (log, file bool, err error) {
 	info, err := at.FS().Stat(at.Path())
 	switch {
 	case err != nil:
@@ -140,7 +133,7 @@ func isLog(at store.Location) (log, plain bool, err error) {
 	case foreign.LinesName(at.Path()):
 		return true, true, nil
 	case !info.Mode.IsRegular() || filepath.Ext(at.Path()) != ".log":
-		return false, false, nil
+		return false, true, nil
 	}
 	f, _, err := vfs.OpenRegular(at.FS(), at.Path())
 	if err != nil {
@@ -152,79 +145,55 @@ func isLog(at store.Location) (log, plain bool, err error) {
 	return len(start) == 0 || start[0] == '{', true, err
 }
 
-// isArchive reports whether a prefix in a bucket is a log or topic.
-func isArchive(at store.Location) (bool, error) {
-	_, err := at.Stat()
-	return err == nil, ignore(err, fs.ErrNotExist)
+func (*objects) isLog(at store.Location) (log, file bool, err error) {
+	log, err = exists(at)
+	return log, false, err
 }
 
-// holdsLogs reports whether at is a cluster, or a directory or bucket prefix that contains logs and is not itself a log.
-func holdsLogs(at store.Location) bool {
-	if at.Can(store.Archival) {
-		if log, err := isArchive(at); log || err != nil {
-			return false // opening the log reports the error
-		}
-		names, _ := at.List() // after an error, the caller reports the log as missing
-		return slices.ContainsFunc(names, func(name string) bool {
-			log, _ := isArchive(at.Join(name))
-			return log
-		})
+// holdsLogs reports whether e is a cluster, or a directory or bucket prefix that contains logs and is not itself a log.
+func (e endpoint) holdsLogs() bool {
+	dir, ok := e.backend.(listing)
+	if !ok {
+		return e.Name() == ""
 	}
-	if !at.Can(store.Segments) {
-		return at.Name() == ""
-	}
-	if log, _, err := isLog(at); log || err != nil {
+	if log, _, err := dir.isLog(e.Location); log || err != nil {
 		return false // opening the log reports the error
 	}
-	names, _ := at.List() // List fails for a plain file, which holds no logs
+	names, _ := e.List() // what cannot be listed, such as a file, holds no logs
 	return slices.ContainsFunc(names, func(name string) bool {
-		log, _, _ := isLog(at.Join(name))
+		log, _, _ := dir.isLog(e.Join(name))
 		return log
 	})
 }
 
-// sameDir reports whether a and b are known to be the same directory or cluster.
+// sameDir reports whether a and b are known to be the same directory, prefix or cluster.
 func sameDir(a, b store.Location) bool {
-	if !a.Can(store.Segments) || !b.Can(store.Segments) {
-		return a.Path() == b.Path()
-	}
-	x, errA := a.FS().Stat(a.Path())
+	x, errA := a.FS().Stat(a.Path()) // this fails for a URL, which only its text identifies
 	y, errB := b.FS().Stat(b.Path())
-	return errA == nil && errB == nil && x.Same(y)
+	return a.Path() == b.Path() || errA == nil && errB == nil && x.Same(y)
 }
 
-// setDirs sets the source and the destination of a job with Options.All. It fails if either is a single log, or if they
-// are the same.
-func (j *job) setDirs(from, to store.Location) (err error) {
-	if err := j.checkGroupsOption(from, to); err != nil {
+// checkDirs refuses the source and the destination of a job with Options.All if either is a single log, or if they are
+// the same.
+func (j *job) checkDirs() error {
+	if err := j.checkGroupsOption(); err != nil {
 		return err
 	}
-	j.from, j.to = newEndpoint(from), newEndpoint(to)
-	for _, at := range []store.Location{from, to} {
-		single := at.Name() != ""
-		if at.Can(store.Archival) {
-			if single, err = isArchive(at); err != nil {
+	for _, e := range []endpoint{j.from, j.to} {
+		single := e.Name() != ""
+		if dir, ok := e.backend.(listing); ok {
+			log, file, err := dir.isLog(e.Location)
+			if err != nil && (!errors.Is(err, fs.ErrNotExist) || e.Path() == j.from.Path()) { // only the source must exist
 				return err
 			}
-		}
-		if at.Can(store.Segments) {
-			info, err := at.Stat()
-			if err == nil {
-				single, _, err = isLog(at)
-			} else if errors.Is(err, fs.ErrNotExist) && at.Path() != from.Path() {
-				continue
-			}
-			if err != nil {
-				return err
-			}
-			single = single || !info.Dir
+			single = log || file
 		}
 		if single {
-			return fmt.Errorf("%s: %w: it does not hold several logs; omit --all to copy one log", at, fs.ErrInvalid)
+			return fmt.Errorf("%s: %w: it does not hold several logs; omit --all to copy one log", e, fs.ErrInvalid)
 		}
 	}
-	if sameDir(from, to) {
-		return fmt.Errorf("%w: %s and %s are the same; specify another destination", fs.ErrInvalid, from, to)
+	if sameDir(j.from.Location, j.to.Location) {
+		return fmt.Errorf("%w: %s and %s are the same; specify another destination", fs.ErrInvalid, j.from, j.to)
 	}
 	return nil
 }

@@ -22,6 +22,7 @@ import (
 	"example.com/jlq/internal/archive/archivetest"
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
@@ -194,7 +195,7 @@ func TestArchiveCrash(t *testing.T) {
 					require.NoError(t, err)
 					require.True(t, strings.HasPrefix(want.Lines, got.Lines) && strings.HasPrefix(want.Lines, zstdcat(t, b, "")), "step %d", step)
 					if key != nil && got.Lines != "" {
-						c, err := newEndpoint(store.Resolve(nil, url)).checkpoint()
+						c, err := merkle.CheckpointAt(store.Resolve(nil, url))
 						require.NoError(t, err)
 						require.Equal(t, got.Next, c.Next(), "step %d", step)
 					}

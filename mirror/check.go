@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
@@ -35,14 +36,11 @@ func Check(ctx context.Context, from, to string, opts *Options) (Report, error) 
 	if j.Follow || j.Erasures {
 		return Report{}, fmt.Errorf("%w: a check cannot follow or apply erasures", fs.ErrInvalid)
 	}
-	source, dest := store.Resolve(j.fs, from), store.Resolve(j.fs, to)
+	j.from, j.to = newEndpoint(store.Resolve(j.fs, from)), newEndpoint(store.Resolve(j.fs, to))
 	if j.All {
-		if err := j.setDirs(source, dest); err != nil {
-			return Report{}, err
-		}
 		return j.checkAll(ctx)
 	}
-	if err := j.setLogs(source, dest); err != nil {
+	if err := j.checkLogs(); err != nil {
 		return Report{}, err
 	}
 	return (&checker{job: j, deadline: time.Now().Add(j.patience)}).check(ctx)
@@ -116,12 +114,12 @@ func (c *checker) run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		want, err := c.wanted(&old, &m)
+		want, err := c.wantedTopic(&old, &m)
 		if err != nil {
 			return err
 		}
-		if err := c.compareTopics(&old, &m); err != nil {
-			c.add(Finding{Verdict: Different, Path: c.to.String(), Reason: err.(*DivergedError).Reason})
+		if e, ok := errors.AsType[*DivergedError](c.compareTopics(&old, &m)); ok {
+			c.add(Finding{Verdict: Different, Path: c.to.String(), Reason: e.Reason})
 		} else if !reflect.DeepEqual(&old, want) {
 			c.add(Finding{Verdict: Behind, Path: c.to.String(), Reason: "its topic.json lacks a change of the source: " + topicChange(&old, want)})
 		}
@@ -139,7 +137,7 @@ func (c *checker) run(ctx context.Context) error {
 		if to {
 			other, reason = c.from, "it is a topic, but the source is not"
 		}
-		log, err := c.read(other, false)
+		log, err := c.read(other, nil)
 		if err != nil {
 			return err
 		}
@@ -211,7 +209,7 @@ func (c *checker) readGoal(ctx context.Context, l *link) (g goal, err error) {
 	unpublished, _, err := l.source.Behind()
 	g.next += unpublished
 	if err == nil {
-		g.signed, err = l.from.checkpoint()
+		g.signed, err = l.source.checkpoint()
 	}
 	return g, err
 }
@@ -222,7 +220,7 @@ func (c *checker) partition(ctx context.Context, l *link, g goal) error {
 	if err := l.openSource(ctx); err != nil {
 		return err
 	}
-	dest, err := l.read(l.to, false)
+	dest, err := l.read(l.to, nil)
 	if err != nil {
 		return err
 	}
@@ -232,7 +230,7 @@ func (c *checker) partition(ctx context.Context, l *link, g goal) error {
 	// the source. What is read later then includes what was read earlier.
 	var signedErr error
 	for {
-		l.signed, signedErr = l.to.checkpoint()
+		l.signed, signedErr = dest.checkpoint()
 		l.start, l.next, err = dest.Bounds(ctx)
 		if cmp.Or(signedErr, err) != nil || l.next >= g.next && g.covered(l.signed) || time.Now().After(c.deadline) || sleep(ctx, retry) != nil {
 			break
@@ -301,11 +299,8 @@ func (c *checker) noteState(log *openLog, errs ...error) error {
 	return nil
 }
 
-// The reasons why a range was not compared.
-const (
-	trimmedSource = "not compared: trimmed from the source"
-	trimmedCopy   = "not compared: trimmed from the copy, but still in the source"
-)
+// trimmedSource is the reason of a finding about records that the source has dropped.
+const trimmedSource = "not compared: trimmed from the source"
 
 // noteTrimmedCopy reports the records [first, next), which the copy has dropped, as a difference unless the source has
 // dropped them too. It waits briefly for the source to drop them, because two logs on a cluster with the same
@@ -316,9 +311,9 @@ func (c *checker) noteTrimmedCopy(ctx context.Context, l *link, first, next uint
 		if err != nil {
 			return err
 		}
-		if start >= next || l.from.Can(store.Segments) || c.Verdict == Different || time.Since(began) > c.patience {
+		if start >= next || l.source.local() || c.Verdict == Different || time.Since(began) > c.patience {
 			c.addRange(Identical, l.to.String(), first, min(start, next), trimmedSource)
-			c.addRange(Different, l.to.String(), max(first, start), next, trimmedCopy)
+			c.addRange(Different, l.to.String(), max(first, start), next, notice.TrimmedCopy)
 			break
 		}
 		if err := sleep(ctx, retry); err != nil {
@@ -330,10 +325,12 @@ func (c *checker) noteTrimmedCopy(ctx context.Context, l *link, first, next uint
 
 // records reads all records of both logs, and compares those that both hold. start and end
 // are the bounds of the source.
-func (c *checker) records(ctx context.Context, l *link, dest *openLog, start, end uint64) error {
-	kept, err := c.noteExpired(ctx, l, start)
-	if err != nil {
-		return err
+func (c *checker) records(ctx context.Context, l *link, dest *openLog, start, end uint64) (err error) {
+	kept := l.start // the first offset that is read from the destination
+	if bucket, ok := l.to.backend.(lifecycle); ok {
+		if kept, err = bucket.noteExpired(ctx, c, l, start); err != nil {
+			return err
+		}
 	}
 	first := max(start, kept)
 	next := max(first, min(end, l.next))

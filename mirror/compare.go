@@ -13,7 +13,6 @@ import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/position"
-	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
 
@@ -28,12 +27,12 @@ const overlapObjects = 4
 // parameter recovered says that the destination is open for writing, and has therefore been through crash recovery. If
 // it is false, compare accepts a destination that is empty or has lines without index entries.
 func (l *link) compare(ctx context.Context, recovered bool) error {
-	dest, err := l.read(l.to, false)
+	dest, err := l.read(l.to, nil)
 	if err != nil {
 		return err
 	}
 	defer dest.Close() // it was only read
-	l.signed, err = l.to.checkpoint()
+	l.signed, err = dest.checkpoint()
 	if err != nil {
 		return err
 	}
@@ -54,7 +53,7 @@ func (l *link) compare(ctx context.Context, recovered bool) error {
 				return err
 			}
 		}
-		l.lastCheck = ""
+		l.lastCheck, l.unpublished = "", 0
 		var common []string
 		start, end, err := l.resume(ctx)
 		if err == nil {
@@ -82,8 +81,10 @@ func (l *link) compare(ctx context.Context, recovered bool) error {
 			if own.Changes(l.next-1, l.next) {
 				l.lastCheck = ""
 			}
-		} else if err := l.compareExpired(start, end); err != nil {
-			return err
+		} else if bucket, ok := l.to.backend.(lifecycle); ok {
+			if err := bucket.compareExpired(l, start, end); err != nil {
+				return err
+			}
 		}
 		if !l.empty() {
 			l.hasRecords.Store(true)
@@ -122,12 +123,12 @@ func (l *link) commonRecords(ctx context.Context, dest *openLog, start, end uint
 	if replaced(l.destID, l.identity.Log) {
 		objects = overlap
 	}
-	for _, e := range []store.Location{l.from.Location, l.to.Location} {
-		if !e.Can(store.Archival) || first == until {
+	for _, log := range []*openLog{l.source, dest} {
+		if log.archive == nil || first == until {
 			continue
 		}
 		var err error
-		if first, err = archive.Recent(ctx, e, first, until, objects); err != nil {
+		if first, err = archive.Recent(ctx, log.at.Location, first, until, objects); err != nil {
 			return nil, err
 		}
 	}
@@ -138,7 +139,7 @@ func (l *link) commonRecords(ctx context.Context, dest *openLog, start, end uint
 			return nil, err
 		}
 		got, err := checks(ctx, dest, first, until, erased)
-		if isDamage(err) && l.to.Can(store.Archival) {
+		if isDamage(err) && dest.archive != nil {
 			return nil, fmt.Errorf("%w; the mirror can continue once that object is put back, or at a new prefix", err)
 		}
 		i := 0
@@ -182,15 +183,11 @@ func checks(ctx context.Context, log *openLog, from, to uint64, erased *erasure.
 	return sums, nil
 }
 
-func changed(log *openLog, offset uint64) error {
-	return fmt.Errorf("%s: the records from offset %d on changed while they were read; run the mirror again", log.at, offset)
-}
-
 // differs returns the error for a record that is not the same in both logs. If the record fails its checksum in one
 // log, the error reports damage to that log instead of a divergence.
 func (l *link) differs(ctx context.Context, offset uint64) error {
 	for _, e := range []endpoint{l.from, l.to} {
-		log, err := l.read(e, false)
+		log, err := l.read(e, nil)
 		if err != nil {
 			return err
 		}
@@ -249,12 +246,7 @@ func (l *link) explainShortSource(ctx context.Context, end uint64) error {
 	if l.source.plain {
 		// With Options.Follow, the source does not count a last line that lacks its newline, but an earlier run without
 		// Options.Follow may have copied that line. So count the records again, including such a line.
-		all, err := l.read(l.from, false)
-		if err != nil {
-			return err
-		}
-		defer all.Close() // it was only read
-		if _, next, err := all.Bounds(ctx); err != nil || next >= l.next {
+		if next, err := l.nextOffset(ctx, l.from); err != nil || next >= l.next {
 			return err
 		}
 	} else if lines, _, err := l.source.Behind(); err != nil {

@@ -8,16 +8,12 @@ import (
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/segment"
-	"example.com/jlq/internal/storage/store"
 )
 
-// checkComplete fails if a local destination lacks a sealed segment, or has one of the wrong size. Copy only appends, so
+// checkComplete fails if the destination lacks a sealed segment, or has one of the wrong size. Copy only appends, so
 // it would otherwise report success for a log with a hole. No record is read.
-func (l *link) checkComplete(ctx context.Context) error {
-	if !l.to.Can(store.Segments) {
-		return nil
-	}
-	dest, err := l.read(l.to, false)
+func (*files) checkComplete(ctx context.Context, l *link) error {
+	dest, err := l.read(l.to, nil)
 	if err != nil {
 		return err
 	}
@@ -45,7 +41,7 @@ func (l *link) checkComplete(ctx context.Context) error {
 
 // damagedCopy adds the remedy to an error that reports damage to a local destination.
 func (l *link) damagedCopy(err error) error {
-	if !isDamage(err) || !l.to.Can(store.Segments) {
+	if _, repairable := l.to.backend.(directory); !repairable || !isDamage(err) {
 		return err
 	}
 	return fmt.Errorf("%w; mirror only appends, so run 'jlq repair --from %s %s'",

@@ -6,9 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math"
 	"path"
 	"slices"
+
+	"golang.org/x/mod/sumdb/tlog"
 
 	"example.com/jlq/internal/archive"
 	"example.com/jlq/internal/skipindex"
@@ -21,18 +22,16 @@ import (
 // objects is the backend of a log or topic in object storage. Each batch becomes one object.
 type objects struct {
 	store.Location
+	verifiable
 	writer *archive.Writer // nil until it is opened
 }
 
-// objectRecords is the most records in one object. It bounds the memory for their hashes if the
-// records are very short.
-const objectRecords = 256 << 10
+// address includes the server, because two servers can have buckets of one name.
+func (o *objects) address(endpoint) (string, error) {
+	return archive.StoreOf(o.Location) + "/" + o.Name(), nil
+}
 
-func (*objects) batchLimits() (records, bytes int) { return objectRecords, archive.ObjectBytes }
-func (*objects) maxBatch() int                     { return math.MaxInt }
-func (*objects) addPartition() error               { return nil }
-func (*objects) close() error                      { return nil }
-func (o *objects) published(*link) uint64          { return o.writer.Published() }
+func (*objects) backfill(ctx context.Context, l *link) error { return l.warnOfKeys(ctx) }
 
 func (o *objects) hashes(c *merkle.Checkpoint) (merkle.HashSource, error) {
 	ctx := context.Background()
@@ -44,22 +43,22 @@ func (o *objects) hashes(c *merkle.Checkpoint) (merkle.HashSource, error) {
 	return func(level int, index int64, dst []byte) error { return log.Hashes(ctx, level, index, dst) }, err
 }
 
-func (o *objects) verifySigned(ctx context.Context, c *checker, _ *openLog) error {
-	return c.verify(ctx, o.Path())
-}
-
 func (o *objects) open(ctx context.Context, l *link, start uint64) (err error) {
-	_, err = o.Stat()
-	if errors.Is(err, fs.ErrNotExist) && l.partitions == 0 {
-		if err := o.checkPrefix(func(string) bool { return false }); err != nil {
-			return err
+	if _, err := o.Stat(); errors.Is(err, fs.ErrNotExist) {
+		if l.partitions == 0 {
+			if err := o.checkPrefix(func(string) bool { return false }); err != nil {
+				return err
+			}
 		}
-	}
-	if errors.Is(err, fs.ErrNotExist) {
-		l.warnOfDeleted()
-	}
-	if errors.Is(err, fs.ErrNotExist) && start > 0 {
-		l.Logger.Warn("the source has dropped its first records, so the copy starts after them", "log", l.to.String(), "offset", start)
+		// A bucket without versioning keeps no trace of a deleted copy, but the mirror's group in the source does.
+		for key, e := range l.earlierHold {
+			if _, number, err := offsets.ParseKey(key); err == nil && e.Next > 0 && (l.partitions == 0 || number == l.number) {
+				l.warnOnce("an earlier copy was deleted or has expired; the new one gets only the records that the source still has", "log", l.to.String())
+			}
+		}
+		if start > 0 {
+			l.Logger.Warn("the source has dropped its first records, so the copy starts after them", "log", l.to.String(), "offset", start)
+		}
 	}
 	first := archive.NewLog{ID: l.identity.Log, Start: start, TimeField: skipindex.TimeField(l.fs, l.source.Log), InTopic: l.partitions > 0}
 	o.writer, err = archive.OpenWriter(ctx, o.Location, first)
@@ -98,6 +97,7 @@ func (o *objects) setID(ctx context.Context, id position.ID) error {
 	return o.Error("write", o.writer.SetID(ctx, id))
 }
 
+// check returns an error if the open log was deleted or replaced.
 func (o *objects) check(ctx context.Context) error {
 	err := o.writer.Check(ctx)
 	return cmp.Or(context.Cause(ctx), o.Error("append", err))
@@ -112,8 +112,13 @@ func (o *objects) append(ctx context.Context, l *link, lines []byte, _ [][]byte,
 	stored, err = o.writer.Append(ctx, l.next, lines, c)
 	if taken, ok := errors.AsType[*archive.TakenError](err); ok {
 		return 0, diverged(l.from, l.to, "%v", taken)
+	} else if errors.Is(err, archive.ErrUnconditional) {
+		return 0, o.Error("append", err)
 	}
-	return stored, err
+	if c != nil {
+		l.unpublished += uint64(stored)
+	}
+	return stored, l.notStored(l.next, err)
 }
 
 func (o *objects) signedTree(*link, *merkle.Checkpoint) (*merkle.Frontier, error) {
@@ -150,13 +155,41 @@ func (o *objects) claimTopic(notTopic error) error {
 	})
 }
 
-func (o *objects) addDead(context.Context, deadState, string) (fs.FileMode, error) {
-	return 0, o.Writable("create")
-}
-
 func (o *objects) storeTopic(ctx context.Context, data []byte) error {
 	if data == nil {
 		return archive.Renew(ctx, o.Location, false)
 	}
 	return archive.StoreTopic(ctx, o.Location, data)
+}
+
+// original gives the writer of an audit log in object storage access to the source's signed history and Merkle tree
+// hashes. It implements [archive.Original].
+type original struct{ endpoint }
+
+func (o original) History(c *merkle.Checkpoint) ([]byte, error) {
+	return merkle.HistoryText(o.Location, c)
+}
+
+func (o original) Hashes(level int, index int64, dst []byte) error {
+	c, err := merkle.CheckpointAt(o.Location)
+	if err != nil {
+		return err
+	}
+	height, count := level*merkle.TileHeight, int64(len(dst)/tlog.HashSize)
+	if index+count > c.Size>>height {
+		return auditError(o.endpoint, "its checkpoint was replaced by an earlier one")
+	}
+	stored, err := o.hashes(c)
+	if err != nil {
+		return err
+	}
+	trusted := merkle.Trust(stored, o.String(), c)
+	for i := range count {
+		hash, err := trusted.Hash(height, index+i)
+		if err != nil {
+			return err
+		}
+		copy(dst[i*tlog.HashSize:], hash[:])
+	}
+	return nil
 }

@@ -8,11 +8,10 @@ import (
 	"io"
 	"io/fs"
 	"log/slog"
-	"math"
 	"os"
 	"path/filepath"
+	"time"
 
-	"example.com/jlq/audit"
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
@@ -30,8 +29,31 @@ import (
 // files is the backend of a log or topic in local files.
 type files struct {
 	store.Location
+	verifiable
 	writer *partition.Partition // nil unless it is open
 	limit  int                  // the largest record that writer accepts, in bytes
+}
+
+// address is the absolute path. Other hosts can use the same path, so for a source on a cluster it includes the host.
+func (f *files) address(from endpoint) (string, error) {
+	path := f.Join().String()
+	if abs, err := filepath.Abs(vfs.Reach(f.FS(), path)); err == nil {
+		path = abs
+	}
+	if !from.Can(store.Replication) {
+		return path, nil
+	}
+	host, err := os.Hostname()
+	return host + ":" + path, err
+}
+
+// refuseForeign returns an error for a plain file whose lines are not records, such as a compressed file.
+func (f *files) refuseForeign(ctx context.Context) error {
+	log, err := segment.Locate(f.FS(), f.Path())
+	if err != nil || !log.Plain {
+		return err
+	}
+	return foreign.Check(ctx, f.FS(), f.Path(), segment.PlainPair(f.Path()).Index, foreign.ReadLines)
 }
 
 func (f *files) hashes(c *merkle.Checkpoint) (merkle.HashSource, error) {
@@ -39,36 +61,12 @@ func (f *files) hashes(c *merkle.Checkpoint) (merkle.HashSource, error) {
 	return tree.Read, err
 }
 
-func (f *files) verifySigned(ctx context.Context, c *checker, _ *openLog) error {
-	return c.verify(ctx, f.Path())
-}
-
-// verify runs [audit.Verify] on the log at path, and adds the problems that it reports to the findings of c.
-func (c *checker) verify(ctx context.Context, path string) error {
-	progress := c.pass()
-	report, err := audit.Verify(ctx, path, &audit.VerifyOptions{
-		UseLogKey: true, FS: c.fs, Progress: func(_ string, done, total int64) { progress(done, total) },
-	})
-	// cold is set if some records are in an archival storage class. They cannot be read, which fails the verification
-	// but does not show that the logs differ.
-	cold := false
-	for _, part := range report.Partitions {
-		for _, p := range part.Problems {
-			if p.Kind == audit.KindCold {
-				cold = true
-			} else if !p.Note && p.Kind != partition.KindChecksum { // the comparison of records reports bad checksums
-				c.add(Finding{Different, p.Path, p.Offset, p.Records, p.Reason})
-			}
-		}
-		c.Omitted += part.Omitted
-	}
-	if errors.Is(err, audit.ErrMismatch) && !cold {
-		c.Verdict = Different
-	}
-	return ignore(err, audit.ErrMismatch) // a mismatch is a finding, not a failure of the check
-}
-
 func (f *files) open(ctx context.Context, l *link, start uint64) error {
+	if l.preparing { // package partition does not create a directory inside an audit topic
+		if err := ignore(vfs.Like(f.FS(), f.Dir().Path()).Mkdir(f.Path(), 0), fs.ErrExist); err != nil {
+			return err
+		}
+	}
 	// Compare the logs first, because opening a writer changes partition.json even in a destination that has diverged.
 	// Other errors of the comparison are ignored: they may result from a crash, which opening the writer repairs.
 	if err, ok := errors.AsType[*DivergedError](l.compare(ctx, false)); ok {
@@ -85,7 +83,7 @@ func (f *files) openWriter(l *link, start uint64, size int) error {
 	if info, err := f.Stat(); err == nil && !info.Dir || err != nil && foreign.LinesName(f.Path()) {
 		return fmt.Errorf("%s: %w: the destination cannot be a plain file; specify a directory, without an extension such as .jsonl", l.to, fs.ErrInvalid)
 	}
-	c, err := l.from.checkpoint()
+	c, err := l.source.checkpoint()
 	if err != nil {
 		return err
 	}
@@ -116,12 +114,36 @@ func (f *files) openWriter(l *link, start uint64, size int) error {
 	return err
 }
 
+// writerLog is the log handler for a writer of the destination. During a pause it drops repeats, because each attempt
+// opens a new writer, which meets the same shortage.
+type writerLog struct {
+	slog.Handler
+	job *job
+}
+
+func (h writerLog) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return writerLog{h.Handler.WithAttrs(attrs), h.job}
+}
+
+func (h writerLog) Handle(ctx context.Context, r slog.Record) error {
+	if seen := h.job.repeats.Load(); seen != nil {
+		text := r.Message
+		for attr := range r.Attrs {
+			text += " " + attr.String()
+		}
+		if _, repeated := seen.LoadOrStore(text, true); repeated {
+			return nil
+		}
+	}
+	return h.Handler.Handle(ctx, r)
+}
+
 func (f *files) setID(_ context.Context, id position.ID) error {
 	return position.WriteID(f.FS(), f.Path(), id, 0)
 }
 
-// check does nothing, because f.writer holds the log's lock and itself checks the log's files at each append.
-func (*files) check(context.Context) error { return nil }
+// follow needs no check of an idle destination, because f.writer holds its lock, and checks its files at each append.
+func (*files) follow(ctx context.Context, l *link, _ time.Time) error { return l.followEach(ctx, nil) }
 
 // moveStart makes an empty log begin at start, by removing partition.json and renaming the empty
 // records file. Without a partition.json, a log starts at its first records file, so a crash leaves
@@ -176,10 +198,6 @@ func (f *files) moveStart(_ context.Context, l *link, start uint64) error {
 	return f.openWriter(l, start, f.limit)
 }
 
-func (*files) batchLimits() (records, bytes int) { return batchRecords, batchBytes }
-func (*files) maxBatch() int                     { return math.MaxInt }
-func (*files) published(l *link) uint64          { return l.next }
-
 func (f *files) append(_ context.Context, l *link, _ []byte, records [][]byte, _ *merkle.Checkpoint) (stored int, err error) {
 	longest := 0
 	for _, record := range records {
@@ -195,8 +213,10 @@ func (f *files) append(_ context.Context, l *link, _ []byte, records [][]byte, _
 	if err == nil {
 		stored, err = f.appendKeyed(l, records)
 	}
-	if err != nil {
-		return 0, err
+	if errors.As(err, new(*partition.ConflictError)) {
+		return 0, l.otherWriter(l.next)
+	} else if err != nil {
+		return 0, l.notStored(l.next, err)
 	}
 	return stored, nil
 }
@@ -240,6 +260,7 @@ func (f *files) storeFile(_ context.Context, name string, data []byte) error {
 	return vfs.ReplaceFile(vfs.Like(f.FS(), f.Join(filename.Partition).Path()), f.Join(name).Path(), data, 0)
 }
 
+// close closes the writer if it is open, which releases the lock of the log.
 func (f *files) close() (err error) {
 	if f.writer != nil {
 		err = f.writer.Close()
@@ -265,9 +286,12 @@ func (f *files) claimTopic(notTopic error) error {
 	return err
 }
 
-// addPartition creates the partition's directory, because package partition does not create one inside an audit topic.
-func (f *files) addPartition() error {
-	return ignore(vfs.Like(f.FS(), f.Dir().Path()).Mkdir(f.Path(), 0), fs.ErrExist)
+// addRoot durably creates the directory that receives the logs of Options.All.
+func (f *files) addRoot() error {
+	if err := ignore(f.FS().Mkdir(f.Path(), 0o700), fs.ErrExist); err != nil {
+		return err
+	}
+	return ignore(vfs.SyncParent(f.FS(), f.Path()), fs.ErrPermission)
 }
 
 func (f *files) addDead(_ context.Context, _ deadState, model string) (fs.FileMode, error) {

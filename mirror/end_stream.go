@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io/fs"
 	"strings"
+	"time"
 
 	"golang.org/x/mod/sumdb/tlog"
 
@@ -23,11 +24,7 @@ type stream struct {
 	log store.Log // nil until it is opened
 }
 
-func (*stream) batchLimits() (records, bytes int) { return batchRecords, batchBytes }
-func (*stream) published(l *link) uint64          { return l.next }
-func (*stream) maxBatch() int                     { return store.MaxBatch }
-func (*stream) addPartition() error               { return nil }
-func (*stream) close() error                      { return nil }
+func (s *stream) address(endpoint) (string, error) { return s.Join().String(), nil }
 
 func (s *stream) hashes(c *merkle.Checkpoint) (merkle.HashSource, error) {
 	return merkle.Parts{Dir: s.Location, First: c.First}.Read, nil
@@ -41,7 +38,7 @@ func (s *stream) verifySigned(ctx context.Context, c *checker, log *openLog) err
 	if err != nil {
 		return err
 	}
-	signed, err := log.at.checkpoint()
+	signed, err := log.checkpoint()
 	if signed == nil {
 		return c.note(path, err)
 	}
@@ -79,6 +76,20 @@ func (s *stream) setID(ctx context.Context, id position.ID) error {
 	return s.Error("write", s.log.SetID(ctx, id))
 }
 
+// backfill also makes l store the hashes of new records, because a cluster does not compute them.
+func (s *stream) backfill(ctx context.Context, l *link) error {
+	if err := l.startHashing(ctx); err != nil {
+		return err
+	}
+	return l.warnOfKeys(ctx)
+}
+
+// follow checks the destination at intervals, because without new records no append would reveal that it was deleted.
+func (s *stream) follow(ctx context.Context, l *link, _ time.Time) error {
+	return l.followEach(ctx, s.check)
+}
+
+// check returns an error if the open log was deleted or replaced.
 func (s *stream) check(ctx context.Context) error {
 	_, err := s.log.State(ctx)
 	return cmp.Or(context.Cause(ctx), s.Error("append", err))
@@ -87,15 +98,19 @@ func (s *stream) check(ctx context.Context) error {
 func (s *stream) moveStart(ctx context.Context, l *link, start uint64) error {
 	err := s.log.Skip(ctx, l.next, start)
 	if errors.Is(err, store.ErrConflict) {
-		return diverged(l.from, l.to, "another writer appended to it at offset %d", l.next)
+		return l.otherWriter(l.next)
 	}
 	return s.Error("append", err)
 }
 
-func (s *stream) append(_ context.Context, l *link, _ []byte, records [][]byte, _ *merkle.Checkpoint) (stored int, err error) {
+func (s *stream) append(ctx context.Context, l *link, _ []byte, records [][]byte, _ *merkle.Checkpoint) (stored int, err error) {
 	expect := l.next
-	_, stored, err = s.log.Append(&expect, records)
-	return stored, err
+	_, stored, err = s.log.Append(&expect, records[:min(len(records), store.MaxBatch)])
+	next := l.next + uint64(stored)
+	if errors.Is(err, store.ErrConflict) { // a log that was created again has another next offset too
+		return stored, cmp.Or(s.check(ctx), l.otherWriter(next))
+	}
+	return stored, l.notStored(next, err)
 }
 
 func (s *stream) signedTree(l *link, _ *merkle.Checkpoint) (*merkle.Frontier, error) {
@@ -112,7 +127,7 @@ func (s *stream) storeHashes(c *merkle.Checkpoint, level int, _ int64, parts has
 	})
 }
 
-func (s *stream) storeCheckpoint(_ context.Context, l *link, c *merkle.Checkpoint, history []byte, tree *merkle.Frontier) (err error) {
+func (s *stream) storeCheckpoint(ctx context.Context, l *link, c *merkle.Checkpoint, history []byte, tree *merkle.Frontier) (err error) {
 	if l.signed == nil || l.signed.HistoryHash != c.HistoryHash {
 		err = s.Join(filename.History).Update(0, func(old []byte) ([]byte, error) {
 			if bytes.HasPrefix(old, history) {
@@ -130,13 +145,13 @@ func (s *stream) storeCheckpoint(_ context.Context, l *link, c *merkle.Checkpoin
 		})
 	}
 	if err == nil && c.Size > 0 {
-		err = s.put(filename.Frontier, tree.Bytes())
+		err = s.storeFile(ctx, filename.Frontier, tree.Bytes())
 	}
 	return err
 }
 
 func (s *stream) storeFile(_ context.Context, name string, data []byte) error {
-	return s.put(name, data)
+	return s.Join(name).Update(0, func([]byte) ([]byte, error) { return data, nil })
 }
 
 func (s *stream) claimTopic(notTopic error) error {
@@ -152,7 +167,7 @@ func (s *stream) addDead(ctx context.Context, source deadState, _ string) (fs.Fi
 	return 0, err
 }
 
-func (s *stream) storeTopic(_ context.Context, data []byte) error {
+func (s *stream) storeTopic(ctx context.Context, data []byte) error {
 	if data == nil {
 		return nil
 	}
@@ -161,10 +176,5 @@ func (s *stream) storeTopic(_ context.Context, data []byte) error {
 	if _, err := s.Join("0").OpenOrCreateLog(context.Background(), 0); ignore(err, fs.ErrNotExist) != nil {
 		return err
 	}
-	return s.put(filename.Topic, data)
-}
-
-// put replaces a small file of the log or topic.
-func (s *stream) put(name string, data []byte) error {
-	return s.Join(name).Update(0, func([]byte) ([]byte, error) { return data, nil })
+	return s.storeFile(ctx, filename.Topic, data)
 }

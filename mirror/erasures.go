@@ -81,8 +81,8 @@ func (l *link) listErased(ctx context.Context, b *batch) error {
 	for _, e := range list.Entries() {
 		entries = append(entries, shownIn(e, chunk{first: b.first, next: b.next(), lines: b.lines}))
 	}
-	if dest, ok := l.to.backend.(*files); ok {
-		return private.Of(dest.writer).ListErased(ctx, entries)
+	if dest, ok := l.to.backend.(eraser); ok {
+		return dest.listErased(ctx, entries)
 	}
 	old, err := erasure.Load(l.to.Location)
 	if err != nil {
@@ -103,13 +103,14 @@ func (l *link) listErased(ctx context.Context, b *batch) error {
 // noteErasures reports the erasures that only one of the logs has. Both hold the records [first, next). A running mirror
 // has until c.deadline to apply or remember them.
 func (c *checker) noteErasures(ctx context.Context, l *link, first, next uint64) error {
+	_, erasable := l.to.backend.(eraser)
 	for {
 		b, dest, err := l.readBacklog(ctx, l.start)
 		if err != nil {
 			return err
 		}
 		unknown := erasure.Without(b.inherited, dest.remembered)
-		curable := unknown != nil || b.direct != nil && l.to.Can(store.Segments)
+		curable := unknown != nil || b.direct != nil && erasable
 		if curable && time.Now().Before(c.deadline) && sleep(ctx, retry) == nil {
 			continue
 		}
@@ -125,30 +126,19 @@ func (c *checker) noteErasures(ctx context.Context, l *link, first, next uint64)
 		add(Identical, erasure.Without(dest.listed.Clip(first, next), source.listed), "erased only in the copy")
 		add(Behind, b.direct, "erased only in the source")
 		add(Behind, unknown, "only the source remembers an erasure")
-		l.warnOfBacklog(l.to.Location, b)
+		l.warnOfBacklog(l.to, b)
 		return nil
 	}
 }
 
 // warnOfBacklog names the erased records that the partition dest holds.
-func (j *job) warnOfBacklog(dest store.Location, b backlog) {
-	remedy := j.erasureRemedy(dest)
+func (j *job) warnOfBacklog(dest endpoint, b backlog) {
+	direct, inherited := j.erasureRemedies()
 	if b.direct != nil {
-		j.warnOfKept(dest, "the copy still holds what the source has erased at %s; %s", offsetsText(b.direct), remedy)
+		j.noticeOnce(notice.ErasedKept, dest, "the copy still holds what the source has erased at %s; %s", offsetsText(b.direct), direct)
 	}
 	if b.inherited != nil {
-		if !dest.Can(store.Segments) {
-			remedy = "nothing can be erased there, so mirror to a directory with --erasures, and from that to a new destination"
-		}
-		j.warnOfKept(dest, "the copy holds what was erased at %s, because the source has not applied that erasure; %s", offsetsText(b.inherited), remedy)
-	}
-}
-
-// warnOfKept warns once that the partition at loc holds erased records.
-func (j *job) warnOfKept(loc store.Location, format string, args ...any) {
-	n := notice.Newf(notice.ErasedKept, loc.String(), format, args...)
-	if _, repeated := j.warned.LoadOrStore(n.Error(), true); !repeated {
-		notice.Log(j.Logger, n)
+		j.noticeOnce(notice.ErasedKept, dest, "the copy holds what was erased at %s, because the source has not applied that erasure; %s", offsetsText(b.inherited), inherited)
 	}
 }
 
@@ -162,13 +152,15 @@ func (l *link) signedAsErased(ctx context.Context, offset uint64) error {
 	if err != nil || !b.direct.Changes(offset, offset+1) {
 		return err
 	}
-	return diverged(l.from, l.to, "it still holds what the source erased at offset %d before 'jlq audit init' signed the result; %s", offset, l.erasureRemedy(l.to.Location))
+	remedy, _ := l.erasureRemedies()
+	return diverged(l.from, l.to, "it still holds what the source erased at offset %d before 'jlq audit init' signed the result; %s", offset, remedy)
 }
 
-// erasureRemedy says how to remove from the partition dest what the source has erased.
-func (j *job) erasureRemedy(dest store.Location) string {
-	if !dest.Can(store.Segments) {
-		return "nothing can be erased there, so mirror to a new destination, and then delete this one"
+// erasureRemedies says how to remove from the destination what the source has erased, and what it only remembers as erased.
+func (j *job) erasureRemedies() (direct, inherited string) {
+	if _, ok := j.to.backend.(eraser); !ok {
+		return "nothing can be erased there, so mirror to a new destination, and then delete this one",
+			"nothing can be erased there, so mirror to a directory with --erasures, and from that to a new destination"
 	}
 	log, flags, action := j, "--erasures", "run"
 	if j.lettersOf != nil {
@@ -177,7 +169,8 @@ func (j *job) erasureRemedy(dest store.Location) string {
 	if log.Follow {
 		action = "stop this mirror and run"
 	}
-	return fmt.Sprintf("to erase that too, %s: jlq mirror %s %s %s", action, flags, human.ShellPath(log.from.String()), human.ShellPath(log.to.String()))
+	remedy := fmt.Sprintf("to erase that too, %s: jlq mirror %s %s %s", action, flags, human.ShellPath(log.from.String()), human.ShellPath(log.to.String()))
+	return remedy, remedy
 }
 
 // offsetsText names the records that list changes, as in "offsets 3, 7 to 9".
@@ -200,13 +193,4 @@ func offsetsText(list *erasure.List) string {
 		return "offset " + text
 	}
 	return "offsets " + text
-}
-
-// checkErasuresOption refuses Options.Erasures for a destination whose records cannot change.
-func (j *job) checkErasuresOption(to store.Location) error {
-	if j.Erasures && !to.Can(store.Segments) {
-		return fmt.Errorf("%s: %w: records cannot be erased on a cluster or in object storage; "+
-			"mirror to a new destination without --erasures, and then delete this one", to, fs.ErrInvalid)
-	}
-	return nil
 }

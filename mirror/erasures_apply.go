@@ -4,20 +4,25 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 
 	"example.com/jlq/erase"
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/reader"
 )
 
-// applyErasures applies the erasures that the local destination lacks, as far as the records of both logs bear them
+// listErased adds entries to the list of erasures of the open log.
+func (f *files) listErased(ctx context.Context, entries []erasure.Entry) error {
+	return private.Of(f.writer).ListErased(ctx, entries)
+}
+
+// applyErasures applies the erasures that the destination lacks, as far as the records of both logs bear them
 // out. It also finishes the work of an interrupted call.
-func (l *link) applyErasures(ctx context.Context) error {
+func (f *files) applyErasures(ctx context.Context, l *link) error {
 	// Dead letters can outlive their records, so include the offsets that the destination has trimmed.
 	b, dest, err := l.readBacklog(ctx, 0)
 	if err != nil || b.all() == nil && dest.listed == nil {
@@ -39,9 +44,8 @@ func (l *link) applyErasures(ctx context.Context) error {
 	list = erasure.Without(list, others)
 
 	// This mirror is the writer, so Erase could not roll the active segment itself.
-	writer := l.to.backend.(*files).writer
-	if pairs := private.Of(writer.Log()).Files(); list.Changes(pairs[len(pairs)-1].Base, l.next) {
-		if err := writer.Roll(); err != nil {
+	if pairs := private.Of(f.writer.Log()).Files(); list.Changes(pairs[len(pairs)-1].Base, l.next) {
+		if err := f.writer.Roll(); err != nil {
 			return err
 		}
 	}
@@ -117,7 +121,7 @@ func (l *link) goneFrom(ctx context.Context, e endpoint, list *erasure.List) (*e
 	// The log is opened again, because an earlier reader may have files open that the erasure has replaced.
 	var opts reader.Options
 	private.Of(&opts).ShowUnerased()
-	log, err := l.readWith(e, opts)
+	log, err := l.read(e, &opts)
 	if err != nil {
 		return nil, err
 	}
@@ -159,10 +163,10 @@ func (j *job) warnOfUnreached(path string) {
 func (j *job) warnOfDeletedPartitions(deleted []int) error {
 	for _, i := range deleted {
 		dir := j.to.partition(i)
-		if _, err := dir.Stat(); err == nil {
-			j.warnOfUnreached(dir.String() + ", a partition that the source has deleted")
-		} else if !errors.Is(err, fs.ErrNotExist) {
+		if found, err := exists(dir.Location); err != nil {
 			return err
+		} else if found {
+			j.warnOfUnreached(dir.String() + ", a partition that the source has deleted")
 		}
 	}
 	return nil
@@ -177,7 +181,7 @@ func (l *link) warnOfReturned(ctx context.Context, applied *erasure.List) error 
 		return nil
 	}
 	if returned := erasure.Without(applied, gone); err == nil && returned != nil {
-		l.warnOfKept(l.to.Location, "the copy again holds what it had erased at %s; run 'jlq repair %s'", offsetsText(returned), human.ShellPath(l.to.String()))
+		l.noticeOnce(notice.ErasedKept, l.to, "the copy again holds what it had erased at %s; run 'jlq repair %s'", offsetsText(returned), human.ShellPath(l.to.String()))
 	}
 	return err
 }
@@ -194,7 +198,7 @@ func (l *link) warnOfSource(ctx context.Context, applied *erasure.List) error {
 	}
 	source, err := l.source.erasures()
 	if kept := erasure.Without(applied.Clip(start, end), source.listed); err == nil && kept != nil {
-		l.warnOfKept(l.from.Location, "the source still holds what %s has erased at %s; --erasures changes only the destination", l.to, offsetsText(kept))
+		l.noticeOnce(notice.ErasedKept, l.from, "the source still holds what %s has erased at %s; --erasures changes only the destination", l.to, offsetsText(kept))
 	}
 	return err
 }

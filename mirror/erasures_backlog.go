@@ -100,12 +100,12 @@ func (l *link) updateErasures(ctx context.Context, before uint64) error {
 		return nil
 	}
 	var failed error
-	if l.Erasures {
-		failed = l.applyErasures(ctx)
+	if dest, ok := l.to.backend.(eraser); ok && l.Erasures {
+		failed = dest.applyErasures(ctx, l)
 	}
 	b, err := l.rememberErasures(ctx)
 	if !l.Erasures {
-		l.warnOfBacklog(l.to.Location, b)
+		l.warnOfBacklog(l.to, b)
 	}
 	if err := cmp.Or(failed, err); err != nil {
 		return err

@@ -21,7 +21,7 @@ func (l *link) otherRecords(ctx context.Context, list *erasure.List) (*erasure.L
 	if list == nil {
 		return nil, nil
 	}
-	dest, err := l.read(l.to, false)
+	dest, err := l.read(l.to, nil)
 	if err != nil {
 		return nil, err
 	}

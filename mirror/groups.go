@@ -19,14 +19,14 @@ import (
 	"example.com/jlq/partition"
 )
 
-// withGroups reads the groups and settings of the source, calls copyRecords, and then stores the groups and settings in
+// copyWithGroups reads the groups and settings of the source, copies the records, and then stores the groups and settings in
 // the destination. In that order, no copied offset lies beyond the copied records. If j.Follow is set, it instead copies
-// the groups repeatedly while copyRecords runs. A group that cannot be copied stops neither the records nor the other
+// the groups repeatedly beside the records. A group that cannot be copied stops neither the records nor the other
 // groups.
-func (j *job) withGroups(ctx context.Context, copyRecords func(context.Context) error) error {
+func (j *job) copyWithGroups(ctx context.Context) error {
 	if !j.Follow {
 		source, readErr := j.snapshot(ctx, j.from)
-		if err := cmp.Or(copyRecords(ctx), readErr); err != nil {
+		if err := cmp.Or(j.copyRecords(ctx), readErr); err != nil {
 			return err
 		}
 		return j.storeGroups(ctx, source)
@@ -55,7 +55,7 @@ func (j *job) withGroups(ctx context.Context, copyRecords func(context.Context) 
 			_ = sleep(following, poll) // the loop checks the context
 		}
 	})
-	return copyRecords(ctx)
+	return j.copyRecords(ctx)
 }
 
 // storeGroups gives the destination the groups and settings of source. It stores the dead letters first, then the offsets,
@@ -200,12 +200,8 @@ func (j *job) awaitRecords(ctx context.Context, entries map[string]offsets.Entry
 						break // the entry is for another topic or a deleted partition, so no records will come
 					}
 				}
-				log, err := j.read(from, false)
+				end, err := j.nextOffset(ctx, from)
 				if err != nil {
-					return err
-				}
-				_, end, err := log.Bounds(ctx)
-				if err = errors.Join(err, log.Close()); err != nil {
 					return err
 				}
 				if end < need || !j.Follow {
@@ -280,7 +276,7 @@ func (j *job) storeDead(ctx context.Context, paths offsets.Paths, name string, n
 		dead := j.child(want.at, paths.DeadDir(name, number))
 		dead.lettersOf = j
 		dead.Follow, dead.writer.Override = false, partition.AllSettings
-		dead.writer.Mode, err = newEndpoint(to).addDead(ctx, want, paths.Model())
+		dead.writer.Mode, err = newEndpoint(to).backend.(groupStore).addDead(ctx, want, paths.Model())
 		if err != nil {
 			return err
 		}

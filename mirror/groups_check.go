@@ -101,23 +101,3 @@ func (c *checker) groups(ctx context.Context) error {
 	}
 	return nil
 }
-
-// merge adds the findings of another check.
-func (r *findings) merge(other Report) {
-	for _, f := range other.Findings {
-		r.add(f)
-	}
-	r.Verdict, r.Omitted = max(r.Verdict, other.Verdict), r.Omitted+other.Omitted
-}
-
-// report returns the result of a check that ended with err.
-func (r *findings) report(err error) (Report, error) {
-	for _, f := range r.kept {
-		r.Findings = append(r.Findings, *f)
-	}
-	r.Verdict = max(r.Verdict, Identical)
-	if err != nil {
-		r.Verdict = 0
-	}
-	return r.Report, err
-}

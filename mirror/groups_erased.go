@@ -13,7 +13,6 @@ import (
 	"example.com/jlq/internal/deadletter"
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/offsets"
-	"example.com/jlq/internal/storage/store"
 )
 
 // outdated reports whether have, the copy of the dead letters want, is to be updated.
@@ -57,7 +56,8 @@ func (j *job) warnOfLetters(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if names, err := paths.Dead.List(); len(names) == 0 || j.from.Can(store.Archival) {
+	_, hasGroups := j.from.backend.(groupStore)
+	if names, err := paths.Dead.List(); len(names) == 0 || !hasGroups {
 		return ignore(err, fs.ErrNotExist)
 	}
 	source, err := j.snapshot(ctx, j.from)
@@ -88,7 +88,7 @@ func (j *job) warnErased(source, dest *snapshot, name string) {
 		if exists && !(j.Erasures && j.Groups) {
 			letters := j.child(want.at, have.at)
 			letters.lettersOf = j
-			letters.warnOfBacklog(have.at, have.backlog(want))
+			letters.warnOfBacklog(letters.to, have.backlog(want))
 		}
 		if !exists {
 			if copied.entries != nil && !replaceable(source, dest, offsetsItem(name), offsetsDigest(copied.entries)) {
@@ -102,13 +102,10 @@ func (j *job) warnErased(source, dest *snapshot, name string) {
 		}
 		path := human.ShellPath(have.at.String())
 		remedy := fmt.Sprintf("run: jlq trim --before %d --execute %s", end, path)
-		if want.next > want.start && have.at.Can(store.Segments) { // a trim drops only whole segments
+		if _, segmented := j.to.backend.(directory); segmented && want.next > want.start { // a trim drops only whole segments
 			remedy = "stop the mirror, remove that directory, and start the mirror again"
 		}
-		n := notice.Newf(notice.DeadLettersKept, have.at.String(), "the copy keeps %s that the source has deleted; to erase the records there too, %s",
+		j.noticeOnce(notice.DeadLettersKept, newEndpoint(have.at), "the copy keeps %s that the source has deleted; to erase the records there too, %s",
 			human.Count(end-have.start, "dead letter"), remedy)
-		if _, repeated := j.warned.LoadOrStore(n.Error(), true); !repeated {
-			notice.Log(j.Logger, n)
-		}
 	}
 }

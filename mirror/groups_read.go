@@ -223,7 +223,7 @@ func (j *job) readDead(ctx context.Context, paths offsets.Paths, group string) (
 		if redriveDigest(d.redrive) == "" {
 			d.redrive = nil
 		}
-		log, err := j.read(newEndpoint(d.at), false)
+		log, err := j.read(newEndpoint(d.at), nil)
 		if errors.Is(err, partition.ErrNotLog) || errors.Is(err, fs.ErrNotExist) {
 			continue // the consumer crashed before its first dead letter
 		} else if err != nil {

@@ -8,18 +8,15 @@ import (
 	"golang.org/x/mod/sumdb/tlog"
 
 	"example.com/jlq/internal/storage/merkle"
-	"example.com/jlq/internal/storage/store"
 )
 
 // hashParts passes the hashes of one level of a Merkle tree to put, at most [merkle.PartHashes] at
 // a time. index is the position in that level of the first hash of the call.
 type hashParts func(put func(index int64, hashes []byte) error) error
 
-// parts returns the files in which the mirror must store the hashes of copied records. It returns nil unless the
-// destination is on a cluster, because other destinations compute their own hashes. It also returns nil if the
-// destination has lost earlier hashes.
+// parts returns the files in which the link must store the hashes of copied records, or nil if it stores none.
 func (l *link) parts(c *merkle.Checkpoint) *merkle.Parts {
-	if l.to.Can(store.Segments) || l.to.Can(store.Archival) || l.hashless {
+	if !l.hashing {
 		return nil
 	}
 	return &merkle.Parts{Dir: l.to.Location, First: c.First}
@@ -62,19 +59,20 @@ func (l *link) destinationTree(ctx context.Context, c *merkle.Checkpoint, offset
 	return tree, first, err
 }
 
-// fillHashes computes and stores any missing hashes of the signed records in a destination on a cluster. Earlier
-// releases stored only the hashes of trimmed records there. If some cannot be recomputed, the copy continues without
-// hashes.
-func (l *link) fillHashes(ctx context.Context) error {
+// startHashing makes the link store the hashes of the records that it copies. It first computes and stores any that
+// are missing, because earlier releases stored only the hashes of trimmed records. If some cannot be recomputed, the
+// copy continues without hashes.
+func (l *link) startHashing(ctx context.Context) error {
+	l.hashing = true
 	signed := l.signed
-	if signed == nil || l.parts(signed) == nil || l.next < signed.Next() {
+	if signed == nil || l.next < signed.Next() {
 		return nil
 	}
 	// Hashes are stored in order, so none is missing if the last ones yield the signed root.
 	if err := merkle.CheckRoot(l.parts(signed).Read, l.to.String(), signed); !isDamage(err) {
 		return err
 	}
-	c, err := l.from.checkpoint()
+	c, err := l.source.checkpoint()
 	if c == nil {
 		return err // if the source is no audit log, the copy of the records reports that
 	}
@@ -110,10 +108,10 @@ func (l *link) fillHashes(ctx context.Context) error {
 	if err == nil && !tree.Matches(signed) {
 		err = auditError(l.to, "the signed root does not match the records, or the hashes of trimmed ones")
 	}
-	l.hashless = isDamage(err)
-	if !l.hashless {
+	if !isDamage(err) {
 		return err
 	}
+	l.hashing = false
 	l.Logger.Warn("cannot store the hashes of the copy, which a restore needs; mirror to a new destination", "log", l.to.String(), "error", err)
 	return nil
 }
@@ -210,7 +208,7 @@ func (j *job) hashRecords(ctx context.Context, e endpoint, from, end uint64, era
 	if from >= end {
 		return load(end)
 	}
-	log, err := j.read(e, false)
+	log, err := j.read(e, nil)
 	if err != nil {
 		return nil, err
 	}

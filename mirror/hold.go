@@ -7,50 +7,34 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"os"
-	"path/filepath"
-	"strconv"
 	"sync"
 	"time"
 
-	"example.com/jlq/internal/archive"
-	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/internal/storage/topicfile"
-	"example.com/jlq/reader"
 )
 
 // maxHoldPause is the longest time between two attempts to update the mirror's consumer group in
 // the source.
 const maxHoldPause = 5 * time.Minute
 
-// holdName returns the name of the consumer group that keeps records in the source until this
-// destination has them. The name is derived from the destination's address.
-func (j *job) holdName() (string, error) {
-	to := j.to.Join().String()
-	if abs, err := filepath.Abs(vfs.Reach(j.fs, to)); err == nil && j.to.Can(store.Segments) {
-		to = abs
-	}
-	if j.to.Can(store.Archival) { // two stores can have buckets of one name
-		to = archive.StoreOf(j.to.Location) + "/" + j.to.Name()
-	} else if j.from.Can(store.Replication) && !j.to.Can(store.Replication) { // other hosts can use the same path
-		host, err := os.Hostname()
-		if err != nil {
-			return "", err
-		}
-		to = host + ":" + to
+// locateHold returns the name of the consumer group that keeps records in the source until this destination has them,
+// and where the source stores its groups. The name is derived from the destination's address.
+func (j *job) locateHold() (name string, paths offsets.Paths, err error) {
+	to, err := j.to.address(j.from)
+	if err == nil {
+		paths, err = offsets.Locate(j.from.Location)
 	}
 	sum := sha256.Sum256([]byte(to))
-	return fmt.Sprintf("mirror-%x", sum[:4]), nil
+	return fmt.Sprintf("mirror-%x", sum[:4]), paths, err
 }
 
 // storedHold returns the offsets of the consumer group that this mirror has in the source. It
 // returns nil if there is none or it cannot be read.
 func (j *job) storedHold() map[string]offsets.Entry {
-	name, nameErr := j.holdName()
-	paths, err := offsets.Locate(j.from.Location)
-	if nameErr != nil || err != nil {
+	name, paths, err := j.locateHold()
+	if err != nil {
 		return nil
 	}
 	file, _, err := offsets.Read(paths)
@@ -61,17 +45,16 @@ func (j *job) storedHold() map[string]offsets.Entry {
 }
 
 // hold keeps a consumer group of the source at the next offset of the destination until stop is
-// called, so that retention keeps the records that are not copied yet. Only a follower, or a copy
-// to object storage, registers the group. Any copy advances an existing one.
+// called, so that retention keeps the records that are not copied yet. It advances an existing group,
+// and creates a missing one only if registers is set.
 //
 // It writes offsets.json directly, because package group cannot commit in a partition that topic.json hides from
 // consumers, and the mirror copies such partitions too.
-func (j *job) hold() (stop func()) {
+func (j *job) hold(registers bool) (stop func()) {
 	stop = func() {}
-	if j.from.Can(store.Archival) { // object storage has no consumer groups
+	if _, ok := j.from.backend.(groupStore); !ok {
 		return stop
 	}
-	registers := j.Follow || j.to.Can(store.Archival)
 	warned := false
 	warn := func(err error) {
 		if !warned {
@@ -79,12 +62,8 @@ func (j *job) hold() (stop func()) {
 		}
 		warned = true
 	}
-	var paths offsets.Paths
 	var sameSource func() error
-	name, err := j.holdName()
-	if err == nil {
-		paths, err = offsets.Locate(j.from.Location)
-	}
+	name, paths, err := j.locateHold()
 	if err == nil {
 		sameSource, err = j.from.pin()
 	}
@@ -108,7 +87,7 @@ func (j *job) hold() (stop func()) {
 	update := func(last bool) error {
 		copied := j.positions()
 		at := copied
-		if paths.Topic != "" && paths.Partition >= 0 {
+		if isPartition(paths) {
 			// Only one partition is copied, but the group would keep the records of the whole topic. So move its
 			// offsets in the other partitions to their ends.
 			at = j.withOthers(paths, at[0])
@@ -225,15 +204,10 @@ func (j *job) withOthers(paths offsets.Paths, own progress) map[int]progress {
 		if i == paths.Partition {
 			continue
 		}
-		log, err := reader.Open(paths.Dir.Join(strconv.Itoa(i)).Path(), &reader.Options{FS: j.fs})
+		next, err := j.nextOffset(context.Background(), newEndpoint(paths.Dir).partition(i))
 		if err == nil {
-			var next uint64
-			if _, next, err = log.Bounds(context.Background()); err == nil {
-				at[i] = progress{next: next, end: next, published: next}
-			}
-			_ = log.Close() // it was only read
-		}
-		if errors.Is(err, store.ErrUnavailable) {
+			at[i] = progress{next: next, end: next, published: next}
+		} else if errors.Is(err, store.ErrUnavailable) {
 			break // reading each remaining partition would also wait for the timeout
 		}
 	}

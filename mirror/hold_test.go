@@ -38,8 +38,9 @@ func TestVanishedHold(t *testing.T) {
 					dir, to := paths(t)
 					require.NoError(t, topic.Create(dir, 1, nil))
 					j := newJob(&Options{Follow: true})
-					require.NoError(t, j.setEndpoints(store.Resolve(nil, filepath.Join(dir, suffix)), store.Resolve(nil, to)))
-					stop := j.hold()
+					j.from, j.to = newEndpoint(store.Resolve(nil, filepath.Join(dir, suffix))), newEndpoint(store.Resolve(nil, to))
+					require.NoError(t, j.checkLogs())
+					stop := j.hold(true)
 					j.started.Store(true)
 					j.advance(0, progress{log: idOf(t, nil, topic.PartitionPath(dir, 0))}, 0, 0)
 

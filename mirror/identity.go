@@ -138,7 +138,7 @@ func (l *link) detachGroups() error {
 // not continue the destination. Only local files need this, because they are opened by name. Other
 // backends check each read.
 func (l *link) confirmSource(ctx context.Context) error {
-	if !l.source.segmented && !l.source.plain {
+	if !l.source.local() {
 		return nil
 	}
 	r, err := private.Of(l.source.Log).Resume(ctx, position.Position{Log: l.identity.Log, Offset: l.next, Check: l.lastCheck})

@@ -30,24 +30,24 @@ func (k keyed) splits(offset uint64) bool {
 }
 
 // readKeys returns the result of [batches.Read] for a local partition. It allows for a concurrent write.
-func (l *link) readKeys(ctx context.Context, log endpoint, from, to uint64) (keyed, error) {
-	entries, err := batches.Read(l.fs, log.Path(), from, to)
+func readKeys(ctx context.Context, log store.Location, from, to uint64) (keyed, error) {
+	entries, err := batches.Read(log.FS(), log.Path(), from, to)
 	if errors.Is(err, batches.ErrDamaged) {
 		if err := sleep(ctx, retry); err != nil {
 			return nil, err
 		}
-		entries, err = batches.Read(l.fs, log.Path(), from, to)
+		entries, err = batches.Read(log.FS(), log.Path(), from, to)
 	}
 	return entries, err
 }
 
-// sourceKeys returns the source's batches with records at the offsets [from, to). It returns none if the keys
+// keysToCopy returns the source's batches with records at the offsets [from, to). It returns none if the keys
 // cannot be copied. The records matter more, so a journal that cannot be read causes only a warning.
-func (l *link) sourceKeys(ctx context.Context, from, to uint64) (keyed, error) {
-	if !l.source.segmented || !l.to.Can(store.Segments) {
+func (*files) keysToCopy(ctx context.Context, l *link, from, to uint64) (keyed, error) {
+	if !l.source.segmented {
 		return nil, nil
 	}
-	keys, err := l.readKeys(ctx, l.from, from, to)
+	keys, err := readKeys(ctx, l.from.Location, from, to)
 	if errors.Is(err, batches.ErrDamaged) || errors.Is(err, fs.ErrPermission) {
 		l.warnOnce("the idempotency keys are not copied: " + err.Error())
 		return nil, nil
@@ -55,25 +55,20 @@ func (l *link) sourceKeys(ctx context.Context, from, to uint64) (keyed, error) {
 	return keys.from(from), err
 }
 
-// fillKeys gives the destination the keys of records that it already has. An older release has copied those without.
-// A destination that cannot take keys gets the note of that instead.
-func (l *link) fillKeys(ctx context.Context) error {
-	dest, ok := l.to.backend.(*files)
-	if !ok {
-		return l.warnOfKeys(ctx)
-	}
+// backfill gives the destination the keys of records that it already has. An older release has copied those without.
+func (f *files) backfill(ctx context.Context, l *link) error {
 	if !l.source.segmented || l.empty() {
 		return nil
 	}
 	if _, err := l.from.Join(filename.Batches).Stat(); err != nil {
 		return ignore(err, fs.ErrNotExist)
 	}
-	own, err := l.readKeys(ctx, l.to, l.next, l.next)
+	own, err := readKeys(ctx, f.Location, l.next, l.next)
 	if err != nil {
 		return err
 	}
 	from := max(l.start, batches.Last(own).End())
-	keys, err := l.sourceKeys(ctx, from, l.next)
+	keys, err := f.keysToCopy(ctx, l, from, l.next)
 	if len(keys) > 0 && keys[0].First < l.start {
 		keys = keys[1:]
 	}
@@ -82,7 +77,7 @@ func (l *link) fillKeys(ctx context.Context) error {
 	if err != nil || len(keys) == 0 {
 		return err
 	}
-	return private.Of(dest.writer).AdoptKeys(keys)
+	return private.Of(f.writer).AdoptKeys(keys)
 }
 
 // appendKeyed stores the first records, at least one, at offset l.next, and returns how many. It stores keyed batches
@@ -123,19 +118,19 @@ func (f *files) appendKeyed(l *link, records [][]byte) (stored int, err error) {
 // source had idempotency keys.
 const keysOmitted = `{"format":1,"omitted":true}`
 
-// hasKeys reports whether the log at e, or the one that it is a copy of, has ever stored an idempotency key.
-func (l *link) hasKeys(ctx context.Context, e endpoint, log store.Log) (bool, error) {
-	if e.Can(store.Segments) {
-		last, err := l.readKeys(ctx, e, math.MaxUint64, math.MaxUint64)
+// hasKeys reports whether the log, or the one that it is a copy of, has ever stored an idempotency key.
+func (log *openLog) hasKeys(ctx context.Context) (bool, error) {
+	if log.segmented {
+		last, err := readKeys(ctx, log.at.Location, math.MaxUint64, math.MaxUint64)
 		if errors.Is(err, batches.ErrDamaged) || errors.Is(err, fs.ErrPermission) {
 			return true, nil
 		}
 		return len(last) > 0, err
 	}
-	if _, err := e.Join(filename.Batches).Stat(); !errors.Is(err, fs.ErrNotExist) {
-		return err == nil, err
+	if noted, err := exists(log.at.Join(filename.Batches)); noted || err != nil {
+		return noted, err
 	}
-	if log, ok := log.(store.KeyedLog); ok {
+	if log, ok := private.Of(log.Log).Remote().(store.KeyedLog); ok {
 		return log.HasKeys()
 	}
 	return false, nil
@@ -144,17 +139,17 @@ func (l *link) hasKeys(ctx context.Context, e endpoint, log store.Log) (bool, er
 // warnOfKeys says that the source's idempotency keys are lost, if either log is on a cluster or in object storage. Such
 // a destination notes that, so that it causes only one warning, and a restore from it another.
 func (l *link) warnOfKeys(ctx context.Context) error {
-	local := l.to.Can(store.Segments)
-	if l.keysLost || l.source.plain || l.source.segmented && local {
+	_, takesKeys := l.to.backend.(keyStore)
+	if l.keysLost || l.source.plain || l.source.segmented && takesKeys {
 		return nil
 	}
-	keyed, err := l.hasKeys(ctx, l.from, private.Of(l.source.Log).Remote())
+	keyed, err := l.source.hasKeys(ctx)
 	if !keyed {
 		return err
 	}
 	l.keysLost = true
-	if !local {
-		if noted, err := l.hasKeys(ctx, l.to, nil); noted || err != nil {
+	if !takesKeys {
+		if noted, err := exists(l.to.Join(filename.Batches)); noted || err != nil {
 			return err
 		}
 		// A user may be allowed only to append.

@@ -37,13 +37,14 @@ type link struct {
 
 	// These fields describe the destination.
 	start, next uint64             // its first and next offsets
+	unpublished uint64             // how many of its last records stay hidden from readers until their checkpoint is stored
 	destID      position.ID        // its ID
 	lastCheck   string             // short hash of its last record; "" if that was never read
 	signed      *merkle.Checkpoint // its checkpoint, or nil
 	// frontier is the right edge of the Merkle tree of signed, which is enough to extend that tree. It is nil until
 	// this link stores a checkpoint.
 	frontier *merkle.Frontier
-	hashless bool // some of its Merkle tree hashes are lost, so no more are stored
+	hashing  bool // the link stores the hashes of new records; set for a cluster that has lost no earlier hashes
 
 	signedErased  merkle.Erased  // the signed erasures of the source, as of the checkpoint that is being copied
 	sourceNext    uint64         // the next offset of the source at the last update
@@ -70,8 +71,8 @@ func (l *link) run(ctx context.Context) error {
 			err = l.warnOfUnindexed(ctx)
 		}
 		// This comes last, so that a backup with a hole still gets the new records.
-		if err == nil {
-			err = l.checkComplete(ctx)
+		if dest, ok := l.to.backend.(directory); ok && err == nil {
+			err = dest.checkComplete(ctx, l)
 		}
 		if err != nil || !l.Follow {
 			// Close the logs before l.limited lets the next partition start, or a topic could have thousands of them open
@@ -87,37 +88,63 @@ func (l *link) run(ctx context.Context) error {
 		l.pause.End()
 		l.repeats.Store(nil)
 	}
-	if l.to.Can(store.Archival) {
-		plain := l.source.plain
-		err := l.followInRounds(ctx, began)
-		if e, ok := errors.AsType[*DivergedError](err); ok && plain {
-			e.Reason += "; if the file was rotated, mirror the rotated file to this copy, and the new file to another prefix"
-		}
-		return l.close(err)
-	}
-	return l.close(l.follow(ctx))
+	return l.close(l.to.follow(ctx, l, began))
 }
 
 // openAndCopy opens both logs, and copies what the source has now.
 func (l *link) openAndCopy(ctx context.Context) error {
-	return l.besideOthers(ctx, func(ctx context.Context) error {
-		if l.source == nil {
-			if err := l.open(ctx); err != nil {
-				return err
-			}
-		}
-		l.started.Store(true)
-		if err := l.fillHashes(ctx); err != nil {
+	if dest, ok := l.to.backend.(lifecycle); ok {
+		return dest.openAndCopy(ctx, l)
+	}
+	if err := l.begin(ctx); err != nil {
+		return err
+	}
+	return l.update(ctx, !l.Follow) // a follower copies again soon, so it need not wait for a signature
+}
+
+// begin opens both logs unless they are open, and prepares the destination for new records.
+func (l *link) begin(ctx context.Context) error {
+	if l.source == nil {
+		if err := l.open(ctx); err != nil {
 			return err
 		}
-		if err := l.skipUnreadable(ctx); err != nil {
+	}
+	l.started.Store(true)
+	if l.SkipExpired && l.empty() {
+		if err := l.findReadable(ctx); err != nil {
 			return err
 		}
-		if err := l.fillKeys(ctx); err != nil {
+	}
+	return l.to.backfill(ctx, l)
+}
+
+// update copies the records and erasures that the source has now. With awaitSignature, it waits for the last records of
+// an audit log to be signed.
+func (l *link) update(ctx context.Context, awaitSignature bool) error {
+	before := l.next
+	err := l.catchUp(ctx)
+	for end := l.sourceNext; awaitSignature && err == nil && l.next < min(end, l.sourceNext); {
+		if err := sleep(ctx, retry); err != nil {
 			return err
 		}
-		return l.update(ctx)
-	})
+		// An error in reading the checkpoint is left for catchUp to report.
+		if c, _, _ := l.sourceCheckpoint(); l.Follow && c != nil && c.Next() >= end {
+			// The remaining records are signed now. They were unsigned when this update began, so they are recent
+			// enough to wait for the next update.
+			break
+		}
+		err = l.catchUp(ctx)
+	}
+	if isDamage(err) {
+		// Damage stops every run at the same record, so the erasures of the records before it cannot wait.
+		b, rememberErr := l.rememberErasures(ctx)
+		l.warnOfBacklog(l.to, b)
+		return cmp.Or(l.explainUnreadable(ctx, err), rememberErr)
+	}
+	if err != nil {
+		return l.explainUnreadable(ctx, err)
+	}
+	return l.reconcile(ctx, before)
 }
 
 // warnOfUnindexed warns of lines that a crash has left without index entries. A running writer has such lines too, but
@@ -137,45 +164,24 @@ func (l *link) warnOfUnindexed(ctx context.Context) error {
 	return err
 }
 
-// copyPresent copies the records that the source has now. In an audit log, it waits for the last ones to be signed. It
-// does not wait if the job follows and the destination is not object storage, because such a job copies again soon
-// anyway.
-func (l *link) copyPresent(ctx context.Context) error {
-	err := l.catchUp(ctx)
-	if l.Follow && !l.to.Can(store.Archival) {
-		return err
-	}
-	for end := l.sourceNext; err == nil && l.next < min(end, l.sourceNext); {
-		if err = sleep(ctx, retry); err != nil {
-			return err
-		}
-		// An error in reading the checkpoint is left for catchUp to report.
-		if c, _, _ := l.sourceCheckpoint(); l.Follow && c != nil && c.Next() >= end {
-			// The remaining records are signed now. They were unsigned when this update began, so they are recent
-			// enough to wait for the next update.
-			break
-		}
-		err = l.catchUp(ctx)
-	}
-	return err
-}
-
 // report updates the job's progress for this partition, after records of size bytes in total were
 // stored.
 func (l *link) report(records, size int) {
-	l.advance(l.number, progress{l.next, l.sourceNext, l.to.published(l), l.identity.Log}, records, size)
+	l.advance(l.number, progress{l.next, l.sourceNext, l.next - l.unpublished, l.identity.Log}, records, size)
 }
 
-// follow copies new records until an error occurs or ctx ends.
-func (l *link) follow(ctx context.Context) error {
+// followEach copies each new record at once, until an error occurs or ctx ends. It calls check at intervals, unless
+// that is nil.
+func (l *link) followEach(ctx context.Context, check func(context.Context) error) error {
 	var waiter reader.Waiter
 	defer waiter.Close() // it only watches files, so an error loses nothing
 	for checked, reported := time.Now(), l.next; ; {
 		err := waiter.Wait(ctx, nil, poll, reader.Place{Log: l.source.Log, Next: l.next})
 		due := time.Since(checked) >= poll
-		// Without new records, no append would reveal that the destination was deleted.
 		if err == nil && due {
-			err = l.to.check(ctx)
+			if check != nil {
+				err = check(ctx)
+			}
 			checked = time.Now()
 		}
 		if err == nil {
@@ -209,7 +215,7 @@ func (l *link) reconcile(ctx context.Context, before uint64) error {
 // reopenReplaced fails if the source was moved or deleted, and reopens it and compares the logs again if it was
 // replaced. Without this check, the reader would keep the old files open and stay idle.
 func (l *link) reopenReplaced(ctx context.Context) error {
-	if !l.source.plain && !l.source.segmented {
+	if !l.source.local() {
 		return nil // other backends detect a replacement at each read
 	}
 	identity, err := l.from.Identify(ctx)
@@ -236,7 +242,10 @@ func (l *link) reopenReplaced(ctx context.Context) error {
 // close closes both logs. It returns err if that is not nil, and otherwise the first error in
 // closing. A shortage is joined with an error in closing the destination, because no pause may follow a failed sync.
 func (l *link) close(err error) error {
-	failed := l.to.close()
+	var failed error
+	if dest, ok := l.to.backend.(directory); ok {
+		failed = dest.close()
+	}
 	if failed != nil && vfs.Shortage(err) {
 		err = errors.Join(err, failed)
 	}
@@ -253,7 +262,7 @@ func (l *link) openSource(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	l.source, err = l.read(l.from, l.Follow)
+	l.source, err = l.read(l.from, &reader.Options{WholeLines: l.Follow})
 	return err
 }
 
@@ -326,11 +335,13 @@ func (l *link) copyNew(ctx context.Context) error {
 		if err := l.syncSource(end); err != nil {
 			return err
 		}
-		l.keys, err = l.sourceKeys(ctx, l.next, end)
-		if err != nil {
-			return err
+		if dest, ok := l.to.backend.(keyStore); ok {
+			l.keys, err = dest.keysToCopy(ctx, l, l.next, end)
+			if err != nil {
+				return err
+			}
+			defer func() { l.keys = nil }()
 		}
-		defer func() { l.keys = nil }()
 	}
 	// Unlike later erasures, those from before 'audit init' are part of what the first checkpoint signs.
 	if c != nil && l.signed == nil && l.Erasures && !l.empty() {
@@ -341,7 +352,7 @@ func (l *link) copyNew(ctx context.Context) error {
 	before := l.next
 	if c != nil {
 		err = l.copySigned(ctx, c, history)
-		if l.erasedDuringCopy(err, before) {
+		if l.erasedDuringCopy(err) {
 			return l.copyNew(ctx)
 		}
 	}
@@ -357,7 +368,7 @@ func (l *link) copyNew(ctx context.Context) error {
 // syncSource makes the records of the source below end durable, so that a power loss cannot take copied records from
 // it. It cannot leave this to the source's writer, which with SyncOS syncs only every 64 MiB.
 func (l *link) syncSource(end uint64) error {
-	if !l.source.plain && !l.source.segmented {
+	if !l.source.local() {
 		return nil // other backends publish only durable records
 	}
 	path := l.from.Path()

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,10 +16,8 @@ import (
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/shortage"
 	"example.com/jlq/internal/base/vfs"
-	"example.com/jlq/internal/record/foreign"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/position"
-	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
@@ -163,35 +162,38 @@ func diverged(from, to endpoint, format string, args ...any) error {
 func Copy(ctx context.Context, from, to string, opts *Options) (Result, error) {
 	j := newJob(opts)
 	j.fs = vfs.Anchor(j.fs, from, to)
-	source, dest := store.Resolve(j.fs, from), store.Resolve(j.fs, to)
-	err := j.checkErasuresOption(dest)
-	if err != nil {
-		return j.result, err
+	j.from, j.to = newEndpoint(store.Resolve(j.fs, from)), newEndpoint(store.Resolve(j.fs, to))
+	if _, ok := j.to.backend.(eraser); j.Erasures && !ok {
+		return j.result, fmt.Errorf("%s: %w: records cannot be erased on a cluster or in object storage; "+
+			"mirror to a new destination without --erasures, and then delete this one", j.to, fs.ErrInvalid)
 	}
-	if !j.All {
-		err = j.copyLog(ctx, source, dest)
-	} else if err = j.setDirs(source, dest); err == nil {
+	var err error
+	if j.All {
 		err = j.copyAll(ctx)
+	} else {
+		err = j.copyLog(ctx)
 	}
 	return j.result, err
 }
 
 // copyLog copies one log or topic.
-func (j *job) copyLog(ctx context.Context, from, to store.Location) (err error) {
+func (j *job) copyLog(ctx context.Context) (err error) {
 	// If the destination is in object storage and unreachable, still register the mirror's consumer group in the
 	// source, so that retention keeps the records for a later run.
-	outage := func(err error) bool { return to.Can(store.Archival) && errors.Is(err, store.ErrUnavailable) }
-	if err = j.setLogs(from, to); err == nil {
-		err = j.prepareWriter()
+	_, toBucket := j.to.backend.(lifecycle)
+	outage := func(err error) bool { return toBucket && errors.Is(err, store.ErrUnavailable) }
+	err = j.checkLogs()
+	if dest, ok := j.to.backend.(directory); ok && err == nil {
+		err = dest.chooseWriter(j)
 	}
 	if err != nil && !outage(err) {
 		return err
 	}
-	stop := j.hold()
+	stop := j.hold(j.Follow || toBucket)
 	defer func() {
 		if outage(err) {
 			j.started.Store(true)
-		} else if to.Can(store.Archival) && j.result.Records == 0 && errors.As(err, new(*DivergedError)) {
+		} else if toBucket && j.result.Records == 0 && errors.As(err, new(*DivergedError)) {
 			// The destination holds a copy of another log. Count the copy as never started, so that stop deletes the
 			// consumer group if this call created it.
 			j.started.Store(false)
@@ -202,7 +204,7 @@ func (j *job) copyLog(ctx context.Context, from, to store.Location) (err error) 
 		return err
 	}
 	if j.Groups {
-		return j.withGroups(ctx, j.copyRecords)
+		return j.copyWithGroups(ctx)
 	}
 	if err := j.copyRecords(ctx); err != nil || !j.Erasures {
 		return err
@@ -215,7 +217,13 @@ func (j *job) copyLog(ctx context.Context, from, to store.Location) (err error) 
 func (j *job) copyRecords(ctx context.Context) error {
 	j.pause = shortage.Pause{Logger: j.Logger, Log: j.to.String()}
 	for {
-		err := j.copyPartitions(ctx)
+		var err error
+		if j.ofTopic {
+			err = j.copyTopic(ctx)
+		} else if err = j.checkSource(ctx); err == nil {
+			j.starting.Store(1)
+			err = (&link{job: j, from: j.from, to: j.to}).run(ctx)
+		}
 		if err == nil || !j.Follow || !j.started.Load() {
 			return err
 		}
@@ -226,41 +234,40 @@ func (j *job) copyRecords(ctx context.Context) error {
 	}
 }
 
-func (j *job) copyPartitions(ctx context.Context) error {
-	if j.ofTopic {
-		return j.copyTopic(ctx)
+// checkLogs refuses a source or destination that is not one log or topic, or that contradicts the options. It sets
+// j.ofTopic.
+func (j *job) checkLogs() error {
+	if j.from.holdsLogs() {
+		return j.from.Error("open", ErrManyLogs)
 	}
-	if err := j.checkSource(ctx); err != nil {
-		return err
-	}
-	j.starting.Store(1)
-	return (&link{job: j, from: j.from, to: j.to}).run(ctx)
-}
-
-// setLogs sets the source and the destination of a job for one log or topic. It refuses arguments
-// that contradict the options.
-func (j *job) setLogs(from, to store.Location) error {
-	j.from, j.to = newEndpoint(from), newEndpoint(to)
-	if holdsLogs(from) {
-		return from.Error("open", ErrManyLogs)
-	}
-	if err := j.checkGroupsOption(from, to); err != nil {
+	if err := j.checkGroupsOption(); err != nil {
 		return err
 	}
 	if j.Groups {
 		// An error of Locate is ignored here, because opening the destination reports it.
-		if paths, err := offsets.Locate(to); err == nil && isPartition(paths) {
-			return fmt.Errorf("%s: %w: the partitions of a topic share their groups and settings; mirror the whole topic, or omit --groups", to, fs.ErrInvalid)
+		if paths, err := offsets.Locate(j.to.Location); err == nil && isPartition(paths) {
+			return fmt.Errorf("%s: %w: the partitions of a topic share their groups and settings; mirror the whole topic, or omit --groups", j.to, fs.ErrInvalid)
 		}
 	}
-	return j.setEndpoints(from, to)
+	source, err := j.from.Identify(context.Background())
+	if err != nil {
+		return err
+	}
+	if dest, err := j.to.Identify(context.Background()); ignore(err, fs.ErrNotExist) != nil && !archive.IsLostTopic(err) {
+		return err
+	} else if err == nil && dest.Instance == source.Instance {
+		return fmt.Errorf("%w: %s and %s are the same log; specify another destination", fs.ErrInvalid, j.from, j.to)
+	}
+	j.ofTopic, err = j.from.isTopic()
+	return err
 }
 
-// checkGroupsOption refuses Options.Groups if either side is in object storage, which has no
-// groups.
-func (j *job) checkGroupsOption(from, to store.Location) error {
-	if j.Groups && (from.Can(store.Archival) || to.Can(store.Archival)) {
-		return fmt.Errorf("%w: object storage holds no groups or settings; omit --groups", fs.ErrInvalid)
+// checkGroupsOption refuses Options.Groups unless both ends hold groups.
+func (j *job) checkGroupsOption() error {
+	for _, e := range []endpoint{j.from, j.to} {
+		if _, ok := e.backend.(groupStore); j.Groups && !ok {
+			return fmt.Errorf("%w: object storage holds no groups or settings; omit --groups", fs.ErrInvalid)
+		}
 	}
 	return nil
 }
@@ -283,6 +290,14 @@ func (j *job) child(from, to store.Location) *job {
 	return c
 }
 
+// noticeOnce logs a notice about the log e, unless the same one was logged before.
+func (j *job) noticeOnce(code notice.Code, e endpoint, format string, args ...any) {
+	n := notice.Newf(code, e.String(), format, args...)
+	if _, repeated := j.warned.LoadOrStore(n.Error(), true); !repeated {
+		notice.Log(j.Logger, n)
+	}
+}
+
 // warnOnce logs a warning, unless the same one was logged before. With Options.Follow, the same condition can recur at
 // every update.
 func (j *job) warnOnce(message string, args ...any) {
@@ -291,56 +306,12 @@ func (j *job) warnOnce(message string, args ...any) {
 	}
 }
 
-// writerLog is the log handler for a writer of the destination. During a pause it drops repeats, because each attempt
-// opens a new writer, which meets the same shortage.
-type writerLog struct {
-	slog.Handler
-	job *job
-}
-
-func (h writerLog) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return writerLog{h.Handler.WithAttrs(attrs), h.job}
-}
-
-func (h writerLog) Handle(ctx context.Context, r slog.Record) error {
-	if seen := h.job.repeats.Load(); seen != nil {
-		text := r.Message
-		for attr := range r.Attrs {
-			text += " " + attr.String()
-		}
-		if _, repeated := seen.LoadOrStore(text, true); repeated {
-			return nil
-		}
-	}
-	return h.Handler.Handle(ctx, r)
-}
-
-// setEndpoints sets the source and the destination, and checks that they differ.
-func (j *job) setEndpoints(from, to store.Location) error {
-	j.from, j.to = newEndpoint(from), newEndpoint(to)
-	source, err := j.from.Identify(context.Background())
-	if err != nil {
-		return err
-	}
-	if dest, err := j.to.Identify(context.Background()); ignore(err, fs.ErrNotExist) != nil && !archive.IsLostTopic(err) {
-		return err
-	} else if err == nil && dest.Instance == source.Instance {
-		return fmt.Errorf("%w: %s and %s are the same log; specify another destination", fs.ErrInvalid, from, to)
-	}
-	j.ofTopic, err = j.from.isTopic()
-	return err
-}
-
-// checkSource refuses a local source whose lines are not records, such as a compressed file.
+// checkSource refuses a source whose lines are not records.
 func (j *job) checkSource(ctx context.Context) error {
-	if !j.from.Can(store.Segments) {
-		return nil
+	if source, ok := j.from.backend.(directory); ok {
+		return source.refuseForeign(ctx)
 	}
-	log, err := segment.Locate(j.fs, j.from.Path())
-	if err != nil || !log.Plain {
-		return err
-	}
-	return foreign.Check(ctx, j.fs, j.from.Path(), segment.PlainPair(j.from.Path()).Index, foreign.ReadLines)
+	return nil
 }
 
 // job is one call of Copy or Check.
@@ -393,6 +364,13 @@ func (j *job) advance(number int, at progress, records int, size int) {
 	if j.Progress != nil && records > 0 {
 		j.Progress(j.result)
 	}
+}
+
+// positions returns the progress of each partition.
+func (j *job) positions() map[int]progress {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return maps.Clone(j.at)
 }
 
 // meter returns a function that reports to Options.Checking the progress of a read. total is the number of records to

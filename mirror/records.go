@@ -8,23 +8,14 @@ import (
 	"fmt"
 	"io/fs"
 
-	"example.com/jlq/internal/archive"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/position"
-	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
 
-// A batch ends at batchBytes or batchRecords, but not within a keyed batch of the source. Each batch costs a local
-// destination one fsync, and a second one if it has idempotency keys.
-const (
-	batchBytes   = 4 << 20
-	batchRecords = 32 << 10
-)
-
-// batch holds consecutive records that are stored together. Where a batch ends depends only on the records and their
-// keys, so reading them twice gives the same batches.
+// batch holds consecutive records that are stored together. It ends at the limits of the destination, but not within a
+// keyed batch of the source. That depends only on the records and their keys, so reading them twice gives the same batches.
 type batch struct {
 	first   uint64   // the offset of the first record
 	lines   []byte   // the records, each with its newline
@@ -76,8 +67,7 @@ func (l *link) batches(ctx context.Context, end uint64, digests []batchDigest, d
 // batches of an earlier pass, if any, and a new batch ends wherever one of those ended.
 func (l *link) readBatches(ctx context.Context, from, end uint64, skip bool, digests []batchDigest, free <-chan *batch, full chan<- *batch) (err error) {
 	log, limit := l.source, l.to.MaxBytes()
-	most, fullBytes := l.to.batchLimits()
-	most = cmp.Or(l.batch, most)
+	most := cmp.Or(l.batch, l.to.batchRecords)
 	var b *batch
 	send := func() {
 		if b != nil && len(b.ends) > 0 {
@@ -106,11 +96,8 @@ func (l *link) readBatches(ctx context.Context, from, end uint64, skip bool, dig
 			if hasNUL && bytes.IndexByte(record, 0) >= 0 {
 				return fmt.Errorf("%s: record %d cannot be copied: %w; run 'jlq verify' on the source", log.at, from, jsonl.ErrNUL)
 			}
-			if len(record) > limit && l.to.Can(store.Archival) {
-				return fmt.Errorf("%s: record %d cannot be copied: %w: it has %d bytes, and object storage allows %d", log.at, from, partition.ErrTooLarge, len(record), limit)
-			} else if len(record) > limit {
-				return fmt.Errorf("%s: record %d cannot be copied: %w: it has %d bytes, and the server's max_payload allows %d; raise max_payload or the stream's max_msg_size and run the mirror again",
-					log.at, from, partition.ErrTooLarge, len(record), limit)
+			if len(record) > limit {
+				return fmt.Errorf("%s: record %d cannot be copied: %w: it has %d bytes, and "+l.to.tooLarge, log.at, from, partition.ErrTooLarge, len(record), limit)
 			}
 			if b == nil {
 				b = <-free
@@ -120,7 +107,7 @@ func (l *link) readBatches(ctx context.Context, from, end uint64, skip bool, dig
 			b.lines = append(append(b.lines, record...), '\n')
 			b.ends = append(b.ends, len(b.lines))
 			from++
-			complete := (len(b.ends) >= most || len(b.lines) >= fullBytes) && !l.keys.splits(from)
+			complete := (len(b.ends) >= most || len(b.lines) >= l.to.batchBytes) && !l.keys.splits(from)
 			if complete || len(digests) > 0 && from == digests[0].next {
 				send()
 			}
@@ -184,8 +171,7 @@ func (l *link) store(ctx context.Context, b *batch, c *merkle.Checkpoint) error 
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		n := min(len(b.records)-done, l.to.maxBatch())
-		stored, err := l.to.append(ctx, l, b.lines[begin:b.ends[done+n-1]], b.records[done:done+n], c)
+		stored, err := l.to.append(ctx, l, b.lines[begin:], b.records[done:], c)
 		if stored > 0 {
 			done += stored
 			end := b.ends[done-1]
@@ -194,22 +180,27 @@ func (l *link) store(ctx context.Context, b *batch, c *merkle.Checkpoint) error 
 			l.report(stored, end-begin)
 			begin = end
 		}
-		switch _, conflict := errors.AsType[*partition.ConflictError](err); {
-		case err != nil && ctx.Err() != nil && errors.Is(err, ctx.Err()):
+		if ctx.Err() != nil && errors.Is(err, ctx.Err()) {
 			return context.Cause(ctx)
-		case errors.As(err, new(*DivergedError)):
+		} else if err != nil {
 			return err
-		// Another writer appended first, which is a divergence. The exception is store.ErrConflict in object storage,
-		// where mirrors may overlap and the caller continues after the other's records.
-		case conflict, errors.Is(err, store.ErrConflict) && !l.to.Can(store.Archival):
-			return cmp.Or(l.to.check(ctx), diverged(l.from, l.to, "another writer appended to it at offset %d", l.next))
-		case errors.Is(err, partition.ErrReplaced), errors.Is(err, fs.ErrNotExist):
-			return fmt.Errorf("%s: cannot store the records from offset %d: %w", l.to, l.next, err)
-		case errors.Is(err, archive.ErrUnconditional):
-			return l.to.Error("append", err)
-		case err != nil:
-			return fmt.Errorf("%s: cannot store the records from offset %d: %w; the earlier records are stored; run the mirror again to resume", l.to, l.next, err)
 		}
 	}
 	return nil
+}
+
+// notStored returns the error for an append that failed with err at offset. It returns nil if err is nil.
+func (l *link) notStored(offset uint64, err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, partition.ErrReplaced), errors.Is(err, fs.ErrNotExist):
+		return fmt.Errorf("%s: cannot store the records from offset %d: %w", l.to, offset, err)
+	}
+	return fmt.Errorf("%s: cannot store the records from offset %d: %w; the earlier records are stored; run the mirror again to resume", l.to, offset, err)
+}
+
+// otherWriter returns the error for a destination in which another writer has taken offset.
+func (l *link) otherWriter(offset uint64) error {
+	return diverged(l.from, l.to, "another writer appended to it at offset %d", offset)
 }

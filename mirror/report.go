@@ -82,3 +82,23 @@ func (r *findings) addRange(v Verdict, path string, first, next uint64, reason s
 		r.add(Finding{v, path, first, next - first, reason})
 	}
 }
+
+// merge adds the findings of another check.
+func (r *findings) merge(other Report) {
+	for _, f := range other.Findings {
+		r.add(f)
+	}
+	r.Verdict, r.Omitted = max(r.Verdict, other.Verdict), r.Omitted+other.Omitted
+}
+
+// report returns the result of a check that ended with err.
+func (r *findings) report(err error) (Report, error) {
+	for _, f := range r.kept {
+		r.Findings = append(r.Findings, *f)
+	}
+	r.Verdict = max(r.Verdict, Identical)
+	if err != nil {
+		r.Verdict = 0
+	}
+	return r.Report, err
+}

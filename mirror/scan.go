@@ -14,7 +14,6 @@ import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/segment"
-	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
 )
 
@@ -48,10 +47,10 @@ func isDamage(err error) bool {
 
 // damaged adds the remedies to an error that reports damaged records of log.
 func (log *openLog) damaged(err error) error {
-	if !errors.As(err, new(*segment.CorruptError)) || errors.Is(err, segment.ErrStaleIndex) || !log.at.Can(store.Segments) {
+	if !errors.As(err, new(*segment.CorruptError)) || errors.Is(err, segment.ErrStaleIndex) || !log.local() {
 		return err
 	}
-	if c, _ := log.at.checkpoint(); c != nil {
+	if c, _ := log.checkpoint(); c != nil {
 		return fmt.Errorf("%w: %w; %s", merkle.ErrMismatch, err, segment.RestoreAdvice(log.at.Path()))
 	}
 	advice := segment.EditAdvice(log.at.FS(), log.at.Path())
@@ -125,5 +124,5 @@ func (log *openLog) omitted(ctx context.Context, offset uint64) error {
 			return &segment.RangeError{Offset: offset, Start: start, Next: next}
 		}
 	}
-	return changed(log, offset)
+	return fmt.Errorf("%s: the records from offset %d on changed while they were read; run the mirror again", log.at, offset)
 }

@@ -9,7 +9,6 @@ import (
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/settings"
-	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
 
@@ -37,9 +36,9 @@ func settingNames(c partition.Config) string {
 	return cmp.Or(settings.Values(c).Among(partition.AllSettings).String(), "none")
 }
 
-// withSegments returns c, with the settings that apply only to local segments taken from other.
-func withSegments(c, other partition.Config) partition.Config {
-	return partition.Config(settings.Values(c).With(settings.NeedSegments, settings.Values(other)))
+// mixSettings returns c, with the settings that mask selects taken from other.
+func mixSettings(c partition.Config, mask settings.Mask, other partition.Config) partition.Config {
+	return partition.Config(settings.Values(c).With(mask, settings.Values(other)))
 }
 
 // lostSettings reports whether the source s has lost its settings file: it has none, yet a mirror stored the settings
@@ -58,14 +57,9 @@ func (j *job) planSettings(source, dest *snapshot) (p settingsPlan) {
 		p.err = errors.New("the source has lost its settings, so the copy keeps them; restore the source, or run 'jlq config --reset' on the copy")
 		return p
 	}
-	p.all = source.settings
-	if !j.from.Can(store.Segments) {
-		p.all = withSegments(p.all, source.ledger.Unused)
-	}
-	p.usable = p.all
-	if !j.to.Can(store.Segments) {
-		p.usable, p.unused = withSegments(p.all, partition.Config{}), withSegments(partition.Config{}, p.all)
-	}
+	p.all = mixSettings(source.settings, j.from.inertSettings, source.ledger.Unused)
+	p.usable = mixSettings(p.all, j.to.inertSettings, partition.Config{})
+	p.unused = mixSettings(partition.Config{}, j.to.inertSettings, p.all)
 	if p.usable != dest.settings {
 		// Replace only settings that a mirror stored, or fill in those of a copy that never had any. If someone removed
 		// the settings from the copy, do not store them again, because their retention limits would delete records.
@@ -114,15 +108,12 @@ func (j *job) storeSettings(p settingsPlan, dest *snapshot, l *ledger) error {
 	return nil
 }
 
-// prepareWriter chooses the settings with which a local destination is written. Copied
+// chooseWriter sets j.writer, the options with which the destination is written. Copied
 // segment limits apply from the first record on. Copied retention limits never apply: they
 // could drop records that the source still has, or that a group needs before it is copied.
 //
 // It ignores a log that it cannot read. The steps that need that log report the error.
-func (j *job) prepareWriter() error {
-	if !j.to.Can(store.Segments) {
-		return nil
-	}
+func (*files) chooseWriter(j *job) error {
 	read := func(log endpoint) (s snapshot, err error) {
 		s.paths, err = offsets.Locate(log.Location)
 		if err != nil {

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/sha256"
@@ -8,10 +9,10 @@ import (
 	"fmt"
 	"time"
 
-	"example.com/jlq/internal/base/human"
+	"example.com/jlq/audit"
 	"example.com/jlq/internal/integrity"
 	"example.com/jlq/internal/storage/merkle"
-	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/partition"
 )
 
 // batchDigest identifies a batch of signed records. They are read once to check them against the
@@ -27,6 +28,35 @@ func digestsAfter(digests []batchDigest, offset uint64) []batchDigest {
 		digests = digests[1:]
 	}
 	return digests
+}
+
+// sourceCheckpoint returns the checkpoint and the audit history of the source, and checks that they continue those of
+// the destination. The checkpoint is nil if the destination already has the source's checkpoint and its records, or if
+// neither is an audit log.
+func (l *link) sourceCheckpoint() (c *merkle.Checkpoint, history []byte, err error) {
+	old := l.signed
+	switch c, err = l.source.checkpoint(); {
+	case err != nil, c == nil && old == nil:
+		return nil, nil, err
+	case c == nil:
+		return nil, nil, diverged(l.from, l.to, "it is an audit log, but the source is not")
+	case old != nil && bytes.Equal(c.Note, old.Note) && l.next >= c.Next():
+		return nil, nil, nil
+	}
+	if history, err = merkle.HistoryText(l.from.Location, c); err != nil || old == nil {
+		return c, history, err
+	}
+	switch {
+	case c.Origin != old.Origin || c.First != old.First:
+		err = diverged(l.from, l.to, "it is the audit log %s, but the source is %s", old.Origin, c.Origin)
+	case c.Size < old.Size:
+		err = diverged(l.from, l.to, "its checkpoint ends at offset %d, but that of the source ends at %d", old.Next(), c.Next())
+	case c.Size == old.Size && c.Root != old.Root:
+		err = diverged(l.from, l.to, "the checkpoints sign different records below offset %d", c.Next())
+	case sha256.Sum256(history[:min(len(history), old.HistoryBytes)]) != old.HistoryHash:
+		err = diverged(l.from, l.to, "its audit history has an event that the source lacks, so the copy was signed separately or the source was rolled back")
+	}
+	return c, history, err
 }
 
 // copySigned copies the records that the checkpoint c covers, and then c. It reads the records twice. The first pass
@@ -115,20 +145,20 @@ func (l *link) copySigned(ctx context.Context, c *merkle.Checkpoint, history []b
 		err = l.to.storeCheckpoint(ctx, l, c, history, signed)
 	}
 	if err == nil {
-		l.signed, l.frontier = c, signed
+		l.signed, l.frontier, l.unpublished = c, signed, 0
 		l.report(0, 0)
 	}
 	return err
 }
 
-// erasedDuringCopy reports whether copySigned, which began at offset from and returned err, should start again because
+// erasedDuringCopy reports whether copySigned, which returned err, should start again because
 // the source has signed an erasure since. The checkpoint that was being copied does not explain its blank lines.
-func (l *link) erasedDuringCopy(err error, from uint64) bool {
+func (l *link) erasedDuringCopy(err error) bool {
 	// Unpublished objects cannot be read back, so only a new run can resume after them.
-	if !errors.Is(err, merkle.ErrMismatch) || l.to.Can(store.Archival) && l.next > from {
+	if !errors.Is(err, merkle.ErrMismatch) || l.unpublished > 0 {
 		return false
 	}
-	c, err := l.from.checkpoint()
+	c, err := l.source.checkpoint()
 	if c == nil || err != nil {
 		return false // the caller reports the mismatch instead
 	}
@@ -138,18 +168,14 @@ func (l *link) erasedDuringCopy(err error, from uint64) bool {
 
 // auditError reports damage to the audit log at e.
 func auditError(e endpoint, format string, args ...any) error {
-	remedy := "run 'jlq verify " + human.ShellPath(e.String()) + "' and restore the files that it names"
-	if !e.Can(store.Segments) {
-		remedy = "use another copy of the log"
-	}
-	return &merkle.MismatchError{Path: e.String(), Reason: fmt.Sprintf(format, args...) + "; " + remedy}
+	return &merkle.MismatchError{Path: e.String(), Reason: fmt.Sprintf(format, args...) + "; " + e.auditRemedy}
 }
 
 // wrongRoot returns the error for records from offset first on that do not lead to the root that c
 // signs. Some of those records may have been read from the destination, so wrongRoot first looks for a record that
 // differs between the source and the destination.
 func (l *link) wrongRoot(ctx context.Context, c *merkle.Checkpoint, first uint64) error {
-	dest, err := l.read(l.to, false)
+	dest, err := l.read(l.to, nil)
 	if err != nil {
 		return err
 	}
@@ -192,4 +218,32 @@ func (l *link) giveUpOnSignature(advanced bool) bool {
 		return true
 	}
 	return false
+}
+
+// verifiable is part of the backends that package audit can verify, which are local files and object storage.
+type verifiable struct{}
+
+// verifySigned runs [audit.Verify] on log, and adds the problems that it reports to the findings of c.
+func (verifiable) verifySigned(ctx context.Context, c *checker, log *openLog) error {
+	progress := c.pass()
+	report, err := audit.Verify(ctx, log.at.Path(), &audit.VerifyOptions{
+		UseLogKey: true, FS: c.fs, Progress: func(_ string, done, total int64) { progress(done, total) },
+	})
+	// cold is set if some records are in an archival storage class. They cannot be read, which fails the verification
+	// but does not show that the logs differ.
+	cold := false
+	for _, part := range report.Partitions {
+		for _, p := range part.Problems {
+			if p.Kind == audit.KindCold {
+				cold = true
+			} else if !p.Note && p.Kind != partition.KindChecksum { // the comparison of records reports bad checksums
+				c.add(Finding{Different, p.Path, p.Offset, p.Records, p.Reason})
+			}
+		}
+		c.Omitted += part.Omitted
+	}
+	if errors.Is(err, audit.ErrMismatch) && !cold {
+		c.Verdict = Different
+	}
+	return ignore(err, audit.ErrMismatch) // a mismatch is a finding, not a failure of the check
 }

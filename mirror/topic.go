@@ -9,11 +9,11 @@ import (
 	"reflect"
 	"slices"
 	"sync"
+	"syscall"
 
 	"example.com/jlq/internal/archive"
 	"example.com/jlq/internal/base/shortage"
 	"example.com/jlq/internal/storage/segment"
-	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/topic"
 )
 
@@ -37,43 +37,17 @@ func (j *job) copyTopic(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		unchanged := func() bool {
-			now, err := j.from.topicMeta()
-			return err == nil && reflect.DeepEqual(now, m)
-		}
 		if err = j.prepareTopic(ctx, &m); err == nil && sameDestination == nil {
 			if sameDestination, err = j.to.pin(); err != nil {
 				return err
 			}
 		}
-		before := j.positions()
 		if err == nil {
-			err = j.claimArchive(ctx, &m)
-		}
-		if err == nil {
-			pass, cancel := context.WithCancel(ctx)
-			var watching sync.WaitGroup
-			if j.Follow {
-				watching.Go(func() {
-					for sleep(pass, poll) == nil && unchanged() {
-					}
-					cancel()
-				})
-				watching.Go(func() { j.keepRenewing(pass, before) })
+			if dest, ok := j.to.backend.(lifecycle); ok {
+				err = dest.copyTopic(ctx, j, &m)
+			} else {
+				err = j.copyPartitions(ctx, &m)
 			}
-			j.starting.Store(int64(len(m.All())))
-			err = j.each(pass, &m, m.All(), (*link).run)
-			if !j.Follow && (err == nil || isDamage(err)) {
-				// In object storage, rewrite each partition's catalog, the list of its objects, even if one partition
-				// is damaged. Otherwise the bucket's lifecycle rule, which deletes old objects, could delete the
-				// catalogs of the others.
-				err = cmp.Or(err, j.renewTopic(ctx, before))
-			}
-			if j.Follow && err == nil { // there are no partitions to follow, so wait for topic.json to change
-				<-pass.Done()
-			}
-			cancel()
-			watching.Wait()
 			if j.Follow && ignore(err, context.Canceled) == nil && ctx.Err() == nil {
 				continue
 			}
@@ -82,10 +56,45 @@ func (j *job) copyTopic(ctx context.Context) error {
 			return context.Cause(ctx)
 		}
 		// If topic.json has changed, the error may come from a deleted partition, so start again.
-		if err == nil || shortage.FailedSync(err) || unchanged() {
+		if err == nil || shortage.FailedSync(err) || j.topicUnchanged(&m) {
 			return err
 		}
 	}
+}
+
+// copyPartitions copies the partitions of the topic m. With Options.Follow, it continues until topic.json changes.
+func (j *job) copyPartitions(ctx context.Context, m *topic.Meta) error {
+	ctx, cancel := context.WithCancel(ctx)
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	defer cancel()
+	if j.Follow {
+		watching.Go(func() {
+			for sleep(ctx, poll) == nil && j.topicUnchanged(m) {
+			}
+			cancel()
+		})
+	}
+	j.starting.Store(int64(len(m.All())))
+	err := j.each(ctx, m, m.All(), (*link).run)
+	if j.Follow && err == nil { // there are no partitions to follow
+		<-ctx.Done()
+	}
+	return err
+}
+
+// topicUnchanged reports whether m is still the topic.json of the source.
+func (j *job) topicUnchanged(m *topic.Meta) bool {
+	now, err := j.from.topicMeta()
+	return err == nil && reflect.DeepEqual(&now, m)
+}
+
+// wantedTopic returns the topic.json that the destination should have. old is its current one, and m that of the source.
+func (j *job) wantedTopic(old, m *topic.Meta) (*topic.Meta, error) {
+	if dest, ok := j.to.backend.(lifecycle); ok {
+		return dest.keepDeleted(old, m)
+	}
+	return m, nil
 }
 
 // each calls do for the given partitions concurrently. The first error cancels the others. Without
@@ -139,12 +148,7 @@ func (j *job) compareTopics(old, m *topic.Meta) error {
 // makes its topic.json equal to m.
 func (j *job) prepareTopic(ctx context.Context, m *topic.Meta) error {
 	old, err := j.to.topicMeta()
-	missing := errors.Is(err, fs.ErrNotExist) || errors.Is(err, topic.ErrNotTopic) || errors.Is(err, segment.ErrTopicLost) || archive.IsLostTopic(err)
-	if err != nil && !missing && j.to.Can(store.Segments) {
-		info, statErr := j.to.Stat()
-		missing = statErr == nil && !info.Dir
-	}
-	if missing {
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || errors.Is(err, topic.ErrNotTopic) || errors.Is(err, segment.ErrTopicLost) || archive.IsLostTopic(err) {
 		err = j.to.claimTopic(diverged(j.from, j.to, "it exists and is not a topic"))
 	}
 	if err != nil {
@@ -156,9 +160,6 @@ func (j *job) prepareTopic(ctx context.Context, m *topic.Meta) error {
 	open := func(l *link, ctx context.Context) error {
 		l.preparing = true
 		return j.limited(ctx, func() error {
-			if err := l.to.addPartition(); err != nil {
-				return err
-			}
 			return l.close(l.open(ctx))
 		})
 	}
@@ -180,7 +181,7 @@ func (j *job) prepareTopic(ctx context.Context, m *topic.Meta) error {
 			return err
 		}
 	}
-	want, err := j.wanted(&old, m)
+	want, err := j.wantedTopic(&old, m)
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"example.com/jlq/internal/archive"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/store"
 )
@@ -14,9 +15,43 @@ import (
 // DefaultMaxLag is the default of [Options].MaxLag.
 const DefaultMaxLag = 10 * time.Minute
 
-// followInRounds keeps copying a source's new records to object storage. It copies only as often as Options.MaxLag
-// requires, because each update creates objects that stay for years. began is when the previous update started.
-func (l *link) followInRounds(ctx context.Context, began time.Time) error {
+// openAndCopy opens both logs, and copies what the source has now.
+func (o *objects) openAndCopy(ctx context.Context, l *link) error {
+	return l.besideOthers(ctx, func() error {
+		if err := l.begin(ctx); err != nil {
+			return err
+		}
+		return o.update(ctx, l)
+	})
+}
+
+// update copies what the source has now, and renews the catalog, so that the bucket's lifecycle rule does not delete an
+// idle log. It then warns if records have expired.
+func (o *objects) update(ctx context.Context, l *link) error {
+	if err := l.update(ctx, true); err != nil {
+		return err
+	}
+	if err := o.writer.Renew(ctx); err != nil {
+		return cmp.Or(context.Cause(ctx), o.Error("write", err))
+	}
+	expired, err := archive.OldestExpired(ctx, o.Location)
+	if expired != nil {
+		l.warnOnce("the copy has lost its oldest records: " + expired.Error())
+	} else if err != nil && ctx.Err() == nil {
+		l.warnOnce("cannot determine whether the oldest records of the copy have expired", "log", o.String(), "error", err)
+	}
+	return nil
+}
+
+// follow copies only as often as Options.MaxLag requires, because each update creates objects that stay for years.
+func (o *objects) follow(ctx context.Context, l *link, began time.Time) (err error) {
+	plain := l.source.plain
+	defer func() {
+		if e, ok := errors.AsType[*DivergedError](err); ok && plain {
+			e.Reason += "; if the file was rotated, mirror the rotated file to this copy, and the new file to another prefix"
+		}
+	}()
+	update := func() error { return o.update(ctx, l) }
 	maxLag := cmp.Or(l.MaxLag, DefaultMaxLag)
 	// Each iteration is one round of copying. The first gives no warning about lag, because the initial copy can take
 	// any time.
@@ -24,18 +59,18 @@ func (l *link) followInRounds(ctx context.Context, began time.Time) error {
 		// A record that arrives just after a round has begun is published only when the next round
 		// ends. That round may be slower than the last one, so leave a margin.
 		took := time.Since(began)
-		if err := l.awaitRound(ctx, max(maxLag-maxLag/10-3*took, retry)); err != nil {
+		if err := o.awaitRound(ctx, l, max(maxLag-maxLag/10-3*took, retry)); err != nil {
 			return err
 		}
 		previous, before := began, l.next
 		began = time.Now()
-		if err := l.to.check(ctx); err != nil {
+		if err := o.check(ctx); err != nil {
 			return err
 		}
 		if err := l.reopenReplaced(ctx); err != nil {
 			return err
 		}
-		if err := l.limited(ctx, func() error { return l.besideOthers(ctx, l.update) }); err != nil {
+		if err := l.limited(ctx, func() error { return l.besideOthers(ctx, update) }); err != nil {
 			return err
 		}
 		if time.Since(previous) > maxLag && l.next > before && !first {
@@ -46,7 +81,7 @@ func (l *link) followInRounds(ctx context.Context, began time.Time) error {
 
 // awaitRound waits for d. If the source is a plain file that another program renames (rotates) meanwhile, it then
 // copies the last lines of the old file.
-func (l *link) awaitRound(ctx context.Context, d time.Duration) error {
+func (o *objects) awaitRound(ctx context.Context, l *link, d time.Duration) error {
 	source := l.source
 	pinned, release, err := private.Of(source.Log).Pin()
 	if err != nil {
@@ -61,7 +96,7 @@ func (l *link) awaitRound(ctx context.Context, d time.Duration) error {
 	}
 	// The file was rotated. Check the destination before copying the last lines: a conflict with another mirror makes
 	// the caller reopen the source by name, and that name no longer leads to the old file.
-	if err := l.to.check(ctx); err != nil {
+	if err := o.check(ctx); err != nil {
 		return err
 	}
 	l.source = &openLog{Log: pinned, at: source.at, plain: true}
@@ -72,10 +107,10 @@ func (l *link) awaitRound(ctx context.Context, d time.Duration) error {
 // besideOthers calls update, and repeats it if another mirror appended first. Object storage has no
 // write lock, so two mirrors of one source can overlap, as runs from cron do. The one that loses a
 // race continues after the other's records.
-func (l *link) besideOthers(ctx context.Context, update func(context.Context) error) error {
+func (l *link) besideOthers(ctx context.Context, update func() error) error {
 	const attempts = 10 // consecutive conflicts without progress by either mirror
-	err := update(ctx)
-	for failed, reached := 0, l.next; l.to.Can(store.Archival) && errors.Is(err, store.ErrConflict); failed++ {
+	err := update()
+	for failed, reached := 0, l.next; errors.Is(err, store.ErrConflict); failed++ {
 		if l.next > reached {
 			failed, reached = 0, l.next
 		}
@@ -91,7 +126,7 @@ func (l *link) besideOthers(ctx context.Context, update func(context.Context) er
 			err = l.open(ctx)
 		}
 		if err == nil {
-			err = update(ctx)
+			err = update()
 		}
 	}
 	return err
