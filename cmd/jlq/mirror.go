@@ -12,6 +12,7 @@ import (
 
 	"example.com/jlq/group"
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/mirror"
@@ -161,6 +162,7 @@ func (a *app) mirror(ctx context.Context, from, to string, opts mirror.Options) 
 		show("copying", r.Bytes, total)
 	}
 	failed, hintGroups := 0, false
+	toCluster := store.Resolve(nil, to).Can(store.Replication) && !store.Resolve(nil, from).Can(store.Replication)
 	done := func(from, to string, r mirror.Result, err error) {
 		bar.Finish()
 		bar, phase = nil, ""
@@ -170,7 +172,7 @@ func (a *app) mirror(ctx context.Context, from, to string, opts mirror.Options) 
 		if r.Group != "" {
 			a.report("%s: group %s keeps the records that are not copied yet; to release them, run 'jlq group delete %s %[2]s'", from, r.Group, human.ShellPath(from))
 		}
-		hintGroups = hintGroups || err == nil && r.Records > 0 && !opts.Groups && lostGroups(from, to)
+		hintGroups = hintGroups || err == nil && r.Records > 0 && !opts.Groups && toCluster && lostGroups(from, to)
 	}
 	opts.LogDone = func(from, to string, r mirror.Result, err error) {
 		done(from, to, r, err)
@@ -224,11 +226,8 @@ func copiedText(r mirror.Result) string {
 	return text
 }
 
-// lostGroups reports whether a log has moved to a cluster without its consumer groups.
+// lostGroups reports whether the log from has consumer groups, and its copy to has none.
 func lostGroups(from, to string) bool {
-	if !store.Resolve(nil, to).Can(store.Replication) || store.Resolve(nil, from).Can(store.Replication) {
-		return false
-	}
 	// An error only loses the hint.
 	had, _ := group.List(from, nil)
 	has, _ := group.List(to, nil)
@@ -304,11 +303,10 @@ func (a *app) checkMirror(ctx context.Context, from, to string, opts mirror.Opti
 // onlyTrimmed reports whether there are differences, and all are records that only the copy has dropped.
 func onlyTrimmed(findings []mirror.Finding) (found bool) {
 	for _, f := range findings {
-		if f.Verdict != mirror.Different {
-			continue
-		}
-		if found = strings.Contains(f.Reason, "trimmed from the copy"); !found {
-			break
+		if f.Reason == notice.TrimmedCopy {
+			found = true
+		} else if f.Verdict == mirror.Different {
+			return false
 		}
 	}
 	return found
