@@ -111,6 +111,19 @@ func TestCluster(t *testing.T) {
 		require.EqualValues(t, 10, update())
 	})
 
+	t.Run("checkpoint of another writer", func(t *testing.T) {
+		from, _ := paths(t)
+		add(t, from, &partition.Options{SigningKey: newKey(t)}, 2, 0)
+		file := store.Resolve(nil, c.Path("contested")).Join(filename.Checkpoint)
+		_, err := Copy(t.Context(), from, c.Path("contested"), &Options{Progress: func(Result) {
+			require.NoError(t, file.Update(0, func([]byte) ([]byte, error) { return []byte("other"), nil }))
+		}})
+		requireDiverged(t, err, "another writer replaced its checkpoint")
+		kept, err := file.Read(100)
+		require.NoError(t, err)
+		require.Equal(t, "other", string(kept))
+	})
+
 	t.Run("check creates nothing", func(t *testing.T) {
 		from, _ := paths(t)
 		add(t, from, nil, 1, 0)
