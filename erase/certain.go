@@ -159,7 +159,7 @@ func (p *part) checkTimes(ctx context.Context, log *reader.Log, times timesearch
 		problem = "the range includes records whose time is missing or doubtful"
 	}
 	if d.Kind == timesearch.Rivaled {
-		problem += "; " + times.Explain(d.Example)
+		problem += "; " + times.Explain(d.Example).Error()
 	}
 	if problem == "" {
 		return nil

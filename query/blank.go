@@ -146,10 +146,10 @@ func (in *input) settleBlankLines() error {
 // reportBlankLines warns that a count includes n blank lines, if n is not 0.
 func (in *input) reportBlankLines(n uint64) {
 	if n > 0 && in.run.Take.kind == takeAll {
-		remedy := "add --where true"
+		remedy := notice.Remedyf("to count only records, %s", notice.Add(notice.Option("where", "true")))
 		if in.run.OnBad == Fail && !in.run.frontEnd.passBlank {
-			remedy = "replace --on-bad fail with --where true"
+			remedy = notice.Remedyf("to count only records, replace --on-bad fail with --where true")
 		}
-		in.warn(notice.BlankLine, fmt.Errorf("%s: the count includes %s; to count only records, %s", in.path, human.Count(n, "blank line"), remedy))
+		in.warn(notice.BlankLine, notice.Advise(fmt.Errorf("%s: the count includes %s", in.path, human.Count(n, "blank line")), remedy))
 	}
 }

@@ -130,12 +130,12 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 
 	if counted := stats.Matched - table.Empty; table.Untimed > 0 {
 		if table.Untimed == counted {
-			return nil, fmt.Errorf("%s: %w: %s", s.path, reader.ErrNoTime, jsonl.ExplainNoTime(table.Timeless, scan.Times.Field))
+			return nil, notice.Errorf("%s: %w: %w", s.path, reader.ErrNoTime, jsonl.ExplainNoTime(table.Timeless, scan.Times.Field).Err())
 		}
-		warn(notice.TimeUncertain, "no time was found in %d of %d records; they are counted last, with the time null; %s", table.Untimed, counted, timesearch.Explain(table.Timeless, scan.Times.Field))
+		warn(notice.TimeUncertain, "no time was found in %d of %d records; they are counted last, with the time null; %w", table.Untimed, counted, timesearch.Explain(table.Timeless, scan.Times.Field))
 	}
 	if table.Rivaled > 0 && !scan.timed() { // A query with a time range has already warned of these records.
-		warn(notice.TimeUncertain, "%s", timesearch.Doubt{Kind: timesearch.Rivaled, Rivaled: table.Rivaled, Of: stats.Matched, Example: table.Rival}.Describe(scan.Times.Field))
+		warn(notice.TimeUncertain, "%w", timesearch.Doubt{Kind: timesearch.Rivaled, Rivaled: table.Rivaled, Of: stats.Matched, Example: table.Rival}.Describe(scan.Times.Field))
 	}
 	for _, field := range table.Missing() {
 		if field == filter.LevelField && field != g.Stats {
@@ -161,7 +161,7 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 		warn(notice.ValuesOmitted, `some records have a key with [] in its name, and %d that have neither the key nor an element are left out; to count them as null, quote the key, as in '."tags[]"'`, table.Empty)
 	}
 	if m := table.RivalLevels; m.Count > 0 {
-		warn(notice.LevelUncertain, "%s, as in --by level", describeRivalLevels(m.Count, stats.Matched, m.Example))
+		warn(notice.LevelUncertain, "%s, as in %s", describeRivalLevels(m.Count, stats.Matched, m.Example), notice.Option("by", "level"))
 	}
 	if m := table.NotArrays; m.Count > 0 {
 		warn(notice.ValuesOmitted, "the value before [] is not an array in %d of %d records (for example %s); the result omits those values", m.Count, stats.Matched, m.Example)

@@ -13,7 +13,7 @@ import (
 // it after a warning about the selection. It warns at most once, and only with Query.Cursor.
 func (n *notifier) reportCursorStart() {
 	if start := n.cursorStart.Swap(nil); start != nil {
-		n.warn(notice.RecordsPassed, n.source.path, "the cursor passes over the records that were not selected; it started at "+*start)
+		n.warn(notice.RecordsPassed, n.source.path, "the cursor passes over the records that were not selected; it started at %s", *start)
 	}
 }
 

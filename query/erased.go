@@ -88,7 +88,8 @@ func (in *input) reportErased() error {
 	}
 	n, _, err := in.countErased()
 	if n > 0 {
-		in.warn(notice.BlankLine, fmt.Errorf("%s: the count includes %s; to count only the others, add --where true", in.path, human.Count(n, "erased record")))
+		remedy := notice.Remedyf("to count only the others, %s", notice.Add(notice.Option("where", "true")))
+		in.warn(notice.BlankLine, notice.Advise(fmt.Errorf("%s: the count includes %s", in.path, human.Count(n, "erased record")), remedy))
 	}
 	return err
 }

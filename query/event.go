@@ -72,7 +72,7 @@ const (
 // reportFraming warns if the detected format f may not be the one that the caller expects.
 func (in *input) reportFraming(f frame.Format) {
 	for _, text := range f.Warnings() {
-		in.run.notices.warn(notice.InputIncomplete, in.path, text)
+		in.run.notices.warn(notice.InputIncomplete, in.path, "%s", text)
 	}
 	switch opts := in.source.opts; {
 	case f.Maybe != frame.Auto && !(f.Maybe == frame.Prefixed && opts.KeepPrefixes):

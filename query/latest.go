@@ -162,7 +162,7 @@ func (r *run) findLatest() (err error) {
 	switch {
 	case r.notices.unheard, stats.Matched == 0:
 	case l.values == 0:
-		r.notices.warn(notice.FieldAbsent, r.source.path, fmt.Sprintf("no record has a value in %s, so every record counts as the latest%s", l.field, similarField(l.field, r.source.firstRecords(r.ctx))))
+		r.notices.warn(notice.FieldAbsent, r.source.path, "no record has a value in %s, so every record counts as the latest%s", l.field, similarField(l.field, r.source.firstRecords(r.ctx)))
 	default:
 		r.source.reportOtherNames(r.ctx, l.field, r.notices.notify)
 	}
@@ -212,6 +212,6 @@ func (l *latest) doubtOrder(notices *notifier, old, next *survivors, oldTime, ne
 	default:
 		return false
 	}
-	notices.warn(notice.OrderDoubtful, next.path, fmt.Sprintf("a value of %s is also in %s, and %s", l.field, old.path, text))
+	notices.warn(notice.OrderDoubtful, next.path, "a value of %s is also in %s, and %s", l.field, old.path, text)
 	return true
 }

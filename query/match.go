@@ -192,7 +192,7 @@ func (r *run) watchFilter() {
 		r.notices.reportCursorStart()
 	})
 	watch.WarnLog = func(member int, err error) {
-		r.notices.warn(notice.LevelUncertain, r.source.sources()[member].path, err.Error())
+		r.notices.warn(notice.LevelUncertain, r.source.sources()[member].path, "%w", err)
 		r.notices.reportCursorStart()
 	}
 	watch.Selects = func(line []byte) bool {

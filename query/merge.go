@@ -205,9 +205,9 @@ func (r *run) sortOldestFirst() {
 		switch {
 		case err != nil: // The query itself reports any error that affects it.
 		case stats.Results > 0 && begins[s].Equal(timesearch.Never) && !r.timed():
-			r.notices.warn(notice.TimeUncertain, s.path, "the first records have no timestamp, so they are ordered before all others; "+timesearch.Explain(example, r.Times.Field))
+			r.notices.warn(notice.TimeUncertain, s.path, "the first records have no timestamp, so they are ordered before all others; %w", timesearch.Explain(example, r.Times.Field))
 		case trend < 0:
-			r.notices.warn(notice.OrderDoubtful, s.path, "the log starts with its newest records, and merging does not sort it; reverse it first, or use --sort 'time()'")
+			r.notices.warn(notice.OrderDoubtful, s.path, "the log starts with its newest records, and merging does not sort it; reverse it first, or %s", notice.Use(notice.Option("sort", "time()")))
 		}
 		r.notices.mergeDoubts[member] = tally.Doubt()
 		r.notices.mergeDoubts[member].Sampled = stats.Results == sampleRecords

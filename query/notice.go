@@ -79,9 +79,9 @@ func (n *notifier) repeats(e Event) bool {
 	return false
 }
 
-// warn sends a Warning event about the log at path. The message is the path followed by text.
-func (n *notifier) warn(code notice.Code, path, text string) {
-	n.notify(warning(notice.Newf(code, path, "%s", text)))
+// warn sends a Warning event about the log at path. The message is the path followed by the formatted text.
+func (n *notifier) warn(code notice.Code, path, layout string, args ...any) {
+	n.notify(warning(notice.Newf(code, path, layout, args...)))
 }
 
 // notifyTrimmed reports that retention removed records of the partition id before they were read.

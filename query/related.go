@@ -92,7 +92,7 @@ func (r *run) relates(v **valueReader, rec *Record, checked bool) (ok bool, err 
 	}
 	rel := r.relation
 	if types := rel.types | filter.TypeOf(raw); types.Wrapped() && rel.doubted.CompareAndSwap(false, true) {
-		r.notices.warn(notice.TypesMixed, r.source.path, r.Related+" is an array or object in only some records, and nested values are not matched; give it one type with --jq and pipe the records in")
+		r.notices.warn(notice.TypesMixed, r.source.path, "%s is an array or object in only some records, and nested values are not matched; give it one type with --jq and pipe the records in", r.Related)
 	}
 	_, ok = rel.values[string((*v).key)]
 	return ok, nil
@@ -150,14 +150,17 @@ func (r *run) relate() (err error) {
 		rel.need = words.Any(needs...)
 	}
 	if left > 0 {
-		advice := "; to see them, run the query without --related"
+		related := notice.Option("related", "")
+		advice := notice.Remedyf("; to see them, run the query without %s", related)
 		if path := "." + strings.TrimPrefix(r.Related, "."); left == stats.Matched {
-			advice = cmp.Or(similarField(r.Related, lacking.records), advice)
+			if similar := similarField(r.Related, lacking.records); similar != "" {
+				advice = notice.Remedyf("%s", similar)
+			}
 		} else if _, err := filter.ParsePath(path); err == nil && (path == r.Related || !strings.Contains(r.Related, ".")) {
 			// This advice is not given for a name such as a.b, which may be a single key that the path .a.b would miss.
-			advice = "; to see them, replace --related by --where " + human.ShellQuote(path+` in [null, ""]`)
+			advice = notice.Remedyf("; to see them, replace %s by %s", related, notice.Option("where", path+` in [null, ""]`))
 		}
-		r.notices.warn(notice.ValuesOmitted, r.source.path, fmt.Sprintf("left out %d of %d selected records, which have no %s (the first is at %s)%s", left, stats.Matched, r.Related, example, advice))
+		r.notices.warn(notice.ValuesOmitted, r.source.path, "left out %d of %d selected records, which have no %s (the first is at %s)%s", left, stats.Matched, r.Related, example, advice)
 	}
 	if len(rel.values) > 0 && r.Notify != nil {
 		r.source.reportOtherNames(r.ctx, r.Related, r.notices.notify)

@@ -107,7 +107,7 @@ func reportUntimed(inputs []*input) error {
 		} else if in.source.topic != nil {
 			outcome = "skipping this partition"
 		}
-		in.warn(notice.TimeUncertain, fmt.Errorf("%w; %s", in.noTime, outcome))
+		in.warn(notice.TimeUncertain, notice.Errorf("%w; %s", in.noTime, outcome))
 	}
 	return nil
 }

@@ -161,7 +161,7 @@ func (in *input) selectedParts(yield func([]chunk, error) bool) {
 		w.tally.Reach(w.side(timesearch.Never))
 	}
 	if w.timed && !w.sawTime && in.next > 0 && !in.run.Follow {
-		in.noTime = fmt.Errorf("%s: %w: %s", in.path, reader.ErrNoTime, jsonl.ExplainNoTime(w.example, w.times.Field))
+		in.noTime = notice.Errorf("%s: %w: %w", in.path, reader.ErrNoTime, jsonl.ExplainNoTime(w.example, w.times.Field).Err())
 	}
 }
 

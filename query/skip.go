@@ -68,13 +68,14 @@ func (in *input) loadIndex() (err error) {
 		in.warn(notice.SearchIndexIgnored, fmt.Errorf("%s: the time range does not use the search index, which an earlier release built; run 'jlq index --search %s' to rebuild it",
 			in.path, human.ShellPath(in.path)))
 	} else if in.index.OtherTimeField && r.timed() && !r.Times.Scan {
-		built := "without --time-field"
+		built := notice.Remedyf("without %s", notice.Option("time-field", ""))
 		if field := in.index.TimeField; field != "" {
-			built = "with " + jsonl.TimeFlags(field)
+			built = notice.Remedyf("with %s", jsonl.TimeOptions(field))
 		} else if _, layout := jsonl.CutLayout(r.Times.Field); layout != "" {
-			built += " and --time-layout"
+			built = notice.Remedyf("%s and %s", built, notice.Option("time-layout", ""))
 		}
-		in.warn(notice.SearchIndexIgnored, fmt.Errorf("%s: the time range does not use the search index, which was built %s; run the query %[2]s, or add --scan", in.path, built))
+		in.warn(notice.SearchIndexIgnored, notice.Errorf("%s: the time range does not use the search index, which was built %s; run the query %[2]s, or %s",
+			in.path, built, notice.Add(notice.Switch("scan"))))
 	}
 	if len(in.index.Ignored) == 0 {
 		return nil

@@ -195,8 +195,8 @@ func (s *sorter) reportDoubts(samples [][]byte) {
 		for _, profiles := range s.profiles {
 			all.merge(&profiles[i])
 		}
-		if text := all.doubt(key, s.run.Times.Field, samples); text != "" && len(samples) > 0 {
-			s.run.notices.warn(notice.OrderDoubtful, s.run.source.path, text)
+		if doubt := all.doubt(key, s.run.Times.Field, samples); doubt != nil && len(samples) > 0 {
+			s.run.notices.warn(notice.OrderDoubtful, s.run.source.path, "%w", doubt)
 		} else if _, field := key.reading(); field != "" && all.values > 0 && s.run.Notify != nil {
 			s.run.source.reportOtherNames(s.run.ctx, field, s.run.notices.notify)
 		}

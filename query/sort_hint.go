@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/timesearch"
@@ -177,36 +178,37 @@ func (p *keyProfile) merge(other *keyProfile) {
 	}
 }
 
-// doubt returns a warning if sorting by key probably does not give the order that the user means, or else "". samples
+// doubt returns a warning if sorting by key probably does not give the order that the user means, or else nil. samples
 // are the first records, from which it suggests a similar field name.
-func (p *keyProfile) doubt(key SortKey, timeField string, samples [][]byte) string {
+func (p *keyProfile) doubt(key SortKey, timeField string, samples [][]byte) error {
 	how, field := key.reading()
 	unread := fmt.Sprintf("%d of %d records have no usable %s, and were sorted last", p.unread.count, p.unread.count+p.values, readingNames[how])
-	byLayout := func(example []byte) string {
+	byLayout := func(example []byte) notice.Remedy {
 		better := "time()"
 		if key.Descending {
 			better += ":desc"
 		}
-		return fmt.Sprintf("to sort by time, use --sort %s %s", human.ShellQuote(better), jsonl.SuggestLayouts(field, example))
+		return notice.Remedyf("to sort by time, %s %s", notice.Use(notice.Option("sort", better)), jsonl.SuggestLayouts(field, example))
 	}
 	switch example := p.unread.example; {
 	case field == "" && p.unread.count > 0:
-		return unread + "; " + timesearch.Explain(example, timeField)
+		return notice.Errorf("%s; %w", unread, timesearch.Explain(example, timeField))
 	case field == filter.LevelField && p.unread.count > 0:
-		return fmt.Sprintf("%s (example: %s); to omit them, add the filter 'level() != null'", unread, human.Excerpt(example))
+		return fmt.Errorf("%s (example: %s); to omit them, add the filter 'level() != null'", unread, human.Excerpt(example))
 	case how == asTime && filter.NeedsLayout(field, example):
-		return fmt.Sprintf("%s (example: %s is %s); %s", unread, field, human.Excerpt(example), byLayout(example))
+		return notice.Advise(fmt.Errorf("%s (example: %s is %s)", unread, field, human.Excerpt(example)), byLayout(example))
 	case p.unread.count > 0:
-		return fmt.Sprintf("%s (example: %s is %s); to sort the values as they are, use --sort %s", unread, field, human.Excerpt(example), human.ShellQuote(field))
+		remedy := notice.Remedyf("to sort the values as they are, %s", notice.Use(notice.Option("sort", field)))
+		return notice.Advise(fmt.Errorf("%s (example: %s is %s)", unread, field, human.Excerpt(example)), remedy)
 	case field == "" && p.rivaled.count > 0:
 		return timesearch.Doubt{Kind: timesearch.Rivaled, Rivaled: p.rivaled.count, Of: p.values, Example: p.rivaled.example}.Describe(timeField)
 	case p.rivaled.count > 0:
-		return describeRivalLevels(p.rivaled.count, p.values, human.Excerpt(p.rivaled.example)) + ", as in --sort level"
+		return notice.Errorf("%s, as in %s", describeRivalLevels(p.rivaled.count, p.values, human.Excerpt(p.rivaled.example)), notice.Option("sort", "level"))
 	case p.dates.count > 0 && p.values > 1:
-		return fmt.Sprintf("%s has dates, such as %s, that were sorted as text; %s", field, human.Excerpt(p.dates.example), byLayout(p.dates.example))
+		return notice.Advise(fmt.Errorf("%s has dates, such as %s, that were sorted as text", field, human.Excerpt(p.dates.example)), byLayout(p.dates.example))
 	case p.values > 0, field == "":
 	default:
-		return fmt.Sprintf("no selected record has a value for %s, so it does not sort them%s", field, similarField(field, samples))
+		return fmt.Errorf("no selected record has a value for %s, so it does not sort them%s", field, similarField(field, samples))
 	}
 
 	how, most := asStored, p.strings[asStored].count-p.blanks
@@ -222,15 +224,15 @@ func (p *keyProfile) doubt(key SortKey, timeField string, samples [][]byte) stri
 	var problem string
 	switch {
 	case p.types&filter.Objects != 0:
-		return fmt.Sprintf("%s has objects, which were sorted as a whole, after any other type; sort by one of their members", field)
+		return fmt.Errorf("%s has objects, which were sorted as a whole, after any other type; sort by one of their members", field)
 	case s.count > 0 && how != asStored && (s.mixed || s.count != p.values):
 		problem = fmt.Sprintf("strings, such as %q, that were sorted as text (%d of %d values)", bytes.Trim(s.example, `"`), s.count, p.values)
 	case p.types.Mixed():
-		return fmt.Sprintf("%s has %v, which were sorted by type first", field, p.types)
+		return fmt.Errorf("%s has %v, which were sorted by type first", field, p.types)
 	case bits.OnesCount8(p.units) > 1 && filter.NamesTime(field):
 		how, problem = asTime, "Unix times in different units"
 	default:
-		return ""
+		return nil
 	}
 	better := readingNames[how] + "(" + field + ")"
 	if _, err := filter.ParsePath("." + field); err == nil && !strings.ContainsAny(field, ".[") {
@@ -242,5 +244,6 @@ func (p *keyProfile) doubt(key SortKey, timeField string, samples [][]byte) stri
 	if key.Descending {
 		better += ":desc"
 	}
-	return fmt.Sprintf("%s has %s; to sort by %s, use --sort %s", field, problem, readingNames[how], human.ShellQuote(better))
+	remedy := notice.Remedyf("to sort by %s, %s", readingNames[how], notice.Use(notice.Option("sort", better)))
+	return notice.Advise(fmt.Errorf("%s has %s", field, problem), remedy)
 }

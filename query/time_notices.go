@@ -62,7 +62,7 @@ func (n *notifier) reportTimes(q *Query, inputs []*input) {
 			d = n.mergeDoubts[i]
 		}
 		if d.Matters && n.firstTimeWarning(i) {
-			n.warn(notice.TimeUncertain, n.source.sources()[i].path, d.Describe(n.timeField))
+			n.warn(notice.TimeUncertain, n.source.sources()[i].path, "%w", d.Describe(n.timeField))
 		}
 	}
 }
@@ -79,6 +79,6 @@ func (n *notifier) firstTimeWarning(member int) bool {
 // query. Each Source gets at most one warning.
 func (n *notifier) warnOfUnusedTime(member int, kind timesearch.Kind, line []byte) {
 	if n.firstTimeWarning(member) {
-		n.warn(notice.TimeUncertain, n.source.sources()[member].path, timesearch.Doubt{Kind: kind, Example: line}.Describe(n.timeField))
+		n.warn(notice.TimeUncertain, n.source.sources()[member].path, "%w", timesearch.Doubt{Kind: kind, Example: line}.Describe(n.timeField))
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -14,7 +13,6 @@ import (
 	"unicode/utf16"
 
 	"example.com/jlq/internal/base/notice"
-	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
@@ -143,7 +141,7 @@ func (s recordSpan) compare(id topic.ID) int {
 
 // warningEvent returns the event for a problem that the server has found itself.
 func warningEvent(code notice.Code, layout string, args ...any) query.Event {
-	return query.Event{Kind: query.Warning, Err: notice.New(code, "", fmt.Errorf(layout, args...))}
+	return query.Event{Kind: query.Warning, Err: notice.New(code, "", notice.Errorf(layout, args...))}
 }
 
 // trimmedEvent describes the records [from, to) of a partition, which retention has removed.
@@ -155,30 +153,16 @@ func trimmedEvent(partition int, from, to uint64) query.Event {
 // newAPINotice converts an event that has a notice.
 func newAPINotice(log string, e query.Event) apiNotice {
 	n := e.Notice()
-	a := apiNotice{Code: n.Code, Message: eventText(e) + remedy(n.Code), AffectsResult: n.AffectsResult, Log: log}
+	a := apiNotice{Code: n.Code, Message: eventText(e, notice.RemedyFor(n)), AffectsResult: n.AffectsResult, Log: log}
 	if n.From < n.To {
 		a.Records = &recordSpan{e.ID.Partition, n.From, n.To}
 	}
 	return a
 }
 
-// asParameters respells the advice that is derived from the records, and so is part of a description.
-var asParameters = strings.NewReplacer(
-	"try --time-field ", "try time_field=", "use --time-field ", "pass time_field=", " --time-layout '", " time_layout='",
-	"use --sort ", "pass sort=", "as in --sort ", "as in sort=", "as in --by ", "as in by=", "or add --scan", "or pass scan=true",
-	"replace --related by --where ", "replace related by where=", "without --related", "without related", "add --where true", "pass where=true",
-)
-
-// eventText describes an event that has an error.
-func eventText(e query.Event) string {
-	text := asParameters.Replace(e.Err.Error())
-	if doubt, ok := errors.AsType[*frame.AmbiguousError](e.Err); ok {
-		advice := "pass input=%s to the count, fields or records route to read the records in it, or input=lines to silence this warning"
-		if doubt.Stored || doubt.Maybe == frame.Prefixed {
-			advice = "pipe the records into a jlq command with --input %s"
-		}
-		text = fmt.Sprintf("%s: %s; "+advice, doubt.Path, cmp.Or(doubt.Reason, "the records may be inside the lines"), doubt.Maybe)
-	}
+// eventText describes an event that has an error, and ends in remedy.
+func eventText(e query.Event, remedy notice.Remedy) string {
+	text := notice.Terms{Parameters: true}.Render(notice.Advise(e.Err, remedy))
 	if dir, _ := filepath.Split(e.Path); len(dir) > 1 { // it means nothing to a client
 		text = strings.ReplaceAll(text, dir, "")
 	}
@@ -188,23 +172,8 @@ func eventText(e query.Event) string {
 	return fmt.Sprintf("skipped %s at %v: %s", ui.Records(e.Records), e.ID, text)
 }
 
-// damageHint leaves the remedy to verify, because repair does not apply to every log.
-const damageHint = "run 'jlq verify' on the log for details and a remedy"
-
-// remedy returns the end of a message, in terms of the parameters.
-func remedy(code notice.Code) string {
-	switch {
-	case notice.IsDamage(code):
-		return "; " + damageHint
-	case code == notice.TimeOrderAssumed:
-		return "; for an exact result, pass scan=true"
-	case code == notice.MatchEscaped:
-		return "; to search the decoded text, pass decoded=true"
-	case code == notice.TimeUnordered:
-		return "; to select each record by its own timestamp, pass since or until"
-	}
-	return ""
-}
+// damageHint ends the message of an error about a damaged log.
+const damageHint = notice.VerifyHint
 
 // header returns a as JSON in printable ASCII, which is all that a header can carry.
 func (a apiNotice) header() (string, error) {

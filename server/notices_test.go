@@ -88,3 +88,11 @@ func TestNoticeHeaderIsASCII(t *testing.T) {
 	require.Regexp(t, `^[ -~]+$`, header)
 	require.Equal(t, n, decode[apiNotice](t, header))
 }
+
+func TestAdviceNamesParametersAndKeepsTheUsersText(t *testing.T) {
+	f := start(t)
+	f.write("sizes.jsonl", `{"n":1}`+"\n"+`{"n":"do not use --sort here"}`+"\n")
+	found := decode[notes](t, f.get("/v1/logs/sizes.jsonl/page?sort=number(n)"))
+	require.Len(t, found.Warnings, 1)
+	require.Contains(t, found.Warnings[0], `(example: n is "do not use --sort here"); to sort the values as they are, pass sort=n`)
+}

@@ -253,7 +253,8 @@ func (c *appendCommand) configure() (err error) {
 		c.Input = frame.Kind(c.input.value)
 	}
 	if c.WrapText && c.Compact {
-		return &usageError{errors.New("append: --wrap-text cannot be combined with --compact"), "use --input values to read both text and JSON that spans lines"}
+		hint := textIf(c.Input != frame.Values, "use --input values to read both text and JSON that spans lines")
+		return &usageError{errors.New("append: --wrap-text cannot be combined with --compact"), hint}
 	}
 	c.Key = string(c.key)
 	if c.ack {

@@ -53,15 +53,15 @@ func (c *appendCommand) printAcks(ids []topic.ID) (err error) {
 	return c.out.Flush()
 }
 
-// poisonWarnings is a log handler that remembers the reports of a writer that has failed permanently. An idle
-// writer logs its failure immediately, and the next append returns it again, so it would be printed twice.
+// poisonWarnings is a log handler that remembers warnings, because one may report that a writer has failed permanently.
+// An idle writer logs its failure immediately, and the next append returns it again, so it would be printed twice.
 type poisonWarnings struct {
 	slog.Handler
-	printed sync.Map // the set of such reports that have been printed, keyed by their text
+	printed sync.Map // the set of lines that have been printed
 }
 
 func (h *poisonWarnings) Handle(ctx context.Context, r slog.Record) error {
-	if strings.Contains(r.Message, partition.ErrPoisoned.Error()) {
+	if r.Level >= slog.LevelWarn {
 		for line := range strings.SplitSeq(r.Message, "\n") {
 			h.printed.Store(line, true)
 		}

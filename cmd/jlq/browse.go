@@ -165,7 +165,7 @@ func (c *browseCommand) config(cmd *cobra.Command, logs []string) (config browse
 			return config, badUsage(cmd, "%w", err)
 		}
 	}
-	logs = c.withoutOwnFiles(expandWildcards(c.orStdin(logs)))
+	logs = c.withoutNonLogs(expandWildcards(c.orStdin(logs)))
 	if c.recursive {
 		found, err := c.findLogs(logs, c.readFlags, false)
 		if err != nil {

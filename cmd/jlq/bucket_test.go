@@ -14,6 +14,7 @@ import (
 	"example.com/jlq/bucket"
 	"example.com/jlq/group"
 	"example.com/jlq/internal/archive/archivetest"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/storage/store"
@@ -54,7 +55,7 @@ func TestArchivedLogs(t *testing.T) {
 	hintOf := func(err error) string {
 		usage, ok := errors.AsType[*usageError](err)
 		require.True(t, ok, err)
-		return usage.hint
+		return usage.fullHint(notice.Terms{})
 	}
 	get := func(path string, id *topic.ID) (string, error) {
 		s, err := newApp(nil, io.Discard, io.Discard).open(path, id, readFlags{onBad: newChoice("fail", "skip")})

@@ -251,7 +251,7 @@ func (c *consumeCommand) explain(err error) error {
 	}
 	err = withPath(c.path, err)
 	if _, unsaved := errors.AsType[*group.SaveError](err); unsaved && c.exec == "" && !errors.Is(err, store.ErrUnavailable) {
-		return &usageError{err: err, hint: "use --no-commit to read without saving offsets"}
+		return withRemedies(err, "", notice.Remedyf("use %s to read without saving offsets", notice.Switch("no-commit")))
 	}
 	return groupError(err, c.path)
 }

@@ -12,6 +12,7 @@ import (
 
 	"example.com/jlq/erase"
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/grep"
@@ -268,7 +269,7 @@ func (c *eraseCommand) explain(path string, err error) error {
 	case hasType[*partition.SegmentAwayError](err), auditHint(path, err) != "":
 		return damaged(path, err)
 	case ui.Corrupt(err) && lostTopic(err) == "":
-		return &usageError{err, ui.RepairHint(path) + "; then repeat the command"}
+		return &usageError{err, notice.RepairHint(path) + "; then repeat the command"}
 	case errors.Is(err, erase.ErrIncomplete):
 		return &codeError{exitInvalid, err}
 	}

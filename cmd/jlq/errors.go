@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -13,6 +14,7 @@ import (
 
 	"example.com/jlq/audit"
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/foreign"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
@@ -69,6 +71,32 @@ type usageError struct {
 
 func (e *usageError) Error() string { return e.err.Error() }
 func (e *usageError) Unwrap() error { return e.err }
+
+// fullHint returns the remedies that the running command can follow, and then the hint.
+func (e *usageError) fullHint(terms notice.Terms) string {
+	var hints []string
+	if cause, ok := e.err.(*remediable); ok {
+		for _, r := range cause.remedies {
+			hints = append(hints, terms.Advice(r))
+		}
+	}
+	hints = append(hints, e.hint)
+	return strings.Join(slices.DeleteFunc(hints, func(hint string) bool { return hint == "" }), "; ")
+}
+
+// remediable is the cause of a usageError that flags may resolve. It is for flags that the running command may lack, or
+// may have been given already.
+type remediable struct {
+	error
+	remedies []notice.Remedy
+}
+
+func (e *remediable) Unwrap() error { return e.error }
+
+// withRemedies returns a usage error whose hint starts with those remedies that the running command can follow.
+func withRemedies(err error, hint string, remedies ...notice.Remedy) error {
+	return &usageError{&remediable{err, remedies}, hint}
+}
 
 func usagef(format string, args ...any) error {
 	return &usageError{err: fmt.Errorf(format, args...)}
@@ -143,9 +171,9 @@ func (a *app) complain(err error) {
 		return
 	}
 	a.lastReported = err
-	a.report("%s", a.ui.Applicable(err.Error()))
+	a.report("%s", a.ui.Terms.Render(err))
 	if usage, ok := errors.AsType[*usageError](err); ok {
-		a.hint(usage.hint)
+		a.hint(usage.fullHint(a.ui.Terms))
 	} else if invalid, ok := errors.AsType[*partition.ConfigError](err); ok {
 		a.hint("the log can still be read; correct the file, or run 'jlq config --reset " + human.ShellPath(filepath.Dir(invalid.Path)) + "' to remove all settings")
 	} else if other, ok := errors.AsType[*foreign.Error](err); ok {

@@ -14,6 +14,7 @@ import (
 	"example.com/jlq/cmd/jlq/internal/help"
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/integrity"
 	"example.com/jlq/internal/record/compress"
 	"example.com/jlq/internal/record/foreign"
@@ -45,13 +46,9 @@ func (s *source) explain(err error) error {
 	if errors.Is(err, reader.ErrDiverged) && !hasType[*usageError](err) {
 		return &usageError{err, "run the command again to read the log as it is now"}
 	}
-	var hints []string
-	path := s.path
+	hint, path := "", s.path
 	if i := slices.IndexFunc(s.names, func(name string) bool { return withPath(name, err) == err }); i >= 0 {
 		path = s.names[i]
-	}
-	if errors.Is(err, query.ErrMalformed) && errors.Is(err, io.ErrUnexpectedEOF) {
-		hints = []string{"use --on-bad skip to accept the records before the damage"}
 	}
 	skippable := errors.Is(err, partition.ErrTooLarge)
 	missing, _ := errors.AsType[*partition.SegmentAwayError](err)
@@ -59,41 +56,50 @@ func (s *source) explain(err error) error {
 	switch {
 	case missing != nil && s.Topic() == nil && len(s.inputs) == 1 && s.inputs[0].Log != nil:
 		skippable = slices.ContainsFunc(s.inputs[0].Log.Info().Segments, func(seg reader.SegmentInfo) bool { return seg.Base > missing.Base })
-		hints = []string{render.MissingSegmentHint(s.path, missing.Base)}
+		hint = render.MissingSegmentHint(s.path, missing.Base)
 	case corrupt && store.Resolve(nil, path).Can(store.Archival):
 		skippable = !hasType[*store.Damage](err) // a reader reports only a lost catalog as such
-		hints = []string{fmt.Sprintf("run 'jlq verify %s' to list the damaged objects", human.ShellPath(path))}
+		hint = fmt.Sprintf("run 'jlq verify %s' to list the damaged objects", human.ShellPath(path))
 	case corrupt && !store.Resolve(nil, path).Can(store.Segments): // verify and repair do not apply
 		skippable = true
 	case missing != nil || corrupt && !skippable:
 		skippable = !errors.Is(err, reader.ErrTruncated)
-		hints = []string{ui.RepairHint(path)}
+		hint = notice.RepairHint(path)
+	}
+	var remedies []notice.Remedy
+	if errors.Is(err, partition.ErrTooLarge) {
+		remedies = append(remedies, notice.Remedyf("use %s to read larger records", notice.Option("max-record", human.Size(maxSize))))
 	}
 	if skippable {
-		hints = slices.Insert(hints, 0, "use --on-bad skip to skip such records")
+		remedies = append(remedies, skipRemedy("skip such records"))
 	}
-	if errors.Is(err, partition.ErrTooLarge) {
-		hints = slices.Insert(hints, 0, "use --max-record "+human.Size(maxSize)+" to read larger records")
+	if hint == "" && errors.Is(err, query.ErrMalformed) && errors.Is(err, io.ErrUnexpectedEOF) {
+		remedies = append(remedies, skipRemedy("accept the records before the damage"))
 	}
-	if hints == nil {
+	if hint == "" && remedies == nil {
 		return named(s.path, err)
 	}
-	return &usageError{err, strings.Join(hints, "; ")}
+	return withRemedies(err, hint, remedies...)
+}
+
+// skipRemedy suggests --on-bad skip for a purpose.
+func skipRemedy(purpose string) notice.Remedy {
+	return notice.Remedyf("use %s to %s", notice.Option("on-bad", "skip"), purpose)
 }
 
 // recordError explains the record of the log at path at which a query stopped.
 func recordError(path string, e *query.RecordError) error {
-	hint := "use --on-bad skip to skip such records"
-	if _, ok := errors.AsType[*jq.Failure](e); ok {
-		hint = "add ? after a jq expression to ignore its errors"
+	err := withRemedies(e, "", skipRemedy("skip such records"))
+	if hasType[*jq.Failure](e) {
+		err = &usageError{e, "add ? after a jq expression to ignore its errors"}
 	}
-	return cmp.Or[error](jqError(path, e.ID, e), &codeError{exitInvalid, &usageError{e, hint}})
+	return cmp.Or[error](jqError(path, e.ID, e), &codeError{exitInvalid, err})
 }
 
 // noLog explains an error from opening the log at path.
 func noLog(path string, err error) error {
-	var similar string
-	var hints []string
+	var similar, hint string
+	var remedies []notice.Remedy
 	loc := store.Resolve(nil, path)
 	if e, ok := errors.AsType[*fs.PathError](err); ok && (e.Path == path || e.Path == loc.Path()) && errors.Is(err, fs.ErrNotExist) {
 		err = fmt.Errorf("%s: no such log: %w", path, e.Err)
@@ -104,14 +110,14 @@ func noLog(path string, err error) error {
 	} else if errors.Is(err, partition.ErrNotLog) && (!ok || filepath.Clean(e.Path) == filepath.Clean(path)) {
 		similar = help.LogIn(path)
 		if discover.IsFolder(path) {
-			hints = []string{"add --recursive for all logs beneath the directory"}
+			remedies = append(remedies, notice.Remedyf("add %s for all logs beneath the directory", notice.Switch("recursive")))
 		}
 	}
 	if similar != "" {
-		hints = append(hints, "did you mean "+human.ShellPath(similar)+"?")
+		hint = "did you mean " + human.ShellPath(similar) + "?"
 	}
-	if hints != nil {
-		return &usageError{err, strings.Join(hints, "; ")}
+	if hint != "" || remedies != nil {
+		return withRemedies(err, hint, remedies...)
 	}
 	return err
 }
@@ -149,7 +155,7 @@ func withPath(path string, err error) error {
 	if err == nil || strings.HasPrefix(err.Error(), path+":") || strings.HasPrefix(err.Error(), path+"/") {
 		return err
 	}
-	return fmt.Errorf("%s: %w", path, err)
+	return notice.Errorf("%s: %w", path, err)
 }
 
 // recordFailed reports whether an error of a printer affects only the current record.
@@ -172,7 +178,7 @@ func damaged(path string, err error) error {
 	if _, corrupt := errors.AsType[*partition.CorruptError](err); !corrupt || lostTopic(err) != "" {
 		return err
 	}
-	return &usageError{err: err, hint: "the log is unchanged and can still be read; " + ui.RepairHint(path)}
+	return &usageError{err: err, hint: "the log is unchanged and can still be read; " + notice.RepairHint(path)}
 }
 
 // refuseForeign rejects a file whose lines are not its records. It is for commands that

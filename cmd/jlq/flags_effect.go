@@ -231,7 +231,8 @@ func (l commandLine) withOneFile() string {
 	}
 	isFile := func(arg string) bool { return (arg == stdinArg || exists(arg)) && !l.mayBeTopic(arg) }
 	single := len(l.operands) == others+1 && slices.ContainsFunc(l.operands, isFile)
-	return textIf(single && l.value("order") == "time", "on one file or partition, because it only merges logs; to sort the records, use --sort 'time()'")
+	advice := textIf(l.canAdd("sort", "time()"), "; to sort the records, use --sort 'time()'")
+	return textIf(single && l.value("order") == "time", "on one file or partition, because it only merges logs"+advice)
 }
 
 func (l commandLine) withFormattedMatches() string {

@@ -94,8 +94,8 @@ func (c *grepCommand) run(cmd *cobra.Command, logs []string) error {
 		return silent(exitUsage)
 	}
 	for _, f := range otherGrepFlags {
-		if f.hint != "" && cmd.Flags().Changed(f.long) {
-			return &usageError{fmt.Errorf("grep: -%s is not supported", cmp.Or(f.short, "-"+f.long)), f.hint}
+		if f.hint.Flags != "" && cmd.Flags().Changed(f.long) {
+			return withRemedies(fmt.Errorf("grep: -%s is not supported", cmp.Or(f.short, "-"+f.long)), "", f.hint)
 		}
 	}
 	given := cmd.Flags().Changed("regexp") || cmd.Flags().Changed("file")
@@ -125,7 +125,7 @@ func (c *grepCommand) run(cmd *cobra.Command, logs []string) error {
 		c.output = nil
 	}
 	if c.recursive { // each log is then searched by itself
-		found, err := c.findLogs(c.withoutOwnFiles(logs), c.readFlags, false)
+		found, err := c.findLogs(c.withoutNonLogs(logs), c.readFlags, false)
 		if err != nil {
 			return err
 		}
@@ -147,7 +147,7 @@ func (c *grepCommand) run(cmd *cobra.Command, logs []string) error {
 			return &usageError{fmt.Errorf("grep: %s reads several LOGs as one, but -c, -l, -L and -q report on each", c.valueFlag()), "use 'jlq count --where EXPR " + c.valueFlag() + " FIELD' for a total"}
 		}
 	}
-	searched := c.withoutOwnFiles(logs)
+	searched := c.withoutNonLogs(logs)
 	if !c.summary() { // a summary lists every file, even a copy
 		searched = c.withoutCopies(searched)
 	}
@@ -275,17 +275,20 @@ type grepCommand struct {
 
 // otherGrepFlags are hidden flags of grep and ripgrep. Those with a hint are
 // rejected, and the others have no effect.
-var otherGrepFlags = []struct{ short, long, hint string }{
-	{"E", "extended-regexp", ""},
-	{"a", "text", ""},
-	{"P", "perl-regexp", "patterns are RE2, which is Perl syntax without look-around and back-references"},
-	{"G", "basic-regexp", "patterns are RE2, in which ( ) { } | + ? need no backslash"},
-	{"z", "null-data", "records end with a newline and never contain \\x00"},
-	{"Z", "null", "paths end with a newline"},
-	{"R", "dereference-recursive", "use --recursive instead, which follows no symbolic links"},
-	{"b", "byte-offset", "use --offsets to print record offsets for 'jlq get'"},
-	{"U", "multiline", "a record is one line"},
-	{"", "json", "use --format json to print compact records"},
+var otherGrepFlags = []struct {
+	short, long string
+	hint        notice.Remedy
+}{
+	{"E", "extended-regexp", notice.Remedy{}},
+	{"a", "text", notice.Remedy{}},
+	{"P", "perl-regexp", notice.Remedyf("patterns are RE2, which is Perl syntax without look-around and back-references")},
+	{"G", "basic-regexp", notice.Remedyf("patterns are RE2, in which ( ) { } | + ? need no backslash")},
+	{"z", "null-data", notice.Remedyf("records end with a newline and never contain \\x00")},
+	{"Z", "null", notice.Remedyf("paths end with a newline")},
+	{"R", "dereference-recursive", notice.Remedyf("use %s instead, which follows no symbolic links", notice.Switch("recursive"))},
+	{"b", "byte-offset", notice.Remedyf("use %s to print record offsets for 'jlq get'", notice.Switch("offsets"))},
+	{"U", "multiline", notice.Remedyf("a record is one line")},
+	{"", "json", notice.Remedyf("use %s to print compact records", notice.Option("format", "json"))},
 }
 
 func (c *grepCommand) addFlags(cmd *cobra.Command) {
@@ -332,7 +335,7 @@ func (c *grepCommand) addFlags(cmd *cobra.Command) {
 		}
 	})
 	for _, f := range otherGrepFlags {
-		flags.BoolP(f.long, f.short, false, f.hint)
+		flags.BoolP(f.long, f.short, false, f.hint.Flags)
 		flags.Lookup(f.long).Hidden = true
 	}
 	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {

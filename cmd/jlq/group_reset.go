@@ -105,7 +105,7 @@ func (c *groupMoveCommand) run(cmd *cobra.Command, args []string) error {
 	}
 	moved, err := move(cmd.Context(), to, partitions...)
 	if err = groupError(err, path, name); err != nil {
-		if usage, ok := errors.AsType[*usageError](err); ok && errors.Is(err, group.ErrNotRegistered) {
+		if usage, ok := errors.AsType[*usageError](err); ok && errors.Is(err, group.ErrNotRegistered) && !c.commit && !c.create {
 			usage.hint = cmp.Or(usage.hint, "use --create to create it")
 		}
 		return withPath(path, err)

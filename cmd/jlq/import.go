@@ -14,6 +14,7 @@ import (
 	"example.com/jlq/index"
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/service/ingest"
 	"example.com/jlq/internal/service/ui"
 	committed "example.com/jlq/internal/storage/offsets"
@@ -154,7 +155,7 @@ func (c *importCommand) importRecords(ctx context.Context, from, to string) erro
 	case errors.Is(err, ingest.ErrSourceIndex):
 		return &codeError{exitInvalid, &usageError{err: err, hint: "if the records are correct, rename " + index.Path(from) + " to import every line"}}
 	case errors.Is(err, ingest.ErrNotUTF8):
-		return &usageError{err: err, hint: "use --validate frame instead of --wrap to store the record unchanged"}
+		return withRemedies(err, "", notice.Remedyf("use %s instead of --wrap to store the record unchanged", notice.Option("validate", "frame")))
 	case hasType[*partition.CorruptError](err), hasType[*partition.SegmentAwayError](err), auditHint(to, err) != "":
 		return damaged(to, err)
 	case errors.Is(err, partition.ErrTooLarge):

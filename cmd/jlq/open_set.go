@@ -55,7 +55,7 @@ func (a *app) openRotatedSet(args []string, f readFlags, q *query.Query) *source
 	for _, arg := range args {
 		paths = append(paths, filesOfSet(arg)...)
 	}
-	paths = a.withoutOwnFiles(paths)
+	paths = a.withoutNonLogs(paths)
 	if len(paths) == 0 || slices.Contains(paths, stdinArg) {
 		return nil
 	}

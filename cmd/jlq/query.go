@@ -61,7 +61,7 @@ func (a *app) openSelected(args []string, f *selectFlags, q *query.Query) (*sour
 	if a.output != nil {
 		private.Of(q).OmitFiles(a.output.LeavesOut)
 	}
-	paths := a.withoutOwnFiles(expandWildcards(args))
+	paths := a.withoutNonLogs(expandWildcards(args))
 	if !f.recursive {
 		wildcard := slices.IndexFunc(args, isWildcard)
 		if q.Cursor != nil || q.Follow && wildcard >= 0 {

@@ -78,7 +78,7 @@ func (a *app) eachLog(ctx context.Context, args []string, recursive bool, unfit 
 	if len(args) == 1 && !recursive {
 		return do(args[0])
 	}
-	logs, worst := a.withoutOwnFiles(args), exitOK
+	logs, worst := a.withoutNonLogs(args), exitOK
 	if recursive {
 		found, err := a.findLogs(logs, readFlags{}, false)
 		if err != nil {

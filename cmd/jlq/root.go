@@ -83,7 +83,7 @@ func (a *app) rootWith(commands ...*cobra.Command) *cobra.Command {
 				return err
 			}
 			line := commandLine{a, cmd, args}
-			a.ui.CanAdd = line.canAdd
+			a.ui.Terms.CanAdd = line.canAdd
 			line.warnOfIgnored()
 			line.warnOfLimits()
 			line.warnOfRange()

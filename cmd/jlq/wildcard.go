@@ -108,9 +108,9 @@ func withoutAliases(paths []string, follow bool) []string {
 	return without(paths, func(path string) bool { return dropped[path] })
 }
 
-// withoutOwnFiles drops the files that jlq keeps beside a plain file, those of a desktop and the command's own output,
-// unless nothing else is named.
-func (a *app) withoutOwnFiles(logs []string) []string {
+// withoutNonLogs drops the files that a wildcard matches although they are not meant as logs: those that jlq keeps beside
+// a plain file, those of a desktop, and the command's own output. It keeps them if nothing else is named.
+func (a *app) withoutNonLogs(logs []string) []string {
 	return a.withoutOutput(without(without(logs, isDesktopFile), discover.IsOwnFile))
 }
 

@@ -29,13 +29,8 @@ func Log(logger *slog.Logger, n *Notice) {
 		logger = OrDefault(logger)
 	}
 	text := n.Error()
-	switch {
-	case IsDamage(n.Code):
-		text += "; run 'jlq verify' on the log for details or 'jlq repair' to preview a repair"
-	case n.Code == TimeOrderAssumed:
-		text += "; for an exact result, set TimeRange.Scan"
-	case n.Code == TimeUnordered:
-		text += "; to select each record by its own timestamp, use Log.Between or Query.Times"
+	if advice := RemedyFor(n).library; advice != "" {
+		text += "; " + advice
 	}
 	logger.Warn(text, "code", logged{n})
 }

@@ -2,11 +2,14 @@
 //
 // The code that finds a problem describes it in a [Notice]. The command, the server and [Log]
 // each pass their notices through a [Collector], and add the remedy for its code in their own terms.
+//
+// That code does not know which interface will show the problem, so advice about an option is a [Remedy], not text:
+//
+//	err := Advise(problem, Remedyf("to sort by time, %s", Use(Option("sort", "time()"))))
+//
+// [Terms.Render] words it as "use --sort 'time()'" for the command, and as "pass sort='time()'" for the server. It leaves
+// the advice out for a command that has no --sort. To add text to such an error, use [Errorf] instead of fmt.Errorf.
 package notice
-
-import (
-	"fmt"
-)
 
 // Notice is a problem that does not stop a read. It must not be modified.
 type Notice struct {
@@ -24,7 +27,7 @@ func New(code Code, log string, err error) *Notice {
 
 // Newf is like [New], and describes the problem as log, a colon and the formatted text.
 func Newf(code Code, log, layout string, args ...any) *Notice {
-	return New(code, log, fmt.Errorf("%s: %w", log, fmt.Errorf(layout, args...)))
+	return New(code, log, Errorf("%s: %w", log, Errorf(layout, args...)))
 }
 
 // Error returns the description.

@@ -6,11 +6,12 @@ import (
 	"sync"
 	"time"
 
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/jsonl"
 )
 
-// looseDate matches a JSON string that is a date, with or without a time of day. It leaves out the dates that start
-// with a year of four digits. Its group captures the forms that could also be a version or a ratio, such as 1/2048.
+// looseDate matches a JSON string that is a date, with or without a time of day, unless the date starts with a year of
+// four digits. Its only capturing group matches the forms that could also be a version or a ratio, such as 1/2048.
 var looseDate = sync.OnceValue(func() *regexp.Regexp {
 	const (
 		day   = `(?:0?[1-9]|[12]\d|3[01])`
@@ -54,8 +55,8 @@ func startsWithYear(raw []byte) bool {
 	return kindOf(raw) == kindString && len(raw) > 5 && leadingDigits(raw[1:]) == 4 && raw[5] == '-'
 }
 
-// findDate returns the time of a right operand such as "2026-03-12T08:00:00Z" or "2026-03", or else zero. A number such
-// as 20260312 counts if the name of the field suggests a time.
+// findDate returns the time that the right operand of the comparison e spells, as "2026-03-12T08:00:00Z" and "2026-03"
+// do, or else the zero time. A number such as 20260312 counts as a date if the name of the compared field suggests a time.
 func (e *expr) findDate() time.Time {
 	literal := &e.right
 	if t, err := time.Parse("20060102", string(literal.raw)); err == nil && e.numeric && jsonl.Plausible(t) && NamesTime(e.leftName) {
@@ -72,24 +73,25 @@ func (e *expr) findDate() time.Time {
 	return time.Time{}
 }
 
-// sortsWith reports whether the right operand of e can be ordered as text against value, a string that starts with a
-// date. If both have a time of day, the same character must precede it.
+// sortsWith reports whether comparing the right operand of e with value as text gives their order in time. value is a
+// JSON string that starts with a date. If both have a time of day, they must have the same character before it, such as T.
 func (e *expr) sortsWith(value []byte) bool {
 	const separator = len(`"2006-01-02`)
 	return e.sortable && (min(len(value), len(e.right.raw)) <= separator+1 || value[separator] == e.right.raw[separator])
 }
 
-// doubtDates records that two strings were ordered as text although one is a date that cannot be read. It reports
-// whether the comparison must count as false.
+// doubtDates checks two strings that the comparison e orders as text. If one is a date that only a time layout can read,
+// that order is probably wrong, and doubtDates notes the doubt in d. It reports whether the comparison must count as false.
 func (e *expr) doubtDates(d *doc, left, right []byte) bool {
 	dates := e.looseDate && !IsPlaceholder(left) || NeedsLayout(e.leftName, left) || e.right.isPath && NeedsLayout(e.leftName, right)
 	return dates && d.doubtValue(dateOrder, &e.left, left)
 }
 
 // dateAdvice says how to select by a field whose dates were compared as text. example is one of its raw values.
-func dateAdvice(field, example string) string {
+func dateAdvice(field, example string) notice.Remedy {
 	if _, readable := jsonl.ValueTime([]byte(example)); readable {
-		return "compare them with a time such as @2026-01-31"
+		return notice.Remedyf("compare them with a time such as @2026-01-31")
 	}
-	return "to select by date, use --since or --until with " + jsonl.SuggestLayouts(field, []byte(example))
+	since, until := notice.Option("since", ""), notice.Option("until", "")
+	return notice.Remedyf("to select by date, %s or %s with %s", notice.Use(since), until, jsonl.SuggestLayouts(field, []byte(example)))
 }

@@ -74,7 +74,7 @@ func (g *GuessError) Corrected(has HasField) (*Filter, error) {
 	case e.ordersLevelByText(g.value):
 		return nil, fmt.Errorf("%s is not a level; to compare levels, use a filter such as 'level() < \"warn\"'", human.Excerpt(e.right.raw))
 	case e.op.orders() && NeedsLayout(e.leftName, g.value) && !e.right.isTime:
-		return nil, errors.New("to select by date, give a range such as @:2026-01-31 with " + jsonl.SuggestLayouts(e.leftName, g.value))
+		return nil, fmt.Errorf("to select by date, give a range such as @:2026-01-31 with %s", jsonl.SuggestLayouts(e.leftName, g.value))
 	}
 
 	// Reuse the corrections of a Watch, which can replace a missing field and compare values by their meaning.

@@ -127,10 +127,10 @@ func (w *Watch) report(known facts, absent []absence, when string) {
 		once(textOrder, fmt.Sprintf("values in %s, such as %s, were compared as written, not by what they mean", names(known[textOrder]), w.examples[textOrder]))
 	}
 	// No edit of the expression is sure to correct these.
-	advise := func(f fact, text string) {
+	advise := func(f fact, text any) {
 		if known[f] != 0 && !w.warned[f] {
 			w.warned[f] = true
-			w.warn(fmt.Errorf("values in %s, such as %s, %s", names(known[f]), w.examples[f], text))
+			w.warn(notice.Errorf("values in %s, such as %s, %v", names(known[f]), w.examples[f], text))
 		}
 	}
 	explained := known[numberAsString] | known[arrayAsScalar] | known[otherLevels] | known[textOrder]
@@ -142,7 +142,7 @@ func (w *Watch) report(known facts, absent []absence, when string) {
 	advise(unconverted, "are not readable by the filter's function, so they count as null; "+
 		typeAdvice(w.examples[unconverted], "run 'jlq help filter' for the formats"))
 	if dates := list(known[dateOrder]); dates != nil {
-		advise(dateOrder, "were compared as text, not as dates; "+dateAdvice(dates[0], w.examples[dateOrder]))
+		advise(dateOrder, notice.Advise(errors.New("were compared as text, not as dates"), dateAdvice(dates[0], w.examples[dateOrder])))
 	}
 	matched := "some records matched only because " + names(known[missingBelow]|known[nullBelow])
 	switch {

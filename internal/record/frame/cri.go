@@ -7,7 +7,7 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 )
 
-// criHeader is the start of a line of the form "TIME STREAM TAGS CONTENT".
+// criHeader describes what precedes CONTENT in a line of a CRI container log, which has the form "TIME STREAM TAGS CONTENT".
 type criHeader struct {
 	length  int  // the bytes before CONTENT; 0 if the line has no header
 	stream  int  // 1 for stdout, 2 for stderr, 0 without a header
@@ -118,7 +118,8 @@ func (l *criLines) convert(dst, data []byte, atEOF bool) ([]byte, int, error) {
 	return dst, n, nil
 }
 
-// release moves the first n held bytes of a stream to dst.
+// release moves the first n bytes that are buffered for a stream to dst, and reports the time of each record that
+// starts in them.
 func (l *criLines) release(dst []byte, stream, n int) []byte {
 	held, base, later := l.held[stream], len(dst), l.starts[stream][:0]
 	dst = append(dst, held[:n]...)

@@ -7,10 +7,10 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 )
 
-// ErrCut reports input that ends within a record; see Options.MayBeCut.
+// ErrCut reports input that ends within a record. A [Reader] returns it only if Options.MayBeCut is set.
 var ErrCut = errors.New("the input ends within a record")
 
-// framer is a converter that completes its unfinished records at the end of the input.
+// framer converts input to lines. At the end of the input, it writes any unfinished record as if it were complete.
 type framer interface {
 	convert(dst, data []byte, atEOF bool) (out []byte, n int, err error)
 	// whole reports whether the unconverted rest is an object or array that lacks only its newline.
@@ -36,8 +36,8 @@ func (l *criLines) whole(rest []byte) bool {
 	return !l.midLine && l.writing != held && jsonl.Complete(append(bytes.Clone(*held), rest[h.length:]...))
 }
 
-// refuseCut returns a converter that fails where f would let the end of the input complete a
-// record. Its output is therefore a prefix of the output for any longer input.
+// refuseCut returns a converter like f that fails with [ErrCut] if the input ends within a record, instead of writing the
+// part that has arrived. Its output is therefore a prefix of the output for any longer input.
 func refuseCut(f framer) converter {
 	return func(dst, data []byte, atEOF bool) ([]byte, int, error) {
 		out, n, err := f.convert(dst, data, false)

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	enoughVotes = 32
-	maxBanner   = 256 << 10 // bytes of text before the first record
+	enoughVotes = 32        // detection ends once the records have cast this many votes for their Kind
+	maxBanner   = 256 << 10 // detection gives up after this many bytes of text without a record
 )
 
 // Detect returns the format of a file of size bytes. For ordinary JSON lines it reads
@@ -57,8 +57,8 @@ type detector struct {
 	lone   int  // the position after the first record, if it is complete and nothing follows it yet; otherwise 0
 }
 
-// scan continues with data, which extends that of earlier calls, and reports whether
-// d.format is final.
+// scan examines more of the input, and reports whether d.format is final. data is all the input so far, including what
+// earlier calls have seen.
 func (d *detector) scan(data []byte, atEOF bool) bool {
 	if d.pos == 0 {
 		d.format = sniff(data)
@@ -88,7 +88,7 @@ func (d *detector) scan(data []byte, atEOF bool) bool {
 	return true
 }
 
-// guess returns the best answer so far, or Auto if there is no evidence.
+// guess returns the most likely Kind so far, or Auto if there is no evidence.
 func (d *detector) guess() Kind {
 	switch {
 	// A text log may quote some JSON, but containers print long banners before theirs.
@@ -105,7 +105,8 @@ func (d *detector) vote(kind Kind, weight int) {
 	d.votes += weight
 }
 
-// next examines the value or line that begins data, and returns its length or 0 to wait.
+// next counts the vote of the value or line that begins data, and returns its length. It returns 0 if it needs more
+// input. more says that further input may arrive.
 func (d *detector) next(data []byte, more bool) int {
 	start := skip(data, 0, blanks)
 	switch {
@@ -176,7 +177,8 @@ func (d *detector) next(data []byte, more bool) int {
 	return end
 }
 
-// line is like next, for input that must be judged as a whole line.
+// line counts the vote of the whole line that begins data, and returns its length. It returns 0 if the line has not
+// ended, and more says that further input may arrive.
 func (d *detector) line(data []byte, more bool) int {
 	line, _, ended := bytes.Cut(data, newline)
 	n := min(len(line)+1, len(data))

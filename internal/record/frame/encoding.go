@@ -25,14 +25,15 @@ type encoding struct {
 	bigEndian bool
 }
 
-// UTF-32 comes first, because its little-endian mark begins with that of UTF-16.
+// encodings lists UTF-32 first, because its little-endian byte order mark begins with that of UTF-16.
 var encodings = []encoding{
 	{name: "UTF-32LE", width: 4}, {name: "UTF-32BE", width: 4, bigEndian: true},
 	{name: "UTF-16LE", width: 2}, {name: "UTF-16BE", width: 2, bigEndian: true},
 }
 
 // decodeText makes p, which must be unread, supply UTF-8. It returns the name of the encoding
-// in which the text starts, or "" for UTF-8. anyText is Options.Text.
+// in which the text starts, or "" for UTF-8. anyText says that the lines may hold any bytes, even NUL, so that
+// UTF-16 and UTF-32 need stronger evidence.
 func (p *pump) decodeText(anyText bool) (name string) {
 	e, more := encodingOf(p.in, anyText)
 	// A whole line of text must not wait for the next one.
@@ -94,8 +95,9 @@ func (e *encoding) begins(head []byte, anyText bool) (ok, more bool) {
 	return true, false
 }
 
-// hasLine reports whether the first line of head, which begins like e, is in e to its end. A line of UTF-8 can also
-// begin so, if it quotes UTF-16 or has fields that NUL bytes separate. If more is true, further bytes could change the answer.
+// hasLine reports whether the whole first line of head is in the encoding e, given that its first characters seem to be.
+// A line of UTF-8 can start in the same way, if it quotes UTF-16 or has fields that NUL bytes separate. If more is true,
+// further bytes could change the answer.
 func (e *encoding) hasLine(head []byte, atEOF bool) (ok, more bool) {
 	head = head[:min(len(head), lookahead)]
 	var previous rune
@@ -129,8 +131,8 @@ func (e *encoding) unit(data []byte) (c rune) {
 // because Windows PowerShell 5.1 appends UTF-16 to any file, and most other programs append UTF-8.
 type transcoder struct {
 	from *encoding // nil while the text is UTF-8
-	// mayChange is set at the start of a line. In UTF-16 and UTF-32 it is also set after a brace, which may have ended a file
-	// that lacks its final newline.
+	// mayChange says that another encoding may start at the next byte. That is so at the start of a line. In UTF-16 and
+	// UTF-32 it is also so after a closing brace, which may have ended a file that lacks its final newline.
 	mayChange bool
 	midLine   bool // the current line has a converted character, so a byte order mark is data
 }
@@ -212,7 +214,8 @@ func (t *transcoder) decode(dst, data []byte, atEOF bool) (_ []byte, n int, err 
 		}
 		c := e.unit(data[n:])
 		if c != '\n' && (c&0xff == '\n' || c>>8 == '\n') && e.width == 2 {
-			// If a crash cut this line short, then the newline of UTF-8 ends it, and later records must not be lost.
+			// This byte may be a newline in UTF-8, which a program appended after a crash had cut the line short. If a JSON
+			// object in UTF-8 follows, switch to UTF-8, so that the later records are not lost.
 			next := n + bytes.IndexByte(data[n:], '\n') + 1
 			isObject, more := beginsKey(data[next:])
 			if more && !atEOF {

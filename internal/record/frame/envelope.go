@@ -9,7 +9,8 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 )
 
-// minEnvelopeBytes is the lowest limit on an envelope, which may hold many small records.
+// minEnvelopeBytes is the size that an envelope may always have, even if the limit for a record is lower. One envelope
+// may hold many small records.
 var minEnvelopeBytes = jsonl.DefaultMaxBytes
 
 // Batches decodes the lines of the kind OTLP. Package otlp implements it.
@@ -46,7 +47,8 @@ func newEnvelopes(kind Kind, opts Options, mark marker, found *Format) *envelope
 }
 
 func (e *envelopes) convert(dst, data []byte, atEOF bool) (_ []byte, n int, err error) {
-	// A batch is written in steps, because each of its records repeats the resource.
+	// Each call writes one record of a batch. Every record repeats the batch's resource attributes, so all of them
+	// together could be far larger than the input.
 	if e.kind == OTLP {
 		if line, origin := e.batches.Next(); line != nil {
 			e.mark(dst, origin)
@@ -87,7 +89,7 @@ func (e *envelopes) convert(dst, data []byte, atEOF bool) (_ []byte, n int, err 
 		return dst, n, err
 	case e.kind == OTLP:
 		if e.batches.Begin(entry) {
-			dst, _, err = e.convert(dst, nil, false) // for the first record, because the input may have ended
+			dst, _, err = e.convert(dst, nil, false) // Write the first record now, because a call without output may be the last.
 			return dst, n, err
 		}
 		e.found.Opaque++
@@ -108,7 +110,8 @@ func (e *envelopes) tooLarge(what string) error {
 	return fmt.Errorf("%w: %s of the %s input is larger than the limit of %d bytes; raise it with --max-record", ErrMalformed, what, e.kind, e.limit)
 }
 
-// appendRecord appends a valid object that an envelope held, and its newline.
+// appendRecord appends a valid JSON object from an envelope as one line. If e.addTime is set and the object has no usable
+// time, it adds the time of origin.
 func (e *envelopes) appendRecord(dst, object []byte, origin jsonl.Origin) []byte {
 	e.mark(dst, origin)
 	if bytes.IndexByte(object, '\n') >= 0 {
@@ -139,7 +142,7 @@ func asObject(text []byte) []byte {
 	return nil
 }
 
-// appendKey begins a member of the object that dst ends in. key is already escaped.
+// appendKey appends a key and its colon to the unfinished JSON object at the end of dst. key is already escaped.
 func appendKey[T string | []byte](dst []byte, key T) []byte {
 	return append(append(append(separate(dst), '"'), key...), `":`...)
 }
@@ -169,7 +172,7 @@ func unquote(raw []byte) []byte {
 	return raw
 }
 
-// firstName returns the first of the raw values that is a string with content.
+// firstName returns the text of the first raw JSON value that is a non-empty string, or "".
 func firstName(values ...[]byte) string {
 	for _, raw := range values {
 		if len(raw) > len(`""`) && raw[0] == '"' {

@@ -13,9 +13,9 @@ import (
 // Use is a set of things that a query takes from the records.
 type Use uint8
 
-// The uses that an envelope can affect.
+// These are the things that can differ if a query reads the records inside envelopes, instead of the envelopes themselves.
 const (
-	UseCount  Use = 1 << iota // how many there are
+	UseCount  Use = 1 << iota // the number of records
 	UseTime                   // their times
 	UseLevel                  // their levels
 	UseFields                 // members that the envelope does not have
@@ -23,9 +23,9 @@ const (
 	UseText                   // the text of a journal's messages; see [EncodedMessage]
 )
 
-// Examine returns the kind of envelope that line is, or Auto. reason, if not empty, says why one of
-// the uses for that kind gets another result if the line is read as that kind. isBatch reports
-// whether [Batches] would accept a line.
+// Examine reports whether line is an envelope, which is a wrapper that a logging tool has put around a record. It returns
+// the kind of envelope, or Auto. uses says, for each kind, what a query takes from the records. If reading the line as
+// that kind would change the query's result, reason says why. isBatch reports whether [Batches] would accept a line.
 func Examine(line []byte, uses map[Kind]Use, isBatch func([]byte) bool) (kind Kind, reason string) {
 	// Text searches come first, because every line of a log in an envelope is examined.
 	switch line = bytes.Trim(jsonl.SkipBOM(line), blanks+"\n"); {
@@ -36,7 +36,8 @@ func Examine(line []byte, uses map[Kind]Use, isBatch func([]byte) bool) (kind Ki
 	case bytes.Contains(line[:min(len(line), 24)], []byte(`"resourceLogs"`)):
 		const batch = "each line is an OpenTelemetry batch, and is read as one record"
 		if bytes.Count(line, []byte(`"logRecords"`)) == 1 && soleLogRecord(line) {
-			// A search by time may never see the larger batches.
+			// A batch of one record is counted correctly. Its time still counts as affected, because a search by time reads
+			// only a few lines, and may never see a larger batch.
 			return OTLP, uses[OTLP].reason(UseTime|UseFields|UseSource, batch)
 		} else if isBatch(line) {
 			return OTLP, uses[OTLP].reason(^Use(0), batch)
@@ -52,7 +53,7 @@ func Examine(line []byte, uses map[Kind]Use, isBatch func([]byte) bool) (kind Ki
 	return Auto, ""
 }
 
-// reason returns text if u has one of the affected uses.
+// reason returns text if u includes any use in affected, and otherwise "".
 func (u Use) reason(affected Use, text string) string {
 	if u&affected == 0 {
 		return ""
@@ -60,7 +61,9 @@ func (u Use) reason(affected Use, text string) string {
 	return text
 }
 
-// examineMessage is Examine for an entry of Docker or journald. text begins with its raw message.
+// examineMessage says why unwrapping an entry of Docker or journald would change a result that depends on use. It
+// returns "" if it would not. text is the rest of the entry from the start of its message, still escaped. mayBeSplit says
+// that the entry may be one part of a longer message.
 func examineMessage(kind Kind, use Use, entry, text []byte, mayBeSplit bool) string {
 	hidden, reason := UseLevel|UseFields, "MESSAGE holds JSON or logfmt, whose level and fields are not read"
 	if kind == Docker {
@@ -89,7 +92,7 @@ func examineMessage(kind Kind, use Use, entry, text []byte, mayBeSplit bool) str
 	return ""
 }
 
-// MayEncodeMessage is a fast test of a block of entries for [EncodedMessage].
+// MayEncodeMessage quickly reports whether any of the journal entries in lines may have a MESSAGE that is an array.
 func MayEncodeMessage(lines []byte) bool {
 	for {
 		before, after, found := bytes.Cut(lines, []byte("["))
@@ -131,14 +134,14 @@ func (k Kind) Owns(key string) bool {
 	return k == OTLP && key == "resourceLogs"
 }
 
-// pageKey matches the members that an API puts beside each page of a list.
+// pageKey matches the keys that an API adds to each page of results, such as nextToken.
 var pageKey = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?i)next|token|cursor|more|^(?:kind|apiVersion|metadata)$`)
 })
 
-// ListKey returns the key of the array that Array reads in record, if record resembles the
-// response of an API more than an event that has an array. Otherwise it returns "". Unless
-// record is alone in its input, it must have nothing else but the members of a page.
+// ListKey returns the key of the array in record that the kind Array would read as the records. It returns "" unless
+// record looks like the response of an API, rather than like an event that has an array. alone says that record is the
+// only one in its input. If it is not, its other members must all be those of a page of results, such as nextToken.
 func ListKey(record []byte, alone bool) string {
 	record = bytes.TrimSpace(jsonl.SkipBOM(record))
 	if !hasPrefix(record, "{") {

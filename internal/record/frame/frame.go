@@ -10,9 +10,12 @@
 package frame
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
+
+	"example.com/jlq/internal/base/notice"
 )
 
 // ErrMalformed matches errors for input that cannot be decoded any further: truncated
@@ -33,7 +36,8 @@ const (
 	CRI      Kind = "cri"      // the log files of containerd and CRI-O
 	Python   Kind = "python"   // lines in which NaN and Infinity stand for null; never detected
 
-	// These kinds wrap the records in an envelope. They are never detected; see [Examine].
+	// In these kinds, a logging tool has put a wrapper, called an envelope, around each record. They are read only on
+	// request, but [Examine] recognizes them so that a query can suggest one.
 	Docker   Kind = "docker"   // the files of Docker's json-file driver
 	Journald Kind = "journald" // journalctl -o json, json-pretty or json-seq
 	OTLP     Kind = "otlp"     // batches of OpenTelemetry logs
@@ -56,7 +60,7 @@ var Kinds = []string{
 // uncompressed UTF-8 with one record per line.
 type Format struct {
 	Compression string // "gzip", "zstd", "bzip2", "xz" or ""; compressed content is not examined further
-	Encoding    string // that of the first line, such as "UTF-16LE"; empty for UTF-8
+	Encoding    string // the encoding of the first line, such as "UTF-16LE"; empty for UTF-8
 	Kind        Kind   // Auto for compressed and binary input
 	Maybe       Kind   // another kind that the input may have, although it is read as Kind; Auto if there is none
 	Binary      string // a format that cannot be read, such as "zip"
@@ -71,7 +75,7 @@ type Format struct {
 	Omitted string
 }
 
-// Warnings explains Opaque, Unfinished and Omitted.
+// Warnings returns a message for each kind of input that the conversion left out or could not unwrap.
 func (f Format) Warnings() (texts []string) {
 	if f.Opaque > 0 {
 		texts = append(texts, fmt.Sprintf(map[Kind]string{
@@ -129,19 +133,36 @@ func (f Format) String() string {
 type AmbiguousError struct {
 	Path   string
 	Maybe  Kind   // the other framing
-	Reason string // the evidence for Maybe; if it is set, the message also suggests --input
+	Reason string // why reading the input as Maybe would change the result; may be empty
 	Stored bool   // Path is a partition, to which --input does not apply
 }
 
 // Error names the other framing.
-func (e *AmbiguousError) Error() string {
+func (e *AmbiguousError) Error() string { return e.Render(notice.Terms{}) }
+
+// Render returns the message in the terms of an interface. Without a Reason, the message for the command has no advice,
+// because the command prints that as a separate hint.
+func (e *AmbiguousError) Render(t notice.Terms) string {
 	switch {
-	case e.Stored:
-		return fmt.Sprintf("%s: %s; --input does not apply to a partition, so pipe 'jlq cat' into a command with --input %s", e.Path, e.Reason, e.Maybe)
-	case e.Reason != "":
-		return fmt.Sprintf("%s: %s; use --input %s to read the records in it, or --input lines to silence this warning", e.Path, e.Reason, e.Maybe)
+	case e.Reason != "" || t.Parameters:
+		problem := fmt.Errorf("%s: %s", e.Path, cmp.Or(e.Reason, "the records may be inside the lines"))
+		return t.Render(notice.Advise(problem, e.Remedy()))
 	case e.Maybe == Array:
 		return e.Path + ": a whole JSON array is read as a single record"
 	}
 	return fmt.Sprintf("%s: each line is read as one record, but the input may be %v", e.Path, Format{Kind: e.Maybe})
+}
+
+// Remedy says how to read the input with the other framing.
+func (e *AmbiguousError) Remedy() notice.Remedy {
+	other, lines := notice.Option("input", string(e.Maybe)), notice.Option("input", string(Lines))
+	where := notice.Remedy{Parameters: " to the count, fields or records route"}
+	r := notice.Remedyf("%s%s to read the records in it, or %s to silence this warning", notice.Use(other), where, lines)
+	if e.Stored {
+		r = notice.Remedy{Flags: "--input does not apply to a partition, so pipe 'jlq cat' into a command with " + other.Flags}
+	}
+	if e.Stored || e.Maybe == Prefixed { // The server cannot remove prefixes.
+		r.Parameters = "pipe the records into a jlq command with " + other.Flags
+	}
+	return r
 }

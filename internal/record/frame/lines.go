@@ -117,8 +117,8 @@ func knownPrefix(line []byte) int {
 	return 0
 }
 
-// anyPrefix returns the position of the object that ends line, or 0. It stops at an
-// invalid object, so that an object nested in that one is not taken for the record.
+// anyPrefix returns the position of the JSON object that ends line, or 0. If an invalid object comes first, it returns
+// the position of that one, so that an object nested in that one is not taken for the record.
 func anyPrefix(line []byte) int {
 	for i := 0; i < len(line); i++ {
 		if beginsObject(line[i:]) {

@@ -27,13 +27,14 @@ type list struct {
 	weak bool
 }
 
+// These ranks say how likely an array is to hold the records.
 const (
-	possibleList = iota + 1 // it holds objects, or has one of listKeys
-	namedList               // both
+	possibleList = iota + 1 // the array holds objects, or its key is one of listKeys
+	namedList               // the array holds objects, and its key is one of listKeys
 )
 
-// nextMember parses the key that follows the brace or comma at data[i]. It returns the position
-// of the value, which is len(data) if data ends too early to rank it, or -1 if there is no member.
+// nextMember parses the key that follows the brace or comma at data[i]. If the member's value is an array, l describes
+// it. value is the position of the value. It is -1 if there is no member, and len(data) if more input is needed.
 func nextMember(data []byte, i int) (l list, value int) {
 	start := jsonl.SkipSpace(data, i+1)
 	if start >= len(data) {
@@ -64,8 +65,9 @@ func nextMember(data []byte, i int) (l list, value int) {
 	return l, value
 }
 
-// findLists returns the best lists in the object at data[i], and whether data holds all of that
-// object. It looks inside a member, as for Elasticsearch's hits.hits, if depth is 1.
+// findLists returns the arrays of the highest rank in the object at data[i], which are the most likely to hold the
+// records. whole reports whether data holds all of that object. depth is 1 for a top-level object, whose member objects
+// are searched too, as for Elasticsearch's hits.hits.
 func findLists(data []byte, i, depth int) (best []list, whole bool) {
 	for first := true; first || hasPrefix(data[i:], ","); first = false {
 		l, value := nextMember(data, i)
@@ -112,7 +114,7 @@ type listTail struct {
 	omitted *string         // receives the keys of the non-empty arrays that were skipped
 }
 
-// begin skips the part of object that precedes l.
+// begin makes l the array of records, and skips the members of object that precede it.
 func (t *listTail) begin(object []byte, l list) (err error) {
 	t.list = list{key: bytes.Clone(l.key), rank: l.rank}
 	for head, n := object[:l.at], 1; n > 0 && len(head) > 0 && err == nil; head = head[n:] {
@@ -122,7 +124,8 @@ func (t *listTail) begin(object []byte, l list) (err error) {
 	return err
 }
 
-// skip consumes n bytes of data, which is not empty. It returns 0 to wait for more.
+// skip passes over the next piece of the enclosing objects, and returns its length, or 0 if it needs more input. data is
+// not empty. more says that further input may arrive.
 func (t *listTail) skip(data []byte, more bool) (n int, err error) {
 	if t.inValue != nil {
 		for i, c := range data {

@@ -8,7 +8,8 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 )
 
-// appendLogfmt appends the record for a line of pairs, JSON or text, which may have a prefix.
+// appendLogfmt converts a line to a JSON record, and appends that to dst. The line may hold key=value pairs, JSON or plain
+// text, after a prefix such as that of Docker or syslog.
 func (e *envelopes) appendLogfmt(dst, line []byte, origin jsonl.Origin) []byte {
 	known, text := prefixOrigin(line, "")
 	if known == (jsonl.Origin{}) {
@@ -20,7 +21,7 @@ func (e *envelopes) appendLogfmt(dst, line []byte, origin jsonl.Origin) []byte {
 	}
 	other, n := otherOrigin(from)
 	if n > 0 {
-		// Text keeps a doubtful prefix, which may be its own start.
+		// Plain text keeps this prefix unless it ends in a syslog tag, because it may be the start of the message itself.
 		if content = from[n:]; bytes.HasSuffix(from[:n], []byte("]: ")) {
 			text = content
 		}
@@ -88,7 +89,7 @@ func logfmtToken(data []byte, key bool) []byte {
 	return data
 }
 
-// appendLogfmtString converts a token to a string. Loggers quote as in JSON or as in Go.
+// appendLogfmtString appends a key or value as a JSON string. A logger may have quoted it by the rules of JSON or of Go.
 func appendLogfmtString(dst, token []byte) []byte {
 	if hasPrefix(token, `"`) {
 		if n, ok := jsonl.FirstValue(token); ok && n == len(token) {
@@ -103,7 +104,8 @@ func appendLogfmtString(dst, token []byte) []byte {
 }
 
 // isLiteral reports whether a value is a JSON number, boolean or null, and not a hexadecimal ID.
-// Loggers write an exponent with its sign, and a trace or span ID may happen to lack letters.
+// 12e34 counts as an ID, because loggers write an exponent with its sign. So do 16 or 32 digits under a key that ends in
+// "id", because a trace or span ID may happen to lack letters.
 func isLiteral(key, value []byte) bool {
 	if n, ok := jsonl.FirstValue(value); !ok || n < len(value) || value[0] < '-' || value[0] > '9' { // not a number
 		return string(value) == "true" || string(value) == "false" || string(value) == "null"

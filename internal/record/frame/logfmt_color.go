@@ -61,7 +61,7 @@ func appendColored(dst, line []byte) []byte {
 	return append(separate(dst), object[1:]...)
 }
 
-// wholeLevel returns a JSON string for the name of a level, which logrus cuts to four letters.
+// wholeLevel returns the name of a level as a JSON string. It completes a name that logrus has cut to four letters, such as ERRO.
 func wholeLevel(name []byte) []byte {
 	for _, whole := range [...]string{"TRACE", "DEBUG", "ERROR", "FATAL", "PANIC"} {
 		if string(name) == whole[:4] {

@@ -60,7 +60,7 @@ func identify(signatures []signature, head []byte) (name string, more bool) {
 }
 
 const (
-	tarMagic   = 257 // follows a field that is padded with NUL
+	tarMagic   = 257 // the position of "ustar" in a tar header, after a field that is padded with NUL
 	sniffBytes = tarMagic + len("ustar")
 )
 

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	dockerPartBytes = 16 << 10
-	maxUnfinished   = 256 // messages; a stream that ends in a part never finishes its message
+	dockerPartBytes = 16 << 10 // the size at which Docker splits a long line
+	maxUnfinished   = 256      // the most split messages that are kept waiting, since their rest may never arrive
 )
 
 // message is a line of a program's output, or a part of one, in the envelope of Docker, journald or CRI.
@@ -32,8 +32,9 @@ func (m *message) split() bool {
 	return m.partial && (!m.short || beginsObject(m.text) && asObject(m.text) == nil)
 }
 
-// record returns the JSON object in m, or else its pairs appended to buf, or else nil. Pairs must be
-// unmistakable, and must have a level to replace the PRIORITY of a journal.
+// record returns the application's record in m, or nil if its text is not structured. Text of key=value pairs is
+// converted to a JSON object in buf, if it has at least two pairs and nothing else. In a journal, the pairs must include
+// a level, because the entry's PRIORITY would otherwise be lost.
 func (m *message) record(kind Kind, buf []byte) []byte {
 	if object := asObject(m.text); object != nil || !beginsPair(m.text) {
 		return object
@@ -55,7 +56,8 @@ func criMessage(line []byte) message {
 	return m
 }
 
-// parseMessage reports whether entry is an envelope of the kind. It appends the text to buf.
+// parseMessage extracts the message from an entry of Docker or journald, and reports whether entry has that format.
+// The message's text is appended to buf.
 func parseMessage(kind Kind, entry, buf []byte) (message, bool) {
 	if kind == Docker {
 		return parseDocker(entry, buf)
@@ -143,7 +145,7 @@ func firstValue(value []byte) []byte {
 	return value
 }
 
-// join appends the record that m completes, if any.
+// join adds m to the earlier parts of its message, if there are any. Once the message is complete, it appends its record to dst.
 func (e *envelopes) join(dst []byte, m *message) ([]byte, error) {
 	i := slices.IndexFunc(e.unfinished, func(u *message) bool { return u.stream == m.stream })
 	if i >= 0 && !e.unfinished[i].continuesIn(m) {
@@ -186,14 +188,15 @@ func (m *message) continuesIn(next *message) bool {
 	return !whole || !m.short && !next.origin.Time.Before(m.origin.Time)
 }
 
-// finish appends and forgets e.unfinished[i].
+// finish appends the record for the split message e.unfinished[i] to dst, and stops waiting for more of it.
 func (e *envelopes) finish(dst []byte, i int) []byte {
 	dst = e.appendMessage(dst, e.unfinished[i])
 	e.unfinished = slices.Delete(e.unfinished, i, i+1)
 	return dst
 }
 
-// appendMessage appends the record in m, or else its envelope with the whole text.
+// appendMessage appends the application's record in m to dst. If the text of m is not structured, it appends the envelope
+// instead, with the text of all parts as its message.
 func (e *envelopes) appendMessage(dst []byte, m *message) []byte {
 	if e.kind == Logfmt {
 		return e.appendLogfmt(dst, m.text, m.origin)

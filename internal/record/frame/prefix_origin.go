@@ -9,9 +9,9 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 )
 
-// prefixOrigin returns the time and the pod or service at the start of a line, as Docker and
-// kubectl print them, and what follows. The line may be text. name is the previous line's, to
-// reuse its memory.
+// prefixOrigin parses the prefix that Docker or kubectl puts before a line. It returns the time and the pod or service
+// in that prefix, and the rest of the line, which need not be JSON. name is the previous line's pod or service, which
+// is reused to avoid an allocation.
 func prefixOrigin(line []byte, name string) (o jsonl.Origin, content []byte) {
 	for rest := skipGap(line); ; {
 		content = rest
@@ -39,7 +39,7 @@ func prefixOrigin(line []byte, name string) (o jsonl.Origin, content []byte) {
 	}
 }
 
-// skipGap removes spaces and the sequences that color a prefix.
+// skipGap removes the leading spaces and terminal color codes of text.
 func skipGap(text []byte) []byte {
 	for text = bytes.TrimLeft(text, " \r"); hasPrefix(text, "\x1b["); text = bytes.TrimLeft(text, " \r") {
 		text = text[min(skip(text, 2, "0123456789;")+1, len(text)):]
@@ -64,7 +64,8 @@ var otherPrefix = sync.OnceValue(func() *regexp.Regexp {
 		`(?:[^ =]+ ([\w./@-]+): |(?:[^ =]+ )?(?:([\w./@-]+)\[\d+\]|[\w.-]+\[([\w.-]+)\]): )?`)
 })
 
-// otherOrigin is like prefixOrigin for the prefixes that need --input prefixed. n is the length.
+// otherOrigin returns the time and the program's name in a prefix such as that of syslog or Heroku, which is never
+// detected automatically. n is the length of the prefix, or 0 if line has none.
 func otherOrigin(line []byte) (o jsonl.Origin, n int) {
 	if m := otherPrefix().FindSubmatch(line); m != nil {
 		o, n = jsonl.Origin{Name: string(m[2]) + string(m[3]) + string(m[4]), Time: stampTime(m[1])}, len(m[0])

@@ -13,11 +13,11 @@ import (
 // values are converted piece by piece.
 const window = 1 << 20
 
-// converter consumes n bytes from the start of data and appends their conversion to dst.
-// It asks for more input by doing neither, which it may do only if canGrow is true or
-// data is empty.
+// converter consumes n bytes from the start of data and appends their conversion to dst. To ask for more input, it
+// consumes and appends nothing. It may do so only if data is empty, or is shorter than a window and not the end of the input.
 type converter func(dst, data []byte, atEOF bool) (out []byte, n int, err error)
 
+// canGrow reports whether waiting for input can make data longer.
 func canGrow(data []byte, atEOF bool) bool { return !atEOF && len(data) < window }
 
 // pump is a reader that applies a converter. It reads its source only when it has no
@@ -44,7 +44,7 @@ type pump struct {
 	marks []Mark
 }
 
-// marker gives an origin to the line that a converter is about to append to dst.
+// marker records the source name and the time of the line that a converter is about to append to dst.
 type marker func(dst []byte, origin jsonl.Origin)
 
 func (p *pump) mark(dst []byte, origin jsonl.Origin) {
@@ -89,7 +89,7 @@ func (p *pump) Read(b []byte) (int, error) {
 }
 
 // readUnchanged reads from the source into b, and returns the length of the part that needs no conversion. The rest
-// becomes p.in, which must be empty, and an error of the source waits behind it.
+// becomes p.in, which must be empty, and an error of the source is returned only after that rest.
 func (p *pump) readUnchanged(b []byte) (int, error) {
 	read, err := p.src.Read(b)
 	n := p.unchanged(b[:read])
@@ -124,7 +124,7 @@ func (p *pump) drain() {
 	}
 }
 
-// fill reads once. It returns false if deadline, which may be nil, comes first. The
+// fill adds one read of the source to p.in. It returns false if deadline, which may be nil, comes first. The
 // next call then waits for the same read.
 func (p *pump) fill(deadline <-chan time.Time) bool {
 	if p.pending == nil {

@@ -22,7 +22,7 @@ func (l *pythonLines) convert(dst, data []byte, atEOF bool) ([]byte, int, error)
 	}
 	done := 0
 	if !ended && !atEOF {
-		// The line exceeds the window, whose second half completes any word in the first.
+		// The line is too long to buffer. Convert only the first half of data, so that no word is cut in two.
 		dst, done = l.replace(dst, line, len(line)/2)
 		return dst, done, nil
 	}
@@ -34,8 +34,8 @@ func (l *pythonLines) convert(dst, data []byte, atEOF bool) ([]byte, int, error)
 	return append(dst, data[done:n]...), n, nil
 }
 
-// replace converts line up to limit, or to the end of the word or escape there, and returns
-// that position.
+// replace appends the conversion of line[:limit] to dst, and returns the position at which it stopped. That is after
+// limit if a word or an escape sequence crosses it.
 func (l *pythonLines) replace(dst, line []byte, limit int) ([]byte, int) {
 	copied, i := 0, 0
 	for i < limit && !l.text {

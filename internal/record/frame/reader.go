@@ -127,10 +127,10 @@ func (r *Reader) Read(b []byte) (int, error) {
 	return p.Read(b)
 }
 
-// sniffStated recognizes input that is not text although its Kind was given, such as a file that
-// was compressed twice. Lines overrides the signatures of binary formats, which may be accidents.
+// sniffStated checks input whose Kind the user gave for the signature of a compressed or binary format, as in a file that
+// was compressed twice. With the kind Lines it ignores the signatures of binary formats, which text may have by accident.
 func (r *Reader) sniffStated() Format {
-	const textMarks = "\r\n{[\"" // waiting for more than one of these could delay a record
+	const textMarks = "\r\n{[\"" // reading stops at the first of these, so that no record is delayed
 	if r.opts.Text {
 		return Format{}
 	}
@@ -149,12 +149,14 @@ func (r *Reader) sniffStated() Format {
 	return f
 }
 
-// detect takes one step: it decides, releases input that every kind treats alike, or reads.
+// detect takes one step toward choosing the Kind of the input. It makes the choice, or outputs the leading input that every
+// Kind would treat alike, or reads more.
 func (r *Reader) detect() {
 	p, d := &r.pump, &r.detector
 	data, atEOF := p.peek()
 	decided := d.scan(data, atEOF)
-	// Stored text waits for the decision, so that its prefixes give it an origin.
+	// Leading lines that are not JSON are output at once, unless the input is stored. They then wait for the Kind, so that
+	// the name and time in their prefixes can be reported.
 	if d.text > r.released && !r.addedNewline && !r.opts.Stored {
 		p.out, r.released = append(p.out, data[r.released:d.text]...), d.text
 		if !decided {
@@ -184,7 +186,7 @@ func (r *Reader) detect() {
 	r.begin()
 }
 
-// begin installs the converter for the input that has not been released.
+// begin installs the converter for the chosen Kind, and applies it to the input that detection has not output yet.
 func (r *Reader) begin() {
 	p, f := &r.pump, r.Format()
 	r.decided = true

@@ -7,9 +7,9 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 )
 
-// nextRecord returns where another record starts inside the torn value that begins data,
-// or 0. The syntax error is at bad, which can be well after the tear, because the next
-// record may be a valid continuation. indent is that of the value's first line.
+// nextRecord returns the position at which another record starts inside the cut-off JSON value that begins data, or 0.
+// bad is the position of the syntax error. It can be well after the cut, because the next record may be a valid
+// continuation of the value. indent is the indentation of the value's first line, in bytes.
 func nextRecord(data []byte, bad, indent int) int {
 	valid := data[:bad]
 	for i, c := range valid {
@@ -20,7 +20,8 @@ func nextRecord(data []byte, bad, indent int) int {
 		}
 	}
 	if bad == len(data) || data[bad] == '{' {
-		// A record that follows a colon is read as a member. Its first key gives it away.
+		// If the cut is after a colon, the next record parses as that member's value. It is recognized by having the same
+		// first key as the cut-off record.
 		if colon := bytes.IndexByte(valid, ':'); colon > 0 {
 			if i := bytes.LastIndex(valid, valid[:colon]); i > 0 {
 				if n, ok := jsonl.FirstValue(valid[i:]); ok && skip(valid, i+n, blanks+"\n,") == bad {
@@ -56,7 +57,7 @@ type roughValue struct {
 	spaced   bool // whitespace was dropped after that byte
 }
 
-// copy consumes n bytes of data and reports whether the value ends there.
+// copy appends the next n bytes of the value to dst, without white space, and reports whether the value ends there.
 func (r *roughValue) copy(dst, data []byte, atEOF bool) (_ []byte, n int, done bool) {
 	for i, c := range data {
 		quoted, more := r.brackets.Quoted, canGrow(data[i:], atEOF)

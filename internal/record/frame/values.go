@@ -139,8 +139,9 @@ func (v *values) convert(dst, data []byte, atEOF bool) ([]byte, int, error) {
 	return append(dst, data[:start+1]...), start + 1, nil
 }
 
-// copyText continues a line that is not JSON. The line also ends between } and {,
-// because input that starts in the middle of a record may have no newline at all.
+// copyText copies more of a line that is not JSON to dst, and returns the number of bytes that it consumed.
+// The line also ends between } and {, because input that starts in the middle of a record may have no
+// newline at all.
 func (v *values) copyText(dst, data []byte, atEOF bool) ([]byte, int) {
 	n, done := 0, atEOF && !v.inArray
 	for ; n < len(data); n++ {

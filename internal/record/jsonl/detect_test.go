@@ -286,7 +286,7 @@ func TestTimeInSharedData(t *testing.T) {
 			switch {
 			case len(stamps) == 0:
 			case strings.Contains(path, "boston311"): // not a log: a case has up to three dates
-				require.Contains(t, ExplainNoTime(rec, ""), "try --time-field open_dt")
+				require.Contains(t, ExplainNoTime(rec, "").Err().Error(), "try --time-field open_dt")
 			default:
 				require.True(t, slices.ContainsFunc(stamps, func(s string) bool { return bytes.Contains(raw, []byte(s)) }), "%s: %.900s", path, rec)
 				timed++
@@ -309,6 +309,6 @@ func FuzzDetect(f *testing.F) {
 		if at, raw := FindTime(rec, ""); raw == nil {
 			require.Zero(t, at)
 		}
-		require.NotContains(t, ExplainNoTime(rec, ""), "\x1b")
+		require.NotContains(t, ExplainNoTime(rec, "").Err().Error(), "\x1b")
 	})
 }

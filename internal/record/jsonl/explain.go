@@ -1,6 +1,7 @@
 package jsonl
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -9,14 +10,16 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/notice"
 )
 
 const (
 	candidateDepth = 4 // levels of nesting that ExplainNoTime searches
-	maxCandidates  = 5
+	maxCandidates  = 5 // the most suggestions that ExplainNoTime makes
 )
 
-// datePattern matches 3/2/26, 02-MAR-26, and a time of day that follows another number.
+// datePattern matches text that looks like a date, such as 3/2/26 or 02-MAR-26. It also matches a time of day that
+// follows another number, as in "Mar 2 10:15".
 var datePattern = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`\d[-/]\w+[-/]\d|\d\.\d\d?\.\d\d|\d[^\d:.][^:]*\d:\d\d`)
 })
@@ -24,8 +27,8 @@ var datePattern = sync.OnceValue(func() *regexp.Regexp {
 // resemblesTime reports whether a raw value that cannot be parsed appears to include a date.
 func resemblesTime(raw []byte) bool { return len(raw) <= 200 && datePattern().Match(raw) }
 
-// HasUnusedTime reports whether rec, in which [Time] finds no time, still appears to state
-// one: in a spelling that cannot be read, or in fields among which Time cannot choose.
+// HasUnusedTime reports whether a record in which [Time] finds no time appears to have one anyway. That time is either
+// in a format that cannot be read, or in one of several fields among which Time cannot choose.
 func HasUnusedTime(rec []byte, field string) (unused bool) {
 	obj, _ := soleValue(SkipBOM(rec))
 	if !DetectsTime(field) {
@@ -47,26 +50,35 @@ func HasUnusedTime(rec []byte, field string) (unused bool) {
 		if kind == timestamp && !isNumber {
 			unused = true
 		} else if timeFields().child(key) != nil || namesTime(string(key)) {
-			// A number of ten digits may be a duration in nanoseconds.
+			// A number in a field such as response_time may be a duration in nanoseconds, although it reads as a Unix time.
 			unused = kind == timestamp && !hasSuffixFold(key, "time") || kind == notTime && resemblesTime(value)
 		}
 	})
 	return unused
 }
 
-// ExplainNoTime says why [Time] finds no time in a sample record, and ends in the flags
-// that would find one. It quotes a value that cannot be parsed, and suggests layouts for it
-// and fields that hold a timestamp. The text is safe to print on a terminal. sample may be nil.
-func ExplainNoTime(sample []byte, field string) string {
+// NoTime explains why a record has no time. Its texts are safe to print on a terminal.
+type NoTime struct {
+	Cause      string
+	Remedy     notice.Remedy
+	OtherField bool // the first suggestion of Remedy is to read the time from a particular field
+}
+
+// Err returns the cause followed by the remedy.
+func (n NoTime) Err() error { return notice.Advise(errors.New(n.Cause), n.Remedy) }
+
+// ExplainNoTime says why [Time] finds no time in a sample record, and which options would find one. It quotes a value
+// that cannot be parsed, and suggests layouts for it and fields that hold a timestamp. sample may be nil.
+func ExplainNoTime(sample []byte, field string) NoTime {
 	obj, _ := soleValue(SkipBOM(sample))
 	named, layout := CutLayout(field)
-	var candidates []string // as flags
-	var badField string
+	var candidates []string // the fields to suggest, each with its layout, in the form that Time accepts
+	var badField string     // the field that should hold the time, but whose badValue cannot be parsed
 	var badValue []byte
 	suggest := func(name, layout string) {
-		flags := TimeFlags(name + layoutMark + layout)
-		if human.Printable(flags) && len(name) <= 100 && len(candidates) < maxCandidates && !slices.Contains(candidates, flags) {
-			candidates = append(candidates, flags)
+		candidate := name + layoutMark + layout
+		if human.Printable(TimeFlags(candidate)) && len(name) <= 100 && len(candidates) < maxCandidates && !slices.Contains(candidates, candidate) {
+			candidates = append(candidates, candidate)
 		}
 	}
 	var dates []string // the candidates that lack a time of day
@@ -106,13 +118,14 @@ func ExplainNoTime(sample []byte, field string) string {
 			badValue = raw
 		}
 		if i := strings.LastIndexByte(badField, '@'); i > 0 && badField[i-1] != '.' && badValue == nil {
-			return fmt.Sprintf("%s; %q is not a known zone; use a name such as Europe/Berlin or an offset, as in %s",
-				cause, badField[i+1:], TimeFlags(badField[:i]+"@+01:00"))
+			example := TimeFlags(badField[:i] + "@+01:00")
+			return NoTime{Cause: cause, Remedy: notice.Remedyf("%q is not a known zone; use a name such as Europe/Berlin or an offset, as in %s", badField[i+1:], example)}
 		}
 	}
-	advice := "use --time-field FIELD to name the timestamp field"
+	useField := notice.Use(notice.Option("time-field", "FIELD"))
+	advice := notice.Remedyf("%s to name the timestamp field", useField)
 	if named != "" {
-		advice = "the record has no such field"
+		advice = notice.Remedyf("the record has no such field")
 	}
 	if badValue != nil {
 		text := string(AppendUnescaped(nil, unquote(badValue)))
@@ -120,16 +133,17 @@ func ExplainNoTime(sample []byte, field string) string {
 		if layout != "" {
 			cause += fmt.Sprintf(" with the layout %q", layout)
 		}
-		advice = "see 'jlq help time', and name another field with --time-field FIELD or give the format with --time-layout LAYOUT"
+		advice = notice.Remedyf("see 'jlq help time', and name another field with --time-field FIELD or give the format with --time-layout LAYOUT")
 		if regexp.MustCompile(`^\[?\d\d?:\d\d[\d:.,]* ?[A-Za-z]*([+-][\d:]+)?\]?$`).MatchString(text) {
-			cause, advice = cause+": a time of day needs a date", "use --time-field FIELD to name a field that has both"
+			cause += ": a time of day needs a date"
+			advice = notice.Remedyf("%s to name a field that has both", useField)
 			candidates = slices.DeleteFunc(candidates, func(c string) bool { return slices.Contains(dates, c) })
 		}
 		fields := candidates
 		candidates = nil
 		if _, kind := fieldTime(nil, badValue, layout, someZone); kind != notTime {
 			cause += ": the zone abbreviation is ambiguous or unknown"
-			advice = "give the zone or UTC offset, as in " + TimeFlags(badField+"@+01:00"+layoutMark+layout)
+			advice = notice.Remedyf("give the zone or UTC offset, as in %s", TimeOptions(badField+"@+01:00"+layoutMark+layout))
 			for word := range strings.FieldsSeq(text) {
 				for _, zone := range ambiguousZones[word] {
 					suggest(badField+"@"+zone, layout)
@@ -137,7 +151,7 @@ func ExplainNoTime(sample []byte, field string) string {
 			}
 		} else {
 			if named == "" && (len(fields) > 0 || timeFields().child([]byte(badField)) == nil) {
-				named = badField // detection might not choose it
+				named = badField // The suggestion names the field, because a layout alone might select another one.
 			}
 			for _, fitting := range layoutsFor(badValue) {
 				suggest(named, fitting)
@@ -145,28 +159,32 @@ func ExplainNoTime(sample []byte, field string) string {
 			candidates = append(candidates, fields...)
 		}
 	}
-	if len(candidates) > 0 {
-		advice = "try " + strings.Join(candidates, " or ")
+	if len(candidates) == 0 {
+		return NoTime{Cause: cause, Remedy: advice}
 	}
-	return cause + "; " + advice
+	var choices []notice.Remedy
+	for _, candidate := range candidates {
+		choices = append(choices, TimeOptions(candidate))
+	}
+	return NoTime{Cause: cause, Remedy: notice.Remedyf("try %s", notice.Join(choices, " or ")), OtherField: !DetectsTime(candidates[0])}
 }
 
-// SuggestLayouts returns the flags that read the time from field, which holds dates like the raw value. It offers each
-// usual reading.
-func SuggestLayouts(field string, raw []byte) string {
+// SuggestLayouts returns the options that read the time from field, which holds dates like the raw JSON value. If such a
+// date can be read in several ways, as with 01/02/2026, it offers a layout for each.
+func SuggestLayouts(field string, raw []byte) notice.Remedy {
 	field = strings.TrimPrefix(field, ".")
 	layouts := layoutsFor(raw)
 	if layouts == nil {
 		layouts = []string{"LAYOUT"}
 	}
-	text := TimeFlags(field + layoutMark + layouts[0])
+	options := TimeOptions(field + layoutMark + layouts[0])
 	for _, layout := range layouts[1:] {
-		text += " or " + human.ShellQuote(layout)
+		options = notice.Remedyf("%s or %s", options, human.ShellQuote(layout))
 	}
-	return text
+	return options
 }
 
-// layoutsFor returns a layout for each usual reading of a raw value.
+// layoutsFor returns the common strftime layouts that can parse a raw JSON value, at most one for each form of date.
 func layoutsFor(raw []byte) (layouts []string) {
 	dates := []string{"%b %d", "%a %b %d", "%d %b", "%d %b %y", "%a, %d %b %y", "%A, %d-%b-%y", "%b %d, %y", "%m%d"}
 	for _, order := range []string{"%d/%m/%Y", "%m/%d/%Y", "%d/%m/%y", "%m/%d/%y", "%y/%m/%d", "%d/%b/%y", "%d/%m", "%m/%d"} {
@@ -190,7 +208,8 @@ func layoutsFor(raw []byte) (layouts []string) {
 	return layouts
 }
 
-// DigitsLayout returns the layout in which a raw number spells a date from 1990 to 2099, or "".
+// DigitsLayout returns the layout that reads a raw JSON number such as 20260312 as a date. It returns "" unless that
+// date is from 1990 to 2099.
 func DigitsLayout(raw []byte) string {
 	layout := map[int]string{8: "%Y%m%d", 12: "%Y%m%d%H%M", 14: "%Y%m%d%H%M%S", 15: "%Y%m%d%H%M%S%f"}[min(digits(unquote(raw), 0), 15)]
 	if t, ok := parseLayout(raw, layout, time.UTC); !ok || !Plausible(t) {

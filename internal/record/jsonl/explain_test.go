@@ -23,7 +23,7 @@ func TestExplainNoTime(t *testing.T) {
 		{`"ts":"2026-03-02 08:00 XYZ"`, "", "unknown; give the zone or UTC offset"},
 		{`"ts":$T`, "ts@Europe/Pariss", `"Europe/Pariss" is not a known zone`},
 	} {
-		require.Contains(t, ExplainNoTime(expand(c.members), c.field), c.want)
+		require.Contains(t, ExplainNoTime(expand(c.members), c.field).Err().Error(), c.want)
 	}
-	require.Contains(t, ExplainNoTime(nil, ""), "looked for ts")
+	require.Contains(t, ExplainNoTime(nil, "").Err().Error(), "looked for ts")
 }

@@ -10,7 +10,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/notice"
 )
 
 // layoutMark separates FIELD@ZONE from a layout. It is NUL, which no command-line argument or
@@ -27,18 +27,20 @@ func CutLayout(field string) (name, layout string) {
 // record.
 func DetectsTime(field string) bool { return field == "" || field[0] == layoutMark[0] }
 
-// TimeFlags returns the --time-field and --time-layout flags that stand for field, quoted for a
-// shell.
-func TimeFlags(field string) string {
-	var flags []string
+// TimeFlags returns the flags that select field, quoted for a shell.
+func TimeFlags(field string) string { return TimeOptions(field).Flags }
+
+// TimeOptions returns the options that select field, for use in advice.
+func TimeOptions(field string) notice.Remedy {
+	var options []notice.Remedy
 	name, layout := CutLayout(field)
 	if name != "" {
-		flags = append(flags, "--time-field "+human.ShellQuote(name))
+		options = append(options, notice.Option("time-field", name))
 	}
 	if layout != "" {
-		flags = append(flags, "--time-layout "+human.ShellQuote(layout))
+		options = append(options, notice.Option("time-layout", layout))
 	}
-	return strings.Join(flags, " ")
+	return notice.Join(options, " ")
 }
 
 // GuessesYear reports whether field has a layout without a year, whose times depend on today's date.

@@ -42,7 +42,7 @@ func TestTimeIsNotGuessed(t *testing.T) {
 		_, ok := Time(stamped(text), "")
 		require.False(t, ok, text)
 		require.True(t, HasUnusedTime(stamped(text), ""), text)
-		require.Regexp(t, `; try --time-layout \S*%`, ExplainNoTime(stamped(text), ""))
+		require.Regexp(t, `; try --time-layout \S*%`, ExplainNoTime(stamped(text), "").Err().Error())
 	}
 }
 
@@ -130,7 +130,7 @@ func FuzzLayout(f *testing.F) {
 			if at, ok := Time(rec, field); ok {
 				require.Equal(t, time.UTC, at.Location())
 			} else if HasUnusedTime(rec, field) {
-				require.Contains(t, ExplainNoTime(rec, field), "--time-")
+				require.Contains(t, ExplainNoTime(rec, field).Err().Error(), "--time-")
 			}
 		}
 	})

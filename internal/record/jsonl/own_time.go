@@ -4,8 +4,9 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
+
+	"example.com/jlq/internal/base/notice"
 )
 
 // This file chooses among several times in one record. If the keys show which time the logger wrote, that one is used.
@@ -150,18 +151,19 @@ func ownTime(rec []byte, members []timeMember) *timeMember {
 }
 
 // ExplainRival names the field that [Time] uses in rec and the one that disagrees with it, and
-// ends in the flags that choose one. The text is safe to print on a terminal.
-func ExplainRival(rec []byte, field string) string {
+// ends in the options that choose one. The text is safe to print on a terminal.
+func ExplainRival(rec []byte, field string) error {
 	_, raw, rival := findTime(rec, field)
 	_, layout := CutLayout(field)
-	var values, flags [2]string
+	var values [2]string
+	var options [2]notice.Remedy
 	Members(bytes.TrimSpace(SkipBOM(rec)), func(key, value []byte) {
 		for i, wanted := range [...][]byte{raw, rival} {
-			if f := timeFields().child(key); f != nil && flags[i] == "" && bytes.Contains(value, wanted) {
+			if f := timeFields().child(key); f != nil && values[i] == "" && bytes.Contains(value, wanted) {
 				values[i] = fmt.Sprintf("%s (%+.40q)", f.key, unquote(wanted))
-				flags[i] = TimeFlags(f.key + layoutMark + layout)
+				options[i] = TimeOptions(f.key + layoutMark + layout)
 			}
 		}
 	})
-	return fmt.Sprintf("%s was used, not %s; choose with %s", values[0], values[1], strings.Join(flags[:], " or "))
+	return notice.Errorf("%s was used, not %s; choose with %s or %s", values[0], values[1], options[0], options[1])
 }

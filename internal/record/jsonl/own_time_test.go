@@ -110,7 +110,7 @@ func TestRivalTimes(t *testing.T) {
 		require.True(t, ok, members)
 		require.Equal(t, want != "", rivaled, members)
 		if used, rival, _ := strings.Cut(want, " "); rivaled {
-			require.Regexp(t, fmt.Sprintf(`^%s \(.* not %s \(.* --time-field %[1]s or --time-field %[2]s$`, used, rival), ExplainRival(expand(members), ""))
+			require.Regexp(t, fmt.Sprintf(`^%s \(.* not %s \(.* --time-field %[1]s or --time-field %[2]s$`, used, rival), ExplainRival(expand(members), "").Error())
 		}
 	}
 }

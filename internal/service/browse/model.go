@@ -303,5 +303,5 @@ func (m *Model) say(layout string, args ...any) {
 
 // complain is like say for a failure.
 func (m *Model) complain(err error) {
-	m.message = Line{styled(m.config.Console.Applicable(err.Error()), failure)}
+	m.message = Line{styled(m.config.Console.Terms.Render(err), failure)}
 }

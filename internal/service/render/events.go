@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/service/ui"
@@ -131,12 +132,16 @@ func (e *Events) flush() {
 		}
 		e.console.Report("%s: %s", s.Path, s.summary())
 		if errors.Is(s.Err, partition.ErrChecksum) {
-			e.console.Hint("the cause is a checksum mismatch; " + ui.RepairHint(s.Path))
+			e.console.Hint("the cause is a checksum mismatch; " + notice.RepairHint(s.Path))
 		} else if errors.Is(s.Err, segment.ErrStaleIndex) {
 			e.console.Hint(s.Err.Error())
 		}
 		if len(s.inputs) > 0 && !e.suggested && s.ID.Topic == "" {
-			e.console.Hint("--input " + strings.Join(s.inputs, " or --input ") + " may read such records (see 'jlq help input')")
+			var inputs []notice.Remedy
+			for _, kind := range s.inputs {
+				inputs = append(inputs, notice.Option("input", kind))
+			}
+			e.console.Hint(e.console.Terms.Advice(notice.Remedyf("%s may read such records (see 'jlq help input')", notice.Join(inputs, " or "))))
 			e.suggested = true
 		}
 	}

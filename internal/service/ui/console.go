@@ -25,9 +25,8 @@ type Console struct {
 	// Notices has every notice of the command, including those that only a summary shows.
 	Notices notice.Collector
 
-	// CanAdd, if not nil, reports whether the running command would behave differently with the given flag. word is the word
-	// after the flag in a hint, which may be its value. Hints whose flags would not help are left out.
-	CanAdd func(flag, word string) bool
+	// Terms words advice for the running command, and leaves out the advice that it cannot follow.
+	Terms notice.Terms
 
 	bar      atomic.Pointer[Progress]             // the active bar, or nil
 	diverted atomic.Pointer[func(message string)] // if not nil, receives the messages in place of stderr, while a viewer uses the screen
@@ -72,9 +71,9 @@ func (c *Console) Divert(to func(message string)) (restore func()) {
 	return func() { c.diverted.Store(nil) }
 }
 
-// Hint reports the applicable part of a suggested action, if there is one.
+// Hint reports a suggested action, unless text is empty.
 func (c *Console) Hint(text string) {
-	if text = c.Applicable(text); text != "" {
+	if text != "" {
 		c.Report("hint: %s", text)
 	}
 }

@@ -2,10 +2,7 @@ package ui
 
 import (
 	"errors"
-	"fmt"
-	"strings"
 
-	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/grep"
@@ -34,37 +31,17 @@ func (c *Console) printNotice(n *notice.Notice) {
 
 // Describe returns the text of a notice with its remedy, and any further hint.
 func (c *Console) Describe(n *notice.Notice) (text, hint string) {
-	text = n.Error()
-	switch {
-	case notice.IsDamage(n.Code) && !strings.Contains(n.Log, "://"): // repair needs local files
-		text += "; " + RepairHint(n.Log)
-	case n.Code == notice.TimeOrderAssumed:
-		text += "; for an exact result, add --scan"
-	case n.Code == notice.MatchEscaped:
-		text += "; to search the decoded text, use 'jlq grep --decoded'"
-	case n.Code == notice.TimeUnordered:
-		text += "; to select each record by its own timestamp, use 'jlq cat' with --since or --until"
-	case n.Code == notice.LineUnfinished:
-		text += "; to read it anyway, pipe the file to jlq"
-	}
-	if cause, ok := errors.AsType[*notice.Preventable](n); ok {
-		text += ", or run: " + cause.Command
-	}
+	err := notice.Advise(n, notice.RemedyFor(n))
 	if cause, ok := errors.AsType[*grep.Doubt](n); ok && cause.Literal() {
-		text += "; for literal text, add --fixed-strings (-F)"
+		err = notice.Advise(err, notice.Remedyf("for literal text, add %s (-F)", notice.Switch("fixed-strings")))
 	}
 	if cause, ok := errors.AsType[*frame.AmbiguousError](n); ok && cause.Reason == "" {
-		hint = fmt.Sprintf("use --input %s to read the records in it, or --input lines to silence this warning", cause.Maybe)
+		hint = c.Terms.Advice(cause.Remedy())
 	}
-	return c.Applicable(text), hint
+	return c.Terms.Render(err), hint
 }
 
 // Corrupt reports whether err is damage. A stale index is not, and its error names its own remedy.
 func Corrupt(err error) bool {
 	return errors.As(err, new(*segment.CorruptError)) && !errors.Is(err, segment.ErrStaleIndex)
-}
-
-// RepairHint names the commands for a damaged log.
-func RepairHint(log string) string {
-	return fmt.Sprintf("run 'jlq verify %s' for details or 'jlq repair %[1]s' to preview a repair", human.ShellPath(log))
 }

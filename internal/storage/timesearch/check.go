@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -83,7 +84,7 @@ func (s *Search) checkLog() error {
 	case len(o.peaks) == 0 && s.unreadable.fatal != nil:
 		return s.unreadable.fatal
 	case len(o.peaks) == 0 && !s.small:
-		return fmt.Errorf("%w (only a sample was checked; --scan checks every record)", s.NoTime())
+		return notice.Errorf("%w (only a sample was checked; --scan checks every record)", s.NoTime())
 	case len(o.peaks) == 0:
 		return s.NoTime()
 	// Save the check only if it skipped no records. A missing segment may be restored later, with unchecked records.

@@ -53,16 +53,16 @@ func (r *Range) newField(line []byte) string {
 }
 
 // Explain says why the time of a line that is neither Dated nor blank is in doubt, and what to do.
-func (r *Range) Explain(line []byte) string {
+func (r *Range) Explain(line []byte) error {
 	_, kind := r.Classify(line)
 	_, _, rivaled := new(jsonl.Origin).ReadTime(line, r.Field)
 	switch {
 	case rivaled:
-		return "for example, " + jsonl.ExplainRival(line, r.Field)
+		return notice.Errorf("for example, %w", jsonl.ExplainRival(line, r.Field))
 	case kind == Rivaled:
-		return fmt.Sprintf("for example, %s has a newer time in %q; name the right field with --time-field", human.Excerpt(line), r.newField(line))
+		return fmt.Errorf("for example, %s has a newer time in %q; name the right field with --time-field", human.Excerpt(line), r.newField(line))
 	case kind == Day:
-		return "the first has only a date, and that time divides its day"
+		return errors.New("the first has only a date, and that time divides its day")
 	}
 	return Explain(line, r.Field)
 }
@@ -108,7 +108,7 @@ func (s *Search) Expired(storedBefore func(from uint64) (uint64, error)) (uint64
 		if kind := s.kindOf(p); kind == Dated || kind == blank {
 			return true
 		}
-		s.Notify(notice.Newf(notice.TimeUncertain, s.Name, "no usable time at offset %d, so %s from there may be newer than %s; %s",
+		s.Notify(notice.Newf(notice.TimeUncertain, s.Name, "no usable time at offset %d, so %s from there may be newer than %s; %w",
 			p.From, human.Count(recent-p.From, "record"), formatTime(s.Since.Truncate(time.Second)), s.Explain(p.data)))
 		return false
 	})

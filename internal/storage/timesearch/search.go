@@ -2,11 +2,11 @@ package timesearch
 
 import (
 	"bytes"
-	"fmt"
 	"io"
 	"math"
 	"time"
 
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/erasure"
 )
@@ -43,7 +43,7 @@ func (s *Search) NoTime() error {
 	if err != nil {
 		return err
 	}
-	return fmt.Errorf("%s: %w: %s", s.Name, ErrNoTime, jsonl.ExplainNoTime(object, s.Field))
+	return notice.Errorf("%s: %w: %w", s.Name, ErrNoTime, jsonl.ExplainNoTime(object, s.Field).Err())
 }
 
 // allBlank reports whether the log has only blank lines, as when every record is erased. Like an empty log, it then

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/jsonl"
 )
 
@@ -178,10 +178,10 @@ func (t *Tally) Doubt() (d Doubt) {
 }
 
 // Describe returns a message for the user. If d.Of, the number of lines seen, is 0, the message gives no count.
-func (d Doubt) Describe(field string) string {
+func (d Doubt) Describe(field string) error {
 	if d.Kind == Day {
 		_, raw := jsonl.FindTime(d.Example, field)
-		return fmt.Sprintf("some records have only a date, such as %s, and the range divides that day, so the result may be wrong; "+
+		return fmt.Errorf("some records have only a date, such as %s, and the range divides that day, so the result may be wrong; "+
 			"they count as midnight, so select whole days, and filter on any field that has the time of day", human.Excerpt(raw))
 	}
 	count, effect := "some records", "; each is treated like the record before it"
@@ -194,36 +194,40 @@ func (d Doubt) Describe(field string) string {
 		count = fmt.Sprintf("%d of %d records", d.Records, d.Of)
 	}
 	if d.Kind == Rivaled {
-		return fmt.Sprintf("times disagree in %s, so the result may be wrong; for example, %s", count, jsonl.ExplainRival(d.Example, field))
+		return notice.Errorf("times disagree in %s, so the result may be wrong; for example, %w", count, jsonl.ExplainRival(d.Example, field))
 	} else if d.Kind == Number {
 		effect = ""
 	}
-	advice := Explain(d.Example, field)
-	if d.Records < d.Of/2 && strings.Contains(advice, "try --time-field") {
-		advice += ", with a filter for those records, because the others have their time elsewhere"
-	}
-	return fmt.Sprintf("no usable time in %s, so the result may be wrong%s; %s", count, effect, advice)
+	return notice.Errorf("no usable time in %s, so the result may be wrong%s; %w", count, effect, explain(d.Example, field, d.Records < d.Of/2))
 }
 
 // Explain quotes a line that has no usable time, and says why and what to do. The text is safe
 // to print on a terminal.
-func Explain(line []byte, field string) string {
+func Explain(line []byte, field string) error { return explain(line, field, false) }
+
+// explain implements [Explain]. minority says that most other records of the log have a usable time, so that reading the
+// time from another field would be wrong for them.
+func explain(line []byte, field string, minority bool) error {
 	example := human.Excerpt(bytes.TrimSpace(jsonl.SkipBOM(line)))
 	switch t, raw := jsonl.FindTime(line, field); KindOf(line, field, t, raw != nil, false) {
 	case Number:
-		advice := "use --time-field FIELD to name the timestamp field"
+		advice := notice.Remedyf("%s to name the timestamp field", notice.Use(notice.Option("time-field", "FIELD")))
 		if layout := jsonl.DigitsLayout(raw); layout != "" {
-			advice = "if it spells a date, add --time-layout '" + layout + "'"
+			advice = notice.Remedyf("if it spells a date, add %s", notice.Option("time-layout", layout))
 		} else if field != "" {
-			advice = "the named field does not seem to hold a date"
+			advice = notice.Remedyf("the named field does not seem to hold a date")
 		}
-		return fmt.Sprintf("for example, %s has only %s, which is read as %s; %s", example, human.Excerpt(raw), formatTime(t), advice)
+		return notice.Advise(fmt.Errorf("for example, %s has only %s, which is read as %s", example, human.Excerpt(raw), formatTime(t)), advice)
 	case Dated: // Only a trim or an erasure doubts such a time.
-		return fmt.Sprintf("for example, %s has the time of a clock that was never set", example)
+		return fmt.Errorf("for example, %s has the time of a clock that was never set", example)
 	case Text:
-		return "for example, this line is not a JSON object: " + example
+		return fmt.Errorf("for example, this line is not a JSON object: %s", example)
 	}
-	return fmt.Sprintf("for example, %s: %s", example, jsonl.ExplainNoTime(line, field))
+	why := jsonl.ExplainNoTime(line, field)
+	if minority && why.OtherField {
+		why.Remedy = notice.Remedyf("%s, with a filter for those records, because the others have their time elsewhere", why.Remedy)
+	}
+	return notice.Errorf("for example, %s: %w", example, why.Err())
 }
 
 // sampleDoubt looks for records without a usable time, for a search that has not counted them already, and notes them in
