@@ -64,8 +64,8 @@ func (m *Model) messageLines() []Line {
 
 // keyHints formats a list such as "y copy, q quit".
 func keyHints(list string) (line Line) {
-	for hint := range strings.SplitSeq(list, ", ") {
-		key, action, _ := strings.Cut(hint, " ")
+	for entry := range strings.SplitSeq(list, ", ") {
+		key, action, _ := strings.Cut(entry, " ")
 		line = append(line, spaces(min(len(line), 2)), styled(key, strong), styled(" "+action, faint))
 	}
 	return line
