@@ -2,7 +2,6 @@ package restore
 
 import (
 	"bytes"
-	"hash/maphash"
 	"math"
 	"slices"
 
@@ -12,33 +11,35 @@ import (
 )
 
 // exposed reports whether line, taken as record k, has bytes that the log lists as erased.
-func (p *planner) exposed(k uint64, line []byte) bool {
-	offset := p.pair.Base + k
-	return p.erasures.Changes(offset, offset+1) && !bytes.Equal(line, p.erased(offset, line))
+func (s *survey) exposed(k uint64, line []byte) bool {
+	offset := s.pair.Base + k
+	return s.erasures.Changes(offset, offset+1) && !bytes.Equal(line, s.erased(offset, line))
 }
 
-// replacesErased reports whether the replaced bytes may hold erased data: they cover an erased offset, or the segment
-// cannot be restored completely.
-func (p *planner) replacesErased() bool {
-	return p.broken || slices.ContainsFunc(p.hunks, func(h hunk) bool { return p.erasures.Changes(p.pair.Base+h.first, p.pair.Base+h.next) })
+// mayReplaceErased reports whether the old bytes of any replacement may hold erased data in a form that is not
+// recognized. They may if the plan replaces an erased or masked record, or leaves damage that could hide one.
+func (p *planner) mayReplaceErased() bool {
+	return p.incomplete || slices.ContainsFunc(p.replacements, func(r replacement) bool {
+		return p.erasures.Changes(p.pair.Base+r.first, p.pair.Base+r.next)
+	})
 }
 
-// onlyErases reports whether h does nothing but apply the erasures, in a log whose other records are all in place
-// after the restore. Its old bytes then hold no other record.
-func (p *planner) onlyErases(h hunk) bool {
-	if p.broken || h.evidence == byNeighbors || h.size != h.end-h.start {
+// onlyErases reports whether r does nothing but apply the log's erasures, so that its old bytes need not be saved. That
+// is certain only if no record is missing anywhere in the log, because an edit could have moved such a record here.
+func (p *planner) onlyErases(r replacement) bool {
+	if p.incomplete || r.evidence == byNeighbors || r.size != r.end-r.start {
 		return false
 	}
-	offset := p.pair.Base + h.first
-	for l, line := range p.lines(&p.spool, h.from, h.from+h.size) {
-		at := h.start + l.Start - h.from
-		if !bytes.Equal(line, p.erased(offset, p.read(at, at+int64(len(line))))) {
+	offset := p.pair.Base + r.first
+	for l, line := range p.lines(&p.spool, r.from, r.from+r.size) {
+		position := r.start + l.Start - r.from
+		if !bytes.Equal(line, p.erased(offset, p.read(position, position+int64(len(line))))) {
 			return false
 		}
 		offset++
 	}
 	if p.restIntact == nil {
-		p.restIntact = new(p.following == noNext || p.intactFrom(p.following))
+		p.restIntact = new(p.nextBase == noNext || p.intactFrom(p.nextBase))
 	}
 	return *p.restIntact && len(p.Left) == 0
 }
@@ -58,46 +59,40 @@ func (r *restorer) intactFrom(offset uint64) bool {
 	return true
 }
 
-// scrub appends the bytes that h replaces to the spool, with spaces for the invalid lines and for those that the copy
-// shows to be erased records. Any other line may be the only copy of a record. scrub reports whether there is one.
-func (p *planner) scrub(h hunk) (remains bool) {
-	write := func(data []byte) {
-		_, err := p.spool.Write(data)
-		p.fail(err)
-	}
-	for l, line := range p.lines(&p.local, h.start, h.end) {
+// scrub appends the old bytes of r to the spool, but blanks the lines that may be erased data: the invalid ones, and
+// those that the copy shows to be erased records. It reports whether a line remains, which may be a record's only copy.
+func (p *planner) scrub(r replacement) (remains bool) {
+	for l, line := range p.lines(&p.file, r.start, r.end) {
 		if !l.Whole && l.Data != nil {
 			line = slices.Concat(l.Data, newline)
 		}
-		if p.valid(line, l.Start) && !isBlank(line) && !p.isOriginal(line) {
-			write(line[:l.End-l.Start])
+		if p.valid(line, l.Start) && !isBlank(line) && !p.isErasedRecord(line) {
+			p.write(line[:l.End-l.Start])
 			remains = true
 			continue
 		}
 		for left := l.End - l.Start - 1; left > 0; left -= spoolMemory {
-			write(bytes.Repeat([]byte{erasure.Blank}, int(min(left, spoolMemory))))
+			p.write(bytes.Repeat([]byte{erasure.Blank}, int(min(left, spoolMemory))))
 		}
-		write(newline)
+		p.write(newline)
 	}
 	return remains
 }
 
-var originalSeed = maphash.MakeSeed()
-
-// isOriginal reports whether the copy has line at one of the segment's listed offsets. To bound the memory, it knows
-// only the first [erasure.MaxItems] of those.
-func (p *planner) isOriginal(line []byte) bool {
-	hash := func(line []byte) uint64 { return maphash.Bytes(originalSeed, bytes.TrimSpace(line)) }
-	if p.originals == nil {
-		p.originals = map[uint64]bool{}
-		listed := p.erasures.Within(p.pair.Base, min(p.following, p.source.end))
+// isErasedRecord reports whether the copy has line at an offset of the segment that the log has erased or masked. To
+// bound the memory, it knows only the first [erasure.MaxItems] of those records.
+func (s *survey) isErasedRecord(line []byte) bool {
+	if s.originals == nil {
+		s.originals = map[uint64]bool{}
+		listed := s.erasures.Within(s.pair.Base, min(s.nextBase, s.source.end))
 		for _, run := range listed.Changed() {
-			for offset := run.From; offset < run.To && len(p.originals) < erasure.MaxItems && p.err == nil; offset++ {
-				p.originals[hash(p.stored(offset-p.pair.Base, run.To-p.pair.Base))] = true
+			for offset := run.From; offset < run.To && len(s.originals) < erasure.MaxItems && s.err == nil; offset++ {
+				original := s.uncheckedCopy(offset-s.pair.Base, run.To-s.pair.Base)
+				s.originals[hashLine(bytes.TrimSpace(original))] = true
 			}
 		}
 	}
-	return p.originals[hash(line)]
+	return s.originals[hashLine(bytes.TrimSpace(line))]
 }
 
 // displaced reads bytes of a spool at the positions that they have in a records file.

@@ -8,283 +8,312 @@ import (
 	"example.com/jlq/reader"
 )
 
-const (
-	// lookahead is the number of valid lines among which the end of a damaged run is searched for.
-	lookahead = 4096
-	// openEnded is how many records are requested from the copy at once if their number is unknown.
-	openEnded = 1 << 16
-)
-
-// stretch is a range of records that no checksum can confirm. It begins at the planner's position.
-type stretch struct {
-	next uint64 // the record after it
-	end  int64  // the position after it in the file
-	open bool   // it is the end of the log, so more records may follow
-}
-
-// compare checks the records up to next line by line, and replaces those that are evidently damaged. The file has them
-// up to the position end. If open is set, any lines after the records that the log must have are left as they are.
-func (p *planner) compare(next uint64, end int64, open bool) {
-	s := stretch{next, end, open}
-	// If a line was inserted or deleted, only the copy can show which. A line that is not erased as listed may have moved too.
-	k, all := p.k, p.source.unsaved
-	for _, line := range p.lines(&p.local, p.at, end) {
-		all = all || p.exposed(k, line)
-		k++
-	}
-	all = all || k < next || k > next && !open
+// planLines plans a span that no checksum can confirm, and that begins at the cursor. It keeps the lines that seem
+// intact, and replaces each run of evidently damaged ones with records of the copy. At the end of the log, any lines
+// after the records that it must have stay as they are.
+func (p *planner) planLines(s span) {
+	checkAll := p.source.unsaved || p.mayHaveMoved(s, p.at)
 	for p.proceeds() {
-		for _, line := range p.lines(&p.local, p.at, end) {
-			p.checkListed(line)
-			if !p.expects(s, p.k, p.out) || !p.intact(s, line, all) {
+		for _, line := range p.lines(&p.file, p.at.position, s.stop) {
+			p.requireListed(p.at, line)
+			if !p.expects(s, p.at) || !p.intact(s, p.at, line, checkAll) {
 				break
 			}
 			p.keep(line)
 		}
-		if !p.expects(s, p.k, p.out) && (open || p.at == end) {
+		surplus := p.at.position != s.stop && !s.open
+		if !p.expects(s, p.at) && !surplus {
 			return
 		}
-		next, reason := p.replaceLines(s)
-		if reason != "" && !p.leaveLines(s, next, reason) {
+
+		r, obstacle := p.propose(s)
+		if obstacle == "" && r.evidence == byNeighbors {
+			obstacle = p.objection(s, r)
+		}
+		if obstacle == "" {
+			p.wrongSums = true
+			p.replace(r)
+		} else if !p.leaveLines(s, r.next, obstacle) {
 			return
 		}
 	}
 }
 
-// expects reports whether s has a record k, which would begin at the position out.
-func (p *planner) expects(s stretch, k uint64, out int64) bool {
-	// Nothing shows where a missing last segment ended, so it gets all that the copy has. The records that a
-	// writer has saved were acknowledged, even if it could no longer index them.
-	return k < s.next || s.open && (out < p.synced || (p.handle == nil || p.source.unsaved) && p.pair.Base+k < p.source.end)
+// mayHaveMoved reports whether lines seem to be inserted or deleted in the span sp, which begins at the cursor at. A
+// valid line may then be at the offset of another record, and only the copy can show which.
+func (s *survey) mayHaveMoved(sp span, at cursor) bool {
+	k := at.record
+	unerased := false
+	for _, line := range s.lines(&s.file, at.position, sp.stop) {
+		unerased = unerased || s.exposed(k, line)
+		k++
+	}
+	return unerased || k < sp.Next || k > sp.Next && !sp.open
 }
 
-// intact reports whether line is the next record. Unless all is set, it asks the copy only about a doubtful line.
-func (p *planner) intact(s stretch, line []byte, all bool) bool {
-	plausible := p.plausible(p.k, line, p.at)
-	if plausible && (!all || p.judge(p.k, line) == genuine) {
+// expects reports whether the span sp must have another record at the cursor at.
+func (s *survey) expects(sp span, at cursor) bool {
+	if at.record < sp.Next {
 		return true
 	}
-	if other := p.copied(p.k, s.next); other != nil {
-		return bytes.Equal(line, other) && p.judge(p.k, line) != forged
+	// Nothing shows where a missing last segment ended, so it gets all that the copy has. The records that a
+	// writer has saved were acknowledged, even if it could no longer index them.
+	takesAll := s.file.missing() || s.source.unsaved
+	inCopy := s.pair.Base+at.record < s.source.end
+	return sp.open && (at.restored < s.durable || takesAll && inCopy)
+}
+
+// intact reports whether line is the record of the span sp that belongs at the cursor at. A plausible line is compared
+// with the copy only if checkAll is set, and no signed hash confirms it.
+func (s *survey) intact(sp span, at cursor, line []byte, checkAll bool) bool {
+	plausible := s.plausible(at.record, line, at.position)
+	if plausible && (!checkAll || s.judge(at.record, line) == genuine) {
+		return true
+	}
+	if other := s.checkedCopy(at.record, sp.Next); other != nil {
+		return bytes.Equal(line, other) && s.judge(at.record, line) != forged
 	}
 	return plausible
 }
 
-// plausible reports whether the log's own evidence allows line, which is at position, to be record k.
-func (p *planner) plausible(k uint64, line []byte, position int64) bool {
+// plausible reports whether the signed hashes, the index and the erasures allow line, at position, to be record k.
+func (s *survey) plausible(k uint64, line []byte, position int64) bool {
 	if line == nil {
 		return false
 	}
-	if verdict := p.judge(k, line); verdict == genuine || verdict == forged {
+	if verdict := s.judge(k, line); verdict == genuine || verdict == forged {
 		return verdict == genuine
 	}
-	if k < p.indexed && p.entry(k+1)-p.entry(k) != int64(len(line)) || p.exposed(k, line) {
+	wrongLength := k < s.indexed && s.entry(k+1)-s.entry(k) != int64(len(line))
+	if wrongLength || s.exposed(k, line) {
 		return false
 	}
-	return p.erasures.Explains(p.pair.Base+k, line[:len(line)-1]) || p.valid(line, position) && !p.isGap(k, line, position)
+	erased := s.erasures.Explains(s.pair.Base+k, line[:len(line)-1])
+	return erased || s.valid(line, position) && !s.isGap(k, line, position)
 }
 
-// valid reports whether the log's writer could have stored line at position.
-func (p *planner) valid(line []byte, position int64) bool {
+// valid reports whether line passes the validation that the log's writer used at position.
+func (s *survey) valid(line []byte, position int64) bool {
 	if line == nil {
 		return false
-	} else if p.meta != nil && p.meta.Strict(p.pair.Base, position) {
-		return jsonl.CheckStrict(line[:len(line)-1], p.MaxLine) == nil
+	} else if s.meta != nil && s.meta.Strict(s.pair.Base, position) {
+		return jsonl.CheckStrict(line[:len(line)-1], s.MaxLine) == nil
 	}
-	return jsonl.CheckFrame(line[:len(line)-1], p.MaxLine) == nil
+	return jsonl.CheckFrame(line[:len(line)-1], s.MaxLine) == nil
 }
 
 // isGap reports whether line, which is at position, is the blank line that a repair has left for the lost record k.
-func (p *planner) isGap(k uint64, line []byte, position int64) bool {
-	return line != nil && p.quarantined.Gap(line[:len(line)-1], position, position+int64(len(line))-1) != "" && !p.erasures.Erased(p.pair.Base+k)
+func (s *survey) isGap(k uint64, line []byte, position int64) bool {
+	return line != nil && s.quarantined.Gap(line[:len(line)-1], position, position+int64(len(line))-1) != "" && !s.erasures.Erased(s.pair.Base+k)
 }
 
-// copied returns record k of the copy with the log's erasures applied, or nil if the copy has no sound version of it.
-// It reads ahead up to the record limit.
-func (p *planner) copied(k, limit uint64) []byte {
-	if k >= limit {
-		limit = k + openEnded
-	}
-	return p.copiedAt(p.pair.Base+k, p.pair.Base+limit)
-}
-
-func (p *planner) copiedAt(offset, limit uint64) []byte {
-	line, err := p.source.checked.line(offset, limit)
-	p.fail(err)
-	if line == nil || p.withheld(offset, line) {
-		return nil
-	}
-	return p.erased(offset, line)
-}
-
-// replaceLines replaces the damaged lines at the planner's position with records of the copy, up to the next line that
-// both have. If it cannot, it returns the reason and the record that it has reached.
-func (p *planner) replaceLines(s stretch) (k uint64, reason string) {
-	h := hunk{from: p.spool.size, end: -1, evidence: bySignature}
-	var ahead map[uint64]int64
-	seed := maphash.MakeSeed()
-	for k = p.k; p.err == nil; k++ {
-		same := p.at + h.size // the position of record k if nothing has moved
-		if !p.expects(s, k, p.out+h.size) {
-			h.end = s.end
-			if s.open && same <= s.end && bytes.IndexByte(p.read(same-1, same), 0) == 0 {
-				h.end = same
-			} else if s.open {
-				h.end = p.skipLines(k-p.k, s.end)
-			}
+// propose returns a replacement for the damaged lines at the cursor, within the span s. It appends records of the copy
+// to the spool until it reaches one that the file has too. It does not move the cursor. If it returns an obstacle,
+// r.next is the record at which it met that.
+func (p *planner) propose(s span) (r replacement, obstacle string) {
+	r = replacement{first: p.at.record, start: p.at.position, from: p.spool.size, evidence: bySignature}
+	var later map[uint64]int64 // the positions of the valid lines after the cursor, by their hashes
+	ahead := p.at              // where the next record is if the damage has moved nothing
+	for p.err == nil {
+		r.next = ahead.record
+		if !p.expects(s, ahead) {
+			r.end = p.endOfRecords(s, p.at, ahead)
 			break
 		}
-		line := p.copied(k, s.next)
+		line := p.checkedCopy(ahead.record, s.Next)
 		if line == nil {
-			h.end = p.resume(s, k, same)
-			if h.end < 0 {
-				return k, notInCopy
+			r.end = p.startOfUncopied(s, p.at, ahead)
+			if r.end < 0 {
+				return r, notInCopy
 			}
 			break
 		}
-		if ahead == nil {
-			ahead = p.validLines(seed, s.end)
+
+		// The damage ends where the file has this line. The line at the cursor does not count, because it was rejected.
+		if later == nil {
+			later = p.validLines(r.start, s.stop)
 		}
-		if after := same + int64(len(line)); k > p.k && after <= s.end && bytes.Equal(line, p.read(same, after)) {
-			h.end = same
+		if r.size > 0 && p.holds(line, ahead.position, s.stop) {
+			r.end = ahead.position
 			break
-		} else if position, ok := ahead[maphash.Bytes(seed, line)]; ok && (k > p.k || position > p.at) {
-			h.end = position
+		}
+		if position, ok := later[hashLine(line)]; ok && (r.size > 0 || position > r.start) {
+			r.end = position
 			break
 		}
-		out := p.out + h.size
-		switch verdict := p.judge(k, line); {
-		case verdict == forged, verdict == unknown:
-			return k, otherHash
-		case verdict == genuine:
-		case !p.plausible(k, line, out), !p.broken && out < p.synced && p.synced < out+int64(len(line)):
-			return k, otherLines
-		default:
-			h.evidence = byNeighbors
+
+		size := int64(len(line))
+		crossesWatermark := !p.incomplete && ahead.restored < p.durable && p.durable < ahead.restored+size
+		switch p.judge(ahead.record, line) {
+		case forged, unknown:
+			return r, otherHash
+		case unsigned:
+			if !p.plausible(ahead.record, line, ahead.restored) || crossesWatermark {
+				return r, otherLines
+			}
+			r.evidence = byNeighbors
 		}
-		_, err := p.spool.Write(line)
-		p.fail(err)
-		h.size += int64(len(line))
+		p.write(line)
+		r.size += size
+		ahead.pass(1, size)
 	}
-	if k == p.k && p.judge(k, p.copied(k, k+1)) != genuine {
-		h.evidence = byNeighbors // The lines are only removed.
+	// If lines are only removed, a signed hash can confirm that through the record that takes their place.
+	if r.size == 0 && p.judge(r.first, p.checkedCopy(r.first, r.first+1)) != genuine {
+		r.evidence = byNeighbors
 	}
+	return r, ""
+}
+
+// endOfRecords returns where damage ends that runs from the cursor at through the last record of the span sp. ahead is
+// the place after that record if nothing has moved. At the end of the log, later lines may be newer records.
+func (s *survey) endOfRecords(sp span, at, ahead cursor) int64 {
 	switch {
-	case h.evidence == bySignature || p.err != nil:
-	case !p.source.sameID:
-		return k, noID
-	case !p.neighborsMatch(s, k, h):
-		return k, otherLines
+	case !sp.open:
+		return sp.stop
+	case s.followsNUL(ahead.position, sp.stop):
+		return ahead.position
 	}
-	p.wrongSums = true
-	p.replace(h)
-	return k, ""
+	return s.afterLines(ahead.record-at.record, at.position, sp.stop)
 }
 
-// validLines returns the positions of the next valid lines of the file, by their hashes.
-func (p *planner) validLines(seed maphash.Seed, end int64) map[uint64]int64 {
-	positions := map[uint64]int64{}
-	for l, line := range p.lines(&p.local, p.at, end) {
-		if len(positions) == lookahead {
-			break
-		}
-		// Erased records of one length all look alike.
-		if hash := maphash.Bytes(seed, line); p.valid(line, l.Start) && !isBlank(line) {
-			if _, seen := positions[hash]; !seen {
-				positions[hash] = l.Start
-			}
-		}
-	}
-	return positions
-}
-
-// resume returns the position of record k, which the copy lacks, or -1 if it is unknown. The file has it at the position
-// same if nothing has moved.
-func (p *planner) resume(s stretch, k uint64, same int64) int64 {
-	if k == p.k {
+// startOfUncopied returns where the file has the first record after some damage that the copy lacks, or -1 if that is
+// unknown. The damage begins at the cursor at, within the span sp. ahead is the place of the record if nothing has moved.
+func (s *survey) startOfUncopied(sp span, at, ahead cursor) int64 {
+	k := ahead.record
+	if k == at.record {
 		return -1
 	}
-	for _, position := range []int64{min(same, s.end), p.skipLines(k-p.k, s.end)} {
-		for l, line := range p.lines(&p.local, position, s.end) {
-			if p.judge(k, line) == genuine || k < p.indexed && (p.plausible(k, line, position) || p.isGap(k, line, position)) || l.NUL() && l.NULStart == same {
+	bySize, byCount := min(ahead.position, sp.stop), s.afterLines(k-at.record, at.position, sp.stop)
+	for _, position := range []int64{bySize, byCount} {
+		for l, line := range s.lines(&s.file, position, sp.stop) {
+			fitsIndex := k < s.indexed && (s.plausible(k, line, position) || s.isGap(k, line, position))
+			zeroedInPlace := l.NUL() && l.NULStart == ahead.position
+			if s.judge(k, line) == genuine || fitsIndex || zeroedInPlace {
 				return position
 			}
 			break
 		}
 	}
 	// The file was truncated, unless a valid line is left. That could be a record which is newer than the copy.
-	if same >= s.end && len(p.validLines(maphash.MakeSeed(), s.end)) == 0 {
-		return s.end
+	if ahead.position >= sp.stop && len(s.validLines(at.position, sp.stop)) == 0 {
+		return sp.stop
 	}
 	return -1
 }
 
-// neighborsMatch reports whether the log and the copy agree around h, which holds the records up to next. It also
-// requires that the lines which h replaces are evidently wrong. Of two valid records, either could be the right one.
-func (p *planner) neighborsMatch(s stretch, next uint64, h hunk) bool {
-	k, replaced := p.k, p.countLines(p.at, h.end)
-	inserted := next == p.k && !s.open && p.k+p.countLines(p.at, s.end) > s.next
-	for l, line := range p.lines(&p.local, p.at, h.end) {
-		if p.plausible(k, line, l.Start) && !inserted && !p.source.unsaved {
-			return false
+var hashSeed = maphash.MakeSeed()
+
+func hashLine(line []byte) uint64 { return maphash.Bytes(hashSeed, line) }
+
+// maxValidLines is the number of valid lines among which the end of some damage is searched for.
+const maxValidLines = 4096
+
+// validLines returns the positions of the first valid lines in the bytes [start, end) of the file, by their hashes. It
+// omits blank lines, because erased records of one length all look alike.
+func (s *survey) validLines(start, end int64) map[uint64]int64 {
+	positions := map[uint64]int64{}
+	for l, line := range s.lines(&s.file, start, end) {
+		if len(positions) == maxValidLines {
+			break
+		}
+		hash := hashLine(line)
+		if _, seen := positions[hash]; !seen && s.valid(line, l.Start) && !isBlank(line) {
+			positions[hash] = l.Start
+		}
+	}
+	return positions
+}
+
+// objection returns the obstacle to a replacement r in the span s that no checksum or signature confirms, or "". The
+// copy must be of this log, the old lines must be evidently wrong, and the log and the copy must agree around them.
+func (p *planner) objection(s span, r replacement) string {
+	if !p.source.sameID {
+		return noID
+	}
+	// Of two plausible versions of a record, either could be the right one, unless the writer itself saved the copy's.
+	removesSurplus := r.size == 0 && !s.open && r.first+p.countLines(r.start, s.stop) > s.Next
+	if !removesSurplus && !p.source.unsaved && p.replacesPlausible(r) {
+		return otherLines
+	}
+	endsSpan := r.next >= s.Next && !s.open
+	if !p.agreesBefore(r) || endsSpan && !p.agreesAt(p.pair.Base+r.next) {
+		return otherLines
+	}
+	return ""
+}
+
+// replacesPlausible reports whether one of the lines that r replaces could be the record at its offset.
+func (s *survey) replacesPlausible(r replacement) bool {
+	k := r.first
+	for l, line := range s.lines(&s.file, r.start, r.end) {
+		if s.plausible(k, line, l.Start) {
+			return true
 		}
 		k++
 	}
-	first := p.pair.Base + p.k
-	if p.k > 0 {
-		// The line before is the one that was kept last, unless it is damaged too.
-		before := p.copiedAt(first-1, first)
-		restored := len(p.hunks) > 0 && p.hunks[len(p.hunks)-1].next == p.k
-		left := len(p.left) > 0 && p.left[len(p.left)-1].next == p.k
-		if before == nil && replaced != next-p.k && h.end-p.at != h.size && !p.source.unsaved {
-			return false // Without it, nothing shows that lines were inserted or deleted here and not earlier.
-		} else if before != nil && !restored && !left && !bytes.Equal(before, p.read(max(p.at-int64(len(before)), 0), p.at)) {
-			return false
-		}
-	} else if first > 0 && !p.agrees(first-1) {
-		return false
-	}
-	return next < s.next || s.open || p.agrees(p.pair.Base+next)
+	return false
 }
 
-// agrees reports whether the log and the copy have the same record at offset, or one of them has none.
-func (p *planner) agrees(offset uint64) bool {
-	log, err := p.openLog()
+// agreesBefore reports whether the record before the replacement r supports that r is in the right place.
+func (p *planner) agreesBefore(r replacement) bool {
+	offset := p.pair.Base + r.first
+	if r.first == 0 {
+		return offset == 0 || p.agreesAt(offset-1)
+	}
+	before := p.checkedCopyAt(offset-1, offset)
+	if before == nil {
+		// Without that record, nothing would show that lines were inserted or deleted here and not earlier.
+		sameCount := p.countLines(r.start, r.end) == r.next-r.first
+		sameSize := r.end-r.start == r.size
+		return sameCount || sameSize || p.source.unsaved
+	}
+	wasReplaced := len(p.replacements) > 0 && p.replacements[len(p.replacements)-1].next == r.first
+	wasLeft := len(p.left) > 0 && p.left[len(p.left)-1].next == r.first
+	return wasReplaced || wasLeft || p.holds(before, max(r.start-int64(len(before)), 0), r.start)
+}
+
+// agreesAt reports whether the log and the copy have the same record at offset, or one of them has none.
+func (s *survey) agreesAt(offset uint64) bool {
+	log, err := s.openLog()
 	if err != nil {
-		p.fail(err)
+		s.fail(err)
 		return false
 	}
 	defer log.Close() // It was only read.
-	own := p.newWindow(log, reader.MismatchFail, 0)
+	own := s.newWindow(log, reader.MismatchFail, 0)
 	line, err := own.line(offset, offset+1)
-	p.fail(err)
-	other := p.copiedAt(offset, offset+1)
-	return isBlank(line) || other == nil || bytes.Equal(p.erased(offset, line), other)
+	s.fail(err)
+	other := s.checkedCopyAt(offset, offset+1)
+	return isBlank(line) || other == nil || bytes.Equal(s.erased(offset, line), other)
 }
 
-// leaveLines leaves the damaged records from the planner's position up to next, or at least one. It reports whether the
-// place of the following record is known, so that the comparison can go on.
-func (p *planner) leaveLines(s stretch, next uint64, reason string) bool {
-	gaps := false
-	for _, line := range p.lines(&p.local, p.at, s.end) {
-		if gaps && p.k >= next || !p.isGap(p.k, line, p.at) {
+// leaveLines leaves the damaged records from the cursor up to next, or at least one, and moves the cursor past them. If
+// it cannot tell where they end, it leaves the rest of the span s and returns false.
+func (p *planner) leaveLines(s span, next uint64, obstacle string) bool {
+	first := p.at.record
+	next = max(next, first+1)
+
+	// Blank lines for lost records are no new damage, and each of them is exactly one record.
+	for _, line := range p.lines(&p.file, p.at.position, s.stop) {
+		k := p.at.record
+		if k == next || !p.isGap(k, line, p.at.position) {
 			break
 		}
-		p.note(leftRange{p.k, p.k + 1, reason, true})
+		p.addLeft(leftRange{first: k, next: k + 1, obstacle: obstacle, gap: true})
 		p.keep(line)
-		gaps = true
 	}
-	if gaps {
+	if p.at.record > first {
 		return true
 	}
-	next = max(next, p.k+1)
-	if next <= s.next && s.next <= p.indexed && s.end-p.at == p.entry(s.next)-p.entry(p.k) {
-		size := p.entry(next) - p.entry(p.k)
-		p.leave(p.k, next, reason)
-		p.k, p.at, p.out = next, p.at+size, p.out+size
+
+	// The index shows where the records end, if the rest of the span still has the size that it gives.
+	indexed := next <= s.Next && s.Next <= p.indexed
+	if indexed && s.stop-p.at.position == p.entry(s.Next)-p.entry(first) {
+		p.leave(first, next, obstacle)
+		p.at.pass(next-first, p.entry(next)-p.entry(first))
 		return true
 	}
-	p.leave(p.k, s.next, reason)
-	p.k, p.at = s.next, s.end
+	p.leave(first, s.Next, obstacle)
+	p.at.skipTo(s.Next, s.stop)
 	return false
 }

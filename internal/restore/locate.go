@@ -8,66 +8,18 @@ import (
 	"example.com/jlq/internal/storage/checksum"
 )
 
-// reach is how far from its expected position a run of lines is searched for.
-const reach = checksum.BlockBytes
-
-// part is a checksum block, or a range of records that has none. End is -1 in a last part without a checksum.
-type part struct {
-	checksum.Block
-	summed bool
-}
-
-// plan decides what happens to each record of the segment.
-func (p *planner) plan() {
-	if !p.measure() {
-		return
-	}
-	var parts []part
-	var last checksum.Block
-	for _, b := range p.sums {
-		if b.First > last.Next {
-			parts = append(parts, part{Block: checksum.Block{First: last.Next, Next: b.First, Start: last.End, End: b.Start}})
-		}
-		parts, last = append(parts, part{b, true}), b
-	}
-	if last.Next < p.count || p.following == noNext {
-		parts = append(parts, part{Block: checksum.Block{First: last.Next, Next: p.count, Start: last.End, End: -1}})
-	}
-
-	// The intact blocks divide the file. The parts between two of them must account for the bytes between them.
-	from := 0
-	for i, b := range parts {
-		if !p.proceeds() {
-			return
-		} else if !b.summed {
-			continue
-		}
-		expected := p.at + b.Start - parts[from].Start
-		if position, lines := p.locate(b.Block, expected, p.size-(last.End-b.Start)); lines != nil {
-			p.restoreParts(parts[from:i], position)
-			p.keepBlock(b.Block, lines)
-			from = i + 1
-		}
-	}
-	p.restoreParts(parts[from:], p.size)
-	if p.following == noNext && !p.broken && p.at == p.size && p.source.end > p.pair.Base+p.k {
-		p.Warn("the copy goes on past the end of the log; those records are not restored, because nothing in the log shows that they were lost")
-	}
-}
-
-// locate returns the position and the lines of b if the rest of the file has it intact, and otherwise nil. expected is
-// where it is if nothing has moved since the last intact block, and fromEnd if nothing has moved after it.
-func (p *planner) locate(b checksum.Block, expected, fromEnd int64) (position int64, lines []byte) {
+// locate returns the position and the lines of b if the file has it intact at or after the position from.
+func (s *survey) locate(b checksum.Block, from, expected, fromEnd int64) (position int64, lines []byte) {
 	for _, position := range slices.Compact([]int64{expected, b.Start, fromEnd}) {
-		if position >= p.at && position+b.Len() <= p.size {
-			if lines := p.read(position, position+b.Len()); b.Matches(lines) {
+		if position >= from && position+b.Len() <= s.file.size {
+			if lines := s.read(position, position+b.Len()); b.Matches(lines) {
 				return position, lines
 			}
 		}
 	}
-	for _, near := range slices.Compact([]int64{expected, p.at + reach}) {
-		start := max(near-reach, p.at)
-		data := p.read(start, near+b.Len()+reach)
+	for _, near := range slices.Compact([]int64{expected, from + reach}) {
+		start := max(near-reach, from)
+		data := s.read(start, near+b.Len()+reach)
 		if i := find(data, b, nil, nil); i >= 0 {
 			return start + int64(i), data[i:][:b.Len()]
 		}

@@ -16,12 +16,13 @@ import (
 	"example.com/jlq/reader"
 )
 
-// Job is the restore of one partition. The caller holds the writer's lock, and with Execute also that of the erasures.
+// Job is the restore of one partition. The caller holds the writer's lock. If Execute is set, it must also hold the lock
+// of the list of erasures, or the restore could write old bytes after an erasure has passed.
 type Job struct {
 	segment.Set
 
 	From    store.Location // the copy
-	Execute bool           // without it, nothing is changed
+	Execute bool           // apply the plan; otherwise no file is changed
 
 	MaxLine  int                     // the longest record in bytes, unless partition.json allows more
 	Perm     fs.FileMode             // the mode of new files; 0 copies the mode of the log
@@ -44,12 +45,12 @@ type Change struct {
 // Result is the plan or the outcome of a [Job].
 type Result struct {
 	Changes []Change
-	Left    []string // the records that are not restored, each with its reason
-	Gaps    []string // the same for records whose loss an earlier repair has accepted
+	Left    []string // a message for each run of records that is not restored
+	Gaps    []string // like Left, for records whose loss an earlier repair has accepted
 	Begun   bool     // a file may have changed
 }
 
-// restorer is one run of a Job.
+// restorer holds what all segments share during one run of a Job.
 type restorer struct {
 	*Job
 	Result
@@ -59,17 +60,13 @@ type restorer struct {
 	source   *source
 	signed   *signed // nil unless the log has a valid checkpoint
 
-	files       []segment.Files // the retained segments that have a records file
-	traces      []uint64        // the bases that other files name, ascending; some may be stale
-	done, total int64
+	files       []segment.Files // the segments that have a records file and are not trimmed
+	namedBases  []uint64        // the bases that the log's file names and its durable watermark give, ascending
+	done, total int64           // the bytes of the segments that are planned, and of all segments
 
-	// restIntact says whether the segments that were still to be restored had all their records. It is nil until a
-	// segment needs to know.
+	// restIntact caches whether the later segments have all their records. It is nil until a segment first asks.
 	restIntact *bool
 }
-
-// noNext is the base of the segment after the last one.
-const noNext = math.MaxUint64
 
 // Run plans the restore, and applies it if j.Execute is set. An error that matches [fs.ErrInvalid] means that j.From
 // is no copy of the log.
@@ -102,8 +99,9 @@ func (j *Job) Run(ctx context.Context) (_ Result, err error) {
 	return r.Result, err
 }
 
-// warnOfReturned names the restored records whose erasure only witness remembers, as when the log has lost its list.
-// They are not erased again, because the user may have undone that erasure.
+// warnOfReturned warns of restored records that are erased according to remembered, but not according to the log, which
+// may have lost its list of erasures. witness says where remembered comes from. The records are not erased again,
+// because the user may have undone that erasure.
 func (r *restorer) warnOfReturned(witness string, remembered *erasure.List) {
 	for _, c := range r.Changes {
 		if c.Index {
@@ -117,7 +115,7 @@ func (r *restorer) warnOfReturned(witness string, remembered *erasure.List) {
 	}
 }
 
-// readLayout lists the segments, and returns the base of the first one, which may be missing.
+// readLayout reads partition.json and lists the segments. It returns the base of the first one, which may be missing.
 func (r *restorer) readLayout() (first uint64, err error) {
 	meta, ok, err := segment.ReadMeta(r.FS, r.Local.Path)
 	if err != nil && !errors.As(err, new(*segment.CorruptError)) {
@@ -149,8 +147,10 @@ func (r *restorer) readLayout() (first uint64, err error) {
 	} else if r.meta == nil {
 		meta.Start, meta.Synced.Base = r.files[0].Base, r.files[len(r.files)-1].Base
 	}
-	// A segment that begins before the start offset was trimmed.
-	r.files = slices.DeleteFunc(r.files, func(f segment.Files) bool { return f.Base < meta.Start && meta.Start <= meta.Synced.Base })
+	// A segment that begins before the start offset was trimmed. A start after the watermark's segment is not trusted.
+	if meta.Start <= meta.Synced.Base {
+		r.files = slices.DeleteFunc(r.files, func(f segment.Files) bool { return f.Base < meta.Start })
+	}
 	for _, f := range r.files {
 		info, err := r.Stat(f.Pair)
 		if err != nil {
@@ -159,33 +159,48 @@ func (r *restorer) readLayout() (first uint64, err error) {
 		r.total += info.Size
 	}
 	names, err := r.FS.List(r.Local.Path)
+	if err != nil {
+		return 0, err
+	}
 	for _, name := range names {
 		if file := filename.Classify(name); file.HasBase && file.Base < meta.Synced.Base {
-			r.traces = append(r.traces, file.Base)
+			r.namedBases = append(r.namedBases, file.Base)
 		}
 	}
-	r.traces = append(slices.Compact(r.traces), meta.Synced.Base)
+	r.namedBases = append(slices.Compact(r.namedBases), meta.Synced.Base)
 	if len(r.files) > 0 {
-		return min(meta.Start, r.files[0].Base), err
+		return min(meta.Start, r.files[0].Base), nil
 	}
-	return meta.Start, err
+	return meta.Start, nil
 }
 
 // restoreSegment plans and restores the segment at base, and returns the base of the next one.
 func (r *restorer) restoreSegment(base uint64) (next uint64, err error) {
-	p := &planner{restorer: r, pair: r.Pair(base)}
-	defer func() { err = errors.Join(err, p.close()) }()
-	if err := p.open(); err != nil {
+	s := &survey{restorer: r, pair: r.Pair(base)}
+	p := &planner{survey: s}
+	defer func() { err = errors.Join(err, s.close(), p.spool.close()) }()
+	if err := s.open(); err != nil {
 		return 0, err
 	}
-	p.plan()
-	if p.err != nil {
-		return 0, p.err
+	next = s.nextBase
+	switch {
+	case s.overlaps:
+		p.leave(0, s.records, fmt.Sprintf("segment %d begins among them, so nothing from there on was checked", next))
+		next = noNext
+	case s.twoForms:
+		// Either file may be the intact one. The ordinary repair that follows a restore compares them.
+	default:
+		p.plan()
 	}
-	r.done += p.size
-	p.dropUnsafe()
+	if s.err != nil {
+		return 0, s.err
+	}
+	r.done += s.file.size
+	if p.incomplete {
+		p.dropUnsafe()
+	}
 	p.reportLeft()
-	return p.following, p.apply()
+	return next, p.apply()
 }
 
 // openLog opens the damaged log for reading, as it is now.

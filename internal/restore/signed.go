@@ -13,16 +13,17 @@ import (
 	"example.com/jlq/reader"
 )
 
-// signed supplies the hashes of an audit log's records, as far as they lead to its signed root.
+// signed supplies the hashes of an audit log's records. It supplies only those that the log's signed checkpoint proves.
 type signed struct {
 	head   *merkle.Checkpoint
 	erased merkle.Erased
-	// candidates are tried in order. The first reads the stored hashes. If those are lost, the others derive them from
-	// the records of the log and of the copy.
+	// candidates are the sources of hashes, in the order in which they are tried. The first reads the stored hashes. In
+	// case those are lost, the others compute them from the records of the log and of the copy.
 	candidates []*merkle.Trusted
 }
 
-// openSigned returns nil unless the log has a valid checkpoint. The repair that follows reports an invalid one.
+// openSigned opens the signed hashes of the log. It returns nil unless the log has a valid checkpoint. The ordinary
+// repair that follows a restore reports an invalid one.
 func (r *restorer) openSigned() (*signed, error) {
 	var erased merkle.Erased
 	head, err := merkle.ReadCheckpoint(r.FS, r.Local.Path)
@@ -59,7 +60,7 @@ func (r *restorer) derive(tree *merkle.Tree, head *merkle.Checkpoint, useCopy bo
 		defer log.Close() // It was only read.
 		windows := []*window{new(r.newWindow(log, reader.MismatchIgnore, 0))}
 		if useCopy {
-			windows = append(windows, new(r.newWindow(r.source.log, reader.MismatchIgnore, r.source.stored.shift)))
+			windows = append(windows, new(r.newWindow(r.source.log, reader.MismatchIgnore, r.source.unchecked.shift)))
 		}
 		end := head.First + uint64(index) + uint64(len(dst)/tlog.HashSize)
 		for ; len(dst) > 0; index, dst = index+1, dst[tlog.HashSize:] {
@@ -94,16 +95,16 @@ func (s *signed) erasures() *erasure.List {
 	return erasure.NewList(all)
 }
 
-// checkListed stops the restore if line, the next one, was left by a signed erasure that the log no longer lists. It
-// would otherwise be replaced like damage.
-func (p *planner) checkListed(line []byte) {
-	offset := p.pair.Base + p.k
-	if p.signed == nil || line == nil || !erasure.IsBlank(line[:len(line)-1]) || p.erasures.Erased(offset) {
+// requireListed fails the restore if line, which is at the cursor at, was blanked by a signed erasure that the log's
+// list of erasures lacks. Otherwise the line would be taken for damage, and the erased record would come back.
+func (s *survey) requireListed(at cursor, line []byte) {
+	offset := s.pair.Base + at.record
+	if s.signed == nil || line == nil || !erasure.IsBlank(line[:len(line)-1]) || s.erasures.Erased(offset) {
 		return
 	}
-	if _, ok := p.signed.erased.Leaf(offset); ok && !p.isGap(p.k, line, p.at) {
-		p.fail(fmt.Errorf("%s: record %d was erased with a signature, but the list of erasures lacks it, so it could come back; "+
-			"repeat 'jlq erase' with the offsets that 'jlq verify' shows as erased, and then this command", p.Local.Path, offset))
+	if _, ok := s.signed.erased.Leaf(offset); ok && !s.isGap(at.record, line, at.position) {
+		s.fail(fmt.Errorf("%s: record %d was erased with a signature, but the list of erasures lacks it, so it could come back; "+
+			"repeat 'jlq erase' with the offsets that 'jlq verify' shows as erased, and then this command", s.Local.Path, offset))
 	}
 }
 
@@ -112,26 +113,27 @@ type verdict int
 
 const (
 	unsigned verdict = iota // the record is not signed, or it is erased
-	unknown                 // it is signed, but no hash of it leads to the root
-	genuine
-	forged
+	unknown                 // the record is signed, but the checkpoint proves no available hash of it
+	genuine                 // the line has the signed hash
+	forged                  // the line has another hash
 )
 
 // judge compares line with the signed hash of record k of the segment.
-func (p *planner) judge(k uint64, line []byte) verdict {
-	offset, record := p.pair.Base+k, bytes.TrimSuffix(line, newline)
-	if p.signed == nil || offset < p.signed.head.First || offset >= p.signed.head.Next() || p.erasures.Explains(offset, record) {
+func (s *survey) judge(k uint64, line []byte) verdict {
+	offset, record := s.pair.Base+k, bytes.TrimSuffix(line, newline)
+	isSigned := s.signed != nil && s.signed.head.First <= offset && offset < s.signed.head.Next()
+	if !isSigned || s.erasures.Explains(offset, record) {
 		return unsigned
 	}
-	for _, hashes := range p.signed.candidates {
-		hash, err := hashes.Hash(0, int64(offset-p.signed.head.First))
+	for _, hashes := range s.signed.candidates {
+		hash, err := hashes.Hash(0, int64(offset-s.signed.head.First))
 		switch {
 		case err == nil && hash == tlog.RecordHash(record):
 			return genuine
 		case err == nil:
 			return forged
 		case !errors.Is(err, merkle.ErrMismatch):
-			p.fail(err)
+			s.fail(err)
 		}
 	}
 	return unknown

@@ -19,22 +19,23 @@ import (
 	"example.com/jlq/reader"
 )
 
-// source is the copy.
+// source reads the copy from which records are restored.
 type source struct {
 	log       *reader.Log
 	erasures  *erasure.List // those of the copy, which may differ from the log's
-	unapplied *erasure.List // the erasures that the copy remembers, but has not applied
-	start     uint64        // the offset of its first record
-	end       uint64        // the offset after its last record
+	unapplied *erasure.List // erasures that the copy knows of, but whose records it still holds
+	start     uint64        // the offset of the copy's first record
+	end       uint64        // the offset after the copy's last record
 
 	// sameID is set if the copy is known to be of this log. Otherwise only checksums and signatures can show that.
 	sameID bool
-	// unsaved is set for a file in which the log's writer has saved records from before an edit.
+	// unsaved is set if the copy is a file named BASE.unsaved-OFFSET. The log's writer saves acknowledged records in
+	// such a file when another program has edited or replaced the active segment.
 	unsaved bool
 
-	// stored ignores the copy's checksums, so that damage near a record does not hide it. It is for bytes that the
-	// log can confirm. checked omits the blocks that fail those checksums.
-	stored, checked window
+	// checked omits the blocks that fail the copy's checksums. unchecked ignores those checksums, so that damage near a
+	// record does not hide it. It is for bytes that the log's own checksums or signed hashes can confirm.
+	checked, unchecked window
 }
 
 // refusal is the error for a source that is no copy of the log.
@@ -82,19 +83,23 @@ func (r *restorer) openSource() (_ *source, err error) {
 		return nil, err
 	}
 	other, err := loc.Identify(r.ctx)
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
-	case other.Instance == own.Instance && !s.unsaved:
+	}
+	sameDirectory := other.Instance == own.Instance
+	bothHaveIDs := own.Log != "" && other.Log != ""
+	switch {
+	case sameDirectory && !s.unsaved:
 		return nil, refuse("%s is the log itself; name a copy of it", loc)
-	case other.Instance == own.Instance, own.Log != "" && other.Log == own.Log:
+	case sameDirectory, bothHaveIDs && other.Log == own.Log:
 		s.sameID = true
-	case own.Log != "" && other.Log != "" && !own.Log.Provisional() && !other.Log.Provisional():
+	case bothHaveIDs && !own.Log.Provisional() && !other.Log.Provisional():
 		return nil, refuse("%s is not a copy of %s: its ID is %s instead of %s; in a topic, each partition needs its own copy", loc, r.Local.Path, other.Log, own.Log)
 	}
 	s.start, s.end, err = log.Bounds(r.ctx)
 	s.start, s.end = s.start+first, s.end+first
-	s.stored, s.checked = r.newWindow(log, reader.MismatchIgnore, first), r.newWindow(log, reader.MismatchFail, first)
+	s.checked = r.newWindow(log, reader.MismatchFail, first)
+	s.unchecked = r.newWindow(log, reader.MismatchIgnore, first)
 	return s, err
 }
 
@@ -109,16 +114,16 @@ func unsavedOffset(path string) (uint64, error) {
 	return offset, nil
 }
 
-// windowBytes is about how much of a log a window holds.
+// windowBytes is roughly how many bytes of records are read ahead and kept in memory.
 const windowBytes = 1 << 20
 
 // window reads a log by offset, and keeps the latest run of records in memory.
 type window struct {
 	log   *reader.Log
-	shift uint64 // what to add to the offsets of log
+	shift uint64 // the offset of log's record 0, which is not 0 if log is a plain file
 
-	from, to uint64            // the offsets that were read
-	lines    map[uint64][]byte // those of them that exist, with their newlines
+	from, to uint64            // the range of offsets that was read last
+	lines    map[uint64][]byte // the readable records in that range, by offset and with their newlines
 }
 
 func (r *restorer) newWindow(log *reader.Log, policy reader.MismatchPolicy, shift uint64) window {
@@ -136,7 +141,7 @@ func (w *window) line(offset, limit uint64) ([]byte, error) {
 	size := 0
 	for record, err := range w.log.Range(w.from-w.shift, w.to-w.shift) {
 		if errors.As(err, new(*segment.CorruptError)) || errors.As(err, new(*segment.SegmentAwayError)) {
-			break // The end of the log is lost.
+			break // The remaining records are lost or moved away, and so count as absent.
 		} else if err != nil {
 			w.to = w.from
 			return nil, err
@@ -152,7 +157,7 @@ func (w *window) line(offset, limit uint64) ([]byte, error) {
 	return w.lines[offset], nil
 }
 
-// erased returns a copy of lines, which start at offset, with the log's erasures applied.
+// erased returns a clone of lines, which start at offset, with the log's erasures applied.
 func (r *restorer) erased(offset uint64, lines []byte) []byte {
 	lines = bytes.Clone(lines)
 	r.erasures.Apply(offset, lines)
@@ -170,6 +175,7 @@ func (r *restorer) withheld(offset uint64, line []byte) bool {
 	case !r.source.erasures.Changes(offset, offset+1):
 		return false
 	}
+	// Apply the lists to NUL bytes, to see whether the copy's masks cover a byte that the log's do not.
 	own := r.erased(offset, make([]byte, len(line)))
 	both := bytes.Clone(own)
 	r.source.erasures.Apply(offset, both)

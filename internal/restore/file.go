@@ -12,26 +12,27 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// local reads what survives of a segment's records. A missing file is empty, and a damaged frame of a compressed file
+// recordsFile reads what survives of a segment's records. A missing file is empty, and a damaged frame of a compressed file
 // reads as NUL bytes. If the seek table is damaged, the file ends where it can no longer be decoded.
-type local struct {
+type recordsFile struct {
 	step   func(position int64) error // precedes each read, and may cancel it
 	handle *segment.Handle            // nil if the file is missing
 	size   int64
 
-	badTable    bool
-	decoded     spool // the content of a file with a bad table
-	undecodable bool  // a part of the file could not be decoded
+	badTable    bool  // the file is compressed, and its seek table is damaged or missing
+	decoded     spool // if badTable is set, the content as far as it can be decoded
+	undecodable bool  // a read has met bytes that cannot be decoded
 }
 
-func (l *local) open(ctx context.Context, set segment.Set, pair segment.Pair) (err error) {
-	l.step = func(int64) error { return context.Cause(ctx) }
-	l.handle, err = set.OpenForRepair(pair)
+func (f *recordsFile) open(ctx context.Context, set segment.Set, pair segment.Pair) (err error) {
+	f.step = func(int64) error { return context.Cause(ctx) }
+	f.handle, err = set.OpenForRepair(pair)
 	if err != nil {
 		return err
 	}
-	l.size, l.badTable = l.handle.RecInfo.Size, l.handle.IsCompressed && l.handle.Frames == nil
-	if !l.badTable {
+	f.size = f.handle.RecInfo.Size
+	f.badTable = f.handle.IsCompressed && f.handle.Frames == nil
+	if !f.badTable {
 		return nil
 	}
 	file, info, err := vfs.OpenRegular(set.FS, pair.Compressed())
@@ -39,45 +40,49 @@ func (l *local) open(ctx context.Context, set segment.Set, pair segment.Pair) (e
 		return err
 	}
 	defer file.Close() // It was only read.
-	stream, err := seekable.NewStream(segment.Stepped(file, l.step), info.Size)
+	stream, err := seekable.NewStream(segment.Stepped(file, f.step), info.Size)
 	if err == nil {
 		defer stream.Close()
-		_, err = io.Copy(&l.decoded, stream)
+		_, err = io.Copy(&f.decoded, stream)
 	}
-	l.size, l.undecodable = l.decoded.size, errors.As(err, new(*seekable.DamageError))
-	if l.undecodable {
+	f.size = f.decoded.size
+	f.undecodable = errors.As(err, new(*seekable.DamageError))
+	if f.undecodable {
 		return nil
 	}
 	return err
 }
 
+func (f *recordsFile) missing() bool { return f.handle == nil }
+
 // ReadAt implements [io.ReaderAt].
-func (l *local) ReadAt(p []byte, position int64) (n int, err error) {
-	if l.handle == nil {
+func (f *recordsFile) ReadAt(p []byte, position int64) (n int, err error) {
+	if f.missing() {
 		return 0, io.EOF
-	} else if err := l.step(position); err != nil {
+	} else if err := f.step(position); err != nil {
 		return 0, err
-	} else if l.badTable {
-		return l.decoded.ReadAt(p, position)
+	} else if f.badTable {
+		return f.decoded.ReadAt(p, position)
 	}
 	for n < len(p) {
-		got, err := l.handle.Rec.ReadAt(p[n:], position+int64(n))
+		got, err := f.handle.Rec.ReadAt(p[n:], position+int64(n))
 		damage, ok := errors.AsType[*seekable.DamageError](err)
 		if !ok || damage.Table {
 			return n + got, err
 		}
 		end := int(min(damage.End-position, int64(len(p))))
 		clear(p[n+got : end])
-		n, l.undecodable = end, true
+		n = end
+		f.undecodable = true
 	}
 	return n, nil
 }
 
-func (l *local) close() error {
-	if l.handle != nil {
-		l.handle.Close() // It was only read.
+func (f *recordsFile) close() error {
+	if f.handle != nil {
+		f.handle.Close() // It was only read.
 	}
-	return l.decoded.close()
+	return f.decoded.close()
 }
 
 // spoolMemory is how many bytes a spool holds before it writes them to its file.
@@ -86,14 +91,15 @@ const spoolMemory = 1 << 20
 // spool collects bytes, and moves them to a file in [os.TempDir] if they are many. The zero value is empty.
 type spool struct {
 	file  *os.File
-	named bool
+	named bool   // the file could not be unlinked while it was open, so close must remove it
 	tail  []byte // the bytes after those in the file
 	size  int64
 }
 
 // Write implements [io.Writer].
 func (s *spool) Write(p []byte) (n int, err error) {
-	s.tail, s.size = append(s.tail, p...), s.size+int64(len(p))
+	s.tail = append(s.tail, p...)
+	s.size += int64(len(p))
 	if len(s.tail) < spoolMemory {
 		return len(p), nil
 	}
