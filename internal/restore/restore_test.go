@@ -20,6 +20,7 @@ import (
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/erasure"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 )
@@ -267,6 +268,18 @@ func TestWhatIsNotRestoredStays(t *testing.T) {
 		{"diverged", "do not match the log's checksum", func(w world) { diverge(w); w.overwrite(150, 0, "?") }},
 		{"diverged without checksums", "no checksum confirms", func(w world) { diverge(w); w.remove(100, "crc"); w.overwrite(150, 0, "?") }},
 		{"lost ID without checksums", "the log's ID", func(w world) { w.write("/log/partition.json.id", nil); w.remove(100, "crc"); w.overwrite(150, 0, "?") }},
+		{"compressed frame that the copy has in part", "the compressed file is replaced only if", func(w world) {
+			w.compress()
+			w.edit(file(100, "jsonl.zst"), func(b []byte) []byte { b[100] ^= 1; return b })
+			w.erase("/copy", erasure.Entry{Records: []erasure.Range{{From: 100, To: 101}}})
+		}},
+		{"both forms", "jsonl.zst", func(w world) {
+			plain := w.read(file(100, "jsonl"))
+			w.compress()
+			w.write(file(100, "jsonl"), plain)
+			w.overwrite(150, 0, "?")
+		}},
+		{"overlapping segments", "segment 150 begins among them", func(w world) { w.write(file(150, "jsonl"), []byte("{}\n")); w.swap(250, "") }},
 		{"torn tail", "no newline", func(w world) { w.edit(file(200, "jsonl"), func(b []byte) []byte { return append(b, `{"a`...) }) }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -360,6 +373,49 @@ func TestRandomEdits(t *testing.T) {
 	}
 }
 
+// The new bytes pass through a temporary file, and are written in several pieces.
+func TestLargeDamage(t *testing.T) {
+	all := records(0, 1200)
+	for name, damage := range map[string]func([]byte) []byte{
+		"same size": func(b []byte) []byte { clear(b[5000 : len(b)-5000]); return b },
+		"shorter":   func(b []byte) []byte { return b[:5000] },
+		"longer":    func(b []byte) []byte { return slices.Concat(b[:5000], make([]byte, 2*len(b)), b[len(b)-5000:]) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := world{t, vfstest.NewMem()}
+			w.fill("/log", len(all), all)
+			w.fill("/copy", len(all), all)
+			w.write("/copy/partition.json.id", w.read("/log/partition.json.id"))
+			w.edit(file(0, "jsonl"), damage)
+			require.Empty(t, w.repair(restore).Left)
+			w.requireLog(all)
+		})
+	}
+}
+
+// An editor saves the file after the plan is made, so the positions in the plan no longer apply.
+func TestEditDuringRestore(t *testing.T) {
+	w := example.create(t)
+	edited := expand("9 " + example.file)
+	_, err := partition.Repair(t.Context(), "/log", options(vfstest.NewFault(w.fs, func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpSync && strings.Contains(op.Path, "torn") {
+			w.write(file(0, "jsonl"), edited)
+		}
+		return nil
+	})), restore)
+	require.ErrorIs(t, err, segment.ErrReplaced)
+	require.Equal(t, edited, w.read(file(0, "jsonl")))
+}
+
+func TestDamagedListOfErasures(t *testing.T) {
+	w := example.create(t)
+	w.write("/log/partition.json.erasures", []byte("?"))
+	before := w.files()
+	_, err := partition.Repair(t.Context(), "/log", options(w.fs), restore)
+	require.ErrorContains(t, err, "erased records could come back")
+	require.Equal(t, before, w.files())
+}
+
 func TestUnindexedLinesAreKept(t *testing.T) {
 	w := newWorld(t)
 	w.edit(file(200, "jsonl"), func(b []byte) []byte { return append(append(b, record(total)...), '\n') })
@@ -446,6 +502,7 @@ func TestOtherRecordsAreSavedBesideErasures(t *testing.T) {
 	w := newWorld(t)
 	w.erase("/log", erasure.Entry{Records: []erasure.Range{{From: 195, To: 196}}})
 	require.NoError(t, w.fs.Rename(file(200, "jsonl"), file(100, "jsonl")))
+	w.edit(file(100, "jsonl"), bytes.TrimSpace) // A last line counts as a record even without its newline.
 	report := w.repair(restore)
 	require.True(t, bytes.Contains(w.read(report.Actions[0].Saved), bytes.Join(records(backedUp, total), []byte("\n"))))
 }
