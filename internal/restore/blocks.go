@@ -45,6 +45,8 @@ func (p *planner) plan() {
 		spans = append(spans, span{Block: checksum.Block{First: last.Next, Next: p.records, Start: last.End, End: -1}, open: endsLog})
 	}
 
+	positions, err := checksum.Locate(&p.file, p.file.size, p.sums)
+	p.fail(err)
 	pending := 0 // the first span that is not planned yet, and so begins at the cursor
 	for i, s := range spans {
 		if !p.proceeds() {
@@ -53,11 +55,11 @@ func (p *planner) plan() {
 		if !s.summed {
 			continue
 		}
-		fromCursor := p.at.position + s.Start - spans[pending].Start
-		fromEnd := p.file.size - (last.End - s.Start)
-		if position, lines := p.locate(s.Block, p.at.position, fromCursor, fromEnd); lines != nil {
+		position := positions[0]
+		positions = positions[1:]
+		if position != checksum.Missing {
 			p.planSpans(spans[pending:i], position)
-			p.planIntact(s.Block, lines)
+			p.planIntact(s.Block, p.read(position, position+s.Len()))
 			pending = i + 1
 		}
 	}

@@ -55,7 +55,7 @@ func (s *survey) originalLines(b checksum.Block, start, end int64, guesses []int
 		for _, guess := range guesses {
 			data := s.read(max(guess-reach, start), min(guess+sizeWithCRLF+reach, end))
 			for _, data := range [][]byte{data, append(bytes.ReplaceAll(data, []byte("\r\n"), newline), '\n')} {
-				if i := find(data, b, before, after); i >= 0 {
+				if i := checksum.Find(data, b, before, after); i != checksum.Missing {
 					return slices.Concat(before, data[i:][:int(b.Len())-len(before)-len(after)], after)
 				}
 			}
