@@ -27,7 +27,8 @@ func (p *planner) apply() error {
 		p.Changes = append(p.Changes, change)
 	}
 
-	// A roll leaves a last segment without records. Its index shows that it had none, or else the copy ends there.
+	// A missing last segment may have been empty, as it is after a roll. It is created again if its index lists no
+	// records, or if the copy ends at its base.
 	lastIsMissing := p.file.missing() && p.nextBase == noNext
 	wasEmpty := p.at.record == 0 && (p.index != nil || p.source.end == p.pair.Base)
 	creates := lastIsMissing && wasEmpty

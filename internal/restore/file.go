@@ -15,7 +15,7 @@ import (
 // recordsFile reads what survives of a segment's records. A missing file is empty, and a damaged frame of a compressed file
 // reads as NUL bytes. If the seek table is damaged, the file ends where it can no longer be decoded.
 type recordsFile struct {
-	step   func(position int64) error // precedes each read, and may cancel it
+	step   func(position int64) error // is called before each read, and fails once the restore is canceled
 	handle *segment.Handle            // nil if the file is missing
 	size   int64
 

@@ -56,8 +56,8 @@ func (s *survey) expects(sp span, at cursor) bool {
 	if at.record < sp.Next {
 		return true
 	}
-	// Nothing shows where a missing last segment ended, so it gets all that the copy has. The records that a
-	// writer has saved were acknowledged, even if it could no longer index them.
+	// Nothing shows where a missing last segment ended, so it gets all that the copy has. So does a log whose copy is
+	// its own writer's BASE.unsaved-OFFSET file: those records were acknowledged, even if they were never indexed.
 	takesAll := s.file.missing() || s.source.unsaved
 	inCopy := s.pair.Base+at.record < s.source.end
 	return sp.open && (at.restored < s.durable || takesAll && inCopy)
