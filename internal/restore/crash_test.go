@@ -76,8 +76,10 @@ func TestRepeatSyncsTheRecords(t *testing.T) {
 	w := newWorld(t)
 	w.remove(100, "index")
 	w.overwrite(150, 50, "y")
+	written := false // A rewrite also syncs the file before it writes.
 	_, err := partition.Repair(t.Context(), "/log", options(vfstest.NewFault(w.fs, func(op vfstest.Op) error {
-		if op.Kind == vfstest.OpSync && op.Path == file(100, "jsonl") {
+		written = written || op.Kind == vfstest.OpWriteAt && op.Path == file(100, "jsonl")
+		if written && op.Kind == vfstest.OpSync && op.Path == file(100, "jsonl") {
 			return vfstest.ErrCrashed
 		}
 		return nil
