@@ -114,7 +114,7 @@ func (p *planner) save(r replacement) (c Change, err error) {
 
 // allBlank reports whether the bytes [start, end) of the file are whole lines of spaces.
 func (s *survey) allBlank(start, end int64) bool {
-	for _, line := range s.lines(&s.file, start, end) {
+	for _, line := range s.lines(start, end) {
 		if line == nil || !isBlank(line) {
 			return false
 		}

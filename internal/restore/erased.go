@@ -31,7 +31,7 @@ func (p *planner) onlyErases(r replacement) bool {
 		return false
 	}
 	offset := p.pair.Base + r.first
-	for l, line := range p.lines(&p.spool, r.from, r.from+r.size) {
+	for l, line := range p.newLines(r) {
 		position := r.start + l.Start - r.from
 		if !bytes.Equal(line, p.erased(offset, p.read(position, position+int64(len(line))))) {
 			return false
@@ -62,7 +62,7 @@ func (r *restorer) intactFrom(offset uint64) bool {
 // scrub appends the old bytes of r to the spool, but blanks the lines that may be erased data: the invalid ones, and
 // those that the copy shows to be erased records. It reports whether a line remains, which may be a record's only copy.
 func (p *planner) scrub(r replacement) (remains bool) {
-	for l, line := range p.lines(&p.file, r.start, r.end) {
+	for l, line := range p.lines(r.start, r.end) {
 		if !l.Whole && l.Data != nil {
 			line = slices.Concat(l.Data, newline)
 		}

@@ -14,7 +14,7 @@ import (
 func (p *planner) planLines(s span) {
 	checkAll := p.source.unsaved || p.mayHaveMoved(s, p.at)
 	for p.proceeds() {
-		for _, line := range p.lines(&p.file, p.at.position, s.stop) {
+		for _, line := range p.lines(p.at.position, s.stop) {
 			p.requireListed(p.at, line)
 			if !p.expects(s, p.at) || !p.intact(s, p.at, line, checkAll) {
 				break
@@ -44,7 +44,7 @@ func (p *planner) planLines(s span) {
 func (s *survey) mayHaveMoved(sp span, at cursor) bool {
 	k := at.record
 	unerased := false
-	for _, line := range s.lines(&s.file, at.position, sp.stop) {
+	for _, line := range s.lines(at.position, sp.stop) {
 		unerased = unerased || s.exposed(k, line)
 		k++
 	}
@@ -185,7 +185,7 @@ func (s *survey) startOfUncopied(sp span, at, ahead cursor) int64 {
 	}
 	bySize, byCount := min(ahead.position, sp.stop), s.afterLines(k-at.record, at.position, sp.stop)
 	for _, position := range []int64{bySize, byCount} {
-		for l, line := range s.lines(&s.file, position, sp.stop) {
+		for l, line := range s.lines(position, sp.stop) {
 			fitsIndex := k < s.indexed && (s.plausible(k, line, position) || s.isGap(k, line, position))
 			zeroedInPlace := l.NUL() && l.NULStart == ahead.position
 			if s.judge(k, line) == genuine || fitsIndex || zeroedInPlace {
@@ -212,7 +212,7 @@ const maxValidLines = 4096
 // omits blank lines, because erased records of one length all look alike.
 func (s *survey) validLines(start, end int64) map[uint64]int64 {
 	positions := map[uint64]int64{}
-	for l, line := range s.lines(&s.file, start, end) {
+	for l, line := range s.lines(start, end) {
 		if len(positions) == maxValidLines {
 			break
 		}
@@ -245,7 +245,7 @@ func (p *planner) objection(s span, r replacement) string {
 // replacesPlausible reports whether one of the lines that r replaces could be the record at its offset.
 func (s *survey) replacesPlausible(r replacement) bool {
 	k := r.first
-	for l, line := range s.lines(&s.file, r.start, r.end) {
+	for l, line := range s.lines(r.start, r.end) {
 		if s.plausible(k, line, l.Start) {
 			return true
 		}
@@ -294,7 +294,7 @@ func (p *planner) leaveLines(s span, next uint64, obstacle string) bool {
 	next = max(next, first+1)
 
 	// Blank lines for lost records are no new damage, and each of them is exactly one record.
-	for _, line := range p.lines(&p.file, p.at.position, s.stop) {
+	for _, line := range p.lines(p.at.position, s.stop) {
 		k := p.at.record
 		if k == next || !p.isGap(k, line, p.at.position) {
 			break

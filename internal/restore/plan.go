@@ -4,9 +4,12 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"iter"
+	"math"
 	"slices"
 
 	"example.com/jlq/internal/storage/checksum"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // These texts say what confirms restored bytes.
@@ -75,6 +78,12 @@ func (p *planner) write(data []byte) {
 	p.fail(err)
 }
 
+// newLines yields the new lines of r. It has no limit on their length: a checksum can confirm a record that exceeds
+// MaxLine, and to skip that record would remove it.
+func (p *planner) newLines(r replacement) iter.Seq2[segment.Line, []byte] {
+	return p.scan(&p.spool, r.from, r.from+r.size, int(min(r.size, math.MaxInt32)))
+}
+
 // keep accepts lines, which the file has at the cursor, and moves the cursor past them.
 func (p *planner) keep(lines []byte) {
 	for line := range bytes.Lines(lines) {
@@ -89,7 +98,7 @@ func (p *planner) replace(r replacement) {
 	r.first, r.start = p.at.record, p.at.position
 	spoolEnd := r.from + r.size
 	unchanged := true
-	for l, line := range p.lines(&p.spool, r.from, spoolEnd) {
+	for l, line := range p.newLines(r) {
 		p.at.insert(int64(len(line)))
 		p.checkIndex()
 		unchanged = unchanged && p.holds(line, r.start, r.end)
@@ -102,9 +111,10 @@ func (p *planner) replace(r replacement) {
 	p.at.skipTo(p.at.record, r.end)
 
 	// Align the ends of the old and the new bytes, and stop after the last line that differs.
+	rest := replacement{from: r.from, size: spoolEnd - r.from}
 	r.next, r.size = r.first, 0
 	k := r.first
-	for l, line := range p.lines(&p.spool, r.from, spoolEnd) {
+	for l, line := range p.newLines(rest) {
 		k++
 		position := r.end - (spoolEnd - l.Start)
 		if position < r.start || !p.holds(line, position, r.end) {

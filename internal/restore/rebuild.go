@@ -91,7 +91,7 @@ func (s *survey) originalLines(b checksum.Block, start, end int64, guesses []int
 	// The copy may have only the middle of the block, and the file the lines before and after that.
 	k := b.First
 	lines = nil
-	for _, line := range s.lines(&s.file, max(guesses[0], start), end) {
+	for _, line := range s.lines(max(guesses[0], start), end) {
 		if k == b.Next || line == nil || s.uncheckedCopy(k, b.Next) != nil {
 			break
 		}

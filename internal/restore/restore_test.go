@@ -2,6 +2,7 @@ package restore_test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io/fs"
 	"log/slog"
@@ -505,4 +506,24 @@ func TestOtherRecordsAreSavedBesideErasures(t *testing.T) {
 	w.edit(file(100, "jsonl"), bytes.TrimSpace) // A last line counts as a record even without its newline.
 	report := w.repair(restore)
 	require.True(t, bytes.Contains(w.read(report.Actions[0].Saved), bytes.Join(records(backedUp, total), []byte("\n"))))
+}
+
+// Without partition.json, the limit on a record is the default. A longer record that a checksum confirms must stay.
+func TestRecordOverTheLimit(t *testing.T) {
+	testplan.From(t, testplan.CI)
+	w := world{t, vfstest.NewMem()}
+	long := []byte(`"` + strings.Repeat("x", 17<<20) + `"`)
+	opts := options(w.fs)
+	opts.MaxRecordBytes = 32 << 20
+	p, err := partition.Open("/log", opts)
+	require.NoError(t, err)
+	_, err = p.Append(long)
+	require.NoError(t, errors.Join(err, p.Close()))
+	w.fill("/copy", 1, records(0, 1))
+	w.write("/copy/partition.json.id", w.read("/log/partition.json.id"))
+
+	require.NoError(t, w.fs.Remove("/log/partition.json"))
+	w.write(file(0, "jsonl"), append(bytes.Clone(long), "\r\n"...))
+	w.repair(restore)
+	require.True(t, bytes.Equal(append(long, '\n'), w.read(file(0, "jsonl"))), "the file must hold the original record")
 }

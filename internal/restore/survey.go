@@ -160,12 +160,17 @@ func (s *survey) holds(data []byte, position, end int64) bool {
 // disk blocks or frames, which move nothing, so a record that began at position still does.
 func (s *survey) followsNUL(position, end int64) bool { return s.holds([]byte{0}, position-1, end) }
 
-// lines yields the place and the content of each line in the bytes [start, end) of r. The content includes the newline,
-// and is valid until the next line. It is nil if the line is too long or has no newline.
-func (s *survey) lines(r io.ReaderAt, start, end int64) iter.Seq2[segment.Line, []byte] {
+// lines yields the place and the content of each line in the bytes [start, end) of the records file. The content includes
+// the newline, and is valid until the next line. It is nil if the line is too long or has no newline.
+func (s *survey) lines(start, end int64) iter.Seq2[segment.Line, []byte] {
+	return s.scan(&s.file, start, end, s.MaxLine)
+}
+
+// scan is like [survey.lines] for the bytes of r, and for lines of at most limit bytes.
+func (s *survey) scan(r io.ReaderAt, start, end int64, limit int) iter.Seq2[segment.Line, []byte] {
 	return func(yield func(segment.Line, []byte) bool) {
 		var line []byte
-		for scanner := segment.NewScanner(r, start, end, s.MaxLine); ; {
+		for scanner := segment.NewScanner(r, start, end, limit); ; {
 			l, err := scanner.Next()
 			if err != nil {
 				if err != io.EOF {
@@ -186,7 +191,7 @@ func (s *survey) lines(r io.ReaderAt, start, end int64) iter.Seq2[segment.Line, 
 
 // countLines returns the number of lines in the bytes [start, end) of the records file.
 func (s *survey) countLines(start, end int64) (n uint64) {
-	for range s.lines(&s.file, start, end) {
+	for range s.lines(start, end) {
 		n++
 	}
 	return n
@@ -195,7 +200,7 @@ func (s *survey) countLines(start, end int64) (n uint64) {
 // afterLines returns the position after the first n lines in the bytes [start, end) of the records file, or end if
 // there are fewer.
 func (s *survey) afterLines(n uint64, start, end int64) int64 {
-	for l := range s.lines(&s.file, start, end) {
+	for l := range s.lines(start, end) {
 		if n == 0 {
 			return l.Start
 		}
