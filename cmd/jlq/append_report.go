@@ -10,9 +10,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/service/ingest"
@@ -57,13 +57,18 @@ func (c *appendCommand) printAcks(ids []topic.ID) (err error) {
 // An idle writer logs its failure immediately, and the next append returns it again, so it would be printed twice.
 type poisonWarnings struct {
 	slog.Handler
-	printed sync.Map // the set of lines that have been printed
+	printed notice.Collector // the recent lines that have been printed
+}
+
+// isNew reports whether line has not been printed, and remembers it.
+func (h *poisonWarnings) isNew(line string) bool {
+	return h.printed.Add(&notice.Notice{Err: errors.New(line)})
 }
 
 func (h *poisonWarnings) Handle(ctx context.Context, r slog.Record) error {
 	if r.Level >= slog.LevelWarn {
 		for line := range strings.SplitSeq(r.Message, "\n") {
-			h.printed.Store(line, true)
+			h.isNew(line)
 		}
 	}
 	return h.Handler.Handle(ctx, r)
@@ -76,7 +81,7 @@ func (c *appendCommand) reportFailure(err error) {
 	}
 	if errors.Is(err, partition.ErrPoisoned) || err != nil && c.isTopic && strings.Contains(err.Error(), "\n") {
 		for line := range strings.SplitSeq(err.Error(), "\n") { // one per failed partition
-			if _, printed := c.poisoned.printed.LoadOrStore(line, true); !printed {
+			if c.poisoned.isNew(line) {
 				c.report("%s", line)
 			}
 		}
