@@ -1,6 +1,6 @@
 package integrity
 
-// confirmations is the number of consecutive matches that confirms a hypothesis.
+// confirmations is the number of consecutive line ends that a hypothesis must predict before it is accepted.
 const confirmations = 16
 
 // aligner compares the line ends of a segment with its index entries, in order. At
@@ -11,9 +11,9 @@ const confirmations = 16
 // Line ends are numbered like entries: 0 is the start of the file, and n+1 is the
 // end of line n.
 type aligner struct {
-	newCursor func() entryFunc
+	newCursor func() entryFunc // returns another reader of the index, so that each hypothesis has its own buffer
 	entry     entryFunc
-	count     uint64 // entries in the index
+	count     uint64 // the number of entries in the index
 	size      int64  // the size of the records file in bytes
 
 	next  uint64 // the number of the entry that should match the next line end
@@ -24,10 +24,12 @@ type aligner struct {
 	abandoned  bool // no hypothesis holds, so the entries are no longer compared
 }
 
-// entryFunc returns an index entry. Its creator keeps track of read errors.
+// entryFunc returns the position that entry i of an index holds. It returns no error, so the code that creates one must
+// record a failed read.
 type entryFunc func(i uint64) uint64
 
-// point pairs the line [start, end) with an entry.
+// point is a place in the comparison of lines and index: the number of a line end, the number of the entry that it is
+// compared with, and the positions [start, end) of that line.
 type point struct {
 	line, entry uint64
 	start, end  int64
@@ -37,7 +39,7 @@ type point struct {
 type mismatch struct {
 	point        // the first line end that does not match
 	value uint64 // the position that the entry for that line end holds
-	zeros bool   // all wrong entries are zero
+	zeros bool   // all the entries that do not match are zero
 
 	explained bool  // lines and entries agree again, so the following fields are set
 	to        point // the first line end that matches again
@@ -53,7 +55,7 @@ type mismatch struct {
 // that, from some line on, each line ends at its entry plus shift bytes.
 type hypothesis struct {
 	entry   entryFunc
-	next    uint64
+	next    uint64 // the number of the entry that should match the next line end
 	shift   int64
 	inPlace bool // only entries are wrong, so lines and entries pair one to one and no entry is skipped
 	// nonzero is set if inPlace is set and at least one of the wrong entries is not zero.
@@ -62,11 +64,12 @@ type hypothesis struct {
 	run  uint64 // the number of consecutive matches up to the current line
 	from point  // the first of those matches
 
-	unindexed      uint64
-	unindexedStart int64
+	unindexed      uint64 // the number of lines that were read after the hypothesis had used all entries
+	unindexedStart int64  // the position of the first of them
 }
 
-// remaining returns the number of entries that are still to be matched.
+// remaining returns the number of entries that no line has matched yet. It returns 0 if that is unknown, because a
+// mismatch is not explained.
 func (a *aligner) remaining() uint64 {
 	if a.open != nil || a.abandoned {
 		return 0
@@ -74,8 +77,8 @@ func (a *aligner) remaining() uint64 {
 	return a.count - a.next
 }
 
-// line consumes line end n, that of the line [start, end). It returns a mismatch once
-// that is explained or cannot be, and reports whether the index ends before the line.
+// line compares the next line, [start, end), with the index. n is the number of its end. If this line settles a
+// mismatch, whether explained or not, line returns that mismatch. unindexed reports that the index ends before the line.
 func (a *aligner) line(n uint64, start, end int64) (m *mismatch, unindexed bool) {
 	switch {
 	case a.abandoned:
@@ -112,13 +115,14 @@ func (a *aligner) line(n uint64, start, end int64) (m *mismatch, unindexed bool)
 	case exhausted:
 		return a.finish(), false
 	case confirmed:
-		// The right hypothesis may have started a line or two later than one that
-		// matches by chance, as many do if all lines have the same length.
+		// If all lines have the same length, a wrong hypothesis can match by chance, and begin to do so a line or two
+		// before the right one. Half of the confirmations therefore suffice for one that comes earlier in the list.
 		return a.accept(func(h *hypothesis) bool { return h.run >= confirmations/2 }), false
 	}
 	return nil, false
 }
 
+// assume adds the hypothesis that the lines after the open mismatch have moved by shift bytes.
 func (a *aligner) assume(shift int64, inPlace bool) {
 	a.hypotheses = append(a.hypotheses, hypothesis{entry: a.newCursor(), next: a.next, shift: shift, inPlace: inPlace})
 }
@@ -153,15 +157,16 @@ func (a *aligner) test(h *hypothesis, n uint64, start, end int64) {
 	}
 }
 
-// finish decides an open mismatch when there are no more lines or entries.
+// finish settles the open mismatch when there are no more lines or entries to confirm a hypothesis, and returns it. It
+// returns nil if none is open.
 func (a *aligner) finish() *mismatch {
 	m := a.open
 	if m == nil {
 		return nil
 	}
-	// A hypothesis always matches the line end that it was derived from. One match
-	// counts only at the end of both files, if the size is unchanged or the last
-	// line directly follows a deletion.
+	// A hypothesis always matches the line end that it was derived from, so a single match proves little. It is accepted
+	// only if it pairs the last line with the last entry, and either no line has moved or that line directly follows a
+	// deleted one.
 	usesAllEntries := func(h *hypothesis) bool {
 		return h.next == a.count && (h.run > 1 || h.run == 1 && h.unindexed == 0 &&
 			(h.shift == a.shift || h.from.line == m.line && h.from.entry == m.entry+1 && m.value == uint64(m.start-h.shift)))
@@ -173,7 +178,8 @@ func (a *aligner) finish() *mismatch {
 	return m
 }
 
-// accept explains the open mismatch with the first hypothesis that holds, if any.
+// accept explains the open mismatch with the first hypothesis that holds, and returns the mismatch. It returns nil if
+// none holds.
 func (a *aligner) accept(holds func(*hypothesis) bool) *mismatch {
 	for i := range a.hypotheses {
 		h, m := &a.hypotheses[i], a.open

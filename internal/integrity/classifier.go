@@ -16,7 +16,7 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// maxPending bounds the findings that wait for an earlier mismatch to be explained.
+// maxPending is the most findings that are held back while a mismatch between lines and index leaves their offsets unknown.
 const maxPending = 1024
 
 // finding is a Problem whose Reason holds only the diagnosis. The advice is kept apart, because a
@@ -48,12 +48,12 @@ type classifier struct {
 	onProgress func(position int64) // optional
 
 	// The goroutines that validate lines read these fields and those above.
-	size, block int64     // bytes of records to check, and bytes in one goroutine's task
+	size, block int64     // how many bytes of the records file are checked, and how many a goroutine takes at once
 	limit       int       // the length of the longest line that is validated
 	known       byteRange // lines that start in this range are known to be valid, and are not parsed
 	quarantined func() (segment.Quarantined, error)
 
-	_ [64]byte // padding, so that the workers share no cache line with the fields below
+	_ [64]byte // keeps the fields below, which change often, out of the cache lines that those goroutines read
 
 	// err is the first error. It suppresses all later findings, so that a failed
 	// read is never reported as damage.
@@ -65,7 +65,7 @@ type classifier struct {
 	align     aligner
 	lines     uint64    // the number of complete lines so far
 	pos       int64     // the position of the next line
-	extra     int64     // lines that were gained by splitting a record, and so have no offset of their own
+	extra     int64     // how many lines were added by splitting records, less those lost by joining records
 	pending   []finding // findings whose offsets are unknown until the current index mismatch is explained
 	unindexed Problem   // describes the complete lines after the last index entry
 	recovery  recovery
@@ -78,7 +78,7 @@ type classifier struct {
 	hiddenEdit bool // only the checksums show that lines were inserted or deleted
 }
 
-// newClassifier returns a classifier for h. The caller sets the callbacks.
+// newClassifier returns a classifier for the segment h. The caller must set onFinding before it calls run.
 func (ly *layout) newClassifier(ctx context.Context, h *segment.Handle, active bool) *classifier {
 	c := &classifier{layout: ly, ctx: ctx, h: h, active: active, last: active, block: cmp.Or(ly.block, blockBytes), limit: ly.limit(),
 		indexed: index.Count(h.IdxInfo.Size), watermark: ly.synced(h.Base)}
@@ -92,9 +92,11 @@ func (ly *layout) newClassifier(ctx context.Context, h *segment.Handle, active b
 	return c
 }
 
-// run classifies the segment. Afterwards c.sums holds the checksum mismatches.
+// run reads the segment, and passes each problem to c.onFinding. Checksum mismatches are not passed on, but collected
+// in c.sums.
 func (c *classifier) run() error {
-	// The size of the index was taken first, so these bytes include all its records.
+	// A writer stores records before their index entries. The size of the index was taken when the segment was opened,
+	// so a size of the records that is taken now includes every indexed record.
 	info, err := c.h.Rec.Stat()
 	if err != nil {
 		return err
@@ -130,7 +132,8 @@ func (c *classifier) run() error {
 	case size > 0 && size < index.EntrySize:
 		c.align.abandoned, reason = true, "the index has "+bytesText(size)+", less than one entry"
 	case !c.locked && !c.Local.Plain && c.last && segment.EndsInPartialEntry(size):
-		// An atomic append can take any time. The lines of an interrupted one are reported below.
+		// A partial entry marks an atomic append, which may still be running, so it is no damage. If the append was
+		// interrupted, its lines are reported at the end of this function.
 	case size%index.EntrySize != 0 && !c.await(c.Grace, c.resized):
 		reason = "the index ends in a partial entry of " + bytesText(size%index.EntrySize)
 	}
@@ -157,7 +160,7 @@ func (c *classifier) run() error {
 	return c.err
 }
 
-// takeBatch classifies the next lines.
+// takeBatch compares the lines of b, which are the next in the file, with the index, and reports their problems.
 func (c *classifier) takeBatch(b *batch) {
 	if c.Observer != nil {
 		c.fail(c.Observer.Leaves(b.hashes, b.blanks))
@@ -185,7 +188,7 @@ func (c *classifier) takeBatch(b *batch) {
 			}
 			c.reportLine(c.lines, flagged[0].Problem, advice)
 		}
-		// An edit that moved the lines explains a misplaced watermark.
+		// The synced position should be the end of a line. If an edit has moved the lines, only that edit is reported.
 		if start < c.watermark && c.watermark < end && c.align.shift == 0 {
 			c.reportLine(c.lines, Problem{Kind: kindMeta, Records: 1, Position: start, Length: end - start,
 				Reason: fmt.Sprintf("the synced position in partition.json (%d) is inside a line", c.watermark)}, c.repairAdvice())
@@ -201,7 +204,7 @@ func (c *classifier) takeBatch(b *batch) {
 			c.reportLine(1, l.Problem, "")
 			continue
 		}
-		// These are the bytes after the last newline.
+		// A flagged line that is left over is the end of the file, which has no newline.
 		c.explain(c.align.finish())
 		if c.await(c.Grace, c.resized) {
 			continue // a writer was in the middle of a batch
@@ -235,11 +238,11 @@ func (c *classifier) addUnindexed(n uint64, start int64) {
 	c.unindexed.Length = c.pos - c.unindexed.Position
 }
 
-// offset returns the offset of the record that ends at line end n.
+// offset returns the offset of the record in line n of the segment, counted from 1. It takes 0 as the first line too.
 func (c *classifier) offset(n uint64) uint64 { return c.h.Base + max(n, 1) - 1 - uint64(c.extra) }
 
-// reportLine reports a problem in the line with end n. While a mismatch is open the
-// line's offset is unknown, so the problem waits.
+// reportLine reports a problem in line n, counted from 1. While a mismatch between lines and index is unexplained, the
+// line's offset is unknown, so the problem is held back.
 func (c *classifier) reportLine(n uint64, p Problem, advice string) {
 	p.Path, p.Offset = c.h.Path(), c.offset(n)
 	c.pending = append(c.pending, finding{Problem: p, advice: advice, line: n})
@@ -268,7 +271,7 @@ func (c *classifier) fail(err error) {
 	}
 }
 
-// newCursor returns a reader of entries whose errors go to c.err.
+// newCursor returns a function that reads index entries. It stores a read error in c.err, and returns 0 from then on.
 func (c *classifier) newCursor() entryFunc {
 	cursor := index.NewCursor(c.h.Idx)
 	return func(i uint64) uint64 {
@@ -283,15 +286,15 @@ func (c *classifier) newCursor() entryFunc {
 	}
 }
 
-// compareChecksums compares the remaining blocks that start before position.
+// compareChecksums checks the checksum blocks that start before position and were not checked yet.
 func (c *classifier) compareChecksums(position int64) {
 	if c.sums != nil && c.err == nil {
 		c.err = c.sums.Advance(position)
 	}
 }
 
-// changedRanges returns the ranges that fail their checksums and contain no other
-// damage. For the remaining mismatches it logs a warning.
+// changedRanges returns the ranges of records that fail their checksums. It leaves out the blocks for which isDamaged
+// reports other damage, and logs a warning for those.
 func (c *classifier) changedRanges(isDamaged func(checksum.Block) bool) checksum.Blocks {
 	damaged, changed := c.sums.Changed.Ranges(isDamaged)
 	for _, b := range damaged {
@@ -300,7 +303,8 @@ func (c *classifier) changedRanges(isDamaged func(checksum.Block) bool) checksum
 	return changed
 }
 
-// await reports whether a running writer makes done true within the grace period.
+// await gives a running writer the grace period to make done true, and reports whether it did. It reports false at
+// once if the caller holds the writer's lock, because no writer can then be running.
 func (c *classifier) await(grace time.Duration, done func() bool) bool {
 	return !c.locked && poll(c.ctx, grace, done)
 }

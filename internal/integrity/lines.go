@@ -19,21 +19,22 @@ import (
 )
 
 const (
+	// blockBytes is how many bytes of a records file are processed at once. It is unrelated to checksum blocks.
 	blockBytes = 256 << 10
 
-	// maxFlagged bounds the memory of a batch, however many lines are invalid.
+	// maxFlagged is the number of lines with problems at which a batch ends. It bounds the memory of a batch.
 	maxFlagged = 256
 )
 
 var scanners = sync.Pool{New: func() any { return new(segment.Scanner) }}
 
-// batch holds the validated lines that start in one block of a records file.
+// batch holds the results of validating the lines that start in one range of a records file.
 type batch struct {
 	ends    []int64 // position after each complete line
 	hashes  []byte  // the concatenated leaf hashes of those lines, if an audit needs them
-	blanks  []int   // the indexes of the hashes of blank lines
+	blanks  []int   // which of those hashes belong to lines that look like erased records
 	flagged []flaggedLine
-	rest    *segment.Scanner // reads the remaining lines of the block if flagged reached its limit; otherwise nil
+	rest    *segment.Scanner // reads the remaining lines of the range if the batch ended early; otherwise nil
 	err     error
 }
 
@@ -45,8 +46,7 @@ type flaggedLine struct {
 	complete bool  // the line lacks a newline, but is a complete object or array
 }
 
-// scanLines validates the blocks of the segment in parallel, and classifies their
-// lines in order.
+// scanLines validates ranges of the records file in parallel, and classifies their lines in order.
 func (c *classifier) scanLines() error {
 	starts := func(yield func(int64) bool) {
 		for from := int64(0); from < c.size && yield(from); from += c.block {
@@ -74,7 +74,8 @@ func (c *classifier) scanLines() error {
 			}
 		}
 		done = min(done+c.block, c.size)
-		c.compareChecksums(done) // while these bytes are in the page cache
+		// Comparing the checksums now saves a read from the disk, because these bytes are still in the page cache.
+		c.compareChecksums(done)
 		if c.err != nil {
 			return c.err
 		}
@@ -85,7 +86,8 @@ func (c *classifier) scanLines() error {
 	return context.Cause(c.ctx)
 }
 
-// fillBatch replaces the lines in b with the next ones from b.rest.
+// fillBatch validates the next lines from b.rest, and replaces the results in b with theirs. It sets b.rest to nil after
+// the last line.
 func (c *classifier) fillBatch(b *batch) error {
 	b.ends, b.hashes, b.blanks, b.flagged = b.ends[:0], b.hashes[:0], b.blanks[:0], b.flagged[:0]
 	var l segment.Line
@@ -106,7 +108,7 @@ func (c *classifier) fillBatch(b *batch) error {
 				Kind: kindBOM, Records: 1, Length: int64(len(jsonl.BOM)), Note: true, Reason: "the file starts with a byte order mark"}})
 		}
 		known := l.Start < c.known.end && l.Start >= c.known.start
-		// Nearly every line is valid and cannot be blank.
+		// Nearly every line is valid, so only one that is incomplete, possibly blank or invalid is examined further.
 		if !l.Whole || len(data) == 0 || data[0] == ' ' || !known && c.validate(l.Start, data) != nil {
 			p, err := c.lineProblem(&l, data)
 			if err != nil {
@@ -128,8 +130,8 @@ func (c *classifier) fillBatch(b *batch) error {
 	return nil
 }
 
-// lineProblem classifies the line l, whose record is data. The Kind is empty if
-// there is nothing to report. It may be called concurrently.
+// lineProblem returns what is wrong with the line l, or a Problem without a Kind if there is nothing to report. data is
+// the line's content without a byte order mark, or nil if the line is too long. lineProblem may be called concurrently.
 func (c *classifier) lineProblem(l *segment.Line, data []byte) (Problem, error) {
 	p := Problem{Records: 1, Position: l.Start, Length: l.End - l.Start}
 	switch {
@@ -160,7 +162,7 @@ func (c *classifier) lineProblem(l *segment.Line, data []byte) (Problem, error) 
 	return p, nil
 }
 
-// validate checks the record at position in the way that its writer did.
+// validate checks the record data, which starts at position, with the validation mode under which it was written.
 func (c *classifier) validate(position int64, data []byte) error {
 	switch {
 	case c.anyLine && bytes.IndexByte(data, 0) < 0:
@@ -175,9 +177,8 @@ func (c *classifier) validate(position int64, data []byte) error {
 // log is checked in one pass. It is called in order, on the goroutine of Verify. An
 // error stops Verify.
 type Observer struct {
-	// Segment precedes the hashes and the problems of a segment. Lines that start in
-	// the byte range [from, to) are not parsed as JSON, because the observer knows
-	// their content.
+	// Segment is called before the hashes and the problems of each segment. It returns a byte range whose content the
+	// observer checks by other means. Lines that start in that range are not parsed as JSON.
 	Segment func(h *segment.Handle, active bool) (from, to int64, err error)
 
 	// Leaves receives the concatenated hashes of the next complete lines, and must not
@@ -192,8 +193,8 @@ func (c *classifier) hashLine(b *batch, l *segment.Line) error {
 		hash := tlog.RecordHash(l.Data)
 		b.hashes = append(b.hashes, hash[:]...)
 	} else {
-		// The line exceeds the limit in partition.json, which is not signed and may be wrong.
-		// tlog.RecordHash would need it in memory.
+		// The line is longer than partition.json allows. It still needs a hash, because that limit is not signed and
+		// may be wrong. It is hashed as a stream, because tlog.RecordHash would need all of it in memory.
 		rec := segment.Stepped(c.h.Rec, func(int64) error { return context.Cause(c.ctx) })
 		var leaf merkle.LineHash
 		if _, err := io.CopyN(&leaf, io.NewSectionReader(rec, l.Start, l.End-l.Start), l.End-1-l.Start); err != nil {

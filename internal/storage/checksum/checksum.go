@@ -76,12 +76,12 @@ func (b Block) accepts(next Block) bool {
 	return b.Len() < BlockBytes && b.End == next.Start && b.Next == next.First && b.JSON == next.JSON
 }
 
-// Blocks is a list of blocks under construction.
+// Blocks is a list of blocks in the order in which they were written.
 type Blocks []Block
 
-// Add checksums lines, filling the last block first if they follow it. first is
-// the number of the first line, and ends holds the position after each line.
-// Neither slice is kept.
+// Add computes the checksums of lines. It first fills the last block, if the lines follow it, and then appends new blocks.
+// first is the number of the first line, ends holds the position after each line, and json reports whether all lines
+// passed strict validation. Neither slice is kept.
 func (bs *Blocks) Add(first uint64, lines []byte, ends []int64, json bool) {
 	for len(ends) > 0 {
 		start := ends[len(ends)-1] - int64(len(lines))
@@ -113,8 +113,8 @@ func (bs *Blocks) merge(next Block) {
 
 var zeros [BlockBytes]byte
 
-// Ranges separates the blocks that contain known damage from the others, and joins
-// adjacent ones for a report. The results have no CRC.
+// Ranges divides the blocks into those for which isDamaged reports true and the others. In each list it joins adjacent
+// blocks into one range, which has no CRC.
 func (bs Blocks) Ranges(isDamaged func(Block) bool) (damaged, others Blocks) {
 	for _, b := range bs {
 		to := &others

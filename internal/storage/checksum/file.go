@@ -20,8 +20,8 @@ type File struct {
 	f       vfs.File // nil if the file does not exist
 	entries int64
 
-	// Garbled reports that the entries that were read last include an invalid one. Entries
-	// of zeros do not count, because a crash can leave them.
+	// Garbled reports whether the latest read met an invalid entry. An entry of only zeros does not count, because a
+	// crash can leave one.
 	Garbled bool
 }
 
@@ -34,8 +34,8 @@ func Open(fsys vfs.FS, path string) (*File, error) {
 	return &File{f: f, entries: info.Size / entrySize}, err
 }
 
-// Create opens a checksum file for appending, and creates it with the default
-// mode of fsys if necessary; see [vfs.Like]. The caller holds the writer's lock.
+// Create opens a checksum file for appending. If the file is missing, Create makes one with the permissions that fsys
+// gives to new files. The caller must hold the writer's lock.
 func Create(fsys vfs.FS, path string) (*File, error) {
 	f, err := fsys.Open(path, os.O_RDWR|os.O_CREATE, 0)
 	if err != nil {
@@ -187,8 +187,9 @@ func ReadAll(fsys vfs.FS, path string) (Blocks, error) {
 	return f.read(0, f.entries)
 }
 
-// Renew overwrites the entries that cover the same bytes as the given ascending blocks, and syncs the file. It needs no
-// free space. A crash leaves each entry old, new or invalid. The caller has locked the segment, which must be sealed.
+// Renew stores new checksums for existing blocks, and syncs the file. The blocks must be in ascending order, and each
+// replaces the entry with the same positions. Renew writes in place, so it needs no free space, and a crash leaves each
+// entry old, new or invalid. The segment must be sealed, and the caller must have locked it.
 func Renew(fsys vfs.FS, path string, blocks Blocks) (err error) {
 	if len(blocks) == 0 {
 		return nil
