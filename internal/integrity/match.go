@@ -9,19 +9,22 @@ import (
 // This file pairs the lines of an edited segment with the records that it had. The evidence is the old index, which
 // gives the length of each record, and the old checksums. Intact checksum blocks divide the segment into regions, and
 // the lengths then decide within each region.
+//
+// For example, a region had records of 10, 20, 20 and 30 bytes, and now has lines of 10, 20 and 30 bytes. One record of
+// 20 bytes was deleted, which is a change. The lengths do not show which of the two it was, so both are in doubt.
 
 const (
-	pageLines = 1024 // the lines in one page of a lineTable
-	maxPages  = 256  // the pages that a lineTable holds in memory
+	pageLines = 1024 // the number of lines in one page of a lineTable
+	maxPages  = 256  // the number of pages that a lineTable holds in memory
 
-	window = 16 // the number of consecutive lengths that show where lines belong
-	reach  = 64 // how many lines apart the nearby places are at which a match is tried
+	window  = 16 // the number of consecutive lines whose lengths are compared to decide where they belong
+	maxSkip = 64 // the most records or lines that a guess takes as deleted or inserted in one step
 )
 
-// lineTable gives the positions of lines in bounded memory.
+// lineTable gives the position of each line of a segment. It caches only some pages of them, which bounds its memory.
 type lineTable struct {
 	count int64
-	load  func(first int64, starts []int64) // stores the positions of the lines from first on
+	load  func(first int64, starts []int64) // fills starts with the positions of the lines from first on
 	pages [maxPages]struct {
 		first  int64
 		starts []int64
@@ -38,7 +41,16 @@ func (t *lineTable) start(i int64) int64 {
 	return page.starts[i-first]
 }
 
+// length returns the length of line i in bytes, with its newline.
 func (t *lineTable) length(i int64) int64 { return t.start(i+1) - t.start(i) }
+
+// size returns the total length of the lines s.
+func (t *lineTable) size(s span) int64 { return t.start(s.to) - t.start(s.from) }
+
+// hasLength reports whether line i exists and has the given length.
+func (t *lineTable) hasLength(i, length int64) bool {
+	return 0 <= i && i < t.count && t.length(i) == length
+}
 
 // span is the lines or records [from, to) of a segment.
 type span struct{ from, to int64 }
@@ -48,7 +60,34 @@ func (s span) len() int64 { return s.to - s.from }
 // region is a range of the old records, and the lines that now stand in their place.
 type region struct{ old, now span }
 
+// growth returns how many more lines than records r has. It is negative if r has fewer.
 func (r region) growth() int64 { return r.now.len() - r.old.len() }
+
+// unpaired returns how many more records or lines the longer side of r has than the shorter one.
+func (r region) unpaired() int64 { return max(r.growth(), -r.growth()) }
+
+// pairs returns the length of the shorter side of r.
+func (r region) pairs() int64 { return min(r.old.len(), r.now.len()) }
+
+// cut divides r after the given numbers of records and lines.
+func (r region) cut(records, lines int64) (head, rest region) {
+	record, line := r.old.from+records, r.now.from+lines
+	return region{span{r.old.from, record}, span{r.now.from, line}}, region{span{record, r.old.to}, span{line, r.now.to}}
+}
+
+// skip returns r without the given numbers of records and lines at its start.
+func (r region) skip(records, lines int64) region {
+	_, rest := r.cut(records, lines)
+	return rest
+}
+
+// cutUnpaired divides r after the first n records or lines of its longer side.
+func (r region) cutUnpaired(n int64) (head, rest region) {
+	if r.growth() < 0 {
+		return r.cut(n, 0)
+	}
+	return r.cut(0, n)
+}
 
 // doubt is a range of the repaired segment in which records may not have their original offsets.
 type doubt struct {
@@ -56,100 +95,106 @@ type doubt struct {
 	reordered bool // the records may also be in another order
 }
 
-// matcher matches the lines of one segment.
+// matcher pairs the lines of one segment with the records of its old index.
 type matcher struct {
-	old, now *lineTable
-	blocks   checksum.Blocks
-	active   bool // the segment can grow, so added lines stay
-	read     func(start, end int64) []byte
-	fits     func(record, line int64) bool // whether more than the length allows the line to be the record
-	stopped  func() bool
+	old, now *lineTable      // the records according to the old index, and the lines of the file
+	intact   []checksum.Run  // the checksum blocks that the file still holds
+	changed  checksum.Blocks // the checksum blocks that were reported as changed
+	active   bool            // the segment can grow, so added lines stay in it
 
-	regions []region        // the parts that no intact block covers
-	changed checksum.Blocks // the blocks that were not found
-	changes []region        // deleted records and surplus lines, in order; one side of each is empty
-	doubts  []doubt
+	read    func(start, end int64) []byte // returns bytes of the file, which are valid until the next call
+	fits    func(record, line int64) bool // reports whether the line's content allows it to be the record
+	stopped func() bool                   // reports whether a read has failed, which makes the results meaningless
+
+	// These are the results of match.
+	regions  []region // the parts of the segment that no intact block covers
+	changes  []region // the deleted records and the inserted lines, in order; one side of each is empty
+	doubts   []doubt
+	restored checksum.Blocks // the changed blocks that are as they were written once the inserted lines are removed
 }
 
+// same reports whether the line can be the record.
 func (m *matcher) same(record, line int64) bool {
 	return m.old.length(record) == m.now.length(line) && m.fits(record, line)
 }
 
-// match sets m.changes, and m.doubts where the evidence allows another result.
+// match finds the deleted records and the inserted lines, and the doubts where the evidence allows another result.
 func (m *matcher) match() {
-	m.findBlocks()
+	m.findRegions()
 	regions := slices.Clone(m.regions)
-	if n := len(regions) - 1; m.active && n >= 0 && regions[n].now.to == m.now.count && m.prefix(regions[n]) == regions[n].old.len() {
-		regions = regions[:n] // These lines were appended.
+	if n := len(regions) - 1; m.active && n >= 0 {
+		last := regions[n]
+		onlyAppended := last.now.to == m.now.count && m.prefix(last) == last.old.len()
+		if onlyAppended {
+			regions = regions[:n]
+		}
 	}
+
 	// If one region has grown and another has shrunk, lines may have moved from one to the other. They must be kept,
 	// so all that lies between the two counts as one region.
-	var moved region
-	uneven := slices.DeleteFunc(slices.Clone(regions), func(r region) bool { return r.growth() == 0 })
-	if slices.ContainsFunc(uneven, func(r region) bool { return (r.growth() > 0) != (uneven[0].growth() > 0) }) {
-		first, last := uneven[0], uneven[len(uneven)-1]
-		moved = region{span{first.old.from, last.old.to}, span{first.now.from, last.now.to}}
-		regions = slices.Replace(regions, slices.Index(regions, first), slices.Index(regions, last)+1, moved)
+	grown := func(r region) bool { return r.growth() > 0 }
+	shrunk := func(r region) bool { return r.growth() < 0 }
+	joined := -1 // the index of that region
+	if slices.ContainsFunc(regions, grown) && slices.ContainsFunc(regions, shrunk) {
+		first, last := 0, len(regions)-1
+		for regions[first].growth() == 0 {
+			first++
+		}
+		for regions[last].growth() == 0 {
+			last--
+		}
+		regions[first].old.to, regions[first].now.to = regions[last].old.to, regions[last].now.to
+		regions = slices.Delete(regions, first+1, last+1)
+		joined = first
 	}
-	for _, r := range regions {
+
+	for i, r := range regions {
 		switch {
-		case r == moved:
+		case i == joined:
 			m.guess(r, true)
 		case r.growth() == 0:
-			if r = m.differing(r); m.mayHaveMoved(r) {
-				m.addDoubt(m.widened(r).old, true)
+			r = m.differing(r)
+			if m.mayHaveMoved(r) {
+				m.addDoubt(m.widened(r), true)
 			}
-		case !m.locate(r):
-			m.guess(r, false)
+		default:
+			if !m.matchExactly(r) {
+				m.guess(r, false)
+			}
 		}
 	}
 }
 
-// findBlocks looks for each checksum block among the lines, and sets m.regions and m.changed.
-func (m *matcher) findBlocks() {
-	var record, line int64 // the ends of the last intact block
-	addRegion := func(toRecord, toLine int64) {
-		if toRecord > record || toLine > line {
-			m.regions = append(m.regions, region{span{record, toRecord}, span{line, toLine}})
+// findRegions sets m.regions to the parts of the segment before, between and after the intact blocks.
+func (m *matcher) findRegions() {
+	add := func(r region) {
+		if r.old.len() > 0 || r.now.len() > 0 {
+			m.regions = append(m.regions, r)
 		}
 	}
-	// Among lines of equal length, each place costs a checksum. Once this many bytes were compared in vain, only
-	// the two likeliest places are tried.
-	budget := 4*m.now.start(m.now.count) + 256<<20
-	for _, b := range m.blocks {
-		first, count := int64(b.First), int64(b.Next-b.First)
-		if first < record || m.stopped() {
+	rest := region{span{0, m.old.count}, span{0, m.now.count}}
+	for _, run := range m.intact {
+		record, line := int64(run.First), rest.now.from
+		for line < m.now.count && m.now.start(line) < run.Start {
+			line++
+		}
+		if m.now.start(line) != run.Start {
+			record++ // An edit has joined the first record of the run to the text before it.
+		}
+		count := int64(run.Next) - record
+		if record < rest.old.from || count == 0 || line+count > m.now.count {
 			continue
 		}
-		foundAt := func(at int64) bool {
-			if at < line || at+count > m.now.count || m.now.start(at+count)-m.now.start(at) != b.Len() {
-				return false
-			}
-			if !b.Matches(m.read(m.now.start(at), m.now.start(at+count))) {
-				budget -= b.Len()
-				return false
-			}
-			addRegion(first, at)
-			record, line = first+count, at+count
-			return true
-		}
-		// These are the places of the block if no line was inserted or deleted since the last block, and if none is
-		// after this one.
-		unmoved, fromEnd := first+line-record, first+m.now.count-m.old.count
-		found := foundAt(unmoved) || fromEnd != unmoved && foundAt(fromEnd)
-		for n := int64(1); !found && budget > 0 && n <= min(reach+max(unmoved-fromEnd, fromEnd-unmoved), pageLines); n++ {
-			found = foundAt(unmoved-n) || foundAt(unmoved+n)
-		}
-		if !found {
-			m.changed = append(m.changed, b)
-		}
+		before, after := rest.cut(record-rest.old.from, line-rest.now.from)
+		add(before)
+		rest = after.skip(count, count)
 	}
-	addRegion(m.old.count, m.now.count)
+	add(rest)
 }
 
 // prefix returns the number of records at the start of r that match their lines.
 func (m *matcher) prefix(r region) (n int64) {
-	for n < min(r.old.len(), r.now.len()) && m.same(r.old.from+n, r.now.from+n) {
+	for n < r.pairs() && m.same(r.old.from+n, r.now.from+n) {
 		n++
 	}
 	return n
@@ -158,16 +203,17 @@ func (m *matcher) prefix(r region) (n int64) {
 // differing returns r without the records at either end that match their lines.
 func (m *matcher) differing(r region) region {
 	n := m.prefix(r)
-	r.old.from, r.now.from = r.old.from+n, r.now.from+n
-	for r.old.len() > 0 && r.now.len() > 0 && m.same(r.old.to-1, r.now.to-1) {
-		r.old.to, r.now.to = r.old.to-1, r.now.to-1
+	r = r.skip(n, n)
+	for r.pairs() > 0 && m.same(r.old.to-1, r.now.to-1) {
+		r.old.to--
+		r.now.to--
 	}
 	return r
 }
 
-// widened extends r over neighbors of equal length, among which the index cannot show where an edit begins or ends.
-// It stops at intact blocks.
-func (m *matcher) widened(r region) region {
+// widened returns the records of r together with their neighbors of equal length, among which the index cannot show
+// where an edit begins or ends. It stops at intact blocks.
+func (m *matcher) widened(r region) span {
 	bounds := span{0, m.old.count}
 	for _, outer := range m.regions {
 		if outer.old.from <= r.old.from {
@@ -178,120 +224,132 @@ func (m *matcher) widened(r region) region {
 			break
 		}
 	}
-	for r.old.from > bounds.from && (r.old.from < m.old.count && m.old.length(r.old.from-1) == m.old.length(r.old.from) ||
-		r.now.from < m.now.count && m.old.length(r.old.from-1) == m.now.length(r.now.from)) {
-		r.old.from, r.now.from = r.old.from-1, r.now.from-1
+	// resembles reports whether the neighbor is as long as the record or the line at the edge of r.
+	resembles := func(neighbor, record, line int64) bool {
+		return m.old.hasLength(record, m.old.length(neighbor)) || m.now.hasLength(line, m.old.length(neighbor))
 	}
-	for r.old.to < bounds.to && (r.old.to > 0 && m.old.length(r.old.to) == m.old.length(r.old.to-1) ||
-		r.now.to > 0 && m.old.length(r.old.to) == m.now.length(r.now.to-1)) {
-		r.old.to, r.now.to = r.old.to+1, r.now.to+1
+	for r.old.from > bounds.from && resembles(r.old.from-1, r.old.from, r.now.from) {
+		r.old.from--
+		r.now.from--
 	}
-	return r
+	for r.old.to < bounds.to && resembles(r.old.to, r.old.to-1, r.now.to-1) {
+		r.old.to++
+		r.now.to++
+	}
+	return r.old
 }
 
 // mayHaveMoved reports whether the lengths suggest that lines of r were moved, or that some were deleted and as many
 // inserted. r has as many lines as records, and differs at both ends.
 func (m *matcher) mayHaveMoved(r region) bool {
-	size := r.old.len()
-	if size < 2 {
+	count := r.old.len()
+	if count < 2 {
 		return false
 	}
-	if m.old.start(r.old.to)-m.old.start(r.old.from) == m.now.start(r.now.to)-m.now.start(r.now.from) {
-		return true // Exchanging lines keeps the size, and other edits rarely do.
+	// Exchanging lines keeps the size, and other edits rarely do.
+	sameSize := m.old.size(r.old) == m.now.size(r.now)
+	firstTwo, _ := r.cut(2, 2)
+	split := m.now.size(firstTwo.now) == m.old.length(r.old.from)
+	joined := m.old.size(firstTwo.old) == m.now.length(r.now.from)
+	if sameSize || split || joined {
+		return true
 	}
-	record, line := r.old.from, r.now.from
-	if m.now.length(line)+m.now.length(line+1) == m.old.length(record) || m.old.length(record)+m.old.length(record+1) == m.now.length(line) {
-		return true // A line was split, or two were joined.
-	}
-	// One deletion and one insertion explain all differences.
-	for n := int64(1); n <= min(size/2, window); n++ {
-		earlier, later := r, r
-		earlier.old.from += n
-		later.now.from += n
-		if m.prefix(earlier) == size-n || m.prefix(later) == size-n {
+
+	// A deletion of n lines at one end and an insertion of n at the other may explain all differences.
+	for n := int64(1); n <= min(count/2, window); n++ {
+		if m.prefix(r.skip(n, 0)) == count-n || m.prefix(r.skip(0, n)) == count-n {
 			return true
 		}
 	}
-	// Some lines that do not fit their own records have exactly the lengths of others. If most lines were edited, only
-	// the first ones are looked up.
-	for at, budget := int64(0), 64*size; at+window <= size && budget > 0 && !m.stopped(); at += window {
-		line, misfits, steps := r.now.from+at, 0, 0
-		for i := range int64(window) {
-			if !m.same(r.old.from+at+i, line+i) {
-				misfits++
-			}
-			if i > 0 && m.now.length(line+i) != m.now.length(line+i-1) {
-				steps++
-			}
-		}
-		if misfits < window/4 || steps < window/4 {
+
+	// Lines that do not match their own records may have exactly the lengths of others. Each search reads the whole
+	// region, so their number is limited.
+	searches := 64
+	for rest := r; rest.pairs() >= window && searches > 0 && !m.stopped(); rest = rest.skip(window, window) {
+		sample, _ := rest.cut(window, window)
+		if !m.isDistinctive(sample) {
 			continue
 		}
 		for record := r.old.from; record+window <= r.old.to; record++ {
-			if m.prefix(region{span{record, record + window}, span{line, line + window}}) == window {
+			if m.prefix(region{span{record, record + window}, sample.now}) == window {
 				return true
 			}
 		}
-		budget -= size
+		searches--
 	}
 	return false
 }
 
-// locate explains r by deletions alone or by insertions alone, and reports whether that is possible. It finds the latest
-// and the earliest place of each change, and the records between the two are in doubt.
-func (m *matcher) locate(r region) bool {
-	latest, earliest := m.embed(r, false), m.embed(r, true)
+// isDistinctive reports whether enough lines of r differ in length, both from their records and from each other, that
+// they would not match other records by chance.
+func (m *matcher) isDistinctive(r region) bool {
+	var unlikeRecord, unlikePrevious int64
+	for i := range r.pairs() {
+		line := r.now.from + i
+		if !m.same(r.old.from+i, line) {
+			unlikeRecord++
+		}
+		if i > 0 && m.now.length(line) != m.now.length(line-1) {
+			unlikePrevious++
+		}
+	}
+	return min(unlikeRecord, unlikePrevious) >= r.pairs()/4
+}
+
+// matchExactly explains r by deletions alone or by insertions alone, and reports whether that is possible. It finds the
+// earliest and the latest place of each change, and the records between the two are in doubt.
+func (m *matcher) matchExactly(r region) bool {
+	latest, earliest := m.leftOver(r, false), m.leftOver(r, true)
 	if latest == nil || earliest == nil {
 		return false
 	}
 	if r.growth() > 0 && m.active {
+		// The inserted lines stay, so all later records get new offsets.
 		m.addDoubt(span{earliest[0].old.from, m.now.count}, false)
 		return true
 	}
-	if r.growth() > 0 && m.insertedAt(r, earliest[0].old.from, latest[len(latest)-1].old.from) {
+	if r.growth() > 0 && m.proveInsertion(r, earliest[0].old.from, latest[len(latest)-1].old.from) {
 		return true
 	}
 	m.changes = append(m.changes, latest...)
-	size := func(c region) int64 { return c.old.len() + c.now.len() }
+
+	// Both lists hold equally many records or lines, but may group them differently. Compare them piece by piece.
 	for len(latest) > 0 {
-		early, late := &earliest[0], &latest[0]
-		n := min(size(*early), size(*late))
-		skip := func(c *region) {
-			if r.growth() < 0 {
-				c.old.from += n
-			} else {
-				c.now.from += n
-			}
-		}
-		from, certain := early.old.from, early.old.from == late.old.from
-		skip(early)
-		skip(late)
-		if !certain {
-			m.addDoubt(span{from, late.old.from}, false)
-		}
-		if size(*early) == 0 {
-			earliest = earliest[1:]
-		}
-		if size(*late) == 0 {
-			latest = latest[1:]
+		n := min(earliest[0].unpaired(), latest[0].unpaired())
+		var early, late region
+		early, earliest = takeUnpaired(earliest, n)
+		late, latest = takeUnpaired(latest, n)
+		if early.old.from != late.old.from {
+			m.addDoubt(span{early.old.from, late.old.to}, false)
 		}
 	}
 	return true
 }
 
-// embed pairs each line of r with the first record that matches, from the start or from the end, and returns the
-// records that are left over. If r has grown, it does the reverse. It returns nil if the shorter side is not used up.
-func (m *matcher) embed(r region, backward bool) (changes []region) {
-	for rest := r; rest.growth() != 0 || m.prefix(rest) < rest.old.len(); {
-		record, line := rest.old.from, rest.now.from
-		if backward {
-			record, line = rest.old.to-1, rest.now.to-1
-		}
-		var records, lines int64
-		switch {
-		case rest.growth() == 0, len(m.changes)+len(changes) >= maxDamages:
+// takeUnpaired removes n records or lines from the first of the changes, which has at least that many.
+func takeUnpaired(changes []region, n int64) (taken region, rest []region) {
+	taken, changes[0] = changes[0].cutUnpaired(n)
+	if changes[0].unpaired() == 0 {
+		return taken, changes[1:]
+	}
+	return taken, changes
+}
+
+// leftOver walks through r from its start or from its end, and pairs each line with the next record that matches. It
+// returns the records that are left over, in ascending order. If r has grown, lines and records change roles. It returns
+// nil if a part of the shorter side finds no match.
+func (m *matcher) leftOver(r region, backward bool) (changes []region) {
+	for r.growth() != 0 {
+		if len(m.changes)+len(changes) >= maxDamages {
 			return nil
-		case rest.old.len() > 0 && rest.now.len() > 0 && m.same(record, line):
+		}
+		record, line := r.old.from, r.now.from
+		if backward {
+			record, line = r.old.to-1, r.now.to-1
+		}
+		var records, lines int64 // how many of each this step takes
+		switch {
+		case r.pairs() > 0 && m.same(record, line):
 			records, lines = 1, 1
 		case r.growth() < 0:
 			records = 1
@@ -300,15 +358,16 @@ func (m *matcher) embed(r region, backward bool) (changes []region) {
 		}
 		var taken region
 		if backward {
-			taken = region{span{rest.old.to - records, rest.old.to}, span{rest.now.to - lines, rest.now.to}}
-			rest.old.to, rest.now.to = taken.old.from, taken.now.from
+			r, taken = r.cut(r.old.len()-records, r.now.len()-lines)
 		} else {
-			taken = region{span{record, record + records}, span{line, line + lines}}
-			rest.old.from, rest.now.from = taken.old.to, taken.now.to
+			taken, r = r.cut(records, lines)
 		}
-		if records != lines {
+		if taken.growth() != 0 {
 			changes = addChange(changes, taken)
 		}
+	}
+	if m.prefix(r) < r.pairs() {
+		return nil
 	}
 	if backward {
 		slices.Reverse(changes)
@@ -331,79 +390,92 @@ func addChange(changes []region, c region) []region {
 	return append(changes, c)
 }
 
-// insertedAt looks for the record, from first to last, before which all surplus lines of r were inserted. The checksum
-// proves the place, because without those lines the block is intact. It reports whether it has added the change.
-func (m *matcher) insertedAt(r region, first, last int64) bool {
-	i := slices.IndexFunc(m.changed, func(b checksum.Block) bool { return span{int64(b.First), int64(b.Next)} == r.old })
+// proveInsertion looks for one record, from first to last, before which all the additional lines of r were inserted. A
+// checksum proves the place, because its block is intact without those lines. It reports whether it has added the change.
+func (m *matcher) proveInsertion(r region, first, last int64) bool {
+	i := slices.IndexFunc(m.changed, func(b checksum.Block) bool { return int64(b.First) == r.old.from })
 	if i < 0 {
 		return false
 	}
-	b, start, end := m.changed[i], m.now.start(r.now.from), m.now.start(r.now.to)
+	b := m.changed[i]
+	accept := func(record int64) {
+		n := record - r.old.from
+		inserted, _ := r.skip(n, n).cutUnpaired(r.growth())
+		m.changes = append(m.changes, inserted)
+		m.restored = append(m.restored, b)
+	}
+	if r.old.len() == 0 {
+		accept(r.old.from) // The lines stand between two intact blocks.
+		return true
+	}
+	if int64(b.Next) != r.old.to {
+		return false
+	}
+	start, end := m.now.start(r.now.from), m.now.start(r.now.to)
 	head := slices.Clone(m.read(start, start+b.Len()))
 	tail := slices.Clone(m.read(end-b.Len(), end))
 	for record := first; record <= last && !m.stopped(); record++ {
-		at, line := m.old.start(record)-b.Start, r.now.from+record-r.old.from
+		at := m.old.start(record) - b.Start
 		if checksum.Update(checksum.Update(0, head[:at]), tail[at:]) == b.CRC {
-			m.changes = append(m.changes, region{span{record, record}, span{line, line + r.growth()}})
-			m.changed = slices.Delete(m.changed, i, i+1)
+			accept(record)
 			return true
 		}
 	}
 	return false
 }
 
-// guess aligns a region that has several kinds of edits, and puts all of it in doubt. At each difference it
-// skips as many records or lines as make the next lengths agree.
+// guess pairs the lines of a region that has several kinds of edits, and puts all of it in doubt. reordered says that
+// lines may also have changed their order.
 func (m *matcher) guess(r region, reordered bool) {
 	doubtful := r.old
 	r = m.differing(r)
 	if !reordered {
-		doubtful = m.widened(r).old
+		doubtful = m.widened(r)
 	}
 	if m.active && r.growth() > 0 {
+		// The inserted lines stay, so all later records get new offsets.
 		m.addDoubt(span{doubtful.from, m.now.count}, reordered)
 		return
 	}
 	m.addDoubt(doubtful, reordered)
-	skipped := func(r region, n int64) region {
-		if r.growth() < 0 {
-			r.old.from += n
-		} else {
-			r.now.from += n
+	for r.growth() != 0 {
+		n := r.unpaired()
+		if r.pairs() > 0 && len(m.changes) < maxDamages && !m.stopped() {
+			n = m.bestSkip(r)
 		}
-		return r
+		if n == 0 {
+			r = r.skip(1, 1)
+			continue
+		}
+		var change region
+		change, r = r.cutUnpaired(n)
+		m.changes = addChange(m.changes, change)
+	}
+}
+
+// bestSkip returns how many records or lines to skip on the longer side of r so that most of the following lengths
+// agree. It returns 0 if the first line is more likely to be the first record, perhaps with a new length.
+func (m *matcher) bestSkip(r region) (best int64) {
+	if m.same(r.old.from, r.now.from) {
+		return 0
 	}
 	agreeing := func(r region) int64 {
 		r.old.to = min(r.old.to, r.old.from+window)
 		return m.prefix(r)
 	}
-	for r.growth() != 0 {
-		best := max(r.growth(), -r.growth())
-		if r.old.len() > 0 && r.now.len() > 0 && len(m.changes) < maxDamages && !m.stopped() {
-			next := region{span{r.old.from + 1, r.old.to}, span{r.now.from + 1, r.now.to}}
-			if m.same(r.old.from, r.now.from) {
-				r = next
-				continue
-			}
-			surplus, longest := best, max(agreeing(next), window/4-1)
-			best = 0
-			for n := int64(1); n <= min(surplus, reach); n++ {
-				if run := agreeing(skipped(r, n)); run > longest {
-					best, longest = n, run
-				}
-			}
-			if best == 0 {
-				r = next
-				continue
-			}
+	// Fewer than a quarter of a window of lengths can agree by chance.
+	longest := max(agreeing(r.skip(1, 1)), window/4-1)
+	for n := int64(1); n <= min(r.unpaired(), maxSkip); n++ {
+		_, rest := r.cutUnpaired(n)
+		if run := agreeing(rest); run > longest {
+			best, longest = n, run
 		}
-		rest := skipped(r, best)
-		m.changes = addChange(m.changes, region{span{r.old.from, rest.old.from}, span{r.now.from, rest.now.from}})
-		r = rest
 	}
+	return best
 }
 
-// addDoubt appends a range, or joins it to the last one. Too many ranges are joined too, which bounds the memory.
+// addDoubt puts the records s in doubt. It extends the last doubt if the two touch, or if there are so many doubts that
+// their memory must be limited.
 func (m *matcher) addDoubt(s span, reordered bool) {
 	if n := len(m.doubts) - 1; n >= 0 && (s.from <= m.doubts[n].to || n >= maxDamages) {
 		last := &m.doubts[n]

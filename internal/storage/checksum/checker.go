@@ -2,56 +2,63 @@ package checksum
 
 import (
 	"errors"
-	"hash/crc32"
 	"io"
 	"slices"
 
 	"example.com/jlq/internal/base/vfs"
 )
 
-// Checker compares a records file with its checksums, from front to back.
+// Checker compares a records file with its checksums, from front to back. It is not safe for concurrent use, and must be
+// closed.
 //
-// An edit that changes the length of one block moves all later blocks. After a
-// mismatch the Checker therefore also tries other positions, so that it reports
-// the edited block and not the rest of the file.
+// An edit that changes the length of one block moves all later blocks. At the first mismatch the Checker therefore calls
+// [Locate] for the rest of the file, so that it reports only the edited blocks.
 type Checker struct {
-	Changed Blocks // the blocks that do not match
-	Damaged bool   // the checksum file has an invalid entry among those read so far
+	// Changed holds the blocks that are missing. It also holds an intact block if text was inserted directly before it,
+	// because no checksum covers that text.
+	Changed Blocks
+	Intact  []Run // where the blocks that were found are now
+	Damaged bool  // the checksum file has an invalid entry among those read so far
 
 	file    *File
-	records io.ReaderAt
-	locate  func(n uint64) (int64, error)
-	growth  int64 // the number of bytes by which the records file extends past the last block
+	records reader
+	size    func() (int64, error)
 
-	read    int64  // the number of entries that were read from the checksum file
-	queue   Blocks // blocks read but not yet checked
-	covered int64  // the total length of the checked blocks, in bytes
-	end     int64  // the position at which the previous block ended when it was written
-	shift   int64  // the number of bytes by which the last matching block has moved
-	search  bool   // the previous block did not match, so the next one may have moved
-	buf     []byte
-	resized []resize
+	read      int64   // the number of entries that were read from the checksum file
+	queue     Blocks  // the blocks that were read but not yet checked
+	positions []int64 // the current position of each block in queue; empty until the first mismatch
+
+	previous        Block // the block that was checked last
+	previousChanged bool
+	shift           int64 // the number of bytes by which the last unchanged block has moved
+	covered         int64 // the total length of the checked blocks, in bytes
+	resized         []resize
 }
 
-// resize is a range of changed blocks that moved the matching blocks after it.
+// Run is a range of adjacent intact blocks that have all moved by the same number of bytes.
+type Run struct {
+	First, Next uint64 // records [First, Next), counted within the segment
+	Start, End  int64  // the current positions [Start, End)
+}
+
+// resize is a range of changed blocks whose length an edit has changed, so that the blocks after it have moved.
 type resize struct {
 	Block
 	from, to int64 // how many bytes the matching blocks before and after the range have moved
 }
 
-// OpenChecker opens the checksum file at path for a records file of the given size.
-// locate returns the position of record n according to the index, or -1.
-func OpenChecker(fsys vfs.FS, path string, records io.ReaderAt, size int64, locate func(n uint64) (int64, error)) (*Checker, error) {
+// OpenChecker opens the checksum file at path. size returns the current size of the records file, which a running writer
+// may still extend.
+func OpenChecker(fsys vfs.FS, path string, records io.ReaderAt, size func() (int64, error)) (*Checker, error) {
 	f, err := Open(fsys, path)
 	if err != nil {
 		return nil, err
 	}
 	entries := f.entries
-	last, err := f.Last()
-	if err != nil {
+	if _, err := f.Last(); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	return &Checker{Damaged: f.entries < entries, file: f, records: records, locate: locate, growth: size - last.End}, nil
+	return &Checker{Damaged: f.entries < entries, file: f, records: reader{records: records}, size: size}, nil
 }
 
 // Close closes the checksum file.
@@ -61,41 +68,95 @@ func (c *Checker) Close() error { return c.file.Close() }
 // far.
 func (c *Checker) Uncovered(size int64) int64 { return max(0, size-c.covered-c.shift) }
 
-// Advance checks the remaining blocks that start before position.
-func (c *Checker) Advance(position int64) (err error) {
+// Advance checks the remaining blocks that started before position when they were written.
+func (c *Checker) Advance(position int64) error {
 	for {
-		for ; len(c.queue) == 0 && c.read < c.file.entries; c.read += pageEntries {
-			c.queue, err = c.file.read(c.read, pageEntries)
-			if err != nil {
+		for len(c.queue) == 0 && c.read < c.file.entries {
+			if err := c.readPage(); err != nil {
 				return err
 			}
-			c.Damaged = c.Damaged || int64(len(c.queue)) < min(pageEntries, c.file.entries-c.read)
 		}
 		if len(c.queue) == 0 || c.queue[0].Start >= position {
 			return nil
 		}
 		b := c.queue[0]
-		shift := c.shift
-		found, err := c.find(b)
-		if err != nil {
-			return err
+		if len(c.positions) == 0 && !c.records.holds(b, b.Start) {
+			if err := c.locateRest(); err != nil {
+				return err
+			}
 		}
-		if !found {
-			c.Changed = append(c.Changed, b)
-		} else if c.search && c.shift != shift {
-			c.resized = append(c.resized, resize{c.changedRange(len(c.Changed) - 1), shift, c.shift})
+		if c.records.err != nil {
+			return c.records.err
+		}
+		at := b.Start
+		if len(c.positions) > 0 {
+			at, c.positions = c.positions[0], c.positions[1:]
 		}
 		c.queue = c.queue[1:]
-		c.end = b.End
-		c.search = !found
-		c.covered += b.Len()
+		c.add(b, at)
 	}
 }
 
-// Resized looks for edits that changed the length of blocks, and so moved later records. The argument from is how many
-// bytes the records before those edits have moved, and the argument to is how many the records after them have moved. It
-// returns the range that contains the edits. It reports false if c is nil, or if the blocks checked so far show no such
-// edits before position.
+// readPage appends the next entries of the checksum file to the queue.
+func (c *Checker) readPage() error {
+	count := min(pageEntries, c.file.entries-c.read)
+	blocks, err := c.file.read(c.read, count)
+	if err != nil {
+		return err
+	}
+	c.Damaged = c.Damaged || int64(len(blocks)) < count
+	c.queue = append(c.queue, blocks...)
+	c.read += count
+	return nil
+}
+
+// locateRest queues all remaining blocks, and finds their positions.
+func (c *Checker) locateRest() error {
+	for c.read < c.file.entries {
+		if err := c.readPage(); err != nil {
+			return err
+		}
+	}
+	// A writer stores records before their checksums, so a size that is taken now includes all these blocks.
+	size, err := c.size()
+	if err != nil {
+		return err
+	}
+	// The previous block, which is intact, keeps the search out of the bytes that were checked. It is empty if there is none.
+	positions, err := Locate(c.records.records, size, slices.Concat(Blocks{c.previous}, c.queue))
+	c.positions = positions[1:]
+	return err
+}
+
+// add records that the next block, b, is at position, which may be [Missing].
+func (c *Checker) add(b Block, position int64) {
+	if position != Missing {
+		last := len(c.Intact) - 1
+		if last >= 0 && c.Intact[last].Next == b.First && c.Intact[last].End == position {
+			c.Intact[last].Next, c.Intact[last].End = b.Next, position+b.Len()
+		} else {
+			c.Intact = append(c.Intact, Run{b.First, b.Next, position, position + b.Len()})
+		}
+	}
+
+	shift := position - b.Start
+	followsInsertion := !c.previousChanged && b.Start == c.previous.End && shift != c.shift
+	changed := position == Missing || followsInsertion
+	if changed {
+		c.Changed = append(c.Changed, b)
+	} else {
+		if c.previousChanged && shift != c.shift {
+			c.resized = append(c.resized, resize{c.changedRange(len(c.Changed) - 1), c.shift, shift})
+		}
+		c.shift = shift
+	}
+	c.previous, c.previousChanged = b, changed
+	c.covered += b.Len()
+}
+
+// Resized returns the range of changed blocks that explains why later records have moved. The records before that range
+// have moved by from bytes, and those after it by to bytes. It considers only checked blocks that ended at or before
+// position when they were written. It reports false if those explain no such move, or if c is nil.
 func (c *Checker) Resized(from, to, position int64) (span Block, ok bool) {
 	if c == nil || from == to {
 		return span, false
@@ -136,36 +197,4 @@ func (c *Checker) changedRange(i int) Block {
 		b.First, b.Start = c.Changed[i-1].First, c.Changed[i-1].Start
 	}
 	return b
-}
-
-// find reports whether the records file contains the block, at its original position or a shifted one. If b was written
-// directly after a block that matched, find looks only directly after that block. Otherwise text that was inserted
-// between the two would go undetected.
-func (c *Checker) find(b Block) (bool, error) {
-	starts := []int64{b.Start + c.shift}
-	if c.search || b.Start != c.end {
-		indexed, err := c.locate(b.First)
-		if err != nil {
-			return false, err
-		}
-		starts = append(starts, b.Start, indexed, b.Start+c.growth)
-	}
-	if need := min(b.Len(), 2*BlockBytes); int64(len(c.buf)) < need {
-		c.buf = make([]byte, need)
-	}
-	for i, start := range starts {
-		if start < 0 || slices.Contains(starts[:i], start) {
-			continue
-		}
-		sum := crc32.New(castagnoli)
-		n, err := io.CopyBuffer(sum, io.NewSectionReader(c.records, start, b.Len()), c.buf)
-		if err != nil {
-			return false, err
-		}
-		if n == b.Len() && sum.Sum32() == b.CRC {
-			c.shift = start - b.Start
-			return true, nil
-		}
-	}
-	return false, nil
 }

@@ -94,7 +94,7 @@ func FuzzChecker(f *testing.F) {
 		require.Equal(t, blocks, decode(blocks.Encode()))
 		mem := vfstest.NewMem()
 		require.NoError(t, vfs.ReplaceFile(mem, "crc", file, 0o600))
-		c, err := OpenChecker(mem, "crc", bytes.NewReader(records), int64(len(records)), func(uint64) (int64, error) { return -1, nil })
+		c, err := OpenChecker(mem, "crc", bytes.NewReader(records), func() (int64, error) { return int64(len(records)), nil })
 		require.NoError(t, err)
 		require.NoError(t, c.Advance(math.MaxInt64))
 		require.Subset(t, blocks, c.Changed)

@@ -67,7 +67,7 @@ func (l *locator) locate(g gap) {
 // near block to one that was moved far ahead, which would leave no room for the blocks in between.
 func (l *locator) nearest(g gap) (i int, position int64) {
 	tried := 0
-	for reach := 2 * g.blocks[0].Len(); l.err == nil; reach *= 2 {
+	for reach := 2 * max(g.blocks[0].Len(), 1); l.err == nil; reach *= 2 {
 		// First assume that the edit has moved nothing. Among identical lines, a search would find a damaged block again
 		// just after the damage.
 		for count := g.blocks.countWithin(4 * reach); tried < count; tried++ {

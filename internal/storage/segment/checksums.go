@@ -14,9 +14,9 @@ import (
 	"example.com/jlq/internal/storage/checksum"
 )
 
-// maxUnsavedBlocks limits the checksums that are held in memory. Only a writer that often alternates with other writers
-// of the log reaches it, because each of its batches then starts a new block of records with its own checksum. Further
-// checksums are computed from the file when they are saved.
+// maxUnsavedBlocks limits the number of checksums that a writer holds in memory. The checksums beyond the limit are
+// computed from the records file when they are saved. A writer reaches the limit only if it often alternates with other
+// writers, because each of its batches then starts a new block.
 const maxUnsavedBlocks = 2 * MaxUnsynced / checksum.BlockBytes
 
 // Checksums returns the path of the checksum file of a partition's segment.
@@ -30,9 +30,9 @@ type unsavedSums struct {
 	open    checksum.Blocks // the checksums of the records that were accepted since the last StageChecksums
 
 	mu       sync.Mutex
-	staged   checksum.Blocks
-	from, to lineEnd // the range that the next SaveChecksums covers
-	unsynced bool
+	staged   checksum.Blocks // the checksums that the next SaveChecksums writes
+	from, to lineEnd         // the range of records that it covers, including those of other writers
+	unsynced bool            // checksums were saved since the checksum file was last synced
 }
 
 // AddChecksums computes the checksums of appended lines, and keeps them in memory. The parameter first is the offset of
@@ -132,8 +132,8 @@ func (a *Active) SaveChecksums(sync bool) (err error) {
 	return f.Sync()
 }
 
-// checksumRange adds the lines between from and end to blocks. A line longer than
-// maxLine gets no checksum.
+// checksumRange reads the lines of rec from the line end from to the position end, and returns blocks extended by their
+// checksums. A line longer than maxLine gets no checksum.
 func checksumRange(blocks checksum.Blocks, rec io.ReaderAt, from lineEnd, end int64, maxLine int) (checksum.Blocks, error) {
 	var (
 		lines []byte
@@ -173,11 +173,14 @@ func indexedAt(idx vfs.File, n uint64) (int64, error) {
 	return int64(position), err
 }
 
-// OpenChecker returns a checker for the segment, which the caller closes. step is
-// called before each read of the records, and its error stops the check.
+// OpenChecker returns a checker that compares the segment's records with their checksums. The caller closes it. step is
+// called before each read of the records, and can stop the check by returning an error.
 func (h *Handle) OpenChecker(fsys vfs.FS, step func(position int64) error) (*checksum.Checker, error) {
-	locate := func(n uint64) (int64, error) { return indexedAt(h.Idx, n) }
-	return checksum.OpenChecker(fsys, h.Checksums(), &stepped{h.Rec, step}, h.RecInfo.Size, locate)
+	size := func() (int64, error) {
+		info, err := h.Rec.Stat()
+		return info.Size, err
+	}
+	return checksum.OpenChecker(fsys, h.Checksums(), &stepped{h.Rec, step}, size)
 }
 
 // removeChecksums removes the checksum file of a segment, if there is one. Call it before creating a segment, which
