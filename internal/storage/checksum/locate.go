@@ -66,13 +66,24 @@ func (l *locator) locate(g gap) {
 // finds none. It doubles its reach in each round, so its cost follows the size of the edit. That also makes it prefer a
 // near block to one that was moved far ahead, which would leave no room for the blocks in between.
 func (l *locator) nearest(g gap) (i int, position int64) {
-	tried := 0
-	for reach := 2 * max(g.blocks[0].Len(), 1); l.err == nil; reach *= 2 {
-		// First assume that the edit has moved nothing. Among identical lines, a search would find a damaged block again
-		// just after the damage.
-		for count := g.blocks.countWithin(4 * reach); tried < count; tried++ {
-			if unmoved := g.blocks[tried].Start + g.shift; l.isAt(g, tried, unmoved) {
-				return tried, unmoved
+	first := g.blocks[0]
+	if l.isAt(g, 0, first.Start+g.shift) {
+		return 0, first.Start + g.shift
+	}
+	growth := g.end - g.blocks[len(g.blocks)-1].End
+	next, byLines := 1, g.start
+	for reach := 2 * max(first.Len(), 1); l.err == nil; reach *= 2 {
+		// The places that simple edits give the later blocks come first, because among identical lines a search would find
+		// a damaged block again just after its damage. The hints are the place of a block if no edit follows it, if the edits
+		// before it kept the size, if they kept the number of lines, and if it was written after them. Identical lines can
+		// match several hints, and only the first keeps an insertion from passing for lines that were appended.
+		for count := g.blocks.countWithin(4 * reach); next < count; next++ {
+			start := g.blocks[next].Start
+			byLines = l.skipLines(g.blocks[next-1], byLines, g.end)
+			for _, hint := range slices.Compact([]int64{start + growth, start + g.shift, byLines, start}) {
+				if l.isAt(g, next, hint) {
+					return next, hint
+				}
 			}
 		}
 
@@ -97,21 +108,15 @@ func (l *locator) nearest(g gap) (i int, position int64) {
 	return 0, Missing
 }
 
-// locateScattered finds the blocks of a gap in which so few are intact that a sample has none. It looks for each block
-// only around the places that simple edits would give it.
+// locateScattered finds the blocks of a gap in which so few are intact that a sample has none. It searches for each
+// block only around the places where it would be if the edits had kept the size, kept the number of lines, or deleted
+// the blocks before it.
 func (l *locator) locateScattered(g gap) {
-	growth := g.end - g.blocks[len(g.blocks)-1].End
-	byLines := g.start // the position of block i if the edits have kept the number of lines
+	byLines := g.start
 	for i := 0; i < len(g.blocks) && l.err == nil; {
 		b := g.blocks[i]
 		position := int64(Missing)
-		for _, hint := range []int64{b.Start + g.shift, byLines, b.Start + growth, b.Start} {
-			if position == Missing && l.isAt(g, i, hint) {
-				position = hint
-			}
-		}
-		afterDeletion := g.start + b.Len()
-		for _, hint := range slices.Compact([]int64{b.Start + g.shift, byLines, afterDeletion}) {
+		for _, hint := range slices.Compact([]int64{b.Start + g.shift, byLines, g.start + b.Len()}) {
 			if position == Missing {
 				position = l.searchGap(g, i, hint-b.Len(), hint+b.Len())
 			}

@@ -106,6 +106,13 @@ func TestLocate(t *testing.T) {
 func TestLocateAmongIdenticalBlocks(t *testing.T) {
 	lines, blocks := written(30, func(int) string { return "[0]\n" })
 	require.Equal(t, []int{29}, missing(t, lines[1:], blocks))
+	require.Equal(t, []int{1}, missing(t, slices.Concat(lines[:15], []string{"[]\n"}, lines[15:]), blocks))
+	require.Equal(t, []int{1, 20}, missing(t, slices.Concat(lines[:15], []string{"[]\n"}, lines[16:205], []string{"[]\n"}, lines[206:]), blocks))
+	inserted := slices.Concat(lines[:15], []string{"[1]\n"}, lines[15:])
+	data := strings.NewReader(strings.Join(inserted, ""))
+	positions, err := Locate(data, data.Size(), blocks)
+	require.NoError(t, err)
+	require.Equal(t, []int64{0, Missing, blocks[2].Start + 4}, positions[:3], "the inserted line has moved the later blocks")
 	for _, i := range []int{12, 21, 30, 151} {
 		lines[i] = "[1]\n"
 	}
