@@ -33,7 +33,7 @@ func (r *repairer) applyEdits(p *plan) error {
 	}
 
 	// The records are in a new file now, which needs its own lock, index and checksums.
-	if err := r.locks.Take(r.FS, p.path); err != nil {
+	if err := r.locks.Take(r.FS, inPlace.path); err != nil {
 		return err
 	}
 	info, err := r.Stat(p.Pair)
