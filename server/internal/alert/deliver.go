@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
@@ -13,7 +14,6 @@ const (
 	maxAttempts    = 12
 	maxBackoff     = 5 * time.Minute
 	attemptTimeout = 30 * time.Second
-	stopped        = "stopped by shutdown" // such a failure stays in the state file
 )
 
 // receiver sends notifications to one destination.
@@ -49,7 +49,10 @@ type notification struct {
 
 // subject names the log or group. Quoting keeps line breaks and control characters out.
 func (n notification) subject() string {
-	return strings.TrimPrefix(fmt.Sprintf("group %q of log %q", n.Group, n.Log), `group "" of `)
+	if n.Group == "" {
+		return fmt.Sprintf("log %q", n.Log)
+	}
+	return fmt.Sprintf("group %q of log %q", n.Group, n.Log)
 }
 
 // text returns the notification as one line.
@@ -62,7 +65,7 @@ type job struct {
 	notification
 	Receiver string    `json:"receiver"`
 	progress *Delivery // the state of this delivery; guarded by Manager.mu
-	sample   sample    // the record that the summary names; zero after a restart
+	sample   sample    // the record whose name ends the summary; zero if there is none, and after a restart
 }
 
 // deliver sends j with retries. Later jobs of the receiver wait, which keeps them in order.
@@ -97,6 +100,9 @@ func (m *Manager) deliver(ctx context.Context, to receiver, j job) {
 				m.logger.Warn("alert notification will be retried", "receiver", j.progress.Receiver, "rule", j.Rule, "error", err)
 			}
 		}
+		if !retry {
+			m.forget(j)
+		}
 		m.save()
 		m.mu.Unlock()
 		if !retry {
@@ -112,13 +118,19 @@ func (m *Manager) deliver(ctx context.Context, to receiver, j job) {
 		case <-ctx.Done():
 		}
 	}
+	// The job stays in the state file, so that the next start sends it.
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	reason := stopped
+	reason := "stopped by shutdown"
 	if j.progress.Error != "" {
 		reason += " after: " + j.progress.Error
 	}
 	m.fail(j, reason)
+}
+
+// forget removes j from the jobs that are saved for the next start. The caller holds m.mu.
+func (m *Manager) forget(j job) {
+	m.pending = slices.DeleteFunc(m.pending, func(other job) bool { return other.progress == j.progress })
 }
 
 // fail gives up on j. The caller holds m.mu.

@@ -79,6 +79,7 @@ type entry struct {
 	Alert
 	Progress progress `json:"progress,omitzero"`
 	over     []string // a description of each limit that is exceeded
+	named    sample   // the record whose name ends the last of those descriptions; zero if there is none
 	hold     bool     // the measurement is incomplete, so the alert must not resolve
 }
 
@@ -248,7 +249,7 @@ func (m *Manager) announce(a entry, receivers []string, what string) {
 	}
 	n.Summary = strings.ToUpper(n.subject()[:1]) + n.subject()[1:] + " " + what + "."
 	m.logger.Log(context.Background(), level, "alert "+state, "rule", n.Rule, "summary", n.Summary)
-	m.enqueue(n, a.Progress.sample, receivers)
+	m.enqueue(n, a.named, receivers)
 }
 
 // enqueue adds an event and its deliveries. The caller holds m.mu until it has saved the state.
@@ -271,6 +272,7 @@ func (m *Manager) enqueue(n notification, s sample, receivers []string) {
 			select {
 			case oldest := <-queue:
 				m.fail(oldest, "dropped, because the queue was full")
+				m.forget(oldest)
 			default: // The worker has emptied the queue since the check.
 			}
 		}

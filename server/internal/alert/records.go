@@ -135,7 +135,7 @@ func (w *watch) measureLog(ctx context.Context, now, deadline time.Time, e entry
 		err = nil // the log was rotated, deleted or trimmed during the read
 	}
 	p.Counts = slices.DeleteFunc(slices.Clone(p.Counts), func(b bucket) bool { return now.Sub(b.began()) > w.window })
-	e.Matches, e.Error, e.over = 0, "", nil
+	e.Matches, e.Error, e.over, e.named = 0, "", nil, sample{}
 	e.hold = blind || p.Behind && len(l.Partitions) > 0
 	for _, c := range p.Counts {
 		e.Matches += c.matches()
@@ -150,6 +150,7 @@ func (w *watch) measureLog(ctx context.Context, now, deadline time.Time, e entry
 		text := fmt.Sprintf("%s in the last %s (limit %d)", human.Count(e.Matches, "matching record"), human.Age(w.window), w.MaxMatches)
 		if p.sample.name != "" {
 			text += suchAs + p.sample.name
+			e.named = p.sample
 		}
 		e.over = append(e.over, text)
 	}

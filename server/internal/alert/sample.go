@@ -42,8 +42,7 @@ func newSample(l Log, r *query.Record) sample {
 // record unchanged.
 func (m *Manager) quoted(ctx context.Context, j job) notification {
 	n, s := j.notification, j.sample
-	start, named := strings.CutSuffix(n.Summary, suchAs+s.name+".")
-	if !named || s.use == nil {
+	if s.use == nil {
 		return n
 	}
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
@@ -52,7 +51,7 @@ func (m *Manager) quoted(ctx context.Context, j job) notification {
 		at := query.Range{From: query.Bound{Kind: query.AtOffset, N: s.id.Offset}, Partition: &s.id}
 		r, err := source.Get(ctx, &query.Query{Range: at}, nil)
 		if err == nil && sha256.Sum256(r.Data) == s.sum {
-			n.Summary = start + suchAs + excerpt(r.Data) + "."
+			n.Summary = n.Summary[:len(n.Summary)-len(s.name+".")] + excerpt(r.Data) + "."
 		}
 		return err
 	})

@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"example.com/jlq/internal/base/vfs"
@@ -32,9 +31,6 @@ func (m *Manager) save() {
 	if m.stateFile == "" {
 		return
 	}
-	m.pending = slices.DeleteFunc(m.pending, func(j job) bool {
-		return j.progress.State != statePending && !strings.HasPrefix(j.progress.Error, stopped)
-	})
 	s := state{Format: 1, Waits: m.waits, Pending: m.pending}
 	for _, w := range m.rules {
 		s.Rules = append(s.Rules, savedRule{w.Rule, w.measured, w.sorted()})
