@@ -182,7 +182,7 @@ func (objectSource) locate(context.Context, []change) error { return nil }
 // asMismatch makes an error about a damaged object match [ErrMismatch]. It returns other errors unchanged.
 func asMismatch(err error) error {
 	if d, ok := errors.AsType[*store.Damage](err); ok {
-		return &merkle.MismatchError{Path: d.Path, Reason: d.Reason}
+		return &merkle.MismatchError{Path: d.Path, Reason: d.Reason()}
 	}
 	return err
 }

@@ -93,7 +93,7 @@ func Verify(ctx context.Context, path string, opts *VerifyOptions) (r Report, er
 	}
 	defer func() { // damage to a catalog can stop any step
 		if d, ok := errors.AsType[*store.Damage](err); ok {
-			r.Problems = append(r.Problems, Problem(integrity.ObjectProblem(d)))
+			r.Problems = append(r.Problems, Problem(integrity.ObjectProblem(d).Public()))
 			err = r.Err()
 		}
 	}()

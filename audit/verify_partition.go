@@ -6,8 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path/filepath"
 	"slices"
-	"strings"
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/human"
@@ -45,6 +45,7 @@ type verifier struct {
 	// ordinary divides Problems. Those before this index are specific to audit logs, and the rest come from the checks
 	// that any log gets.
 	ordinary int
+	scanned  []integrity.Problem // the findings of those checks, with their advice still apart
 	saved    comparer
 	stray    bool // bytes that are not a record follow the signed records, although the writer closed the log cleanly
 }
@@ -85,7 +86,7 @@ func (v *verifier) run(ctx context.Context) error {
 		// The start is read before the checkpoint, so that a trim cannot have passed it.
 		meta, start, err := v.readStart(ctx)
 		if d, ok := errors.AsType[*store.Damage](err); ok {
-			v.Problems = append(v.Problems, Problem(integrity.ObjectProblem(d)))
+			v.Problems = append(v.Problems, Problem(integrity.ObjectProblem(d).Public()))
 			return nil
 		} else if errors.Is(err, fs.ErrNotExist) {
 			v.fail(KindMember, Range{}, "the partition's directory is missing; restore it from a copy")
@@ -154,12 +155,23 @@ func (v *verifier) attempt(ctx context.Context) (err error) {
 	if v.Key != "" && v.history != nil {
 		v.reportErasures(scan)
 	}
-	if v.Err() != nil {
-		removeRepairAdvice(scan.problems)
+	v.scanned, v.ordinary = scan.problems, len(v.Problems)
+	failed := v.Err() != nil
+	for _, p := range v.scanned {
+		v.Problems = append(v.Problems, ordinaryProblem(p, failed))
 	}
-	v.ordinary = len(v.Problems)
-	v.Problems = append(v.Problems, scan.problems...)
 	return scan.err
+}
+
+// ordinaryProblem converts a finding of the checks that any log gets. If an audit check has failed, it leaves out the
+// advice to repair, because a repair cannot restore signed records and would overwrite evidence. The exception is the
+// list of erasures: a repair finishes an interrupted erasure, whose partly blank lines fail until then.
+func ordinaryProblem(p integrity.Problem, failed bool) Problem {
+	aboutList := p.Kind == partition.KindErasure && filepath.Base(p.Path) == filename.Erasures
+	if failed && !aboutList {
+		p.Advice.Repair = ""
+	}
+	return Problem(p.Public())
 }
 
 // skipUnreadable starts v.Verified after the records that a lifecycle rule has taken, so that the
@@ -178,27 +190,15 @@ func (v *verifier) skipUnreadable(ctx context.Context) error {
 	}
 	v.Verified = Range{skipped.To, skipped.To}
 	if d.Note {
-		v.fail(KindCold, skipped, "signed, but not compared: %s; to verify these records, restore them from cold storage", d.Reason)
+		v.fail(KindCold, skipped, "signed, but not compared: %s; to verify these records, restore them from cold storage", d.Reason())
 	} else {
-		v.fail(KindMissing, skipped, "the oldest signed records are missing, so the verification starts at record %d, after %s", skipped.To, d.Reason)
+		v.fail(KindMissing, skipped, "the oldest signed records are missing, so the verification starts at record %d, after %s", skipped.To, d.Reason())
 	}
 	return nil
 }
 
 // behindAdvice completes a finding that a copy also causes if it only lacks the latest changes.
 const behindAdvice = "; if this is a copy, it may only be behind its source: run the mirror, and verify again"
-
-// removeRepairAdvice is for a log that failed an audit check. A repair cannot restore signed
-// records, and it would overwrite evidence. It does finish an interrupted erasure, whose partly
-// blank lines fail until then.
-func removeRepairAdvice(problems []Problem) {
-	for i, p := range problems {
-		before, _, found := strings.Cut(p.Reason, "'jlq repair ")
-		if end := strings.LastIndex(before, "; "); found && end >= 0 && !(p.Kind == partition.KindErasure && strings.HasSuffix(p.Path, filename.Erasures)) {
-			problems[i].Reason = before[:end]
-		}
-	}
-}
 
 // authenticate reads the checkpoint and its history, and sets v.Key if the signature is valid.
 func (v *verifier) authenticate() (err error) {

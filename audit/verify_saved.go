@@ -159,7 +159,9 @@ func (v *verifier) failWithin(records Range, format string) {
 func (v *verifier) failSaved(kind string, records Range, format string, args ...any) {
 	if v.saved.failures == nil {
 		v.saved.failures = map[string]int{}
-		removeRepairAdvice(v.Problems[v.ordinary:])
+		for i, p := range v.scanned {
+			v.Problems[v.ordinary+i] = ordinaryProblem(p, true)
+		}
 	}
 	v.saved.failures[kind]++
 	if v.saved.failures[kind] > maxSavedProblems {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 	"sync"
 
 	"golang.org/x/mod/sumdb/tlog"
@@ -36,7 +35,7 @@ type scanner struct {
 
 	done     bool // the scan has run
 	err      error
-	problems []Problem
+	problems []integrity.Problem
 	located  []Problem     // the notes about erased records that the unsigned list gives; only their places are used
 	blank    merkle.Erased // the signed erasures for which a blank line was found
 	// gap is the first run of records in want that are missing or misplaced. If there is none, it is the empty range at
@@ -146,20 +145,22 @@ func (s *scanner) report(p integrity.Problem) bool {
 	switch p.Kind {
 	case partition.KindErased:
 		if p.Length > 0 {
-			s.located = append(s.located, Problem(p))
+			s.located = append(s.located, Problem(p.Public()))
 		}
 		return true
 	case partition.KindAhead, partition.KindShift, partition.KindSplit:
 		p.Note = unsigned && p.Position >= s.durable
 	case partition.KindRecord, partition.KindNUL, partition.KindTail:
 		p.Note = unsigned && p.Position >= s.durable
-		if unsigned && strings.HasPrefix(p.Reason, integrity.Unfinished) {
+		if unsigned && p.Cause == integrity.UnfinishedBatch {
 			// Its lines were not counted. The journal is not signed, and must not hide any that readers get.
 			p.Note, s.end = true, max(s.end, s.indexed)
 		}
 		if p.Note && s.v.head != nil && s.v.head.Closed {
 			s.v.stray = true
-			p.Reason, _, _ = strings.Cut(p.Reason, "; this torn tail is harmless")
+			if p.Advice.Harmless { // The writer closed the log cleanly, so no crash explains these bytes.
+				p.Advice = integrity.Advice{}
+			}
 		}
 	case partition.KindIndex: // without records, it is about the size of the index
 		p.Note = unsigned || s.active && p.Records == 0 && s.indexed >= s.want.To
@@ -169,7 +170,7 @@ func (s *scanner) report(p integrity.Problem) bool {
 		p.Note = false
 	}
 	if len(s.problems) < maxProblems {
-		s.problems = append(s.problems, Problem(p))
+		s.problems = append(s.problems, p)
 	} else if !p.Note {
 		s.v.Omitted++
 	}

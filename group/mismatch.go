@@ -3,7 +3,6 @@ package group
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
 	"example.com/jlq/internal/base/notice"
@@ -77,7 +76,7 @@ func withRemedy(err error, fsys vfs.FS, path string) error {
 	if !needsRepair(err) {
 		return err
 	}
-	return fmt.Errorf("%w; %s", err, segment.EditAdvice(vfs.Base(fsys), path))
+	return segment.Advise(err, segment.EditAdvice(vfs.Base(fsys), path))
 }
 
 // keepNotice remembers a notice about records that may be wrong, until those records are acked or dead-lettered. It is

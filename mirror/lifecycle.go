@@ -45,7 +45,7 @@ func (l *link) findReadable(ctx context.Context) error {
 	}
 	d, err := l.source.archive.Unreadable(ctx)
 	if d != nil {
-		l.readable, l.skipReason = d.Offset+d.Records, d.Reason
+		l.readable, l.skipReason = d.Offset+d.Records, d.Reason()
 	}
 	return l.from.Error("read", err)
 }
@@ -99,7 +99,7 @@ func (o *objects) noteExpired(ctx context.Context, c *checker, l *link, start ui
 	if err != nil {
 		return 0, l.to.Error("read", err)
 	} else if d != nil {
-		c.add(Finding{Different, d.Path, d.Offset, d.Records, d.Reason})
+		c.add(Finding{Different, d.Path, d.Offset, d.Records, d.Reason()})
 		kept = d.Offset + d.Records
 	}
 	if kept >= start {
@@ -109,7 +109,7 @@ func (o *objects) noteExpired(ctx context.Context, c *checker, l *link, start ui
 		return kept, l.to.Error("read", err)
 	}
 	if d.Note {
-		c.add(Finding{Identical, d.Path, d.Offset, d.Records, "not read: " + d.Reason})
+		c.add(Finding{Identical, d.Path, d.Offset, d.Records, "not read: " + d.Reason()})
 	}
 	return max(kept, min(start, d.Offset+d.Records)), nil
 }

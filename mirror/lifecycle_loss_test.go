@@ -42,7 +42,7 @@ func TestLifecycleLostPage(t *testing.T) {
 	_, b, _ := paged(t)
 	require.Contains(t, b.Keys("")[0], filename.PageInfix)
 	b.Set(b.Keys("")[0], nil)
-	require.NotContains(t, archiveFaults(t, b.Mount(t)+"/log")[0].Reason, "trim")
+	require.NotContains(t, archiveFaults(t, b.Mount(t)+"/log")[0].Reason(), "trim")
 
 	b.Set(b.Keys(filename.CompressedExt)[0], nil)
 	url := b.Mount(t) + "/log"
@@ -50,7 +50,7 @@ func TestLifecycleLostPage(t *testing.T) {
 	require.Len(t, found, 2)
 	require.EqualValues(t, 310, found[0].Records)
 	require.EqualValues(t, 10, found[1].Records)
-	require.Contains(t, found[1].Reason, "--before 320")
+	require.Contains(t, found[1].Reason(), "--before 320")
 	require.Contains(t, restoreRest(t, url), "10 expired records, 310 records whose object or catalog page is lost")
 }
 
@@ -68,7 +68,7 @@ func TestLifecycleColdThenExpired(t *testing.T) {
 	require.Len(t, found, 2)
 	require.EqualValues(t, 50, found[0].Offset, "the cold records")
 	require.EqualValues(t, 50, found[1].Records, "the expired records")
-	require.Contains(t, found[1].Reason, "restore that from cold storage")
+	require.Contains(t, found[1].Reason(), "restore that from cold storage")
 	for offset, want := range map[uint64]bool{0: true, 49: true, 50: false, 325: false, 340: false} {
 		d, err := log.Missing(t.Context(), offset)
 		require.NoError(t, err)

@@ -62,7 +62,7 @@ func (a *aging) verify() {
 	for i, gone := range a.runs[max(a.trimmed, a.expired)].next {
 		var lost uint64
 		for _, d := range archiveFaults(t, topic.PartitionPath(url, i)) {
-			require.Contains(t, d.Reason, "jlq trim --execute")
+			require.Contains(t, d.Reason(), "jlq trim --execute")
 			lost += d.Records
 		}
 		require.Equal(t, gone-start[i], lost)

@@ -106,46 +106,56 @@ type RepairReport struct {
 // If no damage remains in a partition, Repair also rebuilds wrong files of its search
 // index, and moves consumer groups that are past the end of the log back to the end.
 func Repair(ctx context.Context, path string, opts *Options, how RepairOptions) (report RepairReport, err error) {
-	o := opts.withDefaults()
+	report, _, err = (*privateOptions)(opts).Repair(ctx, path, how)
+	return report, err
+}
+
+// Repair is like the function [Repair]. Unless how.From is set, it also returns the report of package integrity, which
+// has the causes that the public report lacks.
+func (v *privateOptions) Repair(ctx context.Context, path string, how RepairOptions) (report RepairReport, r integrity.Report, err error) {
+	o := (*Options)(v).withDefaults()
 	t, err := locate(store.Resolve(o.FS, path), o)
 	if err != nil {
-		return report, err
+		return report, r, err
 	}
 	if err := t.refuseSegment(); err != nil {
-		return report, err
+		return report, r, err
 	}
 	if err := t.refuseNetwork(); err != nil {
-		return report, err
+		return report, r, err
 	}
 	if how.From != "" {
-		return t.repairFrom(ctx, store.Resolve(o.FS, how.From), how)
+		report, err = t.repairFrom(ctx, store.Resolve(o.FS, how.From), how)
+		return report, r, err
 	}
 	var derived RepairReport
-	checker := t.checker()
-	checker.Repaired = func(next uint64, applied bool) error { return repairGroups(t, next, applied, &derived) }
 	groups := editedGroups{t: t}
+	checker := t.checker()
 	checker.Bookmarks, checker.Placed = groups.bookmarks, groups.move
-	r, err := checker.Repair(ctx, integrity.RepairOptions{
+	checker.Repaired = func(next uint64, applied bool) error { return repairGroups(t, next, applied, groups.moves, &derived) }
+	r, err = checker.Repair(ctx, integrity.RepairOptions{
 		Execute: how.Execute, Renumber: how.Renumber, AddChecksums: how.AddChecksums, Rewind: how.Rewind, Checkpoint: how.Checkpoint,
 	})
-	if len(r.Shifts) > 0 {
+	if r.Renumbers {
 		groups.warnOfShift(r.FirstShift)
-	}
-	if !r.Done { // the preview of a later step has seen the old offsets
-		derived.Actions = slices.DeleteFunc(derived.Actions, groups.names)
 	}
 	// The search index is repaired last, and only if no damage remains, because it is compared with
 	// the records. It has its own locks, so the writer's lock is not needed.
 	if err == nil && !t.local.Plain && len(r.Left) == 0 && (r.Done || len(r.Actions) == 0) {
 		err = repairSearch(ctx, t, r.Done, &derived)
 	}
-	report = RepairReport{Shifts: r.Shifts, Left: r.Left, Missing: r.Missing, Edited: r.Edited, Actions: groups.actions,
-		Begun: r.Begun || derived.Begun, Done: r.Done && err == nil}
-	for _, a := range r.Actions {
-		report.Actions = append(report.Actions, RepairAction(a))
+	report = RepairReport{Shifts: r.Shifts, Left: r.Left, Missing: r.Missing, Edited: r.Edited,
+		Actions: slices.Concat(groups.actions, publicActions(r.Actions), derived.Actions),
+		Begun:   r.Begun || derived.Begun, Done: r.Done && err == nil}
+	return report, r, err
+}
+
+// publicActions converts actions to the public type, which has no field for their causes.
+func publicActions(actions []integrity.Action) (public []RepairAction) {
+	for _, a := range actions {
+		public = append(public, RepairAction{a.Action, a.Path, a.Offset, a.Records, a.Kept, a.Lost, a.Position, a.Length, a.Reason, a.Saved, a.Done})
 	}
-	report.Actions = append(report.Actions, derived.Actions...)
-	return report, err
+	return public
 }
 
 // RepairAction is one planned or completed step of [Repair].
@@ -203,6 +213,8 @@ func (a RepairAction) String() string {
 		save = fmt.Sprintf("position %d: %s; %s the loss with %s and ", a.Position, a.Reason, tense("mark", "marked"), filepath.Base(a.Saved))
 	}
 	lost := fmt.Sprintf("; %s lost, and the next append reuses offset %d", segment.Plural(a.Lost, "record"), a.Offset)
+	// The fields of a RepairAction are fixed, and only Reason shows these two causes. They select words, and nothing else.
+	lostEnd, badStart := strings.HasPrefix(a.Reason, integrity.LostEndText), strings.HasPrefix(a.Reason, integrity.BadStartText)
 	var text string
 	switch a.Action {
 	case ActionFill:
@@ -224,7 +236,7 @@ func (a RepairAction) String() string {
 		}
 	case ActionLost:
 		text = a.Reason + lost
-		if strings.HasPrefix(a.Reason, integrity.LostEnd) {
+		if lostEnd {
 			count := "any records in it are"
 			if a.Lost > 0 {
 				count = "at least " + segment.Plural(a.Lost, "record")
@@ -268,9 +280,9 @@ func (a RepairAction) String() string {
 		text = fmt.Sprintf("%s; reset the group to offset %d", a.Reason, a.Offset)
 	default:
 		text = fmt.Sprintf("%s; set the synced position to %d", a.Reason, a.Position)
-		if strings.HasPrefix(a.Reason, integrity.BadStart) {
+		if badStart {
 			text += fmt.Sprintf(" and the start offset to %d", a.Offset)
-		} else if strings.HasPrefix(a.Reason, integrity.LostEnd) {
+		} else if lostEnd {
 			text += " in the last segment that does"
 		}
 	}

@@ -21,7 +21,10 @@ import (
 // repaired log, back to it. They have consumed every record that remains, and would
 // otherwise refuse to run. The caller holds the writer's lock. The offsets file is
 // replaced atomically, so after a crash the next repair finds the same groups or none.
-func repairGroups(t *target, next uint64, execute bool, report *RepairReport) error {
+//
+// moves reports whether the repair of an edit gives a group a new offset. A preview leaves such a group out, because
+// the file still has its old offset.
+func repairGroups(t *target, next uint64, execute bool, moves func(group string) bool, report *RepairReport) error {
 	groupStore, err := offsets.Locate(t.loc)
 	if isDamagedTopic(err) {
 		t.warn(fmt.Sprintf("consumer groups were not checked: %v", err)) // a damaged topic.json does not block a partition
@@ -43,7 +46,7 @@ func repairGroups(t *target, next uint64, execute bool, report *RepairReport) er
 		for _, group := range slices.Sorted(maps.Keys(f.Groups)) {
 			e, _ := f.Lookup(group, key)
 			reached := max(e.Next, e.Progress.End())
-			if reached <= next {
+			if reached <= next || !execute && moves(group) {
 				continue
 			}
 			if e.Next > next {

@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/integrity"
@@ -84,8 +83,8 @@ func (t *target) repairDerived(ctx context.Context, execute bool, report *Repair
 		return err
 	}
 	left := slices.Concat(r.Left, r.Shifts)
-	for _, planned := range r.Actions {
-		if a := RepairAction(planned); a.givesUp() {
+	for _, a := range r.Actions {
+		if givesUp(a) {
 			left = append(left, fmt.Sprintf("%s: from offset %d on: %s", a.Path, a.Offset, a.Reason))
 		}
 	}
@@ -97,9 +96,7 @@ func (t *target) repairDerived(ctx context.Context, execute bool, report *Repair
 		r, err = checker.Repair(ctx, integrity.RepairOptions{Execute: true})
 		report.Left, report.Begun = r.Left, report.Begun || r.Begun
 	}
-	for _, a := range r.Actions {
-		report.Actions = append(report.Actions, RepairAction(a))
-	}
+	report.Actions = append(report.Actions, publicActions(r.Actions)...)
 	if err != nil {
 		return err
 	}
@@ -107,14 +104,14 @@ func (t *target) repairDerived(ctx context.Context, execute bool, report *Repair
 }
 
 // givesUp reports whether a accepts a loss or an edit, or forgets something.
-func (a RepairAction) givesUp() bool {
+func givesUp(a integrity.Action) bool {
 	switch a.Action {
 	case ActionNewline, ActionIndex, ActionMeta, ActionRemove, ActionCompress, ActionHashes, ActionErase:
 		return false
 	case ActionPromise:
 		return a.Length > 0
 	case ActionChecksum:
-		return !strings.HasSuffix(a.Reason, "without a checksum")
+		return a.Cause != integrity.NoChecksum
 	}
 	return true
 }

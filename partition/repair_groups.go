@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"maps"
 	"slices"
-	"strings"
 
 	"example.com/jlq/internal/integrity"
 	"example.com/jlq/internal/storage/offsets"
@@ -82,11 +81,9 @@ func (e *editedGroups) move(execute bool) error {
 	return err
 }
 
-// names reports whether the action is about a group that e has moved.
-func (e *editedGroups) names(a RepairAction) bool {
-	return a.Action == ActionGroup && slices.ContainsFunc(e.groups, func(g editedGroup) bool {
-		return g.committed.Reason != "" && strings.HasPrefix(a.Reason, "group "+g.name+" ")
-	})
+// moves reports whether the repair sets the committed offset of the named group.
+func (e *editedGroups) moves(name string) bool {
+	return slices.ContainsFunc(e.groups, func(g editedGroup) bool { return g.name == name && g.committed.Reason != "" })
 }
 
 // warnOfShift names the groups that have consumed the first offset that may change, but need not move.

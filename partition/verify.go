@@ -88,7 +88,7 @@ func (p *Partition) Verify(ctx context.Context) iter.Seq2[Problem, error] {
 // when the iteration ends.
 func (p *Partition) VerifyCount(ctx context.Context, n *Verified) iter.Seq2[Problem, error] {
 	return func(yield func(Problem, error) bool) {
-		err := p.verify(ctx, (*integrity.Totals)(n), func(found integrity.Problem) bool { return yield(Problem(found), nil) })
+		err := p.verify(ctx, (*integrity.Totals)(n), func(found integrity.Problem) bool { return yield(Problem(found.Public()), nil) })
 		if err != nil {
 			yield(Problem{}, err)
 		}

@@ -15,7 +15,7 @@ func verifyIdle(p *Partition) (out []Problem, n Verified, err error) {
 	log := p.checker()
 	log.Grace = 0
 	err = log.Verify(context.Background(), (*integrity.Totals)(&n), func(found integrity.Problem) bool {
-		out = append(out, Problem(found))
+		out = append(out, Problem(found.Public()))
 		return true
 	})
 	return out, n, err

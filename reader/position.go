@@ -60,8 +60,8 @@ func (l *privateLog) Resume(ctx context.Context, saved position.Position) (posit
 		// The records may still exist, because a power loss can leave durable lines without index entries. If those
 		// lines may reach the saved offset, ask for a repair instead of reporting a truncation.
 		if lines, size, err := log.Behind(); err != nil || next+lines >= saved.Offset || size == BehindLimit {
-			return position.Result{}, cmp.Or(err, fmt.Errorf("%s: %w", l.loc,
-				mismatch("a crash left the records from offset %d on without index entries; run 'jlq repair' on the log, or start its writer", next)))
+			return position.Result{}, cmp.Or(err, fmt.Errorf("%s: %w", l.loc, segment.Advise(
+				mismatch("a crash left the records from offset %d on without index entries", next), "run 'jlq repair' on the log, or start its writer")))
 		}
 	}
 	return result, nil

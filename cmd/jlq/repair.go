@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/integrity"
 	"example.com/jlq/internal/record/recordfmt"
 	"example.com/jlq/internal/service/inspect"
@@ -164,9 +164,8 @@ func (c *repairCommand) run(ctx context.Context, path string) error {
 // repair repairs one log. Dead letters are mentioned only if they need a repair.
 func (c *repairCommand) repair(ctx context.Context, path string, how partition.RepairOptions, deadLetters bool) error {
 	bar := c.ui.Progress("repair " + path)
-	report, err := partition.Repair(ctx, path, &partition.Options{
-		MaxRecordBytes: int(c.max), Logger: c.logger(), Progress: bar.Set,
-	}, how)
+	opts := &partition.Options{MaxRecordBytes: int(c.max), Logger: c.logger(), Progress: bar.Set}
+	report, details, err := private.Of(opts).Repair(ctx, path, how)
 	bar.Finish()
 	// Skip dead letters that a running consumer has locked, that are empty, or that are intact.
 	if deadLetters && (errors.Is(err, partition.ErrLocked) || errors.Is(err, partition.ErrNotLog) || err == nil && len(report.Actions)+len(report.Left) == 0) {
@@ -181,7 +180,7 @@ func (c *repairCommand) repair(ctx context.Context, path string, how partition.R
 	if err := c.print(report); err != nil {
 		return err
 	}
-	return c.summarize(path, report)
+	return c.summarize(path, report, details)
 }
 
 // print writes the actions to stdout.
@@ -205,7 +204,7 @@ func (c *repairCommand) print(report partition.RepairReport) (err error) {
 }
 
 // summarize prints the outcome and the next step to stderr.
-func (c *repairCommand) summarize(path string, r partition.RepairReport) error {
+func (c *repairCommand) summarize(path string, r partition.RepairReport, details integrity.Report) error {
 	n, lost, editorHint, flags := len(r.Actions), uint64(0), "", "--execute"
 	uncounted := len(r.Shifts) > 0 // the actions count neither deleted lines nor the records of absent segments
 	if c.how.Rewind {
@@ -216,7 +215,7 @@ func (c *repairCommand) summarize(path string, r partition.RepairReport) error {
 	}
 	var utf16Hint string
 	var cut int64 // bytes that the index does not list
-	for _, a := range r.Actions {
+	for _, a := range details.Actions {
 		if a.Action == partition.ActionCut && a.Lost == 0 {
 			cut += a.Length
 			uncounted = true
@@ -227,8 +226,8 @@ func (c *repairCommand) summarize(path string, r partition.RepairReport) error {
 		} else {
 			lost += a.Lost
 		}
-		uncounted = uncounted || strings.HasPrefix(a.Reason, integrity.LostEnd)
-		utf16Hint = cmp.Or(utf16Hint, integrity.UTF16Hint(integrity.Action{Path: a.Path, Reason: a.Reason, Saved: a.Saved, Done: a.Done}))
+		uncounted = uncounted || a.Cause == integrity.LostEnd
+		utf16Hint = cmp.Or(utf16Hint, integrity.UTF16Hint(a))
 		// An editor's change can be undone only before the repair.
 		if editorHint == "" && !a.Done && a.Position == 0 && (a.Action == partition.ActionFill || a.Action == partition.ActionIndex) {
 			editorHint = integrity.EditorHint(path, a.Offset)

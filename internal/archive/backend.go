@@ -26,7 +26,7 @@ type backend struct {
 	cache   cache
 	// hidden, if not nil, is called when the current version of an object is faulty and an earlier version is read
 	// instead.
-	hidden      func(key, fault string)
+	hidden      func(*store.Damage)
 	scanning    atomic.Int64 // the number of active cursors, which share the memory for reading ahead
 	conditional atomic.Bool  // the store has been shown to enforce conditional writes
 }

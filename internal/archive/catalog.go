@@ -115,9 +115,11 @@ func (l *log) page(ctx context.Context, e *entry) ([]entry, error) {
 	} else if !f.intact {
 		// A page expires after its records, so a trim does not help while they remain.
 		if p, err := l.probe(ctx, e, filename.CompressedExt, false); p != missing {
-			return nil, cmp.Or(err, error(l.damage(key, e.From, e.To, f.fault+restoreAdvice)))
+			d := l.faulty(key, e.From, e.To, f)
+			d.Advice = restoreAdvice
+			return nil, cmp.Or(err, error(d))
 		}
-		return nil, l.lost(key, e, f.fault)
+		return nil, l.lost(key, e, f)
 	}
 	var entries []entry
 	if err := json.Unmarshal(f.Data, &entries); err != nil || !validEntries(entries, e.From, e.To, e.Level) {

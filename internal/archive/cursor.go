@@ -25,10 +25,10 @@ const (
 
 // run holds consecutive blocks of one object in object storage, which a single request reads.
 type run struct {
-	done  chan struct{}
-	data  []byte // the stored bytes; nil if the object is missing or has the wrong size
-	fault string // what is wrong with the object, or ""
-	err   error
+	done chan struct{}
+	data []byte  // the stored bytes; nil if the object is missing or has the wrong size
+	read fetched // the result of the request, which says what is wrong with the object
+	err  error
 }
 
 // piece is a block that a cursor will return.
@@ -230,7 +230,7 @@ func (l *log) fetchRun(ctx context.Context, pieces []*piece, part Part) {
 		}
 		return wrongSize(o, e.Size)
 	})
-	r.err, r.fault = err, f.fault
+	r.err, r.read = err, f
 	if f.Size == e.Size {
 		r.data = f.Data
 	}
@@ -250,7 +250,7 @@ func (l *log) decode(p *piece) {
 	}
 	key := e.key(l.name, filename.CompressedExt)
 	if r.data == nil {
-		p.err = l.lost(key, e, r.fault)
+		p.err = l.lost(key, e, r.read)
 		return
 	}
 	var ok bool

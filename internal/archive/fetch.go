@@ -25,6 +25,9 @@ type fetched struct {
 	current Condition // the condition under which a write replaces exactly the current version
 }
 
+// absent is the result of reading an object that has no version.
+var absent = fetched{fault: reasonMissing, current: Condition{Absent: true}}
+
 // lost reports whether no version is intact. It is false for an object that was not read.
 func (f fetched) lost() bool { return f.fault != "" && !f.intact }
 
@@ -34,7 +37,7 @@ func (b *backend) fetch(ctx context.Context, key string, part Part, check func(O
 	f.Object, err = b.objects.Get(ctx, key, part)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		f.fault, f.current.Absent = reasonMissing, true
+		f = absent
 	case err != nil:
 		return f, err
 	default:
@@ -56,7 +59,7 @@ func (b *backend) fetch(ctx context.Context, key string, part Part, check func(O
 		if err == nil && check(earlier) == "" {
 			f.Object, f.intact = earlier, true
 			if b.hidden != nil {
-				b.hidden(key, f.fault)
+				b.hidden(b.faulty(key, 0, 0, f))
 			}
 			break
 		}
@@ -83,8 +86,15 @@ func wrongSize(o Object, size int64) string {
 }
 
 // damage describes a fault of the object at key, which affects the records [from, to).
-func (b *backend) damage(key string, from, to uint64, reason string) *store.Damage {
-	return &store.Damage{Path: b.address + "/" + key, Offset: from, Records: to - from, Reason: reason}
+func (b *backend) damage(key string, from, to uint64, fault string) *store.Damage {
+	return &store.Damage{Path: b.address + "/" + key, Offset: from, Records: to - from, Fault: fault}
+}
+
+// faulty is like damage for the fault that the read f has found.
+func (b *backend) faulty(key string, from, to uint64, f fetched) *store.Damage {
+	d := b.damage(key, from, to, f.fault)
+	d.Missing = f.current.Absent
+	return d
 }
 
 // digest identifies the content of an object.

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
-	"strings"
 
 	"golang.org/x/mod/sumdb/tlog"
 
@@ -135,13 +134,13 @@ func (l *log) leaves(ctx context.Context, h *head, parts merkle.Parts, from uint
 		if err != nil {
 			return nil, err
 		} else if !f.intact {
-			return nil, l.damage(e.key(l.name, filename.HashesExt), e.From, e.To, f.fault)
+			return nil, l.faulty(e.key(l.name, filename.HashesExt), e.From, e.To, f)
 		}
 		l.cache.put(leavesKey(e.SHA256), f.Data, len(f.Data))
 		return f.Data, nil
 	}) {
 		d := asDamage(r.err)
-		if d != nil && strings.HasPrefix(d.Reason, reasonMissing) || errors.Is(r.err, store.ErrCold) {
+		if d != nil && d.Missing || errors.Is(r.err, store.ErrCold) {
 			first := max(from, r.From)
 			size := (min(to, r.To) - first) * tlog.HashSize
 			if err := parts.Read(0, int64(first-parts.First), dst[:size]); err == nil {
@@ -152,7 +151,7 @@ func (l *log) leaves(ctx context.Context, h *head, parts merkle.Parts, from uint
 			}
 		}
 		if d != nil {
-			return &merkle.MismatchError{Path: d.Path, Reason: d.Reason}
+			return &merkle.MismatchError{Path: d.Path, Reason: d.Reason()}
 		} else if r.err != nil {
 			return r.err
 		}

@@ -111,8 +111,10 @@ func (b *backend) topicLists(ctx context.Context, name string) (bool, error) {
 }
 
 // restoreAdvice is for a lost part of the catalog.
-const restoreAdvice = "; restore it from a copy, or read the " + filename.CompressedExt + " objects with zstdcat"
+const restoreAdvice = "restore it from a copy, or read the " + filename.CompressedExt + " objects with zstdcat"
 
 func (b *backend) lostHead(name, reason string) error {
-	return b.damage(headKey(name), 0, 0, reason+restoreAdvice)
+	d := b.damage(headKey(name), 0, 0, reason)
+	d.Advice = restoreAdvice
+	return d
 }

@@ -14,10 +14,7 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-const (
-	reasonCold    = "objects are in an archival storage class, which is not damage; restore them from cold storage"
-	expiredAdvice = "; if the oldest objects have expired, record the new start with "
-)
+const reasonCold = "objects are in an archival storage class, which is not damage; restore them from cold storage"
 
 // explainCold adds the records of e to an error about a cold object. It returns other errors unchanged.
 func explainCold(err error, e *entry) error {
@@ -62,12 +59,13 @@ func (l *log) trimCommand(flags string) string {
 	return "'jlq trim " + flags + "--execute " + human.ShellQuote(l.address+"/"+l.name) + "'"
 }
 
-// lost describes a fault of the object at key, which the records of e need.
-func (l *log) lost(key string, e *entry, fault string) *store.Damage {
-	if fault == reasonMissing && e.From <= l.latest.Load().Start {
-		fault += expiredAdvice + l.trimCommand("")
+// lost describes the fault that the read f has found in the object at key, which the records of e need.
+func (l *log) lost(key string, e *entry, f fetched) *store.Damage {
+	d := l.faulty(key, e.From, e.To, f)
+	if d.Missing && e.From <= l.latest.Load().Start {
+		d.Advice = "if the oldest objects have expired, record the new start with " + l.trimCommand("")
 	}
-	return l.damage(key, e.From, e.To, fault)
+	return d
 }
 
 // presence tells what a lifecycle rule has done to an object.
@@ -144,7 +142,7 @@ func (l *log) oldestExpired(ctx context.Context, h *head, versions bool) (*store
 	if p, err := l.probe(ctx, e, filename.CompressedExt, versions); p != missing {
 		return nil, err
 	}
-	return l.lost(e.key(l.name, filename.CompressedExt), e, reasonMissing), nil
+	return l.lost(e.key(l.name, filename.CompressedExt), e, absent), nil
 }
 
 func (l *log) Expired(ctx context.Context) (*store.Damage, error) {
@@ -185,8 +183,8 @@ func (l *log) expired(ctx context.Context, h *head) (*store.Damage, error) {
 		if p == cold {
 			origin = "cold storage"
 		}
-		d.Reason = fmt.Sprintf("%s; a trim to offset %d needs the catalog page %s/%s, so first restore that from %s; or also give up records %d to %d for good with %s",
-			reasonMissing, end, l.address, e.pageKey(l.name), origin, end, e.To-1, l.trimCommand(fmt.Sprintf("--before %d ", e.To)))
+		d.Advice = fmt.Sprintf("a trim to offset %d needs the catalog page %s/%s, so first restore that from %s; or also give up records %d to %d for good with %s",
+			end, l.address, e.pageKey(l.name), origin, end, e.To-1, l.trimCommand(fmt.Sprintf("--before %d ", e.To)))
 	}
 	return d, nil
 }
@@ -200,7 +198,7 @@ func (l *log) Missing(ctx context.Context, offset uint64) (*store.Damage, error)
 	}
 	e, p, err := l.probeAt(ctx, h, offset, true)
 	if p == missing {
-		return l.lost(l.name, e, reasonMissing), nil
+		return l.lost(l.name, e, absent), nil
 	} else if err != nil || e.Level == 0 {
 		return nil, err
 	}

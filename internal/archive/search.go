@@ -45,7 +45,7 @@ func (l *log) LoadIndex(ctx context.Context, q skipindex.Lookup) (*skipindex.Ind
 		return blocks, nil
 	}) {
 		if d := asDamage(r.err); d != nil {
-			x.Ignored = append(x.Ignored, &skipindex.Problem{Path: d.Path, Err: errors.New(d.Reason)})
+			x.Ignored = append(x.Ignored, &skipindex.Problem{Path: d.Path, Err: errors.New(d.Reason())})
 			x.Uncovered += r.Bytes
 		} else if errors.Is(r.err, store.ErrCold) { // a query fails only if it needs cold records
 			x.Uncovered += r.Bytes

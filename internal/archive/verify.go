@@ -23,12 +23,12 @@ func (l *log) Verify(ctx context.Context, lines func(first uint64, lines []byte)
 	// earlier version. Other programs do not see that version, and a lifecycle rule may remove it.
 	const maxHidden = 1000
 	var mu sync.Mutex
-	hidden := map[string]string{}
-	fresh := &backend{address: l.address, objects: l.objects, hidden: func(key, fault string) {
+	hidden := map[string]*store.Damage{} // by path
+	fresh := &backend{address: l.address, objects: l.objects, hidden: func(d *store.Damage) {
 		mu.Lock()
 		defer mu.Unlock()
 		if len(hidden) < maxHidden {
-			hidden[key] = fault
+			hidden[d.Path] = d
 		}
 	}}
 	view := fresh.newLog(l.name, l.latest.Load())
@@ -50,22 +50,23 @@ func (l *log) Verify(ctx context.Context, lines func(first uint64, lines []byte)
 		end := d.Offset + d.Records
 		if d.Offset < kept.From && kept.From < end { // it is about a page, or about all cold objects
 			d.Offset, d.Records = kept.From, end-kept.From
-			d.Reason, _, _ = strings.Cut(d.Reason, expiredAdvice)
+			d.Advice = "" // The remaining records have not expired.
 		}
-		if expired == nil || end > kept.From || d.Path >= firstKept || !strings.HasPrefix(d.Reason, reasonMissing) {
+		if expired == nil || end > kept.From || d.Path >= firstKept || !d.Missing {
 			report(d)
 		}
 	}
 	err = view.verify(ctx, s.head, lines, others)
-	const hiddenAdvice = "; jlq reads an intact earlier version; make that the current one again"
+	const hiddenAdvice = "jlq reads an intact earlier version; make that the current one again"
 	if expired != nil {
-		if hidden[strings.TrimPrefix(expired.Path, l.address+"/")] != "" {
-			expired.Reason = reasonMissing + hiddenAdvice + strings.TrimPrefix(expired.Reason, reasonMissing)
+		if hidden[expired.Path] != nil {
+			expired.Advice = hiddenAdvice + "; " + expired.Advice
 		}
 		report(expired)
 	}
-	for _, key := range slices.Sorted(maps.Keys(hidden)) {
-		others(l.damage(key, 0, 0, hidden[key]+hiddenAdvice))
+	for _, url := range slices.Sorted(maps.Keys(hidden)) {
+		hidden[url].Advice = hiddenAdvice
+		others(hidden[url])
 	}
 	return err
 }
@@ -108,15 +109,17 @@ func (l *log) verify(ctx context.Context, h *head, lines func(first uint64, line
 		} else if r.err != nil {
 			return r.err
 		}
-		if f := r.value.hashes; f.lost() && f.fault == reasonMissing { // an edge can hide that from the audit checks
-			report(l.damage(r.key(l.name, filename.HashesExt), 0, 0, f.fault))
+		if f := r.value.hashes; f.lost() && f.current.Absent { // an edge can hide that from the audit checks
+			report(l.faulty(r.key(l.name, filename.HashesExt), 0, 0, f))
 		}
 		if f := r.value.search; f.lost() {
-			report(l.damage(r.key(l.name, filename.SearchExt), 0, 0, f.fault+"; queries read all of its records instead"))
+			d := l.faulty(r.key(l.name, filename.SearchExt), 0, 0, f)
+			d.Advice = "queries read all of its records instead"
+			report(d)
 		}
 		key, f := r.key(l.name, filename.CompressedExt), r.value.records
 		if f.Size != r.Size {
-			report(l.damage(key, r.From, r.To, f.fault))
+			report(l.faulty(key, r.From, r.To, f))
 			continue
 		}
 		var bad []*store.Damage

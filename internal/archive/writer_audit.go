@@ -75,7 +75,8 @@ func (w *Writer) hashStored(ctx context.Context, c *merkle.Checkpoint) (err erro
 		}
 		lines, err := seekable.Decode(nil, f.Data, int(e.Bytes))
 		if !f.intact || err != nil {
-			return w.lost(key, e, cmp.Or(f.fault, reasonChanged))
+			f.fault = cmp.Or(f.fault, reasonChanged)
+			return w.lost(key, e, f)
 		}
 		if _, err := w.hash(ctx, c, e, lines); err != nil {
 			return err

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"example.com/jlq/index"
@@ -31,13 +32,39 @@ type recovery struct {
 	refuses bool   // an invalid line starts before *durable; recovery may not remove it, and so will fail
 }
 
-func (l *Log) repairAdvice() string {
-	return "run 'jlq repair " + human.ShellPath(l.Local.Path) + "' to preview a repair"
+// Advice is what a user is told after the diagnosis of a problem. A repair shows none of it, and an audit may leave
+// out a part.
+type Advice struct {
+	Text     string // what the problem means for the log, or a remedy other than 'jlq repair'
+	Repair   string // the remedy that runs 'jlq repair'
+	Harmless bool   // Text says that the problem is the harmless result of a crash
 }
 
+// after returns the advice with text as its first clause.
+func (a Advice) after(text string) Advice {
+	a.Text = joinClauses(text, a.Text)
+	return a
+}
+
+// joinClauses joins the clauses that are not empty with semicolons.
+func joinClauses(clauses ...string) string {
+	return strings.Join(slices.DeleteFunc(clauses, func(c string) bool { return c == "" }), "; ")
+}
+
+// repairAdvice is the advice for damage that a repair undoes without giving up a record.
+func (l *Log) repairAdvice() Advice { return Advice{Repair: segment.PreviewAdvice(l.Local.Path)} }
+
 // restoreOrRepair is the advice for damage that a repair without a copy cannot undo.
-func (l *Log) restoreOrRepair() string {
-	return segment.RestoreAdvice(l.Local.Path) + ", or " + l.repairAdvice()
+func (l *Log) restoreOrRepair() Advice {
+	if l.Local.Plain {
+		return l.repairAdvice() // Only a partition can be restored from a copy.
+	}
+	return Advice{Repair: segment.LossAdvice(l.Local.Path)}
+}
+
+// tornTailAdvice is the advice for the remains of an interrupted write. why says why losing them breaks no guarantee.
+func tornTailAdvice(why string) Advice {
+	return Advice{Text: "this torn tail is harmless: " + why + "; " + nextWriter + "quarantines it", Harmless: true}
 }
 
 // RebuildAdvice returns the advice for replacing the index of the edited plain file at path.
@@ -48,28 +75,28 @@ func RebuildAdvice(path string) string {
 // indexAdvice returns the advice for an index whose end is wrong. recovery describes what the next
 // writer will do, if anything. Other mismatches need repairAdvice, because 'jlq index' checks only
 // a sample of the entries.
-func (c *classifier) indexAdvice(recovery string) string {
+func (c *classifier) indexAdvice(recovery string) Advice {
 	switch {
 	case c.Local.Plain:
-		return "run 'jlq index " + human.ShellPath(c.Local.Path) + "' to update the index"
+		return Advice{Text: "run 'jlq index " + human.ShellPath(c.Local.Path) + "' to update the index"}
 	case c.active && recovery != "":
-		return nextWriter + recovery
+		return Advice{Text: nextWriter + recovery}
 	}
 	return c.repairAdvice()
 }
 
 // lineAdvice returns the advice for the invalid line at start. Most get none, because
 // there can be millions of them.
-func (c *classifier) lineAdvice(start int64) string {
+func (c *classifier) lineAdvice(start int64) Advice {
 	switch r := &c.recovery; {
 	case r.cuts || c.meta == nil:
 	case c.recoverable(start):
 		r.cuts, r.keeps = true, max(c.unindexed.Records, 1)-1
-		return c.whyHarmless() + "; " + nextWriter + "quarantines it and all later lines"
+		return Advice{Text: c.whyHarmless() + "; " + nextWriter + "quarantines it and all later lines"}
 	default:
 		r.refuses = true
 	}
-	return ""
+	return Advice{}
 }
 
 // recoverable reports whether the bytes from start on were never guaranteed to survive
@@ -140,14 +167,11 @@ func EditorHint(dir string, base uint64) string {
 	return ""
 }
 
-// looksLikeUTF16 ends the reason of a line whose NUL bytes seem to be halves of characters.
-const looksLikeUTF16 = " (the text looks like UTF-16)"
-
 // UTF16Hint tells how to keep the records that an action removes because they are in UTF-16. It returns "" if the
-// action has another reason.
+// action has another cause.
 func UTF16Hint(a Action) string {
 	switch {
-	case !strings.Contains(a.Reason, looksLikeUTF16):
+	case a.Cause != UTF16Text:
 		return ""
 	case a.Done:
 		return "the lines in UTF-16 may be intact; jlq converts the saved bytes when it reads them, as in 'jlq cat " + human.ShellPath(a.Saved) + "'"

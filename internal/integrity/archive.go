@@ -42,5 +42,5 @@ func VerifyArchive(ctx context.Context, archive store.Archive, totals *Totals, p
 
 // ObjectProblem converts damage in object storage to a finding.
 func ObjectProblem(d *store.Damage) Problem {
-	return Problem{Kind: kindObject, Path: d.Path, Offset: d.Offset, Records: d.Records, Reason: d.Reason, Note: d.Note}
+	return Problem{Kind: kindObject, Path: d.Path, Offset: d.Offset, Records: d.Records, Reason: d.Fault, Advice: Advice{Text: d.Advice}, Note: d.Note}
 }

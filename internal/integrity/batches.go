@@ -15,9 +15,6 @@ import (
 
 // This file applies the batch journal of a partition to its verification and repair.
 
-// Unfinished begins the Reason of a problem or action about a batch that recovery would drop.
-const Unfinished = segment.Unfinished
-
 const damagedJournal = "the batch journal is damaged or incomplete"
 
 func (l *Log) journalPath() string { return filepath.Join(l.Local.Path, filename.Batches) }
@@ -31,7 +28,7 @@ func (v *verifier) checkJournal() (err error) {
 	p := Problem{Kind: kindBatches, Path: v.journalPath()}
 	switch {
 	case errors.Is(err, batches.ErrDamaged):
-		p.Reason = damagedJournal + ", so atomic and repeatable appends can fail; " + v.repairAdvice()
+		p.Reason, p.Advice = damagedJournal+", so atomic and repeatable appends can fail", v.repairAdvice()
 	case errors.Is(err, fs.ErrPermission):
 		p.Note, p.Reason = true, "the batch journal was not checked: permission denied"
 	default:
@@ -72,7 +69,7 @@ func (p *planner) cutUnfinished() {
 		return
 	}
 	if p.tail == nil {
-		p.tail = &damage{start: p.size, reason: Unfinished, first: p.records}
+		p.tail = &damage{start: p.size, reason: segment.Unfinished, cause: UnfinishedBatch, first: p.records}
 	}
 	p.end, p.tail.end = p.tail.start, p.size+p.outcome.Bytes
 }

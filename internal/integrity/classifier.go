@@ -19,12 +19,10 @@ import (
 // maxPending is the most findings that are held back while a mismatch between lines and index leaves their offsets unknown.
 const maxPending = 1024
 
-// finding is a Problem whose Reason holds only the diagnosis. The advice is kept apart, because a
-// repair does not show it.
+// finding is a Problem with the details that a repair needs.
 type finding struct {
 	Problem
-	advice string
-	line   uint64 // for a problem within a line, that line's number in the segment, from 1
+	line uint64 // for a problem within a line, that line's number in the segment, from 1
 
 	index     bool   // the index and the lines disagree, which the fields below describe
 	renumbers bool   // later records may no longer have their original offsets
@@ -138,8 +136,8 @@ func (c *classifier) run() error {
 		reason = "the index ends in a partial entry of " + bytesText(size%index.EntrySize)
 	}
 	if reason != "" {
-		c.report(finding{Problem: Problem{Kind: kindIndex, Path: c.h.Index, Offset: c.h.Base, Reason: reason},
-			index: true, advice: c.indexAdvice("repairs it")})
+		c.report(finding{Problem: Problem{Kind: kindIndex, Path: c.h.Index, Offset: c.h.Base, Reason: reason, Advice: c.indexAdvice("repairs it")},
+			index: true})
 	}
 	m, _ := c.align.line(0, 0, 0)
 	c.explain(m)
@@ -154,8 +152,8 @@ func (c *classifier) run() error {
 	c.compareEnds()
 	c.excuseErased()
 	if c.outcome.Bytes > 0 {
-		c.reportLine(c.lines+1, Problem{Kind: kindTail, Position: c.size, Length: c.outcome.Bytes, Reason: Unfinished},
-			"this torn tail is harmless: it was never acknowledged; "+nextWriter+"quarantines it")
+		c.reportLine(c.lines+1, Problem{Kind: kindTail, Position: c.size, Length: c.outcome.Bytes, Reason: segment.Unfinished, Cause: UnfinishedBatch},
+			tornTailAdvice("it was never acknowledged"))
 	}
 	return c.err
 }
@@ -182,7 +180,7 @@ func (c *classifier) takeBatch(b *batch) {
 			flagged = flagged[1:] // only a plain file has several problems in one line
 		}
 		for ; len(flagged) > 0 && flagged[0].i == i; flagged = flagged[1:] {
-			advice := ""
+			var advice Advice
 			if !flagged[0].Note {
 				bad, advice = &flagged[0], c.lineAdvice(start)
 			}
@@ -201,7 +199,7 @@ func (c *classifier) takeBatch(b *batch) {
 	for i := range flagged {
 		l := &flagged[i]
 		if l.Kind == kindBOM {
-			c.reportLine(1, l.Problem, "")
+			c.reportLine(1, l.Problem, Advice{})
 			continue
 		}
 		// A flagged line that is left over is the end of the file, which has no newline.
@@ -209,16 +207,16 @@ func (c *classifier) takeBatch(b *batch) {
 		if c.await(c.Grace, c.resized) {
 			continue // a writer was in the middle of a batch
 		}
-		advice := ""
+		var advice Advice
 		switch a := &c.align; {
 		case !c.Local.Plain && a.remaining() > 0 && a.entry(a.next) != 0:
-			advice = "an indexed record is truncated; " + c.repairAdvice()
+			advice = c.restoreOrRepair().after("an indexed record is truncated")
 		case !c.Local.Plain && c.recoverable(c.pos):
-			advice = "this torn tail is harmless: " + c.whyHarmless() + "; " + nextWriter + "quarantines it"
+			advice = tornTailAdvice(c.whyHarmless())
 		case !c.Local.Plain:
-			advice = "the record is truncated; " + c.repairAdvice()
+			advice = c.restoreOrRepair().after("the record is truncated")
 		case l.complete:
-			l.Note, advice = true, "it is complete and counts as a record"
+			l.Note, advice.Text = true, "it is complete and counts as a record"
 		case l.Kind == kindTail:
 			l.Reason += " and is incomplete"
 		}
@@ -243,9 +241,9 @@ func (c *classifier) offset(n uint64) uint64 { return c.h.Base + max(n, 1) - 1 -
 
 // reportLine reports a problem in line n, counted from 1. While a mismatch between lines and index is unexplained, the
 // line's offset is unknown, so the problem is held back.
-func (c *classifier) reportLine(n uint64, p Problem, advice string) {
-	p.Path, p.Offset = c.h.Path(), c.offset(n)
-	c.pending = append(c.pending, finding{Problem: p, advice: advice, line: n})
+func (c *classifier) reportLine(n uint64, p Problem, advice Advice) {
+	p.Path, p.Offset, p.Advice = c.h.Path(), c.offset(n), advice
+	c.pending = append(c.pending, finding{Problem: p, line: n})
 	if c.align.open == nil || len(c.pending) == maxPending {
 		c.reportPending()
 	}

@@ -78,12 +78,12 @@ func (r *repairer) planTable(p *plan, e *segment.CorruptError) (*segment.Handle,
 func (v *verifier) damagedFrames(h *segment.Handle, first *segment.CorruptError) error {
 	advice := v.restoreOrRepair()
 	if h.Frames == nil {
-		advice = tableAdvice(h.Pair)
+		advice = Advice{Repair: tableAdvice(h.Pair)}
 	}
 	if seekable.LacksTable(first) {
 		switch err := v.resaved(v.ctx, h.Pair).Check(); {
 		case err == nil:
-			first.Err, advice = errors.New(resavedReason), "repair makes it readable again; "+v.repairAdvice()
+			first.Err, advice = errors.New(resavedReason), v.repairAdvice().after("repair makes it readable again")
 		case errors.As(err, new(*seekable.DamageError)):
 			first.Err = err
 		case !errors.Is(err, fs.ErrNotExist): // otherwise it was removed meanwhile
@@ -93,7 +93,7 @@ func (v *verifier) damagedFrames(h *segment.Handle, first *segment.CorruptError)
 	rec := segment.Stepped(h.Rec, func(int64) error { return context.Cause(v.ctx) })
 	for e := first; !v.stopped; {
 		v.report(Problem{Kind: kindChecksum, Path: e.Path, Offset: e.Offset, Records: e.Records, Position: e.Position, Length: e.End - e.Position,
-			Reason: e.Err.Error() + "; " + advice})
+			Reason: e.Err.Error(), Advice: advice})
 		_, err := io.Copy(io.Discard, io.NewSectionReader(rec, e.End, h.RecInfo.Size-e.End))
 		if e = segment.Undecodable(err); e == nil {
 			return err
@@ -140,7 +140,7 @@ func (ly *layout) compareCopies(ctx context.Context, h *segment.Handle) (_ *Prob
 		return nil, false, nil
 	} else if same {
 		return &Problem{Kind: kindSegment, Path: h.Records, Offset: h.Base, Position: h.RecInfo.Size, Length: size - h.RecInfo.Size,
-			Reason: stalePlainReason(h.Pair) + "; " + ly.repairAdvice()}, true, nil
+			Reason: stalePlainReason(h.Pair), Advice: ly.repairAdvice()}, true, nil
 	}
 	return &Problem{Kind: kindSegment, Path: z.Path(), Offset: h.Base, Reason: fmt.Sprintf(
 		"%s differs from %s, which jlq reads; move the wrong one out of the directory", filepath.Base(z.Path()), filepath.Base(h.Records))}, false, nil

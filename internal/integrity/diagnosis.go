@@ -18,7 +18,7 @@ func (c *classifier) explain(m *mismatch) {
 	if m == nil {
 		return
 	}
-	f := finding{Problem: Problem{Kind: kindEntry, Path: c.h.Index, Offset: c.offset(m.line), Position: m.start}, index: true, advice: c.repairAdvice()}
+	f := finding{Problem: Problem{Kind: kindEntry, Path: c.h.Index, Offset: c.offset(m.line), Position: m.start, Advice: c.repairAdvice()}, index: true}
 	f.Reason = fmt.Sprintf("index entry %d is %d, but the line ends at %d", m.entry, m.value, m.end)
 	if m.line == 0 {
 		f.Reason = fmt.Sprintf("the first index entry is %d, not 0", m.value)
@@ -77,6 +77,7 @@ func (c *classifier) splitOrJoin(f *finding, m *mismatch) {
 	}
 	f.Kind, f.Records, f.Length, f.renumbers = kindSplit, m.to.entry-m.entry+1, m.to.end-m.start, true
 	f.Reason = fmt.Sprintf("an edit %s %s into %s of the same total size", verb, RecordRange(f.Offset, f.Records), segment.Plural(lines, "line"))
+	f.Advice = c.restoreOrRepair()
 	if lines == 1 && len(c.pending) > 0 && c.pending[0].line == m.line && !c.pending[0].Note {
 		p := &c.pending[0]
 		f.Kind, p.Records, p.renumbers = "", f.Records, c.pending[0].Kind == kindMeta
@@ -93,9 +94,14 @@ func (c *classifier) splitOrJoin(f *finding, m *mismatch) {
 // edit describes a change of the file's size, which invalidates all later entries.
 func (c *classifier) edit(m *mismatch) finding {
 	f := finding{Problem: Problem{Kind: kindShift, Path: c.h.Index, Offset: c.offset(m.line), Position: m.start},
-		index: true, renumbers: m.lines != 0 || m.to.line != m.line, advice: c.indexAdvice("")}
-	if c.Local.Plain && f.renumbers {
-		f.advice = RebuildAdvice(c.Local.Path)
+		index: true, renumbers: m.lines != 0 || m.to.line != m.line}
+	switch {
+	case !c.Local.Plain:
+		f.Advice = c.restoreOrRepair()
+	case f.renumbers:
+		f.Advice.Text = RebuildAdvice(c.Local.Path)
+	default:
+		f.Advice = c.indexAdvice("")
 	}
 	later := uint64(0) // records after the first that the edit changed
 	if m.explained {
@@ -189,26 +195,26 @@ func (c *classifier) compareEnds() {
 	switch {
 	case surplus == 0:
 	case zeros:
-		f.Reason, f.advice = zeroEntries(a.next, c.indexed), "no record is affected; "+c.indexAdvice("removes the zeros")
+		f.Reason, f.Advice = zeroEntries(a.next, c.indexed), c.indexAdvice("removes the zeros").after("no record is affected")
 	default:
 		f.Reason = fmt.Sprintf("the file has %s fewer than the index: it lacks %s", segment.Plural(surplus, "record"), RecordRange(f.Offset, surplus))
 		if n := min(c.equalBefore(a.next, m.lines, m.bytes), f.Offset-c.h.Base); n > 0 && c.pos == c.size {
 			f.earlier = n
 			f.Reason += fmt.Sprintf(", or an edit deleted %s (%s) at or after record %d", segment.Plural(surplus, "line"), bytesText(-m.bytes), f.Offset-n)
 		}
-		f.advice = c.indexAdvice("removes the extra entries and reports the loss")
-		if c.syncsAlways() {
-			f.advice = c.repairAdvice()
+		f.Advice = c.restoreOrRepair()
+		if c.Local.Plain || c.active && !c.syncsAlways() {
+			f.Advice = c.indexAdvice("removes the extra entries and reports the loss")
 		}
 	}
 	if missing := c.watermark - c.size; missing > max(0, -a.shift) {
 		f.Kind, f.Path, f.Length = kindMeta, c.h.Records, missing
 		short := fmt.Sprintf("the file ends at position %d but was synced up to %d", c.size, c.watermark)
-		f.advice = c.restoreOrRepair()
+		f.Advice = c.restoreOrRepair()
 		if zeros {
 			f.Reason = short
 		} else {
-			f.advice = short + "; " + f.advice
+			f.Advice = f.Advice.after(short)
 		}
 	}
 	if f.Reason != "" {
@@ -216,13 +222,15 @@ func (c *classifier) compareEnds() {
 	}
 	if c.unindexed.Records > 0 {
 		c.unindexed.Reason = "the index lacks " + segment.Plural(c.unindexed.Records, "line") + " at its end"
-		advice := c.indexAdvice("updates the index")
-		if c.recovery.refuses {
-			advice = c.repairAdvice()
-		} else if c.recovery.cuts {
-			advice = c.indexAdvice(fmt.Sprintf("indexes %d of them", c.recovery.keeps))
+		switch {
+		case c.recovery.refuses:
+			c.unindexed.Advice = c.restoreOrRepair()
+		case c.recovery.cuts:
+			c.unindexed.Advice = c.indexAdvice(fmt.Sprintf("indexes %d of them", c.recovery.keeps))
+		default:
+			c.unindexed.Advice = c.indexAdvice("updates the index")
 		}
-		c.report(finding{Problem: c.unindexed, index: true, advice: advice})
+		c.report(finding{Problem: c.unindexed, index: true})
 	}
 }
 

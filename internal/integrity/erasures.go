@@ -70,12 +70,12 @@ const (
 	unfit    // its listed masks would make it invalid, so it must have been edited
 )
 
-// The Reason of a finding of kindErased or kindErasure is one of these, until the verifier adds the details.
-var stateReasons = [...]string{
-	blanked:  "erased",
-	masked:   "text was erased",
-	unerased: "not erased as listed: an old copy was put back, or an edit has moved other records here",
-	unfit:    "the erased text cannot be located, because the record was edited",
+// listedProblems holds the problem that is reported for a listed line in each state.
+var listedProblems = [...]Problem{
+	blanked:  {Kind: kindErased, Note: true, Cause: recordErased, Reason: "erased"},
+	masked:   {Kind: kindErased, Note: true, Cause: textErased, Reason: "text was erased"},
+	unerased: {Kind: kindErasure, Cause: notErased, Reason: "not erased as listed: an old copy was put back, or an edit has moved other records here"},
+	unfit:    {Kind: kindErasure, Cause: unfitMask, Reason: "the erased text cannot be located, because the record was edited"},
 }
 
 // erasedLine describes the line that the classifier has reached.
@@ -105,7 +105,6 @@ func (c *classifier) checkErased(start, end int64, problem *flaggedLine) bool {
 	if e.state == blanked || e.state == masked {
 		e.taken = max(e.taken, e.origin+1)
 	}
-	p := Problem{Kind: kindErased, Note: true, Records: 1, Position: start, Length: end - start, Reason: stateReasons[e.state]}
 	switch {
 	case e.state == unlisted, e.state == stray, e.state == unfit && invalid:
 		return false
@@ -113,9 +112,10 @@ func (c *classifier) checkErased(start, end int64, problem *flaggedLine) bool {
 		if !c.erasures.finished.Changes(e.origin, e.origin+1) {
 			return true // an unfinished erasure is reported once, and not for each record
 		}
-		p.Kind, p.Note = kindErasure, false
 	}
-	c.reportLine(c.lines, p, "")
+	p := listedProblems[e.state]
+	p.Records, p.Position, p.Length = 1, start, end-start
+	c.reportLine(c.lines, p, Advice{})
 	return true
 }
 

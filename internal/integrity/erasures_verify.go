@@ -36,15 +36,16 @@ func (v *verifier) checkErasures() error {
 	}
 	p := Problem{Kind: kindErasure, Path: v.erasuresPath()}
 	if err := v.erasures.damaged; err != nil {
-		p.Reason = fmt.Sprintf("the list of erasures is damaged (%v); restore the file from a copy, or %s", err, v.repairAdvice())
+		p.Reason = fmt.Sprintf("the list of erasures is damaged (%v)", err)
+		p.Advice.Repair = "restore the file from a copy, or " + segment.PreviewAdvice(v.Local.Path)
 		v.report(p)
 	}
 	if pending := v.erasures.Pending(); pending != nil {
 		all := pending.Within(0, pending.End())
 		changed := all.Changed()
 		p.Offset, p.Records = changed[0].From, erasure.Count(changed)
-		p.Reason = fmt.Sprintf("an erasure of %s from offset %d on is unfinished; unless it is still running, repeat it, or finish it with 'jlq repair --execute %s'",
-			segment.Plural(p.Records, "record"), p.Offset, human.ShellPath(v.Local.Path))
+		p.Reason = fmt.Sprintf("an erasure of %s from offset %d on is unfinished", segment.Plural(p.Records, "record"), p.Offset)
+		p.Advice.Repair = "unless it is still running, repeat it, or finish it with 'jlq repair --execute " + human.ShellPath(v.Local.Path) + "'"
 		v.report(p)
 	}
 	return nil
@@ -59,17 +60,17 @@ func (v *verifier) takeErased(p Problem) bool {
 		tally = &r.problems
 	case p.Kind != kindErased:
 		return false
-	case p.Reason == stateReasons[blanked]:
+	case p.Cause == recordErased:
 		v.totals.Erased++
 	default:
 		v.totals.Masked++
 	}
 	lists := func(e erasure.Entry) bool {
 		e = e.Within(p.Offset, p.Offset+1)
-		return len(e.Records) > 0 || len(e.Masks) > 0 && p.Reason != stateReasons[blanked]
+		return len(e.Records) > 0 || len(e.Masks) > 0 && p.Cause != recordErased
 	}
 	switch run := &r.run; {
-	case p.Reason == run.Reason && p.Path == run.Path && p.Position == run.Position+run.Length && (r.entry == nil || lists(*r.entry)):
+	case p.Cause == run.Cause && p.Path == run.Path && p.Position == run.Position+run.Length && (r.entry == nil || lists(*r.entry)):
 		run.Records++
 		run.Length += p.Length
 	case tally.shown < maxErasedRanges:
@@ -97,7 +98,7 @@ func (v *verifier) flushErased() {
 	}
 	v.erasedReport.run = Problem{}
 	if !p.Note {
-		p.Reason += "; " + v.repairAdvice()
+		p.Advice = v.repairAdvice()
 	} else if e != nil {
 		p.Reason += " " + e.When()
 	}
@@ -112,12 +113,13 @@ func (v *verifier) finishErasures() {
 		v.report(p)
 	}
 	if p := v.erasedReport.problems.rest; p.Records > 0 {
-		p.Reason = fmt.Sprintf("the log differs from this list in %s from offset %d on; %s", segment.Plural(p.Records, "more record"), p.Offset, v.repairAdvice())
+		p.Reason = fmt.Sprintf("the log differs from this list in %s from offset %d on", segment.Plural(p.Records, "more record"), p.Offset)
+		p.Advice = v.repairAdvice()
 		v.report(p)
 	}
 	// A missing last segment is reported as such.
 	if end := max(v.byLines, v.byIndex); v.erasures.first.End() > end && (v.meta == nil || v.has(v.meta.Synced.Base)) {
-		v.report(Problem{Kind: kindErasure, Path: v.erasuresPath(), Offset: end, Reason: pastTheEnd + "; " + v.restoreOrRepair()})
+		v.report(Problem{Kind: kindErasure, Path: v.erasuresPath(), Offset: end, Reason: pastTheEnd, Advice: v.restoreOrRepair()})
 	}
 }
 

@@ -52,39 +52,6 @@ type Log struct {
 	block int64 // the bytes in one task of the parallel scan; 0 selects the default
 }
 
-// Problem is documented as partition.Problem, to which it converts.
-type Problem struct {
-	Kind             string
-	Path             string
-	Offset, Records  uint64
-	Position, Length int64
-	Reason           string
-	Note             bool
-	Saved            string
-}
-
-// Values of Problem.Kind, documented in package partition.
-const (
-	kindRecord   = "record"
-	kindNUL      = "nul"
-	kindTail     = "tail"
-	kindGap      = "gap"
-	kindEntry    = "entry"
-	kindSplit    = "split"
-	kindShift    = "shift"
-	kindBehind   = "behind"
-	kindAhead    = "ahead"
-	kindIndex    = "index"
-	kindSegment  = "segment"
-	kindMeta     = "meta"
-	kindBOM      = "bom"
-	kindChecksum = "checksum"
-	kindBatches  = "batches"
-	kindErased   = "erased"
-	kindErasure  = "erasure"
-	kindObject   = "object"
-)
-
 // RecordRange formats n > 0 records that start at offset: "records 3 to 5".
 func RecordRange(offset, n uint64) string {
 	if n == 1 {

@@ -139,7 +139,8 @@ func (c *classifier) lineProblem(l *segment.Line, data []byte) (Problem, error) 
 		p.Kind, p.Position, p.Length = kindNUL, l.NULStart, l.NULEnd-l.NULStart
 		p.Reason = segment.Plural(uint64(p.Length), "NUL byte")
 		if jsonl.HasUTF16(append(slices.Clip(data), '\n')) {
-			p.Reason += looksLikeUTF16
+			p.Cause = UTF16Text
+			p.Reason += " (the text looks like UTF-16)"
 		}
 	case !l.Whole:
 		p.Kind, p.Reason = kindTail, "the last line has no newline"

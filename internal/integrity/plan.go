@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/base/vfs"
@@ -34,6 +33,7 @@ const (
 type damage struct {
 	start, end int64
 	reason     string
+	cause      Cause
 	evidence   evidence
 	first      uint64 // the number of the range's first record within the segment
 	slots      uint64 // the number of lines that the range has after the repair
@@ -66,6 +66,7 @@ type plan struct {
 	lostTail    uint64   // the number of indexed records after the new end
 	newline     bool     // the last record lacks only its newline
 	indexReason string   // why the index is rebuilt; empty if it is kept
+	linesEdited bool     // the lines were matched with the old index, and an edit has changed them
 	endReason   string   // why the index or partition.json claims more records than the file has, or ""
 
 	changed       checksum.Blocks // blocks that fail their checksum and have no other damage
@@ -202,9 +203,6 @@ func (r *repairer) planSegment(pair segment.Pair, next uint64) (*plan, error) {
 	p.awaitsRoot = r.audited && p.newChecksums && len(p.damages) == 0 && !p.newline
 	for _, group := range p.quarantineGroups() {
 		for _, d := range group {
-			if h.IsCompressed && strings.Contains(d.reason, "NUL byte") {
-				d.reason = "the compressed data is damaged"
-			}
 			d.saved = pair.QuarantinePath(group[0].start)
 		}
 	}
@@ -262,7 +260,7 @@ func (p *planner) takeFinding(f finding) error {
 	switch {
 	case f.Kind == kindNUL:
 		p.holes = true
-	case f.Kind == kindGap, f.Kind == kindErased && f.Reason == stateReasons[blanked]:
+	case f.Kind == kindGap, f.Cause == recordErased:
 		p.blanks.add(f.Position, f.Position+f.Length)
 	case f.Kind == kindShift, f.Kind == kindEntry && p.align.abandoned:
 		p.edits++
@@ -297,7 +295,10 @@ func (p *planner) takeLine(start, end int64, bad *flaggedLine) {
 	}
 	extend := func(to int64) {
 		if p.open == nil && to > start {
-			p.open = &damage{start: start, reason: bad.Reason, first: p.records}
+			p.open = &damage{start: start, reason: bad.Reason, cause: bad.Cause, first: p.records}
+			if p.h.IsCompressed && bad.Kind == kindNUL {
+				p.open.reason, p.open.cause = "the compressed data is damaged", 0
+			}
 		}
 		if p.open != nil {
 			p.open.end = to
@@ -415,9 +416,11 @@ func (p *planner) planIndex() {
 	}
 	if p.matched {
 		// The classifier assumes few edits, and can misread many.
-		if len(p.splices) > 1 || len(p.splices) == 0 && p.moved && p.records == p.claimed {
+		several := len(p.splices) > 1 || len(p.splices) == 0 && p.moved && p.records == p.claimed
+		if several {
 			p.indexReason = "an edit changed several lines"
 		}
+		p.linesEdited = several || len(p.splices) > 0 || p.cause.Kind == kindShift || p.cause.Kind == kindSplit
 		return
 	}
 	if !p.staleAtLast && !p.hiddenEdit && p.ordered > p.claimed && p.claimed > p.records {

@@ -14,12 +14,6 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// BadStart begins the Reason of an action that changes the start offset.
-const BadStart = "no segment begins at the start offset"
-
-// LostEnd begins the Reason of an action that accepts the loss of the last segments of a log.
-const LostEnd = "the last synced segment"
-
 // RepairOptions is documented as partition.RepairOptions.
 type RepairOptions struct {
 	Execute, Renumber, AddChecksums, Rewind bool
@@ -318,24 +312,24 @@ func (r *repairer) writeMeta() (err error) {
 
 // newMeta returns partition.json as it is after the repair, and what was wrong with it.
 // A watermark that merely advances needs no reason.
-func (r *repairer) newMeta() (m segment.Meta, reason string) {
+func (r *repairer) newMeta() (m segment.Meta, fix Action) {
 	m = *r.meta
 	if len(r.plans) == 0 || r.plans[len(r.plans)-1].unrepairable != "" {
-		return m, ""
+		return m, fix
 	}
 	last, synced := r.plans[len(r.plans)-1], m.Synced
 	if len(r.missing) > 0 && slices.Max(r.missing) > last.Base {
-		return m, "" // keep the watermark, from which readers and writers detect the missing end
+		return m, fix // keep the watermark, from which readers and writers detect the missing end
 	}
 	switch {
 	case !r.has(synced.Base):
-		reason = fmt.Sprintf("%s, %d, does not exist", LostEnd, synced.Base)
+		fix.Reason, fix.Cause = fmt.Sprintf("%s, %d, does not exist", LostEndText, synced.Base), LostEnd
 	case synced.Base == last.Base && synced.Position > last.end:
-		reason = fmt.Sprintf("the records were synced up to position %d but now end at %d", synced.Position, last.end)
+		fix.Reason = fmt.Sprintf("the records were synced up to position %d but now end at %d", synced.Position, last.end)
 	case synced.Base == last.Base && synced.Position > 0 && !last.watermarkHit && !last.needed():
-		reason = fmt.Sprintf("the synced position in partition.json (%d) is inside a line", synced.Position)
+		fix.Reason = fmt.Sprintf("the synced position in partition.json (%d) is inside a line", synced.Position)
 	}
-	if reason != "" || last.needed() {
+	if fix.Reason != "" || last.needed() {
 		m.Synced = segment.Boundary{Base: last.Base, Position: last.end}
 		m.Unchecked = m.Unchecked.UpTo(m.Synced)
 		if m.Unchecked.Base > last.Base {
@@ -343,10 +337,12 @@ func (r *repairer) newMeta() (m segment.Meta, reason string) {
 		}
 	}
 	if m.Start > last.Base {
-		reason = fmt.Sprintf("%s, %d", BadStart, m.Start)
+		fix = Action{Reason: fmt.Sprintf("%s, %d", BadStartText, m.Start)}
 		m.Start = r.plans[0].Base
 	}
-	return m, reason
+	fix.Action, fix.Path = "promise", r.metaPath()
+	fix.Offset, fix.Position, fix.Length = m.Start, m.Synced.Position, max(synced.Position-m.Synced.Position, 0)
+	return m, fix
 }
 
 // keepBad durably renames a damaged file without replacing another, and returns its new path.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 
 	"example.com/jlq/internal/storage/segment"
 )
@@ -17,17 +16,29 @@ type Report struct {
 	Missing      []uint64
 	Begun, Done  bool
 	Edited       bool
-	FirstShift   uint64 // the first offset that may change, or math.MaxUint64 if none is known
+
+	// Renumbers is set if offsets may change, and FirstShift is then the first of them. Shifts can be non-empty
+	// without it, because it also lists the lines that may be erased records.
+	Renumbers  bool
+	FirstShift uint64
 }
 
-// Action is documented as partition.RepairAction, to which it converts.
+// Action is one step of a repair. All fields but Cause are documented in partition.RepairAction.
 type Action struct {
 	Action, Path                string
 	Offset, Records, Kept, Lost uint64
 	Position, Length            int64
 	Reason, Saved               string
 	Done                        bool
+	Cause                       Cause
 }
+
+// These texts begin the Reason of an action that corrects partition.json. A partition.RepairAction has no field for a
+// cause, so its String method chooses its last words by them. Nothing else may depend on them.
+const (
+	BadStartText = "no segment begins at the start offset"
+	LostEndText  = "the last synced segment"
+)
 
 // report describes the plans, before or after they are applied.
 func (r *repairer) report(done bool) Report {
@@ -61,14 +72,15 @@ func (r *repairer) report(done bool) Report {
 			}
 			if p.unchecksummed > 0 {
 				add(Action{Action: "checksum", Path: p.Checksums(), Offset: p.Base, Records: p.records,
-					Length: p.end, Reason: bytesText(p.unchecksummed) + " without a checksum"})
+					Length: p.end, Reason: bytesText(p.unchecksummed) + " without a checksum", Cause: NoChecksum})
 			}
 		}
 		if p.renumber != "" {
+			report.Renumbers = true
 			report.FirstShift = min(report.FirstShift, p.Base+p.renumberFrom)
 			report.Shifts = append(report.Shifts, fmt.Sprintf("%s: %s may %s: %s", p.Records, p.shifted(), change, p.renumber))
 		}
-		edited := len(p.changed) > 0 || p.matched && (len(p.splices) > 0 || strings.HasPrefix(p.indexReason, "an edit"))
+		edited := len(p.changed) > 0 || p.linesEdited
 		report.Edited = report.Edited || edited && !r.audited && !r.Local.Plain
 	}
 	slices.Sort(report.Missing)
@@ -77,7 +89,7 @@ func (r *repairer) report(done bool) Report {
 	} else if r.replacesMeta() {
 		add(Action{Action: "meta", Path: r.metaPath(), Reason: "the file is missing"})
 	} else if r.meta != nil {
-		if m, reason := r.newMeta(); reason != "" {
+		if _, fix := r.newMeta(); fix.Reason != "" {
 			if last := r.plans[len(r.plans)-1]; r.endLost && r.meta.Synced.Base >= last.Base+last.records {
 				// The records between the last segment and the durable watermark are lost. The count is a
 				// lower bound, and omits the records that the last segment's plan reports.
@@ -86,11 +98,10 @@ func (r *repairer) report(done bool) Report {
 				if synced.Position > 0 {
 					lost++
 				}
-				add(Action{Action: "lost", Path: r.Pair(synced.Base).Records, Offset: end, Records: lost, Lost: lost, Position: last.end,
-					Reason: fmt.Sprintf("%s, %d, does not exist: it was deleted, or the log was copied before it was created", LostEnd, synced.Base)})
+				add(Action{Action: "lost", Path: r.Pair(synced.Base).Records, Offset: end, Records: lost, Lost: lost, Position: last.end, Cause: LostEnd,
+					Reason: fmt.Sprintf("%s, %d, does not exist: it was deleted, or the log was copied before it was created", LostEndText, synced.Base)})
 			}
-			add(Action{Action: "promise", Path: r.metaPath(), Offset: m.Start, Position: m.Synced.Position,
-				Length: max(r.meta.Synced.Position-m.Synced.Position, 0), Reason: reason})
+			add(fix)
 		}
 	}
 	for _, f := range r.audit.damaged {
@@ -122,7 +133,7 @@ func (p *plan) actions(add func(Action)) {
 	}
 	for _, d := range p.damages {
 		add(Action{Action: "fill", Path: p.path, Offset: p.Base + d.first, Records: d.slots, Kept: d.kept, Lost: d.lost,
-			Position: d.start, Length: d.end - d.start, Reason: d.reason, Saved: d.saved})
+			Position: d.start, Length: d.end - d.start, Reason: d.reason, Cause: d.cause, Saved: d.saved})
 	}
 	for _, s := range p.splices {
 		a := Action{Action: "fill", Path: p.path, Offset: p.Base + uint64(s.old.from), Records: uint64(s.old.len()), Lost: uint64(s.old.len()) - s.erased,
@@ -138,7 +149,7 @@ func (p *plan) actions(add func(Action)) {
 	}
 	end := Action{Path: p.Records, Offset: p.Base + p.records, Records: p.lostTail, Lost: p.lostTail, Position: p.end}
 	if d := p.tail; d != nil {
-		end.Action, end.Length, end.Reason, end.Saved = "cut", d.end-d.start, d.reason, d.saved
+		end.Action, end.Length, end.Reason, end.Cause, end.Saved = "cut", d.end-d.start, d.reason, d.cause, d.saved
 		add(end)
 	} else if p.lostTail > 0 {
 		end.Action, end.Reason = "lost", cmp.Or(p.endReason, p.indexReason)

@@ -80,7 +80,7 @@ func (l *Log) VerifySealed(ctx context.Context, meta *segment.Meta, pair segment
 	v := &verifier{layout: &layout{Log: l, meta: meta}, ctx: ctx, totals: new(Totals), yield: func(p Problem) bool {
 		// A record that is still to be erased is no damage, because it can be erased in a compressed segment too.
 		if !p.Note && p.Kind != kindErasure {
-			damage = &segment.CorruptError{Path: p.Path, Offset: p.Offset, Records: p.Records, Position: p.Position, Err: errors.New(p.Reason)}
+			damage = &segment.CorruptError{Path: p.Path, Offset: p.Offset, Records: p.Records, Position: p.Position, Err: segment.Advise(errors.New(joinClauses(p.Reason, p.Advice.Text)), p.Advice.Repair)}
 		}
 		return damage == nil
 	}}
@@ -125,7 +125,7 @@ func (v *verifier) layoutProblems() (problems []Problem, err error) {
 	m := v.meta
 	switch {
 	case v.badMeta != nil:
-		problems = []Problem{{Kind: kindMeta, Path: v.metaPath(), Reason: v.badMeta.Error() + "; " + v.repairAdvice()}}
+		problems = []Problem{{Kind: kindMeta, Path: v.metaPath(), Reason: v.badMeta.Error(), Advice: v.repairAdvice()}}
 	case m == nil:
 		problems = []Problem{{Kind: kindMeta, Path: v.metaPath(), Note: true, Reason: "the file is missing, so it is unknown which records were synced"}}
 	default:
@@ -140,7 +140,7 @@ func (v *verifier) layoutProblems() (problems []Problem, err error) {
 			p := v.missing(m.Synced.Base, 0, "partition.json refers to it")
 			p.Length = m.Synced.Position
 			if p.Length == 0 && len(v.pairs) == 0 {
-				p.Reason = fmt.Sprintf("segment %d is missing; it was empty, and %screates it again", p.Offset, nextWriter)
+				p.Reason, p.Advice = fmt.Sprintf("segment %d is missing", p.Offset), Advice{Text: "it was empty, and " + nextWriter + "creates it again"}
 			}
 			problems = append(problems, p)
 		}
@@ -158,7 +158,7 @@ func (v *verifier) layoutProblems() (problems []Problem, err error) {
 
 func (v *verifier) missing(base, records uint64, evidence string) Problem {
 	return Problem{Kind: kindSegment, Path: v.Pair(base).Records, Offset: base, Records: records,
-		Reason: fmt.Sprintf("segment %d is missing (%s); %s", base, evidence, segment.RestoreAdvice(v.Local.Path))}
+		Reason: fmt.Sprintf("segment %d is missing (%s)", base, evidence), Advice: Advice{Repair: segment.RestoreAdvice(v.Local.Path)}}
 }
 
 // segments verifies each segment, and that their offsets are contiguous.
@@ -204,8 +204,8 @@ func (v *verifier) segments() error {
 			switch {
 			case pair.Base == want, pair.Base == v.byIndex:
 			case pair.Base < want:
-				v.report(Problem{Kind: kindSegment, Path: pair.Records, Offset: pair.Base, Records: want - pair.Base,
-					Reason: fmt.Sprintf("the segment starts at offset %d instead of %d: lines were added to the previous segment, so these offsets are used twice; %s", pair.Base, want, v.restoreOrRepair())})
+				v.report(Problem{Kind: kindSegment, Path: pair.Records, Offset: pair.Base, Records: want - pair.Base, Advice: v.restoreOrRepair(),
+					Reason: fmt.Sprintf("the segment starts at offset %d instead of %d: lines were added to the previous segment, so these offsets are used twice", pair.Base, want)})
 			case !slices.Contains(v.orphans, orphan{want, pair.Base - want}):
 				v.report(v.missing(want, pair.Base-want, fmt.Sprintf("the next segment starts at offset %d%s", pair.Base, alternative)))
 			}
@@ -224,11 +224,12 @@ func (v *verifier) segments() error {
 	}
 	for _, f := range v.unfinished {
 		p := Problem{Kind: kindSegment, Path: f.Records, Offset: f.Base, Note: true,
-			Reason: "this empty segment belongs to an unfinished roll; " + nextWriter + "finishes the roll or removes the segment"}
+			Reason: "this empty segment belongs to an unfinished roll", Advice: Advice{Text: nextWriter + "finishes the roll or removes the segment"}}
 		// A roll creates its files only after the preceding records are durable.
 		if next := max(v.byLines, v.byIndex); f.Base > next {
 			p.Offset, p.Records, p.Note = next, f.Base-next, false
-			p.Reason = fmt.Sprintf("an empty segment starts at offset %d instead of %d: a segment is missing, or the previous one is truncated; %s", f.Base, next, v.repairAdvice())
+			p.Reason = fmt.Sprintf("an empty segment starts at offset %d instead of %d: a segment is missing, or the previous one is truncated", f.Base, next)
+			p.Advice = v.restoreOrRepair()
 		}
 		v.report(p)
 	}
@@ -268,9 +269,6 @@ func (v *verifier) segment(h *segment.Handle, active bool) error {
 		default:
 			damaged.add(f.Position, f.Position+max(f.Length, 1))
 		}
-		if f.advice != "" {
-			f.Reason += "; " + f.advice
-		}
 		v.report(f.Problem)
 		if v.stopped {
 			return errStopped
@@ -297,7 +295,7 @@ func (v *verifier) segment(h *segment.Handle, active bool) error {
 	}
 	for _, b := range c.changedRanges(reported) {
 		v.report(Problem{Kind: kindChecksum, Path: h.Path(), Offset: h.Base + b.First, Records: b.Next - b.First, Position: b.Start, Length: b.Len(),
-			Reason: segment.ErrChecksum.Error() + "; " + segment.EditAdvice(v.FS, v.Local.Path)})
+			Reason: segment.ErrChecksum.Error(), Advice: Advice{Repair: segment.EditAdvice(v.FS, v.Local.Path)}})
 	}
 	return nil
 }

@@ -10,6 +10,35 @@ func RestoreAdvice(dir string) string {
 	return "restore the records with 'jlq repair --from COPY " + human.ShellPath(dir) + "'"
 }
 
+// PreviewAdvice says how to see what a repair of the log at path would do.
+func PreviewAdvice(path string) string {
+	return "run 'jlq repair " + human.ShellPath(path) + "' to preview a repair"
+}
+
+// LossAdvice says how to go on after the partition in dir has lost records. The copy comes first, because a repair
+// without one gives those records up.
+func LossAdvice(dir string) string { return RestoreAdvice(dir) + ", or " + PreviewAdvice(dir) }
+
+// AdvisedError is an error whose message ends with a remedy, so that its caller need not add one.
+type AdvisedError struct {
+	Err    error
+	Advice string
+}
+
+// Error implements error.
+func (e *AdvisedError) Error() string { return e.Err.Error() + "; " + e.Advice }
+
+// Unwrap returns the error without the advice.
+func (e *AdvisedError) Unwrap() error { return e.Err }
+
+// Advise returns err as an [*AdvisedError], or unchanged if advice is empty.
+func Advise(err error, advice string) error {
+	if advice == "" {
+		return err
+	}
+	return &AdvisedError{err, advice}
+}
+
 // EditAdvice says how to go on after records of the partition in dir were changed.
 func EditAdvice(fsys vfs.FS, dir string) string {
 	if IsAudited(fsys, dir) {

@@ -17,7 +17,7 @@ var (
 	errTooLong   = errors.New("line exceeds the maximum record size")
 	errShort     = errors.New("the file is shorter than its synced size")
 	errNotLine   = errors.New("the synced data does not end in a newline")
-	errLost      = errors.New("acknowledged records are missing from the file; restore them with 'jlq repair --from COPY', or run 'jlq repair' to preview a repair")
+	errLost      = Advise(errors.New("acknowledged records are missing from the file"), "restore them with 'jlq repair --from COPY', or run 'jlq repair' to preview a repair")
 )
 
 // survey is what recovery finds out about a segment's files before it changes them.

@@ -2,7 +2,6 @@ package segment
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"sort"
 
@@ -107,7 +106,7 @@ func (z *zstdBlob) locate(damage *seekable.DamageError) error {
 	h, count := z.h, index.Count(z.h.IdxInfo.Size)
 	e := &CorruptError{Path: h.Path(), Offset: h.Base, Records: count, End: h.RecInfo.Size, Err: damage}
 	if seekable.LacksTable(damage) {
-		e.Err = fmt.Errorf("%w; if an editor saved it, 'jlq repair --execute' makes it readable", damage)
+		e.Err = Advise(damage, "if an editor saved it, 'jlq repair --execute' makes it readable")
 	}
 	if damage.Table {
 		return e

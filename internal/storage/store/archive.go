@@ -81,14 +81,24 @@ type Cursor interface {
 type Damage struct {
 	Path            string // the URL of the object
 	Offset, Records uint64 // the records that it affects, if any
-	Reason          string
-	Note            bool // this is information and not a fault, as for an unfinished copy; never set in an error
+	Fault           string // what is wrong
+	Advice          string // what to do about it, or ""
+	Missing         bool   // the object has no current version
+	Note            bool   // this is information and not a fault, as for an unfinished copy; never set in an error
+}
+
+// Reason returns the fault, followed by the advice.
+func (d *Damage) Reason() string {
+	if d.Advice == "" {
+		return d.Fault
+	}
+	return d.Fault + "; " + d.Advice
 }
 
 // Error implements error.
-func (d *Damage) Error() string { return d.Path + ": " + d.Reason }
+func (d *Damage) Error() string { return d.Path + ": " + d.Reason() }
 
 // Unwrap returns d as a [*segment.CorruptError], by which callers recognize damage.
 func (d *Damage) Unwrap() error {
-	return &segment.CorruptError{Path: d.Path, Offset: d.Offset, Records: d.Records, Position: -1, Err: errors.New(d.Reason)}
+	return &segment.CorruptError{Path: d.Path, Offset: d.Offset, Records: d.Records, Position: -1, Err: errors.New(d.Reason())}
 }

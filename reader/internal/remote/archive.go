@@ -68,7 +68,7 @@ func (c *Cursor) archiveBackward(ctx context.Context, to uint64) ([]byte, error)
 func (c *Cursor) archiveError(ctx context.Context, err error, offset, from, to uint64) error {
 	if d, ok := errors.AsType[*store.Damage](err); ok && d.Records > 0 {
 		from, to = max(from, d.Offset), min(to, d.Offset+d.Records)
-		return damaged(d.Path, from, to-from, errors.New(d.Reason))
+		return damaged(d.Path, from, to-from, errors.New(d.Reason()))
 	}
 	if !errors.Is(err, store.ErrMissing) {
 		return c.log.readError(ctx, err)
