@@ -4,9 +4,7 @@ import (
 	"errors"
 	"io"
 	"io/fs"
-	"math"
 	"path/filepath"
-	"slices"
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/storage/batches"
@@ -102,19 +100,6 @@ func (p *planner) repairedRecords(yield func([]byte) bool) {
 		from = d.end
 	}
 	intact(min(p.end-growth(p.splices), p.size))
-}
-
-// knownEnd returns the offset after the repaired log. If later records may yet be restored, it
-// returns the highest offset.
-func (r *repairer) knownEnd() uint64 {
-	if len(r.plans) == 0 {
-		return math.MaxUint64
-	}
-	last := r.plans[len(r.plans)-1]
-	if last.unrepairable != "" || len(r.missing) > 0 && slices.Max(r.missing) > last.Base {
-		return math.MaxUint64
-	}
-	return last.Base + last.records
 }
 
 // journalAction describes the repair of the journal.

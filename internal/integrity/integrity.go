@@ -9,8 +9,37 @@
 //	Log.Repair   turns the findings into a plan, and applies it
 //	Summarize    compares file sizes, and classifies only a segment where they disagree
 //
-// Memory use does not depend on the size of the log. Only Repair writes; see
-// repairer.apply for its behaviour in a crash.
+// Memory use does not depend on the size of the log. Only Repair writes. It saves all bytes in a quarantine file
+// before it overwrites or removes them, and it can be run again after a crash at any step.
+//
+// # Example
+//
+// The last segment of a log had five records of 8 bytes, so its index is 0, 8, 16, 24, 32, 40. A failing disk has
+// zeroed bytes 12 to 19, and the file has lost its last 4 bytes. Below, $ is a newline and ~ is a NUL byte.
+//
+//	position   0       8       16      24      32      40
+//	written    {"n":0}${"n":1}${"n":2}${"n":3}${"n":4}$
+//	damaged    {"n":0}${"n"~~~~~~~~:2}${"n":3}${"n"
+//	repaired   {"n":0}$       $       ${"n":3}$
+//
+// The classifier finds three problems:
+//
+//	nul    8 NUL bytes in records 1 and 2, which now form one line
+//	tail   record 4 has no newline
+//	meta   the file lacks an indexed record, and ends before its durable watermark
+//
+// The planner takes the lines in order. The first is a record. The second is invalid, and opens a damaged range at
+// position 8. The third is a record again, and closes that range at 24. The index has entries at both ends of the
+// range, so it held exactly two records, and the third line keeps offset 3. Without that evidence the offset would be in
+// doubt, and the repair would need Renumber. The last line opens a range that no record closes. The plan is:
+//
+//	fill      replace bytes 8 to 23 by two blank lines, so that later records keep their positions and offsets
+//	cut       truncate the file at 32; the next append gets offset 4 again
+//	index     rebuild the index as 0, 8, 16, 24, 32
+//	promise   lower the durable watermark in partition.json to 32
+//
+// The two ranges are close together, so one quarantine file, BASE.torn-8, receives bytes 8 to 35. That file also
+// tells a later verification that the blank lines are gaps, which a repair has left, and not new damage.
 package integrity
 
 import (

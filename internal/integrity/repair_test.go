@@ -118,6 +118,10 @@ func TestRepair(t *testing.T) {
 		"frame: a wrong entry does not make a record of a part": {
 			state: state{recs: get[:26] + nul(6) + get[32:] + get[:15], idx: []uint64{0, 15, 24, 45, 60}}, opts: frame,
 			repaired: repaired{recs: get[:15] + blank(9) + blank(21) + get[:15], plan: "15-45 1 2 2 0", asides: map[int64]string{15: get[15:26] + nul(6) + get[32:]}}},
+		"the example of the package comment": {
+			state: state{recs: six[:12] + nul(8) + six[20:36], idx: seven[:6]},
+			repaired: repaired{recs: six[:8] + blank(8) + blank(8) + six[24:32], plan: "8-24 1 2 2 0", tail: six[32:36], index: true, lost: 1,
+				asides: map[int64]string{8: six[8:12] + nul(8) + six[20:36]}}},
 		"index of garbage": {state: state{recs: six, idx: []uint64{9, 8, 1 << 63, 3, 1, 1, 7}}, repaired: repaired{recs: six, index: true}},
 		"index missing":    {state: state{recs: six}, repaired: repaired{recs: six, index: true}},
 		"index behind":     {state: state{recs: six, idx: seven[:4]}, repaired: repaired{recs: six, index: true}},
@@ -171,6 +175,9 @@ func TestRepair(t *testing.T) {
 			state: state{recs: six, idx: seven}, opts: next(1 << 60), repaired: repaired{recs: six, left: "holds 6 records"}},
 		"sealed: and the end is cut": {
 			state: state{recs: six[:44], idx: seven}, opts: next(1 << 60), repaired: repaired{recs: six[:44], left: "holds 5 records, then damage from position 40 to 44"}},
+		"sealed: damage after all its records": {
+			state: state{recs: six + "garbage\n", idx: seven[:3]}, opts: next(6),
+			repaired: repaired{left: "holds 6 records, then damage from position 48 to 56, but the next segment starts at offset 6, which leaves no offset for those bytes"}},
 		"sealed: too much damage for what is missing": {
 			state: state{recs: six[:8] + nul(160) + six[8:], idx: seven[:1]}, opts: next(8), repaired: repaired{recs: six, left: "holds 9 records"}},
 		"sealed: a line removed by hand": {

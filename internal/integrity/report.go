@@ -3,13 +3,12 @@ package integrity
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"slices"
 
 	"example.com/jlq/internal/storage/segment"
 )
 
-// Report is documented as partition.RepairReport.
+// Report is the plan or the result of [Log.Repair]. The fields up to Edited are documented in partition.RepairReport.
 type Report struct {
 	Actions      []Action
 	Shifts, Left []string
@@ -21,6 +20,9 @@ type Report struct {
 	// without it, because it also lists the lines that may be erased records.
 	Renumbers  bool
 	FirstShift uint64
+
+	// NeedsCopy is set if the repair of a partition gives up records or their offsets, which a copy could restore.
+	NeedsCopy bool
 }
 
 // Action is one step of a repair. All fields but Cause are documented in partition.RepairAction.
@@ -33,29 +35,20 @@ type Action struct {
 	Cause                       Cause
 }
 
-// These texts begin the Reason of an action that corrects partition.json. A partition.RepairAction has no field for a
-// cause, so its String method chooses its last words by them. Nothing else may depend on them.
-const (
-	BadStartText = "no segment begins at the start offset"
-	LostEndText  = "the last synced segment"
-)
-
-// report describes the plans, before or after they are applied.
+// report describes the plans. done says whether they were applied.
 func (r *repairer) report(done bool) Report {
-	report, change := Report{Done: done, Missing: slices.Clone(r.missing), FirstShift: math.MaxUint64}, "change"
+	report := Report{Done: done, Missing: slices.Clone(r.missing)}
+	change := "change"
 	if done {
 		change = "have changed"
-	}
-	add := func(a Action) {
-		a.Done = done
-		report.Actions = append(report.Actions, a)
 	}
 	for _, base := range r.missing {
 		report.Left = append(report.Left, r.missingError(base).Error())
 	}
 	if r.journal.Needed() {
-		add(r.journalAction())
+		report.Actions = append(report.Actions, r.journalAction())
 	}
+	mayLose := false
 	for _, p := range r.plans {
 		if p.unrepairable != "" {
 			report.Left = append(report.Left, p.path+": "+p.unrepairable)
@@ -64,67 +57,42 @@ func (r *repairer) report(done bool) Report {
 			}
 			continue
 		}
-		p.actions(add)
-		if !p.awaitsRoot || r.audit.left == "" {
-			for _, b := range p.changed {
-				add(Action{Action: "checksum", Path: p.Checksums(), Offset: p.Base + b.First, Records: b.Next - b.First,
-					Position: b.Start, Length: b.Len(), Reason: "checksum mismatch"})
-			}
-			if p.unchecksummed > 0 {
-				add(Action{Action: "checksum", Path: p.Checksums(), Offset: p.Base, Records: p.records,
-					Length: p.end, Reason: bytesText(p.unchecksummed) + " without a checksum", Cause: NoChecksum})
-			}
+		report.Actions = append(report.Actions, p.recordActions()...)
+		keepsOldChecksums := p.awaitsRoot && r.audit.left != ""
+		if !keepsOldChecksums {
+			report.Actions = append(report.Actions, p.checksumActions()...)
 		}
 		if p.renumber != "" {
-			report.Renumbers = true
-			report.FirstShift = min(report.FirstShift, p.Base+p.renumberFrom)
+			if !report.Renumbers {
+				report.Renumbers, report.FirstShift = true, p.Base+p.renumberFrom
+			}
 			report.Shifts = append(report.Shifts, fmt.Sprintf("%s: %s may %s: %s", p.Records, p.shifted(), change, p.renumber))
 		}
-		edited := len(p.changed) > 0 || p.linesEdited
-		report.Edited = report.Edited || edited && !r.audited && !r.Local.Plain
+		if (len(p.changed) > 0 || p.linesEdited) && !r.audited && !r.Local.Plain {
+			report.Edited = true
+		}
+		// Only an intact index shows that the bytes of a tail were never acknowledged.
+		mayLose = mayLose || p.tail != nil && p.indexReason != ""
 	}
 	slices.Sort(report.Missing)
-	if r.badMeta != nil {
-		add(Action{Action: "meta", Path: r.metaPath(), Saved: r.badMetaPath, Reason: r.badMeta.Error()})
-	} else if r.replacesMeta() {
-		add(Action{Action: "meta", Path: r.metaPath(), Reason: "the file is missing"})
-	} else if r.meta != nil {
-		if _, fix := r.newMeta(); fix.Reason != "" {
-			if last := r.plans[len(r.plans)-1]; r.endLost && r.meta.Synced.Base >= last.Base+last.records {
-				// The records between the last segment and the durable watermark are lost. The count is a
-				// lower bound, and omits the records that the last segment's plan reports.
-				synced, end := r.meta.Synced, last.Base+last.records
-				lost := synced.Base - min(synced.Base, end+last.lostTail)
-				if synced.Position > 0 {
-					lost++
-				}
-				add(Action{Action: "lost", Path: r.Pair(synced.Base).Records, Offset: end, Records: lost, Lost: lost, Position: last.end, Cause: LostEnd,
-					Reason: fmt.Sprintf("%s, %d, does not exist: it was deleted, or the log was copied before it was created", LostEndText, synced.Base)})
-			}
-			add(fix)
-		}
-	}
-	for _, f := range r.audit.damaged {
-		add(Action{Action: "hashes", Path: f.Path, Offset: f.Offset, Records: f.Records, Reason: "hashes are damaged or missing, but the records lead to the signed root"})
-	}
-	if ahead := r.audit.ahead; ahead != nil {
-		last, to := r.plans[len(r.plans)-1], r.audit.rebuild.Head
-		end := last.Base + last.records
-		add(Action{Action: "rewind", Path: r.checkpointPath(), Offset: to.Next(), Records: end - to.Next(), Lost: ahead.Next() - end, Saved: r.aheadPath(ahead),
-			Reason: "the log lacks the signed " + RecordRange(end, ahead.Next()-end)})
-	}
-	for _, a := range r.erasurePlan.actions {
-		add(a)
-	}
+	report.Actions = slices.Concat(report.Actions, r.metaActions(), r.auditActions(), r.erasurePlan.actions)
 	report.Shifts = append(report.Shifts, r.erasurePlan.doubts...)
 	report.Left = append(report.Left, r.erasurePlan.left...)
 	if r.audit.left != "" {
 		report.Left = append(report.Left, r.audit.left)
 	}
+	for i := range report.Actions {
+		a := &report.Actions[i]
+		a.Done = done
+		mayLose = mayLose || a.Lost > 0 || a.Cause == LostEnd
+	}
+	report.NeedsCopy = !r.Local.Plain && (mayLose || report.Edited || report.Renumbers)
 	return report
 }
 
-func (p *plan) actions(add func(Action)) {
+// recordActions describes the changes to the records file and the index, in the order of execution.
+func (p *plan) recordActions() (actions []Action) {
+	add := func(a Action) { actions = append(actions, a) }
 	if p.stalePlain != nil {
 		add(Action{Action: "remove", Path: p.Records, Offset: p.Base, Length: p.stalePlain.Size, Reason: stalePlainReason(p.Pair)})
 	}
@@ -145,17 +113,44 @@ func (p *plan) actions(add func(Action)) {
 		add(a)
 	}
 	if p.newline {
-		add(Action{Action: "newline", Path: p.Records, Offset: p.Base + p.records - 1, Position: p.end - 1})
+		add(Action{Action: "newline", Path: p.Records, Offset: p.next() - 1, Position: p.end - 1})
 	}
-	end := Action{Path: p.Records, Offset: p.Base + p.records, Records: p.lostTail, Lost: p.lostTail, Position: p.end}
 	if d := p.tail; d != nil {
-		end.Action, end.Length, end.Reason, end.Cause, end.Saved = "cut", d.end-d.start, d.reason, d.cause, d.saved
-		add(end)
+		add(Action{Action: "cut", Path: p.Records, Offset: p.next(), Records: p.lostTail, Lost: p.lostTail,
+			Position: p.end, Length: d.end - d.start, Reason: d.reason, Cause: d.cause, Saved: d.saved})
 	} else if p.lostTail > 0 {
-		end.Action, end.Reason = "lost", cmp.Or(p.endReason, p.indexReason)
-		add(end)
+		add(Action{Action: "lost", Path: p.Records, Offset: p.next(), Records: p.lostTail, Lost: p.lostTail,
+			Position: p.end, Reason: cmp.Or(p.endReason, p.indexReason)})
 	}
 	if p.indexReason != "" {
 		add(Action{Action: "index", Path: p.Index, Offset: p.Base, Records: p.records, Reason: p.indexReason})
 	}
+	return actions
+}
+
+// checksumActions describes the content that the new checksums accept.
+func (p *plan) checksumActions() (actions []Action) {
+	for _, b := range p.changed {
+		actions = append(actions, Action{Action: "checksum", Path: p.Checksums(), Offset: p.Base + b.First, Records: b.Next - b.First,
+			Position: b.Start, Length: b.Len(), Reason: "checksum mismatch"})
+	}
+	if p.unchecksummed > 0 {
+		actions = append(actions, Action{Action: "checksum", Path: p.Checksums(), Offset: p.Base, Records: p.records,
+			Length: p.end, Reason: bytesText(p.unchecksummed) + " without a checksum", Cause: NoChecksum})
+	}
+	return actions
+}
+
+// auditActions describes the changes to the hashes and the checkpoint of an audit log.
+func (r *repairer) auditActions() (actions []Action) {
+	for _, f := range r.audit.damaged {
+		actions = append(actions, Action{Action: "hashes", Path: f.Path, Offset: f.Offset, Records: f.Records,
+			Reason: "hashes are damaged or missing, but the records lead to the signed root"})
+	}
+	if ahead := r.audit.ahead; ahead != nil {
+		signed, end := r.audit.rebuild.Head.Next(), r.plans[len(r.plans)-1].next()
+		actions = append(actions, Action{Action: "rewind", Path: r.checkpointPath(), Offset: signed, Records: end - signed, Lost: ahead.Next() - end,
+			Saved: r.aheadPath(ahead), Reason: "the log lacks the signed " + RecordRange(end, ahead.Next()-end)})
+	}
+	return actions
 }
