@@ -137,7 +137,7 @@ func (w *Writer) reopen() error {
 	w.lastFailed = failedOpen{}
 	err = w.open()
 	if _, damaged := errors.AsType[*partition.CorruptError](err); damaged {
-		err = fmt.Errorf("%w; logging resumes after a repair; run 'jlq repair' to preview it", err)
+		err = fmt.Errorf("%w; logging resumes after a repair; restore the records with 'jlq repair --from COPY', or run 'jlq repair' to preview one", err)
 		w.lastFailed = failedOpen{err, time.Now(), stamp}
 	} else if errors.Is(err, partition.ErrAuditMismatch) {
 		err = fmt.Errorf("%w; logging resumes after the signed files are restored", err)

@@ -8,7 +8,6 @@ import (
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/base/filename"
-	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/segment"
@@ -127,7 +126,7 @@ func (t *target) rewrite(ctx context.Context, pair segment.Pair, progress func(d
 		return nil
 	}
 	if _, damaged := errors.AsType[*CorruptError](err); damaged {
-		return fmt.Errorf("cannot erase in segment %d: %w; run 'jlq repair %s' first", pair.Base, err, human.ShellPath(t.local.Path))
+		return fmt.Errorf("cannot erase in segment %d: %w; first %s", pair.Base, err, segment.LossAdvice(t.local.Path))
 	} else if vfs.IsDiskFull(err) {
 		return fmt.Errorf("cannot erase in segment %d: %w; free enough space for a copy of its file, and repeat the erasure", pair.Base, err)
 	}

@@ -67,7 +67,7 @@ func TestVerifySegments(t *testing.T) {
 		"empty one away": {func(fs files) { fs.drop(first); fs.drop(second); fs.drop(third); fs.promise(0, 0, 0) },
 			[]brief{{KindSegment, 0, 0, 0, 0, false}}, "it was empty, and the next writer to open the log creates it again"},
 		"sealed one cut": {func(fs files) { fs[first+".jsonl"] = fs[first+".jsonl"][:790] },
-			[]brief{{KindTail, 98, 1, 784, 6, false}, {KindAhead, 98, 2, 790, 0, false}}, "the last line has no newline; an indexed record is truncated; run 'jlq repair d' to preview a repair"},
+			[]brief{{KindTail, 98, 1, 784, 6, false}, {KindAhead, 98, 2, 790, 0, false}}, "the last line has no newline; an indexed record is truncated; restore the records with 'jlq repair --from COPY d', or run 'jlq repair d' to preview a repair"},
 		"sealed one and its index cut": {func(fs files) { fs.segment(0, 90) },
 			[]brief{{KindSegment, 90, 10, 0, 0, false}}, "the previous one may be truncated"},
 		"sealed one grew": {func(fs files) { fs[second+".jsonl"] += line },
@@ -124,7 +124,7 @@ func TestVerifyPromise(t *testing.T) {
 	}{
 		"torn":                 {"always", `{"n":`, 80, []brief{{KindTail, 10, 1, 80, 5, false}}, []string{"this torn tail is harmless"}},
 		"torn and weak":        {"os", `{"n":`, 16, []brief{{KindTail, 10, 1, 80, 5, false}}, []string{"this torn tail is harmless: it was never synced, so sync mode os does not guarantee it"}},
-		"torn and promised":    {"os", `{"n":`, 85, []brief{{KindTail, 10, 1, 80, 5, false}}, []string{"the record is truncated; run 'jlq repair d' to preview a repair"}},
+		"torn and promised":    {"os", `{"n":`, 85, []brief{{KindTail, 10, 1, 80, 5, false}}, []string{"the record is truncated; restore the records with 'jlq repair --from COPY d', or run 'jlq repair d' to preview a repair"}},
 		"farther than a batch": {"always", strings.Repeat("x", 101), 80, []brief{{KindTail, 10, 1, 80, 101, false}}, []string{"record is truncated"}},
 		"NULs":                 {"always", "\x00\x00\x00", 80, []brief{{KindNUL, 10, 1, 80, 3, false}}, []string{"3 NUL bytes; this torn tail is harmless"}},
 		"bad lines": {"always", "x\ny\n", 80, []brief{{KindRecord, 10, 1, 80, 2, false}, {KindRecord, 11, 1, 82, 2, false}, {KindBehind, 10, 2, 80, 4, false}},
@@ -156,7 +156,7 @@ func TestVerifyPromise(t *testing.T) {
 // TestVerifyPublishedTail: bytes that the index has a record of were published
 // once, so they are no harmless tail, under whatever mode.
 func TestVerifyPublishedTail(t *testing.T) {
-	for sync, advice := range map[string]string{"always": "run 'jlq repair d' to preview a repair", "os": "the next writer to open the log removes the extra entries and reports the loss"} {
+	for sync, advice := range map[string]string{"always": "restore the records with 'jlq repair --from COPY d', or run 'jlq repair d' to preview a repair", "os": "the next writer to open the log removes the extra entries and reports the loss"} {
 		fs := files{}
 		fs.segment(0, 10)
 		fs[recordsName] = fs[recordsName][:76]

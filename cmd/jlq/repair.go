@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"os"
 
 	"github.com/spf13/cobra"
 
@@ -14,6 +15,7 @@ import (
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/service/render"
 	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
@@ -183,6 +185,14 @@ func (c *repairCommand) repair(ctx context.Context, path string, how partition.R
 	return c.summarize(path, report, details)
 }
 
+// lossAdvice says how to go on if the log at path may have lost records.
+func lossAdvice(path string) string {
+	if info, err := os.Stat(path); err == nil && info.IsDir() {
+		return segment.LossAdvice(path)
+	}
+	return segment.PreviewAdvice(path) // A plain file cannot be restored with --from.
+}
+
 // print writes the actions to stdout.
 func (c *repairCommand) print(report partition.RepairReport) (err error) {
 	for _, a := range report.Actions {
@@ -207,6 +217,9 @@ func (c *repairCommand) print(report partition.RepairReport) (err error) {
 func (c *repairCommand) summarize(path string, r partition.RepairReport, details integrity.Report) error {
 	n, lost, editorHint, flags := len(r.Actions), uint64(0), "", "--execute"
 	uncounted := len(r.Shifts) > 0 // the actions count neither deleted lines nor the records of absent segments
+	if c.how.AddChecksums {
+		flags = "--add-checksums " + flags
+	}
 	if c.how.Rewind {
 		flags = "--rewind " + flags
 		for _, file := range c.checkpoints {
@@ -236,8 +249,10 @@ func (c *repairCommand) summarize(path string, r partition.RepairReport, details
 	for _, text := range r.Shifts {
 		c.report("%s", text)
 	}
-	if len(r.Shifts) > 0 {
+	if details.Renumbers {
 		c.report("cursors and offsets that other programs have saved may then name other records; mirror the log to a new destination")
+	}
+	if len(r.Shifts) > 0 {
 		flags = "--renumber " + flags
 	}
 	for _, text := range r.Left {
@@ -252,6 +267,9 @@ func (c *repairCommand) summarize(path string, r partition.RepairReport, details
 		for _, hint := range integrity.UnsavedHints(path) {
 			c.hint(hint)
 		}
+	}
+	if details.NeedsCopy && !r.Done {
+		c.hint("if you have a copy of the log, first " + segment.RestoreAdvice(path))
 	}
 	if r.Edited && !c.warnedOfCopies {
 		c.warnedOfCopies = true
@@ -274,7 +292,11 @@ func (c *repairCommand) summarize(path string, r partition.RepairReport, details
 	case r.Done && n > 0:
 		c.report("%s: %s done%s", path, ui.Count(n, "repair"), loss)
 	case len(r.Shifts) > 0 && !c.how.Renumber:
-		c.report("%s: nothing was changed; run 'jlq repair %s %s' to accept the new offsets", path, flags, human.ShellPath(path))
+		purpose := "keep those lines" // which may be erased records
+		if details.Renumbers {
+			purpose = "accept the new offsets"
+		}
+		c.report("%s: nothing was changed; run 'jlq repair %s %s' to %s", path, flags, human.ShellPath(path), purpose)
 	case n > 0:
 		c.report("%s: %s planned%s; nothing was changed; run 'jlq repair %s %s' to apply the plan", path, ui.Count(n, "repair"), loss, flags, human.ShellPath(path))
 	}

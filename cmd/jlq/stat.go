@@ -11,7 +11,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/fieldstats"
@@ -240,7 +239,7 @@ func (c *statCommand) showStatus(ctx context.Context, path string) error {
 		}
 	}
 	if repairable && s.Archive == nil {
-		c.hint("run 'jlq repair " + human.ShellPath(path) + "' to preview a repair")
+		c.hint(lossAdvice(path))
 	}
 	c.hint(missingHint)
 	if code != exitOK {

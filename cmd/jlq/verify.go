@@ -15,7 +15,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/internal/base/filename"
-	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/integrity"
 	"example.com/jlq/internal/record/foreign"
@@ -158,7 +157,7 @@ func (c *verifyCommand) run(ctx context.Context, path string) error {
 		problems++
 		// There can be millions of these, so the summary gives their advice once.
 		if advice == "" && (found.Kind == partition.KindNUL || found.Kind == partition.KindRecord && !plainFile) {
-			advice = "; run 'jlq repair " + human.ShellPath(path) + "' to preview a repair"
+			advice = "; " + lossAdvice(path)
 		}
 		if absent.Kind == "" && found.Kind == partition.KindSegment {
 			absent = found
