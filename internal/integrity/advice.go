@@ -72,9 +72,9 @@ func RebuildAdvice(path string) string {
 	return "run 'jlq index " + human.ShellPath(path) + "' to rebuild the index; offsets shift after any inserted or deleted line"
 }
 
-// indexAdvice returns the advice for an index whose end is wrong. recovery describes what the next
-// writer will do, if anything. Other mismatches need repairAdvice, because 'jlq index' checks only
-// a sample of the entries.
+// indexAdvice returns the advice for an index whose end is wrong. recovery says what the next writer will do about
+// it, such as "updates the index", or is empty. The advice does not fit a wrong entry elsewhere, because 'jlq index'
+// checks only a sample of the entries.
 func (c *classifier) indexAdvice(recovery string) Advice {
 	switch {
 	case c.Local.Plain:
@@ -85,8 +85,8 @@ func (c *classifier) indexAdvice(recovery string) Advice {
 	return c.repairAdvice()
 }
 
-// lineAdvice returns the advice for the invalid line at start. Most get none, because
-// there can be millions of them.
+// lineAdvice notes how crash recovery will treat the invalid line at position start. Only the line at which recovery
+// will truncate the segment gets advice, because there can be millions of invalid lines.
 func (c *classifier) lineAdvice(start int64) Advice {
 	switch r := &c.recovery; {
 	case r.cuts || c.meta == nil:
@@ -140,11 +140,9 @@ func PartitionOf(path string) (string, error) {
 	return "", nil
 }
 
-// The hints below accompany damage that has been reported already, so a file that cannot be
-// read just yields no hint.
-
 // EditorHint returns the command that removes a byte order mark or carriage returns that an editor
-// added to a segment of the partition in dir. It returns "" if the first line has neither.
+// added to a segment of the partition in dir. It returns "" if the first line has neither, or if the file
+// cannot be read, because the damage itself has been reported already.
 func EditorHint(dir string, base uint64) string {
 	h, err := segment.Set{FS: vfs.OS}.Open(segment.PairAt(dir, base))
 	if err != nil {

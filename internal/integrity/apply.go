@@ -25,8 +25,8 @@ const joinBytes = 4 << 10
 //
 //	interrupted step                what the next repair finds
 //	quarantine the damage           unchanged records; identical copies are reused
-//	newline, fill, truncate, sync   filled lines are known gaps; the rest is still damaged
-//	void a dropped intent           none of its bytes; the mark in the index has it voided again
+//	change the records, sync        the blank lines so far count as gaps; the rest is still damaged
+//	clear a dropped atomic append   none of its bytes, but its entry in the batch journal, which is cleared again
 //	rewrite unsynced bytes, sync    the same bytes
 //	replace the index               the old index, which is rebuilt
 //	replace the checksums           the old checksums, which still report the change
@@ -100,8 +100,8 @@ func (r *repairer) writeSidecars(p *plan, rec segment.Blob) error {
 	return vfs.ReplaceFile(vfs.Like(r.FS, p.path), p.Checksums(), blocks.Encode(), r.Perm)
 }
 
-// unchanged fails if another program has replaced or resized the file. Its bytes were
-// not checked, so this precedes every step that could truncate or overwrite them.
+// unchanged fails unless f is the file that was planned for, and has size bytes. It precedes every step that truncates
+// or overwrites, because the plan knows nothing of bytes that another program has written since.
 func (p *plan) unchanged(f segment.Blob, size int64) error {
 	info, err := f.Stat()
 	switch {
@@ -165,9 +165,9 @@ func (z zeroExtended) ReadAt(p []byte, off int64) (int, error) {
 	return len(p), nil
 }
 
-// writeRecords changes and syncs the records file.
+// writeRecords adds a missing last newline to rec, fills its damaged ranges, truncates its damaged end, and syncs it.
 func (r *repairer) writeRecords(p *plan, rec vfs.File) error {
-	h, err := r.Open(p.Pair) // the old index determines the slots
+	h, err := r.Open(p.Pair) // The old index says where the lines of a damaged range end.
 	if err != nil {
 		return err
 	}
@@ -176,7 +176,8 @@ func (r *repairer) writeRecords(p *plan, rec vfs.File) error {
 	if h.Idx == nil && slices.ContainsFunc(p.damages, func(d damage) bool { return d.evidence == byEntries }) {
 		return &fs.PathError{Op: "repair", Path: p.Index, Err: fs.ErrNotExist}
 	}
-	if r.Local.Plain && h.Idx != nil && len(p.damages) > 0 { // The index is about to cover blank lines.
+	if r.Local.Plain && h.Idx != nil && len(p.damages) > 0 {
+		// The index of this plain file is about to cover blank lines. The mark makes a count of its records warn of them.
 		if err := recount.Mark(r.FS, p.Index, p.Records); err != nil {
 			return err
 		}
@@ -246,7 +247,9 @@ func (r *repairer) writeIndex(p *plan, rec segment.Blob, src io.ReaderAt) error 
 		if _, err := io.CopyBuffer(io.MultiWriter(b, &lines), io.NewSectionReader(src, 0, p.end), make([]byte, min(p.end+1, blockBytes))); err != nil {
 			return err
 		}
-		if r.Local.Plain && lines.Blank > 0 { // No line in UTF-16 is left, because its NUL bytes count as damage.
+		if r.Local.Plain && lines.Blank > 0 {
+			// The mark makes a count of the records warn of these blank lines. Lines in UTF-16 would need it too, but
+			// the repair has replaced those, because they contain NUL bytes.
 			if err := recount.Mark(r.FS, p.Index, p.Records); err != nil {
 				return err
 			}

@@ -44,20 +44,20 @@ func (c *classifier) excludeUnfinished() error {
 		return readError(c.h.Records, err)
 	}
 	if outcome.Bytes > 0 && c.await(c.Grace*syncGrace, c.resized) {
-		return nil // its writer is running
+		return nil // The files have grown, so the batch is still being written.
 	}
 	c.outcome, c.size = outcome, c.size-outcome.Bytes
 	return nil
 }
 
-// marked reports whether an atomic append is in progress now, or was interrupted.
+// marked reports whether the index now ends in the partial entry that a running or interrupted atomic append leaves.
 func (c *classifier) marked() bool {
 	marked, err := c.h.EndsInPartialEntry()
 	c.fail(err)
 	return marked
 }
 
-// cutUnfinished adds a batch that recovery would drop to the tail of the plan.
+// cutUnfinished plans to truncate the lines of an interrupted atomic append, as crash recovery would.
 func (p *planner) cutUnfinished() {
 	if p.outcome.Warning != "" {
 		p.Warn(p.outcome.Warning)
@@ -72,7 +72,8 @@ func (p *planner) cutUnfinished() {
 	p.end, p.tail.end = p.tail.start, p.size+p.outcome.Bytes
 }
 
-// repairedRecords yields the records that the segment has after the repair, with nil for a lost one.
+// repairedRecords yields the records that the segment has once its damaged ranges are repaired, with nil for a lost
+// one. It ignores the lines that are added or removed to undo an edit.
 func (p *planner) repairedRecords(yield func([]byte) bool) {
 	from := int64(0)
 	intact := func(to int64) bool {

@@ -8,14 +8,14 @@ import (
 	"example.com/jlq/internal/storage/position"
 )
 
-// Bookmark is a saved position, such as that of a consumer group. A repair that changes or moves the record before it
-// says where reading must continue so that no record is skipped.
+// Bookmark is a saved position, such as that of a consumer group. Its last record is the one before that position. If
+// a repair changes or moves that record, it says where reading must continue so that no record is skipped.
 type Bookmark struct {
 	Saved position.Position
 
 	// Repair sets these.
-	Next   uint64
-	Check  string // "" unless the last record was found
+	Next   uint64 // the offset at which to continue, if Reason is set
+	Check  string // the check of the record before Next; "" unless the last record was found there
 	Reason string // why the position must be saved again; "" if it stays valid
 }
 
@@ -42,7 +42,7 @@ func (p *planner) placeBookmarks(bookmarks []*Bookmark, count uint64) {
 		doubt
 		doubtful    bool
 		last        int64 // the record that was consumed last
-		first, most int64 // the first record with its check, and the last such record up to its old place; -1 for none
+		first, most int64 // of the records that match the bookmark's check, the first, and the latest that is not after last; -1 for none
 	}
 	var searches []search
 	for _, b := range bookmarks {
@@ -98,7 +98,7 @@ func (p *planner) placeBookmarks(bookmarks []*Bookmark, count uint64) {
 		case s.most == s.last:
 			continue
 		case s.first < 0 && !p.matched && slices.ContainsFunc(p.damages, func(d damage) bool { return int64(d.first) <= s.last && s.last < int64(d.first+d.slots) }):
-			continue // The blank line of a lost record contradicts no position, so a running consumer can go on.
+			continue // Its last record is lost, but a blank line matches any check, so the bookmark stays valid.
 		case s.most >= 0 && !p.matched:
 			next, reason = s.most+1, "its last record seems to have moved"
 		case s.first >= 0 && !p.matched:

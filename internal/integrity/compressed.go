@@ -48,8 +48,8 @@ func (l *Log) resaved(ctx context.Context, p segment.Pair) segment.Resaved {
 	return segment.Resaved{FS: l.FS, Pair: p, Step: func(int64) error { return context.Cause(ctx) }}
 }
 
-// planTable plans the repair of the seek table that e reports. It returns the segment as that
-// repair would leave it, or nil if p is unrepairable.
+// planTable plans the repair of a compressed segment whose seek table has the damage e. It returns a handle that
+// reads the segment as that repair would leave it. If there is no such repair, it marks p as unrepairable and returns nil.
 func (r *repairer) planTable(p *plan, e *segment.CorruptError) (*segment.Handle, error) {
 	if !seekable.LacksTable(e) {
 		p.unrepairable = e.Err.Error() + "; " + tableAdvice(p.Pair)
@@ -102,23 +102,22 @@ func (v *verifier) damagedFrames(h *segment.Handle, first *segment.CorruptError)
 	return nil
 }
 
-// compareCopies returns a problem if the plain segment h also has a compressed file with
-// other content. Readers ignore that file, but zstdcat does not. stale means that the
-// compressed file is intact and continues the plain one, as when a backup kept the plain
-// file from a time when the segment was active.
+// compareCopies returns a problem if the uncompressed segment h also has a compressed file with other content. jlq
+// ignores that file, but zstdcat does not. stale is set if the uncompressed file holds only the beginning of the
+// intact compressed one, as when a backup has kept it from the time when the segment was active.
 func (ly *layout) compareCopies(ctx context.Context, h *segment.Handle) (_ *Problem, stale bool, _ error) {
 	if i, ok := segment.FindBase(ly.files, h.Base); !ok || !ly.files[i].HasCompressed || h.IsCompressed {
 		return nil, false, nil
 	}
 	z, err := ly.OpenCompressed(h.Pair)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, false, nil // a conversion has finished
+		return nil, false, nil // The file was removed since the listing, because a compression or decompression has finished.
 	} else if err != nil {
 		return nil, false, err
 	}
 	defer z.Close() // it was only read
 	if e := tableError(z); e != nil && seekable.LacksTable(e) {
-		// A user's archive is harmless, unless it could be mistaken for signed records.
+		// The user has compressed a copy. That is harmless, unless it could be mistaken for signed records.
 		signed := ly.Observer != nil || ly.meta != nil && ly.meta.Audit
 		return &Problem{Kind: kindSegment, Path: z.Path(), Offset: h.Base, Note: !signed,
 			Reason: filepath.Base(z.Path()) + " has no seek table, so jlq does not read or check it; move it out of the directory"}, false, nil

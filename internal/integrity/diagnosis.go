@@ -12,8 +12,8 @@ import (
 // them. A busy disk can take seconds.
 const syncGrace = 40
 
-// explain reports the cause of a mismatch, which may be nil, and then the findings
-// that waited for it.
+// explain reports why the lines and the index entries disagree in the range m. It then reports the pending findings,
+// whose offsets depended on that cause. It does nothing if m is nil.
 func (c *classifier) explain(m *mismatch) {
 	if m == nil {
 		return
@@ -60,8 +60,8 @@ func (c *classifier) explain(m *mismatch) {
 	}
 }
 
-// splitOrJoin describes in f a range that kept its size but not its number of lines.
-// It clears f.Kind if a pending finding describes the range better.
+// splitOrJoin describes in f the range m, which has kept its size but not its number of lines. It clears f.Kind if
+// the range is one invalid line, because the pending finding about that line describes it better.
 func (c *classifier) splitOrJoin(f *finding, m *mismatch) {
 	c.extra += m.lines
 	for i := range c.pending {
@@ -141,9 +141,9 @@ func (c *classifier) edit(m *mismatch) finding {
 	return f
 }
 
-// equalBefore counts the records that directly precede the one ending at entry and
-// are as long as the inserted or deleted lines. The edit may have been made at any of
-// them, unless a matching checksum rules that out.
+// equalBefore returns how many records earlier an edit may have been made than the index shows. The edit changed the
+// file by the given numbers of lines and bytes, and entry is the first index entry that disagrees. Directly preceding
+// records of the same length as those lines hide it, unless a matching checksum covers them.
 func (c *classifier) equalBefore(entry uint64, lines, bytes int64) uint64 {
 	if entry == 0 || lines == 0 || bytes%lines != 0 {
 		return 0

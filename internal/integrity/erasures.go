@@ -25,7 +25,8 @@ type erasures struct {
 	file    vfs.Info // describes the file that was read last
 	loaded  bool
 
-	// These are the list as it was first read, and its finished entries. Later entries may be newer than the lines.
+	// first is the list as it was first read, and finished is the part of it that is not pending. An erasure that was
+	// listed later may have run after the lines were read, so it does not show that a line should be blank.
 	first, finished *erasure.List
 }
 
@@ -58,16 +59,16 @@ func (ly *layout) loadErasures() error {
 	return err
 }
 
-// lineState says how a line compares with the list.
+// lineState says how a line compares with the list of erasures.
 type lineState int
 
 const (
-	unlisted lineState = iota
-	stray              // it is not listed, but is blank and invalid, so it may be an erased record that has moved
-	blanked
-	masked
-	unerased // it still has bytes that are listed
-	unfit    // its listed masks would make it invalid, so it must have been edited
+	unlisted lineState = iota // the list does not change it
+	stray                     // it is not listed, but is blank and invalid, so it may be an erased record that has moved
+	blanked                   // it is erased, as listed
+	masked                    // its text is masked, as listed
+	unerased                  // it still has bytes that are listed
+	unfit                     // its listed masks would make it invalid, so it must have been edited
 )
 
 // listedProblems holds the problem that is reported for a listed line in each state.
@@ -78,19 +79,20 @@ var listedProblems = [...]Problem{
 	unfit:    {Kind: kindErasure, Cause: unfitMask, Reason: "the erased text cannot be located, because the record was edited"},
 }
 
-// erasedLine describes the line that the classifier has reached.
+// erasedLine holds how the classifier's current line compares with the list of erasures, and what is needed to compare
+// the next one.
 type erasedLine struct {
 	state  lineState
 	origin uint64 // the offset under which the line is listed, if it is
 
 	taken  uint64 // the offset after the origin of the last line that was erased or masked as listed
-	lag    uint64 // the number of the line minus that of its index entry when they last matched; it wraps if negative
-	window []byte // bytes of the records from position at on
-	at     int64
+	lag    uint64 // how many lines edits have inserted so far, as of the last line that matched the index; it wraps if negative
+	window []byte // bytes of the records file that were read ahead
+	at     int64  // the position of window
 }
 
-// checkErased compares the line [start, end), which the aligner has just consumed, with the list. problem describes the
-// line, and may be nil. checkErased reports the line and returns true if the list explains it.
+// checkErased compares the current line, [start, end), with the list of erasures. problem is what validation found in
+// the line, or nil. If the list names the line, checkErased reports that in place of problem, and returns true.
 func (c *classifier) checkErased(start, end int64, problem *flaggedLine) bool {
 	e := &c.erased
 	invalid := problem != nil && problem.Kind == kindRecord
@@ -119,7 +121,8 @@ func (c *classifier) checkErased(start, end int64, problem *flaggedLine) bool {
 	return true
 }
 
-// stateOf compares line, which lies at the position start, with what is listed at its possible offsets.
+// stateOf compares line, which lies at the position start, with the erasures that are listed at origins, the offsets
+// that it may have had. It returns the result and the offset that it holds for.
 func (c *classifier) stateOf(line []byte, start int64, origins []uint64, invalid bool) (state lineState, origin uint64) {
 	blank, likely := erasure.IsBlank(line), origins[0]
 	if blank && !slices.ContainsFunc(origins, c.erasures.Erased) && !c.locked {
@@ -130,7 +133,7 @@ func (c *classifier) stateOf(line []byte, start int64, origins []uint64, invalid
 		c.erasures.Apply(origin, changed)
 		return changed
 	}
-	// Erased lines keep their order, so this one is the first that fits and that no earlier line has taken.
+	// Erased lines keep their order, so choose the lowest offset that fits and that no earlier line has taken.
 	slices.Sort(origins)
 	for _, o := range origins {
 		switch erased := c.erasures.Erased(o); {
@@ -165,7 +168,9 @@ func (c *classifier) origins(offsets []uint64) []uint64 {
 	if e.lag != 0 { // A repair may have corrected the list, and been interrupted before the index.
 		offsets = append(offsets, c.h.Base+c.lines-1)
 	}
-	longest := uint64(1) // one match proves nothing, because a hypothesis is derived from it
+	// While the lines disagree with the index, each hypothesis about the edit implies another offset. The one that has
+	// matched most lines is the likeliest. One match proves nothing, because a hypothesis is derived from it.
+	longest := uint64(1)
 	for i := 0; a.open != nil && i < len(a.hypotheses); i++ {
 		h := &a.hypotheses[i]
 		if h.run == 0 || h.next < 2 {

@@ -22,12 +22,12 @@ type exposure struct {
 	invalid erasure.Entry // the invalid lines that the classifier took for half-erased records
 	signed  erasure.Entry // the exposed lines that have the hash which the key holder signed as erased
 
-	unchanged erasure.Entry // the records of the blocks that match their checksums as they are
+	unchanged erasure.Entry // the records of the checksum blocks that match without the erasures being applied
 	confirmed erasure.Entry // the records of the blocks that match their checksums, before or after the erasures are applied
 }
 
-// identifyErased divides the exposed lines into those that are known to be the erased records, and the others. signed
-// holds the erasures that the key holder of an audit log has signed.
+// identifyErased decides, for each line that applying the list of erasures would change, whether it is the record that
+// was erased. It stores the results in p.listed. signed holds the erasures that the key holder of an audit log has signed.
 func (p *planner) identifyErased(audited bool, signed merkle.Erased) {
 	end := p.Base + p.records
 	if p.unrepairable != "" || !p.erasures.Changes(p.Base, end) || !p.needed() && !p.listed.differs {
@@ -60,7 +60,8 @@ func (p *planner) identifyErased(audited bool, signed merkle.Erased) {
 				verdict = &p.listed.identified
 			}
 			verdict.Add(offset)
-			// An unfinished erasure that has not changed a block has just read those records, so they are certain.
+			// The line could still have come from another segment. That is ruled out only if an interrupted erasure
+			// was about to change this very block.
 			if verdict == &p.listed.identified && !audited && !(pending.Erased(offset) && unchanged.Erased(offset)) {
 				p.listed.provisional.Add(offset)
 			}
@@ -88,8 +89,8 @@ func (p *planner) identifyErased(audited bool, signed merkle.Erased) {
 	}
 }
 
-// doubtProvisional withdraws the provisional identifications in a segment if another segment is missing or has lost
-// records. An edit or a renamed file may have moved those records to the listed offsets.
+// doubtProvisional keeps a repair from erasing lines that may have come from another segment. If one is missing, was
+// edited or has lost records, its records may now be at the listed offsets of the others.
 func (r *repairer) doubtProvisional() {
 	var incomplete []*plan
 	for _, p := range r.plans {
@@ -110,7 +111,8 @@ func (r *repairer) doubtProvisional() {
 	}
 }
 
-// findExposed reads the records as they are after the repair.
+// findExposed reads the records as they are after the repair, and compares them with the list of erasures, the old
+// checksums and the signed hashes.
 func (p *planner) findExposed(signed merkle.Erased) (found exposure) {
 	blocks, err := checksum.ReadAll(p.FS, p.Checksums())
 	p.fail(err)
@@ -165,7 +167,8 @@ func (p *planner) findExposed(signed merkle.Erased) (found exposure) {
 var lineEnd = []byte{'\n'}
 
 // rivals returns a function that reports whether another record of the segment could have taken the place of the one
-// at an offset. Such a record has the same length, was not erased, and is not confirmed to be at its own offset.
+// at an offset. Such a record has the same length and was not erased. It is also not in confirmed, which holds the
+// offsets at which a checksum shows the original records.
 func (p *planner) rivals(confirmed *erasure.List) func(offset uint64) bool {
 	unaccounted := func(k uint64) bool { return !confirmed.Erased(p.Base+k) && !p.erasures.Erased(p.Base+k) }
 	lengths := map[uint64]int{}

@@ -32,7 +32,7 @@ import (
 // eraseAgain is the advice for erased data that a repair cannot locate. The old offsets may now name other records.
 const eraseAgain = "remove any data that is back with 'jlq erase --where' or 'jlq erase --text'"
 
-// segmentErasures is what the planner has seen of the listed lines of one segment.
+// segmentErasures says how the lines of one segment compare with the list of erasures.
 type segmentErasures struct {
 	intact  []movedRun // the lines that are erased or masked as listed
 	differs bool       // a listed line is not intact
@@ -47,27 +47,28 @@ type segmentErasures struct {
 
 	provisional erasure.Entry // the part of identified that holds only if no line has come from another segment
 
-	damaged bool // an invalid line is neither erased nor replaced by this repair
+	damaged bool // an invalid line at a listed offset remains after this repair, which neither erases nor replaces it
 }
 
-// movedRun holds n lines that are listed from the offset from on, and have the offsets from to on after the repair.
+// movedRun is n consecutive lines. The list of erasures has the first at the offset from, and the repair gives it the
+// offset to.
 type movedRun struct{ from, to, n uint64 }
 
 // erasurePlan is the repair of the list and of the listed records.
 type erasurePlan struct {
-	locked  bool
+	locked  bool          // the repair holds the lock that excludes erasures
 	list    *erasure.List // the list to store; its pending entries are to be applied
-	pending *erasure.List // the part of those entries that may be applied
+	pending *erasure.List // the pending entries of list; in an audit log, only their signed part
 	actions []Action
-	left    []string
-	doubts  []string // the lines that leave the list although they may be erased records, which needs Renumber
+	left    []string // the problems that the repair cannot fix
+	doubts  []string // descriptions of lines that may be erased records, but are kept and unlisted; that needs Renumber
 
 	signed      merkle.Erased // the erasures that the key holder of an audit log has signed
 	historyRead bool          // the log is an audit log whose history could be read, so signed is complete
 }
 
-// lockErasures excludes erasures, and reads their list. It creates no lock file, so it is called again after the
-// planning, and then fails if a log's first erasure has begun meanwhile.
+// lockErasures takes the lock that excludes erasures, and reads their list. A log that never had an erasure has no lock
+// file, and a repair creates none. A second call, after the planning, fails if that file has appeared meanwhile.
 func (r *repairer) lockErasures() error {
 	if r.Local.Plain || r.erasurePlan.locked {
 		return nil
@@ -86,7 +87,7 @@ func (r *repairer) lockErasures() error {
 	return nil
 }
 
-// takeErased notes how the line that takeLine has just counted compares with the list.
+// takeErased notes how the line that was counted last compares with the list of erasures.
 func (p *planner) takeErased() {
 	s, origin := &p.listed, p.erased.origin
 	switch p.erased.state {
@@ -112,8 +113,8 @@ func (p *planner) hasErased(from, to uint64) bool {
 	return p.erasures.Changes(from, to) || p.erasures.damaged != nil && i < len(runs) && runs[i].to < to
 }
 
-// located returns the intact lines whose offsets after the repair are certain. The number of records in a damaged range
-// can be decided after the later lines were counted.
+// located returns the erased and masked lines whose offsets after the repair are certain. It leaves out those that follow
+// a damaged range whose number of records was decided only after they had been given offsets.
 func (p *plan) located() []movedRun {
 	i := slices.IndexFunc(p.damages, func(d damage) bool { return d.evidence == byCount })
 	return slices.DeleteFunc(slices.Clone(p.listed.intact), func(run movedRun) bool { return i >= 0 && run.to >= p.Base+p.damages[i].first })
@@ -197,7 +198,8 @@ func (r *repairer) planErasures() error {
 		list = list.Clip(0, end)
 	}
 
-	// Add the records that came back as one more pending entry, which disappears when it is finished.
+	// Records that an old copy has brought back are erased like those of an interrupted erasure. They get an extra
+	// pending entry, which disappears when it is finished.
 	came := erasure.NewList(erasure.Entry{Records: again})
 	entries = list.Entries()
 	for _, e := range list.Entries() {
@@ -257,12 +259,13 @@ func (r *repairer) describeErasures() {
 		plan.actions = append(plan.actions, Action{Action: "erase", Path: p.path, Offset: changed[0].From, Records: erasure.Count(changed), Reason: reason})
 	}
 	if plan.list.Pending() != nil && len(plan.actions) == before {
-		// It must not stay pending, or it would block later erasures. The records count as put back if they return.
+		// The erasure must be marked as finished, or it would block later ones. If its records are restored later,
+		// they are still listed, so the next repair erases them.
 		plan.actions = append(plan.actions, Action{Action: "erasures", Path: r.erasuresPath(), Reason: "an interrupted erasure has no record left that can be erased now"})
 	}
 }
 
-// planNewList replaces a damaged list with one of the blank lines.
+// planNewList plans to replace a damaged list of erasures with a list of the blank lines that the segments have.
 func (r *repairer) planNewList() {
 	found := erasure.Entry{Time: time.Now().UTC().Truncate(time.Second), Reason: "found by repair"}
 	for _, p := range r.plans {
@@ -291,7 +294,7 @@ func (r *repairer) readSignedErasures() error {
 		authority, err = merkle.AuthorityAt(r.location(), head)
 	}
 	if errors.Is(err, merkle.ErrMismatch) {
-		return nil // planAudit reports it
+		return nil // The check of the audit files reports this damage.
 	}
 	r.erasurePlan.signed, r.erasurePlan.historyRead = authority.Erased, err == nil
 	return err
@@ -334,7 +337,7 @@ func (r *repairer) finishErasures() error {
 			return err
 		}
 		r.done, r.total = 0, p.end
-		rewrite.Step, rewrite.Check = r.step, func() error { return nil } // a trim needs the writer's lock
+		rewrite.Step, rewrite.Check = r.step, func() error { return nil } // No trim can remove the segment, because the repair holds the writer's lock.
 		err = errors.Join(plan.pending.ApplyTo(rewrite), rewrite.Close())
 		if _, damaged := errors.AsType[*segment.CorruptError](err); damaged {
 			plan.left = append(plan.left, fmt.Sprintf("cannot erase in segment %d: %v; %s", p.Base, err, segment.RestoreAdvice(r.Local.Path)))

@@ -18,18 +18,18 @@ const maxErasedRanges = 100
 // erasedReport joins and limits the findings about erased records.
 type erasedReport struct {
 	run   Problem        // adjacent findings that are not reported yet
-	entry *erasure.Entry // the erasure of run; nil if that is unknown
+	entry *erasure.Entry // the entry of the list that names those records; nil if there is none
 
 	notes, problems erasedTally
 }
 
-// erasedTally counts the ranges of one kind that were reported, and sums up those that were not.
+// erasedTally limits either the notes or the problems about erased records.
 type erasedTally struct {
-	shown int
-	rest  Problem
+	shown int     // the number of ranges that were reported
+	rest  Problem // one finding that counts the records of all later ranges
 }
 
-// checkErasures reads the list, and reports the problems that it shows by itself.
+// checkErasures reads the list of erasures, and reports if it is damaged or has an unfinished entry.
 func (v *verifier) checkErasures() error {
 	if err := v.loadErasures(); err != nil {
 		return err
@@ -51,7 +51,8 @@ func (v *verifier) checkErasures() error {
 	return nil
 }
 
-// takeErased handles a finding of the classifier about an erased record, and reports whether p is one.
+// takeErased reports whether p is about an erased or masked record. If so, it counts p and holds it back, so that
+// adjacent records of one erasure become one finding.
 func (v *verifier) takeErased(p Problem) bool {
 	r := &v.erasedReport
 	tally := &r.notes
@@ -117,7 +118,7 @@ func (v *verifier) finishErasures() {
 		p.Advice = v.repairAdvice()
 		v.report(p)
 	}
-	// A missing last segment is reported as such.
+	// If the last segment is missing, that has been reported, and explains why the list reaches too far.
 	if end := max(v.byLines, v.byIndex); v.erasures.first.End() > end && (v.meta == nil || v.has(v.meta.Synced.Base)) {
 		v.report(Problem{Kind: kindErasure, Path: v.erasuresPath(), Offset: end, Reason: pastTheEnd, Advice: v.restoreOrRepair()})
 	}

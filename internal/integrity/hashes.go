@@ -21,8 +21,8 @@ import (
 
 // auditPlan is the repair of the files that only an audit log has.
 type auditPlan struct {
-	rebuild merkle.Rebuild
-	damaged []merkle.HashFile
+	rebuild merkle.Rebuild     // computes the hashes from the records
+	damaged []merkle.HashFile  // the files of hashes to replace
 	ahead   *merkle.Checkpoint // the current checkpoint, if the repair rewinds the log to an earlier one; otherwise nil
 	// left explains a problem that the repair cannot fix, so that the log will still fail verification. If it is not "",
 	// the plan changes nothing.
@@ -108,9 +108,9 @@ func (r *repairer) planAudit(applied bool) (a auditPlan, err error) {
 
 var errRewound = errors.New("the log cannot be rewound")
 
-// checkRewound checks the records that the rewind of a would leave unsigned, up to offset
-// end. The next writer would sign them again, so they must match every hash and checksum
-// that the copy has for them. Otherwise the error matches errRewound.
+// checkRewound checks the records before offset end that become unsigned if the log returns to the earlier checkpoint
+// of a. The next writer would sign them again, so they must match every hash and checksum that the log has for them.
+// Otherwise the error matches errRewound.
 func (r *repairer) checkRewound(a auditPlan, end uint64) error {
 	tree, err := merkle.OpenTree(r.FS, r.Local.Path, a.ahead)
 	if err != nil {
@@ -134,7 +134,7 @@ func (r *repairer) checkRewound(a auditPlan, end uint64) error {
 }
 
 // earlierCheckpoint returns the latest checkpoint of the log that ends between the offsets
-// start and end, or nil. The candidates are the caller's and the log's spare one.
+// start and end, or nil. The candidates are those that the user has saved, and the spare one that the log keeps.
 func (r *repairer) earlierCheckpoint(head *merkle.Checkpoint, start, end uint64) (best *merkle.Checkpoint, err error) {
 	candidates := slices.Clone(r.saved)
 	if spare, err := merkle.ReadSpare(r.FS, r.Local.Path); err == nil {

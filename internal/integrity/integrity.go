@@ -73,10 +73,11 @@ type Log struct {
 	// next. If applied is false, the repair is a preview and Repaired must change nothing.
 	Repaired func(next uint64, applied bool) error
 
-	// Bookmarks, if not nil, returns the saved positions of a partition, once Repair has the locks. Placed is called
-	// when the plan has set their results, before any record changes. If apply is false, it must change nothing.
+	// Bookmarks, if not nil, returns the saved positions of a partition. Repair calls it once it has the locks.
 	Bookmarks func() ([]*Bookmark, error)
-	Placed    func(apply bool) error
+	// Placed saves the new positions that Repair has set in those bookmarks. Repair calls it before it changes any
+	// record. If apply is false, the repair is a preview and Placed must change nothing.
+	Placed func(apply bool) error
 
 	block int64 // the bytes in one task of the parallel scan; 0 selects the default
 }

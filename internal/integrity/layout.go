@@ -17,7 +17,7 @@ type layout struct {
 	meta    *segment.Meta // nil if partition.json is missing or damaged
 	badMeta error         // what is wrong with partition.json, or nil
 
-	erasures erasures // is read when a classifier first needs it
+	erasures erasures // the list of erasures, which is read on first use
 
 	files      []segment.Files // the directory listing
 	pairs      []segment.Pair  // retained segments that have a records file

@@ -15,7 +15,7 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// RepairOptions is documented as partition.RepairOptions.
+// RepairOptions control [Log.Repair]. The fields are documented in partition.RepairOptions.
 type RepairOptions struct {
 	Execute, Renumber, AddChecksums, Rewind bool
 	Checkpoint                              string

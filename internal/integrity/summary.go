@@ -54,8 +54,8 @@ type SegmentSummary struct {
 // info. It reads a whole segment only to diagnose an index that does not match. The
 // result is incomplete if ctx is done.
 //
-// measure returns entry n > 0 of a segment's index. If it finds invalid entries on the
-// way, its error wraps [segment.ErrIndexMismatch].
+// measure reads a segment's index up to entry n > 0, and returns that entry, which is where the first n records end.
+// If it finds an invalid entry, its error wraps [segment.ErrIndexMismatch].
 func Summarize(ctx context.Context, log *reader.Log, info reader.Info, next uint64, measure func(seg reader.SegmentInfo, n uint64) (end int64, err error)) *Summary {
 	s := new(Summary)
 	ly := &layout{Log: &Log{Set: private.Of(log).Local().Segments(private.Of(log).OS()), MaxLine: jsonl.DefaultMaxBytes}}
@@ -125,7 +125,7 @@ func Summarize(ctx context.Context, log *reader.Log, info reader.Info, next uint
 				row.IndexState = "missing"
 			}
 		case sealed:
-			row.Offsets = n // any others belong to a missing segment
+			row.Offsets = n // Any further offsets before the next segment belong to a missing one.
 		}
 		s.add(err)
 		if err != nil && sealed && s.Index == "complete" {

@@ -14,7 +14,7 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// Totals is documented as partition.Verified, to which it converts.
+// Totals counts what a verification has read. Its fields are documented in partition.Verified, to which it converts.
 type Totals struct {
 	Records              uint64
 	Bytes, Unchecksummed int64
@@ -90,8 +90,8 @@ func (l *Log) VerifySealed(ctx context.Context, meta *segment.Meta, pair segment
 	return damage
 }
 
-// start reads the layout and reports its problems. A trim updates partition.json before
-// it removes files, so a problem counts only if that file has not changed meanwhile.
+// start reads partition.json and the list of segments, and reports where they disagree. A running trim or roll can
+// cause that too, so start reads both again if partition.json has changed meanwhile.
 func (v *verifier) start(l *Log) (err error) {
 	for v.ctx.Err() == nil {
 		var problems []Problem
@@ -240,8 +240,8 @@ func (v *verifier) segments() error {
 
 // segment verifies and closes one segment.
 func (v *verifier) segment(h *segment.Handle, active bool) error {
-	defer h.Close() // it was only read
-	var damaged byteRanges
+	defer h.Close()        // it was only read
+	var damaged byteRanges // what was reported, so that it is not reported again as a checksum mismatch
 	c, before := v.newClassifier(v.ctx, h, active), v.totals.Bytes
 	if v.Observer != nil {
 		var err error
@@ -300,7 +300,7 @@ func (v *verifier) segment(h *segment.Handle, active bool) error {
 	return nil
 }
 
-// report yields p. Adjacent gaps are joined.
+// report passes p to the caller. It holds back a note about blank lines, so that adjacent ones become one note.
 func (v *verifier) report(p Problem) {
 	v.flushErased()
 	if g := &v.gap; p.Kind == kindGap && p.Saved == g.Saved && p.Position == g.Position+g.Length {
@@ -325,8 +325,7 @@ func (v *verifier) flushGap() {
 	}
 }
 
-// byteRanges holds the positions of reported damage, so that it is not reported again
-// as a checksum mismatch.
+// byteRanges is a list of ranges of a records file. It may also cover short distances between the ranges that were added.
 type byteRanges []byteRange
 
 type byteRange struct{ start, end int64 }
