@@ -21,11 +21,11 @@ func TestEraseRefusesBeforeListing(t *testing.T) {
 		damage func(*vfstest.Mem)
 		want   string
 	}{
-		"changed block": {"plain", func(m *vfstest.Mem) { overwrite(t, m, firstPair.Records, 10, "E") }, "run 'jlq repair p' first"},
-		"bad frame":     {"compressed", func(m *vfstest.Mem) { overwrite(t, m, firstPair.Compressed(), 30, "????") }, "run 'jlq repair p' first"},
+		"changed block": {"plain", func(m *vfstest.Mem) { overwrite(t, m, firstPair.Records, 10, "E") }, "first restore the records with 'jlq repair --from COPY p'"},
+		"bad frame":     {"compressed", func(m *vfstest.Mem) { overwrite(t, m, firstPair.Compressed(), 30, "????") }, "first restore the records with 'jlq repair --from COPY p'"},
 		"added line": {"unsummed", func(m *vfstest.Mem) {
 			saveInPlace(t, m, firstPair.Records, fileText(t, m, firstPair.Records)+"1\n")
-		}, "run 'jlq repair p' first"},
+		}, "first restore the records with 'jlq repair --from COPY p'"},
 		"two forms":  {"both", func(m *vfstest.Mem) { overwrite(t, m, firstPair.Compressed(), 30, "????") }, "files differ"},
 		"no index":   {"plain", func(m *vfstest.Mem) { require.NoError(t, m.Remove(firstPair.Index)) }, "the index is missing"},
 		"no segment": {"plain", func(m *vfstest.Mem) { require.NoError(t, m.Remove(firstPair.Records)) }, "missing"},

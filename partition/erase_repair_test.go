@@ -88,7 +88,7 @@ func TestRepairKeepsErasedLines(t *testing.T) {
 	t.Run("hole in a pending block", func(t *testing.T) {
 		mem := interrupted(t, "plain")
 		overwrite(t, mem, firstPair.Records, 200, strings.Repeat("\x00", 100))
-		require.ErrorContains(t, eraseIn(t, mem), "run 'jlq repair p' first")
+		require.ErrorContains(t, eraseIn(t, mem), "first restore the records with 'jlq repair --from COPY p', or run 'jlq repair p'")
 		require.Equal(t, []string{ActionFill, ActionErase}, repairActions(t, mem, RepairOptions{}))
 		require.Equal(t, erasedLines()[2:], recordsIn(t, mem)[2:])
 	})
