@@ -76,7 +76,7 @@ func withRemedy(err error, fsys vfs.FS, path string) error {
 	if !needsRepair(err) {
 		return err
 	}
-	return segment.Advise(err, segment.EditAdvice(vfs.Base(fsys), path))
+	return notice.Advise(err, notice.Remedyf("%s", segment.EditAdvice(vfs.Base(fsys), path)))
 }
 
 // keepNotice remembers a notice about records that may be wrong, until those records are acked or dead-lettered. It is

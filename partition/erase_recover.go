@@ -7,8 +7,8 @@ import (
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/storage/erasure"
-	"example.com/jlq/internal/storage/segment"
 )
 
 // listedAsErased returns the function for [segment.RecoverOptions.Erased]. That reads the list at its first call.
@@ -34,6 +34,6 @@ func (o *fileOwner) refuseErasedOffsets(next uint64) error {
 	} else if !exceeds {
 		return err
 	}
-	return &CorruptError{Path: o.loc.Join(filename.Erasures).Path(), Offset: next, Err: segment.Advise(
-		errors.New("erased records are listed past the end of the log"), "restore its last segments, or "+advice+" to accept their loss")}
+	return &CorruptError{Path: o.loc.Join(filename.Erasures).Path(), Offset: next, Err: notice.Advise(
+		errors.New("erased records are listed past the end of the log"), notice.Remedyf("restore its last segments, or %s to accept their loss", advice))}
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math"
 
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/segment"
@@ -60,8 +61,8 @@ func (l *privateLog) Resume(ctx context.Context, saved position.Position) (posit
 		// The records may still exist, because a power loss can leave durable lines without index entries. If those
 		// lines may reach the saved offset, ask for a repair instead of reporting a truncation.
 		if lines, size, err := log.Behind(); err != nil || next+lines >= saved.Offset || size == BehindLimit {
-			return position.Result{}, cmp.Or(err, fmt.Errorf("%s: %w", l.loc, segment.Advise(
-				mismatch("a crash left the records from offset %d on without index entries", next), "run 'jlq repair' on the log, or start its writer")))
+			behind := fmt.Errorf("%s: %w", l.loc, mismatch("a crash left the records from offset %d on without index entries", next))
+			return position.Result{}, cmp.Or(err, notice.Advise(behind, notice.Remedyf("run 'jlq repair' on the log, or start its writer")))
 		}
 	}
 	return result, nil

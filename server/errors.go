@@ -9,12 +9,12 @@ import (
 
 	"example.com/jlq/audit"
 	"example.com/jlq/group"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/compress"
 	"example.com/jlq/internal/service/discover"
 	"example.com/jlq/internal/service/ingest"
 	"example.com/jlq/internal/storage/batches"
 	"example.com/jlq/internal/storage/position"
-	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
@@ -105,10 +105,13 @@ func classify(err error) *apiError {
 		return with(http.StatusUnprocessableEntity, "narrow the range with since or offset; for sort or related, add where; for sort, pass a smaller limit")
 	case errors.Is(err, reader.ErrNoTime), errors.Is(err, partition.ErrForeignFormat):
 		e.status = http.StatusUnprocessableEntity
-	case hasType[*segment.AdvisedError](err), hasType[*partition.SegmentAwayError](err): // The message has its own remedy.
+	case hasType[*partition.SegmentAwayError](err): // Its message names the remedy.
 		e.status = http.StatusInternalServerError
 	case hasType[*partition.CorruptError](err), errors.Is(err, partition.ErrIndexMismatch):
-		return with(http.StatusInternalServerError, damageHint)
+		if !notice.HasRemedy(err) {
+			return with(http.StatusInternalServerError, damageHint)
+		}
+		e.status = http.StatusInternalServerError
 	case errors.Is(err, group.ErrNotRegistered), hasType[*topic.PartitionError](err), hasType[*partition.RangeError](err),
 		errors.Is(err, query.ErrTooFew), errors.Is(err, audit.ErrNotAudit), errors.Is(err, group.ErrHidden), errors.Is(err, fs.ErrNotExist):
 		e.status = http.StatusNotFound

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"os"
 
 	"github.com/spf13/cobra"
 
@@ -15,7 +14,6 @@ import (
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/service/render"
 	"example.com/jlq/internal/service/ui"
-	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
@@ -185,14 +183,6 @@ func (c *repairCommand) repair(ctx context.Context, path string, how partition.R
 	return c.summarize(path, report, details)
 }
 
-// lossAdvice says how to go on if the log at path may have lost records.
-func lossAdvice(path string) string {
-	if info, err := os.Stat(path); err == nil && info.IsDir() {
-		return segment.LossAdvice(path)
-	}
-	return segment.PreviewAdvice(path) // A plain file cannot be restored with --from.
-}
-
 // print writes the actions to stdout.
 func (c *repairCommand) print(report partition.RepairReport) (err error) {
 	for _, a := range report.Actions {
@@ -269,7 +259,7 @@ func (c *repairCommand) summarize(path string, r partition.RepairReport, details
 		}
 	}
 	if details.NeedsCopy && !r.Done {
-		c.hint("if you have a copy of the log, first " + segment.RestoreAdvice(path))
+		c.hint(integrity.CopyHint(path))
 	}
 	if r.Edited && !c.warnedOfCopies {
 		c.warnedOfCopies = true

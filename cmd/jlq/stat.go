@@ -13,6 +13,7 @@ import (
 
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/integrity"
 	"example.com/jlq/internal/record/fieldstats"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/service/inspect"
@@ -239,7 +240,7 @@ func (c *statCommand) showStatus(ctx context.Context, path string) error {
 		}
 	}
 	if repairable && s.Archive == nil {
-		c.hint(lossAdvice(path))
+		c.hint(integrity.LossAdvice(path))
 	}
 	c.hint(missingHint)
 	if code != exitOK {

@@ -12,7 +12,6 @@ import (
 	"example.com/jlq/internal/integrity"
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/service/ui"
-	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
 )
 
@@ -166,7 +165,7 @@ func indexStateText(l *inspect.Log) string {
 	case l.Behind > 0 && l.Kind == inspect.KindPartition:
 		return "behind: " + ui.Count(l.Behind, "line") + " not indexed; the next writer will index the valid ones"
 	case l.Unfinished > 0:
-		return l.Index + "; " + segment.Unfinished + ", and the next writer will quarantine its " + ui.Count(l.Unfinished, "byte")
+		return l.Index + "; " + integrity.Unfinished + ", and the next writer will quarantine its " + ui.Count(l.Unfinished, "byte")
 	case l.Behind > 0:
 		return "behind: " + ui.Count(l.Behind, "line") + " not indexed; run 'jlq index " + human.ShellPath(l.Path) + "' to update it"
 	case l.Index == "none" && l.Kind == inspect.KindFile:

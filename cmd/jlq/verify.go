@@ -157,7 +157,7 @@ func (c *verifyCommand) run(ctx context.Context, path string) error {
 		problems++
 		// There can be millions of these, so the summary gives their advice once.
 		if advice == "" && (found.Kind == partition.KindNUL || found.Kind == partition.KindRecord && !plainFile) {
-			advice = "; " + lossAdvice(path)
+			advice = "; " + integrity.LossAdvice(path)
 		}
 		if absent.Kind == "" && found.Kind == partition.KindSegment {
 			absent = found

@@ -67,6 +67,19 @@ func tornTailAdvice(why string) Advice {
 	return Advice{Text: "this torn tail is harmless: " + why + "; " + nextWriter + "quarantines it", Harmless: true}
 }
 
+// LossAdvice says how to go on if the partition, topic or plain file at path may have lost records.
+func LossAdvice(path string) string {
+	if info, err := vfs.OS.Stat(vfs.LocalPath(path)); err == nil && info.Mode.IsDir() {
+		return segment.LossAdvice(path)
+	}
+	return segment.PreviewAdvice(path) // A plain file cannot be restored from a copy.
+}
+
+// CopyHint precedes the command that applies a repair which gives up records of the partition in dir.
+func CopyHint(dir string) string {
+	return "if you have a copy of the log, first " + segment.RestoreAdvice(dir)
+}
+
 // RebuildAdvice returns the advice for replacing the index of the edited plain file at path.
 func RebuildAdvice(path string) string {
 	return "run 'jlq index " + human.ShellPath(path) + "' to rebuild the index; offsets shift after any inserted or deleted line"

@@ -13,6 +13,9 @@ import (
 
 // This file applies the batch journal of a partition to its verification and repair.
 
+// Unfinished describes an atomic append that was interrupted, and that recovery would drop.
+const Unfinished = segment.Unfinished
+
 const damagedJournal = "the batch journal is damaged or incomplete"
 
 func (l *Log) journalPath() string { return filepath.Join(l.Local.Path, filename.Batches) }
@@ -67,7 +70,7 @@ func (p *planner) cutUnfinished() {
 		return
 	}
 	if p.tail == nil {
-		p.tail = &damage{start: p.size, reason: segment.Unfinished, cause: UnfinishedBatch, first: p.records}
+		p.tail = &damage{start: p.size, reason: Unfinished, cause: UnfinishedBatch, first: p.records}
 	}
 	p.end, p.tail.end = p.tail.start, p.size+p.outcome.Bytes
 }

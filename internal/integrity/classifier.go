@@ -152,7 +152,7 @@ func (c *classifier) run() error {
 	c.compareEnds()
 	c.excuseErased()
 	if c.outcome.Bytes > 0 {
-		c.reportLine(c.lines+1, Problem{Kind: kindTail, Position: c.size, Length: c.outcome.Bytes, Reason: segment.Unfinished, Cause: UnfinishedBatch},
+		c.reportLine(c.lines+1, Problem{Kind: kindTail, Position: c.size, Length: c.outcome.Bytes, Reason: Unfinished, Cause: UnfinishedBatch},
 			tornTailAdvice("it was never acknowledged"))
 	}
 	return c.err

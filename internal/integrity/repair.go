@@ -50,7 +50,7 @@ type repairer struct {
 func (l *Log) Repair(ctx context.Context, opts RepairOptions) (report Report, err error) {
 	r := &repairer{ctx: ctx, opts: opts, badMetaPath: l.metaPath() + filename.BadExt}
 	defer func() { report.Begun, err = r.begun, errors.Join(err, r.locks.Release()) }()
-	if err := r.load(l); err != nil {
+	if err := r.load(l, opts); err != nil {
 		return report, err
 	}
 
@@ -102,12 +102,12 @@ func (l *Log) Repair(ctx context.Context, opts RepairOptions) (report Report, er
 }
 
 // load takes the locks of l, and reads everything that the plan depends on, apart from the segments.
-func (r *repairer) load(l *Log) (err error) {
-	if r.opts.Checkpoint != "" {
-		if !r.opts.Rewind {
+func (r *repairer) load(l *Log, opts RepairOptions) (err error) {
+	if opts.Checkpoint != "" {
+		if !opts.Rewind {
 			return fmt.Errorf("%w: saved checkpoints are used only to rewind a log", fs.ErrInvalid)
 		}
-		r.saved, err = merkle.SplitCheckpoints([]byte(r.opts.Checkpoint))
+		r.saved, err = merkle.SplitCheckpoints([]byte(opts.Checkpoint))
 		if err != nil {
 			return err
 		}
@@ -139,7 +139,7 @@ func (r *repairer) load(l *Log) (err error) {
 		}
 		r.audited = err == nil
 	}
-	if r.opts.Rewind && !r.audited {
+	if opts.Rewind && !r.audited {
 		return fmt.Errorf("%s: %w, so it has no checkpoint to rewind", l.Local.Path, merkle.ErrNotAudit)
 	}
 	if l.Local.Plain {

@@ -80,7 +80,7 @@ func (l *Log) VerifySealed(ctx context.Context, meta *segment.Meta, pair segment
 	v := &verifier{layout: &layout{Log: l, meta: meta}, ctx: ctx, totals: new(Totals), yield: func(p Problem) bool {
 		// A record that is still to be erased is no damage, because it can be erased in a compressed segment too.
 		if !p.Note && p.Kind != kindErasure {
-			damage = &segment.CorruptError{Path: p.Path, Offset: p.Offset, Records: p.Records, Position: p.Position, Err: segment.Advise(errors.New(joinClauses(p.Reason, p.Advice.Text)), p.Advice.Repair)}
+			damage = &segment.CorruptError{Path: p.Path, Offset: p.Offset, Records: p.Records, Position: p.Position, Err: errors.New(p.Public().Reason)}
 		}
 		return damage == nil
 	}}

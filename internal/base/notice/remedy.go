@@ -3,6 +3,7 @@ package notice
 import (
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
@@ -84,7 +85,7 @@ func RemedyFor(n *Notice) (r Remedy) {
 			r.Flags = RepairHint(n.Log)
 		}
 		r.Parameters = VerifyHint
-		r.library = "run 'jlq verify' on the log for details or 'jlq repair' to preview a repair"
+		r.library = "run 'jlq verify' on the log for details, 'jlq repair --from COPY' to restore a partition's records, or 'jlq repair' to preview a repair"
 	case n.Code == TimeOrderAssumed:
 		r = Remedyf("for an exact result, %s", Add(Switch("scan")))
 		r.library = "for an exact result, set TimeRange.Scan"
@@ -106,8 +107,12 @@ func RemedyFor(n *Notice) (r Remedy) {
 	return r
 }
 
-// RepairHint names the commands for a damaged log.
+// RepairHint names the commands for a damaged log. A restore comes first, because a repair without a copy may give up
+// records. A plain file cannot be restored that way.
 func RepairHint(log string) string {
+	if info, err := os.Stat(log); err == nil && info.IsDir() {
+		return fmt.Sprintf("run 'jlq verify %s' for details, 'jlq repair --from COPY %[1]s' to restore the records, or 'jlq repair %[1]s' to preview a repair", human.ShellPath(log))
+	}
 	return fmt.Sprintf("run 'jlq verify %s' for details or 'jlq repair %[1]s' to preview a repair", human.ShellPath(log))
 }
 

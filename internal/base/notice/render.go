@@ -66,6 +66,9 @@ type renderer interface {
 // Advise returns an error that adds r to problem, after a semicolon. A command that cannot follow r shows only the problem.
 func Advise(problem error, r Remedy) error { return &advised{problem, r} }
 
+// HasRemedy reports whether err is or wraps a result of [Advise], so that its caller need not add a remedy.
+func HasRemedy(err error) bool { return errors.As(err, new(*advised)) }
+
 // advised is a problem and its remedy.
 type advised struct {
 	problem error

@@ -27,6 +27,7 @@ var messageReaders = map[string]string{
 	"query/notice.go Notice":         "it avoids naming the log twice",
 	"server/notices.go eventText":    "it hides the server's directories from clients",
 
+	"partition/repair.go String":                  "RepairAction is public, so it cannot gain a field for the cause",
 	"internal/record/jsonl/cause.go Cause":        "SyntaxError is public, so it cannot gain a field for the cause",
 	"internal/record/jsonl/cause.go SuggestInput": "SyntaxError is public, so it cannot gain a field for the cause",
 }

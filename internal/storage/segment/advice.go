@@ -19,26 +19,6 @@ func PreviewAdvice(path string) string {
 // without one gives those records up.
 func LossAdvice(dir string) string { return RestoreAdvice(dir) + ", or " + PreviewAdvice(dir) }
 
-// AdvisedError is an error whose message ends with a remedy, so that its caller need not add one.
-type AdvisedError struct {
-	Err    error
-	Advice string
-}
-
-// Error implements error.
-func (e *AdvisedError) Error() string { return e.Err.Error() + "; " + e.Advice }
-
-// Unwrap returns the error without the advice.
-func (e *AdvisedError) Unwrap() error { return e.Err }
-
-// Advise returns err as an [*AdvisedError], or unchanged if advice is empty.
-func Advise(err error, advice string) error {
-	if advice == "" {
-		return err
-	}
-	return &AdvisedError{err, advice}
-}
-
 // EditAdvice says how to go on after records of the partition in dir were changed.
 func EditAdvice(fsys vfs.FS, dir string) string {
 	if IsAudited(fsys, dir) {

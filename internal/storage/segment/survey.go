@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/base/notice"
 )
 
 // The survey is the read-only part of recovery. No file changes unless it succeeds, so an I/O
@@ -17,7 +18,8 @@ var (
 	errTooLong   = errors.New("line exceeds the maximum record size")
 	errShort     = errors.New("the file is shorter than its synced size")
 	errNotLine   = errors.New("the synced data does not end in a newline")
-	errLost      = Advise(errors.New("acknowledged records are missing from the file"), "restore them with 'jlq repair --from COPY', or run 'jlq repair' to preview a repair")
+	errLost      = notice.Advise(errors.New("acknowledged records are missing from the file"),
+		notice.Remedyf("restore them with 'jlq repair --from COPY', or run 'jlq repair' to preview a repair"))
 )
 
 // survey is what recovery finds out about a segment's files before it changes them.

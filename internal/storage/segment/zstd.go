@@ -7,6 +7,7 @@ import (
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/seekable"
 )
@@ -106,7 +107,7 @@ func (z *zstdBlob) locate(damage *seekable.DamageError) error {
 	h, count := z.h, index.Count(z.h.IdxInfo.Size)
 	e := &CorruptError{Path: h.Path(), Offset: h.Base, Records: count, End: h.RecInfo.Size, Err: damage}
 	if seekable.LacksTable(damage) {
-		e.Err = Advise(damage, "if an editor saved it, 'jlq repair --execute' makes it readable")
+		e.Err = notice.Advise(damage, notice.Remedyf("if an editor saved it, 'jlq repair --execute' makes it readable"))
 	}
 	if damage.Table {
 		return e
