@@ -195,7 +195,7 @@ func (c *appendCommand) run(cmd *cobra.Command, args []string) error {
 			return err
 		}
 	}
-	if err := cmp.Or(c.settings.configure("append", path, &c.opts), c.configure(), checkAppendArgs(path, files)); err != nil {
+	if err := cmp.Or(c.settings.configure("append", c.loc, &c.opts), c.configure(), checkAppendArgs(path, files)); err != nil {
 		return err
 	}
 	c.RejectBlank = c.onBad == "fail" && cmd.Flags().Changed("on-bad")
@@ -208,12 +208,12 @@ func (c *appendCommand) run(cmd *cobra.Command, args []string) error {
 		}
 	}
 	// The log is opened first, so that no input is consumed if it cannot be stored.
-	err := c.openDestination(path)
+	err := c.openDestination()
 	if errors.Is(err, partition.ErrLocked) && !c.opts.Shared {
 		return &usageError{err: err, hint: "to append from several processes, pass --shared to all of them"}
 	}
 	if err != nil {
-		return damaged(path, err)
+		return damaged(c.loc, err)
 	}
 	rejects, err := c.openOutputs()
 	for i := 0; i < len(files) && err == nil; i++ {
@@ -325,7 +325,8 @@ func checkAppendArgs(path string, files []string) error {
 	return checkNewName(path)
 }
 
-func (c *appendCommand) openDestination(path string) (err error) {
+func (c *appendCommand) openDestination() (err error) {
+	path := c.loc.Path()
 	bar := c.ui.Progress("index " + path)
 	defer bar.Finish()
 	c.isTopic, err = topicfile.Exists(c.loc)
@@ -346,7 +347,7 @@ func (c *appendCommand) openDestination(path string) (err error) {
 	}
 	c.logs, err = c.To.Partitions()
 	if err != nil && c.isTopic {
-		return topicError(path, errors.Join(err, c.To.Close()))
+		return topicError(c.loc, errors.Join(err, c.To.Close()))
 	} else if err != nil || c.isTopic {
 		return err
 	}

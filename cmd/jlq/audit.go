@@ -150,7 +150,7 @@ refuses appends until all of its partitions are converted.`,
 			if err == nil {
 				a.report("%s: %s, signed by %s", path, did, opts.SigningKey.Public().ID())
 			}
-			return auditError(path, err)
+			return auditError(store.Resolve(nil, path), err)
 		},
 	}
 	flags.add(cmd)
@@ -184,9 +184,10 @@ for the configuration of a witness. It changes when the log's key is rotated.`,
 			} else if plain {
 				read = audit.PlainCheckpoint
 			}
+			loc := store.Resolve(nil, args[0])
 			text, err := read(args[0])
 			if err != nil {
-				return auditError(args[0], noLog(args[0], err))
+				return auditError(loc, noLog(loc, err))
 			}
 			_, err = a.out.Write(text)
 			return err
@@ -227,11 +228,12 @@ it again with the same keys before you append. A retired key cannot become the k
 			if err != nil {
 				return fmt.Errorf("--new-key: %w", err)
 			}
+			loc := store.Resolve(nil, args[0])
 			text, err := audit.Rotate(cmd.Context(), args[0], next, opts)
 			if errors.Is(err, audit.ErrWrongKey) {
 				return &usageError{err, "--signing-key takes the log's current key, and --new-key takes its replacement"}
 			} else if err != nil {
-				return auditError(args[0], noLog(args[0], err))
+				return auditError(loc, noLog(loc, err))
 			}
 			a.report("%s: the signing key is now %s", args[0], next.Public().ID())
 			_, err = a.out.Write(text)
@@ -244,26 +246,27 @@ it again with the same keys before you append. A retired key cannot become the k
 }
 
 // auditError adds a hint to the error of an audit command.
-func auditError(path string, err error) error {
+func auditError(loc store.Location, err error) error {
 	if errors.Is(err, partition.ErrLocked) {
 		return &usageError{err, "stop the writer, then run this command again"}
 	}
-	if hasType[*partition.CorruptError](err) && !store.Resolve(nil, path).Can(store.Segments) { // repair does not apply
-		return &usageError{err, auditHint(path, audit.ErrMismatch)}
+	if hasType[*partition.CorruptError](err) && !loc.Can(store.Segments) { // repair does not apply
+		return &usageError{err, auditHint(loc, audit.ErrMismatch)}
 	}
-	return damaged(path, err)
+	return damaged(loc, err)
 }
 
 // auditHint returns a hint if err concerns the key or the signatures of a log.
-func auditHint(path string, err error) string {
+func auditHint(loc store.Location, err error) string {
+	path := loc.Path()
 	switch log := human.ShellPath(path); {
-	case errors.Is(err, audit.ErrNoKey) && !store.Resolve(nil, path).Can(store.Signing):
+	case errors.Is(err, audit.ErrNoKey) && !loc.Can(store.Signing):
 		return "append to the local log that it is a copy of, and run 'jlq mirror' again"
 	case errors.Is(err, audit.ErrNoKey):
 		return "pass the secret key with --signing-key FILE, or set JLQ_SIGNING_KEY to its path"
 	case errors.Is(err, audit.ErrWrongKey):
 		return "pass the log's current key; if 'jlq audit rotate' was interrupted, run it again"
-	case errors.Is(err, audit.ErrNotAudit) && !store.Resolve(nil, path).Can(store.Signing):
+	case errors.Is(err, audit.ErrNotAudit) && !loc.Can(store.Signing):
 		return "only a mirror of a local audit log is signed; see 'jlq help audit'"
 	case errors.Is(err, audit.ErrNotAudit):
 		if info, err := os.Stat(path); err != nil {

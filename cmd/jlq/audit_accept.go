@@ -6,6 +6,7 @@ import (
 	"example.com/jlq/audit"
 	"example.com/jlq/internal/record/recordfmt"
 	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/internal/storage/store"
 )
 
 func (a *app) auditAcceptCmd() *cobra.Command {
@@ -38,9 +39,10 @@ shared writers. Stop any other writer first. The exit code is 1 if there is noth
 			if err != nil {
 				return err
 			}
+			loc := store.Resolve(nil, path)
 			changes, err := audit.Pending(cmd.Context(), path, opts)
 			if err != nil {
-				return auditError(path, noLog(path, err))
+				return auditError(loc, noLog(loc, err))
 			}
 			if len(changes) == 0 {
 				a.report("%s: nothing to accept", path)
@@ -59,7 +61,7 @@ shared writers. Stop any other writer first. The exit code is 1 if there is noth
 				return nil
 			}
 			if err := audit.Accept(cmd.Context(), path, opts, changes); err != nil {
-				return auditError(path, err)
+				return auditError(loc, err)
 			}
 			a.report("%s: accepted %s", path, ui.Count(len(changes), "change"))
 			return nil

@@ -10,6 +10,7 @@ import (
 
 	"example.com/jlq/audit"
 	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/internal/storage/store"
 )
 
 func (a *app) auditConsistencyCmd() *cobra.Command {
@@ -35,11 +36,12 @@ the proof needs, which can happen once all records of OLD are trimmed.`,
 				return err
 			}
 			defer saved.close()
+			loc := store.Resolve(nil, args[0])
 			proof, err := audit.ProveConsistency(cmd.Context(), args[0], saved, &opts)
 			if errors.Is(err, audit.ErrMismatch) { // its hint would omit the saved checkpoint
 				return err
 			} else if err != nil {
-				return auditError(args[0], noLog(args[0], err))
+				return auditError(loc, noLog(loc, err))
 			}
 			_, err = a.out.Write(proof)
 			return err

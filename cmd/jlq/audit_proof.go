@@ -15,6 +15,7 @@ import (
 	"example.com/jlq/audit"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
 )
@@ -49,14 +50,15 @@ was changed.`,
 			if !r.Single {
 				return badUsage(cmd, "a proof covers one record, but %s is a range", args[1])
 			}
-			path, whole, err := within(args[0], r.Partition)
+			loc := store.Resolve(nil, args[0])
+			part, whole, err := within(loc, r.Partition)
 			if err != nil {
 				return err
 			}
 			if whole {
-				return ambiguousOffset(path, args[1])
+				return ambiguousOffset(part, args[1])
 			}
-			offset := r.From.N
+			path, offset := part.Path(), r.From.N
 			if r.From.Kind != query.AtOffset {
 				s, err := a.open(path, nil, readFlags{})
 				if err != nil {
@@ -77,9 +79,9 @@ was changed.`,
 				return &usageError{err, "a writer crashed or the line was added by hand; if the unsigned records are genuine, run 'jlq append " +
 					human.ShellPath(args[0]) + " --signing-key FILE </dev/null' to adopt them"}
 			case errors.Is(err, partition.ErrIndexMismatch): // an edit that changed a record's length
-				return &codeError{exitInvalid, &usageError{err, auditHint(args[0], audit.ErrMismatch)}}
+				return &codeError{exitInvalid, &usageError{err, auditHint(loc, audit.ErrMismatch)}}
 			default:
-				return auditError(args[0], named(path, noLog(path, err)))
+				return auditError(loc, named(path, noLog(part, err)))
 			}
 		},
 	}

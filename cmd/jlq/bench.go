@@ -17,6 +17,7 @@ import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/internal/service/workload"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 )
@@ -142,7 +143,7 @@ func (c *benchCommand) benchLog(cmd *cobra.Command, path string) error {
 		return err
 	}
 	if s.Topic() != nil && c.offsets.HasOffset() {
-		return s.finish(ambiguousOffset(path, c.offsets.text))
+		return s.finish(ambiguousOffset(store.Resolve(nil, path), c.offsets.text))
 	}
 	var ranges []workload.Range
 	for _, in := range s.inputs {

@@ -23,6 +23,7 @@ import (
 	"example.com/jlq/internal/service/browse"
 	"example.com/jlq/internal/service/browse/screen"
 	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/query"
 )
 
@@ -134,7 +135,7 @@ func (c *browseCommand) run(cmd *cobra.Command, args []string) (err error) {
 	if number, ok := received.(syscall.Signal); ok {
 		err = signalError{number}
 	} else if errors.Is(err, query.ErrNoPartition) {
-		err = ambiguousOffset(config.Logs[0], c.offsets.text)
+		err = ambiguousOffset(store.Resolve(nil, config.Logs[0]), c.offsets.text)
 	}
 	return err
 }

@@ -9,6 +9,7 @@ import (
 
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
 
@@ -56,11 +57,11 @@ func (a *app) compressCmd() *cobra.Command {
   jlq compress --undo orders`,
 		Args: wantArgs(1, 1, "one LOG"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			path, err := c.before.parse(c.app, cmd, args[0])
+			loc, err := c.before.parse(c.app, cmd, store.Resolve(nil, args[0]))
 			if err != nil {
 				return err
 			}
-			return c.eachPartition(cmd.Context(), path, true, func(path string) error { return c.run(cmd.Context(), path) })
+			return c.eachPartition(cmd.Context(), loc, true, c.run)
 		},
 	}
 	c.before.add(cmd, "convert only segments that end before `OFFSET|@TIME`")
@@ -71,13 +72,14 @@ func (a *app) compressCmd() *cobra.Command {
 	return cmd
 }
 
-func (c *compressCommand) run(ctx context.Context, path string) error {
+func (c *compressCommand) run(ctx context.Context, loc store.Location) error {
+	path := loc.Path()
 	how, verb := partition.CompressOptions{Undo: c.undo}, "compress"
 	if c.undo {
 		verb = "decompress"
 	}
 	if c.before.text != "" {
-		p, err := c.openReadOnly(path, readFlags{}, nil)
+		p, err := c.openReadOnly(loc, readFlags{}, nil)
 		if err != nil {
 			return err
 		}
@@ -92,7 +94,7 @@ func (c *compressCommand) run(ctx context.Context, path string) error {
 	bar.Finish()
 	worked := r.Segments+len(r.Skipped) > 0
 	if err != nil && !worked {
-		return damaged(path, noLog(path, err))
+		return damaged(loc, noLog(loc, err))
 	}
 	if c.json {
 		err = cmp.Or(err, c.out.WriteJSON(struct {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -83,11 +84,12 @@ func (a *app) configCmd() *cobra.Command {
 			if cmd.Flags().Changed("sign-interval") && c.key == "" {
 				return badUsage(cmd, "--sign-interval is part of the signed policy, so it needs --signing-key")
 			}
+			loc := store.Resolve(nil, args[0])
 			if c.settings.given != 0 || c.reset || c.key != "" {
-				return noLog(args[0], c.store(cmd, args[0]))
+				return noLog(loc, c.store(cmd, loc))
 			}
-			_, err := c.show(args[0])
-			return noLog(args[0], err)
+			_, err := c.show(loc)
+			return noLog(loc, err)
 		},
 	}
 	c.settings.add(cmd, partition.AllSettings)
@@ -117,7 +119,8 @@ func (a *app) configCmd() *cobra.Command {
 }
 
 // show prints the stored settings and returns them.
-func (c *configCommand) show(path string) (settings.Values, error) {
+func (c *configCommand) show(loc store.Location) (settings.Values, error) {
+	path := loc.Path()
 	stored, file, err := partition.ReadConfig(path, nil)
 	config := settings.Values(stored)
 	if err == nil && file == "" && !topic.IsTopic(path, nil) {
@@ -130,7 +133,7 @@ func (c *configCommand) show(path string) (settings.Values, error) {
 	if err != nil {
 		return config, err
 	}
-	policy, audited := c.signedPolicy(path)
+	policy, audited := c.signedPolicy(loc)
 	if c.json {
 		err = c.out.WriteJSON(struct {
 			Log  string `json:"log"`
@@ -140,7 +143,7 @@ func (c *configCommand) show(path string) (settings.Values, error) {
 		}{path, file, stored, policy})
 	} else {
 		t := ui.NewTable("ll")
-		segments := store.Resolve(nil, path).Can(store.Segments)
+		segments := loc.Can(store.Segments)
 		for _, s := range settingUsage {
 			if segments || s.Setting&settings.NeedSegments == 0 || config.Has(s.Setting) {
 				t.Add(s.String(), settingText(config, s.Setting))
@@ -156,7 +159,8 @@ func (c *configCommand) show(path string) (settings.Values, error) {
 }
 
 // store changes the settings, prints them and reports their consequences.
-func (c *configCommand) store(cmd *cobra.Command, path string) error {
+func (c *configCommand) store(cmd *cobra.Command, loc store.Location) error {
+	path := loc.Path()
 	if path == "-" {
 		return usagef("config: stdin (-) has no settings; specify a partition or topic")
 	}
@@ -164,12 +168,11 @@ func (c *configCommand) store(cmd *cobra.Command, path string) error {
 	if err = cmp.Or(err, checkNewName(path)); err != nil {
 		return err
 	}
-	loc := store.Resolve(nil, path)
 	_, err = loc.Stat()
 	isNew := errors.Is(err, fs.ErrNotExist)
 	opts := &partition.Options{NoCreate: !c.settings.values.Has(partition.AllSettings), Mode: mode, AllowNetwork: c.network, Logger: c.logger()}
 	if c.key != "" {
-		if err := c.signPolicy(cmd.Context(), path, *opts, cmd.Flags().Changed("sign-interval")); err != nil {
+		if err := c.signPolicy(cmd.Context(), loc, *opts, cmd.Flags().Changed("sign-interval")); err != nil {
 			return err
 		}
 	}
@@ -181,7 +184,7 @@ func (c *configCommand) store(cmd *cobra.Command, path string) error {
 	if err != nil {
 		return err
 	}
-	config, err := c.show(path)
+	config, err := c.show(loc)
 	if err != nil {
 		return err
 	}
@@ -207,12 +210,12 @@ func (c *configCommand) store(cmd *cobra.Command, path string) error {
 		return nil
 	}
 	var excess uint64
-	err = c.eachPartition(cmd.Context(), path, false, func(path string) error {
-		bar := c.ui.Progress("measure " + path)
+	err = c.eachPartition(cmd.Context(), loc, false, func(ctx context.Context, part store.Location) error {
+		bar := c.ui.Progress("measure " + part.Path())
 		defer bar.Finish()
-		plan, err := trim.Job{Retention: retentionOf(config), Stored: true, Progress: bar.Set}.Run(cmd.Context(), store.Resolve(nil, path))
+		plan, err := trim.Job{Retention: retentionOf(config), Stored: true, Progress: bar.Set}.Run(ctx, part)
 		if err != nil { // The settings are stored, so the command has not failed.
-			c.report("%s: cannot determine which records exceed the limits: %v", path, err)
+			c.report("%s: cannot determine which records exceed the limits: %v", part.Path(), err)
 		}
 		for _, s := range plan.Segments {
 			if s.Action == partition.TrimDrop && !s.Active {

@@ -19,7 +19,8 @@ const provableLimits = partition.SettingMaxAge | partition.SettingMaxRecords
 
 // signPolicy signs the retention limits that the command is about to store. It comes first, so
 // that a wrong key or a running writer changes nothing.
-func (c *configCommand) signPolicy(ctx context.Context, path string, opts partition.Options, intervalGiven bool) (err error) {
+func (c *configCommand) signPolicy(ctx context.Context, loc store.Location, opts partition.Options, intervalGiven bool) (err error) {
+	path := loc.Path()
 	opts.SigningKey, err = c.key.load(c.app)
 	if err != nil {
 		return err
@@ -64,21 +65,21 @@ func (c *configCommand) signPolicy(ctx context.Context, path string, opts partit
 	if err == nil && newAge {
 		c.report("%s: existing records have no signed age, so max-age counts from now for them; 'jlq trim --signing-key' drops them earlier", path)
 	}
-	return auditError(path, err)
+	return auditError(loc, err)
 }
 
-// signedPolicy returns the policy of the log at path, or nil, and whether it is known to be an
+// signedPolicy returns the policy of the log at loc, or nil, and whether it is known to be an
 // audit log. A damaged one must not hide the stored settings, so an error is only reported.
-func (c *configCommand) signedPolicy(path string) (policy *audit.Policy, audited bool) {
-	if !store.Resolve(nil, path).Can(store.Verification) {
+func (c *configCommand) signedPolicy(loc store.Location) (policy *audit.Policy, audited bool) {
+	if !loc.Can(store.Verification) {
 		return nil, false
 	}
-	audited, err := isAuditLog(path)
+	audited, err := isAuditLog(loc)
 	if audited {
-		policy, err = audit.ReadPolicy(path)
+		policy, err = audit.ReadPolicy(loc.Path())
 	}
 	if err != nil {
-		c.report("%s: cannot read the signed policy: %v", path, err)
+		c.report("%s: cannot read the signed policy: %v", loc.Path(), err)
 	}
 	return policy, audited && err == nil
 }

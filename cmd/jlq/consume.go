@@ -234,11 +234,11 @@ func (c *consumeCommand) configure(cmd *cobra.Command) error {
 	}
 
 	if c.start.Partition != nil {
-		log, _, err := within(c.path, c.start.Partition)
+		log, _, err := within(c.loc, c.start.Partition)
 		if err != nil {
 			return err
 		}
-		if log != c.path {
+		if log.Path() != c.loc.Path() {
 			return &usageError{
 				err:  fmt.Errorf("consume: -o: %s is in one partition, but a new group starts in all partitions", c.start.text),
 				hint: fmt.Sprintf("run 'jlq group reset --create %s %s %s'", human.ShellPath(c.path), c.group, human.ShellQuote(c.start.text)),

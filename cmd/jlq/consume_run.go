@@ -33,7 +33,7 @@ import (
 // run joins the group, delivers its messages and reports the outcome.
 func (c *consumeCommand) run(cmd *cobra.Command) error {
 	parent := cmd.Context()
-	g, err := c.openGroup(c.path, c.group, c.opts)
+	g, err := c.openGroup(c.loc, c.group, c.opts)
 	if err != nil {
 		return err
 	}
@@ -253,5 +253,5 @@ func (c *consumeCommand) explain(err error) error {
 	if _, unsaved := errors.AsType[*group.SaveError](err); unsaved && c.exec == "" && !errors.Is(err, store.ErrUnavailable) {
 		return withRemedies(err, "", notice.Remedyf("use %s to read without saving offsets", notice.Switch("no-commit")))
 	}
-	return groupError(err, c.path)
+	return groupError(err, c.loc)
 }

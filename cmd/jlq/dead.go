@@ -84,17 +84,17 @@ pending dead letter that has it.`,
 
 // groups returns the group given with -g, or all groups with dead letters. It
 // rejects an unknown group, because an empty list would hide a misspelled name.
-func (c *deadCommand) groups(path string) ([]string, error) {
-	loc := store.Resolve(nil, path)
+func (c *deadCommand) groups(loc store.Location) ([]string, error) {
 	if c.group != "" {
-		return []string{c.group}, groupError(inspect.CheckDeadLetterGroup(loc, c.group, c.warner()), path, c.group)
+		return []string{c.group}, groupError(inspect.CheckDeadLetterGroup(loc, c.group, c.warner()), loc, c.group)
 	}
 	names, err := inspect.DeadLetterGroups(loc)
-	return names, groupError(err, path)
+	return names, groupError(err, loc)
 }
 
 func (c *deadCommand) list(cmd *cobra.Command, args []string) error {
-	names, err := c.groups(args[0])
+	loc := store.Resolve(nil, args[0])
+	names, err := c.groups(loc)
 	if err != nil {
 		return err
 	}
@@ -103,7 +103,7 @@ func (c *deadCommand) list(cmd *cobra.Command, args []string) error {
 	lines := json.NewEncoder(c.out)
 	lines.SetEscapeHTML(false) // keep records as stored
 	for _, name := range names {
-		g, err := c.openGroup(args[0], name, group.Options{})
+		g, err := c.openGroup(loc, name, group.Options{})
 		if err != nil {
 			return err
 		}
@@ -160,10 +160,11 @@ func (c *deadCommand) redriveOrSkip(cmd *cobra.Command, args []string) error {
 		}
 		found[id] = false
 	}
-	if _, err := c.groups(path); err != nil {
+	loc := store.Resolve(nil, path)
+	if _, err := c.groups(loc); err != nil {
 		return err
 	}
-	g, err := c.openGroup(path, c.group, group.Options{})
+	g, err := c.openGroup(loc, c.group, group.Options{})
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/topic"
 )
 
@@ -45,7 +46,9 @@ func (a *app) deleteCmd() *cobra.Command {
   jlq delete --execute orders
   jlq delete --execute --force orders`,
 		Args: wantArgs(1, 1, "one LOG"),
-		RunE: func(_ *cobra.Command, args []string) error { return a.runDeletion(args[0], what, execute, asJSON) },
+		RunE: func(_ *cobra.Command, args []string) error {
+			return a.runDeletion(store.Resolve(nil, args[0]), what, execute, asJSON)
+		},
 	}
 	cmd.Flags().BoolVar(&execute, "execute", false, "perform the deletion instead of showing a dry run")
 	cmd.Flags().BoolVar(&what.Force, "force", false, "also delete unconsumed records, pending dead letters or a damaged log")
@@ -54,14 +57,15 @@ func (a *app) deleteCmd() *cobra.Command {
 }
 
 // runDeletion implements delete and topic delete.
-func (a *app) runDeletion(path string, what topic.Deletion, execute, asJSON bool) error {
+func (a *app) runDeletion(loc store.Location, what topic.Deletion, execute, asJSON bool) error {
+	path := loc.Path()
 	plan, err := topic.PlanDelete(path, what, nil)
 	if advice, ok := err.(interface{ Hint() string }); ok {
 		return &usageError{err, advice.Hint()}
 	} else if err != nil && what.Log {
-		return noLog(path, err)
+		return noLog(loc, err)
 	} else if err != nil {
-		return topicError(path, err)
+		return topicError(loc, err)
 	}
 	allowed := len(plan.Against()) == 0 || what.Force
 	if execute && allowed {

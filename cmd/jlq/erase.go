@@ -18,6 +18,7 @@ import (
 	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/internal/service/grammar"
 	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
 )
@@ -108,7 +109,8 @@ func (c *eraseCommand) run(cmd *cobra.Command, path string, args []string) error
 	if err := turned(cmd, "OFFSET", path, args); err != nil {
 		return err
 	}
-	what, err := c.selection(cmd, path, args)
+	loc := store.Resolve(nil, path)
+	what, err := c.selection(cmd, loc, args)
 	if err != nil {
 		return err
 	}
@@ -121,14 +123,14 @@ func (c *eraseCommand) run(cmd *cobra.Command, path string, args []string) error
 	report, err := erase.Run(cmd.Context(), path, what, &c.opts)
 	bar.Finish()
 	if err != nil && report.Partitions == nil {
-		return c.explain(path, err)
+		return c.explain(loc, err)
 	}
 	if err := c.print(path, report); err != nil {
 		return err
 	}
 	switch {
 	case err != nil:
-		return c.explain(path, err)
+		return c.explain(loc, err)
 	case !report.Found() && strings.TrimSpace(what.Text) != what.Text:
 		return missing("%s: nothing to erase: no record matches; the text begins or ends with white space, which must match too", path)
 	case !report.Found():
@@ -140,7 +142,7 @@ func (c *eraseCommand) run(cmd *cobra.Command, path string, args []string) error
 }
 
 // selection converts the flags and the OFFSET arguments.
-func (c *eraseCommand) selection(cmd *cobra.Command, path string, args []string) (what erase.Selection, err error) {
+func (c *eraseCommand) selection(cmd *cobra.Command, loc store.Location, args []string) (what erase.Selection, err error) {
 	switch forms := min(len(args), 1) + min(len(c.where.Exprs), 1) + len(c.texts) + len(c.files); {
 	case forms == 0:
 		return what, badUsage(cmd, "select what to erase with an OFFSET, --where, --text or --text-file")
@@ -186,10 +188,10 @@ func (c *eraseCommand) selection(cmd *cobra.Command, path string, args []string)
 		if doubt := grammar.DoubtfulRange(zoneOf(cmd).now(), "", "", text); doubt != nil {
 			return what, badUsage(cmd, "%w", doubt)
 		}
-		if _, whole, err := within(path, r.Partition); err != nil {
+		if _, whole, err := within(loc, r.Partition); err != nil {
 			return what, err
 		} else if whole {
-			return what, ambiguousOffset(path, text)
+			return what, ambiguousOffset(loc, text)
 		}
 		if r.To.Kind == query.AtTime {
 			c.warnOfCutoff(text, r.To.Time)
@@ -244,7 +246,8 @@ func (c *eraseCommand) readText(ctx context.Context, name string) (string, error
 const eraseElsewhere = "copy it with 'jlq mirror URL DIR', erase in DIR, mirror DIR to a new URL, and delete the old log; or erase in the local log that it is a copy of"
 
 // explain adds an exit code and a hint to an error of [erase.Run].
-func (c *eraseCommand) explain(path string, err error) error {
+func (c *eraseCommand) explain(loc store.Location, err error) error {
+	path := loc.Path()
 	log := human.ShellPath(path)
 	switch {
 	case errors.Is(err, partition.ErrLocked) && c.key != "": // signing needs the lock, whatever the segment
@@ -266,8 +269,8 @@ func (c *eraseCommand) explain(path string, err error) error {
 		return &usageError{err, "omit --signing-key"}
 	case errors.Is(err, query.ErrTooFew):
 		return &codeError{exitMissing, err}
-	case hasType[*partition.SegmentAwayError](err), auditHint(path, err) != "":
-		return damaged(path, err)
+	case hasType[*partition.SegmentAwayError](err), auditHint(loc, err) != "":
+		return damaged(loc, err)
 	case ui.Corrupt(err) && lostTopic(err) == "":
 		return &usageError{err, notice.RepairHint(path) + "; then repeat the command"}
 	case errors.Is(err, erase.ErrIncomplete):
@@ -276,5 +279,5 @@ func (c *eraseCommand) explain(path string, err error) error {
 	if e, ok := errors.AsType[*partition.RangeError](err); ok && e.Gone() > 0 {
 		return &usageError{err, fmt.Sprintf("the range %d:%d reaches the record's dead letters; --where and --text also reach quarantine files", e.Offset, e.Offset+1)}
 	}
-	return noLog(path, err)
+	return noLog(loc, err)
 }

@@ -53,14 +53,14 @@ func (s *source) explain(err error) error {
 	skippable := errors.Is(err, partition.ErrTooLarge)
 	missing, _ := errors.AsType[*partition.SegmentAwayError](err)
 	corrupt := ui.Corrupt(err)
-	switch {
+	switch loc := store.Resolve(nil, path); {
 	case missing != nil && s.Topic() == nil && len(s.inputs) == 1 && s.inputs[0].Log != nil:
 		skippable = slices.ContainsFunc(s.inputs[0].Log.Info().Segments, func(seg reader.SegmentInfo) bool { return seg.Base > missing.Base })
 		hint = render.MissingSegmentHint(s.path, missing.Base)
-	case corrupt && store.Resolve(nil, path).Can(store.Archival):
+	case corrupt && loc.Can(store.Archival):
 		skippable = !hasType[*store.Damage](err) // a reader reports only a lost catalog as such
 		hint = fmt.Sprintf("run 'jlq verify %s' to list the damaged objects", human.ShellPath(path))
-	case corrupt && !store.Resolve(nil, path).Can(store.Segments): // verify and repair do not apply
+	case corrupt && !loc.Can(store.Segments): // verify and repair do not apply
 		skippable = true
 	case missing != nil || corrupt && !skippable:
 		skippable = !errors.Is(err, reader.ErrTruncated)
@@ -96,12 +96,12 @@ func recordError(path string, e *query.RecordError) error {
 	return cmp.Or[error](jqError(path, e.ID, e), &codeError{exitInvalid, err})
 }
 
-// noLog explains an error from opening the log at path.
-func noLog(path string, err error) error {
+// noLog explains an error from opening the log at loc.
+func noLog(loc store.Location, err error) error {
+	path := loc.Path()
 	var similar, hint string
 	var remedies []notice.Remedy
-	loc := store.Resolve(nil, path)
-	if e, ok := errors.AsType[*fs.PathError](err); ok && (e.Path == path || e.Path == loc.Path()) && errors.Is(err, fs.ErrNotExist) {
+	if e, ok := errors.AsType[*fs.PathError](err); ok && e.Path == path && errors.Is(err, fs.ErrNotExist) {
 		err = fmt.Errorf("%s: no such log: %w", path, e.Err)
 		if loc.Can(store.Archival) {
 			return &usageError{err, prefixHint(loc)}
@@ -168,17 +168,17 @@ func recordFailed(err error) bool {
 }
 
 // damaged adds a hint to the error from opening a damaged log, or an audit log, for writing.
-func damaged(path string, err error) error {
-	if hint := auditHint(path, err); hint != "" {
+func damaged(loc store.Location, err error) error {
+	if hint := auditHint(loc, err); hint != "" {
 		return &usageError{err: err, hint: hint}
 	}
 	if away, ok := errors.AsType[*partition.SegmentAwayError](err); ok {
-		return &usageError{err: err, hint: render.MissingSegmentHint(path, away.Base)}
+		return &usageError{err: err, hint: render.MissingSegmentHint(loc.Path(), away.Base)}
 	}
 	if _, corrupt := errors.AsType[*partition.CorruptError](err); !corrupt || lostTopic(err) != "" {
 		return err
 	}
-	return &usageError{err: err, hint: "the log is unchanged and can still be read; " + notice.RepairHint(path)}
+	return &usageError{err: err, hint: "the log is unchanged and can still be read; " + notice.RepairHint(loc.Path())}
 }
 
 // refuseForeign rejects a file whose lines are not its records. It is for commands that

@@ -13,6 +13,7 @@ import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/service/cursorfile"
 	"example.com/jlq/internal/service/render"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
 )
@@ -91,7 +92,7 @@ func (s *source) printFromCursor(ctx context.Context, path string, q *query.Quer
 	case failed != nil:
 		err = errors.Join(err, failed)
 	case errors.Is(err, fs.ErrNotExist):
-		err = noLog(s.path, err)
+		err = noLog(store.Resolve(nil, s.path), err)
 	case errors.Is(err, reader.ErrDiverged):
 		err = &codeError{exitInvalid, &usageError{err, fmt.Sprintf(
 			"put the earlier log back, or run 'rm %s' to start again; -o or --since then selects the start", human.ShellPath(file.Path))}}

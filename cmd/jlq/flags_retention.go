@@ -92,15 +92,15 @@ func (f *settingFlags) overlay(c *partition.Config) error {
 	return nil
 }
 
-// configure sets the options of a writer of the log at path. It rejects flags that
+// configure sets the options of a writer of the log at loc. It rejects flags that
 // would have no effect, even together with the stored settings.
-func (f *settingFlags) configure(command, path string, o *partition.Options) error {
+func (f *settingFlags) configure(command string, loc store.Location, o *partition.Options) error {
 	o.SegmentBytes, o.SegmentRecords, o.SegmentAge = f.values.SegmentBytes, f.values.SegmentRecords, f.values.SegmentAge
 	o.Retention, o.Compress, o.SearchIndex, o.Override = retentionOf(f.values), f.values.Compress, f.values.SearchIndex, f.given
 	if !f.values.Has(partition.RetentionLimits | holdLimits) {
 		return nil
 	}
-	stored, _, err := partition.ReadConfig(path, nil)
+	stored, _, err := partition.ReadConfig(loc.Path(), nil)
 	if err == nil || errors.Is(err, fs.ErrNotExist) {
 		err = f.overlay(&stored)
 	}
@@ -109,7 +109,7 @@ func (f *settingFlags) configure(command, path string, o *partition.Options) err
 		return err
 	case !all.Has(partition.RetentionLimits):
 		return &usageError{err: fmt.Errorf("%s: --max-held-bytes and --max-held-age require a retention limit", command), hint: "add --keep-records, --keep-bytes, --keep-segments or --max-age"}
-	case !all.Has(partition.SegmentLimits) && store.Resolve(nil, path).Can(store.Segments):
+	case !all.Has(partition.SegmentLimits) && loc.Can(store.Segments):
 		return &usageError{err: fmt.Errorf("%s: retention drops whole segments, so it requires a segment limit", command), hint: "add --segment-bytes, --segment-records or --segment-age"}
 	}
 	return nil
@@ -138,22 +138,22 @@ func (f *beforeFlags) add(cmd *cobra.Command, usage string) {
 	new(zoneFlag).add(cmd)
 }
 
-// parse checks the flags and returns the log that they apply to: path, or the
+// parse checks the flags and returns the log that they apply to: loc, or the
 // partition that a record ID names.
-func (f *beforeFlags) parse(a *app, cmd *cobra.Command, path string) (log string, err error) {
+func (f *beforeFlags) parse(a *app, cmd *cobra.Command, loc store.Location) (log store.Location, err error) {
 	var before query.Range
 	if f.text != "" {
 		now := zoneOf(cmd).now()
 		if before, err = query.ParseRange(f.text, now); err != nil {
 			for _, guess := range []string{"@" + f.text, "@-" + f.text} {
 				if r, err := query.ParseRange(guess, now); err == nil && r.Single && r.From.Time.Before(now) {
-					return "", badUsage(cmd, "--before: %q is not an OFFSET; for a time, write %s", f.text, human.ShellQuote(guess))
+					return loc, badUsage(cmd, "--before: %q is not an OFFSET; for a time, write %s", f.text, human.ShellQuote(guess))
 				}
 			}
-			return "", badUsage(cmd, "--before: %w", err)
+			return loc, badUsage(cmd, "--before: %w", err)
 		}
 		if !before.Single {
-			return "", badUsage(cmd, "--before: %q is a range; expected one OFFSET or @TIME", f.text)
+			return loc, badUsage(cmd, "--before: %q is a range; expected one OFFSET or @TIME", f.text)
 		}
 	}
 	f.bound = before.From
@@ -166,9 +166,9 @@ func (f *beforeFlags) parse(a *app, cmd *cobra.Command, path string) (log string
 		if cmd.Flags().Lookup("max-age") != nil {
 			err = fmt.Errorf("%w; --max-age uses the time of the last append to a segment", err)
 		}
-		return "", &usageError{err, fmt.Sprintf("for example: jlq %s --before @-24h %s LOG", cmd.Name(), flags)}
+		return loc, &usageError{err, fmt.Sprintf("for example: jlq %s --before @-24h %s LOG", cmd.Name(), flags)}
 	}
-	log, whole, err := within(path, before.Partition)
+	log, whole, err := within(loc, before.Partition)
 	if err == nil && whole && f.bound.Kind == query.AtOffset {
 		err = ambiguousOffset(log, f.text)
 	}

@@ -17,6 +17,7 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/recordfmt"
 	"example.com/jlq/internal/service/render"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
@@ -140,7 +141,7 @@ func (c *getCommand) run(cmd *cobra.Command, path string, args []string) (err er
 		id := req.Partition
 		s, err := c.open(path, id, c.readFlags)
 		if err == nil && s.Topic() != nil {
-			return s.finish(ambiguousOffset(path, req.text))
+			return s.finish(ambiguousOffset(store.Resolve(nil, path), req.text))
 		}
 		if err == nil && (fromStdin || len(args) > 1 || c.readsRange() || req.From.Kind == query.BeforeEnd) {
 			if err := c.spool(ctx, s); err != nil {

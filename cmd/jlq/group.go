@@ -46,16 +46,17 @@ with code 6.`,
 		Args: wantArgs(2, 2, "a LOG and a GROUP"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			path, name := args[0], args[1]
-			rows, err := a.lag(cmd.Context(), path, name)
+			loc := store.Resolve(nil, path)
+			rows, err := a.lag(cmd.Context(), loc, name)
 			if err != nil {
 				return err
 			}
-			g, err := a.openGroup(path, name, group.Options{})
+			g, err := a.openGroup(loc, name, group.Options{})
 			if err != nil {
 				return err
 			}
 			if err := g.Unregister(cmd.Context()); err != nil {
-				return withPath(path, groupError(err, path, name))
+				return withPath(path, groupError(err, loc, name))
 			}
 			if err := printRows(a.out, false, rows, lagTable(rows)); err != nil {
 				return err
@@ -78,9 +79,10 @@ own name as the topic name. 'jlq import' reads this format.`,
   jlq group export orders | jq .billing`,
 		Args: wantArgs(1, 1, "one LOG"),
 		RunE: func(_ *cobra.Command, args []string) error {
-			data, err := inspect.ExportOffsets(store.Resolve(nil, args[0]), a.warner())
+			loc := store.Resolve(nil, args[0])
+			data, err := inspect.ExportOffsets(loc, a.warner())
 			if err != nil {
-				return groupError(err, args[0])
+				return groupError(err, loc)
 			}
 			_, err = a.out.Write(data)
 			return err
@@ -88,24 +90,25 @@ own name as the topic name. 'jlq import' reads this format.`,
 	}
 }
 
-func (a *app) openGroup(path, name string, opts group.Options) (*group.Group, error) {
+func (a *app) openGroup(loc store.Location, name string, opts group.Options) (*group.Group, error) {
 	opts.Logger = a.warner()
-	g, err := group.Open(path, name, &opts)
-	return g, groupError(err, path)
+	g, err := group.Open(loc.Path(), name, &opts)
+	return g, groupError(err, loc)
 }
 
 // lag returns the progress of the named group, or of all groups.
-func (a *app) lag(ctx context.Context, path string, name ...string) ([]inspect.GroupLag, error) {
-	rows, err := inspect.Lag(ctx, store.Resolve(nil, path), a.warner(), name...)
+func (a *app) lag(ctx context.Context, loc store.Location, name ...string) ([]inspect.GroupLag, error) {
+	rows, err := inspect.Lag(ctx, loc, a.warner(), name...)
 	if i := slices.IndexFunc(rows, func(l inspect.GroupLag) bool { return errors.Is(l.Err, store.ErrUnavailable) }); i >= 0 {
 		return nil, rows[i].Err // the totals would omit that partition
 	}
-	return rows, groupError(err, path, name...)
+	return rows, groupError(err, loc, name...)
 }
 
 // groupError adds a hint and an exit code to an error about the groups of a log.
 // name is the group that the user asked for, if any.
-func groupError(err error, path string, name ...string) error {
+func groupError(err error, loc store.Location, name ...string) error {
+	path := loc.Path()
 	switch {
 	case err == nil:
 		return nil
@@ -120,7 +123,7 @@ func groupError(err error, path string, name ...string) error {
 		// The error names the files to restore or remove.
 		return &usageError{err: err, hint: fmt.Sprintf("if you remove the files, recreate each group with 'jlq group reset --create %s GROUP OFFSET'", human.ShellPath(path))}
 	}
-	return noLog(path, err)
+	return noLog(loc, err)
 }
 
 // printRows prints rows as JSON lines, or their table if there are any.
@@ -156,7 +159,7 @@ records (lag) and active consumers (members).`,
   jlq group list --json app.jsonl | jq -r .group`,
 		Args: wantArgs(1, 1, "one LOG"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			rows, err := a.lag(cmd.Context(), args[0])
+			rows, err := a.lag(cmd.Context(), store.Resolve(nil, args[0]))
 			if err != nil {
 				return err
 			}
@@ -193,8 +196,9 @@ With --watch it repeats until it is interrupted or has printed -n updates.`,
 			if err := watch.check(cmd, "watch"); err != nil {
 				return err
 			}
+			loc := store.Resolve(nil, args[0])
 			return watch.repeat(cmd.Context(), a.out, true, func(ctx context.Context) error {
-				rows, err := a.lag(ctx, args[0], args[1:]...)
+				rows, err := a.lag(ctx, loc, args[1:]...)
 				if err != nil {
 					return err
 				}

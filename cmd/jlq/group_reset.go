@@ -10,6 +10,7 @@ import (
 	"example.com/jlq/group"
 	"example.com/jlq/internal/service/grammar"
 	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/query"
 )
 
@@ -85,7 +86,8 @@ func (c *groupMoveCommand) bind(cmd *cobra.Command) *cobra.Command {
 
 func (c *groupMoveCommand) run(cmd *cobra.Command, args []string) error {
 	path, name := args[0], args[1]
-	to, err := c.target(cmd, args)
+	loc := store.Resolve(nil, path)
+	to, err := c.target(cmd, loc, args)
 	if err != nil {
 		return badUsage(cmd, "%w", err)
 	}
@@ -93,7 +95,7 @@ func (c *groupMoveCommand) run(cmd *cobra.Command, args []string) error {
 	if c.partition >= 0 {
 		partitions = []int{c.partition}
 	}
-	g, err := c.openGroup(path, name, group.Options{CreateOnReset: c.create})
+	g, err := c.openGroup(loc, name, group.Options{CreateOnReset: c.create})
 	if err != nil {
 		return err
 	}
@@ -104,7 +106,7 @@ func (c *groupMoveCommand) run(cmd *cobra.Command, args []string) error {
 		move = g.PlanReset
 	}
 	moved, err := move(cmd.Context(), to, partitions...)
-	if err = groupError(err, path, name); err != nil {
+	if err = groupError(err, loc, name); err != nil {
 		if usage, ok := errors.AsType[*usageError](err); ok && errors.Is(err, group.ErrNotRegistered) && !c.commit && !c.create {
 			usage.hint = cmp.Or(usage.hint, "use --create to create it")
 		}
@@ -141,7 +143,7 @@ func (c *groupMoveCommand) run(cmd *cobra.Command, args []string) error {
 }
 
 // target parses OFFSET or --by. A record ID also sets c.partition.
-func (c *groupMoveCommand) target(cmd *cobra.Command, args []string) (to group.To, err error) {
+func (c *groupMoveCommand) target(cmd *cobra.Command, loc store.Location, args []string) (to group.To, err error) {
 	if by := cmd.Flags().Changed("by"); by == (len(args) == 3) {
 		return to, errors.New("specify either an OFFSET or --by N")
 	} else if by {
@@ -152,7 +154,7 @@ func (c *groupMoveCommand) target(cmd *cobra.Command, args []string) (to group.T
 		return to, err
 	}
 	if o.Partition != nil {
-		if _, _, err := within(args[0], o.Partition); err != nil {
+		if _, _, err := within(loc, o.Partition); err != nil {
 			return to, err
 		}
 		if c.partition >= 0 && c.partition != o.Partition.Partition {

@@ -12,6 +12,7 @@ import (
 	"example.com/jlq/cmd/jlq/internal/shell"
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/internal/storage/store"
 )
 
 const groupWatchLong = `watch checks a group's lag over all partitions at a fixed interval. It prints a line when
@@ -79,8 +80,9 @@ func (a *app) groupWatchCmd() *cobra.Command {
 func (a *app) watchGroup(ctx context.Context, path, name string, alarm inspect.Alarm, watch watchFlags, runner *shell.Runner) error {
 	started, failing := false, false
 	var waits inspect.Waits
+	loc := store.Resolve(nil, path)
 	err := watch.repeat(ctx, a.out, true, func(ctx context.Context) error {
-		rows, err := a.lag(ctx, path, name)
+		rows, err := a.lag(ctx, loc, name)
 		switch {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)

@@ -92,13 +92,14 @@ func (c *importCommand) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
+	loc := store.Resolve(nil, to)
 	if records != "" {
-		return c.importRecords(ctx, records, to)
+		return c.importRecords(ctx, records, loc)
 	}
 	if info, err := os.Stat(from); err == nil && info.IsDir() {
 		return &usageError{err: fmt.Errorf("import %s: is a directory", from), hint: "specify a .records file or a consumer offsets file"}
 	}
-	return c.importOffsets(from, to)
+	return c.importOffsets(from, loc)
 }
 
 // recordsToImport returns the records file that the argument FROM stands for, or "" if there is none.
@@ -114,7 +115,8 @@ func recordsToImport(from string) (string, error) {
 	return textIf(err == nil && info.Mode().IsRegular(), records), err
 }
 
-func (c *importCommand) importRecords(ctx context.Context, from, to string) error {
+func (c *importCommand) importRecords(ctx context.Context, from string, loc store.Location) error {
+	to := loc.Path()
 	if c.topic != "" {
 		return usagef("import: --topic applies only to consumer offsets, but %s contains records", from)
 	}
@@ -126,7 +128,7 @@ func (c *importCommand) importRecords(ctx context.Context, from, to string) erro
 		return err
 	}
 	opts := partition.Options{Validate: validate, MaxRecordBytes: int(c.max), AllowNetwork: c.network, Logger: c.logger()}
-	if err := c.settings.configure("import", to, &opts); err != nil {
+	if err := c.settings.configure("import", loc, &opts); err != nil {
 		return err
 	}
 	opts.SigningKey, err = c.key.load(c.app)
@@ -134,7 +136,7 @@ func (c *importCommand) importRecords(ctx context.Context, from, to string) erro
 		return err
 	}
 	var bar *ui.Progress
-	n, err := ingest.ImportRecords(ctx, from, store.Resolve(nil, to), ingest.ImportOptions{
+	n, err := ingest.ImportRecords(ctx, from, loc, ingest.ImportOptions{
 		Log:  opts,
 		Wrap: c.wrap,
 		Progress: func(pass string) func(done, total int64) {
@@ -156,8 +158,8 @@ func (c *importCommand) importRecords(ctx context.Context, from, to string) erro
 		return &codeError{exitInvalid, &usageError{err: err, hint: "if the records are correct, rename " + index.Path(from) + " to import every line"}}
 	case errors.Is(err, ingest.ErrNotUTF8):
 		return withRemedies(err, "", notice.Remedyf("use %s instead of --wrap to store the record unchanged", notice.Option("validate", "frame")))
-	case hasType[*partition.CorruptError](err), hasType[*partition.SegmentAwayError](err), auditHint(to, err) != "":
-		return damaged(to, err)
+	case hasType[*partition.CorruptError](err), hasType[*partition.SegmentAwayError](err), auditHint(loc, err) != "":
+		return damaged(loc, err)
 	case errors.Is(err, partition.ErrTooLarge):
 		return &usageError{err: err, hint: "use --max-record to raise the size limit"}
 	case hasType[*partition.SyntaxError](err):
@@ -166,20 +168,20 @@ func (c *importCommand) importRecords(ctx context.Context, from, to string) erro
 	return err
 }
 
-func (c *importCommand) importOffsets(from, to string) error {
-	imported, skipped, err := ingest.ImportOffsets(from, store.Resolve(nil, to), c.topic, &partition.Options{Logger: c.logger()})
+func (c *importCommand) importOffsets(from string, loc store.Location) error {
+	imported, skipped, err := ingest.ImportOffsets(from, loc, c.topic, &partition.Options{Logger: c.logger()})
 	switch selection, ok := errors.AsType[*ingest.SelectionError](err); {
 	case ok && len(selection.Choices) > 0:
 		return &usageError{err: err, hint: "use --topic to select one of: " + strings.Join(selection.Choices, ", ")}
 	case errors.Is(err, ingest.ErrNotOffsets):
-		return &usageError{err: err, hint: fmt.Sprintf("import reads records only from a .records file; for JSON lines, run 'jlq append %s %s'", human.ShellPath(to), human.ShellPath(from))}
+		return &usageError{err: err, hint: fmt.Sprintf("import reads records only from a .records file; for JSON lines, run 'jlq append %s %s'", human.ShellPath(loc.Path()), human.ShellPath(from))}
 	case errors.Is(err, committed.ErrRegistered):
 		return &usageError{err: err, hint: "run 'jlq group reset' to move the group or 'jlq group delete' to remove it"}
 	case err != nil:
-		return noLog(to, err)
+		return noLog(loc, err)
 	}
 	for _, o := range imported {
-		c.report("%s: group %s resumes at offset %d of partition %s", to, o.Group, o.Next, o.Partition)
+		c.report("%s: group %s resumes at offset %d of partition %s", loc.Path(), o.Group, o.Next, o.Partition)
 	}
 	if skipped > 0 {
 		c.report("%s: skipped %s of other topics or partitions", from, ui.Count(skipped, "offset"))

@@ -17,6 +17,7 @@ import (
 	"example.com/jlq/internal/service/discover"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/internal/skipindex"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 )
@@ -74,7 +75,7 @@ func (c *indexCommand) run(cmd *cobra.Command, args []string) error {
 			return usagef("index: --%s requires --search, and cannot be used with --check or --drop", flag)
 		}
 	}
-	return c.eachLog(ctx, args, c.recursive, c.unfit, func(path string) error { return c.runOne(ctx, path) })
+	return c.eachLog(ctx, args, c.recursive, c.unfit, func(path string) error { return c.runOne(ctx, store.Resolve(nil, path)) })
 }
 
 // unfit returns the reason why a log cannot have the index, if there is one.
@@ -88,14 +89,15 @@ func (c *indexCommand) unfit(found *discover.Search, path string) string {
 	return c.notLines(found, path)
 }
 
-func (c *indexCommand) runOne(ctx context.Context, path string) error {
+func (c *indexCommand) runOne(ctx context.Context, loc store.Location) error {
+	path := loc.Path()
 	if c.search {
-		return c.runSearch(ctx, path)
+		return c.runSearch(ctx, loc)
 	}
 	if dir, err := integrity.PartitionOf(path); err != nil {
 		return err
 	} else if dir != "" && discover.IsFolder(path) {
-		return noLog(path, &fs.PathError{Op: "index", Path: path, Err: partition.ErrNotLog})
+		return noLog(loc, &fs.PathError{Op: "index", Path: path, Err: partition.ErrNotLog})
 	} else if dir != "" {
 		return &usageError{
 			err:  fmt.Errorf("index %s: not a plain file; a partition is indexed by its writer (for a search index, add --search)", path),
@@ -179,7 +181,8 @@ func (c *indexCommand) compare(ctx context.Context, path, name string) error {
 }
 
 // runSearch builds, checks or removes the search index of a file, partition or topic.
-func (c *indexCommand) runSearch(ctx context.Context, path string) error {
+func (c *indexCommand) runSearch(ctx context.Context, loc store.Location) error {
+	path := loc.Path()
 	// Dropping must work even if the file has been compressed in place since.
 	if c.isStdin(path) || !c.drop && c.isStream(path, readFlags{}) {
 		return &usageError{
@@ -187,15 +190,16 @@ func (c *indexCommand) runSearch(ctx context.Context, path string) error {
 			hint: "store the records in a log and index that: jlq cat " + human.ShellPath(path) + " | jlq append --search-index LOG",
 		}
 	}
-	return c.eachPartition(ctx, path, false, func(path string) (err error) {
+	return c.eachPartition(ctx, loc, false, func(ctx context.Context, loc store.Location) (err error) {
+		path := loc.Path()
 		if dir, err := integrity.PartitionOf(path); err != nil {
-			return noLog(path, err)
+			return noLog(loc, err)
 		} else if dir != "" && dir != path {
 			return &usageError{fmt.Errorf("index %s: the file is part of a partition", path), "run 'jlq index --search " + human.ShellPath(dir) + "'"}
 		}
 		log, err := reader.Open(path, &reader.Options{Logger: c.logger()})
 		if err != nil {
-			return noLog(path, err)
+			return noLog(loc, err)
 		}
 		defer func() { err = cmp.Or(err, log.Close()) }()
 		switch {

@@ -162,7 +162,8 @@ func (a *app) mirror(ctx context.Context, from, to string, opts mirror.Options) 
 		show("copying", r.Bytes, total)
 	}
 	failed, hintGroups := 0, false
-	toCluster := store.Resolve(nil, to).Can(store.Replication) && !store.Resolve(nil, from).Can(store.Replication)
+	source := store.Resolve(nil, from)
+	toCluster := store.Resolve(nil, to).Can(store.Replication) && !source.Can(store.Replication)
 	done := func(from, to string, r mirror.Result, err error) {
 		bar.Finish()
 		bar, phase = nil, ""
@@ -202,7 +203,7 @@ func (a *app) mirror(ctx context.Context, from, to string, opts mirror.Options) 
 	case opts.Groups && strings.Contains(err.Error(), "\n"):
 		err = a.summarize(err, "the copy is incomplete")
 	case !opts.All:
-		err = noMirrorLog(from, err)
+		err = noMirrorLog(source, err)
 	}
 	if errors.As(err, new(*mirror.DivergedError)) {
 		return &codeError{exitInvalid, &usageError{err: err, hint: "check the order of FROM and TO; --check lists the differences; to start over, mirror to a new destination"}}
@@ -252,11 +253,11 @@ func (a *app) summarize(err error, format string, args ...any) error {
 }
 
 // noMirrorLog is like noLog, but points out --all.
-func noMirrorLog(path string, err error) error {
+func noMirrorLog(loc store.Location, err error) error {
 	if errors.Is(err, mirror.ErrManyLogs) {
 		return &usageError{err, "add --all for every log, or name one of them"}
 	}
-	return noLog(path, err)
+	return noLog(loc, err)
 }
 
 func (a *app) checkMirror(ctx context.Context, from, to string, opts mirror.Options) error {
@@ -281,7 +282,7 @@ func (a *app) checkMirror(ctx context.Context, from, to string, opts mirror.Opti
 	case err != nil && opts.All && !quiet(err):
 		return a.summarize(err, "the check is incomplete: %s", compared)
 	case err != nil:
-		return noLog(to, noMirrorLog(from, err))
+		return noLog(store.Resolve(nil, to), noMirrorLog(store.Resolve(nil, from), err))
 	case r.Verdict == mirror.Identical:
 		a.report("%s is identical to %s: %s", to, from, compared)
 		return nil

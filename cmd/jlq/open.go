@@ -18,6 +18,7 @@ import (
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/service/render"
 	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
@@ -52,10 +53,12 @@ func (a *app) openAll(paths []string, id *topic.ID, f readFlags) (_ *source, err
 		}
 	}()
 	for i, path := range paths {
+		loc := store.Resolve(nil, path)
 		if len(paths) == 1 && path != stdinArg {
-			if path, _, err = within(path, id); err != nil {
+			if loc, _, err = within(loc, id); err != nil {
 				return nil, err
 			}
+			path = loc.Path()
 		}
 		if err := a.refuseOutput(path); err != nil {
 			return nil, err
@@ -81,7 +84,7 @@ func (a *app) openAll(paths []string, id *topic.ID, f readFlags) (_ *source, err
 			log, err = query.FromReader(path, a.stdin, opts)
 		}
 		if err != nil {
-			return nil, noLog(path, err)
+			return nil, noLog(loc, err)
 		}
 		s.names, s.opened, s.counting = append(s.names, path), append(s.opened, log), append(s.counting, counting)
 		if log.Topic() != nil {

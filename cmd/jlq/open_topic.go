@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"strconv"
 	"strings"
 
 	"example.com/jlq/cmd/jlq/internal/help"
@@ -18,17 +19,17 @@ import (
 	"example.com/jlq/topic"
 )
 
-// within returns the log that a record ID refers to: path, or one partition of the
-// topic at path. If in is nil, it returns path and whether that is a topic.
-func within(path string, in *topic.ID) (log string, whole bool, err error) {
-	loc := store.Resolve(nil, path)
+// within returns the log that a record ID refers to: loc, or one partition of the
+// topic at loc. If in is nil, it returns loc and whether that is a topic.
+func within(loc store.Location, in *topic.ID) (log store.Location, whole bool, err error) {
+	path := loc.Path()
 	isTopic, err := topicfile.Exists(loc)
 	if in == nil || err != nil {
-		return path, isTopic, err
+		return loc, isTopic, err
 	}
 	place, err := groups.Locate(loc)
 	if err != nil {
-		return path, false, noLog(path, err)
+		return loc, false, noLog(loc, err)
 	}
 	key := groups.Paths{Topic: in.Topic}.Key(in.Partition)
 	if place.Topic != in.Topic || !isTopic && place.Partition != in.Partition {
@@ -36,27 +37,26 @@ func within(path string, in *topic.ID) (log string, whole bool, err error) {
 		if isTopic {
 			is = "topic " + place.Topic
 		}
-		return path, false, &usageError{err: fmt.Errorf("%s is %s, but the record ID refers to partition %s", path, is, key)}
+		return loc, false, &usageError{err: fmt.Errorf("%s is %s, but the record ID refers to partition %s", path, is, key)}
 	}
 	if !isTopic {
-		return path, false, nil
+		return loc, false, nil
 	}
 	m, err := topicfile.Read(loc)
 	if err == nil && !m.Has(in.Partition) {
 		err = missing("%s: partition %s does not exist; the topic has partitions %v", path, key, m.All())
 	}
-	return topic.PartitionPath(path, in.Partition), false, err
+	return loc.Join(strconv.Itoa(in.Partition)), false, err
 }
 
 // eachPartition calls do for each partition of a topic, or once for any other log.
 // It reports failures and continues. With anyIsEnough, exitMissing counts only if
 // no partition succeeded.
-func (a *app) eachPartition(ctx context.Context, path string, anyIsEnough bool, do func(path string) error) error {
-	loc := store.Resolve(nil, path)
+func (a *app) eachPartition(ctx context.Context, loc store.Location, anyIsEnough bool, do func(context.Context, store.Location) error) error {
 	if ok, err := topicfile.Exists(loc); err != nil {
 		return err
 	} else if !ok {
-		return do(path)
+		return do(ctx, loc)
 	}
 	m, err := topicfile.Read(loc)
 	if err != nil {
@@ -64,7 +64,7 @@ func (a *app) eachPartition(ctx context.Context, path string, anyIsEnough bool, 
 	}
 	worst, some := exitOK, false
 	for _, i := range m.All() {
-		err := do(topic.PartitionPath(path, i))
+		err := do(ctx, loc.Join(strconv.Itoa(i)))
 		code := exitCode(err)
 		if ctx.Err() != nil || code >= exitSignal {
 			return err
@@ -79,9 +79,9 @@ func (a *app) eachPartition(ctx context.Context, path string, anyIsEnough bool, 
 	return silent(worst)
 }
 
-// ambiguousOffset rejects an offset that names no partition of the topic at path.
-func ambiguousOffset(path, text string) error {
-	m, err := topicfile.Read(store.Resolve(nil, path))
+// ambiguousOffset rejects an offset that names no partition of the topic at loc.
+func ambiguousOffset(loc store.Location, text string) error {
+	m, err := topicfile.Read(loc)
 	if err != nil {
 		return err
 	}
@@ -89,17 +89,18 @@ func ambiguousOffset(path, text string) error {
 	if strings.HasPrefix(text, "-") {
 		hint += "; 'jlq tail -n N' prints the last N records of a topic"
 	}
-	return &usageError{fmt.Errorf("%s: offset %s is ambiguous in a topic, because each partition has its own offsets", path, text), hint}
+	return &usageError{fmt.Errorf("%s: offset %s is ambiguous in a topic, because each partition has its own offsets", loc.Path(), text), hint}
 }
 
-// topicError adds a hint if path does not exist or is not a topic.
-func topicError(path string, err error) error {
-	if errors.Is(err, topic.ErrNotTopic) && store.Resolve(nil, path).Can(store.Segments) {
+// topicError adds a hint if loc does not exist or is not a topic.
+func topicError(loc store.Location, err error) error {
+	path := loc.Path()
+	if errors.Is(err, topic.ErrNotTopic) && loc.Can(store.Segments) {
 		return &usageError{err: err, hint: "run '" + createTopicCommand(path) + "' to create a topic in a new or empty directory"}
 	}
 	if e, ok := errors.AsType[*fs.PathError](err); ok && e.Path == path && errors.Is(err, fs.ErrNotExist) {
 		err := &usageError{err: fmt.Errorf("%s: no such topic: %w", path, e.Err)}
-		if loc := store.Resolve(nil, path); loc.Can(store.Archival) {
+		if loc.Can(store.Archival) {
 			err.hint = prefixHint(loc)
 		} else if near := help.NearestLog(path); near != "" {
 			err.hint = "did you mean " + human.ShellPath(near) + "?"

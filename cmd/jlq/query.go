@@ -14,6 +14,7 @@ import (
 	"example.com/jlq/internal/record/recordfmt"
 	"example.com/jlq/internal/service/render"
 	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
 	"example.com/jlq/topic"
@@ -40,7 +41,7 @@ func (a *app) queryLogs(logs []string, f *selectFlags, q *query.Query, streaming
 		}
 	}
 	if err = do(s); errors.Is(err, query.ErrNoPartition) {
-		err = ambiguousOffset(s.path, f.offsets.text)
+		err = ambiguousOffset(store.Resolve(nil, s.path), f.offsets.text)
 	} else if errors.Is(err, query.ErrMemoryLimit) {
 		limit := ""
 		if q.Sort != nil && q.Take == (query.Take{}) {

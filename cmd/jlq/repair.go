@@ -115,8 +115,9 @@ func (a *app) repairCmd() *cobra.Command {
 			if err := c.refuseSmall(c.app, cmd); err != nil {
 				return err
 			}
+			loc := store.Resolve(nil, args[0])
 			if cmd.Flags().Changed("from") {
-				return c.restore(cmd, args[0])
+				return c.restore(cmd, loc)
 			}
 			if len(c.checkpoints) > 0 && !c.how.Rewind {
 				return &usageError{errors.New("--checkpoint needs --rewind"), "to compare a log with a checkpoint, use 'jlq verify'"}
@@ -126,13 +127,13 @@ func (a *app) repairCmd() *cobra.Command {
 				return err
 			}
 			c.how.Checkpoint = string(saved)
-			if audited, err := isAuditLog(args[0]); err != nil {
+			if audited, err := isAuditLog(loc); err != nil {
 				return err
 			} else if audited {
 				c.report("%s is an audit log: repair does not check who signed it, and cannot make changed or lost records verify", args[0])
 				c.hint("run 'jlq verify " + human.ShellPath(args[0]) + " --public-key FILE.pub' to check them; keep a copy of damaged files as evidence")
 			}
-			return c.eachPartition(cmd.Context(), args[0], false, func(path string) error { return c.run(cmd.Context(), path) })
+			return c.eachPartition(cmd.Context(), loc, false, c.run)
 		},
 	}
 	c.readFlags.add(cmd)
@@ -149,12 +150,12 @@ func (a *app) repairCmd() *cobra.Command {
 }
 
 // run repairs a partition or a plain file, and then the partition's dead letters.
-func (c *repairCommand) run(ctx context.Context, path string) error {
-	result := c.repair(ctx, path, c.how, false)
+func (c *repairCommand) run(ctx context.Context, loc store.Location) error {
+	result := c.repair(ctx, loc.Path(), c.how, false)
 	if result != nil && exitCode(result) != exitInvalid {
 		return result
 	}
-	dirs, err := inspect.DeadLetterLogs(store.Resolve(nil, path))
+	dirs, err := inspect.DeadLetterLogs(loc)
 	for _, dir := range dirs {
 		result = c.lastError(result, c.repair(ctx, dir, partition.RepairOptions{Execute: c.how.Execute, Renumber: c.how.Renumber}, true))
 	}

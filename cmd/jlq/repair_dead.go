@@ -16,9 +16,9 @@ import (
 	"example.com/jlq/partition"
 )
 
-// restoreDeadLetters restores the dead letters of the partition at path from those of its copy.
-func (c *repairCommand) restoreDeadLetters(ctx context.Context, source store.Location, path string) (result error) {
-	dirs, err := inspect.DeadLetterLogs(store.Resolve(nil, path))
+// restoreDeadLetters restores the dead letters of the partition at loc from those of its copy.
+func (c *repairCommand) restoreDeadLetters(ctx context.Context, source, loc store.Location) (result error) {
+	dirs, err := inspect.DeadLetterLogs(loc)
 	if err != nil {
 		return err
 	}
@@ -52,26 +52,26 @@ func (c *repairCommand) restoreDeadLetters(ctx context.Context, source store.Loc
 				c.report("cannot be restored: %s: %s has no copy of these dead letters", dir, source)
 			}
 		case err == nil && len(report.Actions)+len(report.Left) > 0:
-			err = c.summarizeRestore(report, dir, source, path)
+			err = c.summarizeRestore(report, dir, source, loc.Path())
 		}
 		result = c.lastError(result, err)
 	}
 	// Removing the directory is how a user deletes dead letters, so it is no sign of damage.
 	for _, other := range copies {
 		c.report("%s: the dead letters in %s are not restored; the log has none of their files, so they may have been deleted on purpose",
-			path, store.Resolve(nil, other))
+			loc.Path(), store.Resolve(nil, other))
 	}
 	if changed || len(dirs) > 0 && result == nil && c.how.Execute {
-		result = c.lastError(result, c.eraseDeadLetters(ctx, path, changed))
+		result = c.lastError(result, c.eraseDeadLetters(ctx, loc, changed))
 	}
 	return result
 }
 
-// eraseDeadLetters applies the erasures of the partition at path to restored dead letters, which have missed any erasure
+// eraseDeadLetters applies the erasures of the partition at loc to restored dead letters, which have missed any erasure
 // that ran while they were lost. If none were restored, it only checks them, because an earlier restore may have been
 // interrupted before this step.
-func (c *repairCommand) eraseDeadLetters(ctx context.Context, path string, restored bool) error {
-	loc := store.Resolve(nil, path)
+func (c *repairCommand) eraseDeadLetters(ctx context.Context, loc store.Location, restored bool) error {
+	path := loc.Path()
 	list, err := erasure.Load(loc)
 	if list == nil {
 		return err

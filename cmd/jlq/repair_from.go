@@ -17,7 +17,8 @@ import (
 )
 
 // restore runs 'jlq repair --from' for a partition, or for each partition of a topic.
-func (c *repairCommand) restore(cmd *cobra.Command, path string) (err error) {
+func (c *repairCommand) restore(cmd *cobra.Command, loc store.Location) (err error) {
+	path := loc.Path()
 	from := c.how.From
 	if from == "" {
 		return &usageError{errors.New("--from: the name of the copy is empty"), "check the variable that should hold it"}
@@ -29,11 +30,11 @@ func (c *repairCommand) restore(cmd *cobra.Command, path string) (err error) {
 		return err
 	}
 	source := store.Resolve(nil, from)
-	isTopic, err := topicfile.Exists(store.Resolve(nil, path))
+	isTopic, err := topicfile.Exists(loc)
 	if err != nil {
 		return err
 	} else if !isTopic {
-		return c.restorePartition(cmd.Context(), source, path)
+		return c.restorePartition(cmd.Context(), source, loc)
 	}
 	if ok, err := topicfile.Exists(source); err != nil {
 		return err
@@ -43,13 +44,14 @@ func (c *repairCommand) restore(cmd *cobra.Command, path string) (err error) {
 			"name the copy of the topic, or one partition of each, as in 'jlq repair --from COPY/0 " + human.ShellPath(filepath.Join(path, "0")) + "'",
 		}
 	}
-	return c.eachPartition(cmd.Context(), path, false, func(dir string) error {
-		return c.restorePartition(cmd.Context(), source.Join(filepath.Base(dir)), dir)
+	return c.eachPartition(cmd.Context(), loc, false, func(ctx context.Context, part store.Location) error {
+		return c.restorePartition(ctx, source.Join(filepath.Base(part.Path())), part)
 	})
 }
 
 // restorePartition restores one partition, and then its dead letters.
-func (c *repairCommand) restorePartition(ctx context.Context, source store.Location, path string) error {
+func (c *repairCommand) restorePartition(ctx context.Context, source, loc store.Location) error {
+	path := loc.Path()
 	r, err := c.restoreLog(ctx, source.Path(), path)
 	if err != nil {
 		e, ok := errors.AsType[*fs.PathError](err)
@@ -62,7 +64,7 @@ func (c *repairCommand) restorePartition(ctx context.Context, source store.Locat
 	if result != nil && exitCode(result) != exitInvalid {
 		return result
 	}
-	return c.lastError(result, c.restoreDeadLetters(ctx, source, path))
+	return c.lastError(result, c.restoreDeadLetters(ctx, source, loc))
 }
 
 // restoreLog restores the records of a partition, or the dead letters of one group.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"os"
 
@@ -8,6 +9,7 @@ import (
 
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
 
@@ -33,18 +35,19 @@ writers roll by themselves, use 'jlq config --segment-bytes'.`,
   jlq append --segment-bytes 64M orders more.jsonl`,
 		Args: wantArgs(1, 1, "one LOG"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.eachPartition(cmd.Context(), args[0], true, a.roll)
+			return a.eachPartition(cmd.Context(), store.Resolve(nil, args[0]), true, a.roll)
 		},
 	}
 }
 
-func (a *app) roll(path string) error {
+func (a *app) roll(_ context.Context, loc store.Location) error {
+	path := loc.Path()
 	if err := refuseForeign(path); err != nil {
 		return err
 	}
 	p, err := private.Of(&partition.Options{Logger: a.logger()}).Reopen(path)
 	if err != nil {
-		return damaged(path, noLog(path, err))
+		return damaged(loc, noLog(loc, err))
 	}
 	files := private.Of(p.Log()).Files()
 	sealed := files[len(files)-1]

@@ -12,6 +12,7 @@ import (
 
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
@@ -59,7 +60,7 @@ func (a *app) seekCmd() *cobra.Command {
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if c.check {
-				return c.eachPartition(cmd.Context(), args[0], false, func(path string) error { return c.checkOrder(cmd.Context(), path) })
+				return c.eachPartition(cmd.Context(), store.Resolve(nil, args[0]), false, c.checkOrder)
 			}
 			return c.run(cmd, args[0], args[1:])
 		},
@@ -157,7 +158,8 @@ func (c *seekCommand) timestampAt(ctx context.Context, s *source, id topic.ID, o
 }
 
 // checkOrder implements seek --check for one log.
-func (c *seekCommand) checkOrder(ctx context.Context, path string) error {
+func (c *seekCommand) checkOrder(ctx context.Context, loc store.Location) error {
+	path := loc.Path()
 	s, err := c.openSeekable(ctx, path, nil, c.readFlags)
 	if err != nil {
 		return err

@@ -140,12 +140,13 @@ func (c *statCommand) run(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	c.keepPrefixes = true
+	loc := store.Resolve(nil, args[0])
 	if c.watch.interval > 0 && c.isStream(args[0], c.readFlags) {
 		return usagef("stat: %s: --watch requires a log that is stored as plain lines", args[0])
 	} else if c.watch.interval > 0 {
-		return c.showRates(cmd.Context(), args[0])
+		return c.showRates(cmd.Context(), loc)
 	}
-	return c.showStatus(cmd.Context(), args[0])
+	return c.showStatus(cmd.Context(), loc)
 }
 
 func (a *app) topicShowCmd() *cobra.Command {
@@ -160,10 +161,11 @@ reports the problems on stderr and exits with code 4.`,
 		Example: "  jlq topic show orders\n  jlq topic show --json orders | jq .records",
 		Args:    wantArgs(1, 1, "one TOPIC"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if _, err := topicfile.Read(store.Resolve(nil, args[0])); err != nil {
-				return topicError(args[0], err)
+			loc := store.Resolve(nil, args[0])
+			if _, err := topicfile.Read(loc); err != nil {
+				return topicError(loc, err)
 			}
-			return c.showStatus(cmd.Context(), args[0])
+			return c.showStatus(cmd.Context(), loc)
 		},
 	}
 	c.readFlags.add(cmd)
@@ -175,13 +177,13 @@ func (c *statCommand) inspectOptions() *inspect.Options {
 	return &inspect.Options{MaxRecordBytes: int(c.max), Logger: c.logger()}
 }
 
-// status describes the log at path or, for a stream, its decoded records.
-func (c *statCommand) status(ctx context.Context, path string) (*inspect.Status, error) {
-	if !c.isStream(path, c.readFlags) {
-		status, err := inspect.Stat(ctx, store.Resolve(nil, path), c.inspectOptions())
-		return status, noLog(path, err)
+// status describes the log at loc or, for a stream, its decoded records.
+func (c *statCommand) status(ctx context.Context, loc store.Location) (*inspect.Status, error) {
+	if !c.isStream(loc.Path(), c.readFlags) {
+		status, err := inspect.Stat(ctx, loc, c.inspectOptions())
+		return status, noLog(loc, err)
 	}
-	s, err := c.openSeekable(ctx, path, nil, c.readFlags)
+	s, err := c.openSeekable(ctx, loc.Path(), nil, c.readFlags)
 	if err != nil {
 		return nil, err
 	}
@@ -193,8 +195,8 @@ func (c *statCommand) status(ctx context.Context, path string) (*inspect.Status,
 	return status, s.finish(err)
 }
 
-func (c *statCommand) showStatus(ctx context.Context, path string) error {
-	s, err := c.status(ctx, path)
+func (c *statCommand) showStatus(ctx context.Context, loc store.Location) error {
+	s, err := c.status(ctx, loc)
 	if err != nil {
 		return err
 	}
@@ -208,12 +210,12 @@ func (c *statCommand) showStatus(ctx context.Context, path string) error {
 	}
 
 	if s.Bucket != nil && slices.ContainsFunc(s.Partitions, func(p inspect.Partition) bool { return p.Stream.Replicas > s.Bucket.Replicas }) {
-		c.report("%s: the bucket has fewer replicas than the log, so its topic and groups are less safe than its records", path)
+		c.report("%s: the bucket has fewer replicas than the log, so its topic and groups are less safe than its records", loc.Path())
 		c.hint("the next append or commit adds replicas, if enough servers are running")
 	}
 	code, repairable, missingHint := exitOK, false, ""
 	for _, err := range s.Errors {
-		c.complain(groupError(err, path))
+		c.complain(groupError(err, loc))
 		code = max(code, exitCode(err))
 	}
 	for _, p := range s.Partitions {
@@ -240,7 +242,7 @@ func (c *statCommand) showStatus(ctx context.Context, path string) error {
 		}
 	}
 	if repairable && s.Archive == nil {
-		c.hint(integrity.LossAdvice(path))
+		c.hint(integrity.LossAdvice(loc.Path()))
 	}
 	c.hint(missingHint)
 	if code != exitOK {
@@ -297,10 +299,10 @@ var watchEvents = map[inspect.Event]string{
 }
 
 // showRates implements stat --watch.
-func (c *statCommand) showRates(ctx context.Context, path string) error {
-	w, err := inspect.Watch(store.Resolve(nil, path), c.inspectOptions(), func(path string, e inspect.Event) { c.report("%s: %s", path, watchEvents[e]) })
+func (c *statCommand) showRates(ctx context.Context, loc store.Location) error {
+	w, err := inspect.Watch(loc, c.inspectOptions(), func(path string, e inspect.Event) { c.report("%s: %s", path, watchEvents[e]) })
 	if err != nil {
-		return noLog(path, err)
+		return noLog(loc, err)
 	}
 	unit, printed := "segment", 0
 	if w.Topic {

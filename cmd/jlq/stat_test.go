@@ -74,7 +74,7 @@ func TestWatchRepeatsTheHeading(t *testing.T) {
 		var stdout bytes.Buffer
 		c := &statCommand{app: newApp(nil, &stdout, io.Discard), watch: watchFlags{interval: time.Second, count: headingEvery + 1}}
 		c.out.Terminal = true
-		require.NoError(t, c.showRates(t.Context(), dir))
+		require.NoError(t, c.showRates(t.Context(), store.Local(nil, dir)))
 		require.NoError(t, c.out.Flush())
 		require.Regexp(t, `^time .*\n(\d.*\n){20}time .*\n\d.*\n$`, stdout.String())
 	})

@@ -9,6 +9,7 @@ import (
 
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -117,9 +118,10 @@ An audit topic requires --signing-key, and its new partitions are audit logs too
 			if err != nil {
 				return err
 			}
+			loc := store.Resolve(nil, args[0])
 			m, err := topic.AddPartitions(args[0], n, &topic.Options{Partition: partition.Options{SigningKey: key, Logger: a.logger()}})
 			if err != nil {
-				return damaged(args[0], topicError(args[0], err))
+				return damaged(loc, topicError(loc, err))
 			}
 			a.report("%s: added %s starting at number %d; the topic now has %d", args[0], ui.Count(n, "partition"), m.Partitions-n, len(m.All()))
 			return nil
@@ -219,7 +221,7 @@ it. Then hide it from consumers and delete it.`,
 			for _, i := range numbers {
 				m, err := change(args[0], i, audience, nil)
 				if err != nil {
-					return topicError(args[0], err)
+					return topicError(store.Resolve(nil, args[0]), err)
 				}
 				state := map[bool]string{true: "hidden from", false: "visible to"}
 				a.report("%s: partition %d is %s producers and %s consumers", args[0], i,

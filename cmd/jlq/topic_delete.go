@@ -3,6 +3,7 @@ package main
 import (
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/topic"
 )
 
@@ -39,7 +40,7 @@ func (a *app) topicDeleteCmd() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return a.runDeletion(args[0], what, execute, asJSON)
+			return a.runDeletion(store.Resolve(nil, args[0]), what, execute, asJSON)
 		},
 	}
 	cmd.Flags().BoolVar(&execute, "execute", false, "perform the deletion instead of showing a dry run")

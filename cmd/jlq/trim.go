@@ -116,7 +116,7 @@ func (a *app) trimCmd() *cobra.Command {
 }
 
 func (c *trimCommand) run(cmd *cobra.Command, args []string) (err error) {
-	path := args[0]
+	loc := store.Resolve(nil, args[0])
 	c.variables = c.namingVariables(cmd, append(deletingFlags(), "time-field", "time-layout", "zone")...)
 	c.zone = time.Local
 	if cmd.Flags().Changed("zone") {
@@ -128,7 +128,7 @@ func (c *trimCommand) run(cmd *cobra.Command, args []string) (err error) {
 		}
 	}
 	unlimited := c.before.text == "" && c.keep.given&partition.RetentionLimits == 0
-	archival := store.Resolve(nil, path).Can(store.Archival)
+	archival := loc.Can(store.Archival)
 	if archival && c.key != "" {
 		return &usageError{errors.New("trim: a copy in object storage cannot be signed"), authorizeCopy}
 	}
@@ -138,19 +138,19 @@ func (c *trimCommand) run(cmd *cobra.Command, args []string) (err error) {
 		if c.key != "" {
 			return badUsage(cmd, "--signing-key needs --before, --max-age or a --keep flag, because anyone can edit the stored limits")
 		}
-		stored, _, err := partition.ReadConfig(path, nil)
+		stored, _, err := partition.ReadConfig(loc.Path(), nil)
 		if err == nil {
 			err = c.keep.overlay(&stored)
 		}
 		if err != nil {
-			return noLog(path, err)
+			return noLog(loc, err)
 		}
 		c.keep.values = settings.Values(stored)
 		if !c.keep.values.Has(partition.RetentionLimits) {
 			return &usageError{err: errors.New("trim: no limit is set"), hint: "add --before, --keep-records, --keep-bytes, --keep-segments or --max-age, or store a limit with 'jlq config'"}
 		}
 	}
-	if path, err = c.before.parse(c.app, cmd, path); err != nil {
+	if loc, err = c.before.parse(c.app, cmd, loc); err != nil {
 		return err
 	}
 	c.job.SigningKey, err = c.key.load(c.app)
@@ -164,7 +164,7 @@ func (c *trimCommand) run(cmd *cobra.Command, args []string) (err error) {
 	}
 	c.job.MaxRecordBytes = int(c.max)
 	c.job.Logger = c.logger()
-	return c.eachPartition(cmd.Context(), path, true, func(path string) error { return c.trim(cmd.Context(), store.Resolve(nil, path)) })
+	return c.eachPartition(cmd.Context(), loc, true, c.trim)
 }
 
 // resolveBefore is the [trim.Job.Before] of --before.
@@ -194,9 +194,9 @@ func (c *trimCommand) trim(ctx context.Context, loc store.Location) error {
 	case errors.Is(failed, partition.ErrLocked):
 		return &usageError{failed, "stop the writer first, or let it trim: store limits with 'jlq config' and restart it"}
 	case loc.Can(store.Segments):
-		return damaged(path, named(path, noLog(path, failed)))
+		return damaged(loc, named(path, noLog(loc, failed)))
 	default:
-		return named(path, noLog(path, failed))
+		return named(path, noLog(loc, failed))
 	}
 	if err := c.printResult(ctx, loc, &result); err != nil {
 		return err

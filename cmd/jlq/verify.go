@@ -21,6 +21,7 @@ import (
 	"example.com/jlq/internal/record/recordfmt"
 	"example.com/jlq/internal/service/render"
 	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
 
@@ -98,7 +99,7 @@ saved has at most 1,000 entries, and saved_omitted counts any others.
 			if err := cmp.Or(c.refuseSmall(c.app, cmd), c.checkStrictFlags(cmd)); err != nil {
 				return err
 			}
-			return c.eachLog(cmd.Context(), args, c.recursive, c.notLines, func(path string) error { return c.runLog(cmd.Context(), path) })
+			return c.eachLog(cmd.Context(), args, c.recursive, c.notLines, func(path string) error { return c.runLog(cmd.Context(), store.Resolve(nil, path)) })
 		},
 	}
 	c.readFlags.add(cmd)
@@ -111,19 +112,19 @@ saved has at most 1,000 entries, and saved_omitted counts any others.
 }
 
 // runLog verifies a file, partition or topic.
-func (c *verifyCommand) runLog(ctx context.Context, path string) error {
-	if err := c.refuseOutput(path); err != nil {
+func (c *verifyCommand) runLog(ctx context.Context, loc store.Location) error {
+	if err := c.refuseOutput(loc.Path()); err != nil {
 		return err
 	}
 	if len(c.checkpoints) > 0 || len(c.publicKeys) > 0 {
-		return c.runAudit(ctx, path)
+		return c.runAudit(ctx, loc)
 	}
-	if audited, err := isAuditLog(path); err != nil {
+	if audited, err := isAuditLog(loc); err != nil {
 		return err
 	} else if audited {
-		return c.runAudit(ctx, path)
+		return c.runAudit(ctx, loc)
 	}
-	err := c.eachPartition(ctx, path, false, func(path string) error { return c.run(ctx, path) })
+	err := c.eachPartition(ctx, loc, false, c.run)
 	if other, ok := errors.AsType[*foreign.Error](err); ok && other.Format.Compression == "" {
 		c.complain(err)
 		return silent(exitInvalid) // its lines are not valid records
@@ -131,10 +132,11 @@ func (c *verifyCommand) runLog(ctx context.Context, path string) error {
 	return err
 }
 
-func (c *verifyCommand) run(ctx context.Context, path string) error {
+func (c *verifyCommand) run(ctx context.Context, loc store.Location) error {
+	path := loc.Path()
 	bar := c.ui.Progress("verify " + path)
 	defer bar.Finish()
-	p, err := c.openReadOnly(path, c.readFlags, bar.Set)
+	p, err := c.openReadOnly(loc, c.readFlags, bar.Set)
 	if err != nil {
 		return err
 	}
@@ -254,10 +256,10 @@ func (c *verifyCommand) show(p partition.Problem) (err error) {
 }
 
 // openReadOnly opens a log without lock, writing nothing.
-func (a *app) openReadOnly(path string, flags readFlags, progress func(done, total int64)) (*partition.Partition, error) {
-	if err := integrity.Format(path, foreign.Verify); err != nil {
+func (a *app) openReadOnly(loc store.Location, flags readFlags, progress func(done, total int64)) (*partition.Partition, error) {
+	if err := integrity.Format(loc.Path(), foreign.Verify); err != nil {
 		return nil, err
 	}
-	p, err := partition.OpenReader(path, &partition.Options{MaxRecordBytes: int(flags.max), Logger: a.logger(), Progress: progress})
-	return p, noLog(path, err)
+	p, err := partition.OpenReader(loc.Path(), &partition.Options{MaxRecordBytes: int(flags.max), Logger: a.logger(), Progress: progress})
+	return p, noLog(loc, err)
 }

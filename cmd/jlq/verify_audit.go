@@ -43,16 +43,17 @@ type auditResult struct {
 
 // isAuditLog reports false for files that cannot be read. Opening them as an ordinary log then
 // gives a better error. An outage can end before that, and the signatures would go unchecked.
-func isAuditLog(path string) (bool, error) {
-	enabled, err := audit.Enabled(path)
-	if store.Resolve(nil, path).Can(store.Segments) {
+func isAuditLog(loc store.Location) (bool, error) {
+	enabled, err := audit.Enabled(loc.Path())
+	if loc.Can(store.Segments) {
 		return err == nil && enabled, nil
 	}
-	return enabled, noLog(path, err)
+	return enabled, noLog(loc, err)
 }
 
 // runAudit verifies an audit log, and compares it with the saved checkpoints.
-func (c *verifyCommand) runAudit(ctx context.Context, path string) (err error) {
+func (c *verifyCommand) runAudit(ctx context.Context, loc store.Location) (err error) {
+	path := loc.Path()
 	opts := audit.VerifyOptions{UseLogKey: len(c.publicKeys) == 0, MaxRecordBytes: int(c.max)}
 	opts.Strict, opts.SignedWithin, opts.RetainedFrom = c.strict, c.signedWithin, c.retainedFrom
 	opts.PublicKeys, err = loadPublicKeys(c.publicKeys)
@@ -84,7 +85,7 @@ func (c *verifyCommand) runAudit(ctx context.Context, path string) (err error) {
 	case errors.Is(err, audit.ErrMismatch) && report.Err() == nil:
 		return &usageError{fmt.Errorf("%s: %w", strings.Join(c.checkpoints, ", "), err), "no records were verified; --checkpoint takes the output of 'jlq audit checkpoint'"}
 	case err != nil && !errors.Is(err, audit.ErrMismatch):
-		return noLog(path, err)
+		return noLog(loc, err)
 	}
 
 	for _, p := range report.Partitions {
@@ -104,7 +105,7 @@ func (c *verifyCommand) runAudit(ctx context.Context, path string) (err error) {
 	if err := c.out.Flush(); err != nil {
 		return err
 	}
-	c.reportUnauthorized(path, report)
+	c.reportUnauthorized(loc, report)
 	if opts.UseLogKey && len(report.Partitions) > 0 {
 		c.report("%s: the key came from the log itself, so this proves nothing about who signed it; pass --public-key", path)
 	}

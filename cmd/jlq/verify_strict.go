@@ -56,7 +56,7 @@ func (c *verifyCommand) checkStrictFlags(cmd *cobra.Command) error {
 }
 
 // reportUnauthorized lists the unauthorized changes, unless --strict has made them problems.
-func (c *verifyCommand) reportUnauthorized(path string, report audit.Report) {
+func (c *verifyCommand) reportUnauthorized(loc store.Location, report audit.Report) {
 	var changes []audit.Problem
 	for _, p := range report.Partitions {
 		changes = append(changes, p.Unauthorized...)
@@ -68,8 +68,8 @@ func (c *verifyCommand) reportUnauthorized(path string, report audit.Report) {
 		}
 		c.hint("add --strict to fail for changes that the key holder did not authorize")
 	}
-	if c.strict && store.Resolve(nil, path).Can(store.Signing) && slices.ContainsFunc(changes, func(p audit.Problem) bool { return p.Kind != audit.KindMember }) {
-		c.hint("if these changes are legitimate, the key holder can run 'jlq audit accept " + human.ShellPath(path) + "'; " +
+	if c.strict && loc.Can(store.Signing) && slices.ContainsFunc(changes, func(p audit.Problem) bool { return p.Kind != audit.KindMember }) {
+		c.hint("if these changes are legitimate, the key holder can run 'jlq audit accept " + human.ShellPath(loc.Path()) + "'; " +
 			"if this is a mirror, do not sign it: accept them in its source, or mirror to a new destination")
 	}
 }
