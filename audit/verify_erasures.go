@@ -9,7 +9,6 @@ import (
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/human"
-	"example.com/jlq/internal/integrity"
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
@@ -83,7 +82,7 @@ func (v *verifier) reportErasures(scan *scanner) {
 	}
 	if len(unsigned) > 0 {
 		first := Range(unsigned[0])
-		reason := "the erasure of " + integrity.RecordRange(first.From, first.Len()) + " is listed, but not signed"
+		reason := "the erasure of " + human.RecordRange(first.From, first.Len()) + " is listed, but not signed"
 		if v.intact { // otherwise a repair would overwrite evidence
 			reason += "; run 'jlq repair " + human.ShellPath(v.dir) + "' to preview removing it from the list" + behindAdvice
 		}
@@ -104,7 +103,7 @@ func (v *verifier) noteErasure(e Erasure, located []Problem) {
 		if i := slices.IndexFunc(located, func(p Problem) bool { return p.Offset == r.From && p.Records == r.Len() }); i >= 0 {
 			note.Path, note.Position, note.Length = located[i].Path, located[i].Position, located[i].Length
 		}
-		note.Reason = integrity.RecordRange(r.From, r.Len()) + ": " + reason
+		note.Reason = human.RecordRange(r.From, r.Len()) + ": " + reason
 		v.Problems = append(v.Problems, note)
 	}
 	if rest := e.Records[shown:]; len(rest) > 0 {

@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/mod/sumdb/tlog"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/inorder"
-	"example.com/jlq/internal/integrity"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/topic"
@@ -152,7 +152,7 @@ type comparer struct {
 // failWithin reports records that contain the first difference, or that hide it.
 func (v *verifier) failWithin(records Range, format string) {
 	v.saved.vague, v.saved.vagueFormat = len(v.Problems), format
-	v.fail(KindUnverified, records, format, integrity.RecordRange(records.From, records.Len()))
+	v.fail(KindUnverified, records, format, human.RecordRange(records.From, records.Len()))
 }
 
 // failSaved is like fail, but puts the finding before those of the ordinary checks.
@@ -216,7 +216,7 @@ func (v *verifier) comparePrefix(ctx context.Context, c *merkle.Checkpoint) erro
 		return err
 	case fork != Range{}:
 		v.Verified.To = max(v.Verified.From, min(v.Verified.To, fork.From))
-		v.failSaved(KindFork, fork, "fork: the log was changed and signed again; it first differs from the saved checkpoint within %s", integrity.RecordRange(fork.From, fork.Len()))
+		v.failSaved(KindFork, fork, "fork: the log was changed and signed again; it first differs from the saved checkpoint within %s", human.RecordRange(fork.From, fork.Len()))
 	case c.HistoryBytes > v.head.HistoryBytes:
 		v.failSaved(KindRollback, Range{}, "rollback: the log's history lacks an event that the saved checkpoint covers"+behindAdvice)
 	case v.history == nil: // the damage has been reported
@@ -293,7 +293,7 @@ func (v *verifier) narrow(c *merkle.Checkpoint) error {
 		}
 	}
 	p.Offset, p.Records = within.From, within.Len()
-	p.Reason = fmt.Sprintf(v.saved.vagueFormat, integrity.RecordRange(within.From, within.Len()))
+	p.Reason = fmt.Sprintf(v.saved.vagueFormat, human.RecordRange(within.From, within.Len()))
 	if within == before {
 		v.failSaved(KindUnverified, after, "%s", untrustedReason)
 	}

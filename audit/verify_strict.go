@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/human"
-	"example.com/jlq/internal/integrity"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/topic"
@@ -64,7 +63,7 @@ func (v *verifier) judge(ctx context.Context, began time.Time) error {
 	found := func(kind string, r Range, what string) {
 		if r.Len() > 0 {
 			v.Unauthorized = append(v.Unauthorized, Problem{Kind: kind, Path: v.dir, Offset: r.From, Records: r.Len(),
-				Reason: integrity.RecordRange(r.From, r.Len()) + ": " + what})
+				Reason: human.RecordRange(r.From, r.Len()) + ": " + what})
 		}
 	}
 	trimmed := Range{a.MustKeep(latest, time.Now()), v.Trimmed.To}
@@ -73,7 +72,7 @@ func (v *verifier) judge(ctx context.Context, began time.Time) error {
 		found(KindTrimmed, trimmed, "trimmed without a signature, and the log has no signed policy")
 	case b != nil && trimmed.Len() == 0: // it affects no records, so accepting it releases none
 		v.Unauthorized = append(v.Unauthorized, Problem{Kind: KindTrimmed, Path: v.dir, Offset: trimmed.To,
-			Reason: integrity.RecordRange(b.From, b.To-b.From) + ": present here, but a writer found an unauthorized trim at " + b.Time.Format(time.RFC3339)})
+			Reason: human.RecordRange(b.From, b.To-b.From) + ": present here, but a writer found an unauthorized trim at " + b.Time.Format(time.RFC3339)})
 	default:
 		found(KindTrimmed, trimmed, "trimmed without a signature, before the signed policy allowed it")
 	}

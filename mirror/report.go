@@ -3,7 +3,7 @@ package mirror
 import (
 	"fmt"
 
-	"example.com/jlq/internal/integrity"
+	"example.com/jlq/internal/base/human"
 )
 
 // maxFindings is the number of findings that a report keeps for each verdict.
@@ -42,7 +42,7 @@ func (f Finding) String() string {
 	if f.Records == 0 {
 		return f.Path + ": " + f.Reason
 	}
-	return fmt.Sprintf("%s: %s: %s", f.Path, integrity.RecordRange(f.Offset, f.Records), f.Reason)
+	return fmt.Sprintf("%s: %s: %s", f.Path, human.RecordRange(f.Offset, f.Records), f.Reason)
 }
 
 // findings collects a report.

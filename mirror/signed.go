@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"example.com/jlq/audit"
-	"example.com/jlq/internal/integrity"
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/partition"
 )
@@ -125,7 +125,7 @@ func (l *link) copySigned(ctx context.Context, c *merkle.Checkpoint, history []b
 			same = sha256.Sum256(tree.Bytes()) == digests[0].tree
 		}
 		if !same {
-			return cmp.Or(b.readErr, auditError(l.from, "%s changed after the root was checked", integrity.RecordRange(l.next, uint64(len(b.ends)))))
+			return cmp.Or(b.readErr, auditError(l.from, "%s changed after the root was checked", human.RecordRange(l.next, uint64(len(b.ends)))))
 		}
 		// Store the hashes first, because a cluster can drop the records as soon as it has them, and they could then
 		// not be hashed.
@@ -192,7 +192,7 @@ func (l *link) wrongRoot(ctx context.Context, c *merkle.Checkpoint, first uint64
 			return cmp.Or(l.signedAsErased(ctx, offset), l.differs(ctx, offset))
 		}
 	}
-	what := integrity.RecordRange(first, c.Next()-first)
+	what := human.RecordRange(first, c.Next()-first)
 	if first == c.Next() {
 		what = "the hashes of the trimmed records"
 	} else if l.signed == nil && first > c.First {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/integrity"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
@@ -206,7 +207,7 @@ func (a RepairAction) String() string {
 		}
 		return planned
 	}
-	records, write := integrity.RecordRange(a.Offset, max(a.Records, 1)), tense("write", "wrote")
+	records, write := human.RecordRange(a.Offset, max(a.Records, 1)), tense("write", "wrote")
 	save := fmt.Sprintf("%s from position %d: %s; %s the bytes in %s and ",
 		segment.Plural(uint64(a.Length), "byte"), a.Position, a.Reason, tense("save", "saved"), filepath.Base(a.Saved))
 	if a.Length == 0 {

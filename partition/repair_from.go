@@ -118,7 +118,7 @@ func givesUp(a integrity.Action) bool {
 
 // restoreText describes an action that takes records from a copy.
 func (a RepairAction) restoreText(tense func(planned, done string) string) string {
-	text := fmt.Sprintf("%s, position %d: %s; ", integrity.RecordRange(a.Offset, max(a.Records, 1)), a.Position, a.Reason)
+	text := fmt.Sprintf("%s, position %d: %s; ", human.RecordRange(a.Offset, max(a.Records, 1)), a.Position, a.Reason)
 	if a.Saved != "" {
 		text += fmt.Sprintf("%s %s in %s and ", tense("save", "saved"), segment.Plural(uint64(a.Length), "byte"), filepath.Base(a.Saved))
 	}

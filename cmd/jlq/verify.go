@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/integrity"
 	"example.com/jlq/internal/record/foreign"
@@ -226,7 +227,7 @@ func (c *verifyCommand) show(p partition.Problem) (err error) {
 	} else {
 		where, length := "offset "+ui.Int(p.Offset), ""
 		if p.Records > 0 {
-			where = integrity.RecordRange(p.Offset, p.Records)
+			where = human.RecordRange(p.Offset, p.Records)
 		}
 		if p.Length > 0 {
 			length = ui.Count(p.Length, "byte") + " from "

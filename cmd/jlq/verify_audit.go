@@ -12,7 +12,6 @@ import (
 
 	"example.com/jlq/audit"
 	"example.com/jlq/internal/base/human"
-	"example.com/jlq/internal/integrity"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
@@ -242,5 +241,5 @@ func offsetsText(r audit.Range, empty string) string {
 	if r.Len() == 0 {
 		return empty
 	}
-	return integrity.RecordRange(r.From, r.Len())
+	return human.RecordRange(r.From, r.Len())
 }

@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -76,7 +77,7 @@ func (c *classifier) splitOrJoin(f *finding, m *mismatch) {
 		verb = "joined"
 	}
 	f.Kind, f.Records, f.Length, f.renumbers = kindSplit, m.to.entry-m.entry+1, m.to.end-m.start, true
-	f.Reason = fmt.Sprintf("an edit %s %s into %s of the same total size", verb, RecordRange(f.Offset, f.Records), segment.Plural(lines, "line"))
+	f.Reason = fmt.Sprintf("an edit %s %s into %s of the same total size", verb, human.RecordRange(f.Offset, f.Records), segment.Plural(lines, "line"))
 	f.Advice = c.restoreOrRepair()
 	if lines == 1 && len(c.pending) > 0 && c.pending[0].line == m.line && !c.pending[0].Note {
 		p := &c.pending[0]
@@ -114,11 +115,11 @@ func (c *classifier) edit(m *mismatch) finding {
 	c.compareChecksums(m.start - shift + 1)
 	if b, ok := c.sums.Resized(shift, c.align.shift, m.start-shift); ok && m.lines != 0 {
 		f.Offset, f.Position = c.h.Base+b.First, min(max(b.Start+shift, 0), m.start)
-		where = "within " + RecordRange(f.Offset, b.Next-b.First)
+		where = "within " + human.RecordRange(f.Offset, b.Next-b.First)
 	} else {
 		f.earlier = min(c.equalBefore(m.entry, m.lines, m.bytes), f.Offset-c.h.Base)
 		if f.earlier+later > 0 {
-			where = "within " + RecordRange(f.Offset-f.earlier, f.earlier+1+later)
+			where = "within " + human.RecordRange(f.Offset-f.earlier, f.earlier+1+later)
 		}
 	}
 	f.Records, f.Length = c.indexedFrom(f.Offset), c.size-f.Position
@@ -197,7 +198,7 @@ func (c *classifier) compareEnds() {
 	case zeros:
 		f.Reason, f.Advice = zeroEntries(a.next, c.indexed), c.indexAdvice("removes the zeros").after("no record is affected")
 	default:
-		f.Reason = fmt.Sprintf("the file has %s fewer than the index: it lacks %s", segment.Plural(surplus, "record"), RecordRange(f.Offset, surplus))
+		f.Reason = fmt.Sprintf("the file has %s fewer than the index: it lacks %s", segment.Plural(surplus, "record"), human.RecordRange(f.Offset, surplus))
 		if n := min(c.equalBefore(a.next, m.lines, m.bytes), f.Offset-c.h.Base); n > 0 && c.pos == c.size {
 			f.earlier = n
 			f.Reason += fmt.Sprintf(", or an edit deleted %s (%s) at or after record %d", segment.Plural(surplus, "line"), bytesText(-m.bytes), f.Offset-n)

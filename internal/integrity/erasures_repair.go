@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/merkle"
@@ -232,7 +233,7 @@ func (s *segmentErasures) unknownText() string {
 			names = append(names, fmt.Sprintf("and %d more", erasure.Count(s.unknown.Records[i:])))
 			break
 		}
-		names = append(names, RecordRange(run.From, run.To-run.From))
+		names = append(names, human.RecordRange(run.From, run.To-run.From))
 	}
 	return "cannot tell whether erased data has come back, or other records have moved to the place of " + strings.Join(names, ", ")
 }

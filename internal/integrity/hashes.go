@@ -55,7 +55,7 @@ func (r *repairer) planAudit(applied bool) (a auditPlan, err error) {
 	}
 	end := last.Base + last.records
 	if end < head.Next() {
-		ends := "the log ends before its checkpoint, and lacks the signed " + RecordRange(end, head.Next()-end)
+		ends := "the log ends before its checkpoint, and lacks the signed " + human.RecordRange(end, head.Next()-end)
 		if !r.opts.Rewind {
 			return leave("%s; it was truncated, or copied while it was being written; restore the missing records, or see --rewind in 'jlq help repair'", ends)
 		}
@@ -121,12 +121,12 @@ func (r *repairer) checkRewound(a auditPlan, end uint64) error {
 	if err != nil {
 		return err
 	} else if n > 0 {
-		return fmt.Errorf("%w, because the stored hashes contradict %s", errRewound, RecordRange(offset, n))
+		return fmt.Errorf("%w, because the stored hashes contradict %s", errRewound, human.RecordRange(offset, n))
 	}
 	for _, p := range r.plans {
 		for _, b := range p.edited {
 			if p.Base+b.Next > from {
-				return fmt.Errorf("%w, because %s contradicts %s", errRewound, p.Checksums(), RecordRange(p.Base+b.First, b.Next-b.First))
+				return fmt.Errorf("%w, because %s contradicts %s", errRewound, p.Checksums(), human.RecordRange(p.Base+b.First, b.Next-b.First))
 			}
 		}
 	}

@@ -43,7 +43,6 @@
 package integrity
 
 import (
-	"fmt"
 	"io/fs"
 	"time"
 
@@ -80,14 +79,6 @@ type Log struct {
 	Placed func(apply bool) error
 
 	block int64 // the bytes in one task of the parallel scan; 0 selects the default
-}
-
-// RecordRange formats n > 0 records that start at offset: "records 3 to 5".
-func RecordRange(offset, n uint64) string {
-	if n == 1 {
-		return fmt.Sprintf("record %d", offset)
-	}
-	return fmt.Sprintf("records %d to %d", offset, offset+n-1)
 }
 
 func bytesText(n int64) string { return segment.Plural(uint64(n), "byte") }

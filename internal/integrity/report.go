@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -150,7 +151,7 @@ func (r *repairer) auditActions() (actions []Action) {
 	if ahead := r.audit.ahead; ahead != nil {
 		signed, end := r.audit.rebuild.Head.Next(), r.plans[len(r.plans)-1].next()
 		actions = append(actions, Action{Action: "rewind", Path: r.checkpointPath(), Offset: signed, Records: end - signed, Lost: ahead.Next() - end,
-			Saved: r.aheadPath(ahead), Reason: "the log lacks the signed " + RecordRange(end, ahead.Next()-end)})
+			Saved: r.aheadPath(ahead), Reason: "the log lacks the signed " + human.RecordRange(end, ahead.Next()-end)})
 	}
 	return actions
 }

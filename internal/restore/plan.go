@@ -8,6 +8,7 @@ import (
 	"math"
 	"slices"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/storage/checksum"
 	"example.com/jlq/internal/storage/segment"
 )
@@ -168,12 +169,9 @@ func (p *planner) dropUnsafe() {
 // reportLeft adds the records that are not restored to the job's result.
 func (p *planner) reportLeft() {
 	for _, r := range p.left {
-		first, last := p.pair.Base+r.first, p.pair.Base+r.next-1
-		records := fmt.Sprintf("records %d to %d", first, last)
-		if r.next <= r.first {
-			records = fmt.Sprintf("the records from %d on", first)
-		} else if first == last {
-			records = fmt.Sprintf("record %d", first)
+		records := fmt.Sprintf("the records from %d on", p.pair.Base+r.first)
+		if r.next > r.first {
+			records = human.RecordRange(p.pair.Base+r.first, r.next-r.first)
 		}
 		if r.gap {
 			p.Gaps = append(p.Gaps, fmt.Sprintf("%s: %s, whose loss an earlier repair has accepted: %s", p.path(), records, r.obstacle))

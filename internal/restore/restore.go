@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"example.com/jlq/internal/base/filename"
-	"example.com/jlq/internal/integrity"
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
@@ -110,7 +110,7 @@ func (r *restorer) warnOfReturned(witness string, remembered *erasure.List) {
 		returned := r.erasures.Unlisted(remembered.Within(c.Offset, c.Offset+c.Records))
 		for _, span := range returned.Changed() {
 			r.Warn(fmt.Sprintf("%s remembers an erasure of %s that the log does not list, so the old content returns; repeat it with 'jlq erase'",
-				witness, integrity.RecordRange(span.From, span.To-span.From)))
+				witness, human.RecordRange(span.From, span.To-span.From)))
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/vfs"
 )
 
@@ -196,9 +197,9 @@ func (e *edit) resolve(cause error) (report string, err error) {
 	}
 	name := fmt.Sprintf("%s%s%d", a.stem(), filename.UnsavedInfix, first)
 	if name, saveErr = saveCopy(a.fsys, a.Index, name, io.NewSectionReader(e.log, start, e.end-start), 0); saveErr != nil {
-		return "", errors.Join(cause, err, fmt.Errorf("cannot save acknowledged %s: %w", span(first, e.next), saveErr))
+		return "", errors.Join(cause, err, fmt.Errorf("cannot save acknowledged %s: %w", human.RecordRange(first, e.next-first), saveErr))
 	}
-	return "", errors.Join(fmt.Errorf("%w; %s holds the original %s", cause, name, span(first, e.next)), err)
+	return "", errors.Join(fmt.Errorf("%w; %s holds the original %s", cause, name, human.RecordRange(first, e.next-first)), err)
 }
 
 // compare finds the first difference between the file that an editor saved and the log, which is what the writer had
@@ -277,7 +278,7 @@ func (e *edit) restore(saved vfs.Info) (report string, err error) {
 		err = a.rec.Truncate(e.common)
 	}
 	if first < e.next {
-		report = fmt.Sprintf("another program saved an older version of %s; restored %s", a.Records, span(first, e.next))
+		report = fmt.Sprintf("another program saved an older version of %s; restored %s", a.Records, human.RecordRange(first, e.next-first))
 	}
 	return report, err
 }

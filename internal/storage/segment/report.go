@@ -62,7 +62,7 @@ func joinWarnings(a, b string) string {
 
 // lostText describes the records from LostFrom to LostTo.
 func (r *Report) lostText() string {
-	return fmt.Sprintf("lost %s: listed in the index but missing from the records file", span(r.LostFrom, r.LostTo))
+	return fmt.Sprintf("lost %s: listed in the index but missing from the records file", human.RecordRange(r.LostFrom, r.LostTo-r.LostFrom))
 }
 
 // Lines returns one sentence for each event, except routine ones (a new log,
@@ -77,7 +77,7 @@ func (r Report) Lines() []string {
 		add("removed %d zero entries that a power loss left at the end of the index", r.ZeroEntries)
 	}
 	if r.Adopted > 0 {
-		add("%s after the end of the index recovered as %s", Plural(r.Adopted, "complete line"), span(r.AdoptedFrom, r.AdoptedFrom+r.Adopted))
+		add("%s after the end of the index recovered as %s", Plural(r.Adopted, "complete line"), human.RecordRange(r.AdoptedFrom, r.Adopted))
 	}
 	if r.TornBytes > 0 {
 		add("a torn tail of %d bytes (%s) was moved to %s", r.TornBytes, r.TornWhy, r.TornPath)
@@ -95,7 +95,7 @@ func (r Report) Lines() []string {
 		add("removed %s left by an interrupted trim", Plural(uint64(r.Trimmed), "segment"))
 	}
 	if r.UnsignedTo > r.UnsignedFrom {
-		add("adopted unsigned %s, left by a crash or added by another program; the signed history records the adoption", span(r.UnsignedFrom, r.UnsignedTo))
+		add("adopted unsigned %s, left by a crash or added by another program; the signed history records the adoption", human.RecordRange(r.UnsignedFrom, r.UnsignedTo-r.UnsignedFrom))
 	}
 	if r.WasChecked != "" {
 		add("existing records passed only %s validation and are unchanged; new records are validated strictly", r.WasChecked)
@@ -110,14 +110,6 @@ func (r Report) Lines() []string {
 		add("%s", r.Warning)
 	}
 	return lines
-}
-
-// span formats a half-open range of records.
-func span(from, to uint64) string {
-	if to-from == 1 {
-		return fmt.Sprintf("record %d", from)
-	}
-	return fmt.Sprintf("records %d to %d", from, to-1)
 }
 
 // Plural returns n followed by noun, in the plural unless n is 1.
