@@ -8,11 +8,11 @@ import (
 	"io/fs"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/shortage"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/store"
@@ -115,10 +115,7 @@ func (j *job) eachLog(parent context.Context, logs []entry, do func(context.Cont
 			if err == nil || ctx.Err() != nil {
 				return
 			}
-			errs[i] = err
-			if !strings.HasPrefix(err.Error(), j.from.Join(e.name).String()+": ") {
-				errs[i] = fmt.Errorf("%s: %w", j.from.Join(e.name), err)
-			}
+			errs[i] = notice.WithPath(j.from.Join(e.name).String(), err)
 			if j.outage(err) != nil {
 				cancel()
 			}

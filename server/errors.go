@@ -109,7 +109,7 @@ func classify(err error) *apiError {
 		e.status = http.StatusInternalServerError
 	case hasType[*partition.CorruptError](err), errors.Is(err, partition.ErrIndexMismatch):
 		if !notice.HasRemedy(err) {
-			return with(http.StatusInternalServerError, damageHint)
+			return with(http.StatusInternalServerError, notice.VerifyHint)
 		}
 		e.status = http.StatusInternalServerError
 	case errors.Is(err, group.ErrNotRegistered), hasType[*topic.PartitionError](err), hasType[*partition.RangeError](err),

@@ -18,8 +18,8 @@ func TestDamageGetsOneRemedy(t *testing.T) {
 		err  error
 		hint string
 	}{
-		"no advice":                 {corrupt("log", partition.ErrChecksum), "; " + damageHint},
-		"a path that reads like it": {corrupt("jlq repair", partition.ErrChecksum), "; " + damageHint},
+		"no advice":                 {corrupt("log", partition.ErrChecksum), "; " + notice.VerifyHint},
+		"a path that reads like it": {corrupt("jlq repair", partition.ErrChecksum), "; " + notice.VerifyHint},
 		"advice in the cause":       {corrupt("log", notice.Advise(errors.New("lost"), notice.Remedyf("restore it"))), ""},
 		"advice around the error":   {notice.Advise(corrupt("log", partition.ErrChecksum), notice.Remedyf("restore it")), ""},
 		"a missing segment":         {fmt.Errorf("read: %w", &partition.SegmentAwayError{Path: "log/0"}), ""},

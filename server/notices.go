@@ -172,9 +172,6 @@ func eventText(e query.Event, remedy notice.Remedy) string {
 	return fmt.Sprintf("skipped %s at %v: %s", ui.Records(e.Records), e.ID, text)
 }
 
-// damageHint ends the message of an error about a damaged log.
-const damageHint = notice.VerifyHint
-
 // header returns a as JSON in printable ASCII, which is all that a header can carry.
 func (a apiNotice) header() (string, error) {
 	text, err := json.Marshal(a)

@@ -13,6 +13,7 @@ import (
 	"example.com/jlq/group"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/idle"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/jq"
 	"example.com/jlq/internal/record/jsonl"
@@ -227,7 +228,7 @@ func (c *consumeCommand) configure(cmd *cobra.Command) error {
 		return err
 	}
 	if c.printer != nil && c.printer.Layout.Positions() && !c.loc.Can(store.Positions) {
-		return withPath(c.path, store.ErrNoPositions)
+		return notice.WithPath(c.path, store.ErrNoPositions)
 	}
 	if err := refuseForeign(c.path); err != nil {
 		return err

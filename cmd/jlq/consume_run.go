@@ -249,7 +249,7 @@ func (c *consumeCommand) explain(err error) error {
 	if one, ok := errors.AsType[*group.PartitionError](err); ok && strings.HasPrefix(one.Err.Error(), c.path) {
 		err = one.Err // its path already names the partition
 	}
-	err = withPath(c.path, err)
+	err = notice.WithPath(c.path, err)
 	if _, unsaved := errors.AsType[*group.SaveError](err); unsaved && c.exec == "" && !errors.Is(err, store.ErrUnavailable) {
 		return withRemedies(err, "", notice.Remedyf("use %s to read without saving offsets", notice.Switch("no-commit")))
 	}

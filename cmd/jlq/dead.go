@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/group"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/internal/storage/store"
@@ -188,7 +189,7 @@ func (c *deadCommand) redriveOrSkip(cmd *cobra.Command, args []string) error {
 		c.report(result, path, ui.Records(n), c.group)
 	}
 	if err != nil {
-		return withPath(path, err)
+		return notice.WithPath(path, err)
 	}
 	for _, id := range ids {
 		if !found[id] {

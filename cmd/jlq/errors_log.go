@@ -47,7 +47,7 @@ func (s *source) explain(err error) error {
 		return &usageError{err, "run the command again to read the log as it is now"}
 	}
 	hint, path := "", s.path
-	if i := slices.IndexFunc(s.names, func(name string) bool { return withPath(name, err) == err }); i >= 0 {
+	if i := slices.IndexFunc(s.names, func(name string) bool { return notice.WithPath(name, err) == err }); i >= 0 {
 		path = s.names[i]
 	}
 	skippable := errors.Is(err, partition.ErrTooLarge)
@@ -145,17 +145,9 @@ func prefixHint(loc store.Location) string {
 // named adds the path of the log to a RangeError, which does not include it.
 func named(path string, err error) error {
 	if _, ok := errors.AsType[*partition.RangeError](err); ok {
-		return withPath(path, err)
+		return notice.WithPath(path, err)
 	}
 	return err
-}
-
-// withPath adds the path of the log to any error that does not start with it.
-func withPath(path string, err error) error {
-	if err == nil || strings.HasPrefix(err.Error(), path+":") || strings.HasPrefix(err.Error(), path+"/") {
-		return err
-	}
-	return notice.Errorf("%s: %w", path, err)
 }
 
 // recordFailed reports whether an error of a printer affects only the current record.

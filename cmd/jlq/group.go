@@ -11,6 +11,7 @@ import (
 
 	"example.com/jlq/group"
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/service/ui"
 	groupfiles "example.com/jlq/internal/storage/offsets"
@@ -56,7 +57,7 @@ with code 6.`,
 				return err
 			}
 			if err := g.Unregister(cmd.Context()); err != nil {
-				return withPath(path, groupError(err, loc, name))
+				return notice.WithPath(path, groupError(err, loc, name))
 			}
 			if err := printRows(a.out, false, rows, lagTable(rows)); err != nil {
 				return err

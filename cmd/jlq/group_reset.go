@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/group"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/service/grammar"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/internal/storage/store"
@@ -110,7 +111,7 @@ func (c *groupMoveCommand) run(cmd *cobra.Command, args []string) error {
 		if usage, ok := errors.AsType[*usageError](err); ok && errors.Is(err, group.ErrNotRegistered) && !c.commit && !c.create {
 			usage.hint = cmp.Or(usage.hint, "use --create to create it")
 		}
-		return withPath(path, err)
+		return notice.WithPath(path, err)
 	}
 
 	type row struct {

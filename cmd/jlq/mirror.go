@@ -182,7 +182,7 @@ func (a *app) mirror(ctx context.Context, from, to string, opts mirror.Options) 
 		}
 		failed++
 		if opts.Follow {
-			a.report("%v; mirror keeps trying this log", withPath(from, err))
+			a.report("%v; mirror keeps trying this log", notice.WithPath(from, err))
 		}
 	}
 	r, err := mirror.Copy(ctx, from, to, &opts)

@@ -128,3 +128,11 @@ func (f *formatted) Render(t Terms) string {
 	}
 	return fmt.Errorf(f.layout, args...).Error()
 }
+
+// WithPath adds the path of a log to any error that does not start with it.
+func WithPath(path string, err error) error {
+	if err == nil || strings.HasPrefix(err.Error(), path+":") || strings.HasPrefix(err.Error(), path+"/") {
+		return err
+	}
+	return Errorf("%s: %w", path, err)
+}

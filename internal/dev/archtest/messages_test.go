@@ -22,10 +22,11 @@ var messageReaders = map[string]string{
 	"erase/partition.go prepare": "the reasons are the user's, and must not contain the text to erase",
 
 	// These look only for a path, which the errors of the operating system and of other libraries may contain.
-	"cmd/jlq/consume_run.go explain": "it avoids naming the log twice",
-	"cmd/jlq/errors_log.go withPath": "it avoids naming the log twice",
-	"query/notice.go Notice":         "it avoids naming the log twice",
-	"server/notices.go eventText":    "it hides the server's directories from clients",
+	"cmd/jlq/consume_run.go explain":          "it avoids naming the log twice",
+	"mirror/check.go note":                    "a finding has the path in a field of its own",
+	"internal/base/notice/render.go WithPath": "it avoids naming the log twice",
+	"query/notice.go Notice":                  "it avoids naming the log twice",
+	"server/notices.go eventText":             "it hides the server's directories from clients",
 
 	"partition/repair.go String":                  "RepairAction is public, so it cannot gain a field for the cause",
 	"internal/record/jsonl/cause.go Cause":        "SyntaxError is public, so it cannot gain a field for the cause",

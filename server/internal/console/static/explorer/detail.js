@@ -81,7 +81,7 @@ export async function recordDetail(log, id, signal, on) {
       log.audit && button("Download proof", () => downloadProof(log, entry.id)),
       button("Show without filters", () => on.reveal(reference(entry))),
     ),
-    entry.suspect && notice(`${suspectText} Run jlq verify for details, or jlq repair to preview a repair.`, "bad"),
+    entry.suspect && notice(`${suspectText} Run jlq verify on the log for details and a remedy.`, "bad"),
     h("h3", {}, "Fields"),
     fieldList(entry, on.filter, on),
     h("h3", {}, "Stored line"),
