@@ -45,8 +45,25 @@ func (p *planner) plan() {
 		spans = append(spans, span{Block: checksum.Block{First: last.Next, Next: p.records, Start: last.End, End: -1}, open: endsLog})
 	}
 
-	positions, err := checksum.Locate(&p.file, p.file.size, p.sums)
-	p.fail(err)
+	// The search runs only once a block is out of place, so that an intact segment is read once.
+	var positions []int64
+	find := func(n int) (position int64, lines []byte) {
+		b := p.sums[n]
+		if positions == nil {
+			lines = p.read(b.Start, b.End)
+			if b.Matches(lines) {
+				return b.Start, lines
+			}
+			var err error
+			positions, err = checksum.Locate(&p.file, p.file.size, p.sums)
+			p.fail(err)
+		}
+		if positions[n] == checksum.Missing {
+			return checksum.Missing, nil
+		}
+		return positions[n], p.read(positions[n], positions[n]+b.Len())
+	}
+	block := 0   // the index in p.sums of the next block
 	pending := 0 // the first span that is not planned yet, and so begins at the cursor
 	for i, s := range spans {
 		if !p.proceeds() {
@@ -55,11 +72,11 @@ func (p *planner) plan() {
 		if !s.summed {
 			continue
 		}
-		position := positions[0]
-		positions = positions[1:]
+		position, lines := find(block)
+		block++
 		if position != checksum.Missing {
 			p.planSpans(spans[pending:i], position)
-			p.planIntact(s.Block, p.read(position, position+s.Len()))
+			p.planIntact(s.Block, lines)
 			pending = i + 1
 		}
 	}

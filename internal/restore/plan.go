@@ -54,7 +54,7 @@ type replacement struct {
 	start, end  int64
 	from, size  int64  // the position and the length of the new bytes in the planner's spool
 	evidence    string // byChecksum, bySignature or byNeighbors
-	moves       bool   // some of the new bytes come from the damaged file, so a torn write could destroy their only copy
+	moves       bool   // lines of the damaged file change their position, so a torn write could destroy their only copy
 }
 
 // leftRange describes the records [first, next), which are not restored. If that range is empty, their number is unknown.
