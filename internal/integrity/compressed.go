@@ -173,24 +173,6 @@ func (r *repairer) removeStalePlain(p *plan) error {
 	return r.FS.SyncDir(r.Local.Path)
 }
 
-// salvaged reads damaged frames as NUL bytes, which repair treats like any other hole.
-type salvaged struct{ segment.Blob }
-
-func (s salvaged) ReadAt(p []byte, position int64) (n int, err error) {
-	for n < len(p) {
-		got, err := s.Blob.ReadAt(p[n:], position+int64(n))
-		n += got
-		damage, ok := errors.AsType[*seekable.DamageError](err)
-		if !ok || damage.Table {
-			return n, err
-		}
-		end := int(min(damage.End-position, int64(len(p))))
-		clear(p[n:end])
-		n = end
-	}
-	return n, nil
-}
-
 // applyCompressed is apply for a compressed segment. If the records must change, it
 // decompresses the segment first:
 //
@@ -227,7 +209,7 @@ func (r *repairer) applyCompressed(p *plan) error {
 	}
 	if err = p.unchanged(h.Rec, p.info.Size); err == nil {
 		err = vfs.Replace(vfs.Like(r.FS, p.path), p.Records, r.Perm, func(w io.Writer) error {
-			_, err := io.Copy(w, io.NewSectionReader(segment.Stepped(salvaged{h.Rec}, r.step), 0, p.info.Size))
+			_, err := io.Copy(w, io.NewSectionReader(segment.Stepped(segment.Salvaged{Blob: h.Rec}, r.step), 0, p.info.Size))
 			return err
 		})
 	}

@@ -174,7 +174,7 @@ func (r *repairer) hashRecords(start uint64, erased merkle.Erased, yield func(tl
 			return err
 		}
 		defer h.Close() // it was only read
-		src := io.NewSectionReader(segment.Stepped(salvaged{h.Rec}, r.step), 0, h.RecInfo.Size)
+		src := io.NewSectionReader(segment.Stepped(segment.Salvaged{Blob: h.Rec}, r.step), 0, h.RecInfo.Size)
 		var leaf merkle.LineHash
 		for offset := p.Base; ; {
 			n, err := src.Read(buf)

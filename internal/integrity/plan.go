@@ -105,7 +105,7 @@ func (r *repairer) planSegment(pair segment.Pair, next uint64) (*plan, error) {
 	}
 	defer h.Close() // it was only read
 	if h.IsCompressed {
-		h.Rec = salvaged{h.Rec}
+		h.Rec = segment.Salvaged{Blob: h.Rec}
 	}
 	use := foreign.Truncate
 	if !r.Local.Plain {

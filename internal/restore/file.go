@@ -64,18 +64,7 @@ func (f *recordsFile) ReadAt(p []byte, position int64) (n int, err error) {
 	} else if f.badTable {
 		return f.decoded.ReadAt(p, position)
 	}
-	for n < len(p) {
-		got, err := f.handle.Rec.ReadAt(p[n:], position+int64(n))
-		damage, ok := errors.AsType[*seekable.DamageError](err)
-		if !ok || damage.Table {
-			return n + got, err
-		}
-		end := int(min(damage.End-position, int64(len(p))))
-		clear(p[n+got : end])
-		n = end
-		f.undecodable = true
-	}
-	return n, nil
+	return segment.Salvaged{Blob: f.handle.Rec, OnDamage: func() { f.undecodable = true }}.ReadAt(p, position)
 }
 
 func (f *recordsFile) close() error {
