@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/mod/sumdb/tlog"
 
-	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/base/human"
 )
 
 // alignWindow is how many lines and signed records are searched for a match after a difference.
@@ -178,13 +178,13 @@ func (d *differ) difference(lines, records uint64) {
 	case lines == 0:
 		reason = "deleted or moved after signing"
 	case lines != records:
-		reason = "replaced by " + segment.Plural(lines, "line") + " after signing"
+		reason = "replaced by " + human.Count(lines, "line") + " after signing"
 	}
 	d.report(KindChanged, Range{d.next, d.next + records}, Range{d.line, d.line + lines}, reason)
 }
 
 func (d *differ) inserted(lines uint64) {
-	d.report(KindChanged, Range{d.next, d.next + 1}, Range{d.line, d.line + lines}, segment.Plural(lines, "line")+" inserted before this record after signing")
+	d.report(KindChanged, Range{d.next, d.next + 1}, Range{d.line, d.line + lines}, human.Count(lines, "line")+" inserted before this record after signing")
 }
 
 // report adds a finding, as far as the first findings do not cover it.

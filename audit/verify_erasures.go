@@ -111,7 +111,7 @@ func (v *verifier) noteErasure(e Erasure, located []Problem) {
 		for _, r := range rest {
 			note.Records += r.Len()
 		}
-		note.Reason = fmt.Sprintf("%s from offset %d on: %s", segment.Plural(note.Records, "more record"), note.Offset, reason)
+		note.Reason = fmt.Sprintf("%s from offset %d on: %s", human.Count(note.Records, "more record"), note.Offset, reason)
 		v.Problems = append(v.Problems, note)
 	}
 }

@@ -16,7 +16,6 @@ import (
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/inorder"
 	"example.com/jlq/internal/storage/merkle"
-	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/topic"
 )
 
@@ -187,7 +186,7 @@ func (v *verifier) compareSaved(ctx context.Context, c *merkle.Checkpoint, signa
 	case c.First != head.First && !c.IsPlain():
 		v.failSaved(KindFork, Range{}, "fork: the records were renumbered; they start at offset %d in the saved checkpoint, and now at %d", c.First, head.First)
 	case c.Size > head.Size:
-		v.failSaved(KindRollback, Range{head.Next(), head.First + uint64(c.Size)}, "rollback: the saved checkpoint covers %s, but the log's checkpoint covers only %d"+behindAdvice, segment.Plural(uint64(c.Size), "record"), head.Size)
+		v.failSaved(KindRollback, Range{head.Next(), head.First + uint64(c.Size)}, "rollback: the saved checkpoint covers %s, but the log's checkpoint covers only %d"+behindAdvice, human.Count(c.Size, "record"), head.Size)
 	case v.trusted != nil:
 		if err := v.narrow(c); err != nil {
 			return err

@@ -8,7 +8,6 @@ import (
 
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/storage/offsets"
-	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
 )
 
@@ -78,7 +77,7 @@ type LostError struct {
 // Error implements error.
 func (e *LostError) Error() string {
 	return fmt.Sprintf("%s: lost %s starting at offset %d: trimmed before group %s consumed them; continuing at offset %d",
-		e.Path, segment.Plural(e.To-e.From, "record"), e.From, e.Group, e.To)
+		e.Path, human.Count(e.To-e.From, "record"), e.From, e.Group, e.To)
 }
 
 // HeldError reports that another member holds a partition, or that a group still
@@ -127,7 +126,7 @@ type CrowdedError struct {
 // Error implements error.
 func (e *CrowdedError) Error() string {
 	return fmt.Sprintf("group %s: this member holds %s and cannot claim %d more because the open-file limit is %d; raise it with ulimit -n, or start more members",
-		e.Group, segment.Plural(uint64(e.Held), "partition"), e.Left, e.Files)
+		e.Group, human.Count(e.Held, "partition"), e.Left, e.Files)
 }
 
 // Is reports whether target is [syscall.EMFILE].

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/base/human"
 )
 
 // errRewritten ends a member's claim of a plain file that was truncated or rewritten while it was read. The next claim
@@ -78,6 +78,6 @@ func (s *stream) skipDamage(why error) (work deferred, err error) {
 	m.state.Store(resolved)
 	s.window.deliverRange(from, to)
 	s.unacked++
-	reason := fmt.Errorf("%s cannot be read: %w", segment.Plural(to-from, "record"), why)
+	reason := fmt.Errorf("%s cannot be read: %w", human.Count(to-from, "record"), why)
 	return func() (*Message, error) { s.writeDead(m, reason); return nil, nil }, nil
 }

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/storage/offsets"
-	"example.com/jlq/internal/storage/segment"
 )
 
 const (
@@ -163,5 +163,5 @@ func (s *stream) chargeCrashes(m *Message) error {
 type crashCountError int
 
 func (n crashCountError) Error() string {
-	return "consumer crashed " + segment.Plural(uint64(n), "time") + " while processing the record"
+	return "consumer crashed " + human.Count(n, "time") + " while processing the record"
 }

@@ -16,6 +16,7 @@ import (
 	"example.com/jlq/internal/base/shortage"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/topicfile"
 )
 
 const (
@@ -280,7 +281,7 @@ func (j *job) followAll(ctx context.Context) error {
 		slices.SortStableFunc(waiting, func(a, b *follower) int { return a.due.Compare(b.due) })
 		crowded = false
 		for _, f := range waiting {
-			m, _ := newEndpoint(j.from.Join(f.name)).topicMeta() // if topic.json is unreadable, the copy reports that
+			m, _ := topicfile.Read(j.from.Join(f.name)) // if topic.json is unreadable, the copy reports that
 			f.partitions = min(limit, max(1, len(m.All())))
 			if f.partitions > free {
 				crowded = true

@@ -17,6 +17,7 @@ import (
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -108,8 +109,8 @@ func (c *checker) run(ctx context.Context) error {
 	case from && to:
 		// Read the destination's topic.json first. Otherwise a running mirror could update it between the two reads,
 		// and it would seem newer than that of the source.
-		if old, err = c.to.topicMeta(); err == nil {
-			m, err = c.from.topicMeta()
+		if old, err = topicfile.Read(c.to.Location); err == nil {
+			m, err = topicfile.Read(c.from.Location)
 		}
 		if err != nil {
 			return err
@@ -185,7 +186,7 @@ func (c *checker) notePartition(l *link, err error) error {
 	if err == nil || l.partitions == 0 {
 		return c.note(l.from.String(), err)
 	}
-	if m, metaErr := c.from.topicMeta(); metaErr == nil && !m.Has(l.number) {
+	if m, metaErr := topicfile.Read(c.from.Location); metaErr == nil && !m.Has(l.number) {
 		c.add(Finding{Verdict: Identical, Path: l.from.String(), Reason: "not compared: the partition was deleted during the check"})
 		return nil
 	}

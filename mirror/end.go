@@ -19,7 +19,6 @@ import (
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/settings"
 	"example.com/jlq/internal/storage/store"
-	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
 )
@@ -172,10 +171,6 @@ func (e endpoint) pin() (check func() error, err error) {
 		}
 		return err
 	}, err
-}
-
-func (e endpoint) topicMeta() (topic.Meta, error) {
-	return topicfile.Read(e.Location)
 }
 
 // openLog is a source or destination that is open for reading.

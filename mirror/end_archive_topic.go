@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"example.com/jlq/internal/archive"
+	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/topic"
 )
 
@@ -92,7 +93,7 @@ func (o *objects) copyFirstPartition(ctx context.Context, j *job, m *topic.Meta)
 // records. The bucket's lifecycle rule would otherwise delete them, and the topic cannot be read without them.
 // before holds each partition's progress at the previous call, and is updated.
 func (o *objects) renewTopic(ctx context.Context, j *job, before map[int]progress) error {
-	m, err := j.to.topicMeta()
+	m, err := topicfile.Read(j.to.Location)
 	if err != nil {
 		return err
 	}

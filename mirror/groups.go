@@ -16,6 +16,7 @@ import (
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/partition"
 )
 
@@ -191,7 +192,7 @@ func (j *job) awaitRecords(ctx context.Context, entries map[string]offsets.Entry
 			if waited%poll == 0 { // check whether the source has the records at all
 				from := j.from
 				if topicName != "" {
-					m, err := from.topicMeta()
+					m, err := topicfile.Read(from.Location)
 					if err != nil {
 						return err
 					}

@@ -18,6 +18,7 @@ import (
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/deadletter"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/rotation"
@@ -224,8 +225,8 @@ func (j *job) readDead(ctx context.Context, paths offsets.Paths, group string) (
 			d.redrive = nil
 		}
 		log, err := j.read(newEndpoint(d.at), nil)
-		if errors.Is(err, partition.ErrNotLog) || errors.Is(err, fs.ErrNotExist) {
-			continue // the consumer crashed before its first dead letter
+		if deadletter.None(err) {
+			continue
 		} else if err != nil {
 			return nil, err
 		}

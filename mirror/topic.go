@@ -14,6 +14,7 @@ import (
 	"example.com/jlq/internal/archive"
 	"example.com/jlq/internal/base/shortage"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/topic"
 )
 
@@ -27,7 +28,7 @@ func (j *job) copyTopic(ctx context.Context) error {
 	}
 	var sameDestination func() error // nil until the destination exists
 	for {
-		m, err := j.from.topicMeta()
+		m, err := topicfile.Read(j.from.Location)
 		if err == nil {
 			err = sameSource()
 		}
@@ -85,7 +86,7 @@ func (j *job) copyPartitions(ctx context.Context, m *topic.Meta) error {
 
 // topicUnchanged reports whether m is still the topic.json of the source.
 func (j *job) topicUnchanged(m *topic.Meta) bool {
-	now, err := j.from.topicMeta()
+	now, err := topicfile.Read(j.from.Location)
 	return err == nil && reflect.DeepEqual(&now, m)
 }
 
@@ -147,7 +148,7 @@ func (j *job) compareTopics(old, m *topic.Meta) error {
 // prepareTopic checks the partitions that the destination has, creates the others, and then
 // makes its topic.json equal to m.
 func (j *job) prepareTopic(ctx context.Context, m *topic.Meta) error {
-	old, err := j.to.topicMeta()
+	old, err := topicfile.Read(j.to.Location)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || errors.Is(err, topic.ErrNotTopic) || errors.Is(err, segment.ErrTopicLost) || archive.IsLostTopic(err) {
 		err = j.to.claimTopic(diverged(j.from, j.to, "it exists and is not a topic"))
 	}

@@ -9,7 +9,6 @@ import (
 
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/integrity"
-	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 )
 
@@ -209,11 +208,11 @@ func (a RepairAction) String() string {
 	}
 	records, write := human.RecordRange(a.Offset, max(a.Records, 1)), tense("write", "wrote")
 	save := fmt.Sprintf("%s from position %d: %s; %s the bytes in %s and ",
-		segment.Plural(uint64(a.Length), "byte"), a.Position, a.Reason, tense("save", "saved"), filepath.Base(a.Saved))
+		human.Count(a.Length, "byte"), a.Position, a.Reason, tense("save", "saved"), filepath.Base(a.Saved))
 	if a.Length == 0 {
 		save = fmt.Sprintf("position %d: %s; %s the loss with %s and ", a.Position, a.Reason, tense("mark", "marked"), filepath.Base(a.Saved))
 	}
-	lost := fmt.Sprintf("; %s lost, and the next append reuses offset %d", segment.Plural(a.Lost, "record"), a.Offset)
+	lost := fmt.Sprintf("; %s lost, and the next append reuses offset %d", human.Count(a.Lost, "record"), a.Offset)
 	// The fields of a RepairAction are fixed, and only Reason shows these two causes. They select words, and nothing else.
 	lostEnd, badStart := strings.HasPrefix(a.Reason, integrity.LostEndText), strings.HasPrefix(a.Reason, integrity.BadStartText)
 	var text string
@@ -223,9 +222,9 @@ func (a RepairAction) String() string {
 		if a.Kept == a.Records {
 			text += " the missing newlines; no record is lost"
 		} else {
-			text += " " + segment.Plural(a.Records-a.Kept, "blank line")
+			text += " " + human.Count(a.Records-a.Kept, "blank line")
 			if a.Kept > 0 {
-				text += "; " + segment.Plural(a.Kept, "record") + " kept"
+				text += "; " + human.Count(a.Kept, "record") + " kept"
 			}
 		}
 	case ActionSurplus:
@@ -240,14 +239,14 @@ func (a RepairAction) String() string {
 		if lostEnd {
 			count := "any records in it are"
 			if a.Lost > 0 {
-				count = "at least " + segment.Plural(a.Lost, "record")
+				count = "at least " + human.Count(a.Lost, "record")
 			}
 			text = fmt.Sprintf("%s; %s lost, and the next append reuses offset %d", a.Reason, count, a.Offset)
 		}
 	case ActionNewline:
 		text = fmt.Sprintf("record %d, position %d: %s the missing newline", a.Offset, a.Position, write)
 	case ActionIndex:
-		text = fmt.Sprintf("%s; %s the index from %s", a.Reason, tense("rebuild", "rebuilt"), segment.Plural(a.Records, "record"))
+		text = fmt.Sprintf("%s; %s the index from %s", a.Reason, tense("rebuild", "rebuilt"), human.Count(a.Records, "record"))
 	case ActionChecksum:
 		text = fmt.Sprintf("%s: %s: %s the current content", records, a.Reason, tense("accept", "accepted"))
 	case ActionMeta:
@@ -264,16 +263,16 @@ func (a RepairAction) String() string {
 		text = fmt.Sprintf("%s; %s the file", a.Reason, tense("rebuild", "rebuilt"))
 	case ActionRewind:
 		text = fmt.Sprintf("%s; %s the checkpoint in %s and %s to the one that ends at offset %d, which leaves %s unsigned",
-			a.Reason, tense("save", "saved"), filepath.Base(a.Saved), tense("return", "returned"), a.Offset, segment.Plural(a.Records, "record"))
+			a.Reason, tense("save", "saved"), filepath.Base(a.Saved), tense("return", "returned"), a.Offset, human.Count(a.Records, "record"))
 	case ActionBatches:
 		text = fmt.Sprintf("%s; %s the affected idempotency keys, so repeating those appends stores their records again", a.Reason, tense("forget", "forgot"))
 	case ActionErase:
-		text = fmt.Sprintf("%s; %s the listed bytes of %s from offset %d on", a.Reason, tense("erase", "erased"), segment.Plural(a.Records, "record"), a.Offset)
+		text = fmt.Sprintf("%s; %s the listed bytes of %s from offset %d on", a.Reason, tense("erase", "erased"), human.Count(a.Records, "record"), a.Offset)
 	case ActionErasures:
 		text = fmt.Sprintf("from offset %d on: %s; %s the list", a.Offset, a.Reason, tense("correct", "corrected"))
 		if a.Saved != "" {
 			text = fmt.Sprintf("%s; %s it as %s and %s %s as erased; erased text is not listed again, so a repeated keyed load can bring it back",
-				a.Reason, tense("save", "saved"), filepath.Base(a.Saved), tense("list", "listed"), segment.Plural(a.Records, "blank line"))
+				a.Reason, tense("save", "saved"), filepath.Base(a.Saved), tense("list", "listed"), human.Count(a.Records, "blank line"))
 		}
 	case ActionRestore, ActionUnconfirmed:
 		text = a.restoreText(tense)

@@ -120,7 +120,7 @@ func givesUp(a integrity.Action) bool {
 func (a RepairAction) restoreText(tense func(planned, done string) string) string {
 	text := fmt.Sprintf("%s, position %d: %s; ", human.RecordRange(a.Offset, max(a.Records, 1)), a.Position, a.Reason)
 	if a.Saved != "" {
-		text += fmt.Sprintf("%s %s in %s and ", tense("save", "saved"), segment.Plural(uint64(a.Length), "byte"), filepath.Base(a.Saved))
+		text += fmt.Sprintf("%s %s in %s and ", tense("save", "saved"), human.Count(a.Length, "byte"), filepath.Base(a.Saved))
 	}
 	if a.Records == 0 && a.Length == 0 {
 		return text + tense("create", "created") + " an empty file"
@@ -128,5 +128,5 @@ func (a RepairAction) restoreText(tense func(planned, done string) string) strin
 	if a.Records == 0 {
 		return text + tense("remove", "removed") + " the bytes"
 	}
-	return text + tense("restore", "restored") + " " + segment.Plural(a.Records, "record")
+	return text + tense("restore", "restored") + " " + human.Count(a.Records, "record")
 }

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/storage/merkle"
-	"example.com/jlq/internal/storage/segment"
 )
 
 // trimPlanner decides which segments a policy drops. It does no I/O.
@@ -160,11 +160,11 @@ func (d *trimPlanner) exceeds(c trimCandidate, r *Retention) string {
 	const followed = "is followed by at least "
 	switch {
 	case r.MaxRecords > 0 && c.newerRecords >= r.MaxRecords:
-		return followed + segment.Plural(r.MaxRecords, "record")
+		return followed + human.Count(r.MaxRecords, "record")
 	case r.MaxBytes > 0 && c.newerBytes >= r.MaxBytes:
-		return followed + segment.Plural(uint64(r.MaxBytes), "byte")
+		return followed + human.Count(r.MaxBytes, "byte")
 	case r.MaxSegments > 0 && c.newerSegments >= r.MaxSegments:
-		return followed + segment.Plural(uint64(r.MaxSegments), "segment")
+		return followed + human.Count(r.MaxSegments, "segment")
 	case r.MaxAge > 0 && !c.missing && !c.appended.IsZero() && d.now.Sub(c.appended) > r.MaxAge:
 		return fmt.Sprintf("%s, more than %v", d.age(c), r.MaxAge)
 	}
@@ -184,13 +184,13 @@ func (d *trimPlanner) keepReason(c trimCandidate) string {
 		why = append(why, fmt.Sprintf("extends past offset %d", p.Before-1))
 	}
 	if p.MaxRecords > 0 {
-		why = append(why, "is needed for the last "+segment.Plural(p.MaxRecords, "record"))
+		why = append(why, "is needed for the last "+human.Count(p.MaxRecords, "record"))
 	}
 	if p.MaxBytes > 0 {
-		why = append(why, "is needed for the last "+segment.Plural(uint64(p.MaxBytes), "byte"))
+		why = append(why, "is needed for the last "+human.Count(p.MaxBytes, "byte"))
 	}
 	if p.MaxSegments > 0 {
-		why = append(why, "is among the last "+segment.Plural(uint64(p.MaxSegments), "segment"))
+		why = append(why, "is among the last "+human.Count(p.MaxSegments, "segment"))
 	}
 	if p.MaxAge > 0 {
 		why = append(why, d.age(c))

@@ -7,6 +7,7 @@ import (
 	"math"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/checksum"
@@ -75,7 +76,7 @@ func (r *partitionCursor) checkSealed(seg *openSegment) error {
 	err = fmt.Errorf("%s: file size does not match the index; offsets may refer to the wrong lines until the segment is repaired", seg.Records)
 	if n != want {
 		err = fmt.Errorf("%s: index record count does not match the segment file names; reading only records that pass validation: the index has %s, but the next segment starts after %s",
-			seg.Index, segment.Plural(n, "record"), segment.Plural(want, "record"))
+			seg.Index, human.Count(n, "record"), human.Count(want, "record"))
 	}
 	r.wrongSize = true
 	r.log.notify(Notice{Code: notice.IndexMismatch, From: seg.Base, To: r.segEnd, AffectsResult: true, Err: err})

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"sync"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/private"
-	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
 )
 
@@ -37,7 +37,7 @@ func (e *BatchError) Stored() (n int) {
 
 // Error implements error.
 func (e *BatchError) Error() string {
-	return fmt.Sprintf("%v (%d of %s stored)", e.Err, e.Stored(), segment.Plural(uint64(len(e.IDs)), "record"))
+	return fmt.Sprintf("%v (%d of %s stored)", e.Err, e.Stored(), human.Count(len(e.IDs), "record"))
 }
 
 // Unwrap returns e.Err.

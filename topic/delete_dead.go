@@ -2,14 +2,13 @@ package topic
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
 	"math"
 	"sort"
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/deadletter"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
@@ -54,8 +53,8 @@ func (d *deletion) countPending(dir store.Location) (uint64, error) {
 	}
 	// A dead letter can be larger than the records of its log.
 	p, err := partition.OpenReader(dir.Path(), &partition.Options{MaxRecordBytes: math.MaxInt32, FS: d.o.fs()})
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, partition.ErrNotLog) {
-		return 0, nil // its writer crashed before the first dead letter
+	if deadletter.None(err) {
+		return 0, nil
 	} else if err != nil {
 		return 0, err
 	}

@@ -12,9 +12,9 @@ import (
 	"syscall"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/offsets"
-	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/partition"
@@ -78,7 +78,7 @@ func (p *DeletePlan) Against() (reasons []string) {
 		}
 	}
 	for _, d := range p.Dead {
-		reasons = append(reasons, fmt.Sprintf("group %s has %s from partition %d", d.Group, segment.Plural(d.Records, "dead letter"), d.Partition))
+		reasons = append(reasons, fmt.Sprintf("group %s has %s from partition %d", d.Group, human.Count(d.Records, "dead letter"), d.Partition))
 	}
 	for _, path := range p.Unknown {
 		reasons = append(reasons, path+" was not created by jlq")
@@ -144,7 +144,7 @@ type remains struct {
 // onlyCopy returns the objection to deleting the partitions of a topic without topic.json.
 func onlyCopy(partitions int) string {
 	return fmt.Sprintf("%s is missing or damaged, so it is unknown whether the records of its %s are still needed; they may be the only copy",
-		filename.Topic, segment.Plural(uint64(partitions), "partition"))
+		filename.Topic, human.Count(partitions, "partition"))
 }
 
 func newDeletion(dir store.Location, what Deletion, o *Options) (_ *deletion, err error) {
@@ -255,7 +255,7 @@ func (d *deletion) part(i int, groups *offsets.File, unreadable error) (DeletedP
 		return part, err
 	}
 	if lines > 0 {
-		against("has %s after the end of its index that no consumer has read", segment.Plural(lines, "line"))
+		against("has %s after the end of its index that no consumer has read", human.Count(lines, "line"))
 	}
 	if unreadable != nil {
 		against("may not have been consumed: %v", unreadable)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 )
@@ -80,7 +81,7 @@ func (s streams) findUnknown(d *deletion, plan *DeletePlan) error {
 		}
 		if n := state.Next - state.Start; n > 0 {
 			plan.Objections = append(plan.Objections, fmt.Sprintf("stream %s has %s, but no %s lists it; it may be the only copy",
-				state.Stream, segment.Plural(n, "record"), filename.Topic))
+				state.Stream, human.Count(n, "record"), filename.Topic))
 		}
 	}
 	return nil

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/topicfile"
@@ -36,7 +37,7 @@ func (e *PartitionError) Error() string {
 	if e.Deleted {
 		return fmt.Sprintf("%s: partition %d was deleted", e.Path, e.Partition)
 	}
-	return fmt.Sprintf("%s: partition %d does not exist; the topic has %s, numbered from 0", e.Path, e.Partition, segment.Plural(uint64(e.Count), "partition"))
+	return fmt.Sprintf("%s: partition %d does not exist; the topic has %s, numbered from 0", e.Path, e.Partition, human.Count(e.Count, "partition"))
 }
 
 // Is reports whether target is [fs.ErrNotExist].

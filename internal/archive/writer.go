@@ -104,9 +104,6 @@ func StoreTopic(ctx context.Context, loc store.Location, meta []byte) error {
 	return loc.Error("write", err)
 }
 
-// Published returns the offset after the last record that readers see.
-func (w *Writer) Published() uint64 { return w.published.Next }
-
 // CheckBefore returns the [position.Check] of the record before offset if the head has it, or "".
 func (w *Writer) CheckBefore(offset uint64) string {
 	if offset != w.published.Next {

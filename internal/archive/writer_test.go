@@ -45,5 +45,5 @@ func TestPublishChecksRoot(t *testing.T) {
 	_, err := w.Append(t.Context(), 0, lines(0, 10), c)
 	require.NoError(t, err)
 	require.ErrorIs(t, w.Publish(t.Context(), c, nil), merkle.ErrMismatch)
-	require.Zero(t, w.Published())
+	require.Zero(t, w.published.Next)
 }

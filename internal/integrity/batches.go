@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/storage/batches"
 	"example.com/jlq/internal/storage/segment"
 )
@@ -110,7 +111,7 @@ func (p *planner) repairedRecords(yield func([]byte) bool) {
 func (r *repairer) journalAction() Action {
 	a := Action{Action: "batches", Path: r.journalPath(), Reason: damagedJournal}
 	if !r.journal.Damaged {
-		a.Reason = "the log has lost or changed records of " + segment.Plural(uint64(r.journal.Forgotten), "keyed append")
+		a.Reason = "the log has lost or changed records of " + human.Count(r.journal.Forgotten, "keyed append")
 	}
 	return a
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"example.com/jlq/internal/base/human"
-	"example.com/jlq/internal/storage/segment"
 )
 
 // syncGrace multiplies Log.Grace for a writer that syncs records before it indexes
@@ -77,7 +76,7 @@ func (c *classifier) splitOrJoin(f *finding, m *mismatch) {
 		verb = "joined"
 	}
 	f.Kind, f.Records, f.Length, f.renumbers = kindSplit, m.to.entry-m.entry+1, m.to.end-m.start, true
-	f.Reason = fmt.Sprintf("an edit %s %s into %s of the same total size", verb, human.RecordRange(f.Offset, f.Records), segment.Plural(lines, "line"))
+	f.Reason = fmt.Sprintf("an edit %s %s into %s of the same total size", verb, human.RecordRange(f.Offset, f.Records), human.Count(lines, "line"))
 	f.Advice = c.restoreOrRepair()
 	if lines == 1 && len(c.pending) > 0 && c.pending[0].line == m.line && !c.pending[0].Note {
 		p := &c.pending[0]
@@ -124,7 +123,7 @@ func (c *classifier) edit(m *mismatch) finding {
 	}
 	f.Records, f.Length = c.indexedFrom(f.Offset), c.size-f.Position
 
-	lines, size := segment.Plural(uint64(max(m.lines, -m.lines)), "line"), bytesText(max(m.bytes, -m.bytes))
+	lines, size := human.Count(uint64(max(m.lines, -m.lines)), "line"), bytesText(max(m.bytes, -m.bytes))
 	verb := func(n int64) string {
 		if n < 0 {
 			return "deleted"
@@ -198,10 +197,10 @@ func (c *classifier) compareEnds() {
 	case zeros:
 		f.Reason, f.Advice = zeroEntries(a.next, c.indexed), c.indexAdvice("removes the zeros").after("no record is affected")
 	default:
-		f.Reason = fmt.Sprintf("the file has %s fewer than the index: it lacks %s", segment.Plural(surplus, "record"), human.RecordRange(f.Offset, surplus))
+		f.Reason = fmt.Sprintf("the file has %s fewer than the index: it lacks %s", human.Count(surplus, "record"), human.RecordRange(f.Offset, surplus))
 		if n := min(c.equalBefore(a.next, m.lines, m.bytes), f.Offset-c.h.Base); n > 0 && c.pos == c.size {
 			f.earlier = n
-			f.Reason += fmt.Sprintf(", or an edit deleted %s (%s) at or after record %d", segment.Plural(surplus, "line"), bytesText(-m.bytes), f.Offset-n)
+			f.Reason += fmt.Sprintf(", or an edit deleted %s (%s) at or after record %d", human.Count(surplus, "line"), bytesText(-m.bytes), f.Offset-n)
 		}
 		f.Advice = c.restoreOrRepair()
 		if c.Local.Plain || c.active && !c.syncsAlways() {
@@ -222,7 +221,7 @@ func (c *classifier) compareEnds() {
 		c.report(f)
 	}
 	if c.unindexed.Records > 0 {
-		c.unindexed.Reason = "the index lacks " + segment.Plural(c.unindexed.Records, "line") + " at its end"
+		c.unindexed.Reason = "the index lacks " + human.Count(c.unindexed.Records, "line") + " at its end"
 		switch {
 		case c.recovery.refuses:
 			c.unindexed.Advice = c.restoreOrRepair()

@@ -29,7 +29,7 @@ type exposure struct {
 // identifyErased decides, for each line that applying the list of erasures would change, whether it is the record that
 // was erased. It stores the results in p.listed. signed holds the erasures that the key holder of an audit log has signed.
 func (p *planner) identifyErased(audited bool, signed merkle.Erased) {
-	end := p.Base + p.records
+	end := p.next()
 	if p.unrepairable != "" || !p.erasures.Changes(p.Base, end) || !p.needed() && !p.listed.differs {
 		return
 	}

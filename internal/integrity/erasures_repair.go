@@ -97,7 +97,7 @@ func (p *planner) takeErased() {
 	case unerased, unfit:
 		s.differs = true
 	case blanked, masked:
-		to := p.Base + p.records - 1
+		to := p.next() - 1
 		s.moved = s.moved || to != origin
 		if n := len(s.intact) - 1; n >= 0 && s.intact[n].from+s.intact[n].n == origin && s.intact[n].to+s.intact[n].n == to {
 			s.intact[n].n++
@@ -167,7 +167,7 @@ func (r *repairer) planErasures() error {
 		case p.unrepairable != "" || !r.erasures.Changes(p.Base, end):
 		case p.movesErasures():
 			runs := p.located()
-			correct(p.Base, min(end, max(p.Base+p.records, p.Base+p.wasIndexed)), "an edit has moved or removed erased records", func(offset uint64) (uint64, bool) {
+			correct(p.Base, min(end, max(p.next(), p.Base+p.wasIndexed)), "an edit has moved or removed erased records", func(offset uint64) (uint64, bool) {
 				i := sort.Search(len(runs), func(i int) bool { return runs[i].from+runs[i].n > offset })
 				if i == len(runs) || runs[i].from > offset {
 					return 0, false
@@ -243,13 +243,13 @@ func (r *repairer) describeErasures() {
 	plan, before := &r.erasurePlan, len(r.erasurePlan.actions)
 	unfinished := r.erasures.Pending()
 	for _, p := range r.plans {
-		interrupted := unfinished.Changes(p.Base, p.Base+p.records)
+		interrupted := unfinished.Changes(p.Base, p.next())
 		mayHoldErased := p.listed.differs || interrupted
 		rewritten := p.changesRecords() || growth(p.splices) < 0 || interrupted && len(p.splices) > 0
 		if p.unrepairable == "" && mayHoldErased && rewritten {
 			r.Warn(fmt.Sprintf("segment %d, or the bytes that repair saves from it, may still hold erased records; afterwards, %s", p.Base, eraseAgain))
 		}
-		listed := plan.pending.Within(p.Base, p.Base+p.records)
+		listed := plan.pending.Within(p.Base, p.next())
 		if p.unrepairable != "" || listed.Empty() {
 			continue
 		}
@@ -327,7 +327,7 @@ func (r *repairer) finishErasures() error {
 		return nil
 	}
 	for _, p := range r.plans {
-		if p.unrepairable != "" || !plan.pending.Changes(p.Base, p.Base+p.records) {
+		if p.unrepairable != "" || !plan.pending.Changes(p.Base, p.next()) {
 			continue
 		}
 		if err := r.locks.UnlockRecords(p.Pair); err != nil {
@@ -342,7 +342,7 @@ func (r *repairer) finishErasures() error {
 		err = errors.Join(plan.pending.ApplyTo(rewrite), rewrite.Close())
 		if _, damaged := errors.AsType[*segment.CorruptError](err); damaged {
 			plan.left = append(plan.left, fmt.Sprintf("cannot erase in segment %d: %v; %s", p.Base, err, segment.RestoreAdvice(r.Local.Path)))
-			plan.actions = slices.DeleteFunc(plan.actions, func(a Action) bool { return a.Action == "erase" && a.Offset >= p.Base && a.Offset < p.Base+p.records })
+			plan.actions = slices.DeleteFunc(plan.actions, func(a Action) bool { return a.Action == "erase" && a.Offset >= p.Base && a.Offset < p.next() })
 		} else if err != nil {
 			return err
 		}

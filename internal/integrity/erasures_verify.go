@@ -44,7 +44,7 @@ func (v *verifier) checkErasures() error {
 		all := pending.Within(0, pending.End())
 		changed := all.Changed()
 		p.Offset, p.Records = changed[0].From, erasure.Count(changed)
-		p.Reason = fmt.Sprintf("an erasure of %s from offset %d on is unfinished", segment.Plural(p.Records, "record"), p.Offset)
+		p.Reason = fmt.Sprintf("an erasure of %s from offset %d on is unfinished", human.Count(p.Records, "record"), p.Offset)
 		p.Advice.Repair = "unless it is still running, repeat it, or finish it with 'jlq repair --execute " + human.ShellPath(v.Local.Path) + "'"
 		v.report(p)
 	}
@@ -110,11 +110,11 @@ func (v *verifier) flushErased() {
 func (v *verifier) finishErasures() {
 	v.flushErased()
 	if p := v.erasedReport.notes.rest; p.Records > 0 {
-		p.Reason = fmt.Sprintf("erasures have changed %s from offset %d on; this file lists them", segment.Plural(p.Records, "more record"), p.Offset)
+		p.Reason = fmt.Sprintf("erasures have changed %s from offset %d on; this file lists them", human.Count(p.Records, "more record"), p.Offset)
 		v.report(p)
 	}
 	if p := v.erasedReport.problems.rest; p.Records > 0 {
-		p.Reason = fmt.Sprintf("the log differs from this list in %s from offset %d on", segment.Plural(p.Records, "more record"), p.Offset)
+		p.Reason = fmt.Sprintf("the log differs from this list in %s from offset %d on", human.Count(p.Records, "more record"), p.Offset)
 		p.Advice = v.repairAdvice()
 		v.report(p)
 	}

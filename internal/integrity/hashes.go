@@ -53,7 +53,7 @@ func (r *repairer) planAudit(applied bool) (a auditPlan, err error) {
 		m, _ := r.newMeta()
 		start = m.Start
 	}
-	end := last.Base + last.records
+	end := last.next()
 	if end < head.Next() {
 		ends := "the log ends before its checkpoint, and lacks the signed " + human.RecordRange(end, head.Next()-end)
 		if !r.opts.Rewind {

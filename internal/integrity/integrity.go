@@ -46,6 +46,7 @@ import (
 	"io/fs"
 	"time"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -81,4 +82,4 @@ type Log struct {
 	block int64 // the bytes in one task of the parallel scan; 0 selects the default
 }
 
-func bytesText(n int64) string { return segment.Plural(uint64(n), "byte") }
+func bytesText(n int64) string { return human.Count(n, "byte") }

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/mod/sumdb/tlog"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/inorder"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/erasure"
@@ -137,7 +138,7 @@ func (c *classifier) lineProblem(l *segment.Line, data []byte) (Problem, error) 
 	switch {
 	case l.NUL():
 		p.Kind, p.Position, p.Length = kindNUL, l.NULStart, l.NULEnd-l.NULStart
-		p.Reason = segment.Plural(uint64(p.Length), "NUL byte")
+		p.Reason = human.Count(p.Length, "NUL byte")
 		if jsonl.HasUTF16(append(slices.Clip(data), '\n')) {
 			p.Cause = UTF16Text
 			p.Reason += " (the text looks like UTF-16)"

@@ -147,7 +147,7 @@ func (r *repairer) planSegment(pair segment.Pair, next uint64) (*plan, error) {
 		p.unrepairable = p.listed.unknownText() + "; " + segment.AuditAdvice(r.Local.Path)
 	}
 	if p.unrepairable == "" {
-		r.journal.Compare(p.Base, p.Base+p.records, p.splicedRecords, p.hasErased)
+		r.journal.Compare(p.Base, p.next(), p.splicedRecords, p.hasErased)
 	}
 	if p.unrepairable == "" && !r.audited && !r.Local.Plain {
 		p.placeBookmarks(r.bookmarks, count)

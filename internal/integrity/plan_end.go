@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/bits"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -85,11 +86,11 @@ func (p *planner) markUnrepairable(count uint64, trailing *damage) {
 	case p.records >= count:
 		cause = "lines were added, or the file was replaced"
 	}
-	content := segment.Plural(p.records, "record")
+	content := human.Count(p.records, "record")
 	if trailing != nil {
 		content += fmt.Sprintf(", then damage from position %d to %d", trailing.start, trailing.end)
 	}
-	conflict := fmt.Sprintf(" instead of %d", p.Base+p.records)
+	conflict := fmt.Sprintf(" instead of %d", p.next())
 	if p.records == count {
 		conflict = ", which leaves no offset for those bytes"
 	}
@@ -101,7 +102,7 @@ func (p *planner) markUnrepairable(count uint64, trailing *damage) {
 	case segment.IsAudited(p.FS, p.Local.Path):
 		advice = segment.AuditAdvice(p.Local.Path)
 	case p.missingNext == 0:
-		advice += fmt.Sprintf(", or edit the file until it has %s, and repair again", segment.Plural(count, "line"))
+		advice += fmt.Sprintf(", or edit the file until it has %s, and repair again", human.Count(count, "line"))
 	}
 	p.unrepairable = fmt.Sprintf("%s; the segment holds %s, but the next segment starts at offset %d%s; %s", cause, content, p.Base+count, conflict, advice)
 }

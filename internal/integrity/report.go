@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"example.com/jlq/internal/base/human"
-	"example.com/jlq/internal/storage/segment"
 )
 
 // Report is the plan or the result of [Log.Repair]. The fields up to Edited are documented in partition.RepairReport.
@@ -106,10 +105,10 @@ func (p *plan) recordActions() (actions []Action) {
 	}
 	for _, s := range p.splices {
 		a := Action{Action: "fill", Path: p.path, Offset: p.Base + uint64(s.old.from), Records: uint64(s.old.len()), Lost: uint64(s.old.len()) - s.erased,
-			Position: s.to, Reason: "an edit deleted " + segment.Plural(uint64(s.old.len()), "line"), Saved: s.saved}
+			Position: s.to, Reason: "an edit deleted " + human.Count(s.old.len(), "line"), Saved: s.saved}
 		if s.size == 0 {
 			a.Action, a.Position, a.Length = "surplus", s.start, s.end-s.start
-			a.Reason = "an edit inserted " + segment.Plural(uint64(s.now.len()), "line") + ", for which a sealed segment has no offset"
+			a.Reason = "an edit inserted " + human.Count(s.now.len(), "line") + ", for which a sealed segment has no offset"
 		}
 		add(a)
 	}

@@ -320,7 +320,7 @@ func (v *verifier) report(p Problem) {
 func (v *verifier) flushGap() {
 	if g := &v.gap; g.Kind != "" {
 		g.Reason = fmt.Sprintf("repair replaced lost %s with %s; the damaged bytes are in %s",
-			human.RecordRange(g.Offset, g.Records), segment.Plural(g.Records, "blank line"), filepath.Base(g.Saved))
+			human.RecordRange(g.Offset, g.Records), human.Count(g.Records, "blank line"), filepath.Base(g.Saved))
 		v.stopped = v.stopped || !v.yield(*g)
 		*g = Problem{}
 	}

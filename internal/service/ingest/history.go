@@ -9,9 +9,9 @@ import (
 	"math"
 	"slices"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/batches"
-	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
 )
 
@@ -106,7 +106,7 @@ func (s *sequence) recall(ctx context.Context, t target, lookup bool) (err error
 // with the same idempotency key.
 func (s *sequence) compare() error {
 	if s.final && s.count == s.horizon {
-		return s.reused("the earlier input had only %s", segment.Plural(s.horizon, "record"))
+		return s.reused("the earlier input had only %s", human.Count(s.horizon, "record"))
 	}
 	for ; len(s.checks) > 0 && s.checks[0].To == s.count+1; s.checks = s.checks[1:] {
 		if e := &s.checks[0]; e.Digest == s.digest {
@@ -128,7 +128,7 @@ func (s *sequence) reused(format string, args ...any) error {
 			first, next = min(first, e.First), max(next, e.Next())
 		}
 	}
-	stored := segment.Plural(s.horizon, "record")
+	stored := human.Count(s.horizon, "record")
 	switch {
 	case s.spread() && count < s.horizon:
 		stored = fmt.Sprintf("between %d and %s", count, stored)

@@ -13,11 +13,11 @@ import (
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/codec"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/merkle"
-	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
@@ -95,13 +95,13 @@ func ImportRecords(ctx context.Context, from string, to store.Location, opts Imp
 	case err != nil:
 		return nil, err
 	case first != nil:
-		return nil, fmt.Errorf("%w; nothing was imported (%d of %s invalid)", first, invalid, segment.Plural(total, "record"))
+		return nil, fmt.Errorf("%w; nothing was imported (%d of %s invalid)", first, invalid, human.Count(total, "record"))
 	case tail > 0:
-		notice(&opts.Log, "%s: skipped the last %s, an incomplete line; a writer may have crashed", from, segment.Plural(uint64(tail), "byte"))
+		notice(&opts.Log, "%s: skipped the last %s, an incomplete line; a writer may have crashed", from, human.Count(tail, "byte"))
 	}
 	if moved > 0 {
 		notice(&opts.Log, "%s: ignoring %s lowers the offsets of the last %s; lower any consumer offsets after %d to match",
-			from, segment.Plural(blank, "blank line"), segment.Plural(moved, "record"), total-moved)
+			from, human.Count(blank, "blank line"), human.Count(moved, "record"), total-moved)
 	}
 
 	d := NewDestination(to, Options{Log: opts.Log})
@@ -169,7 +169,7 @@ func (s *source) checkIndex(ctx context.Context) error {
 		notice(&s.Log, "%s: %v", name, problem)
 	}
 	if report.Behind > 0 {
-		notice(&s.Log, "%s ends at offset %d; also importing %s after it", name, report.Records, segment.Plural(report.Behind, "complete line"))
+		notice(&s.Log, "%s ends at offset %d; also importing %s after it", name, report.Records, human.Count(report.Behind, "complete line"))
 	}
 	return nil
 }

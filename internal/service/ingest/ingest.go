@@ -20,11 +20,11 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/record/compress"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/otlp"
-	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -169,7 +169,7 @@ func (a *Appender) Append(ctx context.Context, name string, r io.Reader, progres
 	defer func() {
 		if untimed > 0 {
 			notice(opts, `%s: dropped the prefix with the only time of %s; to keep it, append the output of: `+
-				`jlq cat --input %s -F '{"time":"%%t","r":%%v}\n' FILE | jlq cat --jq '{time}+.r'`, name, segment.Plural(untimed, "record"), in.format.Load().Kind)
+				`jlq cat --input %s -F '{"time":"%%t","r":%%v}\n' FILE | jlq cat --jq '{time}+.r'`, name, human.Count(untimed, "record"), in.format.Load().Kind)
 		}
 	}()
 	for first := true; ; first = false {
@@ -239,7 +239,7 @@ func (a *Appender) storeUnterminated(name string, s *scanner, blanks *blankLines
 		}
 		return a.store(name, blanks.filter(s.items))
 	}
-	notice(&a.To.opts.Log, "%s: the incomplete last record (%s) was not stored", location(name, s.line, a.reframed), segment.Plural(uint64(len(rest)), "byte"))
+	notice(&a.To.opts.Log, "%s: the incomplete last record (%s) was not stored", location(name, s.line, a.reframed), human.Count(len(rest), "byte"))
 	if a.Rejects == nil || a.sequenced() {
 		return nil
 	}

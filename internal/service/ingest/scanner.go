@@ -8,9 +8,9 @@ import (
 	"math"
 	"slices"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
-	"example.com/jlq/internal/storage/segment"
 )
 
 const (
@@ -184,7 +184,7 @@ func (s *scanner) add(raw []byte, more bool) {
 	s.items = append(s.items, item{data: data, raw: raw, line: s.line, continued: s.oversized, more: more})
 	it := &s.items[len(s.items)-1]
 	if more || s.oversized {
-		it.err = fmt.Errorf("%w: longer than %s", jsonl.ErrTooLarge, segment.Plural(uint64(s.limit), "byte"))
+		it.err = fmt.Errorf("%w: longer than %s", jsonl.ErrTooLarge, human.Count(s.limit, "byte"))
 	} else if s.split.Values {
 		var out []byte
 		out, it.err = jsonl.Compact(s.compacted, raw)

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"sync"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/batches"
-	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
@@ -136,7 +136,7 @@ func (s *sequence) flush(t target, b *Batch, total *Result) (n int, err error) {
 	full := s.missing+len(s.held)*slotBytes > maxHeldBytes
 	switch {
 	case end && s.count < s.horizon:
-		return 0, s.reused("the earlier input had at least %s, and this one has %d", segment.Plural(s.horizon, "record"), s.count)
+		return 0, s.reused("the earlier input had at least %s, and this one has %d", human.Count(s.horizon, "record"), s.count)
 	case s.Atomic && !end:
 		return 0, nil
 	case s.Atomic:

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"io/fs"
 	"path/filepath"
 	"slices"
 
@@ -13,6 +12,7 @@ import (
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/deadletter"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
@@ -98,8 +98,8 @@ func restoredSegments(path string, names []string) (copies []Copy, err error) {
 // countDeadLetters sets c.Records and c.Others.
 func (c *Copy) countDeadLetters(ctx context.Context, start uint64) error {
 	p, err := partition.OpenReader(c.Path, nil)
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, partition.ErrNotLog) {
-		return nil // the group has no dead letters in this partition
+	if deadletter.None(err) {
+		return nil
 	}
 	if err != nil {
 		return err

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"example.com/jlq/group"
-	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/storage/store"
 )
 
@@ -60,7 +60,7 @@ func newGroupLag(name string, l group.PartitionLag, now time.Time) GroupLag {
 	case l.Err != nil:
 		row.Problem = l.Err.Error()
 	case l.Lost > 0:
-		row.Problem = segment.Plural(l.Lost, "record") + " trimmed before being consumed"
+		row.Problem = human.Count(l.Lost, "record") + " trimmed before being consumed"
 	case l.Member == nil && l.Held:
 		row.Problem = "the consumer crashed with records in flight"
 	}

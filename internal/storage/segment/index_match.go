@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/base/human"
 )
 
 // indexMatch compares the ends of a file's lines with its index entries, up to entry number last. It merges
@@ -74,6 +75,6 @@ func (s *surveyor) checkCount(l *Line) error {
 	}
 	return &CorruptError{
 		Path: s.pair.Records, Offset: s.pair.Base + f.offset, Position: f.first.Start, End: f.first.End,
-		Err: fmt.Errorf("the index has %s up to position %d, but the file has %s", Plural(s.countAt.n, "record"), s.countAt.pos, Plural(s.end.n, "line")),
+		Err: fmt.Errorf("the index has %s up to position %d, but the file has %s", human.Count(s.countAt.n, "record"), s.countAt.pos, human.Count(s.end.n, "line")),
 	}
 }

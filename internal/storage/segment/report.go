@@ -77,7 +77,7 @@ func (r Report) Lines() []string {
 		add("removed %d zero entries that a power loss left at the end of the index", r.ZeroEntries)
 	}
 	if r.Adopted > 0 {
-		add("%s after the end of the index recovered as %s", Plural(r.Adopted, "complete line"), human.RecordRange(r.AdoptedFrom, r.Adopted))
+		add("%s after the end of the index recovered as %s", human.Count(r.Adopted, "complete line"), human.RecordRange(r.AdoptedFrom, r.Adopted))
 	}
 	if r.TornBytes > 0 {
 		add("a torn tail of %d bytes (%s) was moved to %s", r.TornBytes, r.TornWhy, r.TornPath)
@@ -89,10 +89,10 @@ func (r Report) Lines() []string {
 		add("an interrupted roll was completed")
 	}
 	if r.Leftovers > 0 {
-		add("removed %s left empty by a deferred or interrupted roll", Plural(uint64(r.Leftovers), "segment"))
+		add("removed %s left empty by a deferred or interrupted roll", human.Count(r.Leftovers, "segment"))
 	}
 	if r.Trimmed > 0 {
-		add("removed %s left by an interrupted trim", Plural(uint64(r.Trimmed), "segment"))
+		add("removed %s left by an interrupted trim", human.Count(r.Trimmed, "segment"))
 	}
 	if r.UnsignedTo > r.UnsignedFrom {
 		add("adopted unsigned %s, left by a crash or added by another program; the signed history records the adoption", human.RecordRange(r.UnsignedFrom, r.UnsignedTo-r.UnsignedFrom))
@@ -111,9 +111,6 @@ func (r Report) Lines() []string {
 	}
 	return lines
 }
-
-// Plural returns n followed by noun, in the plural unless n is 1.
-func Plural(n uint64, noun string) string { return human.Count(n, noun) }
 
 // add merges the report of the next segment into r.
 func (r *Report) add(next Report) {

@@ -3,6 +3,7 @@ package segment
 import (
 	"fmt"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/vfs"
 )
 
@@ -75,5 +76,5 @@ func (a Outside) Text(size func(int64) string) string {
 		verb = "is"
 	}
 	return fmt.Sprintf("%s (%s) %s before the start of the log (offset %d) and ignored; to read the records, move the files to a separate directory and run 'jlq cat' on it",
-		Plural(uint64(a.Segments), "segment"), size(a.Bytes), verb, a.Start)
+		human.Count(a.Segments, "segment"), size(a.Bytes), verb, a.Start)
 }

@@ -20,10 +20,10 @@ import (
 	"sync"
 	"time"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/storage/rotation"
-	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/query"
 )
 
@@ -323,7 +323,7 @@ func (m *Manager) Close(ctx context.Context) error {
 	defer context.AfterFunc(ctx, m.abort)()
 	m.workers.Wait()
 	if m.unsent > 0 { // Nothing writes it once the workers have ended.
-		return fmt.Errorf("%s not sent before shutdown", segment.Plural(m.unsent, "alert notification"))
+		return fmt.Errorf("%s not sent before shutdown", human.Count(m.unsent, "alert notification"))
 	}
 	return nil
 }

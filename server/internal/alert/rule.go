@@ -10,7 +10,6 @@ import (
 
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/service/inspect"
-	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/query"
 )
 
@@ -120,7 +119,7 @@ func (r *rule) exceeded(g inspect.Backlog, firing bool) (over []string) {
 		over = append(over, fmt.Sprintf("an unconsumed record that is %s old (limit %s)", roundAge(age), human.Age(r.maxAge)))
 	}
 	if limit := r.MaxDeadLetters; limit != nil && r.above(g.DeadLetters, *limit, firing) {
-		over = append(over, fmt.Sprintf("%s (limit %d)", segment.Plural(g.DeadLetters, "dead letter"), *limit))
+		over = append(over, fmt.Sprintf("%s (limit %d)", human.Count(g.DeadLetters, "dead letter"), *limit))
 	}
 	return over
 }
