@@ -37,7 +37,9 @@ func (j *job) list() (logs []entry, err error) {
 		log, plain := true, false
 		if source, ok := j.from.backend.(listing); ok {
 			log, plain, e.err = source.isLog(at)
-			log = log && filepath.IsLocal(name) // an object's key may contain "..", which must not reach a path
+		}
+		if _, local := j.from.backend.(directory); !local && !filepath.IsLocal(name) {
+			log = false // An object's key may contain "..", which must not reach a path.
 		}
 		if errors.Is(e.err, fs.ErrNotExist) {
 			if _, err := j.fs.Lstat(at.Path()); err != nil {

@@ -10,9 +10,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"example.com/jlq/internal/base/human"
-	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/service/ingest"
@@ -57,12 +57,22 @@ func (c *appendCommand) printAcks(ids []topic.ID) (err error) {
 // An idle writer logs its failure immediately, and the next append returns it again, so it would be printed twice.
 type poisonWarnings struct {
 	slog.Handler
-	printed notice.Collector // the recent lines that have been printed
+	mu      sync.Mutex
+	printed map[string]bool // the recent lines that have been printed
 }
 
-// isNew reports whether line has not been printed, and remembers it.
+// isNew reports whether line has not been printed, and remembers it. A long run forgets old lines, to bound its memory.
 func (h *poisonWarnings) isNew(line string) bool {
-	return h.printed.Add(&notice.Notice{Err: errors.New(line)})
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.printed[line] {
+		return false
+	}
+	if h.printed == nil || len(h.printed) > topic.MaxPartitions {
+		h.printed = map[string]bool{}
+	}
+	h.printed[line] = true
+	return true
 }
 
 func (h *poisonWarnings) Handle(ctx context.Context, r slog.Record) error {

@@ -12,7 +12,6 @@ import (
 
 	"example.com/jlq/erase"
 	"example.com/jlq/internal/base/human"
-	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/grep"
@@ -272,7 +271,7 @@ func (c *eraseCommand) explain(loc store.Location, err error) error {
 	case hasType[*partition.SegmentAwayError](err), auditHint(loc, err) != "":
 		return damaged(loc, err)
 	case ui.Corrupt(err) && lostTopic(err) == "":
-		return &usageError{err, notice.RepairHint(path) + "; then repeat the command"}
+		return &usageError{err, ui.RepairHint(path) + "; then repeat the command"}
 	case errors.Is(err, erase.ErrIncomplete):
 		return &codeError{exitInvalid, err}
 	}

@@ -64,7 +64,7 @@ func (s *source) explain(err error) error {
 		skippable = true
 	case missing != nil || corrupt && !skippable:
 		skippable = !errors.Is(err, reader.ErrTruncated)
-		hint = notice.RepairHint(path)
+		hint = ui.RepairHint(path)
 	}
 	var remedies []notice.Remedy
 	if errors.Is(err, partition.ErrTooLarge) {
@@ -170,7 +170,7 @@ func damaged(loc store.Location, err error) error {
 	if _, corrupt := errors.AsType[*partition.CorruptError](err); !corrupt || lostTopic(err) != "" {
 		return err
 	}
-	return &usageError{err: err, hint: "the log is unchanged and can still be read; " + notice.RepairHint(loc.Path())}
+	return &usageError{err: err, hint: "the log is unchanged and can still be read; " + ui.RepairHint(loc.Path())}
 }
 
 // refuseForeign rejects a file whose lines are not its records. It is for commands that

@@ -193,7 +193,7 @@ func (c *trimCommand) trim(ctx context.Context, loc store.Location) error {
 	case failed == nil, result.Done:
 	case errors.Is(failed, partition.ErrLocked):
 		return &usageError{failed, "stop the writer first, or let it trim: store limits with 'jlq config' and restart it"}
-	case loc.Can(store.Segments):
+	case loc.Can(store.Segments), auditHint(loc, failed) != "": // Only a local log can be repaired.
 		return damaged(loc, named(path, noLog(loc, failed)))
 	default:
 		return named(path, noLog(loc, failed))

@@ -3,7 +3,6 @@ package notice
 import (
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
@@ -77,13 +76,11 @@ func Join(parts []Remedy, separator string) (joined Remedy) {
 	return joined
 }
 
-// RemedyFor returns the advice that follows from the code of n. Most codes have none.
+// RemedyFor returns the advice that follows from the code of n. Most codes have none. For damage, the command
+// words its own, which depends on the kind of log.
 func RemedyFor(n *Notice) (r Remedy) {
 	switch {
 	case IsDamage(n.Code):
-		if !strings.Contains(n.Log, "://") { // A repair needs local files.
-			r.Flags = RepairHint(n.Log)
-		}
 		r.Parameters = VerifyHint
 		r.library = "run 'jlq verify' on the log for details, 'jlq repair --from COPY' to restore a partition's records, or 'jlq repair' to preview a repair"
 	case n.Code == TimeOrderAssumed:
@@ -105,15 +102,6 @@ func RemedyFor(n *Notice) (r Remedy) {
 		r.Flags = "to read it anyway, pipe the file to jlq"
 	}
 	return r
-}
-
-// RepairHint names the commands for a damaged log. A restore comes first, because a repair without a copy may give up
-// records. A plain file cannot be restored that way.
-func RepairHint(log string) string {
-	if info, err := os.Stat(log); err == nil && info.IsDir() {
-		return fmt.Sprintf("run 'jlq verify %s' for details, 'jlq repair --from COPY %[1]s' to restore the records, or 'jlq repair %[1]s' to preview a repair", human.ShellPath(log))
-	}
-	return fmt.Sprintf("run 'jlq verify %s' for details or 'jlq repair %[1]s' to preview a repair", human.ShellPath(log))
 }
 
 // VerifyHint is the server's advice for a damaged log. It does not name repair, which does not apply to every log.

@@ -132,7 +132,7 @@ func (e *Events) flush() {
 		}
 		e.console.Report("%s: %s", s.Path, s.summary())
 		if errors.Is(s.Err, partition.ErrChecksum) {
-			e.console.Hint("the cause is a checksum mismatch; " + notice.RepairHint(s.Path))
+			e.console.Hint("the cause is a checksum mismatch; " + ui.RepairHint(s.Path))
 		} else if errors.Is(s.Err, segment.ErrStaleIndex) {
 			e.console.Hint(s.Err.Error())
 		}

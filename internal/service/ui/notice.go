@@ -2,7 +2,11 @@ package ui
 
 import (
 	"errors"
+	"fmt"
+	"os"
+	"strings"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/grep"
@@ -31,7 +35,11 @@ func (c *Console) printNotice(n *notice.Notice) {
 
 // Describe returns the text of a notice with its remedy, and any further hint.
 func (c *Console) Describe(n *notice.Notice) (text, hint string) {
-	err := notice.Advise(n, notice.RemedyFor(n))
+	remedy := notice.RemedyFor(n)
+	if notice.IsDamage(n.Code) && !strings.Contains(n.Log, "://") { // A repair needs local files.
+		remedy.Flags = RepairHint(n.Log)
+	}
+	err := notice.Advise(n, remedy)
 	if cause, ok := errors.AsType[*grep.Doubt](n); ok && cause.Literal() {
 		err = notice.Advise(err, notice.Remedyf("for literal text, add %s (-F)", notice.Switch("fixed-strings")))
 	}
@@ -44,4 +52,13 @@ func (c *Console) Describe(n *notice.Notice) (text, hint string) {
 // Corrupt reports whether err is damage. A stale index is not, and its error names its own remedy.
 func Corrupt(err error) bool {
 	return errors.As(err, new(*segment.CorruptError)) && !errors.Is(err, segment.ErrStaleIndex)
+}
+
+// RepairHint names the commands for a damaged log. A restore comes first, because a repair without a copy may give up
+// records. A plain file cannot be restored that way.
+func RepairHint(log string) string {
+	if info, err := os.Stat(log); err == nil && info.IsDir() {
+		return fmt.Sprintf("run 'jlq verify %s' for details, 'jlq repair --from COPY %[1]s' to restore the records, or 'jlq repair %[1]s' to preview a repair", human.ShellPath(log))
+	}
+	return fmt.Sprintf("run 'jlq verify %s' for details or 'jlq repair %[1]s' to preview a repair", human.ShellPath(log))
 }
