@@ -40,7 +40,7 @@ func (p *part) checkLetters(ctx context.Context) error {
 				p.miss(KindDeadLetters, p.paths.Dead.Path())
 			}
 		}
-		// Unreadable dead letters must not keep a secret in the log. eraseLetters meets the same error, and returns it.
+		// This is a dry run. Unreadable dead letters must not keep a secret in the log. eraseLetters meets the same error, and returns it.
 		_, _ = deadletter.Erase(ctx, p.location(), deadletter.Erasure{Visit: check})
 		return errors.Join(refusal, context.Cause(ctx))
 	})

@@ -29,7 +29,8 @@ type endpoint struct {
 	backend
 
 	batchRecords, batchBytes int           // a batch for this destination ends at either limit
-	tooLarge                 string        // the format that explains the limit on the size of a record
+	limitOwner               string        // what limits the size of a record
+	raiseLimit               string        // says how to raise that limit, if that is possible
 	auditRemedy              string        // what to do about damaged audit files
 	inertSettings            settings.Mask // the settings that have no effect here
 	listPause                time.Duration // the least time between two searches for new logs
@@ -38,7 +39,7 @@ type endpoint struct {
 // newEndpoint chooses the backend and the limits for a location.
 func newEndpoint(loc store.Location) endpoint {
 	// The batches are large because each costs a local destination one fsync, or two if it has idempotency keys.
-	e := endpoint{Location: loc, batchRecords: 32 << 10, batchBytes: 4 << 20, auditRemedy: "use another copy of the log"}
+	e := endpoint{Location: loc, batchRecords: 32 << 10, batchBytes: 4 << 20, limitOwner: "the destination", auditRemedy: "use another copy of the log"}
 	switch {
 	case loc.Can(store.Segments):
 		e.backend = &files{Location: loc}
@@ -47,18 +48,19 @@ func newEndpoint(loc store.Location) endpoint {
 		e.backend = &objects{Location: loc}
 		e.batchRecords = 256 << 10 // bounds the memory for the hashes of very short records
 		e.batchBytes = archive.ObjectBytes
-		e.tooLarge = "object storage allows %d"
+		e.limitOwner = "object storage"
 		e.listPause = time.Minute // each request has a price
 	default:
 		e.backend = &stream{Location: loc}
-		e.tooLarge = "the server's max_payload allows %d; raise max_payload or the stream's max_msg_size and run the mirror again"
+		e.limitOwner = "the server's max_payload"
+		e.raiseLimit = "; raise max_payload or the stream's max_msg_size and run the mirror again"
 		e.inertSettings = settings.NeedSegments
 	}
 	return e
 }
 
-// backend has the steps that local files, a cluster and object storage each do in their own way. The argument l is the
-// copy in progress, whose destination is the receiver. The other interfaces have the steps that only some backends have.
+// backend has the steps that local files, a cluster and object storage each do in their own way. A method that takes the
+// copy in progress, l, is called on its destination. The other interfaces have the steps that only some backends have.
 type backend interface {
 	// address returns a name that tells this destination from every other one of the source, which is at from.
 	address(from endpoint) (string, error)

@@ -97,7 +97,8 @@ func (l *link) readBatches(ctx context.Context, from, end uint64, skip bool, dig
 				return fmt.Errorf("%s: record %d cannot be copied: %w; run 'jlq verify' on the source", log.at, from, jsonl.ErrNUL)
 			}
 			if len(record) > limit {
-				return fmt.Errorf("%s: record %d cannot be copied: %w: it has %d bytes, and "+l.to.tooLarge, log.at, from, partition.ErrTooLarge, len(record), limit)
+				return fmt.Errorf("%s: record %d cannot be copied: %w: it has %d bytes, and %s allows %d%s",
+					log.at, from, partition.ErrTooLarge, len(record), l.to.limitOwner, limit, l.to.raiseLimit)
 			}
 			if b == nil {
 				b = <-free

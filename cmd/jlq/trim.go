@@ -168,15 +168,15 @@ func (c *trimCommand) run(cmd *cobra.Command, args []string) (err error) {
 }
 
 // resolveBefore is the [trim.Job.Before] of --before.
-func (c *trimCommand) resolveBefore(ctx context.Context, log *reader.Log) (offset uint64, keeps string, err error) {
+func (c *trimCommand) resolveBefore(ctx context.Context, log *reader.Log) (offset uint64, keptBecause string, err error) {
 	offset, err = c.before.offset(ctx, log)
 	switch {
 	case c.before.bound.Kind == query.AtTime:
-		keeps = "has or follows a record that is not known to be older than " + stamp(c.before.bound.Time.Truncate(time.Second))
+		keptBecause = "has or follows a record that is not known to be older than " + stamp(c.before.bound.Time.Truncate(time.Second))
 	case offset == 0:
-		keeps = "is not below offset 0"
+		keptBecause = "is not below offset 0"
 	}
-	return offset, keeps, err
+	return offset, keptBecause, err
 }
 
 // trim runs the job on one partition, and prints its result.

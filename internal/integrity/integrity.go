@@ -9,8 +9,8 @@
 //	Log.Repair   turns the findings into a plan, and applies it
 //	Summarize    compares file sizes, and classifies only a segment where they disagree
 //
-// Memory use does not depend on the size of the log. Only Repair writes. It saves all bytes in a quarantine file
-// before it overwrites or removes them, and it can be run again after a crash at any step.
+// Memory use does not depend on the size of the log. Only Repair writes. It saves damaged bytes in a quarantine
+// file before it overwrites or removes them, unless they were erased. It can be run again after a crash at any step.
 //
 // # Example
 //

@@ -98,10 +98,10 @@ func (r *repairer) newPlanner(p *plan, h *segment.Handle) *planner {
 // planSegment plans the repair of a segment, and changes no file. next is the base of the following segment,
 // or 0 for the last one.
 func (r *repairer) planSegment(pair segment.Pair, next uint64) (*plan, error) {
-	empty := &plan{Pair: pair, rewriteFrom: -1}
-	h, err := r.openRecords(empty)
+	base := &plan{Pair: pair, rewriteFrom: -1}
+	h, err := r.openRecords(base)
 	if h == nil {
-		return empty, err
+		return base, err
 	}
 	defer h.Close() // it was only read
 	if h.IsCompressed {
@@ -116,7 +116,7 @@ func (r *repairer) planSegment(pair segment.Pair, next uint64) (*plan, error) {
 	}
 
 	// Divide the file into records and damaged ranges. A range that reaches the end of the file stays open.
-	p := r.newPlanner(empty, h)
+	p := r.newPlanner(base, h)
 	p.onLine, p.onFinding, p.onProgress = p.takeLine, p.takeFinding, r.progress
 	p.last = next == 0
 	p.measure(h.IdxInfo.Size)

@@ -1,7 +1,7 @@
 // Package notice describes the problems that do not stop a read, and removes their repeats.
 //
 // The code that finds a problem describes it in a [Notice]. The command, the server and [Log]
-// each pass their notices through a [Collector], and add the remedy for its code in their own terms.
+// each pass their notices through a [Collector], and add the advice that [RemedyFor] gives for its code.
 //
 // That code does not know which interface will show the problem, so advice about an option is a [Remedy], not text:
 //

@@ -22,9 +22,9 @@ import (
 type Job struct {
 	partition.Retention
 
-	// Before, if set, returns an offset below which the records of log may be dropped. keeps is the reason that the plan
-	// gives for the segment at that offset, or "" for the usual one.
-	Before func(ctx context.Context, log *reader.Log) (offset uint64, keeps string, err error)
+	// Before, if set, returns an offset below which the records of log may be dropped. keptBecause is the reason that the
+	// plan gives for the segment at that offset, or "" for the usual one.
+	Before func(ctx context.Context, log *reader.Log) (offset uint64, keptBecause string, err error)
 	// All drops every record.
 	All bool
 	// Expired, for a log in object storage, drops the oldest objects that a lifecycle rule has expired. It replaces Before.
@@ -148,12 +148,12 @@ func (j Job) plan(ctx context.Context, loc store.Location, dryRun bool) (policy 
 		private.Of(&policy).SetRoutine()
 	}
 	if j.Before != nil {
-		offset, keeps, err := j.Before(ctx, p.Log())
+		offset, keptBecause, err := j.Before(ctx, p.Log())
 		if err != nil {
 			return policy, plan, err
 		}
 		policy.Before = offset
-		private.Of(&policy).SetBeforeReason(keeps)
+		private.Of(&policy).SetBeforeReason(keptBecause)
 	}
 	if j.All {
 		policy.Before = math.MaxUint64

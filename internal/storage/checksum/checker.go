@@ -14,8 +14,8 @@ import (
 // An edit that changes the length of one block moves all later blocks. At the first mismatch the Checker therefore calls
 // [Locate] for the rest of the file, so that it reports only the edited blocks.
 type Checker struct {
-	// Changed holds the blocks that are missing. It also holds an intact block if text was inserted directly before it,
-	// because no checksum covers that text.
+	// Changed holds the blocks that the file no longer has intact. It also holds an intact block if text was inserted
+	// directly before it, because no checksum covers that text.
 	Changed Blocks
 	Intact  []Run // where the blocks that were found are now
 	Damaged bool  // the checksum file has an invalid entry among those read so far

@@ -28,7 +28,7 @@ const chunkBytes = 2 * BlockBytes
 // reader computes the checksums of ranges of a records file in bounded memory. After an error it finds nothing.
 type reader struct {
 	records    io.ReaderAt
-	err        error  // the first error; the end of the file is none
+	err        error  // the first error other than io.EOF
 	head, tail []byte // buffers for the bytes at the start and at the end of a range
 }
 

@@ -174,7 +174,7 @@ func offsets(ctx context.Context, args []string) ([]string, cobra.ShellCompDirec
 		return offers, noFiles
 	}
 	if meta, err := topicfile.Read(store.Resolve(nil, args[0])); err == nil {
-		// ReadMeta rejects a topic name that holds shell syntax.
+		// Read rejects a topic name that holds shell syntax.
 		for _, n := range meta.All() {
 			offers = append(offers, fmt.Sprintf("%s-%d@\tin partition %[2]d", meta.Name, n))
 		}
