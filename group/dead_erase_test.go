@@ -2,6 +2,7 @@ package group
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"regexp"
 	"testing"
@@ -95,4 +96,13 @@ func TestMaskLetters(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Package deadletter decodes a line into its own type. If a key differed, an erasure would miss the dead letter.
+func TestEraserReadsWhatAGroupWrites(t *testing.T) {
+	line, err := json.Marshal(Letter{LogID: "id", Offset: 7, Record: []byte(`{"a":1}`), RecordB64: []byte("b"), Lost: 2, Left: true, Check: "c"})
+	require.NoError(t, err)
+	var got deadletter.Letter
+	require.NoError(t, json.Unmarshal(line, &got))
+	require.Equal(t, deadletter.Letter{LogID: "id", Offset: 7, Record: []byte(`{"a":1}`), RecordB64: []byte("b"), Lost: 2, Left: true, Check: "c"}, got)
 }
