@@ -165,7 +165,8 @@ func damaged(loc store.Location, err error) error {
 		return &usageError{err: err, hint: hint}
 	}
 	if away, ok := errors.AsType[*partition.SegmentAwayError](err); ok {
-		return &usageError{err: err, hint: render.MissingSegmentHint(loc.Path(), away.Base)}
+		// The segment may belong to dead letters, or to one partition of a topic. A trim of loc would drop other records.
+		return &usageError{err: err, hint: render.MissingSegmentHint(filepath.Dir(away.Path), away.Base)}
 	}
 	if _, corrupt := errors.AsType[*partition.CorruptError](err); !corrupt || lostTopic(err) != "" {
 		return err

@@ -259,7 +259,7 @@ func (c *repairCommand) summarize(path string, r partition.RepairReport, details
 			c.hint(hint)
 		}
 	}
-	if details.NeedsCopy && !r.Done {
+	if details.NeedsCopy && !r.Done && c.how.From == "" {
 		c.hint(integrity.CopyHint(path))
 	}
 	if r.Edited && !c.warnedOfCopies {

@@ -1,12 +1,23 @@
 package segment
 
 import (
+	"path/filepath"
+
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/vfs"
 )
 
-// RestoreAdvice says how to get the original records of the partition in dir back.
+// RestoreAdvice says how to get the original records of the partition in dir back. For dead letters it names the log
+// that they belong to, because only a restore of that log applies its erasures to them.
 func RestoreAdvice(dir string) string {
+	if dead := filepath.Join(dir, "..", ".."); filepath.Base(dead) == filename.Dead {
+		for _, name := range []string{filename.Partition, filename.Topic} {
+			if _, err := vfs.OS.Stat(filepath.Join(dead, "..", name)); err == nil {
+				dir = filepath.Dir(dead)
+			}
+		}
+	}
 	return "restore the records with 'jlq repair --from COPY " + human.ShellPath(dir) + "'"
 }
 
