@@ -148,7 +148,7 @@ func (in *input) reportBlankLines(n uint64) {
 	if n > 0 && in.run.Take.kind == takeAll {
 		remedy := notice.Remedyf("to count only records, %s", notice.Add(notice.Option("where", "true")))
 		if in.run.OnBad == Fail && !in.run.frontEnd.passBlank {
-			remedy = notice.Remedyf("to count only records, replace --on-bad fail with --where true")
+			remedy = notice.Remedyf("to count only records, replace %s with %s", notice.Option("on-bad", "fail"), notice.Option("where", "true"))
 		}
 		in.warn(notice.BlankLine, notice.Advise(fmt.Errorf("%s: the count includes %s", in.path, human.Count(n, "blank line")), remedy))
 	}

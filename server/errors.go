@@ -55,7 +55,7 @@ func classify(err error) *apiError {
 	if errors.Is(err, discover.ErrShifted) {
 		return errShifted
 	}
-	e := &apiError{status: http.StatusInternalServerError, Message: err.Error()}
+	e := &apiError{status: http.StatusInternalServerError, Message: notice.Terms{Parameters: true}.Render(err)}
 	with := func(status int, hint string) *apiError {
 		e.status, e.Message = status, e.Message+"; "+hint
 		return e

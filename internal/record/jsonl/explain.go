@@ -133,7 +133,8 @@ func ExplainNoTime(sample []byte, field string) NoTime {
 		if layout != "" {
 			cause += fmt.Sprintf(" with the layout %q", layout)
 		}
-		advice = notice.Remedyf("see 'jlq help time', and name another field with --time-field FIELD or give the format with --time-layout LAYOUT")
+		advice = notice.Remedyf("see 'jlq help time', and name another field with %s or give the format with %s",
+			notice.Option("time-field", "FIELD"), notice.Option("time-layout", "LAYOUT"))
 		if regexp.MustCompile(`^\[?\d\d?:\d\d[\d:.,]* ?[A-Za-z]*([+-][\d:]+)?\]?$`).MatchString(text) {
 			cause += ": a time of day needs a date"
 			advice = notice.Remedyf("%s to name a field that has both", useField)
