@@ -30,6 +30,7 @@ const (
 	noPlace       = "they cannot be separated from the records beside them, which cannot be restored"
 	notDecodable  = "the compressed file is replaced only if all of its damage can be restored"
 	maybeInserted = "bytes before it seem to be inserted, and are kept because other records cannot be restored"
+	maybeSurplus  = "lines among them seem to be inserted, and are kept because other records cannot be restored"
 )
 
 // planner holds the plan for one segment. It goes through the records once, and keeps, replaces or leaves each of them.
@@ -157,6 +158,8 @@ func (p *planner) dropUnsafe() {
 		switch {
 		case r.size == 0: // Lines that seem to be inserted may be the records that are missing elsewhere.
 			p.leave(r.first, r.first+1, maybeInserted)
+		case r.end-r.start > r.size && p.countLines(r.start, r.end) > r.next-r.first: // So may surplus lines among damaged ones.
+			p.leave(r.first, r.next, maybeSurplus)
 		case p.file.undecodable: // A new file would lose the bytes that cannot be decoded.
 			p.leave(r.first, r.next, notDecodable)
 		default:
