@@ -74,13 +74,18 @@ func (l *locator) nearest(g gap) (i int, position int64) {
 	next, byLines := 1, g.start
 	for reach := 2 * max(first.Len(), 1); l.err == nil; reach *= 2 {
 		// The places that simple edits give the later blocks come first, because among identical lines a search would find
-		// a damaged block again just after its damage. The hints are the place of a block if no edit follows it, if the edits
-		// before it kept the size, if they kept the number of lines, and if it was written after them. Identical lines can
-		// match several hints, and only the first keeps an insertion from passing for lines that were appended.
+		// a damaged block again just after its damage. The hints are the place of a block if the edits before it kept the
+		// size, if no edit follows it, if they kept the number of lines, and if it was written after them.
 		for count := g.blocks.countWithin(4 * reach); next < count; next++ {
 			start := g.blocks[next].Start
 			byLines = l.skipLines(g.blocks[next-1], byLines, g.end)
-			for _, hint := range slices.Compact([]int64{start + growth, start + g.shift, byLines, start}) {
+			hints := []int64{start + g.shift, start + growth, byLines, start}
+			// Identical lines can match several hints. In a file that has grown, the first would let an insertion pass for
+			// lines that were appended.
+			if growth > g.shift {
+				hints[0], hints[1] = hints[1], hints[0]
+			}
+			for _, hint := range slices.Compact(hints) {
 				if l.isAt(g, next, hint) {
 					return next, hint
 				}
