@@ -140,6 +140,7 @@ func (r *repairer) planSegment(pair segment.Pair, next uint64) (*plan, error) {
 
 	// Make everything that describes the records agree with them.
 	p.planIndex()
+	p.checkOffsets()
 	p.planChecksums(r.opts.AddChecksums)
 	p.identifyErased(r.audited, r.erasurePlan.signed)
 	if r.audited && !p.listed.unknown.Empty() {
@@ -227,6 +228,36 @@ func (p *planner) planIndex() {
 		if p.cause.Kind == kindShift && (!p.stale || editFrom < p.staleFrom) {
 			p.renumberFrom = editFrom
 		}
+	}
+}
+
+// checkOffsets notes that offsets change if the plan gives the records of an intact checksum block other offsets than
+// they were written at. The checksums show that even if the index is lost, or if all records have the same length.
+func (p *planner) checkOffsets() {
+	decided := p.matched || p.renumber != "" || p.unrepairable != ""
+	if decided || p.Local.Plain || len(p.sums.Changed) == 0 {
+		return
+	}
+	var record, confirmed uint64 // the number that the plan gives the record at position; those below confirmed keep theirs
+	var position int64
+	damages := p.damages
+	for _, run := range p.sums.Intact {
+		for ; len(damages) > 0 && damages[0].start < run.Start; damages = damages[1:] {
+			record, position = damages[0].first+damages[0].slots, damages[0].end
+		}
+		if position > run.Start || run.Start >= p.end {
+			continue // The block begins within damage, or is cut off.
+		}
+		for lines := segment.NewScanner(p.rec, position, run.Start, 0); position < run.Start && p.err == nil; record++ {
+			l, err := lines.Next()
+			p.fail(readError(p.Records, err))
+			position = l.End
+		}
+		if record != run.First {
+			p.renumber, p.renumberFrom = "the checksums show that an edit inserted or deleted lines", confirmed
+			return
+		}
+		confirmed = run.Next
 	}
 }
 
