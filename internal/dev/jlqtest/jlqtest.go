@@ -16,7 +16,8 @@ import (
 )
 
 // Binary returns the path of jlq, built from the working tree. Its directory is .bin in the
-// checkout, and holds no other program, so it can be added to PATH.
+// checkout, and holds no other program, so it can be added to PATH. Where the tests cannot run
+// go, as under Wine, JLQTEST_BINARY names a command that was built beforehand.
 func Binary(t testing.TB) string {
 	t.Helper()
 	path, err := build()
@@ -29,6 +30,9 @@ func Binary(t testing.TB) string {
 // build always runs go build, which leaves a binary alone if it is up to date. The lock keeps
 // the tests of one package from replacing the file while those of another start to run it.
 var build = sync.OnceValues(func() (string, error) {
+	if path := os.Getenv("JLQTEST_BINARY"); path != "" {
+		return filepath.Clean(path), nil
+	}
 	path := testplan.Path(".bin/jlq")
 	if runtime.GOOS == "windows" {
 		path += ".exe"
