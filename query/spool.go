@@ -87,7 +87,11 @@ func newSpoolFile(from *Source) (*spoolFile, error) {
 	}
 	f := &spoolFile{from: from, origins: &originFile{dir: dir}}
 	f.closers = closers{func() error { return os.RemoveAll(dir) }, f.origins.close}
-	path := filepath.Join(dir, filepath.Base(from.path)+filename.RecordsExt)
+	name := filepath.Base(from.path) + filename.RecordsExt
+	if !filepath.IsLocal(name) { // On Windows, a name such as NUL.jsonl is a device.
+		name = "_" + name
+	}
+	path := filepath.Join(dir, name)
 	if err := os.WriteFile(path, nil, 0o600); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}

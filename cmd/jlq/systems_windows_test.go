@@ -50,3 +50,28 @@ func TestWindowsFollowsRotation(t *testing.T) {
 		})
 	}
 }
+
+// NUL is an empty log, as /dev/null is on Unix.
+func TestWindowsNullDevice(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const record = `{"msg":"timeout"}` + "\n"
+	writeText(t, "app.log", os.O_EXCL, record)
+	for command, want := range map[string]string{
+		"cat NUL app.log nul":             record,
+		"grep timeout app.log NUL":        "app.log:" + record,
+		"count NUL":                       "0\n",
+		"tail NUL":                        "",
+		"tail -f --idle-timeout 10ms NUL": "",
+		"cat --recursive NUL":             "",
+	} {
+		t.Run(command, func(t *testing.T) {
+			var stdout, stderr strings.Builder
+			require.Zero(t, run(strings.Fields(command), strings.NewReader(""), &stdout, &stderr), stderr.String())
+			require.Equal(t, want, stdout.String())
+		})
+	}
+	// stat copies a stream to a temporary file, which must not be named after the device.
+	var out strings.Builder
+	require.Zero(t, run([]string{"stat", "--json", "NUL"}, strings.NewReader(""), &out, &out), out.String())
+	require.Contains(t, out.String(), `"records":0`)
+}
