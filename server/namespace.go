@@ -119,7 +119,10 @@ func (n *fileNames) checkNew(name string, unfinished bool) error {
 		return refuse(topic.ErrName, "cannot create a log named %q; use up to 63 lowercase letters, digits, - and _, and add .jsonl for a plain file", name)
 	}
 	loc := n.dir.Join(name)
-	if names, err := loc.List(); len(names) > 0 && !unfinished || err != nil && !errors.Is(err, fs.ErrNotExist) {
+	names, err := loc.List()
+	// On Windows, a writer that looks for a log that was emptied leaves its lock file there.
+	names = slices.DeleteFunc(names, func(entry string) bool { return entry == filename.DirLock })
+	if len(names) > 0 && !unfinished || err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return refuse(errNameTaken, "cannot create a log named %q, because another file has that name", name)
 	}
 	if _, err := refuseLinks(loc); err != nil {
