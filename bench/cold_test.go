@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/service/workload"
 	"example.com/jlq/partition"
 )
@@ -144,6 +145,7 @@ func failures(log jlqStore, set *Set) error {
 // The benchmark must find what there is to find: a reader in its midst that
 // went on with what is no longer there would be faster.
 func TestReaderSurvivesACut(t *testing.T) {
+	testplan.NeedUnix(t, "jlq maps no files on Windows")
 	set := JSON(20_000)
 	dir := t.TempDir()
 	require.NoError(t, Fixture(dir, set))

@@ -36,6 +36,7 @@ const attempts = 8
 // stands still while the operation computes or waits for the disk. Timers, such as
 // a member's poll, therefore add no work on a slow machine.
 func TestGuard(t *testing.T) {
+	testplan.NeedUnix(t, "the limits assume mapped files and the allocations of Unix system calls")
 	if testplan.Race {
 		t.Skip("the race detector allocates, and makes slow what is done by the clock")
 	}

@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"runtime"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -15,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/dev/s3test"
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // wantToken returns a store that refuses all tokens but the valid one with code.
@@ -80,9 +80,7 @@ func TestConnectAfterRenewal(t *testing.T) {
 }
 
 func TestCredentialProcess(t *testing.T) {
-	if runtime.GOOS == "windows" {
-		t.Skip("needs cat")
-	}
+	testplan.NeedUnix(t, "the credential process is cat")
 	var valid atomic.Value
 	file := filepath.Join(t.TempDir(), "the output")
 	o := Options{Endpoint: mock(t, wantToken(&valid, "ExpiredToken")), Region: s3test.Region, Timeout: patience}

@@ -2,11 +2,13 @@ package erase
 
 import (
 	"encoding/json"
+	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/group"
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/partition"
 )
@@ -43,7 +45,7 @@ func TestLetterOfAnotherRecord(t *testing.T) {
 			opts := &Options{Execute: true, fs: mem}
 			report, err := Run(t.Context(), "log", c.what, opts)
 			if c.refused {
-				require.ErrorContains(t, err, "jlq erase --execute "+dead+" 0")
+				require.ErrorContains(t, err, "jlq erase --execute "+human.ShellPath(filepath.FromSlash(dead))+" 0")
 				require.NotEmpty(t, holders(t, mem, dead, record(2)))
 				require.NotEmpty(t, holders(t, mem, "log", record(3)))
 				_, err = Run(t.Context(), dead, at(t, "0"), opts)

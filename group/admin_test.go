@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
@@ -187,7 +188,7 @@ func TestLagWithoutTheLocks(t *testing.T) {
 	fill(t, mem, "log", 3)
 	m := join(t, open(t, mem, "log", Options{}))
 	g := open(t, vfstest.NewFault(mem, func(op vfstest.Op) error {
-		if strings.Contains(op.Path, "log/groups/") {
+		if strings.Contains(filepath.ToSlash(op.Path), "log/groups/") {
 			return syscall.EACCES
 		}
 		return nil
@@ -232,7 +233,7 @@ func TestLagOfWhatCannotBeRead(t *testing.T) {
 	require.NoError(t, join(t, open(t, mem, "orders", Options{})).Close())
 	broken := errors.New("broken")
 	fault := vfstest.NewFault(mem, func(op vfstest.Op) error {
-		if op.Kind == vfstest.OpList && op.Path == "orders/0" {
+		if op.Kind == vfstest.OpList && filepath.ToSlash(op.Path) == "orders/0" {
 			return &fs.PathError{Op: "open", Path: op.Path, Err: broken}
 		}
 		return nil

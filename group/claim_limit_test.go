@@ -2,6 +2,7 @@ package group
 
 import (
 	"log/slog"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -48,7 +49,7 @@ func TestResetOfTooMany(t *testing.T) {
 	newTopic(t, mem, 3, 1)
 	require.NoError(t, open(t, mem, "orders", Options{}).Register(t.Context()))
 	g := open(t, vfstest.NewFault(mem, func(op vfstest.Op) error {
-		if op.Kind == vfstest.OpLock && strings.HasSuffix(op.Path, "/g/2") {
+		if op.Kind == vfstest.OpLock && strings.HasSuffix(filepath.ToSlash(op.Path), "/g/2") {
 			return syscall.EMFILE
 		}
 		return nil
@@ -112,7 +113,7 @@ func TestStoppedWithinACommit(t *testing.T) {
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		require.NoError(t, m.nextReport(), "the loop goes on")
-		require.Contains(t, text.String(), g.src.paths.Lock)
+		require.Contains(t, text.String(), filepath.Base(g.src.paths.Lock))
 		require.Contains(t, text.String(), "suspended or hung")
 		require.NoError(t, stopped.Close())
 		time.Sleep(20 * time.Second)

@@ -3,6 +3,7 @@ package group
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -24,7 +25,7 @@ func TestConcurrentCommitsShareOneSync(t *testing.T) {
 		fill(t, mem, "log", clients)
 		disk := make(chan struct{}) // each value completes a sync
 		g := open(t, vfstest.NewFault(mem, func(op vfstest.Op) error {
-			if op.Kind == vfstest.OpSync && op.Path == "log/offsets.json.journal" {
+			if op.Kind == vfstest.OpSync && filepath.ToSlash(op.Path) == "log/offsets.json.journal" {
 				<-disk
 			}
 			return nil

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -132,7 +133,7 @@ func TestCommitOfOneFails(t *testing.T) {
 		broken := false
 		eio := errors.New("input/output error")
 		fault := vfstest.NewFault(mem, func(op vfstest.Op) error {
-			if broken && strings.HasPrefix(op.Path, "orders/1/") && op.Kind != vfstest.OpClose {
+			if broken && strings.HasPrefix(filepath.ToSlash(op.Path), "orders/1/") && op.Kind != vfstest.OpClose {
 				return &fs.PathError{Op: op.Kind.String(), Path: op.Path, Err: eio}
 			}
 			return nil

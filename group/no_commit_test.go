@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -43,9 +44,9 @@ func TestReadOnlyLog(t *testing.T) {
 	_, err := open(t, readOnly(mem), "log", Options{}).Join(t.Context())
 	var save *SaveError
 	require.ErrorAs(t, err, &save)
-	require.Equal(t, "log/offsets.json", save.Path)
+	require.Equal(t, "log/offsets.json", filepath.ToSlash(save.Path))
 	require.ErrorIs(t, err, syscall.EROFS)
-	require.ErrorContains(t, err, "group g: cannot save offsets in log/offsets.json: ")
+	require.ErrorContains(t, err, filepath.FromSlash("group g: cannot save offsets in log/offsets.json: "))
 
 	names, err := mem.List("log")
 	require.NoError(t, err)

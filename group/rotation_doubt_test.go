@@ -18,6 +18,7 @@ import (
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/offsets"
 )
 
@@ -319,9 +320,7 @@ func TestLinkSwitchedBetweenRuns(t *testing.T) {
 	var warnings []string
 	for _, target := range []string{link + ".20260301", link + ".20260302"} {
 		require.NoError(t, os.WriteFile(target, []byte("{}\n"), 0o600))
-		if err := os.Symlink(target, link); err != nil {
-			t.Skip(err)
-		}
+		testplan.Symlink(t, target, link)
 		_, err := consumeOnce(t, open(t, vfs.OS, link, Options{Notify: func(n *notice.Notice) { warnings = append(warnings, n.Error()) }}))
 		require.NoError(t, errors.Join(err, os.Remove(link)))
 	}

@@ -174,7 +174,7 @@ func TestBuildFileFindsAnIndex(t *testing.T) {
 func TestBuildFileRebuildsByRename(t *testing.T) {
 	l := newLog(t, "{\"n\":0}\n{\"n\":1}\n")
 	l.write(l.idx, entries(0, 3, 5))
-	old, err := os.Open(l.idx)
+	old, err := vfs.OpenOS(l.idx)
 	require.NoError(t, err)
 	defer old.Close()
 	_, err = l.build(nil)
@@ -199,9 +199,7 @@ func TestBuildFileRewrittenRecords(t *testing.T) {
 }
 
 func TestBuildFileMode(t *testing.T) {
-	if runtime.GOOS == "windows" {
-		t.Skip("windows keeps no modes")
-	}
+	testplan.NeedUnix(t, "Windows has no permission bits")
 	mode := func(l logFile) fs.FileMode {
 		info, err := os.Stat(l.idx)
 		require.NoError(t, err)
@@ -252,13 +250,10 @@ func TestBuildFileRefuses(t *testing.T) {
 }
 
 func TestBuildFileLinks(t *testing.T) {
-	if runtime.GOOS == "windows" {
-		t.Skip("symbolic links need a privilege there")
-	}
 	l := newLog(t, "{}\n{}\n")
 	target := filepath.Join(t.TempDir(), "target")
 
-	require.NoError(t, os.Symlink(target, l.idx))
+	testplan.Symlink(t, target, l.idx)
 	_, err := l.build(nil)
 	require.ErrorContains(t, err, "symbolic link")
 	require.NoFileExists(t, target)

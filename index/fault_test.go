@@ -178,9 +178,9 @@ func TestRecordsGrow(t *testing.T) {
 
 func TestRecordsReplaced(t *testing.T) {
 	eachWay(t, func(t *testing.T, l logFile, before []byte) {
-		other := filepath.Join(t.TempDir(), "other")
+		other := l.records + ".new"
 		l.write(other, []byte(strings.Repeat("\n", 2*len(manyBlocks))))
-		_, err := l.build(during(func() { require.NoError(t, os.Rename(other, l.records)) }))
+		_, err := l.build(during(func() { require.NoError(t, vfs.OS.Rename(other, l.records)) }))
 		require.ErrorIs(t, err, errReplaced)
 		l.requireIndex(before)
 	})

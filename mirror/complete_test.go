@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
 )
@@ -28,7 +29,7 @@ func TestIncompleteDestination(t *testing.T) {
 			require.NoError(t, os.CopyFS(log, os.DirFS(backup)))
 			require.NoError(t, damage(segment.PairAt(log, base)))
 			_, err := Copy(t.Context(), backup, log, nil)
-			require.ErrorContains(t, err, "'jlq repair --from "+backup+" "+log+"'", "%s at %d", name, base)
+			require.ErrorContains(t, err, "'jlq repair --from "+human.ShellPath(backup)+" "+human.ShellPath(log)+"'", "%s at %d", name, base)
 		}
 	}
 }

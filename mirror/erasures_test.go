@@ -14,6 +14,7 @@ import (
 
 	"example.com/jlq/audit"
 	"example.com/jlq/internal/archive/archivetest"
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
@@ -31,7 +32,7 @@ func copyLogged(t *testing.T, from, to string, opts Options) string {
 	opts.Logger = slog.New(slog.NewTextHandler(&logged, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	_, err := Copy(t.Context(), from, to, &opts)
 	require.NoError(t, err)
-	return logged.String()
+	return strings.ReplaceAll(logged.String(), `\\`, `\`) // The logger escapes the separators of Windows.
 }
 
 // blanked describes the erasure of the records [from, to).
@@ -98,7 +99,7 @@ func TestErasedAfterCopy(t *testing.T) {
 
 	const held = "still holds what the source has erased at offsets 3 to 4, 17, 29; "
 	for range 2 {
-		require.Contains(t, copyLogged(t, from, to, Options{}), held+"to erase that too, run: jlq mirror --erasures "+from+" "+to)
+		require.Contains(t, copyLogged(t, from, to, Options{}), held+"to erase that too, run: jlq mirror --erasures "+human.ShellPath(from)+" "+human.ShellPath(to))
 		require.Contains(t, copyLogged(t, from, url+"/log", Options{}), held+"nothing can be erased there")
 	}
 	for _, dest := range []string{to, url + "/log"} {

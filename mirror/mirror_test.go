@@ -270,7 +270,7 @@ func TestSourceReplacedWhileFollowing(t *testing.T) {
 	wait := follow(t, from, to, Options{})
 	awaitNext(t, to, 2)
 	require.NoError(t, os.WriteFile(from+".new", []byte("{}\n[2]\n[3]\n"), 0o600))
-	require.NoError(t, os.Rename(from+".new", from))
+	require.NoError(t, vfs.OS.Rename(from+".new", from))
 	_, err := wait(false)
 	requireDiverged(t, err, "the records at offset 1 differ")
 }

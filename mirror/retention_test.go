@@ -20,6 +20,7 @@ import (
 	"example.com/jlq/audit"
 	"example.com/jlq/cluster"
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/natstest"
@@ -292,7 +293,7 @@ func TestRetention(t *testing.T) {
 				_, err := Copy(t.Context(), to, s.path(t, false), nil)
 				require.ErrorIs(t, err, audit.ErrMismatch)
 				require.ErrorContains(t, err, "are lost")
-				require.ErrorContains(t, err, "'jlq cat "+to+"'")
+				require.ErrorContains(t, err, "'jlq cat "+human.ShellPath(to)+"'")
 			}
 			drop(t, from, c.trimmed)
 			if c.restorable == 0 { // the source loses the copy's last tile

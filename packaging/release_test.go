@@ -6,7 +6,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"runtime"
 	"strconv"
 	"strings"
 	"testing"
@@ -154,9 +153,7 @@ func TestFormula(t *testing.T) {
 // TestFormulaCommands runs the formula's test block without Homebrew.
 func TestFormulaCommands(t *testing.T) {
 	testplan.From(t, testplan.CI)
-	if runtime.GOOS == "windows" {
-		t.Skip("needs sh")
-	}
+	testplan.NeedUnix(t, "the formula runs sh")
 	dir, bin := t.TempDir(), filepath.Dir(jlqtest.Binary(t))
 	_, block, found := strings.Cut(read(t, "packaging/homebrew/jlq.rb"), "  test do\n")
 	require.True(t, found)

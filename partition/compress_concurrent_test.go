@@ -18,6 +18,7 @@ import (
 // TestCompressBesideEverything converts segments back and forth while a writer appends,
 // compresses and trims, and while a follower, a group, a scan and Verify read.
 func TestCompressBesideEverything(t *testing.T) {
+	testplan.SkipWine(t, "a file that is removed while Wine opens it can yield an invalid handle")
 	record := func(n uint64) string { return fmt.Sprintf(`{"n":%d}`, n) }
 	for _, shared := range testplan.Sample(t, []bool{false, true}, 1, 1) {
 		ctx, path := t.Context(), filepath.Join(t.TempDir(), "p")

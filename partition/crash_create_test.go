@@ -78,7 +78,7 @@ func TestDirectoryAboveUnreadable(t *testing.T) {
 	p := mustOpen(t, dirLog.path, dirLog.options(mem, SyncAlways))
 	require.NoError(t, p.Close())
 	fsys := vfstest.NewFault(mem, func(op vfstest.Op) error {
-		if op.Kind == vfstest.OpSyncDir && filepath.Clean(op.Path) == "/" {
+		if op.Kind == vfstest.OpSyncDir && filepath.Clean(op.Path) == filepath.FromSlash("/") {
 			return fs.ErrPermission
 		}
 		return nil

@@ -136,7 +136,7 @@ type crashLog struct {
 var (
 	dirLog   = crashLog{path: "/p"}
 	rollLog  = crashLog{path: "/p", rolls: true}
-	plainLog = crashLog{path: "/p.jsonl", bare: true}
+	plainLog = crashLog{path: filepath.FromSlash("/p.jsonl"), bare: true}
 )
 
 func (l crashLog) pair() segment.Pair {
@@ -327,7 +327,7 @@ func (l crashLog) requireTorn(t anyT, was, now disk, r RecoveryReport, what func
 		require.Empty(t, r.TornPath, "%s", lazy(what))
 		return
 	}
-	require.True(t, strings.HasPrefix(r.TornPath, fmt.Sprintf("%s/00000000000000000000.torn-%d", l.path, len(after))), "%s", lazy(what))
+	require.True(t, strings.HasPrefix(r.TornPath, filepath.Join(l.path, fmt.Sprint("00000000000000000000.torn-", len(after)))), "%s", lazy(what))
 	require.Equal(t, torn, now[r.TornPath], "the torn bytes were not saved: %s", lazy(what))
 	require.NotEmpty(t, r.TornWhy, "%s", lazy(what))
 }

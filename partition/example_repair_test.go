@@ -50,7 +50,7 @@ func ExampleRepair() {
 			log.Fatal(err)
 		}
 		for _, action := range report.Actions {
-			fmt.Println(report.Done, strings.TrimPrefix(action.String(), path))
+			fmt.Println(report.Done, strings.TrimPrefix(action.String(), path+string(filepath.Separator)))
 		}
 	}
 	p, err := partition.Open(path, nil)
@@ -61,8 +61,8 @@ func ExampleRepair() {
 	rec, err := p.Get(2)
 	fmt.Println(string(rec), err)
 	// Output:
-	// false /00000000000000000000.jsonl: record 1, 8 bytes from position 8: 8 NUL bytes; save the bytes in 00000000000000000000.torn-8 and write 1 blank line
-	// true /00000000000000000000.jsonl: record 1, 8 bytes from position 8: 8 NUL bytes; saved the bytes in 00000000000000000000.torn-8 and wrote 1 blank line
+	// false 00000000000000000000.jsonl: record 1, 8 bytes from position 8: 8 NUL bytes; save the bytes in 00000000000000000000.torn-8 and write 1 blank line
+	// true 00000000000000000000.jsonl: record 1, 8 bytes from position 8: 8 NUL bytes; saved the bytes in 00000000000000000000.torn-8 and wrote 1 blank line
 	// {"n":2} <nil>
 }
 

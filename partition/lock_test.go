@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"testing"
 	"time"
@@ -17,6 +16,7 @@ import (
 
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -83,9 +83,7 @@ func TestAliases(t *testing.T) {
 		require.NoError(t, make(old, new))
 		return new
 	}
-	if runtime.GOOS == "windows" {
-		t.Skip("symbolic links need a privilege there")
-	}
+	testplan.NeedUnix(t, "symbolic links need a privilege on Windows")
 	linked := link(os.Symlink, filepath.Join(dir, "p"), "p-link")
 	for name, path := range map[string]string{
 		"the directory again":        filepath.Join(dir, "p"),
@@ -257,7 +255,7 @@ func TestReplacedUnderGet(t *testing.T) {
 		require.NoError(t, err)
 	}
 	writeFile(t, path+".new", "\"new\"\n\"new\"\n")
-	require.NoError(t, os.Rename(path+".new", path))
+	require.NoError(t, vfs.OS.Rename(path+".new", path))
 	data, err := r.Get(1)
 	require.NoError(t, err)
 	require.Equal(t, `"new"`, string(data))

@@ -3,7 +3,7 @@ package partition
 import (
 	"errors"
 	"os"
-	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -31,7 +31,7 @@ func (l crashLog) triple(t anyT, fsys vfs.FS) triple {
 
 func (m *machine) triple(t anyT) triple { return m.log.triple(t, m.mem) }
 
-func (l crashLog) metaPath() string { return path.Join(l.path, filename.Partition) }
+func (l crashLog) metaPath() string { return filepath.Join(l.path, filename.Partition) }
 
 // put writes those files that differ, in place or as most editors do.
 func (m *machine) put(t anyT, old, now triple, byRename bool) {

@@ -17,7 +17,9 @@ import (
 	"go.uber.org/goleak"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -123,6 +125,7 @@ func TestFiles(t *testing.T) {
 		readFile(t, dir, "00000000000000000000.index"))
 	require.Equal(t, `{"format":1,"sync":"always","validate":"strict","batch":16777217,"start":0,"synced":{"base":0,"position":17}}`+"\n",
 		readFile(t, dir, "partition.json"))
+	testplan.NeedUnix(t, "Windows has no permission bits")
 	for _, name := range []string{"", "partition.json", "00000000000000000000.jsonl", "00000000000000000000.index"} {
 		info, err := os.Stat(filepath.Join(dir, name))
 		require.NoError(t, err)
@@ -222,14 +225,14 @@ func TestPlainFileIndex(t *testing.T) {
 	require.Equal(t, []uint64{1, 2}, []uint64{r.AdoptedFrom, r.Adopted})
 	require.Equal(t, good, readFile(t, path+".index"))
 
-	before, err := os.Stat(path + ".index")
+	before, err := vfs.OS.Stat(path + ".index")
 	require.NoError(t, err)
 	writeFile(t, path+".index", strings.Repeat("\x01\x02", 16))
 	r = reopen()
 	require.True(t, r.IndexRebuilt)
-	after, err := os.Stat(path + ".index")
+	after, err := vfs.OS.Stat(path + ".index")
 	require.NoError(t, err)
-	require.False(t, os.SameFile(before, after))
+	require.False(t, before.Same(after))
 	require.Equal(t, good, readFile(t, path+".index"))
 }
 

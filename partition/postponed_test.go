@@ -2,7 +2,6 @@ package partition
 
 import (
 	"errors"
-	"os"
 	"path/filepath"
 	"slices"
 	"syscall"
@@ -13,6 +12,7 @@ import (
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/segment"
 )
@@ -138,9 +138,7 @@ func TestPostponedSyncFails(t *testing.T) {
 
 func TestLinkedPartitionSyncsItsOwnParent(t *testing.T) {
 	dir, link := t.TempDir(), filepath.Join(t.TempDir(), "0")
-	if err := os.Symlink(dir, link); err != nil {
-		t.Skip(err)
-	}
+	testplan.Symlink(t, dir, link)
 	fsys := vfstest.NewFault(vfs.OS, nil)
 	require.NoError(t, mustOpen(t, link, &Options{FS: fsys, parentSynced: true}).Close())
 	require.True(t, slices.ContainsFunc(fsys.Ops(), func(op vfstest.Op) bool {

@@ -214,9 +214,7 @@ func TestLinkedJournal(t *testing.T) {
 	withLog(t, dir, nil, func(p *Partition) { requireCommand(t, p, 0, 0) })
 	journal, target := filepath.Join(dir, filename.Batches), filepath.Join(t.TempDir(), "target")
 	require.NoError(t, os.Rename(journal, target))
-	if err := os.Symlink(target, journal); err != nil {
-		t.Skip(err)
-	}
+	testplan.Symlink(t, target, journal)
 	_, err := Open(dir, nil)
 	require.ErrorContains(t, err, "symbolic link")
 	_, err = Repair(t.Context(), dir, nil, RepairOptions{Execute: true})

@@ -46,6 +46,9 @@ func TestStates(t *testing.T) {
 				writeFixture(t, name, about, files, got)
 				return
 			}
+			for what, text := range got {
+				got[what] = strings.ReplaceAll(text, filepath.FromSlash("p/"), "p/")
+			}
 			require.NotEmpty(t, about, "a fixture says what happened and what is promised")
 			require.Equal(t, want, got)
 		})

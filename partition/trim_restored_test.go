@@ -1,7 +1,6 @@
 package partition
 
 import (
-	"path"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -19,7 +18,7 @@ func putBack(t testing.TB, from, to vfs.FS, base uint64) {
 	for _, name := range []string{pair.Records, pair.Index} {
 		data, err := vfs.ReadFile(from, name, 1<<20)
 		require.NoError(t, err)
-		require.NoError(t, vfs.ReplaceFile(to, path.Join("p", path.Base(name)), data, 0o600))
+		require.NoError(t, vfs.ReplaceFile(to, name, data, 0o600))
 	}
 }
 

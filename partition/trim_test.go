@@ -8,7 +8,6 @@ import (
 	"maps"
 	"math"
 	"os"
-	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -268,7 +267,7 @@ func TestTrimOrder(t *testing.T) {
 	fsys := vfstest.NewFault(mem, func(op vfstest.Op) error {
 		switch op.Kind {
 		case vfstest.OpRename, vfstest.OpRemove, vfstest.OpSyncDir:
-			steps = append(steps, op.Kind.String()+" "+strings.TrimLeft(path.Base(op.Path), "0"))
+			steps = append(steps, op.Kind.String()+" "+strings.TrimLeft(filepath.Base(op.Path), "0"))
 		}
 		return nil
 	})

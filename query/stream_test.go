@@ -340,9 +340,6 @@ func TestStreamedFileEndsAtItsInitialSize(t *testing.T) {
 }
 
 func TestStreamedFileSurvivesRotation(t *testing.T) {
-	if runtime.GOOS == "windows" {
-		t.Skip("an open file cannot be renamed")
-	}
 	s := fileSource(t, gzipped(t, "1\n"))
 	require.NoError(t, os.Rename(s.path, s.path+".1"))
 	extendFile(t, s.path, "2\n")

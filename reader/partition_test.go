@@ -13,6 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -148,7 +150,7 @@ func TestSegmentListedOnly(t *testing.T) {
 			before := d.open(t, "", Options{})
 			name := segment.PairAt(d.dir, away).Records
 			require.NoError(t, os.Rename(name, d.path("cold")))
-			require.NoError(t, os.Symlink(d.path("unmounted"), name))
+			testplan.Symlink(t, d.path("unmounted"), name)
 			readPastAway(t, d.open(t, "", Options{}), away)
 
 			passed := uint64(0)
@@ -483,7 +485,7 @@ func TestRetentionOfAll(t *testing.T) {
 		fresh := d.open(t, "", Options{})
 
 		hundreds(t, d, 100, 200)
-		d.write(t, filename.Partition, meta(200, 200))
+		require.NoError(t, vfs.ReplaceFile(d.fs, d.path(filename.Partition), meta(200, 200), 0o600))
 		for _, base := range []uint64{0, 100} {
 			pair := segment.PairAt(d.dir, base)
 			require.NoError(t, d.fs.Remove(pair.Records))

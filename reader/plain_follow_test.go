@@ -8,7 +8,6 @@ import (
 	"io"
 	"iter"
 	"os"
-	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -245,12 +244,9 @@ func TestFollowReportsMissed(t *testing.T) {
 }
 
 func TestFollowSwitchedLink(t *testing.T) {
-	if runtime.GOOS == "windows" {
-		t.Skip("symbolic links need a privilege")
-	}
 	d := osDisk(t)
 	link := func(name string) {
-		require.NoError(t, os.Symlink(name, d.path("link")))
+		testplan.Symlink(t, name, d.path("link"))
 		require.NoError(t, os.Rename(d.path("link"), d.path("app.jsonl")))
 	}
 	d.write(t, "app-20260301.jsonl", text("a"))

@@ -16,6 +16,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"example.com/jlq/audit"
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // example fills the wildcards of a route.
@@ -139,13 +140,12 @@ func TestUnknownRoutes(t *testing.T) {
 }
 
 func TestOnlyLogsAreServed(t *testing.T) {
+	testplan.NeedUnix(t, "a name cannot contain a double quote on Windows")
 	outside := t.TempDir()
 	f := start(t, func(o *Options) { o.Secrets = []string{filepath.Join(outside, "secret")} })
 	changed := time.Now().Add(-time.Hour)
 	link := func(target, name string) {
-		if err := os.Symlink(target, f.path(name)); err != nil {
-			t.Skip(err)
-		}
+		testplan.Symlink(t, target, f.path(name))
 		// The link may have come within the same tick of the file system's clock as the last change.
 		changed = changed.Add(time.Minute)
 		require.NoError(t, os.Chtimes(filepath.Dir(f.path(name)), changed, changed))

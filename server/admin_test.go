@@ -12,6 +12,7 @@ import (
 	"example.com/jlq/audit"
 	"example.com/jlq/group"
 	"example.com/jlq/internal/dev/natstest"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/partition"
 )
 
@@ -30,9 +31,10 @@ func TestCreateTopic(t *testing.T) {
 		f.expect(http.StatusConflict, "POST "+name+"/topic", "")
 	}
 	outside := t.TempDir()
-	if os.Symlink(outside, f.path("link")) == nil { // Windows may not allow it
+	t.Run("link", func(t *testing.T) {
+		testplan.Symlink(t, outside, f.path("link"))
 		f.expect(http.StatusForbidden, "POST link/topic", "")
-	}
+	})
 	serve(t, f.path("app")).expect(http.StatusNotFound, "POST new/topic", "")
 
 	require.Contains(t, f.post("new/topic?partitions=2", ""), `"partitions":2`)

@@ -19,6 +19,7 @@ import (
 
 	"example.com/jlq/audit"
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
@@ -144,7 +145,7 @@ func TestAppendAfterAFileWasEdited(t *testing.T) {
 	segment := f.path("app/00000000000000000000.jsonl")
 	f.post("app/records", records(10, 11))
 	require.NoError(t, os.WriteFile(segment+".new", []byte(records(0, 11)), 0o600))
-	require.NoError(t, os.Rename(segment+".new", segment))
+	require.NoError(t, vfs.OS.Rename(segment+".new", segment))
 	f.post("app/records?expect=11", "1")
 	require.Equal(t, records(0, 11)+"1\n", f.get("app/records"))
 }
@@ -208,6 +209,7 @@ func TestDesktopFileDoesNotTakeAName(t *testing.T) {
 }
 
 func TestReplacedLogWithoutRetentionIsReported(t *testing.T) {
+	testplan.NeedUnix(t, "Windows cannot rename a directory that holds an open file")
 	var said bytes.Buffer
 	f := start(t, func(o *Options) { o.NewMaxAge, o.Logger = time.Hour, slog.New(slog.NewTextHandler(&said, nil)) })
 	f.post("new/records", "1")

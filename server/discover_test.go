@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -94,6 +95,9 @@ func TestDiscoverListsOnlyLogs(t *testing.T) {
 		"run.sh":       "TOKEN=AAAA\ncat <<E\n" + strings.Repeat(`{"time":"2026-01-02T12:00:00Z","msg":"m"}`+"\n", 5) + "E\n",
 		"syslog":       "Jan  2 12:00:00 host a: b\n", "d/text.log": "a\nb\nc\n" + records(0, 1), "d/empty.log": "", "wtmp": "\x07\x00\x00\x00",
 		".hidden.log": records(0, 2), ".d/a.log": records(0, 2), "d/secret.log": records(0, 2), "1/2/3/4/5/6/7/8/9/deep.txt": "text",
+	}
+	if runtime.GOOS == "windows" { // A name cannot contain a question mark there.
+		delete(logs, "a b/c%d?.ndjson")
 	}
 	want := map[string]int{"d/part": 2}
 	all := map[string]string{}

@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -107,6 +106,7 @@ func TestFetchWaits(t *testing.T) {
 	require.Contains(t, arrived(), `"offset":10,"attempts":1,"record":null}`)
 
 	// A log with the same name has its own groups.
+	testplan.NeedUnix(t, "Windows cannot rename a directory that holds an open file")
 	require.NoError(t, os.Rename(f.path("app"), f.path("old")))
 	f.post("app/records", "1")
 	require.Equal(t, "0@0", f.fetch("app/groups/g/fetch?wait=5m")[0].ID)
@@ -255,9 +255,6 @@ func TestConcurrentFetchesGetDifferentMessages(t *testing.T) {
 
 func TestFetchAcrossRotation(t *testing.T) {
 	testplan.Concurrent(t)
-	if runtime.GOOS == "windows" {
-		t.Skip("an open file cannot be renamed")
-	}
 	f := start(t)
 	f.write("plain.jsonl", "1\n2\n")
 	old := f.fetch("plain.jsonl/groups/g/fetch?lease=1h")
@@ -287,9 +284,6 @@ func TestFetchAcrossRotation(t *testing.T) {
 
 // An empty response would tell the client that it has drained the log.
 func TestShutdownDuringRotation(t *testing.T) {
-	if runtime.GOOS == "windows" {
-		t.Skip("an open file cannot be renamed")
-	}
 	f := start(t)
 	f.write("plain.jsonl", "1\n")
 	require.Len(t, f.fetch("plain.jsonl/groups/g/fetch?lease=1h"), 1) // the lease keeps the group in the old file

@@ -21,11 +21,10 @@ import (
 // moveOut moves a file or directory out of the served directory, and leaves a link to it.
 // A server that followed the link would work as before.
 func (f *fixture) moveOut(name string) (target string) {
+	testplan.NeedUnix(f.T, "Windows cannot rename a directory that holds an open file")
 	target = filepath.Join(f.TempDir(), "moved")
 	require.NoError(f, os.Rename(f.path(name), target))
-	if err := os.Symlink(target, f.path(name)); err != nil {
-		f.Skip(err)
-	}
+	testplan.Symlink(f, target, f.path(name))
 	return target
 }
 
@@ -155,6 +154,7 @@ func TestLogSwappedForLinkIsGone(t *testing.T) {
 }
 
 func TestAppendFollowsTheName(t *testing.T) {
+	testplan.NeedUnix(t, "Windows cannot rename a directory that holds an open file")
 	f := startQuiet(t)
 	f.enlarge("app")
 	f.post("app/records", "1")

@@ -85,7 +85,7 @@ func TestBadParameters(t *testing.T) {
 }
 
 func TestFailureInMidStreamBreaksTheResponse(t *testing.T) {
-	f := start(t)
+	f := startQuiet(t) // The monitor would keep the segment open that the test removes.
 	appendLines(t, f.path("cut"), &partition.Options{Sync: partition.SyncOS, SegmentRecords: 1000}, records(0, 3000))
 	require.NoError(t, os.Remove(f.path("cut/00000000000000001000.jsonl")))
 	resp := f.send("GET cut/records", nil)

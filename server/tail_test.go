@@ -9,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/partition"
 )
 
@@ -93,7 +95,7 @@ func TestTailOfReplacedLog(t *testing.T) {
 	id := regexp.MustCompile(`id: (.*)`).FindStringSubmatch(tail.next())[1]
 	require.NotContains(t, f.follow("plain.jsonl/records", "Last-Event-ID", id).next(), "0:0")
 	f.write("next", "3\n4\n5\n")
-	require.NoError(t, os.Rename(f.path("next"), f.path("plain.jsonl")))
+	require.NoError(t, vfs.OS.Rename(f.path("next"), f.path("plain.jsonl")))
 	resumed := f.follow("plain.jsonl/records", "Last-Event-ID", id)
 	resumed.next()
 	for _, tail := range []*events{tail, resumed} {
@@ -101,6 +103,7 @@ func TestTailOfReplacedLog(t *testing.T) {
 		require.Contains(t, tail.next(), "data: 3\n")
 	}
 
+	testplan.NeedUnix(t, "Windows cannot rename a directory that holds an open file")
 	tail = f.follow("app/records")
 	tail.next()
 	require.NoError(t, os.Rename(f.path("app"), f.path("old")))

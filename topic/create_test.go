@@ -1,6 +1,7 @@
 package topic
 
 import (
+	"path/filepath"
 	"slices"
 	"testing"
 
@@ -16,6 +17,8 @@ func TestCreateSyncs(t *testing.T) {
 	require.NoError(t, Create("orders", n, inMemory(fsys)))
 	ops := fsys.Ops()
 	synced := slices.IndexFunc(ops, func(op vfstest.Op) bool { return op.Kind == vfstest.OpSyncDir && op.Path == "orders" })
-	require.Less(t, synced, slices.IndexFunc(ops, func(op vfstest.Op) bool { return op.Kind == vfstest.OpRename && op.Path == "orders/topic.json.tmp" }))
+	require.Less(t, synced, slices.IndexFunc(ops, func(op vfstest.Op) bool {
+		return op.Kind == vfstest.OpRename && filepath.ToSlash(op.Path) == "orders/topic.json.tmp"
+	}))
 	require.Equal(t, 6*n+4, fsys.Syncs())
 }

@@ -3,6 +3,7 @@ package topic
 import (
 	"fmt"
 	"io/fs"
+	"path/filepath"
 	"slices"
 	"syscall"
 	"testing"
@@ -81,7 +82,8 @@ func TestDeleteLogKeepsOtherFiles(t *testing.T) {
 		standalone(t): {"orders/dead/billing/0/notes", "orders/dead/notes", "orders/groups/notes", "orders/offsets.json~", "orders/signing.key"},
 		topic:         {"orders/1/notes", "orders/7", "orders/dead", "orders/topic.json.bak"},
 	} {
-		for _, path := range kept {
+		for i, path := range kept {
+			kept[i] = filepath.FromSlash(path)
 			require.NoError(t, vfs.ReplaceFile(mem, path, []byte("mine"), 0o600))
 		}
 		plan, err := Delete("orders", Deletion{Log: true, Force: true}, inMemory(mem))
@@ -97,7 +99,7 @@ func TestDeleteLogKeepsOtherFiles(t *testing.T) {
 				left = append(left, path)
 			}
 			for _, name := range names {
-				walk(path + "/" + name)
+				walk(filepath.Join(path, name))
 			}
 		}
 		walk("orders")

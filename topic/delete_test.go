@@ -3,6 +3,7 @@ package topic
 import (
 	"io/fs"
 	"os"
+	"path/filepath"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -126,7 +127,7 @@ func TestDeleteRules(t *testing.T) {
 				refused := &RefusedError{}
 				require.ErrorAs(t, err, &refused)
 				require.Len(t, planned.Against(), 1)
-				require.Contains(t, planned.Against()[0], c.why)
+				require.Contains(t, filepath.ToSlash(planned.Against()[0]), c.why)
 				require.Equal(t, planned, refused.Plan)
 				m, err := topicfile.Read(store.Local(mem, "orders"))
 				require.NoError(t, err)

@@ -33,7 +33,7 @@ func failing(t *testing.T, sync partition.SyncMode) (opts *Options, when *atomic
 // fails makes each operation of a kind on a file below a directory fail.
 func fails(kind vfstest.OpKind, below string, err error) *func(vfstest.Op) error {
 	f := func(op vfstest.Op) error {
-		if op.Kind == kind && strings.HasPrefix(op.Path, below) && filepath.Ext(op.Path) == ".jsonl" {
+		if op.Kind == kind && strings.HasPrefix(filepath.ToSlash(op.Path), below) && filepath.Ext(op.Path) == ".jsonl" {
 			return err
 		}
 		return nil
@@ -133,7 +133,7 @@ func TestMetaUnreadable(t *testing.T) {
 		_, err := AddPartitions("orders", 1, opts)
 		require.NoError(t, err)
 		broken := func(op vfstest.Op) error {
-			if op.Kind == kind && op.Path == "orders/topic.json" {
+			if op.Kind == kind && filepath.ToSlash(op.Path) == "orders/topic.json" {
 				return syscall.EIO
 			}
 			return nil

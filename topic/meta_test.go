@@ -69,7 +69,7 @@ func TestMetaDamaged(t *testing.T) {
 			for what, err := range everyCall(opts) {
 				corrupt := &partition.CorruptError{}
 				require.ErrorAs(t, err, &corrupt, what)
-				require.Equal(t, "orders/topic.json", corrupt.Path)
+				require.Equal(t, "orders/topic.json", filepath.ToSlash(corrupt.Path))
 			}
 			after, err := vfs.ReadFile(mem, "orders/topic.json", 2*topicfile.MaxBytes)
 			require.NoError(t, err)
@@ -77,7 +77,7 @@ func TestMetaDamaged(t *testing.T) {
 			found, err := List(".", opts)
 			require.NoError(t, err)
 			require.Len(t, found, 1)
-			require.ErrorContains(t, found[0].Err, "orders/topic.json: corrupt")
+			require.ErrorContains(t, found[0].Err, filepath.FromSlash("orders/topic.json: corrupt"))
 		})
 	}
 }
@@ -101,7 +101,7 @@ func TestMetaNewer(t *testing.T) {
 	require.NoError(t, vfs.ReplaceFile(mem, "orders/topic.json", []byte(`{"format":2,"name":{"en":"orders"}}`), 0o600))
 	for what, err := range everyCall(opts) {
 		require.ErrorIs(t, err, ErrNewerFormat, what)
-		require.ErrorContains(t, err, "orders/topic.json")
+		require.ErrorContains(t, err, filepath.FromSlash("orders/topic.json"))
 	}
 }
 

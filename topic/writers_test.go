@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path/filepath"
 	"strings"
 	"sync"
 	"syscall"
@@ -83,7 +84,7 @@ func TestCloseOfWriterIsTold(t *testing.T) {
 	mem, opts := newTopic(t, 8)
 	broken := false
 	opts.Partition.FS = vfstest.NewFault(mem, func(op vfstest.Op) error {
-		if broken && op.Kind == vfstest.OpSync && strings.HasPrefix(op.Path, "orders/0/") {
+		if broken && op.Kind == vfstest.OpSync && strings.HasPrefix(filepath.ToSlash(op.Path), "orders/0/") {
 			return syscall.EIO
 		}
 		return nil
@@ -135,7 +136,7 @@ func TestWriterInUseStays(t *testing.T) {
 func TestCrowded(t *testing.T) {
 	mem, opts := newTopic(t, 5)
 	opts.Partition.FS = vfstest.NewFault(mem, func(op vfstest.Op) error {
-		if op.Kind == vfstest.OpOpen && op.Path == "orders/3/00000000000000000000.index" {
+		if op.Kind == vfstest.OpOpen && filepath.ToSlash(op.Path) == "orders/3/00000000000000000000.index" {
 			return &fs.PathError{Op: "open", Path: op.Path, Err: syscall.EMFILE}
 		}
 		return nil

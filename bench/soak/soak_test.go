@@ -160,6 +160,7 @@ func TestSteady(t *testing.T) {
 
 // TestSampled: this process has memory and descriptors.
 func TestSampled(t *testing.T) {
+	testplan.NeedUnix(t, "the samples come from /proc")
 	s, ok := take(os.Getpid())
 	if !ok {
 		t.Skip("no /proc here")

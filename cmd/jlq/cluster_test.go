@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os/exec"
 	"regexp"
-	"runtime"
 	"strings"
 	"testing"
 
@@ -20,9 +19,7 @@ import (
 func TestClusterLikeLocal(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	testplan.SkipRace(t)
-	if runtime.GOOS == "windows" {
-		t.Skip("--exec needs a POSIX shell")
-	}
+	testplan.NeedUnix(t, "--exec needs a POSIX shell")
 	t.Parallel()
 	roots := []string{t.TempDir(), natstest.Start(t, 3).Address()}
 	var input strings.Builder

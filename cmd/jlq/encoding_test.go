@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"testing"
 
@@ -197,9 +196,7 @@ func TestNamedLogIsNoDesktopFile(t *testing.T) {
 
 // A name has at most 255 bytes. This one leaves room for .index, but not for .index.recount.
 func TestLongNameNeedsNoRecountFile(t *testing.T) {
-	if runtime.GOOS == "windows" {
-		t.Skip("Windows reports a long name as an invalid one")
-	}
+	testplan.NeedUnix(t, "Windows reports a long name as an invalid one")
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), strings.Repeat("a", 238)+".jsonl")
 	large := `{"a":"` + strings.Repeat("x", 1<<20) + `"}` + "\n"

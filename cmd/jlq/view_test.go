@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"os"
-	"runtime"
 	"strings"
 	"testing"
 
@@ -16,9 +15,7 @@ import (
 
 func TestViewOfURL(t *testing.T) {
 	testplan.Concurrent(t)
-	if runtime.GOOS == "windows" {
-		t.Skip("the editor is cat")
-	}
+	testplan.NeedUnix(t, "the editor is cat")
 	url := natstest.Start(t, 1).Address() + "/orders"
 	t.Chdir(t.TempDir())
 	t.Setenv("VISUAL", "cat")

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // logFolder is a directory of plain files whose records are numbers.
@@ -192,9 +194,7 @@ func TestLinkToCurrentDayIsReadOnce(t *testing.T) {
 	for _, day := range []string{"1", "2"} {
 		name := "app-2026-03-0" + day + ".log"
 		d.add(name, day)
-		if err := os.Symlink(name, link); err != nil {
-			t.Skip("cannot create a symbolic link:", err)
-		}
+		testplan.Symlink(t, name, link)
 		shell, all = shell+" @"+name, all+" "+day
 		d.prints("cat --cursor-file @quoted @*.log", day)
 		d.prints("cat --cursor-file @shell "+shell, day)

@@ -1,6 +1,7 @@
 package restore_test
 
 import (
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -78,8 +79,8 @@ func TestRepeatSyncsTheRecords(t *testing.T) {
 	w.overwrite(150, 50, "y")
 	written := false // A rewrite also syncs the file before it writes.
 	_, err := partition.Repair(t.Context(), "/log", options(vfstest.NewFault(w.fs, func(op vfstest.Op) error {
-		written = written || op.Kind == vfstest.OpWriteAt && op.Path == file(100, "jsonl")
-		if written && op.Kind == vfstest.OpSync && op.Path == file(100, "jsonl") {
+		written = written || op.Kind == vfstest.OpWriteAt && filepath.ToSlash(op.Path) == file(100, "jsonl")
+		if written && op.Kind == vfstest.OpSync && filepath.ToSlash(op.Path) == file(100, "jsonl") {
 			return vfstest.ErrCrashed
 		}
 		return nil
@@ -101,7 +102,7 @@ func TestNewerRecordsAreNotOverwritten(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, report.Left)
 	for _, op := range fsys.Ops() {
-		require.False(t, op.Kind == vfstest.OpWriteAt && op.Path == file(200, "jsonl"), "the file was overwritten in place")
+		require.False(t, op.Kind == vfstest.OpWriteAt && filepath.ToSlash(op.Path) == file(200, "jsonl"), "the file was overwritten in place")
 	}
 	w.requireLog(records(0, total))
 }

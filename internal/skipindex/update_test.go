@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -18,6 +17,7 @@ import (
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/record/words"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/reader"
@@ -207,9 +207,7 @@ func TestSizeIsBounded(t *testing.T) {
 }
 
 func TestPermissionsFollowTheRecords(t *testing.T) {
-	if runtime.GOOS == "windows" {
-		t.Skip("no permission bits")
-	}
+	testplan.NeedUnix(t, "Windows has no permission bits")
 	path := indexedFile(t, 5)
 	require.NoError(t, os.Chmod(path, 0o400))
 	require.Contains(t, update(t, path, Options{}).Rebuilt, "permissions")

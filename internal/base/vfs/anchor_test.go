@@ -5,11 +5,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"runtime"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/testplan"
 )
 
 func TestAnchorOutlastsChdir(t *testing.T) {
@@ -57,9 +58,7 @@ func TestAnchorNeedsRelativePath(t *testing.T) {
 }
 
 func TestAnchorIsTheDirectoryItself(t *testing.T) {
-	if runtime.GOOS == "windows" {
-		t.Skip("Windows resolves .. by name, and does not let a working directory be renamed or removed")
-	}
+	testplan.NeedUnix(t, "Windows resolves .. by name, and does not let a working directory be renamed or removed")
 	t.Chdir(t.TempDir())
 	require.NoError(t, errors.Join(os.MkdirAll("real/home", 0o700), os.WriteFile("real/log", nil, 0o600), os.Symlink("real/home", "link")))
 	root := Anchor(nil, ".")

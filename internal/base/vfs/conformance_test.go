@@ -240,7 +240,7 @@ func TestConformance(t *testing.T) {
 		}},
 		{"rename over a file", "ok", func(s *script) error {
 			s.open("d/g", os.O_RDONLY)
-			err := s.fs.Rename(s.at("f"), s.at("d/g"))
+			err := errors.Join(s.fs.Rename(s.at("f"), s.at("d/f")), s.fs.Rename(s.at("d/f"), s.at("d/g")))
 			info, err2 := s.files["d/g"].Stat()
 			return errors.Join(err, err2, expect(s.get("d/g"), "hello"), expect(info.Links, uint64(0)))
 		}},
@@ -301,7 +301,7 @@ func TestConformance(t *testing.T) {
 		}},
 		{"lock again", "ok", func(s *script) error { return errors.Join(s.lock("f"), s.unlock("f"), s.lock("f")) }},
 		{"lock what replaced a locked file", "ok", func(s *script) error {
-			err := errors.Join(s.lock("f"), s.fs.Rename(s.at("d/g"), s.at("f")))
+			err := errors.Join(s.lock("f"), s.fs.Rename(s.at("d/g"), s.at("g")), s.fs.Rename(s.at("g"), s.at("f")))
 			held := s.locks["f"].Info()
 			now, err2 := s.fs.Stat(s.at("f"))
 			return errors.Join(err, err2, expect(held.Same(now), false), s.lock("f"))
@@ -319,9 +319,6 @@ func TestConformance(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			onEach(t, func(t *testing.T, fsys vfs.FS, dir string) {
-				if posixNames[tt.name] {
-					needPOSIXNames(t)
-				}
 				s := newScript(fsys, dir)
 				defer s.close()
 				require.NoError(t, s.put("f", "hello"))

@@ -9,12 +9,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // fencedDir returns a directory in which the name "log" is fenced. The path itself is a link.
 func fencedDir(t *testing.T) (dir string, fence *vfs.Fence) {
 	dir, fence = filepath.Join(t.TempDir(), "root"), new(vfs.Fence)
-	linkOrSkip(t, t.TempDir(), dir)
+	testplan.Symlink(t, t.TempDir(), dir)
 	require.NoError(t, fence.Add(dir, "log"))
 	require.NoError(t, fence.Add(dir, "log."))
 	t.Cleanup(fence.Close)

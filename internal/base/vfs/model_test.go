@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path"
-	"runtime"
 	"strings"
 	"testing"
 
@@ -15,14 +14,12 @@ import (
 
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
-	_ "example.com/jlq/internal/dev/testplan" // seeds rapid
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // TestMemIsLikeOS does the same random operations on both.
 func TestMemIsLikeOS(t *testing.T) {
-	if runtime.GOOS == "windows" {
-		t.Skip("the in-memory file system is like those of Unix")
-	}
+	testplan.NeedUnix(t, "the in-memory file system is like those of Unix")
 	rapid.Check(t, func(t *rapid.T) {
 		dir, err := os.MkdirTemp("", "vfs")
 		require.NoError(t, err)

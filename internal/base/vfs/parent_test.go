@@ -9,6 +9,7 @@ import (
 
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
 )
 
 func TestParent(t *testing.T) {
@@ -25,7 +26,7 @@ func TestSyncParentOfALink(t *testing.T) {
 	above, elsewhere := t.TempDir(), t.TempDir()
 	require.NoError(t, os.Mkdir(filepath.Join(above, "log"), 0o700))
 	link := filepath.Join(elsewhere, "log")
-	linkOrSkip(t, filepath.Join(above, "log"), link)
+	testplan.Symlink(t, filepath.Join(above, "log"), link)
 	var synced vfs.Info
 	fsys := vfstest.NewFault(vfs.OS, func(op vfstest.Op) (err error) {
 		if op.Kind == vfstest.OpSyncDir {

@@ -104,7 +104,7 @@ func TestSweepTouchesNothingElse(t *testing.T) {
 		require.Equal(t, "left", s.get(name), name)
 	}
 	require.NoError(t, os.Remove(s.at("f.tmp-1")))
-	linkOrSkip(t, s.at("victim"), s.at("f.tmp-1"))
+	testplan.Symlink(t, s.at("victim"), s.at("f.tmp-1"))
 	require.NoError(t, vfs.ReplaceFile(vfs.OS, s.at("f"), []byte("newer"), 0o600))
 	_, err := os.Lstat(s.at("f.tmp-1"))
 	require.NoError(t, err)
@@ -115,7 +115,7 @@ func TestReplaceDoesNotFollowLinks(t *testing.T) {
 	s := newScript(vfs.OS, t.TempDir())
 	require.NoError(t, s.put("victim", "whole"))
 	for _, link := range []string{"f.tmp", "f.tmp-1", "f"} {
-		linkOrSkip(t, s.at("victim"), s.at(link))
+		testplan.Symlink(t, s.at("victim"), s.at(link))
 	}
 	require.NoError(t, vfs.ReplaceFile(vfs.OS, s.at("f"), []byte("new"), 0o600))
 	require.Equal(t, "whole", s.get("victim"))

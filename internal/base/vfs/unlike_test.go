@@ -2,9 +2,7 @@ package vfs_test
 
 import (
 	"io/fs"
-	"os"
 	"runtime"
-	"testing"
 
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
@@ -29,14 +27,6 @@ var onWindows = func() map[string][]string {
 	}
 }()
 
-// posixNames are the tests in which the name of an open file is taken away
-// or given to another.
-var posixNames = map[string]bool{
-	"a removed file is still read":     true,
-	"rename over a file":               true,
-	"lock what replaced a locked file": true,
-}
-
 // permOf is what becomes of permissions: Windows knows only those of the owner
 // to write, and the in-memory file system is the same everywhere.
 func permOf(fsys vfs.FS, perm fs.FileMode) fs.FileMode {
@@ -47,16 +37,4 @@ func permOf(fsys vfs.FS, perm fs.FileMode) fs.FileMode {
 		return perm | 0o777
 	}
 	return perm | 0o666
-}
-
-// linkOrSkip creates a symbolic link, or skips the test on a system that cannot. Windows needs
-// a privilege for it, and Wine 8 reports a success without creating the link.
-func linkOrSkip(t *testing.T, target, link string) {
-	err := os.Symlink(target, link)
-	if err == nil {
-		_, err = os.Readlink(link)
-	}
-	if err != nil {
-		t.Skip("no symbolic links here:", err)
-	}
 }

@@ -59,11 +59,3 @@ func TestRemoveCustomizedDirectory(t *testing.T) {
 	require.NoError(t, vfs.OS.Remove(dir))
 	require.NoDirExists(t, dir)
 }
-
-// needPOSIXNames skips a test under a Wine that does not let go of the name of
-// an open file, which Windows does since version 10, 1607.
-func needPOSIXNames(t *testing.T) {
-	if windows.NewLazySystemDLL("ntdll.dll").NewProc("wine_get_version").Find() == nil {
-		t.Skip("Wine keeps the name of an open file")
-	}
-}

@@ -31,7 +31,8 @@ type FS interface {
 	// Remove unlinks a file or an empty directory. A directory is empty if List returns no names.
 	Remove(name string) error
 
-	// Rename replaces newname by oldname, atomically.
+	// Rename replaces newname by oldname, atomically. On Windows, it replaces an open
+	// file only if both names are in one directory.
 	Rename(oldname, newname string) error
 
 	// Link creates newname as a hard link to oldname.

@@ -8,13 +8,15 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // TestOnlyBucketLinksS3 checks that a program pays for the S3 client only if it imports package bucket.
 func TestOnlyBucketLinksS3(t *testing.T) {
 	const s3 = `(?m)minio|ini\.v1|/jlq/bucket$`
 	linked := func(packages ...string) string {
-		cmd := exec.Command("go", "list", "-deps")
+		cmd := exec.Command(testplan.Program(t, "go"), "list", "-deps")
 		for _, pkg := range packages {
 			cmd.Args = append(cmd.Args, module+"/"+pkg)
 		}
@@ -65,7 +67,7 @@ func TestLinkedModules(t *testing.T) {
 		for system, own := range systemModules {
 			t.Run(pkg+"/"+system, func(t *testing.T) {
 				var stderr strings.Builder
-				cmd := exec.Command("go", "list", "-tags=", "-deps", "-f", dependency, module+"/"+pkg)
+				cmd := exec.Command(testplan.Program(t, "go"), "list", "-tags=", "-deps", "-f", dependency, module+"/"+pkg)
 				cmd.Env = append(os.Environ(), "GOOS="+system, "GOARCH=amd64")
 				cmd.Stderr = &stderr
 				out, err := cmd.Output()

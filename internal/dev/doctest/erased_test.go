@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"testing"
 
@@ -29,9 +28,8 @@ func recipe(t *testing.T, page, text string) string {
 // recipeShell returns a new directory, and a function that runs a Bash script there. The script must succeed. The
 // function returns the words of its stdout.
 func recipeShell(t *testing.T) (dir string, bash func(script string) string) {
-	if _, err := exec.LookPath("bash"); err != nil || runtime.GOOS == "windows" {
-		t.Skip("the recipes need bash on Unix")
-	}
+	testplan.NeedUnix(t, "the recipes run in a Unix shell")
+	testplan.Program(t, "bash")
 	sh := newShell(t, filepath.Dir(jlqtest.Binary(t))+":"+macshell.Path(t, optionalTools...), nil)
 	return sh.dir, func(script string) string {
 		var stderr strings.Builder

@@ -10,7 +10,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -33,9 +32,8 @@ func TestExamples(t *testing.T) {
 	if !*update {
 		testplan.From(t, testplan.CI)
 	}
-	if _, err := exec.LookPath("bash"); err != nil || runtime.GOOS == "windows" {
-		t.Skip("the examples need bash on Unix")
-	}
+	testplan.NeedUnix(t, "the examples run in a Unix shell")
+	testplan.Program(t, "bash")
 	bin := filepath.Dir(jlqtest.Binary(t))
 	path := bin + ":" + macshell.Path(t, optionalTools...)
 	if *update {

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,6 +18,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
 )
@@ -276,7 +278,8 @@ func checkFiles(path string, want []string) error {
 	}
 	names, err := os.ReadDir(filepath.Dir(pairs[0].Records))
 	for _, name := range names {
-		if !known.MatchString(name.Name()) && !knownOptional.MatchString(name.Name()) {
+		dirLock := runtime.GOOS == "windows" && name.Name() == filename.DirLock
+		if !known.MatchString(name.Name()) && !knownOptional.MatchString(name.Name()) && !dirLock {
 			err = errors.Join(err, fmt.Errorf("a file that nobody knows: %s", name.Name()))
 		}
 	}

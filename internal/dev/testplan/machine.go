@@ -45,3 +45,30 @@ func SkipEmulated(t testing.TB) {
 		t.Skip("needs a real processor")
 	}
 }
+
+// NeedUnix skips the test on Windows. The reason says what Windows lacks or does differently.
+func NeedUnix(t testing.TB, reason string) {
+	t.Helper()
+	if runtime.GOOS == "windows" {
+		t.Skip("needs Unix: " + reason)
+	}
+}
+
+// SkipWine skips the test under Wine, but not on Windows. The reason says how Wine differs from Windows.
+func SkipWine(t testing.TB, reason string) {
+	t.Helper()
+	// Wine sets this variable in every process that it starts.
+	if runtime.GOOS == "windows" && os.Getenv("WINECONFIGDIR") != "" {
+		t.Skip("not under Wine: " + reason)
+	}
+}
+
+// Symlink creates a symbolic link. It skips the test on a Windows that does not allow that.
+func Symlink(t testing.TB, target, link string) {
+	t.Helper()
+	SkipWine(t, "it reports success without creating a symbolic link")
+	if err := os.Symlink(target, link); err != nil {
+		NeedUnix(t, "symbolic links need a privilege on Windows")
+		t.Fatal(err)
+	}
+}

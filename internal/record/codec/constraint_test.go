@@ -9,12 +9,14 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // Where sonic has no native code, merely linking it prints a warning at every start. After an upgrade of sonic, this
 // test shows whether the build constraints of sonic.go and std.go must change.
 func TestSonicIsUsedWhereItIsSupported(t *testing.T) {
-	out, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/bytedance/sonic").Output()
+	out, err := exec.Command(testplan.Program(t, "go"), "list", "-m", "-f", "{{.Dir}}", "github.com/bytedance/sonic").Output()
 	require.NoError(t, err)
 	dir := strings.TrimSpace(string(out))
 	if dir == "" {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
 	"example.com/jlq/topic"
@@ -56,18 +57,18 @@ func TestPipe(t *testing.T) {
 func TestRotationAndTruncation(t *testing.T) {
 	path := newFile(t, logLines(0, 600))
 	v := view(t, path).press("v")
-	require.NoError(t, os.Rename(path, path+".1"))
+	require.NoError(t, vfs.OS.Rename(path, path+".1"))
 	appendTo(t, path, logLines(600, 610))
 	v.press("g").selects(0).shows(`still\s+the\s+old\s+file`).press("v").shows(`no\s+longer`)
 	require.Equal(t, []string{"app.jsonl 599"}, v.edited)
 	v.press("G").selects(609).shows(" 10 records").press("F", "k")
 
 	appendTo(t, path, logLines(610, 615))
-	require.NoError(t, os.Rename(path, path+".1"))
+	require.NoError(t, vfs.OS.Rename(path, path+".1"))
 	appendTo(t, path, logLines(615, 620))
 	v.await("paused, 10 new")
 	v.selects(608).press("G").shows(`^ *14 .*event 614.*\n +0 .*event 615`)
-	require.NoError(t, os.Rename(path, path+".1"))
+	require.NoError(t, vfs.OS.Rename(path, path+".1"))
 	appendTo(t, path, logLines(620, 622))
 	v.await(" 7 records")
 
@@ -80,8 +81,8 @@ func TestNumberedSetHasNoGapAfterARotation(t *testing.T) {
 	path := newFile(t, logLines(2, 4))
 	appendTo(t, path+".1.gz", packed(t, logLines(0, 2)))
 	v := viewWith(t, Config{Logs: []string{path, path + ".1.gz"}, Follow: true})
-	require.NoError(t, os.Rename(newFile(t, packed(t, logLines(2, 4))), path+".1.gz"))
-	require.NoError(t, os.Rename(newFile(t, logLines(4, 7)), path))
+	require.NoError(t, vfs.ReplaceFile(vfs.OS, path+".1.gz", []byte(packed(t, logLines(2, 4))), 0o600))
+	require.NoError(t, vfs.ReplaceFile(vfs.OS, path, []byte(logLines(4, 7)), 0o600))
 	v.until(func() bool { return v.idle() && !v.snap.copying && v.snap.Records() == 5 })
 	v.press("g").selects(2).press("j", "j").selects(4)
 }

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -243,9 +242,6 @@ func TestUncountedFile(t *testing.T) {
 }
 
 func TestPagesOfARotatedFile(t *testing.T) {
-	if runtime.GOOS == "windows" {
-		t.Skip("it renames an open file")
-	}
 	q := interactive()
 	pinned := must(private.Of(fileOf(t, "old")).Pin())
 	defer pinned.Close()

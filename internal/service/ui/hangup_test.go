@@ -4,10 +4,11 @@ import (
 	"errors"
 	"io"
 	"os"
-	"runtime"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // pipedOutput returns an output and the end of the pipe that reads it.
@@ -32,9 +33,7 @@ func TestWriteToClosedPipe(t *testing.T) {
 }
 
 func TestHangupNeedsNoWrite(t *testing.T) {
-	if runtime.GOOS == "windows" {
-		t.Skip("Windows detects a closed pipe only at a write")
-	}
+	testplan.NeedUnix(t, "Windows detects a closed pipe only at a write")
 	out, reader := pipedOutput(t)
 	gone := make(chan error, 1)
 	out.OnHangup(func(err error) { gone <- err })

@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -371,9 +370,7 @@ func TestJournalIsBounded(t *testing.T) {
 }
 
 func TestJournalModeAndLinks(t *testing.T) {
-	if runtime.GOOS == "windows" {
-		t.Skip("no modes")
-	}
+	testplan.NeedUnix(t, "Windows has no permission bits")
 	synctest.Test(t, func(t *testing.T) {
 		p, err := Locate(store.Local(nil, t.TempDir()))
 		require.NoError(t, err)

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/store"
 )
 
@@ -71,9 +72,7 @@ func TestLocateByOtherNames(t *testing.T) {
 		require.Equal(t, 0, p.Partition)
 	}
 	link := filepath.Join(dir, "current")
-	if err := os.Symlink(filepath.Join("t", "0"), link); err != nil {
-		t.Skip("no symbolic links:", err)
-	}
+	testplan.Symlink(t, filepath.Join("t", "0"), link)
 	p, err := Locate(store.Local(vfs.OS, link))
 	require.NoError(t, err)
 	require.Equal(t, "orders", p.Topic)
@@ -97,9 +96,7 @@ func TestLocatePlainByOtherNames(t *testing.T) {
 	names := []string{"./logs/../logs/app.jsonl", filepath.Join(dir, "logs", "app.jsonl"), "current", "links/app", "far/app.jsonl"}
 	require.NoError(t, os.Mkdir("links", 0o700))
 	for link, to := range map[string]string{"current": "logs/app.jsonl", "links/app": "../current", "far": "logs"} {
-		if err := os.Symlink(filepath.FromSlash(to), link); err != nil {
-			t.Skip("no symbolic links:", err)
-		}
+		testplan.Symlink(t, filepath.FromSlash(to), link)
 	}
 	real, err := filepath.Abs(want.File)
 	require.NoError(t, err)
@@ -124,9 +121,7 @@ func TestLocateLeftBesideALink(t *testing.T) {
 	require.NoError(t, err)
 	file, link := filepath.Join(dir, "app.jsonl"), filepath.Join(dir, "current")
 	require.NoError(t, os.WriteFile(file, []byte("{}\n"), 0o600))
-	if err := os.Symlink("app.jsonl", link); err != nil {
-		t.Skip("no symbolic links:", err)
-	}
+	testplan.Symlink(t, "app.jsonl", link)
 	left, kept := link+".offsets.json", file+".offsets.json"
 	require.NoError(t, os.WriteFile(left, []byte(`{"format":1,"groups":{}}`), 0o600))
 	_, err = Locate(store.Local(vfs.OS, link))
@@ -166,9 +161,7 @@ func TestLocateIgnoresTrailingSlash(t *testing.T) {
 	topicOf(t, dir, ordersTopic)
 	part := filepath.Join(dir, "1")
 	require.NoError(t, os.Mkdir(part, 0o700))
-	if err := os.Symlink(part, link); err != nil {
-		t.Skip(err)
-	}
+	testplan.Symlink(t, part, link)
 	for _, path := range []string{link + "/", link + "/.", part + "/", part + "/."} {
 		place, err := Locate(store.Local(vfs.OS, path))
 		require.NoError(t, err)

@@ -2,12 +2,12 @@ package store
 
 import (
 	"path/filepath"
-	"runtime"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/dev/testplan"
 )
 
 func TestURLsSurviveFilepath(t *testing.T) {
@@ -23,9 +23,7 @@ func TestURLsSurviveFilepath(t *testing.T) {
 }
 
 func TestLocalPathsDoNotBecomeURLs(t *testing.T) {
-	if runtime.GOOS == "windows" {
-		t.Skip("a name cannot contain a colon")
-	}
+	testplan.NeedUnix(t, "a name cannot contain a colon on Windows")
 	for _, loc := range []Location{Resolve(nil, "./s3:/x"), Resolve(nil, "a/../nats:/x"), Resolve(nil, "tls:"), Resolve(nil, ".").Join("s3:")} {
 		require.False(t, IsURL(filepath.Join(loc.Path(), "0")), loc)
 	}
