@@ -110,6 +110,7 @@ func TestAliases(t *testing.T) {
 // TestRenamedDirectory: the lock follows the directory, and a new directory
 // under the old name is another log.
 func TestRenamedDirectory(t *testing.T) {
+	testplan.NeedUnix(t, "Windows cannot rename a directory that holds an open file")
 	dir := t.TempDir()
 	path, moved := filepath.Join(dir, "p"), filepath.Join(dir, "moved")
 	p := mustOpen(t, path, nil)
@@ -202,6 +203,7 @@ func TestDamagedMeta(t *testing.T) {
 // TestMovedAway: a partition whose directory was moved tells the one that has
 // its name now nothing about how far it is synced.
 func TestMovedAway(t *testing.T) {
+	testplan.NeedUnix(t, "Windows cannot rename a directory that holds an open file")
 	dir := t.TempDir()
 	path := filepath.Join(dir, "p")
 	p := mustOpen(t, path, nil)

@@ -305,6 +305,7 @@ func TestNoWarningAfterARestore(t *testing.T) {
 }
 
 func TestChecksumsOfAnotherLog(t *testing.T) {
+	testplan.NeedUnix(t, "Windows cannot rename a directory that holds an open file")
 	d, records := osDisk(t), numbered(0, 10)
 	d.checkedPair(t, 0, text(records...))
 	log := d.open(t, "", Options{})
