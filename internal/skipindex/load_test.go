@@ -42,7 +42,7 @@ func TestStale(t *testing.T) {
 			path := indexedFile(t, 30)
 			if c.rename {
 				require.NoError(t, os.WriteFile(path+".new", c.data, 0o644))
-				require.NoError(t, os.Rename(path+".new", path))
+				require.NoError(t, vfs.OS.Rename(path+".new", path))
 			} else {
 				require.NoError(t, os.WriteFile(path, c.data, 0o644))
 			}
@@ -161,7 +161,7 @@ func TestStaleAfterInodeIsReused(t *testing.T) {
 	second := first
 	for vfs.BirthTime(vfs.OS, path, second.Ino) == born { // the clock of files is coarse
 		require.NoError(t, os.WriteFile(path+".new", bytes.Replace(lines(0, 31), []byte("r0003"), []byte("x0003"), 1), 0o644))
-		require.NoError(t, os.Rename(path+".new", path))
+		require.NoError(t, vfs.OS.Rename(path+".new", path))
 		second, err = vfs.OS.Stat(path)
 		require.NoError(t, err)
 	}
