@@ -242,6 +242,7 @@ func (m *Member) remove(numbers []int) (out []*stream) {
 	defer m.mu.Unlock()
 	for _, n := range numbers {
 		if s := m.streams[n]; s != nil {
+			s.removed.Store(true)
 			out = append(out, s)
 			delete(m.streams, n)
 		}

@@ -53,6 +53,10 @@ type (
 // Bind implements [private.Of].
 func (*privateMessage) Bind(m *Message) *privateMessage { return (*privateMessage)(m) }
 
+// Committed reports whether the answer to m is durable, given that [Member.CommitSync] has succeeded since. That commit
+// omits a partition that the member has begun to release. Any goroutine may call Committed.
+func (m *privateMessage) Committed() bool { return m.ctx.Err() == nil && !m.stream.removed.Load() }
+
 // Held reports whether the member still has the partition of m, so that no other member can have received the record.
 // The context of m alone does not show that, because the partition's lease can expire first while a cluster is
 // unreachable. Any goroutine may call Held.

@@ -173,3 +173,29 @@ func TestRegisterMakesTheGroupKnown(t *testing.T) {
 		require.NoError(t, m.Close())
 	})
 }
+
+// A server must not confirm an ack that arrives while its member waits to release the partition.
+func TestAckDuringReleaseIsNotCommitted(t *testing.T) {
+	bubble(t, 2, Options{}, func(t *testing.T, _ *vfstest.Mem, g *Group) {
+		m := join(t, g)
+		p := pull(t, m)
+		first, err := p.Next(t.Context())
+		require.NoError(t, err)
+		first.Keep()
+		second, err := p.Next(t.Context())
+		require.NoError(t, err)
+		require.True(t, private.Of(first).Committed())
+
+		released := make(chan error)
+		go func() { released <- m.releasePartitions([]int{0}) }()
+		synctest.Wait()
+		first.Ack()
+		require.NoError(t, m.CommitSync())
+		require.NoError(t, second.Context().Err(), "the member still waits for the second message")
+		require.False(t, private.Of(first).Committed())
+		second.Ack()
+		require.NoError(t, <-released)
+		p.Close()
+		require.NoError(t, m.Close())
+	})
+}

@@ -3,6 +3,7 @@ package group
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"example.com/jlq/internal/base/private"
@@ -61,6 +62,8 @@ type stream struct {
 
 	stuckAt uint64    // the offset of the first unfinished record when it was last sampled
 	stuck   time.Time // when stuckAt was first seen to have this value
+
+	removed atomic.Bool // the member is releasing the partition, so its commits no longer include this stream
 }
 
 // newStream returns the state for delivering the records of the partition that c has claimed.

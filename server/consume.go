@@ -306,7 +306,7 @@ func (m *membership) finish(ended []lease, apply func(*group.Message)) (map[stri
 	}
 	answered := map[string]bool{}
 	for _, l := range ended {
-		if l.message.Context().Err() == nil { // otherwise another member has the partition, and the answer may be lost
+		if private.Of(l.message).Committed() {
 			answered[l.receipt] = true
 		}
 	}
