@@ -326,7 +326,7 @@ func checkAppendArgs(path string, files []string) error {
 }
 
 func (c *appendCommand) openDestination() (err error) {
-	path := c.loc.Path()
+	path := c.loc.Given()
 	bar := c.ui.Progress("index " + path)
 	defer bar.Finish()
 	c.isTopic, err = topicfile.Exists(c.loc)

@@ -258,7 +258,7 @@ func auditError(loc store.Location, err error) error {
 
 // auditHint returns a hint if err concerns the key or the signatures of a log.
 func auditHint(loc store.Location, err error) string {
-	path := loc.Path()
+	path := loc.Given()
 	switch log := human.ShellPath(path); {
 	case errors.Is(err, audit.ErrNoKey) && !loc.Can(store.Signing):
 		return "append to the local log that it is a copy of, and run 'jlq mirror' again"

@@ -58,7 +58,7 @@ was changed.`,
 			if whole {
 				return ambiguousOffset(part, args[1])
 			}
-			path, offset := part.Path(), r.From.N
+			path, offset := part.Given(), r.From.N
 			if r.From.Kind != query.AtOffset {
 				s, err := a.open(path, nil, readFlags{})
 				if err != nil {

@@ -73,7 +73,7 @@ func (a *app) compressCmd() *cobra.Command {
 }
 
 func (c *compressCommand) run(ctx context.Context, loc store.Location) error {
-	path := loc.Path()
+	path := loc.Given()
 	how, verb := partition.CompressOptions{Undo: c.undo}, "compress"
 	if c.undo {
 		verb = "decompress"

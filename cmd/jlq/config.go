@@ -120,7 +120,7 @@ func (a *app) configCmd() *cobra.Command {
 
 // show prints the stored settings and returns them.
 func (c *configCommand) show(loc store.Location) (settings.Values, error) {
-	path := loc.Path()
+	path := loc.Given()
 	stored, file, err := partition.ReadConfig(path, nil)
 	config := settings.Values(stored)
 	if err == nil && file == "" && !topic.IsTopic(path, nil) {
@@ -160,7 +160,7 @@ func (c *configCommand) show(loc store.Location) (settings.Values, error) {
 
 // store changes the settings, prints them and reports their consequences.
 func (c *configCommand) store(cmd *cobra.Command, loc store.Location) error {
-	path := loc.Path()
+	path := loc.Given()
 	if path == "-" {
 		return usagef("config: stdin (-) has no settings; specify a partition or topic")
 	}
@@ -211,11 +211,11 @@ func (c *configCommand) store(cmd *cobra.Command, loc store.Location) error {
 	}
 	var excess uint64
 	err = c.eachPartition(cmd.Context(), loc, false, func(ctx context.Context, part store.Location) error {
-		bar := c.ui.Progress("measure " + part.Path())
+		bar := c.ui.Progress("measure " + part.Given())
 		defer bar.Finish()
 		plan, err := trim.Job{Retention: retentionOf(config), Stored: true, Progress: bar.Set}.Run(ctx, part)
 		if err != nil { // The settings are stored, so the command has not failed.
-			c.report("%s: cannot determine which records exceed the limits: %v", part.Path(), err)
+			c.report("%s: cannot determine which records exceed the limits: %v", part.Given(), err)
 		}
 		for _, s := range plan.Segments {
 			if s.Action == partition.TrimDrop && !s.Active {

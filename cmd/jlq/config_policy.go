@@ -20,7 +20,7 @@ const provableLimits = partition.SettingMaxAge | partition.SettingMaxRecords
 // signPolicy signs the retention limits that the command is about to store. It comes first, so
 // that a wrong key or a running writer changes nothing.
 func (c *configCommand) signPolicy(ctx context.Context, loc store.Location, opts partition.Options, intervalGiven bool) (err error) {
-	path := loc.Path()
+	path := loc.Given()
 	opts.SigningKey, err = c.key.load(c.app)
 	if err != nil {
 		return err
@@ -76,10 +76,10 @@ func (c *configCommand) signedPolicy(loc store.Location) (policy *audit.Policy, 
 	}
 	audited, err := isAuditLog(loc)
 	if audited {
-		policy, err = audit.ReadPolicy(loc.Path())
+		policy, err = audit.ReadPolicy(loc.Given())
 	}
 	if err != nil {
-		c.report("%s: cannot read the signed policy: %v", loc.Path(), err)
+		c.report("%s: cannot read the signed policy: %v", loc.Given(), err)
 	}
 	return policy, audited && err == nil
 }

@@ -58,7 +58,7 @@ func (a *app) deleteCmd() *cobra.Command {
 
 // runDeletion implements delete and topic delete.
 func (a *app) runDeletion(loc store.Location, what topic.Deletion, execute, asJSON bool) error {
-	path := loc.Path()
+	path := loc.Given()
 	plan, err := topic.PlanDelete(path, what, nil)
 	if advice, ok := err.(interface{ Hint() string }); ok {
 		return &usageError{err, advice.Hint()}

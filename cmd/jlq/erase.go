@@ -246,7 +246,7 @@ const eraseElsewhere = "copy it with 'jlq mirror URL DIR', erase in DIR, mirror 
 
 // explain adds an exit code and a hint to an error of [erase.Run].
 func (c *eraseCommand) explain(loc store.Location, err error) error {
-	path := loc.Path()
+	path := loc.Given()
 	log := human.ShellPath(path)
 	switch {
 	case errors.Is(err, partition.ErrLocked) && c.key != "": // signing needs the lock, whatever the segment

@@ -98,10 +98,10 @@ func recordError(path string, e *query.RecordError) error {
 
 // noLog explains an error from opening the log at loc.
 func noLog(loc store.Location, err error) error {
-	path := loc.Path()
+	path := loc.Given()
 	var similar, hint string
 	var remedies []notice.Remedy
-	if e, ok := errors.AsType[*fs.PathError](err); ok && e.Path == path && errors.Is(err, fs.ErrNotExist) {
+	if e, ok := errors.AsType[*fs.PathError](err); ok && (e.Path == path || e.Path == loc.Path()) && errors.Is(err, fs.ErrNotExist) {
 		err = fmt.Errorf("%s: no such log: %w", path, e.Err)
 		if loc.Can(store.Archival) {
 			return &usageError{err, prefixHint(loc)}
@@ -171,7 +171,7 @@ func damaged(loc store.Location, err error) error {
 	if _, corrupt := errors.AsType[*partition.CorruptError](err); !corrupt || lostTopic(err) != "" {
 		return err
 	}
-	return &usageError{err: err, hint: "the log is unchanged and can still be read; " + ui.RepairHint(loc.Path())}
+	return &usageError{err: err, hint: "the log is unchanged and can still be read; " + ui.RepairHint(loc.Given())}
 }
 
 // refuseForeign rejects a file whose lines are not its records. It is for commands that

@@ -100,7 +100,7 @@ func (f *settingFlags) configure(command string, loc store.Location, o *partitio
 	if !f.values.Has(partition.RetentionLimits | holdLimits) {
 		return nil
 	}
-	stored, _, err := partition.ReadConfig(loc.Path(), nil)
+	stored, _, err := partition.ReadConfig(loc.Given(), nil)
 	if err == nil || errors.Is(err, fs.ErrNotExist) {
 		err = f.overlay(&stored)
 	}

@@ -93,7 +93,7 @@ own name as the topic name. 'jlq import' reads this format.`,
 
 func (a *app) openGroup(loc store.Location, name string, opts group.Options) (*group.Group, error) {
 	opts.Logger = a.warner()
-	g, err := group.Open(loc.Path(), name, &opts)
+	g, err := group.Open(loc.Given(), name, &opts)
 	return g, groupError(err, loc)
 }
 
@@ -109,7 +109,7 @@ func (a *app) lag(ctx context.Context, loc store.Location, name ...string) ([]in
 // groupError adds a hint and an exit code to an error about the groups of a log.
 // name is the group that the user asked for, if any.
 func groupError(err error, loc store.Location, name ...string) error {
-	path := loc.Path()
+	path := loc.Given()
 	switch {
 	case err == nil:
 		return nil

@@ -116,7 +116,7 @@ func recordsToImport(from string) (string, error) {
 }
 
 func (c *importCommand) importRecords(ctx context.Context, from string, loc store.Location) error {
-	to := loc.Path()
+	to := loc.Given()
 	if c.topic != "" {
 		return usagef("import: --topic applies only to consumer offsets, but %s contains records", from)
 	}
@@ -174,14 +174,14 @@ func (c *importCommand) importOffsets(from string, loc store.Location) error {
 	case ok && len(selection.Choices) > 0:
 		return &usageError{err: err, hint: "use --topic to select one of: " + strings.Join(selection.Choices, ", ")}
 	case errors.Is(err, ingest.ErrNotOffsets):
-		return &usageError{err: err, hint: fmt.Sprintf("import reads records only from a .records file; for JSON lines, run 'jlq append %s %s'", human.ShellPath(loc.Path()), human.ShellPath(from))}
+		return &usageError{err: err, hint: fmt.Sprintf("import reads records only from a .records file; for JSON lines, run 'jlq append %s %s'", human.ShellPath(loc.Given()), human.ShellPath(from))}
 	case errors.Is(err, committed.ErrRegistered):
 		return &usageError{err: err, hint: "run 'jlq group reset' to move the group or 'jlq group delete' to remove it"}
 	case err != nil:
 		return noLog(loc, err)
 	}
 	for _, o := range imported {
-		c.report("%s: group %s resumes at offset %d of partition %s", loc.Path(), o.Group, o.Next, o.Partition)
+		c.report("%s: group %s resumes at offset %d of partition %s", loc.Given(), o.Group, o.Next, o.Partition)
 	}
 	if skipped > 0 {
 		c.report("%s: skipped %s of other topics or partitions", from, ui.Count(skipped, "offset"))

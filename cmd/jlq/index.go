@@ -90,7 +90,7 @@ func (c *indexCommand) unfit(found *discover.Search, path string) string {
 }
 
 func (c *indexCommand) runOne(ctx context.Context, loc store.Location) error {
-	path := loc.Path()
+	path := loc.Given()
 	if c.search {
 		return c.runSearch(ctx, loc)
 	}
@@ -182,7 +182,7 @@ func (c *indexCommand) compare(ctx context.Context, path, name string) error {
 
 // runSearch builds, checks or removes the search index of a file, partition or topic.
 func (c *indexCommand) runSearch(ctx context.Context, loc store.Location) error {
-	path := loc.Path()
+	path := loc.Given()
 	// Dropping must work even if the file has been compressed in place since.
 	if c.isStdin(path) || !c.drop && c.isStream(path, readFlags{}) {
 		return &usageError{
@@ -191,7 +191,7 @@ func (c *indexCommand) runSearch(ctx context.Context, loc store.Location) error 
 		}
 	}
 	return c.eachPartition(ctx, loc, false, func(ctx context.Context, loc store.Location) (err error) {
-		path := loc.Path()
+		path := loc.Given()
 		if dir, err := integrity.PartitionOf(path); err != nil {
 			return noLog(loc, err)
 		} else if dir != "" && dir != path {

@@ -58,7 +58,7 @@ func (a *app) openAll(paths []string, id *topic.ID, f readFlags) (_ *source, err
 			if loc, _, err = within(loc, id); err != nil {
 				return nil, err
 			}
-			path = loc.Path()
+			path = loc.Given()
 		}
 		if err := a.refuseOutput(path); err != nil {
 			return nil, err

@@ -22,7 +22,7 @@ import (
 // within returns the log that a record ID refers to: loc, or one partition of the
 // topic at loc. If in is nil, it returns loc and whether that is a topic.
 func within(loc store.Location, in *topic.ID) (log store.Location, whole bool, err error) {
-	path := loc.Path()
+	path := loc.Given()
 	isTopic, err := topicfile.Exists(loc)
 	if in == nil || err != nil {
 		return loc, isTopic, err
@@ -89,12 +89,12 @@ func ambiguousOffset(loc store.Location, text string) error {
 	if strings.HasPrefix(text, "-") {
 		hint += "; 'jlq tail -n N' prints the last N records of a topic"
 	}
-	return &usageError{fmt.Errorf("%s: offset %s is ambiguous in a topic, because each partition has its own offsets", loc.Path(), text), hint}
+	return &usageError{fmt.Errorf("%s: offset %s is ambiguous in a topic, because each partition has its own offsets", loc.Given(), text), hint}
 }
 
 // topicError adds a hint if loc does not exist or is not a topic.
 func topicError(loc store.Location, err error) error {
-	path := loc.Path()
+	path := loc.Given()
 	if errors.Is(err, topic.ErrNotTopic) && loc.Can(store.Segments) {
 		return &usageError{err: err, hint: "run '" + createTopicCommand(path) + "' to create a topic in a new or empty directory"}
 	}

@@ -151,7 +151,7 @@ func (a *app) repairCmd() *cobra.Command {
 
 // run repairs a partition or a plain file, and then the partition's dead letters.
 func (c *repairCommand) run(ctx context.Context, loc store.Location) error {
-	result := c.repair(ctx, loc.Path(), c.how, false)
+	result := c.repair(ctx, loc.Given(), c.how, false)
 	if result != nil && exitCode(result) != exitInvalid {
 		return result
 	}

@@ -52,14 +52,14 @@ func (c *repairCommand) restoreDeadLetters(ctx context.Context, source, loc stor
 				c.report("cannot be restored: %s: %s has no copy of these dead letters", dir, source)
 			}
 		case err == nil && len(report.Actions)+len(report.Left) > 0:
-			err = c.summarizeRestore(report, dir, source, loc.Path())
+			err = c.summarizeRestore(report, dir, source, loc.Given())
 		}
 		result = c.lastError(result, err)
 	}
 	// Removing the directory is how a user deletes dead letters, so it is no sign of damage.
 	for _, other := range copies {
 		c.report("%s: the dead letters in %s are not restored; the log has none of their files, so they may have been deleted on purpose",
-			loc.Path(), store.Resolve(nil, other))
+			loc.Given(), store.Resolve(nil, other))
 	}
 	if changed || len(dirs) > 0 && result == nil && c.how.Execute {
 		result = c.lastError(result, c.eraseDeadLetters(ctx, loc, changed))
@@ -71,7 +71,7 @@ func (c *repairCommand) restoreDeadLetters(ctx context.Context, source, loc stor
 // that ran while they were lost. If none were restored, it only checks them, because an earlier restore may have been
 // interrupted before this step.
 func (c *repairCommand) eraseDeadLetters(ctx context.Context, loc store.Location, restored bool) error {
-	path := loc.Path()
+	path := loc.Given()
 	list, err := erasure.Load(loc)
 	if list == nil {
 		return err

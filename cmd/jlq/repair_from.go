@@ -18,7 +18,7 @@ import (
 
 // restore runs 'jlq repair --from' for a partition, or for each partition of a topic.
 func (c *repairCommand) restore(cmd *cobra.Command, loc store.Location) (err error) {
-	path := loc.Path()
+	path := loc.Given()
 	from := c.how.From
 	if from == "" {
 		return &usageError{errors.New("--from: the name of the copy is empty"), "check the variable that should hold it"}
@@ -45,13 +45,13 @@ func (c *repairCommand) restore(cmd *cobra.Command, loc store.Location) (err err
 		}
 	}
 	return c.eachPartition(cmd.Context(), loc, false, func(ctx context.Context, part store.Location) error {
-		return c.restorePartition(ctx, source.Join(filepath.Base(part.Path())), part)
+		return c.restorePartition(ctx, source.Join(filepath.Base(part.Given())), part)
 	})
 }
 
 // restorePartition restores one partition, and then its dead letters.
 func (c *repairCommand) restorePartition(ctx context.Context, source, loc store.Location) error {
-	path := loc.Path()
+	path := loc.Given()
 	r, err := c.restoreLog(ctx, source.Path(), path)
 	if err != nil {
 		e, ok := errors.AsType[*fs.PathError](err)

@@ -41,7 +41,7 @@ writers roll by themselves, use 'jlq config --segment-bytes'.`,
 }
 
 func (a *app) roll(_ context.Context, loc store.Location) error {
-	path := loc.Path()
+	path := loc.Given()
 	if err := refuseForeign(path); err != nil {
 		return err
 	}

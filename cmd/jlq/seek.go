@@ -159,7 +159,7 @@ func (c *seekCommand) timestampAt(ctx context.Context, s *source, id topic.ID, o
 
 // checkOrder implements seek --check for one log.
 func (c *seekCommand) checkOrder(ctx context.Context, loc store.Location) error {
-	path := loc.Path()
+	path := loc.Given()
 	s, err := c.openSeekable(ctx, path, nil, c.readFlags)
 	if err != nil {
 		return err

@@ -179,11 +179,11 @@ func (c *statCommand) inspectOptions() *inspect.Options {
 
 // status describes the log at loc or, for a stream, its decoded records.
 func (c *statCommand) status(ctx context.Context, loc store.Location) (*inspect.Status, error) {
-	if !c.isStream(loc.Path(), c.readFlags) {
+	if !c.isStream(loc.Given(), c.readFlags) {
 		status, err := inspect.Stat(ctx, loc, c.inspectOptions())
 		return status, noLog(loc, err)
 	}
-	s, err := c.openSeekable(ctx, loc.Path(), nil, c.readFlags)
+	s, err := c.openSeekable(ctx, loc.Given(), nil, c.readFlags)
 	if err != nil {
 		return nil, err
 	}
@@ -210,7 +210,7 @@ func (c *statCommand) showStatus(ctx context.Context, loc store.Location) error 
 	}
 
 	if s.Bucket != nil && slices.ContainsFunc(s.Partitions, func(p inspect.Partition) bool { return p.Stream.Replicas > s.Bucket.Replicas }) {
-		c.report("%s: the bucket has fewer replicas than the log, so its topic and groups are less safe than its records", loc.Path())
+		c.report("%s: the bucket has fewer replicas than the log, so its topic and groups are less safe than its records", loc.Given())
 		c.hint("the next append or commit adds replicas, if enough servers are running")
 	}
 	code, repairable, missingHint := exitOK, false, ""
@@ -242,7 +242,7 @@ func (c *statCommand) showStatus(ctx context.Context, loc store.Location) error 
 		}
 	}
 	if repairable && s.Archive == nil {
-		c.hint(integrity.LossAdvice(loc.Path()))
+		c.hint(integrity.LossAdvice(loc.Given()))
 	}
 	c.hint(missingHint)
 	if code != exitOK {

@@ -138,7 +138,7 @@ func (c *trimCommand) run(cmd *cobra.Command, args []string) (err error) {
 		if c.key != "" {
 			return badUsage(cmd, "--signing-key needs --before, --max-age or a --keep flag, because anyone can edit the stored limits")
 		}
-		stored, _, err := partition.ReadConfig(loc.Path(), nil)
+		stored, _, err := partition.ReadConfig(loc.Given(), nil)
 		if err == nil {
 			err = c.keep.overlay(&stored)
 		}
@@ -181,7 +181,7 @@ func (c *trimCommand) resolveBefore(ctx context.Context, log *reader.Log) (offse
 
 // trim runs the job on one partition, and prints its result.
 func (c *trimCommand) trim(ctx context.Context, loc store.Location) error {
-	path := loc.Path()
+	path := loc.Given()
 	bar := c.ui.Progress("measure " + path)
 	c.job.Progress = bar.Set
 	result, failed := c.job.Run(ctx, loc)
@@ -215,7 +215,7 @@ const authorizeCopy = "the key holder can sign a policy or a trim that covers th
 
 // printResult prints the plan on stdout and a summary on stderr.
 func (c *trimCommand) printResult(ctx context.Context, loc store.Location, result *trim.Result) (err error) {
-	path, plan := loc.Path(), &result.TrimPlan
+	path, plan := loc.Given(), &result.TrimPlan
 	n, records, bytes := plan.Dropped()
 	copies, copiesErr := inspect.Copies(ctx, loc, plan.NewStart)
 	var copiesUnknown string

@@ -114,7 +114,7 @@ saved has at most 1,000 entries, and saved_omitted counts any others.
 
 // runLog verifies a file, partition or topic.
 func (c *verifyCommand) runLog(ctx context.Context, loc store.Location) error {
-	if err := c.refuseOutput(loc.Path()); err != nil {
+	if err := c.refuseOutput(loc.Given()); err != nil {
 		return err
 	}
 	if len(c.checkpoints) > 0 || len(c.publicKeys) > 0 {
@@ -134,7 +134,7 @@ func (c *verifyCommand) runLog(ctx context.Context, loc store.Location) error {
 }
 
 func (c *verifyCommand) run(ctx context.Context, loc store.Location) error {
-	path := loc.Path()
+	path := loc.Given()
 	bar := c.ui.Progress("verify " + path)
 	defer bar.Finish()
 	p, err := c.openReadOnly(loc, c.readFlags, bar.Set)
@@ -258,9 +258,9 @@ func (c *verifyCommand) show(p partition.Problem) (err error) {
 
 // openReadOnly opens a log without lock, writing nothing.
 func (a *app) openReadOnly(loc store.Location, flags readFlags, progress func(done, total int64)) (*partition.Partition, error) {
-	if err := integrity.Format(loc.Path(), foreign.Verify); err != nil {
+	if err := integrity.Format(loc.Given(), foreign.Verify); err != nil {
 		return nil, err
 	}
-	p, err := partition.OpenReader(loc.Path(), &partition.Options{MaxRecordBytes: int(flags.max), Logger: a.logger(), Progress: progress})
+	p, err := partition.OpenReader(loc.Given(), &partition.Options{MaxRecordBytes: int(flags.max), Logger: a.logger(), Progress: progress})
 	return p, noLog(loc, err)
 }

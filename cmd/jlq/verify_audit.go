@@ -43,7 +43,7 @@ type auditResult struct {
 // isAuditLog reports false for files that cannot be read. Opening them as an ordinary log then
 // gives a better error. An outage can end before that, and the signatures would go unchecked.
 func isAuditLog(loc store.Location) (bool, error) {
-	enabled, err := audit.Enabled(loc.Path())
+	enabled, err := audit.Enabled(loc.Given())
 	if loc.Can(store.Segments) {
 		return err == nil && enabled, nil
 	}
@@ -52,7 +52,7 @@ func isAuditLog(loc store.Location) (bool, error) {
 
 // runAudit verifies an audit log, and compares it with the saved checkpoints.
 func (c *verifyCommand) runAudit(ctx context.Context, loc store.Location) (err error) {
-	path := loc.Path()
+	path := loc.Given()
 	opts := audit.VerifyOptions{UseLogKey: len(c.publicKeys) == 0, MaxRecordBytes: int(c.max)}
 	opts.Strict, opts.SignedWithin, opts.RetainedFrom = c.strict, c.signedWithin, c.retainedFrom
 	opts.PublicKeys, err = loadPublicKeys(c.publicKeys)

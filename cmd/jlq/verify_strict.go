@@ -69,7 +69,7 @@ func (c *verifyCommand) reportUnauthorized(loc store.Location, report audit.Repo
 		c.hint("add --strict to fail for changes that the key holder did not authorize")
 	}
 	if c.strict && loc.Can(store.Signing) && slices.ContainsFunc(changes, func(p audit.Problem) bool { return p.Kind != audit.KindMember }) {
-		c.hint("if these changes are legitimate, the key holder can run 'jlq audit accept " + human.ShellPath(loc.Path()) + "'; " +
+		c.hint("if these changes are legitimate, the key holder can run 'jlq audit accept " + human.ShellPath(loc.Given()) + "'; " +
 			"if this is a mirror, do not sign it: accept them in its source, or mirror to a new destination")
 	}
 }

@@ -20,6 +20,7 @@ type Location struct {
 	backend Backend
 	address string // the URL of the backend; "" for local files
 	name    string // a local path, or a name with slashes
+	given   string // the local path as the caller spelled it, if that differs from name
 }
 
 // Resolve returns the location of a path or URL. It does no I/O. fsys holds the local
@@ -48,7 +49,11 @@ func IsURL(path string) bool {
 // Local returns the location of a path that is known to be in fsys, such as the target of
 // a symbolic link. A nil fsys means the operating system's.
 func Local(fsys vfs.FS, path string) Location {
-	return Location{backend: local{cmp.Or(fsys, vfs.OS)}, name: vfs.LocalPath(path)}
+	l := Location{backend: local{cmp.Or(fsys, vfs.OS)}, name: vfs.LocalPath(path)}
+	if l.name != path {
+		l.given = path
+	}
+	return l
 }
 
 // At returns the location of a name in the backend b, whose URL is address. Unlike [Resolve], it works even if b has
@@ -68,6 +73,10 @@ func (l Location) Path() string {
 	return strings.TrimSuffix(l.address+"/"+l.name, "/")
 }
 
+// Given is like [Location.Path], but keeps the caller's spelling of a local path that resembles a URL, such as ./s3:/x.
+// Path makes that one absolute, so that a name can be joined to it.
+func (l Location) Given() string { return cmp.Or(l.given, l.Path()) }
+
 // String returns the path or URL for messages. It never contains credentials. It keeps the user name in the URL of a
 // connected backend, because it tells two accounts of one host apart.
 func (l Location) String() string {
@@ -82,6 +91,7 @@ func (l Location) Name() string { return l.name }
 
 // Join returns the location of a name beneath l.
 func (l Location) Join(elem ...string) Location {
+	l.given = ""
 	if l.address == "" {
 		l.name = vfs.LocalPath(filepath.Join(l.name, filepath.Join(elem...)))
 	} else {
@@ -93,7 +103,7 @@ func (l Location) Join(elem ...string) Location {
 // Dir returns the location that contains l.
 func (l Location) Dir() Location {
 	if l.address == "" {
-		l.name = filepath.Dir(l.name)
+		l.name, l.given = filepath.Dir(l.name), ""
 		return l
 	}
 	return l.Join("..")
