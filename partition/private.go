@@ -23,9 +23,6 @@ type (
 func (*privatePartition) Bind(p *Partition) *privatePartition { return (*privatePartition)(p) }
 func (*privateOptions) Bind(o *Options) *privateOptions       { return (*privateOptions)(o) }
 
-// Location returns where the log is stored.
-func (p *privatePartition) Location() store.Location { return p.loc }
-
 // Check returns the error for which a log with these options would reject record, or nil. maxBytes
 // is the size of the largest record that the log's backend accepts.
 func (o *privateOptions) Check(record []byte, maxBytes int) error {
