@@ -28,7 +28,7 @@ func read(t *testing.T, name string) string {
 // run runs a program at the top of the module.
 func run(t *testing.T, name string, args ...string) string {
 	t.Helper()
-	cmd := exec.Command(name, args...)
+	cmd := exec.Command(testplan.Program(t, name), args...)
 	cmd.Dir = root
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, "%s %v: %s", name, args, out)

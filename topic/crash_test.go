@@ -30,9 +30,9 @@ var changes = []struct {
 }{
 	{"create", func(o *Options) error { return Create("new", 2, o) }, []error{ErrExists}, Meta{}},
 	{"add", func(o *Options) error { return second(AddPartitions("orders", 2, o)) }, nil,
-		Meta{Format: 1, Name: "orders", Partitions: 5, Hidden: Hidden{[]int{2}, []int{2}}}},
+		Meta{Format: 1, Name: "orders", Partitions: 5, Hidden: Hidden{Producers: []int{2}, Consumers: []int{2}}}},
 	{"hide", func(o *Options) error { return second(Hide("orders", 0, Producers, o)) }, nil,
-		Meta{Format: 1, Name: "orders", Partitions: 3, Hidden: Hidden{[]int{0, 2}, []int{2}}}},
+		Meta{Format: 1, Name: "orders", Partitions: 3, Hidden: Hidden{Producers: []int{0, 2}, Consumers: []int{2}}}},
 	{"unhide", func(o *Options) error { return second(Unhide("orders", 2, Producers|Consumers, o)) }, nil,
 		Meta{Format: 1, Name: "orders", Partitions: 3}},
 	{"delete a partition", func(o *Options) error { return second(Delete("orders", Deletion{Partitions: []int{2}}, o)) },
@@ -121,7 +121,7 @@ func TestCrashMatrix(t *testing.T) {
 func requireWhole(t *testing.T, mem *vfstest.Mem, do func(*Options) error, done []error, want Meta, what string) {
 	t.Helper()
 	opts := inMemory(mem)
-	before := Meta{Format: 1, Name: "orders", Partitions: 3, Hidden: Hidden{[]int{2}, []int{2}}}
+	before := Meta{Format: 1, Name: "orders", Partitions: 3, Hidden: Hidden{Producers: []int{2}, Consumers: []int{2}}}
 	for _, name := range []string{"orders", "new"} {
 		m, err := topicfile.Read(store.Local(mem, name))
 		if err != nil {

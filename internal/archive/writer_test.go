@@ -45,5 +45,7 @@ func TestPublishChecksRoot(t *testing.T) {
 	_, err := w.Append(t.Context(), 0, lines(0, 10), c)
 	require.NoError(t, err)
 	require.ErrorIs(t, w.Publish(t.Context(), c, nil), merkle.ErrMismatch)
-	require.Zero(t, w.published.Next)
+	_, next, err := open(t, url+"/log", nil).Bounds(t.Context())
+	require.NoError(t, err)
+	require.Zero(t, next, "readers must see no record")
 }

@@ -92,7 +92,7 @@ func TestLocatePlainByOtherNames(t *testing.T) {
 	require.NoError(t, os.WriteFile("logs/app.jsonl", []byte("{}\n"), 0o600))
 	want, err := Locate(store.Local(vfs.OS, "logs/app.jsonl"))
 	require.NoError(t, err)
-	require.Equal(t, filepath.Join("logs", "app.jsonl.offsets.json"), want.File)
+	require.Equal(t, "logs/app.jsonl.offsets.json", filepath.ToSlash(want.File))
 	names := []string{"./logs/../logs/app.jsonl", filepath.Join(dir, "logs", "app.jsonl"), "current", "links/app", "far/app.jsonl"}
 	require.NoError(t, os.Mkdir("links", 0o700))
 	for link, to := range map[string]string{"current": "logs/app.jsonl", "links/app": "../current", "far": "logs"} {

@@ -55,7 +55,7 @@ func TestMount(t *testing.T) {
 	_, ok = Mount("nats://a", unmounted{})
 	require.False(t, ok)
 	loc := Resolve(nil, filepath.Join("nats://a", "orders", "0"))
-	require.Equal(t, Location{backend, "nats://a", "orders/0"}, loc)
+	require.Equal(t, Location{backend: backend, address: "nats://a", name: "orders/0"}, loc)
 	unmount()
 	require.ErrorIs(t, Resolve(nil, "nats://a/orders").Connected(), ErrNotConnected)
 	require.NoError(t, loc.Connected(), "a location keeps its backend")
