@@ -13,6 +13,7 @@ import (
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -88,7 +89,7 @@ func refuseMember(loc store.Location) error {
 // refusePlanted rejects a partition beyond the count that the topic's partitions have signed.
 // An interrupted Init leaves none, because its first checkpoint has the whole count. It can leave
 // partitions without a checkpoint, so those cause only a warning.
-func refusePlanted(path string, m *topic.Meta, o partition.Options) error {
+func refusePlanted(path string, m *topicfile.Meta, o partition.Options) error {
 	signed, last := 0, -1
 	var unsigned []int
 	for _, i := range m.All() {

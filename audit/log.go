@@ -11,7 +11,6 @@ import (
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/internal/storage/topicfile"
-	"example.com/jlq/topic"
 )
 
 // Errors to test for with [errors.Is].
@@ -32,7 +31,7 @@ var (
 
 // members returns the partitions of the log at loc. For a topic, dirs[k] is partition
 // m.All()[k]. Otherwise m is nil.
-func members(loc store.Location) (dirs []store.Location, m *topic.Meta, err error) {
+func members(loc store.Location) (dirs []store.Location, m *topicfile.Meta, err error) {
 	if err := loc.Need("open", store.Verification); err != nil {
 		return nil, nil, err
 	}
@@ -52,7 +51,7 @@ func members(loc store.Location) (dirs []store.Location, m *topic.Meta, err erro
 }
 
 // partitions is members for an operation that signs, and returns the directories.
-func partitions(loc store.Location) (dirs []string, m *topic.Meta, err error) {
+func partitions(loc store.Location) (dirs []string, m *topicfile.Meta, err error) {
 	if err := loc.Need("open", store.Signing); err != nil {
 		return nil, nil, err
 	}

@@ -17,7 +17,6 @@ import (
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/internal/storage/topicfile"
-	"example.com/jlq/topic"
 )
 
 // VerifyOptions configures [Verify].
@@ -172,7 +171,7 @@ func Enabled(path string) (bool, error) {
 	return audited(dirs, m)
 }
 
-func audited(dirs []store.Location, m *topic.Meta) (_ bool, first error) {
+func audited(dirs []store.Location, m *topicfile.Meta) (_ bool, first error) {
 	if m != nil && m.Audit {
 		return true, nil
 	}

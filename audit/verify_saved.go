@@ -16,7 +16,7 @@ import (
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/inorder"
 	"example.com/jlq/internal/storage/merkle"
-	"example.com/jlq/topic"
+	"example.com/jlq/internal/storage/topicfile"
 )
 
 // A file can hold any number of saved checkpoints, so they are read once, after the records, and
@@ -65,7 +65,7 @@ func openSaved(o *VerifyOptions) (*savedInput, error) {
 
 // compareSaved adds the result for each saved checkpoint to the report of its partition. It describes
 // those that belong to no partition. m is nil unless the verifiers are those of a whole topic.
-func compareSaved(ctx context.Context, saved *savedInput, verifiers []*verifier, m *topic.Meta) (foreign []string, err error) {
+func compareSaved(ctx context.Context, saved *savedInput, verifiers []*verifier, m *topicfile.Meta) (foreign []string, err error) {
 	if saved == nil {
 		return nil, nil
 	}
@@ -102,7 +102,7 @@ func compareSaved(ctx context.Context, saved *savedInput, verifiers []*verifier,
 }
 
 // savedOwner returns a function that finds the partition of a saved checkpoint, or returns nil.
-func savedOwner(verifiers []*verifier, m *topic.Meta) func(*merkle.Checkpoint) *verifier {
+func savedOwner(verifiers []*verifier, m *topicfile.Meta) func(*merkle.Checkpoint) *verifier {
 	byOrigin, byMember := map[string]*verifier{}, map[merkle.Member]*verifier{}
 	for _, v := range verifiers {
 		byOrigin[v.Origin], byMember[v.member] = v, v
@@ -119,7 +119,7 @@ func savedOwner(verifiers []*verifier, m *topic.Meta) func(*merkle.Checkpoint) *
 	}
 }
 
-func foreignText(c *merkle.Checkpoint, m *topic.Meta) string {
+func foreignText(c *merkle.Checkpoint, m *topicfile.Meta) string {
 	switch {
 	case c.IsPlain():
 		return fmt.Sprintf("the saved checkpoint has the origin %s, but no partition has: it belongs to another log, or a partition was removed or replaced", c.Origin)

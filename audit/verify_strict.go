@@ -9,6 +9,7 @@ import (
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/topic"
 )
 
@@ -142,7 +143,7 @@ func (v *verifier) awaitSignature(ctx context.Context, dir store.Location, end u
 
 // judgeTopic finds the changes of topic.json that take records from readers, unless one of the
 // partitions has signed their acceptance. That of a hidden partition covers no later records.
-func (r *Report) judgeTopic(path string, m *topic.Meta, strict bool) {
+func (r *Report) judgeTopic(path string, m *topicfile.Meta, strict bool) {
 	check := func(kind string, i int, signed Range, what string) {
 		accepts := func(e merkle.Event) bool {
 			return e.Change == kind && e.Partition != nil && *e.Partition == i && signed.To <= e.To

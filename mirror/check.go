@@ -19,7 +19,6 @@ import (
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/partition"
-	"example.com/jlq/topic"
 )
 
 // Check compares the log at to with the log at from. It reads every record of both, with their checksums, and also
@@ -101,7 +100,7 @@ func (c *checker) note(path string, err error) error {
 
 func (c *checker) run(ctx context.Context) error {
 	links := []*link{{job: c.job, from: c.from, to: c.to}}
-	var m, old topic.Meta
+	var m, old topicfile.Meta
 	to, err := c.to.isTopic()
 	switch from := c.ofTopic; {
 	case err != nil:
@@ -168,7 +167,7 @@ func (c *checker) run(ctx context.Context) error {
 }
 
 // topicChange describes how m differs from old, an earlier state of it.
-func topicChange(old, m *topic.Meta) string {
+func topicChange(old, m *topicfile.Meta) string {
 	switch {
 	case old.Partitions < m.Partitions:
 		return fmt.Sprintf("it has %d of %d partitions", old.Partitions, m.Partitions)

@@ -19,8 +19,8 @@ import (
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/settings"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/reader"
-	"example.com/jlq/topic"
 )
 
 // endpoint is the source or the destination of a copy: a log, a topic, or a directory of those.
@@ -141,8 +141,8 @@ type lifecycle interface {
 	openAndCopy(ctx context.Context, l *link) error
 	compareExpired(l *link, start, end uint64) error
 	noteExpired(ctx context.Context, c *checker, l *link, start uint64) (kept uint64, err error)
-	keepDeleted(old, m *topic.Meta) (*topic.Meta, error)
-	copyTopic(ctx context.Context, j *job, m *topic.Meta) error
+	keepDeleted(old, m *topicfile.Meta) (*topicfile.Meta, error)
+	copyTopic(ctx context.Context, j *job, m *topicfile.Meta) error
 }
 
 func (e endpoint) partition(i int) endpoint { return newEndpoint(e.Join(strconv.Itoa(i))) }

@@ -12,13 +12,12 @@ import (
 
 	"example.com/jlq/internal/archive"
 	"example.com/jlq/internal/storage/topicfile"
-	"example.com/jlq/topic"
 )
 
 // keepDeleted returns the topic.json that the destination should have. old is its current one, and m is that of the
 // source. A copy in object storage outlives the retention of the source, so it keeps a partition that the source has
 // deleted, and only marks it as hidden from producers, which means that it gets no new records.
-func (o *objects) keepDeleted(old, m *topic.Meta) (*topic.Meta, error) {
+func (o *objects) keepDeleted(old, m *topicfile.Meta) (*topicfile.Meta, error) {
 	if len(m.Deleted) == 0 {
 		return m, nil
 	}
@@ -43,7 +42,7 @@ func (o *objects) keepDeleted(old, m *topic.Meta) (*topic.Meta, error) {
 }
 
 // copyTopic copies the partitions of the topic m, and renews the catalogs of the topic and of its idle partitions.
-func (o *objects) copyTopic(ctx context.Context, j *job, m *topic.Meta) error {
+func (o *objects) copyTopic(ctx context.Context, j *job, m *topicfile.Meta) error {
 	before := j.positions()
 	if err := o.copyFirstPartition(ctx, j, m); err != nil {
 		return err
@@ -72,7 +71,7 @@ func (o *objects) copyTopic(ctx context.Context, j *job, m *topic.Meta) error {
 
 // copyFirstPartition copies one partition before all others if the destination has no records yet. Otherwise, if mirrors
 // of two different topics started at once with this destination, each could fill some of its partitions.
-func (o *objects) copyFirstPartition(ctx context.Context, j *job, m *topic.Meta) error {
+func (o *objects) copyFirstPartition(ctx context.Context, j *job, m *topicfile.Meta) error {
 	if j.hasRecords.Load() {
 		return nil
 	}

@@ -64,7 +64,7 @@ func (j *job) copyTopic(ctx context.Context) error {
 }
 
 // copyPartitions copies the partitions of the topic m. With Options.Follow, it continues until topic.json changes.
-func (j *job) copyPartitions(ctx context.Context, m *topic.Meta) error {
+func (j *job) copyPartitions(ctx context.Context, m *topicfile.Meta) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var watching sync.WaitGroup
 	defer watching.Wait()
@@ -85,13 +85,13 @@ func (j *job) copyPartitions(ctx context.Context, m *topic.Meta) error {
 }
 
 // topicUnchanged reports whether m is still the topic.json of the source.
-func (j *job) topicUnchanged(m *topic.Meta) bool {
+func (j *job) topicUnchanged(m *topicfile.Meta) bool {
 	now, err := topicfile.Read(j.from.Location)
 	return err == nil && reflect.DeepEqual(&now, m)
 }
 
 // wantedTopic returns the topic.json that the destination should have. old is its current one, and m that of the source.
-func (j *job) wantedTopic(old, m *topic.Meta) (*topic.Meta, error) {
+func (j *job) wantedTopic(old, m *topicfile.Meta) (*topicfile.Meta, error) {
 	if dest, ok := j.to.backend.(lifecycle); ok {
 		return dest.keepDeleted(old, m)
 	}
@@ -100,7 +100,7 @@ func (j *job) wantedTopic(old, m *topic.Meta) (*topic.Meta, error) {
 
 // each calls do for the given partitions concurrently. The first error cancels the others. Without
 // Options.Follow, a damaged partition is reported only after the others have finished.
-func (j *job) each(ctx context.Context, m *topic.Meta, numbers []int, do func(*link, context.Context) error) error {
+func (j *job) each(ctx context.Context, m *topicfile.Meta, numbers []int, do func(*link, context.Context) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var running sync.WaitGroup
@@ -124,12 +124,12 @@ func (j *job) each(ctx context.Context, m *topic.Meta, numbers []int, do func(*l
 }
 
 // link returns the link for partition i of the topic m.
-func (j *job) link(m *topic.Meta, i int) *link {
+func (j *job) link(m *topicfile.Meta, i int) *link {
 	return &link{job: j, from: j.from.partition(i), to: j.to.partition(i), number: i, partitions: m.Partitions}
 }
 
 // compareTopics checks that old, the topic.json of the destination, is an earlier state of m.
-func (j *job) compareTopics(old, m *topic.Meta) error {
+func (j *job) compareTopics(old, m *topicfile.Meta) error {
 	switch {
 	case old.Partitions == 0:
 	case old.Name != m.Name:
@@ -147,7 +147,7 @@ func (j *job) compareTopics(old, m *topic.Meta) error {
 
 // prepareTopic checks the partitions that the destination has, creates the others, and then
 // makes its topic.json equal to m.
-func (j *job) prepareTopic(ctx context.Context, m *topic.Meta) error {
+func (j *job) prepareTopic(ctx context.Context, m *topicfile.Meta) error {
 	old, err := topicfile.Read(j.to.Location)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || errors.Is(err, topic.ErrNotTopic) || errors.Is(err, segment.ErrTopicLost) || archive.IsLostTopic(err) {
 		err = j.to.claimTopic(diverged(j.from, j.to, "it exists and is not a topic"))

@@ -22,7 +22,7 @@ const (
 	Consumers                      // consumer groups and reads of the whole topic
 )
 
-func equalMeta(a, b *Meta) bool { return reflect.DeepEqual(cloneMeta(a), cloneMeta(b)) }
+func (m *Meta) equal(o *Meta) bool { return reflect.DeepEqual(m.clone(), o.clone()) }
 
 // AddPartitions adds n empty partitions and returns the new metadata. Most keys
 // then map to a different partition. Existing records are not moved. An audit topic
@@ -88,7 +88,7 @@ func Unhide(dir string, partition int, from Audience, opts *Options) (Meta, erro
 
 func setHidden(dir store.Location, partition int, from Audience, o *Options, set func([]int) []int) (Meta, error) {
 	return change(dir, o, func(m *Meta) error {
-		if err := needPartition(m, dir, partition); err != nil {
+		if err := m.need(dir, partition); err != nil {
 			return err
 		}
 		if from&Producers != 0 {
@@ -119,21 +119,21 @@ func change(dir store.Location, o *Options, edit func(*Meta) error) (m Meta, err
 		if old == nil {
 			return nil, topicfile.Missing(dir)
 		}
-		if m, err = topicfile.Decode(file, old); err != nil {
+		if m, err = publicMeta(topicfile.Decode(file, old)); err != nil {
 			return nil, err
 		}
-		edited := cloneMeta(&m)
+		edited := m.clone()
 		if err := edit(&edited); err != nil {
 			return nil, err
 		}
-		if equalMeta(&edited, &m) {
+		if edited.equal(&m) {
 			return nil, errUnchanged
 		}
-		if err := topicfile.Check(&edited); err != nil {
+		if err := topicfile.Check(edited.stored()); err != nil {
 			return nil, file.Error("change", err)
 		}
 		m = edited
-		return topicfile.Encode(m)
+		return topicfile.Encode(*m.stored())
 	})
 	if err == errUnchanged {
 		err = nil

@@ -97,9 +97,9 @@ func Delete(dir string, what Deletion, opts *Options) (plan DeletePlan, err erro
 	if len(plan.Against()) > 0 && !what.Force {
 		return plan, &RefusedError{Path: d.dir.Path(), Plan: plan}
 	}
-	m := cloneMeta(&d.meta)
+	m := d.meta.clone()
 	for _, i := range d.numbers {
-		listAsDeleted(&m, i)
+		m.delete(i)
 	}
 	if plan.Whole {
 		m.Name, m.Deleted = deletedName, slices.Sorted(slices.Values(append(m.Deleted, m.All()...)))
@@ -120,8 +120,8 @@ func (d *deletion) errChanged() error {
 	return d.dir.Error("delete", fmt.Errorf("%s changed during the deletion; check the topic and try again", filename.Topic))
 }
 
-// listAsDeleted records in m that partition i is deleted.
-func listAsDeleted(m *Meta, i int) {
+// delete marks partition i as deleted.
+func (m *Meta) delete(i int) {
 	drop := func(list []int) []int {
 		return slices.DeleteFunc(list, func(n int) bool { return n == i })
 	}
@@ -134,15 +134,15 @@ func listAsDeleted(m *Meta, i int) {
 // false if the deletion goes on without that mark.
 func (d *deletion) markDeleted(m Meta) (bool, error) {
 	listed := d.meta.Name != ""
-	if equalMeta(&m, &d.meta) || !listed && !d.dir.Can(store.Segments) { // store.Logs.Remove closes the name itself
+	if m.equal(&d.meta) || !listed && !d.dir.Can(store.Segments) { // store.Logs.Remove closes the name itself
 		return listed, nil
 	}
 	err := d.dir.Join(filename.Topic).Update(d.o.Partition.Mode, func(old []byte) ([]byte, error) {
-		now, err := topicfile.Parse(old)
-		if listed != (err == nil) || listed && !equalMeta(&now, &d.meta) && !equalMeta(&now, &m) {
+		now, err := publicMeta(topicfile.Parse(old))
+		if listed != (err == nil) || listed && !now.equal(&d.meta) && !now.equal(&m) {
 			return nil, d.errChanged()
 		}
-		return topicfile.Encode(m)
+		return topicfile.Encode(*m.stored())
 	})
 	// A deletion is the remedy for full storage. If it is interrupted too, the log is damaged,
 	// and repeating it needs Force.
@@ -248,7 +248,7 @@ func wholeLog(dir store.Location) (store.Location, error) {
 		return refuse("holds the dead letters of another log",
 			"run 'jlq dead skip' to dismiss them, or 'jlq trim --keep-records 0' to drop them")
 	}
-	if _, err := topicfile.Read(parent); errors.Is(err, ErrNotTopic) && dir.Can(store.Segments) {
+	if _, err := readMeta(parent); errors.Is(err, ErrNotTopic) && dir.Can(store.Segments) {
 		return dir, nil
 	} else if err != nil && !unlisted(err) {
 		return dir, err

@@ -16,7 +16,6 @@ import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
-	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/partition"
 )
 
@@ -169,7 +168,7 @@ func unlisted(err error) bool {
 
 // load finds the partitions to delete.
 func (d *deletion) load() (err error) {
-	d.meta, err = topicfile.Read(d.dir)
+	d.meta, err = readMeta(d.dir)
 	d.paths = offsets.In(d.dir, d.meta.Name)
 	if unlisted(err) && d.what.Partitions == nil {
 		found, surveyErr := d.backend.survey(err)
@@ -191,7 +190,7 @@ func (d *deletion) load() (err error) {
 		d.numbers = slices.Compact(slices.Sorted(slices.Values(d.what.Partitions)))
 	}
 	for _, i := range d.numbers {
-		if err := needPartition(&d.meta, d.dir, i); err != nil {
+		if err := d.meta.need(d.dir, i); err != nil {
 			return err
 		}
 	}

@@ -10,7 +10,6 @@ import (
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/segment"
-	"example.com/jlq/internal/storage/topicfile"
 )
 
 const (
@@ -50,7 +49,7 @@ func lockBefore(locks *segment.Locks, fsys vfs.FS, path string, end time.Time) e
 // because the previous holder may have been killed before its change was durable, and the
 // caller relies on that change. Then it removes the files that a deletion left.
 func (d directory) lock() (*segment.Locks, error) {
-	if _, err := topicfile.Read(d.Location); err != nil {
+	if _, err := readMeta(d.Location); err != nil {
 		return nil, err // only a topic gets a lock file
 	}
 	fsys, dir := d.FS(), d.Path()
@@ -58,7 +57,7 @@ func (d directory) lock() (*segment.Locks, error) {
 	if err != nil {
 		return nil, err
 	}
-	m, err := topicfile.Read(d.Location)
+	m, err := readMeta(d.Location)
 	if err == nil {
 		err = fsys.SyncDir(dir)
 	}

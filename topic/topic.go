@@ -13,7 +13,6 @@ import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/store"
-	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/partition"
 )
 
@@ -154,7 +153,7 @@ func (t *Topic) read() (store.Info, Meta, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return info, Meta{}, err
 	}
-	m, err := topicfile.Read(t.dir)
+	m, err := readMeta(t.dir)
 	return info, m, err
 }
 
@@ -162,7 +161,7 @@ func (t *Topic) read() (store.Info, Meta, error) {
 func (t *Topic) Path() string { return t.dir.Path() }
 
 // Meta returns a copy of the most recently loaded metadata; see [Topic.Refresh].
-func (t *Topic) Meta() Meta { return cloneMeta(&t.current.Load().meta) }
+func (t *Topic) Meta() Meta { return t.current.Load().meta.clone() }
 
 // Partition returns partition i. It is writable if the topic was opened by [Open]
 // and the partition is visible to producers.
@@ -186,7 +185,7 @@ func (t *Topic) usable(v *view, i int) error {
 	if v.gone != nil {
 		return v.gone
 	}
-	return needPartition(&v.meta, t.dir, i)
+	return v.meta.need(t.dir, i)
 }
 
 // writer returns partition i, open for appending.
@@ -222,8 +221,8 @@ func (t *Topic) open(i int, writes bool, opts partition.Options) (*partition.Par
 	}
 	p, err := do(t.dir.Join(strconv.Itoa(i)).Path(), &opts)
 	if errors.Is(err, fs.ErrNotExist) {
-		if m, readErr := topicfile.Read(t.dir); readErr == nil && !m.Has(i) {
-			return nil, needPartition(&m, t.dir, i) // it was just deleted
+		if m, readErr := readMeta(t.dir); readErr == nil && !m.Has(i) {
+			return nil, m.need(t.dir, i) // it was just deleted
 		}
 		return nil, fmt.Errorf("partition %d is missing and will not be recreated; restore its directory: %w", i, err)
 	} else if err != nil {

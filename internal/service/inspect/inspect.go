@@ -26,7 +26,6 @@ import (
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/reader"
-	"example.com/jlq/topic"
 )
 
 // Options configures Stat and Watch. A nil *Options selects the defaults.
@@ -70,7 +69,7 @@ func gaugeFor(loc store.Location) gauge {
 }
 
 // topicAt returns the metadata of the topic at loc, or nil if it is not a topic.
-func topicAt(loc store.Location) (*topic.Meta, error) {
+func topicAt(loc store.Location) (*topicfile.Meta, error) {
 	if ok, err := topicfile.Exists(loc); !ok {
 		return nil, err
 	}

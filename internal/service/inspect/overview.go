@@ -10,6 +10,7 @@ import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
 )
@@ -83,7 +84,7 @@ func Describe(ctx context.Context, loc store.Location, s *query.Source, waits Wa
 			}
 			p, partitionErr := t.Partition(n)
 			if partitionErr == nil {
-				partitionErr = add(p.Log(), n, hiddenFrom(&meta, n))
+				partitionErr = add(p.Log(), n, hiddenFrom(topicfile.Hidden(meta.Hidden), n))
 			}
 			err = cmp.Or(err, partitionErr)
 		}

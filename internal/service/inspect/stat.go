@@ -16,8 +16,8 @@ import (
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/reader"
-	"example.com/jlq/topic"
 )
 
 // The values of Status.Kind and Log.Kind.
@@ -232,7 +232,7 @@ func Stat(ctx context.Context, loc store.Location, opts *Options) (*Status, erro
 			case err != nil:
 				s.Errors = append(s.Errors, fmt.Errorf("partition %d: %w", n, err))
 			default:
-				s.Partitions = append(s.Partitions, Partition{n, hiddenFrom(meta, n), l})
+				s.Partitions = append(s.Partitions, Partition{n, hiddenFrom(meta.Hidden, n), l})
 			}
 		}
 		if groupErr != nil {
@@ -253,8 +253,8 @@ func Stat(ctx context.Context, loc store.Location, opts *Options) (*Status, erro
 }
 
 // hiddenFrom returns the value of Partition.Hidden for partition n of a topic.
-func hiddenFrom(m *topic.Meta, n int) string {
-	switch producers, consumers := slices.Contains(m.Hidden.Producers, n), slices.Contains(m.Hidden.Consumers, n); {
+func hiddenFrom(h topicfile.Hidden, n int) string {
+	switch producers, consumers := slices.Contains(h.Producers, n), slices.Contains(h.Consumers, n); {
 	case producers && consumers:
 		return "from all"
 	case producers:

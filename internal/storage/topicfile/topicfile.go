@@ -25,21 +25,14 @@ const (
 // ErrNotTopic reports a directory without a topic.json.
 var ErrNotTopic = errors.New("not a topic: it has no topic.json")
 
-// Meta is the content of topic.json. It is exported as topic.Meta, so every field and method is part of the public API.
+// Meta is the content of topic.json. topic.Meta is its public form, and documents the fields.
 type Meta struct {
-	Format int    `json:"format"`
-	Name   string `json:"name"`
-
-	// Partitions is the number of partitions ever created, numbered from 0. It never
-	// decreases, so partition numbers are never reused.
-	Partitions int `json:"partitions"`
-
-	Hidden  Hidden `json:"hidden,omitzero"`
-	Deleted []int  `json:"deleted,omitempty"` // deleted partitions, in ascending order
-
-	// Audit means that appending and adding partitions require a signing key. See
-	// package audit.
-	Audit bool `json:"audit,omitempty"`
+	Format     int    `json:"format"`
+	Name       string `json:"name"`
+	Partitions int    `json:"partitions"` // the number ever created, including deleted ones
+	Hidden     Hidden `json:"hidden,omitzero"`
+	Deleted    []int  `json:"deleted,omitempty"`
+	Audit      bool   `json:"audit,omitempty"`
 }
 
 // Hidden lists the partitions hidden from each audience, in ascending order.
