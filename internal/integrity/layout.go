@@ -62,6 +62,10 @@ func (ly *layout) readPartition() error {
 	if err != nil {
 		return err
 	}
+	// No trim moves the start past the watermark and every file. Such a start is wrong, and must not hide the segments.
+	if n := len(ly.files); n > 0 && start > max(meta.Synced.Base, ly.files[n-1].Base) {
+		start = 0
+	}
 	for i, f := range ly.files {
 		if ly.meta == nil && i > 0 || ly.meta != nil && f.Base > meta.Synced.Base {
 			if used, err := segment.HasContent(ly.FS, f); err != nil {
@@ -79,9 +83,7 @@ func (ly *layout) readPartition() error {
 			ly.orphans = append(ly.orphans, orphan{f.Base, n})
 		}
 	}
-	if ly.meta != nil {
-		ly.pairs = segment.Retained(ly.pairs, meta.Start)
-	}
+	ly.pairs = segment.Retained(ly.pairs, start)
 	return nil
 }
 
