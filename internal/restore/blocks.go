@@ -3,6 +3,7 @@ package restore
 import (
 	"bytes"
 	"cmp"
+	"fmt"
 	"slices"
 
 	"example.com/jlq/internal/storage/checksum"
@@ -245,7 +246,12 @@ func (p *planner) boundary(a, b span, fromStart, fromEnd, end int64) int64 {
 	case sizeUnchanged, p.followsNUL(fromStart, end):
 		return fromStart
 	case noRecordMustFollow: // A writer that crashed may have left more lines, which must stay.
-		return p.afterLines(a.Next-a.First, start, end)
+		position := p.afterLines(a.Next-a.First, start, end)
+		if position < end && a.restorable() {
+			p.Warn(fmt.Sprintf("the lines from offset %d on are kept, because a crashed writer may have left them; "+
+				"check them, because an edit that inserted lines looks the same", p.pair.Base+a.Next))
+		}
+		return position
 	case endsWithinA && (!a.restorable() || p.isTruncated(a.rebuilt, start, end)):
 		return end
 	}
