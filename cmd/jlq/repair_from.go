@@ -11,6 +11,7 @@ import (
 
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/partition"
@@ -64,7 +65,14 @@ func (c *repairCommand) restorePartition(ctx context.Context, source, loc store.
 	if result != nil && exitCode(result) != exitInvalid {
 		return result
 	}
-	return c.lastError(result, c.restoreDeadLetters(ctx, source, loc))
+	result = c.lastError(result, c.restoreDeadLetters(ctx, source, loc))
+
+	// The partition may itself hold dead letters, which the erasures of their log apply to.
+	if owner := segment.DeadLetterOwner(path); owner != "" && r.Begun {
+		erase := func(ctx context.Context, part store.Location) error { return c.eraseDeadLetters(ctx, part, true) }
+		result = c.lastError(result, c.eachPartition(ctx, store.Resolve(nil, owner), false, erase))
+	}
+	return result
 }
 
 // restoreLog restores the records of a partition, or the dead letters of one group.

@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"cmp"
 	"path/filepath"
 
 	"example.com/jlq/internal/base/filename"
@@ -9,16 +10,24 @@ import (
 )
 
 // RestoreAdvice says how to get the original records of the partition in dir back. For dead letters it names the log
-// that they belong to, because only a restore of that log applies its erasures to them.
+// that they belong to, because a backup is a copy of that log.
 func RestoreAdvice(dir string) string {
-	if dead := filepath.Join(dir, "..", ".."); filepath.Base(dead) == filename.Dead {
-		for _, name := range []string{filename.Partition, filename.Topic} {
-			if _, err := vfs.OS.Stat(filepath.Join(dead, "..", name)); err == nil {
-				dir = filepath.Dir(dead)
-			}
+	return "restore the records with 'jlq repair --from COPY " + human.ShellPath(cmp.Or(DeadLetterOwner(dir), dir)) + "'"
+}
+
+// DeadLetterOwner returns the partition or topic whose dead letters are in dir, or "" if there is none.
+func DeadLetterOwner(dir string) string {
+	dead := filepath.Join(dir, "..", "..")
+	if path, err := filepath.Abs(dead); err != nil || filepath.Base(path) != filename.Dead {
+		return ""
+	}
+	owner := filepath.Join(dead, "..")
+	for _, name := range []string{filename.Partition, filename.Topic} {
+		if _, err := vfs.OS.Stat(filepath.Join(owner, name)); err == nil {
+			return owner
 		}
 	}
-	return "restore the records with 'jlq repair --from COPY " + human.ShellPath(dir) + "'"
+	return ""
 }
 
 // PreviewAdvice says how to see what a repair of the log at path would do.
