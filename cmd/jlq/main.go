@@ -36,12 +36,13 @@ import (
 )
 
 func main() {
-	os.Exit(run(os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
+	a := newApp(os.Stdin, os.Stdout, os.Stderr)
+	slog.SetDefault(a.logger()) // A library that has no logger still warns of damage there.
+	os.Exit(a.run(os.Args[1:]))
 }
 
 // run executes a command line and returns the exit code.
-func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	a := newApp(stdin, stdout, stderr)
+func (a *app) run(args []string) int {
 	ctx, stop := a.handleSignals()
 	defer stop()
 	defer a.ui.FlushReports()
