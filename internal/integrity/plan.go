@@ -241,19 +241,20 @@ func (p *planner) checkOffsets() {
 	var record, confirmed uint64 // the number that the plan gives the record at position; those below confirmed keep theirs
 	var position int64
 	damages := p.damages
+	// The end of a run is always the end of a line. An edit can join its start to the line before it.
 	for _, run := range p.sums.Intact {
-		for ; len(damages) > 0 && damages[0].start < run.Start; damages = damages[1:] {
+		for ; len(damages) > 0 && damages[0].start < run.End; damages = damages[1:] {
 			record, position = damages[0].first+damages[0].slots, damages[0].end
 		}
-		if position > run.Start || run.Start >= p.end {
-			continue // The block begins within damage, or is cut off.
+		if position > run.End || run.End > p.end {
+			continue // The run ends within damage, or is cut off.
 		}
-		for lines := segment.NewScanner(p.rec, position, run.Start, 0); position < run.Start && p.err == nil; record++ {
+		for lines := segment.NewScanner(p.rec, position, run.End, 0); position < run.End && p.err == nil; record++ {
 			l, err := lines.Next()
 			p.fail(readError(p.Records, err))
 			position = l.End
 		}
-		if record != run.First {
+		if record != run.Next {
 			p.renumber, p.renumberFrom = "the checksums show that an edit inserted or deleted lines", confirmed
 			return
 		}
