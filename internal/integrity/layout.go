@@ -62,8 +62,7 @@ func (ly *layout) readPartition() error {
 	if err != nil {
 		return err
 	}
-	// No trim moves the start past the watermark and every file. Such a start is wrong, and must not hide the segments.
-	if n := len(ly.files); n > 0 && start > max(meta.Synced.Base, ly.files[n-1].Base) {
+	if ly.meta != nil && meta.WrongStart(ly.files) {
 		start = 0
 	}
 	for i, f := range ly.files {

@@ -80,6 +80,9 @@ func (r *repairer) newMeta() (m segment.Meta, fix Action) {
 	if m.Start > last.Base {
 		fix = Action{Reason: fmt.Sprintf("%s, %d", BadStartText, m.Start)}
 		m.Start = r.plans[0].Base
+		if len(r.missing) > 0 {
+			m.Start = min(m.Start, r.missing[0]) // A copy may still restore that segment.
+		}
 	}
 	fix.Action, fix.Path = "promise", r.metaPath()
 	fix.Offset, fix.Position, fix.Length = m.Start, m.Synced.Position, max(synced.Position-m.Synced.Position, 0)

@@ -134,7 +134,7 @@ func (v *verifier) layoutProblems() (problems []Problem, err error) {
 		if err != nil {
 			return nil, err
 		}
-		if outside.Segments > 0 {
+		if outside.Segments > 0 && !m.WrongStart(v.files) {
 			problems = []Problem{{Kind: kindSegment, Path: v.Local.Path, Offset: m.Start, Note: true, Reason: outside.Text(bytesText)}}
 		}
 		if !v.has(m.Synced.Base) {

@@ -64,6 +64,8 @@ type restorer struct {
 	namedBases  []uint64        // the bases that the log's file names and its durable watermark give, ascending
 	done, total int64           // the bytes of the segments that are planned, and of all segments
 
+	startGuessed bool // partition.json does not say where the log starts, so its first file does
+
 	// restIntact caches whether the later segments have all their records. It is nil until a segment first asks.
 	restIntact *bool
 }
@@ -87,7 +89,7 @@ func (j *Job) Run(ctx context.Context) (_ Result, err error) {
 		return r.Result, err
 	}
 	defer r.source.log.Close() // It was only read.
-	if r.meta == nil && r.source.start < base {
+	if r.startGuessed && r.source.start < base {
 		r.Warn(fmt.Sprintf("the copy has records before offset %d; they are not restored, because only partition.json could show whether they were lost or trimmed", base))
 	}
 	r.signed, err = r.openSigned()
@@ -146,6 +148,9 @@ func (r *restorer) readLayout() (first uint64, err error) {
 		return 0, &fs.PathError{Op: "repair", Path: r.Local.Path, Err: segment.ErrNotLog}
 	} else if r.meta == nil {
 		meta.Start, meta.Synced.Base = r.files[0].Base, r.files[len(r.files)-1].Base
+		r.startGuessed = true
+	} else if meta.WrongStart(files) {
+		meta.Start, r.startGuessed = files[0].Base, true
 	}
 	// A segment that begins before the start offset was trimmed. A start after the watermark's segment is not trusted.
 	if meta.Start <= meta.Synced.Base {

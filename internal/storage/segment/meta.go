@@ -108,6 +108,12 @@ func (m *Meta) Strict(base uint64, position int64) bool {
 	return base > m.Unchecked.Base || position >= m.Unchecked.Position
 }
 
+// WrongStart reports whether the start offset lies past the watermark and past all of files, which are the ascending
+// segments of the log. No trim moves it there, so it says nothing about which segments are trimmed.
+func (m *Meta) WrongStart(files []Files) bool {
+	return len(files) > 0 && m.Start > max(m.Synced.Base, files[len(files)-1].Base)
+}
+
 // Takeover returns the metadata for a writer that has just opened a log. m holds that writer's sync and validation
 // modes. The log's records are durable up to end. The parameter old is the previous metadata. If it is nil, the log
 // starts at m.Start.
