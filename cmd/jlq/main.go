@@ -37,7 +37,7 @@ import (
 
 func main() {
 	a := newApp(os.Stdin, os.Stdout, os.Stderr)
-	slog.SetDefault(a.logger()) // A library that has no logger still warns of damage there.
+	slog.SetDefault(a.logger()) // A library that was given no logger warns of damage through the default one.
 	os.Exit(a.run(os.Args[1:]))
 }
 

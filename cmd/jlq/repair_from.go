@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/service/ui"
-	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/partition"
@@ -68,9 +68,9 @@ func (c *repairCommand) restorePartition(ctx context.Context, source, loc store.
 	result = c.lastError(result, c.restoreDeadLetters(ctx, source, loc))
 
 	// The partition may itself hold dead letters, which the erasures of their log apply to.
-	if owner := segment.DeadLetterOwner(path); owner != "" && r.Begun {
-		erase := func(ctx context.Context, part store.Location) error { return c.eraseDeadLetters(ctx, part, true) }
-		result = c.lastError(result, c.eachPartition(ctx, store.Resolve(nil, owner), false, erase))
+	if owner, ok := inspect.DeadLetterOwner(loc); ok && (r.Begun || result == nil && c.how.Execute) {
+		erase := func(ctx context.Context, part store.Location) error { return c.eraseDeadLetters(ctx, part, r.Begun) }
+		result = c.lastError(result, c.eachPartition(ctx, owner, false, erase))
 	}
 	return result
 }

@@ -16,6 +16,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 )
 
@@ -31,6 +32,12 @@ func DeadLetterGroups(loc store.Location) ([]string, error) {
 		return nil, nil
 	}
 	return slices.DeleteFunc(names, func(name string) bool { return offsets.CheckName(name) != nil }), err
+}
+
+// DeadLetterOwner returns the local partition or topic whose dead letters are at loc, if there is one.
+func DeadLetterOwner(loc store.Location) (owner store.Location, ok bool) {
+	path := segment.DeadLetterOwner(loc.Given())
+	return store.Resolve(nil, path), path != ""
 }
 
 // DeadLetterLogs returns the directories of the dead letters of the partition at loc. It

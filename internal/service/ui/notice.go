@@ -1,6 +1,7 @@
 package ui
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -58,7 +59,8 @@ func Corrupt(err error) bool {
 // records. A plain file cannot be restored that way.
 func RepairHint(log string) string {
 	if info, err := os.Stat(log); err == nil && info.IsDir() {
-		return fmt.Sprintf("run 'jlq verify %s' for details, 'jlq repair --from COPY %[1]s' to restore the records, or 'jlq repair %[1]s' to preview a repair", human.ShellPath(log))
+		return fmt.Sprintf("run 'jlq verify %s' for details, 'jlq repair --from COPY %s' to restore the records, or 'jlq repair %[1]s' to preview a repair",
+			human.ShellPath(log), human.ShellPath(cmp.Or(segment.DeadLetterOwner(log), log)))
 	}
 	return fmt.Sprintf("run 'jlq verify %s' for details or 'jlq repair %[1]s' to preview a repair", human.ShellPath(log))
 }

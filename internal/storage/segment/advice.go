@@ -17,14 +17,24 @@ func RestoreAdvice(dir string) string {
 
 // DeadLetterOwner returns the partition or topic whose dead letters are in dir, or "" if there is none.
 func DeadLetterOwner(dir string) string {
-	dead := filepath.Join(dir, "..", "..")
-	if path, err := filepath.Abs(dead); err != nil || filepath.Base(path) != filename.Dead {
-		return ""
+	// The owner may appear only in the absolute path, or behind a symbolic link.
+	spellings := []string{dir}
+	if absolute, err := filepath.Abs(dir); err == nil {
+		spellings = append(spellings, absolute)
+		if target, err := filepath.EvalSymlinks(absolute); err == nil {
+			spellings = append(spellings, target)
+		}
 	}
-	owner := filepath.Join(dead, "..")
-	for _, name := range []string{filename.Partition, filename.Topic} {
-		if _, err := vfs.OS.Stat(filepath.Join(owner, name)); err == nil {
-			return owner
+	for _, path := range spellings {
+		dead := filepath.Join(path, "..", "..")
+		if filepath.Base(dead) != filename.Dead {
+			continue
+		}
+		owner := filepath.Dir(dead)
+		for _, name := range []string{filename.Partition, filename.Erasures, filename.Topic} {
+			if _, err := vfs.OS.Stat(filepath.Join(owner, name)); err == nil {
+				return owner
+			}
 		}
 	}
 	return ""
