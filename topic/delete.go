@@ -59,12 +59,7 @@ const (
 //	release the name                  likewise
 func Delete(dir string, what Deletion, opts *Options) (plan DeletePlan, err error) {
 	o := opts.withDefaults()
-	loc := store.Resolve(o.fs(), dir)
-	// Join removes a trailing slash, which would hide a symbolic link.
-	if info, err := o.fs().Lstat(loc.Join().Path()); err == nil && !info.Mode.IsDir() && what.Partitions == nil && !what.Log {
-		return plan, loc.Error("delete", errLink)
-	}
-	d, err := newDeletion(loc, what, &o)
+	d, err := newDeletion(store.Resolve(o.fs(), dir), what, &o)
 	if err != nil {
 		return plan, err
 	}

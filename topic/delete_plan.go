@@ -150,6 +150,10 @@ func newDeletion(dir store.Location, what Deletion, o *Options) (_ *deletion, er
 	if err := dir.Writable("delete"); err != nil {
 		return nil, err
 	}
+	// Join removes a trailing slash, which would hide a symbolic link.
+	if info, err := o.fs().Lstat(dir.Join().Path()); err == nil && info.Mode&fs.ModeSymlink != 0 && what.Partitions == nil && !what.Log {
+		return nil, dir.Error("delete", errLink)
+	}
 	if what.Log {
 		if what.Partitions != nil {
 			return nil, dir.Error("delete", errors.New("Deletion.Log deletes a whole log, so Partitions must be nil"))

@@ -94,6 +94,7 @@ func TestDeleteRefusesSymlink(t *testing.T) {
 		for _, log := range []bool{false, true} {
 			require.ErrorIs(t, second(Delete(path, Deletion{Log: log, Force: true}, nil)), errLink, "%s, Log %v", path, log)
 			require.Equal(t, before, filesBelow(t, vfs.OS, dir))
+			require.ErrorIs(t, second(PlanDelete(path, Deletion{Log: log}, nil)), errLink, "%s, Log %v", path, log)
 		}
 	}
 }
