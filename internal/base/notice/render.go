@@ -3,6 +3,7 @@ package notice
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 )
@@ -131,7 +132,10 @@ func (f *formatted) Render(t Terms) string {
 
 // WithPath adds the path of a log to any error that does not start with it.
 func WithPath(path string, err error) error {
-	if err == nil || strings.HasPrefix(err.Error(), path+":") || strings.HasPrefix(err.Error(), path+"/") {
+	if err == nil {
+		return nil
+	}
+	if rest, ok := strings.CutPrefix(err.Error(), path); ok && strings.IndexAny(rest, ":/"+string(filepath.Separator)) == 0 {
 		return err
 	}
 	return Errorf("%s: %w", path, err)
