@@ -53,8 +53,8 @@ type (
 // Bind implements [private.Of].
 func (*privateMessage) Bind(m *Message) *privateMessage { return (*privateMessage)(m) }
 
-// Committed reports whether the answer to m is durable, given that [Member.CommitSync] has succeeded since. That commit
-// omits a partition that the member has begun to release. Any goroutine may call Committed.
+// Committed reports whether the ack or nack of m is known to be durable. Call it after a later [Member.CommitSync] has
+// succeeded. That commit omits a partition that the member has begun to release. Any goroutine may call Committed.
 func (m *privateMessage) Committed() bool { return m.ctx.Err() == nil && !m.stream.removed.Load() }
 
 // Held reports whether the member still has the partition of m, so that no other member can have received the record.

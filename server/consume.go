@@ -286,7 +286,7 @@ func (c *call) answer(body any, receipts *[]string, apply func(*membership) (map
 		return err
 	}
 	if expired := slices.DeleteFunc(*receipts, func(receipt string) bool { return answered[receipt] }); len(expired) > 0 {
-		e := failure(http.StatusConflict, "%d of %s expired or were already used; a message whose lease expired is delivered again",
+		e := failure(http.StatusConflict, "%d of %s expired, were already used, or belong to a released partition; their messages may be delivered again",
 			len(expired), ui.Count(len(expired)+len(answered), "receipt"))
 		e.Expired = expired
 		return e

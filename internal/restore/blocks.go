@@ -248,8 +248,7 @@ func (p *planner) boundary(a, b span, fromStart, fromEnd, end int64) int64 {
 	case noRecordMustFollow: // A writer that crashed may have left more lines, which must stay.
 		position := p.afterLines(a.Next-a.First, start, end)
 		if position < end && a.restorable() {
-			p.Warn(fmt.Sprintf("the lines from offset %d on are kept, because a crashed writer may have left them; "+
-				"check them, because an edit that inserted lines looks the same", p.pair.Base+a.Next))
+			p.Warn(fmt.Sprintf("the lines from offset %d on are kept; a crashed writer or an edit may have left them, so check them", p.pair.Base+a.Next))
 		}
 		return position
 	case endsWithinA && (!a.restorable() || p.isTruncated(a.rebuilt, start, end)):

@@ -80,8 +80,8 @@ func (l *locator) nearest(g gap) (i int, position int64) {
 			start := g.blocks[next].Start
 			byLines = l.skipLines(g.blocks[next-1], byLines, g.end)
 			hints := []int64{start + g.shift, start + growth, byLines, start}
-			// Identical lines can match several hints. In a file that has grown, the first would let an insertion pass for
-			// lines that were appended.
+			// Identical lines can match several hints. If the file has grown, start+growth comes first, or an insertion
+			// would pass for lines that were appended.
 			if growth > g.shift {
 				hints[0], hints[1] = hints[1], hints[0]
 			}
