@@ -39,7 +39,7 @@ func (c *controls) try(ctx context.Context, t *tree, pkg string) {
 	for _, test := range c.tests[pkg] {
 		v, err := verdict{}, built
 		if err == nil {
-			v, err = t.run(ctx, test, controlLimit)
+			v, err = t.run(ctx, test, "", controlLimit)
 		}
 		c.note(test, v, err)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
 	"sync"
 	"time"
 )
@@ -76,6 +77,11 @@ func (r *Runner) Run(ctx context.Context, list []Mutant) (err error) {
 	if err != nil {
 		return err
 	}
+	for _, t := range trees {
+		if err := t.embed(ctx, list); err != nil {
+			return err
+		}
+	}
 	c := newControls(list)
 	share(trees, c.packages, func(t *tree, pkg string) { c.try(ctx, t, pkg) })
 	var mu sync.Mutex
@@ -126,23 +132,30 @@ func share[T any](trees []*tree, items []T, work func(*tree, T)) {
 func (r *Runner) try(ctx context.Context, t *tree, m *Mutant, c *controls) Result {
 	res := Result{Mutant: *m}
 	begun := time.Now()
-	err := t.with(m, func() {
+	runTests := func(selected string) {
 		for _, test := range m.Kills {
-			res.Outcome, res.Err = r.kill(ctx, t, test, c, &res.Late)
+			res.Outcome, res.Err = r.kill(ctx, t, test, selected, c, &res.Late)
 			if res.Outcome != Killed {
 				return
 			}
 		}
-	})
-	if err != nil {
-		res.Outcome, res.Err = Broken, err
+	}
+	embedded := slices.Contains(t.embedded, m.Name)
+	if embedded {
+		runTests(m.Name)
+	}
+	// An embedded mutant also survives in a child process that gets a clean environment.
+	if !embedded || res.Outcome == Survived {
+		if err := t.with(m, func() { runTests("") }); err != nil {
+			res.Outcome, res.Err = Broken, err
+		}
 	}
 	res.Took = time.Since(begun)
 	return res
 }
 
-// kill runs one test while the mutant is in the copy.
-func (r *Runner) kill(ctx context.Context, t *tree, test Test, c *controls, late *bool) (Outcome, error) {
+// kill runs one test while the mutant is in the copy. selected is its name if it is embedded there.
+func (r *Runner) kill(ctx context.Context, t *tree, test Test, selected string, c *controls, late *bool) (Outcome, error) {
 	control, err := c.of(test)
 	if err != nil {
 		return Broken, err
@@ -153,7 +166,7 @@ func (r *Runner) kill(ctx context.Context, t *tree, test Test, c *controls, late
 	if err := t.build(ctx, test.Pkg); err != nil {
 		return Broken, err
 	}
-	v, err := t.run(ctx, test, r.limit(control.took))
+	v, err := t.run(ctx, test, selected, r.limit(control.took))
 	if err != nil {
 		return Broken, err
 	}

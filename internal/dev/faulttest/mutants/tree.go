@@ -15,6 +15,9 @@ import (
 // tree is a scratch copy of the module, for one worker.
 type tree struct {
 	dir string // a temporary directory with the copy, in src, and the test binaries
+
+	originals map[string][]source // the files of each package before its mutants were embedded, by its directory
+	embedded  []string            // the names of those mutants
 }
 
 // newTree copies the module at root, tracked or not. What begins with a dot and
@@ -24,7 +27,7 @@ func newTree(root string) (*tree, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &tree{dir: dir}
+	t := &tree{dir: dir, originals: map[string][]source{}}
 	err = filepath.WalkDir(root, func(p string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return ignoreMissing(err) // somebody is working on the original
@@ -74,13 +77,13 @@ func (t *tree) path(rel string) string { return filepath.Join(t.dir, "src", file
 
 func (t *tree) remove() error { return os.RemoveAll(t.dir) }
 
-// with runs f while the mutant is in the copy.
+// with runs f while the copy has the file exactly as the mutant changes it.
 func (t *tree) with(m *Mutant, f func()) error {
-	files, err := readPackage(t.path(m.Package))
+	original, mutated, err := m.apply(t.originals[m.Package])
 	if err != nil {
 		return err
 	}
-	original, mutated, err := m.apply(files)
+	before, err := os.ReadFile(original.path)
 	if err != nil {
 		return err
 	}
@@ -88,7 +91,7 @@ func (t *tree) with(m *Mutant, f func()) error {
 		return err
 	}
 	f()
-	return os.WriteFile(original.path, []byte(original.text), 0o600)
+	return os.WriteFile(original.path, before, 0o600)
 }
 
 // build compiles the tests of a package. Without paths in what is compiled,
@@ -121,14 +124,15 @@ type verdict struct {
 // grace is the time for a test program to end by itself when its time is over.
 const grace = 10 * time.Second
 
-// run runs tests of a package that was built.
-func (t *tree) run(ctx context.Context, test Test, limit time.Duration) (verdict, error) {
+// run runs tests of a package that was built. selected names an embedded mutant, or is empty.
+func (t *tree) run(ctx context.Context, test Test, selected string, limit time.Duration) (verdict, error) {
 	bounded, cancel := context.WithTimeout(ctx, limit+grace)
 	defer cancel()
 	cmd := exec.CommandContext(bounded, t.program(test.Pkg), "-test.v", "-test.failfast", "-test.run", test.Run, "-test.timeout", limit.String())
 	cmd.Dir = t.path(test.Pkg)
-	cmd.Env = append(cmd.Environ(), "TESTPLAN=full") // a sample could miss the case that kills
-	cmd.WaitDelay = grace                            // children of a killed test may hold its output open
+	// A sample could miss the case that kills.
+	cmd.Env = append(cmd.Environ(), "TESTPLAN=full", selectorVariable+"="+selected)
+	cmd.WaitDelay = grace // children of a killed test may hold its output open
 	begun := time.Now()
 	out, err := cmd.CombinedOutput()
 	v := verdict{took: time.Since(begun), output: string(out)}
