@@ -68,9 +68,9 @@ func (c *repairCommand) restorePartition(ctx context.Context, source, loc store.
 	result = c.lastError(result, c.restoreDeadLetters(ctx, source, loc))
 
 	// The partition may itself hold dead letters, which the erasures of their log apply to.
-	if owner, ok := inspect.DeadLetterOwner(loc); ok && (r.Begun || result == nil && c.how.Execute) {
+	if owner := inspect.DeadLetterOwner(loc); owner != "" && (r.Begun || result == nil && c.how.Execute) {
 		erase := func(ctx context.Context, part store.Location) error { return c.eraseDeadLetters(ctx, part, r.Begun) }
-		result = c.lastError(result, c.eachPartition(ctx, owner, false, erase))
+		result = c.lastError(result, c.eachPartition(ctx, store.Resolve(nil, owner), false, erase))
 	}
 	return result
 }

@@ -34,11 +34,8 @@ func DeadLetterGroups(loc store.Location) ([]string, error) {
 	return slices.DeleteFunc(names, func(name string) bool { return offsets.CheckName(name) != nil }), err
 }
 
-// DeadLetterOwner returns the local partition or topic whose dead letters are at loc, if there is one.
-func DeadLetterOwner(loc store.Location) (owner store.Location, ok bool) {
-	path := segment.DeadLetterOwner(loc.Given())
-	return store.Resolve(nil, path), path != ""
-}
+// DeadLetterOwner returns the path of the local partition or topic whose dead letters are at loc, or "" if there is none.
+func DeadLetterOwner(loc store.Location) string { return segment.DeadLetterOwner(loc.Given()) }
 
 // DeadLetterLogs returns the directories of the dead letters of the partition at loc. It
 // returns none for a plain file, or if a damaged topic.json hides where they are.
