@@ -114,7 +114,7 @@ func TestExplain(t *testing.T) {
 
 // TestTextLosesNothing covers the values that JSON text cannot carry from one step to the next.
 func TestTextLosesNothing(t *testing.T) {
-	for _, value := range []string{`3.0`, `.amount | floor`, `9 | sqrt`, `.none | length`, `.ns - .ns`, `-0.0`, `nan`, `infinite`, `.ns * 1.0`, `"/w==" | @base64d`} {
+	for _, value := range []string{`3.0`, `3.`, `.amount | floor`, `9 | sqrt`, `.none | length`, `.ns - .ns`, `-0.0`, `nan`, `infinite`, `.ns * 1.0`, `"/w==" | @base64d`} {
 		for _, route := range []string{`(%s) // 1`, `[%s] | .[0]`, `[[%s]] | .[0][0]`, `.a = (%s) | .b = 1 | .a`, `[(%s), range(1; 40)] | .[0]`} {
 			for _, use := range []string{`. * 9007199254740993`, `. * -1`, `-.`, `type`, `isinfinite`, `. == 1767225600123456789`, `@base64`} {
 				agree(t, compile(t, fmt.Sprintf(route, value)+" | "+use).Runner(), ordinaryRecord)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strconv"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/itchyny/gojq"
@@ -246,6 +247,9 @@ func (s *subset) term(t *gojq.Term) step {
 func literal(v []byte) step { return func(e *evaluator, _ []byte) { e.push(v) } }
 
 func numberStep(text string) step {
+	if strings.HasSuffix(text, ".") {
+		return nil // Such a literal is a float, but would be parsed as an integer here.
+	}
 	n, ok := parseNumber([]byte(text))
 	if !ok {
 		if long, err := strconv.ParseInt(text, 10, 64); err == nil {
