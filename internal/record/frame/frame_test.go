@@ -440,6 +440,7 @@ func FuzzReader(f *testing.F) {
 		f.Add(expand(c.in), uint8(0), uint8(1))
 	}
 	f.Add("{\x00}\x00x\x00x\x00x\x00x", uint8(0), uint8(0)) // text follows a record, and then an error
+	f.Add("\ufeff\ufeff", uint8(slices.Index(Kinds, string(Python))), uint8(0))
 	f.Fuzz(checkAnyInput)
 }
 

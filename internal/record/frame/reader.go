@@ -105,7 +105,8 @@ func (r *Reader) Read(b []byte) (int, error) {
 	p := &r.pump
 	if !r.started {
 		r.started, r.encoding = true, p.decodeText(r.opts.Text)
-		for p.err == nil && len(p.in) < len(jsonl.BOM) && string(p.in) == jsonl.BOM[:len(p.in)] {
+		// Read past the leading byte order marks, so that the result does not depend on how they arrive.
+		for p.err == nil && len(p.in) < sniffBytes && bytes.HasPrefix([]byte(jsonl.BOM), jsonl.SkipBOM(p.in)) {
 			p.fill(nil)
 		}
 		if r.opts.Kind == Python { // the framing of the corrected text is then detected
