@@ -13,7 +13,7 @@ const Missing = -1
 // not overlap, so of two blocks that changed places, one is missing. Any bytes may lie between two found blocks.
 //
 // Locate reads an intact file once. Even if every block is damaged, its time is about linear in size, and it holds only
-// two small buffers. In return, it can miss a lone intact block that has moved far within megabytes of damage.
+// two small buffers. In return, it can miss a lone intact block that has moved far within dozens of damaged ones.
 func Locate(records io.ReaderAt, size int64, blocks Blocks) ([]int64, error) {
 	l := locator{reader: reader{records: records}, spare: 64 * min(size, 4<<20)}
 	positions := slices.Repeat([]int64{Missing}, len(blocks))

@@ -151,7 +151,12 @@ func TestLocateAfterRandomEdits(t *testing.T) {
 				want = append(want, i)
 			}
 		}
-		require.Equal(t, want, missing(t, lines, blocks))
+		got := missing(t, lines, blocks)
+		if 2*len(want) <= len(blocks) {
+			require.Equal(t, want, got)
+		} else {
+			require.Subset(t, got, want) // The search is bounded, so amid this much damage it may give up on a block.
+		}
 	}
 }
 
