@@ -2,6 +2,8 @@ package reader
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -37,6 +39,9 @@ func checkRecords(t testing.TB, f *fixture, way string, got []kept) {
 	want := f.want
 	if way == "follow" && f.open {
 		want = want[:len(want)-1]
+	}
+	if way == "follow" && len(want) > 0 { // A follower skips the hole that copytruncate can leave at the start of a file.
+		want = slices.Concat([]string{strings.TrimLeft(want[0], "\x00")}, want[1:])
 	}
 	require.Len(t, got, len(want))
 	for i, k := range got {
