@@ -3,8 +3,10 @@ package group
 import (
 	"context"
 	"errors"
+	"maps"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -121,8 +123,10 @@ func TestOnePanicAfterAnOutageIsRetried(t *testing.T) {
 func TestWorkGoesOn(t *testing.T) {
 	seeds := testplan.Rand(t)
 	for range testplan.Count(2, 15, 500) {
-		rng := rand.New(rand.NewPCG(seeds.Uint64(), 0))
-		synctest.Test(t, func(t *testing.T) { mixFaults(t, rng) })
+		seed := seeds.Uint64()
+		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { mixFaults(t, rand.New(rand.NewPCG(seed, 0))) })
+		})
 	}
 }
 
@@ -195,21 +199,23 @@ func mixFaults(t *testing.T, rng *rand.Rand) {
 
 	pass(3 * time.Minute)
 	dead := s.deadLetters()
+	// A check that failed with the mutex held would keep the service from stopping.
 	s.mu.Lock()
-	for id, kind := range kindOf {
+	seen, started, finished, mem := maps.Clone(kindOf), maps.Clone(s.started), maps.Clone(s.finished), s.mem
+	s.mu.Unlock()
+	for id, kind := range seen {
 		switch {
 		case kind == jobCrashes:
 			require.Contains(t, dead, id)
 		case slices.Contains(dead, id):
-			// Kills that strike a record often enough cannot be told from crashes that it causes.
-			require.True(t, struck[id] || s.started[id] >= 5, "%s of kind %d is a dead letter after %d starts", id, kind, s.started[id])
+			// Kills that strike a record often enough cannot be told from crashes that it causes. The first of the five can
+			// precede its start, because no commit shows how far that consumer came.
+			require.True(t, struck[id] || started[id] >= 4, "%s of kind %d is a dead letter after %d starts", id, kind, started[id])
 		default:
-			require.True(t, s.finished[id], "%s of kind %d", id, kind)
+			require.True(t, finished[id], "%s of kind %d", id, kind)
 		}
 	}
-	require.Len(t, kindOf, partitions*records)
-	mem := s.mem
-	s.mu.Unlock()
+	require.Len(t, seen, partitions*records)
 
 	p, err := partition.Open(topic.PartitionPath("orders", 0), &partition.Options{FS: mem})
 	require.NoError(t, err)
