@@ -287,8 +287,9 @@ func TestCrashAuditAfterWithdrawnClose(t *testing.T) {
 		defer second.Close()
 		_, err := first.Append([]byte("1"))
 		require.ErrorIs(t, err, syscall.EIO)
+		// No Sync follows, because its recovery would sync the directory too.
 		_, err = second.Append([]byte("2"))
-		require.ErrorIs(t, errors.Join(err, second.Sync()), syscall.EIO)
+		require.NoError(t, err)
 		require.Contains(t, l.read("00000000000000000000.jsonl"), "\n2\n")
 		for seed := range uint64(16) {
 			c, err := merkle.ReadCheckpoint(mem.Crash(vfstest.CrashConfig{Names: vfstest.NamesSubset, Seed: seed}), signedDir)
