@@ -151,7 +151,7 @@ func newDeletion(dir store.Location, what Deletion, o *Options) (_ *deletion, er
 		return nil, err
 	}
 	// Join removes a trailing slash, which would hide a symbolic link.
-	if info, err := o.fs().Lstat(dir.Join().Path()); err == nil && info.Mode&fs.ModeSymlink != 0 && what.Partitions == nil && !what.Log {
+	if info, err := o.fs().Lstat(dir.Join().Path()); err == nil && !info.Mode.IsDir() && !info.Mode.IsRegular() && what.Partitions == nil && !what.Log {
 		return nil, dir.Error("delete", errLink)
 	}
 	if what.Log {
