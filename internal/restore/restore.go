@@ -8,6 +8,7 @@ import (
 	"math"
 	"slices"
 
+	"example.com/jlq/index"
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/storage/erasure"
@@ -152,6 +153,10 @@ func (r *restorer) readLayout() (first uint64, err error) {
 	} else if meta.WrongStart(files) {
 		meta.Start, r.startGuessed = files[0].Base, true
 	}
+	meta.Start, err = r.segmentOf(meta.Start)
+	if err != nil {
+		return 0, err
+	}
 	// A segment that begins before the start offset was trimmed. A start after the watermark's segment is not trusted.
 	if meta.Start <= meta.Synced.Base {
 		r.files = slices.DeleteFunc(r.files, func(f segment.Files) bool { return f.Base < meta.Start })
@@ -177,6 +182,20 @@ func (r *restorer) readLayout() (first uint64, err error) {
 		return min(meta.Start, r.files[0].Base), nil
 	}
 	return meta.Start, nil
+}
+
+// segmentOf returns the base of the segment whose index includes offset. If there is none, it returns offset.
+func (r *restorer) segmentOf(offset uint64) (uint64, error) {
+	i, isBase := segment.FindBase(r.files, offset)
+	if isBase || i == 0 || !r.files[i-1].HasIndex {
+		return offset, nil
+	}
+	before := r.files[i-1]
+	info, err := r.StatIndex(before.Pair)
+	if err != nil || before.Base+index.Count(info.Size) <= offset {
+		return offset, err
+	}
+	return before.Base, nil
 }
 
 // restoreSegment plans and restores the segment at base, and returns the base of the next one.

@@ -334,6 +334,47 @@ func TestLostStartIsReported(t *testing.T) {
 	require.Contains(t, warnings.String(), "the copy has records before offset 100")
 }
 
+// No trim moves the start offset into a segment, but readers accept it there.
+func TestStartWithinSegment(t *testing.T) {
+	startAt := func(w world, offset string) {
+		w.edit("/log/partition.json", func(b []byte) []byte {
+			return bytes.Replace(b, []byte(`"start":0`), []byte(`"start":`+offset), 1)
+		})
+	}
+	for name, damage := range map[string]func(world){
+		"intact":           func(world) {},
+		"damage before it": func(w world) { w.swap(110, "oops\n") },
+		"damage after it":  func(w world) { w.swap(170, "oops\n") },
+		"no checksums": func(w world) {
+			w.remove(100, "crc")
+			w.swap(110, "oops\n")
+			w.swap(150, "oops\n")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			want := w.read(file(100, "jsonl"))
+			startAt(w, "150")
+			damage(w)
+			require.Empty(t, w.repair(restore).Left)
+			require.Equal(t, want, w.read(file(100, "jsonl")))
+			_, err := w.fs.Stat(file(150, "jsonl"))
+			require.ErrorIs(t, err, fs.ErrNotExist)
+		})
+	}
+
+	t.Run("trimmed segment before a lost one", func(t *testing.T) {
+		w := newWorld(t)
+		want := w.read(file(100, "jsonl"))
+		startAt(w, "100")
+		w.swap(10, "oops\n")
+		w.remove(100, "jsonl", "index", "crc")
+		require.Empty(t, w.repair(restore).Left)
+		require.Equal(t, want, w.read(file(100, "jsonl")))
+		require.Contains(t, string(w.read(file(0, "jsonl"))), "oops")
+	})
+}
+
 // TestRandomEdits checks that a restore which leaves nothing has restored every byte, and that no other loses a record.
 func TestRandomEdits(t *testing.T) {
 	for seed := range testplan.Count(5, 20, 3000) {
