@@ -288,9 +288,12 @@ func TestCrashAuditAfterWithdrawnClose(t *testing.T) {
 		_, err := first.Append([]byte("1"))
 		require.ErrorIs(t, err, syscall.EIO)
 		// No Sync follows, because its recovery would sync the directory too.
-		_, err = second.Append([]byte("2"))
+		offset, err := second.Append([]byte("2"))
 		require.NoError(t, err)
 		require.Contains(t, l.read("00000000000000000000.jsonl"), "\n2\n")
+		current, err := merkle.ReadCheckpoint(mem, signedDir)
+		require.NoError(t, err)
+		require.LessOrEqual(t, current.Next(), offset, "the second writer has not signed its record")
 		for seed := range uint64(16) {
 			c, err := merkle.ReadCheckpoint(mem.Crash(vfstest.CrashConfig{Names: vfstest.NamesSubset, Seed: seed}), signedDir)
 			require.NoError(t, err)
