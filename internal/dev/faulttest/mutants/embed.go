@@ -8,6 +8,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"log"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -65,9 +66,11 @@ func (t *tree) embed(ctx context.Context, list []Mutant) (err error) {
 
 	cmd := exec.CommandContext(ctx, "go", build...)
 	cmd.Dir = t.path(".")
-	if cmd.Run() == nil {
+	output, buildErr := cmd.CombinedOutput()
+	if buildErr == nil {
 		return nil
 	}
+	log.Printf("the mutants do not compile together, so each is compiled separately, which is slow: %v\n%s", buildErr, output)
 	t.embedded = nil
 	for dir, files := range t.originals {
 		err = errors.Join(err, writeBranches(t.path(dir), files, nil))
