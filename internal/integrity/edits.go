@@ -149,7 +149,9 @@ func (p *planner) newMatcher(count uint64) *matcher {
 	wholeLines := !p.holes && p.pos == p.size && p.outcome.Bytes == 0
 	indexIncreases := p.claimed > 0 && p.ordered == p.claimed+1
 	indexComplete := active || p.claimed == count
-	if !wholeLines || !indexIncreases || !indexComplete {
+	// A deleted record comes back with the length that the index gives it, so a damaged last entry could fill the disk.
+	possibleLengths := p.widest <= uint64(max(int64(p.limit)+1, p.size))
+	if !wholeLines || !indexIncreases || !indexComplete || !possibleLengths {
 		return nil
 	}
 

@@ -10,11 +10,12 @@ type oldIndex struct {
 	claimed uint64 // the number of records that the index lists, ignoring zero entries at its end
 	ordered uint64 // the number of leading entries that increase from 0; only these are evidence
 	breaks  uint64 // the number of entries that do not exceed their predecessor
+	widest  uint64 // the greatest distance between two ordered entries
 
 	found uint64 // the entry that the last search found, at which the next one starts
 }
 
-// measure reads an index of size bytes, and sets claimed, ordered and breaks.
+// measure reads an index of size bytes, and sets claimed, ordered, breaks and widest.
 func (x *oldIndex) measure(size int64) {
 	if size < index.EntrySize {
 		return
@@ -33,6 +34,7 @@ func (x *oldIndex) measure(size int64) {
 			x.breaks++
 		} else if x.ordered == i {
 			x.ordered++
+			x.widest = max(x.widest, value-previous)
 		}
 		previous = value
 	}

@@ -27,6 +27,7 @@ func FuzzRepair(f *testing.F) {
 	f.Add([]byte("text\n\x00\x00\x00{}\n"), []byte{}, uint64(4), true)
 	f.Add([]byte(three[:8]+"{}\n"+three[8:]), entries, uint64(0), true)
 	f.Add([]byte("{\"n\":0} {ff}\n\x00"), entries, uint64(0), true)
+	f.Add([]byte(three[:7]+"xxxx"+three[8:]), entriesOf(0, 8, 16, 1<<62), uint64(3), false)
 	f.Fuzz(func(t *testing.T, recs, idx []byte, next uint64, bare bool) {
 		opts := setting{bare: bare}
 		if next > 0 && next < 1<<10 && !bare {
