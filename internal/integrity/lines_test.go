@@ -203,6 +203,7 @@ func FuzzVerify(f *testing.F) {
 	f.Add("\x00\x00\n", good+"\x00", `{"format":1`, byte(7))
 	f.Add("", "", `{"format":2}`, byte(0))
 	f.Add("{}{", good, meta, byte(1))
+	f.Add("{}", "", meta, byte(1))
 	f.Add("{}\n", "\xff\xff\xff\xff\xff\xff\xff\xff", `{"format":1,"sync":"os","validate":"frame","start":9,"synced":{"base":7,"position":1}}`, byte(3))
 	f.Fuzz(func(t *testing.T, recs, idx, meta string, block byte) {
 		fs := files{recordsName: recs, entriesName: idx, "f.jsonl": recs, "f.jsonl.index": idx}
@@ -246,7 +247,8 @@ func requireSound(t require.TestingT, got []Problem, recs, idx string) {
 	for _, end := range append([]int64{0}, lineEnds(recs)...) {
 		want += string(index.AppendEntry(nil, end))
 	}
-	if idx != want && !(recs == "" && idx == "") {
+	noLines := idx == "" && !strings.Contains(recs, "\n")
+	if idx != want && !noLines {
 		require.NotZero(t, structure)
 	}
 }

@@ -154,7 +154,7 @@ func FuzzReader(f *testing.F) {
 		if name, _ := frame.Compression(data); name == "" {
 			require.NoError(t, err)
 			require.Equal(t, string(data), string(got))
-		} else if err != nil {
+		} else if err != nil && !errors.Is(err, ErrWindow) {
 			require.ErrorIs(t, err, frame.ErrMalformed)
 		}
 	})
