@@ -3,6 +3,7 @@ package store
 import (
 	"errors"
 	"io/fs"
+	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -38,7 +39,7 @@ func TestLockOfAReplacedDirectory(t *testing.T) {
 	mem := vfstest.NewMem()
 	replaced := false
 	holder := Resolve(vfstest.NewFault(mem, func(op vfstest.Op) error {
-		if op.Kind == vfstest.OpStat && op.Path == dir && !replaced { // it is locked by now
+		if op.Kind == vfstest.OpStat && filepath.ToSlash(op.Path) == dir && !replaced { // it is locked by now
 			replaced = true
 			return errors.Join(mem.Remove(dir), mem.Mkdir(dir, 0o700))
 		}
