@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/grep"
@@ -64,6 +65,9 @@ func cutPair(text string, known []string) (p pair, ok bool) {
 		value = string(whole)
 	}
 	p.text = key + "=" + value
+	if !utf8.ValidString(p.text) { // A filter cannot express it.
+		return p, false
+	}
 
 	// The strings "7", "null" and "[1]" are shown without quotes.
 	typed := jsonValue([]byte(value))

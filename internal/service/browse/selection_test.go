@@ -46,6 +46,7 @@ func TestSelectionRoundTrip(t *testing.T) {
 func FuzzSelection(f *testing.F) {
 	f.Add(`timeout "no route" ".env" && .a == 1`)
 	f.Add(`x x="a b" x.x=[1, 2] !x=null`)
+	f.Add("x x=\x80")
 	f.Fuzz(checkSelection)
 }
 
