@@ -59,8 +59,8 @@ type Waiter struct {
 //
 // Writers in this process wake it directly. Other logs are watched and also
 // checked once a second. They are checked every Options.Poll if they cannot be
-// watched, as on a network file system or without a free descriptor, and on macOS
-// and the BSDs, where a new segment raises no event.
+// watched, as on Windows, on a network file system or without a free descriptor, and
+// on macOS and the BSDs, where a new segment raises no event.
 func (w *Waiter) Wait(ctx context.Context, wake <-chan struct{}, limit time.Duration, at ...Place) error {
 	if poll := w.watch(at...); poll > 0 {
 		limit = min(limit, poll)
@@ -115,7 +115,7 @@ func (w *Waiter) rest(ctx context.Context, poll time.Duration, watched bool, pro
 	// Some file systems accept a watch and then stay silent, as FUSE does for changes in its backend.
 	w.deaf = w.timedOut && (w.deaf || progress != w.progress)
 	w.progress = progress
-	// Only inotify reports every write. Windows can delay the event for a file that stays open.
+	// Only inotify is known to report every write.
 	if watched && !w.deaf && runtime.GOOS == "linux" {
 		// A notification does not postpone the check, because a reader looks for removed files only once a second.
 		now := time.Now()

@@ -5,6 +5,7 @@
 package filewatch
 
 import (
+	"errors"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -82,8 +83,14 @@ func (s *Subscription) Stale() bool { return s.stale.Load() }
 // Partial reports whether some changes raise no event, so that the log must be polled too.
 func (s *Subscription) Partial() bool { return FilesOnly || s.remote }
 
-// Acquire starts the watcher unless it is running. After a success, the caller must call Release.
+// Acquire starts the watcher unless it is running. After a success, the caller must call Release. After an error, it
+// must poll.
 func Acquire() error {
+	// On Windows, fsnotify 1.10 can block forever in Close, if it reports an error at that moment. It can also close a
+	// handle twice, which crashes the process (fsnotify issue 768).
+	if runtime.GOOS == "windows" {
+		return errors.ErrUnsupported
+	}
 	n := &shared
 	n.control.Lock()
 	defer n.control.Unlock()
