@@ -16,7 +16,7 @@ const (
 	DataKept                    // all writes survive
 	DataTorn                    // the writes survive up to a sector boundary within one of them
 	DataZeroed                  // the new size survives, and the added bytes are NUL
-	DataGarbage                 // the new size survives, and the added bytes are random
+	DataGarbage                 // the new size survives, and the added bytes are random, but no valid JSON
 	DataSubset                  // each sector, and the size, reverts to a random time since the last Sync
 )
 
@@ -104,6 +104,7 @@ func (n *node) survive(loss DataLoss, rng *rand.Rand) []byte {
 			for i := range b {
 				b[i] = byte(rng.Uint32())
 			}
+			b[0] |= 0x80 // Recovery assumes that garbage is no record, but a random digit and a newline would be one.
 		})
 	case DataSubset:
 		return n.subset(rng)
