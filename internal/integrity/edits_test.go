@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/index"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/testplan"
@@ -195,6 +196,22 @@ func TestRepairOfEdits(t *testing.T) {
 			})
 		}
 	}
+}
+
+// A damaged last index entry must not set the length of the blank line that replaces a deleted record.
+func TestRepairOfEditWithImpossibleLength(t *testing.T) {
+	e := newEditable(t, 6, false, variedLength)
+	e.edit(deleting(1))
+	require.NoError(t, e.fsys.Remove(editedPair.Checksums()))
+	entries, err := vfs.ReadFile(e.fsys, editedPair.Index, 1<<10)
+	require.NoError(t, err)
+	entries = index.AppendEntry(entries[:len(entries)-index.EntrySize], 20<<20)
+	require.NoError(t, vfs.ReplaceFile(e.fsys, editedPair.Index, entries, 0o600))
+
+	require.False(t, e.repair(partition.RepairOptions{Execute: true}).Done, "the offsets are in doubt")
+	require.True(t, e.repair(partition.RepairOptions{Execute: true, Renumber: true}).Done)
+	require.True(t, slices.Equal(deleting(1)(e.lines), e.stored()))
+	e.requireSound()
 }
 
 // TestRepairOfLaterEdits checks that the gaps of an earlier repair survive edits that move them.
