@@ -96,7 +96,8 @@ func TestStatsOfTouchedOnly(t *testing.T) {
 func TestStatsOfMapping(t *testing.T) {
 	d := osDisk(t)
 	records := manySegments(t, d, 2)
-	log := d.open(t, "", Options{})
+	// Checksums are compared again after some time, which would add the read of a block on a slow machine.
+	log := d.open(t, "", Options{OnMismatch: MismatchIgnore})
 	if !mappable(log) {
 		t.Skip("this system does not map files")
 	}
