@@ -39,9 +39,13 @@ func (w failingDisk) faults(calls []call) (all []fault) {
 	for _, c := range calls {
 		// Closing and unlocking follow a sync, and lose nothing.
 		harmless := c.name == "close" || c.name == "flock"
-		// The command selects how to open the log by the first call, and Open repeats it. The
-		// second is a shortcut in os.Getwd.
-		harmless = harmless || c == call{"newfstatat", "topic.json", 1} || c == call{"newfstatat", ".", 1}
+		// os.NewFile asks whether the descriptor blocks, and has no way to return an error.
+		harmless = harmless || c.name == "fcntl"
+		// The command selects how to open the log by this call, and Open repeats it.
+		harmless = harmless || c == call{"newfstatat", "topic.json", 1}
+		// os.Getwd, vfs.Anchor and vfs.Reach identify the working directory. Each has another way to
+		// reach the same files.
+		harmless = harmless || c == call{"openat", ".", 1} || c.name == "newfstatat" && c.file == "." && c.nth <= 3
 		// An open writer polls its records file. TestOpenReportsEveryFailure has the earlier calls.
 		harmless = harmless || c.name == "newfstatat" && strings.HasSuffix(c.file, ".jsonl")
 		if !harmless && !c.matters(w.mode) {
