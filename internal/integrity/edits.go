@@ -150,6 +150,7 @@ func (p *planner) newMatcher(count uint64) *matcher {
 	indexIncreases := p.claimed > 0 && p.ordered == p.claimed+1
 	indexComplete := active || p.claimed == count
 	// A deleted record comes back with the length that the index gives it, so a damaged last entry could fill the disk.
+	// A record can exceed the limit, which may have been larger when it was written.
 	possibleLengths := p.widest <= uint64(max(int64(p.limit)+1, p.size))
 	if !wholeLines || !indexIncreases || !indexComplete || !possibleLengths {
 		return nil

@@ -2,6 +2,7 @@ package integrity_test
 
 import (
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -52,6 +53,14 @@ func (e editable) stored() []string {
 
 func (e editable) edit(change func([]string) []string) {
 	require.NoError(e, vfs.ReplaceFile(e.fsys, editedPair.Records, []byte(strings.Join(change(e.stored()), "")), 0o600))
+}
+
+// setEntry overwrites entry i of the index.
+func (e editable) setEntry(i int, value int64) {
+	entries, err := vfs.ReadFile(e.fsys, editedPair.Index, 1<<30)
+	require.NoError(e, err)
+	copy(entries[i*index.EntrySize:], index.AppendEntry(nil, value))
+	require.NoError(e, vfs.ReplaceFile(e.fsys, editedPair.Index, entries, 0o600))
 }
 
 func (e editable) repair(how partition.RepairOptions) partition.RepairReport {
@@ -203,15 +212,71 @@ func TestRepairOfEditWithImpossibleLength(t *testing.T) {
 	e := newEditable(t, 6, false, variedLength)
 	e.edit(deleting(1))
 	require.NoError(t, e.fsys.Remove(editedPair.Checksums()))
-	entries, err := vfs.ReadFile(e.fsys, editedPair.Index, 1<<10)
-	require.NoError(t, err)
-	entries = index.AppendEntry(entries[:len(entries)-index.EntrySize], 20<<20)
-	require.NoError(t, vfs.ReplaceFile(e.fsys, editedPair.Index, entries, 0o600))
+	e.setEntry(6, 20<<20)
 
 	require.False(t, e.repair(partition.RepairOptions{Execute: true}).Done, "the offsets are in doubt")
 	require.True(t, e.repair(partition.RepairOptions{Execute: true, Renumber: true}).Done)
 	require.True(t, slices.Equal(deleting(1)(e.lines), e.stored()))
 	e.requireSound()
+}
+
+// One wrong index entry must not hide that a deleted or inserted line has moved the later records.
+func TestRepairOfEditWithWrongEntry(t *testing.T) {
+	const count = 6
+	edits := map[string]func([]string) []string{}
+	for _, at := range []int{0, 1, 3} {
+		edits[fmt.Sprint("deleted ", at)] = deleting(at)
+		edits[fmt.Sprint("inserted ", at)] = func(lines []string) []string { return slices.Insert(lines, at, "{}\n") }
+	}
+	for name, edit := range edits {
+		for entry := range count + 1 {
+			for _, value := range []int64{0, 1, 1 << 62} {
+				for _, checksums := range []bool{true, false} {
+					e := newEditable(t, count, false, variedLength)
+					e.edit(edit)
+					e.setEntry(entry, value)
+					if !checksums {
+						require.NoError(t, e.fsys.Remove(editedPair.Checksums()))
+					}
+					if !e.repair(partition.RepairOptions{Execute: true}).Done {
+						continue
+					}
+					for offset, line := range e.stored() {
+						require.Contains(t, []int{offset, -1}, number(line), "%s, entry %d is %d, checksums %t", name, entry, value, checksums)
+					}
+				}
+			}
+		}
+	}
+}
+
+// In the last checksum block, a deleted line looks like a truncation if the index is lost.
+func TestRepairWithoutIndexWarnsOfDeletedLine(t *testing.T) {
+	e := newEditable(t, 6, false, variedLength)
+	e.edit(deleting(1))
+	require.NoError(t, e.fsys.Remove(editedPair.Index))
+	var warnings strings.Builder
+	_, err := partition.Repair(t.Context(), "/p", &partition.Options{FS: e.fsys, Logger: slog.New(slog.NewTextHandler(&warnings, nil))}, partition.RepairOptions{})
+	require.NoError(t, err)
+	require.Contains(t, warnings.String(), "offsets from 0 may have changed")
+}
+
+// Damage at the start of the index alone is no sign that records have moved.
+func TestRepairOfIndexStart(t *testing.T) {
+	for name, damage := range map[string]func([]byte) []byte{
+		"wrong first entry":   func(b []byte) []byte { return append(index.AppendEntry(nil, 1), b[index.EntrySize:]...) },
+		"missing first entry": func(b []byte) []byte { return b[index.EntrySize:] },
+		"text":                func([]byte) []byte { return []byte("a line of text.\n") },
+	} {
+		for _, length := range []func(int) int{variedLength, func(int) int { return 10 }} {
+			e := newEditable(t, 40, false, length)
+			entries, err := vfs.ReadFile(e.fsys, editedPair.Index, 1<<10)
+			require.NoError(t, err)
+			require.NoError(t, vfs.ReplaceFile(e.fsys, editedPair.Index, damage(entries), 0o600))
+			require.True(t, e.repair(partition.RepairOptions{Execute: true}).Done, name)
+			e.requireSound()
+		}
+	}
 }
 
 // TestRepairOfLaterEdits checks that the gaps of an earlier repair survive edits that move them.

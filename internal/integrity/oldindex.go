@@ -10,7 +10,7 @@ type oldIndex struct {
 	claimed uint64 // the number of records that the index lists, ignoring zero entries at its end
 	ordered uint64 // the number of leading entries that increase from 0; only these are evidence
 	breaks  uint64 // the number of entries that do not exceed their predecessor
-	widest  uint64 // the greatest distance between two ordered entries
+	widest  uint64 // the length of the longest record according to the ordered entries
 
 	found uint64 // the entry that the last search found, at which the next one starts
 }

@@ -2,6 +2,7 @@ package integrity
 
 import (
 	"cmp"
+	"fmt"
 	"io"
 	"slices"
 
@@ -71,6 +72,11 @@ func (p *plan) changesRecords() bool { return len(p.damages) > 0 || p.tail != ni
 // needed reports whether the repair changes any file of the segment.
 func (p *plan) needed() bool {
 	return p.changesRecords() || len(p.splices) > 0 || p.indexReason != "" || p.newChecksums || p.stalePlain != nil || p.resaved != nil
+}
+
+// doubtTruncation notes that the segment seems truncated, but may instead have lost a line at or after offset.
+func (p *plan) doubtTruncation(offset uint64) {
+	p.ambiguous = fmt.Sprintf("offsets from %d may have changed in segment %d: repair treats it as truncated, but deleting an earlier line would look the same", offset, p.Base)
 }
 
 // planner builds the plan of one segment from the lines and findings of a classifier.
@@ -221,7 +227,9 @@ func (p *planner) planIndex() {
 		p.lostTail = p.claimed - p.records
 	}
 	mayHaveMoved := p.hiddenEdit || p.stale && (p.moved || p.claimed != p.records)
-	if p.renumber == "" && p.plausible() && mayHaveMoved {
+	// The classifier finds a shift only where consecutive entries match the lines, so other wrong entries do not refute it.
+	isEvidence := p.plausible() || p.cause.Kind == kindShift
+	if p.renumber == "" && isEvidence && mayHaveMoved {
 		p.renumber, p.renumberFrom = p.indexReason, p.staleFrom
 		// Among lines of equal length, the edit can precede the first line that disagrees with the index.
 		editFrom := p.cause.Offset - p.cause.earlier - p.Base
@@ -259,6 +267,11 @@ func (p *planner) checkOffsets() {
 			return
 		}
 		confirmed = run.Next
+	}
+	// Without the index, nothing shows which lines are missing from the blocks after the last intact one.
+	last := p.sums.Changed[len(p.sums.Changed)-1]
+	if !p.plausible() && p.tail == nil && confirmed < p.records && p.records < last.Next {
+		p.doubtTruncation(p.Base + confirmed)
 	}
 }
 

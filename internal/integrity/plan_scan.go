@@ -43,7 +43,7 @@ func (p *planner) takeFinding(f finding) error {
 	case f.Kind == kindAhead, f.Kind == kindMeta && f.index:
 		p.endReason = f.Reason
 		if f.earlier > 0 {
-			p.ambiguous = fmt.Sprintf("offsets from %d may have changed in segment %d: repair treats it as truncated, but deleting an earlier line would look the same", f.Offset-f.earlier, p.Base)
+			p.doubtTruncation(f.Offset - f.earlier)
 		}
 	}
 	// Two lines with new lengths are indistinguishable from a deletion and an insertion.
