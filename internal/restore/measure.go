@@ -35,6 +35,12 @@ func (c clues) needLines() bool {
 	return !c.indexIsComplete() && c.base+max(c.indexed, c.summed) < c.nextFile
 }
 
+// countsAgree reports whether the index and the checksums end with the same record.
+func (c clues) countsAgree() bool { return c.indexed > 0 && c.indexed == c.summed }
+
+// mostRecords returns the greatest number of records that any file of the segment shows.
+func (c clues) mostRecords() uint64 { return max(c.indexed, c.summed, c.lines) }
+
 // extent says which records belong to a segment.
 type extent struct {
 	records  uint64 // the number of records that it must have; the last segment may have more
@@ -48,7 +54,7 @@ type extent struct {
 func measure(c clues) extent {
 	e := extent{records: max(c.indexed, c.summed), indexed: c.indexed, nextBase: c.nextFile}
 	// A base without a records file marks a missing segment. It is stale if it lies among the records of this one.
-	if i, _ := slices.BinarySearch(c.namedBases, c.base+max(e.records, c.lines, 1)); i < len(c.namedBases) {
+	if i, _ := slices.BinarySearch(c.namedBases, c.base+max(c.mostRecords(), 1)); i < len(c.namedBases) {
 		e.nextBase = min(e.nextBase, c.namedBases[i])
 	}
 	if e.nextBase == noNext {
@@ -61,10 +67,12 @@ func measure(c clues) extent {
 		return e
 	}
 	room := e.nextBase - c.base
+	// An index that has lost its end can still reach beyond a file from which a line was deleted.
+	indexEndsSegment := c.indexIsComplete() && (c.countsAgree() || c.indexEnd == c.size)
 	switch {
 	case c.summed > room, c.indexIsComplete() && c.indexed > room:
 		e.overlaps = true
-	case c.indexIsComplete():
+	case indexEndsSegment:
 		e.nextBase = c.base + c.indexed // Any records between there and the next known base are in a missing segment.
 	default:
 		e.records = room

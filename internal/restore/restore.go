@@ -8,7 +8,6 @@ import (
 	"math"
 	"slices"
 
-	"example.com/jlq/index"
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/storage/erasure"
@@ -153,7 +152,8 @@ func (r *restorer) readLayout() (first uint64, err error) {
 	} else if meta.WrongStart(files) {
 		meta.Start, r.startGuessed = files[0].Base, true
 	}
-	meta.Start, err = r.segmentOf(meta.Start)
+	// No trim moves the start offset into a segment, but readers accept it there, so that segment is restored whole.
+	meta.Start, err = r.roundDown(meta.Start)
 	if err != nil {
 		return 0, err
 	}
@@ -184,18 +184,25 @@ func (r *restorer) readLayout() (first uint64, err error) {
 	return meta.Start, nil
 }
 
-// segmentOf returns the base of the segment whose index includes offset. If there is none, it returns offset.
-func (r *restorer) segmentOf(offset uint64) (uint64, error) {
+// roundDown returns the base of the segment that holds offset. If no segment does, it returns offset.
+func (r *restorer) roundDown(offset uint64) (_ uint64, err error) {
 	i, isBase := segment.FindBase(r.files, offset)
-	if isBase || i == 0 || !r.files[i-1].HasIndex {
+	if isBase || i == 0 {
 		return offset, nil
 	}
-	before := r.files[i-1]
-	info, err := r.StatIndex(before.Pair)
-	if err != nil || before.Base+index.Count(info.Size) <= offset {
-		return offset, err
+	before := &survey{restorer: r, pair: r.files[i-1].Pair}
+	defer func() { err = errors.Join(err, before.close()) }()
+	if err := before.open(); err != nil {
+		return 0, err
 	}
-	return before.Base, nil
+	count := before.clues.mostRecords()
+	if before.clues.countsAgree() {
+		count = before.clues.indexed // Any further lines were inserted.
+	}
+	if before.pair.Base+count <= offset {
+		return offset, nil
+	}
+	return before.pair.Base, nil
 }
 
 // restoreSegment plans and restores the segment at base, and returns the base of the next one.

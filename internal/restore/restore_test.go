@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/index"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
@@ -350,6 +351,9 @@ func TestStartWithinSegment(t *testing.T) {
 			w.swap(110, "oops\n")
 			w.swap(150, "oops\n")
 		},
+		"no index":       func(w world) { w.remove(100, "index") },
+		"short index":    func(w world) { w.cut(file(100, "index"), 80) },
+		"only the lines": func(w world) { w.remove(100, "index", "crc") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
@@ -367,12 +371,27 @@ func TestStartWithinSegment(t *testing.T) {
 		w := newWorld(t)
 		want := w.read(file(100, "jsonl"))
 		startAt(w, "100")
-		w.swap(10, "oops\n")
+		w.swap(10, string(record(10))+"\noops\n")
 		w.remove(100, "jsonl", "index", "crc")
 		require.Empty(t, w.repair(restore).Left)
 		require.Equal(t, want, w.read(file(100, "jsonl")))
 		require.Contains(t, string(w.read(file(0, "jsonl"))), "oops")
 	})
+}
+
+// After a deleted line, the intact part of a damaged index can reach the end of the file. That is no sign of a missing segment.
+func TestDeletedLineAndWrongLastEntry(t *testing.T) {
+	for _, last := range []string{"", "\x00\x00\x00\x00\x00\x00\x00\x05", "garbage!", "\xffgarbage"} {
+		w := newWorld(t)
+		want := w.read(file(100, "jsonl"))
+		w.remove(100, "crc")
+		w.swap(139, "")
+		w.edit(file(100, "index"), func(b []byte) []byte { return append(b[:len(b)-index.EntrySize], last...) })
+		require.Empty(t, w.repair(restore).Left, "%q", last)
+		require.True(t, bytes.Equal(want, w.read(file(100, "jsonl"))), "%q", last)
+		_, err := w.fs.Stat(file(199, "jsonl"))
+		require.ErrorIs(t, err, fs.ErrNotExist, "%q", last)
+	}
 }
 
 // TestRandomEdits checks that a restore which leaves nothing has restored every byte, and that no other loses a record.

@@ -20,8 +20,9 @@ var newline = []byte{'\n'}
 type survey struct {
 	*restorer
 	extent
-	pair segment.Pair
-	err  error // the first error, after which all answers are meaningless
+	pair  segment.Pair
+	clues clues // what the extent was derived from
+	err   error // the first error, after which all answers are meaningless
 
 	file        recordsFile
 	twoForms    bool            // the records file exists both compressed and uncompressed
@@ -78,7 +79,7 @@ func (s *survey) open() error {
 	if c.needLines() {
 		c.lines = s.countLines(0, s.file.size)
 	}
-	s.extent = measure(c)
+	s.clues, s.extent = c, measure(c)
 	return s.err
 }
 
