@@ -292,6 +292,16 @@ func TestBrowseManyKeysAhead(t *testing.T) {
 	b.awaitText(fmt.Sprintf(`end %d: 0$`, b.n))
 }
 
+func TestBrowseKeysThatAreNotUTF8(t *testing.T) {
+	b := newBrowseTerminal(t)
+	b.typed("jlq browse app.jsonl")
+	b.at(99)
+	b.press("-H", "80", "e9", "ff")
+	b.press("Home")
+	b.at(0)
+	b.quit()
+}
+
 func TestBrowseRefusals(t *testing.T) {
 	b := newBrowseTerminal(t)
 	for command, message := range map[string]string{

@@ -13,6 +13,7 @@ import (
 
 	"github.com/gdamore/tcell/v3"
 	"github.com/gdamore/tcell/v3/color"
+	"golang.org/x/text/encoding/unicode"
 
 	"example.com/jlq/internal/service/browse"
 )
@@ -73,6 +74,9 @@ func show(m *browse.Model, signals <-chan os.Signal) (_ os.Signal, err error) {
 	notifyContinued(t.continued)
 	defer signal.Stop(t.continued)
 
+	// tcell's own decoder loops forever on a byte that is not UTF-8, such as a key from a Latin-1 terminal.
+	tcell.RegisterEncoding("utf-8", unicode.UTF8)
+	tcell.RegisterEncoding("utf8", unicode.UTF8)
 	tcell.SetEncodingFallback(tcell.EncodingFallbackASCII)
 	// Negotiation would cost a round trip, or a second on a terminal that does not answer.
 	screen, err := tcell.NewScreen(tcell.OptNegotiation(false))
