@@ -83,8 +83,8 @@ func (s *Subscription) Stale() bool { return s.stale.Load() }
 // Partial reports whether some changes raise no event, so that the log must be polled too.
 func (s *Subscription) Partial() bool { return FilesOnly || s.remote }
 
-// Acquire starts the watcher unless it is running. After a success, the caller must call Release. After an error, it
-// must poll.
+// Acquire starts the watcher unless it is running. After a success, the caller must call Release. After an error, the
+// caller must poll.
 func Acquire() error {
 	// On Windows, fsnotify 1.10 can block forever in Close, if it reports an error at that moment. It can also close a
 	// handle twice, which crashes the process (fsnotify issue 768).
