@@ -423,6 +423,14 @@ func (m *model) repairFromMirror() {
 		m.history = append(m.history, fmt.Sprintf("# invert byte %d of %s", at, files[0]))
 		data[at] ^= 0xff
 		require.NoError(m, os.WriteFile(files[0], data, 0))
+		// A backup keeps both forms of a segment that was compressed meanwhile. If they differ, the user must choose.
+		if slices.Contains(files, files[0]+".zst") {
+			_, stderr, code := runJLQ(m, "", "repair", "--execute", "--from", m.mirror, m.log)
+			require.Equal(m, 4, code, stderr)
+			require.Contains(m, stderr, "move the wrong one out of the directory")
+			m.history = append(m.history, "rm "+files[0])
+			require.NoError(m, os.Remove(files[0]))
+		}
 	}
 	m.finish("repair", "--execute", "--from", m.mirror, m.log)
 }
