@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strconv"
 	"testing"
@@ -209,39 +208,41 @@ func shortLog(dir string, n int) error {
 	return p.Close()
 }
 
-// TestCommandMemory bounds the memory of the commands on a log of a million
-// records, 35 MB of them and 8 MB of index: reading it into memory would show.
+// TestCommandMemory compares the peak memory of each command on a million records with its peak on
+// a thousand. The larger log has 35 MB of records and 8 MB of index, so reading it into memory would show.
 func TestCommandMemory(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	testplan.SkipRace(t)
-	const n = 1_000_000
-	jlq, dir := jlqtest.Binary(t), t.TempDir()
-	require.NoError(t, shortLog(dir, n))
+	const few, many, mib = 1000, 1_000_000, 1 << 20
+	smallLog, largeLog := t.TempDir(), t.TempDir()
+	require.NoError(t, shortLog(smallLog, few))
+	require.NoError(t, shortLog(largeLog, many))
 	// With a collector, the peak would depend on when it gets a processor.
 	t.Setenv("GOGC", "off")
-	// Most of the peak is pages of the program, and how many the kernel maps depends on the page
-	// cache. So the limit is relative to the same command on a small log, and below the index's size.
-	const few = 1000
-	small := t.TempDir()
-	require.NoError(t, shortLog(small, few))
-	for name, args := range constant(dir, n) {
-		t.Run(name, func(t *testing.T) {
-			_, baseline := runMeasured(t, jlq, constant(small, few)[name])
-			requireMemory(t, jlq, args, min(baseline>>20+5, 32))
-		})
-	}
-	// What is examined or checked in parallel takes blocks for each processor.
-	for name, args := range whole(dir, scratchFor(t, dir)) {
-		t.Run(name, func(t *testing.T) { requireMemory(t, jlq, args, 48+4*int64(runtime.NumCPU())) })
-	}
-}
+	// Parallel work takes blocks for each processor.
+	t.Setenv("GOMAXPROCS", "2")
 
-func requireMemory(t *testing.T, jlq string, args []string, mib int64) {
-	t.Helper()
-	_, peak := runMeasured(t, jlq, args)
-	if peak == 0 {
-		t.Skip("this system does not say how much memory a process had")
+	// Most of a peak is pages of the program. Their number varies by a third with the way in which
+	// the page cache holds the file, so both runs use a copy that no other test reads.
+	program, err := os.ReadFile(jlqtest.Binary(t))
+	require.NoError(t, err)
+	jlq := filepath.Join(t.TempDir(), filepath.Base(jlqtest.Binary(t)))
+	require.NoError(t, os.WriteFile(jlq, program, 0o700))
+
+	compare := func(onSmall, onLarge map[string][]string, allowed int64) {
+		for name := range onLarge {
+			t.Run(name, func(t *testing.T) {
+				_, baseline := runMeasured(t, jlq, onSmall[name])
+				if baseline == 0 {
+					t.Skip("this system does not say how much memory a process had")
+				}
+				_, peak := runMeasured(t, jlq, onLarge[name])
+				t.Logf("%d KiB on the small log, and %+d KiB on the large one", baseline>>10, (peak-baseline)>>10)
+				require.LessOrEqual(t, baseline, int64(len(program))+16*mib, "%v needs much more memory than the whole program", onSmall[name])
+				require.LessOrEqual(t, peak-baseline, allowed, "the memory of %v grows with the log", onLarge[name])
+			})
+		}
 	}
-	t.Logf("%d MiB of %d", peak>>20, mib)
-	require.LessOrEqual(t, peak>>20, mib, "the most memory of %v, in MiB, rose", args)
+	compare(constant(smallLog, few), constant(largeLog, many), 5*mib)
+	compare(whole(smallLog, scratchFor(t, smallLog)), whole(largeLog, scratchFor(t, largeLog)), 24*mib)
 }
