@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -192,7 +191,6 @@ func TestHugeHole(t *testing.T) {
 	d.write(t, indexName, entries(bytes.Repeat([]byte(line), n+20)))
 	log := d.open(t, "", Options{})
 	r := log.Reader(0)
-	begun := time.Now()
 	for range 10 {
 		_, err := r.Next()
 		require.NoError(t, err)
@@ -210,9 +208,10 @@ func TestHugeHole(t *testing.T) {
 	}
 	_, err = r.Next()
 	require.Equal(t, io.EOF, err)
-	require.Less(t, time.Since(begun), 5*time.Second) // 0.1 s on an idle machine
+	read := log.Stats().Disk
+	require.Less(t, read.Bytes, uint64(2*n*size), "the hole is read only once")
+	require.Less(t, read.Reads, uint64(n/1000), "the hole is read in large blocks")
 	require.Less(t, cap(r.buf), 4<<20)
-	t.Log(time.Since(begun))
 }
 
 // TestManyHoles reads the records between holes.

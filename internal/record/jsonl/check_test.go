@@ -6,7 +6,6 @@ import (
 	"runtime"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -94,20 +93,19 @@ func TestCheckSize(t *testing.T) {
 	}
 }
 
-// Refusing what is too deep or too large costs neither memory nor time worth
-// mentioning, however it is arranged.
+// A record that is too deep is refused at the first level beyond the limit, without memory for the rest.
 func TestCheckStrictIsCheap(t *testing.T) {
 	for _, unit := range []string{"[", `{"":`, `[{"":`, `[[],`} {
 		rec := []byte(strings.Repeat(unit, DefaultMaxBytes/len(unit)))
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		begin := time.Now()
 		err := CheckStrict(rec, 0)
-		took := time.Since(begin)
 		runtime.ReadMemStats(&after)
 		require.ErrorIs(t, err, ErrDepth)
 		require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(64<<10))
-		require.Less(t, took, 5*time.Second)
+		var syntax *SyntaxError
+		require.ErrorAs(t, err, &syntax)
+		require.LessOrEqual(t, syntax.Position, MaxDepth*len(unit))
 	}
 }
 
