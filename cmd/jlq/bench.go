@@ -41,6 +41,7 @@ by that of the baseline to its left, so below 1 is faster. Only jlq compares che
 every scan, and in the first random read of each block. Without --json, a line on stderr
 says whether the records have any; those of a plain file do not.
 Records appended during the run are ignored. Use -o to measure part of a large log.
+bench says on stderr if the records take less than 50 MB, which is too little to measure.
 
 Without LOG, bench runs the five workloads of the original Haskell queue, in a
 temporary directory under $TMPDIR. They use 10,000 records of 11 bytes, appended one at a
@@ -57,6 +58,9 @@ and checked_bytes if any of its bytes have checksums.`
 
 // maxBenchReaders bounds the buffers and descriptors of the parallel workload.
 const maxBenchReaders = 128
+
+// minBenchBytes is the size at which a scan takes about 10 ms, far longer than it takes to open the log and start the readers.
+const minBenchBytes = 50_000_000
 
 type benchCommand struct {
 	*app
@@ -124,14 +128,20 @@ func (c *benchCommand) run(cmd *cobra.Command, args []string) (err error) {
 		}
 		t.Add(row...)
 	}
-	if err := printRows(c.out, c.json, c.bench.Results, t); err != nil || c.json || len(args) == 0 {
+	if err := printRows(c.out, c.json, c.bench.Results, t); err != nil || len(args) == 0 {
 		return err
 	}
 	scan := c.bench.Results[0]
-	if scan.CheckedBytes == 0 {
+	switch {
+	case c.json:
+	case scan.CheckedBytes == 0:
 		c.report("these records have no checksums, so neither jlq nor a baseline compares any")
-	} else {
+	default:
 		c.report("only jlq checks its data: each scan compares %d%% of these bytes with their checksums", 100*scan.CheckedBytes/scan.Bytes)
+	}
+	if scan.Bytes < minBenchBytes {
+		c.report("%s: a scan of %s is too small to measure, so these figures are mostly fixed costs and noise; use a log of at least %s",
+			args[0], ui.Bytes(scan.Bytes), ui.Bytes(minBenchBytes))
 	}
 	return nil
 }
