@@ -177,7 +177,7 @@ func (c *verifyCommand) run(ctx context.Context, loc store.Location) error {
 	if read.Unchecksummed > 0 {
 		advice = " (" + ui.Bytes(read.Unchecksummed) + " without a checksum)" + advice
 	}
-	c.report("%s: %s%s", path, verifySummary(problems, notes, read), advice)
+	c.report("%s: %s%s", path, verifySummary(problems, 0, notes, read), advice)
 	if problems == 0 {
 		return nil
 	}
@@ -193,10 +193,14 @@ func (c *verifyCommand) run(ctx context.Context, loc store.Location) error {
 	return silent(exitInvalid)
 }
 
-func verifySummary(problems, notes int, read partition.Verified) string {
+// verifySummary says what was found in the records. unauthorized counts the changes of an audit log that fail only
+// with --strict, which makes them problems.
+func verifySummary(problems, unauthorized, notes int, read partition.Verified) string {
 	summary := "no problems"
 	if problems > 0 {
 		summary = ui.Count(problems, "problem")
+	} else if unauthorized > 0 {
+		summary = ui.Count(unauthorized, "unauthorized change")
 	}
 	if notes > 0 {
 		summary += " and " + ui.Count(notes, "note")

@@ -157,7 +157,7 @@ func (c *verifyCommand) showPartition(p audit.PartitionReport) error {
 			say("%s: %s", label, offsetsText(r, ""))
 		}
 	}
-	say("%s", verifySummary(len(p.Problems)-notes+p.Omitted, notes, p.Totals))
+	say("%s", verifySummary(len(p.Problems)-notes+p.Omitted, len(p.Unauthorized), notes, p.Totals))
 	if p.Omitted > 0 {
 		say("%s not shown", ui.Count(p.Omitted, "problem"))
 	}
