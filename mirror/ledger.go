@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/partition"
 )
@@ -41,7 +42,7 @@ func readLedger(paths offsets.Paths) (ledger, error) {
 		} else if err != nil {
 			return l, err
 		}
-		if err := json.Unmarshal(data, &l); l.Format > ledgerFormat {
+		if err := human.Unmarshal(data, &l); l.Format > ledgerFormat {
 			return l, file.Error("read", partition.ErrNewerFormat)
 		} else if err != nil {
 			return l, file.Error("read", fmt.Errorf("%w; remove the file, which only records what mirror has copied", err))

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
@@ -37,7 +38,7 @@ type fileCursor struct {
 func (c Cursor) file() (f fileCursor, err error) {
 	data, err := base64.RawURLEncoding.DecodeString(strings.TrimPrefix(c.text, fileCursorPrefix))
 	if err == nil {
-		err = json.Unmarshal(data, &f)
+		err = human.Unmarshal(data, &f)
 	}
 	if err == nil && (f.File.Head == "" || f.File.Byte < 0) {
 		err = errors.New("it names no file")

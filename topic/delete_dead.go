@@ -1,12 +1,12 @@
 package topic
 
 import (
-	"encoding/json"
 	"fmt"
 	"math"
 	"sort"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/deadletter"
 	"example.com/jlq/internal/storage/segment"
@@ -47,7 +47,7 @@ func (d *deletion) countPending(dir store.Location) (uint64, error) {
 	if data, err := file.Read(math.MaxInt32); ifExists(err) != nil {
 		return 0, err
 	} else if err == nil {
-		if err := json.Unmarshal(data, &state); err != nil {
+		if err := human.Unmarshal(data, &state); err != nil {
 			return 0, &partition.CorruptError{Path: file.String(), Offset: segment.UnknownOffset, Err: err}
 		}
 	}

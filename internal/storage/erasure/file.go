@@ -12,6 +12,7 @@ import (
 	"strconv"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/checksum"
 	"example.com/jlq/internal/storage/segment"
@@ -97,7 +98,7 @@ func Parse(data []byte) (*List, error) {
 		return nil, err
 	}
 	var d document
-	if err := json.Unmarshal(data, &d); err != nil {
+	if err := human.Unmarshal(data, &d); err != nil {
 		return nil, err
 	}
 	var compact bytes.Buffer
@@ -108,7 +109,7 @@ func Parse(data []byte) (*List, error) {
 		return nil, errors.New("the erasures do not match their checksum")
 	}
 	var entries []Entry
-	if err := json.Unmarshal(d.Entries, &entries); err != nil {
+	if err := human.Unmarshal(d.Entries, &entries); err != nil {
 		return nil, err
 	}
 	if err := Check(entries); err != nil {

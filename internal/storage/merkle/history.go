@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"cmp"
 	"crypto/sha256"
-	"encoding/json"
 	"time"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/store"
 )
@@ -90,7 +90,7 @@ func HistoryAt(dir store.Location, c *Checkpoint) (events []Event, data []byte, 
 func parseHistory(path string, data []byte) (events []Event, err error) {
 	for line := range bytes.Lines(data) {
 		var e Event
-		if err := json.Unmarshal(line, &e); err != nil {
+		if err := human.Unmarshal(line, &e); err != nil {
 			return nil, mismatch(path, "line %d is invalid: %v", len(events)+1, err)
 		}
 		events = append(events, e)

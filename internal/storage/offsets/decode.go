@@ -8,6 +8,7 @@ import (
 	"io"
 	"strconv"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/storage/position"
 )
 
@@ -24,7 +25,7 @@ func decode(data []byte) (File, error) {
 	var version struct {
 		Format json.Number `json:"format"`
 	}
-	if err := json.Unmarshal(data, &version); err != nil {
+	if err := human.Unmarshal(data, &version); err != nil {
 		return File{}, err
 	}
 	if n, err := strconv.Atoi(version.Format.String()); err == nil && n > Format {

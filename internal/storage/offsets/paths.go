@@ -1,7 +1,6 @@
 package offsets
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -10,6 +9,7 @@ import (
 	"syscall"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/rotation"
 	"example.com/jlq/internal/storage/store"
@@ -262,12 +262,12 @@ func readTopic(dir store.Location) (topic topicMeta, ok bool, err error) {
 	var version struct {
 		Format int `json:"format"`
 	}
-	err = json.Unmarshal(data, &version)
+	err = human.Unmarshal(data, &version)
 	if err == nil && version.Format > topicFormat {
 		err = fmt.Errorf("%w: format %d; the highest supported format is %d", ErrNewerFormat, version.Format, topicFormat)
 	}
 	if err == nil {
-		err = json.Unmarshal(data, &topic)
+		err = human.Unmarshal(data, &topic)
 	}
 	if err == nil {
 		err = CheckName(topic.Name)

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/storage/rotation"
 )
 
@@ -28,7 +29,7 @@ func (d decoder) plainFile() (f PlainFile, err error) {
 	if err := d.Decode(&raw); err != nil {
 		return f, err
 	}
-	if err := json.Unmarshal(raw, &f); err != nil {
+	if err := human.Unmarshal(raw, &f); err != nil {
 		return f, err
 	}
 	for _, m := range []rotation.Fingerprint{f.Fingerprint, f.Left.Fingerprint} {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/vfs"
 )
 
@@ -210,7 +211,7 @@ func CheckFormat(data []byte, known int) error {
 	var version struct {
 		Format int `json:"format"`
 	}
-	if err := json.Unmarshal(data, &version); err != nil {
+	if err := human.Unmarshal(data, &version); err != nil {
 		return err
 	}
 	if version.Format > known {
@@ -227,7 +228,7 @@ func parseMeta(data []byte) (Meta, error) {
 	if err := CheckFormat(data, Format); err != nil {
 		return m, err
 	}
-	if err := json.Unmarshal(data, &m); err != nil {
+	if err := human.Unmarshal(data, &m); err != nil {
 		return m, err
 	}
 	// Reject an unknown mode, which other code would take for one with weaker guarantees.

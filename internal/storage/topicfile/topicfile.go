@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/segment"
@@ -115,7 +116,7 @@ func Parse(data []byte) (Meta, error) {
 	if err := segment.CheckFormat(data, Format); err != nil {
 		return m, err
 	}
-	if err := json.Unmarshal(data, &m); err != nil {
+	if err := human.Unmarshal(data, &m); err != nil {
 		return m, err
 	}
 	return m, Check(&m)
