@@ -1,6 +1,8 @@
 package query
 
 import (
+	"time"
+
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/grep"
@@ -34,6 +36,7 @@ type frontEndOptions struct {
 	feed         feed                  // supplies the new records of a following query; may be nil
 	patterns     *grep.Watch           // warns of mistakes in Query.Grep; a run that needs one and has none makes its own
 	omitFile     func(string) bool     // selects the paths that are not part of any rotated log; may be nil
+	streamTimes  func(...time.Time)    // receives the time span of each stream; may be nil
 	nth          uint64                // the number of the first record to read, counted from 1; 0 leaves that to Query.Range
 }
 
@@ -65,6 +68,12 @@ func (q *privateQuery) SetCache(c *tally.Cache) { q.frontEnd.cache = c }
 // DeferGroups lets [Source.CountBy] leave Counts.Groups empty, for a caller that reads a few groups at a time with
 // [privateCounts.Slice]. That saves memory, because a Group takes several times the memory of its key and count.
 func (q *privateQuery) DeferGroups() { q.frontEnd.defersGroups = true }
+
+// OnStreamTimes makes the query call observe with the earliest and the latest timestamp of each stream that it has
+// tested against a time and read to its end. observe may be called from several goroutines.
+func (q *privateQuery) OnStreamTimes(observe func(times ...time.Time)) {
+	q.frontEnd.streamTimes = observe
+}
 
 // SetPartition sets the partition number that s, a single file, has in record IDs and in Query.Spans.
 func (s *privateSource) SetPartition(n int) { s.log.ID.Partition = n }

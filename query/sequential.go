@@ -27,6 +27,8 @@ type window struct {
 	sawTime        bool   // some record had a timestamp
 	example        []byte // a record that explains why no timestamp was found
 
+	earliest, latest time.Time // of the timestamps so far, if sawTime is set
+
 	tally     *timesearch.Tally // counts the records whose missing or doubtful time could change the result
 	exhausted bool              // the input was read to its end
 }
@@ -78,6 +80,12 @@ func (w *window) keeps(offset uint64, line []byte, lineOrigin *jsonl.Origin) boo
 		t, ok, rivaled := lineOrigin.ReadTime(line, w.times.Field)
 		w.count(line, t, ok, rivaled)
 		if ok {
+			if !w.sawTime || t.Before(w.earliest) {
+				w.earliest = t
+			}
+			if !w.sawTime || t.After(w.latest) {
+				w.latest = t
+			}
 			w.sawTime, w.inTime = true, w.times.Holds(t)
 			w.started, w.ended = w.reached(w.from, w.started, t), w.reached(w.to, w.ended, t)
 		} else if !w.sawTime && !bytes.HasPrefix(w.example, []byte{'{'}) {
@@ -157,6 +165,9 @@ func (in *input) selectedParts(yield func([]chunk, error) bool) {
 		}
 	}
 	w.exhausted = true
+	if observe := in.run.frontEnd.streamTimes; observe != nil && w.sawTime {
+		observe(w.earliest, w.latest)
+	}
 	if len(in.skipped) == 0 || in.skipped[len(in.skipped)-1].To < in.next {
 		w.tally.Reach(w.side(timesearch.Never))
 	}

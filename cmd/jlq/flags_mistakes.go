@@ -3,12 +3,14 @@ package main
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/storage/store"
 )
 
@@ -34,6 +36,44 @@ func (a *app) warnOfRepeats(cmd *cobra.Command, args []string) error {
 		values[f.Name] = value
 		return nil
 	})
+}
+
+// remarkOnHabits says how an argument was read if it means something else in a better-known program.
+func (l commandLine) remarkOnHabits() {
+	if l.given("reverse") != "" && l.given("jq") != "" && l.given("raw-output") == "" && l.onCommandLine(l.cmd, "reverse") && !slices.Contains(l.args, "--reverse") {
+		l.report("-r was read as --reverse, which prints the last record first; for strings without quotes, as with jq -r, use --raw-output")
+	}
+	logs, _ := l.splitOperands()
+	for _, arg := range logs {
+		if before, _, ok := strings.Cut(arg, "**"); ok && isWildcard(arg) && l.canAdd("recursive", "") {
+			dir, _ := filepath.Split(before)
+			l.report("%s: ** was read as *, which matches within one directory; for all logs beneath a directory, use --recursive %s", arg, human.ShellPath(filepath.Clean(dir)))
+		}
+	}
+}
+
+// splitOperands returns the operands that name logs, and those that are offsets or times.
+func (l commandLine) splitOperands() (logs, positions []string) {
+	operands := l.operands
+	switch name := l.cmd.Name(); {
+	case len(operands) == 0:
+	case name == "grep" && l.given("regexp file") == "":
+		operands = operands[1:]
+	case name == "filter" && !exists(expandWildcards(operands[len(operands)-1:])[0]):
+		operands = operands[:len(operands)-1]
+	case name == "reset" || name == "commit":
+		return operands[:1], operands[2:]
+	case slices.Contains([]string{"get", "seek", "view", "browse", "erase"}, name):
+		for _, arg := range operands {
+			if arg == stdinArg || exists(expandWildcards([]string{arg})[0]) {
+				logs = append(logs, arg)
+			} else {
+				positions = append(positions, arg)
+			}
+		}
+		return logs, positions
+	}
+	return operands, nil
 }
 
 // An empty value usually comes from an unset shell variable or a missing secret. For these

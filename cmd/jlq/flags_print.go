@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -37,6 +38,9 @@ type printFlags struct {
 	step             uint64
 	sort             []query.SortKey
 	reverse, vimgrep bool
+
+	// printed, if not nil, is called after the results of q have been printed, while s is still open.
+	printed func(ctx context.Context, s *source, q query.Query, stats query.Stats)
 }
 
 func (f *printFlags) add(cmd *cobra.Command, rangeUsage, numberUsage string) {

@@ -148,22 +148,6 @@ func (f *selectFlags) query(cmd *cobra.Command) (q *query.Query, err error) {
 	return q, err
 }
 
-// warnOfRange warns if a range on the command line probably selects more than was meant.
-func (l commandLine) warnOfRange() {
-	ranges := []string{l.value("offset")}
-	for _, operand := range l.operands {
-		switch l.cmd.Name() {
-		case "get":
-			ranges = append(ranges, operand)
-		case "seek": // Its @ is optional.
-			ranges = append(ranges, "@"+strings.TrimPrefix(operand, "@"))
-		}
-	}
-	if doubt := grammar.DoubtfulRange(zoneOf(l.cmd).now(), l.value("since"), l.value("until"), ranges...); doubt != nil {
-		l.ui.Warn(doubt)
-	}
-}
-
 // rangeFlag is -o.
 type rangeFlag struct {
 	query.Range

@@ -64,6 +64,9 @@ func (a *app) run(args []string) int {
 	a.args = args
 	root.SetArgs(args)
 	cmd, err := root.ExecuteContextC(ctx)
+	if a.pendingTimes != nil && exitCode(err) < exitSignal {
+		a.remarkOnTimes(a.pendingTimes)
+	}
 	err = a.settleWarnings(cmd, err)
 	err = cmp.Or(err, a.cluster.close(), a.buckets.close())
 	if closed := a.out.Close(); closed != nil && !errors.Is(err, closed) {
@@ -99,6 +102,8 @@ type app struct {
 	shutdown shutdown
 	cluster  clusterFlags
 	buckets  bucketFlags
+
+	pendingTimes *timeCheck // a check of the TIME arguments that waits until the command has read its streams, or nil
 
 	fromEnv []string // the environment variables that set flags
 	// variablesApply has a function for each flag that is valid only with certain arguments. An environment variable sets

@@ -33,6 +33,9 @@ func (a *app) queryLogs(logs []string, f *selectFlags, q *query.Query, streaming
 		}
 		return s.size()
 	}, streaming)
+	if a.pendingTimes != nil {
+		private.Of(q).OnStreamTimes(a.pendingTimes.observe)
+	}
 	own := q.Notify
 	q.Notify = func(e query.Event) {
 		events.Notify(e)
@@ -197,6 +200,9 @@ func (a *app) printLogs(cmd *cobra.Command, logs []string, f *printFlags, adjust
 			stats, err = s.printFromCursor(ctx, f.cursorFile, q, p)
 		} else {
 			stats, err = s.print(ctx, q, p)
+		}
+		if f.printed != nil && (err == nil || err == query.ErrSkipped) {
+			f.printed(ctx, s, *q, stats)
 		}
 		if err == nil && stats.Results == 0 && (f.matches() || q.JQ != nil) {
 			return silent(exitMissing)

@@ -86,8 +86,12 @@ func (a *app) rootWith(commands ...*cobra.Command) *cobra.Command {
 			a.ui.Terms.CanAdd = line.canAdd
 			line.warnOfIgnored()
 			line.warnOfLimits()
-			line.warnOfRange()
-			return a.connect(cmd, args)
+			line.remarkOnHabits()
+			if err := a.connect(cmd, args); err != nil {
+				return err
+			}
+			line.checkTimes()
+			return nil
 		},
 		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true},
 		RunE: func(*cobra.Command, []string) error {

@@ -35,12 +35,13 @@ func (a *app) tailCmd() *cobra.Command {
 		Short: "print the last records and optionally follow the log",
 		Long: `tail prints the last 10 records of a log or of a range. With --where or --grep it searches
 backward for the last 10 matches; -n 0 avoids that search. For a topic it prints the newest
-records (see --order).
+records (see --order). It starts no pager unless --pager asks for one.
 
 -n +N prints everything from the Nth record of one file, stream or partition. It counts from 1,
 and includes records that were trimmed or do not match, so it starts at offset N-1. tail warns
 if that record was trimmed or is beyond the end. With -f and no cursor, it then waits for it.
--n +1 prints all records, also of a topic, several LOGs or a range.
+-n +1 prints all records, also of a topic, several LOGs or a range. Without -n, tail says if it
+leaves out the start of a range.
 
 With -f, tail then prints each new record as soon as its line is complete. It follows new
 segments and new partitions. If retention removes unread records, tail reports their offsets
@@ -80,6 +81,8 @@ With --recursive, -f also prints each new log from its first record.`,
 	c.addCursor(cmd)
 	flags := cmd.Flags()
 	flags.Lookup("number").Value = parsed("N", c.setNumber)
+	// A pager starts at the top, and would hide the newest records.
+	c.pager, flags.Lookup("pager").DefValue = "never", "never"
 	flags.Lookup("sort").Hidden = true // it only explains what to run instead
 	flags.BoolVarP(&c.follow, "follow", "f", false, "wait for new records")
 	flags.Var(&c.idle, "idle-timeout", "with -f, exit when no record arrives for this long")
@@ -117,6 +120,9 @@ func (c *tailCommand) run(cmd *cobra.Command, args []string) error {
 		return &usageError{errors.New("tail: --idle-timeout and --retry require -f"), seeHelp(cmd)}
 	case c.limit < 0:
 		c.limit = defaultRecords
+		if hasStart := c.since.text != "" || c.offsets.From.Kind != query.AtStart; hasStart && !c.follow && c.nth == 0 && c.cursorFile == "" {
+			c.printed = c.reportLeftOut
+		}
 	}
 	for _, path := range args {
 		if c.retry && path != stdinArg {
@@ -138,6 +144,22 @@ func (c *tailCommand) run(cmd *cobra.Command, args []string) error {
 			q.IdleTimeout = time.Duration(c.idle)
 		}
 	})
+}
+
+// reportLeftOut says if the default limit has left out the first records of the range. Other programs print everything
+// since a time, and so does -f.
+func (c *tailCommand) reportLeftOut(ctx context.Context, s *source, q query.Query, shown query.Stats) {
+	if shown.Matched < defaultRecords {
+		return
+	}
+	if !s.hasPipe() { // A pipe cannot be read again.
+		q.Take, q.Context, q.Explain, q.Notify = query.First(defaultRecords+1), nil, false, func(query.Event) {}
+		// The first read has reported any error that affects the result.
+		if more, _ := s.Run(ctx, &q, func(*query.Record) error { return nil }); more.Matched <= defaultRecords {
+			return
+		}
+	}
+	c.report("tail shows only the last %d records of the range; for all of them, add -n +1", defaultRecords)
 }
 
 // awaitLog waits until path is a file, or a directory with the first file of a log.

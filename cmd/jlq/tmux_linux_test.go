@@ -136,6 +136,14 @@ func TestTmux(t *testing.T) {
 	r.typed("PAGER=nonsense-zz jlq cat many.jsonl")
 	r.ended(0, `^{"n":99}$\n`)
 
+	// tail shows the newest record, and starts a pager only on request.
+	r.typed("jlq tail -n 50 many.jsonl")
+	r.ended(0, `^{"n":99}$\n`)
+	r.typed("jlq tail -n 50 --pager auto many.jsonl")
+	r.await(`^{"n":50}$(.|\n)*^:`)
+	r.press("q")
+	r.ended(0, "")
+
 	// Help, too.
 	r.typed("jlq help append")
 	r.await(`^append (.|\n)*^:`)

@@ -62,6 +62,12 @@ func timeOfDay(text string) (time.Duration, bool) {
 	return since, !c.bad && c.end()
 }
 
+// IsTimeOfDay reports whether text is a time without a date, which [ParseMoment] takes to be today's.
+func IsTimeOfDay(text string) bool {
+	_, ok := timeOfDay(text)
+	return ok
+}
+
 // SplitMoments divides T1:T2 or T1:@T2 into two texts, each of which is empty or valid for [ParseMoment]. Times contain
 // colons, so the separator is the last colon that has a time, or nothing, on each side.
 func SplitMoments(text string, now time.Time) (from, to string, ok bool) {
@@ -85,10 +91,9 @@ func SplitMoments(text string, now time.Time) (from, to string, ok bool) {
 // was probably meant on the same date. from and to are as for [ParseMoment].
 func CheckRangeEnd(from, to string, now time.Time) error {
 	start, err := ParseMoment(from, now)
-	_, bare := timeOfDay(to)
 	isAge := strings.HasPrefix(from, "-") || strings.HasSuffix(from, " ago")
 	date, today := start.In(now.Location()).Format(time.DateOnly), now.Format(time.DateOnly)
-	if err != nil || !bare || isAge || date >= today {
+	if err != nil || !IsTimeOfDay(to) || isAge || date >= today {
 		return nil
 	}
 	return fmt.Errorf("the range starts on %s, but %s means today; write the end with its date, as in '%[1]s %[2]s' or '%[3]s %[2]s'", date, to, today)

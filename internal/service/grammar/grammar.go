@@ -10,44 +10,11 @@ import (
 	"time"
 
 	"example.com/jlq/group"
-	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/recordfmt"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
 )
-
-// Time parses a TIME, with or without the @ of the offset syntax. A duration without
-// a sign means that long before now, as in kubectl and docker.
-func Time(text string, now time.Time) (time.Time, error) {
-	if age, err := jsonl.ParseAge(text); err == nil && age > 0 {
-		return now.Add(-age), nil
-	}
-	return jsonl.ParseMoment(strings.TrimPrefix(text, "@"), now)
-}
-
-// DoubtfulRange returns a warning if the times since and until, or those in one of the ranges, probably select more than was
-// meant. Otherwise it returns nil. Texts that are empty or have no times are ignored.
-func DoubtfulRange(now time.Time, since, until string, ranges ...string) *reader.Notice {
-	since, until = strings.TrimPrefix(since, "@"), strings.TrimPrefix(until, "@")
-	doubt := jsonl.CheckRangeEnd(since, until, now)
-	for _, text := range ranges {
-		r, err := query.ParseRange(text, now)
-		if err != nil || r.From.Kind != query.AtTime && r.To.Kind != query.AtTime {
-			continue
-		}
-		_, times, _ := strings.Cut(text, "@")
-		from, to := strings.TrimPrefix(times, "@"), "" // After a partition, the times have an @ of their own.
-		if !r.Single {
-			from, to, _ = jsonl.SplitMoments(from, now)
-		}
-		doubt = cmp.Or(doubt, jsonl.CheckRangeEnd(cmp.Or(from, since), cmp.Or(to, until), now))
-	}
-	if doubt == nil {
-		return nil
-	}
-	return notice.New(notice.RangeDoubtful, "", doubt)
-}
 
 // Zone parses "local", the name of a time zone, or an offset from UTC.
 func Zone(text string) (*time.Location, error) {

@@ -1,0 +1,145 @@
+package grammar
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/query"
+	"example.com/jlq/reader"
+)
+
+// Time parses a TIME, with or without the @ of the offset syntax. A duration without
+// a sign means that long before now, as in kubectl and docker.
+func Time(text string, now time.Time) (time.Time, error) {
+	if age, err := jsonl.ParseAge(text); err == nil && age > 0 {
+		return now.Add(-age), nil
+	}
+	return jsonl.ParseMoment(strings.TrimPrefix(text, "@"), now)
+}
+
+// interval is the two times of a range as they were written, without @. An open end is empty.
+type interval struct{ from, to string }
+
+// intervals returns since and until, and then the times of each range that has any. since and until also complete
+// the open ends of the ranges.
+func intervals(now time.Time, since, until string, ranges []string) []interval {
+	flags := interval{strings.TrimPrefix(since, "@"), strings.TrimPrefix(until, "@")}
+	all := []interval{flags}
+	for _, text := range ranges {
+		r, err := query.ParseRange(text, now)
+		if err != nil || r.From.Kind != query.AtTime && r.To.Kind != query.AtTime {
+			continue
+		}
+		_, times, _ := strings.Cut(text, "@")
+		from, to := strings.TrimPrefix(times, "@"), "" // After a partition, the times have an @ of their own.
+		if !r.Single {
+			from, to, _ = jsonl.SplitMoments(from, now)
+		}
+		all = append(all, interval{cmp.Or(from, flags.from), cmp.Or(to, flags.to)})
+	}
+	return all
+}
+
+// DoubtfulRange returns a warning if the times since and until, or those in one of the ranges, probably select more than was
+// meant. Otherwise it returns nil. Texts that are empty or have no times are ignored.
+func DoubtfulRange(now time.Time, since, until string, ranges ...string) *reader.Notice {
+	for _, i := range intervals(now, since, until, ranges) {
+		if doubt := jsonl.CheckRangeEnd(i.from, i.to, now); doubt != nil {
+			return notice.New(notice.RangeDoubtful, "", doubt)
+		}
+	}
+	return nil
+}
+
+// Ambiguous is a TIME argument that may have been meant differently: a small number, a time of day, or a
+// duration with a plus sign. The times of the log decide; see [Ambiguous.Remark].
+type Ambiguous struct {
+	text  string
+	read  time.Time // the meaning that it has, in the user's zone
+	isEnd bool      // it is the end of a range
+	start time.Time // the start of the range that it ends, or zero
+
+	// AsOffset is advice for a user who meant a small number as an offset. %[1]s stands for the number.
+	AsOffset string
+}
+
+// firstLikelyYear is the first year of an ordinary timestamp. A Unix time before it has at most nine digits.
+const firstLikelyYear = 1990
+
+// AmbiguousTimes returns the ambiguous times among the arguments, which are as for [DoubtfulRange].
+func AmbiguousTimes(now time.Time, since, until string, ranges ...string) (found []Ambiguous) {
+	for n, i := range intervals(now, since, until, ranges) {
+		asOffset := "for offset %[1]s, leave out the @"
+		if n == 0 {
+			asOffset = "for an age, add a unit, as in %[1]sm; for an offset, use -o %[1]s"
+		}
+		var start time.Time
+		for side, text := range []string{i.from, i.to} {
+			read, err := Time(text, now)
+			if err != nil {
+				continue // The end is open.
+			}
+			a := Ambiguous{text: text, read: read.In(now.Location()), isEnd: side == 1, start: start, AsOffset: asOffset}
+			if a.isSmallNumber() || a.hasPlus() || jsonl.IsTimeOfDay(text) {
+				found = append(found, a)
+			}
+			start = a.read
+		}
+	}
+	return found
+}
+
+// isSmallNumber excludes 0, which is the start of the log both as a time and as an offset.
+func (a Ambiguous) isSmallNumber() bool {
+	return strings.Trim(a.text, "0123456789") == "" && a.read.Year() < firstLikelyYear && a.read.Unix() > 0
+}
+
+func (a Ambiguous) hasPlus() bool { return strings.HasPrefix(a.text, "+") }
+
+// Remark says how the argument was read and what to write instead, or returns "" if it probably was read as it was meant.
+// times are timestamps from both ends of the logs, and are empty if those are unknown.
+func (a Ambiguous) Remark(times []time.Time) string {
+	zone := a.read.Location()
+	format := func(t time.Time) string { return t.In(zone).Format(time.RFC3339) }
+	date := func(t time.Time) string { return t.In(zone).Format(time.DateOnly) }
+	var first, last time.Time
+	span := ""
+	if len(times) > 0 {
+		first, last = slices.MinFunc(times, time.Time.Compare), slices.MaxFunc(times, time.Time.Compare)
+		span = fmt.Sprintf(", and the log runs from %s to %s", format(first), format(last))
+	}
+
+	var meaning, advice string
+	switch {
+	case a.isSmallNumber():
+		if span != "" && first.Year() < firstLikelyYear { // The log's own clock counts from 0.
+			return ""
+		}
+		meaning, advice = "a Unix time", fmt.Sprintf(a.AsOffset, a.text)
+	case a.hasPlus():
+		meaning, advice = a.text[1:]+" ago", "for that, write -"+a.text[1:]+"; a later time needs a date or a time of day"
+		if age, err := jsonl.ParseAge(a.text); err == nil && !a.start.IsZero() {
+			advice = fmt.Sprintf("for %s after the start, write %s", a.text[1:], a.start.Add(age).Format(time.RFC3339Nano))
+		}
+	case span == "", !a.read.Before(first) && !a.read.After(last):
+		return ""
+	case !a.isEnd && a.read.Before(first) && date(first) == date(a.read), a.isEnd && a.read.After(last) && date(last) == date(a.read):
+		return "" // The range has all records of the day, as with --since 00:00.
+	default:
+		day := last.In(zone)
+		if onLast, err := Time(a.text, day); err == nil && onLast.After(last) && !onLast.AddDate(0, 0, -1).Before(first) {
+			day = day.AddDate(0, 0, -1)
+		}
+		meaning, advice = "today", "give each time its date, as in "+human.ShellQuote(date(day)+" "+a.text)
+		if date(day) == date(a.read) {
+			advice = "if the time is not in " + zone.String() + ", give its zone with --zone, such as --zone local"
+		}
+	}
+	return fmt.Sprintf("%s was read as %s (%s)%s; %s", a.text, meaning, format(a.read), span, advice)
+}
