@@ -1,10 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -40,34 +42,121 @@ func unknownCommand(parent *cobra.Command, args []string) error {
 	return &usageError{fmt.Errorf("unknown command %q", given), hint}
 }
 
+// foreignFlags gives the hint for flags of other programs that jlq has in another form. The first row applies that has the
+// flag, and whose "with" names the command or one of its flags. A flag that only has another name belongs in
+// [help.NearestFlag].
+var foreignFlags = []struct{ flags, with, hint string }{
+	{"f follow", "--offset", "use 'jlq tail -f' to follow a log"},
+	{"by group-by group", "--where", "use 'jlq count --by FIELD LOG' to count the records for each value of a field"},
+	{"i ignore-case", "--grep", "to ignore case, start the pattern with (?i), as in --grep '(?i)timeout'"},
+	{"v invert-match exclude", "--grep", `to leave out the lines that match, add '| jlq grep -v PATTERN'; to leave out a value, use a filter such as --where '.level != "debug"'`},
+	{"E extended-regexp w", "--grep", `--grep takes an extended regular expression, such as --grep '\b(timeout|refused)\b'`},
+	{"include exclude", "grep", "to choose the files, quote a wildcard, such as 'logs/*/*.jsonl'"},
+	{"r reverse", "tail", "for the newest records first, use 'jlq cat -r -n 10'; for strings without quotes, use --jq with --raw-output"},
+	{"r j join-output", "--raw-output", "for strings without quotes, use --jq with --raw-output"},
+	{"c bytes count compact-output", "--format", "use -n N to limit the records, -F json to make them compact, or 'jlq count' to count them"},
+	{"s slurp arg argjson", "--jq", "--jq runs on one record at a time and takes no variables; for more, pipe the records to jq"},
+	{"tail", "tail", "did you mean --number?"},
+	{"tail last", "--offset", "use 'jlq tail -n N' for the last N records"},
+	{"from-beginning", "consume", "a new group starts at the first record; to move an existing one there, run 'jlq group reset LOG GROUP start'"},
+	{"from-beginning all no-tail", "tail", "use -n +1 to start at the first record"},
+	{"from-beginning e", "cat", "cat reads from the first record to the end without a flag"},
+	{"to-earliest to-latest to-offset to-datetime", "reset", "give the position as the last argument: start, end, N or @TIME"},
+	{"p partition", "--since", "use --level for a priority, or -o TOPIC-N@start for partition N"},
+	{"u unit container", "--where", "select by a field instead, as in --where service=web"},
+	{"t timestamps topic", "--format", "use -F log to print timestamps; a topic is the argument LOG"},
+	{"t topic b broker brokers bootstrap-server", "append consume cat tail", "jlq needs no broker; give the directory of the log or topic as the argument LOG"},
+	{"J", "--format", "did you mean -F json?"},
+	{"no-pager", "--pager", "did you mean --pager never?"},
+	{"no-color M", "--color", "did you mean --color never?"},
+	{"utc", "--zone", "times are in UTC unless --zone is given"},
+	{"C", "jlq", "use 'jlq cat LOG' to read a log, or 'jlq consume -g GROUP LOG' to resume where a group stopped"},
+	{"P", "jlq", "use 'jlq append LOG' to store the lines of stdin"},
+	{"L", "jlq", "use 'jlq topic list' to list the topics"},
+	{"f follow", "jlq", "use 'jlq tail -f LOG' to follow a log"},
+	{"r c", "jlq", "use 'jlq cat LOG --jq PROGRAM' to run a jq program; --raw-output prints strings without quotes"},
+}
+
 // flagError adds a hint to an error from parsing flags.
 func flagError(cmd *cobra.Command, err error) error {
-	hint := seeHelp(cmd)
+	hint := ""
 	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
-		name := unknown.GetSpecifiedName()
-		switch near := help.NearestFlag(cmd, name); {
-		case slices.Contains(recordfmt.Names, name) && takes(cmd, "format"):
-			hint = "did you mean -F " + name + "?"
-		case (name == "follow" || name == "f") && takes(cmd, "offset"):
-			hint = "use 'jlq tail -f' to follow a log"
-		case slices.Contains([]string{"by", "group", "group-by"}, name) && takes(cmd, "where"):
-			hint = "use 'jlq count --by FIELD LOG' to count the records for each value of a field"
-		case near != "":
-			hint = "did you mean --" + near + "?"
+		hint = unknownFlagHint(cmd, unknown.GetSpecifiedName())
+	} else if e, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
+		f, name := e.GetFlag(), "--"+e.GetFlag().Name
+		if f.Shorthand != "" {
+			name = "-" + f.Shorthand + ", " + name
 		}
-	}
-	if e, ok := errors.AsType[*pflag.InvalidValueError](err); ok && isTailFormat(cmd, e.GetFlag()) {
-		value := e.GetValue()
-		if exists(value) || !strings.Contains(value, "%") && (strings.ContainsAny(value, "./") || human.Nearest(value, recordfmt.Names) == "") {
-			hint = followHint(value)
-		}
+		err = fmt.Errorf("invalid argument %q for %q flag: %w", e.GetValue(), name, whyInvalid(e))
+		hint = invalidValueHint(cmd, f, e.GetValue())
 	} else if e, ok := errors.AsType[*pflag.ValueRequiredError](err); ok && isTailFormat(cmd, e.GetFlag()) {
 		hint = followHint(cmd.Flags().Arg(0))
 	}
 	if cmd.HasParent() {
 		err = fmt.Errorf("%s: %w", cmd.Name(), err)
 	}
-	return &usageError{err, hint}
+	return &usageError{err, cmp.Or(hint, seeHelp(cmd))}
+}
+
+// unknownFlagHint returns what to use instead of a flag that cmd lacks, or "".
+func unknownFlagHint(cmd *cobra.Command, name string) string {
+	if slices.Contains(recordfmt.Names, name) && takes(cmd, "format") {
+		return "did you mean -F " + name + "?"
+	}
+	applies := func(with string) bool {
+		flag, isFlag := strings.CutPrefix(with, "--")
+		return isFlag && takes(cmd, flag) || with == cmd.Name()
+	}
+	for _, row := range foreignFlags {
+		if slices.Contains(strings.Fields(row.flags), name) && slices.ContainsFunc(strings.Fields(row.with), applies) {
+			return row.hint
+		}
+	}
+	if (name == "o" || name == "output" || name == "F" || name == "format") && takes(cmd, "json") {
+		return "did you mean --json?"
+	}
+	if near := help.NearestFlag(cmd, name); near != "" {
+		return "did you mean --" + near + "?"
+	}
+	return ""
+}
+
+// foreignFormats maps the values of -o in journalctl and kubectl to output formats.
+var foreignFormats = map[string]string{"json-pretty": "pretty", "verbose": "pretty", "yaml": "pretty", "short": "log", "short-iso": "log", "cat": "log", "wide": "log"}
+
+// invalidValueHint returns what to use instead of a value that a flag rejects, or "".
+func invalidValueHint(cmd *cobra.Command, f *pflag.Flag, value string) string {
+	format := cmp.Or(foreignFormats[value], value)
+	switch isFormat := slices.Contains(recordfmt.Names, format); {
+	case f.Name == "offset" && isFormat && takes(cmd, "format"):
+		return "-o takes a range of offsets; did you mean --format " + format + "?"
+	case f.Name == "offset" && isFormat && takes(cmd, "json"):
+		return "-o takes a range of offsets; did you mean --json?"
+	case f.Name == "follow":
+		return "-f takes no value; it follows the name of a file across rotation"
+	case !isTailFormat(cmd, f):
+	case exists(value), !strings.Contains(value, "%") && (strings.ContainsAny(value, "./") || human.Nearest(value, recordfmt.Names) == ""):
+		return followHint(value)
+	}
+	return ""
+}
+
+// expectedValues describes the types of flags that pflag parses itself.
+var expectedValues = map[string]string{
+	"bool": "true or false", "int": "a whole number", "int64": "a whole number", "uint64": "a whole number from 0",
+	"duration": "a duration such as 500ms, 30s or 2h",
+}
+
+// whyInvalid returns the reason why a flag rejected a value. It rewords those of pflag, which name a Go function.
+func whyInvalid(e *pflag.InvalidValueError) error {
+	switch expected := expectedValues[e.GetFlag().Value.Type()]; {
+	case expected == "":
+		return e.Unwrap()
+	case errors.Is(e, strconv.ErrRange):
+		return errors.New("the number is too large")
+	default:
+		return errors.New("want " + expected)
+	}
 }
 
 func isTailFormat(cmd *cobra.Command, f *pflag.Flag) bool {
@@ -91,7 +180,7 @@ func argsHint(cmd *cobra.Command, args []string) string {
 		return followHint(cmd.Flag("format").Value.String())
 	case !strings.Contains(cmd.Use, " LOG") || len(args) != 2 || !takes(cmd, "offset"):
 		return seeHelp(cmd)
-	case exists(args[1]) && strings.Trim(args[0], "0123456789") == "" && takes(cmd, "number"):
+	case exists(args[1]) && strings.Trim(args[0], textIf(cmd.Name() == "tail", "+")+"0123456789") == "" && takes(cmd, "number"):
 		return fmt.Sprintf("did you mean '%s -n %s %s'?", cmd.CommandPath(), args[0], human.ShellPath(args[1]))
 	}
 	if _, err := query.ParseRange(args[1], time.Now()); err == nil && exists(args[0]) {

@@ -57,9 +57,9 @@ func (a *app) fromEnvironment(cmd *cobra.Command, args []string, getenv func(str
 			if value == "" || f.Changed {
 				continue
 			}
-			if invalid := cmd.Flags().Set(f.Name, value); invalid != nil {
+			if invalid, ok := errors.AsType[*pflag.InvalidValueError](cmd.Flags().Set(f.Name, value)); ok {
 				return &usageError{
-					fmt.Errorf("%s: %s=%s: invalid value for --%s: %w", cmd.Name(), name, value, f.Name, errors.Unwrap(invalid)),
+					fmt.Errorf("%s: %s=%s: invalid value for --%s: %w", cmd.Name(), name, value, f.Name, whyInvalid(invalid)),
 					"run 'jlq help environment' for details",
 				}
 			}

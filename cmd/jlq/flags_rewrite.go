@@ -15,7 +15,8 @@ const guard = "\x00"
 // rewriteArgs translates the forms that pflag cannot parse:
 //
 //   - A negative offset is guarded, so that "get LOG -1" needs no "--". No flag is a digit.
-//   - "head -5", "tail -5" and "grep -5" get the flag that they imply.
+//   - "head -5", "tail -5", "tail -5f" and "grep -5" get the flag that they imply.
+//   - "tail --follow=name" means -f, which follows a file by its name anyway.
 //   - --color and --colour mean --color=auto, as in grep, unless a valid value follows.
 func rewriteArgs(root *cobra.Command, args []string) []string {
 	cmd, _, err := root.Find(args)
@@ -32,10 +33,15 @@ func rewriteArgs(root *cobra.Command, args []string) []string {
 			if !hasValue && (i+1 == len(args) || !slices.Contains(values, args[i+1])) {
 				out[i] += "=auto"
 			}
+		case arg == "--follow=name" && cmd.Name() == "tail":
+			out[i] = "--follow"
 		case i > 0 && len(arg) > 1 && arg[0] == '-' && arg[1] >= '0' && arg[1] <= '9': // a negative number
 			switch cmd.Name() {
 			case "head", "tail":
 				out[i] = "-n" + arg[1:]
+				if number, follow := strings.CutSuffix(arg[1:], "f"); follow {
+					out[i] = "-fn" + number
+				}
 			case "grep":
 				out[i] = "-C" + arg[1:]
 			default:

@@ -11,6 +11,8 @@ func TestNearest(t *testing.T) {
 	require.Equal(t, "orders", Nearest("orderz", names))
 	require.Equal(t, "billing", Nearest("bilng", names))
 	require.Empty(t, Nearest("orders!!!!", names))
+	require.Equal(t, "orders", Nearest("odrers", names))
+	require.Empty(t, Nearest("others", names))
 	require.Empty(t, Nearest("x", names))
 	require.Empty(t, Nearest("", names))
 	require.Equal(t, "; did you mean os?", DidYouMean("os"))

@@ -1,5 +1,7 @@
 package human
 
+import "slices"
+
 // Distance returns the Levenshtein distance of a and b, in bytes.
 func Distance(a, b string) int {
 	row := make([]int, len(b)+1)
@@ -21,12 +23,17 @@ func Distance(a, b string) int {
 	return row[len(b)]
 }
 
-// Nearest returns the name that given most likely misspells, or "". The two may
-// differ by two edits, or by a third of a longer word.
+// Nearest returns the name that given most likely misspells, or "". The two may differ by one edit or swap of
+// letters, and by more if one is longer than six bytes. A wider limit would suggest other words, such as cri for csv.
 func Nearest(given string, names []string) (nearest string) {
-	best := min(max(2, len(given)/3)+1, len(given))
+	letters := func(word string) []byte { return slices.Sorted(slices.Values([]byte(word))) }
+	best := len(given)
 	for _, name := range names {
-		if d := Distance(given, name); d > 0 && d < best {
+		d := Distance(given, name)
+		if d == 2 && slices.Equal(letters(given), letters(name)) {
+			d = 1
+		}
+		if limit := max(1, (max(len(given), len(name))-1)/3); d > 0 && d <= limit && d < best {
 			best, nearest = d, name
 		}
 	}

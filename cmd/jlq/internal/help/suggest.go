@@ -1,6 +1,7 @@
 package help
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,61 +14,83 @@ import (
 	"example.com/jlq/internal/base/human"
 )
 
-// commandSynonyms maps commands of other tools to those of jlq. Unlike cobra's
-// SuggestFor, it can name a subcommand or a flag, or suppress a misleading match.
+// commandSynonyms maps commands of other tools to those of jlq. Unlike cobra's SuggestFor, it can name a subcommand or a
+// flag. A key of two words applies only below that parent, and "* " stands for any parent that has the command.
 var commandSynonyms = map[string]string{
-	"ls": "topic list", "list": "topic list", "wc": "count", "length": "count",
-	"fields": "stat --fields", "headers": "stat --fields", "schema": "stat --fields", "columns": "stat --fields",
+	"ls": "topic list", "list": "topic list", "wc": "count", "length": "count", "uniq": "count --by FIELD", "top": "count --by FIELD --top N",
+	"fields": "stat --fields", "headers": "stat --fields", "schema": "stat --fields", "columns": "stat --fields", "keys": "stat --fields",
 	"produce": "append", "write": "append", "put": "append", "push": "append", "add": "append",
-	"show": "cat", "print": "cat", "read": "cat", "info": "stat", "describe": "stat", "sort": "",
+	"show": "cat", "print": "cat", "read": "cat", "log": "cat or tail", "logs": "cat or tail", "tac": "cat -r", "sort": "cat --sort FIELD",
+	"jq": "cat --jq PROGRAM", "query": "filter", "follow": "tail -f", "watch": "tail -f", "info": "stat", "describe": "stat", "status": "stat",
+	"check": "verify", "rm": "delete", "lag": "group show", "reset": "group reset",
+
+	"group seek": "group reset", "group rewind": "group reset", "group create": "group reset --create", "group lag": "group show",
+	"* ls": "list", "* rm": "delete", "* remove": "delete", "* describe": "show", "* info": "show", "* status": "show",
 }
 
 // NearestCommand returns what an unknown subcommand of parent may mean, or "".
-// Several candidates are joined with "or".
 func NearestCommand(parent *cobra.Command, given string) string {
-	if name, ok := commandSynonyms[given]; ok && !parent.HasParent() {
-		return name
-	}
-	for _, cmd := range slices.Backward(parent.Commands()) {
+	var names []string
+	for _, cmd := range parent.Commands() {
 		if slices.Contains(cmd.SuggestFor, given) {
 			return cmd.Name()
 		}
-	}
-	parent.SuggestionsMinimumDistance = 2
-	if near := parent.SuggestionsFor(given); len(near) > 0 || parent.HasParent() {
-		return strings.Join(near, " or ")
-	}
-	for _, topic := range Topics() {
-		if given == topic.Name || human.Nearest(given, []string{topic.Name}) != "" {
-			return "help " + topic.Name
+		if cmd.IsAvailableCommand() {
+			names = append(names, cmd.Name())
 		}
 	}
-	return ""
+	if !parent.HasParent() {
+		near := cmp.Or(commandSynonyms[given], misspelled(given, names))
+		for _, topic := range Topics() {
+			if near == "" && (given == topic.Name || human.Nearest(given, []string{topic.Name}) != "") {
+				return "help " + topic.Name
+			}
+		}
+		return near
+	}
+	if name := commandSynonyms["* "+given]; slices.Contains(names, name) {
+		return name
+	}
+	if name := commandSynonyms[parent.Name()+" "+given]; name != "" {
+		return "'jlq " + name + "'"
+	}
+	if slices.ContainsFunc(parent.Root().Commands(), func(cmd *cobra.Command) bool { return cmd.Name() == given }) {
+		return "'jlq " + given + "'"
+	}
+	return misspelled(given, names)
+}
+
+// misspelled returns the name that given abbreviates or misspells, or "".
+func misspelled(given string, names []string) string {
+	if i := slices.IndexFunc(names, func(name string) bool { return len(given) > 2 && strings.HasPrefix(name, given) }); i >= 0 {
+		return names[i]
+	}
+	return human.Nearest(given, names)
 }
 
 // flagSynonyms maps flags of other tools to those of jlq.
 var flagSynonyms = map[string]string{
-	"segment-size": "segment-bytes", "max-bytes": "keep-bytes", "max-records": "keep-records", "max-segments": "keep-segments",
-	"retention": "max-age", "lines": "number", "limit": "number", "max-count": "number", "query": "where", "select": "fields",
+	"segment-size": "segment-bytes", "max-bytes": "keep-bytes", "max-records": "keep-records", "max-segments": "keep-segments", "retention": "max-age",
+	"lines": "number", "limit": "number", "max": "number", "max-count": "number", "max-messages": "number",
+	"query": "where", "filter": "where", "selector": "where", "select": "fields", "output-fields": "fields", "output": "format",
+	"pattern": "grep", "regexp": "grep", "search": "grep", "match": "grep", "g": "grep", "priority": "level", "severity": "level",
+	"since-time": "since", "from": "since", "after": "since", "S": "since", "to": "until", "before": "until", "U": "until",
+	"G": "group", "group-id": "group", "shift-by": "by", "timezone": "zone", "tz": "zone", "R": "recursive",
 }
 
 // NearestFlag returns the flag of cmd that given is a synonym, prefix or misspelling
 // of, or "".
-func NearestFlag(cmd *cobra.Command, given string) (nearest string) {
-	if name := flagSynonyms[given]; cmd.Flags().Lookup(name) != nil {
-		return name
-	}
-	best := min(max(2, len(given)/2)+1, len(given))
+func NearestFlag(cmd *cobra.Command, given string) string {
+	var names []string
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		d := human.Distance(given, f.Name)
-		if len(given) > 2 && strings.HasPrefix(f.Name, given) {
-			d = 0
-		}
-		if d < best {
-			best, nearest = d, f.Name
+		if !f.Hidden {
+			names = append(names, f.Name)
 		}
 	})
-	return nearest
+	if name := flagSynonyms[given]; slices.Contains(names, name) {
+		return name
+	}
+	return misspelled(given, names)
 }
 
 // NearestLog returns a log next to the missing path whose name is similar or only
