@@ -40,7 +40,7 @@ var (
 
 const (
 	root   = "../../.."
-	latest = "2e9076c3" // the newest release, 0.5.0
+	latest = "f3b94762" // the newest release, 0.6.0
 
 	beforeJournal  = "a05cdbe9" // the last release that has no batch journal
 	beforeClusters = "9dfcf1d"  // the only release that has no clusters
