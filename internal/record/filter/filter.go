@@ -58,6 +58,7 @@ func CompileAt(text string, now time.Time) (*Filter, error) {
 		}
 	}
 	f.collectFields()
+	f.joinSpellings()
 	f.required = root.requiredLiterals()
 	f.levelFirst = root.startsWithLevel()
 	for l := jsonl.LevelTrace; l <= jsonl.LevelFatal; l++ {

@@ -186,8 +186,17 @@ func moreSelective(a, b []literal) []literal {
 // union returns the required literals of a disjunction, or nil if there are too
 // many.
 func union(a, b []literal) []literal {
-	if a == nil || b == nil || len(a)+len(b) > maxLiterals {
+	if a == nil || b == nil {
 		return nil
 	}
-	return slices.Concat(a, b)
+	all := slices.Clone(a)
+	for _, l := range b {
+		if !slices.ContainsFunc(all, func(m literal) bool { return m.text == l.text && m.leaf == l.leaf }) {
+			all = append(all, l)
+		}
+	}
+	if len(all) > maxLiterals {
+		return nil
+	}
+	return all
 }
