@@ -130,5 +130,5 @@ func (f *object) append(dst []byte, rec *Record) ([]byte, error) {
 	} else {
 		f.shaped = jsonl.AppendCompact(f.shaped[:0], f.buf)
 	}
-	return f.opts.appendJSON(dst, f.shaped), nil
+	return f.opts.appendJSON(dst, f.opts.readable(f.style, f.shaped)), nil
 }

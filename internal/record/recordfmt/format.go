@@ -51,6 +51,7 @@ type Options struct {
 	TimeField string         // the field that holds a record's time; "" detects it
 	Zone      *time.Location // the zone in which the log format and %t show times; nil means UTC
 	Visible   bool           // escape terminal control characters
+	Terminal  bool           // the output is a terminal, so the format "pretty" decodes the escapes of printable characters
 	Human     bool           // if Format is "", use the format "log" for records that look like a service's log
 	Palette   Palette
 	RawCells  bool // csv and tsv cells are not made safe for spreadsheets

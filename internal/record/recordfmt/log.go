@@ -73,7 +73,8 @@ func (v *logView) append(dst []byte, rec *Record) ([]byte, error) {
 	}
 	if !v.look(rec) {
 		v.buf = jsonl.AppendCompact(v.buf[:0], rec.json())
-		return v.opts.appendJSON(dst, v.buf), nil
+		v.plain = AppendReadable(v.plain[:0], v.buf)
+		return v.opts.appendJSON(dst, v.plain), nil
 	}
 	text := slices.Clip(v.walker.text) // appendShort reads up to the capacity, which must not include other records
 	v.begin, v.lines = len(dst), v.lines[:0]
@@ -87,7 +88,7 @@ func (v *logView) append(dst []byte, rec *Record) ([]byte, error) {
 	dst = v.appendHead(dst)
 	dst = v.appendMessage(dst)
 	dst = v.appendPairs(dst, text)
-	if caller := v.entry.Caller; caller != nil {
+	if caller := v.entry.Caller; caller != nil && string(caller) != `""` {
 		dst = append(v.open(dst, metaText), '@')
 		dst = v.close(v.opts.appendShown(dst, v.text(caller)), metaText)
 	}
@@ -149,7 +150,7 @@ func (v *logView) appendHead(dst []byte) []byte {
 		style := &levelStyles[v.entry.Level]
 		dst = v.close(append(v.open(dst, style.class), style.label...), style.class)
 	}
-	if logger := v.entry.Logger; logger != nil {
+	if logger := v.entry.Logger; logger != nil && string(logger) != `""` {
 		dst = v.opts.appendShown(v.open(dst, metaText), v.text(logger))
 		dst = v.close(append(dst, ':'), metaText)
 	}

@@ -3,6 +3,7 @@ package recordfmt
 import (
 	"bytes"
 	"slices"
+	"unicode/utf8"
 
 	"example.com/jlq/internal/record/jsonl"
 )
@@ -119,6 +120,13 @@ func (v *logView) appendPair(dst, text, key []byte, i int) (_ []byte, end int) {
 		if value = text[i:end]; v.escapes && mayHaveNewline(value) && v.putBelow(key, value) {
 			return dst, end
 		}
+		if v.escapes {
+			v.plain = AppendReadable(v.plain[:0], value)
+			value = v.plain
+			if last := len(value) - 1; last > 1 && skipBare(value, 1) == last {
+				value = value[1:last]
+			}
+		}
 	case c == '{' && text[i+1] != '}':
 		parent := len(v.path)
 		v.path = append(v.path, key...)
@@ -131,6 +139,10 @@ func (v *logView) appendPair(dst, text, key []byte, i int) (_ []byte, end int) {
 	case c == '[':
 		v.buf, end = appendArray(v.buf[:0], text, i)
 		value = v.buf
+		if v.escapes {
+			v.plain = AppendReadable(v.plain[:0], value)
+			value = v.plain
+		}
 	default:
 		end = jsonl.SkipValue(text, i)
 		value = text[i:end]
@@ -142,7 +154,11 @@ func (v *logView) appendPair(dst, text, key []byte, i int) (_ []byte, end int) {
 	dst = append(v.close(appendShort(dst, key), keyText), '=')
 	switch {
 	case len(value) > maxShown && v.opts.Visible:
-		return append(AppendVisible(dst, value[:maxShown]), "..."...), end
+		cut := maxShown
+		for cut > maxShown-utf8.UTFMax && !utf8.RuneStart(value[cut]) {
+			cut--
+		}
+		return append(AppendVisible(dst, value[:cut]), "..."...), end
 	case v.hidden:
 		return AppendVisible(dst, value), end
 	}

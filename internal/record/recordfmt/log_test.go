@@ -16,7 +16,7 @@ import (
 func plainLog(o *Options, rec []byte) string {
 	entry := jsonl.Detect(rec)
 	if entry.Level == 0 && entry.Message == nil {
-		return string(o.appendJSON(nil, jsonl.AppendCompact(nil, rec)))
+		return string(o.appendJSON(nil, AppendReadable(nil, jsonl.AppendCompact(nil, rec))))
 	}
 	show := func(c class, text string) string {
 		if text = string(o.appendShown(nil, []byte(text))); o.Palette[c] == "" {
@@ -43,7 +43,7 @@ func plainLog(o *Options, rec []byte) string {
 	if style := levelStyles[entry.Level]; entry.Level != 0 {
 		parts = append(parts, show(style.class, style.label))
 	}
-	if entry.Logger != nil {
+	if entry.Logger != nil && decode(entry.Logger) != "" {
 		parts = append(parts, show(metaText, decode(entry.Logger)+":"))
 	}
 	if entry.Message != nil {
@@ -59,7 +59,7 @@ func plainLog(o *Options, rec []byte) string {
 		case first(rawTime), first(entry.RawLevel), first(entry.Message), first(entry.Logger), first(entry.Caller):
 			return
 		}
-		value := string(jsonl.AppendCompact(nil, raw))
+		value := Readable(string(jsonl.AppendCompact(nil, raw)))
 		switch {
 		case raw[0] == '{' && len(raw) > 2:
 			if name != "" {
@@ -75,13 +75,13 @@ func plainLog(o *Options, rec []byte) string {
 			value = decode(raw)
 		}
 		if o.Visible && len(value) > maxShown {
-			value = value[:maxShown] + "..."
+			value = strings.ToValidUTF8(value[:maxShown], "") + "..."
 		}
 		parts = append(parts, show(keyText, name)+"="+show(plainText, value))
 	}
 	object, _ := jsonl.Field(rec)
 	pair("", object)
-	if entry.Caller != nil {
+	if entry.Caller != nil && decode(entry.Caller) != "" {
 		parts = append(parts, show(metaText, "@"+decode(entry.Caller)))
 	}
 	return strings.Join(parts, " ") + lines
@@ -112,7 +112,7 @@ func randomObject(keys, rng *rand.Rand, members int) string {
 	pick := func(rng *rand.Rand, from ...string) string { return from[rng.IntN(len(from))] }
 	space := func() string { return pick(rng, "", "", "", "", " ", pick(rng, "", "", "  ", "\t", "\r")) }
 	text := func(rng *rand.Rand) string {
-		odd := pick(rng, " ", "=", "]", "}", "é", "\x7f", "\u202e", `\"`, `\\`, `\n`, `\r\n\t`, `\u000A`, `\u001b`)
+		odd := pick(rng, " ", "=", "]", "}", "é", "\x7f", "\u202e", `\"`, `\\`, `\n`, `\r\n\t`, `\u000A`, `\u001b`, `\u00e9`, `\/`, `\u0020`)
 		return pick(rng, "", "n", "abcdefg", "0123456789abcdef", odd) + pick(rng, "", "", "n", odd)
 	}
 	var value func() string

@@ -1,6 +1,7 @@
 package recordfmt
 
 import (
+	"bytes"
 	"strconv"
 
 	"example.com/jlq/internal/record/jsonl"
@@ -50,7 +51,16 @@ func (v *value) append(dst []byte, rec *Record) ([]byte, error) {
 	if err != nil {
 		return dst, err
 	}
-	return AppendColored(dst, v.buf, v.opts.Palette), nil
+	return AppendColored(dst, v.opts.readable(v.style, v.buf), v.opts.Palette), nil
+}
+
+// readable returns JSON in the style s as it is to be shown. Only the pretty format on a terminal decodes escapes,
+// because programs read the other output.
+func (o *Options) readable(s style, text []byte) []byte {
+	if s != indented || !o.Terminal || bytes.IndexByte(text, '\\') < 0 {
+		return text
+	}
+	return AppendReadable(make([]byte, 0, len(text)), text)
 }
 
 // append appends rec in the style compact or indented.

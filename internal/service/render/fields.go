@@ -1,6 +1,7 @@
 package render
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 
 	"example.com/jlq/internal/record/fieldstats"
 	"example.com/jlq/internal/record/filter"
+	"example.com/jlq/internal/record/recordfmt"
 	"example.com/jlq/internal/service/ui"
 )
 
@@ -103,7 +105,7 @@ func (r *FieldsReport) Text() string {
 			continue // omit the root if every record is an object
 		}
 		f := &r.Fields[i]
-		t.Add(ui.TruncateLeft(f.Path, shownPath), ui.Int(f.Records), shareText(f.Records, r.Records), f.typesText(), f.distinctText(), f.valuesText())
+		t.Add(ui.TruncateLeft(recordfmt.Readable(f.Path), shownPath), ui.Int(f.Records), shareText(f.Records, r.Records), f.typesText(), f.distinctText(), f.valuesText())
 	}
 	text := fmt.Sprintf("%s: %s, %s\n", r.Log, ui.Records(r.Records), ui.Count(uint64(max(0, len(r.Fields)-1)), "field"))
 	if len(r.Fields) > 1 {
@@ -183,9 +185,20 @@ const (
 // valuesText shows the values where they are few, else the smallest and the
 // largest of each kind.
 func (f *fieldReport) valuesText() string {
-	if n := len(f.Common); n == 1 || n > 1 && (n <= shownValues && f.Common[0].Count > 1 || f.Time == nil && f.Number == nil) {
+	// Values that differ only in their escapes look alike once they are decoded, so they are shown as one.
+	var common []valueReport
+	for _, v := range f.Common {
+		v.Value = recordfmt.AppendReadable(nil, v.Value)
+		if i := slices.IndexFunc(common, func(c valueReport) bool { return bytes.Equal(c.Value, v.Value) }); i >= 0 {
+			common[i].Count += v.Count
+		} else {
+			common = append(common, v)
+		}
+	}
+	slices.SortStableFunc(common, func(a, b valueReport) int { return cmp.Compare(b.Count, a.Count) })
+	if n := len(common); n == 1 || n > 1 && (n <= shownValues && common[0].Count > 1 || f.Time == nil && f.Number == nil) {
 		text := "" // as many values, with their counts, as fit in a row
-		for i, v := range f.Common {
+		for i, v := range common {
 			one := truncate(string(v.Value), shownLetters) + " ×" + ui.Int(v.Count)
 			if i == shownValues || i > 0 && len(text)+len(one) > shownRow {
 				return text + ", …"
