@@ -70,7 +70,9 @@ func (m *Model) pressOnField(key string, f field) bool {
 }
 
 // literal returns the value for a filter. In JSON, an escape equals the character that it replaces.
-func (f field) literal() string { return ui.Visible(string(jsonl.AppendCompact(nil, f.value))) }
+func (f field) literal() string {
+	return ui.Visible(recordfmt.Readable(string(jsonl.AppendCompact(nil, f.value))))
+}
 
 // showRelated replaces the filter, to show all records that share the value as for --related.
 func (m *Model) showRelated(f field) error {
@@ -133,7 +135,7 @@ func countLines(counts *query.Counts, width int) (lines []Line) {
 		value := abridge(nil, []byte(g.Values[0]), maxLiteral)
 		line := Line{
 			plain(fmt.Sprintf(" %*d %5.1f%% ", len(ui.Int(most)), g.Count, share)),
-			styled(strings.Repeat("■", bar), keyword), spaces(barWidth - bar + 1), styled(string(value), styleOf(value)),
+			styled(strings.Repeat("■", bar), keyword), spaces(barWidth - bar + 1), styled(recordfmt.Readable(string(value)), styleOf(value)),
 		}
 		if string(value) == "null" {
 			line = append(line, styled(" or missing", faint))

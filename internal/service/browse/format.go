@@ -69,7 +69,7 @@ func (c column) shows(path string) bool { return c.field == path || "."+c.field 
 
 // heading returns the end of a field's name, in about width cells.
 func heading(field string, width int) Span {
-	return styled(ui.TruncateLeft(strings.TrimPrefix(field, "."), width), strong)
+	return styled(ui.TruncateLeft(recordfmt.Readable(strings.TrimPrefix(field, ".")), width), strong)
 }
 
 // toggleColumn adds or removes the column of a path.

@@ -5,13 +5,14 @@ import (
 
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/service/grammar"
 	"example.com/jlq/query"
 )
 
 // leftOut counts the records that show all pairs of a filter, but that it does not select. Most have a pair as
 // text in their message. It is a [query.Aggregator].
 type leftOut struct {
-	pairs    []pair
+	pairs    []grammar.Pair
 	asText   []*query.Grep // for each pair
 	selected *query.Filter
 
@@ -28,12 +29,12 @@ func (t *task) findLeftOut(s *selection) (*leftOut, error) {
 	q := t.query
 	q.Filter, t.wholeLog = s.typed, false
 	for _, p := range s.pairs {
-		asText, candidate := p.patterns()
-		exact, err := compileShown([]string{asText}, query.GrepOptions{})
+		asText, candidate := pairPatterns(p)
+		exact, err := grammar.CompileShown([]string{asText}, query.GrepOptions{})
 		if err != nil {
 			return nil, err
 		}
-		quick, err := compileShown([]string{candidate}, query.GrepOptions{})
+		quick, err := grammar.CompileShown([]string{candidate}, query.GrepOptions{})
 		if err != nil {
 			return nil, err
 		}
@@ -59,7 +60,7 @@ func (l *leftOut) Add(record []byte) {
 	for i, p := range l.pairs {
 		var shown, changed bool
 		if invalid == nil {
-			shown, changed = p.learn(bytes.TrimSpace(jsonl.SkipBOM(record)))
+			shown, changed = learnPair(&p, bytes.TrimSpace(jsonl.SkipBOM(record)))
 		}
 		if !shown && firstMatch(l.asText[i], record) < 0 {
 			return
@@ -96,7 +97,7 @@ func (m *Model) noteLeftOut(l *leftOut) {
 		return
 	}
 	if l.count > 0 && m.survey.leftOut == 0 {
-		m.say("Other records show this as text, or under a repeated key. To select by text, use quotes: %q", s.pairs[0].text)
+		m.say("Other records show this as text, or under a repeated key. To select by text, use quotes: %q", s.pairs[0].Text)
 	}
 	m.survey.leftOut += l.count
 }

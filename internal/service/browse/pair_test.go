@@ -26,7 +26,7 @@ func TestPairsAsRowsShowThem(t *testing.T) {
 	rows := v.screen()
 	for text, want := range map[string]string{
 		`http.method=GET`: "0 1", `http.method=PUT`: "2 3", `user="Ann \"A\" Lee"`: "0", `n=null`: "0 1", `user agent="a=b"`: "1", `e=""`: "1",
-		`e={}`: "2", `!BADKEY=7`: "2", `tags=["a b",1]`: "2", `x-id=7`: "2 3", `dir="C:\\tmp" url="\/a"`: "3",
+		`e={}`: "2", `!BADKEY=7`: "2", `tags=["a b",1]`: "2", `x-id=7`: "2 3", `dir="C:\\tmp" url=/a`: "3",
 	} {
 		require.Contains(t, rows, text)
 		require.Equal(t, want, v.enter("&"+text).selected(), text)
@@ -43,6 +43,18 @@ func TestPairLearnsFromDistantRecords(t *testing.T) {
 	v := view(t, newFile(t, first+logLines(0, 300)))
 	require.Equal(t, "1 2", v.enter("&a.b.c=1").selected())
 	require.NotRegexp(t, "notice|as text", v.screen())
+}
+
+func TestRowsDecodeEscapes(t *testing.T) {
+	v := view(t, newFile(t, `{"id":1,"tags":["\u9000\u6b3e"],"a.b":"\u00e9"}`+"\n"+`{"id":2,"tags":["x\u202e"],"a":{"b":"\u00e9"}}`+"\n"))
+	v.shows(`\["退款"\]`).shows(`\["x\\u202e"\]`)
+	require.Equal(t, "0 1", v.enter("&a.b=é").selected())
+	require.Equal(t, "0", v.enter(`&tags=["退款"]`).selected())
+}
+
+func TestDoubtfulPair(t *testing.T) {
+	v := view(t, newFile(t, `{"level":"info","dir":"~/src"}`+"\n"))
+	require.Equal(t, "0", v.enter("&dir=~/src").shows("may be a mistyped expression").selected())
 }
 
 func TestPairAsText(t *testing.T) {

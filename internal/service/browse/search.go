@@ -19,20 +19,9 @@ import (
 // search is a text pattern that the user has entered with the key / or ?.
 type search struct {
 	text      string
-	grep      *query.Grep // matches stored records, as compileShown does
+	grep      *query.Grep // matches stored records, as grammar.CompileShown does
 	highlight *query.Grep // matches text on the screen, which is already decoded
 	side      side
-}
-
-// compileShown compiles patterns that match the text of a stored record as the viewer shows it: with its JSON escapes
-// decoded, and without color codes.
-func compileShown(patterns []string, opts query.GrepOptions) (*query.Grep, error) {
-	opts.Decoded = true
-	g, err := query.CompileGrep(patterns, &opts)
-	if err != nil {
-		return nil, err
-	}
-	return private.Of(g).WithoutColors(), nil
 }
 
 // searchFor starts a search, and goes to its nth match. Empty text repeats the last search.
@@ -47,7 +36,7 @@ func (m *Model) searchFor(text string, s side, n int) error {
 	if _, err := regexp.Compile(text); err == nil && text != patterns[0] {
 		patterns = append(patterns, text)
 	}
-	stored, err := compileShown(patterns, query.GrepOptions{IgnoreCase: true})
+	stored, err := grammar.CompileShown(patterns, query.GrepOptions{IgnoreCase: true})
 	if err != nil {
 		return err
 	}

@@ -6,21 +6,19 @@ import (
 	"maps"
 	"runtime"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
-	"unicode"
 
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/service/grammar"
 	"example.com/jlq/internal/service/paging"
 	"example.com/jlq/query"
 )
 
 // selection is the filter that the user can change. A record must have all pairs and words, and match the expression.
 type selection struct {
-	pairs   []pair
+	pairs   []grammar.Pair
 	words   []string
 	expr    string
 	related string // the field of --related: records that share its value with a match are selected too
@@ -33,88 +31,21 @@ type selection struct {
 	passEnd paging.Place
 }
 
-// parseSelection parses "TERMS", "EXPR" or "TERMS && EXPR". A term is a pair, a word, or a phrase in double quotes.
-// The expression is the end of text. known holds the sorted paths of fields that records have.
-func parseSelection(text string, known []string) (*selection, error) {
-	s := &selection{}
-	for rest := strings.TrimLeft(text, " "); rest != ""; rest = strings.TrimLeft(rest, " ") {
-		at := len(text) - len(rest)
-		if p, ok := cutPair(rest, known); ok {
-			s.pairs, rest = append(s.pairs, p), rest[len(p.text):]
-			continue
-		}
-		word, following, _ := strings.Cut(rest, " ")
-		switch {
-		case rest == strings.TrimLeft(text, " ") && isExpression(rest):
-			s.expr = rest
-			return s, nil
-		case word == "&&" && isExpression(following):
-			s.expr = strings.TrimLeft(following, " ")
-			return s, nil
-		case slices.Contains(operators, word):
-			return nil, &filter.Error{Expr: text, Position: at, Reason: "an expression starts with a .field or a function; to search for " + word + ", quote it"}
-		case word[0] == '"':
-			quoted, err := strconv.QuotedPrefix(rest)
-			if err == nil {
-				word, err = strconv.Unquote(quoted)
-			}
-			if err != nil {
-				return nil, &filter.Error{Expr: text, Position: at, Reason: "the phrase has no closing quote, or an invalid escape"}
-			}
-			following = rest[len(quoted):]
-		}
-		rest = following
-		if word != "" {
-			s.words = append(s.words, word)
-		}
-	}
-	return s, nil
+// short returns the parts of s that the user types.
+func (s *selection) short() grammar.Short {
+	return grammar.Short{Pairs: s.pairs, Words: s.words, Expr: s.expr}
 }
 
-var operators = []string{"==", "=", "!=", "<", "<=", ">", ">=", "=~", "&&", "||"}
-
-func isExpression(text string) bool {
-	text = strings.TrimLeft(text, " ")
-	return strings.IndexAny(text, ".(!") == 0 || slices.ContainsFunc(filter.Calls(), func(name string) bool { return strings.HasPrefix(text, name) })
-}
-
-// text reverses parseSelection.
-func (s *selection) text() string {
-	var parts []string
-	for _, p := range s.pairs {
-		parts = append(parts, p.text)
-	}
-	for _, word := range s.words {
-		if strings.ContainsAny(word, ` "=`) || isExpression(word) || slices.Contains(operators, word) {
-			word = strconv.Quote(word)
-		}
-		parts = append(parts, word)
-	}
-	if s.expr != "" && parts != nil {
-		parts = append(parts, "&&")
-	}
-	if isExpression(s.expr) {
-		parts = append(parts, s.expr)
-	} else if s.expr != "" { // such as 5 < .a, from --where
-		parts = append(parts, "("+s.expr+")")
-	}
-	return strings.Join(parts, " ")
-}
+func (s *selection) text() string { return s.short().String() }
 
 // condition returns the expression with the conditions of the pairs, or "" if there are neither.
-func (s *selection) condition() string {
-	expr := s.expr
-	for _, p := range s.pairs {
-		expr = conjoin(expr, p.condition())
-	}
-	return expr
-}
+func (s *selection) condition() string { return s.short().Condition() }
 
 // learn extends the pairs to the way in which a valid record spells them. s must then be compiled.
 func (s *selection) learn(record []byte) {
 	s.pairs = slices.Clone(s.pairs) // a task may be reading them
 	for i := range s.pairs {
-		s.pairs[i].learn(record)
+		learnPair(&s.pairs[i], record)
 	}
 }
 
@@ -129,12 +60,8 @@ func (s *selection) compile(c *Config) (err error) {
 	q.Workers = min(runtime.GOMAXPROCS(0), maxWorkers)
 	private.Of(q).SetInteractive()
 	private.Of(q).SetReads([]string{filter.LevelField, "msg"})
-	for _, word := range s.words {
-		grep, err := compileShown([]string{word}, query.GrepOptions{Fixed: true, IgnoreCase: true})
-		if err != nil {
-			return err
-		}
-		private.Of(q).AddGrep(grep)
+	if err := s.short().AddWords(q); err != nil {
+		return err
 	}
 	if s.expr != "" {
 		s.typed, err = query.CompileFilter(s.expr, s.now)
@@ -160,10 +87,11 @@ func (m *Model) outdated() bool {
 
 // filterBy applies the text of the & prompt.
 func (m *Model) filterBy(text string) error {
-	s, err := parseSelection(text, m.knownFields())
+	short, err := grammar.ParseShort(text, m.knownFields())
 	if err != nil {
 		return err
 	}
+	s := &selection{pairs: short.Pairs, words: short.Words, expr: short.Expr}
 	for _, r := range m.window.rows {
 		if r.valid {
 			s.learn(r.Data)
@@ -182,6 +110,10 @@ func (m *Model) filterBy(text string) error {
 			m.say("This matches the text %q. To select by level, use: level() >= %q", word, level)
 		}
 	}
+	// A row can show a pair such as dir=~/src, so a doubtful term is applied all the same.
+	if short.Doubt != nil {
+		m.say("This may be a mistyped expression: %s", short.Doubt.Reason)
+	}
 	return m.push(s)
 }
 
@@ -191,21 +123,8 @@ func (m *Model) narrow(condition string) error {
 	if old.related != "" {
 		return errors.New("the records of --related cannot be filtered further; press r or & to replace the filter")
 	}
-	return m.push(&selection{pairs: old.pairs, words: old.words, expr: conjoin(old.expr, condition)})
+	return m.push(&selection{pairs: old.pairs, words: old.words, expr: grammar.Conjoin(old.expr, condition)})
 }
-
-// conjoin adds a condition to an expression, which may be empty.
-func conjoin(expr, condition string) string {
-	switch {
-	case expr == "":
-		return condition
-	case strings.Contains(expr, "||") || slices.Contains(strings.FieldsFunc(expr, notLetter), "or"):
-		expr = "(" + expr + ")"
-	}
-	return expr + " && " + condition
-}
-
-func notLetter(r rune) bool { return !unicode.IsLetter(r) }
 
 // push applies a new selection, from which Esc returns.
 func (m *Model) push(s *selection) error {

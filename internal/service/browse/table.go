@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/recordfmt"
 )
 
 // This file shows records that have no level or message.
@@ -61,7 +62,7 @@ func cellOf(value []byte) Span {
 	if value[0] == '"' {
 		return plain(strings.Join(strings.Fields(unquote(value)), " "))
 	}
-	return styled(string(value), styleOf(value))
+	return styled(recordfmt.Readable(string(value)), styleOf(value))
 }
 
 // otherFields returns the non-null fields of a record that have no column.
@@ -69,10 +70,11 @@ func (f *rowFormat) otherFields(record []byte) (line Line) {
 	eachLeaf(record, func(path string, value []byte) {
 		if !slices.ContainsFunc(f.columns, func(c column) bool { return c.shows(path) }) {
 			cell := cellOf(value)
-			if value[0] == '"' && (len(value) == 2 || bytes.ContainsAny(value, ` \`)) { // the filter needs these quotes
-				cell = plain(string(value))
+			text := recordfmt.Readable(string(value))
+			if value[0] == '"' && (text == `""` || strings.ContainsAny(text, ` \`)) { // the filter needs these quotes
+				cell = plain(text)
 			}
-			line = append(line, spaces(columnGap), styled(path[1:]+"=", keyword), cell)
+			line = append(line, spaces(columnGap), styled(recordfmt.Readable(path[1:])+"=", keyword), cell)
 		}
 	})
 	return line
@@ -85,7 +87,7 @@ func fieldLines(record []byte) (lines []Line) {
 		if value[0] == '"' {
 			text = textLines(unquote(value), Style{})
 		}
-		lead := styled(path[1:]+": ", keyword)
+		lead := styled(recordfmt.Readable(path[1:])+": ", keyword)
 		for _, line := range text {
 			lines = append(lines, append(Line{lead}, line...))
 			lead = spaces(2)

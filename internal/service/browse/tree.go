@@ -9,6 +9,7 @@ import (
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/recordfmt"
 	"example.com/jlq/internal/service/ui"
 )
 
@@ -183,6 +184,8 @@ func (t *tree) add(n *node, depth, width int) {
 		content = grep.DropColors(nil, content)
 		if n.isString() {
 			content = jsonl.AppendUnescaped(nil, content)
+		} else if n.hasItems() {
+			content = recordfmt.AppendReadable(nil, content)
 		}
 		return string(content)
 	}

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"example.com/jlq/group"
-	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/recordfmt"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
@@ -29,42 +28,6 @@ func Zone(text string) (*time.Location, error) {
 		return time.FixedZone(text, offset), nil
 	}
 	return nil, fmt.Errorf("%q is not a time zone; use UTC, local, a name such as Europe/Berlin or an offset such as +02:00", text)
-}
-
-// Where is the conditions that a record must all meet: filter expressions and a least
-// level. Either can be zero.
-type Where struct {
-	Exprs []string
-	Level jsonl.Level
-}
-
-// Given reports whether there is a condition.
-func (w Where) Given() bool { return len(w.Exprs) > 0 || w.Level != 0 }
-
-// Text returns one expression for all conditions.
-func (w Where) Text() string {
-	if len(w.Exprs) == 1 && w.Level == 0 {
-		return w.Exprs[0]
-	}
-	var terms []string
-	for _, expr := range w.Exprs {
-		terms = append(terms, "("+expr+")")
-	}
-	if w.Level != 0 {
-		terms = append(terms, fmt.Sprintf("level() >= %q", w.Level))
-	}
-	return strings.Join(terms, " && ")
-}
-
-// Compile compiles all conditions. The position of a syntax error refers to one of Exprs.
-func (w Where) Compile(now time.Time) (*query.Filter, error) {
-	text := w.Text()
-	for _, expr := range w.Exprs {
-		if compiled, err := query.CompileFilter(expr, now); err != nil || expr == text {
-			return compiled, err
-		}
-	}
-	return query.CompileFilter(text, now)
 }
 
 // GroupOffset converts a position that was parsed from text for package group. times
