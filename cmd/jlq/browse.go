@@ -41,9 +41,9 @@ than 100,000 records at a URL it waits for H, because it downloads them all.
 A filter that starts with a dot, !, ( or a function is an expression (see 'jlq help filter').
 Any other filter is words that the stored record must all contain, ignoring case. A pair as
 rows show it, such as http.method=GET, compares a field. Double quotes make a phrase, and
-WORDS && EXPR combines both kinds. --where and --level are the first filter, and --related
-applies until that is replaced. --grep applies throughout. Prompts have readline's editing keys
-and a history.
+WORDS && EXPR combines both kinds. The web console takes the same filters, and --where takes
+those without words. --where and --level are the first filter, and --related applies until that
+is replaced. --grep applies throughout. Prompts have readline's editing keys and a history.
 
 A large file without an index opens at once, and gets its offsets when its lines are counted.
 A pipe, a compressed file or an --input format is decoded to a private file in $TMPDIR, which

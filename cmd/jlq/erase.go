@@ -35,7 +35,8 @@ ones, and get reports them.
 erase changes nothing if a record is selected only because a field is missing, null or of
 another type, or because of a doubtful time or level. It then exits with code 2, also in a dry
 run, and prints a filter that needs no guess if it finds one. To select records without a field,
-say so, as in '!exists(.ts) || .ts < @-30d'.
+say so, as in '!exists(.ts) || .ts < @-30d'. --where takes only a full expression. For pairs
+such as customer=c-17, erase prints their full form and exits with code 3.
 
 With --text or --text-file, each occurrence in a JSON string or key becomes as many * as it
 had bytes, however it is escaped, and the record stays valid. Case matters. In a line that
@@ -153,7 +154,7 @@ func (c *eraseCommand) selection(cmd *cobra.Command, loc store.Location, args []
 				return what, badUsage(cmd, "--where is empty")
 			}
 		}
-		what.Where, err = c.where.compile(cmd)
+		what.Where, err = c.where.compileFull(cmd)
 		if err != nil {
 			return what, err
 		}

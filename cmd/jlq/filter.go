@@ -6,10 +6,22 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/service/grammar"
+	"example.com/jlq/query"
 )
 
 const filterLong = `filter prints the records that match EXPR, unchanged and in order. It uses all cores.
 The --where flag of other commands takes the same expressions. With --level, EXPR is optional.
+
+The short form is KEY=VALUE pairs as -F log shows them. All of them must match:
+
+  service=payments http.status=500           500 also matches "500"
+  msg="no route"                             quote a value with spaces, = or JSON escapes
+  service=payments && .ms > 100 || .slow     the pairs, and the whole expression after &&
+
+A dot in KEY matches a nested object or a dot in a key. Values must be equal, also in case.
+level=error compares the field level; --level error works with any logger. For every other
+test, and for 'jlq erase', write a full expression:
 
   .user.id  .a[0]  .a[-1]  ."odd key"  .     a field, an array element, the whole record
   == != < <= > >=                            compare fields and JSON values
@@ -75,7 +87,8 @@ func (a *app) filterCmd() *cobra.Command {
 		SuggestFor: []string{"where", "select"},
 		Short:      "print records that match an expression",
 		Long:       filterLong,
-		Example: `  jlq filter app.jsonl 'level() == "error" && .user.id > 100'
+		Example: `  jlq filter app.jsonl service=payments level=error
+  jlq filter app.jsonl 'level() == "error" && .user.id > 100'
   jlq filter -o @-3h -n 10 orders '.total >= 1000 || .items[].name == "lamp"'
   kubectl logs web | jlq filter --level warn 'number(.status) >= 500'`,
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -87,6 +100,10 @@ func (a *app) filterCmd() *cobra.Command {
 					logs, expr = args[:len(args)-1], last
 				}
 			}
+			// Pairs need no quotes in a shell, so they often arrive as several arguments.
+			for isPairs(expr) && len(logs) > 0 && isPairs(logs[len(logs)-1]) {
+				logs = logs[:len(logs)-1]
+			}
 			if len(a.orStdin(logs)) == 0 || len(logs) == len(args) && f.where.Level == 0 {
 				return wantArgs(2, -1, "a LOG and an EXPR")(cmd, args)
 			}
@@ -94,9 +111,14 @@ func (a *app) filterCmd() *cobra.Command {
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if expr != "" {
-				f.where.Exprs = []string{expr}
+				f.where.Exprs = args[len(logs):]
 			}
-			if _, err := f.where.compile(cmd); err != nil && exists(expr) && !exists(args[0]) {
+			_, err := f.where.compile(cmd)
+			if err == nil && exists(expr) { // A file such as day=1.jsonl is not a pair.
+				_, err = query.CompileFilter(expr, zoneOf(cmd).now())
+				err = filterError(err)
+			}
+			if err != nil && exists(expr) && !exists(args[0]) {
 				return &usageError{errors.New("filter: the LOG comes before the EXPR"), "jlq filter " + human.ShellPath(expr) + " " + human.ShellQuote(args[0])}
 			} else if err != nil {
 				return err
@@ -108,4 +130,10 @@ func (a *app) filterCmd() *cobra.Command {
 	f.where.addLevel(cmd)
 	cmd.Flags().BoolVar(&f.vimgrep, "vimgrep", false, vimgrepUsage)
 	return cmd
+}
+
+// isPairs reports whether an argument starts with a KEY=VALUE pair, and names no log.
+func isPairs(arg string) bool {
+	short, err := grammar.ParseShort(arg, nil)
+	return err == nil && short.Pairs != nil && !exists(expandWildcards([]string{arg})[0])
 }

@@ -2,9 +2,11 @@ package main
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/service/grammar"
@@ -22,7 +24,7 @@ func (f *whereFlag) add(cmd *cobra.Command) {
 			return errors.New("expected an expression")
 		}
 		return nil
-	}), "where", `select records that match EXPR, such as 'level() == "error" && .user.id > 100' (see 'jlq help filter'); if repeated, all must match`)
+	}), "where", `select records that match EXPR, such as 'service=payments user.id=7' or '.ms > 100' (see 'jlq help filter'); if repeated, all must match`)
 }
 
 func (f *whereFlag) addLevel(cmd *cobra.Command) {
@@ -34,8 +36,29 @@ func (f *whereFlag) addLevel(cmd *cobra.Command) {
 
 func (f whereFlag) compile(cmd *cobra.Command) (*query.Filter, error) {
 	compiled, err := f.Compile(zoneOf(cmd).now())
-	if e, ok := errors.AsType[*filter.Error](err); ok {
-		return nil, &codeError{exitFilter, &usageError{errors.New(e.String()), "run 'jlq help filter' for the syntax"}}
+	return compiled, filterError(err)
+}
+
+// compileFull is like compile, but refuses the short form. A pair stands for several types and paths, which the user
+// should see before a change that cannot be undone.
+func (f whereFlag) compileFull(cmd *cobra.Command) (*query.Filter, error) {
+	compiled, err := f.compile(cmd)
+	if err != nil {
+		return nil, err
 	}
-	return compiled, err
+	for _, text := range f.Exprs {
+		if full := (grammar.Where{Exprs: []string{text}}).Text(); full != text {
+			refusal := fmt.Errorf("%s: --where needs a full expression, but %s has KEY=VALUE pairs", cmd.Name(), human.ShellQuote(text))
+			return nil, &codeError{exitFilter, &usageError{refusal, "its full form is --where " + human.ShellQuote(full)}}
+		}
+	}
+	return compiled, nil
+}
+
+// filterError gives a syntax error its caret and its exit code. It returns any other err unchanged.
+func filterError(err error) error {
+	if e, ok := errors.AsType[*filter.Error](err); ok {
+		return &codeError{exitFilter, &usageError{errors.New(e.String()), "run 'jlq help filter' for the syntax"}}
+	}
+	return err
 }
