@@ -323,6 +323,7 @@ func (p *fileProgress) deliver(in *input, c chunk, yield func(chunk, error) bool
 	if err := p.endSkip(); err != nil {
 		return err
 	}
+	in.examineOriginals(c)
 	if !yield(c, nil) {
 		return errDone
 	}

@@ -114,6 +114,7 @@ func (d *decoder) decode(raw io.Reader) error {
 	}
 	opts := frame.Options{Kind: frame.Kind(s.opts.Framing), KeepPrefixes: s.opts.KeepPrefixes, Stored: !s.pipe(), Origins: true, MaxBytes: s.opts.MaxRecordBytes}
 	opts.Batches = new(otlp.Reader)
+	opts.Originals = d.query.searcher() != nil && (opts.Kind == frame.Auto || opts.Kind == frame.Logfmt)
 	if d.follow {
 		// Use the framing that was detected earlier. Detecting it again could wait for more data, and so delay the records
 		// that are already in the file.

@@ -77,7 +77,8 @@ func (in *input) reportFraming(f frame.Format) {
 	switch opts := in.source.opts; {
 	case f.Maybe != frame.Auto && !(f.Maybe == frame.Prefixed && opts.KeepPrefixes):
 		in.warn(notice.InputAmbiguous, &frame.AmbiguousError{Path: in.path, Maybe: f.Maybe})
-	case (f.Kind == frame.Prefixed || f.Kind == frame.CRI || !in.source.origins.empty()) && in.run.Grep != nil && opts.Framing == "":
+	case !in.source.origins.empty() && !in.source.searched && in.run.Grep != nil && opts.Framing == "":
+		// The temporary copy is older than the query, and has no prefixes in which to look for a missed match.
 		in.run.notices.warn(notice.InputAmbiguous, in.path, "line prefixes were removed before the search; to select a service, use source() in a filter, or run a plain text search first and pipe its output")
 	}
 }

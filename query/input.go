@@ -49,6 +49,7 @@ type input struct {
 	decoder    *decoder // set once a stream is being read
 	readBytes  int      // the size of the decoder's reads in a merge of many inputs; 0 means the default
 	disordered bool     // the log was found not to be in time order
+	hidMatch   bool     // a warning has said that the conversion of a line hid a match of Query.Grep
 	noTime     error    // set if the query selects by time, but no record has a timestamp
 
 	// fileStart identifies a followed plain file, even after another program renames it. It is nil unless

@@ -142,6 +142,16 @@ func (g *Grep) selects(line []byte) bool {
 	return g == nil
 }
 
+// filterSelects reports whether a line passes q.Filter, which may be nil. source is the value of the filter function
+// source(). It collects nothing for the warnings about the filter.
+func (q *Query) filterSelects(line []byte, source string) bool {
+	if q.Filter == nil {
+		return true
+	}
+	ok, err := q.Filter.compiled.From(source).Match(line)
+	return ok && err == nil
+}
+
 // validatesOnlyMatches reports whether a line that Grep rejects need not be parsed. That is so if the query has a filter
 // only because it reads the fields of its results, as a count by field or a sort does.
 func (r *run) validatesOnlyMatches() bool {

@@ -48,13 +48,7 @@ func (r *run) examinePatterns(lines []byte, source string, selected bool) grep.E
 	// A Source.CountBy that caches its counts keeps looking even after the warning, unless a match clears the doubt. It
 	// must not cache a block with a missed line, because later queries would skip that block and give no warning.
 	again := r.parent.histogram != nil
-	return r.frontEnd.patterns.Examine(lines, selected, again, func(line []byte) bool {
-		if r.Filter == nil {
-			return true
-		}
-		ok, err := r.Filter.compiled.From(source).Match(line)
-		return ok && err == nil
-	})
+	return r.frontEnd.patterns.Examine(lines, selected, again, func(line []byte) bool { return r.filterSelects(line, source) })
 }
 
 // observePatterns takes the evidence from the source with the given index, and sends the warnings that are due.

@@ -204,6 +204,7 @@ type parentOptions struct {
 	forFeed   bool
 	unheard   bool       // the parent's caller set no Query.Notify, so events reach nobody
 	histogram *histogram // set if the parent is a CountBy that can use cached counts
+	spoolsFor *Query     // set if this query makes the temporary copy of a stream that the parent reads
 }
 
 // Order is a way to combine the partitions of a topic and the members of a [Union].

@@ -210,7 +210,7 @@ func (r *run) open(ctx context.Context, s *Source) error {
 	// A stream can only be read forward, once. A query that needs random access or several passes reads a temporary copy.
 	randomAccess := r.Reverse || r.Range.From.Kind == BeforeEnd || r.Range.To.Kind == BeforeEnd || r.Shuffle && r.Take.kind == takeFraction
 	if s.streamed && (randomAccess || r.rereads()) && r.Cursor == nil {
-		s, err = s.spool(ctx, r.Notify, r.OnBad)
+		s, err = s.spool(ctx, &r.Query)
 		if err != nil {
 			return err
 		}

@@ -160,6 +160,9 @@ func (in *input) selectedParts(yield func([]chunk, error) bool) {
 		in.run.notices.notify(Event{Kind: Scanned, Bytes: int64(len(c.Data))})
 		in.next = c.First + uint64(max(c.Count, 1))
 		parts = w.appendSelected(parts[:0], c)
+		for _, part := range parts {
+			in.examineOriginals(part)
+		}
 		if !yield(parts, nil) || w.done() {
 			return
 		}

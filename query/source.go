@@ -69,7 +69,8 @@ type Source struct {
 	// source, so it counts as a stream.
 	rotated *rotatedSet
 
-	origins *originFile // each record's Origin, in a temporary copy of a stream; nil for any other source
+	origins  *originFile // each record's Origin, in a temporary copy of a stream; nil for any other source
+	searched bool        // a query made this temporary copy, and has looked for the matches that the conversion of lines hides
 
 	streamed bool         // the source, or any member, can only be read from its start
 	file     vfs.File     // the file of a stream, if it is a regular file

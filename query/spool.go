@@ -22,12 +22,12 @@ import (
 // of s. The caller must close the result, which removes those files. notify is as in
 // [Query] and may be nil.
 func (s *Source) Spool(ctx context.Context, notify func(Event)) (*Source, error) {
-	return s.spool(ctx, notify, Report)
+	return s.spool(ctx, &Query{Notify: notify, OnBad: Report})
 }
 
-// spool implements [Source.Spool]. If policy is Skip, a stream that cannot be decoded to its end gives
+// spool implements [Source.Spool] for the query q. If q.OnBad is Skip, a stream that cannot be decoded to its end gives
 // a warning instead of an error.
-func (s *Source) spool(ctx context.Context, notify func(Event), policy BadPolicy) (_ *Source, err error) {
+func (s *Source) spool(ctx context.Context, q *Query) (_ *Source, err error) {
 	var cleanup closers
 	defer func() {
 		if err != nil {
@@ -44,14 +44,16 @@ func (s *Source) spool(ctx context.Context, notify func(Event), policy BadPolicy
 			return nil, err
 		}
 		cleanup = append(cleanup, file.Close)
-		if err = file.fill(ctx, &Query{Notify: notify}); policy == Skip && errors.Is(err, ErrMalformed) {
-			if notify != nil {
-				notify(warning(notice.New(notice.InputIncomplete, from.path, skippedRest(err))))
+		err = file.fill(ctx, &Query{Notify: q.Notify, parent: parentOptions{spoolsFor: q}})
+		if q.OnBad == Skip && errors.Is(err, ErrMalformed) {
+			if q.Notify != nil {
+				q.Notify(warning(notice.New(notice.InputIncomplete, from.path, skippedRest(err))))
 			}
 		} else if err != nil {
 			return nil, err
 		}
 		sources[i] = file.Source()
+		sources[i].searched = q.Grep != nil
 	}
 	spooled := Union(sources...)
 	spooled.owned = &cleanup

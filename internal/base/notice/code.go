@@ -67,6 +67,10 @@ const (
 	LocationIndirect Code = "location_indirect" // they are, but FILE is not a plain text file
 )
 
+// PatternLogfmt means that a pattern matches a line of logfmt, but not its JSON form, which is what a query searches.
+// It is a remark about an argument, so it does not count as affecting the result.
+const PatternLogfmt Code = "pattern_logfmt"
+
 // OutputOmitted means that a command does not read a log because it prints to it.
 const OutputOmitted Code = "output_omitted"
 
@@ -80,7 +84,7 @@ const ErasedKept Code = "erased_kept"
 func (c Code) harmless() bool {
 	switch c {
 	case ChecksumsUnreadable, BlankLine, IndexIgnored, IndexAwaited, SearchIndexIgnored, TimeScanned, FileRotated, ColumnRenamed, FlagIgnored,
-		DeadLettersKept, ErasedKept, LocationIndirect, OutputOmitted:
+		DeadLettersKept, ErasedKept, LocationIndirect, OutputOmitted, PatternLogfmt:
 		return true
 	}
 	return false

@@ -50,8 +50,9 @@ type criLines struct {
 	split   [3]bool
 	writing *[]byte // the element of held whose record is partly written, or nil
 
-	found *Format // found.Unfinished is incremented for each record that the input cuts short
-	mark  marker  // reports the time in the header of each line that is written
+	found     *Format // found.Unfinished is incremented for each record that the input cuts short
+	mark      marker  // reports the time in the header of each line that is written
+	originals bool    // mark needs the first line of each record, with its header
 	// starts has an element for each record that begins in the field held, with its position in that buffer and its
 	// time.
 	starts [3][]Mark
@@ -74,7 +75,7 @@ func (l *criLines) convert(dst, data []byte, atEOF bool) ([]byte, int, error) {
 				dst = append(l.release(dst, i, len(bytes.TrimSuffix(rest, newline))), '\n')
 			}
 		}
-		*l = criLines{found: l.found, mark: l.mark}
+		*l = criLines{found: l.found, mark: l.mark, originals: l.originals}
 		return dst, 0, nil
 	}
 
@@ -83,7 +84,11 @@ func (l *criLines) convert(dst, data []byte, atEOF bool) ([]byte, int, error) {
 		l.header = parseCRI(line)
 		held, starts := &l.held[l.header.stream], &l.starts[l.header.stream]
 		if l.header.length > 0 && (len(*held) == 0 && l.writing != held || bytes.HasSuffix(*held, newline)) {
-			*starts = append(*starts, Mark{int64(len(*held)), jsonl.Origin{Time: stampTime(line[:bytes.IndexByte(line, ' ')])}})
+			start := Mark{Position: int64(len(*held)), Origin: jsonl.Origin{Time: stampTime(line[:bytes.IndexByte(line, ' ')])}}
+			if l.originals {
+				start.Original = bytes.Clone(line)
+			}
+			*starts = append(*starts, start)
 		}
 		line = line[l.header.length:]
 	}
@@ -126,7 +131,7 @@ func (l *criLines) release(dst []byte, stream, n int) []byte {
 	for _, m := range l.starts[stream] {
 		m.Position -= int64(n)
 		if m.Position < 0 {
-			l.mark(dst[:base+n+int(m.Position)], m.Origin)
+			l.mark(dst[:base+n+int(m.Position)], m.Origin, m.Original)
 		} else {
 			later = append(later, m)
 		}

@@ -33,6 +33,7 @@ type envelopes struct {
 	found *Format
 
 	line       []byte     // the part of the current line that has arrived
+	logfmt     []byte     // the line of logfmt that is being converted; nil for other kinds
 	text       []byte     // scratch space
 	unfinished []*message // split messages that await their next part, oldest first
 	batches    Batches    // the decoder, if kind is OTLP
@@ -51,7 +52,7 @@ func (e *envelopes) convert(dst, data []byte, atEOF bool) (_ []byte, n int, err 
 	// together could be far larger than the input.
 	if e.kind == OTLP {
 		if line, origin := e.batches.Next(); line != nil {
-			e.mark(dst, origin)
+			e.mark(dst, origin, nil)
 			return append(append(dst, line...), '\n'), 0, nil
 		}
 	}
@@ -100,7 +101,7 @@ func (e *envelopes) convert(dst, data []byte, atEOF bool) (_ []byte, n int, err 
 			return dst, n, err
 		} else if m.omitted {
 			e.found.Opaque++
-			e.mark(dst, m.origin)
+			e.mark(dst, m.origin, nil)
 		}
 	}
 	return append(append(dst, line...), '\n'), n, nil
@@ -113,7 +114,7 @@ func (e *envelopes) tooLarge(what string) error {
 // appendRecord appends a valid JSON object from an envelope as one line. If e.addTime is set and the object has no usable
 // time, it adds the time of origin.
 func (e *envelopes) appendRecord(dst, object []byte, origin jsonl.Origin) []byte {
-	e.mark(dst, origin)
+	e.mark(dst, origin, e.logfmt)
 	if bytes.IndexByte(object, '\n') >= 0 {
 		object = jsonl.AppendCompact(nil, object)
 	}

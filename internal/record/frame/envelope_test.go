@@ -139,7 +139,7 @@ func TestEnvelopeOrigins(t *testing.T) {
 		r := newReader(strings.NewReader(entry+entry), Options{Kind: kind, Origins: true, AddTime: true})
 		got, err := io.ReadAll(r)
 		require.NoError(t, err)
-		require.Equal(t, []Mark{{0, origin}, {int64(len(got) / 2), origin}}, r.Marks(nil, 0), kind)
+		require.Equal(t, []Mark{{Origin: origin}, {Position: int64(len(got) / 2), Origin: origin}}, r.Marks(nil, 0), kind)
 		require.True(t, strings.HasPrefix(string(got), `{"time":`+eight), "%s", got)
 	}
 	got, _, err := read(t, docker("stdout", `{"ts":1772438401}`+"\n")+docker("stdout", `{"time":"3ms" }`+"\n"), Options{Kind: Docker, AddTime: true}, 9)

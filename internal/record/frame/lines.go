@@ -89,7 +89,7 @@ func (l *prefixedLines) markLine(dst, line []byte) {
 	}
 	l.name = origin.Name
 	if origin != (jsonl.Origin{}) {
-		l.mark(dst, origin)
+		l.mark(dst, origin, line)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 // appendLogfmt converts a line to a JSON record, and appends that to dst. The line may hold key=value pairs, JSON or plain
 // text, after a prefix such as that of Docker or syslog.
 func (e *envelopes) appendLogfmt(dst, line []byte, origin jsonl.Origin) []byte {
+	e.logfmt = line
 	known, text := prefixOrigin(line, "")
 	if known == (jsonl.Origin{}) {
 		text = line // with its indentation

@@ -203,7 +203,7 @@ func (e *envelopes) appendMessage(dst []byte, m *message) []byte {
 	} else if object := m.record(e.kind, nil); object != nil {
 		return e.appendRecord(dst, object, m.origin)
 	}
-	e.mark(dst, m.origin)
+	e.mark(dst, m.origin, nil)
 	dst = append(dst, '{')
 	jsonl.Members(m.entry, func(key, value []byte) {
 		switch name := string(key); {

@@ -44,12 +44,9 @@ type pump struct {
 	marks []Mark
 }
 
-// marker records the source name and the time of the line that a converter is about to append to dst.
-type marker func(dst []byte, origin jsonl.Origin)
-
-func (p *pump) mark(dst []byte, origin jsonl.Origin) {
-	p.marks = append(p.marks, Mark{p.before + int64(len(dst)), origin})
-}
+// marker records the source name and the time of the line that a converter is about to append to dst. original is
+// the value for Mark.Original, and need be valid only during the call.
+type marker func(dst []byte, origin jsonl.Origin, original []byte)
 
 type readResult struct {
 	n   int

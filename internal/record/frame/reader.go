@@ -29,7 +29,9 @@ type Options struct {
 	Growing  bool // the input is a followed file; Kind Python then assumes one record per line instead of detecting that
 	Text     bool // the lines may hold any bytes, such as NUL, so UTF-16 and UTF-32 are detected only on stronger evidence
 	Origins  bool // collect each line's source name and time; the caller must call [Reader.Marks] after each Read
-	AddTime  bool // give a record without a time the time of its envelope, which is a wrapper such as Docker's
+	// Originals sets Mark.Original. It requires Origins.
+	Originals bool
+	AddTime   bool // give a record without a time the time of its envelope, which is a wrapper such as Docker's
 	// MaxBytes limits the size of such a wrapper. A negative value means no limit, and any other value below
 	// jsonl.DefaultMaxBytes is raised to that.
 	MaxBytes int
@@ -46,6 +48,9 @@ type Options struct {
 type Mark struct {
 	Position int64 // the byte position in the output at which the line starts
 	jsonl.Origin
+	// Original is the line as it was in the input, or the first part of a split or very long one. It is set only with
+	// Options.Originals, for the kinds Prefixed, CRI and Logfmt.
+	Original []byte
 }
 
 // Reader converts a stream to UTF-8 with one record per line. Its memory does not depend
@@ -93,10 +98,23 @@ func (r *Reader) Format() Format {
 func (r *Reader) Marks(dst []Mark, base int64) []Mark {
 	dst = slices.Grow(dst, len(r.pump.marks))
 	for _, m := range r.pump.marks {
-		dst = append(dst, Mark{base + m.Position, m.Origin})
+		m.Position += base
+		dst = append(dst, m)
 	}
 	r.pump.marks = r.pump.marks[:0]
 	return dst
+}
+
+// mark is the [marker] of r.
+func (r *Reader) mark(dst []byte, origin jsonl.Origin, original []byte) {
+	if !r.opts.Origins {
+		return
+	}
+	m := Mark{Position: r.pump.before + int64(len(dst)), Origin: origin}
+	if r.opts.Originals {
+		m.Original = bytes.Clone(original)
+	}
+	r.pump.marks = append(r.pump.marks, m)
 }
 
 // Read returns an error of the source unchanged, after all complete records. An incomplete
@@ -201,10 +219,6 @@ func (r *Reader) begin() {
 			p.in = p.in[1:]
 		}
 	}
-	mark := marker(func([]byte, jsonl.Origin) {})
-	if r.opts.Origins {
-		mark = p.mark
-	}
 	use := func(f framer) {
 		p.convert = f.convert
 		if r.opts.MayBeCut {
@@ -224,10 +238,10 @@ func (r *Reader) begin() {
 		*p = pump{src: &lines}
 		fallthrough
 	case Docker, Logfmt:
-		use(newEnvelopes(f.Kind, r.opts, mark, &r.found))
+		use(newEnvelopes(f.Kind, r.opts, r.mark, &r.found))
 	case Prefixed:
-		use(&prefixedLines{mark: mark, anyText: r.opts.Kind == Prefixed && !r.opts.Detected})
+		use(&prefixedLines{mark: r.mark, anyText: r.opts.Kind == Prefixed && !r.opts.Detected})
 	case CRI:
-		use(&criLines{found: &r.found, mark: mark})
+		use(&criLines{found: &r.found, mark: r.mark, originals: r.opts.Originals})
 	}
 }
