@@ -83,6 +83,9 @@ func (s scope) advise(ctx context.Context, refusal error, f *filter.Filter) erro
 			return fmt.Errorf("%w; %w", refusal, err)
 		}
 		n, err := s.count(ctx, strict, 0)
+		if err == nil && n == 0 {
+			return fmt.Errorf("%w; no record matches with certainty", refusal)
+		}
 		if err == nil {
 			selected := human.Count(n, "record")
 			if len(s) == 1 && s[0].Path != s[0].paths.Dir.Path() {

@@ -113,6 +113,13 @@ func (g *GuessError) Corrected(has HasField) (*Filter, error) {
 	}
 
 	switch {
+	case g.cause == lacksValue && e.meansUnset(g.result):
+		// A flag is usually stored only where it is set, so a filter that required the field would select nothing.
+		test := g.name()
+		if e.op == opNotEqual {
+			test = "!" + test
+		}
+		return compile(edit{e.start, max(e.left.end, e.right.end), test})
 	case g.cause == notDated && !e.right.isTime:
 		return compile(edit{e.right.start, e.right.end, "@" + e.date.UTC().Format(time.RFC3339Nano)})
 	case g.cause == wrongType && e.numeric:
@@ -129,6 +136,12 @@ func (g *GuessError) Corrected(has HasField) (*Filter, error) {
 		text = "(" + text + ")"
 	}
 	return compile(edit{e.start, e.start + len(condition), text})
+}
+
+// meansUnset reports whether the single condition e with the given result says that a field is not true.
+func (e *expr) meansUnset(result bool) bool {
+	flag := e.left.isPath && e.left.convert == asIs && !e.indirect && string(e.right.raw) == "true"
+	return flag && (e.op == opNotEqual && result || e.op == opEqual && !result)
 }
 
 func namesLevel(literal *operand) bool {
