@@ -35,10 +35,20 @@ var inputForCause = map[string]string{
 // read the line that caused err. It returns "" if there is none, or if err does not
 // wrap a [*SyntaxError].
 func SuggestInput(err error) string {
-	if syntax, ok := errors.AsType[*SyntaxError](err); ok && strings.HasSuffix(syntax.Reason, wantEnd.where(false)+" (trailing comma)") {
-		return "values" // the comma follows a complete value, and is not inside the record
+	syntax, ok := errors.AsType[*SyntaxError](err)
+	if !ok {
+		return ""
 	}
-	return inputForCause[Cause(err)]
+	cause := Cause(err)
+	afterValue := strings.HasSuffix(syntax.Reason, wantEnd.where(false)+" ("+cause+")")
+	switch {
+	case cause == "trailing comma" && afterValue:
+		return "values" // the comma follows a complete value, and is not inside the record
+	case cause == causeIndented && !afterValue:
+		// Text such as a stack trace of Node.js also has brackets on lines of their own. Only a quoted key shows JSON.
+		return ""
+	}
+	return inputForCause[cause]
 }
 
 // Cause returns the short cause of a syntax error, such as "trailing comma", or else its
@@ -89,6 +99,9 @@ func likelyCause(d []byte, pos int, reason string) string {
 		bytes.HasSuffix(before, []byte(",")) && (rest[0] == '}' || rest[0] == ']'):
 		return "trailing comma"
 	case afterValue && line[0] == rest[0] && strings.IndexByte(`{["`, rest[0]) >= 0:
+		if _, isValue := FirstValue(rest); !isValue && rest[0] == '[' { // as in "[1234][INFO] ready"
+			break
+		}
 		if d[pos-1] == '\r' {
 			return causeCR
 		}
