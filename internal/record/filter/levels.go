@@ -173,7 +173,7 @@ func (f *Filter) levelAdvice(line []byte) string {
 	}
 	advice := " (example: " + example + "); "
 	if edits != nil {
-		advice += purpose + ", use the filter " + human.ShellQuote(f.edited(edits)) + "; "
+		advice += purpose + ", use the filter " + human.ShellQuote(f.edited(edits)) + " instead; "
 	}
 	if rival != 0 && other != nil {
 		return advice + "to keep the level " + level.String() + ", add the filter 'level() != null'"
