@@ -137,6 +137,7 @@ func (in *input) setLog(log *reader.Log) {
 	in.resolver = resolver{ctx: r.ctx, times: r.Times, noSearchIndex: r.NoSearchIndex}
 	in.log = private.Of(log).WithTimeNotes(&in.notes)
 	in.notes.Workers = r.Workers
+	in.notes.Harmless = r.harmlessTime
 }
 
 func (in *input) pipe() bool       { return in.source.pipe() }

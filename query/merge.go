@@ -184,13 +184,20 @@ func (r *run) sortOldestFirst() {
 			continue
 		}
 		var last time.Time
-		tally := timesearch.NewTally(0)
+		// The tally named excusing ignores the untimed records that the query rejects. It serves only if the sample is the
+		// whole log, because the query may select later ones.
+		tally, excusing := timesearch.NewTally(0), timesearch.NewTally(0)
+		excusing.Harmless = func(kind timesearch.Kind, line []byte) bool {
+			return kind > timesearch.Number && r.harmlessTime(kind, line)
+		}
 		trend := 0 // the number of times that the timestamp rises, minus the number that it falls
 		first := true
 		var example []byte
 		stats, err := s.Run(r.ctx, peekQuery(sampleRecords), func(rec *Record) error {
 			t, ok, rivaled := (*jsonl.Origin)(&rec.Origin).ReadTime(rec.Data, r.Times.Field)
-			tally.Add(timesearch.KindOf(rec.Data, r.Times.Field, t, ok, rivaled), 0, rec.Data)
+			kind := timesearch.KindOf(rec.Data, r.Times.Field, t, ok, rivaled)
+			tally.Add(kind, 0, rec.Data)
+			excusing.Add(kind, 0, rec.Data)
 			if ok && begins[s].Equal(timesearch.Never) {
 				begins[s], last, exact[s] = t, t, first
 			} else if ok {
@@ -208,6 +215,9 @@ func (r *run) sortOldestFirst() {
 			r.notices.warn(notice.TimeUncertain, s.path, "the first records have no timestamp, so they are ordered before all others; %w", timesearch.Explain(example, r.Times.Field))
 		case trend < 0:
 			r.notices.warn(notice.OrderDoubtful, s.path, "the log starts with its newest records, and merging does not sort it; reverse it first, or %s", notice.Use(notice.Option("sort", "time()")))
+		}
+		if stats.Results < sampleRecords {
+			tally = excusing
 		}
 		r.notices.mergeDoubts[member] = tally.Doubt()
 		r.notices.mergeDoubts[member].Sampled = stats.Results == sampleRecords

@@ -39,6 +39,7 @@ func newWindow(in *input) *window {
 	w.timed = r.timed() || w.from.Kind == AtTime || w.to.Kind == AtTime
 	w.started, w.ended = w.from.Kind == AtStart, w.to.Kind == AtStart
 	w.tally = timesearch.NewTally(w.side(time.Time{}), w.times.Since, w.times.Until, w.from.Time, w.to.Time)
+	w.tally.Harmless = r.harmlessTime
 	return w
 }
 
@@ -61,7 +62,7 @@ func (w *window) count(line []byte, t time.Time, timed, rivaled bool) {
 	r, kind := w.in.run, timesearch.KindOf(line, w.times.Field, t, timed, rivaled)
 	kind = kind.Within(line, w.times.Field, t, w.times.Since, w.times.Until, w.from.Time, w.to.Time)
 	w.tally.Add(kind, w.side(t), line)
-	if (kind == timesearch.Unused || kind == timesearch.Day || rivaled) && (r.Follow || w.in.pipe() && !r.form.summarizes()) {
+	if (kind == timesearch.Unused || kind == timesearch.Day || rivaled) && (r.Follow || w.in.pipe() && !r.form.summarizes()) && !r.harmlessTime(kind, line) {
 		r.notices.warnOfUnusedTime(w.in.member, kind, line)
 	}
 }

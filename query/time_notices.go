@@ -67,6 +67,24 @@ func (n *notifier) reportTimes(q *Query, inputs []*input) {
 	}
 }
 
+// harmlessTime reports whether the doubtful time of a line cannot change the result, because Filter or Grep rejects the
+// line anyway. It is safe for concurrent use.
+func (r *run) harmlessTime(kind timesearch.Kind, line []byte) bool {
+	// The timestamp of a rejected record can still decide where a range starts or ends, and the order of a merge.
+	places := r.Range.From.Kind == AtTime || r.Range.To.Kind == AtTime || r.Cursor != nil || r.merged
+	switch {
+	case r.Context != nil, places && kind <= timesearch.Number:
+		return false
+	case r.Filter == nil || r.Filter.compiled.UsesSource(): // The line alone does not show its source().
+		return !r.Grep.selects(line)
+	}
+	ok, err := r.Filter.compiled.Match(line)
+	if err != nil { // A line that is not JSON is never a result, but it may end the query.
+		return kind == timesearch.Text && r.OnBad != Fail
+	}
+	return !ok || !r.Grep.selects(line)
+}
+
 // firstTimeWarning reports whether no warning about unusable timestamps has been sent for a Source yet, and notes that one
 // is being sent now. member is the index of that Source among those of the query.
 func (n *notifier) firstTimeWarning(member int) bool {

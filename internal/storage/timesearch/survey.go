@@ -62,9 +62,10 @@ type piece struct {
 // run is n consecutive records, starting at the offset or byte position key, that have the same kind of timestamp and
 // are all before (side -1), in (0) or after (1) the time range.
 type run struct {
-	key, n uint64
-	kind   Kind
-	side   int8
+	key, n   uint64
+	kind     Kind
+	side     int8
+	harmless bool // Notes.Harmless holds for the records
 }
 
 // errUnreadable ends the parallel pass over a log (the survey) if it meets damage. The search then falls back to a method
@@ -99,7 +100,10 @@ func (s *Search) survey(keep int, save bool) error {
 		}
 		at, side = key, to
 	}
-	for p := range inorder.EachN(s.ctx, s.Notes.Workers, slices.Values(s.pieces(zones)), s.readPiece) {
+	pieces := s.pieces(zones)
+	// If a search index spares the read of a block with unusable times, the lines that are read are only a sample.
+	excuses := save || !slices.ContainsFunc(pieces, func(p piece) bool { return !p.read && !p.known.Dated })
+	for p := range inorder.EachN(s.ctx, s.Notes.Workers, slices.Values(pieces), s.readPiece) {
 		if p.err != nil {
 			return errUnreadable
 		}
@@ -121,7 +125,11 @@ func (s *Search) survey(keep int, save bool) error {
 			}
 		}
 		for _, r := range p.runs {
-			tally.add(r.kind, int(r.side), group{n: r.n, key: r.key})
+			g := group{n: r.n, key: r.key}
+			if r.harmless && excuses {
+				g.harmless = r.n
+			}
+			tally.add(r.kind, int(r.side), g)
 			if r.kind <= Number {
 				timed = true
 				cross(r.key, int(r.side))
@@ -260,10 +268,11 @@ func (s *Search) readPiece(ctx context.Context, p piece, out *piece) {
 			side = int8(s.Side(p.time))
 		}
 		kind = kind.Within(p.data, s.Field, p.time, s.Since, s.Until)
-		if last := len(out.runs) - 1; last >= 0 && out.runs[last].kind == kind && out.runs[last].side == side {
+		harmless := s.Notes.Harmless.holds(kind, p.data)
+		if last := len(out.runs) - 1; last >= 0 && out.runs[last].kind == kind && out.runs[last].side == side && out.runs[last].harmless == harmless {
 			out.runs[last].n++
 		} else {
-			out.runs = append(out.runs, run{p.From, 1, kind, side})
+			out.runs = append(out.runs, run{p.From, 1, kind, side, harmless})
 		}
 		return true
 	})

@@ -36,6 +36,9 @@ type Notes struct {
 	Zones     []Zone // the time bounds of blocks of records, from a search index, in offset order; nil without one
 	Workers   int    // the most goroutines that read the log at once; 0 means GOMAXPROCS
 	Scattered error  // if not nil, a search may stop with this error when the matches form very many separate spans
+	// Harmless excuses lines without a usable time. Only a search that reads every record uses it, because a sample of
+	// harmless lines says nothing about the others.
+	Harmless Harmless
 
 	Zoned bool // a search has used Zones
 	// Assumed reports that a search took the log to be in time order after checking only a sample, and that the caller

@@ -58,18 +58,31 @@ func KindOf(line []byte, field string, t time.Time, timed, rivaled bool) Kind {
 	return Timeless
 }
 
-// group counts the lines of one kind, and keeps the first as an example. key is that line's offset or byte position.
+// group counts the lines of one kind, and keeps one as an example: the first that is not harmless, or else the first. key
+// is that line's offset or byte position.
 type group struct {
-	n, key uint64
-	line   []byte // the example; nil if it must be read from the log at key
+	n, key   uint64
+	harmless uint64 // the number of lines whose time cannot change the result, because the query rejects them anyway
+	line     []byte // the example; nil if it must be read from the log at key
 }
 
+// matters reports whether the time of any line of g can change the result.
+func (g *group) matters() bool { return g.n > g.harmless }
+
 func (g *group) add(more group) {
-	if g.n == 0 {
-		*g = more
-	} else {
-		g.n += more.n
+	if g.n == 0 || !g.matters() && more.matters() {
+		g.key, g.line = more.key, more.line
 	}
+	g.n += more.n
+	g.harmless += more.harmless
+}
+
+// Harmless reports whether the time of a line cannot change a query's result, because the query rejects the line for
+// another reason. It must be safe for concurrent use. A nil Harmless is false for every line.
+type Harmless func(kind Kind, line []byte) bool
+
+func (h Harmless) holds(kind Kind, line []byte) bool {
+	return h != nil && kind > Dated && kind < blank && h(kind, line)
 }
 
 // census counts lines by their kind.
@@ -79,6 +92,8 @@ type census [blank]group
 // The query's bounds divide time into intervals, such as before, in and after a range. A line's side is the number of its
 // interval. Lines without a time are harmless if the timestamps before and after them have the same side.
 type Tally struct {
+	Harmless Harmless // Add uses it to excuse lines
+
 	side int // the side of the last timestamp
 	// all counts every line. run counts the lines after the latest timestamp. open counts the earlier lines without a
 	// time that lay between two timestamps with different sides.
@@ -102,7 +117,9 @@ func NewTally(side int, bounds ...time.Time) *Tally {
 // query's bounds, in which the line's time falls. It is ignored for a line without a time.
 func (t *Tally) Add(kind Kind, side int, line []byte) {
 	g := group{n: 1}
-	if kind > Dated && kind <= Number && t.all[kind].n == 0 || kind > Number && kind < blank && t.run[kind].n == 0 && t.open[kind].n == 0 {
+	if t.Harmless.holds(kind, line) {
+		g.harmless = 1
+	} else if kind > Dated && kind <= Number && !t.all[kind].matters() || kind > Number && kind < blank && !t.run[kind].matters() && !t.open[kind].matters() {
 		g.line = bytes.Clone(line)
 	}
 	t.add(kind, side, g)
@@ -169,7 +186,7 @@ func (t *Tally) Doubt() (d Doubt) {
 	}
 	all[Text] = t.open[Text]
 	for _, kind := range [...]Kind{Rivaled, Unused, Number, Timeless, Text, Day} {
-		if g := all[kind]; g.n > 0 && timed > 0 {
+		if g := all[kind]; g.matters() && timed > 0 {
 			d.Matters, d.Kind, d.Example, d.key = true, kind, g.line, g.key
 			break
 		}
