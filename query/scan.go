@@ -10,7 +10,6 @@ import (
 
 	"example.com/jlq/internal/base/inorder"
 	"example.com/jlq/internal/record/filter"
-	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/internal/record/jq"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/tally"
@@ -34,7 +33,7 @@ type task struct {
 	// jqEnded means that the worker has stopped running Query.JQ in this task. A later stage of the query runs it on the
 	// remaining matches.
 	jqEnded  bool
-	patterns grep.Evidence // the data for the warnings about Query.Grep
+	patterns patternEvidence // the data for the warnings about Query.Grep
 	matches  uint64
 	scanned  int64 // the number of bytes that were read
 	err      error // the error that ended the read, after the last entry
@@ -272,7 +271,7 @@ func (t *task) add(lines reader.Lines) {
 		t.format = r.form.format()
 	}
 	before := t.matches
-	defer func() { t.patterns.Add(r.examinePatterns(block, t.in.name, t.matches > before)) }()
+	defer func() { t.patterns.add(r.examinePatterns(block, t.in.name, t.matches > before)) }()
 	grepsBlock := !r.merged && r.Grep != nil && r.Grep.and == nil && !r.bad.skipsFiller
 	onlyGrep := grepsBlock && r.Filter == nil
 	onlyFilter := !r.merged && r.latest == nil && r.Filter != nil && r.Grep == nil && r.Context == nil && (len(t.origins) == 0 || !r.Filter.compiled.UsesSource())

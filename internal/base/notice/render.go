@@ -16,11 +16,12 @@ type Terms struct {
 	CanAdd func(flag, value string) bool
 }
 
-// Advice returns the text of r. It returns "" if r names options, and none of them can be added.
+// Advice returns the text of r. If r names options, and none of them can be added, it returns the advice for such a
+// command, which is usually "".
 func (t Terms) Advice(r Remedy) string {
 	accepted := func(o option) bool { return t.CanAdd(o.name, o.value) }
 	if t.CanAdd != nil && r.options != nil && !slices.ContainsFunc(r.options, accepted) {
-		return ""
+		return r.otherwise
 	}
 	return t.words(r)
 }

@@ -51,10 +51,11 @@ func FuzzSuspect(f *testing.F) {
 			return
 		}
 		w := m.Watch(Plain)
-		w.Observe(w.Examine([]byte(block), true, false, func(line []byte) bool {
+		found, _ := w.Examine([]byte(block), true, false, func(line []byte) bool {
 			require.False(t, m.Selects(line), "a missed line does not match")
 			return true
-		}))
+		})
+		w.Observe(found)
 		for _, d := range w.Due(true) {
 			require.NotEmpty(t, d.Error())
 		}
@@ -66,7 +67,8 @@ func FuzzSuspect(f *testing.F) {
 func slipsIn(t *testing.T, opts Options, patterns []string, blocks ...string) (slips []slip) {
 	w := compile(t, opts, patterns...).Watch(Plain)
 	for i, block := range blocks {
-		w.Observe(w.Examine([]byte(block), true, false, func([]byte) bool { return true }))
+		found, _ := w.Examine([]byte(block), true, false, func([]byte) bool { return true })
+		w.Observe(found)
 		for _, d := range w.Due(i == len(blocks)-1) {
 			slips = append(slips, d.slip)
 		}
@@ -106,7 +108,8 @@ func TestWatch(t *testing.T) {
 
 func TestEndlessWatchDoesNotWait(t *testing.T) {
 	w := compile(t, Options{}, `a\|b`).Watch(Plain)
-	w.Observe(w.Examine([]byte("b\n"), true, false, func([]byte) bool { return true }))
+	found, _ := w.Examine([]byte("b\n"), true, false, func([]byte) bool { return true })
+	w.Observe(found)
 	require.Empty(t, w.Due(false))
 	w.Endless()
 	require.Len(t, w.Due(false), 1)

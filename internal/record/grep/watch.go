@@ -120,8 +120,8 @@ func (w *Watch) OrMissed(need *words.Need) *words.Need {
 // Examine returns the evidence in a block of lines. selected says that the search has selected a line of this block. If
 // it has not, Examine can skip the search for the patterns as written. A line that only a corrected pattern matches
 // counts only if wanted returns true for it. Once such a line has been observed for a doubt, Examine looks for another
-// only if again is set.
-func (w *Watch) Examine(block []byte, selected, again bool, wanted func(line []byte) bool) (found Evidence) {
+// only if again is set. escaped is the line that matches only if its JSON escapes are decoded, if Examine finds one.
+func (w *Watch) Examine(block []byte, selected, again bool, wanted func(line []byte) bool) (found Evidence, escaped string) {
 	matched, missed := DoubtSet(w.matched.Load()), DoubtSet(w.missed.Load())
 	for i, s := range w.searches {
 		bit := DoubtSet(1) << i
@@ -130,29 +130,37 @@ func (w *Watch) Examine(block []byte, selected, again bool, wanted func(line []b
 		}
 		if s.written != nil && (selected || w.matcher.opts.Invert) && s.written.selectsAny(block) {
 			found.Matched |= bit
-		} else if (missed&bit == 0 || again) && s.misses(w.matcher, block, wanted) {
+			continue
+		}
+		if missed&bit != 0 && !again {
+			continue
+		}
+		if line, ok := s.firstMissed(w.matcher, block, wanted); ok {
 			found.Missed |= bit
+			if w.doubts[i].slip == jsonEscape {
+				escaped = string(line)
+			}
 		}
 	}
-	return found
+	return found, escaped
 }
 
-// misses reports whether block has a wanted line that m does not match, but would if the doubt were corrected.
-func (s doubtSearch) misses(m *Matcher, block []byte, wanted func(line []byte) bool) bool {
+// firstMissed returns a wanted line of block that m does not match, but would if the doubt were corrected.
+func (s doubtSearch) firstMissed(m *Matcher, block []byte, wanted func(line []byte) bool) (line []byte, ok bool) {
 	missed := func(line []byte) bool { return m.Selects(line) == m.opts.Invert && wanted(line) }
 	if s.meant != nil {
 		for start, end := range s.meant.Runs(block) {
-			if missed(withoutNewline(block[start:end])) {
-				return true
+			if line := withoutNewline(block[start:end]); missed(line) {
+				return line, true
 			}
 		}
 	}
 	for line := range cmp.Or(s.meant, m).hidden(block) { // JSON escapes may hide the corrected pattern too.
 		if missed(line) {
-			return true
+			return line, true
 		}
 	}
-	return false
+	return nil, false
 }
 
 // AfterMatch returns the evidence for a line that the search has selected, if the caller cannot pass that line to
