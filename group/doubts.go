@@ -1,8 +1,10 @@
 package group
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -13,6 +15,7 @@ import (
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/storage/rotation"
+	"example.com/jlq/reader"
 )
 
 // doubts warns if a member's tags or filter do not fit the records. The group commits the records that it passes
@@ -49,10 +52,39 @@ func newDoubts(g *Group) (*doubts, error) {
 	if err != nil {
 		return nil, fmt.Errorf("group: tag field: %w", err)
 	}
-	d.tags.Store(field.Watch(true, func(warning error) {
+	watch := field.Watch(true, func(warning error) {
 		d.raise(notice.FieldAbsent, fmt.Errorf("the tag field may be wrong: %w", warning))
-	}))
+	})
+	watch.Logs = d.newest
+	d.tags.Store(watch)
 	return d, nil
+}
+
+// newest returns the records of each partition, newest first. They can only show that a warning is needless, so an error
+// ends them early and leaves the warning in force.
+func (d *doubts) newest() (logs []iter.Seq[[]byte]) {
+	numbers, err := d.g.src.partitions()
+	if err != nil {
+		return nil
+	}
+	for _, number := range numbers {
+		logs = append(logs, func(yield func([]byte) bool) {
+			log, own, err := d.g.src.open(number, &d.g.opts)
+			if err != nil {
+				return
+			}
+			if own {
+				defer log.Close() // The log was only read.
+			}
+			quiet := log.View(context.Background(), reader.ViewOptions{OnMismatch: reader.MismatchIgnore, Notify: func(*reader.Notice) {}})
+			for rec, err := range quiet.Backward(reader.UnknownOffset) {
+				if err != nil || !yield(rec.Data) {
+					return
+				}
+			}
+		})
+	}
+	return logs
 }
 
 // Watch returns a watch of f whose warnings the member reports. Options.Where must pass each record to it. live is as
@@ -61,6 +93,7 @@ func (m *privateMember) Watch(f *filter.Filter, live bool) *filter.Watch {
 	d := m.doubts
 	d.where = f.Watch(live, func(warning error) { d.raise(filter.Code(warning), warning) })
 	d.where.WarnLog = func(_ int, warning error) { d.raise(notice.LevelUncertain, warning) }
+	d.where.Logs = d.newest
 	return d.where
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"runtime"
 	"slices"
 	"strings"
@@ -120,6 +121,9 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 		}
 		opts.Share = g.Share.compiled.Watch(false, func(err error) { warn(filter.Code(err), "share: %s%v", scope, err) })
 		opts.Share.WarnLog = func(member int, err error) { warnOf(notice.LevelUncertain, s.sources()[member].path, "share: %v", err) }
+		if scope != "" {
+			opts.Share.Logs = func() []iter.Seq[[]byte] { return s.newestRecords(ctx) }
+		}
 	}
 	scan.parent.histogram = newHistogram(&scan, opts)
 	table, stats, err := Aggregate(ctx, s, &scan, func() *tally.Table { return tally.New(opts) })
@@ -155,7 +159,7 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 	if g.Distinct != "" && scan.Notify != nil && !slices.Contains(table.Missing(), g.Distinct) {
 		// Warn if some records use another name for the Distinct field, because the result would not show that. A field of
 		// By needs no such check, since records without it form the group null.
-		s.reportOtherNames(ctx, g.Distinct, scan.Notify)
+		s.reportOtherNames(ctx, &scan, g.Distinct, nil, scan.Notify)
 	}
 	if table.Whole && table.Empty > 0 {
 		warn(notice.ValuesOmitted, `some records have a key with [] in its name, and %d that have neither the key nor an element are left out; to count them as null, quote the key, as in '."tags[]"'`, table.Empty)

@@ -4,13 +4,16 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"iter"
 	"strings"
 
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/reader"
 )
 
 // This file suggests the field that Query.Sort, Query.Related, Query.Latest or Grouping.Distinct probably means.
@@ -29,8 +32,10 @@ func similarField(field string, samples [][]byte) string {
 }
 
 // reportOtherNames warns if the first records of a log seem to have another name for a field,
-// such as traceId for trace_id. Such records would be missing from the results unnoticed.
-func (s *Source) reportOtherNames(ctx context.Context, field string, notify func(Event)) {
+// such as traceId for trace_id. Such records would be missing from the results of q unnoticed. joins is nil if the field
+// matters only in the records that q selects. Otherwise it reports whether a value, encoded by a valueReader, ties its
+// record to others.
+func (s *Source) reportOtherNames(ctx context.Context, q *Query, field string, joins func(key []byte) bool, notify func(Event)) {
 	const sampleRecords = 200
 	letters := strings.NewReplacer("_", "", "-", "", ".", "", `"`, "").Replace
 	var example string
@@ -51,7 +56,8 @@ func (s *Source) reportOtherNames(ctx context.Context, field string, notify func
 		// no sampled record of this one has the field. Otherwise the name probably means something else. An error in
 		// reading the sample is ignored, because the main query reports any that affects it.
 		similar := filter.Suggest(field, lacking.records)
-		if err == nil && similar != "" && (s.members != nil && v.fields.Unmet() != nil || strings.EqualFold(letters(similar), letters(field))) {
+		suspected := err == nil && similar != "" && (s.members != nil && v.fields.Unmet() != nil || strings.EqualFold(letters(similar), letters(field)))
+		if suspected && s.otherNameMatters(ctx, q, log, v, similar, joins) {
 			others, example = others+1, cmp.Or(example, log.path+" has "+human.Excerpt([]byte(similar)))
 		}
 	}
@@ -60,6 +66,37 @@ func (s *Source) reportOtherNames(ctx context.Context, field string, notify func
 			field, human.Count(others, "log"), example)))
 	}
 }
+
+// otherNameMatters reports whether a record of log, which is s or a member of it, could change the result of q by having
+// the field similar in place of the one that v reads. Such a record must be selected by q, or have a value for which joins,
+// if not nil, returns true. The answer is true if the search for one fails.
+func (s *Source) otherNameMatters(ctx context.Context, q *Query, log *Source, v *valueReader, similar string, joins func(key []byte) bool) bool {
+	other, err := newValueReader(similar)
+	if err != nil {
+		return true
+	}
+	// The filter does not show what q selects if related records are added. Nor does it if it tests source(), which may
+	// differ between a union and a member that is read by itself.
+	selectsAll := q.Related != "" && (joins == nil || q.Related != v.field) || s.members != nil && q.Filter != nil && q.Filter.compiled.UsesSource()
+	search := peekQuery(unlimited)
+	search.Range, search.Times, search.Order = q.Range, q.Times, ByPartition
+	_, err = log.Run(ctx, search, func(rec *Record) error {
+		if value, err := other.read(rec, false); value == nil || err != nil {
+			return nil
+		}
+		if value, err := v.find(rec, true); value != nil || err != nil {
+			return nil
+		}
+		if selectsAll || joins != nil && joins(other.key) || q.Grep.selects(rec.Data) && q.filterSelects(rec.Data, rec.Origin.Name) {
+			return errOtherName
+		}
+		return nil
+	})
+	return err != nil
+}
+
+// errOtherName ends a search at the first record that matters and has another name for a field.
+var errOtherName = errors.New("a record has another name for the field")
 
 // fieldSamples holds copies of about 64 KiB of records, in which to look for a field with a similar
 // name.
@@ -83,6 +120,28 @@ func (s *Source) firstRecords(ctx context.Context) [][]byte {
 		}
 	}
 	return samples.records
+}
+
+// newestRecords returns the records of each log of s that is not a stream, newest first. They can only show that a warning
+// is needless, so an error ends them early and leaves the warning in force.
+func (s *Source) newestRecords(ctx context.Context) (logs []iter.Seq[[]byte]) {
+	inputs, err := s.Inputs()
+	if err != nil {
+		return nil
+	}
+	for _, in := range inputs {
+		if s.sources()[in.Source].streamed {
+			continue
+		}
+		logs = append(logs, func(yield func([]byte) bool) {
+			for rec, err := range in.Log.View(ctx, peekOptions()).Backward(reader.UnknownOffset) {
+				if err != nil || !yield(rec.Data) {
+					return
+				}
+			}
+		})
+	}
+	return logs
 }
 
 // describeRivalLevels returns the warning that some records have two fields that give different

@@ -164,7 +164,7 @@ func (r *run) findLatest() (err error) {
 	case l.values == 0:
 		r.notices.warn(notice.FieldAbsent, r.source.path, "no record has a value in %s, so every record counts as the latest%s", l.field, similarField(l.field, r.source.firstRecords(r.ctx)))
 	default:
-		r.source.reportOtherNames(r.ctx, l.field, r.notices.notify)
+		r.source.reportOtherNames(r.ctx, &r.Query, l.field, table.has, r.notices.notify)
 	}
 	return nil
 }

@@ -83,6 +83,17 @@ func (t *latestTable) prefetch(data []byte) {
 	}
 }
 
+// has reports whether t has an entry with the given key. t must not be empty.
+func (t *latestTable) has(key []byte) bool {
+	hash, mask := uint32(maphash.Bytes(keyEntrySeed, key)), uint32(len(t.slots)-1)
+	for i := hash & mask; t.slots[i].chunk != 0; i = (i + 1) & mask {
+		if slot := t.slots[i]; slot.hash == hash && bytes.Equal(firstKeyEntry(t.chunks[slot.chunk-1][slot.at:]).key(), key) {
+			return true
+		}
+	}
+	return false
+}
+
 // put stores the entry s, which comes from the log with the given number. It returns the log and the
 // time of the entry that s replaces, or log and 0 if the key is new.
 func (t *latestTable) put(s keyEntry, log uint32) (oldLog uint32, oldTime int64) {

@@ -2,6 +2,7 @@ package query
 
 import (
 	"cmp"
+	"context"
 	"iter"
 	"slices"
 	"time"
@@ -20,6 +21,7 @@ import (
 // ordered as text although it holds levels, times or quantities, or satisfies < only by being
 // missing or null. It also reports, for each log, the records whose missing, unknown or
 // ambiguous level could change the result, unless the filter compares level() with null.
+// A query that reads only a part of a log does not report a field that the log's newest records have.
 // The warnings come at the end, or as soon as possible if the query follows a log or reads
 // a pipe. They never change the results.
 type Filter struct {
@@ -185,8 +187,9 @@ func (r *run) classify(line []byte, source string, valid bool, notes *filter.Not
 }
 
 // watchFilter replaces r.Filter by a copy that warns if the filter does not fit the records, for example if it names a
-// field that none has. It makes a copy because other queries may share the original.
-func (r *run) watchFilter() {
+// field that none has. It makes a copy because other queries may share the original. ctx is the caller's context, which
+// outlasts r.ctx.
+func (r *run) watchFilter(ctx context.Context) {
 	if r.Filter == nil || r.Notify == nil {
 		return
 	}
@@ -214,6 +217,9 @@ func (r *run) watchFilter() {
 			return !ok || r.Times.Holds(at)
 		}
 		return true
+	}
+	if scope != "" || r.Cursor != nil || r.Follow {
+		watch.Logs = func() []iter.Seq[[]byte] { return r.source.newestRecords(ctx) }
 	}
 	r.Filter = &Filter{compiled: r.Filter.compiled, watch: watch}
 	if r.tracker != nil && r.Follow {

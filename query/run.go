@@ -129,7 +129,7 @@ func (r *run) execute(ctx context.Context, s *Source, each func(*row) error) (st
 		return r.stats(), err
 	}
 	r.watchEnvelopes()
-	r.watchFilter()
+	r.watchFilter(ctx)
 
 	// Step 2: plan the order of the inputs, the access path and the stages.
 	r.jq = newJQStage(r)

@@ -57,7 +57,7 @@ func (w *Watch) excused(known *facts) (set fieldSet) {
 // input a field may just be rare, so the records must have an obvious replacement.
 func (w *Watch) absences(known *facts, atEnd bool) (all []absence) {
 	const fairSample = 128 // records
-	settled := known[present] | w.warnedAbsent | w.excused(known)
+	settled := known[present] | w.warnedAbsent | w.optional | w.excused(known)
 	for i := range w.filter.fields {
 		f := &w.filter.fields[i]
 		if settled&f.bit != 0 {
@@ -65,11 +65,41 @@ func (w *Watch) absences(known *facts, atEnd bool) (all []absence) {
 		}
 		meant, how := suggest(f.path, w.samples)
 		fair := len(w.samples) >= fairSample || w.budget.spent()
-		if atEnd || how == sameKeys || fair && (how == sameLetters || how == misspelled) {
+		due := atEnd || how == sameKeys || fair && (how == sameLetters || how == misspelled)
+		renamed := how == sameKeys || how == sameLetters // Older records with the field then excuse nothing.
+		switch {
+		case !due:
+		case !renamed && w.logsHave(w.probes[i]):
+			w.optional |= f.bit
+		default:
 			all = append(all, absence{f, meant})
 		}
 	}
 	return all
+}
+
+// logsHave reports whether probe, which tests for a field, matches one of the newest records of w.Logs.
+func (w *Watch) logsHave(probe *Filter) bool {
+	const maxBytes = 64 << 20 // A misspelled field must not make each run of a consumer read its whole log.
+	if w.Logs == nil {
+		return false
+	}
+	logs := w.Logs()
+	for _, records := range logs {
+		left := maxBytes / len(logs)
+		for line := range records {
+			if probe.May(line) {
+				if ok, err := probe.Match(line); ok && err == nil {
+					return true
+				}
+			}
+			left -= len(line) + 1
+			if left < 0 {
+				break
+			}
+		}
+	}
+	return false
 }
 
 // report gives the warnings about known and absent that have not been given yet. They suggest the expression with all

@@ -2,6 +2,7 @@ package filter
 
 import (
 	"bytes"
+	"iter"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -32,6 +33,9 @@ type findings struct {
 	// WarnLog, if not nil, receives the warnings that concern a single log, instead of warn. Set
 	// Selects and WarnLog before the first record.
 	WarnLog func(log int, warning error)
+	// Logs, if not nil, returns the records of each log, newest first, for a query that reads only a part of them. A field
+	// that these records have is not reported as absent. Logs is called only before such a warning, and once for a field.
+	Logs func() []iter.Seq[[]byte]
 
 	probes []*Filter // for each field of the filter, a filter that tests whether it exists
 	all    fieldSet  // the set of all fields of the filter
@@ -58,6 +62,7 @@ type findings struct {
 	levels       map[int]*levelTally // the records with an uncertain level, by the number of their log
 	warned       [factCount]bool
 	warnedAbsent fieldSet // the fields that have been reported as absent
+	optional     fieldSet // the fields that only records outside the query have
 }
 
 // sampleBudget counts sample records and their bytes.
