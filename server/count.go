@@ -10,6 +10,7 @@ import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/fieldstats"
 	"example.com/jlq/internal/record/recordfmt"
+	"example.com/jlq/internal/service/grammar"
 	"example.com/jlq/internal/service/render"
 	"example.com/jlq/query"
 )
@@ -28,7 +29,7 @@ func (s *Server) count(c *call) error {
 		Top:      int(c.number("top", 0, 0, maxGroups)),
 		Stats:    c.text("stats"),
 		Distinct: c.text("distinct"),
-		Share:    parsed(&c.params, "share", nil, func(text string) (*query.Filter, error) { return query.CompileFilter(text, q.now) }),
+		Share:    parsed(&c.params, "share", nil, func(text string) (*query.Filter, error) { return grammar.CompileFilter(text, q.now) }),
 		Zone:     q.now.Location(), MaxGroups: maxGroups, MaxBytes: maxGroupBytes,
 	}
 	c.param("sample", func(text string) error {
@@ -58,8 +59,9 @@ func (s *Server) count(c *call) error {
 		Columns  []string          `json:"columns,omitzero"`
 		Groups   []json.RawMessage `json:"groups,omitzero"`
 		Omitted  int               `json:"omitted,omitempty"`
+		Filter   *filterParts      `json:"filter,omitempty"`
 		notes
-	}{}
+	}{Filter: q.parts}
 	if g.By == nil && g.Every == 0 && g.Stats == "" && g.Distinct == "" && g.Share == nil {
 		reply.Count, err = source.Count(c.ctx, &q.Query)
 		if err != nil {

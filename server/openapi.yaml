@@ -90,7 +90,7 @@ paths:
       summary: Count the matches in each log, and get the newest matches of all logs
       operationId: search
       parameters: [
-        {$ref: "#/components/parameters/where"}, {$ref: "#/components/parameters/level"},
+        {$ref: "#/components/parameters/where"}, {$ref: "#/components/parameters/filter"}, {$ref: "#/components/parameters/level"},
         {$ref: "#/components/parameters/grep"}, {$ref: "#/components/parameters/fixed"}, {$ref: "#/components/parameters/ignore_case"},
         {$ref: "#/components/parameters/decoded"},
         {$ref: "#/components/parameters/since"}, {$ref: "#/components/parameters/until"},
@@ -153,6 +153,7 @@ paths:
       parameters:
         - {$ref: "#/components/parameters/offset"}
         - {$ref: "#/components/parameters/where"}
+        - {$ref: "#/components/parameters/filter"}
         - {$ref: "#/components/parameters/level"}
         - {$ref: "#/components/parameters/grep"}
         - {$ref: "#/components/parameters/fixed"}
@@ -229,6 +230,7 @@ paths:
       parameters:
         - {$ref: "#/components/parameters/offset"}
         - {$ref: "#/components/parameters/where"}
+        - {$ref: "#/components/parameters/filter"}
         - {$ref: "#/components/parameters/level"}
         - {$ref: "#/components/parameters/grep"}
         - {$ref: "#/components/parameters/fixed"}
@@ -267,6 +269,7 @@ paths:
                       start_position: {type: string, description: "`start` as a position."}
                       end_position: {type: string, description: "`end` as a position. Pass it as the `cursor` of the next page."}
                       more: {type: boolean, description: The page ended before the end of the range. The next page can be empty.}
+                      filter: {$ref: "#/components/schemas/FilterParts"}
         default: {$ref: "#/components/responses/Error"}
   /v1/logs/{log}/count:
     parameters: [{$ref: "#/components/parameters/log"}]
@@ -276,6 +279,7 @@ paths:
       parameters:
         - {$ref: "#/components/parameters/offset"}
         - {$ref: "#/components/parameters/where"}
+        - {$ref: "#/components/parameters/filter"}
         - {$ref: "#/components/parameters/level"}
         - {$ref: "#/components/parameters/grep"}
         - {$ref: "#/components/parameters/fixed"}
@@ -297,7 +301,7 @@ paths:
         - {name: top, in: query, description: Keep only this many of the largest groups., schema: {type: integer, minimum: 0}}
         - {name: stats, in: query, description: "Add the sum, min, mean, max and percentiles of this field.", schema: {type: string}}
         - {name: distinct, in: query, description: "Add the number of distinct values of this field. Above 524,288 values in all groups together, a group may have an estimate and the key `distinct_estimated`.", schema: {type: string}}
-        - {name: share, in: query, description: "Add the fraction of each group that matches this filter expression, from 0 to 1.", schema: {type: string}}
+        - {name: share, in: query, description: "Add the fraction of each group that matches this filter, which is as in `where`, from 0 to 1.", schema: {type: string}}
         - {name: sample, in: query, description: Count only this random fraction of the records. The counts are not scaled., schema: {type: number, minimum: 0, maximum: 1}}
       responses:
         "200":
@@ -315,6 +319,7 @@ paths:
                       columns: {type: array, items: {type: string}, description: The keys of a group in order.}
                       groups: {type: array, items: {type: object}, description: "With `by`, `every`, `stats`, `distinct` or `share`: the rows of `jlq count --json`."}
                       omitted: {type: integer, description: Groups that `top` removed.}
+                      filter: {$ref: "#/components/schemas/FilterParts"}
         default: {$ref: "#/components/responses/Error"}
   /v1/logs/{log}/fields:
     parameters: [{$ref: "#/components/parameters/log"}]
@@ -324,6 +329,7 @@ paths:
       parameters:
         - {$ref: "#/components/parameters/offset"}
         - {$ref: "#/components/parameters/where"}
+        - {$ref: "#/components/parameters/filter"}
         - {$ref: "#/components/parameters/level"}
         - {$ref: "#/components/parameters/grep"}
         - {$ref: "#/components/parameters/fixed"}
@@ -645,7 +651,8 @@ components:
     group: {name: group, in: path, required: true, schema: {type: string}}
     partition: {name: partition, in: path, required: true, schema: {type: integer, minimum: 0}}
     offset: {name: offset, in: query, description: "A range, such as `2:8`, `-10`, `@-1h` or `orders-0@5:9`.", schema: {type: string}}
-    where: {name: where, in: query, description: "A filter, such as `.status >= 500`. If it is repeated, all must match.", schema: {type: array, items: {type: string}}}
+    where: {name: where, in: query, description: "An expression such as `.status >= 500`, or pairs such as `service=payments level=error`. If it is repeated, all must match.", schema: {type: array, items: {type: string}}}
+    filter: {name: filter, in: query, description: "Like `where`, but it may also have words and quoted phrases that a record must contain, such as `timeout service=payments`.", schema: {type: string}}
     level: {name: level, in: query, description: "The least severe level, such as `warn`.", schema: {type: string}}
     grep: {name: grep, in: query, description: A regular expression for the stored line., schema: {type: string}}
     fixed: {name: fixed, in: query, description: Treat `grep` as literal text., schema: {type: boolean}}
@@ -739,6 +746,13 @@ components:
         skipped: {type: integer, description: Records that `on_bad=skip` omitted.}
         warnings: {type: array, items: {type: string}, description: The message of each notice.}
         notices: {type: array, items: {$ref: "#/components/schemas/Notice"}, description: "Up to 10 of each code, and then one that counts the others."}
+    FilterParts:
+      type: object
+      description: How the parameter `filter` was read. It is absent without that parameter.
+      required: [words, expression]
+      properties:
+        words: {type: array, items: {type: string}, description: "The words and phrases, without quotes."}
+        expression: {type: string, description: "The expression with which the filter ends, or an empty string."}
     Notice:
       type: object
       description: A problem that did not stop the read.

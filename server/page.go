@@ -174,14 +174,15 @@ func (s *Server) readPage(c *call) error {
 		return err
 	}
 	return c.reply(struct {
-		Records       []entry `json:"records"`
-		Start         string  `json:"start"`
-		End           string  `json:"end"`
-		StartPosition string  `json:"start_position"`
-		EndPosition   string  `json:"end_position"`
-		More          bool    `json:"more"`
+		Records       []entry      `json:"records"`
+		Start         string       `json:"start"`
+		End           string       `json:"end"`
+		StartPosition string       `json:"start_position"`
+		EndPosition   string       `json:"end_position"`
+		More          bool         `json:"more"`
+		Filter        *filterParts `json:"filter,omitempty"`
 		notes
-	}{records, offsetsOnly(start), offsetsOnly(end), start.String(), end.String(), page.More, q.found.notes()})
+	}{records, offsetsOnly(start), offsetsOnly(end), start.String(), end.String(), page.More, q.parts, q.found.notes()})
 }
 
 // cursorAt returns the cursor of a place and of the hidden partitions. It keeps the checks of saved

@@ -48,7 +48,7 @@ func (p *params) reject(name string, err error) {
 		return
 	}
 	p.invalid = &apiError{status: http.StatusBadRequest, Message: fmt.Sprintf("%s: %v", name, err), Parameter: name}
-	if syntax, ok := errors.AsType[*filter.Error](err); ok && (name == "where" || name == "share") {
+	if syntax, ok := errors.AsType[*filter.Error](err); ok && (name == "where" || name == "filter" || name == "share") {
 		at := ui.Locate([]byte(syntax.Expr), syntax.Position)
 		p.invalid.Message, p.invalid.Line, p.invalid.Column = err.Error(), at.Line+1, at.Column
 	}

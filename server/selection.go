@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"net/http"
+	"slices"
 	"time"
 
 	"example.com/jlq/internal/base/private"
@@ -20,6 +21,14 @@ type selection struct {
 	query.Query
 	now   time.Time // the time from which relative times count, in the request's time zone
 	found findings
+	parts *filterParts // nil unless the request has the parameter filter
+}
+
+// filterParts tells a client how the parameter filter was read, so that it needs no parser to highlight the words or
+// to add a condition.
+type filterParts struct {
+	Words      []string `json:"words"`
+	Expression string   `json:"expression"` // the end of the filter; may be empty
 }
 
 // timeSearch parses the parameters that determine how a time is read and found.
@@ -52,7 +61,15 @@ func (p *params) selection() *selection {
 	}
 
 	var err error
-	if where := (grammar.Where{Exprs: p.texts("where"), Level: parsed(p, "level", 0, jsonl.ParseLevel)}); where.Given() {
+	where := grammar.Where{Exprs: p.texts("where"), Level: parsed(p, "level", 0, jsonl.ParseLevel)}
+	short := parsed(p, "filter", grammar.Short{}, func(text string) (grammar.Short, error) { return grammar.ParseFilter(text, true, q.now) })
+	if p.has("filter") {
+		q.parts = &filterParts{orEmpty(short.Words), short.Expr}
+	}
+	if condition := short.Condition(); condition != "" {
+		where.Exprs = append(slices.Clip(where.Exprs), condition)
+	}
+	if where.Given() {
 		q.Filter, err = where.Compile(q.now)
 		p.reject("where", err)
 	}
@@ -62,6 +79,7 @@ func (p *params) selection() *selection {
 		q.Grep, err = query.CompileGrep([]string{pattern}, &opts)
 		p.reject("grep", err)
 	}
+	p.reject("filter", short.AddWords(&q.Query))
 	q.MaxBytes = maxGroupBytes
 	q.Latest, q.Related = parsed(p, "latest", "", grammar.Field), parsed(p, "related", "", grammar.Field)
 	if q.Related != "" && q.Filter == nil && q.Grep == nil {

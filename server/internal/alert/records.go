@@ -14,6 +14,7 @@ import (
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/service/grammar"
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/storage/rotation"
 	"example.com/jlq/partition"
@@ -91,8 +92,8 @@ func (w *watch) advance(ctx context.Context, now, deadline time.Time, e *entry, 
 	}
 	return l.Use(l.Name, func(path string, s *query.Source) (err error) {
 		q := query.Query{OnBad: query.Skip, Notify: w.notify}
-		private.Of(&q).SetOnMismatch(reader.MismatchWarn)                 // one changed record must not hide the matches in its block
-		q.Filter, err = query.CompileFilter(cmp.Or(w.Where, "true"), now) // relative times move on
+		private.Of(&q).SetOnMismatch(reader.MismatchWarn)                   // one changed record must not hide the matches in its block
+		q.Filter, err = grammar.CompileFilter(cmp.Or(w.Where, "true"), now) // relative times move on
 		for first := true; err == nil && p.Behind && (first || time.Now().Before(deadline)); first = false {
 			was := *p
 			p.Counts = slices.Clone(p.Counts)

@@ -137,6 +137,15 @@ func TestMatchesCountByArrival(t *testing.T) {
 	}
 }
 
+func TestMatchesOfPairs(t *testing.T) {
+	s := newSite(t)
+	s.add("a.jsonl", good)
+	s.start(`{"name":"r","where":"job=7 state=lost","max_matches":2,"window":"1h"}`)
+	s.expect("a.jsonl", 0)
+	s.add("a.jsonl", `{"job":7,"state":"lost"}`+"\n"+`{"job":7,"state":"done"}`+"\n")
+	s.expect("a.jsonl", 1)
+}
+
 func TestMatchesInAnotherHistory(t *testing.T) {
 	for name, c := range map[string]struct {
 		restored bool

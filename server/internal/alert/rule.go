@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/service/grammar"
 	"example.com/jlq/internal/service/inspect"
-	"example.com/jlq/query"
 )
 
 // ruleSpec is a rule as written in the file. Pointers tell zero from absent.
@@ -59,7 +59,7 @@ func newRule(s ruleSpec, receivers map[string]receiver) (r rule, err error) {
 	case onRecords:
 		r.Group = ""
 	}
-	if _, err := query.CompileFilter(cmp.Or(r.Where, "true"), time.Now()); err != nil {
+	if _, err := grammar.CompileFilter(cmp.Or(r.Where, "true"), time.Now()); err != nil {
 		return r, fmt.Errorf("where: %w", err)
 	}
 	if s.MaxLag != nil {

@@ -2,7 +2,8 @@
 declare namespace API {
   type Access = { write: boolean; reason?: string };
   type Notice = { code: string; message: string; affects_result: boolean };
-  type Notes = { skipped?: number; warnings?: string[]; notices?: Notice[] };
+  type FilterParts = { words: string[]; expression: string };
+  type Notes = { skipped?: number; warnings?: string[]; notices?: Notice[]; filter?: FilterParts };
   type Entry = {
     id: string;
     partition: number;

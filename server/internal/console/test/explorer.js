@@ -82,8 +82,8 @@ browserTest("text search, its options and the level combine", async (page) => {
 browserTest("a superseded query is aborted, and a busy server is asked again", async (page) => {
   await open(page, ["logs", "shop"]);
   await selected(page, 2999);
-  await page.route(/page\?.*where=\.held/, () => {});
-  const held = page.waitForRequest(/page\?.*where=\.held/);
+  await page.route(/page\?.*filter=\.held/, () => {});
+  const held = page.waitForRequest(/page\?.*filter=\.held/);
   await enter(page, "Filter", ".held");
   const request = await held;
   await see(page, ".list .loading");

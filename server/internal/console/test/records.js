@@ -107,7 +107,7 @@ browserTest("matches are highlighted as text, and a pathological expression does
   await see(page, ".sheet .row", "aaa!");
 });
 
-browserTest("the filter completes fields, and searches for words but not for mistyped expressions", async (page) => {
+browserTest("the filter completes fields", async (page) => {
   write("dotted.jsonl", [{ "log.level": "warn", logger: "db", msg: "connection refused" }, { msg: "user=bob" }]);
   await open(page, ["logs", "dotted.jsonl"]);
   await see(page, ".fields .path");
@@ -124,47 +124,50 @@ browserTest("the filter completes fields, and searches for words but not for mis
   assert.equal(await filter.inputValue(), 'exists(."log.level") && .msg != " .l" && .logger');
   await filter.press("Enter");
   await total(page, 1);
+});
 
-  await enter(page, "Filter", "Connection refused");
-  await see(page, ".query .notice", "Searched the text for “Connection refused”");
-  await see(page, ".sheet mark", "connection refused");
-  assert.deepEqual([await filter.inputValue(), await box(page, "Search text").inputValue()], ["", "Connection refused"]);
-  await enter(page, "Filter", "user=bob");
-  await see(page, ".query .notice.bad", "use .user for a field");
-  await click(page, "Search for this text");
+browserTest("the filter takes words and pairs, as browse does", async (page) => {
+  write("short.jsonl", [
+    { level: "error", msg: "Connection was refused", user: "bob", n: 1 },
+    { level: "error", msg: "refused: no connection, or none free", user: "ann", n: 2 },
+    { level: "info", msg: "user=bob left", user: "cy", n: 3 },
+  ]);
+  await open(page, ["logs", "short.jsonl"]);
+  /** @type {[string, number][]} */
+  const filters = [
+    ["user=bob level=error", 1],
+    ["true", 3],
+    ['"no connection"', 1],
+    ["connection REFUSED", 2],
+  ];
+  for (const [text, count] of filters) {
+    await enter(page, "Filter", text);
+    await total(page, count);
+    assert.equal(await box(page, "Filter").inputValue(), text);
+  }
+  await see(page, ".sheet mark", /^Connection$/);
+  await see(page, ".sheet mark", /^refused$/);
+
+  // A click on a value adds a condition, and parentheses enclose only the expression.
+  await enter(page, "Filter", "user=cy");
+  await total(page, 1);
+  await enter(page, "Filter", "refused && .n < 2 || .n > 1");
+  await total(page, 2);
+  await see(page, ".sheet mark", /^refused$/);
+  await click(page, 'Exclude .user "bob"');
+  await page.waitForURL(/user/);
+  assert.equal(await box(page, "Filter").inputValue(), 'refused && (.n < 2 || .n > 1) && .user != "bob"');
+
+  await enter(page, "Filter", "level=error n>=2");
+  await see(page, ".query .notice.bad", "only = makes a pair");
+  await see(page, ".pointer mark", "n");
+  await enter(page, "Filter", "user=bob=");
+  await see(page, ".query .notice.bad", "quote the value");
+  await enter(page, "Filter", '"user=bob"');
   await see(page, ".sheet mark", "user=bob");
-
-  const words = [
-    "timeout",
-    "null pointer",
-    "not found",
-    "500",
-    "10.0.0.1",
-    "88ac1f26",
-    "/a?b=c",
-    "./run.sh",
-    "http://h/?a=1",
-    "a@b.c",
-  ];
-  const valid = [
-    ".",
-    ".env",
-    "true",
-    "null",
-    "true and false",
-    "!.a",
-    "(.a)",
-    "level()",
-    "level ()",
-    'contains (.a, "x")',
-    "1 < .a",
-  ];
-  const mistyped = ["status >= 500", ".a = ", "a && b", "status in [1]", "exists(a)", "not .a"];
-  const found = await page.evaluate(
-    async ([url, ...filters]) => filters.map((await import(url)).bareWords),
-    ["/static/explorer/query.js", ...words, ...valid, ...mistyped, '"a == b"'],
-  );
-  assert.deepEqual(found, [...words, ...[...valid, ...mistyped].map(() => ""), "a == b"]);
+  await enter(page, "Filter", ": no connection, or !");
+  await click(page, "Search for this text");
+  assert.equal(await box(page, "Search text").inputValue(), ": no connection, or !");
 });
 
 browserTest("local time applies to rows, buckets and entered times, and a URL keeps its meaning", async (page) => {

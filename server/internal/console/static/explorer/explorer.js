@@ -54,10 +54,12 @@ export function explorer(log, signal) {
 
   /** @param {View} changes */
   const search = (changes) => go({ ...changes, at: "", ...(changes.until && { live: "" }) }, "query");
+  /** How the server has read the current filter, once it has answered. @type {API.FilterParts | undefined} */
+  let parts;
   /** @type {import("./record.js").OnFilter} */
-  const filter = (path, json, include) => search({ where: narrow(view.where, path, json, include) });
+  const filter = (path, json, include) => search({ where: narrow(view.where, path, json, include, parts?.expression) });
   const choosePattern = (/** @type {string} */ json) =>
-    search({ where: narrow(view.where, "pattern()", json, true), patterns: "" });
+    search({ where: narrow(view.where, "pattern()", json, true, parts?.expression), patterns: "" });
   /** @param {string} at @param {View} [also] */
   const jump = (at, also) =>
     go({ ...inOrder, at: at === "end" ? "" : at, live: "", record: "", zone: zoneParam(view), ...also }, "position");
@@ -77,6 +79,7 @@ export function explorer(log, signal) {
   let skipped = 0;
   /** @param {API.Notes} more */
   function addNotes(more) {
+    parts ??= more.filter;
     // Requests overlap to an unknown degree, so the largest count is a lower bound.
     skipped = Math.max(skipped, more.skipped ?? 0);
     // Each code has its own limit, so that many invalid lines cannot hide a checksum mismatch.
@@ -198,8 +201,9 @@ export function explorer(log, signal) {
     form.show(view);
     warnings.clear();
     skipped = 0;
+    parts = undefined;
     addNotes({});
-    highlight(panes, view, signal, warn);
+    highlight(panes, view, () => parts?.words ?? [], signal, warn);
     extent = measure(log, query, signal);
     extent.then(
       (extent) => Promise.all([chart.load(query, extent, signal), fields.load(query, signal)]),

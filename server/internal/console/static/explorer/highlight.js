@@ -1,5 +1,5 @@
-// Marks the matches of the text search. Unlike the server's regular expressions, the browser's can take exponential
-// time, so a worker runs them.
+// Marks the matches of the text search, and the words of the filter. Unlike the server's regular expressions, the
+// browser's can take exponential time, so a worker runs them.
 import { h } from "../dom.js";
 
 const patience = 15000; // Milliseconds for one batch of texts.
@@ -12,18 +12,25 @@ const script =
     .trustedTypes?.createPolicy("matcher", { createScriptURL: () => url })
     .createScriptURL("") ?? url;
 
+/** Compiles a search as the server reads it. @param {string} text @param {boolean} regex @param {boolean} matchCase */
+function compile(text, regex, matchCase) {
+  // The flag u refuses what the server would read differently, but also most escaped punctuation.
+  const source = text.replace(regex ? /\\(\W)/gu : /(\W)/gu, (_, c) => `\\u{${c.codePointAt(0).toString(16)}}`);
+  return new RegExp(source.replace(/^\(\?i\)/, ""), matchCase && !source.startsWith("(?i)") ? "gu" : "giu");
+}
+
 /**
  * Marks what is below an element and what is added later, until the signal aborts.
- * @param {HTMLElement} root @param {import("./query.js").View} view @param {AbortSignal} signal @param {(why: string) => void} onfail
+ * @param {HTMLElement} root @param {import("./query.js").View} view
+ * @param {() => string[]} words of the filter, which arrive with the first records
+ * @param {AbortSignal} signal @param {(why: string) => void} onfail
  */
-export function highlight(root, { grep, regex, match_case }, signal, onfail) {
-  if (!grep) return;
-  // The flag u refuses what the server would read differently, but also most escaped punctuation.
-  const source = grep.replace(regex ? /\\(\W)/gu : /(\W)/gu, (_, c) => `\\u{${c.codePointAt(0).toString(16)}}`);
-  /** @type {RegExp} */
-  let pattern;
+export function highlight(root, { where, grep, regex, match_case }, words, signal, onfail) {
+  if (!grep && !where) return;
+  /** @type {RegExp[]} */
+  let search;
   try {
-    pattern = new RegExp(source.replace(/^\(\?i\)/, ""), match_case && !source.startsWith("(?i)") ? "gu" : "giu");
+    search = grep ? [compile(grep, Boolean(regex), Boolean(match_case))] : [];
   } catch {
     return onfail("Matches are not highlighted, because the browser cannot read this regular expression.");
   }
@@ -34,7 +41,8 @@ export function highlight(root, { grep, regex, match_case }, signal, onfail) {
   let timer = 0;
 
   function send() {
-    if (batch.length) return;
+    const patterns = [...search, ...words().map((word) => compile(word, false, false))];
+    if (batch.length || !patterns.length) return;
     for (const element of root.querySelectorAll(searched)) {
       if (done.has(element)) continue;
       done.add(element);
@@ -42,7 +50,7 @@ export function highlight(root, { grep, regex, match_case }, signal, onfail) {
       while (walker.nextNode()) batch.push(/** @type {Text} */ (walker.currentNode));
     }
     if (!batch.length) return;
-    worker.postMessage({ pattern, texts: batch.map((text) => text.data) });
+    worker.postMessage({ patterns, texts: batch.map((text) => text.data) });
     timer = window.setTimeout(() => {
       worker.terminate();
       onfail("Matches are not highlighted, because the search takes the browser too long.");

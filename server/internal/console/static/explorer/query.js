@@ -14,7 +14,12 @@ export const noQuery = { where: "", grep: "", regex: "", match_case: "", level: 
 
 /** Returns the zone in which a view's times are read: that of the URL's author if it matters, or else ours. @param {View} view */
 function zoneOf({ since, until, where = "", at = "", zone: given }) {
-  const times = [since, until, !/^(start|\d+)$|\d@\d/.test(at) && at, /@[^-]/.exec(where.replace(/"(\\.|[^"\\])*"/g, ""))?.[0]];
+  const times = [
+    since,
+    until,
+    !/^(start|\d+)$|\d@\d/.test(at) && at,
+    /(?<![\w.])@[^-]/.exec(where.replace(/"(\\.|[^"\\])*"/g, ""))?.[0],
+  ];
   return times.some((text) => text && !/^-\d|:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/.test(text)) ? given || "UTC" : zone;
 }
 
@@ -23,7 +28,7 @@ export const zoneParam = (view) => zoneOf(view).replace(/^UTC$/, "");
 
 /** @param {View} view */
 export const selection = ({ where, grep, regex, match_case, level, since, until, scan, related, at, zone }) => ({
-  where,
+  filter: where, // Unlike the parameter where, it may have words.
   level,
   since,
   until,
@@ -36,27 +41,23 @@ export const selection = ({ where, grep, regex, match_case, level, since, until,
   ...(related && (where || level || grep) && { related }), // Without a condition, every record is a match.
 });
 
-/** Returns the text that a filter is meant to search for, unless it is a valid or mistyped expression. @param {string} filter */
-export function bareWords(filter) {
-  if (/^"[^"]+"$/.test(filter)) return filter.slice(1, -1);
-  if (/^(\.{0,2}\/|\w+:\/\/)\S*$/.test(filter)) return filter; // A path or URL can contain operators.
-  const expression = /^[!(]|[=<>]|&&|\|\||\w\(|\(\s*\)|(^|[\s(])\.(?![./])|\sin\s*\[|^(true|false|null)($|\s+(and|or)\b)/;
-  return expression.test(filter) ? "" : filter;
-}
-
-/** Adds a condition to a filter. @param {string | undefined} where @param {string} path @param {string} json @param {boolean} include */
-export function narrow(where, path, json, include) {
+/**
+ * Adds a condition to a filter.
+ * @param {string | undefined} where @param {string} path @param {string} json @param {boolean} include
+ * @param {string} [expression] with which the filter ends, after any words and pairs; by default the whole filter
+ */
+export function narrow(where, path, json, include, expression = where ?? "") {
   // With [], != would mean that some element differs.
   const clause = include ? `${path} == ${json}` : path.includes("[]") ? `!(${path} == ${json})` : `${path} != ${json}`;
   if (!where || where === clause) return clause;
-  return `${/\|\||\bor\b/.test(where) ? `(${where})` : where} && ${clause}`;
+  const terms = where.slice(0, where.length - expression.length);
+  return `${terms}${/\|\||\bor\b/.test(expression) ? `(${expression})` : expression} && ${clause}`;
 }
 
 /** @param {(changes: View) => void} onsubmit */
 export function queryForm(onsubmit) {
   const paths = new Set(/** @type {string[]} */ ([])); // To complete.
   let shown = /** @type {View} */ ({});
-  let words = "";
   /** @type {() => void} */
   const submit = () => form.requestSubmit();
   /** @param {string} name @param {string} placeholder @param {string} [list] */
@@ -66,7 +67,7 @@ export function queryForm(onsubmit) {
   const flag = (name) => h("input", { type: "checkbox", "aria-label": name, onchange: submit });
   const options = levels.map((value) => h("option", { value }, `${value}+`));
   const inputs = {
-    where: text("Filter", '.status >= 500 && .user.name == "Ana", or words'),
+    where: text("Filter", "words, service=payments or .status >= 500"),
     grep: text("Search text", "Search text"),
     level: h("select", { "aria-label": "Level", onchange: submit }, h("option", { value: "" }, "All levels"), options),
     since: text("Since", "Since", "times"),
@@ -93,8 +94,6 @@ export function queryForm(onsubmit) {
   );
   form.addEventListener("submit", (event) => {
     event.preventDefault();
-    words = bareWords(inputs.where.value.trim());
-    if (words) [inputs.where.value, inputs.grep.value, flags.regex.checked] = ["", words, false];
     const values = Object.entries(inputs).map(([name, input]) => [name, name === "grep" ? input.value : input.value.trim()]);
     const checked = Object.entries(flags).map(([name, box]) => [name, box.checked ? "1" : ""]);
     onsubmit({ ...Object.fromEntries([...values, ...checked]), zone: zoneParam(shown) });
@@ -120,11 +119,10 @@ export function queryForm(onsubmit) {
       shown = view;
       /** @param {string} text @param {string} label @param {View} changes */
       const offer = (text, label, changes) => notice([text, button(label, () => onsubmit(changes))]);
-      const { grep, related } = view;
+      const { related } = view;
       const relation = selection(view).related ? "Showing all records" : "Enter a filter or a search to see all records";
       fill(
         problem,
-        grep === words && words && notice(`Searched the text for “${words}”. A filter names a field with a dot: .status >= 500`),
         related && offer(`${relation} that share ${related} with a match.`, "Show only the matches", { related: "" }),
         zoneOf(view) !== zone && offer(`The times of this query are in ${zoneOf(view)}.`, `Use ${zone}`, { zone }),
       );
@@ -133,7 +131,8 @@ export function queryForm(onsubmit) {
     /** Points at the part of the query that an error is about, and reports whether there is one. @param {unknown} error */
     blame(error) {
       if (!(error instanceof APIError)) return false;
-      const input = Object.entries(inputs).find(([name]) => name === error.parameter)?.[1];
+      const blamed = error.parameter === "filter" ? "where" : error.parameter;
+      const input = Object.entries(inputs).find(([name]) => name === blamed)?.[1];
       if (!input) return false;
       input.ariaInvalid = "true";
       input.setAttribute("aria-errormessage", problem.id);
