@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"example.com/jlq/internal/record/codec"
+	"example.com/jlq/internal/record/jsonl"
 )
 
 // Decoded is a record that [Values] has decoded. The caller owns it.
@@ -21,8 +22,9 @@ type Decoded[T any] struct {
 // Values yields the records of [Log.Records] in order, each decoded into a new T as by [Record.Decode]. It decodes on all
 // cores, and is the fastest way to replay a log. log is a [*Log] or a *partition.Partition. The sequence can be reused.
 //
-// Erased records are omitted, so the last offset that is yielded can be lower than that of the log's last record. The
-// values share no memory with the log or with each other, and may be kept.
+// Erased records and the blank lines of a plain file are omitted, so the last offset that is yielded can be lower than
+// that of the log's last record. Any other blank line of a partition is a record that does not decode, because it may
+// stand in for a lost one. The values share no memory with the log or with each other, and may be kept.
 //
 // For a record that does not decode, Values yields its Offset, a zero Value, and an error that names the offset and
 // wraps the cause. The loop may continue with the next record. Any other error is that of Records. It follows all
@@ -57,16 +59,19 @@ func Values[T any](log interface{ Reader(from uint64) *Reader }, from uint64) it
 				return skip(d)
 			}
 		}
+		plain := (*privateLog)(l).Local().Plain
 		r.records(r.bound(math.MaxUint64), func(rec Record, err error) bool {
-			erased := false
-			if err == nil {
-				erased, err = (*privateLog)(l).Erased(rec.Offset, rec.Data)
+			omit := false
+			if err == nil && plain {
+				omit = jsonl.IsBlank(rec.Data)
+			} else if err == nil {
+				omit, err = (*privateLog)(l).Erased(rec.Offset, rec.Data)
 			}
 			if err != nil {
 				s.fail(err)
 				return false
 			}
-			return erased || s.add(rec, r.block.json)
+			return omit || s.add(rec, r.block.json)
 		})
 		s.flush()
 	}

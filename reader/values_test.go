@@ -81,6 +81,8 @@ func requireLikeRecords[T any](t require.TestingT, path string, opts reader.Opti
 		var v T
 		if err != nil {
 			events = append(events, reader.Decoded[T]{Offset: reader.UnknownOffset}, err.Error())
+		} else if filepath.Ext(path) == ".jsonl" && jsonl.IsBlank(rec.Data) {
+			continue // Values passes over the blank lines of a plain file.
 		} else if err := rec.Decode(&v); err == nil {
 			events = append(events, reader.Decoded[T]{Offset: rec.Offset, Value: v})
 		} else {
@@ -236,8 +238,18 @@ func TestValuesOmitErased(t *testing.T) {
 	}
 }
 
+func TestValuesPassOverBlankLinesOfAPlainFile(t *testing.T) {
+	log := openLog(t, writeFile(t, "\ufeff", "1", "", " \t\r", "4", "", ""), nil)
+	var got []reader.Decoded[int]
+	for rec, err := range reader.Values[int](log, reader.Earliest) {
+		require.NoError(t, err)
+		got = append(got, rec)
+	}
+	require.Equal(t, []reader.Decoded[int]{{Offset: 1, Value: 1}, {Offset: 4, Value: 4}}, got)
+}
+
 func TestValuesNameTheOffsetOfAnError(t *testing.T) {
-	path := writeFile(t, `{"n":0}`, `{"s":"a","n":"x"}`, "   ", `{"n":3}`)
+	path := writeLog(t, partition.Options{Validate: partition.Frame}, `{"n":0}`, `{"s":"a","n":"x"}`, "   ", `{"n":3}`)
 	type value struct {
 		S string
 		N int
@@ -248,7 +260,7 @@ func TestValuesNameTheOffsetOfAnError(t *testing.T) {
 		got, errs = append(got, rec), append(errs, err)
 	}
 	require.Equal(t, []reader.Decoded[value]{{}, {Offset: 1}, {Offset: 2}, {Offset: 3, Value: value{N: 3}}}, got)
-	require.ErrorContains(t, errs[1], "app.jsonl: offset 1: ")
+	require.ErrorContains(t, errs[1], "log: offset 1: ")
 	require.ErrorAs(t, errs[1], new(*json.UnmarshalTypeError))
 	require.ErrorAs(t, errs[2], new(*partition.SyntaxError))
 	require.NotErrorIs(t, errs[2], reader.ErrErased)
