@@ -101,9 +101,9 @@
 //     string it is stored as U+FFFD as usual. A line with invalid UTF-8 does not decode.
 //
 // On amd64 and arm64, the codec is [sonic], unless the Go version is newer than sonic
-// supports. Decoding falls back to the slower encoding/json if the destination is not
-// a zero value or contains a map with non-string keys. sonic is known to differ from
-// encoding/json in these cases:
+// supports, or an amd64 processor lacks SSSE3, PCLMULQDQ or POPCNT. Decoding falls back
+// to the slower encoding/json if the destination is not a zero value or contains a map
+// with non-string keys. sonic is known to differ from encoding/json in these cases:
 //
 //   - It does not escape U+2028, and writes a backspace as \u0008 instead of \b.
 //   - If the values of a repeated key decode into maps, it merges the maps instead

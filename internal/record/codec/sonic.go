@@ -6,18 +6,28 @@ import (
 	"bytes"
 	"errors"
 	"reflect"
+	"runtime"
 	"sync"
 	"unicode/utf8"
 	"unsafe"
 
 	"github.com/bytedance/sonic"
 	"github.com/bytedance/sonic/decoder"
+	"golang.org/x/sys/cpu"
 )
+
+// sonicRuns reports whether the processor has every instruction in sonic's machine code. On amd64, sonic itself tests only
+// for SSE and AVX2. Its code for either also uses PSHUFB, of SSSE3, and PCLMULQDQ. Its code for AVX2 uses POPCNT too.
+// Virtual processors such as QEMU's default lack them.
+var sonicRuns = runtime.GOARCH != "amd64" || cpu.X86.HasSSSE3 && cpu.X86.HasPCLMULQDQ && cpu.X86.HasPOPCNT
 
 // encoder leaves sonic's option ValidateString off, because that would also rewrite the output of marshalers.
 var encoder = sonic.Config{SortMapKeys: true, CompactMarshaler: true}.Froze()
 
 func encode(v any) ([]byte, error) {
+	if !sonicRuns {
+		return encodeStd(v)
+	}
 	rec, err := encoder.Marshal(v)
 	if err == nil && !utf8.Valid(rec) {
 		return encodeStd(v) // replaces invalid UTF-8 in Go strings only
@@ -27,6 +37,9 @@ func encode(v any) ([]byte, error) {
 
 // decodeZero decodes rec, which is valid JSON, into the zero value that v points to. tr describes the type of v.
 func decodeZero(rec []byte, v any, tr traits) error {
+	if !sonicRuns {
+		return decodeStd(rec, v)
+	}
 	if tr.parsedKeys {
 		return decodeStd(rec, v) // sonic truncates integer map keys
 	}
