@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"io"
+	"sort"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -25,18 +27,20 @@ func wrongAt(d []byte) int {
 	return at
 }
 
+// jsonErrorAt returns the length of the longest prefix of d that can still become a JSON text, or -1 if d is one. It does
+// not use the offset in a [json.SyntaxError], whose meaning differs between releases of Go.
 func jsonErrorAt(d []byte) int {
-	var v json.RawMessage
-	e, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(d, &v))
-	switch {
-	case !ok:
+	if json.Valid(d) {
 		return -1
-	case strings.Contains(e.Error(), "unexpected end"):
-		return len(d)
-	case strings.Contains(e.Error(), "character ' '") && !bytes.HasSuffix(d[:e.Offset], []byte(" ")):
-		return len(d) // it adds a space of its own to see whether a number ends
 	}
-	return int(e.Offset) - 1
+	return sort.Search(len(d), func(last int) bool {
+		prefix := d[:last+1]
+		decoder := json.NewDecoder(bytes.NewReader(prefix))
+		if err := decoder.Decode(new(json.RawMessage)); err != nil {
+			return err != io.EOF && err != io.ErrUnexpectedEOF
+		}
+		return len(bytes.TrimLeft(prefix[decoder.InputOffset():], " \t\r\n")) > 0
+	})
 }
 
 func utf8ErrorAt(d []byte) int {
