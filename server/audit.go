@@ -37,7 +37,7 @@ func (s *Server) verifyAudit(c *call) error {
 			problems = append(problems, p.Path+": "+p.Reason)
 		}
 	}
-	return c.reply(struct {
+	return c.replyReport(struct {
 		OK         bool                    `json:"ok"`
 		Problems   []string                `json:"problems"`
 		Partitions []audit.PartitionReport `json:"partitions"`

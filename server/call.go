@@ -93,6 +93,7 @@ func (s *Server) serve(r route, exchange protocol.Exchange, w http.ResponseWrite
 	case e.status >= http.StatusInternalServerError:
 		s.opts.Logger.Warn("request failed", "request", req.Method+" "+req.URL.EscapedPath(), "error", err)
 	}
+	e = s.catalog.paths.explain(e)
 	if c.status != 0 {
 		// The status was sent. The text is not JSON, so it also stops a client behind a proxy
 		// that hides the broken connection.

@@ -35,6 +35,7 @@ type catalog struct {
 	*root
 	// others holds every served path, including the embedded root, by root.label, the name that clients use for it.
 	others  map[string]*root
+	paths   spellings       // how responses spell the paths of all roots
 	life    context.Context // ends when the server closes
 	spooled atomic.Int64    // the total size of the temporary copies of logs, in bytes
 	// copying has the locks that guard the temporary copies. A hash of a log's name selects its lock, so
@@ -49,7 +50,8 @@ type catalog struct {
 // openLog is an open log that concurrent requests share. It is closed when it has no users.
 type openLog struct {
 	name, kind  string
-	local       string // the log's name within the served directory that holds it
+	local       string    // the log's name within the served directory that holds it
+	paths       spellings // those of the catalog
 	loc         store.Location
 	source      *query.Source
 	destination *ingest.Destination
@@ -102,7 +104,7 @@ func newCatalog(life context.Context, paths []store.Location, opts *Options) (_ 
 	}()
 	roots := make([]*root, len(paths))
 	for i, path := range paths {
-		roots[i], err = newRoot(path, opts)
+		roots[i], err = newRoot(path, opts, &c.paths)
 		if err != nil {
 			return nil, err
 		}
@@ -241,7 +243,7 @@ func (c *catalog) tryOpen(name string, used time.Time) (*openLog, error) {
 
 	for c.closeIdle(false) {
 	}
-	l = &openLog{name: name, kind: kind, local: local, loc: loc, set: set, readOnly: readOnly, weight: 1, used: used, users: 2} // the catalog and the caller
+	l = &openLog{name: name, kind: kind, local: local, paths: c.paths, loc: loc, set: set, readOnly: readOnly, weight: 1, used: used, users: 2} // the catalog and the caller
 	if err := c.openSource(l, r, info); err != nil {
 		return nil, err
 	}

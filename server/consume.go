@@ -107,7 +107,7 @@ func (s *Server) fetch(c *call) error {
 	}
 	buf := replyBuffers.Get().(*[]byte)
 	defer replyBuffers.Put(buf)
-	*buf, err = appendFetched((*buf)[:0], leases, m.notes(l.name, leases, err))
+	*buf, err = appendFetched((*buf)[:0], leases, m.notes(l, leases, err))
 	// Only now does a disconnect mean a loss. Later, the client may have the whole response.
 	if err = cmp.Or(err, c.req.Context().Err()); err == nil {
 		// With its length known, the response needs no last chunk after the flush.
@@ -165,8 +165,8 @@ func appendFetched(dst []byte, leases []lease, problems notes) ([]byte, error) {
 
 // notes describes the leased records that may be wrong, and the failure of a partition, if any.
 // A block is read once, but every response with one of its records has the notice.
-func (m *membership) notes(log string, leases []lease, failed error) notes {
-	found := findings{log: log}
+func (m *membership) notes(log *openLog, leases []lease, failed error) notes {
+	found := findings{log: log.name, paths: log.paths}
 	for _, l := range leases {
 		if n := private.Of(l.message).Notice(); n != nil {
 			found.add(query.Event{Kind: query.Warning, Path: n.Log, ID: topic.ID{Partition: l.message.Partition()}, Err: n})
@@ -180,7 +180,7 @@ func (m *membership) notes(log string, leases []lease, failed error) notes {
 		} else if hasType[*group.LostError](failed) {
 			code = notice.RecordsTrimmed
 		}
-		all.add(apiNotice{Code: code, Message: failed.Error(), AffectsResult: true, Log: log})
+		all.add(apiNotice{Code: code, Message: log.paths.apply(failed.Error()), AffectsResult: true, Log: log.name})
 	}
 	return all
 }

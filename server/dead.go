@@ -51,6 +51,7 @@ func (s *Server) listDead(c *call) error {
 		}
 		reply.Count++
 		if reply.Count > skip && len(reply.Dead) < limit && size < maxReplyBytes {
+			letter.Path = s.catalog.paths.apply(letter.Path)
 			reply.Dead = append(reply.Dead, letter)
 			size += len(letter.Data()) + len(letter.Error)
 		}

@@ -36,7 +36,7 @@ func (s *Server) deleteGroup(c *call) error {
 	} else if err != nil {
 		return err
 	}
-	return c.reply(struct {
+	return c.replyReport(struct {
 		inspect.Backlog
 		Partitions []inspect.GroupLag `json:"partitions"`
 	}{backlog, orEmpty(rows)})

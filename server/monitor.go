@@ -63,7 +63,7 @@ func (s *Server) monitor() {
 				s.opts.Logger.Warn("cannot apply the age limit", "log", l.Name, "error", err)
 			}
 		}
-		s.alerts.Update(s.life, now, logs, err)
+		s.alerts.Update(s.life, now, logs, s.catalog.paths.wrap(err))
 		if err != nil && !failing && s.life.Err() == nil {
 			s.opts.Logger.Warn("cannot measure all logs", "error", err)
 		}
@@ -77,7 +77,8 @@ func (s *Server) monitor() {
 
 // useLog calls use with a log open. Of a file set it passes only the current file, because
 // rules follow rotations themselves, and acquire would copy all files after each change.
-func (s *Server) useLog(name string, use func(path string, source *query.Source) error) error {
+func (s *Server) useLog(name string, use func(path string, source *query.Source) error) (err error) {
+	defer func() { err = s.catalog.paths.wrap(err) }() // Alerts show the error to clients and receivers.
 	if set, _ := s.catalog.findSet(name); set != nil { // acquire reports the error
 		// The source shows the framing, which an empty file does not.
 		sample := set.last

@@ -55,6 +55,7 @@ type recordSpan struct {
 // use.
 type findings struct {
 	log       string // the name of the log
+	paths     spellings
 	collector notice.Collector
 
 	mu      sync.Mutex
@@ -64,7 +65,7 @@ type findings struct {
 
 // begin names the log, and adds what was found when it was opened. It precedes the queries.
 func (f *findings) begin(l *openLog) {
-	f.log = l.name
+	f.log, f.paths = l.name, l.paths
 	for _, e := range l.set.warnings {
 		f.add(e)
 	}
@@ -83,14 +84,14 @@ func (f *findings) add(e query.Event) {
 		f.listed.Skipped += e.Records
 	}
 	if f.collector.AddUpTo(n, shownNotices) {
-		f.listed.add(newAPINotice(f.log, e))
+		f.listed.add(newAPINotice(f.log, f.paths, e))
 	}
 }
 
 // ofGroup returns a group.Options.Notify for a request about l. It omits the offsets, which
 // belong to an unknown partition or count dead letters.
 func (f *findings) ofGroup(l *openLog) func(*reader.Notice) {
-	f.log = l.name
+	f.log, f.paths = l.name, l.paths
 	return func(n *reader.Notice) {
 		f.add(query.Event{Kind: query.Warning, Path: l.loc.Path(), Err: notice.New(n.Code, n.Log, n.Err)})
 	}
@@ -151,9 +152,9 @@ func trimmedEvent(partition int, from, to uint64) query.Event {
 }
 
 // newAPINotice converts an event that has a notice.
-func newAPINotice(log string, e query.Event) apiNotice {
+func newAPINotice(log string, paths spellings, e query.Event) apiNotice {
 	n := e.Notice()
-	a := apiNotice{Code: n.Code, Message: eventText(e, notice.RemedyFor(n)), AffectsResult: n.AffectsResult, Log: log}
+	a := apiNotice{Code: n.Code, Message: paths.apply(eventText(e, notice.RemedyFor(n))), AffectsResult: n.AffectsResult, Log: log}
 	if n.From < n.To {
 		a.Records = &recordSpan{e.ID.Partition, n.From, n.To}
 	}

@@ -18,7 +18,6 @@ type root struct {
 	// label is the name that clients use for the single log. For a directory, clients use label/NAME for each log in it. If
 	// label is "", the logs are served under their names in dir.
 	label string
-	given string // the path of dir as the operator spelled it, if that was made absolute
 	opts  *Options
 	space namespace
 	// fence holds the paths of the local logs served so far, in which file operations refuse to follow symbolic links.
@@ -27,8 +26,8 @@ type root struct {
 	file  atomic.Pointer[discover.File] // the last examination of the single log's file, reused while that is unchanged
 }
 
-// newRoot decides whether loc is a directory of logs or a single log.
-func newRoot(loc store.Location, opts *Options) (*root, error) {
+// newRoot decides whether loc is a directory of logs or a single log. It adds the spellings of a local root to paths.
+func newRoot(loc store.Location, opts *Options, paths *spellings) (*root, error) {
 	if opts.SigningKey != nil && !loc.Can(store.Signing) {
 		return nil, fmt.Errorf("%s: a log at a URL cannot be signed; omit the signing key", loc)
 	}
@@ -37,7 +36,7 @@ func newRoot(loc store.Location, opts *Options) (*root, error) {
 	if loc.Can(store.Archival) {
 		r.space = &bucketNames{streamNames: streamNames{r}}
 	}
-	isDir := true
+	isDir, given := true, loc.Given()
 	if loc.Can(store.Segments) {
 		r.space = &fileNames{root: r}
 		info, err := os.Stat(loc.Path())
@@ -56,6 +55,7 @@ func newRoot(loc store.Location, opts *Options) (*root, error) {
 		if !discover.PlainName(r.label) { // such as "."
 			r.label = filepath.Base(path)
 		}
+		paths.add(path, given)
 	}
 	if isDir {
 		if kind, err := inspect.DirKind(r.dir); kind == "" {
@@ -63,23 +63,21 @@ func newRoot(loc store.Location, opts *Options) (*root, error) {
 				r.dir, r.tree = loc, newTree(loc.Path(), opts)
 			} else if loc.Can(store.Segments) {
 				// Requests open logs by their paths, long after the working directory may have changed.
-				r.given = r.dir.Path()
 				r.dir = store.Local(loc.FS(), store.Absolute(r.dir.Path()))
+				paths.add(r.dir.Path(), given)
 			}
 			return r, err
 		}
 	}
 	r.dir, r.only = loc.Dir(), filepath.Base(loc.Name())
-	return r, nil
-}
-
-// asGiven returns the location of l, a log in r, by the path that the operator gave. The path is absolute if the working
-// directory has changed since.
-func (r *root) asGiven(l *openLog) store.Location {
-	if r.given == "" || l.loc.Path() != r.dir.Join(l.local).Path() || store.Absolute(r.given) != r.dir.Path() {
-		return l.loc
+	if loc.Can(store.Segments) { // The index and the groups of a log can lie beside it.
+		parent := filepath.Join(given, "..")
+		if r.label != r.only { // The operator gave a link, and no path to the directory of its target.
+			parent = "."
+		}
+		paths.add(r.dir.Path(), parent)
 	}
-	return store.Local(r.dir.FS(), r.given).Join(l.local)
+	return r, nil
 }
 
 // hasOther reports whether the directory r has an entry with a name that is not the file at loc.

@@ -67,7 +67,7 @@ func (s *Server) search(c *call) error {
 		}
 		err := s.searchLog(ctx, name, q.Query, r)
 		if err != nil && (r.Name != "" || classify(err).status != http.StatusNotFound) {
-			*r = logResult{Name: name, Error: classify(err).Message, lacks: r.lacks} // a partial count would pass for an exact one
+			*r = logResult{Name: name, Error: s.catalog.paths.explain(err).Message, lacks: r.lacks} // a partial count would pass for an exact one
 			if errors.Is(err, store.ErrUnavailable) {
 				outages.Add(1)
 			}
@@ -114,7 +114,7 @@ func (s *Server) search(c *call) error {
 	} else if total == 0 && pattern != "*" {
 		return failure(http.StatusNotFound, "no log has a name that matches %q; * stands for any text", pattern)
 	} else if len(absent) > 0 {
-		overall.add(newAPINotice("", warningEvent(notice.FieldAbsent, "no record in the searched logs and times has the field %s", strings.Join(absent, " or "))))
+		overall.add(newAPINotice("", s.catalog.paths, warningEvent(notice.FieldAbsent, "no record in the searched logs and times has the field %s", strings.Join(absent, " or "))))
 	}
 	return c.reply(map[string]any{
 		"count": count, "skipped": skipped, "searched": total - failed, "failed": failed, "warned": warned, "affected": affected,

@@ -98,7 +98,7 @@ func (s *Server) status(ctx context.Context, name string, budget *int64) (status
 	partOfTopic := status.Topic != "" && l.kind != inspect.KindTopic
 	changesWithoutStamp := func(g inspect.Backlog) bool { return g.Active || g.Lag > 0 || l.kind == inspect.KindFile }
 	if err != nil {
-		status.Error = err.Error()
+		status.Error = c.paths.apply(err.Error())
 	} else if !partOfTopic && !slices.ContainsFunc(status.Groups, changesWithoutStamp) {
 		status.stamp = stamp
 	}
@@ -169,7 +169,7 @@ func (s *Server) statusOfAll(ctx context.Context) ([]logStatus, error) {
 		c.mu.Unlock()
 		if !gone {
 			empty := inspect.EmptyOverview(cmp.Or(kind, r.space.guessKind(local)), r.dir)
-			all = append(all, logStatus{Name: name, Overview: empty, Error: err.Error()})
+			all = append(all, logStatus{Name: name, Overview: empty, Error: c.paths.apply(err.Error())})
 			if (r.only != "" || r.dir.Can(store.Archival)) && errors.Is(err, store.ErrUnavailable) {
 				outage = err
 			}
@@ -204,15 +204,14 @@ func (s *Server) stat(c *call) error {
 	} else if l.set.copied {
 		return refuse(errNotLines, "%s has no segments, because it is rotated, compressed or not one JSON value per line", l.name)
 	}
-	r, _ := s.catalog.resolve(l.name)
-	status, err := inspect.Stat(c.ctx, r.asGiven(l), nil)
+	status, err := inspect.Stat(c.ctx, l.loc, nil)
 	if err != nil {
 		return err
 	}
 	if err := errors.Join(status.Errors...); err != nil { // the JSON form would omit them silently
 		return err
 	}
-	return c.reply(status)
+	return c.replyReport(status)
 }
 
 func (s *Server) getGroup(c *call) error {
@@ -238,7 +237,7 @@ func (s *Server) getGroup(c *call) error {
 	if err != nil && !errors.Is(err, fs.ErrPermission) { // a reader may lack access to the lock files
 		return err
 	}
-	return c.reply(struct {
+	return c.replyReport(struct {
 		inspect.Backlog
 		Partitions []inspect.GroupLag `json:"partitions"`
 		Members    []group.MemberInfo `json:"members"`

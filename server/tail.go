@@ -122,7 +122,7 @@ func (t *tail) run(limit uint64) error {
 		case n == nil:
 		case e.Kind != query.Warning || t.found.collector.Add(n): // the query repeats the search that found the start
 			t.found.markChanged(e)
-			t.sendNotice(newAPINotice(l.name, e))
+			t.sendNotice(newAPINotice(l.name, l.paths, e))
 		}
 	}
 	for _, n := range t.found.notes().Notices {
@@ -178,7 +178,7 @@ func (t *tail) run(limit uint64) error {
 	if err == nil {
 		t.sendNamed("end", "", struct{}{})
 	} else {
-		t.sendNamed("error", "", classify(err))
+		t.sendNamed("error", "", l.paths.explain(err))
 	}
 	return t.flushPending()
 }

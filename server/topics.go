@@ -135,5 +135,5 @@ func (s *Server) deletePartition(c *call) error {
 	if err != nil {
 		return err
 	}
-	return c.reply(plan)
+	return c.replyReport(plan)
 }
