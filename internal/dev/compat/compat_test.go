@@ -13,6 +13,7 @@
 // on some fixtures and commands. This reports intended differences too.
 //
 //	go test ./internal/dev/compat -run Binary/output/topic -binary /path/to/jlq -commands '^grep'
+//	go test ./internal/dev/compat -run Binary/http -binary /path/to/jlq
 package compat
 
 import (
@@ -76,6 +77,7 @@ func TestReleases(t *testing.T) {
 			found, selected := compareFlags(t, old, current), reads(basicOptions)
 			if release == latest {
 				found, selected = append(found, compareAPI(t, tree, root, api)...), latestReads
+				found = append(found, compareResponses(t, old, current)...)
 			}
 			choose := func(t *testing.T) []string { return append(testplan.Sample(t, selected, 36, 36), changes...) }
 			output, neverSucceeded := compareOutput(t, old, current, choose, release == latest)
@@ -106,6 +108,7 @@ func TestBinary(t *testing.T) {
 	selected := slices.DeleteFunc(slices.Concat(latestReads, changes), func(c string) bool { return !pattern.MatchString(c) })
 	require.NotEmpty(t, selected)
 	found, _ := compareOutput(t, *baseline, jlqtest.Binary(t), func(*testing.T) []string { return selected }, true)
+	t.Run("http", func(t *testing.T) { found = append(found, compareResponses(t, *baseline, jlqtest.Binary(t))...) })
 	for _, d := range found {
 		t.Errorf("%s\n%s", d.name, d.detail)
 	}
