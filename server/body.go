@@ -5,14 +5,19 @@ import (
 	"compress/gzip"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"os"
+	"reflect"
+	"slices"
 	"strings"
 
 	"github.com/klauspost/compress/zstd"
 
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/record/jsonl"
 )
 
 // Read reads the request body, with a new deadline for each call.
@@ -122,7 +127,7 @@ func (c *call) decodeZstd(body []byte, limit int, memory *quota) (_ []byte, err 
 	return c.readAll(d, limit, limit, memory)
 }
 
-// decode reads a body of one JSON object into v.
+// decode reads a body of one JSON object into the struct that v points to.
 func (c *call) decode(v any) error {
 	body, err := c.body(1<<20, &c.server.commandBytes)
 	if err != nil {
@@ -130,11 +135,41 @@ func (c *call) decode(v any) error {
 	}
 	decoder := json.NewDecoder(bytes.NewReader(body))
 	decoder.DisallowUnknownFields()
-	if err = decoder.Decode(v); err == io.EOF || err == nil && len(bytes.TrimSpace(body[decoder.InputOffset():])) > 0 {
-		err = errors.New("expected one JSON object")
-	}
-	if err != nil {
-		return failure(http.StatusBadRequest, "invalid body: %v; see /openapi.yaml", err)
+	if decoder.Decode(v) != nil || len(bytes.TrimSpace(body[decoder.InputOffset():])) > 0 {
+		return failure(http.StatusBadRequest, "invalid body: %s; see /openapi.yaml", bodyFault(body, reflect.TypeOf(v).Elem()))
 	}
 	return nil
+}
+
+// expectedValues describes the type of each field that a body can have.
+var expectedValues = map[reflect.Type]string{
+	reflect.TypeFor[bool]():     "true or false",
+	reflect.TypeFor[string]():   "a string",
+	reflect.TypeFor[[]string](): "an array of strings",
+}
+
+// bodyFault says why body does not decode into the struct type t, whose keys are the names of its fields. The errors of
+// encoding/json name Go types, and differ between releases of Go.
+func bodyFault(body []byte, t reflect.Type) string {
+	if syntax, ok := errors.AsType[*jsonl.SyntaxError](jsonl.CheckText(body)); ok && !jsonl.IsBlank(body) {
+		return fmt.Sprintf("expected one JSON object; at byte %d: %s", syntax.Position, syntax.Reason)
+	}
+	var members map[string]json.RawMessage
+	if json.Unmarshal(body, &members) != nil {
+		return "expected one JSON object"
+	}
+	var known []string
+	for field := range t.Fields() {
+		known = append(known, strings.ToLower(field.Name))
+	}
+	for _, key := range slices.Sorted(maps.Keys(members)) {
+		i := slices.IndexFunc(known, func(name string) bool { return strings.EqualFold(name, key) })
+		if i < 0 {
+			return fmt.Sprintf("unknown key %q; this route accepts: %s", key, strings.Join(known, ", "))
+		}
+		if want := t.Field(i).Type; json.Unmarshal(members[key], reflect.New(want).Interface()) != nil {
+			return fmt.Sprintf("%q must be %s", key, expectedValues[want])
+		}
+	}
+	return "a key appears twice, and its first value has the wrong type" // members holds only the last value
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -47,7 +48,9 @@ func readAppendTokens(path string) (tokens []server.AppendToken, err error) {
 			tokens = append(tokens, server.AppendToken{Token: words[0], Logs: words[1:]})
 		}
 	}
-	if err := lines.Err(); err != nil {
+	if err := lines.Err(); errors.Is(err, bufio.ErrTooLong) {
+		return nil, fmt.Errorf("serve: --append-token-file: %s has a line of 64 KiB or more; put one token and its logs on each line", path)
+	} else if err != nil {
 		return nil, fmt.Errorf("serve: --append-token-file: %s: %w", path, err)
 	}
 	if tokens == nil {

@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"example.com/jlq/internal/record/jsonl"
 )
 
 const byteOrderMark = "\ufeff"
@@ -30,8 +32,9 @@ func decodeStrict(data []byte, v any) error {
 		}
 		i += size
 	}
-	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(data, new(json.RawMessage))); ok {
-		return c.errorAt(int(syntax.Offset)-1, "%v; write plain JSON, without comments or trailing commas", syntax)
+	// The wording and the position of a syntax error of encoding/json differ between releases of Go.
+	if syntax, ok := errors.AsType[*jsonl.SyntaxError](jsonl.CheckText(data)); ok {
+		return c.errorAt(syntax.Position, "%s; write plain JSON, without comments or trailing commas", syntax.Reason)
 	}
 	c.dec.UseNumber()
 	if err := c.value(reflect.TypeOf(v), "the file"); err != nil {
