@@ -1,4 +1,4 @@
-# Runs the README's test command on each system.
+# Runs the README's test command on each system, with two releases of Go.
 # This workflow has never run: it has only been checked with actionlint.
 name: test
 
@@ -13,6 +13,8 @@ jobs:
       fail-fast: false
       matrix:
         os: [ubuntu-latest, macos-latest, windows-latest]
+        # The oldest release that go.mod accepts, and the newest one.
+        go: ["1.26", stable]
     runs-on: ${{ matrix.os }}
     timeout-minutes: 30
     steps:
@@ -20,6 +22,6 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           # go.mod names the oldest release that works, not the latest patch.
-          go-version: "1.26"
+          go-version: ${{ matrix.go }}
           check-latest: true
       - run: go test ./...
