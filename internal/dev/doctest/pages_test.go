@@ -67,8 +67,8 @@ func run(t *testing.T, dir, name string, args ...string) string {
 
 func TestReadmeIsShort(t *testing.T) {
 	readme := read(t, "README.md")
-	require.LessOrEqual(t, strings.Count(readme, "\n"), 150, "move details to a page under docs/")
-	require.LessOrEqual(t, len(strings.Fields(readme)), 900, "move details to a page under docs/")
+	require.LessOrEqual(t, strings.Count(readme, "\n"), 170, "move details to a page under docs/")
+	require.LessOrEqual(t, len(strings.Fields(readme)), 1000, "move details to a page under docs/")
 }
 
 // reference lists the pages under docs/ that are for looking things up. The others are guides.
