@@ -197,6 +197,7 @@ func (a *app) newPrinter(path string, f *formatFlags, opts recordfmt.Options) (p
 	opts.Format, opts.Fields, opts.RawCells = f.format, f.fields, f.rawCells
 	opts.Human = opts.Human && a.out.Terminal
 	opts.Visible = a.out.Terminal || f.color.value == "always"
+	opts.Terminal = a.out.Terminal
 	if a.useColor(f.color.value) {
 		opts.Palette = recordfmt.Colors
 	}
