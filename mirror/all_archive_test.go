@@ -13,13 +13,12 @@ import (
 	"example.com/jlq/internal/archive/archivetest"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
-	"example.com/jlq/topic"
 )
 
 func TestAllThroughPrefix(t *testing.T) {
 	dir, restored, all := t.TempDir(), t.TempDir(), &Options{All: true, patience: time.Nanosecond}
 	add(t, filepath.Join(dir, "App.v1"), nil, 5, 0)
-	require.NoError(t, topic.Create(filepath.Join(dir, "orders"), 2, nil))
+	createTopic(t, filepath.Join(dir, "orders"), 2)
 	add(t, filepath.Join(dir, "orders", "1"), nil, 3, 0)
 	b, url := archivetest.New(t)
 	prefix := url + "/Y.2026/logs"

@@ -33,7 +33,7 @@ func TestAllCluster(t *testing.T) {
 	require.ErrorIs(t, err, ErrManyLogs)
 
 	require.NoError(t, os.Mkdir(from, 0o700))
-	require.NoError(t, topic.Create(from+"/orders", 2, nil))
+	createTopic(t, from+"/orders", 2)
 	for _, name := range []string{"orders/1", "events", "app.jsonl", "Upper"} {
 		add(t, filepath.Join(from, name), nil, 3, 0)
 		consume(t, openGroup(t, nil, filepath.Join(from, name), "g"), 2, 0)

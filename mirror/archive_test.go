@@ -21,6 +21,7 @@ import (
 	"example.com/jlq/internal/archive"
 	"example.com/jlq/internal/archive/archivetest"
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/store"
@@ -31,7 +32,7 @@ import (
 // inObjects copies with n records in each object.
 func inObjects(t *testing.T, from, to string, n int) {
 	t.Helper()
-	_, err := Copy(t.Context(), from, to, &Options{batch: n, patience: time.Nanosecond})
+	_, err := Copy(t.Context(), from, to, &Options{batch: n, patience: time.Nanosecond, fs: nosync.BelowCI()})
 	require.NoError(t, err)
 	requireSame(t, nil, from, to)
 }
@@ -333,7 +334,7 @@ func TestArchiveMaxLag(t *testing.T) {
 
 func TestArchiveOfTopicLosesCatalog(t *testing.T) {
 	from, _ := paths(t)
-	require.NoError(t, topic.Create(from, 2, nil))
+	createTopic(t, from, 2)
 	add(t, topic.PartitionPath(from, 0), nil, 5, 0)
 	b, url := archivetest.New(t)
 	mustCopy(t, from, url+"/log")
@@ -356,7 +357,7 @@ func TestArchiveOfTopicLosesCatalog(t *testing.T) {
 
 func TestArchiveKeepsDeletedPartition(t *testing.T) {
 	from, restored := paths(t)
-	require.NoError(t, topic.Create(from, 2, nil))
+	createTopic(t, from, 2)
 	add(t, topic.PartitionPath(from, 1), nil, 15, 0)
 	b, url := archivetest.New(t)
 	mustCopy(t, from, url+"/log")
@@ -396,7 +397,7 @@ func TestArchiveOfRacingTopics(t *testing.T) {
 	var topics [2]string
 	for n := range topics {
 		topics[n], _ = paths(t)
-		require.NoError(t, topic.Create(topics[n], 6, nil))
+		createTopic(t, topics[n], 6)
 		for i := range 6 {
 			edit(t, topic.PartitionPath(topics[n], i), nil, func(p *partition.Partition) {
 				_, err := p.Append(fmt.Appendf(nil, `{"topic":%d}`, n))

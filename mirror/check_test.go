@@ -139,7 +139,7 @@ func TestCheckErrors(t *testing.T) {
 
 func TestCheckTopic(t *testing.T) {
 	from, to := paths(t)
-	require.NoError(t, topic.Create(from, 2, nil))
+	createTopic(t, from, 2)
 	add(t, topic.PartitionPath(from, 1), nil, 5, 0)
 	mustCopy(t, from, to)
 	requireVerdict(t, from, to, Identical)

@@ -214,7 +214,7 @@ func TestCluster(t *testing.T) {
 		_, err = Copy(t.Context(), to, to+"/", nil)
 		require.ErrorContains(t, err, "the same log")
 
-		require.NoError(t, topic.Create(other, 1, nil))
+		createTopic(t, other, 1)
 		_, err = Copy(t.Context(), other, to, nil)
 		requireDiverged(t, err, "is not a topic")
 		mustCopy(t, other, c.Path("topic"))

@@ -20,6 +20,7 @@ import (
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
@@ -27,7 +28,7 @@ import (
 )
 
 // impatient returns options that do not wait for other processes.
-func impatient() *Options { return &Options{patience: time.Nanosecond} }
+func impatient() *Options { return &Options{patience: time.Nanosecond, fs: nosync.BelowCI()} }
 
 // rewrite changes a file in place, and returns a function that restores it.
 func rewrite(t *testing.T, path string, change func([]byte) []byte) (restore func()) {
@@ -195,7 +196,7 @@ func TestChecksumBeingOverwritten(t *testing.T) {
 func TestDamagedPartitionOfTopic(t *testing.T) {
 	testplan.Concurrent(t)
 	from, to := paths(t)
-	require.NoError(t, topic.Create(from, maxCopying+2, nil))
+	createTopic(t, from, maxCopying+2)
 	for i := range maxCopying + 2 {
 		add(t, topic.PartitionPath(from, i), nil, 5, 0)
 	}
@@ -429,7 +430,7 @@ func TestFollowerLosesSource(t *testing.T) {
 			case "partition":
 				add(t, from, nil, 2, 0)
 			case "topic":
-				require.NoError(t, topic.Create(from, 1, nil))
+				createTopic(t, from, 1)
 				add(t, topic.PartitionPath(from, 0), nil, 2, 0)
 				copied = topic.PartitionPath(to, 0)
 			}

@@ -17,7 +17,6 @@ import (
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
-	"example.com/jlq/topic"
 )
 
 func rememberedBy(t *testing.T, fsys vfs.FS, path string) []erasure.Entry {
@@ -108,7 +107,7 @@ func TestRememberedReachLetters(t *testing.T) {
 	for _, part := range []string{"", "0"} {
 		from, backup := paths(t)
 		if part != "" {
-			require.NoError(t, topic.Create(from, 1, nil))
+			createTopic(t, from, 1)
 		}
 		add(t, filepath.Join(from, part), nil, 4, 0)
 		consume(t, openGroup(t, nil, from, "g"), 4, 0, 1, 2)

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"bytes"
+	"cmp"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -18,6 +19,7 @@ import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
@@ -30,6 +32,7 @@ func copyLogged(t *testing.T, from, to string, opts Options) string {
 	t.Helper()
 	var logged bytes.Buffer
 	opts.Logger = slog.New(slog.NewTextHandler(&logged, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	opts.fs = cmp.Or(opts.fs, nosync.BelowCI())
 	_, err := Copy(t.Context(), from, to, &opts)
 	require.NoError(t, err)
 	return strings.ReplaceAll(logged.String(), `\\`, `\`) // The logger escapes the separators of Windows.
@@ -47,7 +50,7 @@ func masked(offset uint64) erasure.Entry {
 
 func eraseIn(t *testing.T, path string, opts partition.Options, entries ...erasure.Entry) {
 	t.Helper()
-	_, err := private.Of(&opts).Erase(t.Context(), path, entries...)
+	_, err := private.Of(unsynced(&opts)).Erase(t.Context(), path, entries...)
 	require.NoError(t, err)
 }
 

@@ -21,7 +21,7 @@ func TestLettersOfTheCopyAreNotCalledDeleted(t *testing.T) {
 
 func TestLettersOfDeletedPartitionAreCopied(t *testing.T) {
 	from, to := paths(t)
-	require.NoError(t, topic.Create(from, 2, nil))
+	createTopic(t, from, 2)
 	add(t, topic.PartitionPath(from, 1), nil, 2, 0)
 	consume(t, openGroup(t, nil, from, "g"), 2, 1)
 	_, err := topic.Delete(from, topic.Deletion{Partitions: []int{1}, Force: true}, nil)

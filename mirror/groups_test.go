@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +20,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/natstest"
+	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
@@ -26,11 +28,11 @@ import (
 	"example.com/jlq/topic"
 )
 
-var withGroups = &Options{Groups: true, patience: time.Millisecond}
+var withGroups = &Options{Groups: true, patience: time.Millisecond, fs: nosync.BelowCI()}
 
 func openGroup(t *testing.T, fsys vfs.FS, path, name string) *group.Group {
 	t.Helper()
-	g, err := group.Open(path, name, &group.Options{FS: fsys, MaxAttempts: 1, CreateOnReset: true})
+	g, err := group.Open(path, name, &group.Options{FS: cmp.Or(fsys, nosync.BelowCI()), MaxAttempts: 1, CreateOnReset: true})
 	require.NoError(t, err)
 	return g
 }
@@ -109,7 +111,7 @@ func atOffset(offset uint64) func(group.DeadLetter) bool {
 func TestGroups(t *testing.T) {
 	cases := map[string]func(t *testing.T, from, to string){
 		"round trip": func(t *testing.T, from, to string) {
-			require.NoError(t, topic.Create(from, 1, nil))
+			createTopic(t, from, 1)
 			add(t, from+"/0", nil, 10, 0)
 			config := partition.Config{SegmentRecords: 3, MaxRecords: 2, MaxHeldAge: time.Hour}
 			require.NoError(t, partition.WriteConfig(from, nil, config))
@@ -204,7 +206,7 @@ func TestGroups(t *testing.T) {
 			require.EqualValues(t, 2, readOffsets(t, nil, from).Groups["reset"]["0"].Next)
 		},
 		"one partition": func(t *testing.T, from, to string) {
-			require.NoError(t, topic.Create(from, 2, nil))
+			createTopic(t, from, 2)
 			for i := range 2 {
 				add(t, topic.PartitionPath(from, i), nil, 5, 0)
 				consume(t, openGroup(t, nil, topic.PartitionPath(from, i), "g"), 2+i, uint64(i))
@@ -242,7 +244,7 @@ func TestGroups(t *testing.T) {
 			require.Empty(t, readOffsets(t, nil, to).Groups)
 		},
 		"follow": func(t *testing.T, from, to string) {
-			require.NoError(t, topic.Create(from, 1, nil))
+			createTopic(t, from, 1)
 			wait := follow(t, from, to, *withGroups)
 			add(t, from+"/0", nil, 5, 0)
 			consume(t, openGroup(t, nil, from, "g"), 4, 2)

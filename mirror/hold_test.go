@@ -25,7 +25,7 @@ func TestVanishedHold(t *testing.T) {
 		}},
 		"new topic": {event: func(t *testing.T, dir string) {
 			require.NoError(t, os.RemoveAll(dir))
-			require.NoError(t, topic.Create(dir, 1, nil))
+			createTopic(t, dir, 1)
 		}},
 		"new directory": {event: func(t *testing.T, dir string) {
 			require.NoError(t, os.RemoveAll(dir))
@@ -36,7 +36,7 @@ func TestVanishedHold(t *testing.T) {
 			t.Run(name+"/"+source, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) { // the clock stands still, so only stop updates the hold
 					dir, to := paths(t)
-					require.NoError(t, topic.Create(dir, 1, nil))
+					createTopic(t, dir, 1)
 					j := newJob(&Options{Follow: true})
 					j.from, j.to = newEndpoint(store.Resolve(nil, filepath.Join(dir, suffix))), newEndpoint(store.Resolve(nil, to))
 					require.NoError(t, j.checkLogs())

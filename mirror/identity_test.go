@@ -190,7 +190,7 @@ func TestGroupsSurviveNewID(t *testing.T) {
 
 func TestRefusedTopicKeepsIDs(t *testing.T) {
 	from, to := paths(t)
-	require.NoError(t, topic.Create(from, 2, nil))
+	createTopic(t, from, 2)
 	require.NoError(t, topic.Create(to, 1, &topic.Options{Name: "from"}))
 	// An unlisted partition is compared after the listed ones.
 	spell(t, to+"1", "1", 0)

@@ -11,6 +11,7 @@ import (
 
 	"example.com/jlq/internal/archive/archivetest"
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/topic"
 )
@@ -32,7 +33,7 @@ func restoreRest(t *testing.T, url string) string {
 	t.Helper()
 	var logged strings.Builder
 	_, to := paths(t)
-	_, err := Copy(t.Context(), url, to, &Options{SkipExpired: true, Logger: slog.New(slog.NewTextHandler(&logged, nil))})
+	_, err := Copy(t.Context(), url, to, &Options{SkipExpired: true, fs: nosync.BelowCI(), Logger: slog.New(slog.NewTextHandler(&logged, nil))})
 	require.NoError(t, err)
 	checkWith(t, url, to, nil, Identical)
 	return logged.String()
@@ -108,7 +109,7 @@ func TestLifecycleFailedProbeOnlyWarns(t *testing.T) {
 // Release 0.3.0 renews neither the catalog of a topic nor that of a quiet partition.
 func TestLifecycleOfEarlierTopic(t *testing.T) {
 	from, _ := paths(t)
-	require.NoError(t, topic.Create(from, 2, nil))
+	createTopic(t, from, 2)
 	for i := range 2 {
 		add(t, topic.PartitionPath(from, i), nil, 5, 0)
 	}

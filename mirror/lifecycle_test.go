@@ -124,7 +124,7 @@ func TestLifecycleOfIdleTopic(t *testing.T) {
 func TestLifecycleBesideFollower(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		from, restored := paths(t)
-		require.NoError(t, topic.Create(from, 2, nil))
+		createTopic(t, from, 2)
 		b, url := archivetest.New(t)
 		wait := follow(t, from, url+"/log", Options{MaxLag: 2 * time.Second})
 		for round := range uint64(3) {

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io/fs"
@@ -19,6 +20,7 @@ import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/offsets"
@@ -29,10 +31,22 @@ import (
 	"example.com/jlq/topic"
 )
 
+// unsynced returns a copy of opts that does not sync, unless opts has its own file system.
+func unsynced(opts *partition.Options) *partition.Options {
+	o := *cmp.Or(opts, &partition.Options{})
+	o.FS = cmp.Or(o.FS, nosync.FS)
+	return &o
+}
+
+func createTopic(t *testing.T, path string, partitions int) {
+	t.Helper()
+	require.NoError(t, topic.Create(path, partitions, &topic.Options{Partition: *unsynced(nil)}))
+}
+
 // edit opens a partition, calls do and closes it.
 func edit(t *testing.T, path string, opts *partition.Options, do func(*partition.Partition)) {
 	t.Helper()
-	p, err := partition.Open(path, opts)
+	p, err := partition.Open(path, unsynced(opts))
 	require.NoError(t, err)
 	do(p)
 	require.NoError(t, p.Close())
@@ -106,7 +120,7 @@ func requireSame(t *testing.T, fsys vfs.FS, from, to string) {
 
 func mustCopy(t *testing.T, from, to string) Result {
 	t.Helper()
-	r, err := Copy(t.Context(), from, to, nil)
+	r, err := Copy(t.Context(), from, to, &Options{fs: nosync.BelowCI()})
 	require.NoError(t, err)
 	requireSame(t, nil, from, to)
 	return r
@@ -126,7 +140,7 @@ func paths(t *testing.T) (from, to string) {
 // follow starts a follower. wait returns its error, after canceling it if stop is set.
 func follow(t *testing.T, from, to string, opts Options) (wait func(stop bool) (Result, error)) {
 	ctx, cancel := context.WithCancel(t.Context())
-	opts.Follow = true
+	opts.Follow, opts.fs = true, cmp.Or(opts.fs, nosync.BelowCI())
 	var running sync.WaitGroup
 	var r Result
 	var err error
@@ -303,7 +317,7 @@ func holds(t *testing.T, path string) []offsets.Hold {
 
 func TestHold(t *testing.T) {
 	dir, to := paths(t)
-	require.NoError(t, topic.Create(dir, 2, nil))
+	createTopic(t, dir, 2)
 	from, other := topic.PartitionPath(dir, 1), topic.PartitionPath(dir, 0)
 	opts := &partition.Options{SegmentRecords: 10}
 	add(t, from, opts, 20, 0)
@@ -342,7 +356,7 @@ func TestReadOnlySource(t *testing.T) {
 
 func TestTopic(t *testing.T) {
 	from, to := paths(t)
-	require.NoError(t, topic.Create(from, maxCopying+2, nil))
+	createTopic(t, from, maxCopying+2)
 	for i := range maxCopying + 2 {
 		add(t, topic.PartitionPath(from, i), nil, i, 0)
 	}
@@ -368,7 +382,7 @@ func TestTopic(t *testing.T) {
 
 	_, err = topic.AddPartitions(to, 1, nil)
 	require.NoError(t, err)
-	require.NoError(t, topic.Create(to+"2", 1, nil))
+	createTopic(t, to+"2", 1)
 	for dest, reason := range map[string]string{to: "it has 12 partitions", to + "2": "it is the topic to2", topic.PartitionPath(from, 0): "is not a topic"} {
 		_, err = Copy(t.Context(), from, dest, nil)
 		requireDiverged(t, err, reason)
@@ -378,12 +392,12 @@ func TestTopic(t *testing.T) {
 // auditTopic creates an audit topic that was trimmed and whose key was rotated.
 func auditTopic(t *testing.T, path string, trimmed int) *partition.Options {
 	opts := partition.Options{SigningKey: newKey(t)}
-	require.NoError(t, topic.Create(path, 3, &topic.Options{Partition: opts}))
+	require.NoError(t, topic.Create(path, 3, &topic.Options{Partition: *unsynced(&opts)}))
 	add(t, topic.PartitionPath(path, 0), &opts, trimmed, uint64(trimmed))
 	add(t, topic.PartitionPath(path, 0), &opts, 1500, 0)
 	add(t, topic.PartitionPath(path, 1), &opts, 3, 0)
 	next := newKey(t)
-	_, err := audit.Rotate(t.Context(), path, next, &opts)
+	_, err := audit.Rotate(t.Context(), path, next, unsynced(&opts))
 	require.NoError(t, err)
 	return &partition.Options{SigningKey: next}
 }

@@ -135,7 +135,7 @@ func TestTopicReplacesNothing(t *testing.T) {
 	from, file := paths(t)
 	log, _ := paths(t)
 	_, url := archivetest.New(t)
-	require.NoError(t, topic.Create(from, 2, nil))
+	createTopic(t, from, 2)
 	require.NoError(t, os.WriteFile(file, []byte("{}\n"), 0o600))
 	add(t, log, nil, 1, 0)
 	mustCopy(t, log, url+"/log")
@@ -149,7 +149,7 @@ func TestTopicReplacesNothing(t *testing.T) {
 
 func TestDeletedPartitionStaysDeleted(t *testing.T) {
 	from, to := paths(t)
-	require.NoError(t, topic.Create(from, 2, nil))
+	createTopic(t, from, 2)
 	mustCopy(t, from, to)
 	_, err := topic.Delete(to, topic.Deletion{Partitions: []int{1}, Force: true}, nil)
 	require.NoError(t, err)
@@ -216,7 +216,7 @@ func TestErasuresOfDeadLetters(t *testing.T) {
 
 func TestErasuresSkipDeletedPartition(t *testing.T) {
 	from, to := paths(t)
-	require.NoError(t, topic.Create(from, 2, nil))
+	createTopic(t, from, 2)
 	add(t, topic.PartitionPath(from, 1), nil, 1, 0)
 	mustCopy(t, from, to)
 	_, err := topic.Delete(from, topic.Deletion{Partitions: []int{1}, Force: true}, nil)

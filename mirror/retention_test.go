@@ -24,6 +24,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/natstest"
+	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/offsets"
@@ -117,7 +118,7 @@ func requireRestorable(t *testing.T, path string, key *audit.SigningKey) {
 func warnings(t *testing.T, from, to string) string {
 	t.Helper()
 	var logged strings.Builder
-	_, err := Copy(t.Context(), from, to, &Options{Logger: slog.New(slog.NewTextHandler(&logged, nil))})
+	_, err := Copy(t.Context(), from, to, &Options{Logger: slog.New(slog.NewTextHandler(&logged, nil)), fs: nosync.BelowCI()})
 	require.NoError(t, err)
 	return logged.String()
 }
@@ -194,7 +195,7 @@ func TestRetention(t *testing.T) {
 
 	t.Run("trim while a topic is created", func(t *testing.T) {
 		local, to := paths(t)
-		require.NoError(t, topic.Create(local, 2, nil))
+		createTopic(t, local, 2)
 		add(t, topic.PartitionPath(local, 1), nil, 10, 0)
 		from := s.path(t, true)
 		mustCopy(t, local, from)
@@ -312,7 +313,7 @@ func TestRetention(t *testing.T) {
 		require.NoError(t, err)
 		defer other.Close()
 		local, orders := s.path(t, false), s.path(t, true)
-		require.NoError(t, topic.Create(local, 2, nil))
+		createTopic(t, local, 2)
 		mustCopy(t, local, orders)
 		for _, from := range []string{s.source(t, true, nil, 1), orders, orders + "/1"} {
 			to := other.Path(store.Resolve(nil, from).Name())
@@ -373,7 +374,7 @@ func TestCrashWhileSkipping(t *testing.T) {
 
 func TestUnreadableTopicIsNoLog(t *testing.T) {
 	from, to := paths(t)
-	require.NoError(t, topic.Create(from, 1, nil))
+	createTopic(t, from, 1)
 	mustCopy(t, from, to)
 	for _, dir := range []string{from, to} {
 		opts := &Options{fs: vfstest.NewFault(vfs.OS, func(op vfstest.Op) error {

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/nosync"
 )
 
 func TestRotatedWithHeader(t *testing.T) {
@@ -33,7 +35,7 @@ func TestRotatedWithHeader(t *testing.T) {
 				var logged strings.Builder
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
-				_, err := Copy(ctx, from, to, &Options{Follow: true, Logger: slog.New(slog.NewTextHandler(&logged, nil)), Progress: func(r Result) {
+				_, err := Copy(ctx, from, to, &Options{Follow: true, fs: nosync.BelowCI(), Logger: slog.New(slog.NewTextHandler(&logged, nil)), Progress: func(r Result) {
 					if r.Records == 1 {
 						change()
 					} else {

@@ -8,6 +8,7 @@ import (
 
 	"example.com/jlq/audit"
 	"example.com/jlq/internal/archive/archivetest"
+	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/partition"
 )
 
@@ -19,7 +20,7 @@ func TestCopiesVerifyAsStrictlyAsTheirSource(t *testing.T) {
 	requireStrict := func(want error) {
 		t.Helper()
 		for _, to := range []string{local, url + "/log"} {
-			_, err := Copy(t.Context(), from, to, nil)
+			_, err := Copy(t.Context(), from, to, &Options{fs: nosync.BelowCI()})
 			require.NoError(t, err)
 		}
 		for _, path := range []string{from, local, b.Mount(t) + "/log"} {

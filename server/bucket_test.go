@@ -23,7 +23,7 @@ import (
 func archived(t *testing.T) (b *archivetest.Bucket, prefix, dir string) {
 	dir = t.TempDir()
 	appendLines(t, filepath.Join(dir, "App.v1"), nil, records(0, 10))
-	require.NoError(t, topic.Create(filepath.Join(dir, "orders"), 2, nil))
+	createTopic(t, filepath.Join(dir, "orders"), 2)
 	for i := range 2 {
 		appendLines(t, topic.PartitionPath(filepath.Join(dir, "orders"), i), nil, records(5*i, 5*i+5))
 	}

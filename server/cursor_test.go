@@ -11,7 +11,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/partition"
-	"example.com/jlq/topic"
 )
 
 // finish reads a tail that has a limit, and returns the ID with which a client would resume it.
@@ -64,7 +63,7 @@ func TestPositionInAnotherHistory(t *testing.T) {
 					if reason == "truncated" {
 						require.NoError(t, os.CopyFS(other, os.DirFS(f.dir)))
 					} else {
-						require.NoError(t, topic.Create(filepath.Join(other, "orders"), 2, nil))
+						createTopic(t, filepath.Join(other, "orders"), 2)
 					}
 					appendLines(t, filepath.Join(other, c.written), nil, records(20, 35))
 					appendLines(t, f.path(c.written), nil, records(10, 12))

@@ -15,7 +15,6 @@ import (
 
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/partition"
-	"example.com/jlq/topic"
 )
 
 // moveOut moves a file or directory out of the served directory, and leaves a link to it.
@@ -164,7 +163,7 @@ func TestAppendFollowsTheName(t *testing.T) {
 	require.Equal(t, records(0, 10)+"1\n", f.get("old/records"))
 
 	require.NoError(t, os.RemoveAll(f.path("app")))
-	require.NoError(t, topic.Create(f.path("app"), 1, nil))
+	createTopic(t, f.path("app"), 1)
 	require.Contains(t, f.post("app/records", "3"), `"partition":0,"first":0`)
 
 	require.NoError(t, os.RemoveAll(f.dir))
@@ -176,7 +175,7 @@ func TestAppendFollowsTheName(t *testing.T) {
 // A program that embeds the server keeps its own links.
 func TestFenceEndsWithServer(t *testing.T) {
 	f := startQuiet(t)
-	require.NoError(t, topic.Create(f.path("unused"), 2, nil))
+	createTopic(t, f.path("unused"), 2)
 	f.moveOut("unused/1")
 	f.expect(http.StatusForbidden, "GET unused/records", "")
 	appendLines(t, f.path("unused/1"), nil, "1\n") // the server has never used this log

@@ -138,7 +138,7 @@ type page struct {
 
 func TestPagesCoverTheQuery(t *testing.T) {
 	f, rng := start(t), testplan.Rand(t)
-	require.NoError(t, topic.Create(f.path("mixed"), 3, nil))
+	createTopic(t, f.path("mixed"), 3)
 	var lines [3]string
 	for range 60 {
 		n := rng.IntN(50) // out of time order, with ties

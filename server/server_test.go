@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -40,7 +41,7 @@ func start(t *testing.T, change ...func(*Options)) *fixture {
 	t.Parallel()
 	dir := t.TempDir()
 	appendLines(t, filepath.Join(dir, "app"), nil, records(0, 10))
-	require.NoError(t, topic.Create(filepath.Join(dir, "orders"), 2, nil))
+	createTopic(t, filepath.Join(dir, "orders"), 2)
 	for n := range 10 {
 		appendLines(t, topic.PartitionPath(filepath.Join(dir, "orders"), n%2), nil, records(n, n+1))
 	}
@@ -73,8 +74,14 @@ func records(from, to int) string {
 	return text.String()
 }
 
+func createTopic(t *testing.T, path string, partitions int) {
+	require.NoError(t, topic.Create(path, partitions, &topic.Options{Partition: partition.Options{FS: nosync.FS}}))
+}
+
 func appendLines(t *testing.T, path string, opts *partition.Options, lines string) {
-	p, err := partition.Open(path, cmp.Or(opts, &partition.Options{Sync: partition.SyncOS}))
+	unsynced := *cmp.Or(opts, &partition.Options{Sync: partition.SyncOS})
+	unsynced.FS = nosync.FS
+	p, err := partition.Open(path, &unsynced)
 	require.NoError(t, err)
 	for line := range strings.Lines(lines) {
 		_, err = p.Append([]byte(strings.TrimSuffix(line, "\n")))
