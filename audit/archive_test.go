@@ -16,6 +16,7 @@ import (
 	"example.com/jlq/audit"
 	"example.com/jlq/internal/archive/archivetest"
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/mirror"
@@ -41,7 +42,7 @@ func newArchived(t *testing.T, signed bool) *archived {
 		require.NoError(t, err)
 	}
 	for object := range 5 {
-		p, err := partition.Open(a.path, &partition.Options{SigningKey: a.key})
+		p, err := partition.Open(a.path, &partition.Options{SigningKey: a.key, FS: nosync.FS})
 		require.NoError(t, err)
 		var batch [][]byte
 		for i := range 300 {
@@ -182,7 +183,7 @@ func TestArchiveOfAnOrdinaryLog(t *testing.T) {
 
 func TestArchiveOfATrimmedTopic(t *testing.T) {
 	a := newArchived(t, true)
-	path, opts := filepath.Join(t.TempDir(), "orders"), partition.Options{SigningKey: a.key, SegmentRecords: 300}
+	path, opts := filepath.Join(t.TempDir(), "orders"), partition.Options{SigningKey: a.key, SegmentRecords: 300, FS: nosync.FS}
 	require.NoError(t, topic.Create(path, 2, &topic.Options{Partition: opts}))
 	p, err := partition.Open(topic.PartitionPath(path, 1), &opts)
 	require.NoError(t, err)

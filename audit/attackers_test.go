@@ -13,6 +13,7 @@ import (
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -31,7 +32,7 @@ func (s *site) file(name string) string { return filepath.Join(s.path, name) }
 
 // add appends n records to a partition, in segments of 10.
 func (s *site) add(dir string, from, n uint64) {
-	p, err := partition.Open(dir, &partition.Options{SigningKey: s.key, SegmentRecords: 10})
+	p, err := partition.Open(dir, &partition.Options{SigningKey: s.key, SegmentRecords: 10, FS: nosync.FS})
 	s.must(err)
 	var batch [][]byte
 	for i := range n {
@@ -51,7 +52,7 @@ func (s *site) save() {
 func (s *site) log() { s.add(s.path, 0, 25); s.save() }
 
 func (s *site) topicOptions() *topic.Options {
-	return &topic.Options{Partition: partition.Options{SigningKey: s.key}}
+	return &topic.Options{Partition: partition.Options{SigningKey: s.key, FS: nosync.FS}}
 }
 
 func (s *site) topic() {
@@ -94,7 +95,7 @@ func (s *site) remove(pattern string) {
 }
 
 func (s *site) trim(key *SigningKey) {
-	p, err := partition.Open(s.path, &partition.Options{SigningKey: key})
+	p, err := partition.Open(s.path, &partition.Options{SigningKey: key, FS: nosync.FS})
 	s.must(err)
 	_, err = p.ApplyTrim(partition.TrimPolicy{Before: 25, Sign: key != nil})
 	s.must(err)

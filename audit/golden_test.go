@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/mod/sumdb/note"
 
+	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
 )
@@ -120,7 +121,7 @@ func goldenKey(t testing.TB, name string) *SigningKey {
 
 // growGolden appends the records below next, and then trims those below start.
 func growGolden(t *testing.T, path string, key *SigningKey, start, next uint64) partition.RecoveryReport {
-	p, err := partition.Open(path, &partition.Options{SigningKey: key})
+	p, err := partition.Open(path, &partition.Options{SigningKey: key, FS: nosync.BelowCI()})
 	require.NoError(t, err)
 	var batch [][]byte
 	for _, offset := p.Bounds(); offset < next; offset++ {

@@ -11,6 +11,7 @@ import (
 
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/nosync"
 )
 
 // countingFS counts what is asked of a file system: on each of them one system
@@ -25,7 +26,7 @@ type countingFS struct {
 	syncTakes time.Duration
 }
 
-func newCountingFS() *countingFS { return &countingFS{FS: vfs.OS} }
+func newCountingFS() *countingFS { return &countingFS{FS: nosync.BelowCI()} }
 
 func (c *countingFS) add(kind vfstest.OpKind) { c.counts[kind].Add(1) }
 

@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -12,13 +13,16 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/group"
+	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
 
 func openGroup(t *testing.T, path string, opts *group.Options) *group.Group {
 	t.Helper()
-	g, err := group.Open(path, "billing", opts)
+	o := *cmp.Or(opts, &group.Options{})
+	o.FS = cmp.Or(o.FS, nosync.BelowCI())
+	g, err := group.Open(path, "billing", &o)
 	require.NoError(t, err)
 	return g
 }

@@ -22,6 +22,7 @@ import (
 	"example.com/jlq/cluster"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/dev/natstest"
+	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/service/paging"
 	"example.com/jlq/partition"
@@ -420,7 +421,7 @@ func testProducers(t *testing.T, host newHost) {
 	for h := range failures {
 		path := host()
 		producers.Go(func() {
-			p, err := partition.Open(path, &partition.Options{Shared: true})
+			p, err := partition.Open(path, &partition.Options{Shared: true, FS: nosync.BelowCI()})
 			if err != nil {
 				failures[h] = err
 				return
@@ -446,8 +447,9 @@ func testProducers(t *testing.T, host newHost) {
 // fillTopic creates a topic and appends the records in [0, n), each with one of 7 keys.
 func fillTopic(t *testing.T, path string, partitions, n int) (*topic.Topic, []topic.ID) {
 	t.Helper()
-	require.NoError(t, topic.Create(path, partitions, nil))
-	top, err := topic.Open(path, &topic.Options{Reload: 50 * time.Millisecond})
+	opts := &topic.Options{Reload: 50 * time.Millisecond, Partition: partition.Options{FS: nosync.BelowCI()}}
+	require.NoError(t, topic.Create(path, partitions, opts))
+	top, err := topic.Open(path, opts)
 	require.NoError(t, err)
 	t.Cleanup(func() { top.Close() })
 	return top, appendKeyed(t, top, 0, n)

@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/cluster"
+	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/partition"
 )
 
@@ -53,7 +55,9 @@ func connect(t *testing.T, address string, opts cluster.Options) *cluster.Cluste
 
 func open(t *testing.T, path string, opts *partition.Options) *partition.Partition {
 	t.Helper()
-	p, err := partition.Open(path, opts)
+	o := *cmp.Or(opts, &partition.Options{})
+	o.FS = cmp.Or(o.FS, nosync.BelowCI())
+	p, err := partition.Open(path, &o)
 	require.NoError(t, err)
 	t.Cleanup(func() { p.Close() })
 	return p

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/base/filename"
-	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/partition"
 )
@@ -20,7 +20,7 @@ import (
 // extend appends n records that tell which history they are of.
 func extend(t *testing.T, path, history string, n int) {
 	t.Helper()
-	p, err := partition.Open(path, &partition.Options{Sync: partition.SyncOS})
+	p, err := partition.Open(path, &partition.Options{Sync: partition.SyncOS, FS: nosync.FS})
 	require.NoError(t, err)
 	_, err = p.AppendBatch(bytes.Fields(lines(history, n)))
 	require.NoError(t, err)
@@ -76,7 +76,7 @@ func TestRestoredUnderAMember(t *testing.T) {
 			t.Run(fmt.Sprint(name, inPlace), func(t *testing.T) {
 				path := t.TempDir()
 				extend(t, path, "old", 5)
-				g := open(t, vfs.OS, path, Options{CommitEvery: -1})
+				g := open(t, nosync.BelowCI(), path, Options{CommitEvery: -1})
 				m := join(t, g)
 				ackNext(t, m, 5)
 				require.NoError(t, m.commit(*m.list.Load()))
@@ -100,7 +100,7 @@ func TestRestoredUnderAMember(t *testing.T) {
 func TestCopyUnderAMemberIsHarmless(t *testing.T) {
 	path := t.TempDir()
 	extend(t, path, "old", 5)
-	g := open(t, vfs.OS, path, Options{CommitEvery: -1})
+	g := open(t, nosync.BelowCI(), path, Options{CommitEvery: -1})
 	m := join(t, g)
 	ackNext(t, m, 5)
 	backUp(t, path, allFiles)(false)
@@ -115,7 +115,7 @@ func TestCopyUnderAMemberIsHarmless(t *testing.T) {
 func TestRecreatedUnderAMember(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log")
 	extend(t, path, "same", 5)
-	g := open(t, vfs.OS, path, Options{CommitEvery: -1})
+	g := open(t, nosync.BelowCI(), path, Options{CommitEvery: -1})
 	m := join(t, g)
 	ackNext(t, m, 5)
 	streams := m.remove([]int{0}) // as if it were suspended
@@ -132,7 +132,7 @@ func TestRecreatedUnderAMember(t *testing.T) {
 func TestOffsetsOfAnotherLog(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log")
 	extend(t, path, "same", 5)
-	g := open(t, vfs.OS, path, Options{Start: ToEnd()})
+	g := open(t, nosync.BelowCI(), path, Options{Start: ToEnd()})
 	require.NoError(t, g.Register(t.Context()))
 	restore := backUp(t, path, filename.Offsets)
 	require.NoError(t, os.RemoveAll(path))
@@ -165,7 +165,7 @@ func TestDeadLettersAtOneOffset(t *testing.T) {
 	path := t.TempDir()
 	extend(t, path, "old", 1)
 	restore := backUp(t, path, recordFiles)
-	g := open(t, vfs.OS, path, Options{MaxAttempts: 1, CreateOnReset: true})
+	g := open(t, nosync.BelowCI(), path, Options{MaxAttempts: 1, CreateOnReset: true})
 	for _, history := range []string{"old", "new", "new"} {
 		restore(true)
 		extend(t, path, history, 1)
@@ -187,7 +187,7 @@ func TestLeftRecordWasReplaced(t *testing.T) {
 	for history, replaced := range map[string]bool{"old": false, "new": true} {
 		path := t.TempDir()
 		extend(t, path, history, 1)
-		g := open(t, vfs.OS, path, Options{Start: ToEnd()})
+		g := open(t, nosync.BelowCI(), path, Options{Start: ToEnd()})
 		letter := Letter{Record: bytes.TrimSpace(lines("old", 1))}
 		_, err := letter.line(0) // leaves the record out
 		require.NoError(t, err)
@@ -216,7 +216,7 @@ func TestJournaledCommitAfterARestore(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { // the clock stands still, so only Close folds the journal
 				path := t.TempDir()
 				extend(t, path, "old", 5)
-				g := open(t, vfs.OS, path, Options{CommitEvery: -1, Poll: time.Hour})
+				g := open(t, nosync.BelowCI(), path, Options{CommitEvery: -1, Poll: time.Hour})
 				m := join(t, g)
 				ackNext(t, m, 5)
 				require.NoError(t, m.CommitSync())

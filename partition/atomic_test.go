@@ -41,8 +41,7 @@ func requireCommand(t *testing.T, p *Partition, n int, want uint64) {
 // withLog runs do on an open log.
 func withLog(t *testing.T, path string, opts *Options, do func(*Partition)) {
 	t.Helper()
-	p, err := Open(path, opts)
-	require.NoError(t, err)
+	p := mustOpen(t, path, opts)
 	defer func() { require.NoError(t, p.Close()) }()
 	do(p)
 }

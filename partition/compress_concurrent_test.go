@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/group"
+	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/partition"
 )
@@ -22,7 +23,7 @@ func TestCompressBesideEverything(t *testing.T) {
 	record := func(n uint64) string { return fmt.Sprintf(`{"n":%d}`, n) }
 	for _, shared := range testplan.Sample(t, []bool{false, true}, 1, 1) {
 		ctx, path := t.Context(), filepath.Join(t.TempDir(), "p")
-		w, err := partition.Open(path, &partition.Options{Sync: partition.SyncOS, Shared: shared, SegmentRecords: 4, Compress: true,
+		w, err := partition.Open(path, &partition.Options{Sync: partition.SyncOS, Shared: shared, SegmentRecords: 4, Compress: true, FS: nosync.BelowCI(),
 			Retention: partition.Retention{MaxSegments: 4, Hold: partition.HoldNothing}})
 		require.NoError(t, err)
 		r, err := partition.OpenReader(path, nil)

@@ -245,7 +245,7 @@ func TestFollowerWaitsForASave(t *testing.T) {
 
 func TestSharedWriterWaitsForASaveInPlace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := mustOpen(t, t.TempDir(), &Options{Shared: true, Sync: SyncOS})
+		p := mustOpen(t, t.TempDir(), &Options{Shared: true, Sync: SyncOS, FS: vfs.OS})
 		records := segment.PairAt(p.Path(), 0).Records
 		appendPayments(t, p, 0, 6)
 		saveInPlace(t, vfs.OS, records, "")

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/partition"
 )
@@ -18,7 +19,7 @@ func TestEraseKeepsOtherRecords(t *testing.T) {
 	for _, compressed := range []bool{false, true} {
 		t.Run(fmt.Sprint("compressed=", compressed), func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "log")
-			p, err := partition.Open(dir, &partition.Options{SegmentRecords: 3000, Sync: partition.SyncOS})
+			p, err := partition.Open(dir, &partition.Options{SegmentRecords: 3000, Sync: partition.SyncOS, FS: nosync.FS})
 			require.NoError(t, err)
 			var want []string
 			for i := range 7000 {

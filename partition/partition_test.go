@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -19,6 +20,7 @@ import (
 	"example.com/jlq/index"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/segment"
 )
@@ -54,9 +56,12 @@ func read(t anyT, p *Partition, from uint64) []string {
 	return out
 }
 
+// mustOpen opens a log for writing. At the default level nothing is synced, unless opts names a file system.
 func mustOpen(t anyT, path string, opts *Options) *Partition {
 	t.Helper()
-	p, err := Open(path, opts)
+	o := *cmp.Or(opts, &Options{})
+	o.FS = cmp.Or(o.FS, nosync.BelowCI())
+	p, err := Open(path, &o)
 	require.NoError(t, err)
 	return p
 }
@@ -66,7 +71,7 @@ func TestRoundTrip(t *testing.T) {
 		for _, name := range []string{"orders", "orders.jsonl"} {
 			t.Run(sync.String()+" "+name, func(t *testing.T) {
 				path := filepath.Join(t.TempDir(), name)
-				p := mustOpen(t, path, &Options{Sync: sync})
+				p := mustOpen(t, path, &Options{Sync: sync, FS: vfs.OS})
 				require.True(t, p.Recovery().Created)
 				_, err := p.Append([]byte(`{"n":0}`))
 				require.NoError(t, err)
@@ -83,7 +88,7 @@ func TestRoundTrip(t *testing.T) {
 				require.NoError(t, p.Close())
 				require.ErrorIs(t, p.Close(), fs.ErrClosed)
 
-				p = mustOpen(t, path, nil)
+				p = mustOpen(t, path, &Options{FS: vfs.OS})
 				require.Equal(t, RecoveryReport{}, p.Recovery())
 				start, next := p.Bounds()
 				require.Equal(t, []uint64{0, 3}, []uint64{start, next})

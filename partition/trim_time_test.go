@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/reader"
 )
 
@@ -60,7 +61,7 @@ func TestTrimOffsetNeedsCertainty(t *testing.T) {
 	} {
 		t.Run(fmt.Sprint(c.records, c.aged), func(t *testing.T) {
 			dir, warned := filepath.Join(t.TempDir(), "log"), false
-			p, err := Open(dir, &Options{SegmentRecords: 1, Notify: func(n *reader.Notice) { warned = warned || n.Code == notice.TimeUncertain }})
+			p, err := Open(dir, &Options{SegmentRecords: 1, FS: nosync.FS, Notify: func(n *reader.Notice) { warned = warned || n.Code == notice.TimeUncertain }})
 			require.NoError(t, err)
 			for name := range strings.FieldsSeq(c.records) {
 				_, err := p.Append([]byte(lines[name]))

@@ -19,6 +19,7 @@ import (
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/internal/storage/seekable"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
@@ -166,7 +167,7 @@ func TestZstdInterruptedRepair(t *testing.T) {
 		z := newZstdLog(t, 10)
 		z.damageFrames(4)
 		var renames atomic.Int32
-		fsys := vfstest.NewFault(vfs.OS, func(op vfstest.Op) error {
+		fsys := vfstest.NewFault(nosync.BelowCI(), func(op vfstest.Op) error {
 			if (op.Kind == vfstest.OpRename || op.Kind == vfstest.OpSyncDir) && renames.Add(1) >= step {
 				return syscall.EIO
 			}

@@ -14,7 +14,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
 )
@@ -34,7 +36,7 @@ func newGrowingLog(t *testing.T, kind string) *growingLog {
 	case "partition":
 		appendTo(t, l.path, 7)
 	case "topic":
-		require.NoError(t, topic.Create(l.path, 3, nil))
+		require.NoError(t, topic.Create(l.path, 3, &topic.Options{Partition: partition.Options{FS: nosync.FS}}))
 	default:
 		require.NoError(t, os.WriteFile(l.path, nil, 0o600))
 	}

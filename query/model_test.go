@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
@@ -47,7 +48,7 @@ func newFixture(t *testing.T, rng *rand.Rand, kind string, size int, disorder bo
 	var members []*Source
 	if kind == "topic" {
 		f.partitions = make([][]stored, 3)
-		require.NoError(t, topic.Create(path, len(f.partitions), nil))
+		require.NoError(t, topic.Create(path, len(f.partitions), &topic.Options{Partition: partition.Options{FS: nosync.FS}}))
 	}
 	for i := range f.partitions {
 		var lines [][]byte
@@ -92,7 +93,7 @@ func newFixture(t *testing.T, rng *rand.Rand, kind string, size int, disorder bo
 }
 
 func appendTo(t *testing.T, dir string, segmentRecords uint64, lines ...[]byte) {
-	p, err := partition.Open(dir, &partition.Options{Sync: partition.SyncOS, SegmentRecords: segmentRecords})
+	p, err := partition.Open(dir, &partition.Options{Sync: partition.SyncOS, SegmentRecords: segmentRecords, FS: nosync.FS})
 	require.NoError(t, err)
 	for batch := range slices.Chunk(lines, 10) {
 		_, err = p.AppendBatch(batch)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
@@ -248,7 +249,7 @@ func TestTrimDuringAQueryLeavesNoSilentHole(t *testing.T) {
 	for _, q := range []Query{{Follow: true}, {Follow: true, Take: Last(100)}, {Times: reader.TimeRange{Since: at(1)}}} {
 		dir := filepath.Join(t.TempDir(), "log")
 		require.NoError(t, topic.Create(dir, 1, nil))
-		tp := must(topic.Open(dir, &topic.Options{Partition: partition.Options{Sync: partition.SyncOS, SegmentRecords: 10}}))
+		tp := must(topic.Open(dir, &topic.Options{Partition: partition.Options{Sync: partition.SyncOS, SegmentRecords: 10, FS: nosync.FS}}))
 		for _, line := range lines {
 			must(tp.Append(nil, line))
 		}

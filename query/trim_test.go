@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
@@ -18,8 +19,8 @@ import (
 // trims one of them to offset 80, through another handle than those of the readers.
 func trimmableTopic(t *testing.T, trimmed int) (dir string, trim func()) {
 	dir = filepath.Join(t.TempDir(), "log")
-	require.NoError(t, topic.Create(dir, 2, nil))
-	tp := must(topic.Open(dir, &topic.Options{Partition: partition.Options{Sync: partition.SyncOS, SegmentRecords: 40}}))
+	require.NoError(t, topic.Create(dir, 2, &topic.Options{Partition: partition.Options{FS: nosync.FS}}))
+	tp := must(topic.Open(dir, &topic.Options{Partition: partition.Options{Sync: partition.SyncOS, SegmentRecords: 40, FS: nosync.FS}}))
 	t.Cleanup(func() { require.NoError(t, tp.Close()) })
 	for i := range 200 {
 		n := i % 100

@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -15,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/group"
+	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
@@ -27,7 +29,9 @@ const patience = 60 * time.Second
 // open opens a queue that a test closes itself or leaves to its end.
 func open[T any](t testing.TB, path string, opts *Options[T]) *Queue[T] {
 	t.Helper()
-	q, err := Open(path, opts)
+	o := *cmp.Or(opts, &Options[T]{})
+	o.Log.FS = cmp.Or(o.Log.FS, nosync.BelowCI())
+	q, err := Open(path, &o)
 	require.NoError(t, err)
 	t.Cleanup(func() {
 		if err := q.Close(); !errors.Is(err, fs.ErrClosed) {

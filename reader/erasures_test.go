@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/segment"
@@ -35,7 +36,7 @@ type erasable struct {
 func newErasable(t *testing.T) *erasable {
 	e := &erasable{T: t, dir: filepath.Join(t.TempDir(), "log")}
 	var err error
-	e.writer, err = partition.Open(e.dir, &partition.Options{Sync: partition.SyncOS})
+	e.writer, err = partition.Open(e.dir, &partition.Options{Sync: partition.SyncOS, FS: nosync.BelowCI()})
 	require.NoError(t, err)
 	t.Cleanup(func() { e.writer.Close() })
 	for n := range 10 {
@@ -55,7 +56,7 @@ func (e *erasable) open(policy reader.MismatchPolicy) *reader.Log {
 }
 
 func (e *erasable) erase(entry erasure.Entry) {
-	_, err := private.Of(&partition.Options{Sync: partition.SyncOS}).Erase(e.Context(), e.dir, entry)
+	_, err := private.Of(&partition.Options{Sync: partition.SyncOS, FS: nosync.BelowCI()}).Erase(e.Context(), e.dir, entry)
 	require.NoError(e, err)
 }
 

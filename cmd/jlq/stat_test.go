@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
@@ -18,7 +19,7 @@ import (
 // writeSegments creates a partition of n segments with ten 10-byte lines each.
 func writeSegments(t testing.TB, dir string, n int) {
 	t.Helper()
-	p, err := partition.Open(dir, &partition.Options{Sync: partition.SyncOS, SegmentRecords: 10})
+	p, err := partition.Open(dir, &partition.Options{Sync: partition.SyncOS, SegmentRecords: 10, FS: nosync.FS})
 	require.NoError(t, err)
 	for range 10 * n {
 		_, err := p.Append([]byte("123456789"))

@@ -115,7 +115,7 @@ func TestRollDescriptorLimit(t *testing.T) {
 func TestRollFullDisk(t *testing.T) {
 	dir := tmpfs(t, "size=400k,nr_inodes=0")
 	for _, mode := range testplan.Sample(t, []partition.SyncMode{partition.SyncAlways, partition.SyncInterval, partition.SyncOS}, 1, 1) {
-		for free := range 10 {
+		for _, free := range testplan.Indexes(t, 10, 2, testplan.All) {
 			home := filepath.Join(dir, "home")
 			require.NoError(t, os.Mkdir(home, 0o700))
 			path := filepath.Join(home, "p")

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
@@ -185,7 +186,7 @@ func appendTo(t *testing.T, path, text string) {
 
 // storeLines appends lines to a partition with segments of 200 records.
 func storeLines(t *testing.T, path, lines string) {
-	p, err := partition.Open(path, &partition.Options{SegmentRecords: 200})
+	p, err := partition.Open(path, &partition.Options{SegmentRecords: 200, FS: nosync.FS})
 	require.NoError(t, err)
 	_, err = p.ReadFrom(strings.NewReader(lines))
 	require.NoError(t, cmp.Or(err, p.Close()))

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
@@ -20,7 +21,8 @@ import (
 )
 
 func appenderAt(t *testing.T, dir string, isTopic bool) *Appender {
-	d := NewDestination(store.Resolve(nil, dir), Options{Log: partition.Options{MaxRecordBytes: 100}, Topic: isTopic})
+	fsys := nosync.BelowCI()
+	d := NewDestination(store.Resolve(fsys, dir), Options{Log: partition.Options{MaxRecordBytes: 100, FS: fsys}, Topic: isTopic})
 	t.Cleanup(func() { require.NoError(t, d.Close()) })
 	return &Appender{To: d}
 }
@@ -29,7 +31,7 @@ func toPartition(t *testing.T) *Appender { return appenderAt(t, t.TempDir(), fal
 
 func toTopic(t *testing.T) *Appender {
 	dir := filepath.Join(t.TempDir(), "orders")
-	require.NoError(t, topic.Create(dir, 2, nil))
+	require.NoError(t, topic.Create(dir, 2, &topic.Options{Partition: partition.Options{FS: nosync.FS}}))
 	return appenderAt(t, dir, true)
 }
 

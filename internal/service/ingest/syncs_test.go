@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
@@ -18,8 +18,8 @@ func TestTopicSyncs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		syncs := func(partitions int, resident bool, r Routing) int {
 			dir := t.TempDir()
-			require.NoError(t, topic.Create(dir, partitions, nil))
-			fsys := vfstest.NewFault(vfs.OS, nil)
+			require.NoError(t, topic.Create(dir, partitions, &topic.Options{Partition: partition.Options{FS: nosync.FS}}))
+			fsys := vfstest.NewFault(nosync.FS, nil)
 			d := NewDestination(store.Local(fsys, dir), Options{Log: partition.Options{FS: fsys}, Topic: true, Resident: resident})
 			_, err := d.Append(t.Context(), &Batch{Routing: r, Records: [][]byte{[]byte(`{"k":1}`)}}, &Result{})
 			require.NoError(t, err)

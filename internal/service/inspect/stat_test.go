@@ -14,6 +14,7 @@ import (
 	"example.com/jlq/index"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
@@ -183,7 +184,7 @@ func TestStatDuringRetention(t *testing.T) {
 // Concurrent appends, rolls and trims are not reported as damage.
 func TestStatDuringWriter(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "log")
-	p, err := partition.Open(dir, &partition.Options{Sync: partition.SyncOS, SegmentRecords: 20})
+	p, err := partition.Open(dir, &partition.Options{Sync: partition.SyncOS, SegmentRecords: 20, FS: nosync.BelowCI()})
 	require.NoError(t, err)
 	for range 100 {
 		_, err := p.Append([]byte("1234567"))

@@ -17,6 +17,7 @@ import (
 	"example.com/jlq/group"
 	"example.com/jlq/internal/base/idle"
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/dev/nosync"
 )
 
 // join returns a member of a group on a new plain file with n records.
@@ -24,6 +25,7 @@ func join(t *testing.T, n int, opts group.Options) (*group.Group, *group.Member)
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "log.jsonl")
 	require.NoError(t, os.WriteFile(path, bytes.Repeat([]byte("1\n"), n), 0o600))
+	opts.FS = nosync.BelowCI()
 	g, err := group.Open(path, "g", &opts)
 	require.NoError(t, err)
 	m, err := g.Join(t.Context())
