@@ -32,7 +32,7 @@ type Console struct {
 	diverted atomic.Pointer[func(message string)] // if not nil, receives the messages in place of stderr, while a viewer uses the screen
 
 	mu       sync.Mutex
-	deferred []byte // messages held until the pager exits
+	deferred []byte // the messages to print after a pager, if one starts
 }
 
 // New returns a console. When done, the caller closes Out and then calls
@@ -54,11 +54,18 @@ func (c *Console) Report(layout string, args ...any) {
 	c.ClearProgress()
 	if c.Out.Terminal {
 		_ = c.Out.Show() // keeps the screen in order; the error is sticky
-		if c.Out.Paged() && IsTerminal(c.Stderr) {
+		if IsTerminal(c.Stderr) {
+			// The first page of a pager scrolls earlier messages off the screen, so some of those are kept too.
+			const maxEarly = 4 << 10
+			paged := c.Out.Paged()
 			c.mu.Lock()
-			defer c.mu.Unlock()
-			c.deferred = append(c.deferred, b...)
-			return
+			if paged || len(c.deferred) < maxEarly {
+				c.deferred = append(c.deferred, b...)
+			}
+			c.mu.Unlock()
+			if paged {
+				return
+			}
 		}
 	}
 	_, _ = c.Stderr.Write(b) // a failure of stderr cannot be reported
@@ -78,8 +85,11 @@ func (c *Console) Hint(text string) {
 	}
 }
 
-// FlushReports prints the messages that were held while a pager used the screen.
+// FlushReports prints the messages that a pager has hidden.
 func (c *Console) FlushReports() {
+	if !c.Out.Paged() {
+		return
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	_, _ = c.Stderr.Write(c.deferred) // a failure of stderr cannot be reported
