@@ -69,7 +69,7 @@ func (s *Source) reportOtherNames(ctx context.Context, q *Query, field string, j
 
 // otherNameMatters reports whether a record of log, which is s or a member of it, could change the result of q by having
 // the field similar in place of the one that v reads. Such a record must be selected by q, or have a value for which joins,
-// if not nil, returns true. The answer is true if the search for one fails.
+// if not nil, returns true. The answer is true if the search for one fails, or would read much of a large log again.
 func (s *Source) otherNameMatters(ctx context.Context, q *Query, log *Source, v *valueReader, similar string, joins func(key []byte) bool) bool {
 	other, err := newValueReader(similar)
 	if err != nil {
@@ -80,7 +80,12 @@ func (s *Source) otherNameMatters(ctx context.Context, q *Query, log *Source, v 
 	selectsAll := q.Related != "" && (joins == nil || q.Related != v.field) || s.members != nil && q.Filter != nil && q.Filter.compiled.UsesSource()
 	search := peekQuery(unlimited)
 	search.Range, search.Times, search.Order = q.Range, q.Times, ByPartition
+	left := 64 << 20 // bytes
 	_, err = log.Run(ctx, search, func(rec *Record) error {
+		left -= len(rec.Data)
+		if left < 0 {
+			return errOtherName
+		}
 		if value, err := other.read(rec, false); value == nil || err != nil {
 			return nil
 		}
@@ -95,7 +100,7 @@ func (s *Source) otherNameMatters(ctx context.Context, q *Query, log *Source, v 
 	return err != nil
 }
 
-// errOtherName ends a search at the first record that matters and has another name for a field.
+// errOtherName ends a search once a record that matters may have another name for a field.
 var errOtherName = errors.New("a record has another name for the field")
 
 // fieldSamples holds copies of about 64 KiB of records, in which to look for a field with a similar

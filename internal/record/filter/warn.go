@@ -66,7 +66,7 @@ func (w *Watch) absences(known *facts, atEnd bool) (all []absence) {
 		meant, how := suggest(f.path, w.samples)
 		fair := len(w.samples) >= fairSample || w.budget.spent()
 		due := atEnd || how == sameKeys || fair && (how == sameLetters || how == misspelled)
-		renamed := how == sameKeys || how == sameLetters // Older records with the field then excuse nothing.
+		renamed := how == sameKeys || how == sameLetters || how == moved // Older records with the field then excuse nothing.
 		switch {
 		case !due:
 		case !renamed && w.logsHave(w.probes[i]):
