@@ -23,12 +23,12 @@ func decode(data []byte) (File, error) {
 	// A newer version may have changed the type of any other field, so the
 	// format is read on its own first.
 	var version struct {
-		Format json.Number `json:"format"`
+		Format json.RawMessage `json:"format"`
 	}
 	if err := human.Unmarshal(data, &version); err != nil {
 		return File{}, err
 	}
-	if n, err := strconv.Atoi(version.Format.String()); err == nil && n > Format {
+	if n, err := strconv.Atoi(string(bytes.Trim(version.Format, `"`))); err == nil && n > Format {
 		return File{}, fmt.Errorf("%w: format %d; the highest supported format is %d", ErrNewerFormat, n, Format)
 	}
 	var f File
