@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"unicode"
 	"unicode/utf8"
 
@@ -86,7 +87,7 @@ func (s spellings) explain(err error) *apiError {
 }
 
 // jsonString matches each string of a JSON text.
-var jsonString = regexp.MustCompile(`"(?:[^"\\]|\\.)*"`)
+var jsonString = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`"(?:[^"\\]|\\.)*"`) })
 
 // replyReport is like [call.reply] for a report of the library, which can have paths at any depth. It respells every
 // string, so v must hold nothing from a record.
@@ -97,7 +98,7 @@ func (c *call) replyReport(v any) error {
 	}
 	var respelled json.RawMessage
 	copied := 0
-	for _, at := range jsonString.FindAllIndex(encoded, -1) {
+	for _, at := range jsonString().FindAllIndex(encoded, -1) {
 		var text string
 		if err := json.Unmarshal(encoded[at[0]:at[1]], &text); err != nil {
 			return err
