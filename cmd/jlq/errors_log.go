@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"example.com/jlq/cmd/jlq/internal/help"
 	"example.com/jlq/internal/base/filename"
@@ -22,7 +21,6 @@ import (
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jq"
 	"example.com/jlq/internal/service/discover"
-	"example.com/jlq/internal/service/grammar"
 	"example.com/jlq/internal/service/render"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/internal/storage/store"
@@ -108,9 +106,7 @@ func noLog(loc store.Location, err error) error {
 		if loc.Can(store.Archival) {
 			return &usageError{err, prefixHint(loc)}
 		}
-		if similar = help.NearestLog(path); similar == "" {
-			remedies = expressionRemedies(path)
-		}
+		similar = help.NearestLog(path)
 	} else if errors.Is(err, partition.ErrNotLog) && (!ok || filepath.Clean(e.Path) == filepath.Clean(path)) {
 		similar = help.LogIn(path)
 		if discover.IsFolder(path) {
@@ -124,17 +120,6 @@ func noLog(loc store.Location, err error) error {
 		return withRemedies(err, hint, remedies...)
 	}
 	return err
-}
-
-// expressionRemedies names the flag that takes text, if text is a filter or a jq program instead of a log.
-func expressionRemedies(text string) []notice.Remedy {
-	if _, err := (grammar.Where{Exprs: []string{text}}).Compile(time.Now()); err == nil && strings.ContainsAny(text, "=<>(") {
-		return []notice.Remedy{notice.Remedyf("to select records, %s", notice.Use(notice.Option("where", text)))}
-	}
-	if _, err := query.CompileJQ(text, nil); err == nil && strings.ContainsAny(text, ".{") && !strings.Contains(text, "/") {
-		return []notice.Remedy{notice.Remedyf("to transform the records, %s", notice.Use(notice.Option("jq", text)))}
-	}
-	return nil
 }
 
 // prefixHint suggests other names for a prefix in a bucket that is not a log. An error only loses the hint.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"slices"
 	"strconv"
@@ -15,7 +16,9 @@ import (
 
 	"example.com/jlq/cmd/jlq/internal/help"
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/recordfmt"
+	"example.com/jlq/internal/service/grammar"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/query"
 )
@@ -46,6 +49,11 @@ func unknownCommand(parent *cobra.Command, args []string) error {
 // flag, and whose "with" names the command or one of its flags. A flag that only has another name belongs in
 // [help.NearestFlag].
 var foreignFlags = []struct{ flags, with, hint string }{
+	{"t topic", "append consume create", "jlq needs no broker; give the directory of the log or topic as an argument"},
+	{"g group topic to-earliest to-latest to-offset to-datetime", "reset", "use 'jlq group reset LOG GROUP OFFSET', where OFFSET is start, end, N or @TIME"},
+	{"g group topic", "show", "give the log as an argument, as in 'jlq group show LOG GROUP'"},
+	{"q quiet silent", "head tail", "the names of the logs are never printed, so leave this flag out"},
+	{"s sleep-interval pid", "tail", "-f prints each record as it arrives; --idle-timeout ends it when none does"},
 	{"f follow", "--offset", "use 'jlq tail -f' to follow a log"},
 	{"by group-by group", "--where", "use 'jlq count --by FIELD LOG' to count the records for each value of a field"},
 	{"i ignore-case", "--grep", "to ignore case, start the pattern with (?i), as in --grep '(?i)timeout'"},
@@ -60,12 +68,11 @@ var foreignFlags = []struct{ flags, with, hint string }{
 	{"tail last", "--offset", "use 'jlq tail -n N' for the last N records"},
 	{"from-beginning", "consume", "a new group starts at the first record; to move an existing one there, run 'jlq group reset LOG GROUP start'"},
 	{"from-beginning all no-tail", "tail", "use -n +1 to start at the first record"},
-	{"from-beginning e", "cat", "cat reads from the first record to the end without a flag"},
-	{"to-earliest to-latest to-offset to-datetime", "reset", "give the position as the last argument: start, end, N or @TIME"},
+	{"from-beginning e", "cat", "cat reads from the first record to the end without a flag; 'jlq tail' shows the newest records"},
 	{"p partition", "--since", "use --level for a priority, or -o TOPIC-N@start for partition N"},
 	{"u unit container", "--where", "select by a field instead, as in --where service=web"},
 	{"t timestamps topic", "--format", "use -F log to print timestamps; a topic is the argument LOG"},
-	{"t topic b broker brokers bootstrap-server", "append consume cat tail", "jlq needs no broker; give the directory of the log or topic as the argument LOG"},
+	{"b broker brokers bootstrap-server", "--offset append create list", "jlq needs no broker; give the directory of the log or topic as an argument"},
 	{"J", "--format", "did you mean -F json?"},
 	{"no-pager", "--pager", "did you mean --pager never?"},
 	{"no-color M", "--color", "did you mean --color never?"},
@@ -79,6 +86,9 @@ var foreignFlags = []struct{ flags, with, hint string }{
 
 // flagError adds a hint to an error from parsing flags.
 func flagError(cmd *cobra.Command, err error) error {
+	if args := cmd.Flags().Args(); cmd.HasSubCommands() && len(args) > 0 { // The flag belongs to an unknown command.
+		return unknownCommand(cmd, args)
+	}
 	hint := ""
 	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
 		hint = unknownFlagHint(cmd, unknown.GetSpecifiedName())
@@ -121,8 +131,11 @@ func unknownFlagHint(cmd *cobra.Command, name string) string {
 	return ""
 }
 
-// foreignFormats maps the values of -o in journalctl and kubectl to output formats.
-var foreignFormats = map[string]string{"json-pretty": "pretty", "verbose": "pretty", "yaml": "pretty", "short": "log", "short-iso": "log", "cat": "log", "wide": "log"}
+// foreignFormats maps the output formats of programs such as journalctl and kubectl to those of jlq.
+var foreignFormats = map[string]string{
+	"json-pretty": "pretty", "verbose": "pretty", "yaml": "pretty", "jsonl": "json", "ndjson": "json",
+	"short": "log", "short-iso": "log", "cat": "log", "wide": "log", "text": "log",
+}
 
 // invalidValueHint returns what to use instead of a value that a flag rejects, or "".
 func invalidValueHint(cmd *cobra.Command, f *pflag.Flag, value string) string {
@@ -132,6 +145,12 @@ func invalidValueHint(cmd *cobra.Command, f *pflag.Flag, value string) string {
 		return "-o takes a range of offsets; did you mean --format " + format + "?"
 	case f.Name == "offset" && isFormat && takes(cmd, "json"):
 		return "-o takes a range of offsets; did you mean --json?"
+	case f.Name == "offset" && strings.HasPrefix(value, "s@"): // as in kcat
+		return "did you mean -o " + human.ShellQuote(value[1:]) + "?"
+	case f.Name == "number" && cmd.Name() == "head" && strings.HasPrefix(value, "-"):
+		return "for all but the last records, use 'jlq cat -o :" + value + "'"
+	case f.Name == "format" && isFormat && !exists(value):
+		return "did you mean --format " + format + "?"
 	case f.Name == "follow":
 		return "-f takes no value; it follows the name of a file across rotation"
 	case !isTailFormat(cmd, f):
@@ -176,6 +195,8 @@ func argsHint(cmd *cobra.Command, args []string) string {
 	switch {
 	case cmd.Name() == "filter" && len(args) == 1 && !exists(args[0]):
 		return "use 'jlq filter LOG EXPR', where LOG is a file or directory, or pipe the records to stdin"
+	case cmd.Name() == "get" && len(args) == 1 && !exists(args[0]): // as in kubectl
+		return "use 'jlq get LOG OFFSET' to print a record, or 'jlq topic list' to list the topics"
 	case cmd.Name() == "tail" && len(args) == 0 && exists(cmd.Flag("format").Value.String()):
 		return followHint(cmd.Flag("format").Value.String())
 	case !strings.Contains(cmd.Use, " LOG") || len(args) != 2 || !takes(cmd, "offset"):
@@ -187,6 +208,31 @@ func argsHint(cmd *cobra.Command, args []string) string {
 		return fmt.Sprintf("did you mean '%s -o %s %s'?", cmd.CommandPath(), human.ShellQuote(args[1]), human.ShellPath(args[0]))
 	}
 	return seeHelp(cmd)
+}
+
+// withExpressionHint adds a hint to err, from opening the log args[0], if that argument is a filter or a jq program.
+// Later arguments may continue a filter of pairs.
+func withExpressionHint(err error, args []string) error {
+	if !errors.Is(err, fs.ErrNotExist) || hasType[*usageError](err) {
+		return err
+	}
+	text := args[0]
+	if isPairs(text) {
+		text = strings.Join(without(args, func(arg string) bool { return !isPairs(arg) }), " ")
+	}
+	if _, invalid := grammar.CompileFilter(text, time.Now()); invalid == nil && strings.ContainsAny(text, "=<>(") {
+		return withRemedies(err, "", notice.Remedyf("to select records, %s", notice.Use(notice.Option("where", text))))
+	}
+	if isProgram(text) {
+		return withRemedies(err, "", notice.Remedyf("to run a jq program, %s", notice.Use(notice.Option("jq", text))))
+	}
+	return err
+}
+
+// isProgram reports whether text is a jq program. It excludes file names that are valid programs too, such as error.log.
+func isProgram(text string) bool {
+	_, err := query.CompileJQ(text, nil)
+	return err == nil && (strings.IndexAny(text, ".{") == 0 && !strings.Contains(text, "/") || strings.ContainsAny(text, "|("))
 }
 
 // turned returns an error if the log and the argument after it were swapped.

@@ -45,7 +45,12 @@ func TestHintsForHabits(t *testing.T) {
 		"cat --tail=5 app":                  "jlq tail -n N",
 		"cat --no-pager app":                "--pager never",
 		"count app .status>=500":            "use --where '.status>=500'",
-		"tail app level=error":              "use --where level=error",
+		"tail app level=error n=1":          "use --where 'level=error n=1'",
+		"filter level=error n=1 app":        "jlq filter app 'level=error n=1'",
+		"filter select(.n==1) app":          "jlq cat app --jq 'select(.n==1)'",
+		"logs --tail=2 app":                 "did you mean cat or tail?",
+		"tail --format yaml app":            "did you mean --format pretty?",
+		"head -n -2 app":                    "jlq cat -o :-2",
 		"cat app .user.id":                  "use --jq .user.id",
 		"tail --folow app":                  "did you mean --follow?",
 		"tial app":                          "did you mean tail?",
@@ -62,6 +67,7 @@ func TestHintsForHabits(t *testing.T) {
 			require.NotContains(t, stderr, "did you mean", command)
 		}
 	}
+	require.NotContains(t, failure(t, "cat", "error.log"), "hint")
 }
 
 // A row for a flag that the command has would never be shown.

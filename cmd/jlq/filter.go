@@ -2,6 +2,9 @@ package main
 
 import (
 	"errors"
+	"slices"
+	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -95,7 +98,7 @@ func (a *app) filterCmd() *cobra.Command {
 			logs = args
 			if len(args) > 0 {
 				last := args[len(args)-1]
-				isLog := last == stdinArg || last != "." && exists(expandWildcards([]string{last})[0])
+				isLog := last != "." && namesLog(last)
 				if !isLog || len(args) > 1 && f.where.Level == 0 {
 					logs, expr = args[:len(args)-1], last
 				}
@@ -119,7 +122,7 @@ func (a *app) filterCmd() *cobra.Command {
 				err = filterError(err)
 			}
 			if err != nil && exists(expr) && !exists(args[0]) {
-				return &usageError{errors.New("filter: the LOG comes before the EXPR"), "jlq filter " + human.ShellPath(expr) + " " + human.ShellQuote(args[0])}
+				return turnedFilter(args)
 			} else if err != nil {
 				return err
 			}
@@ -132,8 +135,22 @@ func (a *app) filterCmd() *cobra.Command {
 	return cmd
 }
 
+// turnedFilter explains arguments that start with the EXPR and end with a LOG.
+func turnedFilter(args []string) error {
+	firstLog := slices.IndexFunc(args, exists)
+	expr, logs := strings.Join(args[:firstLog], " "), ""
+	for _, log := range args[firstLog:] {
+		logs += human.ShellPath(log) + " "
+	}
+	hint := "jlq filter " + logs + human.ShellQuote(expr)
+	if _, err := grammar.CompileFilter(expr, time.Now()); err != nil && isProgram(expr) {
+		hint = "to run a jq program, use: jlq cat " + logs + "--jq " + human.ShellQuote(expr)
+	}
+	return &usageError{errors.New("filter: the LOG comes before the EXPR"), hint}
+}
+
 // isPairs reports whether an argument starts with a KEY=VALUE pair, and names no log.
 func isPairs(arg string) bool {
 	short, err := grammar.ParseShort(arg, nil)
-	return err == nil && short.Pairs != nil && !exists(expandWildcards([]string{arg})[0])
+	return err == nil && short.Pairs != nil && !namesLog(arg)
 }

@@ -225,12 +225,8 @@ func (l commandLine) withoutRecordTimes() string {
 }
 
 func (l commandLine) withOneFile() string {
-	others := 0 // the operands that are not logs
-	if name := l.cmd.Name(); name == "filter" || name == "grep" && l.given("regexp file") == "" {
-		others = 1
-	}
-	isFile := func(arg string) bool { return (arg == stdinArg || exists(arg)) && !l.mayBeTopic(arg) }
-	single := len(l.operands) == others+1 && slices.ContainsFunc(l.operands, isFile)
+	logs, _ := l.splitOperands()
+	single := len(logs) == 1 && (logs[0] == stdinArg || exists(logs[0])) && !l.mayBeTopic(logs[0])
 	advice := textIf(l.canAdd("sort", "time()"), "; to sort the records, use --sort 'time()'")
 	return textIf(single && l.value("order") == "time", "on one file or partition, because it only merges logs"+advice)
 }

@@ -52,6 +52,17 @@ func (l commandLine) remarkOnHabits() {
 	}
 }
 
+// remarkOnPair explains why a pattern such as level=error has found nothing, although a terminal shows fields in that form.
+func (l commandLine) remarkOnPair() {
+	pattern := l.value("grep") + l.value("regexp")
+	if l.cmd.Name() == "grep" && l.given("regexp file") == "" && len(l.operands) > 0 {
+		pattern = l.operands[0]
+	}
+	if isPairs(pattern) && l.given("input quiet invert-match fixed-strings") == "" {
+		l.report("%s was read as a text to find in the stored JSON; to compare a field, use: jlq filter LOG %[1]s", human.ShellQuote(pattern))
+	}
+}
+
 // splitOperands returns the operands that name logs, and those that are offsets or times.
 func (l commandLine) splitOperands() (logs, positions []string) {
 	operands := l.operands
@@ -59,13 +70,13 @@ func (l commandLine) splitOperands() (logs, positions []string) {
 	case len(operands) == 0:
 	case name == "grep" && l.given("regexp file") == "":
 		operands = operands[1:]
-	case name == "filter" && !exists(expandWildcards(operands[len(operands)-1:])[0]):
-		operands = operands[:len(operands)-1]
+	case name == "filter" && (l.given("level") == "" || !namesLog(operands[len(operands)-1])): // --level makes EXPR optional.
+		operands = slices.DeleteFunc(slices.Clone(operands[:len(operands)-1]), isPairs)
 	case name == "reset" || name == "commit":
 		return operands[:1], operands[2:]
 	case slices.Contains([]string{"get", "seek", "view", "browse", "erase"}, name):
 		for _, arg := range operands {
-			if arg == stdinArg || exists(expandWildcards([]string{arg})[0]) {
+			if namesLog(arg) {
 				logs = append(logs, arg)
 			} else {
 				positions = append(positions, arg)

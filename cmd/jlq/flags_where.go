@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -58,7 +59,11 @@ func (f whereFlag) compileFull(cmd *cobra.Command) (*query.Filter, error) {
 // filterError gives a syntax error its caret and its exit code. It returns any other err unchanged.
 func filterError(err error) error {
 	if e, ok := errors.AsType[*filter.Error](err); ok {
-		return &codeError{exitFilter, &usageError{errors.New(e.String()), "run 'jlq help filter' for the syntax"}}
+		hint := "run 'jlq help filter' for the syntax"
+		if isProgram(e.Expr) && (strings.Contains(e.Expr, "select(") || strings.Contains(e.Expr, " | ")) {
+			hint = "to run a jq program, use: jlq cat LOG --jq " + human.ShellQuote(e.Expr)
+		}
+		return &codeError{exitFilter, &usageError{errors.New(e.String()), hint}}
 	}
 	return err
 }

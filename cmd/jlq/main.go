@@ -67,6 +67,9 @@ func (a *app) run(args []string) int {
 	if a.pendingTimes != nil && exitCode(err) < exitSignal {
 		a.remarkOnTimes(a.pendingTimes)
 	}
+	if quiet(err) && exitCode(err) == exitMissing && a.out.Terminal {
+		commandLine{a, cmd, cmd.Flags().Args()}.remarkOnPair()
+	}
 	err = a.settleWarnings(cmd, err)
 	err = cmp.Or(err, a.cluster.close(), a.buckets.close())
 	if closed := a.out.Close(); closed != nil && !errors.Is(err, closed) {

@@ -84,7 +84,7 @@ func (a *app) openAll(paths []string, id *topic.ID, f readFlags) (_ *source, err
 			log, err = query.FromReader(path, a.stdin, opts)
 		}
 		if err != nil {
-			return nil, noLog(loc, err)
+			return nil, withExpressionHint(noLog(loc, err), paths[i:])
 		}
 		s.names, s.opened, s.counting = append(s.names, path), append(s.opened, log), append(s.counting, counting)
 		if log.Topic() != nil {

@@ -180,10 +180,10 @@ func (a *app) printLogs(cmd *cobra.Command, logs []string, f *printFlags, adjust
 	if adjust != nil {
 		adjust(q)
 	}
-	if (len(logs) > 1 || f.recursive) && q.Order == query.BySource && q.Sort == nil && a.out.Terminal && (cmd.Name() == "head" || cmd.Name() == "tail") {
-		a.hint("reading the logs in the order given; add --order time to merge them by timestamp")
-	}
 	return a.queryLogs(logs, &f.selectFlags, q, true, func(s *source) error {
+		if (len(logs) > 1 || f.recursive) && q.Order == query.BySource && q.Sort == nil && a.out.Terminal && (cmd.Name() == "head" || cmd.Name() == "tail") {
+			a.hint("reading the logs in the order given; add --order time to merge them by timestamp")
+		}
 		ctx, cancel := liveOutput(cmd.Context(), a.out, q.Follow || s.hasPipe() && q.Sort == nil && f.valueFlag() == "")
 		defer cancel(nil)
 		if q.Follow {

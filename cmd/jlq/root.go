@@ -96,6 +96,9 @@ func (a *app) rootWith(commands ...*cobra.Command) *cobra.Command {
 		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true},
 		RunE: func(*cobra.Command, []string) error {
 			_, err := a.out.Write([]byte(firstSteps))
+			if a.piped() && a.out.Terminal {
+				a.hint("to read a pipe, use 'jlq cat'")
+			}
 			return err
 		},
 	}

@@ -126,6 +126,12 @@ func TestTmux(t *testing.T) {
 	r.press("q")
 	r.ended(4, `^jlq: .*bad.jsonl(.|\n)*`)
 
+	// A remark that came before the first page is repeated.
+	r.typed("jlq cat many.jsonl --jq .n -r")
+	r.await(`^99$(.|\n)*^:`)
+	r.press("q")
+	r.ended(0, `^jlq: -r was read as --reverse(.|\n)*`)
+
 	// What has room is printed as ever; and without a pager, everything.
 	r.typed("jlq cat few.jsonl")
 	r.ended(0, `^{"n":2}$\n`)
@@ -143,6 +149,10 @@ func TestTmux(t *testing.T) {
 	r.await(`^{"n":50}$(.|\n)*^:`)
 	r.press("q")
 	r.ended(0, "")
+
+	// A terminal shows fields as pairs, which a pattern does not find.
+	r.typed("jlq grep n=1 few.jsonl")
+	r.ended(1, `^jlq: 'n=1' was read as a text(.|\n)*`)
 
 	// Help, too.
 	r.typed("jlq help append")

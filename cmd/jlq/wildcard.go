@@ -38,6 +38,9 @@ func expandWildcards(args []string) (paths []string) {
 	return paths
 }
 
+// namesLog reports whether an argument stands for stdin, or for something that exists.
+func namesLog(arg string) bool { return arg == stdinArg || exists(expandWildcards([]string{arg})[0]) }
+
 // glob returns the sorted paths that match pattern. Unlike filepath.Glob, it takes each part of the path that exists
 // literally.
 func glob(pattern string) (matches []string) {

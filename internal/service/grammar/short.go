@@ -284,12 +284,16 @@ func cutPair(text string, known []string) (p Pair, doubt string, ok bool) {
 
 	switch operator := strings.IndexAny(value, "=~>") == 0 || value[0] == '<' && strings.IndexAny(value, "0123456789") == 1; {
 	case typed:
+	case value[0] == '=' && len(value) > 1:
+		doubt = fmt.Sprintf("only = makes a pair, as in %s%s; a field in an expression starts with a dot", key, value)
 	case operator:
 		doubt = fmt.Sprintf("only = makes a pair; write an expression such as .status >= 500, or quote the value: %s=%s", key, p.Values[0])
 	case value[0] == '\'':
 		doubt = "strings need double quotes"
 	case value[0] == '"':
 		doubt = "the value has no closing quote, an invalid escape, or no space after it"
+	case strings.Contains(value, ",") && strings.Contains(value, "="): // as in a selector of kubectl
+		doubt = fmt.Sprintf("separate pairs with spaces, as in '%s', or quote the value", strings.ReplaceAll(p.Text, ",", " "))
 	case strings.ContainsAny(value, `="`) || strings.Contains(value, "&&") || strings.Contains(value, "||"):
 		doubt = fmt.Sprintf("separate pairs with spaces, or quote the value: %s=%s", key, p.Values[0])
 	}

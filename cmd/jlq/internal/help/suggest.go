@@ -17,7 +17,7 @@ import (
 // commandSynonyms maps commands of other tools to those of jlq. Unlike cobra's SuggestFor, it can name a subcommand or a
 // flag. A key of two words applies only below that parent, and "* " stands for any parent that has the command.
 var commandSynonyms = map[string]string{
-	"ls": "topic list", "list": "topic list", "wc": "count", "length": "count", "uniq": "count --by FIELD", "top": "count --by FIELD --top N",
+	"ls": "topic list", "list": "topic list", "topics": "topic list", "wc": "count", "length": "count", "uniq": "count --by FIELD", "top": "count --by FIELD --top N",
 	"fields": "stat --fields", "headers": "stat --fields", "schema": "stat --fields", "columns": "stat --fields", "keys": "stat --fields",
 	"produce": "append", "write": "append", "put": "append", "push": "append", "add": "append",
 	"show": "cat", "print": "cat", "read": "cat", "log": "cat or tail", "logs": "cat or tail", "tac": "cat -r", "sort": "cat --sort FIELD",
@@ -25,7 +25,8 @@ var commandSynonyms = map[string]string{
 	"check": "verify", "rm": "delete", "lag": "group show", "reset": "group reset",
 
 	"group seek": "group reset", "group rewind": "group reset", "group create": "group reset --create", "group lag": "group show",
-	"* ls": "list", "* rm": "delete", "* remove": "delete", "* describe": "show", "* info": "show", "* status": "show",
+	"topic alter": "topic add-partition",
+	"* ls":        "list", "* rm": "delete", "* remove": "delete", "* describe": "show", "* info": "show", "* status": "show",
 }
 
 // NearestCommand returns what an unknown subcommand of parent may mean, or "".
@@ -72,10 +73,11 @@ func misspelled(given string, names []string) string {
 var flagSynonyms = map[string]string{
 	"segment-size": "segment-bytes", "max-bytes": "keep-bytes", "max-records": "keep-records", "max-segments": "keep-segments", "retention": "max-age",
 	"lines": "number", "limit": "number", "max": "number", "max-count": "number", "max-messages": "number",
-	"query": "where", "filter": "where", "selector": "where", "select": "fields", "output-fields": "fields", "output": "format",
+	"query": "where", "filter": "where", "selector": "where", "l": "where", "select": "fields", "output-fields": "fields", "output": "format",
 	"pattern": "grep", "regexp": "grep", "search": "grep", "match": "grep", "g": "grep", "priority": "level", "severity": "level",
 	"since-time": "since", "from": "since", "after": "since", "S": "since", "to": "until", "before": "until", "U": "until",
 	"G": "group", "group-id": "group", "shift-by": "by", "timezone": "zone", "tz": "zone", "R": "recursive",
+	"k": "key", "replication-factor": "replicas",
 }
 
 // NearestFlag returns the flag of cmd that given is a synonym, prefix or misspelling
