@@ -53,10 +53,12 @@ func (w *Watch) excused(known *facts) (set fieldSet) {
 	return set
 }
 
+// fairSample is the number of records from which their fields count as typical.
+const fairSample = 128
+
 // absences returns the absent fields that deserve a warning. Before the end of the
 // input a field may just be rare, so the records must have an obvious replacement.
 func (w *Watch) absences(known *facts, atEnd bool) (all []absence) {
-	const fairSample = 128 // records
 	settled := known[present] | w.warnedAbsent | w.optional | w.excused(known)
 	for i := range w.filter.fields {
 		f := &w.filter.fields[i]
@@ -66,10 +68,9 @@ func (w *Watch) absences(known *facts, atEnd bool) (all []absence) {
 		meant, how := suggest(f.path, w.samples)
 		fair := len(w.samples) >= fairSample || w.budget.spent()
 		due := atEnd || how == sameKeys || fair && (how == sameLetters || how == misspelled)
-		renamed := how == sameKeys || how == sameLetters || how == moved // Older records with the field then excuse nothing.
 		switch {
 		case !due:
-		case !renamed && w.logsHave(w.probes[i]):
+		case meant == nil && w.isOptional(w.probes[i]): // If the field may have been renamed, older records excuse nothing.
 			w.optional |= f.bit
 		default:
 			all = append(all, absence{f, meant})
@@ -78,8 +79,9 @@ func (w *Watch) absences(known *facts, atEnd bool) (all []absence) {
 	return all
 }
 
-// logsHave reports whether probe, which tests for a field, matches one of the newest records of w.Logs.
-func (w *Watch) logsHave(probe *Filter) bool {
+// isOptional reports whether the newest records of w.Logs show that the field for which probe tests comes and goes. They do
+// not if nearly every record had the field before a long run without it, because it may then have been renamed.
+func (w *Watch) isOptional(probe *Filter) bool {
 	const maxBytes = 64 << 20 // A misspelled field must not make each run of a consumer read its whole log.
 	if w.Logs == nil {
 		return false
@@ -87,16 +89,25 @@ func (w *Watch) logsHave(probe *Filter) bool {
 	logs := w.Logs()
 	for _, records := range logs {
 		left := maxBytes / len(logs)
+		var run, earlier, having int // the newest records without the field, those before them, and those of the latter with it
 		for line := range records {
 			if probe.May(line) {
 				if ok, err := probe.Match(line); ok && err == nil {
-					return true
+					having++
 				}
 			}
+			if having == 0 {
+				run++
+			} else {
+				earlier++
+			}
 			left -= len(line) + 1
-			if left < 0 {
+			if left < 0 || earlier == fairSample {
 				break
 			}
+		}
+		if having > 0 && (run < fairSample || 10*having < 9*earlier) {
+			return true
 		}
 	}
 	return false
