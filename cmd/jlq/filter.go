@@ -19,7 +19,7 @@ The --where flag of other commands takes the same expressions. With --level, EXP
 The short form is KEY=VALUE pairs as -F log shows them. All of them must match:
 
   service=payments http.status=500           500 also matches "500"
-  msg="no route"                             quote a value with spaces, = or JSON escapes
+  msg="no route"                             quote a value with spaces, escapes or = , | *
   service=payments && .ms > 100 || .slow     the pairs, and the whole expression after &&
 
 A dot in KEY matches a nested object or a dot in a key. Values must be equal, also in case.

@@ -47,6 +47,10 @@ func ParseShort(text string, known []string) (s Short, _ error) {
 			return &filter.Error{Expr: text, Position: len(text) - len(rest), Reason: reason}
 		}
 		if p, doubt, ok := cutPair(rest, known); ok {
+			conflicts := func(earlier Pair) bool { return earlier.Label == p.Label && earlier.Text != p.Text }
+			if !strings.Contains(p.Label, "[]") && slices.ContainsFunc(s.Pairs, conflicts) {
+				doubt = fmt.Sprintf(`all pairs must match; for one of several values, write an expression such as %s in ["a", "b"]`, p.Paths[0])
+			}
 			if doubt != "" {
 				s.Doubt = cmp.Or(s.Doubt, problem(doubt))
 			}
@@ -123,7 +127,9 @@ var comparison = sync.OnceValue(func() *regexp.Regexp {
 // it returns "".
 func (s *Short) doubtWord(word, following string) string {
 	switch lower := strings.ToLower(word); {
-	case (lower == "and" || lower == "or") && s.Pairs != nil:
+	case lower == "and" && s.Pairs != nil:
+		return `all pairs must match, so leave out "and"`
+	case lower == "or" && s.Pairs != nil:
 		return allMustMatch
 	case (lower == "or" || lower == "not") && strings.Contains(firstWord(following), "="):
 		return allMustMatch
@@ -296,6 +302,10 @@ func cutPair(text string, known []string) (p Pair, doubt string, ok bool) {
 		doubt = fmt.Sprintf("separate pairs with spaces, as in '%s', or quote the value", strings.ReplaceAll(p.Text, ",", " "))
 	case strings.ContainsAny(value, `="`) || strings.Contains(value, "&&") || strings.Contains(value, "||"):
 		doubt = fmt.Sprintf("separate pairs with spaces, or quote the value: %s=%s", key, p.Values[0])
+	case strings.HasSuffix(value, ","), strings.Count(value, "(") != strings.Count(value, ")"):
+		doubt = fmt.Sprintf("separate pairs with spaces only, or quote the value: %s=%s", key, p.Values[0])
+	case strings.ContainsAny(value, ",|*"):
+		doubt = fmt.Sprintf(`a pair has one exact value; write an expression such as %s =~ "a|b", or quote the value: %s=%s`, p.Paths[0], key, p.Values[0])
 	}
 	return p, doubt, true
 }

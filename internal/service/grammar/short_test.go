@@ -22,6 +22,8 @@ func TestWhereText(t *testing.T) {
 		`x-id=a @type=b`:               `."x-id" == "a" && ."@type" == "b"`,
 		`"user agent"=a items[].n=b`:   `."user agent" == "a" && .items[].n == "b"`,
 		`a=null`:                       `exists(.a) && .a in [null, "null"]`,
+		`a="x,y*" b=f(x)`:              `.a == "x,y*" && .b == "f(x)"`,
+		`a[]=x a[]=y`:                  `.a[] == "x" && .a[] == "y"`,
 		`err=<nil>`:                    `.err == "<nil>"`,
 		`a=x && .b or .c`:              `(.b or .c) && .a == "x"`,
 		// A valid expression stays as it is, even if it starts like a pair.
@@ -52,6 +54,7 @@ func TestMistypedFilters(t *testing.T) {
 		`.a ^= 1`, `.a^=1`, `^status >= 500`, `^a = 1`, `^status==500`, `^msg=~x`, `^a=>5`, `^a=<5`, `^a='x'`, `^a="x`, `^a="x"b=1`, `^a=1&&b=2`, `^a=1||2`,
 		`^a=1,b=2`, `a=1 ^|| b=2`, `a=1 ^or b=2`, `a=1 ^AND b=2`, `a=1 ^not b=2`, `a=1 ^b!=2`, `a=1 ^b>2`, `a=1 b ^>=2`, `a=1 ^.b`, `a=1 ^(b=2)`, `a=1 b ^in [1]`,
 		`a=1 && .b ==^`, `a=1 ^&&`, `.a == 1 && ^b=2`, `(^a=1)`, `^select(.a)`, `^`,
+		`^a=1, b=2`, `^a=x,y`, `^a=x|y`, `^a=x*`, `^a=x)`, `a=1 ^a=2`,
 	} {
 		text := strings.Replace(marked, "^", "", 1)
 		for _, words := range []bool{false, true} {
