@@ -114,7 +114,9 @@ func (d *decoder) decode(raw io.Reader) error {
 	}
 	opts := frame.Options{Kind: frame.Kind(s.opts.Framing), KeepPrefixes: s.opts.KeepPrefixes, Stored: !s.pipe(), Origins: true, MaxBytes: s.opts.MaxRecordBytes}
 	opts.Batches = new(otlp.Reader)
-	opts.Originals = d.query.searcher() != nil && (opts.Kind == frame.Auto || opts.Kind == frame.Logfmt)
+	if q := d.query.searcher(); q != nil && (opts.Kind == frame.Auto || opts.Kind == frame.Logfmt) {
+		opts.Originals = q.Grep.occursIn
+	}
 	if d.follow {
 		// Use the framing that was detected earlier. Detecting it again could wait for more data, and so delay the records
 		// that are already in the file.

@@ -27,6 +27,9 @@ func (r *run) searcher() *Query {
 	return q
 }
 
+// occursIn reports whether a pattern of g matches line, even if g selects the lines without a match.
+func (g *Grep) occursIn(line []byte) bool { return g.matcher.Selects(line) != g.source.opts.Invert }
+
 // examineOriginals warns once if a line of c matched Query.Grep before it was converted, and no longer does. It ignores
 // the records that the query would reject anyway.
 func (in *input) examineOriginals(c chunk) {
@@ -34,18 +37,17 @@ func (in *input) examineOriginals(c chunk) {
 	if q == nil || in.hidMatch {
 		return
 	}
-	matches := func(line []byte) bool { return q.Grep.matcher.Selects(line) != q.Grep.source.opts.Invert }
 	first := sort.Search(len(c.origins), func(i int) bool { return c.origins[i].Position >= c.position })
 	for _, m := range c.origins[first:] {
 		start := m.Position - c.position
 		if start >= int64(len(c.Data)) {
 			return
 		}
-		if m.Original == nil || !matches(m.Original) {
+		if m.Original == nil {
 			continue
 		}
 		record, _, _ := bytes.Cut(c.Data[start:], newline)
-		if matches(record) || !q.filterSelects(record, cmp.Or(m.Name, in.name)) {
+		if q.Grep.occursIn(record) || !q.filterSelects(record, cmp.Or(m.Name, in.name)) {
 			continue
 		}
 		if at, ok := m.TimeOf(record, q.Times.Field); ok && !q.Times.Holds(at) {

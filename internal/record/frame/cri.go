@@ -50,9 +50,9 @@ type criLines struct {
 	split   [3]bool
 	writing *[]byte // the element of held whose record is partly written, or nil
 
-	found     *Format // found.Unfinished is incremented for each record that the input cuts short
-	mark      marker  // reports the time in the header of each line that is written
-	originals bool    // mark needs the first line of each record, with its header
+	found     *Format                // found.Unfinished is incremented for each record that the input cuts short
+	mark      marker                 // reports the time in the header of each line that is written
+	originals func(line []byte) bool // selects the first lines of records, with their headers, that mark needs; may be nil
 	// starts has an element for each record that begins in the field held, with its position in that buffer and its
 	// time.
 	starts [3][]Mark
@@ -85,7 +85,7 @@ func (l *criLines) convert(dst, data []byte, atEOF bool) ([]byte, int, error) {
 		held, starts := &l.held[l.header.stream], &l.starts[l.header.stream]
 		if l.header.length > 0 && (len(*held) == 0 && l.writing != held || bytes.HasSuffix(*held, newline)) {
 			start := Mark{Position: int64(len(*held)), Origin: jsonl.Origin{Time: stampTime(line[:bytes.IndexByte(line, ' ')])}}
-			if l.originals {
+			if l.originals != nil && l.originals(line) {
 				start.Original = bytes.Clone(line)
 			}
 			*starts = append(*starts, start)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -113,7 +114,7 @@ func read(t *testing.T, in string, opts Options, size int) (out string, f Format
 		require.Equal(t, err, piecesErr, "%.500q", in)
 		require.Equal(t, out, string(text), "%.500q", in)
 		require.LessOrEqual(t, len(whole.pump.buf), 4*window)
-		if opts == (Options{}) && err == nil {
+		if reflect.ValueOf(opts).IsZero() && err == nil {
 			detected, err := Detect(strings.NewReader(in), int64(len(in)))
 			require.NoError(t, err)
 			detected.Unfinished = f.Unfinished // only a Reader counts them

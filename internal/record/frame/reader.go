@@ -29,8 +29,8 @@ type Options struct {
 	Growing  bool // the input is a followed file; Kind Python then assumes one record per line instead of detecting that
 	Text     bool // the lines may hold any bytes, such as NUL, so UTF-16 and UTF-32 are detected only on stronger evidence
 	Origins  bool // collect each line's source name and time; the caller must call [Reader.Marks] after each Read
-	// Originals sets Mark.Original. It requires Origins.
-	Originals bool
+	// Originals, if not nil, selects the lines of the input that Mark.Original keeps. It requires Origins.
+	Originals func(line []byte) bool
 	AddTime   bool // give a record without a time the time of its envelope, which is a wrapper such as Docker's
 	// MaxBytes limits the size of such a wrapper. A negative value means no limit, and any other value below
 	// jsonl.DefaultMaxBytes is raised to that.
@@ -48,8 +48,8 @@ type Options struct {
 type Mark struct {
 	Position int64 // the byte position in the output at which the line starts
 	jsonl.Origin
-	// Original is the line as it was in the input, or the first part of a split or very long one. It is set only with
-	// Options.Originals, for the kinds Prefixed, CRI and Logfmt.
+	// Original is the line as it was in the input, or the first part of a split or very long one. It is set only if
+	// Options.Originals selects it, for the kinds Prefixed, CRI and Logfmt.
 	Original []byte
 }
 
@@ -111,7 +111,7 @@ func (r *Reader) mark(dst []byte, origin jsonl.Origin, original []byte) {
 		return
 	}
 	m := Mark{Position: r.pump.before + int64(len(dst)), Origin: origin}
-	if r.opts.Originals {
+	if original != nil && r.opts.Originals != nil && r.opts.Originals(original) {
 		m.Original = bytes.Clone(original)
 	}
 	r.pump.marks = append(r.pump.marks, m)
