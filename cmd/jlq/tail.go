@@ -152,14 +152,14 @@ func (c *tailCommand) reportLeftOut(ctx context.Context, s *source, q query.Quer
 	if shown.Matched < defaultRecords {
 		return
 	}
-	if !s.hasPipe() { // A pipe cannot be read again.
+	if !s.Streamed() { // A pipe cannot be read again, and a compressed file would take twice as long.
 		q.Take, q.Context, q.Explain, q.Notify = query.First(defaultRecords+1), nil, false, func(query.Event) {}
 		// The first read has reported any error that affects the result.
 		if more, _ := s.Run(ctx, &q, func(*query.Record) error { return nil }); more.Matched <= defaultRecords {
 			return
 		}
 	}
-	c.report("tail shows only the last %d records of the range; for all of them, add -n +1", defaultRecords)
+	c.report("tail shows at most the last %d records of the range; for all of them, add -n +1", defaultRecords)
 }
 
 // awaitLog waits until path is a file, or a directory with the first file of a log.
