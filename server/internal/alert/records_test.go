@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
@@ -66,7 +67,7 @@ func (s *site) add(name, lines string) {
 		require.NoError(s, errors.Join(err, f.Close()))
 		return
 	}
-	p, err := partition.Open(s.path(name), &partition.Options{Sync: partition.SyncOS})
+	p, err := partition.Open(s.path(name), &partition.Options{Sync: partition.SyncOS, FS: nosync.FS})
 	require.NoError(s, err)
 	for line := range strings.Lines(lines) {
 		_, err = p.Append([]byte(strings.TrimSpace(line)))
