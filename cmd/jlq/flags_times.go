@@ -12,7 +12,6 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/service/discover"
 	"example.com/jlq/internal/service/grammar"
-	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
 )
@@ -96,7 +95,7 @@ func (a *app) remarkOnTimes(check *timeCheck) {
 // cannot be read cheaply. The function reports no error, because the command reports any that affects it.
 func (l commandLine) timesAtEnds(ctx context.Context, path string) (times []time.Time, known bool) {
 	const recordsPerEnd = 20 // Some may have no timestamp.
-	if info, err := os.Stat(path); !store.IsURL(path) && (l.isStdin(path) || err != nil || !info.IsDir() && !info.Mode().IsRegular()) {
+	if info, err := os.Stat(path); l.isStdin(path) || err == nil && !info.IsDir() && !info.Mode().IsRegular() {
 		return nil, false // Opening a FIFO could take its records.
 	}
 	input := readFlags{input: choice{value: l.value("input")}}

@@ -86,7 +86,8 @@ func AmbiguousTimes(now time.Time, since, until string, ranges ...string) (found
 				continue // The end is open.
 			}
 			a := Ambiguous{text: text, read: read.In(now.Location()), isEnd: side == 1, start: start, AsOffset: asOffset}
-			if a.isSmallNumber() || a.hasPlus() || jsonl.IsTimeOfDay(text) {
+			// The start of a range shows which day its end is meant on, as in --since -3d --until 17:00.
+			if a.isSmallNumber() || a.hasPlus() || jsonl.IsTimeOfDay(text) && start.IsZero() {
 				found = append(found, a)
 			}
 			start = a.read

@@ -20,6 +20,7 @@ func TestAmbiguousTimes(t *testing.T) {
 		"an age on a quiet log":     {since: "-5m", times: twoDays},
 		"a date after the log":      {since: "2026-03-09", times: twoDays},
 		"today on a quiet log":      {since: "today", times: twoDays},
+		"an end after an age":       {since: "-3d", until: "17:00", times: twoDays},
 		"zero":                      {since: "0", times: twoDays},
 		"an explicit second":        {since: "1500.0", times: twoDays},
 		"a Unix time":               {since: "1772438400", times: twoDays},
