@@ -30,7 +30,7 @@ func (s *stream) progress() (next uint64, p offsets.Progress, suspects offsets.S
 			p.Nacks = append(p.Nacks, [2]uint64{offset, uint64(min(s.retry.nacks[offset], offsets.MaxNacks))})
 		}
 	}
-	return next, p, s.remainingSuspects(), s.unacked == 0 && s.redrive.inFlight == 0
+	return next, p, s.remainingSuspects(), s.unacked == 0
 }
 
 // finished returns the offsets after the first unfinished record whose records are finished, which means that they need

@@ -199,3 +199,13 @@ func TestCrashSparesARecordThatWaitsForARetry(t *testing.T) {
 		require.Empty(t, listed(t, g))
 	})
 }
+
+func TestRecordsBehindAFailingOne(t *testing.T) {
+	opts := slowRetry
+	opts.MaxInFlight = 2
+	bubble(t, 1000, opts, func(t *testing.T, _ *vfstest.Mem, g *Group) {
+		require.Len(t, runOnce(t, g, 0), 1000)
+		require.EqualValues(t, [][2]uint64{{1, 1000}}, entry(t, g).Progress.Acked)
+		require.Equal(t, []string{"0/2"}, runOnce(t, g, 0))
+	})
+}

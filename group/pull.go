@@ -135,7 +135,7 @@ func (s *stream) nextRedelivery() (*Message, deferred) {
 			return s.deliverRetry(m)
 		}
 	}
-	if !s.redrive.idle() && s.redrive.inFlight == 0 { // dead letters are redelivered one at a time
+	if !s.redrive.idle() && s.admitsLetter() {
 		number := s.redrive.wanted[0]
 		s.redrive.wanted = s.redrive.wanted[1:]
 		return nil, func() (*Message, error) { return s.redeliver(number) }

@@ -18,7 +18,7 @@ import (
 // request. The file redrive.json stores the requests and their outcomes.
 type redrive struct {
 	wanted   []uint64 // dead letters to deliver, by offset in the dead-letter partition
-	inFlight int      // number of dead letters that are delivered and not finished
+	inFlight []uint64 // dead letters that are delivered and not finished
 	// done holds the redelivered dead letters that are finished, but not yet recorded as such in redrive.json.
 	done       []uint64
 	nextPoll   time.Time  // when to poll again
@@ -31,6 +31,19 @@ type redrive struct {
 
 // idle reports whether no dead letter is waiting for delivery.
 func (r *redrive) idle() bool { return len(r.wanted) == 0 }
+
+// admitsLetter reports whether another dead letter may be delivered. They run one at a time, but one that waits for its
+// retry does not hold up the next.
+func (s *stream) admitsLetter() bool {
+	waiting, bytes := 0, int64(0)
+	for _, r := range s.retry.queue {
+		if _, redriven := r.msg.redriven(); redriven {
+			waiting++
+			bytes += int64(len(r.msg.Data))
+		}
+	}
+	return waiting == len(s.redrive.inFlight) && waiting < s.opts.MaxInFlight && bytes < s.opts.MaxInFlightBytes
+}
 
 // redrivePoll is the interval at which a member looks for requests to deliver dead letters again.
 const redrivePoll = time.Second
@@ -93,14 +106,18 @@ func (s *stream) loadRedrive() error {
 	}
 	s.mu.Lock()
 	same := info.Unchanged(s.redrive.seen)
-	busy := s.redrive.inFlight > 0 || len(s.redrive.done) > 0
+	unsaved := len(s.redrive.done) > 0
+	inFlight := slices.Clone(s.redrive.inFlight)
 	s.mu.Unlock()
-	if same || busy {
+	if same || unsaved {
 		return nil
 	}
 	m, err := s.dead.readRedrive()
 	if err != nil {
 		return err
+	}
+	for _, letter := range inFlight {
+		m.Wanted.remove(letter)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -130,7 +147,7 @@ func (s *stream) redeliver(number uint64) (*Message, error) {
 	}
 	s.redrive.failed = ""
 	s.unacked++
-	s.redrive.inFlight++
+	s.redrive.inFlight = append(s.redrive.inFlight, number)
 	s.mu.Unlock()
 	return s.prepare(m, nil)
 }

@@ -289,3 +289,19 @@ func TestDeadLetterKeepsTheWhitespaceOfItsRecord(t *testing.T) {
 	require.NoError(t, codec.Unmarshal(line, &stored))
 	require.Equal(t, Letter{Group: "g", Record: []byte(record)}, stored)
 }
+
+func TestFailingLetterDoesNotStopARedrive(t *testing.T) {
+	bubble(t, 3, slowRetry, func(t *testing.T, _ *vfstest.Mem, g *Group) {
+		m := join(t, g)
+		kill(t, m, 0, 1, 2)
+		_, err := g.Redrive(t.Context(), nil)
+		require.NoError(t, err)
+		pass(redrivePoll)
+		require.Equal(t, []string{"0/2", "1/2", "2/2"}, answerDue(t, m, 0))
+		pass(redrivePoll)
+		require.Empty(t, answerDue(t, m), "the letter that waits is not loaded again")
+		pass(time.Hour)
+		require.Equal(t, []string{"0/3"}, answerDue(t, m))
+		require.NoError(t, m.Close())
+	})
+}

@@ -3,6 +3,7 @@ package group
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -117,7 +118,7 @@ func (s *stream) finish(m *Message) {
 	}
 	s.unacked--
 	if letter, ok := m.redriven(); ok {
-		s.redrive.inFlight--
+		s.redrive.inFlight = slices.DeleteFunc(s.redrive.inFlight, func(n uint64) bool { return n == letter })
 		s.redrive.done = append(s.redrive.done, letter)
 	} else {
 		s.window.finish(m.Offset)
@@ -164,7 +165,7 @@ func (s *stream) invalidate(why error) {
 	s.cursor.buffered = false
 	s.retry.queue = nil
 	s.unacked = 0
-	s.redrive.inFlight, s.redrive.wanted, s.redrive.seen = 0, nil, store.Info{} // reloaded later from redrive.json
+	s.redrive.inFlight, s.redrive.wanted, s.redrive.seen = nil, nil, store.Info{} // reloaded later from redrive.json
 	// Save the acks for the next commit, because s.window, which tracks the records in flight, is reset below.
 	s.cursor.acked = s.finished()
 	s.window = newWindow(s.window.frontier())

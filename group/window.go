@@ -6,10 +6,10 @@ import (
 )
 
 // window tracks the unfinished records of one partition, which may finish in any order. The committed offset must not
-// pass an unfinished record. Records that a filter skips take no space. It is not safe for concurrent use.
+// pass an unfinished record. Its size depends only on the number of unfinished records. It is not safe for concurrent use.
 type window struct {
 	next  uint64 // every record below it was delivered or skipped
-	slots []slot // delivered records, in order
+	slots []slot // the unfinished records, and finished ones that are yet to be removed, in order
 	head  int    // the index in slots of the first unfinished record
 	open  int    // number of unfinished records
 	bytes int64  // their total size
@@ -33,9 +33,6 @@ func (w *window) frontier() uint64 {
 	return w.next
 }
 
-// tracked returns the number of delivered records from the first unfinished one on.
-func (w *window) tracked() int { return len(w.slots) - w.head }
-
 // pass records that every record below offset was delivered or skipped.
 func (w *window) pass(offset uint64) { w.next = max(w.next, offset) }
 
@@ -43,8 +40,8 @@ func (w *window) pass(offset uint64) { w.next = max(w.next, offset) }
 func (w *window) deliver(offset uint64, size int64) {
 	if w.head == len(w.slots) {
 		w.slots, w.head = w.slots[:0], 0
-	} else if w.head > 64 && w.head > len(w.slots)/2 {
-		w.slots, w.head = slices.Delete(w.slots, 0, w.head), 0
+	} else if len(w.slots) > 64+2*w.open { // removing many at once keeps the cost for each record constant
+		w.slots, w.head = slices.DeleteFunc(w.slots, func(s slot) bool { return s.done }), 0
 	}
 	w.slots = append(w.slots, slot{offset: offset, size: size})
 	w.next = offset + 1
@@ -93,7 +90,7 @@ func (w *window) finish(offset uint64) bool {
 }
 
 // single reports whether the window tracks exactly one record, which is unfinished.
-func (w *window) single() bool { return w.open == 1 && w.tracked() == 1 }
+func (w *window) single() bool { return w.open == 1 && w.head == len(w.slots)-1 }
 
 // replace finishes the only record in flight, and puts the record at offset in flight instead.
 func (w *window) replace(offset uint64, size int64) {
@@ -110,9 +107,5 @@ func (w *window) extend(n uint64) {
 // admits reports whether another record of the given size may be put in flight. The parameters records and bytes limit
 // the number and the total size of the records in flight. A record above the size limit is admitted alone.
 func (w *window) admits(size int64, records int, bytes int64) bool {
-	return w.open == 0 || w.open < records && w.bytes+size <= bytes && w.tracked() < records*spanFactor
+	return w.open == 0 || w.open < records && w.bytes+size <= bytes
 }
-
-// spanFactor bounds the memory for tracking delivered records. Every record from the first unfinished one on is
-// tracked, and delivery waits once there are spanFactor*Options.MaxInFlight of them.
-const spanFactor = 64

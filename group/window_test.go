@@ -20,8 +20,15 @@ func TestWindowModel(t *testing.T) {
 				open[next] = size
 				next++
 			},
+			"finish many": func(t *rapid.T) {
+				for range rapid.IntRange(1, 80).Draw(t, "records") {
+					w.deliver(next, 1)
+					w.finish(next)
+					next++
+				}
+			},
 			"replace": func(t *rapid.T) {
-				require.Equal(t, len(open) == 1 && w.tracked() == 1, w.single())
+				require.Equal(t, len(open) == 1 && len(w.slots[w.head:]) == 1, w.single())
 				if !w.single() {
 					t.Skip("there is not just one")
 				}
@@ -55,7 +62,6 @@ func TestWindowModel(t *testing.T) {
 					_, unfinished := open[offset]
 					require.Equal(t, !unfinished && offset < next, finished.has(offset))
 				}
-				require.GreaterOrEqual(t, w.tracked(), w.open)
 			},
 		})
 	})
@@ -73,17 +79,18 @@ func TestWindowBounds(t *testing.T) {
 	require.True(t, w.admits(0, 2, 100))
 }
 
-// A record that nobody finishes must not let the window grow without end.
-func TestWindowSpanIsBounded(t *testing.T) {
+// A record that nobody finishes neither stops the others nor lets the window grow.
+func TestWindowBehindAnUnfinishedRecord(t *testing.T) {
+	const records = 1_000_000
 	w := newWindow(0)
 	w.deliver(0, 1)
-	n := uint64(1)
-	for ; w.admits(1, 4, 100); n++ {
+	for n := uint64(1); n < records && w.admits(1, 4, 100); n++ {
 		w.deliver(n, 1)
 		w.finish(n)
 	}
-	require.Equal(t, uint64(4*spanFactor), n)
 	require.Zero(t, w.frontier())
+	require.Equal(t, ranges{{1, records}}, w.finished())
+	require.Less(t, cap(w.slots), 200)
 }
 
 func TestDamagedRangeFinishesAsAWhole(t *testing.T) {
