@@ -32,7 +32,7 @@ func (s *stream) clearCurrent(m *Message) {
 }
 
 // nack counts a failed attempt of m, which the caller has resolved, and schedules the next one. The caller holds s.mu.
-func (s *stream) nack(m *Message, due time.Time) (retry *Message) {
+func (s *stream) nack(m *Message, due time.Time) {
 	if _, redriven := m.redriven(); !redriven {
 		s.retry.nacks[m.Offset]++
 		if m.Offset < s.suspects.watchTo {
@@ -40,7 +40,7 @@ func (s *stream) nack(m *Message, due time.Time) (retry *Message) {
 		}
 	}
 	notify(s.m.wake)
-	return s.scheduleRetry(m, due, m.Attempts+1)
+	s.scheduleRetry(m, due, m.Attempts+1)
 }
 
 // scheduleRetry schedules the record of m for redelivery as a new message. The record
@@ -50,7 +50,7 @@ func (s *stream) scheduleRetry(m *Message, due time.Time, attempts int) *Message
 	s.clearCurrent(m)
 	retry := &Message{
 		Record: m.Record, Attempts: attempts, Value: m.Value, copied: true,
-		session: m.session, extra: m.extra, afterNack: m.afterNack,
+		session: m.session, extra: m.extra,
 	}
 	if s.ordered {
 		// Delay the whole partition instead of this record, so that no later record overtakes it.

@@ -43,7 +43,7 @@ func shareOf(self string, numbers []int, members []MemberInfo) share {
 	return s
 }
 
-// surplus returns the partitions in held that the member must release. It keeps those in s.Own, and up to s.Any of
+// surplus returns the partitions in held that the member must release. It keeps those in s.Own, and the first s.Any of
 // those in s.Free.
 func (s share) surplus(held []int) []int {
 	var out []int

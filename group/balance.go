@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"example.com/jlq/internal/base/vfs"
@@ -31,12 +30,7 @@ func (m *Member) run() {
 	defer close(m.done)
 	poll := time.NewTimer(balanceEvery)
 	defer poll.Stop()
-	var due <-chan time.Time
-	if every := m.g.opts.CommitEvery; every > 0 && !m.g.opts.NoCommit {
-		tick := time.NewTicker(every)
-		defer tick.Stop()
-		due = tick.C
-	}
+	due := m.commitTicks()
 	for {
 		select {
 		case <-m.ctx.Done():
@@ -51,12 +45,22 @@ func (m *Member) run() {
 			}
 			poll.Reset(m.rebalance())
 			m.rotating.Store(false)
+		case <-m.handoverDue:
+			poll.Reset(m.rebalance())
 		case now := <-poll.C:
 			m.reportOnce(taskErasures, m.pollErasures(now))
 			poll.Reset(m.rebalance())
 			m.endPause()
 		}
 	}
+}
+
+// commitTicks returns a channel that receives when an automatic commit is due, or nil if there are none.
+func (m *Member) commitTicks() <-chan time.Time {
+	if m.g.opts.NoCommit {
+		return nil
+	}
+	return time.Tick(m.g.opts.CommitEvery) // it is nil for a negative interval
 }
 
 // rebalance adjusts the member's partitions to its share once, and returns the delay until the next time. The delay is
@@ -130,6 +134,9 @@ func (m *Member) balance(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := m.announceLeaving(m.stopping.Load()); err != nil {
+		return err
+	}
 	members, err := m.liveMembers()
 	if err != nil {
 		return err
@@ -144,19 +151,26 @@ func (m *Member) balance(ctx context.Context) error {
 			"path", s.claim.path, "group", m.g.name)
 		// Do not wait for the messages in flight, because another member may already be delivering the same
 		// records.
-		s.abort()
 		if err := m.releasePartitions([]int{s.claim.number}); err != nil {
 			m.report(err)
 		}
 	}
-	s := shareOf(m.Info().ID, numbers, members)
+	s := shareOf(m.Info().ID, numbers, m.roster.staying(members))
 	surplus := s.surplus(m.Partitions())
-	for _, n := range surplus {
-		if !slices.Contains(numbers, n) {
-			m.report(&PartitionError{Partition: n, Err: ErrHidden})
+	if len(surplus) > 0 {
+		surplus = s.surplus(m.inKeepingOrder())
+	}
+	for _, held := range *m.list.Load() {
+		switch n := held.claim.number; {
+		case !held.draining.active() || slices.Contains(surplus, n):
+		case held.claim.lock.Intact():
+			held.cancelDrain() // the member's share has grown again
+		default:
+			surplus = append(surplus, n)
 		}
 	}
-	err = m.releasePartitions(surplus)
+	m.reportHidden(without(surplus, numbers))
+	err = m.handOver(surplus)
 	own, free, count := s.missing(m.Partitions())
 	m.mu.Lock()
 	maps.DeleteFunc(m.failed, func(n int, _ failure) bool { // forget failures of partitions that are not wanted now
@@ -166,6 +180,15 @@ func (m *Member) balance(ctx context.Context) error {
 	got := m.claimSome(ctx, own, len(own)) + m.claimSome(ctx, free, count)
 	m.missing = len(own) + count - got
 	return err
+}
+
+// reportHidden reports that the given partitions are no longer offered to consumers, unless their handover has begun.
+func (m *Member) reportHidden(numbers []int) {
+	for _, s := range *m.list.Load() {
+		if slices.Contains(numbers, s.claim.number) && !s.draining.active() {
+			m.report(&PartitionError{Partition: s.claim.number, Err: ErrHidden})
+		}
+	}
 }
 
 // liveMembers returns the live members, including this one. If the group's lock directory was removed, the member
@@ -183,13 +206,13 @@ func (m *Member) liveMembers() ([]MemberInfo, error) {
 		return members, nil
 	}
 	if _, err := m.g.readRegistered(); err != nil {
-		return nil, errors.Join(err, m.releasePartitions(m.orphans()))
+		return nil, errors.Join(err, m.handOver(m.orphans()))
 	}
 	old := m.presence
 	if err := m.announce(); err != nil {
 		return nil, err
 	}
-	return append(members, m.Info()), errors.Join(old.Close(), m.releasePartitions(m.orphans()))
+	return append(members, m.Info()), errors.Join(old.Close(), m.handOver(m.orphans()))
 }
 
 // orphans returns the held partitions whose locks no longer exclude other members, for example
@@ -201,52 +224,4 @@ func (m *Member) orphans() (numbers []int) {
 		}
 	}
 	return numbers
-}
-
-// releasePartitions stops delivery, waits a bounded time for messages in flight, commits,
-// and only then unlocks the partitions.
-func (m *Member) releasePartitions(numbers []int) error {
-	if len(numbers) == 0 {
-		return nil
-	}
-	streams := m.remove(numbers)
-	drainAll(streams, m.g.opts.DrainTimeout)
-	for _, s := range streams {
-		s.abort() // the next holder gets the unfinished records, without counting a crash
-	}
-	// If the member was waiting to move from a rotated plain file to the next file, the next holder does that instead.
-	m.rotating.Store(false)
-	err := m.commit(streams)
-	for _, s := range streams {
-		m.g.opts.Logger.Info("released a partition", "group", m.g.name, "partition", s.claim.number, "committed", s.claim.committed)
-		err = errors.Join(err, s.release())
-	}
-	return err
-}
-
-// drainAll stops delivery from the given partitions, and waits for the acks and nacks of their messages in flight. The
-// timeout applies to all of them together.
-func drainAll(streams []*stream, timeout time.Duration) {
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
-	defer cancel()
-	var all sync.WaitGroup
-	for _, s := range streams {
-		all.Go(func() { s.drain(ctx) })
-	}
-	all.Wait()
-}
-
-// remove takes partitions out of the delivery loop, and returns the [stream] that was delivering each.
-func (m *Member) remove(numbers []int) (out []*stream) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for _, n := range numbers {
-		if s := m.streams[n]; s != nil {
-			s.removed.Store(true)
-			out = append(out, s)
-			delete(m.streams, n)
-		}
-	}
-	m.publish()
-	return out
 }

@@ -43,8 +43,13 @@
 // To claim a partition, a member locks its directory, validates the committed
 // offset against the log, and durably increments the partition's generation. It
 // also increments the attempt count if the previous holder crashed with records
-// in flight. To release a partition, it stops delivery, waits a bounded time for
-// messages in flight, commits and unlocks.
+// in flight.
+//
+// Each partition is handed over by itself. The member stops its delivery, waits
+// for its messages in flight (see Options.DrainTimeout), commits and unlocks. The
+// other partitions go on meanwhile. If it has a choice, a member keeps the
+// partitions with the oldest running jobs. A member that is slow to stop also
+// locks members/ID-leaving, and the others then divide its share.
 //
 // Before a member delivers the first record, it durably sets the partition's Held
 // flag in the offsets file, so that the next holder can detect a crash. The same

@@ -1,12 +1,17 @@
 package group
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
+	"runtime"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
+
+	"example.com/jlq/internal/base/private"
 )
 
 // PanicError reports that a handler panicked.
@@ -30,13 +35,18 @@ func (e *PanicError) Error() string {
 // Options.Parallel is set. A message and its Data are valid until fn returns.
 //
 // When ctx is done, Handle starts no further call and waits for the running
-// ones. The context passed to fn is not canceled with ctx. It is canceled when
-// the member loses the partition, because another member then receives the
-// record. To end a call early without using an attempt, call [Message.Release].
+// ones. If they take long, other members of the group take over each partition
+// that has no running call. A rebalance and [Member.Close] also wait for the
+// calls of a partition, unless Options.DrainTimeout is set.
+//
+// The context passed to fn is not canceled with ctx. It is canceled when the
+// member loses the partition, because another member then receives the record.
+// To end a call early without using an attempt, call [Message.Release].
 //
 // If fn panics, Handle waits for the other calls and returns a [*PanicError].
-// The panic counts as an attempt, and the record is due again at once. After
-// Options.MaxAttempts it becomes a dead letter. Call Handle again to continue.
+// Call Handle again to continue. With Options.RetryFor, the record is retried as
+// after an error. Otherwise it is due again at once, and becomes a dead letter
+// after Options.MaxAttempts.
 func (m *Member) Handle(ctx context.Context, fn func(context.Context, *Message) error) error {
 	return m.handle(ctx, fn, loop{})
 }
@@ -51,6 +61,7 @@ func (m *Member) HandleToEnd(ctx context.Context, fn func(context.Context, *Mess
 func (m *Member) handle(ctx context.Context, fn func(context.Context, *Message) error, how loop) (err error) {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
+	defer private.Of(m).RunJobs(ctx)()
 	var panicked atomic.Pointer[PanicError]
 	defer func() { // runs after the workers have ended
 		first := panicked.Load()
@@ -68,7 +79,7 @@ func (m *Member) handle(ctx context.Context, fn func(context.Context, *Message) 
 	how.serial = !m.g.opts.Parallel
 	base := context.WithoutCancel(ctx)
 	call := func(c *handlerContext, msg *Message) {
-		if ctx.Err() != nil || m.ctx.Err() != nil || msg.ctx.Err() != nil { // msg can have waited long for a worker
+		if ctx.Err() != nil || m.ctx.Err() != nil || msg.ctx.Err() != nil {
 			msg.Release()
 			return
 		}
@@ -79,7 +90,7 @@ func (m *Member) handle(ctx context.Context, fn func(context.Context, *Message) 
 				msg.failByPanic(v)
 			}
 		}()
-		if err := fn(c.of(base, msg), msg); err != nil {
+		if err := callHandler(c.of(base, msg), fn, msg); err != nil {
 			msg.Nack(err)
 		} else {
 			msg.Ack()
@@ -87,10 +98,16 @@ func (m *Member) handle(ctx context.Context, fn func(context.Context, *Message) 
 	}
 
 	var work chan *Message // nil if this goroutine calls fn itself
+	// free has a token for each idle worker, apart from the one for which a message is being fetched. A message that
+	// waited for a worker would keep its partition from being handed over.
+	free := make(chan struct{}, m.g.opts.Workers)
 	if m.g.opts.Workers > 1 {
+		for range m.g.opts.Workers - 1 {
+			free <- struct{}{}
+		}
 		var workers sync.WaitGroup
 		defer workers.Wait()
-		work = make(chan *Message)
+		work = make(chan *Message, m.g.opts.Workers)
 		defer close(work)
 		for range m.g.opts.Workers {
 			workers.Go(func() {
@@ -98,6 +115,7 @@ func (m *Member) handle(ctx context.Context, fn func(context.Context, *Message) 
 				defer c.end()
 				for msg := range work {
 					call(&c, msg)
+					free <- struct{}{}
 				}
 			})
 		}
@@ -109,15 +127,28 @@ func (m *Member) handle(ctx context.Context, fn func(context.Context, *Message) 
 		case onePartition:
 			m.g.opts.OnError(err)
 		case err != nil:
+			stop(err)
 			return err
 		case work == nil:
 			call(&c, msg)
 		default:
 			msg.Keep()
 			work <- msg
+			<-free
 		}
 	}
 	return nil
+}
+
+// callHandler calls fn. Its frame on the stack marks the goroutine as one that runs a handler.
+func callHandler(ctx context.Context, fn func(context.Context, *Message) error, msg *Message) error {
+	return fn(ctx, msg)
+}
+
+// inHandler reports whether the calling goroutine runs a handler. Go has no other identity for a goroutine than its stack.
+func inHandler() bool {
+	name := runtime.FuncForPC(reflect.ValueOf(callHandler).Pointer()).Name()
+	return bytes.Contains(debug.Stack(), []byte(name+"("))
 }
 
 // handlerContext caches the context that is passed to a handler. It has the values of the caller's
@@ -150,18 +181,17 @@ func (c *handlerContext) end() {
 	}
 }
 
-// failByPanic counts an attempt of m, whose handler has panicked with value. Unlike Nack, it lets no later record overtake
-// m. Options.RetryFor excuses only the first of several panics in a row, because each of them ends Handle.
+// failByPanic counts an attempt of m, whose handler has panicked with value. Without Options.RetryFor, it lets no later
+// record overtake m.
 func (m *Message) failByPanic(value any) {
 	s := m.stream
-	if limit := s.opts.MaxAttempts; m.Last() || limit > 0 && m.recentAttempts() >= limit && !m.afterNack {
-		m.Dead(fmt.Errorf("the handler panicked: %v", value))
+	if s.opts.RetryFor > 0 || m.Last() {
+		m.Nack(fmt.Errorf("the handler panicked: %v", value))
 		return
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if m.resolve() && m.session == s.session {
-		retry := s.nack(m, noDelay())
-		retry.afterNack = false
+		s.nack(m, noDelay())
 	}
 }

@@ -32,6 +32,7 @@ type Member struct {
 	done          chan struct{} // closed when the background goroutine has ended
 	commitRequest chan struct{} // signaled by Commit
 	claimRequest  chan struct{} // signaled when a rotated or edited plain file must be claimed again
+	handoverDue   chan struct{} // signaled when a handover may be able to begin or end
 	iterating     atomic.Bool   // an iteration or Puller is active
 	wake          chan struct{} // wakes the delivery loop
 	// quota is how many more records the current partition may deliver before delivery moves to another partition.
@@ -40,6 +41,10 @@ type Member struct {
 	peeking   bool // the message that is being fetched is released at once; only the fetching goroutine uses this
 	closeOnce sync.Once
 	closeErr  error
+
+	jobLoops    atomic.Int32 // the number of running loops that answer every message, such as Handle
+	stopping    atomic.Bool  // such a loop has stopped starting jobs, and no iteration has begun since
+	closedByJob atomic.Bool  // a handler has called Close, which therefore cannot wait for all handlers
 
 	roundTurn chan struct{}               // held during each commit of CommitSync; taken before commitMu
 	nextRound atomic.Pointer[commitRound] // the commit that new calls of CommitSync share, or nil
@@ -67,11 +72,12 @@ type Member struct {
 	list atomic.Pointer[[]*stream] // sorted snapshot of streams for the delivery loop
 
 	// These fields need no lock. Join uses them, then the background goroutine, and then Close.
-	presence   store.Lock // the lock that shows that the member is alive; nil with Options.NoCommit
-	roster     *roster
-	lastError  [taskCount]string // text of the last error of each periodic task
-	registered []int             // partitions known to be in the offsets file
-	lastGen    map[int]uint64    // the generation of the member's latest claim of each partition
+	presence    store.Lock // the lock that shows that the member is alive; nil with Options.NoCommit
+	leavingMark store.Lock // the lock that shows that the member is leaving, or nil
+	roster      *roster
+	lastError   [taskCount]string // text of the last error of each periodic task
+	registered  []int             // partitions known to be in the offsets file
+	lastGen     map[int]uint64    // the generation of the member's latest claim of each partition
 	// floating is set only during Join, if the group is new and starts at the oldest record of a log on a cluster. Records
 	// that are trimmed before the first read are then not reported as lost.
 	floating      bool
@@ -92,8 +98,8 @@ var errMemberClosed = fmt.Errorf("group: the member was closed: %w", fs.ErrClose
 // Join adds a member to the group, and registers the group if it is new. A
 // process may have several members. The member claims its share of the free
 // partitions immediately. It receives the rest of its share when other members
-// release partitions, which takes seconds at most, or when they exit. ctx
-// applies only to the Join call.
+// release partitions, which takes about a second plus the time of their running
+// jobs, or when they exit. ctx applies only to the Join call.
 func (g *Group) Join(ctx context.Context) (*Member, error) {
 	doubts, err := newDoubts(g)
 	if err != nil {
@@ -102,7 +108,7 @@ func (g *Group) Join(ctx context.Context) (*Member, error) {
 	m := &Member{
 		g: g, doubts: doubts, done: make(chan struct{}), commitRequest: make(chan struct{}, 1), wake: make(chan struct{}, 1),
 		claimRequest: make(chan struct{}, 1), streams: map[int]*stream{}, failed: map[int]failure{},
-		roundTurn: make(chan struct{}, 1), lastGen: map[int]uint64{},
+		roundTurn: make(chan struct{}, 1), handoverDue: make(chan struct{}, 1), lastGen: map[int]uint64{},
 		committer: offsets.NewCommitter(g.src.paths, g.name, g.opts.Mode, g.opts.Logger, g.confirmEntry),
 	}
 	m.ctx, m.cancel = context.WithCancelCause(context.Background())
@@ -160,7 +166,7 @@ func (m *Member) releaseAll() (err error) {
 		err = errors.Join(err, s.release())
 	}
 	if m.presence != nil {
-		err = errors.Join(err, m.presence.Close())
+		err = errors.Join(err, m.presence.Close(), m.announceLeaving(false))
 	}
 	return err
 }
@@ -175,6 +181,7 @@ func (m *Member) Info() MemberInfo {
 }
 
 // Partitions returns the partitions that the member holds, in ascending order.
+// They include those that wait for running jobs before they are handed over.
 func (m *Member) Partitions() []int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -217,13 +224,17 @@ type commitRound struct {
 	err  error // valid once done is closed
 }
 
-// Close stops delivery, waits up to Options.DrainTimeout for messages in flight,
-// commits, and releases the partitions. Later calls return the same result.
+// Close stops delivery. It commits and releases each partition as soon as its
+// messages in flight are acked or nacked; see Options.DrainTimeout. Later calls
+// return the same result.
 func (m *Member) Close() error {
+	if inHandler() {
+		m.closedByJob.Store(true)
+	}
 	m.closeOnce.Do(func() {
 		m.cancel(errMemberClosed)
 		<-m.done
-		m.closeErr = errors.Join(m.releasePartitions(m.Partitions()), m.settleOffsets(), m.releaseAll())
+		m.closeErr = errors.Join(m.handOverAll(), m.settleOffsets(), m.releaseAll())
 		m.doubts.close()
 	})
 	return m.closeErr

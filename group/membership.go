@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/storage/store"
 )
 
@@ -86,6 +87,23 @@ func (m *Member) announce() error {
 	}
 }
 
+// announceLeaving shows the other members whether this one is leaving. It stays a member meanwhile, so that operators
+// can see who holds its remaining partitions.
+func (m *Member) announceLeaving(leaving bool) error {
+	switch mark := m.leavingMark; {
+	case !leaving && mark != nil:
+		m.leavingMark = nil
+		return mark.Close()
+	case leaving && mark == nil && m.presence != nil && m.presence.Intact(): // the directories of a deleted log must not return
+		lock, err := m.g.membersDir().Join(m.Info().ID+filename.LeavingSuffix).Lock(store.Presence, m.g.opts.Mode, []byte("{}"))
+		if err != nil {
+			return &SaveError{Group: m.g.name, Path: m.g.src.paths.File, Err: err}
+		}
+		m.leavingMark = lock
+	}
+	return nil
+}
+
 // ifExists returns err, or nil if err matches fs.ErrNotExist.
 func ifExists(err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
@@ -97,9 +115,10 @@ func ifExists(err error) error {
 // roster lists the members of a group. A membership file never changes, so each is read
 // once.
 type roster struct {
-	dir   store.Location
-	self  string // ID of the calling member, or ""
-	known map[string]MemberInfo
+	dir     store.Location
+	self    string // ID of the calling member, or ""
+	known   map[string]MemberInfo
+	leaving []string // the IDs of the members that wanted no share at the last call of live
 }
 
 func newRoster(g *Group, self string) *roster {
@@ -113,7 +132,19 @@ func (r *roster) live() (members []MemberInfo, _ error) {
 	if err != nil {
 		return nil, ifExists(err)
 	}
-	for _, name := range slices.DeleteFunc(names, func(name string) bool { return !isID(name) }) {
+	r.leaving = nil
+	for _, name := range names {
+		if id, ok := strings.CutSuffix(name, filename.LeavingSuffix); ok && isID(id) {
+			// The names are sorted, so a member that is alive has been read already.
+			if slices.ContainsFunc(members, func(m MemberInfo) bool { return m.ID == id }) {
+				r.leaving = append(r.leaving, id)
+			} else if _, err := r.dir.Join(name).Present(r.self != ""); err != nil {
+				return nil, err
+			}
+		}
+		if !isID(name) {
+			continue
+		}
 		info, err := r.read(name)
 		if errors.Is(err, fs.ErrNotExist) {
 			delete(r.known, name)
@@ -125,6 +156,15 @@ func (r *roster) live() (members []MemberInfo, _ error) {
 		members = append(members, info)
 	}
 	return members, nil
+}
+
+// staying returns the members that are not leaving. If all are, it returns them all, because nobody could take over.
+func (r *roster) staying(members []MemberInfo) []MemberInfo {
+	stay := slices.DeleteFunc(slices.Clone(members), func(m MemberInfo) bool { return slices.Contains(r.leaving, m.ID) })
+	if len(stay) == 0 {
+		return members
+	}
+	return stay
 }
 
 // read describes a member. If the member is dead, the error matches fs.ErrNotExist.

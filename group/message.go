@@ -41,8 +41,6 @@ type Message struct {
 	extra  *extra // usually nil, which keeps messages small
 	state  atomic.Uint32
 	copied bool // Data is a private copy; guarded by session.stream.mu
-
-	afterNack bool // the previous attempt is known to have ended in a nack, and not in a panic
 }
 
 type (
@@ -96,8 +94,7 @@ func (m *Message) Nack(err error) {
 		s.writeDead(m, err)
 		return
 	}
-	retry := s.nack(m, time.Now().Add(s.backoff.delay(m.recentAttempts())))
-	retry.afterNack = true
+	s.nack(m, time.Now().Add(s.backoff.delay(m.recentAttempts())))
 	s.mu.Unlock()
 }
 
@@ -139,7 +136,7 @@ func (m *Message) Keep() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	m.detach()
-	if m.state.CompareAndSwap(current, kept) {
+	if m.state.CompareAndSwap(current, kept) || m.state.Load() == kept { // a handover also sets that state
 		s.clearCurrent(m)
 	}
 }

@@ -51,6 +51,7 @@ func (m *Member) messages(ctx context.Context, how loop) iter.Seq2[*Message, err
 			return
 		}
 		defer m.iterating.Store(false)
+		m.stopping.Store(false)
 		p := how // each iteration has its own state
 		p.m, p.ctx, p.seen = m, ctx, map[*stream]bool{}
 		defer p.close()

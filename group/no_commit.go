@@ -54,10 +54,8 @@ func (m *Member) dropDeleted() error {
 		_, err := src.log(n).Stat()
 		return !errors.Is(err, fs.ErrNotExist)
 	})
-	for _, n := range deleted {
-		m.report(&PartitionError{Partition: n, Err: ErrHidden})
-	}
-	return m.releasePartitions(deleted)
+	m.reportHidden(deleted)
+	return m.handOver(deleted)
 }
 
 // deliverUnclaimed starts delivery from a partition without locking it. A group that the offsets file does not list

@@ -48,9 +48,12 @@ type Options struct {
 	// member.
 	NoWait bool
 
-	// DrainTimeout is how long a member waits for messages in flight before it
-	// releases a partition. The default is one second. Unfinished records are
-	// delivered again to the next holder.
+	// DrainTimeout limits how long a partition waits for its messages in flight before it is
+	// released, in a rebalance or in Close. When it expires, the member logs a warning, and the
+	// next holder gets those records again, even if they are still being processed.
+	//
+	// By default, there is no limit while [Member.Handle] or [Member.HandleToEnd] runs, unless
+	// their function calls Close itself. For other ways of consuming, the default is one second.
 	DrainTimeout time.Duration
 
 	// MaxAttempts is the number of deliveries after which a failing record becomes a dead letter. The default is
@@ -62,8 +65,9 @@ type Options struct {
 	MaxAttempts int
 
 	// RetryFor, if positive, retries a nacked record until its delays add up to this time, however many attempts
-	// that takes. Set it to outlast an outage: the default attempts take three seconds in all. Crashes and panics
-	// still count against MaxAttempts. A restart skips the current delay, which counts nonetheless.
+	// that takes. Set it to outlast an outage: the default attempts take three seconds in all. A panic in Handle is
+	// retried likewise. Crashes still count against MaxAttempts. A restart or handover skips the current delay, which
+	// counts nonetheless.
 	RetryFor time.Duration
 
 	// RetryDelay is the delay before the first retry. It doubles with each attempt,
@@ -151,8 +155,8 @@ type Options struct {
 
 	// Logger receives background events, such as rebalances and recovery from a
 	// damaged offsets file. Nil disables logging, except that [slog.Default] gets
-	// a checksum mismatch, a doubt about Tags or a start time, and the reasons why
-	// delivery stands still.
+	// a checksum mismatch, a doubt about Tags or a start time, an expired DrainTimeout,
+	// and the reasons why delivery stands still.
 	Logger *slog.Logger
 
 	// FS replaces the operating system's file system.
@@ -177,7 +181,6 @@ func (o *privateOptions) Lease() { o.leases = true }
 func (o *Options) withDefaults() Options {
 	out := *cmp.Or(o, &Options{})
 	out.CommitEvery = cmp.Or(out.CommitEvery, time.Second)
-	out.DrainTimeout = cmp.Or(out.DrainTimeout, time.Second)
 	out.MaxAttempts = cmp.Or(out.MaxAttempts, 5)
 	out.RetryDelay = cmp.Or(out.RetryDelay, 200*time.Millisecond)
 	out.RetryMax = cmp.Or(out.RetryMax, 30*time.Second)

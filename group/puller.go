@@ -29,6 +29,7 @@ func (m *Member) Puller() (*Puller, error) {
 	if !m.iterating.CompareAndSwap(false, true) {
 		return nil, errIterating
 	}
+	m.stopping.Store(false)
 	p := &Puller{p: loop{m: m, seen: map[*stream]bool{}}}
 	p.stop = context.AfterFunc(m.ctx, func() { notify(m.wake) })
 	return p, nil

@@ -174,28 +174,29 @@ func TestRegisterMakesTheGroupKnown(t *testing.T) {
 	})
 }
 
-// A server must not confirm an ack that arrives while its member waits to release the partition.
-func TestAckDuringReleaseIsNotCommitted(t *testing.T) {
+// A server may confirm an ack while the partition waits for its handover, but not once the release has begun.
+func TestAckDuringHandover(t *testing.T) {
 	bubble(t, 2, Options{}, func(t *testing.T, _ *vfstest.Mem, g *Group) {
 		m := join(t, g)
 		p := pull(t, m)
 		first, err := p.Next(t.Context())
 		require.NoError(t, err)
-		first.Keep()
 		second, err := p.Next(t.Context())
 		require.NoError(t, err)
-		require.True(t, private.Of(first).Committed())
 
-		released := make(chan error)
-		go func() { released <- m.releasePartitions([]int{0}) }()
+		closed := make(chan error)
+		go func() { closed <- m.Close() }()
 		synctest.Wait()
 		first.Ack()
 		require.NoError(t, m.CommitSync())
-		require.NoError(t, second.Context().Err(), "the member still waits for the second message")
-		require.False(t, private.Of(first).Committed())
+		require.True(t, private.Of(first).Committed())
+		require.EqualValues(t, 1, entry(t, g).Next)
+
+		s := m.remove([]int{0})[0]
 		second.Ack()
-		require.NoError(t, <-released)
+		require.NoError(t, m.CommitSync())
+		require.False(t, private.Of(second).Committed())
 		p.Close()
-		require.NoError(t, m.Close())
+		require.NoError(t, errors.Join(s.release(), <-closed))
 	})
 }

@@ -80,7 +80,7 @@ func TestRetryForOutlastsAnOutage(t *testing.T) {
 }
 
 func TestHandleContinuesAfterPanics(t *testing.T) {
-	bubble(t, 4, Options{MaxAttempts: 3, RetryFor: time.Hour}, func(t *testing.T, _ *vfstest.Mem, g *Group) {
+	bubble(t, 4, Options{MaxAttempts: 3}, func(t *testing.T, _ *vfstest.Mem, g *Group) {
 		m := join(t, g)
 		var order []uint64
 		handle := func(_ context.Context, msg *Message) error {
@@ -101,21 +101,23 @@ func TestHandleContinuesAfterPanics(t *testing.T) {
 	})
 }
 
-func TestOnePanicAfterAnOutageIsRetried(t *testing.T) {
-	bubble(t, 1, Options{RetryFor: time.Hour}, func(t *testing.T, _ *vfstest.Mem, g *Group) {
-		m := join(t, g)
-		handle := func(_ context.Context, msg *Message) error {
-			if msg.Attempts < 10 {
-				return errors.New("the database is down")
-			} else if msg.Attempts == 10 {
-				panic("a bug")
+func TestRetryForRetriesAPanicLikeAnError(t *testing.T) {
+	attempts := func(fail func() error) (times []time.Duration) {
+		bubble(t, 1, Options{RetryFor: 2 * time.Minute}, func(t *testing.T, _ *vfstest.Mem, g *Group) {
+			m, began := join(t, g), time.Now()
+			handle := func(context.Context, *Message) error {
+				times = append(times, time.Since(began))
+				return fail()
 			}
-			return nil
-		}
-		require.IsType(t, &PanicError{}, m.HandleToEnd(t.Context(), handle))
-		require.NoError(t, errors.Join(m.HandleToEnd(t.Context(), handle), m.Close()))
-		require.Empty(t, listed(t, g))
-	})
+			for err := m.HandleToEnd(t.Context(), handle); err != nil; err = m.HandleToEnd(t.Context(), handle) {
+				require.IsType(t, &PanicError{}, err)
+			}
+			require.NoError(t, m.Close())
+			require.Len(t, listed(t, g), 1)
+		})
+		return times
+	}
+	require.Equal(t, attempts(func() error { return errors.New("a bug") }), attempts(func() error { panic("a bug") }))
 }
 
 // While a record is deliverable and a worker is free, the worker gets it. The model mixes every kind of fault. Once they

@@ -1,7 +1,6 @@
 package group
 
 import (
-	"context"
 	"errors"
 	"slices"
 	"sync/atomic"
@@ -30,11 +29,10 @@ type stream struct {
 	maxAttempts int // the attempts of a record that is nacked each time: Options.MaxAttempts, or as many as Options.RetryFor needs
 
 	mu      streamLock
-	changed chan struct{} // signaled by an ack or nack once delivery has stopped
-	window  window        // the records in flight
-	cur     *Message      // the most recently delivered message
-	spare   *Message      // reused for the next message
-	unacked int           // delivered messages awaiting an ack or nack
+	window  window   // the records in flight
+	cur     *Message // the most recently delivered message
+	spare   *Message // reused for the next message
+	unacked int      // delivered messages awaiting an ack or nack
 	// session is shared by the messages whose acks and nacks still count. Seeking or releasing the partition replaces
 	// it, which invalidates them.
 	session   *session
@@ -55,6 +53,8 @@ type stream struct {
 
 	suspects suspects
 	full     fullState
+	// Only the goroutine that rebalances changes draining, so it may read that field without the lock.
+	draining drainState
 
 	// tail is the state of delivery at the end of a plain file, which another program may rename and replace.
 	tail tailState
@@ -73,7 +73,7 @@ func newStream(m *Member, c *claim) *stream {
 		m: m, claim: c, opts: &m.g.opts, dead: m.g.deadLetters(c.number),
 		filters: m.g.opts.Where != nil || len(m.g.opts.Tags) > 0,
 		plain:   private.Of(c.log).Local().Plain,
-		changed: make(chan struct{}, 1), window: newWindow(c.next), until: noEnd,
+		window:  newWindow(c.next), until: noEnd,
 		cursor: cursor{acked: c.progress.Acked},
 		retry:  retryState{nacks: map[uint64]int{}, crashes: c.attempts},
 		tail:   tailState{size: -1}, suspects: newSuspects(c),
@@ -127,14 +127,6 @@ func (s *stream) finish(m *Message) {
 	s.wakeDrain()
 }
 
-// wakeDrain is called after the number of unacknowledged messages has dropped. If delivery from the partition has
-// stopped, it wakes the goroutine that waits for those messages before it releases the partition.
-func (s *stream) wakeDrain() {
-	if s.stopped {
-		notify(s.changed)
-	}
-}
-
 // Causes for canceling a message's context.
 var (
 	errSeek     = errors.New("group: the message was invalidated by Seek")
@@ -182,26 +174,6 @@ func (s *stream) pause(on bool) {
 	notify(s.m.wake)
 }
 
-// drain stops delivery and waits for unacknowledged messages until ctx is done. The
-// claim is kept meanwhile, so no other member receives the same records.
-func (s *stream) drain(ctx context.Context) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.stopped = true
-	if m := s.cur; m != nil {
-		// Change the message's state so that its ack signals s.changed, for which the loop below waits.
-		m.state.CompareAndSwap(current, kept)
-	}
-	for s.awaitsAck() && ctx.Err() == nil {
-		s.mu.Unlock()
-		select {
-		case <-s.changed:
-		case <-ctx.Done():
-		}
-		s.mu.Lock()
-	}
-}
-
 // abort ends delivery and invalidates unfinished messages, which the next holder delivers again.
 // The finished records can still be committed.
 func (s *stream) abort() {
@@ -225,17 +197,6 @@ func (s *stream) isStopped() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.stopped
-}
-
-// awaitsAck reports whether a delivered message still awaits an ack or nack. If the consumer has left its loop
-// over the messages, the last message that it received does not count.
-func (s *stream) awaitsAck() bool {
-	s.finishAcked()
-	n := s.unacked
-	if s.cur != nil && s.cur.session == s.session && s.loopEnded {
-		n--
-	}
-	return n > 0
 }
 
 // release saves which dead letters were redelivered, closes the dead-letter partition, and unlocks the consumed

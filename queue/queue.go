@@ -145,8 +145,9 @@ func (q *Queue[T]) Sync() error {
 	return err
 }
 
-// Close waits up to Options.Delivery.DrainTimeout (one second by default) for
-// items in flight. It then commits, syncs the log and releases the locks.
+// Close waits for the running calls of [Queue.Handle], and for a second for other
+// items in flight, unless Options.Delivery.DrainTimeout sets another limit. It
+// then commits, syncs the log and releases the locks.
 // Unacknowledged values are delivered again when the queue is reopened.
 //
 // Blocked Dequeue calls and later Close calls return an error that matches

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"math"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
@@ -281,7 +280,6 @@ func (c *consumeCommand) configure(cmd *cobra.Command) error {
 	}
 	if c.exec != "" {
 		c.opts.Parallel = c.parallel > 1
-		c.opts.DrainTimeout = math.MaxInt64 // the next consumer must not start on a record that is still being handled
 	}
 	if c.onMismatch.value == "warn" {
 		c.opts.OnMismatch = reader.MismatchWarn

@@ -53,6 +53,7 @@ const (
 	LockExt       = ".lock"
 	TempExt       = ".tmp"     // is renamed when it is complete
 	NewExt        = ".new"     // a membership file that is not locked yet
+	LeavingSuffix = "-leaving" // follows the ID of a member that wants no partitions
 	PrevExt       = ".prev"    // the previous version
 	JournalExt    = ".journal" // the changes since the file was written
 	BadExt        = ".bad"     // a damaged file that was replaced

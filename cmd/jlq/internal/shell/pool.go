@@ -68,6 +68,7 @@ func (p *Pool) Consume(ctx context.Context, m *group.Member, messages func(conte
 	})()
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
+	defer private.Of(m).RunJobs(ctx)()
 	p.exited.L, p.unfinished = &p.mu, map[recordID]bool{}
 	for p.waitForSlot() {
 		before := p.finished
