@@ -46,6 +46,8 @@ type backend struct {
 	clustered bool   // the first server that it connected to was part of a cluster
 	domain    string // the JetStream domain; "" if there is none
 	maxBytes  int    // the largest record that the server accepts
+
+	defaultTimeout bool // the user has not set Options.Timeout
 	bucket    bucket
 
 	limitsMu sync.RWMutex

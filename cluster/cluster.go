@@ -44,6 +44,7 @@ func Connect(address string, opts *Options) (*Cluster, error) {
 		return nil, err
 	}
 	s := &backend{opts: o, limits: map[string]int{}, reads: make(chan struct{}, maxReads)}
+	s.defaultTimeout = opts == nil || opts.Timeout == 0
 	for range maxReads {
 		s.reads <- struct{}{}
 	}

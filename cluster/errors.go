@@ -11,6 +11,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"example.com/jlq/internal/base/shortage"
 	"example.com/jlq/internal/storage/store"
 )
 
@@ -163,5 +164,15 @@ func (s *backend) unavailable(err error) error {
 	default:
 		reason = "no leader answers; " + majority
 	}
-	return fmt.Errorf("%w after %v: %s", ErrUnavailable, s.opts.Timeout, reason)
+	err = fmt.Errorf("%w after %v: %s", ErrUnavailable, s.opts.Timeout, reason)
+	if s.defaultTimeout {
+		return outageError{err}
+	}
+	return err
 }
+
+// outageError marks a timeout that followers and consumers wait out.
+type outageError struct{ error }
+
+func (e outageError) Unwrap() error      { return e.error }
+func (outageError) Is(target error) bool { return target == shortage.ErrOutage }

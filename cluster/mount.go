@@ -33,7 +33,7 @@ func mount(address string, s *backend) *mounted {
 	mounts.Lock()
 	defer mounts.Unlock()
 	for _, m := range mounts.all {
-		if m.address == address && m.backend.opts == s.opts && !m.backend.conn.IsClosed() {
+		if m.address == address && m.backend.opts == s.opts && m.backend.defaultTimeout == s.defaultTimeout && !m.backend.conn.IsClosed() {
 			s.close()
 			m.users++
 			return m

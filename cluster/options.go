@@ -44,6 +44,9 @@ type Options struct {
 	// Timeout limits each operation after Connect, including its retries. The default is 30
 	// seconds. Electing a new leader takes up to about 10 seconds. An operation may take longer
 	// while a slow network is carrying its data.
+	//
+	// If Timeout is zero, a running follower or consumer warns and tries again after such a
+	// failure. Otherwise it ends with the error.
 	Timeout time.Duration
 	// Lease is how long a consumer keeps its partitions after it has died or lost its
 	// connection. It is rounded up to whole seconds. The default is 15 seconds. If an

@@ -146,7 +146,9 @@ func (s *backend) failover() {
 		return
 	}
 	if server := s.conn.ConnectedServerName(); server != "" {
-		s.opts.Logger.Warn("no leader answers through this NATS server; trying another", "server", server)
+		if last == nil || time.Since(*last) > 3*failoverPause { // a long outage is reported once
+			s.opts.Logger.Warn("no leader answers through this NATS server; trying another", "server", server)
+		}
 		_ = s.conn.ForceReconnect() // it fails only on a closed connection, which the next attempt reports
 	}
 }

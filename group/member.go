@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"example.com/jlq/internal/base/shortage"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
 )
@@ -63,9 +64,10 @@ type Member struct {
 	reports []error         // errors for Messages to yield
 	failed  map[int]failure // partitions that could not be claimed
 
-	pause        pause
-	blockedAt    time.Time     // when the member last warned that delivery is blocked; only the fetching goroutine uses this
-	deadLettered atomic.Uint64 // the number of records that the member has given up
+	pause        *shortage.Status
+	lastShortage atomic.Pointer[time.Time] // when an operation last failed because of a shortage; set before a pause begins
+	blockedAt    time.Time                 // when the member last warned that delivery is blocked; only the fetching goroutine uses this
+	deadLettered atomic.Uint64             // the number of records that the member has given up
 
 	rotating atomic.Bool // the member is waiting to move on from a rotated file
 
@@ -109,6 +111,7 @@ func (g *Group) Join(ctx context.Context) (*Member, error) {
 		g: g, doubts: doubts, done: make(chan struct{}), commitRequest: make(chan struct{}, 1), wake: make(chan struct{}, 1),
 		claimRequest: make(chan struct{}, 1), streams: map[int]*stream{}, failed: map[int]failure{},
 		roundTurn: make(chan struct{}, 1), handoverDue: make(chan struct{}, 1), lastGen: map[int]uint64{},
+		pause:     shortage.NewStatus(g.opts.Logger, "path", g.src.paths.Path, "group", g.name),
 		committer: offsets.NewCommitter(g.src.paths, g.name, g.opts.Mode, g.opts.Logger, g.confirmEntry),
 	}
 	m.ctx, m.cancel = context.WithCancelCause(context.Background())

@@ -28,6 +28,7 @@ var errIterating = errors.New("group: another loop or Puller is already reading 
 // partition resumes when it can. Any other error ends the iteration. That error
 // is the cause of ctx if ctx is done, and matches [io/fs.ErrClosed] after Close.
 // A full disk or a lack of descriptors is no error: the member warns and retries.
+// Nor is the outage of a cluster, unless its Options.Timeout is set.
 //
 // Breaking out of the loop loses no records, and the iterator can be reused. A
 // member allows one iteration at a time.
@@ -38,8 +39,8 @@ func (m *Member) Messages(ctx context.Context) iter.Seq2[*Message, error] {
 // MessagesToEnd is like [Member.Messages], but stops at the end offset that each
 // partition had when the iteration first read it. It ends without an error once no retries are pending. If other
 // members hold all partitions, it waits until it gets a partition. If another program has rotated a plain file, it also
-// reads the newer files, each once all messages of the previous file are finished. A full disk or a lack of descriptors
-// is an error here. A partition that is paused counts as finished.
+// reads the newer files, each once all messages of the previous file are finished. A full disk, a lack of descriptors
+// or an outage is an error here. A partition that is paused counts as finished.
 func (m *Member) MessagesToEnd(ctx context.Context) iter.Seq2[*Message, error] {
 	return m.messages(ctx, loop{toEnd: true})
 }

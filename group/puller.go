@@ -37,7 +37,7 @@ func (m *Member) Puller() (*Puller, error) {
 
 // Next blocks until a message is available, ctx is done or the member is closed.
 // If it returns an error, no message was consumed. Like [Member.Messages], it
-// waits while the disk is full or descriptors are lacking.
+// waits while the disk is full, descriptors are lacking or a cluster is unavailable.
 func (p *Puller) Next(ctx context.Context) (*Message, error) {
 	p.p.ctx, p.p.noWait = ctx, false
 	return p.p.next()

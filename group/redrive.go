@@ -66,6 +66,7 @@ func (s *stream) pollRedrive(now time.Time) error {
 		s.redrive.pollFailed = ""
 		return nil
 	}
+	s.m.noteShortage(err)
 	if s.redrive.pollFailed == err.Error() {
 		return nil
 	}

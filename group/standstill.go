@@ -3,22 +3,12 @@ package group
 import (
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/shortage"
-	"example.com/jlq/internal/base/vfs"
 )
-
-// pause tracks a lack of disk space or descriptors, which a consumer that follows its log waits out. Commits, claims
-// and reads each retry by themselves, so no single success shows that the pause is over.
-type pause struct {
-	mu     sync.Mutex
-	began  time.Time // when the member warned; zero while there is no pause
-	failed time.Time // when an operation last failed because of the shortage
-}
 
 // pauseEndsAfter is how long no operation must fail before a pause is over. Every failed operation is repeated sooner.
 const pauseEndsAfter = claimBackoff + time.Second
@@ -27,15 +17,13 @@ const pauseEndsAfter = claimBackoff + time.Second
 func isShortage(err error) bool {
 	_, crowded := errors.AsType[*CrowdedError](err)
 	_, unflushed := errors.AsType[flushError](err)
-	return vfs.Shortage(err) && !crowded && !unflushed
+	return shortage.Is(err) && !crowded && !unflushed
 }
 
 // noteShortage makes a pause last if err is a shortage. It is for errors that are not reported, because they repeat.
 func (m *Member) noteShortage(err error) {
 	if isShortage(err) {
-		m.pause.mu.Lock()
-		defer m.pause.mu.Unlock()
-		m.pause.failed = time.Now()
+		m.lastShortage.Store(new(time.Now()))
 	}
 }
 
@@ -44,15 +32,11 @@ func (m *Member) pausesAt(err error) bool {
 	if !isShortage(err) || m.ctx.Err() != nil {
 		return false
 	}
-	p := &m.pause
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.failed = time.Now()
-	if p.began.IsZero() {
-		p.began = p.failed
-		notice.OrDefault(m.g.opts.Logger).Warn(shortage.Message(err),
-			"path", m.g.src.paths.Path, "group", m.g.name, "since", p.began.Format(time.RFC3339), "error", err)
+	if m.g.opts.leases && errors.Is(err, shortage.ErrOutage) {
+		return false // the HTTP client must get a status that shows the outage
 	}
+	m.noteShortage(err)
+	m.pause.Begin(err, "since", time.Now().Format(time.RFC3339))
 	return true
 }
 
@@ -60,23 +44,18 @@ func (m *Member) pausesAt(err error) bool {
 func (m *privateMember) PausesAt(err error) bool { return (*Member)(m).pausesAt(err) }
 
 // Paused reports whether the member is waiting for a shortage to pass.
-func (m *privateMember) Paused() bool {
-	m.pause.mu.Lock()
-	defer m.pause.mu.Unlock()
-	return !m.pause.began.IsZero()
-}
+func (m *privateMember) Paused() bool { return m.pause.Paused() }
 
-// endPause says that the member has resumed, once its operations no longer fail.
+// endPause says that the member has resumed, once its operations no longer fail. Commits, claims and reads each retry by
+// themselves, so no single success shows that.
 func (m *Member) endPause() {
-	p := &m.pause
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.began.IsZero() || time.Since(p.failed) < max(pauseEndsAfter, 2*m.g.opts.CommitEvery) {
+	// A read from a cluster takes its whole timeout to fail. Failing waits for a read that is in progress.
+	if !m.pause.Paused() || errors.Is(private.Of(m).Failing(), shortage.ErrOutage) {
 		return
 	}
-	notice.OrDefault(m.g.opts.Logger).Warn("resumed",
-		"path", m.g.src.paths.Path, "group", m.g.name, "since", p.failed.Format(time.RFC3339))
-	p.began = time.Time{}
+	if failed := *m.lastShortage.Load(); time.Since(failed) >= max(pauseEndsAfter, 2*m.g.opts.CommitEvery) {
+		m.pause.End("since", failed.Format(time.RFC3339))
+	}
 }
 
 // fullState tracks a partition whose next record waits because too many are in flight.

@@ -10,7 +10,6 @@ import (
 
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/shortage"
-	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/segment"
 )
@@ -26,7 +25,8 @@ import (
 // matches [ErrDiverged].
 //
 // If a read fails for lack of disk space or file descriptors, Follow logs a warning, even without Options.Logger, and
-// tries again until it succeeds. Only the first read fails for lack of descriptors.
+// tries again until it succeeds. Only the first read fails for lack of descriptors. Follow likewise waits for a cluster,
+// unless that has an Options.Timeout.
 //
 // If a plain file is rotated, Follow reads the old file to its last newline, then any
 // files that were rotated after it, and then the new one. Each starts at offset 0. After
@@ -160,7 +160,7 @@ func (f *follower) read() (Record, error) {
 		return rec, err
 	}
 	withdrawn, failed := f.indexWithdrawn(err)
-	if vfs.Shortage(failed) {
+	if shortage.Is(failed) {
 		return Record{}, failed // It is unknown whether err is damage, so nothing may be skipped.
 	}
 	if withdrawn {

@@ -24,7 +24,7 @@ import (
 // later, start at their first retained record. Existing records come in the order
 // that opts selects; its Spans and Backward are ignored. New records come in order
 // of arrival. Follow runs one goroutine per partition until the loop ends. It pauses
-// at a lack of disk space or file descriptors, as [reader.Log.Follow] does.
+// at a lack of disk space or file descriptors and in an outage, as [reader.Log.Follow] does.
 func (t *Topic) Follow(ctx context.Context, from map[int]uint64, opts *ReadOptions) iter.Seq2[Record, error] {
 	o := opts.orDefault()
 	o.Backward = false
@@ -33,7 +33,8 @@ func (t *Topic) Follow(ctx context.Context, from map[int]uint64, opts *ReadOptio
 		maps.Copy(next, from)
 		maps.DeleteFunc(next, func(_ int, offset uint64) bool { return offset == reader.Earliest })
 		ends := position.Set{}
-		pause := t.newPause(false)
+		ctx := shortage.WithStatus(ctx, shortage.NewStatus(t.opts.Partition.Logger, "log", t.dir.String()))
+		var pause shortage.Pause
 		err := pause.Retry(ctx, func() error {
 			return t.catchUp(ctx, next, ends, o, func(rec Record, err error) bool {
 				pause.End()
@@ -47,11 +48,6 @@ func (t *Topic) Follow(ctx context.Context, from map[int]uint64, opts *ReadOptio
 			yield(Record{}, err)
 		}
 	}
-}
-
-// newPause returns the state of a goroutine that follows t. underway says that following has begun already.
-func (t *Topic) newPause(underway bool) *shortage.Pause {
-	return &shortage.Pause{Logger: t.opts.Partition.Logger, Log: t.dir.String(), Underway: underway}
 }
 
 // catchUp yields the existing records and advances next past them. It adds to ends the position
@@ -112,7 +108,7 @@ func (t *Topic) follow(ctx context.Context, next map[int]uint64, ends position.S
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	arrivals, stop := make(chan arrival), map[int]context.CancelFunc{}
-	pause := t.newPause(false)
+	var pause shortage.Pause
 
 	// reconcile follows exactly the partitions that are visible to consumers.
 	reconcile := func() error {
@@ -138,7 +134,7 @@ func (t *Topic) follow(ctx context.Context, next map[int]uint64, ends position.S
 			if !known {
 				from = reader.Earliest
 			}
-			starting := t.newPause(pause.Underway)
+			starting := &shortage.Pause{Underway: pause.Underway}
 			running.Go(func() { pump(own, starting, i, o.view(i, p.Log()), ends[i], from, o.Skip != nil, arrivals) })
 		}
 		return nil

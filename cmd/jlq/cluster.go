@@ -50,13 +50,17 @@ func (f *clusterFlags) add(root *cobra.Command) {
 		return err
 	}), "max-stream-bytes", "let each new partition hold `BYTES` (default: no limit, unless the account requires one)")
 	f.timeout, f.lease = ageFlag(cluster.DefaultTimeout), ageFlag(cluster.DefaultLease)
-	flags.Var(&f.timeout, "cluster-timeout", "fail if the cluster does not respond for this long")
+	flags.Var(&f.timeout, "cluster-timeout", "fail if the cluster does not respond for this long; unless it is set, -f pauses instead")
 	flags.Var(&f.lease, "lease", "how long a dead consumer keeps its partitions")
 }
 
 // connect connects to the cluster or bucket of each URL in args, and replaces the URL by a path without
 // credentials, which the library accepts.
 func (a *app) connect(cmd *cobra.Command, args []string) (err error) {
+	// Only a timeout that is set ends a follower. A live tail of the server must end, so that its client learns of the outage.
+	if cmd.Flags().Changed("cluster-timeout") || cmd.Name() == "serve" {
+		a.cluster.opts.Timeout = time.Duration(a.cluster.timeout)
+	}
 	switch name := cmd.Name(); {
 	case len(args) == 0, name == cobra.ShellCompRequestCmd, name == "help", name == "man":
 		return nil
@@ -140,7 +144,7 @@ func (a *app) clusterAt(address string) (_ *cluster.Cluster, err error) {
 	} {
 		*option = cmp.Or(*option, os.Getenv(variable))
 	}
-	o.Timeout, o.Lease = time.Duration(f.timeout), time.Duration(f.lease)
+	o.Lease = time.Duration(f.lease)
 	c, err := cluster.Connect(address, &o)
 	if errors.Is(err, os.ErrPermission) {
 		return nil, &usageError{err, "run 'jlq help cluster' to see how to pass credentials"}

@@ -1,4 +1,5 @@
-// Package shortage pauses a follower while a disk is full or no file descriptor is free.
+// Package shortage pauses a follower or a consumer while a disk is full, no file descriptor is free, or a cluster is
+// unavailable.
 package shortage
 
 import (
@@ -7,6 +8,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"example.com/jlq/internal/base/idle"
@@ -20,7 +22,57 @@ const (
 	maxDelay   = time.Second
 )
 
-// Pause is the state of work that waits for shortages to pass. It is not safe for concurrent use.
+// ErrOutage matches the error of an unavailable cluster, unless the user has limited how long to wait for it.
+var ErrOutage = errors.New("outage")
+
+// Is reports whether err is a shortage, which running work waits out.
+func Is(err error) bool { return vfs.Shortage(err) || errors.Is(err, ErrOutage) }
+
+// Status tells the user once that some work has paused, and once that it has resumed, however many of its steps fail. It is
+// safe for concurrent use.
+type Status struct {
+	logger *slog.Logger
+	attrs  []any
+	paused atomic.Bool
+}
+
+// NewStatus returns the status of the work that attrs name in its warnings. A nil logger means [slog.Default].
+func NewStatus(logger *slog.Logger, attrs ...any) *Status {
+	return &Status{logger: logger, attrs: attrs}
+}
+
+// Paused reports whether a pause has begun and not ended.
+func (s *Status) Paused() bool { return s.paused.Load() }
+
+// Begin warns of the shortage err, with further attributes, unless the work is paused already.
+func (s *Status) Begin(err error, attrs ...any) {
+	if s.paused.Swap(true) {
+		return
+	}
+	message := "paused for lack of disk space"
+	if vfs.Exhausted(err) {
+		message = "paused for lack of file descriptors"
+	} else if errors.Is(err, ErrOutage) {
+		message = "paused until the cluster is available"
+	}
+	notice.OrDefault(s.logger).Warn(message, slices.Concat(s.attrs, attrs, []any{"error", err})...)
+}
+
+// End logs that the work has resumed, with further attributes, if it was paused.
+func (s *Status) End(attrs ...any) {
+	if s.paused.Swap(false) {
+		notice.OrDefault(s.logger).Warn("resumed", slices.Concat(s.attrs, attrs)...)
+	}
+}
+
+type statusKey struct{}
+
+// WithStatus returns a context in which every [Pause] reports to s, instead of by itself.
+func WithStatus(ctx context.Context, s *Status) context.Context {
+	return context.WithValue(ctx, statusKey{}, s)
+}
+
+// Pause is the state of a loop that waits for shortages to pass. It is not safe for concurrent use.
 type Pause struct {
 	Logger *slog.Logger // is told when each pause begins and ends; nil means [slog.Default]
 	Log    string       // names the log in those messages
@@ -29,17 +81,23 @@ type Pause struct {
 	// likely means that their limit is too low.
 	Underway bool
 
-	delay time.Duration // the last delay, or 0 outside a pause
+	delay  time.Duration // the last delay, or 0 outside a pause
+	status *Status       // reports the current pause
 }
 
 // Wait returns err unless that is a shortage. Otherwise it sleeps and returns nil, so that the caller tries again, or
 // returns the cause if ctx ends first. The first call of a pause logs a warning.
 func (p *Pause) Wait(ctx context.Context, err error) error {
-	if !vfs.Shortage(err) || vfs.Exhausted(err) && !p.Underway || FailedSync(err) {
+	if !Is(err) || vfs.Exhausted(err) && !p.Underway || FailedSync(err) {
 		return err
 	}
-	if p.delay == 0 && ctx.Err() == nil {
-		notice.OrDefault(p.Logger).Warn(Message(err), "log", p.Log, "error", err)
+	if shared, ok := ctx.Value(statusKey{}).(*Status); ok {
+		p.status = shared
+	} else if p.delay == 0 {
+		p.status = NewStatus(p.Logger, "log", p.Log)
+	}
+	if ctx.Err() == nil {
+		p.status.Begin(err)
 	}
 	p.delay = min(max(2*p.delay, firstDelay), maxDelay)
 	defer idle.Busy(ctx, 0)() // An idle timeout would suggest that no records had arrived.
@@ -48,14 +106,6 @@ func (p *Pause) Wait(ctx context.Context, err error) error {
 	case <-ctx.Done():
 	}
 	return context.Cause(ctx)
-}
-
-// Message returns the warning for a pause that err begins.
-func Message(err error) string {
-	if vfs.Exhausted(err) {
-		return "paused for lack of file descriptors"
-	}
-	return "paused for lack of disk space"
 }
 
 // End notes that an attempt has succeeded, and logs that if it ends a pause.
@@ -69,7 +119,7 @@ func (p *Pause) End() {
 // resume is separate from End, so that End is inlined in the loop over a follower's records.
 func (p *Pause) resume() {
 	p.delay = 0
-	notice.OrDefault(p.Logger).Warn("resumed", "log", p.Log)
+	p.status.End()
 }
 
 // Retry calls try until it succeeds, or until [Pause.Wait] returns an error.
