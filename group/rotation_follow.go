@@ -3,6 +3,7 @@ package group
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/rotation"
@@ -66,6 +67,9 @@ func (s *stream) atEnd(changed bool) (work deferred, _ error) {
 			}
 		}
 		return nil, errYield
+	}
+	if time.Until(s.retry.queue.due()) > blockedAfter {
+		s.m.warnBlocked(fmt.Errorf("the file was rotated, and the next one waits until the record at offset %d of the old one succeeds or is a dead letter", s.window.frontier()))
 	}
 	if !next.Settled || len(s.retry.queue) > 0 {
 		return nil, errEnd

@@ -62,8 +62,10 @@ last line of the command's stderr. The default attempts take three seconds in al
 service --retry-for, such as 24h. Otherwise a short outage makes dead letters of its backlog.
 
 Commands run one at a time, in offset order within each partition. --parallel N runs up
-to N at once, in any order. During a rebalance, a partition is handed over when its commands
-end. --timeout and --idle-timeout count only the time during which no command runs. To limit
+to N at once, in any order. In a rebalance or after a signal, each partition is handed over
+as soon as its own commands have ended.
+
+--timeout and --idle-timeout count only the time during which no command runs. To limit
 a command's run time, use "timeout 10 CMD" on Linux, or "perl -e 'alarm 10; exec @ARGV' CMD".
 
 consume does not pass a signal on to a command. A command that fails after the signal costs
@@ -77,8 +79,9 @@ not stored. After a kill, the work since the last commit (--commit-every) is rep
 consume is killed again before it has passed that work, it says so, and runs the records
 that were in flight one at a time, to find one that crashes it.
 
-With -f, a full disk or a lack of file descriptors is a pause. consume warns, keeps trying,
-and says when it has resumed. It does stop if the stdout of its commands is full.
+With -f, a full disk, a lack of file descriptors or the outage of a cluster is a pause. consume
+warns, keeps trying, and says when it has resumed. It does stop if the stdout of its commands is
+full, or after a --cluster-timeout that you have set.
 
 With --jq, a record on which the program fails becomes a dead letter at once, after any
 output it produced. halt_error ends consume without consuming the record. halt consumes it,
