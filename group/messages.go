@@ -55,6 +55,7 @@ func (m *Member) messages(ctx context.Context, how loop) iter.Seq2[*Message, err
 		m.stopping.Store(false)
 		p := how // each iteration has its own state
 		p.m, p.ctx, p.seen = m, ctx, map[*stream]bool{}
+		p.timed = !p.toEnd && m.jobLoops.Load() > 0
 		defer p.close()
 		defer context.AfterFunc(m.ctx, func() { notify(m.wake) })()
 		for {
@@ -75,6 +76,13 @@ func (m *Member) messages(ctx context.Context, how loop) iter.Seq2[*Message, err
 // roundRobinBatch is the most messages that one partition delivers in a row.
 const roundRobinBatch = 256
 
+// A loop that runs jobs also moves to the next partition after minBatchTime, because a batch of slow jobs would starve the
+// others. Asking idle partitions for records takes time too, so a batch may last searchShare times as long as that took.
+const (
+	minBatchTime = 10 * time.Millisecond
+	searchShare  = 20
+)
+
 // maxSleep limits how long a loop waits without a wakeup.
 const maxSleep = time.Second
 
@@ -86,14 +94,16 @@ type loop struct {
 	awaitAcks bool // with toEnd, also wait for messages in flight, which may be nacked
 	serial    bool // deliver one message of a partition at a time
 	ordered   bool // a record that waits for its retry also blocks its partition
+	timed     bool // limit the time of a batch from one partition
 	noWait    bool // return ErrNone instead of waiting
 
-	s      *stream          // the partition that is being served
-	i      int              // its index in Member.list, modulo the length
-	seen   map[*stream]bool // the partitions that have been given this loop's settings
-	tails  []reader.Place   // the next offset of each log that has no more records, to wait on
-	due    time.Time        // when to wake up at the latest
-	waiter reader.Waiter
+	s        *stream          // the partition that is being served
+	batchEnd time.Time        // when to move on from it, if timed is set
+	i        int              // the index of s in Member.list, modulo the length
+	seen     map[*stream]bool // the partitions that have been given this loop's settings
+	tails    []reader.Place   // the next offset of each log that has no more records, to wait on
+	due      time.Time        // when to wake up at the latest
+	waiter   reader.Waiter
 }
 
 // next waits for the next message.
@@ -102,7 +112,7 @@ func (p *loop) next() (*Message, error) {
 		if p.ctx.Err() != nil {
 			return nil, context.Cause(p.ctx)
 		}
-		if p.s != nil && p.m.quota > 0 && !p.ordered {
+		if p.s != nil && p.m.quota > 0 && !p.ordered && !(p.timed && p.batchExpired()) {
 			// Stay with the current partition for up to roundRobinBatch messages. An ordered loop skips this and moves
 			// to the next partition on every call, because it builds its batches with TryMore.
 			p.m.quota--
@@ -122,6 +132,13 @@ func (p *loop) next() (*Message, error) {
 			return msg, err
 		}
 	}
+}
+
+// batchExpired reports whether the current partition has used up its time. It reads the clock only after 1, 2, 4 and so on
+// messages, because that costs about as much as a delivery.
+func (p *loop) batchExpired() bool {
+	delivered := roundRobinBatch - p.m.quota
+	return delivered&(delivered-1) == 0 && time.Until(p.batchEnd) <= 0
 }
 
 // pausesAt reports whether the loop waits for err to pass, instead of returning it.
@@ -171,6 +188,9 @@ func (p *loop) round() (*Message, error) {
 		switch {
 		case msg != nil:
 			p.s, p.m.quota = s, roundRobinBatch-1
+			if p.timed {
+				p.batchEnd = now.Add(max(minBatchTime, searchShare*time.Since(now)))
+			}
 			if search.active() {
 				p.m.quota = 0 // the next record may have to wait for a turn
 			}
