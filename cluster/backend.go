@@ -48,7 +48,7 @@ type backend struct {
 	maxBytes  int    // the largest record that the server accepts
 
 	defaultTimeout bool // the user has not set Options.Timeout
-	bucket    bucket
+	bucket         bucket
 
 	limitsMu sync.RWMutex
 	limits   map[string]int // the largest record in bytes, by log name, for NATS streams that have their own limit

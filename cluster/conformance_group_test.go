@@ -109,13 +109,35 @@ func testGroupResume(t *testing.T, host newHost) {
 	require.EqualValues(t, 2, lags["late"][0].Lag)
 }
 
+// A worker that stops keeps only the partition of its running job.
+func testGroupLeave(t *testing.T, host newHost) {
+	fillTopic(t, host(), 4, 20)
+	old := join(t, openGroup(t, host(), nil))
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	var next *group.Member
+	err := old.Handle(ctx, func(_ context.Context, msg *group.Message) error {
+		cancel()
+		next = join(t, openGroup(t, host(), nil))
+		await(t, "the idle partitions", func() bool { return len(next.Partitions()) == 3 })
+		require.Equal(t, []int{msg.Partition()}, old.Partitions())
+		return nil
+	})
+	require.ErrorIs(t, err, context.Canceled)
+	require.NoError(t, old.Close())
+	await(t, "the last partition", func() bool { return len(next.Partitions()) == 4 })
+	left, err := next.Waiting(deadline(t))
+	require.NoError(t, err)
+	require.EqualValues(t, 19, left)
+}
+
 func testGroupShare(t *testing.T, host newHost) {
 	top, want := fillTopic(t, host(), 4, 200)
 	var mu sync.Mutex
 	got := map[int][]int{}
 	total := 0
 	start := func(name string) (m *group.Member, stop func()) {
-		m = join(t, openGroup(t, host(), &group.Options{Member: name, DrainTimeout: patience}))
+		m = join(t, openGroup(t, host(), &group.Options{Member: name}))
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
 		go func() {

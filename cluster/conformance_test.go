@@ -58,6 +58,7 @@ var conformance = map[string]func(*testing.T, newHost){
 	"query-topic":   testQueryTopic,
 	"group-resume":  testGroupResume,
 	"group-share":   testGroupShare,
+	"group-leave":   testGroupLeave,
 	"group-held":    testGroupHeld,
 	"group-reset":   testGroupReset,
 	"group-seek":    testGroupSeek,

@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 )
 
@@ -33,16 +35,20 @@ type service struct {
 	die      context.CancelFunc // ends life, the context of the current process
 	cancel   context.CancelFunc // ends the current call of Handle
 	stopping bool
-	running  map[string]bool // the records that the current process is working on
+	fs       vfs.FS          // the file system of the current process
+	peers    int             // the number of running workers that addWorker has started
+	running  map[string]bool // the records that are being worked on since the last kill
 	started  map[string]int  // how often each record was started
 	finished map[string]bool
-	jobs     int // the number of jobs that have succeeded, including repeats
+	struck   map[string]bool // the records that were running at a kill that may have come from outside their worker
+	jobs     int             // the number of jobs that have succeeded, including repeats
 	logged   strings.Builder
 }
 
 // startService creates the topic, and starts to consume it.
 func startService(t *testing.T, partitions, records int, opts Options, job func(*service, context.Context, *Message) error) *service {
 	s := &service{t: t, opts: opts, mem: vfstest.NewMem(), ended: make(chan struct{}), started: map[string]int{}, finished: map[string]bool{}}
+	s.struck = map[string]bool{}
 	s.job = func(ctx context.Context, msg *Message) error { return job(s, ctx, msg) }
 	s.opts.Workers, s.opts.Parallel = serviceWorkers, true
 	s.opts.Logger = slog.New(slog.NewTextHandler(s, &slog.HandlerOptions{Level: slog.LevelWarn}))
@@ -89,13 +95,23 @@ func (s *service) runProcess() bool {
 	defer die()
 	running := map[string]bool{}
 	s.life, s.die, s.running = life, die, running
-	opts := s.opts
-	opts.FS = vfstest.NewFault(s.mem, func(op vfstest.Op) error {
+	s.fs = vfstest.NewFault(s.mem, func(op vfstest.Op) error {
 		if op.Kind != vfstest.OpOpen && op.Kind != vfstest.OpWrite && op.Kind != vfstest.OpWriteAt {
 			return nil
 		}
 		return locked(s, func() error { return s.shortage })
 	})
+	s.mu.Unlock()
+	s.work(life, false)
+	return true
+}
+
+// work joins the group, and handles records until ctx ends or the service is killed. If closeFirst is set, the end of ctx
+// closes the member while Handle runs.
+func (s *service) work(ctx context.Context, closeFirst bool) {
+	s.mu.Lock()
+	opts, life, running := s.opts, s.life, s.running
+	opts.FS = s.fs
 	s.mu.Unlock()
 	g, err := Open("orders", "g", &opts)
 	var m *Member
@@ -103,23 +119,54 @@ func (s *service) runProcess() bool {
 		m, err = g.Join(life)
 	}
 	if err != nil {
-		return true // a process cannot start during a shortage
+		return // a process cannot start during a shortage
 	}
-	for life.Err() == nil {
-		ctx, cancel := context.WithCancel(life)
+	closeMember := func() {
+		if err := m.Close(); err != nil && !errors.Is(err, vfstest.ErrCrashed) && !isShortage(err) {
+			s.t.Errorf("Close: %v", err)
+		}
+	}
+	closed := make(chan struct{})
+	parent := ctx
+	if closeFirst {
+		parent = life
+		context.AfterFunc(ctx, func() {
+			defer close(closed)
+			closeMember()
+		})
+	}
+	for ctx.Err() == nil {
+		call, cancel := context.WithCancel(parent)
 		s.mu.Lock()
 		s.cancel = cancel
 		s.mu.Unlock()
-		err := m.Handle(ctx, func(_ context.Context, msg *Message) error { return s.handle(life, running, msg) })
-		if _, panicked := errors.AsType[*PanicError](err); !panicked && ctx.Err() == nil {
+		err := m.Handle(call, func(_ context.Context, msg *Message) error { return s.handle(life, running, msg) })
+		if _, panicked := errors.AsType[*PanicError](err); !panicked && locked(s, call.Err) == nil && ctx.Err() == nil {
 			s.t.Errorf("Handle has ended: %v", err)
 		}
 		cancel()
 	}
-	if err := m.Close(); err != nil && !errors.Is(err, vfstest.ErrCrashed) && !isShortage(err) {
-		s.t.Errorf("Close: %v", err)
+	if closeFirst {
+		<-closed
+	} else {
+		closeMember()
 	}
-	return true
+}
+
+// addWorker starts another member of the group, and returns the function that begins its graceful stop. A kill ends it
+// together with the first, and it is not started again.
+func (s *service) addWorker(closeFirst bool) (stop func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	ctx, stop := context.WithCancel(s.life)
+	s.peers++
+	go func() {
+		s.work(ctx, closeFirst)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.peers--
+	}()
+	return stop
 }
 
 // handle runs the job for msg, and keeps count.
@@ -129,6 +176,9 @@ func (s *service) handle(life context.Context, running map[string]bool, msg *Mes
 	if life.Err() != nil {
 		s.mu.Unlock()
 		return life.Err()
+	}
+	if running[id] {
+		s.t.Errorf("%s runs twice at once", id)
 	}
 	running[id] = true
 	s.started[id]++
@@ -152,13 +202,22 @@ func (s *service) kill(life context.Context) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if life.Err() == nil {
+		if s.peers > 0 {
+			maps.Copy(s.struck, s.running)
+		}
 		s.mem = s.mem.Kill()
 		s.die()
 	}
 }
 
 // killNow ends the current process.
-func (s *service) killNow() { s.kill(locked(s, func() context.Context { return s.life })) }
+func (s *service) killNow() {
+	s.mu.Lock()
+	maps.Copy(s.struck, s.running)
+	life := s.life
+	s.mu.Unlock()
+	s.kill(life)
+}
 
 func (s *service) setShortage(err error) {
 	s.mu.Lock()

@@ -120,14 +120,15 @@ func TestRetryForRetriesAPanicLikeAnError(t *testing.T) {
 	require.Equal(t, attempts(func() error { return errors.New("a bug") }), attempts(func() error { panic("a bug") }))
 }
 
-// While a record is deliverable and a worker is free, the worker gets it. The model mixes every kind of fault. Once they
-// stop, every record must finish, with all workers in use.
+// While a record is deliverable and a worker is free, the worker gets it. The model mixes joins and graceful stops with
+// every kind of fault. No job may overlap itself, and none may be repeated without a kill or a shortage. Once the faults stop,
+// every record must finish, with all workers in use.
 func TestWorkGoesOn(t *testing.T) {
 	seeds := testplan.Rand(t)
-	for range testplan.Count(2, 15, 500) {
+	for run := range testplan.Count(2, 24, 1000) {
 		seed := seeds.Uint64()
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { mixFaults(t, rand.New(rand.NewPCG(seed, 0))) })
+			synctest.Test(t, func(t *testing.T) { mixFaults(t, rand.New(rand.NewPCG(seed, 0)), run%2 == 0) })
 		})
 	}
 }
@@ -138,16 +139,22 @@ const (
 	jobHangs
 	jobPanicsOnce
 	jobFails
+	jobAlwaysFails
+	jobIsLong
 )
 
-func mixFaults(t *testing.T, rng *rand.Rand) {
+// mixFaults is one run of the model. Only a harsh run has kills and shortages.
+func mixFaults(t *testing.T, rng *rand.Rand, harsh bool) {
 	const records = 150
-	partitions := 1 + rng.IntN(3)
+	partitions := 1 + rng.IntN(4)
 	kinds, kindOf := make([][]int, partitions), map[string]int{}
 	for p := range kinds {
 		kinds[p] = slices.Repeat([]int{-1}, records)
 	}
-	for kind, most := range []int{jobCrashes: 3, jobHangs: 2, jobPanicsOnce: 4, jobFails: 30} {
+	for kind, most := range []int{jobCrashes: 3, jobHangs: 2, jobPanicsOnce: 4, jobFails: 30, jobAlwaysFails: 2, jobIsLong: 4} {
+		if kind == jobCrashes && !harsh {
+			continue
+		}
 		for range rng.IntN(most + 1) {
 			kinds[rng.IntN(partitions)][rng.IntN(records)] = kind
 		}
@@ -170,41 +177,53 @@ func mixFaults(t *testing.T, rng *rand.Rand) {
 			panic("a bug")
 		case kind == jobFails && faulty.Err() == nil:
 			return errors.New("the database is down")
+		case kind == jobAlwaysFails:
+			return errors.New("no such address")
+		case kind == jobIsLong && faulty.Err() == nil:
+			return busy(life, 20*time.Second)
 		}
 		for kind == jobHangs && faulty.Err() == nil && busy(life, time.Second) == nil {
 		}
 		return busy(life, jobTime)
 	})
 
-	struck := map[string]bool{} // the records that were running at a kill that no record caused
-	for range rng.IntN(10) {
+	var stops []func()
+	for range rng.IntN(16) {
 		pass(time.Duration(rng.IntN(6000)) * time.Millisecond)
-		switch rng.IntN(4) {
-		case 0:
-			s.mu.Lock()
-			for id := range s.running {
-				struck[id] = true
-			}
-			s.mu.Unlock()
-			s.killNow()
-		case 1:
+		switch event := rng.IntN(7); {
+		case event <= 1:
+			stops = append(stops, s.addWorker(event == 0))
+		case event == 2 && len(stops) > 0:
+			stops[0]()
+			stops = stops[1:]
+		case event == 3:
 			locked(s, func() context.CancelFunc { return s.cancel })()
-		case 2:
+		case event == 4 && harsh:
+			s.killNow()
+		case event == 5 && harsh:
 			s.setShortage([]error{syscall.ENOSPC, syscall.EMFILE}[rng.IntN(2)])
-		case 3:
+		case event == 6:
 			s.setShortage(nil)
 		}
 	}
 	pass(time.Duration(rng.IntN(100)) * time.Second)
 	s.setShortage(nil)
 	endFaults()
+	for _, stop := range stops {
+		stop()
+	}
 
 	pass(3 * time.Minute)
 	dead := s.deadLetters()
 	// A check that failed with the mutex held would keep the service from stopping.
 	s.mu.Lock()
 	seen, started, finished, mem := maps.Clone(kindOf), maps.Clone(s.started), maps.Clone(s.finished), s.mem
+	struck, jobs := maps.Clone(s.struck), s.jobs
 	s.mu.Unlock()
+	if !harsh {
+		require.Len(t, finished, jobs, "a job was repeated")
+		require.Empty(t, dead)
+	}
 	for id, kind := range seen {
 		switch {
 		case kind == jobCrashes:
@@ -214,7 +233,7 @@ func mixFaults(t *testing.T, rng *rand.Rand) {
 			// precede its start, because no commit shows how far that consumer came.
 			require.True(t, struck[id] || started[id] >= 4, "%s of kind %d is a dead letter after %d starts", id, kind, started[id])
 		default:
-			require.True(t, finished[id], "%s of kind %d", id, kind)
+			require.Equal(t, kind != jobAlwaysFails, finished[id], "%s of kind %d", id, kind)
 		}
 	}
 	require.Len(t, seen, partitions*records)
