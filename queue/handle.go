@@ -46,6 +46,7 @@ func (q *Queue[T]) Handle(ctx context.Context, fn func(context.Context, *Item[T]
 		return fn(ctx, item)
 	})
 	if _, panicked := errors.AsType[*group.PanicError](err); !panicked && q.closed.Load() {
+		<-q.done // a program that exited now would lose the final commit
 		return closedError(q.p.Path())
 	}
 	return err

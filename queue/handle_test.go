@@ -94,7 +94,7 @@ func TestHandleBetweenOtherCalls(t *testing.T) {
 func TestHandleInParallelUntilClose(t *testing.T) {
 	path := newPath(t)
 	q := texts(t, path, func(o *Options[string]) {
-		o.Delivery.Parallel, o.Delivery.Workers, o.Delivery.DrainTimeout = true, 3, patience
+		o.Delivery.Parallel, o.Delivery.Workers = true, 3
 	})
 	put(t, q, "a", "b", "c")
 	var running sync.WaitGroup
@@ -108,11 +108,13 @@ func TestHandleInParallelUntilClose(t *testing.T) {
 		})
 	}()
 	running.Wait()
-	require.NoError(t, q.Close())
+	closed := make(chan error, 1)
+	go func() { closed <- q.Close() }()
 	require.ErrorIs(t, <-done, fs.ErrClosed)
 	require.ErrorIs(t, q.Handle(t.Context(), nil), fs.ErrClosed)
 	_, err := texts(t, path).TryDequeue()
-	require.ErrorIs(t, err, ErrEmpty, "Close waits for the handlers and commits their acks")
+	require.ErrorIs(t, err, ErrEmpty, "Close waits for the handlers and commits their acks, before Handle returns")
+	require.NoError(t, <-closed)
 }
 
 func TestHandlePanicCountsAsACrash(t *testing.T) {

@@ -36,6 +36,7 @@ type Queue[T any] struct {
 	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
 	closed atomic.Bool
+	done   chan struct{} // closed when the first call of Close returns
 
 	inFlight atomic.Int64 // dequeued items awaiting an ack or nack
 	dropper  *dropper     // removes consumed segments; nil unless Options.DropConsumed is set
@@ -64,7 +65,7 @@ func Open[T any](path string, opts *Options[T]) (*Queue[T], error) {
 	if err != nil {
 		return nil, err
 	}
-	q := &Queue[T]{p: p, group: g, opts: o, lock: make(chan struct{}, 1)}
+	q := &Queue[T]{p: p, group: g, opts: o, lock: make(chan struct{}, 1), done: make(chan struct{})}
 	q.ctx, q.cancel = context.WithCancel(context.Background())
 	q.records.New = func() any { return new([]byte) }
 	if o.DropConsumed {
@@ -146,7 +147,7 @@ func (q *Queue[T]) Sync() error {
 }
 
 // Close waits for the running calls of [Queue.Handle], and for a second for other
-// items in flight, unless Options.Delivery.DrainTimeout sets another limit. It
+// items in flight, as [group.Member.Close] and its DrainTimeout describe. It
 // then commits, syncs the log and releases the locks.
 // Unacknowledged values are delivered again when the queue is reopened.
 //
@@ -156,6 +157,7 @@ func (q *Queue[T]) Close() error {
 	if q.closed.Swap(true) {
 		return closedError(q.p.Path())
 	}
+	defer close(q.done)
 	q.cancel()
 	q.lock <- struct{}{} // blocked calls release it now, and it is never released again
 	var err error
