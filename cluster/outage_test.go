@@ -93,6 +93,7 @@ func TestOutageIsAPauseUnlessATimeoutIsSet(t *testing.T) {
 			defer close(c.ended)
 			err := cluster.ErrUnavailable
 			for errors.Is(err, cluster.ErrUnavailable) && c.records.Load() < records { // a slow machine can reach the timeout
+				c.pauses.Store(0)
 				err = run(c, t.Context(), conn.Path(name))
 			}
 			c.ended <- err

@@ -134,12 +134,10 @@ func (m *Member) balance(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := m.announceLeaving(m.stopping.Load()); err != nil {
-		return err
-	}
+	markErr := m.announceLeaving(m.stopping.Load())
 	members, err := m.liveMembers()
 	if err != nil {
-		return err
+		return errors.Join(markErr, err)
 	}
 	// On a cluster, a partition's lock is a lease that can expire. Release each partition whose lease has expired.
 	// Its final commit still succeeds unless another member has claimed the partition.
@@ -156,10 +154,7 @@ func (m *Member) balance(ctx context.Context) error {
 		}
 	}
 	s := shareOf(m.Info().ID, numbers, m.roster.staying(members))
-	surplus := s.surplus(m.Partitions())
-	if len(surplus) > 0 {
-		surplus = s.surplus(m.inKeepingOrder())
-	}
+	surplus := s.surplus(m.inKeepingOrder())
 	for _, held := range *m.list.Load() {
 		switch n := held.claim.number; {
 		case !held.draining.active() || slices.Contains(surplus, n):
@@ -179,7 +174,7 @@ func (m *Member) balance(ctx context.Context) error {
 	m.mu.Unlock()
 	got := m.claimSome(ctx, own, len(own)) + m.claimSome(ctx, free, count)
 	m.missing = len(own) + count - got
-	return err
+	return errors.Join(markErr, err)
 }
 
 // reportHidden reports that the given partitions are no longer offered to consumers, unless their handover has begun.
@@ -212,7 +207,8 @@ func (m *Member) liveMembers() ([]MemberInfo, error) {
 	if err := m.announce(); err != nil {
 		return nil, err
 	}
-	return append(members, m.Info()), errors.Join(old.Close(), m.handOver(m.orphans()))
+	// The mark of a leaving member has the old ID. The next rebalance creates it again.
+	return append(members, m.Info()), errors.Join(old.Close(), m.announceLeaving(false), m.handOver(m.orphans()))
 }
 
 // orphans returns the held partitions whose locks no longer exclude other members, for example

@@ -10,7 +10,9 @@ import (
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
+	"time"
 
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 )
 
@@ -45,8 +47,9 @@ func (e *PanicError) Error() string {
 //
 // If fn panics, Handle waits for the other calls and returns a [*PanicError].
 // Call Handle again to continue. With Options.RetryFor, the record is retried as
-// after an error. Otherwise it is due again at once, and becomes a dead letter
-// after Options.MaxAttempts.
+// after an error, and idle workers go on while a call from before the panic runs.
+// Otherwise the record is due again at once, and becomes a dead letter after
+// Options.MaxAttempts.
 func (m *Member) Handle(ctx context.Context, fn func(context.Context, *Message) error) error {
 	return m.handle(ctx, fn, loop{})
 }
@@ -63,12 +66,14 @@ func (m *Member) handle(ctx context.Context, fn func(context.Context, *Message) 
 	defer stop(nil)
 	defer private.Of(m).RunJobs(ctx)()
 	var panicked atomic.Pointer[PanicError]
-	defer func() { // runs after the workers have ended
+	var overdue *time.Timer // logs the first panic if a long call keeps it from being returned
+	defer func() {          // runs after the workers have ended
 		first := panicked.Load()
 		if first == nil {
 			return
 		}
 		err = first
+		overdue.Stop()
 		// Many programs exit at this error. Without a commit, the next holder would have to search for the record.
 		if m.g.opts.CommitEvery > 0 && m.ctx.Err() == nil {
 			if err := m.CommitSync(); err != nil {
@@ -76,17 +81,35 @@ func (m *Member) handle(ctx context.Context, fn func(context.Context, *Message) 
 			}
 		}
 	}()
-	how.serial = !m.g.opts.Parallel
+	how.serial, how.retriesPanics = !m.g.opts.Parallel, m.g.opts.RetryFor > 0
+	// A panic that is retried recurs for hours. Delivery therefore goes on until the calls that began before it have ended,
+	// or else one long job would leave the other workers idle each time.
+	stopsLate := how.retriesPanics && m.g.opts.Workers > 1
+	var earlyCalls atomic.Int32
 	base := context.WithoutCancel(ctx)
 	call := func(c *handlerContext, msg *Message) {
 		if ctx.Err() != nil || m.ctx.Err() != nil || msg.ctx.Err() != nil {
 			msg.Release()
 			return
 		}
+		if stopsLate && panicked.Load() == nil {
+			earlyCalls.Add(1)
+			defer func() {
+				if earlyCalls.Add(-1) == 0 && panicked.Load() != nil {
+					stop(panicked.Load())
+				}
+			}()
+		}
 		defer func() {
 			if v := recover(); v != nil {
-				panicked.CompareAndSwap(nil, &PanicError{Record: msg.String(), Value: v, Stack: debug.Stack()})
-				stop(panicked.Load())
+				if panicked.CompareAndSwap(nil, &PanicError{Record: msg.String(), Value: v, Stack: debug.Stack()}) {
+					overdue = time.AfterFunc(shortDrain, func() {
+						notice.OrDefault(m.g.opts.Logger).Warn("Handle returns a panic when its running calls have ended", "error", panicked.Load())
+					})
+				}
+				if !stopsLate {
+					stop(panicked.Load())
+				}
 				msg.failByPanic(v)
 			}
 		}()

@@ -64,8 +64,8 @@ func (m *Member) drainLimit() (limit time.Duration, limited bool) {
 	return shortDrain, m.jobLoops.Load() == 0 || m.closedByJob.Load()
 }
 
-// handOver stops delivery from the given partitions, and releases those that have nothing to wait for. It does not
-// block. The caller repeats it periodically, and when m.handoverDue is signaled.
+// handOver stops delivery from the given partitions, and releases those that have nothing to wait for. For the
+// others, the caller repeats it periodically, and when m.handoverDue is signaled.
 func (m *Member) handOver(numbers []int) error {
 	var drained []int
 	for _, s := range *m.list.Load() {
@@ -79,16 +79,16 @@ func (m *Member) handOver(numbers []int) error {
 // handOverAll releases each partition of a closed member as soon as it is drained, and commits the others meanwhile.
 func (m *Member) handOverAll() error {
 	began, poll, commits := time.Now(), time.Tick(leaveAfter), m.commitTicks()
-	var released, committed, announced error
+	var releaseErr, commitErr, markErr error
 	for {
-		released = errors.Join(released, m.handOver(m.Partitions()))
+		releaseErr = errors.Join(releaseErr, m.handOver(m.Partitions()))
 		if len(m.Partitions()) == 0 {
-			return errors.Join(released, committed)
+			return errors.Join(releaseErr, commitErr)
 		}
-		if time.Since(began) >= leaveAfter && announced == nil {
-			announced = m.announceLeaving(true)
-			if announced != nil {
-				m.g.opts.Logger.Warn("cannot tell the other members that this one is leaving", "group", m.g.name, "error", announced)
+		if time.Since(began) >= leaveAfter && markErr == nil {
+			markErr = m.announceLeaving(true)
+			if markErr != nil {
+				m.g.opts.Logger.Warn("cannot tell the other members that this one is leaving", "group", m.g.name, "error", markErr)
 			}
 		}
 		select {
@@ -96,8 +96,8 @@ func (m *Member) handOverAll() error {
 		case <-poll:
 		case <-commits:
 			// The final commit makes up for one that a shortage has prevented.
-			if err := m.commit(*m.list.Load()); committed == nil && !isShortage(err) {
-				committed = err
+			if err := m.commit(*m.list.Load()); commitErr == nil && !isShortage(err) {
+				commitErr = err
 			}
 		}
 	}
@@ -166,23 +166,42 @@ func (s *stream) wakeDrain() {
 // inKeepingOrder returns the member's partitions, beginning with those that it should give up last. Those have the oldest
 // running jobs, which a handover would have to wait for.
 func (m *Member) inKeepingOrder() (numbers []int) {
-	now, busySince := time.Now(), map[int]time.Time{}
-	var draining []int // these come last, so that the choice does not change during the wait
+	ages := map[int]int{}
 	for _, s := range *m.list.Load() {
 		n := s.claim.number
+		numbers, ages[n] = append(numbers, n), s.sampleOldestJob()
 		if s.draining.active() {
-			draining = append(draining, n)
-			continue
+			ages[n] = -1 // the choice must not change during the wait
 		}
-		numbers, busySince[n] = append(numbers, n), now.Add(1)
-		s.mu.Lock()
-		if s.awaitedAcks() > 0 {
-			busySince[n] = s.stuckSince(s.window.frontier(), now)
-		}
-		s.mu.Unlock()
 	}
-	slices.SortStableFunc(numbers, func(a, b int) int { return busySince[a].Compare(busySince[b]) })
-	return append(numbers, draining...)
+	slices.SortStableFunc(numbers, func(a, b int) int { return ages[b] - ages[a] })
+	return numbers
+}
+
+// jobSample describes the running record with the lowest offset in a partition.
+type jobSample struct {
+	offset uint64
+	age    int // how many rebalances in a row have found it running; 0 if no record runs
+}
+
+// sampleOldestJob updates s.oldestJob, and returns its age.
+func (s *stream) sampleOldestJob() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.finishAcked()
+	waiting := map[uint64]bool{}
+	for _, r := range s.retry.queue {
+		waiting[r.msg.Offset] = true
+	}
+	switch i := slices.IndexFunc(s.window.slots, func(x slot) bool { return !x.done && !waiting[x.offset] }); {
+	case i < 0:
+		s.oldestJob = jobSample{}
+	case s.window.slots[i].offset == s.oldestJob.offset:
+		s.oldestJob.age++
+	default:
+		s.oldestJob = jobSample{offset: s.window.slots[i].offset, age: 1}
+	}
+	return s.oldestJob.age
 }
 
 // releasePartitions ends delivery, commits, and only then unlocks the partitions. It does not wait for messages in flight.

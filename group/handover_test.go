@@ -22,9 +22,10 @@ const waitWarning = "waits for its running jobs"
 
 // deploy is a topic whose workers come and go. It must be used in a bubble of fake time.
 type deploy struct {
-	t    *testing.T
-	g    *Group
-	long func(*Message) bool // selects the jobs that take a minute
+	t       *testing.T
+	g       *Group
+	long    func(*Message) bool // selects the jobs that take a minute
+	failing string              // the ID of a record that always fails
 
 	mu     sync.Mutex
 	runs   map[string]int
@@ -38,7 +39,7 @@ func newDeploy(t *testing.T, partitions int, opts Options, long func(*Message) b
 	mem := vfstest.NewMem()
 	newTopic(t, mem, partitions, 200)
 	opts.Logger = slog.New(slog.NewTextHandler(d, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	d.g = open(t, mem, "orders", opts)
+	d.g = open(t, sleeplessFS{mem}, "orders", opts)
 	return d
 }
 
@@ -64,6 +65,9 @@ func (d *deploy) job(_ context.Context, msg *Message) error {
 	}
 	d.last[p] = time.Now()
 	d.mu.Unlock()
+	if msg.String() == d.failing {
+		return errors.New("no such address")
+	}
 	if d.long(msg) {
 		time.Sleep(time.Minute)
 	}
@@ -148,6 +152,8 @@ func TestSlowJobsDoNotStarveOtherPartitions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDeploy(t, 3, Options{}, func(*Message) bool { return false })
 		d.start()
+		d.mu.Lock()
+		defer d.mu.Unlock()
 		for p := range 3 {
 			require.Equal(t, 300*time.Millisecond, d.pauses[p])
 		}
@@ -175,6 +181,16 @@ func TestBusyWorkerGivesUpItsIdlePartitions(t *testing.T) {
 			require.Zero(t, d.warnings("level="))
 		})
 	}
+}
+
+func TestWorkerKeepsTheLongJobRatherThanTheFailingOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDeploy(t, 2, Options{Workers: 2, RetryFor: time.Hour}, func(msg *Message) bool { return msg.String() == "orders-1@15" })
+		d.failing = "orders-0@0"
+		d.start()
+		second, _ := d.start()
+		require.Equal(t, []int{0}, second.Partitions())
+	})
 }
 
 func TestMemberGetsItsShareBackWhenItConsumesAgain(t *testing.T) {

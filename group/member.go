@@ -229,7 +229,8 @@ type commitRound struct {
 
 // Close stops delivery. It commits and releases each partition as soon as its
 // messages in flight are acked or nacked; see Options.DrainTimeout. Later calls
-// return the same result.
+// return the same result. A handler may call Close, but must not wait for another
+// goroutine that does, unless DrainTimeout is set.
 func (m *Member) Close() error {
 	if inHandler() {
 		m.closedByJob.Store(true)

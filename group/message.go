@@ -144,8 +144,8 @@ func (m *Message) Keep() {
 // Partition returns the number of the record's partition.
 func (m *Message) Partition() int { return m.stream.claim.number }
 
-// Context returns a context that is canceled when the member loses the
-// partition, seeks in it or is closed. After that, Ack, Nack and Dead have no
+// Context returns a context that is canceled when the member loses or
+// releases the partition, or seeks in it. After that, Ack, Nack and Dead have no
 // effect.
 func (m *Message) Context() context.Context { return m.ctx }
 

@@ -73,7 +73,7 @@ type Options struct {
 	// RetryDelay is the delay before the first retry. It doubles with each attempt,
 	// up to RetryMax. Jitter shortens each delay by up to half. The defaults
 	// are 200 ms and 30 s. Delays are not stored: after a restart, retries are due
-	// immediately. Records of a partition that wait equally long are retried in the
+	// within a second. Records of a partition that wait equally long are retried in the
 	// order of their nacks, or in offset order if several are due.
 	RetryDelay, RetryMax time.Duration
 

@@ -251,7 +251,11 @@ func (s *stream) deliver(rec reader.Record, rejected error) (*Message, deferred,
 		rejected = crashes
 	}
 	if m.Offset < s.suspects.first && rejected == nil {
-		s.postpone(m, nil)
+		s.postpone(m, noDelay(), nil)
+		return nil, nil, errYield
+	}
+	if s.mayKeepPanicking(m) && rejected == nil {
+		s.postpone(m, time.Now().Add(panicHeadStart), nil)
 		return nil, nil, errYield
 	}
 	if rejected == nil && s.opts.Decode == nil && !s.mustSaveFirst() {
@@ -261,9 +265,9 @@ func (s *stream) deliver(rec reader.Record, rejected error) (*Message, deferred,
 	return nil, func() (*Message, error) { return s.prepare(m, rejected) }, nil
 }
 
-// postpone puts m, which the consumer has not received, into the retry queue. It is due at once.
-func (s *stream) postpone(m *Message, rejected error) {
-	retry := s.scheduleRetry(m, noDelay(), m.Attempts)
+// postpone puts m, which the consumer has not received, into the retry queue.
+func (s *stream) postpone(m *Message, due time.Time, rejected error) {
+	retry := s.scheduleRetry(m, due, m.Attempts)
 	retry.extra = m.extraWith(func(x *extra) { x.unprepared, x.rejected = true, rejected })
 }
 
@@ -295,7 +299,7 @@ func (s *stream) prepare(m *Message, rejected error) (*Message, error) {
 		} else if m.session == s.session {
 			// The caller suspends the partition after this error. Queue m as a retry that is already due, so
 			// that it comes first when the partition resumes.
-			s.postpone(m, rejected)
+			s.postpone(m, noDelay(), rejected)
 		}
 		return nil, err
 	}

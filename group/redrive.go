@@ -32,8 +32,8 @@ type redrive struct {
 // idle reports whether no dead letter is waiting for delivery.
 func (r *redrive) idle() bool { return len(r.wanted) == 0 }
 
-// admitsLetter reports whether another dead letter may be delivered. They run one at a time, but one that waits for its
-// retry does not hold up the next.
+// admitsLetter reports whether another dead letter may be delivered. None starts while another runs, but one that waits
+// for its retry does not hold up the next.
 func (s *stream) admitsLetter() bool {
 	waiting, bytes := 0, int64(0)
 	for _, r := range s.retry.queue {

@@ -120,6 +120,43 @@ func TestRetryForRetriesAPanicLikeAnError(t *testing.T) {
 	require.Equal(t, attempts(func() error { return errors.New("a bug") }), attempts(func() error { panic("a bug") }))
 }
 
+func TestProgramThatExitsAtAPanicDoesItsOtherJobs(t *testing.T) {
+	bubble(t, 10, Options{RetryFor: time.Hour}, func(t *testing.T, _ *vfstest.Mem, g *Group) {
+		done := 0
+		for range 6 {
+			m := join(t, g)
+			require.IsType(t, &PanicError{}, m.Handle(t.Context(), func(_ context.Context, msg *Message) error {
+				if msg.Offset == 0 {
+					panic("a bug")
+				}
+				done++
+				return nil
+			}))
+			die(t, m)
+		}
+		require.Equal(t, 9, done)
+		require.Empty(t, listed(t, g))
+		pass(time.Minute) // the timers of the dead members expire
+	})
+}
+
+func TestPanicBesideALongJobStopsNoOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := startService(t, 1, 100, Options{RetryFor: time.Hour}, func(_ *service, life context.Context, msg *Message) error {
+			switch msg.Offset {
+			case 0:
+				return busy(life, time.Minute)
+			case 20:
+				panic("a bug")
+			}
+			return busy(life, jobTime)
+		})
+		pass(30 * time.Second)
+		require.Equal(t, 98, s.finishedCount())
+		require.Equal(t, 1, s.warnings("orders-0@20 panicked"))
+	})
+}
+
 // While a record is deliverable and a worker is free, the worker gets it. The model mixes joins and graceful stops with
 // every kind of fault. No job may overlap itself, and none may be repeated without a kill or a shortage. Once the faults stop,
 // every record must finish, with all workers in use.

@@ -54,7 +54,8 @@ type stream struct {
 	suspects suspects
 	full     fullState
 	// Only the goroutine that rebalances changes draining, so it may read that field without the lock.
-	draining drainState
+	draining  drainState
+	oldestJob jobSample
 
 	// tail is the state of delivery at the end of a plain file, which another program may rename and replace.
 	tail tailState
