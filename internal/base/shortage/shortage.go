@@ -34,6 +34,7 @@ type Status struct {
 	logger *slog.Logger
 	attrs  []any
 	paused atomic.Bool
+	loops  atomic.Int32 // how many loops are waiting in a Pause
 }
 
 // NewStatus returns the status of the work that attrs name in its warnings. A nil logger means [slog.Default].
@@ -67,7 +68,8 @@ func (s *Status) End(attrs ...any) {
 
 type statusKey struct{}
 
-// WithStatus returns a context in which every [Pause] reports to s, instead of by itself.
+// WithStatus returns a context in which every [Pause] reports to s, instead of by itself. The work resumes when
+// the last of them does.
 func WithStatus(ctx context.Context, s *Status) context.Context {
 	return context.WithValue(ctx, statusKey{}, s)
 }
@@ -89,12 +91,15 @@ type Pause struct {
 // returns the cause if ctx ends first. The first call of a pause logs a warning.
 func (p *Pause) Wait(ctx context.Context, err error) error {
 	if !Is(err) || vfs.Exhausted(err) && !p.Underway || FailedSync(err) {
+		p.leave()
 		return err
 	}
-	if shared, ok := ctx.Value(statusKey{}).(*Status); ok {
-		p.status = shared
-	} else if p.delay == 0 {
-		p.status = NewStatus(p.Logger, "log", p.Log)
+	if p.delay == 0 {
+		p.status, _ = ctx.Value(statusKey{}).(*Status)
+		if p.status == nil {
+			p.status = NewStatus(p.Logger, "log", p.Log)
+		}
+		p.status.loops.Add(1)
 	}
 	if ctx.Err() == nil {
 		p.status.Begin(err)
@@ -104,6 +109,7 @@ func (p *Pause) Wait(ctx context.Context, err error) error {
 	select {
 	case <-time.After(p.delay):
 	case <-ctx.Done():
+		p.leave()
 	}
 	return context.Cause(ctx)
 }
@@ -118,8 +124,18 @@ func (p *Pause) End() {
 
 // resume is separate from End, so that End is inlined in the loop over a follower's records.
 func (p *Pause) resume() {
+	if p.leave() {
+		p.status.End()
+	}
+}
+
+// leave ends the wait of this loop, if any, and reports whether it was the last to wait.
+func (p *Pause) leave() (last bool) {
+	if p.delay == 0 {
+		return false
+	}
 	p.delay = 0
-	p.status.End()
+	return p.status.loops.Add(-1) == 0
 }
 
 // Retry calls try until it succeeds, or until [Pause.Wait] returns an error.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log"
+	"log/slog"
 	"strings"
 	"syscall"
 	"testing"
@@ -36,6 +37,24 @@ func TestPauseIsReportedWithoutLogger(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		require.Equal(t, context.DeadlineExceeded, p.Retry(ctx, func() error { return syscall.EMFILE }))
+	})
+}
+
+func TestLoopsShareOnePause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var said strings.Builder
+		status := NewStatus(slog.New(slog.NewTextHandler(&said, nil)))
+		ctx := WithStatus(t.Context(), status)
+		var loops [3]Pause
+		for i := range loops {
+			require.NoError(t, loops[i].Wait(ctx, ErrOutage))
+		}
+		loops[0].End()
+		require.ErrorIs(t, loops[1].Wait(ctx, fs.ErrNotExist), fs.ErrNotExist)
+		require.True(t, status.Paused())
+		loops[2].End()
+		require.Equal(t, 1, strings.Count(said.String(), "paused until the cluster is available"))
+		require.Equal(t, 1, strings.Count(said.String(), "resumed"))
 	})
 }
 
