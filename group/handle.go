@@ -86,31 +86,26 @@ func (m *Member) handle(ctx context.Context, fn func(context.Context, *Message) 
 	// or else one long job would leave the other workers idle each time.
 	stopsLate := how.retriesPanics && m.g.opts.Workers > 1
 	var earlyCalls atomic.Int32
+	onPanic := func(msg *Message, value any) {
+		if panicked.CompareAndSwap(nil, &PanicError{Record: msg.String(), Value: value, Stack: debug.Stack()}) {
+			overdue = time.AfterFunc(shortDrain, func() {
+				notice.OrDefault(m.g.opts.Logger).Warn("Handle returns a panic when its running calls have ended", "error", panicked.Load())
+			})
+		}
+		if !stopsLate {
+			stop(panicked.Load())
+		}
+		msg.failByPanic(value)
+	}
 	base := context.WithoutCancel(ctx)
 	call := func(c *handlerContext, msg *Message) {
 		if ctx.Err() != nil || m.ctx.Err() != nil || msg.ctx.Err() != nil {
 			msg.Release()
 			return
 		}
-		if stopsLate && panicked.Load() == nil {
-			earlyCalls.Add(1)
-			defer func() {
-				if earlyCalls.Add(-1) == 0 && panicked.Load() != nil {
-					stop(panicked.Load())
-				}
-			}()
-		}
 		defer func() {
 			if v := recover(); v != nil {
-				if panicked.CompareAndSwap(nil, &PanicError{Record: msg.String(), Value: v, Stack: debug.Stack()}) {
-					overdue = time.AfterFunc(shortDrain, func() {
-						notice.OrDefault(m.g.opts.Logger).Warn("Handle returns a panic when its running calls have ended", "error", panicked.Load())
-					})
-				}
-				if !stopsLate {
-					stop(panicked.Load())
-				}
-				msg.failByPanic(v)
+				onPanic(msg, v)
 			}
 		}()
 		if err := callHandler(c.of(base, msg), fn, msg); err != nil {
@@ -137,7 +132,14 @@ func (m *Member) handle(ctx context.Context, fn func(context.Context, *Message) 
 				var c handlerContext
 				defer c.end()
 				for msg := range work {
+					early := stopsLate && panicked.Load() == nil
+					if early {
+						earlyCalls.Add(1)
+					}
 					call(&c, msg)
+					if early && earlyCalls.Add(-1) == 0 && panicked.Load() != nil {
+						stop(panicked.Load())
+					}
 					free <- struct{}{}
 				}
 			})

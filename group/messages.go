@@ -114,7 +114,11 @@ func (p *loop) next() (*Message, error) {
 		if p.ctx.Err() != nil {
 			return nil, context.Cause(p.ctx)
 		}
-		if p.s != nil && p.m.quota > 0 && !p.ordered && !(p.timed && p.batchExpired()) {
+		// The clock is read only after 1, 2, 4 and so on messages of a batch, because it costs about as much as a delivery.
+		if n := roundRobinBatch - p.m.quota; p.timed && n&(n-1) == 0 && time.Until(p.batchEnd) <= 0 {
+			p.m.quota = 0
+		}
+		if p.s != nil && p.m.quota > 0 && !p.ordered {
 			// Stay with the current partition for up to roundRobinBatch messages. An ordered loop skips this and moves
 			// to the next partition on every call, because it builds its batches with TryMore.
 			p.m.quota--
@@ -134,13 +138,6 @@ func (p *loop) next() (*Message, error) {
 			return msg, err
 		}
 	}
-}
-
-// batchExpired reports whether the current partition has used up its time. It reads the clock only after 1, 2, 4 and so on
-// messages, because that costs about as much as a delivery.
-func (p *loop) batchExpired() bool {
-	delivered := roundRobinBatch - p.m.quota
-	return delivered&(delivered-1) == 0 && time.Until(p.batchEnd) <= 0
 }
 
 // pausesAt reports whether the loop waits for err to pass, instead of returning it.
