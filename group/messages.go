@@ -114,9 +114,11 @@ func (p *loop) next() (*Message, error) {
 		if p.ctx.Err() != nil {
 			return nil, context.Cause(p.ctx)
 		}
-		// The clock is read only after 1, 2, 4 and so on messages of a batch, because it costs about as much as a delivery.
-		if n := roundRobinBatch - p.m.quota; p.timed && n&(n-1) == 0 && time.Until(p.batchEnd) <= 0 {
-			p.m.quota = 0
+		if p.timed {
+			// The clock is read only after 1, 2, 4 and so on messages of a batch, because it costs about as much as a delivery.
+			if n := roundRobinBatch - p.m.quota; n&(n-1) == 0 && time.Until(p.batchEnd) <= 0 {
+				p.m.quota = 0
+			}
 		}
 		if p.s != nil && p.m.quota > 0 && !p.ordered {
 			// Stay with the current partition for up to roundRobinBatch messages. An ordered loop skips this and moves
@@ -173,6 +175,7 @@ func (p *loop) round() (*Message, error) {
 	}
 	turnEnd := search.waitUntil(suspect, now)
 	busy, pending := false, 0
+	var searched time.Duration // the time spent on partitions that had no message
 	for range list {
 		p.i++
 		s := list[p.i%len(list)]
@@ -187,9 +190,7 @@ func (p *loop) round() (*Message, error) {
 		switch {
 		case msg != nil:
 			p.s, p.m.quota = s, roundRobinBatch-1
-			if p.timed {
-				p.batchEnd = now.Add(max(minBatchTime, searchShare*time.Since(now)))
-			}
+			p.batchEnd = now.Add(max(minBatchTime, searchShare*searched))
 			if search.active() {
 				p.m.quota = 0 // the next record may have to wait for a turn
 			}
@@ -207,6 +208,7 @@ func (p *loop) round() (*Message, error) {
 		if !s.caughtUp(p.awaitAcks) {
 			pending++
 		}
+		searched = time.Since(now)
 	}
 	if busy || held != p.m.list.Load() {
 		return nil, errRetryLater
