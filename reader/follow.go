@@ -116,6 +116,7 @@ func (l *Log) follow(ctx context.Context, underway bool, newReader func(purpose)
 			case io.EOF:
 				pause.End()
 				err = f.wait(ctx)
+			case errAgain: // A pause lasts until a read has succeeded.
 			default:
 				err = pause.Wait(ctx, err)
 			}
