@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 
 	"example.com/jlq/internal/base/recount"
@@ -35,9 +36,12 @@ var ErrForeignFormat = foreign.ErrFormat
 //
 // BuildFile returns [ErrLocked] if a writer has either file open, because that writer
 // maintains the index, or if another BuildFile is running. It refuses a file of another
-// format with [ErrForeignFormat].
+// format with [ErrForeignFormat], and an indexPath that holds records with [fs.ErrInvalid].
 func BuildFile(ctx context.Context, records, indexPath string, opts *Options) (Report, error) {
 	o := opts.withDefaults()
+	if err := o.refuseRecords(records, indexPath); err != nil {
+		return Report{}, err
+	}
 	lock, err := o.lock(records)
 	if err != nil {
 		return Report{}, err
@@ -84,9 +88,13 @@ func BuildFile(ctx context.Context, records, indexPath string, opts *Options) (R
 
 // RemoveFile removes the index at indexPath, which must be a regular file. Like
 // [BuildFile], it returns [ErrLocked] if a writer has the index or the records file open.
-// If either file is missing, the error matches [fs.ErrNotExist].
+// If either file is missing, the error matches [fs.ErrNotExist]. If indexPath holds records,
+// it matches [fs.ErrInvalid].
 func RemoveFile(records, indexPath string, opts *Options) error {
 	o := opts.withDefaults()
+	if err := o.refuseRecords(records, indexPath); err != nil {
+		return err
+	}
 	lock, err := o.lock(records)
 	if err != nil {
 		return err
@@ -104,6 +112,29 @@ func RemoveFile(records, indexPath string, opts *Options) error {
 		return err
 	}
 	return errors.Join(o.FS.Remove(indexPath), recount.Unmark(o.FS, indexPath), shared.Close())
+}
+
+// refuseRecords fails if indexPath holds records, as it does if a caller has swapped the paths. Every entry of an index
+// has a NUL byte, and no record has one. A file with the index's own name passes, so that any damage can be repaired.
+func (o *Options) refuseRecords(records, indexPath string) error {
+	if indexPath == Path(records) {
+		return nil
+	}
+	f, info, err := vfs.OpenRegular(o.FS, indexPath)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	defer f.Close() // it is only read
+	head := make([]byte, min(info.Size, 512))
+	if _, err := io.ReadFull(io.NewSectionReader(f, 0, info.Size), head); err != nil {
+		return err
+	}
+	if records == Path(indexPath) || len(head) > 0 && !slices.Contains(head, 0) {
+		return fmt.Errorf("%w: %s holds records, not an index; pass the records file first and its index second", fs.ErrInvalid, indexPath)
+	}
+	return nil
 }
 
 // lock locks a file, unless the caller holds the locks. It rejects a directory, in

@@ -237,7 +237,7 @@ func TestBuildFileRefuses(t *testing.T) {
 		{"missing directory", l.records, filepath.Join(dir, "no", "x.index"), "x.index"},
 		{"directory as records", dir, l.idx, "not a regular file"},
 		{"directory as index", l.records, dir, "not a regular file"},
-		{"the same file", l.records, l.records, "records file itself"},
+		{"the same file", l.records, l.records, "holds records"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			_, err := BuildFile(t.Context(), test.records, test.idx, nil)
@@ -464,5 +464,23 @@ func TestRebuildRenewsRecountFile(t *testing.T) {
 		} else {
 			require.NoFileExists(t, Path(records)+".recount")
 		}
+	}
+}
+
+func TestRecordsAreNotTakenForAnIndex(t *testing.T) {
+	for name, text := range map[string]string{"x.index": "", "custom": "{}\n{}\n"} {
+		dir := t.TempDir()
+		records, indexPath := filepath.Join(dir, "x.records"), filepath.Join(dir, name)
+		require.NoError(t, os.WriteFile(records, []byte(text), 0o600))
+		_, err := BuildFile(t.Context(), records, indexPath, nil)
+		require.NoError(t, err)
+
+		_, err = BuildFile(t.Context(), indexPath, records, nil)
+		require.ErrorIs(t, err, os.ErrInvalid)
+		require.ErrorIs(t, RemoveFile(indexPath, records, nil), os.ErrInvalid)
+		data, err := os.ReadFile(records)
+		require.NoError(t, err)
+		require.Equal(t, text, string(data))
+		require.NoError(t, RemoveFile(records, indexPath, nil))
 	}
 }
