@@ -45,10 +45,12 @@ func (r *Range) kindOf(p probe) Kind {
 // cutoff returns the last bound of r.
 func (r *Range) cutoff() time.Time { return cmp.Or(r.Until, r.Since) }
 
+// ahead is how far in the future a correct time can seem, because a local time is read as UTC.
+const ahead = 15 * time.Hour
+
 // newField returns a field of line with a time between the cutoff and now, or "". A time in the future, such as that of
 // an expiry, says nothing about the age of a record.
 func (r *Range) newField(line []byte) string {
-	const ahead = 15 * time.Hour // a local time is read as UTC
 	return jsonl.FieldWithTime(line, r.cutoff(), time.Now().Add(ahead))
 }
 
@@ -114,6 +116,19 @@ func (s *Search) Expired(storedBefore func(from uint64) (uint64, error)) (uint64
 	})
 	if err != nil {
 		return 0, err
+	}
+	future := false
+	err = s.walk(recent, min(recent+1, s.End), true, func(p probe) bool {
+		if future = p.timed && time.Until(p.time) > ahead && s.Since.Before(time.Now()); future {
+			s.Notify(notice.Newf(notice.TimeUncertain, s.Name, "offset %d has a time in the future, %s, which holds back all later records; "+
+				"to pass it, trim once with --max-age, which ignores the times in records, or remove it with 'jlq erase'", p.From, formatTime(p.time)))
+		}
+		return false
+	})
+	if err != nil {
+		return 0, err
+	} else if future {
+		return expired, nil
 	}
 	small, err := s.Log.Small()
 	if err != nil {
