@@ -110,7 +110,8 @@ func (j *job) storeSettings(p settingsPlan, dest *snapshot, l *ledger) error {
 
 // chooseWriter sets j.writer, the options with which the destination is written. Copied
 // segment limits apply from the first record on. Copied retention limits never apply: they
-// could drop records that the source still has, or that a group needs before it is copied.
+// could drop records that the source still has, or that a group needs before it is copied. A copy
+// may thus grow far beyond them, so it gets segments of the default size instead of derived ones.
 //
 // It ignores a log that it cannot read. The steps that need that log report the error.
 func (*files) chooseWriter(j *job) error {
@@ -129,15 +130,16 @@ func (*files) chooseWriter(j *job) error {
 	}
 	if dest.ledger.has(filename.Config, settingsDigest(dest.settings)) {
 		j.writer.Override = partition.RetentionLimits
+		j.writer.SegmentBytes = settings.Values(dest.settings).SegmentBytesOrDefault()
 	}
 	if !j.Groups {
 		return nil
 	}
 	source, err := read(j.from)
 	if p := j.planSettings(&source, &dest); err == nil && p.err == nil && !p.own {
-		c := p.usable
+		c := settings.Values(p.usable)
 		j.writer = partition.Options{
-			Override: partition.AllSettings, SegmentBytes: c.SegmentBytes, SegmentRecords: c.SegmentRecords, SegmentAge: c.SegmentAge,
+			Override: partition.AllSettings, SegmentBytes: c.SegmentBytesOrDefault(), SegmentRecords: c.SegmentRecords, SegmentAge: c.SegmentAge,
 			Compress: c.Compress, SearchIndex: c.SearchIndex,
 		}
 	}

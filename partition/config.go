@@ -93,11 +93,7 @@ func (t *target) applyConfig() (configured Setting, err error) {
 	if err != nil {
 		return 0, err
 	}
-	configured = c.apply(&t.opts)
-	if configured&RetentionLimits != 0 && !t.opts.hasSegmentLimit() {
-		t.warn("the stored retention limits drop only sealed segments, and no segment limit is set; store one with 'jlq config --segment-bytes'")
-	}
-	return configured, nil
+	return c.apply(&t.opts), nil
 }
 
 // storeLimits returns the retention limits of a log on a cluster: those of t.opts, completed with

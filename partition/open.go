@@ -1,15 +1,14 @@
 package partition
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
-	"log/slog"
 	"strings"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/batches"
@@ -53,10 +52,11 @@ func Open(path string, opts *Options) (*Partition, error) {
 		return nil, errors.Join(err, p.releaseLocks())
 	}
 	p.owner.logRecovery(&p.recovery)
-	if o.Retention.any() && !p.opts.hasSegmentLimit() {
-		// Warn even without a Logger, because the disk would otherwise fill up unnoticed.
-		cmp.Or(opts.Logger, slog.Default()).Warn("retention keeps everything, because it drops only sealed segments and no segment limit is set: "+
-			"set SegmentBytes, SegmentRecords or SegmentAge, or call Roll", "log", path)
+	if p.opts.Retention.MaxSegments > 0 && !p.opts.hasSegmentLimit() {
+		// A default size would shorten a log that is rolled by hand, such as once a day. Warn even without a Logger,
+		// because the disk would otherwise fill up unnoticed.
+		notice.OrDefault(o.Logger).Warn("retention counts segments, but no segment limit is set, so the log grows until it is rolled; "+
+			"set SegmentBytes, or store it with 'jlq config --segment-bytes'", "log", path)
 	} else if o.Compress && !p.opts.hasSegmentLimit() {
 		o.Logger.Warn("new records stay uncompressed until the log is rolled, because no segment limit is set", "log", path)
 	}
@@ -98,6 +98,7 @@ func (p *Partition) openFiles(lockWaiter *handoff) error {
 	if err != nil {
 		return err
 	}
+	t.opts.deriveSegmentLimits()
 
 	// Lock the log and recover it.
 	var meta *metaWriter

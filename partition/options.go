@@ -4,6 +4,7 @@ import (
 	"context"
 	"io/fs"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"example.com/jlq/internal/base/notice"
@@ -58,9 +59,9 @@ type Options struct {
 	MaxRecordBytes int
 
 	// SegmentBytes and SegmentRecords limit the size of a segment. SegmentAge limits
-	// how long it is appended to after its first record. 0 means no limit. A batch
-	// that would exceed a limit starts a new segment. Records are never split, so a
-	// record larger than SegmentBytes gets its own segment.
+	// how long it is appended to after its first record. 0 means no limit, unless
+	// [Retention] needs one. A batch that would exceed a limit starts a new segment.
+	// Records are never split, so a record larger than SegmentBytes gets its own segment.
 	//
 	// If a new segment cannot be created, appends continue in the current one, and
 	// the roll is retried after a second. Logger and [Partition.Stats] report the
@@ -69,17 +70,14 @@ type Options struct {
 	SegmentRecords uint64
 	SegmentAge     time.Duration
 
-	// Retention limits how much the log keeps. The zero value keeps everything. It
-	// drops only sealed segments, so it needs a segment limit or calls to
-	// [Partition.Roll]. Without a limit, Open logs a warning to Logger, or to
-	// [slog.Default] if Logger is nil. Opening a plain file with Retention fails with
-	// [ErrNoSegments].
+	// Retention limits how much the log keeps. The zero value keeps everything.
+	// Opening a plain file with Retention fails with [ErrNoSegments].
 	Retention Retention
 
 	// Compress converts sealed segments to zstd files in the background, after Open
 	// and after each roll. It never blocks appends. Close releases the lock and then
 	// finishes the work, so run [Compress] first on a large existing log. Logger and
-	// [Partition.Stats] report errors. Like Retention, it needs a segment limit or
+	// [Partition.Stats] report errors. It needs Retention, a segment limit or
 	// calls to [Partition.Roll], and fails with [ErrNoSegments] for a plain file.
 	Compress bool
 
@@ -191,6 +189,8 @@ type Options struct {
 
 	parentSynced bool // the caller of Open syncs the directory above the log
 	postpone     bool // syncs that only a change to the log needs wait for that change
+
+	topicUsed *atomic.Bool // is set before Close if another partition of the topic has stored a record; may be nil
 
 	// batch is the maximum size of a batch in bytes, for tests. 0 means 4 MiB.
 	batch int64

@@ -54,7 +54,9 @@ func (o *fileOwner) hooks(rolled wakeup) hooks.Owner {
 	h.Next = o.nextSegment
 	h.PutOff = o.logDeferredRoll
 	h.Rolled = rolled.signal
-	h.Created = o.meta.current().Created
+	if o.opts.SegmentAge > 0 {
+		h.Created = o.activeSince(o.meta.current())
+	}
 	if s := o.audit.signing; s != nil {
 		h.Storing = s.signOpen
 		h.Stored = s.add

@@ -19,6 +19,10 @@ import (
 // therefore exceed a limit by one segment, plus the records appended during a
 // round. If several limits are set, the strictest applies.
 //
+// The writer derives the segment limits that MaxBytes, MaxRecords and MaxAge need,
+// unless [Options] sets them. A segment is then about an eighth of a large limit, or
+// as large as a small one.
+//
 // The writer runs a round of retention in the background after Open, after each
 // roll, periodically if MaxAge is set, and during Close. Dropped records cannot
 // be recovered, and reading them returns a [*RangeError]. In an audit log with a signed
@@ -38,7 +42,8 @@ type Retention struct {
 	// MaxRecords is the number of records to keep. 0 means no limit.
 	MaxRecords uint64
 	// MaxSegments is the number of segments to keep, including the active segment
-	// unless it is empty. 0 means no limit.
+	// unless it is empty. 0 means no limit. It needs a segment limit or calls to
+	// [Partition.Roll]. Without such a limit, Open warns even if there is no Logger.
 	MaxSegments int
 	// MaxAge is how long to keep a segment after its last append. 0 means no limit.
 	// A number without a unit, such as 28, is in nanoseconds, and causes a warning even without a Logger.
@@ -167,6 +172,8 @@ type TrimPlan struct {
 	Segments []TrimSegment `json:"segments"`       // oldest first
 	Held     []Hold        `json:"held,omitempty"` // holds that keep segments from being dropped
 	Lost     []Loss        `json:"lost,omitempty"` // held records that are dropped
+	// Seals reports that the trim seals the active segment, to drop it now or in a later trim.
+	Seals bool `json:"seals,omitempty"`
 	// HoldsUnknown is the error from reading the holds, if Force ignored one.
 	HoldsUnknown string `json:"holds_unknown,omitempty"`
 	// Ranges reports that the log has no segments, as on a cluster. Segments then lists ranges
@@ -239,10 +246,4 @@ func (p *TrimPlan) prepend(earlier *TrimPlan) {
 			p.Lost = append(p.Lost, l)
 		}
 	}
-}
-
-// seals reports whether the plan drops the active segment, which requires a roll.
-func (p *TrimPlan) seals() bool {
-	n := len(p.Segments)
-	return n > 0 && p.Segments[n-1].Active && p.Segments[n-1].Action == TrimDrop
 }

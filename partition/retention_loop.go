@@ -3,6 +3,7 @@ package partition
 import (
 	"context"
 	"math"
+	"sync/atomic"
 	"time"
 )
 
@@ -126,6 +127,10 @@ func (r *retainer) runStore(ctx context.Context, limits Retention) {
 // log's stored settings. If it waited indefinitely, the records of an idle service would never expire.
 const idleStart = time.Minute
 
+// SetTopicUsed makes used count like an append to this log. Short-lived writers of a topic would otherwise never trim
+// a partition that gets no more records.
+func (o *privateOptions) SetTopicUsed(used *atomic.Bool) { o.topicUsed = used }
+
 // awaitUse blocks until background retention and compression may start. If they come from stored
 // settings, that is once this writer has stored a record or has been open for idleStart, so a
 // program that fails to append drops nothing. It returns false if quit is closed before then. It
@@ -134,7 +139,9 @@ func (r *retainer) awaitUse(quit <-chan struct{}) bool {
 	if r.configured&^(SegmentLimits|SettingSearchIndex) == 0 {
 		return true
 	}
-	used := func() bool { return r.appender.Stats().Records > 0 }
+	used := func() bool {
+		return r.appender.Stats().Records > 0 || r.opts.topicUsed != nil && r.opts.topicUsed.Load()
+	}
 	idle := time.After(idleStart)
 	for delay := time.Millisecond; !used(); delay = min(2*delay, time.Second) {
 		select {

@@ -138,7 +138,7 @@ func TestTrimDuringRoll(t *testing.T) {
 	})})
 	require.ErrorIs(t, p.Roll(), syscall.ENOSPC)
 	require.Equal(t, "xxx", shape(plan))
-	require.True(t, plan.seals(), "it is still the one that is appended to")
+	require.True(t, plan.Seals, "it is still the one that is appended to")
 	require.NoError(t, p.Close())
 }
 
@@ -190,8 +190,7 @@ func TestRetentionInBackground(t *testing.T) {
 	}
 }
 
-// TestRetentionByAge drops as time goes by, without an append; the segment
-// that is appended to stays.
+// TestRetentionByAge drops segments as time goes by, without an append. The last one is sealed by its age.
 func TestRetentionByAge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
@@ -205,7 +204,7 @@ func TestRetentionByAge(t *testing.T) {
 		for _, c := range []struct {
 			after time.Duration // since the beginning
 			start uint64
-		}{{8*time.Hour + 54*time.Minute, 0}, {8*time.Hour + 56*time.Minute, 10}, {8*time.Hour + 113*time.Minute, 10}, {8*time.Hour + 116*time.Minute, 20}, {100 * time.Hour, 40}} {
+		}{{8*time.Hour + 54*time.Minute, 0}, {8*time.Hour + 56*time.Minute, 10}, {8*time.Hour + 113*time.Minute, 10}, {8*time.Hour + 116*time.Minute, 20}, {14 * time.Hour, 45}} {
 			time.Sleep(c.after - time.Since(began))
 			synctest.Wait()
 			start, next := p.Bounds()

@@ -24,6 +24,10 @@ import (
 // greater, Trim drops nothing and returns a [*RangeError]. A log on a cluster has
 // no segments, so there Trim drops exactly the records below before.
 //
+// The log needs no segment limit. Once an eighth of the active segment is below
+// before, Trim seals it, so that a later call can drop it. It waits until that segment
+// has 64 KiB or is an hour old.
+//
 // Trim keeps held records: by default, those that a registered consumer group has
 // not consumed. See [Retention.Hold]. Its errors are those of [Partition.ApplyTrim].
 func (p *Partition) Trim(before uint64) error {
@@ -40,6 +44,8 @@ func (p *Partition) PlanTrim(policy TrimPolicy) (TrimPlan, error) {
 
 // ApplyTrim drops the oldest segments, up to the first that policy keeps, and
 // reports what it did. If that includes the active segment, it seals it first.
+// It also seals an active segment of which an eighth exceeds policy, so that a later
+// trim can drop it.
 //
 // The error matches [ErrNoSegments] for a plain file, and is a [*RangeError] if
 // policy.Before is past the end of the log. Even after an error, [TrimPlan.Done]
@@ -137,6 +143,7 @@ func (t *trimmer) preview(policy *TrimPolicy) (TrimPlan, error) {
 //
 // The effect of a power loss before each step:
 //
+//	seal the active segment     nothing has changed; within this step, as in any roll
 //	sync the retained records   nothing has changed
 //	check the idempotency keys  nothing has changed
 //	sign the trim, if asked to  nothing has changed
@@ -175,6 +182,7 @@ func (t *trimmer) trim(policy *TrimPolicy, seal bool) (TrimPlan, error) {
 			rest.prepend(&plan)
 			plan = rest
 		}
+		plan.Seals = plan.Seals || rest.Seals
 	}
 	t.stats.countTrim(&plan, err)
 	return plan, err
@@ -238,7 +246,7 @@ func (t *trimmer) raiseStart(turn writer.Turn, policy *TrimPolicy, holds []Hold,
 		return plan, err
 	}
 	var sealErr error
-	if plan.seals() {
+	if plan.Seals {
 		sealErr = turn.Roll()
 		if errors.Is(sealErr, ErrEmptySegment) {
 			sealErr = nil // another roll sealed it first
@@ -248,6 +256,7 @@ func (t *trimmer) raiseStart(turn writer.Turn, policy *TrimPolicy, holds []Hold,
 		if err != nil {
 			return plan, errors.Join(sealErr, err)
 		}
+		plan.Seals = sealErr == nil
 	}
 	if plan.NewStart == plan.Start {
 		if vfs.IsDiskFull(sealErr) {
@@ -297,6 +306,14 @@ func (t *trimmer) planTrim(policy *TrimPolicy, holds []Hold, seal bool) (TrimPla
 			return TrimPlan{}, &RangeError{Offset: policy.Before, Start: log.start, Next: log.next}
 		}
 		d := trimPlanner{policy: policy, log: log, holds: holds, now: time.Now(), seal: seal}
+		if seal {
+			// A dry run has no writer to ask. It works without this file, whose damage the reader has reported.
+			meta, _, err := segment.ReadMeta(t.opts.FS, t.local.Path)
+			if _, damaged := errors.AsType[*segment.CorruptError](err); err != nil && !damaged {
+				return TrimPlan{}, err
+			}
+			d.activeSince = t.activeSince(meta)
+		}
 		c, err := t.audit.checkpoint()
 		if err != nil {
 			return TrimPlan{}, err

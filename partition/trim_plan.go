@@ -18,7 +18,9 @@ type trimPlanner struct {
 	log    trimLog
 	holds  []Hold
 	now    time.Time
-	seal   bool // the active segment may be dropped too
+	seal   bool // the active segment may be sealed, and dropped too
+
+	activeSince time.Time // when the active segment was started; zero if unknown
 
 	// signed is the checkpoint of an audit log, or nil. The records after it are not signed yet, and must be kept.
 	signed    *merkle.Checkpoint
@@ -98,6 +100,14 @@ func (d *trimPlanner) plan() TrimPlan {
 				reason += "; its files are missing"
 			}
 		}
+		if d.seal && c.active && oldest && c.end > c.from {
+			plan.Seals = action == TrimDrop
+			if !plan.Seals {
+				var note string
+				plan.Seals, note = d.sealEarly(c.trimSeg)
+				reason += note
+			}
+		}
 		plan.Segments[i] = TrimSegment{
 			Base: c.base, Records: c.end - c.from, Bytes: c.bytes, CompressedBytes: c.compressed, LastAppend: c.last,
 			Active: c.active, Away: c.missing, Action: action, Reason: reason,
@@ -121,6 +131,39 @@ func (d *trimPlanner) plan() TrimPlan {
 		}
 	}
 	return plan
+}
+
+// A trim seals an active segment once sealShare of it exceeds a limit. The segment can be dropped one limit later, so
+// the log peaks at a little over twice that limit. An offset implies no size, so a trim by offset also waits for
+// sealBytes or sealAge. Otherwise frequent trims would each cause a roll.
+const (
+	sealShare = 1.0 / 8
+	sealBytes = 64 << 10
+	sealAge   = time.Hour
+)
+
+// sealEarly reports whether to seal the active segment s, which is the only one that the trim keeps. If that has to
+// wait although s exceeds a limit, the note says so, as the last clause of a reason.
+func (d *trimPlanner) sealEarly(s *trimSeg) (seal bool, note string) {
+	p, records := d.policy, float64(s.end-s.from)
+	age := d.now.Sub(cmp.Or(d.activeSince, d.now))
+	beyond := func(limit, size float64) float64 {
+		if limit == 0 || size <= limit {
+			return 0
+		}
+		return 1 - limit/size
+	}
+	share := max(beyond(float64(p.MaxRecords), records), beyond(float64(p.MaxBytes), float64(s.bytes)), beyond(float64(p.MaxAge), float64(age)))
+	below := float64(max(p.Before, s.from)-s.from) / records
+	switch {
+	case share >= sealShare, below >= sealShare && (s.bytes >= sealBytes || age >= sealAge):
+		return true, ""
+	case below >= sealShare:
+		return false, "; a trim seals it once it has 64 KiB or is an hour old"
+	case share > 0, below > 0:
+		return false, "; a trim seals it once an eighth of it exceeds the limit"
+	}
+	return false, ""
 }
 
 // dropReason describes the retention limit that the segment c exceeds, or returns "" if there is none. If consumers

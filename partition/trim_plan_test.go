@@ -97,7 +97,7 @@ func TestDecide(t *testing.T) {
 				at = kept
 			}
 			require.Equal(t, c.reason, plan.Segments[at].Reason)
-			require.Equal(t, strings.HasSuffix(c.want, "x"), plan.seals())
+			require.Equal(t, strings.HasSuffix(c.want, "x"), plan.Seals)
 			require.Equal(t, c.log.start+uint64(10*strings.Count(c.want, "x")), plan.NewStart)
 			require.Equal(t, strings.Contains(c.reason, "held"), len(plan.Held) > 0)
 			n, records, bytes := plan.Dropped()
@@ -111,7 +111,7 @@ func TestDecideKeepsActive(t *testing.T) {
 	plan := decide(tens(0, 3*time.Hour, 2*time.Hour), TrimPolicy{Before: math.MaxUint64}, nil, false)
 	require.Equal(t, "x-", shape(plan))
 	require.Equal(t, "is the active segment", plan.Segments[1].Reason)
-	require.False(t, plan.seals())
+	require.False(t, plan.Seals)
 }
 
 // TestDecideAnything: whatever the log and the limits, what goes is a run from

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"sync"
-	"time"
 
 	"example.com/jlq/audit"
 	"example.com/jlq/internal/record/foreign"
@@ -123,17 +122,6 @@ func (c *catalog) storeRetention(name string) error {
 	loc, config := c.dir.Join(name), partition.Config{MaxBytes: c.opts.NewKeepBytes, MaxAge: c.opts.NewMaxAge}
 	if config == (partition.Config{}) || loc.Can(store.Segments) && foreign.LinesName(name) {
 		return nil
-	}
-	// Retention drops whole segments, so a log exceeds its limits by about a segment.
-	const segments = 8
-	if loc.Can(store.Segments) {
-		config.SegmentBytes = 64 << 20
-		if config.MaxBytes > 0 {
-			config.SegmentBytes = min(config.SegmentBytes, max(config.MaxBytes/segments, 4<<10))
-		}
-		if config.MaxAge > 0 {
-			config.SegmentAge = max(config.MaxAge/segments, time.Second)
-		}
 	}
 	err := partition.WriteConfig(loc.Path(), &partition.Options{LockWait: c.opts.lockWait, NoCreate: true}, config)
 	if err != nil {

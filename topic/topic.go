@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -30,6 +31,7 @@ type Topic struct {
 
 	current    atomic.Pointer[view]
 	roundRobin atomic.Uint64 // selects the target of the next record without a key
+	used       atomic.Bool   // is set by Close if a local partition has stored a record
 
 	mu     sync.Mutex // serializes opening, closing and reloading
 	info   store.Info // identifies the loaded version of topic.json
@@ -100,6 +102,7 @@ func (t *Topic) openWriters(files int) (*Topic, error) {
 	} else {
 		opts := t.opts.Partition
 		private.Of(&opts).PostponeSyncs()
+		private.Of(&opts).SetTopicUsed(&t.used)
 		if t.dir.Can(store.Segments) {
 			// One sync makes topic.json and the names of all partitions durable. If the directory is unreadable, each
 			// partition decides whether it can do without.
@@ -270,6 +273,9 @@ func (t *Topic) Close() error {
 	t.mu.Unlock()
 	close(t.stop)
 	t.watch.Wait()
+	t.used.Store(slices.ContainsFunc(v.parts, func(p *partition.Partition) bool {
+		return p != nil && p.Writer() != nil && p.Writer().Stats().Records > 0
+	}))
 	return errors.Join(t.evictionErr(), closeAll(v.parts))
 }
 

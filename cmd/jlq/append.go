@@ -94,17 +94,17 @@ If LOG is a topic (see 'jlq help topic'), records are distributed round-robin. W
 in order. Records without the field are distributed round-robin and counted in the
 report. --ack prints record IDs such as orders-0@42.
 
-A partition keeps appending to one segment unless --segment-bytes, --segment-records or
---segment-age is set. If a new segment cannot be created, append prints a warning and
-continues in the old one. --compress compresses the sealed segments.
+A partition keeps appending to one segment unless a retention limit, --segment-bytes,
+--segment-records or --segment-age is set. If a new segment cannot be created, append prints
+a warning and continues in the old one. --compress compresses the sealed segments.
 
 append applies the settings that 'jlq config' stored. A flag replaces that one setting for
 this run and stores nothing. A limit of 0, --compress=false or --search-index=false turns
 the setting off.
 
 --keep-bytes, --keep-records, --keep-segments and --max-age drop the oldest segments
-while append runs; see 'jlq help trim'. The strictest limit applies. The active segment
-is never dropped, so these flags require a segment limit. Records that a consumer group
+while append runs; see 'jlq help trim'. The strictest limit applies. append derives the
+segment limits that they need, unless you set those. Records that a consumer group
 has not consumed are kept, up to --max-held-bytes and --max-held-age. append reports
 what it dropped and which groups prevented a drop.
 
@@ -155,7 +155,7 @@ func (a *app) appendCmd() *cobra.Command {
   app 2>&1 | jlq append --wrap-text orders
   jlq append --on-bad bad.lines orders old.jsonl.gz more.jsonl
   jlq append --compact app.jsonl pretty.json
-  app | jlq append --segment-bytes 64M --segment-age 24h orders
+  app | jlq append --max-age 30d orders
   app | jlq append --key customer topic
   jlq append --idempotency-key 2026-03-01 orders more.jsonl
   jlq append --atomic orders more.jsonl`,

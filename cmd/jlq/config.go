@@ -36,7 +36,7 @@ opens the log again. Restart it after you raise or remove a retention limit.
 
 config drops and compresses nothing itself, but reports the records that exceed the new
 limits. A writer starts to drop and compress once it has stored a record in the
-partition or has run for a minute. To do it now, run 'jlq trim' or 'jlq compress'.
+log or has run for a minute. To do it now, run 'jlq trim' or 'jlq compress'.
 
 A topic has one set of settings. The limits apply to each of its partitions separately,
 including those that are added later.
@@ -73,7 +73,7 @@ func (a *app) configCmd() *cobra.Command {
 		Short:      "show or store segment, retention, compression and index settings",
 		Long:       configLong,
 		Example: `  jlq config orders
-  jlq config --segment-bytes 64M --max-age 365d --compress orders
+  jlq config --max-age 365d --compress orders
   jlq config --unset max-age orders`,
 		Args: wantArgs(1, 1, "one LOG"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -199,8 +199,9 @@ func (c *configCommand) store(cmd *cobra.Command, loc store.Location) error {
 	if c.settings.values.SearchIndex && !isNew {
 		c.hint("run 'jlq index --search " + human.ShellPath(path) + "' to index the existing records now")
 	}
-	if config.Has(partition.RetentionLimits|partition.SettingCompress) && !config.Has(partition.SegmentLimits) && loc.Can(store.Segments) {
-		c.report("%s: retention and compression apply only to sealed segments, and no segment limit is stored", path)
+	rolls := config.Has(partition.SegmentLimits) || config.SegmentBytesOrDefault() > 0
+	if config.Has(partition.SettingMaxSegments|partition.SettingCompress) && !rolls && loc.Can(store.Segments) {
+		c.report("%s: keep-segments and compress apply only to sealed segments, and no segment limit is stored", path)
 		c.hint("run 'jlq config --segment-bytes 64M " + human.ShellPath(path) + "' to store one")
 	}
 	if !config.Has(partition.RetentionLimits) {

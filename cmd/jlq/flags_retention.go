@@ -109,8 +109,11 @@ func (f *settingFlags) configure(command string, loc store.Location, o *partitio
 		return err
 	case !all.Has(partition.RetentionLimits):
 		return &usageError{err: fmt.Errorf("%s: --max-held-bytes and --max-held-age require a retention limit", command), hint: "add --keep-records, --keep-bytes, --keep-segments or --max-age"}
-	case !all.Has(partition.SegmentLimits) && loc.Can(store.Segments):
-		return &usageError{err: fmt.Errorf("%s: retention drops whole segments, so it requires a segment limit", command), hint: "add --segment-bytes, --segment-records or --segment-age"}
+	case f.values.MaxSegments > 0 && !all.Has(partition.SegmentLimits) && loc.Can(store.Segments):
+		o.SegmentBytes = settings.DefaultSegmentBytes
+		if all.MaxBytes > 0 {
+			o.SegmentBytes = min(o.SegmentBytes, all.MaxBytes)
+		}
 	}
 	return nil
 }

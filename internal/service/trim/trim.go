@@ -69,10 +69,10 @@ func (j Job) Run(ctx context.Context, loc store.Location) (Result, error) {
 		}
 	}
 
-	// A local log with nothing to drop is never locked. On a cluster, a dry run would only measure the records twice.
+	// A local log with nothing to drop or seal is never locked. On a cluster, a dry run would only measure the records twice.
 	local := loc.Can(store.Segments)
 	policy, plan, err := j.plan(ctx, loc, local || !j.Execute)
-	if dropped, _, _ := plan.Dropped(); err != nil || !j.Execute || local && dropped == 0 {
+	if dropped, _, _ := plan.Dropped(); err != nil || !j.Execute || local && dropped == 0 && !plan.Seals {
 		return Result{TrimPlan: plan}, err
 	}
 	var p *partition.Partition
