@@ -60,6 +60,10 @@ Writers can keep running. To reach the active segment, erase seals it. Only a wr
 An audit log needs --signing-key, and allows only whole records. Its checkpoints and the proofs
 of other records stay valid. A log on a cluster, in a bucket or in a plain file is refused.
 
+In a script, add --fail-on-warning, because an empty variable can select every record. erase
+then does a dry run first. If that warns, or cannot test or mask a record, erase changes nothing
+and exits with code 4. Copies that it cannot reach do not count as warnings.
+
 --json prints one object with the keys log, executed, partitions and, if not empty, unreached.
 
 The exit code is 0 also if the OFFSETs were erased before, or if only earlier work was left. It
@@ -74,6 +78,7 @@ type eraseCommand struct {
 	texts, files []string // a repeated flag is refused, because a text that is ignored would stay in the log
 	key          signingKeyFlag
 	json         bool
+	cautious     bool // --fail-on-warning
 }
 
 func (a *app) eraseCmd() *cobra.Command {
@@ -85,7 +90,7 @@ func (a *app) eraseCmd() *cobra.Command {
 		Long:       eraseLong,
 		Example: `  jlq erase orders 184467
   jlq erase --execute --reason 'ticket 4711' orders orders-0@42
-  jlq erase --where '.customer == "c-17"' --execute orders
+  jlq erase --where '.customer == "c-17"' --fail-on-warning --execute orders
   jlq erase --text hunter2 orders
   echo hunter2 >secret; jlq erase --text-file secret --execute orders`,
 		Args: wantArgs(1, -1, "a LOG"),
@@ -100,6 +105,7 @@ func (a *app) eraseCmd() *cobra.Command {
 	cmd.Flag("signing-key").Usage = "sign the erasure in an audit log with the secret key in `FILE`"
 	addTimeFlags(cmd)
 	f.BoolVar(&c.opts.Execute, "execute", false, "change the log instead of showing a dry run")
+	f.BoolVar(&c.cautious, failOnWarning, false, changeNothingUsage)
 	f.BoolVar(&c.json, "json", false, "print one JSON object")
 	f.BoolVar(&c.opts.AllowNetwork, "allow-network", false, networkUsage)
 	return cmd
@@ -120,7 +126,15 @@ func (c *eraseCommand) run(cmd *cobra.Command, path string, args []string) error
 	}
 	bar := c.ui.Progress("erase " + path)
 	c.opts.Times, c.opts.Logger, c.opts.Progress = timeSearchOf(cmd), c.logger(), bar.Set
+	execute := c.opts.Execute
+	c.opts.Execute = execute && !c.cautious
 	report, err := erase.Run(cmd.Context(), path, what, &c.opts)
+	if err == nil && c.cautious {
+		if err = c.stopIfWarned(); err == nil && execute {
+			c.opts.Execute = true
+			report, err = erase.Run(cmd.Context(), path, what, &c.opts)
+		}
+	}
 	bar.Finish()
 	if err != nil && report.Partitions == nil {
 		return c.explain(loc, err)

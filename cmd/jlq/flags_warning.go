@@ -13,6 +13,18 @@ func addFailOnWarning(cmd *cobra.Command) {
 	cmd.Flags().Bool(failOnWarning, false, "exit with code 4 if a warning says that the result may be wrong or incomplete (see 'jlq help warnings')")
 }
 
+// changeNothingUsage describes --fail-on-warning for a command that cannot be undone.
+const changeNothingUsage = "if there is a warning, change nothing and exit with code 4"
+
+// stopIfWarned applies --fail-on-warning between a dry run and a change. Any message up to then is a warning, such as
+// one about an argument.
+func (a *app) stopIfWarned() error {
+	if a.reported.Load() || a.ui.Notices.Affected() {
+		return &codeError{exitInvalid, errors.New("nothing was changed, because there is a warning and --fail-on-warning is set")}
+	}
+	return nil
+}
+
 // settleWarnings reports how many warnings were left out, and applies --fail-on-warning to
 // err, the result of cmd.
 func (a *app) settleWarnings(cmd *cobra.Command, err error) error {

@@ -23,6 +23,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -100,6 +101,7 @@ type app struct {
 	ui           *ui.Console      // stderr: messages and progress bars
 	output       *discover.Output // keeps the file that is stdout from being read; nil if there is no need
 	lastReported error
+	reported     atomic.Bool // report has printed a message
 
 	args     []string // the command line, after shorthands such as 'head -5' have been expanded
 	shutdown shutdown
@@ -121,6 +123,7 @@ func newApp(stdin io.Reader, stdout, stderr io.Writer) *app {
 
 // report prints a message to stderr.
 func (a *app) report(format string, args ...any) {
+	a.reported.Store(true)
 	a.ui.Report("%s", redact(a.cluster.redact(fmt.Sprintf(format, args...))))
 }
 

@@ -29,7 +29,9 @@ uncompressed size of the records.
 
 If several limits are set, the strictest applies. Only whole segments are dropped, so
 up to one segment more than the limit can remain. If the limits keep none of the active
-segment, it is sealed and dropped too. Offsets never change and are never reused.
+segment, it is sealed and dropped too. Once an eighth of it exceeds a limit, it is sealed
+for a later trim to drop. Regular trims thus keep a log without segment limits at about
+twice the limit. Offsets never change and are never reused.
 
 --max-age counts from the last append to each segment, which it takes from the times of
 the segment's files. Saving or touching the records file does not change it. Copying all
@@ -72,7 +74,12 @@ policy allows too. So do --max-age and --keep-records if they are no stricter th
 Any other trim fails 'jlq verify --strict', unless --signing-key signs it. That needs a limit on
 the command line, and JLQ_SIGNING_KEY does not apply.
 
-The exit code is 1 if there is nothing to drop, and 6 if a writer holds the lock.`
+In a script, add --fail-on-warning. trim then plans every partition first. If it warns of a
+limit, a timestamp, damage or a missing signature, it changes nothing and exits with code 4.
+What it reports of consumer groups and remaining copies does not count as a warning.
+
+The exit code is 1 if there is nothing to drop, also if a segment was sealed. It is 6 if a
+writer holds the lock, and there is something to drop or seal.`
 
 // trimCommand holds the flags and the state of 'jlq trim'.
 type trimCommand struct {
@@ -85,8 +92,9 @@ type trimCommand struct {
 	variables string
 	zone      *time.Location // the zone in which the table shows times
 
-	job  trim.Job
-	json bool
+	job      trim.Job
+	json     bool
+	cautious bool // --fail-on-warning
 }
 
 func (a *app) trimCmd() *cobra.Command {
@@ -96,8 +104,8 @@ func (a *app) trimCmd() *cobra.Command {
 		Short: "drop the oldest segments (dry run unless --execute is given)",
 		Long:  trimLong,
 		Example: `  jlq trim --keep-bytes 20G orders
-  jlq trim --before @-30d --execute orders
-  jlq trim --max-age 7d --max-held-age 30d --execute orders
+  jlq trim --before @-30d --fail-on-warning --execute orders
+  jlq trim --max-age 7d --max-held-age 30d --fail-on-warning --execute orders
   jlq trim --keep-records 0 --execute orders`,
 		Args: wantArgs(1, 1, "one LOG"),
 		RunE: c.run,
@@ -110,6 +118,7 @@ func (a *app) trimCmd() *cobra.Command {
 	cmd.Flag("signing-key").Usage = "sign the trim of an audit log with the secret key in `FILE`"
 	f.BoolVar(&c.job.Execute, "execute", false, "drop the segments instead of showing a dry run")
 	f.BoolVar(&c.job.Force, "force", false, "also drop records that a consumer group has not consumed")
+	f.BoolVar(&c.cautious, failOnWarning, false, changeNothingUsage)
 	f.BoolVar(&c.json, "json", false, "print one JSON object")
 	f.BoolVar(&c.job.AllowNetwork, "allow-network", false, networkUsage)
 	return cmd
@@ -164,7 +173,26 @@ func (c *trimCommand) run(cmd *cobra.Command, args []string) (err error) {
 	}
 	c.job.MaxRecordBytes = int(c.max)
 	c.job.Logger = c.logger()
+	if c.cautious {
+		if err := c.eachPartition(cmd.Context(), loc, false, c.rehearse); err != nil {
+			return err
+		}
+		if err := c.stopIfWarned(); err != nil {
+			return err
+		}
+	}
 	return c.eachPartition(cmd.Context(), loc, true, c.trim)
+}
+
+// rehearse plans the trim of one partition, and prints only its warnings.
+func (c *trimCommand) rehearse(ctx context.Context, loc store.Location) error {
+	job := c.job
+	job.Execute = false
+	result, err := c.runJob(ctx, job, loc)
+	if err == nil {
+		c.warnOfPlan(loc, &result.TrimPlan)
+	}
+	return err
 }
 
 // resolveBefore is the [trim.Job.Before] of --before.
@@ -179,24 +207,33 @@ func (c *trimCommand) resolveBefore(ctx context.Context, log *reader.Log) (offse
 	return offset, keptBecause, err
 }
 
+// runJob runs job on one partition. If that fails before anything is dropped, it adds a hint to the error.
+func (c *trimCommand) runJob(ctx context.Context, job trim.Job, loc store.Location) (trim.Result, error) {
+	path := loc.Given()
+	bar := c.ui.Progress("measure " + path)
+	job.Progress = bar.Set
+	result, err := job.Run(ctx, loc)
+	bar.Finish()
+	switch {
+	case err == nil, result.Done:
+		return result, err
+	case errors.Is(err, partition.ErrLocked):
+		return result, &usageError{err, "stop the writer first, or let it trim: store limits with 'jlq config' and restart it"}
+	case loc.Can(store.Segments), auditHint(loc, err) != "": // Only a local log can be repaired.
+		return result, damaged(loc, named(path, noLog(loc, err)))
+	}
+	return result, named(path, noLog(loc, err))
+}
+
 // trim runs the job on one partition, and prints its result.
 func (c *trimCommand) trim(ctx context.Context, loc store.Location) error {
 	path := loc.Given()
-	bar := c.ui.Progress("measure " + path)
-	c.job.Progress = bar.Set
-	result, failed := c.job.Run(ctx, loc)
-	bar.Finish()
+	result, failed := c.runJob(ctx, c.job, loc)
 	if result.VersionsRemain {
 		c.report("%s: earlier versions behind delete markers still hold records below offset %d; after the trim, jlq no longer reads them", path, result.ExpiredBelow)
 	}
-	switch {
-	case failed == nil, result.Done:
-	case errors.Is(failed, partition.ErrLocked):
-		return &usageError{failed, "stop the writer first, or let it trim: store limits with 'jlq config' and restart it"}
-	case loc.Can(store.Segments), auditHint(loc, failed) != "": // Only a local log can be repaired.
-		return damaged(loc, named(path, noLog(loc, failed)))
-	default:
-		return named(path, noLog(loc, failed))
+	if failed != nil && !result.Done {
+		return failed
 	}
 	if err := c.printResult(ctx, loc, &result); err != nil {
 		return err
@@ -212,6 +249,23 @@ func (c *trimCommand) trim(ctx context.Context, loc store.Location) error {
 
 // authorizeCopy tells how the trim of a copy passes a strict verification.
 const authorizeCopy = "the key holder can sign a policy or a trim that covers these records in the source; then run the mirror"
+
+// warnOfPlan reports the protections that a trim passes without knowing the cost, or without authority.
+func (c *trimCommand) warnOfPlan(loc store.Location, plan *partition.TrimPlan) {
+	remedy, lost := "add --signing-key to authorize it", "would lose"
+	if plan.Done {
+		remedy, lost = "the key holder can accept it with 'jlq audit accept'", "lost"
+	}
+	if loc.Can(store.Archival) {
+		remedy = authorizeCopy
+	}
+	if plan.Unauthorized {
+		c.report("%s: no signed policy allows this trim, so it fails 'jlq verify --strict'; %s", loc.Given(), remedy)
+	}
+	if plan.HoldsUnknown != "" {
+		c.report("%s: cannot determine which groups %s records: %s", loc.Given(), lost, plan.HoldsUnknown)
+	}
+}
 
 // printResult prints the plan on stdout and a summary on stderr.
 func (c *trimCommand) printResult(ctx context.Context, loc store.Location, result *trim.Result) (err error) {
@@ -241,24 +295,13 @@ func (c *trimCommand) printResult(ctx context.Context, loc store.Location, resul
 	for _, h := range plan.Held {
 		c.report("%s: group %s still needs offset %d; use --force to drop it anyway", path, h.Name, h.Offset)
 	}
-	if plan.Unauthorized {
-		remedy := "add --signing-key to authorize it"
-		if loc.Can(store.Archival) {
-			remedy = authorizeCopy
-		} else if plan.Done {
-			remedy = "the key holder can accept it with 'jlq audit accept'"
-		}
-		c.report("%s: no signed policy allows this trim, so it fails 'jlq verify --strict'; %s", path, remedy)
-	}
+	c.warnOfPlan(loc, plan)
 	lost := "would lose"
 	if plan.Done {
 		lost = "lost"
 	}
 	for _, l := range plan.Lost {
 		c.report("%s: group %s %s %s starting at offset %d", path, l.Name, lost, ui.Records(l.Records), l.Offset)
-	}
-	if plan.HoldsUnknown != "" {
-		c.report("%s: cannot determine which groups %s records: %s", path, lost, plan.HoldsUnknown)
 	}
 	for _, kept := range copies {
 		if kept.Kind != inspect.CopyDeadLetters {
@@ -289,6 +332,13 @@ func (c *trimCommand) printResult(ctx context.Context, loc store.Location, resul
 	dropped := fmt.Sprintf("%s, %s (%s)", ui.Count(n, "segment"), ui.Records(records), size)
 	if plan.Ranges {
 		dropped = fmt.Sprintf("%s (about %s on each replica)", ui.Records(records), size)
+	}
+	if plan.Seals && plan.NewStart < plan.Next {
+		if c.job.Execute {
+			c.report("%s: sealed the active segment, so that a later trim can drop it", path)
+		} else {
+			c.report("%s: --execute would seal the active segment, so that a later trim can drop it", path)
+		}
 	}
 	switch {
 	case c.job.Expired && result.ExpiredBelow == 0:
