@@ -83,6 +83,7 @@ func TestReplies(t *testing.T) {
 		{502, "", "502 Bad Gateway", ErrUnavailable},
 		{429, "", "429", ErrUnavailable},
 		{409, "ConditionalRequestConflict", "409", ErrUnavailable},
+		{409, "ConcurrentModification", "409", ErrUnavailable},
 		{400, "RequestTimeout", "400", ErrUnavailable},
 		{403, "AccessDenied", "denied access (GET /key: 403 AccessDenied: the reason map[", fs.ErrPermission},
 		{403, "testsecret", "denied access", fs.ErrPermission},

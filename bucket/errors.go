@@ -48,7 +48,7 @@ func refusal(err error) (status int, code string) {
 // transientCodes are the codes of S3, KMS and STS for faults that may pass, whatever their status.
 var transientCodes = []string{
 	"BadDigest", "IncompleteBody", "XAmzContentSHA256Mismatch", // the upload was damaged on its way
-	"ConditionalRequestConflict", "OperationAborted", "PriorRequestNotComplete",
+	"ConcurrentModification", "ConditionalRequestConflict", "OperationAborted", "PriorRequestNotComplete",
 	"IDPCommunicationError", "InternalError", "InternalFailure", "RequestTimeout", "RequestTimeoutException", "ServiceUnavailable",
 	"BandwidthLimitExceeded", "KMS.ThrottlingException", "RequestLimitExceeded", "RequestThrottled", "SlowDown", "Throttling", "ThrottlingException",
 }
@@ -100,6 +100,8 @@ func (c *client) replyError(r request, resp *http.Response, reply errorReply, ke
 		f.kind, f.text = fs.ErrPermission, denied+"check the permissions, and the headers that the bucket's policy requires (see 'jlq help object-storage')"
 	case status == http.StatusForbidden, status == http.StatusUnauthorized:
 		f.kind, f.text = fs.ErrPermission, denied+"check the credentials and their permissions"
+	case r.method == http.MethodPut && (status == http.StatusNotImplemented || code == "NotImplemented"):
+		f.text = fmt.Sprintf("the object store at %s refused a request (%s); check that it supports conditional writes and any added headers (see 'jlq help object-storage')", c.Endpoint, what)
 	case message != "":
 		f.text = fmt.Sprintf("the object store at %s refused a request (%s)", c.Endpoint, what)
 	default:

@@ -12,6 +12,7 @@ import (
 	"math"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
 	"example.com/jlq/internal/archive"
@@ -109,7 +110,7 @@ func describe(resp *http.Response, size int64) archive.Object {
 
 // Put gives every upload a condition, because a bucket's policy can require one.
 func (c *client) Put(ctx context.Context, key string, data []byte, condition archive.Condition) (string, error) {
-	if condition != (archive.Condition{}) {
+	if condition.Absent || condition.ETag != "" {
 		return c.put(ctx, key, data, condition)
 	}
 	etag, err := c.put(ctx, key, data, archive.Condition{Absent: true})
@@ -118,7 +119,7 @@ func (c *client) Put(ctx context.Context, key string, data []byte, condition arc
 	for i := 0; i < tries && errors.Is(err, store.ErrConflict); i++ {
 		var old archive.Object
 		if old, err = c.head(ctx, key, nil); err == nil {
-			etag, err = c.put(ctx, key, data, archive.Condition{ETag: old.ETag})
+			etag, err = c.put(ctx, key, data, archive.Condition{ETag: old.ETag, Unquoted: condition.Unquoted})
 		}
 	}
 	return etag, err
@@ -133,6 +134,9 @@ func (c *client) put(ctx context.Context, key string, data []byte, condition arc
 		header.Set("If-None-Match", "*")
 	}
 	if condition.ETag != "" {
+		if condition.Unquoted {
+			condition.ETag = strings.Trim(condition.ETag, `"`)
+		}
 		header.Set("If-Match", condition.ETag)
 	}
 	if c.ObjectLock > 0 {

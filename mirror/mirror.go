@@ -193,9 +193,9 @@ func (j *job) copyLog(ctx context.Context) (err error) {
 	defer func() {
 		if outage(err) {
 			j.started.Store(true)
-		} else if toBucket && j.result.Records == 0 && errors.As(err, new(*DivergedError)) {
-			// The destination holds a copy of another log. Count the copy as never started, so that stop deletes the
-			// consumer group if this call created it.
+		} else if toBucket && j.result.Records == 0 && (errors.As(err, new(*DivergedError)) || errors.Is(err, archive.ErrUnconditional)) {
+			// The destination holds a copy of another log, or cannot hold any. Count the copy as never started, so that
+			// stop deletes the consumer group if this call created it.
 			j.started.Store(false)
 		}
 		stop()

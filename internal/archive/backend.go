@@ -29,6 +29,7 @@ type backend struct {
 	hidden      func(*store.Damage)
 	scanning    atomic.Int64 // the number of active cursors, which share the memory for reading ahead
 	conditional atomic.Bool  // the store has been shown to enforce conditional writes
+	unquoted    atomic.Bool  // the store needs ETags without quotes; valid once conditional is set
 }
 
 // Mount makes objects serve the URLs that start with address, such as s3://bucket. See [store.Mount].

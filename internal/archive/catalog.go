@@ -229,6 +229,6 @@ func (l *log) putPage(ctx context.Context, entries []entry) (entry, error) {
 		e.Dropped -= child.objects()
 		e.Summary.Add(child.Summary)
 	}
-	_, err = l.objects.Put(ctx, e.pageKey(l.name), data, Condition{})
+	_, err = l.put(ctx, e.pageKey(l.name), data, Condition{})
 	return e, err
 }

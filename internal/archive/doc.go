@@ -2,7 +2,7 @@
 // [store.Backend], with a [Writer] for the mirror. docs/format.md specifies the objects:
 //
 //	jlq-catalog.json      the head: the checkpoint, the erasures, and the list of the other objects
-//	jlq-probe             the target of the test of conditional writes; nothing reads it
+//	jlq-probe             the target of the test of conditional writes; no reader needs it
 //	BASE.jsonl.zst        the records from offset BASE on, in the form of a compressed segment
 //	BASE.search           their search index
 //	BASE.hashes           their leaf hashes, in an audit log
@@ -18,12 +18,12 @@
 // if it holds the same records. The other objects are derived from the records, so all writers
 // store the same bytes. Last, the head is replaced if its ETag is unchanged. That publishes the
 // records, together with their checkpoint. A trim replaces the head in the same way. Before its first
-// write, a process checks that the store enforces both conditions.
+// write, a process checks that the store enforces both conditions, and finds the form of ETag that it accepts.
 //
 // # Crashes
 //
 //	a crash before this step      leaves
-//	create the head               nothing
+//	create the head               at most the probe object, which is no log
 //	store the trimmed hashes      an empty log
 //	store the records             the previous state; in an audit log, also unpublished objects
 //	store the index and hashes    an unpublished records object, which the next writer adopts

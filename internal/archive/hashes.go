@@ -65,7 +65,7 @@ func (p partFiles) Update(name string, _ fs.FileMode, change func(old []byte) ([
 		if changeErr != nil || attempt > 0 && old.fault == "" && bytes.Equal(data, old.Data) {
 			return changeErr
 		}
-		if _, err = p.objects.Put(p.ctx, name, data, old.current); !errors.Is(err, store.ErrConflict) {
+		if _, err = p.put(p.ctx, name, data, old.current); !errors.Is(err, store.ErrConflict) {
 			break
 		}
 	}

@@ -150,7 +150,7 @@ func (b *backend) putHead(ctx context.Context, name string, h *head, old Conditi
 	if err != nil {
 		return nil, err
 	}
-	etag, err := b.objects.Put(ctx, headKey(name), data, old)
+	etag, err := b.put(ctx, headKey(name), data, old)
 	if errors.Is(err, store.ErrConflict) {
 		// An attempt whose reply was lost may have stored it.
 		if now, readErr := b.currentHead(ctx, name); readErr == nil && now.fault == "" && bytes.Equal(now.Data, data) {

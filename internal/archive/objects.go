@@ -57,4 +57,7 @@ type Condition struct {
 	// If ETag is not "", the object's current version must have this ETag. Some stores also allow the put if the object
 	// does not exist.
 	ETag string
+	// Unquoted omits the quotes of any ETag that the put sends, including one that it looks up to replace an object.
+	// HTTP requires the quotes, but Ceph's gateway takes them for a part of the ETag.
+	Unquoted bool
 }

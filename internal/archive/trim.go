@@ -39,9 +39,6 @@ func (l *log) Trim(ctx context.Context, before uint64) (err error) {
 }
 
 func (l *log) tryTrim(ctx context.Context, before uint64) error {
-	if err := l.checkConditions(ctx, l.name); err != nil {
-		return err
-	}
 	s, err := l.open(ctx, l.name, l.currentHead)
 	switch {
 	case err != nil:

@@ -131,9 +131,6 @@ func (w *Writer) StoreFile(ctx context.Context, name string, data []byte) error 
 
 // amend applies change to the published catalog, and to the next one.
 func (w *Writer) amend(ctx context.Context, change func(*head)) error {
-	if err := w.checkConditions(ctx, w.name); err != nil {
-		return err
-	}
 	h := *w.published.head
 	change(&h)
 	s, err := w.putHead(ctx, w.name, &h, w.published.current)
@@ -161,9 +158,6 @@ func (w *Writer) Skip(ctx context.Context, start uint64) error {
 func (w *Writer) Append(ctx context.Context, first uint64, lines []byte, c *merkle.Checkpoint) (records int, err error) {
 	if first != w.next.Next {
 		return 0, store.ErrConflict
-	}
-	if err := w.checkConditions(ctx, w.name); err != nil {
-		return 0, err
 	}
 	e := entry{From: first, Time: time.Now().UTC().Truncate(time.Second)}
 	// The index takes as long as the upload, and is usually for the same lines.
@@ -195,7 +189,7 @@ func (w *Writer) Append(ctx context.Context, first uint64, lines []byte, c *merk
 		return 0, x.err
 	}
 	e.Search, e.Summary = digestOf(x.data), x.summary
-	if _, err := w.objects.Put(ctx, e.key(w.name, filename.SearchExt), x.data, Condition{}); err != nil {
+	if _, err := w.put(ctx, e.key(w.name, filename.SearchExt), x.data, Condition{}); err != nil {
 		return 0, err
 	}
 	if c != nil {
@@ -226,7 +220,7 @@ func (w *Writer) putRecords(ctx context.Context, e *entry, lines []byte) (held [
 		return nil, err
 	}
 	key, data, adopted := e.key(w.name, filename.CompressedExt), compressed.Bytes(), false
-	if _, err = w.objects.Put(ctx, key, data, Condition{Absent: true}); errors.Is(err, store.ErrConflict) {
+	if _, err = w.put(ctx, key, data, Condition{Absent: true}); errors.Is(err, store.ErrConflict) {
 		var o Object
 		if o, err = w.objects.Get(ctx, key, Part{Length: maxObjectBytes}); errors.Is(err, fs.ErrNotExist) {
 			err = store.ErrConflict // it was just removed
@@ -267,9 +261,6 @@ func (w *Writer) putRecords(ctx context.Context, e *entry, lines []byte) (held [
 }
 
 func (w *Writer) publish(ctx context.Context) error {
-	if err := w.checkConditions(ctx, w.name); err != nil {
-		return err
-	}
 	if err := w.renewShared(ctx); err != nil {
 		return err
 	}

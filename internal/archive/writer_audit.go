@@ -24,7 +24,7 @@ func (w *Writer) Publish(ctx context.Context, c *merkle.Checkpoint, history []by
 	}
 	if old := w.published.signed(); old == nil || old.HistoryHash != c.HistoryHash {
 		key, _ := historyOf(w.name, c)
-		if _, err := w.objects.Put(ctx, key, history, Condition{}); err != nil {
+		if _, err := w.put(ctx, key, history, Condition{}); err != nil {
 			return err
 		}
 	}
@@ -92,7 +92,7 @@ func (w *Writer) hash(ctx context.Context, c *merkle.Checkpoint, e *entry, lines
 		leaf := w.Erased.Hash(e.From+uint64(len(leaves)/tlog.HashSize), line[:len(line)-1])
 		leaves = append(leaves, leaf[:]...)
 	}
-	if _, err := w.objects.Put(ctx, e.key(w.name, filename.HashesExt), leaves, Condition{}); err != nil {
+	if _, err := w.put(ctx, e.key(w.name, filename.HashesExt), leaves, Condition{}); err != nil {
 		return digest{}, err
 	}
 	w.cache.put(leavesKey(e.SHA256), leaves, len(leaves)) // for the next edge

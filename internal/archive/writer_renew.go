@@ -92,7 +92,7 @@ func (w *Writer) renewShared(ctx context.Context) error {
 		return err
 	}
 	key, _ := historyOf(w.name, c)
-	_, err = w.objects.Put(ctx, key, history, Condition{})
+	_, err = w.put(ctx, key, history, Condition{})
 	return err
 }
 

@@ -25,9 +25,6 @@ type Bucket struct {
 	// Versioned keeps overwritten and deleted objects, as Object Lock does. Set it before any use.
 	Versioned bool
 
-	// Weaken, if not nil, changes the condition of each put. Set it while the bucket is idle.
-	Weaken func(*archive.Condition)
-
 	mu       sync.Mutex
 	objects  map[string][]version // the versions of each key, with the current one last
 	serial   int
@@ -202,9 +199,6 @@ func (b *Bucket) Get(ctx context.Context, key string, part archive.Part) (o arch
 // Put implements [archive.Objects].
 func (b *Bucket) Put(ctx context.Context, key string, data []byte, condition archive.Condition) (etag string, err error) {
 	err = b.do(ctx, Request{Op: "put", Key: key}, func() (int, error) {
-		if b.Weaken != nil {
-			b.Weaken(&condition)
-		}
 		v := b.find(key, "")
 		if condition.Absent && v != nil || condition.ETag != "" && (v == nil || v.id != condition.ETag) {
 			return len(data), store.ErrConflict
