@@ -24,6 +24,7 @@ const (
 	fixedKeys   keySource = iota // the options or the variables
 	fileKeys                     // the profile
 	processKeys                  // the profile's credential_process
+	loginKeys                    // the AWS CLI, for a profile from 'aws login'
 	roleKeys
 )
 
@@ -50,6 +51,9 @@ func (c *config) findCredentials(p profile, getenv func(string) string) error {
 		return nil
 	case p[processKey] != "":
 		c.source, c.command = processKeys, p[processKey]
+		return nil
+	case p["login_session"] != "" && !c.InstanceRole: // a service that asks for its role must not act as whoever has signed in
+		c.source, c.files = loginKeys, locateProfile(getenv)
 		return nil
 	case !c.InstanceRole:
 		return failf(fs.ErrPermission, "no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE")
@@ -129,6 +133,8 @@ func (c *client) fetchKeys(ctx context.Context) (credentials.Value, error) {
 		}
 	case processKeys:
 		return runProcess(ctx, c.command)
+	case loginKeys:
+		return exportLogin(ctx, c.files.name)
 	case roleKeys:
 		role := credentials.IAM{Client: &http.Client{Transport: c.transport}, Endpoint: c.roleEndpoint, Region: c.Region}
 		keys, err := role.RetrieveWithCredContext(&credentials.CredContext{Context: ctx})

@@ -104,6 +104,41 @@ func TestCredentialProcess(t *testing.T) {
 	require.True(t, c.keys.due.After(time.Now()))
 }
 
+func TestLoginProfile(t *testing.T) {
+	testplan.NeedUnix(t, "a shell script stands for the AWS CLI")
+	const config = "[profile dev]\nlogin_session = arn:aws:iam::111122223333:user/ann\n"
+	var valid atomic.Value
+	bin := t.TempDir()
+	t.Setenv("PATH", bin)
+	o := Options{Endpoint: mock(t, wantToken(&valid, "ExpiredToken")), Region: s3test.Region, Timeout: patience}
+	c := dial(t, "s3://logs", o, "HOME", home(t, config, ""), "AWS_PROFILE", "dev")
+	err := getError(t, c)
+	require.ErrorIs(t, err, fs.ErrPermission)
+	require.ErrorContains(t, err, "'aws login --profile dev'")
+
+	const script = `#!/bin/sh
+[ "$*" = "configure export-credentials --profile dev" ] &&
+echo '{"Version":1,"AccessKeyId":"id","SecretAccessKey":"hunter2","SessionToken":%q}'
+`
+	for _, token := range []string{"first", "second"} {
+		require.NoError(t, os.WriteFile(filepath.Join(bin, "aws"), fmt.Appendf(nil, script, token), 0o700))
+		valid.Store(token)
+		require.NoError(t, getError(t, c))
+	}
+
+	// Every other source takes precedence.
+	for want, more := range map[keySource]string{
+		fileKeys:    "aws_access_key_id = id\naws_secret_access_key = hunter2",
+		processKeys: "credential_process = other",
+		roleKeys:    "",
+	} {
+		o.InstanceRole = want == roleKeys
+		conf, err := configure("logs", o, variables("HOME", home(t, config+more, ""), "AWS_PROFILE", "dev"))
+		require.NoError(t, err)
+		require.Equal(t, want, conf.source)
+	}
+}
+
 func TestWebIdentity(t *testing.T) {
 	var valid atomic.Value
 	var calls atomic.Int64

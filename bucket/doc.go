@@ -25,6 +25,8 @@
 // AWS_PROFILE names the profile, which is "default" otherwise. Its keys are in AWS_SHARED_CREDENTIALS_FILE
 // (~/.aws/credentials) and then in AWS_CONFIG_FILE (~/.aws/config).
 // A profile without keys can name a program in credential_process, which runs without a shell.
+// If it has only the login_session of "aws login", the program is "aws configure export-credentials", found in PATH.
+// Options.InstanceRole takes precedence over such a session.
 // [Connect] refuses a profile that has role_arn or single sign-on. The AWS CLI can serve it to another profile:
 //
 //	credential_process = aws configure export-credentials --profile NAME
