@@ -136,6 +136,7 @@ type job struct {
 	searched, size int64 // for Progress
 	unreached      []Unreached
 	incomplete     bool
+	absent         []string // the fields of Where that some partition of a topic lacks
 }
 
 // check rejects a selection that is empty or ambiguous. No error quotes the text.

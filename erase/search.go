@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
@@ -41,6 +42,13 @@ func (j *job) searchAll(ctx context.Context, parts scope) error {
 		}
 		if p.reachesTrimmed() {
 			j.miss(KindTrimmedRecords, j.paths.Dir.Path())
+		}
+	}
+	// A field that one partition lacks is worth a warning only if the others lack it too.
+	slices.Sort(j.absent)
+	for _, field := range slices.Compact(j.absent) {
+		if _, err := parts.hasField(ctx)(field); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -155,7 +163,9 @@ func (p *part) scan(ctx context.Context, log *reader.Log) error {
 				untested.Add(e.ID.Offset + i)
 			}
 		case query.Warning:
-			if p.Logger != nil && ctx.Err() == nil { // A refusal has its own advice.
+			if absent, ok := errors.AsType[*filter.AbsentError](e.Err); ok && p.paths.Partition < 0 {
+				p.absent = append(p.absent, absent.Fields...)
+			} else if p.Logger != nil && ctx.Err() == nil { // A refusal has its own advice.
 				notice.Log(p.Logger, e.Notice())
 			}
 		}

@@ -185,7 +185,7 @@ func TestUnorderedHook(t *testing.T) {
 }
 
 func TestRecordBetweenSamples(t *testing.T) {
-	records, _ := shifted(20_000, 5100, 5101, 50_000)
+	records, _ := shifted(20_000, 5100, 5101, 200_000)
 	d := osDisk(t)
 	d.pair(t, 0, text(records...))
 	log, notes := d.openNoting(t, "", Options{})

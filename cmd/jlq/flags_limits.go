@@ -41,6 +41,8 @@ func (a *app) warnOfCutoff(text string, t time.Time) {
 	a.warnOfMinutes(text, text)
 	if t.After(time.Now()) {
 		a.report("%s is in the future, so it includes the newest records; 30 days ago is @-30d", text)
+	} else if regexp.MustCompile(`-0[a-z]+"?$`).MatchString(text) {
+		a.report("%s has an age of zero, so it includes the newest records; write @now to avoid this warning", text)
 	}
 }
 

@@ -53,10 +53,12 @@ func (f *Filter) Cutoffs() iter.Seq2[string, time.Time] {
 	}
 }
 
-// SearchesEmpty reports whether the filter selects by a search for an empty text, which is in every string.
+// SearchesEmpty reports whether the filter selects by a search for an empty text, which is in every string. That includes
+// what an empty variable leaves of a pattern, such as (?i) or ^.
 func (f *Filter) SearchesEmpty() bool {
+	matchesAll := func(match func([]byte) bool) bool { return match(nil) && match([]byte("aZ 0@./-_é")) }
 	for e, want := range f.conditions() {
-		if want && (e.op >= opPrefix && len(e.text) == 0 || e.op == opMatch && e.pattern.String() == "") {
+		if want && (e.op >= opPrefix && len(e.text) == 0 || e.op == opMatch && matchesAll(e.pattern.Match)) {
 			return true
 		}
 	}

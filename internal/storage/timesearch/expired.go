@@ -117,17 +117,22 @@ func (s *Search) Expired(storedBefore func(from uint64) (uint64, error)) (uint64
 	if err != nil {
 		return 0, err
 	}
-	future := false
+	// The record that stops a trim is usually just after the cutoff. Tomorrow's trim passes it, so older records behind it
+	// need no warning.
+	var stop time.Time
 	err = s.walk(recent, min(recent+1, s.End), true, func(p probe) bool {
-		if future = p.timed && time.Until(p.time) > ahead && s.Since.Before(time.Now()); future {
-			s.Notify(notice.Newf(notice.TimeUncertain, s.Name, "offset %d has a time in the future, %s, which holds back all later records; "+
-				"to pass it, trim once with --max-age, which ignores the times in records, or remove it with 'jlq erase'", p.From, formatTime(p.time)))
-		}
+		stop = p.time
 		return false
 	})
-	if err != nil {
+	switch {
+	case err != nil:
 		return 0, err
-	} else if future {
+	case stop.Sub(s.Since) < 24*time.Hour:
+		return expired, nil
+	case time.Until(stop) > ahead && s.Since.Before(time.Now()):
+		s.Notify(notice.Newf(notice.TimeUncertain, s.Name, "offset %d has a time in the future, %s, which holds back all later records; "+
+			"trim with --max-age instead, which ignores the times in records, or in a local log run: jlq erase --execute %s %d",
+			recent, formatTime(stop), human.ShellPath(s.Name), recent))
 		return expired, nil
 	}
 	small, err := s.Log.Small()
