@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"math"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"example.com/jlq/internal/base/private"
@@ -97,6 +98,8 @@ type trimmer struct {
 
 	loggedMu sync.Mutex  // guards logged
 	logged   trimNotices // what the last background trim had to report
+
+	warnedUnsigned atomic.Bool // a background trim has reported that no signed policy allowed it
 }
 
 // checkTrimmable returns an error unless the log can be trimmed.

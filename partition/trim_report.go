@@ -59,6 +59,9 @@ func (t *trimmer) logTrim(plan *TrimPlan, err error) {
 		segments, records, bytes := plan.Dropped()
 		logger.Debug("retention dropped segments", "log", t.local.Path,
 			"segments", segments, "records", records, "bytes", bytes, "start", plan.NewStart)
+		if plan.Unauthorized && !t.warnedUnsigned.Swap(true) {
+			logger.Warn("retention dropped records without a signed policy, so 'jlq verify --strict' fails; see --signing-key in 'jlq help config'", "log", t.local.Path)
+		}
 		for _, l := range plan.Lost {
 			logger.Warn("retention dropped records that were still needed", "log", t.local.Path,
 				"by", l.Name, "offset", l.Offset, "records", l.Records)

@@ -110,10 +110,8 @@ func (f *settingFlags) configure(command string, loc store.Location, o *partitio
 	case !all.Has(partition.RetentionLimits):
 		return &usageError{err: fmt.Errorf("%s: --max-held-bytes and --max-held-age require a retention limit", command), hint: "add --keep-records, --keep-bytes, --keep-segments or --max-age"}
 	case f.values.MaxSegments > 0 && !all.Has(partition.SegmentLimits) && loc.Can(store.Segments):
-		o.SegmentBytes = settings.DefaultSegmentBytes
-		if all.MaxBytes > 0 {
-			o.SegmentBytes = min(o.SegmentBytes, all.MaxBytes)
-		}
+		derived, _, _ := all.SegmentLimits()
+		o.SegmentBytes = cmp.Or(derived, settings.DefaultSegmentBytes)
 	}
 	return nil
 }

@@ -5,13 +5,14 @@ import "time"
 // DefaultSegmentBytes limits the segments of a log that has retention but no segment limit.
 const DefaultSegmentBytes = 64 << 20
 
-// Retention drops whole segments, so a log exceeds a limit by about one of its segmentsPerLimit parts. Segments below
-// the other sizes slow a busy writer, because each roll takes several syncs.
+// Retention drops whole segments, so a log exceeds a limit by about one of its segmentsPerLimit parts. Each roll takes
+// several syncs, so a segment is below the small sizes only if the whole limit is, and never below the least ones.
 const (
 	segmentsPerLimit = 8
 	smallBytes       = 1 << 20
 	smallRecords     = 1000
-	diskBlock        = 4 << 10
+	leastBytes       = 4 << 10
+	leastRecords     = 10
 )
 
 // laidOut reports whether the user has chosen where segments end. Whoever counts segments may be rolling them by hand.
@@ -29,22 +30,26 @@ func (c Values) SegmentBytesOrDefault() int64 {
 
 // SegmentLimits returns the segment limits of a writer: those that c sets, and those that its retention needs.
 func (c Values) SegmentLimits() (bytes int64, records uint64, age time.Duration) {
-	parts := segmentsPerLimit
-	if c.MaxSegments > 0 {
-		parts = 1 // More segments would reach that count sooner, and so drop records within the other limits.
-	}
 	bytes, records, age = c.SegmentBytesOrDefault(), c.SegmentRecords, c.SegmentAge
-	// A tiny limit beside a segment limit is a way to drop all that the groups have consumed. It must not shrink the segments.
+	if c.MaxSegments == 1 {
+		return bytes, records, age // Each further roll would drop the whole log.
+	}
+	parts := segmentsPerLimit
+	if c.laidOut() {
+		// Something may count these segments. If each added one spans a whole limit, that count keeps no less than before.
+		parts = 1
+	}
+	// A tiny limit beside a segment limit is a way to drop all that the groups have consumed, so it gets no tiny segments.
 	if c.SegmentBytes == 0 && c.MaxBytes > 0 {
 		bytes = max(c.MaxBytes/int64(parts), smallBytes)
 		if !c.laidOut() {
-			bytes = min(bytes, max(c.MaxBytes, diskBlock), DefaultSegmentBytes)
+			bytes = min(bytes, max(c.MaxBytes, leastBytes), DefaultSegmentBytes)
 		}
 	}
 	if records == 0 && c.MaxRecords > 0 {
 		records = max(c.MaxRecords/uint64(parts), smallRecords)
 		if !c.laidOut() {
-			records = min(records, c.MaxRecords)
+			records = min(records, max(c.MaxRecords, leastRecords))
 		}
 	}
 	// A smaller age is a number without its unit, such as 28, and would empty the log every second.
