@@ -22,10 +22,15 @@ import (
 // name is more likely a port or a process ID, as in app.log.8080.
 const maxStep = 9
 
+// reason matches the cause of a rotation, which Caddy adds after the date.
+const reason = `(?:-size|-time)?`
+
 var (
 	// tagPattern matches the number or date in a rotated file's name. If logrotate finds a file in the way of one that it
-	// creates, it renames that file with a date and .backup.
-	tagPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[._-]\d[\d._:TZ-]*(\.backup)?$`) })
+	// creates, it renames that file with a date and .backup. The group leaves out any reason for the rotation.
+	tagPattern = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^((?:[._-]|__)\d[\d._:TZ-]*(?:\.backup)?)` + reason + `$`)
+	})
 	// datePattern matches a tag that starts with a year and a month, or with a Unix time.
 	datePattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(20\d\d[._-]?(0[1-9]|1[0-2])|[12]\d{9})`) })
 	digits      = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\d+`) })
@@ -51,10 +56,15 @@ func parseName(base, name string) (s Sibling, ok bool) {
 		s.infix = true
 		tag, ok = strings.CutPrefix(strings.TrimSuffix(name, ext), strings.TrimSuffix(base, ext))
 	}
-	if !ok || !tagPattern().MatchString(tag) {
+	if !ok {
 		return s, false
 	}
-	s.tag = tag[1:]
+	parts := tagPattern().FindStringSubmatch(tag)
+	if parts == nil {
+		return s, false
+	}
+	tag = parts[1]
+	s.tag = strings.TrimLeft(tag, "._-")
 	s.series = fmt.Sprint(s.infix, s.number() < 0, digits().ReplaceAllString(tag, "0"))
 	if s.number() < 0 {
 		return s, datePattern().MatchString(s.tag)

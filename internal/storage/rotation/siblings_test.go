@@ -45,6 +45,8 @@ func TestSiblings(t *testing.T) {
 	for _, want := range [][]string{
 		{"app.log.10.gz", "app.log.2.zst", "app.log.1", "app.log-2026030108.backup"},
 		{"app.log.1", "app-2026-03-01.9.log", "app-2026-03-01.10.log"},
+		{"app.log.1", "app-2026-03-01T08-00-00.000-time.log.gz", "app-2026-03-01T09-00-00.000-size.log"},
+		{"app.log.1", "app__2026-03-01_08-00-00.log", "app__2026-03-01_09-00-00.log"},
 		{"app.2.log.gz", "app.1.log", "app.log.1"},
 		{"app.log.1", "app.log-20260228.gz", "app.log-20260301"},
 		{"app.log.1", "app-2026-03-01T08-00-00.000.log", "app-2026-03-01T09-00-00.000.log"},
