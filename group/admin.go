@@ -160,8 +160,12 @@ func (g *Group) plan(ctx context.Context, to To, claims []*claim, create bool) (
 	moved := make([]Moved, len(claims))
 	for i, c := range claims {
 		e, _ := file.Lookup(g.name, c.key)
+		rotations := e.File.Rotations
 		if e, err = g.atCurrent(e); err != nil {
 			return nil, err
+		}
+		if e.File.Rotations != rotations {
+			g.warnOfMissed(c.path, "the new offset is in the current file, so it skips any unread records of the earlier files")
 		}
 		if !known {
 			e.Next, err = g.opts.Start.resolve(ctx, g.forSearch(c.log), 0)

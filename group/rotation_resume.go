@@ -147,7 +147,7 @@ func (c *claim) resumeEdited(ctx context.Context, e offsets.Entry) error {
 		c.g.warnOfMissed(c.path, "the file was replaced before the group committed any of its records; starting with the new file")
 	}
 	if errors.Is(err, ErrLogTruncated) {
-		return fmt.Errorf("%w or, if the file was rotated, restore the old one as %s.1", err, c.g.src.paths.Path)
+		return fmt.Errorf("%w or, if the file was rotated, restore the old one as %s.1; a reset skips any unread records of the old file", err, c.g.src.paths.Path)
 	}
 	return err
 }

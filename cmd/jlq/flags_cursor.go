@@ -19,7 +19,7 @@ import (
 )
 
 const cursorHelp = `--cursor-file FILE continues after the last record that an earlier run wrote out, and saves
-the new place in FILE. It works on a partition, a topic, or a rotated set such as app-*.log,
+the new place in FILE. It works on a partition, a topic, or a rotated set such as 'app*.log',
 and needs no write access to the log. -o, --since and tail's -n apply only if FILE is missing
 or empty. If the log was replaced, truncated or restored to an earlier state, the command prints
 nothing and exits with code 4. Trimmed records and expired files give a warning. The last line
@@ -95,7 +95,8 @@ func (s *source) printFromCursor(ctx context.Context, path string, q *query.Quer
 		err = noLog(store.Resolve(nil, s.path), err)
 	case errors.Is(err, reader.ErrDiverged):
 		err = &codeError{exitInvalid, &usageError{err, fmt.Sprintf(
-			"put the earlier log back, or run 'rm %s' to start again; -o or --since then selects the start", human.ShellPath(file.Path))}}
+			"put the earlier log back or, if it was rotated, quote a wildcard that also matches its old files; "+
+				"or run 'rm %s' to start again, which skips any unread records of the earlier log; -o or --since then selects the start", human.ShellPath(file.Path))}}
 	}
 	return stats, err
 }
