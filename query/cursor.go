@@ -101,8 +101,8 @@ func (r *run) resumeCursor(callerResumes bool) (err error) {
 	s, saved := r.source, *r.Cursor
 	switch {
 	case s.members != nil:
-		return errors.New("a cursor belongs to one log; name one, or the files of one rotated set, " +
-			"which share a directory and have either a current file such as app.log or dates that start with the year")
+		return errors.New("a cursor belongs to one log; name one, or quote a wildcard for the files of one rotated set, " +
+			"which share a directory and whose names differ only in a number or a date")
 	case s.streamed && !s.grows():
 		return fmt.Errorf("%s: a cursor cannot continue in a pipe or a compressed file; of a rotated set, name the current file", s.path)
 	case saved.text != "" && saved.inFile() != s.plain:

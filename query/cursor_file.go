@@ -25,7 +25,7 @@ const fileCursorPrefix = "file:"
 
 // fileCursor is the content of a Cursor in a plain file.
 type fileCursor struct {
-	Log    string            `json:"log"` // the base name of the current file, or of a dated log
+	Log    string            `json:"log"` // the base name of the current file, of a dated log or of a family
 	File   rotation.Position `json:"file"`
 	Offset uint64            `json:"offset"` // the offset of the next record in the file that File identifies
 
@@ -95,13 +95,13 @@ func (r *run) resumeFile(t *tracker, saved Cursor) (_ progress, err error) {
 	if saved.text != "" && from.Log != log {
 		foreign = fmt.Errorf("%s: %w: it was saved in %q", p.path, position.ErrDiverged, from.Log)
 	}
-	if foreign != nil && rotation.Dated(log) == log {
+	if foreign != nil && (rotation.Dated(log) == log || rotation.Family(log) == log) {
 		return nil, foreign
 	}
 	p.atEnd = p.endOfFile
 	// If the command saves no cursor, it goes on in a truncated file as any follower does.
 	restart := r.source.rotated != nil && r.frontEnd.checkpoint == nil
-	opts := rotation.Options{Whole: true, Restart: restart, WholeSet: r.source.rotated != nil}
+	opts := rotation.Options{Whole: true, Restart: restart, ReadLate: restart, WholeSet: r.source.rotated != nil}
 	if err := p.open(r.source.setFS(p.path, from.File.Name), from.File, opts); err != nil {
 		return nil, err
 	}

@@ -31,11 +31,20 @@ func (f selectedFS) List(dir string) ([]string, error) {
 	return slices.DeleteFunc(names, func(name string) bool { return !f.selects(name) }), err
 }
 
-// setFS returns the file system in which to look for the files of log. A wildcard such as app-2026-03-*.log selects only
+// setFS returns the file system in which to look for the files of log. reached names the file in which a cursor stopped.
+func (s *Source) setFS(log, reached string) vfs.FS {
+	fsys := s.datedFS(log, reached)
+	if s.rotated == nil || s.rotated.matches == nil {
+		return fsys
+	}
+	return rotation.Matching(fsys, s.rotated.matches)
+}
+
+// datedFS returns the file system with the selected files of log. A wildcard such as app-2026-03-*.log selects only
 // a part of a dated log, so the other files are hidden. If a shell has expanded the wildcard, only the files after the named
 // ones are hidden, because it may have missed earlier ones that were compressed. The file called reached, in which a cursor
 // stopped, stays visible.
-func (s *Source) setFS(log, reached string) vfs.FS {
+func (s *Source) datedFS(log, reached string) vfs.FS {
 	if name := filepath.Base(log); rotation.Dated(name) != name {
 		return s.files()
 	}
@@ -86,11 +95,18 @@ func (r *run) startInSet() (start rotation.Position, offset uint64, err error) {
 
 // continuedLog returns the path of the log in which a query of s continues from the cursor c. That is not always the path
 // of s, because the files that a shell finds for one wildcard change from run to run. If the cursor moves from one file
-// to the dated log of that file, continuedLog converts c.
+// to the dated log or the family of that file, continuedLog converts c.
 func (s *Source) continuedLog(c *fileCursor) string {
 	dir, name := filepath.Split(s.path)
 	foreign := func(path string) bool { return !rotation.Holds(filepath.Base(path), c.Log) }
+	family := rotation.Family(name)
+	related := s.rotated != nil && s.rotated.matches != nil && rotation.Family(c.Log) == family
 	switch dated := rotation.Dated(name); {
+	case related && c.File.InFamily(c.Log) && s.rotated.matches(c.File.Name):
+		c.Log = family
+		return dir + family
+	case c.Log == family && related:
+		c.Log = c.File.Name // The wildcard selects other files than it did, so the cursor is refused under this name.
 	case c.Log == name:
 	case dated != "" && dated == rotation.Dated(c.Log):
 		if c.Log != dated {
@@ -99,6 +115,9 @@ func (s *Source) continuedLog(c *fileCursor) string {
 		return dir + dated
 	case s.rotated != nil && !slices.ContainsFunc(s.rotated.named, foreign):
 		return dir + c.Log // The current file is absent, so the wildcard has matched only its rotated files.
+	case related && s.rotated.matches(cmp.Or(c.File.Name, c.Log)):
+		c.Log = family
+		return dir + family
 	}
 	return s.path
 }

@@ -24,6 +24,7 @@ type growingFile struct {
 	limit  int64                         // the position at which reading stops, unless the file has a successor
 	// left is set when reading has moved on to another file. Read returns io.EOF until the caller clears it.
 	left   bool
+	late   []byte // lines of an earlier file that Read has yet to return
 	waiter reader.Waiter
 	short  *shortage.Pause // waits for disk space or a file descriptor; nil unless the query follows
 }
@@ -74,9 +75,17 @@ func (g *growingFile) Read(p []byte) (int, error) {
 			return nil
 		}
 		step, err = g.atEnd()
+		if err == nil && (step == rotation.End || step == rotation.Settling) {
+			g.late, err = g.walker.Late(g.read)
+		}
 		return err
 	}
 	for !g.left {
+		if len(g.late) > 0 {
+			n = copy(p, g.late)
+			g.late = g.late[n:]
+			return n, nil
+		}
 		var err error
 		if g.short != nil {
 			err = g.short.Retry(g.run.ctx, try)
@@ -87,7 +96,7 @@ func (g *growingFile) Read(p []byte) (int, error) {
 			g.read += int64(n)
 			return n, nil
 		}
-		if err == nil && (step == rotation.End || step == rotation.Settling) {
+		if err == nil && len(g.late) == 0 && (step == rotation.End || step == rotation.Settling) {
 			err = g.pause(step == rotation.Settling)
 		}
 		if err != nil {

@@ -80,7 +80,7 @@ func (s *privateSource) SetPartition(n int) { s.log.ID.Partition = n }
 
 // SetRotated makes s read all files of the rotated or dated log at path, which need not exist. A query with the
 // zero Cursor starts no earlier than the oldest of the named files. Every query of the source has the limits of one with
-// Query.Cursor, except that it may have Query.Context. If matches is not nil, files with other names are left out.
+// Query.Cursor, except that it may have Query.Context. matches tests a name against the user's wildcards, or is nil.
 func (s *privateSource) SetRotated(path string, named []string, matches func(name string) bool, opts *Options) {
 	*s = privateSource{path: path, fs: vfs.Anchor(nil, path), opts: new(*opts), plain: true, streamed: true, rotated: &rotatedSet{named, matches}}
 }

@@ -178,7 +178,7 @@ func (r *run) open(ctx context.Context, s *Source) error {
 		r.Cursor = cmp.Or(r.Cursor, &Cursor{})
 	}
 	path := s.path
-	if n := r.frontEnd.nth; n > 0 && s.single() && s.rotated == nil {
+	if n := r.frontEnd.nth; n > 0 && s.single() && (s.rotated == nil || n > 1 && len(s.rotated.named) == 1) {
 		r.Range.From = Bound{Kind: AtOffset, N: n - 1}
 	} else if n > 1 && (r.Cursor == nil || *r.Cursor == Cursor{}) { // A saved cursor replaces the start anyway.
 		return fmt.Errorf("%s: record %d is ambiguous, because each file and each partition counts its own records; name only one of them", path, n)

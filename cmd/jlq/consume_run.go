@@ -37,6 +37,7 @@ func (c *consumeCommand) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+	defer c.watchForNewer(c.path, c.follow)()
 	if c.start.given {
 		// If the groups cannot be listed, Join reports why.
 		if names, err := group.List(c.path, nil); err == nil && slices.Contains(names, c.group) {

@@ -27,6 +27,9 @@ func (a *app) queryLogs(logs []string, f *selectFlags, q *query.Query, streaming
 	if err != nil {
 		return err
 	}
+	if len(logs) == 1 && (q.Follow || q.Cursor != nil) {
+		defer a.watchForNewer(logs[0], q.Follow)()
+	}
 	events := render.NewEvents(a.ui, s.path, func() int64 {
 		if f.ranged() {
 			return -1

@@ -60,7 +60,8 @@ An interrupt ends -f with exit code 130. --idle-timeout and -e end it with exit 
 
 For a stream, tail reads to the end and holds N records in memory. With -f, it prints every
 record of a pipe as it arrives. New records of several LOGs are printed in order of arrival.
-To follow a rotated set, name only its current file, or quote a wildcard: 'app-*.log'.
+To follow a rotated set, name only its current file, or quote a wildcard: 'app*.log'.
+Files whose names differ only in a number or a date are one set, unless their times overlap.
 With --recursive, -f also prints each new log from its first record.`,
 		Example: `  jlq tail -n 3 orders
   jlq tail -n +101 app.jsonl

@@ -289,3 +289,17 @@ func (d logFolder) age(names ...string) {
 		require.NoError(d.t, os.Chtimes(filepath.Join(d.dir, name), time.Time{}, time.Now().Add(-time.Hour)))
 	}
 }
+
+func TestResetSaysThatItSkipsRotatedFiles(t *testing.T) {
+	d := logFolder{t, t.TempDir()}
+	d.log("app.log", 1)
+	d.says("consume -g ship @app.log", minutes(1), "")
+	d.log("app.log", 2)
+	d.rotate("app.log", "app.log.1")
+	d.log("app.log", 3)
+	for _, warns := range []bool{true, false} {
+		var stderr bytes.Buffer
+		require.Equal(t, exitOK, run(d.args("group reset @app.log ship start"), nil, io.Discard, &stderr))
+		require.Equal(t, warns, strings.Contains(stderr.String(), "skips any unread records"), &stderr)
+	}
+}

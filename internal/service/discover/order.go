@@ -15,9 +15,25 @@ import (
 const digits = "0123456789"
 
 // OldestFirst reorders paths in place, so that the files of each rotated log are in the order in which a [Search] lists
-// them. All other paths keep their places.
+// them. Timestamps order the files whose names differ in numbers in some other way. All other paths keep their places.
 func OldestFirst(paths []string) {
 	oldestFirst(paths, func(path string) *File { return Examine(path, true, nil, Options{datasets: true}) })
+	families := map[string][]int{} // the indexes of the paths
+	for i, path := range paths {
+		dir, name := filepath.Split(path)
+		family := dir + rotation.Family(name)
+		families[family] = append(families[family], i)
+	}
+	for _, slots := range families {
+		var files []string
+		for _, i := range slots {
+			files = append(files, paths[i])
+		}
+		rotation.SortFamily(vfs.OS, files)
+		for n, i := range slots {
+			paths[i] = files[n]
+		}
+	}
 }
 
 // oldestFirst implements [OldestFirst]. examine describes the file at a path, or returns nil if that must keep its place.

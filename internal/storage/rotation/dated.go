@@ -1,6 +1,7 @@
 package rotation
 
 import (
+	"cmp"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -97,18 +98,37 @@ func (l *listing) routeByName(p readPoint) (r route) {
 // compressed file may end before them, because it lacks the lines that were written during the compression.
 func holdsPoint(s *Sibling, fit Fit) bool { return fit == Fits || fit == Short && s.Compressed }
 
-// writtenBehind returns a warning if a file of a dated log that precedes the one that m identifies was written to since
-// m was taken. It updates m, so that the write is reported once. It ignores the file that left identifies, which
-// [Walker.CheckLeft] watches, and compressed files, whose time may be that of their compression.
-func (l *listing) writtenBehind(m *Fingerprint, left Left) (warning error) {
+// behind returns the files of a dated log or a family that precede the one that m identifies.
+func (l *listing) behind(m Fingerprint) []*Sibling {
+	if l.family {
+		r := l.routeByContent(readPoint{m, anyFits})
+		return filter(l.files[:len(l.files)-len(r.later)], func(s *Sibling) bool { return s != r.at })
+	}
 	own, ok := parseName(filepath.Base(l.path), m.Name)
 	if !ok || !isDated(l.path) {
 		return nil
 	}
+	return filter(l.files, func(s *Sibling) bool { return byName(*s, own) < 0 })
+}
+
+// writtenBehind returns a warning if a file that precedes the one that m identifies was written to since m was taken. It
+// updates m, so that the write is reported once. It ignores the files that are watched in other ways, which are left and
+// passed, and compressed files, whose time may be that of their compression.
+func (l *listing) writtenBehind(m *Fingerprint, left Left, passed passedFiles) (warning error) {
+	files := l.behind(*m)
+	passed.update(files)
 	var names []string
 	known := m.Before.Modified
-	for _, s := range l.files {
-		if byName(*s, own) < 0 && s.modified() > known && s.Info.Size > 0 && !s.Compressed && s.name() != left.Name {
+	for _, s := range files {
+		watched := s.name() == left.Name
+		if l.family {
+			watched = left.sameInode(s) || passed[s.Info.Ino] != nil
+		}
+		switch {
+		case s.modified() <= known || s.Info.Size == 0 || s.blank || s.Compressed || watched:
+		case l.family && passed != nil: // The file has appeared behind a follower, which can still deliver it.
+			passed[s.Info.Ino] = &passedFile{Sibling: s}
+		default:
 			names = append(names, s.name())
 			m.Before.Modified = max(m.Before.Modified, s.modified())
 		}
@@ -116,5 +136,5 @@ func (l *listing) writtenBehind(m *Fingerprint, left Left) (warning error) {
 	if names == nil {
 		return nil
 	}
-	return doubtf("%s: %s changed after reading had reached %s; any records that were added there were missed", l.path, strings.Join(names, ", "), m.Name)
+	return doubtf("%s: %s changed after reading had reached %s; any records that were added there were missed", l.path, strings.Join(names, ", "), cmp.Or(m.Name, "this file"))
 }

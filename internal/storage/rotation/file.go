@@ -9,7 +9,8 @@
 // A file is identified by its inode, its first kilobyte and the bytes that were read last.
 // The siblings of app.log have a number or date in their names, as in app.log.1,
 // app.log-20260301.gz, app.1.log and app-2026-03-01.log, and are in the same directory. A dated log, such as
-// app-{date}.log, has only siblings, and its program writes to the newest.
+// app-{date}.log, has only siblings, and its program writes to the newest. If such names do not explain the files that a
+// wildcard matches, their contents order them; see [Matching].
 package rotation
 
 import (

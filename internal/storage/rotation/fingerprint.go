@@ -32,7 +32,7 @@ type Fingerprint struct {
 	Empty bool `json:"empty,omitempty"`
 
 	// Name is the file's name without the extension of a compression format. It is set only in a dated log, whose files
-	// are never renamed.
+	// are never renamed, and in a family.
 	Name string `json:"name,omitempty"`
 }
 
@@ -137,7 +137,7 @@ func (l *listing) fingerprint(s *Sibling) Fingerprint {
 		b.Descending = counted[0].peers >= len(counted) && !countsUp(counted)
 	}
 	for _, o := range slices.Backward(older) {
-		if o.stray || o.Info.Same(s.Info) {
+		if o.stray || l.family && o.blank || o.Info.Same(s.Info) {
 			continue
 		}
 		// Do not count a copy of the current file as an older file. A rotation may have just made the copy, and be about
@@ -151,7 +151,7 @@ func (l *listing) fingerprint(s *Sibling) Fingerprint {
 			b.Inode, b.Head, b.HeadBytes = o.Info.Ino, position.Check(o.head()), len(o.head())
 		}
 	}
-	if isDated(l.path) {
+	if l.family || isDated(l.path) {
 		m.Name = plainName(s.name())
 	} else if s != l.current {
 		// Keep the modification time stored for the older files below that of s, even if one of them was written to

@@ -83,7 +83,12 @@ func (w *Walker) Next(at int64) (Step, error) {
 	if next.Rotated || w.opts.Restart {
 		if moved, err = w.Open(next); err == nil {
 			w.notify(next.Missed)
-			moved.left.Left = w.Leave(next, info.Size).Left
+			moved.passed = w.passed
+			if w.passed != nil && next.series == familyMark && !state.Copied && !state.Rewritten {
+				w.passed[info.Ino] = &passedFile{Sibling: new(Sibling), read: at}
+			} else {
+				moved.left.Left = w.Leave(next, info.Size).Left
+			}
 		}
 	} else {
 		p, failed := w.Position(at)
@@ -160,7 +165,7 @@ func (w *Walker) Leave(next *Successor, size int64) Position {
 func (w *Walker) Peek() (*Successor, error) {
 	f := w.file
 	f.mu.Lock()
-	next, err := w.watch.peek(f, w.left.Left)
+	next, err := w.watch.peek(f, w.left.Left, w.passed)
 	notices := f.notices
 	f.notices = nil
 	f.mu.Unlock()
@@ -168,7 +173,7 @@ func (w *Walker) Peek() (*Successor, error) {
 	return next, err
 }
 
-func (w *watch) peek(f *File, left Left) (*Successor, error) {
+func (w *watch) peek(f *File, left Left, passed passedFiles) (*Successor, error) {
 	now := time.Now()
 	paused := now.Sub(w.checked) > maxUnwatched
 	w.checked = now
@@ -178,9 +183,21 @@ func (w *watch) peek(f *File, left Left) (*Successor, error) {
 		return nil, err
 	}
 	closed := f.state.Copied || f.state.Rewritten // No program writes to f any more.
-	if !missing && !closed && current.Same(f.opened) {
-		*w = watch{checked: now}
-		return nil, nil
+	inPlace := !missing && !closed && current.Same(f.opened)
+	wildcard := wildcardOf(f.fsys)
+	if wildcard.readsFamily() {
+		current, missing = vfs.Info{}, true // The file at the log's path is like any other.
+	} else if inPlace {
+		*w = watch{checked: now, listed: w.listed}
+		// A wildcard can also match a successor that leaves f in its place.
+		if wildcard == nil || now.Sub(w.listed) < time.Second {
+			return nil, nil
+		}
+		err := examine(f.fsys, f.path, func(*listing) error { return nil })
+		if err != nil || !wildcard.readsFamily() {
+			w.listed = time.Now()
+			return nil, err
+		}
 	}
 	again := w.other != nil && (missing || !w.other.Same(current)) // The file that replaced f has itself been rotated.
 	w.mayHaveMissed = w.mayHaveMissed || again || paused && w.other == nil
@@ -200,7 +217,7 @@ func (w *watch) peek(f *File, left Left) (*Successor, error) {
 	}
 	if closed && !missing || w.next == nil && current.Size > 0 || now.Sub(w.listed) >= time.Second {
 		find := func(l *listing) (err error) {
-			if warning := l.writtenBehind(&f.state.Fingerprint, left); warning != nil {
+			if warning := l.writtenBehind(&f.state.Fingerprint, left, passed); warning != nil {
 				f.notices = append(f.notices, warning)
 			}
 			w.next, err = w.successor(f, info, l)
@@ -266,8 +283,9 @@ func (w *watch) successor(f *File, info vfs.Info, l *listing) (*Successor, error
 	if r.err != nil || next.Sibling == nil {
 		return nil, r.err
 	}
-	next.newest = next.Sibling == l.current || isDated(l.path) && len(r.later) == 1
-	if isDated(l.path) && len(r.later) > 2 {
+	noCurrent := l.family || isDated(l.path)
+	next.newest = next.Sibling == l.current || noCurrent && len(r.later) == 1
+	if noCurrent && len(r.later) > 2 {
 		next.backlog = l
 	}
 	// A program that has not written to the new file may still use the old one, unless that was rotated twice.
@@ -276,7 +294,7 @@ func (w *watch) successor(f *File, info vfs.Info, l *listing) (*Successor, error
 		return nil, nil
 	}
 	next.fingerprint = l.fingerprint(next.Sibling)
-	renamed := state.Name != f.path && !isDated(f.path)
+	renamed := state.Name != f.path && !noCurrent
 	next.Rotated = !state.Rewritten && (r.rotated || state.Fingerprint.Empty || renamed || r.at == nil && f.movedAway(info))
 	unwatched := w.mayHaveMissed || w.other != nil && l.current != nil && !w.other.Same(l.current.Info)
 	switch {

@@ -61,6 +61,9 @@ type route struct {
 //     may have been restored from a copy. It is read from its start, with a warning of repeats. If the
 //     log has no other rotated file, only an edit or a next file without further lines causes the warning.
 func (l *listing) route(p readPoint) (r route) {
+	if l.family {
+		return l.routeByContent(p)
+	}
 	if isDated(l.path) {
 		return l.routeByName(p)
 	}
@@ -123,12 +126,16 @@ func (l *listing) firstWritten(m Fingerprint) (r route) {
 		return m.sameInode(s) || s.Compressed && !s.stray && s.Info.ModTime.Unix() >= m.Modified/int64(time.Second)
 	})
 	if !kept || l.mayHaveExpired(m) {
-		r.lost = fmt.Errorf("%s: the file was empty when it was last read, and has since been replaced; if a file with later records was deleted or moved away, they were missed", l.path)
+		r.lost = l.lostWhileEmpty()
 	}
 	if r.lost == nil && r.at != l.current && !m.sameInode(r.at) && previous == nil && m.HeadBytes > 0 && !r.at.isEmpty() {
 		r.doubt = l.mayBeOlder(r.at)
 	}
 	return r
+}
+
+func (l *listing) lostWhileEmpty() error {
+	return fmt.Errorf("%s: the file was empty when it was last read, and has since been replaced; if a file with later records was deleted or moved away, they were missed", l.path)
 }
 
 func (l *listing) mayBeOlder(s *Sibling) error {
@@ -306,7 +313,7 @@ func (l *listing) gapAfter(at *Sibling, later []*Sibling, ordered bool) error {
 // unreadableBetween returns a warning if a date between those of two files has only a file that cannot be read, such as
 // a zip archive. A gap in numbers needs no such evidence. The parameter next may be the current file.
 func (l *listing) unreadableBetween(at, next *Sibling) error {
-	if at == nil || at.tag == "" || at.number() >= 0 {
+	if at == nil || l.family || at.tag == "" || at.number() >= 0 {
 		return nil
 	}
 	var names []string

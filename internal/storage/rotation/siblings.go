@@ -31,6 +31,12 @@ type Sibling struct {
 
 	peers     int  // the number of files with the same naming pattern
 	displaced bool // another file has taken its number or date, so only its time orders it
+
+	// readStart sets these for the files of a family.
+	began time.Time // the first timestamp; zero if there is none
+	blank bool      // the file has no record yet
+	seen  int64     // the modification time at which the reader first found a record in it, in Unix nanoseconds
+
 	*content
 }
 
@@ -40,6 +46,7 @@ func (s *Sibling) modified() int64 { return s.Info.ModTime.UnixNano() }
 // listing describes the files of a log at one time.
 type listing struct {
 	path    string
+	family  bool                        // contents order the files, and none is the current one
 	current *Sibling                    // the file at path, or nil
 	files   []*Sibling                  // the rotated files, oldest first
 	renamed func(inode uint64) *Sibling // finds a file under any other name
@@ -88,7 +95,10 @@ func examine(fsys vfs.FS, path string, use func(*listing) error) error {
 		if !slices.EqualFunc(first, l.files, func(a, b *Sibling) bool { return a.Path == b.Path && a.Info.Same(b.Info) }) {
 			return moved(path)
 		}
-		l.files = inOrder(files)
+		wildcardOf(fsys).arrange(l, files)
+		if err := l.moved(); err != nil {
+			return err
+		}
 		return use(l)
 	})
 }
@@ -133,11 +143,13 @@ func FilesFrom(fsys vfs.FS, path string, named []string) (paths []string, err er
 	err = examine(fsys, path, func(l *listing) error {
 		paths = nil
 		files := l.files
-		if !isDated(path) {
+		if l.family {
+			files = prefer(files, func(s *Sibling) bool { return !s.blank })
+		} else if !isDated(path) {
 			files = l.distinct(files)
 		}
 		for _, s := range files {
-			if paths != nil || wanted[plainName(s.name())] {
+			if paths != nil || l.family || wanted[plainName(s.name())] {
 				paths = append(paths, s.Path)
 			}
 		}
@@ -153,7 +165,7 @@ func FilesFrom(fsys vfs.FS, path string, named []string) (paths []string, err er
 }
 
 // list returns the files that are named like rotated files of path. If that is a symbolic link, they
-// include those of its target.
+// include those of its target. With a wildcard, they include its other matches in the family of path, without a tag.
 func list(fsys vfs.FS, path string) (all []*Sibling, err error) {
 	paths := []string{path}
 	if info, err := fsys.Lstat(path); err == nil && info.Mode&fs.ModeSymlink != 0 {
@@ -161,8 +173,13 @@ func list(fsys vfs.FS, path string) (all []*Sibling, err error) {
 			paths = append(paths, vfs.LocalPath(target))
 		}
 	}
+	wildcard := wildcardOf(fsys)
 	for _, path := range paths {
 		dir := filepath.Dir(path)
+		var family string
+		if wildcard != nil {
+			family = Family(filepath.Base(path))
+		}
 		names, err := fsys.List(dir)
 		if errors.Is(err, fs.ErrPermission) {
 			continue // Skip an unreadable directory. A caller reports an error only if it misses a file that it needs.
@@ -173,7 +190,10 @@ func list(fsys vfs.FS, path string) (all []*Sibling, err error) {
 			name = respell(name, filepath.Base(path))
 			s, ok := parseName(filepath.Base(path), name)
 			if !ok {
-				continue
+				if wildcard == nil || name == filepath.Base(path) || !wildcard.matches(name) || Family(name) != family {
+					continue
+				}
+				s = Sibling{Compressed: s.Compressed}
 			}
 			s.Path = filepath.Join(dir, name)
 			// A link is not followed, because it could lead to any file.
