@@ -147,7 +147,7 @@ func makePartitions(o *Options, dir string, m *Meta, from int, perm fs.FileMode)
 	return o.fs().SyncDir(dir)
 }
 
-// refuseUsed returns an error unless d holds only what an interrupted Create leaves.
+// refuseUsed returns an error unless d holds only what an interrupted Create leaves, or a new file system has.
 func (d directory) refuseUsed() error {
 	_, err := readMeta(d.Location)
 	switch {
@@ -165,7 +165,7 @@ func (d directory) refuseUsed() error {
 		if err != nil {
 			return err
 		}
-		if !ok {
+		if !ok && name != filename.LostAndFound {
 			return d.Error("create", fmt.Errorf("%w: %s", ErrNotEmpty, name))
 		}
 	}
