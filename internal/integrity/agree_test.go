@@ -92,7 +92,8 @@ func (m *mismatches) blocks(t *testing.T, blocks checksum.Blocks) (named []int) 
 	return named
 }
 
-// TestVerifyAndRepairAgree checks that verify and repair name exactly the blocks that random edits have changed.
+// TestVerifyAndRepairAgree checks that verify and repair name exactly the blocks that random edits have changed, and
+// that the repaired log verifies.
 func TestVerifyAndRepairAgree(t *testing.T) {
 	rng := testplan.Rand(t)
 	for round := range testplan.Count(12, 100, 3000) {
@@ -158,5 +159,59 @@ func TestVerifyAndRepairAgree(t *testing.T) {
 		slices.Sort(named)
 		require.Empty(t, report.Left)
 		require.Equal(t, want, named, "repair in round %d", round)
+
+		e.repair(partition.RepairOptions{Execute: true, Renumber: true})
+		e.requireSound()
+	}
+}
+
+// TestRepairedEditsVerify checks that a repair which leaves nothing undone gives a log that verifies, also if the edits
+// made lines invalid, and whichever other files are missing.
+func TestRepairedEditsVerify(t *testing.T) {
+	rng := testplan.Rand(t)
+	for round := range testplan.Count(64, 160, 4000) {
+		t.Run(strconv.Itoa(round), func(t *testing.T) {
+			length := []func(int) int{equalLength, variedLength}[rng.IntN(2)]
+			e := newEditable(t, 20+rng.IntN(150), round&8 != 0, length)
+			e.edit(func(lines []string) []string {
+				for range rng.IntN(3) {
+					lines = randomEdit(rng, lines, length)
+				}
+				for range rng.IntN(3) {
+					at := min(rng.IntN(len(lines)*5/4), len(lines)-1)
+					lines[at] = []string{"text\n", "\n", "  \n", "[1,", "[\x00]\n", "x" + lines[at][1:]}[rng.IntN(6)]
+				}
+				return lines
+			})
+			for bit, name := range []string{"/p/partition.json", editedPair.Index, editedPair.Checksums()} {
+				if round>>bit&1 != 0 {
+					require.NoError(t, e.fsys.Remove(name))
+				}
+			}
+			r, err := partition.Repair(t.Context(), "/p", &partition.Options{FS: e.fsys}, partition.RepairOptions{Execute: true, Renumber: true})
+			require.NoError(t, err)
+			if len(r.Left) == 0 {
+				e.requireSound()
+			}
+		})
+	}
+}
+
+func TestDeletedBlockKeepsOffsets(t *testing.T) {
+	rng := testplan.Rand(t)
+	for round := range testplan.Count(12, 60, 1000) {
+		e := newEditable(t, 3000, round%2 == 0, func(int) int { return 30 + rng.IntN(8) })
+		from := rng.IntN(1500) * min(round%3, 1)
+		to := from + 2 + rng.IntN(1000)
+		// Within the segment, only unequal lengths at its edges can show where the block was.
+		for from > 0 && len(e.lines[from]) == len(e.lines[to]) {
+			to++
+		}
+		e.edit(func(lines []string) []string { return slices.Delete(lines, from, to) })
+		e.repair(partition.RepairOptions{Execute: true, Renumber: true})
+		e.requireSound()
+		after := e.stored()
+		require.Equal(t, e.lines[:from], after[:from], "round %d", round)
+		require.Equal(t, e.lines[to:], after[to:], "round %d", round)
 	}
 }

@@ -38,7 +38,7 @@ type classifier struct {
 	active  bool // this is the last segment, and findings should say what crash recovery will do
 	last    bool // this is the last segment
 	locked  bool // the caller holds the writer's lock
-	anyLine bool // every line without a NUL byte counts as a record, because the validation mode is unknown
+	anyLine bool // a record need not be JSON, because the validation mode is unknown
 
 	onFinding func(finding) error
 	// onLine, if not nil, is called with the byte range of each line. bad describes what is wrong with the line. It is

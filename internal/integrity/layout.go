@@ -6,6 +6,7 @@ import (
 	"math"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/storage/segment"
@@ -14,6 +15,10 @@ import (
 // layout describes a log according to partition.json and the directory listing.
 type layout struct {
 	*Log
+
+	// keepsInvalid is set if a repair keeps a line that Verify rejects as long as there is no partition.json.
+	keepsInvalid atomic.Bool
+
 	meta    *segment.Meta // nil if partition.json is missing or damaged
 	badMeta error         // what is wrong with partition.json, or nil
 

@@ -146,6 +146,7 @@ func (c *classifier) lineProblem(l *segment.Line, data []byte) (Problem, error) 
 	case !l.Whole:
 		p.Kind, p.Reason = kindTail, "the last line has no newline"
 	case data == nil && c.anyLine:
+		c.keepsInvalid.Store(true)
 	case data == nil:
 		p.Kind, p.Reason = kindRecord, fmt.Sprintf("the line is longer than %d bytes and was not validated", c.limit)
 	case len(bytes.TrimLeft(data, " ")) == 0:
@@ -167,7 +168,12 @@ func (c *classifier) lineProblem(l *segment.Line, data []byte) (Problem, error) 
 // validate checks the record data, which starts at position, with the validation mode under which it was written.
 func (c *classifier) validate(position int64, data []byte) error {
 	switch {
-	case c.anyLine && bytes.IndexByte(data, 0) < 0:
+	case c.anyLine && c.Local.Plain && bytes.IndexByte(data, 0) < 0:
+		return nil
+	case c.anyLine && len(data) > 0 && bytes.IndexByte(data, 0) < 0:
+		if c.Strict && jsonl.CheckStrict(data, c.limit) != nil {
+			c.keepsInvalid.Store(true)
+		}
 		return nil
 	case c.meta == nil && c.Strict, c.meta != nil && c.meta.Strict(c.h.Base, position):
 		return jsonl.CheckStrict(data, c.limit)

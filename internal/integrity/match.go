@@ -300,8 +300,13 @@ func (m *matcher) isDistinctive(r region) bool {
 // earliest and the latest place of each change, and the records between the two are in doubt.
 func (m *matcher) matchExactly(r region) bool {
 	latest, earliest := m.leftOver(r, false), m.leftOver(r, true)
+	block, isBlock := m.deletedBlock(r)
 	if latest == nil || earliest == nil {
-		return false
+		if isBlock { // The other explanations have too many changes to compare.
+			m.changes = append(m.changes, block)
+			m.addDoubt(r.old, false)
+		}
+		return isBlock
 	}
 	if r.growth() > 0 && m.active {
 		// The inserted lines stay, so all later records get new offsets.
@@ -311,7 +316,11 @@ func (m *matcher) matchExactly(r region) bool {
 	if r.growth() > 0 && m.proveInsertion(r, earliest[0].old.from, latest[len(latest)-1].old.from) {
 		return true
 	}
-	m.changes = append(m.changes, latest...)
+	if isBlock {
+		m.changes = append(m.changes, block)
+	} else {
+		m.changes = append(m.changes, latest...)
+	}
 
 	// Both lists hold equally many records or lines, but may group them differently. Compare them piece by piece.
 	for len(latest) > 0 {
@@ -324,6 +333,22 @@ func (m *matcher) matchExactly(r region) bool {
 		}
 	}
 	return true
+}
+
+// deletedBlock returns one run of deleted records that explains r, if there is one. That is far likelier than many
+// deletions between which the lengths agree by chance. Of several such runs it returns the last, unless several lines
+// may have been cut from the start of the segment, and not from its end.
+func (m *matcher) deletedBlock(r region) (block region, ok bool) {
+	if r.growth() >= 0 {
+		return region{}, false
+	}
+	block = m.differing(r)
+	if r.old.from == 0 && r.unpaired() > 1 && block.old.to < m.old.count {
+		if head, rest := r.cutUnpaired(r.unpaired()); m.prefix(rest) == rest.pairs() {
+			return head, true
+		}
+	}
+	return block, block.now.len() == 0
 }
 
 // takeUnpaired removes n records or lines from the first of the changes, which has at least that many.

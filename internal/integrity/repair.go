@@ -226,6 +226,11 @@ func (r *repairer) planSegments() error {
 	if last := r.finalPlan(); last != nil && last.path != last.Records && len(r.unfinished) == 0 {
 		r.missing = append(r.missing, last.next())
 	}
+	// An empty segment that starts after the repaired log shows a loss too. The index did not reveal that beforehand if it
+	// was missing, or listed the lost records.
+	if last, n := r.finalPlan(), len(r.unfinished); last != nil && n > 0 && r.unfinished[n-1].HasRecords && r.unfinished[n-1].Base > last.next() {
+		r.missing = append(r.missing, last.next())
+	}
 	return nil
 }
 

@@ -16,8 +16,10 @@ const (
 )
 
 // replacesMeta reports whether partition.json is written from scratch. The file is optional for an
-// ordinary log, but an audit log does not verify without it.
-func (r *repairer) replacesMeta() bool { return r.badMeta != nil || r.meta == nil && r.audited }
+// ordinary log, but neither an audit log nor lines other than JSON verify without it.
+func (r *repairer) replacesMeta() bool {
+	return r.badMeta != nil || r.meta == nil && !r.Local.Plain && (r.audited || r.keepsInvalid.Load())
+}
 
 // writeMeta replaces partition.json if it is damaged or out of date.
 func (r *repairer) writeMeta() (err error) {
@@ -94,6 +96,8 @@ func (r *repairer) metaActions() []Action {
 	switch {
 	case r.badMeta != nil:
 		return []Action{{Action: "meta", Path: r.metaPath(), Saved: r.badMetaPath, Reason: r.badMeta.Error()}}
+	case r.replacesMeta() && !r.audited:
+		return []Action{{Action: "meta", Path: r.metaPath(), Reason: "the file is missing, so lines that fail strict validation are accepted as records"}}
 	case r.replacesMeta():
 		return []Action{{Action: "meta", Path: r.metaPath(), Reason: "the file is missing"}}
 	case r.meta == nil:
