@@ -12,6 +12,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/partition"
@@ -130,7 +131,11 @@ func refuseDamage(ctx context.Context, dirs []string, o partition.Options) error
 		}
 		for found, err := range p.Verify(ctx) {
 			if err == nil && !found.Note {
-				err = &partition.CorruptError{Path: found.Path, Offset: found.Offset, Records: found.Records, Position: found.Position, Err: errors.New(found.Reason)}
+				cause := errors.New(found.Reason)
+				if _, err := o.FS.Lstat(found.Path); found.Kind == partition.KindIndex && errors.Is(err, fs.ErrNotExist) {
+					cause = segment.ErrNoIndex
+				}
+				err = &partition.CorruptError{Path: found.Path, Offset: found.Offset, Records: found.Records, Position: found.Position, Err: cause}
 			}
 			if err != nil {
 				return errors.Join(err, p.Close())

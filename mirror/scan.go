@@ -47,7 +47,7 @@ func isDamage(err error) bool {
 
 // damaged adds the remedies to an error that reports damaged records of log.
 func (log *openLog) damaged(err error) error {
-	if !errors.As(err, new(*segment.CorruptError)) || errors.Is(err, segment.ErrStaleIndex) || !log.local() {
+	if !errors.As(err, new(*segment.CorruptError)) || errors.Is(err, segment.ErrStaleIndex) || errors.Is(err, segment.ErrNoIndex) || !log.local() {
 		return err
 	}
 	if c, _ := log.checkpoint(); c != nil {

@@ -125,7 +125,7 @@ func (t *target) rewrite(ctx context.Context, pair segment.Pair, progress func(d
 	if err == nil || check() == errTrimmed {
 		return nil
 	}
-	if _, damaged := errors.AsType[*CorruptError](err); damaged {
+	if _, damaged := errors.AsType[*CorruptError](err); damaged && !errors.Is(err, segment.ErrNoIndex) {
 		return fmt.Errorf("cannot erase in segment %d: %w; first %s", pair.Base, err, segment.LossAdvice(t.local.Path))
 	} else if vfs.IsDiskFull(err) {
 		return fmt.Errorf("cannot erase in segment %d: %w; free enough space for a copy of its file, and repeat the erasure", pair.Base, err)

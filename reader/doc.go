@@ -61,6 +61,9 @@
 // A plain file may have no index, or one that covers only its beginning. The rest is
 // split at newlines.
 //
+// A partition may lack its index files too, as a copy of its records files does. The first
+// use of such a segment reads all of it, and Open uses the last one. Nothing is written.
+//
 // # Errors
 //
 // The error types are exported by package [example.com/jlq/partition].

@@ -19,11 +19,12 @@ import (
 // slot represents one segment of the log, whether or not its files are open.
 type slot struct {
 	segment.Pair
-	mapping atomic.Pointer[mapping]       // nil if the files are not mapped
-	misses  atomic.Int64                  // single-record reads that no mapping served, since the last mapping
-	opening sync.Mutex                    // held while the files are being opened or mapped
-	seg     atomic.Pointer[openSegment]   // nil if the files are not open
-	counts  atomic.Pointer[segmentCounts] // the read statistics; nil before the first read
+	mapping atomic.Pointer[mapping]            // nil if the files are not mapped
+	misses  atomic.Int64                       // single-record reads that no mapping served, since the last mapping
+	opening sync.Mutex                         // held while the files are being opened or mapped
+	seg     atomic.Pointer[openSegment]        // nil if the files are not open
+	counts  atomic.Pointer[segmentCounts]      // the read statistics; nil before the first read
+	derived atomic.Pointer[segment.LineCounts] // outlasts the open files of a segment that has no index file
 }
 
 // layout is an immutable snapshot of the segments of a log.

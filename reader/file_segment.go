@@ -58,9 +58,22 @@ type openSegment struct {
 // Close closes the files.
 func (s *openSegment) Close() error { return errors.Join(s.Handle.Close(), s.kept.set(nil)) }
 
+// openHandle opens the files of s. A partition's segment whose index file is missing gets a derived index, unless this
+// process appends to it.
+func (l *fileSource) openHandle(s *slot) (*segment.Handle, error) {
+	if l.isPlain || l.live != nil && s.Base >= l.live.Base() {
+		return l.store.Open(s.Pair)
+	}
+	h, err := l.store.OpenDerived(l.ctx, s.Pair, s.derived.Load())
+	if err == nil {
+		s.derived.Store(h.Derived)
+	}
+	return h, err
+}
+
 // openSlot opens the files that are currently at the paths of s.
 func (l *fileSource) openSlot(s *slot) (*openSegment, error) {
-	h, err := l.store.Open(s.Pair)
+	h, err := l.openHandle(s)
 	if l.isPlain && errors.Is(err, fs.ErrPermission) {
 		// A plain file can be read without its index, so try that. If it is the records that may not
 		// be read, this fails again.

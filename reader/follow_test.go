@@ -392,6 +392,7 @@ func TestFollowIndexGone(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			d := osDisk(t)
 			d.pair(t, 0, text(records[:100]...))
+			d.write(t, "partition.json.id", []byte("7c1e5a90d3b2f846\n")) // The log has a writer, and is no copy.
 			f := follow(t, d, "", 0)
 			f.wants(0, records[:100]...)
 			c.gone(d)

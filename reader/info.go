@@ -108,7 +108,7 @@ func (l *fileSource) inspect(s *slot, info *Info) {
 		return
 	}
 	defer seg.release()
-	info.HasIndex = seg.useIndex
+	info.HasIndex = seg.useIndex && seg.Derived == nil
 	last := &info.Segments[len(info.Segments)-1]
 	if l.pin != nil { // This view keeps reading one open file, although the path may name another by now.
 		last.Bytes, err = seg.size()

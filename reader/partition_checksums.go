@@ -38,7 +38,8 @@ func (b *block) verifyWhole(c coverage, k uint64) {
 // it returns segment.ErrChecksum itself, unwrapped.
 func (r *fileCursor) compareChecksum(c coverage, offset uint64) error {
 	b, seg := &r.block, r.lease.seg
-	if len(c.sums) == 0 && r.wrongSize && r.onMismatch == MismatchFail {
+	// A derived index fits any lines, so no later check would notice that they have moved.
+	if len(c.sums) == 0 && r.wrongSize && (r.onMismatch == MismatchFail || seg.Derived != nil && r.onMismatch != MismatchIgnore) {
 		// The segment had the wrong size, so its lines may have moved, and no checksum can rule that out. Fail unless
 		// the size is right again, as after a restore.
 		size, err := seg.size()
@@ -47,6 +48,9 @@ func (r *fileCursor) compareChecksum(c coverage, offset uint64) error {
 		}
 		if n, fits, err := seg.measure(size); err != nil || fits && n == r.segEnd-seg.Base {
 			return err
+		}
+		if seg.Derived != nil {
+			return seg.corrupt(offset, b.positions[0], 0, mismatch("lines were added or deleted, or the next segment is missing; to read the lines without their offsets, name this file"))
 		}
 		return seg.corrupt(offset, b.positions[0], 0, mismatch("the segment has the wrong size, so lines may have moved"))
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -124,8 +125,10 @@ func (r *partitionCursor) gapError(seg *openSegment, n, offset uint64) error {
 		return r.files.missingSegment(seg.Base + n)
 	}
 	switch {
-	case seg.Idx == nil && r.segEnd != math.MaxUint64:
-		return r.indexError(seg, offset, mismatch("the index file is missing; expected %d records because the next segment starts at offset %d", r.segEnd-seg.Base, r.segEnd))
+	case seg.Idx == nil && size > 0:
+		return r.indexError(seg, offset, segment.ErrNoIndex)
+	case seg.Idx == nil || seg.Derived != nil:
+		return seg.corrupt(offset, end, size, mismatch("the file is truncated after %s", human.Count(n, "record")))
 	case r.segEnd != math.MaxUint64:
 		return r.indexError(seg, offset, mismatch("the index is truncated: it has %d of %d records; the next segment starts at offset %d", n, r.segEnd-seg.Base, r.segEnd))
 	}

@@ -91,7 +91,13 @@ func (l *Log) truncated() error {
 		return nil
 	}
 	s, synced := files.layout.Load().last(), files.synced.Load()
-	if s == nil || synced == nil || synced.Base != s.Base || synced.Position == 0 {
+	if s == nil {
+		return nil
+	}
+	if seg := s.seg.Load(); seg != nil && seg.Idx == nil && seg.RecInfo.Size > 0 {
+		return errNoIndex(seg)
+	}
+	if synced == nil || synced.Base != s.Base || synced.Position == 0 {
 		return nil
 	}
 	if seg := s.seg.Load(); seg != nil && seg.count.Load() > 0 && seg.indexedTo.Load() >= synced.Position {
@@ -124,14 +130,19 @@ func (l *Log) truncated() error {
 		return err
 	}
 	path, cause := seg.Index, "the index is incomplete"
-	if size < meta.Synced.Position {
+	if size < meta.Synced.Position || seg.Derived != nil {
 		path, cause = seg.Path(), "records are missing"
 	} else if seg.Idx == nil {
-		cause = "the index is missing"
+		return errNoIndex(seg)
 	}
 	return &segment.CorruptError{Path: path, Offset: s.Base + n, Position: end, End: meta.Synced.Position,
 		Err: fmt.Errorf("%w: %w: %s; the writer synced %d bytes of this segment, but only %d can be read",
 			segment.ErrIndexMismatch, ErrTruncated, cause, meta.Synced.Position, min(end, size))}
+}
+
+// errNoIndex returns the error for a last segment that has lines, but neither an index file nor a derived index.
+func errNoIndex(seg *openSegment) error {
+	return &segment.CorruptError{Path: seg.Index, Offset: seg.Base, End: seg.RecInfo.Size, Err: fmt.Errorf("%w: %w", ErrTruncated, segment.ErrNoIndex)}
 }
 
 // skipEnd returns an error if records are lost at the end of the log. If their number is known and skip is not nil,
@@ -334,7 +345,7 @@ func (l *privateLog) Unpublished() (lines uint64, size, unfinished int64, err er
 }
 
 // Unindexed reports whether a partition's index ends before the data that its writer
-// synced, because the index was removed or truncated. The remaining records are
+// synced, because the index was truncated, or removed beneath a writer. The remaining records are
 // invisible until the partition is opened for writing. The result is false for a
 // plain file and in the writer's process. [Log.CheckEnd] reports this and other losses.
 func (l *Log) Unindexed() (bool, error) {

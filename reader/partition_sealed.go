@@ -63,18 +63,22 @@ func (r *partitionCursor) checkSealed(seg *openSegment) error {
 	if left, err := r.releaseIfMoved(seg, seg.Base); left || err != nil {
 		return err
 	}
-	if n < want && isMissingSegment(r.gapError(seg, n, seg.Base+n)) {
+	// Without an index file, a missing segment looks the same as lines that were deleted from this one.
+	if n < want && seg.Derived == nil && isMissingSegment(r.gapError(seg, n, seg.Base+n)) {
 		return nil // The index is complete, but a later segment is missing.
 	}
 	// A repair may have replaced the files.
 	if err := r.reopen(seg.Base, nil); err != nil || r.lease.seg == nil {
 		return err
 	}
-	if seg.IsCompressed && seg.Frames == nil {
+	if seg.Idx == nil || seg.IsCompressed && seg.Frames == nil {
 		return nil // No notice is needed, because every read of the segment fails.
 	}
 	err = fmt.Errorf("%s: file size does not match the index; offsets may refer to the wrong lines until the segment is repaired", seg.Records)
-	if n != want {
+	if n != want && seg.Derived != nil {
+		err = fmt.Errorf("%s: the file has %s, but the next segment starts after %s",
+			seg.Path(), human.Count(n, "line"), human.Count(want, "record"))
+	} else if n != want {
 		err = fmt.Errorf("%s: index record count does not match the segment file names; reading only records that pass validation: the index has %s, but the next segment starts after %s",
 			seg.Index, human.Count(n, "record"), human.Count(want, "record"))
 	}
@@ -101,7 +105,7 @@ func (l *privateLog) Complete(ctx context.Context, from, to uint64) bool {
 			return s != nil
 		}
 		// Bypass the cache of open files. It would hide a deletion, and thousands of segments would evict everything else.
-		h, err := partition.store.Open(s.Pair)
+		h, err := partition.openHandle(s)
 		if err != nil {
 			return false
 		}

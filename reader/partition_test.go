@@ -214,18 +214,13 @@ func TestJoints(t *testing.T) {
 		before int    // records that are read before it
 	}{
 		{"index lost its end", whole[:8*61], 60, 60},
-		{"index is missing", nil, 0, 0},
 		{"index is empty", []byte{}, 0, 0},
 		{"index goes on", entries(text(numbered(0, 101)...)), 100, 100},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			disks(t, func(t *testing.T, d disk) {
 				hundreds(t, d, 0, 100)
-				if c.index == nil {
-					require.NoError(t, d.fs.Remove(d.path(indexName)))
-				} else {
-					d.write(t, indexName, c.index)
-				}
+				d.write(t, indexName, c.index)
 				log := d.open(t, "", Options{})
 				n, err := upTo(t, log, 0)
 				require.Equal(t, c.before, n)

@@ -107,9 +107,10 @@ func TestDeleteRules(t *testing.T) {
 			hideAll(t, o, 1)
 			require.NoError(t, m.Rename("orders/1", "elsewhere"))
 		}, "partition 1 cannot be read: "},
-		"its index is lost": {func(t *testing.T, m *vfstest.Mem, o *Options) {
+		"its index and watermark are lost": {func(t *testing.T, m *vfstest.Mem, o *Options) {
 			hideAll(t, o, 1)
 			require.NoError(t, m.Remove("orders/1/00000000000000000000.index"))
+			require.NoError(t, m.Remove("orders/1/partition.json"))
 		}, "partition 1 has 3 lines after the end of its index that no consumer has read"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -161,7 +161,7 @@ func indexStateText(l *inspect.Log) string {
 	case l.Ahead > 0:
 		return "damaged: " + cmp.Or(l.Diagnosis, "it does not match the records")
 	case l.Index == "incomplete":
-		return "incomplete: the index of a sealed segment is missing, behind or damaged"
+		return "incomplete: the index of a segment is missing, behind or damaged"
 	case l.Behind > 0 && l.Kind == inspect.KindPartition:
 		return "behind: " + ui.Count(l.Behind, "line") + " not indexed; the next writer will index the valid ones"
 	case l.Unfinished > 0:

@@ -113,6 +113,17 @@ func Summarize(ctx context.Context, log *reader.Log, info reader.Info, next uint
 			end, err = measure(seg, n)
 		}
 		switch {
+		case !info.Bare && seg.Bytes > 0 && seg.IndexBytes == 0 && ly.lacksIndex(seg.Base):
+			row.IndexState, err = "missing", nil
+			if s.Index == "complete" {
+				s.Index = "incomplete"
+			}
+			// A copy of the records alone has lost nothing. If the last segment is unreadable, that is reported already.
+			if s.Meta != nil && (sealed || n > 0) {
+				err = &segment.CorruptError{Path: seg.Index, Offset: seg.Base, Err: segment.ErrNoIndex}
+			} else if sealed && !private.Of(log).Complete(ctx, seg.Base, seg.Base+1) {
+				err = &segment.CorruptError{Path: seg.Records, Offset: seg.Base, Err: errors.New("its readable lines do not end where the next segment starts")}
+			}
 		case errors.Is(err, fs.ErrNotExist):
 			row.IndexState = "missing"
 		case err != nil && !errors.Is(err, segment.ErrIndexMismatch):
@@ -143,6 +154,12 @@ func Summarize(ctx context.Context, log *reader.Log, info reader.Info, next uint
 		}
 	}
 	return s
+}
+
+// lacksIndex reports whether the index file of the segment at base does not exist.
+func (ly *layout) lacksIndex(base uint64) bool {
+	_, err := ly.StatIndex(ly.Pair(base))
+	return errors.Is(err, fs.ErrNotExist)
 }
 
 // countErased sets Erased and Masked for a log with the offsets [start, next). It does not read the records.

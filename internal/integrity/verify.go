@@ -77,6 +77,9 @@ func (l *Log) VerifySealed(ctx context.Context, meta *segment.Meta, pair segment
 	if err != nil {
 		return err
 	}
+	if h.Idx == nil {
+		return errors.Join(&segment.CorruptError{Path: h.Index, Offset: h.Base, Err: segment.ErrNoIndex}, h.Close())
+	}
 	var damage error
 	v := &verifier{layout: &layout{Log: l, meta: meta}, ctx: ctx, totals: new(Totals), yield: func(p Problem) bool {
 		// A record that is still to be erased is no damage, because it can be erased in a compressed segment too.

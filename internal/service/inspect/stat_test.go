@@ -93,7 +93,7 @@ func TestStatOfSegments(t *testing.T) {
 		"short records": {func(p segment.Pair) error { return os.Truncate(p.Records, 50) },
 			10, "sealed", "damaged", "incomplete", "lacks records 15 to 19", 3},
 		"active index gone": {func(p segment.Pair) error { return remove(p.Index) },
-			20, "active", "missing", "behind", "the index is missing", 3},
+			20, "active", "missing", "incomplete", "the index is missing", 3},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()

@@ -50,9 +50,9 @@ func (c *Console) Describe(n *notice.Notice) (text, hint string) {
 	return c.Terms.Render(err), hint
 }
 
-// Corrupt reports whether err is damage. A stale index is not, and its error names its own remedy.
+// Corrupt reports whether err is damage. A stale or missing index is not, and its error names its own remedy.
 func Corrupt(err error) bool {
-	return errors.As(err, new(*segment.CorruptError)) && !errors.Is(err, segment.ErrStaleIndex)
+	return errors.As(err, new(*segment.CorruptError)) && !errors.Is(err, segment.ErrStaleIndex) && !errors.Is(err, segment.ErrNoIndex)
 }
 
 // RepairHint names the commands for a damaged log. A restore comes first, because a repair without a copy may give up

@@ -2,7 +2,6 @@ package erasure
 
 import (
 	"bytes"
-	"errors"
 	"io"
 	"slices"
 	"sort"
@@ -48,7 +47,7 @@ func (l *List) plan(r *segment.Rewrite) (c change, err error) {
 		return c, err
 	}
 	if h.Idx == nil {
-		return c, &segment.CorruptError{Path: h.Index, Offset: h.Base, Err: errors.New("the index is missing")}
+		return c, &segment.CorruptError{Path: h.Index, Offset: h.Base, Err: segment.ErrNoIndex}
 	}
 	// After a line was inserted or deleted among lines of equal length, only the size shows that the index is wrong.
 	count := index.Count(h.IdxInfo.Size)

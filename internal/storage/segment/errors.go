@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/human"
 )
 
 var (
@@ -17,6 +18,9 @@ var (
 	// ErrStaleIndex reports that a plain file was edited after it was indexed, which is not damage. It matches
 	// [ErrIndexMismatch].
 	ErrStaleIndex = fmt.Errorf("%w: it is stale, because the number of lines has changed", ErrIndexMismatch)
+
+	// ErrNoIndex reports a missing index file, which loses no record. It matches [ErrIndexMismatch].
+	ErrNoIndex error = noIndex{}
 
 	// ErrChecksum reports records that do not match their checksum.
 	ErrChecksum = errors.New("checksum mismatch: this range was changed after it was written")
@@ -64,6 +68,9 @@ type CorruptError struct {
 func (e *CorruptError) Error() string {
 	if errors.Is(e.Err, ErrStaleIndex) {
 		return fmt.Sprintf("%s: offset %d: %v", e.Path, e.Offset, e.Err)
+	}
+	if errors.Is(e.Err, ErrNoIndex) {
+		return fmt.Sprintf("%s: %v; run 'jlq repair --execute %s' to rebuild it", e.Path, ErrNoIndex, human.ShellPath(filepath.Dir(e.Path)))
 	}
 	// These are metadata files, so the error has no offset.
 	if name := filepath.Base(e.Path); name == filename.Partition || name == filename.Catalog || name == filename.Erasures {
@@ -140,3 +147,8 @@ type recreated struct{}
 
 func (recreated) Error() string        { return "it was deleted and created again" }
 func (recreated) Is(target error) bool { return target == ErrReplaced }
+
+type noIndex struct{}
+
+func (noIndex) Error() string        { return "the index is missing" }
+func (noIndex) Is(target error) bool { return target == ErrIndexMismatch }

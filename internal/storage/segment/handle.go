@@ -14,9 +14,10 @@ import (
 type Handle struct {
 	Pair
 	Rec     Blob
-	Idx     vfs.File // nil if there is no index file
+	Idx     Blob     // nil if there is no index
 	RecInfo vfs.Info // describes the records when they were opened, with their uncompressed size
 	IdxInfo vfs.Info
+	Derived *LineCounts // not nil if Idx is derived from the records, because the index file is missing
 
 	IsCompressed bool
 	Frames       *seekable.Reader // nil unless the segment is compressed and its seek table is intact
@@ -30,7 +31,7 @@ func (h *Handle) Path() string {
 	return h.Records
 }
 
-// Blob is read access to the records of an open segment, however they are stored.
+// Blob is read access to the records or the index of an open segment, however they are stored.
 type Blob interface {
 	io.ReaderAt
 	io.Closer

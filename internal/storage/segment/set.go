@@ -82,7 +82,7 @@ func (s Set) List() ([]Files, error) {
 }
 
 // isDownload reports whether a directory has the objects of a log in a bucket, and none of the files that only a local
-// log has. Such objects look like segments, but have no index, so readers would see no records.
+// log has. Such objects look like segments, but may include trimmed records and unfinished uploads.
 func isDownload(names []string) bool {
 	objects := false
 	for _, name := range names {
@@ -226,9 +226,12 @@ func (s Set) Fresh(h *Handle) (bool, error) {
 	if err != nil || !now.Same(h.RecInfo) {
 		return false, ignoreMissing(err)
 	}
+	if h.Derived != nil && !h.IsCompressed && !now.Unchanged(h.RecInfo) {
+		return false, nil // A derived index does not grow with its records.
+	}
 	now, err = s.StatIndex(h.Pair)
 	if errors.Is(err, fs.ErrNotExist) {
-		return h.Idx == nil, nil
+		return h.Idx == nil || h.Derived != nil, nil
 	}
 	return err == nil && h.Idx != nil && now.Same(h.IdxInfo), err
 }
@@ -237,7 +240,7 @@ func (s Set) Fresh(h *Handle) (bool, error) {
 // or were replaced; the caller then reads through h.
 func (s Set) Map(h *Handle) (idx, rec vfs.Mapping, ok bool) {
 	mapper, ok := s.FS.(vfs.Mapper)
-	if !ok || h.IsCompressed {
+	if !ok || h.IsCompressed || h.Derived != nil {
 		return idx, rec, false
 	}
 	// Map the index first, so that the mapping of the records includes every record that it lists.
