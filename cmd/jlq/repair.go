@@ -29,6 +29,8 @@ If you have a copy of the log, start with --from COPY. It restores damaged, edit
 records and whole segments, and keeps the records that are newer than the copy. COPY is a
 mirror or a copy of the files, in a directory, on a cluster or in a bucket. For a topic it is
 the copy of the topic. Dead letters are restored too, unless all their files are gone.
+A directory with only the .jsonl and .jsonl.zst files is enough. It has no ID, so at least
+10 different records that it shares with the log take the place of that.
 
 The new bytes must match the log's checksums, and in an audit log its signed hashes. Where
 neither survives, COPY must have the log's ID and match its index and the neighboring records,

@@ -227,7 +227,7 @@ func (s *survey) validLines(start, end int64) map[uint64]int64 {
 // objection returns the obstacle to a replacement r in the span s that no checksum or signature confirms, or "". The
 // copy must be of this log, the old lines must be evidently wrong, and the log and the copy must agree around them.
 func (p *planner) objection(s span, r replacement) string {
-	if !p.source.sameID {
+	if !p.source.sameLog {
 		return noID
 	}
 	// Of two plausible versions of a record, either could be the right one, unless the writer itself saved the copy's.

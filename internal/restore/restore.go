@@ -96,6 +96,12 @@ func (j *Job) Run(ctx context.Context) (_ Result, err error) {
 	for err == nil && base != noNext {
 		base, err = r.restoreSegment(base)
 	}
+	if len(r.Left) > 0 {
+		// Any other loss at the end of the copy is among the records that are left.
+		if end := r.source.log.CheckEnd(); errors.Is(end, segment.ErrNoIndex) {
+			r.Warn(fmt.Sprintf("the last segment of the copy was not read: %v", end))
+		}
+	}
 	r.warnOfReturned("the copy", r.source.unapplied)
 	r.warnOfReturned("the audit history", r.signed.erasures())
 	return r.Result, err

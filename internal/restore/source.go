@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io/fs"
 	"log/slog"
 	"path/filepath"
@@ -27,8 +28,8 @@ type source struct {
 	start     uint64        // the offset of the copy's first record
 	end       uint64        // the offset after the copy's last record
 
-	// sameID is set if the copy is known to be of this log. Otherwise only checksums and signatures can show that.
-	sameID bool
+	// sameLog is set if the copy is known to be of this log. Otherwise only checksums and signatures can show that.
+	sameLog bool
 	// unsaved is set if the copy is a file named BASE.unsaved-OFFSET. The log's writer saves acknowledged records in
 	// such a file when another program has edited or replaced the active segment.
 	unsaved bool
@@ -92,7 +93,7 @@ func (r *restorer) openSource() (_ *source, err error) {
 	case sameDirectory && !s.unsaved:
 		return nil, refuse("%s is the log itself; name a copy of it", loc)
 	case sameDirectory, bothHaveIDs && other.Log == own.Log:
-		s.sameID = true
+		s.sameLog = true
 	case bothHaveIDs && !own.Log.Provisional() && !other.Log.Provisional():
 		return nil, refuse("%s is not a copy of %s: its ID is %s instead of %s; in a topic, each partition needs its own copy", loc, r.Local.Path, other.Log, own.Log)
 	}
@@ -100,7 +101,54 @@ func (r *restorer) openSource() (_ *source, err error) {
 	s.start, s.end = s.start+first, s.end+first
 	s.checked = r.newWindow(log, reader.MismatchFail, first)
 	s.unchecked = r.newWindow(log, reader.MismatchIgnore, first)
+	if err == nil && other.Log == "" && !s.unsaved {
+		s.sameLog, err = r.sharesRecords(s)
+	}
 	return s, err
+}
+
+// sharesRecords reports whether the first records that both the log and s can read show that s is a copy of the log. They
+// take the place of the ID, which a copy of the records files lacks. All must be equal, and several must be distinct.
+func (r *restorer) sharesRecords(s *source) (bool, error) {
+	const maxCompared, minDistinct = 1000, 10
+	log, err := r.openLog()
+	if err != nil {
+		return false, ignoreLoss(err)
+	}
+	defer log.Close() // It was only read.
+	view := r.newWindow(private.Of(log).WithMissingEnd(func(error) {}), reader.MismatchFail, 0).log
+	start, end, err := view.Bounds(r.ctx)
+	start, end = max(start, s.start), min(end, s.end)
+	if err != nil || start >= end {
+		return false, ignoreLoss(err)
+	}
+	compared, distinct := 0, map[uint32]bool{}
+	for record, err := range view.Range(start, end) {
+		if err != nil || compared == maxCompared {
+			return len(distinct) >= minDistinct, ignoreLoss(err)
+		}
+		line, err := s.checked.line(record.Offset, min(end, record.Offset+maxCompared))
+		if err != nil {
+			return false, err
+		}
+		if isBlank(line) || isBlank(record.Data) {
+			continue
+		}
+		if !bytes.Equal(r.erased(record.Offset, line)[:len(line)-1], record.Data) {
+			return false, nil
+		}
+		compared++
+		distinct[crc32.ChecksumIEEE(line)] = true
+	}
+	return len(distinct) >= minDistinct, nil
+}
+
+// ignoreLoss returns nil if err reports records that are damaged, lost or moved away, and otherwise err.
+func ignoreLoss(err error) error {
+	if errors.As(err, new(*segment.CorruptError)) || errors.As(err, new(*segment.SegmentAwayError)) || errors.Is(err, segment.ErrNotLog) {
+		return nil
+	}
+	return err
 }
 
 // unsavedOffset returns the offset of the first record in a file named BASE.unsaved-OFFSET.
@@ -140,7 +188,7 @@ func (w *window) line(offset, limit uint64) ([]byte, error) {
 	w.from, w.to, w.lines = offset, max(limit, offset+1), map[uint64][]byte{}
 	size := 0
 	for record, err := range w.log.Range(w.from-w.shift, w.to-w.shift) {
-		if errors.As(err, new(*segment.CorruptError)) || errors.As(err, new(*segment.SegmentAwayError)) {
+		if err != nil && ignoreLoss(err) == nil {
 			break // The remaining records are lost or moved away, and so count as absent.
 		} else if err != nil {
 			w.to = w.from
