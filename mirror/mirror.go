@@ -237,7 +237,7 @@ func (j *job) copyRecords(ctx context.Context) error {
 // checkLogs refuses a source or destination that is not one log or topic, or that contradicts the options. It sets
 // j.ofTopic.
 func (j *job) checkLogs() error {
-	if j.from.holdsLogs() {
+	if j.from.holdsLogs() && !j.from.isTopicCopy() {
 		return j.from.Error("open", ErrManyLogs)
 	}
 	if err := j.checkGroupsOption(); err != nil {

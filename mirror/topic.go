@@ -92,6 +92,12 @@ func (j *job) topicUnchanged(m *topicfile.Meta) bool {
 
 // wantedTopic returns the topic.json that the destination should have. old is its current one, and m that of the source.
 func (j *job) wantedTopic(old, m *topicfile.Meta) (*topicfile.Meta, error) {
+	if old.Guessed || m.Guessed && old.Partitions > 0 {
+		// A copy of the records files shows only the number of partitions, and not which ones are hidden.
+		kept := *old
+		kept.Partitions = m.Partitions
+		return &kept, nil
+	}
 	if dest, ok := j.to.backend.(lifecycle); ok {
 		return dest.keepDeleted(old, m)
 	}
@@ -132,7 +138,7 @@ func (j *job) link(m *topicfile.Meta, i int) *link {
 func (j *job) compareTopics(old, m *topicfile.Meta) error {
 	switch {
 	case old.Partitions == 0:
-	case old.Name != m.Name:
+	case old.Name != m.Name && !old.Guessed:
 		return diverged(j.from, j.to, "it is the topic %s, but the source is %s", old.Name, m.Name)
 	case old.Partitions > m.Partitions:
 		return diverged(j.from, j.to, "it has %d partitions, but the source has only %d", old.Partitions, m.Partitions)
@@ -148,7 +154,7 @@ func (j *job) compareTopics(old, m *topicfile.Meta) error {
 // prepareTopic checks the partitions that the destination has, creates the others, and then
 // makes its topic.json equal to m.
 func (j *job) prepareTopic(ctx context.Context, m *topicfile.Meta) error {
-	old, err := topicfile.Read(j.to.Location)
+	old, err := topicfile.ReadStored(j.to.Location)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || errors.Is(err, topic.ErrNotTopic) || errors.Is(err, segment.ErrTopicLost) || archive.IsLostTopic(err) {
 		err = j.to.claimTopic(diverged(j.from, j.to, "it exists and is not a topic"))
 	}

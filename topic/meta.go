@@ -77,8 +77,8 @@ func publicMeta(m topicfile.Meta, err error) (Meta, error) {
 	return Meta{m.Format, m.Name, m.Partitions, Hidden(m.Hidden), m.Deleted, m.Audit}, err
 }
 
-// readMeta is [topicfile.Read] with the public type.
-func readMeta(dir store.Location) (Meta, error) { return publicMeta(topicfile.Read(dir)) }
+// readMeta is [topicfile.ReadStored] with the public type.
+func readMeta(dir store.Location) (Meta, error) { return publicMeta(topicfile.ReadStored(dir)) }
 
 // need returns a [*PartitionError] unless partition i of the topic in dir exists.
 func (m *Meta) need(dir store.Location, i int) error {

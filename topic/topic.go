@@ -14,6 +14,7 @@ import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/partition"
 )
 
@@ -92,6 +93,12 @@ func Open(dir string, opts *Options) (*Topic, error) {
 // openWriters turns a new reader into a producer. files is the open-file limit, or 0.
 func (t *Topic) openWriters(files int) (*Topic, error) {
 	t.writes = true
+	if t.info == (store.Info{}) {
+		// A copy without topic.json may lack partitions, so keys could go to the wrong ones.
+		if _, err := readMeta(t.dir); err != nil {
+			return nil, err
+		}
+	}
 	if err := t.checkAppendable(t.current.Load()); errors.Is(err, partition.ErrNoKey) {
 		return nil, err
 	}
@@ -128,7 +135,8 @@ func (t *Topic) openWriters(files int) (*Topic, error) {
 }
 
 // OpenReader opens a topic for reading. It takes no lock and writes nothing.
-// Partitions are opened on demand.
+// Partitions are opened on demand. dir may also be a copy of a topic's records
+// files alone; that topic is named after dir.
 func OpenReader(dir string, opts *Options) (*Topic, error) {
 	o := opts.withDefaults()
 	o.Partition.FS = vfs.Anchor(o.fs(), dir)
@@ -156,7 +164,11 @@ func (t *Topic) read() (store.Info, Meta, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return info, Meta{}, err
 	}
-	m, err := readMeta(t.dir)
+	read := topicfile.Read
+	if t.writes {
+		read = topicfile.ReadStored
+	}
+	m, err := publicMeta(read(t.dir))
 	return info, m, err
 }
 

@@ -31,6 +31,13 @@ func within(loc store.Location, in *topic.ID) (log store.Location, whole bool, e
 	if err != nil {
 		return loc, false, noLog(loc, err)
 	}
+	var m topicfile.Meta
+	if isTopic {
+		if m, err = topicfile.Read(loc); err != nil {
+			return loc, false, err
+		}
+		place.Topic = m.Name // A copy of the records files has no topic.json from which Locate could take it.
+	}
 	key := groups.Paths{Topic: in.Topic}.Key(in.Partition)
 	if place.Topic != in.Topic || !isTopic && place.Partition != in.Partition {
 		is := "partition " + place.Key(max(place.Partition, 0))
@@ -42,8 +49,7 @@ func within(loc store.Location, in *topic.ID) (log store.Location, whole bool, e
 	if !isTopic {
 		return loc, false, nil
 	}
-	m, err := topicfile.Read(loc)
-	if err == nil && !m.Has(in.Partition) {
+	if !m.Has(in.Partition) {
 		err = missing("%s: partition %s does not exist; the topic has partitions %v", path, key, m.All())
 	}
 	return loc.Join(strconv.Itoa(in.Partition)), false, err
@@ -96,6 +102,9 @@ func ambiguousOffset(loc store.Location, text string) error {
 func topicError(loc store.Location, err error) error {
 	path := loc.Given()
 	if errors.Is(err, topic.ErrNotTopic) && loc.Can(store.Segments) {
+		if n, listErr := topicfile.CopiedPartitions(loc); listErr == nil && n > 0 {
+			return err // It names its own remedy.
+		}
 		return &usageError{err: err, hint: "run '" + createTopicCommand(path) + "' to create a topic in a new or empty directory"}
 	}
 	if e, ok := errors.AsType[*fs.PathError](err); ok && e.Path == path && errors.Is(err, fs.ErrNotExist) {

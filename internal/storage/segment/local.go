@@ -5,8 +5,11 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
+	"strconv"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/vfs"
 )
 
@@ -54,11 +57,53 @@ func Locate(fsys vfs.FS, path string) (LocalLog, error) {
 }
 
 // CheckTopicLost returns an error that wraps [ErrTopicLost] if path is a topic without its
-// topic.json. Such a directory must not be read or written as a partition.
+// topic.json, or [ErrNotLog] if it is a copy of a topic's records. Such a directory must not be read or written as a partition.
 func CheckTopicLost(fsys vfs.FS, path string) error {
 	_, err := fsys.Stat(filepath.Join(path, filename.TopicLock))
 	if err == nil {
 		return &CorruptError{Path: filepath.Join(path, filename.Topic), Offset: UnknownOffset, Err: ErrTopicLost}
 	}
-	return ignoreMissing(err)
+	if err := ignoreMissing(err); err != nil {
+		return err
+	}
+	n, err := CopiedPartitions(fsys, path)
+	if n > 0 {
+		return TopicCopyError(path, ErrNotLog)
+	}
+	return err
+}
+
+// TopicCopyError returns the error for using the copy of a topic at path in a way that needs its topic.json. It wraps cause.
+func TopicCopyError(path string, cause error) error {
+	return &fs.PathError{Op: "open", Path: path,
+		Err: fmt.Errorf("%w; it holds only the records of a topic; run 'jlq mirror %s NEW' to make a topic of them", cause, human.ShellPath(path))}
+}
+
+// CopiedPartitions returns the number of partitions in dir if that is a copy of a topic's records files, and otherwise 0.
+// Such a copy has the directories 0, 1 and so on, and beside them at most the files of groups. Each has segments, but no ID,
+// which sets it apart from separate logs that are named by numbers.
+func CopiedPartitions(fsys vfs.FS, dir string) (n int, err error) {
+	// Nearly every caller has an ordinary log, whose listing may be long. Opening that log reports any error.
+	if info, err := fsys.Lstat(filepath.Join(dir, "0")); err != nil || !info.Mode.IsDir() {
+		return 0, nil
+	}
+	names, err := fsys.List(dir)
+	if err != nil {
+		return 0, err
+	}
+	names = slices.DeleteFunc(names, func(name string) bool {
+		return name == filename.LostAndFound || filename.Classify(name).Owner == filename.OfGroups
+	})
+	isRecords := func(name string) bool { return filename.Classify(name).Kind == filename.Records }
+	for i := range names {
+		part := filepath.Join(dir, strconv.Itoa(i))
+		if info, err := fsys.Lstat(part); err != nil || !info.Mode.IsDir() {
+			return 0, ignoreMissing(err)
+		}
+		files, err := fsys.List(part)
+		if err != nil || slices.Contains(files, filename.ID) || !slices.ContainsFunc(files, isRecords) {
+			return 0, err
+		}
+	}
+	return len(names), nil
 }

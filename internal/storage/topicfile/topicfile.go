@@ -2,11 +2,13 @@
 package topicfile
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
+	"path/filepath"
 	"slices"
 
 	"example.com/jlq/internal/base/filename"
@@ -34,6 +36,7 @@ type Meta struct {
 	Hidden     Hidden `json:"hidden,omitzero"`
 	Deleted    []int  `json:"deleted,omitempty"`
 	Audit      bool   `json:"audit,omitempty"`
+	Guessed    bool   `json:"-"` // there is no topic.json, but only a copy of the records files
 }
 
 // Hidden lists the partitions hidden from each audience, in ascending order.
@@ -69,10 +72,37 @@ func (m *Meta) without(hidden []int) []int {
 	return out
 }
 
-// Read reads the topic.json in dir. The error matches [ErrNotTopic] if dir is
+// Read is like [ReadStored], but also accepts a copy of a topic's records files, which has no topic.json. That topic is
+// named after its directory. Its name and its number of partitions are guesses, on which no append may rely.
+func Read(dir store.Location) (Meta, error) {
+	m, notTopic := ReadStored(dir)
+	if !errors.Is(notTopic, ErrNotTopic) {
+		return m, notTopic
+	}
+	n, err := CopiedPartitions(dir)
+	if n == 0 {
+		return m, cmp.Or(err, notTopic)
+	}
+	path, err := filepath.Abs(vfs.Reach(dir.FS(), dir.Path()))
+	m = Meta{Format: Format, Name: filepath.Base(path), Partitions: n, Guessed: true}
+	if offsets.CheckName(m.Name) != nil {
+		m.Name = "copy"
+	}
+	return m, cmp.Or(err, Check(&m))
+}
+
+// CopiedPartitions returns the number of partitions if dir is a copy of a topic's records files, and otherwise 0.
+func CopiedPartitions(dir store.Location) (int, error) {
+	if !dir.Can(store.Segments) {
+		return 0, nil
+	}
+	return segment.CopiedPartitions(dir.FS(), dir.Path())
+}
+
+// ReadStored reads the topic.json in dir. The error matches [ErrNotTopic] if dir is
 // not a topic, and [segment.ErrNewerFormat] if the format is too new. A damaged or lost
 // file is reported as a [*segment.CorruptError].
-func Read(dir store.Location) (Meta, error) {
+func ReadStored(dir store.Location) (Meta, error) {
 	file := dir.Join(filename.Topic)
 	data, err := file.Read(MaxBytes)
 	switch {
@@ -94,6 +124,9 @@ func Missing(dir store.Location) error {
 	}
 	if _, err := dir.Join(filename.TopicLock).Stat(); err == nil {
 		return corrupt(dir.Join(filename.Topic), segment.ErrTopicLost)
+	}
+	if n, err := CopiedPartitions(dir); err == nil && n > 0 {
+		return segment.TopicCopyError(dir.Path(), ErrNotTopic)
 	}
 	return dir.Error("open", ErrNotTopic)
 }
@@ -147,14 +180,18 @@ func Encode(m Meta) ([]byte, error) {
 	return append(data, '\n'), err
 }
 
-// Exists reports whether dir has a topic.json, even a damaged one. It fails if an outage would make a topic look like
-// a log. Other errors are left to the attempt to open dir as a log.
+// Exists reports whether dir has a topic.json, even a damaged one, or is a copy of a topic's records files. It fails if
+// an outage would make a topic look like a log. Other errors are left to the attempt to open dir as a log.
 func Exists(dir store.Location) (bool, error) {
 	_, err := dir.Join(filename.Topic).Stat()
 	if errors.Is(err, store.ErrLink) {
 		return true, nil // reading it reports the link
 	}
-	if err == nil || errors.Is(err, fs.ErrNotExist) || dir.Can(store.Segments) {
+	if errors.Is(err, fs.ErrNotExist) {
+		n, err := CopiedPartitions(dir)
+		return err == nil && n > 0, nil
+	}
+	if err == nil || dir.Can(store.Segments) {
 		return err == nil, nil
 	}
 	if _, asLog := dir.OpenLog(context.Background()); errors.Is(asLog, segment.ErrTopic) || errors.Is(asLog, store.ErrUnavailable) {
