@@ -341,6 +341,9 @@ func TestSealedWithoutIndex(t *testing.T) {
 				} else {
 					require.NoError(t, err)
 				}
+				_, next, err := r.Log().Bounds(t.Context())
+				require.NoError(t, err)
+				require.EqualValues(t, 12, next)
 				require.NoError(t, s.move(s.cold, s.dir, 5, ".index"))
 				n, err = c.ask(r)
 				require.NoError(t, err)

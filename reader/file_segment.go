@@ -92,6 +92,9 @@ func (l *fileSource) openSlot(s *slot) (*openSegment, error) {
 	if err := l.checkIndex(seg); err != nil {
 		return nil, errors.Join(err, h.Close())
 	}
+	if h.Derived != nil && seg.indexedTo.Load() < h.RecInfo.Size {
+		l.notify(*notice.Newf(notice.LinesUnindexed, h.Path(), "ignoring the last line, which has no newline; the copy may be incomplete"))
+	}
 	return seg, nil
 }
 
