@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 
@@ -156,6 +157,12 @@ func FromLog(log *reader.Log) *Source {
 	// topic.json is damaged.
 	if place, err := offsets.Locate(private.Of(log).Location()); err == nil {
 		s.log.ID = topic.ID{Topic: place.Topic, Partition: max(place.Partition, 0)}
+	}
+	if n, ok := offsets.ParsePartition(filepath.Base(s.path)); ok && s.log.ID.Topic == "" {
+		// The log may be part of a copy of a topic's records files, which has no topic.json.
+		if m, err := topicfile.Read(private.Of(log).Location().Join().Dir()); err == nil && m.Guessed {
+			s.log.ID = topic.ID{Topic: m.Name, Partition: n}
+		}
 	}
 	return s
 }
