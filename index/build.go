@@ -131,7 +131,7 @@ func (o *Options) refuseRecords(records, indexPath string) error {
 	if _, err := io.ReadFull(io.NewSectionReader(f, 0, info.Size), head); err != nil {
 		return err
 	}
-	if records == Path(indexPath) || len(head) > 0 && !slices.Contains(head, 0) {
+	if records == Path(indexPath) || foreign.LinesName(indexPath) || len(head) > 0 && !slices.Contains(head, 0) {
 		return fmt.Errorf("%w: %s holds records, not an index; pass the records file first and its index second", fs.ErrInvalid, indexPath)
 	}
 	return nil

@@ -149,13 +149,7 @@ func (e endpoint) partition(i int) endpoint { return newEndpoint(e.Join(strconv.
 
 func (e endpoint) isTopic() (bool, error) {
 	found, err := exists(e.Join(filename.Topic))
-	return found || e.isTopicCopy(), ignore(err, syscall.ENOTDIR)
-}
-
-// isTopicCopy reports whether e is known to be a copy of a topic's records files, which has no topic.json.
-func (e endpoint) isTopicCopy() bool {
-	n, err := topicfile.CopiedPartitions(e.Location)
-	return err == nil && n > 0
+	return found || topicfile.IsCopy(e.Location), ignore(err, syscall.ENOTDIR)
 }
 
 // exists reports whether a small file, log or topic is at loc.

@@ -19,6 +19,7 @@ import (
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/partition"
 )
 
@@ -237,7 +238,7 @@ func (j *job) copyRecords(ctx context.Context) error {
 // checkLogs refuses a source or destination that is not one log or topic, or that contradicts the options. It sets
 // j.ofTopic.
 func (j *job) checkLogs() error {
-	if j.from.holdsLogs() && !j.from.isTopicCopy() {
+	if j.from.holdsLogs() && !topicfile.IsCopy(j.from.Location) {
 		return j.from.Error("open", ErrManyLogs)
 	}
 	if err := j.checkGroupsOption(); err != nil {

@@ -156,6 +156,7 @@ func (d *trimPlanner) sealEarly(s *trimSeg) (seal bool, note string) {
 	share := max(beyond(float64(p.MaxRecords), records), beyond(float64(p.MaxBytes), float64(s.bytes)), beyond(float64(p.MaxAge), float64(age)))
 	below := float64(max(p.Before, s.from)-s.from) / records
 	switch {
+	case p.MaxSegments == 1: // The next trim would drop the whole segment, and with it records within the other limits.
 	case share >= sealShare, below >= sealShare && (s.bytes >= sealBytes || age >= sealAge):
 		return true, ""
 	case below >= sealShare:

@@ -125,6 +125,8 @@ func (r *partitionCursor) gapError(seg *openSegment, n, offset uint64) error {
 		return r.files.missingSegment(seg.Base + n)
 	}
 	switch {
+	case seg.Underived != nil:
+		return seg.Underived
 	case seg.Idx == nil && size > 0:
 		return r.indexError(seg, offset, segment.ErrNoIndex)
 	case seg.Idx == nil || seg.Derived != nil:

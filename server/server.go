@@ -77,7 +77,7 @@ type Options struct {
 	SigningKey *audit.SigningKey
 
 	// NewKeepBytes and NewMaxAge are stored as the retention limits of each partition or topic
-	// that the server creates, with segment limits that suit them. 0 means no limit.
+	// that the server creates. 0 means no limit.
 	NewKeepBytes int64
 	NewMaxAge    time.Duration
 

@@ -199,7 +199,8 @@ func (c *configCommand) store(cmd *cobra.Command, loc store.Location) error {
 	if c.settings.values.SearchIndex && !isNew {
 		c.hint("run 'jlq index --search " + human.ShellPath(path) + "' to index the existing records now")
 	}
-	rolls := config.Has(partition.SegmentLimits) || config.SegmentBytesOrDefault() > 0
+	bytes, records, age := config.SegmentLimits()
+	rolls := bytes > 0 || records > 0 || age > 0
 	if config.Has(partition.SettingMaxSegments|partition.SettingCompress) && !rolls && loc.Can(store.Segments) {
 		c.report("%s: keep-segments and compress apply only to sealed segments, and no segment limit is stored", path)
 		c.hint("run 'jlq config --segment-bytes 64M " + human.ShellPath(path) + "' to store one")

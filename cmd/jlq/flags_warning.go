@@ -35,6 +35,9 @@ func (a *app) settleWarnings(cmd *cobra.Command, err error) error {
 	if flag == nil || flag.Value.String() != "true" || !a.ui.Notices.Affected() {
 		return err
 	}
+	if flag.Usage == changeNothingUsage { // Exit code 4 would say that nothing was changed.
+		return err
+	}
 	// That nothing matched is a result too, and may be just as wrong.
 	if code := exitCode(err); code != exitOK && code != exitMissing {
 		return err

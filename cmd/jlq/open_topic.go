@@ -102,7 +102,7 @@ func ambiguousOffset(loc store.Location, text string) error {
 func topicError(loc store.Location, err error) error {
 	path := loc.Given()
 	if errors.Is(err, topic.ErrNotTopic) && loc.Can(store.Segments) {
-		if n, listErr := topicfile.CopiedPartitions(loc); listErr == nil && n > 0 {
+		if topicfile.IsCopy(loc) {
 			return err // It names its own remedy.
 		}
 		return &usageError{err: err, hint: "run '" + createTopicCommand(path) + "' to create a topic in a new or empty directory"}

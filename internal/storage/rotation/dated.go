@@ -112,8 +112,8 @@ func (l *listing) behind(m Fingerprint) []*Sibling {
 }
 
 // writtenBehind returns a warning if a file that precedes the one that m identifies was written to since m was taken. It
-// updates m, so that the write is reported once. It ignores the files that are watched in other ways, which are left and
-// passed, and compressed files, whose time may be that of their compression.
+// updates m, so that the write is reported once. It ignores the files in the parameters left and passed, which are
+// watched in other ways, and compressed files, whose time may be that of their compression.
 func (l *listing) writtenBehind(m *Fingerprint, left Left, passed passedFiles) (warning error) {
 	files := l.behind(*m)
 	passed.update(files)

@@ -20,7 +20,7 @@ const familyMark = "{n}"
 
 // numberPattern matches a number or a date in a name, with the punctuation before it.
 var numberPattern = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`[ ._:+-]*(\d+(T\d+)?Z?|\{date\}|\{n\})` + reason)
+	return regexp.MustCompile(`[ ._:+-]*(\d+(T\d+)?Z?|\{date\}|\{n\})` + reasonPattern)
 })
 
 // Family returns the name of the family of a file or a log, such as app{n}.log for app.log and app-7.log.gz.

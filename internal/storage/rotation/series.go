@@ -22,14 +22,14 @@ import (
 // name is more likely a port or a process ID, as in app.log.8080.
 const maxStep = 9
 
-// reason matches the cause of a rotation, which Caddy adds after the date.
-const reason = `(?:-size|-time)?`
+// reasonPattern matches the cause of a rotation, which Caddy adds after the date.
+const reasonPattern = `(?:-size|-time)?`
 
 var (
 	// tagPattern matches the number or date in a rotated file's name. If logrotate finds a file in the way of one that it
 	// creates, it renames that file with a date and .backup. The group leaves out any reason for the rotation.
 	tagPattern = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`^((?:[._-]|__)\d[\d._:TZ-]*(?:\.backup)?)` + reason + `$`)
+		return regexp.MustCompile(`^((?:[._-]|__)\d[\d._:TZ-]*(?:\.backup)?)` + reasonPattern + `$`)
 	})
 	// datePattern matches a tag that starts with a year and a month, or with a Unix time.
 	datePattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(20\d\d[._-]?(0[1-9]|1[0-2])|[12]\d{9})`) })

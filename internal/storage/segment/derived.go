@@ -56,6 +56,7 @@ func (s Set) OpenDerived(ctx context.Context, p Pair, known *LineCounts) (*Handl
 		return s.Open(p)
 	}
 	if Undecodable(err) != nil {
+		h.Underived = err
 		return h, nil
 	} else if err != nil {
 		return nil, errors.Join(err, h.Close())

@@ -18,6 +18,8 @@ type Handle struct {
 	RecInfo vfs.Info // describes the records when they were opened, with their uncompressed size
 	IdxInfo vfs.Info
 	Derived *LineCounts // not nil if Idx is derived from the records, because the index file is missing
+	// Underived is the damage of a compressed file that has prevented a derived index, or nil.
+	Underived error
 
 	IsCompressed bool
 	Frames       *seekable.Reader // nil unless the segment is compressed and its seek table is intact

@@ -5,8 +5,9 @@ import "time"
 // DefaultSegmentBytes limits the segments of a log that has retention but no segment limit.
 const DefaultSegmentBytes = 64 << 20
 
-// Retention drops whole segments, so a log exceeds a limit by about one of its segmentsPerLimit parts. Each roll takes
-// several syncs, so a segment is below the small sizes only if the whole limit is, and never below the least ones.
+// Retention drops whole segments, so a log exceeds a limit by about one of its segmentsPerLimit parts. Rolls are slow,
+// so a segment has at least smallBytes or smallRecords. A smaller limit is its own segment size, down to leastBytes or
+// leastRecords.
 const (
 	segmentsPerLimit = 8
 	smallBytes       = 1 << 20
@@ -36,7 +37,7 @@ func (c Values) SegmentLimits() (bytes int64, records uint64, age time.Duration)
 	}
 	parts := segmentsPerLimit
 	if c.laidOut() {
-		// Something may count these segments. If each added one spans a whole limit, that count keeps no less than before.
+		// MaxSegments or a trim may count segments. If an added one spans a whole limit, that count keeps no less.
 		parts = 1
 	}
 	// A tiny limit beside a segment limit is a way to drop all that the groups have consumed, so it gets no tiny segments.

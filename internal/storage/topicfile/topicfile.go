@@ -79,7 +79,7 @@ func Read(dir store.Location) (Meta, error) {
 	if !errors.Is(notTopic, ErrNotTopic) {
 		return m, notTopic
 	}
-	n, err := CopiedPartitions(dir)
+	n, err := copiedPartitions(dir)
 	if n == 0 {
 		return m, cmp.Or(err, notTopic)
 	}
@@ -91,8 +91,14 @@ func Read(dir store.Location) (Meta, error) {
 	return m, cmp.Or(err, Check(&m))
 }
 
-// CopiedPartitions returns the number of partitions if dir is a copy of a topic's records files, and otherwise 0.
-func CopiedPartitions(dir store.Location) (int, error) {
+// IsCopy reports whether dir is known to be a copy of a topic's records files. Opening dir reports any error.
+func IsCopy(dir store.Location) bool {
+	n, err := copiedPartitions(dir)
+	return err == nil && n > 0
+}
+
+// copiedPartitions returns the number of partitions if dir is a copy of a topic's records files, and otherwise 0.
+func copiedPartitions(dir store.Location) (int, error) {
 	if !dir.Can(store.Segments) {
 		return 0, nil
 	}
@@ -125,7 +131,7 @@ func Missing(dir store.Location) error {
 	if _, err := dir.Join(filename.TopicLock).Stat(); err == nil {
 		return corrupt(dir.Join(filename.Topic), segment.ErrTopicLost)
 	}
-	if n, err := CopiedPartitions(dir); err == nil && n > 0 {
+	if IsCopy(dir) {
 		return segment.TopicCopyError(dir.Path(), ErrNotTopic)
 	}
 	return dir.Error("open", ErrNotTopic)
@@ -188,8 +194,7 @@ func Exists(dir store.Location) (bool, error) {
 		return true, nil // reading it reports the link
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		n, err := CopiedPartitions(dir)
-		return err == nil && n > 0, nil
+		return IsCopy(dir), nil
 	}
 	if err == nil || dir.Can(store.Segments) {
 		return err == nil, nil
