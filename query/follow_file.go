@@ -1,6 +1,7 @@
 package query
 
 import (
+	"bytes"
 	"io"
 	"math"
 
@@ -25,6 +26,7 @@ type growingFile struct {
 	// left is set when reading has moved on to another file. Read returns io.EOF until the caller clears it.
 	left   bool
 	late   []byte // lines of an earlier file that Read has yet to return
+	inLine bool   // the last Read ended within a line, so late has to wait
 	waiter reader.Waiter
 	short  *shortage.Pause // waits for disk space or a file descriptor; nil unless the query follows
 }
@@ -72,16 +74,21 @@ func (g *growingFile) Read(p []byte) (int, error) {
 			return err
 		}
 		if n > 0 {
+			if i := bytes.IndexByte(p[:n], '\n'); len(g.late) > 0 && i >= 0 {
+				n = i + 1
+			}
+			g.inLine = p[n-1] != '\n'
 			return nil
 		}
 		step, err = g.atEnd()
-		if err == nil && (step == rotation.End || step == rotation.Settling) {
-			g.late, err = g.walker.Late(g.read)
+		if err == nil && len(g.late) == 0 && (step == rotation.End || step == rotation.Settling) {
+			g.late, err = g.walker.Late()
 		}
 		return err
 	}
+	lateIsDue := func() bool { return len(g.late) > 0 && !g.inLine }
 	for !g.left {
-		if len(g.late) > 0 {
+		if lateIsDue() {
 			n = copy(p, g.late)
 			g.late = g.late[n:]
 			return n, nil
@@ -96,7 +103,7 @@ func (g *growingFile) Read(p []byte) (int, error) {
 			g.read += int64(n)
 			return n, nil
 		}
-		if err == nil && len(g.late) == 0 && (step == rotation.End || step == rotation.Settling) {
+		if err == nil && !lateIsDue() && (step == rotation.End || step == rotation.Settling) {
 			err = g.pause(step == rotation.Settling)
 		}
 		if err != nil {
@@ -116,6 +123,7 @@ func (g *growingFile) next() (rotation.Step, error) {
 	if step == rotation.Moved {
 		g.read = g.walker.Start()
 		g.left = g.read == 0
+		g.inLine = g.inLine && !g.left
 	}
 	return step, err
 }

@@ -100,7 +100,9 @@ func (a *app) openRotatedSet(args []string, f readFlags, q *query.Query) *source
 			return nil
 		}
 		if pair := rotation.Overlap(store.Local(nil, dir).FS(), paths); pair != nil {
-			a.report("%s and %s are separate logs, because their times overlap", pair[0], pair[1])
+			if q.Cursor != nil {
+				a.report("%s and %s are separate logs, because their times overlap; give each its own cursor", pair[0], pair[1])
+			}
 			return nil
 		}
 		log, byWildcard = dir+rotation.Family(names[0]), true
@@ -110,7 +112,7 @@ func (a *app) openRotatedSet(args []string, f readFlags, q *query.Query) *source
 		if older, err := rotation.Siblings(store.Local(nil, dir).FS(), log); err != nil || len(older) == 0 {
 			return nil // The attempt to open the file reports that it is missing.
 		}
-	case canBeFamily && rotation.Dated(names[0]) == "":
+	case canBeFamily && rotation.Dated(names[0]) == "" && (q.Cursor != nil || q.Range.From.Kind != query.AtOffset):
 		log, byWildcard = only, true
 		if compress.IsExt(filepath.Ext(only)) {
 			log = dir + rotation.Family(names[0])

@@ -275,3 +275,37 @@ func TestCursorInFamilyWithGaps(t *testing.T) {
 	require.NoError(t, os.Remove(filepath.Join(d.dir, "app7.log")))
 	d.prints(resume, minutes(6))
 }
+
+// TestFollowWorkersThroughRotation rotates a file that the follower has passed. The next record would show any repeat.
+func TestFollowWorkersThroughRotation(t *testing.T) {
+	testplan.Concurrent(t)
+	testplan.NeedUnix(t, "it deletes files that are open")
+	d := logFolder{t, t.TempDir()}
+	d.log("worker1.log", 1)
+	d.log("worker2.log", 2)
+	expect := d.follow("*.log", "worker1.log")
+	expect(minutes(1, 2))
+	d.log("worker1.log", 3)
+	d.rotate("worker1.log", "worker1.log.1.gz")
+	expect(minutes(3))
+	d.log("worker1.log", 4)
+	expect(minutes(4))
+	d.log("worker2.log", 5)
+	expect(minutes(5))
+	require.NoError(t, os.Remove(filepath.Join(d.dir, "worker1.log")))
+	d.log("worker2.log", 6)
+	expect(minutes(6))
+}
+
+func TestWildcardFollowerPrintsLateWrites(t *testing.T) {
+	testplan.Concurrent(t)
+	d := logFolder{t, t.TempDir()}
+	d.log("app.log", 1)
+	expect := d.follow("*.log", "app.log")
+	expect(minutes(1))
+	d.rotate("app.log", "app.log.1")
+	d.log("app.log", 2)
+	expect(minutes(2))
+	d.log("app.log.1", 3)
+	expect(minutes(3))
+}

@@ -115,26 +115,25 @@ func (l *listing) behind(m Fingerprint) []*Sibling {
 // updates m, so that the write is reported once. It ignores the files in the parameters left and passed, which are
 // watched in other ways, and compressed files, whose time may be that of their compression.
 func (l *listing) writtenBehind(m *Fingerprint, left Left, passed passedFiles) (warning error) {
-	files := l.behind(*m)
-	passed.update(files)
+	warning = passed.update(l)
 	var names []string
 	known := m.Before.Modified
-	for _, s := range files {
+	for _, s := range l.behind(*m) {
 		watched := s.name() == left.Name
 		if l.family {
-			watched = left.sameInode(s) || passed[s.Info.Ino] != nil
+			watched = left.sameInode(s)
 		}
 		switch {
-		case s.modified() <= known || s.Info.Size == 0 || s.blank || s.Compressed || watched:
+		case s.modified() <= known || s.Info.Size == 0 || s.blank || s.Compressed || watched || passed.covers(s):
 		case l.family && passed != nil: // The file has appeared behind a follower, which can still deliver it.
-			passed[s.Info.Ino] = &passedFile{Sibling: s}
+			passed.add(s, 0)
 		default:
 			names = append(names, s.name())
 			m.Before.Modified = max(m.Before.Modified, s.modified())
 		}
 	}
 	if names == nil {
-		return nil
+		return warning
 	}
 	return doubtf("%s: %s changed after reading had reached %s; any records that were added there were missed", l.path, strings.Join(names, ", "), cmp.Or(m.Name, "this file"))
 }

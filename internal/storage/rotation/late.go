@@ -30,8 +30,9 @@ func (e *LateError) Error() string {
 // leftFile watches the rotated file that a [Walker] most recently read to its end, to detect later writes to it.
 type leftFile struct {
 	Left
-	file *File     // nil until the file has been found and opened
-	due  time.Time // the time of the next check
+	file  *File     // nil until the file has been found and opened
+	due   time.Time // the time of the next check
+	grown bool      // the file may have lines for Walker.Late
 }
 
 // CheckLeft sends a notice if the rotated file that w most recently read to its end has grown, because the added
@@ -61,7 +62,9 @@ func (w *Walker) CheckLeft(now bool) (Left, error) {
 		return left.Left, err
 	}
 	state := left.file.State()
-	if info.Size > left.Size && !state.Rewritten {
+	grown, gone := info.Size > left.Size && !state.Rewritten, info.Links == 0 || state.Copied
+	left.grown = grown && w.opts.ReadLate && !now && !gone
+	if grown && !left.grown {
 		// If the directory cannot be listed, the notice has the file's last known name.
 		if s, err := findInode(w.fsys, w.path, info.Ino); err == nil && s != nil {
 			state.Name = s.Path
@@ -70,7 +73,7 @@ func (w *Walker) CheckLeft(now bool) (Left, error) {
 		left.Size, left.due = info.Size, time.Now().Add(time.Minute) // The writer may continue, so report at most once a minute.
 	}
 	// The original file was deleted or truncated. Stop watching, because an open file keeps its disk space.
-	if info.Links == 0 || state.Copied {
+	if gone {
 		err = left.forget()
 	}
 	return left.Left, err

@@ -63,7 +63,9 @@ func (w *Walker) Next(at int64) (Step, error) {
 	if err != nil {
 		return End, err
 	}
-	leaving := next != nil && (next.Settled || !w.opts.Settle || w.opts.Hurry && next.noSeries)
+	// A file of a family may belong to a worker that goes on writing. Late delivers those lines, so the wait is short.
+	passes := next != nil && w.passed != nil && next.series == familyMark
+	leaving := next != nil && (next.Settled || !w.opts.Settle || w.opts.Hurry && next.noSeries) || passes && time.Since(w.watch.noticed) >= quietFor
 	if _, err := w.CheckLeft(leaving); err != nil || next == nil {
 		return End, err
 	}
@@ -84,8 +86,8 @@ func (w *Walker) Next(at int64) (Step, error) {
 		if moved, err = w.Open(next); err == nil {
 			w.notify(next.Missed)
 			moved.passed = w.passed
-			if w.passed != nil && next.series == familyMark && !state.Copied && !state.Rewritten {
-				w.passed[info.Ino] = &passedFile{Sibling: new(Sibling), read: at}
+			if passes && !state.Copied && !state.Rewritten {
+				w.passed[info.Ino] = &passedFile{Sibling: &Sibling{Path: state.Name}, identity: state.Fingerprint, position: at}
 			} else {
 				moved.left.Left = w.Leave(next, info.Size).Left
 			}
@@ -220,7 +222,7 @@ func (w *watch) peek(f *File, left Left, passed passedFiles) (*Successor, error)
 			if warning := l.writtenBehind(&f.state.Fingerprint, left, passed); warning != nil {
 				f.notices = append(f.notices, warning)
 			}
-			w.next, err = w.successor(f, info, l)
+			w.next, err = w.successor(f, info, l, passed)
 			return cmp.Or(l.moved(), err)
 		}
 		// Anything but a plain step to the next file may only mean that the earlier listing is out of date.
@@ -261,7 +263,7 @@ func (w *watch) quiet(old vfs.Info, now time.Time) bool {
 
 // successor returns the file in the directory listing l that follows f, or nil if there is none yet. info describes the
 // open descriptor of f, which shows what the listing cannot, such as whether f was deleted or moved away.
-func (w *watch) successor(f *File, info vfs.Info, l *listing) (*Successor, error) {
+func (w *watch) successor(f *File, info vfs.Info, l *listing, passed passedFiles) (*Successor, error) {
 	state := &f.state
 	r := l.route(readPoint{state.Fingerprint, func(s *Sibling) Fit {
 		if state.Rewritten || s != l.current && !s.Info.Same(info) && len(s.read(info.Size-state.Hole, 1)) > 0 {
@@ -271,6 +273,13 @@ func (w *watch) successor(f *File, info vfs.Info, l *listing) (*Successor, error
 	}})
 	if err := l.moved(); err != nil {
 		return nil, err
+	}
+	// A passed file can look newer than f once it has grown or was copied. Moving to it would repeat its lines.
+	for len(r.later) > 0 && passed.covers(r.later[0]) {
+		r.later = r.later[1:]
+	}
+	if state.Fingerprint.Empty && r.at != nil && passed.covers(r.at) {
+		r.at = nil
 	}
 	if r.at != nil && r.at != l.current {
 		if state.Fingerprint.Empty && !r.at.Info.Same(info) {

@@ -145,6 +145,7 @@ func FilesFrom(fsys vfs.FS, path string, named []string) (paths []string, err er
 		files := l.files
 		if l.family {
 			files = prefer(files, func(s *Sibling) bool { return !s.blank })
+			files = files[max(0, slices.IndexFunc(files, func(s *Sibling) bool { return wanted[plainName(s.name())] })):]
 		} else if !isDated(path) {
 			files = l.distinct(files)
 		}

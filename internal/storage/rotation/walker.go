@@ -180,7 +180,7 @@ func resume(fsys vfs.FS, l *listing, p Position, opts Options) (*Walker, error) 
 	}
 	if opts.ReadLate && l.family {
 		for _, s := range l.behind(fingerprint) {
-			w.passed[s.Info.Ino] = &passedFile{Sibling: s, read: s.Info.Size}
+			w.passed.add(s, s.Info.Size)
 		}
 	}
 	if p.Byte > 0 {
