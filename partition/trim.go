@@ -309,7 +309,9 @@ func (t *trimmer) planTrim(policy *TrimPolicy, holds []Hold, seal bool) (TrimPla
 			return TrimPlan{}, &RangeError{Offset: policy.Before, Start: log.start, Next: log.next}
 		}
 		d := trimPlanner{policy: policy, log: log, holds: holds, now: time.Now(), seal: seal}
-		if seal {
+		if seal && t.meta != nil {
+			d.activeSince = t.activeSince(t.meta.current())
+		} else if seal {
 			// A dry run has no writer to ask. It works without this file, whose damage the reader has reported.
 			meta, _, err := segment.ReadMeta(t.opts.FS, t.local.Path)
 			if _, damaged := errors.AsType[*segment.CorruptError](err); err != nil && !damaged {

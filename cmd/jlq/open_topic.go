@@ -56,9 +56,9 @@ func within(loc store.Location, in *topic.ID) (log store.Location, whole bool, e
 }
 
 // eachPartition calls do for each partition of a topic, or once for any other log.
-// It reports failures and continues. With anyIsEnough, exitMissing counts only if
-// no partition succeeded.
-func (a *app) eachPartition(ctx context.Context, loc store.Location, anyIsEnough bool, do func(context.Context, store.Location) error) error {
+// It reports failures and continues. changes says that do changes segments where it finds work.
+// exitMissing then counts only if no partition succeeded.
+func (a *app) eachPartition(ctx context.Context, loc store.Location, changes bool, do func(context.Context, store.Location) error) error {
 	if ok, err := topicfile.Exists(loc); err != nil {
 		return err
 	} else if !ok {
@@ -67,6 +67,9 @@ func (a *app) eachPartition(ctx context.Context, loc store.Location, anyIsEnough
 	m, err := topicfile.Read(loc)
 	if err != nil {
 		return err
+	}
+	if changes && m.Guessed { // A writer gives each partition an ID, after which they look like separate logs.
+		return topicfile.Missing(loc)
 	}
 	worst, some := exitOK, false
 	for _, i := range m.All() {
@@ -79,7 +82,7 @@ func (a *app) eachPartition(ctx context.Context, loc store.Location, anyIsEnough
 		a.complain(err)
 		worst = max(worst, code)
 	}
-	if worst == exitOK || worst == exitMissing && some && anyIsEnough {
+	if worst == exitOK || worst == exitMissing && some && changes {
 		return nil
 	}
 	return silent(worst)

@@ -100,6 +100,8 @@ func (j *Job) Run(ctx context.Context) (_ Result, err error) {
 		// Any other loss at the end of the copy is among the records that are left.
 		if end := r.source.log.CheckEnd(); errors.Is(end, segment.ErrNoIndex) {
 			r.Warn(fmt.Sprintf("the last segment of the copy was not read: %v", end))
+		} else if lines, _, err := r.source.log.Behind(); err == nil && lines > 0 {
+			r.Warn("the copy has records after the end of its index; run 'jlq repair --execute' on the copy, and then restore again")
 		}
 	}
 	r.warnOfReturned("the copy", r.source.unapplied)

@@ -82,12 +82,15 @@ func topicAt(loc store.Location) (*topicfile.Meta, error) {
 func DirKind(dir store.Location) (string, error) { return gaugeFor(dir).kind(dir) }
 
 func (fileGauge) kind(loc store.Location) (string, error) {
-	if ok, err := topicfile.Exists(loc); ok {
-		return KindTopic, err
-	}
 	dir := loc.Path()
+	if _, err := os.Lstat(filepath.Join(dir, filename.Topic)); err == nil {
+		return KindTopic, nil
+	}
 	if _, err := os.Lstat(filepath.Join(dir, filename.Partition)); err == nil {
 		return KindPartition, nil
+	}
+	if topicfile.IsCopy(loc) {
+		return KindTopic, nil
 	}
 	// A partition is readable without partition.json.
 	d, err := vfs.OpenDir(dir)

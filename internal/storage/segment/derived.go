@@ -35,6 +35,9 @@ type LineCounts struct {
 // The handle still has no index if some lines may be unacknowledged, or cannot be decompressed.
 func (s Set) OpenDerived(ctx context.Context, p Pair, known *LineCounts) (*Handle, error) {
 	h, err := s.Open(p)
+	if err == nil && h.Idx == nil && !h.IsCompressed {
+		h, err = s.longerForm(h)
+	}
 	if err != nil || h.Idx != nil || h.RecInfo.Size == 0 {
 		return h, err
 	}
@@ -63,6 +66,25 @@ func (s Set) OpenDerived(ctx context.Context, p Pair, known *LineCounts) (*Handl
 	}
 	h.derive(known)
 	return h, nil
+}
+
+// longerForm returns plain or its compressed twin, whichever has more records, and closes the other. A repeated copy
+// keeps the early state of a segment that has since grown and was compressed.
+func (s Set) longerForm(plain *Handle) (*Handle, error) {
+	twin, err := s.OpenCompressed(plain.Pair)
+	if errors.Is(err, fs.ErrNotExist) {
+		return plain, nil
+	} else if err != nil {
+		return nil, errors.Join(err, plain.Close())
+	}
+	longer, other := plain, twin
+	if twin.Frames != nil && twin.RecInfo.Size > plain.RecInfo.Size {
+		longer, other = twin, plain
+	}
+	if err := other.Close(); err != nil {
+		return nil, errors.Join(err, longer.Close())
+	}
+	return longer, nil
 }
 
 // hasFinalLines reports whether no writer can roll back any line of h. A directory without an ID is a copy that no writer

@@ -223,6 +223,9 @@ func (s Set) OpenIndex(p Pair) (vfs.File, vfs.Info, error) { return vfs.OpenRegu
 // an editor's save, a compression, a decompression or a trim.
 func (s Set) Fresh(h *Handle) (bool, error) {
 	now, _, err := s.StatStored(h.Pair)
+	if h.IsCompressed && (h.Derived != nil || h.Underived != nil) {
+		now, err = s.FS.Stat(h.Path()) // A shorter plain file may lie beside it.
+	}
 	if err != nil || !now.Same(h.RecInfo) {
 		return false, ignoreMissing(err)
 	}
