@@ -309,3 +309,13 @@ func TestWildcardFollowerPrintsLateWrites(t *testing.T) {
 	d.log("app.log.1", 3)
 	expect(minutes(3))
 }
+
+// TestGoldenFamilyCursor continues a stored cursor that had read app1.log and app2.log.
+func TestGoldenFamilyCursor(t *testing.T) {
+	d := logFolder{t, t.TempDir()}
+	require.NoError(t, os.CopyFS(d.dir, os.DirFS("testdata/family-v1")))
+	d.log("app1.log", 1)
+	d.log("app2.log", 2, 3)
+	d.log("app3.log", 4)
+	d.prints("cat --cursor-file @cursor @app*.log", minutes(3, 4))
+}
