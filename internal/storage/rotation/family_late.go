@@ -18,6 +18,7 @@ type passedFile struct {
 	position int64       // of the first byte that was not delivered
 	changed  bool        // the file may have lines after position
 	reported bool        // it has grown, and a warning has said so
+	rotated  bool        // it has got another name, so its worker has moved on
 }
 
 // add notes that s was read up to position.
@@ -68,7 +69,7 @@ func (p passedFiles) update(l *listing) (warning error) {
 				return (other == nil || !other.Info.Unchanged(s.Info)) && f.copiedTo(s)
 			})
 			if i < 0 {
-				if f.reported {
+				if f.reported && !f.rotated {
 					warning = doubtf("%s: %s was truncated or moved away; any records of its last second were missed", l.path, f.name())
 				}
 				continue
@@ -79,7 +80,7 @@ func (p passedFiles) update(l *listing) (warning error) {
 			f.identity.setHead(s.head())
 			f.changed = true
 		}
-		f.reported = f.reported && s.Path == f.Path
+		f.rotated = f.rotated || s.Path != f.Path
 		f.Sibling = s
 		if found[s.Info.Ino] == nil || f.position > 0 { // A copy may have taken the inode of an empty file.
 			found[s.Info.Ino] = &f
