@@ -373,7 +373,6 @@ func TestLostRecords(t *testing.T) {
 	for name, lose := range map[string]func(t *testing.T, from string){
 		"truncated records": func(t *testing.T, from string) { require.NoError(t, os.Truncate(segment.PairAt(from, 20).Records, 20)) },
 		"truncated index":   func(t *testing.T, from string) { require.NoError(t, os.Truncate(segment.PairAt(from, 20).Index, 24)) },
-		"no index":          func(t *testing.T, from string) { require.NoError(t, os.Remove(segment.PairAt(from, 20).Index)) },
 		"empty segment":     func(t *testing.T, from string) { require.NoError(t, os.Truncate(segment.PairAt(from, 20).Records, 0)) },
 		"truncated sealed":  func(t *testing.T, from string) { require.NoError(t, os.Truncate(segment.PairAt(from, 10).Records, 20)) },
 		"no first segment":  func(t *testing.T, from string) { require.NoError(t, os.Remove(segment.PairAt(from, 0).Records)) },

@@ -309,16 +309,6 @@ func (t *trimmer) planTrim(policy *TrimPolicy, holds []Hold, seal bool) (TrimPla
 			return TrimPlan{}, &RangeError{Offset: policy.Before, Start: log.start, Next: log.next}
 		}
 		d := trimPlanner{policy: policy, log: log, holds: holds, now: time.Now(), seal: seal}
-		if seal && t.meta != nil {
-			d.activeSince = t.activeSince(t.meta.current())
-		} else if seal {
-			// A dry run has no writer to ask. It works without this file, whose damage the reader has reported.
-			meta, _, err := segment.ReadMeta(t.opts.FS, t.local.Path)
-			if _, damaged := errors.AsType[*segment.CorruptError](err); err != nil && !damaged {
-				return TrimPlan{}, err
-			}
-			d.activeSince = t.activeSince(meta)
-		}
 		c, err := t.audit.checkpoint()
 		if err != nil {
 			return TrimPlan{}, err
@@ -338,6 +328,16 @@ func (t *trimmer) planTrim(policy *TrimPolicy, holds []Hold, seal bool) (TrimPla
 			}
 		}
 		plan := d.plan()
+		if seal && plan.dropped() == len(log.segs)-1 {
+			// Only the active segment is kept, so its age matters. A dry run also works if partition.json is damaged,
+			// which the reader has reported.
+			meta, _, err := segment.ReadMeta(t.opts.FS, t.local.Path)
+			if _, damaged := errors.AsType[*segment.CorruptError](err); err != nil && !damaged {
+				return TrimPlan{}, err
+			}
+			d.activeSince = t.activeSince(meta)
+			plan = d.plan()
+		}
 
 		// A user may have touched or replaced a sealed segment since its size and time were cached.
 		// Check the dropped segments and the first one that is kept, and plan again if any has

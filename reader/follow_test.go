@@ -420,6 +420,7 @@ func TestFollowEndsWithItsLog(t *testing.T) {
 			require.NoError(t, errors.Join(d.fs.Remove(d.path(recordsName)), d.fs.Remove(d.path(indexName))))
 		},
 		"index removed": func(t *testing.T, d disk) {
+			d.write(t, "partition.json.id", []byte("5d1c0a7e93b4f268\n")) // With a possible writer, no index is derived.
 			require.NoError(t, d.fs.Remove(d.path(indexName)))
 			time.Sleep(rebuildWait)
 		},

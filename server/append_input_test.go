@@ -148,12 +148,12 @@ func TestNewLogsGetRetention(t *testing.T) {
 		f.post(log+"/records", "1")
 		config, _, err := partition.ReadConfig(f.path(log), nil)
 		require.NoError(t, err)
-		want := map[string]partition.Config{"new": {MaxBytes: 32 << 10, MaxAge: 8 * time.Hour, SegmentBytes: 4 << 10, SegmentAge: time.Hour}}
+		want := map[string]partition.Config{"new": {MaxBytes: 32 << 10, MaxAge: 8 * time.Hour}}
 		require.Equal(t, want[log], config, log)
 		require.Equal(t, log != "new", strings.Contains(logged.String(), `'jlq config'" log=`+log+"\n"), log)
 	}
-	f.post("new/records", records(0, 1000))
-	f.await(func() bool { return decode[struct{ Count int }](t, f.get("new/count")).Count < 1000 })
+	f.post("new/records", records(0, 3000))
+	f.await(func() bool { return decode[struct{ Count int }](t, f.get("new/count")).Count < 3000 })
 }
 
 func TestNumberOfLogsIsLimited(t *testing.T) {

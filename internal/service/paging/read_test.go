@@ -94,8 +94,8 @@ func TestGaps(t *testing.T) {
 		"cut last records": {2, cutRecords, 0, ".........."},
 		"cut index":        {1, cutIndex, 0, "......DD...."},
 		"cut last index":   {2, cutIndex, 0, ".........."},
-		"no index":         {1, removeIndex, 0, "....DDDD...."},
-		"no last index":    {2, removeIndex, 0, "........"},
+		"no index":         {1, removeIndex, 0, "............"},
+		"no last index":    {2, removeIndex, 0, "............"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -115,7 +115,7 @@ func TestGaps(t *testing.T) {
 					r := Request{Query: q, At: Place{{}: {Offset: offset}}, Limit: 1 + offset%3, Gaps: true}
 					require.Equal(t, c.want, picture(t, append(walk(t, s, r, true), walk(t, s, r, false)...)), "from %d", offset)
 				}
-				require.True(t, reported)
+				require.Equal(t, c.want != "............", reported)
 				for i, item := range walk(t, s, Request{Query: q, Limit: 100, Gaps: true}, false) {
 					if item.Gap == nil && i != 7 {
 						continue

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"syscall"
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/human"
@@ -83,9 +84,11 @@ func TopicCopyError(path string, cause error) error {
 // Such a copy has the directories 0, 1 and so on, and beside them at most the files of groups. Each has segments, but no ID,
 // which sets it apart from separate logs that are named by numbers.
 func CopiedPartitions(fsys vfs.FS, dir string) (n int, err error) {
-	// Nearly every caller has an ordinary log, whose listing may be long. Opening that log reports any error.
-	if info, err := fsys.Lstat(filepath.Join(dir, "0")); err != nil || !info.Mode.IsDir() {
+	// Nearly every caller has an ordinary log, whose listing may be long.
+	if info, err := fsys.Lstat(filepath.Join(dir, "0")); errors.Is(err, syscall.ENOTDIR) {
 		return 0, nil
+	} else if err != nil || !info.Mode.IsDir() {
+		return 0, ignoreMissing(err)
 	}
 	names, err := fsys.List(dir)
 	if err != nil {
