@@ -211,7 +211,8 @@ func coldStorage(t *testing.T, exts []string) {
 		run("range "+name, until(func() error { return rangeOver(log, ranges, &misses) }))
 	}
 	rng := rand.New(rand.NewPCG(3, 4))
-	for i := 0; i < 40 || i < 2000 && misses.Load() == 0; i++ {
+	noticed := func() bool { return misses.Load() > 0 || exts[0] == ".index" } // Readers derive an index that is away.
+	for i := 0; i < 40 || i < 2000 && !noticed(); i++ {
 		last := (appended.Load()-1)/5*5 - 5 // sealed for sure, and maybe the last
 		which := []uint64{0, last / 2 / 5 * 5, last}[rng.IntN(3)]
 		require.NoError(t, s.move(s.dir, s.cold, which, exts...))
@@ -224,7 +225,7 @@ func coldStorage(t *testing.T, exts []string) {
 	for err := range failed {
 		require.NoError(t, err)
 	}
-	require.NotZero(t, misses.Load(), "nobody came while something was away")
+	require.True(t, noticed(), "nobody came while something was away")
 	require.NoError(t, p.Sync())
 	for _, log := range []*Partition{p, other} {
 		requireNumbered(t, log, next)
