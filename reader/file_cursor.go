@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/storage/checksum"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -23,10 +24,11 @@ type fileCursor struct {
 	window  window // index entries for the next blocks
 
 	// Only a partition uses the remaining fields.
-	blockEntries window // the index entries of the checksum block that a Get has verified
-	scannedTo    int64  // the position at which the previous block of a compressed segment ended
-	uncovered    gap    // records of the current segment that have no checksum
-	wrongSize    bool   // the size of the current segment disagrees with its index
+	blockEntries window          // the index entries of the checksum block that a Get has verified
+	scannedTo    int64           // the position at which the previous block of a compressed segment ended
+	checksums    checksum.Blocks // the page of the current segment's checksums that this cursor used last
+	uncovered    gap             // records of the current segment that have no checksum
+	wrongSize    bool            // the size of the current segment disagrees with its index
 
 	// A cursor can reread its previous record with the next block, to notice that the file was overwritten.
 	lead   int    // how many extra bytes to read before the newline that precedes a block
@@ -59,6 +61,7 @@ func (r *fileCursor) hold(seg *openSegment, end uint64) {
 	r.lease.set(seg)
 	r.segEnd = end
 	r.indexed = min(seg.count.Load(), end-seg.Base)
+	r.checksums = nil
 	r.uncovered = gap{}
 	r.wrongSize = false
 }

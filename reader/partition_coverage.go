@@ -38,7 +38,7 @@ func (r *fileCursor) coverageAt(k uint64) (coverage, error) {
 	}
 	// A cached checksum may be outdated. That is harmless, because a mismatch is reported only after the checksum file
 	// has been read again.
-	if c := r.lease.seg.cachedCoverage(k); len(c.sums) > 0 {
+	if c := r.cachedCoverage(k); len(c.sums) > 0 {
 		return c, nil
 	}
 	if gap := &r.uncovered; gap.from <= k && k < gap.to && time.Since(gap.seen) < recheckAfter {
@@ -57,7 +57,7 @@ func (r *fileCursor) rereadCoverage(k uint64) (coverage, error) {
 	if r.onMismatch == MismatchIgnore {
 		return unchecked, nil
 	}
-	cached := r.lease.seg.cachedCoverage(k)
+	cached := r.cachedCoverage(k)
 	page, absent, err := r.readPage(k, false)
 	if absent && r.trimmed() {
 		page, err = r.lease.seg.kept.page(k)
@@ -73,12 +73,17 @@ func (r *fileCursor) rereadCoverage(k uint64) (coverage, error) {
 	return c, err
 }
 
-// cachedCoverage returns the checksums around record k that the segment has in memory, if any.
-func (s *openSegment) cachedCoverage(k uint64) coverage {
-	if page := s.checksums.Load(); page != nil {
-		return coverageIn(*page, k)
+// cachedCoverage returns the checksums around record k of the current segment that are in memory, if any. The segment
+// has the page that any cursor read last. Each cursor also keeps the page that it uses, because readers at different
+// offsets would otherwise evict each other's page for every block.
+func (r *fileCursor) cachedCoverage(k uint64) coverage {
+	if page := r.lease.seg.checksums.Load(); page != nil {
+		if c := coverageIn(*page, k); len(c.sums) > 0 {
+			r.checksums = *page
+			return c
+		}
 	}
-	return coverage{}
+	return coverageIn(r.checksums, k)
 }
 
 // cachePage caches page, a run of checksums that was just read from the checksum file, and returns those around record
@@ -94,6 +99,7 @@ func (r *fileCursor) cachePage(k uint64, page checksum.Blocks, err error) (cover
 		return unchecked, nil
 	}
 	seg.checksums.Store(&page)
+	r.checksums = page
 	c := coverageIn(page, k)
 	if len(c.sums) == 0 {
 		// Remember that these records have no checksum, but only up to the end of the index: later appends may have one.
