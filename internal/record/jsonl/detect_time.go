@@ -46,10 +46,12 @@ func findTime(rec []byte, field string) (t time.Time, raw, rival []byte) {
 		}
 		return time.Time{}, nil, nil
 	}
-	d := timeDetector{record: obj, layout: strings.TrimPrefix(field, layoutMark)}
-	if t, raw := d.leadingTime(); raw != nil {
-		return t, raw, nil
+	if field == "" {
+		if t, raw := leadingTime(obj, new(lastDate)); raw != nil {
+			return t, raw, nil
+		}
 	}
+	d := timeDetector{record: obj, layout: strings.TrimPrefix(field, layoutMark)}
 	switch {
 	case !d.walk(obj, timeFields()):
 	case (d.contested || d.unreadable != nil) && d.known.raw != nil && d.settle(), d.known.raw != nil && d.known.role == timeRole:
@@ -68,33 +70,83 @@ func findTime(rec []byte, field string) (t time.Time, raw, rival []byte) {
 	return time.Time{}, nil, nil
 }
 
-// leadingTime is a shortcut for the many loggers that start a record with ts or time, in RFC 3339. It returns that time
-// and its raw value. raw is nil if the record starts differently, or if a later field could be a better choice.
-func (d *timeDetector) leadingTime() (t time.Time, raw []byte) {
-	obj := d.record
-	var key []byte
+// leadingTime is a shortcut for the many loggers that start a record with ts or time, or with the level and one of those.
+// It returns that time and its raw value. raw is nil if the record starts differently, or if a later field could be a
+// better choice. obj must not be empty.
+func leadingTime(obj []byte, date *lastDate) (t time.Time, raw []byte) {
+	start, visited := 1, 1
+	if at := len(`{"level":`); len(obj) > at && hasPrefix(obj, `{"level":`) && (obj[at] == '"' || isDigit(obj[at])) {
+		start, visited = SkipToken(obj, at)+1, 2
+		if start >= len(obj) || obj[start-1] != ',' {
+			return t, nil
+		}
+	}
+	var key string
 	switch {
-	case d.layout != "":
+	case obj[0] != '{':
 		return t, nil
-	case bytes.HasPrefix(obj, []byte(`{"ts":"`)):
-		key = obj[2:4]
-	case bytes.HasPrefix(obj, []byte(`{"time":"`)):
-		key = obj[2:6]
+	case hasPrefix(obj[start:], `"ts":`):
+		key = "ts"
+	case hasPrefix(obj[start:], `"time":`):
+		key = "time"
 	default:
 		return t, nil
 	}
-	start := len(`{"":`) + len(key)
-	end := start + len(`""`) + bytes.IndexByte(obj[start+1:], '"')
-	t, ok := parseRFC3339(obj[start+1 : max(start+1, end-1)])
-	if !ok || t.IsZero() || obj[end] != ',' {
+	start += len(key) + len(`"":`)
+	n := bytes.IndexByte(obj[start:], ',')
+	if n < len("1700000000") {
 		return t, nil
 	}
-	d.visited, d.read = 1, end
-	if !d.unrivaled(timeFields().child(key)) {
-		d.visited, d.read = 0, 0
+	end := start + n
+	raw = obj[start:end:end]
+	var ok bool
+	switch {
+	case raw[0] == '"':
+		t, ok = date.parseRFC3339(raw[1 : n-1])
+		ok = ok && raw[n-1] == '"' && !t.IsZero()
+	case n == len("20060102150405") && raw[10] != '.', n == len("1700000000") && key == "time":
+		// The first may be a date, and the second a duration.
+	default:
+		t, ok = parseUnix(raw)
+		ok = ok && Plausible(t)
+	}
+	if !ok || !unrivaled(obj, end, visited, key) {
 		return t, nil
 	}
-	return t, obj[start:end:end]
+	return t, raw
+}
+
+// hasPrefix is like [bytes.HasPrefix], but compiles to a few comparisons if prefix is a constant.
+func hasPrefix(text []byte, prefix string) bool {
+	return len(text) >= len(prefix) && string(text[:len(prefix)]) == prefix
+}
+
+// TimeBounds returns the earliest and the latest [Time] of whole lines, or zero times if no line has one. certain reports
+// that every line has a time, and no field that disagrees with it.
+func TimeBounds(lines []byte, field string) (earliest, latest time.Time, certain bool) {
+	var date lastDate
+	certain = true
+	for line := range bytes.Lines(lines) {
+		var t time.Time
+		var raw, rival []byte
+		if n := len(line); field == "" && n > 2 && string(line[n-2:]) == "}\n" {
+			t, raw = leadingTime(line[:n-1], &date)
+		}
+		if raw == nil {
+			t, raw, rival = findTime(line, field)
+			certain = certain && raw != nil && rival == nil
+		}
+		switch {
+		case raw == nil:
+		case latest.IsZero():
+			earliest, latest = t, t
+		case t.After(latest):
+			latest = t
+		case t.Before(earliest):
+			earliest = t
+		}
+	}
+	return earliest, latest, certain
 }
 
 // refineTime returns the time of obj and its raw value, given the chosen field c. That is usually the time in c, but
@@ -223,7 +275,7 @@ func (d *timeDetector) walk(obj []byte, parent *knownField) bool {
 			case kind == timestamp:
 				d.contested = d.contested || d.known.raw != nil && d.known.mayBeOwn()
 				d.known = timeCandidate{candidate{f, value}, t}
-				d.done = standard && !d.contested && d.unrivaled(f)
+				d.done = standard && !d.contested && unrivaled(d.record, d.read, d.visited, f.key)
 			case kind == anyNumber && standard && (d.number.raw == nil || f.rank <= d.number.rank):
 				d.number = timeCandidate{candidate{f, value}, t}
 			case kind == notTime && f.role == timeRole && value[0] == '"':
@@ -236,16 +288,16 @@ func (d *timeDetector) walk(obj []byte, parent *knownField) bool {
 	})
 }
 
-// unrivaled reports whether f, a standard time field that has just been read, is sure to hold the record's time
-// whatever follows it. The switch recognizes the usual loggers by their first keys, which spares a search of the whole
-// record.
-func (d *timeDetector) unrivaled(f *knownField) bool {
-	rest := d.record[d.read:]
+// unrivaled reports whether key, a standard time field, is sure to hold the record's time whatever follows it. It is the
+// last of visited members, which take at least read bytes. The switch recognizes the usual loggers by their first keys,
+// which spares a search of the whole record.
+func unrivaled(record []byte, read, visited int, key string) bool {
+	rest := record[read:]
 	switch {
-	case d.visited > 2 || f.key == "@timestamp":
-	case d.visited == 1 && f.rank == 0 && bytes.HasPrefix(rest, []byte(`,"level"`)), d.visited == 2 && bytes.HasPrefix(rest, []byte(`,"pid"`)):
+	case visited > 2 || key == "@timestamp":
+	case visited == 1 && key == "ts" && hasPrefix(rest, `,"level"`), visited == 2 && hasPrefix(rest, `,"pid"`):
 		return true
-	case d.visited == 1 && f.rank == 0:
+	case visited == 1 && key == "ts":
 		// The leading ts is the logger's, unless structlog wrote the record and put an attribute first. A record of
 		// structlog ends in "timestamp" or "level", with a short value.
 		i := len(rest) - 1
@@ -255,17 +307,17 @@ func (d *timeDetector) unrivaled(f *knownField) bool {
 		if !bytes.HasSuffix(rest[:i], []byte(`"timestamp"`)) && !bytes.HasSuffix(rest[:i], []byte(`"level"`)) {
 			return true
 		}
-	case d.visited == 1 && bytes.HasPrefix(rest, []byte(`,"level"`)), d.visited == 2 && bytes.HasPrefix(d.record, []byte(`{"level"`)):
+	case visited == 1 && hasPrefix(rest, `,"level"`), visited == 2 && hasPrefix(record, `{"level"`):
 		// A time that stands next to the level and before the message is the logger's own. In zap, logger and caller
 		// may precede msg.
-		for i := 0; i < 3 && !bytes.HasPrefix(rest, []byte(`,"t`)); i++ {
-			if bytes.HasPrefix(rest, []byte(`,"msg"`)) || d.visited == 1 && bytes.HasPrefix(rest, []byte(`,"message"`)) {
+		for i := 0; i < 3 && !hasPrefix(rest, `,"t`); i++ {
+			if hasPrefix(rest, `,"msg"`) || visited == 1 && hasPrefix(rest, `,"message"`) {
 				return true
 			}
 			rest = rest[1+bytes.IndexByte(rest[1:], ','):]
 		}
 	}
-	return !mayHaveTimeKey(d.record[d.read:], standardTimes[:3])
+	return !mayHaveTimeKey(record[read:], standardTimes[:3])
 }
 
 // descend collects the times in value, which is an object or an array of objects. In an array, it stops at the first

@@ -65,10 +65,10 @@ func loggedTime(object []byte) (t time.Time, raw []byte, certain bool) {
 	if len(object) == 0 {
 		return time.Time{}, nil, false
 	}
-	d := timeDetector{record: object}
-	if t, raw := d.leadingTime(); raw != nil {
+	if t, raw := leadingTime(object, new(lastDate)); raw != nil {
 		return t, raw, true
 	}
+	d := timeDetector{record: object}
 	if !d.walk(object, timeFields()) || d.known.raw == nil {
 		return time.Time{}, nil, false
 	}
