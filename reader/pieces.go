@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/base/vfs"
 )
 
 const (
@@ -41,8 +42,9 @@ func (l *Log) Pieces(ctx context.Context, from, to uint64) iter.Seq[Piece] {
 		}
 		from, last := max(from, start), min(to, next)
 		gaps := &gapGuard{firstRead: UnknownOffset}
+		var cache cacheWatch
 		for at := from; at < last; {
-			end := partition.pieceEnd(at, last)
+			end := partition.pieceEnd(at, last, at > from && cache.cold(vfs.DiskBytesRead()))
 			if !yield(partition.piece(at, end, gaps)) {
 				return
 			}
@@ -55,9 +57,28 @@ func (l *Log) Pieces(ctx context.Context, from, to uint64) iter.Seq[Piece] {
 	}
 }
 
+// cacheWatch tells whether a parallel scan reads from the disk. Its pieces must then be small, because the kernel reads
+// ahead only if the workers ask for adjacent bytes. From the page cache, large pieces take a quarter less time.
+type cacheWatch struct {
+	begun bool
+	read  int64 // the bytes that the process had read from disk at the previous piece
+	left  int   // the number of further pieces that count as cold
+}
+
+// cold is called before each piece, with the bytes that the process has read from disk so far.
+func (w *cacheWatch) cold(read int64) bool {
+	const pieces = 64 // The kernel can read many megabytes at once, and then nothing until they are used.
+	w.left = max(0, w.left-1)
+	if w.begun && read-w.read >= blockBytes/2 {
+		w.left = pieces
+	}
+	w.begun, w.read = true, read
+	return w.left > 0
+}
+
 // pieceEnd returns the end offset of the [Piece] that starts at from. It stays within
 // one segment to avoid opening another. Errors are left for the read to report.
-func (l *partitionSource) pieceEnd(from, to uint64) uint64 {
+func (l *partitionSource) pieceEnd(from, to uint64, cold bool) uint64 {
 	n := min(pieceRecords, to-from)
 	s, segEnd := l.layout.Load().find(from)
 	if s == nil {
@@ -73,13 +94,17 @@ func (l *partitionSource) pieceEnd(from, to uint64) uint64 {
 	defer r.recycle()
 	r.hold(seg, segEnd)
 	k := from - seg.Base
+	size := int64(pieceBytes)
+	if cold && !seg.IsCompressed {
+		size = blockBytes
+	}
 	for ; n > 1 && seg.Idx != nil; n /= 2 {
 		start, err := index.Entry(seg.Idx, k)
 		if err != nil {
 			break
 		}
 		// An error also halves the piece: the writer in this process may not have written entry k+n yet.
-		if end, err := index.Entry(seg.Idx, k+n); err == nil && end-start <= pieceBytes {
+		if end, err := index.Entry(seg.Idx, k+n); err == nil && end-start <= size {
 			break
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -124,4 +125,21 @@ func TestPiecesOpens(t *testing.T) {
 	}
 	require.Equal(t, 2*segments, read)
 	require.LessOrEqual(t, log.Stats().Opens, uint64(segments+1), "the last one is open twice: at the beginning and the end")
+}
+
+func TestColdPiecesAreSmall(t *testing.T) {
+	var cache cacheWatch
+	require.False(t, cache.cold(1<<30), "earlier reads of the process do not count")
+	require.False(t, cache.cold(1<<30+4096))
+	small := 0
+	for cache.cold(2 << 30) {
+		small++
+	}
+	require.Equal(t, 64, small)
+
+	d := disk{vfs.OS, t.TempDir()}
+	d.checkedPair(t, 0, []byte(strings.Repeat(strings.Repeat("1", 1023)+"\n", 1024)))
+	source := d.open(t, "", Options{}).source.(*partitionSource)
+	require.EqualValues(t, 1024, source.pieceEnd(0, 1024, false))
+	require.EqualValues(t, blockBytes/1024, source.pieceEnd(0, 1024, true))
 }

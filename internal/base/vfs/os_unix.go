@@ -235,3 +235,13 @@ func OpenLimit() int {
 	}
 	return int(min(limit.Cur, 1<<30))
 }
+
+// DiskBytesRead returns how many bytes the process has read that were not in the page cache. Only Linux counts them all.
+// The result is 0 if it is unknown.
+func DiskBytesRead() int64 {
+	var usage unix.Rusage
+	if err := unix.Getrusage(unix.RUSAGE_SELF, &usage); err != nil {
+		return 0
+	}
+	return int64(usage.Inblock) * 512
+}

@@ -294,3 +294,6 @@ func (o osFS) Network(dir string) (string, error) {
 
 // OpenLimit returns 0, which means that the limit on open files is unknown.
 func OpenLimit() int { return 0 }
+
+// DiskBytesRead returns 0, because Windows does not count the reads that miss its cache separately.
+func DiskBytesRead() int64 { return 0 }
