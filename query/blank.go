@@ -97,7 +97,7 @@ func (in *input) linesOfLast(n uint64) uint64 {
 	wasQuiet := in.run.notices.quiet.Swap(true)
 	defer in.run.notices.quiet.Store(wasQuiet)
 	var records, blank uint64
-	for rec, err := range in.backward {
+	for rec, err := range in.whole().records {
 		switch {
 		case err != nil, in.betweenSpans(rec.Offset): // The forward read that follows reports any error.
 		case jsonl.IsBlank(rec.Data):

@@ -209,21 +209,10 @@ func (c fileCursor) cursor() (Cursor, error) {
 // last line as a record.
 var errCaughtUp = errors.New("the end of the newest file")
 
-// arrivals yields the records after the cursor one at a time.
+// arrivals yields the blocks after the cursor.
 func (p *fileProgress) arrivals(yield func(arrival, error) bool) {
 	id := p.run.inputs[0].id
-	for c, err := range p.chunks {
-		if err != nil {
-			yield(arrival{}, err)
-			return
-		}
-		for c.Count > 0 {
-			rec := c.take()
-			if !yield(arrival{topic.Record{Record: rec, ID: id}, 0, c.origins.at(rec.Position)}, nil) {
-				return
-			}
-		}
-	}
+	p.chunks(func(c chunk, err error) bool { return yield(arrival{Record: topic.Record{ID: id}, block: &c}, err) })
 }
 
 // copyChunks emits the lines after the cursor unchanged, many in each row.

@@ -25,10 +25,10 @@ const (
 	blankBytes = " \t\r\n"
 )
 
-// chunk is a group of whole lines from a decoder. They are valid until the next chunk is received.
+// chunk is a group of whole lines from a log or a decoder. They are valid until the next chunk is received.
 type chunk struct {
 	reader.Lines
-	position int64       // the position of the first line in the decoded text
+	position int64       // the position of the first line in the file or the decoded text, or -1
 	origins  lineOrigins // the source names and times of these lines, and possibly of later ones
 	caughtUp bool        // the chunk has no lines, and signals that a followed file was read to its current end
 }
@@ -37,7 +37,9 @@ type chunk struct {
 func (c *chunk) take() reader.Record {
 	rec := reader.Record{Offset: c.First, Position: c.position}
 	rec.Data, c.Data, _ = bytes.Cut(c.Data, newline)
-	c.First++
+	if c.First != reader.UnknownOffset {
+		c.First++
+	}
 	c.Count--
 	c.position += int64(len(rec.Data)) + 1
 	return rec

@@ -2,7 +2,6 @@ package query
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,6 +28,9 @@ type arrival struct {
 	topic.Record
 	member     int
 	lineOrigin *jsonl.Origin // the name and time that a tool such as Docker put around the record, or nil
+
+	// If block is not nil, the arrival stands for all its lines. Only a query with a single input has such arrivals.
+	block *chunk
 }
 
 // arrivals is a sequence of new records that ends at its first error.
@@ -39,13 +41,27 @@ type arrivals = iter.Seq2[arrival, error]
 func (in *input) arrivals(live records) arrivals {
 	in.spans = nil // The spans no longer apply, because offsets restart if the file is replaced.
 	return func(yield func(arrival, error) bool) {
+		var block chunk
 		for resume := true; resume; {
 			resume = false
 			for rec, err := range live {
+				// The earlier matches wait for the follower's first read, from which on it notices a rotation or a
+				// replacement of the log. Delivering them can take any time.
+				for _, match := range in.found {
+					if !yield(arrival{Record: topic.Record{Record: match, ID: in.id}}, nil) {
+						return
+					}
+				}
+				in.found = nil
+				next := arrival{Record: topic.Record{Record: rec, ID: in.id}, member: in.member, lineOrigin: in.origins.at(rec.Position)}
+				if in.block != nil {
+					block = chunk{Lines: *in.block, position: rec.Position}
+					next.block = &block
+				}
 				if gone := trimmed(err); gone != nil {
 					in.run.notices.notifyTrimmed(in.path, in.id, gone)
 					live, resume = private.Of(in.log).FollowOn(in.ctx, gone.Start, true), true
-				} else if !yield(arrival{topic.Record{Record: rec, ID: in.id}, in.member, in.origins.at(rec.Position)}, err) {
+				} else if !yield(next, err) {
 					return
 				}
 			}
@@ -65,6 +81,10 @@ func (s *Source) newPause(underway bool) *shortage.Pause {
 // followStart finds where to start following a single log, and returns its records from there. It runs
 // before following begins, because the search must not count toward Query.IdleTimeout.
 func (r *run) followStart(in *input) (records, error) {
+	if r.matches() {
+		in.block = new(reader.Lines)
+		private.Of(in.log).FollowInBlocks(in.block)
+	}
 	from, _ := in.bounds()
 	search := r.Take.kind == takeLast && r.Take.n > 0 && (r.searchesLast() || r.sparse())
 	if from.Kind == AtEnd || r.Take.kind == takeLast && !search {
@@ -93,36 +113,32 @@ func (r *run) followStart(in *input) (records, error) {
 		return in.log.Follow(r.ctx, in.floating(offset)), err
 	}
 
-	// Following starts from.N records before the end of the log. If the last matches must be searched for, it starts
-	// instead at the context records that precede the earliest of them. The follower then reads those matches again, so
-	// that their context continues into the new records.
-	before := from.N
 	if err := in.selectAll(); err != nil {
 		return nil, err
 	}
-	offset, position := in.next, int64(0)
+	// Following starts the given number of records before start.
+	start, before := place{offset: in.next}, from.N
 	if in.byteRanges != nil {
-		position = in.byteRanges[0].To
+		start.position = in.byteRanges[0].To
 	}
 	if search {
-		r.notices.quiet.Store(true)
-		err := r.searchBackward(r.backward, nil)(func(row *row) error {
-			offset, position, before = row.ID.Offset, row.Position, cmp.Or(r.Context, &Context{}).Before
-			return nil
-		})
-		if err != nil {
+		var err error
+		if start, before, err = in.findLastMatches(start); err != nil {
 			return nil, err
 		}
 	}
 	switch {
 	case in.byteRanges != nil:
-		parts, err := in.log.LastAt([]reader.Stretch{{To: position}}, before)
+		parts, err := in.log.LastAt([]reader.Stretch{{To: start.position}}, before)
 		if len(parts) > 0 {
-			position = parts[0].From
+			start.position = parts[0].From
 		}
-		return in.log.FollowAt(r.ctx, position), err
+		in.found = slices.DeleteFunc(in.found, func(rec reader.Record) bool { return rec.Position >= start.position })
+		return in.log.FollowAt(r.ctx, start.position), err
 	case search:
-		return in.log.Follow(r.ctx, in.floating(offset-min(before, offset-in.start))), nil
+		start.offset -= min(before, start.offset-in.start)
+		in.found = slices.DeleteFunc(in.found, func(rec reader.Record) bool { return rec.Offset >= start.offset })
+		return in.log.Follow(r.ctx, in.floating(start.offset)), nil
 	}
 	return in.log.FollowTail(r.ctx, before), nil
 }
@@ -202,7 +218,23 @@ func (r *run) followTopic(emit func(*row) error) error {
 			from[i] = in.floating(in.firstOffset())
 		}
 	}
-	return r.selected(r.follow(r.topicArrivals(0, from)))(emit)
+	return r.selected(func(emit func(*row) error) error {
+		if r.Take.kind != takeLast && r.searchesBlocks() && (r.merged || !slices.ContainsFunc(r.inputs, (*input).scattered)) && totalSize(r.inputs) > trialRecords {
+			if err := r.tracker.track(r.backlog(from))(emit); err != nil {
+				return err
+			}
+		}
+		return r.follow(r.topicArrivals(0, from))(emit)
+	})(emit)
+}
+
+// beginFollowing announces, once, that the query may never end.
+func (r *run) beginFollowing() {
+	if !r.following {
+		r.following = true
+		r.endlessPatterns()
+		r.notices.notify(Event{Kind: Following})
+	}
 }
 
 // topicArrivals follows a topic. member is its index in a [Union], or else 0. from has the first offset to
@@ -223,7 +255,7 @@ func (r *run) topicArrivals(member int, from map[int]uint64) arrivals {
 	}
 	live := s.topic.Follow(r.ctx, from, opts)
 	return func(yield func(arrival, error) bool) {
-		live(func(rec topic.Record, err error) bool { return yield(arrival{rec, member, nil}, err) })
+		live(func(rec topic.Record, err error) bool { return yield(arrival{Record: rec, member: member}, err) })
 	}
 }
 
@@ -239,22 +271,7 @@ func (r *run) follow(live arrivals) stream {
 		// tooEarly says whether the latest timestamp in each log is before Times. A record without a
 		// timestamp gets the same answer.
 		tooEarly := map[logKey]bool{}
-		r.notices.quiet.Store(false)
-		var timeout time.Duration
-		if r.Follow { // A query with a cursor in a plain file uses this function even without Follow.
-			timeout = r.IdleTimeout
-			r.endlessPatterns()
-			r.notices.notify(Event{Kind: Following})
-		}
-		timer := idle.NewTimer(timeout, r.cancel)
-		timer.Unless(func() bool { return r.busy.Load() > 0 })
-		defer timer.Stop()
-		timer.Start()
-		for rec, err := range live {
-			timer.Stop()
-			if err != nil {
-				return err
-			}
+		emitOne := func(rec *arrival) error {
 			scanned += int64(len(rec.Data)) + 1
 			if scanned >= followProgressBytes {
 				r.notices.notify(Event{Kind: Scanned, Bytes: scanned})
@@ -276,10 +293,41 @@ func (r *run) follow(live arrivals) stream {
 			trailing := r.blank == omitTrailing && r.OnBad != Skip && r.source.plain && jsonl.IsBlank(rec.Data)
 			out.Origin = originOf(rec.lineOrigin, r.names[rec.member])
 			out.Source = rec.member
-			if !r.precedesNth(rec.Offset) && !tooEarly[log] && !trailing {
-				if err := r.emitRecord(&out, rec.ID, rec.Record.Record, emit); err != nil {
-					return err
+			if r.precedesNth(rec.Offset) || tooEarly[log] || trailing {
+				return nil
+			}
+			return r.emitRecord(&out, rec.ID, rec.Record.Record, emit)
+		}
+		r.notices.quiet.Store(false)
+		var timeout time.Duration
+		if r.Follow { // A query with a cursor in a plain file uses this function even without Follow.
+			timeout = r.IdleTimeout
+			r.beginFollowing()
+		}
+		timer := idle.NewTimer(timeout, r.cancel)
+		timer.Unless(func() bool { return r.busy.Load() > 0 })
+		defer timer.Stop()
+		timer.Start()
+		for rec, err := range live {
+			timer.Stop()
+			if err != nil {
+				return err
+			}
+			switch {
+			case rec.block == nil:
+				err = emitOne(&rec)
+			case r.searchesWhole(rec.block):
+				clear(tooEarly)
+				err = r.inputs[0].searchBlock(*rec.block, emit)
+			default:
+				for rec.block.Count > 0 && err == nil {
+					rec.Record.Record = rec.block.take()
+					rec.lineOrigin = rec.block.origins.at(rec.Position)
+					err = emitOne(&rec)
 				}
+			}
+			if err != nil {
+				return err
 			}
 			timer.Start()
 		}

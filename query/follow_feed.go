@@ -150,7 +150,7 @@ func (r *run) fed(yield func(arrival, error) bool) {
 			d.Origin.Name = "" // Use the union's name for the log, which is its path if the short name is ambiguous.
 		}
 		stored := reader.Record{Offset: d.ID.Offset, Position: d.Position, Data: d.Data}
-		if !yield(arrival{topic.Record{Record: stored, ID: d.ID}, member, new(jsonl.Origin(d.Origin))}, nil) {
+		if !yield(arrival{Record: topic.Record{Record: stored, ID: d.ID}, member: member, lineOrigin: new(jsonl.Origin(d.Origin))}, nil) {
 			return
 		}
 	}

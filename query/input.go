@@ -43,6 +43,9 @@ type input struct {
 	timedByIndex bool             // the search index has applied Query.Times
 
 	live records // the new records of a single log that is followed
+	// If block is not nil, live yields only the first record of each block, and sets *block to all its lines.
+	block *reader.Lines
+	found []reader.Record // the last matches before the start of live, which the follower has yet to deliver
 	// window tests whether each record is in the query's range of offsets and times. It is nil if a search finds that
 	// range before the read.
 	window     *window
@@ -192,9 +195,9 @@ func (in *input) indexed() bool { return !in.source.plain || in.log.Info().HasIn
 
 // checkRetained fails if a trim has removed the start of s, the i-th span that the query reads. The reader would
 // otherwise skip to the first retained record and leave a hole in the results. The first span is exempt, because a
-// query may start at the first retained record, unless it continues from a cursor.
+// query may start at the first retained record, unless it continues from a cursor or follows the log.
 func (in *input) checkRetained(i int, s reader.Span) error {
-	if in.source.plain || i == 0 && in.run.Cursor == nil {
+	if in.source.plain || i == 0 && in.run.Cursor == nil && !in.run.following {
 		return nil
 	}
 	start, next, err := in.log.Bounds(in.ctx)

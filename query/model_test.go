@@ -261,6 +261,8 @@ func (c *byteCount) Reset()                 { *c = 0 }
 func TestModel(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	defer func(size, seeks int) { lastBuffer, maxSeeks = size, seeks }(lastBuffer, maxSeeks)
+	defer func(n uint64) { trialRecords = n }(trialRecords)
+	trialRecords = 3
 	rng := testplan.Rand(t)
 	for _, kind := range []string{"file", "gzip", "partition", "topic", "file+partition+file", "gzip+file+partition"} {
 		for _, disorder := range []bool{false, true} {

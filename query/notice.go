@@ -29,6 +29,7 @@ type notifier struct {
 	rereads   bool        // the query reads its logs in several passes, which can meet the same damage
 	afterPass bool        // an earlier pass has already reported every invalid, blank or oversized line
 	quiet     atomic.Bool // skipped records are not reported, because another read of them does that
+	withheld  atomic.Bool // quiet has kept a report back
 
 	seen        notice.Collector       // the problems that were reported
 	cursorStart atomic.Pointer[string] // where Query.Cursor started; nil without one, and once that was reported
@@ -51,6 +52,7 @@ func (n *notifier) notify(e Event) {
 		return
 	case e.Kind >= Damaged && e.Kind <= Invalid:
 		if n.quiet.Load() {
+			n.withheld.Store(true)
 			return
 		}
 		n.skipped += e.Records

@@ -76,7 +76,7 @@ func (r *run) newPlan() plan {
 	// formatted text or a summary.
 	simpleHead := r.Take.kind == takeFirst && r.form.format == nil && r.form.newPartial == nil
 	p.bulk = r.form.acceptsBulk && !r.Follow && (r.Take.kind == takeAll || simpleHead || simpleTail) && !p.merged && r.Step <= 1 && r.Context == nil && r.sorter == nil
-	p.bulk = p.bulk && (r.JQ == nil || r.projectsInScan())
+	p.bulk = p.bulk && (r.JQ == nil || r.projectsInScan()) && !(r.Reverse && r.matches())
 	p.access = r.chooseAccess(p.bulk)
 	p.stages = r.chooseStages(p.access.does, p.first)
 	return p
@@ -180,7 +180,11 @@ func (r *run) chooseStages(does duties, first uint64) (stages []stage) {
 	return stages
 }
 
-// maxReadAhead is the most inputs that a merge scans in parallel. Each one holds up to about 2 MiB.
+// searchesBlocks reports whether the query selects records, and may search ahead of its results to find them. With Skip
+// it may not, because a reader reports skipped damage as soon as it meets it.
+func (q *Query) searchesBlocks() bool { return q.matches() && q.OnBad != Skip && !q.Positions }
+
+// maxReadAhead is the most inputs that a merge reads in large blocks. Each one holds up to about 2 MiB.
 const maxReadAhead = 16
 
 // scanMethod chooses how to read an input forward, once the part to read is known. It returns a description for
@@ -200,13 +204,13 @@ func (in *input) scanMethod(slots chan struct{}) (name string, rows stream) {
 	case in.pageBytes() != nil:
 		// A page of results that is limited by a byte range needs each record's position, which a block scan does not
 		// find.
-	case r.merged && !r.Positions && len(r.inputs) <= maxReadAhead && !short:
-		return "blocks, ahead of the merge", in.scan(in.readAhead(slots))
+	case r.merged && !r.Positions && (r.searchesBlocks() || len(r.inputs) <= maxReadAhead && !short):
+		return "blocks, ahead of the merge", in.scan(in.serial(in.blocks, false, slots))
 	case r.Positions || r.merged || in.scattered():
 	// An interactive viewer's query with one worker avoids the parallel scan, which would hold copies of several large
 	// records at once.
 	case r.paging.interactive && r.Workers == 1 && (r.matches() || r.bulk):
-		return "blocks on one goroutine", in.scan(in.readAhead(slots))
+		return "blocks on one goroutine", in.scan(in.serial(in.blocks, false, slots))
 	case r.parent.histogram != nil && r.bulk:
 		return "blocks in parallel, unless their counts are cached", in.scan(in.cachedTasks)
 	case r.matches() || r.JQ != nil && !short || r.bulk && (r.form.format != nil || r.form.newPartial != nil || r.blank == omitEveryBlank):

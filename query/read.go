@@ -45,44 +45,6 @@ func read[T any](in *input, byOffset func(from, to uint64) iter.Seq2[T, error], 
 	}
 }
 
-// backward yields the records of an input, last record first.
-func (in *input) backward(yield func(reader.Record, error) bool) {
-	for _, s := range slices.Backward(in.byteRanges) {
-		for rec, err := range in.log.BackwardAt(s) {
-			if !yield(rec, err) {
-				return
-			}
-		}
-	}
-	for _, s := range slices.Backward(in.readSpans()) {
-		unread := s.To
-		for rec, err := range in.log.Backward(s.To) {
-			if trimmed(err) != nil {
-				break // The check below finds out whether the trim has reached the range.
-			}
-			if (err != nil || rec.Offset >= s.From) && !yield(rec, err) {
-				return
-			}
-			unread = rec.Offset
-			if unread <= s.From {
-				break // Do not read further, because a record before the range may be damaged.
-			}
-		}
-		lost, err := in.overtaken(reader.Span{From: s.From, To: unread})
-		switch {
-		case err != nil:
-			yield(reader.Record{}, err)
-		case lost == nil:
-			continue
-		case in.run.Reverse && !in.run.paged():
-			yield(reader.Record{}, trimmed(lost))
-		default: // A page, or the last matches, are still those of the trimmed log.
-			in.notify(lost)
-		}
-		return
-	}
-}
-
 // progressBytes is the number of bytes between two progress events (Scanned) when records are read one at a time.
 const progressBytes = 256 << 10
 

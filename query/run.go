@@ -92,6 +92,7 @@ type run struct {
 	awaited reader.Span // the offsets that a follower has yet to pass before the record of [privateQuery.StartAtNth]
 
 	erasures     *bool // the result of hasErasures; nil until it is needed
+	following    bool  // the Following event was sent
 	ownsPatterns bool  // the run has made frontEnd.patterns, so the search ends with it
 	sequential   bool  // at least one input cannot be searched, so each of its records is tested against the range
 
@@ -333,11 +334,6 @@ func (r *run) forward(emit func(*row) error) error {
 			return err
 		}
 	}, false, emit)
-}
-
-// backward reads the offsets or bytes that the query selects in every input, last record first.
-func (r *run) backward(emit func(*row) error) error {
-	return r.combine(func(in *input) stream { return in.rows(in.backward) }, true, emit)
 }
 
 // countAll emits the number of records in the range as rows that each stand for many records. It subtracts offsets

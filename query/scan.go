@@ -6,104 +6,24 @@ import (
 	"context"
 	"iter"
 	"sync"
-	"time"
 
 	"example.com/jlq/internal/base/inorder"
-	"example.com/jlq/internal/record/filter"
-	"example.com/jlq/internal/record/jq"
-	"example.com/jlq/internal/record/jsonl"
-	"example.com/jlq/internal/record/tally"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/reader"
 )
 
-// task holds the results of scanning consecutive blocks of one input. A worker fills it, and the
-// query's goroutine then turns its entries into rows. Tasks are reused.
-type task struct {
-	run     *run
-	in      *input
-	data    []byte // the concatenated text of all entries
-	entries []entry
-	partial partial      // the summary of the matches, if the query is an aggregate
-	format  Formatter    // formats the matches; nil until the caller provides a Formatter
-	notes   filter.Notes // the data for the filter's warnings
-	sieve   *sieve       // reads the keys of Query.Sort; created on first use
-	values  *valueReader // reads the field of Query.Related; created on first use
-	latest  *valueReader // reads the field of Query.Latest; created on first use
-	runner  *jq.Runner   // runs Query.JQ; created on first use
-	// jqEnded means that the worker has stopped running Query.JQ in this task. A later stage of the query runs it on the
-	// remaining matches.
-	jqEnded  bool
-	patterns patternEvidence // the data for the warnings about Query.Grep
-	matches  uint64
-	scanned  int64 // the number of bytes that were read
-	err      error // the error that ended the read, after the last entry
+// This file divides the blocks of an input into tasks, and those among goroutines.
 
-	// key is the latest timestamp so far, including those of records that do not
-	// match. Merging matches by it gives the same order as merging all records first.
-	key time.Time
-
-	// block is the block that is being scanned, and rec is its current record. Offsets are computed on
-	// demand by counting newlines: the line that holds block[counted] has the offset rec.ID.Offset.
-	block   []byte
-	counted int
-	rec     Record
-	valid   bool // the matches in block are valid JSON
-
-	unchecked bool // the matches are not validated yet; reading their sort key or field does that
-
-	// If the input is a stream, position is the byte at which block starts. origins holds the names and times that line
-	// prefixes or wrappers, such as Docker's, give to the remaining lines of block.
-	position   int64
-	origins    lineOrigins
-	lineOrigin *jsonl.Origin // the element of origins from which rec.Origin was made, or nil
-}
-
-// entry is a row in compact form, whose text is in task.data. Fields without a comment mean the same
-// as in a row.
-type entry struct {
-	kind          rowKind
-	valid         bool
-	sortKey       uint32 // the length of the sort key, which follows the record's text
-	end           int    // where the entry's text ends in task.data; it starts where the previous one ends
-	offset, count uint64
-	jq            jqOutcome
-	key           time.Time
-	err           error
-	lineOrigin    *jsonl.Origin // the name and time from a line prefix or a wrapper such as Docker's, or nil
-}
+// chunks is a sequence of blocks that ends at its first error.
+type chunks = iter.Seq2[chunk, error]
 
 // scan emits the rows of tasks.
 func (in *input) scan(tasks iter.Seq[*task]) stream {
 	return func(emit func(*row) error) error {
-		out := row{Record: Record{ID: in.id, Position: -1, Source: in.member}}
+		var out row
 		for t := range tasks {
-			in.run.notices.notify(Event{Kind: Scanned, Bytes: t.scanned})
-			in.run.observe(in.member, &t.notes)
-			if in.run.form.countOnly && t.full() {
-				t.patterns.Missed = 0 // More matches would not change a count that has reached its limit.
-			}
-			in.run.observePatterns(in.member, t.patterns)
-			out.partial = t.partial
-			start := 0
-			for i := range t.entries {
-				if in.ctx.Err() != nil {
-					return context.Cause(in.ctx)
-				}
-				e := &t.entries[i]
-				out.Data, out.ID.Offset = t.data[start:e.end:e.end], e.offset
-				if n := len(out.Data) - int(e.sortKey); e.sortKey > 0 {
-					out.Data, out.sortKey = out.Data[:n:n], out.Data[n:]
-				}
-				out.kind, out.count, out.key, out.err = e.kind, e.count, e.key, e.err
-				out.Origin, out.jq = originOf(e.lineOrigin, in.name), e.jq
-				out.valid, out.Position = e.valid, -1
-				if err := emit(&out); err != nil {
-					return err
-				}
-				start = e.end
-				if e.count > 0 {
-					out.partial = nil // The summary covers the whole task, so only the first row with a count may carry it.
-				}
+			if err := t.emit(&out, emit); err != nil {
+				return err
 			}
 			if t.err != nil {
 				return in.readError(t.err)
@@ -162,9 +82,24 @@ func (in *input) parallel(spans []reader.Span, done int) iter.Seq[*task] {
 	})
 }
 
-// readAhead scans one input on its own goroutine, one task ahead of its consumer. It keeps the tasks small, because a
-// merge holds those of all inputs at once. slots is a semaphore that limits how many inputs are scanned at once.
-func (in *input) readAhead(slots chan struct{}) iter.Seq[*task] {
+// blocks yields the blocks of the part of the input to read, without their positions.
+func (in *input) blocks(yield func(chunk, error) bool) {
+	for lines, err := range read(in, in.blockLog().Blocks, in.log.BlocksAt) {
+		if !yield(chunk{Lines: lines, position: -1}, err) {
+			return
+		}
+	}
+}
+
+// serial scans blocks one after another, as a merge needs for each of its inputs. It works on its own goroutine, one task
+// ahead of its consumer. slots is a semaphore that limits how many inputs do so at once.
+func (in *input) serial(blocks chunks, backward bool, slots chan struct{}) iter.Seq[*task] {
+	if private.Of(in.log).Remote() != nil && len(in.run.inputs) <= maxReadAhead {
+		slots = make(chan struct{}, 1) // A remote log mostly waits, and must not hold up the others meanwhile.
+	}
+	if in.run.searchesBlocks() {
+		private.Of(in.log).KeepScansUnmapped() // The scan may go back for timestamps.
+	}
 	return func(yield func(*task) bool) {
 		ready, stop := make(chan *task), make(chan struct{})
 		var worker sync.WaitGroup
@@ -172,34 +107,18 @@ func (in *input) readAhead(slots chan struct{}) iter.Seq[*task] {
 		defer close(stop)
 		worker.Go(func() {
 			defer close(ready)
-			t, spare := new(task), new(task)
-			t.reset(in)
-			send := func() bool {
-				// This entry tells a merge what time the input has reached, so that other inputs can
-				// proceed while this one has no matches.
-				t.push(entry{kind: excluded})
+			slots <- struct{}{}
+			defer func() { <-slots }()
+			in.fillTasks(blocks, backward, func(t *task) bool {
+				<-slots
+				defer func() { slots <- struct{}{} }()
 				select {
-				case ready <- t: // The consumer takes t only after it has finished with spare, so spare can be reused.
-					t, spare = spare, t
-					t.reset(in)
+				case ready <- t:
 					return true
 				case <-stop:
 					return false
 				}
-			}
-			for lines, err := range read(in, in.blockLog().Blocks, in.log.BlocksAt) {
-				t.err = err
-				if err != nil {
-					break
-				}
-				slots <- struct{}{}
-				t.add(lines)
-				<-slots
-				if (t.scanned >= progressBytes/2 || len(t.entries) >= 1024) && !send() {
-					return
-				}
-			}
-			send()
+			})
 		})
 		for t := range ready {
 			if !yield(t) {
@@ -209,316 +128,86 @@ func (in *input) readAhead(slots chan struct{}) iter.Seq[*task] {
 	}
 }
 
-// reset empties t for a scan of the given input. It keeps the buffers and readers for reuse.
-func (t *task) reset(in *input) {
-	*t = task{run: in.run, in: in, sieve: t.sieve, values: t.values, latest: t.latest, runner: t.runner, data: t.data[:0], entries: t.entries[:0], partial: t.partial, format: t.format, rec: Record{ID: in.id, Position: -1, Source: in.member}}
-	if t.partial != nil {
-		t.partial.Reset()
-	} else if t.run.bulk && t.run.form.newPartial != nil {
-		t.partial = t.run.form.newPartial()
-	}
-	t.setOrigin(nil)
-}
+const (
+	// A task of a serial scan covers minTaskBytes at first, so that a query with a small limit tests few records. The size
+	// doubles up to taskBytes, so that a long search rarely changes goroutines.
+	minTaskBytes = 1 << 10
+	taskBytes    = 2 << 20
 
-// setOrigin sets Record.Origin for the next records. lineOrigin is the name and time that a prefix of the line or a
-// wrapper, such as Docker's, gives them. It is nil if they have neither.
-func (t *task) setOrigin(lineOrigin *jsonl.Origin) {
-	t.lineOrigin, t.rec.Origin = lineOrigin, originOf(lineOrigin, t.in.name)
-	setOrigin(t.partial, &t.rec)
-}
+	// mergeBytes bounds the memory of a merge. It is about the most text in one task of each input together.
+	mergeBytes = 2 << 20
+)
 
-// seekOrigin sets t.rec.Origin, the name and time of a record's source, for the line that starts at t.block[start].
-func (t *task) seekOrigin(start int) {
-	if len(t.origins) > 0 || t.lineOrigin != nil {
-		t.setOrigin(t.origins.at(t.position + int64(start)))
+// fillTasks scans blocks into two tasks in turn. A task is thus valid until the next one has been yielded.
+func (in *input) fillTasks(blocks chunks, backward bool, yield func(*task) bool) {
+	const entryBytes = 128
+	t, spare := &task{backward: backward}, &task{backward: backward}
+	t.reset(in)
+	room := max(minTaskBytes, mergeBytes/max(len(in.run.inputs), 8))
+	size := minTaskBytes
+	if in.run.searchesBlocks() && in.byteRanges == nil && private.Of(in.log).Remote() == nil {
+		t.undated = blocks
 	}
-}
-
-// full reports whether t needs no more entries, because those that it has will end the query: they include an error that
-// stops it, or as many matches as it asks for.
-func (t *task) full() bool {
-	r := t.run
-	if r.merged {
-		return false // The merge may drop entries, so their number proves nothing.
-	}
-	if r.OnBad == Fail && len(t.entries) > 0 && t.entries[len(t.entries)-1].err != nil {
-		return true
-	}
-	return t.matches >= r.first && r.Step <= 1 && r.Context == nil && r.JQ == nil && r.sorter == nil
-}
-
-// add scans one block and adds its results to t. If the query has only a filter or only a grep, the filter or grep
-// searches the block as a whole, which is much faster than visiting each line.
-func (t *task) add(lines reader.Lines) {
-	if t.full() {
-		return // A summary must not include the records after an error.
-	}
-	if lines.Large != nil {
-		t.push(entry{kind: excluded, offset: lines.First, err: oversized{*lines.Large}})
-		return
-	}
-	r, block := t.run, terminated(lines.Data)
-	t.block, t.counted, t.rec.ID.Offset = block, 0, lines.First
-	t.valid, t.unchecked = lines.Valid || r.Filter != nil, false
-	t.scanned += int64(len(block))
-	// Look for records that are wrapped in another format, such as Docker's, in order to warn of them. Skip a block
-	// that is scanned to fill the cache of counts (notes.Complete). If the check still needs lines, the query scans
-	// that block again without the cache.
-	if !t.notes.Complete {
-		r.envelopes[t.rec.Source].stored(block)
-	}
-	if r.bulk && r.form.format != nil && t.format == nil {
-		t.format = r.form.format()
-	}
-	before := t.matches
-	defer func() { t.patterns.add(r.examinePatterns(block, t.in.name, t.matches > before)) }()
-	grepsBlock := !r.merged && r.Grep != nil && r.Grep.and == nil && !r.bad.skipsFiller
-	onlyGrep := grepsBlock && r.Filter == nil
-	onlyFilter := !r.merged && r.latest == nil && r.Filter != nil && r.Grep == nil && r.Context == nil && (len(t.origins) == 0 || !r.Filter.compiled.UsesSource())
-	table, isTable := t.partial.(*tally.Table)
-
-	switch {
-	case r.bulk && r.everyRecord():
-		t.addLines(0, len(block), match)
-	case onlyFilter && r.Filter.compiled.OnlyValidates() && isTable && r.relation == nil:
-		t.countLines(table, lines.Valid)
-	case onlyFilter && r.Filter.compiled.OnlyValidates() && (r.sorter != nil || r.relation != nil || r.form.keyReader != nil && r.bulk):
-		t.unchecked = !lines.Valid
-		for start := 0; start < len(block) && !t.full(); {
-			end := start + bytes.IndexByte(block[start:], '\n')
-			t.addLine(start, end, match, nil)
-			start = end + 1
+	for rest, err := range blocks {
+		if t.err = err; err != nil {
+			break
 		}
-	case onlyGrep && r.bulk && r.form.countOnly && !t.omitsAny(block):
-		t.addBulk(r.Grep.matcher.Count(block))
-	case onlyGrep:
-		previous := 0
-		for start, end := range r.Grep.matcher.Runs(block) {
-			t.addCandidates(previous, start)
-			t.addLines(start, end, match)
-			if t.full() {
+		for more := true; more; more = rest.Count > 0 {
+			c := rest.takeBytes(min(size, room), backward)
+			t.addChunk(c)
+			if t.err != nil {
+				yield(t)
 				return
 			}
-			previous = end
-		}
-		t.addCandidates(previous, len(block))
-	case grepsBlock && r.validatesOnlyMatches():
-		for start, end := range r.Grep.matcher.Runs(block) {
-			t.addEachLine(lines, start, end)
-		}
-	case onlyFilter:
-		r.Filter.from(t.in.name).scan(block, lines.Valid, &t.notes, func(start, end int, err error) bool {
-			kind := match
-			if err != nil {
-				kind = excluded
+			if in.run.Follow && !backward && c.Count > 0 {
+				t.addLastLine(c)
 			}
-			t.addLine(start, end, kind, err)
-			return !t.full()
-		})
+			if t.scanned < int64(size) && len(t.data)+entryBytes*len(t.entries) < room/2 {
+				continue
+			}
+			// This entry tells a merge what time the input has reached, so that others can proceed while it has no matches.
+			t.push(entry{kind: excluded, offset: reader.UnknownOffset})
+			if !yield(t) {
+				return
+			}
+			t, spare = spare, t
+			t.reset(in)
+			t.undated = spare.undated
+			size = min(2*size, taskBytes)
+		}
+	}
+	yield(t)
+}
+
+// takeBytes removes whole lines of about n bytes from the start or the end of c, and returns them. It takes all of c
+// unless that is over twice as much.
+func (c *chunk) takeBytes(n int, fromEnd bool) (taken chunk) {
+	switch data := c.Data; {
+	case len(data) <= 2*n:
+	case fromEnd:
+		at := bytes.LastIndexByte(data[:len(data)-n], '\n') + 1
+		*c, taken = c.cut(at, c.Count-1-bytes.Count(data[at:len(data)-1], newline))
+		return taken
 	default:
-		t.addEachLine(lines, 0, len(block))
+		if i := bytes.IndexByte(data[n:], '\n'); i >= 0 {
+			taken, *c = c.cut(n+i+1, bytes.Count(data[:n], newline)+1)
+			return taken
+		}
 	}
+	taken, *c = *c, chunk{}
+	return taken
 }
 
-// countLines adds the whole block to table, which validates each line as it finds the fields.
-func (t *task) countLines(table *tally.Table, valid bool) {
-	n := 0
-	for start := 0; start < len(t.block); {
-		end := start + bytes.IndexByte(t.block[start:], '\n')
-		t.seekOrigin(start)
-		if err := table.AddLine(t.block[start:end:end], valid); err == nil {
-			n++
-		} else {
-			t.addBulk(n)
-			n = 0
-			t.addLine(start, end, excluded, err)
-			if t.full() {
-				break
-			}
-		}
-		start = end + 1
+// cut divides c after its first lines, which take size bytes.
+func (c chunk) cut(size, lines int) (head, tail chunk) {
+	head, tail = c, c
+	head.Data, head.Count = c.Data[:size], lines
+	tail.Data, tail.Count = c.Data[size:], c.Count-lines
+	if c.First != reader.UnknownOffset {
+		tail.First += uint64(lines)
 	}
-	t.addBulk(n)
-	table.Flush()
-}
-
-// addEachLine classifies the lines of t.block[from:to] one at a time. With Query.Latest, that must be the whole block.
-func (t *task) addEachLine(lines reader.Lines, from, to int) {
-	r, block := t.run, t.block
-	var kept survivors
-	if r.latest != nil {
-		kept = r.latest.from(&t.rec)
-		lines.Valid = lines.Valid || r.form.countOnly // The first pass of Latest has validated the lines.
-		if t.latest == nil {
-			t.latest = r.latest.serial.fork()
-		}
+	if c.position >= 0 {
+		tail.position += int64(size)
 	}
-	for start, offset := from, lines.First; start < to && !t.full(); offset++ {
-		end := start + bytes.IndexByte(block[start:], '\n')
-		line := block[start:end:end]
-		t.seekOrigin(start)
-		if r.merged {
-			if at, ok := t.lineOrigin.TimeOf(line, r.Times.Field); ok && at.After(t.key) {
-				t.key = at
-			}
-		}
-		if r.latest == nil || kept.keeps(offset, line, t.rec.Origin, t.latest) {
-			if kind, err := r.classify(line, t.rec.Origin.Name, lines.Valid, &t.notes); kind != excluded || err != nil {
-				t.addLine(start, end, kind, err)
-			}
-		}
-		start = end + 1
-	}
-}
-
-// addCandidates adds those of the unmatched lines in block[start:end] that are close enough to either end to be shown
-// around a match (Query.Context). One entry, whose kind is omitted, stands for the lines between them.
-func (t *task) addCandidates(start, end int) {
-	size := t.run.Context
-	if size == nil {
-		return
-	}
-	head, tail := start, end
-	for n := size.After; n > 0 && head < end; {
-		next := head + bytes.IndexByte(t.block[head:], '\n') + 1
-		if !t.run.omits(t.block[head : next-1]) {
-			n--
-		}
-		head = next
-	}
-	for n := size.Before; n > 0 && tail > head; {
-		previous := bytes.LastIndexByte(t.block[:tail-1], '\n') + 1
-		if !t.run.omits(t.block[previous : tail-1]) {
-			n--
-		}
-		tail = previous
-	}
-	t.addLines(start, head, candidate)
-	if head < tail && (t.run.blank != omitEveryBlank || !jsonl.IsBlank(t.block[head:tail])) {
-		t.push(entry{kind: omitted})
-	}
-	t.addLines(tail, end, candidate)
-}
-
-var newline = []byte{'\n'}
-
-// addLines adds the whole lines block[start:end].
-func (t *task) addLines(start, end int, kind rowKind) {
-	if r := t.run; r.bulk && r.form.format == nil && t.partial == nil && !t.omitsAny(t.block[start:end]) {
-		if !r.form.countOnly {
-			t.data = append(t.data, t.block[start:end]...)
-		}
-		t.addBulk(bytes.Count(t.block[start:end], newline))
-		return
-	}
-	for start < end {
-		n := bytes.IndexByte(t.block[start:], '\n')
-		t.addLine(start, start+n, kind, nil)
-		start += n + 1
-	}
-}
-
-// omitsAny reports whether lines, a part of the block, has a blank line that the query omits.
-func (t *task) omitsAny(lines []byte) bool {
-	return t.run.blank == omitEveryBlank && !t.valid && jsonl.CountBlank(lines) > 0
-}
-
-// maxTaskText bounds the memory of a task, because a format can make a record many times longer. Once
-// a task holds this many bytes, it leaves the formatting of further records to the query's goroutine.
-const maxTaskText = 4 << 20
-
-// addLine adds the line block[start:end], which excludes its newline, as a row of the given kind. err is why the
-// line is invalid, or nil. If the query allows it, a match is instead added to a bulk row, which stands for many
-// matches.
-func (t *task) addLine(start, end int, kind rowKind, err error) {
-	r := t.run
-	if r.omits(t.block[start:end]) {
-		return
-	}
-	bulk := r.bulk && kind == match
-	if (!bulk || r.form.format != nil || r.form.keyReader != nil || t.unchecked) && t.rec.ID.Offset != reader.UnknownOffset {
-		if between := t.block[t.counted:start]; len(between) == 1 {
-			t.rec.ID.Offset++ // Usually only the newline of the previous line lies between.
-		} else {
-			t.rec.ID.Offset += uint64(bytes.Count(between, newline))
-		}
-		t.counted = end
-	}
-	t.rec.Data = t.block[start:end:end]
-	t.seekOrigin(start)
-	if r.form.prints && r.bulk && len(t.data) > maxTaskText/16 && cap(t.data) < maxTaskText {
-		// Allocate the full buffer at once. Growing it step by step would leave garbage of several times its final size.
-		t.data = append(make([]byte, 0, maxTaskText*5/4), t.data...)
-	}
-	valid := t.valid && kind == match
-	if kind == match && r.relation != nil {
-		var related bool
-		if related, err = r.relates(&t.values, &t.rec, !t.unchecked); err != nil {
-			kind, bulk = excluded, false
-		} else if !related {
-			return
-		}
-	}
-	var sortKey []byte
-	if kind == match && r.sorter != nil {
-		if sortKey, err = r.sorter.keyOf(&t.sieve, &t.rec, !t.unchecked); err != nil {
-			kind = excluded
-		} else if sortKey == nil {
-			return
-		}
-	}
-	var outcome jqOutcome
-	switch {
-	case !bulk, r.form.countOnly:
-	case r.form.keyReader != nil:
-		if t.latest == nil {
-			t.latest = r.form.keyReader.fork()
-		}
-		t.data, err = r.appendEntryOf(t.data, &t.rec, t.latest)
-		if err != nil {
-			kind, bulk, valid = excluded, false, false
-		}
-	case t.partial != nil:
-		t.partial.Add(t.rec.Data)
-	case r.JQ != nil:
-		bulk, outcome.err = t.addResults()
-		if bulk {
-			return
-		}
-	case r.form.format == nil:
-		t.data = appendLine(t.data, &t.rec)
-	case t.format == nil || len(t.data) > maxTaskText:
-		bulk = false
-	default:
-		var text []byte
-		if text, bulk = t.format(t.data, &t.rec, valid); bulk {
-			t.data = text
-		}
-	}
-	if bulk {
-		t.addBulk(1)
-		return
-	}
-	t.data = append(append(t.data, t.rec.Data...), sortKey...)
-	t.push(entry{kind: kind, valid: valid, sortKey: uint32(len(sortKey)), offset: t.rec.ID.Offset, err: err, lineOrigin: t.lineOrigin, jq: outcome})
-	if kind == match {
-		t.matches++
-	}
-}
-
-// addBulk adds n matches to the last entry if that is a bulk row, which stands for many matches. Otherwise it
-// starts one. Any text for them must already be in t.data.
-func (t *task) addBulk(n int) {
-	t.matches += uint64(n)
-	if last := len(t.entries) - 1; last >= 0 && t.entries[last].count > 0 {
-		t.entries[last].count += uint64(n)
-		t.entries[last].end = len(t.data)
-	} else if n > 0 {
-		t.push(entry{count: uint64(n)})
-	}
-}
-
-func (t *task) push(e entry) {
-	e.end, e.key = len(t.data), t.key
-	t.entries = append(t.entries, e)
+	return head, tail
 }

@@ -20,7 +20,7 @@ import (
 // would affect neither the results, nor their order, nor the reports of bad records.
 
 // trialRecords is the most records that a query with First or Last tests to find out whether it can finish without
-// loading the search index.
+// loading the search index or starting workers.
 var trialRecords uint64 = 1000
 
 // noWords returns the reason why the query has no words to look up in a search index, for

@@ -26,6 +26,9 @@ func trimmableTopic(t *testing.T, trimmed int) (dir string, trim func()) {
 		n := i % 100
 		must(must(tp.Partition(i / 100)).Append(fmt.Appendf(nil, `{"ts":%d,"n":%d}`, at(n*min(n%10, 1)).Unix(), i)))
 	}
+	for i := range 2 { // Other handles see the end of a burst only after a delay.
+		require.NoError(t, must(tp.Partition(i)).Sync())
+	}
 	return dir, sync.OnceFunc(func() { require.NoError(t, must(tp.Partition(trimmed)).Trim(80)) })
 }
 

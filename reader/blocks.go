@@ -4,6 +4,8 @@ import (
 	"errors"
 	"io"
 	"iter"
+	"math"
+	"slices"
 )
 
 // Lines is a block of complete lines as they are stored. With Options.SkipLarge it
@@ -73,3 +75,69 @@ func (r *Reader) takeBlock() Lines {
 	r.i = r.block.n
 	return b
 }
+
+// placedLines is a block of lines with the position of its first byte in its file.
+type placedLines = struct {
+	Lines
+	Position int64
+}
+
+// BlocksBack yields the blocks of s, last block first. It skips no damage, and fails unless it reaches s.From.
+func (l *privateLog) BlocksBack(s Span) iter.Seq2[placedLines, error] {
+	return func(yield func(placedLines, error) bool) {
+		r := l.source.newReader(forBackwardOrBrief)
+		defer r.recycle()
+		r.blocksBack(r.cursor.startBack(s.To), s.From, math.MinInt64, yield)
+	}
+}
+
+// BlocksBackAt is [privateLog.BlocksBack] for a byte range of a plain file.
+func (l *privateLog) BlocksBackAt(s Stretch) iter.Seq2[placedLines, error] {
+	return func(yield func(placedLines, error) bool) {
+		r, err := (*Log)(l).borrowAt(s, true)
+		defer r.recycle()
+		r.blocksBack(err, 0, s.From, yield)
+	}
+}
+
+// blocksBack yields the preceding blocks, until it reaches the given offset or position. If err, the result of
+// positioning the Reader, is not nil, it yields only that.
+func (r *Reader) blocksBack(err error, offset uint64, position int64, yield func(placedLines, error) bool) {
+	b := &r.block
+	var parts []placedLines // erased records divide a block
+	for err == nil {
+		if err = r.fillBack(); err != nil {
+			break
+		}
+		first := r.next - r.step*uint64(b.n)
+		r.i, _ = slices.BinarySearch(b.positions[:b.n], position)
+		r.i += int(min(max(first, offset)-first, uint64(b.n)))
+		r.next = first + r.step*uint64(r.i)
+		for parts = parts[:0]; r.i < b.n && err == nil; {
+			part := placedLines{Position: b.positions[r.i]}
+			if r.log.opts.omitErased {
+				part.Lines, err = r.takeUnerased()
+			} else {
+				part.Lines = r.takeBlock()
+			}
+			parts = append(parts, part)
+		}
+		if err != nil {
+			break
+		}
+		for _, part := range slices.Backward(parts) {
+			if part.Count > 0 && !yield(part, nil) {
+				return
+			}
+		}
+		if first <= offset || b.positions[0] <= position {
+			return
+		}
+		r.next, r.i = first, 0
+	}
+	yield(placedLines{}, err)
+}
+
+// FollowInBlocks makes the follower of l, a new result of [Log.View], yield only the first record of each block that it
+// loads. Before that, it sets *block to all the lines of the block. l must have one follower at a time.
+func (l *privateLog) FollowInBlocks(block *Lines) { l.opts.followedBlock = block }

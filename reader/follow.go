@@ -110,6 +110,9 @@ func (l *Log) follow(ctx context.Context, underway bool, newReader func(purpose)
 			case nil:
 				pause.End()
 				f.yielded++
+				if block := l.opts.followedBlock; block != nil {
+					*block = f.takeBlock()
+				}
 				if !yield(rec, nil) {
 					return
 				}
@@ -179,6 +182,17 @@ func (f *follower) read() (Record, error) {
 		err = errAgain
 	}
 	return Record{}, err
+}
+
+// takeBlock returns the record that was just read together with the rest of its block, and advances past them.
+func (f *follower) takeBlock() Lines {
+	r := f.r
+	if f.file != nil {
+		r = &f.file.reading.r.Reader
+	}
+	r.i--
+	r.next -= r.step
+	return r.takeBlock()
 }
 
 // indexWithdrawn reports whether err arose because the index was removed or truncated

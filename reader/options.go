@@ -130,6 +130,7 @@ type Options struct {
 	name          string // replaces the path of a temporary copy in messages; takes precedence over Name
 	pollGiven     bool   // the caller set Poll, so it applies even to a log that is watched
 	unmappedScans bool   // scans never map a segment into memory
+	followedBlock *Lines // receives the blocks of a follower; see FollowInBlocks
 	omitErased    bool   // blocks of lines leave out the erased records
 	showUnerased  bool   // old bytes are delivered as stored, although a finished erasure lists them
 	smallBlocks   bool   // every read uses the small blocks of a follower

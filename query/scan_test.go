@@ -1,0 +1,212 @@
+package query
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/dev/nosync"
+	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/partition"
+	"example.com/jlq/reader"
+	"example.com/jlq/topic"
+)
+
+var (
+	rareText  = must(CompileGrep([]string{`"rare"`}, nil))
+	rareField = must(CompileFilter(`.kind == "rare"`, noon))
+)
+
+// haystack returns n records, of which about six are rare. With disorder, a few others lack a time or have a wrong one.
+func haystack(rng *rand.Rand, n int, disorder bool) (lines [][]byte) {
+	for i := range n {
+		ts, kind := fmt.Sprint(at(i).Unix()), "common"
+		if disorder && rng.IntN(n/6) == 0 {
+			ts = []string{"null", fmt.Sprint(at(rng.IntN(n)).Unix())}[min(1, rng.IntN(4))]
+		}
+		if rng.IntN(n/5) == 0 || i == n/2 {
+			kind = "rare"
+		}
+		lines = append(lines, fmt.Appendf(nil, `{"ts":%s,"kind":%q,"n":%d,"pad":"%s"}`, ts, kind, i, strings.Repeat("x", rng.IntN(200))))
+	}
+	return lines
+}
+
+// topicOf stores each list of lines in one partition of a new topic, in three segments.
+func topicOf(t *testing.T, partitions ...[][]byte) string {
+	dir := filepath.Join(t.TempDir(), "log")
+	require.NoError(t, topic.Create(dir, len(partitions), &topic.Options{Partition: partition.Options{FS: nosync.FS}}))
+	for i, lines := range partitions {
+		appendTo(t, topic.PartitionPath(dir, i), uint64(len(lines)/3), lines...)
+	}
+	return dir
+}
+
+// transcript describes the results of q, and the records that it skips, in order.
+func transcript(t *testing.T, s *Source, q Query) string {
+	var text []byte
+	q.Notify = func(e Event) {
+		if e.Kind >= Damaged && e.Kind <= Invalid {
+			text = fmt.Appendln(text, "skipped", e.ID, e.Err)
+		}
+	}
+	_, err := s.Run(t.Context(), &q, func(rec *Record) error {
+		text = describe(text, rec)
+		return nil
+	})
+	return fmt.Sprint(string(text), err)
+}
+
+// Query.Positions makes a query test each record by itself.
+func TestBlockSearchAgreesWithSingleRecords(t *testing.T) {
+	rng, size := testplan.Rand(t), testplan.Count(3000, 20_000, 60_000)
+	sources := map[string]*Source{}
+	for _, n := range []int{3, maxReadAhead + 2} {
+		var partitions [][][]byte
+		for range n {
+			partitions = append(partitions, haystack(rng, size/n, true))
+		}
+		sources[fmt.Sprint("topic of ", n)] = open(t, topicOf(t, partitions...))
+	}
+	lines := haystack(rng, size, true)
+	damaged := topic.PartitionPath(topicOf(t, lines), 0)
+	require.NoError(t, os.Truncate(must(filepath.Glob(filepath.Join(damaged, "*.jsonl")))[0], 5000))
+	sources["damaged"] = open(t, damaged)
+	lines[size/4], lines[size/5], lines[size/2+1] = []byte("not JSON"), nil, bytes.Repeat([]byte("1"), 5<<20)
+	text := bytes.Join(lines, newline)
+	sources["file"] = fileSource(t, string(text))
+
+	for name, s := range sources {
+		for _, q := range []Query{{}, {Take: First(4)}, {Take: Last(4)}, {Take: Last(999)}, {Reverse: true}} {
+			for i := range 3 {
+				q.Grep, q.Filter, q.Context = rareText, nil, nil
+				if i == 1 {
+					q.Grep, q.Filter = nil, rareField
+				} else if i == 2 {
+					q.Context = &Context{Before: 1, After: 3}
+				}
+				singly := q
+				singly.Positions = true
+				require.Equal(t, transcript(t, s, singly), transcript(t, s, q), "%s: %+v", name, q)
+			}
+		}
+	}
+
+	q := Query{Reverse: true, Filter: rareField}
+	private.Of(&q).SetPage(func(int, int) (reader.Span, *reader.Stretch) {
+		return reader.Span{}, &reader.Stretch{From: int64(len(lines[0]) + 1), To: int64(len(text))}
+	})
+	inBlocks := transcript(t, sources["file"], q)
+	q.Positions = true
+	require.Equal(t, transcript(t, sources["file"], q), inBlocks, "a range of bytes")
+}
+
+func TestFollowerSearchesItsBacklogOnce(t *testing.T) {
+	rng := testplan.Rand(t)
+	lines := haystack(rng, 6000, true)
+	text := string(bytes.Join(lines, newline)) + "\n"
+	for name, s := range map[string]*Source{
+		"file":      fileSource(t, text),
+		"partition": open(t, topic.PartitionPath(topicOf(t, lines), 0)),
+		"topic":     open(t, topicOf(t, lines[:3000], haystack(rng, 3000, true))),
+	} {
+		for _, q := range []Query{{Grep: rareText}, {Filter: rareField, Take: Last(99)}, {Grep: rareText, Context: &Context{2, 0}}, {Grep: rareText, Cursor: &Cursor{}}} {
+			want := strings.TrimSuffix(transcript(t, s, q), "<nil>")
+			var got []byte
+			var scanned int64
+			q.Follow, q.Notify = true, func(e Event) { scanned += e.Bytes }
+			_, err := s.Run(t.Context(), &q, func(rec *Record) error {
+				if got = describe(got, rec); len(got) >= len(want) {
+					return os.ErrClosed
+				}
+				return nil
+			})
+			require.ErrorIs(t, err, os.ErrClosed)
+			require.Equal(t, want, string(got), "%s: %+v", name, q)
+			require.Less(t, scanned, int64(len(text)*11/10), "%s: %+v", name, q)
+		}
+	}
+}
+
+// Every record is either searched or reported as trimmed.
+func TestTrimDuringBacklog(t *testing.T) {
+	const size = 12_000
+	rng := testplan.Rand(t)
+	dir := topicOf(t, haystack(rng, size, false), haystack(rng, size, false))
+	var next [2]uint64
+	var lost uint64
+	q := &Query{Follow: true, Grep: must(CompileGrep([]string{"kind"}, nil)), Notify: func(e Event) {
+		if e.Kind == Trimmed {
+			require.Equal(t, next[e.ID.Partition], e.ID.Offset)
+			next[e.ID.Partition] += e.Records
+			lost += e.Records
+		}
+	}}
+	for rec, err := range open(t, dir).Records(t.Context(), q) {
+		require.NoError(t, err)
+		require.Equal(t, next[rec.ID.Partition], rec.ID.Offset)
+		next[rec.ID.Partition]++
+		if next == [2]uint64{2, 2} {
+			p := must(partition.Open(topic.PartitionPath(dir, 1), &partition.Options{FS: nosync.FS}))
+			require.NoError(t, p.Trim(size*2/3))
+			require.NoError(t, p.Close())
+		}
+		if next == [2]uint64{size, size} {
+			break
+		}
+	}
+	require.NotZero(t, lost)
+}
+
+func TestTrimDuringBackwardSearch(t *testing.T) {
+	defer func(n uint64) { trialRecords = n }(trialRecords)
+	trialRecords = 2
+	for _, order := range []Order{ByTime, ByPartition} {
+		dir, trim := trimmableTopic(t, 1)
+		q := &Query{Reverse: true, Order: order, Filter: must(CompileFilter(".n >= 100", noon))}
+		stats, err := open(t, dir).Run(t.Context(), q, func(*Record) error { trim(); return nil })
+		require.NotNil(t, trimmed(err), "%v", err)
+		require.EqualValues(t, 20, stats.Results, "order %v: %v", order, err)
+	}
+}
+
+func TestLongTailOfTopic(t *testing.T) {
+	const size = 1500
+	stamp := func(at time.Time) []byte { return fmt.Appendf(nil, `{"ts":%d}`, at.Unix()) }
+	for name, change := range map[string]func(lines [][]byte){
+		"ordered":            func([][]byte) {},
+		"last has no time":   func(lines [][]byte) { lines[size-1] = []byte("{}") },
+		"late near the end":  func(lines [][]byte) { lines[size-7] = stamp(at(0)) },
+		"early near the end": func(lines [][]byte) { lines[size-7] = stamp(at(2 * size)) },
+		"jitter": func(lines [][]byte) {
+			for i := range lines {
+				lines[i] = stamp(at(i + i*7%20))
+			}
+		},
+		"backfill": func(lines [][]byte) {
+			for i := range 300 {
+				lines[size-300+i] = stamp(at(i))
+			}
+		},
+	} {
+		rng := testplan.Rand(t)
+		changed, other := haystack(rng, size, false), haystack(rng, size, false)
+		change(changed)
+		s := open(t, topicOf(t, other, changed, other))
+		// With Skip, a query reads the last n records of every partition.
+		require.Equal(t, transcript(t, s, Query{Take: Last(1200), OnBad: Skip}), transcript(t, s, Query{Take: Last(1200)}), name)
+	}
+
+	lines := haystack(testplan.Rand(t), 4000, false)
+	s := open(t, topicOf(t, lines, lines, lines, lines))
+	transcript(t, s, Query{Take: Last(4000)})
+	require.Less(t, must(s.Inputs())[0].Log.Stats().Bytes, uint64(len(bytes.Join(lines, nil))/2))
+}
