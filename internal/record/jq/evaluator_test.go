@@ -71,6 +71,7 @@ func TestDirectAllocatesNothing(t *testing.T) {
 		`select(.amount > 500 and .level != "info") | {ts, id: .user.id, tag: .tags[0], text: "\(.msg)!"}`,
 		`[(.amount / 7 | floor), (.level | ascii_upcase), (.ts | split("T")[0]) + "!"] | @tsv`,
 		`del(.items[].sku, .msg) | .user.id += 1 | . + {env: "prod"}`,
+		`{ts: (.ts | ltrimstr("2026-") | rtrimstr("Z")), msg: (.msg | rtrimstr("é"))}`,
 	} {
 		r, record, results := compile(t, text).Runner(), Record{Data: []byte(ordinaryRecord)}, 0
 		require.Zero(t, testing.AllocsPerRun(10, func() {
@@ -80,6 +81,22 @@ func TestDirectAllocatesNothing(t *testing.T) {
 			}))
 		}), text)
 		require.Equal(t, 11, results)
+	}
+}
+
+func TestTrimmingAgrees(t *testing.T) {
+	texts := []string{"", "a", "aba", `\u0061b\/a`, `\"a\n`, `\\`, "é", `\u00e9aé`, `\ud83d\ude00`, `\ud83da`, `\ufffd`, "a\x7fa", "a\x7f\\ta", "a\u2028<", "a\xffa", "\xc3", "\xa9"}
+	values := []string{`null`, `1`, `true`, `["a"]`, `{"a":"a"}`}
+	for _, text := range texts {
+		values = append(values, `"`+text+`"`)
+	}
+	for _, affix := range values {
+		for _, form := range []string{`.s | ltrimstr(%s)`, `.s | rtrimstr(%s)`, `.s |= (ltrimstr(%s) | rtrimstr("a"))`, `.s + "a" | rtrimstr(%s) | ., length`} {
+			p := compile(t, fmt.Sprintf(form, affix))
+			for _, value := range values {
+				agree(t, p.Runner(), `{"s":`+value+`}`)
+			}
+		}
 	}
 }
 
@@ -243,7 +260,7 @@ func (g generator) program(depth int) string {
 		return g.pick(part(), g.scalar(), g.text()) + " | " + g.pick("floor", "ceil", "round", "tostring", "ascii_upcase", "ascii_downcase", "split("+g.text()+")",
 			g.pick("sub(", "gsub(")+g.pick(g.text(), `"a*"`, `"^."`, `"\\w+ ?"`, `"\\b."`, `"a|$"`, `"$"`, `"\\b"`, `"(?<x>[a-z])|é"`)+"; "+g.pick(g.text(), `""`, `"$1"`)+")")
 	case 18:
-		return part() + " | " + g.pick("-.", "tojson", "tonumber?", "to_entries", "with_entries(.)", "sqrt", ".[1:]", "[..]", `ltrimstr("a")`, "map_values(1)", "$offset")
+		return part() + " | " + g.pick("-.", "tojson", "tonumber?", "to_entries", "with_entries(.)", "sqrt", ".[1:]", "[..]", `trimstr("a")`, "map_values(1)", "$offset")
 	case 19:
 		return fmt.Sprintf(g.pick("try %s catch %s", "%s? // %s", "%s as $x | [$x, %s]",
 			"%s as $x | %s as $y | $x + $y, $y[]?", "%s as $y | . as $x | %s | ., ($y | tojson), $x.a", "reduce %s as $x (%s; [., $x])", "any(%s; %s)", "first(%s, %s)"), part(), part())
@@ -261,7 +278,8 @@ func (g generator) program(depth int) string {
 		return `"` + g.list(3, "", func() string { return g.pick(`\(`+part()+`)`, `\(`+part()+`)`, " ", `\t`) }) + `"`
 	}
 	argument := "(" + g.text() + ")"
-	return part() + " | " + g.pick("not", "length", "has("+g.key()+")", "startswith"+argument, "endswith"+argument, "contains"+argument, "test"+argument, `test("^a"; "i")`)
+	return part() + " | " + g.pick("not", "length", "has("+g.key()+")", "startswith"+argument, "endswith"+argument,
+		"ltrimstr"+argument, "rtrimstr"+argument, "contains"+argument, "test"+argument, `test("^a"; "i")`)
 }
 
 func TestDirectAgreesWithGojq(t *testing.T) {

@@ -56,6 +56,10 @@ func (s *subset) function(f *gojq.Func) step {
 		return func(e *evaluator, in []byte) { e.pushBool(bytes.HasPrefix(e.text(in), want)) }
 	case name == "endswith/1":
 		return func(e *evaluator, in []byte) { e.pushBool(bytes.HasSuffix(e.text(in), want)) }
+	case name == "ltrimstr/1":
+		return trimming(bytes.TrimPrefix, want)
+	case name == "rtrimstr/1":
+		return trimming(bytes.TrimSuffix, want)
 	case name == "contains/1":
 		return func(e *evaluator, in []byte) { e.pushBool(bytes.Contains(e.text(in), want)) }
 	case name == "split/1":
@@ -73,6 +77,20 @@ func (s *subset) function(f *gojq.Func) step {
 		return regexpTest("(?i)" + text)
 	}
 	return nil
+}
+
+// trimming returns the step for ltrimstr or rtrimstr.
+func trimming(trim func(text, affix []byte) []byte, affix []byte) step {
+	if !utf8.Valid(affix) {
+		return nil // Removing it could split a character.
+	}
+	return func(e *evaluator, in []byte) {
+		text := e.text(in)
+		if start := len(e.built); e.fits() {
+			e.buildSubstring(in, text, trim(text, affix))
+			e.push(e.built[start:])
+		}
+	}
 }
 
 func regexpTest(pattern string) step {
@@ -186,17 +204,22 @@ func (e *evaluator) split(in, separator []byte) {
 	before := byte('[')
 	for piece := range bytes.SplitSeq(text, separator) {
 		e.built, before = append(e.built, before), ','
-		switch {
-		case len(piece) == len(text):
-			e.built = append(e.built, in...)
-		case len(text)+len(`""`) == len(in): // the string has no escapes
-			e.built = append(append(append(e.built, '"'), piece...), '"')
-		default:
-			e.built = appendQuoted(e.built, view(piece))
-		}
+		e.buildSubstring(in, text, piece)
 	}
 	e.built = append(e.built, ']')
 	e.push(e.built[start:])
+}
+
+// buildSubstring adds piece to e.built as a JSON string. piece is a part of text, which holds the characters of the string in.
+func (e *evaluator) buildSubstring(in, text, piece []byte) {
+	switch {
+	case len(piece) == len(text):
+		e.built = append(e.built, in...)
+	case len(text)+len(`""`) == len(in): // the string has no escapes
+		e.built = append(append(append(e.built, '"'), piece...), '"')
+	default:
+		e.built = appendQuoted(e.built, view(piece))
+	}
 }
 
 // joinCells returns a step that joins the scalars of an array with separator, and puts quote around
