@@ -7,6 +7,7 @@ import (
 	"io"
 	"math"
 	"slices"
+	"sync/atomic"
 
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/record/frame"
@@ -14,9 +15,8 @@ import (
 )
 
 const (
-	batchBytes = 1 << 20 // input that arrives without a pause is stored in batches of about this size
-	readAhead  = 4       // the number of blocks that are read ahead
-	blockBytes = batchBytes / readAhead
+	batchBytes = 1 << 20        // input that arrives without a pause is stored in batches of about this size
+	blockBytes = batchBytes / 4 // the most bytes that are read, or added to a batch, at once
 	// batchItems is the most items in a batch. It bounds memory, because an item is larger than a short record.
 	batchItems = 32 << 10
 
@@ -54,12 +54,6 @@ func withoutBlank(items []item) []item {
 	return items
 }
 
-// block is the result of one Read.
-type block struct {
-	data []byte
-	err  error
-}
-
 // scanner splits a stream into batches of items. It buffers at most one batch
 // and one record, or twice that for a file.
 type scanner struct {
@@ -72,9 +66,13 @@ type scanner struct {
 	mayBeCut bool
 	blank    func(line []byte) bool // reports whether a line is ignored as blank; nil ignores none
 
-	blocks  chan block
-	free    chan []byte
-	stopped <-chan struct{} // closed when the goroutine that reads ahead must stop
+	// ring holds the input that was read ahead. Reads fill it without gaps, so that a whole batch can arrive during an
+	// fsync, however little each Read returns.
+	ring           []byte
+	read, taken    atomic.Int64          // the total bytes that have entered and left ring
+	arrived, freed chan struct{}         // signaled after read and taken have grown
+	ended          atomic.Pointer[error] // the error of the last Read; set once read is final
+	stopped        <-chan struct{}       // closed when the goroutine that reads ahead must stop
 
 	buf       []byte
 	pos       int // buf[:pos] has been split into items
@@ -112,25 +110,39 @@ func newScanner(ctx context.Context, r io.Reader, split jsonl.Splitter, limit in
 	if split.Values {
 		limit = 4 * min(limit, math.MaxInt/4) // Whitespace is not stored, but it must be bounded.
 	}
-	s := &scanner{split: split, limit: limit, batch: batchBytes, line: 1, blocks: make(chan block, readAhead), free: make(chan []byte, readAhead)}
-	s.stopped = ctx.Done()
-	for range readAhead {
-		s.free <- make([]byte, blockBytes)
-	}
+	s := &scanner{split: split, limit: limit, batch: batchBytes, line: 1, stopped: ctx.Done()}
+	s.ring, s.arrived, s.freed = make([]byte, batchBytes), make(chan struct{}, 1), make(chan struct{}, 1)
 	go func() {
-		for ctx.Err() == nil {
-			select {
-			case buf := <-s.free:
-				n, err := r.Read(buf)
-				s.blocks <- block{buf[:n], err} // The channel has room for every block.
-				if err != nil {
-					return
+		for ctx.Err() == nil && s.ended.Load() == nil {
+			room := s.block(s.read.Load(), s.taken.Load()+batchBytes)
+			if len(room) == 0 {
+				select {
+				case <-s.freed:
+				case <-ctx.Done():
 				}
-			case <-ctx.Done():
+				continue
 			}
+			n, err := r.Read(room)
+			s.read.Add(int64(n))
+			if err != nil {
+				s.ended.Store(new(err))
+			}
+			signal(s.arrived)
 		}
 	}()
 	return s
+}
+
+// block returns the part of s.ring for the input bytes [from, to), or for as many of the first ones as form one block.
+func (s *scanner) block(from, to int64) []byte {
+	return s.ring[from%batchBytes:][:min(to-from, blockBytes-from%blockBytes)]
+}
+
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
 }
 
 // next returns at least one item. The items are valid until the next call, or one call
@@ -204,7 +216,7 @@ func (s *scanner) add(raw []byte, more bool) {
 	}
 }
 
-// fill waits for one block and adds any others that are ready, up to a batch.
+// fill waits for input and adds all that is ready, up to a batch.
 func (s *scanner) fill(ctx context.Context) {
 	if rest := s.buf[s.pos:]; s.pos > 0 {
 		if s.bufInUse {
@@ -223,19 +235,28 @@ func (s *scanner) fill(ctx context.Context) {
 		s.err, s.canceled = context.Cause(ctx), true
 		return
 	}
-	for {
-		select {
-		case b := <-s.blocks:
-			s.buf, s.err = append(s.buf, b.data...), b.err
-			s.free <- b.data[:blockBytes]
-		case <-done:
-			if len(s.blocks) > 0 {
-				continue // Input that was already read is still stored.
+	for before := len(s.buf); s.err == nil; {
+		ended := s.ended.Load() // It is loaded first, so that no input can follow it.
+		switch data := s.block(s.taken.Load(), s.read.Load()); {
+		case len(data) > 0:
+			s.buf = append(s.buf, data...)
+			s.taken.Add(int64(len(data)))
+			signal(s.freed)
+			if len(s.buf) >= s.batch {
+				return
 			}
-			s.err, s.canceled = context.Cause(ctx), true
-		}
-		if s.err != nil || len(s.buf) >= s.batch || !s.fullBatches && len(s.blocks) == 0 {
+		case ended != nil:
+			s.err = *ended
+		case len(s.buf) > before && !s.fullBatches:
 			return
+		default:
+			select {
+			case <-s.arrived:
+			case <-done:
+				if len(s.arrived) == 0 { // Input that was already read is still stored.
+					s.err, s.canceled = context.Cause(ctx), true
+				}
+			}
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -164,4 +165,39 @@ func TestScannerPauses(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, "half", string(items[0].data))
 	})
+}
+
+// Input that arrives while a batch is stored forms one full batch, however little each Read returns.
+func TestScannerFillsBatchesFromABusyPipe(t *testing.T) {
+	var text []byte
+	for i := 0; len(text) < 3*batchBytes; i++ {
+		text = fmt.Appendf(text, "%0246d\n", i)
+	}
+	for _, size := range []int{247, 5000, 64 << 10} {
+		synctest.Test(t, func(t *testing.T) {
+			r, w := io.Pipe()
+			go func() {
+				var err error
+				for chunk := range slices.Chunk(text, size) {
+					if _, err = w.Write(chunk); err != nil {
+						break
+					}
+				}
+				w.CloseWithError(err)
+			}()
+			counted := &countingReader{r: r}
+			in := newScanner(t.Context(), counted, jsonl.Splitter{}, 0)
+			var got []byte
+			for range 4 {
+				synctest.Wait() // This stands for an fsync.
+				require.Less(t, int(counted.n.Load())-len(got), batchBytes+247, "bytes read ahead")
+				items, err := in.next(t.Context())
+				require.NoError(t, err)
+				for _, it := range items {
+					got = append(got, it.raw...)
+				}
+			}
+			require.True(t, slices.Equal(text, got), "reads of %d bytes", size)
+		})
+	}
 }
