@@ -25,7 +25,7 @@ type doubts struct {
 
 	// tags watches for Options.TagField. It is nil if there are no tags, and once a record has had that field.
 	tags  atomic.Pointer[filter.Watch]
-	where *filter.Watch // the filter behind Options.Where, or nil if that is not known
+	where *filter.Watch // runs the filter expression that selects the records, or is nil
 
 	mu     sync.Mutex
 	raised bool              // there has been a warning
@@ -87,14 +87,15 @@ func (d *doubts) newest() (logs []iter.Seq[[]byte]) {
 	return logs
 }
 
-// Watch returns a watch of f whose warnings the member reports. Options.Where must pass each record to it. live is as
-// for [filter.Filter.Watch]. Call Watch before the first iteration.
-func (m *privateMember) Watch(f *filter.Filter, live bool) *filter.Watch {
+// SetFilter selects records by f, in place of Options.Where, and makes the member report its warnings. Blank lines do not
+// match. live is as for [filter.Filter.Watch]. searched receives the size of each run of records that was searched, and
+// the error if f failed on the last one. Call SetFilter before the first iteration.
+func (m *privateMember) SetFilter(f *filter.Filter, live bool, searched func(bytes int, rejected error)) {
+	m.filters, m.searched = true, searched
 	d := m.doubts
 	d.where = f.Watch(live, func(warning error) { d.raise(filter.Code(warning), warning) })
 	d.where.WarnLog = func(_ int, warning error) { d.raise(notice.LevelUncertain, warning) }
 	d.where.Logs = d.newest
-	return d.where
 }
 
 // observeTag notes whether a record has the tag field.

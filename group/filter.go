@@ -5,9 +5,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/codec"
+	"example.com/jlq/internal/record/filter"
+	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/reader"
@@ -61,8 +64,96 @@ func (s *stream) beforeBlank(most uint64) uint64 {
 	return most
 }
 
-// matches reports whether a record passes Options.Tags and Options.Where. After an error, the
-// caller makes the record a dead letter.
+// A search ends at its first match, and what it has examined beyond that is wasted. It therefore starts only after
+// minMisses records in a row were rejected, and covers at most searchGrowth times as many as were.
+const (
+	minMisses    = 4
+	searchGrowth = 32
+	// tagSearchGap is the least number of records between two searches that stop at a line without a tag. The text of a
+	// short tag may be in every line.
+	tagSearchGap = 128
+)
+
+// search applies the filters to rec, which was just read. It may pass over rejected records in the reader's buffer, and
+// then replaces rec by the record at which it stopped. The results refer to that record. After an error, the caller makes
+// it a dead letter.
+func (s *stream) search(rec *reader.Record) (match bool, rejected error) {
+	where, tags := s.m.doubts.where, s.m.mayHaveTag
+	switch {
+	case s.misses < minMisses:
+	case tags != nil && s.m.doubts.tags.Load() == nil: // Until a record has the tag field, its warning needs each one.
+		if lines := s.searchable(rec); lines != nil {
+			first, stop := rec.Offset, len(lines)-1
+			for stop = range tags.Runs(lines) {
+				break
+			}
+			s.skipTo(rec, stop)
+			if stop < len(lines)-1 {
+				s.misses = int64(rec.Offset-first) - tagSearchGap
+			}
+		}
+	case where != nil && len(s.opts.Tags) == 0 && !where.WantsSamples(): // A scan would sample records beyond its match.
+		if lines := s.searchable(rec); lines != nil {
+			stop := len(lines) - 1
+			var notes filter.Notes
+			where.Scan(lines, private.Of(s.cursor.r).BufferedValid(), &notes, func(start, end int, err error) bool {
+				if jsonl.IsBlank(lines[start:end]) {
+					return true
+				}
+				stop, match, rejected = start, err == nil, err
+				return false
+			})
+			where.Observe(&notes)
+			s.skipTo(rec, stop)
+			return match, rejected
+		}
+	}
+	return s.matches(*rec)
+}
+
+// searchable returns the buffered lines from rec on, of which any one could be delivered now. It returns nil if rec must
+// be examined alone, because the buffer may predate an erasure or the records in flight leave little room.
+func (s *stream) searchable(rec *reader.Record) []byte {
+	lines, positions := private.Of(s.cursor.r).Buffered()
+	n := min(uint64(len(positions)-1), searchGrowth*uint64(s.misses), s.until-rec.Offset)
+	if len(s.cursor.acked) > 0 {
+		n = min(n, s.cursor.acked[0][0]-rec.Offset)
+	}
+	size := positions[n] - positions[0]
+	if n == 0 || rec.Offset < s.erasures.staleTo || !s.window.admits(size, s.opts.MaxInFlight, s.opts.MaxInFlightBytes) {
+		return nil
+	}
+	return lines[:size]
+}
+
+// skipTo replaces rec, which was just read and put back, by the buffered record that contains the byte at distance from
+// its start. It passes over the records before that one.
+func (s *stream) skipTo(rec *reader.Record, distance int) {
+	lines, positions := private.Of(s.cursor.r).Buffered()
+	n, _ := slices.BinarySearch(positions[1:], positions[0]+int64(distance)+1)
+	private.Of(s.cursor.r).Extend(n)
+	data := lines[positions[n]-positions[0] : positions[n+1]-1-positions[0]]
+	*rec = reader.Record{Offset: rec.Offset + uint64(n), Position: positions[n], Data: slices.Clip(data)}
+	s.cursor.unread(*rec)
+	s.window.pass(rec.Offset)
+	s.misses += int64(n)
+}
+
+// tagMatcher returns a matcher of the lines that contain one of the tags, or an escape that could hide one. It returns nil
+// if there are no tags, or if they cannot be searched for.
+func tagMatcher(tags []string) *grep.Matcher {
+	// Decoding can turn any invalid byte into utf8.RuneError.
+	if len(tags) == 0 || strings.ContainsRune(strings.Join(tags, " "), utf8.RuneError) {
+		return nil
+	}
+	matcher, err := grep.Compile(append([]string{`\`}, tags...), &grep.Options{Fixed: true})
+	if err != nil {
+		return nil
+	}
+	return matcher
+}
+
+// matches reports whether one record passes Options.Tags, and the filter expression or Options.Where.
 func (s *stream) matches(rec reader.Record) (bool, error) {
 	if len(s.opts.Tags) > 0 {
 		raw, found := tagField(rec.Data, s.opts.TagField)
@@ -70,6 +161,12 @@ func (s *stream) matches(rec reader.Record) (bool, error) {
 		if !found || !tagged(raw, s.opts.Tags) {
 			return false, nil
 		}
+	}
+	if where := s.m.doubts.where; where != nil {
+		if jsonl.IsBlank(rec.Data) {
+			return false, nil
+		}
+		return where.Match(rec.Data, rec.Offset >= s.erasures.staleTo && private.Of(s.cursor.r).BufferedValid(), nil)
 	}
 	if s.opts.Where == nil {
 		return true, nil

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/shortage"
+	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
 )
@@ -26,7 +27,11 @@ type Member struct {
 
 	g      *Group
 	doubts *doubts
-	info   atomic.Pointer[MemberInfo] // nil with Options.NoCommit
+
+	filters    bool                            // Options.Where, Options.Tags or a filter expression selects the records
+	mayHaveTag *grep.Matcher                   // finds the lines that may have one of Options.Tags; nil if any line may
+	searched   func(bytes int, rejected error) // is told the progress of a filter expression; may be nil
+	info       atomic.Pointer[MemberInfo]      // nil with Options.NoCommit
 
 	ctx           context.Context // canceled by Close or by a fatal error
 	cancel        context.CancelCauseFunc
@@ -108,6 +113,7 @@ func (g *Group) Join(ctx context.Context) (*Member, error) {
 		return nil, err
 	}
 	m := &Member{
+		filters: g.opts.Where != nil || len(g.opts.Tags) > 0, mayHaveTag: tagMatcher(g.opts.Tags),
 		g: g, doubts: doubts, done: make(chan struct{}), commitRequest: make(chan struct{}, 1), wake: make(chan struct{}, 1),
 		claimRequest: make(chan struct{}, 1), streams: map[int]*stream{}, failed: map[int]failure{},
 		roundTurn: make(chan struct{}, 1), handoverDue: make(chan struct{}, 1), lastGen: map[int]uint64{},

@@ -21,7 +21,7 @@ var (
 	errYield      = errors.New("pull again")
 )
 
-// skipBatch is the most records that a filter skips in a row. stream.pull then returns errYield, so that other
+// skipBatch is the number of skipped records after which stream.pull returns errYield, so that other
 // partitions get a turn.
 const skipBatch = 4096
 
@@ -68,7 +68,7 @@ func (s *stream) next() (m *Message, work deferred, err error) {
 	}
 	s.errs.resume = time.Time{} // a time in the past would wake the delivery loop endlessly
 	s.errs.streak.last = nil
-	if s.m.search.mustCommitTurn && (s.opts.Where != nil || s.m.peeking) {
+	if s.m.search.mustCommitTurn && (s.opts.Where != nil || s.m.doubts.where != nil || s.m.peeking) {
 		return nil, s.m.commitTurn, nil
 	}
 	if s.suspectGoesFirst() {
@@ -164,7 +164,7 @@ func (s *stream) deliverRetry(m *Message) (*Message, deferred) {
 
 // nextRecord delivers the next record of the log that passes the filters.
 func (s *stream) nextRecord() (*Message, deferred, error) {
-	for range skipBatch {
+	for first := s.window.next; s.window.next-first < skipBatch; {
 		if len(s.cursor.acked) > 0 {
 			// Move past the records that an earlier holder of the partition finished.
 			if to := s.cursor.acked.skip(s.window.next); to > s.window.next {
@@ -202,16 +202,22 @@ func (s *stream) nextRecord() (*Message, deferred, error) {
 			s.window.pass(rec.Offset + 1)
 			continue
 		}
-		if !s.filters {
+		if !s.m.filters {
 			return s.deliver(rec, nil)
 		}
 		// Put rec back while the filter runs, so that it is not lost if the filter panics.
 		s.cursor.unread(rec)
-		match, rejected := s.matches(rec)
+		from := rec.Position
+		match, rejected := s.search(&rec)
 		s.cursor.buffered = false
+		if s.m.searched != nil {
+			s.m.searched(int(rec.Position-from)+len(rec.Data)+1, rejected)
+		}
 		if match || rejected != nil {
+			s.misses = 0
 			return s.deliver(rec, rejected)
 		}
+		s.misses++
 		if !s.passed {
 			s.passed = true
 			s.m.doubts.passOver(s.claim, rec.Offset)

@@ -17,13 +17,12 @@ import (
 // Its lock is held while the log is read, and never during writes. Records that are already in
 // memory may be delivered without it.
 type stream struct {
-	m       *Member
-	claim   *claim
-	opts    *Options
-	dead    *deadLetters
-	filters bool  // Options.Where or Options.Tags is set
-	plain   bool  // the log is a plain file
-	burst   burst // the records that are being delivered without the lock
+	m     *Member
+	claim *claim
+	opts  *Options
+	dead  *deadLetters
+	plain bool  // the log is a plain file
+	burst burst // the records that are being delivered without the lock
 
 	backoff     backoff
 	maxAttempts int // the attempts of a record that is nacked each time: Options.MaxAttempts, or as many as Options.RetryFor needs
@@ -38,6 +37,7 @@ type stream struct {
 	session   *session
 	paused    bool
 	passed    bool   // Options.Where or Options.Tags has rejected a record
+	misses    int64  // the records rejected since the last match; lowered to put off the next search of a block
 	stopped   bool   // delivery has ended
 	loopEnded bool   // no iteration is active, so no ack is expected for cur
 	serial    bool   // the iteration takes one message at a time
@@ -72,9 +72,8 @@ type stream struct {
 func newStream(m *Member, c *claim) *stream {
 	s := &stream{
 		m: m, claim: c, opts: &m.g.opts, dead: m.g.deadLetters(c.number),
-		filters: m.g.opts.Where != nil || len(m.g.opts.Tags) > 0,
-		plain:   private.Of(c.log).Local().Plain,
-		window:  newWindow(c.next), until: noEnd,
+		plain:  private.Of(c.log).Local().Plain,
+		window: newWindow(c.next), until: noEnd,
 		cursor: cursor{acked: c.progress.Acked},
 		retry:  retryState{nacks: map[uint64]int{}, crashes: c.attempts},
 		tail:   tailState{size: -1}, suspects: newSuspects(c),

@@ -180,3 +180,6 @@ func (r *privateReader) Buffered() (lines []byte, positions []int64) {
 	positions = b.positions[r.i-1 : b.n+1]
 	return b.buf[positions[0]-b.at:], positions
 }
+
+// BufferedValid reports whether the lines that r has in memory are known to be valid JSON, as Lines.Valid does.
+func (r *privateReader) BufferedValid() bool { return r.block.json }

@@ -15,7 +15,6 @@ import (
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/jq"
-	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/recordfmt"
 	"example.com/jlq/internal/service/grammar"
 	"example.com/jlq/internal/service/render"
@@ -116,7 +115,6 @@ type consumeCommand struct {
 	events  *render.Events  // shows how much --where has scanned; nil without a filter, or with --follow
 	runner  *jq.Runner      // runs --jq; nil without that flag
 	filter  *filter.Filter  // combines --where and --level; nil without those flags
-	watch   *filter.Watch   // applies filter once the group is joined
 	member  *group.Member
 	idle    *idle.Timer // ends the run after --timeout or --idle-timeout; nil without those flags
 	invalid uint64      // the number of records on which --where, --jq or -F failed
@@ -267,19 +265,6 @@ func (c *consumeCommand) configure(cmd *cobra.Command) error {
 			return err
 		}
 		c.filter = f.From(c.sourceName())
-		c.opts.Where = func(data []byte) (bool, error) {
-			if c.events != nil {
-				c.events.Notify(query.Event{Kind: query.Scanned, Bytes: int64(len(data)) + 1})
-			}
-			if jsonl.IsBlank(data) {
-				return false, nil
-			}
-			ok, err := c.watch.Match(data, false, nil)
-			if err != nil {
-				c.invalid++
-			}
-			return ok, err
-		}
 	}
 	if c.exec != "" {
 		c.opts.Parallel = c.parallel > 1

@@ -70,7 +70,14 @@ func (c *consumeCommand) run(cmd *cobra.Command) error {
 		return c.explain(err)
 	}
 	if c.filter != nil {
-		c.watch = private.Of(c.member).Watch(c.filter, c.follow)
+		private.Of(c.member).SetFilter(c.filter, c.follow, func(bytes int, rejected error) {
+			if c.events != nil {
+				c.events.Notify(query.Event{Kind: query.Scanned, Bytes: int64(bytes)})
+			}
+			if rejected != nil {
+				c.invalid++
+			}
+		})
 	}
 	if c.idle != nil {
 		c.idle.Unless(func() bool { return c.member.Rotating() || private.Of(c.member).Paused() })
