@@ -14,6 +14,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <charconv>
 #include <condition_variable>
 #include <cstdio>
 #include <map>
@@ -42,6 +43,32 @@ void project(document_reference record, std::string_view, std::string &out) {
 	out.append("{\"ts\":").append(ts).append(",\"level\":").append(name).append(",\"amount\":").append(number).append("}\n");
 }
 
+// readable appends JSON text with the escapes \/ and \u decoded. In these logs, none of them hides a
+// quote or a control character.
+void readable(std::string_view text, std::string &out) {
+	auto code_unit = [&] {
+		unsigned unit = 0;
+		std::from_chars(text.data() + 2, text.data() + 6, unit, 16);
+		text.remove_prefix(6);
+		return unit;
+	};
+	for (size_t at; (at = text.find('\\')) != text.npos;) {
+		out += text.substr(0, at);
+		text.remove_prefix(at);
+		if (text[1] != 'u') {
+			out += text[1] == '/' ? text.substr(1, 1) : text.substr(0, 2);
+			text.remove_prefix(2);
+			continue;
+		}
+		unsigned c = code_unit();
+		if (c >= 0xd800 && c < 0xdc00) c = 0x10000 + ((c - 0xd800) << 10) + (code_unit() - 0xdc00);
+		int more = (c >= 0x80) + (c >= 0x800) + (c >= 0x10000);  // the continuation bytes of UTF-8
+		out += char("\x00\xc0\xe0\xf0"[more] | c >> 6 * more);
+		while (more--) out += char(0x80 | (c >> 6 * more & 0x3f));
+	}
+	out += text;
+}
+
 // pair appends a member as name=value, or an object as one pair for each member. path holds
 // a space and the names of the enclosing objects. In these logs, no such value has several lines.
 void pair(simdjson::ondemand::field member, std::string &path, std::string &out) {
@@ -55,13 +82,12 @@ void pair(simdjson::ondemand::field member, std::string &path, std::string &out)
 		path.resize(parent);
 		return;
 	}
-	if (text[0] == '[') {
-		text = value.raw_json();
-	} else if (text[0] == '"' && text.size() > 2) {
+	out.append(path).append(key) += '=';
+	if (text[0] == '[') return readable(value.raw_json(), out);
+	if (text[0] == '"' && text.size() > 2) {
 		std::string_view bare = text.substr(1, text.size() - 2);
 		if (std::none_of(bare.begin(), bare.end(), [](char c) { return c == ' ' || c == '=' || c == '\\'; })) text = bare;
 	}
-	out.append(path).append(key) += '=';
 	out += text;
 }
 
