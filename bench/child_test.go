@@ -31,6 +31,7 @@ var jobs = map[string]func(dir string, n int) error{
 	"scan":         childScan,
 	"values":       childValues,
 	"get":          childGet,
+	"get-events":   childGetEvents,
 	"follow":       childFollow,
 	"follow-pipe":  childFollowPipe,
 	"follow-file":  childFollowFile,

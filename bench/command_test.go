@@ -133,17 +133,24 @@ func runJLQ(b *testing.B, jlq string, args []string, before func() error) {
 	m.Report(b)
 }
 
-// runMeasured runs a command by way of a small process: the kernel counts the
-// memory of the process that starts another as the other's.
+// runMeasured runs a command that must succeed, and returns its time and its peak memory.
 func runMeasured(tb testing.TB, command string, args []string) (took time.Duration, peak int64) {
 	tb.Helper()
-	cmd := child(tb, "run", 0, "")
-	cmd.Args = append(append(cmd.Args, command), args...)
+	took, _, peak = runToStatus(tb, 0, append([]string{command}, args...))
+	return took, peak
+}
+
+// runToStatus measures a command that must exit with the given status. A small process starts
+// it, because the kernel counts the memory of a parent as the child's.
+func runToStatus(tb testing.TB, status int, args []string) (took, cpu time.Duration, peak int64) {
+	tb.Helper()
+	cmd := child(tb, "run", status, "")
+	cmd.Args = append(cmd.Args, args...)
 	out, err := cmd.Output()
 	require.NoError(tb, err, "%v", args)
-	_, err = fmt.Sscan(string(out), &took, &peak)
+	_, err = fmt.Sscan(string(out), &took, &cpu, &peak)
 	require.NoError(tb, err)
-	return took, peak
+	return took, cpu, peak
 }
 
 // pipeTo runs a command, copies its output from a pipe to w, and returns the size of the output.
@@ -163,19 +170,20 @@ func pipeTo(tb testing.TB, w io.Writer, args ...string) int64 {
 	return size
 }
 
-// childRun runs the command of its arguments and prints how long it took and
-// the most memory that it had.
-func childRun(string, int) error {
+// childRun runs the command of its arguments, which must exit with the given status.
+// It prints the command's time, CPU time and peak memory.
+func childRun(_ string, status int) error {
 	cmd := exec.Command(os.Args[1], os.Args[2:]...)
 	var messages bytes.Buffer // they would break the benchmark's line of output
 	cmd.Stderr = &messages
 	start := time.Now()
 	err := cmd.Run()
 	took := time.Since(start)
-	if err != nil {
-		return fmt.Errorf("%w: %s", err, &messages)
+	if cmd.ProcessState.ExitCode() != status {
+		return errors.Join(err, fmt.Errorf("want exit status %d: %s", status, &messages))
 	}
-	_, err = fmt.Println(took.Nanoseconds(), peakMemory(cmd.ProcessState))
+	cpu := cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
+	_, err = fmt.Println(took.Nanoseconds(), cpu.Nanoseconds(), peakMemory(cmd.ProcessState))
 	return err
 }
 

@@ -18,7 +18,7 @@ import (
 	"example.com/jlq/reader"
 )
 
-// eventShape is the shape to which the targets for decoding refer. Every record has eleven fields in 247 bytes.
+// eventShape has records of one size: eleven fields in 247 bytes.
 var eventShape = shape{"event", 248, (*generator).event}
 
 // event appends a record of eventShape.

@@ -122,9 +122,13 @@ func (d dataset) variable(tb testing.TB, name string) string {
 		return d.file(tb)
 	case "partition":
 		return d.partition(tb)
-	case "topic":
+	case "unconsumed": // the partition without the groups of earlier commands
+		path := filepath.Join(string(d.fixtures), d.name(name))
+		require.NoError(tb, linkFiles(d.partition(tb), path))
+		return path
+	case "topic4", "topic64":
 		return d.get(tb, d.name(name), func(path string) {
-			mustRun(tb, d.jlq(tb), "topic", "create", path, "--partitions", "4")
+			mustRun(tb, d.jlq(tb), "topic", "create", path, "--partitions", strings.TrimPrefix(name, "topic"))
 			mustRun(tb, d.jlq(tb), "append", "--sync", "os", "--key", "trace", path, d.file(tb))
 		})
 	case "indexed": // a partition of its own, because queries use any search index that they find

@@ -61,13 +61,17 @@ func (d dataset) runJQ(b *testing.B, tasks []jqTask) {
 			own := []string{d.jlq(b), "cat", "--raw-output", "--jq", t.program, d.partition(b)}
 			peer := []string{"jq", "-c", "--raw-output", t.program, d.file(b)}
 			var ratios []float64
+			var m Meter
 			for b.Loop() {
-				ratios = append(ratios, secondsOf(b, own)/secondsOf(b, peer))
+				ownTime, peerTime := secondsOf(b, own), secondsOf(b, peer)
+				ratios = append(ratios, ownTime/peerTime)
+				m.add("jlq-ms/run", 1000*ownTime)
+				m.add("jq-ms/run", 1000*peerTime)
 			}
 			slices.Sort(ratios)
 			medians = append(medians, ratios[len(ratios)/2])
 			b.ReportMetric(ratios[len(ratios)/2], "ratio")
-			b.ReportMetric(0, "ns/op")
+			m.Report(b)
 		})
 	}
 	slices.Sort(medians)

@@ -111,7 +111,7 @@ var tasks = []task{
 	{"log", []command{simdjson("log"), jlqCommand("jlq", exactOutput, "cat", "-F", "log", "$partition")}},
 	{"topic", []command{
 		jlqCommand("jlq-partition", exactOutput, "grep", "-c", "-F", `"level":"error"`, "$partition"),
-		jlqCommand("jlq", exactOutput, "grep", "-c", "-F", `"level":"error"`, "$topic"),
+		jlqCommand("jlq", exactOutput, "grep", "-c", "-F", `"level":"error"`, "$topic4"),
 	}},
 	{"ids300", []command{ripgrep("-F", "-f", "$ids300"), jlqCommand("jlq", exactOutput, "grep", "-F", "-f", "$ids300", "$file")}},
 	{"ids10000", []command{ripgrep("-F", "-f", "$ids10000"), jlqCommand("jlq", exactOutput, "grep", "-F", "-f", "$ids10000", "$file")}},

@@ -17,8 +17,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"example.com/jlq/internal/dev/jlqtest"
 )
 
 // webServer is a server in another process.
@@ -141,11 +139,11 @@ func (s webServer) startTails(log string, tails, n int) (wait func()) {
 
 // BenchmarkServe measures jlq serve on loopback, from a client in another process.
 func BenchmarkServe(b *testing.B) {
-	jlq, buf := jlqtest.Binary(b), make([]byte, 256<<10)
+	jlq, buf := newFixtures(b).jlq(b), make([]byte, 256<<10)
 
 	b.Run("stream", func(b *testing.B) {
 		set, dir := JSON(ManyRecords), b.TempDir()
-		require.NoError(b, Fixture(dir, set))
+		require.NoError(b, linkFiles(newFixtures(b).log(b, set), dir))
 		run := func(b *testing.B, s webServer, path string) {
 			var m Meter
 			for b.Loop() {
@@ -162,8 +160,8 @@ func BenchmarkServe(b *testing.B) {
 	})
 
 	b.Run("append", func(b *testing.B) {
-		set, input := JSON(ManyRecords), b.TempDir()
-		require.NoError(b, Fixture(input, set))
+		set := JSON(ManyRecords)
+		input := newFixtures(b).log(b, set)
 		run := func(b *testing.B, dir string, store func(log string)) {
 			var m Meter
 			for i := 0; b.Loop(); i++ {

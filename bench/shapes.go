@@ -16,7 +16,7 @@ type shape struct {
 	record func(g *generator, dst []byte) []byte
 }
 
-// shapes starts with the records of JSON, to which the targets refer.
+// shapes starts with the standard records, which JSON returns.
 var shapes = []shape{
 	{"standard", MeanRecord + 1, (*generator).standard},
 	{"flat", 110, (*generator).flat},

@@ -114,12 +114,17 @@ func (t *terminal) peakMiB() float64 {
 
 // cpuPercent returns the share of one core that the process uses during the coming period.
 func (t *terminal) cpuPercent(period time.Duration) float64 {
-	clock := int32(^t.cmd.Process.Pid<<3 | 2) // as in clock_getcpuclockid(3); /proc has only steps of 10 ms
-	var before, after unix.Timespec
-	require.NoError(t.tb, unix.ClockGettime(clock, &before))
+	before := cpuTimeOf(t.tb, t.cmd.Process)
 	time.Sleep(period)
-	require.NoError(t.tb, unix.ClockGettime(clock, &after))
-	return 100 * float64(after.Nano()-before.Nano()) / float64(period)
+	return 100 * float64(cpuTimeOf(t.tb, t.cmd.Process)-before) / float64(period)
+}
+
+// cpuTimeOf returns the CPU time that a running process has used.
+func cpuTimeOf(tb testing.TB, p *os.Process) time.Duration {
+	clock := int32(^p.Pid<<3 | 2) // as in clock_getcpuclockid(3); /proc has only steps of 10 ms
+	var used unix.Timespec
+	require.NoError(tb, unix.ClockGettime(clock, &used))
+	return time.Duration(used.Nano())
 }
 
 // close kills the process, because a busy peer does not read its keyboard.
