@@ -29,11 +29,13 @@ const (
 func chart(s *samples) string {
 	var rows []comparison
 	low, high := -2.0, 1.0 // the ends of the axis, as powers of two
-	for _, c := range comparisons {
-		if ratio := c.ratio(s, shapes[0]); len(ratio) > 0 {
-			rows = append(rows, c)
-			least, greatest := ratio.spread()
-			low, high = min(low, math.Floor(math.Log2(least))), max(high, math.Ceil(math.Log2(greatest)))
+	for _, section := range sections {
+		for _, c := range section.comparisons {
+			if ratio := c.ratio(s, shapes[0]); section.charted && len(ratio) > 0 {
+				rows = append(rows, c)
+				least, greatest := ratio.spread()
+				low, high = min(low, math.Floor(math.Log2(least))), max(high, math.Ceil(math.Log2(greatest)))
+			}
 		}
 	}
 	x := func(ratio float64) float64 { return plotLeft + (math.Log2(ratio)-low)/(high-low)*(plotRight-plotLeft) }

@@ -9,11 +9,14 @@ import (
 	"regexp"
 	"runtime"
 	"strings"
+
+	"golang.org/x/sys/cpu"
 )
 
 // machine describes the computer and the software on which the benchmarks ran. Unknown fields are empty.
 type machine struct {
 	cpu, kernel, fileSystem, build string
+	avx2                           bool
 	cores                          int
 	peers                          []string // the name and version of each program that jlq is compared with
 }
@@ -21,7 +24,7 @@ type machine struct {
 func describe(ctx context.Context, root, dir string) machine {
 	return machine{
 		cpu: cpuName(), cores: runtime.NumCPU(), kernel: kernel(), fileSystem: fileSystemOf(dir),
-		build: buildVersion(ctx, root),
+		avx2: cpu.X86.HasAVX2, peers: peerVersions(ctx, root),
 	}
 }
 
@@ -63,6 +66,8 @@ func peerVersions(ctx context.Context, root string) (peers []string) {
 		{"ripgrep", "rg", "--version"},
 		{"Valkey", "valkey-server", "--version"},
 		{"simdjson", "pkg-config", "--modversion", "simdjson"},
+		{"jq", "jq", "--version"},
+		{"NATS", "nats-server", "--version"},
 		{"lnav", "lnav", "-V"},
 		{"less", "less", "-V"},
 	} {
@@ -81,17 +86,6 @@ func peerVersions(ctx context.Context, root string) (peers []string) {
 		peers = append(peers, fmt.Sprintf("%s %s", m[1], m[2]))
 	}
 	return peers
-}
-
-// buildVersion returns the line that "jlq version" prints for the source in root.
-func buildVersion(ctx context.Context, root string) string {
-	cmd := exec.CommandContext(ctx, "go", "run", "-buildvcs=true", "./cmd/jlq", "version")
-	cmd.Dir = root
-	out, err := cmd.Output()
-	if err != nil {
-		return ""
-	}
-	return strings.TrimSpace(string(out))
 }
 
 // fileSystemOf returns the type of the file system that dir is on.

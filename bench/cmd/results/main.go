@@ -1,11 +1,10 @@
-// Results measures jlq against its peers and writes bench/RESULTS.md and its chart.
+// Results measures jlq against its peers. It writes bench/RESULTS.md, its chart, and the table in README.md.
 //
 //	go run ./bench/cmd/results
 //	go run ./bench/cmd/results -rounds 1 -records 20000 -o /tmp/trial
 //
 // It runs the benchmarks of bench and bench/peers in rounds and takes ratios within
-// each round, so a temporary slowdown of the machine affects both sides. It keeps the
-// page's text from the heading "Separate runs" on.
+// each round, so a temporary slowdown of the machine affects both sides.
 package main
 
 import (
@@ -17,7 +16,6 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
-	"strings"
 	"time"
 )
 
@@ -33,18 +31,18 @@ func main() {
 // config holds the flags.
 type config struct {
 	rounds, records int
-	out, dir        string
+	out, dir, keep  string
 	peers           bool
-	command         string
 }
 
 func parseFlags(args []string) (config, error) {
-	c := config{command: strings.Join(append([]string{"go run ./bench/cmd/results"}, args...), " ")}
+	var c config
 	flags := flag.NewFlagSet("results", flag.ExitOnError)
-	flags.IntVar(&c.rounds, "rounds", 5, "`number` of rounds")
+	flags.IntVar(&c.rounds, "rounds", 3, "`number` of rounds")
 	flags.IntVar(&c.records, "records", 1_000_000, "`number` of standard records that commands read; lower it only for a trial")
-	flags.StringVar(&c.out, "o", "", "`directory` for the page and the chart (default bench)")
+	flags.StringVar(&c.out, "o", "", "`directory` in which to write README.md and bench/ (default: the root of the module)")
 	flags.StringVar(&c.dir, "dir", os.TempDir(), "`directory` on the file system to measure; needs 12 GB")
+	flags.StringVar(&c.keep, "keep", "", "work in this `directory` instead of -dir and keep it, so that a second run skips the finished steps; empty it when the code changes")
 	flags.BoolVar(&c.peers, "peers", true, "also run the Go libraries in bench/peers, which need a download")
 	err := flags.Parse(args)
 	if err != nil {
@@ -53,11 +51,11 @@ func parseFlags(args []string) (config, error) {
 	if c.rounds < 1 || c.records < 1000 || flags.NArg() > 0 {
 		return c, errors.New("need at least 1 round, at least 1000 records, and no arguments; see -h")
 	}
-	c.dir, err = filepath.Abs(c.dir)
+	c.dir, err = filepath.Abs(cmp.Or(c.keep, c.dir))
 	return c, err
 }
 
-func run(ctx context.Context, args []string) error {
+func run(ctx context.Context, args []string) (err error) {
 	c, err := parseFlags(args)
 	if err != nil {
 		return err
@@ -66,22 +64,40 @@ func run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	out := cmp.Or(c.out, filepath.Join(root, "bench"))
-	if err := os.MkdirAll(out, 0o755); err != nil {
+	out, r := cmp.Or(c.out, root), runner{work: c.dir, start: time.Now()}
+	if err := errors.Join(os.MkdirAll(filepath.Join(out, "bench"), 0o755), os.MkdirAll(c.dir, 0o755)); err != nil {
 		return err
 	}
-	p := page{config: c, machine: describe(ctx, root, c.dir), start: time.Now()}
-	p.machine.peers = peerVersions(ctx, root)
-	p.separate, err = separateRuns(root)
+	if c.keep == "" {
+		r.work, err = os.MkdirTemp(c.dir, "jlq-results-")
+		if err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, os.RemoveAll(r.work)) }()
+	}
+	p := page{config: c, machine: describe(ctx, root, c.dir), start: r.start, samples: newSamples(c.rounds)}
+	failed, err := r.measure(ctx, root, &p)
 	if err != nil {
 		return err
 	}
-	p.samples, err = measure(ctx, root, c)
+
+	write := func(name, text string) error { return os.WriteFile(filepath.Join(out, name), []byte(text), 0o644) }
+	if err := errors.Join(write("bench/"+pageFile, p.markdown()), write("bench/"+chartFile, chart(p.samples))); err != nil {
+		return err
+	}
+	old, err := os.ReadFile(filepath.Join(root, "README.md"))
 	if err != nil {
 		return err
 	}
-	return errors.Join(
-		os.WriteFile(filepath.Join(out, pageFile), []byte(p.markdown()), 0o644),
-		os.WriteFile(filepath.Join(out, chartFile), []byte(chart(p.samples)), 0o644),
-	)
+	readme, err := p.readme(string(old))
+	if err != nil {
+		return err
+	}
+	if err := write("README.md", readme); err != nil {
+		return err
+	}
+	if failed > 0 {
+		return fmt.Errorf("the pages in %s are incomplete, because %d of the steps failed; their errors are above", out, failed)
+	}
+	return nil
 }

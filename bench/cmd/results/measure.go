@@ -2,8 +2,10 @@ package main
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,62 +14,89 @@ import (
 	"time"
 )
 
-// measure builds the benchmark binaries and runs all rounds. The binaries keep
-// their programs and logs in one directory, so only the first step that needs a
-// fixture builds it.
-func measure(ctx context.Context, root string, c config) (all *samples, err error) {
-	tmp, err := os.MkdirTemp(c.dir, "jlq-results-")
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(tmp)) }()
-	start := time.Now()
-	execute := func(progress, dir, program string, args ...string) (string, error) {
-		fmt.Fprintf(os.Stderr, "%4.0f s  %s\n", time.Since(start).Seconds(), progress)
-		cmd := exec.CommandContext(ctx, program, args...)
-		cmd.Dir, cmd.Env = dir, append(os.Environ(), "TMPDIR="+tmp, "TMP="+tmp)
-		out, err := cmd.CombinedOutput()
-		if err != nil {
-			return "", fmt.Errorf("%s: %w\n%s", cmd, err, out)
-		}
-		return string(out), nil
-	}
+// runner runs programs in a work directory, which holds their binaries, fixtures and outputs.
+type runner struct {
+	work  string
+	start time.Time
+}
 
-	ownDir, ownBinary := filepath.Join(root, "bench"), filepath.Join(tmp, "bench.test")
-	peersDir, peersBinary := filepath.Join(ownDir, "peers"), filepath.Join(tmp, "peers.test")
-	if _, err := execute("build bench", ownDir, "go", "test", "-c", "-o", ownBinary); err != nil {
-		return nil, err
+// execute returns the output of a program. The time limit keeps one that hangs from stopping the whole run.
+func (r runner) execute(ctx context.Context, name, dir string, args ...string) (string, error) {
+	fmt.Fprintf(os.Stderr, "%4.0f s  %s\n", time.Since(r.start).Seconds(), name)
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
+	cmd.Dir, cmd.Env, cmd.WaitDelay = dir, append(os.Environ(), "TMPDIR="+r.work, "TMP="+r.work), 5*time.Second
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		return "", fmt.Errorf("%s: %w\n%s", cmd, errors.Join(err, ctx.Err()), out)
+	}
+	return string(out), nil
+}
+
+// once is like execute, but saves the output of a success. A later call with the same name returns that output.
+func (r runner) once(ctx context.Context, name, dir string, args ...string) (string, error) {
+	path := filepath.Join(r.work, fmt.Sprintf("%x.out", sha256.Sum256([]byte(name))))
+	if saved, err := os.ReadFile(path); !errors.Is(err, fs.ErrNotExist) {
+		return string(saved), err
+	}
+	out, err := r.execute(ctx, name, dir, args...)
+	if err != nil {
+		return "", err
+	}
+	if err := os.WriteFile(path+".tmp", []byte(out), 0o600); err != nil {
+		return "", err
+	}
+	return out, os.Rename(path+".tmp", path)
+}
+
+// measure builds the benchmark binaries, runs all rounds and fills p. A step that fails is reported and
+// counted, and the others still run.
+func (r runner) measure(ctx context.Context, root string, p *page) (failed int, err error) {
+	c := p.config
+	ownDir, ownBinary := filepath.Join(root, "bench"), filepath.Join(r.work, "bench.test")
+	peersDir, peersBinary := filepath.Join(ownDir, "peers"), filepath.Join(r.work, "peers.test")
+	if _, err := r.execute(ctx, "build bench", ownDir, "go", "test", "-c", "-o", ownBinary); err != nil {
+		return 0, err
 	}
 	if c.peers {
-		if _, err := execute("build bench/peers", peersDir, "go", "test", "-c", "-o", peersBinary); err != nil {
-			return nil, fmt.Errorf("%w(-peers=false omits them)", err)
+		if _, err := r.execute(ctx, "build bench/peers", peersDir, "go", "test", "-c", "-o", peersBinary); err != nil {
+			return 0, fmt.Errorf("%w(-peers=false omits them)", err)
 		}
 	}
+	// The version is saved, because the pages that a run writes would mark the next build as modified.
+	version, err := r.once(ctx, "version", root, "go", "run", "-buildvcs=true", "./cmd/jlq", "version")
+	if err != nil {
+		return 0, err
+	}
+	version = strings.TrimSpace(version)
+	p.machine.build = version[strings.LastIndex(version, "\n")+1:] // Earlier lines are messages of the go command.
 
-	all = newSamples(c.rounds)
 	for n := range c.rounds {
 		steps := roundSteps
-		if n == 0 {
-			steps = slices.Concat(largeSteps, roundSteps)
+		if n == c.rounds-1 {
+			steps = slices.Concat(roundSteps, largeSteps)
 		}
 		for _, s := range steps {
-			dir, binary, args := peersDir, peersBinary, []string{"-test.run=^$", "-test.bench=^Benchmark" + s.bench, "-test.benchtime=" + s.benchtime}
+			dir, args := peersDir, []string{peersBinary}
 			if !s.peers {
-				dir, binary, args = ownDir, ownBinary, append(args, "-big", "-fixtures="+tmp, fmt.Sprint("-records=", c.records))
+				dir, args = ownDir, []string{ownBinary, "-big", "-fixtures=" + r.work, fmt.Sprint("-records=", c.records)}
 			} else if !c.peers {
 				continue
 			}
-			out, err := execute(fmt.Sprintf("round %d of %d: %s", n+1, c.rounds, s.bench), dir, binary, args...)
-			if err != nil {
-				return nil, err
+			args = append(args, "-test.run=^$", "-test.bench=^Benchmark"+s.bench, "-test.benchtime="+s.benchtime)
+			out, err := r.once(ctx, fmt.Sprintf("round %d, %d records: %s", n+1, c.records, s.bench), dir, args...)
+			if ctx.Err() != nil {
+				return failed, ctx.Err()
 			}
-			if err := all.parse(n, out); err != nil {
-				return nil, err
+			if err := errors.Join(err, p.samples.parse(n, out)); err != nil {
+				fmt.Fprintln(os.Stderr, "results:", err)
+				failed++
 			}
 		}
 	}
-	all.rankRegexps()
-	return all, nil
+	p.samples.rankRegexps()
+	return failed, nil
 }
 
 // moduleRoot finds the module that this command belongs to, from any directory

@@ -2,10 +2,11 @@ package main
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"math"
-	"os"
-	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"time"
 )
@@ -19,135 +20,126 @@ type page struct {
 	machine machine
 	start   time.Time
 	samples *samples
-
-	separate string // the sections of the published page that this program does not measure, and copies unchanged
-}
-
-// separateRuns returns the end of the published page in root, which is edited by hand.
-func separateRuns(root string) (string, error) {
-	const heading = "\n## Separate runs\n"
-	path := filepath.Join(root, "bench", pageFile)
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return "", err
-	}
-	_, sections, found := strings.Cut(string(text), heading)
-	if !found {
-		return "", fmt.Errorf("%s lacks the heading %q, below which its text is kept", path, strings.TrimSpace(heading))
-	}
-	return heading + sections, nil
 }
 
 // markdown returns the page.
 func (p page) markdown() string {
 	var b strings.Builder
+	m, vectors := p.machine, "without"
+	if m.avx2 {
+		vectors = "with"
+	}
 	fmt.Fprintf(&b, `# Benchmark results
 
-Each ratio is jlq's time divided by the peer's, so **below 1 is faster**. Audit logs, clusters and other workloads have [separate runs](#separate-runs).
+Each ratio is jlq's time divided by the peer's, so below 1 is faster. It is the median of the rounds, followed by their range.
+Milliseconds are for a whole command or run, and nanoseconds are per record. Microseconds are median latencies, unless marked otherwise.
+Commands read %s records of about 250 bytes from the page cache. The columns Flat, Nested and Long give the ratio for other shapes of record.
+The [method](README.md#method) describes the records, and [where the peers' work differs](README.md#fairness).
 
-![The ratios of the table below, on a logarithmic scale](%s)
+One run of `+"`go run ./bench/cmd/results -rounds %d`"+` generated this page on %s.
 
-Ranges cover all rounds (%d). The last three columns give the ratio for other shapes of record.
-Milliseconds are for a whole command or request, microseconds are median latencies, and nanoseconds are per record.
-The peer "read+split" is a loop that only reads the file and finds its newlines.
+* Machine: %s, %d cores %s AVX2, %s, %s.
+* Build: %s.
+* Peers: %s.
 
-| Work | Against | jlq | Ratio (range) | Flat | Nested | Long |
-|---|---|--:|--:|--:|--:|--:|
-`, chartFile, p.config.rounds)
-	for _, c := range comparisons {
-		ratio := c.ratio(p.samples, shapes[0])
-		own := withUnit(p.samples.of(c.key(shapes[0], c.own)), c.unit)
-		cells := []string{c.work, c.against, own, cmp.Or(withRange(ratio), "not run")}
-		for _, shape := range shapes[1:] {
-			cells = append(cells, withUnit(c.ratio(p.samples, shape), ""))
+![The ratios of appends, reads and queries, on a logarithmic scale](%s)
+`, thousands(int64(p.config.records)), p.config.rounds, p.start.UTC().Format(time.DateOnly),
+		m.cpu, m.cores, vectors, m.kernel, m.fileSystem, m.build, strings.Join(m.peers, ", "), chartFile)
+	for _, s := range sections {
+		fmt.Fprintf(&b, "\n## %s\n\n%s\n\n", s.title, s.note)
+		p.writeComparisons(&b, s.comparisons)
+		if len(s.figures) > 0 {
+			b.WriteString("\n| Measurement | Result |\n|---|--:|\n")
 		}
-		writeRow(&b, cells...)
-	}
-
-	b.WriteString("\n## Search index and memory\n\n| Records | Index build | Index size | Peak memory |\n|---|--:|--:|--:|\n")
-	for _, shape := range shapes {
-		p.writeResources(&b, strings.ToUpper(shape[:1])+shape[1:], "Query/"+shape)
-	}
-	p.writeResources(&b, "Standard, ten times as many", "LargeMemory/"+shapes[0])
-	p.writeResources(&b, "The same, with `--every --stats`", largeStats)
-	p.writeResources(&b, "Standard, counted in a million groups", "ManyGroups")
-
-	b.WriteString(`
-Peak memory is the highest of the index build and all queries without a row of their own.
-For percentiles, each group keeps up to 4,096 numbers. The larger log is measured once.
-
-A reader remembers which blocks it has checked. This is its heap after random reads throughout the log:
-
-| Records | With checks | Without |
-|--:|--:|--:|
-`)
-	for _, n := range []int64{1_000_000, 10_000_000} {
-		kept := func(side string) string {
-			return withUnit(p.samples.of(key{fmt.Sprintf("ReaderHeap/n=%d/%s", n, side), heap}), heap)
+		for _, f := range s.figures {
+			writeRow(&b, f.title, cmp.Or(withUnit(p.samples.of(f.key), f.key.unit), notRun))
 		}
-		writeRow(&b, thousands(n), kept("jlq"), kept("jlq-unchecked"))
 	}
-	p.writeViewer(&b)
-
-	m := p.machine
-	fmt.Fprintf(&b, `
-## Method
-
-* Commands read %s standard records of 255 bytes from the page cache, or half as many bytes of flat (110 bytes), nested (480) or long (2,000) records.
-* jlq reads a partition, which was validated on append. The plain-file filter validates every line. Against ripgrep, `+"`grep`"+` also reads the plain file.
-* DuckDB, ripgrep and the simdjson program read the plain file. DuckDB is given only the columns that it needs. Answers are compared before timing.
-* Scans have the baselines of `+"`jlq bench`"+`. Only jlq compares checksums. A first scan includes opening the log.
-* Ratios are taken within a round; the table shows their median.
-* Valkey syncs before each reply, as jlq does. Requests for one record come from 32 connections on loopback.
-* A batch has 100 records. Appends without fsync check only the framing unless marked as validated.
-
-The [full method](README.md) explains where the peers' work differs.
-
-## Machine
-
-%s, %d cores, %s, %s. Measured on %s with %s.
-Peers: %s.
-
-The sections above are generated by `+"`%s`"+`.
-`, number(float64(p.config.records)), m.cpu, m.cores, m.kernel, m.fileSystem, p.start.UTC().Format(time.DateOnly),
-		m.build, strings.Join(m.peers, ", "), p.config.command)
-	return b.String() + p.separate
+	return b.String()
 }
 
-// largeStats is the one query on the larger log whose groups grow with it.
-const largeStats = "LargeMemory/standard/stats"
+// notRun stands for a figure whose benchmark was skipped or failed.
+const notRun = "not run"
 
-// writeResources writes the row of the benchmarks below parent.
-func (p page) writeResources(b *strings.Builder, title, parent string) {
-	var peak series
-	for k := range p.samples.values {
-		isOwn := k.bench == parent+"/index" || strings.HasPrefix(k.bench, parent+"/") && strings.Contains(k.bench, "/jlq")
-		hasOwnRow := strings.HasPrefix(k.bench, largeStats) && parent != largeStats
-		if isOwn && !hasOwnRow && k.unit == memory {
-			_, mib := p.samples.of(k).spread()
-			peak = series{max(peak.median(), mib*(1<<20)/1e6)}
-		}
+// writeComparisons writes a table. It has columns for other shapes and for memory only if a row needs them.
+func (p page) writeComparisons(b *strings.Builder, rows []comparison) {
+	peak := func(c comparison) string {
+		return withUnit(p.samples.of(key{c.key(shapes[0], c.own).bench, memory}), memory)
 	}
-	index := func(unit string) string { return withUnit(p.samples.of(key{parent + "/index", unit}), unit) }
-	writeRow(b, title, index(perRun), index(percent), withUnit(peak, "MB"))
+	hasShapes := slices.ContainsFunc(rows, func(c comparison) bool { return strings.Contains(c.bench, "*") })
+	hasMemory := slices.ContainsFunc(rows, func(c comparison) bool { return peak(c) != "" })
+	headings := []string{"Work", "Against", "jlq", "Ratio (range)"}
+	if hasShapes {
+		headings = append(headings, "Flat", "Nested", "Long")
+	}
+	if hasMemory {
+		headings = append(headings, "Peak memory")
+	}
+	writeRow(b, headings...)
+	b.WriteString("|---|---|" + strings.Repeat("--:|", len(headings)-2) + "\n")
+	for _, c := range rows {
+		ratio := cmp.Or(withRange(c.ratio(p.samples, shapes[0])), notRun)
+		if len(p.samples.of(key{c.key(shapes[0], c.peer).bench, stopped})) > 0 {
+			ratio += ", peer stopped"
+		}
+		cells := []string{c.work, c.against, p.ownTime(c), ratio}
+		if hasShapes {
+			for _, shape := range shapes[1:] {
+				cells = append(cells, withUnit(c.ratio(p.samples, shape), ""))
+			}
+		}
+		if hasMemory {
+			cells = append(cells, peak(c))
+		}
+		writeRow(b, cells...)
+	}
+}
+
+func (p page) ownTime(c comparison) string {
+	return withUnit(p.samples.of(c.key(shapes[0], c.own)), c.unit)
+}
+
+// readme returns the text of the project's README, with the rows of its performance table replaced.
+func (p page) readme(text string) (string, error) {
+	const heading = "| Work | jlq | Peer | Ratio |\n|---|--:|---|--:|\n"
+	table := regexp.MustCompile(regexp.QuoteMeta(heading) + `(\|.*\n)*`)
+	if !table.MatchString(text) {
+		return "", errors.New("README.md needs a table that starts with:\n" + heading)
+	}
+	var rows strings.Builder
+	for _, c := range headlines {
+		ratio := c.ratio(p.samples, shapes[0])
+		cell := cmp.Or(withUnit(ratio, ""), notRun)
+		if ratio.median() > 1 && cell != number(1) {
+			cell = "**" + cell + "**"
+		}
+		writeRow(&rows, c.work, p.ownTime(c), c.against, cell)
+	}
+	return table.ReplaceAllLiteralString(text, heading+rows.String()), nil
 }
 
 func writeRow(b *strings.Builder, cells ...string) {
 	b.WriteString(strings.ReplaceAll("| "+strings.Join(cells, " | ")+" |\n", "  ", " "))
 }
 
-// withUnit formats the median of s, which may be empty.
+// withUnit formats the median of s, which may be empty. For memory it formats the maximum.
 func withUnit(s series, unit string) string {
 	if len(s) == 0 {
 		return ""
 	}
-	return number(s.median()) + map[string]string{perRun: " ms", perRecord: " ns", latency: " µs", heap: " KiB", percent: "%", "MB": " MB"}[unit]
+	if unit == memory {
+		_, mib := s.spread()
+		return number(mib*(1<<20)/1e6) + " MB"
+	}
+	return number(s.median()) + map[string]string{
+		perRun: " ms", perRecord: " ns", latency: " µs", tailLatency: " µs", cpuPerRun: " ms CPU", cpuPerRecord: " µs CPU", percent: "%",
+	}[unit]
 }
 
-// withRange formats the median, minimum and maximum: "0.52 (0.48–0.61)".
+// withRange formats the median, minimum and maximum: "0.52 (0.48–0.61)". A single round has no range.
 func withRange(s series) string {
-	if len(s) == 0 {
-		return ""
+	if len(s) < 2 {
+		return withUnit(s, "")
 	}
 	least, greatest := s.spread()
 	return fmt.Sprintf("%s (%s–%s)", number(s.median()), number(least), number(greatest))

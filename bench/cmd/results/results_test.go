@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/xml"
 	"fmt"
+	"os"
 	"regexp"
 	"runtime"
 	"slices"
@@ -15,7 +16,7 @@ import (
 const output = `goos: linux
 cpu: AMD EPYC
 BenchmarkScan/read-2         	       5	         0.0000050 allocs/rec	        11.70 ms/run	        10 ns/rec
-BenchmarkScan/jlq-2          	       5	         0 allocs/rec	        26.9 ms/run	        25 ns/rec
+BenchmarkScan/jlq-first-2    	       5	         0 allocs/rec	        26.9 ms/run	        25 ns/rec
 PASS
 `
 
@@ -45,7 +46,7 @@ func TestBenchName(t *testing.T) {
 
 func TestSamples(t *testing.T) {
 	s := parsed(t, adapt(output), adapt(strings.ReplaceAll(output, "25 ns/rec", "40 ns/rec")), "PASS\n")
-	jlq, read := key{"Scan/jlq", perRecord}, key{"Scan/read", perRecord}
+	jlq, read := key{"Scan/jlq-first", perRecord}, key{"Scan/read", perRecord}
 	require.Equal(t, series{25, 40}, s.of(jlq))
 	require.Equal(t, series{2.5, 4}, s.ratio(jlq, read))
 	require.Empty(t, s.ratio(jlq, key{"Scan/none", perRecord}))
@@ -79,50 +80,55 @@ BenchmarkQuery/long/filter/duckdb-2 1 100 ms/run
 BenchmarkQuery/long/filter/jlq-2 1 150 ms/run
 BenchmarkLargeMemory/standard/filter/jlq-2 1 1000 ms/run 30 MiB
 BenchmarkLargeMemory/standard/stats/jlq-2 1 3000 ms/run 200 MiB
-BenchmarkReaderHeap/n=1000000/jlq-2 1 12 KiB
+BenchmarkReadPath/grep64/base-2 5 50 ms/run 80 cpu-ms 20 MiB
+BenchmarkReadPath/grep64/jlq-2 5 60 ms/run 160 cpu-ms 50 MiB
+BenchmarkViewer/end/jlq-file-2 9 40 ms/run
+BenchmarkViewer/end/lnav-2 1 20000 ms/run 1 stopped
 `
 
 func TestMarkdown(t *testing.T) {
 	slower := strings.Replace(queryOutput, "100 ms/run 30", "120 ms/run 40", 1)
 	text := page{config: config{rounds: 2}, samples: parsed(t, adapt(output+queryOutput), adapt(output+slower))}.markdown()
 	for _, row := range []string{
-		"| Numeric filter, partition | DuckDB | 110 ms | 0.28 (0.25–0.30) | | | 1.50 |",
-		"| Repeated scan | `read(2)` | 25.0 ns | 2.50 (2.50–2.50) | | | |",
-		"| Single append | Prometheus wlog | | not run | | | |",
-		"| Standard | 1,500 ms | 2.50% | 41.9 MB |",
-		"| Standard, ten times as many | | | 31.5 MB |",
-		"| The same, with `--every --stats` | | | 210 MB |",
-		"| 1,000,000 | 12.0 KiB | |",
+		"| Numeric filter, partition | DuckDB | 110 ms | 0.28 (0.25–0.30) | | | 1.50 | 41.9 MB |",
+		"| First scan | `read(2)` | 25.0 ns | 2.50 (2.50–2.50) |",
+		"| Single append | Prometheus wlog | | not run |",
+		"| `grep`, topic of 64 | one partition | 160 ms CPU | 2.00 (2.00–2.00) | 52.4 MB |",
+		"| The end of a plain file | lnav | 40.0 ms | 0.002 (0.002–0.002), peer stopped |",
+		"| Index size | 2.50% |",
+		"| Large log: index build | not run |",
+		"| Large log: peak memory of `--every --stats` | 210 MB |",
 	} {
 		require.Contains(t, text, row+"\n")
 	}
 }
 
-const viewerOutput = `BenchmarkViewer/end/tail-file-2 9 20 ms/run
-BenchmarkViewer/end/jlq-file-2 9 50 ms/run
-BenchmarkViewer/idle/jlq-2 1 900 ms/run 100 MiB 0 %cpu 0.5 %cpu-following
-BenchmarkLargeViewer/end/jlq-file-2 9 42 ms/run
-BenchmarkLargeViewer/end/lnav-2 1 20000 ms/run 1 stopped
-`
+func TestReadmeTable(t *testing.T) {
+	old, err := os.ReadFile("../../../README.md")
+	require.NoError(t, err)
+	p := page{samples: parsed(t, adapt(output))}
+	text, err := p.readme(string(old))
+	require.NoError(t, err)
+	require.Contains(t, text, "| Scan | 25.0 ns | `read(2)`, without splitting lines | **2.50** |\n")
+	require.Contains(t, text, "| not run |\n\n## Limits")
+	_, err = p.readme("# No table\n")
+	require.ErrorContains(t, err, "needs a table")
+}
 
-func TestViewerSection(t *testing.T) {
-	text := page{config: config{records: 1_000_000}, samples: parsed(t, adapt(viewerOutput))}.markdown()
-	for _, line := range []string{
-		"| 256 MB | The end of a plain file | `jlq tail` | 50.0 ms | 20.0 ms | 2.50 |",
-		"| 256 MB | | lnav | 50.0 ms | | not run |",
-		"| 2,560 MB | | lnav | 42.0 ms | > 20,000 ms | < 0.003 |",
-		"| 256 MB | Partition | 900 ms | 105 MB | 0.000% | 0.50% |",
-	} {
-		require.Contains(t, text, line+"\n")
+func TestOnlyFailedStepsRunAgain(t *testing.T) {
+	r := runner{work: t.TempDir()}
+	_, err := r.once(t.Context(), "step", ".", "go", "no-such-command")
+	require.Error(t, err)
+	for _, command := range []string{"version", "no-such-command"} {
+		out, err := r.once(t.Context(), "step", ".", "go", command)
+		require.NoError(t, err)
+		require.Contains(t, out, "go version")
 	}
 }
 
-func TestPageKeepsSeparateRuns(t *testing.T) {
-	separate, err := separateRuns("../../..")
-	require.NoError(t, err)
-	text := page{samples: parsed(t, adapt(output)), separate: separate}.markdown()
-	require.Contains(t, text, "\n### Cluster\n")
-	require.Equal(t, 1, strings.Count(text, "\n## Machine\n"))
+func TestBothSidesInOneLine(t *testing.T) {
+	s := parsed(t, adapt("BenchmarkJQ/tsv-2 1 10 jlq-ms/run 40 jq-ms/run\n"))
+	require.Equal(t, series{0.25}, s.ratio(key{"JQ/tsv/jlq", perRun}, key{"JQ/tsv/jq", perRun}))
 }
 
 func TestRegexpsAreRankedByRatio(t *testing.T) {
@@ -133,8 +139,8 @@ BenchmarkRegexp/long/a-2 3 50 ms/run 10 rg-ms
 `))
 	s.rankRegexps()
 	text := page{samples: s}.markdown()
-	require.Contains(t, text, "median of 12 regexps | ripgrep | 12.0 ms | 1.20 (1.20–1.20) | | | 5.00 |")
-	require.Contains(t, text, "worst of 12 regexps | ripgrep | 30.0 ms | 3.00 (3.00–3.00) | | | 5.00 |")
+	require.Contains(t, text, "median of 12 regexps | ripgrep | 12.0 ms | 1.20 |")
+	require.Contains(t, text, "worst of 12 regexps | ripgrep | 30.0 ms | 3.00 |")
 }
 
 func TestCPUName(t *testing.T) {
@@ -165,7 +171,7 @@ func TestChart(t *testing.T) {
 func TestStepsSelectEveryComparison(t *testing.T) {
 	selected := func(name string) bool {
 		parts := strings.Split(name, "/")
-		return slices.ContainsFunc(roundSteps, func(s step) bool {
+		return slices.ContainsFunc(slices.Concat(roundSteps, largeSteps), func(s step) bool {
 			for i, pattern := range strings.Split("^"+s.bench, "/") {
 				if i >= len(parts) || !regexp.MustCompile(pattern).MatchString(parts[i]) {
 					return false
@@ -173,6 +179,13 @@ func TestStepsSelectEveryComparison(t *testing.T) {
 			}
 			return true
 		})
+	}
+	comparisons := slices.Clone(headlines)
+	for _, s := range sections {
+		comparisons = append(comparisons, s.comparisons...)
+		for _, f := range s.figures {
+			require.True(t, selected(f.key.bench), f.key.bench)
+		}
 	}
 	for _, c := range comparisons {
 		for _, shape := range shapes {

@@ -12,13 +12,16 @@ import (
 
 // Units that the benchmarks report.
 const (
-	perRecord = "ns/rec"
-	perRun    = "ms/run"
-	latency   = "p50-µs"
-	memory    = "MiB"
-	heap      = "KiB"
-	percent   = "%size"
-	stopped   = "stopped" // present if the time is a lower bound
+	perRecord    = "ns/rec"
+	perRun       = "ms/run"
+	latency      = "p50-µs"
+	memory       = "MiB"
+	tailLatency  = "p99-µs"
+	cpuPerRun    = "cpu-ms"
+	cpuPerRecord = "cpu-µs"
+	calls        = "calls"
+	percent      = "%size"
+	stopped      = "stopped" // present if the time is a lower bound
 )
 
 // key identifies a measurement by its benchmark and one of the units that the benchmark reports.
@@ -52,6 +55,10 @@ func (s *samples) parse(round int, out string) error {
 				return fmt.Errorf("benchmark output %q: %w", sc.Text(), err)
 			}
 			s.add(round, key{bench, fields[i+1]}, value)
+			// A benchmark that alternates jlq and jq reports both sides in one line.
+			if side, ok := strings.CutSuffix(fields[i+1], "-"+perRun); ok {
+				s.add(round, key{bench + "/" + side, perRun}, value)
+			}
 		}
 	}
 	return nil
