@@ -73,6 +73,9 @@ func (r *partitionCursor) forward() error {
 	if r.purpose.pointRead {
 		return r.retry((*partitionCursor).loadRecord)
 	}
+	if r.paging.active {
+		return r.retry((*partitionCursor).nextPageBlock)
+	}
 	return r.continueScan()
 }
 

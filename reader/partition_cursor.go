@@ -15,6 +15,7 @@ type partitionCursor struct {
 	source     *partitionSource
 	idle       idleChecks
 	lastRecord lastRecord
+	paging     paging
 }
 
 var partitionCursors sync.Pool
@@ -31,6 +32,10 @@ func (r *partitionCursor) reset() {
 	r.source = nil
 	r.idle = idleChecks{}
 	r.lastRecord = lastRecord{}
+	r.paging.active = false
+	if cap(r.paging.buffers.buf) > 4*blockBytes {
+		r.paging = paging{} // A large record has made the buffer too big to keep.
+	}
 }
 
 func (r *partitionCursor) skipped(bool) error {

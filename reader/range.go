@@ -29,6 +29,10 @@ func (l *Log) sequence(from, to uint64, clamp bool) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
 		r := l.borrowRange(from, clamp)
 		defer r.recycle()
+		if c, ok := r.cursor.(*partitionCursor); ok && c.boundPage(to) {
+			r.records(nil, yield)
+			return
+		}
 		r.records(r.bound(to), yield)
 	}
 }
