@@ -46,7 +46,8 @@ type openSegment struct {
 	miscounts   bool             // the index has the wrong number of lines; guarded by dropping
 	// stale means that the index has the wrong number of lines, probably because the file was edited: no NUL byte was
 	// found that would point to a crash or a disk fault.
-	stale atomic.Bool
+	stale        atomic.Bool
+	indexChecked atomic.Pointer[indexCheck] // lets a Get skip the search for a new index; may be nil
 
 	// The cache of open files uses these fields.
 	used           atomic.Bool   // the segment was read since the last eviction pass

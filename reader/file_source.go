@@ -179,15 +179,20 @@ func (l *fileSource) acquire(s *slot) (*openSegment, error) {
 // acquireFresh returns the open segment of s, and reopens it if its files were replaced or rewritten.
 // The caller releases it.
 func (l *fileSource) acquireFresh(s *slot) (*openSegment, error) {
+	return l.acquireFreshFor(s, UnknownOffset)
+}
+
+// acquireFreshFor is acquireFresh for a read of only the record at offset, or for any read if that is UnknownOffset.
+func (l *fileSource) acquireFreshFor(s *slot, offset uint64) (*openSegment, error) {
 	seg, err := l.acquire(s)
 	if err != nil || l.pin != nil {
 		return seg, err
 	}
-	fresh, err := l.store.Fresh(seg.Handle)
-	if err == nil && fresh && l.foreign {
-		if fresh, err = seg.matchesIndex(); errors.Is(err, vfs.ErrGone) {
-			err = nil // The file was rewritten, and is reopened below.
-		}
+	var fresh bool
+	if !l.foreign {
+		fresh, err = l.store.Fresh(seg.Handle)
+	} else if fresh, err = l.plainFresh(seg, offset); errors.Is(err, vfs.ErrGone) {
+		err = nil // The file was rewritten, and is reopened below.
 	}
 	if err == nil && !fresh {
 		err = l.replace(seg)

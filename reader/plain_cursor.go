@@ -57,7 +57,11 @@ func (r *plainCursor) ready() error {
 	if r.next == UnknownOffset {
 		return r.log.rangeError(r.next)
 	}
-	seg, err := r.files.acquireFresh(r.files.layout.Load().last())
+	only := uint64(UnknownOffset)
+	if r.purpose.pointRead {
+		only = r.next
+	}
+	seg, err := r.files.acquireFreshFor(r.files.layout.Load().last(), only)
 	if err == nil {
 		r.holdFile(seg)
 	}

@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/reader/internal/linesearch"
 )
 
@@ -94,17 +96,41 @@ func (s *openSegment) rebuildHint() string {
 	return fmt.Sprintf("to rebuild it, run 'jlq index --drop %s' and 'jlq index %[1]s'", human.ShellPath(s.Records))
 }
 
-// matchesIndex reports whether a plain file still contains the lines that were indexed when it
-// was opened. Truncation in place, as by copytruncate, leaves a stale index. The check
-// runs only if the size has changed.
-func (s *openSegment) matchesIndex() (bool, error) {
-	end := s.lines.First().Position
-	if !s.useIndex || end == 0 {
+// indexCheck describes a plain file at the time when its open index was found to be the current one.
+type indexCheck struct {
+	file vfs.Stamp
+	at   time.Time
+}
+
+// plainFresh reports whether seg still has the current plain file and its index open, and whether they still match.
+// offset is the only record that the caller reads, or UnknownOffset.
+func (l *fileSource) plainFresh(seg *openSegment, offset uint64) (bool, error) {
+	info, err := l.store.Stat(seg.Pair)
+	if err != nil || !info.Same(seg.RecInfo) {
+		return false, ignoreMissing(err)
+	}
+	// While the file is unchanged, a new index would give an indexed record the same position, so looking for one can wait.
+	indexed, now := offset < seg.count.Load() && !seg.stale.Load(), info.Stamp()
+	if last := seg.indexChecked.Load(); indexed && last != nil && last.file.Compare(now) == vfs.Unchanged && time.Since(last.at) < recheckAfter {
 		return true, nil
 	}
-	size, err := s.size()
-	if err != nil || size == s.matchedSize.Load() {
-		return err == nil, err
+	fresh, err := l.store.FreshIndex(seg.Handle)
+	if fresh {
+		fresh, err = seg.matchesIndex(info.Size)
+	}
+	if fresh && indexed && !now.Recent() {
+		seg.indexChecked.Store(&indexCheck{now, time.Now()})
+	}
+	return fresh, err
+}
+
+// matchesIndex reports whether a plain file of size bytes still contains the lines that were indexed when it
+// was opened. Truncation in place, as by copytruncate, leaves a stale index. The check
+// runs only if the size has changed.
+func (s *openSegment) matchesIndex(size int64) (bool, error) {
+	end := s.lines.First().Position
+	if !s.useIndex || end == 0 || size > 0 && size == s.matchedSize.Load() {
+		return true, nil
 	}
 	ok, err := s.lineEnds(uint64(end))
 	if ok {

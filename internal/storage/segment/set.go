@@ -232,7 +232,12 @@ func (s Set) Fresh(h *Handle) (bool, error) {
 	if h.Derived != nil && !h.IsCompressed && !now.Unchanged(h.RecInfo) {
 		return false, nil // A derived index does not grow with its records.
 	}
-	now, err = s.StatIndex(h.Pair)
+	return s.FreshIndex(h)
+}
+
+// FreshIndex is like [Set.Fresh], but examines only the index.
+func (s Set) FreshIndex(h *Handle) (bool, error) {
+	now, err := s.StatIndex(h.Pair)
 	if errors.Is(err, fs.ErrNotExist) {
 		return h.Idx == nil || h.Derived != nil, nil
 	}
