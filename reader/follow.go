@@ -12,6 +12,7 @@ import (
 	"example.com/jlq/internal/base/shortage"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/reader/internal/filewatch"
 )
 
 // Follow yields the records from offset from and then waits for new ones. from may
@@ -248,5 +249,11 @@ func (f *follower) wait(ctx context.Context) error {
 		_, local := l.externalPartition()
 		watched = watched && local && !f.retried && f.missed.IsZero()
 	}
-	return f.waiter.rest(ctx, l.opts.Poll, watched, f.yielded)
+	err := f.waiter.rest(ctx, l.opts.Poll, watched, f.yielded)
+	if r, ok := f.r.cursor.(*partitionCursor); ok {
+		s, ok := f.waiter.subs[l.source.watchTarget()].(*filewatch.Subscription)
+		r.idle.onlyAppends = ok && s.OnlyIndexWrites() && watched && !f.waiter.timedOut
+		r.idle.wokenAt = r.next
+	}
+	return err
 }

@@ -76,6 +76,9 @@ func (r *partitionCursor) forward() error {
 	if r.paging.active {
 		return r.retry((*partitionCursor).nextPageBlock)
 	}
+	if r.caughtUp() {
+		return io.EOF
+	}
 	return r.continueScan()
 }
 

@@ -29,6 +29,10 @@ var unchecked = coverage{to: math.MaxUint64, unknown: true}
 type gap struct {
 	coverage
 	seen time.Time // when it looked
+
+	// endless means that no later record had a checksum either, in the version of the checksum file that file describes.
+	endless bool
+	file    vfs.Stamp
 }
 
 // coverageAt returns the checksums around record k of the current segment, from a cache if possible.
@@ -44,12 +48,25 @@ func (r *fileCursor) coverageAt(k uint64) (coverage, error) {
 	if gap := &r.uncovered; gap.from <= k && k < gap.to && time.Since(gap.seen) < recheckAfter {
 		return gap.coverage, nil
 	}
+	// A writer saves checksums at intervals, so a follower at the end of the log opens the file only if it has changed.
+	file, stamped := vfs.Stamp{}, false
+	if gap := &r.uncovered; r.purpose.waitsAtEnd && gap.from <= k && time.Since(gap.seen) < recheckAfter {
+		now, err := vfs.StampFile(r.log.opts.FS, r.lease.seg.Checksums())
+		file, stamped = now, err == nil // The read below reports any error.
+		if stamped && gap.endless && file == gap.file {
+			return coverage{from: gap.from, to: math.MaxUint64}, nil
+		}
+	}
 	many := r.purpose.expectsMore && !r.log.opts.smallBlocks && r.limit-r.next >= blockEntries
 	page, absent, err := r.readPage(k, many)
 	if absent {
 		page, err = r.lease.seg.kept.page(k)
 	}
-	return r.cachePage(k, page, err)
+	c, err := r.cachePage(k, page, err)
+	if !c.unknown && c.to == math.MaxUint64 {
+		r.uncovered.endless, r.uncovered.file = stamped, file
+	}
+	return c, err
 }
 
 // rereadCoverage returns only the checksum of record k of the current segment, as the file has it now.
@@ -103,7 +120,7 @@ func (r *fileCursor) cachePage(k uint64, page checksum.Blocks, err error) (cover
 	c := coverageIn(page, k)
 	if len(c.sums) == 0 {
 		// Remember that these records have no checksum, but only up to the end of the index: later appends may have one.
-		r.uncovered = gap{coverage{from: c.from, to: min(c.to, r.indexed)}, time.Now()}
+		r.uncovered = gap{coverage: coverage{from: c.from, to: min(c.to, r.indexed)}, seen: time.Now()}
 	}
 	return c, nil
 }

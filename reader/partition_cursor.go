@@ -150,6 +150,7 @@ func (r *partitionCursor) enterAt(offset uint64) error {
 		return r.openFailed(slot, offset, err)
 	}
 	r.hold(seg, end)
+	r.idle.onlyAppends = false // The count of records that seg has cached may be older than the notification.
 	if err := r.checkSealed(seg); err != nil {
 		r.releaseSegment()
 		return err

@@ -163,6 +163,18 @@ func (r *partitionCursor) atEnd() error {
 type idleChecks struct {
 	checked time.Time // when the files were last checked; zero before the first wait
 	missing time.Time // since when the cursor's segment has been missing, or zero
+
+	onlyAppends bool   // nothing but writes to an index ended the last wait of a follower
+	wokenAt     uint64 // the cursor's offset at that time
+}
+
+// caughtUp reports whether a follower has read the appends that woke it, and may wait again without examining the
+// files. It has counted the index since it woke, so a later append or roll raises a new notification. It still examines
+// the files once a second.
+func (r *partitionCursor) caughtUp() bool {
+	seg, idle := r.lease.seg, &r.idle
+	return idle.onlyAppends && seg != nil && r.segEnd == math.MaxUint64 &&
+		r.next > idle.wokenAt && r.next == seg.Base+r.indexed && time.Since(idle.checked) < time.Second
 }
 
 // missingFor is how long the active segment may be missing, as it is while an editor saves it.

@@ -210,11 +210,12 @@ func (l *fileSource) watchTarget() target {
 	if l.isPlain {
 		return target{files: filewatch.PlainFile(l.path)}
 	}
-	var activeIndex string
+	activeIndex, indexed := "", false
 	if last := l.layout.Load().last(); last != nil {
 		activeIndex = last.Index
+		indexed = last.derived.Load() == nil
 	}
-	return target{files: filewatch.Partition(l.path, activeIndex)}
+	return target{files: filewatch.Partition(l.path, activeIndex, indexed)}
 }
 
 // watch subscribes w to the files of t. It returns nil for a simulated file system, of which the

@@ -197,3 +197,42 @@ func TestWaiterNeedsNoDescriptor(t *testing.T) {
 	require.False(t, w.acquired)
 	require.NoError(t, w.Close())
 }
+
+// A follower may skip the check of the log's end only if nothing but appends woke it.
+func TestFollowerTellsAppendsFromRolls(t *testing.T) {
+	d, other := osDisk(t), osDisk(t)
+	writeSegment(t, d.dir, 0)
+	f := newFollower(t, d.open(t, "", Options{}))
+	r := f.r.cursor.(*partitionCursor)
+	writeSegment(t, other.dir, 0)
+	witness := watching(t, other.dir)
+	// Events arrive in order, so an event for the other log shows that the earlier ones were handled.
+	flush := func() {
+		other.append(t, firstPair.Index, []byte{0})
+		requireEvent(t, witness)
+	}
+	wakeAndRead := func(records int) {
+		flush()
+		f.waiter.due = time.Now().Add(time.Minute)
+		r.idle.checked = f.waiter.due
+		require.NoError(t, f.wait(t.Context()))
+		for range records {
+			_, err := f.read()
+			require.NoError(t, err)
+		}
+		_, err := f.read()
+		require.Equal(t, io.EOF, err)
+	}
+	wakeAndRead(1)
+
+	d.append(t, firstPair.Records, text("2", "3"))
+	flush()
+	require.Empty(t, f.waiter.changed, "woken before the index was written")
+	d.append(t, firstPair.Index, index.AppendEntry(nil, 4))
+	wakeAndRead(1)
+	require.True(t, r.caughtUp())
+
+	d.append(t, firstPair.Index, index.AppendEntry(nil, 6))
+	writeSegment(t, d.dir, 3)
+	wakeAndRead(2)
+}

@@ -27,15 +27,18 @@ var FilesOnly = slices.Contains([]string{"darwin", "ios", "freebsd", "openbsd", 
 type Target struct {
 	path string // a directory, or a file if FilesOnly is set
 	name string // the plain file within that directory; "" for a partition
+
+	// indexed means that records become visible only through the index, so a write to a records file is no news.
+	indexed bool
 }
 
 // Partition returns the target for the partition in dir. activeIndex is the path of the index of its
-// last segment, or "" if it has no segment.
-func Partition(dir, activeIndex string) Target {
+// last segment, or "" if it has no segment. indexed reports whether that file is known to exist.
+func Partition(dir, activeIndex string, indexed bool) Target {
 	if FilesOnly && activeIndex != "" {
 		return Target{path: activeIndex}
 	}
-	return Target{path: dir}
+	return Target{path: dir, indexed: indexed}
 }
 
 // PlainFile returns the target for the plain file at path.
@@ -75,6 +78,19 @@ type Subscription struct {
 	changed chan<- struct{}
 	remote  bool // the target may be on a network file system, where the writes of other machines raise no event
 	stale   atomic.Bool
+	routine atomic.Bool // every event since the last call of OnlyIndexWrites was a write to an index
+}
+
+// OnlyIndexWrites reports whether writes to an index have caused all signals since its previous call. The first call
+// reports false.
+func (s *Subscription) OnlyIndexWrites() bool { return s.routine.Swap(true) }
+
+// signal wakes the subscriber. indexWrite reports whether the reason is a write to an index.
+func (s *Subscription) signal(indexWrite bool) {
+	if !indexWrite {
+		s.routine.Store(false)
+	}
+	Signal(s.changed)
 }
 
 // Stale reports whether the watched path was removed or renamed, which ends its events.
@@ -142,7 +158,8 @@ func Subscribe(t Target, changed chan<- struct{}) (*Subscription, error) {
 	if err := n.watcher.Add(path); err != nil {
 		return nil, err
 	}
-	s := &Subscription{target: Target{path: path, name: t.name}, changed: changed, remote: remote}
+	t.path = path
+	s := &Subscription{target: t, changed: changed, remote: remote}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.subs[path] = append(n.subs[path], s)
@@ -192,7 +209,7 @@ func (n *notifier) dispatch(watcher *fsnotify.Watcher) {
 			n.mu.Lock()
 			for _, subs := range n.subs {
 				for _, s := range subs {
-					Signal(s.changed)
+					s.signal(false)
 				}
 			}
 			n.mu.Unlock()
@@ -209,13 +226,16 @@ func (n *notifier) forward(ev fsnotify.Event) {
 		if ev.Has(fsnotify.Remove | fsnotify.Rename) {
 			s.stale.Store(true)
 		}
-		Signal(s.changed)
+		s.signal(false)
 	}
 	name := filepath.Base(ev.Name)
 	records, isIndex := strings.CutSuffix(name, filename.IndexExt)
 	for _, s := range n.subs[filepath.Dir(ev.Name)] {
+		if s.target.indexed && ev.Op == fsnotify.Write && !isIndex {
+			continue
+		}
 		if s.target.name == records || s.target.name == "" && (isIndex || strings.HasSuffix(name, filename.RecordsExt)) {
-			Signal(s.changed)
+			s.signal(isIndex && ev.Op == fsnotify.Write)
 		}
 	}
 }
