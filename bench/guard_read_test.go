@@ -27,12 +27,13 @@ func readGuards() []guard {
 		{"read 10,000 records backwards", 16, 18, 5, reading(records, func(log jlqStore, set *Set) error {
 			return counted(log.Backward(uint64(set.Len())), set.Len())
 		})},
+		{"read 10,000 records in pages of 100", 640, 240, 5, readingPages},
 		{"get, mapped", 0, 0, 5000, getting(func(fs *countingFS) vfs.FS { return fs })},
 		{"get among 300 segments", 0, 0, 5000, gettingAmongSegments},
 		{"get, not mapped", 0, 2, 1000, getting(func(fs *countingFS) vfs.FS { return unmapped{fs} })},
 		{"get what was appended before", 0, 1, 500, gettingYoung},
 		{"follow a record of this process", 0, 1, 500, followingOwn},
-		{"follow a record of another process", 12, 5, 100, followingOther},
+		{"follow a record of another process", 9, 5, 100, followingOther},
 		{"find a time among 100,000", 70, 20, 3, reading(100_000, seekTime)},
 		{"filter 10,000 records", 185, 32, 5, filtering(10_000)},
 		{"verify 10,000 records", 320, 79, 3, reading(records, func(log jlqStore, set *Set) error {
@@ -48,6 +49,20 @@ func reading(records int, read func(log jlqStore, set *Set) error) func(*testing
 		set := guardedLog(t, dir, records)
 		log := guardedReader(t, dir, fs)
 		return func() error { return read(log, set) }
+	}
+}
+
+func readingPages(t *testing.T, dir string, fs *countingFS) func() error {
+	const records, page = 10_000, 100
+	guardedLog(t, dir, records)
+	log, err := reader.Open(dir, &reader.Options{FS: fs})
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, log.Close()) })
+	return func() (err error) {
+		for at := uint64(0); at < records && err == nil; at += page {
+			err = counted(log.Range(at, at+page), page)
+		}
+		return err
 	}
 }
 
