@@ -211,8 +211,8 @@ type parentOptions struct {
 type Order uint8
 
 const (
-	// ByTime merges partitions by timestamp, as [topic.Topic.Records] does. It has to
-	// parse the timestamp of every record, including those that do not match.
+	// ByTime merges partitions by timestamp, as [topic.Topic.Records] does. In a partition with a
+	// match, it has to parse the timestamp of every record, including those that do not match.
 	// In a union, ties go to the member that has the oldest first record.
 	ByTime Order = iota
 	// ByPartition reads one partition or log after another.

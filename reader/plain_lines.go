@@ -140,7 +140,9 @@ func (r *plainCursor) firstRead() int64 {
 	if r.short {
 		return 4 * smallRead
 	}
-	if r.purpose.waitsAtEnd || r.log.opts.smallBlocks {
+	// A follower checks for a rotation at each block, which would double the time to search a long backlog in small ones.
+	backlog := r.log.opts.followedBlock != nil && r.lease.seg.RecInfo.Size-r.line.pos > 32*blockBytes
+	if r.purpose.waitsAtEnd && !backlog || r.log.opts.smallBlocks {
 		return followBytes
 	}
 	if r.step == 1 && r.limit-r.next < blockBytes/smallRead {
