@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"math"
 	"slices"
 
 	"example.com/jlq/internal/base/inorder"
@@ -55,14 +56,38 @@ func (r *run) backward(emit func(*row) error) error {
 	}, true, emit)
 }
 
-// search emits the rows of p, last record first. It tests the last records one at a time, because most searches end among
-// them, and scans the others in blocks. If that scan stops early, as at damage or a trim, search starts over from there.
-// The read of single records thus reports every problem, and in the order of the results.
+// serialBytes is how far a backward search goes before it uses all workers, which read about that much ahead.
+var serialBytes int64 = 8 << 20
+
+// search emits the rows of p, last record first. Most searches end near the end of the log, so it gathers speed: it tests
+// some records one at a time, then scans blocks on one goroutine, and then on all workers. If a scan fails, as at damage
+// or a trim, search starts over from there. The read of single records thus reports every such problem.
 func (p portion) search(slots chan struct{}, emit func(*row) error) error {
 	in, r := p.in, p.in.run
-	singles := max(1, trialRecords/uint64(len(r.inputs)))
-	for stopped := true; stopped; {
-		var reached place
+	var reached place
+	// scan emits the rows of tasks, and removes them from p. stop is why it has left some, which after limit bytes is
+	// errDone. err is the error of emit.
+	scan := func(tasks iter.Seq[*task], limit int64) (stop, err error) {
+		defer func() { p = p.before(reached) }()
+		var out row
+		for t := range tasks {
+			if t.scanned > 0 {
+				reached = t.reached
+			}
+			if err := t.emit(&out, emit); err != nil || t.err != nil {
+				return t.err, err
+			}
+			if limit -= t.scanned; limit <= 0 {
+				return errDone, nil
+			}
+		}
+		return nil, context.Cause(in.ctx)
+	}
+	limit := serialBytes
+	if r.merged || private.Of(in.log).Remote() != nil {
+		limit = math.MaxInt64
+	}
+	for singles := max(1, trialRecords/uint64(len(r.inputs))); ; {
 		var count, size uint64
 		err := in.rows(func(yield func(reader.Record, error) bool) {
 			p.records(func(rec reader.Record, err error) bool {
@@ -75,38 +100,29 @@ func (p portion) search(slots chan struct{}, emit func(*row) error) error {
 		if err != nil || count < singles {
 			return err
 		}
+		p = p.before(reached)
 
-		p = p.before(reached)
-		tasks := p.parallel(size / count)
-		if r.merged || private.Of(in.log).Remote() != nil {
-			tasks = in.serial(p.blocks, true, slots)
+		stop, err := scan(in.serial(p.blocks, true, slots), limit)
+		if stop == errDone && err == nil {
+			stop, err = scan(p.parallel(size/count), math.MaxInt64)
 		}
-		stopped = false
-		var out row
-		for t := range tasks {
-			if err := t.emit(&out, emit); err != nil {
-				return err
-			}
-			if t.scanned > 0 {
-				reached = t.reached
-			}
-			if stopped = t.err != nil; stopped {
-				break
-			}
+		if stop == nil || err != nil {
+			return err
 		}
-		p = p.before(reached)
+		if stop == errCrowded {
+			limit = 4 * min(limit, math.MaxInt64/4)
+		}
 	}
-	return context.Cause(in.ctx)
 }
 
-// errTaskFull stops a scan whose records are much longer than those by which it has sized its tasks.
-var errTaskFull = errors.New("the task holds too much text")
+// errCrowded stops a parallel scan that has many results. It would hold too many of them, and wait for its consumer anyway.
+var errCrowded = errors.New("too many results for a parallel scan")
 
 // parallel scans p on all workers, and yields the results last first. recordBytes is the likely size of a record.
 func (p portion) parallel(recordBytes uint64) iter.Seq[*task] {
-	const maxRecords = 16 << 10 // bounds the entries of a task
+	const maxWorkers, maxSize = 8, taskBytes / 4 // These bound the memory.
 	in := p.in
-	records := min(taskBytes/recordBytes+1, maxRecords)
+	records := taskBytes/recordBytes + 1
 	pieces := func(yield func(portion) bool) {
 		for _, s := range slices.Backward(p.spans) {
 			for s.From < s.To {
@@ -133,13 +149,14 @@ func (p portion) parallel(recordBytes uint64) iter.Seq[*task] {
 			}
 		}
 	}
-	return inorder.EachN(in.ctx, in.run.Workers, pieces, func(ctx context.Context, piece portion, t *task) {
+	return inorder.EachN(in.ctx, min(in.run.Workers, maxWorkers), pieces, func(ctx context.Context, piece portion, t *task) {
 		t.backward = true
 		t.reset(in)
-		for c, err := range piece.blocks {
+		for c, err := range in.withWarnings(piece.blocks) {
+			t.addWarnings(c.warnings)
 			t.err = cmp.Or(err, context.Cause(ctx))
-			if len(t.data) > maxTaskText || len(t.entries) > 2*maxRecords {
-				t.err = errTaskFull
+			if t.size() > maxSize {
+				t.err = errCrowded
 			}
 			if t.err != nil {
 				return
@@ -149,20 +166,22 @@ func (p portion) parallel(recordBytes uint64) iter.Seq[*task] {
 	})
 }
 
-// blocks yields the blocks of p, last block first. It fails unless it has read them all.
-func (p portion) blocks(yield func(chunk, error) bool) {
-	log := private.Of(p.in.blockLog())
-	for _, s := range slices.Backward(p.bytes) {
-		for b, err := range log.BlocksBackAt(s) {
-			if !yield(chunk{Lines: b.Lines, position: b.Position}, err) {
-				return
+// blocks yields the blocks of p, last block first. It fails unless it has read them all. view is one of the input's log.
+func (p portion) blocks(view *reader.Log) chunks {
+	log := private.Of(view)
+	return func(yield func(chunk, error) bool) {
+		for _, s := range slices.Backward(p.bytes) {
+			for b, err := range log.BlocksBackAt(s) {
+				if !yield(chunk{Lines: b.Lines, position: b.Position}, err) {
+					return
+				}
 			}
 		}
-	}
-	for _, s := range slices.Backward(p.spans) {
-		for b, err := range log.BlocksBack(s) {
-			if !yield(chunk{Lines: b.Lines, position: b.Position}, err) {
-				return
+		for _, s := range slices.Backward(p.spans) {
+			for b, err := range log.BlocksBack(s) {
+				if !yield(chunk{Lines: b.Lines, position: b.Position}, err) {
+					return
+				}
 			}
 		}
 	}

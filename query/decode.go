@@ -30,6 +30,7 @@ type chunk struct {
 	reader.Lines
 	position int64       // the position of the first line in the file or the decoded text, or -1
 	origins  lineOrigins // the source names and times of these lines, and possibly of later ones
+	warnings warnings    // what the reader of a log noticed while it read these lines
 	caughtUp bool        // the chunk has no lines, and signals that a followed file was read to its current end
 }
 

@@ -260,7 +260,8 @@ func (r *run) topicArrivals(member int, from map[int]uint64) arrivals {
 }
 
 // followProgressBytes is the amount that a following query reads between two Scanned events. It is
-// small, so that a caller can throttle many queries smoothly by sleeping in Query.Notify.
+// small, so that a caller can throttle many queries smoothly by sleeping in Query.Notify. A search of a backlog
+// reports whole blocks instead.
 const followProgressBytes = 32 << 10
 
 // follow turns records into rows as they arrive. It applies Query.Times and Query.IdleTimeout.

@@ -15,15 +15,15 @@ import (
 
 // This file lets a follower search the records that are already stored as quickly as any other query.
 
-// findLastMatches searches backward from end, and returns that the follower starts some records before start. If it can,
-// it keeps the matches in in.found, and the follower starts near the end. Otherwise the follower reads them again, which
-// reports the bad records between them, and continues their context into the new records.
+// findLastMatches searches backward from end. The follower must then read the records from start on, and the number of
+// earlier ones that before gives. If possible, the matches are kept in in.found, and start is the end. Otherwise the follower
+// reads them again, which reports the bad records between them, and continues their context into the new records.
 func (in *input) findLastMatches(end place) (start place, before uint64, err error) {
 	r := in.run
 	r.notices.quiet.Store(true)
 	start, room, keeps := end, lastBuffer, r.Context == nil && r.Step <= 1
 	var found []reader.Record
-	isLast := false // start is the last record of the log
+	isLast := false // start is the last record, so the one before it may be a match too many
 	err = r.searchBackward(r.backward, nil)(func(row *row) error {
 		start, before = place{row.ID.Offset, row.Position}, cmp.Or(r.Context, &Context{}).Before
 		isLast = start.offset+1 == end.offset
@@ -57,6 +57,9 @@ func (r *run) backlog(next map[int]uint64) stream {
 			if ends[i], err = private.Of(in.log).PositionAt(r.ctx, in.next); err != nil {
 				return nil
 			}
+			if n := in.id.Partition; next[n] == reader.Earliest {
+				next[n] = in.start // From now on, a trim is a loss.
+			}
 		}
 		r.beginFollowing()
 		slots := make(chan struct{}, r.Workers)
@@ -70,6 +73,11 @@ func (r *run) backlog(next map[int]uint64) stream {
 			}
 			if row.kind != omitted {
 				next[row.ID.Partition] = row.ID.Offset + 1
+			}
+			if r.timed() && row.kind != omitted { // The search by time may have overlooked a late record.
+				if at, ok := r.timeOf(&row.Record); ok && !r.Times.Holds(at) {
+					return nil
+				}
 			}
 			failed = emit(row)
 			return failed

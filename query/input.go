@@ -221,9 +221,10 @@ func (in *input) overtaken(unread reader.Span) (*reader.Notice, error) {
 }
 
 // warnIfOvertaken warns if a trim has removed records of the range while the query was reading other logs, or was in an
-// earlier pass. A forward read would start after those records without an error, unless it continues from a cursor.
+// earlier pass. A forward read would start after those records without an error, unless it continues from a cursor
+// or follows the log.
 func (in *input) warnIfOvertaken() {
-	if n := len(in.spans); n > 0 && in.run.Cursor == nil {
+	if n := len(in.spans); n > 0 && in.run.Cursor == nil && !in.run.following {
 		// If the bounds cannot be loaded, the read reports the cause.
 		if lost, _ := in.overtaken(reader.Span{From: in.spans[0].From, To: in.spans[n-1].To}); lost != nil {
 			in.notify(lost)

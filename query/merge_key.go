@@ -26,12 +26,15 @@ func (t *task) arrange(lines reader.Lines, first int, origins lineOrigins) {
 		return
 	}
 	from, to := 0, len(t.block) // the lines that t.key does not cover yet
-	if t.undated != nil {
-		if len(entries) == 0 {
-			t.advanceKey(bytes.LastIndexByte(t.block[:to-1], '\n')+1, to, &origins)
-			return
+	if u := &t.undated; u.blocks != nil && len(entries) == 0 {
+		if t.backward {
+			u.boundary, to = lines.First, bytes.IndexByte(t.block, '\n')+1
+		} else {
+			u.boundary, from = lines.First+uint64(lines.Count), bytes.LastIndexByte(t.block[:to-1], '\n')+1
 		}
-		t.dateSkipped(lines)
+		u.skipped = true
+	} else {
+		t.dateSkipped()
 	}
 	for i := range entries {
 		e := &entries[i]
@@ -73,10 +76,20 @@ func (t *task) date(lines []byte) {
 	}
 }
 
-// dateSkipped reads t.undated again up to the current block, and makes t.key cover those lines.
-func (t *task) dateSkipped(current reader.Lines) {
-	blocks := t.undated
-	t.undated = nil
+// undated describes the lines at the start of a scan of which only a sample has been dated.
+type undated struct {
+	blocks   chunks // yields the blocks of the scan again; nil if the scan dates every line
+	skipped  bool   // there are such lines
+	boundary uint64 // the offset between them and the rest of the scan
+}
+
+// dateSkipped makes t.key cover the lines of t.undated, and makes the scan date all further ones.
+func (t *task) dateSkipped() {
+	blocks, skipped, boundary := t.undated.blocks, t.undated.skipped, t.undated.boundary
+	t.undated = undated{}
+	if !skipped {
+		return
+	}
 	for c, err := range blocks {
 		if err != nil {
 			if trimmed(err) == nil { // Trimmed records no longer affect the order.
@@ -84,12 +97,7 @@ func (t *task) dateSkipped(current reader.Lines) {
 			}
 			return
 		}
-		// boundary is the offset between the skipped lines and the current ones.
-		boundary, end := current.First, c.First+uint64(c.Count)
-		if t.backward {
-			boundary += uint64(current.Count)
-		}
-		if t.backward && c.First > boundary || !t.backward && end < boundary {
+		if t.backward && c.First > boundary || !t.backward && c.First+uint64(c.Count) < boundary {
 			t.date(c.Data)
 			continue
 		}

@@ -261,8 +261,7 @@ func (c *byteCount) Reset()                 { *c = 0 }
 func TestModel(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	defer func(size, seeks int) { lastBuffer, maxSeeks = size, seeks }(lastBuffer, maxSeeks)
-	defer func(n uint64) { trialRecords = n }(trialRecords)
-	trialRecords = 3
+	scanEarly(t)
 	rng := testplan.Rand(t)
 	for _, kind := range []string{"file", "gzip", "partition", "topic", "file+partition+file", "gzip+file+partition"} {
 		for _, disorder := range []bool{false, true} {

@@ -181,8 +181,11 @@ func (r *run) chooseStages(does duties, first uint64) (stages []stage) {
 }
 
 // searchesBlocks reports whether the query selects records, and may search ahead of its results to find them. With Skip
-// it may not, because a reader reports skipped damage as soon as it meets it.
-func (q *Query) searchesBlocks() bool { return q.matches() && q.OnBad != Skip && !q.Positions }
+// it may not, because a reader reports skipped damage as soon as it meets it. A viewer has its own rule for the
+// order of records without a time.
+func (q *Query) searchesBlocks() bool {
+	return q.matches() && q.OnBad != Skip && !q.Positions && !q.paging.interactive
+}
 
 // maxReadAhead is the most inputs that a merge reads in large blocks. Each one holds up to about 2 MiB.
 const maxReadAhead = 16
@@ -194,7 +197,7 @@ func (in *input) scanMethod(slots chan struct{}) (name string, rows stream) {
 	const byRecord = "one record at a time"
 	r := in.run
 	// short is set if the query has too few results to gain from reading ahead. The 1000 must equal paging.MaxSerial +
-	// 1, because package paging relies on smaller pages being read serially.
+	// 1, because package paging relies on smaller unfiltered pages being read serially.
 	short := r.first < 1000 && r.sorter == nil || r.Take.kind == takeLast && !r.matches()
 	switch {
 	case in.sequential() && r.Positions:
@@ -202,8 +205,8 @@ func (in *input) scanMethod(slots chan struct{}) (name string, rows stream) {
 	case in.sequential():
 		return "one block at a time", in.scan(in.sequentialTasks)
 	case in.pageBytes() != nil:
-		// A page of results that is limited by a byte range needs each record's position, which a block scan does not
-		// find.
+		// A page of results that is limited by a byte range needs each record's position, which a forward block scan does
+		// not find.
 	case r.merged && !r.Positions && (r.searchesBlocks() || len(r.inputs) <= maxReadAhead && !short):
 		return "blocks, ahead of the merge", in.scan(in.serial(in.blocks, false, slots))
 	case r.Positions || r.merged || in.scattered():

@@ -275,7 +275,8 @@ func FirstOfEach(n uint64) Take { return Take{kind: takeFirst, n: n, each: true}
 
 // Last takes the last n matches, counted as for [First], and returns them in
 // forward order. In a topic with out-of-order timestamps,
-// the interleaving of the partitions is unspecified. For a stream, or a time range of
+// the interleaving of the partitions, and thus which records are last, is unspecified.
+// For a stream, or a time range of
 // a log that is not in time order, the query holds the results in memory.
 func Last(n uint64) Take { return Take{kind: takeLast, n: n} }
 

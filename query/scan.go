@@ -82,22 +82,53 @@ func (in *input) parallel(spans []reader.Span, done int) iter.Seq[*task] {
 	})
 }
 
-// blocks yields the blocks of the part of the input to read, without their positions.
-func (in *input) blocks(yield func(chunk, error) bool) {
-	for lines, err := range read(in, in.blockLog().Blocks, in.log.BlocksAt) {
-		if !yield(chunk{Lines: lines, position: -1}, err) {
-			return
+// warnings holds the notices of a reader that runs ahead of the query. They travel as the error of an entry, so that a
+// query does not warn of damage beyond its last result.
+type warnings []*reader.Notice
+
+func (w warnings) Error() string { return w[0].Error() }
+
+func (w warnings) report(in *input) {
+	for _, n := range w {
+		in.run.notices.forReader(in.path, in.id)(n)
+	}
+}
+
+// withWarnings yields the blocks that open reads from the input's log, each with the notices that arose before it.
+func (in *input) withWarnings(open func(*reader.Log) chunks) chunks {
+	if in.run.notices.unheard {
+		return open(in.blockLog())
+	}
+	return func(yield func(chunk, error) bool) {
+		var pending warnings
+		for c, err := range open(private.Of(in.blockLog()).WithNotices(reader.MismatchDefault, func(n *reader.Notice) { pending = append(pending, n) })) {
+			c.warnings, pending = pending, nil
+			if !yield(c, err) {
+				return
+			}
+		}
+		pending.report(in)
+	}
+}
+
+// blocks yields the blocks of the part of the input to read, without their positions. log is a view of the input's log.
+func (in *input) blocks(log *reader.Log) chunks {
+	return func(yield func(chunk, error) bool) {
+		for lines, err := range read(in, log.Blocks, log.BlocksAt) {
+			if !yield(chunk{Lines: lines, position: -1}, err) {
+				return
+			}
 		}
 	}
 }
 
 // serial scans blocks one after another, as a merge needs for each of its inputs. It works on its own goroutine, one task
 // ahead of its consumer. slots is a semaphore that limits how many inputs do so at once.
-func (in *input) serial(blocks chunks, backward bool, slots chan struct{}) iter.Seq[*task] {
+func (in *input) serial(blocks func(*reader.Log) chunks, backward bool, slots chan struct{}) iter.Seq[*task] {
 	if private.Of(in.log).Remote() != nil && len(in.run.inputs) <= maxReadAhead {
 		slots = make(chan struct{}, 1) // A remote log mostly waits, and must not hold up the others meanwhile.
 	}
-	if in.run.searchesBlocks() {
+	if in.run.merged && in.run.searchesBlocks() {
 		private.Of(in.log).KeepScansUnmapped() // The scan may go back for timestamps.
 	}
 	return func(yield func(*task) bool) {
@@ -109,7 +140,7 @@ func (in *input) serial(blocks chunks, backward bool, slots chan struct{}) iter.
 			defer close(ready)
 			slots <- struct{}{}
 			defer func() { <-slots }()
-			in.fillTasks(blocks, backward, func(t *task) bool {
+			in.fillTasks(in.withWarnings(blocks), backward, func(t *task) bool {
 				<-slots
 				defer func() { slots <- struct{}{} }()
 				select {
@@ -140,16 +171,22 @@ const (
 
 // fillTasks scans blocks into two tasks in turn. A task is thus valid until the next one has been yielded.
 func (in *input) fillTasks(blocks chunks, backward bool, yield func(*task) bool) {
-	const entryBytes = 128
 	t, spare := &task{backward: backward}, &task{backward: backward}
 	t.reset(in)
 	room := max(minTaskBytes, mergeBytes/max(len(in.run.inputs), 8))
-	size := minTaskBytes
-	if in.run.searchesBlocks() && in.byteRanges == nil && private.Of(in.log).Remote() == nil {
-		t.undated = blocks
+	size, most := minTaskBytes, taskBytes
+	if in.run.Follow {
+		most = progressBytes // The server throttles followers by their progress.
+	}
+	if in.run.merged && in.run.searchesBlocks() && in.byteRanges == nil && private.Of(in.log).Remote() == nil {
+		t.undated.blocks = blocks
 	}
 	for rest, err := range blocks {
-		if t.err = err; err != nil {
+		t.addWarnings(rest.warnings)
+		if err != nil {
+			t.dateSkipped()
+			t.addProgress()
+			t.err = err
 			break
 		}
 		for more := true; more; more = rest.Count > 0 {
@@ -162,18 +199,17 @@ func (in *input) fillTasks(blocks chunks, backward bool, yield func(*task) bool)
 			if in.run.Follow && !backward && c.Count > 0 {
 				t.addLastLine(c)
 			}
-			if t.scanned < int64(size) && len(t.data)+entryBytes*len(t.entries) < room/2 {
+			if t.scanned < int64(size) && t.size() < room/2 {
 				continue
 			}
-			// This entry tells a merge what time the input has reached, so that others can proceed while it has no matches.
-			t.push(entry{kind: excluded, offset: reader.UnknownOffset})
+			t.addProgress()
 			if !yield(t) {
 				return
 			}
 			t, spare = spare, t
 			t.reset(in)
 			t.undated = spare.undated
-			size = min(2*size, taskBytes)
+			size = min(2*size, most)
 		}
 	}
 	yield(t)

@@ -25,6 +25,13 @@ var (
 	rareField = must(CompileFilter(`.kind == "rare"`, noon))
 )
 
+// scanEarly makes a backward search of a small log pass through all its stages.
+func scanEarly(t *testing.T) {
+	records, size := trialRecords, serialBytes
+	t.Cleanup(func() { trialRecords, serialBytes = records, size })
+	trialRecords, serialBytes = 3, 4<<10
+}
+
 // haystack returns n records, of which about six are rare. With disorder, a few others lack a time or have a wrong one.
 func haystack(rng *rand.Rand, n int, disorder bool) (lines [][]byte) {
 	for i := range n {
@@ -68,6 +75,7 @@ func transcript(t *testing.T, s *Source, q Query) string {
 // Query.Positions makes a query test each record by itself.
 func TestBlockSearchAgreesWithSingleRecords(t *testing.T) {
 	rng, size := testplan.Rand(t), testplan.Count(3000, 20_000, 60_000)
+	scanEarly(t)
 	sources := map[string]*Source{}
 	for _, n := range []int{3, maxReadAhead + 2} {
 		var partitions [][][]byte
@@ -77,20 +85,22 @@ func TestBlockSearchAgreesWithSingleRecords(t *testing.T) {
 		sources[fmt.Sprint("topic of ", n)] = open(t, topicOf(t, partitions...))
 	}
 	lines := haystack(rng, size, true)
-	damaged := topic.PartitionPath(topicOf(t, lines), 0)
+	dir := topicOf(t, lines, haystack(rng, size, true))
+	damaged := topic.PartitionPath(dir, 0)
 	require.NoError(t, os.Truncate(must(filepath.Glob(filepath.Join(damaged, "*.jsonl")))[0], 5000))
-	sources["damaged"] = open(t, damaged)
+	sources["damaged"], sources["damaged topic"] = open(t, damaged), open(t, dir)
 	lines[size/4], lines[size/5], lines[size/2+1] = []byte("not JSON"), nil, bytes.Repeat([]byte("1"), 5<<20)
 	text := bytes.Join(lines, newline)
 	sources["file"] = fileSource(t, string(text))
 
 	for name, s := range sources {
 		for _, q := range []Query{{}, {Take: First(4)}, {Take: Last(4)}, {Take: Last(999)}, {Reverse: true}} {
-			for i := range 3 {
+			for i := range 4 {
 				q.Grep, q.Filter, q.Context = rareText, nil, nil
-				if i == 1 {
+				if i%2 == 1 {
 					q.Grep, q.Filter = nil, rareField
-				} else if i == 2 {
+				}
+				if i >= 2 {
 					q.Context = &Context{Before: 1, After: 3}
 				}
 				singly := q
@@ -109,9 +119,27 @@ func TestBlockSearchAgreesWithSingleRecords(t *testing.T) {
 	require.Equal(t, transcript(t, sources["file"], q), inBlocks, "a range of bytes")
 }
 
+func TestSearchWarnsOnlyOfDamageThatItReaches(t *testing.T) {
+	scanEarly(t)
+	dir := topic.PartitionPath(topicOf(t, haystack(testplan.Rand(t), 3000, false)), 0)
+	path := must(filepath.Glob(filepath.Join(dir, "*.jsonl")))[0]
+	require.NoError(t, os.WriteFile(path, bytes.Replace(must(os.ReadFile(path)), []byte("xx"), []byte("xy"), 1), 0o600))
+	for filter, want := range map[string]int{".n == 1500": 0, ".n == 0": 1} {
+		warned := 0
+		q := &Query{Take: Last(1), Filter: must(CompileFilter(filter, noon)), Notify: func(e Event) {
+			if e.Kind == Warning {
+				warned++
+			}
+		}}
+		require.EqualValues(t, 1, must(open(t, dir).Count(t.Context(), q)))
+		require.Equal(t, want, warned, filter)
+	}
+}
+
 func TestFollowerSearchesItsBacklogOnce(t *testing.T) {
 	rng := testplan.Rand(t)
-	lines := haystack(rng, 6000, true)
+	// The last matches lie where the search hands over to the follower.
+	lines := append(haystack(rng, 6000, true), bytes.Fields([]byte(strings.Repeat(`{"kind":"rare"} `, 3)))...)
 	text := string(bytes.Join(lines, newline)) + "\n"
 	for name, s := range map[string]*Source{
 		"file":      fileSource(t, text),
@@ -167,8 +195,7 @@ func TestTrimDuringBacklog(t *testing.T) {
 }
 
 func TestTrimDuringBackwardSearch(t *testing.T) {
-	defer func(n uint64) { trialRecords = n }(trialRecords)
-	trialRecords = 2
+	scanEarly(t)
 	for _, order := range []Order{ByTime, ByPartition} {
 		dir, trim := trimmableTopic(t, 1)
 		q := &Query{Reverse: true, Order: order, Filter: must(CompileFilter(".n >= 100", noon))}

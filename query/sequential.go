@@ -191,7 +191,7 @@ func (in *input) sequentialTasks(yield func(*task) bool) {
 			t.add(part.Lines)
 		}
 		if in.run.merged {
-			t.push(entry{kind: excluded}) // This entry tells the merge what time the input has reached.
+			t.addProgress()
 		}
 		t.scanned, t.err = 0, err // scanned is 0 because selectedParts has already reported these bytes.
 		if !yield(&t) {

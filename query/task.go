@@ -41,10 +41,9 @@ type task struct {
 	reached  place
 	placed   bool // the positions of the entries are those in the log's file
 
-	// In a merge, key is the latest timestamp so far, or the earliest in a backward scan. If undated is not nil, the scan
-	// has had no match, and key covers only a sample of the lines. undated then yields its blocks again from the start.
-	undated chunks
+	// In a merge, key is the latest timestamp of the task so far, or the earliest in a backward scan.
 	key     time.Time
+	undated undated
 
 	// block is the block that is being scanned, and rec is its current record. Offsets are computed on
 	// demand by counting newlines: the line that holds block[counted] has the offset rec.ID.Offset.
@@ -97,6 +96,10 @@ func (t *task) emit(out *row, emit func(*row) error) error {
 			out.Data, out.sortKey = out.Data[:n:n], out.Data[n:]
 		}
 		out.kind, out.count, out.key, out.err = e.kind, e.count, e.key, e.err
+		if w, ok := e.err.(warnings); ok {
+			w.report(in)
+			continue
+		}
 		out.Origin, out.jq = originOf(e.lineOrigin, in.name), e.jq
 		out.valid, out.Position = e.valid, -1
 		if t.placed {
@@ -145,9 +148,28 @@ func (t *task) full() bool {
 		return false // A merge may drop entries, and a backward scan needs the last ones of a block.
 	}
 	if r.OnBad == Fail && len(t.entries) > 0 && t.entries[len(t.entries)-1].err != nil {
-		return true
+		_, warns := t.entries[len(t.entries)-1].err.(warnings)
+		return !warns
 	}
 	return t.matches >= r.first && r.Step <= 1 && r.Context == nil && r.JQ == nil && r.sorter == nil
+}
+
+// size returns about how many bytes the entries of t take.
+func (t *task) size() int {
+	const entryBytes = 128
+	return len(t.data) + entryBytes*len(t.entries)
+}
+
+// addProgress adds an entry that only tells a merge what time the input has reached. The other inputs then proceed to
+// that time before the next result, warning or error of this one.
+func (t *task) addProgress() { t.push(entry{kind: excluded, offset: reader.UnknownOffset}) }
+
+// addWarnings adds an entry that reports w, unless that is empty.
+func (t *task) addWarnings(w warnings) {
+	if len(w) > 0 {
+		t.addProgress()
+		t.push(entry{kind: excluded, err: w})
+	}
 }
 
 // addChunk is add for a block whose position may be known.
@@ -193,9 +215,10 @@ func (t *task) add(lines reader.Lines) {
 	defer func() { t.patterns.add(r.examinePatterns(block, t.in.name, t.matches > before)) }()
 	defer t.arrange(lines, len(t.entries), t.origins)
 	// In a merge, any record can be the context of a match in another log.
-	grepsBlock := !(r.merged && r.Context != nil) && r.Grep != nil && r.Grep.and == nil && !r.bad.skipsFiller
+	needsAll := r.Context != nil && (r.merged || r.bad.skipsFiller)
+	grepsBlock := !needsAll && r.Grep != nil && r.Grep.and == nil && !r.bad.skipsFiller
 	onlyGrep := grepsBlock && r.Filter == nil
-	onlyFilter := r.latest == nil && r.Filter != nil && r.Grep == nil && r.Context == nil && (len(t.origins) == 0 || !r.Filter.compiled.UsesSource())
+	onlyFilter := r.latest == nil && r.Filter != nil && r.Grep == nil && !needsAll && (len(t.origins) == 0 || !r.Filter.compiled.UsesSource())
 	table, isTable := t.partial.(*tally.Table)
 
 	switch {
@@ -228,14 +251,22 @@ func (t *task) add(lines reader.Lines) {
 			t.addEachLine(lines, start, end)
 		}
 	case onlyFilter:
+		previous := 0
 		r.Filter.from(t.in.name).scan(block, lines.Valid, &t.notes, func(start, end int, err error) bool {
 			kind := match
-			if err != nil {
+			if err != nil && r.Context != nil {
+				kind = candidate
+			} else if err != nil {
 				kind = excluded
 			}
+			t.addCandidates(previous, start)
 			t.addLine(start, end, kind, err)
+			previous = end + 1
 			return !t.full()
 		})
+		if !t.full() {
+			t.addCandidates(previous, len(block))
+		}
 	default:
 		t.addEachLine(lines, 0, len(block))
 	}

@@ -30,7 +30,7 @@ type Request struct {
 	Gaps bool
 }
 
-// MaxSerial is the largest page that a query reads without reading ahead.
+// MaxSerial is the largest page that an unfiltered query reads without reading ahead.
 const MaxSerial = 999
 
 // Page locates the records of a read. The next page starts at End. A read from Start in the other

@@ -33,7 +33,7 @@ type Target struct {
 }
 
 // Partition returns the target for the partition in dir. activeIndex is the path of the index of its
-// last segment, or "" if it has no segment. indexed reports whether that file is known to exist.
+// last segment, or "" if it has no segment. indexed is false if readers have found that file missing.
 func Partition(dir, activeIndex string, indexed bool) Target {
 	if FilesOnly && activeIndex != "" {
 		return Target{path: activeIndex}
