@@ -197,7 +197,7 @@ func (r *run) followTopic(emit func(*row) error) error {
 	}
 	caughtUp := false
 	if r.Take.kind == takeLast {
-		err := r.last(func(row *row) error {
+		err := r.unreplaced(r.last, func(row *row) error {
 			from[row.ID.Partition] = row.ID.Offset + 1
 			return emit(row)
 		})
@@ -220,7 +220,7 @@ func (r *run) followTopic(emit func(*row) error) error {
 	}
 	return r.selected(func(emit func(*row) error) error {
 		if r.Take.kind != takeLast && r.searchesBlocks() && (r.merged || !slices.ContainsFunc(r.inputs, (*input).scattered)) && totalSize(r.inputs) > trialRecords {
-			if err := r.tracker.track(r.backlog(from))(emit); err != nil {
+			if err := r.unreplaced(r.tracker.track(r.backlog(from)), emit); err != nil {
 				return err
 			}
 		}

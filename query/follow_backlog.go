@@ -21,7 +21,8 @@ import (
 func (in *input) findLastMatches(end place) (start place, before uint64, err error) {
 	r := in.run
 	r.notices.quiet.Store(true)
-	start, room, keeps := end, lastBuffer, r.Context == nil && r.Step <= 1
+	const maxKept = 256 << 10 // An erasure does not reach the matches in memory, so they take no more than a block.
+	start, room, keeps := end, maxKept, r.Context == nil && r.Step <= 1
 	var found []reader.Record
 	isLast := false // start is the last record, so the one before it may be a match too many
 	err = r.searchBackward(r.backward, nil)(func(row *row) error {
@@ -51,12 +52,7 @@ func (in *input) findLastMatches(end place) (start place, before uint64, err err
 // descriptors, and reports it or waits.
 func (r *run) backlog(next map[int]uint64) stream {
 	return func(emit func(*row) error) (failed error) {
-		ends := make([]position.Position, len(r.inputs))
-		for i, in := range r.inputs {
-			var err error
-			if ends[i], err = private.Of(in.log).PositionAt(r.ctx, in.next); err != nil {
-				return nil
-			}
+		for _, in := range r.inputs {
 			if n := in.id.Partition; next[n] == reader.Earliest {
 				next[n] = in.start // From now on, a trim is a loss.
 			}
@@ -82,16 +78,31 @@ func (r *run) backlog(next map[int]uint64) stream {
 			failed = emit(row)
 			return failed
 		})
-		// The follower knows only the partitions that it finds, which may have replaced those that were searched.
-		for i, in := range r.inputs {
-			if failed == nil && ends[i].Check != "" {
-				if err := private.Of(in.log).Confirm(r.ctx, ends[i]); errors.Is(err, position.ErrDiverged) {
-					failed = err
-				}
-			}
-		}
 		return failed
 	}
+}
+
+// unreplaced emits the stored rows of a followed topic, and then fails if a partition was replaced meanwhile. The follower
+// would otherwise continue at the same offset of another log. It reports any other error of this check itself.
+func (r *run) unreplaced(stored stream, emit func(*row) error) error {
+	ends := make([]position.Position, len(r.inputs))
+	for i, in := range r.inputs {
+		if end, err := private.Of(in.log).PositionAt(r.ctx, in.next); err == nil {
+			ends[i] = end
+		}
+	}
+	if err := stored(emit); err != nil {
+		return err
+	}
+	for i, in := range r.inputs {
+		if ends[i].Check == "" {
+			continue
+		}
+		if err := private.Of(in.log).Confirm(r.ctx, ends[i]); errors.Is(err, position.ErrDiverged) {
+			return err
+		}
+	}
+	return nil
 }
 
 // searchesWhole reports whether a follower can search a block at once, because only Query.Filter and Query.Grep decide

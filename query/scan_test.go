@@ -2,11 +2,13 @@ package query
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -192,6 +194,18 @@ func TestTrimDuringBacklog(t *testing.T) {
 		}
 	}
 	require.NotZero(t, lost)
+}
+
+func TestTopicReplacedDuringBacklog(t *testing.T) {
+	testplan.NeedUnix(t, "it renames a directory with open files")
+	for _, take := range []Take{{}, Last(3)} {
+		lines := haystack(testplan.Rand(t), 1000, false)
+		dir, other := topicOf(t, lines, lines), topicOf(t, lines, lines)
+		replace := sync.OnceValue(func() error { return errors.Join(os.Rename(dir, dir+".old"), os.Rename(other, dir)) })
+		q := &Query{Follow: true, Take: take, Grep: rareText, Notify: func(Event) {}}
+		_, err := open(t, dir).Run(t.Context(), q, func(*Record) error { return replace() })
+		require.ErrorIs(t, err, reader.ErrDiverged)
+	}
 }
 
 func TestTrimDuringBackwardSearch(t *testing.T) {
