@@ -77,7 +77,8 @@ func (p portion) search(slots chan struct{}, emit func(*row) error) error {
 			if err := t.emit(&out, emit); err != nil || t.err != nil {
 				return t.err, err
 			}
-			if limit -= t.scanned; limit <= 0 {
+			limit -= t.scanned
+			if limit <= 0 {
 				return errDone, nil
 			}
 		}
@@ -136,7 +137,8 @@ func (p portion) parallel(recordBytes uint64) iter.Seq[*task] {
 		for _, s := range slices.Backward(p.bytes) {
 			for at := s.To; s.From < s.To; {
 				from := s.From
-				if at -= int64(records * recordBytes); at > from {
+				at -= int64(records * recordBytes)
+				if at > from {
 					// After an error, one piece takes all the rest, and its read meets the cause.
 					if end, err := private.Of(in.log).LineEnd(in.ctx, at); err == nil {
 						from = end

@@ -200,8 +200,10 @@ func (r *run) dropOlder() error {
 	// timeAt returns the time of a record, counted from the end, or zero. The read that follows reports any error.
 	timeAt := func(in *input, back uint64) (at time.Time) {
 		offset := in.spans[0].To - back
-		for rec := range in.log.View(in.ctx, peekOptions()).Range(offset, offset+1) { // Get would map the segment.
-			at, _ = jsonl.Time(rec.Data, r.Times.Field)
+		for rec, err := range in.log.View(in.ctx, peekOptions()).Range(offset, offset+1) { // Get would map the segment.
+			if err == nil {
+				at, _ = jsonl.Time(rec.Data, r.Times.Field)
+			}
 		}
 		return at
 	}
@@ -226,7 +228,8 @@ func (r *run) dropOlder() error {
 		if times[i].Before(cut) {
 			cut = times[i]
 		}
-		if total += more; total >= n {
+		total += more
+		if total >= n {
 			return errDone
 		}
 		return nil
