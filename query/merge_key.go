@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/reader"
 )
@@ -12,8 +13,8 @@ import (
 // a match is merged is therefore the latest timestamp up to it, or in a backward read the earliest from it on. Any record
 // can supply that key, and reading its time costs more than searching it.
 //
-// A scan thus reads only one time for each block until the first match. That is enough to let the other logs proceed,
-// because a key that is too low only makes the merge wait. At the first match, the scan goes back for the other times.
+// A scan thus reads only one time for each block without a match. That is enough to let the other logs proceed,
+// because a key that is too low only makes the merge wait. At a match, the scan goes back for the other times.
 
 // arrange puts the entries of lines, the current block, which start at t.entries[first], in the order of the read. For a merge,
 // it also sets their keys. origins are those of the whole block.
@@ -26,15 +27,19 @@ func (t *task) arrange(lines reader.Lines, first int, origins lineOrigins) {
 		return
 	}
 	from, to := 0, len(t.block) // the lines that t.key does not cover yet
-	if u := &t.undated; u.blocks != nil && len(entries) == 0 {
-		if t.backward {
-			u.boundary, to = lines.First, bytes.IndexByte(t.block, '\n')+1
-		} else {
-			u.boundary, from = lines.First+uint64(lines.Count), bytes.LastIndexByte(t.block[:to-1], '\n')+1
-		}
-		u.skipped = true
-	} else {
+	switch u := t.undated; {
+	case u == nil:
+	case len(entries) > 0:
 		t.dateSkipped()
+		u.quiet = 0
+	case u.quiet < u.patience:
+		u.quiet += int64(len(t.block))
+	case t.backward:
+		u.extend(lines)
+		to = bytes.IndexByte(t.block, '\n') + 1
+	default:
+		u.extend(lines)
+		from = bytes.LastIndexByte(t.block[:to-1], '\n') + 1
 	}
 	for i := range entries {
 		e := &entries[i]
@@ -76,40 +81,38 @@ func (t *task) date(lines []byte) {
 	}
 }
 
-// undated describes the lines at the start of a scan of which only a sample has been dated.
+// undated holds the offsets since the last match of a scan of which only a sample has been dated.
 type undated struct {
-	blocks   chunks // yields the blocks of the scan again; nil if the scan dates every line
-	skipped  bool   // there are such lines
-	boundary uint64 // the offset between them and the rest of the scan
+	reader.Span
+	// Going back costs a second read, so afterwards the scan dates every line until it has read patience bytes without a
+	// match. quiet counts them.
+	quiet, patience int64
 }
 
-// dateSkipped makes t.key cover the lines of t.undated, and makes the scan date all further ones.
+func (u *undated) extend(lines reader.Lines) {
+	if u.From == u.To {
+		u.From = lines.First
+	}
+	u.From, u.To = min(u.From, lines.First), max(u.To, lines.First+uint64(lines.Count))
+}
+
+// dateSkipped reads the lines of t.undated again, and makes t.key cover them. It sets t.err if it cannot.
 func (t *task) dateSkipped() {
-	blocks, skipped, boundary := t.undated.blocks, t.undated.skipped, t.undated.boundary
-	t.undated = undated{}
-	if !skipped {
+	u, in := t.undated, t.in
+	if u == nil || u.From == u.To {
 		return
 	}
-	for c, err := range blocks {
-		if err != nil {
-			if trimmed(err) == nil { // Trimmed records no longer affect the order.
+	opts := peekOptions()
+	opts.SkipLarge = func(reader.Damage) error { return nil }
+	log := in.log.View(in.ctx, opts)
+	private.Of(log).KeepScansUnmapped()
+	for _, s := range without([]reader.Span{u.Span}, in.skipped) {
+		for lines, err := range log.Blocks(s.From, s.To) {
+			if err != nil && trimmed(err) == nil { // Trimmed records no longer affect the order.
 				t.err = err
 			}
-			return
+			t.date(lines.Data)
 		}
-		if t.backward && c.First > boundary || !t.backward && c.First+uint64(c.Count) < boundary {
-			t.date(c.Data)
-			continue
-		}
-		after := c
-		for after.Count > 0 && after.First < boundary {
-			after.take()
-		}
-		if t.backward {
-			t.date(after.Data)
-		} else {
-			t.date(c.Data[:len(c.Data)-len(after.Data)])
-		}
-		return
 	}
+	*u = undated{patience: max(4*u.patience, taskBytes)}
 }

@@ -128,9 +128,6 @@ func (in *input) serial(blocks func(*reader.Log) chunks, backward bool, slots ch
 	if private.Of(in.log).Remote() != nil && len(in.run.inputs) <= maxReadAhead {
 		slots = make(chan struct{}, 1) // A remote log mostly waits, and must not hold up the others meanwhile.
 	}
-	if in.run.merged && in.run.searchesBlocks() {
-		private.Of(in.log).KeepScansUnmapped() // The scan may go back for timestamps.
-	}
 	return func(yield func(*task) bool) {
 		ready, stop := make(chan *task), make(chan struct{})
 		var worker sync.WaitGroup
@@ -179,7 +176,8 @@ func (in *input) fillTasks(blocks chunks, backward bool, yield func(*task) bool)
 		most = progressBytes // The server throttles followers by their progress.
 	}
 	if in.run.merged && in.run.searchesBlocks() && in.byteRanges == nil && private.Of(in.log).Remote() == nil {
-		t.undated.blocks = blocks
+		t.undated = new(undated)
+		spare.undated = t.undated
 	}
 	for rest, err := range blocks {
 		t.addWarnings(rest.warnings)
@@ -208,7 +206,6 @@ func (in *input) fillTasks(blocks chunks, backward bool, yield func(*task) bool)
 			}
 			t, spare = spare, t
 			t.reset(in)
-			t.undated = spare.undated
 			size = min(2*size, most)
 		}
 	}

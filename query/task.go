@@ -43,7 +43,7 @@ type task struct {
 
 	// In a merge, key is the latest timestamp of the task so far, or the earliest in a backward scan.
 	key     time.Time
-	undated undated
+	undated *undated // shared by the tasks of a scan; nil if it dates every line
 
 	// block is the block that is being scanned, and rec is its current record. Offsets are computed on
 	// demand by counting newlines: the line that holds block[counted] has the offset rec.ID.Offset.
@@ -117,7 +117,7 @@ func (t *task) emit(out *row, emit func(*row) error) error {
 
 // reset empties t for a scan of the given input. It keeps the buffers and readers for reuse.
 func (t *task) reset(in *input) {
-	*t = task{run: in.run, in: in, backward: t.backward, sieve: t.sieve, values: t.values, latest: t.latest, runner: t.runner, data: t.data[:0], entries: t.entries[:0], partial: t.partial, format: t.format, rec: Record{ID: in.id, Position: -1, Source: in.member}}
+	*t = task{run: in.run, in: in, backward: t.backward, undated: t.undated, sieve: t.sieve, values: t.values, latest: t.latest, runner: t.runner, data: t.data[:0], entries: t.entries[:0], partial: t.partial, format: t.format, rec: Record{ID: in.id, Position: -1, Source: in.member}}
 	if t.partial != nil {
 		t.partial.Reset()
 	} else if t.run.bulk && t.run.form.newPartial != nil {
