@@ -67,7 +67,7 @@ func (s *stream) beforeBlank(most uint64) uint64 {
 // A search ends at its first match, and what it has examined beyond that is wasted. It therefore starts only after
 // minMisses records in a row were rejected, and covers at most searchGrowth times as many as were.
 const (
-	minMisses    = 4
+	minMisses    = 8
 	searchGrowth = 32
 	// tagSearchGap is the least number of records between two searches that stop at a line without a tag. The text of a
 	// short tag may be in every line.
@@ -166,7 +166,7 @@ func (s *stream) matches(rec reader.Record) (bool, error) {
 		if jsonl.IsBlank(rec.Data) {
 			return false, nil
 		}
-		return where.Match(rec.Data, rec.Offset >= s.erasures.staleTo && private.Of(s.cursor.r).BufferedValid(), nil)
+		return where.Match(rec.Data, false, nil)
 	}
 	if s.opts.Where == nil {
 		return true, nil
