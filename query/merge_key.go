@@ -9,15 +9,15 @@ import (
 	"example.com/jlq/reader"
 )
 
-// A merge keeps the order of each log, so a record with a late timestamp holds back all that follow it. The key by which
+// A merge keeps the order of each log, so a record that is dated ahead holds back all that follow it. The key by which
 // a match is merged is therefore the latest timestamp up to it, or in a backward read the earliest from it on. Any record
 // can supply that key, and reading its time costs more than searching it.
 //
 // A scan thus reads only one time for each block without a match. That is enough to let the other logs proceed,
 // because a key that is too low only makes the merge wait. At a match, the scan goes back for the other times.
 
-// arrange puts the entries of lines, the current block, which start at t.entries[first], in the order of the read. For a merge,
-// it also sets their keys. origins are those of the whole block.
+// arrange puts the entries of lines, the current block, which start at t.entries[first], in the order of the read.
+// For a merge, it also sets their keys. origins are those of the whole block.
 func (t *task) arrange(lines reader.Lines, first int, origins lineOrigins) {
 	entries := t.entries[first:]
 	if t.backward {

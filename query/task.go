@@ -144,8 +144,8 @@ func (t *task) seekOrigin(start int) {
 // stops it, or as many matches as it asks for.
 func (t *task) full() bool {
 	r := t.run
-	if r.merged || t.backward {
-		return false // A merge may drop entries, and a backward scan needs the last ones of a block.
+	if r.merged || r.Follow || t.backward {
+		return false // A merge or a follower may drop entries, and a backward scan needs the last ones of a block.
 	}
 	if r.OnBad == Fail && len(t.entries) > 0 && t.entries[len(t.entries)-1].err != nil {
 		_, warns := t.entries[len(t.entries)-1].err.(warnings)
