@@ -250,6 +250,9 @@ func (f *follower) wait(ctx context.Context) error {
 		watched = watched && local && !f.retried && f.missed.IsZero()
 	}
 	err := f.waiter.rest(ctx, l.opts.Poll, watched, f.yielded)
+	if f.file != nil {
+		return err // After a rotation, f.r is back in its pool and may serve another reader.
+	}
 	if r, ok := f.r.cursor.(*partitionCursor); ok {
 		s, ok := f.waiter.subs[l.source.watchTarget()].(*filewatch.Subscription)
 		r.idle.onlyAppends = ok && s.OnlyIndexWrites() && watched && !f.waiter.timedOut
