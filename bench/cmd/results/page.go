@@ -2,7 +2,6 @@ package main
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"math"
 	"regexp"
@@ -104,7 +103,7 @@ func (p page) readme(text string) (string, error) {
 	const heading = "| Work | jlq | Peer | Ratio |\n|---|--:|---|--:|\n"
 	table := regexp.MustCompile(regexp.QuoteMeta(heading) + `(\|.*\n)*`)
 	if !table.MatchString(text) {
-		return "", errors.New("README.md needs a table that starts with:\n" + heading)
+		return "", fmt.Errorf("README.md needs a table that starts with %q", heading)
 	}
 	var rows strings.Builder
 	for _, c := range headlines {
