@@ -116,7 +116,7 @@ func (s *site) fork(save bool) {
 
 const middleSegment, lastSegment = "00000000000000000010", "00000000000000000020"
 
-// attacks has an entry for each row of the table in docs/guarantees.md#audit-logs.
+// attacks has an entry for each row of the table in docs/reference/guarantees.md#audit-logs.
 var attacks = map[string]func(*site){
 	"Edits, inserts, deletes or reorders signed records, or truncates them": func(s *site) {
 		s.log()
@@ -228,7 +228,7 @@ var attacks = map[string]func(*site){
 
 // TestAttackers takes the expected results from the documentation.
 func TestAttackers(t *testing.T) {
-	page, err := os.ReadFile(filepath.Join("..", "docs", "guarantees.md"))
+	page, err := os.ReadFile(filepath.Join("..", "docs", "reference", "guarantees.md"))
 	require.NoError(t, err)
 	_, table, _ := strings.Cut(string(page), "| The attacker can |")
 	table, _, _ = strings.Cut(table, "\n\n")

@@ -85,7 +85,7 @@ func BenchmarkCompressed(b *testing.B) {
 	b.Run("scan/jlq-one", func(b *testing.B) { runPipeline(b, set, set.Len(), `GOMAXPROCS=1 "$0" cat "$1"`, jlq, dir) })
 }
 
-// zstdFrames splits a compressed segment by its seek table; see docs/format.md.
+// zstdFrames splits a compressed segment by its seek table; see docs/reference/format.md.
 func zstdFrames(b *testing.B, path string) (frames [][]byte) {
 	const headerSize, entrySize, footerSize = 8, 12, 9
 	data, err := os.ReadFile(path)

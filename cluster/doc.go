@@ -1,5 +1,5 @@
 // Package cluster stores logs on a NATS JetStream cluster, which replicates them and lets
-// producers and consumers run on any host. docs/cluster.md names the supported versions of nats-server.
+// producers and consumers run on any host. docs/15-cluster.md names the supported versions of nats-server.
 //
 // Start with [Connect], and then open a log with [Cluster.Open]:
 //
@@ -92,5 +92,5 @@
 // batch on an empty subject therefore also requires that the log has not grown. The writer drops that
 // requirement after three conflicts.
 //
-// docs/format.md describes the streams.
+// docs/reference/format.md describes the streams.
 package cluster

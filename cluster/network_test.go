@@ -25,7 +25,7 @@ import (
 // TestNetworkHistory checks that a log and a small file are linearizable under network
 // faults. Any call may fail with ErrUnavailable, so a slow machine only changes the history.
 //
-// While the network heals, a deposed leader can answer a read, as docs/edge-cases.md states.
+// While the network heals, a deposed leader can answer a read, as docs/reference/edge-cases.md states.
 // Only those reads may lack the latest writes. Writes have no such exception.
 func TestNetworkHistory(t *testing.T) {
 	servers := proxiedCluster(t)

@@ -118,7 +118,7 @@ func TestRoundTrip(t *testing.T) {
 	}
 }
 
-// TestFiles: what lies on the disk is what docs/format.md and the README say, to the byte.
+// TestFiles: what lies on the disk is what docs/reference/format.md and the README say, to the byte.
 func TestFiles(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "orders")
 	p := mustOpen(t, dir, nil)

@@ -13,9 +13,9 @@ info:
     A position is an opaque cursor that also identifies the history of the log. It is accepted wherever a cursor is.
     If the log was replaced or restored since, the status is 409, and the error has a `reason`.
 
-    Log shippers use their own protocols, which docs/ingest.md describes: `POST /v1/logs` (OTLP), `POST /loki/api/v1/push`,
+    Log shippers use their own protocols, which docs/13-ingest.md describes: `POST /v1/logs` (OTLP), `POST /loki/api/v1/push`,
     and `POST /_bulk`, `/INDEX/_bulk`, `/INDEX/_doc` or `/INDEX/events`. These store in the log `inbox`, or in NAME under
-    the prefix `/ingest/NAME`. docs/http-api.md lists the probes that the server answers, such as `GET /_license`.
+    the prefix `/ingest/NAME`. docs/reference/http-api.md lists the probes that the server answers, such as `GET /_license`.
     The shipper's time replaces a logger's time without a zone only if all entries of that source in the request agree on one
     offset. If a record keeps such a time although it differs, the response has its usual status and the header `Jlq-Warning`,
     with a quoted message. OTLP also has the message in a partial success that rejects no record.

@@ -93,7 +93,7 @@ type Options struct {
 	// RetryFor, if positive, replaces MaxAttempts. A fetched record is retried until its delays add up to this time.
 	RetryFor time.Duration
 
-	// AlertsFile is the path of a file of alert rules; see docs/alerts.md.
+	// AlertsFile is the path of a file of alert rules; see docs/12-server.md.
 	AlertsFile string
 
 	// Every is the interval at which rates and lag are measured and alert rules are
@@ -102,7 +102,7 @@ type Options struct {
 
 	// MaxBodyBytes limits a request body, before and after decompression. The default is
 	// 32 MiB. All appends together reserve at most eight times that, or 256 MiB if that is more,
-	// and small appends another 64 MiB. The process needs more; see "Limits" in docs/http-api.md.
+	// and small appends another 64 MiB. The process needs more; see "Limits" in docs/reference/http-api.md.
 	MaxBodyBytes int
 
 	// MaxQueries limits concurrent requests that read records. The default is 32.

@@ -245,7 +245,7 @@ func TestBrowseOutage(t *testing.T) {
 	draw.Stdin, draw.Stderr = strings.NewReader(capture), t.Output()
 	got, err := draw.Output()
 	require.NoError(t, err)
-	const picture = "../../docs/browse.svg"
+	const picture = "../../docs/images/browse.svg"
 	if *updateReference {
 		require.NoError(t, os.WriteFile(picture, got, 0o644))
 	}

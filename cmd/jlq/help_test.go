@@ -16,10 +16,10 @@ import (
 	"example.com/jlq/internal/dev/testplan"
 )
 
-var updateReference = flag.Bool("update", false, "regenerate docs/commands.md, docs/browse.svg and testdata/surface/commands.txt")
+var updateReference = flag.Bool("update", false, "regenerate docs/reference/commands.md, docs/images/browse.svg and testdata/surface/commands.txt")
 
 func TestCommandReference(t *testing.T) {
-	const path, regenerate = "../../docs/commands.md", "go test ./cmd/jlq -run TestCommandReference -update"
+	const path, regenerate = "../../docs/reference/commands.md", "go test ./cmd/jlq -run TestCommandReference -update"
 	root := newApp(nil, nil, nil).root()
 	root.InitDefaultHelpCmd()
 	want := "# Command reference\n\nThis page is generated from `jlq help`. To update it, run `" + regenerate + "`.\n" + help.Markdown(root)
@@ -28,7 +28,7 @@ func TestCommandReference(t *testing.T) {
 	}
 	got, err := os.ReadFile(path)
 	require.NoError(t, err)
-	require.True(t, string(got) == want, "docs/commands.md is out of date; run: %s", regenerate)
+	require.True(t, string(got) == want, "docs/reference/commands.md is out of date; run: %s", regenerate)
 }
 
 // A new command falls under "Other" until package help gives it a category.

@@ -4,7 +4,7 @@
 //
 //	jlq COMMAND [flags]
 //
-// Run "jlq help" for an overview of the commands, or see docs/commands.md.
+// Run "jlq help" for an overview of the commands, or see docs/reference/commands.md.
 //
 // Only data is written to stdout. Messages go to stderr with the prefix "jlq: ".
 // On a terminal, control characters, bidirectional marks and invalid UTF-8 are

@@ -48,7 +48,7 @@ Idempotency-Key header. With atomic=true, it stores all of its records or none.
 Shippers can send OTLP/HTTP logs, Loki pushes and Elasticsearch bulk requests to the URL,
 for the log inbox, or to URL/ingest/NAME. Each line of --append-token-file holds a token
 that can only append, optionally followed by the names or patterns of its logs.
-docs/ingest.md has a configuration for each shipper.
+docs/13-ingest.md has a configuration for each shipper.
 
 DIR may be the URL of a cluster, and LOG the URL of one of its logs. Several servers can
 serve the same cluster. While it is unavailable, requests fail with status 503. DIR and
@@ -99,7 +99,7 @@ func (a *app) serveCmd() *cobra.Command {
 	f.IntVar(&c.MaxAttempts, "max-attempts", 5, "dead-letter a fetched record after `N` attempts; -1 means no limit")
 	f.VarPF((*ageFlag)(&c.RetryFor), "retry-for", "", "retry a fetched record for this long, in place of --max-attempts").DefValue = ""
 	f.Var((*ageFlag)(&c.RetryDelay), "retry-delay", "delay before the first retry of a fetched record; doubles with each attempt")
-	f.StringVar(&c.AlertsFile, "alerts", "", "apply the alert rules in `FILE` (see docs/alerts.md)")
+	f.StringVar(&c.AlertsFile, "alerts", "", "apply the alert rules in `FILE` (see docs/12-server.md)")
 	f.Var((*ageFlag)(&c.Every), "measure-every", "interval between measurements of rates and lag")
 	f.Var((*sizeFlag)(&c.MaxBodyBytes), "max-body", "maximum size of a request body after decompression")
 	f.IntVar(&c.MaxLogs, "max-logs", 0, "create no log once there are `N` (default: 1000 for shippers and append tokens)")

@@ -1,5 +1,5 @@
 // Package archive stores the copy of a log as immutable objects in a bucket. It is a read-only
-// [store.Backend], with a [Writer] for the mirror. docs/format.md specifies the objects:
+// [store.Backend], with a [Writer] for the mirror. docs/reference/format.md specifies the objects:
 //
 //	jlq-catalog.json      the head: the checkpoint, the erasures, and the list of the other objects
 //	jlq-probe             the target of the test of conditional writes; no reader needs it

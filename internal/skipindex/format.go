@@ -3,7 +3,7 @@
 // the time bounds and a Bloom filter of the words, so that a query can skip the block.
 //
 // The index is derived data. It may be missing, or cover only the start of its records
-// file. docs/format.md specifies the format.
+// file. docs/reference/format.md specifies the format.
 //
 // # Crashes
 //

@@ -1,4 +1,4 @@
-// Package filename owns the names of the files that jlq stores; see docs/format.md.
+// Package filename owns the names of the files that jlq stores; see docs/reference/format.md.
 //
 // Code that creates a file takes its name from the constants and functions here. Code that
 // lists a directory asks [Classify] what each entry is. The package does no I/O.

@@ -59,9 +59,9 @@ kcat() { for ((i = ${9/beginning/100}; i <= 100 + LAST; i++)); do echo "{\"offse
 // number once, however often it is restarted.
 func TestRecipesWithErasedRecords(t *testing.T) {
 	testplan.From(t, testplan.CI)
-	toKafka := kafkaSink + strings.Replace(recipe(t, "docs/integrations.md", "kcat -P"), "10000", "2", 1)
-	fromKafka := kafkaSource + recipe(t, "docs/integrations.md", "kcat -C")
-	createTopic, merge, _ := strings.Cut(recipe(t, "docs/cookbook.md", "ssh alpha"), "\n")
+	toKafka := kafkaSink + strings.Replace(recipe(t, "docs/16-integrations.md", "kcat -P"), "10000", "2", 1)
+	fromKafka := kafkaSource + recipe(t, "docs/16-integrations.md", "kcat -C")
+	createTopic, merge, _ := strings.Cut(recipe(t, "docs/16-integrations.md", "ssh alpha"), "\n")
 	for _, tt := range []struct{ name, erased, want string }{
 		{"first, middle and last", "0 2 5", "1 3 4 6"},
 		{"whole batches", "1:5", "0 5 6"},
@@ -96,6 +96,6 @@ func TestProgramsWithErasedRecords(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	dir, bash := recipeShell(t)
 	bash("for log in orders bank; do seq 3 | jlq append $log; jlq erase --execute $log 0:3; done")
-	runProgram(t, strings.Replace(recipe(t, "docs/library.md", "type Order"), "Output: 0", "Output: 3", 1), dir)
-	runProgram(t, recipe(t, "docs/exactly-once.md", "type Bank"), dir)
+	runProgram(t, strings.Replace(recipe(t, "docs/05-library.md", "type Order"), "Output: 0", "Output: 3", 1), dir)
+	runProgram(t, recipe(t, "docs/07-exactly-once.md", "type Bank"), dir)
 }

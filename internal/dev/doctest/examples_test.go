@@ -24,7 +24,7 @@ import (
 var update = flag.Bool("update", false, "rewrite the output of console examples and redraw the picture")
 
 // generated lists the pages that a program writes. Their generators test them.
-var generated = []string{"docs/commands.md", "bench/RESULTS.md"}
+var generated = []string{"docs/reference/commands.md", "bench/RESULTS.md"}
 
 // TestExamples pastes the examples into a stand-in for the terminal of a Mac, which is stricter than
 // that of Linux. The README also runs in bash, and so do the other pages in a full run.
@@ -71,7 +71,7 @@ var (
 )
 
 // TestCommandsSuitMacOS reads the commands that TestExamples does not run. Through
-// docs/commands.md, that includes those of the help.
+// docs/reference/commands.md, that includes those of the help.
 func TestCommandsSuitMacOS(t *testing.T) {
 	for _, name := range pages(t) {
 		page := read(t, name)
@@ -96,7 +96,7 @@ func TestCommandsSuitMacOS(t *testing.T) {
 }
 
 // serverPage has examples that need a server. Its Python block is saved as client.py.
-const serverPage = "docs/server.md"
+const serverPage = "docs/12-server.md"
 
 // startServer serves dir until the test ends. It returns the variables URL and TOKEN.
 func startServer(t *testing.T, bin, dir string) []string {

@@ -22,14 +22,14 @@ import (
 )
 
 func TestFormatNamesEveryJSONKey(t *testing.T) {
-	page := read(t, "docs/format.md")
+	page := read(t, "docs/reference/format.md")
 	for _, stored := range []any{
 		segment.Meta{}, segment.Boundary{}, segment.Span{}, topic.Meta{}, topic.Hidden{},
 		offsets.File{}, offsets.Entry{}, offsets.Progress{}, group.Letter{}, group.MemberInfo{}, merkle.Event{},
 	} {
 		for field := range reflect.TypeOf(stored).Fields() {
 			key, _, _ := strings.Cut(field.Tag.Get("json"), ",")
-			require.True(t, strings.Contains(page, "`"+key+"`"), "describe the key %q of %T in docs/format.md", key, stored)
+			require.True(t, strings.Contains(page, "`"+key+"`"), "describe the key %q of %T in docs/reference/format.md", key, stored)
 		}
 	}
 }
@@ -39,7 +39,7 @@ func TestPythonReader(t *testing.T) {
 	if _, err := exec.LookPath("python3"); err != nil {
 		t.Skip("python3 is not installed")
 	}
-	all := blocks(read(t, "docs/format.md"))
+	all := blocks(read(t, "docs/reference/format.md"))
 	i := slices.IndexFunc(all, func(b block) bool { return b.language == "python" })
 	require.NotEqual(t, -1, i)
 	script := all[i].text

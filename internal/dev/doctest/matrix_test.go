@@ -55,12 +55,12 @@ func TestNamedTestsExist(t *testing.T) {
 			unnamed = slices.DeleteFunc(unnamed, match)
 		}
 	}
-	require.Empty(t, unnamed, "add these fixtures to docs/test-matrix.md")
+	require.Empty(t, unnamed, "add these fixtures to %s", testMatrix)
 }
 
 func TestEveryMatrixRowNamesATest(t *testing.T) {
 	table := regexp.MustCompile(`\| Tests \|\n[-|]+\n((?:\|.*\n)+)`)
-	tables := table.FindAllStringSubmatch(read(t, "docs/test-matrix.md"), -1)
+	tables := table.FindAllStringSubmatch(read(t, testMatrix), -1)
 	require.NotEmpty(t, tables)
 	for _, m := range tables {
 		for row := range strings.Lines(m[1]) {

@@ -16,6 +16,6 @@ func TestMigrationCopiesEveryEntry(t *testing.T) {
 		check(old.Write(uint64(i+1), []byte(entry)))
 	}`
 	samples := strings.NewReplacer(`check(old.Write(1, []byte("no JSON")))`, entries, "up to entry 1", "up to entry 5")
-	runProgram(t, samples.Replace(recipe(t, "docs/cookbook.md", "github.com/tidwall/wal")), dir)
+	runProgram(t, samples.Replace(recipe(t, "docs/16-integrations.md", "github.com/tidwall/wal")), dir)
 	require.Equal(t, `[1] {"a":1} [ 2] "Iv8i" ""`, bash("jlq cat new"))
 }

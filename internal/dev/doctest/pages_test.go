@@ -7,6 +7,7 @@
 package doctest
 
 import (
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -21,15 +22,19 @@ import (
 // root is the directory of the module. Page names are relative to it.
 const root = "../../.."
 
+const testMatrix = "internal/dev/test-matrix.md"
+
 // pages returns the name of every page, with the README first.
 func pages(t *testing.T) []string {
-	docs, err := filepath.Glob(filepath.Join(root, "docs", "*.md"))
+	outsideDocs := []string{"README.md", "CONTRIBUTING.md", "bench/README.md", "bench/RESULTS.md", testMatrix}
+	return slices.Concat(outsideDocs, glob(t, "docs/*.md"), glob(t, "docs/reference/*.md"))
+}
+
+// glob returns the names that match pattern. There must be at least one.
+func glob(t *testing.T, pattern string) []string {
+	names, err := fs.Glob(os.DirFS(root), pattern)
 	require.NoError(t, err)
-	require.NotEmpty(t, docs)
-	names := []string{"README.md", "CONTRIBUTING.md", "bench/README.md", "bench/RESULTS.md"}
-	for _, doc := range docs {
-		names = append(names, "docs/"+filepath.Base(doc))
-	}
+	require.NotEmpty(t, names, pattern)
 	return names
 }
 
@@ -71,12 +76,9 @@ func TestReadmeIsShort(t *testing.T) {
 	require.LessOrEqual(t, len(strings.Fields(readme)), 1000, "move details to a page under docs/")
 }
 
-// reference lists the pages under docs/ that are for looking things up. The others are guides.
-var reference = []string{"architecture.md", "commands.md", "compatibility.md", "edge-cases.md", "format.md", "guarantees.md", "http-api.md"}
-
 func TestGuidesAreShort(t *testing.T) {
-	for _, page := range pages(t) {
-		if name, ok := strings.CutPrefix(page, "docs/"); ok && !slices.Contains(reference, name) {
+	for _, page := range glob(t, "docs/*.md") {
+		if page != "docs/architecture.md" {
 			require.Less(t, len(strings.Fields(read(t, page))), 2000, "%s is a guide; move rare cases to the reference", page)
 		}
 	}

@@ -40,7 +40,7 @@ func TestFrontier(t *testing.T) {
 		loaded, err := LoadFrontier(read, c, c.Next(), TopLevel(uint64(size)))
 		require.NoError(t, err)
 		require.Equal(t, f, loaded)
-		if size == 3 { // clusters store this encoding; the hashes are those of the proof in docs/format.md
+		if size == 3 { // clusters store this encoding; the hashes are those of the proof in docs/reference/format.md
 			require.Len(t, f.Bytes(), 2*tlog.HashSize)
 			require.Equal(t, "PR3ndt8IbBrp9wSdK7DAR1rRQYX5h+Bk6NENyy20oyI=", tlog.Hash(f.Bytes()[tlog.HashSize:]).String())
 			require.Equal(t, "LP73YnWX4AtWSXV3Stco7yEHBnWfym1kE4xt/By/LNo=", c.Root.String())

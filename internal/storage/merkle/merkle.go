@@ -2,7 +2,7 @@
 // and signatures come from golang.org/x/mod/sumdb/tlog and note.
 //
 // The tree is that of RFC 6962, with one leaf for each record. It is stored in tiles, which are subtrees of 256 hashes.
-// Its files are in the partition directory, and docs/format.md specifies them:
+// Its files are in the partition directory, and docs/reference/format.md specifies them:
 //
 //	BASE.hashes        the leaves of one segment, removed with that segment
 //	audit.tilesN       the hashes of tree level 8*N, never removed

@@ -1,4 +1,4 @@
-// Starts each client with the text of its configuration in docs/ingest.md.
+// Starts each client with the text of its configuration in docs/13-ingest.md.
 import { spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
@@ -6,7 +6,7 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import { root } from "../../internal/console/test/harness.js";
 
-const guide = readFileSync(join(root, "docs/ingest.md"), "utf8");
+const guide = readFileSync(join(root, "docs/13-ingest.md"), "utf8");
 const cell = (row) => guide.split(`\n| ${row} | \``)[1].split("`")[0];
 const block = (title) => guide.split(`\n# ${title}\n`)[1].split("```")[0];
 const fill = (text, to) => text.replace(/7557|URL|HOST|NAME|TOKEN|FILE/g, (name) => to[name] ?? to.port);

@@ -35,7 +35,7 @@ func parseText(text string) (*Config, error) {
 
 // example returns the configuration that the manual shows.
 func example(t testing.TB) string {
-	page, err := os.ReadFile("../../../docs/alerts.md")
+	page, err := os.ReadFile("../../../docs/12-server.md")
 	require.NoError(t, err)
 	_, rest, found := strings.Cut(string(page), "```json")
 	require.True(t, found)

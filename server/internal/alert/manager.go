@@ -1,7 +1,7 @@
 // Package alert raises alerts about consumer groups that fall behind or have dead
 // letters, and about the records of logs. It sends them by email and webhook.
 //
-// [Load] reads rules and receivers from a file, which docs/alerts.md describes.
+// [Load] reads rules and receivers from a file, which docs/12-server.md describes.
 // The caller measures the logs and passes the result to [Manager.Update].
 //
 // Each receiver has its own queue and goroutine, so a slow one delays no other.

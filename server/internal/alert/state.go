@@ -12,7 +12,7 @@ import (
 	"example.com/jlq/internal/service/inspect"
 )
 
-// state is the JSON layout of the file in which alerts are kept across restarts. docs/format.md specifies it.
+// state is the JSON layout of the file in which alerts are kept across restarts. docs/reference/format.md specifies it.
 type state struct {
 	Format  int                      `json:"format"`
 	Rules   []savedRule              `json:"rules"`

@@ -1,4 +1,4 @@
-// Picture draws docs/jlq.svg, the terminal session in docs/tour.md.
+// Picture draws docs/images/jlq.svg, the terminal session in docs/01-tour.md.
 //
 //	go run ./internal/dev/tools/picture
 //
@@ -7,7 +7,7 @@
 // committed picture is current.
 //
 // With -capture TITLE, it converts the output of 'tmux capture-pane -e -N -p' from stdin to stdout.
-// TestBrowseOutage in cmd/jlq draws docs/browse.svg that way.
+// TestBrowseOutage in cmd/jlq draws docs/images/browse.svg that way.
 package main
 
 import (
@@ -25,7 +25,7 @@ func main() {
 	if *title != "" {
 		err = drawCapture(os.Stdout, os.Stdin, *title)
 	} else {
-		err = draw(filepath.Join("docs", "jlq.svg"))
+		err = draw(filepath.Join("docs", "images", "jlq.svg"))
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "picture:", err)

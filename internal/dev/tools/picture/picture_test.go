@@ -28,14 +28,14 @@ func TestPicture(t *testing.T) {
 		t.Skip(err)
 	}
 	require.NoError(t, err)
-	want, err := os.ReadFile(filepath.Join(root, "docs", "jlq.svg"))
+	want, err := os.ReadFile(filepath.Join(root, "docs", "images", "jlq.svg"))
 	require.NoError(t, err)
 	require.Equal(t, string(want), string(got), "to accept the change, run go test ./internal/dev/doctest -update")
 }
 
 // TestPictureIsSmall also checks that the SVG is well formed and self-contained.
 func TestPictureIsSmall(t *testing.T) {
-	data, err := os.ReadFile(filepath.Join("..", "..", "..", "..", "docs", "jlq.svg"))
+	data, err := os.ReadFile(filepath.Join("..", "..", "..", "..", "docs", "images", "jlq.svg"))
 	require.NoError(t, err)
 	require.Less(t, len(data), 100_000)
 	require.NotContains(t, string(data), "script")

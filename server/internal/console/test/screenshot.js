@@ -1,4 +1,4 @@
-// Regenerates docs/console.png.
+// Regenerates docs/images/console.png.
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { crc32, deflateSync } from "node:zlib";
@@ -34,5 +34,5 @@ const chunk = Buffer.concat([Buffer.from("sizeIDAT"), data, Buffer.alloc(4)]);
 chunk.writeUInt32BE(data.length);
 chunk.writeUInt32BE(crc32(chunk.subarray(4, -4)), chunk.length - 4);
 const [header, trailer] = [png.subarray(0, 33), png.subarray(-12)];
-writeFileSync(join(root, "docs/console.png"), Buffer.concat([header, chunk, trailer]));
+writeFileSync(join(root, "docs/images/console.png"), Buffer.concat([header, chunk, trailer]));
 await Promise.all([browser.close(), server.stop()]);
