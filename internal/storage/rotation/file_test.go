@@ -52,3 +52,30 @@ func TestCopyAndTruncateWithinARead(t *testing.T) {
 		require.Empty(t, c.notices)
 	})
 }
+
+// filledLate is a file that is empty at its first read, and has its text from then on.
+type filledLate struct {
+	text   string
+	filled bool
+}
+
+func (f *filledLate) ReadAt(p []byte, off int64) (int, error) {
+	if !f.filled {
+		f.filled = true
+		return 0, io.EOF
+	}
+	return strings.NewReader(f.text).ReadAt(p, off)
+}
+
+func TestHoleThatAppearsDuringRead(t *testing.T) {
+	var s Sibling
+	file := &filledLate{text: strings.Repeat("\x00", 10) + "{}\n"}
+	text, _, err := s.readFrom(file, 0, MaxHeadBytes)
+	require.NoError(t, err)
+	require.Empty(t, text)
+
+	text, hole, err := s.readFrom(file, 0, MaxHeadBytes)
+	require.NoError(t, err)
+	require.Equal(t, "{}\n", string(text))
+	require.EqualValues(t, 10, hole)
+}
