@@ -292,12 +292,15 @@ func (l *link) catchUp(ctx context.Context) error {
 		err := l.copyNew(ctx)
 		gone, ok := errors.AsType[*partition.RangeError](err)
 		overtaken := ok && gone.Start > l.next // a trim dropped records that are not copied yet
+		mayBeTrim := overtaken || errors.Is(err, merkle.ErrMismatch)
+		copyBegun := !l.empty()
+		lastAttempt := attempt == attempts
 		switch {
-		case overtaken && !l.empty():
+		case overtaken && copyBegun:
 			return l.gap(gone.Start)
-		case overtaken && attempt == attempts:
+		case overtaken && lastAttempt:
 			return fmt.Errorf("%s: retention drops its records faster than they are read; keep them longer, and run the mirror again", l.from)
-		case !overtaken && !errors.Is(err, merkle.ErrMismatch), !l.empty(), attempt == attempts:
+		case !mayBeTrim, copyBegun, lastAttempt:
 			return err
 		}
 		now, _, boundsErr := l.source.Bounds(ctx)

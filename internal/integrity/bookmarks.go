@@ -22,8 +22,8 @@ type Bookmark struct {
 // placeBookmarks finds the new places of the bookmarks whose last record lies in a changed part of the segment. count
 // is the number of offsets of a sealed segment, and otherwise 0.
 func (p *planner) placeBookmarks(bookmarks []*Bookmark, count uint64) {
-	if !p.matched && p.renumber != "" {
-		p.doubts = []doubt{{span: span{int64(p.renumberFrom), math.MaxInt64}}}
+	if !p.matched && p.renumbers() {
+		p.doubts = []doubt{{span: span{int64(p.renumbering.from), math.MaxInt64}}}
 	}
 	changed, _ := p.sums.Changed.Ranges(func(checksum.Block) bool { return true })
 	var edited []span
@@ -91,7 +91,7 @@ func (p *planner) placeBookmarks(bookmarks []*Bookmark, count uint64) {
 				continue
 			}
 			next, reason, s.Check = s.first+1, "its last record has moved", s.Saved.Check
-		case s.last >= int64(p.records) && !p.matched && p.renumber == "":
+		case s.last >= int64(p.records) && !p.matched && !p.renumbers():
 			continue // The log is truncated before the bookmark.
 		case s.doubtful:
 			next, reason = s.from, "the records around its offset may have moved, so it may get some again"

@@ -124,18 +124,19 @@ func (p *planner) matchEdits(count uint64, audited bool) {
 	p.placeBlanks(m)
 
 	// Without a changed checksum, one wrong index entry is likelier than two lines that changed places.
-	suspected := resized || len(m.changed) > 0 || p.moved || p.hiddenEdit || p.renumber != ""
-	p.renumber, p.renumberFrom = "", 0
+	suspected := resized || len(m.changed) > 0 || p.moved || p.hiddenEdit || p.renumbers()
+	p.renumbering = renumbering{}
 	if suspected && len(m.doubts) > 0 {
-		p.renumberFrom = uint64(m.doubts[0].from)
+		var reason string
 		switch {
 		case len(p.splices) > 0:
-			p.renumber = "the index and the checksums do not show exactly which lines were inserted or deleted"
+			reason = "the index and the checksums do not show exactly which lines were inserted or deleted"
 		case resized:
-			p.renumber = cmp.Or(p.cause.Reason, "an edit inserted lines")
+			reason = cmp.Or(p.cause.Reason, "an edit inserted lines")
 		default:
-			p.renumber = "an edit may have moved lines, or deleted some and inserted as many"
+			reason = "an edit may have moved lines, or deleted some and inserted as many"
 		}
+		p.renumbering = renumbering{from: uint64(m.doubts[0].from), reason: reason}
 	}
 	if len(p.splices) > 0 {
 		p.listed.intact = nil // These offsets were derived from line numbers, which the splices change.
@@ -371,7 +372,7 @@ func (p *planner) splicedRecords(yield func([]byte) bool) {
 func (p *plan) shifted() string {
 	const shown = 20
 	if !p.matched || p.records != p.wasIndexed {
-		return fmt.Sprintf("the offsets from %d on", p.Base+p.renumberFrom)
+		return fmt.Sprintf("the offsets from %d on", p.Base+p.renumbering.from)
 	}
 	var ranges []string
 	for i, d := range p.doubts {

@@ -37,7 +37,7 @@ func (p *planner) identifyErased(audited bool, signed merkle.Erased) {
 	unchanged, confirmed := erasure.NewList(found.unchanged), erasure.NewList(found.confirmed)
 	hasHash, invalid, pending := erasure.NewList(found.signed), erasure.NewList(found.invalid), p.erasures.Pending()
 	hasRival := p.rivals(confirmed)
-	unedited := !p.stale && len(p.splices) == 0 && len(p.changed) == 0 && p.renumber == "" && !p.listed.stray
+	unedited := !p.stale && len(p.splices) == 0 && len(p.changed) == 0 && !p.renumbers() && !p.listed.stray
 
 	p.listed.unfit = found.unfit
 	for _, run := range found.lines.Records {
@@ -81,9 +81,11 @@ func (p *planner) identifyErased(audited bool, signed merkle.Erased) {
 	// Among lines of equal length, a deleted blank line looks like a shorter file from before the erasure.
 	for _, s := range p.splices {
 		first := p.Base + uint64(s.old.from)
-		if s.erased > 0 && !p.stale && p.renumber == "" && !confirmed.Erased(first) {
-			p.renumberFrom = uint64(s.old.from)
-			p.renumber = "no checksum confirms that the deleted lines were those of erased records"
+		if s.erased > 0 && !p.stale && !p.renumbers() && !confirmed.Erased(first) {
+			p.renumbering = renumbering{
+				from:   uint64(s.old.from),
+				reason: "no checksum confirms that the deleted lines were those of erased records",
+			}
 			p.doubts = []doubt{{span: span{s.old.from, int64(p.records)}}}
 		}
 	}
@@ -193,5 +195,5 @@ func (p *planner) rivals(confirmed *erasure.List) func(offset uint64) bool {
 
 // movesErasures reports whether erased or masked lines were found at other offsets, to which the list must follow them.
 func (p *plan) movesErasures() bool {
-	return p.renumber != "" && slices.ContainsFunc(p.located(), func(run movedRun) bool { return run.from != run.to })
+	return p.renumbers() && slices.ContainsFunc(p.located(), func(run movedRun) bool { return run.from != run.to })
 }

@@ -54,14 +54,23 @@ type plan struct {
 	listed     segmentErasures // how the lines compare with the list of erasures
 	wasIndexed uint64          // the number of records in the old index
 
-	renumber     string // why offsets may change; empty if none does
-	renumberFrom uint64 // the number, within the segment, of the first record whose offset may change
+	renumbering renumbering
+
 	ambiguous    string // a warning that what looks like a truncation may be a deleted line, or ""
 	unrepairable string // why the segment cannot be repaired; if it is set, the segment is left unchanged
 	// missingNext is the first offset of a segment that seems to be missing after this one, which would explain why
 	// this one cannot be repaired. It is 0 if there is no such sign.
 	missingNext uint64
 }
+
+// renumbering says why a repair may change offsets, which needs the user's consent. It is zero if no offset changes.
+type renumbering struct {
+	from   uint64 // the number, within the segment, of the first record whose offset may change
+	reason string
+}
+
+// renumbers reports whether the repair may change the offset of a record.
+func (p *plan) renumbers() bool { return p.renumbering.reason != "" }
 
 // next returns the offset after the records of the repaired segment.
 func (p *plan) next() uint64 { return p.Base + p.records }
@@ -226,15 +235,19 @@ func (p *planner) planIndex() {
 	if p.endsInPlace() && allOrdered && p.claimed > p.records {
 		p.lostTail = p.claimed - p.records
 	}
-	mayHaveMoved := p.hiddenEdit || p.stale && (p.moved || p.claimed != p.records)
+	// A line that ends elsewhere than its index entry says may only have changed its length, which changes no offset.
+	countDiffers := p.claimed != p.records
+	indexShowsMove := p.stale && (p.moved || countDiffers)
+	mayHaveMoved := indexShowsMove || p.hiddenEdit
 	// The classifier finds a shift only where consecutive entries match the lines, so other wrong entries do not refute it.
-	isEvidence := p.plausible() || p.cause.Kind == kindShift
-	if p.renumber == "" && isEvidence && mayHaveMoved {
-		p.renumber, p.renumberFrom = p.indexReason, p.staleFrom
+	indexIsEvidence := p.plausible() || p.cause.Kind == kindShift
+	if !p.renumbers() && indexIsEvidence && mayHaveMoved {
+		p.renumbering = renumbering{from: p.staleFrom, reason: p.indexReason}
 		// Among lines of equal length, the edit can precede the first line that disagrees with the index.
 		editFrom := p.cause.Offset - p.cause.earlier - p.Base
-		if p.cause.Kind == kindShift && (!p.stale || editFrom < p.staleFrom) {
-			p.renumberFrom = editFrom
+		editComesFirst := !p.stale || editFrom < p.staleFrom
+		if p.cause.Kind == kindShift && editComesFirst {
+			p.renumbering.from = editFrom
 		}
 	}
 }
@@ -242,7 +255,7 @@ func (p *planner) planIndex() {
 // checkOffsets notes that offsets change if the plan gives the records of an intact checksum block other offsets than
 // they were written at. The checksums show that even if the index is lost, or if all records have the same length.
 func (p *planner) checkOffsets() {
-	decided := p.matched || p.renumber != "" || p.unrepairable != ""
+	decided := p.matched || p.renumbers() || p.unrepairable != ""
 	if decided || p.Local.Plain || len(p.sums.Changed) == 0 {
 		return
 	}
@@ -263,7 +276,7 @@ func (p *planner) checkOffsets() {
 			position = l.End
 		}
 		if record != run.Next {
-			p.renumber, p.renumberFrom = "the checksums show that an edit inserted or deleted lines", confirmed
+			p.renumbering = renumbering{from: confirmed, reason: "the checksums show that an edit inserted or deleted lines"}
 			return
 		}
 		confirmed = run.Next

@@ -66,7 +66,7 @@ func (p *planner) finishSealed(count uint64) {
 	if p.distribute(count) || p.records == count {
 		return
 	}
-	truncatedBetweenLines := p.records < count && onceComplete && p.renumber == "" && p.endsInPlace()
+	truncatedBetweenLines := p.records < count && onceComplete && !p.renumbers() && p.endsInPlace()
 	if !truncatedBetweenLines {
 		p.markUnrepairable(count, nil)
 		return
@@ -153,7 +153,7 @@ func (p *planner) distribute(count uint64) bool {
 	}
 	p.records += added
 	if len(sizes) == 1 {
-		p.renumber, p.renumberFrom = "", 0
+		p.renumbering = renumbering{}
 	}
 	return true
 }

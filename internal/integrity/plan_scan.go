@@ -202,8 +202,10 @@ func (p *planner) addDamage(d damage) {
 	}
 	p.records += d.slots
 	p.damages = append(p.damages, d)
-	if d.evidence == byNewlines && p.renumber == "" {
-		p.renumberFrom = p.records
-		p.renumber = fmt.Sprintf("the number of records in the damaged bytes %d to %d is unknown", d.start, d.end)
+	if d.evidence == byNewlines && !p.renumbers() {
+		p.renumbering = renumbering{
+			from:   p.records,
+			reason: fmt.Sprintf("the number of records in the damaged bytes %d to %d is unknown", d.start, d.end),
+		}
 	}
 }

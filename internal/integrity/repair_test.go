@@ -232,8 +232,8 @@ func (r repaired) requirePlan(t *testing.T, plan runnablePlan, s state) {
 	require.Equal(t, r.plan, strings.Join(damages, ", "))
 	require.Equal(t, r.index, plan.indexReason != "", plan.indexReason)
 	require.Equal(t, r.lost, plan.lostTail)
-	require.EqualValues(t, max(r.shift, 0), plan.renumberFrom, plan.renumber)
-	require.Equal(t, r.shift != 0, plan.renumber != "")
+	require.EqualValues(t, max(r.shift, 0), plan.renumbering.from, plan.renumbering.reason)
+	require.Equal(t, r.shift != 0, plan.renumbers())
 	require.Equal(t, r.recs != s.recs || r.index, plan.needed())
 	require.Equal(t, int64(len(r.recs)), plan.end)
 	tail := ""

@@ -62,11 +62,11 @@ func (r *repairer) report(done bool) Report {
 		if !keepsOldChecksums {
 			report.Actions = append(report.Actions, p.checksumActions()...)
 		}
-		if p.renumber != "" {
+		if p.renumbers() {
 			if !report.Renumbers {
-				report.Renumbers, report.FirstShift = true, p.Base+p.renumberFrom
+				report.Renumbers, report.FirstShift = true, p.Base+p.renumbering.from
 			}
-			report.Shifts = append(report.Shifts, fmt.Sprintf("%s: %s may %s: %s", p.Records, p.shifted(), change, p.renumber))
+			report.Shifts = append(report.Shifts, fmt.Sprintf("%s: %s may %s: %s", p.Records, p.shifted(), change, p.renumbering.reason))
 		}
 		if (len(p.changed) > 0 || p.linesEdited) && !r.audited && !r.Local.Plain {
 			report.Edited = true

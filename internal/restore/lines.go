@@ -43,12 +43,14 @@ func (p *planner) planLines(s span) {
 // valid line may then be at the offset of another record, and only the copy can show which.
 func (s *survey) mayHaveMoved(sp span, at cursor) bool {
 	k := at.record
-	unerased := false
+	textAtErasedOffset := false
 	for _, line := range s.lines(at.position, sp.stop) {
-		unerased = unerased || s.exposed(k, line)
+		textAtErasedOffset = textAtErasedOffset || s.exposed(k, line)
 		k++
 	}
-	return unerased || k < sp.Next || k > sp.Next && !sp.open
+	tooFewLines := k < sp.Next
+	tooManyLines := k > sp.Next && !sp.open // At the end of the log, further lines can be newer records.
+	return textAtErasedOffset || tooFewLines || tooManyLines
 }
 
 // expects reports whether the span sp must have another record at the cursor at.
