@@ -11,12 +11,15 @@ import (
 	"strconv"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"golang.org/x/mod/sumdb/tlog"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/segment"
@@ -76,6 +79,31 @@ func (p *Partition) RotateKey(next *SigningKey) error {
 	return p.Writer().Alone(func(writer.Turn) error { return p.audit.signing.rotate(next) })
 }
 
+// SetPolicy sets the rules for trimming and re-signing an audit log, which InitAudit signs after it has signed the
+// records. nil means none.
+func (o *privateOptions) SetPolicy(policy *merkle.Policy) { o.policy = policy }
+
+// SignPolicy signs the given policy, which then determines what may be trimmed without the signing key. The log must
+// be an audit log that is open with its key.
+func (v *privatePartition) SignPolicy(policy merkle.Policy) error {
+	p := (*Partition)(v)
+	return p.audit.signAlone(p.Writer(), func(s *merkle.Signer) error { return s.SetPolicy(policy, p.audit.meta.current().Start) })
+}
+
+// AcceptChanges records in the signed history that the key holder accepts the given changes, which a verification of
+// the log has reported as problems. The log must be an audit log that is open with its key.
+func (v *privatePartition) AcceptChanges(changes []merkle.Event) error {
+	p := (*Partition)(v)
+	return p.audit.signAlone(p.Writer(), func(s *merkle.Signer) error {
+		for _, e := range changes {
+			if err := s.AcceptChange(e); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
 // auditor keeps an audit log signed. It determines whether a log is an audit log, signs the
 // records that recovery finds unsigned, and refuses appends that could not be signed. Every
 // partition has an auditor, which does nothing for an ordinary log.
@@ -86,21 +114,6 @@ type auditor struct {
 
 	audited      atomic.Bool // the log is an audit log; not determined for a read-only partition
 	inAuditTopic atomic.Bool // the log is not an audit log, but its topic requires signatures
-}
-
-// admit is called before an append. It returns an error if the log requires signatures that this writer cannot make.
-func (a *auditor) admit() error {
-	if a.signing != nil {
-		if !a.signing.failed.Load() {
-			return nil
-		}
-		// The last signature failed. Try again, and refuse the append if the stored records still cannot be signed.
-		return a.signing.flush()
-	}
-	if (a.audited.Load() || a.inAuditTopic.Load()) && !a.opts.mirror.on {
-		return fmt.Errorf("%s: %w", a.local.Path, ErrNoKey)
-	}
-	return nil
 }
 
 // detect determines whether the locked log is an audit log, and if so loads its signer. It runs
@@ -269,16 +282,6 @@ func (a *auditor) recover(segments []segment.Pair, next uint64, report *Recovery
 	return a.setAudited()
 }
 
-// setAudited records in memory and in partition.json that the log is an audit log, unless that is
-// already known. The log's checkpoint must be durable.
-func (a *auditor) setAudited() error {
-	wasAudited := a.audited.Swap(true)
-	if wasAudited {
-		return nil
-	}
-	return a.meta.change(func(m *segment.Meta) { m.Audit = true })
-}
-
 // countIsSigned reports whether the last partition of the topic in dir has a checkpoint, signed with this writer's key,
 // that states the partition count m.Partitions. Anyone can raise the count in topic.json, and signing that count unchecked
 // would let a forged partition pass as part of the topic.
@@ -286,6 +289,23 @@ func (a *auditor) countIsSigned(dir string, m merkle.Member) bool {
 	m.Partition = m.Partitions - 1
 	c, err := merkle.ReadCheckpoint(a.opts.FS, filepath.Join(dir, strconv.Itoa(m.Partition)))
 	return err == nil && c.Member == m && c.Verify(a.signing.key.Public()) == nil
+}
+
+// hashFirst is [auditor.hashStored] for the first signature of a log. It fails if an erasure is unfinished or runs
+// meanwhile, because that erasure would then change signed records.
+func (a *auditor) hashFirst(ctx context.Context, signer *merkle.Signer, pairs []segment.Pair, next uint64) error {
+	before, err := erasure.Load(a.loc)
+	if err != nil {
+		return err
+	}
+	if err := a.hashStored(ctx, signer, pairs, next); err != nil {
+		return err
+	}
+	after, err := erasure.Load(a.loc)
+	if err != nil || before.Pending() == nil && len(after.Entries()) == len(before.Entries()) {
+		return err
+	}
+	return fmt.Errorf("%s: an erasure is running or was interrupted; finish it with 'jlq repair --execute %s', and try again", a.local.Path, human.ShellPath(a.local.Path))
 }
 
 // hashStored reads the records from signer.Next() up to offset next from the files, and adds them
@@ -361,6 +381,78 @@ func checkLastSigned(fsys vfs.FS, log *reader.Log, c *merkle.Checkpoint, erased 
 	if err == nil && erased.Hash(c.Next()-1, data) != signed {
 		err = fmt.Errorf("%s: %w: record %d is not the record that was signed, or its stored hash is damaged, which 'jlq repair' corrects", dir, ErrAuditMismatch, c.Next()-1)
 	}
+	return err
+}
+
+// setAudited records in memory and in partition.json that the log is an audit log, unless that is
+// already known. The log's checkpoint must be durable.
+func (a *auditor) setAudited() error {
+	wasAudited := a.audited.Swap(true)
+	if wasAudited {
+		return nil
+	}
+	return a.meta.change(func(m *segment.Meta) { m.Audit = true })
+}
+
+// admit is called before an append. It returns an error if the log requires signatures that this writer cannot make.
+func (a *auditor) admit() error {
+	if a.signing != nil {
+		if !a.signing.failed.Load() {
+			return nil
+		}
+		// The last signature failed. Try again, and refuse the append if the stored records still cannot be signed.
+		return a.signing.flush()
+	}
+	if (a.audited.Load() || a.inAuditTopic.Load()) && !a.opts.mirror.on {
+		return fmt.Errorf("%s: %w", a.local.Path, ErrNoKey)
+	}
+	return nil
+}
+
+// signAlone applies change to the signer and signs a checkpoint, while w keeps other processes from
+// appending. The caller must not hold the locks of a shared log.
+func (a *auditor) signAlone(w *writer.Writer, change func(*merkle.Signer) error) error {
+	if a.signing == nil {
+		return fmt.Errorf("%s: %w", a.local.Path, ErrNoKey)
+	}
+	return w.Alone(func(writer.Turn) error { return a.signing.signWith(change) })
+}
+
+// renewWhileIdle signs the log again whenever its signed policy asks for a fresh signature, even if
+// nothing was appended. The first renewal comes after wait. It runs until ctx ends or w fails.
+func (a *auditor) renewWhileIdle(ctx context.Context, w *writer.Writer, wait time.Duration) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(wait):
+		}
+		if w.Err() != nil {
+			return
+		}
+		err := w.Alone(func(writer.Turn) error {
+			err := a.signing.sign()
+			wait = a.signing.untilDue()
+			return err
+		})
+		if err != nil && ctx.Err() == nil {
+			a.warn("cannot renew the signature: " + err.Error())
+			wait = retryRetention
+		}
+	}
+}
+
+// closeShared signs that the log was closed cleanly, if w shares the log with other processes (Options.Shared) and has
+// appended with a signing key. Otherwise it does nothing.
+func (a *auditor) closeShared(w *writer.Writer) (err error) {
+	if a.signing == nil || !a.opts.Shared || !a.signing.appending.Load() {
+		return nil
+	}
+	// A failure to take the locks is ignored: the writer that holds them, or takes them next, signs the close instead.
+	_ = w.Alone(func(writer.Turn) error {
+		err = a.signing.signClosed(a.warn)
+		return nil
+	})
 	return err
 }
 

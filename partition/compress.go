@@ -5,11 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"runtime"
+	"slices"
+	"sync/atomic"
 	"time"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/reader"
 )
 
 // CompressOptions control [Compress]. The zero value compresses every sealed segment.
@@ -99,23 +104,6 @@ func Compress(ctx context.Context, path string, opts *Options, how CompressOptio
 	return report, nil
 }
 
-// busyPoll is the time between attempts to lock a segment.
-const busyPoll = 20 * time.Millisecond
-
-// whileLocked calls try until its error no longer matches ErrLocked. try must fail once its context is canceled.
-func (t *target) whileLocked(try func() error) error {
-	for waited := time.Duration(0); ; waited += busyPoll {
-		err := try()
-		if !errors.Is(err, ErrLocked) {
-			return err
-		}
-		if waited == time.Second {
-			t.opts.Logger.Info("waiting for a locked segment", "log", t.local.Path, "error", err)
-		}
-		time.Sleep(busyPoll)
-	}
-}
-
 // selectSegments returns the segments to convert, and counts the others in report.
 func selectSegments(t *target, how CompressOptions, report *CompressReport) (pending []segment.Pair, err error) {
 	meta, err := t.readMeta()
@@ -156,6 +144,23 @@ func selectSegments(t *target, how CompressOptions, report *CompressReport) (pen
 	// Sync the directory, because the writer may not yet have synced the roll that sealed a pending segment. A power
 	// loss could otherwise make a converted segment the active one again.
 	return pending, t.opts.FS.SyncDir(t.local.Path)
+}
+
+// busyPoll is the time between attempts to lock a segment.
+const busyPoll = 20 * time.Millisecond
+
+// whileLocked calls try until its error no longer matches ErrLocked. try must fail once its context is canceled.
+func (t *target) whileLocked(try func() error) error {
+	for waited := time.Duration(0); ; waited += busyPoll {
+		err := try()
+		if !errors.Is(err, ErrLocked) {
+			return err
+		}
+		if waited == time.Second {
+			t.opts.Logger.Info("waiting for a locked segment", "log", t.local.Path, "error", err)
+		}
+		time.Sleep(busyPoll)
+	}
 }
 
 // convert compresses one segment, or decompresses it if undo is set, and adds the outcome to
@@ -249,4 +254,96 @@ func retained(t *target, pair segment.Pair) (*segment.Meta, error) {
 		return nil, errTrimmed
 	}
 	return meta, nil
+}
+
+// compressRound limits one round of background compression. A round waits at most this long for a place in
+// compressorSlots, and then keeps starting new segments for this long. Retention runs between rounds, so a backlog in
+// this or another partition cannot make the log outgrow its limits.
+const compressRound = time.Second
+
+// compressorSlots is a semaphore that limits how many partitions of this process compress at once,
+// to bound the use of memory and CPU.
+var compressorSlots = make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))
+
+// compressor implements [Options.Compress]. The retention loop calls it, and Close does after that
+// loop has ended, so its rounds never overlap.
+type compressor struct {
+	*target
+	log    *reader.Log  // the partition's reader, which may have a replaced file open
+	closed *atomic.Bool // the partition is closed or closing
+	stats  *jobStats
+}
+
+// round compresses sealed segments for about compressRound, and records and logs the outcome. It sets the result more
+// if it ran out of time, and retry if a segment failed or was locked. If ctx is canceled, it abandons the current
+// segment.
+func (c *compressor) round(ctx context.Context) (more, retry bool) {
+	select {
+	case compressorSlots <- struct{}{}:
+		defer func() { <-compressorSlots }()
+	case <-time.After(compressRound):
+		return true, false
+	case <-ctx.Done():
+		return false, false
+	}
+	deadline := time.Now().Add(compressRound)
+	// Reading the statistics needs no lock, because only rounds change them, and rounds never
+	// overlap.
+	stats := c.stats.compression
+
+	var report CompressReport
+	pending, err := selectSegments(c.target, CompressOptions{}, &report)
+	if err == nil {
+		// Forget the skipped segments that have since been trimmed or compressed.
+		stats.Skipped = slices.DeleteFunc(slices.Clone(stats.Skipped), func(s SkippedSegment) bool {
+			return !slices.ContainsFunc(pending, func(pair segment.Pair) bool { return pair.Base == s.Base })
+		})
+	}
+	for i := 0; i < len(pending) && err == nil && !more; i++ {
+		if slices.ContainsFunc(stats.Skipped, func(s SkippedSegment) bool { return s.Base == pending[i].Base }) {
+			continue
+		}
+		err = convert(ctx, c.target, pending[i], false, func(int64) {}, &report)
+		if errors.Is(err, ErrLocked) {
+			err = nil
+			retry = true
+		} else {
+			more = err == nil && i+1 < len(pending) && time.Now().After(deadline)
+		}
+	}
+	if errors.Is(err, context.Canceled) {
+		err = nil // Close canceled the round, and repeats the conversion itself
+	}
+	if report.Segments > 0 && !c.closed.Load() {
+		// Close the uncompressed files, which take up disk space for as long as they are open.
+		private.Of(c.log).ReleaseStale()
+	}
+
+	for _, s := range report.Skipped {
+		c.opts.Logger.Warn("a sealed segment stays uncompressed", "log", c.local.Path, "base", s.Base, "error", s.Reason)
+	}
+	if err != nil && err.Error() != stats.Error {
+		c.opts.Logger.Warn("compression failed and will be retried", "log", c.local.Path, "error", err)
+	}
+	stats.Segments += uint64(report.Segments)
+	stats.Bytes += report.Bytes
+	stats.CompressedBytes += report.CompressedBytes
+	stats.Skipped = slices.Concat(stats.Skipped, report.Skipped)
+	stats.Error = errorText(err)
+	c.stats.mu.Lock()
+	c.stats.compression = stats
+	c.stats.mu.Unlock()
+	return more, retry || err != nil
+}
+
+// finish compresses the sealed segments that are still uncompressed when the partition is closed. It runs after the
+// writer's lock is released, so it delays neither the last sync nor the next writer.
+func (c *compressor) finish() {
+	more, _ := c.round(context.Background())
+	if more {
+		c.opts.Logger.Info("compressing the remaining sealed segments", "log", c.local.Path)
+	}
+	for more {
+		more, _ = c.round(context.Background())
+	}
 }

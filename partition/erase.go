@@ -1,22 +1,26 @@
 package partition
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"math"
-	"slices"
 	"time"
 
+	"golang.org/x/mod/sumdb/tlog"
+
+	"example.com/jlq/index"
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
-	"example.com/jlq/internal/skipindex"
 	"example.com/jlq/internal/storage/erasure"
+	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
 )
@@ -134,31 +138,161 @@ func (t *target) lockErasures(ctx context.Context) (lock vfs.Lock, err error) {
 	return lock, err
 }
 
-// sealedEnd returns the offset below which all records are sealed. It fails if the log ends before the offset end.
-func (t *target) sealedEnd(end uint64) (uint64, error) {
+var errAuditMask = errors.New("an audit log can erase only whole records, because a verifier cannot check a partial change")
+
+// signErasures signs the erasure of those records of entries that the history of an audit log does not cover yet. It
+// needs the key only if there are any, so a mirror can repeat the erasures of its source. It does nothing for an
+// ordinary log. The caller holds the lock of stored, which is the log's list, and has not listed entries yet.
+//
+// The effect of a power loss before each step:
+//
+//	sign any unsigned records   as for any writer
+//	replace the history         nothing has changed
+//	replace the checkpoint      the same; the new event is ignored
+//	list the entries            the records are intact and still verify; a repeat signs nothing
+//	overwrite the records       the same, and the entries are pending
+//	list them as finished       a line that is only partly blank fails verification until a repeat
+func (t *target) signErasures(ctx context.Context, stored *erasure.List, entries []erasure.Entry) (err error) {
+	// Only this function may sign. Rolling the log needs no key, and a signature would make a mirror diverge.
+	opts := t.opts
+	t.opts.SigningKey = nil
+	signed, err := t.signedErasures()
+	if signed == nil {
+		return err
+	}
+	if opts.SigningKey != nil {
+		if err := merkle.CheckSigner(opts.FS, t.local.Path, opts.SigningKey); err != nil {
+			return err
+		}
+	}
+	if err := t.checkSigned(stored.Pending()); err != nil {
+		return err
+	}
+	wanted := erasure.NewList(entries...).Within(signed.start, math.MaxUint64)
+	unsigned := signed.Lacking(wanted.Records)
+	switch {
+	case len(wanted.Masks) > 0:
+		return t.loc.Error("erase", errAuditMask)
+	case len(unsigned) == 0:
+		return nil
+	case opts.SigningKey == nil:
+		return fmt.Errorf("%s: %w", t.local.Path, ErrNoKey)
+	}
+	if _, err := t.sealedEnd(unsigned[len(unsigned)-1].To); err != nil { // an offset may be past the end of the log
+		return err
+	}
+	if err := merkle.CheckErasureRoom(signed.head, unsigned, entries); err != nil {
+		return t.loc.Error("erase", err)
+	}
+
+	opts.Shared, opts.NoCreate, opts.Progress = true, true, nil
+	opts.LockWait = cmp.Or(opts.LockWait, eraseLockWait)
+	p, err := private.Of(&opts).Reopen(t.local.Path)
+	if err != nil {
+		return fmt.Errorf("cannot sign the erasure, so nothing was erased: %w", err)
+	}
+	defer func() { err = errors.Join(err, p.Close()) }()
+	for _, e := range entries {
+		if err := p.signErasure(ctx, e.Within(signed.start, math.MaxUint64)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// erasureAuthority holds the erasures that the checkpoint head signs.
+type erasureAuthority struct {
+	merkle.Erased
+	head  *merkle.Checkpoint
+	start uint64 // the first offset of the log; earlier records need no signature, because they are gone
+}
+
+// signedErasures reads the signed erasures of an audit log. The result is nil for an ordinary log, and after an error.
+func (t *target) signedErasures() (*erasureAuthority, error) {
+	head, err := merkle.CheckpointAt(t.loc)
+	if errors.Is(err, ErrNotAudit) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	erased, err := merkle.ErasedAt(t.loc, head)
+	if err != nil {
+		return nil, err
+	}
 	meta, err := t.readMeta()
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
-	if meta == nil {
-		if found, err := t.segments().List(); err != nil || len(found) == 0 {
-			return 0, cmp.Or(err, t.loc.Error("erase", ErrNotLog))
-		}
-		return 0, t.loc.Error("erase", fmt.Errorf(
-			"partition.json is missing, so it is unknown which segments are sealed; run 'jlq roll %s' to recreate it", human.ShellPath(t.local.Path)))
+	a := &erasureAuthority{Erased: erased, head: head}
+	if meta != nil {
+		a.start = meta.Start
 	}
-	if end <= meta.Synced.Base {
-		return meta.Synced.Base, nil
+	return a, nil
+}
+
+// checkSigned returns an error if the log is an audit log, and pending would change a record whose erasure is not
+// signed. Anyone who can write to the log can list an erasure.
+func (t *target) checkSigned(pending *erasure.List) error {
+	if pending == nil {
+		return nil
 	}
-	log, err := reader.Open(t.local.Path, t.opts.reader())
+	signed, err := t.signedErasures()
+	if signed == nil {
+		return err
+	}
+	if unsigned := signed.Unauthorized(pending.Within(signed.start, math.MaxUint64)); len(unsigned) > 0 {
+		return fmt.Errorf("%s: %w: it lists an erasure of record %d that the key holder did not sign; run 'jlq repair %s' to remove that entry",
+			t.loc.Join(filename.Erasures), ErrAuditMismatch, unsigned[0].From, human.ShellPath(t.local.Path))
+	}
+	return nil
+}
+
+// signErasure signs the erasure of those records of e that have none. They must be as they were signed, or the erasure
+// would conceal an edit. Other writers can append while the records are read, because their leaves never change.
+func (p *Partition) signErasure(ctx context.Context, e erasure.Entry) error {
+	var head *merkle.Checkpoint
+	var unsigned []erasure.Range
+	err := p.audit.signAlone(p.Writer(), func(s *merkle.Signer) error {
+		head, unsigned = s.Signed(), s.Erased().Lacking(e.Records)
+		return nil
+	})
+	if err != nil || len(unsigned) == 0 {
+		return err
+	}
+	dir := p.local.Path
+	if end := unsigned[len(unsigned)-1].To; end > head.Next() || unsigned[0].From < head.First {
+		return fmt.Errorf("%s: cannot erase records outside the signed offsets [%d, %d)", dir, head.First, head.Next())
+	}
+	tree, err := merkle.OpenTree(p.opts.FS, dir, head)
 	if err != nil {
-		return 0, err
+		return err
 	}
-	start, next, err := log.Bounds(context.Background())
-	if err == nil && end > next {
-		err = t.loc.Error("erase", &RangeError{Offset: end - 1, Start: start, Next: next})
+	trusted := merkle.Trust(tree.Read, dir, head)
+	var leaves merkle.Erased
+	for _, r := range unsigned {
+		offset := r.From
+		for block, err := range p.log.Blocks(r.From, r.To) {
+			if err := errors.Join(err, context.Cause(ctx)); err != nil {
+				return err
+			}
+			for line := range bytes.Lines(block.Data) {
+				leaf, err := trusted.Hash(0, int64(offset-head.First))
+				if err != nil {
+					return err
+				}
+				if tlog.RecordHash(line[:len(line)-1]) != leaf {
+					return fmt.Errorf("%s: %w: record %d differs from what was signed, so it cannot be erased; first %s",
+						dir, ErrAuditMismatch, offset, segment.RestoreAdvice(dir))
+				}
+				leaves.Add(offset, leaf)
+				offset++
+			}
+		}
+		if offset != r.To {
+			return fmt.Errorf("%s: %w: the signed record %d is missing", dir, ErrAuditMismatch, offset)
+		}
 	}
-	return meta.Synced.Base, errors.Join(err, log.Close())
+	return p.audit.signAlone(p.Writer(), func(s *merkle.Signer) error { return s.AuthorizeErasure(leaves, e.Reason) })
 }
 
 // sealFor rolls the active segment if it starts before the offset end, and returns the offset below which all records
@@ -188,6 +322,33 @@ func (t *target) sealFor(end uint64) (sealed uint64, err error) {
 	return sealed, busy
 }
 
+// sealedEnd returns the offset below which all records are sealed. It fails if the log ends before the offset end.
+func (t *target) sealedEnd(end uint64) (uint64, error) {
+	meta, err := t.readMeta()
+	if err != nil {
+		return 0, err
+	}
+	if meta == nil {
+		if found, err := t.segments().List(); err != nil || len(found) == 0 {
+			return 0, cmp.Or(err, t.loc.Error("erase", ErrNotLog))
+		}
+		return 0, t.loc.Error("erase", fmt.Errorf(
+			"partition.json is missing, so it is unknown which segments are sealed; run 'jlq roll %s' to recreate it", human.ShellPath(t.local.Path)))
+	}
+	if end <= meta.Synced.Base {
+		return meta.Synced.Base, nil
+	}
+	log, err := reader.Open(t.local.Path, t.opts.reader())
+	if err != nil {
+		return 0, err
+	}
+	start, next, err := log.Bounds(context.Background())
+	if err == nil && end > next {
+		err = t.loc.Error("erase", &RangeError{Offset: end - 1, Start: start, Next: next})
+	}
+	return meta.Synced.Base, errors.Join(err, log.Close())
+}
+
 // rollBeside rolls the log as one more of its writers, and keeps their modes.
 func (t *target) rollBeside() error {
 	opts, err := private.Of(&t.opts).Inherit(t.local.Path)
@@ -205,6 +366,53 @@ func (t *target) rollBeside() error {
 		err = nil
 	}
 	return errors.Join(err, p.Close())
+}
+
+// tryErasures returns the damage that would keep wanted from being applied, so that it is not listed in vain.
+// Otherwise it reports whether the segments still hold any of the bytes.
+func (t *target) tryErasures(ctx context.Context, wanted *erasure.List) (changes bool, err error) {
+	pairs, start, err := t.retainedPairs()
+	if err != nil {
+		return false, err
+	}
+	if len(pairs) == 0 && wanted.End() > start || len(pairs) > 0 && wanted.Changes(start, pairs[0].Base) {
+		return false, t.missingSegment(start)
+	}
+	affected, err := t.affectedBy(wanted)
+	if err != nil {
+		return false, err
+	}
+	for _, s := range affected {
+		err := t.rewrite(ctx, s.Pair, func(int64) {}, func(r *segment.Rewrite) error {
+			differs, err := wanted.Try(r)
+			changes = changes || differs
+			if end := s.Base + index.Count(r.Segment.IdxInfo.Size); err == nil && wanted.Changes(end, s.next) {
+				return t.missingSegment(end)
+			}
+			return err
+		})
+		if err != nil {
+			return false, err
+		}
+	}
+	return changes, nil
+}
+
+// mayRewrite returns an error if this process cannot store the list of erasures, or change a segment that wanted concerns.
+func (t *target) mayRewrite(wanted *erasure.List) error {
+	if wanted == nil {
+		return nil
+	}
+	affected, err := t.affectedBy(wanted)
+	if err != nil {
+		return err
+	}
+	for _, s := range affected {
+		if err := t.segments().MayRewrite(s.Pair); err != nil {
+			return fmt.Errorf("cannot erase in segment %d: %w", s.Base, err)
+		}
+	}
+	return vfs.CheckRemove(t.opts.FS, t.loc.Join(filename.Erasures).Path())
 }
 
 // addErasures stores list with the entries added, and returns the result. If the list is full, it makes room by
@@ -266,26 +474,75 @@ func (t *target) finishErasures(ctx context.Context, list *erasure.List) error {
 	return nil
 }
 
-// searchSettings reports whether the log has a search index, and for which time field.
-func (t *target) searchSettings() (timeField string, searchable bool, err error) {
-	if searchable, err = t.hasSearchIndex(); !searchable {
-		return "", false, err
-	}
-	log, err := reader.Open(t.local.Path, t.opts.reader())
-	if err != nil {
-		return "", false, err
-	}
-	return skipindex.TimeField(t.opts.FS, log), true, log.Close()
+// This file finds and locks the segments that an erasure changes.
+
+// affectedSegment is a segment that holds a listed record, unless a missing segment follows it.
+type affectedSegment struct {
+	segment.Pair
+	next uint64 // the base of the next segment that exists
+	size int64  // the bytes of its records, for progress reports
 }
 
-// indexAgain builds the search index of the given segments, and reads no other.
-func (t *target) indexAgain(ctx context.Context, segments []affectedSegment, timeField string) error {
-	log, err := reader.Open(t.local.Path, t.opts.reader())
+// affectedBy returns the segments that list changes.
+func (t *target) affectedBy(list *erasure.List) (affected []affectedSegment, err error) {
+	pairs, _, err := t.retainedPairs()
+	for i, pair := range pairs {
+		s := affectedSegment{Pair: pair, next: math.MaxUint64}
+		if i+1 < len(pairs) {
+			s.next = pairs[i+1].Base
+		}
+		if list.Changes(s.Base, s.next) {
+			info, _ := t.segments().Stat(pair) // the rewrite reports any error
+			s.size = info.Size
+			affected = append(affected, s)
+		}
+	}
+	return affected, err
+}
+
+// retainedPairs returns the segments that are not trimmed, and the offset at which the log starts.
+func (t *target) retainedPairs() (pairs []segment.Pair, start uint64, err error) {
+	// A trim saves the start before it removes files, so this order never takes a trimmed segment for a missing one.
+	pairs, err = t.segments().Pairs()
 	if err != nil {
+		return nil, 0, err
+	}
+	meta, err := t.readMeta()
+	if meta != nil {
+		start = meta.Start
+	}
+	return segment.Retained(pairs, start), start, err
+}
+
+// rewrite waits for the lock of a sealed segment, and then calls do. It does nothing if the segment is trimmed.
+func (t *target) rewrite(ctx context.Context, pair segment.Pair, progress func(done int64), do func(*segment.Rewrite) error) error {
+	check := func() error {
+		_, err := retained(t, pair)
 		return err
 	}
-	_, err = skipindex.Update(ctx, log, &skipindex.Options{TimeField: timeField, Workers: 1, FS: t.opts.FS, Only: func(base uint64) bool {
-		return slices.ContainsFunc(segments, func(s affectedSegment) bool { return s.Base == base })
-	}})
-	return errors.Join(err, log.Close())
+	err := t.whileLocked(func() error {
+		if err := context.Cause(ctx); err != nil {
+			return err
+		}
+		r, err := t.segments().LockRewrite(pair)
+		if err != nil {
+			return err
+		}
+		r.Check = check
+		r.Step = func(done int64) error {
+			progress(done)
+			return context.Cause(ctx)
+		}
+		return errors.Join(do(r), r.Close())
+	})
+	// A concurrent trim removes the segment's files one by one, which causes various errors.
+	if err == nil || check() == errTrimmed {
+		return nil
+	}
+	if _, damaged := errors.AsType[*CorruptError](err); damaged && !errors.Is(err, segment.ErrNoIndex) {
+		return fmt.Errorf("cannot erase in segment %d: %w; first %s", pair.Base, err, segment.LossAdvice(t.local.Path))
+	} else if vfs.IsDiskFull(err) {
+		return fmt.Errorf("cannot erase in segment %d: %w; free enough space for a copy of its file, and repeat the erasure", pair.Base, err)
+	}
+	return fmt.Errorf("cannot erase in segment %d: %w", pair.Base, err)
 }

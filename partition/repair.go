@@ -2,14 +2,24 @@ package partition
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/integrity"
+	"example.com/jlq/internal/restore"
+	"example.com/jlq/internal/skipindex"
+	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/reader"
 )
 
 // RepairOptions control [Repair]. The zero value is a dry run.
@@ -68,6 +78,46 @@ type RepairReport struct {
 	Begun   bool           // Repair started to change files
 	Done    bool           // all actions were applied
 }
+
+// RepairAction is one planned or completed step of [Repair].
+type RepairAction struct {
+	Action   string `json:"action"`          // one of the Action constants
+	Path     string `json:"path"`            // the file to change
+	Offset   uint64 `json:"offset"`          // first affected offset
+	Records  uint64 `json:"records"`         // number of affected offsets
+	Kept     uint64 `json:"kept"`            // how many of them keep their record
+	Lost     uint64 `json:"lost"`            // number of records known to be lost
+	Position int64  `json:"position"`        // byte position in the records file
+	Length   int64  `json:"length"`          // number of affected bytes
+	Reason   string `json:"reason"`          // the diagnosis; the wording may change
+	Saved    string `json:"saved,omitempty"` // the copy of the damaged bytes; the name is final once Done is set
+	Done     bool   `json:"done"`            // the action was applied
+}
+
+// Values of [RepairAction.Action].
+const (
+	ActionFill     = "fill"     // replace lost records with blank lines
+	ActionSurplus  = "surplus"  // move lines that were inserted before Offset from a sealed segment to a quarantine file
+	ActionCut      = "cut"      // truncate damage at the end of the log
+	ActionLost     = "lost"     // give up records that are missing from the end of the log
+	ActionNewline  = "newline"  // add the missing newline to the last record
+	ActionIndex    = "index"    // rebuild the index from the records
+	ActionPromise  = "promise"  // correct the start offset or durable watermark in partition.json
+	ActionMeta     = "meta"     // replace a damaged partition.json, or the missing one of an audit log
+	ActionChecksum = "checksum" // compute checksums from the current records
+	ActionRemove   = "remove"   // remove an uncompressed file that holds only the beginning of the compressed one
+	ActionCompress = "compress" // add a zstd seek table to a segment that another program compressed
+	ActionHashes   = "hashes"   // rebuild stored hashes of an audit log from its records
+	ActionRewind   = "rewind"   // return an audit log to the checkpoint that ends before Offset
+	ActionGroup    = "group"    // move a consumer group to Offset, or keep it there although its last record has changed
+	ActionBatches  = "batches"  // forget idempotency keys whose records or journal entries are lost
+	ActionErase    = "erase"    // finish an erasure, or erase records again that an old copy has brought back
+	ActionErasures = "erasures" // correct the list of erasures, or replace a damaged one
+	ActionSearch   = "search"   // rebuild a file of the search index
+
+	ActionRestore     = "restore"     // replace records with those of a copy, which match a checksum or a signed hash
+	ActionUnconfirmed = "unconfirmed" // the same for records that have neither
+)
 
 // Repair plans the repair of a damaged log, and applies it if how.Execute is set. It
 // works on logs that [Open] rejects. It takes the writer's lock, and returns [ErrLocked]
@@ -158,45 +208,275 @@ func publicActions(actions []integrity.Action) (public []RepairAction) {
 	return public
 }
 
-// RepairAction is one planned or completed step of [Repair].
-type RepairAction struct {
-	Action   string `json:"action"`          // one of the Action constants
-	Path     string `json:"path"`            // the file to change
-	Offset   uint64 `json:"offset"`          // first affected offset
-	Records  uint64 `json:"records"`         // number of affected offsets
-	Kept     uint64 `json:"kept"`            // how many of them keep their record
-	Lost     uint64 `json:"lost"`            // number of records known to be lost
-	Position int64  `json:"position"`        // byte position in the records file
-	Length   int64  `json:"length"`          // number of affected bytes
-	Reason   string `json:"reason"`          // the diagnosis; the wording may change
-	Saved    string `json:"saved,omitempty"` // the copy of the damaged bytes; the name is final once Done is set
-	Done     bool   `json:"done"`            // the action was applied
+// editedGroups keeps the consumer groups of a partition on their records while a repair accepts an edit.
+type editedGroups struct {
+	t       *target
+	store   offsets.Paths
+	groups  []editedGroup
+	actions []RepairAction
 }
 
-// Values of [RepairAction.Action].
-const (
-	ActionFill     = "fill"     // replace lost records with blank lines
-	ActionSurplus  = "surplus"  // move lines that were inserted before Offset from a sealed segment to a quarantine file
-	ActionCut      = "cut"      // truncate damage at the end of the log
-	ActionLost     = "lost"     // give up records that are missing from the end of the log
-	ActionNewline  = "newline"  // add the missing newline to the last record
-	ActionIndex    = "index"    // rebuild the index from the records
-	ActionPromise  = "promise"  // correct the start offset or durable watermark in partition.json
-	ActionMeta     = "meta"     // replace a damaged partition.json, or the missing one of an audit log
-	ActionChecksum = "checksum" // compute checksums from the current records
-	ActionRemove   = "remove"   // remove an uncompressed file that holds only the beginning of the compressed one
-	ActionCompress = "compress" // add a zstd seek table to a segment that another program compressed
-	ActionHashes   = "hashes"   // rebuild stored hashes of an audit log from its records
-	ActionRewind   = "rewind"   // return an audit log to the checkpoint that ends before Offset
-	ActionGroup    = "group"    // move a consumer group to Offset, or keep it there although its last record has changed
-	ActionBatches  = "batches"  // forget idempotency keys whose records or journal entries are lost
-	ActionErase    = "erase"    // finish an erasure, or erase records again that an old copy has brought back
-	ActionErasures = "erasures" // correct the list of erasures, or replace a damaged one
-	ActionSearch   = "search"   // rebuild a file of the search index
+// editedGroup holds the committed offset of a group, and the end of its later acks and nacks.
+type editedGroup struct {
+	name                string
+	committed, furthest *integrity.Bookmark
+}
 
-	ActionRestore     = "restore"     // replace records with those of a copy, which match a checksum or a signed hash
-	ActionUnconfirmed = "unconfirmed" // the same for records that have neither
-)
+// bookmarks reads the positions of the groups. Files that are damaged or inaccessible do not block the repair of
+// the records, and [repairGroups] reports them afterwards.
+func (e *editedGroups) bookmarks() (all []*integrity.Bookmark, err error) {
+	var file offsets.File
+	e.store, err = offsets.Locate(e.t.loc)
+	if err == nil {
+		file, _, err = offsets.Read(e.store)
+	}
+	if errors.Is(err, offsets.ErrDamaged) || errors.Is(err, fs.ErrPermission) || isDamagedTopic(err) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	for _, name := range slices.Sorted(maps.Keys(file.Groups)) {
+		if entry, ok := file.Lookup(name, e.store.Key(e.store.Partition)); ok {
+			g := editedGroup{name, &integrity.Bookmark{Saved: entry.Position()}, &integrity.Bookmark{Saved: entry.Furthest()}}
+			e.groups, all = append(e.groups, g), append(all, g.committed, g.furthest)
+		}
+	}
+	return all, nil
+}
+
+// move saves the new positions if execute is set, and otherwise only describes them.
+func (e *editedGroups) move(execute bool) error {
+	affected := slices.DeleteFunc(slices.Clone(e.groups), func(g editedGroup) bool { return g.committed.Reason == "" && g.furthest.Reason == "" })
+	for _, g := range affected {
+		a := RepairAction{Action: ActionGroup, Path: e.store.File, Offset: g.committed.Next, Done: execute}
+		reason := g.committed.Reason
+		if reason == "" {
+			a.Offset, reason = g.committed.Saved.Offset, "later records that it has acked were changed, so it gets them again"
+		}
+		a.Reason = fmt.Sprintf("group %s is at offset %d of %s, and %s", g.name, g.committed.Saved.Offset, e.t.local.Path, reason)
+		e.actions = append(e.actions, a)
+	}
+	if len(affected) == 0 || !execute {
+		return nil
+	}
+	key := e.store.Key(e.store.Partition)
+	_, err := offsets.Update(e.store, e.t.opts.Mode.Perm(), func(f *offsets.File) error {
+		for i, g := range affected {
+			entry, ok := f.Lookup(g.name, key)
+			if !ok || entry.Next != g.committed.Saved.Offset {
+				return fmt.Errorf("group %s has moved during the repair; stop its consumers, and repair again", g.name)
+			}
+			if g.committed.Reason != "" {
+				entry = offsets.Entry{Next: e.actions[i].Offset, Check: g.committed.Check, Gen: entry.Gen, Log: entry.Log}
+			}
+			entry.Progress, entry.Suspects = offsets.Progress{}, offsets.Suspects{}
+			entry.Gen++ // a new generation makes the commits of a still running consumer fail
+			f.Set(g.name, key, entry)
+		}
+		return nil
+	})
+	return err
+}
+
+// moves reports whether the repair sets the committed offset of the named group.
+func (e *editedGroups) moves(name string) bool {
+	return slices.ContainsFunc(e.groups, func(g editedGroup) bool { return g.name == name && g.committed.Reason != "" })
+}
+
+// warnOfShift names the groups that have consumed the first offset that may change, but need not move.
+func (e *editedGroups) warnOfShift(first uint64) {
+	for _, g := range e.groups {
+		if at := g.committed.Saved.Offset; at > first && g.committed.Reason == "" {
+			e.t.warn(fmt.Sprintf("group %s has consumed records whose offsets may change; its own offset, %d, stays right", g.name, at))
+		}
+	}
+}
+
+// repairGroups moves the consumer groups that are past offset next, the end of the
+// repaired log, back to it. They have consumed every record that remains, and would
+// otherwise refuse to run. The caller holds the writer's lock. The offsets file is
+// replaced atomically, so after a crash the next repair finds the same groups or none.
+//
+// moves reports whether the repair of an edit gives a group a new offset. A preview leaves such a group out, because
+// the file still has its old offset.
+func repairGroups(t *target, next uint64, execute bool, moves func(group string) bool, report *RepairReport) error {
+	groupStore, err := offsets.Locate(t.loc)
+	if isDamagedTopic(err) {
+		t.warn(fmt.Sprintf("consumer groups were not checked: %v", err)) // a damaged topic.json does not block a partition
+		return nil
+	} else if err != nil {
+		return err
+	}
+	file, _, err := offsets.Read(groupStore)
+	if errors.Is(err, offsets.ErrDamaged) { // the log itself is usable without its groups
+		t.warn(fmt.Sprintf("consumer groups were not checked: %v", err))
+		return nil
+	} else if err != nil {
+		return err
+	}
+	key := groupStore.Key(groupStore.Partition)
+	var actions []RepairAction
+	change := func(f *offsets.File) error {
+		actions = nil
+		for _, group := range slices.Sorted(maps.Keys(f.Groups)) {
+			e, _ := f.Lookup(group, key)
+			reached := max(e.Next, e.Progress.End())
+			if reached <= next || !execute && moves(group) {
+				continue
+			}
+			if e.Next > next {
+				e = offsets.Entry{Next: next, Gen: e.Gen, Log: e.Log}
+			}
+			e.Progress, e.Suspects = offsets.Progress{}, offsets.Suspects{}
+			e.Gen++ // a new generation makes the commits of a still running consumer fail
+			f.Set(group, key, e)
+			actions = append(actions, RepairAction{Action: ActionGroup, Path: groupStore.File, Offset: e.Next, Done: execute,
+				Reason: fmt.Sprintf("group %s has consumed records up to %d, but %s ends at offset %d", group, reached-1, t.local.Path, next)})
+		}
+		return nil
+	}
+	err = change(&file)
+	if len(actions) > 0 && execute {
+		report.Begun = true
+		_, err = offsets.Update(groupStore, t.opts.Mode.Perm(), change)
+	}
+	if err == nil {
+		report.Actions = append(report.Actions, actions...)
+	}
+	return err
+}
+
+// isDamagedTopic reports whether err is about the content of topic.json.
+func isDamagedTopic(err error) bool {
+	pe, ok := errors.AsType[*fs.PathError](err)
+	return ok && !errors.As(pe, new(syscall.Errno)) && filepath.Base(pe.Path) == filename.Topic
+}
+
+// repairSearch adds the stale or damaged files of the search index to report, and rebuilds them if
+// execute is set.
+func repairSearch(ctx context.Context, t *target, execute bool, report *RepairReport) (err error) {
+	if searchable, err := t.hasSearchIndex(); !searchable {
+		return err
+	}
+	log, err := reader.Open(t.local.Path, t.opts.reader())
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, log.Close()) }()
+	status, err := skipindex.Check(ctx, log)
+	if err == nil && len(status.Wrong) > 0 && execute {
+		report.Begun = true
+		_, err = skipindex.Update(ctx, log, &skipindex.Options{Verify: true, TimeField: skipindex.TimeField(t.opts.FS, log), Progress: t.opts.Progress})
+	}
+	if err != nil {
+		return err
+	}
+	for _, wrong := range status.Wrong {
+		report.Actions = append(report.Actions, RepairAction{Action: ActionSearch, Path: wrong.Path, Reason: wrong.Err.Error(), Done: execute})
+	}
+	return nil
+}
+
+// repairFrom is Repair with how.From. It restores the records, and then runs an ordinary repair for the files that are
+// derived from them. It holds the writer's lock throughout, and moves no consumer group.
+func (t *target) repairFrom(ctx context.Context, from store.Location, how RepairOptions) (report RepairReport, err error) {
+	if how.Renumber || how.AddChecksums || how.Rewind || how.Checkpoint != "" {
+		return report, fmt.Errorf("%w: a repair from a copy cannot renumber records, add checksums or rewind", fs.ErrInvalid)
+	} else if t.local.Plain {
+		return report, &fs.PathError{Op: "repair from a copy", Path: t.local.Path, Err: ErrNoSegments}
+	}
+	var locks segment.Locks
+	defer func() { err = errors.Join(err, locks.Release()) }()
+	if err := locks.Take(t.opts.FS, t.local.Path); err != nil {
+		return report, err
+	}
+	// A rewrite discards the segment's search index, which may be the only one that names the time field.
+	timeField, searchable, err := t.searchSettings()
+	if err != nil {
+		return report, err
+	}
+	result, err := t.restoreRecords(ctx, from, how)
+	report.Left, report.Begun = result.Left, result.Begun
+	var changed []affectedSegment
+	for _, c := range result.Changes {
+		a := RepairAction{Action: ActionRestore, Path: c.Path, Offset: c.Offset, Records: c.Records, Kept: c.Records,
+			Position: c.Position, Length: c.Length, Reason: c.Reason, Saved: c.Saved, Done: how.Execute && err == nil}
+		if c.Index {
+			a.Action, a.Kept = ActionIndex, 0
+		} else if c.Unconfirmed {
+			a.Action = ActionUnconfirmed
+		}
+		report.Actions = append(report.Actions, a)
+		changed = append(changed, affectedSegment{Pair: t.segments().Pair(c.Segment)})
+	}
+	// A preview of the other files would describe them as they are without the restored records.
+	if err == nil && len(result.Left) == 0 && (how.Execute || len(changed) == 0) {
+		err = t.repairDerived(ctx, how.Execute, &report)
+	}
+	if err == nil && how.Execute && searchable && len(changed) > 0 && len(report.Left) == 0 {
+		if err := t.indexAgain(ctx, changed, timeField); err != nil {
+			t.warn(fmt.Sprintf("the records are restored, but the search index is not: %v; run 'jlq index --search %s'", err, human.ShellPath(t.local.Path)))
+		}
+	}
+	report.Left, report.Done = append(report.Left, result.Gaps...), how.Execute && err == nil
+	return report, err
+}
+
+// restoreRecords runs the restore. It excludes erasures, because it could write the old bytes after one has passed.
+func (t *target) restoreRecords(ctx context.Context, from store.Location, how RepairOptions) (restore.Result, error) {
+	if how.Execute {
+		lock, err := t.lockErasures(ctx)
+		if err != nil {
+			return restore.Result{}, err
+		}
+		defer lock.Close() // The file is empty, and the lock ends even if this fails.
+	}
+	job := restore.Job{Set: t.segments(), From: from, Execute: how.Execute,
+		MaxLine: t.lineLimit(nil), Perm: t.opts.Mode.Perm(), Progress: t.opts.Progress, Warn: t.warn}
+	return job.Run(ctx)
+}
+
+// repairDerived runs an ordinary repair if that gives nothing up, and otherwise adds to report.Left what it would.
+func (t *target) repairDerived(ctx context.Context, execute bool, report *RepairReport) error {
+	checker := t.checker()
+	checker.Locked = true
+	r, err := checker.Repair(ctx, integrity.RepairOptions{})
+	if err != nil {
+		return err
+	}
+	left := slices.Concat(r.Left, r.Shifts)
+	for _, a := range r.Actions {
+		if givesUp(a) {
+			left = append(left, fmt.Sprintf("%s: from offset %d on: %s", a.Path, a.Offset, a.Reason))
+		}
+	}
+	if len(left) > 0 {
+		report.Left = left
+		return nil
+	}
+	if execute && len(r.Actions) > 0 {
+		r, err = checker.Repair(ctx, integrity.RepairOptions{Execute: true})
+		report.Left, report.Begun = r.Left, report.Begun || r.Begun
+	}
+	report.Actions = append(report.Actions, publicActions(r.Actions)...)
+	if err != nil {
+		return err
+	}
+	return repairSearch(ctx, t, execute, report)
+}
+
+// givesUp reports whether a accepts a loss or an edit, or forgets something.
+func givesUp(a integrity.Action) bool {
+	switch a.Action {
+	case ActionNewline, ActionIndex, ActionMeta, ActionRemove, ActionCompress, ActionHashes, ActionErase:
+		return false
+	case ActionPromise:
+		return a.Length > 0
+	case ActionChecksum:
+		return a.Cause != integrity.NoChecksum
+	}
+	return true
+}
 
 // String describes the action in one line, in the past tense if it is done.
 func (a RepairAction) String() string {
@@ -287,4 +567,19 @@ func (a RepairAction) String() string {
 		}
 	}
 	return a.Path + ": " + text
+}
+
+// restoreText describes an action that takes records from a copy.
+func (a RepairAction) restoreText(tense func(planned, done string) string) string {
+	text := fmt.Sprintf("%s, position %d: %s; ", human.RecordRange(a.Offset, max(a.Records, 1)), a.Position, a.Reason)
+	if a.Saved != "" {
+		text += fmt.Sprintf("%s %s in %s and ", tense("save", "saved"), human.Count(a.Length, "byte"), filepath.Base(a.Saved))
+	}
+	if a.Records == 0 && a.Length == 0 {
+		return text + tense("create", "created") + " an empty file"
+	}
+	if a.Records == 0 {
+		return text + tense("remove", "removed") + " the bytes"
+	}
+	return text + tense("restore", "restored") + " " + human.Count(a.Records, "record")
 }

@@ -5,10 +5,11 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"slices"
+	"math"
+	"strings"
+	"sync/atomic"
 	"time"
 
-	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/settings"
 )
 
@@ -74,21 +75,6 @@ type Retention struct {
 	MaxHeldAge   time.Duration
 }
 
-// HoldNothing is a [HoldFunc] that lets retention drop records that consumer
-// groups have not consumed.
-func HoldNothing() (holds []Hold, release func(), err error) { return nil, nil, nil }
-
-// HoldFunc returns the current holds on a log. They must not change until release
-// is called, which happens once the outcome of the trim is durable. release may
-// be nil.
-type HoldFunc func() (holds []Hold, release func(), err error)
-
-// Hold keeps the records from Offset on for the consumer called Name.
-type Hold struct {
-	Name   string `json:"name"`
-	Offset uint64 `json:"offset"`
-}
-
 // any reports whether any limit is set.
 func (r *Retention) any() bool {
 	return r.MaxBytes > 0 || r.MaxRecords > 0 || r.MaxSegments > 0 || r.MaxAge > 0
@@ -111,139 +97,218 @@ func (r *Retention) warnOfUnits(logger *slog.Logger, path string) {
 	settings.WarnOfUnit(logger, path, "MaxHeldAge", r.MaxHeldAge)
 }
 
-// TrimPolicy selects the segments that [Partition.ApplyTrim] drops: those below
-// Before, and those that exceed a limit of Retention.
-type TrimPolicy struct {
-	policyKey //lint:ignore U1000 private.Of uses it
-
-	// Before drops the segments whose records are all below this offset. 0 drops
-	// nothing, and math.MaxUint64 drops everything.
-	Before uint64
-	// Retention sets further limits. If its Hold is nil, the holds of
-	// [Options.Retention] apply, which default to the consumer groups.
-	Retention
-	// Force ignores holds, and proceeds even if they cannot be read.
-	Force bool
-	// Sign records in the history of an audit log that the key holder authorizes this trim.
-	// ApplyTrim then fails with [ErrNoKey] unless the partition has [Options.SigningKey].
-	// Do not sign limits that others can edit, such as those of [ReadConfig].
-	Sign bool
-
-	// beforeReason is why the segments that are not below Before are kept, if the caller derived Before from something else.
-	beforeReason string
-
-	routine bool // the trim must stay within the signed policy of an audit log
-	// brief makes the TrimPlan omit its reasons for keeping the segments that exceed no limit.
-	brief      bool
-	background bool            // this is background retention on a cluster, which may drop less to save reads
-	ctx        context.Context // interrupts the trim of a log without segments; nil means never
+// Hold keeps the records from Offset on for the consumer called Name.
+type Hold struct {
+	Name   string `json:"name"`
+	Offset uint64 `json:"offset"`
 }
 
-type (
-	policyKey     = private.Key[*privatePolicy]
-	privatePolicy TrimPolicy
-)
+// HoldFunc returns the current holds on a log. They must not change until release
+// is called, which happens once the outcome of the trim is durable. release may
+// be nil.
+type HoldFunc func() (holds []Hold, release func(), err error)
 
-func (*privatePolicy) Bind(p *TrimPolicy) *privatePolicy { return (*privatePolicy)(p) }
+// HoldNothing is a [HoldFunc] that lets retention drop records that consumer
+// groups have not consumed.
+func HoldNothing() (holds []Hold, release func(), err error) { return nil, nil, nil }
 
-// SetContext lets ctx interrupt the trim of a log without segments, such as one on a cluster. Such a trim may read many
-// records.
-func (p *privatePolicy) SetContext(ctx context.Context) { p.ctx = ctx }
-
-// SetBeforeReason sets the reason that a plan gives for a segment that Before keeps, such as "has newer records".
-func (p *privatePolicy) SetBeforeReason(reason string) { p.beforeReason = reason }
-
-// SetRoutine makes the trim drop only what the signed policy of an audit log allows, as background retention does.
-func (p *privatePolicy) SetRoutine() { p.routine = true }
-
-// Values of [TrimSegment.Action].
 const (
-	TrimDrop = "drop"
-	TrimKeep = "keep"
+	// retryRetention is the delay before a background job tries again, after it has failed or found
+	// segments held. Nothing signals that a hold was released, so retention polls.
+	retryRetention = 10 * time.Second
+
+	// maxAgeRound is the longest time between two checks of segment ages.
+	maxAgeRound = time.Minute
+
+	// storeRound is how long a writer on a cluster waits after an append before it applies
+	// retention, so that one round covers many appends. minStoreRound is the shortest time between
+	// two of its checks for expired records.
+	storeRound    = 5 * time.Second
+	minStoreRound = 250 * time.Millisecond
 )
 
-// TrimPlan lists the segments that a trim drops and keeps, with the reasons. Its
-// JSON keys are stable.
-type TrimPlan struct {
-	Done     bool          `json:"done"`           // segments were dropped; always false from PlanTrim
-	Start    uint64        `json:"start"`          // first retained offset before the trim
-	NewStart uint64        `json:"new_start"`      // first retained offset after the trim
-	Next     uint64        `json:"next"`           // offset of the next append
-	Segments []TrimSegment `json:"segments"`       // oldest first
-	Held     []Hold        `json:"held,omitempty"` // holds that keep segments from being dropped
-	Lost     []Loss        `json:"lost,omitempty"` // held records that are dropped
-	// Seals reports that the trim seals the active segment, to drop it now or in a later trim.
-	Seals bool `json:"seals,omitempty"`
-	// HoldsUnknown is the error from reading the holds, if Force ignored one.
-	HoldsUnknown string `json:"holds_unknown,omitempty"`
-	// Ranges reports that the log has no segments, as on a cluster. Segments then lists ranges
-	// of records. Their Bytes are estimates, which include the servers' overhead.
-	Ranges bool `json:"ranges,omitempty"`
-	// Unauthorized reports that the trim drops records of an audit log although its signed policy does not allow that
-	// and the trim is not signed. A strict verification then fails.
-	Unauthorized bool `json:"unauthorized,omitempty"`
-
-	awaitsPolicy bool // the trim stopped at a segment that the signed policy of an audit log keeps
-	overruled    bool // awaitsPolicy is set, and the trim's limits are stricter than the signed ones
-	misdated     bool // MaxAge keeps a segment because its file times are recent, although a later segment has expired
+// retainer applies retention and compression in the background. Both run in one loop, so that
+// compression spends no time on segments that retention is about to drop.
+type retainer struct {
+	*target
+	trimmer    *trimmer
+	compressor *compressor // nil without Options.Compress
+	appender   appender    // reports whether this writer has stored a record
+	configured Setting     // the options that came from the log's stored settings
+	wakeup     wakeup      // signaled after a roll or, in a log without segments, an append
+	started    bool        // the loop has begun its first round; read it only after the loop has ended
 }
 
-// Loss reports that a trim drops Records records, starting at Offset, that the
-// consumer called Name still needed.
-type Loss struct {
-	Name    string `json:"name"`
-	Offset  uint64 `json:"offset"`
-	Records uint64 `json:"records"`
-}
-
-// TrimSegment is one segment in a [TrimPlan].
-type TrimSegment struct {
-	Base       uint64    `json:"base"` // first offset
-	Records    uint64    `json:"records"`
-	Bytes      int64     `json:"bytes"`                // uncompressed size of the records file
-	LastAppend time.Time `json:"last_append,omitzero"` // the time from which Retention.MaxAge counts; zero if unknown
-	Active     bool      `json:"active,omitempty"`     // this is the active segment
-	Away       bool      `json:"away,omitempty"`       // the records file is missing
-	Action     string    `json:"action"`               // TrimDrop or TrimKeep
-	Reason     string    `json:"reason"`               // for display; the wording may change
-
-	// CompressedBytes is the size of the records file on disk if it is compressed, or else 0.
-	CompressedBytes int64 `json:"compressed_bytes,omitempty"`
-}
-
-// Dropped returns the totals of the segments that the plan drops.
-func (p *TrimPlan) Dropped() (segments int, records uint64, bytes int64) {
-	for i := range p.Segments {
-		if s := &p.Segments[i]; s.Action == TrimDrop {
-			segments++
-			records += s.Records
-			bytes += s.Bytes
+// run applies retention and compression to a local log until ctx ends. It runs a round at the
+// start, after each roll, and periodically if an age limit is set or work remains. After ctx has
+// ended, it applies retention once more.
+func (r *retainer) run(ctx context.Context) {
+	if !r.awaitUse(ctx.Done()) {
+		return
+	}
+	r.started = true
+	policy := TrimPolicy{Retention: r.opts.Retention, brief: true, routine: true}
+	for closing := false; ; {
+		wait := time.Duration(math.MaxInt64)
+		if policy.any() {
+			plan, err := r.trimmer.trim(&policy, false)
+			r.trimmer.logTrim(&plan, err)
+			if err != nil || len(plan.Held) > 0 || plan.awaitsPolicy {
+				wait = retryRetention
+			}
+		}
+		if closing {
+			return
+		}
+		if policy.MaxAge > 0 {
+			wait = min(wait, max(policy.MaxAge/8, time.Millisecond), maxAgeRound)
+		}
+		// Compression comes second, so that it spends no time on dropped segments.
+		if r.compressor != nil {
+			more, retry := r.compressor.round(ctx)
+			if more && ctx.Err() == nil {
+				continue
+			}
+			if retry {
+				wait = min(wait, retryRetention)
+			}
+		}
+		select {
+		case <-time.After(wait):
+		case <-r.wakeup:
+		case <-ctx.Done():
+			// Trim once more, so that what the log keeps does not depend on whether a round ran just before Close.
+			closing = true
 		}
 	}
-	return segments, records, bytes
 }
 
-// dropped returns the number of segments that the plan drops.
-func (p *TrimPlan) dropped() (n int) {
-	for n < len(p.Segments) && p.Segments[n].Action == TrimDrop {
-		n++
+// runStore applies the retention limits to a log on a cluster until ctx ends, and then once more.
+// It waits before its first round of trimming, so a short-lived writer trims only once, when it closes. Each round reads
+// the stored settings again, because a log can have too many writers to restart them all after a
+// limit is raised.
+func (r *retainer) runStore(ctx context.Context, limits Retention) {
+	if !r.awaitUse(ctx.Done()) {
+		return
 	}
-	return n
-}
-
-// prepend merges the plan of an earlier pass of the same trim into p, so that p reports everything
-// that both passes dropped.
-func (p *TrimPlan) prepend(earlier *TrimPlan) {
-	p.Done = true
-	p.Start = earlier.Start
-	p.Unauthorized = p.Unauthorized || earlier.Unauthorized
-	p.Segments = slices.Concat(earlier.Segments[:earlier.dropped()], p.Segments)
-	for _, l := range earlier.Lost {
-		if i := slices.IndexFunc(p.Lost, func(later Loss) bool { return later.Name == l.Name }); i >= 0 {
-			p.Lost[i].Offset = l.Offset
-			p.Lost[i].Records += l.Records
+	for wait := storeRound; ; {
+		if limits.MaxAge > 0 {
+			wait = min(wait, max(limits.MaxAge/8, minStoreRound), maxAgeRound)
+		}
+		due := time.After(wait)
+		select {
+		case <-due:
+		case <-ctx.Done():
+		case <-r.wakeup:
+			select {
+			case <-due:
+			case <-ctx.Done():
+			case <-time.After(storeRound):
+			}
+		}
+		last := ctx.Err() != nil
+		var plan TrimPlan
+		current, _, err := r.storeLimits()
+		if err != nil {
+			r.trimmer.stats.countTrim(&plan, err)
 		} else {
-			p.Lost = append(p.Lost, l)
+			limits = current
+			if limits.any() {
+				plan, err = r.trimmer.trim(&TrimPolicy{Retention: limits, brief: true, background: true, routine: true}, false)
+			}
 		}
+		r.trimmer.logTrim(&plan, err)
+		if last {
+			return
+		}
+		wait = math.MaxInt64
+		if err != nil || len(plan.Held) > 0 || plan.awaitsPolicy {
+			wait = retryRetention
+		}
+	}
+}
+
+// idleStart is how long a writer that has appended nothing waits before it applies the retention and compression of the
+// log's stored settings. If it waited indefinitely, the records of an idle service would never expire.
+const idleStart = time.Minute
+
+// SetTopicUsed makes used count like an append to this log. Short-lived writers of a topic would otherwise never trim
+// a partition that gets no more records.
+func (o *privateOptions) SetTopicUsed(used *atomic.Bool) { o.topicUsed = used }
+
+// awaitUse blocks until background retention and compression may start. If they come from stored
+// settings, that is once this writer has stored a record or has been open for idleStart, so a
+// program that fails to append drops nothing. It returns false if quit is closed before then. It
+// polls, so that it adds no work to appends.
+func (r *retainer) awaitUse(quit <-chan struct{}) bool {
+	if r.configured&^(SegmentLimits|SettingSearchIndex) == 0 {
+		return true
+	}
+	used := func() bool {
+		return r.appender.Stats().Records > 0 || r.opts.topicUsed != nil && r.opts.topicUsed.Load()
+	}
+	idle := time.After(idleStart)
+	for delay := time.Millisecond; !used(); delay = min(2*delay, time.Second) {
+		select {
+		case <-time.After(delay):
+		case <-idle:
+			return true
+		case <-quit:
+			// The statistics omit buffered records, so flush them and look again. If that fails, Close reports the error.
+			return used() || r.opts.Sync == SyncBuffered && r.appender.Sync() == nil && used()
+		}
+	}
+	return true
+}
+
+// trimNotices lists the lasting conditions that keep a background trim from dropping segments. They are saved so that
+// each is logged only when it changes.
+type trimNotices struct {
+	err     string // the error of the trim; "" if it succeeded
+	holders string // the names of the consumers that hold segments
+	// misdated is set if a segment is kept because its files were modified recently, although a later segment has
+	// expired.
+	misdated bool
+	// overruled is set if the signed policy of an audit log keeps segments that the retention limits would drop.
+	overruled bool
+}
+
+// logTrim logs the outcome of a background trim. It logs a lasting condition, such as an error or a consumer that still
+// needs old segments, only if that differs from the previous trim.
+func (t *trimmer) logTrim(plan *TrimPlan, err error) {
+	logger := t.opts.Logger
+	if plan.Done {
+		segments, records, bytes := plan.Dropped()
+		logger.Debug("retention dropped segments", "log", t.local.Path,
+			"segments", segments, "records", records, "bytes", bytes, "start", plan.NewStart)
+		if plan.Unauthorized && !t.warnedUnsigned.Swap(true) {
+			logger.Warn("retention dropped records without a signed policy, so 'jlq verify --strict' fails; see --signing-key in 'jlq help config'", "log", t.local.Path)
+		}
+		for _, l := range plan.Lost {
+			logger.Warn("retention dropped records that were still needed", "log", t.local.Path,
+				"by", l.Name, "offset", l.Offset, "records", l.Records)
+		}
+	}
+	var names []string
+	for _, h := range plan.Held {
+		names = append(names, h.Name)
+	}
+	now := trimNotices{err: errorText(err), holders: strings.Join(names, ", "), misdated: plan.misdated, overruled: plan.overruled}
+	t.loggedMu.Lock()
+	before := t.logged
+	t.logged = now
+	t.loggedMu.Unlock()
+	if now.overruled && !before.overruled {
+		logger.Warn("retention keeps segments, because its limits are stricter than the signed policy; run 'jlq config' for details", "log", t.local.Path, "base", plan.NewStart)
+	}
+	if now.misdated && !before.misdated {
+		logger.Warn("retention keeps expired segments, because an earlier segment has newer files; run 'jlq trim' for details",
+			"log", t.local.Path, "base", plan.NewStart)
+	}
+	if now.holders != before.holders && now.holders != "" {
+		logger.Info("retention keeps segments that are still needed", "log", t.local.Path, "by", now.holders)
+	}
+	if now.err != before.err && err != nil {
+		logger.Warn("retention could not drop segments and will retry", "log", t.local.Path, "error", err)
 	}
 }

@@ -37,32 +37,6 @@ func (p *Partition) Roll() error {
 	return err
 }
 
-// hasSegmentLimit reports whether segments are limited in records, bytes or age, so that the log rolls by itself.
-func (o *Options) hasSegmentLimit() bool {
-	return o.SegmentRecords > 0 || o.SegmentBytes > 0 || o.SegmentAge > 0
-}
-
-// deriveSegmentLimits adds the segment limits that the retention limits need.
-func (o *Options) deriveSegmentLimits() {
-	r := &o.Retention
-	o.SegmentBytes, o.SegmentRecords, o.SegmentAge = settings.Values{
-		SegmentBytes: o.SegmentBytes, SegmentRecords: o.SegmentRecords, SegmentAge: o.SegmentAge,
-		MaxBytes: r.MaxBytes, MaxRecords: r.MaxRecords, MaxSegments: r.MaxSegments, MaxAge: r.MaxAge,
-	}.SegmentLimits()
-}
-
-// activeSince returns when the active segment was started, or zero if that is unknown. Until the first roll,
-// partition.json may lack that time. The segment is then as old as the log's ID. A wrong time can only move a roll,
-// because retention counts from the last append.
-func (t *target) activeSince(meta segment.Meta) time.Time {
-	if meta.Created.IsZero() {
-		if id, err := t.opts.FS.Stat(filepath.Join(t.local.Path, filename.ID)); err == nil {
-			return id.ModTime
-		}
-	}
-	return meta.Created
-}
-
 // nextSegment durably creates the segment that starts at offset base, names it in partition.json,
 // and closes and unlocks old. The writer has already synced old. In an audit log, the records of
 // old are signed first. After an error, old is still the active segment, unless the error matches
@@ -162,4 +136,30 @@ func (o *fileOwner) logDeferredRoll(err error) {
 	}
 	o.rollError = err.Error()
 	o.opts.Logger.Warn("cannot create the next segment; appends continue in the current one", "log", o.local.Path, "error", err)
+}
+
+// hasSegmentLimit reports whether segments are limited in records, bytes or age, so that the log rolls by itself.
+func (o *Options) hasSegmentLimit() bool {
+	return o.SegmentRecords > 0 || o.SegmentBytes > 0 || o.SegmentAge > 0
+}
+
+// deriveSegmentLimits adds the segment limits that the retention limits need.
+func (o *Options) deriveSegmentLimits() {
+	r := &o.Retention
+	o.SegmentBytes, o.SegmentRecords, o.SegmentAge = settings.Values{
+		SegmentBytes: o.SegmentBytes, SegmentRecords: o.SegmentRecords, SegmentAge: o.SegmentAge,
+		MaxBytes: r.MaxBytes, MaxRecords: r.MaxRecords, MaxSegments: r.MaxSegments, MaxAge: r.MaxAge,
+	}.SegmentLimits()
+}
+
+// activeSince returns when the active segment was started, or zero if that is unknown. Until the first roll,
+// partition.json may lack that time. The segment is then as old as the log's ID. A wrong time can only move a roll,
+// because retention counts from the last append.
+func (t *target) activeSince(meta segment.Meta) time.Time {
+	if meta.Created.IsZero() {
+		if id, err := t.opts.FS.Stat(filepath.Join(t.local.Path, filename.ID)); err == nil {
+			return id.ModTime
+		}
+	}
+	return meta.Created
 }

@@ -1,9 +1,12 @@
 package partition
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
+	"math/rand/v2"
+	"sync"
 	"time"
 
 	"example.com/jlq/internal/storage/hooks"
@@ -19,17 +22,6 @@ func (o *Options) checkShared() error {
 		return fmt.Errorf("%w: a shared log cannot use SyncBuffered, because other processes cannot see buffered records; use another sync mode", fs.ErrInvalid)
 	}
 	return nil
-}
-
-// releaseOnError wraps try so that it releases all locks if it fails.
-func (o *fileOwner) releaseOnError(try func() error) func() error {
-	return func() error {
-		err := try()
-		if err != nil {
-			err = errors.Join(err, o.locks.Release())
-		}
-		return err
-	}
 }
 
 // lockShared takes the locks for one batch of a shared writer, and returns the current end of the
@@ -78,43 +70,6 @@ func (o *fileOwner) lockShared(active *segment.Active) (taken hooks.Taken, err e
 	return taken, err
 }
 
-// refuseEmptied returns an error if Options.NoCreate is set and the files of the partition were
-// deleted while it was open. Recovery would otherwise begin a new log there, without the settings of the old
-// one.
-func (o *fileOwner) refuseEmptied() error {
-	if o.local.Plain || !o.opts.NoCreate {
-		return nil
-	}
-	if meta, err := o.readMeta(); err != nil || meta != nil && meta.Synced != (segment.Boundary{}) {
-		return err // If partition.json names synced records, recovery reports their loss instead of beginning a new log.
-	}
-	if found, err := o.segments().List(); err != nil || len(found) > 0 {
-		return err
-	}
-	return o.loc.Error("append", fmt.Errorf("the files of the log were deleted: %w", fs.ErrNotExist))
-}
-
-// saveChecksums saves the checksums that a shared writer holds in memory, unless
-// another process has sealed or repaired the segment.
-func (o *fileOwner) saveChecksums(active *segment.Active) error {
-	if o.local.Plain || active.End() == 0 || active.CheckIndexName() != nil {
-		return nil
-	}
-	if meta, err := o.readMeta(); meta == nil || meta.Synced.Base != active.Base {
-		return err
-	}
-	if o.opts.Sync != SyncAlways {
-		if err := active.SyncRecords(); err != nil {
-			return err // the next batch runs recovery, which rewrites the unsynced bytes
-		}
-	}
-	active.StageChecksums(o.live.Next())
-	if err := active.SaveChecksums(false); err != nil {
-		o.warn(err.Error())
-	}
-	return nil
-}
-
 // unlockShared releases the locks after a batch of a shared writer. In an audit log, it first signs
 // the batch.
 func (o *fileOwner) unlockShared() {
@@ -132,6 +87,17 @@ func (o *fileOwner) unlockShared() {
 func (o *fileOwner) retire(old *segment.Active) {
 	if err := old.Close(); err != nil {
 		o.opts.Logger.Warn("the files of a segment could not be closed", "log", o.local.Path, "base", old.Base, "error", err)
+	}
+}
+
+// releaseOnError wraps try so that it releases all locks if it fails.
+func (o *fileOwner) releaseOnError(try func() error) func() error {
+	return func() error {
+		err := try()
+		if err != nil {
+			err = errors.Join(err, o.locks.Release())
+		}
+		return err
 	}
 }
 
@@ -211,6 +177,15 @@ func (o *fileOwner) lockDir(active *segment.Active, taken *hooks.Taken) (ok bool
 	return active.LockedBy(&o.locks) == nil, nil
 }
 
+// metaMatches reports whether meta, the content of partition.json, names active as the active
+// segment and records this writer's modes. If it did not, a later recovery would assume the wrong
+// guarantees for this writer's records.
+func (o *fileOwner) metaMatches(meta *segment.Meta, active *segment.Active) bool {
+	mode := o.mode()
+	return meta.Sync == mode.Sync && meta.Validate == mode.Validate && meta.Batch >= mode.Batch &&
+		meta.Audit == mode.Audit && meta.Synced.Base == active.Base
+}
+
 // lockFile locks a file. ok is false if the file does not exist.
 func (o *fileOwner) lockFile(name string) (ok bool, err error) {
 	err = o.locks.Take(o.opts.FS, name)
@@ -220,11 +195,136 @@ func (o *fileOwner) lockFile(name string) (ok bool, err error) {
 	return err == nil, err
 }
 
-// metaMatches reports whether meta, the content of partition.json, names active as the active
-// segment and records this writer's modes. If it did not, a later recovery would assume the wrong
-// guarantees for this writer's records.
-func (o *fileOwner) metaMatches(meta *segment.Meta, active *segment.Active) bool {
-	mode := o.mode()
-	return meta.Sync == mode.Sync && meta.Validate == mode.Validate && meta.Batch >= mode.Batch &&
-		meta.Audit == mode.Audit && meta.Synced.Base == active.Base
+// refuseEmptied returns an error if Options.NoCreate is set and the files of the partition were
+// deleted while it was open. Recovery would otherwise begin a new log there, without the settings of the old
+// one.
+func (o *fileOwner) refuseEmptied() error {
+	if o.local.Plain || !o.opts.NoCreate {
+		return nil
+	}
+	if meta, err := o.readMeta(); err != nil || meta != nil && meta.Synced != (segment.Boundary{}) {
+		return err // If partition.json names synced records, recovery reports their loss instead of beginning a new log.
+	}
+	if found, err := o.segments().List(); err != nil || len(found) > 0 {
+		return err
+	}
+	return o.loc.Error("append", fmt.Errorf("the files of the log were deleted: %w", fs.ErrNotExist))
+}
+
+// saveChecksums saves the checksums that a shared writer holds in memory, unless
+// another process has sealed or repaired the segment.
+func (o *fileOwner) saveChecksums(active *segment.Active) error {
+	if o.local.Plain || active.End() == 0 || active.CheckIndexName() != nil {
+		return nil
+	}
+	if meta, err := o.readMeta(); meta == nil || meta.Synced.Base != active.Base {
+		return err
+	}
+	if o.opts.Sync != SyncAlways {
+		if err := active.SyncRecords(); err != nil {
+			return err // the next batch runs recovery, which rewrites the unsynced bytes
+		}
+	}
+	active.StageChecksums(o.live.Next())
+	if err := active.SaveChecksums(false); err != nil {
+		o.warn(err.Error())
+	}
+	return nil
+}
+
+const (
+	// defaultLockWait is the default of Options.LockWait. It is longer than any batch takes, even
+	// on a disk that stalls.
+	defaultLockWait = time.Minute
+
+	// pollLock is the interval between attempts to lock. Writers poll because a
+	// blocking lock call cannot be canceled.
+	pollLock = 500 * time.Microsecond
+	// pollLong replaces pollLock after longWait, because by then the holder is probably a writer that keeps the lock, not
+	// one that takes it for each batch.
+	pollLong = 5 * time.Millisecond
+	longWait = time.Second
+
+	// contentionWindow is how long another writer is assumed to be waiting after it
+	// was last seen.
+	contentionWindow = 100 * time.Millisecond
+	// yieldInterval is how often a writer leaves the lock free even if it has seen no other writer.
+	// Other writers are noticed only once they have had the lock, so without this pause one could wait forever.
+	yieldInterval = 100 * time.Millisecond
+
+	// closeWait is how long a writer that is closing still waits for the lock. It is short, because
+	// Close can finish without the lock.
+	closeWait = 20 * time.Millisecond
+)
+
+// handoff passes the lock of a shared log fairly between processes. A free lock goes
+// to the first caller, which is nearly always the process that just released it. Under
+// contention, that process therefore pauses for one poll interval. There is no queue,
+// so a process that dies needs no cleanup.
+//
+// Only stop is safe for concurrent use.
+type handoff struct {
+	timeout    time.Duration // how long to wait for the lock; negative means no limit
+	onLongWait func(error)   // is called once in a wait that has lasted longWait
+	quit       chan struct{} // is closed by stop
+	stop       func()        // ends current and future waits
+
+	released time.Time // when this process last released the lock
+	paused   time.Time // when it last left the lock free for a poll interval
+	// contended is when this process last noticed another writer, by finding the lock taken or records that it had not
+	// written.
+	contended time.Time
+}
+
+func newHandoff(timeout time.Duration, onLongWait func(error)) *handoff {
+	h := &handoff{timeout: cmp.Or(timeout, defaultLockWait), onLongWait: onLongWait, quit: make(chan struct{})}
+	h.stop = sync.OnceFunc(func() { close(h.quit) })
+	return h
+}
+
+// wait calls try, which attempts to take the lock, until it returns anything but ErrLocked or the
+// timeout expires. If this process has only just released the lock, wait may first pause to let
+// another one take it.
+func (h *handoff) wait(try func() error) error {
+	if now := time.Now(); now.Sub(h.released) >= pollLock {
+		h.paused = now
+	} else if now.Sub(h.contended) < contentionWindow || now.Sub(h.paused) >= yieldInterval {
+		h.sleep(pollLock)
+		h.paused = time.Now()
+	}
+	begin, reported := time.Now(), false
+	for {
+		err := try()
+		if !errors.Is(err, ErrLocked) {
+			return err
+		}
+		waited := time.Since(begin)
+		delay := pollLock/2 + rand.N(pollLock/2) // a random delay keeps waiting processes from polling in step
+		if waited >= longWait {
+			if !reported {
+				h.onLongWait(err)
+			}
+			delay = pollLong
+			reported = true
+		}
+		h.contended = time.Now()
+		switch stopped := !h.sleep(delay); {
+		case stopped && waited >= closeWait:
+			return fmt.Errorf("%w; %w", errClosed, err)
+		case stopped:
+			time.Sleep(pollLock)
+		case h.timeout >= 0 && waited >= h.timeout:
+			return fmt.Errorf("%w; timed out after %v", err, h.timeout)
+		}
+	}
+}
+
+// sleep waits for d. It returns false as soon as stop has been called.
+func (h *handoff) sleep(d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-h.quit:
+		return false
+	}
 }

@@ -1,13 +1,13 @@
 package partition
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
-	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
@@ -68,6 +68,51 @@ func (p *Partition) ApplyTrim(policy TrimPolicy) (TrimPlan, error) {
 	policy.warnOfUnits(p.opts.Logger, p.loc.String())
 	return p.trimmer.trim(&policy, true)
 }
+
+// TrimPolicy selects the segments that [Partition.ApplyTrim] drops: those below
+// Before, and those that exceed a limit of Retention.
+type TrimPolicy struct {
+	policyKey //lint:ignore U1000 private.Of uses it
+
+	// Before drops the segments whose records are all below this offset. 0 drops
+	// nothing, and math.MaxUint64 drops everything.
+	Before uint64
+	// Retention sets further limits. If its Hold is nil, the holds of
+	// [Options.Retention] apply, which default to the consumer groups.
+	Retention
+	// Force ignores holds, and proceeds even if they cannot be read.
+	Force bool
+	// Sign records in the history of an audit log that the key holder authorizes this trim.
+	// ApplyTrim then fails with [ErrNoKey] unless the partition has [Options.SigningKey].
+	// Do not sign limits that others can edit, such as those of [ReadConfig].
+	Sign bool
+
+	// beforeReason is why the segments that are not below Before are kept, if the caller derived Before from something else.
+	beforeReason string
+
+	routine bool // the trim must stay within the signed policy of an audit log
+	// brief makes the TrimPlan omit its reasons for keeping the segments that exceed no limit.
+	brief      bool
+	background bool            // this is background retention on a cluster, which may drop less to save reads
+	ctx        context.Context // interrupts the trim of a log without segments; nil means never
+}
+
+type (
+	policyKey     = private.Key[*privatePolicy]
+	privatePolicy TrimPolicy
+)
+
+func (*privatePolicy) Bind(p *TrimPolicy) *privatePolicy { return (*privatePolicy)(p) }
+
+// SetContext lets ctx interrupt the trim of a log without segments, such as one on a cluster. Such a trim may read many
+// records.
+func (p *privatePolicy) SetContext(ctx context.Context) { p.ctx = ctx }
+
+// SetBeforeReason sets the reason that a plan gives for a segment that Before keeps, such as "has newer records".
+func (p *privatePolicy) SetBeforeReason(reason string) { p.beforeReason = reason }
+
+// SetRoutine makes the trim drop only what the signed policy of an audit log allows, as background retention does.
+func (p *privatePolicy) SetRoutine() { p.routine = true }
 
 // trimmer plans and applies the trims of one log, both explicit ones and those of background
 // retention. It is safe for concurrent use.
@@ -297,64 +342,121 @@ func (t *trimmer) raiseStart(turn writer.Turn, policy *TrimPolicy, holds []Hold,
 	return plan, errors.Join(sealErr, t.audit.signing.observeStart(plan.NewStart), t.log.Refresh())
 }
 
-// planTrim returns the plan for trimming a local log with policy and holds. The plan may include
-// the active segment only if seal is set.
-func (t *trimmer) planTrim(policy *TrimPolicy, holds []Hold, seal bool) (TrimPlan, error) {
-	for {
-		log, err := t.snapshot()
-		if err != nil {
-			return TrimPlan{}, err
-		}
-		if policy.Before > log.next && policy.Before != math.MaxUint64 {
-			return TrimPlan{}, &RangeError{Offset: policy.Before, Start: log.start, Next: log.next}
-		}
-		d := trimPlanner{policy: policy, log: log, holds: holds, now: time.Now(), seal: seal}
-		c, err := t.audit.checkpoint()
-		if err != nil {
-			return TrimPlan{}, err
-		}
-		d.authority, err = t.trimAuthority(c, policy)
-		if err != nil {
-			return TrimPlan{}, err
-		}
-		if t.audit.signing == nil {
-			// Without the signing key, unsigned records must be kept. A writer with the key needs no such
-			// limit, because it signs each segment when it seals it.
-			d.signed = c
-			if d.signed == nil && t.opts.mirror.audit {
-				// This log copies an audit log, and has no checkpoint yet. An empty one keeps every record, because
-				// each must be hashed before it is dropped.
-				d.signed = &merkle.Checkpoint{}
-			}
-		}
-		plan := d.plan()
-		if seal && plan.dropped() == len(log.segs)-1 {
-			// Only the active segment is kept, so its age matters. A dry run also works if partition.json is damaged,
-			// which the reader has reported.
-			meta, _, err := segment.ReadMeta(t.opts.FS, t.local.Path)
-			if _, damaged := errors.AsType[*segment.CorruptError](err); err != nil && !damaged {
-				return TrimPlan{}, err
-			}
-			d.activeSince = t.activeSince(meta)
-			plan = d.plan()
-		}
-
-		// A user may have touched or replaced a sealed segment since its size and time were cached.
-		// Check the dropped segments and the first one that is kept, and plan again if any has
-		// changed.
-		stale := false
-		for _, old := range log.segs[:min(plan.dropped()+1, len(log.segs))] {
-			if !old.cached {
-				continue
-			}
-			s := old
-			if err := t.statSegment(&s); err != nil {
-				return plan, err
-			}
-			stale = stale || s.missing || s.indexed != old.indexed || s.bytes != old.bytes || !s.last.Equal(old.last)
-		}
-		if !stale {
-			return plan, nil
+// commitTrim records the new start offset and the dropped segments in partition.json. In an audit
+// log, it first saves the edge: the hashes of dropped records that later proofs need. On a full
+// disk, it postpones saving the edge until the segments are removed, and frees space by deleting their checksums,
+// their search indexes and finally one index. If commitTrim still fails for lack of space, every record can still be
+// read and verified.
+//
+// The effect of a power loss on a full disk, after each step:
+//
+//	removing checksums, search indexes  the log is complete without them
+//	overwriting one index               reading that segment fails until the next trim or repair
+//	renaming it to partition.json       the trim is committed; the hash files stand in for the edge
+func (t *trimmer) commitTrim(plan *TrimPlan) error {
+	// Otherwise a power loss could keep the trim, but undo the checkpoint that allows it.
+	if err := t.postponed.run(); err != nil {
+		return err
+	}
+	// Check the stored hashes of an audit log, because they cannot be rebuilt once their records
+	// are gone. Skip the check if a segment is missing: its hashes cannot be rebuilt anyway, and a trim is how the
+	// user gets rid of it.
+	if !slices.ContainsFunc(plan.Segments, func(s TrimSegment) bool { return s.Away }) {
+		if err := t.audit.withTree(func(tree *merkle.Tree) error { return tree.CheckTrim(plan.Start, plan.NewStart) }); err != nil {
+			return fmt.Errorf("nothing was dropped: %w", err)
 		}
 	}
+	if err := t.saveEdge(plan.NewStart); err == nil {
+		t.savedEdge = plan.NewStart
+	} else if !vfs.IsDiskFull(err) {
+		return err
+	}
+	// The list of dropped segments starts at m.Start if that is lower than the plan's start. This happens if an
+	// earlier trim replaced partition.json and then failed, and its segments still have to be removed.
+	drop := func(m *segment.Meta) { *m = m.WithTrim(min(m.Start, plan.Segments[0].Base), plan.NewStart) }
+	set, dropped := t.segments(), plan.Segments[:plan.dropped()]
+	err := t.meta.change(drop)
+	for i := 0; i < len(dropped) && vfs.IsDiskFull(err); i++ {
+		if removeErr := set.RemoveOptional(set.Pair(dropped[i].Base)); removeErr != nil {
+			return errors.Join(err, removeErr)
+		}
+		err = t.meta.change(drop)
+	}
+	if !vfs.IsDiskFull(err) {
+		return err
+	}
+	// As a last resort, overwrite the index of a dropped segment with the new partition.json.
+	// Removing the index instead might gain nothing, because freed space can go to another process
+	// or to the blocks that are reserved for root, and the segment would then be unreadable.
+	for _, s := range dropped {
+		index := set.Pair(s.Base).Index
+		info, statErr := t.opts.FS.Lstat(index)
+		if ignoreMissing(statErr) != nil {
+			return errors.Join(err, statErr)
+		}
+		// A file with a second hard link is not overwritten, because that link may belong to a backup.
+		if statErr == nil && info.Mode.IsRegular() && info.Size > 0 && info.Links == 1 {
+			err = t.meta.changeOver(index, drop)
+			break
+		}
+	}
+	if vfs.IsDiskFull(err) {
+		err = fmt.Errorf("nothing was dropped: %w; free a few kilobytes on this file system and trim again", err)
+	}
+	return err
+}
+
+// saveEdge durably saves the hashes of the records below offset start that proofs of later records
+// need. It does nothing unless the log is an audit log.
+func (t *trimmer) saveEdge(start uint64) error {
+	return t.audit.withTree(func(tree *merkle.Tree) error { return tree.SaveEdge(start, t.opts.Mode.Perm()) })
+}
+
+// removeDropped removes the segments that partition.json lists as dropped, oldest
+// first. It then clears the list, so that segments which a user restores later are
+// not mistaken for leftovers. Quarantine files (BASE.torn-POSITION) are kept.
+//
+// The effect of a power loss before each step:
+//
+//	an unlink           the next Open removes the file
+//	saving edge hashes  the hash files still exist; the next Open saves them
+//	the directory sync  any unlink may be undone; the next Open repeats it
+//	clearing the list   the next Open finds nothing to remove
+func (t *trimmer) removeDropped() (removed int, err error) {
+	meta := t.meta.current()
+	hasEdge := t.savedEdge == meta.Start
+	t.savedEdge = 0 // another shared writer may replace the saved hashes before the next call
+	if meta.Dropping == (segment.Span{}) {
+		return 0, nil
+	}
+	found, err := t.segments().List()
+	if err != nil {
+		return 0, err
+	}
+	var errs []error // one busy file must not block the others
+	for _, f := range meta.Dropped(found) {
+		if err := t.segments().Remove(f); err != nil {
+			errs = append(errs, err)
+		} else {
+			removed++
+		}
+	}
+	if len(errs) > 0 {
+		return removed, errors.Join(errs...)
+	}
+	// Remove the hash files of an audit log last. Those hashes that later proofs need must be saved
+	// first, and a full disk may have room for that only now.
+	if !hasEdge {
+		if err := t.saveEdge(meta.Start); err != nil {
+			return removed, err
+		}
+	}
+	err = t.audit.withTree(func(tree *merkle.Tree) error { return tree.RemoveEdges(meta.Start) })
+	if err := errors.Join(err, t.segments().RemoveHashes(meta.Dropping)); err != nil {
+		return removed, err
+	}
+	if err := t.opts.FS.SyncDir(t.local.Path); err != nil {
+		return removed, err
+	}
+	return removed, t.meta.change(func(m *segment.Meta) { m.Dropping = segment.Span{} })
 }

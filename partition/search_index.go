@@ -4,18 +4,15 @@ import (
 	"context"
 	"errors"
 	"runtime"
+	"slices"
 	"time"
 
+	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/skipindex"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/reader"
 )
-
-// SearchIndexStats counts the work of [Options.SearchIndex] since the partition was opened.
-type SearchIndexStats struct {
-	Records uint64 `json:"records"`         // records added to the search index
-	Error   string `json:"error,omitempty"` // error of the last update of the search index, if any
-}
 
 const (
 	// searchPoll is the shortest time between two updates of the search index. The indexer polls the size of the active
@@ -42,34 +39,6 @@ type indexer struct {
 	unfinished bool       // the last update failed or was interrupted
 }
 
-// roundedEnd is the end of the log, rounded down to a multiple of skipindex.BlockBytes. The indexer
-// runs when this value changes. It depends only on the files, so the small appends of many
-// short-lived writers add up and eventually change it.
-type roundedEnd struct {
-	base   uint64 // the first offset of the active segment
-	blocks int64  // its size, in units of skipindex.BlockBytes
-}
-
-// logEnd returns the current end of the log.
-func (x *indexer) logEnd() roundedEnd {
-	pair := x.segments().Pair(x.live.Base())
-	// An error is ignored and gives a size of 0. The end then seems to have changed, so an update runs and reports the error.
-	info, _ := x.segments().StatActive(pair)
-	return roundedEnd{pair.Base, info.Size / skipindex.BlockBytes}
-}
-
-// due reports whether the search index needs an update: the last one is unfinished, the log has
-// grown, or the active segment has no search index. An update reads the search index of every
-// segment, so running one regardless would dominate the cost of appending one record to a large
-// log.
-func (x *indexer) due() bool {
-	if x.unfinished || x.logEnd() != x.lastEnd {
-		return true
-	}
-	_, err := x.opts.FS.Lstat(x.segments().Pair(x.lastEnd.base).Search())
-	return err != nil
-}
-
 // run keeps the search index up to date until ctx ends.
 func (x *indexer) run(ctx context.Context) {
 	for wait, first := searchPoll, true; ; first = false {
@@ -91,6 +60,34 @@ func (x *indexer) run(ctx context.Context) {
 			wait = min(max(wait, 4*time.Since(begun)), retryRetention)
 		}
 	}
+}
+
+// due reports whether the search index needs an update: the last one is unfinished, the log has
+// grown, or the active segment has no search index. An update reads the search index of every
+// segment, so running one regardless would dominate the cost of appending one record to a large
+// log.
+func (x *indexer) due() bool {
+	if x.unfinished || x.logEnd() != x.lastEnd {
+		return true
+	}
+	_, err := x.opts.FS.Lstat(x.segments().Pair(x.lastEnd.base).Search())
+	return err != nil
+}
+
+// roundedEnd is the end of the log, rounded down to a multiple of skipindex.BlockBytes. The indexer
+// runs when this value changes. It depends only on the files, so the small appends of many
+// short-lived writers add up and eventually change it.
+type roundedEnd struct {
+	base   uint64 // the first offset of the active segment
+	blocks int64  // its size, in units of skipindex.BlockBytes
+}
+
+// logEnd returns the current end of the log.
+func (x *indexer) logEnd() roundedEnd {
+	pair := x.segments().Pair(x.live.Base())
+	// An error is ignored and gives a size of 0. The end then seems to have changed, so an update runs and reports the error.
+	info, _ := x.segments().StatActive(pair)
+	return roundedEnd{pair.Base, info.Size / skipindex.BlockBytes}
 }
 
 // round updates the search index with the given number of workers, and records and logs the
@@ -143,4 +140,37 @@ func (x *indexer) finish() {
 	if x.round(ctx, 2) != nil {
 		x.opts.Logger.Info("the search index is incomplete; later writers continue it, or run 'jlq index --search'", "log", x.local.Path)
 	}
+}
+
+// searchSettings reports whether the log has a search index, and for which time field.
+func (t *target) searchSettings() (timeField string, searchable bool, err error) {
+	if searchable, err = t.hasSearchIndex(); !searchable {
+		return "", false, err
+	}
+	log, err := reader.Open(t.local.Path, t.opts.reader())
+	if err != nil {
+		return "", false, err
+	}
+	return skipindex.TimeField(t.opts.FS, log), true, log.Close()
+}
+
+// hasSearchIndex reports whether any segment has a search index.
+func (t *target) hasSearchIndex() (bool, error) {
+	if !vfs.IsOS(t.opts.FS) { // queries use a search index only on the real file system
+		return false, nil
+	}
+	names, err := t.opts.FS.List(t.local.Path)
+	return slices.ContainsFunc(names, func(name string) bool { return filename.Classify(name).Kind == filename.Search }), err
+}
+
+// indexAgain builds the search index of the given segments, and reads no other.
+func (t *target) indexAgain(ctx context.Context, segments []affectedSegment, timeField string) error {
+	log, err := reader.Open(t.local.Path, t.opts.reader())
+	if err != nil {
+		return err
+	}
+	_, err = skipindex.Update(ctx, log, &skipindex.Options{TimeField: timeField, Workers: 1, FS: t.opts.FS, Only: func(base uint64) bool {
+		return slices.ContainsFunc(segments, func(s affectedSegment) bool { return s.Base == base })
+	}})
+	return errors.Join(err, log.Close())
 }
