@@ -1,4 +1,4 @@
-package partition_test
+package partition
 
 import (
 	"fmt"
@@ -12,14 +12,13 @@ import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/internal/storage/erasure"
-	"example.com/jlq/partition"
 )
 
 func TestEraseKeepsOtherRecords(t *testing.T) {
 	for _, compressed := range []bool{false, true} {
 		t.Run(fmt.Sprint("compressed=", compressed), func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "log")
-			p, err := partition.Open(dir, &partition.Options{SegmentRecords: 3000, Sync: partition.SyncOS, FS: nosync.FS})
+			p, err := Open(dir, &Options{SegmentRecords: 3000, Sync: SyncOS, FS: nosync.FS})
 			require.NoError(t, err)
 			var want []string
 			for i := range 7000 {
@@ -29,7 +28,7 @@ func TestEraseKeepsOtherRecords(t *testing.T) {
 			require.NoError(t, err)
 			require.NoError(t, p.Close())
 			if compressed {
-				_, err = partition.Compress(t.Context(), dir, nil, partition.CompressOptions{})
+				_, err = Compress(t.Context(), dir, nil, CompressOptions{})
 				require.NoError(t, err)
 			}
 
@@ -37,7 +36,7 @@ func TestEraseKeepsOtherRecords(t *testing.T) {
 				Records: []erasure.Range{{From: 0, To: 1}, {From: 2000, To: 3002}, {From: 6999, To: 7000}},
 				Masks:   []erasure.Mask{{Offset: 5000, Start: 9, End: 15}},
 			}
-			_, err = private.Of(&partition.Options{}).Erase(t.Context(), dir, e)
+			_, err = private.Of(&Options{}).Erase(t.Context(), dir, e)
 			require.NoError(t, err)
 
 			for _, r := range e.Records {
@@ -46,7 +45,7 @@ func TestEraseKeepsOtherRecords(t *testing.T) {
 				}
 			}
 			want[5000] = strings.Replace(want[5000], "secret", "******", 1)
-			p, err = partition.OpenReader(dir, nil)
+			p, err = OpenReader(dir, nil)
 			require.NoError(t, err)
 			defer p.Close()
 			r := p.Reader(0)
