@@ -6,8 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -40,23 +40,6 @@ func appendPayments(t *testing.T, p *Partition, from, to int) {
 	t.Helper()
 	_, err := p.ReadFrom(strings.NewReader(payments(from, to)))
 	require.NoError(t, err)
-}
-
-func fileText(t *testing.T, fsys vfs.FS, name string) string {
-	t.Helper()
-	data, err := vfs.ReadFile(fsys, name, 1<<30)
-	require.NoError(t, err)
-	return string(data)
-}
-
-// saveInPlace rewrites a file as vim does with backupcopy=yes.
-func saveInPlace(t *testing.T, fsys vfs.FS, name, text string) {
-	f, err := fsys.Open(name, os.O_RDWR, 0)
-	require.NoError(t, err)
-	require.NoError(t, f.Truncate(0))
-	_, err = f.WriteAt([]byte(text), 0)
-	require.NoError(t, err)
-	require.NoError(t, f.Close())
 }
 
 // changeAmount edits record n of the first segment.
@@ -338,4 +321,34 @@ func TestRepairBesideASharedWriter(t *testing.T) {
 	found := problemsOn(t, opts.FS, "p")
 	require.Len(t, found, 1)
 	require.Equal(t, KindGap, found[0].Kind)
+}
+
+// A checksum block that is split between two reads is compared by neither.
+func TestScanComparesEveryChecksum(t *testing.T) {
+	for _, size := range []int{30, 230, 3000} {
+		t.Run(fmt.Sprint(size), func(t *testing.T) {
+			dir, n := filepath.Join(t.TempDir(), "p"), min(20_000, 5<<20/size)
+			p := mustOpen(t, dir, nil)
+			_, err := p.ReadFrom(strings.NewReader(strings.Repeat(`"`+strings.Repeat("x", size)+"\"\n", n)))
+			require.NoError(t, err)
+			require.NoError(t, p.Close())
+			log, err := reader.Open(dir, nil)
+			require.NoError(t, err)
+			defer func() { require.NoError(t, log.Close()) }()
+			for name, pieces := range map[string][]reader.Piece{
+				"serial":   {log.Blocks(0, uint64(n))},
+				"parallel": slices.Collect(log.Pieces(t.Context(), 0, uint64(n))),
+			} {
+				compared := 0
+				for _, piece := range pieces {
+					for lines, err := range piece {
+						require.NoError(t, err)
+						require.True(t, lines.Valid, "%s, offset %d", name, lines.First)
+						compared += lines.Count
+					}
+				}
+				require.Equal(t, n, compared, name)
+			}
+		})
+	}
 }

@@ -15,7 +15,6 @@ import (
 	"sync"
 
 	"github.com/stretchr/testify/require"
-	"pgregory.net/rapid"
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/base/filename"
@@ -23,12 +22,6 @@ import (
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/segment"
 )
-
-// anyT is what the tests of package testing and of rapid have in common.
-type anyT interface {
-	rapid.TB
-	Cleanup(func())
-}
 
 // promise is what a log owes after a crash: of the records that were sent, in
 // this order and not one that was not, at least the first few.

@@ -3,9 +3,13 @@ package partition
 import (
 	"errors"
 	"fmt"
+	"hash/fnv"
 	"maps"
+	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -18,6 +22,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // The crash matrix: every workload of up to three operations, crashed before
@@ -249,6 +254,7 @@ func (s *session) end() {
 }
 
 func (s *session) owedAfterPowerLoss() promise { return promise{sent: s.sent, atLeast: s.power} }
+
 func (s *session) owedAfterKill() promise {
 	return promise{sent: s.sent, atLeast: max(s.power, s.killed)}
 }
@@ -441,8 +447,6 @@ func names(work []crashOp) string {
 	return "[" + strings.Join(all, ", ") + "]"
 }
 
-var syncModes = []SyncMode{SyncAlways, SyncInterval, SyncOS, SyncBuffered}
-
 func TestCrashMatrix(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	length := testplan.Count(2, 2, 3)
@@ -514,4 +518,281 @@ func eachFirstOp(t *testing.T, do func(t *testing.T, m *matrix, first crashOp)) 
 			}
 		}
 	}
+}
+
+// The crash matrix of rolling: workloads in which segments are sealed, by hand
+// and by a limit, crashed before each change, with each way to lose what was
+// not synced, and again within the recovery from that.
+
+var rollOps = []crashOp{
+	{"one", func(s *session) { s.append(1) }},
+	{"batch", func(s *session) { s.append(3) }},
+	{"roll", (*session).roll},
+	{"reopen", func(s *session) { s.reopen(s.mode) }},
+	{"kill and switch", func(s *session) { s.kill(s.otherMode()) }},
+}
+
+// roll seals what there is. All of it is on the disk then.
+func (s *session) roll() {
+	err := s.p.Roll()
+	if errors.Is(err, ErrEmptySegment) {
+		return
+	}
+	if !s.failed(err) {
+		s.power, s.killed = s.acked, s.acked
+	}
+}
+
+// requireRolled is requireSurvived for a log of several segments: the records
+// are what is owed, each segment leads to the next, and nothing is found that
+// has to be recovered a second time.
+func (l crashLog) requireRolled(t anyT, open *opened, after *vfstest.Mem, owed promise, sync SyncMode, what func() string) []string {
+	p := open.must(t, l, after, sync, what)
+	lines := read(t, p, 0)
+	l.requireOwed(t, lines, owed, what)
+	require.Equal(t, uint64(len(lines)), p.Durable(), "%s: what was opened is on the disk", lazy(what))
+	l.requireReads(t, after, lines, what)
+	l.requireJoined(t, after, lines, what)
+
+	owed = promise{sent: slices.Clone(lines), atLeast: len(lines)}
+	for range 2 {
+		next := crashRec(len(owed.sent), 99)
+		offset, err := p.Append([]byte(next))
+		require.NoError(t, err, "%s", lazy(what))
+		require.Equal(t, uint64(len(owed.sent)), offset, "%s", lazy(what))
+		owed.sent = append(owed.sent, next)
+		if err := p.Roll(); !errors.Is(err, ErrEmptySegment) {
+			require.NoError(t, err, "%s", lazy(what))
+		}
+	}
+	owed.atLeast += 2 // rolling syncs
+	again := after.Crash(vfstest.CrashConfig{})
+	open.drop(p)
+	p = open.must(t, l, again, sync, what)
+	requireLines(t, owed.sent, read(t, p, 0), what)
+	require.NoError(t, open.close(p), "%s", lazy(what))
+	closed := readDisk(t, again)
+	p = open.must(t, l, again, sync, what)
+	require.Equal(t, RecoveryReport{}, p.Recovery(), "%s", lazy(what))
+	require.NoError(t, open.close(p), "%s", lazy(what))
+	require.Equal(t, closed, readDisk(t, again), "%s", lazy(what))
+	l.requireJoined(t, again, owed.sent, what)
+	return lines
+}
+
+// requireJoined: the files of the segments, one after the other, are the
+// lines, each has the index of its records, and only the last may be empty.
+func (l crashLog) requireJoined(t anyT, fsys vfs.FS, lines []string, what func() string) {
+	found, err := segment.LocalLog{Path: l.path}.Segments(fsys).List()
+	require.NoError(t, err)
+	left := readDisk(t, fsys)
+	for i, f := range found {
+		recs := left[f.Records]
+		require.True(t, f.HasRecords && f.HasIndex, "%s: %s", f.Records, lazy(what))
+		require.Equal(t, newlineIndex(recs), []byte(left[f.Index]), "%s", lazy(what))
+		require.True(t, recs != "" || i == len(found)-1, "%s is empty: %s", f.Records, lazy(what))
+		n := 0
+		for _, line := range lines[min(int(f.Base), len(lines)):] {
+			if n+len(line)+1 > len(recs) {
+				break
+			}
+			require.Equal(t, line+"\n", recs[n:n+len(line)+1], "%s: %s", f.Records, lazy(what))
+			n += len(line) + 1
+		}
+		require.Equal(t, len(recs), n, "%s: %s", f.Records, lazy(what))
+	}
+}
+
+// TestCrashRoll: whatever a crash within or behind a roll leaves, the log
+// opens, nothing that was owed is lost, and no offset is given out twice.
+func TestCrashRoll(t *testing.T) {
+	testplan.From(t, testplan.CI)
+	length := testplan.Count(2, 2, 3)
+	for name, log := range map[string]crashLog{"by hand": rollLog, "by a limit": limitedLog(2)} {
+		for _, mode := range []SyncMode{SyncAlways, SyncOS, SyncBuffered} {
+			shared := newSeen()
+			for _, second := range testplan.Sample(t, rollOps, 2, 2) {
+				t.Run(fmt.Sprintf("%s/%v/%s", name, mode, second.name), func(t *testing.T) {
+					t.Parallel()
+					synctest.Test(t, func(t *testing.T) {
+						m := &matrix{log: log, mode: mode, seen: shared, opened: trackOpened(t)}
+						m.rolls(t, []crashOp{rollOps[0], second}, length)
+					})
+				})
+			}
+		}
+	}
+}
+
+// rolls does work, and every longer one up to length. The shortest, of two
+// operations, are crashed within recovery as well.
+func (m *matrix) rolls(t anyT, work []crashOp, length int) {
+	m.depth = 0
+	if len(work) == 2 && length > 2 {
+		m.depth = 1
+	}
+	m.crashes(t, work)
+	if len(work) == length {
+		return
+	}
+	for _, op := range rollOps {
+		m.rolls(t, append(slices.Clone(work), op), length)
+	}
+}
+
+// randomSeed names the environment variable that replays one seed.
+const randomSeed = "JLQ_CRASH_SEED"
+
+// TestCrashRandom does what the matrix cannot do exhaustively: long workloads
+// and several crashes in a row, kills and power cuts, also within recovery and
+// within rolls, each file with a loss of its own. A failure names its seed:
+//
+//	JLQ_CRASH_SEED=4711 go test -run TestCrashRandom ./partition
+func TestCrashRandom(t *testing.T) {
+	first, runs := 0, testplan.Count(100, 500, 10_000)
+	if text := os.Getenv(randomSeed); text != "" {
+		seed, err := strconv.Atoi(text)
+		require.NoError(t, err)
+		first, runs = seed, 1
+	}
+	const shards = 8
+	for shard := range shards {
+		t.Run(fmt.Sprint(shard), func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				open := trackOpened(t)
+				for seed := first + shard; seed < first+runs; seed += shards {
+					crashRandomly(t, open, uint64(seed))
+				}
+			})
+		})
+	}
+}
+
+// A killed recovery leaves its truncation of the index unsynced. The removed
+// entries must not return after a power loss and pass for acknowledged records.
+func TestCrashAfterUnsyncedIndexTruncation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { crashRandomly(t, trackOpened(t), 775958) })
+}
+
+// crashRandomly is the life of one log.
+func crashRandomly(t *testing.T, open *opened, seed uint64) {
+	rng := rand.New(rand.NewPCG(seed, 0))
+	log := randomLogs[rng.IntN(len(randomLogs))]
+	log.postpone = seed%2 == 1
+	s := newSession(t, open, log, syncModes[rng.IntN(4)], crashSoon(rng))
+	var trail []string
+	what := func() string {
+		return fmt.Sprintf("%s=%d: %v of %d records a segment, %s", randomSeed, seed, log.path, log.limit, strings.Join(trail, ", "))
+	}
+	s.what = what
+	for round := rng.IntN(4); ; round-- {
+		for n := rng.IntN(9); n > 0 && !s.over; n-- {
+			op := log.randomOp(rng)
+			trail = append(trail, op.name)
+			op.do(s, rng)
+		}
+		s.end()
+		after, owed, how := crashSomehow(s, rng)
+		trail = append(trail, how)
+		if round == 0 {
+			log.requireSurvived(t, open, after, owed, syncModes[rng.IntN(3)], what)
+			return
+		}
+		s.resume(after, owed, syncModes[rng.IntN(4)], crashSoon(rng))
+	}
+}
+
+// randomLogs are the logs that a seed chooses from: those of one segment, and
+// those that roll, by hand and by a limit.
+var randomLogs = []crashLog{dirLog, dirLog, plainLog, rollLog, limitedLog(3), limitedLog(20)}
+
+func limitedLog(records uint64) crashLog {
+	l := rollLog
+	l.limit = records
+	return l
+}
+
+// crashSoon is the change before which the file system crashes: often within
+// an opening, sometimes never.
+func crashSoon(rng *rand.Rand) int { return rng.IntN([]int{30, 60, 150}[rng.IntN(3)]) }
+
+// randomOp is an operation with something to choose.
+type randomOp struct {
+	name string
+	do   func(*session, *rand.Rand)
+}
+
+var randomOps = []randomOp{
+	{"append", func(s *session, rng *rand.Rand) { s.append(1 + rng.IntN(4)) }},
+	{"big", func(s *session, rng *rand.Rand) { s.append(5 + rng.IntN(70)) }},
+	{"at", func(s *session, _ *rand.Rand) { s.appendAt() }},
+	{"sync", func(s *session, _ *rand.Rand) { s.sync() }},
+	{"wait", func(s *session, _ *rand.Rand) { s.wait() }},
+	{"reopen", func(s *session, rng *rand.Rand) { s.reopen(syncModes[rng.IntN(4)]) }},
+	{"kill", func(s *session, rng *rand.Rand) { s.kill(syncModes[rng.IntN(4)]) }},
+}
+
+// randomOp is one of those, or a roll where the log has more than one segment.
+func (l crashLog) randomOp(rng *rand.Rand) randomOp {
+	n := len(randomOps)
+	if l.rolls {
+		n++
+	}
+	if i := rng.IntN(n); i < len(randomOps) {
+		return randomOps[i]
+	}
+	return randomOp{"roll", func(s *session, _ *rand.Rand) { s.roll() }}
+}
+
+// crashSomehow ends a session by a kill or by a power cut.
+func crashSomehow(s *session, rng *rand.Rand) (after *vfstest.Mem, owed promise, how string) {
+	if rng.IntN(4) == 0 {
+		return s.mem.Kill(), s.owedAfterKill(), "killed"
+	}
+	cfg := vfstest.CrashConfig{Data: dataLosses[rng.IntN(6)], Names: vfstest.NameLoss(rng.IntN(3)), Seed: rng.Uint64()}
+	how = fmt.Sprintf("cut(data %v, names %v)", cfg.Data, cfg.Names)
+	if rng.IntN(2) == 0 {
+		cfg.File = func(name string) vfstest.DataLoss {
+			h := fnv.New64a()
+			fmt.Fprint(h, name, cfg.Seed)
+			return dataLosses[h.Sum64()%6]
+		}
+		how = fmt.Sprintf("cut(each file its own, names %v)", cfg.Names)
+	}
+	return s.mem.Crash(cfg), s.owedAfterPowerLoss(), how
+}
+
+// resume goes on with what a crash left.
+func (s *session) resume(after *vfstest.Mem, owed promise, mode SyncMode, at int) {
+	was := readDisk(s.t, after)
+	s.mem, s.point, s.over = after, &crashPoint{at: at}, false
+	// After a kill, what was not on the disk still is not, until it is opened:
+	// power stays what it was.
+	s.sent, s.killed = owed.sent, owed.atLeast
+	p, err := s.opened.open(s.log, vfstest.NewFault(s.mem, s.point.hook), mode)
+	if s.failed(err) {
+		return
+	}
+	lines := s.resumed(after, was, p)
+	s.log.requireOwed(s.t, lines, owed, s.what)
+	s.p, s.mode = p, mode
+	s.gen++
+	s.sent, s.acked, s.power, s.killed = lines, len(lines), len(lines), len(lines)
+}
+
+// resumed returns the records that an opening found. Those of several segments
+// are read past the file system that may crash.
+func (s *session) resumed(after *vfstest.Mem, was disk, p *Partition) []string {
+	if !s.log.rolls {
+		return s.log.requireFiles(s.t, was, readDisk(s.t, after), p.Recovery(), s.what)
+	}
+	r, err := OpenReader(s.log.path, &Options{FS: after})
+	require.NoError(s.t, err)
+	defer r.Close()
+	lines := read(s.t, r, 0)
+	s.log.requireJoined(s.t, after, lines, s.what)
+	_, next := p.Bounds()
+	require.Equal(s.t, int(next), len(lines), "%s", lazy(s.what))
+	return lines
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -261,4 +262,109 @@ func TestLongerSaveIsFoundWithoutAnAppend(t *testing.T) {
 		l.save(payments(0, 120) + " " + payments(120, 200))
 		require.ErrorContains(t, l.Close(), "holds the original records 120 to 199")
 	})
+}
+
+// TestSavedByRename: an editor saves by writing a new file and renaming it
+// over the old one, and few sync the directory. A record that is acknowledged
+// afterwards is in the new file; the power fails, and the name must not denote
+// the old one again.
+func TestSavedByRename(t *testing.T) {
+	inTopic := dirLog
+	inTopic.postpone = true
+	for _, log := range []crashLog{dirLog, inTopic, plainLog} {
+		mem := vfstest.NewMem()
+		p := mustOpen(t, log.path, log.options(mem, SyncAlways))
+		_, err := p.AppendBatch([][]byte{[]byte(`{"n":0}`), []byte(`{"n":1}`)})
+		require.NoError(t, errors.Join(err, p.Close()))
+
+		f, err := mem.Open(log.pair().Records+".swp", os.O_RDWR|os.O_CREATE, 0o600)
+		require.NoError(t, err)
+		_, err = f.WriteAt([]byte("{\"n\":7}\n{\"n\":1}\n"), 0)
+		require.NoError(t, errors.Join(err, f.Sync(), f.Close()))
+		require.NoError(t, mem.Rename(log.pair().Records+".swp", log.pair().Records))
+
+		p = mustOpen(t, log.path, log.options(mem, SyncAlways))
+		_, err = p.Append([]byte(`{"n":2}`))
+		require.NoError(t, err)
+		after := mem.Crash(vfstest.CrashConfig{})
+		require.Error(t, p.Close(), "the power is gone")
+		p = mustOpen(t, log.path, log.options(after, SyncAlways))
+		require.Equal(t, []string{`{"n":7}`, `{"n":1}`, `{"n":2}`}, read(t, p, 0), log.path)
+		require.NoError(t, p.Close())
+	}
+}
+
+// TestSavedFileIsDurable: an editor saves by renaming, and does not sync the
+// directory. What is appended to the new file must not be lost with its name,
+// also where partition.json says all that there is to say already.
+func TestSavedFileIsDurable(t *testing.T) {
+	mem := vfstest.NewMem()
+	p := mustOpen(t, "p", &Options{FS: mem})
+	_, err := p.Append([]byte("1"))
+	require.NoError(t, err)
+	require.NoError(t, p.Close())
+	pair := segment.PairAt("p", 0)
+	require.NoError(t, vfs.ReplaceFile(unsyncedNames{mem}, pair.Records, []byte("1\n"), 0o600))
+
+	p = mustOpen(t, "p", &Options{FS: mem})
+	_, err = p.Append([]byte("2"))
+	require.NoError(t, err)
+	after := mem.Crash(vfstest.CrashConfig{})
+	_ = p.Close()
+	r := mustOpen(t, "p", &Options{FS: after})
+	require.Equal(t, []string{"1", "2"}, read(t, r, 0))
+	require.NoError(t, r.Close())
+}
+
+// TestCutUnderWriter: a records file that is emptied or grown under
+// a writer stops it; what it acknowledged before is not touched further.
+func TestCutUnderWriter(t *testing.T) {
+	for _, mode := range []SyncMode{SyncAlways, SyncInterval, SyncOS} {
+		for name, change := range map[string]func(f vfs.File) error{
+			"emptied":              func(f vfs.File) error { return f.Truncate(0) },
+			"line added by hand":   func(f vfs.File) error { _, err := f.WriteAt([]byte("[]\n"), 16); return err },
+			"line without newline": func(f vfs.File) error { _, err := f.WriteAt([]byte("[]"), 16); return err },
+		} {
+			t.Run(mode.String()+" "+name, func(t *testing.T) {
+				fsys := vfstest.NewMem()
+				p := mustOpen(t, "p", &Options{FS: fsys, Sync: mode})
+				_, err := p.AppendBatch([][]byte{[]byte(`{"n":0}`), []byte(`{"n":1}`)})
+				require.NoError(t, err)
+				require.NoError(t, p.Sync())
+				f, err := fsys.Open(recordsFile, os.O_RDWR, 0)
+				require.NoError(t, err)
+				require.NoError(t, change(f))
+				require.NoError(t, f.Close())
+				changed := taken(t, fsys)["00000000000000000000.jsonl"]
+
+				_, err = p.Append([]byte(`{"n":2}`))
+				err = errors.Join(err, p.Sync())
+				require.ErrorIs(t, err, ErrForeignWrite)
+				_, err = p.Append([]byte(`{"n":3}`))
+				require.ErrorIs(t, err, ErrPoisoned)
+				require.ErrorIs(t, p.Close(), ErrForeignWrite)
+				after := taken(t, fsys)["00000000000000000000.jsonl"]
+				require.True(t, strings.HasPrefix(after, changed), "nothing is cut: %q, then %q", changed, after)
+			})
+		}
+	}
+}
+
+// TestReplacedUnderGet: a plain file that was replaced is read again, also by
+// reads at random alone.
+func TestReplacedUnderGet(t *testing.T) {
+	path := writeFile(t, filepath.Join(t.TempDir(), "f.jsonl"), "\"old\"\n\"old\"\n")
+	require.NoError(t, mustOpen(t, path, nil).Close()) // builds the index
+	r, err := OpenReader(path, nil)
+	require.NoError(t, err)
+	for range 100 {
+		_, err := r.Get(1)
+		require.NoError(t, err)
+	}
+	writeFile(t, path+".new", "\"new\"\n\"new\"\n")
+	require.NoError(t, vfs.OS.Rename(path+".new", path))
+	data, err := r.Get(1)
+	require.NoError(t, err)
+	require.Equal(t, `"new"`, string(data))
+	require.NoError(t, r.Close())
 }

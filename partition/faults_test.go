@@ -1,11 +1,18 @@
 package partition
 
 import (
+	"bufio"
 	"errors"
 	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -72,10 +79,13 @@ func noSync(f *faulty, op vfstest.Op) error {
 
 // The errors are those that a system has for it: of a broken or a full disk, of
 // too large a file, of too many files, of a disk that was write-protected.
-func TestFaultOnce(t *testing.T)    { faults(t, once, syscall.EIO, syscall.EMFILE) }
+func TestFaultOnce(t *testing.T) { faults(t, once, syscall.EIO, syscall.EMFILE) }
+
 func TestFaultForGood(t *testing.T) { faults(t, forGood, syscall.EIO, syscall.EROFS) }
-func TestFaultShort(t *testing.T)   { faults(t, short, syscall.EIO, syscall.ENOSPC, syscall.EFBIG) }
-func TestFaultSync(t *testing.T)    { faults(t, noSync, syscall.EIO, syscall.ENOSPC) }
+
+func TestFaultShort(t *testing.T) { faults(t, short, syscall.EIO, syscall.ENOSPC, syscall.EFBIG) }
+
+func TestFaultSync(t *testing.T) { faults(t, noSync, syscall.EIO, syscall.ENOSPC) }
 
 // faults runs a workload on a new log and on one that must be recovered, and
 // lets each of its operations fail. What was acknowledged is there afterwards,
@@ -192,4 +202,158 @@ func (w *workload) requireKept(t *testing.T, fsys vfs.FS, where string) {
 	require.Equal(t, uint64(len(stored)), offset, where)
 	require.NoError(t, p.Close(), where)
 	require.Empty(t, verifyState(t, fsys, "p"), where)
+}
+
+// appendForever is another process that appends numbered records from several
+// goroutines and prints the offset and the number of each once it is stored.
+func appendForever(path string) {
+	mode, path, _ := strings.Cut(path, ":")
+	sync, err := ParseSync(mode)
+	if err != nil {
+		panic(err)
+	}
+	p, err := Open(path, &Options{Sync: sync})
+	if err != nil {
+		panic(err)
+	}
+	for g := range 4 {
+		go func() {
+			for i := 0; ; i++ {
+				rec := fmt.Sprintf(`{"g":%d,"i":%d}`, g, i)
+				offset, err := p.Append([]byte(rec))
+				if err != nil {
+					panic(err)
+				}
+				// One write(2) a line, so that a kill cuts between them.
+				os.Stdout.WriteString(fmt.Sprintf("%d %s\n", offset, rec))
+			}
+		}()
+	}
+	select {}
+}
+
+// streamForever is another process that stores numbered lines from a stream
+// that never ends, and prints how many there are by now.
+func streamForever(path string) {
+	mode, path, _ := strings.Cut(path, ":")
+	sync, err := ParseSync(mode)
+	if err != nil {
+		panic(err)
+	}
+	p, err := Open(path, &Options{Sync: sync, SegmentRecords: 5000})
+	if err != nil {
+		panic(err)
+	}
+	_, next := p.Bounds()
+	go func() {
+		for {
+			time.Sleep(time.Millisecond)
+			_, next := p.Bounds()
+			os.Stdout.WriteString(fmt.Sprintf("%d stored}\n", next))
+		}
+	}()
+	_, err = p.ReadFrom(&numberedLines{n: int(next), rng: rand.New(rand.NewPCG(next, 0))})
+	panic(err)
+}
+
+// numberedLines is a stream of line(n), line(n+1) and so on, cut anywhere.
+type numberedLines struct {
+	n    int
+	rest []byte
+	rng  *rand.Rand
+}
+
+func (l *numberedLines) Read(p []byte) (int, error) {
+	if len(l.rest) == 0 {
+		for range 100 {
+			l.rest = append(append(l.rest, line(l.n)...), '\n')
+			l.n++
+		}
+	}
+	n := copy(p, l.rest[:1+l.rng.IntN(len(l.rest))])
+	l.rest = l.rest[n:]
+	return n, nil
+}
+
+// TestKillStream kills a process that stores a stream. What readers could see
+// is there afterwards, in order and without a gap, over rolls too.
+func TestKillStream(t *testing.T) {
+	testplan.From(t, testplan.CI)
+	rounds := testplan.Count(1, 1, 4)
+	for _, sync := range []SyncMode{SyncAlways, SyncInterval, SyncOS} {
+		t.Run(sync.String(), func(t *testing.T) {
+			path := filepath.Join(t.TempDir(), "p")
+			seen := map[uint64]string{}
+			rng := testplan.Rand(t)
+			for round := range rounds {
+				killOnce(t, rng, "JLQ_STREAM", path, sync, seen, round%2 == 1)
+			}
+			p := mustOpen(t, path, nil)
+			stored := read(t, p, 0)
+			require.NoError(t, p.Close())
+			require.NotEmpty(t, seen)
+			for next := range seen {
+				require.LessOrEqual(t, next, uint64(len(stored)))
+			}
+			for n, rec := range stored {
+				require.Equal(t, string(line(n)), rec)
+			}
+			require.Empty(t, problems(t, path))
+		})
+	}
+}
+
+// TestKill kills an appending process again and again. What it acknowledged is
+// there afterwards under the offset it said, in every mode that promises that.
+func TestKill(t *testing.T) {
+	testplan.From(t, testplan.CI)
+	rounds := testplan.Count(1, 1, 5)
+	for _, sync := range []SyncMode{SyncAlways, SyncInterval, SyncOS} {
+		for _, name := range []string{"p", "p.jsonl"} {
+			t.Run(sync.String()+" "+name, func(t *testing.T) {
+				path := filepath.Join(t.TempDir(), name)
+				acked := map[uint64]string{}
+				rng := testplan.Rand(t)
+				for round := range rounds {
+					killOnce(t, rng, "JLQ_APPEND", path, sync, acked, round%2 == 1)
+				}
+				p := mustOpen(t, path, nil)
+				stored := read(t, p, 0)
+				require.NoError(t, p.Close())
+				for offset, rec := range acked {
+					require.Equal(t, rec, stored[offset])
+				}
+				require.NotEmpty(t, acked)
+				require.Empty(t, problems(t, path))
+			})
+		}
+	}
+}
+
+// killOnce kills the process that does what the variable says, a moment after its
+// first acknowledgement, or early: while it opens what the kill before has left.
+func killOnce(t *testing.T, rng *rand.Rand, variable, path string, mode SyncMode, acked map[uint64]string, early bool) {
+	cmd := exec.Command(os.Args[0])
+	cmd.Env = append(os.Environ(), variable+"="+mode.String()+":"+path)
+	cmd.Stderr = os.Stderr
+	out, err := cmd.StdoutPipe()
+	require.NoError(t, err)
+	require.NoError(t, cmd.Start())
+	wait := time.Minute // that it starts at all may take long on a busy machine
+	if early {
+		wait = time.Duration(rng.IntN(100)) * time.Millisecond
+	}
+	timer := time.AfterFunc(wait, func() { _ = cmd.Process.Kill() })
+	defer timer.Stop()
+	var first sync.Once
+	lines := bufio.NewScanner(out)
+	for lines.Scan() {
+		first.Do(func() { timer.Reset(60 * time.Millisecond) })
+		var offset uint64
+		number, rec, whole := strings.Cut(lines.Text(), " ")
+		if _, err := fmt.Sscan(number, &offset); err == nil && whole && strings.HasSuffix(rec, "}") {
+			acked[offset] = rec
+		}
+	}
+	_ = cmd.Wait()
 }

@@ -1,21 +1,249 @@
 package partition
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path"
+	"path/filepath"
 	"regexp"
+	"runtime/debug"
 	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/rogpeppe/go-internal/txtar"
 	"github.com/stretchr/testify/require"
+	"go.uber.org/goleak"
+	"pgregory.net/rapid"
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/storage/position"
+	"example.com/jlq/internal/storage/segment"
 )
+
+func TestMain(m *testing.M) {
+	if os.Getenv("JLQ_HOLD") != "" {
+		hold(os.Getenv("JLQ_HOLD"))
+	}
+	if os.Getenv("JLQ_STREAM") != "" {
+		streamForever(os.Getenv("JLQ_STREAM"))
+	}
+	if os.Getenv("JLQ_APPEND") != "" {
+		appendForever(os.Getenv("JLQ_APPEND"))
+	}
+	if os.Getenv("JLQ_SHARED") != "" {
+		appendShared(os.Getenv("JLQ_SHARED"))
+	}
+	// Crash tests make and drop thousands of small file systems: by default a
+	// third of their time is the collector's, which begins anew at each 4 MiB.
+	debug.SetGCPercent(800)
+	goleak.VerifyTestMain(m)
+}
+
+// anyT is what the tests of package testing and of rapid have in common.
+type anyT interface {
+	rapid.TB
+	Cleanup(func())
+}
+
+var syncModes = []SyncMode{SyncAlways, SyncInterval, SyncOS, SyncBuffered}
+
+// concurrentCases samples one case of a concurrency test. The race detector gets
+// all of them, because each case has its own synchronization.
+func concurrentCases[T any](t *testing.T, cases []T) []T {
+	if testplan.Race {
+		return cases
+	}
+	return testplan.Sample(t, cases, 1, 1)
+}
+
+// mustOpen opens a log for writing. At the default level nothing is synced, unless opts names a file system.
+func mustOpen(t anyT, path string, opts *Options) *Partition {
+	t.Helper()
+	o := *cmp.Or(opts, &Options{})
+	o.FS = cmp.Or(o.FS, nosync.BelowCI())
+	p, err := Open(path, &o)
+	require.NoError(t, err)
+	return p
+}
+
+// read returns the records from offset from on.
+func read(t anyT, p *Partition, from uint64) []string {
+	t.Helper()
+	var out []string
+	for rec, err := range p.Records(from) {
+		require.NoError(t, err)
+		require.Equal(t, from+uint64(len(out)), rec.Offset)
+		out = append(out, string(rec.Data))
+	}
+	return out
+}
+
+func line(n int) []byte { return fmt.Appendf(nil, `{"n":%d}`, n) }
+
+func appendOne(t testing.TB, p *Partition, n int) {
+	t.Helper()
+	offset, err := p.Append(line(n))
+	require.NoError(t, err)
+	require.Equal(t, uint64(n), offset)
+}
+
+// appendLines appends line(from) to line(to-1), one by one.
+func appendLines(t testing.TB, p *Partition, from, to int) {
+	t.Helper()
+	for n := from; n < to; n++ {
+		offset, err := p.Append(line(n))
+		require.NoError(t, err)
+		require.EqualValues(t, n, offset)
+	}
+}
+
+func appendRecord(p *Partition) error {
+	_, err := p.Append([]byte("1"))
+	return err
+}
+
+// requireNumbered reads a log in every way: it holds line(0) to line(n-1).
+func requireNumbered(t testing.TB, p *Partition, n int) {
+	t.Helper()
+	at := 0
+	for rec, err := range p.Records(0) {
+		require.NoError(t, err)
+		require.Equal(t, uint64(at), rec.Offset)
+		require.Equal(t, string(line(at)), string(rec.Data))
+		at++
+	}
+	require.Equal(t, n, at)
+	for rec, err := range p.Backward(uint64(n)) {
+		require.NoError(t, err)
+		at--
+		require.Equal(t, uint64(at), rec.Offset)
+		require.Equal(t, string(line(at)), string(rec.Data))
+	}
+	require.Zero(t, at)
+	for i := range n {
+		data, err := p.Get(uint64(i))
+		require.NoError(t, err)
+		require.Equal(t, string(line(i)), string(data))
+	}
+	start, next := p.Bounds()
+	require.Zero(t, start)
+	require.Equal(t, uint64(n), next)
+}
+
+// rollDisk is a file system that can be crashed and has the directory to
+// open in.
+func rollDisk() *vfstest.Mem { return vfstest.NewMem() }
+
+// bases are the segments of a partition.
+func bases(t testing.TB, fsys vfs.FS, dir string) (out []uint64) {
+	t.Helper()
+	pairs, err := segment.LocalLog{Path: dir}.Segments(fsys).Pairs()
+	require.NoError(t, err)
+	for _, p := range pairs {
+		out = append(out, p.Base)
+	}
+	return out
+}
+
+// basesOf are those of the files with that ending.
+func basesOf(t testing.TB, fsys vfs.FS, ext string) (found []string) {
+	names, err := fsys.List("p")
+	require.NoError(t, err)
+	for _, name := range names {
+		if base, ok := strings.CutSuffix(name, ext); ok {
+			found = append(found, strings.TrimLeft(base[:len(base)-1], "0")+base[len(base)-1:])
+		}
+	}
+	return found
+}
+
+func segmentsOf(t testing.TB, fsys vfs.FS) []segment.Pair {
+	t.Helper()
+	pairs, err := segment.LocalLog{Path: "p"}.Segments(fsys).Pairs()
+	require.NoError(t, err)
+	return pairs
+}
+
+// manySegments writes a log of n segments of one record each.
+func manySegments(t testing.TB, fsys vfs.FS, dir string, n int) {
+	t.Helper()
+	require.NoError(t, fsys.Mkdir(dir, 0o700))
+	var end int64
+	for base := range n {
+		line := fmt.Appendf(nil, "{\"n\":%d}\n", base)
+		end = int64(len(line))
+		pair := segment.PairAt(dir, uint64(base))
+		writeNew(t, fsys, pair.Records, line)
+		writeNew(t, fsys, pair.Index, index.AppendEntry(index.AppendEntry(nil, 0), end))
+	}
+	m := segment.Meta{Sync: "always", Validate: "strict", Batch: 16<<20 + 1, Synced: segment.Boundary{Base: uint64(n - 1), Position: end}}
+	require.NoError(t, segment.WriteMeta(fsys, dir, m, 0o600))
+	require.NoError(t, position.WriteID(fsys, dir, position.NewID(), 0o600))
+}
+
+func readFile(t testing.TB, elem ...string) string {
+	t.Helper()
+	data, err := os.ReadFile(filepath.Join(elem...))
+	require.NoError(t, err)
+	return string(data)
+}
+
+func writeFile(t testing.TB, path, content string) string {
+	t.Helper()
+	require.NoError(t, os.WriteFile(path, []byte(content), 0o600))
+	return path
+}
+
+func writeNew(t testing.TB, fsys vfs.FS, name string, data []byte) {
+	f, err := fsys.Open(name, os.O_WRONLY|os.O_APPEND|os.O_CREATE|os.O_EXCL, 0o600)
+	if err == nil {
+		_, err = f.Write(data)
+	}
+	if err != nil || f.Close() != nil {
+		t.Fatalf("%s: %v", name, err)
+	}
+}
+
+func fileText(t *testing.T, fsys vfs.FS, name string) string {
+	t.Helper()
+	data, err := vfs.ReadFile(fsys, name, 1<<30)
+	require.NoError(t, err)
+	return string(data)
+}
+
+// saveInPlace rewrites a file as vim does with backupcopy=yes.
+func saveInPlace(t *testing.T, fsys vfs.FS, name, text string) {
+	f, err := fsys.Open(name, os.O_RDWR, 0)
+	require.NoError(t, err)
+	require.NoError(t, f.Truncate(0))
+	_, err = f.WriteAt([]byte(text), 0)
+	require.NoError(t, err)
+	require.NoError(t, f.Close())
+}
+
+// doBehind does something before the first operation that when accepts, behind one
+// that after accepts.
+func doBehind(mem *vfstest.Mem, after, when func(op vfstest.Op) bool, do func(mem *vfstest.Mem)) *vfstest.Fault {
+	armed, done := false, false
+	return vfstest.NewFault(mem, func(op vfstest.Op) error {
+		if armed && !done && when(op) {
+			done = true
+			do(mem)
+		}
+		armed = armed || after(op)
+		return nil
+	})
+}
+
+func opIs(kind vfstest.OpKind, path string) func(vfstest.Op) bool {
+	return func(op vfstest.Op) bool { return op.Kind == kind && op.Path == path }
+}
 
 // A fixture shows the bytes of a log's files so that people can read them.
 // In a records file ⏎ is a newline and the line breaks mean nothing, ␀ is a
@@ -211,13 +439,4 @@ func taken(t testing.TB, fsys vfs.FS) map[string]string {
 		files[name] = string(data)
 	}
 	return files
-}
-
-// concurrentCases samples one case of a concurrency test. The race detector gets
-// all of them, because each case has its own synchronization.
-func concurrentCases[T any](t *testing.T, cases []T) []T {
-	if testplan.Race {
-		return cases
-	}
-	return testplan.Sample(t, cases, 1, 1)
 }

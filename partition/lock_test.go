@@ -8,12 +8,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/testplan"
@@ -147,59 +147,6 @@ func TestSharedIndex(t *testing.T) {
 	require.NoError(t, p.Close())
 }
 
-// TestDurableNames: what is acknowledged under SyncAlways is there after a
-// power loss also when somebody else made the directory, or wrote the lines
-// that were there before.
-func TestDurableNames(t *testing.T) {
-	mem := vfstest.NewMem()
-	require.NoError(t, mem.Mkdir("d", 0o700))
-	p := mustOpen(t, "d", &Options{FS: mem})
-	_, err := p.Append([]byte("1"))
-	require.NoError(t, err)
-	after := mem.Crash(vfstest.CrashConfig{})
-	_ = p.Close()
-	r, err := Open("d", &Options{FS: after})
-	require.NoError(t, err)
-	require.Equal(t, []string{"1"}, read(t, r, 0))
-	require.NoError(t, r.Close())
-
-	mem = vfstest.NewMem()
-	f, err := mem.Open("f.jsonl", os.O_WRONLY|os.O_APPEND|os.O_CREATE|os.O_EXCL, 0o600)
-	require.NoError(t, err)
-	require.NoError(t, mem.SyncDir("."))
-	_, err = f.Write([]byte("1\n2\n"))
-	require.NoError(t, errors.Join(err, f.Close()))
-	p = mustOpen(t, "f.jsonl", &Options{FS: mem})
-	require.Equal(t, uint64(2), p.Durable())
-	after = mem.Crash(vfstest.CrashConfig{})
-	_ = p.Close()
-	r, err = OpenReader("f.jsonl", &Options{FS: after})
-	require.NoError(t, err)
-	require.Equal(t, []string{"1", "2"}, read(t, r, 0))
-	require.NoError(t, r.Close())
-}
-
-// TestDamagedMeta: a partition.json that was damaged or edited is refused, and
-// nothing is stored under offsets that are taken.
-func TestDamagedMeta(t *testing.T) {
-	for _, meta := range []string{
-		`{"format":1,"sync":"always","validate":"strict","batch":16777217,"start":0,"synced":{"base":7,"position":0}}`,
-		`{"format":1,"sync":"alwayz","validate":"strict","batch":16777217,"start":0,"synced":{"base":0,"position":0}}`,
-		`{"format":1,"sync":"always","validate":"","batch":16777217,"start":0,"synced":{"base":0,"position":0}}`,
-	} {
-		dir := filepath.Join(t.TempDir(), "p")
-		tenRecords(t, dir)
-		writeFile(t, filepath.Join(dir, "partition.json"), meta)
-		_, err := Open(dir, nil)
-		_, corrupt := errors.AsType[*CorruptError](err)
-		require.True(t, corrupt, "%s: %v", meta, err)
-		names, err := vfs.OS.List(dir)
-		require.NoError(t, err)
-		names = slices.DeleteFunc(names, func(n string) bool { return n == "lock" }) // on Windows
-		require.Len(t, names, 5)
-	}
-}
-
 // TestMovedAway: a partition whose directory was moved tells the one that has
 // its name now nothing about how far it is synced.
 func TestMovedAway(t *testing.T) {
@@ -224,46 +171,6 @@ func TestMovedAway(t *testing.T) {
 	}
 }
 
-// TestStraySegment: a segment that does not follow the one before it is not
-// appended to, with and without a partition.json.
-func TestStraySegment(t *testing.T) {
-	for _, meta := range []bool{true, false} {
-		for base, content := range map[string]string{
-			"00000000000000000100": "", "00000000000000000011": "1\n", "00000000000000000003": "1\n",
-		} {
-			dir := filepath.Join(t.TempDir(), "p")
-			tenRecords(t, dir)
-			writeFile(t, filepath.Join(dir, base+".jsonl"), content)
-			if !meta {
-				require.NoError(t, os.Remove(filepath.Join(dir, "partition.json")))
-			}
-			_, err := Open(dir, nil)
-			_, corrupt := errors.AsType[*CorruptError](err)
-			_, away := errors.AsType[*SegmentAwayError](err)
-			require.True(t, corrupt || away, "%v", err)
-		}
-	}
-}
-
-// TestReplacedUnderGet: a plain file that was replaced is read again, also by
-// reads at random alone.
-func TestReplacedUnderGet(t *testing.T) {
-	path := writeFile(t, filepath.Join(t.TempDir(), "f.jsonl"), "\"old\"\n\"old\"\n")
-	require.NoError(t, mustOpen(t, path, nil).Close()) // builds the index
-	r, err := OpenReader(path, nil)
-	require.NoError(t, err)
-	for range 100 {
-		_, err := r.Get(1)
-		require.NoError(t, err)
-	}
-	writeFile(t, path+".new", "\"new\"\n\"new\"\n")
-	require.NoError(t, vfs.OS.Rename(path+".new", path))
-	data, err := r.Get(1)
-	require.NoError(t, err)
-	require.Equal(t, `"new"`, string(data))
-	require.NoError(t, r.Close())
-}
-
 // TestLockedOnce: a refusal is one line.
 func TestLockedOnce(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "f.jsonl")
@@ -274,4 +181,119 @@ func TestLockedOnce(t *testing.T) {
 	_, err = p.AppendBatch(nil)
 	_, batch := errors.AsType[*BatchError](err)
 	require.True(t, batch, "%v", err)
+}
+
+// TestLocksTaken: while a log is open for appending, everything that leads to
+// its records is locked.
+func TestLocksTaken(t *testing.T) {
+	for log, names := range map[string][]string{
+		"p":       {"p", segment.PairAt("p", 0).Records},
+		"f.jsonl": {"f.jsonl", "f.jsonl.index"},
+	} {
+		mem := vfstest.NewMem()
+		for _, what := range []string{"made", "found"} {
+			p := mustOpen(t, log, &Options{FS: mem})
+			for _, name := range names {
+				_, err := mem.Lock(name)
+				require.ErrorIs(t, err, ErrLocked, "%s, %s", name, what)
+			}
+			require.NoError(t, p.Close())
+			for _, name := range names {
+				lock, err := mem.Lock(name)
+				require.NoError(t, err, "%s, %s", name, what)
+				require.NoError(t, lock.Close())
+			}
+		}
+	}
+}
+
+// TestLockedBeforeRecovery: nothing is changed before the locks are taken, and
+// they are held until everything is on the disk.
+func TestLockedBeforeRecovery(t *testing.T) {
+	pair := segment.PairAt("p", 0)
+	mem := vfstest.NewMem()
+	p := mustOpen(t, "p", &Options{FS: mem})
+	_, err := p.Append([]byte("1"))
+	require.NoError(t, err)
+	require.NoError(t, p.Close())
+	require.NoError(t, vfs.ReplaceFile(mem, pair.Records, []byte("1\ntorn"), 0o600))
+
+	fault := vfstest.NewFault(mem, nil)
+	p = mustOpen(t, "p", &Options{FS: fault})
+	_, err = p.Append([]byte("2"))
+	require.NoError(t, err)
+	require.NoError(t, p.Close())
+	var locks, changes, unlocks []int
+	for _, op := range fault.Ops() {
+		switch {
+		case op.Kind == vfstest.OpLock:
+			locks = append(locks, op.N)
+		case op.Kind == vfstest.OpClose && op.Path == "p":
+			unlocks = append(unlocks, op.N)
+		case op.Kind.Changes() && op.Kind != vfstest.OpOpen:
+			changes = append(changes, op.N)
+		}
+	}
+	require.Len(t, locks, 2)
+	require.Len(t, unlocks, 1)
+	require.Less(t, locks[1], changes[0])
+	require.Less(t, changes[len(changes)-1], unlocks[0])
+}
+
+// TestFailedOpenGivesUp: a log that could not be opened is not locked.
+func TestFailedOpenGivesUp(t *testing.T) {
+	mem := vfstest.NewMem()
+	require.NoError(t, mustOpen(t, "p", &Options{FS: mem}).Close())
+	meta := filepath.Join("p", filename.Partition)
+	content, err := vfs.ReadFile(mem, meta, 1<<20)
+	require.NoError(t, err)
+	require.NoError(t, vfs.ReplaceFile(mem, meta, []byte("{"), 0o600))
+	_, err = Open("p", &Options{FS: mem})
+	require.Error(t, err)
+	require.NoError(t, vfs.ReplaceFile(mem, meta, content, 0o600))
+	require.NoError(t, mustOpen(t, "p", &Options{FS: mem}).Close())
+}
+
+// TestReplacedAfterLocking: a file that an editor saves between locking and
+// opening is not the one that is locked, and another writer could have it.
+func TestReplacedAfterLocking(t *testing.T) {
+	pair := segment.PairAt("p", 0)
+	for _, c := range []struct{ log, locked, replaced string }{
+		{"p", pair.Records, pair.Records},
+		{"f.jsonl", "f.jsonl", "f.jsonl"},
+	} {
+		mem := vfstest.NewMem()
+		p := mustOpen(t, c.log, &Options{FS: mem})
+		_, err := p.Append([]byte("1"))
+		require.NoError(t, err)
+		require.NoError(t, p.Close())
+		content, err := vfs.ReadFile(mem, c.replaced, 1<<20)
+		require.NoError(t, err)
+		replaced := false
+		fsys := doBehind(mem, opIs(vfstest.OpLock, c.locked), opIs(vfstest.OpOpen, c.replaced), func(mem *vfstest.Mem) {
+			require.NoError(t, vfs.ReplaceFile(mem, c.replaced, content, 0o600))
+			replaced = true
+		})
+		_, err = Open(c.log, &Options{FS: fsys})
+		require.True(t, replaced)
+		require.ErrorIs(t, err, ErrReplaced, c.replaced)
+	}
+}
+
+// TestRenamedWhileLocking: a directory that is renamed between opening and
+// locking it is not what its name denotes, and the new one has its own writer.
+func TestRenamedWhileLocking(t *testing.T) {
+	mem := vfstest.NewMem()
+	require.NoError(t, mustOpen(t, "p", &Options{FS: mem}).Close())
+	fsys := doBehind(mem, opIs(vfstest.OpLock, "p"), opIs(vfstest.OpStat, "p"), func(mem *vfstest.Mem) {
+		require.NoError(t, mem.Rename("p", "moved"))
+		require.NoError(t, mem.Mkdir("p", 0o700))
+	})
+	_, err := Open("p", &Options{FS: fsys})
+	require.ErrorIs(t, err, ErrReplaced)
+	names, err := mem.List("p")
+	require.NoError(t, err)
+	require.Empty(t, names, "nothing was made in the new directory")
+	_, err = mem.Stat(filepath.Join("moved", filename.Partition))
+	require.NoError(t, err)
 }

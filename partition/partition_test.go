@@ -1,70 +1,32 @@
 package partition
 
 import (
-	"cmp"
 	"context"
 	"errors"
+	"flag"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"runtime/debug"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"go.uber.org/goleak"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
-	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 )
-
-func TestMain(m *testing.M) {
-	if os.Getenv("JLQ_HOLD") != "" {
-		hold(os.Getenv("JLQ_HOLD"))
-	}
-	if os.Getenv("JLQ_STREAM") != "" {
-		streamForever(os.Getenv("JLQ_STREAM"))
-	}
-	if os.Getenv("JLQ_APPEND") != "" {
-		appendForever(os.Getenv("JLQ_APPEND"))
-	}
-	if os.Getenv("JLQ_SHARED") != "" {
-		appendShared(os.Getenv("JLQ_SHARED"))
-	}
-	// Crash tests make and drop thousands of small file systems: by default a
-	// third of their time is the collector's, which begins anew at each 4 MiB.
-	debug.SetGCPercent(800)
-	goleak.VerifyTestMain(m)
-}
-
-// read returns the records from offset from on.
-func read(t anyT, p *Partition, from uint64) []string {
-	t.Helper()
-	var out []string
-	for rec, err := range p.Records(from) {
-		require.NoError(t, err)
-		require.Equal(t, from+uint64(len(out)), rec.Offset)
-		out = append(out, string(rec.Data))
-	}
-	return out
-}
-
-// mustOpen opens a log for writing. At the default level nothing is synced, unless opts names a file system.
-func mustOpen(t anyT, path string, opts *Options) *Partition {
-	t.Helper()
-	o := *cmp.Or(opts, &Options{})
-	o.FS = cmp.Or(o.FS, nosync.BelowCI())
-	p, err := Open(path, &o)
-	require.NoError(t, err)
-	return p
-}
 
 func TestRoundTrip(t *testing.T) {
 	for _, sync := range []SyncMode{SyncAlways, SyncInterval, SyncOS, SyncBuffered} {
@@ -136,19 +98,6 @@ func TestFiles(t *testing.T) {
 		require.NoError(t, err)
 		require.Zero(t, info.Mode().Perm()&0o077, name)
 	}
-}
-
-func readFile(t testing.TB, elem ...string) string {
-	t.Helper()
-	data, err := os.ReadFile(filepath.Join(elem...))
-	require.NoError(t, err)
-	return string(data)
-}
-
-func writeFile(t testing.TB, path, content string) string {
-	t.Helper()
-	require.NoError(t, os.WriteFile(path, []byte(content), 0o600))
-	return path
 }
 
 // TestReaderWritesNothing: reading, verifying and looking around change no
@@ -336,5 +285,217 @@ func TestReaderWriteTo(t *testing.T) {
 	rec, err := r.Next()
 	require.NoError(t, err)
 	require.Equal(t, "4", string(rec.Data))
+	require.NoError(t, p.Close())
+}
+
+// TestTogether uses one partition from many goroutines while it is closed
+// under them. Nothing panics, nothing hangs, and what goes on ends with
+// errors that say so.
+func TestTogether(t *testing.T) {
+	testplan.Concurrent(t)
+	for _, mode := range []SyncMode{SyncAlways, SyncInterval, SyncOS, SyncBuffered} {
+		t.Run(mode.String(), func(t *testing.T) {
+			p := mustOpen(t, filepath.Join(t.TempDir(), "p"), &Options{Sync: mode})
+			_, err := p.Append([]byte("0"))
+			require.NoError(t, err)
+			var wg sync.WaitGroup
+			for g := range 8 {
+				wg.Go(func() { useUntilClosed(t, p, g) })
+			}
+			require.Eventually(t, func() bool { _, next := p.Bounds(); return next > 200 }, time.Minute, time.Millisecond)
+			require.NoError(t, p.Close())
+			wg.Wait()
+			require.Empty(t, problems(t, p.Path()))
+		})
+	}
+}
+
+func useUntilClosed(t *testing.T, p *Partition, g int) {
+	var err error
+	for n := 0; err == nil; n++ {
+		switch g {
+		case 0, 1:
+			_, err = p.Append(fmt.Appendf(nil, "%d", n))
+		case 2:
+			_, err = p.AppendBatch([][]byte{[]byte("1"), []byte("2")})
+		case 3:
+			_, next := p.Bounds()
+			if err = p.AppendAt(next, []byte("3")); isConflict(err) {
+				err = nil
+			}
+		case 4:
+			_, next := p.Bounds()
+			_, err = p.Get(next / 2)
+		case 5:
+			for _, e := range p.Records(0) {
+				err = errors.Join(err, e)
+			}
+		case 6:
+			for _, e := range p.Follow(t.Context(), 0) {
+				err = errors.Join(err, e)
+			}
+		case 7:
+			err = p.Sync()
+			p.Stats()
+		}
+	}
+	if !errors.Is(err, fs.ErrClosed) {
+		t.Errorf("use %d: %v", g, err)
+	}
+}
+
+func isConflict(err error) bool {
+	_, is := errors.AsType[*ConflictError](err)
+	return is
+}
+
+// TestSaverKeeps: what a sync writes to partition.json keeps the start of the
+// log, and the larger bound on a batch.
+func TestSaverKeeps(t *testing.T) {
+	mem := vfstest.NewMem()
+	require.NoError(t, mem.Mkdir("p", 0o700))
+	pair := segment.PairAt("p", 7)
+	require.NoError(t, vfs.ReplaceFile(mem, pair.Records, nil, 0o600))
+	require.NoError(t, vfs.ReplaceFile(mem, pair.Index, make([]byte, 8), 0o600))
+	meta := segment.Meta{Sync: "always", Validate: "strict", Batch: 1 << 30, Start: 7, Synced: segment.Boundary{Base: 7}}
+	require.NoError(t, segment.WriteMeta(mem, "p", meta, 0o600))
+
+	p := mustOpen(t, "p", &Options{FS: mem})
+	offset, err := p.Append([]byte("1"))
+	require.NoError(t, err)
+	require.Equal(t, uint64(7), offset)
+	require.NoError(t, p.Close())
+	now, _, err := segment.ReadMeta(mem, "p")
+	require.NoError(t, err)
+	require.Equal(t, segment.Boundary{Base: 7, Position: 2}, now.Synced)
+	require.Equal(t, uint64(7), now.Start)
+	require.Equal(t, int64(1<<30), now.Batch)
+}
+
+// contendedLog is a store.Log to which another writer adds one record after each append.
+type contendedLog struct {
+	store.Log
+	next     uint64
+	appended func()
+}
+
+func (l *contendedLog) Append(_ *uint64, records [][]byte) (uint64, int, error) {
+	first := l.next
+	l.next += uint64(len(records)) + 1
+	l.appended()
+	return first, len(records), nil
+}
+
+func TestAppendRunsStopsBetweenParts(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	log, p := &contendedLog{next: 7}, &Partition{}
+	log.appended = func() {
+		if log.next > 2*store.MaxBatch {
+			cancel()
+		}
+	}
+	p.appender = &storeAppender{log: log, closed: &p.closed}
+
+	var runs []run
+	data := slices.Repeat([][]byte{[]byte("1")}, 3*store.MaxBatch)
+	err := private.Of(p).AppendRuns(ctx, nil, data, func(first uint64, n int) { runs = append(runs, run{first, n}) })
+	require.Equal(t, &BatchError{First: 7, Stored: 2 * store.MaxBatch, Err: context.Canceled}, err)
+	require.Equal(t, []run{{7, store.MaxBatch}, {8 + store.MaxBatch, store.MaxBatch}}, runs)
+	require.EqualValues(t, 8+2*store.MaxBatch, p.Durable())
+}
+
+// TestDeprecatedForwarders also passes nil options, which a private view does not accept.
+func TestDeprecatedForwarders(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "copy")
+	var opts *Options
+	require.NoError(t, opts.Check(path, []byte("{}")))
+	require.ErrorIs(t, opts.Check(path, []byte("{\n}")), ErrNewline)
+	require.ErrorIs(t, InitAudit(t.Context(), path, merkle.Member{}, opts), ErrNoKey)
+
+	p, err := OpenMirror(path, 5, false, opts)
+	require.NoError(t, err)
+	var runs []run
+	require.NoError(t, p.AppendRuns(nil, [][]byte{[]byte("text"), {}}, func(first uint64, n int) { runs = append(runs, run{first, n}) }))
+	require.Equal(t, []run{{5, 2}}, runs)
+	require.NoError(t, p.Close())
+}
+
+func TestCopyCheckpointRefusesPlainFile(t *testing.T) {
+	p, err := Open(filepath.Join(t.TempDir(), "app.jsonl"), nil)
+	require.NoError(t, err)
+	require.ErrorIs(t, p.CopyCheckpoint(t.Context(), &merkle.Checkpoint{}, nil), ErrNoSegments)
+	require.NoError(t, p.Close())
+}
+
+var update = flag.Bool("update", false, "write the golden files of the present format anew")
+
+// golden is what the golden logs hold. It never changes: every later version
+// opens the logs of every earlier one.
+var golden = []string{
+	`{"n":0}`, `[1,"zwei",3.0]`, `"three"`, `18446744073709551615`,
+	`{"text":"line\nbreak, \u0000, \ud800, naïve, 🐢"}`, `{"a":1,"a":2}`, ` { "spaced" : true } `, `null`,
+}
+
+// lorem is what the golden pair of the Haskell original's format holds.
+var lorem = []string{"lorem ipsum", "mpsfn!jqtvn", `nqtgo"kruwo`}
+
+// TestGolden opens logs that version 1 of the format wrote: for reading where
+// they lie, and for appending in a copy, where there is nothing to recover.
+func TestGolden(t *testing.T) {
+	root := filepath.Join("..", "testdata", "v1")
+	if *update {
+		writeGolden(t, root)
+	}
+	for name, c := range map[string]struct {
+		want []string
+		opts *Options
+	}{
+		"partition":       {golden, nil},
+		"weak":            {golden, &Options{Sync: SyncOS, Validate: Frame}},
+		"bare.jsonl":      {golden, nil},
+		"pair.records":    {lorem, &Options{Validate: Frame}},
+		"unindexed.jsonl": {golden, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			path := filepath.Join(root, name)
+			r, err := OpenReader(path, c.opts)
+			require.NoError(t, err)
+			require.Equal(t, c.want, read(t, r, 0))
+			for problem, err := range r.Verify(t.Context()) {
+				require.NoError(t, err)
+				require.True(t, problem.Note, "%+v", problem)
+			}
+			require.NoError(t, r.Close())
+
+			dir := t.TempDir()
+			require.NoError(t, os.CopyFS(dir, os.DirFS(root)))
+			p := mustOpen(t, filepath.Join(dir, name), c.opts)
+			require.Equal(t, RecoveryReport{}, p.Recovery())
+			offset, err := p.Append([]byte(`"one more"`))
+			require.NoError(t, err)
+			require.Equal(t, uint64(len(c.want)), offset)
+			require.NoError(t, p.Close())
+		})
+	}
+}
+
+func writeGolden(t *testing.T, root string) {
+	require.NoError(t, os.RemoveAll(root))
+	require.NoError(t, os.MkdirAll(root, 0o755))
+	fill(t, filepath.Join(root, "partition"), nil, golden)
+	fill(t, filepath.Join(root, "weak"), &Options{Sync: SyncOS, Validate: Frame}, golden)
+	fill(t, filepath.Join(root, "bare.jsonl"), nil, golden)
+	fill(t, filepath.Join(root, "pair.records"), &Options{Validate: Frame}, lorem)
+	fill(t, filepath.Join(root, "unindexed.jsonl"), nil, golden)
+	require.NoError(t, os.Remove(filepath.Join(root, "unindexed.jsonl.index")))
+}
+
+func fill(t *testing.T, path string, opts *Options, records []string) {
+	p := mustOpen(t, path, opts)
+	for _, rec := range records {
+		_, err := p.Append([]byte(rec))
+		require.NoError(t, err)
+	}
 	require.NoError(t, p.Close())
 }

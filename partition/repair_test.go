@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -20,96 +21,6 @@ import (
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
 )
-
-// write makes a partition of n records in a closed state.
-func writeLog(t require.TestingT, fsys vfs.FS, opts partition.Options, recs ...string) {
-	opts.FS = fsys
-	p, err := partition.Open("log", &opts)
-	require.NoError(t, err)
-	for _, rec := range recs {
-		_, err := p.Append([]byte(rec))
-		require.NoError(t, err)
-	}
-	require.NoError(t, p.Close())
-}
-
-func numbered(n int) []string {
-	var out []string
-	for i := range n {
-		out = append(out, fmt.Sprintf(`{"n":%d}`, i))
-	}
-	return out
-}
-
-var logPair = segment.PairAt("log", 0)
-
-func slurp(t require.TestingT, fsys vfs.FS, name string) []byte {
-	data, err := vfs.ReadFile(fsys, name, 1<<30)
-	require.NoError(t, err)
-	return data
-}
-
-func overwrite(t require.TestingT, fsys vfs.FS, name string, position int64, data string) {
-	f, err := fsys.Open(name, os.O_RDWR, 0)
-	require.NoError(t, err)
-	_, err = f.WriteAt([]byte(data), position)
-	require.NoError(t, err)
-	require.NoError(t, f.Sync())
-	require.NoError(t, f.Close())
-}
-
-func cutFile(t require.TestingT, fsys vfs.FS, name string, size int64) {
-	f, err := fsys.Open(name, os.O_RDWR, 0)
-	require.NoError(t, err)
-	require.NoError(t, f.Truncate(size))
-	require.NoError(t, f.Sync())
-	require.NoError(t, f.Close())
-}
-
-func repair(t require.TestingT, fsys vfs.FS, how partition.RepairOptions) partition.RepairReport {
-	report, err := partition.Repair(context.Background(), "log", &partition.Options{FS: fsys}, how)
-	require.NoError(t, err)
-	return report
-}
-
-var execute = partition.RepairOptions{Execute: true}
-
-// requireSound: verify has nothing but notes to say, and an append gets the
-// next offset.
-func requireSound(t require.TestingT, fsys vfs.FS, next uint64) {
-	requireSoundAs(t, fsys, next, partition.Strict)
-}
-
-func requireSoundAs(t require.TestingT, fsys vfs.FS, next uint64, validate partition.Validate) {
-	requireVerified(t, fsys)
-	p, err := partition.Open("log", &partition.Options{FS: fsys, Validate: validate})
-	require.NoError(t, err)
-	require.Empty(t, p.Recovery().Lines())
-	offset, err := p.Append([]byte(`{"new":true}`))
-	require.NoError(t, err)
-	require.Equal(t, next, offset)
-	require.NoError(t, p.Close())
-	requireVerified(t, fsys)
-	require.False(t, len(repair(t, fsys, partition.RepairOptions{}).Actions) > 0, "a repaired log needs no repair")
-}
-
-func requireVerified(t require.TestingT, fsys vfs.FS) {
-	p, err := partition.OpenReader("log", &partition.Options{FS: fsys})
-	require.NoError(t, err)
-	defer p.Close()
-	for problem, err := range p.Verify(context.Background()) {
-		require.NoError(t, err)
-		require.True(t, problem.Note, "%+v", problem)
-	}
-}
-
-func actionsOf(r partition.RepairReport) string {
-	var kinds []string
-	for _, a := range r.Actions {
-		kinds = append(kinds, a.Action)
-	}
-	return strings.Join(kinds, " ")
-}
 
 // TestRepairMiddle: records behind damage keep their offsets; what was lost
 // reads as a blank line; damage below the promise no longer keeps the log from
@@ -604,4 +515,105 @@ func TestRepairSealedIndex(t *testing.T) {
 		require.Equal(t, "index", actionsOf(r))
 		require.Equal(t, want, slurp(t, fsys, pair.Index))
 	}
+}
+
+// damagedLog is a log of ten records with a hole, a lost newline and a cut
+// end, all of it below the promise, on a disk that has everything.
+func damagedLog(t *testing.T) *vfstest.Mem {
+	fsys := vfstest.NewMem()
+	writeLog(t, fsys, partition.Options{}, numbered(10)...)
+	overwrite(t, fsys, logPair.Records, 20, strings.Repeat("\x00", 8))
+	overwrite(t, fsys, logPair.Records, 47, "x")
+	cutFile(t, fsys, logPair.Records, 76)
+	return fsys.Crash(vfstest.CrashConfig{Data: vfstest.DataKept, Names: vfstest.NamesKept})
+}
+
+const repairedLog = "{\"n\":0}\n{\"n\":1}\n       \n       \n{\"n\":4}\n{\"n\":5}\n{\"n\":6}\n{\"n\":7}\n{\"n\":8}\n"
+
+func tryRepair(fsys vfs.FS) error {
+	_, err := partition.Repair(context.Background(), "log", &partition.Options{FS: fsys}, execute)
+	return err
+}
+
+// requireRepaired repairs what a crash or an error left, to the same end.
+func requireRepaired(t *testing.T, fsys vfs.FS, what string) {
+	require.NoError(t, tryRepair(fsys), what)
+	require.Equal(t, repairedLog, string(slurp(t, fsys, logPair.Records)), what)
+	requireSound(t, fsys, 9)
+}
+
+// TestRepairLogCrash: a repair that loses power at any step is done again.
+// Whoever appends instead is refused, or finds every record that survived.
+func TestRepairLogCrash(t *testing.T) {
+	testplan.From(t, testplan.CI)
+	whole := vfstest.NewFault(damagedLog(t), nil)
+	require.NoError(t, tryRepair(whole))
+	for _, op := range whole.Ops() {
+		if !op.Kind.Changes() {
+			continue
+		}
+		mem := damagedLog(t)
+		require.Error(t, tryRepair(vfstest.NewFault(mem, vfstest.CrashAt(op.N))))
+		for _, data := range []vfstest.DataLoss{vfstest.DataLost, vfstest.DataKept, vfstest.DataTorn, vfstest.DataZeroed, vfstest.DataGarbage, vfstest.DataSubset} {
+			for _, names := range []vfstest.NameLoss{vfstest.NamesLost, vfstest.NamesKept, vfstest.NamesSubset} {
+				what := fmt.Sprintf("crash at %d, data %v, names %v", op.N, data, names)
+				crash := func() *vfstest.Mem {
+					return mem.Crash(vfstest.CrashConfig{Data: data, Names: names, Seed: uint64(op.N)})
+				}
+				requireRepaired(t, crash(), what)
+				requireSurvivors(t, crash(), what)
+			}
+		}
+	}
+}
+
+// requireSurvivors opens for appending in the middle of a repair.
+func requireSurvivors(t *testing.T, fsys vfs.FS, what string) {
+	p, err := partition.Open("log", &partition.Options{FS: fsys})
+	if err != nil {
+		_, corrupt := errors.AsType[*partition.CorruptError](err)
+		require.True(t, corrupt, "%s: %v", what, err)
+		return
+	}
+	require.NoError(t, p.Close())
+	after := slurp(t, fsys, logPair.Records)
+	for _, line := range strings.SplitAfter(repairedLog, "\n") {
+		require.True(t, bytes.Contains(after, []byte(strings.TrimSpace(line))), what)
+	}
+}
+
+// TestRepairLogError: an error at any step is returned as what it is.
+func TestRepairLogError(t *testing.T) {
+	testplan.From(t, testplan.CI)
+	for n := 1; ; n++ {
+		mem := damagedLog(t)
+		fault := vfstest.NewFault(mem, func(op vfstest.Op) error {
+			if op.N == n && op.Kind != vfstest.OpClose {
+				return syscall.EIO
+			}
+			return nil
+		})
+		err := tryRepair(fault)
+		if len(fault.Ops()) < n {
+			require.NoError(t, err)
+			return
+		}
+		if op := fault.Ops()[n-1]; op.Kind != vfstest.OpClose {
+			require.ErrorIs(t, err, syscall.EIO, "operation %+v", op)
+		}
+		requireRepaired(t, mem, fmt.Sprintf("error at %d", n))
+	}
+}
+
+// TestRepairStops: the end of its context ends a repair, and nothing has been
+// changed by then.
+func TestRepairStops(t *testing.T) {
+	fsys := damagedLog(t)
+	before := slurp(t, fsys, logPair.Records)
+	ctx, stop := context.WithCancelCause(context.Background())
+	stop(errors.New("enough"))
+	_, err := partition.Repair(ctx, "log", &partition.Options{FS: fsys}, execute)
+	require.ErrorContains(t, err, "enough")
+	require.Equal(t, before, slurp(t, fsys, logPair.Records))
+	requireRepaired(t, fsys, "stopped")
 }

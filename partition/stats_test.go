@@ -138,3 +138,25 @@ func TestStatsNames(t *testing.T) {
 	require.NoError(t, json.Unmarshal(text, &back))
 	require.Equal(t, uint64(0), back.Written.Records)
 }
+
+// TestStatsManySegments: after reading every one of many segments, statistics
+// look at the files that are open, and at no other.
+func TestStatsManySegments(t *testing.T) {
+	mem := vfstest.NewMem()
+	const n = 2000
+	manySegments(t, mem, "p", n)
+	counted := vfstest.NewFault(mem, nil)
+	p, err := OpenReader("p", &Options{FS: counted})
+	require.NoError(t, err)
+	for at := range uint64(n) {
+		_, err := p.Get(at)
+		require.NoError(t, err)
+	}
+	before := len(counted.Ops())
+	s := p.Stats()
+	require.Len(t, s.Read.Segments, n)
+	require.Equal(t, n, s.Read.SegmentCount)
+	require.LessOrEqual(t, s.Read.OpenSegments, 17)
+	require.LessOrEqual(t, len(counted.Ops())-before, 60)
+	require.NoError(t, p.Close())
+}

@@ -1,19 +1,51 @@
 package partition
 
 import (
+	"errors"
 	"fmt"
 	"math"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/reader"
 )
+
+// TestTrimPlan says what would be done and does nothing, also where the
+// partition is open for reading.
+func TestTrimPlan(t *testing.T) {
+	mem := trimFiles(t)
+	for _, open := range []func(string, *Options) (*Partition, error){Open, OpenReader} {
+		p, err := open("p", &Options{FS: mem})
+		require.NoError(t, err)
+		plan, err := p.PlanTrim(TrimPolicy{Retention: Retention{MaxRecords: 6}})
+		require.NoError(t, err)
+		require.Equal(t, "x--", shape(plan))
+		require.Equal(t, "0 10 25 false", fmt.Sprint(plan.Start, plan.NewStart, plan.Next, plan.Done))
+		require.EqualValues(t, 100, plan.Segments[0].Bytes)
+		require.False(t, plan.Segments[0].LastAppend.IsZero())
+		requireHolds(t, p, 0, 25)
+		_, err = p.PlanTrim(TrimPolicy{Before: 26})
+		_, out := errors.AsType[*RangeError](err)
+		require.True(t, out, "%v", err)
+		require.NoError(t, p.Close())
+	}
+	p, err := OpenReader("p", &Options{FS: mem})
+	require.NoError(t, err)
+	require.ErrorIs(t, p.Trim(10), ErrReadOnly)
+	require.NoError(t, p.Close())
+}
 
 // planNow is when the decisions of these tests are made.
 var planNow = time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
@@ -231,4 +263,441 @@ func TestFilesBelow(t *testing.T) {
 	require.Nil(t, show(10, a+".index", a+".jsonl", c+".jsonl"), "the segment that holds start is away")
 	require.Nil(t, show(5, a+".index", a+".jsonl", b+".jsonl"), "start lies within the segment")
 	require.Equal(t, []uint64{0}, show(15, a+".index", a+".torn-0", b+".jsonl", "x.jsonl"))
+}
+
+// TestSegmentAge changes the file times of three sealed segments, which are all two days old
+// or all new, and trims those that are older than one day.
+func TestSegmentAge(t *testing.T) {
+	now := time.Now().Add(-time.Minute).Truncate(time.Second)
+	old, wrong := now.Add(-48*time.Hour), time.Unix(86400, 0)
+	const first, second = "00000000000000000000", "00000000000000000001"
+	for name, c := range map[string]struct {
+		appended time.Time
+		files    string // get the time changed
+		changed  time.Time
+		prepare  func(*Partition, segment.Pair) error // runs after that, on the first segment
+		dropped  int
+		misdated bool
+	}{
+		"saved":                    {appended: old, files: first + ".jsonl", changed: now, dropped: 3},
+		"all saved":                {appended: old, files: "*.jsonl", changed: now, dropped: 3},
+		"saved in the future":      {appended: old, files: "*.jsonl", changed: now.Add(time.Hour), dropped: 3},
+		"index rebuilt":            {appended: old, files: "*.index", changed: now, dropped: 3},
+		"all files copied":         {appended: old, files: first + ".*", changed: now, misdated: true},
+		"clock set back later":     {appended: now, files: second + ".*", changed: wrong, misdated: true},
+		"index with a wrong clock": {appended: now, files: "*.index", changed: wrong},
+		"sums with a wrong clock":  {appended: now, files: "*.crc", changed: wrong},
+		"saved and compressed": {appended: old, files: first + ".jsonl", changed: now, dropped: 3,
+			prepare: func(p *Partition, _ segment.Pair) error {
+				_, err := Compress(t.Context(), p.Path(), nil, CompressOptions{})
+				return err
+			}},
+		"only an index, with a wrong clock": {appended: now, files: first + ".index", changed: wrong,
+			prepare: func(_ *Partition, s segment.Pair) error { return os.Remove(s.Checksums()) }},
+		"records after the index": {appended: old, misdated: true,
+			prepare: func(_ *Partition, s segment.Pair) error {
+				if err := os.WriteFile(s.Records, []byte("{}\n{}\n"), 0o600); err != nil {
+					return err
+				}
+				return os.Chtimes(s.Records, now, now)
+			}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			p := mustOpen(t, dir, &Options{Sync: SyncOS})
+			defer p.Close()
+			for range 3 {
+				_, err := p.Append([]byte("{}"))
+				require.NoError(t, err)
+				require.NoError(t, p.Roll())
+			}
+			touch := func(pattern string, at time.Time) {
+				paths, err := filepath.Glob(filepath.Join(dir, pattern))
+				require.NoError(t, err)
+				require.NotEmpty(t, paths)
+				for _, path := range paths {
+					require.NoError(t, os.Chtimes(path, at, at))
+				}
+			}
+			touch("0*", c.appended)
+			if c.files != "" {
+				touch(c.files, c.changed)
+			}
+			if c.prepare != nil {
+				require.NoError(t, c.prepare(p, segment.PairAt(dir, 0)))
+			}
+			described := p.Log().Info().Segments[0].LastAppend
+
+			plan, err := p.ApplyTrim(TrimPolicy{Retention: Retention{MaxAge: 24 * time.Hour}})
+			require.NoError(t, err)
+			require.Equal(t, c.dropped, plan.dropped())
+			require.Equal(t, c.misdated, plan.misdated)
+			if c.misdated {
+				require.Contains(t, plan.Segments[0].Reason, "jlq trim --before 1")
+			}
+			require.Equal(t, plan.Segments[0].LastAppend, described)
+		})
+	}
+}
+
+func TestTrimOffsetNeedsCertainty(t *testing.T) {
+	cutoff := time.Date(2021, 6, 1, 12, 0, 0, 0, time.UTC)
+	lines := map[string]string{
+		"old":      `{"ts":"2020-01-01T00:00:00Z"}`,
+		"new":      `{"ts":"2022-01-01T00:00:00Z"}`,
+		"renamed":  `{"when":"2022-01-01T00:00:00Z"}`,
+		"layout":   `{"ts":"01/02/2022 10:00"}`,
+		"duration": `{"time":12}`,
+		"huge":     `{"time":5000000000}`,
+		"unset":    `{"ts":"1970-01-01T00:00:05Z"}`,
+		"day":      `{"ts":"2021-06-01"}`,
+		"rivals":   `{"lvl":"info","msg":"m","t":"2022-01-01T00:00:00Z","timestamp":1577836800}`,
+		"created":  `{"created_at":"2020-01-01T00:00:00Z","expires_at":"2098-01-01T00:00:00Z"}`,
+		"both":     `{"when":"2022-01-01T00:00:00Z","created_at":"2020-01-01T00:00:00Z"}`,
+		"unix":     `{"when":1640995200,"created_at":"2020-01-01T00:00:00Z"}`,
+		"logged":   `{"ts":"2020-01-01T00:00:00Z","when":"2022-01-01T00:00:00Z"}`,
+		"earlier":  `{"when":"2020-01-01T00:00:00Z"}`,
+		"text":     `"stray"`,
+	}
+	for _, c := range []struct {
+		records string // one for each segment
+		aged    int    // the number of segments whose last append is before the cutoff
+		want    uint64
+		warns   bool
+	}{
+		{"old old new", 0, 2, false},
+		{"old renamed renamed", 0, 1, true},
+		{"old layout new", 0, 1, true},
+		{"old unset", 0, 1, true},
+		{"old day", 0, 1, true},
+		{"old rivals", 0, 1, true},
+		{"duration duration", 0, 0, true},
+		{"text earlier duration huge old new", 0, 5, false},
+		{"old renamed old", 0, 1, true},
+		{"old renamed old", 3, 3, false},
+		{"created logged both", 0, 2, true},
+		{"old unix", 0, 1, true},
+		{"both both", 1, 1, true},
+		{"old renamed renamed", 2, 2, true},
+		{"renamed renamed", 1, 1, true},
+		{"old text new", 3, 2, false},
+	} {
+		t.Run(fmt.Sprint(c.records, c.aged), func(t *testing.T) {
+			dir, warned := filepath.Join(t.TempDir(), "log"), false
+			p, err := Open(dir, &Options{SegmentRecords: 1, FS: nosync.FS, Notify: func(n *reader.Notice) { warned = warned || n.Code == notice.TimeUncertain }})
+			require.NoError(t, err)
+			for name := range strings.FieldsSeq(c.records) {
+				_, err := p.Append([]byte(lines[name]))
+				require.NoError(t, err)
+			}
+			for _, path := range p.Log().Info().Paths[:c.aged] {
+				require.NoError(t, os.Chtimes(path, time.Time{}, cutoff.Add(-time.Hour)))
+			}
+			offset, err := p.Log().TrimOffset(t.Context(), reader.TimeRange{Since: cutoff})
+			require.NoError(t, err)
+			require.Equal(t, c.want, offset)
+			require.Equal(t, c.warns, warned)
+
+			_, err = p.Log().TrimOffset(t.Context(), reader.TimeRange{Since: cutoff, Field: "misspelled"})
+			require.ErrorIs(t, err, reader.ErrNoTime)
+			require.NoError(t, p.Close())
+		})
+	}
+}
+
+// TestTrimAway drops segments of which the files are in another place.
+func TestTrimAway(t *testing.T) {
+	mem := trimFiles(t)
+	for _, base := range []uint64{0, 10} {
+		pair := segment.PairAt("p", base)
+		require.NoError(t, mem.Rename(pair.Records, pair.Records+".cold"))
+		require.NoError(t, mem.Rename(pair.Index, pair.Index+".cold"))
+	}
+	p, err := OpenReader("p", &Options{FS: mem})
+	require.NoError(t, err)
+	plan, err := p.PlanTrim(TrimPolicy{Before: 20})
+	require.NoError(t, err)
+	require.Equal(t, "x-", shape(plan))
+	require.True(t, plan.Segments[0].Away)
+	require.EqualValues(t, 20, plan.Segments[0].Records)
+	require.NoError(t, p.Close())
+}
+
+// takeAway moves a segment to cold storage: its records, and its index too
+// where that is asked for.
+func takeAway(t testing.TB, fsys vfs.FS, base uint64, index bool) {
+	t.Helper()
+	pair := segment.PairAt("p", base)
+	require.NoError(t, fsys.Rename(pair.Records, pair.Records+".cold"))
+	if index {
+		require.NoError(t, fsys.Rename(pair.Index, pair.Index+".cold"))
+	}
+}
+
+// rows shows the segments of a plan.
+func rows(plan TrimPlan) (shown []string) {
+	for _, s := range plan.Segments {
+		text := fmt.Sprintf("%d: %d records, %d bytes", s.Base, s.Records, s.Bytes)
+		if s.Away {
+			text += ", away"
+		}
+		shown = append(shown, text+", "+s.Action)
+	}
+	return shown
+}
+
+// TestTrimMiddleAway: a segment that is away between others is one of its own:
+// it is not counted with the one before it, which goes by itself.
+func TestTrimMiddleAway(t *testing.T) {
+	for _, index := range []bool{true, false} {
+		t.Run(fmt.Sprint("index too: ", index), func(t *testing.T) {
+			mem := trimFiles(t)
+			takeAway(t, mem, 10, index)
+			p := mustOpen(t, "p", &Options{FS: mem})
+			plan, err := p.PlanTrim(TrimPolicy{Before: 10})
+			require.NoError(t, err)
+			require.Equal(t, []string{"0: 10 records, 100 bytes, drop", "10: 10 records, 0 bytes, away, keep", "20: 5 records, 50 bytes, keep"}, rows(plan))
+			require.NoError(t, p.Trim(10))
+			start, _ := p.Bounds()
+			require.EqualValues(t, 10, start)
+
+			// Who names an offset behind it means it, and is told.
+			plan, err = p.ApplyTrim(TrimPolicy{Before: 20})
+			require.NoError(t, err)
+			require.Equal(t, []string{"10: 10 records, 0 bytes, away, drop", "20: 5 records, 50 bytes, keep"}, rows(plan))
+			require.Equal(t, "is below offset 20; its files are missing", plan.Segments[0].Reason)
+			requireHolds(t, p, 20, 25)
+			require.NoError(t, p.Close())
+		})
+	}
+}
+
+// TestTrimAwayBehindShortIndex: where the index of a segment is behind its
+// records, how many there are follows from the names.
+func TestTrimAwayBehindShortIndex(t *testing.T) {
+	mem := trimFiles(t)
+	name := segment.PairAt("p", 0).Index
+	f, err := mem.Open(name, os.O_RDWR, 0)
+	require.NoError(t, err)
+	require.NoError(t, f.Truncate(5*8))
+	require.NoError(t, f.Close())
+	p := mustOpen(t, "p", &Options{FS: mem})
+	plan, err := p.PlanTrim(TrimPolicy{Before: 10})
+	require.NoError(t, err)
+	require.Equal(t, "0: 10 records, 100 bytes, drop", rows(plan)[0])
+	require.NoError(t, p.Close())
+}
+
+// TestDecideAway: what is away has no age, and nothing behind it goes by its
+// own; what is counted behind it makes it go.
+func TestDecideAway(t *testing.T) {
+	const h = time.Hour
+	middle := func() trimLog {
+		log := tens(0, 40*h, 30*h, 20*h, 10*h, 0)
+		s := &log.segs[1]
+		s.missing, s.bytes, s.last = true, 0, time.Time{}
+		return log
+	}
+	for _, c := range []struct {
+		name   string
+		policy TrimPolicy
+		want   string
+		reason string // of the one that is away
+	}{
+		{"age", TrimPolicy{Retention: Retention{MaxAge: h}}, "x----", "is missing, so its age is unknown"},
+		{"records, not enough behind it", TrimPolicy{Retention: Retention{MaxRecords: 31}}, "x----", "is needed for the last 31 records"},
+		{"records behind it", TrimPolicy{Retention: Retention{MaxRecords: 30}}, "xx---", "is followed by at least 30 records; its files are missing"},
+		{"bytes behind it", TrimPolicy{Retention: Retention{MaxBytes: 300}}, "xx---", "is followed by at least 300 bytes; its files are missing"},
+		{"its bytes are not known", TrimPolicy{Retention: Retention{MaxBytes: 301}}, "-----", "is needed for the last 301 bytes"},
+		{"segments behind it", TrimPolicy{Retention: Retention{MaxSegments: 3}}, "xx---", "is followed by at least 3 segments; its files are missing"},
+		{"below an offset", TrimPolicy{Before: 35}, "xxx--", "is below offset 35; its files are missing"},
+		{"everything", TrimPolicy{Before: math.MaxUint64}, "xxxxx", "all records are dropped; its files are missing"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			plan := decide(middle(), c.policy, nil, true)
+			require.Equal(t, c.want, shape(plan))
+			require.Equal(t, c.reason, plan.Segments[1].Reason)
+		})
+	}
+
+	// One with a time in the future before it is as old as the next that is
+	// there, and one that is away in front keeps the rest.
+	log := middle()
+	log.segs[0].last = planNow.Add(h)
+	require.Equal(t, "x----", shape(decide(log, TrimPolicy{Retention: Retention{MaxAge: h}}, nil, false)))
+	log.segs[0].missing = true
+	require.Equal(t, "-----", shape(decide(log, TrimPolicy{Retention: Retention{MaxAge: h}}, nil, false)))
+}
+
+// TestRetentionKeepsWhatIsAway: a segment in cold storage is not dropped by the
+// age of the one before it, however old that is, and is read again when it is
+// back.
+func TestRetentionKeepsWhatIsAway(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "p")
+	p := mustOpen(t, dir, &Options{SegmentRecords: 10})
+	appendLines(t, p, 0, 35)
+	require.NoError(t, p.Close())
+	long := time.Now().Add(-240 * time.Hour)
+	require.NoError(t, os.Chtimes(segment.PairAt(dir, 0).Records, long, long))
+	require.NoError(t, os.Chtimes(segment.PairAt(dir, 20).Records, long, long))
+	cold := segment.PairAt(dir, 10)
+	for _, name := range []string{cold.Records, cold.Index} {
+		require.NoError(t, os.Rename(name, name+".cold"))
+	}
+
+	p = mustOpen(t, dir, &Options{SegmentRecords: 10, Retention: Retention{MaxAge: 24 * time.Hour}})
+	require.Eventually(t, func() bool { return p.Stats().Retention.Rounds > 0 }, 10*time.Second, time.Millisecond)
+	start, _ := p.Bounds()
+	require.EqualValues(t, 10, start)
+	for _, name := range []string{cold.Records, cold.Index} {
+		require.NoError(t, os.Rename(name+".cold", name))
+	}
+	got, err := p.Get(15)
+	require.NoError(t, err)
+	require.Equal(t, string(line(15)), string(got))
+	require.NoError(t, p.Close())
+	require.Equal(t, 0, strings.Count(p.Stats().Retention.Error, "away"))
+}
+
+// TestTrimMostAway: of ten segments eight are away.
+func TestTrimMostAway(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := vfstest.NewMem()
+		p := mustOpen(t, "p", &Options{FS: mem, SegmentRecords: 1})
+		appendLines(t, p, 0, 10)
+		for base := range uint64(8) {
+			takeAway(t, mem, base+1, base%2 == 0)
+		}
+		plan, err := p.PlanTrim(TrimPolicy{Retention: Retention{MaxSegments: 2}})
+		require.NoError(t, err)
+		require.EqualValues(t, 1, plan.Segments[0].Records)
+		for i := range plan.Segments[1 : len(plan.Segments)-1] {
+			require.True(t, plan.Segments[i+1].Away, "%v", rows(plan))
+		}
+		require.NoError(t, p.Close())
+	})
+}
+
+// TestTrimUnreachableSegment: a segment can be listed but unreachable, as a link to
+// an unmounted disk is. Its cached size must not make the planner retry forever.
+func TestTrimUnreachableSegment(t *testing.T) {
+	unreachable, stats := false, 0
+	fsys := vfstest.NewFault(trimFiles(t), func(op vfstest.Op) error {
+		if !unreachable || op.Kind != vfstest.OpStat || op.Path != segment.PairAt("p", 0).Records {
+			return nil
+		}
+		stats++
+		if stats > 100 {
+			return errors.New("the planner does not terminate")
+		}
+		return os.ErrNotExist
+	})
+	p := mustOpen(t, "p", &Options{FS: fsys})
+	for _, unreachable = range []bool{false, true} {
+		plan, err := p.PlanTrim(TrimPolicy{Before: 10})
+		require.NoError(t, err)
+		require.Equal(t, unreachable, plan.Segments[0].Away)
+	}
+	require.NoError(t, p.Close())
+}
+
+// coldLog writes a log of segments of ten records, of which the last appends
+// were so long ago, and returns it with another directory.
+func coldLog(t testing.TB, ages ...time.Duration) *shelf {
+	t.Helper()
+	base := t.TempDir()
+	s := &shelf{filepath.Join(base, "p"), filepath.Join(base, "cold")}
+	require.NoError(t, os.Mkdir(s.cold, 0o700))
+	p := mustOpen(t, s.dir, &Options{SegmentRecords: 10})
+	for i := range 10*len(ages) + 5 {
+		appendOne(t, p, i)
+	}
+	require.NoError(t, p.Close())
+	for i, age := range ages {
+		at := time.Now().Add(-age)
+		require.NoError(t, os.Chtimes(filepath.Join(s.dir, fmt.Sprintf("%020d.jsonl", 10*i)), at, at))
+	}
+	return s
+}
+
+// requireLeft reads all of a log of numbered records that begins with start.
+func requireLeft(t testing.TB, p *Partition, start, next int) {
+	t.Helper()
+	from, to := p.Bounds()
+	require.Equal(t, fmt.Sprint(start, next), fmt.Sprint(from, to))
+	at := start
+	for rec, err := range p.Records(from) {
+		require.NoError(t, err)
+		require.Equal(t, string(line(at)), string(rec.Data))
+		at++
+	}
+	require.Equal(t, next, at)
+}
+
+// TestTrimAgeOfAway: a segment that is away between others does not go by the age
+// of the one before it, which seems to hold its records.
+func TestTrimAgeOfAway(t *testing.T) {
+	s := coldLog(t, 9*time.Hour, time.Hour, time.Minute)
+	policy := TrimPolicy{Retention: Retention{MaxAge: 5 * time.Hour}}
+	start := func() uint64 {
+		p := mustOpen(t, s.dir, nil)
+		plan, err := p.ApplyTrim(policy)
+		require.NoError(t, err)
+		require.NoError(t, p.Close())
+		return plan.NewStart
+	}
+	require.NoError(t, s.move(s.dir, s.cold, 10, ".jsonl", ".index"))
+	require.EqualValues(t, 10, start(), "what is away was appended to an hour ago, for all that is known")
+	require.NoError(t, s.move(s.cold, s.dir, 10, ".jsonl", ".index"))
+	require.EqualValues(t, 10, start())
+	p := mustOpen(t, s.dir, nil)
+	requireLeft(t, p, 10, 35)
+	require.NoError(t, p.Close())
+}
+
+// TestTrimWhileAway: the first segments are dropped while they are away. When
+// they come back they are no part of the log, and nobody removes them; what was
+// kept is whole.
+func TestTrimWhileAway(t *testing.T) {
+	s := coldLog(t, time.Hour, time.Hour, time.Minute)
+	require.NoError(t, s.move(s.dir, s.cold, 0, ".jsonl", ".index"))
+	p := mustOpen(t, s.dir, nil)
+	_, err := p.Get(3)
+	require.True(t, missing(err), "%v", err)
+	plan, err := p.ApplyTrim(TrimPolicy{Before: 20})
+	require.NoError(t, err)
+	require.True(t, plan.Segments[0].Away)
+	require.EqualValues(t, 20, plan.NewStart)
+	require.NoError(t, s.move(s.cold, s.dir, 0, ".jsonl", ".index"))
+	for _, at := range []uint64{3, 13} {
+		_, err = p.Get(at)
+		requireGone(t, err, at, 20, 35)
+	}
+	requireLeft(t, p, 20, 35)
+	require.NoError(t, p.Close())
+	for _, problem := range problems(t, s.dir) {
+		require.True(t, problem.Note, "%+v", problem) // that it lies below start
+	}
+	p = mustOpen(t, s.dir, nil)
+	requireLeft(t, p, 20, 35)
+	require.NoError(t, p.Close())
+	require.FileExists(t, filepath.Join(s.dir, "00000000000000000000.jsonl"), "it is nobody's to remove")
+}
+
+// TestRetentionGoesOnBesideAway: limits by number count what is away, too, so
+// that moving segments to another place makes the log keep neither more nor
+// fewer records.
+func TestRetentionGoesOnBesideAway(t *testing.T) {
+	for _, base := range []uint64{0, 10, 20} {
+		s := coldLog(t, time.Hour, time.Hour, time.Hour)
+		require.NoError(t, s.move(s.dir, s.cold, base, ".jsonl", ".index"))
+		p := mustOpen(t, s.dir, nil)
+		plan, err := p.PlanTrim(TrimPolicy{Retention: Retention{MaxRecords: 5}})
+		require.NoError(t, err)
+		require.EqualValues(t, 30, plan.NewStart, "without %d", base)
+		plan, err = p.PlanTrim(TrimPolicy{Retention: Retention{MaxRecords: 30}})
+		require.NoError(t, err)
+		require.Zero(t, plan.NewStart, "without %d", base)
+		require.NoError(t, p.Close())
+	}
 }

@@ -1,23 +1,26 @@
 package partition
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
-	"log/slog"
 	"maps"
 	"math"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/testplan"
@@ -45,18 +48,6 @@ func trimFiles(t testing.TB) *vfstest.Mem {
 		require.NoError(t, vfs.ReplaceFile(mem, "p/"+name, []byte(log[name]), 0o600))
 	}
 	return mem.Crash(vfstest.CrashConfig{Data: vfstest.DataKept, Names: vfstest.NamesKept})
-}
-
-// basesOf are those of the files with that ending.
-func basesOf(t testing.TB, fsys vfs.FS, ext string) (found []string) {
-	names, err := fsys.List("p")
-	require.NoError(t, err)
-	for _, name := range names {
-		if base, ok := strings.CutSuffix(name, ext); ok {
-			found = append(found, strings.TrimLeft(base[:len(base)-1], "0")+base[len(base)-1:])
-		}
-	}
-	return found
 }
 
 // requireHolds reads the log whole: it has the records from start up to next.
@@ -115,286 +106,68 @@ func TestTrim(t *testing.T) {
 	require.ErrorIs(t, p.Trim(0), fs.ErrClosed)
 }
 
-// TestTrimPlan says what would be done and does nothing, also where the
-// partition is open for reading.
-func TestTrimPlan(t *testing.T) {
-	mem := trimFiles(t)
-	for _, open := range []func(string, *Options) (*Partition, error){Open, OpenReader} {
-		p, err := open("p", &Options{FS: mem})
-		require.NoError(t, err)
-		plan, err := p.PlanTrim(TrimPolicy{Retention: Retention{MaxRecords: 6}})
-		require.NoError(t, err)
-		require.Equal(t, "x--", shape(plan))
-		require.Equal(t, "0 10 25 false", fmt.Sprint(plan.Start, plan.NewStart, plan.Next, plan.Done))
-		require.EqualValues(t, 100, plan.Segments[0].Bytes)
-		require.False(t, plan.Segments[0].LastAppend.IsZero())
-		requireHolds(t, p, 0, 25)
-		_, err = p.PlanTrim(TrimPolicy{Before: 26})
-		_, out := errors.AsType[*RangeError](err)
-		require.True(t, out, "%v", err)
-		require.NoError(t, p.Close())
-	}
-	p, err := OpenReader("p", &Options{FS: mem})
-	require.NoError(t, err)
-	require.ErrorIs(t, p.Trim(10), ErrReadOnly)
-	require.NoError(t, p.Close())
-}
+// TestTrimAll removes every record: the next one gets the number that it would
+// have got, also after the process was killed, and after all that once more.
+func TestTrimAll(t *testing.T) {
+	for _, mode := range syncModes {
+		for _, before := range []uint64{10, math.MaxUint64} {
+			t.Run(fmt.Sprint(mode, " ", before), func(t *testing.T) {
+				mem := vfstest.NewMem()
+				p := mustOpen(t, "p", &Options{FS: mem, Sync: mode})
+				appendLines(t, p, 0, 10)
+				plan, err := p.ApplyTrim(TrimPolicy{Before: before})
+				require.NoError(t, err)
+				require.True(t, plan.Done)
+				_, records, _ := plan.Dropped()
+				require.Equal(t, "x-", shape(plan))
+				require.EqualValues(t, 10, records)
+				requireEmpty(t, p, 10)
+				require.NoError(t, p.Trim(10), "there is nothing more to drop")
+				require.NoError(t, p.Trim(math.MaxUint64))
 
-// TestTrimAway drops segments of which the files are in another place.
-func TestTrimAway(t *testing.T) {
-	mem := trimFiles(t)
-	for _, base := range []uint64{0, 10} {
-		pair := segment.PairAt("p", base)
-		require.NoError(t, mem.Rename(pair.Records, pair.Records+".cold"))
-		require.NoError(t, mem.Rename(pair.Index, pair.Index+".cold"))
-	}
-	p, err := OpenReader("p", &Options{FS: mem})
-	require.NoError(t, err)
-	plan, err := p.PlanTrim(TrimPolicy{Before: 20})
-	require.NoError(t, err)
-	require.Equal(t, "x-", shape(plan))
-	require.True(t, plan.Segments[0].Away)
-	require.EqualValues(t, 20, plan.Segments[0].Records)
-	require.NoError(t, p.Close())
-}
-
-// TestTrimCrash loses power at every step of a trim. What is left opens, holds
-// all from its start on, and has no file below that once it has been opened.
-func TestTrimCrash(t *testing.T) {
-	testplan.From(t, testplan.CI)
-	trim := func(fsys vfs.FS) error {
-		p, err := Open("p", &Options{FS: fsys})
-		if err != nil {
-			return err
-		}
-		return errors.Join(p.Trim(20), p.Close())
-	}
-	whole := vfstest.NewFault(trimFiles(t), nil)
-	require.NoError(t, trim(whole))
-	starts := map[uint64]int{}
-	for _, op := range whole.Ops() {
-		if !op.Kind.Changes() {
-			continue
-		}
-		mem := trimFiles(t)
-		require.Error(t, trim(vfstest.NewFault(mem, vfstest.CrashAt(op.N))))
-		for _, names := range []vfstest.NameLoss{vfstest.NamesLost, vfstest.NamesKept, vfstest.NamesSubset} {
-			for seed := range uint64(8) {
-				after := mem.Crash(vfstest.CrashConfig{Data: vfstest.DataLost, Names: names, Seed: seed})
-				starts[requireTrimmed(t, after, fmt.Sprintf("crash before %v, names %v, seed %d", op, names, seed))]++
-			}
-		}
-	}
-	require.Len(t, starts, 2, "it is done or it is not")
-}
-
-// TestTrimCrashInOpening: a process is killed in a trim, and the power fails at
-// every step of the opening that finishes it.
-func TestTrimCrashInOpening(t *testing.T) {
-	testplan.From(t, testplan.CI)
-	trim := func(fsys vfs.FS) error {
-		p, err := Open("p", &Options{FS: fsys})
-		if err != nil {
-			return err
-		}
-		return errors.Join(p.Trim(20), p.Close())
-	}
-	open := func(fsys vfs.FS) error {
-		p, err := Open("p", &Options{FS: fsys})
-		if err != nil {
-			return err
-		}
-		return p.Close()
-	}
-	killed := func(at int) *vfstest.Mem {
-		mem := trimFiles(t)
-		require.Error(t, trim(vfstest.NewFault(mem, vfstest.CrashAt(at))))
-		return mem.Kill()
-	}
-	whole := vfstest.NewFault(trimFiles(t), nil)
-	require.NoError(t, trim(whole))
-	for _, op := range whole.Ops() {
-		if op.Kind != vfstest.OpRemove && op.Kind != vfstest.OpSyncDir {
-			continue // a kill elsewhere leaves what one at these leaves
-		}
-		second := vfstest.NewFault(killed(op.N), nil)
-		require.NoError(t, open(second))
-		for _, again := range second.Ops() {
-			if !again.Kind.Changes() {
-				continue
-			}
-			mem := killed(op.N)
-			require.Error(t, open(vfstest.NewFault(mem, vfstest.CrashAt(again.N))))
-			for seed := range uint64(6) {
-				names := vfstest.NameLoss(min(seed, uint64(vfstest.NamesSubset)))
-				after := mem.Crash(vfstest.CrashConfig{Names: names, Seed: seed})
-				requireTrimmed(t, after, fmt.Sprintf("killed before %v, crash before %v, names %v, seed %d", op, again, names, seed))
-			}
-		}
-	}
-}
-
-func requireTrimmed(t *testing.T, fsys *vfstest.Mem, what string) (start uint64) {
-	r, err := OpenReader("p", &Options{FS: fsys})
-	require.NoError(t, err, what)
-	start, _ = r.Bounds()
-	require.Contains(t, []uint64{0, 20}, start, what)
-	requireHolds(t, r, int(start), 25)
-	for p, err := range r.Verify(t.Context()) {
-		require.NoError(t, err, what)
-		require.Fail(t, "a problem", "%s: %v", what, p)
-	}
-	require.NoError(t, r.Close())
-
-	p, err := Open("p", &Options{FS: fsys})
-	require.NoError(t, err, what)
-	requireHolds(t, p, int(start), 25)
-	want := []string{"0", "10", "20"}[start/10:]
-	require.Equal(t, want, basesOf(t, fsys, ".jsonl"), what)
-	require.Equal(t, want, basesOf(t, fsys, ".index"), what)
-	offset, err := p.Append([]byte(`{"n":125}`))
-	require.NoError(t, err, what)
-	require.EqualValues(t, 25, offset, what)
-	require.NoError(t, p.Close(), what)
-	return start
-}
-
-// TestTrimOrder: start is durable before anything is unlinked, of each segment
-// the records go first, and that they were to go is forgotten once they have.
-func TestTrimOrder(t *testing.T) {
-	mem := trimFiles(t)
-	var steps []string
-	fsys := vfstest.NewFault(mem, func(op vfstest.Op) error {
-		switch op.Kind {
-		case vfstest.OpRename, vfstest.OpRemove, vfstest.OpSyncDir:
-			steps = append(steps, op.Kind.String()+" "+strings.TrimLeft(filepath.Base(op.Path), "0"))
-		}
-		return nil
-	})
-	p := mustOpen(t, "p", &Options{FS: fsys, Retention: Retention{Hold: func() ([]Hold, func(), error) {
-		return nil, func() { steps = append(steps, "release") }, nil
-	}}})
-	steps = nil
-	require.NoError(t, p.Trim(20))
-	require.Equal(t, []string{"rename partition.json.tmp", "syncdir p", "release",
-		"remove .jsonl", "remove .index", "remove 10.jsonl", "remove 10.index", "syncdir p",
-		"rename partition.json.tmp", "syncdir p"}, steps)
-	require.NoError(t, p.Close())
-}
-
-// TestTrimBesideReaders opens and reads the log, as another process would, at
-// every step of a trim: it is as before or as after, and nothing is missing.
-func TestTrimBesideReaders(t *testing.T) {
-	mem := trimFiles(t)
-	starts := map[uint64]bool{}
-	look := func() {
-		r, err := OpenReader("p", &Options{FS: mem})
-		require.NoError(t, err)
-		start, next := r.Bounds()
-		starts[start] = true
-		require.EqualValues(t, 25, next)
-		require.Len(t, read(t, r, start), int(next-start))
-		_, err = r.Get(3)
-		if start > 0 {
-			requireGone(t, err, 3, start, next)
-		} else {
-			require.NoError(t, err)
-		}
-		require.NoError(t, r.Close())
-	}
-	early, err := OpenReader("p", &Options{FS: mem})
-	require.NoError(t, err)
-	other, err := OpenReader("p", &Options{FS: mem})
-	require.NoError(t, err)
-	inside := other.Reader(5)
-	_, err = inside.Next()
-	require.NoError(t, err)
-	p := mustOpen(t, "p", &Options{FS: vfstest.NewFault(mem, func(op vfstest.Op) error {
-		if op.Kind.Changes() {
-			look()
-			// One that was there before asks only now.
-			if _, err := early.Get(13); err != nil {
-				requireGone(t, err, 13, 20, 25)
-			}
-		}
-		return nil
-	})})
-	within := p.Reader(5)
-	_, err = within.Next()
-	require.NoError(t, err)
-	require.NoError(t, p.Trim(20))
-	require.Equal(t, map[uint64]bool{0: true, 20: true}, starts)
-	// Who is inside a segment finishes it, in this process and in others.
-	for offset := uint64(6); offset < 10; offset++ {
-		for _, r := range []interface{ Next() (Record, error) }{inside, within} {
-			rec, err := r.Next()
-			require.NoError(t, err)
-			require.Equal(t, offset, rec.Offset)
-		}
-	}
-	_, err = inside.Next()
-	requireGone(t, err, 10, 20, 25)
-	_, err = within.Next()
-	requireGone(t, err, 10, 20, 25)
-	require.NoError(t, p.Close())
-	require.NoError(t, errors.Join(early.Close(), other.Close()))
-}
-
-// TestTrimUnlinkFails: files that cannot be removed are no part of the log any
-// more, and are removed later.
-func TestTrimUnlinkFails(t *testing.T) {
-	for name, later := range map[string]func(p *Partition, fsys vfs.FS) *Partition{
-		"next trim": func(p *Partition, _ vfs.FS) *Partition {
-			require.NoError(t, p.Trim(20))
-			return p
-		},
-		"next opening": func(p *Partition, fsys vfs.FS) *Partition {
-			require.NoError(t, p.Close())
-			p = mustOpen(t, "p", &Options{FS: fsys})
-			require.Equal(t, []string{"removed 2 segments left by an interrupted trim"}, p.Recovery().Lines())
-			return p
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			mem := trimFiles(t)
-			busy := true
-			fsys := vfstest.NewFault(mem, func(op vfstest.Op) error {
-				if busy && op.Kind == vfstest.OpRemove && strings.HasSuffix(op.Path, "0.jsonl") {
-					return syscall.EBUSY
+				// A process that is killed here leaves no more than that.
+				left := mem.Kill()
+				_ = p.Close()
+				r, err := OpenReader("p", &Options{FS: left})
+				require.NoError(t, err)
+				requireEmpty(t, r, 10)
+				for found, err := range r.Verify(t.Context()) {
+					require.NoError(t, err)
+					require.Fail(t, "a problem", "%v", found)
 				}
-				return nil
+				require.NoError(t, r.Close())
+				report, err := Repair(t.Context(), "p", &Options{FS: left}, RepairOptions{})
+				require.NoError(t, err)
+				require.Empty(t, report.Actions)
+
+				p = mustOpen(t, "p", &Options{FS: left, Sync: mode})
+				require.Empty(t, p.Recovery().Lines())
+				requireEmpty(t, p, 10)
+				appendLines(t, p, 10, 12)
+				require.Equal(t, []string{string(line(10)), string(line(11))}, read(t, p, 10))
+				require.NoError(t, p.Trim(12))
+				requireEmpty(t, p, 12)
+				require.NoError(t, p.Close())
 			})
-			p := mustOpen(t, "p", &Options{FS: fsys})
-			require.ErrorIs(t, p.Trim(20), syscall.EBUSY)
-			require.Contains(t, p.Stats().Retention.Error, "busy")
-			require.Equal(t, []string{"0", "10", "20"}, basesOf(t, mem, ".index"), "no records without their index")
-			requireHolds(t, p, 20, 25)
-			require.ErrorIs(t, p.Trim(20), syscall.EBUSY)
-			busy = false
-			p = later(p, fsys)
-			require.Equal(t, []string{"20"}, basesOf(t, mem, ".jsonl"))
-			require.Equal(t, []string{"20"}, basesOf(t, mem, ".index"))
-			requireHolds(t, p, 20, 25)
-			require.NoError(t, p.Close())
-		})
+		}
 	}
 }
 
-// TestTrimLeftoversStay: opening goes on where what a trim left cannot be
-// removed.
-func TestTrimLeftoversStay(t *testing.T) {
-	mem := trimFiles(t)
-	require.NoError(t, vfs.ReplaceFile(mem, "p/partition.json", []byte(`{"format":1,"sync":"always","validate":"strict","batch":100,"start":10,"synced":{"base":20,"position":50},"dropping":{"from":0,"to":10}}`), 0o600))
-	var logged strings.Builder
-	p := mustOpen(t, "p", &Options{Logger: slog.New(slog.NewTextHandler(&logged, nil)), FS: vfstest.NewFault(mem, func(op vfstest.Op) error {
-		if op.Kind == vfstest.OpRemove {
-			return syscall.EACCES
-		}
-		return nil
-	})})
-	require.Contains(t, logged.String(), "permission denied")
-	requireHolds(t, p, 10, 25)
-	require.NoError(t, p.Close())
+func requireEmpty(t testing.TB, p *Partition, next uint64) {
+	t.Helper()
+	start, end := p.Bounds()
+	require.Equal(t, fmt.Sprint(next, next), fmt.Sprint(start, end))
+	require.Empty(t, read(t, p, next))
+	for _, err := range p.Backward(math.MaxUint64) {
+		require.NoError(t, err)
+		require.Fail(t, "a record")
+	}
+	for _, err := range p.Log().Tail(5).Records() {
+		require.NoError(t, err)
+		require.Fail(t, "a record")
+	}
+	_, err := p.Get(next - 1)
+	requireGone(t, err, next-1, next, next)
 }
 
 // TestTrimHolds: what is held stays, and where that is not known everything.
@@ -444,61 +217,6 @@ func TestTrimOfAnotherDirectory(t *testing.T) {
 	require.ErrorIs(t, p.Trim(20), ErrReplaced)
 	require.Equal(t, before, taken(t, mem))
 	require.NoError(t, p.Close(), "it had nothing to sync")
-}
-
-// TestPlainFileHasNoRetention: it is one segment.
-func TestPlainFileHasNoRetention(t *testing.T) {
-	mem := vfstest.NewMem()
-	_, err := Open("app.jsonl", &Options{FS: mem, Retention: Retention{MaxRecords: 1}})
-	require.ErrorIs(t, err, ErrNoSegments)
-	_, err = mem.Stat("app.jsonl")
-	require.ErrorIs(t, err, fs.ErrNotExist)
-	p := mustOpen(t, "app.jsonl", &Options{FS: mem})
-	require.ErrorIs(t, p.Trim(0), ErrNoSegments)
-	_, err = p.PlanTrim(TrimPolicy{})
-	require.ErrorIs(t, err, ErrNoSegments)
-	require.NoError(t, p.Close())
-}
-
-// TestRetentionOptions: a limit is not negative.
-func TestRetentionOptions(t *testing.T) {
-	for _, r := range []Retention{{MaxBytes: -1}, {MaxSegments: -1}, {MaxAge: -1}} {
-		_, err := Open("p", &Options{FS: vfstest.NewMem(), Retention: r})
-		require.ErrorIs(t, err, fs.ErrInvalid)
-	}
-	p := mustOpen(t, "p", &Options{FS: trimFiles(t)})
-	for _, r := range []Retention{{MaxBytes: -1}, {MaxSegments: -1}, {MaxAge: -1}} {
-		_, err := p.PlanTrim(TrimPolicy{Before: 20, Retention: r})
-		require.ErrorIs(t, err, fs.ErrInvalid)
-		_, err = p.ApplyTrim(TrimPolicy{Before: 20, Retention: r})
-		require.ErrorIs(t, err, fs.ErrInvalid)
-	}
-	requireHolds(t, p, 0, 25)
-	require.NoError(t, p.Close())
-}
-
-// TestTrimBesideRoll: a roll that comes between the decision and the sealing of
-// the active segment has done what was to be done.
-func TestTrimBesideRoll(t *testing.T) {
-	var p *Partition
-	trimming, lists := false, 0
-	p = mustOpen(t, "p", &Options{FS: vfstest.NewFault(trimFiles(t), func(op vfstest.Op) error {
-		if trimming && op.Kind == vfstest.OpList {
-			// The first is that of a refresh, which a roll waits for.
-			lists++
-			if lists == 2 {
-				trimming = false
-				require.NoError(t, p.Roll())
-			}
-		}
-		return nil
-	})})
-	trimming = true
-	require.NoError(t, p.Trim(25))
-	require.False(t, trimming)
-	require.Empty(t, p.Stats().Retention.Error)
-	requireEmpty(t, p, 25)
-	require.NoError(t, p.Close())
 }
 
 // TestRepairHonoursStart: what lies below the start of the log is no part of
@@ -622,19 +340,478 @@ func TestGetOfUnlinkedMapping(t *testing.T) {
 	require.NoError(t, errors.Join(r.Close(), p.Close()))
 }
 
-func TestTrimAfterAFailedDirectorySync(t *testing.T) {
+// TestFrequentTrims trims after every append, as a program does that consumes its own log.
+func TestFrequentTrims(t *testing.T) {
+	for _, held := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			opts := &Options{FS: vfstest.NewMem()}
+			if held {
+				opts.Retention.Hold = func() ([]Hold, func(), error) { return []Hold{{Name: "g"}}, nil, nil }
+			}
+			p := mustOpen(t, "p", opts)
+			defer func() { require.NoError(t, p.Close()) }()
+			for n := range 200 {
+				offset, err := p.Append(fmt.Appendf(nil, "%1023d", n))
+				require.NoError(t, err)
+				require.NoError(t, p.Trim(offset))
+			}
+			start, _ := p.Bounds()
+			if held {
+				require.Zero(t, start)
+				require.EqualValues(t, 1, p.Writer().Stats().Rolls, "more segments would free nothing")
+				return
+			}
+			require.EqualValues(t, 3*64, start)
+			require.EqualValues(t, 3, p.Writer().Stats().Rolls)
+
+			time.Sleep(time.Hour)
+			require.NoError(t, p.Trim(199))
+			require.EqualValues(t, 4, p.Writer().Stats().Rolls, "a quiet log must not wait for 64 KiB")
+		})
+	}
+}
+
+// TestMaxAgeOfOldLog gives an age limit to a log whose partition.json does not say when its only segment was started.
+func TestMaxAgeOfOldLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		opts := &Options{FS: vfstest.NewMem()}
+		for _, age := range []time.Duration{0, time.Hour} {
+			opts.Retention.MaxAge = age
+			p := mustOpen(t, "p", opts)
+			_, err := p.Append(line(0))
+			require.NoError(t, err)
+			require.NoError(t, p.Close())
+			time.Sleep(2 * time.Hour)
+		}
+		p, err := OpenReader("p", opts)
+		require.NoError(t, err)
+		start, next := p.Bounds()
+		require.NoError(t, p.Close())
+		require.Equal(t, []uint64{1, 2}, []uint64{start, next})
+	})
+}
+
+func TestTrimKeepsOverlappingSegment(t *testing.T) {
+	log, policy := tens(0, 0, 0, 0, 0), TrimPolicy{Before: 30, Force: true}
+	log.segs[1].indexed = 10
+	require.Equal(t, "xxx-", shape(decide(log, policy, nil, true)))
+	log.segs[1].indexed = 11
+	plan := decide(log, policy, nil, true)
+	require.Equal(t, "x---", shape(plan))
+	require.Contains(t, plan.Segments[1].Reason, "overlaps the next segment")
+}
+
+// Without the key and a readable history, only a deliberate, unsigned trim drops records of an audit log.
+func TestTrimWithoutKeyOrHistory(t *testing.T) {
+	l := newSignedLog(t)
+	l.fill(Options{SigningKey: l.key, SegmentRecords: 2}, 5)
+	p := l.open(Options{})
+	l.write(filename.History, " "+l.read(filename.History))
+	for want, policy := range map[error]TrimPolicy{
+		ErrNoKey:         {Before: 2, Sign: true},
+		ErrAuditMismatch: {Retention: Retention{MaxRecords: 1}, routine: true},
+	} {
+		_, err := p.ApplyTrim(policy)
+		require.ErrorIs(t, err, want)
+		require.Len(t, read(t, p, 0), 5)
+	}
+	plan, err := p.ApplyTrim(TrimPolicy{Before: 2})
+	require.NoError(t, err)
+	require.True(t, plan.Unauthorized)
+	require.Equal(t, []uint64{2, 4}, bases(t, l.fs, signedDir))
+	require.NoError(t, p.Close())
+}
+
+// putBack copies the files of a segment from one disk to another, as a person
+// would that had moved them away before.
+func putBack(t testing.TB, from, to vfs.FS, base uint64) {
+	t.Helper()
+	pair := segment.PairAt("p", base)
+	for _, name := range []string{pair.Records, pair.Index} {
+		data, err := vfs.ReadFile(from, name, 1<<20)
+		require.NoError(t, err)
+		require.NoError(t, vfs.ReplaceFile(to, name, data, 0o600))
+	}
+}
+
+// TestTrimPutBack: segments that were put back when a trim had gone past them
+// are no part of the log, and nobody removes them: not a trim, not retention,
+// not an opening.
+func TestTrimPutBack(t *testing.T) {
+	mem, archive := trimFiles(t), trimFiles(t)
+	p := mustOpen(t, "p", &Options{FS: mem, Retention: Retention{MaxSegments: 1}})
+	require.NoError(t, p.Trim(10))
+	require.NoError(t, p.Trim(20))
+	putBack(t, archive, mem, 0)
+	there := func(what string, want ...string) {
+		t.Helper()
+		require.Equal(t, want, basesOf(t, mem, ".jsonl"), what)
+		require.Equal(t, want, basesOf(t, mem, ".index"), what)
+	}
+	require.NoError(t, p.Trim(20))
+	there("after a trim of nothing", "0", "20")
+	requireHolds(t, p, 20, 25)
+	require.NoError(t, p.Roll())
+	require.NoError(t, p.Trim(25))
+	there("after a trim", "0", "25")
+	require.NoError(t, p.Close())
+	there("after Close", "0", "25")
+
+	putBack(t, archive, mem, 10)
+	p = mustOpen(t, "p", &Options{FS: mem, Retention: Retention{MaxSegments: 1}})
+	require.Empty(t, p.Recovery().Lines())
+	there("after opening", "0", "10", "25")
+	requireEmpty(t, p, 25)
+	require.NoError(t, p.Close())
+
+	r, err := OpenReader("p", &Options{FS: mem})
+	require.NoError(t, err)
+	var notes []string
+	for found, err := range r.Verify(t.Context()) {
+		require.NoError(t, err)
+		require.True(t, found.Note, "%v", found)
+		notes = append(notes, found.Reason)
+	}
+	require.Equal(t, []string{"2 segments (376 bytes) are before the start of the log (offset 25) and ignored; to read the records, move the files to a separate directory and run 'jlq cat' on it"}, notes)
+	require.NoError(t, r.Close())
+}
+
+// TestTrimForgets: where it could not be written down that the files are gone,
+// the next trim does it.
+func TestTrimForgets(t *testing.T) {
 	mem := trimFiles(t)
-	var failure error
+	renames := 0
 	p := mustOpen(t, "p", &Options{FS: vfstest.NewFault(mem, func(op vfstest.Op) error {
-		if op.Kind == vfstest.OpSyncDir {
-			return failure
+		if op.Kind != vfstest.OpRename {
+			return nil
+		}
+		renames++
+		if renames == 2 {
+			return vfs.ErrTooLarge
 		}
 		return nil
 	})})
-	failure = syscall.EIO
-	require.ErrorIs(t, p.Trim(10), syscall.EIO)
-	failure = nil
+	renames = 0
+	require.ErrorIs(t, p.Trim(20), vfs.ErrTooLarge)
+	meta, _, err := segment.ReadMeta(mem, "p")
+	require.NoError(t, err)
+	require.Equal(t, segment.Span{From: 0, To: 20}, meta.Dropping)
 	require.NoError(t, p.Trim(20))
+	meta, _, err = segment.ReadMeta(mem, "p")
+	require.NoError(t, err)
+	require.Equal(t, segment.Span{}, meta.Dropping)
 	require.NoError(t, p.Close())
-	require.Equal(t, []uint64{20}, bases(t, mem, "p"))
+}
+
+// TestTrimBesideReaders opens and reads the log, as another process would, at
+// every step of a trim: it is as before or as after, and nothing is missing.
+func TestTrimBesideReaders(t *testing.T) {
+	mem := trimFiles(t)
+	starts := map[uint64]bool{}
+	look := func() {
+		r, err := OpenReader("p", &Options{FS: mem})
+		require.NoError(t, err)
+		start, next := r.Bounds()
+		starts[start] = true
+		require.EqualValues(t, 25, next)
+		require.Len(t, read(t, r, start), int(next-start))
+		_, err = r.Get(3)
+		if start > 0 {
+			requireGone(t, err, 3, start, next)
+		} else {
+			require.NoError(t, err)
+		}
+		require.NoError(t, r.Close())
+	}
+	early, err := OpenReader("p", &Options{FS: mem})
+	require.NoError(t, err)
+	other, err := OpenReader("p", &Options{FS: mem})
+	require.NoError(t, err)
+	inside := other.Reader(5)
+	_, err = inside.Next()
+	require.NoError(t, err)
+	p := mustOpen(t, "p", &Options{FS: vfstest.NewFault(mem, func(op vfstest.Op) error {
+		if op.Kind.Changes() {
+			look()
+			// One that was there before asks only now.
+			if _, err := early.Get(13); err != nil {
+				requireGone(t, err, 13, 20, 25)
+			}
+		}
+		return nil
+	})})
+	within := p.Reader(5)
+	_, err = within.Next()
+	require.NoError(t, err)
+	require.NoError(t, p.Trim(20))
+	require.Equal(t, map[uint64]bool{0: true, 20: true}, starts)
+	// Who is inside a segment finishes it, in this process and in others.
+	for offset := uint64(6); offset < 10; offset++ {
+		for _, r := range []interface{ Next() (Record, error) }{inside, within} {
+			rec, err := r.Next()
+			require.NoError(t, err)
+			require.Equal(t, offset, rec.Offset)
+		}
+	}
+	_, err = inside.Next()
+	requireGone(t, err, 10, 20, 25)
+	_, err = within.Next()
+	requireGone(t, err, 10, 20, 25)
+	require.NoError(t, p.Close())
+	require.NoError(t, errors.Join(early.Close(), other.Close()))
+}
+
+// TestTrimBesideBackward: what is dropped between finding records in memory and
+// taking them ends a range that goes backwards, and nothing else.
+func TestTrimBesideBackward(t *testing.T) {
+	testplan.Concurrent(t)
+	p := mustOpen(t, "p", &Options{FS: vfstest.NewMem(), Sync: SyncOS})
+	var done atomic.Bool
+	var readers sync.WaitGroup
+	for range 3 {
+		readers.Go(func() {
+			for !done.Load() {
+				for _, err := range p.Backward(math.MaxUint64) {
+					if err == nil {
+						continue
+					}
+					if gone, ok := errors.AsType[*RangeError](err); !ok || gone.Gone() == 0 {
+						t.Error(err)
+					}
+				}
+			}
+		})
+	}
+	for n := range 500 {
+		appendOne(t, p, n)
+		require.NoError(t, p.Trim(uint64(n+1)))
+	}
+	done.Store(true)
+	readers.Wait()
+	require.NoError(t, p.Close())
+}
+
+// TestTrimBesideRoll: a roll that comes between the decision and the sealing of
+// the active segment has done what was to be done.
+func TestTrimBesideRoll(t *testing.T) {
+	var p *Partition
+	trimming, lists := false, 0
+	p = mustOpen(t, "p", &Options{FS: vfstest.NewFault(trimFiles(t), func(op vfstest.Op) error {
+		if trimming && op.Kind == vfstest.OpList {
+			// The first is that of a refresh, which a roll waits for.
+			lists++
+			if lists == 2 {
+				trimming = false
+				require.NoError(t, p.Roll())
+			}
+		}
+		return nil
+	})})
+	trimming = true
+	require.NoError(t, p.Trim(25))
+	require.False(t, trimming)
+	require.Empty(t, p.Stats().Retention.Error)
+	requireEmpty(t, p, 25)
+	require.NoError(t, p.Close())
+}
+
+// TestTrimDuringRoll: the segment of a roll that is not done yet, and may be
+// taken back, is not counted on.
+func TestTrimDuringRoll(t *testing.T) {
+	mem := trimFiles(t)
+	var p *Partition
+	var plan TrimPlan
+	p = mustOpen(t, "p", &Options{FS: vfstest.NewFault(mem, func(op vfstest.Op) error {
+		if p != nil && op.Kind == vfstest.OpRename {
+			var err error
+			plan, err = p.PlanTrim(TrimPolicy{Before: 25})
+			require.NoError(t, err)
+			return syscall.ENOSPC
+		}
+		return nil
+	})})
+	require.ErrorIs(t, p.Roll(), syscall.ENOSPC)
+	require.Equal(t, "xxx", shape(plan))
+	require.True(t, plan.Seals, "it is still the one that is appended to")
+	require.NoError(t, p.Close())
+}
+
+// TestTrimAppendedMeanwhile: what is appended between the decision and the
+// sealing stays.
+func TestTrimAppendedMeanwhile(t *testing.T) {
+	var p *Partition
+	appended := false
+	p = mustOpen(t, "p", &Options{FS: vfstest.NewFault(trimFiles(t), func(op vfstest.Op) error {
+		if p != nil && !appended && op.Kind == vfstest.OpStat && strings.HasSuffix(op.Path, "20.jsonl") {
+			appended = true
+			_, err := p.Append([]byte(`{"n":125}`))
+			return err
+		}
+		return nil
+	})})
+	// The watermark was read before the sizes.
+	plan, err := p.ApplyTrim(TrimPolicy{Before: 25})
+	require.NoError(t, err)
+	require.True(t, appended)
+	require.Equal(t, "xx--", shape(plan))
+	requireHolds(t, p, 20, 26)
+	require.NoError(t, p.Close())
+}
+
+// TestCloseWaitsForTrim: nothing of the log is changed once its lock is given
+// up, so Close waits for a trim that is under way.
+func TestCloseWaitsForTrim(t *testing.T) {
+	armed := false
+	reached, goOn := make(chan struct{}), make(chan struct{})
+	p := mustOpen(t, "p", &Options{FS: vfstest.NewFault(trimFiles(t), func(op vfstest.Op) error {
+		if armed && op.Kind == vfstest.OpRename {
+			armed = false
+			close(reached)
+			<-goOn
+		}
+		return nil
+	})})
+	armed = true
+	trimmed, closed := make(chan error, 1), make(chan error, 1)
+	go func() { trimmed <- p.Trim(10) }()
+	<-reached
+	go func() { closed <- p.Close() }()
+	select {
+	case err := <-closed:
+		t.Error("closed in the middle of a trim")
+		closed <- err
+	case <-time.After(20 * time.Millisecond):
+	}
+	close(goOn)
+	require.NoError(t, <-trimmed)
+	require.NoError(t, <-closed)
+}
+
+// meanwhileAt runs use with a log that is read, as by another process, and calls
+// meanwhile before the operations of reading that when picks by number. It
+// returns how many there were.
+func meanwhileAt(mem *vfstest.Mem, when func(op int) bool, meanwhile func(), use func(*Options)) (ops int) {
+	busy := false
+	use(&Options{FS: vfstest.NewFault(mem, func(vfstest.Op) error {
+		if !busy && when(ops) {
+			busy = true
+			meanwhile()
+			busy = false
+		}
+		ops++
+		return nil
+	})})
+	return ops
+}
+
+// everywhere trims to offset 20 before each operation of use in turn.
+func everywhere(t *testing.T, use func(t *testing.T, o *Options)) {
+	for at, ops := 0, 1; at < ops; at++ {
+		mem := trimFiles(t)
+		p := mustOpen(t, "p", &Options{FS: mem})
+		ops = meanwhileAt(mem, func(op int) bool { return op == at }, func() { require.NoError(t, p.Trim(20)) },
+			func(o *Options) { use(t, o) })
+		require.NoError(t, p.Close())
+	}
+}
+
+// TestVerifyBesideTrim: segments that are dropped at any moment of a run of
+// verify are no problem and no error.
+func TestVerifyBesideTrim(t *testing.T) {
+	notes := 0
+	everywhere(t, func(t *testing.T, o *Options) {
+		p, err := OpenReader("p", o)
+		require.NoError(t, err)
+		var n Verified
+		for problem, err := range p.VerifyCount(context.Background(), &n) {
+			require.NoError(t, err)
+			require.True(t, problem.Note, "%+v", problem)
+			require.Contains(t, problem.Reason, "trimmed before they could be verified")
+			notes++
+		}
+		require.NoError(t, p.Close())
+	})
+	require.NotZero(t, notes)
+}
+
+// TestOpenBesideTrim: so it is with opening, asking for the bounds, reading and
+// planning.
+func TestOpenBesideTrim(t *testing.T) {
+	everywhere(t, func(t *testing.T, o *Options) {
+		p, err := OpenReader("p", o)
+		require.NoError(t, err)
+		_, next := p.Bounds()
+		require.EqualValues(t, 25, next)
+		if _, err = p.Get(3); err != nil {
+			requireGone(t, err, 3, 20, 25)
+		}
+		_, err = p.PlanTrim(TrimPolicy{Before: 1})
+		require.NoError(t, err)
+		require.NoError(t, p.Close())
+	})
+}
+
+// TestOvertaken rolls and drops all that was there before each of the first
+// operations, more often than a reader begins anew where nothing moves on. It
+// goes on, or says that it was overtaken.
+func TestOvertaken(t *testing.T) {
+	testplan.Concurrent(t)
+	for name, use := range map[string]func(*Partition) error{
+		"bounds": func(p *Partition) error { _, _, err := p.Log().Bounds(t.Context()); return err },
+		"get":    func(p *Partition) error { _, err := p.Get(24); return err },
+		"plan":   func(p *Partition) error { _, err := p.PlanTrim(TrimPolicy{Before: 1}); return err },
+		"follow": func(p *Partition) error {
+			for _, err := range p.Follow(t.Context(), 24) {
+				return err
+			}
+			return nil
+		},
+		"backward": func(p *Partition) error {
+			for _, err := range p.Backward(math.MaxUint64) {
+				return err
+			}
+			return nil
+		},
+		"verify": func(p *Partition) error {
+			for problem, err := range p.Verify(t.Context()) {
+				if err == nil && !problem.Note {
+					err = fmt.Errorf("%+v", problem)
+				}
+				if err != nil {
+					return err
+				}
+			}
+			return nil
+		},
+	} {
+		for _, opening := range []bool{true, false} {
+			t.Run(fmt.Sprint(name, opening), func(t *testing.T) {
+				mem := trimFiles(t)
+				w := mustOpen(t, "p", &Options{FS: mem, Sync: SyncOS})
+				begun, from := opening, 0
+				meanwhileAt(mem, func(op int) bool {
+					from += map[bool]int{true: 1}[begun]
+					return begun && from < 200
+				}, func() {
+					_, err := w.Append(line(1))
+					require.NoError(t, err)
+					require.NoError(t, w.Roll())
+					_, err = w.Append(line(2))
+					require.NoError(t, err)
+					_, next := w.Bounds()
+					require.NoError(t, w.Trim(next-1))
+				}, func(o *Options) {
+					p, err := OpenReader("p", o)
+					require.NoError(t, err)
+					begun = true
+					err = use(p)
+					if _, overtaken := errors.AsType[*RangeError](err); !overtaken {
+						require.NoError(t, err)
+					}
+					require.NoError(t, p.Close())
+				})
+				require.NoError(t, w.Close())
+			})
+		}
+	}
 }
