@@ -135,5 +135,12 @@
 // 60 bytes of memory, plus 1 KiB once it has been mapped. Written.Segments covers
 // the last 65 segments that it has written.
 //
+// # Source
+//
+// Four files hold the core design. partition.go has the calls that append and read, which
+// it passes to packages writer and reader. open.go connects those two, recover.go locks a log
+// and recovers it from a crash, and roll.go starts a new segment. Most other files add
+// one feature, and are named for it.
+//
 // [sonic]: https://github.com/bytedance/sonic
 package partition
