@@ -246,7 +246,7 @@ func (s *signing) close(clean bool, warn func(string)) (err error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.onlyFull() { // a full disk that left no record unsigned was already reported as a warning
+	if !s.diskFullButSigned() { // a full disk that left no record unsigned was already reported as a warning
 		err = cmp.Or(err, s.err)
 	}
 	s.err = errClosed
@@ -262,7 +262,7 @@ func (s *signing) signClosed(warn func(string)) error {
 	})
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.onlyFull() {
+	if s.diskFullButSigned() {
 		warn("cannot sign the clean close: " + errors.Unwrap(err).Error())
 		s.signer.SetClosed(false)
 		s.err = nil
@@ -271,9 +271,9 @@ func (s *signing) signClosed(warn func(string)) error {
 	return err
 }
 
-// onlyFull reports whether the last attempt to sign failed on a full disk, but left no record unsigned. The caller
+// diskFullButSigned reports whether the last attempt to sign failed on a full disk, but left no record unsigned. The caller
 // holds s.mu.
-func (s *signing) onlyFull() bool {
+func (s *signing) diskFullButSigned() bool {
 	return vfs.IsDiskFull(s.err) && !s.stopped() && s.signer.Signed().Next() == s.signer.Next()
 }
 

@@ -94,7 +94,7 @@ func Compress(ctx context.Context, path string, opts *Options, how CompressOptio
 				t.opts.Progress(done+min(n, sizes[i]), total)
 			}
 		}
-		err = t.whileLocked(func() error { return convert(ctx, t, pair, how.Undo, progress, &report) })
+		err = t.retryWhileLocked(func() error { return convert(ctx, t, pair, how.Undo, progress, &report) })
 		if err != nil {
 			return report, err
 		}
@@ -149,8 +149,8 @@ func selectSegments(t *target, how CompressOptions, report *CompressReport) (pen
 // busyPoll is the time between attempts to lock a segment.
 const busyPoll = 20 * time.Millisecond
 
-// whileLocked calls try until its error no longer matches ErrLocked. try must fail once its context is canceled.
-func (t *target) whileLocked(try func() error) error {
+// retryWhileLocked calls try until its error no longer matches ErrLocked. try must fail once its context is canceled.
+func (t *target) retryWhileLocked(try func() error) error {
 	for waited := time.Duration(0); ; waited += busyPoll {
 		err := try()
 		if !errors.Is(err, ErrLocked) {
@@ -182,7 +182,7 @@ func convert(ctx context.Context, t *target, pair segment.Pair, undo bool, progr
 	}
 	c.Check = func(bytes int64) error {
 		size = bytes
-		meta, err := retained(t, pair)
+		meta, err := checkRetained(t, pair)
 		if err != nil || undo {
 			return err
 		}
@@ -203,7 +203,7 @@ func convert(ctx context.Context, t *target, pair segment.Pair, undo bool, progr
 	if err != nil {
 		// A concurrent trim removes the segment's files one by one, which causes various errors.
 		// None of them matters once the segment is no longer part of the log.
-		if _, gone := retained(t, pair); gone == errTrimmed {
+		if _, gone := checkRetained(t, pair); gone == errTrimmed {
 			if !errors.Is(err, fs.ErrNotExist) {
 				return nil
 			}
@@ -234,9 +234,9 @@ func convert(ctx context.Context, t *target, pair segment.Pair, undo bool, progr
 
 var errTrimmed = errors.New("the segment was trimmed")
 
-// retained returns errTrimmed if a segment is no longer part of the log. Otherwise
+// checkRetained returns errTrimmed if a segment is no longer part of the log. Otherwise
 // it returns partition.json, or nil if that is missing or damaged.
-func retained(t *target, pair segment.Pair) (*segment.Meta, error) {
+func checkRetained(t *target, pair segment.Pair) (*segment.Meta, error) {
 	meta, err := t.readMeta()
 	if _, damaged := errors.AsType[*CorruptError](err); damaged {
 		return nil, nil

@@ -112,13 +112,13 @@ func ReadConfig(path string, opts *Options) (c Config, file string, err error) {
 // segments is refused with an error that matches cluster.ErrNeedsFiles.
 func UpdateConfig(path string, opts *Options, change func(*Config) error) error {
 	o := opts.withDefaults()
-	return storeConfig(store.Resolve(o.FS, path), o, false, change)
+	return saveConfig(store.Resolve(o.FS, path), o, false, change)
 }
 
 // WriteConfig is like [UpdateConfig], but replaces all settings, even invalid ones.
 func WriteConfig(path string, opts *Options, c Config) error {
 	o := opts.withDefaults()
-	return storeConfig(store.Resolve(o.FS, path), o, true, func(old *Config) error { *old = c; return nil })
+	return saveConfig(store.Resolve(o.FS, path), o, true, func(old *Config) error { *old = c; return nil })
 }
 
 // applyConfig completes t.opts with the settings that are stored with a local log. It returns which
@@ -270,7 +270,7 @@ func parseConfig(file string, data []byte, err error) (Config, string, error) {
 	return Config{}, "", &ConfigError{Path: file, Err: err}
 }
 
-// storeConfig applies change to the settings of the log at loc, and stores the result in
+// saveConfig applies change to the settings of the log at loc, and stores the result in
 // jlq-config.json under a lock. If replace is set, invalid stored settings count as empty instead
 // of being an error.
 //
@@ -281,7 +281,7 @@ func parseConfig(file string, data []byte, err error) (Config, string, error) {
 //	write and sync a new file     the same; an empty lock file may remain
 //	rename it to jlq-config.json  the same; a temporary file may remain and is ignored
 //	sync the directory            the old or the new settings, complete
-func storeConfig(loc store.Location, opts Options, replace bool, change func(*Config) error) (err error) {
+func saveConfig(loc store.Location, opts Options, replace bool, change func(*Config) error) (err error) {
 	path := loc.Path()
 	t := &target{opts: opts, loc: loc, local: segment.LocalLog{Path: path}}
 	o := &t.opts
@@ -289,7 +289,7 @@ func storeConfig(loc store.Location, opts Options, replace bool, change func(*Co
 		return err
 	}
 	if !loc.Can(store.Segments) {
-		return swapConfig(loc, o, replace, change)
+		return saveClusterConfig(loc, o, replace, change)
 	}
 	switch dir, err := configDir(loc); {
 	case errors.Is(err, fs.ErrNotExist) && !o.NoCreate:
@@ -347,10 +347,10 @@ func storeConfig(loc store.Location, opts Options, replace bool, change func(*Co
 	return vfs.ReplaceFile(like, file, data, 0)
 }
 
-// swapConfig applies change to the settings of a log on a cluster, whose backend updates small
+// saveClusterConfig applies change to the settings of a log on a cluster, whose backend updates small
 // files atomically and needs no lock. It first creates the log if that is missing. A crash between
 // the two steps leaves a new log without settings.
-func swapConfig(loc store.Location, o *Options, replace bool, change func(*Config) error) error {
+func saveClusterConfig(loc store.Location, o *Options, replace bool, change func(*Config) error) error {
 	_, err := loc.Stat()
 	if errors.Is(err, fs.ErrNotExist) && !o.NoCreate && !strings.Contains(loc.Name(), "/") {
 		if _, err := changeConfig(loc, o.Logger, Config{}, nil, replace, change); err != nil {

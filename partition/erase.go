@@ -128,7 +128,7 @@ func (o *privateOptions) locateForErase(loc store.Location, entries []erasure.En
 // lockErasures takes the lock that guards the list of erasures, and waits for it.
 func (t *target) lockErasures(ctx context.Context) (lock vfs.Lock, err error) {
 	fsys := vfs.Like(t.opts.FS, t.loc.Join(filename.Partition).Path())
-	err = t.whileLocked(func() (err error) {
+	err = t.retryWhileLocked(func() (err error) {
 		if err := context.Cause(ctx); err != nil {
 			return err
 		}
@@ -304,7 +304,7 @@ func (t *target) sealFor(end uint64) (sealed uint64, err error) {
 	var busy error
 	sealed, err = t.sealedEnd(end)
 	if err == nil && sealed < end {
-		if busy = t.rollBeside(); busy != nil && !errors.Is(busy, ErrLocked) {
+		if busy = t.openAndRoll(); busy != nil && !errors.Is(busy, ErrLocked) {
 			return 0, busy
 		}
 		sealed, err = t.sealedEnd(end)
@@ -349,8 +349,9 @@ func (t *target) sealedEnd(end uint64) (uint64, error) {
 	return meta.Synced.Base, errors.Join(err, log.Close())
 }
 
-// rollBeside rolls the log as one more of its writers, and keeps their modes.
-func (t *target) rollBeside() error {
+// openAndRoll opens the log and rolls it. It keeps the sync and validation modes of the last writer, and takes
+// turns with any writers that share the log.
+func (t *target) openAndRoll() error {
 	opts, err := private.Of(&t.opts).Inherit(t.local.Path)
 	if err != nil {
 		return err
@@ -467,14 +468,12 @@ func (t *target) finishErasures(ctx context.Context, list *erasure.List) error {
 		return err
 	}
 	if searchable {
-		if err := t.indexAgain(ctx, affected, timeField); err != nil {
+		if err := t.rebuildSearchIndex(ctx, affected, timeField); err != nil {
 			t.warn(fmt.Sprintf("the erasure is complete, but the search index is not: %v; run 'jlq index --search %s'", err, human.ShellPath(t.local.Path)))
 		}
 	}
 	return nil
 }
-
-// This file finds and locks the segments that an erasure changes.
 
 // affectedSegment is a segment that holds a listed record, unless a missing segment follows it.
 type affectedSegment struct {
@@ -517,10 +516,10 @@ func (t *target) retainedPairs() (pairs []segment.Pair, start uint64, err error)
 // rewrite waits for the lock of a sealed segment, and then calls do. It does nothing if the segment is trimmed.
 func (t *target) rewrite(ctx context.Context, pair segment.Pair, progress func(done int64), do func(*segment.Rewrite) error) error {
 	check := func() error {
-		_, err := retained(t, pair)
+		_, err := checkRetained(t, pair)
 		return err
 	}
-	err := t.whileLocked(func() error {
+	err := t.retryWhileLocked(func() error {
 		if err := context.Cause(ctx); err != nil {
 			return err
 		}

@@ -24,7 +24,7 @@ func init() {
 	}
 }
 
-// write makes a partition of n records in a closed state.
+// writeLog appends recs to the partition "log", and closes it.
 func writeLog(t require.TestingT, fsys vfs.FS, opts partition.Options, recs ...string) {
 	opts.FS = fsys
 	p, err := partition.Open("log", &opts)

@@ -27,8 +27,6 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// States that only a sequence of crashes leads to.
-
 var recordsFile, indexFile = segment.PairAt("p", 0).Records, segment.PairAt("p", 0).Index
 
 // overwrite changes bytes of a file in place, or adds them at its end.

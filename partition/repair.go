@@ -182,7 +182,9 @@ func (v *privateOptions) Repair(ctx context.Context, path string, how RepairOpti
 	groups := editedGroups{t: t}
 	checker := t.checker()
 	checker.Bookmarks, checker.Placed = groups.bookmarks, groups.move
-	checker.Repaired = func(next uint64, applied bool) error { return repairGroups(t, next, applied, groups.moves, &derived) }
+	checker.Repaired = func(next uint64, applied bool) error {
+		return resetGroupsPastEnd(t, next, applied, groups.moves, &derived)
+	}
 	r, err = checker.Repair(ctx, integrity.RepairOptions{
 		Execute: how.Execute, Renumber: how.Renumber, AddChecksums: how.AddChecksums, Rewind: how.Rewind, Checkpoint: how.Checkpoint,
 	})
@@ -223,7 +225,7 @@ type editedGroup struct {
 }
 
 // bookmarks reads the positions of the groups. Files that are damaged or inaccessible do not block the repair of
-// the records, and [repairGroups] reports them afterwards.
+// the records, and [resetGroupsPastEnd] reports them afterwards.
 func (e *editedGroups) bookmarks() (all []*integrity.Bookmark, err error) {
 	var file offsets.File
 	e.store, err = offsets.Locate(e.t.loc)
@@ -292,14 +294,14 @@ func (e *editedGroups) warnOfShift(first uint64) {
 	}
 }
 
-// repairGroups moves the consumer groups that are past offset next, the end of the
+// resetGroupsPastEnd moves the consumer groups that are past offset next, the end of the
 // repaired log, back to it. They have consumed every record that remains, and would
 // otherwise refuse to run. The caller holds the writer's lock. The offsets file is
 // replaced atomically, so after a crash the next repair finds the same groups or none.
 //
 // moves reports whether the repair of an edit gives a group a new offset. A preview leaves such a group out, because
 // the file still has its old offset.
-func repairGroups(t *target, next uint64, execute bool, moves func(group string) bool, report *RepairReport) error {
+func resetGroupsPastEnd(t *target, next uint64, execute bool, moves func(group string) bool, report *RepairReport) error {
 	groupStore, err := offsets.Locate(t.loc)
 	if isDamagedTopic(err) {
 		t.warn(fmt.Sprintf("consumer groups were not checked: %v", err)) // a damaged topic.json does not block a partition
@@ -414,7 +416,7 @@ func (t *target) repairFrom(ctx context.Context, from store.Location, how Repair
 		err = t.repairDerived(ctx, how.Execute, &report)
 	}
 	if err == nil && how.Execute && searchable && len(changed) > 0 && len(report.Left) == 0 {
-		if err := t.indexAgain(ctx, changed, timeField); err != nil {
+		if err := t.rebuildSearchIndex(ctx, changed, timeField); err != nil {
 			t.warn(fmt.Sprintf("the records are restored, but the search index is not: %v; run 'jlq index --search %s'", err, human.ShellPath(t.local.Path)))
 		}
 	}
@@ -436,7 +438,8 @@ func (t *target) restoreRecords(ctx context.Context, from store.Location, how Re
 	return job.Run(ctx)
 }
 
-// repairDerived runs an ordinary repair if that gives nothing up, and otherwise adds to report.Left what it would.
+// repairDerived rebuilds the files that are derived from the records, by running an ordinary repair. If that repair
+// would accept a loss or an edit, repairDerived changes nothing, and lists the damage in report.Left.
 func (t *target) repairDerived(ctx context.Context, execute bool, report *RepairReport) error {
 	checker := t.checker()
 	checker.Locked = true
@@ -555,7 +558,18 @@ func (a RepairAction) String() string {
 				a.Reason, tense("save", "saved"), filepath.Base(a.Saved), tense("list", "listed"), human.Count(a.Records, "blank line"))
 		}
 	case ActionRestore, ActionUnconfirmed:
-		text = a.restoreText(tense)
+		text = fmt.Sprintf("%s, position %d: %s; ", records, a.Position, a.Reason)
+		if a.Saved != "" {
+			text += fmt.Sprintf("%s %s in %s and ", tense("save", "saved"), human.Count(a.Length, "byte"), filepath.Base(a.Saved))
+		}
+		switch {
+		case a.Records > 0:
+			text += tense("restore", "restored") + " " + human.Count(a.Records, "record")
+		case a.Length == 0:
+			text += tense("create", "created") + " an empty file"
+		default:
+			text += tense("remove", "removed") + " the bytes"
+		}
 	case ActionGroup:
 		text = fmt.Sprintf("%s; reset the group to offset %d", a.Reason, a.Offset)
 	default:
@@ -567,19 +581,4 @@ func (a RepairAction) String() string {
 		}
 	}
 	return a.Path + ": " + text
-}
-
-// restoreText describes an action that takes records from a copy.
-func (a RepairAction) restoreText(tense func(planned, done string) string) string {
-	text := fmt.Sprintf("%s, position %d: %s; ", human.RecordRange(a.Offset, max(a.Records, 1)), a.Position, a.Reason)
-	if a.Saved != "" {
-		text += fmt.Sprintf("%s %s in %s and ", tense("save", "saved"), human.Count(a.Length, "byte"), filepath.Base(a.Saved))
-	}
-	if a.Records == 0 && a.Length == 0 {
-		return text + tense("create", "created") + " an empty file"
-	}
-	if a.Records == 0 {
-		return text + tense("remove", "removed") + " the bytes"
-	}
-	return text + tense("restore", "restored") + " " + human.Count(a.Records, "record")
 }

@@ -163,8 +163,8 @@ func (t *target) hasSearchIndex() (bool, error) {
 	return slices.ContainsFunc(names, func(name string) bool { return filename.Classify(name).Kind == filename.Search }), err
 }
 
-// indexAgain builds the search index of the given segments, and reads no other.
-func (t *target) indexAgain(ctx context.Context, segments []affectedSegment, timeField string) error {
+// rebuildSearchIndex builds the search index of the given segments, and reads no other.
+func (t *target) rebuildSearchIndex(ctx context.Context, segments []affectedSegment, timeField string) error {
 	log, err := reader.Open(t.local.Path, t.opts.reader())
 	if err != nil {
 		return err

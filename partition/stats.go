@@ -132,7 +132,11 @@ func (s Stats) String() string {
 		line("rolls", "%d, deferred %d%s", w.Rolls, w.RollsPutOff, reasonText(w.RollError))
 	}
 	if r := s.Retention; r.Rounds+r.Segments > 0 {
-		line("dropped", "%d segments, %d records, %d bytes%s%s", r.Segments, r.Records, r.Bytes, heldText(r.Held), reasonText(r.Error))
+		held := ""
+		for _, h := range r.Held {
+			held += fmt.Sprintf(", held by %s at %d", h.Name, h.Offset)
+		}
+		line("dropped", "%d segments, %d records, %d bytes%s%s", r.Segments, r.Records, r.Bytes, held, reasonText(r.Error))
 	}
 	if c := s.Compression; c.Segments > 0 || len(c.Skipped) > 0 || c.Error != "" {
 		line("compress", "%d segments, %d bytes to %d, skipped %d%s", c.Segments, c.Bytes, c.CompressedBytes, len(c.Skipped), reasonText(c.Error))
@@ -148,15 +152,6 @@ func (s Stats) String() string {
 	}
 	line("open", "%d of %d segments (%d files), %d mapped (%d bytes)", r.OpenSegments, r.SegmentCount, r.OpenFiles, r.Mappings, r.MappedBytes)
 	return b.String()
-}
-
-// heldText lists the consumers that keep segments from being trimmed, each with the first offset that it needs.
-func heldText(holds []Hold) string {
-	text := ""
-	for _, h := range holds {
-		text += fmt.Sprintf(", held by %s at %d", h.Name, h.Offset)
-	}
-	return text
 }
 
 // reasonText formats an optional reason.

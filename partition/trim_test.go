@@ -36,7 +36,7 @@ func trimFiles(t testing.TB) *vfstest.Mem {
 			recs += fmt.Sprintf("{\"n\":1%02d}\n", n)
 		}
 		name := fmt.Sprintf("%020d", base)
-		log[name+".jsonl"], log[name+".index"] = recs, indexOf(recs)
+		log[name+".jsonl"], log[name+".index"] = recs, string(newlineIndex(recs))
 	}
 	log.promise(0, 20, 50)
 	log["partition.json"] += "\n"

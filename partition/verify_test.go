@@ -82,7 +82,7 @@ func (fs files) verify(t testing.TB, log string) []Problem {
 // segment adds a segment of n records of eight bytes.
 func (fs files) segment(base uint64, n int) {
 	recs := strings.Repeat("{\"n\":0}\n", n)
-	fs[fmt.Sprintf("%020d.jsonl", base)], fs[fmt.Sprintf("%020d.index", base)] = recs, indexOf(recs)
+	fs[fmt.Sprintf("%020d.jsonl", base)], fs[fmt.Sprintf("%020d.index", base)] = recs, string(newlineIndex(recs))
 }
 
 // promise writes a partition.json.
@@ -304,8 +304,6 @@ func TestVerifyForeignIndex(t *testing.T) {
 	}
 }
 
-func appendEntry(idx []byte, end int64) []byte { return index.AppendEntry(idx, end) }
-
 // TestVerifySegments breaks a log of three segments of 100, 100 and 50 records.
 func TestVerifySegments(t *testing.T) {
 	const first, second, third = "00000000000000000000", "00000000000000000100", "00000000000000000200"
@@ -476,7 +474,7 @@ func TestVerifyGap(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			for log, stem := range map[string]string{"d": "00000000000000000000.", "d/f.jsonl": "f.jsonl."} {
-				fs := files{recordsName: recs, entriesName: indexOf(recs), "f.jsonl": recs, "f.jsonl.index": indexOf(recs),
+				fs := files{recordsName: recs, entriesName: string(newlineIndex(recs)), "f.jsonl": recs, "f.jsonl.index": string(newlineIndex(recs)),
 					"partition.json": `{"format":1,"sync":"os","validate":"strict","synced":{"base":0,"position":80}}`}
 				for name, data := range c.saved {
 					fs[stem+name] = data
@@ -495,19 +493,11 @@ func TestVerifyGap(t *testing.T) {
 // are gaps all the same.
 func TestVerifyGapFramed(t *testing.T) {
 	recs := "lorem\n     \n     \nipsum\n"
-	fs := files{recordsName: recs, entriesName: indexOf(recs), "00000000000000000000.torn-12": "damage",
+	fs := files{recordsName: recs, entriesName: string(newlineIndex(recs)), "00000000000000000000.torn-12": "damage",
 		"partition.json": `{"format":1,"sync":"os","validate":"frame","synced":{"base":0,"position":24}}`}
 	got := fs.verify(t, "d")
 	require.Equal(t, []brief{{KindGap, 2, 1, 12, 6, true}}, briefs(got))
 	require.Equal(t, "repair replaced lost record 2 with 1 blank line; the damaged bytes are in 00000000000000000000.torn-12", got[0].Reason)
-}
-
-func indexOf(recs string) string {
-	var idx []byte
-	for _, end := range append([]int64{0}, lineEnds(recs)...) {
-		idx = appendEntry(idx, end)
-	}
-	return string(idx)
 }
 
 // bigFile makes a plain file of so many bytes, all of them bad lines.
