@@ -280,6 +280,16 @@ func (g *Group) acquireWaiting(ctx context.Context, c *claim) error {
 	}
 }
 
+// fileLimitHint adds advice to err if an operation that must lock all partitions at once ran out of file descriptors.
+// claims is the number of those partitions.
+func (g *Group) fileLimitHint(claims int, err error) error {
+	if !vfs.Exhausted(err) {
+		return err
+	}
+	return fmt.Errorf("group %s: locking %d partitions needs one open file each, and the open-file limit is %d; raise it with ulimit -n: %w",
+		g.name, claims, g.fileLimit, err)
+}
+
 // selectPartitions validates and sorts partitions. If there are none, it returns all
 // partitions visible to consumers.
 func (g *Group) selectPartitions(partitions []int) ([]int, error) {

@@ -177,15 +177,6 @@ func (m *Member) balance(ctx context.Context) error {
 	return errors.Join(markErr, err)
 }
 
-// reportHidden reports that the given partitions are no longer offered to consumers, unless their handover has begun.
-func (m *Member) reportHidden(numbers []int) {
-	for _, s := range *m.list.Load() {
-		if slices.Contains(numbers, s.claim.number) && !s.draining.active() {
-			m.report(&PartitionError{Partition: s.claim.number, Err: ErrHidden})
-		}
-	}
-}
-
 // liveMembers returns the live members, including this one. If the group's lock directory was removed, the member
 // registers itself there again, and releases the partitions that others could now claim.
 //
@@ -220,4 +211,202 @@ func (m *Member) orphans() (numbers []int) {
 		}
 	}
 	return numbers
+}
+
+// reportHidden reports that the given partitions are no longer offered to consumers, unless their handover has begun.
+func (m *Member) reportHidden(numbers []int) {
+	for _, s := range *m.list.Load() {
+		if slices.Contains(numbers, s.claim.number) && !s.draining.active() {
+			m.report(&PartitionError{Partition: s.claim.number, Err: ErrHidden})
+		}
+	}
+}
+
+// share is the assignment of one member: all partitions in Own, plus a number of those in Free.
+type share struct {
+	Own []int // the one partition that this member asked for, unless an older member asked for it too
+	Any int   // number of partitions to claim from Free
+	// Free lists the partitions that no member asked for by number. The members that consume the whole topic divide
+	// them among themselves.
+	Free []int
+}
+
+// shareOf returns the partitions that the member with the ID self should hold. members must be sorted oldest
+// first, so that every member computes the same assignment. If two members briefly see different lists, the
+// partition locks still keep them from claiming the same partition.
+func shareOf(self string, numbers []int, members []MemberInfo) share {
+	var s share
+	wanted := map[int]bool{}
+	var others []string
+	for _, m := range members {
+		switch {
+		case m.Only == nil:
+			others = append(others, m.ID)
+		case slices.Contains(numbers, *m.Only) && !wanted[*m.Only]:
+			wanted[*m.Only] = true
+			if m.ID == self {
+				s.Own = append(s.Own, *m.Only)
+			}
+		}
+	}
+	for _, n := range numbers {
+		if !wanted[n] {
+			s.Free = append(s.Free, n)
+		}
+	}
+	if rank := slices.Index(others, self); rank >= 0 {
+		s.Any = len(s.Free) / len(others)
+		if rank < len(s.Free)%len(others) {
+			s.Any++
+		}
+	}
+	return s
+}
+
+// surplus returns the partitions in held that the member must release. It keeps those in s.Own, and the first s.Any of
+// those in s.Free.
+func (s share) surplus(held []int) []int {
+	var out []int
+	kept := 0
+	for _, n := range held {
+		switch {
+		case slices.Contains(s.Own, n):
+		case slices.Contains(s.Free, n) && kept < s.Any:
+			kept++
+		default:
+			out = append(out, n)
+		}
+	}
+	return out
+}
+
+// missing returns what a member that has the partitions in held must still claim: every partition in own, and any
+// count partitions from free.
+func (s share) missing(held []int) (own, free []int, count int) {
+	own = without(s.Own, held)
+	free = without(s.Free, held)
+	count = max(0, s.Any-(len(s.Free)-len(free)))
+	return own, free, count
+}
+
+// without returns a copy of numbers with every element of the second slice removed.
+func without(numbers, those []int) []int {
+	return slices.DeleteFunc(slices.Clone(numbers), func(n int) bool { return slices.Contains(those, n) })
+}
+
+// claimSome claims up to count free partitions and returns how many it claimed. A
+// failure is reported and affects only its own partition.
+func (m *Member) claimSome(ctx context.Context, numbers []int, count int) (got int) {
+	count = m.claimable(numbers, count)
+	for got < count && len(numbers) > 0 && ctx.Err() == nil {
+		var locked []*claim
+		locked, numbers = m.lockSome(ctx, numbers, count-got)
+		if len(locked) == 0 {
+			break // the rest are held by other members or are in backoff
+		}
+		for _, b := range m.g.activate(ctx, locked) {
+			if b.err != nil {
+				if errors.Is(b.err, ErrNotRegistered) {
+					// The group was unregistered while this member was joining. Clearing m.registered makes the
+					// next rebalance register it again.
+					m.registered = nil
+				}
+				m.fail(b.number, errors.Join(b.err, b.close()))
+				continue
+			}
+			got++
+			m.lastGen[b.number] = b.gen
+			if err := b.lock.Publish(); err != nil {
+				m.report(&PartitionError{Partition: b.number, Err: err})
+			}
+			m.g.opts.Logger.Info("claimed a partition", "group", m.g.name, "partition", b.number, "next", b.next, "attempts", b.attempts)
+			m.deliverFrom(b.claim, b.lost)
+		}
+	}
+	return got
+}
+
+// claimable returns how many more partitions the member may claim, up to count. numbers lists the candidate partitions in
+// order. Each claim keeps a lock file open, so claims may use only half of the open-file limit, which leaves descriptors
+// for reads and commits. The first time that the limit excludes partitions, claimable reports an error for the first of
+// them.
+func (m *Member) claimable(numbers []int, count int) int {
+	most, held := m.g.fileLimit/2, len(m.Partitions()) // 0 means no limit
+	if count == 0 || most == 0 || held+count <= most {
+		return count
+	}
+	room := max(0, most-held)
+	if !m.limitReported {
+		m.limitReported = true
+		m.report(&PartitionError{Partition: numbers[room], Err: &CrowdedError{
+			Group: m.g.name, Held: held + room, Left: count - room, Files: m.g.fileLimit}})
+	}
+	return room
+}
+
+// lockSome locks up to count partitions. rest holds those that it did not try.
+func (m *Member) lockSome(ctx context.Context, numbers []int, count int) (locked []*claim, rest []int) {
+	for i, n := range numbers {
+		if len(locked) == count || ctx.Err() != nil {
+			return locked, numbers[i:]
+		}
+		m.mu.Lock()
+		inBackoff := time.Now().Before(m.failed[n].until)
+		m.mu.Unlock()
+		if inBackoff {
+			continue
+		}
+		c := m.g.newClaim(n)
+		c.floating, c.lastGen = m.floating, m.lastGen[n]
+		switch err := c.acquire(m.Info().ID); {
+		case errors.Is(err, fs.ErrExist):
+			m.mu.Lock()
+			// Another member holds the partition, so this member's earlier failure to claim it no longer matters.
+			delete(m.failed, n)
+			m.mu.Unlock()
+		case err != nil:
+			m.fail(n, err)
+		default:
+			locked = append(locked, c)
+		}
+	}
+	return locked, nil
+}
+
+// deliverFrom starts delivery from a claimed partition. It first reports any records that the group
+// has lost to a trim, or missed when another program rotated a plain file.
+func (m *Member) deliverFrom(c *claim, lost *LostError) {
+	if lost != nil {
+		m.report(&PartitionError{Partition: c.number, Err: lost})
+	}
+	if c.missed != nil {
+		m.report(&PartitionError{Partition: c.number, Err: c.missed})
+		c.missed = nil
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	delete(m.failed, c.number)
+	m.streams[c.number] = newStream(m, c)
+	m.publish()
+}
+
+// fail starts the backoff for a partition that cannot be claimed. It reports err unless
+// it repeats the previous error.
+func (m *Member) fail(number int, err error) {
+	m.noteShortage(err)
+	m.mu.Lock()
+	f := m.failed[number]
+	repeated := f.text == err.Error()
+	f.text = err.Error()
+	f.until = time.Now().Add(claimBackoff)
+	f.add(err)
+	if m.g.opts.NoCommit {
+		// Options.NoCommit never retries a failed partition, so the error is permanent at once.
+		f.stalled = err
+	}
+	m.failed[number] = f
+	m.mu.Unlock()
+	if !repeated {
+		m.report(&PartitionError{Partition: number, Err: err})
+	}
 }

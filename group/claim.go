@@ -204,6 +204,29 @@ func (c *claim) adopt(e offsets.Entry, now position.State) (*LostError, error) {
 	return &LostError{Group: c.g.name, Path: c.path, Partition: c.number, From: e.Next, To: c.next}, nil
 }
 
+// restore adopts the acks and nacks that e has above the committed offset, if the log still holds
+// the records that they describe. Otherwise new records at the same offsets would be skipped.
+func (c *claim) restore(e offsets.Entry, now position.State) error {
+	p := e.Progress.From(c.next)
+	if p.End() == 0 {
+		return nil
+	}
+	result, err := c.compare(p.Position(e.Log), now)
+	if err != nil {
+		return err
+	}
+	// Drop the acks and nacks unless the hash of the last record that they cover is known to match, or an erasure
+	// has changed it. Delivering records twice is safer than skipping new ones.
+	if result.Diverged() || result.Now.Check != p.Check && !result.Now.Erased {
+		c.g.opts.Logger.Warn("the log was truncated or rewritten after the committed offset; all records from that offset will be delivered again",
+			"path", c.path, "group", c.g.name, "committed", c.next)
+		return nil
+	}
+	p.Check = result.Now.Check
+	c.progress = p
+	return nil
+}
+
 // takeGeneration increments the partition's generation in f, the counter that a commit must match, so that earlier
 // holders can no longer commit. It counts a failed delivery attempt if the previous holder crashed with records in
 // flight. next is the committed offset that was validated, which must not have changed.

@@ -3,10 +3,48 @@ package group
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"time"
 
 	"example.com/jlq/internal/storage/offsets"
 )
+
+// Commit requests a background commit of the finished records. It does not wait.
+func (m *Member) Commit() { notify(m.commitRequest) }
+
+// CommitSync commits the finished records, including dead letters that were delivered again (redriven), and returns once
+// the commit is durable. Concurrent calls share one commit, and its error.
+func (m *Member) CommitSync() error {
+	round := &commitRound{done: make(chan struct{}), err: errCommitPanicked}
+	for !m.nextRound.CompareAndSwap(nil, round) {
+		if other := m.nextRound.Load(); other != nil {
+			<-other.done
+			return other.err
+		}
+	}
+	defer close(round.done)
+	m.roundTurn <- struct{}{}
+	defer func() { <-m.roundTurn }()
+	// Later callers must start a new round, because this commit may not include their acks.
+	m.nextRound.Store(nil)
+	streams := *m.list.Load()
+	round.err = m.commitToJournal(streams)
+	for i := 0; i < len(streams) && round.err == nil; i++ {
+		round.err = streams[i].saveRedrive()
+	}
+	return round.err
+}
+
+// errCommitPanicked is returned to the calls of CommitSync that shared a commit in which
+// Options.BeforeCommit panicked.
+var errCommitPanicked = errors.New("a concurrent commit panicked; nothing was committed")
+
+// commitRound is one commit for all calls of CommitSync that arrive before it begins.
+type commitRound struct {
+	done chan struct{}
+	err  error // valid once done is closed
+}
 
 // commitEntry is what a commit stores for one partition.
 type commitEntry struct {
@@ -127,6 +165,40 @@ func planEntry(s *stream) (v commitEntry, ok bool, err error) {
 		v.heldFlag, v.lost, err = false, err, nil
 	}
 	return v, v.advances() || v.heldFlag != c.heldFlag || v.suspects != c.suspects || v.lost != nil, err
+}
+
+// progress returns what a commit stores: the offset below which every record is finished, the acks and nacks of
+// later records, and the suspects of a crash. The caller must set p.Check, the hash of the last record that p covers.
+// idle reports that no record is being processed, so that none could cause a crash.
+func (s *stream) progress() (next uint64, p offsets.Progress, suspects offsets.Suspects, idle bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.finishAcked()
+	if s.window.open > 0 {
+		s.stuckSince(s.window.frontier(), time.Now())
+	}
+	acked := s.finished()
+	next = acked.skip(s.window.frontier())
+	acked = acked[acked.at(next):]
+	p.Acked = acked[:min(len(acked), offsets.MaxPairs)]
+	for _, offset := range slices.Sorted(maps.Keys(s.retry.nacks)) {
+		if offset < next || acked.has(offset) {
+			delete(s.retry.nacks, offset) // a filter skipped the record, or retention dropped it
+		} else if len(p.Nacks) < offsets.MaxPairs {
+			p.Nacks = append(p.Nacks, [2]uint64{offset, uint64(min(s.retry.nacks[offset], offsets.MaxNacks))})
+		}
+	}
+	return next, p, s.remainingSuspects(), s.unacked == 0
+}
+
+// finished returns the offsets after the first unfinished record whose records are finished, which means that they need
+// no further delivery. It includes the records that earlier holders of the partition finished.
+func (s *stream) finished() ranges {
+	all := s.window.finished()
+	for _, r := range s.cursor.acked {
+		all.extend(max(r[0], s.window.next), r[1])
+	}
+	return all
 }
 
 // writeCommit stores the entries in the offsets file, and updates their claims to match. Its error

@@ -2,15 +2,22 @@ package group
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"io/fs"
+	"slices"
+	"strconv"
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/partition"
+	"example.com/jlq/reader"
 )
 
 // Group is a handle for joining and administering a consumer group. It keeps no
@@ -74,3 +81,93 @@ func (g *Group) membersDir() store.Location {
 // DeadPath returns the directory that holds the group's dead letters for a
 // partition. The directory may not exist.
 func (g *Group) DeadPath(number int) string { return g.src.paths.DeadDir(g.name, number).Path() }
+
+// source is the topic, partition or plain file that a group consumes.
+type source struct {
+	loc    store.Location // the log, as the caller named it
+	fs     vfs.FS         // the file system of loc
+	paths  offsets.Paths  // where the log keeps the files of its groups
+	id     string         // tells the log from a later one of the same name; "" if that is not checked
+	shared *reader.Log    // the log of a partition that is open in this process, or nil
+}
+
+func newSource(loc store.Location) (source, error) {
+	paths, err := offsets.Locate(loc)
+	s := source{loc: loc, fs: loc.FS(), paths: paths}
+	if err == nil {
+		s.id, err = loc.RootID()
+		if errors.Is(err, fs.ErrNotExist) {
+			// The ID cannot be read, so do without its check. Failing here would also block the partitions that do
+			// exist.
+			s.id, err = "", nil
+		}
+	}
+	return s, err
+}
+
+// pinned reports whether the group was opened on a single partition of a topic, and returns that partition's
+// number.
+func (s *source) pinned() (number int, ok bool) {
+	return s.paths.Partition, s.paths.Topic != "" && s.paths.Partition >= 0
+}
+
+// partitions returns the numbers of the partitions to consume, in ascending order. It omits those that an operator
+// has hidden from consumers.
+func (s *source) partitions() ([]int, error) {
+	if s.paths.Topic == "" {
+		return []int{0}, nil
+	}
+	meta, err := topicfile.Read(s.paths.Dir)
+	if err != nil {
+		return nil, err
+	}
+	shown := meta.Consumed()
+	if number, ok := s.pinned(); ok {
+		if !slices.Contains(shown, number) {
+			return nil, nil
+		}
+		return []int{number}, nil
+	}
+	return shown, nil
+}
+
+// log returns the location of a partition.
+func (s *source) log(number int) store.Location {
+	if s.paths.Topic == "" {
+		return s.loc
+	}
+	return s.paths.Dir.Join(strconv.Itoa(number))
+}
+
+// key returns the key of a partition in the offsets file.
+func (s *source) key(number int) string { return s.paths.Key(number) }
+
+// open opens a partition for reading. own reports whether the caller must close it. A last line without a newline is
+// not a record here. It may still grow, and if it were delivered now, the rest of it never would be. The returned log
+// verifies no checksums, so delivery must read through a [reader.Log.View] that does.
+func (s *source) open(number int, o *Options) (log *reader.Log, own bool, err error) {
+	if s.shared != nil {
+		return s.shared, false, nil
+	}
+	log, err = reader.Open(s.log(number).Path(), o.forReader(s.fs))
+	if err != nil || s.id == "" {
+		return log, true, err
+	}
+	// Check that the log was not deleted and created again. A member that was cut off from a cluster can miss
+	// that, and then reopens its partitions here.
+	id, err := s.loc.RootID()
+	if err == nil && id != s.id {
+		err = s.loc.Error("open", segment.ErrRecreated)
+	}
+	if err != nil {
+		return nil, true, errors.Join(err, log.Close())
+	}
+	return log, true, nil
+}
+
+func (o *Options) forReader(fsys vfs.FS) *reader.Options {
+	return &reader.Options{
+		WholeLines: true, OnMismatch: reader.MismatchIgnore,
+		MaxRecordBytes: o.MaxRecordBytes, Poll: o.Poll, Logger: o.Logger, FS: fsys,
+	}
+}

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/shortage"
 	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/internal/storage/offsets"
@@ -168,18 +169,6 @@ func (m *Member) join(ctx context.Context) error {
 	return m.balance(ctx)
 }
 
-// releaseAll releases the remaining partitions without a commit, and ends the membership.
-func (m *Member) releaseAll() (err error) {
-	for _, s := range m.remove(m.Partitions()) {
-		s.abort()
-		err = errors.Join(err, s.release())
-	}
-	if m.presence != nil {
-		err = errors.Join(err, m.presence.Close(), m.announceLeaving(false))
-	}
-	return err
-}
-
 // Info identifies the member. The ID is empty with Options.NoCommit. It changes
 // if the member rejoins because the group's lock directory was removed.
 func (m *Member) Info() MemberInfo {
@@ -197,42 +186,6 @@ func (m *Member) Partitions() []int {
 	return slices.Sorted(maps.Keys(m.streams))
 }
 
-// Commit requests a background commit of the finished records. It does not wait.
-func (m *Member) Commit() { notify(m.commitRequest) }
-
-// CommitSync commits the finished records, including dead letters that were delivered again (redriven), and returns once
-// the commit is durable. Concurrent calls share one commit, and its error.
-func (m *Member) CommitSync() error {
-	round := &commitRound{done: make(chan struct{}), err: errCommitPanicked}
-	for !m.nextRound.CompareAndSwap(nil, round) {
-		if other := m.nextRound.Load(); other != nil {
-			<-other.done
-			return other.err
-		}
-	}
-	defer close(round.done)
-	m.roundTurn <- struct{}{}
-	defer func() { <-m.roundTurn }()
-	// Later callers must start a new round, because this commit may not include their acks.
-	m.nextRound.Store(nil)
-	streams := *m.list.Load()
-	round.err = m.commitToJournal(streams)
-	for i := 0; i < len(streams) && round.err == nil; i++ {
-		round.err = streams[i].saveRedrive()
-	}
-	return round.err
-}
-
-// errCommitPanicked is returned to the calls of CommitSync that shared a commit in which
-// Options.BeforeCommit panicked.
-var errCommitPanicked = errors.New("a concurrent commit panicked; nothing was committed")
-
-// commitRound is one commit for all calls of CommitSync that arrive before it begins.
-type commitRound struct {
-	done chan struct{}
-	err  error // valid once done is closed
-}
-
 // Close stops delivery. It commits and releases each partition as soon as its
 // messages in flight are acked or nacked; see Options.DrainTimeout. Later calls
 // return the same result. A handler may call Close, but must not wait for another
@@ -248,6 +201,18 @@ func (m *Member) Close() error {
 		m.doubts.close()
 	})
 	return m.closeErr
+}
+
+// releaseAll releases the remaining partitions without a commit, and ends the membership.
+func (m *Member) releaseAll() (err error) {
+	for _, s := range m.remove(m.Partitions()) {
+		s.abort()
+		err = errors.Join(err, s.release())
+	}
+	if m.presence != nil {
+		err = errors.Join(err, m.presence.Close(), m.announceLeaving(false))
+	}
+	return err
 }
 
 // report queues a non-fatal error for Messages to yield.
@@ -291,3 +256,11 @@ func notify(c chan struct{}) {
 	default:
 	}
 }
+
+type memberKey = private.Key[*privateMember]
+
+// privateMember has the methods that only the consume command and the server need.
+type privateMember Member
+
+// Bind implements [private.Of].
+func (*privateMember) Bind(m *Member) *privateMember { return (*privateMember)(m) }

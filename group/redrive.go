@@ -1,18 +1,82 @@
 package group
 
 import (
+	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"sync"
 	"time"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 )
+
+// ErrNoRecord reports an attempt to redrive a dead letter that stands for
+// unreadable records. Repair the log, then read those records by offset.
+var ErrNoRecord = errors.New("the dead letter has no record because the log was damaged")
+
+// Redrive requests redelivery of the dead letters for which choose returns true,
+// or of all if choose is nil. It returns their number.
+//
+// The current or next holder of each partition delivers them within about two
+// seconds. Each message has its original offset and gets Options.MaxAttempts
+// more attempts. If those fail, it is dead-lettered again. Nothing is appended
+// to the consumed log.
+func (g *Group) Redrive(ctx context.Context, choose func(DeadLetter) bool) (int, error) {
+	return g.updateLetters(ctx, choose, (*redriveState).want, func(l DeadLetter) error {
+		if l.Lost > 0 {
+			return fmt.Errorf("%s@%d: %w", l.Partition, l.Offset, ErrNoRecord)
+		}
+		return nil
+	})
+}
+
+// DropDead marks dead letters as dealt with, so that they are no longer listed or
+// redriven. It selects and counts them like [Group.Redrive]. They remain in the
+// dead-letter partition until that is trimmed.
+func (g *Group) DropDead(ctx context.Context, choose func(DeadLetter) bool) (int, error) {
+	return g.updateLetters(ctx, choose, (*redriveState).settle, func(DeadLetter) error { return nil })
+}
+
+// updateLetters applies the function do to each dead letter that choose selects, to change its state in redrive.json,
+// and returns their number. It skips those for which refuse returns an error, and joins these errors. It updates one
+// partition at a time.
+func (g *Group) updateLetters(ctx context.Context, choose func(DeadLetter) bool, do func(*redriveState, uint64), refuse func(DeadLetter) error) (n int, err error) {
+	chosen := map[int][]uint64{}
+	var refused error
+	for l, err := range g.DeadLetters(ctx) {
+		if err != nil {
+			return 0, err
+		}
+		if choose != nil && !choose(l) {
+			continue
+		}
+		if no := refuse(l); no != nil {
+			refused = errors.Join(refused, no)
+			continue
+		}
+		chosen[l.From] = append(chosen[l.From], l.Number)
+	}
+	for number, letters := range chosen {
+		err := g.deadLetters(number).updateRedrive(func(m *redriveState) {
+			for _, l := range letters {
+				do(m, l)
+			}
+		})
+		if err != nil {
+			return n, errors.Join(err, refused)
+		}
+		n += len(letters)
+	}
+	return n, refused
+}
 
 // redrive is one partition's state for redriving dead letters, which means delivering them again on an operator's
 // request. The file redrive.json stores the requests and their outcomes.
@@ -213,4 +277,84 @@ func (s *stream) loadLetter(number uint64, now *session) (*Message, error) {
 	m := &Message{Attempts: letter.Attempts + tried, session: now, extra: x, copied: true}
 	m.Offset, m.Data = letter.Offset, data
 	return m, nil
+}
+
+// redriveState is the content of redrive.json. It identifies dead letters by their
+// offsets in the dead-letter partition. An unlisted dead letter is pending.
+type redriveState struct {
+	Format  int            `json:"format"`
+	Wanted  ranges         `json:"wanted,omitempty"`  // redrive requested
+	Settled ranges         `json:"settled,omitempty"` // redriven or dropped
+	Tried   map[uint64]int `json:"tried,omitempty"`   // deliveries of each wanted dead letter
+}
+
+const (
+	redriveFormat   = 1
+	maxRedriveBytes = 256 << 20
+)
+
+func (m *redriveState) want(n uint64) {
+	if !m.Settled.has(n) {
+		m.Wanted.add(n)
+	}
+}
+
+func (m *redriveState) settle(n uint64) {
+	m.unwant(n)
+	m.Settled.add(n)
+}
+
+func (m *redriveState) unwant(n uint64) {
+	m.Wanted.remove(n)
+	delete(m.Tried, n)
+}
+
+func (m *redriveState) try(n uint64) {
+	if m.Tried == nil {
+		m.Tried = map[uint64]int{}
+	}
+	m.Tried[n]++
+}
+
+func (d *deadLetters) redriveFile() store.Location { return d.dir.Join(filename.Redrive) }
+
+// readRedrive reads redrive.json.
+func (d *deadLetters) readRedrive() (redriveState, error) {
+	data, err := d.redriveFile().Read(maxRedriveBytes)
+	if errors.Is(err, fs.ErrNotExist) {
+		return d.parseRedrive(nil)
+	}
+	if err != nil {
+		return redriveState{}, err
+	}
+	return d.parseRedrive(data)
+}
+
+// parseRedrive decodes redrive.json. data is nil if the file does not exist.
+func (d *deadLetters) parseRedrive(data []byte) (redriveState, error) {
+	if data == nil {
+		return redriveState{Format: redriveFormat}, nil
+	}
+	var m redriveState
+	if err := json.Unmarshal(data, &m); err != nil || m.Format < 1 {
+		return m, &partition.CorruptError{Path: d.redriveFile().String(), End: int64(len(data)),
+			Err: errors.Join(errors.New("invalid redrive state; restore the file, or remove it to make all dead letters pending again"), err)}
+	}
+	if m.Format > redriveFormat {
+		return m, fmt.Errorf("%s: %w", d.redriveFile(), partition.ErrNewerFormat)
+	}
+	return m, nil
+}
+
+// updateRedrive updates redrive.json durably. Members and Redrive calls may do so concurrently.
+func (d *deadLetters) updateRedrive(do func(*redriveState)) error {
+	return d.redriveFile().Like(d.model).UpdateShared(d.opts.Mode, func(old []byte) ([]byte, error) {
+		m, err := d.parseRedrive(old)
+		if err != nil {
+			return nil, err
+		}
+		do(&m)
+		data, err := json.Marshal(&m)
+		return append(data, '\n'), err
+	})
 }
