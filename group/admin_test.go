@@ -2,14 +2,13 @@ package group
 
 import (
 	"errors"
-	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -119,6 +118,24 @@ func TestResetNeedsTheClaim(t *testing.T) {
 	require.Empty(t, left, "the directories of its locks are gone")
 }
 
+// A reset needs all claims at once: where there are too many, it says so.
+func TestResetOfTooMany(t *testing.T) {
+	mem := vfstest.NewMem()
+	newTopic(t, mem, 3, 1)
+	require.NoError(t, open(t, mem, "orders", Options{}).Register(t.Context()))
+	g := open(t, vfstest.NewFault(mem, func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpLock && strings.HasSuffix(filepath.ToSlash(op.Path), "/g/2") {
+			return syscall.EMFILE
+		}
+		return nil
+	}), "orders", Options{})
+	_, err := g.Reset(t.Context(), ToEnd())
+	require.ErrorIs(t, err, syscall.EMFILE)
+	require.ErrorContains(t, err, "locking 3 partitions")
+	require.ErrorContains(t, err, "ulimit -n")
+	require.Equal(t, map[int]uint64{0: 0, 1: 0, 2: 0}, committed(t, g))
+}
+
 // What somebody puts among the locks of a group that is being forgotten stays.
 func TestUnregisterClearsOnlyWhatIsEmpty(t *testing.T) {
 	mem := vfstest.NewMem()
@@ -182,72 +199,50 @@ func TestClaimWhileForgotten(t *testing.T) {
 	require.NoError(t, c.close())
 }
 
-// Who may not look at the locks of a group is told how far it is all the same.
-func TestLagWithoutTheLocks(t *testing.T) {
-	mem := vfstest.NewMem()
-	fill(t, mem, "log", 3)
-	m := join(t, open(t, mem, "log", Options{}))
-	g := open(t, vfstest.NewFault(mem, func(op vfstest.Op) error {
-		if strings.Contains(filepath.ToSlash(op.Path), "log/groups/") {
-			return syscall.EACCES
-		}
-		return nil
-	}), "log", Options{})
-	lags, err := g.Lag(t.Context())
-	require.NoError(t, err)
-	require.Len(t, lags, 1)
-	require.Equal(t, uint64(3), lags[0].Lag)
-	require.Nil(t, lags[0].Member)
-	require.ErrorIs(t, g.Unregister(t.Context()), syscall.EACCES, "but changes nothing")
-	require.NoError(t, m.Close())
-}
-
-func TestLag(t *testing.T) {
-	mem := vfstest.NewMem()
-	fill(t, mem, "log", 10)
-	g := open(t, mem, "log", Options{Start: ToOffset(4)})
-	m := join(t, g)
-	lags, err := g.Lag(t.Context())
-	require.NoError(t, err)
-	require.Len(t, lags, 1)
-	l := lags[0]
-	require.True(t, l.Estimated, "these records have no time")
-	require.NotZero(t, l.Oldest)
-	require.Equal(t, m.Info().ID, l.Member.ID)
-	require.Equal(t, PartitionLag{Committed: 4, Next: 10, Lag: 6, Oldest: l.Oldest, Estimated: true, Member: l.Member}, l)
-	require.NoError(t, m.Close())
-	_, err = g.Reset(t.Context(), ToEnd())
-	require.NoError(t, err)
-	lags, err = g.Lag(t.Context())
-	require.NoError(t, err)
-	require.Equal(t, []PartitionLag{{Committed: 10, Next: 10}}, lags)
-	names, err := List("log", &Options{FS: mem})
-	require.NoError(t, err)
-	require.Equal(t, []string{"g"}, names)
-}
-
-// A partition that cannot be read is said, and the others are told of.
-func TestLagOfWhatCannotBeRead(t *testing.T) {
+// TestGroupsNamedAsFilesAre: the names that a group's files have are names of
+// groups like any other. All of them live at the same time and end one by one,
+// and none touches what is another's.
+func TestGroupsNamedAsFilesAre(t *testing.T) {
 	mem := vfstest.NewMem()
 	newTopic(t, mem, 2, 3)
-	require.NoError(t, join(t, open(t, mem, "orders", Options{})).Close())
-	broken := errors.New("broken")
-	fault := vfstest.NewFault(mem, func(op vfstest.Op) error {
-		if op.Kind == vfstest.OpList && filepath.ToSlash(op.Path) == "orders/0" {
-			return &fs.PathError{Op: "open", Path: op.Path, Err: broken}
+	fill(t, mem, "log", 6)
+	names := []string{"0", "dead", "groups", "holder", "lock", "marks.json", "members", "offsets.json", "orders-0", "topic.json"}
+	opts := &Options{FS: mem, CommitEvery: -1}
+	for _, path := range []string{"orders", "log"} {
+		members := map[string]*Member{}
+		for _, name := range names {
+			g, err := Open(path, name, opts)
+			require.NoError(t, err)
+			members[name] = join(t, g)
 		}
-		return nil
-	})
-	lags, err := open(t, fault, "orders", Options{}).Lag(t.Context())
-	require.NoError(t, err)
-	require.ErrorIs(t, lags[0].Err, broken)
-	require.NoError(t, lags[1].Err)
-	require.Equal(t, uint64(3), lags[1].Lag)
-}
-
-func TestAge(t *testing.T) {
-	now := time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
-	require.Zero(t, PartitionLag{}.Age(now))
-	require.Equal(t, time.Hour, PartitionLag{Oldest: now.Add(-time.Hour)}.Age(now))
-	require.Zero(t, PartitionLag{Oldest: now.Add(time.Hour)}.Age(now), "a clock that was set back makes nothing younger than nothing")
+		for name, m := range members {
+			taken := 0
+			for msg, err := range m.MessagesToEnd(t.Context()) {
+				require.NoError(t, err)
+				taken++
+				if msg.Offset == 1 {
+					msg.Dead(errors.New(name))
+				} else {
+					msg.Ack()
+				}
+			}
+			require.Equal(t, 6, taken, name)
+			require.NoError(t, m.CommitSync())
+		}
+		for i, name := range names {
+			require.NoError(t, members[name].Close())
+			g, err := Open(path, name, opts)
+			require.NoError(t, err)
+			lags, err := g.Lag(t.Context())
+			require.NoError(t, err)
+			for _, l := range lags {
+				require.Zero(t, l.Lag, name)
+			}
+			require.NoError(t, g.Unregister(t.Context()))
+			left, err := List(path, opts)
+			require.NoError(t, err)
+			slices.Sort(left)
+			require.True(t, slices.Equal(names[i+1:], left), "%v", left)
+		}
+	}
 }

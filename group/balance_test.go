@@ -2,75 +2,21 @@ package group
 
 import (
 	"errors"
-	"fmt"
+	"iter"
 	"slices"
+	"sync"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"pgregory.net/rapid"
 
-	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
-
-// rebalanceWithin is how soon a change of members has shared out anew.
-const rebalanceWithin = 3 * time.Second
-
-// newTopic makes a topic with n records in each of its partitions.
-func newTopic(t *testing.T, fsys vfs.FS, partitions, records int) {
-	t.Helper()
-	newTopicAt(t, fsys, "orders", partitions, records)
-}
-
-func newTopicAt(t *testing.T, fsys vfs.FS, dir string, partitions, records int) {
-	t.Helper()
-	opts := &topic.Options{Partition: partition.Options{FS: fsys}}
-	require.NoError(t, topic.Create(dir, partitions, opts))
-	for i := range partitions {
-		p, err := partition.Open(topic.PartitionPath(dir, i), &partition.Options{FS: fsys, Sync: partition.SyncOS})
-		require.NoError(t, err)
-		for n := range records {
-			_, err := p.Append(fmt.Appendf(nil, `{"p":%d,"n":%d}`, i, n))
-			require.NoError(t, err)
-		}
-		require.NoError(t, p.Close())
-	}
-}
-
-// settle lets the members share out, and returns how many partitions each
-// has. All of them are held, by one member each.
-func settle(t *testing.T, partitions int, members ...*Member) (counts []int) {
-	t.Helper()
-	time.Sleep(rebalanceWithin)
-	synctest.Wait()
-	var all []int
-	for _, m := range members {
-		all = append(all, m.Partitions()...)
-		counts = append(counts, len(m.Partitions()))
-	}
-	slices.Sort(all)
-	want := make([]int, partitions)
-	for i := range want {
-		want[i] = i
-	}
-	require.Equal(t, want, all)
-	return counts
-}
-
-// die ends a member as the death of its process does: its locks are free, and
-// nothing is written any more.
-func die(t *testing.T, m *Member) {
-	t.Helper()
-	m.cancel(errMemberClosed)
-	<-m.done
-	for _, s := range m.remove(m.Partitions()) {
-		require.NoError(t, s.claim.close())
-	}
-	require.NoError(t, m.dropPresence())
-}
 
 func TestMembersShare(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -90,6 +36,38 @@ func TestMembersShare(t *testing.T) {
 		die(t, b)
 		require.Equal(t, []int{8}, settle(t, 8, d))
 		require.NoError(t, d.Close())
+	})
+}
+
+// CG-05: two consumers of one group at once: every record goes to one of them.
+func TestTwoConsumersOneLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := vfstest.NewMem()
+		fill(t, mem, "log", 2000)
+		g := open(t, mem, "log", Options{})
+		var got [2][]uint64
+		var both sync.WaitGroup
+		for i, m := range []*Member{join(t, g), join(t, g)} {
+			both.Go(func() {
+				for msg, err := range m.MessagesToEnd(t.Context()) {
+					if err != nil {
+						t.Error(err)
+						return
+					}
+					got[i] = append(got[i], msg.Offset)
+					msg.Ack()
+				}
+				if err := m.Close(); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		both.Wait()
+		all := slices.Concat(got[0], got[1])
+		require.Len(t, all, 2000)
+		slices.Sort(all)
+		require.Len(t, slices.Compact(all), 2000, "none of them twice")
+		require.Equal(t, uint64(2000), place(t, g))
 	})
 }
 
@@ -270,4 +248,176 @@ func TestPinnedToAHiddenPartition(t *testing.T) {
 	require.NoError(t, err)
 	_, err = open(t, mem, "orders/1", Options{}).Join(t.Context())
 	require.ErrorIs(t, err, ErrHidden)
+}
+
+// A partition that is hidden from consumers is given up soon enough that its
+// deletion, which waits three seconds, needs no second attempt: by a member that
+// waits for records, and by one that has a record in its hands.
+func TestHiddenIsGivenUpForDeletion(t *testing.T) {
+	for _, busy := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			mem := vfstest.NewMem()
+			newTopic(t, mem, 2, 1)
+			opts := &topic.Options{Partition: partition.Options{FS: mem}}
+			m := join(t, open(t, mem, "orders", Options{}))
+			require.Equal(t, []int{2}, settle(t, 2, m))
+			next, stop := iter.Pull2(m.Messages(t.Context()))
+			defer stop()
+			for range 2 {
+				msg := pulled(t, next)
+				if busy && msg.Partition() == 1 {
+					msg.Keep()
+				} else {
+					msg.Ack()
+				}
+			}
+			_, err := topic.Hide("orders", 1, topic.Producers|topic.Consumers, opts)
+			require.NoError(t, err)
+			// What is in the hands of a member is not consumed: that has to be forced.
+			_, err = topic.Delete("orders", topic.Deletion{Partitions: []int{1}, Force: busy}, opts)
+			require.NoError(t, err, "busy: %v", busy)
+			require.Equal(t, []int{0}, m.Partitions())
+			require.NoError(t, m.Close())
+		})
+	}
+}
+
+// A member takes only as many partitions as leave its process open files, says so
+// once, and others have the rest.
+func TestMemberLeavesFilesFree(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := vfstest.NewMem()
+		newTopic(t, mem, 10, 2)
+		g := open(t, mem, "orders", Options{})
+		g.fileLimit = 8
+		a := join(t, g)
+		require.Len(t, a.Partitions(), 4)
+		err := a.nextReport()
+		var fileLimitHint *CrowdedError
+		require.ErrorAs(t, err, &fileLimitHint)
+		require.Equal(t, &CrowdedError{Group: "g", Held: 4, Left: 6, Files: 8}, fileLimitHint)
+		var one *PartitionError
+		require.ErrorAs(t, err, &one, "the loop goes on")
+		require.ErrorIs(t, err, syscall.EMFILE)
+		time.Sleep(5 * balanceEvery)
+		require.NoError(t, a.nextReport(), "once")
+		b := join(t, g)
+		time.Sleep(rebalanceWithin)
+		require.Len(t, a.Partitions(), 4)
+		require.Len(t, b.Partitions(), 4)
+		require.NoError(t, a.Close())
+		require.NoError(t, b.Close())
+	})
+}
+
+func member(id string) MemberInfo { return MemberInfo{ID: id} }
+
+func only(id string, number int) MemberInfo { return MemberInfo{ID: id, Only: &number} }
+
+func TestShareOf(t *testing.T) {
+	numbers := []int{0, 1, 2, 3, 5}
+	two := []MemberInfo{member("a"), member("b")}
+	require.Equal(t, share{Any: 3, Free: numbers}, shareOf("a", numbers, two), "the oldest has the odd one")
+	require.Equal(t, share{Any: 2, Free: numbers}, shareOf("b", numbers, two))
+
+	wish := []MemberInfo{member("a"), only("b", 5), only("c", 5), only("d", 4)}
+	free := []int{0, 1, 2, 3}
+	require.Equal(t, share{Any: 4, Free: free}, shareOf("a", numbers, wish), "what is asked for alone is not shared")
+	require.Equal(t, share{Own: []int{5}, Free: free}, shareOf("b", numbers, wish))
+	require.Equal(t, share{Free: free}, shareOf("c", numbers, wish), "the second waits")
+	require.Equal(t, share{Free: free}, shareOf("d", numbers, wish), "there is no partition 4")
+}
+
+func TestSurplusAndMissing(t *testing.T) {
+	s := share{Own: []int{7}, Any: 2, Free: []int{0, 1, 2, 3}}
+	require.Equal(t, []int{2, 9}, s.surplus([]int{0, 1, 2, 7, 9}), "the last of too many, and what is not there any more")
+	own, free, count := s.missing([]int{1})
+	require.Equal(t, []int{7}, own)
+	require.Equal(t, []int{0, 2, 3}, free)
+	require.Equal(t, 1, count)
+	_, _, count = s.missing([]int{0, 1, 2})
+	require.Zero(t, count)
+}
+
+// Members that come, go and take in any order end with fair shares, and one
+// that keeps its share loses nothing of it on the way.
+func TestSharesSettle(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		numbers := make([]int, rapid.IntRange(0, 12).Draw(t, "partitions"))
+		for i := range numbers {
+			numbers[i] = i
+		}
+		held := map[string][]int{}
+		for _, n := range numbers {
+			if who := rapid.SampledFrom([]string{"", "a", "b", "c", "d", "gone"}).Draw(t, "holder"); who != "" && who != "gone" {
+				held[who] = append(held[who], n)
+			}
+		}
+		var members []MemberInfo
+		for _, id := range []string{"a", "b", "c", "d"} {
+			switch rapid.IntRange(0, 2).Draw(t, "kind") {
+			case 0:
+				delete(held, id) // it died
+			case 1:
+				members = append(members, member(id))
+			case 2:
+				delete(held, id)
+				members = append(members, only(id, rapid.IntRange(0, 12).Draw(t, "only")))
+			}
+		}
+		before := clone(held)
+		for range 2 { // those who have too many, then those who have too few
+			for _, m := range rapid.Permutation(members).Draw(t, "order") {
+				turn(numbers, members, m.ID, held)
+			}
+		}
+		check(t, numbers, members, held, before)
+	})
+}
+
+// turn is what Member.balance does, with a map for the locks.
+func turn(numbers []int, members []MemberInfo, id string, held map[string][]int) {
+	s := shareOf(id, numbers, members)
+	held[id] = without(held[id], s.surplus(held[id]))
+	own, free, count := s.missing(held[id])
+	take := func(numbers []int, count int) {
+		for _, n := range numbers {
+			taken := false
+			for _, h := range held {
+				taken = taken || slices.Contains(h, n)
+			}
+			if !taken && count > 0 {
+				held[id] = append(held[id], n)
+				count--
+			}
+		}
+	}
+	take(own, len(own))
+	take(free, count)
+	slices.Sort(held[id])
+}
+
+func check(t *rapid.T, numbers []int, members []MemberInfo, held, before map[string][]int) {
+	var all []int
+	for _, m := range members {
+		s := shareOf(m.ID, numbers, members)
+		require.Len(t, held[m.ID], len(s.Own)+s.Any, "%s of %v", m.ID, held)
+		all = append(all, held[m.ID]...)
+		if m.Only == nil {
+			require.Len(t, without(before[m.ID], held[m.ID]), len(s.surplus(before[m.ID])), "%s gave up only what it had to", m.ID)
+		}
+	}
+	slices.Sort(all)
+	require.Equal(t, all, slices.Compact(slices.Clone(all)), "nobody has the same")
+	if slices.ContainsFunc(members, func(m MemberInfo) bool { return m.Only == nil }) {
+		require.Equal(t, len(numbers), len(all), "and nothing is left")
+	}
+}
+
+func clone(held map[string][]int) map[string][]int {
+	out := map[string][]int{}
+	for id, h := range held {
+		out[id] = slices.Clone(h)
+	}
+	return out
 }

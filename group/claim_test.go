@@ -5,7 +5,9 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -123,6 +125,60 @@ func TestClaimIsExclusive(t *testing.T) {
 	require.NoError(t, m.Close())
 	_, _, err = taken(t, g)
 	require.NoError(t, err)
+}
+
+// However many partitions a member takes at once, their generations are made
+// durable together: one replacement, and no fsync for each.
+func TestClaimManyAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		synced := map[int]int{}
+		for _, partitions := range []int{4, 40} {
+			mem := vfstest.NewMem()
+			newTopic(t, mem, partitions, 1)
+			fault := vfstest.NewFault(mem, func(op vfstest.Op) error {
+				if op.Kind == vfstest.OpSync || op.Kind == vfstest.OpSyncDir {
+					synced[partitions]++
+				}
+				return nil
+			})
+			m := join(t, open(t, fault, "orders", Options{CommitEvery: -1}))
+			require.Equal(t, []int{partitions}, settle(t, partitions, m))
+			require.NoError(t, m.Close())
+		}
+		require.Positive(t, synced[4])
+		require.Equal(t, synced[4], synced[40])
+	})
+}
+
+// One partition that cannot be taken does not keep the others from it: here
+// the group is not registered in it.
+func TestClaimAmongOthers(t *testing.T) {
+	mem := vfstest.NewMem()
+	newTopic(t, mem, 3, 1)
+	g := open(t, mem, "orders", Options{})
+	m := join(t, g)
+	require.NoError(t, m.Close())
+	require.NoError(t, g.updateOffsets(func(f *offsets.File) error {
+		delete(f.Groups["g"], g.src.key(1))
+		return nil
+	}))
+	var claims []*claim
+	for n := range 3 {
+		claims = append(claims, g.newClaim(n))
+		require.NoError(t, claims[n].acquire(""))
+	}
+	all := g.activate(t.Context(), claims)
+	errs := slices.Collect(func(yield func(bool) bool) {
+		for _, b := range all {
+			if !yield(b.err == nil) {
+				return
+			}
+			require.NoError(t, b.close())
+		}
+	})
+	require.Equal(t, []bool{true, false, true}, errs)
+	require.ErrorIs(t, all[1].err, ErrNotRegistered)
+	require.Equal(t, uint64(2), all[0].gen)
 }
 
 func TestTruncatedLogIsSaid(t *testing.T) {
@@ -269,36 +325,17 @@ func TestFencedBeforeDelivery(t *testing.T) {
 	require.NoError(t, m.Close())
 }
 
-// hold is durable before it returns, and is written once.
-func TestHold(t *testing.T) {
+// Who lost its claim leaves the directory to its successor.
+func TestReleaseLeavesTheSuccessors(t *testing.T) {
 	mem := vfstest.NewMem()
-	fill(t, mem, "log", 10)
-	fault := vfstest.NewFault(mem, nil)
-	g := open(t, fault, "log", Options{CommitEvery: -1})
+	fill(t, mem, "log", 1)
+	g := open(t, mem, "log", Options{})
 	m := join(t, g)
-	s := (*m.list.Load())[0]
-	require.NoError(t, m.hold(s))
-	require.True(t, s.claim.mayDeliver.Load())
-	require.True(t, entry(t, g).Held)
-	ops := len(fault.Ops())
-	require.NoError(t, m.hold(s))
-	require.Len(t, fault.Ops(), ops)
-	after := open(t, mem.Crash(vfstest.CrashConfig{}), "log", Options{})
-	require.True(t, entry(t, after).Held)
-}
-
-func TestCommitClearsHold(t *testing.T) {
-	mem := vfstest.NewMem()
-	fill(t, mem, "log", 10)
-	g := open(t, mem, "log", Options{CommitEvery: -1})
-	m := join(t, g)
-	s := (*m.list.Load())[0]
-	require.NoError(t, m.hold(s))
-	require.NoError(t, m.CommitSync())
-	require.False(t, s.claim.mayDeliver.Load(), "nothing is in flight")
-	require.False(t, entry(t, g).Held)
-	require.NoError(t, m.hold(s))
-	require.True(t, entry(t, g).Held)
+	require.NoError(t, mem.Rename("log/groups", "trash"))
+	successor := join(t, g)
 	require.NoError(t, m.Close())
-	require.Equal(t, offsets.Entry{Gen: 1}, entry(t, g))
+	lags, err := g.Lag(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, successor.Info().ID, lags[0].Member.ID)
+	require.NoError(t, successor.Close())
 }

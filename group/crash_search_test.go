@@ -27,6 +27,40 @@ const (
 
 func ordinaryJob(_ *service, life context.Context, _ *Message) error { return busy(life, jobTime) }
 
+// Behind a consumer that was killed, records come one at a time, each committed
+// before the next, so that the one that kills is found.
+func TestKillerIsFoundAndInnocentOnesAreNot(t *testing.T) {
+	bubble(t, 6, Options{MaxAttempts: 3}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
+		deaths := 0
+		for {
+			m := join(t, g)
+			died := false
+			for msg, err := range m.MessagesToEnd(t.Context()) {
+				require.NoError(t, err)
+				if msg.Offset == 4 { // the process is killed with it
+					died = true
+					break
+				}
+				msg.Ack()
+			}
+			if !died {
+				require.NoError(t, m.Close())
+				break
+			}
+			deaths++
+			mem = mem.Kill()
+			require.Error(t, m.Close(), "its file system is gone")
+			g = open(t, mem, "log", Options{MaxAttempts: 3})
+		}
+		require.LessOrEqual(t, deaths, 4)
+		letters := listed(t, g)
+		require.Len(t, letters, 1)
+		require.Equal(t, uint64(4), letters[0].Offset)
+		require.Contains(t, letters[0].Error, "crashed")
+		require.Equal(t, uint64(6), entry(t, g).Next)
+	})
+}
+
 func TestOneKillCostsNoThroughput(t *testing.T) {
 	for _, partitions := range []int{1, 5} {
 		synctest.Test(t, func(t *testing.T) {

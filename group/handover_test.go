@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"iter"
 	"log/slog"
 	"strings"
 	"sync"
@@ -16,7 +17,85 @@ import (
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/position"
 )
+
+// A partition is given up in this order: what is in flight is waited for, what
+// is finished is committed, and only then the claim is free.
+func TestGiveUpInOrder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := vfstest.NewMem()
+		fill(t, mem, "log", 10)
+		g := open(t, mem, "log", Options{CommitEvery: -1, DrainTimeout: time.Minute})
+		unlocked := 0
+		fault := vfstest.NewFault(mem, func(op vfstest.Op) error {
+			if op.Kind == vfstest.OpClose && op.Path == g.holderFile(0).Dir().Path() {
+				unlocked++
+				require.Equal(t, uint64(2), place(t, g), "committed before it is unlocked")
+				require.False(t, entry(t, g).Held, "nobody died")
+			}
+			return nil
+		})
+		m := join(t, open(t, fault, "log", Options{CommitEvery: -1, DrainTimeout: time.Minute}))
+		next, stop := iter.Pull2(m.Messages(t.Context()))
+		defer stop()
+		pulled(t, next).Ack()
+		msg := pulled(t, next)
+		msg.Keep()
+		closed := make(chan error, 1)
+		go func() { closed <- m.Close() }()
+		time.Sleep(30 * time.Second)
+		require.Zero(t, unlocked, "a record is in flight")
+		_, _, err := taken(t, g)
+		require.ErrorIs(t, err, fs.ErrExist)
+		msg.Ack()
+		require.NoError(t, <-closed)
+		require.Equal(t, 1, unlocked)
+		require.Equal(t, uint64(2), place(t, g))
+	})
+}
+
+// What is not finished in time is left to the next holder, without an attempt
+// counted: nobody died. A late answer does nothing.
+func TestDrainIsBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := vfstest.NewMem()
+		fill(t, mem, "log", 10)
+		g := open(t, mem, "log", Options{DrainTimeout: 2 * time.Second})
+		m := join(t, g)
+		next, stop := iter.Pull2(m.Messages(t.Context()))
+		defer stop()
+		pulled(t, next).Ack()
+		msg := pulled(t, next)
+		msg.Keep()
+		began := time.Now()
+		require.NoError(t, m.Close())
+		require.Equal(t, 2*time.Second, time.Since(began))
+		msg.Ack()
+		require.Equal(t, offsets.Entry{Next: 1, Check: position.Check([]byte(`{"n":0}`)), Gen: 1}, entry(t, g))
+	})
+}
+
+// A partition may be released, and its log closed, after a loop has listed it. The loop
+// continues with the other partitions.
+func TestLoopMeetsWhatWasJustGivenUp(t *testing.T) {
+	bubble(t, 3, Options{}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
+		m := join(t, g)
+		s := (*m.list.Load())[0]
+		require.NoError(t, m.releasePartitions([]int{0}))
+		_, _, err := s.claim.log.Bounds(t.Context())
+		require.ErrorIs(t, err, fs.ErrClosed)
+		p := loop{m: m, ctx: t.Context(), toEnd: true, seen: map[*stream]bool{}}
+		require.Equal(t, errBlocked, p.attach(s))
+		list := []*stream{s}
+		m.list.Store(&list)
+		n, err := m.Waiting(t.Context())
+		require.NoError(t, err)
+		require.Zero(t, n)
+		require.NoError(t, m.Close())
+	})
+}
 
 const waitWarning = "waits for its running jobs"
 

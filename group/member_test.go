@@ -1,57 +1,21 @@
 package group
 
 import (
-	"fmt"
+	"errors"
+	"os"
+	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/offsets"
-	"example.com/jlq/partition"
+	"example.com/jlq/internal/storage/store"
 )
-
-// fill makes a lone partition of n records {"n":0}, {"n":1}, …
-func fill(t *testing.T, fsys vfs.FS, path string, n int) {
-	t.Helper()
-	p, err := partition.Open(path, &partition.Options{FS: fsys, Sync: partition.SyncOS})
-	require.NoError(t, err)
-	_, next := p.Bounds()
-	for i := range n {
-		_, err := p.Append(fmt.Appendf(nil, `{"n":%d}`, int(next)+i))
-		require.NoError(t, err)
-	}
-	require.NoError(t, p.Close())
-}
-
-func open(t *testing.T, fsys vfs.FS, path string, opts Options) *Group {
-	t.Helper()
-	opts.FS = fsys
-	g, err := Open(path, "g", &opts)
-	require.NoError(t, err)
-	return g
-}
-
-func join(t *testing.T, g *Group) *Member {
-	t.Helper()
-	m, err := g.Join(t.Context())
-	require.NoError(t, err)
-	return m
-}
-
-// entry is the group's entry in the file, for partition 0 of what is no topic.
-func entry(t *testing.T, g *Group) offsets.Entry {
-	t.Helper()
-	f, fallback, err := offsets.Read(g.src.paths)
-	require.NoError(t, err)
-	require.Nil(t, fallback)
-	e, ok := f.Lookup("g", "0")
-	require.True(t, ok, "the group is registered")
-	e.Log = "" // it is random
-	return e
-}
 
 func TestJoinRegistersAndClaims(t *testing.T) {
 	mem := vfstest.NewMem()
@@ -77,21 +41,175 @@ func TestToLast(t *testing.T) {
 	}
 }
 
-func TestReleaseCountsNoAttempt(t *testing.T) {
+// Who only produces makes the group known, so that nothing is dropped before
+// anybody consumes.
+func TestRegisterMakesTheGroupKnown(t *testing.T) {
+	bubble(t, 3, Options{Start: ToEnd()}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
+		require.NoError(t, g.Register(t.Context()))
+		require.Equal(t, uint64(3), entry(t, g).Next)
+		fill(t, mem, "log", 2)
+		require.NoError(t, g.Register(t.Context()))
+		require.Equal(t, uint64(3), entry(t, g).Next, "it is known already")
+		m := join(t, g)
+		require.Equal(t, uint64(2), waits(t, m))
+		require.NoError(t, m.Close())
+	})
+}
+
+// A group that is unregistered between the registering of a member and its first
+// claim is registered again.
+func TestUnregisteredBetween(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := vfstest.NewMem()
+		fill(t, mem, "log", 3)
+		other := open(t, mem, "log", Options{})
+		require.NoError(t, other.Register(t.Context()))
+		done := false
+		g := open(t, vfstest.NewFault(mem, func(op vfstest.Op) error {
+			if !done && op.Kind == vfstest.OpOpen && strings.HasSuffix(op.Path, filename.NewExt) {
+				done = true
+				require.NoError(t, other.Unregister(t.Context()))
+			}
+			return nil
+		}), "log", Options{})
+		m := join(t, g)
+		require.True(t, done)
+		require.Empty(t, m.Partitions())
+		require.ErrorIs(t, m.nextReport(), ErrNotRegistered)
+		time.Sleep(claimBackoff + 2*balanceEvery)
+		require.Equal(t, []int{0}, m.Partitions())
+		require.NoError(t, m.nextReport())
+		require.Equal(t, []uint64{0, 1, 2}, all(t, m))
+		require.NoError(t, m.Close())
+		require.Equal(t, uint64(3), place(t, g))
+	})
+}
+
+func ids(members []MemberInfo) (out []string) {
+	for _, m := range members {
+		out = append(out, m.ID)
+	}
+	return out
+}
+
+func TestMembersLiveWhileTheirLockDoes(t *testing.T) {
 	mem := vfstest.NewMem()
 	fill(t, mem, "log", 1)
-	g := open(t, mem, "log", Options{MaxAttempts: 1, RetryDelay: time.Hour})
-	m, err := g.Join(t.Context())
+	g := open(t, mem, "log", Options{Member: "worker"})
+	members, err := g.Members()
 	require.NoError(t, err)
-	var attempts []int
-	for msg, err := range m.MessagesToEnd(t.Context()) {
-		require.NoError(t, err)
-		if attempts = append(attempts, msg.Attempts); len(attempts) < 3 {
-			msg.Release()
+	require.Empty(t, members)
+	a, b := join(t, g), join(t, g)
+	members, err = g.Members()
+	require.NoError(t, err)
+	require.Equal(t, []string{a.Info().ID, b.Info().ID}, ids(members), "the oldest first")
+	require.Equal(t, "worker", members[0].Name)
+	require.Equal(t, os.Getpid(), members[0].PID)
+
+	require.NoError(t, a.dropPresence(), "as if it had died")
+	members, err = g.Members()
+	require.NoError(t, err)
+	require.Equal(t, []string{b.Info().ID}, ids(members))
+	names, err := mem.List(g.membersDir().Path())
+	require.NoError(t, err)
+	require.Len(t, names, 2, "who only looks removes nothing")
+	_, err = b.roster.live()
+	require.NoError(t, err)
+	names, err = mem.List(g.membersDir().Path())
+	require.NoError(t, err)
+	require.Equal(t, []string{b.Info().ID}, names, "a member clears away what a dead one left")
+	require.NoError(t, b.Close())
+	require.ErrorIs(t, a.Close(), os.ErrClosed)
+	names, err = mem.List(g.membersDir().Path())
+	require.NoError(t, err)
+	require.Empty(t, names)
+}
+
+// Between making its file and locking it, a member looks dead. Another one may
+// clear the file away then, and the first begins anew.
+func TestMemberThatBeginsIsTakenForDead(t *testing.T) {
+	mem := vfstest.NewMem()
+	fill(t, mem, "log", 1)
+	other := join(t, open(t, mem, "log", Options{}))
+	cleared := 0
+	fault := vfstest.NewFault(mem, func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpLock && strings.HasSuffix(op.Path, filename.NewExt) && cleared < 3 {
+			cleared++
+			_, err := other.roster.live()
+			return err
 		}
-		msg.Ack() // ignored after Release
+		return nil
+	})
+	m := join(t, open(t, fault, "log", Options{}))
+	require.Equal(t, 3, cleared)
+	members, err := m.roster.live()
+	require.NoError(t, err)
+	require.Equal(t, []string{other.Info().ID, m.Info().ID}, ids(members))
+	require.NoError(t, errors.Join(m.Close(), other.Close()))
+}
+
+// What is no member's does not count, and what somebody wrote into a member's
+// file only makes it nameless.
+func TestForeignFilesAmongMembers(t *testing.T) {
+	mem := vfstest.NewMem()
+	fill(t, mem, "log", 1)
+	g := open(t, mem, "log", Options{})
+	m := join(t, g)
+	for _, name := range []string{"README", ".hidden", "lock", "zzzzzzzzzzzzzzzz-1-1"} {
+		require.NoError(t, vfs.ReplaceFile(mem, g.membersDir().Path()+"/"+name, nil, 0o600))
 	}
-	require.Equal(t, []int{1, 1, 1}, attempts)
+	f, err := mem.Open(m.g.membersDir().Join(m.Info().ID).Path(), os.O_RDWR, 0)
+	require.NoError(t, err)
+	require.NoError(t, f.Truncate(0))
+	require.NoError(t, f.Close())
+	members, err := g.Members()
+	require.NoError(t, err)
+	require.Equal(t, []MemberInfo{{ID: m.Info().ID}}, members)
 	require.NoError(t, m.Close())
-	require.EqualValues(t, 1, place(t, g))
+	names, err := mem.List(g.membersDir().Path())
+	require.NoError(t, err)
+	require.Len(t, names, 4)
+}
+
+// Who a member is may be asked at any time, also while it appears again because
+// somebody removed its file.
+func TestInfoWhileAMemberAppearsAgain(t *testing.T) {
+	t.Parallel()
+	mem := vfstest.NewMem()
+	fill(t, mem, "log", 1)
+	m := join(t, open(t, mem, "log", Options{}))
+	was := m.Info()
+	require.NoError(t, mem.Remove(m.g.membersDir().Join(m.Info().ID).Path()))
+	require.Eventually(t, func() bool { return m.Info().ID != was.ID }, time.Minute, time.Millisecond)
+	require.Equal(t, was.Name, m.Info().Name)
+	require.NoError(t, m.Close())
+}
+
+// dropPresence unlocks the membership file but leaves it, as the end of a process does.
+func (m *Member) dropPresence() error {
+	fsys, path := m.g.src.fs, m.g.membersDir().Join(m.Info().ID).Path()
+	away := m.g.membersDir().Join("away").Path()
+	return errors.Join(fsys.Rename(path, away), m.presence.Close(), fsys.Rename(away, path))
+}
+
+// A member counts as one whatever its clock said when it joined, and the others
+// leave it its share.
+func TestMembersOfWrongClocks(t *testing.T) {
+	mem := vfstest.NewMem()
+	newTopic(t, mem, 6, 0)
+	g := open(t, mem, "orders", Options{})
+	first := join(t, g)
+	for _, at := range []time.Time{time.Unix(0, 0), time.Unix(-1e6, 0), time.Date(2261, 1, 1, 0, 0, 0, 0, time.UTC), time.Date(3000, 1, 1, 0, 0, 0, 0, time.UTC)} {
+		odd, err := g.membersDir().Join(newID(at)).Lock(store.Presence, 0o600, []byte(`{"pid":1}`))
+		require.NoError(t, err)
+		members, err := g.Members()
+		require.NoError(t, err)
+		require.Len(t, members, 2, "%v", at)
+		require.NoError(t, first.balance(t.Context()))
+		require.Len(t, first.Partitions(), 3, "%v", at)
+		require.NoError(t, odd.Close())
+		require.NoError(t, first.balance(t.Context()))
+		require.Len(t, first.Partitions(), 6, "%v", at)
+	}
+	require.NoError(t, first.Close())
 }

@@ -8,12 +8,15 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/partition"
+	"example.com/jlq/topic"
 )
 
 // readOnly is a file system that nothing can be written to.
@@ -122,4 +125,24 @@ func TestNoCommitWritesNoDeadLetters(t *testing.T) {
 	after, err := mem.List("log")
 	require.NoError(t, err)
 	require.Equal(t, names, after)
+}
+
+func TestNoCommitOutlivesADeletedPartition(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := vfstest.NewMem()
+		newTopic(t, mem, 2, 1)
+		opts := &topic.Options{Partition: partition.Options{FS: mem}}
+		m := join(t, open(t, mem, "orders", Options{NoCommit: true}))
+		_, err := consumeAll(t, m, true)
+		require.NoError(t, err)
+		_, err = topic.Hide("orders", 1, topic.Producers|topic.Consumers, opts)
+		require.NoError(t, err)
+		_, err = topic.Delete("orders", topic.Deletion{Partitions: []int{1}, Force: true}, opts)
+		require.NoError(t, err)
+		_, err = consumeAll(t, m, true)
+		require.ErrorIs(t, err, ErrHidden)
+		require.NoError(t, m.Stalled())
+		require.Equal(t, []int{0}, m.Partitions())
+		require.NoError(t, m.Close())
+	})
 }

@@ -2,9 +2,12 @@ package group
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,9 +15,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/partition"
+	"example.com/jlq/topic"
 )
 
 // extend appends n records that tell which history they are of.
@@ -232,6 +239,341 @@ func TestJournaledCommitAfterARestore(t *testing.T) {
 				require.NoError(t, m.Close())
 				require.Equal(t, want, place(t, g))
 			})
+		})
+	}
+}
+
+// lines are n records that tell which log they are of.
+func lines(log string, n int) []byte {
+	var b strings.Builder
+	for i := range n {
+		fmt.Fprintf(&b, "{\"log\":%q,\"n\":%d}\n", log, i)
+	}
+	return []byte(b.String())
+}
+
+// cut makes a file shorter where it is, and what is then there, other bytes.
+func cut(t *testing.T, fsys vfs.FS, path string, content []byte) {
+	t.Helper()
+	f, err := fsys.Open(path, os.O_RDWR, 0)
+	require.NoError(t, err)
+	require.NoError(t, f.Truncate(0))
+	_, err = f.WriteAt(content, 0)
+	require.NoError(t, errors.Join(err, f.Close()))
+}
+
+// A plain file is rewritten while records of it are in flight: neither in its
+// place nor by a rename does what was finished of the old one count in the new
+// one, also when that grows beyond it.
+func TestRewrittenWhileConsuming(t *testing.T) {
+	for name, rewrite := range map[string]func(*testing.T, vfs.FS, []byte){
+		"renamed": func(t *testing.T, fsys vfs.FS, b []byte) {
+			require.NoError(t, vfs.ReplaceFile(fsys, "f.jsonl", b, 0o600))
+		},
+		"in place": func(t *testing.T, fsys vfs.FS, b []byte) { cut(t, fsys, "f.jsonl", b) },
+	} {
+		for _, n := range []int{0, 3, 7} {
+			t.Run(fmt.Sprintf("%s, %d records", name, n), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					mem := vfstest.NewMem()
+					require.NoError(t, vfs.ReplaceFile(mem, "f.jsonl", lines("old", 10), 0o600))
+					g := open(t, mem, "f.jsonl", Options{CommitEvery: -1})
+					m := join(t, g)
+					for _, msg := range take(t, m, 5) {
+						msg.Ack()
+					}
+					require.NoError(t, m.CommitSync())
+					require.Equal(t, uint64(5), place(t, g))
+					for _, msg := range take(t, m, 2) {
+						msg.Ack()
+					}
+					rewrite(t, mem, lines("new", n))
+					if name == "renamed" {
+						require.NoError(t, m.CommitSync(), "the commit refers to the old file")
+						require.Equal(t, uint64(7), place(t, g))
+					} else {
+						require.Error(t, m.CommitSync())
+						require.Equal(t, uint64(5), place(t, g), "nothing was consumed of the new content")
+					}
+					require.NoError(t, m.Close())
+
+					require.NoError(t, vfs.ReplaceFile(mem, "f.jsonl", lines("new", 20), 0o600))
+					m = join(t, g)
+					require.ErrorIs(t, m.nextReport(), ErrLogTruncated)
+					require.Empty(t, m.Partitions())
+					require.NoError(t, m.Close())
+				})
+			})
+		}
+	}
+}
+
+// The same where nothing of the old one was committed yet, so that there is
+// nothing to compare.
+func TestRewrittenBeforeTheFirstCommit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := vfstest.NewMem()
+		require.NoError(t, vfs.ReplaceFile(mem, "f.jsonl", lines("old", 10), 0o600))
+		g := open(t, mem, "f.jsonl", Options{CommitEvery: -1})
+		m := join(t, g)
+		for _, msg := range take(t, m, 5) {
+			msg.Ack()
+		}
+		cut(t, mem, "f.jsonl", lines("new", 20))
+		require.ErrorIs(t, m.CommitSync(), errRewritten)
+		require.Empty(t, m.Partitions())
+		require.Zero(t, entry(t, g).Next)
+		time.Sleep(rebalanceWithin)
+		require.Equal(t, string(lines("new", 1)), string(take(t, m, 1)[0].Data)+"\n", "it begins with the new one")
+		require.NoError(t, m.Close())
+	})
+}
+
+// The same where the file still begins as before.
+func TestRewrittenAfterItsBeginning(t *testing.T) {
+	for _, content := range [][]byte{append(lines("old", 70), lines("new", 30)...), lines("old", 85)} {
+		synctest.Test(t, func(t *testing.T) {
+			mem := vfstest.NewMem()
+			require.NoError(t, vfs.ReplaceFile(mem, "f.jsonl", lines("old", 100), 0o600))
+			g := open(t, mem, "f.jsonl", Options{CommitEvery: -1, Start: ToOffset(80)})
+			m := join(t, g)
+			for _, msg := range take(t, m, 10) {
+				msg.Ack()
+			}
+			cut(t, mem, "f.jsonl", content)
+			err := m.CommitSync()
+			require.NoError(t, m.Close())
+			require.ErrorIs(t, err, ErrLogTruncated)
+			require.Equal(t, uint64(80), place(t, g))
+		})
+	}
+}
+
+// Another log comes under the name of the one that is consumed: its groups know
+// nothing of this member, and nothing of it is consumed as if it were the old one.
+func TestAnotherLogUnderTheName(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := vfstest.NewMem()
+		fill(t, mem, "log", 10)
+		g := open(t, mem, "log", Options{})
+		m := join(t, g)
+		for _, msg := range take(t, m, 5) {
+			msg.Ack()
+		}
+		require.NoError(t, m.CommitSync())
+		require.NoError(t, mem.Rename("log", "old"))
+		fill(t, mem, "log", 20)
+		time.Sleep(rebalanceWithin)
+		synctest.Wait()
+		require.Empty(t, m.Partitions())
+		require.ErrorIs(t, m.nextReport(), ErrNotRegistered)
+		require.NoError(t, m.nextReport(), "once")
+		require.NoError(t, m.Close())
+		require.Equal(t, uint64(5), place(t, open(t, mem, "old", Options{})))
+		names, err := List("log", &Options{FS: mem})
+		require.NoError(t, err)
+		require.Empty(t, names)
+	})
+}
+
+// Records are dropped by force under a member that has some of them in hands:
+// it is told how many it did not get, goes on behind them, and commits.
+func TestTrimmedUnderAMember(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := vfstest.NewMem()
+		p, err := partition.Open("log", &partition.Options{FS: mem, SegmentRecords: 2, Sync: partition.SyncOS})
+		require.NoError(t, err)
+		for n := range 10 {
+			_, err := p.Append(fmt.Appendf(nil, `{"n":%d}`, n))
+			require.NoError(t, err)
+		}
+		require.NoError(t, p.Sync())
+		g := open(t, mem, "log", Options{MaxInFlight: 3})
+		m := join(t, g)
+		unacked := take(t, m, 3)
+		_, err = p.ApplyTrim(partition.TrimPolicy{Before: 8, Force: true})
+		require.NoError(t, err)
+		for _, msg := range unacked {
+			msg.Ack()
+		}
+		var got []uint64
+		var lost *LostError
+		for msg, err := range m.MessagesToEnd(t.Context()) {
+			if err != nil {
+				require.ErrorAs(t, err, &lost)
+				continue
+			}
+			got = append(got, msg.Offset)
+			msg.Ack()
+		}
+		require.NotNil(t, lost, "%v", got)
+		require.Equal(t, uint64(8), lost.To)
+		require.Less(t, lost.From, uint64(5), "a segment that was being read is read to its end")
+		for i := range got[:len(got)-2] {
+			require.Equal(t, uint64(3+i), got[i])
+		}
+		require.Len(t, got, int(lost.From-3)+2)
+		require.Equal(t, []uint64{8, 9}, got[len(got)-2:])
+		require.NoError(t, m.Close())
+		require.Equal(t, uint64(10), place(t, g))
+		require.NoError(t, p.Close())
+	})
+}
+
+// A partition of the topic is lost under its member. The others go on, and
+// nothing of it comes back; put back, it goes on where it was.
+func TestPartitionLostUnderAMember(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := vfstest.NewMem()
+		newTopic(t, mem, 2, 4)
+		g := open(t, mem, "orders", Options{})
+		m := join(t, g)
+		for _, msg := range take(t, m, 8) {
+			msg.Ack()
+		}
+		lost := topic.PartitionPath("orders", 0)
+		require.NoError(t, mem.Rename(lost, "trash"))
+		require.NoError(t, m.CommitSync(), "what was consumed can be read still")
+		require.Equal(t, map[int]uint64{0: 4, 1: 4}, committed(t, g))
+		require.NoError(t, m.Close())
+
+		m = join(t, g)
+		require.Equal(t, []int{1}, m.Partitions())
+		require.ErrorContains(t, m.nextReport(), lost)
+		_, err := mem.Stat(lost)
+		require.ErrorIs(t, err, fs.ErrNotExist)
+		require.NoError(t, mem.Rename("trash", lost))
+		time.Sleep(claimBackoff + rebalanceWithin)
+		require.Equal(t, []int{0, 1}, m.Partitions())
+		require.Equal(t, uint64(4), (*m.list.Load())[0].claim.next)
+		require.NoError(t, m.Close())
+	})
+}
+
+// RE-03: all that was consumed is dropped, numbering goes on, and so does the
+// group, with exactly the next record.
+func TestNextRecordAfterAllWereTrimmed(t *testing.T) {
+	mem := vfstest.NewMem()
+	g := open(t, mem, mustAppend(t, mem, 10), Options{})
+	consume := func() (out []uint64) {
+		m := join(t, g)
+		for msg, err := range m.MessagesToEnd(t.Context()) {
+			require.NoError(t, err)
+			out = append(out, msg.Offset)
+			msg.Ack()
+		}
+		require.NoError(t, m.Close())
+		return out
+	}
+	require.Len(t, consume(), 10)
+	p, err := partition.Open("log", &partition.Options{FS: mem})
+	require.NoError(t, err)
+	require.NoError(t, p.Roll())
+	require.NoError(t, p.Trim(10))
+	require.NoError(t, p.Close())
+	mustAppend(t, mem, 1)
+	require.Equal(t, []uint64{10}, consume())
+}
+
+// A plain file is replaced, as editors save it, while a member waits at its end:
+// the member goes on in the new one, where that begins with what was consumed.
+func TestSavedByAnEditorWhileWaiting(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := vfstest.NewMem()
+		require.NoError(t, vfs.ReplaceFile(mem, "f.jsonl", lines("f", 5), 0o600))
+		g := open(t, mem, "f.jsonl", Options{})
+		m := join(t, g)
+		for _, msg := range take(t, m, 5) {
+			msg.Ack()
+		}
+		got := make(chan uint64)
+		go func() {
+			defer close(got)
+			for msg, err := range m.Messages(t.Context()) {
+				if err == nil {
+					msg.Ack()
+					got <- msg.Offset
+				}
+				if err != nil || msg.Offset == 7 {
+					return
+				}
+			}
+		}()
+		for n := 6; n <= 8; n++ {
+			time.Sleep(rebalanceWithin) // it waits, and has committed
+			require.NoError(t, vfs.ReplaceFile(mem, "f.jsonl", lines("f", n), 0o600))
+			require.EqualValues(t, n-1, <-got)
+		}
+		require.NoError(t, m.Close())
+		e := entry(t, g)
+		require.EqualValues(t, 8, e.Next)
+		require.Zero(t, e.Attempts, "nobody died")
+		require.False(t, e.Held)
+	})
+}
+
+// Where the new file is another log, the group can be reset while its members
+// live, and they go on.
+func TestReplacedWhileWaiting(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := vfstest.NewMem()
+		require.NoError(t, vfs.ReplaceFile(mem, "f.jsonl", lines("old", 5), 0o600))
+		g := open(t, mem, "f.jsonl", Options{})
+		m := join(t, g)
+		for _, msg := range take(t, m, 5) {
+			msg.Ack()
+		}
+		require.NoError(t, m.CommitSync())
+		require.NoError(t, vfs.ReplaceFile(mem, "f.jsonl", lines("new", 20), 0o600))
+		for _, err := range m.Messages(t.Context()) {
+			require.ErrorIs(t, err, ErrLogTruncated)
+			break
+		}
+		require.EqualValues(t, 5, entry(t, g).Next)
+		_, err := g.Reset(t.Context(), ToStart())
+		require.NoError(t, err)
+		time.Sleep(claimBackoff + rebalanceWithin)
+		require.Equal(t, string(lines("new", 1)), string(take(t, m, 1)[0].Data)+"\n")
+		require.NoError(t, m.Close())
+	})
+}
+
+// A file that is replaced ends the claim, and what waits for its next attempt:
+// nobody died of it.
+func TestReplacedIsNoDeath(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := vfstest.NewMem()
+		require.NoError(t, vfs.ReplaceFile(mem, "f.jsonl", lines("f", 1), 0o600))
+		g := open(t, mem, "f.jsonl", Options{CommitEvery: -1, RetryDelay: time.Hour, RetryMax: time.Hour})
+		m := join(t, g)
+		take(t, m, 1)[0].Nack(nil)
+		require.NoError(t, vfs.ReplaceFile(mem, "f.jsonl", lines("f", 2), 0o600))
+		time.Sleep(rebalanceWithin)
+		msg := take(t, m, 1)[0]
+		require.Equal(t, []any{uint64(0), 2}, []any{msg.Offset, msg.Attempts}, "only the nack counts")
+		require.Zero(t, entry(t, g).Attempts)
+		require.NoError(t, m.Close())
+	})
+}
+
+// The group has consumed the lines a, b and c of a log that has changed since.
+func TestAdviceAfterLinesHaveMoved(t *testing.T) {
+	for lines, want := range map[string]string{
+		"b c d":     "run 'jlq group reset log g 2'",
+		"b c":       "run 'jlq group reset log g 2'",
+		"a x b c d": "run 'jlq group reset log g 4'",
+		"a b d":     "offsets may have moved",
+		"b c d c":   "offsets may have moved",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			mem := vfstest.NewMem()
+			fillLines(t, mem, strings.Fields(lines)...)
+			g := open(t, mem, "log", Options{})
+			require.NoError(t, join(t, g).Close())
+			change(t, g, func(e *offsets.Entry) { e.Next, e.Check = 3, position.Check([]byte("c")) })
+			_, _, err := taken(t, g)
+			require.ErrorIs(t, err, ErrLogTruncated)
+			require.ErrorContains(t, err, want, lines)
 		})
 	}
 }

@@ -159,21 +159,6 @@ func TestPullerIsTheOneLoop(t *testing.T) {
 	})
 }
 
-// Who only produces makes the group known, so that nothing is dropped before
-// anybody consumes.
-func TestRegisterMakesTheGroupKnown(t *testing.T) {
-	bubble(t, 3, Options{Start: ToEnd()}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
-		require.NoError(t, g.Register(t.Context()))
-		require.Equal(t, uint64(3), entry(t, g).Next)
-		fill(t, mem, "log", 2)
-		require.NoError(t, g.Register(t.Context()))
-		require.Equal(t, uint64(3), entry(t, g).Next, "it is known already")
-		m := join(t, g)
-		require.Equal(t, uint64(2), waits(t, m))
-		require.NoError(t, m.Close())
-	})
-}
-
 // A server may confirm an ack while the partition waits for its handover, but not once the release has begun.
 func TestAckDuringHandover(t *testing.T) {
 	bubble(t, 2, Options{}, func(t *testing.T, _ *vfstest.Mem, g *Group) {

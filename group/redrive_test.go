@@ -18,28 +18,8 @@ import (
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/deadletter"
 	"example.com/jlq/internal/record/codec"
+	"example.com/jlq/partition"
 )
-
-func TestRangesModel(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		var r ranges
-		model := map[uint64]bool{}
-		number := rapid.Uint64Range(0, 20)
-		t.Repeat(map[string]func(*rapid.T){
-			"add":    func(t *rapid.T) { n := number.Draw(t, "n"); r.add(n); model[n] = true },
-			"remove": func(t *rapid.T) { n := number.Draw(t, "n"); r.remove(n); delete(model, n) },
-			"": func(t *rapid.T) {
-				for n := range uint64(22) {
-					require.Equal(t, model[n], r.has(n), "%d in %v", n, r)
-				}
-				require.Len(t, r.all(), len(model))
-				for i := 1; i < len(r); i++ {
-					require.Less(t, r[i-1][1], r[i][0], "%v", r)
-				}
-			},
-		})
-	})
-}
 
 // kill makes dead letters of the records that are named, and acks the others.
 func kill(t *testing.T, m *Member, dead ...uint64) {
@@ -303,5 +283,45 @@ func TestFailingLetterDoesNotStopARedrive(t *testing.T) {
 		pass(time.Hour)
 		require.Equal(t, []string{"0/3"}, answerDue(t, m))
 		require.NoError(t, m.Close())
+	})
+}
+
+func TestDeadLettersIgnoreStoredSettings(t *testing.T) {
+	mem := vfstest.NewMem()
+	fill(t, mem, "log", 6)
+	g := open(t, mem, "log", Options{MaxAttempts: 1})
+	for i, path := range []string{"log", g.DeadPath(0)} {
+		require.NoError(t, partition.WriteConfig(path, &partition.Options{FS: mem}, partition.Config{SegmentRecords: 1, MaxSegments: 1}))
+		m := join(t, g)
+		for msg, err := range m.MessagesToEnd(t.Context()) {
+			require.NoError(t, err)
+			msg.Nack(errors.New("no"))
+			if msg.Offset == 2 {
+				break
+			}
+		}
+		require.NoError(t, m.Close())
+		require.Len(t, listed(t, g), 3*(i+1), path)
+	}
+}
+
+func TestRangesModel(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		var r ranges
+		model := map[uint64]bool{}
+		number := rapid.Uint64Range(0, 20)
+		t.Repeat(map[string]func(*rapid.T){
+			"add":    func(t *rapid.T) { n := number.Draw(t, "n"); r.add(n); model[n] = true },
+			"remove": func(t *rapid.T) { n := number.Draw(t, "n"); r.remove(n); delete(model, n) },
+			"": func(t *rapid.T) {
+				for n := range uint64(22) {
+					require.Equal(t, model[n], r.has(n), "%d in %v", n, r)
+				}
+				require.Len(t, r.all(), len(model))
+				for i := 1; i < len(r); i++ {
+					require.Less(t, r[i-1][1], r[i][0], "%v", r)
+				}
+			},
+		})
 	})
 }

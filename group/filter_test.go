@@ -19,6 +19,39 @@ import (
 	"example.com/jlq/partition"
 )
 
+func TestTagsAndWherePassOver(t *testing.T) {
+	lines := []string{
+		`{"tag":"a","n":1}`, `{"tag":"b","n":2}`, `{"tag":["x","a"],"n":3}`, `{"n":4}`, `{"tag":"\u0061","n":5}`,
+		`not json`, `{"deep":{"tag":"a"},"n":7}`, `{"tag":5}`, `{"tag":"b"}`,
+	}
+	for name, c := range map[string]struct {
+		opts Options
+		want []uint64
+	}{
+		"tag":    {Options{Tags: []string{"a"}}, []uint64{0, 2, 4}},
+		"number": {Options{Tags: []string{"5", "c"}}, []uint64{7}},
+		"nested": {Options{Tags: []string{"a"}, TagField: "deep.tag"}, []uint64{6}},
+		"where": {Options{Where: func(data []byte) (bool, error) {
+			return strings.Contains(string(data), "n"), nil
+		}}, []uint64{0, 1, 2, 3, 4, 5, 6}},
+		"nothing": {Options{Tags: []string{"z"}}, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				mem := vfstest.NewMem()
+				fillLines(t, mem, lines...)
+				g := open(t, mem, "log", c.opts)
+				m := join(t, g)
+				require.Equal(t, c.want, all(t, m))
+				time.Sleep(2 * time.Second) // two commits
+				require.Equal(t, uint64(len(lines)), entry(t, g).Next, "the commit goes beyond what is passed over")
+				require.NoError(t, m.Close())
+				require.Empty(t, listed(t, g))
+			})
+		})
+	}
+}
+
 // joinWhere joins g with a filter expression, and counts the searches.
 func joinWhere(t *testing.T, g *Group, expr string) (m *Member, searches *int) {
 	t.Helper()
@@ -117,4 +150,37 @@ func TestSearchAgreesWithSingleRecords(t *testing.T) {
 		}
 		require.Equal(r, wantDead, dead)
 	})
+}
+
+func TestDoubtfulTagsWarnWithoutALogger(t *testing.T) {
+	for _, tt := range []struct{ name, field, tag, warning string }{
+		{"misspelled", "tpye", "mail", "no record has the field .tpye; try .type"},
+		{"forgotten", "", "mail", "no record has the field .tag"},
+		{"empty", "type", "", "a tag is empty"},
+		{"correct", "type", "mail", ""},
+		{"as suggested", ".type", "mail", ""},
+		{"without work", "type", "fax", ""},
+		{"array in the last record", "job.kinds", "a", ""},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			var logged strings.Builder
+			defer slog.SetDefault(slog.Default())
+			slog.SetDefault(slog.New(slog.NewTextHandler(&logged, nil)))
+			mem := vfstest.NewMem()
+			fillLines(t, mem, `{}`, `{}`, `text`, `{"type":"mail"}`, `{"type":5,"job":{"kinds":["a"]}}`)
+			g, err := Open("log", "g", &Options{FS: mem, Start: ToOffset(1), TagField: tt.field, Tags: []string{tt.tag}})
+			require.NoError(t, err)
+			m := join(t, g)
+			all(t, m)
+			beforeClose := logged.String()
+			require.NoError(t, m.Close())
+			require.Equal(t, beforeClose, logged.String())
+			if tt.warning == "" {
+				require.Empty(t, beforeClose)
+				return
+			}
+			require.Contains(t, beforeClose, tt.warning)
+			require.Contains(t, beforeClose, `jlq group reset log g 1" code=records_passed`)
+		})
+	}
 }

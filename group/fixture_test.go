@@ -4,19 +4,221 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"maps"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/partition"
+	"example.com/jlq/topic"
 )
+
+// bubble runs a test in a bubble of fake time, on a log of n records.
+func bubble(t *testing.T, n int, opts Options, test func(t *testing.T, mem *vfstest.Mem, g *Group)) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := vfstest.NewMem()
+		fill(t, mem, "log", n)
+		test(t, mem, open(t, mem, "log", opts))
+	})
+}
+
+// fill makes a lone partition of n records {"n":0}, {"n":1}, …
+func fill(t *testing.T, fsys vfs.FS, path string, n int) {
+	t.Helper()
+	p, err := partition.Open(path, &partition.Options{FS: fsys, Sync: partition.SyncOS})
+	require.NoError(t, err)
+	_, next := p.Bounds()
+	for i := range n {
+		_, err := p.Append(fmt.Appendf(nil, `{"n":%d}`, int(next)+i))
+		require.NoError(t, err)
+	}
+	require.NoError(t, p.Close())
+}
+
+func mustAppend(t *testing.T, fsys vfs.FS, n int) string {
+	t.Helper()
+	fill(t, fsys, "log", n)
+	return "log"
+}
+
+// fillLines makes a lone partition of these records, checked for framing only.
+func fillLines(t *testing.T, fsys vfs.FS, lines ...string) {
+	t.Helper()
+	p, err := partition.Open("log", &partition.Options{FS: fsys, Sync: partition.SyncOS, Validate: partition.Frame})
+	require.NoError(t, err)
+	for _, l := range lines {
+		_, err := p.Append([]byte(l))
+		require.NoError(t, err)
+	}
+	require.NoError(t, p.Close())
+}
+
+// newTopic makes a topic with n records in each of its partitions.
+func newTopic(t *testing.T, fsys vfs.FS, partitions, records int) {
+	t.Helper()
+	newTopicAt(t, fsys, "orders", partitions, records)
+}
+
+func newTopicAt(t *testing.T, fsys vfs.FS, dir string, partitions, records int) {
+	t.Helper()
+	opts := &topic.Options{Partition: partition.Options{FS: fsys}}
+	require.NoError(t, topic.Create(dir, partitions, opts))
+	for i := range partitions {
+		p, err := partition.Open(topic.PartitionPath(dir, i), &partition.Options{FS: fsys, Sync: partition.SyncOS})
+		require.NoError(t, err)
+		for n := range records {
+			_, err := p.Append(fmt.Appendf(nil, `{"p":%d,"n":%d}`, i, n))
+			require.NoError(t, err)
+		}
+		require.NoError(t, p.Close())
+	}
+}
+
+func open(t *testing.T, fsys vfs.FS, path string, opts Options) *Group {
+	t.Helper()
+	opts.FS = fsys
+	g, err := Open(path, "g", &opts)
+	require.NoError(t, err)
+	return g
+}
+
+func join(t *testing.T, g *Group) *Member {
+	t.Helper()
+	m, err := g.Join(t.Context())
+	require.NoError(t, err)
+	return m
+}
+
+// settle lets the members share out, and returns how many partitions each
+// has. All of them are held, by one member each.
+func settle(t *testing.T, partitions int, members ...*Member) (counts []int) {
+	t.Helper()
+	time.Sleep(rebalanceWithin)
+	synctest.Wait()
+	var all []int
+	for _, m := range members {
+		all = append(all, m.Partitions()...)
+		counts = append(counts, len(m.Partitions()))
+	}
+	slices.Sort(all)
+	want := make([]int, partitions)
+	for i := range want {
+		want[i] = i
+	}
+	require.Equal(t, want, all)
+	return counts
+}
+
+// rebalanceWithin is how soon a change of members has shared out anew.
+const rebalanceWithin = 3 * time.Second
+
+// die ends a member as the death of its process does: its locks are free, and
+// nothing is written any more.
+func die(t *testing.T, m *Member) {
+	t.Helper()
+	m.cancel(errMemberClosed)
+	<-m.done
+	for _, s := range m.remove(m.Partitions()) {
+		require.NoError(t, s.claim.close())
+	}
+	require.NoError(t, m.dropPresence())
+}
+
+// take reads n messages without answering them.
+func take(t *testing.T, m *Member, n int) (out []*Message) {
+	t.Helper()
+	if n == 0 {
+		return nil
+	}
+	for msg, err := range m.Messages(t.Context()) {
+		require.NoError(t, err)
+		if out = append(out, msg); len(out) == n {
+			return out
+		}
+	}
+	return out
+}
+
+// all acks every message to the end and returns the offsets.
+func all(t *testing.T, m *Member) (out []uint64) {
+	t.Helper()
+	for msg, err := range m.MessagesToEnd(t.Context()) {
+		require.NoError(t, err)
+		out = append(out, msg.Offset)
+		msg.Ack()
+	}
+	return out
+}
+
+// pulled returns the next message of a loop.
+func pulled(t *testing.T, next func() (*Message, error, bool)) *Message {
+	t.Helper()
+	msg, err, ok := next()
+	require.True(t, ok)
+	require.NoError(t, err)
+	return msg
+}
+
+func offsetsOf(msgs []*Message) (out []uint64) {
+	for _, m := range msgs {
+		out = append(out, m.Offset)
+	}
+	return out
+}
+
+// entry is the group's entry in the file, for partition 0 of what is no topic.
+func entry(t *testing.T, g *Group) offsets.Entry {
+	t.Helper()
+	f, fallback, err := offsets.Read(g.src.paths)
+	require.NoError(t, err)
+	require.Nil(t, fallback)
+	e, ok := f.Lookup("g", "0")
+	require.True(t, ok, "the group is registered")
+	e.Log = "" // it is random
+	return e
+}
+
+// committed are the group's places by partition.
+func committed(t *testing.T, g *Group) map[int]uint64 {
+	t.Helper()
+	out := map[int]uint64{}
+	f, err := g.readOffsets()
+	require.NoError(t, err)
+	for _, n := range g.entryNumbers(f) {
+		e, _ := f.Lookup(g.name, g.src.key(n))
+		out[n] = e.Next
+	}
+	return out
+}
+
+func lettersOf(t *testing.T, fsys vfs.FS, g *Group) (out []Letter) {
+	t.Helper()
+	p, err := partition.OpenReader(g.DeadPath(0), &partition.Options{FS: fsys})
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	require.NoError(t, err)
+	for rec, err := range p.Records(0) {
+		require.NoError(t, err)
+		var l Letter
+		require.NoError(t, rec.Decode(&l))
+		out = append(out, l)
+	}
+	require.NoError(t, p.Close())
+	return out
+}
 
 const serviceWorkers = 8
 
