@@ -12,6 +12,35 @@ import (
 	"example.com/jlq/topic"
 )
 
+// ErrSkipped is returned by a query that delivered all its other results but
+// skipped records while Query.OnBad was [Report], or whose JQ program failed on some
+// records. Query.Notify receives the details.
+var ErrSkipped = errors.New("some records were skipped because they are invalid, are too large, or made the jq program fail")
+
+// RecordError reports the record at which a query stopped. The record is not valid
+// JSON, or the JQ program failed, halted or exceeded its memory limit.
+type RecordError struct {
+	Path string   // the partition or file
+	ID   topic.ID // its Offset may be reader.UnknownOffset
+	Err  error
+}
+
+// Error returns the path, offset and cause.
+func (e *RecordError) Error() string {
+	if e.ID.Offset == reader.UnknownOffset {
+		return fmt.Sprintf("%s: offset unknown: %v", e.Path, e.Err)
+	}
+	return fmt.Sprintf("%s: offset %d: %v", e.Path, e.ID.Offset, e.Err)
+}
+
+// Unwrap returns the cause.
+func (e *RecordError) Unwrap() error { return e.Err }
+
+// recordError wraps err with the path and ID of rec, which is a result of a query on s.
+func (s *Source) recordError(rec *Record, err error) *RecordError {
+	return &RecordError{Path: s.pathOfRecord(rec), ID: rec.ID, Err: err}
+}
+
 // badRecords applies Query.OnBad. For each record that cannot be read or parsed, it either reports
 // that the record is skipped or returns the error that ends the query. It is safe for concurrent use.
 type badRecords struct {

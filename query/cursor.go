@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/shortage"
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/storage/position"
@@ -279,4 +280,12 @@ func (t *tracker) saveAgain(ctx context.Context, save func(Cursor) error, pause 
 	}
 	pause.End()
 	return nil
+}
+
+// reportCursorStart warns that the cursor moves past the records that the query rejects, and says where it started. Call
+// it after a warning about the selection. It warns at most once, and only with Query.Cursor.
+func (n *notifier) reportCursorStart() {
+	if start := n.cursorStart.Swap(nil); start != nil {
+		n.warn(notice.RecordsPassed, n.source.path, "the cursor passes over the records that were not selected; it started at %s", *start)
+	}
 }

@@ -8,10 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/position"
@@ -46,6 +48,11 @@ func (c Cursor) file() (f fileCursor, err error) {
 	return f, err
 }
 
+func (c fileCursor) cursor() (Cursor, error) {
+	data, err := json.Marshal(c)
+	return Cursor{fileCursorPrefix + base64.RawURLEncoding.EncodeToString(data)}, err
+}
+
 // fileProgress is the progress of a cursor in a plain file, and in the older files that log rotation has renamed. It
 // also reads the files, on the goroutine of the query, so that it never moves to the next file while records of the
 // current one are still to be delivered.
@@ -71,6 +78,13 @@ type lineEnd struct {
 	// record is the record before the boundary. It is set only if the file is not plain JSON lines, and so must be
 	// decoded.
 	record []byte
+}
+
+// rotatedSet describes a source that stands for all files of a rotated or dated log.
+type rotatedSet struct {
+	named []string // the paths of the files that the user named
+	// matches reports whether the user's wildcards select the file with the given name. It is nil if there are none.
+	matches func(name string) bool
 }
 
 // resumeFile opens the file that the given cursor points into, even if log rotation has renamed that file
@@ -154,55 +168,109 @@ func (r *run) startInFiles(s *Source) (member int, offset uint64, err error) {
 	return last, end, err
 }
 
-// after returns the boundary that follows a record. The result may refer to the record's data.
-func (p *fileProgress) after(rec *Record) lineEnd {
-	switch {
-	case p.left: // The record was the unterminated last line of the previous file.
-		return lineEnd{}
-	case p.decoded:
-		return lineEnd{p.read, rec.ID.Offset + 1, rec.Data}
-	}
-	return lineEnd{byte: rec.Position + int64(len(rec.Data)) + 1, offset: rec.ID.Offset + 1}
-}
-
-func (p *fileProgress) pass(rec *Record) error {
-	p.moveTo(p.after(rec))
-	p.known = Cursor{}
-	return nil
-}
-
-// moveTo sets p.at to a copy of at.
-func (p *fileProgress) moveTo(at lineEnd) {
-	at.record = append(p.at.record[:0], at.record...)
-	p.at = at
-}
-
-func (p *fileProgress) cursor(next *Record) (_ Cursor, err error) {
-	if next != nil {
-		return p.encode(p.after(next))
-	}
-	if p.known.text == "" && p.skip.Offset == 0 {
-		p.known, err = p.encode(p.at)
-	}
-	return p.known, err
-}
-
-// encode returns the cursor for a boundary in the current file.
-func (p *fileProgress) encode(at lineEnd) (_ Cursor, err error) {
-	c := fileCursor{Log: filepath.Base(p.path), Offset: at.offset}
-	c.File, err = p.walker.Position(at.byte)
+// startInSet returns the file of a rotated set in which a query with the zero Cursor starts, and the offset in that file.
+func (r *run) startInSet() (start rotation.Position, offset uint64, err error) {
+	s := r.source
+	fsys := rotation.Without(s.setFS(s.path, ""), r.frontEnd.omitFile)
+	paths, err := rotation.FilesFrom(fsys, s.path, s.rotated.named)
 	if err != nil {
-		return Cursor{}, err
+		return start, 0, err
 	}
-	if p.decoded && at.offset > 0 {
-		c.Check = position.Check(at.record)
+	if r.Take.kind != takeLast && r.Range.From.Kind == AtStart {
+		start, err = rotation.StartIn(fsys, s.path, paths[0])
+		return start, 0, err
 	}
-	return c.cursor()
+	// The files are closed before reading begins, because an open file keeps its disk space after a deletion.
+	var opened closers
+	defer func() { err = cmp.Or(err, opened.Close()) }()
+	var files []*Source
+	for _, path := range paths {
+		file, err := Open(path, s.opts)
+		if err != nil {
+			return start, 0, err
+		}
+		files, opened = append(files, file), append(opened, file.Close)
+	}
+	member, offset, err := r.startInFiles(Union(files...))
+	if err != nil {
+		return start, 0, err
+	}
+	start, err = rotation.StartIn(fsys, s.path, paths[member])
+	return start, offset, err
 }
 
-func (c fileCursor) cursor() (Cursor, error) {
-	data, err := json.Marshal(c)
-	return Cursor{fileCursorPrefix + base64.RawURLEncoding.EncodeToString(data)}, err
+// continuedLog returns the path of the log in which a query of s continues from the cursor c. That is not always the path
+// of s, because the files that a shell finds for one wildcard change from run to run. If the cursor moves from one file
+// to the dated log or the family of that file, continuedLog converts c.
+func (s *Source) continuedLog(c *fileCursor) string {
+	dir, name := filepath.Split(s.path)
+	foreign := func(path string) bool { return !rotation.Holds(filepath.Base(path), c.Log) }
+	family := rotation.Family(name)
+	related := s.rotated != nil && s.rotated.matches != nil && rotation.Family(c.Log) == family
+	switch dated := rotation.Dated(name); {
+	case related && c.File.InFamily(c.Log) && s.rotated.matches(c.File.Name):
+		c.Log = family
+		return dir + family
+	case c.Log == family && related:
+		c.Log = c.File.Name // The wildcard selects other files than it did, so the cursor is refused under this name.
+	case c.Log == name:
+	case dated != "" && dated == rotation.Dated(c.Log):
+		if c.Log != dated {
+			c.Log, c.File = dated, c.File.InDated(c.Log)
+		}
+		return dir + dated
+	case s.rotated != nil && !slices.ContainsFunc(s.rotated.named, foreign):
+		return dir + c.Log // The current file is absent, so the wildcard has matched only its rotated files.
+	case related && s.rotated.matches(cmp.Or(c.File.Name, c.Log)):
+		c.Log = family
+		return dir + family
+	}
+	return s.path
+}
+
+// setFS returns the file system in which to look for the files of log. reached names the file in which a cursor stopped.
+func (s *Source) setFS(log, reached string) vfs.FS {
+	fsys := s.datedFS(log, reached)
+	if s.rotated == nil || s.rotated.matches == nil {
+		return fsys
+	}
+	return rotation.Matching(fsys, s.rotated.matches)
+}
+
+// datedFS returns the file system with the selected files of log. A wildcard such as app-2026-03-*.log selects only
+// a part of a dated log, so the other files are hidden. If a shell has expanded the wildcard, only the files after the named
+// ones are hidden, because it may have missed earlier ones that were compressed. The file called reached, in which a cursor
+// stopped, stays visible.
+func (s *Source) datedFS(log, reached string) vfs.FS {
+	if name := filepath.Base(log); rotation.Dated(name) != name {
+		return s.files()
+	}
+	set := cmp.Or(s.rotated, &rotatedSet{named: []string{s.path}})
+	matches := set.matches
+	if matches == nil {
+		matches = rotation.UpTo(log, set.named)
+		names, _ := s.files().List(filepath.Dir(log)) // The walker lists the directory again, and reports a failure.
+		if !slices.ContainsFunc(names, func(name string) bool { return !matches(name) }) {
+			return s.files() // The newest file is named, so a follower goes on to those that appear later.
+		}
+	}
+	return selectedFS{s.files(), func(name string) bool {
+		return matches(name) || reached != "" && strings.HasPrefix(name, reached)
+	}}
+}
+
+// selectedFS lists only some of the files in a directory.
+type selectedFS struct {
+	vfs.FS
+	selects func(name string) bool
+}
+
+// Unwrap returns the file system of which f is a view.
+func (f selectedFS) Unwrap() vfs.FS { return f.FS }
+
+func (f selectedFS) List(dir string) ([]string, error) {
+	names, err := f.FS.List(dir)
+	return slices.DeleteFunc(names, func(name string) bool { return !f.selects(name) }), err
 }
 
 // errCaughtUp stops a decoder at the end of the newest file. io.EOF would make it treat an unfinished
@@ -365,4 +433,54 @@ func (p *fileProgress) nextWithCursor() (rotation.Step, error) {
 	}
 	p.tracker.moved = true
 	return step, err
+}
+
+// after returns the boundary that follows a record. The result may refer to the record's data.
+func (p *fileProgress) after(rec *Record) lineEnd {
+	switch {
+	case p.left: // The record was the unterminated last line of the previous file.
+		return lineEnd{}
+	case p.decoded:
+		return lineEnd{p.read, rec.ID.Offset + 1, rec.Data}
+	}
+	return lineEnd{byte: rec.Position + int64(len(rec.Data)) + 1, offset: rec.ID.Offset + 1}
+}
+
+func (p *fileProgress) pass(rec *Record) error {
+	p.moveTo(p.after(rec))
+	p.known = Cursor{}
+	return nil
+}
+
+// moveTo sets p.at to a copy of at.
+func (p *fileProgress) moveTo(at lineEnd) {
+	at.record = append(p.at.record[:0], at.record...)
+	p.at = at
+}
+
+func (p *fileProgress) cursor(next *Record) (_ Cursor, err error) {
+	if next != nil {
+		return p.encode(p.after(next))
+	}
+	if p.known.text == "" && p.skip.Offset == 0 {
+		p.known, err = p.encode(p.at)
+	}
+	return p.known, err
+}
+
+// encode returns the cursor for a boundary in the current file.
+func (p *fileProgress) encode(at lineEnd) (_ Cursor, err error) {
+	c := fileCursor{Log: filepath.Base(p.path), Offset: at.offset}
+	c.File, err = p.walker.Position(at.byte)
+	if err != nil {
+		return Cursor{}, err
+	}
+	if p.decoded && at.offset > 0 {
+		c.Check = position.Check(at.record)
+	}
+	return c.cursor()
+}
+
+func (p *fileProgress) describeStart() string {
+	return fmt.Sprintf("offset %d of %s", max(p.at.offset, p.skip.Offset), p.walker.File().State().Name)
 }

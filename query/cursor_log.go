@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"example.com/jlq/internal/base/notice"
@@ -109,66 +110,6 @@ func (r *run) startPositions() (position.Set, error) {
 	return start, err
 }
 
-func (p *logProgress) pass(rec *Record) error {
-	last := p.pending[rec.ID.Partition]
-	if last == nil {
-		last = new(Record)
-		p.pending[rec.ID.Partition] = last
-	}
-	last.ID, last.Data = rec.ID, append(last.Data[:0], rec.Data...)
-	if len(last.Data) > maxPendingBytes && len(p.pending) > 1 {
-		return p.settle()
-	}
-	return nil
-}
-
-// maxPendingBytes bounds the memory for a topic of many partitions: at most one pending record is larger.
-const maxPendingBytes = 16 << 10
-
-// settle advances p.at past the pending records.
-func (p *logProgress) settle() error {
-	for _, last := range p.pending {
-		if err := p.advance(p.at, last); err != nil {
-			return err
-		}
-	}
-	clear(p.pending)
-	return nil
-}
-
-func (p *logProgress) cursor(next *Record) (Cursor, error) {
-	if err := p.settle(); err != nil {
-		return Cursor{}, err
-	}
-	at := p.at
-	if next != nil {
-		at = maps.Clone(at)
-		if err := p.advance(at, next); err != nil {
-			return Cursor{}, err
-		}
-	}
-	return Cursor{at.String()}, nil
-}
-
-func (*logProgress) close() {}
-
-// advance moves the entry of rec's partition in set past rec.
-func (p *logProgress) advance(set position.Set, rec *Record) error {
-	n := rec.ID.Partition
-	at, known := set[n]
-	if !known { // The partition was added during the query.
-		added, err := p.run.source.topic.Partition(n)
-		if err == nil {
-			at.Log, err = private.Of(added.Log()).ID(context.WithoutCancel(p.run.ctx))
-		}
-		if err != nil {
-			return err
-		}
-	}
-	set[n] = position.Position{Log: at.Log, Offset: rec.ID.Offset + 1, Check: position.Check(rec.Data)}
-	return nil
-}
-
 // confirmPeriod is how long a scan delivers a partition's records before it checks again that the
 // partition was not replaced. A scan that was delayed could otherwise continue in the replacement's
 // segments.
@@ -225,3 +166,75 @@ func (p *logProgress) scan(emit func(*row) error) error {
 	}
 	return nil
 }
+
+func (p *logProgress) pass(rec *Record) error {
+	last := p.pending[rec.ID.Partition]
+	if last == nil {
+		last = new(Record)
+		p.pending[rec.ID.Partition] = last
+	}
+	last.ID, last.Data = rec.ID, append(last.Data[:0], rec.Data...)
+	if len(last.Data) > maxPendingBytes && len(p.pending) > 1 {
+		return p.settle()
+	}
+	return nil
+}
+
+// maxPendingBytes bounds the memory for a topic of many partitions: at most one pending record is larger.
+const maxPendingBytes = 16 << 10
+
+// settle advances p.at past the pending records.
+func (p *logProgress) settle() error {
+	for _, last := range p.pending {
+		if err := p.advance(p.at, last); err != nil {
+			return err
+		}
+	}
+	clear(p.pending)
+	return nil
+}
+
+// advance moves the entry of rec's partition in set past rec.
+func (p *logProgress) advance(set position.Set, rec *Record) error {
+	n := rec.ID.Partition
+	at, known := set[n]
+	if !known { // The partition was added during the query.
+		added, err := p.run.source.topic.Partition(n)
+		if err == nil {
+			at.Log, err = private.Of(added.Log()).ID(context.WithoutCancel(p.run.ctx))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	set[n] = position.Position{Log: at.Log, Offset: rec.ID.Offset + 1, Check: position.Check(rec.Data)}
+	return nil
+}
+
+func (p *logProgress) cursor(next *Record) (Cursor, error) {
+	if err := p.settle(); err != nil {
+		return Cursor{}, err
+	}
+	at := p.at
+	if next != nil {
+		at = maps.Clone(at)
+		if err := p.advance(at, next); err != nil {
+			return Cursor{}, err
+		}
+	}
+	return Cursor{at.String()}, nil
+}
+
+func (p *logProgress) describeStart() string {
+	var parts []string
+	for _, n := range slices.Sorted(maps.Keys(p.start)) {
+		part := fmt.Sprintf("offset %d", p.start[n].Offset)
+		if p.run.source.topic != nil {
+			part += fmt.Sprintf(" of partition %d", n)
+		}
+		parts = append(parts, part)
+	}
+	return strings.Join(parts, ", ")
+}
+
+func (*logProgress) close() {}

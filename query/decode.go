@@ -11,12 +11,16 @@ import (
 	"os"
 	"slices"
 
+	"example.com/jlq/internal/base/idle"
 	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/base/shortage"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/compress"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/otlp"
+	"example.com/jlq/internal/storage/rotation"
 	"example.com/jlq/reader"
 )
 
@@ -46,6 +50,39 @@ func (c *chunk) take() reader.Record {
 	return rec
 }
 
+// takeBytes removes whole lines of about n bytes from the start or the end of c, and returns them. It takes all of c
+// unless that is over twice as much.
+func (c *chunk) takeBytes(n int, fromEnd bool) (taken chunk) {
+	switch data := c.Data; {
+	case len(data) <= 2*n:
+	case fromEnd:
+		at := bytes.LastIndexByte(data[:len(data)-n], '\n') + 1
+		*c, taken = c.cut(at, c.Count-1-bytes.Count(data[at:len(data)-1], newline))
+		return taken
+	default:
+		if i := bytes.IndexByte(data[n:], '\n'); i >= 0 {
+			taken, *c = c.cut(n+i+1, bytes.Count(data[:n], newline)+1)
+			return taken
+		}
+	}
+	taken, *c = *c, chunk{}
+	return taken
+}
+
+// cut divides c after its first lines, which take size bytes.
+func (c chunk) cut(size, lines int) (head, tail chunk) {
+	head, tail = c, c
+	head.Data, head.Count = c.Data[:size], lines
+	tail.Data, tail.Count = c.Data[size:], c.Count-lines
+	if c.First != reader.UnknownOffset {
+		tail.First += uint64(lines)
+	}
+	if c.position >= 0 {
+		tail.position += int64(size)
+	}
+	return head, tail
+}
+
 // decoder turns a stream into chunks of whole lines. It has its own goroutine, so that
 // decompression overlaps with matching, and a query can end while a read is blocked.
 type decoder struct {
@@ -65,6 +102,52 @@ type decoder struct {
 
 	unfinished bool // the input ended with an error in the middle of a line
 }
+
+// decoded yields the chunks of a stream. For a followed file, the first iteration stops
+// at the current end and the second continues from there.
+func (in *input) decoded(yield func(chunk, error) bool) {
+	r, s := in.run, in.source
+	if in.decoder == nil {
+		ctx := r.ctx
+		if !r.Follow { // Stop the decoder on return, so that an unfinished stream frees its buffers while other inputs are read.
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithCancel(ctx)
+			defer cancel()
+		}
+		in.decoder = in.newDecoder(ctx)
+		if s.pipe() {
+			go in.decoder.run() // The query does not wait for this goroutine, because its read may block forever.
+		} else {
+			r.background.Go(in.decoder.run)
+		}
+	}
+	for open := true; open; {
+		var c chunk
+		select {
+		case c, open = <-in.decoder.chunks:
+		case <-r.ctx.Done():
+		}
+		if r.ctx.Err() != nil {
+			yield(chunk{}, context.Cause(r.ctx))
+			return
+		}
+		if open && !c.caughtUp {
+			r.envelopes[in.member].block(c.Lines, c.First == 0)
+		}
+		if open && (c.caughtUp || !yield(c, nil)) {
+			return
+		}
+	}
+	in.reportFraming(in.decoder.format)
+	r.envelopes[in.member].end(in.decoder.format)
+	if err := in.decoder.err; r.OnBad == Skip && errors.Is(err, ErrMalformed) {
+		in.warn(notice.InputIncomplete, skippedRest(err))
+	} else if err != nil {
+		yield(chunk{}, err)
+	}
+}
+
+func skippedRest(cause error) error { return fmt.Errorf("%w; skipping the rest", cause) }
 
 func (in *input) newDecoder(ctx context.Context) *decoder {
 	r, s := in.run, in.source
@@ -247,48 +330,133 @@ func (d *decoder) send(c chunk) {
 	}
 }
 
-// decoded yields the chunks of a stream. For a followed file, the first iteration stops
-// at the current end and the second continues from there.
-func (in *input) decoded(yield func(chunk, error) bool) {
-	r, s := in.run, in.source
-	if in.decoder == nil {
-		ctx := r.ctx
-		if !r.Follow { // Stop the decoder on return, so that an unfinished stream frees its buffers while other inputs are read.
-			var cancel context.CancelFunc
-			ctx, cancel = context.WithCancel(ctx)
-			defer cancel()
-		}
-		in.decoder = in.newDecoder(ctx)
-		if s.pipe() {
-			go in.decoder.run() // The query does not wait for this goroutine, because its read may block forever.
-		} else {
-			r.background.Go(in.decoder.run)
-		}
-	}
-	for open := true; open; {
-		var c chunk
-		select {
-		case c, open = <-in.decoder.chunks:
-		case <-r.ctx.Done():
-		}
-		if r.ctx.Err() != nil {
-			yield(chunk{}, context.Cause(r.ctx))
-			return
-		}
-		if open && !c.caughtUp {
-			r.envelopes[in.member].block(c.Lines, c.First == 0)
-		}
-		if open && (c.caughtUp || !yield(c, nil)) {
-			return
-		}
-	}
-	in.reportFraming(in.decoder.format)
-	r.envelopes[in.member].end(in.decoder.format)
-	if err := in.decoder.err; r.OnBad == Skip && errors.Is(err, ErrMalformed) {
-		in.warn(notice.InputIncomplete, skippedRest(err))
-	} else if err != nil {
-		yield(chunk{}, err)
-	}
+// growingFile is an io.Reader for a file that another program is still writing, and may rotate (rename and replace).
+// Read waits at the end of the file, and returns io.EOF once it has moved on to the next file.
+type growingFile struct {
+	run    *run
+	path   string
+	walker *rotation.Walker              // holds the current file, and finds its successor
+	atEnd  func() (rotation.Step, error) // called at the end of the current file; normally calls growingFile.next
+	read   int64                         // the position of the next Read
+	limit  int64                         // the position at which reading stops, unless the file has a successor
+	// left is set when reading has moved on to another file. Read returns io.EOF until the caller clears it.
+	left   bool
+	late   []byte // lines of an earlier file that Read has yet to return
+	inLine bool   // the last Read ended within a line, so late has to wait
+	waiter reader.Waiter
+	short  *shortage.Pause // waits for disk space or a file descriptor; nil unless the query follows
 }
 
-func skippedRest(cause error) error { return fmt.Errorf("%w; skipping the rest", cause) }
+// openGrowing opens the file that d follows. It is for a query that has no Query.Cursor to resume from.
+func openGrowing(d *decoder) (*growingFile, error) {
+	g := &growingFile{run: d.query, path: d.source.path}
+	g.atEnd = func() (rotation.Step, error) {
+		if !d.next.caughtUp {
+			d.send(chunk{caughtUp: true})
+			d.next.caughtUp = true
+		}
+		if d.query.frontEnd.feed != nil {
+			return rotation.End, errCaughtUp
+		}
+		step, err := g.next()
+		if logger := d.source.opts.Logger; g.left && logger != nil {
+			logger.Info("file was replaced; following the new file from the beginning", "path", g.path)
+		}
+		return step, err
+	}
+	return g, g.open(d.source.files(), rotation.Position{}, rotation.Options{Restart: true})
+}
+
+// open opens the file of the saved position from, even if another program has since renamed (rotated) it. If from is
+// zero, it opens the file that is now at g.path.
+func (g *growingFile) open(fsys vfs.FS, from rotation.Position, opts rotation.Options) (err error) {
+	g.limit = math.MaxInt64
+	opts.Settle, opts.Notify = g.run.Follow, func(n *notice.Notice) { g.run.notices.notify(warning(n)) }
+	opts.Hurry = g.run.parent.forFeed
+	if g.run.Follow {
+		g.short = g.run.source.newPause(true)
+		g.short.Log = g.path
+	}
+	g.walker, err = rotation.Resume(rotation.Without(fsys, g.run.frontEnd.omitFile), g.path, from, opts)
+	return err
+}
+
+func (g *growingFile) Read(p []byte) (int, error) {
+	var n int
+	var step rotation.Step
+	try := func() (err error) {
+		n, err = g.walker.File().ReadAt(p[:min(int64(len(p)), max(0, g.limit-g.read))], g.read)
+		if err != nil && err != io.EOF {
+			return err
+		}
+		if n > 0 {
+			if i := bytes.IndexByte(p[:n], '\n'); len(g.late) > 0 && i >= 0 {
+				n = i + 1
+			}
+			g.inLine = p[n-1] != '\n'
+			return nil
+		}
+		step, err = g.atEnd()
+		if err == nil && len(g.late) == 0 && (step == rotation.End || step == rotation.Settling) {
+			g.late, err = g.walker.Late()
+		}
+		return err
+	}
+	lateIsDue := func() bool { return len(g.late) > 0 && !g.inLine }
+	for !g.left {
+		if lateIsDue() {
+			n = copy(p, g.late)
+			g.late = g.late[n:]
+			return n, nil
+		}
+		var err error
+		if g.short != nil {
+			err = g.short.Retry(g.run.ctx, try)
+		} else {
+			err = try()
+		}
+		if err == nil && n > 0 {
+			g.read += int64(n)
+			return n, nil
+		}
+		if err == nil && !lateIsDue() && (step == rotation.End || step == rotation.Settling) {
+			err = g.pause(step == rotation.Settling)
+		}
+		if err != nil {
+			return 0, err
+		}
+	}
+	return 0, io.EOF
+}
+
+// next moves on to the following file, if another program has rotated the current one. If an editor has only replaced
+// the file by a new copy, reading continues at the same position.
+func (g *growingFile) next() (rotation.Step, error) {
+	step, err := g.walker.Next(g.read)
+	if step != rotation.End {
+		g.limit = math.MaxInt64
+	}
+	if step == rotation.Moved {
+		g.read = g.walker.Start()
+		g.left = g.read == 0
+		g.inLine = g.inLine && !g.left
+	}
+	return step, err
+}
+
+// pause waits for the file to grow. rotated says that another program has already started a newer file, in which case
+// the wait does not count toward Query.IdleTimeout.
+func (g *growingFile) pause(rotated bool) error {
+	if rotated {
+		g.run.busy.Add(1)
+		defer g.run.busy.Add(-1)
+		// A parent query that takes its records from this one must not count the wait as idle time either.
+		defer idle.Busy(g.run.ctx, 0)()
+	}
+	return private.Of(&g.waiter).WaitFile(g.run.ctx, vfs.Reach(g.run.source.fs, g.path), g.walker.File().Opened(), g.read)
+}
+
+func (g *growingFile) close() {
+	_ = g.walker.Close() // The files were only read.
+	_ = g.waiter.Close() // The waiter only watched them.
+}

@@ -2,6 +2,7 @@ package query
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/shortage"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/timesearch"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
@@ -35,48 +37,6 @@ type arrival struct {
 
 // arrivals is a sequence of new records that ends at its first error.
 type arrivals = iter.Seq2[arrival, error]
-
-// arrivals yields the records of live, a sequence that follows this input. If a trim deletes records before they are
-// read, arrivals reports the loss and continues at the first retained record.
-func (in *input) arrivals(live records) arrivals {
-	in.spans = nil // The spans no longer apply, because offsets restart if the file is replaced.
-	return func(yield func(arrival, error) bool) {
-		var block chunk
-		for resume := true; resume; {
-			resume = false
-			for rec, err := range live {
-				// The earlier matches wait for the follower's first read, from which on it notices a rotation or a
-				// replacement of the log. Delivering them can take any time.
-				for _, match := range in.found {
-					if !yield(arrival{Record: topic.Record{Record: match, ID: in.id}}, nil) {
-						return
-					}
-				}
-				in.found = nil
-				next := arrival{Record: topic.Record{Record: rec, ID: in.id}, member: in.member, lineOrigin: in.origins.at(rec.Position)}
-				if in.block != nil {
-					block = chunk{Lines: *in.block, position: rec.Position}
-					next.block = &block
-				}
-				if gone := trimmed(err); gone != nil {
-					in.run.notices.notifyTrimmed(in.path, in.id, gone)
-					live, resume = private.Of(in.log).FollowOn(in.ctx, gone.Start, true), true
-				} else if !yield(next, err) {
-					return
-				}
-			}
-		}
-	}
-}
-
-// newPause returns the state of a step of the query that waits while s lacks disk space or file descriptors.
-func (s *Source) newPause(underway bool) *shortage.Pause {
-	pause := &shortage.Pause{Log: s.path, Underway: underway}
-	if s.opts != nil {
-		pause.Logger = s.opts.Logger
-	}
-	return pause
-}
 
 // followStart finds where to start following a single log, and returns its records from there. It runs
 // before following begins, because the search must not count toward Query.IdleTimeout.
@@ -143,6 +103,40 @@ func (r *run) followStart(in *input) (records, error) {
 	return in.log.FollowTail(r.ctx, before), nil
 }
 
+// This file lets a follower search the records that are already stored as quickly as any other query.
+
+// findLastMatches searches backward from end. The follower must then read the records from start on, and the number of
+// earlier ones that before gives. If possible, the matches are kept in in.found, and start is the end. Otherwise the follower
+// reads them again, which reports the bad records between them, and continues their context into the new records.
+func (in *input) findLastMatches(end place) (start place, before uint64, err error) {
+	r := in.run
+	r.notices.quiet.Store(true)
+	const maxKept = 256 << 10 // An erasure does not reach the matches in memory, so they take no more than a block.
+	start, room, keeps := end, maxKept, r.Context == nil && r.Step <= 1
+	var found []reader.Record
+	isLast := false // start is the last record, so the one before it may be a match too many
+	err = r.searchBackward(r.backward, nil)(func(row *row) error {
+		start, before = place{row.ID.Offset, row.Position}, cmp.Or(r.Context, &Context{}).Before
+		isLast = start.offset+1 == end.offset
+		if in.byteRanges != nil {
+			isLast = start.position+int64(len(row.Data))+1 >= end.position
+		}
+		room -= len(row.Data) + recordOverhead
+		if keeps = keeps && room >= 0 && !r.notices.withheld.Load(); keeps {
+			found = append(found, reader.Record{Offset: row.ID.Offset, Position: row.Position, Data: bytes.Clone(row.Data)})
+		}
+		return nil
+	})
+	// The follower must have a record to read at once, and the last line of a plain file may be unfinished.
+	const reread = 2
+	if keeps && len(found) > 0 && !isLast {
+		slices.Reverse(found)
+		in.found = found
+		return end, reread, err
+	}
+	return start, before, err
+}
+
 // followWhenReached follows the log from offset. If the log ends earlier, it warns, and sets in.run.awaited.
 func (in *input) followWhenReached(offset uint64) (records, error) {
 	if err := in.loadBounds(); err != nil {
@@ -189,6 +183,48 @@ func (in *input) floating(offset uint64) uint64 {
 	return reader.Earliest
 }
 
+// arrivals yields the records of live, a sequence that follows this input. If a trim deletes records before they are
+// read, arrivals reports the loss and continues at the first retained record.
+func (in *input) arrivals(live records) arrivals {
+	in.spans = nil // The spans no longer apply, because offsets restart if the file is replaced.
+	return func(yield func(arrival, error) bool) {
+		var block chunk
+		for resume := true; resume; {
+			resume = false
+			for rec, err := range live {
+				// The earlier matches wait for the follower's first read, from which on it notices a rotation or a
+				// replacement of the log. Delivering them can take any time.
+				for _, match := range in.found {
+					if !yield(arrival{Record: topic.Record{Record: match, ID: in.id}}, nil) {
+						return
+					}
+				}
+				in.found = nil
+				next := arrival{Record: topic.Record{Record: rec, ID: in.id}, member: in.member, lineOrigin: in.origins.at(rec.Position)}
+				if in.block != nil {
+					block = chunk{Lines: *in.block, position: rec.Position}
+					next.block = &block
+				}
+				if gone := trimmed(err); gone != nil {
+					in.run.notices.notifyTrimmed(in.path, in.id, gone)
+					live, resume = private.Of(in.log).FollowOn(in.ctx, gone.Start, true), true
+				} else if !yield(next, err) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// newPause returns the state of a step of the query that waits while s lacks disk space or file descriptors.
+func (s *Source) newPause(underway bool) *shortage.Pause {
+	pause := &shortage.Pause{Log: s.path, Underway: underway}
+	if s.opts != nil {
+		pause.Logger = s.opts.Logger
+	}
+	return pause
+}
+
 // followTopic follows all partitions of a topic, including those added later.
 func (r *run) followTopic(emit func(*row) error) error {
 	from := map[int]uint64{}
@@ -226,6 +262,64 @@ func (r *run) followTopic(emit func(*row) error) error {
 		}
 		return r.follow(r.topicArrivals(0, from))(emit)
 	})(emit)
+}
+
+// backlog searches the stored records of a followed topic in blocks, and advances next, the next offset of each partition.
+// It ends without an error if a read fails. The follower then meets the same cause, such as a trim or a lack of file
+// descriptors, and reports it or waits.
+func (r *run) backlog(next map[int]uint64) stream {
+	return func(emit func(*row) error) (failed error) {
+		for _, in := range r.inputs {
+			if n := in.id.Partition; next[n] == reader.Earliest {
+				next[n] = in.start // From now on, a trim is a loss.
+			}
+		}
+		r.beginFollowing()
+		slots := make(chan struct{}, r.Workers)
+		scan := func(in *input) stream { return in.scan(in.serial(in.blocks, false, slots)) }
+		_ = r.combine(scan, false, func(row *row) error {
+			if row.ID.Offset == reader.UnknownOffset {
+				return nil
+			}
+			if _, large := row.err.(oversized); large {
+				return errDone // A cursor cannot be saved after a record that was not read.
+			}
+			if row.kind != omitted {
+				next[row.ID.Partition] = row.ID.Offset + 1
+			}
+			if r.timed() && row.kind != omitted { // The search by time may have overlooked a late record.
+				if at, ok := r.timeOf(&row.Record); ok && !r.Times.Holds(at) {
+					return nil
+				}
+			}
+			failed = emit(row)
+			return failed
+		})
+		return failed
+	}
+}
+
+// unreplaced emits the stored rows of a followed topic, and then fails if a partition was replaced meanwhile. The follower
+// would otherwise continue at the same offset of another log. It reports any other error of this check itself.
+func (r *run) unreplaced(stored stream, emit func(*row) error) error {
+	ends := make([]position.Position, len(r.inputs))
+	for i, in := range r.inputs {
+		if end, err := private.Of(in.log).PositionAt(r.ctx, in.next); err == nil {
+			ends[i] = end
+		}
+	}
+	if err := stored(emit); err != nil {
+		return err
+	}
+	for i, in := range r.inputs {
+		if ends[i].Check == "" {
+			continue
+		}
+		if err := private.Of(in.log).Confirm(r.ctx, ends[i]); errors.Is(err, position.ErrDiverged) {
+			return err
+		}
+	}
+	return nil
 }
 
 // beginFollowing announces, once, that the query may never end.
@@ -334,6 +428,37 @@ func (r *run) follow(live arrivals) stream {
 		}
 		return nil
 	})
+}
+
+// searchesWhole reports whether a follower can search a block at once, because only Query.Filter and Query.Grep decide
+// about its lines.
+func (r *run) searchesWhole(c *chunk) bool {
+	const fewLines = 4
+	if !r.matches() || c.Count <= fewLines || r.awaited != (reader.Span{}) {
+		return false
+	}
+	// A blank line may be an erased record, or count as a trailing one.
+	if !c.Valid && (!r.source.plain || r.blank == omitTrailing) && jsonl.CountBlank(c.Data) > 0 {
+		return false
+	}
+	if r.timed() {
+		earliest, _, certain := jsonl.TimeBounds(c.Data, r.Times.Field)
+		return certain && len(c.origins) == 0 && r.Times.Holds(earliest)
+	}
+	return true
+}
+
+// followerTasks keeps idle followers, of which a server has thousands, from holding the buffers of a task each.
+var followerTasks = sync.Pool{New: func() any { return new(task) }}
+
+// searchBlock emits the rows of a block that a follower has read.
+func (in *input) searchBlock(c chunk, emit func(*row) error) error {
+	t := followerTasks.Get().(*task)
+	defer followerTasks.Put(t)
+	t.reset(in)
+	t.addChunk(c)
+	t.addLastLine(c)
+	return t.emit(new(row), emit)
 }
 
 // followSources follows a stream, or all the sources in a [Union]. It first emits the stored records in the requested

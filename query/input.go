@@ -239,6 +239,14 @@ func (in *input) trimmedNotice(gone *partition.RangeError, end uint64) *reader.N
 	return lost
 }
 
+// trimmed returns the RangeError in err if it says that the requested records were trimmed, and otherwise nil.
+func trimmed(err error) *partition.RangeError {
+	if e, ok := errors.AsType[*partition.RangeError](err); ok && e.Gone() > 0 {
+		return e
+	}
+	return nil
+}
+
 // maxSeeks is the most separate parts of one log that a query seeks to. With more, it reads through
 // the gaps between them.
 var maxSeeks = 500

@@ -1,8 +1,12 @@
 package query
 
 import (
+	"bytes"
 	"cmp"
+	"encoding/binary"
 	"fmt"
+	"hash/maphash"
+	"iter"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -47,61 +51,6 @@ func newLatest(q *Query) *latest {
 		l.order = BySource
 	}
 	return l
-}
-
-// from returns the records that Query.Latest keeps in the log that holds rec, starting at the offset of rec.
-func (l *latest) from(rec *Record) survivors {
-	n, known := l.numbers[logKey{rec.Source, rec.ID.Partition}]
-	if !known {
-		return survivors{}
-	}
-	s := l.logs[n]
-	i, _ := slices.BinarySearch(s.offsets, rec.ID.Offset)
-	s.offsets = s.offsets[i:]
-	return s
-}
-
-// keeps reports whether Query.Latest keeps the line at offset. Successive calls must have consecutive
-// offsets. An invalid line is dropped silently, because the earlier scan that found s.offsets has reported it.
-func (s *survivors) keeps(offset uint64, line []byte, origin Origin, v *valueReader) bool {
-	if len(s.offsets) > 0 && s.offsets[0] == offset {
-		s.offsets = s.offsets[1:]
-		return true
-	}
-	if offset < s.valueless.From || offset >= s.valueless.To {
-		return false
-	}
-	raw, err := v.find(&Record{Data: line, Origin: origin}, false)
-	return raw == nil && err == nil
-}
-
-// keeps reports whether Query.Latest keeps a record. It is not safe for concurrent use.
-func (l *latest) keeps(rec *Record) bool {
-	s := l.from(rec)
-	return s.keeps(rec.ID.Offset, rec.Data, rec.Origin, l.serial)
-}
-
-// name describes Query.Latest in the plan that Query.Explain reports. It returns "" if l is nil.
-func (l *latest) name() string {
-	if l == nil {
-		return ""
-	}
-	return fmt.Sprintf("latest by %s (values: %d)", l.field, l.values)
-}
-
-// appendEntryOf appends to dst a keyEntry with the value that v reads from rec, for the scan in which Query.Latest
-// finds the last record with each value. It fails if rec is not valid JSON.
-func (r *run) appendEntryOf(dst []byte, rec *Record, v *valueReader) ([]byte, error) {
-	if _, err := v.read(rec, false); err != nil {
-		return dst, err
-	}
-	var micros int64
-	if len(r.inputs) > 1 && len(v.key) > 0 {
-		if at, ok := r.timeOf(rec); ok {
-			micros = at.UnixMicro()
-		}
-	}
-	return appendKeyEntry(dst, v.key, rec.ID.Offset, micros), nil
 }
 
 // findLatest runs the first pass of Query.Latest, and stores the offsets of the records to keep in
@@ -169,6 +118,21 @@ func (r *run) findLatest() (err error) {
 	return nil
 }
 
+// appendEntryOf appends to dst a keyEntry with the value that v reads from rec, for the scan in which Query.Latest
+// finds the last record with each value. It fails if rec is not valid JSON.
+func (r *run) appendEntryOf(dst []byte, rec *Record, v *valueReader) ([]byte, error) {
+	if _, err := v.read(rec, false); err != nil {
+		return dst, err
+	}
+	var micros int64
+	if len(r.inputs) > 1 && len(v.key) > 0 {
+		if at, ok := r.timeOf(rec); ok {
+			micros = at.UnixMicro()
+		}
+	}
+	return appendKeyEntry(dst, v.key, rec.ID.Offset, micros), nil
+}
+
 // collect stores in l.logs the offset of the last record with each value of the field. table holds the result of
 // scanning all logs.
 func (l *latest) collect(table *latestTable) {
@@ -215,3 +179,177 @@ func (l *latest) doubtOrder(notices *notifier, old, next *survivors, oldTime, ne
 	notices.warn(notice.OrderDoubtful, next.path, "a value of %s is also in %s, and %s", l.field, old.path, text)
 	return true
 }
+
+// keeps reports whether Query.Latest keeps a record. It is not safe for concurrent use.
+func (l *latest) keeps(rec *Record) bool {
+	s := l.from(rec)
+	return s.keeps(rec.ID.Offset, rec.Data, rec.Origin, l.serial)
+}
+
+// from returns the records that Query.Latest keeps in the log that holds rec, starting at the offset of rec.
+func (l *latest) from(rec *Record) survivors {
+	n, known := l.numbers[logKey{rec.Source, rec.ID.Partition}]
+	if !known {
+		return survivors{}
+	}
+	s := l.logs[n]
+	i, _ := slices.BinarySearch(s.offsets, rec.ID.Offset)
+	s.offsets = s.offsets[i:]
+	return s
+}
+
+// keeps reports whether Query.Latest keeps the line at offset. Successive calls must have consecutive
+// offsets. An invalid line is dropped silently, because the earlier scan that found s.offsets has reported it.
+func (s *survivors) keeps(offset uint64, line []byte, origin Origin, v *valueReader) bool {
+	if len(s.offsets) > 0 && s.offsets[0] == offset {
+		s.offsets = s.offsets[1:]
+		return true
+	}
+	if offset < s.valueless.From || offset >= s.valueless.To {
+		return false
+	}
+	raw, err := v.find(&Record{Data: line, Origin: origin}, false)
+	return raw == nil && err == nil
+}
+
+// name describes Query.Latest in the plan that Query.Explain reports. It returns "" if l is nil.
+func (l *latest) name() string {
+	if l == nil {
+		return ""
+	}
+	return fmt.Sprintf("latest by %s (values: %d)", l.field, l.values)
+}
+
+// latestTable is a hash table that holds the last entry of each key. With a million keys, a Go map
+// takes longer than parsing the records, because it allocates for each key and reads them all to grow.
+// The table in package tally does not fit either, because it needs a whole Group for each key.
+type latestTable struct {
+	slots  []latestSlot // probed linearly; the length is a power of two
+	chunks [][]byte     // the entries, which never move
+	keys   int
+	bytes  int64 // an estimate of the peak memory
+
+	fetched uint32 // keeps the compiler from removing the reads of prefetch
+}
+
+type latestSlot struct {
+	hash  uint32
+	chunk uint32 // the index of the entry's chunk plus 1, or 0 if the slot is free
+	at    uint32 // the position of the entry in that chunk
+}
+
+// prefetch loads the slots for the entries in data into the processor's cache. In a large table,
+// inserting them would wait for one cache miss after another, whereas the misses of this loop overlap.
+func (t *latestTable) prefetch(data []byte) {
+	if len(t.slots) > 0 {
+		for s := range keyEntries(data) {
+			t.fetched += t.slots[s.hash()&uint32(len(t.slots)-1)].at
+		}
+	}
+}
+
+// has reports whether t has an entry with the given key. t must not be empty.
+func (t *latestTable) has(key []byte) bool {
+	hash, mask := uint32(maphash.Bytes(keyEntrySeed, key)), uint32(len(t.slots)-1)
+	for i := hash & mask; t.slots[i].chunk != 0; i = (i + 1) & mask {
+		if slot := t.slots[i]; slot.hash == hash && bytes.Equal(firstKeyEntry(t.chunks[slot.chunk-1][slot.at:]).key(), key) {
+			return true
+		}
+	}
+	return false
+}
+
+// put stores the entry s, which comes from the log with the given number. It returns the log and the
+// time of the entry that s replaces, or log and 0 if the key is new.
+func (t *latestTable) put(s keyEntry, log uint32) (oldLog uint32, oldTime int64) {
+	// Both constants are in bytes. slotOverhead is the size of six 12-byte slots, which is how many exist for each key
+	// while the table is being doubled.
+	const chunkSize, slotOverhead = 64 << 10, 72
+	if 2*t.keys >= len(t.slots) {
+		t.double()
+	}
+	binary.LittleEndian.PutUint32(s[keyEntryLog:], log)
+	hash, mask := s.hash(), uint32(len(t.slots)-1)
+	i := hash & mask
+	for ; t.slots[i].chunk != 0; i = (i + 1) & mask {
+		if slot := t.slots[i]; slot.hash == hash {
+			if old := firstKeyEntry(t.chunks[slot.chunk-1][slot.at:]); bytes.Equal(old.key(), s.key()) {
+				oldLog, oldTime = old.log(), old.time()
+				copy(old, s[:keyEntryHash])
+				return oldLog, oldTime
+			}
+		}
+	}
+	if n := len(t.chunks); n == 0 || len(t.chunks[n-1])+len(s) > cap(t.chunks[n-1]) {
+		t.chunks = append(t.chunks, make([]byte, 0, max(chunkSize/len(s), 1)*len(s)))
+	}
+	last := &t.chunks[len(t.chunks)-1]
+	t.slots[i] = latestSlot{hash, uint32(len(t.chunks)), uint32(len(*last))}
+	*last = append(*last, s...)
+	t.keys++
+	t.bytes += int64(len(s)) + slotOverhead
+	return log, 0
+}
+
+func (t *latestTable) double() {
+	slots := make([]latestSlot, max(64, 2*len(t.slots)))
+	mask := uint32(len(slots) - 1)
+	for _, slot := range t.slots {
+		if slot.chunk != 0 {
+			i := slot.hash & mask
+			for slots[i].chunk != 0 {
+				i = (i + 1) & mask
+			}
+			slots[i] = slot
+		}
+	}
+	t.slots = slots
+}
+
+// keyEntry packs the value of a record's field, encoded as a key, with the record's offset, time and log. The key
+// is empty if the record has no value. The workers of a scan concatenate entries in the Data of one row, and a
+// latestTable stores them in the same form.
+type keyEntry []byte
+
+// These are the byte positions of the parts of a keyEntry.
+const (
+	keyEntryOffset = 0
+	keyEntryTime   = 8  // the time is in µs since 1970, or 0 if it is unknown or not needed
+	keyEntryLog    = 16 // the number of the record's log among those that the query reads
+	keyEntryHash   = 20
+	keyEntrySize   = 24
+	keyEntryKey    = 28
+)
+
+var keyEntrySeed = maphash.MakeSeed()
+
+func appendKeyEntry(dst, key []byte, offset uint64, micros int64) []byte {
+	dst = binary.LittleEndian.AppendUint64(dst, offset)
+	dst = binary.LittleEndian.AppendUint64(dst, uint64(micros))
+	dst = binary.LittleEndian.AppendUint32(dst, 0)
+	dst = binary.LittleEndian.AppendUint32(dst, uint32(maphash.Bytes(keyEntrySeed, key)))
+	dst = binary.LittleEndian.AppendUint32(dst, uint32(keyEntryKey+len(key)))
+	return append(dst, key...)
+}
+
+func firstKeyEntry(data []byte) keyEntry {
+	return data[:binary.LittleEndian.Uint32(data[keyEntrySize:])]
+}
+
+func keyEntries(data []byte) iter.Seq[keyEntry] {
+	return func(yield func(keyEntry) bool) {
+		for at := 0; at < len(data); {
+			s := firstKeyEntry(data[at:])
+			if !yield(s) {
+				return
+			}
+			at += len(s)
+		}
+	}
+}
+
+func (s keyEntry) offset() uint64 { return binary.LittleEndian.Uint64(s[keyEntryOffset:]) }
+func (s keyEntry) time() int64    { return int64(binary.LittleEndian.Uint64(s[keyEntryTime:])) }
+func (s keyEntry) log() uint32    { return binary.LittleEndian.Uint32(s[keyEntryLog:]) }
+func (s keyEntry) hash() uint32   { return binary.LittleEndian.Uint32(s[keyEntryHash:]) }
+func (s keyEntry) key() []byte    { return s[keyEntryKey:] }

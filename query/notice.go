@@ -8,11 +8,72 @@ import (
 
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/storage/timesearch"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
 )
+
+// Event reports progress, or a problem that does not stop the query; see [Event.Notice].
+type Event struct {
+	Kind    EventKind
+	Path    string   // the partition or file; empty for Scanned and Following
+	ID      topic.ID // the first affected record; its Offset may be reader.UnknownOffset
+	Records uint64   // the number of consecutive records affected
+	Bytes   int64    // their size, or 0 if it is unknown
+	Err     error    // the cause or message
+}
+
+// EventKind classifies an [Event]. Later versions may add kinds.
+type EventKind uint8
+
+// The kinds of event. Damaged through Invalid report skipped records.
+const (
+	Scanned   EventKind = iota // the query has read Event.Bytes more bytes
+	Following                  // the query has found its start and now follows the log
+	Warning                    // a problem that skips no particular record; Err is a *reader.Notice
+	Trimmed                    // retention removed records before a following query read them
+	Damaged                    // records are corrupt or do not match the index
+	TooLarge                   // a record exceeds Options.MaxRecordBytes
+	Missing                    // the segment that holds the records is missing
+	Blank                      // a line is blank, and Query.OnBad is Skip
+	Invalid                    // a line is not valid JSON
+	JQFailed                   // the JQ program failed on a record
+	JQMessage                  // the JQ program called debug or stderr
+	Explained                  // with Query.Explain, Err is one line of the plan, for people to read
+)
+
+// eventCodes gives the notice code for each kind of event that is a problem, apart from Warning.
+var eventCodes = map[EventKind]notice.Code{
+	Trimmed:  notice.RecordsTrimmed,
+	Damaged:  notice.RecordsDamaged,
+	TooLarge: notice.RecordTooLarge,
+	Missing:  notice.SegmentMissing,
+	Blank:    notice.BlankLine,
+	Invalid:  notice.RecordInvalid,
+	JQFailed: notice.JQFailed,
+}
+
+// Notice returns the problem that e reports, with its stable code and whether it affects the
+// result. It returns nil if e reports no problem, as with [Scanned] or [Explained].
+func (e Event) Notice() *reader.Notice {
+	if n, ok := e.Err.(*reader.Notice); ok {
+		return n
+	}
+	code, ok := eventCodes[e.Kind]
+	if !ok {
+		return nil
+	}
+	n := notice.New(code, e.Path, e.Err)
+	if e.Err == nil || !strings.HasPrefix(e.Err.Error(), e.Path) {
+		n.Err = &RecordError{Path: e.Path, ID: e.ID, Err: e.Err}
+	}
+	if e.ID.Offset != reader.UnknownOffset {
+		n.From, n.To = e.ID.Offset, e.ID.Offset+e.Records
+	}
+	return n
+}
 
 // notifier delivers the events of one run to Query.Notify. It drops repeated problems, and counts
 // the records that were skipped or failed. Its methods are safe for concurrent use.
@@ -102,37 +163,6 @@ func (n *notifier) forReader(path string, id topic.ID) func(*reader.Notice) {
 	return func(problem *reader.Notice) { n.notify(Event{Kind: Warning, Path: path, ID: id, Err: problem}) }
 }
 
-// eventCodes gives the notice code for each kind of event that is a problem, apart from Warning.
-var eventCodes = map[EventKind]notice.Code{
-	Trimmed:  notice.RecordsTrimmed,
-	Damaged:  notice.RecordsDamaged,
-	TooLarge: notice.RecordTooLarge,
-	Missing:  notice.SegmentMissing,
-	Blank:    notice.BlankLine,
-	Invalid:  notice.RecordInvalid,
-	JQFailed: notice.JQFailed,
-}
-
-// Notice returns the problem that e reports, with its stable code and whether it affects the
-// result. It returns nil if e reports no problem, as with [Scanned] or [Explained].
-func (e Event) Notice() *reader.Notice {
-	if n, ok := e.Err.(*reader.Notice); ok {
-		return n
-	}
-	code, ok := eventCodes[e.Kind]
-	if !ok {
-		return nil
-	}
-	n := notice.New(code, e.Path, e.Err)
-	if e.Err == nil || !strings.HasPrefix(e.Err.Error(), e.Path) {
-		n.Err = &RecordError{Path: e.Path, ID: e.ID, Err: e.Err}
-	}
-	if e.ID.Offset != reader.UnknownOffset {
-		n.From, n.To = e.ID.Offset, e.ID.Offset+e.Records
-	}
-	return n
-}
-
 // warning returns a Warning event for n, without a record ID.
 func warning(n *reader.Notice) Event { return Event{Kind: Warning, Path: n.Log, Err: n} }
 
@@ -142,6 +172,20 @@ func (in *input) warn(code notice.Code, err error) { in.notify(notice.New(code, 
 // notify sends n as a Warning event about this input.
 func (in *input) notify(n *reader.Notice) {
 	in.run.notices.notify(Event{Kind: Warning, Path: in.path, ID: in.id, Err: n})
+}
+
+// reportFraming warns if the detected format f may not be the one that the caller expects.
+func (in *input) reportFraming(f frame.Format) {
+	for _, text := range f.Warnings() {
+		in.run.notices.warn(notice.InputIncomplete, in.path, "%s", text)
+	}
+	switch opts := in.source.opts; {
+	case f.Maybe != frame.Auto && !(f.Maybe == frame.Prefixed && opts.KeepPrefixes):
+		in.warn(notice.InputAmbiguous, &frame.AmbiguousError{Path: in.path, Maybe: f.Maybe})
+	case !in.source.origins.empty() && !in.source.searched && in.run.Grep != nil && opts.Framing == "":
+		// The temporary copy is older than the query, and has no prefixes in which to look for a missed match.
+		in.run.notices.warn(notice.InputAmbiguous, in.path, "line prefixes were removed before the search; to select a service, use source() in a filter, or run a plain text search first and pipe its output")
+	}
 }
 
 // pointNotices returns a callback that passes each distinct notice of the reader to notify, as a

@@ -6,8 +6,12 @@ import (
 	"fmt"
 	"slices"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/timesearch"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 )
@@ -87,96 +91,6 @@ func (r *run) resolve(n need) (err error) {
 		return nil // An input that is tested record by record shows only during the read whether it has timestamps.
 	}
 	return reportUntimed(r.inputs)
-}
-
-// reportUntimed warns of each input that has no timestamps. It fails instead if no input has any.
-func reportUntimed(inputs []*input) error {
-	timed := func(in *input) bool {
-		return in.noTime == nil && (in.next > 0 || !in.known && !in.sequential() && in.fileSize() > 0)
-	}
-	for _, in := range inputs {
-		if in.noTime == nil {
-			continue
-		}
-		if !slices.ContainsFunc(inputs, timed) {
-			return in.noTime
-		}
-		outcome := "skipping this log"
-		if in.sequential() && in.window.started && in.window.inTime {
-			outcome = "its records were included, as older than any time"
-		} else if in.source.topic != nil {
-			outcome = "skipping this partition"
-		}
-		in.warn(notice.TimeUncertain, notice.Errorf("%w; %s", in.noTime, outcome))
-	}
-	return nil
-}
-
-// reportTrimmed warns of a range whose first offsets were trimmed. A range from offset 0 that still
-// has records gets no warning, because 0 may just mean the start, unless the caller counts records.
-// Call it after the first read, which finds the start of each log.
-func reportTrimmed(inputs []*input) {
-	for _, in := range inputs {
-		from, to := in.bounds()
-		if from.Kind != AtOffset || in.source.plain || in.run.Follow || in.run.Cursor != nil {
-			continue
-		}
-		start, end := private.Of(in.log).KnownStart(), uint64(unlimited)
-		if to.Kind == AtOffset {
-			end = to.N
-		}
-		// If the bounds cannot be loaded, the read reports the cause.
-		if from.N < min(start, end) && (from.N > 0 || end <= start || in.run.frontEnd.nth > 0) && in.loadBounds() == nil {
-			in.notify(in.trimmedNotice(&partition.RangeError{Offset: from.N, Start: start, Next: in.next}, end))
-		}
-	}
-}
-
-// reportBeyondEnd warns if from is an offset beyond the end of the log, which suggests that it was
-// saved from another log. Call it only after a read without matches, because the end of a plain file
-// is costly to find.
-func reportBeyondEnd(inputs []*input, from Bound) {
-	if from.Kind != AtOffset {
-		return
-	}
-	in := inputs[0] // A range with an offset has only one input.
-	if in.source.streamed && !in.window.exhausted {
-		return
-	}
-	if !in.source.streamed && in.loadBounds() != nil {
-		return // The read has already reported this error if it affects the result.
-	}
-	if from.N > in.next {
-		in.warn(notice.RangeBeyondEnd, in.run.beyondEnd(in.path, from.N, in.next))
-	}
-}
-
-// beyondEnd describes a range that starts at the offset from, after the end of the log at path.
-func (r *run) beyondEnd(path string, from, next uint64) error {
-	if r.frontEnd.nth > 0 {
-		return fmt.Errorf("%s: the log ends after record %d, before record %d", path, next, from+1)
-	}
-	return fmt.Errorf("%s: the range starts at offset %d, but the log ends at %d; if that offset was saved earlier, the log was replaced or truncated", path, from, next)
-}
-
-// fileSize returns the size of a plain file in bytes.
-func (in *input) fileSize() int64 {
-	if files := in.log.Info().Segments; len(files) > 0 {
-		return files[0].Bytes
-	}
-	return 0
-}
-
-// lastLine returns the last record of a plain file, if it is readable. The read that
-// follows reports any error that affects it.
-func (in *input) lastLine() (reader.Record, bool) {
-	if in.source.plain {
-		for rec, err := range in.log.View(in.ctx, peekOptions()).Tail(1).Records() {
-			rec.Data = bytes.Clone(rec.Data)
-			return rec, err == nil
-		}
-	}
-	return reader.Record{}, false
 }
 
 // resolveToPresentEnd notes where the log ends now, and then resolves the query's range to offsets before that end.
@@ -288,4 +202,184 @@ func (in *input) selectAll() error {
 	err = in.loadBounds()
 	in.spans = []reader.Span{{From: in.start, To: in.next}}
 	return err
+}
+
+// fileSize returns the size of a plain file in bytes.
+func (in *input) fileSize() int64 {
+	if files := in.log.Info().Segments; len(files) > 0 {
+		return files[0].Bytes
+	}
+	return 0
+}
+
+// lastLine returns the last record of a plain file, if it is readable. The read that
+// follows reports any error that affects it.
+func (in *input) lastLine() (reader.Record, bool) {
+	if in.source.plain {
+		for rec, err := range in.log.View(in.ctx, peekOptions()).Tail(1).Records() {
+			rec.Data = bytes.Clone(rec.Data)
+			return rec, err == nil
+		}
+	}
+	return reader.Record{}, false
+}
+
+// reportUntimed warns of each input that has no timestamps. It fails instead if no input has any.
+func reportUntimed(inputs []*input) error {
+	timed := func(in *input) bool {
+		return in.noTime == nil && (in.next > 0 || !in.known && !in.sequential() && in.fileSize() > 0)
+	}
+	for _, in := range inputs {
+		if in.noTime == nil {
+			continue
+		}
+		if !slices.ContainsFunc(inputs, timed) {
+			return in.noTime
+		}
+		outcome := "skipping this log"
+		if in.sequential() && in.window.started && in.window.inTime {
+			outcome = "its records were included, as older than any time"
+		} else if in.source.topic != nil {
+			outcome = "skipping this partition"
+		}
+		in.warn(notice.TimeUncertain, notice.Errorf("%w; %s", in.noTime, outcome))
+	}
+	return nil
+}
+
+// reportTrimmed warns of a range whose first offsets were trimmed. A range from offset 0 that still
+// has records gets no warning, because 0 may just mean the start, unless the caller counts records.
+// Call it after the first read, which finds the start of each log.
+func reportTrimmed(inputs []*input) {
+	for _, in := range inputs {
+		from, to := in.bounds()
+		if from.Kind != AtOffset || in.source.plain || in.run.Follow || in.run.Cursor != nil {
+			continue
+		}
+		start, end := private.Of(in.log).KnownStart(), uint64(unlimited)
+		if to.Kind == AtOffset {
+			end = to.N
+		}
+		// If the bounds cannot be loaded, the read reports the cause.
+		if from.N < min(start, end) && (from.N > 0 || end <= start || in.run.frontEnd.nth > 0) && in.loadBounds() == nil {
+			in.notify(in.trimmedNotice(&partition.RangeError{Offset: from.N, Start: start, Next: in.next}, end))
+		}
+	}
+}
+
+// reportBeyondEnd warns if from is an offset beyond the end of the log, which suggests that it was
+// saved from another log. Call it only after a read without matches, because the end of a plain file
+// is costly to find.
+func reportBeyondEnd(inputs []*input, from Bound) {
+	if from.Kind != AtOffset {
+		return
+	}
+	in := inputs[0] // A range with an offset has only one input.
+	if in.source.streamed && !in.window.exhausted {
+		return
+	}
+	if !in.source.streamed && in.loadBounds() != nil {
+		return // The read has already reported this error if it affects the result.
+	}
+	if from.N > in.next {
+		in.warn(notice.RangeBeyondEnd, in.run.beyondEnd(in.path, from.N, in.next))
+	}
+}
+
+// beyondEnd describes a range that starts at the offset from, after the end of the log at path.
+func (r *run) beyondEnd(path string, from, next uint64) error {
+	if r.frontEnd.nth > 0 {
+		return fmt.Errorf("%s: the log ends after record %d, before record %d", path, next, from+1)
+	}
+	return fmt.Errorf("%s: the range starts at offset %d, but the log ends at %d; if that offset was saved earlier, the log was replaced or truncated", path, from, next)
+}
+
+// This file warns of what a selection by time had to assume.
+
+// reportTimes warns once if a search by time assumed, without checking, that any of the logs is in time order. It also
+// warns once for each log or topic in which records without a usable time could change the answer.
+func (n *notifier) reportTimes(q *Query, inputs []*input) {
+	var assumed []*Source
+	doubts := make([]timesearch.Doubt, len(n.source.sources()))
+	indexable := false
+	for _, in := range inputs {
+		if in.notes.Assumed && !in.sequential() && (assumed == nil || assumed[len(assumed)-1] != in.source) {
+			assumed = append(assumed, in.source)
+			// The warning suggests a search index only if the user can build one: for a local log, not for a temporary copy.
+			indexable = indexable || private.Of(in.log).Location().Can(store.Segments) && (in.source.topic != nil || in.source.path == in.log.Path())
+		}
+		d, sum := in.notes.Doubt, &doubts[in.member]
+		if in.sequential() {
+			if q.Follow {
+				continue // A following query has not read this input yet.
+			}
+			d = in.window.doubt()
+		}
+		if in.noTime != nil {
+			continue // A log without any timestamps gets a warning of its own.
+		}
+		if d.Matters && (!sum.Matters || d.Kind < sum.Kind) {
+			sum.Matters, sum.Kind, sum.Example = true, d.Kind, d.Example
+		}
+		sum.Rivaled += d.Rivaled
+		sum.Records, sum.Of, sum.Sampled = sum.Records+d.Records, sum.Of+d.Of, sum.Sampled || d.Sampled
+	}
+
+	if len(assumed) > 0 {
+		path, others := assumed[0].path, ""
+		if len(assumed) > 1 {
+			others = " here and in " + human.Count(len(assumed)-1, "more log")
+		}
+		err := fmt.Errorf("%s: time order was assumed%s, because the log is too large to check", path, others)
+		if indexable && !q.NoSearchIndex {
+			command := "jlq index --search "
+			if n.timeField != "" {
+				command += jsonl.TimeFlags(n.timeField) + " "
+			}
+			err = &notice.Preventable{Err: err, Command: command + human.ShellPath(path)}
+		}
+		n.notify(warning(notice.New(notice.TimeOrderAssumed, path, err)))
+	}
+	for i, d := range doubts {
+		if !d.Matters && n.mergeDoubts != nil {
+			d = n.mergeDoubts[i]
+		}
+		if d.Matters && n.firstTimeWarning(i) {
+			n.warn(notice.TimeUncertain, n.source.sources()[i].path, "%w", d.Describe(n.timeField))
+		}
+	}
+}
+
+// harmlessTime reports whether the doubtful time of a line cannot change the result, because Filter or Grep rejects the
+// line anyway. It is safe for concurrent use.
+func (r *run) harmlessTime(kind timesearch.Kind, line []byte) bool {
+	// The timestamp of a rejected record can still decide where a range starts or ends, and the order of a merge.
+	places := r.Range.From.Kind == AtTime || r.Range.To.Kind == AtTime || r.Cursor != nil || r.merged
+	switch {
+	case r.Context != nil, places && kind <= timesearch.Number:
+		return false
+	case r.Filter == nil || r.Filter.compiled.UsesSource(): // The line alone does not show its source().
+		return !r.Grep.selects(line)
+	}
+	ok, err := r.Filter.compiled.Match(line)
+	if err != nil { // A line that is not JSON is never a result, but it may end the query.
+		return kind == timesearch.Text && r.OnBad != Fail
+	}
+	return !ok || !r.Grep.selects(line)
+}
+
+// firstTimeWarning reports whether no warning about unusable timestamps has been sent for a Source yet, and notes that one
+// is being sent now. member is the index of that Source among those of the query.
+func (n *notifier) firstTimeWarning(member int) bool {
+	_, repeated := n.timesReported.LoadOrStore(member, true)
+	return !repeated
+}
+
+// warnOfUnusedTime warns that the timestamp in line cannot be used. kind says why. It is for a log that may never end,
+// where the warning cannot wait for the end of the query. member is the index of the log's Source among those of the
+// query. Each Source gets at most one warning.
+func (n *notifier) warnOfUnusedTime(member int, kind timesearch.Kind, line []byte) {
+	if n.firstTimeWarning(member) {
+		n.warn(notice.TimeUncertain, n.source.sources()[member].path, "%w", timesearch.Doubt{Kind: kind, Example: line}.Describe(n.timeField))
+	}
 }

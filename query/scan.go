@@ -1,7 +1,6 @@
 package query
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"iter"
@@ -80,46 +79,6 @@ func (in *input) parallel(spans []reader.Span, done int) iter.Seq[*task] {
 			r.sorter.dropOutranked(t)
 		}
 	})
-}
-
-// warnings holds the notices of a reader that runs ahead of the query. They travel as the error of an entry, so that a
-// query does not warn of damage beyond its last result.
-type warnings []*reader.Notice
-
-func (w warnings) Error() string { return w[0].Error() }
-
-func (w warnings) report(in *input) {
-	for _, n := range w {
-		in.run.notices.forReader(in.path, in.id)(n)
-	}
-}
-
-// withWarnings yields the blocks that open reads from the input's log, each with the notices that arose before it.
-func (in *input) withWarnings(open func(*reader.Log) chunks) chunks {
-	if in.run.notices.unheard {
-		return open(in.blockLog())
-	}
-	return func(yield func(chunk, error) bool) {
-		var pending warnings
-		for c, err := range open(private.Of(in.blockLog()).WithNotices(reader.MismatchDefault, func(n *reader.Notice) { pending = append(pending, n) })) {
-			c.warnings, pending = pending, nil
-			if !yield(c, err) {
-				return
-			}
-		}
-		pending.report(in)
-	}
-}
-
-// blocks yields the blocks of the part of the input to read, without their positions. log is a view of the input's log.
-func (in *input) blocks(log *reader.Log) chunks {
-	return func(yield func(chunk, error) bool) {
-		for lines, err := range read(in, log.Blocks, log.BlocksAt) {
-			if !yield(chunk{Lines: lines, position: -1}, err) {
-				return
-			}
-		}
-	}
 }
 
 // serial scans blocks one after another, as a merge needs for each of its inputs. It works on its own goroutine, one task
@@ -212,35 +171,42 @@ func (in *input) fillTasks(blocks chunks, backward bool, yield func(*task) bool)
 	yield(t)
 }
 
-// takeBytes removes whole lines of about n bytes from the start or the end of c, and returns them. It takes all of c
-// unless that is over twice as much.
-func (c *chunk) takeBytes(n int, fromEnd bool) (taken chunk) {
-	switch data := c.Data; {
-	case len(data) <= 2*n:
-	case fromEnd:
-		at := bytes.LastIndexByte(data[:len(data)-n], '\n') + 1
-		*c, taken = c.cut(at, c.Count-1-bytes.Count(data[at:len(data)-1], newline))
-		return taken
-	default:
-		if i := bytes.IndexByte(data[n:], '\n'); i >= 0 {
-			taken, *c = c.cut(n+i+1, bytes.Count(data[:n], newline)+1)
-			return taken
+// blocks yields the blocks of the part of the input to read, without their positions. log is a view of the input's log.
+func (in *input) blocks(log *reader.Log) chunks {
+	return func(yield func(chunk, error) bool) {
+		for lines, err := range read(in, log.Blocks, log.BlocksAt) {
+			if !yield(chunk{Lines: lines, position: -1}, err) {
+				return
+			}
 		}
 	}
-	taken, *c = *c, chunk{}
-	return taken
 }
 
-// cut divides c after its first lines, which take size bytes.
-func (c chunk) cut(size, lines int) (head, tail chunk) {
-	head, tail = c, c
-	head.Data, head.Count = c.Data[:size], lines
-	tail.Data, tail.Count = c.Data[size:], c.Count-lines
-	if c.First != reader.UnknownOffset {
-		tail.First += uint64(lines)
+// withWarnings yields the blocks that open reads from the input's log, each with the notices that arose before it.
+func (in *input) withWarnings(open func(*reader.Log) chunks) chunks {
+	if in.run.notices.unheard {
+		return open(in.blockLog())
 	}
-	if c.position >= 0 {
-		tail.position += int64(size)
+	return func(yield func(chunk, error) bool) {
+		var pending warnings
+		for c, err := range open(private.Of(in.blockLog()).WithNotices(reader.MismatchDefault, func(n *reader.Notice) { pending = append(pending, n) })) {
+			c.warnings, pending = pending, nil
+			if !yield(c, err) {
+				return
+			}
+		}
+		pending.report(in)
 	}
-	return head, tail
+}
+
+// warnings holds the notices of a reader that runs ahead of the query. They travel as the error of an entry, so that a
+// query does not warn of damage beyond its last result.
+type warnings []*reader.Notice
+
+func (w warnings) Error() string { return w[0].Error() }
+
+func (w warnings) report(in *input) {
+	for _, n := range w {
+		in.run.notices.forReader(in.path, in.id)(n)
+	}
 }

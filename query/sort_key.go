@@ -1,16 +1,21 @@
 package query
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math/bits"
 	"regexp"
 	"strings"
 	"sync"
 	"time"
 
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/timesearch"
 )
 
 // SortKey is one key of Query.Sort. Values are ordered as in a [Filter]. Records in which
@@ -178,4 +183,239 @@ func (k *keyReader) read(rec *Record, checked bool) error {
 		}
 	}
 	return nil
+}
+
+// keyProfile describes the values of one sort key, so that the query can warn of an order that the
+// user probably does not mean.
+type keyProfile struct {
+	values, numbers uint64       // how many records have a value, and how many of those are JSON numbers
+	types           filter.Types // the JSON types of the values that are sorted without a function
+	// units has a bit for each unit, such as ms, in which a value that is sorted without a function could be a Unix
+	// time.
+	units   uint8
+	blanks  uint64        // the number of strings that only stand for a missing value, such as "-"
+	unread  stringProfile // values or records that the key's function, such as time(), cannot read
+	rivaled stringProfile // records with two fields that give different times or levels
+	dates   stringProfile // strings that are dates, but that only a time layout can read
+	// strings has a profile for each kind of value that a string can hold, such as a number or a time. The one at index
+	// asStored is for all other text.
+	strings [asLevel + 1]stringProfile
+
+	previous []byte  // the string that was last classified
+	how      reading // the kind of value that previous holds
+}
+
+// stringProfile describes strings that hold the same kind of value.
+type stringProfile struct {
+	count uint64
+	// example is the string that sorts first. Unlike the first one seen, it does not depend on how the records were
+	// divided among the workers.
+	example []byte
+	// shape is roughly the first string with each digit replaced by 0. Strings of different shapes, such as "9" and
+	// "10", may be in the wrong order if they are sorted as text.
+	shape string
+	mixed bool // sorting these strings as text may give the wrong order
+}
+
+// add adds the value that c has just read from rec to the profile.
+func (p *keyProfile) add(c *keyColumn, rec []byte) {
+	const maxLength, maxRecord, enoughText = 64, 64 << 10, 1000
+	raw := c.value
+	if c.unread != nil {
+		p.unread.add(c.unread[:min(len(c.unread), maxRecord)])
+	}
+	if raw == nil {
+		return
+	}
+	if c.rivaled {
+		p.rivaled.add(rec[:min(len(rec), maxRecord)])
+	}
+	if c.how == asStored {
+		p.types |= filter.TypeOf(raw)
+		p.units |= filter.UnixUnit(raw)
+	}
+	p.values++
+	if c.how != asStored || raw[0] != '"' {
+		if c.how == asStored && raw[0] <= '9' {
+			p.numbers++
+		}
+		return
+	}
+	if filter.IsPlaceholder(raw) {
+		p.blanks++
+	}
+	// Classifying every string would take longer than the sort. Skip it for a long string, or if most values are
+	// ordinary text. A string that differs from the previous one only in digits keeps that one's kind.
+	text := p.strings[asStored].count - p.blanks
+	if len(raw) > maxLength || text >= enoughText && text >= p.values/2 {
+		p.how, p.previous = asStored, p.previous[:0]
+	} else if !alike(raw, p.previous) {
+		p.classify(raw, rec)
+	}
+	// Only the first strings are tested, which is enough to tell a field of dates.
+	if p.values <= enoughText && filter.NeedsLayout(c.name, raw) {
+		p.dates.add(raw)
+	}
+	p.strings[p.how].add(raw[:min(len(raw), maxLength)])
+}
+
+func (s *stringProfile) add(example []byte) {
+	s.count++
+	if s.count == 1 || bytes.Compare(example, s.example) < 0 {
+		s.example = append(s.example[:0], example...)
+	}
+}
+
+func (s *stringProfile) merge(from stringProfile) {
+	if s.count == 0 {
+		*s = from
+	} else if from.count > 0 {
+		s.count += from.count
+		if bytes.Compare(from.example, s.example) < 0 {
+			s.example = from.example
+		}
+		s.mixed = s.mixed || from.mixed || s.shape != from.shape
+	}
+}
+
+// alike reports whether a and b differ only in digits. Digits of a final time zone offset must be
+// equal too.
+func alike(a, b []byte) bool {
+	if len(a) != len(b) {
+		return false
+	}
+	zone := max(len(a)-len(`+00:00"`), 0)
+	for i, c := range a {
+		if c != b[i] && (c-'0' > 9 || b[i]-'0' > 9 || i > zone && bytes.ContainsAny(a[zone:i], "+-")) {
+			return false
+		}
+	}
+	return true
+}
+
+// classify sets p.how to the kind of value that the JSON string raw holds, and notes whether sorting it as text among
+// the earlier strings of that kind gives the right order. rec is the record that contains raw.
+func (p *keyProfile) classify(raw, rec []byte) {
+	var scratch [96]byte
+	p.previous = append(p.previous[:0], raw...)
+	p.how = asNumber
+	for p.how < asLevel && (p.how == asVersion && !filter.SuggestsVersion(raw) || len(p.how.append(scratch[:0], raw)) == 0) {
+		p.how++
+	}
+	if p.how == asLevel && !bytes.Equal(jsonl.Detect(rec).RawLevel, raw) {
+		p.how = asStored
+	} else if s := &p.strings[p.how]; !s.mixed {
+		shape, ordered := appendShape(scratch[:0], raw, p.how)
+		if s.count == 0 {
+			s.shape = string(shape)
+		}
+		s.mixed = !ordered || s.shape != string(shape)
+	}
+}
+
+// appendShape appends what two strings must share for their text order to be the order of
+// their values. ordered is false if even that is not enough.
+func appendShape(dst, raw []byte, how reading) (_ []byte, ordered bool) {
+	ordered = raw[1] != '-'
+	if how == asNumber {
+		ordered = ordered && !bytes.ContainsAny(raw, "eE")
+		raw, _, _ = bytes.Cut(raw[:len(raw)-1], []byte("."))
+	}
+	for _, c := range raw {
+		if '0' <= c && c <= '9' {
+			c = '0'
+		}
+		dst = append(dst, c)
+	}
+	if how == asTime {
+		const date = `"0000-00-00`
+		if ordered = bytes.HasPrefix(dst, []byte(date)) && !bytes.ContainsAny(raw, "Mm"); ordered { // Times with AM or PM do not sort as text.
+			if zone := bytes.LastIndexAny(raw[len(date):], "+-"); zone >= 0 {
+				dst = append(dst, raw[len(date)+zone:]...)
+			}
+		}
+	}
+	return dst, ordered
+}
+
+func (p *keyProfile) merge(other *keyProfile) {
+	p.values, p.numbers, p.blanks = p.values+other.values, p.numbers+other.numbers, p.blanks+other.blanks
+	p.types |= other.types
+	p.units |= other.units
+	p.unread.merge(other.unread)
+	p.rivaled.merge(other.rivaled)
+	p.dates.merge(other.dates)
+	for how, from := range other.strings {
+		p.strings[how].merge(from)
+	}
+}
+
+// doubt returns a warning if sorting by key probably does not give the order that the user means, or else nil. samples
+// are the first records, from which it suggests a similar field name.
+func (p *keyProfile) doubt(key SortKey, timeField string, samples [][]byte) error {
+	how, field := key.reading()
+	unread := fmt.Sprintf("%d of %d records have no usable %s, and were sorted last", p.unread.count, p.unread.count+p.values, readingNames[how])
+	byLayout := func(example []byte) notice.Remedy {
+		better := "time()"
+		if key.Descending {
+			better += ":desc"
+		}
+		return notice.Remedyf("to sort by time, %s %s", notice.Use(notice.Option("sort", better)), jsonl.SuggestLayouts(field, example))
+	}
+	switch example := p.unread.example; {
+	case field == "" && p.unread.count > 0:
+		return notice.Errorf("%s; %w", unread, timesearch.Explain(example, timeField))
+	case field == filter.LevelField && p.unread.count > 0:
+		return fmt.Errorf("%s (example: %s); to omit them, add the filter 'level() != null'", unread, human.Excerpt(example))
+	case how == asTime && filter.NeedsLayout(field, example):
+		return notice.Advise(fmt.Errorf("%s (example: %s is %s)", unread, field, human.Excerpt(example)), byLayout(example))
+	case p.unread.count > 0:
+		remedy := notice.Remedyf("to sort the values as they are, %s", notice.Use(notice.Option("sort", field)))
+		return notice.Advise(fmt.Errorf("%s (example: %s is %s)", unread, field, human.Excerpt(example)), remedy)
+	case field == "" && p.rivaled.count > 0:
+		return timesearch.Doubt{Kind: timesearch.Rivaled, Rivaled: p.rivaled.count, Of: p.values, Example: p.rivaled.example}.Describe(timeField)
+	case p.rivaled.count > 0:
+		return notice.Errorf("%s, as in %s", describeRivalLevels(p.rivaled.count, p.values, human.Excerpt(p.rivaled.example)), notice.Option("sort", "level"))
+	case p.dates.count > 0 && p.values > 1:
+		return notice.Advise(fmt.Errorf("%s has dates, such as %s, that were sorted as text", field, human.Excerpt(p.dates.example)), byLayout(p.dates.example))
+	case p.values > 0, field == "":
+	default:
+		return fmt.Errorf("no selected record has a value for %s, so it does not sort them%s", field, similarField(field, samples))
+	}
+
+	how, most := asStored, p.strings[asStored].count-p.blanks
+	for other := asNumber; other <= asLevel; other++ {
+		if n := p.strings[other].count; n > most {
+			how, most = other, n
+		}
+	}
+	s := p.strings[how]
+	if how == asStored && p.numbers > most {
+		how = asNumber // The values are numbers with a few strings, such as "timeout", among them.
+	}
+	var problem string
+	switch {
+	case p.types&filter.Objects != 0:
+		return fmt.Errorf("%s has objects, which were sorted as a whole, after any other type; sort by one of their members", field)
+	case s.count > 0 && how != asStored && (s.mixed || s.count != p.values):
+		problem = fmt.Sprintf("strings, such as %q, that were sorted as text (%d of %d values)", bytes.Trim(s.example, `"`), s.count, p.values)
+	case p.types.Mixed():
+		return fmt.Errorf("%s has %v, which were sorted by type first", field, p.types)
+	case bits.OnesCount8(p.units) > 1 && filter.NamesTime(field):
+		how, problem = asTime, "Unix times in different units"
+	default:
+		return nil
+	}
+	better := readingNames[how] + "(" + field + ")"
+	if _, err := filter.ParsePath("." + field); err == nil && !strings.ContainsAny(field, ".[") {
+		better = readingNames[how] + "(." + field + ")" // Suggest the spelling that a filter uses.
+	}
+	if how == asLevel {
+		better = filter.LevelField
+	}
+	if key.Descending {
+		better += ":desc"
+	}
+	remedy := notice.Remedyf("to sort by %s, %s", readingNames[how], notice.Use(notice.Option("sort", better)))
+	return notice.Advise(fmt.Errorf("%s has %s", field, problem), remedy)
 }
