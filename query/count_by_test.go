@@ -1,9 +1,7 @@
 package query_test
 
 import (
-	"context"
 	"fmt"
-	"log"
 	"os"
 	"path/filepath"
 	"testing"
@@ -13,28 +11,6 @@ import (
 
 	"example.com/jlq/query"
 )
-
-func ExampleSource_CountBy() {
-	src, err := query.Open("testdata/app.jsonl", nil)
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer src.Close()
-
-	counts, err := src.CountBy(context.Background(), nil, &query.Grouping{By: []string{"level"}, Every: time.Hour})
-	if err != nil {
-		log.Fatal(err)
-	}
-	for _, g := range counts.Groups {
-		fmt.Println(g.Time.Format("15:04"), g.Values[0], g.Count)
-	}
-	fmt.Printf("%s\n", counts.AppendJSON(nil, 0))
-	// Output:
-	// 10:00 "info" 2
-	// 10:00 "error" 1
-	// 11:00 "error" 1
-	// {"time":"2026-01-02T10:00:00Z","level":"info","count":2}
-}
 
 func TestCountBy(t *testing.T) {
 	const records = 20_000

@@ -36,8 +36,6 @@ type fixture struct {
 	partitions [][]stored
 }
 
-func at(second int) time.Time { return noon.Add(time.Duration(second) * time.Second) }
-
 // newFixture stores random records in a "file", "gzip", "partition" or "topic", or in a
 // union such as "file+gzip". Timestamps repeat.
 // If disorder is set, some are also late or missing.
@@ -90,30 +88,6 @@ func newFixture(t *testing.T, rng *rand.Rand, kind string, size int, disorder bo
 		f.Source = open(t, path)
 	}
 	return f
-}
-
-func appendTo(t *testing.T, dir string, segmentRecords uint64, lines ...[]byte) {
-	p, err := partition.Open(dir, &partition.Options{Sync: partition.SyncOS, SegmentRecords: segmentRecords, FS: nosync.FS})
-	require.NoError(t, err)
-	for batch := range slices.Chunk(lines, 10) {
-		_, err = p.AppendBatch(batch)
-		require.NoError(t, err)
-	}
-	require.NoError(t, p.Close())
-}
-
-func open(t *testing.T, path string) *Source {
-	s, err := Open(path, nil)
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, s.Close()) })
-	return s
-}
-
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
 }
 
 // The model evaluates these without the engine.

@@ -1,6 +1,7 @@
 package query
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -12,29 +13,16 @@ import (
 	"runtime"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/internal/dev/testplan"
-	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
 )
-
-func numbered(n int) (lines [][]byte) {
-	for i := range n {
-		lines = append(lines, fmt.Appendf(nil, `{"n":%d}`, i))
-	}
-	return lines
-}
-
-func writeFile(t *testing.T, content string) string {
-	path := filepath.Join(t.TempDir(), "app.jsonl")
-	require.NoError(t, os.WriteFile(path, []byte(content), 0o600))
-	return path
-}
 
 func TestCancellation(t *testing.T) {
 	cause := errors.New("stop")
@@ -88,58 +76,6 @@ func TestPartitionWithoutTimestamps(t *testing.T) {
 	require.ErrorIs(t, err, ErrNoPartition)
 	_, err = s.Count(t.Context(), &Query{Range: must(ParseRange("other-0@1:", noon))})
 	require.ErrorContains(t, err, "another log")
-}
-
-// Each bad line is reported once, on every access path, and concurrent queries on
-// one source keep their own policies.
-func TestBadRecords(t *testing.T) {
-	defer func(size int) { lastBuffer = size }(lastBuffer)
-	lastBuffer = 0
-	s := must(Open(writeFile(t, "{\"n\":30}\ntext\n\n\""+strings.Repeat("x", 200)+"\"\n{\"n\":31}\n"), &Options{MaxRecordBytes: 100}))
-	defer func() { require.NoError(t, s.Close()) }()
-	for _, q := range []Query{
-		{Filter: below40}, {Filter: below40, Reverse: true}, {Filter: below40, Take: First(2)}, {Filter: below40, Take: Last(2)},
-		{Filter: below40, Take: Sample(2, 1)}, {JQ: ifLarge}, {JQ: ifLarge, Take: Last(2)},
-	} {
-		var skipped [3][]EventKind
-		var errs [3]error
-		var queries sync.WaitGroup
-		for _, policy := range []BadPolicy{Report, Skip, Fail} {
-			q := q
-			q.OnBad, q.Notify = policy, func(e Event) {
-				if e.Records > 0 {
-					skipped[policy] = append(skipped[policy], e.Kind)
-				}
-			}
-			queries.Go(func() { _, errs[policy] = s.Copy(t.Context(), &q, io.Discard) })
-		}
-		queries.Wait()
-		require.Equal(t, ErrSkipped, errs[Report], "%+v", q)
-		require.ElementsMatch(t, []EventKind{Invalid, TooLarge}, skipped[Report], "%+v", q)
-		require.NoError(t, errs[Skip])
-		require.ElementsMatch(t, []EventKind{Invalid, Blank, TooLarge}, skipped[Skip], "%+v", q)
-		require.Error(t, errs[Fail])
-		require.Empty(t, skipped[Fail])
-	}
-	_, err := s.Count(t.Context(), &Query{Filter: below40, Take: First(1)})
-	require.NoError(t, err, "the bad lines come after the last result")
-}
-
-func TestUnreadableRecordInATimeRangeIsReported(t *testing.T) {
-	const line = `{"ts":"2026-06-01T00:00:00Z","n":1}` + "\n"
-	s := must(Open(writeFile(t, line+strings.Repeat("1", 200)+"\n"+line), &Options{MaxRecordBytes: 100}))
-	n, err := s.Count(t.Context(), &Query{Times: reader.TimeRange{Since: noon}, Filter: below40})
-	require.ErrorIs(t, err, ErrSkipped)
-	require.EqualValues(t, 2, n)
-	require.NoError(t, s.Close())
-}
-
-func TestDamageBeforeTheRangeIsNotReported(t *testing.T) {
-	in := &input{run: newRun(&Query{OnBad: Skip}), spans: []reader.Span{{From: 10, To: 20}}}
-	in.run.bind(t.Context(), Union())
-	require.NoError(t, in.skipDamage(reader.Damage{Offset: 8, Records: 3}))
-	require.NoError(t, in.skipDamage(reader.Damage{Offset: 7, Records: 1}))
-	require.EqualValues(t, 1, in.run.stats().Skipped)
 }
 
 func TestLastHoldsBoundedMemory(t *testing.T) {
@@ -241,37 +177,106 @@ func TestEndOfALargeUnindexedFile(t *testing.T) {
 	require.Equal(t, `{"n":1}{"n":2}{"n":3}`, got)
 }
 
-func TestTrimDuringAQueryLeavesNoSilentHole(t *testing.T) {
-	var lines [][]byte
-	for i := range 100 {
-		lines = append(lines, fmt.Appendf(nil, `{"ts":%d}`, at(i*min(i%10, 1)).Unix()))
-	}
-	for _, q := range []Query{{Follow: true}, {Follow: true, Take: Last(100)}, {Times: reader.TimeRange{Since: at(1)}}} {
-		dir := filepath.Join(t.TempDir(), "log")
-		require.NoError(t, topic.Create(dir, 1, nil))
-		tp := must(topic.Open(dir, &topic.Options{Partition: partition.Options{Sync: partition.SyncOS, SegmentRecords: 10, FS: nosync.FS}}))
-		for _, line := range lines {
-			must(tp.Append(nil, line))
-		}
-		trim := sync.OnceFunc(func() { must(must(tp.Partition(0)).ApplyTrim(partition.TrimPolicy{Before: 80})) })
-		var lost uint64
-		q.Notify = func(e Event) { lost += e.Records }
-		stats, err := FromTopic(tp).Run(t.Context(), &q, func(rec *Record) error {
-			trim()
-			if rec.ID.Offset == 99 {
-				return io.EOF
+func TestAggregateOfStreamStopsAtError(t *testing.T) {
+	const selected, older = `{"ts":1772409600}` + "\n", `{"ts":1672409600}` + "\n"
+	q := &Query{Filter: must(CompileFilter("true", time.Time{})), OnBad: Fail}
+	q.Times.Since = time.Unix(1772409600, 0)
+	sum, _, err := Aggregate(t.Context(), textSource(selected+selected+"bad\n"+older+selected), q, func() *byteCount { return new(byteCount) })
+	require.ErrorContains(t, err, "not valid JSON")
+	require.EqualValues(t, 2*len(selected), *sum)
+}
+
+// TestPrint checks that declined results and those beyond maxTaskText keep their order,
+// and that checksums prove the records of a partition valid.
+func TestPrint(t *testing.T) {
+	f := newFixture(t, rand.New(rand.NewPCG(1, 1)), "partition", 300, false)
+	padding := bytes.Repeat([]byte{' '}, maxTaskText/50)
+	text := func(dst []byte, rec *Record) []byte { return append(describe(dst, rec), padding...) }
+	var want, got bytes.Buffer
+	must(f.Copy(t.Context(), &Query{Format: text, Take: First(300)}, &want))
+
+	var formatted, unproven atomic.Int64
+	fork := func() Formatter {
+		return func(dst []byte, rec *Record, valid bool) ([]byte, bool) {
+			if !valid {
+				unproven.Add(1)
 			}
-			return nil
-		})
-		if q.Follow {
-			require.Equal(t, io.EOF, err)
-			require.Positive(t, lost)
-			require.EqualValues(t, 100, lost+stats.Results)
-		} else {
-			require.NotNil(t, trimmed(err), "%v", err)
+			if rec.ID.Offset%7 == 0 {
+				return append(dst, "discarded"...), false
+			}
+			formatted.Add(1)
+			return text(dst, rec), true
 		}
-		fromEarliest := Range{From: Bound{Kind: AtOffset, N: partition.Earliest}}
-		require.EqualValues(t, 20, must(FromTopic(tp).Count(t.Context(), &Query{Range: fromEarliest})))
-		require.NoError(t, tp.Close())
+	}
+	stats := must(f.Print(t.Context(), nil, &got, fork, func(rec *Record, valid bool) error {
+		require.True(t, valid)
+		_, err := got.Write(text(nil, rec))
+		return err
+	}))
+	require.True(t, bytes.Equal(want.Bytes(), got.Bytes()))
+	require.EqualValues(t, 300, stats.Results)
+	require.InDelta(t, 3*50, formatted.Load(), 3, "each of the three segments is one task")
+	require.Zero(t, unproven.Load())
+}
+
+// The workers of a scan run any program, and the outcome is that of gojq on one goroutine.
+func TestJQInScan(t *testing.T) {
+	const records = 6000
+	var log []byte
+	for i := range records {
+		switch {
+		case i%1999 == 1998:
+			log = append(log, "not JSON\n"...)
+		case i%1499 == 1498:
+			log = fmt.Appendf(log, `{"n":%d,"user":"fails"}`+"\n", i%100)
+		default:
+			log = fmt.Appendf(log, `{"n":%d,"user":{"id":%d},"pad":"%s"}`+"\n", i%100, i, strings.Repeat("x", 200))
+		}
+	}
+	path := filepath.Join(t.TempDir(), "app.jsonl")
+	require.NoError(t, os.WriteFile(path, log, 0o600))
+	source := open(t, path)
+
+	type outcome struct {
+		text   string
+		events []string
+		stats  Stats
+		err    string
+	}
+	// print also returns how many results no worker formatted.
+	print := func(q Query, program string) (o outcome, serial int) {
+		q.JQ = must(CompileJQ(program, nil))
+		q.Notify = func(e Event) {
+			if e.Kind != Scanned {
+				o.events = append(o.events, fmt.Sprint(e))
+			}
+		}
+		var out bytes.Buffer
+		fork := func() Formatter {
+			return func(dst []byte, rec *Record, _ bool) ([]byte, bool) {
+				return describe(dst, rec), rec.ID.Offset%1000 != 50 || rec.Data[0] != '{' // declines a second result
+			}
+		}
+		stats, err := source.Print(t.Context(), &q, &out, fork, func(rec *Record, _ bool) error {
+			serial++
+			_, err := out.Write(describe(nil, rec))
+			return err
+		})
+		if err != nil && err != ErrSkipped {
+			stats.Matched = 0 // it runs ahead
+		}
+		o.text, o.stats, o.err = out.String(), stats, fmt.Sprint(err)
+		return o, serial
+	}
+	for _, program := range []string{
+		`select(.n >= 50) | .n, {id: .user.id}`, `select(.n > 100)`,
+		`del(.pad) | .user.id |= sqrt | .at = $offset`, `def f: .user.id; [f, $id]`, `if .n == 95 and $offset > 5000 then halt_error else .n end`,
+	} {
+		for _, q := range []Query{{}, {OnBad: Skip}, {OnBad: Fail}, {Grep: must(CompileGrep([]string{`"n":9`}, nil))}} {
+			want, _ := print(q, "def unused: debug; "+program)
+			got, serial := print(q, program)
+			require.Equal(t, want, got, "%s: %+v", program, q)
+			require.Less(t, serial, records/100, "%s: %+v", program, q)
+		}
 	}
 }

@@ -166,36 +166,6 @@ func TestFollowerSearchesItsBacklogOnce(t *testing.T) {
 	}
 }
 
-// Every record is either searched or reported as trimmed.
-func TestTrimDuringBacklog(t *testing.T) {
-	const size = 12_000
-	rng := testplan.Rand(t)
-	dir := topicOf(t, haystack(rng, size, false), haystack(rng, size, false))
-	var next [2]uint64
-	var lost uint64
-	q := &Query{Follow: true, Grep: must(CompileGrep([]string{"kind"}, nil)), Notify: func(e Event) {
-		if e.Kind == Trimmed {
-			require.Equal(t, next[e.ID.Partition], e.ID.Offset)
-			next[e.ID.Partition] += e.Records
-			lost += e.Records
-		}
-	}}
-	for rec, err := range open(t, dir).Records(t.Context(), q) {
-		require.NoError(t, err)
-		require.Equal(t, next[rec.ID.Partition], rec.ID.Offset)
-		next[rec.ID.Partition]++
-		if next == [2]uint64{2, 2} {
-			p := must(partition.Open(topic.PartitionPath(dir, 1), &partition.Options{FS: nosync.FS}))
-			require.NoError(t, p.Trim(size*2/3))
-			require.NoError(t, p.Close())
-		}
-		if next == [2]uint64{size, size} {
-			break
-		}
-	}
-	require.NotZero(t, lost)
-}
-
 func TestTopicReplacedDuringBacklog(t *testing.T) {
 	testplan.NeedUnix(t, "it renames a directory with open files")
 	for _, take := range []Take{{}, Last(3)} {
@@ -205,17 +175,6 @@ func TestTopicReplacedDuringBacklog(t *testing.T) {
 		q := &Query{Follow: true, Take: take, Grep: rareText, Notify: func(Event) {}}
 		_, err := open(t, dir).Run(t.Context(), q, func(*Record) error { return replace() })
 		require.ErrorIs(t, err, reader.ErrDiverged)
-	}
-}
-
-func TestTrimDuringBackwardSearch(t *testing.T) {
-	scanEarly(t)
-	for _, order := range []Order{ByTime, ByPartition} {
-		dir, trim := trimmableTopic(t, 1)
-		q := &Query{Reverse: true, Order: order, Filter: must(CompileFilter(".n >= 100", noon))}
-		stats, err := open(t, dir).Run(t.Context(), q, func(*Record) error { trim(); return nil })
-		require.NotNil(t, trimmed(err), "%v", err)
-		require.EqualValues(t, 20, stats.Results, "order %v: %v", order, err)
 	}
 }
 

@@ -3,12 +3,10 @@ package query
 import (
 	"bytes"
 	"cmp"
-	"compress/gzip"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"iter"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -24,48 +22,6 @@ import (
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
 )
-
-func gzipped(t *testing.T, text string) []byte {
-	var b bytes.Buffer
-	w := must(gzip.NewWriterLevel(&b, gzip.BestSpeed))
-	must(io.WriteString(w, text))
-	require.NoError(t, w.Close())
-	return b.Bytes()
-}
-
-func fileSource[T string | []byte](t *testing.T, content T) *Source {
-	path := filepath.Join(t.TempDir(), "app.log")
-	require.NoError(t, os.WriteFile(path, []byte(content), 0o600))
-	return open(t, path)
-}
-
-func textSource(text string) *Source { return must(FromReader("text", strings.NewReader(text), nil)) }
-
-func copyText(t *testing.T, s *Source, q *Query) (string, error) {
-	var b strings.Builder
-	_, err := s.Copy(t.Context(), q, &b)
-	return b.String(), err
-}
-
-// expecter starts a query and returns a function that waits for its next results.
-func expecter(t *testing.T, s *Source, q *Query) func(want ...string) {
-	next, stop := iter.Pull2(s.Records(t.Context(), q))
-	t.Cleanup(stop)
-	return func(want ...string) {
-		t.Helper()
-		for _, line := range want {
-			rec, err, _ := next()
-			require.NoError(t, err)
-			require.Equal(t, line, string(rec.Data))
-		}
-	}
-}
-
-func extendFile(t *testing.T, path, text string) {
-	file := must(os.OpenFile(path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600))
-	must(file.WriteString(text))
-	require.NoError(t, file.Close())
-}
 
 // checkSplit compares a stream that arrives in pieces with a naive split into lines.
 func checkSplit(t *testing.T, text []byte, piece, limit uint8) {
@@ -344,4 +300,60 @@ func TestStreamedFileSurvivesRotation(t *testing.T) {
 	require.NoError(t, os.Rename(s.path, s.path+".1"))
 	extendFile(t, s.path, "2\n")
 	require.Equal(t, "1\n", must(copyText(t, s, nil)))
+}
+
+func emptySpool(t *testing.T, r io.Reader, opts *Options) *spoolFile {
+	f := must(newSpoolFile(must(FromReader("pipe", r, opts))))
+	t.Cleanup(func() {
+		require.NoError(t, f.Close())
+		require.NoDirExists(t, filepath.Dir(f.file.Name()))
+	})
+	return f
+}
+
+func TestSpoolIsReadableWhileItFills(t *testing.T) {
+	r, w := io.Pipe()
+	defer w.Close()
+	f := emptySpool(t, r, &Options{Framing: Prefixed})
+	s, done := f.Source(), make(chan error, 1) // the source is older than the first prefix
+	go func() { done <- f.Fill(t.Context(), false, nil, nil) }()
+	for sent := 0; sent < 100; {
+		for range 20 {
+			must(fmt.Fprintf(w, "web-%d  | {\"n\":%d}\n", sent%3, sent))
+			sent++
+		}
+		for seen := 0; seen < sent; { // the records must appear while the pipe is open
+			require.Empty(t, done)
+			seen = 0
+			page := &Query{Filter: validRecords, Spans: must(s.Spans(t.Context(), nil))}
+			for rec, err := range s.Records(t.Context(), page) {
+				require.NoError(t, err)
+				require.Equal(t, fmt.Sprintf(`web-%d {"n":%d}`, seen%3, seen), rec.Origin.Name+" "+string(rec.Data))
+				seen++
+			}
+		}
+	}
+	require.NoError(t, w.Close())
+	require.NoError(t, <-done)
+}
+
+func TestSpoolLimitEndsAnIdlePipe(t *testing.T) {
+	r, w := io.Pipe()
+	defer w.Close()
+	f, full := emptySpool(t, io.MultiReader(strings.NewReader("{\"n\":1}\n"), r), nil), errors.New("full")
+	require.ErrorIs(t, f.Fill(t.Context(), false, nil, func(int) error { return full }), full)
+	require.Equal(t, "{\"n\":1}\n", must(copyText(t, f.Source(), nil)))
+}
+
+func TestSpoolKeepsOffsetsAfterAnOversizedRecord(t *testing.T) {
+	large := `{"pad":"` + strings.Repeat("x", 100) + "\"}\n"
+	f := emptySpool(t, strings.NewReader("{}\n"+large+"{}\n"+large), &Options{MaxRecordBytes: 50})
+	var skipped []uint64
+	require.NoError(t, f.Fill(t.Context(), false, func(e Event) {
+		if e.Kind == TooLarge {
+			skipped = append(skipped, e.ID.Offset)
+		}
+	}, nil))
+	require.Equal(t, []uint64{1, 3}, skipped)
+	require.Equal(t, "{}\n\n{}\n", must(copyText(t, f.Source(), nil)))
 }

@@ -2,6 +2,7 @@ package query
 
 import (
 	"fmt"
+	"io"
 	"path/filepath"
 	"sync"
 	"testing"
@@ -10,6 +11,7 @@ import (
 
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/dev/nosync"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
@@ -100,4 +102,80 @@ func TestOvertakenIteratorSaysSo(t *testing.T) {
 	for _, err := range p.Backward(100) {
 		require.NoError(t, err)
 	}
+}
+
+func TestTrimDuringAQueryLeavesNoSilentHole(t *testing.T) {
+	var lines [][]byte
+	for i := range 100 {
+		lines = append(lines, fmt.Appendf(nil, `{"ts":%d}`, at(i*min(i%10, 1)).Unix()))
+	}
+	for _, q := range []Query{{Follow: true}, {Follow: true, Take: Last(100)}, {Times: reader.TimeRange{Since: at(1)}}} {
+		dir := filepath.Join(t.TempDir(), "log")
+		require.NoError(t, topic.Create(dir, 1, nil))
+		tp := must(topic.Open(dir, &topic.Options{Partition: partition.Options{Sync: partition.SyncOS, SegmentRecords: 10, FS: nosync.FS}}))
+		for _, line := range lines {
+			must(tp.Append(nil, line))
+		}
+		trim := sync.OnceFunc(func() { must(must(tp.Partition(0)).ApplyTrim(partition.TrimPolicy{Before: 80})) })
+		var lost uint64
+		q.Notify = func(e Event) { lost += e.Records }
+		stats, err := FromTopic(tp).Run(t.Context(), &q, func(rec *Record) error {
+			trim()
+			if rec.ID.Offset == 99 {
+				return io.EOF
+			}
+			return nil
+		})
+		if q.Follow {
+			require.Equal(t, io.EOF, err)
+			require.Positive(t, lost)
+			require.EqualValues(t, 100, lost+stats.Results)
+		} else {
+			require.NotNil(t, trimmed(err), "%v", err)
+		}
+		fromEarliest := Range{From: Bound{Kind: AtOffset, N: partition.Earliest}}
+		require.EqualValues(t, 20, must(FromTopic(tp).Count(t.Context(), &Query{Range: fromEarliest})))
+		require.NoError(t, tp.Close())
+	}
+}
+
+func TestTrimDuringBackwardSearch(t *testing.T) {
+	scanEarly(t)
+	for _, order := range []Order{ByTime, ByPartition} {
+		dir, trim := trimmableTopic(t, 1)
+		q := &Query{Reverse: true, Order: order, Filter: must(CompileFilter(".n >= 100", noon))}
+		stats, err := open(t, dir).Run(t.Context(), q, func(*Record) error { trim(); return nil })
+		require.NotNil(t, trimmed(err), "%v", err)
+		require.EqualValues(t, 20, stats.Results, "order %v: %v", order, err)
+	}
+}
+
+// Every record is either searched or reported as trimmed.
+func TestTrimDuringBacklog(t *testing.T) {
+	const size = 12_000
+	rng := testplan.Rand(t)
+	dir := topicOf(t, haystack(rng, size, false), haystack(rng, size, false))
+	var next [2]uint64
+	var lost uint64
+	q := &Query{Follow: true, Grep: must(CompileGrep([]string{"kind"}, nil)), Notify: func(e Event) {
+		if e.Kind == Trimmed {
+			require.Equal(t, next[e.ID.Partition], e.ID.Offset)
+			next[e.ID.Partition] += e.Records
+			lost += e.Records
+		}
+	}}
+	for rec, err := range open(t, dir).Records(t.Context(), q) {
+		require.NoError(t, err)
+		require.Equal(t, next[rec.ID.Partition], rec.ID.Offset)
+		next[rec.ID.Partition]++
+		if next == [2]uint64{2, 2} {
+			p := must(partition.Open(topic.PartitionPath(dir, 1), &partition.Options{FS: nosync.FS}))
+			require.NoError(t, p.Trim(size*2/3))
+			require.NoError(t, p.Close())
+		}
+		if next == [2]uint64{size, size} {
+			break
+		}
+	}
+	require.NotZero(t, lost)
 }
