@@ -29,7 +29,9 @@ func (m *Member) CommitSync() error {
 	// Later callers must start a new round, because this commit may not include their acks.
 	m.nextRound.Store(nil)
 	streams := *m.list.Load()
-	round.err = m.commitToJournal(streams)
+	// The caller waits for this commit, and appending to the journal is faster than replacing the offsets file.
+	m.journaling.Store(true)
+	round.err = m.commitWith(m.committer.Append, streams, true)
 	for i := 0; i < len(streams) && round.err == nil; i++ {
 		round.err = streams[i].saveRedrive()
 	}
@@ -74,13 +76,6 @@ func (v *commitEntry) revert() {
 // was replaced. A partition that cannot be read does not keep the others from being committed.
 func (m *Member) commit(streams []*stream) error {
 	return m.commitWith(m.committer.Replace, streams, true)
-}
-
-// commitToJournal commits the partitions that the streams deliver, by appending to the journal of the
-// offsets file. That is faster than replacing the file, so it is used when delivery or a caller has to wait for the commit.
-func (m *Member) commitToJournal(streams []*stream) error {
-	m.journaling.Store(true)
-	return m.commitWith(m.committer.Append, streams, true)
 }
 
 // commitWith calls Options.BeforeCommit, and then stores which records are finished, with one call of save. Each of the

@@ -148,4 +148,10 @@
 //   - A commit renamed the file or wrote to the journal, and power failed before
 //     the sync. Delivery begins at the old or the new offset.
 //   - A commit completed. Delivery begins at the new offset.
+//
+// # Source files
+//
+// Read these files first: member.go joins a group, balance.go divides the partitions,
+// claim.go locks one, pull.go delivers its records, message.go takes the acks, and
+// commit.go stores the offsets.
 package group

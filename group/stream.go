@@ -39,7 +39,7 @@ type stream struct {
 	session   *session
 	paused    bool
 	passed    bool   // Options.Where or Options.Tags has rejected a record
-	misses    int64  // the records rejected since the last match; lowered to put off the next search of a block
+	misses    int64  // the records rejected since the last match; lowered to delay the next search of a block
 	stopped   bool   // delivery has ended
 	loopEnded bool   // no iteration is active, so no ack is expected for cur
 	serial    bool   // the iteration takes one message at a time
