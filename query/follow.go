@@ -103,8 +103,6 @@ func (r *run) followStart(in *input) (records, error) {
 	return in.log.FollowTail(r.ctx, before), nil
 }
 
-// This file lets a follower search the records that are already stored as quickly as any other query.
-
 // findLastMatches searches backward from end. The follower must then read the records from start on, and the number of
 // earlier ones that before gives. If possible, the matches are kept in in.found, and start is the end. Otherwise the follower
 // reads them again, which reports the bad records between them, and continues their context into the new records.
@@ -265,7 +263,9 @@ func (r *run) followTopic(emit func(*row) error) error {
 }
 
 // backlog searches the stored records of a followed topic in blocks, and advances next, the next offset of each partition.
-// It ends without an error if a read fails. The follower then meets the same cause, such as a trim or a lack of file
+// A follower thus searches those records as quickly as any other query.
+//
+// The search ends without an error if a read fails. The follower then meets the same cause, such as a trim or a lack of file
 // descriptors, and reports it or waits.
 func (r *run) backlog(next map[int]uint64) stream {
 	return func(emit func(*row) error) (failed error) {

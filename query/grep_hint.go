@@ -17,6 +17,8 @@ import (
 )
 
 // This file warns if the patterns of Query.Grep were meant differently, or if JSON escapes hide a match from them.
+// It also warns if they match a line of the input, but not the record that is made from it by removing a prefix or by
+// converting logfmt.
 
 // SharePatternWatch makes q use w, which must come from [privateGrep.Watch] of Query.Grep. The caller thus gets one
 // warning for several queries. After the last of them, it must report the doubts that are still due.
@@ -135,9 +137,6 @@ func (in *input) examineOriginals(c chunk) {
 		return
 	}
 }
-
-// This file warns if Query.Grep matches a line of the input, but not the record that is made from it by removing a
-// prefix or by converting logfmt.
 
 // searcher returns the query whose Grep applies to the lines that r decodes. It returns nil if there is no Grep, or if
 // nobody would receive a warning.

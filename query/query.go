@@ -45,6 +45,11 @@
 // start, and each result is delivered as soon as its record has arrived. Offsets and
 // positions refer to the decoded lines. Reverse, a [BeforeEnd] bound and a shuffled
 // [Fraction] need random access, so such a query first calls [Source.Spool].
+//
+// # Source files
+//
+// Read these files first: query.go defines a query, run.go executes it, plan.go chooses
+// how to read, scan.go searches the blocks, and results.go delivers the results.
 package query
 
 import (

@@ -294,8 +294,6 @@ func (r *run) beyondEnd(path string, from, next uint64) error {
 	return fmt.Errorf("%s: the range starts at offset %d, but the log ends at %d; if that offset was saved earlier, the log was replaced or truncated", path, from, next)
 }
 
-// This file warns of what a selection by time had to assume.
-
 // reportTimes warns once if a search by time assumed, without checking, that any of the logs is in time order. It also
 // warns once for each log or topic in which records without a usable time could change the answer.
 func (n *notifier) reportTimes(q *Query, inputs []*input) {

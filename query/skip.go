@@ -295,7 +295,7 @@ func keepMergeKeys(parts []part, reverse bool) {
 	}
 }
 
-// This file applies Query.Times with the earliest and latest time of each block in the search index.
+// A query can apply Query.Times with the earliest and latest time of each block in the search index.
 // That is exact even if the log is out of order. A record without a timestamp inherits that of its
 // predecessor.
 
