@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -38,6 +39,24 @@ func TestLocalLinksResolve(t *testing.T) {
 			require.NoError(t, err, "%s links to %s", page, target)
 			if anchor != "" {
 				require.Contains(t, anchors(t, path), anchor, "%s links to %s", page, target)
+			}
+		}
+	}
+}
+
+// TestNamedPagesExist covers the help, messages and comments, which name a page by its path instead of a link.
+func TestNamedPagesExist(t *testing.T) {
+	pagePath := regexp.MustCompile(`(docs/[\w/-]+\.md)(?:#([\w-]+))?`)
+	all := pages(t)
+	for _, name := range moduleFiles(t) {
+		if !slices.Contains([]string{".go", ".js", ".md", ".txt", ".yaml"}, filepath.Ext(name)) {
+			continue
+		}
+		for _, m := range pagePath.FindAllStringSubmatch(read(t, name), -1) {
+			page, anchor := m[1], m[2]
+			require.Contains(t, all, page, "%s names %s", name, m[0])
+			if anchor != "" {
+				require.Contains(t, anchors(t, page), anchor, "%s names %s", name, m[0])
 			}
 		}
 	}

@@ -1,8 +1,6 @@
 package doctest
 
 import (
-	"io/fs"
-	"os"
 	"path"
 	"regexp"
 	"slices"
@@ -20,13 +18,9 @@ var (
 // moduleTests returns the test functions of all packages, and the subtests that
 // come from script and state files.
 func moduleTests(t *testing.T) (names []string) {
-	require.NoError(t, fs.WalkDir(os.DirFS(root), ".", func(name string, d fs.DirEntry, err error) error {
+	for _, name := range moduleFiles(t) {
 		stem := strings.TrimSuffix(path.Base(name), path.Ext(name))
 		switch {
-		case err != nil:
-			return err
-		case d.IsDir() && (d.Name() == ".git" || d.Name() == "node_modules"):
-			return fs.SkipDir
 		case strings.HasSuffix(name, "_test.go"):
 			for _, m := range testDeclaration.FindAllStringSubmatch(read(t, name), -1) {
 				names = append(names, m[1])
@@ -36,8 +30,7 @@ func moduleTests(t *testing.T) (names []string) {
 		case strings.Contains(name, "/testdata/states/") && path.Ext(name) == ".txtar":
 			names = append(names, "TestStates/"+stem)
 		}
-		return nil
-	}))
+	}
 	return names
 }
 

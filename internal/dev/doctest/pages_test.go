@@ -38,6 +38,22 @@ func glob(t *testing.T, pattern string) []string {
 	return names
 }
 
+// moduleFiles returns the name of every file in the checkout, apart from those of git and npm.
+func moduleFiles(t *testing.T) (names []string) {
+	require.NoError(t, fs.WalkDir(os.DirFS(root), ".", func(name string, d fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case !d.IsDir():
+			names = append(names, name)
+		case d.Name() == ".git" || d.Name() == "node_modules":
+			return fs.SkipDir
+		}
+		return nil
+	}))
+	return names
+}
+
 func read(t *testing.T, name string) string {
 	t.Helper()
 	data, err := os.ReadFile(filepath.Join(root, name))
