@@ -39,7 +39,7 @@ func TestMembersShare(t *testing.T) {
 	})
 }
 
-// CG-05: two consumers of one group at once: every record goes to one of them.
+// Two consumers of one group at once: every record goes to one of them.
 func TestTwoConsumersOneLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfstest.NewMem()

@@ -224,7 +224,7 @@ func TestTruncatedLogIsSaid(t *testing.T) {
 	require.NoError(t, m.Close())
 }
 
-// RO-05, RE-03: what was trimmed is not compared, what was dropped unread is
+// What was trimmed is not compared, what was dropped unread is
 // told, and numbering goes on.
 func TestTrimmedBehindAGroup(t *testing.T) {
 	mem := vfstest.NewMem()
@@ -258,7 +258,7 @@ func TestTrimmedBehindAGroup(t *testing.T) {
 	require.NoError(t, p.Close())
 }
 
-// CG-01: an offsets file that is cut or empty is not believed, and the version
+// An offsets file that is cut or empty is not believed, and the version
 // before it counts; where both are bad, nobody begins at 0.
 func TestDamagedOffsets(t *testing.T) {
 	for name, content := range map[string]string{"cut": `{`, "empty": "", "nul": "\x00\x00\x00"} {

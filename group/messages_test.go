@@ -255,7 +255,7 @@ func TestReleaseCountsNoAttempt(t *testing.T) {
 	require.EqualValues(t, 1, place(t, g))
 }
 
-// CG-03: a line that is still without its newline is not consumed, also where
+// A line that is still without its newline is not consumed, also where
 // an index was made over it, and whole when it is finished.
 func TestUnfinishedLine(t *testing.T) {
 	mem := vfstest.NewMem()

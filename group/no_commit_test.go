@@ -39,7 +39,7 @@ func there(fsys vfs.FS, path string) bool {
 	return err == nil
 }
 
-// PE-01: where nothing can be saved, consuming is refused with the name of the
+// Where nothing can be saved, consuming is refused with the name of the
 // file; asked to, it goes on without saving, and writes nothing.
 func TestReadOnlyLog(t *testing.T) {
 	mem := vfstest.NewMem()

@@ -450,7 +450,7 @@ func TestPartitionLostUnderAMember(t *testing.T) {
 	})
 }
 
-// RE-03: all that was consumed is dropped, numbering goes on, and so does the
+// All that was consumed is dropped, numbering goes on, and so does the
 // group, with exactly the next record.
 func TestNextRecordAfterAllWereTrimmed(t *testing.T) {
 	mem := vfstest.NewMem()
