@@ -1,15 +1,20 @@
 package reader
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/segment"
 )
+
+// ErrClosed is matched by the errors of reads after [Log.Close].
+var ErrClosed = fs.ErrClosed
 
 // ErrDiverged is matched by the error of a read that cannot continue, because the log no longer has what was read before.
 // The log was deleted and created again, restored from an older backup, truncated or edited.
@@ -108,3 +113,32 @@ func tooLarge(path string, offset uint64, start, limit int64) error {
 	}
 	return fmt.Errorf("%s: record at offset %d, position %d: %w: more than %d bytes", path, offset, start, jsonl.ErrTooLarge, limit)
 }
+
+// Notice is a problem that does not stop a read, such as a checksum mismatch. Its fields are:
+//
+//	Code          Code   // a string that 'jlq help warnings' lists, such as "checksum_mismatch"
+//	Log           string // the path or URL of the partition or file
+//	From          uint64 // the first offset that it concerns
+//	To            uint64 // the offset after the last; equal to From if it concerns no particular records
+//	AffectsResult bool   // the result may be wrong or incomplete
+//	Err           error  // the description, which Unwrap returns
+type Notice = notice.Notice
+
+// notify passes a notice about this log to Options.Notify, or else to the logger.
+func (l *Log) notify(n Notice) {
+	n.Log = l.displayName()
+	if n.Code == notice.MetadataDamaged {
+		l.metaDamaged.Store(true)
+	}
+	if l.opts.Notify != nil {
+		l.opts.Notify(&n)
+	} else {
+		l.logged.Warn(l.logger, &n)
+	}
+}
+
+// displayName names the log in messages. A temporary copy has the name of its original.
+func (l *Log) displayName() string { return cmp.Or(l.opts.name, l.opts.Name, l.loc.String()) }
+
+// Notify reports a notice as if a read of l had raised it.
+func (l *privateLog) Notify(n *Notice) { (*Log)(l).notify(*n) }

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"math"
 	"runtime"
+	"slices"
 	"sync"
 
 	"example.com/jlq/index"
@@ -213,6 +214,15 @@ func (r *fileCursor) readBytes(seg *openSegment, start, end int64) (err error) {
 	return err
 }
 
+// checkLines fails unless the newlines of the block, which starts at r.next, are exactly where the
+// index says. It then ends the block before its first oversized record.
+func (r *fileCursor) checkLines() error {
+	if !r.block.valid() {
+		return r.mismatchAt(r.next, 0)
+	}
+	return r.withinLimit(r.next)
+}
+
 // mismatchAt empties the block, and returns the error for its invalid line i, which has the given offset.
 func (r *fileCursor) mismatchAt(offset uint64, i int) error {
 	start, end := r.block.positions[i], r.block.positions[i+1]
@@ -221,13 +231,26 @@ func (r *fileCursor) mismatchAt(offset uint64, i int) error {
 	return r.skippable(r.lease.seg.corrupt(offset, start, end, mismatch("%s", defect)))
 }
 
-// checkLines fails unless the newlines of the block, which starts at r.next, are exactly where the
-// index says. It then ends the block before its first oversized record.
-func (r *fileCursor) checkLines() error {
-	if !r.block.valid() {
-		return r.mismatchAt(r.next, 0)
+// withinLimit ends the block, which starts at offset, before its first oversized record. It returns the
+// error for that record if nothing remains. If the record size limit is blockBytes or more, there is nothing to do,
+// because the length of so large a record is checked before it is read.
+func (r *fileCursor) withinLimit(offset uint64) error {
+	limit := r.files.recordLimit()
+	if limit >= blockBytes {
+		return nil
 	}
-	return r.withinLimit(r.next)
+	for i := range r.block.n {
+		length := r.block.positions[i+1] - 1 - r.block.positions[i]
+		if length <= limit {
+			continue
+		}
+		r.block.n = i
+		if i == 0 {
+			return r.checkLimit(r.lease.seg.Path(), offset, r.block.positions[0], length)
+		}
+		return nil
+	}
+	return nil
 }
 
 // withinLimitBack prepares r.block for a backward read. It drops the last record that exceeds the size limit, and all
@@ -247,28 +270,6 @@ func (r *fileCursor) withinLimitBack() error {
 		r.block.positions, r.block.n = positions[i+1:], n-1-i
 		if r.block.n == 0 {
 			return r.checkLimit(r.lease.seg.Path(), r.next-r.step, positions[i], length)
-		}
-		return nil
-	}
-	return nil
-}
-
-// withinLimit ends the block, which starts at offset, before its first oversized record. It returns the
-// error for that record if nothing remains. If the record size limit is blockBytes or more, there is nothing to do,
-// because the length of so large a record is checked before it is read.
-func (r *fileCursor) withinLimit(offset uint64) error {
-	limit := r.files.recordLimit()
-	if limit >= blockBytes {
-		return nil
-	}
-	for i := range r.block.n {
-		length := r.block.positions[i+1] - 1 - r.block.positions[i]
-		if length <= limit {
-			continue
-		}
-		r.block.n = i
-		if i == 0 {
-			return r.checkLimit(r.lease.seg.Path(), offset, r.block.positions[0], length)
 		}
 		return nil
 	}
@@ -302,4 +303,129 @@ func (r *fileCursor) checkLimit(path string, offset uint64, start, length int64)
 	}
 	r.bad = badRange{set: true, oversized: true, records: 1, start: start, end: start + length + 1}
 	return tooLarge(path, offset, start, ly.limit)
+}
+
+// window caches consecutive index entries of one segment, so that one read of the index serves several blocks.
+type window struct {
+	seg       *openSegment // the segment of the entries; nil if the window is empty
+	first     uint64       // the number, within the segment, of the record that starts at positions[0]
+	positions []int64      // the start of each record, and the end of the last
+	raw       []byte       // the buffer for reading the index
+}
+
+// ahead returns the positions of up to n records from record k of seg, and the end of the last. It
+// returns fewer if the cached index entries already cover blockBytes/2 bytes of records, or if an entry is damaged.
+func (w *window) ahead(seg *openSegment, k, n uint64) ([]int64, error) {
+	if held := w.held(seg, k); len(held) > 1 {
+		if uint64(len(held)-1) >= n {
+			return held[:n+1], nil
+		}
+		if held[len(held)-1]-held[0] >= blockBytes/2 {
+			return held, nil
+		}
+	}
+	if err := w.read(seg, k, n); err != nil && len(w.positions) < 2 {
+		return nil, err
+	}
+	// Any error is dropped: a later call reports the damaged entry, once the records before it are read.
+	return w.positions, nil
+}
+
+// behind returns the positions of up to n records before record k of seg, and the end of the last. It
+// returns fewer if the cached index entries already cover blockBytes/2 bytes of records, or if an entry is damaged.
+func (w *window) behind(seg *openSegment, k, n uint64) ([]int64, error) {
+	n = min(n, k)
+	if w.seg == seg && k > w.first && k-w.first < uint64(len(w.positions)) {
+		held := w.positions[:k-w.first+1]
+		if uint64(len(held)-1) >= n {
+			return held[uint64(len(held)-1)-n:], nil
+		}
+		if held[len(held)-1]-held[0] >= blockBytes/2 {
+			return held, nil
+		}
+	}
+	err := w.read(seg, k-n, n)
+	for ; err != nil && n > 1; err = w.read(seg, k-n, n) {
+		n /= 2 // Try fewer entries, so that the records after a damaged entry are returned before its error.
+	}
+	if err != nil {
+		return nil, err
+	}
+	return w.positions, nil
+}
+
+// held returns the cached positions from record k of seg on, or nil if the position of that record is not cached.
+func (w *window) held(seg *openSegment, k uint64) []int64 {
+	if w.seg != seg || k < w.first || k-w.first >= uint64(len(w.positions)) {
+		return nil
+	}
+	return w.positions[k-w.first:]
+}
+
+// read loads the positions of n records from record first. After an error, w holds the
+// positions before the bad entry.
+func (w *window) read(seg *openSegment, first, n uint64) error {
+	want := int(n) + 1
+	w.raw = grown(w.raw, want*index.EntrySize)
+	w.positions = grown(w.positions, want)
+	got, err := index.ReadEntries(seg.Idx, first, w.positions, w.raw)
+	if err == nil && got < want {
+		err = mismatch("the index is truncated before entry %d", first+n)
+	}
+	w.positions = w.positions[:got]
+	w.seg, w.first = seg, first
+	return err
+}
+
+// A compressed segment is a series of frames, which segment.Set presents as the original bytes. This file
+// only avoids needless decoding, and confines damage to the records of its frame.
+
+// readFrames fills p from position at of a compressed segment. start is the position at which a block of lines begins, and
+// at is either start or start-1. Compressed frames hold whole lines, so the byte before a frame is a newline. If a frame
+// begins at start, readFrames supplies that newline without decoding the previous frame.
+func (s *openSegment) readFrames(p []byte, at, start int64) (int, error) {
+	if at == start || !s.Frames.StartsFrame(start) {
+		return s.ReadUpTo(p, at)
+	}
+	p[0] = '\n'
+	n, err := s.ReadUpTo(p[1:], start)
+	return n + 1, err
+}
+
+// decodeAhead starts to decompress, in the background, the data after the block that is about to be read. positions
+// holds the boundaries of that block's records. It does nothing for an uncompressed segment, or for the first block of
+// a scan, because many reads need only one.
+func (r *fileCursor) decodeAhead(positions []int64) {
+	frames, n := r.lease.seg.Frames, len(positions)-1
+	if frames == nil {
+		return
+	}
+	if r.scannedTo == positions[0] && positions[0] > 0 {
+		// Decode only up to the estimated end of this read, because in a parallel scan another goroutine reads what follows.
+		records := min(r.limit-r.next-uint64(n), pieceBytes)
+		frames.ReadAhead(positions[n], positions[n]+int64(records)*(positions[n]-positions[0])/int64(n))
+	}
+	r.scannedTo = positions[n]
+}
+
+// firstFrame takes the boundaries of consecutive records, and returns those of the records in the first compressed
+// frame. It returns all of them if the segment is not compressed.
+func (s *openSegment) firstFrame(positions []int64) []int64 {
+	if s.Frames != nil {
+		if i := slices.IndexFunc(positions[1:], s.Frames.StartsFrame); i >= 0 {
+			return positions[:i+2]
+		}
+	}
+	return positions
+}
+
+// lastFrame takes the boundaries of consecutive records, and returns those of the records in the last compressed frame.
+// It returns all of them if the segment is not compressed.
+func (s *openSegment) lastFrame(positions []int64) []int64 {
+	for i := len(positions) - 2; i > 0 && s.Frames != nil; i-- {
+		if s.Frames.StartsFrame(positions[i]) {
+			return positions[i:]
+		}
+	}
+	return positions
 }

@@ -68,6 +68,47 @@ func (l *Log) GetInto(dst []byte, offset uint64) ([]byte, error) {
 	return l.getWithReader(dst[:0], offset, forGet)
 }
 
+// getWithReader appends the record at offset to dst, using a pooled Reader.
+func (l *Log) getWithReader(dst []byte, offset uint64, p purpose) ([]byte, error) {
+	l.stats.gets.Add(1)
+	r := l.source.newReader(p)
+	defer r.recycle()
+	if err := r.loadOne(offset); err != nil {
+		return dst, err
+	}
+	if err := l.erasedError(offset, r.block.data(0)); err != nil {
+		return dst, err
+	}
+	dst = append(dst, r.block.data(0)...)
+	if seg := r.cursor.current(); seg != nil {
+		l.source.files().countMiss(seg, offset-seg.Base)
+	}
+	return dst, nil
+}
+
+// loadOne loads a block of only the record at offset. The caller must have set r.purpose.pointRead, or the cursor of a
+// partition would load more records. If the record is appended just after the read has missed it, loadOne tries again,
+// because the error would report bounds that include offset.
+func (r *Reader) loadOne(offset uint64) error {
+	for range maxAttempts {
+		r.next, r.limit = offset, offset+1
+		err := io.EOF
+		if offset != UnknownOffset {
+			err = r.fill()
+		}
+		if err == io.EOF {
+			err = r.log.rangeError(offset)
+		}
+		if e, ok := errors.AsType[*segment.RangeError](err); ok && offset >= e.Next {
+			return cmp.Or(r.log.truncated(), err)
+		}
+		if _, ok := offsetNowExists(err); !ok {
+			return err
+		}
+	}
+	return r.log.errFilesChanging()
+}
+
 // forward loads what is at offset r.next: one record for [Log.getWithReader], and a whole block for a scan.
 func (r *partitionCursor) forward() error {
 	if r.purpose.pointRead {
@@ -128,24 +169,6 @@ func (r *partitionCursor) loadRecord() error {
 	return nil
 }
 
-// getWithReader appends the record at offset to dst, using a pooled Reader.
-func (l *Log) getWithReader(dst []byte, offset uint64, p purpose) ([]byte, error) {
-	l.stats.gets.Add(1)
-	r := l.source.newReader(p)
-	defer r.recycle()
-	if err := r.loadOne(offset); err != nil {
-		return dst, err
-	}
-	if err := l.erasedError(offset, r.block.data(0)); err != nil {
-		return dst, err
-	}
-	dst = append(dst, r.block.data(0)...)
-	if seg := r.cursor.current(); seg != nil {
-		l.source.files().countMiss(seg, offset-seg.Base)
-	}
-	return dst, nil
-}
-
 // Line is like [Log.GetInto], but returns the blank line of an erased record instead of [ErrErased]. It always compares
 // the checksum, so it is slower.
 func (l *privateLog) Line(dst []byte, offset uint64) ([]byte, error) {
@@ -155,29 +178,6 @@ func (l *privateLog) Line(dst []byte, offset uint64) ([]byte, error) {
 		return dst[:0], err
 	}
 	return append(dst[:0], r.block.data(0)...), nil
-}
-
-// loadOne loads a block of only the record at offset. The caller must have set r.purpose.pointRead, or the cursor of a
-// partition would load more records. If the record is appended just after the read has missed it, loadOne tries again,
-// because the error would report bounds that include offset.
-func (r *Reader) loadOne(offset uint64) error {
-	for range maxAttempts {
-		r.next, r.limit = offset, offset+1
-		err := io.EOF
-		if offset != UnknownOffset {
-			err = r.fill()
-		}
-		if err == io.EOF {
-			err = r.log.rangeError(offset)
-		}
-		if e, ok := errors.AsType[*segment.RangeError](err); ok && offset >= e.Next {
-			return cmp.Or(r.log.truncated(), err)
-		}
-		if _, ok := offsetNowExists(err); !ok {
-			return err
-		}
-	}
-	return r.log.errFilesChanging()
 }
 
 // Locate returns the file that holds the record at offset, its byte position there,

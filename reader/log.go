@@ -9,6 +9,7 @@ import (
 
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/internal/storage/timesearch"
@@ -88,38 +89,8 @@ func (s *shared) init(loc store.Location, path string, live *segment.Live, opts 
 	return Log{shared: s, opts: opts, ctx: s.life}
 }
 
-// Close closes the log's files and stops all followers. It does not wait for reads
-// in progress; they fail with an error that matches [ErrClosed].
-func (l *Log) Close() error {
-	if l.isView {
-		return nil
-	}
-	l.end(&l.closed)
-	if l.ended.Swap(true) {
-		return ErrClosed
-	}
-	return l.source.close()
-}
-
-// alive returns an error once the log is closed or the view's context is done. It
-// is small enough to be inlined into reads of single records.
-func (l *Log) alive() error {
-	if l.isView || l.ended.Load() {
-		return l.cause()
-	}
-	return nil
-}
-
-// cause returns why the log was closed or the view's context is done, or nil if neither has happened.
-func (l *Log) cause() error {
-	switch {
-	case l.ended.Load():
-		return context.Cause(l.life)
-	case l.ctx.Err() != nil:
-		return context.Cause(l.ctx)
-	}
-	return nil
-}
+// Path returns the path with which the log was opened.
+func (l *Log) Path() string { return l.path }
 
 // Bounds returns the first retained offset and the offset of the next append.
 // Invalid entries at the end of the index are not counted. In a plain file, Bounds
@@ -183,4 +154,109 @@ func (l *Log) View(ctx context.Context, opts ViewOptions) *Log {
 		v.opts.Notify = opts.Notify
 	}
 	return l.source.view(v)
+}
+
+// WithNotices returns a view of l that differs only in its OnMismatch and Notify options. A zero
+// argument keeps the option of l.
+func (l *privateLog) WithNotices(policy MismatchPolicy, notify func(*Notice)) *Log {
+	if policy == MismatchDefault && notify == nil {
+		return (*Log)(l)
+	}
+	v := *(*Log)(l)
+	v.isView = true
+	v.opts.OnMismatch = cmp.Or(policy, v.opts.OnMismatch)
+	if notify != nil {
+		v.opts.Notify = notify
+	}
+	view := l.source.view(v)
+	if partition, ok := view.source.(*partitionSource); ok {
+		// A view's first Get normally compares the record's checksum again, even if an earlier read has verified it.
+		// Skip that, because some callers make a view for each Get.
+		partition.hasRead.Store(true)
+	}
+	return view
+}
+
+// Close closes the log's files and stops all followers. It does not wait for reads
+// in progress; they fail with an error that matches [ErrClosed].
+func (l *Log) Close() error {
+	if l.isView {
+		return nil
+	}
+	l.end(&l.closed)
+	if l.ended.Swap(true) {
+		return ErrClosed
+	}
+	return l.source.close()
+}
+
+// alive returns an error once the log is closed or the view's context is done. It
+// is small enough to be inlined into reads of single records.
+func (l *Log) alive() error {
+	if l.isView || l.ended.Load() {
+		return l.cause()
+	}
+	return nil
+}
+
+// cause returns why the log was closed or the view's context is done, or nil if neither has happened.
+func (l *Log) cause() error {
+	switch {
+	case l.ended.Load():
+		return context.Cause(l.life)
+	case l.ctx.Err() != nil:
+		return context.Cause(l.ctx)
+	}
+	return nil
+}
+
+// A read passes through these files:
+//
+//	get.go, scan.go  the steps of reading one record or one block through an index
+//	retry.go         what happens when those steps fail
+//	partition_*.go   segments, checksums, mappings and the writer's tail cache
+//	file_*.go        open files and their indexes, for partitions and plain files alike
+//	plain_*.go       plain files, whose lines need not be indexed
+//	backend.go       logs on a cluster or in object storage
+//	time_*.go        searches by time
+
+// source is what a [Log] reads from. Open chooses one of three:
+//
+//	partitionSource  a partition, or any log that this process writes; the index defines its end
+//	plainSource      a plain file that another program writes; its last newline defines its end
+//	backendSource    a [store.Log], such as a log on a cluster
+//
+// The first two share a [fileSource]. A source embeds the Log that it serves, so it has that Log's context and options.
+type source interface {
+	// view returns base, a copy of the Log with another context or options, with a source that shares the files and
+	// caches of this one.
+	view(base Log) *Log
+	// newReader returns a Reader at offset 0. The caller must recycle it, unless p.unpooled is set.
+	newReader(p purpose) *Reader
+
+	// bounds returns the first retained offset, and the offset after the last readable record.
+	bounds(ctx context.Context) (start, next uint64, err error)
+	// watermark is like bounds, but next also counts any unreadable records at the end of the log.
+	watermark() (start, next uint64, err error)
+	// id returns the ID of the log that is at the path now, or "" for a plain file.
+	id(ctx context.Context) (position.ID, error)
+	// recordLimit returns the size in bytes of the largest record that may be read.
+	recordLimit() int64
+	// isSmall reports whether the log is small enough for a search by time to test every record.
+	// Call bounds first.
+	isSmall() (bool, error)
+
+	// watchTarget identifies what watch subscribes to. It may change when the log rolls.
+	watchTarget() target
+	// watch signals w.changed when the log may have grown. A nil result means that the
+	// log must be polled.
+	watch(w *Waiter, t target) (subscription, error)
+
+	// files returns the local files of the log, or nil if it has none.
+	files() *fileSource
+	// refresh reloads what the source has cached about the extent of the log.
+	refresh() error
+	info() Info
+	addStats(*Stats)
+	close() error
 }

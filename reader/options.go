@@ -2,7 +2,6 @@ package reader
 
 import (
 	"cmp"
-	"io/fs"
 	"log/slog"
 	"math"
 	"time"
@@ -10,49 +9,6 @@ import (
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/jsonl"
-)
-
-const (
-	// blockBytes is the read size for records files. It is large enough to amortize the
-	// system call, and small enough for a block to stay in the L2 cache.
-	blockBytes = 256 << 10
-
-	// blockEntries is how many index entries are read at once.
-	blockEntries = 4 << 10
-
-	// followBytes and followEntries are the smaller read sizes of a follower. It keeps its buffers
-	// while it waits, and a server has hundreds of followers. followBytes leaves room for alignment
-	// in a buffer of 32 KiB.
-	followBytes   = 31 << 10
-	followEntries = 255
-
-	defaultPoll = 100 * time.Millisecond
-)
-
-// ErrClosed is matched by the errors of reads after [Log.Close].
-var ErrClosed = fs.ErrClosed
-
-// MismatchPolicy says what a read does with records that differ from what was written.
-// A checksum covers a block of about 64 KiB, so the policy applies to all records of the block.
-// In local files, it also applies to a record with a NUL byte, which no writer stores.
-type MismatchPolicy uint8
-
-const (
-	// MismatchDefault means MismatchWarn for a log, and MismatchFail for a consumer.
-	// A view keeps the policy of its log.
-	MismatchDefault MismatchPolicy = iota
-	// MismatchWarn returns the records after a [Notice].
-	MismatchWarn
-	// MismatchFail treats the records as damaged. The error is a partition.CorruptError.
-	// It matches partition.ErrChecksum, unless the record itself is unreadable. Options.Skip
-	// omits the block.
-	MismatchFail
-	// MismatchIgnore compares no checksums.
-	MismatchIgnore
-	// MismatchSalvage is MismatchFail, except in a block that has NUL bytes or is cut off within
-	// a line. Such damage comes from a failing disk or an incomplete copy and moves no line, so the block's other
-	// records are returned after a Notice.
-	MismatchSalvage
 )
 
 // Options configures a [Log]. A nil pointer selects the defaults. [Open] copies the
@@ -169,3 +125,43 @@ func (o *Options) limit(batch int64) int64 {
 	}
 	return min(max(jsonl.DefaultMaxBytes, batch-1), math.MaxInt)
 }
+
+// MismatchPolicy says what a read does with records that differ from what was written.
+// A checksum covers a block of about 64 KiB, so the policy applies to all records of the block.
+// In local files, it also applies to a record with a NUL byte, which no writer stores.
+type MismatchPolicy uint8
+
+const (
+	// MismatchDefault means MismatchWarn for a log, and MismatchFail for a consumer.
+	// A view keeps the policy of its log.
+	MismatchDefault MismatchPolicy = iota
+	// MismatchWarn returns the records after a [Notice].
+	MismatchWarn
+	// MismatchFail treats the records as damaged. The error is a partition.CorruptError.
+	// It matches partition.ErrChecksum, unless the record itself is unreadable. Options.Skip
+	// omits the block.
+	MismatchFail
+	// MismatchIgnore compares no checksums.
+	MismatchIgnore
+	// MismatchSalvage is MismatchFail, except in a block that has NUL bytes or is cut off within
+	// a line. Such damage comes from a failing disk or an incomplete copy and moves no line, so the block's other
+	// records are returned after a Notice.
+	MismatchSalvage
+)
+
+const (
+	// blockBytes is the read size for records files. It is large enough to amortize the
+	// system call, and small enough for a block to stay in the L2 cache.
+	blockBytes = 256 << 10
+
+	// blockEntries is how many index entries are read at once.
+	blockEntries = 4 << 10
+
+	// followBytes and followEntries are the smaller read sizes of a follower. It keeps its buffers
+	// while it waits, and a server has hundreds of followers. followBytes leaves room for alignment
+	// in a buffer of 32 KiB.
+	followBytes   = 31 << 10
+	followEntries = 255
+
+	defaultPoll = 100 * time.Millisecond
+)

@@ -3,11 +3,18 @@ package reader
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"math"
+	"math/bits"
+	"runtime"
+	"sort"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/checksum"
 	"example.com/jlq/internal/storage/segment"
 )
@@ -205,4 +212,406 @@ func changedBlock(err error) *segment.CorruptError {
 		return e
 	}
 	return nil
+}
+
+// This file finds the checksums for a read.
+
+// coverage is the checksums of the records [from, to), which are numbered from the start of their segment.
+type coverage struct {
+	from, to uint64
+	sums     checksum.Blocks // adjacent checksum blocks; empty if the records have no checksum
+	unknown  bool            // the checksums were not read
+}
+
+// unchecked stands in for the checksums of all records in a read that compares none.
+var unchecked = coverage{to: math.MaxUint64, unknown: true}
+
+// gap is a run of records that had no checksum when a cursor last looked.
+type gap struct {
+	coverage
+	seen time.Time // when it looked
+
+	// endless means that no later record had a checksum either, in the version of the checksum file that file describes.
+	endless bool
+	file    vfs.Stamp
+}
+
+// coverageAt returns the checksums around record k of the current segment, from a cache if possible.
+func (r *fileCursor) coverageAt(k uint64) (coverage, error) {
+	if r.onMismatch == MismatchIgnore {
+		return unchecked, nil
+	}
+	// A cached checksum may be outdated. That is harmless, because a mismatch is reported only after the checksum file
+	// has been read again.
+	if c := r.cachedCoverage(k); len(c.sums) > 0 {
+		return c, nil
+	}
+	if gap := &r.uncovered; gap.from <= k && k < gap.to && time.Since(gap.seen) < recheckAfter {
+		return gap.coverage, nil
+	}
+	// A writer saves checksums at intervals, so a follower at the end of the log opens the file only if it has changed.
+	file, stamped := vfs.Stamp{}, false
+	if gap := &r.uncovered; r.purpose.waitsAtEnd && gap.from <= k && time.Since(gap.seen) < recheckAfter {
+		now, err := vfs.StampFile(r.log.opts.FS, r.lease.seg.Checksums())
+		file, stamped = now, err == nil // The read below reports any error.
+		if stamped && gap.endless && file == gap.file {
+			return coverage{from: gap.from, to: math.MaxUint64}, nil
+		}
+	}
+	many := r.purpose.expectsMore && !r.log.opts.smallBlocks && r.limit-r.next >= blockEntries
+	page, absent, err := r.readPage(k, many)
+	if absent {
+		page, err = r.lease.seg.kept.page(k)
+	}
+	c, err := r.cachePage(k, page, err)
+	if !c.unknown && c.to == math.MaxUint64 {
+		r.uncovered.endless, r.uncovered.file = stamped, file
+	}
+	return c, err
+}
+
+// rereadCoverage returns only the checksum of record k of the current segment, as the file has it now.
+func (r *fileCursor) rereadCoverage(k uint64) (coverage, error) {
+	if r.onMismatch == MismatchIgnore {
+		return unchecked, nil
+	}
+	cached := r.cachedCoverage(k)
+	page, absent, err := r.readPage(k, false)
+	if absent && r.trimmed() {
+		page, err = r.lease.seg.kept.page(k)
+	}
+	unavailable := err != nil && !vfs.Exhausted(err) || err == nil && len(page) == 0 && r.trimmed()
+	if unavailable && len(cached.sums) > 0 {
+		page, err = cached.sums, nil // The file is unreadable or trimmed, so the cached checksum is the best there is.
+	}
+	c, err := r.cachePage(k, page, err)
+	if len(c.sums) > 0 {
+		c = c.only(c.find(k), c.find(k))
+	}
+	return c, err
+}
+
+// cachedCoverage returns the checksums around record k of the current segment that are in memory, if any. The segment
+// has the page that any cursor read last. Each cursor also keeps the page that it uses, because readers at different
+// offsets would otherwise evict each other's page for every block.
+func (r *fileCursor) cachedCoverage(k uint64) coverage {
+	if page := r.lease.seg.checksums.Load(); page != nil {
+		if c := coverageIn(*page, k); len(c.sums) > 0 {
+			r.checksums = *page
+			return c
+		}
+	}
+	return coverageIn(r.checksums, k)
+}
+
+// readPage reads the checksums around record k of the current segment, and more of them if many is
+// set. It opens the file each time, because a repair replaces it. absent reports that the file is
+// missing or empty.
+func (r *fileCursor) readPage(k uint64, many bool) (page checksum.Blocks, absent bool, err error) {
+	seg := r.lease.seg
+	f, err := checksum.Open(r.log.opts.FS, seg.Checksums())
+	if vfs.Exhausted(err) {
+		openFiles.evictIdle()
+		f, err = checksum.Open(r.log.opts.FS, seg.Checksums())
+	}
+	if err != nil {
+		return nil, false, err
+	}
+	page, err = f.Page(k, many)
+	if f.Garbled && err == nil {
+		page, err = f.Page(k, many) // An erasure may have been overwriting the entry.
+	}
+	if f.Garbled && len(coverageIn(page, k).sums) == 0 {
+		r.log.notify(Notice{Code: notice.ChecksumsUnreadable, Err: fmt.Errorf("%s: the file is damaged; reading some records without their checksums", seg.Checksums())})
+	}
+	scans := !r.purpose.pointRead && !r.log.opts.smallBlocks
+	if scans && f.Len() > blockBytes/checksum.BlockBytes && openFiles.hasSpare() {
+		return page, false, errors.Join(err, seg.kept.set(f))
+	}
+	absent = f.Len() == 0
+	err = errors.Join(err, f.Close())
+	return page, absent && err == nil, err
+}
+
+// cachePage caches page, a run of checksums that was just read from the checksum file, and returns those around record
+// k. err is the error of that read. It causes only a notice, and the records are then read without checksums, unless it
+// reports a lack of file descriptors.
+func (r *fileCursor) cachePage(k uint64, page checksum.Blocks, err error) (coverage, error) {
+	seg := r.lease.seg
+	if vfs.Exhausted(err) {
+		return unchecked, err
+	}
+	if err != nil {
+		r.log.notify(Notice{Code: notice.ChecksumsUnreadable, Err: fmt.Errorf("%s: cannot read the checksums; reading without them: %w", seg.Path(), err)})
+		return unchecked, nil
+	}
+	seg.checksums.Store(&page)
+	r.checksums = page
+	c := coverageIn(page, k)
+	if len(c.sums) == 0 {
+		// Remember that these records have no checksum, but only up to the end of the index: later appends may have one.
+		r.uncovered = gap{coverage: coverage{from: c.from, to: min(c.to, r.indexed)}, seen: time.Now()}
+	}
+	return c, nil
+}
+
+// trimmed reports whether a trim is known to have removed the current segment.
+func (r *fileCursor) trimmed() bool { return r.lease.seg.Base < r.files.layout.Load().start }
+
+// coverageIn returns the adjacent checksums around record k in page. If k has none, it returns the
+// range of its neighbors that have none either.
+func coverageIn(page checksum.Blocks, k uint64) coverage {
+	all := coverage{sums: page}
+	first := all.find(k)
+	if first == len(page) || page[first].First > k {
+		c := coverage{to: math.MaxUint64}
+		if first > 0 {
+			c.from = page[first-1].Next
+		}
+		if first < len(page) {
+			c.to = page[first].First
+		}
+		return c
+	}
+	last := first
+	const reach = 8 // This is more checksums than one read usually covers.
+	low, high := max(first-reach, 0), min(last+reach, len(page)-1)
+	for first > low && page[first-1].Next == page[first].First {
+		first--
+	}
+	for last < high && page[last].Next == page[last+1].First {
+		last++
+	}
+	return all.only(first, last)
+}
+
+// find returns the index of the first checksum that ends after record k, or len(c.sums).
+func (c coverage) find(k uint64) int {
+	return sort.Search(len(c.sums), func(i int) bool { return c.sums[i].Next > k })
+}
+
+// only returns c narrowed to the checksums c.sums[first] through c.sums[last], and to the records that they cover.
+func (c coverage) only(first, last int) coverage {
+	return coverage{from: c.sums[first].First, to: c.sums[last].Next, sums: c.sums[first : last+1]}
+}
+
+// ahead narrows the checksums c for a forward read of at most the records [from, to). The result has the whole checksum
+// blocks in that range. If there are none, or the range starts inside a block, it has only the block that holds the
+// first record.
+func (c coverage) ahead(from, to uint64) coverage {
+	if len(c.sums) == 0 {
+		return c
+	}
+	first := c.find(from)
+	if c.sums[first].First < from {
+		return c.only(first, first)
+	}
+	return c.only(first, max(first, c.find(to)-1))
+}
+
+// behind narrows the checksums c for a backward read of at most the records [from, to). The result has the whole
+// checksum blocks in that range. If there are none, or the range ends inside a block, it has only the block that holds
+// record to-1.
+func (c coverage) behind(from, to uint64) coverage {
+	if len(c.sums) == 0 {
+		return c
+	}
+	first, last := c.find(from), c.find(to-1)
+	if c.sums[last].Next > to {
+		return c.only(last, last)
+	}
+	if c.sums[first].First < from {
+		first++
+	}
+	return c.only(min(first, last), last)
+}
+
+// keptChecksums is the checksum file that a scan of a segment read last. It stays open so that the scan can still
+// compare checksums after a trim has deleted the segment's files.
+type keptChecksums struct {
+	mu     sync.Mutex
+	file   *checksum.File // nil if there is none
+	closed bool           // the segment was closed, so no file is kept any more
+}
+
+// set keeps f open, and closes the previous file. After a call with a nil f, no file is kept any more: later calls
+// close their f at once.
+func (c *keptChecksums) set(f *checksum.File) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.closed {
+		c.closed = f == nil
+		c.file, f = f, c.file
+	}
+	if f == nil {
+		return nil
+	}
+	return f.Close()
+}
+
+// page returns the checksums around record k from the checksum file that c keeps open, or nil if c has no file.
+func (c *keptChecksums) page(k uint64) (checksum.Blocks, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.file == nil {
+		return nil, nil
+	}
+	if err := c.file.Refresh(); err != nil {
+		return nil, err
+	}
+	return c.file.Page(k, false)
+}
+
+// A scan compares every block that it reads with its checksum. A point read would have to compare 64 KiB
+// for one record, so a segment that gets many point reads remembers which records have passed.
+
+// verifiedSet is a cache of the records of a segment that are known to match their checksum. It divides
+// the segment into equal ranges of records, each smaller than a checksum block. For each range, one cell
+// holds one span of verified records. The set is safe for concurrent use, and a nil set is empty.
+type verifiedSet struct {
+	cells []atomic.Uint64 // each holds the first record of a span, shifted left by spanBits, plus its length
+	shift uint            // a range has 1<<shift records
+
+	// created is when the set was made. rec and idx describe the records file and the index at that time.
+	created  time.Time
+	rec, idx vfs.Stamp
+
+	// confirmed is the time from created until the files were last checked for changes, in nanoseconds.
+	confirmed atomic.Int64
+}
+
+const (
+	spanBits = 17 // the bits of a verifiedSet cell that hold a number of records, which is at most checksum.BlockBytes
+
+	// maxCells limits the 8-byte cells of all verifiedSets in the process to 32 MiB, which is enough for 64 GiB of records.
+	// Beyond that, sets get fewer cells than they need and forget more, so checksums are compared more often.
+	maxCells = 4 << 20
+
+	// forgetAfter is the longest life of a verifiedSet. It limits how long a Get can miss a change that leaves
+	// the file's times alone, as a failing disk does.
+	forgetAfter = time.Minute
+
+	// recheckBytes sets how long the verifiedSet of a growing file lives: one period of recheckAfter for each
+	// recheckBytes of the file. A larger set takes more work to refill, but expires less often, so the work per second
+	// stays the same.
+	recheckBytes = 64 << 20
+)
+
+// liveCells is the total length of verifiedSet.cells, over all sets that the garbage collector has not yet freed.
+var liveCells atomic.Int64
+
+// newVerifiedSet returns an empty set for the files that rec and idx describe.
+func newVerifiedSet(rec, idx vfs.Info) *verifiedSet {
+	records := max(index.Count(idx.Size), 1)
+	perBlock := checksum.BlockBytes / max(uint64(rec.Size)/records, 1)
+	v := &verifiedSet{shift: uint(bits.Len64(perBlock / 2)), created: time.Now(), rec: rec.Stamp(), idx: idx.Stamp()}
+	n := int64(1) << bits.Len64(records>>v.shift)
+	for n > 1 && liveCells.Load()+n > maxCells {
+		n /= 2
+	}
+	v.cells = make([]atomic.Uint64, n)
+	liveCells.Add(n)
+	runtime.AddCleanup(v, func(n int64) { liveCells.Add(-n) }, n)
+	return v
+}
+
+func (v *verifiedSet) cell(k uint64) *atomic.Uint64 {
+	return &v.cells[k>>v.shift&uint64(len(v.cells)-1)]
+}
+
+// has reports whether record k is in the set.
+func (v *verifiedSet) has(k uint64) bool {
+	if v == nil {
+		return false
+	}
+	span := v.cell(k).Load()
+	return k-span>>spanBits < span&(1<<spanBits-1)
+}
+
+// add adds the records [from, to) to the set. That may push other records out of it.
+func (v *verifiedSet) add(from, to uint64) {
+	for from < min(to, 1<<(64-spanBits)) {
+		end := min(to, (from>>v.shift+1)<<v.shift)
+		old := v.cell(from).Load()
+		oldFrom := old >> spanBits
+		oldTo := oldFrom + old&(1<<spanBits-1)
+		first, next := from, end
+		if oldFrom>>v.shift == from>>v.shift && oldFrom <= end && from <= oldTo {
+			first, next = min(from, oldFrom), max(end, oldTo)
+		}
+		v.cell(from).Store(first<<spanBits | (next - first))
+		from = end
+	}
+}
+
+// renewed returns v if it still applies to the files that rec and idx describe, and otherwise an empty set.
+func (v *verifiedSet) renewed(rec, idx vfs.Info) *verifiedSet {
+	if v == nil {
+		return newVerifiedSet(rec, idx)
+	}
+	recChange, idxChange := v.rec.Compare(rec.Stamp()), v.idx.Compare(idx.Stamp())
+	var lifetime time.Duration
+	switch {
+	case recChange == vfs.Unchanged && idxChange == vfs.Unchanged:
+		lifetime = forgetAfter
+	case recChange == vfs.Grown && idxChange == vfs.Grown:
+		// Appends change the file's times anyway, so an edit would not show. The set therefore expires sooner.
+		lifetime = min(forgetAfter, recheckAfter*time.Duration(rec.Size/recheckBytes))
+	}
+	if age := time.Since(v.created); age < lifetime {
+		v.confirmed.Store(int64(age))
+		return v
+	}
+	return newVerifiedSet(rec, idx)
+}
+
+// verifiedRecords returns the set of the current segment's records that need no further comparison
+// with their checksum. It returns nil if the segment has no set, or if this read must not rely on it.
+func (r *fileCursor) verifiedRecords() *verifiedSet {
+	seg := r.lease.seg
+	if !r.purpose.reusesChecks {
+		return nil
+	}
+	if m := seg.slot.mapping.Load(); m != nil && m.of(seg) {
+		return m.verified.Load()
+	}
+	v := seg.verified.Load()
+	if v != nil && time.Since(v.created) > time.Duration(v.confirmed.Load())+recheckAfter {
+		return seg.renewVerified()
+	}
+	return v
+}
+
+// renewVerified returns the set of verified records for a segment that is not memory-mapped. It replaces the set
+// with an empty one if there is none yet, or if the files may have changed.
+func (s *openSegment) renewVerified() (v *verifiedSet) {
+	rec, recErr := s.Rec.Stat()
+	idx, idxErr := s.Idx.Stat()
+	if recErr == nil && idxErr == nil { // After an error there is no set, so every read is checked.
+		v = s.verified.Load().renewed(rec, idx)
+	}
+	s.verified.Store(v)
+	return v
+}
+
+// addVerified is called after Get has read one of the records [c.from, c.to), which share a checksum or have none. If
+// that read has shown that all of them are intact, it adds them to v, the set of records that need no further check. v
+// may be nil.
+func (r *fileCursor) addVerified(v *verifiedSet, c coverage) {
+	if v == nil || c.unknown || r.wrongSize {
+		return
+	}
+	if len(c.sums) == 0 {
+		v.add(c.from, min(c.to, r.indexed))
+		return
+	}
+	// The Get has confirmed the index entries of only one record, so check those of the whole checksum block. If one
+	// were missing or repeated, later entries would describe whole lines, but the wrong ones.
+	if !r.block.verified || r.blockEntries.read(r.lease.seg, c.from, c.to-c.from) != nil {
+		return
+	}
+	positions := increasingPrefix(r.blockEntries.positions)
+	if n := len(positions) - 1; uint64(n) == c.to-c.from && positions[0] == c.sums[0].Start && positions[n] == c.sums[0].End {
+		v.add(c.from, c.to)
+	}
 }

@@ -1,6 +1,7 @@
 package reader
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -8,7 +9,9 @@ import (
 	"math"
 	"sync"
 
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/reader/internal/linesearch"
 )
 
 // plainCursor reads a plain file. It uses the index as far as that reaches, and then searches for newlines.
@@ -286,4 +289,330 @@ func (r *plainCursor) backLines(n uint64) error {
 		return err
 	}
 	return r.seekPosition(pos)
+}
+
+// lineState is the position of a cursor that finds lines by their newlines.
+type lineState struct {
+	pos          int64  // the position at which the next line starts
+	overlap      []byte // the last bytes before pos as they were read; they reveal a rewrite of the file
+	unterminated bool   // the last line had no newline, and pos is one past its end
+}
+
+const (
+	// overlapBytes is how many bytes are reread with the next block, to detect a rewrite.
+	overlapBytes = 256
+
+	// smallRead is the size of the first read for a single line.
+	smallRead = 4 << 10
+
+	// maxLines limits the lines of one block. The positions of a block of empty lines would
+	// otherwise take eight times its size.
+	maxLines = 32 << 10
+)
+
+// ErrChanged reports that a plain file was truncated or rewritten during a read. It
+// is wrapped in a partition.CorruptError.
+var ErrChanged = errors.New("file changed while it was being read")
+
+// switchToLines starts to read by newlines, because the index ends before r.next.
+func (r *plainCursor) switchToLines() error {
+	seg := r.lease.seg
+	line, err := r.files.search(seg).Seek(r.ctx, r.next, r.end)
+	if err != nil {
+		return err
+	}
+	if line.Offset < r.next { // The file has too few lines.
+		unterminated, err := r.hasUnterminated(seg, line.Position)
+		if unterminated {
+			line.Offset++
+		}
+		if err != nil || r.clamp || r.next == line.Offset {
+			return err
+		}
+		return &segment.RangeError{Offset: r.next, Next: line.Offset}
+	}
+	if line.Position == r.line.pos && len(r.line.overlap) > 0 {
+		r.byLine = true // The previous block ended here, so its last bytes need not be read again.
+		return r.loadLines()
+	}
+	if err := r.seekPosition(line.Position); err != nil {
+		return err
+	}
+	return r.loadLines()
+}
+
+// seekPosition moves the cursor to the line that starts at pos, and saves the bytes before it. It fails if no line starts there.
+func (r *plainCursor) seekPosition(pos int64) error {
+	seg := r.lease.seg
+	overlap := grown(r.line.overlap, int(min(overlapBytes, pos)))
+	n, err := seg.ReadUpTo(overlap, pos-int64(len(overlap)))
+	if err != nil {
+		return err
+	}
+	if n < len(overlap) {
+		return seg.corrupt(r.next, pos, 0, fmt.Errorf("%w: it ends before position %d", ErrChanged, pos))
+	}
+	if n > 0 && overlap[n-1] != '\n' {
+		return seg.corrupt(r.next, pos, 0, mismatch("no newline before position %d", pos))
+	}
+	r.byLine = true
+	r.line = lineState{pos: pos, overlap: overlap}
+	return nil
+}
+
+// hasUnterminated reports whether the bytes from pos to the end of the file, or to r.end if that is earlier, count as a
+// record, although they have no newline.
+func (r *plainCursor) hasUnterminated(seg *openSegment, pos int64) (bool, error) {
+	if r.wholeLines() {
+		return false, nil
+	}
+	size, err := seg.size()
+	if err != nil {
+		return false, err
+	}
+	return r.files.isWholeValue(seg, pos, min(size, r.end))
+}
+
+// isWholeValue reports whether the bytes [start, end) are one complete JSON object or array. A last line
+// without a newline counts as a record only if it is.
+func (l *fileSource) isWholeValue(seg *openSegment, start, end int64) (bool, error) {
+	if end <= start || end-start > l.recordLimit() {
+		return false, nil
+	}
+	tail := make([]byte, end-start)
+	n, err := seg.ReadUpTo(tail, start)
+	return err == nil && n == len(tail) && jsonl.Complete(tail), err
+}
+
+// loadLines loads the block of lines that starts at r.line.pos. It reads more and more bytes until it has
+// a whole line. r.block.n stays 0 if the file has none yet.
+func (r *plainCursor) loadLines() error {
+	limit := r.files.recordLimit()
+	for want := r.firstRead(); ; want = min(2*want, limit, math.MaxInt-overlapBytes-1) + 1 {
+		body, atEnd, err := r.readBody(int(want))
+		if err != nil {
+			return err
+		}
+		r.positions = linesearch.AppendLineEnds(append(r.positions[:0], r.line.pos), body, r.line.pos, r.lineLimit())
+		r.block.positions, r.block.n, r.block.nulFree = r.positions, len(r.positions)-1, false
+		switch {
+		case r.block.n > 0:
+			if err := r.withinLimit(r.next); err != nil || r.block.n == 0 {
+				return err
+			}
+			r.advanceLines(false)
+			if r.step == 1 {
+				r.lease.seg.lines.Add(linesearch.Line{Offset: r.next + uint64(r.block.n), Position: r.line.pos}, r.line.overlap)
+			}
+			return nil
+		case int64(len(body)) > limit:
+			err := r.checkLimit(r.lease.seg.Records, r.next, r.line.pos, int64(len(body)))
+			r.bad.end = 0 // The line may continue after the bytes that were read.
+			return err
+		case atEnd:
+			return r.loadUnterminated(body)
+		}
+	}
+}
+
+// firstRead returns how many bytes to read first for a block of lines. That is little if few lines are needed.
+func (r *plainCursor) firstRead() int64 {
+	if r.short {
+		return 4 * smallRead
+	}
+	// A follower checks for a rotation at each block, which would double the time to search a long backlog in small ones.
+	backlog := r.log.opts.followedBlock != nil && r.lease.seg.RecInfo.Size-r.line.pos > 32*blockBytes
+	if r.purpose.waitsAtEnd && !backlog || r.log.opts.smallBlocks {
+		return followBytes
+	}
+	if r.step == 1 && r.limit-r.next < blockBytes/smallRead {
+		return smallRead * int64(r.limit-r.next)
+	}
+	return blockBytes
+}
+
+// readBody returns up to want bytes from r.line.pos, and whether they reach r.end or the end of the file. It also
+// rereads the bytes just before that position, and fails with ErrChanged if they differ from those that it read
+// earlier.
+func (r *plainCursor) readBody(want int) (body []byte, atEnd bool, err error) {
+	seg, line := r.lease.seg, &r.line
+	at := line.pos - int64(len(line.overlap))
+	n := len(line.overlap) + want
+	if r.end-at < int64(n) {
+		n = int(max(0, r.end-at))
+	}
+	buf := r.bytes(n, at, r.log.opts.Retain)
+	got, err := seg.ReadUpTo(buf, at)
+	if err != nil {
+		return nil, false, err
+	}
+	if err := r.checkOverlap(buf[:got], got < n); err != nil {
+		return nil, false, err
+	}
+	r.block.buf, r.block.at = buf[:got], at
+	return buf[min(got, len(line.overlap)):got], got < n || at+int64(got) == r.end, nil
+}
+
+// checkOverlap returns ErrChanged unless buf starts with the bytes that the cursor saved from its previous
+// read. ended reports that the file ended before buf was full.
+func (r *plainCursor) checkOverlap(buf []byte, ended bool) error {
+	overlap := r.line.overlap
+	if r.line.unterminated && len(buf) == len(overlap)-1 {
+		overlap = overlap[:len(buf)] // The last line still has no newline.
+	}
+	switch {
+	case len(buf) < len(overlap):
+		return r.changed("it ends before position %d", r.line.pos)
+	case !bytes.Equal(buf[:len(overlap)], overlap):
+		return r.changed("the bytes before position %d are different", r.line.pos)
+	case ended && r.bounded && !r.line.unterminated:
+		return r.changed("it had %d bytes when reading started and is shorter now", r.end)
+	}
+	return nil
+}
+
+func (r *plainCursor) changed(format string, args ...any) error {
+	reason := fmt.Errorf("%w: %s", ErrChanged, fmt.Sprintf(format, args...))
+	return r.lease.seg.corrupt(r.next, r.line.pos, 0, reason)
+}
+
+// lineLimit returns how many lines may be read at once.
+func (r *plainCursor) lineLimit() int {
+	if r.step == 0 {
+		return maxLines
+	}
+	return int(min(maxLines, r.limit-r.next))
+}
+
+// advanceLines moves r.line to the end of the block, and saves the block's last bytes to compare them with the next
+// read. The argument open is true if the last line of the block has no newline.
+func (r *plainCursor) advanceLines(open bool) {
+	end := r.block.positions[r.block.n]
+	read := r.block.buf[:min(end-r.block.at, int64(len(r.block.buf)))]
+	overlap := append(r.line.overlap[:0], read[max(0, len(read)-overlapBytes):]...)
+	if open {
+		overlap = append(overlap, '\n')
+	}
+	r.line = lineState{pos: end, overlap: overlap, unterminated: open}
+	r.block.unterminated = open
+}
+
+// loadUnterminated makes tail, the bytes after the last newline, the current block if they are a complete record.
+func (r *plainCursor) loadUnterminated(tail []byte) error {
+	if r.wholeLines() || len(tail) == 0 || r.lineLimit() == 0 {
+		return nil
+	}
+	if int64(len(tail)) > r.files.recordLimit() || !jsonl.Complete(tail) {
+		return nil
+	}
+	r.block.positions = append(r.positions[:0], r.line.pos, r.line.pos+int64(len(tail))+1)
+	r.positions = r.block.positions
+	r.block.n = 1
+	r.advanceLines(true)
+	return nil
+}
+
+// skipped moves the cursor past an oversized line that the index does not cover. If the cursor reads forwards and the
+// line has no newline yet, it returns io.EOF.
+func (r *plainCursor) skipped(backward bool) error {
+	if !r.byLine || !r.bad.oversized {
+		return nil
+	}
+	if backward {
+		r.line.pos = r.bad.start
+		return nil
+	}
+	end, err := r.files.search(r.lease.seg).LineEnd(r.ctx, r.line.pos, r.end)
+	if err != nil {
+		return err
+	}
+	return r.seekPosition(end)
+}
+
+// wholeLines reports whether an unterminated last line is ignored.
+func (r *plainCursor) wholeLines() bool { return r.purpose.waitsAtEnd || r.log.opts.WholeLines }
+
+// switchToLinesBack starts to read backwards by newlines, because the index does not reach r.next.
+func (r *plainCursor) switchToLinesBack() error {
+	line, err := r.files.search(r.lease.seg).Seek(r.ctx, r.next, r.end)
+	if err != nil {
+		return err
+	}
+	if line.Offset < r.next {
+		return r.loadLastLine(line.Position)
+	}
+	r.byLine = true
+	r.line = lineState{pos: line.Position, overlap: r.line.overlap[:0]}
+	return r.loadLinesBack()
+}
+
+// loadLastLine loads the unterminated last line, which starts at pos.
+func (r *plainCursor) loadLastLine(pos int64) error {
+	if err := r.seekPosition(pos); err != nil {
+		return err
+	}
+	body, _, err := r.readBody(int(min(r.end-pos, r.files.recordLimit())))
+	if err != nil {
+		return err
+	}
+	if err := r.loadUnterminated(body); err != nil {
+		return err
+	}
+	if r.block.n == 0 {
+		return r.changed("its last line has changed")
+	}
+	r.i = r.block.n
+	r.line = lineState{pos: pos, overlap: r.line.overlap[:0]}
+	return nil
+}
+
+// loadLinesBack loads the block of lines that ends at r.line.pos. It reads more and more bytes until it has a whole line.
+func (r *plainCursor) loadLinesBack() error {
+	seg, floor := r.lease.seg, int64(0)
+	if r.step == 1 {
+		floor = seg.lines.First().Position
+	}
+	limit := r.files.recordLimit()
+	// want doubles up to limit+2, which fits the longest record with a newline on each side. The 2 is added after min,
+	// because limit+2 could overflow.
+	for _, want := r.blockSize(); ; want = min(2*want-2, limit) + 2 {
+		from := max(floor, r.line.pos-want)
+		if err := r.readBytes(seg, from, r.line.pos); err != nil {
+			return err
+		}
+		if int64(len(r.block.buf)) < r.line.pos-r.block.at || r.block.buf[len(r.block.buf)-1] != '\n' {
+			return r.changed("it no longer has a line that ends at %d", r.line.pos)
+		}
+		if from == floor && floor > 0 && r.block.buf[0] != '\n' {
+			return seg.corrupt(r.next, floor, 0, mismatch("no newline before position %d", floor))
+		}
+		r.findLinesBack(from)
+		if r.block.n > 0 {
+			if err := r.withinLimitBack(); err != nil {
+				return err
+			}
+			r.line.pos = r.block.positions[0]
+			return nil
+		}
+		if want > limit {
+			// Find the start of the oversized line without buffering it.
+			start, err := r.files.search(seg).LineStart(r.line.pos-1, floor, 1)
+			if err != nil {
+				return err
+			}
+			return r.checkLimit(seg.Records, r.next-r.step, start, r.line.pos-1-start)
+		}
+	}
+}
+
+// findLinesBack sets the lines of the block to the last whole lines in its buffer. from is the position from which the
+// caller read. If it is 0, the buffer begins with the first line of the file, which has no newline before it.
+func (r *plainCursor) findLinesBack(from int64) {
+	b, positions := &r.block, r.positions[:0]
+	if from == 0 {
+		positions = append(positions, 0)
+	}
+	r.positions = linesearch.AppendLineEnds(positions, b.buf, b.at, math.MaxInt)
+	b.n = min(len(r.positions)-1, maxLines)
+	b.positions, b.nulFree = r.positions[len(r.positions)-1-b.n:], false
 }

@@ -22,9 +22,14 @@ type (
 	waiterKey  = private.Key[*privateWaiter]
 )
 
+type privateReader Reader
+
 func (*privateLog) Bind(l *Log) *privateLog             { return (*privateLog)(l) }
 func (*privateOptions) Bind(o *Options) *privateOptions { return (*privateOptions)(o) }
 func (*privateWaiter) Bind(w *Waiter) *privateWaiter    { return (*privateWaiter)(w) }
+
+// Bind implements [private.Of].
+func (*privateReader) Bind(r *Reader) *privateReader { return (*privateReader)(r) }
 
 // SetName sets the name that the messages of a search by time show instead of the log's path. It is for a log that is a
 // temporary copy of the user's input.
@@ -108,6 +113,29 @@ func (l *privateLog) ReleaseStale() {
 // RecordLimit returns the size in bytes of the largest record that the log reads.
 func (l *privateLog) RecordLimit() int64 { return l.source.recordLimit() }
 
+// Extend consumes up to limit more records that are already in memory, and returns their number. It must follow a
+// successful Next, and does no I/O. lines holds the record that Next returned and then the consumed ones, with newlines
+// between them. It is valid until the next read.
+func (r *privateReader) Extend(limit int) (lines []byte, n int) {
+	b := &r.block
+	n = min(limit, b.n-r.i)
+	lines = b.buf[b.positions[r.i-1]-b.at : b.positions[r.i+n]-1-b.at]
+	r.i += n
+	r.next += uint64(n) * r.step
+	return lines, n
+}
+
+// Buffered returns the lines that r has in memory, starting with the record that Next has just returned. Line i is at
+// [positions[i], positions[i+1]) in its file. Both slices are valid until the next read.
+func (r *privateReader) Buffered() (lines []byte, positions []int64) {
+	b := &r.block
+	positions = b.positions[r.i-1 : b.n+1]
+	return b.buf[positions[0]-b.at:], positions
+}
+
+// BufferedValid reports whether the lines that r has in memory are known to be valid JSON, as Lines.Valid does.
+func (r *privateReader) BufferedValid() bool { return r.block.json }
+
 // Attach opens a log in the process of its writer.
 //
 // Deprecated: It exists for jlq's own packages, which no longer use it. Use [Open].
@@ -155,31 +183,3 @@ func (l *Log) AssumeLines(info vfs.Info, starts iter.Seq2[uint64, int64]) error 
 //
 // Deprecated: It exists for jlq's own packages, which no longer use it.
 func (l *Log) RecordLimit() int64 { return private.Of(l).RecordLimit() }
-
-type privateReader Reader
-
-// Bind implements [private.Of].
-func (*privateReader) Bind(r *Reader) *privateReader { return (*privateReader)(r) }
-
-// Extend consumes up to limit more records that are already in memory, and returns their number. It must follow a
-// successful Next, and does no I/O. lines holds the record that Next returned and then the consumed ones, with newlines
-// between them. It is valid until the next read.
-func (r *privateReader) Extend(limit int) (lines []byte, n int) {
-	b := &r.block
-	n = min(limit, b.n-r.i)
-	lines = b.buf[b.positions[r.i-1]-b.at : b.positions[r.i+n]-1-b.at]
-	r.i += n
-	r.next += uint64(n) * r.step
-	return lines, n
-}
-
-// Buffered returns the lines that r has in memory, starting with the record that Next has just returned. Line i is at
-// [positions[i], positions[i+1]) in its file. Both slices are valid until the next read.
-func (r *privateReader) Buffered() (lines []byte, positions []int64) {
-	b := &r.block
-	positions = b.positions[r.i-1 : b.n+1]
-	return b.buf[positions[0]-b.at:], positions
-}
-
-// BufferedValid reports whether the lines that r has in memory are known to be valid JSON, as Lines.Valid does.
-func (r *privateReader) BufferedValid() bool { return r.block.json }

@@ -1,17 +1,70 @@
 package reader
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"iter"
 	"math"
+	"math/bits"
+	"slices"
 	"sync"
 	"time"
 
 	"example.com/jlq/internal/base/idle"
+	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/record/codec"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/checksum"
+	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/segment"
 )
+
+// Record is one record of a log.
+//
+// Data is valid only until the next iteration, or the next call to a method of the
+// [Reader]. To keep it, use [Record.Clone], [Record.Decode] or Options.Retain.
+// Builds with the race detector overwrite expired data with 0xCC to expose mistakes.
+//
+// Data excludes the newline, has no spare capacity, and must not be modified. It
+// includes any carriage return or byte order mark.
+type Record struct {
+	Offset   uint64 // sequence number in the log, or UnknownOffset
+	Position int64  // byte position in the records file; negative on a cluster
+	Data     []byte
+}
+
+// Clone returns a copy of r that owns its Data.
+func (r Record) Clone() Record {
+	r.Data = bytes.Clone(r.Data)
+	return r
+}
+
+// Decode unmarshals Data as JSON into v. Nothing in v refers to Data. A leading byte
+// order mark is skipped. To decode a whole log, [Values] is faster.
+//
+// For an erased record, which is a line of spaces, the error matches [ErrErased]. Decode
+// sees only Data, so it reports the same for any other such line, as a repair leaves in
+// place of a lost record. [Values] and [Log.Get] tell the two apart.
+func (r Record) Decode(v any) error {
+	err := codec.Unmarshal(r.Data, v)
+	if err != nil && erasure.IsBlank(r.Data) {
+		return fmt.Errorf("%w (or is blank for another reason): %w", ErrErased, err)
+	}
+	return err
+}
+
+// UnknownOffset is the offset of a record in a plain file whose preceding lines were
+// not counted.
+const UnknownOffset = math.MaxUint64
+
+// Earliest is a start offset that means the first retained record. Unlike offset 0,
+// it remains valid after a trim. It is resolved when reading starts, and again if a
+// trim removes that record before it is read. A trim that removes unread records
+// later is still an error. Get, GetInto and Locate do not accept Earliest.
+const Earliest uint64 = 3 << 62 // far from any valid offset, even after an underflow
 
 // Reader is a cursor over a log. It is not safe for concurrent use. It needs no
 // Close: its resources are released when the log is closed or the Reader is garbage
@@ -49,25 +102,6 @@ type Reader struct {
 	ctx        context.Context
 }
 
-// init resets the Reader for a read of l, and keeps its buffers. c is the cursor that embeds r. When the read ends, c
-// is put back into pool.
-func (r *Reader) init(l *Log, c cursor, pool *sync.Pool, p purpose) {
-	*r = Reader{
-		log: l, cursor: c, pool: pool, purpose: p, buffers: r.buffers,
-		step: 1, limit: math.MaxUint64, skip: l.opts.skip(), onMismatch: l.opts.OnMismatch, ctx: l.ctx,
-	}
-}
-
-// recycle returns a pooled Reader to its pool, unless a large record has made its buffer too big to keep.
-func (r *Reader) recycle() {
-	r.endBlock()
-	r.cursor.reset()
-	r.log, r.ctx, r.block = nil, nil, block{}
-	if cap(r.buf) <= 4*blockBytes {
-		r.pool.Put(r.cursor)
-	}
-}
-
 // Reader returns a cursor at offset from, which may be [Earliest].
 func (l *Log) Reader(from uint64) *Reader {
 	r := l.source.newReader(forCursor)
@@ -75,12 +109,13 @@ func (l *Log) Reader(from uint64) *Reader {
 	return r
 }
 
-// Offset returns the offset of the next record, or [UnknownOffset].
-func (r *Reader) Offset() uint64 {
-	if r.begin() != nil {
-		return UnknownOffset
-	}
-	return r.next
+// Tail returns a Reader at the n-th record from the end, or at the first record if there are fewer. The end is determined
+// when the Reader is first used. If [Log.Uncounted] is true, the file is read backwards and the records have
+// [UnknownOffset].
+func (l *Log) Tail(n uint64) *Reader {
+	r := l.Reader(0)
+	r.tail = &n
+	return r
 }
 
 // Next returns the next record. At the end of the log it returns [io.EOF]; later
@@ -97,6 +132,14 @@ func (r *Reader) Next() (Record, error) {
 	r.i = i + 1
 	r.next = offset + r.step
 	return Record{offset, b.positions[i], b.data(i)}, nil
+}
+
+// Offset returns the offset of the next record, or [UnknownOffset].
+func (r *Reader) Offset() uint64 {
+	if r.begin() != nil {
+		return UnknownOffset
+	}
+	return r.next
 }
 
 // Records yields the records up to where the log ends at the start of the iteration.
@@ -185,14 +228,6 @@ func (r *Reader) Replaced() (bool, error) {
 	return err == nil && !info.Same(seg.RecInfo), ignoreMissing(err)
 }
 
-// While an editor saves a records file, the file is missing or too short. If the editor saved an
-// outdated version, the file stays too short until the writer restores it. A follower therefore
-// repeats a failed read saveRetries times, with pauses of saveRetry.
-const (
-	saveRetry   = 20 * time.Millisecond
-	saveRetries = 150 // for 3 seconds in all
-)
-
 // fill loads the next block. It returns io.EOF if there is nothing to read now. If a trim has removed
 // the first record before it was read, fill moves on to the new start. A follower also waits for an
 // editor to finish saving the file before it reports damage.
@@ -241,6 +276,14 @@ func (r *Reader) fill() error {
 	}
 }
 
+// While an editor saves a records file, the file is missing or too short. If the editor saved an
+// outdated version, the file stays too short until the writer restores it. A follower therefore
+// repeats a failed read saveRetries times, with pauses of saveRetry.
+const (
+	saveRetry   = 20 * time.Millisecond
+	saveRetries = 150 // for 3 seconds in all
+)
+
 // fillOnce drops the current block, and asks the cursor once for the next one.
 func (r *Reader) fillOnce() error {
 	r.endBlock()
@@ -264,3 +307,261 @@ func (r *Reader) noteBlock(offset uint64) {
 		r.log.warnOfUTF16()
 	}
 }
+
+// warnOfNUL raises a notice if r.block, the lines that were just read from the given offset, has records with a NUL
+// byte. It stays silent if the options ignore or reject such records, or if a checksum mismatch was reported for those
+// lines.
+func (r *Reader) warnOfNUL(offset uint64) {
+	b := &r.block
+	if b.nulFree || b.changed || r.onMismatch == MismatchIgnore || r.log.opts.RejectNUL {
+		return
+	}
+	lines := b.lines(0)
+	first := bytes.IndexByte(lines, 0)
+	if first < 0 {
+		return
+	}
+	from := offset + uint64(bytes.Count(lines[:first], newline))
+	to := offset + uint64(bytes.Count(lines[:bytes.LastIndexByte(lines, 0)], newline)) + 1
+	err := &segment.CorruptError{Path: r.log.loc.String(), Offset: from, Records: to - from, Position: -1, Err: jsonl.ErrNUL}
+	r.log.notify(Notice{Code: notice.NULByte, From: from, To: to, AffectsResult: true, Err: err})
+}
+
+// warnOfUTF16 raises the notice for a plain file that has lines in UTF-16. Its offsets and positions refer to
+// the stored bytes, so it cannot be converted as a stream is.
+func (l *Log) warnOfUTF16() {
+	l.notify(*notice.Newf(notice.InputAmbiguous, l.displayName(), "some lines are in UTF-16, and are not read correctly; to convert them, pipe the file to jlq"))
+}
+
+// startAt sets the offset of the next record, which may be Earliest.
+func (r *Reader) startAt(from uint64) {
+	r.next, r.floating = from, r.clamp
+	if from == Earliest {
+		r.next, r.floating = 0, true
+	}
+}
+
+// begin finds the offset at which r starts, if the caller asked for Earliest or used Log.Tail instead of giving an offset.
+func (r *Reader) begin() error {
+	if r.tail == nil && r.floating && !r.bounded {
+		return r.cursor.floatToStart()
+	}
+	return r.resolveTail()
+}
+
+func (r *Reader) floatToStart() error {
+	start, _, err := r.log.source.watermark()
+	if err != nil && !isMissingSegment(err) {
+		return err
+	}
+	r.floatTo(start)
+	return nil
+}
+
+// floatTo moves the Reader forward to start, the first retained offset, if it has read nothing yet and its caller
+// accepts a later start, as one that asked for Earliest does.
+func (r *Reader) floatTo(start uint64) {
+	if r.floating && r.next < start {
+		r.next = start
+		r.cursor.releaseSegment()
+	}
+}
+
+// resolveTail moves a Reader that Tail has made to its first record. It does nothing after the first success.
+func (r *Reader) resolveTail() error {
+	if r.tail == nil {
+		return nil
+	}
+	err := r.cursor.seekTail(*r.tail)
+	if err == nil {
+		r.tail = nil
+	}
+	return err
+}
+
+func (r *Reader) seekTail(n uint64) error {
+	start, next, err := r.log.Bounds(r.ctx)
+	if err == nil {
+		r.next = next - min(n, next-min(start, next))
+		r.floating = n > 0
+	}
+	return err
+}
+
+// cursor is the part of a [Reader] that depends on the source. Each implementation embeds the
+// Reader, which the comments below call r. The methods are called at most once per block, never per record.
+type cursor interface {
+	// forward loads the block that starts at offset r.next. It returns io.EOF if there is none.
+	forward() error
+	// backward loads the block that ends before offset r.next. It returns io.EOF if there is none.
+	backward() error
+	// mayBeSaving reports whether an editor that is saving the file could have caused an error of forward.
+	mayBeSaving(err error) bool
+	// current returns the open segment that the cursor is in, or nil.
+	current() *openSegment
+
+	// seek tells the cursor that r.next has jumped to another offset.
+	seek()
+	// skipped tells the cursor that r.next is about to move past the unreadable records in r.bad.
+	skipped(backward bool) error
+	// releaseSegment makes the next read look up the segment of r.next again.
+	releaseSegment()
+	// reset drops the references to the log before the cursor returns to its pool.
+	reset()
+
+	// Reader implements the remaining methods by asking the source for the offset at which the log ends. plainCursor
+	// overrides them, because it would have to count the lines of its file to learn that offset.
+
+	// limitTo ends the read at offset to or at the current end of the log, whichever is lower.
+	limitTo(to uint64) error
+	// unlimit removes the end that limitTo has set.
+	unlimit()
+	// floatToStart moves a Reader that has read nothing yet past any records that were trimmed.
+	floatToStart() error
+	// seekTail moves to the n-th record from the end.
+	seekTail(n uint64) error
+	// startBack moves to offset before, or to the end of the log if that is lower, for reading
+	// backwards. r.next is then the offset after the next record, and r.i the number of
+	// lines left in the block.
+	startBack(before uint64) error
+}
+
+// purpose holds the settings that depend on what a [Reader] is made for. It is fixed when the
+// Reader is made, and is one of the values below.
+type purpose struct {
+	// pointRead loads a single record. It keeps the segment open after the read, because the caller asks
+	// which file held the record. Unlike other reads, it does not keep the checksum file open.
+	pointRead bool
+
+	// reusesChecks skips the checksum of a record that an earlier Get has compared, and saves the
+	// result of each new comparison.
+	reusesChecks bool
+
+	// expectsMore reads many checksums at once, and memory-maps a segment that is scanned repeatedly.
+	expectsMore bool
+
+	// checksHistory fails the read if the log was replaced or restored since the previous block.
+	// Only a Reader that can pause for any length of time needs that.
+	checksHistory bool
+
+	// waitsAtEnd keeps the buffers small, because an idle follower holds on to them. It also ignores
+	// an unterminated last line, which the writer may still extend.
+	waitsAtEnd bool
+
+	// unpooled leaves the Reader to the garbage collector, because its caller never closes it.
+	unpooled bool
+}
+
+var (
+	forGet             = purpose{pointRead: true, reusesChecks: true}   // Get
+	forLookup          = purpose{pointRead: true}                       // one record, without relying on earlier checks
+	forScan            = purpose{expectsMore: true}                     // Records, Range, Blocks, Pieces and Pull
+	forBackwardOrBrief = purpose{}                                      // backward reads, and brief internal ones
+	forCursor          = purpose{checksHistory: true, unpooled: true}   // Log.Reader and Log.Tail
+	forFollow          = purpose{checksHistory: true, waitsAtEnd: true} // Follow
+)
+
+// newCursor returns a cursor from pool, or a new one if the pool is empty or p.unpooled is set.
+func newCursor[C any](pool *sync.Pool, p purpose) *C {
+	if !p.unpooled {
+		if c, ok := pool.Get().(*C); ok {
+			return c
+		}
+	}
+	return new(C)
+}
+
+// init resets the Reader for a read of l, and keeps its buffers. c is the cursor that embeds r. When the read ends, c
+// is put back into pool.
+func (r *Reader) init(l *Log, c cursor, pool *sync.Pool, p purpose) {
+	*r = Reader{
+		log: l, cursor: c, pool: pool, purpose: p, buffers: r.buffers,
+		step: 1, limit: math.MaxUint64, skip: l.opts.skip(), onMismatch: l.opts.OnMismatch, ctx: l.ctx,
+	}
+}
+
+// recycle returns a pooled Reader to its pool, unless a large record has made its buffer too big to keep.
+func (r *Reader) recycle() {
+	r.endBlock()
+	r.cursor.reset()
+	r.log, r.ctx, r.block = nil, nil, block{}
+	if cap(r.buf) <= 4*blockBytes {
+		r.pool.Put(r.cursor)
+	}
+}
+
+// buffers is the memory of one Reader. A pooled Reader keeps it for its next use.
+type buffers struct {
+	buf       []byte
+	positions []int64
+}
+
+// cacheLine is the alignment that the kernel's copy needs. On some processors the copy takes
+// several times as long if source and destination are at different offsets in a cache line.
+const cacheLine = 64
+
+// bytes returns a buffer of n bytes, aligned in a cache line like the file's data at position. If fresh is set, the
+// buffer is newly allocated and never reused.
+func (b *buffers) bytes(n int, position int64, fresh bool) []byte {
+	skew := int(position % cacheLine)
+	n += skew
+	if fresh {
+		return make([]byte, n)[skew:]
+	}
+	if cap(b.buf) < n || cap(b.buf) > 4*blockBytes && n <= blockBytes+overlapBytes {
+		b.buf = make([]byte, n, roomFor(n))
+	}
+	return b.buf[skew:n]
+}
+
+// roomFor returns the capacity to allocate for a buffer of n bytes. It rounds up, so that blocks of slowly
+// growing size do not each allocate.
+func roomFor(n int) int {
+	if n >= blockBytes {
+		return max(n, blockBytes+overlapBytes)
+	}
+	if n >= checksum.BlockBytes && n < checksum.BlockBytes*9/8 {
+		return checksum.BlockBytes * 9 / 8 // Little is added here, because a merge of many logs holds one such buffer for each.
+	}
+	return 1 << bits.Len(uint(n))
+}
+
+// positionBuffer returns a buffer for n positions.
+func (b *buffers) positionBuffer(n int) []int64 {
+	if cap(b.positions) < n {
+		b.positions = make([]int64, 1<<bits.Len(uint(n)))
+	}
+	return b.positions[:n]
+}
+
+// grown returns s with length n. It does not keep the contents if it has to allocate.
+func grown[E any](s []E, n int) []E { return slices.Grow(s[:0], n)[:n] }
+
+// endBlock drops the current block. If the debugging constant invariants is true, the block's memory is overwritten and
+// never reused, so that a caller that kept a slice notices.
+func (r *Reader) endBlock() {
+	if invariants && r.log != nil && !r.log.opts.Retain {
+		poison(r.buf[:cap(r.buf)])
+		r.buf = nil
+	}
+	r.block.n, r.i = 0, 0
+}
+
+// poisonLine overwrites line i if the debugging constant invariants is true, so that a caller that kept the record too
+// long notices.
+func (r *Reader) poisonLine(i int) {
+	if invariants && i >= 0 && i < r.block.n && !r.log.opts.Retain {
+		poison(r.block.data(i))
+	}
+}
+
+func poison(p []byte) {
+	for len(p) > 0 {
+		p = p[copy(p, poisonBytes):]
+	}
+}
+
+// poisonBytes is copied over the data of records that the caller may no longer use, if the debugging constant
+// invariants is true. The slice is long so that few copies are needed: the race detector adds the same cost to each
+// copy, whatever its size.
+var poisonBytes = bytes.Repeat([]byte{0xCC}, 4<<10)
