@@ -14,22 +14,11 @@ import (
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/segment"
 )
-
-const (
-	recordsName = "00000000000000000000.jsonl"
-	indexName   = "00000000000000000000.index"
-)
-
-// setEntry overwrites one entry of an index.
-func setEntry(idx []byte, i int, position int64) []byte {
-	idx = bytes.Clone(idx)
-	copy(idx[8*i:], index.AppendEntry(nil, position))
-	return idx
-}
 
 // damage is a partition of 100 records, a part of which is not what it was.
 type damage struct {
@@ -523,87 +512,92 @@ func requireSystem(t *testing.T, err error) {
 	require.False(t, corrupt, "%v", err)
 }
 
-// TestSkipLarge: what is larger than may be read is passed over in any direction, and
-// has its place among the pieces, whether there is an index or not. Damage is none of
-// that.
-func TestSkipLarge(t *testing.T) {
-	records := []string{`{"n":0}`, `"` + strings.Repeat("x", 99) + `"`, `{"n":2}`, `"` + strings.Repeat("y", 99) + `"`, `{"n":4}`}
-	for _, indexed := range []bool{true, false} {
-		d, name := osDisk(t), ""
-		if indexed {
-			d.write(t, recordsName, text(records...))
-			d.write(t, indexName, entries(text(records...)))
-		} else {
-			name = "bare.jsonl"
-			d.write(t, name, text(records...))
-		}
-		var told []uint64
-		log := d.open(t, name, Options{MaxRecordBytes: 50, SkipLarge: func(d Damage) error {
-			told = append(told, d.Offset)
-			return nil
-		}})
-		var got []uint64
-		for rec, err := range log.Records(0) {
-			require.NoError(t, err)
-			got = append(got, rec.Offset)
-		}
-		require.Equal(t, []uint64{0, 2, 4}, got)
-		require.Equal(t, []uint64{1, 3}, told)
-		got, told = nil, nil
-		for rec, err := range log.Backward(UnknownOffset) {
-			require.NoError(t, err)
-			got = append(got, rec.Offset)
-		}
-		require.Equal(t, []uint64{4, 2, 0}, got)
-		require.Equal(t, []uint64{3, 1}, told)
-		told = nil
-		require.Equal(t, "0 !1 2 !3 4", placesOf(t, log))
-		require.Empty(t, told)
+// A check of a damaged record would make a saved position look like one of another history.
+func TestDamagedRecordHasNoCheck(t *testing.T) {
+	require.NotEmpty(t, checkOfStored([]byte(`{"n":1}`)))
+	for _, record := range []string{"", "       ", "\x00\x00\x00\x00:1}"} {
+		require.Empty(t, checkOfStored([]byte(record)), "%q", record)
 	}
 }
 
-// TestSkipLargeOnly: damage ends the range all the same.
-func TestSkipLargeOnly(t *testing.T) {
-	d := osDisk(t)
-	d.write(t, recordsName, text("0", "1", "2"))
-	d.write(t, indexName, entries(text("0", "11", "2")))
-	log := d.open(t, "", Options{SkipLarge: func(Damage) error { return nil }})
-	for _, err := range log.Records(0) {
-		if err != nil {
-			require.ErrorIs(t, err, segment.ErrIndexMismatch)
-			return
-		}
+// FuzzLog opens arbitrary bytes as records and index, in a partition and as a
+// plain file. Nothing panics, no record has a newline in it or is not a whole
+// line of the file, and every error is of a kind that callers know.
+func FuzzLog(f *testing.F) {
+	for _, records := range [][]string{nil, {""}, {"a"}, numbered(0, 20), {"\xef\xbb\xbf{}", "", "\r"}} {
+		f.Add(text(records...), entries(text(records...)))
+		f.Add(text(records...), entries(text(records...))[:8])
 	}
-	t.Fatal("it was passed over")
+	f.Add([]byte("a\nb\n{}"), setEntry(entries(text("a", "b")), 1, 3))
+	f.Add([]byte("a\nb\n"), setEntry(entries(text("a", "b")), 2, 1<<40))
+	f.Fuzz(func(t *testing.T, records, idx []byte) {
+		mem := vfstest.NewMem()
+		if err := mem.Mkdir("/log", 0o700); err != nil {
+			t.Fatal(err)
+		}
+		d := disk{mem, "/log"}
+		d.write(t, recordsName, records)
+		d.write(t, indexName, idx)
+		d.write(t, "app.jsonl", records)
+		d.write(t, "app.jsonl.index", idx)
+		checkAny(t, d.open(t, "", Options{MaxRecordBytes: 1 << 10}), records)
+		checkAny(t, d.open(t, "app.jsonl", Options{MaxRecordBytes: 1 << 10}), records)
+	})
 }
 
-// placesOf are the offsets that Pieces come to, those of large records with a mark. It
-// leaves the range once at a record and once at a large one, too.
-func placesOf(t *testing.T, log *Log) string {
-	t.Helper()
-	var places []string
-	for piece := range log.Pieces(t.Context(), 0, 5) {
-		for lines, err := range piece {
-			require.NoError(t, err)
-			if lines.Large != nil {
-				require.ErrorIs(t, lines.Large.Err, jsonl.ErrTooLarge)
-				require.Empty(t, lines.Data)
-				places = append(places, fmt.Sprintf("!%d", lines.First))
-			}
-			for i := range lines.Count {
-				places = append(places, fmt.Sprint(lines.First+uint64(i)))
-			}
+// checkAny reads a log in all directions.
+func checkAny(t *testing.T, log *Log, records []byte) {
+	r := log.Reader(0)
+	for range 200 {
+		rec, err := r.Next()
+		if err == io.EOF {
+			break
 		}
-	}
-	for _, err := range log.Blocks(0, 5) {
-		require.NoError(t, err)
-		break
-	}
-	for lines, err := range log.Blocks(0, 5) {
-		require.NoError(t, err)
-		if lines.Large != nil {
+		checkOne(t, records, rec, err)
+		if err != nil && r.Skip() != nil {
 			break
 		}
 	}
-	return strings.Join(places, " ")
+	for _, seq := range []func(func(Record, error) bool){
+		log.Records(0), log.Range(1, 50), log.Backward(UnknownOffset), log.Tail(5).Records(),
+	} {
+		for rec, err := range seq {
+			checkOne(t, records, rec, err)
+		}
+	}
+	for offset := range uint64(5) {
+		data, err := log.Get(offset)
+		if err == nil && bytes.IndexByte(data, '\n') >= 0 {
+			t.Fatalf("record %d is %q", offset, data)
+		}
+		checkKind(t, err)
+	}
+	_, _, err := log.Bounds(t.Context())
+	checkKind(t, err)
+	_, err = log.OffsetAt(t.Context(), epoch, "")
+	checkKind(t, err)
+}
+
+func checkOne(t *testing.T, records []byte, rec Record, err error) {
+	if err != nil {
+		checkKind(t, err)
+		return
+	}
+	end := rec.Position + int64(len(rec.Data))
+	switch {
+	case bytes.IndexByte(rec.Data, '\n') >= 0, len(rec.Data) != cap(rec.Data),
+		rec.Position < 0, end > int64(len(records)),
+		string(records[rec.Position:end]) != string(rec.Data),
+		rec.Position > 0 && records[rec.Position-1] != '\n',
+		end < int64(len(records)) && records[end] != '\n':
+		t.Fatalf("record %d at %d is %q", rec.Offset, rec.Position, rec.Data)
+	}
+}
+
+func checkKind(t *testing.T, err error) {
+	_, outside := errors.AsType[*segment.RangeError](err)
+	_, corrupt := errors.AsType[*segment.CorruptError](err)
+	if err != nil && !outside && !corrupt && !errors.Is(err, jsonl.ErrTooLarge) && !errors.Is(err, ErrNoTime) {
+		t.Fatalf("%T: %v", err, err)
+	}
 }

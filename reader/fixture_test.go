@@ -3,6 +3,7 @@ package reader
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"iter"
@@ -11,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -497,3 +499,49 @@ func readFollow(t testing.TB, log *Log, f *fixture) (got []kept) {
 	}
 	return got
 }
+
+const (
+	recordsName = "00000000000000000000.jsonl"
+	indexName   = "00000000000000000000.index"
+)
+
+// setEntry overwrites one entry of an index.
+func setEntry(idx []byte, i int, position int64) []byte {
+	idx = bytes.Clone(idx)
+	copy(idx[8*i:], index.AppendEntry(nil, position))
+	return idx
+}
+
+func requireRange(t testing.TB, err error, offset, start, next uint64) {
+	t.Helper()
+	e, ok := errors.AsType[*segment.RangeError](err)
+	require.True(t, ok, "%v", err)
+	require.Equal(t, fmt.Sprint(offset, start, next), fmt.Sprint(e.Offset, e.Start, e.Next))
+}
+
+func requireCorrupt(t testing.TB, err, target error, offset uint64) *segment.CorruptError {
+	t.Helper()
+	e, ok := errors.AsType[*segment.CorruptError](err)
+	require.True(t, ok, "%v", err)
+	require.ErrorIs(t, err, target)
+	require.Equal(t, offset, e.Offset, "%v", err)
+	return e
+}
+
+var errDisk = errors.New("input/output error")
+
+// faults makes reading one file fail.
+type faults struct{ file atomic.Value }
+
+func (f *faults) over(fsys vfs.FS) vfs.FS {
+	f.file.Store("")
+	return vfstest.NewFault(fsys, func(op vfstest.Op) error {
+		if name := f.file.Load().(string); name != "" && op.Kind == vfstest.OpReadAt && filepath.Base(op.Path) == name {
+			return errDisk
+		}
+		return nil
+	})
+}
+
+// failReads names the file; "" for none.
+func (f *faults) failReads(name string) { f.file.Store(name) }

@@ -5,10 +5,13 @@ import (
 	"fmt"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/segment"
 )
@@ -197,28 +200,34 @@ func TestGetAllocations(t *testing.T) {
 	}
 }
 
-// TestScanAllocations reads sequences with a number of allocations that does
-// not depend on their length.
-func TestScanAllocations(t *testing.T) {
-	testplan.From(t, testplan.CI)
-	if invariants {
-		t.Skip("memory is not used again in this build")
-	}
-	d := osDisk(t)
-	d.pair(t, 0, text(numbered(0, 50_000)...))
-	d.write(t, "app.jsonl", text(numbered(0, 50_000)...))
-	for _, name := range []string{"", "app.jsonl"} {
-		log := d.open(t, name, Options{})
-		scan := func() {
-			n := 0
-			for _, err := range log.Records(0) {
-				if err == nil {
-					n++
-				}
+func TestPlainGetMakesThreeCalls(t *testing.T) {
+	testplan.NeedUnix(t, "it counts Unix system calls")
+	defer func(tick time.Duration) { vfs.TimestampTick = tick }(vfs.TimestampTick)
+	vfs.TimestampTick = -1 << 62 // No file counts as recently changed, although the simulated clock is decades behind.
+	for name, change := range map[string]func(disk){
+		"rotated":   func(d disk) { d.rename(t, "app.log", text("1", "2", "333", "444")) },
+		"rewritten": func(d disk) { d.write(t, "app.log", text("1", "2", "333")) },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			calls, data := 0, text("111", "222", "333")
+			d := disk{vfstest.NewFault(vfs.OS, func(vfstest.Op) error {
+				calls++
+				return nil
+			}), t.TempDir()}
+			d.write(t, "app.log", data)
+			d.write(t, "app.log.index", entries(data))
+			log := d.open(t, "app.log", Options{})
+			get := func() string {
+				calls = 0
+				got, err := log.Get(1)
+				require.NoError(t, err, name)
+				return string(got)
 			}
-			require.Equal(t, 50_000, n)
-		}
-		scan()
-		require.Less(t, testing.AllocsPerRun(5, scan), 60.0)
+			require.Equal(t, "222", get())
+			require.Equal(t, "222", get())
+			require.Equal(t, 3, calls)
+			change(d)
+			require.Equal(t, "2", get(), name)
+		})
 	}
 }

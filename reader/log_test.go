@@ -6,19 +6,21 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"iter"
 	"log/slog"
-	"os"
 	"path/filepath"
-	"runtime"
+	"slices"
+	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -163,150 +165,6 @@ func TestCloseWhileReading(t *testing.T) {
 	wg.Wait()
 }
 
-// TestReaderAbandoned lets the garbage collector release what a Reader held
-// that nobody uses any more.
-func TestReaderAbandoned(t *testing.T) {
-	d := osDisk(t)
-	d.pair(t, 0, text("a"))
-	log := d.open(t, "", Options{})
-	for range 10 {
-		_, err := log.Reader(0).Next()
-		require.NoError(t, err)
-	}
-	seg := log.source.files().layout.Load().last().seg.Load()
-	require.Eventually(t, func() bool {
-		runtime.GC()
-		return seg.refs.Load() == 1
-	}, patience, 5*time.Millisecond)
-}
-
-// TestReplacedIsReleased closes the files that were replaced when their last
-// reader is done.
-func TestReplacedIsReleased(t *testing.T) {
-	d := osDisk(t)
-	d.write(t, "app.jsonl", text("old 0", "old 1"))
-	log := d.open(t, "app.jsonl", Options{})
-	for rec, err := range log.Records(0) {
-		require.NoError(t, err)
-		require.Equal(t, []string{"old 0", "old 1"}[rec.Offset], string(rec.Data))
-		if rec.Offset == 0 {
-			d.rename(t, "app.jsonl", text("new"))
-			require.Equal(t, "new", collect(t, log.Records(0))[0].data)
-			require.Len(t, openFiles.appendSegments(nil, log.source.files().fileSet), 2)
-		}
-	}
-	require.Len(t, openFiles.appendSegments(nil, log.source.files().fileSet), 1)
-}
-
-// TestInfo describes the files.
-func TestInfo(t *testing.T) {
-	d := osDisk(t)
-	hundreds(t, d, 100, 200)
-	info := d.open(t, "", Options{}).Info()
-	size := int64(len(text(numbered(200, 100)...)))
-	require.Equal(t, []string{d.path("00000000000000000100.jsonl"), d.path("00000000000000000200.jsonl")}, info.Paths)
-	require.WithinDuration(t, time.Now(), info.Segments[1].ModTime, time.Minute)
-	require.Equal(t, info.Segments[1].ModTime, info.Segments[1].LastAppend)
-	info.Segments[1].ModTime, info.Segments[1].LastAppend = time.Time{}, time.Time{}
-	require.Equal(t, SegmentInfo{
-		Base: 200, Records: info.Paths[1], Index: d.path("00000000000000000200.index"), Bytes: size, IndexBytes: 8 * 101, Count: 100,
-	}, info.Segments[1])
-	require.EqualValues(t, 100, info.Start)
-	require.True(t, info.HasIndex)
-	require.False(t, info.Bare || info.BOM)
-
-	d.write(t, "app.jsonl", text("\xef\xbb\xbf{}"))
-	d.write(t, "app.jsonl.index", []byte("foreign index\n bytes that fit nothing"))
-	info = d.open(t, "app.jsonl", Options{}).Info()
-	require.True(t, info.Bare && info.BOM)
-	require.False(t, info.HasIndex)
-	require.Zero(t, info.Segments[0].Count)
-	require.Equal(t, "app.jsonl", filepath.Base(info.Segments[0].Records))
-}
-
-// TestBehind counts whole lines that lie behind the index.
-func TestBehind(t *testing.T) {
-	disks(t, func(t *testing.T, d disk) {
-		hundreds(t, d, 0, 100)
-		name := "00000000000000000100.jsonl"
-		log := d.open(t, "", Options{})
-		for _, c := range []struct {
-			add   string
-			lines uint64
-			size  int64
-		}{
-			{"", 0, 0}, {"frag", 0, 0}, {"ment\n", 1, 9}, {"x\n\ny", 3, 12},
-		} {
-			d.append(t, name, []byte(c.add))
-			lines, size, err := log.Behind()
-			require.NoError(t, err)
-			require.Equal(t, c.lines, lines)
-			require.Equal(t, c.size, size)
-		}
-		d.write(t, segment.PairAt("", 100).Index, nil)
-		lines, _, err := log.Behind()
-		require.NoError(t, err)
-		require.EqualValues(t, 103, lines)
-	})
-}
-
-// TestBehindWriter does not count what a writer is about to publish.
-func TestBehindWriter(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		d := osDisk(t)
-		w := newFakeWriter(t, d, 0, 10)
-		log := d.open(t, "", Options{})
-		w.add(5, written)
-		time.AfterFunc(settle/4, w.publish)
-		lines, size, err := log.Behind()
-		require.NoError(t, err)
-		require.Zero(t, lines)
-		require.Zero(t, size)
-	})
-}
-
-// TestWriteToError returns the writer's error as it is.
-func TestWriteToError(t *testing.T) {
-	d := osDisk(t)
-	d.pair(t, 0, text(numbered(0, 10_000)...))
-	log := d.open(t, "", Options{})
-	out, err := os.OpenFile(os.DevNull, os.O_RDONLY, 0)
-	require.NoError(t, err)
-	defer out.Close()
-	n, err := log.Reader(0).WriteTo(out)
-	require.Zero(t, n)
-	_, isPath := errors.AsType[*fs.PathError](err)
-	require.True(t, isPath, "%v", err)
-	_, err = log.Reader(0).WriteTo(shortWriter{})
-	require.Equal(t, io.ErrShortWrite, err)
-}
-
-type shortWriter struct{}
-
-func (shortWriter) Write(p []byte) (int, error) { return len(p) / 2, nil }
-
-// TestReaderRecords moves the Reader, also where the loop is left.
-func TestReaderRecords(t *testing.T) {
-	d := osDisk(t)
-	d.pair(t, 0, text(numbered(0, 10)...))
-	r := d.open(t, "", Options{}).Reader(2)
-	for rec, err := range r.Records() {
-		require.NoError(t, err)
-		if rec.Offset == 4 {
-			break
-		}
-	}
-	require.EqualValues(t, 5, r.Offset())
-	require.Len(t, collect(t, r.Records()), 5)
-	require.Empty(t, collect(t, r.Records()))
-	require.NoError(t, r.Seek(9))
-	var b bytes.Buffer
-	n, err := r.WriteTo(&b)
-	require.NoError(t, err)
-	require.EqualValues(t, b.Len(), n)
-	require.Equal(t, numbered(9, 1)[0]+"\n", b.String())
-}
-
 // TestRefresh takes in what a caller knows to have changed.
 func TestRefresh(t *testing.T) {
 	d := osDisk(t)
@@ -318,4 +176,123 @@ func TestRefresh(t *testing.T) {
 	require.Equal(t, segment.LocalLog{Path: d.dir}, private.Of(log).Local())
 	_, _, err := log.Bounds(context.Background())
 	require.NoError(t, err)
+}
+
+// firstOf returns the first element of a sequence.
+func firstOf[T any](seq iter.Seq2[T, error]) (v T, err error) {
+	for v, err := range seq {
+		return v, err
+	}
+	return v, errors.New("the sequence is empty")
+}
+
+func TestViewHasOwnPolicy(t *testing.T) {
+	d := osDisk(t)
+	d.pair(t, 0, text("a", "b\x00b", "c"))
+	log := d.open(t, "", Options{})
+	var skipped []uint64
+	view := log.View(t.Context(), ViewOptions{RejectNUL: true, Skip: func(d Damage) error {
+		skipped = append(skipped, d.Offset)
+		return nil
+	}})
+	require.Len(t, collect(t, view.Records(0)), 2)
+	require.NoError(t, view.Close())
+	require.Len(t, collect(t, log.Records(0)), 3)
+	require.Equal(t, []uint64{1}, skipped)
+
+	// The mapping is shared, but the policy is not.
+	for range 2 * missesBeforeMap {
+		_, err := log.Get(1)
+		require.NoError(t, err)
+	}
+	_, err := view.Get(1)
+	require.ErrorIs(t, err, jsonl.ErrNUL)
+	require.EqualValues(t, 1, view.Stats().Opens)
+}
+
+func TestViewStops(t *testing.T) {
+	d := osDisk(t)
+	path := d.write(t, "app.jsonl", text("a", "b"))
+	log, err := Open(path, nil)
+	require.NoError(t, err)
+	ctx, cancel := context.WithCancelCause(t.Context())
+	defer cancel(nil)
+	view, cause := log.View(ctx, ViewOptions{}), errors.New("stop")
+	for _, err = range view.Follow(t.Context(), 1) {
+		cancel(cause)
+	}
+	require.ErrorIs(t, err, cause)
+	_, err = view.Get(1)
+	require.ErrorIs(t, err, cause)
+	_, err = firstOf(view.Blocks(1, 2))
+	require.ErrorIs(t, err, cause)
+	require.Len(t, collect(t, log.Records(0)), 2)
+
+	view = log.View(t.Context(), ViewOptions{})
+	require.NoError(t, log.Close())
+	_, err = view.Get(0)
+	require.ErrorIs(t, err, ErrClosed)
+}
+
+// The log starts at 100, and is trimmed to 200 just as segment 100 is being opened.
+func TestEarliestRacesWithTrim(t *testing.T) {
+	offset := func(rec Record, err error) (uint64, error) { return rec.Offset, err }
+	for name, first := range map[string]func(*Log) (uint64, error){
+		"Records": func(l *Log) (uint64, error) { return offset(firstOf(l.Records(Earliest))) },
+		"Range":   func(l *Log) (uint64, error) { return offset(firstOf(l.Range(150, 250))) },
+		"Follow":  func(l *Log) (uint64, error) { return offset(firstOf(l.Follow(t.Context(), Earliest))) },
+		"Reader":  func(l *Log) (uint64, error) { return offset(l.Reader(Earliest).Next()) },
+		"Tail":    func(l *Log) (uint64, error) { return offset(l.Tail(1000).Next()) },
+		"Seek": func(l *Log) (uint64, error) {
+			r := l.Reader(300)
+			require.NoError(t, r.Seek(Earliest))
+			require.EqualValues(t, 100, r.Offset())
+			return offset(firstOf(r.Records()))
+		},
+		"Pull": func(l *Log) (uint64, error) {
+			p := l.Pull(Earliest, 250)
+			defer p.Close()
+			return offset(p.Next())
+		},
+		"Blocks": func(l *Log) (uint64, error) {
+			lines, err := firstOf(l.Blocks(Earliest, 250))
+			return lines.First, err
+		},
+	} {
+		d := disk{vfstest.NewMem(), "/log"}
+		require.NoError(t, d.fs.Mkdir(d.dir, 0o700))
+		hundreds(t, d, 100, 200, 300)
+		d.write(t, filename.Partition, meta(100, 300))
+		trim := sync.OnceFunc(func() { drop(t, d, 200, 300, 100) })
+		log := disk{vfstest.NewFault(d.fs, func(op vfstest.Op) error {
+			if op.Kind == vfstest.OpOpen && strings.HasSuffix(op.Path, "100.jsonl") {
+				trim()
+			}
+			return nil
+		}), d.dir}.open(t, "", Options{})
+		got, err := first(log)
+		require.NoError(t, err, name)
+		require.EqualValues(t, 200, got, name)
+		_, err = firstOf(log.Records(0))
+		requireRange(t, err, 0, 200, 400)
+	}
+}
+
+// A trim shortens a scan that has not started and fails one that has.
+func TestEarliestLeavesNoGap(t *testing.T) {
+	d := osDisk(t)
+	hundreds(t, d, 0, 100, 200)
+	log := d.open(t, "", Options{})
+	pieces := slices.Collect(log.Pieces(t.Context(), Earliest, 300))
+	started := log.Reader(Earliest)
+	_, err := started.Next()
+	drop(t, d, 200, 200, 0, 100)
+	require.NoError(t, log.Refresh())
+	for err == nil {
+		_, err = started.Next()
+	}
+	requireRange(t, err, 100, 200, 300)
+	require.Empty(t, linesOf(t, pieces[1]))
+	require.Empty(t, linesOf(t, pieces[0]))
+	require.Len(t, linesOf(t, pieces[2]), 100)
 }

@@ -156,3 +156,44 @@ func TestIndexAfterLastSegment(t *testing.T) {
 		})
 	}
 }
+
+// TestBehind counts whole lines that lie behind the index.
+func TestBehind(t *testing.T) {
+	disks(t, func(t *testing.T, d disk) {
+		hundreds(t, d, 0, 100)
+		name := "00000000000000000100.jsonl"
+		log := d.open(t, "", Options{})
+		for _, c := range []struct {
+			add   string
+			lines uint64
+			size  int64
+		}{
+			{"", 0, 0}, {"frag", 0, 0}, {"ment\n", 1, 9}, {"x\n\ny", 3, 12},
+		} {
+			d.append(t, name, []byte(c.add))
+			lines, size, err := log.Behind()
+			require.NoError(t, err)
+			require.Equal(t, c.lines, lines)
+			require.Equal(t, c.size, size)
+		}
+		d.write(t, segment.PairAt("", 100).Index, nil)
+		lines, _, err := log.Behind()
+		require.NoError(t, err)
+		require.EqualValues(t, 103, lines)
+	})
+}
+
+// TestBehindWriter does not count what a writer is about to publish.
+func TestBehindWriter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := osDisk(t)
+		w := newFakeWriter(t, d, 0, 10)
+		log := d.open(t, "", Options{})
+		w.add(5, written)
+		time.AfterFunc(settle/4, w.publish)
+		lines, size, err := log.Behind()
+		require.NoError(t, err)
+		require.Zero(t, lines)
+		require.Zero(t, size)
+	})
+}

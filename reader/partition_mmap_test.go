@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -11,6 +13,152 @@ import (
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/segment"
 )
+
+// inMemory is a mapping of bytes.
+type inMemory struct{ *bytes.Reader }
+
+func (m inMemory) Copy(p []byte, off int64) (int, error) { return m.ReadAt(p, off) }
+
+func (m inMemory) At(off int64) byte {
+	var b [1]byte
+	m.ReadAt(b[:], off)
+	return b[0]
+}
+
+func (m inMemory) Len() int64 { return m.Size() }
+
+func (m inMemory) Info() vfs.Info { return vfs.Info{} }
+
+// TestMappedProof: so is a record that is read from a mapping.
+func TestMappedProof(t *testing.T) {
+	for name, c := range map[string]struct {
+		recs  string
+		idx   []int64
+		limit int64
+		good  bool
+	}{
+		"first record":        {"ab\ncd\n", []int64{0, 3}, 10, true},
+		"second record":       {"ab\ncd\n", []int64{3, 6}, 10, true},
+		"no newline before":   {"abxcd\n", []int64{3, 6}, 10, false},
+		"no newline at end":   {"ab\ncdx", []int64{3, 6}, 10, false},
+		"a newline within":    {"ab\nc\n\n", []int64{3, 6}, 10, false},
+		"entries that equal":  {"ab\ncd\n", []int64{3, 3}, 10, false},
+		"beyond the file":     {"ab\ncd\n", []int64{3, 9}, 10, false},
+		"larger than allowed": {"ab\ncdefgh\n", []int64{3, 10}, 5, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var idx []byte
+			for _, post := range c.idx {
+				idx = append(idx, 0, 0, 0, 0, 0, 0, 0, byte(post))
+			}
+			m := &mapping{idx: inMemory{bytes.NewReader(idx)}, rec: inMemory{bytes.NewReader([]byte(c.recs))}, count: 1, limit: c.limit}
+			_, ok := m.get(nil, 0, false)
+			require.Equal(t, c.good, ok)
+		})
+	}
+}
+
+// TestMapReplaced: what is mapped by name is used only where it is what the
+// TestMapReplaced has open.
+func TestMapReplaced(t *testing.T) {
+	records := text(numbered(0, 100)...)
+	for _, which := range []string{"index", "records"} {
+		d := osDisk(t)
+		d.pair(t, 0, records)
+		log := d.open(t, "", Options{})
+		if _, ok := d.fs.(vfs.Mapper); !ok {
+			t.Skip("this system does not map files")
+		}
+		seg := log.source.files().layout.Load().last().seg.Load()
+		_, _, ok := log.source.files().store.Map(seg.Handle)
+		require.True(t, ok)
+		if pair := segment.PairAt(".", 0); which == "index" {
+			d.rename(t, pair.Index, entries(records))
+		} else {
+			d.rename(t, pair.Records, records)
+		}
+		_, _, ok = log.source.files().store.Map(seg.Handle)
+		require.False(t, ok, which)
+	}
+}
+
+// mappedSegments returns a log of one record in each segment, all of which are mapped.
+func mappedSegments(t *testing.T) (d disk, log *Log, segments int) {
+	if _, maps := vfs.OS.(vfs.Mapper); !maps || !keepMappings {
+		t.Skip("this system keeps no mappings")
+	}
+	d, segments = osDisk(t), 4*maxOpen
+	for base := range segments {
+		d.pair(t, uint64(base), text(numbered(base, 1)...))
+	}
+	log = d.open(t, "", Options{})
+	for range missesBeforeMap {
+		getAll(t, log, segments)
+	}
+	require.Equal(t, segments, log.Stats().Mappings)
+	return d, log, segments
+}
+
+func getAll(t *testing.T, log *Log, records int) {
+	t.Helper()
+	for offset, want := range numbered(0, records) {
+		data, err := log.Get(uint64(offset))
+		require.NoError(t, err)
+		require.Equal(t, want, string(data))
+	}
+}
+
+func TestMappingsOutlastOpenFiles(t *testing.T) {
+	_, log, segments := mappedSegments(t)
+	before := log.Stats()
+	require.LessOrEqual(t, before.OpenSegments, maxOpen+1)
+	getAll(t, log, segments)
+	require.Equal(t, before.Opens, log.Stats().Opens)
+	require.Equal(t, before.Disk, log.Stats().Disk)
+
+	files := log.source.files()
+	files.releaseIdle()
+	files.releaseStale()
+	require.Equal(t, segments, log.Stats().Mappings, "all were read since the last sweep")
+	openFiles.evictIdle()
+	files.releaseIdle()
+	require.Zero(t, log.Stats().Mappings)
+	getAll(t, log, segments)
+}
+
+func TestMappingOfAReplacedSegment(t *testing.T) {
+	const edited = `{"n":"edited"}`
+	for name, notice := range map[string]func(*testing.T, *Log){
+		"sweep": func(_ *testing.T, log *Log) { log.source.files().releaseStale() },
+		"scan":  func(t *testing.T, log *Log) { collect(t, log.Records(0)) },
+		"time":  func(*testing.T, *Log) { time.Sleep(recheckAfter + 1) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				d, log, _ := mappedSegments(t)
+				openFiles.evictIdle()
+				pair := segment.PairAt("", 3)
+				d.rename(t, pair.Records, text(edited))
+				d.rename(t, pair.Index, entries(text(edited)))
+				notice(t, log)
+				data, err := log.Get(3)
+				require.NoError(t, err)
+				require.Equal(t, edited, string(data))
+			})
+		})
+	}
+}
+
+func TestMappingsAreLimited(t *testing.T) {
+	d, _, segments := mappedSegments(t)
+	liveMappings.Add(maxMappings)
+	defer liveMappings.Add(-maxMappings)
+	log := d.open(t, "", Options{})
+	for range missesBeforeMap {
+		getAll(t, log, segments)
+	}
+	require.Zero(t, log.Stats().Maps)
+}
 
 // scannedLog has records of more than bytesPerMiss in one segment.
 func scannedLog(t *testing.T, d disk) (records []string) {

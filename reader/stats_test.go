@@ -3,7 +3,10 @@ package reader
 import (
 	"encoding/json"
 	"math"
+	"os"
+	"path/filepath"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -275,4 +278,67 @@ func BenchmarkStatsOfManySegments(b *testing.B) {
 			b.Fatal(len(s.Segments))
 		}
 	}
+}
+
+// TestInfo describes the files.
+func TestInfo(t *testing.T) {
+	d := osDisk(t)
+	hundreds(t, d, 100, 200)
+	info := d.open(t, "", Options{}).Info()
+	size := int64(len(text(numbered(200, 100)...)))
+	require.Equal(t, []string{d.path("00000000000000000100.jsonl"), d.path("00000000000000000200.jsonl")}, info.Paths)
+	require.WithinDuration(t, time.Now(), info.Segments[1].ModTime, time.Minute)
+	require.Equal(t, info.Segments[1].ModTime, info.Segments[1].LastAppend)
+	info.Segments[1].ModTime, info.Segments[1].LastAppend = time.Time{}, time.Time{}
+	require.Equal(t, SegmentInfo{
+		Base: 200, Records: info.Paths[1], Index: d.path("00000000000000000200.index"), Bytes: size, IndexBytes: 8 * 101, Count: 100,
+	}, info.Segments[1])
+	require.EqualValues(t, 100, info.Start)
+	require.True(t, info.HasIndex)
+	require.False(t, info.Bare || info.BOM)
+
+	d.write(t, "app.jsonl", text("\xef\xbb\xbf{}"))
+	d.write(t, "app.jsonl.index", []byte("foreign index\n bytes that fit nothing"))
+	info = d.open(t, "app.jsonl", Options{}).Info()
+	require.True(t, info.Bare && info.BOM)
+	require.False(t, info.HasIndex)
+	require.Zero(t, info.Segments[0].Count)
+	require.Equal(t, "app.jsonl", filepath.Base(info.Segments[0].Records))
+}
+
+// TestInfoTellsErrors: what could not be read does not pass for what is not
+// there, at whichever operation the disk fails.
+func TestInfoTellsErrors(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "f.jsonl")
+	require.NoError(t, os.WriteFile(path, []byte("1\n2\n"), 0o600))
+	failing := false
+	var at, seen int
+	fsys := vfstest.NewFault(vfs.OS, func(op vfstest.Op) error {
+		if !failing {
+			return nil
+		}
+		seen++
+		if seen == at && op.Kind == vfstest.OpStat {
+			return syscall.EIO
+		}
+		return nil
+	})
+	log, err := Open(path, &Options{FS: fsys})
+	require.NoError(t, err)
+	whole := log.Info()
+	require.NoError(t, whole.Err, "a missing index is no failure")
+	told := 0
+	failing = true
+	for at = 1; seen >= at-1; at++ {
+		seen = 0
+		info := log.Info()
+		if info.Err != nil {
+			require.ErrorIs(t, info.Err, syscall.EIO)
+			told++
+			continue
+		}
+		require.Equal(t, whole, info, "operation %d", at)
+	}
+	require.Positive(t, told)
+	require.NoError(t, log.Close())
 }

@@ -1,7 +1,12 @@
 package reader
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -9,6 +14,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/checksum"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // TestWays reads every fixture in every way: all give the same records.
@@ -193,6 +201,169 @@ func TestNotThere(t *testing.T) {
 					requireRange(t, err, offset, f.start, f.next())
 				}
 			})
+		})
+	}
+}
+
+// sampleFiles returns the files of the sample data that lies beside the
+// project, where it does.
+func sampleFiles(t *testing.T) []string {
+	t.Helper()
+	root := testplan.DataPath("")
+	var files []string
+	err := filepath.WalkDir(root, func(path string, e fs.DirEntry, err error) error {
+		if err == nil && e.Type().IsRegular() && filepath.Ext(path) != ".index" {
+			files = append(files, path)
+		}
+		return err
+	})
+	if err != nil {
+		t.Skipf("no sample data: %v", err)
+	}
+	return files
+}
+
+// TestSampleData reads every line of every sample file, whatever it is, with
+// and without an index.
+func TestSampleData(t *testing.T) {
+	testplan.SkipRace(t)
+	d := osDisk(t)
+	for _, path := range testplan.Sample(t, sampleFiles(t), 4, 4) {
+		data, err := os.ReadFile(path)
+		require.NoError(t, err)
+		lines := bytes.Split(data, newline)
+		last := lines[len(lines)-1]
+		lines = lines[:len(lines)-1]
+		whole := data[:len(data)-len(last)]
+		f := fixture{open: len(last) > 0 && jsonl.Complete(last)}
+		if f.open {
+			lines = append(lines, last)
+		}
+		for _, l := range lines {
+			f.want = append(f.want, string(l))
+		}
+		d.write(t, "plain.jsonl", data)
+		d.write(t, "indexed.jsonl", data)
+		d.write(t, "indexed.jsonl.index", entries(whole))
+		for _, name := range []string{"plain.jsonl", "indexed.jsonl"} {
+			log := d.open(t, name, Options{})
+			for _, w := range ways() {
+				checkRecords(t, &f, w.name, w.read(t, log, &f))
+			}
+			require.NoError(t, log.Close(), path)
+		}
+	}
+}
+
+// TestPullEnds: a range ends where it was told to, or where the log did when it
+// began, and for good when it is closed.
+func TestPullEnds(t *testing.T) {
+	d := osDisk(t)
+	d.pair(t, 0, text(numbered(0, 3)...))
+	log := d.open(t, "", Options{})
+	for want, p := range map[int]*Pull{0: log.Pull(2, 2), 2: log.Pull(1, 9), 1: log.Pull(1, 2), 3: log.PullBackward(9)} {
+		require.Len(t, pulled(t, p), want)
+		_, err := p.Next()
+		require.ErrorIs(t, err, ErrClosed)
+		p.Close()
+	}
+	p := log.Pull(0, UnknownOffset)
+	_, err := p.Next()
+	require.NoError(t, err)
+	d.pair(t, 0, text(numbered(0, 5)...))
+	require.Len(t, pulled(t, p), 2)
+}
+
+// TestPullSkips: what cannot be read is passed over as in a loop over a range,
+// where Options.Skip says so, and is the error that ends it where it does not.
+func TestPullSkips(t *testing.T) {
+	refused := errors.New("no more")
+	for _, back := range []bool{false, true} {
+		var told []uint64
+		d := osDisk(t)
+		recs := text(numbered(0, 3)...)
+		d.pair(t, 0, recs)
+		recs[len(recs)/2] = '\n' // record 1 becomes two lines
+		d.write(t, recordsName, recs)
+
+		log := d.open(t, "", Options{Skip: func(d Damage) error { told = append(told, d.Offset, d.Records); return nil }})
+		require.Len(t, pulled(t, pullAll(log, back)), 2)
+		require.Equal(t, []uint64{1, 1}, told)
+
+		log = d.open(t, "", Options{Skip: func(Damage) error { return refused }})
+		p := pullAll(log, back)
+		_, err := p.Next()
+		require.NoError(t, err)
+		for range 2 {
+			_, err = p.Next()
+			require.Equal(t, refused, err)
+		}
+		p.Close()
+	}
+}
+
+func pullAll(log *Log, back bool) *Pull {
+	if back {
+		return log.PullBackward(UnknownOffset)
+	}
+	return log.Pull(0, UnknownOffset)
+}
+
+func TestPagesSeeChanges(t *testing.T) {
+	const size, changeAt = 100, 500
+	records := numbered(0, 9000)
+	// pages reads the records [from, to), and overwrites each, as a caller may.
+	pages := func(t *testing.T, log *Log, from, to uint64) {
+		for from < to {
+			end := min(from+size, to)
+			for rec, err := range log.Range(from, end) {
+				require.NoError(t, err)
+				require.Equal(t, from, rec.Offset)
+				require.Equal(t, records[from], string(rec.Data))
+				clear(rec.Data)
+				from++
+			}
+			require.Equal(t, end, from)
+		}
+	}
+	firstError := func(log *Log, from uint64) error {
+		for _, err := range log.Range(from, from+size) {
+			return err
+		}
+		return nil
+	}
+	for name, check := range map[string]func(*testing.T, disk, *Log, checksum.Block){
+		"next segment":  func(t *testing.T, _ disk, log *Log, _ checksum.Block) { pages(t, log, changeAt, 9000) },
+		"repeated page": func(t *testing.T, _ disk, log *Log, _ checksum.Block) { pages(t, log, changeAt-size, 1000) },
+		"abandoned page": func(t *testing.T, _ disk, log *Log, _ checksum.Block) {
+			require.NoError(t, firstError(log, changeAt))
+			pages(t, log, changeAt+size, 1000)
+		},
+		"other reads": func(t *testing.T, _ disk, log *Log, _ checksum.Block) {
+			require.Len(t, collect(t, log.Backward(7000)), 7000)
+			pages(t, log, changeAt, 1000)
+		},
+		"later edit": func(t *testing.T, d disk, log *Log, sum checksum.Block) {
+			d.rename(t, firstPair.Records, text(flipped(records, sum.Next-1)[:8050]...))
+			pages(t, log, changeAt, sum.First)
+			require.ErrorIs(t, firstError(log, sum.First), segment.ErrChecksum)
+		},
+		"trim": func(t *testing.T, d disk, log *Log, _ checksum.Block) {
+			require.NoError(t, d.fs.Remove(d.path(firstPair.Records)))
+			require.Empty(t, collect(t, log.Range(changeAt, changeAt+size)))
+		},
+		"close": func(t *testing.T, _ disk, log *Log, _ checksum.Block) {
+			require.NoError(t, log.Close())
+			require.ErrorIs(t, firstError(log, changeAt), ErrClosed)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			d := osDisk(t)
+			sums := d.checkedPair(t, 0, text(records[:8050]...))
+			d.checkedPair(t, 8050, text(records[8050:]...))
+			log := d.open(t, "", Options{OnMismatch: MismatchFail})
+			pages(t, log, 0, changeAt)
+			check(t, d, log, sums[2])
 		})
 	}
 }

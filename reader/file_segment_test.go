@@ -3,14 +3,55 @@ package reader
 import (
 	"fmt"
 	"io"
+	"math/rand/v2"
+	"runtime"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs/vfstest"
 )
+
+// TestFewSegmentsOpen reads at random over many segments: few stay open, and the
+// directory is not read again.
+func TestFewSegmentsOpen(t *testing.T) {
+	mem := vfstest.NewMem()
+	require.NoError(t, mem.Mkdir("/log", 0o700))
+	d := disk{mem, "/log"}
+	const n = 2000
+	for base := range n {
+		d.checkedPair(t, uint64(base), text(numbered(base, 1)...))
+	}
+	d.write(t, filename.Partition, meta(0, n-1))
+	counted := vfstest.NewFault(mem, nil)
+	log, err := Open("/log", &Options{FS: counted})
+	require.NoError(t, err)
+	opened := len(counted.Ops())
+	random := rand.New(rand.NewPCG(1, 2))
+	for range 3000 {
+		at := random.IntN(n)
+		data, err := log.Get(uint64(at))
+		require.NoError(t, err)
+		require.Equal(t, numbered(at, 1)[0], string(data))
+	}
+	open, most := 0, 0
+	for _, op := range counted.Ops()[opened:] {
+		switch op.Kind {
+		case vfstest.OpOpen:
+			open++
+		case vfstest.OpClose:
+			open--
+		case vfstest.OpList:
+			require.Fail(t, "the directory was read again", fmt.Sprint(op))
+		}
+		most = max(most, open)
+	}
+	require.LessOrEqual(t, most, 2*(maxOpen+1))
+	require.NoError(t, log.Close())
+}
 
 // fewOpen lets all logs have so few segments open, for one test.
 func fewOpen(t *testing.T, segments int) {
@@ -158,4 +199,39 @@ func TestLimitFitsSystem(t *testing.T) {
 	require.Equal(t, 8, cacheLimit(64), "a quarter of the handles, also where there are few")
 	require.Equal(t, 128, cacheLimit(1024))
 	require.Equal(t, 4096, cacheLimit(1<<30))
+}
+
+// TestReaderAbandoned lets the garbage collector release what a Reader held
+// that nobody uses any more.
+func TestReaderAbandoned(t *testing.T) {
+	d := osDisk(t)
+	d.pair(t, 0, text("a"))
+	log := d.open(t, "", Options{})
+	for range 10 {
+		_, err := log.Reader(0).Next()
+		require.NoError(t, err)
+	}
+	seg := log.source.files().layout.Load().last().seg.Load()
+	require.Eventually(t, func() bool {
+		runtime.GC()
+		return seg.refs.Load() == 1
+	}, patience, 5*time.Millisecond)
+}
+
+// TestReplacedIsReleased closes the files that were replaced when their last
+// reader is done.
+func TestReplacedIsReleased(t *testing.T) {
+	d := osDisk(t)
+	d.write(t, "app.jsonl", text("old 0", "old 1"))
+	log := d.open(t, "app.jsonl", Options{})
+	for rec, err := range log.Records(0) {
+		require.NoError(t, err)
+		require.Equal(t, []string{"old 0", "old 1"}[rec.Offset], string(rec.Data))
+		if rec.Offset == 0 {
+			d.rename(t, "app.jsonl", text("new"))
+			require.Equal(t, "new", collect(t, log.Records(0))[0].data)
+			require.Len(t, openFiles.appendSegments(nil, log.source.files().fileSet), 2)
+		}
+	}
+	require.Len(t, openFiles.appendSegments(nil, log.source.files().fileSet), 1)
 }

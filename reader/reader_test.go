@@ -2,10 +2,56 @@ package reader
 
 import (
 	"bytes"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 )
+
+// TestReaderRecords moves the Reader, also where the loop is left.
+func TestReaderRecords(t *testing.T) {
+	d := osDisk(t)
+	d.pair(t, 0, text(numbered(0, 10)...))
+	r := d.open(t, "", Options{}).Reader(2)
+	for rec, err := range r.Records() {
+		require.NoError(t, err)
+		if rec.Offset == 4 {
+			break
+		}
+	}
+	require.EqualValues(t, 5, r.Offset())
+	require.Len(t, collect(t, r.Records()), 5)
+	require.Empty(t, collect(t, r.Records()))
+	require.NoError(t, r.Seek(9))
+	var b bytes.Buffer
+	n, err := r.WriteTo(&b)
+	require.NoError(t, err)
+	require.EqualValues(t, b.Len(), n)
+	require.Equal(t, numbered(9, 1)[0]+"\n", b.String())
+}
+
+// TestWriteToError returns the writer's error as it is.
+func TestWriteToError(t *testing.T) {
+	d := osDisk(t)
+	d.pair(t, 0, text(numbered(0, 10_000)...))
+	log := d.open(t, "", Options{})
+	out, err := os.OpenFile(os.DevNull, os.O_RDONLY, 0)
+	require.NoError(t, err)
+	defer out.Close()
+	n, err := log.Reader(0).WriteTo(out)
+	require.Zero(t, n)
+	_, isPath := errors.AsType[*fs.PathError](err)
+	require.True(t, isPath, "%v", err)
+	_, err = log.Reader(0).WriteTo(shortWriter{})
+	require.Equal(t, io.ErrShortWrite, err)
+}
+
+type shortWriter struct{}
+
+func (shortWriter) Write(p []byte) (int, error) { return len(p) / 2, nil }
 
 // retained reads a log and keeps every slice, against the rule.
 func retained(t *testing.T, opts Options) (slices, copies [][]byte) {
