@@ -2,7 +2,6 @@ package reader
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -130,10 +129,13 @@ func onlyLarge(skip func(Damage) error) func(Damage) error {
 // widenDamage extends an error about one record to the whole run of unreadable records in the
 // direction of reading, so that one call of Options.Skip passes them all. It returns any other error unchanged.
 func (r *fileCursor) widenDamage(err error, backward bool) error {
-	if e := cmp.Or(segment.Undecodable(err), changedBlock(err)); e != nil {
-		return r.lostUnit(*e, backward)
+	if e := segment.Undecodable(err); e != nil {
+		return r.narrowDamage(*e, backward)
 	}
 	e, ok := errors.AsType[*segment.CorruptError](err)
+	if ok && e.Err == segment.ErrChecksum {
+		return r.narrowDamage(*e, backward)
+	}
 	seg, ly := r.lease.seg, r.files.layout.Load()
 	if !ok || !r.bad.set || r.bad.boundary || e.Records > 0 || seg.Idx == nil {
 		return err
@@ -171,9 +173,9 @@ func (r *fileCursor) widenDamage(err error, backward bool) error {
 	return &wide
 }
 
-// lostUnit narrows e, the error for a whole compressed frame or checksum block, to the records that this read would
+// narrowDamage narrows e, the error for a whole compressed frame or checksum block, to the records that this read would
 // have returned. It saves their number in r.bad, so that reading can continue after them if Options.Skip allows it.
-func (r *fileCursor) lostUnit(e segment.CorruptError, backward bool) error {
+func (r *fileCursor) narrowDamage(e segment.CorruptError, backward bool) error {
 	seg := r.lease.seg
 	from, to := r.next, max(r.next+1, min(e.Offset+e.Records, r.limit, seg.Base+r.indexed))
 	if backward {

@@ -94,4 +94,24 @@
 // Reading locks, writes and creates no files, so a crash leaves nothing to clean up.
 // In a partition, lines after the end of the index belong to a running or crashed
 // writer and are not read; see [Log.Behind].
+//
+// # Source files
+//
+// Four files hold the core of the design, which is a records file, an index and any number of readers:
+//
+//	log.go     opens a log, and chooses the source of its records
+//	get.go     reads one record through the index
+//	scan.go    reads a block of records through the index, and validates it
+//	reader.go  returns the records of one block after another
+//
+// They rely on these files:
+//
+//	retry.go       repeats a failed read, in case the files were replaced
+//	damage.go      finds the extent of damage, and skips it
+//	file_*.go      open files and read indexes, for partitions and plain files alike
+//	partition*.go  handle segments, checksums, mappings and the writer's tail cache
+//	plain*.go      read plain files, whose lines need not be indexed
+//	backend.go     reads logs on a cluster or in object storage
+//
+// Further ways to read are in range.go, follow.go, time.go, pieces.go and values.go.
 package reader

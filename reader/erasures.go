@@ -138,8 +138,8 @@ func (l *Log) erasedError(offset uint64, line []byte) error {
 	return fmt.Errorf("%s: offset %d: %w%s", l.displayName(), offset, ErrErased, details)
 }
 
-// This file keeps reads right while another process erases records, or after it was killed. An erasure lists its entry,
-// then renews the checksums, and then changes the records. Package erasure has the crash table.
+// Reads must stay correct while another process erases records, and after that process was killed. An erasure lists its
+// entry, then renews the checksums, and then changes the records. Package erasure has the crash table.
 
 // finishErasure handles r.block, the lines that start at the given offset, when they do not match sum. It reports
 // whether an erasure explains that, and has then applied the erasure to the lines.

@@ -377,8 +377,8 @@ func (w *window) read(seg *openSegment, first, n uint64) error {
 	return err
 }
 
-// A compressed segment is a series of frames, which segment.Set presents as the original bytes. This file
-// only avoids needless decoding, and confines damage to the records of its frame.
+// A compressed segment is a series of frames, which segment.Set presents as the original bytes. A cursor looks at the
+// frames only to avoid needless decoding, and to confine damage to the records of one frame.
 
 // readFrames fills p from position at of a compressed segment. start is the position at which a block of lines begins, and
 // at is either start or start-1. Compressed frames hold whole lines, so the byte before a frame is a newline. If a frame

@@ -210,16 +210,6 @@ func (l *Log) cause() error {
 	return nil
 }
 
-// A read passes through these files:
-//
-//	get.go, scan.go  the steps of reading one record or one block through an index
-//	retry.go         what happens when those steps fail
-//	partition_*.go   segments, checksums, mappings and the writer's tail cache
-//	file_*.go        open files and their indexes, for partitions and plain files alike
-//	plain_*.go       plain files, whose lines need not be indexed
-//	backend.go       logs on a cluster or in object storage
-//	time_*.go        searches by time
-
 // source is what a [Log] reads from. Open chooses one of three:
 //
 //	partitionSource  a partition, or any log that this process writes; the index defines its end

@@ -220,7 +220,7 @@ func (r *partitionCursor) mayRead() error {
 	if r.next == UnknownOffset && !r.bounded {
 		return r.log.rangeError(r.next)
 	}
-	r.makeRoom()
+	r.releaseIfOverLimit()
 	if r.lostEnd != nil {
 		return cmp.Or(r.log.reportEnd(r.lostEnd), io.EOF)
 	}
@@ -357,9 +357,9 @@ func (r *partitionCursor) allowSkipOfMissing(base, offset, end uint64) {
 	}
 }
 
-// makeRoom releases the cursor's segment between blocks if the process has too many open, so that the
-// cache can close it. The next block opens it again.
-func (r *partitionCursor) makeRoom() {
+// releaseIfOverLimit releases the cursor's segment between blocks if the process has too many open, so
+// that the cache can close it. The next block opens it again.
+func (r *partitionCursor) releaseIfOverLimit() {
 	if openFiles.overLimit() && !r.purpose.pointRead {
 		r.releaseSegment()
 	}
@@ -382,9 +382,9 @@ func (r *partitionCursor) atSegmentEnd() error {
 		}
 		return nil
 	case r.segEnd != math.MaxUint64 || r.bounded:
-		return r.gap(seg)
+		return r.atEarlyEnd(seg)
 	}
-	return r.atEnd()
+	return r.atLogEnd()
 }
 
 // leaveSealed releases a sealed segment that was read to its end. It fails if the index has more
@@ -408,9 +408,9 @@ func (r *partitionCursor) leaveSealed(seg *openSegment) error {
 	return nil
 }
 
-// gap handles an index that ends too early: before the next segment, or before an end of the log that was seen
+// atEarlyEnd handles an index that ends too early: before the next segment, or before an end of the log that was seen
 // earlier. It returns nil if the records have appeared meanwhile, and otherwise the error for their loss.
-func (r *partitionCursor) gap(seg *openSegment) error {
+func (r *partitionCursor) atEarlyEnd(seg *openSegment) error {
 	if left, err := r.releaseIfMoved(seg, r.next); left || err != nil {
 		return err // If err is nil, the segments have changed, as after a restore, and the caller tries again.
 	}
@@ -489,9 +489,9 @@ func (r *partitionCursor) gapError(seg *openSegment, n, offset uint64) error {
 	return r.indexError(seg, offset, mismatch("the index is truncated"))
 }
 
-// atEnd handles the end of the last known segment. It returns nil if another process has since published
+// atLogEnd handles the end of the last known segment. It returns nil if another process has since published
 // more records or segments, and io.EOF if the log really ends here.
-func (r *partitionCursor) atEnd() error {
+func (r *partitionCursor) atLogEnd() error {
 	_, next, err := r.source.watermark()
 	if r.next != next {
 		r.idle.missing = time.Time{}
@@ -502,7 +502,7 @@ func (r *partitionCursor) atEnd() error {
 	case err != nil:
 		return err
 	case r.next == next:
-		r.makeRoom()
+		r.releaseIfOverLimit()
 		return cmp.Or(r.log.truncated(), io.EOF)
 	case r.next > next:
 		_, err = r.log.checkPastEnd(r.next)

@@ -206,16 +206,6 @@ func (r *fileCursor) isTorn(sum checksum.Block) (bool, error) {
 	return !whole, err
 }
 
-// changedBlock returns err as a CorruptError if it reports a checksum mismatch, and otherwise nil.
-func changedBlock(err error) *segment.CorruptError {
-	if e, ok := errors.AsType[*segment.CorruptError](err); ok && e.Err == segment.ErrChecksum {
-		return e
-	}
-	return nil
-}
-
-// This file finds the checksums for a read.
-
 // coverage is the checksums of the records [from, to), which are numbered from the start of their segment.
 type coverage struct {
 	from, to uint64

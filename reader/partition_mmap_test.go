@@ -29,7 +29,7 @@ func (m inMemory) Len() int64 { return m.Size() }
 
 func (m inMemory) Info() vfs.Info { return vfs.Info{} }
 
-// TestMappedProof: so is a record that is read from a mapping.
+// TestMappedProof checks that a record from a mapping is returned only if its bytes match its index entries.
 func TestMappedProof(t *testing.T) {
 	for name, c := range map[string]struct {
 		recs  string
@@ -58,8 +58,7 @@ func TestMappedProof(t *testing.T) {
 	}
 }
 
-// TestMapReplaced: what is mapped by name is used only where it is what the
-// TestMapReplaced has open.
+// TestMapReplaced checks that a mapping, which is made by path, is used only if it maps the files that are open.
 func TestMapReplaced(t *testing.T) {
 	records := text(numbered(0, 100)...)
 	for _, which := range []string{"index", "records"} {

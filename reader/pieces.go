@@ -189,21 +189,21 @@ func (l *Log) serialPieces(from, to uint64) iter.Seq[Piece] {
 func (r *Reader) pieces(err error, yield func(Piece) bool) {
 	plain, _ := r.cursor.(*plainCursor)
 	r.blocks(err, func(lines Lines, err error) bool {
-		buf := copied.Get().(*[]byte)
+		buf := pieceBuffers.Get().(*[]byte)
 		*buf = append((*buf)[:0], lines.Data...)
 		lines.Data = *buf
 		more := yield(func(yield func(Lines, error) bool) {
 			yield(lines, err)
-			copied.Put(buf)
+			pieceBuffers.Put(buf)
 		})
 		return more && (plain == nil || lines.Count == 0 || plain.yieldChunks(yield))
 	})
 }
 
-// copied holds the buffers into which blocks are copied, so that a Piece stays valid after the next read.
-var copied = sync.Pool{New: func() any { return new([]byte) }}
+// pieceBuffers holds the buffers into which blocks are copied, so that a Piece stays valid after the next read.
+var pieceBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
-// This file parallelizes the scan of a plain file without an index. Its lines must be found in order, but
+// A plain file without an index is scanned in parallel too. Its lines must be found in order, but
 // most of a scan's time goes to the kernel's copy. So each [Piece] reads a chunk of fixed size and counts
 // its newlines by itself. It then waits for the chunk before it, from which it learns its first offset and
 // where its first line starts.
@@ -231,7 +231,7 @@ func (r *plainCursor) yieldChunks(yield func(Piece) bool) bool {
 	if !ordinary || r.log.opts.smallBlocks || r.files.recordLimit() < 2*chunkBytes {
 		return true
 	}
-	c := &relay{cursor: r, seen: bytes.Clone(r.line.overlap)}
+	c := &chunkRelay{cursor: r, seen: bytes.Clone(r.line.overlap)}
 	// A chunk needs the result of the previous chunk, and reads that chunk itself if no goroutine has begun to. The
 	// pieces can therefore be iterated in any order.
 	last := func() {}
@@ -258,9 +258,9 @@ func (r *plainCursor) yieldChunks(yield func(Piece) bool) bool {
 	return true
 }
 
-// relay is the state that the goroutines of a parallel scan pass on in file order. Each reads one chunk (a fixed-size
+// chunkRelay is the state that the goroutines of a parallel scan pass on in file order. Each reads one chunk (a fixed-size
 // byte range), and then advances the cursor past it, one goroutine at a time.
-type relay struct {
+type chunkRelay struct {
 	cursor *plainCursor
 	seen   []byte // the end of the last whole line, and the unfinished line after it
 	// stopped is set once a chunk could not be read in parallel, for example because the file changed. The cursor reads
@@ -272,7 +272,7 @@ type relay struct {
 // read reads the chunk at position at into buf, and returns the lines that end in it. It returns no lines, and sets
 // c.stopped, if the read fails or is short, the file has changed, or the chunk has no newline or too many. All later
 // chunks then return none either. The function previous must block until the preceding chunk has been read.
-func (c *relay) read(buf *chunkBuffer, at int64, previous func()) Lines {
+func (c *chunkRelay) read(buf *chunkBuffer, at int64, previous func()) Lines {
 	r := c.cursor
 	start := overlapBytes + chunkBytes + int(at%cacheLine)
 	var count, behind int

@@ -85,8 +85,8 @@ func (l *fileSource) openFile() (*openSegment, int64, error) {
 	return seg, size, nil
 }
 
-// The following methods read a plain file by byte position, so that any part of a very large file
-// can be read without counting the lines before it.
+// BlocksAt, RecordsAt, PiecesAt and BackwardAt read a plain file by byte position, so that any part of a very large
+// file can be read without counting the lines before it.
 
 // Stretch is a half-open byte range that starts and ends on line boundaries.
 type Stretch struct{ From, To int64 }
@@ -233,8 +233,6 @@ func (l *Log) LastAt(parts []Stretch, n uint64) ([]Stretch, error) {
 	return parts, nil
 }
 
-// This file decides whether the index next to a plain file can be trusted.
-
 // checkIndex decides whether to use the index of a newly opened segment. It always trusts the index of a partition, or
 // of a log that this process writes. It checks the index of a plain file that another program writes, because that
 // program may have rewritten the file since it was indexed.
@@ -357,9 +355,7 @@ func (s *openSegment) matchesIndex(size int64) (bool, error) {
 	return ok, err
 }
 
-// This file connects a plain file to package linesearch, which finds the lines that no index covers.
-
-// search returns the means to search the records file of seg for newlines.
+// search adapts the records file of seg to package linesearch, which finds the lines that no index covers.
 func (l *fileSource) search(seg *openSegment) linesearch.File {
 	return linesearch.File{Data: seg, Table: &seg.lines, Caller: l, Progress: l.opts.Counting}
 }

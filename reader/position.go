@@ -209,7 +209,7 @@ func (l *privateLog) HasBatch(ctx context.Context, e batches.Entry) (found, trim
 	return erasures.Changes(e.First, e.Next()), false, err
 }
 
-// This file makes a long-lived cursor notice when a partition no longer has the records that it has read. Between
+// A long-lived cursor must notice when a partition no longer has the records that it has read. Between
 // two blocks, another process may replace the partition or restore an older version of it.
 
 // lastRecordBytes limits how much of its last record a cursor keeps to detect that the log was replaced or edited.

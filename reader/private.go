@@ -13,6 +13,7 @@ import (
 // These types add methods for the other packages of this module, which reach them with [private.Of].
 type (
 	privateLog     Log
+	privateReader  Reader
 	privateOptions Options
 	privateWaiter  Waiter
 
@@ -22,14 +23,10 @@ type (
 	waiterKey  = private.Key[*privateWaiter]
 )
 
-type privateReader Reader
-
 func (*privateLog) Bind(l *Log) *privateLog             { return (*privateLog)(l) }
 func (*privateOptions) Bind(o *Options) *privateOptions { return (*privateOptions)(o) }
 func (*privateWaiter) Bind(w *Waiter) *privateWaiter    { return (*privateWaiter)(w) }
-
-// Bind implements [private.Of].
-func (*privateReader) Bind(r *Reader) *privateReader { return (*privateReader)(r) }
+func (*privateReader) Bind(r *Reader) *privateReader    { return (*privateReader)(r) }
 
 // SetName sets the name that the messages of a search by time show instead of the log's path. It is for a log that is a
 // temporary copy of the user's input.

@@ -404,9 +404,9 @@ func (p *Pull) Close() {
 	p.err = ErrClosed
 }
 
-// This file is the shortcut for a caller that reads a partition in pages: calls of Log.Range that each start where the
-// previous one ended. On its own, each page would look up the end of the log, and read 64 KiB to compare a checksum.
-// Such pages share the blocks of one scan instead.
+// Some callers read a partition in pages, which are calls of Log.Range that each start where the previous one ended.
+// On its own, each page would look up the end of the log, and read 64 KiB to compare a checksum. Such pages share the
+// blocks of one scan instead.
 
 // paging is what a pooled cursor remembers from one page to the next. If another cursor gets the next page, that page is
 // only slower.

@@ -427,7 +427,7 @@ type cursor interface {
 }
 
 // purpose holds the settings that depend on what a [Reader] is made for. It is fixed when the
-// Reader is made, and is one of the values below.
+// Reader is made, and is a predefined value such as forGet or forScan.
 type purpose struct {
 	// pointRead loads a single record. It keeps the segment open after the read, because the caller asks
 	// which file held the record. Unlike other reads, it does not keep the checksum file open.

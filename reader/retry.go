@@ -24,7 +24,7 @@ func (r *partitionCursor) retry(load func(*partitionCursor) error) error {
 	for t := (attempts{}); t.another(r.files.layout.Load(), maxAttempts); {
 		r.bad = badRange{}
 		if done, err := r.loadRecent(); done || err != nil {
-			r.makeRoom()
+			r.releaseIfOverLimit()
 			return err
 		}
 		if err := r.mayRead(); err != nil {
@@ -32,7 +32,7 @@ func (r *partitionCursor) retry(load func(*partitionCursor) error) error {
 		}
 		err := load(r)
 		if err == nil && r.block.n > 0 {
-			r.makeRoom()
+			r.releaseIfOverLimit()
 			return nil
 		}
 		r.block.n = 0
@@ -63,7 +63,7 @@ func (r *partitionCursor) backward() error {
 	for t := (attempts{}); t.another(r.files.layout.Load(), maxAttempts); {
 		r.bad = badRange{}
 		if done, err := r.loadRecentBack(); done || err != nil {
-			r.makeRoom()
+			r.releaseIfOverLimit()
 			return err
 		}
 		if err := r.log.alive(); err != nil || r.next <= r.files.layout.Load().start {
@@ -74,7 +74,7 @@ func (r *partitionCursor) backward() error {
 			err = load(n)
 		}
 		if err == nil && r.block.n > 0 {
-			r.makeRoom()
+			r.releaseIfOverLimit()
 			return nil
 		}
 		r.block.n = 0

@@ -9,8 +9,8 @@ import (
 	"example.com/jlq/internal/storage/checksum"
 )
 
-// This file has the normal way to load a block for a scan through an index. Each function makes a
-// single attempt. retry.go repeats a load that fails.
+// This file loads a block for a scan through an index, and validates it. Each function makes a single attempt.
+// retry.go repeats a load that fails.
 
 // loadBlock loads up to n records of the current segment, from offset r.next on. It loads nothing
 // if the writer was publishing their index entries at that moment.

@@ -9,8 +9,7 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// TestBlockProof: a block is what its posts say, or it is not believed. Each
-// case has one fault.
+// TestBlockProof checks that a block is valid only if its bytes match its positions. Each case has one fault.
 func TestBlockProof(t *testing.T) {
 	for name, c := range map[string]struct {
 		at        int64
@@ -42,8 +41,8 @@ func TestBlockProof(t *testing.T) {
 	}
 }
 
-// TestFirstEntry: a segment begins at position 0. Else its first record would
-// be another than it was, and prove itself.
+// TestFirstEntry checks that a segment must begin at position 0. Otherwise a later line could pass validation as
+// its first record.
 func TestFirstEntry(t *testing.T) {
 	records := text(`{"n":0}`, `{"n":1}`, `{"n":2}`)
 	d := osDisk(t)

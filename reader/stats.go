@@ -300,7 +300,7 @@ func (l *fileSource) info() Info {
 		info.Segments = append(info.Segments, si)
 	}
 	if s := ly.last(); s != nil {
-		l.inspect(s, &info)
+		l.inspectLast(s, &info)
 		if seg, err := l.acquire(ly.slots[0]); err == nil {
 			defer seg.release()
 			head := make([]byte, len(jsonl.BOM))
@@ -341,9 +341,9 @@ func (l *fileSource) segmentInfo(s *slot, info *Info) SegmentInfo {
 	return si
 }
 
-// inspect opens the last segment, s, and corrects its description in info. The size of its index can
+// inspectLast opens the last segment, s, and corrects its description in info. The size of its index can
 // mislead: it may end in invalid entries, and the index next to a plain file may belong to another file.
-func (l *fileSource) inspect(s *slot, info *Info) {
+func (l *fileSource) inspectLast(s *slot, info *Info) {
 	seg, err := l.acquireFresh(s)
 	if err != nil {
 		info.note(err)
