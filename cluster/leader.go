@@ -74,6 +74,10 @@ type leadership struct{ stream, server string }
 //   - For two seconds after the network heals, both leaders answer for the key-value bucket. A small
 //     file is then read twice, with a check of the leader in between. The result is stale only if the
 //     old leader wins both reads and loses the check.
+//   - The account has no topics, groups or settings. A server that is cut off can then report for
+//     20 seconds that a new log does not exist.
+//
+// For ten seconds after a server fails, each read of an idle log can wait two seconds for a confirmation.
 func (s *backend) confirm(ctx context.Context, info *streamInfo) (until time.Time, err error) {
 	if until, err = info.confirm(began(ctx)); info.Cluster == nil {
 		return until, err

@@ -135,7 +135,7 @@
 // 60 bytes of memory, plus 1 KiB once it has been mapped. Written.Segments covers
 // the last 65 segments that it has written.
 //
-// # Source
+// # Source files
 //
 // Four files hold the core design. partition.go has the calls that append and read, which
 // it passes to packages writer and reader. open.go connects those two, recover.go locks a log

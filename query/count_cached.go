@@ -115,6 +115,8 @@ func (in *input) cacheableBlocks(spans []reader.Span) (blocks []cacheable) {
 
 // stampOf returns a value that changes whenever any file of a segment does. It returns zero if a file
 // cannot be examined, or changed so recently that another change could get the same timestamp.
+//
+// Windows has no change time, so there the stamp misses an edit that keeps a file's size and modification time.
 func stampOf(fsys vfs.FS, file segment.Pair) tally.Digest {
 	var stamps []any
 	for _, path := range []string{file.Records, file.Compressed(), file.Index, file.Checksums()} {

@@ -9,7 +9,8 @@ import (
 const (
 	// publishDelay is how long the index entries of consecutive appends are collected before they are written. A
 	// record stays invisible to other processes for at most twice as long. That leaves a margin for late timers
-	// within the documented limit of 2 ms.
+	// within the documented limit of 2 ms. In the weaker sync modes, appends can also succeed for that long after
+	// another program has deleted the records file, and are then lost.
 	publishDelay = 800 * time.Microsecond
 	// flushDelay replaces publishDelay for SyncBuffered, which promises to write a record within 10
 	// ms.

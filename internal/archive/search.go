@@ -17,6 +17,7 @@ func (l *log) LoadIndex(ctx context.Context, q skipindex.Lookup) (*skipindex.Ind
 	if err != nil {
 		return nil, l.failed(ctx, err)
 	}
+	// The index takes about 200 bytes of memory for each MiB of records.
 	x := &skipindex.Index{Summarized: true}
 	if s.TimeField != q.Times.Field {
 		x.OtherTimeField, x.TimeField = true, s.TimeField

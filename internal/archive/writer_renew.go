@@ -61,6 +61,7 @@ func (w *Writer) Renew(ctx context.Context) error {
 
 // renewShared stores again what later records need of an audit log. What is lost for good must not
 // stop the copy, and a verification reports it.
+// A renewal takes two requests and 64 KiB for each 524,288 records.
 func (w *Writer) renewShared(ctx context.Context) error {
 	due := w.next.Renewed != today()
 	w.next.Renewed = today()

@@ -218,6 +218,7 @@ var spaces = bytes.Repeat([]byte{' '}, 1<<10)
 
 // fill overwrites a damaged range. A surviving record gets its newline back. A lost one
 // becomes a blank line, which is not JSON and so cannot be mistaken for a record.
+// If the range is a hole in a sparse file, filling it needs as much disk space as the hole is long.
 func (p *planner) fill(rec vfs.File, d damage) error {
 	w := bufio.NewWriterSize(io.NewOffsetWriter(rec, d.start), int(min(d.filledEnd()-d.start, blockBytes)))
 	for s := range p.slots(d) {

@@ -9,9 +9,11 @@ import (
 
 const (
 	// maxEarlier is the number of entries that a compaction keeps besides the last one of each idempotency key. These
-	// entries have their own limit, so that one key with many batches does not displace other keys.
+	// entries have their own limit, so that one key with many batches does not displace other keys. A repeated append skips
+	// the records of a discarded entry without checking that the log still has them.
 	maxEarlier = 50_000
-	// maxEntries is the most entries that a journal can hold.
+	// maxEntries is the most entries that a journal can hold. They take 16 MB on disk. A writer needs up to 4 MB of
+	// memory for them, and briefly 40 MB during a compaction.
 	maxEntries = 200_000
 )
 

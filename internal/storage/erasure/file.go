@@ -22,7 +22,8 @@ import (
 const (
 	format = 1
 
-	// MaxItems limits the ranges and masks of one list, and with them the memory of every reader.
+	// MaxItems limits the ranges and masks of one list, and with them the memory of every reader. Loading 500,000
+	// of them takes about a second and 100 MB.
 	MaxItems = 1 << 20
 	// maxFileBytes has room for MaxItems with the largest offsets, and for their reasons.
 	maxFileBytes = 96 << 20

@@ -12,7 +12,8 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-// maxHistoryBytes limits the size of the history file. It has room for about 800,000 events.
+// maxHistoryBytes limits the size of the history file. It has room for about 800,000 events. A signed trim adds
+// about 80 bytes.
 const maxHistoryBytes = 64 << 20
 
 // Values of [Event.Kind].

@@ -7,6 +7,7 @@
 // follow it.
 //
 // A file is identified by its inode, its first kilobyte and the bytes that were read last.
+// A new file with the same first kilobyte can be taken for the old one if it is written during a copytruncate.
 // The siblings of app.log have a number or date in their names, as in app.log.1,
 // app.log-20260301.gz, app.1.log and app-2026-03-01.log, and are in the same directory. A dated log, such as
 // app-{date}.log, has only siblings, and its program writes to the newest. If such names do not explain the files that a

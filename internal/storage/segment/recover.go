@@ -347,7 +347,7 @@ func rewriteFrom(meta *Meta, durable, end int64, maxLine int) int64 {
 }
 
 // saveMeta writes the new writer's sync and validation modes and the durable watermark to partition.json, if they
-// changed.
+// changed. That takes a sync for each partition, so a topic opens more slowly after such a change.
 func (r *recovery) saveMeta() error {
 	m := r.opts.Mode.Takeover(r.opts.Meta, Boundary{Base: r.pair.Base, Position: r.found.end.pos})
 	if old := r.opts.Meta; old == nil || m != *old {

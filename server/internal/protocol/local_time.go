@@ -34,6 +34,12 @@ func (m *merger) decodeAgreed(out *Events, decode func() error) error {
 
 // zoneAgreed notes the offset of an entry's local time from its shipper's time. It reports whether all entries of that
 // sender so far have this offset, and it is that of a zone other than UTC. The shipper's time is then the better one.
+//
+// Entries have one sender if they share:
+//
+//	OTLP  the resource, log.file.name and log.file.path
+//	Loki  the labels, apart from the level
+//	bulk  _index, fromhost, host.name and log.file.path
 func (m *merger) zoneAgreed(from jsonl.Sender, offset time.Duration, out *Events) bool {
 	agreedEarlier := m.zones.Local(from)
 	m.zones.Add(from, offset)
