@@ -170,8 +170,9 @@ const (
 // error is a [*partition.RangeError]. If it was erased, the error matches
 // [partition.ErrErased]. If it was changed, the error matches [ErrMismatch],
 // or is the error of reading a damaged record.
+//
+// A proof among a million records has about 1.3 kB. A policy with an age limit adds up to 700 bytes.
 func Prove(ctx context.Context, path string, offset uint64) ([]byte, error) {
-	// A proof among a million records has about 1.3 kB. A policy with an age limit adds up to 700 bytes.
 	return prove(ctx, store.Resolve(nil, path), offset)
 }
 

@@ -152,6 +152,6 @@
 // # Source files
 //
 // Read these files first: member.go joins a group, balance.go divides the partitions,
-// claim.go locks one, pull.go delivers its records, message.go takes the acks, and
+// claim.go locks one, deliver.go delivers its records, message.go takes the acks, and
 // commit.go stores the offsets.
 package group

@@ -43,7 +43,6 @@ func readKeys(ctx context.Context, log store.Location, from, to uint64) (keyed, 
 
 // keysToCopy returns the source's batches with records at the offsets [from, to). It returns none if the keys
 // cannot be copied. The records matter more, so a journal that cannot be read causes only a warning.
-// A copy also lacks the idempotency keys of records that were trimmed before its first offset.
 func (*files) keysToCopy(ctx context.Context, l *link, from, to uint64) (keyed, error) {
 	if !l.source.segmented {
 		return nil, nil

@@ -41,6 +41,8 @@ func (p *Partition) Roll() error {
 // and closes and unlocks old. The writer has already synced old. In an audit log, the records of
 // old are signed first. After an error, old is still the active segment, unless the error matches
 // [segment.ErrUncertain].
+//
+// The writer calls nextSegment for every roll, both for [Partition.Roll] and when a segment reaches a limit.
 func (o *fileOwner) nextSegment(old *segment.Active, base uint64) (*segment.Active, error) {
 	if err := o.postponed.run(); err != nil {
 		return nil, err

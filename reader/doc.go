@@ -107,6 +107,7 @@
 // They rely on these files:
 //
 //	retry.go       repeats a failed read, in case the files were replaced
+//	resume.go      checks that the log is still the one that a scan or a saved offset has read
 //	damage.go      finds the extent of damage, and skips it
 //	file_*.go      open files and read indexes, for partitions and plain files alike
 //	partition*.go  handle segments, checksums, mappings and the writer's tail cache

@@ -248,6 +248,7 @@ func (f *follower) wait(ctx context.Context) error {
 	if l.live != nil {
 		return l.live.Wait(ctx, f.r.next)
 	}
+	// watch returns the polling interval, which is watchedPoll if notifications cover the log.
 	watched := f.waiter.watch(Place{Log: l}) == watchedPoll
 	switch {
 	case l.opts.pollGiven:

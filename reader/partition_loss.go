@@ -22,6 +22,7 @@ import (
 // This file decides whether a partition has lost records. In a sealed segment, the next record or segment reveals a
 // loss, but a log that is truncated at its end can look like a shorter one. There are two kinds of evidence for that:
 // index entries without records, and a durable watermark in partition.json that lies past the end of the index.
+// The file also finds the opposite case: lines that the index does not list yet.
 
 // ErrTruncated is matched by the error for a partition whose index ends before the data
 // that its writer synced. The number of missing records is unknown, so they cannot be

@@ -143,8 +143,8 @@ func (s *Sibling) readFrom(file io.ReaderAt, off, n int64) (text []byte, hole in
 	if err != nil {
 		err = fmt.Errorf("%s: %w", s.Path, err)
 	}
-	// The file had no text when its hole was measured, and has got a hole since. Report the earlier state, because a
-	// fingerprint of the NULs would make them part of the first record.
+	// The text starts with NULs only if a write left a hole after s.text had looked for one. Report the file as still
+	// empty, because a fingerprint of the NULs would make them part of the first record.
 	if off == 0 && bytes.HasPrefix(text, make([]byte, minHole)) {
 		text = nil
 	}
