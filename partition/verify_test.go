@@ -59,16 +59,6 @@ const (
 	entriesName = "00000000000000000000.index"
 )
 
-// lineEnds are the positions behind the newlines of text.
-func lineEnds(text string) (ends []int64) {
-	for i := range len(text) {
-		if text[i] == '\n' {
-			ends = append(ends, int64(i)+1)
-		}
-	}
-	return ends
-}
-
 // verify verifies the log that consists of these files.
 func (fs files) verify(t testing.TB, log string) []Problem {
 	t.Helper()
