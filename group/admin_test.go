@@ -151,7 +151,7 @@ func TestUnregisterClearsOnlyWhatIsEmpty(t *testing.T) {
 		require.Equal(t, "mine", string(data))
 	}
 	m := join(t, g)
-	require.Equal(t, []uint64{0}, all(t, m), "it begins anew")
+	require.Equal(t, []uint64{0}, all(t, m), "it begins again")
 	require.NoError(t, m.Close())
 }
 

@@ -252,7 +252,7 @@ func TestPinnedToAHiddenPartition(t *testing.T) {
 
 // A partition that is hidden from consumers is given up soon enough that its
 // deletion, which waits three seconds, needs no second attempt: by a member that
-// waits for records, and by one that has a record in its hands.
+// waits for records, and by one that has a record in flight.
 func TestHiddenIsGivenUpForDeletion(t *testing.T) {
 	for _, busy := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {

@@ -87,7 +87,7 @@ func TestStartPosition(t *testing.T) {
 	require.Empty(t, names, "nothing was registered")
 }
 
-// A claim whose last holder died with records in its hands counts an attempt,
+// A claim whose last holder died with records in flight counts an attempt,
 // durably, before it delivers any itself.
 func TestClaimAfterADeath(t *testing.T) {
 	mem := vfstest.NewMem()

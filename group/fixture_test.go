@@ -121,7 +121,7 @@ func settle(t *testing.T, partitions int, members ...*Member) (counts []int) {
 	return counts
 }
 
-// rebalanceWithin is how soon a change of members has shared out anew.
+// rebalanceWithin is the time within which the partitions are reassigned after a change of members.
 const rebalanceWithin = 3 * time.Second
 
 // die ends a member as the death of its process does: its locks are free, and

@@ -69,7 +69,7 @@ func TestHandleWorkers(t *testing.T) {
 	}
 }
 
-// The end of the context lets what is in hands be finished.
+// The end of the context lets the records in flight finish.
 func TestHandleFinishesWhatIsInHands(t *testing.T) {
 	bubble(t, 9, Options{Workers: 3, Parallel: true}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
 		m := join(t, g)
@@ -100,7 +100,7 @@ func TestHandlerContextEndsWithTheClaim(t *testing.T) {
 		synctest.Wait()
 		begun := time.Now()
 		require.NoError(t, m.Close())
-		require.Equal(t, 5*time.Second, time.Since(begun), "what is in hands is waited for, and not for ever")
+		require.Equal(t, 5*time.Second, time.Since(begun), "the wait for records in flight has a limit")
 		require.Error(t, <-done)
 		require.Equal(t, uint64(0), entry(t, g).Next)
 	})

@@ -126,7 +126,7 @@ func TestMembersLiveWhileTheirLockDoes(t *testing.T) {
 }
 
 // Between making its file and locking it, a member looks dead. Another one may
-// clear the file away then, and the first begins anew.
+// clear the file away then, and the first begins again.
 func TestMemberThatBeginsIsTakenForDead(t *testing.T) {
 	mem := vfstest.NewMem()
 	fill(t, mem, "log", 1)

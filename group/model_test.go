@@ -144,7 +144,7 @@ func (m *groupModel) leave(t *rapid.T) {
 	require.NoError(t, x.Close())
 }
 
-// kill ends a member as it is. The message that its loop is at is in hands.
+// kill ends a member as it is. The message that its loop is at is in flight.
 func (m *groupModel) kill(t *rapid.T) {
 	m.one(t, true).die(t)
 	m.crashes++

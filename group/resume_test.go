@@ -376,7 +376,7 @@ func TestAnotherLogUnderTheName(t *testing.T) {
 	})
 }
 
-// Records are dropped by force under a member that has some of them in hands:
+// Records are dropped by force under a member that has some of them in flight:
 // it is told how many it did not get, goes on behind them, and commits.
 func TestTrimmedUnderAMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

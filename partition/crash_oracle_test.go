@@ -362,7 +362,7 @@ func (l crashLog) wantReport(idx, recs string, r RecoveryReport) (want RecoveryR
 	agrees := strings.HasPrefix(good, idx) || strings.HasPrefix(idx, good) && idx[len(idx)-index.EntrySize:] > good[len(good)-index.EntrySize:]
 	switch {
 	case l.bare && (idx == "" || !strings.HasPrefix(good, idx) || r.NewlineAdded):
-		// It is built anew, or a missing one is built, or the line that has
+		// It is built again, or a missing one is built, or the line that has
 		// its newline now is not an adopted one. All the same to the user.
 		return RecoveryReport{IndexRebuilt: r.IndexRebuilt, Adopted: r.Adopted}
 	case idx == "" && recs == "":

@@ -40,7 +40,7 @@ func TestMain(m *testing.M) {
 		appendShared(os.Getenv("JLQ_SHARED"))
 	}
 	// Crash tests make and drop thousands of small file systems: by default a
-	// third of their time is the collector's, which begins anew at each 4 MiB.
+	// third of their time is the collector's, which begins again at each 4 MiB.
 	debug.SetGCPercent(800)
 	goleak.VerifyTestMain(m)
 }

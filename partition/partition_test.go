@@ -428,7 +428,7 @@ func TestCopyCheckpointRefusesPlainFile(t *testing.T) {
 	require.NoError(t, p.Close())
 }
 
-var update = flag.Bool("update", false, "write the golden files of the present format anew")
+var update = flag.Bool("update", false, "rewrite the golden files of the current format")
 
 // golden is what the golden logs hold. It never changes: every later version
 // opens the logs of every earlier one.

@@ -222,7 +222,7 @@ func (s *shelf) move(from, to string, base uint64, exts ...string) error {
 // TestColdStorageBesideAll moves sealed segments away and back, both files or
 // one of them, while the log is appended to and rolls, and readers in this and
 // in another process follow it, read ranges and look records up. Each gets what
-// is there, or an error that names what is not, and nothing is opened anew.
+// is there, or an error that names what is not, and nothing is opened again.
 func TestColdStorageBesideAll(t *testing.T) {
 	testplan.Concurrent(t)
 	for _, exts := range concurrentCases(t, [][]string{{".jsonl", ".index"}, {".jsonl"}, {".index"}}) {

@@ -108,7 +108,7 @@ func TestRepairPromise(t *testing.T) {
 			require.Equal(t, c.actions, actionsOf(repair(t, fsys, partition.RepairOptions{})))
 			require.True(t, repair(t, fsys, execute).Done)
 			if c.actions == "meta" {
-				// The next writer makes the promise anew.
+				// The next writer makes the promise again.
 				writeLog(t, fsys, partition.Options{})
 			}
 			requireSound(t, fsys, c.next)

@@ -752,7 +752,7 @@ func TestOpenBesideTrim(t *testing.T) {
 }
 
 // TestOvertaken rolls and drops all that was there before each of the first
-// operations, more often than a reader begins anew where nothing moves on. It
+// operations, more often than a reader begins again where nothing moves on. It
 // goes on, or says that it was overtaken.
 func TestOvertaken(t *testing.T) {
 	testplan.Concurrent(t)

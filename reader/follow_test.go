@@ -277,7 +277,7 @@ func TestFollowReplaced(t *testing.T) {
 	})
 }
 
-// TestFollowUnlinked waits for a file that an editor unlinks and writes anew.
+// TestFollowUnlinked waits for a file that an editor unlinks and writes again.
 func TestFollowUnlinked(t *testing.T) {
 	d := osDisk(t)
 	d.write(t, "app.jsonl", text("a", "b"))

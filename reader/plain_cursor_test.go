@@ -198,7 +198,7 @@ func TestChangedWhileRead(t *testing.T) {
 	}
 }
 
-// TestTableRewritten counts anew a file that was rewritten since it was
+// TestTableRewritten counts again a file that was rewritten since it was
 // counted.
 func TestTableRewritten(t *testing.T) {
 	disks(t, func(t *testing.T, d disk) {
