@@ -41,7 +41,7 @@ var (
 
 const (
 	root   = "../../.."
-	latest = "f3b94762" // the newest release, 0.6.0
+	latest = "1a1503eb" // the newest release, 0.7.0
 
 	beforeJournal  = "a05cdbe9" // the last release that has no batch journal
 	beforeClusters = "9dfcf1d"  // the only release that has no clusters
