@@ -71,8 +71,8 @@ func (r *reader) Read(p []byte) (n int, err error) {
 		r.err = err
 	case errors.Is(err, io.ErrUnexpectedEOF):
 		r.err = fmt.Errorf("%w: the %s data is truncated (%w)", frame.ErrMalformed, r.format, err)
-	case errors.Is(err, ErrWindow):
-		r.err = fmt.Errorf("cannot read the xz data: %w; decompress it first with 'xz -dc'", err)
+	case errors.As(err, new(*lzma.ErrDictSize)):
+		r.err = fmt.Errorf("cannot read the xz data: %w; decompress it first with 'xz -dc'", ErrWindow)
 	case errors.Is(err, zstd.ErrDecoderSizeExceeded), errors.Is(err, zstd.ErrWindowSizeExceeded) && r.zstdIn.atEndOfHeader():
 		r.err = fmt.Errorf("cannot read the zstd data: %w; decompress it first with 'zstd -dc --long=31'", ErrWindow)
 	default:
@@ -105,8 +105,8 @@ func (r *reader) open() (io.Reader, error) {
 	case "bzip2":
 		return bzip2.NewReader(in), nil
 	case "xz":
-		// The smallest DictCap is enough, because the library raises it to what each block declares.
-		return xz.ReaderConfig{DictCap: lzma.MinDictCap}.NewReader(&xzInput{in: in})
+		// DictCap is a limit on what a block may declare. The dictionary grows with the decoded data.
+		return xz.ReaderConfig{DictCap: maxWindow}.NewReader(&xzInput{in: in})
 	}
 	return in, nil
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"hash/crc32"
 	"io"
+	"runtime"
 	"slices"
 	"testing"
 	"testing/iotest"
@@ -112,19 +113,50 @@ func TestMembersAndDamage(t *testing.T) {
 }
 
 func TestWindowLimit(t *testing.T) {
-	greedy := archives(t)["xz"]
-	header := greedy[12:24]
-	header[4] = 36 // 1 GiB
-	binary.LittleEndian.PutUint32(header[8:], crc32.ChecksumIEEE(header[:8]))
-	_, err := decode(archives(t)["xz"], greedy)
-	require.ErrorIs(t, err, ErrWindow)
-	_, err = decode([]byte("\x28\xb5\x2f\xfd\x00\xa0\x01\x00\x00"))
+	_, err := decode([]byte("\x28\xb5\x2f\xfd\x00\xa0\x01\x00\x00"))
 	require.ErrorIs(t, err, ErrWindow)
 	require.NotErrorIs(t, err, frame.ErrMalformed)
 	require.ErrorContains(t, err, "limit of 512 MiB; decompress it first with 'zstd -dc --long=31'")
 
 	// A block that is larger than its frame's window is damage.
 	_, err = decode([]byte("\x28\xb5\x2f\xfd\x00\x00\x01\x00\x01"))
+	require.ErrorIs(t, err, frame.ErrMalformed)
+}
+
+// xzDeclaring returns sample as an xz stream whose block declares the dictionary size with that code.
+func xzDeclaring(t *testing.T, code byte) []byte {
+	stream := archives(t)["xz"]
+	header := stream[12:24]
+	header[4] = code
+	binary.LittleEndian.PutUint32(header[8:], crc32.ChecksumIEEE(header[:8]))
+	return stream
+}
+
+func TestXzDictionaryGrowsWithContent(t *testing.T) {
+	for size, code := range map[string]byte{"8 MiB, as by default": 22, "64 MiB, as with xz -9": 28, "512 MiB": 34} {
+		stream := xzDeclaring(t, code)
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		got, err := decode(stream, stream)
+		runtime.ReadMemStats(&after)
+		require.NoError(t, err, size)
+		require.Equal(t, sample+sample, got, size)
+		require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(1<<20), size)
+	}
+}
+
+func TestXzDictionaryLimit(t *testing.T) {
+	for size, code := range map[string]byte{"768 MiB": 35, "2 GiB": 38, "4 GiB": 40} {
+		_, err := decode(xzDeclaring(t, code))
+		require.ErrorIs(t, err, ErrWindow, size)
+		require.NotErrorIs(t, err, frame.ErrMalformed, size)
+		require.ErrorContains(t, err, "limit of 512 MiB; decompress it first with 'xz -dc'", size)
+
+		got, err := decode(archives(t)["xz"], xzDeclaring(t, code))
+		require.ErrorIs(t, err, ErrWindow, size)
+		require.Equal(t, sample, got, size)
+	}
+	_, err := decode(xzDeclaring(t, 41)) // The format has no such code.
 	require.ErrorIs(t, err, frame.ErrMalformed)
 }
 

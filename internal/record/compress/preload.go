@@ -25,15 +25,14 @@ func Preload(file *io.SectionReader) io.Reader {
 		return NewReader(file)
 	case "gzip":
 		limit = 64 << 10
-	case "bzip2", "xz":
-		// These decoders allocate the megabytes that the header asks for, however short the content
+	case "bzip2":
+		// This decoder allocates the megabytes that the header asks for, however short the content
 		// is. A small file is therefore first tried with a header that asks for less, which either
 		// fails or gives the same result.
 		if int64(n) < file.Size() {
 			break
-		} else if format == "xz" {
-			shrinkDictionary(head)
-		} else if n > 3 && head[3] > '1' && head[3] <= '9' {
+		}
+		if n > 3 && head[3] > '1' && head[3] <= '9' {
 			head[3] = '1'
 		}
 		if content, err := preload(bytes.NewReader(head), limit); err == io.EOF {

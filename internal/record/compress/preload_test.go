@@ -18,7 +18,7 @@ func preloaded(data []byte) io.Reader {
 }
 
 func TestPreloadReadsLikeNewReader(t *testing.T) {
-	// The repetition at the end lies beyond the reduced dictionary.
+	// The repetition at the end refers to data from before the dictionary grew.
 	var far bytes.Buffer
 	w, err := xz.NewWriter(&far)
 	require.NoError(t, err)

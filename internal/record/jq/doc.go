@@ -39,7 +39,8 @@
 // expression to gojq, and decodes only the members of its input that the expression can read.
 //
 // gojq defines the meaning of the subset. If the evaluator meets an error, a large result or a rare
-// case, gojq runs the whole program on that record instead.
+// case, gojq runs the whole program on that record instead. gojq also runs any program whose syntax
+// tree sets a field that this package does not know, which a newer gojq may have added.
 //
 // # Restrictions
 //

@@ -18,7 +18,7 @@ func newPart(q *gojq.Query) part {
 // machine runs a part of a program in gojq, on successive inputs. Starting gojq costs more than most
 // programs do, so one run of "inputs | (PART), end" serves many inputs.
 type machine struct {
-	code *gojq.Code // each machine compiles its own, because gojq's del modifies the constants in it
+	code *gojq.Code // each machine compiles its own, because the code reads its inputs from this machine
 	read int        // bytes of input since code was compiled
 
 	input   any

@@ -14,7 +14,7 @@ type Program struct {
 	text    string
 	uses    uses
 	parts   []part          // the whole program, and then each expression that gojq may run by itself
-	prelude []*gojq.FuncDef // definitions that add size checks to built-in functions; compiled with each part
+	prelude []*gojq.FuncDef // definitions that shadow built-in functions; compiled with each part
 	budget  *budget
 	subset  *subset // the form that runs directly on a record's bytes; nil if only gojq can run the program
 
@@ -44,17 +44,28 @@ func Compile(text string, memory int64) (*Program, error) {
 		}
 		return nil, wrong
 	}
-	p := &Program{text: text, uses: usesOf(query), parts: []part{wholeProgram: newPart(query)}}
-	p.subset = subsetOf(p, query)
-	p.explanation = p.explain() // before addSizeChecks rewrites the query
+	p := &Program{text: text, uses: usesOf(query)}
+	if hasUnknownField(query) {
+		p.parts = []part{wholeProgram: {query, projection{all: true}}}
+	} else {
+		p.parts = []part{wholeProgram: newPart(query)}
+		p.subset = subsetOf(p, query)
+	}
+	p.explanation = p.explain() // before the query is rewritten
 	if err := p.uses.refused(text); err != nil {
 		return nil, err
 	}
 	p.budget = &budget{bytes: memory, token: make(chan struct{}, 1)}
-	p.prelude, err = addSizeChecks(query, p.uses.called)
+	bindValueParameters(query)
+	definitions := addSizeChecks(query, p.uses.called)
+	if slices.Contains(p.uses.formats, "@base64d") {
+		definitions += lenientBase64
+	}
+	prelude, err := gojq.Parse(definitions + ".")
 	if err != nil {
 		return nil, err
 	}
+	p.prelude = prelude.FuncDefs
 	if _, err := p.Runner().compile(query, nil); err != nil {
 		return nil, compileError(text, err)
 	}

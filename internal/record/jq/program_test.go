@@ -18,6 +18,7 @@ func TestCompileRefuses(t *testing.T) {
 		{"# foo\n\t. | foo", "jq: function not defined: foo/0, line 2, column 6\n     . | foo\n         ^"},
 		{"$x", "jq: variable not defined: $x, column 1\n    $x\n    ^"},
 		{".a | @foo", "jq: format not defined: @foo, column 6\n    .a | @foo\n         ^"},
+		{`@foo "\(.a)"`, "jq: format not defined: @foo, column 1\n    @foo \"\\(.a)\"\n    ^"},
 		{"break $out", "jq: label not defined: $out, column 7\n    break $out\n          ^"},
 		{".a, env.HOME", "jq: env: environment variables are not available, column 5\n    .a, env.HOME\n        ^"},
 		{"$ENV", "jq: $ENV: environment variables are not available, column 1\n    $ENV\n    ^"},

@@ -124,7 +124,7 @@ func (n *projection) term(t *gojq.Term, result bool) {
 		}
 		n.query(t.If.Else, result)
 		n.all = n.all || t.If.Else == nil && !result
-	case gojq.TermTypeString, gojq.TermTypeFormat:
+	case gojq.TermTypeString:
 		n.text(t.Str)
 	case gojq.TermTypeNull, gojq.TermTypeTrue, gojq.TermTypeFalse, gojq.TermTypeNumber:
 	case gojq.TermTypeTry:
@@ -134,7 +134,7 @@ func (n *projection) term(t *gojq.Term, result bool) {
 		n.ranksAll = true
 		n.query(t.Reduce.Query, false)
 		n.query(t.Reduce.Start, false)
-	default: // .. foreach label break
+	default: // .. foreach label break, and a format such as @text
 		n.all = true
 	}
 }
@@ -151,10 +151,6 @@ func (n *projection) field(name string, s *gojq.String) {
 
 // text analyzes the interpolations of a string.
 func (n *projection) text(s *gojq.String) {
-	if s == nil {
-		n.all = true // a format such as @text reads its whole input
-		return
-	}
 	for _, q := range s.Queries {
 		n.query(q, false)
 	}

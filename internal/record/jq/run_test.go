@@ -66,6 +66,17 @@ func TestRun(t *testing.T) {
 		{"\xef\xbb\xbf{\"a\":1}\r", `.`, `{"a":1}`},
 		{`null`, `., false, nan, infinite, "a\u0000\u007f\"\\\n"`, `null|false|null|1.7976931348623157e+308|"a\u0000\u007f\"\\\n"`},
 		{`[3,1]`, `first(.[]), limit(1;.[]), (.[] as $x | $x)`, `3|3|3|1`},
+		// Formats apply to interpolations only.
+		{`{"a":"x; y"}`, `@sh "echo \(.a)", @sh "a b", (.a | @sh)`, `"echo 'x; y'"|"a b"|"'x; y'"`},
+		{`{"a":"x","eA==":1}`, `{@base64 "\(.a)": 2}, .@base64 "\(.a)", .[@base64 "\(.a)"], .[@base64 "a"]`, `{"eA==":2}|1|1|"x"`},
+		{`["YQ==","YQ==\n","YQ== ","YWJj\n","YQ==YQ=="]`, `map(try @base64d catch "bad"), @base64d "<\(.[1])>"`, `["a","a","a","abc","bad"]|"<a>"`},
+		// A value parameter is also a filter.
+		{`1`, `def f($x; $y): [$x, x, $y, y]; f(1,2; 3,4)`, `[1,1,2,3,3,4]|[1,1,2,4,3,4]|[2,1,2,3,3,4]|[2,1,2,4,3,4]`},
+		{`{"a":{"b":1}}`, `def x: 0; .a |= (def f($x): def g: x; [$x, g]; f(.b))`, `{"a":[1,1]}`},
+		{`1`, `def f($x; x): [$x, x]; def g(x; $x): [$x, x]; f(1; 2), g(1; 2)`, `[1,2]|[2,2]`},
+		// Fractions of a second and captures survive.
+		{`"09:16:59.123456"`, `strptime("%H:%M:%S.%f") | strftime("%S.%f")`, `"59.123456"`},
+		{`"user=17"`, `capture("user=(?<id>\\d+)|uid:(?<id>\\d+)").id`, `"17"`},
 		// What it is told.
 		{`{"a":1}`, `[$offset,$partition,$id]`, `[7,2,"orders-2@7"]`},
 		{`{"a":1}`, `{$id, $offset}`, `{"id":"orders-2@7","offset":7}`},

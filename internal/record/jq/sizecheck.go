@@ -27,7 +27,7 @@ var checkedBuiltins = map[string]string{
 // addSizeChecks rewrites query in place, so that it checks array indexes and repetition counts
 // before it allocates. called holds the functions that query calls. The returned definitions must
 // be compiled with query, and with any expression taken from it.
-func addSizeChecks(query *gojq.Query, called map[string]bool) ([]*gojq.FuncDef, error) {
+func addSizeChecks(query *gojq.Query, called map[string]bool) string {
 	var nodes []*gojq.Query
 	visit(reflect.ValueOf(query), func(node any) {
 		if q, ok := node.(*gojq.Query); ok {
@@ -65,11 +65,7 @@ func addSizeChecks(query *gojq.Query, called map[string]bool) ([]*gojq.FuncDef, 
 			definitions += text
 		}
 	}
-	prelude, err := gojq.Parse(definitions + ".")
-	if err != nil {
-		return nil, err
-	}
-	return prelude.FuncDefs, nil
+	return definitions
 }
 
 func call(name string, args ...*gojq.Query) *gojq.Query {

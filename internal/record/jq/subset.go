@@ -211,9 +211,7 @@ func (s *subset) term(t *gojq.Term) step {
 		}
 		return branch(s.query(t.If.Cond), s.query(t.If.Then), otherwise)
 	case gojq.TermTypeFormat:
-		if t.Str == nil {
-			return functions[t.Format]
-		}
+		return functions[t.Format]
 	case gojq.TermTypeFunc:
 		return s.function(t.Func)
 	case gojq.TermTypeObject:
@@ -224,6 +222,9 @@ func (s *subset) term(t *gojq.Term) step {
 		}
 		return s.array(s.query(t.Array.Query))
 	case gojq.TermTypeString:
+		if t.Str.Format != "" { // as in @sh "echo \(.a)"
+			return nil
+		}
 		if t.Str.Queries != nil {
 			return s.interpolation(t.Str.Queries)
 		}

@@ -43,25 +43,6 @@ func usesAny(q *gojq.Query, names ...string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return called[name] })
 }
 
-// visit calls fn for every node of a query, in source order.
-func visit(v reflect.Value, fn func(any)) {
-	switch v.Kind() {
-	case reflect.Pointer:
-		if !v.IsNil() {
-			fn(v.Interface())
-			visit(v.Elem(), fn)
-		}
-	case reflect.Struct:
-		for i := range v.NumField() {
-			visit(v.Field(i), fn)
-		}
-	case reflect.Slice:
-		for i := range v.Len() {
-			visit(v.Index(i), fn)
-		}
-	}
-}
-
 func (u *uses) add(node any) {
 	switch n := node.(type) {
 	case *gojq.Import:
@@ -98,13 +79,18 @@ func (u *uses) add(node any) {
 		if n.Format != "" {
 			u.formats = append(u.formats, n.Format)
 		}
+	case *gojq.String:
+		if n.Format != "" {
+			u.formats = append(u.formats, n.Format)
+		}
 	case *gojq.Func:
 		u.called[n.Name] = true
 		u.patterns = u.patterns || computesPattern(n)
 	}
 }
 
-// plainString returns the value of s, or "" if s is nil or has interpolations.
+// plainString returns the value of s, or "" if s is nil or has interpolations. A format such as @sh
+// does not change the value, because it applies only to interpolations.
 func plainString(s *gojq.String) string {
 	if s == nil || s.Queries != nil {
 		return ""
@@ -117,7 +103,7 @@ func plainString(s *gojq.String) string {
 func computesPattern(f *gojq.Func) bool {
 	for i, arg := range f.Args {
 		switch f.Name {
-		case "test", "match", "_match", "capture", "scan", "split", "splits", "sub", "gsub":
+		case "test", "match", "_match", "capture", "scan", "split", "splits", "_splits", "sub", "gsub":
 			if replacement := i == 1 && strings.HasSuffix(f.Name, "sub"); !replacement && !isStringLiteral(arg) {
 				return true
 			}
