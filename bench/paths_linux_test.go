@@ -28,6 +28,7 @@ var readPaths = []readPath{
 	{name: "grep4", own: "$jlq grep $id $topic4", base: "$jlq grep $id $partition"},
 	{name: "head4", own: "$jlq head --grep $id $topic4", base: "$jlq head --grep $id $partition"},
 	{name: "grep64", own: "$jlq grep $id $topic64", base: "$jlq grep $id $partition"},
+	// This path is expected to cost more than its base, because it reads 10,000 records of every partition.
 	{name: "tail64", own: "$jlq tail -n 10000 $topic64", base: "$jlq cat -r -n 10000 $topic64", want: reverseLines},
 	{name: "consume", own: `$jlq consume -g bench --where .trace=="$id" $unconsumed`, base: `$jlq cat --where .trace=="$id" $partition`},
 	{

@@ -5,13 +5,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"io"
 	"slices"
-	"time"
 
-	"example.com/jlq/internal/base/merge"
 	"example.com/jlq/internal/record/jsonl"
-	"example.com/jlq/internal/storage/timesearch"
 	"example.com/jlq/reader"
 )
 
@@ -152,15 +148,13 @@ func (r *run) lastInOnePass(emit func(*row) error) error {
 }
 
 // lastRecords emits the last Take.n records of a query in which every record matches. It reads up to the
-// last Take.n of each input, and drops the surplus from the front.
+// last Take.n of each input, and drops the surplus from the front. Reading fewer would be a guess, because
+// the times in a partition need not be in order.
 func (r *run) lastRecords(emit func(*row) error) error {
 	for _, in := range r.inputs {
 		if err := in.keepLast(in.linesOfLast(r.Take.n)); err != nil {
 			return err
 		}
-	}
-	if err := r.dropOlder(); err != nil {
-		return err
 	}
 	total, sparse := totalSize(r.inputs), r.sparse()
 	counts := func(row *row) bool { return !sparse || !jsonl.IsBlank(row.Data) }
@@ -187,70 +181,6 @@ func (r *run) lastRecords(emit func(*row) error) error {
 		}
 		return emit(row)
 	})
-}
-
-// dropOlder removes from each partition of a topic the records that are too old to be among the last Take.n of their merge.
-// It judges by a sample, which can overlook a record that is dated far ahead of its neighbors. That record then does not
-// delay the rest of its partition, just as one before the partition's last Take.n never does.
-func (r *run) dropOlder() error {
-	n, split := r.Take.n, func(in *input) bool { return len(in.spans) > 1 }
-	if r.source.topic == nil || !r.byTime || n < trialRecords || totalSize(r.inputs) <= n || r.OnBad == Skip || r.sparse() || slices.ContainsFunc(r.inputs, split) {
-		return nil
-	}
-	// timeAt returns the time of a record, counted from the end, or zero. The read that follows reports any error.
-	timeAt := func(in *input, back uint64) (at time.Time) {
-		offset := in.spans[0].To - back
-		for rec, err := range in.log.View(in.ctx, peekOptions()).Range(offset, offset+1) { // Get would map the segment.
-			if err == nil {
-				at, _ = jsonl.Time(rec.Data, r.Times.Field)
-			}
-		}
-		return at
-	}
-
-	// Step backward through the partitions, newest sample first, until n records are known to be merged at or after cut.
-	step := max(n/uint64(8*len(r.inputs)), 16)
-	passed, times := make([]uint64, len(r.inputs)), make([]time.Time, len(r.inputs))
-	cut, total := timesearch.Never, uint64(0)
-	err := merge.ByTime(len(r.inputs), true, func(i int, at *time.Time) error {
-		in := r.inputs[i]
-		if passed[i] == in.size() {
-			return io.EOF
-		}
-		times[i] = timeAt(in, min(passed[i]+step, in.size()))
-		if at != nil {
-			*at = times[i]
-		}
-		return nil
-	}, func(i int) error {
-		more := min(step, r.inputs[i].size()-passed[i])
-		passed[i] += more
-		if times[i].Before(cut) {
-			cut = times[i]
-		}
-		total += more
-		if total >= n {
-			return errDone
-		}
-		return nil
-	})
-	if ignoreDone(err) != nil {
-		return err
-	}
-
-	// A sample may have been a late record, so look further back for newer ones.
-	for i, in := range r.inputs {
-		keep := passed[i] + 2*step
-		for back := 2 * step; back < 4*(in.size()-passed[i]); back *= 4 {
-			if at := timeAt(in, min(passed[i]+back, in.size())); at.IsZero() || !at.Before(cut) {
-				keep = passed[i] + 4*back
-			}
-		}
-		if err := in.keepLast(keep); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 func (rec Record) clone() Record {

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -178,35 +179,23 @@ func TestTopicReplacedDuringBacklog(t *testing.T) {
 	}
 }
 
+// Eight hosts write ten records a second to four partitions, and the clock of one host is wrong.
 func TestLongTailOfTopic(t *testing.T) {
-	const size = 1500
-	stamp := func(at time.Time) []byte { return fmt.Appendf(nil, `{"ts":%d}`, at.Unix()) }
-	for name, change := range map[string]func(lines [][]byte){
-		"ordered":            func([][]byte) {},
-		"last has no time":   func(lines [][]byte) { lines[size-1] = []byte("{}") },
-		"late near the end":  func(lines [][]byte) { lines[size-7] = stamp(at(0)) },
-		"early near the end": func(lines [][]byte) { lines[size-7] = stamp(at(2 * size)) },
-		"jitter": func(lines [][]byte) {
-			for i := range lines {
-				lines[i] = stamp(at(i + i*7%20))
-			}
-		},
-		"backfill": func(lines [][]byte) {
-			for i := range 300 {
-				lines[size-300+i] = stamp(at(i))
-			}
-		},
-	} {
+	for name, skew := range map[string]time.Duration{"slow clock": -5 * time.Minute, "fast clock": 5 * time.Minute} {
 		rng := testplan.Rand(t)
-		changed, other := haystack(rng, size, false), haystack(rng, size, false)
-		change(changed)
-		s := open(t, topicOf(t, other, changed, other))
-		// With Skip, a query reads the last n records of every partition.
-		require.Equal(t, transcript(t, s, Query{Take: Last(1200), OnBad: Skip}), transcript(t, s, Query{Take: Last(1200)}), name)
+		partitions := make([][][]byte, 4)
+		for i := range 12000 {
+			host, stamp := rng.IntN(8), noon.Add(time.Duration(i)*time.Second/10)
+			if host == 1 {
+				stamp = stamp.Add(skew)
+			}
+			partitions[host%4] = append(partitions[host%4], fmt.Appendf(nil, `{"ts":%d,"n":%d}`, stamp.UnixMilli(), i))
+		}
+		s := open(t, topicOf(t, partitions...))
+		all := strings.Fields(must(copyText(t, s, &Query{})))
+		for n := 1000; n <= 5000; n += 500 {
+			got := strings.Fields(must(copyText(t, s, &Query{Take: Last(uint64(n))})))
+			require.True(t, slices.Equal(all[len(all)-n:], got), "%s: the last %d records differ from those of a full read", name, n)
+		}
 	}
-
-	lines := haystack(testplan.Rand(t), 4000, false)
-	s := open(t, topicOf(t, lines, lines, lines, lines))
-	transcript(t, s, Query{Take: Last(4000)})
-	require.Less(t, must(s.Inputs())[0].Log.Stats().Bytes, uint64(len(bytes.Join(lines, nil))/2))
 }
