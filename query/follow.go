@@ -454,7 +454,12 @@ var followerTasks = sync.Pool{New: func() any { return new(task) }}
 // searchBlock emits the rows of a block that a follower has read.
 func (in *input) searchBlock(c chunk, emit func(*row) error) error {
 	t := followerTasks.Get().(*task)
-	defer followerTasks.Put(t)
+	defer func() {
+		// The next user of the task may be another query, so it must keep nothing but its buffers.
+		clear(t.entries)
+		*t = task{data: t.data, entries: t.entries}
+		followerTasks.Put(t)
+	}()
 	t.reset(in)
 	t.addChunk(c)
 	t.addLastLine(c)
