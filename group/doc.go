@@ -79,7 +79,8 @@
 // In that partition's directory, redrive.json lists the dead letters to redrive
 // (wanted), their delivery counts (tried), and those that are done (settled). It
 // is replaced atomically under redrive.json.lock. A delivery is counted before
-// it happens. A dead letter is settled once it is acked or a new dead letter for
+// it happens. If it has not failed when the member releases the partition, the count is
+// taken back. A dead letter is settled once it is acked or a new dead letter for
 // its record is durable.
 //
 // # Changed records

@@ -1,12 +1,9 @@
 package group
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"reflect"
-	"runtime"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
@@ -37,13 +34,16 @@ func (e *PanicError) Error() string {
 // Options.Parallel is set. A message and its Data are valid until fn returns.
 //
 // When ctx is done, Handle starts no further call and waits for the running
-// ones. If they take long, other members of the group take over each partition
-// that has no running call. A rebalance and [Member.Close] also wait for the
-// calls of a partition, unless Options.DrainTimeout is set.
+// ones, without a limit. If they take long, other members of the group take over each
+// partition that has no running call. A rebalance also waits for the calls of a
+// partition, unless Options.DrainTimeout is set. [Member.Close] waits for a limited time.
+// Handle never returns before its calls have, even if Close has left them running.
 //
 // The context passed to fn is not canceled with ctx. It is canceled when the
-// member loses the partition, because another member then receives the record.
-// To end a call early without using an attempt, call [Message.Release].
+// member loses the partition, and by default one second into Close. The record of a call
+// that this cancellation may have ended is delivered again, and no attempt is counted. That
+// includes a call that has watched the context and returns nil; call [Message.Ack] if its work
+// is complete. To end a call early at any other time without using an attempt, call [Message.Release].
 //
 // If fn panics, Handle waits for the other calls and returns a [*PanicError].
 // Call Handle again to continue. With Options.RetryFor, the record is retried as
@@ -97,7 +97,9 @@ func (m *Member) handle(ctx context.Context, fn func(context.Context, *Message) 
 		}
 		msg.failByPanic(value)
 	}
-	base := context.WithoutCancel(ctx)
+	base, cancelCalls := context.WithCancelCause(context.WithoutCancel(ctx))
+	defer cancelCalls(nil)
+	defer context.AfterFunc(m.jobs, func() { cancelCalls(errMemberClosed) })()
 	call := func(c *handlerContext, msg *Message) {
 		if ctx.Err() != nil || m.ctx.Err() != nil || msg.ctx.Err() != nil {
 			msg.Release()
@@ -108,9 +110,13 @@ func (m *Member) handle(ctx context.Context, fn func(context.Context, *Message) 
 				onPanic(msg, v)
 			}
 		}()
-		if err := callHandler(c.of(base, msg), fn, msg); err != nil {
+		job := c.of(base, msg)
+		switch err := fn(job, msg); {
+		case err != nil:
 			msg.Nack(err)
-		} else {
+		case job.watched.Load() && m.jobs.Err() != nil:
+			msg.Release() // many handlers return nil when their context is done, and an ack would lose the job
+		default:
 			msg.Ack()
 		}
 	}
@@ -165,36 +171,25 @@ func (m *Member) handle(ctx context.Context, fn func(context.Context, *Message) 
 	return nil
 }
 
-// callHandler calls fn. Its frame on the stack marks the goroutine as one that runs a handler.
-func callHandler(ctx context.Context, fn func(context.Context, *Message) error, msg *Message) error {
-	return fn(ctx, msg)
-}
-
-// inHandler reports whether the calling goroutine runs a handler. Go has no other identity for a goroutine than its stack.
-func inHandler() bool {
-	name := runtime.FuncForPC(reflect.ValueOf(callHandler).Pointer()).Name()
-	return bytes.Contains(debug.Stack(), []byte(name+"("))
-}
-
 // handlerContext caches the context that is passed to a handler. It has the values of the caller's
-// context, and is canceled when the member loses the partition. Consecutive messages of a partition
-// share it.
+// context, and is canceled when the member loses the partition or Close cancels the jobs. Consecutive
+// messages of a partition share it.
 type handlerContext struct {
 	claim  context.Context // the messages' own context, which ends when the member loses the partition
-	ctx    context.Context
+	ctx    *watchedContext
 	cancel context.CancelCauseFunc
 	detach func() bool // stops watching claim
 }
 
-func (c *handlerContext) of(base context.Context, msg *Message) context.Context {
+func (c *handlerContext) of(base context.Context, msg *Message) *watchedContext {
 	claim := msg.Context()
 	if c.claim != claim {
 		c.end()
-		c.claim = claim
-		c.ctx, c.cancel = context.WithCancelCause(base)
-		cancel := c.cancel
+		ctx, cancel := context.WithCancelCause(base)
+		c.claim, c.ctx, c.cancel = claim, &watchedContext{Context: ctx}, cancel
 		c.detach = context.AfterFunc(claim, func() { cancel(context.Cause(claim)) })
 	}
+	c.ctx.watched.Store(false)
 	return c.ctx
 }
 
@@ -206,11 +201,32 @@ func (c *handlerContext) end() {
 	}
 }
 
+// watchedContext notes whether its user can have learned of its cancellation. A job that cannot has run to its end.
+type watchedContext struct {
+	context.Context
+	watched atomic.Bool
+}
+
+// Done implements [context.Context]. Deriving a context also calls it.
+func (c *watchedContext) Done() <-chan struct{} {
+	c.watched.Store(true)
+	return c.Context.Done()
+}
+
+// Err implements [context.Context].
+func (c *watchedContext) Err() error {
+	err := c.Context.Err()
+	if err != nil {
+		c.watched.Store(true)
+	}
+	return err
+}
+
 // failByPanic counts an attempt of m, whose handler has panicked with value. Without Options.RetryFor, it lets no later
 // record overtake m.
 func (m *Message) failByPanic(value any) {
 	s := m.stream
-	if s.opts.RetryFor > 0 || m.Last() {
+	if s.opts.RetryFor > 0 || m.Last() || s.m.jobs.Err() != nil {
 		m.Nack(fmt.Errorf("the handler panicked: %v", value))
 		return
 	}

@@ -17,6 +17,11 @@ const (
 	// leaveAfter is how long a stop must take before the member gives up its share. A consumer that stops more quickly
 	// is either about to close the member, or about to continue.
 	leaveAfter = 250 * time.Millisecond
+
+	// By default, Close cancels the running jobs after cancelJobsAfter, and stops waiting for them after leaveJobsAfter.
+	// That leaves time to commit before Docker, for example, kills the process ten seconds after it asked it to stop.
+	cancelJobsAfter = time.Second
+	leaveJobsAfter  = 8 * time.Second
 )
 
 // drainState is the state of a partition that is being handed over. Such a partition delivers nothing more. The member
@@ -29,9 +34,12 @@ type drainState struct {
 
 func (d *drainState) active() bool { return !d.since.IsZero() }
 
-// RunJobs declares that the caller answers every message as soon as its job ends, so that a handover needs no time
-// limit. ctx must end when the caller stops starting jobs. If the running ones then take long, the other members get
-// this member's share, until it fetches messages again. Call done when the last job has ended.
+// RunJobs tells the member that the caller runs a job for each message, and acks, nacks or releases the message when
+// that job ends. A rebalance then waits for the jobs without a time limit, unless Options.DrainTimeout is set.
+//
+// The caller cancels ctx when it stops starting jobs, and calls done when the last job has ended. If more than leaveAfter
+// passes between the two, the member announces that it is leaving, so that other members take over its idle partitions.
+// It withdraws that announcement when it fetches messages again.
 func (m *privateMember) RunJobs(ctx context.Context) (done func()) {
 	m.jobLoops.Add(1)
 	ended := make(chan struct{})
@@ -61,7 +69,7 @@ func (m *Member) drainLimit() (limit time.Duration, limited bool) {
 	if limit := m.g.opts.DrainTimeout; limit != 0 {
 		return limit, true
 	}
-	return shortDrain, m.jobLoops.Load() == 0 || m.closedByJob.Load()
+	return shortDrain, m.jobLoops.Load() == 0
 }
 
 // handOver stops delivery from the given partitions, and releases those that have nothing to wait for. For the
@@ -120,9 +128,13 @@ func (s *stream) drain() bool {
 		}
 	}
 	var warning string
+	var left []uint64 // the offsets of the jobs that Close leaves running
 	switch waited := time.Since(d.since); {
 	case awaited == 0 || s.claim.expired():
 		s.stopped = true
+	case m.leavesJobs.Load():
+		s.stopped = true
+		left = s.runningOffsets()
 	case limited && waited >= limit:
 		s.stopped = true
 		warning = "the drain timeout has expired; the next consumer of the partition gets its records in flight again"
@@ -135,7 +147,31 @@ func (s *stream) drain() bool {
 	if warning != "" {
 		notice.OrDefault(s.opts.Logger).Warn(warning, "path", s.claim.path, "group", m.g.name, "records", awaited)
 	}
+	for _, offset := range left {
+		notice.OrDefault(s.opts.Logger).Warn("Close has left a job running after "+leaveJobsAfter.String()+", so its record will be delivered again; "+
+			"set DrainTimeout to wait longer", "path", s.claim.path, "group", m.g.name, "record", s.recordID(offset))
+	}
 	return stopped
+}
+
+// runningOffsets returns the sorted offsets of the delivered records that await an ack or nack. The caller holds s.mu.
+func (s *stream) runningOffsets() []uint64 {
+	var running []uint64
+	for _, r := range s.redrive.inFlight {
+		running = append(running, r.offset)
+	}
+	for _, x := range s.window.slots[s.window.head:] {
+		if !x.done {
+			running = append(running, x.offset)
+		}
+	}
+	slices.Sort(running)
+	for _, r := range s.retry.queue {
+		if i, found := slices.BinarySearch(running, r.msg.Offset); found {
+			running = slices.Delete(running, i, i+1)
+		}
+	}
+	return running
 }
 
 // cancelDrain resumes delivery from a partition that was being handed over.
@@ -210,15 +246,17 @@ func (m *Member) releasePartitions(numbers []int) error {
 		return nil
 	}
 	streams := m.remove(numbers)
-	for _, s := range streams {
+	unfailed := make([][]uint64, len(streams))
+	for i, s := range streams {
+		unfailed[i] = s.unfailedLetters()
 		s.abort() // the next holder gets the unfinished records, without counting a crash
 	}
 	// If the member was waiting to move from a rotated plain file to the next file, the next holder does that instead.
 	m.rotating.Store(false)
 	err := m.commit(streams)
-	for _, s := range streams {
+	for i, s := range streams {
 		m.g.opts.Logger.Info("released a partition", "group", m.g.name, "partition", s.claim.number, "committed", s.claim.committed)
-		err = errors.Join(err, s.release())
+		err = errors.Join(err, s.refundAttempts(unfailed[i]), s.release())
 	}
 	return err
 }

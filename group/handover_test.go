@@ -180,7 +180,11 @@ func firstJobs(msg *Message) bool { return msg.Offset == 0 }
 func TestRollingDeploy(t *testing.T) {
 	for _, closeFirst := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			d := newDeploy(t, 6, Options{Workers: 6}, func(msg *Message) bool { return msg.String() == "orders-5@0" })
+			opts := Options{Workers: 6}
+			if closeFirst {
+				opts.DrainTimeout = time.Hour // Close would leave the long job
+			}
+			d := newDeploy(t, 6, opts, func(msg *Message) bool { return msg.String() == "orders-5@0" })
 			var stops []func()
 			for range 3 {
 				m, stop := d.start()
@@ -296,16 +300,6 @@ func TestExpiryOfDrainTimeoutIsLogged(t *testing.T) {
 		require.Len(t, second.Partitions(), 1)
 		require.Equal(t, 1, d.warnings("the drain timeout has expired"))
 	})
-}
-
-func TestHandlerClosesItsMember(t *testing.T) {
-	for workers := 1; workers <= 2; workers++ {
-		bubble(t, 1, Options{Workers: workers}, func(t *testing.T, _ *vfstest.Mem, g *Group) {
-			m := join(t, g)
-			require.ErrorIs(t, m.Handle(t.Context(), func(context.Context, *Message) error { return m.Close() }), fs.ErrClosed)
-			require.NoError(t, m.Close())
-		})
-	}
 }
 
 func TestMarkOfAMemberThatDiedWhileLeavingIsRemoved(t *testing.T) {

@@ -49,9 +49,12 @@ type Member struct {
 	closeOnce sync.Once
 	closeErr  error
 
-	jobLoops    atomic.Int32 // the number of running loops that answer every message, such as Handle
-	stopping    atomic.Bool  // such a loop has stopped starting jobs, and no iteration has begun since
-	closedByJob atomic.Bool  // a handler has called Close, which therefore cannot wait for all handlers
+	jobLoops atomic.Int32 // the number of running loops that answer every message, such as Handle
+	stopping atomic.Bool  // such a loop has stopped starting jobs, and no iteration has begun since
+
+	jobs       context.Context // canceled when Close asks the running calls of Handle to stop
+	cancelJobs context.CancelFunc
+	leavesJobs atomic.Bool // Close waits no longer for those calls
 
 	roundTurn chan struct{}               // held during each commit of CommitSync; taken before commitMu
 	nextRound atomic.Pointer[commitRound] // the commit that new calls of CommitSync share, or nil
@@ -122,6 +125,7 @@ func (g *Group) Join(ctx context.Context) (*Member, error) {
 		committer: offsets.NewCommitter(g.src.paths, g.name, g.opts.Mode, g.opts.Logger, g.confirmEntry),
 	}
 	m.ctx, m.cancel = context.WithCancelCause(context.Background())
+	m.jobs, m.cancelJobs = context.WithCancel(context.Background())
 	m.publish()
 	join := m.join
 	if g.opts.NoCommit {
@@ -187,15 +191,27 @@ func (m *Member) Partitions() []int {
 }
 
 // Close stops delivery. It commits and releases each partition as soon as its
-// messages in flight are acked or nacked; see Options.DrainTimeout. Later calls
-// return the same result. A handler may call Close, but must not wait for another
-// goroutine that does, unless DrainTimeout is set.
+// messages in flight are acked or nacked. A later call waits for the first, and
+// returns the same result.
+//
+// By default, Close cancels the contexts of the running calls of [Member.Handle]
+// after one second, and waits for them for eight seconds in all. It warns of each
+// call that it leaves running. The next holder gets that record again, and no
+// attempt is counted. For other messages in flight, Close waits for one second.
+// Options.DrainTimeout replaces all these times.
+//
+// A handler may call Close. Close then waits for that call too, until its time
+// is up, unless the handler has acked or released its message first.
 func (m *Member) Close() error {
-	if inHandler() {
-		m.closedByJob.Store(true)
-	}
 	m.closeOnce.Do(func() {
 		m.cancel(errMemberClosed)
+		if m.g.opts.DrainTimeout == 0 {
+			defer time.AfterFunc(cancelJobsAfter, m.cancelJobs).Stop()
+			defer time.AfterFunc(leaveJobsAfter, func() {
+				m.leavesJobs.Store(true)
+				notify(m.handoverDue)
+			}).Stop()
+		}
 		<-m.done
 		m.closeErr = errors.Join(m.handOverAll(), m.settleOffsets(), m.releaseAll())
 		m.doubts.close()

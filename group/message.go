@@ -68,7 +68,11 @@ func (m *Message) Ack() {
 // Nack reports that processing failed with err. The record is delivered again
 // after the retry delay, while later records continue. After Options.MaxAttempts
 // or Options.RetryFor it becomes a dead letter, which is durable when Nack returns.
+// Once [Member.Close] has canceled the running jobs, Nack acts as [Message.Release].
 func (m *Message) Nack(err error) {
+	if m.releaseIfCanceled() {
+		return
+	}
 	s := m.stream
 	s.mu.Lock()
 	if !m.resolve() || m.session != s.session {
@@ -90,8 +94,12 @@ func (m *Message) Last() bool { return m.limit() > 0 && m.Attempts >= m.limit() 
 
 // Dead dead-letters the record without further attempts. The dead letter is
 // durable when Dead returns. If the write fails, [Member.Messages] yields the
-// error and the write is retried.
+// error and the write is retried. Once [Member.Close] has canceled the running
+// jobs, Dead acts as [Message.Release].
 func (m *Message) Dead(reason error) {
+	if m.releaseIfCanceled() {
+		return
+	}
 	s := m.stream
 	s.mu.Lock()
 	ok := m.resolve() && m.session == s.session
@@ -112,6 +120,16 @@ func (m *Message) Release() {
 		s.scheduleRetry(m, noDelay(), m.Attempts)
 		notify(s.m.wake)
 	}
+}
+
+// releaseIfCanceled releases m if Close has canceled the running jobs, and reports whether it has. Any failure may then
+// stem from the cancellation: the error of a killed command, for example, does not match [context.Canceled].
+func (m *Message) releaseIfCanceled() bool {
+	if m.stream.m.jobs.Err() == nil {
+		return false
+	}
+	m.Release()
+	return true
 }
 
 // Keep copies Data and makes the message valid indefinitely, so that another
@@ -136,7 +154,11 @@ func (m *Message) Partition() int { return m.stream.claim.number }
 func (m *Message) Context() context.Context { return m.ctx }
 
 // String returns the record's ID, such as orders-0@42.
-func (m *Message) String() string { return m.stream.claim.key + "@" + strconv.FormatUint(m.Offset, 10) }
+func (m *Message) String() string { return m.stream.recordID(m.Offset) }
+
+func (s *stream) recordID(offset uint64) string {
+	return s.claim.key + "@" + strconv.FormatUint(offset, 10)
+}
 
 // resolve marks m as finished with by the consumer. It returns false if m had already been acked, nacked, dead-lettered
 // or released. The caller holds m.stream.mu.
@@ -169,7 +191,9 @@ func (s *stream) clearCurrent(m *Message) {
 
 // nack counts a failed attempt of m, which the caller has resolved, and schedules the next one. The caller holds s.mu.
 func (s *stream) nack(m *Message, due time.Time) {
-	if _, redriven := m.redriven(); !redriven {
+	if letter, redriven := m.redriven(); redriven {
+		s.redrive.inFlight[letter] = redelivery{offset: m.Offset, nacked: true}
+	} else {
 		s.retry.nacks[m.Offset]++
 		if m.Offset < s.suspects.watchTo {
 			s.suspects.nacked.add(m.Offset)

@@ -52,8 +52,9 @@ type Options struct {
 	// released, in a rebalance or in Close. When it expires, the member logs a warning, and the
 	// next holder gets those records again, even if they are still being processed.
 	//
-	// By default, there is no limit while [Member.Handle] or [Member.HandleToEnd] runs, unless
-	// their function calls Close itself. For other ways of consuming, the default is one second.
+	// By default, the limit is one second, except while [Member.Handle] or [Member.HandleToEnd] runs.
+	// A rebalance then waits without a limit. [Member.Close] then cancels the running calls after one
+	// second, and waits for eight in all. With a DrainTimeout, no call is canceled before it expires.
 	DrainTimeout time.Duration
 
 	// MaxAttempts is the number of deliveries after which a failing record becomes a dead letter. The default is
@@ -156,7 +157,7 @@ type Options struct {
 	// Logger receives background events, such as rebalances and recovery from a
 	// damaged offsets file. Nil disables logging, except that [slog.Default] gets
 	// a checksum mismatch, a doubt about Tags or a start time, an expired DrainTimeout,
-	// and the reasons why delivery stands still.
+	// each job that Close leaves running, and the reasons why delivery stands still.
 	Logger *slog.Logger
 
 	// FS replaces the operating system's file system.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -81,8 +82,8 @@ func (g *Group) updateLetters(ctx context.Context, choose func(DeadLetter) bool,
 // redrive is one partition's state for redriving dead letters, which means delivering them again on an operator's
 // request. The file redrive.json stores the requests and their outcomes.
 type redrive struct {
-	wanted   []uint64 // dead letters to deliver, by offset in the dead-letter partition
-	inFlight []uint64 // dead letters that are delivered and not finished
+	wanted   []uint64              // dead letters to deliver, by offset in the dead-letter partition
+	inFlight map[uint64]redelivery // dead letters that are delivered and not finished
 	// done holds the redelivered dead letters that are finished, but not yet recorded as such in redrive.json.
 	done       []uint64
 	nextPoll   time.Time  // when to poll again
@@ -91,6 +92,12 @@ type redrive struct {
 	pollFailed string     // last polling error reported; only the delivery loop uses it, without the lock
 
 	saving sync.Mutex // held while done is saved; taken before the stream's lock
+}
+
+// redelivery describes a dead letter in flight.
+type redelivery struct {
+	offset uint64 // the offset of its record
+	nacked bool
 }
 
 // idle reports whether no dead letter is waiting for delivery.
@@ -163,6 +170,35 @@ func (s *stream) saveRedrive() error {
 	return nil
 }
 
+// unfailedLetters returns the dead letters in flight that have not been nacked since they were loaded.
+func (s *stream) unfailedLetters() (letters []uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.finishAcked()
+	for letter, r := range s.redrive.inFlight {
+		if !r.nacked {
+			letters = append(letters, letter)
+		}
+	}
+	return letters
+}
+
+// refundAttempts takes back the attempt that was saved for each of the dead letters before its delivery, in case of a crash.
+func (s *stream) refundAttempts(letters []uint64) error {
+	if len(letters) == 0 {
+		return nil
+	}
+	return s.dead.updateRedrive(func(m *redriveState) {
+		for _, n := range letters {
+			if m.Tried[n] > 1 {
+				m.Tried[n]--
+			} else {
+				delete(m.Tried, n)
+			}
+		}
+	})
+}
+
 // loadRedrive reads the requests to deliver dead letters again from redrive.json, if that file has changed.
 func (s *stream) loadRedrive() error {
 	info, err := s.dead.redriveFile().Stat()
@@ -172,7 +208,7 @@ func (s *stream) loadRedrive() error {
 	s.mu.Lock()
 	same := info.Unchanged(s.redrive.seen)
 	unsaved := len(s.redrive.done) > 0
-	inFlight := slices.Clone(s.redrive.inFlight)
+	inFlight := maps.Clone(s.redrive.inFlight)
 	s.mu.Unlock()
 	if same || unsaved {
 		return nil
@@ -181,7 +217,7 @@ func (s *stream) loadRedrive() error {
 	if err != nil {
 		return err
 	}
-	for _, letter := range inFlight {
+	for letter := range inFlight {
 		m.Wanted.remove(letter)
 	}
 	s.mu.Lock()
@@ -212,7 +248,7 @@ func (s *stream) redeliver(number uint64) (*Message, error) {
 	}
 	s.redrive.failed = ""
 	s.unacked++
-	s.redrive.inFlight = append(s.redrive.inFlight, number)
+	s.redrive.inFlight[number] = redelivery{offset: m.Offset}
 	s.mu.Unlock()
 	return s.prepare(m, nil)
 }

@@ -234,7 +234,8 @@ func mixFaults(t *testing.T, rng *rand.Rand, harsh bool) {
 	}
 	faulty, endFaults := context.WithCancel(t.Context())
 	defer endFaults()
-	s := startService(t, partitions, records, Options{RetryFor: time.Hour}, func(s *service, life context.Context, msg *Message) error {
+	opts := Options{RetryFor: time.Hour, DrainTimeout: time.Hour} // Close would otherwise leave the long jobs
+	s := startService(t, partitions, records, opts, func(s *service, life context.Context, msg *Message) error {
 		kind := -1
 		if msg.Offset < records {
 			kind = kinds[msg.Partition()][msg.Offset]

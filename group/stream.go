@@ -3,7 +3,6 @@ package group
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -85,6 +84,7 @@ func newStream(m *Member, c *claim) *stream {
 		s.maxAttempts = s.backoff.attemptsFor(s.opts.RetryFor)
 	}
 	s.mu.stream = s
+	s.redrive.inFlight = map[uint64]redelivery{}
 	s.erasures.list = c.erasedBefore
 	s.cursor.r = m.g.forDelivery(c.log, s.keepNotice).Reader(c.next)
 	if m.g.src.restorable() {
@@ -120,7 +120,7 @@ func (s *stream) finish(m *Message) {
 	}
 	s.unacked--
 	if letter, ok := m.redriven(); ok {
-		s.redrive.inFlight = slices.DeleteFunc(s.redrive.inFlight, func(n uint64) bool { return n == letter })
+		delete(s.redrive.inFlight, letter)
 		s.redrive.done = append(s.redrive.done, letter)
 	} else {
 		s.window.finish(m.Offset)
@@ -159,7 +159,8 @@ func (s *stream) invalidate(why error) {
 	s.cursor.buffered = false
 	s.retry.queue = nil
 	s.unacked = 0
-	s.redrive.inFlight, s.redrive.wanted, s.redrive.seen = nil, nil, store.Info{} // reloaded later from redrive.json
+	clear(s.redrive.inFlight)
+	s.redrive.wanted, s.redrive.seen = nil, store.Info{} // reloaded later from redrive.json
 	// Save the acks for the next commit, because s.window, which tracks the records in flight, is reset below.
 	s.cursor.acked = s.finished()
 	s.window = newWindow(s.window.frontier())

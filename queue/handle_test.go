@@ -6,10 +6,13 @@ import (
 	"io/fs"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/group"
+	"example.com/jlq/internal/base/vfs/vfstest"
 )
 
 // handleUntil runs Handle on one goroutine until it has passed the value last to fn, and
@@ -129,4 +132,52 @@ func TestHandlePanicCountsAsACrash(t *testing.T) {
 	item := take(t, texts(t, path))
 	require.Equal(t, 2, item.Attempts)
 	item.Ack()
+}
+
+func TestCloseCancelsAHandler(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := vfstest.NewMem()
+		q := texts(t, "jobs", on(mem))
+		put(t, q, "job")
+		ended := make(chan error)
+		go func() {
+			ended <- q.Handle(t.Context(), func(ctx context.Context, _ *Item[string]) error {
+				<-ctx.Done()
+				return ctx.Err()
+			})
+		}()
+		synctest.Wait()
+		began := time.Now()
+		require.NoError(t, q.Close())
+		require.Equal(t, time.Second, time.Since(began))
+		require.ErrorIs(t, <-ended, fs.ErrClosed)
+		item := take(t, texts(t, "jobs", on(mem)))
+		require.Equal(t, 1, item.Attempts)
+		item.Ack()
+	})
+}
+
+// The second Close comes from a handler, which the first one is waiting for.
+func TestSecondCloseWaitsForTheCommit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := vfstest.NewMem()
+		q := texts(t, "jobs", on(mem), func(o *Options[string]) { o.Delivery.CommitEvery = -1 })
+		put(t, q, "done", "closes")
+		began, closed := time.Now(), make(chan error, 1)
+		err := q.Handle(t.Context(), func(_ context.Context, item *Item[string]) error {
+			if item.Value == "done" {
+				return nil
+			}
+			go func() { closed <- q.Close() }()
+			<-q.ctx.Done()
+			require.ErrorIs(t, q.Close(), fs.ErrClosed)
+			require.Equal(t, 8*time.Second, time.Since(began))
+			n, err := texts(t, "jobs", on(mem)).Len()
+			require.NoError(t, err)
+			require.Equal(t, 1, n)
+			return nil
+		})
+		require.ErrorIs(t, err, fs.ErrClosed)
+		require.NoError(t, <-closed)
+	})
 }

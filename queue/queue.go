@@ -146,15 +146,17 @@ func (q *Queue[T]) Sync() error {
 	return err
 }
 
-// Close waits for the running calls of [Queue.Handle], and for a second for other
-// items in flight, as [group.Member.Close] and its DrainTimeout describe. It
-// then commits, syncs the log and releases the locks.
-// Unacknowledged values are delivered again when the queue is reopened.
+// Close waits for the items in flight, as [group.Member.Close] describes. By default
+// it cancels the running calls of [Queue.Handle] after one second, and waits for them
+// for eight seconds in all. For other items, it waits for one second.
+// Options.Delivery.DrainTimeout replaces these times. Close then commits, syncs the log
+// and releases the locks. Unacknowledged values are delivered again when the queue is reopened.
 //
 // Blocked Dequeue calls and later Close calls return an error that matches
-// [fs.ErrClosed].
+// [fs.ErrClosed]. A later Close first waits until the first one has finished.
 func (q *Queue[T]) Close() error {
 	if q.closed.Swap(true) {
+		<-q.done // the caller may be about to exit, which would lose the final commit
 		return closedError(q.p.Path())
 	}
 	defer close(q.done)
