@@ -263,10 +263,6 @@ func (s *stream) deliver(rec reader.Record, rejected error) (*Message, deferred,
 		s.postpone(m, noDelay(), nil)
 		return nil, nil, errYield
 	}
-	if s.mayKeepPanicking(m) && rejected == nil {
-		s.postpone(m, time.Now().Add(panicHeadStart), nil)
-		return nil, nil, errYield
-	}
 	if rejected == nil && s.opts.Decode == nil && !s.mustSaveFirst() {
 		s.cur = m
 		return m, nil, nil

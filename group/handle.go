@@ -46,10 +46,13 @@ func (e *PanicError) Error() string {
 // is complete. To end a call early at any other time without using an attempt, call [Message.Release].
 //
 // If fn panics, Handle waits for the other calls and returns a [*PanicError].
-// Call Handle again to continue. With Options.RetryFor, the record is retried as
-// after an error, and idle workers go on while a call from before the panic runs.
-// Otherwise the record is due again at once, and becomes a dead letter after
-// Options.MaxAttempts.
+// Call Handle again to continue. By default, the record is due again at once, and becomes
+// a dead letter after Options.MaxAttempts.
+//
+// With Options.RetryFor, the record is retried as after an error, and idle workers go on
+// while a call from before the panic runs. Once the record has panicked Options.MaxAttempts
+// times, or once if that is negative, its further panics go to Options.OnError, and Handle
+// continues. Attempts that failed before a restart or handover count as panics for this purpose.
 func (m *Member) Handle(ctx context.Context, fn func(context.Context, *Message) error) error {
 	return m.handle(ctx, fn, loop{})
 }
@@ -57,6 +60,10 @@ func (m *Member) Handle(ctx context.Context, fn func(context.Context, *Message) 
 // HandleToEnd is like [Member.Handle], but stops at the end offset that each
 // partition had when it was first read. It returns nil once all those records
 // are finished.
+//
+// Options.RetryFor does not prolong panics here, so that a loop around HandleToEnd ends. The
+// record is due again at once, and becomes a dead letter when it has panicked
+// Options.MaxAttempts times in this member.
 func (m *Member) HandleToEnd(ctx context.Context, fn func(context.Context, *Message) error) error {
 	return m.handle(ctx, fn, loop{toEnd: true, awaitAcks: true})
 }
@@ -81,13 +88,27 @@ func (m *Member) handle(ctx context.Context, fn func(context.Context, *Message) 
 			}
 		}
 	}()
-	how.serial, how.retriesPanics = !m.g.opts.Parallel, m.g.opts.RetryFor > 0
-	// A panic that is retried recurs for hours. Delivery therefore goes on until the calls that began before it have ended,
-	// or else one long job would leave the other workers idle each time.
-	stopsLate := how.retriesPanics && m.g.opts.Workers > 1
+	how.serial = !m.g.opts.Parallel
+	var reporting sync.Mutex
+	report := func(err error) {
+		reporting.Lock()
+		defer reporting.Unlock()
+		m.g.opts.OnError(err)
+	}
+	// With RetryFor, delivery goes on after a panic until the calls that began before it have ended. One long job would
+	// otherwise leave the other workers idle at each panic.
+	stopsLate := m.g.opts.RetryFor > 0 && m.g.opts.Workers > 1
 	var earlyCalls atomic.Int32
 	onPanic := func(msg *Message, value any) {
-		if panicked.CompareAndSwap(nil, &PanicError{Record: msg.String(), Value: value, Stack: debug.Stack()}) {
+		p := &PanicError{Record: msg.String(), Value: value, Stack: debug.Stack()}
+		count := msg.countPanic()
+		if m.g.opts.RetryFor > 0 && count.earlier+count.seen > max(m.g.opts.MaxAttempts, 1) {
+			// Many programs exit at a PanicError, and this record would end each restart for all of RetryFor.
+			msg.failByPanic(value, count, how.toEnd)
+			report(&PartitionError{Partition: msg.Partition(), Err: p})
+			return
+		}
+		if panicked.CompareAndSwap(nil, p) {
 			overdue = time.AfterFunc(shortDrain, func() {
 				notice.OrDefault(m.g.opts.Logger).Warn("Handle returns a panic when its running calls have ended", "error", panicked.Load())
 			})
@@ -95,7 +116,7 @@ func (m *Member) handle(ctx context.Context, fn func(context.Context, *Message) 
 		if !stopsLate {
 			stop(panicked.Load())
 		}
-		msg.failByPanic(value)
+		msg.failByPanic(value, count, how.toEnd)
 	}
 	base, cancelCalls := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer cancelCalls(nil)
@@ -156,7 +177,7 @@ func (m *Member) handle(ctx context.Context, fn func(context.Context, *Message) 
 	for msg, err := range m.messages(ctx, how) {
 		switch _, onePartition := errors.AsType[*PartitionError](err); {
 		case onePartition:
-			m.g.opts.OnError(err)
+			report(err)
 		case err != nil:
 			stop(err)
 			return err
@@ -222,17 +243,32 @@ func (c *watchedContext) Err() error {
 	return err
 }
 
-// failByPanic counts an attempt of m, whose handler has panicked with value. Without Options.RetryFor, it lets no later
-// record overtake m.
-func (m *Message) failByPanic(value any) {
+// countPanic adds a panic to the count of the record of m, and returns that count.
+func (m *Message) countPanic() panicCount {
 	s := m.stream
-	if s.opts.RetryFor > 0 || m.Last() || s.m.jobs.Err() != nil {
-		m.Nack(fmt.Errorf("the handler panicked: %v", value))
-		return
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if m.resolve() && m.session == s.session {
-		s.nack(m, noDelay())
+	count := s.retry.panics[m.Offset]
+	count.seen++
+	s.retry.panics[m.Offset] = count
+	return count
+}
+
+// failByPanic counts an attempt of m, whose handler has panicked with value. count includes that panic, and toEnd is set
+// for HandleToEnd. Unless the panic is retried for Options.RetryFor, no later record overtakes m.
+func (m *Message) failByPanic(value any, count panicCount, toEnd bool) {
+	s, reason := m.stream, fmt.Errorf("the handler panicked: %v", value)
+	switch limit := s.opts.MaxAttempts; {
+	case m.releaseIfCanceled():
+	case m.Last() || s.opts.RetryFor > 0 && !toEnd:
+		m.Nack(reason)
+	case limit > 0 && count.seen >= limit: // count.earlier may stand for the errors of an outage, which must not end the retries
+		m.Dead(reason)
+	default:
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if m.resolve() && m.session == s.session {
+			s.nack(m, noDelay())
+		}
 	}
 }

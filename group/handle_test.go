@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -160,42 +162,158 @@ func TestHandleContinuesAfterPanics(t *testing.T) {
 	})
 }
 
+// panicsTo returns an OnError that counts the panics that it receives. It takes no lock.
+func panicsTo(t *testing.T, count *int) func(error) {
+	return func(err error) {
+		require.IsType(t, &PartitionError{}, err)
+		require.ErrorAs(t, err, new(*PanicError))
+		*count++
+	}
+}
+
+// handleFor calls Handle for the given time, and again after each panic. It returns the number of those.
+func handleFor(t *testing.T, m *Member, d time.Duration, fn func(context.Context, *Message) error) (panics int) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), d)
+	defer cancel()
+	for err := m.Handle(ctx, fn); !errors.Is(err, context.DeadlineExceeded); err = m.Handle(ctx, fn) {
+		require.IsType(t, &PanicError{}, err)
+		panics++
+	}
+	return panics
+}
+
 func TestRetryForRetriesAPanicLikeAnError(t *testing.T) {
-	attempts := func(fail func() error) (times []time.Duration) {
-		bubble(t, 1, Options{RetryFor: 2 * time.Minute}, func(t *testing.T, _ *vfstest.Mem, g *Group) {
+	attempts := func(fail func() error) (times []time.Duration, returned, reported int) {
+		bubble(t, 1, Options{RetryFor: 2 * time.Minute, OnError: panicsTo(t, &reported)}, func(t *testing.T, _ *vfstest.Mem, g *Group) {
 			m, began := join(t, g), time.Now()
-			handle := func(context.Context, *Message) error {
+			returned = handleFor(t, m, 3*time.Minute, func(context.Context, *Message) error {
 				times = append(times, time.Since(began))
 				return fail()
-			}
-			for err := m.HandleToEnd(t.Context(), handle); err != nil; err = m.HandleToEnd(t.Context(), handle) {
-				require.IsType(t, &PanicError{}, err)
-			}
+			})
 			require.NoError(t, m.Close())
 			require.Len(t, listed(t, g), 1)
 		})
-		return times
+		return times, returned, reported
 	}
-	require.Equal(t, attempts(func() error { return errors.New("a bug") }), attempts(func() error { panic("a bug") }))
+	want, _, _ := attempts(func() error { return errors.New("a bug") })
+	times, returned, reported := attempts(func() error { panic("a bug") })
+	require.Equal(t, want, times)
+	require.Equal(t, []int{5, len(times) - 5}, []int{returned, reported})
 }
 
-func TestProgramThatExitsAtAPanicDoesItsOtherJobs(t *testing.T) {
-	bubble(t, 10, Options{RetryFor: time.Hour}, func(t *testing.T, _ *vfstest.Mem, g *Group) {
-		done := 0
-		for range 6 {
-			m := join(t, g)
-			require.IsType(t, &PanicError{}, m.Handle(t.Context(), func(_ context.Context, msg *Message) error {
-				if msg.Offset == 0 {
-					panic("a bug")
+func TestErrorsDoNotCountAsPanics(t *testing.T) {
+	reported := 0
+	bubble(t, 1, Options{RetryFor: time.Hour, MaxAttempts: 2, OnError: panicsTo(t, &reported)}, func(t *testing.T, _ *vfstest.Mem, g *Group) {
+		m := join(t, g)
+		require.Equal(t, 2, handleFor(t, m, time.Minute, func(_ context.Context, msg *Message) error {
+			switch {
+			case msg.Attempts <= 3:
+				return errors.New("the database is down")
+			case msg.Attempts <= 6:
+				panic("a bug")
+			}
+			return nil
+		}))
+		require.NoError(t, m.Close())
+		require.Equal(t, 1, reported)
+		require.Equal(t, uint64(1), entry(t, g).Next)
+	})
+}
+
+func TestProgramThatExitsAtAPanicStaysUp(t *testing.T) {
+	for maxAttempts, exits := range map[int]int{0: 5, 1: 1, -1: 1} {
+		for _, workers := range []int{1, 4} {
+			reported := 0
+			opts := Options{RetryFor: time.Hour, MaxAttempts: maxAttempts, Workers: workers, Parallel: true, OnError: panicsTo(t, &reported)}
+			bubble(t, 10, opts, func(t *testing.T, _ *vfstest.Mem, g *Group) {
+				var done atomic.Int32
+				handle := func(_ context.Context, msg *Message) error {
+					if msg.Offset == 0 {
+						panic("a bug")
+					}
+					done.Add(1)
+					return nil
 				}
-				done++
-				return nil
-			}))
-			die(t, m)
+				for range exits {
+					m := join(t, g)
+					require.IsType(t, &PanicError{}, m.Handle(t.Context(), handle))
+					die(t, m)
+				}
+				require.Zero(t, reported)
+				m := join(t, g)
+				require.Zero(t, handleFor(t, m, time.Minute, handle))
+				require.NoError(t, m.Close())
+				require.Positive(t, reported)
+				require.EqualValues(t, 9, done.Load())
+				require.Empty(t, listed(t, g))
+			})
 		}
-		require.Equal(t, 9, done)
+	}
+}
+
+func TestWorkersCallOnErrorOneAtATime(t *testing.T) {
+	var calls, running atomic.Int32
+	opts := Options{RetryFor: time.Hour, MaxAttempts: 1, Workers: 4, Parallel: true, OnError: func(error) {
+		calls.Add(1)
+		require.EqualValues(t, 1, running.Add(1))
+		runtime.Gosched()
+		running.Add(-1)
+	}}
+	bubble(t, 8, opts, func(t *testing.T, _ *vfstest.Mem, g *Group) {
+		m := join(t, g)
+		require.LessOrEqual(t, handleFor(t, m, 10*time.Second, func(context.Context, *Message) error { panic("a bug") }), 8)
+		require.NoError(t, m.Close())
+		require.Greater(t, calls.Load(), int32(8))
+	})
+}
+
+func TestLoopAroundHandleToEndEnds(t *testing.T) {
+	for _, restarts := range []bool{false, true} {
+		for _, workers := range []int{1, 4} {
+			opts := Options{RetryFor: 24 * time.Hour, Workers: workers, Parallel: true, OnError: panicsTo(t, new(int))}
+			bubble(t, 4, opts, func(t *testing.T, _ *vfstest.Mem, g *Group) {
+				handle := func(_ context.Context, msg *Message) error {
+					if msg.Offset == 1 {
+						panic("a bug")
+					}
+					return nil
+				}
+				m, began, returned := join(t, g), time.Now(), 0
+				for err := m.HandleToEnd(t.Context(), handle); err != nil; err = m.HandleToEnd(t.Context(), handle) {
+					require.IsType(t, &PanicError{}, err)
+					returned++
+					if restarts {
+						require.NoError(t, m.Close())
+						m = join(t, g)
+					}
+				}
+				require.NoError(t, m.Close())
+				require.Zero(t, time.Since(began))
+				require.LessOrEqual(t, returned, 5)
+				require.Equal(t, uint64(4), entry(t, g).Next)
+				require.Equal(t, "the handler panicked: a bug", listed(t, g)[0].Error)
+			})
+		}
+	}
+}
+
+// The errors before a restart are not known to be panics, so they must not turn one panic into a dead letter.
+func TestOnePanicAfterAnOutageIsNoDeadLetter(t *testing.T) {
+	bubble(t, 1, Options{RetryFor: time.Hour, OnError: panicsTo(t, new(int))}, func(t *testing.T, _ *vfstest.Mem, g *Group) {
+		m := join(t, g)
+		handleFor(t, m, time.Minute, func(context.Context, *Message) error { return errors.New("the database is down") })
+		require.NoError(t, m.Close())
+		m, calls := join(t, g), 0
+		require.NoError(t, m.HandleToEnd(t.Context(), func(context.Context, *Message) error {
+			calls++
+			if calls == 1 {
+				panic("a bug")
+			}
+			return nil
+		}))
+		require.NoError(t, m.Close())
 		require.Empty(t, listed(t, g))
-		pass(time.Minute) // the timers of the dead members expire
 	})
 }
 
@@ -212,6 +330,7 @@ func TestPanicBesideALongJobStopsNoOther(t *testing.T) {
 		})
 		pass(30 * time.Second)
 		require.Equal(t, 98, s.finishedCount())
-		require.Equal(t, 1, s.warnings("orders-0@20 panicked"))
+		require.Equal(t, 1, s.warnings("Handle returns a panic"))
+		require.Positive(t, s.warnings("keeps panicking"))
 	})
 }

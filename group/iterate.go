@@ -97,8 +97,6 @@ type loop struct {
 	timed     bool // limit the time of a batch from one partition
 	noWait    bool // return ErrNone instead of waiting
 
-	retriesPanics bool // the loop is that of Handle, with Options.RetryFor
-
 	s        *stream          // the partition that is being served
 	batchEnd time.Time        // when to move on from it, if timed is set
 	i        int              // the index of s in Member.list, modulo the length
@@ -264,7 +262,6 @@ func (p *loop) attach(s *stream) error {
 	}
 	s.mu.Lock()
 	s.until, s.serial, s.ordered, s.loopEnded = until, p.serial, p.ordered, false
-	s.retry.panics = p.retriesPanics
 	s.mu.Unlock()
 	p.seen[s] = true
 	return nil

@@ -2,6 +2,7 @@ package group
 
 import (
 	"cmp"
+	"errors"
 	"io/fs"
 	"log/slog"
 	"os"
@@ -66,15 +67,15 @@ type Options struct {
 	MaxAttempts int
 
 	// RetryFor, if positive, retries a nacked record until its delays add up to this time, however many attempts
-	// that takes. Set it to outlast an outage: the default attempts take three seconds in all. A panic in Handle is
-	// retried likewise. Crashes still count against MaxAttempts. A restart or handover skips the current delay, which
-	// counts nonetheless.
+	// that takes. Set it to outlast an outage: the default attempts take three seconds in all. A panic is retried
+	// likewise in [Member.Handle], but not in [Member.HandleToEnd]. Crashes still count against MaxAttempts. A restart or
+	// handover skips the current delay, which counts nonetheless.
 	RetryFor time.Duration
 
 	// RetryDelay is the delay before the first retry. It doubles with each attempt,
 	// up to RetryMax. Jitter shortens each delay by up to half. The defaults
 	// are 200 ms and 30 s. Delays are not stored: after a restart, retries are due
-	// within a second. Records of a partition that wait equally long are retried in the
+	// at once. Records of a partition that wait equally long are retried in the
 	// order of their nacks, or in offset order if several are due.
 	RetryDelay, RetryMax time.Duration
 
@@ -139,8 +140,9 @@ type Options struct {
 	Workers  int
 	Parallel bool
 
-	// OnError receives each [*PartitionError] during [Member.Handle]. By default
-	// these errors are logged.
+	// OnError receives each [*PartitionError] during [Member.Handle], one at a time. With
+	// RetryFor, these include the repeated panics of a record, each of which wraps a [*PanicError].
+	// By default these errors are logged.
 	OnError func(error)
 
 	// Member is the name shown in member lists. The default is the program name.
@@ -196,7 +198,13 @@ func (o *Options) withDefaults() Options {
 	}
 	out.Workers = max(out.Workers, 1)
 	if logger := out.Logger; out.OnError == nil {
-		out.OnError = func(err error) { notice.OrDefault(logger).Error("cannot consume a partition", "error", err) }
+		out.OnError = func(err error) {
+			text := "cannot consume a partition"
+			if _, panicked := errors.AsType[*PanicError](err); panicked {
+				text = "a record keeps panicking; the other records continue"
+			}
+			notice.OrDefault(logger).Error(text, "error", err)
+		}
 	}
 	return out
 }

@@ -249,6 +249,7 @@ func (s *stream) redeliver(number uint64) (*Message, error) {
 	s.redrive.failed = ""
 	s.unacked++
 	s.redrive.inFlight[number] = redelivery{offset: m.Offset}
+	s.retry.panics[m.Offset] = panicCount{earlier: m.recentAttempts() - 1}
 	s.mu.Unlock()
 	return s.prepare(m, nil)
 }

@@ -16,17 +16,14 @@ type retryState struct {
 	// crashes is the number of times that a consumer crashed while it was handling the record at which this member began
 	// to deliver the partition.
 	crashes int
-	panics  bool // a stored nack may stand for a panic, which is retried for all of Options.RetryFor
+	panics  map[uint64]panicCount // by the offset of an unfinished record
 }
 
-// panicHeadStart is how long the other records go first, after a claim, if one may keep panicking.
-const panicHeadStart = time.Second
-
-// mayKeepPanicking reports whether the record of m, which was just read from the log, may have ended several earlier
-// consumers with a panic. Many programs exit at a [PanicError], and would do no other work if it came first at each start.
-// The search for a crashing record chooses its own order.
-func (s *stream) mayKeepPanicking(m *Message) bool {
-	return s.retry.panics && m.Attempts > max(s.opts.MaxAttempts, 1) && s.suspects.Crashes == 0
+// panicCount counts the panics of one record.
+type panicCount struct {
+	seen int // panics since the member claimed the partition
+	// earlier is the number of failed attempts before that. Their cause is not stored, so each may have been a panic.
+	earlier int
 }
 
 // idle reports whether no earlier failure affects the next record.

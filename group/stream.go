@@ -76,7 +76,7 @@ func newStream(m *Member, c *claim) *stream {
 		plain:  private.Of(c.log).Local().Plain,
 		window: newWindow(c.next), until: noEnd,
 		cursor: cursor{acked: c.progress.Acked},
-		retry:  retryState{nacks: map[uint64]int{}, crashes: c.attempts},
+		retry:  retryState{nacks: map[uint64]int{}, crashes: c.attempts, panics: map[uint64]panicCount{}},
 		tail:   tailState{size: -1}, suspects: newSuspects(c),
 		backoff: newBackoff(c), maxAttempts: m.g.opts.MaxAttempts,
 	}
@@ -92,6 +92,7 @@ func newStream(m *Member, c *claim) *stream {
 	}
 	for _, n := range c.progress.Nacks {
 		s.retry.nacks[n[0]] = int(n[1])
+		s.retry.panics[n[0]] = panicCount{earlier: int(n[1])}
 	}
 	s.session = newSession(s)
 	return s
@@ -119,6 +120,7 @@ func (s *stream) finish(m *Message) {
 		return
 	}
 	s.unacked--
+	delete(s.retry.panics, m.Offset)
 	if letter, ok := m.redriven(); ok {
 		delete(s.redrive.inFlight, letter)
 		s.redrive.done = append(s.redrive.done, letter)
@@ -143,6 +145,7 @@ func (s *stream) seek(offset uint64) {
 	s.retry.crashes = 0
 	s.cursor.acked = nil
 	clear(s.retry.nacks)
+	clear(s.retry.panics)
 	s.cursor.seek(offset)
 	s.window = newWindow(offset)
 	s.suspects.first, s.full = 0, fullState{}
