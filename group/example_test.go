@@ -114,6 +114,35 @@ func ExampleGroup_Unregister() {
 	// [billing] <nil>
 }
 
+// To let a long job finish, cancel the context of Handle, and call Close only after Handle has returned.
+func ExampleMember_Handle() {
+	path, remove := orders(3)
+	defer remove()
+
+	g, err := group.Open(path, "billing", nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	ctx, stop := context.WithCancel(context.Background())
+	defer stop()
+	m, err := g.Join(ctx)
+	if err != nil {
+		log.Fatal(err)
+	}
+	err = m.Handle(ctx, func(job context.Context, msg *group.Message) error {
+		stop() // the job's own context is not canceled
+		fmt.Println(msg, job.Err())
+		return nil
+	})
+	fmt.Println(err)
+	if err := m.Close(); err != nil {
+		log.Fatal(err)
+	}
+	// Output:
+	// 0@0 <nil>
+	// context canceled
+}
+
 // orders creates a temporary log with n records.
 func orders(n int) (path string, remove func()) {
 	dir, err := os.MkdirTemp("", "jlq")
