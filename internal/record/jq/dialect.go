@@ -10,9 +10,12 @@ import (
 
 // This file keeps two forms working that jq 1.6 and the releases up to 0.7.0 accept, but gojq 0.12.21 does not.
 
-// lenientBase64 makes @base64d accept white space after the padding, such as the newline that many
-// encoders add. gojq compiles the format to a call of _tobase64d, which these definitions shadow.
-const lenientBase64 = `def _strict_base64d: @base64d; def _tobase64d: tostring | if contains("=") then rtrim end | _strict_base64d;`
+// lenientBase64 makes @base64d and format("base64d") accept white space after the padding, such as the newline
+// that many encoders add. gojq compiles @base64d to a call of _tobase64d, which these definitions shadow.
+const lenientBase64 = `
+	def _format($name): format($name);
+	def _tobase64d: tostring | if contains("=") then rtrim end | _format("base64d");
+	def format($name): if $name == "base64d" then _tobase64d else _format($name) end;`
 
 // bindValueParameters rewrites each "def f($x): body" whose body calls x to "def f(x): x as $x | body".
 // The jq manual defines the first as short for the second, but gojq binds only $x.

@@ -70,6 +70,7 @@ func TestRun(t *testing.T) {
 		{`{"a":"x; y"}`, `@sh "echo \(.a)", @sh "a b", (.a | @sh)`, `"echo 'x; y'"|"a b"|"'x; y'"`},
 		{`{"a":"x","eA==":1}`, `{@base64 "\(.a)": 2}, .@base64 "\(.a)", .[@base64 "\(.a)"], .[@base64 "a"]`, `{"eA==":2}|1|1|"x"`},
 		{`["YQ==","YQ==\n","YQ== ","YWJj\n","YQ==YQ=="]`, `map(try @base64d catch "bad"), @base64d "<\(.[1])>"`, `["a","a","a","abc","bad"]|"<a>"`},
+		{`"YQ==\n"`, `format("base64d", "uri")`, `"a"|"YQ%3D%3D%0A"`},
 		// A value parameter is also a filter.
 		{`1`, `def f($x; $y): [$x, x, $y, y]; f(1,2; 3,4)`, `[1,1,2,3,3,4]|[1,1,2,4,3,4]|[2,1,2,3,3,4]|[2,1,2,4,3,4]`},
 		{`{"a":{"b":1}}`, `def x: 0; .a |= (def f($x): def g: x; [$x, g]; f(.b))`, `{"a":[1,1]}`},
