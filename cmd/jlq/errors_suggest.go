@@ -166,12 +166,15 @@ var expectedValues = map[string]string{
 	"duration": "a duration such as 500ms, 30s or 2h",
 }
 
-// whyInvalid returns the reason why a flag rejected a value. It rewords those of pflag, which name a Go function.
+// whyInvalid returns the reason why a flag rejected a value. It rewords those of pflag, which do not say if a
+// number is out of range.
 func whyInvalid(e *pflag.InvalidValueError) error {
-	switch expected := expectedValues[e.GetFlag().Value.Type()]; {
+	kind := e.GetFlag().Value.Type()
+	_, asInteger := strconv.ParseInt(e.GetValue(), 0, 0)
+	switch expected := expectedValues[kind]; {
 	case expected == "":
 		return e.Unwrap()
-	case errors.Is(e, strconv.ErrRange):
+	case strings.Contains(kind, "int") && errors.Is(asInteger, strconv.ErrRange):
 		return errors.New("the number is too large")
 	default:
 		return errors.New("want " + expected)
