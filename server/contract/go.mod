@@ -6,7 +6,7 @@ replace example.com/jlq => ../..
 
 require (
 	example.com/jlq v0.0.0-00010101000000-000000000000
-	github.com/getkin/kin-openapi v0.153.0
+	github.com/getkin/kin-openapi v0.154.0
 	github.com/stretchr/testify v1.12.1
 )
 
