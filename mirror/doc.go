@@ -95,6 +95,11 @@
 //
 // # Retention
 //
+// A local destination is trimmed only by the limits that a user set there. Before it opens a writer, Copy lists each
+// limit of the destination in jlq-mirror.json, as its own or as inert. A value stays in its list whatever the source
+// does later. A value that is not listed yet is the destination's own, unless it equals the source's or may be an
+// earlier one of the source. In those cases it becomes inert with a warning, until 'jlq config' stores it again.
+//
 // Retention can move the start of the source at any time. So Copy reads the first batch before
 // it decides where the copy starts, and then moves an empty destination to that offset. Once the
 // destination holds a record, records that are trimmed before they are read are a divergence.
@@ -113,6 +118,7 @@
 //
 //	a crash before this step     leaves
 //	register the hold            nothing
+//	list the existing limits     a hold, and a destination whose files still show how it was made
 //	create each log              a hold on all records; an empty directory, or some empty logs
 //	write topic.json             empty logs that the topic does not list, or no topic yet
 //	fill in missing hashes       hashes that do not lead to the root; the next call starts over
@@ -142,7 +148,9 @@
 //	copy the dead letters        the old and the new versions, both replaceable
 //	replace redrive.json         dead letters that are pending, though the source may have settled them
 //	replace offsets.json         dead letters of records that are delivered again
-//	replace the settings         current groups with the old settings
+//	list the new limits          current groups with the old settings
+//	replace the settings         the same; the old and the new limits are inert
+//	drop the old limits          the new settings; the old and the new limits are inert
 //	drop the old digests         a complete copy
 //	advance the hold             a hold that keeps more records than necessary
 package mirror

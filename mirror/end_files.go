@@ -16,6 +16,7 @@ import (
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/mirrorfile"
 	"example.com/jlq/internal/record/foreign"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/merkle"
@@ -32,6 +33,9 @@ type files struct {
 	verifiable
 	writer *partition.Partition // nil unless it is open
 	limit  int                  // the largest record that writer accepts, in bytes
+
+	dropLog *slog.Logger             // receives what retention drops; nil if writer has no retention
+	dropped partition.RetentionStats // what has been reported of that
 }
 
 // address is the absolute path. Other hosts can use the same path, so for a source on a cluster it includes the host.
@@ -72,6 +76,9 @@ func (f *files) open(ctx context.Context, l *link, start uint64) error {
 	if err, ok := errors.AsType[*DivergedError](l.compare(ctx, false)); ok {
 		return err
 	}
+	if err := l.decideLimits(); err != nil {
+		return err
+	}
 	return l.damagedCopy(f.openWriter(l, start, 0))
 }
 
@@ -87,7 +94,14 @@ func (f *files) openWriter(l *link, start uint64, size int) error {
 	if err != nil {
 		return err
 	}
+	l.limits.mu.RLock()
+	defer l.limits.mu.RUnlock()
 	opts := l.writer
+	f.dropLog, f.dropped = nil, partition.RetentionStats{}
+	if l.limits.mask&partition.RetentionLimits != 0 {
+		opts = partition.Options{Override: mirrorfile.AllLimits &^ l.limits.mask}
+		f.dropLog = l.Logger
+	}
 	if l.partitions > 0 { // a new partition is as accessible as the rest of its topic
 		opts.Mode, err = vfs.PermLike(l.fs, l.job.to.Join(filename.Topic).Path(), 0)
 		if err != nil {
@@ -143,7 +157,12 @@ func (f *files) setID(_ context.Context, id position.ID) error {
 }
 
 // follow needs no check of an idle destination, because f.writer holds its lock, and checks its files at each append.
-func (*files) follow(ctx context.Context, l *link, _ time.Time) error { return l.followEach(ctx, nil) }
+func (f *files) follow(ctx context.Context, l *link, _ time.Time) error {
+	return l.followEach(ctx, func(context.Context) error {
+		f.reportDrops()
+		return nil
+	})
+}
 
 // moveStart makes an empty log begin at start, by removing partition.json and renaming the empty
 // records file. Without a partition.json, a log starts at its first records file, so a crash leaves
@@ -264,6 +283,7 @@ func (f *files) storeFile(_ context.Context, name string, data []byte) error {
 func (f *files) close() (err error) {
 	if f.writer != nil {
 		err = f.writer.Close()
+		f.reportDrops()
 		f.writer = nil
 	}
 	return err

@@ -15,6 +15,7 @@ import (
 	"example.com/jlq/group"
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/mirrorfile"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/partition"
@@ -82,14 +83,15 @@ func (j *job) storeGroups(ctx context.Context, source *snapshot) error {
 	// Before anything is stored, list both the old and the new versions in it, so that the next call may replace either
 	// after a crash.
 	saved := dest.ledger
-	ledger := ledger{Format: ledgerFormat, Copied: maps.Clone(saved.Copied), Unused: saved.Unused}
+	ledger := saved
+	ledger.Copied = maps.Clone(saved.Copied)
 	save := func() error {
 		if reflect.DeepEqual(ledger, saved) {
 			return nil
 		}
 		saved = ledger
 		saved.Copied = maps.Clone(ledger.Copied)
-		return ledger.write(dest.paths)
+		return mirrorfile.Update(dest.paths, func(l *mirrorfile.Ledger) { l.Copied, l.Unused = ledger.Copied, ledger.Unused })
 	}
 	var changed []string
 	for _, name := range groupNames(source, dest) {

@@ -19,6 +19,7 @@ import (
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/deadletter"
+	"example.com/jlq/internal/mirrorfile"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/rotation"
@@ -42,7 +43,7 @@ type snapshot struct {
 	settings    partition.Config
 	settingsErr error // why the settings are unknown
 	// ledger records which offsets and settings a mirror has stored in this log.
-	ledger ledger
+	ledger mirrorfile.Ledger
 
 	// These report whether the offsets file and the settings file exist. Removing the last group or
 	// setting leaves its file, so a missing file never existed or was lost.
@@ -123,7 +124,7 @@ func (g groupState) digests(name string) map[string]string {
 // without losing anyone's work. digest identifies the version. It can be overwritten if a mirror stored it in the
 // destination, or copied it from the destination to the source in a migration that is now being reversed.
 func replaceable(source, dest *snapshot, item, digest string) bool {
-	return dest.ledger.has(item, digest) || source.ledger.has(item, digest)
+	return dest.ledger.Has(item, digest) || source.ledger.Has(item, digest)
 }
 
 // snapshot reads the groups and settings of a log. A group stores a dead letter before it commits past the failed
@@ -134,7 +135,7 @@ func (j *job) snapshot(ctx context.Context, log endpoint) (_ *snapshot, err erro
 	if err != nil {
 		return nil, err
 	}
-	s.ledger, err = readLedger(s.paths)
+	s.ledger, err = mirrorfile.Read(s.paths)
 	if err != nil {
 		return nil, err
 	}

@@ -312,6 +312,7 @@ func TestLedgerGolden(t *testing.T) {
 	require.NoError(t, err)
 	setEntry(t, from, "g", "0", offsets.Entry{Next: 4, Attempts: 1, Progress: offsets.Progress{Acked: [][2]uint64{{6, 9}}, Nacks: [][2]uint64{{4, 2}}}})
 	copyGroups(t, from, to)
+	forgetLimits(t, to)
 	got, err := os.ReadFile(filepath.Join(to, filename.Mirror))
 	require.NoError(t, err)
 	want, err := os.ReadFile(testplan.Path("testdata/mirror-v1/" + filename.Mirror))

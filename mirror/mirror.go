@@ -100,9 +100,9 @@ type Options struct {
 	// partition begins. Calls overlap neither each other nor those of Progress.
 	Checking func(done, total int64)
 
-	// Logger receives events that no call reports, such as a recovery or a group that
-	// cannot be registered. Nil discards them, except that pauses and warnings of damaged
-	// records go to [slog.Default].
+	// Logger receives events that no call reports, such as a recovery, records that retention drops,
+	// or a group that cannot be registered. Nil discards them, except that pauses and warnings of
+	// damaged records or of a limit that is not applied go to [slog.Default].
 	Logger *slog.Logger
 
 	fs       vfs.FS        // for tests; nil means the operating system
@@ -151,6 +151,9 @@ func diverged(from, to endpoint, format string, args ...any) error {
 // Copy brings the destination log, at the path to, up to date with the source log, at the path from. It appends the
 // durable records that the destination lacks. It creates the destination if necessary, and holds its write lock. opts
 // may be nil.
+//
+// It drops records from a local destination only by the retention limits that a user stored there. A limit that may
+// have come from the source is not applied, and causes one warning that says how to confirm it.
 //
 // It checks each record before it stores it. A record that fails its checksum causes a
 // [*partition.CorruptError]. In an audit log, records that do not lead to the signed root
@@ -335,6 +338,7 @@ type job struct {
 	earlierHold map[string]offsets.Entry // offsets of the mirror's group in the source before this call
 
 	writer      partition.Options // the settings and mode for a local destination
+	limits      ownLimits         // the retention limits that a local destination applies
 	warned      *sync.Map         // the warnings that were already logged
 	groupsTried atomic.Bool       // with Options.Follow, the groups were copied once, or that failed
 

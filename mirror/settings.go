@@ -4,11 +4,14 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/mirrorfile"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/settings"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
 
@@ -45,7 +48,7 @@ func mixSettings(c partition.Config, mask settings.Mask, other partition.Config)
 // of dest.
 func (s *snapshot) lostSettings(dest *snapshot) bool {
 	none := partition.Config{}
-	return !s.hasSettings && s.settings == none && s.ledger.Unused == none && dest.settings != none && dest.ledger.has(filename.Config, settingsDigest(dest.settings))
+	return !s.hasSettings && s.settings == none && s.ledger.Unused == none && dest.settings != none && dest.ledger.Has(filename.Config, settingsDigest(dest.settings))
 }
 
 func (j *job) planSettings(source, dest *snapshot) (p settingsPlan) {
@@ -65,6 +68,10 @@ func (j *job) planSettings(source, dest *snapshot) (p settingsPlan) {
 		// the settings from the copy, do not store them again, because their retention limits would delete records.
 		digest := settingsDigest(dest.settings)
 		p.stale = digest == "" && dest.ledger.Copied[filename.Config] == nil || replaceable(source, dest, filename.Config, digest)
+		// A user may have confirmed a limit that a mirror stored. Only the reversal of a migration replaces that.
+		if dest.ledger.Limits.Claims(dest.settings) && !source.ledger.Has(filename.Config, digest) {
+			p.stale = false
+		}
 		p.own = !p.stale
 	}
 	return p
@@ -72,15 +79,9 @@ func (j *job) planSettings(source, dest *snapshot) (p settingsPlan) {
 
 // storeSettings stores the settings in the destination if p says that they are stale, and records in l a hash of the
 // settings that a mirror has stored there.
-func (j *job) storeSettings(p settingsPlan, dest *snapshot, l *ledger) error {
+func (j *job) storeSettings(p settingsPlan, dest *snapshot, l *mirrorfile.Ledger) error {
 	if p.stale {
-		p.err = partition.UpdateConfig(j.to.Path(), &partition.Options{NoCreate: true, AllowNetwork: j.AllowNetwork, FS: j.fs}, func(c *partition.Config) error {
-			if *c != dest.settings && *c != p.usable {
-				return errors.New("they were changed during the copy")
-			}
-			*c = p.usable
-			return nil
-		})
+		p.err = j.replaceSettings(dest, p.usable)
 	}
 	if p.err != nil {
 		return fmt.Errorf("%s: the settings are not copied: %w", j.to, p.err)
@@ -108,35 +109,64 @@ func (j *job) storeSettings(p settingsPlan, dest *snapshot, l *ledger) error {
 	return nil
 }
 
-// chooseWriter sets j.writer, the options with which the destination is written. Copied
-// segment limits apply from the first record on. Copied retention limits never apply: they
+// replaceSettings gives the destination the settings want, unless its own have changed since dest was read.
+func (j *job) replaceSettings(dest *snapshot, want partition.Config) error {
+	_, local := j.to.backend.(directory) // A mirror drops no records anywhere else.
+	hadLimits := local && settings.Values(dest.settings).Has(mirrorfile.AllLimits)
+	// List the limits first. After a crash, the next run would take an unlisted value for one that a user has set.
+	if hadLimits || local && settings.Values(want).Has(mirrorfile.AllLimits) {
+		if err := j.listCopiedLimits(dest.paths, dest.settings, want); err != nil {
+			return err
+		}
+	}
+	err := partition.UpdateConfig(j.to.Path(), &partition.Options{NoCreate: true, AllowNetwork: j.AllowNetwork, FS: j.fs}, func(c *partition.Config) error {
+		if *c != dest.settings && *c != want {
+			return errors.New("they were changed during the copy")
+		}
+		*c = want
+		return nil
+	})
+	if err != nil || !hadLimits {
+		return err
+	}
+	return j.listCopiedLimits(dest.paths, want)
+}
+
+// readSettings returns the settings and the ledger of a log. They are empty if it cannot be located, which the steps
+// that need that log report.
+func (j *job) readSettings(log endpoint) (s *snapshot, err error) {
+	s = new(snapshot)
+	if !log.Can(store.Retention) {
+		return s, nil
+	}
+	s.paths, err = offsets.Locate(log.Location)
+	if err != nil {
+		s.settingsErr = ignore(err, fs.ErrNotExist)
+		return s, nil
+	}
+	var file string
+	s.settings, file, s.settingsErr = partition.ReadConfig(log.Path(), &partition.Options{FS: j.fs})
+	s.hasSettings = file != ""
+	s.ledger, err = mirrorfile.Read(s.paths)
+	return s, err
+}
+
+// chooseWriter sets j.writer, the options with which the destination is written unless it has retention limits of its
+// own. Copied segment limits apply from the first record on. Copied retention limits never apply: they
 // could drop records that the source still has, or that a group needs before it is copied. A copy
 // may thus grow far beyond them, so it gets segments of the default size instead of derived ones.
-//
-// It ignores a log that it cannot read. The steps that need that log report the error.
 func (*files) chooseWriter(j *job) error {
-	read := func(log endpoint) (s snapshot, err error) {
-		s.paths, err = offsets.Locate(log.Location)
-		if err != nil {
-			return s, nil
-		}
-		s.settings, _, s.settingsErr = partition.ReadConfig(log.Path(), &partition.Options{FS: j.fs})
-		s.ledger, err = readLedger(s.paths)
-		return s, err
-	}
-	dest, err := read(j.to)
+	dest, err := j.readSettings(j.to)
 	if err != nil {
 		return err
 	}
-	if dest.ledger.has(filename.Config, settingsDigest(dest.settings)) {
-		j.writer.Override = partition.RetentionLimits
-		j.writer.SegmentBytes = settings.Values(dest.settings).SegmentBytesOrDefault()
-	}
+	j.writer.Override = mirrorfile.AllLimits
+	j.writer.SegmentBytes = settings.Values(dest.settings).SegmentBytesOrDefault()
 	if !j.Groups {
 		return nil
 	}
-	source, err := read(j.from)
-	if p := j.planSettings(&source, &dest); err == nil && p.err == nil && !p.own {
+	source, err := j.readSettings(j.from)
+	if p := j.planSettings(source, dest); err == nil && p.err == nil && !p.own {
 		c := settings.Values(p.usable)
 		j.writer = partition.Options{
 			Override: partition.AllSettings, SegmentBytes: c.SegmentBytesOrDefault(), SegmentRecords: c.SegmentRecords, SegmentAge: c.SegmentAge,

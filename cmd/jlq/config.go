@@ -14,6 +14,7 @@ import (
 
 	"example.com/jlq/audit"
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/mirrorfile"
 	"example.com/jlq/internal/service/trim"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/internal/storage/settings"
@@ -37,6 +38,9 @@ opens the log again. Restart it after you raise or remove a retention limit.
 config drops and compresses nothing itself, but reports the records that exceed the new
 limits. A writer starts to drop and compress once it has stored a record in the
 log or has run for a minute. To do it now, run 'jlq trim' or 'jlq compress'.
+
+'jlq mirror' does not apply a limit that it copied to a backup. To make it do so, store
+that limit in the backup again, with the value that it already has.
 
 A topic has one set of settings. The limits apply to each of its partitions separately,
 including those that are added later.
@@ -176,10 +180,15 @@ func (c *configCommand) store(cmd *cobra.Command, loc store.Location) error {
 			return err
 		}
 	}
+	var before partition.Config
 	if c.reset {
+		before, _, _ = partition.ReadConfig(path, nil) // --reset also replaces settings that cannot be read.
 		err = partition.WriteConfig(path, opts, partition.Config(c.settings.values))
 	} else {
-		err = partition.UpdateConfig(path, opts, c.settings.overlay)
+		err = partition.UpdateConfig(path, opts, func(stored *partition.Config) error {
+			before = *stored
+			return c.settings.overlay(stored)
+		})
 	}
 	if err != nil {
 		return err
@@ -195,6 +204,15 @@ func (c *configCommand) store(cmd *cobra.Command, loc store.Location) error {
 		c.report("%s: settings stored; a running writer keeps its old settings until it is restarted", path)
 	default:
 		c.report("%s: settings stored; running writers follow them, but one that started without a retention limit needs a restart", path)
+	}
+	given := c.settings.given
+	if c.reset {
+		given = partition.AllSettings
+	}
+	if confirmed, err := mirrorfile.Confirm(loc, given, before, partition.Config(config)); err != nil {
+		c.report("%s: a mirror to this log may not apply these limits: %v", path, err)
+	} else if confirmed != 0 {
+		c.report("%s: a mirror to this log now applies %v", path, confirmed)
 	}
 	if c.settings.values.SearchIndex && !isNew {
 		c.hint("run 'jlq index --search " + human.ShellPath(path) + "' to index the existing records now")

@@ -44,7 +44,11 @@ every partition.json.unapplied from the restored log, also among its dead letter
 With --groups, mirror also copies the offsets, dead letters and redrives of the consumer
 groups, and the stored settings. A later run updates them. A group that was used or changed
 in TO is left as it is, and the exit code is 4. Settings that were changed in TO stay too.
-mirror itself never applies the retention settings that it copied.
+
+mirror drops records from a local TO only by a retention limit that you set there with 'jlq
+config', and reports each drop. A limit that came from FROM, through --groups or a copy of
+the files, does not apply. If mirror cannot tell who set a limit, as when it equals that of
+FROM, it keeps the records and warns once. To make a limit apply, store its value again.
 
 With --all, FROM and TO are directories of logs, prefixes in a bucket, or cluster URLs without
 a log name. The copy of a plain file loses its extension. A log that fails is reported, the

@@ -159,6 +159,7 @@ var table = []row{
 	{false, Config + LockExt, nil, Other, OfSettings, Transient, 0, 0},
 	{false, Mirror, nil, Other, OfSettings, Metadata, 0, 0},
 	{false, Mirror, isTemp, Other, OfSettings, Transient, 0, 0},
+	{false, Mirror + LockExt, nil, Other, OfSettings, Transient, 0, 0},
 
 	// A user's backup, such as offsets.json~, does not keep a directory from becoming a log.
 	{false, Offsets, isAny, Other, OfGroups, Unknown, 0, beforePartition},

@@ -68,3 +68,16 @@ func Age(d time.Duration) string {
 	}
 	return d.String()
 }
+
+// Bytes formats a size in decimal units: "14.2 MB".
+func Bytes(n int64) string {
+	if n < 1000 {
+		return fmt.Sprintf("%d B", n)
+	}
+	value, units := float64(n)/1000, "kMGTPE"
+	for value >= 999.95 {
+		value /= 1000
+		units = units[1:]
+	}
+	return fmt.Sprintf("%.1f %cB", value, units[0])
+}

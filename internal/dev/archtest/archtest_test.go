@@ -31,7 +31,7 @@ var layers = [][]string{
 	{"bucket", "cluster", "mirror"},
 	{"audit", "erase", "query"},
 	{"queue", "group", "topic", "logsink"},
-	{"internal/deadletter"},
+	{"internal/deadletter", "internal/mirrorfile"},
 	{"partition"},
 	{"internal/archive", "internal/integrity", "internal/restore"},
 	{"internal/skipindex"},

@@ -1,7 +1,6 @@
 package ui
 
 import (
-	"fmt"
 	"slices"
 	"strconv"
 	"unicode"
@@ -28,17 +27,7 @@ func Records[N human.Integer](n N) string { return Count(n, "record") }
 func Visible(text string) string { return string(recordfmt.AppendVisible(nil, []byte(text))) }
 
 // Bytes formats a size in decimal units: "14.2 MB".
-func Bytes(n int64) string {
-	if n < 1000 {
-		return fmt.Sprintf("%d B", n)
-	}
-	value, units := float64(n)/1000, "kMGTPE"
-	for value >= 999.95 {
-		value /= 1000
-		units = units[1:]
-	}
-	return fmt.Sprintf("%.1f %cB", value, units[0])
-}
+func Bytes(n int64) string { return human.Bytes(n) }
 
 // TruncateLeft shortens text to at most the given number of characters by replacing
 // its start with an ellipsis.

@@ -1,0 +1,147 @@
+package mirrorfile
+
+import (
+	"errors"
+	"io/fs"
+	"iter"
+	"path/filepath"
+	"slices"
+
+	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/settings"
+	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/partition"
+)
+
+// AllLimits selects the settings that let retention drop records, or more of them.
+const AllLimits = partition.RetentionLimits | partition.SettingMaxHeldBytes | partition.SettingMaxHeldAge
+
+// Limits records who set each limit of a local log. The keys of its maps are flag names, and values are written as
+// flags take them.
+type Limits struct {
+	// Checked is where the log was when a mirror last listed every one of its limits in Own or Inert. A value that is
+	// in neither was therefore stored later.
+	Checked Place `json:"checked,omitzero"`
+	// Own holds the limits that a user set. A mirror applies them.
+	Own map[string]Claim `json:"own,omitempty"`
+	// Inert holds the values that were copied, or may have been. A limit has two while a mirror replaces it.
+	Inert map[string][]string `json:"inert,omitempty"`
+}
+
+// Claim is the value of a limit, and the log in which a user set it.
+type Claim struct {
+	Value string `json:"value"`
+	Place
+}
+
+// Place identifies the directory of a log or topic. A copy of a log's files includes its ledger, and must not inherit
+// the claims in it.
+type Place struct {
+	Path  string `json:"path"`
+	Inode uint64 `json:"inode"`
+}
+
+// PlaceOf returns the place of a local log.
+func PlaceOf(paths offsets.Paths) (Place, error) {
+	fsys, dir := paths.Dir.FS(), paths.Dir.Path()
+	info, err := fsys.Stat(dir)
+	if err != nil {
+		return Place{}, err
+	}
+	path, err := filepath.Abs(vfs.Reach(fsys, dir))
+	return Place{Path: path, Inode: info.Ino}, err
+}
+
+// Is reports whether p and q are the same log. The inode survives a rename or another mount point. The path survives
+// a new disk, or a file system that does not keep its inode numbers.
+func (p Place) Is(q Place) bool { return p.Path == q.Path || p.Inode != 0 && p.Inode == q.Inode }
+
+// Each returns the limits among mask that c has, with their values.
+func Each(c partition.Config, mask settings.Mask) iter.Seq2[settings.Mask, string] {
+	return func(yield func(settings.Mask, string) bool) {
+		for s := settings.Mask(1); s <= AllLimits; s <<= 1 {
+			if value := settings.Values(c).Get(s & mask & AllLimits); value != "" && !yield(s, value) {
+				return
+			}
+		}
+	}
+}
+
+// Owned returns the limits of c that a user is known to have set in the log at here.
+func (l *Limits) Owned(c partition.Config, here Place) (own settings.Mask) {
+	for s, value := range Each(c, AllLimits) {
+		if claim := l.Own[s.String()]; claim.Value == value && claim.Is(here) {
+			own |= s
+		}
+	}
+	return own
+}
+
+// Claims reports whether a user is known to have set any limit of c, in this log or in one whose files it copies.
+func (l *Limits) Claims(c partition.Config) bool {
+	for s, value := range Each(c, AllLimits) {
+		if l.Own[s.String()].Value == value {
+			return true
+		}
+	}
+	return false
+}
+
+// Claim records that a user set the limit s to value in the log at here.
+func (l *Limits) Claim(s settings.Mask, value string, here Place) {
+	if l.Own == nil {
+		l.Own = map[string]Claim{}
+	}
+	l.Own[s.String()] = Claim{value, here}
+	delete(l.Inert, s.String())
+}
+
+// AddInert records that a mirror must not apply the limit s while it has this value.
+func (l *Limits) AddInert(s settings.Mask, value string) {
+	if l.Inert == nil {
+		l.Inert = map[string][]string{}
+	}
+	if name := s.String(); !slices.Contains(l.Inert[name], value) {
+		l.Inert[name] = append(l.Inert[name], value)
+	}
+}
+
+// Confirm notes that a user has stored the settings given in the log at loc, which changed its settings from before to
+// after. It does nothing unless the log is local and has a ledger.
+//
+// A limit that was stored with the value that it already had becomes the log's own. The result has those that were not
+// its own before. A limit that has changed is left for the next mirror to judge, because the user may have set it back
+// to the source's value only to have the settings copied again.
+func Confirm(loc store.Location, given settings.Mask, before, after partition.Config) (confirmed settings.Mask, err error) {
+	if given&AllLimits == 0 || !loc.Can(store.Segments) {
+		return 0, nil
+	}
+	if _, err := loc.Join(filename.Mirror).Stat(); errors.Is(err, fs.ErrNotExist) {
+		return 0, nil
+	} else if err != nil {
+		return 0, err
+	}
+	paths, err := offsets.Locate(loc)
+	if err != nil {
+		return 0, err
+	}
+	here, err := PlaceOf(paths)
+	if err != nil {
+		return 0, err
+	}
+	err = Update(paths, func(l *Ledger) {
+		owned := l.Limits.Owned(before, here)
+		for s, value := range Each(before, given) {
+			if value == settings.Values(after).Get(s) {
+				l.Limits.Claim(s, value, here)
+				confirmed |= s &^ owned
+			} else {
+				delete(l.Limits.Own, s.String())
+				delete(l.Limits.Inert, s.String())
+			}
+		}
+	})
+	return confirmed, err
+}

@@ -1,0 +1,158 @@
+package mirror
+
+import (
+	"fmt"
+	"io/fs"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+
+	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/mirrorfile"
+	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/settings"
+	"example.com/jlq/partition"
+)
+
+// ownLimits holds the limits by which a job may drop records from a local destination.
+type ownLimits struct {
+	// mu guards the other fields. It is held for reading while a writer is opened, because the writer reads the values
+	// of the limits from settings that the job may be about to replace.
+	mu      sync.RWMutex
+	decided bool
+	mask    settings.Mask
+}
+
+// decideLimits finds the limits that a user set in the destination, once for each job, and records them in the ledger.
+// It must precede the first writer, which removes a sign that the destination is a copy of the source's files.
+func (j *job) decideLimits() error {
+	j.limits.mu.Lock()
+	defer j.limits.mu.Unlock()
+	if j.limits.decided || j.lettersOf != nil {
+		return nil
+	}
+	dest, err := j.readSettings(j.to)
+	if err != nil {
+		return err
+	}
+	if settings.Values(dest.settings).Has(mirrorfile.AllLimits) {
+		// Leave no ledger in a directory that the writer may refuse because it is not a log.
+		if _, err := j.fs.Stat(dest.paths.Model()); err != nil {
+			return ignore(err, fs.ErrNotExist)
+		}
+		j.limits.mask, err = j.recordLimits(dest)
+	}
+	j.limits.decided = err == nil
+	return err
+}
+
+// recordLimits lists each limit of dest in its ledger as own or inert, and returns those that apply.
+func (j *job) recordLimits(dest *snapshot) (own settings.Mask, err error) {
+	here, err := mirrorfile.PlaceOf(dest.paths)
+	if err != nil {
+		return 0, err
+	}
+	known := &dest.ledger.Limits
+	source, sourceErr := j.readSettings(j.from)
+	if sourceErr == nil {
+		sourceErr = source.settingsErr
+	}
+	plan := j.planSettings(source, dest)
+	replaced := j.Groups && sourceErr == nil && plan.stale
+	copiedWhole := dest.ledger.Has(filename.Config, settingsDigest(dest.settings))
+	ofSource := mixSettings(source.settings, j.from.inertSettings, source.ledger.Unused)
+	untraced := sync.OnceValues(func() (settings.Mask, error) { return j.traceLimits(source, dest, ofSource) })
+
+	own = known.Owned(dest.settings, here)
+	var doubtful settings.Mask
+	for s, value := range mirrorfile.Each(dest.settings, ^own) {
+		switch checked := known.Checked != (mirrorfile.Place{}); {
+		case slices.Contains(known.Inert[s.String()], value), replaced, copiedWhole && !checked:
+		case sourceErr != nil:
+			j.warnOnce("new retention limits are not applied, because the source's settings cannot be read", "log", j.to.String(), "error", sourceErr)
+			return known.Owned(dest.settings, here), nil
+		case copiedWhole, value == settings.Values(ofSource).Get(s), checked && !known.Checked.Is(here):
+			doubtful |= s
+		case checked:
+			own |= s
+		default:
+			suspect, err := untraced()
+			if err != nil {
+				return 0, err
+			}
+			doubtful |= s & suspect
+			own |= s &^ suspect
+		}
+	}
+
+	want := mirrorfile.Limits{Checked: here}
+	var flags []string
+	for s, value := range mirrorfile.Each(dest.settings, mirrorfile.AllLimits) {
+		if own&s != 0 {
+			want.Claim(s, value, here)
+		} else {
+			want.AddInert(s, value)
+		}
+		if doubtful&s != 0 {
+			flags = append(flags, fmt.Sprintf("--%v %s", s, value))
+		}
+	}
+	if !reflect.DeepEqual(want, *known) {
+		err = mirrorfile.Update(dest.paths, func(l *mirrorfile.Ledger) {
+			for s := range mirrorfile.Each(dest.settings, mirrorfile.AllLimits) {
+				if claim, ok := l.Limits.Own[s.String()]; ok && claim != known.Own[s.String()] { // A user has just confirmed it.
+					want.Claim(s, claim.Value, claim.Place)
+				}
+			}
+			l.Limits = want
+		})
+		if err != nil {
+			return 0, err
+		}
+	}
+	if doubtful != 0 {
+		// The ledger now keeps later runs from repeating this, so it must not be discarded.
+		notice.OrDefault(j.Logger).Warn(fmt.Sprintf("mirror does not apply %v, which may have been copied from the source; to drop records here by that limit, confirm it with 'jlq config %s %s'",
+			doubtful, strings.Join(flags, " "), human.ShellPath(dest.paths.Dir.String())), "log", j.to.String())
+	}
+	if replaced {
+		return 0, nil
+	}
+	return own, nil
+}
+
+// listCopiedLimits records that the limits of a local destination are all copied, and have the values of one of the
+// given versions of its settings. No writer that is opened later applies any limit.
+func (j *job) listCopiedLimits(paths offsets.Paths, versions ...partition.Config) error {
+	var want mirrorfile.Limits
+	for _, c := range versions {
+		for s, value := range mirrorfile.Each(c, mirrorfile.AllLimits) {
+			want.AddInert(s, value)
+		}
+	}
+	j.limits.mu.Lock()
+	defer j.limits.mu.Unlock()
+	j.limits.mask, j.limits.decided = 0, true
+	var err error
+	want.Checked, err = mirrorfile.PlaceOf(paths)
+	if err != nil {
+		return err
+	}
+	return mirrorfile.Update(paths, func(l *mirrorfile.Ledger) { l.Limits = want })
+}
+
+// reportDrops logs what retention has dropped since the last call.
+func (f *files) reportDrops() {
+	if f.dropLog == nil || f.writer == nil {
+		return
+	}
+	now, before := f.writer.Stats().Retention, f.dropped
+	f.dropped = now
+	if now.Segments > before.Segments {
+		f.dropLog.Info(fmt.Sprintf("retention dropped %s with %s (%s)", human.Count(now.Segments-before.Segments, "segment"),
+			human.Count(now.Records-before.Records, "record"), human.Bytes(now.Bytes-before.Bytes)), "log", f.String())
+	}
+}
