@@ -242,8 +242,9 @@ func TestProgramThatExitsAtAPanicStaysUp(t *testing.T) {
 				}
 				require.Zero(t, reported)
 				m := join(t, g)
-				require.Zero(t, handleFor(t, m, time.Minute, handle))
+				returned := handleFor(t, m, time.Minute, handle)
 				require.NoError(t, m.Close())
+				require.Zero(t, returned)
 				require.Positive(t, reported)
 				require.EqualValues(t, 9, done.Load())
 				require.Empty(t, listed(t, g))
@@ -279,17 +280,19 @@ func TestLoopAroundHandleToEndEnds(t *testing.T) {
 					}
 					return nil
 				}
-				m, began, returned := join(t, g), time.Now(), 0
-				for err := m.HandleToEnd(t.Context(), handle); err != nil; err = m.HandleToEnd(t.Context(), handle) {
-					require.IsType(t, &PanicError{}, err)
+				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+				defer cancel()
+				m, returned := join(t, g), 0
+				err := m.HandleToEnd(ctx, handle)
+				for errors.As(err, new(*PanicError)) {
 					returned++
 					if restarts {
 						require.NoError(t, m.Close())
 						m = join(t, g)
 					}
+					err = m.HandleToEnd(ctx, handle)
 				}
-				require.NoError(t, m.Close())
-				require.Zero(t, time.Since(began))
+				require.NoError(t, errors.Join(err, m.Close()))
 				require.LessOrEqual(t, returned, 5)
 				require.Equal(t, uint64(4), entry(t, g).Next)
 				require.Equal(t, "the handler panicked: a bug", listed(t, g)[0].Error)
