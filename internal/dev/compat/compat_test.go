@@ -1,13 +1,18 @@
 // Package compat checks that the working tree is compatible with earlier
 // releases. It has tests only.
 //
-//	TESTPLAN=ci go test ./internal/dev/compat    the latest release, with a sample of the reads
-//	TESTPLAN=full go test ./internal/dev/compat  all releases and all reads
+//	TESTPLAN=ci go test ./internal/dev/compat    the last two releases, with a sample of the cases
+//	TESTPLAN=full go test ./internal/dev/compat  all releases and all cases
 //
 // Each file in the releases directory is named after the commit or tag of one
 // release and lists the intended differences from it. The release is built from
 // the git history, and skipped if the checkout does not contain it. A release
 // and the working tree also take turns on one cluster, which needs nats-server.
+//
+// The last two releases are also compared in use, by the kinds of case program,
+// history, clock and wildcard. To run one kind alone:
+//
+//	go test ./internal/dev/compat -run TestReleases//wildcard
 //
 // For a quick check, compare only the output with an existing binary, optionally
 // on some fixtures and commands. This reports intended differences too.
@@ -26,6 +31,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -40,8 +46,9 @@ var (
 )
 
 const (
-	root   = "../../.."
-	latest = "1a1503eb" // the newest release, 0.7.0
+	root     = "../../.."
+	latest   = "1a1503eb" // the newest release, 0.7.0
+	previous = "f3b94762" // the release before it, 0.6.0
 
 	beforeJournal  = "a05cdbe9" // the last release that has no batch journal
 	beforeClusters = "9dfcf1d"  // the only release that has no clusters
@@ -56,46 +63,90 @@ func TestReleases(t *testing.T) {
 	files, err := filepath.Glob("releases/*.txt")
 	require.NoError(t, err)
 	require.Contains(t, files, filepath.Join("releases", latest+".txt"))
-	if !testplan.Runs(testplan.Full) {
-		files = []string{filepath.Join("releases", latest+".txt")}
-	}
-	current, api := jlqtest.Binary(t), exportAPI(t, root)
+	current := jlqtest.Binary(t)
 	for _, file := range files {
 		release := strings.TrimSuffix(filepath.Base(file), ".txt")
+		recent := release == latest || release == previous
+		if !recent && !testplan.Runs(testplan.Full) {
+			continue
+		}
 		t.Run(release, func(t *testing.T) {
+			t.Parallel() // One release is built while the other's workers wait.
 			tree := extract(t, release)
 			old := build(t, tree)
-			if release != beforeClusters {
-				t.Run("cluster", func(t *testing.T) { shareCluster(t, old, current, old, current) })
+			if recent {
+				compareUse(t, release, tree, old, current)
 			}
-			if release == latest || release == beforeJournal {
-				t.Run("journal", func(t *testing.T) { shareJournal(t, old, release != beforeJournal) })
-			}
-
-			// Each release passed the full comparison with its predecessor, so only
-			// the latest needs it. The others still have files and flags of their own.
-			found, selected := compareFlags(t, old, current), reads(basicOptions)
-			if release == latest {
-				found, selected = append(found, compareAPI(t, tree, root, api)...), latestReads
-				found = append(found, compareResponses(t, old, current)...)
-			}
-			choose := func(t *testing.T) []string { return append(testplan.Sample(t, selected, 36, 36), changes...) }
-			output, neverSucceeded := compareOutput(t, old, current, choose, release == latest)
-			found = append(found, output...)
-			own, included := intended(t, release)
-			if testplan.Runs(testplan.Full) {
-				require.Empty(t, neverSucceeded, "these commands fail on every fixture, so they compare nothing")
-			} else {
-				// A sample can omit the case that an entry describes, so no entry has to match.
-				own, included = "", own+"\n"+included
-			}
-			for _, problem := range unexplained(found, own, included) {
-				t.Error(problem)
-			}
-			if t.Failed() {
-				t.Logf("restore the earlier behaviour, or list an intended correction in internal/dev/compat/%s", file)
+			// This comes last, because the comparison of the API moves packages in tree.
+			if release == latest || testplan.Runs(testplan.Full) {
+				t.Run("interface", func(t *testing.T) { compareInterface(t, release, tree, old, current) })
 			}
 		})
+	}
+}
+
+// useEntry matches the entries of a release file that belong to compareUse. The first word is the kind of case.
+var useEntry = regexp.MustCompile(`(?m)^(program|history|clock|wildcard) .*\n`)
+
+// compareUse compares how programs, backups and untidy logs fare. It ignores included entries: where the latest
+// release was wrong, its entry would also excuse a return of that fault in the comparison with its predecessor.
+func compareUse(t *testing.T, release, tree, old, current string) {
+	own, _ := intended(t, release)
+	entries := map[string]string{}
+	for _, m := range useEntry.FindAllStringSubmatch(own, -1) {
+		entries[m[1]] += m[0]
+	}
+	var running sync.WaitGroup
+	for kind, compare := range map[string]func(*testing.T) []difference{
+		"program":  func(t *testing.T) []difference { return comparePrograms(t, tree) },
+		"history":  func(t *testing.T) []difference { return compareHistories(t, old, current) },
+		"clock":    func(t *testing.T) []difference { return compareClocks(t, old, current) },
+		"wildcard": func(t *testing.T) []difference { return compareWildcards(t, old, current) },
+	} {
+		running.Go(func() {
+			t.Run(kind, func(t *testing.T) { report(t, release, compare(t), entries[kind], "") })
+		})
+	}
+	running.Wait()
+}
+
+// compareInterface compares names, flags, files, and the results of single commands and requests.
+func compareInterface(t *testing.T, release, tree, old, current string) {
+	if release != beforeClusters {
+		t.Run("cluster", func(t *testing.T) { shareCluster(t, old, current, old, current) })
+	}
+	if release == latest || release == beforeJournal {
+		t.Run("journal", func(t *testing.T) { shareJournal(t, old, release != beforeJournal) })
+	}
+
+	// Each release passed the full comparison with its predecessor, so only
+	// the latest needs it. The others still have files and flags of their own.
+	found, selected := compareFlags(t, old, current), reads(basicOptions)
+	if release == latest {
+		found, selected = append(found, compareAPI(t, tree, root, exportAPI(t, root))...), latestReads
+		found = append(found, compareResponses(t, old, current)...)
+	}
+	choose := func(t *testing.T) []string { return append(testplan.Sample(t, selected, 36, 36), changes...) }
+	output, neverSucceeded := compareOutput(t, old, current, choose, release == latest)
+	if testplan.Runs(testplan.Full) {
+		require.Empty(t, neverSucceeded, "these commands fail on every fixture, so they compare nothing")
+	}
+	own, included := intended(t, release)
+	report(t, release, append(found, output...), useEntry.ReplaceAllString(own, ""), included)
+}
+
+// report fails the test for each difference that the entries of a release file do not explain.
+func report(t *testing.T, release string, found []difference, own, included string) {
+	if !testplan.Runs(testplan.Full) {
+		// A sample can omit the case that an entry describes, so no entry has to match.
+		own, included = "", own+"\n"+included
+	}
+	slices.SortStableFunc(found, func(a, b difference) int { return strings.Compare(a.name, b.name) })
+	for _, problem := range unexplained(found, own, included) {
+		t.Error(problem)
+	}
+	if t.Failed() {
+		t.Logf("restore the earlier behaviour, or list an intended correction in internal/dev/compat/releases/%s.txt", release)
 	}
 }
 

@@ -28,15 +28,21 @@ func run(t *testing.T, binary, dir string, args []string) result {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	var stdout, stderr bytes.Buffer
-	cmd := exec.CommandContext(ctx, binary, args...)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, &stdout, &stderr
-	cmd.Env = slices.DeleteFunc(cmd.Environ(), func(v string) bool { return strings.HasPrefix(v, "JLQ_") })
-	cmd.Env = append(cmd.Env, "GOGC=off") // the logs are tiny, and collecting takes a fifth of each of thousands of runs
+	cmd := jlqCommand(ctx, binary, dir, args)
+	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	err := cmd.Run()
 	if exit, ok := errors.AsType[*exec.ExitError](err); !ok || !exit.Exited() {
 		require.NoError(t, err, "%s\n%s", cmd, &stderr)
 	}
 	return result{stdout.String(), stderr.String(), cmd.ProcessState.ExitCode()}
+}
+
+func jlqCommand(ctx context.Context, binary, dir string, args []string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, binary, args...)
+	cmd.Dir = dir
+	cmd.Env = slices.DeleteFunc(cmd.Environ(), func(v string) bool { return strings.HasPrefix(v, "JLQ_") })
+	cmd.Env = append(cmd.Env, "GOGC=off") // the logs are tiny, and collecting takes a fifth of each of thousands of runs
+	return cmd
 }
 
 // compareOutput runs on each fixture the commands that choose returns for it. The old binary
