@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"context"
 	"io/fs"
 	"log/slog"
 	"os"
@@ -260,6 +261,27 @@ func TestCopiedHoldLimit(t *testing.T) {
 	require.False(t, h.trims("groups"))
 	h.run("config b max-held-bytes 1")
 	require.True(t, h.trims("groups"))
+}
+
+// dropSignal is the output of a logger. It notes when a drop is reported.
+type dropSignal struct{ atomic.Bool }
+
+func (d *dropSignal) Write(line []byte) (int, error) {
+	if strings.Contains(string(line), "retention dropped") {
+		d.Store(true)
+	}
+	return len(line), nil
+}
+
+func TestFollowerReportsDrops(t *testing.T) {
+	testplan.From(t, testplan.CI)
+	h := &history{T: t, dir: t.TempDir(), now: time.Now().Add(-time.Hour)}
+	h.run("config a keep-records 1000; groups a b; config b keep-records 10; append a")
+	var dropped dropSignal
+	wait := follow(t, h.path("a"), h.path("b"), Options{Groups: true, Logger: slog.New(slog.NewTextHandler(&dropped, nil))})
+	eventually(t, dropped.Load)
+	_, err := wait(true)
+	require.ErrorIs(t, err, context.Canceled)
 }
 
 // TestLimitsCrash stops a mirror before each change to the files, while it replaces a limit. Both logs then change their

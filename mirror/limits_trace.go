@@ -108,7 +108,7 @@ func (j *job) changedSinceFileCopy(source, dest *snapshot) (bool, error) {
 		// A mirror's writer leaves the validation mode frame, so any other mode came with the files. So may a damaged file.
 		meta, _, err := segment.ReadMeta(j.fs, path)
 		foreign := err != nil || meta.Validate == segment.ValidateStrictName
-		if id, ok := ours[filename.ID]; ok && !foreign && id.ModTime.Before(theirs[filename.ID].ModTime.Truncate(time.Second)) {
+		if id, ok := ours[filename.ID]; ok && !foreign && !same(filename.ID) && id.ModTime.Before(theirs[filename.ID].ModTime) {
 			return true, nil // The source is younger, so it was restored, and shows nothing of the original's settings.
 		}
 		for name, info := range ours {
