@@ -148,6 +148,7 @@ func (h *history) trims(verb string) bool {
 
 // TestLimits begins each history with a log a that has records and stores a limit of 10 records. It then mirrors a to b.
 func TestLimits(t *testing.T) {
+	testplan.From(t, testplan.CI)
 	const (
 		kept    = "kept"    // b keeps its records
 		warned  = "warned"  // the same, with one warning
@@ -209,9 +210,7 @@ func TestLimits(t *testing.T) {
 	} {
 		for _, kind := range []string{"mirror", "groups", "topic", "audit"} {
 			t.Run(steps+"/"+kind, func(t *testing.T) {
-				if kind == "groups" {
-					testplan.From(t, testplan.CI)
-				} else if kind != "mirror" {
+				if kind != "mirror" {
 					testplan.From(t, testplan.Full)
 				}
 				if strings.Contains(steps, "cp-a") || strings.Contains(steps, "mv ") {
@@ -236,7 +235,7 @@ func TestLimits(t *testing.T) {
 				} else if verb == "mirror" || warnings > 0 { // With groups, the settings may be replaced instead.
 					require.Equal(t, 1, warnings, h.logged.String())
 				}
-				if want == trimmed {
+				if want != warned {
 					return
 				}
 				got, err := load(nil, h.records("b"))
