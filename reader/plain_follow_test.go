@@ -218,6 +218,20 @@ func TestFollowDeletedFile(t *testing.T) {
 	})
 }
 
+func TestFollowOutlivesDirectory(t *testing.T) {
+	simulated(t, func(t *testing.T, d disk) {
+		d.write(t, "app.jsonl", text("a"))
+		s := followSteps(t, d)
+		require.Equal(t, []string{"a"}, s.take(-1))
+		require.NoError(t, d.fs.Remove(d.path("app.jsonl")))
+		require.NoError(t, d.fs.Remove(d.dir))
+		require.Empty(t, s.take(-1))
+		require.NoError(t, d.fs.Mkdir(d.dir, 0o700))
+		d.write(t, "app.jsonl", text("b"))
+		require.Equal(t, []string{"b"}, s.take(-1))
+	})
+}
+
 func TestFollowReportsMissed(t *testing.T) {
 	for want, rotate := range map[string]func(*testing.T, disk){
 		"no rotated copy": func(t *testing.T, d disk) { d.write(t, "app.jsonl", text("c")) },

@@ -182,8 +182,8 @@ func list(fsys vfs.FS, path string) (all []*Sibling, err error) {
 			family = Family(filepath.Base(path))
 		}
 		names, err := fsys.List(dir)
-		if errors.Is(err, fs.ErrPermission) {
-			continue // Skip an unreadable directory. A caller reports an error only if it misses a file that it needs.
+		if errors.Is(err, fs.ErrPermission) || errors.Is(err, fs.ErrNotExist) {
+			continue // Skip an unreadable or removed directory. A caller reports an error only if it misses a file that it needs.
 		} else if err != nil {
 			return nil, err
 		}
