@@ -380,6 +380,8 @@ func (p *fileProgress) deliver(in *input, c chunk, yield func(chunk, error) bool
 	if err := p.endSkip(); err != nil {
 		return err
 	}
+	in.name = cmp.Or(p.name, in.name)
+	p.run.names[0] = in.name
 	in.examineOriginals(c)
 	if !yield(c, nil) {
 		return errDone

@@ -343,8 +343,11 @@ type growingFile struct {
 	left   bool
 	late   []byte // lines of an earlier file that Read has yet to return
 	inLine bool   // the last Read ended within a line, so late has to wait
-	waiter reader.Waiter
-	short  *shortage.Pause // waits for disk space or a file descriptor; nil unless the query follows
+	// name is that of the file from which the last Read took its bytes, and lateName that of the file with late. They are
+	// empty unless the files of the log have no common name.
+	name, lateName string
+	waiter         reader.Waiter
+	short          *shortage.Pause // waits for disk space or a file descriptor; nil unless the query follows
 }
 
 // openGrowing opens the file that d follows. It is for a query that has no Query.Cursor to resume from.
@@ -398,7 +401,7 @@ func (g *growingFile) Read(p []byte) (int, error) {
 		}
 		step, err = g.atEnd()
 		if err == nil && len(g.late) == 0 && (step == rotation.End || step == rotation.Settling) {
-			g.late, err = g.walker.Late()
+			g.late, g.lateName, err = g.walker.Late()
 		}
 		return err
 	}
@@ -406,7 +409,7 @@ func (g *growingFile) Read(p []byte) (int, error) {
 	for !g.left {
 		if lateIsDue() {
 			n = copy(p, g.late)
-			g.late = g.late[n:]
+			g.late, g.name = g.late[n:], g.lateName
 			return n, nil
 		}
 		var err error
@@ -417,6 +420,7 @@ func (g *growingFile) Read(p []byte) (int, error) {
 		}
 		if err == nil && n > 0 {
 			g.read += int64(n)
+			g.name = g.walker.File().State().Fingerprint.Name
 			return n, nil
 		}
 		if err == nil && !lateIsDue() && (step == rotation.End || step == rotation.Settling) {

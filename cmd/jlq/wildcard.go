@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/service/discover"
 	"example.com/jlq/internal/storage/rotation"
 	"example.com/jlq/internal/storage/store"
@@ -30,7 +31,7 @@ func expandWildcards(args []string) (paths []string) {
 		if isWildcard(arg) {
 			if found := glob(arg); len(found) > 0 {
 				matches = found
-				discover.OldestFirst(matches)
+				rotation.Order(vfs.OS, matches)
 			}
 		}
 		paths = append(paths, matches...)

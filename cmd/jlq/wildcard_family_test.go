@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/dev/testplan"
 )
 
@@ -193,7 +194,7 @@ func TestWorkersThatOverlapLater(t *testing.T) {
 	d.log("worker2.log", 4)
 	d.says(resume, "", "worker2.log after its first 18 bytes")
 	d.add("worker3.log", strings.TrimSpace(minutes(2)))
-	d.says(resume, "", "worker3.log changed after reading had reached worker1.log")
+	d.says(resume, "", "worker3.log changed or arrived after reading had reached worker1.log")
 	d.log("worker3.log", 6)
 	d.fails(resume, "worker2.log are separate logs, because their times overlap")
 	d.prints("cat @worker*.log", minutes(5, 3, 4, 1, 2, 6))
@@ -308,6 +309,77 @@ func TestWildcardFollowerPrintsLateWrites(t *testing.T) {
 	expect(minutes(2))
 	d.log("app.log.1", 3)
 	expect(minutes(3))
+}
+
+func TestOrderOfNumberedFiles(t *testing.T) {
+	for name, c := range map[string]struct {
+		names   string // in the order of reading
+		minutes [][]int
+	}{
+		"newest-first pages":   {"p-1.jsonl p-2.jsonl p-10.jsonl", [][]int{{9, 8, 7}, {6, 5, 4}, {3, 2, 1}}},
+		"shuffled shards":      {"s-0.jsonl s-1.jsonl", [][]int{{6, 1, 11, 3}, {2, 12, 0, 4}}},
+		"workers":              {"w2.log w9.log w11.log", [][]int{{5, 8}, {3, 9}, {1, 7}}},
+		"counted downward":     {"app11.log app9.log app.log", [][]int{{1, 2}, {3, 4}, {5, 6}}},
+		"overlapping rotation": {"app.log.2 app.log.1 app.log", [][]int{{2, 5}, {1, 6}, {3, 7}}},
+		"no timestamps":        {"app.log app1.log app9.log app11.log", nil},
+		"split":                {"d.jsonl.00 d.jsonl.01 d.jsonl.02", nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			d, want := logFolder{t, t.TempDir()}, ""
+			for i, name := range strings.Fields(c.names) {
+				text := fmt.Sprintf("{\"n\":%d}\n", i)
+				if c.minutes != nil {
+					text = minutes(c.minutes[i]...)
+				}
+				d.add(name, strings.Fields(text)...)
+				want += text
+			}
+			for _, line := range []string{"cat @*", "tail -n 99 @*", "cat --recursive @"} {
+				d.prints(line, want)
+			}
+		})
+	}
+}
+
+func TestSourceNamesEachFileOfFamily(t *testing.T) {
+	testplan.Concurrent(t)
+	d := logFolder{t, t.TempDir()}
+	d.log("worker-1.log", 1)
+	d.log("worker-2.log", 2)
+	d.prints(`cat --cursor-file @cursor --where source()=="worker-2.log" @worker-*.log`, minutes(2))
+	expect := d.follow(`worker-*.log --where source()=="worker-1.log"`, "worker-1.log")
+	expect(minutes(1))
+	d.log("worker-2.log", 3)
+	d.log("worker-1.log", 4)
+	expect(minutes(4))
+}
+
+func TestCursorReportsFileThatArrivesLate(t *testing.T) {
+	for _, wildcard := range []string{"batch-*.jsonl", "app-2026-03-0*.log"} {
+		d := logFolder{t, t.TempDir()}
+		name := func(n int) string { return strings.Replace(wildcard, "*", fmt.Sprint(n), 1) }
+		created := func(n int) int64 {
+			path := filepath.Join(d.dir, name(n))
+			info, err := vfs.OS.Stat(path)
+			require.NoError(t, err)
+			return vfs.BirthTime(vfs.OS, path, info.Ino)
+		}
+		for _, n := range []int{4, 3, 1} { // The order of arrival does not matter before the first run.
+			d.log(name(n), n)
+		}
+		if created(1) == 0 {
+			t.Skip("the file system has no creation times")
+		}
+		resume := "cat --cursor-file @cursor @" + wildcard
+		d.prints(resume, minutes(1, 3, 4))
+		d.prints(resume, "")
+		for d.log(name(2), 2); created(2) == created(1); d.log(name(2), 2) { // The clock of the file system is coarse.
+			require.NoError(t, os.Remove(filepath.Join(d.dir, name(2))))
+		}
+		d.log(name(5), 5)
+		d.says(resume, minutes(5), name(2)+" changed or arrived")
+		d.prints(resume, "")
+	}
 }
 
 // TestGoldenFamilyCursor continues a stored cursor that had read app1.log and app2.log.

@@ -59,21 +59,25 @@ func NewSearch(paths []string, input frame.Kind, follow bool, output *Output, no
 	if err != nil {
 		return nil, err
 	}
-	files := map[string]*File{}
+	var files []string // the paths of the files that were found, which unlike the given ones may be reordered
+	var slots []int
 	for _, log := range s.logs {
 		if log.Whole {
 			s.Paths = append(s.Paths, log.Path)
 		}
 		for _, f := range log.Files {
 			if !f.isArchivedCopy() {
+				files, slots = append(files, f.Path), append(slots, len(s.Paths))
 				s.Paths = append(s.Paths, f.Path)
-				files[f.Path] = f
 				s.inSet[f.Path] = len(log.Files) > 1 || f.Path != log.Path
 				s.rotated[f.Path] = f.Path != log.Path && log.current() != nil
 			}
 		}
 	}
-	oldestFirst(s.Paths, func(path string) *File { return files[path] })
+	rotation.Order(vfs.OS, files)
+	for n, i := range slots {
+		s.Paths[i] = files[n]
+	}
 	return s, nil
 }
 
@@ -152,7 +156,7 @@ func (s *Search) list() (logs []*Log, _ error) {
 			s.leaveOut(found.Beyond, fmt.Errorf("the search ends after %d levels or %d directories; name this and any further ones as arguments", maxDepth, maxFolders))
 		}
 		links = append(links, found.Links...)
-		sortNaturally(found.Logs)
+		slices.SortStableFunc(found.Logs, func(a, b *Log) int { return rotation.CompareNames(a.Name, b.Name) })
 		for _, log := range found.Logs {
 			repeated := func(path string) bool {
 				real := filepath.Join(r.real, filepath.Dir(log.Name), filepath.Base(path))

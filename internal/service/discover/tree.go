@@ -19,6 +19,7 @@ import (
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/storage/rotation"
@@ -70,7 +71,8 @@ type folder struct {
 	sets           map[string][]string // the names of the files of each possible log, including rotated ones, by the log's name
 	examined       map[string][]*File
 	copies         map[string]*rotation.Copies
-	managed        map[string]bool // whether each file has an index or consumer groups
+	managed        map[string]bool           // whether each file has an index or consumer groups
+	ranks          map[string]map[string]int // the order of each log's files, by their paths
 }
 
 // Log is a log that was found beneath a directory, with its rotated files.
@@ -108,7 +110,7 @@ func (t *Tree) folder(name string) (f *folder, err error) {
 	if info.ModTime().Equal(f.modified) && time.Since(f.read) < trustedFor {
 		return f, nil
 	}
-	now := folder{path: f.path, modified: info.ModTime(), read: time.Now(), folders: map[string]*folder{}, examined: map[string][]*File{}, managed: map[string]bool{}}
+	now := folder{path: f.path, modified: info.ModTime(), read: time.Now(), folders: map[string]*folder{}, examined: map[string][]*File{}, managed: map[string]bool{}, ranks: map[string]map[string]int{}}
 	kind, err := inspect.DirKind(store.Local(nil, f.path))
 	now.isLog = kind != ""
 	if now.isLog {
@@ -241,7 +243,19 @@ func (t *Tree) findOnce(f *folder, name string) (*Log, error) {
 			log.Others = append(log.Others, file)
 		}
 	}
-	sortByFirstRecord(log.Files[:max(len(log.Files)-1, 0)])
+	if len(f.ranks[base]) != len(logs) {
+		f.ranks[base] = map[string]int{}
+		rotation.Order(vfs.OS, logs)
+		for i, path := range logs {
+			f.ranks[base][path] = i
+		}
+	}
+	// The last file stays last if it may still grow. A server assumes so even without a current file.
+	older := log.Files
+	if len(older) > 0 && (log.current() != nil || !t.opts.datasets) {
+		older = older[:len(older)-1]
+	}
+	slices.SortStableFunc(older, func(a, b *File) int { return f.ranks[base][a.Path] - f.ranks[base][b.Path] })
 	return log, nil
 }
 

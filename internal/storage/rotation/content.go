@@ -10,7 +10,6 @@ import (
 	"math"
 	"os"
 	"runtime"
-	"slices"
 	"time"
 
 	"example.com/jlq/internal/base/vfs"
@@ -58,55 +57,27 @@ func (c *content) firstTime() time.Time {
 	if vfs.Shortage(err) {
 		c.err = err
 	}
-	return decodeTime(start)
+	return firstTimeIn(start)
 }
 
-// decodeTime returns the first timestamp in text, which may have any input format, or the zero time.
-func decodeTime(text []byte) time.Time {
+// firstTimeIn returns the first timestamp in text, which may have any input format, or the zero time.
+func firstTimeIn(text []byte) time.Time {
+	if at, ok := jsonl.Time(jsonl.SkipBOM(firstLine(text)), ""); ok {
+		return at
+	}
 	for lines := bufio.NewScanner(frame.NewReader(bytes.NewReader(text), frame.Options{Stored: true})); lines.Scan(); {
-		if at := timeOf(lines.Bytes()); !at.IsZero() {
+		if at, ok := jsonl.Time(jsonl.SkipBOM(lines.Bytes()), ""); ok {
 			return at
 		}
 	}
 	return time.Time{}
 }
 
-// timeOf returns the timestamp of a record, or the zero time.
-func timeOf(record []byte) time.Time {
-	if at, ok := jsonl.Time(jsonl.SkipBOM(record), ""); ok {
-		return at
-	}
-	return time.Time{}
-}
-
-// lastTime returns the last timestamp near the end of s, or the zero time. Only the start of a compressed file is
-// searched, because reaching its end takes as long as reading it.
-func (s *Sibling) lastTime() (at time.Time) {
-	for _, n := range []int64{1 << 10, 64 << 10} {
-		var text []byte
-		if off := s.Info.Size - s.hole - n; s.Compressed || off <= 0 {
-			text = s.read(0, 64<<10)
-		} else {
-			_, text, _ = bytes.Cut(s.read(off, n), []byte("\n"))
-		}
-		text = text[:bytes.LastIndexByte(text, '\n')+1]
-		for _, line := range slices.Backward(slices.Collect(bytes.Lines(text))) {
-			if at = timeOf(line); at.IsZero() {
-				at = decodeTime(line)
-			}
-			if !at.IsZero() {
-				return at
-			}
-		}
-	}
-	return at
-}
-
 // attach sets the creation time of s, and prepares s.content to read the file on demand.
 func (s *Sibling) attach(fsys vfs.FS) {
 	base := fsys
 	if view := wildcardOf(fsys); view != nil {
-		base = view.FS
+		base = vfs.Base(view.FS) // A wildcard always selects real files, although other views may hide some.
 	}
 	if vfs.IsOS(base) && !s.Compressed {
 		s.created = vfs.BirthTime(fsys, s.Path, s.Info.Ino)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 )
@@ -117,23 +118,25 @@ func (l *listing) behind(m Fingerprint) []*Sibling {
 func (l *listing) writtenBehind(m *Fingerprint, left Left, passed passedFiles) (warning error) {
 	warning = passed.update(l)
 	var names []string
-	known := m.Before.Modified
+	known := m.Before
+	// A file that arrives late may keep an old modification time. In a copy of the directory, every file is new.
+	seesArrivals := known.Created != 0 && slices.ContainsFunc(l.files, m.sameInode)
 	for _, s := range l.behind(*m) {
 		watched := s.name() == left.Name
 		if l.family {
 			watched = left.sameInode(s)
 		}
 		switch {
-		case s.modified() <= known || s.Info.Size == 0 || s.blank || s.Compressed || watched || passed.covers(s):
+		case s.modified() <= known.Modified && !(seesArrivals && s.created > known.Created) || s.Info.Size == 0 || s.blank || s.Compressed || watched || passed.covers(s):
 		case l.family && passed != nil: // The file has appeared behind a follower, which can still deliver it.
 			passed.add(s, 0)
 		default:
 			names = append(names, s.name())
-			m.Before.Modified = max(m.Before.Modified, s.modified())
+			m.Before.Modified, m.Before.Created = max(m.Before.Modified, s.modified()), max(m.Before.Created, s.created)
 		}
 	}
 	if names == nil {
 		return warning
 	}
-	return doubtf("%s: %s changed after reading had reached %s; any records that were added there were missed", l.path, strings.Join(names, ", "), cmp.Or(m.Name, "this file"))
+	return doubtf("%s: %s changed or arrived after reading had reached %s; any records that were added there were missed", l.path, strings.Join(names, ", "), cmp.Or(m.Name, "this file"))
 }

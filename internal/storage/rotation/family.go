@@ -120,10 +120,7 @@ func (f *wildcardFS) arrange(l *listing, files []*Sibling) {
 func (s *Sibling) readStart() {
 	s.seen = s.modified()
 	if s.Info.Size > 0 {
-		s.began = timeOf(firstLine(s.head()))
-		if s.began.IsZero() {
-			s.began = s.firstTime()
-		}
+		s.began = s.firstTime()
 	}
 	s.blank = s.Info.Size == 0 || s.began.IsZero() && len(wholeLines(s.head())) == 0 && s.err == nil
 }
@@ -159,7 +156,8 @@ func (s *Sibling) born() int64 { return min(cmp.Or(s.created, s.seen), s.seen) }
 func (s *Sibling) overlaps(next *Sibling) bool {
 	start, end, nextStart := time.Unix(0, s.born()), s.Info.ModTime, time.Unix(0, next.born())
 	if !s.began.IsZero() && !next.began.IsZero() {
-		start, end, nextStart = s.began, s.lastTime(), next.began
+		end, _ = s.sampleTimes()
+		start, nextStart = s.began, next.began
 	} else if s.Compressed {
 		return false
 	}
@@ -243,42 +241,6 @@ func Overlap(fsys vfs.FS, paths []string) []string {
 	}
 	sortByContent(files)
 	return firstOverlap(files)
-}
-
-// SortFamily sorts paths, the files of one family, from oldest to newest. It changes nothing if their times overlap, or
-// if a file has no timestamps, because the parts of a data set can have any ages.
-// If the others are named like rotated files of the last path, that stays last unless one has taken over from it.
-func SortFamily(fsys vfs.FS, paths []string) {
-	last := filepath.Base(paths[len(paths)-1])
-	allIn := func(log string) bool {
-		return !slices.ContainsFunc(paths[:len(paths)-1], func(path string) bool { return !Holds(filepath.Base(path), log) })
-	}
-	if len(paths) == 1 || Dated(last) != "" && allIn(Dated(last)) {
-		return
-	}
-	files := describeAll(fsys, paths)
-	if len(files) == 0 || allIn(last) && !slices.ContainsFunc(files, files[len(files)-1].overtakenBy) {
-		return
-	}
-	for _, s := range files {
-		s.readStart()
-		if !s.blank && s.began.IsZero() {
-			return
-		}
-	}
-	byStart := func(a, b *Sibling) int { return a.began.Compare(b.began) }
-	if slices.IsSortedFunc(files, byStart) {
-		return
-	}
-	sortByContent(files)
-	if firstOverlap(files) != nil {
-		return
-	}
-	place := map[string]int{}
-	for i, s := range files {
-		place[plainName(s.Path)] = i
-	}
-	slices.SortStableFunc(paths, func(a, b string) int { return place[plainName(a)] - place[plainName(b)] })
 }
 
 // Newer returns the path of a file of the same family in which the log at path seems to continue, although a reader of

@@ -94,16 +94,16 @@ func (p passedFiles) update(l *listing) (warning error) {
 	return warning
 }
 
-// Late returns some whole lines that were added to an earlier file after w had left or passed it. Without
-// Options.ReadLate, it returns nothing.
-func (w *Walker) Late() ([]byte, error) {
+// Late returns some whole lines that were added to an earlier file after w had left or passed it. name is that
+// file's Fingerprint.Name. Without Options.ReadLate, Late returns nothing.
+func (w *Walker) Late() (lines []byte, name string, _ error) {
 	if left := &w.left; left.grown {
 		text, end, err := linesAt(left.Size, func(off, n int64) ([]byte, int64, error) {
 			text, err := io.ReadAll(io.NewSectionReader(left.file, off, n))
 			return text, 0, err
 		})
 		left.Size, left.grown = end, len(text) > 0
-		return text, err
+		return text, left.Name, err
 	}
 	for _, f := range w.passed {
 		if !f.changed {
@@ -113,7 +113,7 @@ func (w *Walker) Late() ([]byte, error) {
 		if errors.Is(err, ErrMoved) {
 			continue // The next listing has the new name.
 		} else if err != nil {
-			return nil, err
+			return nil, "", err
 		}
 		f.position, f.changed = end, len(text) > 0
 		if !f.changed {
@@ -123,9 +123,9 @@ func (w *Walker) Late() ([]byte, error) {
 			f.reported = true
 			w.notify(doubtf("%s: %s has grown after a later file began; its new lines are mixed into that file, which shifts the offsets; if they are separate logs, name each one", w.path, f.name()))
 		}
-		return text, nil
+		return text, plainName(f.name()), nil
 	}
-	return nil, nil
+	return nil, "", nil
 }
 
 // linesAt returns some whole lines, starting with the one that includes position, and the position after them. If there

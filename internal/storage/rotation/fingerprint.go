@@ -44,6 +44,9 @@ type priorFiles struct {
 	Head      string `json:"head"`
 	HeadBytes int    `json:"head_bytes"`
 
+	// Created is the latest creation time of these files and the identified one. It is set only with Fingerprint.Name.
+	Created int64 `json:"created,omitempty"`
+
 	// Descending reports that the log had several numbered files, and the lowest number was the newest.
 	Descending bool `json:"descending,omitempty"`
 }
@@ -152,7 +155,10 @@ func (l *listing) fingerprint(s *Sibling) Fingerprint {
 		}
 	}
 	if l.family || isDated(l.path) {
-		m.Name = plainName(s.name())
+		m.Name, b.Created = plainName(s.name()), s.created
+		for _, o := range older {
+			b.Created = max(b.Created, o.created)
+		}
 	} else if s != l.current {
 		// Keep the modification time stored for the older files below that of s, even if one of them was written to
 		// later.
