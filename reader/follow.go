@@ -300,8 +300,8 @@ type Place struct {
 //
 // Writers in this process wake it directly. Other logs are watched and also
 // checked once a second. They are checked every Options.Poll if they cannot be
-// watched, as on Windows, on a network file system or without a free descriptor, and
-// on macOS and the BSDs, where a new segment raises no event.
+// watched, as on Windows, on a network file system, in a bubble of [testing/synctest] or
+// without a free descriptor, and on macOS and the BSDs, where a new segment raises no event.
 func (w *Waiter) Wait(ctx context.Context, wake <-chan struct{}, limit time.Duration, at ...Place) error {
 	if poll := w.watch(at...); poll > 0 {
 		limit = min(limit, poll)
@@ -502,6 +502,9 @@ func (l *fileSource) watch(w *Waiter, t target) (subscription, error) {
 
 // watchPath subscribes to the files of t. If it fails, the subscription is nil.
 func (w *Waiter) watchPath(t target) (subscription, error) {
+	if inBubble() {
+		return nil, errBubble
+	}
 	if !w.acquired {
 		if err := filewatch.Acquire(); err != nil {
 			return nil, err
@@ -513,4 +516,15 @@ func (w *Waiter) watchPath(t target) (subscription, error) {
 		return nil, err
 	}
 	return s, nil
+}
+
+// errBubble is the reason why a log is polled in a test. The process has one watcher. Inside a bubble, its goroutine would
+// keep the fake clock from advancing. Outside, it would crash the process by signaling a channel of the bubble.
+var errBubble = errors.New("the reader runs in a bubble of testing/synctest")
+
+// inBubble reports whether the goroutine runs in a bubble of [testing/synctest]. Go has no function for that, but only
+// there does the current time lack a monotonic reading, which Round removes.
+func inBubble() bool {
+	now := time.Now()
+	return now == now.Round(0)
 }

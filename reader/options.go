@@ -64,8 +64,8 @@ type Options struct {
 
 	// Poll is how often Follow checks for records from another process when no file
 	// notification arrives. The default is 100 ms, or a second where notifications
-	// announce every append, as they do for a local log on Linux. On Windows, Follow
-	// uses no notifications.
+	// announce every append, as they do for a local log on Linux. On Windows and in a
+	// bubble of [testing/synctest], Follow uses no notifications.
 	Poll time.Duration
 
 	// Logger receives events that the reader handles itself, such as a replaced file, an
