@@ -220,8 +220,8 @@ func (g *Group) deadLetters(number int) *deadLetters {
 	return &deadLetters{dir: g.src.paths.DeadDir(g.name, number), model: g.src.paths.Model(), opts: &g.opts}
 }
 
-// newLetter returns the dead letter for a message whose record is data.
-func (s *stream) newLetter(m *Message, data []byte, reason error) *Letter {
+// reasonText returns the text of a failure as valid UTF-8 of limited length.
+func reasonText(reason error) string {
 	text := "no reason was given"
 	if reason != nil {
 		text = strings.ToValidUTF8(reason.Error(), string(utf8.RuneError))
@@ -229,9 +229,14 @@ func (s *stream) newLetter(m *Message, data []byte, reason error) *Letter {
 	if len(text) > maxReason {
 		text = strings.ToValidUTF8(text[:maxReason], "") + "…"
 	}
+	return text
+}
+
+// newLetter returns the dead letter for a message whose record is data.
+func (s *stream) newLetter(m *Message, data []byte, reason error) *Letter {
 	l := &Letter{
 		Time: time.Now().UTC(), Group: s.m.g.name, Partition: s.claim.key,
-		Offset: m.Offset, Attempts: m.Attempts, Error: text, Rotation: s.claim.fileState.Rotations, LogID: string(s.claim.id),
+		Offset: m.Offset, Attempts: m.Attempts, Error: reasonText(reason), Rotation: s.claim.fileState.Rotations, LogID: string(s.claim.id),
 	}
 	if m.extra != nil {
 		l.Lost = m.extra.lost

@@ -104,11 +104,12 @@ func (s *stream) refresh(m *Message) (data []byte, erased bool, err error) {
 	return data, erased, err
 }
 
-// storeLetter writes the dead letter of m without the bytes that were erased since m was read. An erased record gets none.
-func (s *stream) storeLetter(m *Message, reason error) error {
+// storeLetter writes and returns the dead letter of m, without the bytes that were erased since m was read. An erased
+// record gets none. The result is then nil, as it is after an error.
+func (s *stream) storeLetter(m *Message, reason error) (*Letter, error) {
 	if s.opts.NoCommit {
 		// NoCommit stores no offset either, so the next run receives the record again and nothing is lost.
-		return nil
+		return s.newLetter(m, m.Data, reason), nil
 	}
 	data, erased, err := s.refresh(m)
 	for err == nil && !erased {
@@ -116,15 +117,19 @@ func (s *stream) storeLetter(m *Message, reason error) error {
 			reason = errMasked
 		}
 		var number uint64
-		if number, err = s.dead.write(s.newLetter(m, data, reason)); err != nil {
-			return err
+		letter := s.newLetter(m, data, reason)
+		if number, err = s.dead.write(letter); err != nil {
+			return nil, err
 		}
 		// An erasure that was listed during the write may have searched the dead letters too early to find this one.
 		written := data
-		if data, erased, err = s.refresh(m); err != nil || !erased && bytes.Equal(data, written) {
-			return err
+		if data, erased, err = s.refresh(m); err != nil {
+			return nil, err
+		}
+		if !erased && bytes.Equal(data, written) {
+			return letter, nil
 		}
 		err = s.dead.erase(number)
 	}
-	return err
+	return nil, err
 }

@@ -40,10 +40,12 @@ func eraseRecords(t *testing.T, fsys vfs.FS, entries ...erasure.Entry) {
 func quiet(t *testing.T) Options {
 	var logged bytes.Buffer
 	t.Cleanup(func() { require.Empty(t, logged.String()) })
-	return Options{
+	opts := Options{
 		Logger: slog.New(slog.NewTextHandler(&logged, &slog.HandlerOptions{Level: slog.LevelWarn})),
 		Notify: func(n *reader.Notice) { t.Error(n) },
 	}
+	private.Of(&opts).CountDead() // the tests check the dead letters themselves
+	return opts
 }
 
 // drained acks all remaining messages, closes the member and returns the records. The group must then have no lag.

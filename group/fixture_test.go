@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"log/slog"
 	"maps"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -17,7 +16,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/offsets"
@@ -222,20 +220,6 @@ func lettersOf(t *testing.T, fsys vfs.FS, g *Group) (out []Letter) {
 
 const serviceWorkers = 8
 
-// sleeplessFS waits for the lock of the offsets file without sleeping, so that several busy members can share a bubble of
-// fake time. A member would sleep with its mutex held, and the clock stands still while a goroutine waits for a mutex.
-type sleeplessFS struct{ *vfstest.Mem }
-
-func (f sleeplessFS) Lock(path string) (vfs.Lock, error) {
-	for {
-		lock, err := f.Mem.Lock(path)
-		if !errors.Is(err, vfs.ErrLocked) || !strings.HasSuffix(path, filename.LockExt) {
-			return lock, err
-		}
-		runtime.Gosched()
-	}
-}
-
 // service runs Handle on the topic "orders" as a service manager would: it starts a killed process again, and the process
 // calls Handle again after a panic or a cancellation. It must be used in a bubble of fake time.
 type service struct {
@@ -313,7 +297,7 @@ func (s *service) runProcess() bool {
 	defer die()
 	running := map[string]bool{}
 	s.life, s.die, s.running = life, die, running
-	s.fs = vfstest.NewFault(sleeplessFS{s.mem}, func(op vfstest.Op) error {
+	s.fs = vfstest.NewFault(s.mem, func(op vfstest.Op) error {
 		if op.Kind != vfstest.OpOpen && op.Kind != vfstest.OpWrite && op.Kind != vfstest.OpWriteAt {
 			return nil
 		}

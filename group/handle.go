@@ -43,7 +43,9 @@ func (e *PanicError) Error() string {
 // member loses the partition, and by default one second into Close. The record of a call
 // that this cancellation may have ended is delivered again, and no attempt is counted. That
 // includes a call that has watched the context and returns nil; call [Message.Ack] if its work
-// is complete. To end a call early at any other time without using an attempt, call [Message.Release].
+// is complete. Nor is an attempt counted if ctx is done or Close was called, and fn returns an error that
+// matches [context.Canceled] or ctx.Err(). To end a call early at any other time without using an
+// attempt, call [Message.Release].
 //
 // If fn panics, Handle waits for the other calls and returns a [*PanicError].
 // Call Handle again to continue. By default, the record is due again at once, and becomes
@@ -69,6 +71,10 @@ func (m *Member) HandleToEnd(ctx context.Context, fn func(context.Context, *Mess
 }
 
 func (m *Member) handle(ctx context.Context, fn func(context.Context, *Message) error, how loop) (err error) {
+	// The caller's context is stored, because a job can see it end before the derived one does.
+	if caller := ctx; m.handleCtx.CompareAndSwap(nil, &caller) {
+		defer m.handleCtx.Store(nil)
+	}
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	defer private.Of(m).RunJobs(ctx)()
@@ -259,16 +265,20 @@ func (m *Message) countPanic() panicCount {
 func (m *Message) failByPanic(value any, count panicCount, toEnd bool) {
 	s, reason := m.stream, fmt.Errorf("the handler panicked: %v", value)
 	switch limit := s.opts.MaxAttempts; {
-	case m.releaseIfCanceled():
+	case m.releaseIfCanceled(reason):
 	case m.Last() || s.opts.RetryFor > 0 && !toEnd:
 		m.Nack(reason)
 	case limit > 0 && count.seen >= limit: // count.earlier may stand for the errors of an outage, which must not end the retries
 		m.Dead(reason)
 	default:
 		s.mu.Lock()
-		defer s.mu.Unlock()
-		if m.resolve() && m.session == s.session {
+		counts := m.resolve() && m.session == s.session
+		if counts {
 			s.nack(m, noDelay())
+		}
+		s.mu.Unlock()
+		if counts {
+			s.logRetry(m.Offset, m.Attempts, reason)
 		}
 	}
 }

@@ -118,7 +118,7 @@ func newDeploy(t *testing.T, partitions int, opts Options, long func(*Message) b
 	mem := vfstest.NewMem()
 	newTopic(t, mem, partitions, 200)
 	opts.Logger = slog.New(slog.NewTextHandler(d, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	d.g = open(t, sleeplessFS{mem}, "orders", opts)
+	d.g = open(t, mem, "orders", opts)
 	return d
 }
 

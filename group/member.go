@@ -43,11 +43,12 @@ type Member struct {
 	iterating     atomic.Bool   // an iteration or Puller is active
 	wake          chan struct{} // wakes the delivery loop
 	// quota is how many more records the current partition may deliver before delivery moves to another partition.
-	quota     int
-	search    crashSearch
-	peeking   bool // the message that is being fetched is released at once; only the fetching goroutine uses this
-	closeOnce sync.Once
-	closeErr  error
+	quota    int
+	search   crashSearch
+	peeking  bool      // the message that is being fetched is released at once; only the fetching goroutine uses this
+	closeMu  chanMutex // held during Close; guards the next two fields
+	closed   bool
+	closeErr error
 
 	jobLoops atomic.Int32 // the number of running loops that answer every message, such as Handle
 	stopping atomic.Bool  // such a loop has stopped starting jobs, and no iteration has begun since
@@ -56,6 +57,8 @@ type Member struct {
 	cancelJobs context.CancelFunc
 	leavesJobs atomic.Bool // Close waits no longer for those calls
 
+	handleCtx atomic.Pointer[context.Context] // the context that the running Handle was called with, or nil
+
 	roundTurn chan struct{}               // held during each commit of CommitSync; taken before commitMu
 	nextRound atomic.Pointer[commitRound] // the commit that new calls of CommitSync share, or nil
 
@@ -63,7 +66,7 @@ type Member struct {
 	// replacing that file.
 	journaling atomic.Bool
 	committer  *offsets.Committer
-	commitMu   sync.Mutex // serializes commits; taken before mu
+	commitMu   chanMutex // serializes commits; taken before mu
 	// unsaved is where to continue in a plain file after reopening it, if Options.NoCommit keeps that from being stored on
 	// disk. commitMu guards it.
 	unsaved offsets.Entry
@@ -121,6 +124,7 @@ func (g *Group) Join(ctx context.Context) (*Member, error) {
 		g: g, doubts: doubts, done: make(chan struct{}), commitRequest: make(chan struct{}, 1), wake: make(chan struct{}, 1),
 		claimRequest: make(chan struct{}, 1), streams: map[int]*stream{}, failed: map[int]failure{},
 		roundTurn: make(chan struct{}, 1), handoverDue: make(chan struct{}, 1), lastGen: map[int]uint64{},
+		commitMu: make(chanMutex, 1), closeMu: make(chanMutex, 1),
 		pause:     shortage.NewStatus(g.opts.Logger, "path", g.src.paths.Path, "group", g.name),
 		committer: offsets.NewCommitter(g.src.paths, g.name, g.opts.Mode, g.opts.Logger, g.confirmEntry),
 	}
@@ -203,19 +207,23 @@ func (m *Member) Partitions() []int {
 // A handler may call Close. Close then waits for that call too, until its time
 // is up, unless the handler has acked or released its message first.
 func (m *Member) Close() error {
-	m.closeOnce.Do(func() {
-		m.cancel(errMemberClosed)
-		if m.g.opts.DrainTimeout == 0 {
-			defer time.AfterFunc(cancelJobsAfter, m.cancelJobs).Stop()
-			defer time.AfterFunc(leaveJobsAfter, func() {
-				m.leavesJobs.Store(true)
-				notify(m.handoverDue)
-			}).Stop()
-		}
-		<-m.done
-		m.closeErr = errors.Join(m.handOverAll(), m.settleOffsets(), m.releaseAll())
-		m.doubts.close()
-	})
+	m.closeMu.Lock()
+	defer m.closeMu.Unlock()
+	if m.closed {
+		return m.closeErr
+	}
+	m.closed = true
+	m.cancel(errMemberClosed)
+	if m.g.opts.DrainTimeout == 0 {
+		defer time.AfterFunc(cancelJobsAfter, m.cancelJobs).Stop()
+		defer time.AfterFunc(leaveJobsAfter, func() {
+			m.leavesJobs.Store(true)
+			notify(m.handoverDue)
+		}).Stop()
+	}
+	<-m.done
+	m.closeErr = errors.Join(m.handOverAll(), m.settleOffsets(), m.releaseAll())
+	m.doubts.close()
 	return m.closeErr
 }
 
@@ -272,6 +280,16 @@ func notify(c chan struct{}) {
 	default:
 	}
 }
+
+// chanMutex is a lock whose holder may wait for a timer. The clock of testing/synctest stands still while a goroutine
+// waits for a [sync.Mutex]. The channel must have capacity 1.
+type chanMutex chan struct{}
+
+// Lock waits until the lock is free, and takes it.
+func (c chanMutex) Lock() { c <- struct{}{} }
+
+// Unlock frees the lock.
+func (c chanMutex) Unlock() { <-c }
 
 type memberKey = private.Key[*privateMember]
 

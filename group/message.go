@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -68,9 +69,13 @@ func (m *Message) Ack() {
 // Nack reports that processing failed with err. The record is delivered again
 // after the retry delay, while later records continue. After Options.MaxAttempts
 // or Options.RetryFor it becomes a dead letter, which is durable when Nack returns.
-// Once [Member.Close] has canceled the running jobs, Nack acts as [Message.Release].
+// Options.Logger receives err.
+//
+// Nack acts as [Message.Release] if a shutdown may have caused the failure. That applies to any
+// error once [Member.Close] has canceled the running jobs. It applies to a context's error as
+// soon as Close is called, or the context of [Member.Handle] is done.
 func (m *Message) Nack(err error) {
-	if m.releaseIfCanceled() {
+	if m.releaseIfCanceled(err) {
 		return
 	}
 	s := m.stream
@@ -84,8 +89,10 @@ func (m *Message) Nack(err error) {
 		s.writeDead(m, err)
 		return
 	}
+	offset, attempts := m.Offset, m.Attempts
 	s.nack(m, time.Now().Add(s.backoff.delay(m.recentAttempts())))
 	s.mu.Unlock()
+	s.logRetry(offset, attempts, err)
 }
 
 // Last reports whether this is the last attempt: a Nack makes the record a
@@ -94,10 +101,10 @@ func (m *Message) Last() bool { return m.limit() > 0 && m.Attempts >= m.limit() 
 
 // Dead dead-letters the record without further attempts. The dead letter is
 // durable when Dead returns. If the write fails, [Member.Messages] yields the
-// error and the write is retried. Once [Member.Close] has canceled the running
-// jobs, Dead acts as [Message.Release].
+// error and the write is retried. In a shutdown, Dead acts as [Message.Release]
+// whenever [Message.Nack] does.
 func (m *Message) Dead(reason error) {
-	if m.releaseIfCanceled() {
+	if m.releaseIfCanceled(reason) {
 		return
 	}
 	s := m.stream
@@ -122,14 +129,27 @@ func (m *Message) Release() {
 	}
 }
 
-// releaseIfCanceled releases m if Close has canceled the running jobs, and reports whether it has. Any failure may then
-// stem from the cancellation: the error of a killed command, for example, does not match [context.Canceled].
-func (m *Message) releaseIfCanceled() bool {
-	if m.stream.m.jobs.Err() == nil {
+// releaseIfCanceled releases m if a shutdown may have made its job fail with err, and reports whether it has.
+func (m *Message) releaseIfCanceled(err error) bool {
+	if !m.stream.m.mayHaveCanceled(err) {
 		return false
 	}
 	m.Release()
 	return true
+}
+
+// mayHaveCanceled reports whether a shutdown of m may have made a job fail with err.
+func (m *Member) mayHaveCanceled(err error) bool {
+	if m.jobs.Err() != nil {
+		return true // The error of a killed command, for example, does not match context.Canceled.
+	}
+	// The job's own context is still alive, but the job may use that of its service. The cause of that context is not
+	// compared: a handler can cancel it with the error of a bad record, which would then never become a dead letter.
+	stopping := m.ctx.Err()
+	if ctx := m.handleCtx.Load(); ctx != nil && (*ctx).Err() != nil {
+		stopping = (*ctx).Err()
+	}
+	return stopping != nil && (errors.Is(err, stopping) || errors.Is(err, context.Canceled))
 }
 
 // Keep copies Data and makes the message valid indefinitely, so that another
@@ -229,7 +249,10 @@ func (s *stream) scheduleRetry(m *Message, due time.Time, attempts int) *Message
 // durable. After a crash between the write and the next commit, the record is
 // delivered again and may produce a second dead letter.
 func (s *stream) writeDead(m *Message, reason error) {
-	err := s.storeLetter(m, reason)
+	letter, err := s.storeLetter(m, reason)
+	if letter != nil {
+		s.logDead(letter, reason) // Once m is finished, Close can return and the program can exit.
+	}
 	s.mu.Lock()
 	if m.session == s.session {
 		if err == nil {
@@ -248,11 +271,30 @@ func (s *stream) writeDead(m *Message, reason error) {
 		}
 	}
 	s.mu.Unlock()
-	if _, crashed := errors.AsType[crashCountError](reason); crashed && err == nil {
-		notice.OrDefault(s.opts.Logger).Warn("dead-lettered a record that repeatedly crashed its consumer", "path", s.claim.path,
-			"group", s.m.g.name, "offset", m.Offset, "attempts", m.Attempts)
-	}
 	notify(s.m.wake)
+}
+
+// logDead warns of a dead letter. It logs the stored error in place of reason, which may be very long or quote erased text.
+func (s *stream) logDead(l *Letter, reason error) {
+	text := "dead-lettered a record"
+	switch _, crashed := errors.AsType[crashCountError](reason); {
+	case crashed:
+		text = "dead-lettered a record that repeatedly crashed its consumer"
+	case s.opts.countsDead:
+		return
+	case s.opts.NoCommit:
+		text = "skipped a record that could not be processed"
+	}
+	notice.OrDefault(s.opts.Logger).Warn(text, "path", s.claim.path, "group", l.Group, "offset", l.Offset, "attempts", l.Attempts, "error", l.Error)
+}
+
+// logRetry logs a failed attempt that was not the last. The level is low, because an outage fails every record in flight
+// again and again.
+func (s *stream) logRetry(offset uint64, attempts int, reason error) {
+	if logger := notice.OrDefault(s.opts.Logger); logger.Enabled(context.Background(), slog.LevelDebug) {
+		logger.Debug("a record failed and will be retried", "path", s.claim.path, "group", s.m.g.name, "offset", offset,
+			"attempts", attempts, "error", reasonText(reason))
+	}
 }
 
 // detach copies Data, which the next read would overwrite. The caller holds m.stream.mu and is the only user of Data.

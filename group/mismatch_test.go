@@ -133,7 +133,7 @@ func TestMismatchPolicies(t *testing.T) {
 		{"warn", Options{OnMismatch: reader.MismatchWarn}, 9, 1, 0},
 		{"notify", Options{OnMismatch: reader.MismatchWarn, Notify: func(*reader.Notice) {}}, 9, 0, 0},
 		{"ignore", Options{OnMismatch: reader.MismatchIgnore}, 9, 0, 0},
-		{"skip damage", Options{SkipDamage: true}, 6, 0, 3},
+		{"skip damage", Options{SkipDamage: true}, 6, 1, 3}, // the dead letter's warning has the error
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			threeBlocks(t, func(t *testing.T, mem *vfstest.Mem) {

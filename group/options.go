@@ -153,11 +153,14 @@ type Options struct {
 	Mode fs.FileMode
 
 	// Poll is the interval at which a member checks for new records where file system
-	// notifications cannot be relied on. The default is 100 ms.
+	// notifications cannot be relied on, as in a bubble of [testing/synctest]. The default is 100 ms.
 	Poll time.Duration
 
 	// Logger receives background events, such as rebalances and recovery from a
-	// damaged offsets file. Nil disables logging, except that [slog.Default] gets
+	// damaged offsets file. Each dead letter is a warning, and each earlier failed attempt has
+	// the level [slog.LevelDebug]. Both have the record's offset and the error, but not the record.
+	//
+	// Nil disables logging, except that [slog.Default] gets those failures,
 	// a checksum mismatch, a doubt about Tags or a start time, an expired DrainTimeout,
 	// each job that Close leaves running, and the reasons why delivery stands still.
 	Logger *slog.Logger
@@ -167,7 +170,8 @@ type Options struct {
 	// Deprecated: FS exists for jlq's own tests.
 	FS vfs.FS
 
-	leases bool // the member passes its records on to HTTP clients
+	leases     bool // the member passes its records on to HTTP clients
+	countsDead bool // the caller reports the number of dead letters
 }
 
 type privateKey = private.Key[*privateOptions]
@@ -180,6 +184,10 @@ func (*privateOptions) Bind(o *Options) *privateOptions { return (*privateOption
 
 // Lease makes the options those of a server, which leases the records to its clients. The records cannot crash such a member.
 func (o *privateOptions) Lease() { o.leases = true }
+
+// CountDead makes the options those of a caller that reports the number of dead letters itself. The member then warns only
+// of a record that crashed its consumer, because nothing else shows that failure.
+func (o *privateOptions) CountDead() { o.countsDead = true }
 
 func (o *Options) withDefaults() Options {
 	out := *cmp.Or(o, &Options{})

@@ -156,7 +156,8 @@ func TestShortageIsAPause(t *testing.T) {
 			pass(2 * time.Minute)
 			require.Equal(t, 3000, s.finishedCount())
 			require.Len(t, s.deadLetters(), 3)
-			require.Equal(t, 4, s.warnings("level="), "nothing else is logged")
+			require.Equal(t, 3, s.warnings("dead-lettered"), "a write that is repeated warns once")
+			require.Equal(t, 7, s.warnings("level="), "nothing else is logged")
 		})
 	}
 }

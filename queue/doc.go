@@ -39,7 +39,8 @@
 // called. Nack retries the value after a delay, and dead-letters it after the
 // last attempt. Dead dead-letters it immediately. [Item.Release] gives it back
 // without counting an attempt. [Queue.Handle] is a loop that calls a function for
-// each value, and acks or nacks according to its result.
+// each value, and acks or nacks according to its result. Each dead letter is logged as a
+// warning with its error, to [log/slog.Default] if there is no logger.
 //
 // Delivery is at least once: if the process exits for any reason, every value
 // without a committed ack is delivered again. Acks make no system call. They are

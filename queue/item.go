@@ -31,8 +31,8 @@ func (i *Item[T]) Ack() {
 // Nack reports that processing failed with err. The value is delivered again
 // after the retry delay, while later values continue. After
 // Options.Delivery.MaxAttempts or RetryFor it becomes a dead letter, which is
-// durable when Nack returns. Once [Queue.Close] has canceled the running jobs, Nack
-// and Dead act as [Item.Release].
+// durable when Nack returns. Options.Delivery.Logger receives err. If a shutdown may have
+// caused the failure, Nack and Dead act as [Item.Release]; see [group.Message.Nack].
 func (i *Item[T]) Nack(err error) {
 	if i.resolve() {
 		i.msg.Nack(err)

@@ -115,8 +115,8 @@ type Options struct {
 	// 1 MiB of a response. The default is 30 seconds.
 	ClientTimeout time.Duration
 
-	// Logger receives failed requests, crash recovery and alerts. Nil disables logging, except that a warning about
-	// NewMaxAge goes to [slog.Default].
+	// Logger receives failed requests, dead letters, crash recovery and alerts. Nil disables logging, except that a
+	// warning about NewMaxAge goes to [slog.Default].
 	Logger *slog.Logger
 
 	// Only tests set the remaining fields.

@@ -13,6 +13,7 @@ import (
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/idle"
 	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/jq"
 	"example.com/jlq/internal/record/recordfmt"
@@ -71,6 +72,11 @@ consume does not pass a signal on to a command. A command that fails after the s
 no attempt, and its record is delivered again after a restart. If consume is killed or gets a
 second signal, the running commands and their children are killed too. Processes that a
 finished command left in the background keep running. A command cannot read the terminal.
+
+A command starts only when its whole record is ready on stdin, so a kill of consume cannot
+cut the record short. A record that does not fit into a pipe is passed as a file without a
+name: in memory on Linux, and in $TMPDIR on macOS. If that fails, consume warns once, and
+writes such records to a pipe while their commands run.
 
 A restart does not repeat the records that succeeded after a failing one, and attempt
 counts continue, for up to 1,024 unfinished records per partition. The retry delay is
@@ -275,6 +281,7 @@ func (c *consumeCommand) configure(cmd *cobra.Command) error {
 	c.follow = c.follow && !c.exitAtEnd
 	c.opts.MaxRecordBytes = int(c.read.max)
 	c.opts.BeforeCommit = c.out.Flush // a record must reach stdout before it is committed
+	private.Of(&c.opts).CountDead()
 	return nil
 }
 
