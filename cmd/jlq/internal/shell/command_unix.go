@@ -47,7 +47,7 @@ func checkSyntax(text string) error {
 }
 
 // run runs the command with sh -c.
-func (r *Runner) run(ctx context.Context, input []byte, env []string, stderr io.Writer) error {
+func (r *Runner) run(ctx context.Context, stdin *os.File, env []string, stderr io.Writer) error {
 	pipe, writeEnd, err := os.Pipe()
 	if err != nil {
 		return err
@@ -56,17 +56,15 @@ func (r *Runner) run(ctx context.Context, input []byte, env []string, stderr io.
 	ignoreTerminalStops()
 	j := job{id: rand.Text()}
 	cmd := detached("sh", "-c", r.Command)
-	cmd.Env, cmd.Stdout, cmd.Stderr = append(env, j.marker()), r.Stdout, writeEnd
+	cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = append(env, j.marker()), stdin, r.Stdout, writeEnd
 
 	// The supervisor learns the ID first, so that it can find a command that started
 	// just before this process died.
-	var stdin io.WriteCloser
 	defer r.supervisor.forget(j.id)
 	if err = r.supervisor.watch(j); err == nil {
-		if stdin, err = cmd.StdinPipe(); err == nil {
-			err = cmd.Start()
-		}
+		err = cmd.Start()
 	}
+	stdin.Close() // Otherwise each running command would cost one more descriptor.
 	writeEnd.Close()
 	if err != nil {
 		return err
@@ -74,11 +72,6 @@ func (r *Runner) run(ctx context.Context, input []byte, env []string, stderr io.
 	j.group = cmd.Process.Pid
 	unsupervised := r.supervisor.watch(j)
 
-	go func() {
-		// A command need not read its input. Wait closes the pipe, which ends this write.
-		_, _ = stdin.Write(input)
-		stdin.Close()
-	}()
 	copied := make(chan struct{})
 	go func() {
 		defer close(copied)

@@ -122,7 +122,7 @@ func (p *Pool) Consume(ctx context.Context, m *group.Member, messages func(conte
 // run runs the command for msg, a message of m. It starts none once the consumer is stopping, and then returns the cause.
 func (p *Pool) run(ctx context.Context, m *group.Member, msg *group.Message) error {
 	for !stopping(ctx) {
-		err := p.Runner.Run(msg.Context(), slices.Concat(msg.Data, []byte{'\n'}),
+		err := p.Runner.runParts(msg.Context(), [][]byte{msg.Data, {'\n'}},
 			fmt.Sprint("JLQ_PARTITION=", msg.Partition()), fmt.Sprint("JLQ_OFFSET=", msg.Offset), fmt.Sprint("JLQ_ATTEMPTS=", msg.Attempts))
 		if !p.Follow || msg.Context().Err() != nil || !private.Of(m).PausesAt(err) {
 			return err

@@ -2,6 +2,7 @@
 // of a consumer group.
 //
 // A running command does not outlive this process, even if the process is killed.
+// Its input is complete before it starts, so it cannot take a part for the whole.
 // Background processes that a finished command left behind keep running.
 package shell
 
@@ -31,8 +32,9 @@ type Runner struct {
 	Env            []string // added to the environment of every run
 	Stdout, Stderr io.Writer
 
-	mu         sync.Mutex // serializes writes to Stderr
-	supervisor supervisor
+	mu              sync.Mutex // serializes writes to Stderr
+	supervisor      supervisor
+	warnOfStreaming sync.Once
 }
 
 // Check returns [ErrCannotRun] if the command is blank or has a syntax error. The
@@ -51,8 +53,18 @@ func (r *Runner) Check() error {
 // is done first, Run terminates the command and its children and waits for them. If
 // the command fails, the error includes its exit status and the last line of its stderr.
 func (r *Runner) Run(ctx context.Context, input []byte, env ...string) error {
+	return r.runParts(ctx, [][]byte{input}, env...)
+}
+
+// runParts is like Run for an input in several parts, which saves the caller a copy of a large record.
+func (r *Runner) runParts(ctx context.Context, input [][]byte, env ...string) error {
+	stdin, err := r.openInput(input...)
+	if err != nil {
+		return fmt.Errorf("%w %s: %w", ErrCannotRun, r.Command, err)
+	}
+	defer stdin.close()
 	stderr := &stderrTail{runner: r}
-	err := r.run(ctx, input, slices.Concat(os.Environ(), r.Env, env), stderr)
+	err = r.run(ctx, stdin.file, slices.Concat(os.Environ(), r.Env, env), stderr)
 	if err == nil {
 		return nil
 	}
