@@ -12,6 +12,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -48,7 +49,8 @@ func TestExamples(t *testing.T) {
 				t.Parallel()
 				sh := newShell(t, path, process)
 				if name == serverPage {
-					sh.env = append(sh.env, startServer(t, bin, sh.dir)...)
+					url, token, _ := startServer(t, sh.dir, "--listen", "127.0.0.1:0")
+					sh.env = append(sh.env, "URL="+url, "TOKEN="+token, "no_proxy=127.0.0.1")
 				}
 				runPage(t, name, sh)
 			})
@@ -95,20 +97,21 @@ func TestCommandsSuitMacOS(t *testing.T) {
 	}
 }
 
-// serverPage has examples that need a server. Its Python block is saved as client.py.
+// serverPage has examples that need a server.
 const serverPage = "docs/12-server.md"
 
-// startServer serves dir until the test ends. It returns the variables URL and TOKEN.
-func startServer(t *testing.T, bin, dir string) []string {
-	cmd := exec.Command(filepath.Join(bin, "jlq"), "serve", "--write", "--listen", "127.0.0.1:0", dir)
+// startServer serves dir until stop is called or the test ends. token is empty unless the server has generated it.
+func startServer(t *testing.T, dir string, flags ...string) (url, token string, stop func()) {
+	cmd := exec.Command(jlqtest.Binary(t), append([]string{"serve", "--write", dir}, flags...)...)
 	out, err := cmd.StdoutPipe()
 	require.NoError(t, err)
 	require.NoError(t, cmd.Start())
-	t.Cleanup(func() { require.NoError(t, errors.Join(cmd.Process.Signal(os.Interrupt), cmd.Wait())) })
+	stop = sync.OnceFunc(func() { require.NoError(t, errors.Join(cmd.Process.Signal(os.Interrupt), cmd.Wait())) })
+	t.Cleanup(stop)
 	link, err := bufio.NewReader(out).ReadString('\n')
 	require.NoError(t, err)
-	url, token, _ := strings.Cut(strings.TrimSpace(link), "/#token=")
-	return []string{"URL=" + url, "TOKEN=" + token, "no_proxy=127.0.0.1"}
+	url, token, _ = strings.Cut(strings.TrimSpace(link), "#token=")
+	return strings.TrimSuffix(url, "/"), token, stop
 }
 
 // runPage runs the blocks of a page in order, so each sees the files that the
@@ -128,9 +131,7 @@ func runPage(t *testing.T, name string, sh shell) {
 			case "json":
 				require.JSONEq(t, b.text, b.text, "the block must parse")
 			case "python":
-				if name == serverPage { // TestPythonReader runs the other one
-					require.NoError(t, os.WriteFile(filepath.Join(sh.dir, "client.py"), []byte(b.text), 0o600))
-				}
+				// TestPythonReader and TestPythonWorker run these.
 			case "sh", "text":
 				// .ci/run executes the README's sh blocks.
 			default:
@@ -147,8 +148,14 @@ func runPage(t *testing.T, name string, sh shell) {
 
 var outputComment = regexp.MustCompile("(?m)^// Output: (.*)$")
 
-// runProgram builds a Go program, runs it in dir and checks its output comment.
+// runProgram builds a Go program, runs it in dir and checks its output comment. If the source is a test, it must pass.
 func runProgram(t *testing.T, source, dir string) {
+	if strings.Contains(source, "\nfunc Test") {
+		file := filepath.Join(t.TempDir(), "page_test.go")
+		require.NoError(t, os.WriteFile(file, []byte(source), 0o600))
+		run(t, root, "go", "test", "-vet=off", "-timeout=5m", file)
+		return
+	}
 	want := outputComment.FindStringSubmatch(source)
 	require.NotNil(t, want, "the program needs an // Output: comment")
 	module := root
