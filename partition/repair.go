@@ -250,7 +250,7 @@ func (e *editedGroups) bookmarks() (all []*integrity.Bookmark, err error) {
 func (e *editedGroups) move(execute bool) error {
 	affected := slices.DeleteFunc(slices.Clone(e.groups), func(g editedGroup) bool { return g.committed.Reason == "" && g.furthest.Reason == "" })
 	for _, g := range affected {
-		a := RepairAction{Action: ActionGroup, Path: e.store.File, Offset: g.committed.Next, Done: execute}
+		a := RepairAction{Action: ActionGroup, Path: e.store.File, Offset: g.committed.Next}
 		reason := g.committed.Reason
 		if reason == "" {
 			a.Offset, reason = g.committed.Saved.Offset, "later records that it has acked were changed, so it gets them again"
@@ -277,6 +277,9 @@ func (e *editedGroups) move(execute bool) error {
 		}
 		return nil
 	})
+	for i := range e.actions {
+		e.actions[i].Done = err == nil
+	}
 	return err
 }
 

@@ -395,8 +395,10 @@ func TestRepairKeepsCommitMadeMeanwhile(t *testing.T) {
 	group := placeGroup(t, mem, offsets.Entry{Next: 4, Check: position.Check(line(3))})
 	editLines(t, mem, editFourthLine)
 	index := fileText(t, mem, firstPair.Index)
-	_, err := executeRepair(t, changingBefore(mem, 1, vfstest.OpOpen, firstPair.Records, func() { placeGroup(t, mem, later) }))
+	report, err := executeRepair(t, changingBefore(mem, 1, vfstest.OpOpen, firstPair.Records, func() { placeGroup(t, mem, later) }))
 	require.ErrorContains(t, err, "group g has moved during the repair")
+	require.Equal(t, ActionGroup, report.Actions[0].Action)
+	require.False(t, report.Actions[0].Done, "the offsets were not saved")
 	require.Equal(t, later, group())
 	require.Equal(t, index, fileText(t, mem, firstPair.Index))
 }
