@@ -178,7 +178,13 @@ func TestOnlySignedErasuresVerify(t *testing.T) {
 		"signed but not applied": func(l *ledger) {
 			l.remove(ledgerFile(filename.Erasures), ledgerPair(0).Checksums())
 			l.write(ledgerPair(0).Records, original)
-			require.EqualValues(l, 2, l.passes().Erasures[0].Remaining)
+			held := l.passes()
+			require.EqualValues(l, 2, held.Erasures[0].Remaining)
+			require.NotEmpty(l, held.Problems)
+			for _, note := range held.Problems {
+				require.Equal(l, partition.KindErasure, note.Kind)
+				require.Contains(l, note.Reason, "still readable here")
+			}
 			require.NoError(l, l.eraseWith(l.opts.FS, nil, signed))
 			require.Zero(l, l.passes().Erasures[0].Remaining)
 		},

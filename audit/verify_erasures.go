@@ -57,6 +57,7 @@ func (v *verifier) reportErasures(scan *scanner) {
 	for _, run := range blank {
 		v.Totals.Erased += run.To() - run.From
 	}
+	var held [][]erasure.Range // for each erasure, its records that are not blank
 	for _, e := range v.erasures {
 		found := Erasure{Time: e.Time, Reason: e.Reason}
 		var all erasure.Entry
@@ -64,7 +65,8 @@ func (v *verifier) reportErasures(scan *scanner) {
 			found.Records = append(found.Records, Range{run.From, run.To()})
 			all.Records = append(all.Records, erasure.Range{From: run.From, To: run.To()})
 		}
-		found.Remaining = erasure.Count(blank.Lacking(all.Within(v.Verified.From, v.Verified.To).Records))
+		remaining := blank.Lacking(all.Within(v.Verified.From, v.Verified.To).Records)
+		found.Remaining, held = erasure.Count(remaining), append(held, remaining)
 		v.Erasures = append(v.Erasures, found)
 	}
 	if from := v.opts.RetainedFrom; from != nil {
@@ -88,29 +90,38 @@ func (v *verifier) reportErasures(scan *scanner) {
 		}
 		v.Problems = append(v.Problems, Problem{Kind: KindAuditFile, Path: v.loc.Join(filename.Erasures).Path(), Offset: first.From, Records: first.Len(), Reason: reason})
 	}
-	for _, e := range v.Erasures {
-		v.noteErasure(e, scan.located)
+	for i, e := range v.Erasures {
+		v.noteErasure(e, held[i], scan.located)
 	}
 }
 
-// noteErasure adds the notes about a signed erasure. Their offsets and reasons depend on e alone, so that an auditor
-// can recognize them in a later run, even after a trim. located supplies the file and bytes of some ranges.
-func (v *verifier) noteErasure(e Erasure, located []Problem) {
-	reason := "erased with a signature " + (&erasure.Entry{Time: e.Time, Reason: e.Reason}).When()
-	shown := min(len(e.Records), maxErasedRanges)
-	for _, r := range e.Records[:shown] {
-		note := Problem{Kind: partition.KindErased, Path: v.dir, Offset: r.From, Records: r.Len(), Note: true}
-		if i := slices.IndexFunc(located, func(p Problem) bool { return p.Offset == r.From && p.Records == r.Len() }); i >= 0 {
+// noteErasure adds the notes about a signed erasure, of which the log still holds the records in held. Once it holds none,
+// the offsets and reasons of the notes depend on e alone, so that an auditor can recognize them in a later run, even
+// after a trim. located supplies the file and bytes of some ranges.
+func (v *verifier) noteErasure(e Erasure, held []erasure.Range, located []Problem) {
+	gone := erasure.Entry{Time: e.Time, Reason: e.Reason}
+	for _, r := range e.Records {
+		gone.Records = append(gone.Records, erasure.Range(r))
+	}
+	signed := "with a signature " + gone.When()
+	gone = erasure.NewList(erasure.Entry{Records: held}).Unlisted(gone)
+	v.noteRanges(partition.KindErased, gone.Records, "erased "+signed, located)
+	v.noteRanges(partition.KindErasure, held, "still readable here, despite an erasure "+signed, nil)
+}
+
+// noteRanges adds a note for each of the first ranges, and one for the rest.
+func (v *verifier) noteRanges(kind string, ranges []erasure.Range, reason string, located []Problem) {
+	shown := min(len(ranges), maxErasedRanges)
+	for _, r := range ranges[:shown] {
+		note := Problem{Kind: kind, Path: v.dir, Offset: r.From, Records: r.To - r.From, Note: true}
+		if i := slices.IndexFunc(located, func(p Problem) bool { return p.Offset == note.Offset && p.Records == note.Records }); i >= 0 {
 			note.Path, note.Position, note.Length = located[i].Path, located[i].Position, located[i].Length
 		}
-		note.Reason = human.RecordRange(r.From, r.Len()) + ": " + reason
+		note.Reason = human.RecordRange(note.Offset, note.Records) + ": " + reason
 		v.Problems = append(v.Problems, note)
 	}
-	if rest := e.Records[shown:]; len(rest) > 0 {
-		note := Problem{Kind: partition.KindErased, Path: v.dir, Offset: rest[0].From, Note: true}
-		for _, r := range rest {
-			note.Records += r.Len()
-		}
+	if rest := ranges[shown:]; len(rest) > 0 {
+		note := Problem{Kind: kind, Path: v.dir, Offset: rest[0].From, Records: erasure.Count(rest), Note: true}
 		note.Reason = fmt.Sprintf("%s from offset %d on: %s", human.Count(note.Records, "more record"), note.Offset, reason)
 		v.Problems = append(v.Problems, note)
 	}

@@ -83,6 +83,7 @@ type PartitionReport struct {
 	// later ones, at most 10 findings of each kind about saved checkpoints, and at most 1,000 findings of the checks
 	// that any log gets. Omitted counts the findings beyond these limits, except for notes. The notes of
 	// [partition.KindErased] describe Erasures: one for each of the first 100 ranges of an erasure, and one for the rest.
+	// Records that the log still holds despite an erasure have notes of [partition.KindErasure] instead.
 	Problems []Problem          `json:"-"`
 	Omitted  int                `json:"omitted"`
 	Totals   partition.Verified `json:"-"` // how much was read for the checks that any log gets

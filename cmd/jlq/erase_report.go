@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"example.com/jlq/audit"
 	"example.com/jlq/erase"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/service/ui"
@@ -20,6 +21,11 @@ var unreachedText = map[string]string{
 	erase.KindReason:         "%[1]s keeps the text in the reason of an earlier erasure, which jlq cannot change",
 	erase.KindMirror:         "the mirror with the consumer group %[1]s keeps the old content; for a directory, run 'jlq mirror --erasures %[2]s COPY'",
 }
+
+// trimmedAuditText replaces the text for [erase.KindTrimmedRecords] in an audit log. Erasing in its backup signs an event
+// that the log lacks, which forks the two.
+const trimmedAuditText = "the records that %[1]s has trimmed; if a backup still has them, mirror to a new destination, " +
+	"and then delete the old backup or run 'jlq erase' on it; that signs it, so mirror can no longer update it"
 
 // print prints what is erased on stdout, and what is left on stderr.
 func (c *eraseCommand) print(path string, r erase.Report) error {
@@ -59,7 +65,14 @@ func (c *eraseCommand) print(path string, r erase.Report) error {
 		}
 	}
 	for _, u := range r.Unreached {
-		c.report("%s: not reached: %s", path, fmt.Sprintf(unreachedText[u.Kind], u.Name, human.ShellPath(path)))
+		text := unreachedText[u.Kind]
+		if u.Kind == erase.KindTrimmedRecords {
+			// A dry run needs no key, so the key does not tell. If in doubt, give the more careful advice.
+			if signed, err := audit.Enabled(path); signed || err != nil {
+				text = trimmedAuditText
+			}
+		}
+		c.report("%s: not reached: %s", path, fmt.Sprintf(text, u.Name, human.ShellPath(path)))
 	}
 	return err
 }

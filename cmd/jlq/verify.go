@@ -239,7 +239,7 @@ func (c *verifyCommand) show(p partition.Problem) (err error) {
 		switch {
 		case slices.Contains(strictKinds, p.Kind), p.Kind == partition.KindBatches, filepath.Base(p.Path) == filename.Erasures:
 			where = ""
-		case p.Kind == partition.KindErased && p.Length == 0: // The reason names the records.
+		case p.Length == 0 && (p.Kind == partition.KindErased || p.Kind == partition.KindErasure && p.Note): // The reason names the records.
 			where = ""
 		case p.Length > 0 || !slices.Contains(auditKinds, p.Kind):
 			where += fmt.Sprintf(", %sposition %d: ", length, p.Position)

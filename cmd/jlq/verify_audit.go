@@ -226,12 +226,13 @@ func erasureText(e audit.Erasure) string {
 	if len(e.Records) > 1 {
 		records = fmt.Sprintf("%d of the %s", count, records)
 	}
-	text := fmt.Sprintf("erased with a signature at %s: %s", e.Time.Format(time.RFC3339), records)
+	state := "erased"
+	if e.Remaining > 0 {
+		state = "this copy still holds " + ui.Records(e.Remaining) + " of an erasure"
+	}
+	text := fmt.Sprintf("%s with a signature at %s: %s", state, e.Time.Format(time.RFC3339), records)
 	if e.Reason != "" {
 		text += fmt.Sprintf("; reason: %q", e.Reason)
-	}
-	if e.Remaining > 0 {
-		text += fmt.Sprintf("; this copy still holds %d of them", e.Remaining)
 	}
 	return text
 }

@@ -19,7 +19,8 @@ key unauthorized of the "audit" object. See 'jlq help audit accept' and 'jlq hel
 
 A signed erasure passes, also with --strict, and is listed on stderr and in the key erasures of
 the "audit" object. An audit log's notes of the kind "erased" come from its signed history,
-and remain after a trim. A line that was blanked without the key is a changed record.
+and remain after a trim. Records that a backup or restored log still holds are notes of the
+kind "erasure" instead. A line that was blanked without the key is a changed record.
 
 A copy has the signed policy of its source. If it is to keep more, as in object storage, add
 --retained-from with its first offset. That also fails if a record from there on is erased.`
