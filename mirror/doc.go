@@ -28,6 +28,13 @@
 // Copy only appends. If a local destination lacks a sealed segment, or has one of the wrong size, Copy stores the new
 // records and then fails. It finds that from the sizes of the files, once for each call.
 //
+// # Validation
+//
+// A local destination records the validation mode of its source, so that both are verified and repaired alike. Copy
+// never refuses a record for not being JSON. It stores such a record in the mode frame, and returns to the mode strict
+// after it. partition.json then counts all earlier records as unchecked. A source that records no mode counts as
+// strict, until a call meets a line in it that is neither JSON nor blank.
+//
 // # Idempotency keys
 //
 // Between directories, each keyed batch is stored in one atomic append with its entry of the batch journal. So the copy
@@ -91,7 +98,8 @@
 // Offsets and settings can change in any direction, so a comparison cannot tell a stale copy from
 // one that is in use. The destination's jlq-mirror.json therefore has a digest of each version that
 // Copy stored. Copy replaces only a version that this file lists, in the destination or in the
-// source. Accepting the source's list lets a log that was migrated be copied back.
+// source. Accepting the source's list lets a log that was migrated be copied back. A restore leaves the same list, so it
+// does not count for settings that an earlier Copy to the destination has found there.
 //
 // # Retention
 //
@@ -132,6 +140,7 @@
 //	add the missing keys         the old journal, which is replaced atomically
 //	store a batch's hashes       on a cluster, the hashes of all stored records that were signed
 //	list a batch's erasures      the same
+//	change the validation mode   the old mode, which fits all stored records; the next record changes it
 //	append a batch               a checked prefix of the source; recovery removes a torn record, and
 //	                             the records and keys of an unfinished atomic append; hashes without
 //	                             records are ignored and later overwritten; erasures without records

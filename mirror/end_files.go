@@ -33,6 +33,9 @@ type files struct {
 	verifiable
 	writer *partition.Partition // nil unless it is open
 	limit  int                  // the largest record that writer accepts, in bytes
+	strict bool                 // writer records the validation mode strict, and not frame
+
+	strictFrom strictStart // where the source's strict validation began, when it was last looked up
 
 	dropLog *slog.Logger             // receives what retention drops; nil if writer has no retention
 	dropped partition.RetentionStats // what has been reported of that
@@ -79,6 +82,9 @@ func (f *files) open(ctx context.Context, l *link, start uint64) error {
 	if err := l.decideLimits(); err != nil {
 		return err
 	}
+	// The log keeps its validation mode until a new record needs the other one. The writer reports an unreadable file.
+	meta, found, _ := segment.ReadMeta(l.fs, f.Path())
+	f.strict = !found || meta.Validate == segment.ValidateStrictName
 	return l.damagedCopy(f.openWriter(l, start, 0))
 }
 
@@ -114,6 +120,9 @@ func (f *files) openWriter(l *link, start uint64, size int) error {
 	// run may have stored a checkpoint, an ID or idempotency keys without a sync, and this run reports them as copied.
 	if l.preparing {
 		private.Of(&opts).PostponeSyncs()
+	}
+	if f.strict {
+		private.Of(&opts).PromiseStrict()
 	}
 	f.limit = max(size, jsonl.DefaultMaxBytes)
 	opts.MaxRecordBytes = f.limit
@@ -218,18 +227,18 @@ func (f *files) moveStart(_ context.Context, l *link, start uint64) error {
 }
 
 func (f *files) append(_ context.Context, l *link, _ []byte, records [][]byte, _ *merkle.Checkpoint) (stored int, err error) {
+	unchecked, strictAfter, err := f.countUnchecked(l, records)
+	if err != nil {
+		return 0, err
+	}
+	if unchecked > 0 {
+		records = records[:unchecked]
+	}
 	longest := 0
 	for _, record := range records {
 		longest = max(longest, len(record))
 	}
-	// Reopen the writer with a higher record size limit only when a record needs it, because the limit stays in
-	// partition.json and a higher one slows crash recovery.
-	if longest > f.limit {
-		if err = f.close(); err == nil {
-			err = f.openWriter(l, l.start, longest)
-		}
-	}
-	if err == nil {
+	if err = f.adaptWriter(l, longest, unchecked == 0); err == nil {
 		stored, err = f.appendKeyed(l, records)
 	}
 	if errors.As(err, new(*partition.ConflictError)) {
@@ -237,7 +246,23 @@ func (f *files) append(_ context.Context, l *link, _ []byte, records [][]byte, _
 	} else if err != nil {
 		return 0, l.notStored(l.next, err)
 	}
-	return stored, nil
+	if stored == unchecked && strictAfter { // These may be the last records, and the log must end in the source's mode.
+		err = f.adaptWriter(l, 0, true)
+	}
+	return stored, err
+}
+
+// adaptWriter opens the writer again, unless it accepts records of size bytes and has the given validation mode. The size
+// limit is raised only when a record needs it, because it stays in partition.json and a higher one slows crash recovery.
+func (f *files) adaptWriter(l *link, size int, strict bool) error {
+	if size <= f.limit && strict == f.strict {
+		return nil
+	}
+	if err := f.close(); err != nil {
+		return err
+	}
+	f.strict = strict
+	return f.openWriter(l, l.start, max(size, f.limit))
 }
 
 func (f *files) signedTree(l *link, c *merkle.Checkpoint) (*merkle.Frontier, error) {

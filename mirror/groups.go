@@ -91,7 +91,9 @@ func (j *job) storeGroups(ctx context.Context, source *snapshot) error {
 		}
 		saved = ledger
 		saved.Copied = maps.Clone(ledger.Copied)
-		return mirrorfile.Update(dest.paths, func(l *mirrorfile.Ledger) { l.Copied, l.Unused = ledger.Copied, ledger.Unused })
+		return mirrorfile.Update(dest.paths, func(l *mirrorfile.Ledger) {
+			l.Copied, l.Unused, l.Chosen, l.Declined = ledger.Copied, ledger.Unused, ledger.Chosen, ledger.Declined
+		})
 	}
 	var changed []string
 	for _, name := range groupNames(source, dest) {

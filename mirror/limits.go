@@ -67,10 +67,12 @@ func (j *job) recordLimits(dest *snapshot) (own settings.Mask, err error) {
 	untraced := sync.OnceValues(func() (settings.Mask, error) { return j.traceLimits(source, dest, ofSource) })
 
 	own = known.Owned(dest.settings, here)
-	var doubtful settings.Mask
+	var doubtful, lost settings.Mask
 	for s, value := range mirrorfile.Each(dest.settings, ^own) {
 		switch checked := known.Checked != (mirrorfile.Place{}); {
-		case slices.Contains(known.Inert[s.String()], value), replaced, copiedWhole && !checked:
+		case slices.Contains(known.Inert[s.String()], value), copiedWhole && (replaced || !checked):
+		case replaced:
+			lost |= s
 		case sourceErr != nil:
 			j.warnOnce("new retention limits are not applied, because the source's settings cannot be read", "log", j.to.String(), "error", sourceErr)
 			return known.Owned(dest.settings, here), nil
@@ -117,6 +119,9 @@ func (j *job) recordLimits(dest *snapshot) (own settings.Mask, err error) {
 		// The ledger now keeps later runs from repeating this, so it must not be discarded.
 		notice.OrDefault(j.Logger).Warn(fmt.Sprintf("mirror does not apply %v, which may have been copied from the source; to drop records here by that limit, confirm it with 'jlq config %s %s'",
 			doubtful, strings.Join(flags, " "), human.ShellPath(dest.paths.Dir.String())), "log", j.to.String())
+	}
+	if lost != 0 { // This is no warning, because it is the normal end of a migration that is reversed.
+		j.Logger.Info(lostLimitsText(dest, lost), "log", j.to.String())
 	}
 	if replaced {
 		return 0, nil

@@ -203,10 +203,12 @@ func TestLimits(t *testing.T) {
 		"cp-a a b; config b keep-records 500; mirror a b; old b; config b keep-records 20": trimmed,
 
 		// Restores.
-		"groups a b; config b compress true; rm a; groups b a; config a keep-records 20": kept,
-		"groups a b; rm a; mirror b a; config b compress true":                           kept,
-		"groups a b; config b keep-records 20; groups a b; rm a; groups b a":             trimmed,
-		"cp-a a b; rm a; mirror b a":                                                     warned,
+		"groups a b; config b compress true; rm a; groups b a; config a keep-records 20":                         kept,
+		"groups a b; rm a; mirror b a; config b compress true":                                                   kept,
+		"groups a b; config b keep-records 20; groups a b; rm a; groups b a":                                     trimmed,
+		"groups a b; config b keep-records 20; groups a b; rm a; groups b a; config a keep-records 5":            trimmed,
+		"groups a b; config b keep-records 20; groups a b; rm a; groups b a; groups a b; config a compress true": trimmed,
+		"cp-a a b; rm a; mirror b a": warned,
 	} {
 		for _, kind := range []string{"mirror", "groups", "topic", "audit"} {
 			t.Run(steps+"/"+kind, func(t *testing.T) {
@@ -249,6 +251,37 @@ func TestLimits(t *testing.T) {
 			})
 		}
 	}
+}
+
+// A restore can look like a migration, whose reversal replaces the settings of the backup b.
+func TestLimitReplacedAfterRestore(t *testing.T) {
+	for name, steps := range map[string]string{
+		"applied":     "mirror a b; config b keep-records 20; mirror a b",
+		"not applied": "groups a b; config b keep-records 20",
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := &history{T: t, dir: t.TempDir(), now: time.Now().Add(-time.Hour)}
+			h.run("append a; " + steps + "; config b segment-records 10; rm a; groups b a")
+			require.Contains(t, h.logged.String(), "copied the settings: --segment-records 10 --keep-records 20; ")
+			h.run("config a keep-records 500")
+			require.False(t, h.trims("groups"))
+			require.Equal(t, 1, strings.Count(h.logged.String(), "the limit --keep-records 20 no longer applies"), h.logged.String())
+			h.run("config b keep-records 20")
+			require.True(t, h.trims("groups"), "the advice works")
+		})
+	}
+}
+
+func TestOwnSettingsWarnOnce(t *testing.T) {
+	h := &history{T: t, dir: t.TempDir(), now: time.Now().Add(-time.Hour)}
+	warnings := func(steps string) int {
+		h.logged.Reset()
+		h.run(steps)
+		return strings.Count(h.logged.String(), "the copy has its own")
+	}
+	require.Equal(t, 1, warnings("append a; config a max-age 7d; groups a b; config b max-age 365d; groups a b; groups a b"))
+	require.Zero(t, warnings("config b compress true; groups a b"))
+	require.Equal(t, 1, warnings("config a max-age 8d; groups a b; groups a b"))
 }
 
 // A copied max-held limit must not let a backup's own limit drop records that its groups need.

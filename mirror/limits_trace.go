@@ -105,9 +105,9 @@ func (j *job) changedSinceFileCopy(source, dest *snapshot) (bool, error) {
 		}
 		related = related || same(filename.ID) || same(filename.TopicLock) || same(filename.Config+filename.LockExt)
 
-		// A mirror's writer leaves the validation mode frame, so any other mode came with the files. So may a damaged file.
+		// A mirror leaves the validation mode frame or its own mark, so anything else came with the files. So may a damaged file.
 		meta, _, err := segment.ReadMeta(j.fs, path)
-		foreign := err != nil || meta.Validate == segment.ValidateStrictName
+		foreign := err != nil || meta.Validate == segment.ValidateStrictName && !meta.Mirror
 		if id, ok := ours[filename.ID]; ok && !foreign && !same(filename.ID) && id.ModTime.Before(theirs[filename.ID].ModTime) {
 			return true, nil // The source is younger, so it was restored, and shows nothing of the original's settings.
 		}

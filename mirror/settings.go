@@ -5,8 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"strings"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/mirrorfile"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/position"
@@ -22,8 +25,9 @@ type settingsPlan struct {
 	// own means that the destination's settings differ from usable and are left alone, because someone other than a
 	// mirror chose them.
 	own   bool
-	stale bool  // the destination's settings must be replaced by the field usable
-	err   error // why the settings of either log are unknown
+	stale bool          // the destination's settings must be replaced by the field usable
+	lost  settings.Mask // the limits that a user set in a local destination, and that this replacement ends
+	err   error         // why the settings of either log are unknown
 }
 
 // settingsDigest returns a short hash of c, or "" if it has no settings.
@@ -37,6 +41,21 @@ func settingsDigest(c partition.Config) string {
 // settingNames returns the flag names of the settings that c has.
 func settingNames(c partition.Config) string {
 	return cmp.Or(settings.Values(c).Among(partition.AllSettings).String(), "none")
+}
+
+// settingFlags returns the flags of 'jlq config' that store those settings of c that mask selects.
+func settingFlags(c partition.Config, mask settings.Mask) string {
+	var words []string
+	for s := settings.Mask(1); s <= partition.SettingSearchIndex; s <<= 1 {
+		switch value := settings.Values(c).Get(s & mask); value {
+		case "":
+		case "true":
+			words = append(words, "--"+s.String())
+		default:
+			words = append(words, "--"+s.String(), value)
+		}
+	}
+	return strings.Join(words, " ")
 }
 
 // mixSettings returns c, with the settings that mask selects taken from other.
@@ -67,12 +86,21 @@ func (j *job) planSettings(source, dest *snapshot) (p settingsPlan) {
 		// Replace only settings that a mirror stored, or fill in those of a copy that never had any. If someone removed
 		// the settings from the copy, do not store them again, because their retention limits would delete records.
 		digest := settingsDigest(dest.settings)
-		p.stale = digest == "" && dest.ledger.Copied[filename.Config] == nil || replaceable(source, dest, filename.Config, digest)
-		// A user may have confirmed a limit that a mirror stored. Only the reversal of a migration replaces that.
-		if dest.ledger.Limits.Claims(dest.settings) && !source.ledger.Has(filename.Config, digest) {
-			p.stale = false
-		}
+		unset := digest == "" && dest.ledger.Copied[filename.Config] == nil
+		// A user may have confirmed a limit that a mirror stored, which makes it the destination's own.
+		copied := dest.ledger.Has(filename.Config, digest) && !dest.ledger.Limits.Claims(dest.settings)
+		// If the source got these settings from the destination, a migration is being reversed, and they are outdated.
+		// But if the destination already had them as a mirror's copy, it is a backup that the source was restored from.
+		reversed := source.ledger.Has(filename.Config, digest) && (digest == "" || digest != dest.ledger.Chosen)
+		p.stale = unset || copied || reversed
 		p.own = !p.stale
+	}
+	if _, local := j.to.backend.(directory); local && p.stale {
+		for s, value := range mirrorfile.Each(dest.settings, mirrorfile.AllLimits) {
+			if dest.ledger.Limits.Own[s.String()].Value == value {
+				p.lost |= s
+			}
+		}
 	}
 	return p
 }
@@ -90,10 +118,19 @@ func (j *job) storeSettings(p settingsPlan, dest *snapshot, l *mirrorfile.Ledger
 		j.Logger.Info("some settings have no effect on a cluster; they are kept for a copy to local files", "log", j.to.String(), "names", settingNames(p.unused))
 	}
 	l.Unused = p.unused
+	if digest := settingsDigest(dest.settings); digest != "" && !dest.ledger.Has(filename.Config, digest) {
+		l.Chosen = digest
+	}
+	if !p.own {
+		l.Declined = ""
+	}
 	switch {
-	case p.own && p.all != partition.Config{}:
-		j.warnOnce("the settings are not copied, because the copy has its own; change them with 'jlq config'", "log", j.to.String())
 	case p.own:
+		// The warning is repeated only when the source's settings change. One that nobody can see does not count.
+		if digest := settingsDigest(p.all); digest != "" && digest != l.Declined && j.Logger != notice.NoLogger {
+			j.Logger.Warn("the settings are not copied, because the copy has its own; change them with 'jlq config'", "log", j.to.String())
+			l.Declined = digest
+		}
 	case p.all == partition.Config{}:
 		delete(l.Copied, filename.Config)
 	case p.all == p.usable:
@@ -104,9 +141,29 @@ func (j *job) storeSettings(p settingsPlan, dest *snapshot, l *mirrorfile.Ledger
 		l.Copied[filename.Config] = []string{settingsDigest(p.usable), settingsDigest(p.all)}
 	}
 	if p.stale {
-		j.Logger.Info("copied the settings", "log", j.to.String(), "settings", settingNames(p.usable))
+		j.reportSettings(p, dest)
 	}
 	return nil
+}
+
+// reportSettings says that the settings of dest were replaced as p had planned. It names the limits, because the first
+// writer of a restored log drops records by them.
+func (j *job) reportSettings(p settingsPlan, dest *snapshot) {
+	message := "copied the settings: " + cmp.Or(settingFlags(p.usable, partition.AllSettings), "none")
+	if _, local := j.to.backend.(directory); local && settings.Values(p.usable).Has(partition.RetentionLimits) {
+		message += "; mirror drops no records by these limits, but any other writer of this log does"
+	}
+	j.Logger.Info(message, "log", j.to.String())
+	if p.lost != 0 {
+		// No later run can repeat this, so it must not be discarded.
+		notice.OrDefault(j.Logger).Warn(lostLimitsText(dest, p.lost), "log", j.to.String())
+	}
+}
+
+// lostLimitsText says that the source's settings replace the given limits, which no mirror had stored in dest.
+func lostLimitsText(dest *snapshot, lost settings.Mask) string {
+	return fmt.Sprintf("the limit %s no longer applies here, because the source was copied from this log and has changed its settings since; "+
+		"to drop records here by that limit, run 'jlq config %[1]s %s'", settingFlags(dest.settings, lost), human.ShellPath(dest.paths.Dir.String()))
 }
 
 // replaceSettings gives the destination the settings want, unless its own have changed since dest was read.

@@ -21,7 +21,16 @@ type mirrorOptions struct {
 	first uint64      // the start offset of a new log
 	id    position.ID // the ID of a new log; "" if the source has none
 	audit bool        // the source is an audit log
+
+	// strict means that partition.json says that a mirror has validated the records strictly. Maintenance of a copy
+	// keeps that mark, so it can be set without the field on.
+	strict bool
 }
+
+// PromiseStrict makes OpenMirror record the mode [Strict] in partition.json, so that a later verification or repair
+// requires the new records to be JSON. The writer itself still accepts any line. The caller must append only records
+// that pass strict validation, and blank lines that the log lists as erased.
+func (v *privateOptions) PromiseStrict() { v.mirror.strict = true }
 
 // OpenMirror opens a partition directory as the copy of another log. A new log starts at
 // offset first, with the ID id. Appends accept any line without a NUL byte, and need no signing key.
@@ -29,7 +38,7 @@ type mirrorOptions struct {
 func (v *privateOptions) OpenMirror(path string, first uint64, id position.ID, audit bool) (*Partition, error) {
 	o := (*Options)(v).withDefaults()
 	o.Validate = Frame
-	o.mirror = mirrorOptions{on: true, first: first, id: id, audit: audit}
+	o.mirror = mirrorOptions{on: true, first: first, id: id, audit: audit, strict: o.mirror.strict}
 	return Open(path, &o)
 }
 

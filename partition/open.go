@@ -393,6 +393,7 @@ func (o *privateOptions) Inherit(dir string) (Options, error) {
 		return opts, err
 	}
 	opts.MaxRecordBytes = int(min(meta.Batch-1, math.MaxInt))
+	opts.mirror.strict = meta.Mirror && meta.Validate == segment.ValidateStrictName
 	opts.Sync, err = ParseSync(meta.Sync)
 	if err == nil {
 		opts.Validate, err = ParseValidate(meta.Validate)

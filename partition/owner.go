@@ -72,9 +72,12 @@ func (o *fileOwner) hooks(rolled wakeup) hooks.Owner {
 // which partition.json records them.
 func (o *fileOwner) mode() segment.Meta {
 	w := o.opts.writer()
+	if o.opts.mirror.strict {
+		w.Validate = Strict
+	}
 	return segment.Meta{
 		Format: segment.Format, Sync: w.Sync.String(), Validate: w.Validate.String(), Batch: w.BatchBytes(),
-		Audit: o.audit.audited.Load(),
+		Audit: o.audit.audited.Load(), Mirror: o.opts.mirror.strict,
 	}
 }
 

@@ -460,6 +460,9 @@ func (o *fileOwner) recoverPlain() (recovered, error) {
 
 // logRecovery reports what a recovery did, if anything.
 func (o *fileOwner) logRecovery(report *RecoveryReport) {
+	if o.opts.mirror.on {
+		report.WasChecked = "" // A mirror changes the mode by itself, so the user has nothing to learn from that.
+	}
 	if lines := report.Lines(); len(lines) > 0 {
 		level := slog.LevelInfo
 		// Records that were found unsigned deserve a warning, because someone may have added them by hand.

@@ -183,7 +183,7 @@ func (o *fileOwner) lockDir(active *segment.Active, taken *hooks.Taken) (ok bool
 func (o *fileOwner) metaMatches(meta *segment.Meta, active *segment.Active) bool {
 	mode := o.mode()
 	return meta.Sync == mode.Sync && meta.Validate == mode.Validate && meta.Batch >= mode.Batch &&
-		meta.Audit == mode.Audit && meta.Synced.Base == active.Base
+		meta.Audit == mode.Audit && meta.Mirror == mode.Mirror && meta.Synced.Base == active.Base
 }
 
 // lockFile locks a file. ok is false if the file does not exist.

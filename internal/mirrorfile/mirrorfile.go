@@ -32,6 +32,10 @@ type Ledger struct {
 	Copied map[string][]string `json:"copied"`
 	// Unused holds the settings of the source that have no meaning in this log.
 	Unused partition.Config `json:"unused,omitzero"`
+	// Chosen is the digest of the last settings that a mirror found in this log, and that no mirror had stored.
+	Chosen string `json:"chosen,omitempty"`
+	// Declined is the digest of the source's settings, if a mirror has warned that this log keeps its own instead.
+	Declined string `json:"declined,omitempty"`
 	// Limits is zero in a ledger of release 0.7.0 or earlier. Those releases remove it whenever they write the file, so
 	// it never describes settings that they have replaced.
 	Limits Limits `json:"limits,omitzero"`

@@ -73,6 +73,10 @@ type Meta struct {
 	// Audit is set in an audit log, so that the loss of its checkpoint is noticed, and so that shared writers
 	// learn of it without reading another file.
 	Audit bool `json:"audit,omitzero"`
+
+	// Mirror is set if a mirror chose the mode strict, and no other program has appended since. A copy of a log's
+	// files also has that mode, and this tells the two apart.
+	Mirror bool `json:"mirror,omitzero"`
 }
 
 // Span is a half-open range of offsets.
