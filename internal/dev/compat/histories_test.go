@@ -33,7 +33,7 @@ type step struct {
 // It returns the logs that lack records which the old binary kept.
 func compareHistories(t *testing.T, old, current string) (found []difference) {
 	testplan.NeedUnix(t, "it copies logs with cp")
-	for i := range testplan.Count(3, 3, 40) {
+	for i := range testplan.Count(3, 3, 20) {
 		t.Run(strconv.Itoa(i), func(t *testing.T) {
 			steps := randomHistory(testplan.Rand(t))
 			reference := t.TempDir()

@@ -14,6 +14,7 @@ import (
 	"io/fs"
 	"log"
 	"os"
+	"time"
 
 	"example.com/jlq/group"
 	"example.com/jlq/queue"
@@ -30,6 +31,8 @@ type consumer struct {
 }
 
 func main() {
+	// A worker that hangs must not stay forever if the test that started it is killed.
+	time.AfterFunc(10*time.Minute, func() { os.Exit(2) })
 	api, style := os.Args[1], os.Args[3:]
 	if os.Args[2] == "panic" {
 		runPanicking(api, style[0], style[1])
