@@ -341,6 +341,14 @@ func TestOrderOfNumberedFiles(t *testing.T) {
 	}
 }
 
+func TestPartitionsAreNoRotatedSet(t *testing.T) {
+	d := logFolder{t, t.TempDir()}
+	for i, name := range []string{"orders", "orders.1", "orders.2"} {
+		require.Equal(t, exitOK, run(d.args("append @"+name), strings.NewReader(minutes(i)), io.Discard, io.Discard))
+	}
+	d.prints("cat @orders*", minutes(0, 1, 2))
+}
+
 func TestSourceNamesEachFileOfFamily(t *testing.T) {
 	testplan.Concurrent(t)
 	d := logFolder{t, t.TempDir()}

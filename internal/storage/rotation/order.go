@@ -14,7 +14,7 @@ import (
 
 // Order sorts the files of each family among paths from oldest to newest, in the places that they occupy. Timestamps
 // decide if each file's records ascend and the files do not overlap. Otherwise the rotation scheme decides, and then the
-// numbers in the names. A file that cannot be read has no timestamps, because the attempt to read it reports the error.
+// numbers in the names. Directories keep their places. Errors are left to the attempt to read a file.
 func Order(fsys vfs.FS, paths []string) {
 	families := map[string][]int{} // the indexes of the paths
 	for i, path := range paths {
@@ -22,17 +22,19 @@ func Order(fsys vfs.FS, paths []string) {
 		family := dir + Family(name)
 		families[family] = append(families[family], i)
 	}
-	for family, slots := range families {
-		if len(slots) == 1 {
+	for family, members := range families {
+		if len(members) == 1 {
 			continue
 		}
 		dir, _ := filepath.Split(family)
 		var files []*Sibling
-		for _, i := range slots {
-			s := &Sibling{Path: paths[i], Compressed: plainName(paths[i]) != paths[i]}
-			s.Info, _ = fsys.Stat(s.Path) // After an error, the file counts as empty.
-			s.attach(fsys)
-			files = append(files, s)
+		var slots []int
+		for _, i := range members {
+			if info, err := fsys.Stat(paths[i]); err == nil && info.Mode.IsRegular() {
+				s := &Sibling{Path: paths[i], Info: info, Compressed: plainName(paths[i]) != paths[i]}
+				s.attach(fsys)
+				files, slots = append(files, s), append(slots, i)
+			}
 		}
 		slices.SortStableFunc(files, func(a, b *Sibling) int { return CompareNames(a.Path, b.Path) })
 		sortByScheme(dir, files)
