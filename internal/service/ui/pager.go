@@ -1,7 +1,6 @@
 package ui
 
 import (
-	"cmp"
 	"errors"
 	"os"
 	"os/exec"
@@ -15,12 +14,18 @@ import (
 const defaultPager = "less"
 
 // pagerCommand returns the command line for a value of --pager, or "" for no pager.
-func pagerCommand(setting string, getenv func(string) string) string {
+func pagerCommand(setting string, lookupEnv func(string) (string, bool)) string {
 	if setting == "auto" || setting == "" {
-		if term := getenv("TERM"); term == "dumb" || term == "" {
+		term, _ := lookupEnv("TERM")
+		// Emacs gives its commands a terminal, but most of its buffers pass no keys to a pager.
+		emacs, _ := lookupEnv("INSIDE_EMACS")
+		if term == "dumb" || term == "" || emacs != "" {
 			return ""
 		}
-		setting = cmp.Or(getenv("PAGER"), defaultPager)
+		var chosen bool
+		if setting, chosen = lookupEnv("PAGER"); !chosen {
+			setting = defaultPager
+		}
 	}
 	if setting == "never" || setting == "cat" {
 		return ""
@@ -32,7 +37,7 @@ func pagerCommand(setting string, getenv func(string) string) string {
 // output does not fit on it. setting is "auto" (or empty), "never" or a shell command.
 func (o *Output) Paginate(setting string) {
 	terminal, isFile := o.Raw.(*os.File)
-	command := pagerCommand(setting, os.Getenv)
+	command := pagerCommand(setting, os.LookupEnv)
 	if !o.Terminal || !isFile || !runnable(command) {
 		return
 	}

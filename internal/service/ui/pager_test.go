@@ -7,17 +7,27 @@ import (
 )
 
 func TestPagerCommand(t *testing.T) {
-	for _, test := range []struct{ flag, term, pager, want string }{
-		{"auto", "xterm", "", "less"},
-		{"", "xterm", "more", "more"},
-		{"auto", "xterm", "cat", ""},
-		{"auto", "dumb", "less", ""},
-		{"auto", "", "less", ""},
-		{"never", "xterm", "less", ""},
-		{"most -x", "dumb", "less", "most -x"},
+	type env = map[string]string
+	for _, test := range []struct {
+		flag string
+		env  env
+		want string
+	}{
+		{"auto", env{"TERM": "xterm"}, "less"},
+		{"", env{"TERM": "xterm", "PAGER": "more"}, "more"},
+		{"auto", env{"TERM": "xterm", "PAGER": "cat"}, ""},
+		{"auto", env{"TERM": "xterm", "PAGER": ""}, ""},
+		{"auto", env{"TERM": "dumb", "PAGER": "less"}, ""},
+		{"auto", env{"PAGER": "less"}, ""},
+		{"auto", env{"TERM": "emacs-grep", "PAGER": "less", "INSIDE_EMACS": "28.2,compile"}, ""},
+		{"never", env{"TERM": "xterm", "PAGER": "less"}, ""},
+		{"most -x", env{"TERM": "dumb", "PAGER": "", "INSIDE_EMACS": "vterm"}, "most -x"},
 	} {
-		env := map[string]string{"TERM": test.term, "PAGER": test.pager}
-		require.Equal(t, test.want, pagerCommand(test.flag, func(name string) string { return env[name] }), test)
+		lookup := func(name string) (string, bool) {
+			value, ok := test.env[name]
+			return value, ok
+		}
+		require.Equal(t, test.want, pagerCommand(test.flag, lookup), test)
 	}
 }
 
