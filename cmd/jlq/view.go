@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -36,8 +37,9 @@ Type -n there to turn line numbers on.
 
 For a compressed segment, a compressed file or another stream, the editor gets a private
 temporary copy of the decoded records. For a URL, the copy has up to 1000 records on each side.
-It is removed when the editor's command exits, so make a graphical editor wait. --print names
-the original instead, with a warning if that may not lead an editor to the record.
+It is removed when the editor's command exits. VS Code therefore gets --wait, and another
+graphical editor needs its own such option. --print names the original instead, with a warning
+if that may not lead an editor to the record.
 
 The exit code is 1 if there is no such record, and 2 if the editor fails.`
 
@@ -166,6 +168,7 @@ func (a *app) editRecord(ctx context.Context, console *ui.Console, stdin io.Read
 		return err
 	}
 	defer func() { err = cmp.Or(err, place.Close()) }()
+	place.Spooled = filepath.Clean(in.Log.Path()) != filepath.Clean(in.Path) // a copy keeps the stream's name in in.Path
 	if release != nil {
 		if err := release(); err != nil {
 			return err

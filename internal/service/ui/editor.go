@@ -14,6 +14,9 @@ import (
 	"syscall"
 )
 
+// vsCode names the programs that have the options of VS Code.
+const vsCode = "code code-insiders codium cursor"
+
 // editors lists the arguments that open FILE at LINE, read-only where the editor
 // has an option for it.
 var editors = []struct {
@@ -29,7 +32,7 @@ var editors = []struct {
 	{"micro", []string{"-readonly", "true", "FILE", "+LINE"}},
 	{"kak", []string{"-ro", "FILE", "+LINE"}},
 	{"less more most emacsclient gedit joe mcedit", []string{"+LINE", "FILE"}},
-	{"code code-insiders codium cursor", []string{"--goto", "FILE:LINE"}},
+	{vsCode, []string{"--goto", "FILE:LINE"}},
 	{"hx helix subl zed", []string{"FILE:LINE"}},
 	{"idea goland kate mate", []string{"--line", "LINE", "FILE"}},
 	{"notepad++", []string{"-ro", "-nLINE", "FILE"}},
@@ -81,6 +84,10 @@ func (c *Console) editorArgs(command string, at Place) (args []string, err error
 	if pattern == nil {
 		c.Report("the options of editor %q are not known; go to line %d, and do not save the file", command, line)
 		return []string{file}, nil
+	}
+	// The command of VS Code returns at once, and the copy would be removed before the window has read it.
+	if (at.TempDir != "" || at.Spooled) && slices.Contains(strings.Fields(vsCode), name) && !slices.Contains(strings.Fields(command), "--wait") {
+		args = append(args, "--wait")
 	}
 	fill := strings.NewReplacer("FILE", file, "LINE", Int(line))
 	for _, arg := range pattern {

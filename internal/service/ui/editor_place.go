@@ -15,6 +15,7 @@ type Place struct {
 	Position int64  // the byte position at which the line starts
 	Line     uint64 // the line number, counted from 1; set only if Position is unknown
 	TempDir  string // the directory of File, if that is a temporary copy
+	Spooled  bool   // File is the temporary copy of a stream, which the owner of its log removes
 }
 
 // Close removes a temporary copy.
