@@ -70,8 +70,8 @@ func (t *tail) run(limit uint64) error {
 	if err != nil {
 		return err
 	}
-	t.Header().Set("Content-Type", "text/event-stream")
-	t.Header().Set("X-Accel-Buffering", "no") // for nginx
+	t.Header().Set("Content-Type", "text/event-stream; charset=utf-8") // some clients assume Latin-1 for any text
+	t.Header().Set("X-Accel-Buffering", "no")                          // for nginx
 	if t.req.Method == http.MethodHead {
 		return nil
 	}

@@ -143,3 +143,10 @@ func TestRecordsCannotForgeEvents(t *testing.T) {
 	require.Regexp(t, "^id: 0-.*\ndata: a\ndata: \ndata: id: 9\ndata: event: end\n$", tail.next())
 	require.Len(t, tail.next(), len("id: 1-01234567\ndata: \n")+100_000)
 }
+
+func TestTailNamesItsCharset(t *testing.T) {
+	t.Parallel()
+	f := serve(t, plant(t, map[string]string{"a.jsonl": "{}\n"}))
+	response := f.send("GET a.jsonl/records?follow=true&offset=0&limit=1", nil)
+	require.Equal(t, "text/event-stream; charset=utf-8", response.Header.Get("Content-Type"))
+}
