@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/service/grammar"
@@ -65,6 +66,9 @@ func (p *params) selection() *selection {
 	short := parsed(p, "filter", grammar.Short{}, func(text string) (grammar.Short, error) { return grammar.ParseFilter(text, true, q.now) })
 	if p.has("filter") {
 		q.parts = &filterParts{orEmpty(short.Words), short.Expr}
+	}
+	if short.Remark != "" {
+		q.Notify(warningEvent(notice.FilterDoubtful, "%s", short.Remark))
 	}
 	if condition := short.Condition(); condition != "" {
 		where.Exprs = append(slices.Clip(where.Exprs), condition)

@@ -25,6 +25,12 @@ func TestShortFilter(t *testing.T) {
 	for _, route := range []string{"page", "count"} {
 		require.Contains(t, f.get("a.jsonl/"+route+"?filter="+q(`"at the" && .msg`)), `"filter":{"words":["at the"],"expression":".msg"}`)
 	}
+	for _, route := range []string{"a.jsonl/page", "a.jsonl/count", "/v1/search"} {
+		for _, text := range []string{"level:error", "NOT refused", "taken OR refused"} {
+			require.Regexp(t, `"code":"filter_doubtful","message":"\S+ is searched for as text`, f.get(route+"?filter="+q(text)))
+		}
+		require.NotContains(t, f.get(route+"?filter="+q(`"NOT" refused`)), "filter_doubtful")
+	}
 	require.Contains(t, f.expect(http.StatusBadRequest, "GET a.jsonl/count?where="+q("service=pay refused"), ""), `"column":13`)
 	require.Contains(t, f.expect(http.StatusBadRequest, "GET a.jsonl/count?filter="+q("refused n>=5"), ""), `"column":9`)
 }

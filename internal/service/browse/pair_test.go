@@ -57,6 +57,12 @@ func TestDoubtfulPair(t *testing.T) {
 	require.Equal(t, "0", v.enter("&dir=~/src").shows("may be a mistyped expression").selected())
 }
 
+func TestWordThatLooksLikeAnOperator(t *testing.T) {
+	v := view(t, newFile(t, `{"msg":"could not connect: timeout"}`+"\n"+`{"msg":"level:error"}`+"\n"))
+	require.Equal(t, "0", v.enter("&NOT timeout").shows("NOT is searched for as text").selected())
+	require.Equal(t, "1", v.enter("&level:error").shows("write KEY=VALUE").selected())
+}
+
 func TestPairAsText(t *testing.T) {
 	v := view(t, newFile(t, `{"level":"info","msg":"queued job=41","job":41,"try":1}
 {"level":"info","msg":"started job=41.","try":1}

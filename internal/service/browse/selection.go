@@ -110,6 +110,9 @@ func (m *Model) filterBy(text string) error {
 			m.say("This matches the text %q. To select by level, use: level() >= %q", word, level)
 		}
 	}
+	if short.Remark != "" {
+		m.say("%s", short.Remark)
+	}
 	// A row can show a pair such as dir=~/src, so a doubtful term is applied all the same.
 	if short.Doubt != nil {
 		m.say("This may be a mistyped expression: %s", short.Doubt.Reason)

@@ -30,6 +30,10 @@ type Short struct {
 	// if there is none.
 	Doubt *filter.Error
 
+	// Remark describes the first word that other tools read as an operator or a pair, such as NOT or level:error.
+	// That word is searched for like any other. Remark is "" if there is none.
+	Remark string
+
 	firstWord int // the position of Words[0] in the text
 }
 
@@ -89,6 +93,7 @@ func ParseShort(text string, known []string) (s Short, _ error) {
 			if doubt := s.doubtWord(word, following); doubt != "" {
 				s.Doubt = cmp.Or(s.Doubt, problem(doubt))
 			}
+			s.Remark = cmp.Or(s.Remark, remarkOn(word))
 		}
 		if s.Words == nil {
 			s.firstWord = len(text) - len(rest)
@@ -141,6 +146,22 @@ func (s *Short) doubtWord(word, following string) string {
 	return ""
 }
 
+// colonPair matches a word such as level:error, but not a URL, a Windows path or an address with several colons.
+var colonPair = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[@\pL_][\pL\pN_.-]*:([^:/\\][^:]*|/[^:/]\S*)$`) })
+
+// remarkOn says what to write instead of an unquoted word that is an operator or a pair in other tools. Otherwise it
+// returns "". Lowercase words are common in messages, so they get no remark.
+func remarkOn(word string) string {
+	advice := map[string]string{"NOT": `write !(.msg =~ "a")`, "OR": `write .msg =~ "a|b"`, "AND": "leave it out"}[word]
+	if colonPair().MatchString(word) {
+		advice = "write KEY=VALUE for a field"
+	}
+	if advice == "" {
+		return ""
+	}
+	return fmt.Sprintf("%s is searched for as text; %s, or quote the text", word, advice)
+}
+
 // String returns a text from which [ParseShort] gives the same terms and an equivalent expression.
 func (s Short) String() string {
 	var parts []string
@@ -148,7 +169,7 @@ func (s Short) String() string {
 		parts = append(parts, p.Text)
 	}
 	for _, word := range s.Words {
-		if strings.ContainsAny(word, spaces+`"=`) || isExpression(word) || slices.Contains(operators, word) || s.doubtWord(word, "") != "" {
+		if strings.ContainsAny(word, spaces+`"=`) || isExpression(word) || slices.Contains(operators, word) || s.doubtWord(word, "")+remarkOn(word) != "" {
 			word = strconv.Quote(word)
 		}
 		parts = append(parts, word)

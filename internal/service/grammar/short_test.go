@@ -79,6 +79,27 @@ func TestWords(t *testing.T) {
 	}
 }
 
+func TestRemarks(t *testing.T) {
+	for text, word := range map[string]string{
+		`level:error`: "level:error", `NOT timeout`: "NOT", `timeout OR refused`: "OR", `a AND b`: "AND", `a=1 NOT b`: "NOT",
+		`http.status:>499`: "http.status:>499", `path:/api`: "path:/api", `msg:"no route"`: `msg:"no`, `NOT level:error`: "NOT",
+		`not found`: "", `file or directory`: "", `"NOT" "level:error"`: "", `error: refused`: "", `08:42`: "", `http://h:80/a`: "",
+		`std::vector`: "", `C:\logs`: "", `ab:cd:ef`: "", `url=a:b`: "",
+	} {
+		s, err := ParseFilter(text, true, time.Now())
+		require.NoError(t, err, text)
+		remarked, advice, _ := strings.Cut(s.Remark, " is searched for as text; ")
+		require.Equal(t, word, remarked, text)
+		if expr, ok := strings.CutPrefix(advice, "write "); ok && !strings.HasPrefix(expr, "KEY") {
+			_, err := CompileFilter(strings.TrimSuffix(expr, ", or quote the text"), time.Now())
+			require.NoError(t, err, advice)
+		}
+		again, err := ParseShort(s.String(), nil)
+		require.NoError(t, err)
+		require.Empty(t, again.Remark, "a quoted word must stay quoted")
+	}
+}
+
 // checkShort checks that an accepted filter compiles, that a valid expression is left alone, and that the text of a
 // short filter gives that filter again.
 func checkShort(t *testing.T, text string) {
