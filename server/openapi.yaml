@@ -5,6 +5,7 @@ info:
   description: |
     The HTTP API of `jlq serve`. Ranges, times and filters have the syntax of the command line; see
     `jlq help offsets`, `jlq help time` and `jlq help filter`. An unknown query parameter is an error.
+    A parameter in the body has no effect. The response then has the notice `parameter_ignored`, or the status is 400 if records could be lost.
 
     A cursor is a position between records, written as PARTITION:OFFSET pairs, such as `0:15,1:20`. Reading
     forward starts at each offset, and reading in reverse starts before it. A log outside a topic is partition 0.
@@ -22,7 +23,6 @@ info:
   license: {name: Apache-2.0}
 security:
   - token: []
-  - password: []
 paths:
   /healthz:
     get:
@@ -214,7 +214,11 @@ paths:
         - {name: input, in: query, description: "`array` stores the elements of a JSON array, which may be the only member of an object, as in `{\"logs\":[…]}`. `lines` stores each line as one record. So does the default, which also warns if the first line holds an array of objects.", schema: {type: string, enum: [lines, array]}}
         - {name: on_bad, in: query, description: "`skip` stores the valid lines, and counts the others in `skipped`. Blank lines are ignored, but an explicit `fail` rejects one before a record.", schema: {type: string, enum: [fail, skip]}}
         - {name: wrap_text, in: query, description: "Store a line that is not JSON as `{\"time\":…,\"msg\":…}`, as `jlq append --wrap-text` does.", schema: {type: boolean}}
-      requestBody: {required: true, content: {application/x-ndjson: {}, application/json: {}}}
+      # With application/json in this list, a generated client would encode all lines as one JSON string.
+      requestBody:
+        required: true
+        description: The lines, with any content type.
+        content: {text/plain: {schema: {type: string}}, application/x-ndjson: {}, "*/*": {}}
       responses:
         "200":
           description: The records are durable.
@@ -644,8 +648,8 @@ paths:
         default: {$ref: "#/components/responses/Error"}
 components:
   securitySchemes:
-    token: {type: http, scheme: bearer}
-    password: {type: http, scheme: basic, description: The password is the token. The user name is ignored.}
+    # Basic is not listed as an alternative, because some generated clients would send it in place of the Bearer header.
+    token: {type: http, scheme: bearer, description: "The server also accepts Basic authentication, with the token as the password and any user name."}
   parameters:
     log: {name: log, in: path, required: true, description: "The name of a topic, partition or file. Its slashes need no escaping.", schema: {type: string}}
     group: {name: group, in: path, required: true, schema: {type: string}}

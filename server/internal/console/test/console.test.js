@@ -1,6 +1,7 @@
 // Node runs each test file in its own process. With one file, all tests share a build, a server and a browser.
 import "./static.js";
 import "./shippers.js";
+import "./generated.js";
 import "./explorer.js";
 import "./records.js";
 import "./pages.js";
