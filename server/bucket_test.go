@@ -134,7 +134,7 @@ func TestBucketPolling(t *testing.T) {
 		b.Hook(func(archivetest.Request) error { return fmt.Errorf("no reply: %w", store.ErrUnavailable) })
 		time.Sleep(2 * time.Second)
 		for _, s := range []*Server{s, one} { // the list is still cached
-			require.ErrorIs(t, s.search(&call{server: s, ctx: t.Context()}), store.ErrUnavailable)
+			require.ErrorIs(t, s.search(&call{server: s, req: &http.Request{}, ctx: t.Context()}), store.ErrUnavailable)
 		}
 		time.Sleep(bucketStatusLife)
 		all, err := s.statusOfAll(t.Context())

@@ -2,8 +2,10 @@ package server
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -12,6 +14,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/service/ui"
@@ -54,9 +57,9 @@ func (p *params) reject(name string, err error) {
 	}
 }
 
-// checkParams returns the first error. A parameter that the handler did not read is an
+// checkQuery returns the first error. A parameter that the handler did not read is an
 // error too, because ignoring a misspelled filter would give a wrong answer.
-func (p *params) checkParams() error {
+func (p *params) checkQuery() error {
 	var unknown []string
 	for name := range p.values {
 		if !slices.Contains(p.accepted, name) {
@@ -143,4 +146,62 @@ func (p *params) duration(name string, fallback, least, most time.Duration) time
 		}
 		return d, err
 	})
+}
+
+// misplaced is the search for parameters in the body of a request. Only those in the query string take effect.
+type misplaced struct {
+	refused []string   // the parameters without which the request would skip or delete what the client wants to keep
+	done    bool       // the body was searched, or the handler reads it itself
+	readErr error      // why the body could not be searched
+	notice  *apiNotice // the notice that the JSON response must include, or nil
+}
+
+// checkParams is like checkQuery, and also reads the body. If that has parameters of the route that the query string
+// lacks, the response gets a notice, or the request is refused.
+func (c *call) checkParams() error {
+	m := &c.misplaced
+	if m.done || c.req.ContentLength == 0 {
+		return c.checkQuery()
+	}
+	m.done = true
+	body, err := c.body(16<<10, &c.server.commandBytes)
+	m.readErr = err
+	if err != nil && m.refused != nil {
+		return cmp.Or(c.checkQuery(), err)
+	}
+	var ignored []string
+	for _, name := range bodyKeys(body) {
+		switch {
+		case c.has(name):
+		case slices.Contains(m.refused, name):
+			e := failure(http.StatusBadRequest, "the body has %s, but parameters belong in the query string; nothing was changed", name)
+			e.Parameter = name
+			return cmp.Or(c.checkQuery(), error(e))
+		case slices.Contains(c.accepted, name):
+			ignored = append(ignored, name)
+		}
+	}
+	if ignored != nil {
+		e := warningEvent(notice.ParameterIgnored, "ignored %s in the body; parameters belong in the query string", strings.Join(ignored, ", "))
+		if c.selected != nil { // its notices also reach the responses that are streams
+			c.selected.Notify(e)
+		} else {
+			m.notice = new(newAPINotice(c.req.PathValue("log"), c.server.catalog.paths, e))
+		}
+	}
+	return c.checkQuery()
+}
+
+// bodyKeys returns the sorted keys of a JSON object or a form. It omits those that are null or false, because they
+// ask for the default.
+func bodyKeys(body []byte) []string {
+	values := map[string]any{}
+	if json.Unmarshal(jsonl.SkipBOM(body), &values) != nil {
+		form, _ := url.ParseQuery(string(body)) // it returns the valid pairs of any text
+		for key := range form {
+			values[key] = !strings.EqualFold(form.Get(key), "false")
+		}
+	}
+	maps.DeleteFunc(values, func(_ string, value any) bool { return value == nil || value == false })
+	return slices.Sorted(maps.Keys(values))
 }

@@ -195,7 +195,7 @@ func TestSearchStopsWaitingForUnavailableLogs(t *testing.T) {
 	space, w := &unavailableNames{namespace: logs.space}, httptest.NewRecorder()
 	logs.space = space
 	s := &Server{catalog: logs}
-	require.NoError(t, s.search(&call{ResponseWriter: w, server: s, ctx: t.Context(), control: http.NewResponseController(w)}))
+	require.NoError(t, s.search(&call{ResponseWriter: w, server: s, req: &http.Request{}, ctx: t.Context(), control: http.NewResponseController(w)}))
 	require.Equal(t, 30, decode[searchResult](t, w.Body.String()).Failed)
 	require.LessOrEqual(t, space.waits.Load(), int32(10))
 }

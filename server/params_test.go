@@ -1,0 +1,64 @@
+package server
+
+import (
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestParameterInBodyIsRefused(t *testing.T) {
+	t.Parallel()
+	f := serve(t, plant(t, nil))
+	f.post("jobs/topic?partitions=2", "")
+	f.post("jobs/records?partition=0", strings.Repeat(`{"ts":"2026-01-02T12:00:00Z"}`+"\n", 3))
+	f.post("jobs/groups/g/seek?to=start&create=true", "")
+	for _, test := range []struct{ request, body, parameter string }{
+		{"POST jobs/groups/g/seek?to=end", `{"create":true,"dry_run":true}`, "dry_run"},
+		{"POST jobs/groups/g/seek?to=end", `dry_run=True`, "dry_run"},
+		{"POST jobs/groups/g/seek?to=@2026-01-02T13:00", `{"zone":"+02:00"}`, "zone"},
+		{"DELETE jobs/partitions/0?force=true", `{"dry_run":true}`, "dry_run"},
+		{"DELETE jobs/groups/g", `{"dry_run":true}`, "dry_run"},
+	} {
+		require.Contains(t, f.expect(http.StatusBadRequest, test.request, test.body), `"parameter":"`+test.parameter+`"`)
+	}
+	const seek, dryRun = "POST jobs/groups/g/seek?to=end", `{"dry_run":true}`
+	f.expect(http.StatusBadRequest, seek, gzipped(t, dryRun), "Content-Encoding", "gzip")
+	f.expect(http.StatusRequestEntityTooLarge, seek, dryRun+strings.Repeat(" ", 20<<10))
+	require.Equal(t, http.StatusBadRequest, f.send(seek, io.MultiReader(strings.NewReader(dryRun))).StatusCode, "a chunked body")
+	require.NotContains(t, f.expect(http.StatusOK, seek+"&dry_run=true", dryRun), "notices")
+	require.Contains(t, f.get("jobs/groups/g"), `"lag":3`)
+
+	// These bodies ask for nothing that changes the result.
+	for _, body := range []string{`{}`, `{"dry_run":false,"zone":null}`, `{"to":"end","why":{"dry_run":true}}`, `dry_run=false`, `[1`} {
+		require.NotContains(t, f.expect(http.StatusOK, seek, body), "notices")
+	}
+	require.Contains(t, f.expect(http.StatusOK, seek, `{"create":true,"zone":"UTC"}`), "ignored create, zone in the body")
+}
+
+func TestParameterInBodyGetsNotice(t *testing.T) {
+	t.Parallel()
+	f := serve(t, plant(t, nil))
+	const code = `"code":"parameter_ignored"`
+	require.NotContains(t, f.post("jobs/records", `{"key":"a","atomic":true,"expect":7}`), "ignored", "a record is not a list of parameters")
+	for _, test := range []struct {
+		status              int
+		request, body, kept string
+	}{
+		{http.StatusOK, "POST orders/topic", `{"partitions":4}`, `"partitions":1`},
+		{http.StatusOK, "POST orders/partitions", `{"count":4}`, `"partitions":2`},
+		{http.StatusOK, "POST orders/partitions/1/hide", `{"from":"producers"}`, `"name":"orders"`},
+		{http.StatusOK, "POST jobs/groups/g/fetch", `{"start":"end"}`, `"receipt"`},
+		{http.StatusOK, "GET jobs/count", `{"where":".expect == 8"}`, `"count":1`},
+		{http.StatusOK, "GET jobs/records?follow=true&offset=0&limit=1", `{"grep":"b"}`, `"expect":7`},
+		{http.StatusBadRequest, "POST jobs/groups/g/seek", `{"to":"end"}`, "required"},
+	} {
+		response := f.expect(test.status, test.request, test.body)
+		require.Equal(t, 1, strings.Count(response, code), "%s: %s", test.request, response)
+		require.Contains(t, response, test.kept)
+	}
+	require.Contains(t, f.send("GET jobs/records", strings.NewReader(`{"limit":0}`)).Header.Get("Jlq-Notice"), code)
+	f.expect(http.StatusOK, "GET jobs/count", "not gzip", "Content-Encoding", "gzip")
+}
