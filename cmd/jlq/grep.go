@@ -35,15 +35,15 @@ follow a log or to count by field, give the PATTERN to tail or count with --grep
 
 grep warns if a pattern matches nothing but would match as literal text, or with the operators
 of GNU grep, such as \|. [|] is a literal bar without that doubt. Text such as file(s) or [main]
-gets the warning even if it matches other records. \b knows only ASCII letters, and grep warns
-if another letter is beside it; -w knows all letters.
+gets the warning even if it matches other records. \w and \b know only ASCII letters, and grep
+warns if another letter is beside \b; -w knows all letters.
 
 Some loggers store "é" as "\u00e9", "<" as "\u003c" or "/" as "\/". grep warns if such an
 escape hides a match. --decoded matches each line with its JSON escapes replaced, and still
 prints the stored text. An escaped newline then matches . and \s, and separates words.
 
-The flags are those of grep, except -o, which takes a RANGE (use --only-matching), and -r,
-which reads backward. Unlike in other commands, -f reads patterns from a file, -F selects
+grep has the common flags of GNU grep. However, -o takes a RANGE (use --only-matching), and -r
+reads backward. Unlike in other commands, -f reads patterns from a file, -F selects
 fixed strings (use --format), and -n prints line numbers (use -m N to stop after N).
 
 --offsets and --ids start each line with the offset or record ID, followed by ":" for a

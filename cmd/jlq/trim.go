@@ -31,7 +31,8 @@ If several limits are set, the strictest applies. Only whole segments are droppe
 up to one segment more than the limit can remain. If the limits keep none of the active
 segment, it is sealed and dropped too. Once an eighth of it exceeds a limit, it is sealed
 for a later trim to drop. Regular trims thus keep a log without segment limits at about
-twice the limit. Offsets never change and are never reused.
+twice the limit, if less than the limit is written between them. Offsets never change and
+are never reused.
 
 --max-age counts from the last append to each segment, which it takes from the times of
 the segment's files. Saving or touching the records file does not change it. Copying all
