@@ -11,12 +11,12 @@ import (
 
 const (
 	neighbors    = 128     // how many records on each side of an erasure are compared
-	maxDisplaced = 1 << 16 // how many differing records near an erasure are told apart
+	maxDisplaced = 1 << 16 // how many of the compared records that differ are remembered by their hash
 )
 
-// otherRecords returns those records of list that are not what the source has erased, as happens if one log was edited.
-// They would differ even after the erasure, or the source still has them at a nearby offset. Erasing them in the
-// destination would destroy the wrong bytes, and could leave the right ones.
+// otherRecords returns the offsets in list at which the destination has another record than the one that the source
+// erased, as after an edit of either log. Such a record would still differ from the source's after the erasure, or the
+// source has it at a nearby offset. Erasing it would destroy the wrong bytes, and could leave the right ones.
 func (l *link) otherRecords(ctx context.Context, list *erasure.List) (*erasure.List, error) {
 	if list == nil {
 		return nil, nil

@@ -147,7 +147,8 @@ func (c *catalog) resolve(name string) (*root, string) {
 	return c.root, name
 }
 
-// findSet checks that a name may be served. It returns nil for a log that is opened in the usual way.
+// findSet returns the files of a read-only log, such as a discovered file and its rotated predecessors. It returns nil
+// if the name can be opened directly as a partition, a topic or a plain file, and an error if it must not be served.
 func (c *catalog) findSet(name string) (*fileSet, error) {
 	r, local := c.resolve(name)
 	switch {

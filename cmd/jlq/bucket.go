@@ -34,8 +34,8 @@ func (f *bucketFlags) add(root *cobra.Command) {
 // isBucketURL reports whether a path is in object storage.
 func isBucketURL(path string) bool { return store.IsURL(path) && strings.HasPrefix(path, "s3:") }
 
-// writesTo reports whether a command, such as "topic create", exists to change the log in an argument.
-// That includes its previews and its consumer groups.
+// writesTo reports whether a command, such as "topic create", changes the log that its argument number arg names,
+// counted from 0. A change of the log's consumer groups counts, and so does a command that only previews a change.
 func writesTo(command string, arg int) bool {
 	parent, sub, _ := strings.Cut(command, " ")
 	switch parent {

@@ -140,8 +140,8 @@ type AmbiguousError struct {
 // Error names the other framing.
 func (e *AmbiguousError) Error() string { return e.Render(notice.Terms{}) }
 
-// Render returns the message in the terms of an interface. Without a Reason, the message for the command has no advice,
-// because the command prints that as a separate hint.
+// Render returns the message. t decides whether its advice names the command's flags or the server's parameters. If
+// Reason is empty, the command's message has no advice, because the command prints that as a separate hint.
 func (e *AmbiguousError) Render(t notice.Terms) string {
 	switch {
 	case e.Reason != "" || t.Parameters:

@@ -29,8 +29,8 @@ func (k Kind) Within(line []byte, field string, t time.Time, bounds ...time.Time
 	return Day
 }
 
-// dividesDay reports whether start may be a midnight, and one of bounds lies within the day that begins then. field is
-// the name of the timestamp field.
+// dividesDay reports whether start can be a date without a time of day, which is parsed as midnight, and one of a
+// query's time bounds falls inside that day. field is the name of the timestamp field, which may include its time zone.
 func dividesDay(start time.Time, field string, bounds ...time.Time) bool {
 	const quarterHour, day = 15 * 60, 24 * 60 * 60
 	// A field can end in @ and a time zone. Midnight is then at some multiple of a quarter of an hour in UTC.

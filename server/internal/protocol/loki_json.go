@@ -32,8 +32,8 @@ func (l *loki) decodeJSON(body []byte, out *Events) error {
 	})
 }
 
-// eachElement passes an object, and calls read at each element of its array with the key list. It
-// refuses members other than that and known, because they may hold entries or labels.
+// eachElement reads the JSON object at c, and calls read for each element of the array whose key is list. It skips the
+// member whose key is known. It reports any other member to out as refused, because that may hold entries or labels.
 func eachElement(c *wire.Cursor, list, known string, out *Events, read func() error) (err error) {
 	if !c.Enter('{') {
 		return errLokiShape
