@@ -72,6 +72,13 @@ const (
 // It is a remark about an argument, so it does not count as affecting the result.
 const PatternLogfmt Code = "pattern_logfmt"
 
+// These are remarks on a result that is as documented, but may be unexpected.
+const (
+	PatternEscape Code = "pattern_escape" // \< or \> has matched a bracket, whereas GNU grep would match the edge of a word
+	RecordKept    Code = "record_kept"    // a line that is not JSON is part of the result, because nothing parses it
+	CellsQuoted   Code = "cells_quoted"   // cells of a table got a leading quote
+)
+
 // OutputOmitted means that a command does not read a log because it prints to it.
 const OutputOmitted Code = "output_omitted"
 
@@ -85,7 +92,7 @@ const ErasedKept Code = "erased_kept"
 func (c Code) harmless() bool {
 	switch c {
 	case ChecksumsUnreadable, BlankLine, IndexIgnored, IndexAwaited, SearchIndexIgnored, TimeScanned, FileRotated, ColumnRenamed, FlagIgnored,
-		DeadLettersKept, ErasedKept, LocationIndirect, OutputOmitted, PatternLogfmt:
+		DeadLettersKept, ErasedKept, LocationIndirect, OutputOmitted, PatternLogfmt, PatternEscape, RecordKept, CellsQuoted:
 		return true
 	}
 	return false

@@ -44,6 +44,7 @@ const (
 	backspace                    // \b has been read as a string's escape
 	wideBoundary                 // \b stands beside a letter that is not ASCII
 	jsonEscape                   // the records spell the text with JSON escapes
+	angleBracket                 // \< or \> has matched a bracket, which does not show that no word edge was meant
 )
 
 // Suspect looks for a sign that a regular expression was meant differently, judging by its text alone. It returns nil
@@ -81,6 +82,8 @@ func (d *Doubt) Literal() bool {
 func (d *Doubt) Code() notice.Code {
 	if d.slip == jsonEscape {
 		return notice.MatchEscaped
+	} else if d.slip == angleBracket {
+		return notice.PatternEscape
 	}
 	return notice.PatternDoubtful
 }
@@ -94,7 +97,7 @@ func (d *Doubt) Error() string {
 	case d.slip == wideBoundary:
 		return fmt.Sprintf(`\b in %s finds no word boundary beside a letter such as %s, because it knows only ASCII letters; write %s before a word and %s after it`,
 			pattern, d.detail, d.spell(wordStart), d.spell(wordEnd))
-	case d.slip == gnuOperator:
+	case d.slip == gnuOperator, d.slip == angleBracket:
 		return fmt.Sprintf("patterns are RE2, in which %s matches a literal %s; if you mean that, write [%[2]s], and otherwise try %s", d.detail, d.detail[1:], d.spell(d.Meant))
 	case d.slip == pastedText && d.pattern == "":
 		return "a pattern does not match some records that contain its text, because characters such as ?, + and ( are operators"

@@ -184,14 +184,17 @@ func (w *Watch) Observe(e Evidence) {
 func (w *Watch) Endless() { w.endless.Store(true) }
 
 // Due returns the doubts that deserve a warning now. It returns only one of each kind, even in several calls. ended says
-// that there are no more records.
+// that there are no more records. A match does not clear a doubt about \< or \>, but reduces it to a remark.
 func (w *Watch) Due(ended bool) (due []*Doubt) {
-	open := w.missed.Load() &^ w.matched.Load()
-	for i := 0; open>>i != 0; i++ {
+	matched, missed := w.matched.Load(), w.missed.Load()
+	for i := 0; (matched|missed)>>i != 0; i++ {
 		d := w.doubts[i]
-		kind := uint32(1) << d.slip
-		settled := ended || w.endless.Load() || !d.clearable
-		if open>>i&1 != 0 && settled && w.reported.Or(kind)&kind == 0 {
+		warns := (missed&^matched)>>i&1 != 0 && (ended || w.endless.Load() || !d.clearable)
+		if matched>>i&1 != 0 && (d.detail == `\<` || d.detail == `\>`) {
+			d, warns = new(*d), true
+			d.slip = angleBracket
+		}
+		if kind := uint32(1) << d.slip; warns && w.reported.Or(kind)&kind == 0 {
 			due = append(due, d)
 		}
 	}
