@@ -254,10 +254,17 @@ func (e *expr) findPlainKinds() uint8 {
 
 // doubtUnconverted records a doubt in d about a value of o that the conversion of e cannot read. It reports whether the
 // comparison must count as false. A word without digits, such as "timeout", raises no doubt. Neither does a comparison
-// with null, which expects unreadable values.
+// with null, which expects unreadable values. For level(PATH), any value raises the doubt, as an unknown level does for
+// level(). So does a missing one, if the filter has turned to PATH because level() found nothing.
 func (e *expr) doubtUnconverted(d *doc, o *operand, value []byte) bool {
 	compares := e.op == opIn || e.right.isPath || e.right.kind == kindNumber
-	return compares && bytes.ContainsAny(value, "0123456789") && d.doubtValue(unconverted, o, value)
+	doubtful := bytes.ContainsAny(value, "0123456789")
+	if e.left.convert == toNamedLevel && kindOf(value) == kindNull {
+		doubtful, value = d.levelRead && d.found == 0, []byte("null")
+	} else if e.left.convert == toNamedLevel {
+		doubtful = true
+	}
+	return compares && doubtful && d.doubtValue(unconverted, o, value)
 }
 
 // doubtValue records a doubt about the field of o, whose value in the record is value. If d.without selects that doubt,

@@ -121,7 +121,11 @@ func (p *parser) step(first bool) (s step, ok bool, err error) {
 	case first && (rest == "" || rest[0] != '.' && !('0' <= rest[0] && rest[0] <= '9') && strings.IndexByte("@$#%&*-+/", rest[0]) < 0):
 		return s, false, nil
 	case rest != "" && '0' <= rest[0] && rest[0] <= '9' && first:
-		return s, false, p.fail(p.pos-1, "a key cannot begin with a digit; use 0%s for a number or .[%c] for an array element", p.src[p.pos-1:], rest[0])
+		key, others := rest[:wordEnd("_"+rest)-1], ""
+		if strings.Trim(key, "0123456789") == "" {
+			others = "; use 0." + key + " for a number or .[" + key + "] for an array element"
+		}
+		return s, false, p.fail(p.pos-1, `a key that begins with a digit must be quoted, as in '."%s"'%s`, key, others)
 	}
 	return s, false, p.fail(p.pos, `expected a key; quote a key that has characters other than letters, digits and _: ."odd key"`)
 }

@@ -180,6 +180,12 @@ func (w *Watch) report(known facts, absent []absence, when string) {
 	advise(notTime, "are not readable as times, so they are neither before nor after one; run 'jlq help time' for the formats")
 	advise(otherType, "were tested by their type, not by their content; "+
 		typeAdvice(w.examples[otherType], "test for each type, or use number() for numbers"))
+	for _, f := range w.filter.fields {
+		if known[unconverted] == f.bit && slices.ContainsFunc(f.uses, func(u use) bool { return u.convert == toNamedLevel }) {
+			advise(unconverted, "name no known level, and could change the result; to omit them, put "+
+				human.ShellQuote("level("+f.name+") != null &&")+" before the comparison")
+		}
+	}
 	advise(unconverted, "are not readable by the filter's function, so they count as null; "+
 		typeAdvice(w.examples[unconverted], "run 'jlq help filter' for the formats"))
 	if dates := list(known[dateOrder]); dates != nil {
