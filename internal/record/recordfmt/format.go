@@ -127,8 +127,8 @@ func (l *Layout) Settled() bool {
 }
 
 // Fork returns a layout that continues l, for use on another goroutine. [Layout.Settled] must be
-// true for l, which may then be in use during the call. [Layout.Unmet] and [Layout.Omitted] cover
-// only the fork's own records.
+// true for l, which may then be in use during the call. [Layout.Unmet], [Layout.Omitted] and [Layout.Quoted]
+// cover only the fork's own records.
 func (l *Layout) Fork() (*Layout, error) {
 	opts := l.opts
 	opts.Human = false
@@ -188,6 +188,14 @@ func (l *Layout) Omitted() []string {
 		return nil
 	}
 	return l.table.omitted
+}
+
+// Quoted returns the number of cells that got a leading quote, so that no spreadsheet runs them as formulas.
+func (l *Layout) Quoted() int64 {
+	if l.table == nil {
+		return 0
+	}
+	return l.table.quoted
 }
 
 // Reads returns the fields that l looks up in each record: the requested ones or, for the log

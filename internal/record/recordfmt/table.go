@@ -26,6 +26,7 @@ type table struct {
 	values    [][]byte
 	omitted   []string // the keys that had no column, in order of appearance
 	isOmitted map[string]bool
+	quoted    int64  // the number of cells that got a leading quote
 	row       []byte // a buffer for a row before it is escaped for a terminal
 	cell      []byte
 	safe      []byte // a buffer for a cell that was made safe for spreadsheets
@@ -200,6 +201,7 @@ func (t *table) appendText(dst, text []byte) []byte {
 	if !t.opts.RawCells && isFormula(text) {
 		t.safe = append(append(t.safe[:0], '\''), text...)
 		text = t.safe
+		t.quoted++
 	}
 	switch {
 	case t.comma == ',':

@@ -51,6 +51,7 @@ type Printer struct {
 	settled atomic.Bool         // later records affect neither Layout nor fields, so workers may format them in parallel
 	mu      sync.Mutex          // guards forks
 	forks   []*recordfmt.Layout // the workers' copies of Layout
+	quoted  atomic.Int64        // the cells to which workers gave a leading quote, in the records that they did not decline
 }
 
 // FormatError reports a record that the layout cannot show.
@@ -151,9 +152,13 @@ func (p *Printer) Fork() query.Formatter {
 	p.forks = append(p.forks, layout)
 	var s scratch
 	return func(dst []byte, rec *query.Record, valid bool) ([]byte, bool) {
-		omitted := len(layout.Omitted())
+		omitted, quoted := len(layout.Omitted()), layout.Quoted()
 		dst, err := s.append(dst, p, layout, rec, rec.Data, valid)
-		return dst, err == nil && len(layout.Omitted()) == omitted
+		accepted := err == nil && len(layout.Omitted()) == omitted
+		if accepted && layout.Quoted() > quoted {
+			p.quoted.Add(layout.Quoted() - quoted)
+		}
+		return dst, accepted
 	}
 }
 
@@ -224,9 +229,12 @@ func (p *Printer) reportOmitted() {
 	p.Console.Warn(notice.Newf(notice.FieldsOmitted, p.Path, "omitted %s, because the first record determines the columns; use --fields to choose them", names))
 }
 
-// ReportMissingFields warns of keys that had no column, and of requested fields that no printed
-// record had. It suggests similar ones. The workers must have stopped.
+// ReportMissingFields warns of keys that had no column, of cells that were changed, and of requested fields that no
+// printed record had. It suggests similar ones. The workers must have stopped.
 func (p *Printer) ReportMissingFields() {
+	if n := p.Layout.Quoted() + p.quoted.Load(); n > 0 {
+		p.Console.Warn(notice.Newf(notice.CellsQuoted, p.Path, "put a ' before %s that a spreadsheet would run as a formula; to keep the text exact, add --raw-cells", ui.Count(n, "cell")))
+	}
 	p.reportOmitted()
 	if p.fields == nil {
 		return
