@@ -46,10 +46,13 @@ func (h *logHandler) Handle(_ context.Context, r slog.Record) error {
 	// The format is "path: message (details): reason".
 	where, why, details := "", "", []string(nil)
 	for _, attr := range attrs {
+		if attr.Value.String() == "" {
+			continue
+		}
 		switch attr.Key {
 		case "log", "path":
 			where = attr.Value.String() + ": "
-		case "reason", "err", "error":
+		case "reason", "err", "error", "settings":
 			why += ": " + attr.Value.String()
 		default:
 			details = append(details, fmt.Sprintf("%s %v", attr.Key, attr.Value))
