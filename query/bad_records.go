@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
@@ -144,5 +146,33 @@ func (b *badRecords) screen(rows stream) stream {
 			}
 			return emit(row)
 		})
+	}
+}
+
+// watchKeptLines returns a function that passes rows to each, and warns of the first line in them that is not JSON. A user
+// who sets Query.OnBad expects it to cover such lines, but it does so only if the query parses them. The run must not
+// have a plan yet.
+func (r *run) watchKeptLines(each func(*row) error) func(*row) error {
+	watching := r.frontEnd.reportsKept && r.OnBad != Report && !r.parses() && r.form.newPartial == nil && r.source.hasPlainFile()
+	if !watching {
+		return each
+	}
+	// A row must hold the stored lines, and not only their number or their formatted text.
+	r.form.keepsLines = true
+	r.form.acceptsBulk = r.form.acceptsBulk && r.form.format == nil
+	return func(row *row) error {
+		for rest := row.Data; watching && len(rest) > 0; {
+			var line []byte
+			line, rest, _ = bytes.Cut(rest, newline)
+			err := jsonl.CheckStrict(jsonl.SkipBOM(line), -1)
+			// A text search keeps the prefixes that a query which parses the records would remove.
+			if err == nil || jsonl.IsBlank(line) || r.Grep != nil && jsonl.SuggestInput(err) == string(frame.Prefixed) {
+				continue
+			}
+			watching = false
+			r.notices.warn(notice.RecordKept, r.source.pathOfRecord(&row.Record), "kept lines that are not JSON, such as `%s`; %s",
+				human.Excerpt(line), notice.Remedyf("for %s to cover them, %s", notice.Option("on-bad", ""), notice.Add(notice.Option("where", "true"))))
+		}
+		return each(row)
 	}
 }

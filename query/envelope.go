@@ -107,7 +107,7 @@ func (r *run) envelopeUse(kind frame.Kind, keys []string) (use frame.Use) {
 	if timed && (r.Times.Field == "" || !kind.Owns(r.Times.Field)) {
 		use |= frame.UseTime
 	}
-	counts := r.form.summarizes()
+	counts := r.form.summarizes() || r.frontEnd.verifies
 	for _, key := range keys {
 		switch {
 		case key == filter.LevelField:
@@ -148,7 +148,7 @@ func (w *envelopeWatch) probe(in *input) {
 	// If the variable all is set, the probe continues past the first block. An unfiltered count examines no record
 	// itself. Without an index it reads the whole file anyway, so probing all of the file adds little time.
 	r := in.run
-	all := r.form.countOnly && r.everyRecord() && r.wholeRange() && !r.timed() && !in.indexed()
+	all := (r.form.countOnly || r.frontEnd.verifies) && r.everyRecord() && r.wholeRange() && !r.timed() && !in.indexed()
 	first := true
 	for lines, err := range log.Blocks(0, unlimited) {
 		if err != nil {

@@ -38,6 +38,8 @@ type frontEndOptions struct {
 	omitFile     func(string) bool     // selects the paths that are not part of any rotated log; may be nil
 	streamTimes  func(...time.Time)    // receives the time span of each stream; may be nil
 	nth          uint64                // the number of the first record to read, counted from 1; 0 leaves that to Query.Range
+	reportsKept  bool                  // the query warns of the first invalid line among its results
+	verifies     bool                  // the query warns of the input's format as a count does
 }
 
 // SetReads lists the fields that the caller takes from the results, named as in Grouping.By. If the
@@ -88,6 +90,14 @@ func (s *privateSource) SetRotated(path string, named []string, matches func(nam
 // SetOnMismatch overrides what Query.OnBad implies for checksum mismatches. With reader.MismatchFail, even a count
 // without a filter reads the records.
 func (q *privateQuery) SetOnMismatch(policy reader.MismatchPolicy) { q.frontEnd.onMismatch = policy }
+
+// ReportKeptLines makes a query that parses no records, but whose Query.OnBad is [Skip] or [Fail], warn of the first
+// line among its results that is not JSON. It applies only to plain files and streams.
+func (q *privateQuery) ReportKeptLines() { q.frontEnd.reportsKept = true }
+
+// SetVerifying says that the caller validates each result itself. The query then skips oversized records with a
+// [TooLarge] event, and gives the warnings about the input's format that a count gives.
+func (q *privateQuery) SetVerifying() { q.frontEnd.verifies, q.parent.parsedLater = true, true }
 
 // PassOverBlankLines makes a query that omits the blank lines at the end of a file also omit those between records. A
 // query that parses its records does so anyway, unless Query.OnBad is [Fail]. The method is therefore for a caller that

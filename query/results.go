@@ -19,6 +19,7 @@ import (
 type resultForm struct {
 	acceptsBulk bool
 	countOnly   bool // a bulk row holds only the number of its matches
+	keepsLines  bool // despite countOnly, a bulk row holds the matching lines too
 	// If format is set, each bulk row holds formatted text. format returns the Formatter that makes the text.
 	format     func() Formatter
 	newPartial func() partial // if set, a bulk row holds a summary that this function created
@@ -27,6 +28,9 @@ type resultForm struct {
 	keyReader *valueReader
 	prints    bool // the caller is Source.Print, whose text can be much longer than the records
 }
+
+// dropsLines reports whether a bulk row needs no text.
+func (f *resultForm) dropsLines() bool { return f.countOnly && !f.keepsLines }
 
 // summarizes reports whether the caller takes only a count or an aggregate.
 func (f *resultForm) summarizes() bool { return f.countOnly || f.newPartial != nil }

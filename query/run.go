@@ -131,6 +131,7 @@ func (r *run) execute(ctx context.Context, s *Source, each func(*row) error) (st
 	}
 	r.watchEnvelopes()
 	r.watchFilter(ctx)
+	each = r.watchKeptLines(each)
 
 	// Step 2: plan the order of the inputs, the access path and the stages.
 	r.jq = newJQStage(r)

@@ -233,7 +233,7 @@ func (t *task) add(lines reader.Lines) {
 			t.addLine(start, end, match, nil)
 			start = end + 1
 		}
-	case onlyGrep && r.bulk && r.form.countOnly && !t.omitsAny(block):
+	case onlyGrep && r.bulk && r.form.dropsLines() && !t.omitsAny(block):
 		t.addBulk(r.Grep.matcher.Count(block))
 	case onlyGrep:
 		previous := 0
@@ -355,7 +355,7 @@ var newline = []byte{'\n'}
 // addLines adds the whole lines block[start:end].
 func (t *task) addLines(start, end int, kind rowKind) {
 	if r := t.run; r.bulk && r.form.format == nil && t.partial == nil && !t.omitsAny(t.block[start:end]) {
-		if !r.form.countOnly {
+		if !r.form.dropsLines() {
 			t.data = append(t.data, t.block[start:end]...)
 		}
 		t.addBulk(bytes.Count(t.block[start:end], newline))
@@ -419,7 +419,7 @@ func (t *task) addLine(start, end int, kind rowKind, err error) {
 	}
 	var outcome jqOutcome
 	switch {
-	case !bulk, r.form.countOnly:
+	case !bulk, r.form.dropsLines():
 	case r.form.keyReader != nil:
 		if t.latest == nil {
 			t.latest = r.form.keyReader.fork()
