@@ -14,7 +14,8 @@ of a start beyond the end. If retention overtakes cat, cat reports the lost offs
 exits with code 1, unless a forward read has yet to begin their partition.
 
 At a damaged record, cat reports the damage and exits with code 4 or 5. With --on-bad skip
-it skips damaged records and blank lines, reports the total and exits with code 0.
+it skips damaged records and blank lines, reports the total and exits with code 0. To skip
+lines that are not JSON too, add --where true.
 
 An erased record is a blank line. cat omits it silently with --since, --until, --on-bad skip
 or any option that parses records.

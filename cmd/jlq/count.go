@@ -144,6 +144,7 @@ func (c *countCommand) run(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	q.Order = orderOf(cmd)
+	private.Of(q).ReportKeptLines()
 	if q.OnBad == query.Fail {
 		private.Of(q).SetOnMismatch(reader.MismatchFail) // the index alone would show no bad record
 	}

@@ -105,7 +105,7 @@ func (a *app) eraseCmd() *cobra.Command {
 	cmd.Flag("signing-key").Usage = "sign the erasure in an audit log with the secret key in `FILE`"
 	addTimeFlags(cmd)
 	f.BoolVar(&c.opts.Execute, "execute", false, "change the log instead of showing a dry run")
-	f.BoolVar(&c.cautious, failOnWarning, false, changeNothingUsage)
+	addStopIfWarned(cmd, &c.cautious)
 	f.BoolVar(&c.json, "json", false, "print one JSON object")
 	f.BoolVar(&c.opts.AllowNetwork, "allow-network", false, networkUsage)
 	return cmd

@@ -46,8 +46,10 @@ func TestHintsForHabits(t *testing.T) {
 		"cat --no-pager app":                "--pager never",
 		"count app .status>=500":            "use --where '.status>=500'",
 		"tail app level=error n=1":          "use --where 'level=error n=1'",
-		"filter level=error n=1 app":        "jlq filter app 'level=error n=1'",
-		"filter select(.n==1) app":          "jlq cat app --jq 'select(.n==1)'",
+		"dedup app":                         "did you mean cat --latest FIELD?",
+		"validate app":                      "did you mean verify?",
+		"shuffle app":                       "did you mean sample -p 100% --shuffle?",
+		"convert app":                       "did you mean cat --format csv?",
 		"logs --tail=2 app":                 "did you mean cat or tail?",
 		"tail --format yaml app":            "did you mean --format pretty?",
 		"head -n -2 app":                    "jlq cat -o :-2",
@@ -59,6 +61,8 @@ func TestHintsForHabits(t *testing.T) {
 		"seek --output json app 1": "run 'jlq seek --help'",
 		"cat --head app":           "run 'jlq cat --help'",
 		"cat --input csv app":      "run 'jlq cat --help'",
+		"count -l app":             "run 'jlq count --help'",
+		"grep -M a app":            "run 'jlq grep --help'",
 		"sed app":                  "run 'jlq help'",
 	} {
 		stderr := failure(t, strings.Fields(command)...)

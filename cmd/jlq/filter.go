@@ -1,25 +1,23 @@
 package main
 
 import (
-	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/service/grammar"
 	"example.com/jlq/query"
 )
 
 const filterLong = `filter prints the records that match EXPR, unchanged and in order. It uses all cores.
 The --where flag of other commands takes the same expressions. With --level, EXPR is optional.
+EXPR may also come before the LOGs, unless a file has the same name.
 
 The short form is KEY=VALUE pairs as -F log shows them. All of them must match:
 
   service=payments http.status=500           500 also matches "500"
-  msg="no route"                             quote a value with spaces, escapes or = , | *
+  'msg="no route"'                           quote spaces, escapes or = , | * (twice in a shell)
   service=payments && .ms > 100 || .slow     the pairs, and the whole expression after &&
 
 A dot in KEY matches a nested object or a dot in a key. Values must be equal, also in case.
@@ -97,6 +95,7 @@ func (a *app) filterCmd() *cobra.Command {
 		Args: func(cmd *cobra.Command, args []string) error {
 			logs = args
 			if len(args) > 0 {
+				moveFilterLast(args, f.where.Level != 0)
 				last := args[len(args)-1]
 				isLog := last != "." && namesLog(last)
 				if !isLog || len(args) > 1 && f.where.Level == 0 {
@@ -119,11 +118,9 @@ func (a *app) filterCmd() *cobra.Command {
 			_, err := f.where.compile(cmd)
 			if err == nil && exists(expr) { // A file such as day=1.jsonl is not a pair.
 				_, err = query.CompileFilter(expr, zoneOf(cmd).now())
-				err = filterError(err)
+				err = filterError(cmd, err)
 			}
-			if err != nil && exists(expr) && !exists(args[0]) {
-				return turnedFilter(args)
-			} else if err != nil {
+			if err != nil {
 				return err
 			}
 			return a.printLogs(cmd, logs, f, nil)
@@ -135,18 +132,19 @@ func (a *app) filterCmd() *cobra.Command {
 	return cmd
 }
 
-// turnedFilter explains arguments that start with the EXPR and end with a LOG.
-func turnedFilter(args []string) error {
-	firstLog := slices.IndexFunc(args, exists)
-	expr, logs := strings.Join(args[:firstLog], " "), ""
-	for _, log := range args[firstLog:] {
-		logs += human.ShellPath(log) + " "
+// moveFilterLast reorders args in place if they start with the EXPR and end with a LOG, as those of grep do. args must
+// not be empty. optional says that the EXPR may be left out, so that the first argument could be a misspelled LOG.
+func moveFilterLast(args []string, optional bool) {
+	last := args[len(args)-1]
+	_, invalid := grammar.CompileFilter(args[0], time.Now())
+	if namesLog(args[0]) || !namesLog(last) || invalid != nil && (optional || last == ".") {
+		return
 	}
-	hint := "jlq filter " + logs + human.ShellQuote(expr)
-	if _, err := grammar.CompileFilter(expr, time.Now()); err != nil && isProgram(expr) {
-		hint = "to run a jq program, use: jlq cat " + logs + "--jq " + human.ShellQuote(expr)
+	n := 1
+	for isPairs(args[0]) && isPairs(args[n]) {
+		n++
 	}
-	return &usageError{errors.New("filter: the LOG comes before the EXPR"), hint}
+	copy(args, slices.Concat(args[n:], args[:n]))
 }
 
 // isPairs reports whether an argument starts with a KEY=VALUE pair, and names no log.

@@ -13,8 +13,14 @@ func addFailOnWarning(cmd *cobra.Command) {
 	cmd.Flags().Bool(failOnWarning, false, "exit with code 4 if a warning says that the result may be wrong or incomplete (see 'jlq help warnings')")
 }
 
-// changeNothingUsage describes --fail-on-warning for a command that cannot be undone.
-const changeNothingUsage = "if there is a warning, change nothing and exit with code 4"
+// stopsBeforeChange is the annotation of a --fail-on-warning that the command applies itself, with stopIfWarned.
+const stopsBeforeChange = "stops-before-change"
+
+// addStopIfWarned registers --fail-on-warning for a command that cannot be undone.
+func addStopIfWarned(cmd *cobra.Command, given *bool) {
+	cmd.Flags().BoolVar(given, failOnWarning, false, "if there is a warning, change nothing and exit with code 4")
+	cmd.Flags().Lookup(failOnWarning).Annotations = map[string][]string{stopsBeforeChange: nil}
+}
 
 // stopIfWarned applies --fail-on-warning between a dry run and a change. Any message up to then is a warning, such as
 // one about an argument.
@@ -35,7 +41,7 @@ func (a *app) settleWarnings(cmd *cobra.Command, err error) error {
 	if flag == nil || flag.Value.String() != "true" || !a.ui.Notices.Affected() {
 		return err
 	}
-	if flag.Usage == changeNothingUsage { // Exit code 4 would say that nothing was changed.
+	if _, ok := flag.Annotations[stopsBeforeChange]; ok { // Exit code 4 would say that nothing was changed.
 		return err
 	}
 	// That nothing matched is a result too, and may be just as wrong.

@@ -37,7 +37,7 @@ func (f *whereFlag) addLevel(cmd *cobra.Command) {
 
 func (f whereFlag) compile(cmd *cobra.Command) (*query.Filter, error) {
 	compiled, err := f.Compile(zoneOf(cmd).now())
-	return compiled, filterError(err)
+	return compiled, filterError(cmd, err)
 }
 
 // compileFull is like compile, but refuses the short form. A pair stands for several types and paths, which the user
@@ -56,12 +56,21 @@ func (f whereFlag) compileFull(cmd *cobra.Command) (*query.Filter, error) {
 	return compiled, nil
 }
 
-// filterError gives a syntax error its caret and its exit code. It returns any other err unchanged.
-func filterError(err error) error {
+// filterError gives a syntax error its caret, its exit code and a hint. It returns any other err unchanged.
+func filterError(cmd *cobra.Command, err error) error {
 	if e, ok := errors.AsType[*filter.Error](err); ok {
 		hint := "run 'jlq help filter' for the syntax"
-		if isProgram(e.Expr) && (strings.Contains(e.Expr, "select(") || strings.Contains(e.Expr, " | ")) {
-			hint = "to run a jq program, use: jlq cat LOG --jq " + human.ShellQuote(e.Expr)
+		program, logs := e.Expr, ""
+		if !strings.Contains(program, "select(") { // By itself, a condition would print true or false.
+			program = "select(" + program + ")"
+		}
+		for _, arg := range cmd.Flags().Args() {
+			logs += textIf(namesLog(arg), human.ShellPath(arg)+" ")
+		}
+		if isProgram(e.Expr) && (program == e.Expr || strings.Contains(e.Expr, " | ")) {
+			hint = "to select with jq, use: jlq cat " + logs + "--jq " + human.ShellQuote(program)
+		} else if strings.Contains(e.Reason, `="`) {
+			hint = `a shell removes double quotes, so put single quotes around them, as in 'msg="no route"'`
 		}
 		return &codeError{exitFilter, &usageError{errors.New(e.String()), hint}}
 	}

@@ -125,6 +125,9 @@ func (a *app) printQuery(cmd *cobra.Command, f *printFlags, lineNumbers bool) (*
 	p.Valid, p.RawText = (q.Filter != nil || q.Sort != nil || q.JQ != nil) && !f.jq.raw, f.jq.raw
 	q.Reverse, q.Step = f.reverse, f.step
 	q.TrimBlankLines = f.format.needsJSON()
+	if !f.format.needsJSON() {
+		private.Of(q).ReportKeptLines()
+	}
 	q.OptionalOffsets, q.Positions = !p.Layout.Offsets() && !lineNumbers, p.Layout.Positions()
 	q.Order = orderOf(cmd)
 	if f.limit >= 0 {
@@ -261,6 +264,8 @@ func (s *source) print(ctx context.Context, q *query.Query, p *render.Printer) (
 	p.Path = s.path
 	if err == nil || err == query.ErrSkipped {
 		err = cmp.Or(p.Finish(), err)
+	} else if q.Follow { // Ctrl-C is the usual end of a follower.
+		p.ReportMissingFields()
 	}
 	return stats, err
 }

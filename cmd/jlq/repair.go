@@ -43,8 +43,9 @@ Without --from, repair accepts losses and edits, as the rest of this page descri
 repair first copies all damaged bytes to BASE.torn-POSITION. It replaces each lost record
 with a blank line, so later records keep their positions and offsets. It truncates damage
 at the end of the log, and rebuilds a wrong or missing index. In a plain file, only NUL
-bytes and an incomplete last line count as damage. A file of another format, such as gzip,
-UTF-16, concatenated JSON or CSV, is left unchanged, and the exit code is 2.
+bytes and an incomplete last line count as damage. For other lines that are not JSON, repair
+prints the command that writes a clean copy. A file of another format, such as gzip, UTF-16,
+concatenated JSON or CSV, is left unchanged, and the exit code is 2.
 
 repair accepts an edit: it computes new checksums for the current content. Repairing damage
 also accepts the rest of its checksum block, about 64 KiB. Dead letters and copies keep the
@@ -177,13 +178,43 @@ func (c *repairCommand) repair(ctx context.Context, path string, how partition.R
 	if err != nil && report.Begun {
 		c.report("%s: the repair was interrupted, which loses no records; run it again to finish", path)
 	}
+	if isDecodable(err) {
+		c.complain(err)
+		c.hint(c.cleanCopyHint(path, c.readFlags))
+	}
 	if err != nil {
 		return err
 	}
 	if err := c.print(report); err != nil {
 		return err
 	}
-	return c.summarize(path, report, details)
+	invalid, err := c.hasInvalidLine(ctx, path)
+	if err == nil && (!invalid || len(report.Actions)+len(report.Left)+len(report.Shifts) > 0) {
+		err = c.summarize(path, report, details)
+	}
+	if invalid {
+		c.report("%s: repair does not change lines that are not JSON; run 'jlq verify %s' to list them", path, human.ShellPath(path))
+		c.hint(c.cleanCopyHint(path, c.readFlags))
+	}
+	return err
+}
+
+// hasInvalidLine reports whether path is a plain file with a line that verify rejects as a record.
+func (c *repairCommand) hasInvalidLine(ctx context.Context, path string) (bool, error) {
+	if dir, err := integrity.PartitionOf(path); err != nil || dir != "" {
+		return false, err
+	}
+	p, err := c.openReadOnly(store.Local(nil, path), c.readFlags, nil)
+	if err != nil {
+		return false, err
+	}
+	defer p.Close() // it was only read
+	for found, err := range p.Verify(ctx) {
+		if err != nil || found.Kind == partition.KindRecord {
+			return err == nil, err
+		}
+	}
+	return false, nil
 }
 
 // print writes the actions to stdout.

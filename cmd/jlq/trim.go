@@ -119,7 +119,7 @@ func (a *app) trimCmd() *cobra.Command {
 	cmd.Flag("signing-key").Usage = "sign the trim of an audit log with the secret key in `FILE`"
 	f.BoolVar(&c.job.Execute, "execute", false, "drop the segments instead of showing a dry run")
 	f.BoolVar(&c.job.Force, "force", false, "also drop records that a consumer group has not consumed")
-	f.BoolVar(&c.cautious, failOnWarning, false, changeNothingUsage)
+	addStopIfWarned(cmd, &c.cautious)
 	f.BoolVar(&c.json, "json", false, "print one JSON object")
 	f.BoolVar(&c.job.AllowNetwork, "allow-network", false, networkUsage)
 	return cmd

@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/index"
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/private"
@@ -36,6 +37,7 @@ type verifyCommand struct {
 	strict       bool
 	signedWithin time.Duration
 	retainedFrom *uint64
+	ifEmpty      error // the result for an empty stream; not nil if the command has no LOG
 }
 
 func (a *app) verifyCmd() *cobra.Command {
@@ -50,8 +52,10 @@ code is 4 if there is a problem. A byte order mark and the blank lines that 'jlq
 leaves for lost records are notes, not problems.
 
 verify changes nothing and takes no lock, so a writer can keep running. For a topic it
-checks every partition, including hidden ones. For a file of another format, such as UTF-16
-or indented JSON, it only names the format. The exit code is 4, or 2 for a compressed file.
+checks every partition, including hidden ones. For a file, also a compressed one or stdin, it
+prints FILE:LINE for each invalid line, and the command that writes a clean copy. UTF-16 and
+formats such as indented JSON are checked too, but fail because they are not JSON lines.
+--input accepts the format that it names.
 
 ` + eachLogHelp + `
 
@@ -69,9 +73,9 @@ After 100 ranges, one more note counts the rest. An unfinished erasure, an erase
 an old copy has brought back, and a damaged list of erasures are problems of the kind "erasure".
 
 The summary goes to stderr. With --json, each problem has the keys kind, path, offset,
-records, position, length and reason. A note also has "note":true. The blank lines that
-repair left have the kind "gap" and one more key, "saved": the path of the file to which
-repair copied the damaged bytes.
+records, position, length and reason. A note also has "note":true, and an invalid line of a
+file has "line", counted from 1. The blank lines that repair left have the kind "gap" and one
+more key, "saved": the path of the file to which repair copied the damaged bytes.
 
 An audit log (see 'jlq help audit') is also compared with its signed checkpoint. verify names
 every range that was edited, inserted, deleted, reordered or truncated. If the stored hashes
@@ -95,15 +99,17 @@ saved has at most 1,000 entries, and saved_omitted counts any others.
   jlq verify --json app.jsonl | jq -r .reason | sort | uniq -c
   jlq verify ledger --strict --public-key shop.key.pub \
     --checkpoint saved.checkpoint`,
-		Args: wantArgs(1, -1, "a LOG"),
+		Args: a.wantLogs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := cmp.Or(c.refuseSmall(c.app, cmd), c.checkStrictFlags(cmd)); err != nil {
 				return err
 			}
-			return c.eachLog(cmd.Context(), args, c.recursive, c.notLines, func(path string) error { return c.runLog(cmd.Context(), store.Resolve(nil, path)) })
+			c.ifEmpty = wantArgs(1, -1, "a LOG")(cmd, args)
+			return c.eachLog(cmd.Context(), c.orStdin(args), c.recursive, c.otherFormat, func(path string) error { return c.runLog(cmd.Context(), store.Resolve(nil, path)) })
 		},
 	}
 	c.readFlags.add(cmd)
+	c.addInput(cmd)
 	addRecursive(cmd, &c.recursive)
 	c.addStrictFlags(cmd)
 	cmd.Flags().BoolVar(&c.json, "json", false, "print one JSON object per line")
@@ -112,13 +118,16 @@ saved has at most 1,000 entries, and saved_omitted counts any others.
 	return cmd
 }
 
-// runLog verifies a file, partition or topic.
+// runLog verifies a stream, file, partition or topic.
 func (c *verifyCommand) runLog(ctx context.Context, loc store.Location) error {
 	if err := c.refuseOutput(loc.Given()); err != nil {
 		return err
 	}
 	if len(c.checkpoints) > 0 || len(c.publicKeys) > 0 {
 		return c.runAudit(ctx, loc)
+	}
+	if c.mustDecode(loc.Given()) {
+		return c.runStream(ctx, loc.Given())
 	}
 	if audited, err := isAuditLog(loc); err != nil {
 		return err
@@ -146,9 +155,15 @@ func (c *verifyCommand) run(ctx context.Context, loc store.Location) error {
 	var problems, notes int
 	var absent, edited partition.Problem // the first problems that may deserve a hint
 	plainFile, advice := private.Of(p.Log()).Local().Plain, ""
+	lines := fileLines{indexed: exists(index.Path(path)), shifted: !plainFile}
+	if plainFile {
+		if err := c.warnOfFormat(ctx, path); err != nil {
+			return err
+		}
+	}
 	for found, err := range p.VerifyCount(ctx, &read) {
 		if err == nil {
-			err = c.show(found)
+			err = c.showAt(found, lines.find(found))
 		}
 		if err != nil {
 			return err
@@ -190,6 +205,9 @@ func (c *verifyCommand) run(ctx context.Context, loc store.Location) error {
 	if edited.Kind != "" {
 		c.hint(integrity.EditorHint(path, edited.Offset))
 	}
+	if lines.invalid && plainFile {
+		c.hint(c.cleanCopyHint(path, c.readFlags))
+	}
 	return silent(exitInvalid)
 }
 
@@ -221,11 +239,18 @@ func erasedText(erased, masked uint64) string {
 	return ""
 }
 
-// show prints a problem: "a.jsonl: record 3, 13 bytes from position 20: ...".
-func (c *verifyCommand) show(p partition.Problem) (err error) {
+// show prints a problem without a line number.
+func (c *verifyCommand) show(p partition.Problem) error { return c.showAt(p, 0) }
+
+// showAt prints a problem: "a.jsonl:4: record 3, 13 bytes from position 20: ...". It leaves out a lineNumber of 0.
+func (c *verifyCommand) showAt(p partition.Problem, lineNumber uint64) (err error) {
 	var line []byte
 	if c.json {
-		if line, err = json.Marshal(p); err != nil {
+		numbered := struct {
+			partition.Problem
+			Line uint64 `json:"line,omitempty"`
+		}{p, lineNumber}
+		if line, err = json.Marshal(numbered); err != nil {
 			return err
 		}
 	} else {
@@ -251,7 +276,7 @@ func (c *verifyCommand) show(p partition.Problem) (err error) {
 		if p.Note {
 			where = "note: " + where
 		}
-		line = recordfmt.AppendVisible(nil, []byte(p.Path+": "+where+p.Reason))
+		line = recordfmt.AppendVisible(nil, []byte(p.Path+textIf(lineNumber > 0, ":"+ui.Int(lineNumber))+": "+where+p.Reason))
 	}
 	if err := c.out.WriteLine(line, "\n"); err != nil || !c.out.Terminal {
 		return err

@@ -19,10 +19,10 @@ import (
 var commandSynonyms = map[string]string{
 	"ls": "topic list", "list": "topic list", "topics": "topic list", "wc": "count", "length": "count", "uniq": "count --by FIELD", "top": "count --by FIELD --top N",
 	"fields": "stat --fields", "headers": "stat --fields", "schema": "stat --fields", "columns": "stat --fields", "keys": "stat --fields",
-	"produce": "append", "write": "append", "put": "append", "push": "append", "add": "append",
+	"produce": "append", "write": "append", "put": "append", "push": "append", "add": "append", "shuffle": "sample -p 100% --shuffle", "convert": "cat --format csv",
 	"show": "cat", "print": "cat", "read": "cat", "log": "cat or tail", "logs": "cat or tail", "tac": "cat -r", "sort": "cat --sort FIELD",
 	"jq": "cat --jq PROGRAM", "query": "filter", "follow": "tail -f", "watch": "tail -f", "info": "stat", "describe": "stat", "status": "stat",
-	"check": "verify", "rm": "delete", "lag": "group show", "reset": "group reset",
+	"check": "verify", "validate": "verify", "rm": "delete", "lag": "group show", "reset": "group reset", "dedup": "cat --latest FIELD",
 
 	"group seek": "group reset", "group rewind": "group reset", "group create": "group reset --create", "group lag": "group show",
 	"topic alter": "topic add-partition",
@@ -69,15 +69,14 @@ func misspelled(given string, names []string) string {
 	return human.Nearest(given, names)
 }
 
-// flagSynonyms maps flags of other tools to those of jlq.
+// flagSynonyms maps flags of other tools to those of jlq. It has no single letters, because tools disagree on them.
 var flagSynonyms = map[string]string{
 	"segment-size": "segment-bytes", "max-bytes": "keep-bytes", "max-records": "keep-records", "max-segments": "keep-segments", "retention": "max-age",
 	"lines": "number", "limit": "number", "max": "number", "max-count": "number", "max-messages": "number",
-	"query": "where", "filter": "where", "selector": "where", "l": "where", "select": "fields", "output-fields": "fields", "output": "format",
-	"pattern": "grep", "regexp": "grep", "search": "grep", "match": "grep", "g": "grep", "priority": "level", "severity": "level",
-	"since-time": "since", "from": "since", "after": "since", "S": "since", "to": "until", "before": "until", "U": "until",
-	"G": "group", "group-id": "group", "shift-by": "by", "timezone": "zone", "tz": "zone", "R": "recursive",
-	"k": "key", "replication-factor": "replicas",
+	"query": "where", "filter": "where", "selector": "where", "select": "fields", "output-fields": "fields", "output": "format",
+	"pattern": "grep", "regexp": "grep", "search": "grep", "match": "grep", "priority": "level", "severity": "level",
+	"since-time": "since", "from": "since", "after": "since", "to": "until", "before": "until",
+	"group-id": "group", "shift-by": "by", "timezone": "zone", "tz": "zone", "replication-factor": "replicas",
 }
 
 // NearestFlag returns the flag of cmd that given is a synonym, prefix or misspelling
