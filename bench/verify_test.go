@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"os"
+	"path/filepath"
 	"runtime"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/dev/jlqtest"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/partition"
 )
@@ -28,6 +30,22 @@ func BenchmarkVerify(b *testing.B) {
 		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 		runVerify(b, set, log.verify)
 	})
+}
+
+// BenchmarkVerifyFile runs the command on a plain file of 256 MB without an index. It should take at most 1.2 times as
+// long as a count that validates each record.
+func BenchmarkVerifyFile(b *testing.B) {
+	jlq := jlqtest.Binary(b)
+	file := filepath.Join(scratchFor(b, fixture(b, JSON(ManyRecords))), "bare.jsonl")
+	var m Meter
+	for b.Loop() {
+		countTook, countCPU, _ := runToStatus(b, 0, []string{jlq, "count", "--where", "true", file})
+		took, cpu, _ := runToStatus(b, 0, []string{jlq, "verify", file})
+		m.add("ms/run", millis(took))
+		m.add("x-count", float64(took)/float64(countTook))
+		m.add("x-count-cpu", float64(cpu)/float64(countCPU))
+	}
+	m.Report(b)
 }
 
 func strict(record []byte) error { return jsonl.CheckStrict(record, 0) }
