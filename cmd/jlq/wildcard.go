@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"example.com/jlq/internal/base/filename"
-	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/service/discover"
 	"example.com/jlq/internal/storage/rotation"
 	"example.com/jlq/internal/storage/store"
@@ -31,7 +30,7 @@ func expandWildcards(args []string) (paths []string) {
 		if isWildcard(arg) {
 			if found := glob(arg); len(found) > 0 {
 				matches = found
-				rotation.Order(vfs.OS, matches)
+				rotation.Order(store.Local(nil, arg).FS(), matches)
 			}
 		}
 		paths = append(paths, matches...)
