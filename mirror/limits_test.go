@@ -19,13 +19,21 @@ import (
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/mirrorfile"
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/settings"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
 
 // forgetLimits leaves the ledger of a log as release 0.7.0 would have written it, which without --groups is not at all.
+// That release also left no mark in partition.json.
 func forgetLimits(t *testing.T, path string) {
+	for _, dir := range []string{path, filepath.Join(path, "0")} {
+		if meta, ok, err := segment.ReadMeta(nosync.FS, dir); ok && err == nil && meta.Mirror {
+			meta.Mirror, meta.Validate = false, "frame"
+			require.NoError(t, segment.WriteMeta(nosync.FS, dir, meta, 0o600))
+		}
+	}
 	paths, err := offsets.Locate(store.Resolve(nosync.FS, path))
 	require.NoError(t, err)
 	empty := false
@@ -170,6 +178,7 @@ func TestLimits(t *testing.T) {
 		"groups a b; config b compress true; rm b/jlq-mirror.json; config a keep-bytes 1G": warned,
 		"groups a b; rm b/jlq-mirror.json; config a keep-records 20":                       warned,
 		"mirror a b; config b keep-records 20":                                             trimmed,
+		"mirror a b; config b keep-records 20; config a max-age 9d":                        trimmed,
 		"mirror a b; config b keep-records 10":                                             warned,
 		"mirror a b; config b keep-records 10; mirror a b; config a keep-records 20":       warned,
 		"rm a/jlq-config.json; mirror a b; config b keep-records 20":                       trimmed,
@@ -197,7 +206,9 @@ func TestLimits(t *testing.T) {
 		"groups a b; old b; config b keep-records 20":                                      trimmed,
 		"groups a b; old b; config b keep-records 20; config a max-age 1000d":              trimmed,
 		"groups a b; config b keep-records 20; groups a b; old b":                          trimmed,
-		"mirror a b; config b keep-records 20; mirror a b; old b; config a max-age 9d":     trimmed,
+		"mirror a b; config b keep-records 20; mirror a b; old b":                          trimmed,
+		"mirror a b; config b keep-records 20; mirror a b; old b; config a max-age 9d":     warned,
+		"cp-r a b; mirror a b; old b; config a keep-records 20":                            warned,
 		"cp-a a b; mirror a b; old b; config a keep-records 20":                            warned,
 		"cp-a a b; mirror a b; old b; rm a; mirror b a":                                    warned,
 		"cp-a a b; config b keep-records 500; mirror a b; old b; config b keep-records 20": trimmed,

@@ -86,6 +86,7 @@ func (j *job) changedSinceFileCopy(source, dest *snapshot) (bool, error) {
 	var (
 		related      bool      // a file that is written only once has the same time in both logs
 		unopened     bool      // no mirror has opened one of the partitions of dest that has records
+		unmarked     bool      // a partition of dest has records, but not the mark that a mirror now leaves
 		copied       time.Time // any copy of the files was made after this time
 		ours, theirs map[string]vfs.Info
 	)
@@ -115,7 +116,7 @@ func (j *job) changedSinceFileCopy(source, dest *snapshot) (bool, error) {
 			if info.Size == 0 || !strings.HasSuffix(name, filename.RecordsExt) && !(foreign && strings.HasSuffix(name, filename.CompressedExt)) {
 				continue
 			}
-			unopened = unopened || foreign
+			unopened, unmarked = unopened || foreign, unmarked || !meta.Mirror
 			// A following mirror can write a file in the same instant as its source, but does not set its time afterward.
 			preserved := related && same(name) && info.ChangeTime.After(info.ModTime)
 			if (foreign || preserved) && info.ModTime.After(copied) {
@@ -124,7 +125,8 @@ func (j *job) changedSinceFileCopy(source, dest *snapshot) (bool, error) {
 		}
 	}
 	if !related && !unopened {
-		return false, nil
+		// A copy that did not keep its times shows no sign of that once an earlier release has mirrored to it.
+		return unmarked && theirs[filename.Config].ModTime.After(ours[filename.Config].ModTime), nil
 	}
 	if config, ok := theirs[filename.Config]; ok {
 		return !config.ModTime.Before(copied), nil

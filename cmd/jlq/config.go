@@ -229,6 +229,11 @@ func (c *configCommand) store(cmd *cobra.Command, loc store.Location) error {
 		}
 		return nil
 	}
+	if copied := mirrorfile.Copied(loc, partition.Config(config)); copied != 0 {
+		// The hint below would invite a trim of a backup by the limits of its source.
+		c.report("%s: a mirror to this log does not apply %v, which may come from its source; append and trim do", path, copied)
+		return nil
+	}
 	var excess uint64
 	err = c.eachPartition(cmd.Context(), loc, false, func(ctx context.Context, part store.Location) error {
 		bar := c.ui.Progress("measure " + part.Given())

@@ -108,6 +108,22 @@ func (l *Limits) AddInert(s settings.Mask, value string) {
 	}
 }
 
+// Copied returns those limits of c, the settings of the log at loc, that a mirror is known not to apply. It is for
+// advice, and returns none after an error.
+func Copied(loc store.Location, c partition.Config) (inert settings.Mask) {
+	paths, err := offsets.Locate(loc)
+	if err != nil {
+		return 0
+	}
+	ledger, _ := Read(paths)
+	for s, value := range Each(c, AllLimits) {
+		if slices.Contains(ledger.Limits.Inert[s.String()], value) {
+			inert |= s
+		}
+	}
+	return inert
+}
+
 // Confirm notes that a user has stored the settings given in the log at loc, which changed its settings from before to
 // after. It does nothing unless the log is local and has a ledger.
 //
