@@ -5,7 +5,6 @@ import (
 	"io/fs"
 	"reflect"
 	"slices"
-	"strings"
 	"sync"
 
 	"example.com/jlq/internal/base/filename"
@@ -91,15 +90,11 @@ func (j *job) recordLimits(dest *snapshot) (own settings.Mask, err error) {
 	}
 
 	want := mirrorfile.Limits{Checked: here}
-	var flags []string
 	for s, value := range mirrorfile.Each(dest.settings, mirrorfile.AllLimits) {
 		if own&s != 0 {
 			want.Claim(s, value, here)
 		} else {
 			want.AddInert(s, value)
-		}
-		if doubtful&s != 0 {
-			flags = append(flags, fmt.Sprintf("--%v %s", s, value))
 		}
 	}
 	if !reflect.DeepEqual(want, *known) {
@@ -115,10 +110,11 @@ func (j *job) recordLimits(dest *snapshot) (own settings.Mask, err error) {
 			return 0, err
 		}
 	}
-	if doubtful != 0 {
-		// The ledger now keeps later runs from repeating this, so it must not be discarded.
-		notice.OrDefault(j.Logger).Warn(fmt.Sprintf("mirror does not apply %v, which may have been copied from the source; to drop records here by that limit, confirm it with 'jlq config %s %s'",
-			doubtful, strings.Join(flags, " "), human.ShellPath(dest.paths.Dir.String())), "log", j.to.String())
+	// Each limit has its own command, because the user may have set only some of them. The ledger now keeps later runs
+	// from repeating the warning, so it must not be discarded.
+	for s, value := range mirrorfile.Each(dest.settings, doubtful) {
+		notice.OrDefault(j.Logger).Warn(fmt.Sprintf("mirror does not apply %v, which may have been copied from the source; to drop records here by that limit, confirm it with 'jlq config --%v %s %s'",
+			s, s, value, human.ShellPath(dest.paths.Dir.String())), "log", j.to.String())
 	}
 	if lost != 0 { // This is no warning, because it is the normal end of a migration that is reversed.
 		j.Logger.Info(lostLimitsText(dest, lost), "log", j.to.String())

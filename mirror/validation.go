@@ -53,7 +53,12 @@ func (f *files) countUnchecked(l *link, records [][]byte) (n int, strictAfter bo
 	if end := l.next + uint64(n); n > 0 && l.keys.splits(end) {
 		n = int(min(l.keys.from(end)[0].End()-l.next, uint64(len(records))))
 	}
-	return n, l.next+uint64(n) >= from, nil
+	strictAfter = l.next+uint64(n) >= from
+	if n > 0 && strictAfter && l.source.segmented {
+		l.warnOnce("not all earlier records are known to be JSON, so verify and repair check them here only by their checksums",
+			"log", f.String(), "before", l.next+uint64(n))
+	}
+	return n, strictAfter, nil
 }
 
 // strictStart is the offset from which a source has validated its records strictly.

@@ -3,6 +3,7 @@ package mirror
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -215,8 +216,11 @@ func TestValidationOfCopy(t *testing.T) {
 		damageSegment(t, segment.PairAt(from, 0), 0, 0.2)
 		_, err := partition.Repair(t.Context(), from, unsynced(nil), partition.RepairOptions{Execute: true})
 		require.NoError(t, err)
-		mustCopy(t, from, to)
+		var logged strings.Builder
+		_, err = Copy(t.Context(), from, to, &Options{Logger: slog.New(slog.NewTextHandler(&logged, nil))})
+		require.NoError(t, err)
 		requireStrictFrom(t, vfs.OS, to, 16) // The copy has no quarantine file that explains the blank line.
+		require.Regexp(t, `only by their checksums.* before=2\n`, logged.String())
 	})
 	t.Run("a copy by an earlier release", func(t *testing.T) {
 		from, to := paths(t)
