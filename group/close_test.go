@@ -78,7 +78,7 @@ func TestCloseEndsEachKindOfJob(t *testing.T) {
 		"returns the error":   {job: whenDone(func(ctx context.Context, _ *Message) error { return ctx.Err() }), took: time.Second, again: true},
 		"returns nil":         {job: whenDone(func(context.Context, *Message) error { return nil }), took: time.Second, again: true},
 		"panics":              {job: whenDone(func(ctx context.Context, _ *Message) error { panic(ctx.Err()) }), took: time.Second, again: true},
-		"acks":                {job: whenDone(func(_ context.Context, msg *Message) error { msg.Ack(); return nil }), took: time.Second},
+		"acks":                {job: whenDone(func(_ context.Context, msg *Message) error { msg.Ack(); return nil }), took: time.Second, again: true},
 		"nacks":               {job: whenDone(func(_ context.Context, msg *Message) error { msg.Nack(failed); return nil }), took: time.Second, again: true},
 		"makes a dead letter": {job: whenDone(func(_ context.Context, msg *Message) error { msg.Dead(failed); return nil }), took: time.Second, again: true},
 		"polls its context": {took: 1200 * time.Millisecond, again: true, job: func(ctx context.Context, _ *Message) error {

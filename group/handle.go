@@ -42,8 +42,8 @@ func (e *PanicError) Error() string {
 // The context passed to fn is not canceled with ctx. It is canceled when the
 // member loses the partition, and by default one second into Close. The record of a call
 // that this cancellation may have ended is delivered again, and no attempt is counted. That
-// includes a call that has watched the context and returns nil; call [Message.Ack] if its work
-// is complete. Nor is an attempt counted if ctx is done or Close was called, and fn returns an error that
+// includes a call that has watched the context and then returns nil or calls [Message.Ack].
+// Nor is an attempt counted if ctx is done or Close was called, and fn returns an error that
 // matches [context.Canceled] or ctx.Err(). To end a call early at any other time without using an
 // attempt, call [Message.Release].
 //
@@ -137,13 +137,10 @@ func (m *Member) handle(ctx context.Context, fn func(context.Context, *Message) 
 				onPanic(msg, v)
 			}
 		}()
-		job := c.of(base, msg)
-		switch err := fn(job, msg); {
-		case err != nil:
+		msg.job = c.of(base, msg)
+		if err := fn(msg.job, msg); err != nil {
 			msg.Nack(err)
-		case job.watched.Load() && m.jobs.Err() != nil:
-			msg.Release() // many handlers return nil when their context is done, and an ack would lose the job
-		default:
+		} else {
 			msg.Ack()
 		}
 	}

@@ -42,7 +42,8 @@ type Message struct {
 	Attempts int
 
 	*session
-	extra  *extra // usually nil, which keeps messages small
+	extra  *extra          // usually nil, which keeps messages small
+	job    *watchedContext // the context of the handler that got the message; nil outside Handle
 	state  atomic.Uint32
 	copied bool // Data is a private copy; guarded by session.stream.mu
 }
@@ -58,8 +59,16 @@ const (
 	resolved        // the stream has processed or ignored the outcome
 )
 
-// Ack marks the record as processed.
+// Ack marks the record as processed. In a call of [Member.Handle] that may have seen [Member.Close] cancel its context,
+// Ack acts as [Message.Release] and logs a warning.
 func (m *Message) Ack() {
+	// Many handlers return nil or run a deferred Ack when their context is done, and an ack would then lose the job.
+	if m.job != nil && m.job.watched.Load() && m.stream.m.jobs.Err() != nil {
+		if record := m.String(); m.release() {
+			notice.OrDefault(m.stream.opts.Logger).Warn("Close has canceled a job, which is delivered again even if it has succeeded", "record", record)
+		}
+		return
+	}
 	state := m.state.Load()
 	if state&stateMask != current || !m.state.CompareAndSwap(state, state|acked) {
 		m.stream.ack(m)
@@ -89,10 +98,12 @@ func (m *Message) Nack(err error) {
 		s.writeDead(m, err)
 		return
 	}
-	offset, attempts := m.Offset, m.Attempts
+	offset, attempts, quiet := m.Offset, m.Attempts, reportsFailure(m.Data)
 	s.nack(m, time.Now().Add(s.backoff.delay(m.recentAttempts())))
 	s.mu.Unlock()
-	s.logRetry(offset, attempts, err)
+	if !quiet {
+		s.logRetry(offset, attempts, err)
+	}
 }
 
 // Last reports whether this is the last attempt: a Nack makes the record a
@@ -119,14 +130,19 @@ func (m *Message) Dead(reason error) {
 // Release returns the record unprocessed, for example during shutdown. Unlike Nack,
 // it counts no attempt and makes the record available again immediately.
 // [Member.Close] does not wait for a released message.
-func (m *Message) Release() {
+func (m *Message) Release() { m.release() }
+
+// release implements Release, and reports whether m was still in flight.
+func (m *Message) release() bool {
 	s := m.stream
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if m.resolve() && m.session == s.session {
+	inFlight := m.resolve() && m.session == s.session
+	if inFlight {
 		s.scheduleRetry(m, noDelay(), m.Attempts)
 		notify(s.m.wake)
 	}
+	return inFlight
 }
 
 // releaseIfCanceled releases m if a shutdown may have made its job fail with err, and reports whether it has.
@@ -274,16 +290,29 @@ func (s *stream) writeDead(m *Message, reason error) {
 	notify(s.m.wake)
 }
 
+// These texts begin the messages about a failed record.
+const (
+	deadText    = "dead-lettered a record"
+	skippedText = "skipped a record that could not be processed"
+	retryText   = "a record failed and will be retried"
+)
+
+// reportsFailure reports whether a record holds one of those messages. Its own failure is not logged, because a service
+// that consumes its own log would otherwise get a new record for each one that fails.
+func reportsFailure(record []byte) bool {
+	return bytes.Contains(record, []byte(deadText)) || bytes.Contains(record, []byte(skippedText)) || bytes.Contains(record, []byte(retryText))
+}
+
 // logDead warns of a dead letter. It logs the stored error in place of reason, which may be very long or quote erased text.
 func (s *stream) logDead(l *Letter, reason error) {
-	text := "dead-lettered a record"
+	text := deadText
 	switch _, crashed := errors.AsType[crashCountError](reason); {
 	case crashed:
-		text = "dead-lettered a record that repeatedly crashed its consumer"
-	case s.opts.countsDead:
+		text = deadText + " that repeatedly crashed its consumer"
+	case s.opts.countsDead, reportsFailure(l.Record), reportsFailure(l.RecordB64):
 		return
 	case s.opts.NoCommit:
-		text = "skipped a record that could not be processed"
+		text = skippedText
 	}
 	notice.OrDefault(s.opts.Logger).Warn(text, "path", s.claim.path, "group", l.Group, "offset", l.Offset, "attempts", l.Attempts, "error", l.Error)
 }
@@ -292,7 +321,7 @@ func (s *stream) logDead(l *Letter, reason error) {
 // again and again.
 func (s *stream) logRetry(offset uint64, attempts int, reason error) {
 	if logger := notice.OrDefault(s.opts.Logger); logger.Enabled(context.Background(), slog.LevelDebug) {
-		logger.Debug("a record failed and will be retried", "path", s.claim.path, "group", s.m.g.name, "offset", offset,
+		logger.Debug(retryText, "path", s.claim.path, "group", s.m.g.name, "offset", offset,
 			"attempts", attempts, "error", reasonText(reason))
 	}
 }

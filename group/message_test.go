@@ -1,6 +1,7 @@
 package group
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,8 @@ import (
 
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/nosync"
+	"example.com/jlq/partition"
 )
 
 // failureLog collects the lines of a logger that report a failed record.
@@ -80,6 +83,39 @@ func TestFailuresAreLogged(t *testing.T) {
 			require.Equal(t, c.want, logged.lines)
 		})
 	}
+}
+
+// A service can consume the log to which its own messages go.
+func TestFailureOfAWarningIsNotLogged(t *testing.T) {
+	dir := t.TempDir()
+	p, err := partition.Open(dir, &partition.Options{FS: nosync.FS})
+	require.NoError(t, err)
+	defer func() { require.NoError(t, p.Close()) }()
+	_, err = p.Append([]byte(`{"msg":"order placed"}`))
+	require.NoError(t, err)
+	logger := slog.New(slog.NewJSONHandler(failuresTo{p}, &slog.HandlerOptions{Level: slog.LevelDebug}))
+	g, err := Open(dir, "g", &Options{FS: nosync.FS, Logger: logger, MaxAttempts: 2, RetryDelay: time.Microsecond})
+	require.NoError(t, err)
+	calls := 0
+	for range 3 {
+		m := join(t, g)
+		require.NoError(t, m.HandleToEnd(t.Context(), func(context.Context, *Message) error {
+			calls++
+			return errors.New("down")
+		}))
+		require.NoError(t, m.Close())
+	}
+	require.Equal(t, 6, calls, "the record fails twice, and so do its two messages")
+}
+
+// failuresTo appends the messages about failed attempts to a log.
+type failuresTo struct{ *partition.Partition }
+
+func (f failuresTo) Write(line []byte) (n int, err error) {
+	if bytes.Contains(line, []byte(`"attempts"`)) {
+		_, err = f.Append(bytes.TrimSpace(line))
+	}
+	return len(line), err
 }
 
 func TestDeadLetterIsLoggedWithoutALogger(t *testing.T) {
