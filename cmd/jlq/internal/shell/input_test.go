@@ -9,7 +9,7 @@ import (
 )
 
 // inputSizes lie on both sides of the capacities of pipes.
-var inputSizes = []int{0, 1, 4097, 16<<10 + 1, 64 << 10, 64<<10 + 1, 16<<20 + 1}
+var inputSizes = []int{0, 1, 4097, 16<<10 + 1, 64 << 10, 64<<10 + 1, 1 << 20, 1<<20 + 1, 16<<20 + 1}
 
 func pattern(size int) []byte { return bytes.Repeat([]byte("0123456789\n"), size/11+1)[:size] }
 

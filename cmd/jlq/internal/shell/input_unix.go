@@ -9,8 +9,9 @@ import (
 	"syscall"
 )
 
-// pipeBytes is the usual capacity of a pipe. The kernel may grant less.
-const pipeBytes = 64 << 10
+// pipeBytes is the capacity that Linux usually lets a pipe have. Other systems grant less. A pipe is preferred to a
+// file, because scripts test for one to see whether they have input.
+const pipeBytes = 1 << 20
 
 // preload returns a pipe or an unnamed file from which all the parts can be read without the help of this process.
 func preload(parts [][]byte) (*os.File, error) {
@@ -49,6 +50,7 @@ func filledPipe(data []byte) (*os.File, error) {
 	}
 	defer writeEnd.Close()
 	fd := int(writeEnd.Fd())
+	growPipe(fd, len(data))
 	if syscall.SetNonblock(fd, true) == nil {
 		if n, _ := syscall.Write(fd, data); n == len(data) { // Whatever cuts the write short, a file may still work.
 			return readEnd, nil

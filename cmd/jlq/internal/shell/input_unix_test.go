@@ -5,6 +5,7 @@ package shell
 import (
 	"bytes"
 	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -32,9 +33,26 @@ func TestInputLeavesNoFile(t *testing.T) {
 	})
 }
 
+// Scripts test for a pipe to see whether they have input, and cp copies the mode of a file.
+func TestKindOfInput(t *testing.T) {
+	kinds := map[int]fs.FileMode{4 << 10: fs.ModeNamedPipe, 2 << 20: 0}
+	if runtime.GOOS == "linux" {
+		kinds[200<<10] = fs.ModeNamedPipe
+	}
+	for size, kind := range kinds {
+		in, err := new(Runner).openInput(pattern(size))
+		require.NoError(t, err)
+		info, err := in.file.Stat()
+		in.close()
+		require.NoError(t, err)
+		require.Equal(t, kind, info.Mode().Type(), size)
+		require.Zero(t, info.Mode()&0o111, size)
+	}
+}
+
 func TestLargeInputWithoutRoom(t *testing.T) {
 	t.Setenv("TMPDIR", filepath.Join(t.TempDir(), "missing"))
-	data := pattern(1 << 20)
+	data := pattern(2 << 20)
 	countWarnings := func(t *testing.T) int {
 		var out, errs bytes.Buffer
 		r := &Runner{Stdout: &out, Stderr: &errs}

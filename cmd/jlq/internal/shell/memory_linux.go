@@ -1,6 +1,7 @@
 package shell
 
 import (
+	"errors"
 	"os"
 
 	"golang.org/x/sys/unix"
@@ -12,5 +13,16 @@ var memoryFile = func() (*os.File, error) {
 	if err != nil {
 		return nil, os.NewSyscallError("memfd_create", err)
 	}
-	return os.NewFile(uintptr(fd), "memfd:jlq-stdin"), nil
+	file := os.NewFile(uintptr(fd), "memfd:jlq-stdin")
+	if err := file.Chmod(0o600); err != nil { // 'cp /dev/stdin' copies the mode.
+		return nil, errors.Join(err, file.Close())
+	}
+	return file, nil
+}
+
+// growPipe tries to make a pipe hold size bytes.
+func growPipe(fd, size int) {
+	if size > 64<<10 {
+		_, _ = unix.FcntlInt(uintptr(fd), unix.F_SETPIPE_SZ, size) // After a failure, the write shows that the pipe is too small.
+	}
 }
