@@ -88,20 +88,22 @@ func (m *Message) Nack(err error) {
 		return
 	}
 	s := m.stream
+	debugs := notice.OrDefault(s.opts.Logger).Enabled(context.Background(), slog.LevelDebug)
 	s.mu.Lock()
 	if !m.resolve() || m.session != s.session {
 		s.mu.Unlock()
 		return
 	}
+	logged := debugs && !reportsFailure(m.Data)
 	if m.Last() {
 		s.mu.Unlock()
 		s.writeDead(m, err)
 		return
 	}
-	offset, attempts, quiet := m.Offset, m.Attempts, reportsFailure(m.Data)
+	offset, attempts := m.Offset, m.Attempts
 	s.nack(m, time.Now().Add(s.backoff.delay(m.recentAttempts())))
 	s.mu.Unlock()
-	if !quiet {
+	if logged {
 		s.logRetry(offset, attempts, err)
 	}
 }
@@ -266,7 +268,7 @@ func (s *stream) scheduleRetry(m *Message, due time.Time, attempts int) *Message
 // delivered again and may produce a second dead letter.
 func (s *stream) writeDead(m *Message, reason error) {
 	letter, err := s.storeLetter(m, reason)
-	if letter != nil {
+	if letter != nil && !reportsFailure(m.Data) {
 		s.logDead(letter, reason) // Once m is finished, Close can return and the program can exit.
 	}
 	s.mu.Lock()
@@ -309,7 +311,7 @@ func (s *stream) logDead(l *Letter, reason error) {
 	switch _, crashed := errors.AsType[crashCountError](reason); {
 	case crashed:
 		text = deadText + " that repeatedly crashed its consumer"
-	case s.opts.countsDead, reportsFailure(l.Record), reportsFailure(l.RecordB64):
+	case s.opts.countsDead:
 		return
 	case s.opts.NoCommit:
 		text = skippedText
@@ -320,10 +322,8 @@ func (s *stream) logDead(l *Letter, reason error) {
 // logRetry logs a failed attempt that was not the last. The level is low, because an outage fails every record in flight
 // again and again.
 func (s *stream) logRetry(offset uint64, attempts int, reason error) {
-	if logger := notice.OrDefault(s.opts.Logger); logger.Enabled(context.Background(), slog.LevelDebug) {
-		logger.Debug(retryText, "path", s.claim.path, "group", s.m.g.name, "offset", offset,
-			"attempts", attempts, "error", reasonText(reason))
-	}
+	notice.OrDefault(s.opts.Logger).Debug(retryText, "path", s.claim.path, "group", s.m.g.name, "offset", offset,
+		"attempts", attempts, "error", reasonText(reason))
 }
 
 // detach copies Data, which the next read would overwrite. The caller holds m.stream.mu and is the only user of Data.

@@ -112,7 +112,7 @@ func TestFailureOfAWarningIsNotLogged(t *testing.T) {
 type failuresTo struct{ *partition.Partition }
 
 func (f failuresTo) Write(line []byte) (n int, err error) {
-	if bytes.Contains(line, []byte(`"attempts"`)) {
+	if bytes.Contains(line, []byte(`"error":"down"`)) {
 		_, err = f.Append(bytes.TrimSpace(line))
 	}
 	return len(line), err

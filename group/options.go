@@ -163,6 +163,9 @@ type Options struct {
 	// Nil disables logging, except that [slog.Default] gets those failures,
 	// a checksum mismatch, a doubt about Tags or a start time, an expired DrainTimeout,
 	// each job that Close leaves running, and the reasons why delivery stands still.
+	//
+	// The failure of a record that itself holds a message about a failed record is not logged,
+	// so that a service can consume its own log.
 	Logger *slog.Logger
 
 	// FS replaces the operating system's file system.
