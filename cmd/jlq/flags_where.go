@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -61,16 +62,15 @@ func filterError(cmd *cobra.Command, err error) error {
 	if e, ok := errors.AsType[*filter.Error](err); ok {
 		hint := "run 'jlq help filter' for the syntax"
 		program, logs := e.Expr, ""
-		if !strings.Contains(program, "select(") { // By itself, a condition would print true or false.
+		condition := regexp.MustCompile(`[<>]|[=!]=|\b(test|startswith|endswith|contains|has|any|all|not|and|or)\b`)
+		if !strings.Contains(program, "select(") && condition.MatchString(program) { // By itself, a condition would print true or false.
 			program = "select(" + program + ")"
 		}
 		for _, arg := range cmd.Flags().Args() {
 			logs += textIf(namesLog(arg), human.ShellPath(arg)+" ")
 		}
-		if isProgram(e.Expr) && (program == e.Expr || strings.Contains(e.Expr, " | ")) {
-			hint = "to select with jq, use: jlq cat " + logs + "--jq " + human.ShellQuote(program)
-		} else if strings.Contains(e.Reason, `="`) {
-			hint = `a shell removes double quotes, so put single quotes around them, as in 'msg="no route"'`
+		if isProgram(e.Expr) && (strings.Contains(e.Expr, "select(") || strings.Contains(e.Expr, " | ")) {
+			hint = "to run it with jq, use: jlq cat " + logs + "--jq " + human.ShellQuote(program)
 		}
 		return &codeError{exitFilter, &usageError{errors.New(e.String()), hint}}
 	}

@@ -70,7 +70,7 @@ func ParseFilter(text string, words bool, now time.Time) (Short, error) {
 	case err != nil:
 		return Short{}, err
 	case s.Words != nil && !words:
-		reason := `expected KEY=VALUE; quote a value that has spaces, as in msg="no route", or use grep to search for text`
+		reason := `expected KEY=VALUE; quote a value that has spaces, as in 'msg="no route"' in a shell, or use grep to search for text`
 		return Short{}, &filter.Error{Expr: text, Position: s.firstWord, Reason: reason}
 	case s.Expr == "":
 		return s, nil
