@@ -100,6 +100,7 @@ type app struct {
 	out          *ui.Output       // stdout, buffered
 	ui           *ui.Console      // stderr: messages and progress bars
 	output       *discover.Output // keeps the file that is stdout from being read; nil if there is no need
+	cleanCopies  []string         // the files that hints have proposed for clean copies
 	lastReported error
 	reported     atomic.Bool // report has printed a message
 

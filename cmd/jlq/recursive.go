@@ -18,7 +18,7 @@ import (
 )
 
 const eachLogHelp = `With several LOGs, the command continues after a failure, and exits with the highest code.
---recursive skips and reports the logs to which it does not apply, such as indented JSON.
+--recursive skips and reports the logs to which it does not apply, such as compressed files.
 If it skips them all, or warns that it has left out a possible log, the exit code is at least 2.`
 
 func addRecursive(cmd *cobra.Command, recursive *bool) {

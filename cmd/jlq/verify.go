@@ -105,7 +105,7 @@ saved has at most 1,000 entries, and saved_omitted counts any others.
 				return err
 			}
 			c.ifEmpty = wantArgs(1, -1, "a LOG")(cmd, args)
-			return c.eachLog(cmd.Context(), c.orStdin(args), c.recursive, c.otherFormat, func(path string) error { return c.runLog(cmd.Context(), store.Resolve(nil, path)) })
+			return c.eachLog(cmd.Context(), c.orStdin(args), c.recursive, c.notLines, func(path string) error { return c.runLog(cmd.Context(), store.Resolve(nil, path)) })
 		},
 	}
 	c.readFlags.add(cmd)

@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 
@@ -17,7 +19,6 @@ import (
 	"example.com/jlq/internal/record/foreign"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
-	"example.com/jlq/internal/service/discover"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
 )
@@ -100,19 +101,6 @@ func (c *verifyCommand) runStream(ctx context.Context, path string) error {
 	return silent(exitInvalid)
 }
 
-// otherFormat is the reason for eachLog to pass over a file that is not JSON lines, even once it is decompressed. It
-// returns "" for a file that cannot be read, so that verifying it reports the cause.
-func (c *verifyCommand) otherFormat(_ *discover.Search, path string) string {
-	s, err := query.Open(path, c.options())
-	if err != nil {
-		return ""
-	}
-	defer s.Close() // it was only read
-	f, err := private.Of(s).WatchFormat(0)()
-	f.Compression = ""
-	return textIf(err == nil && !f.Plain() && c.options().Framing == "", "it is "+f.String())
-}
-
 // warnOfFormat warns if the records of a plain file may be inside its lines, as in an array or in Docker's format.
 func (c *verifyCommand) warnOfFormat(ctx context.Context, path string) error {
 	s, err := query.Open(path, c.options())
@@ -147,10 +135,12 @@ func (l *fileLines) find(p partition.Problem) (line uint64) {
 	return line
 }
 
-// cleanCopyHint gives the command that copies the valid records of a file or pipe to a file that does not exist yet.
+// cleanCopyHint gives the command that copies the valid records of a file or pipe to a file that does not exist yet,
+// and that no earlier hint has named.
 func (a *app) cleanCopyHint(path string, f readFlags) string {
 	command, name := "jlq cat --where true --on-bad skip", filepath.Base(path)
 	command += textIf(f.options().Framing != "", " --input "+f.input.value) + textIf(f.max != 0, " --max-record "+f.max.String())
+	command += textIf(os.Getenv("JLQ_FORMAT") != "", " --format json")
 	if a.isStdin(path) || a.openPipe(path) != nil {
 		command, name = "pipe the input to: "+command, "input.jsonl"
 	} else {
@@ -158,8 +148,9 @@ func (a *app) cleanCopyHint(path string, f readFlags) string {
 	}
 	name = strings.TrimSuffix(name, textIf(compress.IsExt(filepath.Ext(name)), filepath.Ext(name)))
 	target := "clean-" + name
-	for n := 2; exists(target); n++ {
+	for n := 2; exists(target) || slices.Contains(a.cleanCopies, target); n++ {
 		target = fmt.Sprintf("clean%d-%s", n, name)
 	}
+	a.cleanCopies = append(a.cleanCopies, target)
 	return "to copy the valid records as JSON lines, " + command + " > " + human.ShellPath(target)
 }
