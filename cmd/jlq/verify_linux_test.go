@@ -42,5 +42,5 @@ func TestVerifyOnTerminal(t *testing.T) {
 	bar := regexp.MustCompile(`(?s)in the word null.*\.jsonl +[0-9]+% \[`)
 	require.True(t, bar.MatchReader(bufio.NewReader(io.TeeReader(terminal, &shown))))
 	require.NotContains(t, shown.String(), "\x1b[31m")
-	require.Contains(t, shown.String(), ".jsonl: record 0, 10 bytes from position 0: invalid record at byte 1")
+	require.Contains(t, shown.String(), ".jsonl:1: record 0, 10 bytes from position 0: invalid record at byte 1")
 }
