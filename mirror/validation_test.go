@@ -115,7 +115,9 @@ func TestRestoredLogIsTheLog(t *testing.T) {
 				report, err := partition.Repair(t.Context(), path, unsynced(nil), partition.RepairOptions{Execute: true, Renumber: true})
 				require.NoError(t, err)
 				for _, a := range report.Actions {
-					if a.Action != partition.ActionChecksum { // The blocks of checksums depend on how the records were written.
+					// The blocks of checksums depend on how the records were written, and a renumbering moves a group
+					// back to the start of its block.
+					if a.Action != partition.ActionChecksum && a.Action != partition.ActionGroup {
 						results = append(results, fmt.Sprintf("%s at %d loses %d", a.Action, a.Offset, a.Lost))
 					}
 				}
@@ -125,7 +127,7 @@ func TestRestoredLogIsTheLog(t *testing.T) {
 					require.NoError(t, err)
 					results = append(results, offset, p.Recovery().WasChecked)
 				})
-				return append(results, consumeUntil(t, path, `"last"`))
+				return append(results, consumeUntil(t, path, uint64(consumed), `"last"`))
 			}
 			require.Equal(t, use(original), use(restored), "damage %d at %.2f of segment %d", kind, where, base)
 		})
@@ -155,8 +157,9 @@ func damageSegment(t *testing.T, pair segment.Pair, kind int, where float64) {
 	require.NoError(t, os.WriteFile(pair.Records, data, 0o600))
 }
 
-// consumeUntil returns what the group g gets, up to the record last or an error.
-func consumeUntil(t *testing.T, path, last string) (got []string) {
+// consumeUntil returns what the group g gets, up to the record last or an error. It leaves out any earlier record
+// whose offset is below from.
+func consumeUntil(t *testing.T, path string, from uint64, last string) (got []string) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	m, err := openGroup(t, nosync.FS, path, "g").Join(ctx)
@@ -166,7 +169,9 @@ func consumeUntil(t *testing.T, path, last string) (got []string) {
 			got = append(got, "error")
 			break
 		}
-		got = append(got, fmt.Sprintf("%d %s", msg.Offset, msg.Data))
+		if msg.Offset >= from || string(msg.Data) == last {
+			got = append(got, fmt.Sprintf("%d %s", msg.Offset, msg.Data))
+		}
 		msg.Ack()
 		if string(msg.Data) == last {
 			break
