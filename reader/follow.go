@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/base/pace"
 	"example.com/jlq/internal/base/shortage"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/position"
@@ -107,6 +108,7 @@ func (l *Log) follow(ctx context.Context, underway bool, newReader func(purpose)
 			if err := f.waiter.Close(); err != nil {
 				l.logger.Debug("cannot close the file watcher", "error", err)
 			}
+			f.pacer.EndBatch()
 			release()
 		}()
 		if err := start(f.r); err != nil {
@@ -156,6 +158,7 @@ type follower struct {
 	r       *Reader
 	file    *fileFollower // nil unless the log is such a file
 	waiter  Waiter
+	pacer   pace.Pacer
 	yielded uint64 // the number of records so far
 
 	missed  time.Time // since when the index has been missing, or zero
@@ -248,6 +251,12 @@ func (f *follower) wait(ctx context.Context) error {
 	if l.live != nil {
 		return l.live.Wait(ctx, f.r.next)
 	}
+	// Only a partition is read in batches. Another program can truncate a plain file at any time, as logrotate does, and
+	// would destroy the lines of a batch that is still unread.
+	_, local := l.externalPartition()
+	if local && f.pacer.Busy(ctx, f.yielded) {
+		return f.awaitBatch(ctx)
+	}
 	// watch returns the polling interval, which is watchedPoll if notifications cover the log.
 	watched := f.waiter.watch(Place{Log: l}) == watchedPoll
 	switch {
@@ -256,7 +265,6 @@ func (f *follower) wait(ctx context.Context) error {
 	case f.file != nil: // A write to a rotated file raises no event for the log's path.
 		watched = watched && f.file.named && len(f.file.rotated) == 0
 	default: // A backend may have no notifications, and no event ends the wait for an index that is not rebuilt.
-		_, local := l.externalPartition()
 		watched = watched && local && !f.retried && f.missed.IsZero()
 	}
 	err := f.waiter.rest(ctx, l.opts.Poll, watched, f.yielded)
@@ -269,6 +277,20 @@ func (f *follower) wait(ctx context.Context) error {
 		r.idle.wokenAt = r.next
 	}
 	return err
+}
+
+// awaitBatch lets records accumulate in a busy partition.
+func (f *follower) awaitBatch(ctx context.Context) error {
+	f.waiter.watch() // Watch nothing, because each event would still wake the threads of the watcher.
+	r := f.r.cursor.(*partitionCursor)
+	r.idle.onlyAppends = false // No event will announce a roll, so the next read must look for one.
+	f.pacer.Pause(ctx, func() (int64, error) {
+		if r.lease.seg == nil {
+			return 0, nil
+		}
+		return r.lease.seg.size()
+	})
+	return context.Cause(ctx)
 }
 
 // Waiter blocks until any of several logs may have new records. It belongs to

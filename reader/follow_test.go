@@ -18,6 +18,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/index"
+	"example.com/jlq/internal/base/pace"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/segment"
@@ -630,4 +632,48 @@ func TestLowLimitFailsAtOnce(t *testing.T) {
 		_, err := log.Reader(0).Next()
 		require.ErrorIs(t, err, syscall.EMFILE)
 	})
+}
+
+// A follower holds records back only if its context allows that, and it delivers them before it stops.
+func TestFollowInBatches(t *testing.T) {
+	for _, allowed := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			d := osDisk(t)
+			d.pair(t, 0, nil)
+			log := d.open(t, "", Options{Poll: time.Millisecond})
+			ctx, stop := context.WithCancel(t.Context())
+			if allowed {
+				var release func()
+				ctx, release = pace.Allow(ctx)
+				defer release()
+			}
+			var delivered atomic.Int64
+			ended := make(chan error)
+			go func() {
+				for _, err := range log.Follow(ctx, 0) {
+					if err != nil {
+						ended <- err
+						return
+					}
+					delivered.Add(1)
+				}
+			}()
+			const held = 10
+			var written int64
+			for written < 200 && written-delivered.Load() < held {
+				written++
+				d.append(t, firstPair.Records, text("1"))
+				d.append(t, firstPair.Index, index.AppendEntry(nil, 2*written))
+				time.Sleep(2 * time.Millisecond)
+				synctest.Wait()
+			}
+			require.Equal(t, allowed, delivered.Load() < written)
+
+			start := time.Now()
+			stop()
+			require.ErrorIs(t, <-ended, context.Canceled)
+			require.Equal(t, written, delivered.Load())
+			require.Less(t, time.Since(start), 10*time.Millisecond, "the stop waited for the end of the pause")
+		})
+	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/internal/base/pace"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/recordfmt"
 	"example.com/jlq/internal/service/render"
@@ -190,7 +191,13 @@ func (a *app) printLogs(cmd *cobra.Command, logs []string, f *printFlags, adjust
 		if (len(logs) > 1 || f.recursive) && q.Order == query.BySource && q.Sort == nil && a.out.Terminal && (cmd.Name() == "head" || cmd.Name() == "tail") {
 			a.hint("reading the logs in the order given; add --order time to merge them by timestamp")
 		}
-		ctx, cancel := liveOutput(cmd.Context(), a.out, q.Follow || s.hasPipe() && q.Sort == nil && f.valueFlag() == "")
+		ctx := cmd.Context()
+		if !f.recursive && s.allowsBatches(q) {
+			var release func()
+			ctx, release = pace.Allow(ctx)
+			defer release()
+		}
+		ctx, cancel := liveOutput(ctx, a.out, q.Follow || s.hasPipe() && q.Sort == nil && f.valueFlag() == "")
 		defer cancel(nil)
 		if q.Follow {
 			a.out.WaitForSpace(cmd.Context(), a.logger())
@@ -215,6 +222,18 @@ func (a *app) printLogs(cmd *cobra.Command, logs []string, f *printFlags, adjust
 		}
 		return err
 	})
+}
+
+// allowsBatches reports whether q follows s, and may pause while it is busy.
+func (s *source) allowsBatches(q *query.Query) bool {
+	if !q.Follow || s.Streamed() {
+		return false
+	}
+	if q.IdleTimeout > 0 && q.IdleTimeout <= pace.MaxDelay {
+		return false // The timeout could expire during a pause.
+	}
+	// Batches would lose the order in which records arrive in different logs or partitions.
+	return len(s.opened) == 1 && s.Topic() == nil
 }
 
 // liveOutput makes each result appear at once if live is set. The returned

@@ -43,11 +43,15 @@ if that record was trimmed or is beyond the end. With -f and no cursor, it then 
 -n +1 prints all records, also of a topic, several LOGs or a range. Without -n, tail says if it
 leaves out the start of a range.
 
-With -f, tail then prints each new record as soon as its line is complete. It follows new
+With -f, tail then prints each new record once its line is complete. It follows new
 segments and new partitions. If retention removes unread records, tail reports their offsets
 and continues. With -o or --since, -f prints everything from that position. With
 --cursor-file, tail continues where its last run stopped; see 'jlq help cat'. tail fails if the
 log is replaced, or restored to an earlier state.
+
+-f reads a busy local partition in batches, so that followers do not slow its writer. That
+delays a record by at most 100 ms. The first record after a quiet second is not delayed.
+Plain files, topics and several LOGs are not read in batches.
 
 If a plain file is rotated, tail finishes it, reads any files that were rotated after it, and
 continues with the new one. It also prints lines that are added to the old file later. If lines
