@@ -64,18 +64,21 @@ func BenchmarkCluster(b *testing.B) {
 		lead(b, logStream)
 		return p
 	}
+	newStream := func(b *testing.B) *barePublisher {
+		_, err := js.CreateStream(b.Context(), jetstream.StreamConfig{Name: bareSubject, Replicas: 3, AllowAtomicPublish: true})
+		must(b, err)
+		lead(b, bareSubject)
+		return &barePublisher{ctx: b.Context(), js: js}
+	}
 
 	set := JSON(100_000)
 	dir := fixture(b, set)
 	b.Run("mirror/nats.go", func(b *testing.B) {
 		var m Meter
 		for b.Loop() {
-			_, err := js.CreateStream(b.Context(), jetstream.StreamConfig{Name: bareSubject, Replicas: 3, AllowAtomicPublish: true})
-			must(b, err)
-			lead(b, bareSubject)
-			m.Measure(set.Len(), func() { err = bareMirror(b.Context(), js, dir, set.Len()) })
-			must(b, err)
-			remove(b, bareSubject)
+			stream := newStream(b)
+			m.Measure(set.Len(), func() { err = stream.mirror(dir, set.Len()) })
+			must(b, errors.Join(err, stream.Close()))
 		}
 		m.Report(b)
 	})
@@ -118,6 +121,9 @@ func BenchmarkCluster(b *testing.B) {
 				return jlqStore{p}, err
 			})
 		})
+		b.Run(work.name+"/nats.go", func(b *testing.B) {
+			RunAppend(b, work.set, work.size, func(string) (Appender, error) { return newStream(b), nil })
+		})
 		b.Run(work.name+"/jlq", func(b *testing.B) {
 			RunAppend(b, work.set, work.size, func(string) (Appender, error) { return jlqStore{newLog(b)}, nil })
 		})
@@ -142,36 +148,63 @@ func BenchmarkCluster(b *testing.B) {
 	})
 }
 
-// bareMirror publishes the n lines of a log in atomic batches, each with an expected sequence.
-func bareMirror(ctx context.Context, js jetstream.JetStream, dir string, n int) error {
+// barePublisher appends to a stream with only the NATS client. Each batch is atomic, and has an expected sequence.
+type barePublisher struct {
+	ctx     context.Context
+	js      jetstream.JetStream
+	batchID string
+	inBatch int // the number of messages in the open batch
+	sent    int
+}
+
+func (p *barePublisher) Append(batch [][]byte) error {
+	for i, record := range batch {
+		if err := p.publish(record, i == len(batch)-1); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Close deletes the stream.
+func (p *barePublisher) Close() error { return p.js.DeleteStream(p.ctx, bareSubject) }
+
+// mirror publishes the n lines of the log in dir.
+func (p *barePublisher) mirror(dir string, n int) error {
 	var sendErr error
-	var id string
-	sent := 0
 	err := ScanLines(dir, func(record []byte) {
-		if sendErr != nil {
-			return
-		}
-		msg := &nats.Msg{Subject: bareSubject, Header: nats.Header{}, Data: record}
-		if sent%atomicBatch == 0 {
-			id = rand.Text()[:13]
-			msg.Header.Set(jetstream.ExpectedLastSeqHeader, strconv.Itoa(sent))
-		}
-		msg.Header.Set("Nats-Batch-Id", id)
-		msg.Header.Set("Nats-Batch-Sequence", strconv.Itoa(sent%atomicBatch+1))
-		sent++
-		if sent%atomicBatch != 0 && sent < n {
-			sendErr = js.Conn().PublishMsg(msg)
-			return
-		}
-		msg.Header.Set("Nats-Batch-Commit", "1")
-		limited, cancel := context.WithTimeout(ctx, time.Minute)
-		defer cancel()
-		ack, err := js.PublishMsg(limited, msg)
-		if sendErr = err; err == nil {
-			sendErr = mustBe(int(ack.Sequence), sent)
+		if sendErr == nil {
+			sendErr = p.publish(record, p.inBatch+1 == atomicBatch || p.sent+1 == n)
 		}
 	})
-	return errors.Join(err, sendErr, mustBe(sent, n))
+	return errors.Join(err, sendErr, mustBe(p.sent, n))
+}
+
+// publish adds a record to the open batch. If commit is set, it ends the batch and waits for the acknowledgment.
+func (p *barePublisher) publish(record []byte, commit bool) error {
+	msg := &nats.Msg{Subject: bareSubject, Header: nats.Header{}, Data: record}
+	if p.inBatch == 0 {
+		p.batchID = rand.Text()[:13]
+		msg.Header.Set(jetstream.ExpectedLastSeqHeader, strconv.Itoa(p.sent))
+	}
+	p.inBatch++
+	p.sent++
+	if p.inBatch > 1 || !commit { // A single message is atomic without the cost of a batch.
+		msg.Header.Set("Nats-Batch-Id", p.batchID)
+		msg.Header.Set("Nats-Batch-Sequence", strconv.Itoa(p.inBatch))
+		if !commit {
+			return p.js.Conn().PublishMsg(msg)
+		}
+		msg.Header.Set("Nats-Batch-Commit", "1")
+	}
+	p.inBatch = 0
+	ctx, cancel := context.WithTimeout(p.ctx, time.Minute)
+	defer cancel()
+	ack, err := p.js.PublishMsg(ctx, msg)
+	if err != nil {
+		return err
+	}
+	return mustBe(int(ack.Sequence), p.sent)
 }
 
 // bareScan reads n messages through an ordered consumer.

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -67,22 +68,24 @@ func readEventPages(log *reader.Log, from, to, page int) error {
 // the latency of an append, and the CPU time that one follower uses for a record.
 func BenchmarkFollowers(b *testing.B) {
 	jlq := newFixtures(b).jlq(b)
-	b.Run("tail", func(b *testing.B) {
-		if err := exec.Command("tail", "--version").Run(); err != nil {
-			b.Skip("GNU tail is not installed")
-		}
-		runBesideFollowers(b, 1, func(dir string) *exec.Cmd { return exec.CommandContext(b.Context(), "tail", "-f", RecordsPath(dir)) })
-	})
-	for _, n := range []int{0, 1, 10, 100} {
-		b.Run(fmt.Sprint("n=", n), func(b *testing.B) {
+	b.Run("none", func(b *testing.B) { runBesideFollowers(b, 0, nil) })
+	for _, n := range []int{1, 10, 100} {
+		b.Run(fmt.Sprint("jlq=", n), func(b *testing.B) {
 			runBesideFollowers(b, n, func(dir string) *exec.Cmd { return exec.CommandContext(b.Context(), jlq, "tail", "-f", dir) })
+		})
+		b.Run(fmt.Sprint("tail=", n), func(b *testing.B) {
+			if err := exec.Command("tail", "--version").Run(); err != nil {
+				b.Skip("GNU tail is not installed")
+			}
+			runBesideFollowers(b, n, func(dir string) *exec.Cmd { return exec.CommandContext(b.Context(), "tail", "-f", RecordsPath(dir)) })
 		})
 	}
 }
 
 func runBesideFollowers(b *testing.B, n int, follower func(dir string) *exec.Cmd) {
 	var m Meter
-	set := JSON(1 + followed)
+	const appends = 3000 // lasts for seconds, so that the followers' periodic work counts too
+	set := JSON(1 + appends)
 	for b.Loop() {
 		dir, outputs := b.TempDir(), b.TempDir()
 		send, end, err := sendJLQ(partition.SyncAlways)(dir, nil)
@@ -118,8 +121,9 @@ func runBesideFollowers(b *testing.B, n int, follower func(dir string) *exec.Cmd
 			took = append(took, time.Since(start))
 		}
 		m.Latency(took)
+		m.add("first-µs", micros(slices.Sorted(slices.Values(took[:9]))[4])) // These appends still wake every follower.
 		if n > 0 {
-			m.add("cpu-µs", micros(cpuAfter(set.Len())-before)/float64(n*followed))
+			m.add("cpu-µs", micros(cpuAfter(set.Len())-before)/float64(n*appends))
 		}
 		for _, cmd := range followers {
 			require.NoError(b, cmd.Process.Kill())

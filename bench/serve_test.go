@@ -110,31 +110,39 @@ func (s webServer) peakMiB() float64 {
 	return kib / 1024
 }
 
-// startTails opens live tails of a log. Every fifth client stalls, and the others read n
-// records. wait returns when they have.
-func (s webServer) startTails(log string, tails, n int) (wait func()) {
-	var readers sync.WaitGroup
+// startTails opens live tails of a log. Every fifth client stalls, and the others keep reading.
+// stop waits until each of those has read n records, and then closes all tails.
+func (s webServer) startTails(log string, tails, n int) (stop func()) {
+	var behind, readers sync.WaitGroup
+	var bodies []io.Closer
 	for i := range tails {
-		events := s.open(http.MethodGet, "v1/logs/"+log+"/records?follow=true&limit="+strconv.Itoa(n), nil)
-		s.b.Cleanup(func() { require.NoError(s.b, events.Close()) })
+		events := s.open(http.MethodGet, "v1/logs/"+log+"/records?follow=true", nil)
+		bodies = append(bodies, events)
 		if i%5 == 4 {
 			continue
 		}
+		behind.Add(1)
 		readers.Go(func() {
-			lines := 0
 			buf := make([]byte, 32<<10)
-			var err error
-			for err == nil {
-				var size int
-				size, err = events.Read(buf)
+			for lines := 0; lines < 3*n; { // An event has three lines.
+				size, err := events.Read(buf)
+				if err != nil {
+					s.b.Errorf("a tail ended after %d lines with %v", lines, err)
+					break
+				}
 				lines += bytes.Count(buf[:size], []byte{'\n'})
 			}
-			if err != io.EOF || lines < 3*n { // an event has three lines
-				s.b.Errorf("a tail ended after %d lines with %v", lines, err)
-			}
+			behind.Done()
+			_, _ = io.Copy(io.Discard, events) // It fails when stop closes the tail.
 		})
 	}
-	return readers.Wait
+	return func() {
+		behind.Wait()
+		for _, body := range bodies {
+			require.NoError(s.b, body.Close())
+		}
+		readers.Wait()
+	}
 }
 
 // BenchmarkServe measures jlq serve on loopback, from a client in another process.
@@ -208,14 +216,17 @@ func BenchmarkServe(b *testing.B) {
 
 	for _, tails := range []int{0, 500} {
 		b.Run(fmt.Sprintf("tails/n=%d", tails), func(b *testing.B) {
-			set := JSON(ShortAppend).First(20_000) // more than the socket of a stalled client holds
+			// The start of the tails slows the first requests, so a short run would measure little else.
+			const requests, batch = 400, 1000
+			const awaited = 20_000 // more records than the socket of a stalled client holds
+			set := JSON(requests * batch)
 			var m Meter
 			for b.Loop() {
 				s := startServe(b, jlq, b.TempDir())
 				s.post("log", set.First(1), 1)
-				wait := s.startTails("log", tails, set.Len())
-				m.Measure(set.Len(), func() { s.post("log", set, 1000) })
-				wait()
+				stop := s.startTails("log", tails, awaited)
+				m.Measure(set.Len(), func() { s.post("log", set, batch) })
+				stop()
 				m.add("MiB", s.peakMiB())
 			}
 			m.Report(b)

@@ -50,7 +50,7 @@ var roundSteps = []step{
 	{false, "Serve$/^(stream|append)$/^(FileServer|jlq|command|post-1000)$", "1x"},
 	{false, "(FollowCommand|FollowDurable)$", "2x"},
 	{false, "(FetchAck|QueueDurable|ConsumePipe)$", "2x"},
-	{false, "Cluster$/^(scan|append-one|append-batch)$/^(jlq|local)$", "1x"},
+	{false, "Cluster$/^(scan|append-one|append-batch)$/^(jlq|nats.go|local)$", "1x"},
 }
 
 // comparison is one workload on which jlq is compared with a peer, which is another program or
@@ -176,15 +176,19 @@ var sections = []section{
 	},
 	{
 		title: "Followers",
-		note:  "Each follower is a process of `jlq tail -f`, and shares the cores with the writer. The writer pauses for 1 ms before each record.",
+		note: "Each follower is a process of `jlq tail -f`, and shares the cores with the writer. The writer pauses for 1 ms before each record.\n" +
+			"Unless the writer waits for it, jlq reads such a partition in batches, which delays a record by up to 100 ms. GNU tail wakes for each record.",
 		comparisons: []comparison{
-			{"Follow, `SyncOS`", "GNU `tail -f`", "FollowCommand", "jlq", "tail", latency},
-			{"Follow, durable", "Valkey `XREAD`", "FollowDurable", "jlq", "valkey", latency},
-			{"A follower, per record", "GNU `tail -f`", "Followers", "n=1", "tail", cpuPerRecord},
-			{"Fsync append beside 1 follower", "no follower", "Followers", "n=1", "n=0", latency},
-			{"Fsync append beside 10 followers", "no follower", "Followers", "n=10", "n=0", latency},
-			{"Fsync append beside 100 followers", "no follower", "Followers", "n=100", "n=0", latency},
-			{"The same, 99th percentile", "no follower", "Followers", "n=100", "n=0", tailLatency},
+			{"Delivery while the writer waits, `SyncOS`", "GNU `tail -f`", "FollowCommand", "jlq", "tail", latency},
+			{"The same, durable", "Valkey `XREAD`", "FollowDurable", "jlq", "valkey", latency},
+			{"A follower of a busy log, per record", "GNU `tail -f`", "Followers", "jlq=1", "tail=1", cpuPerRecord},
+			{"Fsync append beside 1 follower", "GNU `tail -f`", "Followers", "jlq=1", "tail=1", latency},
+			{"Fsync append beside 10 followers", "10 of GNU `tail -f`", "Followers", "jlq=10", "tail=10", latency},
+			{"Fsync append beside 10 followers", "no follower", "Followers", "jlq=10", "none", latency},
+			{"Fsync append beside 100 followers", "100 of GNU `tail -f`", "Followers", "jlq=100", "tail=100", latency},
+			{"Fsync append beside 100 followers", "no follower", "Followers", "jlq=100", "none", latency},
+			{"Beside 100 followers, 99th percentile", "100 of GNU `tail -f`", "Followers", "jlq=100", "tail=100", tailLatency},
+			{"Beside 100 followers, before batching begins", "100 of GNU `tail -f`", "Followers", "jlq=100", "tail=100", firstLatency},
 		},
 	},
 	{
@@ -221,7 +225,8 @@ var sections = []section{
 	},
 	{
 		title: "Server",
-		note:  "Clients are on loopback. Requests for one record come from 32 connections. Valkey syncs before each reply, as jlq does.",
+		note: "Clients are on loopback. Requests for one record come from 32 connections. Valkey syncs before each reply, as jlq does.\n" +
+			"The row with live tails times 400 requests. The tails fall behind, because the server limits their reads.",
 		comparisons: []comparison{
 			{"POST of 1 record", "Valkey `XADD`", "Post/segments=1", "jlq", "valkey", perRecord},
 			{"POST of 1,000 records", "`jlq append`", "Serve/append", "post-1000", "command", perRecord},
@@ -234,8 +239,12 @@ var sections = []section{
 	},
 	{
 		title: "Cluster",
-		note:  "Three NATS servers sync each write, and share the cores and the disk with the client. Separate hosts add network latency, but have their own cores and disks.",
+		note: "Three NATS servers sync each write, and share the cores and the disk with the client. Separate hosts add network latency, but have their own cores and disks.\n" +
+			"The peer nats.go uses the same servers. The rows against a local log show the cost of replication, not that of the client.",
 		comparisons: []comparison{
+			{"Single append", "nats.go, publish", "Cluster/append-one", "jlq", "nats.go", perRecord},
+			{"Append in batches of 1,000", "nats.go, atomic batch", "Cluster/append-batch", "jlq", "nats.go", perRecord},
+			{"Scan", "nats.go, ordered consumer", "Cluster/scan", "jlq", "nats.go", perRecord},
 			{"Single append", "a local log", "Cluster/append-one", "jlq", "local", perRecord},
 			{"Append in batches of 1,000", "a local log", "Cluster/append-batch", "jlq", "local", perRecord},
 			{"Scan", "a local log", "Cluster/scan", "jlq", "local", perRecord},

@@ -131,7 +131,8 @@ func withUnit(s series, unit string) string {
 		return number(mib*(1<<20)/1e6) + " MB"
 	}
 	return number(s.median()) + map[string]string{
-		perRun: " ms", perRecord: " ns", latency: " µs", tailLatency: " µs", cpuPerRun: " ms CPU", cpuPerRecord: " µs CPU", percent: "%",
+		perRun: " ms", perRecord: " ns", latency: " µs", tailLatency: " µs", firstLatency: " µs",
+		cpuPerRun: " ms CPU", cpuPerRecord: " µs CPU", percent: "%",
 	}[unit]
 }
 

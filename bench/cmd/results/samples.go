@@ -17,6 +17,7 @@ const (
 	latency      = "p50-µs"
 	memory       = "MiB"
 	tailLatency  = "p99-µs"
+	firstLatency = "first-µs"
 	cpuPerRun    = "cpu-ms"
 	cpuPerRecord = "cpu-µs"
 	calls        = "calls"
