@@ -97,7 +97,7 @@ func (l *Log) follow(ctx context.Context, underway bool, newReader func(purpose)
 		if l.isView {
 			defer context.AfterFunc(l.ctx, func() { cancel(context.Cause(l.ctx)) })()
 		}
-		f := &follower{log: l, r: newReader(forFollow)}
+		f := &follower{log: l, r: newReader(forFollow), pacer: pace.New(ctx)}
 		f.r.startFollowing(ctx)
 		read, release := f.read, f.r.recycle
 		if r, ok := f.r.cursor.(*plainCursor); ok {
@@ -108,7 +108,6 @@ func (l *Log) follow(ctx context.Context, underway bool, newReader func(purpose)
 			if err := f.waiter.Close(); err != nil {
 				l.logger.Debug("cannot close the file watcher", "error", err)
 			}
-			f.pacer.EndBatch()
 			release()
 		}()
 		if err := start(f.r); err != nil {
@@ -158,8 +157,8 @@ type follower struct {
 	r       *Reader
 	file    *fileFollower // nil unless the log is such a file
 	waiter  Waiter
-	pacer   pace.Pacer
-	yielded uint64 // the number of records so far
+	pacer   *pace.Pacer // nil if each record must be delivered at once
+	yielded uint64      // the number of records so far
 
 	missed  time.Time // since when the index has been missing, or zero
 	retried bool      // the last read failed, perhaps only because the index was being rebuilt
@@ -254,7 +253,7 @@ func (f *follower) wait(ctx context.Context) error {
 	// Only a partition is read in batches. Another program can truncate a plain file at any time, as logrotate does, and
 	// would destroy the lines of a batch that is still unread.
 	_, local := l.externalPartition()
-	if local && f.pacer.Busy(ctx, f.yielded) {
+	if local && f.pacer != nil && f.pacer.Busy(f.yielded) {
 		return f.awaitBatch(ctx)
 	}
 	// watch returns the polling interval, which is watchedPoll if notifications cover the log.

@@ -31,24 +31,23 @@ const (
 	maxDrain = 250 * time.Millisecond // how long the last batch may delay a stop
 )
 
-// permit is what the followers of one call of Allow share.
+// permit connects a follower to the call of Allow that lets it pause.
 type permit struct {
 	parent context.Context // its end ends all pauses
-	unread atomic.Int32    // the number of followers that have paused, and have yet to read that batch
+	unread atomic.Bool     // the follower has paused, and has yet to read that batch
 }
 
 type permitKey struct{}
 
-// Allow returns a context in which followers may pause. In any other context, they deliver each record at once.
-// The caller must call release when they have ended.
+// Allow returns a context in which one follower at a time may pause. The caller must call release when following has ended.
 //
-// When parent ends, the followers get a moment to read their last batches before ctx ends with the same cause.
+// When parent ends, the follower gets a moment to read its last batch before ctx ends with the same cause.
 // A script that stops a follower right after the writer would otherwise miss the last records.
 func Allow(parent context.Context) (ctx context.Context, release func()) {
 	p := &permit{parent: parent}
 	ctx, cancel := context.WithCancelCause(context.WithValue(context.WithoutCancel(parent), permitKey{}, p))
 	stop := context.AfterFunc(parent, func() {
-		for end := time.Now().Add(maxDrain); p.unread.Load() > 0 && time.Now().Before(end); {
+		for end := time.Now().Add(maxDrain); p.unread.Load() && time.Now().Before(end); {
 			time.Sleep(5 * time.Millisecond)
 		}
 		cancel(context.Cause(parent))
@@ -59,10 +58,10 @@ func Allow(parent context.Context) (ctx context.Context, release func()) {
 	}
 }
 
-// Pacer holds the state of one follower, and belongs to its goroutine. The zero value is ready for use.
+// Pacer holds the state of one follower, and belongs to its goroutine.
 type Pacer struct {
+	*permit
 	pause time.Duration // the length of the next pause; 0 while the log is watched
-	batch *permit       // counts the batch that the follower has yet to read, or is nil
 
 	progress   uint64        // the latest argument of Busy
 	lastWake   time.Time     // when progress last changed
@@ -73,11 +72,19 @@ type Pacer struct {
 	backoff time.Duration // how long to wait if that fails
 }
 
+// New returns the Pacer of a follower that runs in ctx. It returns nil unless ctx comes from [Allow].
+func New(ctx context.Context) *Pacer {
+	if allowed, ok := ctx.Value(permitKey{}).(*permit); ok {
+		return &Pacer{permit: allowed}
+	}
+	return nil
+}
+
 // Busy reports whether a follower at the end of its log should call Pause, instead of waiting for a notification.
 // progress is any number that changes when the follower reads a record.
-func (p *Pacer) Busy(ctx context.Context, progress uint64) bool {
-	p.EndBatch()
-	if allowed, ok := ctx.Value(permitKey{}).(*permit); !ok || allowed.parent.Err() != nil {
+func (p *Pacer) Busy(progress uint64) bool {
+	p.unread.Store(false)
+	if p.parent.Err() != nil {
 		return false
 	}
 	if progress == p.progress {
@@ -89,7 +96,7 @@ func (p *Pacer) Busy(ctx context.Context, progress uint64) bool {
 	switch {
 	case p.pause > 0:
 	case gap >= quiet:
-		*p = Pacer{progress: progress, lastWake: now, backoff: minBackoff}
+		*p = Pacer{permit: p.permit, progress: progress, lastWake: now, backoff: minBackoff}
 	case gap >= MaxDelay:
 		p.wakes, p.longestGap = 0, 0
 	default:
@@ -103,14 +110,13 @@ func (p *Pacer) Busy(ctx context.Context, progress uint64) bool {
 	return p.pause > 0
 }
 
-// Pause sleeps while a batch accumulates. Busy must have returned true for ctx. size returns the size of the segment
+// Pause sleeps while a batch accumulates. Busy must have returned true. size returns the size of the segment
 // that the follower has open. If it fails, batching ends, and the follower's next read deals with the cause.
 //
 // A roll also ends batching, because the open segment stops growing. That keeps the pauses short in a log that rolls,
 // and perhaps trims, many times a second.
 func (p *Pacer) Pause(ctx context.Context, size func() (int64, error)) {
-	p.batch = ctx.Value(permitKey{}).(*permit)
-	p.batch.unread.Add(1)
+	p.unread.Store(true)
 	switch grew := p.growsInBothHalves(ctx, size); {
 	case !grew:
 		p.pause, p.wakes, p.longestGap = 0, 0, 0
@@ -121,14 +127,6 @@ func (p *Pacer) Pause(ctx context.Context, size func() (int64, error)) {
 		p.backoff = 0 // The writer does not wait for the follower, so batching resumes soon after a stall or a roll.
 	default:
 		p.pause = min(2*p.pause, maxPause)
-	}
-}
-
-// EndBatch reports that the follower will read no more of its batch. A follower must call it when it ends.
-func (p *Pacer) EndBatch() {
-	if p.batch != nil {
-		p.batch.unread.Add(-1)
-		p.batch = nil
 	}
 }
 
@@ -143,7 +141,7 @@ func (p *Pacer) growsInBothHalves(ctx context.Context, size func() (int64, error
 		select {
 		case <-ctx.Done():
 			return false
-		case <-p.batch.parent.Done():
+		case <-p.parent.Done():
 			return false
 		case <-time.After(p.pause / 2):
 		}

@@ -35,10 +35,9 @@ func allow(t *testing.T) context.Context {
 func follow(ctx context.Context) *model {
 	m := &model{changed: make(chan struct{}, 1), delivered: make(chan struct{}, 1)}
 	go func() {
-		var p Pacer
-		defer p.EndBatch()
+		p := New(ctx)
 		for ctx.Err() == nil {
-			if p.Busy(ctx, m.read()) {
+			if records := m.read(); p != nil && p.Busy(records) {
 				p.Pause(ctx, m.size)
 				continue
 			}
@@ -173,9 +172,11 @@ func TestWaitingWriterKeepsItsSpeed(t *testing.T) {
 }
 
 func TestUnknownSizeEndsBatching(t *testing.T) {
-	ctx, p := allow(t), Pacer{pause: maxPause}
+	ctx := allow(t)
+	p := New(ctx)
+	p.pause = maxPause
 	p.Pause(ctx, func() (int64, error) { return 0, errors.New("failure") })
-	require.False(t, p.Busy(ctx, 1))
+	require.False(t, p.Busy(1))
 }
 
 func TestStopWaitsOnlyForUnreadBatch(t *testing.T) {
@@ -184,10 +185,11 @@ func TestStopWaitsOnlyForUnreadBatch(t *testing.T) {
 			parent, stop := context.WithCancelCause(t.Context())
 			ctx, release := Allow(parent)
 			defer release()
-			p := Pacer{pause: maxPause}
+			p := New(ctx)
+			p.pause = maxPause
 			p.Pause(ctx, func() (int64, error) { return 0, nil })
 			if want == 0 {
-				p.EndBatch()
+				require.False(t, p.Busy(1))
 			}
 			interrupt, start := errors.New("interrupt"), time.Now()
 			stop(interrupt)
