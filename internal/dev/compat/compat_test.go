@@ -10,7 +10,8 @@
 // and the working tree also take turns on one cluster, which needs nats-server.
 //
 // The last two releases are also compared in use, by the kinds of case program,
-// history, clock and wildcard. To run one kind alone:
+// history, clock and wildcard. Level full also compares programs and wildcards
+// with 0.6.0. To run one kind alone:
 //
 //	go test ./internal/dev/compat -run TestReleases//wildcard
 //
@@ -47,9 +48,10 @@ var (
 
 const (
 	root     = "../../.."
-	latest   = "1a1503eb" // the newest release, 0.7.0
-	previous = "f3b94762" // the release before it, 0.6.0
+	latest   = "3f9c063d" // the newest release, 0.8.0
+	previous = "1a1503eb" // the release before it, 0.7.0
 
+	beforeDrain    = "f3b94762" // the last release whose workers stop at once, and whose wildcards ignore timestamps
 	beforeJournal  = "a05cdbe9" // the last release that has no batch journal
 	beforeClusters = "9dfcf1d"  // the only release that has no clusters
 )
@@ -75,7 +77,9 @@ func TestReleases(t *testing.T) {
 			tree := extract(t, release)
 			old := build(t, tree)
 			if recent {
-				compareUse(t, release, tree, old, current)
+				compareUse(t, release, tree, old, current, useKinds)
+			} else if release == beforeDrain {
+				compareUse(t, release, tree, old, current, []string{"program", "wildcard"})
 			}
 			// This comes last, because the comparison of the API moves packages in tree.
 			if release == latest || testplan.Runs(testplan.Full) {
@@ -85,26 +89,30 @@ func TestReleases(t *testing.T) {
 	}
 }
 
+// useKinds are the kinds of case that compareUse knows.
+var useKinds = []string{"program", "history", "clock", "wildcard"}
+
 // useEntry matches the entries of a release file that belong to compareUse. The first word is the kind of case.
-var useEntry = regexp.MustCompile(`(?m)^(program|history|clock|wildcard) .*\n`)
+var useEntry = regexp.MustCompile(`(?m)^(` + strings.Join(useKinds, "|") + `) .*\n`)
 
 // compareUse compares how programs, backups and untidy logs fare. It ignores included entries: where the latest
 // release was wrong, its entry would also excuse a return of that fault in the comparison with its predecessor.
-func compareUse(t *testing.T, release, tree, old, current string) {
+func compareUse(t *testing.T, release, tree, old, current string, kinds []string) {
 	own, _ := intended(t, release)
 	entries := map[string]string{}
 	for _, m := range useEntry.FindAllStringSubmatch(own, -1) {
 		entries[m[1]] += m[0]
 	}
-	var running sync.WaitGroup
-	for kind, compare := range map[string]func(*testing.T) []difference{
+	compare := map[string]func(*testing.T) []difference{
 		"program":  func(t *testing.T) []difference { return comparePrograms(t, tree) },
 		"history":  func(t *testing.T) []difference { return compareHistories(t, old, current) },
 		"clock":    func(t *testing.T) []difference { return compareClocks(t, old, current) },
 		"wildcard": func(t *testing.T) []difference { return compareWildcards(t, old, current) },
-	} {
+	}
+	var running sync.WaitGroup
+	for _, kind := range kinds {
 		running.Go(func() {
-			t.Run(kind, func(t *testing.T) { report(t, release, compare(t), entries[kind], "") })
+			t.Run(kind, func(t *testing.T) { report(t, release, compare[kind](t), entries[kind], "") })
 		})
 	}
 	running.Wait()
