@@ -59,6 +59,9 @@ type fileSet struct {
 	second         func(file, line int) int // the time of a record, in seconds after epoch
 }
 
+// copied reports whether the files have the times of a slow copy, which took them in the order of their names.
+func (s fileSet) copied() bool { return strings.HasPrefix(s.name, "copied") }
+
 const linesPerFile = 20
 
 func consecutive(file, line int) int { return file*linesPerFile + line }
@@ -76,6 +79,10 @@ var fileSets = []fileSet{
 	{"shifted", "app*.log", []string{"app2.log", "app1.log", "app.log"}, consecutive},
 	{"rotated", "app.log*", []string{"app.log.10", "app.log.2", "app.log.1", "app.log"}, consecutive},
 	{"dated", "app-*.log", []string{"app-2026-02-28.log", "app-2026-03-01.log", "app-2026-03-02.log"}, consecutive},
+	{"copied-jitter", "app.log*", []string{"app.log.3", "app.log.2", "app.log.1", "app.log"},
+		func(file, line int) int { return 3600*file + line/4 - 3*(line%2) }}, // Requests are stamped with their start.
+	{"straggler", "app*.log", []string{"app2.log", "app1.log", "app.log"},
+		func(file, line int) int { return consecutive(file, line) - 300*(line/7%2)*(line%7/6) }}, // Line 13 is late.
 }
 
 // wildcardReads get the wildcard as their last argument, unexpanded.
@@ -113,7 +120,11 @@ func (s fileSet) create(t *testing.T) string {
 		}
 		path := filepath.Join(dir, name)
 		require.NoError(t, os.WriteFile(path, records, 0o600))
-		require.NoError(t, os.Chtimes(path, time.Time{}, time.Unix(epoch+3600+int64(file), 0)))
+		age := file
+		if s.copied() {
+			age = 60 * slices.Index(slices.Sorted(slices.Values(s.files)), name)
+		}
+		require.NoError(t, os.Chtimes(path, time.Time{}, time.Unix(int64(epoch+86400+age), 0)))
 	}
 	return dir
 }

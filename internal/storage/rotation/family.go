@@ -116,8 +116,11 @@ func (f *wildcardFS) arrange(l *listing, files []*Sibling) {
 	l.family, l.current, l.files = true, nil, files
 }
 
-// readStart sets s.began, s.blank and s.seen.
+// readStart sets s.began, s.blank and s.seen, unless they are set.
 func (s *Sibling) readStart() {
+	if s.seen != 0 {
+		return
+	}
 	s.seen = s.modified()
 	if s.Info.Size > 0 {
 		s.began = s.firstTime()
@@ -156,8 +159,8 @@ func (s *Sibling) born() int64 { return min(cmp.Or(s.created, s.seen), s.seen) }
 func (s *Sibling) overlaps(next *Sibling) bool {
 	start, end, nextStart := time.Unix(0, s.born()), s.Info.ModTime, time.Unix(0, next.born())
 	if !s.began.IsZero() && !next.began.IsZero() {
-		end, _ = s.sampleTimes()
-		start, nextStart = s.began, next.began
+		times := s.sampleTimes()
+		start, end, nextStart = s.began, times[len(times)-1], next.began
 	} else if s.Compressed {
 		return false
 	}

@@ -14,7 +14,7 @@ import (
 
 // Order sorts the files of each family among paths from oldest to newest, in the places that they occupy. Timestamps
 // decide if each file's records ascend and the files do not overlap. Otherwise the rotation scheme decides, and then the
-// numbers in the names. Directories keep their places. Errors are left to the attempt to read a file.
+// numbers in the names. Modification times count only for files without timestamps. Directories keep their places. Errors are left to the attempt to read a file.
 func Order(fsys vfs.FS, paths []string) {
 	families := map[string][]int{} // the indexes of the paths
 	for i, path := range paths {
@@ -61,12 +61,7 @@ func sortByScheme(dir string, files []*Sibling) {
 		if len(set) == 1 || len(rotated) == len(set) && slices.ContainsFunc(set, (*Sibling).isShard) {
 			continue
 		}
-		// Some programs count upward. Ages that differ by less than a minute do not show that, because the files in a
-		// copy of a directory have such ages.
-		first, _ := parseName(log, rotated[0].name())
-		if first.number() >= 0 && rotated[0].Info.ModTime.Sub(rotated[len(rotated)-1].Info.ModTime) >= time.Minute {
-			slices.Reverse(set[:len(rotated)])
-		}
+		copy(set, sortRotated(log, rotated))
 		sortByTime(set)
 		slices.Sort(slots)
 		for n, i := range slots {
@@ -75,36 +70,64 @@ func sortByScheme(dir string, files []*Sibling) {
 	}
 }
 
+// sortRotated corrects the order of the rotated files of a log, which are sorted as logrotate names them. Some programs
+// count upward instead, and a log may have changed between numbers and dates.
+func sortRotated(log string, files []*Sibling) []*Sibling {
+	for _, s := range files {
+		parsed, _ := parseName(log, s.name())
+		s.tag, s.series = parsed.tag, parsed.series
+		s.readStart()
+	}
+	if timed := filter(files, func(s *Sibling) bool { return !s.began.IsZero() }); len(timed) > 1 {
+		first, last := timed[0], timed[len(timed)-1]
+		if first.number() >= 0 && first.span().from.After(last.span().middle) {
+			slices.Reverse(files)
+		}
+		return files
+	}
+	// Ages that differ by less than a minute show nothing, because the files in a copy of a directory have such ages.
+	if files[0].Info.ModTime.Sub(files[len(files)-1].Info.ModTime) >= time.Minute {
+		return inOrder(files)
+	}
+	return files
+}
+
 // isShard reports whether the name of s ends in a zero-padded number, as after 'split -d'.
 func (s *Sibling) isShard() bool {
 	rest, padded := strings.CutPrefix(filepath.Ext(plainName(s.Path)), ".0")
 	return padded && rest != "" && strings.Trim(rest, "0123456789") == ""
 }
 
-// sortByTime sorts files by their first timestamps, if each then precedes the next. Blank files keep their places.
+// sortByTime sorts files by their timestamps, if each file ascends and then precedes the next. Blank files keep their
+// places.
 func sortByTime(files []*Sibling) {
 	var filled []*Sibling
 	for _, s := range files {
-		if s.seen == 0 {
-			s.readStart()
-		}
+		s.readStart()
 		if !s.blank && s.began.IsZero() {
 			return
 		} else if !s.blank {
 			filled = append(filled, s)
 		}
 	}
-	byStart := func(a, b *Sibling) int { return a.began.Compare(b.began) }
-	if slices.IsSortedFunc(filled, byStart) {
+	// Late first records can make a few files seem sorted, but not many, for which a sample would take long.
+	const many = 16
+	if len(filled) < 2 || len(filled) > many && slices.IsSortedFunc(filled, func(a, b *Sibling) int { return a.began.Compare(b.began) }) {
 		return
 	}
-	slices.SortStableFunc(filled, byStart)
-	descends := func(s *Sibling) bool {
-		_, ascends := s.sampleTimes()
-		return !ascends
+	spans := map[*Sibling]timeSpan{}
+	for _, s := range filled {
+		spans[s] = s.span()
 	}
-	if firstOverlap(filled) != nil || slices.ContainsFunc(filled, descends) {
-		return
+	slices.SortStableFunc(filled, func(a, b *Sibling) int {
+		return cmp.Or(spans[a].from.Compare(spans[b].from), spans[a].to.Compare(spans[b].to))
+	})
+	for i := 1; i < len(filled); i++ {
+		a, b := spans[filled[i-1]], spans[filled[i]]
+		distance := b.from.Sub(a.from)
+		if a.to.Sub(b.from) > distance/4 || a.to.After(b.to) || !a.ascends(distance) || !b.ascends(distance) {
+			return
+		}
 	}
 	for i, s := range files {
 		if !s.blank {
@@ -113,9 +136,49 @@ func sortByTime(files []*Sibling) {
 	}
 }
 
-// sampleTimes returns the last timestamp in a sample from the start and the end of s, and whether the sample ascends apart
-// from jitter. Only the start of a compressed file is sampled, because reaching its end takes as long as reading it.
-func (s *Sibling) sampleTimes() (last time.Time, ascends bool) {
+// timeSpan describes a sample of the timestamps in a file. It leaves out the earliest and the latest eighth, so that a
+// few late records or absurd times do not count.
+type timeSpan struct {
+	from, middle, to time.Time
+	rises, falls     int // how many pairs of records are in time order, and how many are in the opposite order
+}
+
+// span describes the timestamps of s, which must have a first one.
+func (s *Sibling) span() timeSpan {
+	times := s.sampleTimes()
+	sorted := slices.SortedFunc(slices.Values(times), time.Time.Compare)
+	outliers := (len(times) + 4) / 8
+	span := timeSpan{from: sorted[outliers], middle: sorted[len(times)/2], to: sorted[len(times)-1-outliers]}
+	times = slices.DeleteFunc(times, func(at time.Time) bool { return at.Before(span.from) || at.After(span.to) })
+	for i, at := range times {
+		for _, later := range times[i+1:] {
+			if later.After(at) {
+				span.rises++
+			} else if later.Before(at) {
+				span.falls++
+			}
+		}
+	}
+	return span
+}
+
+// ascends reports whether a file is in time order, apart from jitter that is small beside the distance between its
+// start and that of its neighbor.
+func (t timeSpan) ascends(distance time.Duration) bool {
+	const manyPairs = 20 // Jitter does not reverse so many pairs and hardly any others.
+	switch length := t.to.Sub(t.from); {
+	case t.rises >= 2*t.falls:
+		return true
+	case t.falls > 6*t.rises: // The newest record is first, unless a few records were written at almost the same time.
+		return t.falls < manyPairs && length <= min(distance/10, 10*time.Second)
+	default:
+		return length <= distance/2
+	}
+}
+
+// sampleTimes returns s.began, and then some of the timestamps at the start and the end of s. Only the start of a
+// compressed file is sampled, because reaching its end takes as long as reading it.
+func (s *Sibling) sampleTimes() []time.Time {
 	const blockBytes, samples = 64 << 10, 32
 	text := s.read(0, blockBytes)
 	if off := max(s.Info.Size-s.hole-blockBytes, blockBytes); !s.Compressed {
@@ -123,16 +186,13 @@ func (s *Sibling) sampleTimes() (last time.Time, ascends bool) {
 		text = append(text[:bytes.LastIndexByte(text, '\n')+1], end...)
 	}
 	lines := slices.Collect(bytes.Lines(text[:bytes.LastIndexByte(text, '\n')+1]))
-	latest, step := s.began, len(lines)/samples+1
-	var jitter time.Duration // how far a record lies before an earlier one
-	for i := max(0, len(lines)-1) % step; i < len(lines); i += step {
-		if at := firstTimeIn(lines[i]); at.After(latest) {
-			last, latest = at, at
-		} else if !at.IsZero() {
-			last, jitter = at, max(jitter, latest.Sub(at))
+	times, step := []time.Time{s.began}, len(lines)/samples+1
+	for i := max(0, len(lines)-2)%step + 1; i < len(lines); i += step {
+		if at := firstTimeIn(lines[i]); !at.IsZero() {
+			times = append(times, at)
 		}
 	}
-	return last, jitter <= max(latest.Sub(s.began)/10, time.Second)
+	return times
 }
 
 // CompareNames is like strings.Compare, but compares runs of digits by their values.
