@@ -132,6 +132,7 @@ func compareCursors(t *testing.T, release, old, current string) (found []differe
 	if release != latest {
 		testplan.From(t, testplan.Full)
 	}
+	t.Run("downgrade", func(t *testing.T) { requireCursorRefused(t, old, current) })
 	var mu sync.Mutex
 	var running sync.WaitGroup
 	for _, job := range cursorJobs {
