@@ -31,6 +31,7 @@ var roundSteps = []step{
 	{false, "Viewer$/end/^(jlq-file|less|lnav)$", commandTime},
 	{false, "Viewer$/jump/^(jlq|less)$", commandTime},
 	{false, "ReadPath$", "5x"},
+	{false, "CursorTree$", "9x"},
 	{false, "Ranges$", "9x"},
 	{false, "(Followers|Calls)$", "1x"},
 	{false, "Original(Write|Read)$/^(jlq|jlq-os|naive)$", "25x"},
@@ -172,6 +173,14 @@ var sections = []section{
 			{"`consume --where`", "`cat --where`", "ReadPath/consume", "jlq", "base", cpuPerRun},
 			{"`consume` to a pipe", "`jlq cat`", "ConsumePipe", "jlq", "cat", perRun},
 			{"`--jq` with `ltrimstr`", "the plain projection", "ReadPath/ltrimstr", "jlq", "base", cpuPerRun},
+		},
+	},
+	{
+		title: "Cursors",
+		note:  "`cat --cursor-file` continues in a tree of 10,000 files, of which ten have grown. The peer only asks for the size of each file.",
+		comparisons: []comparison{
+			{"With `--recursive`", "`find -printf %s`", "CursorTree", "jlq-recursive", "find", perRun},
+			{"With a quoted wildcard", "`find -printf %s`", "CursorTree", "jlq-wildcard", "find", perRun},
 		},
 	},
 	{
