@@ -15,6 +15,7 @@ import (
 	"example.com/jlq/internal/base/shortage"
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/storage/position"
+	"example.com/jlq/reader"
 )
 
 // Cursor records how far a query has read a partition, a topic, or a file that may be rotated.
@@ -85,7 +86,8 @@ type progress interface {
 
 // tracker keeps the progress of a query that has a cursor.
 type tracker struct {
-	current *Record // the stored record that is being delivered, or nil between records
+	arrivals arrivals // yields the records after the cursor; nil in a partition or topic, which the query reads as usual
+	current  *Record  // the stored record that is being delivered, or nil between records
 
 	watch atomic.Pointer[filter.Watch] // watches the filter of a follower; otherwise nil
 
@@ -97,19 +99,19 @@ type tracker struct {
 }
 
 // resumeCursor replaces the start of the query by Query.Cursor. If it succeeds, it sets r.tracker.
-// callerResumes is false if the cursor only serves to read a set of rotated files once.
+// callerResumes is false if the cursor only serves to follow a set of logs.
 func (r *run) resumeCursor(callerResumes bool) (err error) {
 	s, saved := r.source, *r.Cursor
 	switch {
+	case s.set != nil:
 	case s.members != nil:
-		return errors.New("a cursor belongs to one log; name one, or quote a wildcard for the files of one rotated set, " +
-			"which share a directory and whose names differ only in a number or a date")
+		return errors.New("a cursor belongs to one log")
 	case s.streamed && !s.grows():
 		return fmt.Errorf("%s: a cursor cannot continue in a pipe or a compressed file; of a rotated set, name the current file", s.path)
 	case saved.text != "" && saved.inFile() != s.plain:
 		return fmt.Errorf("%s: %w: only one of the two is a plain file", s.path, position.ErrDiverged)
 	}
-	if saved.text != "" {
+	if r.resumes() {
 		// The cursor alone decides the start. A Times.Since such as "an hour ago" could be later than the cursor, and
 		// would skip unread records.
 		r.Times.Since = time.Time{}
@@ -117,9 +119,12 @@ func (r *run) resumeCursor(callerResumes bool) (err error) {
 		r.Range.From = Bound{Kind: AtTime, Time: r.Times.Since}
 	}
 	t := &tracker{moved: true}
-	if s.plain {
+	switch {
+	case s.set != nil:
+		t.progress, err = r.resumeSet(t, saved)
+	case s.plain:
 		t.progress, err = r.resumeFile(t, saved)
-	} else {
+	default:
 		t.progress, err = r.resumeLog(saved)
 	}
 	if err != nil {
@@ -152,6 +157,11 @@ func (r *run) resumeCursor(callerResumes bool) (err error) {
 	return nil
 }
 
+// resumes reports whether the query continues from a saved cursor.
+func (q *Query) resumes() bool {
+	return q.frontEnd.places != nil || q.Cursor != nil && *q.Cursor != Cursor{}
+}
+
 // firstOffsets returns the offset of the first result of q in each log of s that has one. It discards all events,
 // because the main query reads those records again and reports their problems.
 func (r *run) firstOffsets(s *Source, q Query) (map[logKey]uint64, error) {
@@ -165,7 +175,8 @@ func (r *run) firstOffsets(s *Source, q Query) (map[logKey]uint64, error) {
 		}
 		return nil
 	})
-	if err == ErrSkipped {
+	// A log without timestamps is no error when it is followed, because later records may have them.
+	if err == ErrSkipped || r.Follow && errors.Is(err, reader.ErrNoTime) {
 		err = nil
 	}
 	return first, err

@@ -18,7 +18,6 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/rotation"
-	"example.com/jlq/reader"
 	"example.com/jlq/topic"
 )
 
@@ -27,7 +26,7 @@ const fileCursorPrefix = "file:"
 
 // fileCursor is the content of a Cursor in a plain file.
 type fileCursor struct {
-	Log    string            `json:"log"` // the base name of the current file, of a dated log or of a family
+	Log    string            `json:"log"` // the base name of the current file or of a dated log
 	File   rotation.Position `json:"file"`
 	Offset uint64            `json:"offset"` // the offset of the next record in the file that File identifies
 
@@ -59,6 +58,7 @@ func (c fileCursor) cursor() (Cursor, error) {
 type fileProgress struct {
 	growingFile
 	tracker *tracker // its mutex guards walker, at and known
+	in      *input   // the input to which the records belong
 
 	at    lineEnd // the end of the last record that was delivered or skipped
 	known Cursor  // caches the encoded cursor; zero if it must be computed from at
@@ -68,7 +68,8 @@ type fileProgress struct {
 	skip position.Position
 	// decoded means that the current file is not plain JSON lines, so its records come from converting it and are not
 	// its stored lines.
-	decoded bool
+	decoded    bool
+	compressed bool // the content of the file is compressed, although its name does not say so
 }
 
 // lineEnd is the boundary after a record in the file that is being read.
@@ -80,26 +81,16 @@ type lineEnd struct {
 	record []byte
 }
 
-// rotatedSet describes a source that stands for all files of a rotated or dated log.
-type rotatedSet struct {
-	named []string // the paths of the files that the user named
-	// matches reports whether the user's wildcards select the file with the given name. It is nil if there are none.
-	matches func(name string) bool
-}
-
 // resumeFile opens the file that the given cursor points into, even if log rotation has renamed that file
 // since. For the zero Cursor, it opens the current file.
 func (r *run) resumeFile(t *tracker, saved Cursor) (_ progress, err error) {
 	p := &fileProgress{growingFile: growingFile{run: r, path: r.source.path}, tracker: t}
 	var from fileCursor
-	switch {
-	case saved.text != "":
+	if saved.text != "" {
 		from, err = saved.file()
 		p.path = r.source.continuedLog(&from)
-	case r.source.rotated != nil:
-		from.File, p.skip.Offset, err = r.startInSet()
-	default:
-		_, p.skip.Offset, err = r.startInFiles(r.source)
+	} else {
+		p.skip.Offset, err = r.startInFile(r.source)
 	}
 	if err != nil {
 		return nil, err
@@ -109,14 +100,11 @@ func (r *run) resumeFile(t *tracker, saved Cursor) (_ progress, err error) {
 	if saved.text != "" && from.Log != log {
 		foreign = fmt.Errorf("%s: %w: it was saved in %q", p.path, position.ErrDiverged, from.Log)
 	}
-	if foreign != nil && (rotation.Dated(log) == log || rotation.Family(log) == log) {
+	if foreign != nil && rotation.Dated(log) == log {
 		return nil, foreign
 	}
-	p.atEnd = p.endOfFile
-	// If the command saves no cursor, it goes on in a truncated file as any follower does.
-	restart := r.source.rotated != nil && r.frontEnd.checkpoint == nil
-	opts := rotation.Options{Whole: true, Restart: restart, ReadLate: restart, WholeSet: r.source.rotated != nil}
-	if err := p.open(r.source.setFS(p.path, from.File.Name), from.File, opts); err != nil {
+	p.atEnd, t.arrivals = p.endOfFile, p.arrivals
+	if err := p.open(r.source.datedFS(p.path, from.File.Name), from.File, rotation.Options{Whole: true}); err != nil {
 		return nil, err
 	}
 	// If the cursor was saved under another log name, accept it only if the very file that it identifies is found
@@ -136,123 +124,54 @@ func (r *run) resumeFile(t *tracker, saved Cursor) (_ progress, err error) {
 	return p, nil
 }
 
-// startInFiles returns where a query with the zero Cursor starts in s, which is a plain file or a union of them. member
-// is the index of the file. Query.Range or Query.Take determines the start.
-func (r *run) startInFiles(s *Source) (member int, offset uint64, err error) {
+// startInFile returns the offset at which a query with the zero Cursor starts in s, a plain file. Query.Range or
+// Query.Take determines the start.
+func (r *run) startInFile(s *Source) (offset uint64, err error) {
 	q, from := r.Query, r.Range.From
-	q.Order = BySource
 	if q.Take.kind != takeLast {
 		if from.Kind == AtStart {
-			return 0, 0, nil
+			return 0, nil
 		}
 		q = Query{Range: r.Range, Times: r.Times, Take: First(1)}
 	}
-	files := s.sources()
-	last := len(files) - 1
-	end, err := files[last].Count(r.ctx, &Query{Notify: func(Event) {}})
+	end, err := s.Count(r.ctx, &Query{Notify: func(Event) {}})
 	if err != nil {
-		return 0, 0, err
+		return 0, err
 	}
-	if from.Kind == AtOffset && from.N > end && last == 0 {
-		return 0, 0, r.beyondEnd(s.path, from.N, end)
+	if from.Kind == AtOffset && from.N > end {
+		return 0, r.beyondEnd(s.path, from.N, end)
 	}
 	first, err := r.firstOffsets(s, q)
-	if r.Follow && errors.Is(err, reader.ErrNoTime) {
-		err = nil // A file without timestamps is no error when it is followed, because later records may have them.
+	if offset, found := first[logKey{0, s.log.ID.Partition}]; found {
+		return offset, err
 	}
-	for member, file := range files {
-		if offset, found := first[logKey{member, file.log.ID.Partition}]; found {
-			return member, offset, err
-		}
-	}
-	return last, end, err
+	return end, err
 }
 
-// startInSet returns the file of a rotated set in which a query with the zero Cursor starts, and the offset in that file.
-func (r *run) startInSet() (start rotation.Position, offset uint64, err error) {
-	s := r.source
-	fsys := rotation.Without(s.setFS(s.path, ""), r.frontEnd.omitFile)
-	paths, err := rotation.FilesFrom(fsys, s.path, s.rotated.named)
-	if err != nil {
-		return start, 0, err
-	}
-	if r.Take.kind != takeLast && r.Range.From.Kind == AtStart {
-		start, err = rotation.StartIn(fsys, s.path, paths[0])
-		return start, 0, err
-	}
-	// The files are closed before reading begins, because an open file keeps its disk space after a deletion.
-	var opened closers
-	defer func() { err = cmp.Or(err, opened.Close()) }()
-	var files []*Source
-	for _, path := range paths {
-		file, err := Open(path, s.opts)
-		if err != nil {
-			return start, 0, err
-		}
-		files, opened = append(files, file), append(opened, file.Close)
-	}
-	member, offset, err := r.startInFiles(Union(files...))
-	if err != nil {
-		return start, 0, err
-	}
-	start, err = rotation.StartIn(fsys, s.path, paths[member])
-	return start, offset, err
-}
-
-// continuedLog returns the path of the log in which a query of s continues from the cursor c. That is not always the path
-// of s, because the files that a shell finds for one wildcard change from run to run. If the cursor moves from one file
-// to the dated log or the family of that file, continuedLog converts c.
+// continuedLog returns the path of the log in which a query of s continues from the cursor c. If the names of both files
+// differ only in a date, that is their dated log, and continuedLog converts c.
 func (s *Source) continuedLog(c *fileCursor) string {
 	dir, name := filepath.Split(s.path)
-	foreign := func(path string) bool { return !rotation.Holds(filepath.Base(path), c.Log) }
-	family := rotation.Family(name)
-	related := s.rotated != nil && s.rotated.matches != nil && rotation.Family(c.Log) == family
-	switch dated := rotation.Dated(name); {
-	case related && c.File.InFamily(c.Log) && s.rotated.matches(c.File.Name):
-		c.Log = family
-		return dir + family
-	case c.Log == family && related:
-		c.Log = c.File.Name // The wildcard selects other files than it did, so the cursor is refused under this name.
-	case c.Log == name:
-	case dated != "" && dated == rotation.Dated(c.Log):
-		if c.Log != dated {
-			c.Log, c.File = dated, c.File.InDated(c.Log)
-		}
-		return dir + dated
-	case s.rotated != nil && !slices.ContainsFunc(s.rotated.named, foreign):
-		return dir + c.Log // The current file is absent, so the wildcard has matched only its rotated files.
-	case related && s.rotated.matches(cmp.Or(c.File.Name, c.Log)):
-		c.Log = family
-		return dir + family
+	dated := rotation.Dated(name)
+	if c.Log == name || dated == "" || dated != rotation.Dated(c.Log) {
+		return s.path
 	}
-	return s.path
+	if c.Log != dated {
+		c.Log, c.File = dated, c.File.InDated(c.Log)
+	}
+	return dir + dated
 }
 
-// setFS returns the file system in which to look for the files of log. reached names the file in which a cursor stopped.
-func (s *Source) setFS(log, reached string) vfs.FS {
-	fsys := s.datedFS(log, reached)
-	if s.rotated == nil || s.rotated.matches == nil {
-		return fsys
-	}
-	return rotation.Matching(fsys, s.rotated.matches)
-}
-
-// datedFS returns the file system with the selected files of log. A wildcard such as app-2026-03-*.log selects only
-// a part of a dated log, so the other files are hidden. If a shell has expanded the wildcard, only the files after the named
-// ones are hidden, because it may have missed earlier ones that were compressed. The file called reached, in which a cursor
-// stopped, stays visible.
+// datedFS returns the file system in which to look for the files of log. Of a dated log, it hides the files after the one
+// that s names. The file called reached, in which a cursor stopped, stays visible.
 func (s *Source) datedFS(log, reached string) vfs.FS {
 	if name := filepath.Base(log); rotation.Dated(name) != name {
 		return s.files()
 	}
-	set := cmp.Or(s.rotated, &rotatedSet{named: []string{s.path}})
-	matches := set.matches
-	if matches == nil {
-		matches = rotation.UpTo(log, set.named)
-		names, _ := s.files().List(filepath.Dir(log)) // The walker lists the directory again, and reports a failure.
-		if !slices.ContainsFunc(names, func(name string) bool { return !matches(name) }) {
-			return s.files() // The newest file is named, so a follower goes on to those that appear later.
-		}
+	matches := rotation.UpTo(log, []string{s.path})
+	names, _ := s.files().List(filepath.Dir(log)) // The walker lists the directory again, and reports a failure.
+	if !slices.ContainsFunc(names, func(name string) bool { return !matches(name) }) {
+		return s.files() // The newest file is named, so a follower goes on to those that appear later.
 	}
 	return selectedFS{s.files(), func(name string) bool {
 		return matches(name) || reached != "" && strings.HasPrefix(name, reached)
@@ -277,57 +196,68 @@ func (f selectedFS) List(dir string) ([]string, error) {
 // last line as a record.
 var errCaughtUp = errors.New("the end of the newest file")
 
-// arrivals yields the blocks after the cursor.
+// arrivals yields the blocks after the cursor, from the oldest file to the newest. No block is empty.
 func (p *fileProgress) arrivals(yield func(arrival, error) bool) {
-	id := p.run.inputs[0].id
-	p.chunks(func(c chunk, err error) bool { return yield(arrival{Record: topic.Record{ID: id}, block: &c}, err) })
-}
-
-// copyChunks emits the lines after the cursor unchanged, many in each row.
-func (p *fileProgress) copyChunks(emit func(*row) error) error {
-	for c, err := range p.chunks {
-		if err != nil {
-			return err
-		}
-		p.run.notices.notify(Event{Kind: Scanned, Bytes: int64(len(c.Data))})
-		lines := Record{Data: c.Data, ID: topic.ID{Offset: c.First}, Position: c.position}
-		if err := emit(&row{Record: lines, count: uint64(c.Count)}); err != nil {
-			return err
-		}
+	p.in = p.run.inputs[0]
+	var err error
+	for err == nil {
+		err = p.readFile(func(c chunk) bool { return yield(p.arrivalOf(c), nil) })
 	}
-	return nil
+	if err != errDone && !errors.Is(err, errCaughtUp) {
+		yield(arrival{}, err)
+	}
 }
 
-// chunks yields the lines after the cursor, from the oldest file to the newest. No chunk is empty.
-func (p *fileProgress) chunks(yield func(chunk, error) bool) {
-	in := p.run.inputs[0]
+func (p *fileProgress) arrivalOf(c chunk) arrival {
+	return arrival{Record: topic.Record{ID: p.in.id}, member: p.in.member, block: &c, input: p.in}
+}
+
+// copyArrivals emits the lines of each block unchanged, as one row.
+func (r *run) copyArrivals(from arrivals) stream {
+	return func(emit func(*row) error) error {
+		for next, err := range from {
+			if err != nil {
+				return err
+			}
+			out := row{Record: Record{Data: next.Data, ID: next.ID, Position: next.Position, Source: next.member}}
+			if c := next.block; c != nil {
+				out.Data, out.ID.Offset, out.Position, out.count = c.Data, c.First, c.position, uint64(c.Count)
+			}
+			r.notices.notify(Event{Kind: Scanned, Bytes: int64(len(out.Data))})
+			if err := emit(&out); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+}
+
+// readFile passes the lines after the cursor to yield, until p.atEnd ends the current file. It returns errDone if yield
+// returns false.
+func (p *fileProgress) readFile(yield func(chunk) bool) (err error) {
 	ctx, stop := context.WithCancelCause(p.run.ctx)
 	defer stop(nil)
-	var err, stopped error
-	for err == nil {
-		d := in.newDecoder(ctx)
-		d.follow, d.trimBlank = true, false
-		d.deliver = func(c chunk) {
-			if ctx.Err() != nil {
-				return
-			}
-			if stopped = p.deliver(in, c, yield); stopped != nil {
-				stop(stopped)
-			}
+	var stopped error
+	d := p.in.newDecoder(ctx)
+	d.follow, d.trimBlank = true, false
+	d.deliver = func(c chunk) {
+		if ctx.Err() != nil {
+			return
 		}
-		d.source, err = p.beginFile()
-		if err != nil {
-			break
-		}
-		d.next.First, d.next.position = p.at.offset, p.read
-		err = cmp.Or(d.decodeFile(&p.growingFile), context.Cause(ctx))
-		if errors.Is(err, errCaughtUp) && d.unfinished {
-			in.warn(notice.LineUnfinished, fmt.Errorf("%s: %w", in.path, jsonl.ErrUnterminated))
+		if stopped = p.deliver(c, yield); stopped != nil {
+			stop(stopped)
 		}
 	}
-	if stopped != errDone && !errors.Is(err, errCaughtUp) {
-		yield(chunk{}, err)
+	d.source, err = p.beginFile()
+	if err != nil {
+		return err
 	}
+	d.next.First, d.next.position = p.at.offset, p.read
+	err = d.decodeFile(&p.growingFile)
+	if errors.Is(err, errCaughtUp) && d.unfinished && !p.run.Follow && p.file.Damage() == nil {
+		p.in.warn(notice.LineUnfinished, fmt.Errorf("%s: %w", p.in.path, jsonl.ErrUnterminated))
+	}
+	return cmp.Or(stopped, err, context.Cause(ctx))
 }
 
 // beginFile prepares to decode the file that p.walker has open, and returns a copy of the query's source with the
@@ -336,7 +266,7 @@ func (p *fileProgress) chunks(yield func(chunk, error) bool) {
 func (p *fileProgress) beginFile() (*Source, error) {
 	p.tracker.mu.Lock()
 	defer p.tracker.mu.Unlock()
-	s, file := new(*p.run.source), p.walker.File()
+	s, file := new(*p.in.source), p.file
 	s.opts = cmp.Or(s.opts, &Options{Framing: Lines})
 	info, err := file.Stat()
 	if err != nil {
@@ -346,7 +276,7 @@ func (p *fileProgress) beginFile() (*Source, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.decoded = !s.format.Plain()
+	p.decoded, p.compressed = !s.format.Plain(), s.format.Compression != ""
 	if !p.decoded {
 		s.format.Kind = frame.Lines
 	}
@@ -359,34 +289,45 @@ func (p *fileProgress) beginFile() (*Source, error) {
 		p.at, p.skip = lineEnd{}, position.Position{Offset: p.at.offset}
 	}
 	p.read = p.at.byte
-	if !p.run.Follow { // Stop at the current size, or a fast writer could keep the query from ever ending.
+	if !p.run.Follow && p.walker != nil { // Stop at the current size, or a fast writer could keep the query from ever ending.
 		p.limit = info.Size
 	}
 	return s, nil
 }
 
 // deliver yields the part of a chunk that is not to be skipped.
-func (p *fileProgress) deliver(in *input, c chunk, yield func(chunk, error) bool) error {
+func (p *fileProgress) deliver(c chunk, yield func(chunk) bool) error {
+	in := p.in
 	if c.Large != nil && c.First >= p.skip.Offset {
 		return in.skipDamage(*c.Large)
 	}
-	for c.Count > 0 && c.First < p.skip.Offset {
-		rec := c.take()
-		p.moveTo(p.after(&Record{Data: rec.Data, ID: topic.ID{Offset: rec.Offset}, Position: rec.Position}))
-	}
 	if c.Count == 0 {
 		return nil
+	}
+	if c.First+uint64(c.Count) <= p.skip.Offset {
+		p.moveTo(p.after(c.last()))
+		return nil
+	}
+	for c.First < p.skip.Offset {
+		rec := c.take()
+		p.moveTo(p.after(&Record{Data: rec.Data, ID: topic.ID{Offset: rec.Offset}, Position: rec.Position}))
 	}
 	if err := p.endSkip(); err != nil {
 		return err
 	}
 	in.name = cmp.Or(p.name, in.name)
-	p.run.names[0] = in.name
+	p.run.names[in.member] = in.name
 	in.examineOriginals(c)
-	if !yield(c, nil) {
+	if !yield(c) {
 		return errDone
 	}
 	return nil
+}
+
+// last returns the last record of c, which must not be empty.
+func (c chunk) last() *Record {
+	lines := row{Record: Record{Data: c.Data, ID: topic.ID{Offset: c.First}, Position: c.position}, count: uint64(c.Count)}
+	return new(lines.last())
 }
 
 // endSkip stops skipping the records that precede the query's start. It fails if the last skipped record is not the one
@@ -484,5 +425,5 @@ func (p *fileProgress) encode(at lineEnd) (_ Cursor, err error) {
 }
 
 func (p *fileProgress) describeStart() string {
-	return fmt.Sprintf("offset %d of %s", max(p.at.offset, p.skip.Offset), p.walker.File().State().Name)
+	return fmt.Sprintf("offset %d of %s", max(p.at.offset, p.skip.Offset), p.file.State().Name)
 }

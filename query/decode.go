@@ -335,19 +335,17 @@ func (d *decoder) send(c chunk) {
 type growingFile struct {
 	run    *run
 	path   string
-	walker *rotation.Walker              // holds the current file, and finds its successor
+	file   *rotation.File                // the current file
+	walker *rotation.Walker              // finds the successor of file; nil if there is never one
 	atEnd  func() (rotation.Step, error) // called at the end of the current file; normally calls growingFile.next
 	read   int64                         // the position of the next Read
 	limit  int64                         // the position at which reading stops, unless the file has a successor
 	// left is set when reading has moved on to another file. Read returns io.EOF until the caller clears it.
-	left   bool
-	late   []byte // lines of an earlier file that Read has yet to return
-	inLine bool   // the last Read ended within a line, so late has to wait
-	// name is that of the file from which the last Read took its bytes, and lateName that of the file with late. They are
-	// empty unless the files of the log have no common name.
-	name, lateName string
-	waiter         reader.Waiter
-	short          *shortage.Pause // waits for disk space or a file descriptor; nil unless the query follows
+	left bool
+	// name is that of the file from which the last Read took its bytes. It is empty unless the log is a dated one.
+	name   string
+	waiter reader.Waiter
+	short  *shortage.Pause // waits for disk space or a file descriptor; nil unless the query follows
 }
 
 // openGrowing opens the file that d follows. It is for a query that has no Query.Cursor to resume from.
@@ -381,6 +379,9 @@ func (g *growingFile) open(fsys vfs.FS, from rotation.Position, opts rotation.Op
 		g.short.Log = g.path
 	}
 	g.walker, err = rotation.Resume(rotation.Without(fsys, g.run.frontEnd.omitFile), g.path, from, opts)
+	if err == nil {
+		g.file = g.walker.File()
+	}
 	return err
 }
 
@@ -388,30 +389,17 @@ func (g *growingFile) Read(p []byte) (int, error) {
 	var n int
 	var step rotation.Step
 	try := func() (err error) {
-		n, err = g.walker.File().ReadAt(p[:min(int64(len(p)), max(0, g.limit-g.read))], g.read)
+		n, err = g.file.ReadAt(p[:min(int64(len(p)), max(0, g.limit-g.read))], g.read)
 		if err != nil && err != io.EOF {
 			return err
 		}
 		if n > 0 {
-			if i := bytes.IndexByte(p[:n], '\n'); len(g.late) > 0 && i >= 0 {
-				n = i + 1
-			}
-			g.inLine = p[n-1] != '\n'
 			return nil
 		}
 		step, err = g.atEnd()
-		if err == nil && len(g.late) == 0 && (step == rotation.End || step == rotation.Settling) {
-			g.late, g.lateName, err = g.walker.Late()
-		}
 		return err
 	}
-	lateIsDue := func() bool { return len(g.late) > 0 && !g.inLine }
 	for !g.left {
-		if lateIsDue() {
-			n = copy(p, g.late)
-			g.late, g.name = g.late[n:], g.lateName
-			return n, nil
-		}
 		var err error
 		if g.short != nil {
 			err = g.short.Retry(g.run.ctx, try)
@@ -420,10 +408,12 @@ func (g *growingFile) Read(p []byte) (int, error) {
 		}
 		if err == nil && n > 0 {
 			g.read += int64(n)
-			g.name = g.walker.File().State().Fingerprint.Name
+			if g.walker != nil {
+				g.name = g.file.State().Fingerprint.Name
+			}
 			return n, nil
 		}
-		if err == nil && !lateIsDue() && (step == rotation.End || step == rotation.Settling) {
+		if err == nil && (step == rotation.End || step == rotation.Settling) {
 			err = g.pause(step == rotation.Settling)
 		}
 		if err != nil {
@@ -441,9 +431,8 @@ func (g *growingFile) next() (rotation.Step, error) {
 		g.limit = math.MaxInt64
 	}
 	if step == rotation.Moved {
-		g.read = g.walker.Start()
+		g.file, g.read = g.walker.File(), g.walker.Start()
 		g.left = g.read == 0
-		g.inLine = g.inLine && !g.left
 	}
 	return step, err
 }
@@ -457,7 +446,7 @@ func (g *growingFile) pause(rotated bool) error {
 		// A parent query that takes its records from this one must not count the wait as idle time either.
 		defer idle.Busy(g.run.ctx, 0)()
 	}
-	return private.Of(&g.waiter).WaitFile(g.run.ctx, vfs.Reach(g.run.source.fs, g.path), g.walker.File().Opened(), g.read)
+	return private.Of(&g.waiter).WaitFile(g.run.ctx, vfs.Reach(g.run.source.fs, g.path), g.file.Opened(), g.read)
 }
 
 func (g *growingFile) close() {

@@ -63,13 +63,18 @@ func (r *run) watchEnvelopes() {
 		if len(uses) == 0 || r.envelopes[in.member] != nil || cmp.Or(s.opts, &Options{}).Framing != "" {
 			continue
 		}
-		w := &envelopeWatch{notices: r.notices, follows: r.Follow, source: s, uses: uses, keys: keys, grep: r.Grep}
-		w.patience.Store(64)
+		w := r.newEnvelopeWatch(s, uses, keys)
 		r.envelopes[in.member] = w
 		if !onlyText && !s.streamed && private.Of(in.log).Location().Can(store.Segments) {
 			w.probe(in)
 		}
 	}
+}
+
+func (r *run) newEnvelopeWatch(s *Source, uses map[frame.Kind]frame.Use, keys []string) *envelopeWatch {
+	w := &envelopeWatch{notices: r.notices, follows: r.Follow, source: s, uses: uses, keys: keys, grep: r.Grep}
+	w.patience.Store(64)
+	return w
 }
 
 // firstKeys returns the top-level keys and the functions that the query names.

@@ -31,8 +31,9 @@ type arrival struct {
 	member     int
 	lineOrigin *jsonl.Origin // the name and time that a tool such as Docker put around the record, or nil
 
-	// If block is not nil, the arrival stands for all its lines. Only a query with a single input has such arrivals.
+	// If block is not nil, the arrival stands for all its lines, which come from input.
 	block *chunk
+	input *input
 }
 
 // arrivals is a sequence of new records that ends at its first error.
@@ -201,7 +202,7 @@ func (in *input) arrivals(live records) arrivals {
 				next := arrival{Record: topic.Record{Record: rec, ID: in.id}, member: in.member, lineOrigin: in.origins.at(rec.Position)}
 				if in.block != nil {
 					block = chunk{Lines: *in.block, position: rec.Position}
-					next.block = &block
+					next.block, next.input = &block, in
 				}
 				if gone := trimmed(err); gone != nil {
 					in.run.notices.notifyTrimmed(in.path, in.id, gone)
@@ -412,8 +413,8 @@ func (r *run) follow(live arrivals) stream {
 			case rec.block == nil:
 				err = emitOne(&rec)
 			case r.searchesWhole(rec.block):
-				clear(tooEarly)
-				err = r.inputs[0].searchBlock(*rec.block, emit)
+				delete(tooEarly, logKey{rec.member, rec.ID.Partition})
+				err = rec.input.searchBlock(*rec.block, emit)
 			default:
 				for rec.block.Count > 0 && err == nil {
 					rec.Record.Record = rec.block.take()

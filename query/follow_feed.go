@@ -95,18 +95,25 @@ func unreadQueries(inputs []*input, all Query) (map[string]Query, error) {
 	return rest, nil
 }
 
-// fed yields the new records that r.frontEnd.feed supplies when the query follows a changing set of logs, such as a
-// directory. It adds each new log to r.source.members. A log is never removed, because results refer to logs by index.
-func (r *run) fed(yield func(arrival, error) bool) {
-	all := Query{OnBad: r.OnBad, Order: r.Order, Positions: r.Positions}
-	all.parent = parentOptions{parsedLater: r.parses(), forFeed: true}
-	all.frontEnd.omitFile = r.frontEnd.omitFile
-	all.Times.Field = r.Times.Field
-	all.Notify = func(e Event) {
+// memberQuery returns a query for all records of one of the logs that come and go while r runs. It leaves their
+// selection to r.
+func (r *run) memberQuery() Query {
+	q := Query{OnBad: r.OnBad, Order: r.Order, Positions: r.Positions}
+	q.parent = parentOptions{parsedLater: r.parses(), forFeed: true}
+	q.frontEnd.omitFile = r.frontEnd.omitFile
+	q.Times.Field = r.Times.Field
+	q.Notify = func(e Event) {
 		if e.Kind != Scanned && e.Kind != Following {
 			r.notices.notify(e)
 		}
 	}
+	return q
+}
+
+// fed yields the new records that r.frontEnd.feed supplies when the query follows a changing set of logs, such as a
+// directory. It adds each new log to r.source.members. A log is never removed, because results refer to logs by index.
+func (r *run) fed(yield func(arrival, error) bool) {
+	all := r.memberQuery()
 	rest, err := unreadQueries(r.inputs, all)
 	if err != nil {
 		yield(arrival{}, err)
@@ -166,8 +173,13 @@ func (r *run) join(path string, s *Source, taken map[string]bool) int {
 		name = path
 	}
 	taken[filepath.Base(name)] = true
-	*r.source.members = append(*r.source.members, member)
-	r.names, r.envelopes = append(r.names, name), append(r.envelopes, nil)
 	r.frontEnd.feed.Joined(path, member)
+	return r.addMember(member, name)
+}
+
+// addMember adds a log to the union r.source, and returns its index.
+func (r *run) addMember(s *Source, name string) int {
+	*r.source.members = append(*r.source.members, s)
+	r.names, r.envelopes = append(r.names, name), append(r.envelopes, nil)
 	return len(r.names) - 1
 }

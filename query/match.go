@@ -218,7 +218,9 @@ func (r *run) watchFilter(ctx context.Context) {
 		}
 		return true
 	}
-	if scope != "" || r.Cursor != nil || r.Follow {
+	if r.source.set != nil {
+		watch.Logs = r.tracker.progress.(*setProgress).newestRecords
+	} else if scope != "" || r.Cursor != nil || r.Follow {
 		watch.Logs = func() []iter.Seq[[]byte] { return r.source.newestRecords(ctx) }
 	}
 	r.Filter = &Filter{compiled: r.Filter.compiled, watch: watch}

@@ -173,7 +173,7 @@ func (in *input) shrinkBuffers(active int) {
 // same timestamp, and the pattern app.log* lists the newer file first. sortOldestFirst also warns of sources that a
 // merge cannot put in order.
 func (r *run) sortOldestFirst() {
-	if r.Order != ByTime || r.source.members == nil {
+	if r.Order != ByTime || r.source.members == nil || r.source.set != nil {
 		return
 	}
 	const sampleRecords = 1000

@@ -98,9 +98,9 @@ func (r *run) chooseAccess(bulk bool) accessPath {
 	case r.relation != nil && len(r.relation.values) == 0:
 		return accessPath{"read nothing", needEnd, func(func(*row) error) error { return nil }, 0}
 	case r.tracker != nil && r.source.plain && bulk:
-		return accessPath{"copy the files from the cursor", needNothing, r.tracker.track(r.tracker.progress.(*fileProgress).copyChunks), 0}
+		return accessPath{"copy the files from the cursor", needNothing, r.tracker.track(r.copyArrivals(r.tracker.arrivals)), 0}
 	case r.tracker != nil && r.source.plain:
-		return accessPath{"read the files from the cursor", needNothing, r.bad.screen(r.follow(r.tracker.progress.(*fileProgress).arrivals)), 0}
+		return accessPath{"read the files from the cursor", needNothing, r.bad.screen(r.follow(r.tracker.arrivals)), 0}
 	case r.tracker != nil && !r.Follow:
 		return accessPath{"scan forward from the cursor", needStart, r.tracker.progress.(*logProgress).scan, doesScan}
 	case r.Follow && r.source.seekable():

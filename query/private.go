@@ -7,6 +7,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/internal/record/tally"
+	"example.com/jlq/internal/storage/rotation"
 	"example.com/jlq/reader"
 )
 
@@ -33,6 +34,7 @@ type frontEndOptions struct {
 	cache        *tally.Cache          // counts that CountBy may reuse and add to, or nil
 	defersGroups bool                  // CountBy leaves Counts.Groups empty, and groups are built on demand
 	checkpoint   func(Cursor) error    // periodically saves the cursor of a running query; may be nil
+	places       *rotation.Places      // the saved cursor of a set of logs, or nil
 	feed         feed                  // supplies the new records of a following query; may be nil
 	patterns     *grep.Watch           // warns of mistakes in Query.Grep; a run that needs one and has none makes its own
 	omitFile     func(string) bool     // selects the paths that are not part of any rotated log; may be nil
@@ -80,12 +82,21 @@ func (q *privateQuery) OnStreamTimes(observe func(times ...time.Time)) {
 // SetPartition sets the partition number that s, a single file, has in record IDs and in Query.Spans.
 func (s *privateSource) SetPartition(n int) { s.log.ID.Partition = n }
 
-// SetRotated makes s read all files of the rotated or dated log at path, which need not exist. A query with the
-// zero Cursor starts no earlier than the oldest of the named files. Every query of the source has the limits of one with
-// Query.Cursor, except that it may have Query.Context. matches tests a name against the user's wildcards, or is nil.
-func (s *privateSource) SetRotated(path string, named []string, matches func(name string) bool, opts *Options) {
-	*s = privateSource{path: path, fs: vfs.Anchor(nil, path), opts: new(*opts), plain: true, streamed: true, rotated: &rotatedSet{named, matches}}
+// SetUnopened makes s the plain file at path, which need not exist. Only a query with a saved Query.Cursor can read it.
+func (s *privateSource) SetUnopened(path string, opts *Options) {
+	*s = privateSource{path: path, fs: vfs.Anchor(nil, path), opts: new(*opts), plain: true, streamed: true, unopened: true}
 }
+
+// SetLogs makes s the logs that a selection lists, now and later. name stands for them in messages. s supports one query,
+// which keeps a place in each log. That query has the limits of one with Query.Cursor, except that it may have
+// Query.Context. Its cursor cannot be parsed as a [Cursor]; see [privateQuery.SetPlaces].
+func (s *privateSource) SetLogs(name string, logs selection, opts *Options) {
+	s.SetUnopened(name, opts)
+	s.members, s.set = &[]*Source{new(Source(*s))}, logs
+}
+
+// SetPlaces makes a query on the source of [privateSource.SetLogs] continue from places, unless that is nil.
+func (q *privateQuery) SetPlaces(places *rotation.Places) { q.frontEnd.places = places }
 
 // SetOnMismatch overrides what Query.OnBad implies for checksum mismatches. With reader.MismatchFail, even a count
 // without a filter reads the records.

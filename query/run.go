@@ -176,14 +176,14 @@ func (r *run) open(ctx context.Context, s *Source) error {
 		s = s.extensible()
 	}
 	callerResumes := r.Cursor != nil
-	if s.rotated != nil {
+	if s.set != nil {
 		r.Cursor = cmp.Or(r.Cursor, &Cursor{})
 	}
 	path := s.path
-	if n := r.frontEnd.nth; n > 0 && s.single() && (s.rotated == nil || n > 1 && len(s.rotated.named) == 1) {
+	if n := r.frontEnd.nth; n > 0 && s.single() || n > 1 && s.set != nil {
 		r.Range.From = Bound{Kind: AtOffset, N: n - 1}
-	} else if n > 1 && (r.Cursor == nil || *r.Cursor == Cursor{}) { // A saved cursor replaces the start anyway.
-		return fmt.Errorf("%s: record %d is ambiguous, because each file and each partition counts its own records; name only one of them", path, n)
+	} else if n > 1 && !r.resumes() { // A saved cursor replaces the start anyway.
+		return ambiguousNth(path, n)
 	}
 	s, err := s.narrow(r.Range)
 	if err != nil {
@@ -235,6 +235,10 @@ func (r *run) open(ctx context.Context, s *Source) error {
 	r.Take.each = r.Take.each && s.members != nil
 	r.OptionalOffsets = r.OptionalOffsets && (r.JQ == nil || !r.JQ.program.Numbered())
 	return nil
+}
+
+func ambiguousNth(path string, n uint64) error {
+	return fmt.Errorf("%s: record %d is ambiguous, because each file and each partition counts its own records; name only one of them", path, n)
 }
 
 // bind sets the context and the source of the run, and prepares it to report problems.

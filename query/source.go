@@ -66,9 +66,11 @@ type Source struct {
 	plain   bool         // the log, or any member, is a plain file or a stream
 	format  frame.Format // the compression and framing of a regular file
 
-	// rotated is set if the source is all files of the log at path, which need not exist. Only a cursor can read such a
+	// set is not nil if the source is logs that come and go. It is then a union, to which its one query adds members.
+	set selection
+	// unopened is set if the source is only the path of a plain file, which need not exist. Only a cursor can read such a
 	// source, so it counts as a stream.
-	rotated *rotatedSet
+	unopened bool
 
 	origins  *originFile // each record's Origin, in a temporary copy of a stream; nil for any other source
 	searched bool        // a query made this temporary copy, and has looked for the matches that the conversion of lines hides
@@ -219,6 +221,8 @@ var errSeveralLogs = errors.New("an offset is ambiguous in several logs; name on
 func (s *Source) narrow(r Range) (*Source, error) {
 	id := r.Partition
 	switch {
+	case s.set != nil && id == nil: // The start of a query shows whether the set has several logs.
+		return s, nil
 	case s.members != nil && (id != nil || r.HasOffset()):
 		return nil, errSeveralLogs
 	case id == nil && s.topic != nil && r.HasOffset():

@@ -71,7 +71,7 @@ func (s *Source) Streamed() bool { return s.streamed }
 
 // pipe reports whether s is a stream that can be read only once, and may block.
 func (s *Source) pipe() bool {
-	return s.streamed && s.members == nil && s.log.Log == nil && s.rotated == nil
+	return s.streamed && s.members == nil && s.log.Log == nil && !s.unopened
 }
 
 // grows reports whether s is a stream that can be followed past its current end.

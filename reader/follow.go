@@ -7,6 +7,7 @@ import (
 	"io"
 	"iter"
 	"runtime"
+	"slices"
 	"sync"
 	"time"
 
@@ -346,21 +347,40 @@ func (w *Waiter) Wait(ctx context.Context, wake <-chan struct{}, limit time.Dura
 // WaitFile is like Wait for the follower of a plain file that is not open as a [Log]. opened describes the file that
 // it reads, which may no longer be the one at path, and read is its position there.
 func (p *privateWaiter) WaitFile(ctx context.Context, path string, opened vfs.Info, read int64) error {
+	return p.WaitFiles(ctx, []string{path}, soleName(vfs.OS, path, opened), uint64(read))
+}
+
+// WaitFiles is like WaitFile for several files. named says that their writers use no other names, so that a watch of
+// paths sees every write. progress is any number that changes when the follower reads a record.
+func (p *privateWaiter) WaitFiles(ctx context.Context, paths []string, named bool, progress uint64) error {
 	w := (*Waiter)(p)
 	w.init()
-	t := target{files: filewatch.PlainFile(path)}
-	s := w.subs[t]
-	if s == nil && time.Now().After(w.retry) || s != nil && s.Stale() {
-		w.unsubscribe(t)
-		var err error
-		w.subs[t], err = w.watchPath(t)
-		if err != nil {
-			w.retry = time.Now().Add(watchedPoll)
+	watched, begun, retry := named, false, time.Now().After(w.retry)
+	for _, path := range paths {
+		t := target{files: filewatch.PlainFile(path)}
+		s := w.subs[t]
+		if s == nil && retry || s != nil && s.Stale() {
+			w.unsubscribe(t)
+			var err error
+			w.subs[t], err = w.watchPath(t)
+			if err != nil {
+				w.retry = time.Now().Add(watchedPoll)
+			}
+			begun = true
 		}
-		return nil // Do not sleep: the file may have grown before the watch began.
+		watched = watched && s != nil && !s.Partial()
 	}
-	watched := s != nil && !s.Partial() && soleName(vfs.OS, path, opened)
-	return w.rest(ctx, defaultPoll, watched, uint64(read))
+	if len(w.subs) > len(paths) {
+		for t := range w.subs {
+			if !slices.ContainsFunc(paths, func(path string) bool { return filewatch.PlainFile(path) == t.files }) {
+				w.unsubscribe(t)
+			}
+		}
+	}
+	if begun {
+		return nil // Do not sleep: a file may have grown before its watch began.
+	}
+	return w.rest(ctx, defaultPoll, watched, progress)
 }
 
 // soleName reports whether path is the only name of the file that opened describes. A watch of path misses the writes

@@ -19,10 +19,11 @@ import (
 )
 
 const cursorHelp = `--cursor-file FILE continues after the last record that an earlier run wrote out, and saves
-the new place in FILE. It works on a partition, a topic, or a rotated set such as 'app*.log',
-and needs no write access to the log. -o, --since and tail's -n apply only if FILE is missing
-or empty. If the log was replaced, truncated or restored to an earlier state, the command prints
-nothing and exits with code 4. Trimmed records and expired files give a warning. The last line
+the new place in FILE. It needs no write access to the logs. -o, --since and tail's -n apply
+only if FILE is missing or empty. With a wildcard, several LOGs or --recursive, FILE has a place
+for each file, partition and topic, so each line comes once, whenever its file arrives. If a log
+was replaced, truncated or restored to an earlier state, the command reads only the others, and
+exits with code 4. Trimmed records and deleted files give a warning. An unfinished last line
 of a file waits for its newline. A run without a match exits with code 1, as any filter does,
 and each run of -F csv prints its own table. The cursor also passes the records that a filter
 rejects, so a warning about the filter comes with the command that takes the cursor back.
@@ -52,7 +53,6 @@ func (f *printFlags) checkCursor(cmd *cobra.Command) error {
 		{f.valueFlag() != "", f.valueFlag()},
 		{f.step > 1, "--step"},
 		{f.context.largest() > 0, "-A, -B or -C"},
-		{f.recursive, "--recursive"},
 		{f.vimgrep, "--vimgrep"},
 		{f.until.text != "" || f.offsets.To.Kind != query.AtEnd, "--until or a range that has an end"},
 		{f.since.text != "" && f.offsets.From.Kind != query.AtStart, "both -o and --since"},
@@ -70,18 +70,23 @@ func (s *source) printFromCursor(ctx context.Context, path string, q *query.Quer
 	if err != nil {
 		return query.Stats{}, fmt.Errorf("--cursor-file: %w", err)
 	}
+	if file.Places != nil && !s.isSet {
+		return query.Stats{}, errors.Join(fmt.Errorf("--cursor-file: %s has a place in each of several logs, and cannot be used here", file.Path), file.Close())
+	}
 	p.Console.Out.KeepLinesWhole()
 	q.Cursor = new(file.Cursor)
+	private.Of(q).SetPlaces(file.Places)
 	private.Of(q).SetCheckpoint(file.Save)
-	goBack := "rm " + human.ShellPath(file.Path)
-	if file.Cursor != (query.Cursor{}) {
-		goBack = fmt.Sprintf("echo %s >%s", human.ShellQuote(file.Cursor.String()), human.ShellPath(file.Path))
-	}
-	notify := q.Notify
+	notify, started := q.Notify, file.Text
 	q.Notify = func(e query.Event) {
 		notify(e)
-		if n := e.Notice(); n != nil && n.Code == notice.RecordsPassed {
-			p.Console.Hint("to go back once this command has ended, run: " + goBack)
+		if n := e.Notice(); n == nil || n.Code != notice.RecordsPassed {
+			return
+		}
+		if command, err := file.GoBack(started); err != nil {
+			p.Console.Report("cannot keep the earlier cursor: %v", err)
+		} else {
+			p.Console.Hint("to go back once this command has ended, run: " + command)
 		}
 	}
 
@@ -91,6 +96,9 @@ func (s *source) printFromCursor(ctx context.Context, path string, q *query.Quer
 		err = failed
 	case failed != nil:
 		err = errors.Join(err, failed)
+	case errors.Is(err, reader.ErrDiverged) && s.isSet && file.Text != file.Cursor.String():
+		err = &codeError{exitInvalid, &usageError{err, fmt.Sprintf(
+			"put the earlier log back or, if it was rotated, name its old files too; or delete its line in %s to read it from its start", human.ShellPath(file.Path))}}
 	case errors.Is(err, fs.ErrNotExist):
 		err = noLog(store.Resolve(nil, s.path), err)
 	case errors.Is(err, reader.ErrDiverged):

@@ -34,7 +34,6 @@ type printFlags struct {
 
 	// The remaining flags exist in only some of these commands. In the others they stay zero.
 	context          contextFlags
-	cursorFile       string
 	step             uint64
 	sort             []query.SortKey
 	reverse, vimgrep bool

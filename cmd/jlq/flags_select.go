@@ -93,6 +93,9 @@ type selectFlags struct {
 	latest, related        string // the fields that --latest and --related name, or ""
 	explain, noSearchIndex bool
 	recursive              bool
+
+	cursorFile string // --cursor-file, or ""
+	awaited    bool   // some of the LOGs do not exist yet, and --retry waits for them
 }
 
 func (f *selectFlags) add(cmd *cobra.Command, rangeUsage string) {

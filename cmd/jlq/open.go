@@ -34,6 +34,7 @@ type source struct {
 	inputs   []query.Input
 	counting []*ui.Counting
 	closed   bool
+	isSet    bool // the logs come and go, and the query adds each to names and opened
 }
 
 var errStdinTwice = usagef("stdin can be read only once; give - once")

@@ -69,14 +69,12 @@ func (a *app) openSelected(args []string, f *selectFlags, q *query.Query) (*sour
 	if a.output != nil {
 		private.Of(q).OmitFiles(a.output.LeavesOut)
 	}
+	if s := a.openSet(args, f, q); s != nil {
+		return s, nil
+	}
 	paths := a.withoutNonLogs(expandWildcards(args))
 	if !f.recursive {
 		wildcard := slices.IndexFunc(args, isWildcard)
-		if q.Cursor != nil || q.Follow && wildcard >= 0 {
-			if s := a.openRotatedSet(args, f.readFlags, q); s != nil {
-				return s, nil
-			}
-		}
 		if q.Follow && wildcard >= 0 && !slices.Contains(paths, args[wildcard]) {
 			a.report("%s: following only the logs that match now; for new ones, use --recursive with their directory", args[wildcard])
 		}

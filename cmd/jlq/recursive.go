@@ -27,22 +27,14 @@ func addRecursive(cmd *cobra.Command, recursive *bool) {
 
 // findLogs applies --recursive to paths. Only a follower can do without any log.
 func (a *app) findLogs(paths []string, f readFlags, follow bool) (*discover.Search, error) {
-	isPipe := func(path string) bool {
-		info, err := os.Stat(path)
-		return a.isStdin(path) || err == nil && info.Mode()&fs.ModeNamedPipe != 0
-	}
-	if follow && slices.ContainsFunc(paths, isPipe) {
+	if follow && slices.ContainsFunc(paths, a.isPipe) {
 		return nil, &usageError{errors.New("tail: -f --recursive cannot read a pipe"), "name a directory, or remove --recursive"}
 	}
 	found, err := discover.NewSearch(paths, frame.Kind(f.options().Framing), follow, a.output, a.ui.Warn)
 	if err != nil {
 		return nil, err
 	}
-	if n := len(found.Others); n > 0 {
-		const shown = 5
-		names := strings.Join(found.Others[:min(n, shown)], ", ") + textIf(n > shown, ", ...")
-		a.report("left out %s without JSON log records (%s); to read a file, name it as an argument", ui.Count(n, "file"), names)
-	}
+	a.reportOthers(found)
 	switch where := strings.Join(paths, ", "); {
 	case len(found.Paths) > 0:
 	case follow:
@@ -51,6 +43,20 @@ func (a *app) findLogs(paths []string, f readFlags, follow bool) (*discover.Sear
 		return nil, fmt.Errorf("%s: found no logs", where)
 	}
 	return found, nil
+}
+
+func (a *app) reportOthers(found *discover.Search) {
+	if n := len(found.Others); n > 0 {
+		const shown = 5
+		names := strings.Join(found.Others[:min(n, shown)], ", ") + textIf(n > shown, ", ...")
+		a.report("left out %s without JSON log records (%s); to read a file, name it as an argument", ui.Count(n, "file"), names)
+	}
+}
+
+// isPipe reports whether a LOG is stdin or a FIFO.
+func (a *app) isPipe(path string) bool {
+	info, err := os.Stat(path)
+	return a.isStdin(path) || err == nil && info.Mode()&fs.ModeNamedPipe != 0
 }
 
 // directoryFeed supplies the new records of 'tail -f --recursive'.

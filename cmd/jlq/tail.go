@@ -65,8 +65,8 @@ An interrupt ends -f with exit code 130. --idle-timeout and -e end it with exit 
 For a stream, tail reads to the end and holds N records in memory. With -f, it prints every
 record of a pipe as it arrives. New records of several LOGs are printed in order of arrival.
 To follow a rotated set, name only its current file, or quote a wildcard: 'app*.log'.
-Files whose names differ only in a number or a date are one set, unless their times overlap.
-With --recursive, -f also prints each new log from its first record.`,
+With a quoted wildcard or --recursive, -f also prints each new file from its first record.
+With --retry, it does so for each LOG that was missing, and follows the others meanwhile.`,
 		Example: `  jlq tail -n 3 orders
   jlq tail -n +101 app.jsonl
   jlq tail -f app.jsonl
@@ -129,11 +129,9 @@ func (c *tailCommand) run(cmd *cobra.Command, args []string) error {
 			c.printed = c.reportLeftOut
 		}
 	}
-	for _, path := range args {
-		if c.retry && path != stdinArg {
-			if err := c.awaitLog(cmd.Context(), path); err != nil {
-				return err
-			}
+	if c.retry {
+		if err := c.awaitLogs(cmd.Context(), args); err != nil {
+			return err
 		}
 	}
 	return c.printLogs(cmd, args, &c.printFlags, func(q *query.Query) {
@@ -167,36 +165,25 @@ func (c *tailCommand) reportLeftOut(ctx context.Context, s *source, q query.Quer
 	c.report("tail shows at most the last %d records of the range; for all of them, add -n +1", defaultRecords)
 }
 
-// awaitLog waits until path is a file, or a directory with the first file of a log.
-func (c *tailCommand) awaitLog(ctx context.Context, path string) error {
-	isLogFile := func(name string) bool {
-		// Any records file ends the wait, so that a directory of plain files is reported.
-		kind := filename.Classify(name).Kind
-		return kind == filename.TopicMeta || kind == filename.PartitionMeta || filepath.Ext(strings.TrimSuffix(name, filename.ZstdExt)) == filename.RecordsExt
-	}
-	hasFiles := store.Resolve(nil, path).Can(store.Segments)
+// awaitLogs waits until one of the logs exists, and sets c.awaited if others do not. A query can take in a log later only
+// if it reads no pipe and does not end at once, so otherwise awaitLogs waits for all.
+func (c *tailCommand) awaitLogs(ctx context.Context, logs []string) error {
 	for first := true; ; first = false {
-		if isWildcard(path) {
-			if len(slices.DeleteFunc(filesOfSet(path), c.isOutput)) > 0 {
-				return nil
-			}
-		} else if !hasFiles {
-			log, err := query.Open(path, nil)
-			if err == nil {
-				return log.Close()
-			}
-			if !errors.Is(err, fs.ErrNotExist) {
+		missing := 0
+		for _, path := range logs {
+			found, err := c.logExists(path)
+			if err != nil {
 				return err
+			} else if !found {
+				missing++
 			}
-		} else if info, err := os.Stat(path); err == nil && info.IsDir() && !c.recursive {
-			if names, err := store.Local(nil, path).List(); err != nil || slices.ContainsFunc(names, isLogFile) {
-				return err
+			if !found && first {
+				c.report("%s: the log does not exist yet; waiting for it", path)
 			}
-		} else if !errors.Is(err, fs.ErrNotExist) {
-			return err
 		}
-		if first {
-			c.report("%s: the log does not exist yet; waiting for it", path)
+		c.awaited = missing > 0
+		if missing == 0 || missing < len(logs) && !c.atEnd && !slices.ContainsFunc(logs, c.isPipe) {
+			return nil
 		}
 		select {
 		case <-time.After(100 * time.Millisecond):
@@ -204,4 +191,34 @@ func (c *tailCommand) awaitLog(ctx context.Context, path string) error {
 			return context.Cause(ctx)
 		}
 	}
+}
+
+// logExists reports whether path is a file, or a directory with the first file of a log.
+func (c *tailCommand) logExists(path string) (bool, error) {
+	isLogFile := func(name string) bool {
+		// Any records file ends the wait, so that a directory of plain files is reported.
+		kind := filename.Classify(name).Kind
+		return kind == filename.TopicMeta || kind == filename.PartitionMeta || filepath.Ext(strings.TrimSuffix(name, filename.ZstdExt)) == filename.RecordsExt
+	}
+	var err error
+	switch {
+	case path == stdinArg:
+	case isWildcard(path):
+		return len(slices.DeleteFunc(filesOfSet(path), c.isOutput)) > 0, nil
+	case !store.Resolve(nil, path).Can(store.Segments):
+		var log *query.Source
+		if log, err = query.Open(path, nil); err == nil {
+			return true, log.Close()
+		}
+	default:
+		var info fs.FileInfo
+		if info, err = os.Stat(path); err == nil && info.IsDir() && !c.recursive {
+			names, err := store.Local(nil, path).List()
+			return slices.ContainsFunc(names, isLogFile), err
+		}
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return true, err
 }

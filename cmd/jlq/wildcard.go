@@ -45,15 +45,7 @@ func namesLog(arg string) bool { return arg == stdinArg || exists(expandWildcard
 // literally.
 func glob(pattern string) (matches []string) {
 	dir, base := filepath.Split(pattern)
-	dirs := []string{dir}
-	parent := dir[:len(strings.TrimRight(filepath.ToSlash(dir), "/"))]
-	if parent != filepath.VolumeName(dir) && isWildcard(parent) {
-		dirs = glob(parent)
-		for i := range dirs {
-			dirs[i] += dir[len(parent):]
-		}
-	}
-	for _, dir := range dirs {
+	for _, dir := range globDirs(dir) {
 		if exists(dir + base) {
 			matches = append(matches, dir+base)
 			continue
@@ -66,6 +58,19 @@ func glob(pattern string) (matches []string) {
 		}
 	}
 	return matches
+}
+
+// globDirs returns the matches of dir, which is empty or ends with a separator, as the results do.
+func globDirs(dir string) []string {
+	parent := dir[:len(strings.TrimRight(filepath.ToSlash(dir), "/"))]
+	if parent == filepath.VolumeName(dir) || !isWildcard(parent) {
+		return []string{dir}
+	}
+	dirs := glob(parent)
+	for i := range dirs {
+		dirs[i] += dir[len(parent):]
+	}
+	return dirs
 }
 
 // matchesName reports whether a pattern matches the name of a file. A wildcard does not match a leading dot.

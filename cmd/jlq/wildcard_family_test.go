@@ -15,7 +15,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/dev/testplan"
 )
 
@@ -190,14 +189,12 @@ func TestWorkersThatOverlapLater(t *testing.T) {
 	d.log("worker1.log", 5)
 	resume := "cat --cursor-file @cursor @worker*.log"
 	d.prints(resume, minutes(1, 3, 5))
-	require.Equal(t, exitInvalid, run(d.args("cat --cursor-file @cursor @worker[23].log"), nil, io.Discard, io.Discard))
 	d.log("worker2.log", 4)
-	d.says(resume, "", "worker2.log after its first 18 bytes")
-	d.add("worker3.log", strings.TrimSpace(minutes(2)))
-	d.says(resume, "", "worker3.log changed or arrived after reading had reached worker1.log")
-	d.log("worker3.log", 6)
-	d.fails(resume, "worker2.log are separate logs, because their times overlap")
-	d.prints("cat @worker*.log", minutes(5, 3, 4, 1, 2, 6))
+	d.log("worker1.log", 7)
+	d.prints("cat --cursor-file @cursor @worker[23].log", minutes(4))
+	d.log("worker3.log", 2, 6)
+	d.prints(resume, minutes(2, 6, 7))
+	d.prints("cat @worker*.log", minutes(5, 7, 3, 4, 1, 2, 6))
 }
 
 func TestFollowWorkersThatOverlapLater(t *testing.T) {
@@ -269,7 +266,7 @@ func TestCursorInFamilyWithGaps(t *testing.T) {
 	d.prints(resume, minutes(2, 3))
 	d.log("app3.log", 5)
 	require.NoError(t, os.Remove(filepath.Join(d.dir, "app2.log")))
-	d.says(resume, minutes(5), "any further records before app3.log were missed")
+	d.says(resume, minutes(5), "app2.log: the log is gone")
 	d.prints(resume, "")
 	d.log("app3.log", 6)
 	d.rotate("app3.log", "app3.log.gz")
@@ -362,31 +359,16 @@ func TestSourceNamesEachFileOfFamily(t *testing.T) {
 	expect(minutes(4))
 }
 
-func TestCursorReportsFileThatArrivesLate(t *testing.T) {
+func TestCursorReadsFileThatArrivesLate(t *testing.T) {
 	for _, wildcard := range []string{"batch-*.jsonl", "app-2026-03-0*.log"} {
 		d := logFolder{t, t.TempDir()}
-		name := func(n int) string { return strings.Replace(wildcard, "*", fmt.Sprint(n), 1) }
-		created := func(n int) int64 {
-			path := filepath.Join(d.dir, name(n))
-			info, err := vfs.OS.Stat(path)
-			require.NoError(t, err)
-			return vfs.BirthTime(vfs.OS, path, info.Ino)
-		}
-		for _, n := range []int{4, 3, 1} { // The order of arrival does not matter before the first run.
-			d.log(name(n), n)
-		}
-		if created(1) == 0 {
-			t.Skip("the file system has no creation times")
-		}
 		resume := "cat --cursor-file @cursor @" + wildcard
-		d.prints(resume, minutes(1, 3, 4))
-		d.prints(resume, "")
-		for d.log(name(2), 2); created(2) == created(1); d.log(name(2), 2) { // The clock of the file system is coarse.
-			require.NoError(t, os.Remove(filepath.Join(d.dir, name(2))))
+		for _, arrivals := range [][]int{{1, 3, 4}, {}, {2, 5}, {}} {
+			for _, n := range slices.Backward(arrivals) {
+				d.log(strings.Replace(wildcard, "*", fmt.Sprint(n), 1), n)
+			}
+			d.prints(resume, minutes(arrivals...))
 		}
-		d.log(name(5), 5)
-		d.says(resume, minutes(5), name(2)+" changed or arrived")
-		d.prints(resume, "")
 	}
 }
 

@@ -83,8 +83,8 @@ func TestCursorOverDailyFiles(t *testing.T) {
 	d.prints("cat --cursor-file @end @app-*.log", "5")
 
 	d.add("app-error-2027-01-01.log", "6")
-	d.fails("cat --cursor-file @quoted @app-*.log", "a cursor belongs to one log")
-	require.Equal(t, exitInvalid, run(d.args("cat --cursor-file @quoted @app-error-*.log"), nil, io.Discard, io.Discard))
+	d.prints("cat --cursor-file @quoted @app-*.log", "6")
+	require.Equal(t, exitInvalid, run(d.args("cat --cursor-file @single @app-error-*.log"), nil, io.Discard, io.Discard))
 }
 
 func TestCursorWithoutCurrentFile(t *testing.T) {
@@ -203,7 +203,7 @@ func TestLinkToCurrentDayIsReadOnce(t *testing.T) {
 	}
 }
 
-func TestNumberedWorkersAreNotLostSilently(t *testing.T) {
+func TestWorkersWithNamesOfRotatedFiles(t *testing.T) {
 	d := logFolder{t, t.TempDir()}
 	for i, name := range []string{"worker.2.log", "worker.1.log", "worker.log"} {
 		d.add(name, fmt.Sprint(i))
@@ -211,14 +211,7 @@ func TestNumberedWorkersAreNotLostSilently(t *testing.T) {
 	}
 	d.prints("cat --cursor-file @cursor @worker*.log", "0 1 2")
 	d.add("worker.2.log", "3")
-	for line, notice := range map[string]string{
-		"cat --cursor-file @cursor @worker*.log":       "worker.2.log is taken for a rotated file, but has changed",
-		"tail -f -n 0 --idle-timeout 1ms @worker*.log": "the numbered files are taken for its rotated files",
-	} {
-		var stderr bytes.Buffer
-		require.Equal(t, exitOK, run(d.args(line), nil, io.Discard, &stderr))
-		require.Contains(t, stderr.String(), notice)
-	}
+	d.prints("cat --cursor-file @cursor @worker*.log", "3")
 	d.prints("cat --cursor-file @cursor @worker*.log", "")
 }
 

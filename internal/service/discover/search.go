@@ -51,12 +51,7 @@ type root struct {
 // out of every directory.
 func NewSearch(paths []string, input frame.Kind, follow bool, output *Output, notify func(*notice.Notice)) (*Search, error) {
 	s := &Search{notify: notify, follow: follow, inSet: map[string]bool{}, rotated: map[string]bool{}}
-	for _, path := range paths {
-		s.roots = append(s.roots, root{path, realPath(path), treeAt(path, Options{datasets: true, input: input, output: output})})
-	}
-	var err error
-	s.logs, err = s.list()
-	if err != nil {
+	if err := s.begin(paths, Options{datasets: true, input: input, output: output}); err != nil {
 		return nil, err
 	}
 	var files []string // the paths of the files that were found, which unlike the given ones may be reordered
@@ -79,6 +74,35 @@ func NewSearch(paths []string, input frame.Kind, follow bool, output *Output, no
 		s.Paths[i] = files[n]
 	}
 	return s, nil
+}
+
+// Again is like [NewSearch] for a reader that has a place in each file, and so needs neither their order nor their copies
+// left out. It opens no file for which known returns true. It repeats no warning of s, the previous result, which may be
+// nil. Only the exported fields of the result are valid.
+func (s *Search) Again(paths []string, input frame.Kind, output *Output, known func(path string) bool, notify func(*notice.Notice)) (*Search, error) {
+	next := &Search{notify: notify, follow: true}
+	if s != nil {
+		next.warned = s.warned
+	}
+	err := next.begin(paths, Options{datasets: true, input: input, output: output, known: known})
+	for _, log := range next.logs {
+		if log.Whole {
+			next.Paths = append(next.Paths, log.Path)
+		}
+		for _, f := range log.Files {
+			next.Paths = append(next.Paths, f.Path)
+		}
+	}
+	return next, err
+}
+
+// begin lists the logs at or beneath paths.
+func (s *Search) begin(paths []string, opts Options) (err error) {
+	for _, path := range paths {
+		s.roots = append(s.roots, root{path, realPath(path), treeAt(path, opts)})
+	}
+	s.logs, err = s.list()
+	return err
 }
 
 // treeAt returns nil unless path is a readable directory that is not a log.

@@ -47,6 +47,10 @@ type Options struct {
 	// detected way.
 	input frame.Kind
 
+	// known, if not nil, reports whether the file at a path is known to be a log, so that it need not be opened. The caller
+	// then finds the copies and the order of the files itself.
+	known func(path string) bool
+
 	output *Output // the file that the command prints to, which is never a log; may be nil
 }
 
@@ -68,6 +72,7 @@ type folder struct {
 	isLog          bool
 	folders        map[string]*folder
 	links          []string
+	known          []string            // the names of the files that Options.known accepts, which are in no set
 	sets           map[string][]string // the names of the files of each possible log, including rotated ones, by the log's name
 	examined       map[string][]*File
 	copies         map[string]*rotation.Copies
@@ -132,6 +137,8 @@ func (t *Tree) folder(name string) (f *folder, err error) {
 	var files []string
 	for _, entry := range entries {
 		switch name := entry.Name(); {
+		case t.opts.known != nil && entry.Type().IsRegular() && t.opts.known(filepath.Join(f.path, name)):
+			now.known = append(now.known, name)
 		case !PlainName(name), name == filename.LostAndFound, filepath.Ext(name) == filename.IndexExt:
 		case filename.IsDesktop(name) && !entry.IsDir():
 		case mayBeOwn(name) && IsOwnFile(filepath.Join(f.path, name)):
@@ -226,6 +233,9 @@ func (t *Tree) findOnce(f *folder, name string) (*Log, error) {
 		files = append(files, file)
 	}
 	f.examined[base] = files
+	if t.opts.known != nil {
+		logs = nil
+	}
 	// Only logs are compared, so that a notice reveals nothing about any other file.
 	copies := f.copies[base].Find(store.Local(nil, f.path).FS(), log.Path, logs)
 	if t.shifted(f, base, files) {
@@ -271,6 +281,7 @@ func (t *Tree) shifted(f *folder, base string, files []*File) bool {
 		return false
 	}
 	names, err := store.Local(nil, f.path).List()
+	names = slices.DeleteFunc(names, func(name string) bool { _, known := slices.BinarySearch(f.known, name); return known })
 	slices.Sort(names)
 	return err != nil || !slices.Equal(t.sets(f, names)[base], f.sets[base])
 }
@@ -320,6 +331,10 @@ func (t *Tree) List() (*Listing, error) {
 		l.Links = append(l.Links, now.links...)
 		for _, name := range slices.Sorted(maps.Keys(now.folders)) {
 			queue = append(queue, path.Join(dir, name))
+		}
+		for _, name := range now.known {
+			file := &File{Path: filepath.Join(now.path, name), IsLog: true}
+			l.Logs = append(l.Logs, &Log{Name: path.Join(dir, name), Path: file.Path, Files: []*File{file}})
 		}
 		for base := range now.sets {
 			t.mu.Lock()

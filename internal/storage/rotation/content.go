@@ -3,6 +3,7 @@ package rotation
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -75,11 +76,7 @@ func firstTimeIn(text []byte) time.Time {
 
 // attach sets the creation time of s, and prepares s.content to read the file on demand.
 func (s *Sibling) attach(fsys vfs.FS) {
-	base := fsys
-	if view := wildcardOf(fsys); view != nil {
-		base = vfs.Base(view.FS) // A wildcard always selects real files, although other views may hide some.
-	}
-	if vfs.IsOS(base) && !s.Compressed {
+	if vfs.IsOS(fsys) && !s.Compressed {
 		s.created = vfs.BirthTime(fsys, s.Path, s.Info.Ino)
 	}
 	listed := *s
@@ -198,6 +195,9 @@ func (s *Sibling) openContent(fsys vfs.FS, floor int64) (blob segment.Blob, hole
 	if err == nil {
 		err = out.fill(text, floor)
 	}
+	if s.salvage && errors.Is(err, frame.ErrMalformed) {
+		out.damage, err = fmt.Errorf("%s: %w", s.Path, err), nil
+	}
 	if err != nil {
 		return nil, 0, errors.Join(fmt.Errorf("%s: cannot decompress: %w", s.Path, err), out.Close())
 	}
@@ -207,8 +207,9 @@ func (s *Sibling) openContent(fsys vfs.FS, floor int64) (blob segment.Blob, hole
 // spool is a temporary file with the content of a compressed file.
 type spool struct {
 	*os.File
-	info  vfs.Info
-	named bool
+	info   vfs.Info
+	named  bool
+	damage error // why the content ends early, or nil
 }
 
 // fill writes text to the temporary file. It omits the bytes before the position floor, and leaves a sparse gap in
@@ -219,11 +220,8 @@ func (s *spool) fill(text io.Reader, floor int64) error {
 		return err
 	}
 	n, err := io.Copy(io.NewOffsetWriter(s, skipped), text)
-	if err != nil {
-		return err
-	}
 	s.info.Size = skipped + n
-	return s.Truncate(s.info.Size)
+	return cmp.Or(s.Truncate(s.info.Size), err)
 }
 
 func (s *spool) Stat() (vfs.Info, error) { return s.info, nil }

@@ -99,12 +99,8 @@ func (l *listing) routeByName(p readPoint) (r route) {
 // compressed file may end before them, because it lacks the lines that were written during the compression.
 func holdsPoint(s *Sibling, fit Fit) bool { return fit == Fits || fit == Short && s.Compressed }
 
-// behind returns the files of a dated log or a family that precede the one that m identifies.
+// behind returns the files of a dated log that precede the one that m identifies.
 func (l *listing) behind(m Fingerprint) []*Sibling {
-	if l.family {
-		r := l.routeByContent(readPoint{m, anyFits})
-		return filter(l.files[:len(l.files)-len(r.later)], func(s *Sibling) bool { return s != r.at })
-	}
 	own, ok := parseName(filepath.Base(l.path), m.Name)
 	if !ok || !isDated(l.path) {
 		return nil
@@ -113,30 +109,22 @@ func (l *listing) behind(m Fingerprint) []*Sibling {
 }
 
 // writtenBehind returns a warning if a file that precedes the one that m identifies was written to since m was taken. It
-// updates m, so that the write is reported once. It ignores the files in the parameters left and passed, which are
-// watched in other ways, and compressed files, whose time may be that of their compression.
-func (l *listing) writtenBehind(m *Fingerprint, left Left, passed passedFiles) (warning error) {
-	warning = passed.update(l)
+// updates m, so that the write is reported once. It ignores the file in the parameter left, which is
+// watched in another way, and compressed files, whose time may be that of their compression.
+func (l *listing) writtenBehind(m *Fingerprint, left Left) error {
 	var names []string
 	known := m.Before
 	// A file that arrives late may keep an old modification time. In a copy of the directory, every file is new.
 	seesArrivals := known.Created != 0 && slices.ContainsFunc(l.files, m.sameInode)
 	for _, s := range l.behind(*m) {
-		watched := s.name() == left.Name
-		if l.family {
-			watched = left.sameInode(s)
-		}
-		switch {
-		case s.modified() <= known.Modified && !(seesArrivals && s.created > known.Created) || s.Info.Size == 0 || s.blank || s.Compressed || watched || passed.covers(s):
-		case l.family && passed != nil: // The file has appeared behind a follower, which can still deliver it.
-			passed.add(s, 0)
-		default:
+		changed := s.modified() > known.Modified || seesArrivals && s.created > known.Created
+		if changed && s.Info.Size > 0 && !s.Compressed && s.name() != left.Name {
 			names = append(names, s.name())
 			m.Before.Modified, m.Before.Created = max(m.Before.Modified, s.modified()), max(m.Before.Created, s.created)
 		}
 	}
 	if names == nil {
-		return warning
+		return nil
 	}
 	return doubtf("%s: %s changed or arrived after reading had reached %s; any records that were added there were missed", l.path, strings.Join(names, ", "), cmp.Or(m.Name, "this file"))
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -79,9 +80,9 @@ func (m *model) zip(name string) {
 }
 
 func newDatedClient(m *model) *client {
-	start, err := StartIn(m.fsys, datedLog, day(1))
+	start, err := StartOf(m.fsys, day(1))
 	m.must(err)
-	return &client{t: m.t, fsys: m.fsys, path: datedLog, strict: true, saved: start}
+	return &client{t: m.t, fsys: m.fsys, path: datedLog, strict: true, saved: start.InDated(filepath.Base(day(1)))}
 }
 
 // All files begin with the same header, and the reader stops and resumes at random.

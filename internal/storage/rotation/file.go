@@ -10,8 +10,9 @@
 // A new file with the same first kilobyte can be taken for the old one if it is written during a copytruncate.
 // The siblings of app.log have a number or date in their names, as in app.log.1,
 // app.log-20260301.gz, app.1.log and app-2026-03-01.log, and are in the same directory. A dated log, such as
-// app-{date}.log, has only siblings, and its program writes to the newest. If such names do not explain the files that a
-// wildcard matches, their contents order them; see [Matching].
+// app-{date}.log, has only siblings, and its program writes to the newest.
+//
+// [Places] serves a reader of any set of files instead. It keeps a position in each, and so needs no order of the files.
 package rotation
 
 import (
@@ -41,6 +42,8 @@ type File struct {
 	// checked says that the caller itself detects changes to the content after the first kilobyte, so File need not report
 	// them.
 	checked bool
+	// alone says that the caller looks for a copy of a truncated file, so File only sets State.Rewritten.
+	alone bool
 
 	mu    sync.Mutex
 	blob  segment.Blob
@@ -149,7 +152,11 @@ func (f *File) verify() (shifted bool, err error) {
 		edited = !bytes.Equal(tail, f.tail)
 	}
 	replaced = replaced || edited && !f.checked
-	if replaced || suspect && f.isCurrent() {
+	if replaced && f.alone {
+		f.state.Rewritten = true
+		return false, nil
+	}
+	if replaced || suspect && !f.alone && f.isCurrent() {
 		if err := f.useCopy(replaced); err != nil || f.state.Copied || replaced {
 			return f.state.Copied, err
 		}
@@ -271,6 +278,16 @@ func (f *File) Stat() (vfs.Info, error) {
 			return info, cmp.Or(failed, err)
 		}
 	}
+}
+
+// Damage returns why a compressed file that a [Place] has opened ends early, or nil.
+func (f *File) Damage() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if out, ok := f.blob.(*spool); ok {
+		return out.damage
+	}
+	return nil
 }
 
 // Opened returns the file's metadata from the time when it was opened.

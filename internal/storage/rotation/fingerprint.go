@@ -32,7 +32,7 @@ type Fingerprint struct {
 	Empty bool `json:"empty,omitempty"`
 
 	// Name is the file's name without the extension of a compression format. It is set only in a dated log, whose files
-	// are never renamed, and in a family.
+	// are never renamed, and in a Place.
 	Name string `json:"name,omitempty"`
 }
 
@@ -140,7 +140,7 @@ func (l *listing) fingerprint(s *Sibling) Fingerprint {
 		b.Descending = counted[0].peers >= len(counted) && !countsUp(counted)
 	}
 	for _, o := range slices.Backward(older) {
-		if o.stray || l.family && o.blank || o.Info.Same(s.Info) {
+		if o.stray || o.Info.Same(s.Info) {
 			continue
 		}
 		// Do not count a copy of the current file as an older file. A rotation may have just made the copy, and be about
@@ -154,7 +154,7 @@ func (l *listing) fingerprint(s *Sibling) Fingerprint {
 			b.Inode, b.Head, b.HeadBytes = o.Info.Ino, position.Check(o.head()), len(o.head())
 		}
 	}
-	if l.family || isDated(l.path) {
+	if isDated(l.path) {
 		m.Name, b.Created = plainName(s.name()), s.created
 		for _, o := range older {
 			b.Created = max(b.Created, o.created)

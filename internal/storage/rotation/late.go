@@ -30,9 +30,8 @@ func (e *LateError) Error() string {
 // leftFile watches the rotated file that a [Walker] most recently read to its end, to detect later writes to it.
 type leftFile struct {
 	Left
-	file  *File     // nil until the file has been found and opened
-	due   time.Time // the time of the next check
-	grown bool      // the file may have lines for Walker.Late
+	file *File     // nil until the file has been found and opened
+	due  time.Time // the time of the next check
 }
 
 // CheckLeft sends a notice if the rotated file that w most recently read to its end has grown, because the added
@@ -63,8 +62,7 @@ func (w *Walker) CheckLeft(now bool) (Left, error) {
 	}
 	state := left.file.State()
 	grown, gone := info.Size > left.Size && !state.Rewritten, info.Links == 0 || state.Copied
-	left.grown = grown && w.opts.ReadLate && !now && !gone
-	if grown && !left.grown {
+	if grown {
 		// If the directory cannot be listed, the notice has the file's last known name.
 		if s, err := findInode(w.fsys, w.path, info.Ino); err == nil && s != nil {
 			state.Name = s.Path
@@ -104,16 +102,4 @@ func (l *leftFile) forget() (err error) {
 	}
 	*l = leftFile{}
 	return err
-}
-
-// writtenBeside returns a warning if a file such as worker.2.log was written to since a reader saved p in the current
-// file. It ignores the file that [Walker.CheckLeft] watches.
-func (l *listing) writtenBeside(p Position) error {
-	for _, s := range l.files {
-		changed := s.modified() > p.Before.Modified && s.Info.Size > 0 && !s.Compressed
-		if s.infix && s.number() >= 0 && !s.stray && changed && s.Info.Ino != p.Left.Inode && !l.isBackup(s) {
-			return doubtf("%s: %s is taken for a rotated file, but has changed; any records that were added there were missed", l.path, s.name())
-		}
-	}
-	return nil
 }

@@ -63,9 +63,7 @@ func (w *Walker) Next(at int64) (Step, error) {
 	if err != nil {
 		return End, err
 	}
-	// A file of a family may belong to a worker that goes on writing. Late delivers those lines, so the wait is short.
-	passes := next != nil && w.passed != nil && next.series == familyMark
-	leaving := next != nil && (next.Settled || !w.opts.Settle || w.opts.Hurry && next.noSeries) || passes && time.Since(w.watch.noticed) >= quietFor
+	leaving := next != nil && (next.Settled || !w.opts.Settle || w.opts.Hurry && next.noSeries)
 	if _, err := w.CheckLeft(leaving); err != nil || next == nil {
 		return End, err
 	}
@@ -85,12 +83,7 @@ func (w *Walker) Next(at int64) (Step, error) {
 	if next.Rotated || w.opts.Restart {
 		if moved, err = w.Open(next); err == nil {
 			w.notify(next.Missed)
-			moved.passed = w.passed
-			if passes && !state.Copied && !state.Rewritten {
-				w.passed[info.Ino] = &passedFile{Sibling: &Sibling{Path: state.Name}, identity: state.Fingerprint, position: at}
-			} else {
-				moved.left.Left = w.Leave(next, info.Size).Left
-			}
+			moved.left.Left = w.Leave(next, info.Size).Left
 		}
 	} else {
 		p, failed := w.Position(at)
@@ -167,7 +160,7 @@ func (w *Walker) Leave(next *Successor, size int64) Position {
 func (w *Walker) Peek() (*Successor, error) {
 	f := w.file
 	f.mu.Lock()
-	next, err := w.watch.peek(f, w.left.Left, w.passed)
+	next, err := w.watch.peek(f, w.left.Left)
 	notices := f.notices
 	f.notices = nil
 	f.mu.Unlock()
@@ -175,7 +168,7 @@ func (w *Walker) Peek() (*Successor, error) {
 	return next, err
 }
 
-func (w *watch) peek(f *File, left Left, passed passedFiles) (*Successor, error) {
+func (w *watch) peek(f *File, left Left) (*Successor, error) {
 	now := time.Now()
 	paused := now.Sub(w.checked) > maxUnwatched
 	w.checked = now
@@ -185,21 +178,9 @@ func (w *watch) peek(f *File, left Left, passed passedFiles) (*Successor, error)
 		return nil, err
 	}
 	closed := f.state.Copied || f.state.Rewritten // No program writes to f any more.
-	inPlace := !missing && !closed && current.Same(f.opened)
-	wildcard := wildcardOf(f.fsys)
-	if wildcard.readsFamily() {
-		current, missing = vfs.Info{}, true // The file at the log's path is like any other.
-	} else if inPlace {
-		*w = watch{checked: now, listed: w.listed}
-		// A wildcard can also match a successor that leaves f in its place.
-		if wildcard == nil || now.Sub(w.listed) < time.Second {
-			return nil, nil
-		}
-		err := examine(f.fsys, f.path, func(*listing) error { return nil })
-		if err != nil || !wildcard.readsFamily() {
-			w.listed = time.Now()
-			return nil, err
-		}
+	if !missing && !closed && current.Same(f.opened) {
+		*w = watch{checked: now}
+		return nil, nil
 	}
 	again := w.other != nil && (missing || !w.other.Same(current)) // The file that replaced f has itself been rotated.
 	w.mayHaveMissed = w.mayHaveMissed || again || paused && w.other == nil
@@ -219,10 +200,10 @@ func (w *watch) peek(f *File, left Left, passed passedFiles) (*Successor, error)
 	}
 	if closed && !missing || w.next == nil && current.Size > 0 || now.Sub(w.listed) >= time.Second {
 		find := func(l *listing) (err error) {
-			if warning := l.writtenBehind(&f.state.Fingerprint, left, passed); warning != nil {
+			if warning := l.writtenBehind(&f.state.Fingerprint, left); warning != nil {
 				f.notices = append(f.notices, warning)
 			}
-			w.next, err = w.successor(f, info, l, passed)
+			w.next, err = w.successor(f, info, l)
 			return cmp.Or(l.moved(), err)
 		}
 		// Anything but a plain step to the next file may only mean that the earlier listing is out of date.
@@ -263,7 +244,7 @@ func (w *watch) quiet(old vfs.Info, now time.Time) bool {
 
 // successor returns the file in the directory listing l that follows f, or nil if there is none yet. info describes the
 // open descriptor of f, which shows what the listing cannot, such as whether f was deleted or moved away.
-func (w *watch) successor(f *File, info vfs.Info, l *listing, passed passedFiles) (*Successor, error) {
+func (w *watch) successor(f *File, info vfs.Info, l *listing) (*Successor, error) {
 	state := &f.state
 	r := l.route(readPoint{state.Fingerprint, func(s *Sibling) Fit {
 		if state.Rewritten || s != l.current && !s.Info.Same(info) && len(s.read(info.Size-state.Hole, 1)) > 0 {
@@ -273,13 +254,6 @@ func (w *watch) successor(f *File, info vfs.Info, l *listing, passed passedFiles
 	}})
 	if err := l.moved(); err != nil {
 		return nil, err
-	}
-	// A passed file can look newer than f once it has grown or was copied. Moving to it would repeat its lines.
-	for len(r.later) > 0 && passed.covers(r.later[0]) {
-		r.later = r.later[1:]
-	}
-	if state.Fingerprint.Empty && r.at != nil && passed.covers(r.at) {
-		r.at = nil
 	}
 	if r.at != nil && r.at != l.current {
 		if state.Fingerprint.Empty && !r.at.Info.Same(info) {
@@ -292,7 +266,7 @@ func (w *watch) successor(f *File, info vfs.Info, l *listing, passed passedFiles
 	if r.err != nil || next.Sibling == nil {
 		return nil, r.err
 	}
-	noCurrent := l.family || isDated(l.path)
+	noCurrent := isDated(l.path)
 	next.newest = next.Sibling == l.current || noCurrent && len(r.later) == 1
 	if noCurrent && len(r.later) > 2 {
 		next.backlog = l

@@ -15,7 +15,11 @@ import (
 // Order sorts the files of each family among paths from oldest to newest, in the places that they occupy. Timestamps
 // decide if each file's records ascend and the files do not overlap. Otherwise the rotation scheme decides, and then the
 // numbers in the names. Modification times count only for files without timestamps. Directories keep their places. Errors are left to the attempt to read a file.
-func Order(fsys vfs.FS, paths []string) {
+func Order(fsys vfs.FS, paths []string) { order(fsys, paths, false) }
+
+// order implements [Order]. recent says that the files were all written since a reader last looked at them. They are
+// then no copy, so their ages show their order if they lack timestamps.
+func order(fsys vfs.FS, paths []string, recent bool) {
 	families := map[string][]int{} // the indexes of the paths
 	for i, path := range paths {
 		dir, name := filepath.Split(path)
@@ -37,7 +41,13 @@ func Order(fsys vfs.FS, paths []string) {
 			}
 		}
 		slices.SortStableFunc(files, func(a, b *Sibling) int { return CompareNames(a.Path, b.Path) })
-		sortByScheme(dir, files)
+		// Otherwise ages that differ by less than a minute show nothing, because the files in a copy have such ages.
+		minAge := time.Minute
+		if recent && slices.ContainsFunc(files, (*Sibling).untimed) {
+			slices.SortStableFunc(files, byCompressionAndAge)
+			minAge = 1
+		}
+		sortByScheme(dir, files, minAge)
 		sortByTime(files)
 		for n, i := range slots {
 			paths[i] = files[n].Path
@@ -45,8 +55,27 @@ func Order(fsys vfs.FS, paths []string) {
 	}
 }
 
+// untimed reports whether s has records, but no timestamp near its start.
+func (s *Sibling) untimed() bool {
+	s.readStart()
+	return !s.blank && s.began.IsZero()
+}
+
+// byCompressionAndAge puts older files first. A compressed file counts as older than any other, because its time may be
+// that of its compression, which follows the start of the next file.
+func byCompressionAndAge(a, b *Sibling) int {
+	switch {
+	case a.Compressed == b.Compressed:
+		return cmp.Compare(a.modified(), b.modified())
+	case a.Compressed:
+		return -1
+	}
+	return 1
+}
+
 // sortByScheme sorts the files of each rotated log among files, which are all in dir, in the places that they occupy.
-func sortByScheme(dir string, files []*Sibling) {
+// minAge is the least difference of modification times that counts.
+func sortByScheme(dir string, files []*Sibling, minAge time.Duration) {
 	slot := map[string]int{}
 	for i, s := range files {
 		slot[s.name()] = i
@@ -61,7 +90,7 @@ func sortByScheme(dir string, files []*Sibling) {
 		if len(set) == 1 || len(rotated) == len(set) && slices.ContainsFunc(set, (*Sibling).isShard) {
 			continue
 		}
-		copy(set, sortRotated(log, rotated))
+		copy(set, sortRotated(log, rotated, minAge))
 		sortByTime(set)
 		slices.Sort(slots)
 		for n, i := range slots {
@@ -72,7 +101,7 @@ func sortByScheme(dir string, files []*Sibling) {
 
 // sortRotated corrects the order of the rotated files of a log, which are sorted as logrotate names them. Some programs
 // count upward instead, and a log may have changed between numbers and dates.
-func sortRotated(log string, files []*Sibling) []*Sibling {
+func sortRotated(log string, files []*Sibling, minAge time.Duration) []*Sibling {
 	for _, s := range files {
 		parsed, _ := parseName(log, s.name())
 		s.tag, s.series = parsed.tag, parsed.series
@@ -85,8 +114,7 @@ func sortRotated(log string, files []*Sibling) []*Sibling {
 		}
 		return files
 	}
-	// Ages that differ by less than a minute show nothing, because the files in a copy of a directory have such ages.
-	if files[0].Info.ModTime.Sub(files[len(files)-1].Info.ModTime) >= time.Minute {
+	if files[0].Info.ModTime.Sub(files[len(files)-1].Info.ModTime) >= minAge {
 		return inOrder(files)
 	}
 	return files
@@ -103,8 +131,7 @@ func (s *Sibling) isShard() bool {
 func sortByTime(files []*Sibling) {
 	var filled []*Sibling
 	for _, s := range files {
-		s.readStart()
-		if !s.blank && s.began.IsZero() {
+		if s.untimed() {
 			return
 		} else if !s.blank {
 			filled = append(filled, s)
@@ -198,6 +225,13 @@ func (s *Sibling) sampleTimes() []time.Time {
 // CompareNames is like strings.Compare, but compares runs of digits by their values.
 func CompareNames(a, b string) int {
 	const digits = "0123456789"
+	// Paths often share a long start, which can be skipped up to a number that they may only partly share.
+	shared := 0
+	for shared < min(len(a), len(b)) && a[shared] == b[shared] {
+		shared++
+	}
+	shared = len(strings.TrimRight(a[:shared], digits))
+	a, b = a[shared:], b[shared:]
 	for a != "" && b != "" {
 		i, j := len(a)-len(strings.TrimLeft(a, digits)), len(b)-len(strings.TrimLeft(b, digits))
 		x, y := strings.TrimLeft(a[:i], "0"), strings.TrimLeft(b[:j], "0")

@@ -86,20 +86,6 @@ func StartOf(fsys vfs.FS, name string) (Position, error) {
 	return Position{Fingerprint: (&listing{current: s}).fingerprint(s)}, nil
 }
 
-// StartIn returns the position at the start of one of the files that [FilesFrom] lists for the log at path.
-func StartIn(fsys vfs.FS, path, file string) (p Position, err error) {
-	err = examine(fsys, path, func(l *listing) error {
-		for _, s := range append(l.files, l.current) {
-			if s != nil && plainName(s.Path) == plainName(file) {
-				p.Fingerprint = l.fingerprint(s)
-				return cmp.Or(l.moved(), s.err)
-			}
-		}
-		return moved(file)
-	})
-	return p, err
-}
-
 // EndOf is like [StartOf] for the end of the file.
 func EndOf(fsys vfs.FS, name string) (Position, error) {
 	s, err := describeNamed(fsys, name)

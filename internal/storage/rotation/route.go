@@ -61,9 +61,6 @@ type route struct {
 //     may have been restored from a copy. It is read from its start, with a warning of repeats. If the
 //     log has no other rotated file, only an edit or a next file without further lines causes the warning.
 func (l *listing) route(p readPoint) (r route) {
-	if l.family {
-		return l.routeByContent(p)
-	}
 	if isDated(l.path) {
 		return l.routeByName(p)
 	}
@@ -288,7 +285,7 @@ func (l *listing) gapAfter(at *Sibling, later []*Sibling, ordered bool) error {
 		if slices.Contains(later, s) {
 			break
 		} else if l.nextIsMissing(s) {
-			return fmt.Errorf("%s: a rotated file seems to be missing after %s; its records were not read", l.path, s.name())
+			return l.missingAfter(s)
 		} else if s != at && !s.isEmpty() && !l.isBackup(s) {
 			return doubtf("%s: %s was not read, because the next file begins with its content; if it is not a backup, its records were missed", l.path, s.name())
 		}
@@ -310,10 +307,14 @@ func (l *listing) gapAfter(at *Sibling, later []*Sibling, ordered bool) error {
 	return nil
 }
 
+func (l *listing) missingAfter(s *Sibling) error {
+	return fmt.Errorf("%s: a rotated file seems to be missing after %s; its records were not read", l.path, s.name())
+}
+
 // unreadableBetween returns a warning if a date between those of two files has only a file that cannot be read, such as
 // a zip archive. A gap in numbers needs no such evidence. The parameter next may be the current file.
 func (l *listing) unreadableBetween(at, next *Sibling) error {
-	if at == nil || l.family || at.tag == "" || at.number() >= 0 {
+	if at == nil || at.tag == "" || at.number() >= 0 {
 		return nil
 	}
 	var names []string

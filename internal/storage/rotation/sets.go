@@ -28,20 +28,8 @@ func divide(names []string, apart func(name string) bool, loosely bool) map[stri
 	sets, rotated := map[string][]string{}, map[string][]Sibling{}
 	archives := map[string][]string{} // the compressed files, by the name of their uncompressed form
 	for _, name := range names {
-		plain, base, s := plainName(name), "", Sibling{}
-		for i := strings.LastIndexAny(plain, "._-"); i > 0; i = strings.LastIndexAny(plain[:i], "._-") {
-			for _, try := range []string{plain[:i] + filepath.Ext(plain), plain[:i]} {
-				found, ok := parseName(try, name)
-				if !ok || found.infix && found.number() >= 0 && !(loosely && exists(try)) {
-					continue
-				}
-				// Prefer a log name that exists as a file. Otherwise require a date, or a number after a name with an
-				// extension, so that 10.0.0.1 is not taken for a rotated file of 10.0.0.
-				if exists(try) || !exists(base) && (found.number() < 0 || plain[i] == '.' && hasExtension(try)) {
-					base, s = try, found
-				}
-			}
-		}
+		plain := plainName(name)
+		base, s := logOf(name, exists, loosely)
 		if dated := Dated(name); loosely && dated != "" && dated != name && (!exists(base) || Dated(base) == dated) {
 			base = dated
 			s, _ = parseName(dated, name)
@@ -68,6 +56,35 @@ func divide(names []string, apart func(name string) bool, loosely bool) map[stri
 		}
 	}
 	return sets
+}
+
+// logOf returns the name of the log of which name would be a rotated file, or "". s has what the name shows.
+func logOf(name string, exists func(name string) bool, loosely bool) (base string, s Sibling) {
+	plain := plainName(name)
+	for i := strings.LastIndexAny(plain, "._-"); i > 0; i = strings.LastIndexAny(plain[:i], "._-") {
+		for _, try := range []string{plain[:i] + filepath.Ext(plain), plain[:i]} {
+			found, ok := parseName(try, name)
+			if !ok || found.infix && found.number() >= 0 && !(loosely && exists(try)) {
+				continue
+			}
+			// Prefer a log name that exists as a file. Otherwise require a date, or a number after a name with an
+			// extension, so that 10.0.0.1 is not taken for a rotated file of 10.0.0.
+			if exists(try) || !exists(base) && (found.number() < 0 || plain[i] == '.' && hasExtension(try)) {
+				base, s = try, found
+			}
+		}
+	}
+	return base, s
+}
+
+// RotatedFrom returns the name that selects accepts, and of which name is a rotated file, or "". A number as high as that
+// in app.log.8080 is not a rotation's.
+func RotatedFrom(name string, selects func(name string) bool) string {
+	const maxNumber = 999
+	if base, s := logOf(name, selects, true); base != "" && selects(base) && s.number() <= maxNumber {
+		return base
+	}
+	return ""
 }
 
 // hasExtension reports whether a name ends in an extension that is not a number.

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"example.com/jlq/internal/base/vfs"
@@ -32,10 +31,11 @@ type Sibling struct {
 	peers     int  // the number of files with the same naming pattern
 	displaced bool // another file has taken its number or date, so only its time orders it
 
-	// readStart sets these for the files of a family.
-	began time.Time // the first timestamp; zero if there is none
-	blank bool      // the file has no record yet
-	seen  int64     // the modification time at which the reader first found a record in it, in Unix nanoseconds
+	salvage bool // a damaged compressed file is opened with its content before the damage
+
+	started bool      // readStart has set the next two fields
+	began   time.Time // the first timestamp; zero if there is none
+	blank   bool      // the file has no record yet
 
 	*content
 }
@@ -46,7 +46,6 @@ func (s *Sibling) modified() int64 { return s.Info.ModTime.UnixNano() }
 // listing describes the files of a log at one time.
 type listing struct {
 	path    string
-	family  bool                        // contents order the files, and none is the current one
 	current *Sibling                    // the file at path, or nil
 	files   []*Sibling                  // the rotated files, oldest first
 	renamed func(inode uint64) *Sibling // finds a file under any other name
@@ -72,9 +71,9 @@ func examine(fsys vfs.FS, path string, use func(*listing) error) error {
 			return s
 		}
 		l.traces = sync.OnceValue(func() []*Sibling {
-			traces, err := findTraces(fsys, path)
+			names, err := fsys.List(filepath.Dir(path))
 			l.failed = cmp.Or(l.failed, err)
-			return traces
+			return findTraces(path, names)
 		})
 		l.current, err = describe(fsys, path, false)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -95,7 +94,7 @@ func examine(fsys vfs.FS, path string, use func(*listing) error) error {
 		if !slices.EqualFunc(first, l.files, func(a, b *Sibling) bool { return a.Path == b.Path && a.Info.Same(b.Info) }) {
 			return moved(path)
 		}
-		wildcardOf(fsys).arrange(l, files)
+		l.files = inOrder(files)
 		if err := l.moved(); err != nil {
 			return err
 		}
@@ -133,40 +132,8 @@ func Siblings(fsys vfs.FS, path string) (set []Sibling, err error) {
 	return set, err
 }
 
-// FilesFrom returns the paths of the files of the log at path, in the order in which a [Walker] reads them. It omits
-// backups, and the files that are older than all of the named ones.
-func FilesFrom(fsys vfs.FS, path string, named []string) (paths []string, err error) {
-	wanted := map[string]bool{}
-	for _, name := range named {
-		wanted[plainName(filepath.Base(name))] = true
-	}
-	err = examine(fsys, path, func(l *listing) error {
-		paths = nil
-		files := l.files
-		if l.family {
-			files = prefer(files, func(s *Sibling) bool { return !s.blank })
-			files = files[max(0, slices.IndexFunc(files, func(s *Sibling) bool { return wanted[plainName(s.name())] })):]
-		} else if !isDated(path) {
-			files = l.distinct(files)
-		}
-		for _, s := range files {
-			if paths != nil || l.family || wanted[plainName(s.name())] {
-				paths = append(paths, s.Path)
-			}
-		}
-		if l.current != nil {
-			paths = append(paths, path)
-		}
-		return l.moved()
-	})
-	if err == nil && paths == nil {
-		err = &fs.PathError{Op: "stat", Path: path, Err: syscall.ENOENT}
-	}
-	return paths, err
-}
-
 // list returns the files that are named like rotated files of path. If that is a symbolic link, they
-// include those of its target. With a wildcard, they include its other matches in the family of path, without a tag.
+// include those of its target.
 func list(fsys vfs.FS, path string) (all []*Sibling, err error) {
 	paths := []string{path}
 	if info, err := fsys.Lstat(path); err == nil && info.Mode&fs.ModeSymlink != 0 {
@@ -174,13 +141,8 @@ func list(fsys vfs.FS, path string) (all []*Sibling, err error) {
 			paths = append(paths, vfs.LocalPath(target))
 		}
 	}
-	wildcard := wildcardOf(fsys)
 	for _, path := range paths {
 		dir := filepath.Dir(path)
-		var family string
-		if wildcard != nil {
-			family = Family(filepath.Base(path))
-		}
 		names, err := fsys.List(dir)
 		if errors.Is(err, fs.ErrPermission) || errors.Is(err, fs.ErrNotExist) {
 			continue // Skip an unreadable or removed directory. A caller reports an error only if it misses a file that it needs.
@@ -191,10 +153,7 @@ func list(fsys vfs.FS, path string) (all []*Sibling, err error) {
 			name = respell(name, filepath.Base(path))
 			s, ok := parseName(filepath.Base(path), name)
 			if !ok {
-				if wildcard == nil || name == filepath.Base(path) || !wildcard.matches(name) || Family(name) != family {
-					continue
-				}
-				s = Sibling{Compressed: s.Compressed}
+				continue
 			}
 			s.Path = filepath.Join(dir, name)
 			// A link is not followed, because it could lead to any file.
@@ -274,11 +233,10 @@ func findInode(fsys vfs.FS, path string, inode uint64) (*Sibling, error) {
 	return nil, nil
 }
 
-// findTraces returns the files that are named like a rotated file of path with a date, followed by one or two unknown
-// extensions, such as .zip or .tar.gz. Only their names are known.
-func findTraces(fsys vfs.FS, path string) (traces []*Sibling, err error) {
+// findTraces returns the files among names that are named like a rotated file of path with a date, followed by one or
+// two unknown extensions, such as .zip or .tar.gz. Only their names are known.
+func findTraces(path string, names []string) (traces []*Sibling) {
 	dir, base := filepath.Dir(path), filepath.Base(path)
-	names, err := fsys.List(dir)
 	for _, name := range names {
 		stem := respell(name, base)
 		for cuts := range 3 {
@@ -292,7 +250,7 @@ func findTraces(fsys vfs.FS, path string) (traces []*Sibling, err error) {
 			stem = strings.TrimSuffix(stem, filepath.Ext(stem))
 		}
 	}
-	return traces, err
+	return traces
 }
 
 // ErrMoved reports that files were renamed while they were being examined. The caller

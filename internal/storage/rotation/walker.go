@@ -41,7 +41,6 @@ type Walker struct {
 	offered int64 // the file size at which Next last returned Again
 	watch   watch
 	left    leftFile
-	passed  passedFiles
 }
 
 // Options configures a [Walker].
@@ -64,14 +63,6 @@ type Options struct {
 	// Whole keeps the whole file readable, including the bytes before the position at which reading resumes. For a
 	// compressed file, that takes temporary space.
 	Whole bool
-
-	// WholeSet says that the user asked for all files of the log, and not just the current one. Resume then sends a notice
-	// if a file such as worker.2.log has changed behind the reader, which shows that it is a log of its own.
-	WholeSet bool
-
-	// ReadLate says that the caller delivers the lines of [Walker.Late], so that they are not reported as missed. A
-	// Position does not cover them.
-	ReadLate bool
 
 	// Fit, if not nil, reports whether a file holds the reader's position. It serves a reader that saves a line number
 	// instead of Position.Byte, and Resume calls it to choose between files. Such a reader must itself compare the chosen
@@ -141,10 +132,7 @@ func resume(fsys vfs.FS, l *listing, p Position, opts Options) (*Walker, error) 
 	if err := cmp.Or(l.moved(), r.err); err != nil {
 		return nil, err
 	}
-	behind := l.writtenBehind(&p.Fingerprint, p.Left, nil)
-	if opts.WholeSet && r.at != nil && r.at == l.current {
-		behind = l.writtenBeside(p)
-	}
+	behind := l.writtenBehind(&p.Fingerprint, p.Left)
 	switch {
 	case s == nil && p.Name != "":
 		return nil, fmt.Errorf("%s: %s, which was last read, is gone, and no later file exists yet: %w", l.path, p.Name, syscall.ENOENT)
@@ -175,14 +163,6 @@ func resume(fsys vfs.FS, l *listing, p Position, opts Options) (*Walker, error) 
 	w := newWalker(file, opts)
 	w.start, w.left.Left = p.Byte, p.Left
 	w.skipped = r.at == nil
-	if opts.ReadLate {
-		w.passed = passedFiles{}
-	}
-	if opts.ReadLate && l.family {
-		for _, s := range l.behind(fingerprint) {
-			w.passed.add(s, s.Info.Size)
-		}
-	}
 	if p.Byte > 0 {
 		// w.Position reads the bytes before p.Byte. The File remembers them, and compares them later to detect a rewrite.
 		if _, err := w.Position(p.Byte); err != nil {

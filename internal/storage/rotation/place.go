@@ -1,0 +1,215 @@
+package rotation
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/position"
+)
+
+// placesFormat is the format number of stored places. The cursor of one log, which has no number, counts as format 1.
+const placesFormat = 2
+
+// Places is how far a reader has come in each of any set of logs. [Places.Update] recognizes the files by their contents,
+// so that neither their names nor their order decide whether a line is read. The zero value has no places yet. Places is
+// not safe for concurrent use.
+type Places struct {
+	All []*Place
+}
+
+// Place is how far a reader has come in one file, partition or topic.
+type Place struct {
+	Path string `json:"path"`
+	// Cursor is the cursor of a partition or topic. Of the other stored fields, only Gone applies to those.
+	Cursor string `json:"cursor,omitempty"`
+
+	// Position identifies the file, and has the first unread byte. Its Name is set if the file is a rotated one, and is
+	// the name of the log.
+	Position
+	// Offset is that of the next record. If Byte is 0, reading has yet to pass the earlier records. If only Offset is 0,
+	// the records before Byte have not been counted.
+	Offset uint64 `json:"offset,omitempty"`
+	// Last is the check of the record before Offset. It is set only in a file that must be decoded from its start.
+	Last string `json:"last,omitempty"`
+	// Size is the stored size. While it, the inode and the modification time stay the same, the file is not opened.
+	Size int64 `json:"size,omitempty"`
+
+	Unread  bool `json:"unread,omitempty"`  // the file may have records after the position
+	Skipped bool `json:"skipped,omitempty"` // the file counts as read, although its length is unknown
+	Copy    bool `json:"copy,omitempty"`    // another file has all its lines
+	// Finished says that a later file of the family has begun, and this one has not grown since. Its deletion is then
+	// no sign of a loss.
+	Finished bool  `json:"finished,omitempty"`
+	Gone     int64 `json:"gone,omitempty"` // the Unix time since which the log has not been among the selected ones
+
+	// Failed is why the log cannot be read. The reader sets it, and Update clears it once a file has changed.
+	Failed error `json:"-"`
+
+	listed *Sibling // the file in the last listing, or nil
+	isNew  bool     // the last listing has added the place
+	open   *File    // nil unless Open was called
+}
+
+// ParsePlaces reverses [Places.String]. It accepts a comma after the last place, so that a person can delete any line.
+func ParsePlaces(text []byte) (*Places, error) {
+	var stored struct {
+		Format int
+		Files  []*Place
+	}
+	err := human.Unmarshal(bytes.Replace(text, []byte(",\n]"), []byte("\n]"), 1), &stored)
+	switch {
+	case stored.Format > placesFormat:
+		return nil, fmt.Errorf("the cursor has format %d, which needs a later release of jlq", stored.Format)
+	case err == nil && (stored.Format != placesFormat || stored.Files == nil):
+		err = errors.New("it lists no files")
+	case err == nil && slices.ContainsFunc(stored.Files, func(p *Place) bool { return p == nil || p.Byte < 0 || p.HeadBytes < 0 }):
+		err = errors.New("an entry is invalid")
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%.40q is not a cursor: %w", text, err)
+	}
+	return &Places{All: stored.Files}, nil
+}
+
+// String returns a JSON object that has a line for each place.
+func (ps *Places) String() string {
+	text := fmt.Appendf(nil, `{"format":%d,"files":[`, placesFormat)
+	for _, p := range ps.All {
+		var stored any = p
+		if p.IsLog() {
+			stored = struct {
+				Path   string `json:"path"`
+				Cursor string `json:"cursor,omitempty"`
+				Gone   int64  `json:"gone,omitempty"`
+			}{p.Path, p.Cursor, p.Gone}
+		}
+		line, _ := json.Marshal(stored) // Numbers and strings cannot fail.
+		text = append(append(append(text, '\n'), line...), ',')
+	}
+	return string(append(bytes.TrimSuffix(text, []byte(",")), "\n]}"...))
+}
+
+// IsLog reports whether p is the place of a partition or topic, as opposed to a file.
+func (p *Place) IsLog() bool { return p.Head == "" && !p.Skipped }
+
+// Listed reports whether the last [Places.Update] has found the log.
+func (p *Place) Listed() bool { return p.listed != nil }
+
+// Compressed reports whether the name of the file says that it is compressed.
+func (p *Place) Compressed() bool { return plainName(p.Path) != p.Path }
+
+// LogName returns the name that the file had while it was written.
+func (p *Place) LogName() string { return cmp.Or(p.Name, plainName(filepath.Base(p.Path))) }
+
+// describes reports whether a file has the inode, size and modification time that p has recorded.
+func (p *Place) describes(info vfs.Info) bool {
+	return p.Inode == info.Ino && p.Size == info.Size && p.Modified == info.ModTime.UnixNano()
+}
+
+// identify makes p the place of the file s, without changing its position.
+func (p *Place) identify(s *Sibling) {
+	p.Path, p.listed, p.Gone, p.Failed = s.Path, s, 0, nil
+	p.Inode, p.Size, p.Modified = s.Info.Ino, s.Info.Size, s.modified()
+	if head := wholeLines(s.head()); len(head) > 0 {
+		p.setHead(head)
+	} else if len(s.head()) > 0 {
+		p.setHead(s.head())
+	}
+}
+
+// Skip makes the file count as read, as far as it went when it was listed. It does not decompress the file.
+func (p *Place) Skip() {
+	s := p.listed
+	p.Byte, p.Check, p.Offset, p.Last, p.Unread = 0, "", 0, "", false
+	p.Skipped = s.Compressed || s.err != nil
+	if !p.Skipped {
+		p.Byte = s.Info.Size - s.hole
+		n := min(p.Byte, checkBytes)
+		if before := s.read(p.Byte-n, n); int64(len(before)) == n {
+			p.Check = position.Check(before)
+		}
+	}
+}
+
+// Open opens the file, unless it is open. It stays open until [Place.Close], or until [Places.Update] finds that the
+// place has moved to a copy. The error matches [ErrMoved] if the file has changed its name or lost lines since it was
+// listed. The file is not followed to a copy; State.Rewritten says that it was truncated.
+func (p *Place) Open(fsys vfs.FS) (*File, error) {
+	if p.open != nil {
+		return p.open, nil
+	}
+	s := *p.listed
+	s.attach(fsys)
+	s.salvage = true
+	if s.head(); ignoreEnd(s.err) != nil {
+		return nil, s.err
+	}
+	file, err := openFile(fsys, p.Path, &s, p.Fingerprint, 0)
+	if err != nil {
+		return nil, err
+	}
+	file.alone = true
+	// The File remembers the bytes before the position, and compares them later to detect a rewrite.
+	at, err := newWalker(file, Options{}).Position(p.Byte)
+	if err == nil && p.Check != "" && at.Check != p.Check {
+		err = moved(p.Path)
+		p.Modified = 0 // The next listing must examine the file, even if an edit has kept its size and time.
+	}
+	if err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	p.open = file
+	return file, nil
+}
+
+// File returns the result of [Place.Open] while that is open, and otherwise nil.
+func (p *Place) File() *File { return p.open }
+
+// Close closes the file, if it is open.
+func (p *Place) Close() {
+	if p.open != nil {
+		_ = p.open.Close() // The file was only read.
+		p.open = nil
+	}
+}
+
+// Advance records that the open file was read up to the byte at.
+func (p *Place) Advance(at int64) error {
+	f := p.open
+	f.mu.Lock()
+	// The bytes that were read last are still known after a truncation, when they are needed to find the copy.
+	check, known := position.Check(f.tail), f.tailEnd == at && int64(len(f.tail)) == min(at, checkBytes)
+	f.mu.Unlock()
+	if !known {
+		now, err := newWalker(f, Options{}).Position(at)
+		if err != nil {
+			return err
+		}
+		check = now.Check
+	}
+	if check == overwritten || at == 0 {
+		check = ""
+	}
+	name := p.Name
+	p.Fingerprint, p.Byte, p.Check = f.State().Fingerprint, at, check
+	p.Name = name
+	return nil
+}
+
+// Began returns a time before which the unread records are not expected, or zero if none is known.
+func (p *Place) Began(fsys vfs.FS) time.Time {
+	if p.IsLog() || p.listed == nil {
+		return time.Time{}
+	}
+	s := *p.listed
+	s.attach(fsys)
+	return s.firstTime()
+}

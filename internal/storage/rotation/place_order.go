@@ -1,0 +1,102 @@
+package rotation
+
+import (
+	"cmp"
+	"maps"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/base/vfs"
+)
+
+// Ordered returns the places that may have new records, in the order that [Order] gives their files. u is that of the last
+// [Places.Update].
+func (ps *Places) Ordered(u Update) []*Place {
+	unread := slices.DeleteFunc(slices.Clone(ps.All), func(p *Place) bool { return !p.Unread || p.listed == nil || p.Failed != nil })
+	return sorted(u.FS, unread, !u.First || u.Earlier != nil)
+}
+
+// Unread is like [Places.Ordered], but also warns if a file is missing before a new one. Call it once after each Update.
+func (ps *Places) Unread(u Update) []*Place {
+	unread := ps.Ordered(u)
+	grown := map[string]map[string]*Place{} // the listed places by name, in each directory that has a new file
+	for _, p := range unread {
+		if dir, _ := filepath.Split(p.Path); p.isNew && !p.IsLog() {
+			grown[dir] = map[string]*Place{}
+		}
+	}
+	for _, p := range ps.All {
+		if dir, name := filepath.Split(p.Path); p.listed != nil && grown[dir] != nil {
+			grown[dir][name] = p
+		}
+	}
+	for _, dir := range slices.Sorted(maps.Keys(grown)) {
+		reportGaps(u, dir, grown[dir])
+	}
+	return unread
+}
+
+// sorted returns places in the order of their files. recent is the parameter of order.
+func sorted(fsys vfs.FS, places []*Place, recent bool) (result []*Place) {
+	var paths []string
+	byPath := map[string]*Place{}
+	for _, p := range places {
+		paths, byPath[p.Path] = append(paths, p.Path), p
+	}
+	// Only the current file shows that app.1.log and app.2.log are rotated files, so it takes part even if it is empty.
+	for _, p := range places {
+		dir, _ := filepath.Split(p.Path)
+		if _, ok := byPath[dir+p.Name]; p.Name != "" && !ok {
+			paths, byPath[dir+p.Name] = append(paths, dir+p.Name), nil
+		}
+	}
+	order(fsys, paths, recent)
+	for _, path := range paths {
+		if byPath[path] != nil {
+			result = append(result, byPath[path])
+		}
+	}
+	return result
+}
+
+// reportGaps warns if the names in dir show that a file is missing or unreadable between a new file and the one before
+// it. places has the listed files in dir by name.
+func reportGaps(u Update, dir string, places map[string]*Place) {
+	all, _ := u.FS.List(cmp.Or(dir, ".")) // Without the names, only the warning is lost.
+	unlisted := slices.DeleteFunc(all, func(name string) bool { return places[name] != nil })
+	for log, names := range Sequences(slices.Sorted(maps.Keys(places))) {
+		if len(names) == 1 {
+			continue
+		}
+		l := &listing{path: dir + log}
+		l.traces = sync.OnceValue(func() []*Sibling { return findTraces(l.path, unlisted) })
+		var set []*Sibling
+		for _, name := range names {
+			s, _ := parseName(log, name)
+			s.Path, s.Info = dir+name, places[name].listed.Info
+			if name == log {
+				l.current = &s
+			} else {
+				l.files = append(l.files, &s)
+			}
+			set = append(set, &s)
+		}
+		// If the numbers count upward, a file in a gap may still arrive.
+		countsDown := len(l.files) > 0 && l.files[0].modified() <= l.files[len(l.files)-1].modified()
+		for i, next := range set[1:] {
+			from, to := places[set[i].name()], places[next.name()]
+			if !to.isNew || !to.Unread || from.isNew && !from.Unread {
+				continue
+			}
+			gap := l.unreadableBetween(set[i], next)
+			if countsDown && from.Name != "" && l.nextIsMissing(set[i]) {
+				gap = l.missingAfter(set[i])
+			}
+			if gap != nil {
+				u.Notify(notice.New(notice.RecordsMissed, l.path, gap))
+			}
+		}
+	}
+}

@@ -1,0 +1,294 @@
+package query
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"math"
+	"time"
+
+	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/position"
+	"example.com/jlq/internal/storage/rotation"
+	"example.com/jlq/reader"
+	"example.com/jlq/topic"
+)
+
+// placeReader reads one log of a set from its place. It is a coroutine of the query, so that a merge can interleave
+// several, and a follower need not decode a file again for each new line.
+type placeReader struct {
+	fileProgress // is unused for a partition or topic
+	set          *setProgress
+	place        *rotation.Place
+
+	pull   func() (arrival, bool) // nil unless the coroutine is running
+	stop   func()
+	err    error // why the coroutine has ended; nil if it has reached the end of the log
+	passed bool  // the query has moved past a record since the coroutine last yielded
+	size   int64 // the size of the file when it was last read to its end
+
+	held bool    // a follower keeps the file open, and the coroutine running, at the end of the file
+	log  *Source // the partition or topic, while it is open
+}
+
+// readerOf returns the reader of a place.
+func (p *setProgress) readerOf(place *rotation.Place) *placeReader {
+	p.tracker.mu.Lock()
+	defer p.tracker.mu.Unlock()
+	if p.readers[place] == nil {
+		p.readers[place] = &placeReader{set: p, place: place}
+	}
+	return p.readers[place]
+}
+
+// next returns the next records of a place, or io.EOF at its end. It also returns io.EOF if the log fails, and sets
+// Place.Failed.
+func (p *setProgress) next(place *rotation.Place) (arrival, error) {
+	f := p.readerOf(place)
+	if f.pull == nil {
+		read := f.readPlain
+		if place.IsLog() {
+			read = f.readLog
+		}
+		f.pull, f.stop = iter.Pull(func(yield func(arrival) bool) { f.err = read(yield) })
+	}
+	next, running := f.pull()
+	if running && (next.block == nil || !next.block.caughtUp) {
+		return next, nil
+	}
+	if err := context.Cause(p.run.ctx); err != nil {
+		return next, err
+	}
+	p.tracker.mu.Lock()
+	defer p.tracker.mu.Unlock()
+	p.tracker.moved = true
+	if running {
+		place.Unread = false
+		return next, io.EOF
+	}
+	err := cmp.Or(f.err, f.settle())
+	// A file that has moved is read from the next listing on.
+	place.Unread = err != nil || f.file != nil && f.file.State().Rewritten
+	if !errors.Is(err, rotation.ErrMoved) {
+		place.Failed = err
+	}
+	f.pull, f.file = nil, nil
+	if !f.held {
+		p.release(f)
+	}
+	return next, io.EOF
+}
+
+// release closes the log of a reader, whose progress must have been settled. The caller holds the tracker's mutex.
+func (p *setProgress) release(f *placeReader) {
+	f.end()
+	f.place.Close()
+	delete(p.readers, f.place)
+}
+
+// end stops the coroutine, and closes a partition or topic.
+func (f *placeReader) end() {
+	if f.pull != nil {
+		f.stop()
+	}
+	if f.log != nil {
+		_ = f.log.Close() // The log was only read.
+	}
+	f.pull, f.file, f.log = nil, nil, nil
+}
+
+// readLog yields the new records of a partition or topic.
+func (f *placeReader) readLog(yield func(arrival) bool) (err error) {
+	r, place := f.set.run, f.place
+	if f.log == nil {
+		f.log, err = Open(place.Path, r.source.opts)
+		if err != nil {
+			return err
+		}
+	}
+	q, member := r.memberQuery(), f.set.inputOf(place, f.log).member
+	q.Cursor, q.frontEnd.omitErased = &Cursor{place.Cursor}, r.omitsErased()
+	saved := time.Now()
+	stats, err := f.log.Run(r.ctx, &q, func(rec *Record) error {
+		f.passed = false
+		more := yield(arrival{Record: topic.Record{Record: reader.Record{Offset: rec.ID.Offset, Position: rec.Position, Data: rec.Data}, ID: rec.ID}, member: member})
+		switch {
+		case !more && f.passed:
+			return errDone
+		case !more:
+			return errCaughtUp // Unlike errDone, this keeps the cursor before the record.
+		case time.Since(saved) < checkpointPeriod/2:
+			return nil
+		}
+		at, err := rec.Cursor()
+		f.set.tracker.mu.Lock()
+		defer f.set.tracker.mu.Unlock()
+		place.Cursor, saved = cmp.Or(at.text, place.Cursor), time.Now()
+		return err
+	})
+	f.set.tracker.mu.Lock()
+	defer f.set.tracker.mu.Unlock()
+	place.Cursor = stats.Cursor.text
+	if err == ErrSkipped {
+		return nil // The query has counted the events.
+	}
+	return err
+}
+
+// readPlain yields the new lines of a file.
+func (f *placeReader) readPlain(yield func(arrival) bool) error {
+	r, place := f.set.run, f.place
+	if omit := r.frontEnd.omitFile; omit != nil && omit(place.Path) {
+		return nil
+	}
+	in := f.set.inputOf(place, nil)
+	if len(f.set.readers) > maxReadAhead {
+		in.readBytes = 8 << 10
+	}
+	if err := f.begin(in, yield); err != nil {
+		return err
+	}
+	err := f.readFile(func(c chunk) bool {
+		r.envelopes[f.in.member].block(c.Lines, c.First == 0)
+		last := c.last()
+		if !yield(f.arrivalOf(c)) {
+			return false
+		}
+		// The query does not pass the records that are too early or blank.
+		f.tracker.mu.Lock()
+		defer f.tracker.mu.Unlock()
+		f.moveTo(f.after(last))
+		return true
+	})
+	if err == nil || errors.Is(err, errCaughtUp) {
+		err = cmp.Or(f.endSkip(), f.file.Damage())
+	}
+	if r.OnBad == Skip && errors.Is(err, ErrMalformed) {
+		in.warn(notice.InputIncomplete, skippedRest(notice.WithPath(place.Path, err)))
+		return nil
+	}
+	if err != nil && err != errDone {
+		err = notice.WithPath(place.Path, err)
+	}
+	return err
+}
+
+// begin opens the file, and prepares to read it from the place.
+func (f *placeReader) begin(in *input, yield func(arrival) bool) error {
+	r, place := f.set.run, f.place
+	file, err := place.Open(f.set.update.FS)
+	if err != nil {
+		return err
+	}
+	info, err := file.Stat()
+	if err != nil {
+		return err
+	}
+	f.set.tracker.mu.Lock()
+	defer f.set.tracker.mu.Unlock()
+	f.fileProgress = fileProgress{growingFile: growingFile{run: r, path: place.Path, file: file, limit: info.Size}, tracker: f.set.tracker, in: in}
+	f.atEnd = func() (rotation.Step, error) { return f.endOfFile(yield) }
+	switch {
+	case place.Byte > 0 && place.Offset == 0:
+		f.skip.Offset, f.limit = math.MaxUint64, place.Byte
+	case place.Byte == 0 || place.Last != "":
+		f.skip = position.Position{Offset: place.Offset, Check: place.Last}
+	default:
+		f.at = lineEnd{byte: place.Byte, offset: place.Offset}
+		// The last line may have been read before its newline was written.
+		var around [3]byte
+		n, _ := file.ReadAt(around[:], place.Byte-1) // The read of the records meets any error again.
+		if ending, _, found := bytes.Cut(around[1:max(n, 1)], newline); around[0] != '\n' && found && len(bytes.TrimSpace(ending)) == 0 {
+			f.at.byte += int64(len(ending)) + 1
+		}
+	}
+	return nil
+}
+
+// endOfFile ends the reading of a file. If a follower holds the file, it instead waits for the next turn.
+func (f *placeReader) endOfFile(yield func(arrival) bool) (rotation.Step, error) {
+	info, err := f.file.Stat()
+	if err != nil {
+		return rotation.End, err
+	}
+	counting := f.skip.Offset == math.MaxUint64
+	switch f.size = min(f.limit, info.Size); {
+	case f.file.State().Rewritten:
+		f.skip.Check = "" // The records that were to be skipped may be in a copy.
+		return rotation.End, rotation.ErrMoved
+	case f.endsWithRecord(info.ModTime) && (!counting || info.Size == f.limit):
+		return rotation.End, io.EOF
+	case !counting && !f.held:
+		return rotation.End, errCaughtUp
+	}
+	if err := f.endSkip(); err != nil {
+		return rotation.End, err
+	}
+	if !counting {
+		if !yield(arrival{block: &chunk{caughtUp: true}}) {
+			return rotation.End, errDone
+		}
+		// The file may have been renamed meanwhile.
+		f.in, f.path = f.set.inputOf(f.place, nil), f.place.Path
+		info, err = f.file.Stat()
+	}
+	f.limit = info.Size // Stop at this size, or a fast writer could keep the other logs waiting.
+	return rotation.Again, err
+}
+
+// endsWithRecord reports whether the bytes after the last newline of the file count as a record. They do if they are a
+// whole object or array, because many exports end that way. Other text counts once its program has left the file.
+func (f *placeReader) endsWithRecord(modified time.Time) bool {
+	if f.place.Compressed() || f.compressed {
+		return f.file.Damage() == nil
+	}
+	n := min(f.read, 64<<10)
+	if !f.decoded {
+		n = min(f.read-f.at.byte, jsonl.DefaultMaxBytes)
+	}
+	if n <= 0 {
+		return false
+	}
+	rest := make([]byte, n)
+	if _, err := f.file.ReadAt(rest, f.read-n); err != nil {
+		return false // The line waits for the next turn.
+	}
+	rest = bytes.TrimSpace(rest[bytes.LastIndexByte(rest, '\n')+1:])
+	left := (f.place.Name != "" || f.place.Gone != 0) && (!f.run.Follow || time.Since(modified) > quietFor)
+	switch {
+	case len(rest) == 0 || jsonl.Complete(rest):
+		return len(rest) > 0
+	case !left || f.decoded || f.skip.Offset > 0:
+		return false
+	case rest[0] == '{':
+		// A program can still complete its line in a rotated file, and half an object is of no use.
+		f.in.warn(notice.LineUnfinished, fmt.Errorf("%s: %w", f.in.path, jsonl.ErrUnterminated))
+		return false
+	}
+	f.in.warn(notice.RecordsMissed, fmt.Errorf("%s: the last line has no newline; if a rotation split it, its parts are read as two records", f.path))
+	return true
+}
+
+// settle stores the progress in a file in its place. The caller holds the tracker's mutex.
+func (f *placeReader) settle() error {
+	if f.file == nil || f.file != f.place.File() || f.skip.Offset > 0 || f.at.offset == 0 {
+		return nil
+	}
+	at := min(f.at.byte, f.limit) // A last line without a newline ends one byte earlier.
+	if at == f.place.Byte && f.at.offset == f.place.Offset {
+		return nil
+	}
+	if err := f.place.Advance(at); err != nil {
+		return err
+	}
+	f.place.Offset, f.place.Last = f.at.offset, ""
+	if f.decoded {
+		f.place.Last = position.Check(f.at.record)
+	}
+	return nil
+}
