@@ -3,27 +3,12 @@ package group
 import (
 	"context"
 	"errors"
-	"fmt"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
-	"time"
 
-	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 )
-
-// PanicError reports that a handler panicked.
-type PanicError struct {
-	Record string // ID of the record, such as orders-0@42
-	Value  any    // the value passed to panic
-	Stack  []byte
-}
-
-// Error implements error. The message includes the stack trace.
-func (e *PanicError) Error() string {
-	return fmt.Sprintf("group: the handler of record %s panicked: %v\n%s", e.Record, e.Value, e.Stack)
-}
 
 // Handle calls fn for each message, on up to Options.Workers goroutines. It runs
 // until ctx is done or the member fails, and returns the cause. A message is
@@ -78,138 +63,148 @@ func (m *Member) handle(ctx context.Context, fn func(context.Context, *Message) 
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	defer private.Of(m).RunJobs(ctx)()
-	var panicked atomic.Pointer[PanicError]
-	var overdue *time.Timer // logs the first panic if a long call keeps it from being returned
-	defer func() {          // runs after the workers have ended
-		first := panicked.Load()
-		if first == nil {
-			return
-		}
-		err = first
-		overdue.Stop()
-		// Many programs exit at this error. Without a commit, the next holder would have to search for the record.
-		if m.g.opts.CommitEvery > 0 && m.ctx.Err() == nil {
-			if err := m.CommitSync(); err != nil {
-				m.g.opts.OnError(err)
-			}
-		}
-	}()
-	how.serial = !m.g.opts.Parallel
-	var reporting sync.Mutex
-	report := func(err error) {
-		reporting.Lock()
-		defer reporting.Unlock()
-		m.g.opts.OnError(err)
+
+	opts := &m.g.opts
+	h := &handler{m: m, fn: fn, ctx: ctx, toEnd: how.toEnd, first: firstPanic{m: m, stop: stop}, reporter: reporter{opts: opts}}
+	defer func() { err = h.first.result(err) }()
+	call := h.call
+	if opts.RetryFor > 0 && opts.Workers > 1 {
+		h.first.late = true
+		call = (&lateStop{first: &h.first, call: call}).run
 	}
-	// With RetryFor, delivery goes on after a panic until the calls that began before it have ended. One long job would
-	// otherwise leave the other workers idle at each panic.
-	stopsLate := m.g.opts.RetryFor > 0 && m.g.opts.Workers > 1
-	var earlyCalls atomic.Int32
-	onPanic := func(msg *Message, value any) {
-		p := &PanicError{Record: msg.String(), Value: value, Stack: debug.Stack()}
-		count := msg.countPanic()
-		if m.g.opts.RetryFor > 0 && count.earlier+count.seen > max(m.g.opts.MaxAttempts, 1) {
-			// Many programs exit at a PanicError, and this record would end each restart for all of RetryFor.
-			msg.failByPanic(value, count, how.toEnd)
-			report(&PartitionError{Partition: msg.Partition(), Err: p})
-			return
-		}
-		if panicked.CompareAndSwap(nil, p) {
-			overdue = time.AfterFunc(shortDrain, func() {
-				notice.OrDefault(m.g.opts.Logger).Warn("Handle returns a panic when its running calls have ended", "error", panicked.Load())
-			})
-		}
-		if !stopsLate {
-			stop(panicked.Load())
-		}
-		msg.failByPanic(value, count, how.toEnd)
-	}
+
 	base, cancelCalls := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer cancelCalls(nil)
 	defer context.AfterFunc(m.jobs, func() { cancelCalls(errMemberClosed) })()
-	call := func(c *handlerContext, msg *Message) {
-		if ctx.Err() != nil || m.ctx.Err() != nil || msg.ctx.Err() != nil {
-			msg.Release()
-			return
-		}
-		defer func() {
-			if v := recover(); v != nil {
-				onPanic(msg, v)
-			}
-		}()
-		msg.job = c.of(base, msg)
-		if err := fn(msg.job, msg); err != nil {
-			msg.Nack(err)
-		} else {
-			msg.Ack()
-		}
-	}
+	workers := startWorkers(base, opts.Workers, call)
+	defer workers.wait()
 
-	var work chan *Message // nil if this goroutine calls fn itself
-	// free has a token for each idle worker, apart from the one for which a message is being fetched. A message that
-	// waited for a worker would keep its partition from being handed over.
-	free := make(chan struct{}, m.g.opts.Workers)
-	if m.g.opts.Workers > 1 {
-		for range m.g.opts.Workers - 1 {
-			free <- struct{}{}
-		}
-		var workers sync.WaitGroup
-		defer workers.Wait()
-		work = make(chan *Message, m.g.opts.Workers)
-		defer close(work)
-		for range m.g.opts.Workers {
-			workers.Go(func() {
-				var c handlerContext
-				defer c.end()
-				for msg := range work {
-					early := stopsLate && panicked.Load() == nil
-					if early {
-						earlyCalls.Add(1)
-					}
-					call(&c, msg)
-					if early && earlyCalls.Add(-1) == 0 && panicked.Load() != nil {
-						stop(panicked.Load())
-					}
-					free <- struct{}{}
-				}
-			})
-		}
-	}
-	var c handlerContext
-	defer c.end()
+	how.serial = !opts.Parallel
 	for msg, err := range m.messages(ctx, how) {
 		switch _, onePartition := errors.AsType[*PartitionError](err); {
 		case onePartition:
-			report(err)
+			h.reporter.report(err)
 		case err != nil:
 			stop(err)
 			return err
-		case work == nil:
-			call(&c, msg)
 		default:
-			msg.Keep()
-			work <- msg
-			<-free
+			workers.run(msg)
 		}
 	}
 	return nil
+}
+
+// handler calls the function that was passed to Handle, and answers each message according to the outcome.
+type handler struct {
+	m        *Member
+	fn       func(context.Context, *Message) error
+	ctx      context.Context // done once no further call may start
+	toEnd    bool            // set for HandleToEnd
+	first    firstPanic
+	reporter reporter
+}
+
+func (h *handler) call(c *handlerContext, msg *Message) {
+	if h.ctx.Err() != nil || h.m.ctx.Err() != nil || msg.ctx.Err() != nil {
+		msg.Release()
+		return
+	}
+	defer func() {
+		if value := recover(); value != nil {
+			h.onPanic(msg, value)
+		}
+	}()
+	msg.job = c.of(msg)
+	if err := h.fn(msg.job, msg); err != nil {
+		msg.Nack(err)
+	} else {
+		msg.Ack()
+	}
+}
+
+func (h *handler) onPanic(msg *Message, value any) {
+	p := &PanicError{Record: msg.String(), Value: value, Stack: debug.Stack()}
+	count := msg.countPanic()
+	if h.reporter.takesPanic(count) {
+		msg.failByPanic(value, count, h.toEnd)
+		h.reporter.report(&PartitionError{Partition: msg.Partition(), Err: p})
+		return
+	}
+	h.first.note(p)
+	msg.failByPanic(value, count, h.toEnd)
+}
+
+// workerPool passes messages to a function, on a fixed number of workers. A single worker is the caller's own goroutine.
+type workerPool struct {
+	call func(*handlerContext, *Message)
+	own  handlerContext // the context of the calls on the caller's goroutine
+	work chan *Message  // nil with a single worker
+	// free has a token for each idle worker, apart from the one for which a message is being fetched. A message that
+	// waited for a worker would keep its partition from being handed over.
+	free    chan struct{}
+	running sync.WaitGroup
+}
+
+// startWorkers returns a pool of n workers, whose contexts derive from base. The caller must call its method wait.
+func startWorkers(base context.Context, n int, call func(*handlerContext, *Message)) *workerPool {
+	p := &workerPool{call: call, own: handlerContext{base: base}}
+	if n <= 1 {
+		return p
+	}
+	p.work = make(chan *Message, n)
+	p.free = make(chan struct{}, n)
+	for range n - 1 {
+		p.free <- struct{}{}
+	}
+	for range n {
+		p.running.Go(func() {
+			c := handlerContext{base: base}
+			defer c.end()
+			for msg := range p.work {
+				call(&c, msg)
+				p.free <- struct{}{}
+			}
+		})
+	}
+	return p
+}
+
+// run gives msg to a worker, and returns when a worker is free for the next message.
+func (p *workerPool) run(msg *Message) {
+	if p.work == nil {
+		p.call(&p.own, msg)
+		return
+	}
+	msg.Keep()
+	p.work <- msg
+	<-p.free
+}
+
+// wait ends the workers, and returns when their calls have.
+func (p *workerPool) wait() {
+	p.own.end()
+	if p.work != nil {
+		close(p.work)
+		p.running.Wait()
+	}
 }
 
 // handlerContext caches the context that is passed to a handler. It has the values of the caller's
 // context, and is canceled when the member loses the partition or Close cancels the jobs. Consecutive
 // messages of a partition share it.
 type handlerContext struct {
+	base   context.Context // has the caller's values, and ends when Close cancels the jobs
 	claim  context.Context // the messages' own context, which ends when the member loses the partition
 	ctx    *watchedContext
 	cancel context.CancelCauseFunc
 	detach func() bool // stops watching claim
 }
 
-func (c *handlerContext) of(base context.Context, msg *Message) *watchedContext {
+func (c *handlerContext) of(msg *Message) *watchedContext {
 	claim := msg.Context()
 	if c.claim != claim {
 		c.end()
-		ctx, cancel := context.WithCancelCause(base)
+		ctx, cancel := context.WithCancelCause(c.base)
 		c.claim, c.ctx, c.cancel = claim, &watchedContext{Context: ctx}, cancel
 		c.detach = context.AfterFunc(claim, func() { cancel(context.Cause(claim)) })
 	}
@@ -244,38 +239,4 @@ func (c *watchedContext) Err() error {
 		c.watched.Store(true)
 	}
 	return err
-}
-
-// countPanic adds a panic to the count of the record of m, and returns that count.
-func (m *Message) countPanic() panicCount {
-	s := m.stream
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	count := s.retry.panics[m.Offset]
-	count.seen++
-	s.retry.panics[m.Offset] = count
-	return count
-}
-
-// failByPanic counts an attempt of m, whose handler has panicked with value. count includes that panic, and toEnd is set
-// for HandleToEnd. Unless the panic is retried for Options.RetryFor, no later record overtakes m.
-func (m *Message) failByPanic(value any, count panicCount, toEnd bool) {
-	s, reason := m.stream, fmt.Errorf("the handler panicked: %v", value)
-	switch limit := s.opts.MaxAttempts; {
-	case m.releaseIfCanceled(reason):
-	case m.Last() || s.opts.RetryFor > 0 && !toEnd:
-		m.Nack(reason)
-	case limit > 0 && count.seen >= limit: // count.earlier may stand for the errors of an outage, which must not end the retries
-		m.Dead(reason)
-	default:
-		s.mu.Lock()
-		counts := m.resolve() && m.session == s.session
-		if counts {
-			s.nack(m, noDelay())
-		}
-		s.mu.Unlock()
-		if counts {
-			s.logRetry(m.Offset, m.Attempts, reason)
-		}
-	}
 }
