@@ -16,7 +16,7 @@ import (
 	"example.com/jlq/internal/base/vfs/vfstest"
 )
 
-const leftWarning = "Close has left a job running"
+const cancelWarning = "Close cancels a job"
 
 // startHandle runs Handle until its calls are blocked. The channel receives its result.
 func startHandle(ctx context.Context, m *Member, fn func(context.Context, *Message) error) <-chan error {
@@ -58,36 +58,42 @@ func TestCloseEndsEachKindOfJob(t *testing.T) {
 	}
 	after := func(d time.Duration, err error) job {
 		return func(ctx context.Context, _ *Message) error {
-			require.NoError(t, ctx.Err())
-			time.Sleep(d)
+			require.NoError(t, busy(ctx, time.Millisecond)) // That a job has used its context must not matter.
+			time.Sleep(d - time.Millisecond)
 			return err
 		}
 	}
+	const inTime, canceled = 7*time.Second - time.Millisecond, 8*time.Second - time.Millisecond
 	for name, c := range map[string]struct {
 		job   job
 		took  time.Duration
 		again bool // the record is delivered again, as its first attempt
 		dead  bool
 	}{
-		"succeeds at once":    {job: after(time.Millisecond, nil), took: time.Millisecond},
-		"fails at once":       {job: after(time.Millisecond, failed), took: time.Millisecond, dead: true},
-		"succeeds in time":    {job: after(7*time.Second, nil), took: 7 * time.Second},
-		"fails in time":       {job: after(7*time.Second, failed), took: 7 * time.Second, again: true},
-		"succeeds too late":   {job: after(time.Minute, nil), took: 8 * time.Second, again: true},
-		"fails too late":      {job: after(time.Minute, failed), took: 8 * time.Second, again: true},
-		"returns the error":   {job: whenDone(func(ctx context.Context, _ *Message) error { return ctx.Err() }), took: time.Second, again: true},
-		"returns nil":         {job: whenDone(func(context.Context, *Message) error { return nil }), took: time.Second, again: true},
-		"panics":              {job: whenDone(func(ctx context.Context, _ *Message) error { panic(ctx.Err()) }), took: time.Second, again: true},
-		"acks":                {job: whenDone(func(_ context.Context, msg *Message) error { msg.Ack(); return nil }), took: time.Second, again: true},
-		"nacks":               {job: whenDone(func(_ context.Context, msg *Message) error { msg.Nack(failed); return nil }), took: time.Second, again: true},
-		"makes a dead letter": {job: whenDone(func(_ context.Context, msg *Message) error { msg.Dead(failed); return nil }), took: time.Second, again: true},
-		"polls its context": {took: 1200 * time.Millisecond, again: true, job: func(ctx context.Context, _ *Message) error {
+		"succeeds at once":       {job: after(time.Millisecond, nil), took: time.Millisecond},
+		"fails at once":          {job: after(time.Millisecond, failed), took: time.Millisecond, dead: true},
+		"succeeds in time":       {job: after(inTime, nil), took: inTime},
+		"fails in time":          {job: after(inTime, failed), took: inTime, dead: true},
+		"watches in time":        {job: func(ctx context.Context, _ *Message) error { return busy(ctx, inTime) }, took: inTime},
+		"succeeds when canceled": {job: after(canceled, nil), took: canceled, again: true},
+		"fails when canceled":    {job: after(canceled, failed), took: canceled, again: true},
+		"ignores its context":    {job: func(context.Context, *Message) error { time.Sleep(canceled); return nil }, took: canceled, again: true},
+		"releases":               {job: whenDone(func(_ context.Context, msg *Message) error { msg.Release(); return nil }), took: 7 * time.Second, again: true},
+		"succeeds too late":      {job: after(time.Minute, nil), took: 8 * time.Second, again: true},
+		"fails too late":         {job: after(time.Minute, failed), took: 8 * time.Second, again: true},
+		"returns the error":      {job: whenDone(func(ctx context.Context, _ *Message) error { return ctx.Err() }), took: 7 * time.Second, again: true},
+		"returns nil":            {job: whenDone(func(context.Context, *Message) error { return nil }), took: 7 * time.Second, again: true},
+		"panics":                 {job: whenDone(func(ctx context.Context, _ *Message) error { panic(ctx.Err()) }), took: 7 * time.Second, again: true},
+		"acks":                   {job: whenDone(func(_ context.Context, msg *Message) error { msg.Ack(); return nil }), took: 7 * time.Second, again: true},
+		"nacks":                  {job: whenDone(func(_ context.Context, msg *Message) error { msg.Nack(failed); return nil }), took: 7 * time.Second, again: true},
+		"makes a dead letter":    {job: whenDone(func(_ context.Context, msg *Message) error { msg.Dead(failed); return nil }), took: 7 * time.Second, again: true},
+		"polls its context": {took: 7200 * time.Millisecond, again: true, job: func(ctx context.Context, _ *Message) error {
 			for context.Cause(ctx) == nil {
 				time.Sleep(300 * time.Millisecond)
 			}
 			return nil
 		}},
-		"derives a context": {took: time.Second, again: true, job: func(ctx context.Context, _ *Message) error {
+		"derives a context": {took: 7 * time.Second, again: true, job: func(ctx context.Context, _ *Message) error {
 			ctx, cancel := context.WithTimeout(ctx, time.Hour)
 			defer cancel()
 			<-ctx.Done()
@@ -100,12 +106,13 @@ func TestCloseEndsEachKindOfJob(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			for workers := 1; workers <= 2; workers++ {
-				opts := Options{Workers: workers, MaxAttempts: 1, Logger: slog.New(slog.DiscardHandler)}
+				var logged strings.Builder
+				opts := Options{Workers: workers, MaxAttempts: 1, Logger: slog.New(slog.NewTextHandler(&logged, nil))}
 				bubble(t, 2, opts, func(t *testing.T, _ *vfstest.Mem, g *Group) {
 					m := join(t, g)
 					ended := startHandle(t.Context(), m, func(ctx context.Context, msg *Message) error {
 						if msg.Offset == 0 {
-							return busy(ctx, 0) // that an earlier job has watched its context must not matter
+							return nil
 						}
 						return c.job(ctx, msg)
 					})
@@ -113,6 +120,7 @@ func TestCloseEndsEachKindOfJob(t *testing.T) {
 					if err := <-ended; !errors.As(err, new(*PanicError)) {
 						require.ErrorIs(t, err, fs.ErrClosed)
 					}
+					require.Equal(t, map[bool]int{true: 1}[c.again], strings.Count(logged.String(), cancelWarning))
 					require.False(t, entry(t, g).Held, "nobody has crashed")
 					require.Equal(t, c.dead, len(listed(t, g)) > 0)
 					require.Equal(t, map[bool][]int{true: {1}}[c.again], nextAttempts(t, g))
@@ -122,7 +130,7 @@ func TestCloseEndsEachKindOfJob(t *testing.T) {
 	}
 }
 
-func TestCloseWarnsOfEachJobThatItLeaves(t *testing.T) {
+func TestCloseWarnsOfEachJobThatItCancels(t *testing.T) {
 	var logged strings.Builder
 	previous, output, flags := slog.Default(), log.Writer(), log.Flags()
 	defer func() {
@@ -146,7 +154,7 @@ func TestCloseWarnsOfEachJobThatItLeaves(t *testing.T) {
 			return nil
 		})
 		require.Equal(t, 8*time.Second, timeClose(t, m))
-		require.Equal(t, 3, strings.Count(logged.String(), leftWarning))
+		require.Equal(t, 3, strings.Count(logged.String(), cancelWarning))
 		require.Regexp(t, `(?s)record=orders-0@0.*record=orders-0@2.*record=orders-1@1`, logged.String())
 		require.ElementsMatch(t, []int{1, 2, 1, 1}, nextAttempts(t, g))
 		require.Empty(t, ended, "Handle does not return before its calls")
@@ -179,8 +187,8 @@ func TestCloseLimitsAWaitThatHadNoLimit(t *testing.T) {
 			require.Len(t, m.Partitions(), 2)
 			began := time.Now()
 			require.Equal(t, 8*time.Second, timeClose(t, m))
-			require.Equal(t, time.Second, (<-canceled).Sub(began))
-			require.Equal(t, 2, d.warnings(leftWarning))
+			require.Equal(t, 7*time.Second, (<-canceled).Sub(began))
+			require.Equal(t, 2, d.warnings(cancelWarning))
 			require.Error(t, <-ended)
 		})
 	}
@@ -240,6 +248,6 @@ func TestCloseCostsARedrivenRecordNoAttempt(t *testing.T) {
 			require.ErrorIs(t, <-ended, fs.ErrClosed)
 		}
 		require.Equal(t, []int{2, 2, 2, 3}, attempts)
-		require.Equal(t, 1, strings.Count(logged.String(), "record=0@0"))
+		require.Equal(t, 2, strings.Count(logged.String(), "record=0@0"))
 	})
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"runtime/debug"
 	"sync"
-	"sync/atomic"
 
 	"example.com/jlq/internal/base/private"
 )
@@ -25,9 +24,8 @@ import (
 // Handle never returns before its calls have, even if Close has left them running.
 //
 // The context passed to fn is not canceled with ctx. It is canceled when the
-// member loses the partition, and by default one second into Close. The record of a call
-// that this cancellation may have ended is delivered again, and no attempt is counted. That
-// includes a call that has watched the context and then returns nil or calls [Message.Ack].
+// member loses the partition, and by default seven seconds into Close. The record of a canceled
+// call is delivered again whatever fn returns, and no attempt is counted.
 // Nor is an attempt counted if ctx is done or Close was called, and fn returns an error that
 // matches [context.Canceled] or ctx.Err(). To end a call early at any other time without using an
 // attempt, call [Message.Release].
@@ -114,8 +112,8 @@ func (h *handler) call(c *handlerContext, msg *Message) {
 			h.onPanic(msg, value)
 		}
 	}()
-	msg.job = c.of(msg)
-	if err := h.fn(msg.job, msg); err != nil {
+	msg.job = true
+	if err := h.fn(c.of(msg), msg); err != nil {
 		msg.Nack(err)
 	} else {
 		msg.Ack()
@@ -195,20 +193,19 @@ func (p *workerPool) wait() {
 type handlerContext struct {
 	base   context.Context // has the caller's values, and ends when Close cancels the jobs
 	claim  context.Context // the messages' own context, which ends when the member loses the partition
-	ctx    *watchedContext
+	ctx    context.Context
 	cancel context.CancelCauseFunc
 	detach func() bool // stops watching claim
 }
 
-func (c *handlerContext) of(msg *Message) *watchedContext {
+func (c *handlerContext) of(msg *Message) context.Context {
 	claim := msg.Context()
 	if c.claim != claim {
 		c.end()
 		ctx, cancel := context.WithCancelCause(c.base)
-		c.claim, c.ctx, c.cancel = claim, &watchedContext{Context: ctx}, cancel
+		c.claim, c.ctx, c.cancel = claim, ctx, cancel
 		c.detach = context.AfterFunc(claim, func() { cancel(context.Cause(claim)) })
 	}
-	c.ctx.watched.Store(false)
 	return c.ctx
 }
 
@@ -218,25 +215,4 @@ func (c *handlerContext) end() {
 		c.cancel(nil)
 		c.claim = nil
 	}
-}
-
-// watchedContext notes whether its user can have learned of its cancellation. A job that cannot has run to its end.
-type watchedContext struct {
-	context.Context
-	watched atomic.Bool
-}
-
-// Done implements [context.Context]. Deriving a context also calls it.
-func (c *watchedContext) Done() <-chan struct{} {
-	c.watched.Store(true)
-	return c.Context.Done()
-}
-
-// Err implements [context.Context].
-func (c *watchedContext) Err() error {
-	err := c.Context.Err()
-	if err != nil {
-		c.watched.Store(true)
-	}
-	return err
 }

@@ -20,7 +20,7 @@ const (
 
 	// By default, Close cancels the running jobs after cancelJobsAfter, and stops waiting for them after leaveJobsAfter.
 	// That leaves time to commit before Docker, for example, kills the process ten seconds after it asked it to stop.
-	cancelJobsAfter = time.Second
+	cancelJobsAfter = 7 * time.Second
 	leaveJobsAfter  = 8 * time.Second
 )
 
@@ -128,13 +128,9 @@ func (s *stream) drain() bool {
 		}
 	}
 	var warning string
-	var left []uint64 // the offsets of the jobs that Close leaves running
 	switch waited := time.Since(d.since); {
-	case awaited == 0 || s.claim.expired():
+	case awaited == 0 || s.claim.expired() || m.leavesJobs.Load():
 		s.stopped = true
-	case m.leavesJobs.Load():
-		s.stopped = true
-		left = s.runningOffsets()
 	case limited && waited >= limit:
 		s.stopped = true
 		warning = "the drain timeout has expired; the next consumer of the partition gets its records in flight again"
@@ -147,15 +143,26 @@ func (s *stream) drain() bool {
 	if warning != "" {
 		notice.OrDefault(s.opts.Logger).Warn(warning, "path", s.claim.path, "group", m.g.name, "records", awaited)
 	}
-	for _, offset := range left {
-		notice.OrDefault(s.opts.Logger).Warn("Close has left a job running after "+leaveJobsAfter.String()+", so its record will be delivered again; "+
-			"set DrainTimeout to wait longer", "path", s.claim.path, "group", m.g.name, "record", s.recordID(offset))
-	}
 	return stopped
 }
 
-// runningOffsets returns the sorted offsets of the delivered records that await an ack or nack. The caller holds s.mu.
+// cancelRunningJobs warns of each running job, and cancels them all. The warnings come first, because the program can
+// exit as soon as the jobs have returned.
+func (m *Member) cancelRunningJobs() {
+	for _, s := range *m.list.Load() {
+		for _, offset := range s.runningOffsets() {
+			notice.OrDefault(s.opts.Logger).Warn("Close cancels a job after "+cancelJobsAfter.String()+", so its record will be delivered again; "+
+				"set DrainTimeout to wait longer", "path", s.claim.path, "group", m.g.name, "record", s.recordID(offset))
+		}
+	}
+	m.cancelJobs()
+}
+
+// runningOffsets returns the sorted offsets of the delivered records that await an ack or nack.
 func (s *stream) runningOffsets() []uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.finishAcked()
 	var running []uint64
 	for _, r := range s.redrive.inFlight {
 		running = append(running, r.offset)

@@ -198,10 +198,10 @@ func (m *Member) Partitions() []int {
 // messages in flight are acked or nacked. A later call waits for the first, and
 // returns the same result.
 //
-// By default, Close cancels the contexts of the running calls of [Member.Handle]
-// after one second, and waits for them for eight seconds in all. It warns of each
-// call that it leaves running. The next holder gets that record again, and no
-// attempt is counted. For other messages in flight, Close waits for one second.
+// By default, the running calls of [Member.Handle] are undisturbed for seven seconds.
+// Close then warns of each, cancels its context, and waits for one more second. The
+// next holder gets those records again whatever the calls return, and no attempt
+// is counted. For other messages in flight, Close waits for one second.
 // Options.DrainTimeout replaces all these times.
 //
 // A handler may call Close. Close then waits for that call too, until its time
@@ -215,7 +215,12 @@ func (m *Member) Close() error {
 	m.closed = true
 	m.cancel(errMemberClosed)
 	if m.g.opts.DrainTimeout == 0 {
-		defer time.AfterFunc(cancelJobsAfter, m.cancelJobs).Stop()
+		canceler := time.AfterFunc(cancelJobsAfter, m.cancelRunningJobs)
+		defer func() {
+			if !canceler.Stop() {
+				<-m.jobs.Done() // The timer's goroutine must not use the logger after Close has returned.
+			}
+		}()
 		defer time.AfterFunc(leaveJobsAfter, func() {
 			m.leavesJobs.Store(true)
 			notify(m.handoverDue)

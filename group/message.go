@@ -42,10 +42,10 @@ type Message struct {
 	Attempts int
 
 	*session
-	extra  *extra          // usually nil, which keeps messages small
-	job    *watchedContext // the context of the handler that got the message; nil outside Handle
+	extra  *extra // usually nil, which keeps messages small
 	state  atomic.Uint32
 	copied bool // Data is a private copy; guarded by session.stream.mu
+	job    bool // Handle has passed the message to its function
 }
 
 // These are the states of a Message. Each message belongs to a [stream], which delivers one partition. Ack changes the
@@ -59,14 +59,12 @@ const (
 	resolved        // the stream has processed or ignored the outcome
 )
 
-// Ack marks the record as processed. In a call of [Member.Handle] that may have seen [Member.Close] cancel its context,
-// Ack acts as [Message.Release] and logs a warning.
+// Ack marks the record as processed. In a call of [Member.Handle] that [Member.Close] has canceled, Ack acts as
+// [Message.Release].
 func (m *Message) Ack() {
 	// Many handlers return nil or run a deferred Ack when their context is done, and an ack would then lose the job.
-	if m.job != nil && m.job.watched.Load() && m.stream.m.jobs.Err() != nil {
-		if record := m.String(); m.release() {
-			notice.OrDefault(m.stream.opts.Logger).Warn("Close has canceled a job, which is delivered again even if it has succeeded", "record", record)
-		}
+	if m.job && m.stream.m.jobs.Err() != nil {
+		m.Release()
 		return
 	}
 	state := m.state.Load()
@@ -132,19 +130,14 @@ func (m *Message) Dead(reason error) {
 // Release returns the record unprocessed, for example during shutdown. Unlike Nack,
 // it counts no attempt and makes the record available again immediately.
 // [Member.Close] does not wait for a released message.
-func (m *Message) Release() { m.release() }
-
-// release implements Release, and reports whether m was still in flight.
-func (m *Message) release() bool {
+func (m *Message) Release() {
 	s := m.stream
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	inFlight := m.resolve() && m.session == s.session
-	if inFlight {
+	if m.resolve() && m.session == s.session {
 		s.scheduleRetry(m, noDelay(), m.Attempts)
 		notify(s.m.wake)
 	}
-	return inFlight
 }
 
 // releaseIfCanceled releases m if a shutdown may have made its job fail with err, and reports whether it has.

@@ -54,8 +54,8 @@ type Options struct {
 	// next holder gets those records again, even if they are still being processed.
 	//
 	// By default, the limit is one second, except while [Member.Handle] or [Member.HandleToEnd] runs.
-	// A rebalance then waits without a limit. [Member.Close] then cancels the running calls after one
-	// second, and waits for eight in all. With a DrainTimeout, no call is canceled before it expires.
+	// A rebalance then waits without a limit. [Member.Close] then cancels the running calls after seven
+	// seconds, and waits for eight in all. With a DrainTimeout, no call is canceled before it expires.
 	DrainTimeout time.Duration
 
 	// MaxAttempts is the number of deliveries after which a failing record becomes a dead letter. The default is
@@ -162,7 +162,7 @@ type Options struct {
 	//
 	// Nil disables logging, except that [slog.Default] gets those failures,
 	// a checksum mismatch, a doubt about Tags or a start time, an expired DrainTimeout,
-	// each job that Close leaves running, and the reasons why delivery stands still.
+	// each job that Close cancels, and the reasons why delivery stands still.
 	//
 	// The failure of a record that itself holds a message about a failed record is not logged,
 	// so that a service can consume its own log.

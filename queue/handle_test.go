@@ -149,7 +149,7 @@ func TestCloseCancelsAHandler(t *testing.T) {
 		synctest.Wait()
 		began := time.Now()
 		require.NoError(t, q.Close())
-		require.Equal(t, time.Second, time.Since(began))
+		require.Equal(t, 7*time.Second, time.Since(began))
 		require.ErrorIs(t, <-ended, fs.ErrClosed)
 		item := take(t, texts(t, "jobs", on(mem)))
 		require.Equal(t, 1, item.Attempts)

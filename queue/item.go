@@ -22,7 +22,7 @@ type Item[T any] struct {
 
 // Ack marks the value as processed. It makes no system call. Acks are committed
 // once a second, and by [Queue.Sync] and [Queue.Close]. In a job that Close has canceled,
-// Ack can act as [Item.Release]; see [group.Message.Ack].
+// Ack acts as [Item.Release]; see [group.Message.Ack].
 func (i *Item[T]) Ack() {
 	if i.resolve() {
 		i.msg.Ack()

@@ -147,7 +147,7 @@ func (q *Queue[T]) Sync() error {
 }
 
 // Close waits for the items in flight, as [group.Member.Close] describes. By default
-// it cancels the running calls of [Queue.Handle] after one second, and waits for them
+// it cancels the running calls of [Queue.Handle] after seven seconds, and waits for them
 // for eight seconds in all. For other items, it waits for one second.
 // Options.Delivery.DrainTimeout replaces these times. Close then commits, syncs the log
 // and releases the locks. Unacknowledged values are delivered again when the queue is reopened.
