@@ -204,6 +204,43 @@ func TestDrainTimeoutLetsALongJobFinish(t *testing.T) {
 	})
 }
 
+func TestHandleReturnsAfterTheCommitOfClose(t *testing.T) {
+	for name, last := range map[string]func(cancel func()){
+		"succeeds": func(func()) {},
+		"cancels":  func(cancel func()) { cancel() },
+		"panics":   func(func()) { panic("a bug") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			for workers := 1; workers <= 2; workers++ {
+				bubble(t, 3, Options{}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
+					slowDisk := vfstest.NewFault(mem, func(op vfstest.Op) error {
+						if op.Kind == vfstest.OpSync {
+							time.Sleep(time.Millisecond)
+						}
+						return nil
+					})
+					m := join(t, open(t, slowDisk, "log", Options{Workers: workers, CommitEvery: time.Hour}))
+					ctx, cancel := context.WithCancel(t.Context())
+					defer cancel()
+					closed := make(chan error, 1)
+					require.Error(t, m.Handle(ctx, func(_ context.Context, msg *Message) error {
+						if msg.Offset == 2 {
+							go func() { closed <- m.Close() }()
+							<-m.ctx.Done()
+							last(cancel)
+						}
+						return nil
+					}))
+					committed := place(t, g)
+					require.NoError(t, <-closed)
+					require.GreaterOrEqual(t, committed, uint64(2))
+					require.Equal(t, place(t, g), committed)
+				})
+			}
+		})
+	}
+}
+
 func TestHandlerClosesItsMember(t *testing.T) {
 	for workers := 1; workers <= 2; workers++ {
 		for acks, want := range map[bool]time.Duration{false: 8 * time.Second, true: 0} {

@@ -22,6 +22,7 @@ import (
 // partition that has no running call. A rebalance also waits for the calls of a
 // partition, unless Options.DrainTimeout is set. [Member.Close] waits for a limited time.
 // Handle never returns before its calls have, even if Close has left them running.
+// If Close has begun, Handle also waits until it has committed.
 //
 // The context passed to fn is not canceled with ctx. It is canceled when the
 // member loses the partition, and by default seven seconds into Close. The record of a canceled
@@ -54,6 +55,7 @@ func (m *Member) HandleToEnd(ctx context.Context, fn func(context.Context, *Mess
 }
 
 func (m *Member) handle(ctx context.Context, fn func(context.Context, *Message) error, how loop) (err error) {
+	defer m.awaitClose() // A program that exits when Handle returns would otherwise lose the final commit.
 	// The caller's context is stored, because a job can see it end before the derived one does.
 	if caller := ctx; m.handleCtx.CompareAndSwap(nil, &caller) {
 		defer m.handleCtx.Store(nil)

@@ -232,6 +232,12 @@ func (m *Member) Close() error {
 	return m.closeErr
 }
 
+// awaitClose waits for the end of a call of Close, if one is running.
+func (m *Member) awaitClose() {
+	m.closeMu.Lock()
+	defer m.closeMu.Unlock()
+}
+
 // releaseAll releases the remaining partitions without a commit, and ends the membership.
 func (m *Member) releaseAll() (err error) {
 	for _, s := range m.remove(m.Partitions()) {
