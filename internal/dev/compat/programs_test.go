@@ -24,6 +24,13 @@ import (
 // hangLimit is how long a worker may run before it counts as hung. The slowest needs 14 seconds.
 const hangLimit = 90 * time.Second
 
+// lostCommit is the flaw of a worker that exits before Close has committed. It counts even if the release has it too,
+// because Member.Handle of 0.7.0 and 0.8.0 did not wait for that commit.
+const lostCommit = "repeats a job from before the stop"
+
+// runningJobEnds matches the styles whose job is still running when the stop begins, and succeeds if it is left alone.
+var runningJobEnds = regexp.MustCompile(` (short|short-after-request|slow|ignores-context)$`)
+
 // workerStyles returns the arguments with which the program in the directory worker runs.
 // It omits the styles that hang in every release, because their Handle waits for a job that never ends.
 func workerStyles() []string {
@@ -31,6 +38,7 @@ func workerStyles() []string {
 	styles := slices.Concat(
 		product([]string{"stop signal-cancels", "stop handler-cancels"}, append(ending, "awaits-service")),
 		product([]string{"stop signal-closes"}, append(ending, "awaits-context")),
+		product([]string{"stop only-signal-closes", "stop deferred-close-first"}, []string{"short", "short-after-request"}),
 		product([]string{"stop handler-closes"}, []string{"quick", "awaits-context"}),
 		product([]string{"stop deferred-cancel-first", "stop deferred-close-first"}, append(ending, "awaits-context", "awaits-service", "blocked")),
 		product([]string{"panic handle", "panic handle-again"}, []string{"attempts", "retry-for"}),
@@ -69,7 +77,7 @@ func comparePrograms(t *testing.T, tree string) (found []difference) {
 					mu.Lock()
 					defer mu.Unlock()
 					for _, flaw := range flaws {
-						if !slices.Contains(oldFlaws, flaw) {
+						if flaw == lostCommit || !slices.Contains(oldFlaws, flaw) {
 							detail := fmt.Sprintf("the release's flaws are %q; output: %.500s", oldFlaws, output)
 							found = append(found, difference{"program " + style + ": " + flaw, detail})
 						}
@@ -143,8 +151,8 @@ func runWorker(t *testing.T, binary, style string) (flaws []string, output strin
 		for offset := range uint64(3) {
 			flaw(fmt.Sprint("gives up job ", offset), !left[offset] && !strings.Contains(output, fmt.Sprintln("finished", offset)))
 		}
-		flaw("repeats a job from before the stop", left[0])
-		flaw("does not complete the running job", left[1] && (strings.HasSuffix(style, " slow") || strings.HasSuffix(style, " ignores-context")))
+		flaw(lostCommit, left[0])
+		flaw("does not complete the running job", left[1] && runningJobEnds.MatchString(style))
 	case strings.HasSuffix(style, " retry-for") && !strings.Contains(style, " to-end"): // To reach the end, a worker must give up.
 		flaw("gives up job 0", !left[0])
 	}

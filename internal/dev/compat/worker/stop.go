@@ -11,13 +11,16 @@ import (
 	"example.com/jlq/group"
 )
 
-// longJob is well above the eight seconds for which Close waits.
-const longJob = 14 * time.Second
+const (
+	shortJob = 3 * time.Second  // well below the seven seconds for which Close leaves a job undisturbed
+	longJob  = 14 * time.Second // well above the eight seconds for which Close waits
+)
 
 // runAndStop finishes the job at offset 0, and stops during the next one. It prints each job that it finishes.
 func runAndStop(api, stop, job string) {
 	// With a single attempt, a job is given up if the shutdown counts against it.
-	c := open(api, group.Options{MaxAttempts: 1})
+	// Only Close commits, so a worker that exits before then repeats its jobs.
+	c := open(api, group.Options{MaxAttempts: 1, CommitEvery: time.Hour})
 	closeConsumer := func() { check(c.close()) }
 	service, cancel := context.WithCancel(context.Background())
 	signals := make(chan os.Signal, 1)
@@ -29,11 +32,18 @@ func runAndStop(api, stop, job string) {
 			beginStop()
 			switch job {
 			case "quick":
+			case "short":
+				if err := request(ctx, shortJob); err != nil {
+					return err
+				}
+			case "short-after-request":
+				if err := request(ctx, 0); err != nil {
+					return err
+				}
+				time.Sleep(shortJob) // a call that takes no context, such as smtp.SendMail
 			case "slow":
-				select {
-				case <-time.After(longJob):
-				case <-ctx.Done():
-					return ctx.Err()
+				if err := request(ctx, longJob); err != nil {
+					return err
 				}
 			case "ignores-context":
 				time.Sleep(longJob)
@@ -64,6 +74,11 @@ func runAndStop(api, stop, job string) {
 		go onSignal(cancel)
 	case "signal-closes":
 		go onSignal(closeConsumer)
+	case "only-signal-closes":
+		defer cancel()
+		go onSignal(closeConsumer)
+		handle()
+		return
 	case "handler-cancels":
 		beginStop = cancel
 	case "handler-closes":
@@ -86,6 +101,16 @@ func runAndStop(api, stop, job string) {
 	defer cancel()
 	defer closeConsumer()
 	handle()
+}
+
+// request stands for a call that takes the time d, unless ctx ends first.
+func request(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 func interruptSelf() {
