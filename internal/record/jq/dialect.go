@@ -1,6 +1,7 @@
 package jq
 
 import (
+	"fmt"
 	"reflect"
 	"slices"
 	"strings"
@@ -8,14 +9,26 @@ import (
 	"github.com/itchyny/gojq"
 )
 
-// This file keeps two forms working that jq 1.6 and the releases up to 0.7.0 accept, but gojq 0.12.21 does not.
+// This file keeps programs working that jq 1.6 and the releases up to 0.7.0 run, but gojq 0.12.21 treats differently.
 
-// lenientBase64 makes @base64d and format("base64d") accept white space after the padding, such as the newline
+// lenientBase64 makes @base64d and format("base64d") ignore what follows the padding, such as the newline
 // that many encoders add. gojq compiles @base64d to a call of _tobase64d, which these definitions shadow.
 const lenientBase64 = `
 	def _format($name): format($name);
-	def _tobase64d: tostring | if contains("=") then rtrim end | _format("base64d");
+	def _tobase64d: tostring | .[:index("=")] | _format("base64d");
 	def format($name): if $name == "base64d" then _tobase64d else _format($name) end;`
+
+// exactRounding returns definitions that make the called functions among floor and its relatives keep the digits of
+// an integer above 2^53. gojq rounds it to a float, which it then finds unequal to the integer. Adding 0 gives the
+// result the spelling of a computed number.
+func exactRounding(called map[string]bool) (definitions string) {
+	for name, exact := range map[string]string{"floor": ".", "ceil": ".", "round": ".", "trunc": ".", "rint": ".", "nearbyint": ".", "fabs": "abs"} {
+		if called[name] {
+			definitions += fmt.Sprintf(`def _%[1]s: %[1]s; def %[1]s: _%[1]s as $r | if ($r | abs) < %d then $r else %s + 0 end;`, name, int64(maxExact), exact)
+		}
+	}
+	return definitions
+}
 
 // bindValueParameters rewrites each "def f($x): body" whose body calls x to "def f(x): x as $x | body".
 // The jq manual defines the first as short for the second, but gojq binds only $x.

@@ -57,7 +57,7 @@ func Compile(text string, memory int64) (*Program, error) {
 	}
 	p.budget = &budget{bytes: memory, token: make(chan struct{}, 1)}
 	bindValueParameters(query)
-	definitions := addSizeChecks(query, p.uses.called)
+	definitions := addSizeChecks(query, p.uses.called) + exactRounding(p.uses.called)
 	if slices.Contains(p.uses.formats, "@base64d") || p.uses.called["format"] {
 		definitions += lenientBase64
 	}

@@ -69,8 +69,12 @@ func TestRun(t *testing.T) {
 		// Formats apply to interpolations only.
 		{`{"a":"x; y"}`, `@sh "echo \(.a)", @sh "a b", (.a | @sh)`, `"echo 'x; y'"|"a b"|"'x; y'"`},
 		{`{"a":"x","eA==":1}`, `{@base64 "\(.a)": 2}, .@base64 "\(.a)", .[@base64 "\(.a)"], .[@base64 "a"]`, `{"eA==":2}|1|1|"x"`},
-		{`["YQ==","YQ==\n","YQ== ","YWJj\n","YQ==YQ=="]`, `map(try @base64d catch "bad"), @base64d "<\(.[1])>"`, `["a","a","a","abc","bad"]|"<a>"`},
+		{`["YQ==","YQ==\n","YQ== ","YWJj\n","YQ==YQ==","YWI=é","=YQ","","é=","Y=Q"]`, `map(try @base64d catch "bad"), @base64d "<\(.[1])>"`, `["a","a","a","abc","a","ab","","","bad","bad"]|"<a>"`},
 		{`"YQ==\n"`, `format("base64d", "uri")`, `"a"|"YQ%3D%3D%0A"`},
+		// Rounding keeps the digits of an integer.
+		{`[9007199254740993,-1767225600123456789,123456789012345678901234567890]`, `map(. == (floor, ceil, round, trunc, rint, nearbyint), abs == fabs) | all`, `true`},
+		{`{"ns":-1767225600123456789}`, `(.ns | floor, fabs), select(.ns == (.ns | round)).ns`, `-1767225600123456789|1767225600123456789|-1767225600123456789`},
+		{`[1e17,-2.5,2.0,"a"]`, `map(floor?), (nan, infinite | ceil), (def round: 7; .[0] | round)`, `[100000000000000000,-3,2]|null|1.7976931348623157e+308|7`},
 		// A value parameter is also a filter.
 		{`1`, `def f($x; $y): [$x, x, $y, y]; f(1,2; 3,4)`, `[1,1,2,3,3,4]|[1,1,2,4,3,4]|[2,1,2,3,3,4]|[2,1,2,4,3,4]`},
 		{`{"a":{"b":1}}`, `def x: 0; .a |= (def f($x): def g: x; [$x, g]; f(.b))`, `{"a":[1,1]}`},
