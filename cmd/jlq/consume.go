@@ -73,10 +73,10 @@ no attempt, and its record is delivered again after a restart. If consume is kil
 second signal, the running commands and their children are killed too. Processes that a
 finished command left in the background keep running. A command cannot read the terminal.
 
-A command starts only when its whole record is ready on stdin, so a kill of consume cannot
-cut the record short. A record that does not fit into a pipe is passed as a file without a
-name: in memory on Linux, and in $TMPDIR on macOS. If that fails, consume warns once, and
-writes such records to a pipe while their commands run.
+A command's stdin is a pipe, and a kill of consume cannot cut the record short. On Unix, a
+separate cat feeds a large record from a file without a name: in memory on Linux, and in
+$TMPDIR on macOS. If that cat fails, consume ends the command and stops without an ack. If
+the file cannot be written, consume warns once, and feeds such records itself.
 
 A restart does not repeat the records that succeeded after a failing one, and attempt
 counts continue, for up to 1,024 unfinished records per partition. The retry delay is

@@ -47,7 +47,7 @@ func checkSyntax(text string) error {
 }
 
 // run runs the command with sh -c.
-func (r *Runner) run(ctx context.Context, stdin *os.File, env []string, stderr io.Writer) error {
+func (r *Runner) run(ctx context.Context, stdin input, env []string, stderr io.Writer) error {
 	pipe, writeEnd, err := os.Pipe()
 	if err != nil {
 		return err
@@ -56,7 +56,7 @@ func (r *Runner) run(ctx context.Context, stdin *os.File, env []string, stderr i
 	ignoreTerminalStops()
 	j := job{id: rand.Text()}
 	cmd := detached("sh", "-c", r.Command)
-	cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = append(env, j.marker()), stdin, r.Stdout, writeEnd
+	cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = append(env, j.marker()), stdin.file, r.Stdout, writeEnd
 
 	// The supervisor learns the ID first, so that it can find a command that started
 	// just before this process died.
@@ -64,7 +64,11 @@ func (r *Runner) run(ctx context.Context, stdin *os.File, env []string, stderr i
 	if err = r.supervisor.watch(j); err == nil {
 		err = cmd.Start()
 	}
-	stdin.Close() // Otherwise each running command would cost one more descriptor.
+	// Closing a filled pipe saves a descriptor for each running command. Any other pipe must keep a reader, or its
+	// feeder would fail if the command closes its stdin.
+	if stdin.writeEnd == nil {
+		stdin.file.Close()
+	}
 	writeEnd.Close()
 	if err != nil {
 		return err

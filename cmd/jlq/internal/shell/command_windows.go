@@ -46,7 +46,7 @@ func stoppedBySignal(error) bool { return false }
 
 // run runs the command with cmd /c. It has its own process group, so Ctrl-C reaches
 // only jlq. The text is passed verbatim because cmd.exe has its own quoting rules.
-func (r *Runner) run(ctx context.Context, stdin *os.File, env []string, stderr io.Writer) error {
+func (r *Runner) run(ctx context.Context, stdin input, env []string, stderr io.Writer) error {
 	job, err := windows.CreateJobObject(nil, nil)
 	if err != nil {
 		return os.NewSyscallError("CreateJobObject", err)
@@ -60,7 +60,7 @@ func (r *Runner) run(ctx context.Context, stdin *os.File, env []string, stderr i
 		CmdLine:       `cmd /s /c "` + r.Command + `"`,
 		CreationFlags: syscall.CREATE_NEW_PROCESS_GROUP,
 	}
-	cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = env, stdin, r.Stdout, stderr
+	cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = env, stdin.file, r.Stdout, stderr
 	cmd.Cancel = func() error { return windows.TerminateJobObject(job, 1) }
 	cmd.WaitDelay = waitDelay
 	if err := cmd.Start(); err != nil {

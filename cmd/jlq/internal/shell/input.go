@@ -1,6 +1,7 @@
 package shell
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -14,15 +15,19 @@ type input struct {
 	writeEnd *os.File // nil unless file is a pipe that is filled while the command runs
 }
 
-// openInput returns a stdin that already holds all the parts. If they were written after the start of the command, a
-// kill of this process would end the input early, and the command would act on what it got.
+// errFeeder reports that the process which fills a command's stdin has failed.
+var errFeeder = errors.New("the process that feeds its stdin failed")
+
+// openInput returns a pipe that delivers all the parts without the help of this process. Otherwise a kill of this
+// process would end the input early, and the command would act on what it got. If the pipe's feeder fails, the input
+// stalls instead of ending, and abort is called with [errFeeder].
 //
 // If there is no room for them, openInput warns and streams them all the same, because a consumer that stopped here
 // could never pass the record.
-func (r *Runner) openInput(parts ...[]byte) (input, error) {
-	file, cause := preload(parts)
+func (r *Runner) openInput(abort func(error), parts ...[]byte) (input, error) {
+	in, cause := preload(parts, abort)
 	if cause == nil || vfs.Exhausted(cause) {
-		return input{file: file}, cause
+		return in, cause
 	}
 	readEnd, writeEnd, err := os.Pipe()
 	if err != nil {

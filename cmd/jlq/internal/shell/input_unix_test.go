@@ -5,12 +5,15 @@ package shell
 import (
 	"bytes"
 	"errors"
-	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"runtime"
+	"strconv"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -33,21 +36,80 @@ func TestInputLeavesNoFile(t *testing.T) {
 	})
 }
 
-// Scripts test for a pipe to see whether they have input, and cp copies the mode of a file.
-func TestKindOfInput(t *testing.T) {
-	kinds := map[int]fs.FileMode{4 << 10: fs.ModeNamedPipe, 2 << 20: 0}
-	if runtime.GOOS == "linux" {
-		kinds[200<<10] = fs.ModeNamedPipe
+// largeInput fits into no pipe.
+var largeInput = pattern(2 << 20)
+
+// watchFeeder makes each feeder write its process ID to the file feeder in dir, once it ignores signals.
+func watchFeeder(t *testing.T, dir string) {
+	old := feederScript
+	feederScript = strings.Replace(old, `exec "$0"`, `echo $$ >'`+dir+`/feeder'; exec "$0"`, 1)
+	t.Cleanup(func() { feederScript = old })
+}
+
+const awaitFeeder = `until [ -s feeder ]; do sleep .01; done; `
+
+// requireFeederReaped waits until the feeder that watchFeeder noted is not even a zombie.
+func requireFeederReaped(t *testing.T, dir string) {
+	text, err := os.ReadFile(filepath.Join(dir, "feeder"))
+	require.NoError(t, err)
+	pid, err := strconv.Atoi(strings.TrimSpace(string(text)))
+	require.NoError(t, err)
+	require.Eventually(t, func() bool { return syscall.Kill(pid, 0) == syscall.ESRCH }, time.Minute, time.Millisecond)
+}
+
+func TestUnreadInputLeavesNoFeeder(t *testing.T) {
+	for _, text := range []string{"exit 0", "read -r line", "exec <&-; sleep .2"} {
+		r, dir := inDir(t, awaitFeeder+text)
+		watchFeeder(t, dir)
+		require.NoError(t, r.Run(t.Context(), largeInput), text)
+		requireFeederReaped(t, dir)
 	}
-	for size, kind := range kinds {
-		in, err := new(Runner).openInput(pattern(size))
-		require.NoError(t, err)
-		info, err := in.file.Stat()
-		in.close()
-		require.NoError(t, err)
-		require.Equal(t, kind, info.Mode().Type(), size)
-		require.Zero(t, info.Mode()&0o111, size)
+}
+
+func TestBackgroundProcessKeepsItsInput(t *testing.T) {
+	r, dir := inDir(t, `exec 3<&0; (until [ -e go ]; do sleep .01; done; cat <&3 >got; echo done >state) >/dev/null 2>&1 &`)
+	watchFeeder(t, dir)
+	require.NoError(t, r.Run(t.Context(), largeInput))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "go"), nil, 0o600))
+	await(t, filepath.Join(dir, "state"), "done")
+	got, err := os.ReadFile(filepath.Join(dir, "got"))
+	require.NoError(t, err)
+	require.True(t, bytes.Equal(largeInput, got))
+	requireFeederReaped(t, dir)
+}
+
+func TestFeederSurvivesTheStopOfAService(t *testing.T) {
+	var out bytes.Buffer
+	r, dir := inDir(t, awaitFeeder+`for s in HUP INT TERM; do kill -s $s "$(cat feeder)"; done; cat`)
+	r.Stdout = &out
+	watchFeeder(t, dir)
+	require.NoError(t, r.Run(t.Context(), largeInput))
+	require.True(t, bytes.Equal(largeInput, out.Bytes()))
+}
+
+func TestFailedFeederDoesNotEndTheInput(t *testing.T) {
+	defer func(d time.Duration) { killAfter = d }(killAfter)
+	killAfter = 200 * time.Millisecond
+	for _, trap := range []string{"", `trap '' TERM; `, `trap 'exit 0' TERM; `} {
+		r, dir := inDir(t, trap+awaitFeeder+`kill -s KILL "$(cat feeder)"; cat >/dev/null && touch acted`)
+		watchFeeder(t, dir)
+		err := r.Run(t.Context(), largeInput)
+		require.ErrorIs(t, err, ErrCannotRun, trap)
+		require.ErrorContains(t, err, "feeds its stdin failed: signal: killed", trap)
+		require.NoFileExists(t, filepath.Join(dir, "acted"), trap)
 	}
+}
+
+func TestFeederNeedsNoCatOnThePath(t *testing.T) {
+	if _, err := exec.LookPath("/bin/cat"); err != nil {
+		t.Skip("needs /bin/cat")
+	}
+	sh, err := exec.LookPath("sh")
+	require.NoError(t, err)
+	dir := t.TempDir()
+	require.NoError(t, os.Symlink(sh, filepath.Join(dir, "sh")))
+	t.Setenv("PATH", dir)
+	requireComplete(t, func() {})
 }
 
 func TestLargeInputWithoutRoom(t *testing.T) {

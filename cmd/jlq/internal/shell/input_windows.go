@@ -9,11 +9,11 @@ import (
 )
 
 // preload returns the read end of a pipe that holds all the parts and has no writer. Windows lets a pipe have any size.
-func preload(parts [][]byte) (*os.File, error) {
+func preload(parts [][]byte, _ func(error)) (input, error) {
 	data := slices.Concat(parts...)
 	var readEnd, writeEnd windows.Handle
 	if err := windows.CreatePipe(&readEnd, &writeEnd, nil, uint32(len(data))); err != nil {
-		return nil, os.NewSyscallError("CreatePipe", err)
+		return input{}, os.NewSyscallError("CreatePipe", err)
 	}
 	defer windows.CloseHandle(writeEnd)
 	// The size is only a request, so the write must not wait for a reader.
@@ -27,7 +27,7 @@ func preload(parts [][]byte) (*os.File, error) {
 		err = errors.New("the pipe is too small")
 	}
 	if err != nil {
-		return nil, errors.Join(err, windows.CloseHandle(readEnd))
+		return input{}, errors.Join(err, windows.CloseHandle(readEnd))
 	}
-	return os.NewFile(uintptr(readEnd), "stdin"), nil
+	return input{file: os.NewFile(uintptr(readEnd), "stdin")}, nil
 }

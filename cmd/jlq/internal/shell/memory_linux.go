@@ -1,7 +1,6 @@
 package shell
 
 import (
-	"errors"
 	"os"
 
 	"golang.org/x/sys/unix"
@@ -13,11 +12,7 @@ var memoryFile = func() (*os.File, error) {
 	if err != nil {
 		return nil, os.NewSyscallError("memfd_create", err)
 	}
-	file := os.NewFile(uintptr(fd), "memfd:jlq-stdin")
-	if err := file.Chmod(0o600); err != nil { // 'cp /dev/stdin' copies the mode.
-		return nil, errors.Join(err, file.Close())
-	}
-	return file, nil
+	return os.NewFile(uintptr(fd), "memfd:jlq-stdin"), nil
 }
 
 // growPipe tries to make a pipe hold size bytes.

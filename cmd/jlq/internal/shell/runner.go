@@ -2,7 +2,7 @@
 // of a consumer group.
 //
 // A running command does not outlive this process, even if the process is killed.
-// Its input is complete before it starts, so it cannot take a part for the whole.
+// Its input does not depend on this process, so it cannot take a part for the whole.
 // Background processes that a finished command left behind keep running.
 package shell
 
@@ -22,7 +22,7 @@ import (
 const maxStderrTail = 512
 
 // ErrCannotRun reports that a command has a syntax error, was not found, could not be
-// started, or failed while its stdout was full. Retrying it with other input would not help.
+// started or fed, or failed while its stdout was full. Retrying it with other input would not help.
 var ErrCannotRun = errors.New("cannot run")
 
 // Runner runs one shell command repeatedly. It is safe for concurrent use if Stdout is.
@@ -58,13 +58,18 @@ func (r *Runner) Run(ctx context.Context, input []byte, env ...string) error {
 
 // runParts is like Run for an input in several parts, which saves the caller a copy of a large record.
 func (r *Runner) runParts(ctx context.Context, input [][]byte, env ...string) error {
-	stdin, err := r.openInput(input...)
+	ctx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	stdin, err := r.openInput(abort, input...)
 	if err != nil {
 		return fmt.Errorf("%w %s: %w", ErrCannotRun, r.Command, err)
 	}
 	defer stdin.close()
 	stderr := &stderrTail{runner: r}
-	err = r.run(ctx, stdin.file, slices.Concat(os.Environ(), r.Env, env), stderr)
+	err = r.run(ctx, stdin, slices.Concat(os.Environ(), r.Env, env), stderr)
+	if cause := context.Cause(ctx); errors.Is(cause, errFeeder) { // A terminated command can exit with status 0.
+		return fmt.Errorf("%w %s: %w", ErrCannotRun, r.Command, cause)
+	}
 	if err == nil {
 		return nil
 	}
