@@ -106,7 +106,8 @@
 // A local destination is trimmed only by the limits that a user set there. Before it opens a writer, Copy lists each
 // limit of the destination in jlq-mirror.json, as its own or as inert. A value stays in its list whatever the source
 // does later. A value that is not listed yet is the destination's own, unless it equals the source's or may be an
-// earlier one of the source. In those cases it becomes inert with a warning, until 'jlq config' stores it again.
+// earlier one of the source. In those cases it becomes inert and doubtful. Every Copy then warns, until 'jlq config'
+// stores the limit again or removes it.
 //
 // Retention can move the start of the source at any time. So Copy reads the first batch before
 // it decides where the copy starts, and then moves an empty destination to that offset. Once the

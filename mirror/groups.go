@@ -111,7 +111,7 @@ func (j *job) storeGroups(ctx context.Context, source *snapshot) error {
 	}
 	settings := j.planSettings(source, dest)
 	if settings.stale {
-		ledger.Copied[filename.Config] = []string{settingsDigest(dest.settings), settingsDigest(settings.usable)}
+		ledger.Copied[filename.Config] = []string{mirrorfile.Digest(dest.settings), mirrorfile.Digest(settings.usable)}
 	}
 	if err := save(); err != nil {
 		return err

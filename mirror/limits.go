@@ -61,7 +61,7 @@ func (j *job) recordLimits(dest *snapshot) (own settings.Mask, err error) {
 	}
 	plan := j.planSettings(source, dest)
 	replaced := j.Groups && sourceErr == nil && plan.stale
-	copiedWhole := dest.ledger.Has(filename.Config, settingsDigest(dest.settings))
+	copiedWhole := dest.ledger.Has(filename.Config, mirrorfile.Digest(dest.settings))
 	ofSource := mixSettings(source.settings, j.from.inertSettings, source.ledger.Unused)
 	untraced := sync.OnceValues(func() (settings.Mask, error) { return j.traceLimits(source, dest, ofSource) })
 
@@ -69,7 +69,16 @@ func (j *job) recordLimits(dest *snapshot) (own settings.Mask, err error) {
 	var doubtful, lost settings.Mask
 	for s, value := range mirrorfile.Each(dest.settings, ^own) {
 		switch checked := known.Checked != (mirrorfile.Place{}); {
-		case slices.Contains(known.Inert[s.String()], value), copiedWhole && (replaced || !checked):
+		case slices.Contains(known.Inert[s.String()], value):
+			inDoubt, recorded := known.Doubtful[s.String()]
+			if !recorded { // Release 0.8.0 listed copied and doubtful limits alike.
+				copied, _ := copiedLimits(dest, ofSource) // A limit that cannot be traced is doubtful.
+				inDoubt = copied&s == 0
+			}
+			if inDoubt {
+				doubtful |= s
+			}
+		case copiedWhole && (replaced || !checked):
 		case replaced:
 			lost |= s
 		case sourceErr != nil:
@@ -94,7 +103,7 @@ func (j *job) recordLimits(dest *snapshot) (own settings.Mask, err error) {
 		if own&s != 0 {
 			want.Claim(s, value, here)
 		} else {
-			want.AddInert(s, value)
+			want.AddInert(s, value, (doubtful|lost)&s != 0)
 		}
 	}
 	if !reflect.DeepEqual(want, *known) {
@@ -110,17 +119,21 @@ func (j *job) recordLimits(dest *snapshot) (own settings.Mask, err error) {
 			return 0, err
 		}
 	}
-	// Each limit has its own command, because the user may have set only some of them. The ledger now keeps later runs
-	// from repeating the warning, so it must not be discarded.
-	for s, value := range mirrorfile.Each(dest.settings, doubtful) {
-		notice.OrDefault(j.Logger).Warn(fmt.Sprintf("mirror does not apply %v, which may have been copied from the source; to drop records here by that limit, confirm it with 'jlq config --%v %s %s'",
-			s, s, value, human.ShellPath(dest.paths.Dir.String())), "log", j.to.String())
-	}
 	if lost != 0 { // This is no warning, because it is the normal end of a migration that is reversed.
 		j.Logger.Info(lostLimitsText(dest, lost), "log", j.to.String())
 	}
 	if replaced {
 		return 0, nil
+	}
+	// Each limit has its own commands, because the user may have set only some of them. A backup can fill its disk
+	// meanwhile, so every run warns, even without a logger.
+	for s, value := range mirrorfile.Each(dest.settings, doubtful) {
+		message := fmt.Sprintf("mirror does not apply %[1]v, which may have been copied from the source; "+
+			"to drop records here by that limit, confirm it with 'jlq config --%[1]v %[2]s %[3]s', or else remove it with 'jlq config --unset %[1]v %[3]s'",
+			s, value, human.ShellPath(dest.paths.Dir.String()))
+		if _, repeated := j.warned.LoadOrStore(message, true); !repeated { // A follower of many logs reopens them.
+			notice.OrDefault(j.Logger).Warn(message, "log", j.to.String())
+		}
 	}
 	return own, nil
 }
@@ -131,7 +144,7 @@ func (j *job) listCopiedLimits(paths offsets.Paths, versions ...partition.Config
 	var want mirrorfile.Limits
 	for _, c := range versions {
 		for s, value := range mirrorfile.Each(c, mirrorfile.AllLimits) {
-			want.AddInert(s, value)
+			want.AddInert(s, value, false)
 		}
 	}
 	j.limits.mu.Lock()

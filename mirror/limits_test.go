@@ -103,6 +103,10 @@ func (h *history) run(steps string) {
 		case "old":
 			forgetLimits(h.T, h.path(w[1]))
 			h.logged.Reset()
+		case "0.8.0": // That release did not record which inert limits are doubtful.
+			paths, err := offsets.Locate(store.Resolve(nosync.FS, h.path(w[1])))
+			require.NoError(h, err)
+			require.NoError(h, mirrorfile.Update(paths, func(l *mirrorfile.Ledger) { l.Limits.Doubtful = nil }))
 		case "rm":
 			require.NoError(h, os.RemoveAll(h.path(w[1])))
 		case "mv":
@@ -159,7 +163,7 @@ func TestLimits(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	const (
 		kept    = "kept"    // b keeps its records
-		warned  = "warned"  // the same, with one warning
+		warned  = "warned"  // the same, with a warning at each run
 		trimmed = "trimmed" // b applies a limit
 	)
 	for steps, want := range map[string]string{
@@ -170,6 +174,7 @@ func TestLimits(t *testing.T) {
 		"groups a b; config b compress true; config a keep-records 5":                      kept,
 		"groups a b; config b compress true; config a keep-records 0":                      kept,
 		"groups a b; config a keep-records 20; groups a b; config b compress true":         kept,
+		"groups a b; config b segment-records 5; config a segment-records 20":              kept,
 		"groups a b; config b keep-records 20":                                             trimmed,
 		"groups a b; config b keep-records 10":                                             trimmed,
 		"groups a b; config b keep-records 10; config a keep-records 500":                  trimmed,
@@ -213,6 +218,14 @@ func TestLimits(t *testing.T) {
 		"cp-a a b; mirror a b; old b; rm a; mirror b a":                                    warned,
 		"cp-a a b; config b keep-records 500; mirror a b; old b; config b keep-records 20": trimmed,
 
+		// Backups of release 0.8.0.
+		"groups a b; 0.8.0 b": kept,
+		"groups a b; config b compress true; config a keep-records 20; groups a b; 0.8.0 b":     kept,
+		"groups a b; config b keep-records 20; groups a b; 0.8.0 b":                             trimmed,
+		"mirror a b; config b keep-records 10; mirror a b; 0.8.0 b":                             warned,
+		"mirror a b; config b keep-records 20; old b; config a max-age 9d; mirror a b; 0.8.0 b": warned,
+		"cp-a a b; mirror a b; config a keep-records 20; 0.8.0 b":                               warned,
+
 		// Restores.
 		"groups a b; config b compress true; rm a; groups b a; config a keep-records 20":                         kept,
 		"groups a b; rm a; mirror b a; config b compress true":                                                   kept,
@@ -242,22 +255,27 @@ func TestLimits(t *testing.T) {
 					verb = kind
 				}
 				require.Equal(t, want == trimmed, h.trims(verb))
-				warnings := strings.Count(h.logged.String(), "mirror does not apply keep-records")
+				const warning = "mirror does not apply keep-records"
+				c, _, err := partition.ReadConfig(h.path("b"), nil)
+				require.NoError(t, err)
+				marked := mirrorfile.Unapplied(store.Resolve(nil, h.path("b")), c)&partition.SettingMaxRecords != 0
+				require.Equal(t, want != trimmed && c.MaxRecords > 0, marked)
 				if want != warned {
-					require.Zero(t, warnings, h.logged.String())
-				} else if verb == "mirror" || warnings > 0 { // With groups, the settings may be replaced instead.
-					require.Equal(t, 1, warnings, h.logged.String())
-				}
-				if want != warned {
+					require.NotContains(t, h.logged.String(), warning)
 					return
+				}
+				h.logged.Reset()
+				h.run(verb + " a b; " + verb + " a b")
+				if warnings := strings.Count(h.logged.String(), warning); verb == "mirror" || warnings > 0 { // With groups, the settings may be replaced instead.
+					require.Equal(t, 2, warnings, h.logged.String())
 				}
 				got, err := load(nil, h.records("b"))
 				require.NoError(t, err)
-				c, _, err := partition.ReadConfig(h.path("b"), nil)
-				require.NoError(t, err)
 				if got.Start == 0 && c.MaxRecords > 0 {
 					h.run("config b keep-records " + settings.Values(c).Get(partition.SettingMaxRecords))
+					h.logged.Reset()
 					require.True(t, h.trims(verb), "a confirmed limit applies")
+					require.NotContains(t, h.logged.String(), warning)
 				}
 			})
 		}
@@ -280,6 +298,23 @@ func TestLimitReplacedAfterRestore(t *testing.T) {
 			h.run("config b keep-records 20")
 			require.True(t, h.trims("groups"), "the advice works")
 		})
+	}
+}
+
+// Some limits are known not to apply before the next mirror has listed them.
+func TestUnappliedBeforeTheNextMirror(t *testing.T) {
+	testplan.NeedUnix(t, "it needs inodes")
+	for steps, want := range map[string]settings.Mask{
+		"groups a b; old b": partition.SettingMaxRecords,
+		"mirror a c; config c keep-records 20; mirror a c; cp-a c b": partition.SettingMaxRecords,
+		"groups a b; config b keep-records 20":                       0,
+		"cp-a a b":                                                   0,
+	} {
+		h := &history{T: t, dir: t.TempDir(), now: time.Now().Add(-time.Hour)}
+		h.run("config a keep-records 1000; " + steps)
+		c, _, err := partition.ReadConfig(h.path("b"), nil)
+		require.NoError(t, err)
+		require.Equal(t, want, mirrorfile.Unapplied(store.Resolve(nil, h.path("b")), c), steps)
 	}
 }
 

@@ -32,20 +32,13 @@ func (j *job) traceLimits(source, dest *snapshot, current partition.Config) (sus
 		return mirrorfile.AllLimits, err
 	}
 
-	mirrored := false // a mirror has stored settings in dest, and thereby replaced any that came with its files
-	for _, digest := range dest.ledger.Copied[filename.Config] {
-		stored, ok := findSettings(digest, partition.Config{}, 1, dest.settings, current)
-		if !ok {
-			return mirrorfile.AllLimits, nil
-		}
-		for s, value := range mirrorfile.Each(dest.settings, mirrorfile.AllLimits) {
-			if value == settings.Values(stored).Get(s) {
-				suspect |= s
-			}
-		}
-		mirrored = mirrored || !source.ledger.Has(filename.Config, digest) // A copy of the files has the source's ledger.
+	suspect, ok := copiedLimits(dest, current)
+	if !ok {
+		return mirrorfile.AllLimits, nil
 	}
-	if mirrored {
+	// Settings that a mirror has stored in dest replaced any that came with its files. A copy of the files has the
+	// source's ledger.
+	if slices.ContainsFunc(dest.ledger.Copied[filename.Config], func(digest string) bool { return !source.ledger.Has(filename.Config, digest) }) {
 		return suspect, nil
 	}
 	if changed, err := j.changedSinceFileCopy(source, dest); err != nil || changed {
@@ -54,11 +47,28 @@ func (j *job) traceLimits(source, dest *snapshot, current partition.Config) (sus
 	return suspect, nil
 }
 
+// copiedLimits returns the limits of dest that still have a value which a mirror stored there. The ledger has only
+// digests of those settings, so ok is false if they cannot be rebuilt from the current settings of the two logs.
+func copiedLimits(dest *snapshot, ofSource partition.Config) (copied settings.Mask, ok bool) {
+	for _, digest := range dest.ledger.Copied[filename.Config] {
+		stored, ok := findSettings(digest, partition.Config{}, 1, dest.settings, ofSource)
+		if !ok {
+			return copied, false
+		}
+		for s, value := range mirrorfile.Each(dest.settings, mirrorfile.AllLimits) {
+			if value == settings.Values(stored).Get(s) {
+				copied |= s
+			}
+		}
+	}
+	return copied, true
+}
+
 // findSettings returns the settings that have the given digest, if each of them is unset or has its value in a or b.
 // It fails if both logs have changed the same setting since. c holds the choices for the settings before next.
 func findSettings(digest string, c partition.Config, next settings.Mask, a, b partition.Config) (partition.Config, bool) {
 	if next > partition.SettingSearchIndex {
-		return c, settingsDigest(c) == digest
+		return c, mirrorfile.Digest(c) == digest
 	}
 	choices := []partition.Config{c, mixSettings(c, next, a), mixSettings(c, next, b)}
 	for i, choice := range choices {

@@ -12,7 +12,6 @@ import (
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/mirrorfile"
 	"example.com/jlq/internal/storage/offsets"
-	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/settings"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
@@ -28,14 +27,6 @@ type settingsPlan struct {
 	stale bool          // the destination's settings must be replaced by the field usable
 	lost  settings.Mask // the limits that a user set in a local destination, and that this replacement ends
 	err   error         // why the settings of either log are unknown
-}
-
-// settingsDigest returns a short hash of c, or "" if it has no settings.
-func settingsDigest(c partition.Config) string {
-	if c == (partition.Config{}) {
-		return ""
-	}
-	return position.Check(settings.Encode(settings.Values(c)))
 }
 
 // settingNames returns the flag names of the settings that c has.
@@ -67,7 +58,7 @@ func mixSettings(c partition.Config, mask settings.Mask, other partition.Config)
 // of dest.
 func (s *snapshot) lostSettings(dest *snapshot) bool {
 	none := partition.Config{}
-	return !s.hasSettings && s.settings == none && s.ledger.Unused == none && dest.settings != none && dest.ledger.Has(filename.Config, settingsDigest(dest.settings))
+	return !s.hasSettings && s.settings == none && s.ledger.Unused == none && dest.settings != none && dest.ledger.Has(filename.Config, mirrorfile.Digest(dest.settings))
 }
 
 func (j *job) planSettings(source, dest *snapshot) (p settingsPlan) {
@@ -85,7 +76,7 @@ func (j *job) planSettings(source, dest *snapshot) (p settingsPlan) {
 	if p.usable != dest.settings {
 		// Replace only settings that a mirror stored, or fill in those of a copy that never had any. If someone removed
 		// the settings from the copy, do not store them again, because their retention limits would delete records.
-		digest := settingsDigest(dest.settings)
+		digest := mirrorfile.Digest(dest.settings)
 		unset := digest == "" && dest.ledger.Copied[filename.Config] == nil
 		// A user may have confirmed a limit that a mirror stored, which makes it the destination's own.
 		copied := dest.ledger.Has(filename.Config, digest) && !dest.ledger.Limits.Claims(dest.settings)
@@ -118,7 +109,7 @@ func (j *job) storeSettings(p settingsPlan, dest *snapshot, l *mirrorfile.Ledger
 		j.Logger.Info("some settings have no effect on a cluster; they are kept for a copy to local files", "log", j.to.String(), "names", settingNames(p.unused))
 	}
 	l.Unused = p.unused
-	if digest := settingsDigest(dest.settings); digest != "" && !dest.ledger.Has(filename.Config, digest) {
+	if digest := mirrorfile.Digest(dest.settings); digest != "" && !dest.ledger.Has(filename.Config, digest) {
 		l.Chosen = digest
 	}
 	if !p.own {
@@ -127,18 +118,18 @@ func (j *job) storeSettings(p settingsPlan, dest *snapshot, l *mirrorfile.Ledger
 	switch {
 	case p.own:
 		// The warning is repeated only when the source's settings change. One that nobody can see does not count.
-		if digest := settingsDigest(p.all); digest != "" && digest != l.Declined && j.Logger != notice.NoLogger {
+		if digest := mirrorfile.Digest(p.all); digest != "" && digest != l.Declined && j.Logger != notice.NoLogger {
 			j.Logger.Warn("the settings are not copied, because the copy has its own; change them with 'jlq config'", "log", j.to.String())
 			l.Declined = digest
 		}
 	case p.all == partition.Config{}:
 		delete(l.Copied, filename.Config)
 	case p.all == p.usable:
-		l.Copied[filename.Config] = []string{settingsDigest(p.all)}
+		l.Copied[filename.Config] = []string{mirrorfile.Digest(p.all)}
 	default:
 		// Also list the digest of the source's full settings, including those that the destination cannot use. A later
 		// mirror from the destination back to the source may then replace the source's settings.
-		l.Copied[filename.Config] = []string{settingsDigest(p.usable), settingsDigest(p.all)}
+		l.Copied[filename.Config] = []string{mirrorfile.Digest(p.usable), mirrorfile.Digest(p.all)}
 	}
 	if p.stale {
 		j.reportSettings(p, dest)

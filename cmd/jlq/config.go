@@ -40,7 +40,8 @@ limits. A writer starts to drop and compress once it has stored a record in the
 log or has run for a minute. To do it now, run 'jlq trim' or 'jlq compress'.
 
 'jlq mirror' does not apply a limit that it copied to a backup. To make it do so, store
-that limit in the backup again, with the value that it already has.
+that limit in the backup again, with the value that it already has. config marks each limit
+that mirror is known not to apply.
 
 A topic has one set of settings. The limits apply to each of its partitions separately,
 including those that are added later.
@@ -146,10 +147,13 @@ func (c *configCommand) show(loc store.Location) (settings.Values, error) {
 			Policy *audit.Policy `json:"signed_policy,omitempty"`
 		}{path, file, stored, policy})
 	} else {
-		t := ui.NewTable("ll")
+		t := ui.NewTable("lll")
 		segments := loc.Can(store.Segments)
+		unapplied := mirrorfile.Unapplied(loc, stored)
 		for _, s := range settingUsage {
-			if segments || s.Setting&settings.NeedSegments == 0 || config.Has(s.Setting) {
+			if unapplied&s.Setting != 0 {
+				t.Add(s.String(), settingText(config, s.Setting), "(not applied by mirror)")
+			} else if segments || s.Setting&settings.NeedSegments == 0 || config.Has(s.Setting) {
 				t.Add(s.String(), settingText(config, s.Setting))
 			}
 		}
@@ -181,18 +185,23 @@ func (c *configCommand) store(cmd *cobra.Command, loc store.Location) error {
 		}
 	}
 	var before partition.Config
+	given, after := c.settings.given, partition.Config(c.settings.values)
 	if c.reset {
+		given = partition.AllSettings
 		before, _, _ = partition.ReadConfig(path, nil) // --reset also replaces settings that cannot be read.
-		err = partition.WriteConfig(path, opts, partition.Config(c.settings.values))
+		err = partition.WriteConfig(path, opts, after)
 	} else {
 		err = partition.UpdateConfig(path, opts, func(stored *partition.Config) error {
 			before = *stored
-			return c.settings.overlay(stored)
+			err := c.settings.overlay(stored)
+			after = *stored
+			return err
 		})
 	}
 	if err != nil {
 		return err
 	}
+	confirmed, confirmErr := mirrorfile.Confirm(loc, given, before, after) // This changes the marks that show prints.
 	config, err := c.show(loc)
 	if err != nil {
 		return err
@@ -205,12 +214,8 @@ func (c *configCommand) store(cmd *cobra.Command, loc store.Location) error {
 	default:
 		c.report("%s: settings stored; running writers follow them, but one that started without a retention limit needs a restart", path)
 	}
-	given := c.settings.given
-	if c.reset {
-		given = partition.AllSettings
-	}
-	if confirmed, err := mirrorfile.Confirm(loc, given, before, partition.Config(config)); err != nil {
-		c.report("%s: a mirror to this log may not apply these limits: %v", path, err)
+	if confirmErr != nil {
+		c.report("%s: a mirror to this log may not apply these limits: %v", path, confirmErr)
 	} else if confirmed != 0 {
 		c.report("%s: a mirror to this log now applies %v", path, confirmed)
 	}
@@ -229,10 +234,10 @@ func (c *configCommand) store(cmd *cobra.Command, loc store.Location) error {
 		}
 		return nil
 	}
-	if copied := mirrorfile.Copied(loc, partition.Config(config)); copied != 0 {
-		// The hint below would invite a trim of a backup by the limits of its source.
-		c.report("%s: a mirror to this log does not apply %v, which may come from its source; append and trim do", path, copied)
-		return nil
+	unapplied := mirrorfile.Unapplied(loc, partition.Config(config))
+	backup := unapplied != 0 && loc.Can(store.Segments)
+	if backup {
+		c.report("%s: a mirror to this log does not apply %v, which may come from its source; append and trim do", path, unapplied)
 	}
 	var excess uint64
 	err = c.eachPartition(cmd.Context(), loc, false, func(ctx context.Context, part store.Location) error {
@@ -251,6 +256,8 @@ func (c *configCommand) store(cmd *cobra.Command, loc store.Location) error {
 	})
 	if excess > 0 {
 		c.report("%s: with these limits, the next writer can drop %s", path, ui.Records(excess))
+	}
+	if excess > 0 && !backup { // The hint would invite a trim of a backup by the limits of its source.
 		what := "them"
 		if loc.Can(store.Segments) {
 			what = "the segments"

@@ -48,7 +48,8 @@ in TO is left as it is, and the exit code is 4. Settings that were changed in TO
 mirror drops records from a local TO only by a retention limit that you set there with 'jlq
 config', and reports each drop. A limit that came from FROM, through --groups or a copy of
 the files, does not apply. If mirror cannot tell who set a limit, as when it equals that of
-FROM, it keeps the records and warns once. To make a limit apply, store its value again.
+FROM, it keeps the records, and warns at each run until you store that value again or unset
+it. 'jlq config TO' marks the limits that do not apply.
 
 With --all, FROM and TO are directories of logs, prefixes in a bucket, or cluster URLs without
 a log name. The copy of a plain file loses its extension. A log that fails is reported, the

@@ -49,6 +49,11 @@ func TestTrimOnCluster(t *testing.T) {
 		0 mirror $C/ledger $D/restored => 60 records copied
 		0 verify --strict --public-key $D/key.pub $D/restored => trimmed: records 0 to 39
 		0 trim --keep-records 10 --execute $C/ledger => fails 'jlq verify --strict'
+		0 config --keep-records 500 $D/source => created an empty partition
+		0 append $D/source => 100 records stored
+		0 mirror --groups $D/source $C/backup => 100 records copied
+		0 config $C/backup => (not applied by mirror)
+		0 config --keep-records 10 $C/backup => run 'jlq trim
 	`)) {
 		command, want, _ := strings.Cut(strings.ReplaceAll(strings.TrimSpace(line), "$C", root), " => ")
 		words := strings.Fields(command)

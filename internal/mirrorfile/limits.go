@@ -28,6 +28,8 @@ type Limits struct {
 	Own map[string]Claim `json:"own,omitempty"`
 	// Inert holds the values that were copied, or may have been. A limit has two while a mirror replaces it.
 	Inert map[string][]string `json:"inert,omitempty"`
+	// Doubtful tells for each limit in Inert whether a user may have set it. Release 0.8.0 does not record that.
+	Doubtful map[string]bool `json:"doubtful,omitempty"`
 }
 
 // Claim is the value of a limit, and the log in which a user set it.
@@ -96,28 +98,46 @@ func (l *Limits) Claim(s settings.Mask, value string, here Place) {
 	}
 	l.Own[s.String()] = Claim{value, here}
 	delete(l.Inert, s.String())
+	delete(l.Doubtful, s.String())
 }
 
-// AddInert records that a mirror must not apply the limit s while it has this value.
-func (l *Limits) AddInert(s settings.Mask, value string) {
+// AddInert records that a mirror must not apply the limit s while it has this value, and whether a user may have
+// set it.
+func (l *Limits) AddInert(s settings.Mask, value string, doubtful bool) {
 	if l.Inert == nil {
 		l.Inert = map[string][]string{}
 	}
+	if l.Doubtful == nil {
+		l.Doubtful = map[string]bool{}
+	}
+	l.Doubtful[s.String()] = doubtful
 	if name := s.String(); !slices.Contains(l.Inert[name], value) {
 		l.Inert[name] = append(l.Inert[name], value)
 	}
 }
 
-// Copied returns those limits of c, the settings of the log at loc, that a mirror is known not to apply. It is for
-// advice, and returns none after an error.
-func Copied(loc store.Location, c partition.Config) (inert settings.Mask) {
+// Unapplied returns those limits of c, the settings of the log at loc, that a mirror is known not to apply, whatever
+// its source. It is for advice, and returns none after an error.
+func Unapplied(loc store.Location, c partition.Config) (inert settings.Mask) {
 	paths, err := offsets.Locate(loc)
 	if err != nil {
 		return 0
 	}
-	ledger, _ := Read(paths)
-	for s, value := range Each(c, AllLimits) {
-		if slices.Contains(ledger.Limits.Inert[s.String()], value) {
+	ledger, err := Read(paths)
+	if err != nil || len(ledger.Copied) == 0 && ledger.Limits.Checked == (Place{}) { // No mirror has left a trace.
+		return 0
+	}
+	if !loc.Can(store.Segments) { // A mirror trims only local logs.
+		return settings.Values(c).Among(AllLimits)
+	}
+	here, err := PlaceOf(paths)
+	if err != nil {
+		return 0
+	}
+	known := &ledger.Limits
+	moved := known.Checked != Place{} && !known.Checked.Is(here)
+	for s, value := range Each(c, ^known.Owned(c, here)) {
+		if moved || slices.Contains(known.Inert[s.String()], value) || ledger.Has(filename.Config, Digest(c)) {
 			inert |= s
 		}
 	}

@@ -15,6 +15,8 @@ import (
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/position"
+	"example.com/jlq/internal/storage/settings"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
@@ -43,6 +45,14 @@ type Ledger struct {
 
 // Has reports whether a mirror stored the version of item that has this digest.
 func (l *Ledger) Has(item, digest string) bool { return slices.Contains(l.Copied[item], digest) }
+
+// Digest returns a short hash of c, or "" if it has no settings.
+func Digest(c partition.Config) string {
+	if c == (partition.Config{}) {
+		return ""
+	}
+	return position.Check(settings.Encode(settings.Values(c)))
+}
 
 // Read returns the ledger of a log, which is empty if there is no file. Ledger.Copied is not nil.
 func Read(paths offsets.Paths) (Ledger, error) {

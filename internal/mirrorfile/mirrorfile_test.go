@@ -21,18 +21,31 @@ func TestLimitsGolden(t *testing.T) {
 	l, err := Read(offsets.In(store.Resolve(nil, golden), ""))
 	require.NoError(t, err)
 	place := Place{Path: "/backup/shop", Inode: 12}
-	want := Limits{Checked: place}
+	want := Limits{Checked: place, Inert: map[string][]string{"keep-bytes": {"1G", "2G"}, "keep-records": {"1000"}}}
 	want.Claim(partition.SettingMaxAge, "365d", place)
-	want.AddInert(partition.SettingMaxBytes, "1G")
-	want.AddInert(partition.SettingMaxBytes, "2G")
-	want.AddInert(partition.SettingMaxRecords, "1000")
 	require.Equal(t, want, l.Limits)
 
 	c := partition.Config{MaxAge: 365 * 24 * time.Hour, MaxRecords: 1000}
 	require.Equal(t, partition.SettingMaxAge, l.Limits.Owned(c, Place{Path: "/renamed", Inode: 12}))
 	require.Equal(t, partition.SettingMaxAge, l.Limits.Owned(c, Place{Path: "/backup/shop", Inode: 13}))
 	require.Zero(t, l.Limits.Owned(c, Place{Path: "/copy", Inode: 13}))
+	requireWrittenAs(t, golden, want)
+}
 
+func TestDoubtfulGolden(t *testing.T) {
+	golden := testplan.Path("testdata/mirror-doubtful-v1")
+	l, err := Read(offsets.In(store.Resolve(nil, golden), ""))
+	require.NoError(t, err)
+	want := Limits{Checked: Place{Path: "/backup/shop", Inode: 12}}
+	want.AddInert(partition.SettingMaxBytes, "1G", false)
+	want.AddInert(partition.SettingMaxBytes, "2G", false)
+	want.AddInert(partition.SettingMaxRecords, "1000", true)
+	require.Equal(t, want, l.Limits)
+	requireWrittenAs(t, golden, want)
+}
+
+// requireWrittenAs checks that a ledger with the limits want is written as the one in the directory golden.
+func requireWrittenAs(t *testing.T, golden string, want Limits) {
 	dir := t.TempDir()
 	require.NoError(t, Update(offsets.In(store.Resolve(nosync.BelowCI(), dir), ""), func(l *Ledger) { l.Limits = want }))
 	written, err := os.ReadFile(filepath.Join(dir, filename.Mirror))
