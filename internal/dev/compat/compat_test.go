@@ -10,7 +10,7 @@
 // and the working tree also take turns on one cluster, which needs nats-server.
 //
 // The last two releases are also compared in use, by the kinds of case program,
-// history, clock, wildcard and cursor. Level full also compares programs and
+// history, clock, wildcard, cursor and script. Level full also compares programs and
 // wildcards with 0.6.0. To run one kind alone:
 //
 //	go test ./internal/dev/compat -run TestReleases//wildcard
@@ -90,7 +90,7 @@ func TestReleases(t *testing.T) {
 }
 
 // useKinds are the kinds of case that compareUse knows.
-var useKinds = []string{"program", "history", "clock", "wildcard", "cursor"}
+var useKinds = []string{"program", "history", "clock", "wildcard", "cursor", "script"}
 
 // useEntry matches the entries of a release file that belong to compareUse. The first word is the kind of case.
 var useEntry = regexp.MustCompile(`(?m)^(` + strings.Join(useKinds, "|") + `) .*\n`)
@@ -109,6 +109,7 @@ func compareUse(t *testing.T, release, tree, old, current string, kinds []string
 		"clock":    func(t *testing.T) []difference { return compareClocks(t, old, current) },
 		"wildcard": func(t *testing.T) []difference { return compareWildcards(t, old, current) },
 		"cursor":   func(t *testing.T) []difference { return compareCursors(t, release, old, current) },
+		"script":   func(t *testing.T) []difference { return compareScripts(t, old, current) },
 	}
 	var running sync.WaitGroup
 	for _, kind := range kinds {
