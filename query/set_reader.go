@@ -147,11 +147,13 @@ func (f *placeReader) readPlain(yield func(arrival) bool) error {
 		return nil
 	}
 	in := f.set.inputOf(place, nil)
-	if len(f.set.readers) > maxReadAhead {
-		in.readBytes = 8 << 10
-	}
 	if err := f.begin(in, yield); err != nil {
 		return err
+	}
+	// Large buffers would take most of the time for many small files, and most of the memory for many open ones.
+	in.readBytes = chunkBytes
+	if f.limit-f.at.byte < chunkBytes && !f.held || len(f.set.readers) > maxReadAhead {
+		in.readBytes = 8 << 10
 	}
 	err := f.readFile(func(c chunk) bool {
 		r.envelopes[f.in.member].block(c.Lines, c.First == 0)

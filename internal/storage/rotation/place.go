@@ -1,22 +1,14 @@
 package rotation
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"path/filepath"
-	"slices"
 	"time"
 
-	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/position"
 )
-
-// placesFormat is the format number of stored places. The cursor of one log, which has no number, counts as format 1.
-const placesFormat = 2
 
 // Places is how far a reader has come in each of any set of logs. [Places.Update] recognizes the files by their contents,
 // so that neither their names nor their order decide whether a line is read. The zero value has no places yet. Places is
@@ -27,74 +19,35 @@ type Places struct {
 
 // Place is how far a reader has come in one file, partition or topic.
 type Place struct {
-	Path string `json:"path"`
+	Path string
 	// Cursor is the cursor of a partition or topic. Of the other stored fields, only Gone applies to those.
-	Cursor string `json:"cursor,omitempty"`
+	Cursor string
 
 	// Position identifies the file, and has the first unread byte. Its Name is set if the file is a rotated one, and is
 	// the name of the log.
 	Position
 	// Offset is that of the next record. If Byte is 0, reading has yet to pass the earlier records. If only Offset is 0,
 	// the records before Byte have not been counted.
-	Offset uint64 `json:"offset,omitempty"`
+	Offset uint64
 	// Last is the check of the record before Offset. It is set only in a file that must be decoded from its start.
-	Last string `json:"last,omitempty"`
+	Last string
 	// Size is the stored size. While it, the inode and the modification time stay the same, the file is not opened.
-	Size int64 `json:"size,omitempty"`
+	Size int64
 
-	Unread  bool `json:"unread,omitempty"`  // the file may have records after the position
-	Skipped bool `json:"skipped,omitempty"` // the file counts as read, although its length is unknown
-	Copy    bool `json:"copy,omitempty"`    // another file has all its lines
+	Unread  bool // the file may have records after the position
+	Skipped bool // the file counts as read, although its length is unknown
+	Copy    bool // another file has all its lines
 	// Finished says that a later file of the family has begun, and this one has not grown since. Its deletion is then
 	// no sign of a loss.
-	Finished bool  `json:"finished,omitempty"`
-	Gone     int64 `json:"gone,omitempty"` // the Unix time since which the log has not been among the selected ones
+	Finished bool
+	Gone     int64 // the Unix time since which the log has not been among the selected ones
 
 	// Failed is why the log cannot be read. The reader sets it, and Update clears it once a file has changed.
-	Failed error `json:"-"`
+	Failed error
 
 	listed *Sibling // the file in the last listing, or nil
 	isNew  bool     // the last listing has added the place
 	open   *File    // nil unless Open was called
-}
-
-// ParsePlaces reverses [Places.String]. It accepts a comma after the last place, so that a person can delete any line.
-func ParsePlaces(text []byte) (*Places, error) {
-	var stored struct {
-		Format int
-		Files  []*Place
-	}
-	err := human.Unmarshal(bytes.Replace(text, []byte(",\n]"), []byte("\n]"), 1), &stored)
-	switch {
-	case stored.Format > placesFormat:
-		return nil, fmt.Errorf("the cursor has format %d, which needs a later release of jlq", stored.Format)
-	case err == nil && (stored.Format != placesFormat || stored.Files == nil):
-		err = errors.New("it lists no files")
-	case err == nil && slices.ContainsFunc(stored.Files, func(p *Place) bool { return p == nil || p.Byte < 0 || p.HeadBytes < 0 }):
-		err = errors.New("an entry is invalid")
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%.40q is not a cursor: %w", text, err)
-	}
-	return &Places{All: stored.Files}, nil
-}
-
-// String returns a JSON object that has a line for each place.
-func (ps *Places) String() string {
-	text := fmt.Appendf(nil, `{"format":%d,"files":[`, placesFormat)
-	for _, p := range ps.All {
-		var stored any = p
-		if p.IsLog() {
-			stored = struct {
-				Path   string `json:"path"`
-				Cursor string `json:"cursor,omitempty"`
-				Gone   int64  `json:"gone,omitempty"`
-			}{p.Path, p.Cursor, p.Gone}
-		}
-		line, _ := json.Marshal(stored) // Numbers and strings cannot fail.
-		text = append(append(append(text, '\n'), line...), ',')
-	}
-	return string(append(bytes.TrimSuffix(text, []byte(",")), "\n]}"...))
 }
 
 // IsLog reports whether p is the place of a partition or topic, as opposed to a file.

@@ -462,6 +462,8 @@ func (v *survey) reportGone(byPath map[string]*Sibling) (gone []*Place) {
 		}
 		done := p.Finished && !p.Unread || p.Skipped
 		switch {
+		case held && s == nil && others > 0 && open.Links == 0 && !done:
+			v.Notify(notice.Newf(notice.RecordsMissed, p.Path, "the file was deleted; if a later one was deleted too before it could be read, records were missed"))
 		case held && (s == nil || open.Links > 0 || done):
 		case done && (s == nil || kept[family] > 1 || p.Name != ""): // Some programs reuse a few names in turn.
 		case s == nil && p.Compressed() && !p.Unread && others == 0: // An archive does not grow.

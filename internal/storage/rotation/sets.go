@@ -45,14 +45,18 @@ func divide(names []string, apart func(name string) bool, loosely bool) map[stri
 	}
 	for base, set := range rotated {
 		arrange(set)
-		for _, s := range slices.Backward(set) {
+		older := map[string][]string{}
+		for _, s := range set {
 			log := base
 			// List s under its own name if it may not be a rotated file. Otherwise use base, even if s is the only file,
 			// so that the log's name does not change at the next rotation.
 			if s.stray || len(set) == 1 && !exists(base) && !hasExtension(base) && !isDated(base) {
 				log = s.Path
 			}
-			sets[log] = slices.Concat([]string{s.Path}, archives[s.Path], sets[log])
+			older[log] = append(append(older[log], s.Path), archives[s.Path]...)
+		}
+		for log, names := range older {
+			sets[log] = append(names, sets[log]...)
 		}
 	}
 	return sets
