@@ -205,6 +205,10 @@ func (r *run) watchFilter(ctx context.Context) {
 		r.notices.reportCursorStart()
 	})
 	watch.WarnLog = func(member int, err error) {
+		if r.source.set != nil { // The goroutine that saves the cursor can warn while a log joins the union.
+			r.tracker.mu.Lock()
+			defer r.tracker.mu.Unlock()
+		}
 		r.notices.warn(notice.LevelUncertain, r.source.sources()[member].path, "%w", err)
 		r.notices.reportCursorStart()
 	}

@@ -13,7 +13,6 @@ import (
 
 	"example.com/jlq/internal/base/merge"
 	"example.com/jlq/internal/base/notice"
-	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/rotation"
 )
 
@@ -28,9 +27,10 @@ type selection interface {
 }
 
 // setProgress is the progress of a cursor in the logs of a selection. It also reads them, on the goroutine of the query.
+// That goroutine holds the tracker's mutex, except while it delivers records or waits for them.
 type setProgress struct {
 	run     *run
-	tracker *tracker // its mutex guards places and readers
+	tracker *tracker
 	places  *rotation.Places
 	update  rotation.Update
 
@@ -40,14 +40,14 @@ type setProgress struct {
 	inputs  map[[2]string]*input             // by path and name
 	homes   map[string]string                // the directory of the listed logs with each name, or "" if there are several
 
-	entries  []rotation.Entry // the last listing
-	failures []error          // of that listing
+	failures []error // of the last listing
 }
 
 // resumeSet finds the places of a saved cursor among the logs that exist now. saved is a cursor of one log, or zero.
 func (r *run) resumeSet(t *tracker, saved Cursor) (_ progress, err error) {
 	p := &setProgress{run: r, tracker: t, places: cmp.Or(r.frontEnd.places, new(rotation.Places))}
-	p.readers, p.inputs, t.arrivals = map[*rotation.Place]*placeReader{}, map[[2]string]*input{}, p.arrivals
+	p.readers, p.inputs = map[*rotation.Place]*placeReader{}, map[[2]string]*input{}
+	t.arrivals = p.arrivals
 	p.update = rotation.Update{
 		FS:      r.source.files(),
 		Notify:  func(n *notice.Notice) { r.notices.notify(warning(n)) },
@@ -84,12 +84,10 @@ func (p *setProgress) list() (err error) {
 		known[place.Path] = known[place.Path] || place.Gone == 0
 	}
 	var missing error
-	p.update.List = func() (_ []rotation.Entry, err error) {
-		p.entries, missing, err = p.run.source.set.List(func(path string) bool { return known[path] })
-		return p.entries, err
+	p.update.List = func() (entries []rotation.Entry, err error) {
+		entries, missing, err = p.run.source.set.List(func(path string) bool { return known[path] })
+		return entries, err
 	}
-	p.tracker.mu.Lock()
-	defer p.tracker.mu.Unlock()
 	if err := p.settle(); err != nil {
 		return err
 	}
@@ -108,102 +106,39 @@ func (p *setProgress) accepts(path, cursor string) bool {
 		return false
 	}
 	_, err = log.Run(p.run.ctx, &Query{Cursor: &Cursor{cursor}, Take: First(0), Notify: func(Event) {}}, nil)
-	return cursor != "" && errors.Join(err, log.Close()) == nil
-}
-
-// start moves the places of a query without a saved cursor to where Query.Range or Query.Take says.
-func (p *setProgress) start() (err error) {
-	r := p.run
-	q, last := r.Query, r.Take.kind == takeLast
-	if !last && r.Range.From.Kind == AtStart {
-		return nil
-	}
-	// The files are closed before reading begins, because an open file keeps its disk space after a deletion.
-	var opened closers
-	defer func() { err = cmp.Or(err, opened.Close()) }()
-	var logs []*Source
-	places := p.places.Ordered(p.update)
-	for _, place := range places {
-		log, err := Open(place.Path, r.source.opts)
-		if err != nil {
-			return err
-		}
-		logs, opened = append(logs, log), append(opened, log.Close)
-	}
-	switch {
-	case len(logs) > 1 && r.frontEnd.nth > 1:
-		return ambiguousNth(r.source.path, r.frontEnd.nth)
-	case len(logs) > 1 && r.Range.HasOffset():
-		return errSeveralLogs
-	case len(logs) == 1 && logs[0].plain && r.Range.HasOffset():
-		places[0].Offset, err = r.startInFile(logs[0])
-		return err
-	case last:
-		q.Cursor = nil
-	default:
-		q = Query{Range: r.Range, Times: r.Times, Take: FirstOfEach(1)}
-	}
-
-	// Every log is first taken to its end, so that no record is missed that arrives during the search.
-	ends := make([]position.Set, len(logs))
-	for i, log := range logs {
-		if log.plain {
-			continue
-		}
-		at := Query{Range: r.Range, Times: r.Times, Follow: r.Follow}
-		if last {
-			at.Range.From = Bound{Kind: AtEnd}
-		}
-		sub := newRun(&at)
-		sub.bind(r.ctx, log)
-		ends[i], err = sub.startPositions()
-		if err != nil {
-			return err
-		}
-	}
-	var first map[logKey]uint64
-	if len(logs) > 0 && q.Range.From.Kind != AtEnd && q.Take != Last(0) {
-		first, err = r.firstOffsets(Union(logs...), q)
-	}
-	for i, place := range places {
-		if offset, found := first[logKey{i, logs[i].log.ID.Partition}]; logs[i].plain && found {
-			place.Offset = offset
-		} else if logs[i].plain {
-			place.Skip()
-		} else {
-			for n := range ends[i] {
-				if offset, found := first[logKey{i, n}]; found && last {
-					ends[i][n] = position.Position{Offset: offset}
-				}
-			}
-			place.Cursor = ends[i].String()
-		}
-	}
-	return err
+	return errors.Join(err, log.Close()) == nil && cursor != ""
 }
 
 // arrivals yields the new records of each log. A log that fails does not stop the others, and its error comes last.
 func (p *setProgress) arrivals(yield func(arrival, error) bool) {
+	deliver := func(next arrival) bool {
+		p.tracker.mu.Unlock()
+		defer p.tracker.mu.Lock()
+		return yield(next, nil)
+	}
+	p.tracker.mu.Lock()
 	var err error
 	if p.run.Follow {
-		err = p.follow(yield)
-	} else if err = p.readUnread(yield); err == nil {
-		err = errors.Join(p.allFailures()...)
+		err = p.follow(deliver)
+	} else if err = p.readUnread(deliver); err == nil {
+		err = errors.Join(p.allFailures(func(*rotation.Place) bool { return false })...)
 	}
 	for place, f := range p.readers {
 		if place.IsLog() {
 			f.end() // The end of its query gives its cursor.
 		}
 	}
+	p.tracker.mu.Unlock()
 	if err != nil && err != errDone {
 		yield(arrival{}, err)
 	}
 }
 
-func (p *setProgress) allFailures() []error {
+// allFailures returns the errors of the logs that cannot be read, apart from the places that are excused.
+func (p *setProgress) allFailures(excused func(*rotation.Place) bool) []error {
 	failures := slices.Clone(p.failures)
 	for _, place := range p.places.All {
-		if place.Failed != nil && place.Listed() {
+		if place.Failed != nil && place.Listed() && !excused(place) {
 			failures = append(failures, place.Failed)
 		}
 	}
@@ -212,7 +147,7 @@ func (p *setProgress) allFailures() []error {
 
 // readUnread yields the records of p.unread, one log after another or merged by time. It returns errDone if yield
 // returns false.
-func (p *setProgress) readUnread(yield func(arrival, error) bool) error {
+func (p *setProgress) readUnread(yield func(arrival) bool) error {
 	unread := p.unread
 	p.unread = nil
 	if p.run.Order == ByTime && len(unread) > 1 {
@@ -226,7 +161,8 @@ func (p *setProgress) readUnread(yield func(arrival, error) bool) error {
 			} else if err != nil {
 				return err
 			}
-			if p.current = p.readers[place]; !yield(next, nil) {
+			p.current = p.readers[place]
+			if !yield(next) {
 				return errDone
 			}
 		}
@@ -235,7 +171,7 @@ func (p *setProgress) readUnread(yield func(arrival, error) bool) error {
 }
 
 // merge yields the records of places in order of time.
-func (p *setProgress) merge(places []*rotation.Place, yield func(arrival, error) bool) error {
+func (p *setProgress) merge(places []*rotation.Place, yield func(arrival) bool) error {
 	// Of many files, each is opened only when the merge reaches its first time, so that few are open at once.
 	waiting := slices.Repeat([]bool{len(places) > maxReadAhead}, len(places))
 	blocks, records := make([]arrival, len(places)), make([]*arrival, len(places))
@@ -263,7 +199,8 @@ func (p *setProgress) merge(places []*rotation.Place, yield func(arrival, error)
 		return nil
 	}
 	return merge.ByTime(len(places), false, advance, func(i int) error {
-		if p.current = p.readers[places[i]]; records[i] != nil && !yield(*records[i], nil) {
+		p.current = p.readers[places[i]]
+		if records[i] != nil && !yield(*records[i]) {
 			return errDone
 		}
 		return nil
@@ -301,7 +238,8 @@ func (p *setProgress) inputOf(place *rotation.Place, log *Source) *input {
 		}
 		r.source.set.Joined(place.Path, member)
 		in := &input{run: r, source: member, member: r.addMember(member, key[1]), path: place.Path, name: key[1]}
-		in.ctx, p.inputs[key] = r.ctx, in
+		in.ctx = r.ctx
+		p.inputs[key] = in
 		if w := r.envelopes[0]; w != nil {
 			r.envelopes[in.member] = r.newEnvelopeWatch(member, w.uses, w.keys)
 		}

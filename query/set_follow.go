@@ -2,7 +2,6 @@ package query
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"io/fs"
 	"path/filepath"
@@ -20,7 +19,8 @@ import (
 )
 
 const (
-	listPeriod = time.Second // between two listings, unless a file has moved
+	listPeriod = time.Second // between two listings, unless a file has moved; the waiter wakes about as often
+	maxHeld    = 256         // the most files that stay open
 
 	// A program has left a rotated file once that has not grown for quietFor. A file that has lost its name and has no
 	// successor stays open for lingerFor after its last write.
@@ -34,96 +34,94 @@ type setFollower struct {
 	*setProgress
 	waiter reader.Waiter
 
-	active  []*placeReader      // the readers that look for new records at each wake, in the order of the listing
+	held    []*placeReader      // the readers that keep their logs open, with those of rotated files first
+	active  []*placeReader      // those of them that look for new records at each wake
 	watched map[string]vfs.Info // the files at the watched paths, as of the last listing; zero if there was none
 	paths   []string            // the keys of watched
 	polls   bool                // some writes raise no event
 
+	progress uint64 // how often a held file had grown
+
+	short    *shortage.Pause
 	listed   time.Time       // the end of the last listing
 	listing  time.Duration   // how long it took
 	reported map[string]bool // the failures of the last listing
 }
 
 // follow yields the records of the logs as they arrive. It returns errDone if yield returns false.
-func (p *setProgress) follow(yield func(arrival, error) bool) error {
-	r, f := p.run, &setFollower{setProgress: p, listed: time.Now()}
+func (p *setProgress) follow(yield func(arrival) bool) error {
+	f := &setFollower{setProgress: p, listed: time.Now(), short: p.run.source.newPause(true)}
 	defer f.waiter.Close() // It only watched the files.
-	short := r.source.newPause(true)
 	f.hold()
-	var turns uint64 // how often there were new records
-	for listed := true; ; {
-		err := p.readUnread(yield)
-		if err == nil && listed {
-			err = f.report(short)
+	var err error
+	for err == nil {
+		err = f.turn(yield)
+	}
+	if errors.Is(err, idle.ErrTimeout) {
+		return cmp.Or(errors.Join(f.allFailures(isUnfinished)...), err)
+	}
+	return err
+}
+
+// turn reads what the last listing has found, follows the held logs until the next listing is due, and then makes it.
+func (f *setFollower) turn(yield func(arrival) bool) error {
+	if err := f.readUnread(yield); err != nil {
+		return err
+	}
+	if err := f.report(); err != nil {
+		return err
+	}
+	for due := false; !due; {
+		f.tracker.mu.Unlock()
+		err := private.Of(&f.waiter).WaitFiles(f.run.ctx, f.paths, !f.polls, f.progress)
+		f.tracker.mu.Lock()
+		if err != nil {
+			return err
 		}
-		if err == nil {
-			err = private.Of(&f.waiter).WaitFiles(r.ctx, f.paths, !f.polls, turns)
+		// The held files are read before a listing too, because it may find that one has lost its name.
+		due = f.queue(f.active) || f.moved() || time.Since(f.listed) >= listPeriod-listPeriod/10
+		due = due && time.Since(f.listed) >= 5*f.listing // A large tree must not occupy a processor.
+		if due {
+			f.unread = nil
+			f.queue(f.held)
 		}
-		if err == nil {
-			listed = f.look()
-			turns += uint64(min(1, len(p.unread)))
-		}
-		// The files that have lost their names are read first, because they have the older records.
-		if err == nil && listed {
-			err = p.readUnread(yield)
-		}
-		if err == nil && listed {
-			err = short.Retry(r.ctx, f.relist)
-		}
-		if errors.Is(err, idle.ErrTimeout) {
-			return cmp.Or(errors.Join(f.lasting()...), err)
-		} else if err != nil {
+		if err := f.readUnread(yield); err != nil {
 			return err
 		}
 	}
+	return f.short.Retry(f.run.ctx, f.relist)
 }
 
-// look queues the held logs that may have new records. It reports whether a listing is due.
-func (f *setFollower) look() (due bool) {
-	since := time.Since(f.listed)
-	due = since >= listPeriod-listPeriod/10 // The waiter wakes about once in that period.
+// queue adds the logs of those readers to f.unread that may have new records. It reports whether a file was truncated.
+func (f *setFollower) queue(readers []*placeReader) (truncated bool) {
+	for _, reader := range readers {
+		place, file := reader.place, reader.place.File()
+		wanted := place.IsLog()
+		if file != nil {
+			info, err := file.Stat()
+			truncated = truncated || file.State().Rewritten
+			// An unfinished line is examined again, because it counts as a record once its program has left the file.
+			wanted = err != nil || info.Size > reader.size || reader.file != nil && reader.at.byte < reader.size
+			if info.Size > reader.size {
+				f.progress++
+			}
+		}
+		if wanted && place.Failed == nil {
+			f.unread = append(f.unread, place)
+		}
+	}
+	return truncated
+}
+
+// moved reports whether a watched path names another file than at the last listing, or one that is no longer empty.
+func (f *setFollower) moved() bool {
 	for path, was := range f.watched {
 		now, _ := f.update.FS.Stat(path) // A missing file has the zero Info.
-		due = due || !now.Same(was) || now.Size < was.Size || was.Size == 0 && now.Size > 0
-	}
-	for _, reader := range f.active {
-		due = due || reader.place.File() != nil && reader.place.File().State().Rewritten
-	}
-	due = due && since >= min(5*f.listing, 30*listPeriod) // A large tree must not occupy a processor.
-	readers := f.active
-	if due {
-		readers = f.inOrder(func(reader *placeReader) bool { return !reader.place.Listed() })
-	}
-	for _, reader := range readers {
-		file := reader.place.File()
-		if file == nil {
-			if reader.place.IsLog() && reader.place.Failed == nil {
-				f.unread = append(f.unread, reader.place)
-			}
-		} else if info, err := file.Stat(); err != nil || info.Size > reader.size || due {
-			f.unread = append(f.unread, reader.place)
+		if !now.Same(was) || was.Size == 0 && now.Size > 0 {
+			return true
 		}
 	}
-	if due { // A file that is about to lose its place in the listing must be read to its end.
-		for _, reader := range f.inOrder(func(reader *placeReader) bool { return reader.place.Listed() && reader.place.File() != nil }) {
-			if info, err := reader.place.File().Stat(); err == nil && info.Size > reader.size {
-				f.unread = append(f.unread, reader.place)
-			}
-		}
-	}
-	return due
-}
-
-// inOrder returns the held readers that pass a test, with those of rotated files first.
-func (f *setFollower) inOrder(test func(*placeReader) bool) (readers []*placeReader) {
-	for _, finished := range []bool{true, false} {
-		for _, place := range f.places.All {
-			if reader := f.readers[place]; reader != nil && reader.held && (place.Finished || place.Name != "") == finished && test(reader) {
-				readers = append(readers, reader)
-			}
-		}
-	}
-	return readers
+	return false
 }
 
 // relist updates the places, and queues those with new records.
@@ -133,111 +131,121 @@ func (f *setFollower) relist() error {
 	if err := f.list(); err != nil {
 		return err
 	}
+	f.listing = min(time.Since(begun), lingerFor)
 	f.unread = f.places.Unread(f.update)
 	f.hold()
-	f.listed, f.listing = time.Now(), time.Since(begun)
+	f.listed = time.Now()
 	return nil
 }
 
-// hold opens the newest files and the other logs, closes the rest, and chooses what to watch.
+// hold keeps the newest files, the partitions and the topics open, and closes the rest.
 func (f *setFollower) hold() {
-	const maxHeld = 256
-	wanted := map[*rotation.Place]bool{}
+	newest := map[*rotation.Place]bool{}
 	for _, place := range f.newestFiles(min(cmp.Or(vfs.OpenLimit()/4, maxHeld), maxHeld)) {
-		wanted[place] = true
+		newest[place] = true
 	}
-	f.tracker.mu.Lock()
-	defer f.tracker.mu.Unlock()
-	f.watched, f.polls = map[string]vfs.Info{}, false
-	watch := func(path string) {
-		f.watched[path], _ = f.update.FS.Stat(path) // A missing file has the zero Info.
+	for place, reader := range f.readers {
+		if !place.IsLog() && reader.file != place.File() {
+			reader.end() // The place has moved to a copy, or is gone.
+		}
+		if !place.IsLog() && place.File() == nil {
+			delete(f.readers, place)
+		}
+	}
+	var older, current []*placeReader
+	for _, place := range f.places.All {
+		keep := place.IsLog() && place.Listed()
+		if newest[place] {
+			_, err := place.Open(f.update.FS) // The attempt to read the file reports a failure.
+			keep = err == nil
+		} else if file := place.File(); file != nil && !place.Listed() {
+			info, err := file.Stat()
+			quiet := time.Since(info.ModTime)
+			keep = err == nil && !file.State().Rewritten && (quiet < 2*quietFor || quiet < lingerFor && !place.Finished)
+		}
+		reader := f.readers[place]
+		if !keep {
+			if reader != nil {
+				f.release(reader)
+			}
+			continue
+		}
+		if reader == nil {
+			reader = &placeReader{set: f.setProgress, place: place, size: place.Byte}
+			f.readers[place] = reader
+		}
+		reader.held = true
+		if place.Finished || place.Name != "" || !place.Listed() {
+			older = append(older, reader)
+		} else {
+			current = append(current, reader)
+		}
+	}
+	f.held = append(older, current...)
+	f.active = slices.DeleteFunc(slices.Clone(f.held), func(reader *placeReader) bool {
+		return reader.place.Finished && time.Since(time.Unix(0, reader.place.Modified)) > lingerFor
+	})
+	f.watch()
+}
+
+// watch chooses the paths whose changes wake the follower.
+func (f *setFollower) watch() {
+	f.watched, f.paths, f.polls = map[string]vfs.Info{}, nil, false
+	for _, reader := range f.active {
+		place := reader.place
+		if place.IsLog() || !place.Listed() {
+			f.polls = true
+			continue
+		}
+		// The program of a rotated file may have yet to create the new one.
+		dir, name := filepath.Split(place.Path)
+		f.watched[place.Path], f.watched[dir+cmp.Or(place.Name, name)] = vfs.Info{}, vfs.Info{}
+	}
+	for _, s := range f.places.Listing {
+		if _, ok := f.watched[s.Path]; ok || s.Info.Size == 0 && s.Info.Mode.IsRegular() && len(f.watched) < 2*maxHeld {
+			f.watched[s.Path] = s.Info
+		}
+	}
+	for path := range f.watched {
+		f.paths = append(f.paths, vfs.Reach(f.update.FS, path))
+		// A watch misses the writes that use another name.
 		if info, err := f.update.FS.Lstat(path); err == nil && (info.Mode&fs.ModeSymlink != 0 || info.Links > 1) {
 			f.polls = true
 		}
 	}
-	placed := map[string]bool{}
-	for _, place := range f.places.All {
-		placed[place.Path] = placed[place.Path] || place.Listed()
-		reader := f.readers[place]
-		if reader != nil && reader.file != nil && reader.file != place.File() {
-			reader.end() // The place has moved to a copy.
-		}
-		keep := wanted[place] || place.IsLog() && place.Listed()
-		if file := place.File(); file != nil && !place.Listed() {
-			info, err := file.Stat()
-			idle := time.Since(info.ModTime)
-			keep = err == nil && !file.State().Rewritten && (idle < 2*quietFor || idle < lingerFor && !place.Finished)
-		}
-		if keep && !place.IsLog() && place.File() == nil {
-			_, err := place.Open(f.update.FS) // The attempt to read the file reports a failure.
-			keep = err == nil
-		}
-		switch {
-		case keep && reader == nil:
-			f.readers[place] = &placeReader{set: f.setProgress, place: place, held: true, size: place.Byte}
-		case keep:
-			reader.held = true
-		case reader != nil:
-			f.release(reader)
-		}
-	}
-	f.active = f.inOrder(func(reader *placeReader) bool {
-		return !reader.place.Finished || time.Since(time.Unix(0, reader.place.Modified)) < lingerFor
-	})
-	for _, reader := range f.active {
-		if place := reader.place; place.IsLog() || !place.Listed() {
-			f.polls = true
-		} else if watch(place.Path); place.Name != "" {
-			dir, _ := filepath.Split(place.Path)
-			watch(dir + place.Name)
-		}
-	}
-	for _, e := range f.entries { // An empty file has no place yet.
-		if !placed[e.Path] && !e.Unnamed && !e.Remote && len(f.watched) < 2*maxHeld {
-			watch(e.Path)
-		}
-	}
-	f.paths = f.paths[:0]
-	for path := range f.watched {
-		f.paths = append(f.paths, vfs.Reach(f.update.FS, path))
-	}
 }
 
-// lasting returns the failures that are not those of a log which is still being created or compressed.
-func (f *setFollower) lasting() []error {
-	failures := slices.Clone(f.failures)
-	for _, place := range f.places.All {
-		unfinished := place.Compressed() && time.Since(time.Unix(0, place.Modified)) < quietFor ||
-			place.IsLog() && place.Cursor == "" && (errors.Is(place.Failed, fs.ErrNotExist) || errors.Is(place.Failed, partition.ErrNotLog))
-		if place.Failed != nil && place.Listed() && !unfinished {
-			failures = append(failures, place.Failed)
-		}
+// isUnfinished reports whether a log may have failed only because it is still being created or compressed.
+func isUnfinished(place *rotation.Place) bool {
+	if place.IsLog() {
+		return place.Cursor == "" && (errors.Is(place.Failed, fs.ErrNotExist) || errors.Is(place.Failed, partition.ErrNotLog))
 	}
-	return failures
+	return place.Compressed() && time.Since(time.Unix(0, place.Modified)) < lingerFor
 }
 
 // report warns of each new failure, and waits if it is a shortage. It fails if no log is left that may get records.
-func (f *setFollower) report(short *shortage.Pause) error {
-	failures, reported := f.lasting(), map[string]bool{}
+func (f *setFollower) report() error {
+	failures, reported := f.allFailures(isUnfinished), map[string]bool{}
 	if i := slices.IndexFunc(failures, shortage.Is); i >= 0 {
 		for _, place := range f.places.All {
 			if shortage.Is(place.Failed) {
 				place.Failed = nil
 			}
 		}
-		return short.Wait(f.run.ctx, failures[i])
+		return f.short.Wait(f.run.ctx, failures[i])
 	}
-	healthy := func(place *rotation.Place) bool {
+	isLive := func(place *rotation.Place) bool {
 		return place.Listed() && place.Failed == nil && !place.Finished && place.Name == "" && !place.Copy
 	}
-	if len(failures) > 0 && !slices.ContainsFunc(f.places.All, healthy) && !f.update.Restart {
+	if len(failures) > 0 && !slices.ContainsFunc(f.places.All, isLive) {
 		return errors.Join(failures...)
 	}
 	for _, err := range failures {
-		if reported[err.Error()] = true; !f.reported[err.Error()] {
+		reported[err.Error()] = true
+		if !f.reported[err.Error()] {
 			f.run.notices.notify(warning(notice.New(notice.InputIncomplete, f.run.source.path, err)))
 		}
 	}
 	f.reported = reported
-	return context.Cause(f.run.ctx)
+	return nil
 }

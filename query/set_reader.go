@@ -36,20 +36,14 @@ type placeReader struct {
 	log  *Source // the partition or topic, while it is open
 }
 
-// readerOf returns the reader of a place.
-func (p *setProgress) readerOf(place *rotation.Place) *placeReader {
-	p.tracker.mu.Lock()
-	defer p.tracker.mu.Unlock()
-	if p.readers[place] == nil {
-		p.readers[place] = &placeReader{set: p, place: place}
-	}
-	return p.readers[place]
-}
-
 // next returns the next records of a place, or io.EOF at its end. It also returns io.EOF if the log fails, and sets
 // Place.Failed.
 func (p *setProgress) next(place *rotation.Place) (arrival, error) {
-	f := p.readerOf(place)
+	f := p.readers[place]
+	if f == nil {
+		f = &placeReader{set: p, place: place}
+		p.readers[place] = f
+	}
 	if f.pull == nil {
 		read := f.readPlain
 		if place.IsLog() {
@@ -64,8 +58,6 @@ func (p *setProgress) next(place *rotation.Place) (arrival, error) {
 	if err := context.Cause(p.run.ctx); err != nil {
 		return next, err
 	}
-	p.tracker.mu.Lock()
-	defer p.tracker.mu.Unlock()
 	p.tracker.moved = true
 	if running {
 		place.Unread = false
@@ -84,7 +76,7 @@ func (p *setProgress) next(place *rotation.Place) (arrival, error) {
 	return next, io.EOF
 }
 
-// release closes the log of a reader, whose progress must have been settled. The caller holds the tracker's mutex.
+// release closes the log of a reader, whose progress must have been settled.
 func (p *setProgress) release(f *placeReader) {
 	f.end()
 	f.place.Close()
@@ -126,13 +118,9 @@ func (f *placeReader) readLog(yield func(arrival) bool) (err error) {
 			return nil
 		}
 		at, err := rec.Cursor()
-		f.set.tracker.mu.Lock()
-		defer f.set.tracker.mu.Unlock()
 		place.Cursor, saved = cmp.Or(at.text, place.Cursor), time.Now()
 		return err
 	})
-	f.set.tracker.mu.Lock()
-	defer f.set.tracker.mu.Unlock()
 	place.Cursor = stats.Cursor.text
 	if err == ErrSkipped {
 		return nil // The query has counted the events.
@@ -162,8 +150,6 @@ func (f *placeReader) readPlain(yield func(arrival) bool) error {
 			return false
 		}
 		// The query does not pass the records that are too early or blank.
-		f.tracker.mu.Lock()
-		defer f.tracker.mu.Unlock()
 		f.moveTo(f.after(last))
 		return true
 	})
@@ -191,9 +177,8 @@ func (f *placeReader) begin(in *input, yield func(arrival) bool) error {
 	if err != nil {
 		return err
 	}
-	f.set.tracker.mu.Lock()
-	defer f.set.tracker.mu.Unlock()
-	f.fileProgress = fileProgress{growingFile: growingFile{run: r, path: place.Path, file: file, limit: info.Size}, tracker: f.set.tracker, in: in}
+	f.fileProgress = fileProgress{growingFile: growingFile{run: r, path: place.Path, file: file, limit: info.Size}, in: in}
+	f.tracker = new(tracker) // The set holds the lock of the real one already.
 	f.atEnd = func() (rotation.Step, error) { return f.endOfFile(yield) }
 	switch {
 	case place.Byte > 0 && place.Offset == 0:
@@ -219,9 +204,9 @@ func (f *placeReader) endOfFile(yield func(arrival) bool) (rotation.Step, error)
 		return rotation.End, err
 	}
 	counting := f.skip.Offset == math.MaxUint64
-	switch f.size = min(f.limit, info.Size); {
+	f.size = min(f.limit, info.Size)
+	switch {
 	case f.file.State().Rewritten:
-		f.skip.Check = "" // The records that were to be skipped may be in a copy.
 		return rotation.End, rotation.ErrMoved
 	case f.endsWithRecord(info.ModTime) && (!counting || info.Size == f.limit):
 		return rotation.End, io.EOF
@@ -249,9 +234,13 @@ func (f *placeReader) endsWithRecord(modified time.Time) bool {
 	if f.place.Compressed() || f.compressed {
 		return f.file.Damage() == nil
 	}
-	n := min(f.read, 64<<10)
-	if !f.decoded {
-		n = min(f.read-f.at.byte, jsonl.DefaultMaxBytes)
+	n := min(f.read-f.at.byte, jsonl.DefaultMaxBytes)
+	var last [1]byte
+	// The position in a file that is decoded does not show where its last line begins.
+	if f.decoded && f.read > 0 {
+		if _, err := f.file.ReadAt(last[:], f.read-1); err == nil && last[0] == '}' {
+			n = min(f.read, jsonl.DefaultMaxBytes)
+		}
 	}
 	if n <= 0 {
 		return false
@@ -263,9 +252,9 @@ func (f *placeReader) endsWithRecord(modified time.Time) bool {
 	rest = bytes.TrimSpace(rest[bytes.LastIndexByte(rest, '\n')+1:])
 	left := (f.place.Name != "" || f.place.Gone != 0) && (!f.run.Follow || time.Since(modified) > quietFor)
 	switch {
-	case len(rest) == 0 || jsonl.Complete(rest):
-		return len(rest) > 0
-	case !left || f.decoded || f.skip.Offset > 0:
+	case jsonl.Complete(rest):
+		return true
+	case len(rest) == 0 || !left || f.decoded || f.skip.Offset > 0:
 		return false
 	case rest[0] == '{':
 		// A program can still complete its line in a rotated file, and half an object is of no use.
@@ -276,7 +265,7 @@ func (f *placeReader) endsWithRecord(modified time.Time) bool {
 	return true
 }
 
-// settle stores the progress in a file in its place. The caller holds the tracker's mutex.
+// settle stores the progress in a file in its place.
 func (f *placeReader) settle() error {
 	if f.file == nil || f.file != f.place.File() || f.skip.Offset > 0 || f.at.offset == 0 {
 		return nil

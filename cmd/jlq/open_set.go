@@ -1,23 +1,16 @@
 package main
 
 import (
-	"cmp"
-	"errors"
-	"fmt"
-	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/compress"
-	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/service/cursorfile"
 	"example.com/jlq/internal/service/discover"
 	"example.com/jlq/internal/service/ui"
@@ -96,172 +89,6 @@ func (a *app) followsWildcard(args []string, f *selectFlags, q *query.Query) boo
 func isRegular(path string) bool {
 	info, err := os.Stat(path)
 	return err == nil && info.Mode().IsRegular()
-}
-
-// logSelection lists the logs that the LOGs of a command stand for.
-type logSelection struct {
-	*app
-	source  *source
-	args    []string
-	flags   *selectFlags
-	follow  bool
-	resumes bool // the query continues from a saved cursor
-
-	listed bool             // List has been called
-	search *discover.Search // the last result of --recursive
-	// lastDays has a test for each dated log among the LOGs, by path, which rejects the files after the named ones. The test
-	// is nil if there were none at first, so that a follower goes on to the later days.
-	lastDays map[string]func(name string) bool
-}
-
-func (l *logSelection) Joined(path string, log *query.Source) {
-	l.source.names, l.source.opened = append(l.source.names, path), append(l.source.opened, log)
-}
-
-func (l *logSelection) List(known func(path string) bool) (logs []rotation.Entry, missing, err error) {
-	first := !l.listed
-	l.listed = true
-	var named, absent []string
-	for _, arg := range l.args {
-		if l.isStdin(arg) {
-			return nil, nil, errors.New("stdin: a cursor cannot continue in a pipe")
-		}
-		for _, path := range filesOfSet(arg) {
-			switch {
-			case path == arg && !exists(path):
-				absent = append(absent, path)
-			case known(path) || !isDesktopFile(path) && !discover.IsOwnFile(path) && !l.output.LeavesOut(path):
-				named = append(named, path)
-			}
-		}
-	}
-	related := l.related(named, known)
-	if l.flags.recursive {
-		l.search, err = l.search.Again(named, frame.Kind(l.flags.options().Framing), l.output, known, l.ui.Warn)
-		if err != nil {
-			return nil, nil, err
-		}
-		if first && !l.resumes {
-			l.reportOthers(l.search)
-		}
-		named = l.search.Paths
-	}
-	for _, path := range related {
-		logs = append(logs, rotation.Entry{Path: path, Unnamed: true})
-	}
-	for _, path := range named {
-		logs = append(logs, rotation.Entry{Path: path, Remote: store.IsURL(path)})
-	}
-
-	// A logger may have compressed or deleted a file since the shell listed it, or have yet to create it after a rotation.
-	for _, path := range absent {
-		family := rotation.Family(filepath.Base(path))
-		hasKin := slices.ContainsFunc(logs, func(e rotation.Entry) bool {
-			return filepath.Dir(e.Path) == filepath.Dir(path) && rotation.Family(filepath.Base(e.Path)) == family
-		})
-		if !hasKin && first && !l.flags.awaited {
-			missing = cmp.Or(missing, noSuchLog(path))
-		}
-	}
-	switch none := len(logs) == 0 || len(named) == 0 && !l.resumes; {
-	case !first:
-	case missing != nil && (none || l.follow):
-		return nil, nil, missing
-	case none && !l.flags.recursive:
-		return nil, nil, noSuchLog(l.args[0])
-	case none && !l.follow:
-		return nil, nil, fmt.Errorf("%s: found no logs", strings.Join(l.args, ", "))
-	}
-	return logs, missing, nil
-}
-
-func noSuchLog(path string) error {
-	return noLog(store.Resolve(nil, path), &fs.PathError{Op: "stat", Path: path, Err: syscall.ENOENT})
-}
-
-// related returns the files into which the selected ones were rotated or compressed, apart from those that are named.
-func (l *logSelection) related(named []string, known func(path string) bool) (related []string) {
-	isNamed := map[string]bool{}
-	patterns := map[string][]string{} // the wildcards for the names in each directory
-	for _, arg := range l.args {
-		dir, name := filepath.Split(arg)
-		isNamed[arg] = !isWildcard(arg)
-		if !store.IsURL(arg) && !(l.flags.recursive && !isRegular(arg) && exists(arg)) {
-			for _, dir := range globDirs(dir) {
-				patterns[dir] = slices.Clip(patterns[dir])
-				if !isNamed[arg] {
-					patterns[dir] = append(patterns[dir], name)
-				}
-			}
-		}
-	}
-	for _, path := range named {
-		isNamed[path] = true
-	}
-	listings := map[string][]fs.DirEntry{}
-	days := map[string][]string{} // the named files of each dated log
-	for dir := range patterns {
-		listings[dir], _ = os.ReadDir(cmp.Or(dir, ".")) // A named file may be readable anyway.
-	}
-	for _, dir := range slices.Collect(maps.Keys(listings)) {
-		for _, entry := range listings[dir] {
-			path := dir + entry.Name()
-			if entry.Type()&fs.ModeSymlink != 0 && isNamed[path] {
-				// The target of a link is rotated in its own directory.
-				if target, err := filepath.EvalSymlinks(path); err == nil {
-					path, isNamed[target] = target, true
-					if in, _ := filepath.Split(target); listings[in] == nil {
-						listings[in], _ = os.ReadDir(cmp.Or(in, "."))
-					}
-				}
-			} else if !isNamed[path] || len(patterns[dir]) > 0 {
-				continue
-			}
-			// A shell misses the days that were compressed, and a link those between two runs.
-			if in, name := filepath.Split(path); rotation.Dated(name) != "" {
-				days[in+rotation.Dated(name)] = append(days[in+rotation.Dated(name)], path)
-			}
-		}
-	}
-	for _, dir := range slices.Sorted(maps.Keys(listings)) {
-		selects := func(name string) bool {
-			return isNamed[dir+name] || slices.ContainsFunc(patterns[dir], func(pattern string) bool { return matchesName(pattern, name) })
-		}
-		for _, entry := range listings[dir] {
-			name := entry.Name()
-			if isNamed[dir+name] || !entry.Type().IsRegular() {
-				continue
-			}
-			plain := name
-			if ext := filepath.Ext(name); compress.IsExt(ext) {
-				plain = strings.TrimSuffix(name, ext)
-			}
-			if plain != name && (selects(plain) || known(dir+plain)) || rotation.RotatedFrom(name, selects) != "" || l.isDay(dir, name, days, listings[dir]) {
-				related = append(related, dir+name)
-			}
-		}
-	}
-	return related
-}
-
-// isDay reports whether a file belongs to one of the dated logs in days, and does not follow all its named files.
-func (l *logSelection) isDay(dir, name string, days map[string][]string, listing []fs.DirEntry) bool {
-	if len(days) == 0 {
-		return false
-	}
-	log := dir + rotation.Dated(name)
-	if days[log] == nil {
-		return false
-	}
-	upTo, ok := l.lastDays[log]
-	if !ok {
-		upTo = rotation.UpTo(log, days[log])
-		if !slices.ContainsFunc(listing, func(e fs.DirEntry) bool { return !upTo(e.Name()) }) {
-			upTo = nil
-		}
-		l.lastDays[log] = upTo
-	}
-	return upTo == nil || upTo(name)
 }
 
 // watchForNewer says so, once, if the logger of the plain file at path has gone on to a file with another number, which a

@@ -15,6 +15,8 @@ import (
 // not safe for concurrent use.
 type Places struct {
 	All []*Place
+	// Listing has what the last Update has found. That includes empty files, which have no places.
+	Listing []*Sibling
 }
 
 // Place is how far a reader has come in one file, partition or topic.

@@ -1,0 +1,152 @@
+package main
+
+import (
+	"bytes"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/testplan"
+)
+
+// appendTo adds a record for each minute to a partition or topic.
+func (d logFolder) appendTo(name string, numbers ...int) {
+	require.Equal(d.t, exitOK, run(d.args("append @"+name), strings.NewReader(minutes(numbers...)), io.Discard, io.Discard))
+}
+
+// TestGoldenCursorOfTree continues a stored cursor in rotated files, a decoded file, a partition and a missing file.
+func TestGoldenCursorOfTree(t *testing.T) {
+	d := logFolder{t, t.TempDir()}
+	require.NoError(t, os.CopyFS(d.dir, os.DirFS("../../testdata/cursor-v2")))
+	d.log("logs/app.log", 7)
+	d.log("logs/old.log", 5, 8)
+	d.appendTo("logs/orders", 9)
+	d.add("logs/pod.log", "2026-03-02T09:00:00Z stdout F "+strings.TrimSpace(minutes(10)))
+	d.prints("cat --cursor-file @cursor --recursive @logs", minutes(7, 8, 9, 10))
+}
+
+func TestCursorMergesNewRecordsByTime(t *testing.T) {
+	d := logFolder{t, t.TempDir()}
+	for _, start := range []int{0, 10} {
+		d.log("a.log", start+1, start+5)
+		d.log("b.log", start+3, start+4)
+		d.appendTo("orders", start+2, start+6)
+		d.prints("cat -n 2 --order time --cursor-file @cursor @a.log @b.log @orders", minutes(start+1, start+2))
+		d.prints("cat --order time --cursor-file @cursor @a.log @b.log @orders", minutes(start+3, start+4, start+5, start+6))
+	}
+}
+
+func TestStartOfCursorInSeveralLogs(t *testing.T) {
+	for command, want := range map[string][]int{
+		"cat -o end":                       {},
+		"tail -n 3":                        {4, 2, 5},
+		"tail -n 3 --order time":           {3, 4, 5},
+		"cat --since 2026-03-02T08:53:00Z": {3, 4, 5},
+	} {
+		d := logFolder{t, t.TempDir()}
+		d.log("a.log", 1, 3)
+		d.log("b.log", 0, 4)
+		d.appendTo("orders", 2, 5)
+		line := command + " --cursor-file @.cursor --recursive @"
+		d.prints(line, minutes(want...))
+		d.log("a.log", 6)
+		d.log("new.log", 7)
+		d.appendTo("orders", 8)
+		d.prints(line, minutes(6, 7, 8))
+	}
+}
+
+func TestCursorCountsOffsetsOfSkippedLines(t *testing.T) {
+	d := logFolder{t, t.TempDir()}
+	d.add("a.log", "10", "11")
+	d.prints("cat -o end --cursor-file @cursor @*.log", "")
+	d.add("a.log", "12")
+	d.prints("cat --offsets --cursor-file @cursor @*.log", "2 12")
+}
+
+func TestConvertedCursorCountsEarlierFiles(t *testing.T) {
+	d := logFolder{t, t.TempDir()}
+	for i, name := range []string{"app.log.2", "app.log.1", "app.log"} {
+		d.log(name, i)
+	}
+	d.prints("cat --cursor-file @cursor @app.log", minutes(2))
+	d.log("app.log", 3)
+	d.says("cat --fail-on-warning --cursor-file @cursor @app.log*", minutes(3), "2 files before its earlier position counted as read")
+	d.log("app.log", 4)
+	d.prints("cat --cursor-file @cursor @app.log", minutes(4))
+}
+
+func TestCursorOfPartitionTakesInOthers(t *testing.T) {
+	d := logFolder{t, t.TempDir()}
+	d.appendTo("orders", 1)
+	d.appendTo("mail", 2)
+	d.prints("cat --cursor-file @cursor @orders", minutes(1))
+	d.appendTo("orders", 3)
+	d.prints("cat --cursor-file @cursor @mail @orders", minutes(2, 3))
+}
+
+func TestCursorReadsPastFailingLogs(t *testing.T) {
+	d := logFolder{t, t.TempDir()}
+	d.log("a.log", 1, 2)
+	d.rotate("a.log", "a.log.gz")
+	archive := filepath.Join(d.dir, "a.log.gz")
+	whole, err := os.ReadFile(archive)
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(archive, whole[:len(whole)-4], 0o600))
+	d.log("b.log", 3)
+	for _, c := range []struct {
+		logs, want string
+		code       int
+	}{
+		{"@a.log.gz @b.log", minutes(1, 2, 3), exitInvalid},
+		{"@a.log.gz @b.log", "", exitInvalid},
+		{"--on-bad skip @a.log.gz @b.log", "", exitOK},
+		{"@a.log.gz @b.log @missing.log", "", exitUsage},
+	} {
+		var stdout, stderr bytes.Buffer
+		require.Equal(t, c.code, run(d.args("cat --cursor-file @cursor "+c.logs), nil, &stdout, &stderr), &stderr)
+		require.Equal(t, c.want, stdout.String())
+		require.NotEmpty(t, stderr.String())
+	}
+}
+
+func TestCursorOfWildcardCanGoBack(t *testing.T) {
+	d := logFolder{t, t.TempDir()}
+	d.log("a.log", 1)
+	d.prints("cat --cursor-file @cursor @*", minutes(1))
+	d.log("a.log", 2)
+	var stderr bytes.Buffer
+	require.Equal(t, exitMissing, run(d.args("cat --where .tss>0 --cursor-file @cursor @*"), nil, io.Discard, &stderr))
+	require.Regexp(t, `run: mv \S*cursor\.prev`, stderr.String())
+	d.prints("cat --cursor-file @cursor @*", "")
+	d.rotate("cursor.prev", "cursor")
+	d.prints("cat --cursor-file @cursor @*", minutes(2))
+}
+
+func TestRetryDelaysNoOtherLog(t *testing.T) {
+	testplan.Concurrent(t)
+	d := logFolder{t, t.TempDir()}
+	d.log("app.log", 1)
+	expect := d.follow("app.log @error.log @orders --retry", "app.log")
+	expect(minutes(1))
+	d.log("error.log", 2)
+	expect(minutes(2))
+	d.appendTo("orders", 3)
+	expect(minutes(3))
+}
+
+func TestFollowerWithCursorReadsTree(t *testing.T) {
+	testplan.Concurrent(t)
+	d := logFolder{t, t.TempDir()}
+	d.appendTo("orders", 1)
+	expect := d.follow(" --recursive --cursor-file @cursor", "app.log")
+	expect(minutes(1))
+	d.log("app.log", 2)
+	expect(minutes(2))
+	d.appendTo("orders", 3)
+	expect(minutes(3))
+}

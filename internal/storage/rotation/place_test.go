@@ -1,0 +1,229 @@
+package rotation
+
+import (
+	"encoding/json"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"pgregory.net/rapid"
+
+	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/base/vfs/vfstest"
+)
+
+// placeClient reads all files of a file system without creation times, and keeps only its stored places in between.
+type placeClient struct {
+	*model
+	stored   string
+	opened   []string
+	warnings []string
+	failures []error
+}
+
+func newPlaceClient(t *testing.T) *placeClient {
+	return &placeClient{model: &model{t: t, fsys: vfstest.NewMem()}, stored: new(Places).String()}
+}
+
+// openRecorder notes the files that a placeClient opens.
+type openRecorder struct {
+	vfs.FS
+	client *placeClient
+}
+
+func (f openRecorder) Open(name string, flag int, perm fs.FileMode) (vfs.File, error) {
+	if !slices.Contains(f.client.opened, name) {
+		f.client.opened = append(f.client.opened, name)
+	}
+	return f.FS.Open(name, flag, perm)
+}
+
+// run returns the words that are new.
+func (c *placeClient) run() string {
+	time.Sleep(time.Minute)
+	c.opened, c.warnings = nil, nil
+	places, err := ParsePlaces([]byte(c.stored))
+	c.must(err)
+	u := Update{
+		FS:     openRecorder{c.fsys, c},
+		Notify: func(n *notice.Notice) { c.warnings = append(c.warnings, n.Error()) },
+		List: func() (entries []Entry, err error) {
+			names, err := c.fsys.List(".")
+			for _, name := range names {
+				entries = append(entries, Entry{Path: name})
+			}
+			return entries, err
+		},
+	}
+	c.failures, err = places.Update(u)
+	c.must(err)
+	var words []string
+	for _, p := range places.Unread(u) {
+		file, err := p.Open(u.FS)
+		c.must(err)
+		text := make([]byte, file.Opened().Size-p.Byte)
+		_, err = file.ReadAt(text, p.Byte)
+		c.must(err)
+		c.must(p.Advance(file.Opened().Size))
+		p.Unread = false
+		p.Close()
+		words = append(words, strings.Fields(string(text))...)
+	}
+	c.stored = places.String()
+	return strings.Join(words, " ")
+}
+
+func placeTest(t *testing.T, test func(*testing.T, *placeClient)) {
+	synctest.Test(t, func(t *testing.T) { test(t, newPlaceClient(t)) })
+}
+
+func TestOnlyChangedFilesAreOpened(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		for i := range 30 {
+			c.add(fmt.Sprintf("app-%d.log", i), fmt.Sprintln(i))
+		}
+		c.run()
+		c.add("app-7.log", "more\n")
+		require.Equal(t, "more", c.run())
+		require.Equal(t, []string{"app-7.log"}, c.opened)
+	})
+}
+
+func TestFilesThatBeginAlikeAreSeparate(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		c.add("worker1.log", "start\n")
+		c.add("worker2.log", "start\n")
+		require.Equal(t, "start start", c.run())
+		c.add("worker1.log", "a\n")
+		c.add("worker2.log", "b\n")
+		require.Equal(t, "a b", c.run())
+	})
+}
+
+func TestCopyTakesPlaceOfTruncatedFile(t *testing.T) {
+	for _, seesCopy := range []bool{false, true} {
+		placeTest(t, func(t *testing.T, c *placeClient) {
+			c.add("app.log", "a\n")
+			require.Equal(t, "a", c.run())
+			c.add("app.log", "b\n")
+			c.add("app.log.1", "a\nb\n")
+			got := ""
+			if seesCopy {
+				c.add("app.log", "late\n") // The copy lacks this line.
+				got = c.run()
+			}
+			c.put("app.log", []byte("c\n"), time.Now())
+			got = strings.TrimSpace(got + " " + c.run())
+			require.Equal(t, map[bool]string{false: "b c", true: "b late c"}[seesCopy], got)
+			require.Empty(t, c.warnings)
+			require.Empty(t, c.failures)
+		})
+	}
+}
+
+func TestReplacedFileStopsNoOther(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		c.add("mail.log", "a\n")
+		c.add("web.log", "b\n")
+		c.run()
+		c.put("mail.log", []byte("other\n"), time.Now())
+		for range 2 {
+			c.add("web.log", "c\n")
+			require.Equal(t, "c", c.run())
+			require.Len(t, c.failures, 1)
+			require.ErrorIs(t, c.failures[0], ErrReplaced)
+		}
+		// The hint says to delete the line. It is the last, so a comma is left.
+		lines := slices.DeleteFunc(strings.Split(c.stored, "\n"), func(line string) bool { return strings.Contains(line, "mail.log") })
+		c.stored = strings.Join(lines, "\n")
+		require.Equal(t, "other", c.run())
+	})
+}
+
+func TestGoneFileIsRememberedForAMonth(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		c.add("app1.log", "a\n")
+		c.add("app2.log", "b\n")
+		c.run()
+		c.must(c.fsys.Remove("app1.log"))
+		require.Empty(t, c.run())
+		require.Empty(t, c.warnings, "a later file had taken over")
+		c.must(c.fsys.Remove("app2.log"))
+		require.Empty(t, c.run())
+		require.Len(t, c.warnings, 1)
+
+		time.Sleep(keepGone - time.Hour)
+		require.Empty(t, c.run())
+		c.add("app2.log", "b\nc\n")
+		require.Equal(t, "c", c.run())
+		require.Contains(t, c.stored, "app1.log")
+		time.Sleep(time.Hour)
+		require.Empty(t, c.run())
+		require.NotContains(t, c.stored, "app1.log")
+	})
+}
+
+func TestPlacesSurviveStoring(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		want := new(Places)
+		for range rapid.IntRange(0, 3).Draw(t, "places") {
+			p := new(Place)
+			for _, f := range p.stored() {
+				switch v := f.value.(type) {
+				case *string:
+					*v = rapid.String().Draw(t, f.key)
+				case *int:
+					*v = rapid.IntMin(0).Draw(t, f.key)
+				case *int64:
+					*v = rapid.Int64Min(0).Draw(t, f.key)
+				case *uint64:
+					*v = rapid.Uint64().Draw(t, f.key)
+				case *bool:
+					*v = rapid.Bool().Draw(t, f.key)
+				}
+			}
+			want.All = append(want.All, p)
+		}
+		indented, err := json.MarshalIndent(json.RawMessage(want.String()), "", "  ")
+		require.NoError(t, err)
+		for _, text := range []string{want.String(), string(indented), strings.ReplaceAll(want.String(), "\n", "\r\n")} {
+			got, err := ParsePlaces([]byte(text))
+			require.NoError(t, err)
+			require.Equal(t, want, got)
+		}
+	})
+}
+
+func TestInvalidPlacesAreRefused(t *testing.T) {
+	for text, message := range map[string]string{
+		`{"n":1}`:                               "is not a cursor",
+		`{"format":2,"files":[{"path":"a"}`:     "is not a cursor",
+		`{"format":3,"files":[]}`:               "needs a later release",
+		`{"format":2,"files":[{},null]}`:        "file 2",
+		`{"format":2,"files":[{"byte":-1}]}`:    "file 1",
+		`{"format":2,"files":[{"offset":"1"}]}`: `"offset" is invalid`,
+	} {
+		_, err := ParsePlaces([]byte(text))
+		require.ErrorContains(t, err, message, text)
+	}
+}
+
+func FuzzParsePlaces(f *testing.F) {
+	golden, err := os.ReadFile("../../../testdata/cursor-v2/cursor")
+	require.NoError(f, err)
+	f.Add(golden)
+	f.Fuzz(func(t *testing.T, text []byte) {
+		if places, err := ParsePlaces(text); err == nil {
+			again, err := ParsePlaces([]byte(places.String()))
+			require.NoError(t, err)
+			require.Len(t, again.All, len(places.All))
+		}
+	})
+}
