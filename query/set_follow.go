@@ -22,8 +22,8 @@ const (
 	listPeriod = time.Second // between two listings, unless a file has moved; the waiter wakes about as often
 	maxHeld    = 256         // the most files that stay open
 
-	// A program has left a rotated file once that has not grown for quietFor. A file that has lost its name and has no
-	// successor stays open for lingerFor after its last write.
+	// A program has left a rotated file once that has not grown for quietFor. A deleted file without a successor stays
+	// open for lingerFor after its last write, and any other old file is watched for that long.
 	quietFor  = 2 * time.Second
 	lingerFor = 30 * time.Second
 )
@@ -159,9 +159,7 @@ func (f *setFollower) hold() {
 			_, err := place.Open(f.update.FS) // The attempt to read the file reports a failure.
 			keep = err == nil
 		} else if file := place.File(); file != nil && !place.Listed() {
-			info, err := file.Stat()
-			quiet := time.Since(info.ModTime)
-			keep = err == nil && !file.State().Rewritten && (quiet < 2*quietFor || quiet < lingerFor && !place.Finished)
+			keep = mayGrow(place, file)
 		}
 		reader := f.readers[place]
 		if !keep {
@@ -183,9 +181,29 @@ func (f *setFollower) hold() {
 	}
 	f.held = append(older, current...)
 	f.active = slices.DeleteFunc(slices.Clone(f.held), func(reader *placeReader) bool {
-		return reader.place.Finished && time.Since(time.Unix(0, reader.place.Modified)) > lingerFor
+		place := reader.place
+		return (place.Finished || !place.Listed()) && time.Since(time.Unix(place.Gone, 0)) > lingerFor && time.Since(time.Unix(0, place.Modified)) > lingerFor
 	})
 	f.watch()
+}
+
+// mayGrow reports whether a program may still write to the open file of a place that is no longer selected.
+func mayGrow(place *rotation.Place, file *rotation.File) bool {
+	info, err := file.Stat()
+	if err != nil || file.State().Rewritten {
+		return false
+	}
+	quiet := time.Since(info.ModTime)
+	if place.Gone != 0 {
+		quiet = min(quiet, time.Since(time.Unix(place.Gone, 0)))
+	}
+	switch {
+	case info.Links > 0: // The file was moved, so keeping it open takes no disk space.
+		return quiet < time.Hour
+	case place.Finished:
+		return quiet < 2*quietFor
+	}
+	return quiet < lingerFor || place.Gone == 0
 }
 
 // watch chooses the paths whose changes wake the follower.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/rotation"
@@ -169,7 +170,11 @@ func (f *placeReader) readPlain(yield func(arrival) bool) error {
 // begin opens the file, and prepares to read it from the place.
 func (f *placeReader) begin(in *input, yield func(arrival) bool) error {
 	r, place := f.set.run, f.place
-	file, err := place.Open(f.set.update.FS)
+	fsys := f.set.update.FS
+	if !f.held {
+		fsys = vfs.Rationed(fsys) // A merge can have more files open than the process may.
+	}
+	file, err := place.Open(fsys)
 	if err != nil {
 		return err
 	}

@@ -11,7 +11,9 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/compress"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/service/discover"
@@ -23,12 +25,12 @@ import (
 // logSelection lists the logs that the LOGs of a command stand for.
 type logSelection struct {
 	*app
-	source  *source
-	args    []string
-	flags   *selectFlags
-	follow  bool
-	resumes bool // the query continues from a saved cursor
+	source *source
+	args   []string
+	flags  *selectFlags
+	follow bool
 
+	since  time.Time        // when the cursor was saved, or the logs were last listed; zero before the first run
 	listed bool             // List has been called
 	search *discover.Search // the last result of --recursive
 	// lastDays has a test for each dated log among the LOGs, by path, which rejects the files after the named ones. The test
@@ -41,7 +43,7 @@ func (l *logSelection) Joined(path string, log *query.Source) {
 }
 
 func (l *logSelection) List(known func(path string) bool) (logs []rotation.Entry, missing, err error) {
-	first := !l.listed
+	first, resumes := !l.listed, !l.since.IsZero()
 	l.listed = true
 	var named, absent []string
 	for _, arg := range l.args {
@@ -63,9 +65,10 @@ func (l *logSelection) List(known func(path string) bool) (logs []rotation.Entry
 		if err != nil {
 			return nil, nil, err
 		}
-		if first && !l.resumes {
-			l.reportOthers(l.search)
-		}
+		// A cron job should hear of each such file once, and not at every run.
+		l.search.Others = slices.DeleteFunc(l.search.Others, func(path string) bool { return !createdSince(path, l.since) })
+		l.since = time.Now()
+		l.reportOthers(l.search)
 		named = l.search.Paths
 	}
 	for _, path := range related {
@@ -85,7 +88,7 @@ func (l *logSelection) List(known func(path string) bool) (logs []rotation.Entry
 			missing = cmp.Or(missing, noSuchLog(path))
 		}
 	}
-	switch none := len(logs) == 0 || len(named) == 0 && !l.resumes; {
+	switch none := len(logs) == 0 || len(named) == 0 && !resumes; {
 	case !first:
 	case missing != nil && (none || l.follow):
 		return nil, nil, missing
@@ -95,6 +98,15 @@ func (l *logSelection) List(known func(path string) bool) (logs []rotation.Entry
 		return nil, nil, fmt.Errorf("%s: found no logs", strings.Join(l.args, ", "))
 	}
 	return logs, missing, nil
+}
+
+// createdSince reports whether the file at path may have been created after t.
+func createdSince(path string, t time.Time) bool {
+	info, err := vfs.OS.Stat(path)
+	if err != nil {
+		return false
+	}
+	return cmp.Or(vfs.BirthTime(vfs.OS, path, info.Ino), info.ModTime.UnixNano()) >= t.UnixNano() || t.IsZero()
 }
 
 func noSuchLog(path string) error {

@@ -60,8 +60,8 @@ func (a *app) openSet(args []string, f *selectFlags, q *query.Query) *source {
 			s.path = ui.Count(len(args), "log")
 		}
 		s.isSet = true
-		private.Of(s.Source).SetLogs(s.path, &logSelection{app: a, source: s, args: args, flags: f, follow: q.Follow, resumes: saved, lastDays: map[string]func(string) bool{}}, opts)
-	case saved && !exists(only):
+		private.Of(s.Source).SetLogs(s.path, &logSelection{app: a, source: s, args: args, flags: f, follow: q.Follow, since: saved, lastDays: map[string]func(string) bool{}}, opts)
+	case !saved.IsZero() && !exists(only):
 		// A rotation may have yet to create the current file again.
 		dir, _ := filepath.Split(only)
 		if older, err := rotation.Siblings(store.Local(nil, dir).FS(), only); err != nil || len(older) == 0 {

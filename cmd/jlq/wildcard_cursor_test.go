@@ -87,6 +87,10 @@ func TestCursorOfPartitionTakesInOthers(t *testing.T) {
 	d.prints("cat --cursor-file @cursor @orders", minutes(1))
 	d.appendTo("orders", 3)
 	d.prints("cat --cursor-file @cursor @mail @orders", minutes(2, 3))
+	d.appendTo("orders", 4)
+	d.rotate("orders", "old")
+	d.appendTo("orders", 5)
+	d.prints("cat --cursor-file @cursor @mail @old @orders", minutes(4, 5))
 }
 
 func TestCursorReadsPastFailingLogs(t *testing.T) {
@@ -136,6 +140,20 @@ func TestRetryDelaysNoOtherLog(t *testing.T) {
 	d.log("error.log", 2)
 	expect(minutes(2))
 	d.appendTo("orders", 3)
+	expect(minutes(3))
+}
+
+func TestFollowerKeepsFileThatWasMovedAway(t *testing.T) {
+	testplan.Concurrent(t)
+	d := logFolder{t, t.TempDir()}
+	d.log("app.log", 1)
+	expect := d.follow("*.log", "app.log")
+	expect(minutes(1))
+	require.NoError(t, os.Mkdir(filepath.Join(d.dir, "old"), 0o700))
+	d.rotate("app.log", "old/app.log.1")
+	d.log("app.log", 2)
+	expect(minutes(2))
+	d.log("old/app.log.1", 3)
 	expect(minutes(3))
 }
 

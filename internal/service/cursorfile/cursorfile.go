@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/human"
@@ -82,17 +83,20 @@ func (f *File) read() error {
 // placesStart begins the cursor of a set of logs, and no other.
 var placesStart = []byte("{")
 
-// Peek reports whether the file at path has any content, and whether that is the cursor of a set of logs. It takes no
-// lock, and leaves errors to [Open].
-func Peek(path string) (saved, ofSet bool) {
+// Peek returns when the cursor at path was saved, or zero if there is none, and whether it is that of a set of logs. It
+// takes no lock, and leaves errors to [Open].
+func Peek(path string) (saved time.Time, ofSet bool) {
 	file, info, err := vfs.OpenRegular(vfs.OS, path)
 	if err != nil {
-		return false, false
+		return saved, false
 	}
 	defer file.Close() // It was only read.
 	var start [16]byte
 	n, _ := file.ReadAt(start[:], 0)
-	return info.Size > 0, bytes.HasPrefix(bytes.TrimSpace(start[:n]), placesStart)
+	if n > 0 {
+		saved = info.ModTime
+	}
+	return saved, bytes.HasPrefix(bytes.TrimSpace(start[:n]), placesStart)
 }
 
 // Owns reports whether path names a cursor file, or a file that is kept beside it.

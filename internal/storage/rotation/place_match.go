@@ -22,9 +22,37 @@ type survey struct {
 	placeOf map[*Sibling]*Place // the place of each file that has one
 	fileOf  map[*Place]*Sibling // the reverse
 	changed []*Sibling          // the files that have no place so far; their first bytes are read
-	// unsteady says that a file moved while it was examined, or that the place of a file in use was not found.
-	unsteady bool
+	rests   map[*Sibling]rest   // for each changed file that has a place
+	copies  map[*Sibling]bool   // the new files whose lines another file has
+	moving  map[string]bool     // the directories in which a file moved while it was examined
+	// unsure holds the places in use that have no file, perhaps only because a rotation has hidden it.
+	unsure   map[*Place]bool
 	failures []error
+}
+
+// rest says what a file has beyond the position of its place.
+type rest int
+
+const (
+	noRest rest = iota
+	hasRest
+	endsEarly // the file is a copy that lacks the last lines that were read
+)
+
+func newSurvey(u Update, old []*Place, entries []Entry) *survey {
+	v := &survey{
+		Update: u, old: old, unnamed: map[*Sibling]bool{}, placeOf: map[*Sibling]*Place{}, fileOf: map[*Place]*Sibling{},
+		rests: map[*Sibling]rest{}, copies: map[*Sibling]bool{}, moving: map[string]bool{}, unsure: map[*Place]bool{},
+	}
+	v.stat(entries)
+	v.match()
+	v.findCopies()
+	for _, s := range v.changed {
+		if errors.Is(s.err, ErrMoved) {
+			v.moving[filepath.Dir(s.Path)] = true
+		}
+	}
+	return v
 }
 
 // stat sets v.files. Of several names of one file, it keeps one, and prefers a name that is not a symbolic link.
@@ -45,6 +73,8 @@ func (v *survey) stat(entries []Entry) {
 		s.Info = info
 		other := seen[identity{info.Dev, info.Ino}]
 		switch {
+		case errors.Is(err, fs.ErrNotExist) && !isLink:
+			v.moving[filepath.Dir(e.Path)] = true
 		case errors.Is(err, fs.ErrNotExist), e.Unnamed && (err != nil || isLink || !info.Mode.IsRegular()):
 		case err != nil:
 			v.failures = append(v.failures, err)
@@ -71,7 +101,6 @@ func (v *survey) examine(s *Sibling) {
 	s.attach(v.FS)
 	s.head()
 	s.err = ignoreEnd(s.err) // A compressed file may be unfinished.
-	v.unsteady = v.unsteady || errors.Is(s.err, ErrMoved)
 }
 
 // match pairs the files with the places.
@@ -98,9 +127,9 @@ func (v *survey) match() {
 	}
 	// An original takes a place before its copy can, whose name is longer.
 	slices.SortStableFunc(v.changed, func(a, b *Sibling) int { return len(a.name()) - len(b.name()) })
-	v.changed = v.claim(v.changed)
+	v.changed = v.claim(v.changed, func(p *Place) bool { return !p.Copy })
 
-	// A copy takes the place of its original once that is gone.
+	// A copy takes the place of its original once that is gone, and otherwise remains a copy.
 	missing := map[string]bool{}
 	for _, p := range v.free() {
 		missing[p.First] = missing[p.First] || !p.Copy && p.Gone == 0
@@ -109,15 +138,16 @@ func (v *survey) match() {
 	for _, s := range copies {
 		v.examine(s)
 	}
-	v.claim(copies)
+	v.claim(copies, func(p *Place) bool { return !p.Copy })
+	v.changed = v.claim(v.changed, func(p *Place) bool { return p.Copy })
+
+	for _, s := range logs {
+		v.claimForLog(s)
+	}
 
 	unlisted := map[string]map[uint64]*Sibling{} // by directory and inode
 	for _, p := range v.free() {
-		if p.IsLog() {
-			if i := slices.IndexFunc(logs, func(s *Sibling) bool { return v.placeOf[s] == nil && v.Accepts(s.Path, p.Cursor) }); i >= 0 {
-				v.pair(logs[i], p)
-			}
-		} else if (p.Gone == 0 || p.Unread) && !p.Copy {
+		if !p.IsLog() && (p.Gone == 0 || p.Unread) && !p.Copy {
 			// The file may have a name that is not selected.
 			dir, _ := filepath.Split(p.Path)
 			if unlisted[dir] == nil {
@@ -125,38 +155,67 @@ func (v *survey) match() {
 			}
 			if s := unlisted[dir][p.Inode]; s != nil {
 				v.examine(s)
-				if p.heldBy(s, false) {
+				if p.heldBy(s) && v.measure(s, p) {
 					v.fileOf[p] = s
 				}
 			}
-			v.unsteady = v.unsteady || v.fileOf[p] == nil && !p.Finished && p.Gone == 0
+			if v.fileOf[p] == nil && p.Gone == 0 && (!p.Finished || p.Unread) {
+				v.unsure[p] = true
+			}
 		}
 	}
 }
 
-// claim gives files the free places whose content they have, and returns the files that get none.
-func (v *survey) claim(files []*Sibling) []*Sibling {
+// claimForLog gives a partition or topic under a new path the place of one that was moved there, if there is one.
+func (v *survey) claimForLog(s *Sibling) {
+	for _, p := range v.old {
+		// If the log at the old path still accepts the cursor, s is only a copy of it.
+		if p.IsLog() && v.Accepts(s.Path, p.Cursor) && (v.fileOf[p] == nil || !v.Accepts(v.fileOf[p].Path, p.Cursor)) {
+			delete(v.placeOf, v.fileOf[p])
+			v.pair(s, p)
+			return
+		}
+	}
+}
+
+// claims lists the ways in which a file can be that of a place, from the strongest to the weakest, because files can
+// begin alike or even be equal. The place and the file must have the same key, and pass the test.
+var claims = []struct {
+	key  func(*Place) string
+	test func(*Place, *Sibling) bool
+}{
+	{inodeKey, func(p *Place, s *Sibling) bool { return p.sameInode(s) && p.heldBy(s) }},
+	// A rotation that compresses a file keeps its time.
+	{firstKey, func(p *Place, s *Sibling) bool { return p.sameFile(s) && plainName(s.Path) != p.Path && p.heldBy(s) }},
+	{inodeKey, (*Place).heldBy},
+	{func(p *Place) string { return plainName(p.Path) }, (*Place).heldBy},
+	{firstKey, (*Place).heldBy},
+	{firstKey, (*Place).copiedEarlyTo},
+}
+
+func inodeKey(p *Place) string { return strconv.FormatUint(p.Inode, 10) }
+func firstKey(p *Place) string { return p.First }
+
+// claim gives files the eligible free places whose content they have, and returns the files that get none.
+func (v *survey) claim(files []*Sibling, eligible func(*Place) bool) []*Sibling {
 	if len(files) == 0 {
 		return nil
 	}
-	// The keys go from the strongest claim to the weakest, because files can begin alike.
-	for round, key := range []func(p *Place) string{
-		func(p *Place) string { return strconv.FormatUint(p.Inode, 10) },
-		func(p *Place) string { return plainName(p.Path) },
-		func(p *Place) string { return p.First },
-		func(p *Place) string { return p.First },
-	} {
-		free := v.free()
-		slices.SortStableFunc(free, func(a, b *Place) int { return cmp.Or(cmp.Compare(b.Byte, a.Byte), cmp.Compare(b.Modified, a.Modified)) })
+	free := slices.DeleteFunc(v.free(), func(p *Place) bool { return p.IsLog() || !eligible(p) })
+	if len(free) == 0 {
+		return files
+	}
+	slices.SortStableFunc(free, func(a, b *Place) int { return cmp.Or(cmp.Compare(b.Byte, a.Byte), cmp.Compare(b.Modified, a.Modified)) })
+	for _, c := range claims {
 		byKey := map[string][]*Place{}
 		for _, p := range free {
-			byKey[key(p)] = append(byKey[key(p)], p)
+			byKey[c.key(p)] = append(byKey[c.key(p)], p)
 		}
 		files = filter(files, func(s *Sibling) bool {
 			var now Place
 			now.identify(s)
-			for _, p := range byKey[key(&now)] {
-				if v.fileOf[p] == nil && !p.IsLog() && p.heldBy(s, round == 3) {
+			for _, p := range byKey[c.key(&now)] {
+				if v.fileOf[p] == nil && c.test(p, s) && v.measure(s, p) {
 					delete(v.fileOf, v.placeOf[s])
 					v.pair(s, p)
 					return false
@@ -168,20 +227,35 @@ func (v *survey) claim(files []*Sibling) []*Sibling {
 	return files
 }
 
-// heldBy reports whether s has the lines that were read. With orShort, it may be a copy that lacks the last of them,
-// because they were written while a rotation copied or compressed the file.
-func (p *Place) heldBy(s *Sibling, orShort bool) bool {
-	compressed := s.Compressed && plainName(s.Path) == p.Path
+// measure notes what s has beyond the position of p. It reports false if s has moved meanwhile.
+func (v *survey) measure(s *Sibling, p *Place) bool {
+	switch {
+	case p.describes(s.Info), p.Copy, p.Skipped:
+	case p.fit(s) == Short:
+		v.rests[s] = endsEarly
+	case len(s.read(p.byteIn(s), 1)) > 0 || s.err != nil:
+		v.rests[s] = hasRest
+	}
+	return !errors.Is(s.err, ErrMoved)
+}
+
+// heldBy reports whether s has the lines that were read.
+func (p *Place) heldBy(s *Sibling) bool {
 	switch {
 	case p.describes(s.Info):
 		return p.Head == "" || s.err != nil || p.matches(s)
 	case p.Copy:
-		return compressed && p.matches(s)
-	case !orShort:
-		return p.matches(s) && p.fit(s) == Fits
+		return s.Compressed && (plainName(s.Path) == p.Path || s.modified() == p.Modified) && p.matches(s)
 	}
-	copied := slices.Contains(originalNames(s.name()), filepath.Base(p.Path)) && s.modified() <= p.Modified
-	return (compressed || copied) && (p.matches(s) || p.beginsWith(s)) && p.fit(s) != Differs && s.err == nil
+	return p.matches(s) && p.fit(s) == Fits
+}
+
+// copiedEarlyTo reports whether s is a copy that may lack the last lines that were read, because they were written
+// while a rotation copied or compressed the file.
+func (p *Place) copiedEarlyTo(s *Sibling) bool {
+	compressed := s.Compressed && plainName(s.Path) == p.Path
+	copied := slices.Contains(originalNames(s.name()), filepath.Base(p.Path)) && s.modified() <= p.Modified+int64(copySlack)
+	return !p.Copy && (compressed || copied) && (p.matches(s) || p.beginsWith(s)) && p.fit(s) != Differs && s.err == nil
 }
 
 // unlistedIn returns the regular files in dir that are not selected, by inode. It leaves out the backups of editors.
@@ -202,36 +276,61 @@ func (v *survey) unlistedIn(dir string) map[uint64]*Sibling {
 	return found
 }
 
-// isCopy reports whether a listed file has all the lines of s, and the names show that s was made from it. Such a file
-// is being compressed or rotated, or is a backup. Files with other names are separate logs, even if they begin alike.
-func (v *survey) isCopy(s *Sibling, byName map[string][]*Sibling) bool {
-	var originals []*Sibling
-	for _, name := range originalNames(s.name()) {
-		originals = append(originals, byName[name]...)
+// findCopies sets v.copies. A new file is a copy if a listed file has all its lines, and the names show that it was made
+// from that one, as by a compression, a rotation or a backup. Files with other names are separate logs, even if they begin
+// alike.
+func (v *survey) findCopies() {
+	if len(v.changed) == 0 {
+		return
 	}
-	var own Place
-	own.identify(s)
-	for _, o := range originals {
-		if p := v.placeOf[o]; p == nil || p.Copy || p.First != own.First && len(firstLine(s.head())) > 0 {
-			continue
+	type original struct {
+		*Sibling
+		place *Place
+	}
+	byName := map[string][]original{}
+	for s, p := range v.placeOf {
+		if !p.Copy && !p.IsLog() {
+			byName[s.name()] = append(byName[s.name()], original{s, p})
 		}
-		original := *o
-		v.examine(&original)
-		// A file that is older than the other one is no copy: the program has written the same lines again.
-		if s.created != 0 && s.created < original.created {
-			continue
-		}
-		// An archive may still be growing, and comparing all of it at each listing would stall a follower.
-		if s.Compressed {
-			if _, all := common(s, &original); all {
-				s.err = ignoreEnd(s.err)
-				return true
+	}
+	for _, s := range v.changed {
+		own := new(Place)
+		own.identify(s)
+		for _, name := range originalNames(s.name()) {
+			for _, o := range byName[name] {
+				if s.err == nil && (o.place.First == own.First || len(firstLine(s.head())) == 0) {
+					v.copies[s] = v.copies[s] || v.isCopy(s, *o.Sibling, o.place)
+				}
 			}
-		} else if copied, err := IsCopy(v.FS, s.Path, o.Path); err == nil && copied {
-			return true
+		}
+		if !v.copies[s] && s.err == nil {
+			byName[s.name()] = append(byName[s.name()], original{s, own})
 		}
 	}
-	return false
+}
+
+// isCopy reports whether o, the file of p, begins with all of s. If o has changed meanwhile, it sets s.err instead.
+func (v *survey) isCopy(s *Sibling, o Sibling, p *Place) bool {
+	v.examine(&o)
+	// A file that is older than the other one is no copy: the program has written the same lines again.
+	if o.created <= o.modified() && cmp.Or(s.created, s.modified()) < o.created {
+		return false
+	}
+	// An archive may still be growing, and comparing all of it at each listing would stall a follower.
+	_, copied := common(s, &o)
+	s.err = ignoreEnd(s.err)
+	if copied && !s.Compressed && s.Info.Size > compareBytes {
+		var err error
+		copied, err = restMatches(v.FS, s, &o)
+		s.err = cmp.Or(s.err, err)
+	}
+	if !copied {
+		v.examine(&o)
+		if errors.Is(o.err, ErrMoved) || o.err == nil && !p.matches(&o) {
+			s.err = moved(s.Path)
+		}
+	}
+	return copied
 }
 
 // originalNames returns the names of the files from which a rotation, a compression or a backup could have made one with

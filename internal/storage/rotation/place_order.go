@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"time"
 
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/vfs"
@@ -85,6 +86,7 @@ func reportGaps(u Update, dir string, places map[string]*Place) {
 		}
 		// If the numbers count upward, a file in a gap may still arrive.
 		countsDown := len(l.files) > 0 && l.files[0].modified() <= l.files[len(l.files)-1].modified()
+		var gaps []error
 		for i, next := range set[1:] {
 			from, to := places[set[i].name()], places[next.name()]
 			if !to.isNew || !to.Unread || from.isNew && !from.Unread {
@@ -95,8 +97,22 @@ func reportGaps(u Update, dir string, places map[string]*Place) {
 				gap = l.missingAfter(set[i])
 			}
 			if gap != nil {
+				gaps = append(gaps, gap)
+			}
+		}
+		if gaps != nil && staysPut(u.FS, set) {
+			for _, gap := range gaps {
 				u.Notify(notice.New(notice.RecordsMissed, l.path, gap))
 			}
 		}
 	}
+}
+
+// staysPut reports whether files keep their names for a moment. Otherwise a gap is only a step of a rotation.
+func staysPut(fsys vfs.FS, files []*Sibling) bool {
+	time.Sleep(50 * time.Millisecond)
+	return !slices.ContainsFunc(files, func(s *Sibling) bool {
+		info, err := fsys.Stat(s.Path)
+		return err != nil || !info.Same(s.Info)
+	})
 }

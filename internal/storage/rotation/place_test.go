@@ -128,6 +128,35 @@ func TestCopyTakesPlaceOfTruncatedFile(t *testing.T) {
 	}
 }
 
+func TestRenamedCopyTakesPlaceOfOriginal(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		c.add("app.log", "a\n")
+		c.add("app.log.1", "a\n")
+		require.Equal(t, "a", c.run())
+		c.put("app.log", []byte("c\n"), time.Now())
+		c.must(c.fsys.Rename("app.log.1", "app.log.2"))
+		c.add("app.log.1", "b\n")
+		require.Equal(t, "b c", c.run())
+		require.Empty(t, c.warnings)
+		require.Empty(t, c.failures)
+	})
+}
+
+func TestLogThatRepeatsItsContent(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		for day := range 3 {
+			c.add("app.log", "failed\n")
+			written := time.Now()
+			require.Equal(t, "failed", c.run())
+			archive := fmt.Sprintf("app.log-2026030%d", day+1)
+			c.must(c.fsys.Rename("app.log", archive))
+			c.zip(archive)
+			packed, _ := c.get(archive + ".gz")
+			c.put(archive+".gz", packed, written)
+		}
+	})
+}
+
 func TestReplacedFileStopsNoOther(t *testing.T) {
 	placeTest(t, func(t *testing.T, c *placeClient) {
 		c.add("mail.log", "a\n")

@@ -46,24 +46,37 @@ type Update struct {
 // Update lists the logs, finds the place of each, and adds places for new ones. It opens only the files that have changed.
 // failures has an error for each log that cannot be read, which matches [ErrReplaced] if it was truncated or rewritten.
 func (ps *Places) Update(u Update) (failures []error, _ error) {
+	// A listing during a rotation can miss a file, which would look like a loss. A loss therefore counts only if several
+	// listings show it, during which nothing moves in its directory.
+	const attempts, confirmations = 8, 3
 	var v *survey
-	// A listing during a rotation can miss a file, which would look like a loss.
-	for attempt := 0; v == nil || v.unsteady && attempt < 3; attempt++ {
+	old, missed := ps.All, map[*Place]int{}
+	for attempt := range attempts {
 		time.Sleep(time.Duration(attempt) * 10 * time.Millisecond)
 		entries, err := u.List()
 		if err != nil {
 			return nil, err
 		}
-		v = &survey{Update: u, old: ps.All, unnamed: map[*Sibling]bool{}, placeOf: map[*Sibling]*Place{}, fileOf: map[*Place]*Sibling{}}
-		if u.Earlier != nil {
-			v.old = u.Earlier.places(entries)
+		if u.Earlier != nil && attempt == 0 {
+			old = u.Earlier.places(entries)
 		}
-		v.stat(entries)
-		v.match()
+		v = newSurvey(u, old, entries)
 		for _, s := range v.files {
 			if s.content != nil && vfs.Shortage(s.err) {
 				return nil, s.err // The file would seem to be gone.
 			}
+		}
+		for p := range v.unsure {
+			if !v.moving[filepath.Dir(p.Path)] {
+				missed[p]++
+			}
+			if missed[p] >= confirmations {
+				delete(v.unsure, p)
+			}
+		}
+		// A file that has moved can wait for the next update, unless its lines would then come after later ones.
+		if len(v.unsure) == 0 && (len(v.moving) == 0 || attempt >= confirmations) {
+			break
 		}
 	}
 	if err := u.Earlier.check(v); err != nil {
@@ -75,12 +88,9 @@ func (ps *Places) Update(u Update) (failures []error, _ error) {
 
 // apply changes the places as v says, and returns them in the order of the listing, followed by those that are gone.
 func (v *survey) apply() (places []*Place) {
-	byPath, byName := map[string]*Sibling{}, map[string][]*Sibling{}
+	byPath := map[string]*Sibling{}
 	for _, s := range v.files {
 		byPath[s.Path] = s
-		if len(v.changed) > 0 && s.Info.Size > 0 && s.Info.Mode.IsRegular() {
-			byName[s.name()] = append(byName[s.name()], s)
-		}
 	}
 	for _, p := range v.old {
 		p.listed, p.isNew = nil, false
@@ -105,7 +115,7 @@ func (v *survey) apply() (places []*Place) {
 			v.failures = append(v.failures, s.err)
 			continue
 		default:
-			p.Copy = v.isCopy(s, byName)
+			p.Copy = v.copies[s]
 			p.Unread, p.Name = !p.Copy, logNameOf(s, byPath)
 		}
 		v.placeOf[s] = p
@@ -153,9 +163,9 @@ func (v *survey) moveTo(p *Place, s *Sibling) {
 	case same, p.Copy:
 	case p.Skipped && grown:
 		v.Notify(notice.Newf(notice.RecordsMissed, s.Path, "the file was skipped, and has since grown; any added records were missed"))
-	case p.Skipped, p.fit(s) == Short:
+	case p.Skipped, v.rests[s] == endsEarly:
 		p.Skip()
-	case len(s.read(p.Byte, 1)) > 0 || s.err != nil:
+	case v.rests[s] == hasRest:
 		p.Unread, p.Finished = true, false
 	}
 	if !selected {
@@ -191,7 +201,7 @@ func (v *survey) reportGone(byPath map[string]*Sibling) (gone []*Place) {
 			continue
 		case p.Gone != 0 && time.Since(time.Unix(p.Gone, 0)) > keepGone:
 			continue
-		case p.Gone != 0, s != nil && s.content != nil && s.err != nil: // The file that cannot be read may be that of p.
+		case p.Gone != 0, v.unsure[p], s != nil && s.content != nil && s.err != nil: // The file that cannot be read may be that of p.
 			gone = append(gone, p)
 			continue
 		case added == nil:
