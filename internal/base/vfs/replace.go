@@ -62,7 +62,7 @@ func ReplaceFile(fsys FS, name string, data []byte, perm fs.FileMode) error {
 	if err != nil {
 		return err
 	}
-	return commitTemp(fsys, temp, name)
+	return CommitTemp(fsys, temp, name)
 }
 
 // writeBytes returns a function that writes data.
@@ -98,11 +98,11 @@ func ReplaceMode(fsys FS, name string, perm fs.FileMode, write func(w io.Writer)
 	if err != nil {
 		return err
 	}
-	return commitTemp(fsys, temp, name)
+	return CommitTemp(fsys, temp, name)
 }
 
-// commitTemp renames a synced temporary file to name, and makes the rename durable.
-func commitTemp(fsys FS, temp, name string) error {
+// CommitTemp renames a synced temporary file to name, and makes the rename durable.
+func CommitTemp(fsys FS, temp, name string) error {
 	// The content must be durable before the rename. Otherwise a power loss could leave name empty
 	// or incomplete.
 	if err := fsys.Rename(temp, name); err != nil {

@@ -5,9 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -275,29 +273,7 @@ func WriteMetaOver(fsys vfs.FS, dir string, m Meta, spare string) error {
 	if err != nil {
 		return err
 	}
-	f, err := fsys.Open(spare, os.O_RDWR, 0)
-	if err != nil {
-		return err
-	}
-	old := make([]byte, len(data))
-	kept, err := f.ReadAt(old, 0)
-	if err != nil && err != io.EOF {
-		return errors.Join(err, f.Close())
-	}
-	written, err := f.WriteAt(data, 0)
-	if err == nil {
-		err = f.Truncate(int64(len(data))) // Windows refuses this if a reader has mapped the file.
-	}
-	if err == nil {
-		err = f.Sync()
-	} else if written > 0 {
-		_, undo := f.WriteAt(old[:kept], 0)
-		if undo == nil && kept < written {
-			undo = f.Truncate(int64(kept))
-		}
-		err = errors.Join(err, undo)
-	}
-	if err := errors.Join(err, f.Close()); err != nil {
+	if err := vfs.Overwrite(fsys, spare, data); err != nil {
 		return err
 	}
 	if err := fsys.Rename(spare, filepath.Join(dir, filename.Partition)); err != nil {
