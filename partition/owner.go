@@ -84,12 +84,16 @@ func (o *fileOwner) mode() segment.Meta {
 // save writes to partition.json that the active segment is durable up to the given byte position. It also stores created,
 // the time of that segment's first record, unless that is zero.
 func (o *fileOwner) save(position int64, created time.Time) error {
-	return o.meta.change(func(m *segment.Meta) {
+	err := o.meta.change(func(m *segment.Meta) {
 		m.Synced.Position = position
 		if !created.IsZero() {
 			m.Created = segment.Timestamp(created)
 		}
 	})
+	if vfs.IsDiskFull(err) {
+		return nil // An old watermark is harmless, but an error would stop the writer, whose retention must free space.
+	}
+	return err
 }
 
 // relock moves the lock of the records file to the new file of that name, after another program has

@@ -299,6 +299,26 @@ func TestTrimOnFullDisk(t *testing.T) {
 	require.NoError(t, p.Close())
 }
 
+// TestSyncOnFullDisk: the last records have fitted, but a new partition.json does not. The writer must go on.
+func TestSyncOnFullDisk(t *testing.T) {
+	mem, full := vfstest.NewMem(), false
+	p := mustOpen(t, "p", &Options{Sync: SyncOS, FS: vfstest.NewFault(mem, func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpWrite && strings.HasSuffix(op.Path, ".tmp") && full {
+			return syscall.ENOSPC
+		}
+		return nil
+	})})
+	full = true
+	appendLines(t, p, 0, 5)
+	require.NoError(t, p.Sync())
+	appendLines(t, p, 5, 10)
+	require.NoError(t, p.Close())
+	p = mustOpen(t, "p", &Options{FS: mem.Crash(vfstest.CrashConfig{})})
+	_, next := p.Bounds()
+	require.EqualValues(t, 10, next)
+	require.NoError(t, p.Close())
+}
+
 // fullDisk is a hook for a disk on which no file grows until so many files of the log are
 // removed. From operation crash on, if that is not 0, all operations fail.
 func fullDisk(removals, crash int, failure error) func(vfstest.Op) error {
