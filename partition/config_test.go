@@ -3,6 +3,7 @@ package partition
 import (
 	"io/fs"
 	"path/filepath"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -57,6 +58,31 @@ func TestConfigRetentionAwaitsUse(t *testing.T) {
 			require.EqualValues(t, 4, dropped(3, 1, 0), "one record")
 			require.EqualValues(t, 2, dropped(3, 0, idleStart+time.Second), "an idle service")
 		})
+	}
+}
+
+// TestConfigRetentionOnFullDisk: if each producer is a short process, none stores a record on a full disk, and only
+// their retention can free space.
+func TestConfigRetentionOnFullDisk(t *testing.T) {
+	for _, o := range []Options{{}, {Sync: SyncOS}, {Shared: true}} {
+		full := false
+		o.FS = vfstest.NewFault(vfstest.NewMem(), func(op vfstest.Op) error {
+			if full && op.Kind == vfstest.OpWrite {
+				return syscall.ENOSPC
+			}
+			return nil
+		})
+		o.SegmentRecords = 2
+		p := mustOpen(t, "/p", &o)
+		appendLines(t, p, 0, 7)
+		require.NoError(t, p.Close())
+		require.NoError(t, WriteConfig("/p", &o, Config{MaxRecords: 3}))
+		full = true
+		p = mustOpen(t, "/p", &o)
+		_, err := p.Append([]byte(`{}`))
+		require.ErrorIs(t, err, syscall.ENOSPC)
+		require.NoError(t, p.Close())
+		require.EqualValues(t, 4, p.Stats().Retention.Records)
 	}
 }
 

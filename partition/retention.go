@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/settings"
 )
 
@@ -237,15 +238,16 @@ const idleStart = time.Minute
 func (o *privateOptions) SetTopicUsed(used *atomic.Bool) { o.topicUsed = used }
 
 // awaitUse blocks until background retention and compression may start. If they come from stored
-// settings, that is once this writer has stored a record or has been open for idleStart, so a
-// program that fails to append drops nothing. It returns false if quit is closed before then. It
-// polls, so that it adds no work to appends.
+// settings, that is once this writer has stored a record, has met a full disk or has been open for
+// idleStart, so a program with invalid input drops nothing. It returns false if quit is closed
+// before then. It polls, so that it adds no work to appends.
 func (r *retainer) awaitUse(quit <-chan struct{}) bool {
 	if r.configured&^(SegmentLimits|SettingSearchIndex) == 0 {
 		return true
 	}
 	used := func() bool {
-		return r.appender.Stats().Records > 0 || r.opts.topicUsed != nil && r.opts.topicUsed.Load()
+		full := r.trimmer.writer != nil && private.Of(r.trimmer.writer).NoSpace()
+		return full || r.appender.Stats().Records > 0 || r.opts.topicUsed != nil && r.opts.topicUsed.Load()
 	}
 	idle := time.After(idleStart)
 	for delay := time.Millisecond; !used(); delay = min(2*delay, time.Second) {

@@ -286,7 +286,7 @@ func (t *Topic) Close() error {
 	close(t.stop)
 	t.watch.Wait()
 	t.used.Store(slices.ContainsFunc(v.parts, func(p *partition.Partition) bool {
-		return p != nil && p.Writer() != nil && p.Writer().Stats().Records > 0
+		return p != nil && p.Writer() != nil && (p.Writer().Stats().Records > 0 || private.Of(p.Writer()).NoSpace())
 	}))
 	return errors.Join(t.evictionErr(), closeAll(v.parts))
 }

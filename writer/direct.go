@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -67,6 +68,7 @@ func (w *Writer) writeBatch(data [][]byte) result {
 		if err := w.active.Write(buf); errors.Is(err, segment.ErrUncertain) {
 			return result{first: first, unknown: true, err: w.poison(err)}
 		} else if err != nil {
+			w.noSpace.Store(vfs.NoSpace(err))
 			return result{first: first, err: err} // the write was rolled back
 		}
 		w.active.Accept(size)

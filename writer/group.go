@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/batches"
 	"example.com/jlq/internal/storage/segment"
 )
@@ -223,6 +224,7 @@ func (w *Writer) finishGroup(g *group, stored int, err error) {
 	if errors.Is(err, segment.ErrUncertain) {
 		g.result.unknown, g.result.err = true, w.poison(err)
 	}
+	w.noSpace.Store(vfs.NoSpace(err))
 	if stored > 0 {
 		w.accept(g.ends[:stored], g.buf, start)
 		w.stats.group.Observe(uint64(max(0, time.Since(g.since))))

@@ -44,6 +44,9 @@ func (o *privateOptions) Valid(data [][]byte) bool {
 	return err == nil
 }
 
+// NoSpace reports whether an append has met a full disk. A later append may reset the result.
+func (w *privateWriter) NoSpace() bool { return w.noSpace.Load() }
+
 // AppendValid is [Writer.AppendBatch] for records that Valid has accepted. The byte after each record, if it is within the
 // record's capacity, must not change during the call either.
 func (w *privateWriter) AppendValid(data [][]byte) (first uint64, err error) {

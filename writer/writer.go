@@ -25,6 +25,7 @@ type Writer struct {
 	owner      hooks.Owner   // callbacks into the partition, which owns the directory and the locks
 
 	durable    atomic.Uint64 // offset below which records survive a power loss
+	noSpace    atomic.Bool   // a batch has met a full disk; a later one may clear this
 	publishDue atomic.Bool   // the next append must publish the pending index entries
 
 	// committing is held while a group of concurrent appends is written and accepted. It is taken after
