@@ -115,7 +115,7 @@ func TestResetNeedsTheClaim(t *testing.T) {
 	require.Empty(t, names)
 	left, err := mem.List("log/groups")
 	require.NoError(t, err)
-	require.Empty(t, left, "the directories of its locks are gone")
+	require.Equal(t, []string{filename.Spares}, left, "the directories of its locks are gone")
 }
 
 // A reset needs all claims at once: where there are too many, it says so.

@@ -367,7 +367,7 @@ func TestUnsavedReleaseIsNoCrash(t *testing.T) {
 	bubble(t, 1, Options{}, func(t *testing.T, mem *vfstest.Mem, _ *Group) {
 		var full atomic.Bool
 		m := join(t, open(t, vfstest.NewFault(mem, func(op vfstest.Op) error {
-			if full.Load() && op.Kind == vfstest.OpWrite {
+			if full.Load() && (op.Kind == vfstest.OpWrite || op.Kind == vfstest.OpWriteAt) { // the disk copies on write
 				return syscall.ENOSPC
 			}
 			return nil

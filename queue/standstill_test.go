@@ -133,7 +133,7 @@ func TestDequeueWaitsForDiskSpace(t *testing.T) {
 		var full atomic.Bool
 		var warnings strings.Builder
 		q := texts(t, "jobs", warnTo(&warnings), on(vfstest.NewFault(vfstest.NewMem(), func(op vfstest.Op) error {
-			if full.Load() && op.Kind == vfstest.OpWrite {
+			if full.Load() && (op.Kind == vfstest.OpWrite || op.Kind == vfstest.OpWriteAt) { // the disk copies on write
 				return syscall.ENOSPC
 			}
 			return nil

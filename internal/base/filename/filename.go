@@ -33,6 +33,8 @@ const (
 	Members = "members"      // in a group's directory
 	Holder  = "holder"       // in the directory of a claim
 	Redrive = "redrive.json" // in a partition of dead letters
+	Spares  = "jlq-spare"    // among the groups' directories: has the files that replace offsets.json on a full disk
+	Next    = "next"         // a link to one of those files that is about to become offsets.json
 )
 
 // Extensions of the files of a segment. A number follows each infix.

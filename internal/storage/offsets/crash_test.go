@@ -131,8 +131,12 @@ func TestUpdateFails(t *testing.T) {
 			p := lone(t, mem)
 			mustCommit(t, mem, p, 2)
 			mustCommit(t, mem, p, 3)
-			failed := vfstest.Op{}
+			failed, synced := vfstest.Op{}, false
 			fault := vfstest.NewFault(mem, func(op vfstest.Op) error {
+				if synced && op.Path != p.Lock {
+					return nil // the commit is complete, and only the spare files are left
+				}
+				synced = op.Kind == vfstest.OpSyncDir
 				if op.N != n {
 					return nil
 				}
@@ -166,9 +170,10 @@ func TestFirstUpdateFails(t *testing.T) {
 	for n := 1; ; n++ {
 		mem := vfstest.NewMem()
 		p := lone(t, mem)
-		failed := false
+		failed, stored := false, false
 		fault := vfstest.NewFault(mem, func(op vfstest.Op) error {
-			if op.N != n || op.Kind == vfstest.OpSyncDir || op.Kind == vfstest.OpClose && op.Path == p.Lock {
+			stored = stored || op.Kind == vfstest.OpSyncDir
+			if op.N != n || stored || op.Kind == vfstest.OpClose && op.Path == p.Lock {
 				return nil
 			}
 			failed = true

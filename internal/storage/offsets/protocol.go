@@ -27,8 +27,8 @@ func Read(p Paths) (File, *Fallback, error) { return p.protocol.read(p) }
 // file is not rewritten, and an empty one is not created. New files get the
 // permission perm, or that of the log if perm is 0.
 //
-// After any other error the file holds the old version, with one exception. If
-// the directory sync failed, it holds the new version, which a power loss may
+// After any other error the file holds the old version, with one exception. If the
+// directory sync or a later step failed, it holds the new version, which a power loss may
 // revert. On a backend that uses compare-and-swap instead of a lock, change may be called again, even on its own
 // result, and after an error the file may hold either version.
 func Update(p Paths, perm fs.FileMode, change func(*File) error) (*Fallback, error) {

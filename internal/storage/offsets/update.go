@@ -49,7 +49,7 @@ func save(fsys vfs.FS, p Paths, s *state, perm fs.FileMode) error {
 		err = vfs.ReplaceFile(fsys, p.File, data, perm)
 	// There is no file and nothing to store. Create none, because the log may have been deleted and its directory reused.
 	case s.data == nil && s.file.empty():
-	case bytes.Equal(data, s.data):
+	case bytes.Equal(bytes.TrimSpace(data), bytes.TrimSpace(s.data)): // A version written on a full disk is padded.
 		// offsets.json needs no rewrite, but sync the directory before removing the journal. The file's writer may have
 		// failed before that sync, and a power loss could then bring back the older version, which needs the journal.
 		if err := fsys.SyncDir(p.Dir.Path()); err != nil || !s.journal.exists {
@@ -62,7 +62,7 @@ func save(fsys vfs.FS, p Paths, s *state, perm fs.FileMode) error {
 		// brought it back.
 		return fsys.SyncDir(p.Dir.Path())
 	default:
-		err = vfs.ReplaceKeep(fsys, p.File, p.Prev(), data, perm)
+		err = replace(fsys, p, data, perm)
 	}
 	if err != nil {
 		return err
@@ -120,5 +120,8 @@ func (lockAndRename) settle(p Paths) (err error) {
 	} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	return vfs.ReplaceFile(fsys, p.Prev(), s.data, 0)
+	if err = vfs.ReplaceFile(fsys, p.Prev(), s.data, 0); vfs.IsDiskFull(err) {
+		return nil // The commits are durable, and the previous version remains a valid fallback.
+	}
+	return err
 }

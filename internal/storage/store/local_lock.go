@@ -37,6 +37,7 @@ type fileLock struct {
 	perm      fs.FileMode
 	data      []byte
 	published bool // Close must remove the file at name
+	noSpace   bool // the last call of Publish met a full disk
 }
 
 func (b local) Lock(name string, kind LockKind, perm fs.FileMode, data []byte) (_ Lock, err error) {
@@ -46,7 +47,7 @@ func (b local) Lock(name string, kind LockKind, perm fs.FileMode, data []byte) (
 		l.locked, take = filepath.Dir(name), l.takeExisting
 	}
 	for range lockAttempts {
-		if err = l.mkdirs(filepath.Dir(name), lockDepth); err == nil {
+		if err = Mkdirs(l.fs, filepath.Dir(name), perm, lockDepth); err == nil {
 			err = take()
 		}
 		if kind == Presence || !errors.Is(err, fs.ErrNotExist) {
@@ -62,14 +63,14 @@ func (b local) Lock(name string, kind LockKind, perm fs.FileMode, data []byte) (
 	return l, nil
 }
 
-// mkdirs creates dir and up to depth-1 levels of its parents, if they are missing.
-func (l *fileLock) mkdirs(dir string, depth int) error {
+// Mkdirs creates dir and up to depth-1 levels of its parents, if they are missing, for files with the permission perm.
+func Mkdirs(fsys vfs.FS, dir string, perm fs.FileMode, depth int) error {
 	if depth > 1 {
-		if err := l.mkdirs(filepath.Dir(dir), depth-1); err != nil {
+		if err := Mkdirs(fsys, filepath.Dir(dir), perm, depth-1); err != nil {
 			return err
 		}
 	}
-	if err := l.fs.Mkdir(dir, DirMode(l.perm)); !errors.Is(err, fs.ErrExist) {
+	if err := fsys.Mkdir(dir, DirMode(perm)); !errors.Is(err, fs.ErrExist) {
 		return err
 	}
 	return nil
@@ -140,11 +141,12 @@ func (*fileLock) Expires() bool  { return false }
 func (*fileLock) Held() bool     { return true }
 func (l *fileLock) Intact() bool { return l.check() == nil }
 
-func (l *fileLock) Publish() error {
-	if l.published {
+func (l *fileLock) Publish() (err error) {
+	if l.published && !(l.noSpace && l.Intact()) {
 		return nil
 	}
 	l.published = true
+	defer func() { l.noSpace = vfs.NoSpace(err) }()
 	if err := l.remove(); err != nil { // An earlier holder that crashed may have left its file.
 		return err
 	}

@@ -99,7 +99,7 @@ type Lock interface {
 	// removed or replaced its file or directory.
 	Intact() bool
 	// Publish lets other processes read the data that describes the holder, unless the backend has done so already. The
-	// lock stays valid after an error.
+	// lock stays valid after an error. Only after a lack of space does another call try again.
 	Publish() error
 	// Close removes the data and releases the lock.
 	Close() error
