@@ -210,7 +210,7 @@ func (g *Group) Unregister(ctx context.Context) error {
 		// state and do not exist on a cluster.
 		remove := func(l store.Location) { _ = l.FS().Remove(l.Path()) }
 		for _, c := range claims {
-			if c.lock.Intact() {
+			if c.lock != nil && c.lock.Intact() {
 				// The lock still covers this directory, so no other holder can be using it.
 				remove(g.holderFile(c.number))
 				remove(g.holderFile(c.number).Dir())
@@ -245,7 +245,9 @@ func (g *Group) withClaims(ctx context.Context, numbers []int, do func([]*claim)
 	defer func() { err = errors.Join(err, closeAll(claims)) }()
 	for _, n := range numbers {
 		c := g.newClaim(n)
-		if err := g.acquireWaiting(ctx, c); err != nil {
+		// A full disk has no room for a missing lock directory, so no member holds that partition. If one claims it
+		// meanwhile, the change to its entry in the offsets file rejects that member's commits.
+		if err := g.acquireWaiting(ctx, c); err != nil && !g.diskFull(err) {
 			return g.fileLimitHint(len(numbers), err)
 		}
 		claims = append(claims, c)

@@ -174,6 +174,14 @@ func (m *Member) balance(ctx context.Context) error {
 	m.mu.Unlock()
 	got := m.claimSome(ctx, own, len(own)) + m.claimSome(ctx, free, count)
 	m.missing = len(own) + count - got
+	// Name the holder of each partition that was claimed on a full disk. m.mu keeps the claims from being released.
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, held := range m.streams {
+		if failed := held.claim.lock.Publish(); !m.g.diskFull(failed) {
+			err = errors.Join(err, failed)
+		}
+	}
 	return errors.Join(markErr, err)
 }
 
@@ -197,6 +205,9 @@ func (m *Member) liveMembers() ([]MemberInfo, error) {
 	old := m.presence
 	if err := m.announce(); err != nil {
 		return nil, err
+	}
+	if old == nil {
+		return append(members, m.Info()), nil
 	}
 	// The mark of a leaving member has the old ID. The next rebalance creates it again.
 	return append(members, m.Info()), errors.Join(old.Close(), m.announceLeaving(false), m.handOver(m.orphans()))
@@ -316,7 +327,7 @@ func (m *Member) claimSome(ctx context.Context, numbers []int, count int) (got i
 			}
 			got++
 			m.lastGen[b.number] = b.gen
-			if err := b.lock.Publish(); err != nil {
+			if err := b.lock.Publish(); err != nil && !m.g.diskFull(err) {
 				m.report(&PartitionError{Partition: b.number, Err: err})
 			}
 			m.g.opts.Logger.Info("claimed a partition", "group", m.g.name, "partition", b.number, "next", b.next, "attempts", b.attempts)

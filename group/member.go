@@ -86,7 +86,7 @@ type Member struct {
 	list atomic.Pointer[[]*stream] // sorted snapshot of streams for the delivery loop
 
 	// These fields need no lock. Join uses them, then the background goroutine, and then Close.
-	presence    store.Lock // the lock that shows that the member is alive; nil with Options.NoCommit
+	presence    store.Lock // the lock that shows that the member is alive; nil with Options.NoCommit, or until a full disk has space
 	leavingMark store.Lock // the lock that shows that the member is leaving, or nil
 	roster      *roster
 	lastError   [taskCount]string // text of the last error of each periodic task
@@ -166,7 +166,7 @@ func (m *Member) join(ctx context.Context) error {
 		return err
 	}
 	if m.g.opts.NoWait && len(numbers) > 0 {
-		members, err := m.roster.live()
+		members, err := m.liveMembers()
 		if err != nil {
 			return err
 		}

@@ -57,8 +57,9 @@ func newID(now time.Time) string {
 	return fmt.Sprintf("%016x-%d-%d", max(0, now.UnixNano()), os.Getpid(), lastID.Add(1))
 }
 
-// announce takes a lock that shows the other members that this one is alive. It gives the
-// member a new ID.
+// announce takes a lock that shows the other members that this one is alive. It gives the member a new ID, unless the
+// member has been running without that lock. A new member does so on a full disk, because only consuming frees space.
+// The others then divide all partitions among themselves, and the lock of each partition still admits only one holder.
 func (m *Member) announce() error {
 	g := m.g
 	info := MemberInfo{Name: g.opts.Member, PID: os.Getpid(), Since: time.Now().UTC()}
@@ -68,12 +69,18 @@ func (m *Member) announce() error {
 	}
 	for attempt := 1; ; attempt++ {
 		info.ID = newID(info.Since)
+		if attempt == 1 && m.presence == nil && m.roster != nil {
+			info = m.Info() // the member's claims name this ID
+		}
 		data, err := json.Marshal(info)
 		if err != nil {
 			return err
 		}
 		lock, err := g.membersDir().Join(info.ID).Lock(store.Presence, g.opts.Mode, data)
-		if err == nil {
+		if err == nil || m.presence == nil && g.diskFull(err) {
+			if err != nil && m.roster == nil {
+				g.opts.Logger.Warn("this consumer is not listed as a member until the disk has space", "group", g.name)
+			}
 			m.presence, m.roster = lock, newRoster(g, info.ID)
 			m.roster.known[info.ID] = info
 			m.info.Store(&info)
@@ -96,13 +103,16 @@ func (m *Member) announceLeaving(leaving bool) error {
 		return mark.Close()
 	case leaving && mark == nil && m.presence != nil && m.presence.Intact(): // the directories of a deleted log must not return
 		lock, err := m.g.membersDir().Join(m.Info().ID+filename.LeavingSuffix).Lock(store.Presence, m.g.opts.Mode, []byte("{}"))
-		if err != nil {
+		if err != nil && !m.g.diskFull(err) { // without the mark, the others only take over later
 			return &SaveError{Group: m.g.name, Path: m.g.src.paths.File, Err: err}
 		}
 		m.leavingMark = lock
 	}
 	return nil
 }
+
+// diskFull reports whether err means that the disk of a local log is full.
+func (g *Group) diskFull(err error) bool { return store.NoSpace(err) && g.src.loc.Can(store.Segments) }
 
 // ifExists returns err, or nil if err matches fs.ErrNotExist.
 func ifExists(err error) error {

@@ -90,7 +90,11 @@ func (g *Group) Register(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return g.register(ctx, numbers)
+	if err := g.register(ctx, numbers); err != nil {
+		return err
+	}
+	// The producers may fill the disk before the first member joins.
+	return g.saveError(offsets.Reserve(g.src.paths, g.name, numbers, g.opts.Mode), nil)
 }
 
 // register adds the group, or its new partitions, to the offsets file. A new group

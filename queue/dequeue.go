@@ -16,8 +16,8 @@ var ErrElsewhere = errors.New("the queue is held by another consumer")
 // Dequeue returns the next value, blocking until one is available. If ctx is
 // done, it returns the cause and consumes nothing. Other errors name the log. An
 // error that affects only some records, such as values trimmed before they were
-// consumed, is returned once, and the next call continues. While the disk is full
-// or descriptors are lacking, Dequeue warns and waits.
+// consumed, is returned once, and the next call continues. If it lacks disk space
+// or descriptors, Dequeue warns and waits.
 func (q *Queue[T]) Dequeue(ctx context.Context) (*Item[T], error) {
 	for {
 		item, err := q.dequeue(ctx)
