@@ -36,8 +36,8 @@ You can store settings while a writer is running, but they take effect only when
 opens the log again. Restart it after you raise or remove a retention limit.
 
 config drops and compresses nothing itself, but reports the records that exceed the new
-limits. A writer starts to drop and compress once it has stored a record in the
-log or has run for a minute. To do it now, run 'jlq trim' or 'jlq compress'.
+limits. A writer starts to drop and compress once it has stored a record, has met a
+full disk or has run for a minute. To do it now, run 'jlq trim' or 'jlq compress'.
 
 'jlq mirror' does not apply a limit that it copied to a backup. To make it do so, store
 that limit in the backup again, with the value that it already has. config marks each limit

@@ -84,7 +84,8 @@ not stored. After a kill, the work since the last commit (--commit-every) is rep
 consume is killed again before it has passed that work, it says so, and runs the records
 that were in flight one at a time, to find one that crashes it.
 
-With -f, a full disk, a lack of file descriptors or the outage of a cluster is a pause. consume
+An existing group of a partition or topic can consume and commit on a full disk. With -f, any
+other lack of space or of file descriptors, or the outage of a cluster, is a pause. consume
 warns, keeps trying, and says when it has resumed. It does stop if the stdout of its commands is
 full, or after a --cluster-timeout that you have set.
 
