@@ -8,7 +8,7 @@ const DirectAlign = 4096
 
 // Director is a file system that can bypass the page cache.
 type Director interface {
-	// OpenDirect opens an existing file for direct reads and writes. ReadAt returns what the disk
+	// OpenDirect opens an existing file for direct I/O, read-only if it is append-only. ReadAt returns what the disk
 	// holds. WriteAt writes to the disk even if the page cache considers the old bytes clean. Sync
 	// is still needed to flush the device's own cache. Positions, lengths and buffers must be
 	// aligned to [DirectAlign]. If direct I/O is unavailable, errors match [errors.ErrUnsupported].

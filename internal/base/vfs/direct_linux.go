@@ -13,7 +13,11 @@ import (
 var _ Director = osFS{}
 
 func (o osFS) OpenDirect(name string) (File, error) {
-	f, err := o.wd.openHandle(name, os.O_RDWR|unix.O_DIRECT, 0)
+	flag := os.O_RDWR
+	if o.AppendOnly(name) {
+		flag = os.O_RDONLY
+	}
+	f, err := o.wd.openHandle(name, flag|unix.O_DIRECT, 0)
 	if err != nil {
 		return nil, unsupported(err)
 	}

@@ -76,7 +76,7 @@ func (wd *workDir) openExisting(name string, flag int) (File, error) {
 	}
 	f, err := wd.openHandle(name, flag, 0)
 	if err != nil {
-		return nil, err
+		return nil, wd.explainDenied(err, "open", name)
 	}
 	if info, err = f.Stat(); err == nil {
 		err = checkKind("open", name, info.Mode)
@@ -138,7 +138,7 @@ func (o osFS) List(dir string) ([]string, error) {
 func (o osFS) Remove(name string) error {
 	err := o.wd.remove(name)
 	if !errors.Is(err, fs.ErrExist) { // The error for a directory that is not empty matches ErrExist.
-		return err
+		return o.wd.explainDenied(err, "remove", name, Parent(name))
 	}
 	left, listErr := o.listAll(name)
 	if listErr != nil || slices.ContainsFunc(left, func(entry string) bool { return !o.isDesktopFile(name, entry) }) {
@@ -191,6 +191,10 @@ func (f *osFile) WriteAt(p []byte, off int64) (int, error) {
 		return 0, f.misuse("writeat", ErrAppend)
 	}
 	return f.File.WriteAt(p, off)
+}
+
+func (f *osFile) Truncate(size int64) error {
+	return f.wd.explainDenied(f.File.Truncate(size), "truncate", f.Name())
 }
 
 // misuse returns err as a path error. If the file is closed, it reports that instead.

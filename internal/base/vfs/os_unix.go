@@ -70,7 +70,8 @@ func (fsys osFS) Rename(oldname, newname string) error {
 			return linkError("rename", oldname, newname, unix.EEXIST)
 		}
 	}
-	return fsys.wd.beneathBoth("rename", oldname, newname, unix.Renameat)
+	err = fsys.wd.beneathBoth("rename", oldname, newname, unix.Renameat)
+	return fsys.wd.explainDenied(err, "rename", oldname, newname, Parent(oldname))
 }
 
 func (o osFS) Link(oldname, newname string) error {

@@ -194,6 +194,9 @@ func (f *Fault) List(dir string) ([]string, error) {
 	return get(f, Op{Kind: OpList, Path: dir}, func() ([]string, error) { return f.fs.List(dir) })
 }
 
+// AppendOnly implements [vfs.Protector]. It cannot fail, so it does not count as an operation.
+func (f *Fault) AppendOnly(name string) bool { return vfs.RefuseAppendOnly(f.fs, "", name) != nil }
+
 // SyncDir implements [vfs.FS].
 func (f *Fault) SyncDir(dir string) error {
 	return f.run(Op{Kind: OpSyncDir, Path: dir}, func() error { return f.fs.SyncDir(dir) })

@@ -41,6 +41,8 @@ type node struct {
 	// label is the file's extended attribute. It survives every crash, which is the worst case for code that trusts the
 	// attribute.
 	label string
+	// appendOnly is the attribute that 'chattr +a' sets. It survives every crash too.
+	appendOnly bool
 
 	data    []byte   // the visible content
 	synced  []byte   // the durable content
@@ -183,6 +185,9 @@ func (m *Mem) Remove(name string) error {
 		if len(n.entries) > 0 {
 			return syscall.ENOTEMPTY
 		}
+		if n.appendOnly {
+			return syscall.EPERM
+		}
 		m.set(entry{dir, base, nil})
 		n.links--
 		return nil
@@ -213,6 +218,8 @@ func (m *Mem) rename(oldname, newname string) error {
 		return syscall.ENOENT
 	case newbase == "" || there != nil && there.entries != nil:
 		return syscall.EEXIST
+	case n.appendOnly || there != nil && there.appendOnly:
+		return syscall.EPERM
 	case there == n:
 		return nil // renaming between two links of a file does nothing
 	case strings.HasPrefix(clean(newname), clean(oldname)+"/"):
@@ -271,6 +278,25 @@ func (n *node) info() vfs.Info {
 		Size: int64(len(n.data)), Mode: n.mode, ModTime: n.modTime,
 		Dev: 1, Ino: n.ino, Links: n.links,
 	}
+}
+
+// SetAppendOnly sets or clears the append-only attribute of a file.
+func (m *Mem) SetAppendOnly(name string, on bool) error {
+	return m.do("chattr", name, func() error {
+		n, err := m.find(name)
+		if err == nil {
+			n.appendOnly = on
+		}
+		return err
+	})
+}
+
+// AppendOnly implements [vfs.Protector].
+func (m *Mem) AppendOnly(name string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	n, err := m.find(name)
+	return err == nil && n.appendOnly
 }
 
 // List implements [vfs.FS].

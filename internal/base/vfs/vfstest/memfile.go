@@ -97,6 +97,8 @@ func (m *Mem) open(name string, flag int, perm fs.FileMode) (*node, error) {
 		return nil, syscall.EISDIR
 	case write && n.mode&0o200 == 0, flag&os.O_WRONLY == 0 && n.mode&0o400 == 0:
 		return nil, syscall.EACCES
+	case write && n.appendOnly && flag&(os.O_APPEND|os.O_TRUNC) != os.O_APPEND:
+		return nil, syscall.EPERM
 	}
 	if write && flag&os.O_TRUNC != 0 {
 		n.change(change{cut: true})
@@ -176,6 +178,9 @@ func (f *memFile) Truncate(size int64) error {
 	return f.do("truncate", func() error {
 		if !f.writable() || size < 0 {
 			return syscall.EINVAL
+		}
+		if f.node.appendOnly {
+			return syscall.EPERM
 		}
 		f.node.change(change{off: size, cut: true})
 		return nil
