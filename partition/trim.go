@@ -293,6 +293,12 @@ func (t *trimmer) raiseStart(turn writer.Turn, policy *TrimPolicy, holds []Hold,
 	if err != nil {
 		return plan, err
 	}
+	// A file that cannot be removed would stay behind the new start, where no reader sees its records.
+	for _, s := range plan.Segments[:plan.dropped()] {
+		if err := t.segments().RefuseAppendOnly("remove", t.segments().Pair(s.Base)); err != nil {
+			return plan, fmt.Errorf("nothing was dropped: %w", err)
+		}
+	}
 	var sealErr error
 	if plan.Seals {
 		sealErr = turn.Roll()

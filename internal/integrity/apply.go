@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 	"io/fs"
-	"os"
 	"slices"
 
 	"example.com/jlq/index"
@@ -39,7 +38,7 @@ func (r *repairer) apply(p *plan) (err error) {
 	if p.path != p.Records {
 		return r.applyCompressed(p)
 	}
-	rec, err := r.FS.Open(p.Records, os.O_RDWR, 0)
+	rec, err := r.FS.Open(p.Records, segment.WriteFlag(r.FS, p.Records), 0)
 	if err != nil {
 		return err
 	}

@@ -78,10 +78,13 @@ func (p *plan) next() uint64 { return p.Base + p.records }
 // changesRecords reports whether the repair writes to the records file in place, or truncates it.
 func (p *plan) changesRecords() bool { return len(p.damages) > 0 || p.tail != nil || p.newline }
 
-// needed reports whether the repair changes any file of the segment.
-func (p *plan) needed() bool {
-	return p.changesRecords() || len(p.splices) > 0 || p.indexReason != "" || p.newChecksums || p.stalePlain != nil || p.resaved != nil
+// rewrites reports whether the repair changes, replaces or removes a records file.
+func (p *plan) rewrites() bool {
+	return p.changesRecords() || len(p.splices) > 0 || p.stalePlain != nil || p.resaved != nil
 }
+
+// needed reports whether the repair changes any file of the segment.
+func (p *plan) needed() bool { return p.rewrites() || p.indexReason != "" || p.newChecksums }
 
 // doubtTruncation notes that the segment seems truncated, but may instead have lost a line at or after offset.
 func (p *plan) doubtTruncation(offset uint64) {

@@ -67,6 +67,13 @@ func (l *Log) Repair(ctx context.Context, opts RepairOptions) (report Report, er
 	report = r.report(false)
 
 	apply := opts.Execute && (len(report.Shifts) == 0 || opts.Renumber)
+	for _, p := range r.plans {
+		if apply && p.unrepairable == "" && p.rewrites() {
+			if err := r.RefuseAppendOnly("repair", p.Pair); err != nil {
+				return report, err
+			}
+		}
+	}
 	// The bookmarks are saved first, because after a crash the next repair may no longer see that records have moved.
 	if len(r.bookmarks) > 0 {
 		if err := l.Placed(apply); err != nil {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 
@@ -19,6 +18,11 @@ import (
 // apply adds the plan to the job's result, and executes it if the job says so. It saves the old bytes before it replaces
 // them, and makes the records durable before the index and the checksums that describe them.
 func (p *planner) apply() error {
+	if p.Execute && len(p.replacements) > 0 {
+		if err := p.RefuseAppendOnly("restore", p.pair); err != nil {
+			return err
+		}
+	}
 	for _, r := range p.replacements {
 		change, err := p.save(r)
 		if err != nil {
@@ -202,7 +206,7 @@ func (p *planner) replaceDerived(reindexes, resums bool) error {
 	defer h.Close() // It was only read.
 	// An earlier restore may have been killed before it synced the records. A power loss could then undo them, but keep
 	// the index and the checksums that describe them.
-	f, err := p.FS.Open(h.Path(), os.O_RDWR, 0)
+	f, err := p.FS.Open(h.Path(), segment.WriteFlag(p.FS, h.Path()), 0)
 	if err != nil {
 		return err
 	}

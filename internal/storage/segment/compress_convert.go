@@ -73,6 +73,9 @@ func (c Conversion) Run() (compressedSize int64, err error) {
 			return 0, &fs.PathError{Op: "convert", Path: name, Err: ErrSymlink}
 		}
 	}
+	if err := vfs.RefuseAppendOnly(c.FS, "replace", from, to); err != nil {
+		return 0, err
+	}
 	src, err := c.openCopy(from, c.Undo)
 	if err != nil {
 		return 0, err

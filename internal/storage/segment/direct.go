@@ -2,6 +2,7 @@ package segment
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"io"
 	"io/fs"
@@ -31,6 +32,9 @@ func ensureOnDisk(fsys vfs.FS, f vfs.File, from, to int64) error {
 	if ok || err != nil {
 		return err
 	}
+	if err := vfs.RefuseAppendOnly(fsys, "rewrite", f.Name()); err != nil {
+		return err
+	}
 	if err := writeDirect(d, f, from, to); err != nil {
 		return err
 	}
@@ -38,6 +42,27 @@ func ensureOnDisk(fsys vfs.FS, f vfs.File, from, to int64) error {
 		err = &fs.PathError{Op: "sync", Path: f.Name(), Err: errDiskDiffers}
 	}
 	return err
+}
+
+// confirmAppendOnly makes sure that the disk has the bytes [from, to) of an append-only file, which cannot be written
+// again. It syncs them and reads them back. If that does not show them on the disk, it returns refusal, which asks
+// for the attribute to be removed. It changes no byte, so a crash leaves what the original one left.
+func confirmAppendOnly(fsys vfs.FS, f vfs.File, from, to int64, refusal error) error {
+	if err := f.Sync(); err != nil || from == to {
+		return err
+	}
+	d, err := openDirect(fsys, f)
+	if d == nil {
+		return cmp.Or(err, refusal)
+	}
+	defer d.Close() // It was only read.
+	if _, err := d.ReadAt(vfs.AlignedBytes(vfs.DirectAlign), 0); errors.Is(err, errors.ErrUnsupported) {
+		return refusal // The comparison below would trust such a file system.
+	}
+	if ok, err := matchesCache(d, f, from, to); !ok {
+		return errors.Join(err, refusal)
+	}
+	return nil
 }
 
 // isOnDisk reports whether the disk has the same bytes [from, to) of f as the page cache. After a failed fsync,

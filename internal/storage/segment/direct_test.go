@@ -23,13 +23,18 @@ type broken struct {
 	refuses    error             // of opening directly
 	looked     []int64           // positions that were read directly
 	unreadable string            // direct reads of this file fail
+	noReads    bool              // direct reads are unsupported, although the file opens
 }
 
 func (b *broken) OpenDirect(name string) (vfs.File, error) {
 	if b.refuses != nil {
 		return nil, b.refuses
 	}
-	f, err := b.Open(name, os.O_RDWR, 0)
+	flag := os.O_RDWR
+	if b.AppendOnly(name) {
+		flag = os.O_RDONLY
+	}
+	f, err := b.Open(name, flag, 0)
 	if err != nil {
 		return nil, err
 	}
@@ -43,6 +48,9 @@ type brokenFile struct {
 
 func (f *brokenFile) ReadAt(p []byte, off int64) (int, error) {
 	f.fs.looked = append(f.fs.looked, off)
+	if f.fs.noReads {
+		return 0, errors.ErrUnsupported
+	}
 	if f.Name() == f.fs.unreadable {
 		return 0, syscall.EIO
 	}
@@ -218,4 +226,53 @@ func TestSettlePlainUnreadable(t *testing.T) {
 		require.Empty(t, disk.unreadable)
 		require.Equal(t, longPlain, read(t, fsys, pair.Records))
 	}
+}
+
+// An append-only file cannot be written again, so recovery goes on only if it has read the records from the disk.
+func TestRecoverAppendOnly(t *testing.T) {
+	records := PairAt("p", 0).Records
+	for name, c := range map[string]struct {
+		disk  *broken
+		works bool
+	}{
+		"on the disk":       {&broken{}, true},
+		"only in the cache": {&broken{disk: map[string]string{records: three[:8]}}, false},
+		"unreadable":        {&broken{unreadable: records}, false},
+		"no direct reads":   {&broken{noReads: true}, false},
+		"no direct I/O":     {&broken{refuses: errors.ErrUnsupported}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			fsys := c.disk
+			fsys.Mem = vfstest.NewMem()
+			s := state{recs: three[:8], meta: weak(8)}
+			s.put(t, fsys)
+			require.NoError(t, fsys.SyncDir("."))
+			f, _, err := openAppend(fsys, records)
+			require.NoError(t, err)
+			_, err = f.Write([]byte(three[8:]))
+			require.NoError(t, errors.Join(err, f.Close(), fsys.SetAppendOnly(records, true)))
+
+			a, next, _, err := recoverState(fsys, s.meta)
+			if !c.works {
+				require.ErrorContains(t, err, "chattr -a")
+				return
+			}
+			require.NoError(t, err)
+			require.NoError(t, a.Close())
+			require.Equal(t, uint64(3), next)
+			require.Equal(t, three, read(t, fsys.Crash(vfstest.CrashConfig{}), records))
+		})
+	}
+}
+
+// A plain file that differs from the disk needs a direct write, which the attribute forbids.
+func TestSettlePlainAppendOnly(t *testing.T) {
+	fsys := &broken{Mem: vfstest.NewMem()}
+	pair := putPlain(t, fsys, 1000)
+	require.NoError(t, fsys.SetAppendOnly(pair.Records, true))
+	require.NoError(t, recoverPlain(t, fsys, pair).Close())
+
+	fsys.disk = map[string]string{pair.Records: ""}
+	_, _, _, err := RecoverPlain(fsys, pair, PlainOptions{MaxLine: 1 << 10})
+	require.ErrorContains(t, err, "chattr -a")
 }

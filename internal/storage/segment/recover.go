@@ -71,6 +71,9 @@ type RecoverOptions struct {
 //	sync, if no step has yet    a killed recovery's truncation may be undone, and is repeated
 //	sync the directory          a killed recovery's new index may be undone, and is derived again
 //	save partition.json         the next recovery finds no damage, and saves it
+//
+// The unsynced records of an append-only file are synced and read back instead of rewritten, which leaves the same
+// states. If such a file has a torn tail, Recover fails before the first step.
 func Recover(fsys vfs.FS, dir string, found []Files, opts RecoverOptions) (*Active, uint64, Report, error) {
 	c := chain{fsys: fsys, dir: dir, opts: opts}
 	if err := c.classify(found); err != nil {
@@ -301,14 +304,17 @@ func (r *recovery) rewriteUnsynced() error {
 	if f.durable >= f.end.pos {
 		return nil
 	}
-	rec, err := r.openRecords(os.O_RDWR, f.end.pos)
+	rec, err := r.openRecords(WriteFlag(r.fsys, r.pair.Records), f.end.pos)
 	if err != nil {
 		return err
 	}
 	defer rec.Close()
 	from := rewriteFrom(r.opts.Meta, f.durable, f.end.pos, r.opts.MaxLine)
-	r.report.Rewritten = f.end.pos - from
 	r.synced = true
+	if refusal := vfs.RefuseAppendOnly(r.fsys, "rewrite", rec.Name()); refusal != nil {
+		return confirmAppendOnly(r.fsys, rec, from, f.end.pos, refusal)
+	}
+	r.report.Rewritten = f.end.pos - from
 	return rewrite(r.fsys, rec, from, f.end.pos)
 }
 
@@ -395,7 +401,7 @@ func (r *recovery) syncTruncation() error {
 	if r.synced {
 		return nil
 	}
-	rec, err := r.openRecords(os.O_RDWR, r.found.end.pos)
+	rec, err := r.openRecords(WriteFlag(r.fsys, r.pair.Records), r.found.end.pos)
 	if err != nil {
 		return err
 	}

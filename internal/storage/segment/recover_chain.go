@@ -105,6 +105,12 @@ func BaseMismatch(pair Pair, want uint64) error {
 // repair removes the empty segments that failed rolls left, repairs the others in order, and completes an interrupted
 // roll. The repair of the last segment saves the durable watermark.
 func (c *chain) repair() (report Report, err error) {
+	// Only the last segment can have a torn tail.
+	if r := c.last(); r.found.recSize > r.found.end.pos {
+		if err := vfs.RefuseAppendOnly(c.fsys, "truncate", r.pair.Records); err != nil {
+			return report, fmt.Errorf("cannot remove the remains of an interrupted write: %w", err)
+		}
+	}
 	for _, f := range c.stale {
 		if err := (Set{FS: c.fsys}).Remove(f); err != nil {
 			return report, err

@@ -3,6 +3,7 @@ package segment
 import (
 	"errors"
 	"io"
+	"os"
 
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/checksum"
@@ -25,11 +26,23 @@ func (s Set) OpenForRepair(p Pair) (*Handle, error) {
 	return h, err
 }
 
+// WriteFlag returns the flag that opens the named records file for writing. An append-only file can then be read and
+// synced, but not overwritten.
+func WriteFlag(fsys vfs.FS, name string) int {
+	if vfs.RefuseAppendOnly(fsys, "open", name) != nil {
+		return os.O_RDWR | os.O_APPEND
+	}
+	return os.O_RDWR
+}
+
 // RewriteUnsynced makes the bytes [synced, end) of rec durable, by reading them from src and writing them again.
 // After a failed fsync they may be only in the page cache and marked clean, so a sync
-// alone would not write them.
+// alone would not write them. The bytes of an append-only file are read back from the disk instead.
 func RewriteUnsynced(fsys vfs.FS, rec vfs.File, src io.ReaderAt, synced, end int64, maxLine int) error {
 	from := max(min(synced, end), unsyncedFrom(end, maxLine))
+	if refusal := vfs.RefuseAppendOnly(fsys, "rewrite", rec.Name()); refusal != nil {
+		return confirmAppendOnly(fsys, rec, from, end, refusal)
+	}
 	if _, err := io.Copy(io.NewOffsetWriter(rec, from), io.NewSectionReader(src, from, end-from)); err != nil {
 		return err
 	}

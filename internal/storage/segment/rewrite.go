@@ -104,6 +104,9 @@ func (s Set) MayRewrite(p Pair) error {
 	if err != nil {
 		return ignoreMissing(err)
 	}
+	if err := s.RefuseAppendOnly("rewrite", p); err != nil {
+		return err
+	}
 	for _, name := range []string{p.Records, p.Checksums()} {
 		if err := vfs.CheckWrite(s.FS, name); err != nil {
 			return err
@@ -115,6 +118,12 @@ func (s Set) MayRewrite(p Pair) error {
 		}
 	}
 	return s.CompareForms(p)
+}
+
+// RefuseAppendOnly returns an error if the records file of the segment is append-only, in either form. op is a verb for
+// the change that this would prevent.
+func (s Set) RefuseAppendOnly(op string, p Pair) error {
+	return vfs.RefuseAppendOnly(s.FS, op, p.Records, p.Compressed())
 }
 
 // CompareForms returns an error that matches [ErrCopiesDiffer] if the segment has an uncompressed file, which readers
@@ -173,6 +182,9 @@ func (r *Rewrite) Apply(splices []Splice, renewed checksum.Blocks) error {
 	h := r.Segment
 	if len(splices) == 0 && !r.atomic {
 		return nil
+	}
+	if err := (Set{FS: r.FS}).RefuseAppendOnly("rewrite", h.Pair); err != nil {
+		return err
 	}
 	if err := DiscardSearch(r.FS, h.Pair); err != nil {
 		return err
