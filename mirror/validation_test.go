@@ -16,7 +16,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/archive/archivetest"
-	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
@@ -150,10 +149,6 @@ func damageSegment(t *testing.T, pair segment.Pair, kind int, where float64) {
 	case 3:
 		data = slices.Insert(data, at, '\n')
 	case 4:
-		// In a log with erasures, a repair stops with an error if the cut removes only the newline of a record.
-		if _, err := os.Stat(filepath.Join(filepath.Dir(pair.Records), filename.Erasures)); err == nil && data[at] == '\n' {
-			at--
-		}
 		data = data[:at]
 	case 5:
 		data[at] = 'X'

@@ -94,7 +94,8 @@ func (p *planner) repairedRecords(yield func([]byte) bool) {
 		return p.err == nil
 	}
 	for _, d := range p.damages {
-		if !intact(d.start) {
+		// The range that a truncation has removed starts past the end of the file if the last line lacks its newline.
+		if !intact(min(d.start, p.size)) {
 			return
 		}
 		for s := range p.slots(d) {
@@ -102,7 +103,7 @@ func (p *planner) repairedRecords(yield func([]byte) bool) {
 				return
 			}
 		}
-		from = d.end
+		from = min(d.end, p.size)
 	}
 	intact(min(p.end-growth(p.splices), p.size))
 }
