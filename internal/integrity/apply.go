@@ -136,7 +136,7 @@ func (p *plan) quarantineGroups() (groups [][]*damage) {
 // are saved as NUL, so that the blank lines written there are recognized as gaps.
 func (r *repairer) quarantine(p *plan, src io.ReaderAt) error {
 	for _, group := range p.quarantineGroups() {
-		name, err := segment.Quarantine(r.FS, p.Pair, zeroExtended{src, p.info.Size}, group[0].start, group[len(group)-1].filledEnd(), r.Perm)
+		name, err := segment.Quarantine(r.FS, p.Pair, segment.Padded{R: src, Size: p.info.Size}, group[0].start, group[len(group)-1].filledEnd(), r.Perm)
 		if err != nil {
 			return err
 		}
@@ -145,23 +145,6 @@ func (r *repairer) quarantine(p *plan, src io.ReaderAt) error {
 		}
 	}
 	return nil
-}
-
-// zeroExtended reads the first size bytes of r, followed by endless NUL bytes.
-type zeroExtended struct {
-	r    io.ReaderAt
-	size int64
-}
-
-func (z zeroExtended) ReadAt(p []byte, off int64) (int, error) {
-	want := int(min(max(z.size-off, 0), int64(len(p))))
-	clear(p[want:])
-	if want > 0 {
-		if n, err := z.r.ReadAt(p[:want], off); n < want {
-			return n, err
-		}
-	}
-	return len(p), nil
 }
 
 // writeRecords adds a missing last newline to rec, fills its damaged ranges, truncates its damaged end, and syncs it.

@@ -83,6 +83,17 @@ func (e *editPlan) rangeOf(start, end int64) byteRange {
 // records their old offsets. count is the number of offsets of a sealed segment, and 0 for the active one.
 func (p *planner) matchEdits(count uint64, audited bool) {
 	shifted := p.stale || p.hiddenEdit // some records are not where the index says
+	if p.newline && shifted {
+		// Only whole lines can be paired. The repair writes the missing newline first, so plan as if the file had it.
+		p.rec = segment.Padded{R: p.rec, Size: p.size, Pad: '\n'}
+		p.lines, p.pos, p.size = p.lines+1, p.end, p.end
+		if p.cause.Kind == kindAhead && p.lines == p.claimed {
+			p.cause.Reason = "an edit changed the last line"
+		}
+		if p.lines%pageLines == 0 {
+			p.pageStarts = append(p.pageStarts, p.end)
+		}
+	}
 	resized := p.lines != p.claimed
 	// Lines are never added to a plain file, which belongs to another program, or to an audit log, which is evidence.
 	forbidden := resized && (p.Local.Plain || audited)

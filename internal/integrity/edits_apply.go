@@ -63,7 +63,7 @@ func (r *repairer) splice(p, done *plan) (err error) {
 	rewrite.Check = func() error { return done.unchanged(h.Rec, done.end) }
 
 	for _, mark := range p.marks {
-		name, err := segment.Quarantine(r.FS, p.Pair, zeroExtended{}, mark.start, mark.end, r.Perm)
+		name, err := segment.Quarantine(r.FS, p.Pair, segment.Padded{}, mark.start, mark.end, r.Perm)
 		if err != nil {
 			return err
 		}

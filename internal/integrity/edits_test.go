@@ -343,3 +343,35 @@ func TestRepairOfEditsCrash(t *testing.T) {
 		})
 	}
 }
+
+// An editor that drops the last newline costs no record, and changes nothing about the repair of its other edits.
+func TestRepairOfEditWithoutLastNewline(t *testing.T) {
+	for name, edit := range map[string]func([]string) []string{
+		"shorten one":   replacing(2000, shorten),
+		"shorten all":   replacing(1, shorten),
+		"lengthen last": func(l []string) []string { l[1023] = "[ " + l[1023][1:]; return l },
+		"string":        func(l []string) []string { l[1023] = `"redacted"` + "\n"; return l },
+		"delete":        deleting(7),
+	} {
+		for _, sealed := range []bool{true, false} {
+			t.Run(fmt.Sprintf("%s/sealed=%v", name, sealed), func(t *testing.T) {
+				// The lines fill a page of the matcher's table exactly, or do so once one is deleted.
+				count := 1024
+				if name == "delete" {
+					count++
+				}
+				length := func(i int) int { return variedLength(i) / 10 }
+				want, e := newEditable(t, count, sealed, length), newEditable(t, count, sealed, length)
+				want.edit(edit)
+				want.repair(partition.RepairOptions{Execute: true})
+
+				e.edit(edit)
+				e.edit(func(l []string) []string { return []string{strings.TrimSuffix(strings.Join(l, ""), "\n")} })
+				r := e.repair(partition.RepairOptions{Execute: true})
+				require.True(t, r.Done && r.Edited, "%v", r)
+				require.Equal(t, want.stored(), e.stored())
+				e.requireSound()
+			})
+		}
+	}
+}

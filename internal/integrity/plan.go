@@ -172,7 +172,7 @@ func (r *repairer) planSegment(pair segment.Pair, next uint64) (*plan, error) {
 		p.placeBookmarks(r.bookmarks, count)
 	}
 	// Checksums of a changed record would reject the original when it is restored.
-	p.awaitsRoot = r.audited && p.newChecksums && len(p.damages) == 0 && !p.newline
+	p.awaitsRoot = r.audited && p.newChecksums && len(p.damages) == 0 && (!p.newline || p.stale)
 	for _, group := range p.quarantineGroups() {
 		for _, d := range group {
 			d.saved = pair.QuarantinePath(group[0].start)
@@ -310,7 +310,7 @@ func (p *planner) planChecksums(add bool) {
 	pastEnd := func(b checksum.Block) bool { return b.End > min(p.end, p.size) }
 	p.edited = slices.DeleteFunc(slices.Clone(p.sums.Changed), pastEnd)
 	endsBeforeWatermark := p.indexReason == "" && p.rewriteFrom > p.end
-	truncated := p.tail != nil || p.newline || p.lostTail > 0 || endsBeforeWatermark
+	truncated := p.tail != nil || p.newline && !p.stale || p.lostTail > 0 || endsBeforeWatermark
 	p.changed = p.changedRanges(func(b checksum.Block) bool {
 		// Damage at the end of the file also explains the blocks that the file no longer reaches.
 		overlaps := func(d damage) bool { return d.start < b.End && (b.Start < d.end || d.end == p.size) }

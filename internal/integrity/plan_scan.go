@@ -79,7 +79,7 @@ func (p *planner) takeBadLine(start, end int64, bad *flaggedLine) {
 	switch {
 	case !hasNewline && p.Local.Plain && p.isCompleteValue(rest, end, rest == start):
 		p.closeDamage(rest) // The program that writes the file may still add the newline.
-	case !hasNewline && p.lacksOnlyNewline(rest, end):
+	case !hasNewline && p.lacksOnlyNewline(rest, end, rest == start):
 		p.newline, p.end = true, end+1
 		p.addRecord(rest, end+1)
 	case hasNewline && rest > start && p.isRecordAfterNUL(rest, end):
@@ -102,18 +102,21 @@ func (p *planner) isCompleteValue(start, end int64, wholeLine bool) bool {
 	// A value that is too large to validate, or that another program wrote, need not be torn.
 	closed, err := foreign.Closed(p.ctx, p.h.Rec, start, end)
 	p.fail(readError(p.Records, err))
-	// Of the valid values, only a number can be the start of a longer one.
-	n, ok := jsonl.FirstValue(data)
-	oneValue := ok && jsonl.SkipSpace(data, n) == len(data)
-	return closed || oneValue && (data[n-1] < '0' || data[n-1] > '9')
+	return closed || isWholeValue(data)
 }
 
-// lacksOnlyNewline reports whether the last bytes of the file, [start, end), are a valid record whose newline the
-// index expects at end.
-func (p *planner) lacksOnlyNewline(start, end int64) bool {
+// isWholeValue reports whether data is one JSON value that cannot be the start of a longer one, as a number can.
+func isWholeValue(data []byte) bool {
+	n, ok := jsonl.FirstValue(data)
+	return ok && jsonl.SkipSpace(data, n) == len(data) && (data[n-1] < '0' || data[n-1] > '9')
+}
+
+// lacksOnlyNewline reports whether the last bytes of the file, [start, end), are a valid record that is seen to end
+// there, by the index or by its own syntax. wholeLine is false if NUL bytes precede them in their line.
+func (p *planner) lacksOnlyNewline(start, end int64, wholeLine bool) bool {
 	data := p.read(start, end)
 	_, indexed := p.search(end + 1)
-	return indexed && len(data) > 0 && p.validate(start, data) == nil
+	return len(data) > 0 && (indexed || wholeLine && isWholeValue(data)) && p.validate(start, data) == nil
 }
 
 // isRecordAfterNUL reports whether the bytes [start, end), which follow NUL bytes and end with a newline, are a whole

@@ -45,6 +45,25 @@ func Quarantine(fsys vfs.FS, pair Pair, rec io.ReaderAt, start, end int64, perm 
 	return saveCopy(fsys, pair.Records, pair.QuarantinePath(start), io.NewSectionReader(rec, start, end-start), perm)
 }
 
+// Padded reads the first Size bytes of R, followed by endless copies of Pad.
+type Padded struct {
+	R    io.ReaderAt
+	Size int64
+	Pad  byte
+}
+
+// ReadAt implements [io.ReaderAt].
+func (z Padded) ReadAt(p []byte, off int64) (int, error) {
+	want := int(min(max(z.Size-off, 0), int64(len(p))))
+	copy(p[want:], bytes.Repeat([]byte{z.Pad}, len(p)-want))
+	if want > 0 {
+		if n, err := z.R.ReadAt(p[:want], off); n < want {
+			return n, err
+		}
+	}
+	return len(p), nil
+}
+
 // saveCopy durably copies src to the first free name that begins with stem, and returns that name. The copy gets the
 // owner and group of the file at the path model.
 func saveCopy(fsys vfs.FS, model, stem string, src *io.SectionReader, perm fs.FileMode) (string, error) {
