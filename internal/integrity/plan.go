@@ -147,7 +147,9 @@ func (r *repairer) planSegment(pair segment.Pair, next uint64) (*plan, error) {
 	count := next - min(next, p.Base)
 	p.matchEdits(count, r.audited)
 	if next > 0 {
-		p.finishSealed(count)
+		// An empty file that begins among the records of the previous segment is left from a failed roll.
+		follows := len(r.plans) == 0 || r.plans[len(r.plans)-1].unrepairable == ""
+		p.finishSealed(count, follows && p.isPlaceholder(count))
 	} else {
 		p.finishActive()
 		if r.meta != nil || r.replacesMeta() {

@@ -1,6 +1,7 @@
 package integrity
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"math/bits"
@@ -40,11 +41,19 @@ func (p *planner) finishActive() {
 	}
 }
 
+// isPlaceholder reports whether a user has created the file, empty, to accept the loss of a whole segment of count
+// records. An interrupted repair may have written some of their blank lines, of which a power loss can leave NUL bytes.
+func (p *planner) isPlaceholder(count uint64) bool {
+	const maxRecords = 1 << 28 // A stray file with a huge base must not fill the disk with blank lines.
+	small := count <= maxRecords && uint64(p.size) <= min(count, uint64(p.limit))
+	return p.h.Idx == nil && small && len(bytes.Trim(p.read(0, p.size), "\n\x00")) == 0
+}
+
 // finishSealed makes a sealed segment hold count records, as the base of the next
-// segment requires, or marks it as unrepairable.
-func (p *planner) finishSealed(count uint64) {
+// segment requires, or marks it as unrepairable. allLost says that the user has given up all of them.
+func (p *planner) finishSealed(count uint64, allLost bool) {
 	// Unless the index has count records, those that the file lacks may belong to a missing segment.
-	onceComplete := p.ordered > count
+	onceComplete := p.ordered > count || allLost
 	if d := p.open; d != nil {
 		size := uint64(d.end - d.start)
 		d.evidence, d.slots = byCount, count-min(count, p.records)

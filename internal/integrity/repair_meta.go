@@ -69,6 +69,9 @@ func (r *repairer) newMeta() (m segment.Meta, fix Action) {
 		fix.Reason, fix.Cause = fmt.Sprintf("%s, %d, does not exist", LostEndText, synced.Base), LostEnd
 	case inLast && synced.Position > last.end:
 		fix.Reason = fmt.Sprintf("the records were synced up to position %d but now end at %d", synced.Position, last.end)
+		if last.wasIndexed == 0 && last.end == 0 {
+			fix.Cause = LostEnd // Nothing shows how many records the segment had.
+		}
 	case inLast && synced.Position > 0 && !last.watermarkHit && !last.needed():
 		fix.Reason = fmt.Sprintf("the synced position in partition.json (%d) is inside a line", synced.Position)
 	}

@@ -1,14 +1,11 @@
 package render
 
 import (
-	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
-	"example.com/jlq/index"
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/vfs"
@@ -27,25 +24,24 @@ func MissingSegmentHint(path string, base uint64) string {
 		}
 	}
 	pairs, err := store.Pairs()
-	if i := slices.IndexFunc(pairs, func(p segment.Pair) bool { return p.Base > base }); i >= 0 {
-		hints = append(hints, fmt.Sprintf("'jlq cat -o %[2]d: %[1]s' reads the later records; if the segment is lost, 'jlq trim --before %[2]d --execute %[1]s' discards everything before offset %[2]d", human.ShellPath(path), pairs[i].Base))
-	} else if err == nil && len(pairs) > 0 {
-		last := pairs[len(pairs)-1]
-		// Starting over at base is safe only if it is the last segment and the only missing one.
-		meta, _, metaErr := segment.ReadMeta(vfs.OS, path)
-		_, recordsErr := store.Stat(last)
-		if info, err := store.StatIndex(last); errors.Join(err, recordsErr, metaErr) == nil && meta.Synced.Base <= base &&
-			info.Size >= index.EntrySize && last.Base+index.Count(info.Size) == base {
-			evidence := filepath.Join(path, filename.Partition)
-			if _, err := store.StatIndex(pair); err == nil {
-				evidence += " and " + pair.Index
-			}
-			remedy := fmt.Sprintf("move %s elsewhere, and the next append reuses the offsets from %d", evidence, base)
-			if meta.Audit {
-				remedy = "continue in a new log, because an audit log cannot reuse signed offsets"
-			}
-			hints = append(hints, fmt.Sprintf("'jlq cat -o :%d %s' reads the earlier records; if the segment is lost, %s", base, human.ShellPath(path), remedy))
-		}
+	if err != nil || len(pairs) == 0 {
+		return strings.Join(hints, "; ")
 	}
+	log, audited := human.ShellPath(path), segment.IsAudited(vfs.OS, path)
+	reads := fmt.Sprintf("'jlq cat -o :%d %s' reads the earlier records", base, log)
+	// An empty file tells repair that the segment is not coming back. Unlike a redirection, touch cannot empty one that has.
+	accept := fmt.Sprintf("run 'touch %s' as the log's owner, and then 'jlq repair --execute %s'", human.ShellPath(pair.Records), log)
+	remedy := accept + " before any append; new records then reuse the lost offsets"
+	if i := slices.IndexFunc(pairs, func(p segment.Pair) bool { return p.Base > base }); i >= 0 {
+		reads = fmt.Sprintf("'jlq cat -o %d: %s' reads the later records", pairs[i].Base, log)
+		remedy = accept + ", which keeps all other records"
+		// A trim costs nothing if no segment precedes this one. An audit log does not verify with a gap.
+		if i == 0 || audited {
+			remedy = fmt.Sprintf("'jlq trim --before %[1]d --execute %[2]s' discards everything before offset %[1]d", pairs[i].Base, log)
+		}
+	} else if audited {
+		remedy = "continue in a new log, because an audit log cannot reuse signed offsets"
+	}
+	hints = append(hints, reads, "if the segment was moved or archived, put it back", "if it is lost and you have no copy, "+remedy)
 	return strings.Join(hints, "; ")
 }
