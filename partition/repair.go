@@ -58,7 +58,8 @@ type RepairOptions struct {
 	// what is derived from them. Records that it cannot restore stay as they are, and the report's Left lists them.
 	//
 	// The new bytes must match the log's checksums, and in an audit log its signed hashes. Where neither survives, the copy must
-	// have the log's ID and match its index and the neighboring records, and the action is [ActionUnconfirmed]. Erased
+	// have the log's ID and match its index and the neighboring records, and the action is [ActionUnconfirmed]. The
+	// blank lines of an earlier repair may have any length, and Left omits them if the copy lacks their records. Erased
 	// records stay erased. Even a dry run needs room for the restored bytes of one segment in [os.TempDir].
 	//
 	// Dead letters are separate partitions, which need their own calls.

@@ -34,11 +34,14 @@ A directory with only the .jsonl and .jsonl.zst files is enough. It has no ID, s
 
 The new bytes must match the log's checksums, and in an audit log its signed hashes. Where
 neither survives, COPY must have the log's ID and match its index and the neighboring records,
-and the bytes are reported as unconfirmed. That includes the blank lines of an earlier repair.
-Erased records stay erased. Whatever --from cannot restore stays as it is, and the exit code
-is 4. Even a dry run needs room in $TMPDIR for the restored bytes of one segment.
+and the bytes are reported as unconfirmed. So are records that replace the blank lines of an
+earlier repair, whatever their lengths. Erased records stay erased. Whatever --from cannot
+restore stays as it is, and the exit code is 4. If COPY only lacks records whose loss an
+earlier repair has accepted, that is a warning. Even a dry run needs room in $TMPDIR for the
+restored bytes of one segment.
 
-Without --from, repair accepts losses and edits, as the rest of this page describes.
+Without --from, repair accepts losses and edits, as the rest of this page describes. It gives
+up a missing segment only if you first create its .jsonl file, empty.
 
 repair first copies all damaged bytes to BASE.torn-POSITION. It replaces each lost record
 with a blank line, so later records keep their positions and offsets. It truncates damage

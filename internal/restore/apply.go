@@ -138,6 +138,12 @@ func (p *planner) rewrite() (err error) {
 	defer func() { err = errors.Join(err, w.Close()) }()
 	w.Check = func() error { return nil } // The writer's lock excludes a trim.
 	w.Step = func(int64) error { return context.Cause(p.ctx) }
+	// A blank line counts as damage unless a quarantine file covers its position.
+	if p.markEnd > p.markStart {
+		if _, err := segment.Quarantine(vfs.Like(p.FS, p.path()), p.pair, segment.Padded{}, p.markStart, p.markEnd, p.Perm); err != nil {
+			return err
+		}
+	}
 	// After a crash, a checksum of the old lines would make the restored ones look damaged.
 	if len(p.overruled) > 0 {
 		kept := slices.DeleteFunc(slices.Clone(p.sums), func(b checksum.Block) bool { return slices.Contains(p.overruled, b) })

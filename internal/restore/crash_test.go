@@ -1,6 +1,8 @@
 package restore_test
 
 import (
+	"bytes"
+	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -133,5 +135,61 @@ func TestCrashWhileCreatingEmptySegment(t *testing.T) {
 			require.Empty(t, w.repair(restore).Left)
 		}
 		w.requireLog(records(0, 1))
+	}
+}
+
+// TestCrashesAroundGap stops, at each step, the repair that fills a gap and the restore that replaces a part of it. The
+// repeated command must give the same file as an undisturbed one.
+func TestCrashesAroundGap(t *testing.T) {
+	testplan.From(t, testplan.CI)
+	var all [][]byte
+	for n := range 30 {
+		all = append(all, fmt.Appendf(nil, "[%*d]", 5+n%7*3, n))
+	}
+	emptied := func(w world) { w.remove(10, "index", "crc"); w.cut(file(10, "jsonl"), 0) }
+	for name, c := range map[string]struct {
+		do  func(w world)
+		how partition.RepairOptions
+	}{
+		"fill":    {emptied, acceptLoss},
+		"restore": {func(w world) { emptied(w); w.repair(acceptLoss) }, restore},
+		"restore within the same size": {func(w world) {
+			w.remove(10, "index")
+			w.edit(file(10, "jsonl"), func(b []byte) []byte { clear(b[len(all[10])+1 : len(bytes.Join(all[10:15], []byte("\n")))]); return b })
+			w.repair(acceptLoss)
+		}, restore},
+	} {
+		t.Run(name, func(t *testing.T) {
+			damaged := world{t, vfstest.NewMem()}
+			damaged.fill("/log", 10, all)
+			damaged.fill("/copy", 10, all[:15])
+			damaged.write("/copy/partition.json.id", damaged.read("/log/partition.json.id"))
+			c.do(damaged)
+			whole := world{t, damaged.fs.Kill()}
+			require.Empty(t, whole.repair(c.how).Left)
+			for step, done := 0, false; !done; step++ {
+				mem, left := damaged.fs.Kill(), step
+				_, err := partition.Repair(t.Context(), "/log", options(vfstest.NewFault(mem, func(op vfstest.Op) error {
+					if changesLog(op) {
+						left--
+					}
+					if left >= 0 {
+						return nil
+					}
+					if left == -1 && op.Kind == vfstest.OpWriteAt {
+						return vfstest.ShortWrite{N: op.Size / 2, Err: vfstest.ErrCrashed}
+					}
+					return vfstest.ErrCrashed
+				})), c.how)
+				done = err == nil
+				for _, loss := range []vfstest.DataLoss{vfstest.DataLost, vfstest.DataKept, vfstest.DataZeroed} {
+					t.Logf("step %d, loss %d", step, loss)
+					w := world{t, mem.Crash(vfstest.CrashConfig{Data: loss, Names: vfstest.NamesSubset, Seed: uint64(step)})}
+					require.Empty(t, w.repair(c.how).Left)
+					require.Equal(t, string(whole.read(file(10, "jsonl"))), string(w.read(file(10, "jsonl"))))
+					require.Empty(t, w.repair(partition.RepairOptions{}).Actions)
+				}
+			}
+		})
 	}
 }

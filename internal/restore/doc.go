@@ -37,6 +37,7 @@
 //
 //	a crash before this step             leaves
 //	1 save the replaced bytes            the damage; the next restore reuses a complete quarantine file
+//	  mark the gaps that will move       the same; a mark affects only blank lines
 //	2 drop the overruled checksums       the same
 //	3 write and sync the records         the same; some records may have no checksum, and are compared by line
 //	  (within that step)                 the old file, or in place a mix of old and new bytes of the damaged lines

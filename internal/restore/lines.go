@@ -2,6 +2,7 @@ package restore
 
 import (
 	"bytes"
+	"cmp"
 	"hash/maphash"
 
 	"example.com/jlq/internal/record/jsonl"
@@ -106,7 +107,25 @@ func (s *survey) valid(line []byte, position int64) bool {
 
 // isGap reports whether line, which is at position, is the blank line that a repair has left for the lost record k.
 func (s *survey) isGap(k uint64, line []byte, position int64) bool {
-	return line != nil && s.quarantined.Gap(line[:len(line)-1], position, position+int64(len(line))-1) != "" && !s.erasures.Erased(s.pair.Base+k)
+	return s.isFiller(line, position) && !s.erasures.Explains(s.pair.Base+k, line[:len(line)-1])
+}
+
+// isFiller reports whether line, which is at position, is blank and lies in a range that a repair has quarantined.
+func (s *survey) isFiller(line []byte, position int64) bool {
+	return line != nil && s.quarantined.Gap(line[:len(line)-1], position, position+int64(len(line))-1) != ""
+}
+
+// fillerSize returns the size of the line at position if a repair has written and indexed it in the place of record k,
+// and otherwise 0. The repair may not have known the size of the record, so the index says nothing about that.
+func (s *survey) fillerSize(k uint64, position int64) int64 {
+	if len(s.quarantined) == 0 || k >= s.indexed || s.entry(k) != position {
+		return 0
+	}
+	line := s.read(position, s.entry(k+1))
+	if !bytes.HasSuffix(line, newline) || !s.isFiller(line, position) {
+		return 0
+	}
+	return int64(len(line))
 }
 
 // propose returns a replacement for the damaged lines at the cursor, within the span s. It appends records of the copy
@@ -139,7 +158,8 @@ func (p *planner) propose(s span) (r replacement, obstacle string) {
 			r.end = ahead.position
 			break
 		}
-		if position, ok := later[hashLine(line)]; ok && (r.size > 0 || position > r.start) {
+		filler := p.fillerSize(ahead.record, ahead.position)
+		if position, ok := later[hashLine(line)]; ok && filler == 0 && (r.size > 0 || position > r.start) {
 			r.end = position
 			break
 		}
@@ -150,14 +170,18 @@ func (p *planner) propose(s span) (r replacement, obstacle string) {
 		case forged, unknown:
 			return r, otherHash
 		case unsigned:
-			if !p.plausible(ahead.record, line, ahead.restored) || crossesWatermark {
+			fits := p.plausible(ahead.record, line, ahead.restored) && !crossesWatermark
+			fills := filler > 0 && (isBlank(line) || p.valid(line, ahead.restored))
+			if !fits && !fills {
 				return r, otherLines
 			}
 			r.evidence = byNeighbors
 		}
 		p.write(line)
 		r.size += size
-		ahead.pass(1, size)
+		r.moves = r.moves || filler > 0 && filler != size
+		ahead.insert(size)
+		ahead.skipTo(ahead.record, ahead.position+cmp.Or(filler, size))
 	}
 	// If lines are only removed, a signed hash can confirm that through the record that takes their place.
 	if r.size == 0 && p.judge(r.first, p.checkedCopy(r.first, r.first+1)) != genuine {
@@ -237,6 +261,10 @@ func (p *planner) objection(s span, r replacement) string {
 	if !removesSurplus && !p.source.unsaved && p.replacesPlausible(r) {
 		return otherLines
 	}
+	// A repair that has renumbered records may have written fewer blank lines than the copy has records for them.
+	if r.moves && p.countLines(r.start, r.end) != r.next-r.first {
+		return otherLines
+	}
 	endsSpan := r.next >= s.Next && !s.open
 	if !p.agreesBefore(r) || endsSpan && !p.agreesAt(p.pair.Base+r.next) {
 		return otherLines
@@ -248,7 +276,7 @@ func (p *planner) objection(s span, r replacement) string {
 func (s *survey) replacesPlausible(r replacement) bool {
 	k := r.first
 	for l, line := range s.lines(r.start, r.end) {
-		if s.plausible(k, line, l.Start) {
+		if s.plausible(k, line, l.Start) && s.fillerSize(k, l.Start) == 0 {
 			return true
 		}
 		k++
@@ -263,7 +291,7 @@ func (p *planner) agreesBefore(r replacement) bool {
 		return offset == 0 || p.agreesAt(offset-1)
 	}
 	before := p.checkedCopyAt(offset-1, offset)
-	if before == nil {
+	if before == nil || isBlank(before) && p.fillerSize(r.first-1, p.entry(r.first-1)) > 0 {
 		// Without that record, nothing would show that lines were inserted or deleted here and not earlier.
 		sameCount := p.countLines(r.start, r.end) == r.next-r.first
 		sameSize := r.end-r.start == r.size

@@ -47,6 +47,8 @@ type planner struct {
 	renewed    checksum.Blocks // new checksums of blocks whose erasure was interrupted
 	wrongIndex bool            // the index does not describe the restored records
 	wrongSums  bool            // restored records lack a checksum, or a block will not be where its checksum says
+
+	markStart, markEnd int64 // the range of the restored file to which blank lines of an earlier repair move
 }
 
 // replacement puts the records [first, next) of a segment in the place of the bytes [start, end) of its damaged file.
@@ -55,7 +57,7 @@ type replacement struct {
 	start, end  int64
 	from, size  int64  // the position and the length of the new bytes in the planner's spool
 	evidence    string // byChecksum, bySignature or byNeighbors
-	moves       bool   // lines of the damaged file change their position, so a torn write could destroy their only copy
+	moves       bool   // lines of the damaged file change their position, so a torn write could destroy or miscount them
 }
 
 // leftRange describes the records [first, next), which are not restored. If that range is empty, their number is unknown.
@@ -89,6 +91,12 @@ func (p *planner) newLines(r replacement) iter.Seq2[segment.Line, []byte] {
 // keep accepts lines, which the file has at the cursor, and moves the cursor past them.
 func (p *planner) keep(lines []byte) {
 	for line := range bytes.Lines(lines) {
+		if p.isFiller(line, p.at.position) && !p.isFiller(line, p.at.restored) {
+			if p.markEnd == 0 {
+				p.markStart = p.at.restored
+			}
+			p.markEnd = p.at.restored + int64(len(line))
+		}
 		p.at.pass(1, int64(len(line)))
 		p.checkIndex()
 	}
@@ -176,10 +184,13 @@ func (p *planner) reportLeft() {
 		if r.next > r.first {
 			records = human.RecordRange(p.pair.Base+r.first, r.next-r.first)
 		}
-		if r.gap {
-			p.Gaps = append(p.Gaps, fmt.Sprintf("%s: %s, whose loss an earlier repair has accepted: %s", p.path(), records, r.obstacle))
-		} else {
+		switch {
+		case !r.gap:
 			p.Left = append(p.Left, fmt.Sprintf("%s: %s: %s", p.path(), records, r.obstacle))
+		case r.obstacle == notInCopy:
+			p.Warn(fmt.Sprintf("%s: the copy also lacks %s, whose loss an earlier repair has accepted", p.path(), records))
+		default:
+			p.Gaps = append(p.Gaps, fmt.Sprintf("%s: %s, whose loss an earlier repair has accepted: %s", p.path(), records, r.obstacle))
 		}
 	}
 }

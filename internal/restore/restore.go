@@ -46,7 +46,7 @@ type Change struct {
 type Result struct {
 	Changes []Change
 	Left    []string // a message for each run of records that is not restored
-	Gaps    []string // like Left, for records whose loss an earlier repair has accepted
+	Gaps    []string // like Left, for an accepted loss whose records the copy has, but may not be trusted with
 	Begun   bool     // a file may have changed
 }
 

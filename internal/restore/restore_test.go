@@ -587,3 +587,90 @@ func TestRecordOverTheLimit(t *testing.T) {
 	w.repair(restore)
 	require.True(t, bytes.Equal(append(long, '\n'), w.read(file(0, "jsonl"))), "the file must hold the original record")
 }
+
+// A repair gives the blank lines of a truncated segment other lengths than the records had. The copy has all of those
+// records, or ends among them.
+func TestRestoreAfterGapIsFilled(t *testing.T) {
+	for name, lose := range map[string]func(w world){
+		"within a line":   func(w world) { w.cut(file(100, "jsonl"), 70_001) },
+		"between lines":   func(w world) { w.cut(file(100, "jsonl"), len(bytes.Join(records(100, 130), []byte("\n")))+1) },
+		"before newline":  func(w world) { w.cut(file(100, "jsonl"), len(bytes.Join(records(100, 130), []byte("\n")))) },
+		"emptied":         func(w world) { w.cut(file(100, "jsonl"), 0) },
+		"without a trace": func(w world) { w.remove(100, "index", "crc"); w.cut(file(100, "jsonl"), 0) },
+		"hole":            func(w world) { w.remove(100, "index"); w.overwrite(120, 7, nuls(90_000)) },
+	} {
+		for _, copied := range []int{total, 150} {
+			for _, erased := range []int{-1, 110, 130, 134, 140, 160} {
+				t.Run(fmt.Sprintf("%s/copied=%d/erased=%d", name, copied, erased), func(t *testing.T) {
+					if erased > 0 && erased != 140 {
+						testplan.From(t, testplan.CI)
+					}
+					w := world{t, vfstest.NewMem()}
+					w.fill("/log", 100, records(0, total))
+					w.fill("/copy", 70, records(0, copied))
+					w.write("/copy/partition.json.id", w.read("/log/partition.json.id"))
+					if erased > 0 {
+						w.erase("/log", erasure.Entry{Records: []erasure.Range{{From: uint64(erased), To: uint64(erased) + 1}}})
+					}
+					lose(w)
+					require.Empty(t, w.repair(acceptLoss).Left)
+					kept := w.read(file(100, "jsonl"))
+
+					report := w.repair(restore)
+					require.Empty(t, report.Left)
+					require.Equal(t, partition.ActionUnconfirmed, report.Actions[0].Action, "no checksum is left that could expose a diverged copy")
+					require.Empty(t, w.repair(partition.RepairOptions{}).Actions)
+					require.Empty(t, w.repair(restore).Actions)
+					lines := bytes.Split(w.read(file(100, "jsonl")), []byte("\n"))
+					require.Len(t, lines, 101)
+					for i, line := range lines[:100] {
+						if n := 100 + i; n != erased && (n < copied || bytes.Contains(kept, record(n))) {
+							require.True(t, bytes.Equal(record(n), line), "record %d is %.40q", n, line)
+						} else {
+							require.Empty(t, bytes.TrimSpace(line), n)
+						}
+					}
+				})
+			}
+		}
+	}
+}
+
+// A copy that differs before the gap has other records, and the report says that it could not be used.
+func TestGapIsNotFilledFromDivergedCopy(t *testing.T) {
+	w := world{t, vfstest.NewMem()}
+	w.fill("/log", 100, records(0, total))
+	w.fill("/copy", 70, append(records(0, 120), records(500, 680)...))
+	w.write("/copy/partition.json.id", w.read("/log/partition.json.id"))
+	w.cut(file(100, "jsonl"), 70_001)
+	w.repair(acceptLoss)
+	before := w.files()
+	require.NotEmpty(t, w.repair(restore).Left)
+	require.True(t, maps.Equal(before, w.files()), "a file was changed")
+}
+
+// A repair has put one blank line in the place of three records. To restore them would move the later ones again.
+func TestGapOfRenumberedRecordsStays(t *testing.T) {
+	var all [][]byte
+	for n := range 20 {
+		all = append(all, record(100+7*n)) // These have equal lengths.
+	}
+	w := world{t, vfstest.NewMem()}
+	w.fill("/log", 20, all)
+	w.fill("/copy", 20, all)
+	w.write("/copy/partition.json.id", w.read("/log/partition.json.id"))
+	w.remove(0, "index", "crc")
+	w.edit(file(0, "jsonl"), func(b []byte) []byte { clear(b[5*(len(all[0])+1) : 8*(len(all[0])+1)-1]); return b })
+	w.repair(partition.RepairOptions{Execute: true, Renumber: true})
+	before := w.files()
+	require.NotEmpty(t, w.repair(restore).Left)
+	require.True(t, maps.Equal(before, w.files()), "a file was changed")
+}
+
+// An empty file accepts the loss of a segment only if the segment before it ends there.
+func TestEmptyFileAmongRecordsIsNotFilled(t *testing.T) {
+	w := newWorld(t)
+	w.write(file(150, "jsonl"), nil)
+	require.NotEmpty(t, w.repair(acceptLoss).Left)
+	require.Empty(t, w.read(file(150, "jsonl")))
+}
