@@ -71,8 +71,8 @@ func (r Record) Cursor() (Cursor, error) {
 	return t.progress.cursor(t.current)
 }
 
-// progress tracks how far a query has read a partition, a topic, or a plain file together with the older files that log
-// rotation made of it.
+// progress tracks how far a query has read a partition, a topic, a plain file together with the older files that log
+// rotation made of it, or a set of logs.
 type progress interface {
 	// pass moves past a record that was delivered.
 	pass(*Record) error

@@ -72,6 +72,7 @@ func (r *run) resumeSet(t *tracker, saved Cursor) (_ progress, err error) {
 			return nil, err
 		}
 	}
+	p.places.ReportGaps(p.update)
 	p.unread = p.places.Unread(p.update)
 	p.update.First, p.update.Earlier = false, nil
 	return p, nil
@@ -84,8 +85,9 @@ func (p *setProgress) list() (err error) {
 		known[place.Path] = known[place.Path] || place.Gone == 0
 	}
 	var missing error
-	p.update.List = func() (entries []rotation.Entry, err error) {
-		entries, missing, err = p.run.source.set.List(func(path string) bool { return known[path] })
+	p.update.List = func() ([]rotation.Entry, error) {
+		entries, absent, err := p.run.source.set.List(func(path string) bool { return known[path] })
+		missing = cmp.Or(missing, absent)
 		return entries, err
 	}
 	if err := p.settle(); err != nil {
@@ -106,7 +108,7 @@ func (p *setProgress) accepts(path, cursor string) bool {
 		return false
 	}
 	_, err = log.Run(p.run.ctx, &Query{Cursor: &Cursor{cursor}, Take: First(0), Notify: func(Event) {}}, nil)
-	return errors.Join(err, log.Close()) == nil && cursor != ""
+	return errors.Join(err, log.Close()) == nil
 }
 
 // arrivals yields the new records of each log. A log that fails does not stop the others, and its error comes last.
@@ -124,7 +126,7 @@ func (p *setProgress) arrivals(yield func(arrival, error) bool) {
 		err = errors.Join(p.allFailures(func(*rotation.Place) bool { return false })...)
 	}
 	for place, f := range p.readers {
-		if place.IsLog() {
+		if place.IsPartition() {
 			f.end() // The end of its query gives its cursor.
 		}
 	}
@@ -270,7 +272,7 @@ func (p *setProgress) newestRecords() (logs []iter.Seq[[]byte]) {
 // newestFiles returns up to n listed files that can still grow, starting with the one that was written last.
 func (p *setProgress) newestFiles(n int) []*rotation.Place {
 	files := slices.DeleteFunc(slices.Clone(p.places.All), func(place *rotation.Place) bool {
-		return !place.Listed() || place.IsLog() || place.Compressed() || place.Copy || place.Skipped
+		return !place.Listed() || place.IsPartition() || place.Compressed() || place.Copy || place.Skipped
 	})
 	slices.SortStableFunc(files, func(a, b *rotation.Place) int { return cmp.Compare(b.Modified, a.Modified) })
 	return files[:min(n, len(files))]
@@ -278,7 +280,7 @@ func (p *setProgress) newestFiles(n int) []*rotation.Place {
 
 func (p *setProgress) pass(rec *Record) error {
 	p.current.passed = true
-	if p.current.place.IsLog() {
+	if p.current.place.IsPartition() {
 		return nil
 	}
 	return p.current.fileProgress.pass(rec)

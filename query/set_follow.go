@@ -96,7 +96,7 @@ func (f *setFollower) turn(yield func(arrival) bool) error {
 func (f *setFollower) queue(readers []*placeReader) (truncated bool) {
 	for _, reader := range readers {
 		place, file := reader.place, reader.place.File()
-		wanted := place.IsLog()
+		wanted := place.IsPartition()
 		if file != nil {
 			info, err := file.Stat()
 			truncated = truncated || file.State().Rewritten
@@ -132,6 +132,7 @@ func (f *setFollower) relist() error {
 		return err
 	}
 	f.listing = min(time.Since(begun), lingerFor)
+	f.places.ReportGaps(f.update)
 	f.unread = f.places.Unread(f.update)
 	f.hold()
 	f.listed = time.Now()
@@ -145,16 +146,16 @@ func (f *setFollower) hold() {
 		newest[place] = true
 	}
 	for place, reader := range f.readers {
-		if !place.IsLog() && reader.file != place.File() {
+		if !place.IsPartition() && reader.file != place.File() {
 			reader.end() // The place has moved to a copy, or is gone.
 		}
-		if !place.IsLog() && place.File() == nil {
+		if !place.IsPartition() && place.File() == nil {
 			delete(f.readers, place)
 		}
 	}
 	var older, current []*placeReader
 	for _, place := range f.places.All {
-		keep := place.IsLog() && place.Listed()
+		keep := place.IsPartition() && place.Listed()
 		if newest[place] {
 			_, err := place.Open(f.update.FS) // The attempt to read the file reports a failure.
 			keep = err == nil
@@ -211,7 +212,7 @@ func (f *setFollower) watch() {
 	f.watched, f.paths, f.polls = map[string]vfs.Info{}, nil, false
 	for _, reader := range f.active {
 		place := reader.place
-		if place.IsLog() || !place.Listed() {
+		if place.IsPartition() || !place.Listed() {
 			f.polls = true
 			continue
 		}
@@ -235,7 +236,7 @@ func (f *setFollower) watch() {
 
 // isUnfinished reports whether a log may have failed only because it is still being created or compressed.
 func isUnfinished(place *rotation.Place) bool {
-	if place.IsLog() {
+	if place.IsPartition() {
 		return place.Cursor == "" && (errors.Is(place.Failed, fs.ErrNotExist) || errors.Is(place.Failed, partition.ErrNotLog))
 	}
 	return place.Compressed() && time.Since(time.Unix(0, place.Modified)) < lingerFor
@@ -255,7 +256,12 @@ func (f *setFollower) report() error {
 	isLive := func(place *rotation.Place) bool {
 		return place.Listed() && place.Failed == nil && !place.Finished && place.Name == "" && !place.Copy
 	}
-	if len(failures) > 0 && !slices.ContainsFunc(f.places.All, isLive) {
+	// After a rotation, the only live file may be empty. A file that was truncated has failed instead.
+	isEmpty := func(s *rotation.Sibling) bool {
+		replaced := func(place *rotation.Place) bool { return place.Path == s.Path && !place.Listed() && place.Gone == 0 }
+		return s.Info.Mode.IsRegular() && s.Info.Size == 0 && !slices.ContainsFunc(f.places.All, replaced)
+	}
+	if len(failures) > 0 && !slices.ContainsFunc(f.places.All, isLive) && !slices.ContainsFunc(f.places.Listing, isEmpty) {
 		return errors.Join(failures...)
 	}
 	for _, err := range failures {

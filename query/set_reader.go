@@ -47,7 +47,7 @@ func (p *setProgress) next(place *rotation.Place) (arrival, error) {
 	}
 	if f.pull == nil {
 		read := f.readPlain
-		if place.IsLog() {
+		if place.IsPartition() {
 			read = f.readLog
 		}
 		f.pull, f.stop = iter.Pull(func(yield func(arrival) bool) { f.err = read(yield) })
@@ -59,7 +59,7 @@ func (p *setProgress) next(place *rotation.Place) (arrival, error) {
 	if err := context.Cause(p.run.ctx); err != nil {
 		return next, err
 	}
-	p.tracker.moved = true
+	p.tracker.moved = p.tracker.moved || !place.IsPartition() // A follower reads each partition at every wake.
 	if running {
 		place.Unread = false
 		return next, io.EOF
@@ -122,6 +122,7 @@ func (f *placeReader) readLog(yield func(arrival) bool) (err error) {
 		place.Cursor, saved = cmp.Or(at.text, place.Cursor), time.Now()
 		return err
 	})
+	f.set.tracker.moved = f.set.tracker.moved || place.Cursor != stats.Cursor.text
 	place.Cursor = stats.Cursor.text
 	if err == ErrSkipped {
 		return nil // The query has counted the events.
@@ -167,6 +168,9 @@ func (f *placeReader) readPlain(yield func(arrival) bool) error {
 	return err
 }
 
+// countAll is the offset up to which a reader skips while it only counts the records before its place.
+const countAll = math.MaxUint64
+
 // begin opens the file, and prepares to read it from the place.
 func (f *placeReader) begin(in *input, yield func(arrival) bool) error {
 	r, place := f.set.run, f.place
@@ -183,11 +187,11 @@ func (f *placeReader) begin(in *input, yield func(arrival) bool) error {
 		return err
 	}
 	f.fileProgress = fileProgress{growingFile: growingFile{run: r, path: place.Path, file: file, limit: info.Size}, in: in}
-	f.tracker = new(tracker) // The set holds the lock of the real one already.
+	f.tracker = new(tracker) // The set already holds the lock of the real one, and notes its own moves there.
 	f.atEnd = func() (rotation.Step, error) { return f.endOfFile(yield) }
 	switch {
 	case place.Byte > 0 && place.Offset == 0:
-		f.skip.Offset, f.limit = math.MaxUint64, place.Byte
+		f.skip.Offset, f.limit = countAll, place.Byte
 	case place.Byte == 0 || place.Last != "":
 		f.skip = position.Position{Offset: place.Offset, Check: place.Last}
 	default:
@@ -208,7 +212,7 @@ func (f *placeReader) endOfFile(yield func(arrival) bool) (rotation.Step, error)
 	if err != nil {
 		return rotation.End, err
 	}
-	counting := f.skip.Offset == math.MaxUint64
+	counting := f.skip.Offset == countAll
 	f.size = min(f.limit, info.Size)
 	switch {
 	case f.file.State().Rewritten:

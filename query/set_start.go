@@ -22,8 +22,8 @@ func (p *setProgress) start() (err error) {
 	defer func() { err = cmp.Or(err, opened.Close()) }()
 	var logs []*Source
 	var places []*rotation.Place
-	for _, place := range p.places.Ordered(p.update) {
-		if atEnd && !place.IsLog() {
+	for _, place := range p.places.Unread(p.update) {
+		if atEnd && !place.IsPartition() {
 			place.Skip()
 			continue
 		}
@@ -72,7 +72,7 @@ func (p *setProgress) start() (err error) {
 		}
 		offset, found := first[logKey{i, logs[i].log.ID.Partition}]
 		switch {
-		case place.IsLog():
+		case place.IsPartition():
 			place.Cursor = starts[i].String()
 		case found:
 			place.Offset = offset

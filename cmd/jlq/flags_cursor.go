@@ -96,7 +96,7 @@ func (s *source) printFromCursor(ctx context.Context, path string, q *query.Quer
 		err = failed
 	case failed != nil:
 		err = errors.Join(err, failed)
-	case errors.Is(err, reader.ErrDiverged) && s.isSet && file.Text != file.Cursor.String():
+	case errors.Is(err, reader.ErrDiverged) && file.HasPlaces():
 		err = &codeError{exitInvalid, &usageError{err, fmt.Sprintf(
 			"put the earlier log back or, if it was rotated, name its old files too; or delete its line in %s to read it from its start", human.ShellPath(file.Path))}}
 	case errors.Is(err, fs.ErrNotExist):

@@ -72,7 +72,7 @@ func (l *logSelection) List(known func(path string) bool) (logs []rotation.Entry
 		named = l.search.Paths
 	}
 	for _, path := range related {
-		logs = append(logs, rotation.Entry{Path: path, Unnamed: true})
+		logs = append(logs, rotation.Entry{Path: path, Implied: true})
 	}
 	for _, path := range named {
 		logs = append(logs, rotation.Entry{Path: path, Remote: store.IsURL(path)})
@@ -122,7 +122,7 @@ func (l *logSelection) related(named []string, known func(path string) bool) (re
 		isNamed[arg] = !isWildcard(arg)
 		if !store.IsURL(arg) && !(l.flags.recursive && !isRegular(arg) && exists(arg)) {
 			for _, dir := range globDirs(dir) {
-				patterns[dir] = slices.Clip(patterns[dir])
+				patterns[dir] = slices.Clip(patterns[dir]) // This adds the directory, even if it has no wildcard.
 				if !isNamed[arg] {
 					patterns[dir] = append(patterns[dir], name)
 				}

@@ -96,7 +96,7 @@ func isRegular(path string) bool {
 func (a *app) watchForNewer(path string, follow bool) (stop func()) {
 	dir, name := filepath.Split(path)
 	// Whoever names a date wants that day.
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || rotation.Dated(name) != "" {
+	if !isRegular(path) || rotation.Dated(name) != "" {
 		return func() {}
 	}
 	report := func() bool {

@@ -168,7 +168,7 @@ func isDesktopFile(path string) bool {
 	if !filename.IsDesktop(filepath.Base(path)) {
 		return false
 	}
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+	if !isRegular(path) {
 		return false
 	}
 	f, err := os.Open(path)

@@ -118,6 +118,17 @@ func TestCursorReadsPastFailingLogs(t *testing.T) {
 	}
 }
 
+func TestCursorKeepsRestOfFileThatIsLeftOut(t *testing.T) {
+	d := logFolder{t, t.TempDir()}
+	d.log("a.log", 1)
+	d.log("b.log", 2, 3)
+	d.prints("cat -n 2 --cursor-file @cursor @a.log @b.log", minutes(1, 2))
+	d.prints("cat --cursor-file @cursor @a.log", "")
+	d.prints("cat --cursor-file @cursor @a.log @b.log", minutes(3))
+	require.NoError(t, os.Remove(filepath.Join(d.dir, "b.log")))
+	d.fails("cat --cursor-file @cursor @a.log @b.log", "b.log: no such log")
+}
+
 func TestCursorOfWildcardCanGoBack(t *testing.T) {
 	d := logFolder{t, t.TempDir()}
 	d.log("a.log", 1)

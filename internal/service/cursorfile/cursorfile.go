@@ -127,6 +127,9 @@ func (f *File) Save(at query.Cursor) error {
 	return nil
 }
 
+// HasPlaces reports whether the file now holds the cursor of a set of logs.
+func (f *File) HasPlaces() bool { return strings.HasPrefix(f.Text, string(placesStart)) }
+
 // GoBack returns a shell command that gives the file an earlier text again. The cursor of a set of logs is too long for
 // a command, and is stored beside the file.
 func (f *File) GoBack(text string) (command string, _ error) {

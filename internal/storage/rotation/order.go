@@ -14,7 +14,8 @@ import (
 
 // Order sorts the files of each family among paths from oldest to newest, in the places that they occupy. Timestamps
 // decide if each file's records ascend and the files do not overlap. Otherwise the rotation scheme decides, and then the
-// numbers in the names. Modification times count only for files without timestamps. Directories keep their places. Errors are left to the attempt to read a file.
+// numbers in the names. Modification times count only for files without timestamps. Directories keep their places.
+// Errors are left to the attempt to read a file.
 func Order(fsys vfs.FS, paths []string) { order(fsys, paths, false) }
 
 // order implements [Order]. recent says that the files were all written since a reader last looked at them. They are
@@ -41,7 +42,7 @@ func order(fsys vfs.FS, paths []string, recent bool) {
 			}
 		}
 		slices.SortStableFunc(files, func(a, b *Sibling) int { return CompareNames(a.Path, b.Path) })
-		// Otherwise ages that differ by less than a minute show nothing, because the files in a copy have such ages.
+		// The files in a copy of a directory have ages that differ by less than a minute.
 		minAge := time.Minute
 		if recent && slices.ContainsFunc(files, (*Sibling).untimed) {
 			slices.SortStableFunc(files, byCompressionAndAge)

@@ -52,8 +52,8 @@ type Place struct {
 	open   *File    // nil unless Open was called
 }
 
-// IsLog reports whether p is the place of a partition or topic, as opposed to a file.
-func (p *Place) IsLog() bool { return p.Head == "" && !p.Skipped }
+// IsPartition reports whether p is the place of a partition or topic, as opposed to a file.
+func (p *Place) IsPartition() bool { return p.Head == "" && !p.Skipped }
 
 // Listed reports whether the last [Places.Update] has found the log.
 func (p *Place) Listed() bool { return p.listed != nil }
@@ -161,7 +161,7 @@ func (p *Place) Advance(at int64) error {
 
 // Began returns a time before which the unread records are not expected, or zero if none is known.
 func (p *Place) Began(fsys vfs.FS) time.Time {
-	if p.IsLog() || p.listed == nil {
+	if p.IsPartition() || p.listed == nil {
 		return time.Time{}
 	}
 	s := *p.listed

@@ -88,7 +88,7 @@ func (e *Earlier) skipPassed(v *survey, places []*Place) (decided map[*Place]boo
 	var changed []string
 	for _, place := range places {
 		s := place.listed
-		if !place.isNew || !place.Unread || place.IsLog() || familyOf(s.Path) != e.dir+Family(e.Log) {
+		if !place.isNew || !place.Unread || place.IsPartition() || familyOf(s.Path) != e.dir+Family(e.Log) {
 			continue
 		}
 		decided[place] = true
@@ -104,7 +104,7 @@ func (e *Earlier) skipPassed(v *survey, places []*Place) (decided map[*Place]boo
 		}
 		place.Skip()
 		place.Finished = true
-		if !v.unnamed[s] {
+		if !v.implied[s] {
 			passed++
 		}
 		if p.Name != "" && s.modified() > p.Before.Modified && !s.Compressed {

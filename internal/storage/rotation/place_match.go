@@ -18,7 +18,8 @@ type survey struct {
 	Update
 	old     []*Place
 	files   []*Sibling          // all listed logs, in order
-	unnamed map[*Sibling]bool   // the files whose Entry is Unnamed
+	byPath  map[string]*Sibling // the same by path
+	implied map[*Sibling]bool   // the files whose Entry is Implied
 	placeOf map[*Sibling]*Place // the place of each file that has one
 	fileOf  map[*Place]*Sibling // the reverse
 	changed []*Sibling          // the files that have no place so far; their first bytes are read
@@ -41,10 +42,13 @@ const (
 
 func newSurvey(u Update, old []*Place, entries []Entry) *survey {
 	v := &survey{
-		Update: u, old: old, unnamed: map[*Sibling]bool{}, placeOf: map[*Sibling]*Place{}, fileOf: map[*Place]*Sibling{},
-		rests: map[*Sibling]rest{}, copies: map[*Sibling]bool{}, moving: map[string]bool{}, unsure: map[*Place]bool{},
+		Update: u, old: old, implied: map[*Sibling]bool{}, placeOf: map[*Sibling]*Place{}, fileOf: map[*Place]*Sibling{},
+		byPath: map[string]*Sibling{}, rests: map[*Sibling]rest{}, copies: map[*Sibling]bool{}, moving: map[string]bool{}, unsure: map[*Place]bool{},
 	}
 	v.stat(entries)
+	for _, s := range v.files {
+		v.byPath[s.Path] = s
+	}
 	v.match()
 	v.findCopies()
 	for _, s := range v.changed {
@@ -75,16 +79,16 @@ func (v *survey) stat(entries []Entry) {
 		switch {
 		case errors.Is(err, fs.ErrNotExist) && !isLink:
 			v.moving[filepath.Dir(e.Path)] = true
-		case errors.Is(err, fs.ErrNotExist), e.Unnamed && (err != nil || isLink || !info.Mode.IsRegular()):
+		case errors.Is(err, fs.ErrNotExist), e.Implied && (err != nil || isLink || !info.Mode.IsRegular()):
 		case err != nil:
 			v.failures = append(v.failures, err)
 		case !info.Mode.IsRegular() && !info.Mode.IsDir():
 			v.failures = append(v.failures, fmt.Errorf("%s: a cursor cannot continue in a pipe or a device", e.Path))
 		case other == nil:
 			seen[identity{info.Dev, info.Ino}], v.files = s, append(v.files, s)
-			links[s], v.unnamed[s] = isLink, e.Unnamed
-		case !e.Unnamed && (v.unnamed[other] || links[other] && !isLink):
-			*other, links[other], v.unnamed[other] = *s, isLink, false
+			links[s], v.implied[s] = isLink, e.Implied
+		case !e.Implied && (v.implied[other] || links[other] && !isLink):
+			*other, links[other], v.implied[other] = *s, isLink, false
 		}
 	}
 }
@@ -111,7 +115,9 @@ func (v *survey) match() {
 	}
 	var copies, logs []*Sibling
 	for _, s := range v.files {
-		i := slices.IndexFunc(byPath[s.Path], func(p *Place) bool { return p.IsLog() == s.Info.Mode.IsDir() && (p.IsLog() || p.describes(s.Info)) })
+		i := slices.IndexFunc(byPath[s.Path], func(p *Place) bool {
+			return p.IsPartition() == s.Info.Mode.IsDir() && (p.IsPartition() || p.describes(s.Info))
+		})
 		switch {
 		case i >= 0:
 			v.pair(s, byPath[s.Path][i])
@@ -141,13 +147,11 @@ func (v *survey) match() {
 	v.claim(copies, func(p *Place) bool { return !p.Copy })
 	v.changed = v.claim(v.changed, func(p *Place) bool { return p.Copy })
 
-	for _, s := range logs {
-		v.claimForLog(s)
-	}
+	v.claimForLogs(logs)
 
 	unlisted := map[string]map[uint64]*Sibling{} // by directory and inode
 	for _, p := range v.free() {
-		if !p.IsLog() && (p.Gone == 0 || p.Unread) && !p.Copy {
+		if !p.IsPartition() && (p.Gone == 0 || p.Unread) && !p.Copy {
 			// The file may have a name that is not selected.
 			dir, _ := filepath.Split(p.Path)
 			if unlisted[dir] == nil {
@@ -166,14 +170,17 @@ func (v *survey) match() {
 	}
 }
 
-// claimForLog gives a partition or topic under a new path the place of one that was moved there, if there is one.
-func (v *survey) claimForLog(s *Sibling) {
+// claimForLogs gives partitions and topics under new paths the places of those that were moved there.
+func (v *survey) claimForLogs(logs []*Sibling) {
 	for _, p := range v.old {
-		// If the log at the old path still accepts the cursor, s is only a copy of it.
-		if p.IsLog() && v.Accepts(s.Path, p.Cursor) && (v.fileOf[p] == nil || !v.Accepts(v.fileOf[p].Path, p.Cursor)) {
+		// If the log at the old path still accepts the cursor, another one that does is only a copy.
+		if len(logs) == 0 || p.Cursor == "" || v.fileOf[p] != nil && v.Accepts(v.fileOf[p].Path, p.Cursor) {
+			continue
+		}
+		if i := slices.IndexFunc(logs, func(s *Sibling) bool { return v.Accepts(s.Path, p.Cursor) }); i >= 0 {
 			delete(v.placeOf, v.fileOf[p])
-			v.pair(s, p)
-			return
+			v.pair(logs[i], p)
+			logs = slices.Delete(logs, i, i+1)
 		}
 	}
 }
@@ -201,7 +208,7 @@ func (v *survey) claim(files []*Sibling, eligible func(*Place) bool) []*Sibling 
 	if len(files) == 0 {
 		return nil
 	}
-	free := slices.DeleteFunc(v.free(), func(p *Place) bool { return p.IsLog() || !eligible(p) })
+	free := slices.DeleteFunc(v.free(), func(p *Place) bool { return p.IsPartition() || !eligible(p) })
 	if len(free) == 0 {
 		return files
 	}
@@ -260,13 +267,10 @@ func (p *Place) copiedEarlyTo(s *Sibling) bool {
 
 // unlistedIn returns the regular files in dir that are not selected, by inode. It leaves out the backups of editors.
 func (v *survey) unlistedIn(dir string) map[uint64]*Sibling {
-	listed, found := map[string]bool{}, map[uint64]*Sibling{}
-	for _, s := range v.files {
-		listed[s.Path] = true
-	}
+	found := map[uint64]*Sibling{}
 	names, _ := v.FS.List(cmp.Or(dir, ".")) // After a failure, the caller reports its file as gone.
 	for _, name := range names {
-		if listed[dir+name] || slices.ContainsFunc(backupSuffixes, func(suffix string) bool { return strings.HasSuffix(name, suffix) }) {
+		if v.byPath[dir+name] != nil || slices.ContainsFunc(backupSuffixes, func(suffix string) bool { return strings.HasSuffix(name, suffix) }) {
 			continue
 		}
 		if info, err := v.FS.Lstat(dir + name); err == nil && info.Mode.IsRegular() {
@@ -289,7 +293,7 @@ func (v *survey) findCopies() {
 	}
 	byName := map[string][]original{}
 	for s, p := range v.placeOf {
-		if !p.Copy && !p.IsLog() {
+		if !p.Copy && !p.IsPartition() {
 			byName[s.name()] = append(byName[s.name()], original{s, p})
 		}
 	}

@@ -12,19 +12,19 @@ import (
 	"example.com/jlq/internal/base/vfs"
 )
 
-// Ordered returns the places that may have new records, in the order that [Order] gives their files. u is that of the last
+// Unread returns the places that may have new records, in the order that [Order] gives their files. u is that of the last
 // [Places.Update].
-func (ps *Places) Ordered(u Update) []*Place {
+func (ps *Places) Unread(u Update) []*Place {
 	unread := slices.DeleteFunc(slices.Clone(ps.All), func(p *Place) bool { return !p.Unread || p.listed == nil || p.Failed != nil })
 	return sorted(u.FS, unread, !u.First || u.Earlier != nil)
 }
 
-// Unread is like [Places.Ordered], but also warns if a file is missing before a new one. Call it once after each Update.
-func (ps *Places) Unread(u Update) []*Place {
-	unread := ps.Ordered(u)
+// ReportGaps warns if a file is missing before one that the last [Places.Update], whose argument was u, has added. It
+// ignores files that were skipped since.
+func (ps *Places) ReportGaps(u Update) {
 	grown := map[string]map[string]*Place{} // the listed places by name, in each directory that has a new file
-	for _, p := range unread {
-		if dir, _ := filepath.Split(p.Path); p.isNew && !p.IsLog() {
+	for _, p := range ps.All {
+		if dir, _ := filepath.Split(p.Path); p.isNew && p.Unread && !p.IsPartition() {
 			grown[dir] = map[string]*Place{}
 		}
 	}
@@ -36,10 +36,9 @@ func (ps *Places) Unread(u Update) []*Place {
 	for _, dir := range slices.Sorted(maps.Keys(grown)) {
 		reportGaps(u, dir, grown[dir])
 	}
-	return unread
 }
 
-// sorted returns places in the order of their files. recent is the parameter of order.
+// sorted returns places in the order of their files. recent says that all were written since the last update.
 func sorted(fsys vfs.FS, places []*Place, recent bool) (result []*Place) {
 	var paths []string
 	byPath := map[string]*Place{}

@@ -2,6 +2,7 @@ package rotation
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -26,6 +27,7 @@ type placeClient struct {
 	opened   []string
 	warnings []string
 	failures []error
+	onOpen   func() // if not nil, it is called before each file is opened
 }
 
 func newPlaceClient(t *testing.T) *placeClient {
@@ -39,6 +41,9 @@ type openRecorder struct {
 }
 
 func (f openRecorder) Open(name string, flag int, perm fs.FileMode) (vfs.File, error) {
+	if f.client.onOpen != nil {
+		f.client.onOpen()
+	}
 	if !slices.Contains(f.client.opened, name) {
 		f.client.opened = append(f.client.opened, name)
 	}
@@ -64,9 +69,14 @@ func (c *placeClient) run() string {
 	}
 	c.failures, err = places.Update(u)
 	c.must(err)
+	c.onOpen = nil
+	places.ReportGaps(u)
 	var words []string
 	for _, p := range places.Unread(u) {
 		file, err := p.Open(u.FS)
+		if errors.Is(err, ErrMoved) {
+			continue
+		}
 		c.must(err)
 		text := make([]byte, file.Opened().Size-p.Byte)
 		_, err = file.ReadAt(text, p.Byte)
@@ -142,6 +152,40 @@ func TestRenamedCopyTakesPlaceOfOriginal(t *testing.T) {
 	})
 }
 
+// TestRotationDuringUpdate lets a rotation take its next step before each of the reads of an update in turn.
+func TestRotationDuringUpdate(t *testing.T) {
+	for name, step := range map[string]func(*placeClient){
+		"truncate": func(c *placeClient) { c.put("app.log", nil, time.Now()) },
+		"delete":   func(c *placeClient) { c.must(c.fsys.Remove("app.log")) },
+		"shift": func(c *placeClient) {
+			c.must(c.fsys.Rename("app.log.1", "app.log.2"))
+			c.put("app.log", nil, time.Now())
+		},
+	} {
+		for reads := range 12 {
+			t.Run(fmt.Sprint(name, reads), func(t *testing.T) {
+				placeTest(t, func(t *testing.T, c *placeClient) {
+					c.add("app.log", "a\n")
+					c.run()
+					c.add("app.log", "b\n")
+					c.add("app.log.1", "a\nb\n")
+					left := reads
+					c.onOpen = func() {
+						if left == 0 {
+							step(c)
+						}
+						left--
+					}
+					got := c.run()
+					require.Empty(t, c.warnings)
+					require.Empty(t, c.failures)
+					require.Equal(t, "b", got+c.run())
+				})
+			})
+		}
+	}
+}
+
 func TestLogThatRepeatsItsContent(t *testing.T) {
 	placeTest(t, func(t *testing.T, c *placeClient) {
 		for day := range 3 {
@@ -188,7 +232,7 @@ func TestGoneFileIsRememberedForAMonth(t *testing.T) {
 		require.Empty(t, c.run())
 		require.Len(t, c.warnings, 1)
 
-		time.Sleep(keepGone - time.Hour)
+		time.Sleep(30*24*time.Hour - time.Hour)
 		require.Empty(t, c.run())
 		c.add("app2.log", "b\nc\n")
 		require.Equal(t, "c", c.run())

@@ -22,7 +22,7 @@ const keepGone = 30 * 24 * time.Hour
 type Entry struct {
 	Path    string
 	Remote  bool // Path is a URL
-	Unnamed bool // the file is selected only because it is a rotated or compressed form of another
+	Implied bool // the file is selected only because it is a rotated or compressed form of another
 }
 
 // Update has the parameters of [Places.Update].
@@ -35,7 +35,7 @@ type Update struct {
 	// Accepts reports whether the partition or topic at path continues from the cursor of one that is gone.
 	Accepts func(path, cursor string) bool
 
-	// First says that the reader is new, and so skips the unnamed files that precede the named ones.
+	// First says that the reader is new, and so skips the implied files that precede the named ones.
 	First bool
 	// Earlier, if not nil, is the cursor of one log that the places replace. First must be set too.
 	Earlier *Earlier
@@ -88,10 +88,6 @@ func (ps *Places) Update(u Update) (failures []error, _ error) {
 
 // apply changes the places as v says, and returns them in the order of the listing, followed by those that are gone.
 func (v *survey) apply() (places []*Place) {
-	byPath := map[string]*Sibling{}
-	for _, s := range v.files {
-		byPath[s.Path] = s
-	}
 	for _, p := range v.old {
 		p.listed, p.isNew = nil, false
 		if s := v.fileOf[p]; s != nil {
@@ -109,18 +105,18 @@ func (v *survey) apply() (places []*Place) {
 		switch {
 		case errors.Is(s.err, ErrMoved), s.isEmpty():
 			continue
-		case s.err != nil && v.First && v.unnamed[s]:
+		case s.err != nil && v.First && v.implied[s]:
 			p.Skip()
 		case s.err != nil:
 			v.failures = append(v.failures, s.err)
 			continue
 		default:
 			p.Copy = v.copies[s]
-			p.Unread, p.Name = !p.Copy, logNameOf(s, byPath)
+			p.Unread, p.Name = !p.Copy, logNameOf(s, v.byPath)
 		}
 		v.placeOf[s] = p
 	}
-	gone := v.reportGone(byPath)
+	gone := v.reportGone()
 	for _, s := range v.files {
 		if p := v.placeOf[s]; p != nil {
 			places = append(places, p)
@@ -137,7 +133,7 @@ func (v *survey) apply() (places []*Place) {
 func (v *survey) moveTo(p *Place, s *Sibling) {
 	selected := v.placeOf[s] == p
 	switch {
-	case p.IsLog():
+	case p.IsPartition():
 		p.Path, p.listed, p.Gone, p.Failed, p.Unread = s.Path, s, 0, nil, true
 		return
 	case s.content == nil:
@@ -146,28 +142,33 @@ func (v *survey) moveTo(p *Place, s *Sibling) {
 	case !selected && s.Path == p.Path && Dated(s.name()) == "":
 		// The user has left the file out. A date in its name is different: a wildcard that has moved on to the next month
 		// must not abandon the end of this one.
-		p.Gone, p.Unread = cmp.Or(p.Gone, time.Now().Unix()), false
+		p.Gone = cmp.Or(p.Gone, time.Now().Unix())
 		p.Close()
 		return
 	}
 	if p.open != nil && (!p.open.opened.Same(s.Info) || p.open.State().Rewritten) {
 		p.Close()
 	}
-	same, grown := p.describes(s.Info), s.Compressed && p.Compressed() && s.Info.Size > p.Size
+	same, grown := p.describes(s.Info), s.Compressed == p.Compressed() && s.Info.Size > p.Size
 	p.Name, p.Byte = p.LogName(), p.byteIn(s)
 	if !Holds(s.name(), p.Name) {
 		p.Name = ""
 	}
+	renamed := p.Path != s.Path
 	p.identify(s)
 	switch {
+	case same && renamed && !s.Compressed && !p.Copy && !p.Skipped:
+		// A last line without a newline can count as a record once the file is rotated.
+		p.Unread = p.Unread || p.Byte < s.Info.Size-s.hole
 	case same, p.Copy:
-	case p.Skipped && grown:
+	case p.Skipped && grown && s.Compressed:
 		v.Notify(notice.Newf(notice.RecordsMissed, s.Path, "the file was skipped, and has since grown; any added records were missed"))
 	case p.Skipped, v.rests[s] == endsEarly:
 		p.Skip()
 	case v.rests[s] == hasRest:
-		p.Unread, p.Finished = true, false
+		p.Unread = true
 	}
+	p.Finished = p.Finished && !grown
 	if !selected {
 		p.Gone = time.Now().Unix()
 	}
@@ -189,79 +190,107 @@ func familyOf(path string) string {
 	return dir + Family(name)
 }
 
+// fate is what has become of a file in use that is no longer selected.
+type fate int
+
+const (
+	retired  fate = iota // nothing suggests a loss
+	drained              // it was deleted while a reader had it open, and so may have been a later file
+	lost                 // it may have had unread records
+	replaced             // another file has its path, and there was no rotation
+)
+
 // reportGone returns the places that are no longer selected, and reports those whose records may be lost. It takes the
 // new place from a file that has replaced one in use.
-func (v *survey) reportGone(byPath map[string]*Sibling) (gone []*Place) {
-	var added, kept map[string]int // the numbers of new files, and of old ones without rotated names, by family
-	var lost []string
+func (v *survey) reportGone() (gone []*Place) {
+	families := sync.OnceValue(v.countFamilies)
+	var lostPaths []string
 	for _, p := range v.old {
-		s := byPath[p.Path]
-		switch {
-		case v.fileOf[p] != nil && v.placeOf[v.fileOf[p]] == p, v.fileOf[p] == nil && p.Copy:
+		s, file := v.byPath[p.Path], v.fileOf[p]
+		selected, expired := file != nil && v.placeOf[file] == p, p.Gone != 0 && time.Since(time.Unix(p.Gone, 0)) > keepGone
+		if selected || expired || file == nil && p.Copy {
 			continue
-		case p.Gone != 0 && time.Since(time.Unix(p.Gone, 0)) > keepGone:
+		}
+		gone = append(gone, p)
+		if p.Gone != 0 || v.unsure[p] || s != nil && s.content != nil && s.err != nil { // An unreadable file may be that of p.
 			continue
-		case p.Gone != 0, v.unsure[p], s != nil && s.content != nil && s.err != nil: // The file that cannot be read may be that of p.
-			gone = append(gone, p)
-			continue
-		case added == nil:
-			added, kept = map[string]int{}, map[string]int{}
-			for _, s := range v.changed {
-				added[familyOf(s.Path)]++
-			}
-			for _, p := range v.old {
-				if p.Name == "" && !p.Copy {
-					kept[familyOf(p.Path)]++
-				}
-			}
 		}
-		family := familyOf(p.Path)
-		others := added[family] // the new files of the family under other names
-		if s != nil && s.Info.Size > 0 {
-			others--
-		}
-		var open vfs.Info // A reader that has the file open misses nothing, unless the file was truncated.
-		held := p.open != nil && !p.open.State().Rewritten
-		if held {
-			var err error
-			open, err = p.open.Stat()
-			held = err == nil && !p.open.State().Rewritten
-		}
-		done := p.Finished && !p.Unread || p.Skipped
-		switch {
-		case held && s == nil && others > 0 && open.Links == 0 && !done:
+		switch v.fateOf(p, s, families()[familyOf(p.Path)]) {
+		case drained:
 			v.Notify(notice.Newf(notice.RecordsMissed, p.Path, "the file was deleted; if a later one was deleted too before it could be read, records were missed"))
-		case held && (s == nil || open.Links > 0 || done):
-		case done && (s == nil || kept[family] > 1 || p.Name != ""): // Some programs reuse a few names in turn.
-		case s == nil && p.Compressed() && !p.Unread && others == 0: // An archive does not grow.
-		case s == nil, others > 0, p.Name != "", v.placeOf[s] != nil && !v.placeOf[s].isNew,
-			kept[family] > 1 && Dated(s.name()) == "" && s.content != nil && !p.sameInode(s): // The numbers may have moved on.
-			lost = append(lost, p.Path)
-		case v.Restart:
-			v.Notify(notice.New(notice.RecordsMissed, p.Path, lostByRewrite(p.Path)))
+		case lost:
+			lostPaths = append(lostPaths, p.Path)
+		case replaced:
 			p.Close()
-			continue // The file may get the same lines again.
-		default:
-			delete(v.placeOf, s)
-			v.failures = append(v.failures, fmt.Errorf("%s: %w", p.Path, ErrReplaced))
-			p.Close()
-			gone = append(gone, p)
+			if v.Restart {
+				v.Notify(notice.New(notice.RecordsMissed, p.Path, lostByRewrite(p.Path)))
+				gone = gone[:len(gone)-1] // The file may get the same lines again.
+			} else {
+				delete(v.placeOf, s)
+				v.failures = append(v.failures, fmt.Errorf("%s: %w", p.Path, ErrReplaced))
+			}
 			continue
-		}
-		if !held {
-			p.Close()
 		}
 		p.Gone = time.Now().Unix()
-		gone = append(gone, p)
 	}
-	if len(lost) > 0 {
+	if len(lostPaths) > 0 {
 		text := "the log is gone"
-		if len(lost) > 1 {
-			text = fmt.Sprintf("this log and %d more are gone", len(lost)-1)
+		if len(lostPaths) > 1 {
+			text = fmt.Sprintf("this log and %d more are gone", len(lostPaths)-1)
 		}
-		v.Notify(notice.Newf(notice.RecordsMissed, lost[0], "%s; any records that had not been read were missed", text))
+		v.Notify(notice.Newf(notice.RecordsMissed, lostPaths[0], "%s; any records that had not been read were missed", text))
 	}
 	return gone
+}
+
+// familySize has the numbers of a family's new files, and of its old ones without rotated names.
+type familySize struct{ added, old int }
+
+func (v *survey) countFamilies() map[string]*familySize {
+	families := map[string]*familySize{}
+	for _, p := range v.old {
+		family := familyOf(p.Path)
+		families[family] = cmp.Or(families[family], new(familySize))
+		if p.Name == "" && !p.Copy {
+			families[family].old++
+		}
+	}
+	for _, s := range v.changed {
+		if size := families[familyOf(s.Path)]; size != nil {
+			size.added++
+		}
+	}
+	return families
+}
+
+// fateOf judges the place p, whose file was not found. s is the file that now has its path, or nil.
+func (v *survey) fateOf(p *Place, s *Sibling, family *familySize) fate {
+	done := p.Finished && !p.Unread || p.Skipped
+	succeeded := family.added > 1 || family.added == 1 && (s == nil || s.Info.Size == 0) // A new file has another name.
+	// A reader that has the file open misses none of it, unless it was truncated.
+	if p.open != nil {
+		info, err := p.open.Stat()
+		switch {
+		case err != nil || p.open.State().Rewritten:
+		case done || info.Links > 0 || s == nil && !succeeded:
+			return retired
+		case s == nil:
+			return drained
+		}
+	}
+	switch {
+	case s == nil && (done || p.Compressed() && !p.Unread && !succeeded): // An archive does not grow.
+		return retired
+	case s == nil:
+		return lost
+	case done && (family.old > 1 || p.Name != ""): // Some programs reuse a few names in turn.
+		return retired
+	case succeeded || p.Name != "" || v.placeOf[s] != nil && !v.placeOf[s].isNew: // The log was rotated.
+		return lost
+	case family.old > 1 && Dated(s.name()) == "" && s.content != nil && !p.sameInode(s): // Numbered files may have shifted.
+		return lost
+	}
+	return replaced
 }
 
 // dirDatePattern matches a date in the path of a directory.
@@ -273,7 +302,7 @@ func markFinished(places []*Place) {
 	familyOf := func(path string) string { return dirDatePattern().ReplaceAllString(familyOf(path), "") }
 	newest := map[string]*Place{}
 	for _, p := range places {
-		if p.isNew && p.Name == "" && !p.Copy && !p.IsLog() {
+		if p.isNew && p.Name == "" && !p.Copy && !p.IsPartition() {
 			family := familyOf(p.Path)
 			if q := newest[family]; q == nil || cmp.Or(byCompressionAndAge(p.listed, q.listed), CompareNames(p.Path, q.Path)) > 0 {
 				newest[family] = p
@@ -281,7 +310,7 @@ func markFinished(places []*Place) {
 		}
 	}
 	for _, p := range places {
-		if len(newest) > 0 && !p.Finished && !p.IsLog() {
+		if len(newest) > 0 && !p.Finished && !p.IsPartition() {
 			q := newest[familyOf(p.Path)]
 			p.Finished = q != nil && q != p && (p.Modified <= q.Modified || p.Compressed() || p.Name != "")
 		}
@@ -292,12 +321,12 @@ func markFinished(places []*Place) {
 func (v *survey) skipOlder(places []*Place) {
 	decided := v.Earlier.skipPassed(v, places)
 	begun := map[string]bool{} // the families of which a named file has been passed
-	if !slices.Contains(slices.Collect(maps.Values(v.unnamed)), true) {
+	if !slices.Contains(slices.Collect(maps.Values(v.implied)), true) {
 		return
 	}
 	for _, p := range sorted(v.FS, places, false) {
 		family := familyOf(p.Path)
-		begun[family] = begun[family] || !v.unnamed[p.listed]
+		begun[family] = begun[family] || !v.implied[p.listed]
 		if !begun[family] && p.isNew && p.Unread && !decided[p] {
 			p.Skip()
 			p.Finished = true
