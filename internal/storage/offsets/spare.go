@@ -80,7 +80,7 @@ func replace(fsys vfs.FS, p Paths, data []byte, perm fs.FileMode) error {
 }
 
 // growSpares gives each spare file twice the size of offsets.json, once the groups directory exists. It needs no lock,
-// because it only appends spaces. It needs no sync, because the next call makes up for what a power loss takes.
+// because it only appends spaces, or removes a second name. It needs no sync, because the next call makes up for what a power loss takes.
 func growSpares(fsys vfs.FS, p Paths) error {
 	file, err := fsys.Stat(p.File)
 	if err != nil || !unused(file) { // If offsets.json is a spare file, its size includes the padding.
@@ -89,7 +89,9 @@ func growSpares(fsys vfs.FS, p Paths) error {
 	size := min((2*file.Size/4096+1)*4096, maxFileBytes) // whole blocks of most file systems
 	for _, name := range spares {
 		info, err := fsys.Lstat(p.spare(name))
-		if errors.Is(err, fs.ErrNotExist) {
+		if err == nil && info.Links > 1 && !isPrevious(fsys, p, info) {
+			info, err = vfs.Info{}, fsys.Remove(p.spare(name)) // A backup of hard links would keep it in use for good.
+		} else if errors.Is(err, fs.ErrNotExist) {
 			err = store.Mkdirs(fsys, p.spare(""), 0, 2)
 		} else if err == nil && (info.Size >= size || !unused(info)) {
 			continue
@@ -107,6 +109,12 @@ func growSpares(fsys vfs.FS, p Paths) error {
 		}
 	}
 	return nil
+}
+
+// isPrevious reports whether a file is the previous version of offsets.json.
+func isPrevious(fsys vfs.FS, p Paths, info vfs.Info) bool {
+	previous, err := fsys.Stat(p.Prev())
+	return err == nil && previous.Same(info)
 }
 
 // spare returns a path in the directory of the spare files. Release 0.8.0 takes that for a group's lock directory, so

@@ -178,6 +178,20 @@ func TestSparesGrowWithoutSync(t *testing.T) {
 	set(fullDisk(mem, 0), 190)
 }
 
+func TestSparesInBackupAreReplaced(t *testing.T) {
+	mem, p := reserved(t)
+	for _, name := range spares {
+		require.NoError(t, mem.Link(p.spare(name), "backup-"+name))
+	}
+	mustCommit(t, mem, p, 2)
+	mustCommit(t, fullDisk(mem, 0), p, 3)
+	for _, name := range spares {
+		kept, err := vfs.ReadFile(mem, "backup-"+name, maxFileBytes)
+		require.NoError(t, err)
+		require.NotContains(t, string(kept), "{", "a commit has changed the backup")
+	}
+}
+
 func TestReserveLeavesDirectoriesToOtherUsers(t *testing.T) {
 	mem := vfstest.NewMem()
 	require.NoError(t, mem.Mkdir("/log", 0o770))
