@@ -92,6 +92,9 @@ func Delete(dir string, what Deletion, opts *Options) (plan DeletePlan, err erro
 	if len(plan.Against()) > 0 && !what.Force {
 		return plan, &RefusedError{Path: d.dir.Path(), Plan: plan}
 	}
+	if err := d.refuseAppendOnly(&plan); err != nil {
+		return plan, fmt.Errorf("nothing was deleted: %w", err)
+	}
 	m := d.meta.clone()
 	for _, i := range d.numbers {
 		m.delete(i)
@@ -113,6 +116,32 @@ var errLink = errors.New("is a symbolic link; specify the directory that it poin
 
 func (d *deletion) errChanged() error {
 	return d.dir.Error("delete", fmt.Errorf("%s changed during the deletion; check the topic and try again", filename.Topic))
+}
+
+// refuseAppendOnly returns an error if a file that plan removes is append-only. Like removeTree, it follows no link.
+func (d *deletion) refuseAppendOnly(plan *DeletePlan) error {
+	fsys, paths := d.o.fs(), []string{}
+	for _, i := range d.numbers {
+		paths = append(paths, d.partition(i).Path())
+	}
+	if plan.Whole {
+		paths = []string{d.dir.Path()}
+	}
+	for i := 0; i < len(paths) && d.dir.Can(store.Segments); i++ {
+		if info, err := fsys.Lstat(paths[i]); err == nil && !info.Mode.IsDir() {
+			continue
+		}
+		names, err := listIfExists(store.Local(fsys, paths[i]))
+		if err != nil {
+			return err
+		}
+		for _, name := range names {
+			if path := filepath.Join(paths[i], name); !slices.Contains(plan.Kept, path) {
+				paths = append(paths, path)
+			}
+		}
+	}
+	return vfs.RefuseAppendOnly(fsys, "remove", paths...)
 }
 
 // delete marks partition i as deleted.

@@ -1,12 +1,14 @@
 package topic
 
 import (
+	"io/fs"
 	"os"
 	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
@@ -56,6 +58,53 @@ func TestDeleteLogRefusals(t *testing.T) {
 			require.Equal(t, before, filesBelow(t, mem, "orders"))
 		})
 	}
+}
+
+// A deletion that cannot remove a file must leave all files as they are, and work once the attribute is removed.
+func TestDeleteAppendOnly(t *testing.T) {
+	twoPartitions := func(t testing.TB) *vfstest.Mem {
+		mem, _ := filled(t)
+		return mem
+	}
+	const first = "00000000000000000000.jsonl"
+	for name, c := range map[string]struct {
+		create func(testing.TB) *vfstest.Mem
+		file   string
+		what   Deletion
+	}{
+		"later segment": {standalone, "00000000000000000002.jsonl", Deletion{Log: true}},
+		"dead letters":  {standalone, "dead/billing/0/" + first, Deletion{Log: true}},
+		"topic as log":  {twoPartitions, "1/" + first, Deletion{Log: true}},
+		"topic":         {twoPartitions, "1/" + first, Deletion{Force: true}},
+		"partitions":    {twoPartitions, "1/" + first, Deletion{Force: true, Partitions: []int{0, 1}}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			mem, file := c.create(t), filepath.Join("orders", c.file)
+			require.NoError(t, mem.SetAppendOnly(file, true))
+			before := filesBelow(t, mem, "orders")
+			plan, err := Delete("orders", c.what, inMemory(mem))
+			require.ErrorIs(t, err, fs.ErrPermission)
+			require.ErrorContains(t, err, "chattr -a "+human.ShellPath(file))
+			require.False(t, plan.Done)
+			require.Equal(t, before, filesBelow(t, mem, "orders"))
+
+			require.NoError(t, mem.SetAppendOnly(file, false))
+			require.NoError(t, second(Delete("orders", c.what, inMemory(mem))))
+			requireGone(t, mem, file)
+		})
+	}
+}
+
+// The attribute does not matter on a file that the deletion keeps.
+func TestDeleteBesideAppendOnly(t *testing.T) {
+	mem, opts := filled(t)
+	require.NoError(t, vfs.ReplaceFile(mem, "orders/notes.jsonl", nil, 0o600))
+	require.NoError(t, mem.SetAppendOnly("orders/notes.jsonl", true))
+	const other = "orders/1/00000000000000000000.jsonl"
+	require.NoError(t, mem.SetAppendOnly(other, true))
+	require.NoError(t, second(Delete("orders", Deletion{Force: true, Partitions: []int{0}}, opts)))
+	require.NoError(t, mem.SetAppendOnly(other, false))
+	require.NoError(t, second(Delete("orders", Deletion{Log: true}, opts)))
 }
 
 // Neither an erased dead letter nor a directory that never got one keeps a log from being deleted.
