@@ -95,6 +95,40 @@ func TestAppendOnlyStopsBeforeAnyChange(t *testing.T) {
 	}
 }
 
+// A protected segment must also keep the earlier ones from being converted. The error names the partition, because a
+// command goes on with the other partitions of a topic.
+func TestAppendOnlyLaterSegment(t *testing.T) {
+	mem := newTwoSegments(t)
+	o, later := &Options{FS: mem}, segment.PairAt("p", 3)
+	p := mustOpen(t, "p", o)
+	require.NoError(t, p.Roll())
+	require.NoError(t, mem.SetAppendOnly(later.Records, true))
+	require.ErrorContains(t, p.Trim(6), "nothing was dropped from p: ")
+	require.NoError(t, p.Close())
+	for i, file := range []string{later.Records, later.Compressed()} {
+		how := CompressOptions{Undo: i == 1}
+		require.NoError(t, mem.SetAppendOnly(file, true))
+		before := taken(t, mem)
+		_, err := Compress(t.Context(), "p", o, how)
+		require.ErrorContains(t, err, "nothing was converted in p: ")
+		require.Equal(t, before, taken(t, mem))
+
+		require.NoError(t, mem.SetAppendOnly(file, false))
+		report, err := Compress(t.Context(), "p", o, how)
+		require.NoError(t, err)
+		require.Equal(t, 2, report.Segments)
+	}
+}
+
+// Background compression does not check its segments first, so the conversion itself must refuse.
+func TestAppendOnlyBackgroundCompression(t *testing.T) {
+	mem, sealed := newTwoSegments(t), segment.PairAt("p", 0)
+	require.NoError(t, mem.SetAppendOnly(sealed.Records, true))
+	require.NoError(t, mustOpen(t, "p", &Options{FS: mem, Compress: true}).Close())
+	_, err := mem.Lstat(sealed.Compressed())
+	require.ErrorIs(t, err, fs.ErrNotExist)
+}
+
 // A repair of the derived files only syncs the records, which the attribute allows.
 func TestAppendOnlyAllowsNewIndex(t *testing.T) {
 	for _, from := range []string{"", "c"} {

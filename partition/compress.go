@@ -76,6 +76,9 @@ func Compress(ctx context.Context, path string, opts *Options, how CompressOptio
 	if err != nil {
 		return report, err
 	}
+	if err := t.segments().RefuseAppendOnly("replace", pending...); err != nil {
+		return report, fmt.Errorf("nothing was converted in %s: %w", path, err)
+	}
 	if err := t.segments().RemoveInterrupted(); err != nil {
 		return report, err
 	}

@@ -296,7 +296,7 @@ func (t *trimmer) raiseStart(turn writer.Turn, policy *TrimPolicy, holds []Hold,
 	// A file that cannot be removed would stay behind the new start, where no reader sees its records.
 	for _, s := range plan.Segments[:plan.dropped()] {
 		if err := t.segments().RefuseAppendOnly("remove", t.segments().Pair(s.Base)); err != nil {
-			return plan, fmt.Errorf("nothing was dropped: %w", err)
+			return plan, fmt.Errorf("nothing was dropped from %s: %w", t.loc, err)
 		}
 	}
 	var sealErr error

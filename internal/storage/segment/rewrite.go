@@ -120,10 +120,14 @@ func (s Set) MayRewrite(p Pair) error {
 	return s.CompareForms(p)
 }
 
-// RefuseAppendOnly returns an error if the records file of the segment is append-only, in either form. op is a verb for
-// the change that this would prevent.
-func (s Set) RefuseAppendOnly(op string, p Pair) error {
-	return vfs.RefuseAppendOnly(s.FS, op, p.Records, p.Compressed())
+// RefuseAppendOnly returns an error if the records file of one of the segments is append-only, in either form. op is a
+// verb for the change that this would prevent.
+func (s Set) RefuseAppendOnly(op string, pairs ...Pair) error {
+	var names []string
+	for _, p := range pairs {
+		names = append(names, p.Records, p.Compressed())
+	}
+	return vfs.RefuseAppendOnly(s.FS, op, names...)
 }
 
 // CompareForms returns an error that matches [ErrCopiesDiffer] if the segment has an uncompressed file, which readers
