@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/group"
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/testplan"
@@ -380,6 +381,21 @@ func TestDamageStopsOnlyWhatItConcerns(t *testing.T) {
 	for _, op := range watched.Ops() {
 		require.False(t, op.Kind == vfstest.OpReadAt && strings.HasSuffix(op.Path, "3.jsonl"), "an offset needs no scan")
 	}
+}
+
+// The error names every protected file that has a selected record, and does not blame the permissions.
+func TestAppendOnlyAdvice(t *testing.T) {
+	mem := newLog(t)
+	files := []string{filepath.FromSlash(seg0 + ".jsonl.zst"), filepath.FromSlash(seg3 + ".jsonl")}
+	for _, file := range files {
+		require.NoError(t, mem.SetAppendOnly(file, true))
+	}
+	_, err := Run(t.Context(), "log", at(t, "1", "4"), &Options{Execute: true, fs: mem})
+	require.ErrorIs(t, err, fs.ErrPermission)
+	for _, file := range files {
+		require.ErrorContains(t, err, "chattr -a "+human.ShellPath(file))
+	}
+	require.NotContains(t, err.Error(), "change the permissions")
 }
 
 func TestRefusals(t *testing.T) {

@@ -120,6 +120,21 @@ func TestAppendOnlyLaterSegment(t *testing.T) {
 	}
 }
 
+// One command must be enough to allow a trim, and must not remove the protection of the records that stay.
+func TestAppendOnlyNamesAllFiles(t *testing.T) {
+	mem := newTwoSegments(t)
+	p := mustOpen(t, "p", &Options{FS: mem})
+	require.NoError(t, p.Roll())
+	appendLines(t, p, 6, 9)
+	var files []string
+	for _, pair := range segmentsOf(t, mem) {
+		require.NoError(t, mem.SetAppendOnly(pair.Records, true))
+		files = append(files, human.ShellPath(pair.Records))
+	}
+	require.ErrorContains(t, p.Trim(6), "'chattr -a "+files[0]+" "+files[1]+"' as root")
+	require.NoError(t, p.Close())
+}
+
 // Background compression does not check its segments first, so the conversion itself must refuse.
 func TestAppendOnlyBackgroundCompression(t *testing.T) {
 	mem, sealed := newTwoSegments(t), segment.PairAt("p", 0)

@@ -409,11 +409,11 @@ func (t *target) mayRewrite(wanted *erasure.List) error {
 		return err
 	}
 	for _, s := range affected {
-		if err := t.segments().MayRewrite(s.Pair); err != nil {
-			return fmt.Errorf("cannot erase in segment %d: %w", s.Base, err)
+		if refusal := t.segments().MayRewrite(s.Pair); refusal != nil {
+			err = errors.Join(err, fmt.Errorf("cannot erase in segment %d: %w", s.Base, refusal))
 		}
 	}
-	return vfs.CheckRemove(t.opts.FS, t.loc.Join(filename.Erasures).Path())
+	return cmp.Or(err, vfs.CheckRemove(t.opts.FS, t.loc.Join(filename.Erasures).Path()))
 }
 
 // addErasures stores list with the entries added, and returns the result. If the list is full, it makes room by

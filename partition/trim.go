@@ -294,10 +294,12 @@ func (t *trimmer) raiseStart(turn writer.Turn, policy *TrimPolicy, holds []Hold,
 		return plan, err
 	}
 	// A file that cannot be removed would stay behind the new start, where no reader sees its records.
+	var pairs []segment.Pair
 	for _, s := range plan.Segments[:plan.dropped()] {
-		if err := t.segments().RefuseAppendOnly("remove", t.segments().Pair(s.Base)); err != nil {
-			return plan, fmt.Errorf("nothing was dropped from %s: %w", t.loc, err)
-		}
+		pairs = append(pairs, t.segments().Pair(s.Base))
+	}
+	if err := t.segments().RefuseAppendOnly("remove", pairs...); err != nil {
+		return plan, fmt.Errorf("nothing was dropped from %s: %w", t.loc, err)
 	}
 	var sealErr error
 	if plan.Seals {

@@ -17,16 +17,23 @@ type Protector interface {
 	AppendOnly(name string) bool
 }
 
-// RefuseAppendOnly returns an error that matches [fs.ErrPermission] if one of the named files is known to have the
-// append-only attribute. op is a verb for what that prevents, such as "truncate".
+// ErrAppendOnly tells a refusal by [RefuseAppendOnly] from a lack of permissions.
+var ErrAppendOnly = errors.New("it is append-only")
+
+// RefuseAppendOnly returns an error that matches [fs.ErrPermission] and lists those of the named files that are known to
+// have the append-only attribute, if there are any. op is a verb for what that prevents, such as "truncate".
 func RefuseAppendOnly(fsys FS, op string, names ...string) error {
+	var first, all string
 	for _, name := range names {
 		if p, ok := fsys.(Protector); ok && p.AppendOnly(name) {
-			err := fmt.Errorf("%w, because it is append-only; run 'chattr -a %s' as root, and try again", syscall.EPERM, human.ShellPath(name))
-			return &fs.PathError{Op: op, Path: name, Err: err}
+			first, all = cmp.Or(first, name), all+" "+human.ShellPath(name)
 		}
 	}
-	return nil
+	if all == "" {
+		return nil
+	}
+	err := fmt.Errorf("%w, because %w; run 'chattr -a%s' as root, and try again", syscall.EPERM, ErrAppendOnly, all)
+	return &fs.PathError{Op: op, Path: first, Err: err}
 }
 
 // explainDenied returns err, unless the append-only attribute of one of the named files explains it.
