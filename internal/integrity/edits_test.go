@@ -375,3 +375,26 @@ func TestRepairOfEditWithoutLastNewline(t *testing.T) {
 		}
 	}
 }
+
+// A whole value after the last record was never acknowledged. If repair kept it, an audit log's next writer would sign it.
+func TestRepairQuarantinesUnacknowledgedValue(t *testing.T) {
+	for name, edit := range map[string]func([]string) []string{
+		"intact":    slices.Clone[[]string],
+		"shortened": replacing(1, shorten),
+		"joined":    func(l []string) []string { return slices.Replace(l, 3, 4, strings.Repeat("\x00", len(l[3]))) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			const fragment = `{"forged":1}`
+			e := newEditable(t, 10, false, variedLength)
+			e.edit(func(l []string) []string { return append(edit(l), fragment) })
+			r := e.repair(partition.RepairOptions{Execute: true, Renumber: name == "shortened"})
+			require.Len(t, e.stored(), 10)
+			cut := slices.IndexFunc(r.Actions, func(a partition.RepairAction) bool { return a.Action == partition.ActionCut })
+			require.GreaterOrEqual(t, cut, 0, "%v", r)
+			saved, err := vfs.ReadFile(e.fsys, r.Actions[cut].Saved, 1<<20)
+			require.NoError(t, err)
+			require.Equal(t, fragment, string(saved))
+			e.requireSound()
+		})
+	}
+}

@@ -111,12 +111,14 @@ func isWholeValue(data []byte) bool {
 	return ok && jsonl.SkipSpace(data, n) == len(data) && (data[n-1] < '0' || data[n-1] > '9')
 }
 
-// lacksOnlyNewline reports whether the last bytes of the file, [start, end), are a valid record that is seen to end
-// there, by the index or by its own syntax. wholeLine is false if NUL bytes precede them in their line.
+// lacksOnlyNewline reports whether the last bytes of the file, [start, end), are a valid record that the log
+// once had in full. wholeLine is false if NUL bytes precede them in their line.
 func (p *planner) lacksOnlyNewline(start, end int64, wholeLine bool) bool {
 	data := p.read(start, end)
 	_, indexed := p.search(end + 1)
-	return len(data) > 0 && (indexed || wholeLine && isWholeValue(data)) && p.validate(start, data) == nil
+	// An edit may have moved the record. Bytes after all acknowledged records are a torn write, or another program's.
+	counted := p.lines < p.claimed && p.entry(p.claimed) != uint64(start) || p.watermark == end+1
+	return len(data) > 0 && (indexed || counted && wholeLine && isWholeValue(data)) && p.validate(start, data) == nil
 }
 
 // isRecordAfterNUL reports whether the bytes [start, end), which follow NUL bytes and end with a newline, are a whole
