@@ -111,7 +111,8 @@ func (r *repairer) metaActions() []Action {
 		return nil
 	}
 	last, synced := r.finalPlan(), r.meta.Synced
-	if !r.endLost || synced.Base < last.next() {
+	emptied := fix.Cause == LostEnd && synced.Base == last.Base && last.tail == nil
+	if !r.endLost && !emptied || synced.Base < last.next() {
 		return []Action{fix}
 	}
 	// The records between the last segment and the durable watermark are lost. The count is a
@@ -122,5 +123,8 @@ func (r *repairer) metaActions() []Action {
 	}
 	loss := Action{Action: "lost", Path: r.Pair(synced.Base).Records, Offset: last.next(), Records: lost, Lost: lost, Position: last.end, Cause: LostEnd,
 		Reason: fmt.Sprintf("%s, %d, does not exist: it was deleted, or the log was copied before it was created", LostEndText, synced.Base)}
+	if emptied {
+		loss.Reason = fmt.Sprintf("%s, %d, is empty, and no index shows how many records it had", LostEndText, synced.Base)
+	}
 	return []Action{loss, fix}
 }
