@@ -186,7 +186,7 @@ func (r *repairer) planErasures() error {
 			again = append(again, p.listed.identified.Records...)
 			if !p.listed.unknown.Empty() {
 				plan.doubts = append(plan.doubts, fmt.Sprintf("%s: %s; %s, or keep the lines with --renumber, and then %s",
-					p.path, p.listed.unknownText(), segment.RestoreAdvice(r.Local.Path), eraseAgain))
+					p.path, unknownText+rangesText(p.listed.unknown.Records), segment.RestoreAdvice(r.Local.Path), eraseAgain))
 			}
 		}
 		if p.listed.damaged && p.unrepairable == "" {
@@ -195,7 +195,10 @@ func (r *repairer) planErasures() error {
 	}
 	list := erasure.NewList(entries...)
 	if end := r.knownEnd(); list.End() > end {
-		plan.actions = append(plan.actions, Action{Action: "erasures", Path: r.erasuresPath(), Offset: end, Reason: pastTheEnd})
+		// New records will reuse these offsets, so the list cannot keep them for a later restore.
+		dropped := list.Within(end, list.End())
+		plan.actions = append(plan.actions, Action{Action: "erasures", Path: r.erasuresPath(), Offset: end,
+			Reason: pastTheEnd + "; after a restore from a copy, repeat the erasure of " + rangesText(dropped.Changed())})
 		list = list.Clip(0, end)
 	}
 
@@ -224,18 +227,21 @@ func (r *repairer) planErasures() error {
 	return nil
 }
 
-// unknownText names the listed offsets whose lines are not identified.
-func (s *segmentErasures) unknownText() string {
+// unknownText precedes the listed offsets whose lines are not identified.
+const unknownText = "cannot tell whether erased data has come back, or other records have moved to the place of "
+
+// rangesText names the records of the first runs, and counts the others.
+func rangesText(runs []erasure.Range) string {
 	const shown = 20
 	var names []string
-	for i, run := range s.unknown.Records {
+	for i, run := range runs {
 		if i == shown {
-			names = append(names, fmt.Sprintf("and %d more", erasure.Count(s.unknown.Records[i:])))
+			names = append(names, fmt.Sprintf("and %d more", erasure.Count(runs[i:])))
 			break
 		}
 		names = append(names, human.RecordRange(run.From, run.To-run.From))
 	}
-	return "cannot tell whether erased data has come back, or other records have moved to the place of " + strings.Join(names, ", ")
+	return strings.Join(names, ", ")
 }
 
 // describeErasures adds the actions that apply the pending entries.

@@ -165,7 +165,7 @@ func (r *repairer) planSegment(pair segment.Pair, next uint64) (*plan, error) {
 	p.identifyErased(r.audited, r.erasurePlan.signed)
 	if r.audited && !p.listed.unknown.Empty() {
 		// A signed erasure must stay in the list, or a restore would bring its record back.
-		p.unrepairable = p.listed.unknownText() + "; " + segment.AuditAdvice(r.Local.Path)
+		p.unrepairable = unknownText + rangesText(p.listed.unknown.Records) + "; " + segment.AuditAdvice(r.Local.Path)
 	}
 	if p.unrepairable == "" {
 		r.journal.Compare(p.Base, p.next(), p.splicedRecords, p.hasErased)

@@ -86,8 +86,8 @@ func (p *planner) plan() {
 
 	copyIsLonger := p.at.position == p.file.size && p.source.end > p.pair.Base+p.at.record
 	if endsLog && copyIsLonger && !p.incomplete {
-		p.Warn(fmt.Sprintf("the copy goes on past the end of the log; those records are not restored, because nothing in the log shows that they were lost; "+
-			"when the repair is done, add them with 'jlq mirror COPY %s' before any append", human.ShellPath(p.Local.Path)))
+		p.Warn(fmt.Sprintf("the copy goes on past the end of the log; those records are not restored, because nothing in the log shows that they were lost; when the repair is done, add them with "+
+			"'jlq mirror %s %s', which works only before any append, and repeat any erasure that the copy lacks", human.ShellPath(p.From.String()), human.ShellPath(p.Local.Path)))
 	}
 }
 

@@ -167,3 +167,25 @@ func (a accident) editAndDropNewline(base int) {
 	edited := strings.Replace(accidentRecords(base, base+10), "{", "{  ", 2)
 	require.NoError(a, os.WriteFile(segment.PairAt(a.log, uint64(base)).Records, []byte(strings.TrimSuffix(edited, "\n")), 0o600))
 }
+
+// The copy of a topic is found after the loss of a partition's end was accepted. It predates an erasure there.
+func TestAdviceForLateCopyOfTopic(t *testing.T) {
+	testplan.From(t, testplan.CI)
+	dir := t.TempDir()
+	topic, backup := filepath.Join(dir, "topic"), filepath.Join(dir, "backup")
+	a := accident{t, filepath.Join(topic, "1"), filepath.Join(backup, "1")}
+	a.works("topic", "create", "--partitions", "2", topic)
+	_, stderr, code := runJLQ(t, accidentRecords(0, 35), "append", "--segment-records", "10", a.log)
+	require.Zero(t, code, stderr)
+	a.works("mirror", topic, backup)
+	a.works("erase", "--execute", a.log, "32")
+	a.remove(30, ".*")
+	a.remove(35, ".*")
+	require.Contains(t, a.works("repair", "--execute", topic), "after a restore from a copy, repeat the erasure of record 32;")
+
+	_, stderr, code = runJLQ(t, "", "repair", "--from", backup, topic)
+	require.Zero(t, code, stderr)
+	require.Contains(t, stderr, fmt.Sprintf("'jlq mirror %s %s', which works only before any append, and repeat any erasure", a.backup, a.log))
+	a.follow(true, "repair", "--from", backup, topic)
+	require.Equal(t, accidentRecords(0, 35), a.works("cat", a.log))
+}
