@@ -87,6 +87,9 @@ func (p *planner) save(r replacement) (c Change, err error) {
 		what = "bytes were inserted before it"
 	}
 	c.Reason = what + "; " + r.evidence
+	if r.uncompared {
+		c.Reason += "; the log and the copy share no later record to compare, so check that the copy never had appends of its own"
+	}
 	if !saves {
 		return c, p.err
 	}

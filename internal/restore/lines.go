@@ -29,7 +29,7 @@ func (p *planner) planLines(s span) {
 
 		r, obstacle := p.propose(s)
 		if obstacle == "" && r.evidence == byNeighbors {
-			obstacle = p.objection(s, r)
+			obstacle = p.objection(s, &r)
 		}
 		if obstacle == "" {
 			p.wrongSums = true
@@ -252,21 +252,31 @@ func (s *survey) validLines(start, end int64) map[uint64]int64 {
 
 // objection returns the obstacle to a replacement r in the span s that no checksum or signature confirms, or "". The
 // copy must be of this log, the old lines must be evidently wrong, and the log and the copy must agree around them.
-func (p *planner) objection(s span, r replacement) string {
+// It sets r.uncompared.
+func (p *planner) objection(s span, r *replacement) string {
 	if !p.source.sameLog {
 		return noID
 	}
 	// Of two plausible versions of a record, either could be the right one, unless the writer itself saved the copy's.
 	removesSurplus := r.size == 0 && !s.open && r.first+p.countLines(r.start, s.stop) > s.Next
-	if !removesSurplus && !p.source.unsaved && p.replacesPlausible(r) {
+	if !removesSurplus && !p.source.unsaved && p.replacesPlausible(*r) {
 		return otherLines
 	}
 	// A repair that has renumbered records may have written fewer blank lines than the copy has records for them.
 	if r.moves && p.countLines(r.start, r.end) != r.next-r.first {
 		return otherLines
 	}
-	endsSpan := r.next >= s.Next && !s.open
-	if !p.agreesBefore(r) || endsSpan && !p.agreesAt(p.pair.Base+r.next) {
+	if !p.agreesBefore(*r) {
+		return otherLines
+	}
+	// Within the span, a replacement ends where the file has the copy's next record, if the copy has one.
+	if r.next < s.Next && !isBlank(p.checkedCopy(r.next, s.Next)) {
+		return ""
+	}
+	// A copy that has diverged within the replaced records differs only after them. One search serves a whole gap.
+	at, agrees := p.compare(max(p.pair.Base+r.next, p.searched), p.source.end)
+	p.searched, r.uncompared = at, at == p.source.end && !p.source.unsaved
+	if !agrees {
 		return otherLines
 	}
 	return ""
@@ -288,7 +298,8 @@ func (s *survey) replacesPlausible(r replacement) bool {
 func (p *planner) agreesBefore(r replacement) bool {
 	offset := p.pair.Base + r.first
 	if r.first == 0 {
-		return offset == 0 || p.agreesAt(offset-1)
+		_, agrees := p.compare(max(offset, 1)-1, offset)
+		return agrees
 	}
 	before := p.checkedCopyAt(offset-1, offset)
 	if before == nil || isBlank(before) && p.fillerSize(r.first-1, p.entry(r.first-1)) > 0 {
@@ -302,19 +313,24 @@ func (p *planner) agreesBefore(r replacement) bool {
 	return wasReplaced || wasLeft || p.holds(before, max(r.start-int64(len(before)), 0), r.start)
 }
 
-// agreesAt reports whether the log and the copy have the same record at offset, or one of them has none.
-func (s *survey) agreesAt(offset uint64) bool {
+// compare compares the first record at the offsets [from, to) that both the log and the copy have. It returns the offset
+// of that record, or to if there is none.
+func (s *survey) compare(from, to uint64) (at uint64, agrees bool) {
 	log, err := s.openLog()
 	if err != nil {
 		s.fail(err)
-		return false
+		return to, false
 	}
 	defer log.Close() // It was only read.
 	own := s.newWindow(log, reader.MismatchFail, 0)
-	line, err := own.line(offset, offset+1)
-	s.fail(err)
-	other := s.checkedCopyAt(offset, offset+1)
-	return isBlank(line) || other == nil || bytes.Equal(s.erased(offset, line), other)
+	for offset := from; offset < to && s.err == nil; offset++ {
+		line, err := own.line(offset, to)
+		s.fail(err)
+		if other := s.checkedCopyAt(offset, to); !isBlank(line) && !isBlank(other) {
+			return offset, bytes.Equal(s.erased(offset, line), other)
+		}
+	}
+	return to, true
 }
 
 // leaveLines leaves the damaged records from the cursor up to next, or at least one, and moves the cursor past them. If

@@ -58,6 +58,7 @@ type replacement struct {
 	from, size  int64  // the position and the length of the new bytes in the planner's spool
 	evidence    string // byChecksum, bySignature or byNeighbors
 	moves       bool   // lines of the damaged file change their position, so a torn write could destroy or miscount them
+	uncompared  bool   // the evidence is byNeighbors, and the log and the copy share no later record
 }
 
 // leftRange describes the records [first, next), which are not restored. If that range is empty, their number is unknown.

@@ -68,6 +68,7 @@ type restorer struct {
 
 	// restIntact caches whether the later segments have all their records. It is nil until a segment first asks.
 	restIntact *bool
+	searched   uint64 // the offset at which the last search for a record of both logs ended
 }
 
 // Run plans the restore, and applies it if j.Execute is set. An error that matches [fs.ErrInvalid] means that j.From

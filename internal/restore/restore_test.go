@@ -674,3 +674,38 @@ func TestEmptyFileAmongRecordsIsNotFilled(t *testing.T) {
 	require.NotEmpty(t, w.repair(acceptLoss).Left)
 	require.Empty(t, w.read(file(150, "jsonl")))
 }
+
+// A copy that diverged within a gap differs only after it. Without a later record, the report says that none was compared.
+func TestGapIsComparedWithLaterRecord(t *testing.T) {
+	const warning = "share no later record to compare"
+	for name, c := range map[string]struct {
+		copied         [][]byte
+		erased         bool // the record after the gap is erased
+		refused, warns bool
+	}{
+		"same":                    {copied: records(0, 210)},
+		"same, next one erased":   {copied: records(0, 210), erased: true},
+		"diverged":                {copied: append(records(0, 150), records(500, 560)...), refused: true},
+		"diverged, next erased":   {copied: append(records(0, 150), records(500, 560)...), erased: true, refused: true},
+		"ends with the gap":       {copied: append(records(0, 150), records(500, 550)...), warns: true},
+		"ends within the gap":     {copied: records(0, 170), warns: true},
+		"ends with an erased one": {copied: records(0, 201), erased: true, warns: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := world{t, vfstest.NewMem()}
+			w.fill("/log", 100, records(0, total))
+			w.fill("/copy", 70, c.copied)
+			w.write("/copy/partition.json.id", w.read("/log/partition.json.id"))
+			if c.erased {
+				w.erase("/log", erasure.Entry{Records: []erasure.Range{{From: 200, To: 201}}})
+			}
+			w.cut(file(100, "jsonl"), 70_001)
+			w.repair(acceptLoss)
+			before := w.files()
+			report := w.repair(restore)
+			require.Equal(t, c.refused, len(report.Left) > 0, "%v", report)
+			require.Equal(t, c.refused, maps.Equal(before, w.files()))
+			require.Equal(t, c.warns, strings.Contains(fmt.Sprint(report.Actions), warning), "%v", report)
+		})
+	}
+}
