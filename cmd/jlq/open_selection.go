@@ -13,7 +13,6 @@ import (
 	"syscall"
 	"time"
 
-	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/compress"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/service/discover"
@@ -45,10 +44,13 @@ func (l *logSelection) Joined(path string, log *query.Source) {
 func (l *logSelection) List(known func(path string) bool) (logs []rotation.Entry, missing, err error) {
 	first, resumes := !l.listed, !l.since.IsZero()
 	l.listed = true
-	var named, absent []string
+	var named, absent, remote []string
 	for _, arg := range l.args {
 		if l.isStdin(arg) {
 			return nil, nil, errors.New("stdin: a cursor cannot continue in a pipe")
+		}
+		if !hasFiles(arg) {
+			remote = append(remote, arg)
 		}
 		for _, path := range filesOfSet(arg) {
 			switch {
@@ -66,7 +68,7 @@ func (l *logSelection) List(known func(path string) bool) (logs []rotation.Entry
 			return nil, nil, err
 		}
 		// A cron job should hear of each such file once, and not at every run.
-		l.search.Others = slices.DeleteFunc(l.search.Others, func(path string) bool { return !createdSince(path, l.since) })
+		l.search.KeepOthersSince(l.since)
 		l.since = time.Now()
 		l.reportOthers(l.search)
 		named = l.search.Paths
@@ -75,7 +77,7 @@ func (l *logSelection) List(known func(path string) bool) (logs []rotation.Entry
 		logs = append(logs, rotation.Entry{Path: path, Implied: true})
 	}
 	for _, path := range named {
-		logs = append(logs, rotation.Entry{Path: path, Remote: store.IsURL(path)})
+		logs = append(logs, rotation.Entry{Path: path, Remote: slices.Contains(remote, path)})
 	}
 
 	// A logger may have compressed or deleted a file since the shell listed it, or have yet to create it after a rotation.
@@ -100,14 +102,8 @@ func (l *logSelection) List(known func(path string) bool) (logs []rotation.Entry
 	return logs, missing, nil
 }
 
-// createdSince reports whether the file at path may have been created after t.
-func createdSince(path string, t time.Time) bool {
-	info, err := vfs.OS.Stat(path)
-	if err != nil {
-		return false
-	}
-	return cmp.Or(vfs.BirthTime(vfs.OS, path, info.Ino), info.ModTime.UnixNano()) >= t.UnixNano() || t.IsZero()
-}
+// hasFiles reports whether a LOG names local files, as opposed to a log on a cluster or in a bucket.
+func hasFiles(path string) bool { return store.Resolve(nil, path).Can(store.Segments) }
 
 func noSuchLog(path string) error {
 	return noLog(store.Resolve(nil, path), &fs.PathError{Op: "stat", Path: path, Err: syscall.ENOENT})
@@ -120,7 +116,7 @@ func (l *logSelection) related(named []string, known func(path string) bool) (re
 	for _, arg := range l.args {
 		dir, name := filepath.Split(arg)
 		isNamed[arg] = !isWildcard(arg)
-		if !store.IsURL(arg) && !(l.flags.recursive && !isRegular(arg) && exists(arg)) {
+		if hasFiles(arg) && !(l.flags.recursive && !isRegular(arg) && exists(arg)) {
 			for _, dir := range globDirs(dir) {
 				patterns[dir] = slices.Clip(patterns[dir]) // This adds the directory, even if it has no wildcard.
 				if !isNamed[arg] {

@@ -205,7 +205,7 @@ func (c *tailCommand) logExists(path string) (bool, error) {
 	case path == stdinArg:
 	case isWildcard(path):
 		return len(slices.DeleteFunc(filesOfSet(path), c.isOutput)) > 0, nil
-	case !store.Resolve(nil, path).Can(store.Segments):
+	case !hasFiles(path):
 		var log *query.Source
 		if log, err = query.Open(path, nil); err == nil {
 			return true, log.Close()

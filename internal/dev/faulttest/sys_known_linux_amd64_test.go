@@ -16,8 +16,8 @@ import (
 
 // ofOthers are system calls that name a file of the log among their arguments
 // and do nothing to it: they are about the poller, the process or a link that
-// says where a file is.
-var ofOthers = map[string]bool{"epoll_ctl": true, "execve": true, "readlinkat": true, "inotify_add_watch": true}
+// says where a file is. statx only asks for an attribute that not every file system has, so jlq does without its answer.
+var ofOthers = map[string]bool{"epoll_ctl": true, "execve": true, "readlinkat": true, "inotify_add_watch": true, "statx": true}
 
 // TestCallsKnown compares the calls that the tracer knows with those that
 // strace sees: what the tracer did not know, it could not fail.

@@ -1,6 +1,7 @@
 package discover
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -9,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/vfs"
@@ -94,6 +96,14 @@ func (s *Search) Again(paths []string, input frame.Kind, output *Output, known f
 		}
 	}
 	return next, err
+}
+
+// KeepOthersSince removes the files that were created before t, which may be zero, from s.Others.
+func (s *Search) KeepOthersSince(t time.Time) {
+	s.Others = slices.DeleteFunc(s.Others, func(path string) bool {
+		info, err := vfs.OS.Stat(path)
+		return err != nil || time.Unix(0, cmp.Or(vfs.BirthTime(vfs.OS, path, info.Ino), info.ModTime.UnixNano())).Before(t)
+	})
 }
 
 // begin lists the logs at or beneath paths.

@@ -104,7 +104,8 @@ func (p *Place) Open(fsys vfs.FS) (*File, error) {
 	s := *p.listed
 	s.attach(fsys)
 	s.salvage = true
-	if s.head(); ignoreEnd(s.err) != nil {
+	s.head()
+	if ignoreEnd(s.err) != nil {
 		return nil, s.err
 	}
 	file, err := openFile(fsys, p.Path, &s, p.Fingerprint, 0)

@@ -30,7 +30,8 @@ func (e *Earlier) places(entries []Entry) (places []*Place) {
 		return []*Place{e.own}
 	}
 	i := slices.IndexFunc(entries, func(entry Entry) bool { return Family(filepath.Base(entry.Path)) == Family(e.Log) })
-	if e.related = i >= 0; e.related {
+	e.related = i >= 0
+	if e.related {
 		e.dir, _ = filepath.Split(entries[i].Path)
 	}
 	for _, p := range []*Place{e.own, {Position: Position{Fingerprint: e.Place.Left.Fingerprint, Byte: e.Place.Left.Size}, Finished: true}} {

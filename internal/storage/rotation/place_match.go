@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 )
 
@@ -342,7 +343,7 @@ func (v *survey) isCopy(s *Sibling, o Sibling, p *Place) bool {
 func originalNames(name string) (names []string) {
 	plain := plainName(name)
 	if plain == name {
-		names = []string{name + ".gz", name + ".zst", name + ".xz", name + ".bz2"}
+		names = []string{name + ".gz", name + filename.ZstdExt, name + ".xz", name + ".bz2"}
 	}
 	for i := 1; i < len(name); i++ {
 		if strings.IndexByte("._-~", name[i]) < 0 {

@@ -112,7 +112,7 @@ func (v *survey) apply() (places []*Place) {
 			continue
 		default:
 			p.Copy = v.copies[s]
-			p.Unread, p.Name = !p.Copy, logNameOf(s, v.byPath)
+			p.Unread, p.Name = !p.Copy, v.logNameOf(s)
 		}
 		v.placeOf[s] = p
 	}
@@ -175,10 +175,16 @@ func (v *survey) moveTo(p *Place, s *Sibling) {
 }
 
 // logNameOf returns the name of the listed log of which s is an older file, or "".
-func logNameOf(s *Sibling, byPath map[string]*Sibling) string {
+func (v *survey) logNameOf(s *Sibling) string {
 	dir, name := filepath.Split(s.Path)
-	log := RotatedFrom(name, func(name string) bool { return byPath[dir+name] != nil })
-	if log == "" || Dated(log) != "" || byPath[dir+log].Info.Size > 0 && !s.Compressed && s.modified() > byPath[dir+log].modified() {
+	log := RotatedFrom(name, func(name string) bool { return v.byPath[dir+name] != nil })
+	if log == "" || Dated(log) != "" {
+		return ""
+	}
+	// Some programs go on from app.log to app.log.1.
+	current := *v.byPath[dir+log]
+	current.attach(v.FS)
+	if current.overtakenBy(s) {
 		return ""
 	}
 	return log
