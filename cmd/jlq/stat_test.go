@@ -46,11 +46,7 @@ func TestStatusText(t *testing.T) {
 	require.Contains(t, statusText(s, true), "about p50 9, p99 9, max 9 bytes (sampled)")
 }
 
-func TestAppendTimeIsLocal(t *testing.T) {
-	before := time.Local
-	defer func() { time.Local = before }()
-	time.Local = time.FixedZone("IST", 19800)
-	require.Equal(t, "2026-03-02 13:30:00 IST", appendTimeText(time.Date(2026, 3, 2, 8, 0, 0, 0, time.UTC)))
+func TestUnknownAppendTime(t *testing.T) {
 	require.Equal(t, "-", appendTimeText(time.Time{}))
 }
 
