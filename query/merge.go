@@ -53,15 +53,7 @@ func mergeGroups(inputs []*input, order Order) (groups [][]*input) {
 // merge emits the rows of inputs in order of time, and applies the limit if Query.Take is [FirstOfEach]. open returns
 // the rows of one input, which must run backward if reverse is set.
 func (r *run) merge(inputs []*input, open func(*input) stream, reverse bool, emit func(*row) error) error {
-	cursors := make([]struct {
-		next func() (*row, bool)
-		stop func()
-		row  *row // the input's next row; nil until the input is opened
-		err  error
-		wait time.Time // if not zero, the time that the merge must reach before it opens the input
-
-		untimed bool // row has no timestamp of its own
-	}, len(inputs))
+	cursors := make([]mergeCursor, len(inputs))
 	defer func() {
 		for _, c := range cursors {
 			if c.stop != nil {
@@ -94,7 +86,7 @@ func (r *run) merge(inputs []*input, open func(*input) stream, reverse bool, emi
 			*at, c.wait = c.wait, time.Time{}
 			return nil
 		}
-		first := c.next == nil
+		first := c.pull == nil
 		if first {
 			active++
 			if wide {
@@ -103,12 +95,10 @@ func (r *run) merge(inputs []*input, open func(*input) stream, reverse bool, emi
 			if wide && !reverse {
 				inputs[i].warnIfOvertaken()
 			}
-			c.next, c.stop = iter.Pull(open(inputs[i]).all(&c.err))
+			c.pull, c.stop = iter.Pull(open(inputs[i]).all(&c.err))
 		}
-		var ok bool
-		c.row, ok = c.next()
 		switch {
-		case !ok:
+		case !c.next():
 			active--
 			return cmp.Or(c.err, io.EOF)
 		case at == nil:
@@ -142,6 +132,34 @@ func (r *run) merge(inputs []*input, open func(*input) stream, reverse bool, emi
 		}
 		return emit(cursors[i].row)
 	})
+}
+
+// mergeCursor is the place of a merge in one input.
+type mergeCursor struct {
+	pull func() (*row, bool) // nil until the input is opened
+	stop func()
+	err  error     // why pull has no more rows
+	wait time.Time // if not zero, the time that the merge must reach before it opens the input
+
+	row     *row // the input's next row; nil until the input is opened
+	untimed bool // row has no timestamp of its own
+
+	task  *task // the task that row comes from, or nil
+	entry row   // holds row if that comes from a task
+}
+
+// next moves c.row to the next row of the input, and reports whether there is one.
+func (c *mergeCursor) next() (ok bool) {
+	for c.task == nil || !c.task.next(&c.entry) {
+		c.task = nil
+		c.row, ok = c.pull()
+		if !ok || c.row.task == nil {
+			return ok
+		}
+		c.task, c.row = c.row.task, &c.entry
+		c.task.begin(c.row)
+	}
+	return true
 }
 
 // firstTime returns the timestamp of the record that a merge of the whole log would read first,

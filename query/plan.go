@@ -190,6 +190,13 @@ func (q *Query) searchesBlocks() bool {
 // maxReadAhead is the most inputs that a merge reads in large blocks. Each one holds up to about 2 MiB.
 const maxReadAhead = 16
 
+// scansAhead reports whether workers scan the inputs of a merge that keeps all records.
+func (r *run) scansAhead() bool {
+	// With more inputs than this, a task would hold only a few records.
+	const maxInputs = 1280
+	return len(r.inputs) <= maxReadAhead || len(r.inputs) <= maxInputs && r.OnBad != Skip && !r.paging.interactive
+}
+
 // scanMethod chooses how to read an input forward, once the part to read is known. It returns a description for
 // Query.Explain, and the rows. The capacity of slots limits how many inputs of a merge work at once. A case with an
 // empty body selects the read of one record at a time.
@@ -207,7 +214,7 @@ func (in *input) scanMethod(slots chan struct{}) (name string, rows stream) {
 	case in.pageBytes() != nil:
 		// A page of results that is limited by a byte range needs each record's position, which a forward block scan does
 		// not find.
-	case r.merged && !r.Positions && (r.searchesBlocks() || len(r.inputs) <= maxReadAhead && !short):
+	case r.merged && !r.Positions && (r.searchesBlocks() || r.scansAhead() && !short):
 		return "blocks, ahead of the merge", in.scan(in.serial(in.blocks, false, slots))
 	case r.Positions || r.merged || in.scattered():
 	// An interactive viewer's query with one worker avoids the parallel scan, which would hold copies of several large

@@ -42,6 +42,8 @@ type row struct {
 	partial partial
 
 	jq jqOutcome // what the jq program produced, if a block scan has already run it
+
+	task *task // if not nil, the row stands for all entries of this task; only a merge receives such a row
 }
 
 // rowKind says whether a row is a result, or why it is passed on although it is not.

@@ -16,12 +16,20 @@ import (
 // chunks is a sequence of blocks that ends at its first error.
 type chunks = iter.Seq2[chunk, error]
 
-// scan emits the rows of tasks.
+// scan emits the rows of tasks. A merge gets each task as one row, because every row that it pulls from an input costs a
+// switch of coroutines.
 func (in *input) scan(tasks iter.Seq[*task]) stream {
 	return func(emit func(*row) error) error {
 		var out row
 		for t := range tasks {
-			if err := t.emit(&out, emit); err != nil {
+			var err error
+			if in.run.merged {
+				out.task = t
+				err = cmp.Or(emit(&out), context.Cause(in.ctx))
+			} else {
+				err = t.emit(&out, emit)
+			}
+			if err != nil {
 				return err
 			}
 			if t.err != nil {

@@ -20,6 +20,7 @@ type task struct {
 	data    []byte // the concatenated text of all entries
 	used    int    // how much of data belongs to entries; the rest is for the next one
 	entries []entry
+	passed  int          // how many entries have become rows
 	partial partial      // the summary of the matches, if the query is an aggregate
 	format  Formatter    // formats the matches; nil until the caller provides a Formatter
 	notes   filter.Notes // the data for the filter's warnings
@@ -78,6 +79,17 @@ type entry struct {
 
 // emit passes on the entries of t as rows, reusing out. It does not report t.err.
 func (t *task) emit(out *row, emit func(*row) error) error {
+	t.begin(out)
+	for t.next(out) {
+		if err := emit(out); err != nil {
+			return err
+		}
+	}
+	return context.Cause(t.in.ctx)
+}
+
+// begin reports what the scan has noted, and prepares out for [task.next].
+func (t *task) begin(out *row) {
 	in := t.in
 	in.run.notices.notify(Event{Kind: Scanned, Bytes: t.scanned})
 	in.run.observe(in.member, &t.notes)
@@ -86,33 +98,35 @@ func (t *task) emit(out *row, emit func(*row) error) error {
 	}
 	in.run.observePatterns(in.member, t.patterns)
 	*out = row{Record: Record{ID: in.id, Source: in.member}, partial: t.partial}
-	for i := range t.entries {
-		if in.ctx.Err() != nil {
-			return context.Cause(in.ctx)
+}
+
+// next turns the next entry of t into the row out, and reports the warnings before it. It returns false after the last
+// entry, or if the query is canceled.
+func (t *task) next(out *row) bool {
+	in := t.in
+	for t.passed < len(t.entries) && in.ctx.Err() == nil {
+		if t.passed > 0 && t.entries[t.passed-1].count > 0 {
+			out.partial = nil // The summary covers the whole task, so only the first row with a count may carry it.
 		}
-		e := &t.entries[i]
+		e := &t.entries[t.passed]
+		t.passed++
+		if w, ok := e.err.(warnings); ok {
+			w.report(in)
+			continue
+		}
 		out.Data, out.ID.Offset = t.data[e.start:e.end:e.end], e.offset
 		if n := len(out.Data) - int(e.sortKey); e.sortKey > 0 {
 			out.Data, out.sortKey = out.Data[:n:n], out.Data[n:]
 		}
 		out.kind, out.count, out.key, out.err = e.kind, e.count, e.key, e.err
-		if w, ok := e.err.(warnings); ok {
-			w.report(in)
-			continue
-		}
 		out.Origin, out.jq = originOf(e.lineOrigin, in.name), e.jq
 		out.valid, out.Position = e.valid, -1
 		if t.placed {
 			out.Position = e.position
 		}
-		if err := emit(out); err != nil {
-			return err
-		}
-		if e.count > 0 {
-			out.partial = nil // The summary covers the whole task, so only the first row with a count may carry it.
-		}
+		return true
 	}
-	return nil
+	return false
 }
 
 // reset empties t for a scan of the given input. It keeps the buffers and readers for reuse.

@@ -3,6 +3,8 @@ package merge
 
 import (
 	"io"
+	"math"
+	"math/bits"
 	"slices"
 	"time"
 )
@@ -19,27 +21,26 @@ import (
 // ByTime returns the first other error of advance or emit.
 func ByTime(n int, reverse bool, advance func(input int, at *time.Time) error, emit func(input int) error) error {
 	times := make([]time.Time, n)
-	compare := func(a, b int) int {
-		if reverse {
-			a, b = b, a
-		}
-		if c := times[a].Compare(times[b]); c != 0 {
-			return c
-		}
-		return a - b
+	var invert uint64
+	if reverse {
+		invert = math.MaxUint64
 	}
-	heap := make([]int, 0, n)
+	keyOf := func(i int) key {
+		const signBit = 1 << 63
+		return key{high: uint64(times[i].Unix()) ^ signBit ^ invert, low: (uint64(times[i].Nanosecond())<<32 | uint64(i)) ^ invert}
+	}
+	heap := make([]key, 0, n)
 	for i := range n {
 		if err := advance(i, &times[i]); err == nil {
-			heap = append(heap, i)
+			heap = append(heap, keyOf(i))
 		} else if err != io.EOF {
 			return err
 		}
 	}
-	slices.SortFunc(heap, compare) // a sorted slice is a heap
+	slices.SortFunc(heap, func(a, b key) int { return b.below(a) - a.below(b) }) // a sorted slice is a heap
 
 	for len(heap) > 0 {
-		top, last := heap[0], len(heap)-1
+		top, last := int(uint32(heap[0].low^invert)), len(heap)-1
 		if err := emit(top); err != nil {
 			return err
 		}
@@ -47,20 +48,35 @@ func ByTime(n int, reverse bool, advance func(input int, at *time.Time) error, e
 		if last == 0 {
 			at = nil
 		}
-		if err := advance(top, at); err == io.EOF {
+		switch err := advance(top, at); err {
+		case nil:
+			heap[0] = keyOf(top)
+		case io.EOF:
 			heap[0], heap = heap[last], heap[:last]
-		} else if err != nil {
+		default:
 			return err
 		}
 		for parent, child := 0, 1; child < len(heap); parent, child = child, 2*child+1 {
-			if child+1 < len(heap) && compare(heap[child+1], heap[child]) < 0 {
-				child++
+			if child+1 < len(heap) {
+				child += heap[child+1].below(heap[child])
 			}
-			if compare(heap[parent], heap[child]) < 0 {
+			if heap[parent].below(heap[child]) == 1 {
 				break
 			}
 			heap[parent], heap[child] = heap[child], heap[parent]
 		}
 	}
 	return nil
+}
+
+// key is a 128-bit number that orders the inputs: the seconds of the current record, its nanoseconds, and the number
+// of the input. A reverse merge inverts every bit.
+type key struct{ high, low uint64 }
+
+// below returns 1 if k is less than other, and otherwise 0. It has no branch, because a processor cannot predict which
+// input comes next.
+func (k key) below(other key) int {
+	_, borrow := bits.Sub64(k.low, other.low, 0)
+	_, borrow = bits.Sub64(k.high, other.high, borrow)
+	return int(borrow)
 }
