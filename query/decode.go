@@ -232,6 +232,8 @@ func (d *decoder) decode(raw io.Reader) error {
 	}
 	if file, ok := raw.(*io.SectionReader); ok && d.readBytes > 0 {
 		raw = compress.Preload(file)
+	} else if opts.Stored && !d.follow {
+		raw = compress.NewFileReader(raw)
 	} else {
 		raw = compress.NewReader(raw)
 	}

@@ -42,8 +42,14 @@ func IsExt(ext string) bool {
 // needs no Close.
 func NewReader(r io.Reader) io.Reader { return &reader{raw: source{r: r}} }
 
+// NewFileReader is like [NewReader] for a file that is read to its end, and whose reads never wait for more data. It
+// reads gzip data in larger pieces, and fills the buffer of each Read, where the decoder returns only 32 KiB at once.
+// The decoders of the other formats gain nothing from that.
+func NewFileReader(r io.Reader) io.Reader { return &reader{raw: source{r: r}, file: true} }
+
 type reader struct {
 	raw     source
+	file    bool // the reader is from NewFileReader
 	zstdIn  zstdInput
 	format  string
 	decoded io.Reader
@@ -94,8 +100,11 @@ func (r *reader) open() (io.Reader, error) {
 	}
 	switch r.format {
 	case "gzip":
+		if r.file {
+			in = bufio.NewReaderSize(in, 64<<10)
+		}
 		member, err := gzip.NewReader(in)
-		return &gzipReader{in: in, member: member}, err
+		return &gzipReader{in: in, member: member, fills: r.file}, err
 	case "zstd":
 		r.zstdIn.r = in
 		if z, ok := zstdDecoders.Get().(*zstd.Decoder); ok {
@@ -131,17 +140,20 @@ type gzipReader struct {
 	in     *bufio.Reader
 	member *gzip.Reader
 	ended  bool
+	fills  bool // Read goes on until its buffer is full
 }
 
 func (g *gzipReader) Read(p []byte) (n int, err error) {
-	for n == 0 && err == nil && len(p) > 0 {
+	for (n == 0 || g.fills) && err == nil && n < len(p) {
 		if g.ended {
 			if err := g.nextMember(); err != nil {
-				return 0, err
+				return n, err
 			}
 		}
 		g.member.Multistream(false)
-		n, err = g.member.Read(p)
+		var more int
+		more, err = g.member.Read(p[n:])
+		n += more
 		g.ended = err == io.EOF
 		if g.ended {
 			err = nil

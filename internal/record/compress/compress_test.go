@@ -2,6 +2,7 @@ package compress
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"encoding/hex"
 	"errors"
@@ -9,6 +10,7 @@ import (
 	"io"
 	"runtime"
 	"slices"
+	"strings"
 	"testing"
 	"testing/iotest"
 
@@ -110,6 +112,31 @@ func TestMembersAndDamage(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A file reader returns what a stream reader does, also before damage. It needs only one Read for many gzip members.
+func TestFileReader(t *testing.T) {
+	text := strings.Repeat(sample, 20_000)
+	whole := slices.Concat(gzipped(t, text), make([]byte, 3), gzipped(t, ""), gzipped(t, text), []byte("trailing text"))
+	for cut := len(whole); cut > 2; cut -= 7 {
+		want, wantErr := decode(whole[:cut])
+		got := make([]byte, 2*len(text)+1)
+		n, err := NewFileReader(bytes.NewReader(whole[:cut])).Read(got)
+		require.True(t, want == string(got[:n]), "cut at %d: %d bytes, want %d", cut, n, len(want))
+		require.Equal(t, cmp.Or(wantErr, io.EOF), err)
+	}
+}
+
+// A gzip stream on a pipe must deliver what was flushed, without waiting for more.
+func TestGzipReaderDoesNotWait(t *testing.T) {
+	var flushed bytes.Buffer
+	w := gzip.NewWriter(&flushed)
+	_, err := w.Write([]byte(sample))
+	require.NoError(t, errors.Join(err, w.Flush()))
+	got := make([]byte, 100)
+	n, err := NewReader(io.MultiReader(&flushed, iotest.ErrReader(io.ErrNoProgress))).Read(got)
+	require.NoError(t, err)
+	require.Equal(t, sample, string(got[:n]))
 }
 
 func TestWindowLimit(t *testing.T) {
