@@ -113,6 +113,9 @@ func (f *File) Append(last Block, blocks Blocks) error {
 	return err
 }
 
+// All returns every valid block.
+func (f *File) All() (Blocks, error) { return f.read(0, f.entries) }
+
 // Len returns the number of entries, valid or not.
 func (f *File) Len() int64 { return f.entries }
 
@@ -184,7 +187,7 @@ func ReadAll(fsys vfs.FS, path string) (Blocks, error) {
 		return nil, err
 	}
 	defer f.Close() // it was only read
-	return f.read(0, f.entries)
+	return f.All()
 }
 
 // Renew stores new checksums for existing blocks, and syncs the file. The blocks must be in ascending order, and each
