@@ -153,6 +153,13 @@ func runToStatus(tb testing.TB, status int, args []string) (took, cpu time.Durat
 	return took, cpu, peak
 }
 
+// addCommand counts the results of [runToStatus].
+func (m *Meter) addCommand(took, cpu time.Duration, peak int64) {
+	m.add("ms/run", millis(took))
+	m.add("cpu-ms", millis(cpu))
+	m.add("MiB", float64(peak)/(1<<20))
+}
+
 // pipeTo runs a command, copies its output from a pipe to w, and returns the size of the output.
 func pipeTo(tb testing.TB, w io.Writer, args ...string) int64 {
 	tb.Helper()

@@ -25,10 +25,7 @@ func BenchmarkCursorTree(b *testing.B) {
 		var m Meter
 		for b.Loop() {
 			tree.grow(b)
-			took, cpu, peak := runToStatus(b, 0, args)
-			m.add("ms/run", millis(took))
-			m.add("cpu-ms", millis(cpu))
-			m.add("MiB", float64(peak)/(1<<20))
+			m.addCommand(runToStatus(b, 0, args))
 		}
 		m.Report(b)
 	}

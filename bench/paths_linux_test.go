@@ -78,10 +78,7 @@ func (p readPath) measure(b *testing.B, d dataset, line string) {
 		if p.cold {
 			evict(b, d.partition(b))
 		}
-		took, cpu, peak := runToStatus(b, p.status, args)
-		m.add("ms/run", millis(took))
-		m.add("cpu-ms", millis(cpu))
-		m.add("MiB", float64(peak)/(1<<20))
+		m.addCommand(runToStatus(b, p.status, args))
 	}
 	m.Report(b)
 }

@@ -31,6 +31,8 @@ var roundSteps = []step{
 	{false, "Viewer$/end/^(jlq-file|less|lnav)$", commandTime},
 	{false, "Viewer$/jump/^(jlq|less)$", commandTime},
 	{false, "ReadPath$", "5x"},
+	{false, "(MergeTopic|FilterGzip)$", "3x"},
+	{false, "FirstGets$", "9x"},
 	{false, "CursorTree$", "9x"},
 	{false, "Ranges$", "9x"},
 	{false, "(Followers|Calls)$", "1x"},
@@ -173,6 +175,16 @@ var sections = []section{
 			{"`consume --where`", "`cat --where`", "ReadPath/consume", "jlq", "base", cpuPerRun},
 			{"`consume` to a pipe", "`jlq cat`", "ConsumePipe", "jlq", "cat", perRun},
 			{"`--jq` with `ltrimstr`", "the plain projection", "ReadPath/ltrimstr", "jlq", "base", cpuPerRun},
+		},
+	},
+	{
+		title: "Merges, gzip and first reads",
+		note:  "Each peer does the least that the work requires. `sort -m` compares bytes, and parses no time.",
+		comparisons: []comparison{
+			{"`cat` of a topic in time order, 4 partitions", "`sort -m`", "MergeTopic/topic4", "jlq", "sort", perRun},
+			{"The same with 64 partitions", "`sort -m`", "MergeTopic/topic64", "jlq", "sort", perRun},
+			{"A filter on a gzip file", "decoding alone", "FilterGzip", "jlq", "decode", perRun},
+			{"The first 2,500 random reads in a segment", "reading and checking their blocks", "FirstGets", "jlq", "blocks", perRun},
 		},
 	},
 	{
