@@ -102,6 +102,7 @@ func TestTrim(t *testing.T) {
 	require.Empty(t, p.Recovery().Lines())
 	requireHolds(t, p, 20, 26)
 	require.ErrorContains(t, p.Trim(27), "offset 27 does not exist yet")
+	require.ErrorContains(t, p.Trim(Earliest), "Earliest can only start an iteration, so pass an offset: the log holds ")
 	require.NoError(t, p.Close())
 	require.ErrorIs(t, p.Trim(0), fs.ErrClosed)
 }

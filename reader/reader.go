@@ -64,7 +64,7 @@ const UnknownOffset = math.MaxUint64
 // it remains valid after a trim. It is resolved when reading starts, and again if a
 // trim removes that record before it is read. A trim that removes unread records
 // later is still an error. Get, GetInto and Locate do not accept Earliest.
-const Earliest uint64 = 3 << 62 // far from any valid offset, even after an underflow
+const Earliest uint64 = segment.Earliest
 
 // Reader is a cursor over a log. It is not safe for concurrent use. It needs no
 // Close: its resources are released when the log is closed or the Reader is garbage

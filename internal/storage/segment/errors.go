@@ -98,6 +98,9 @@ func (e *CorruptError) Error() string {
 // Unwrap returns the cause.
 func (e *CorruptError) Unwrap() error { return e.Err }
 
+// Earliest is the start offset that stands for the first retained record of a log.
+const Earliest uint64 = 3 << 62 // far from any valid offset, even after an underflow
+
 // RangeError reports an offset outside the log.
 type RangeError struct {
 	Offset uint64 // the requested offset
@@ -121,6 +124,8 @@ func (e *RangeError) Error() string {
 		holds = fmt.Sprintf("the log is empty and the next offset is %d", e.Next)
 	}
 	switch {
+	case e.Offset == Earliest:
+		return "Earliest can only start an iteration, so pass an offset: " + holds
 	case e.Gone() > 0:
 		return fmt.Sprintf("offset %d was trimmed (as were all offsets below %d): %s", e.Offset, e.Start, holds)
 	case e.Start == e.Next:
