@@ -25,7 +25,7 @@ JSON lines.
   jlq audit keygen example.com/shop shop.key
   jlq audit init ledger --signing-key shop.key
   app | jlq append ledger --signing-key shop.key
-  jlq audit checkpoint ledger > saved.checkpoint
+  jlq audit checkpoint ledger >> saved.checkpoint
   jlq verify ledger --strict --public-key shop.key.pub --checkpoint saved.checkpoint
 
 Keep saved checkpoints where the writer cannot change them. Without one, verify cannot detect
@@ -51,7 +51,7 @@ func (a *app) auditCmd() *cobra.Command {
 		Use:     "audit COMMAND",
 		Short:   "sign a log, so that others can detect tampering",
 		Long:    auditLong,
-		Example: "  jlq audit init orders --signing-key shop.key\n  jlq audit checkpoint ledger > saved.checkpoint",
+		Example: "  jlq audit init orders --signing-key shop.key\n  jlq audit checkpoint ledger >> saved.checkpoint",
 	}, a.auditKeygenCmd(), a.auditInitCmd(), a.auditCheckpointCmd(), a.auditProveCmd(), a.auditConsistencyCmd(), a.auditCheckCmd(), a.auditRotateCmd(),
 		a.auditAcceptCmd())
 }
@@ -168,12 +168,13 @@ c2sp.org/tlog-checkpoint. For a topic, it prints one checkpoint per partition. A
 signs new records within one second. checkpoint needs no key and verifies nothing.
 
 Keep the output where the writer cannot change it. 'jlq verify --checkpoint' then detects a log
-that was rolled back or rewritten.
+that was rolled back or rewritten. Add to the saved file with >>. If you replaced it, a
+rewritten log would supply its own reference.
 
 --plain prints the form that witnesses accept: only the origin, the size and the root, signed
 under a key name that equals the origin. --witness-key prints the public key with that name,
 for the configuration of a witness. It changes when the log's key is rotated.`,
-		Example: `  jlq audit checkpoint ledger > saved.checkpoint
+		Example: `  jlq audit checkpoint ledger >> saved.checkpoint
   jlq audit checkpoint ledger | mail auditor@example.com
   jlq audit checkpoint ledger --plain`,
 		Args: wantArgs(1, 1, "one LOG"),
@@ -213,7 +214,7 @@ That key also verifies earlier checkpoints. Earlier proofs still need the old pu
 Stop the writers of LOG first, and restart them with the new key. If rotate is interrupted, run
 it again with the same keys before you append. A retired key cannot become the key again.`,
 		Example: `  jlq audit rotate ledger --signing-key shop.key --new-key next.key \
-    > handover.checkpoint
+    >> handover.checkpoint
   JLQ_SIGNING_KEY=shop.key jlq audit rotate ledger --new-key next.key`,
 		Args: wantArgs(1, 1, "one LOG"),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -18,9 +18,10 @@ running writer to sign the last lines. Without --strict, they are listed on stde
 key unauthorized of the "audit" object. See 'jlq help audit accept' and 'jlq help config'.
 
 A signed erasure passes, also with --strict, and is listed on stderr and in the key erasures of
-the "audit" object. An audit log's notes of the kind "erased" come from its signed history,
-and remain after a trim. Records that a backup or restored log still holds are notes of the
-kind "erasure" instead. A line that was blanked without the key is a changed record.
+the "audit" object. Each has the keys time, reason, records (a list of ranges) and remaining
+(how many are still readable). An audit log's notes of the kind "erased" come from its signed
+history, and remain after a trim. Records that a backup or restored log still holds are notes
+of the kind "erasure" instead. A line that was blanked without the key is a changed record.
 
 A copy has the signed policy of its source. If it is to keep more, as in object storage, add
 --retained-from with its first offset. That also fails if a record from there on is erased.`
