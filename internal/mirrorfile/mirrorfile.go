@@ -3,6 +3,8 @@
 // Offsets and settings can go down as well as up, so their values do not show which side is newer, or who chose them.
 // Only the ledger tells an outdated copy from one that someone else has changed, and a retention limit that was copied
 // from one that a user set.
+//
+// The ledger stores a [partition.Config]. The package therefore cannot be in internal/storage, which partition imports.
 package mirrorfile
 
 import (
