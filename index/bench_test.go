@@ -12,8 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// BenchmarkBuilder finds the newlines of lines in memory, of a mean length
-// and half to one and a half of it.
+// BenchmarkBuilder measures how fast newlines are found in memory. Lines are 0.5 to 1.5 times the mean length.
 func BenchmarkBuilder(b *testing.B) {
 	for _, mean := range []int{1, 2, 6, 11, 32, 64, 128, 255, 1000, 100_000} {
 		b.Run(fmt.Sprintf("line=%d", mean), func(b *testing.B) {
@@ -34,7 +33,7 @@ func BenchmarkBuilder(b *testing.B) {
 	}
 }
 
-// benchLog makes a file of about size bytes of lines of the length.
+// benchLog writes a file of about size bytes, in which every line has the given length.
 func benchLog(b *testing.B, length, size int) logFile {
 	l := logFile{b, filepath.Join(b.TempDir(), "x.jsonl"), ""}
 	l.idx = Path(l.records)
@@ -50,7 +49,7 @@ func benchLog(b *testing.B, length, size int) logFile {
 	return l
 }
 
-// BenchmarkFile does whole files of 236 MB; compare wc -l of the same.
+// BenchmarkFile builds, updates and checks the index of a file of 236 MB. Compare it with wc -l of that file.
 func BenchmarkFile(b *testing.B) {
 	for _, length := range []int{11, 255} {
 		l := benchLog(b, length, 236_000_000)

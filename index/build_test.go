@@ -56,8 +56,7 @@ func (l logFile) build(opts *Options) (Report, error) {
 	return BuildFile(l.t.Context(), l.records, l.idx, opts)
 }
 
-// requireFits fails unless the index is the one the records must have, is the
-// only file beside them and passes both checks.
+// requireFits checks that the index matches the records, that CheckFile agrees, and that no temporary file is left.
 func (l logFile) requireFits() {
 	l.t.Helper()
 	require.True(l.t, bytes.Equal(reference(string(l.read(l.records))), l.read(l.idx)))
@@ -122,7 +121,7 @@ func TestBuildFileFindsAnIndex(t *testing.T) {
 		name    string
 		records string
 		idx     []byte
-		reason  string // of rebuilding; "" means extended
+		reason  string // why the index is rebuilt; "" if it is extended
 		added   int
 	}{
 		{"behind", now, fits(old), "", 2},
@@ -170,7 +169,7 @@ func TestBuildFileFindsAnIndex(t *testing.T) {
 	}
 }
 
-// A reader that has the old index open must not see it change into another.
+// A rebuild replaces the index by a rename, so a reader that has the old index open sees it unchanged.
 func TestBuildFileRebuildsByRename(t *testing.T) {
 	l := newLog(t, "{\"n\":0}\n{\"n\":1}\n")
 	l.write(l.idx, entries(0, 3, 5))
@@ -185,7 +184,7 @@ func TestBuildFileRebuildsByRename(t *testing.T) {
 	require.EqualValues(t, 5, at)
 }
 
-// The file keeps its inode but gets other content, longer than before.
+// The index is rebuilt, not extended, if the file was rewritten in place with longer content.
 func TestBuildFileRewrittenRecords(t *testing.T) {
 	l := newLog(t, strings.Repeat("{\"old\":1}\n", 10))
 	_, err := l.build(nil)
@@ -304,8 +303,8 @@ func TestBuildFileLock(t *testing.T) {
 	require.NoError(t, lock.Close())
 }
 
-// TestBuildFileLockIndex: x and x.records share x.index, and a writer of
-// either keeps it.
+// A build fails while the index is locked. The files x and x.records share x.index, so the lock of the records file
+// alone would not exclude a writer of the other one.
 func TestBuildFileLockIndex(t *testing.T) {
 	l := newLog(t, "{}\n")
 	_, err := l.build(nil)
@@ -338,7 +337,7 @@ func TestBuildFileProgress(t *testing.T) {
 	require.True(t, slices.IsSorted(done))
 }
 
-// A hole is read like any line, in the memory that any other file costs.
+// A large hole in a sparse file is indexed as part of a line, and takes no extra memory.
 func TestBuildFileHole(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	testplan.SkipRace(t)
@@ -370,7 +369,7 @@ func allocated(f func()) uint64 {
 	return after.TotalAlloc - before.TotalAlloc
 }
 
-// Readers may use an index while it is extended: what they see of it is true.
+// Readers may use an index while it is extended, because every entry that they can see is correct.
 func TestBuildFileIsReadableWhileGrowing(t *testing.T) {
 	testplan.Concurrent(t)
 	records := strings.Repeat("{\"n\":1}\n{\"n\":22}\n", 300_000)
@@ -401,8 +400,8 @@ func TestBuildFileIsReadableWhileGrowing(t *testing.T) {
 	l.requireFits()
 }
 
-// Every JSON-lines file that the project tries things on gives the index that
-// the plainest program gives.
+// For every sample file, BuildFile writes the same index as the reference implementation. It refuses only files that
+// are not JSON lines.
 func TestBuildFileSamples(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	root := testplan.DataPath("")

@@ -15,7 +15,7 @@ import (
 	"example.com/jlq/internal/dev/testplan"
 )
 
-// reference makes an index in the plainest way, to compare with.
+// reference returns the index of records. It is the simple implementation that tests compare with.
 func reference(records string) []byte {
 	idx, at := entries(0), int64(0)
 	for _, line := range strings.SplitAfter(records, "\n") {
@@ -27,7 +27,7 @@ func reference(records string) []byte {
 	return idx
 }
 
-// built makes an index with a Builder that is given pieces of size bytes.
+// built returns the index that a Builder writes if it gets the records in pieces of size bytes.
 func built(t testing.TB, records string, size int) []byte {
 	var out bytes.Buffer
 	b := NewBuilder(&out, 0, true)
@@ -42,8 +42,8 @@ func built(t testing.TB, records string, size int) []byte {
 	return out.Bytes()
 }
 
-// original returns the records of the original's workload: each record is the
-// one before with every character shifted up by one, and # follows DEL.
+// original returns the workload of the two-file emulator, whose index format this package uses. Each record is the
+// previous one with every character raised by one, and # follows DEL.
 func original() string {
 	var b strings.Builder
 	for line, i := []byte("lorem ipsum"), 0; i < 10_000; i++ {
@@ -64,7 +64,7 @@ func digest(b []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// shapes are records files, by what is special about them.
+// shapes holds the content of records files, named after the edge case that each covers.
 var shapes = map[string]string{
 	"empty":               "",
 	"one newline":         "\n",
@@ -103,7 +103,7 @@ func TestBuilderGolden(t *testing.T) {
 	require.Equal(t, "0000000000000000", hex.EncodeToString(built(t, "", 1)))
 }
 
-// The digests were published with the original, for its files.
+// The records and their index have the digests that were published for the files of the two-file emulator.
 func TestBuilderOriginal(t *testing.T) {
 	records := original()
 	require.Equal(t, "e0180ea2a77ba76b89b711420c17599adacab116ebadf926c1f8955d4d99c942", digest([]byte(records)))
@@ -129,7 +129,7 @@ func TestBuilderFromPosition(t *testing.T) {
 	}
 }
 
-// whole is a Writer that refuses parts of entries and counts the calls.
+// whole is a Writer that refuses partial index entries, and counts its calls.
 type whole struct {
 	n     int64
 	calls int
@@ -151,13 +151,13 @@ func TestBuilderWritesWholeEntriesInLargeBlocks(t *testing.T) {
 	_, err := b.Write(bytes.Repeat([]byte("{}\n"), n))
 	require.NoError(t, err)
 	require.NoError(t, b.Flush())
-	require.NoError(t, b.Flush()) // nothing left: no call
+	require.NoError(t, b.Flush()) // An empty buffer causes no write.
 	require.EqualValues(t, (n+1)*EntrySize, w.n)
 	require.LessOrEqual(t, w.calls, n*EntrySize/(bufferSize/2)+1)
 	require.LessOrEqual(t, cap(b.buf), 2*bufferSize)
 }
 
-// full is a Writer that takes n bytes.
+// full is a Writer that fails after n bytes, like a full disk.
 type full struct{ n int }
 
 var errFull = errors.New("no space")
@@ -184,7 +184,7 @@ func TestBuilderErrorsStick(t *testing.T) {
 	require.ErrorIs(t, b.Flush(), errFull)
 }
 
-// lossy is a Writer that breaks the contract of io.Writer.
+// lossy is a Writer that breaks the contract of io.Writer by a short write without an error.
 type lossy struct{}
 
 func (lossy) Write(p []byte) (int, error) { return len(p) - 1, nil }
@@ -205,7 +205,7 @@ func TestBuilderRefuses(t *testing.T) {
 	require.ErrorContains(t, err, "2^63")
 }
 
-// Both ways to find newlines give the same entries, wherever the newlines are.
+// The scanners for short and for long lines give the same entries, wherever the newlines are.
 func TestNewlinesAnywhere(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	for size := range 70 {
@@ -220,7 +220,7 @@ func TestNewlinesAnywhere(t *testing.T) {
 	}
 }
 
-// No byte but the newline is taken for one, whatever stands beside it.
+// The scanner for short lines mistakes no other byte for a newline, whichever byte is next to it.
 func TestNewlinesOnly(t *testing.T) {
 	for c := range 256 {
 		for _, neighbour := range []byte{0, 0x0a, 0x0b, 0x7f, 0x80, 0x8a, 0xff} {

@@ -134,7 +134,7 @@ func TestCheckEndsWhenTold(t *testing.T) {
 	require.Equal(t, 5, calls)
 }
 
-// The context is asked also where no records are read.
+// Check notices a canceled context even while it only reports bad entries and reads no records.
 func TestCheckStopsAmongProblems(t *testing.T) {
 	const n = 3 * checkEntries
 	ctx, stop := context.WithCancel(t.Context())

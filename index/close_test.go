@@ -10,7 +10,7 @@ import (
 	"example.com/jlq/internal/base/vfs/vfstest"
 )
 
-// An index that was written to and does not close may have lost entries.
+// An error from closing an extended index fails the build, because entries may have been lost.
 func TestExtendCloseFails(t *testing.T) {
 	l := newLog(t, strings.Repeat("{}\n", 10))
 	l.write(l.idx, entries(0, 3))

@@ -50,8 +50,7 @@ func buildMem(fsys vfs.FS) (Report, error) {
 	return BuildFile(context.Background(), "/x.jsonl", "/x.jsonl.index", &Options{FS: fsys})
 }
 
-// crashes ranges over what a power loss can leave; seed decides what is left
-// to chance.
+// crashes yields each combination of data and names that a power loss can lose. seed determines the random choices.
 func crashes(seed int) func(yield func(vfstest.CrashConfig) bool) {
 	return func(yield func(vfstest.CrashConfig) bool) {
 		for data := vfstest.DataLost; data <= vfstest.DataSubset; data++ {
@@ -64,8 +63,8 @@ func crashes(seed int) func(yield func(vfstest.CrashConfig) bool) {
 	}
 }
 
-// Power fails before each operation. A new index is there whole or not at all;
-// what is left of an extension is found out and completed by the next run.
+// After a power loss at any operation, a new index is either complete or absent. The next build completes an index that
+// was partly extended.
 func TestCrash(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	testplan.SkipRace(t)
@@ -104,7 +103,7 @@ func TestCrash(t *testing.T) {
 	}
 }
 
-// The process is killed before each operation; what it wrote stays.
+// If the process is killed at any operation, the next build produces the correct index from what is left.
 func TestKill(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	records := strings.Repeat("\n{}\n", 20_000)

@@ -24,7 +24,6 @@ func entries(positions ...int64) []byte {
 	return b
 }
 
-// reader makes b readable at positions.
 func reader(b []byte) io.ReaderAt { return bytes.NewReader(b) }
 
 // failing is a ReaderAt that only fails.
@@ -32,7 +31,7 @@ type failing struct{ err error }
 
 func (f failing) ReadAt([]byte, int64) (int, error) { return 0, f.err }
 
-// generous is a ReaderAt that returns io.EOF together with the last bytes.
+// generous is a ReaderAt that returns io.EOF together with the last bytes, as the interface allows.
 type generous []byte
 
 func (g generous) ReadAt(p []byte, off int64) (int, error) {
@@ -242,7 +241,7 @@ func TestSearch(t *testing.T) {
 	require.ErrorIs(t, err, iotest.ErrTimeout)
 }
 
-// A reader looks entries up on its hot path.
+// Lookups must not allocate, because every read of a record makes one.
 func TestLookupsDoNotAllocate(t *testing.T) {
 	if testplan.Race {
 		t.Skip("the race detector makes sync.Pool drop what it holds")

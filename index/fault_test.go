@@ -31,11 +31,11 @@ func during(act func()) *Options {
 	}}
 }
 
-// manyBlocks is longer than a few blocks.
+// manyBlocks is the content of a records file that a build reads in several blocks.
 var manyBlocks = strings.Repeat("{\"k\":\"a line like any other\"}\n", 4*blockSize/30)
 
-// eachWay runs test for a build from nothing, for the rebuilding of a foreign
-// index and for an extension. before is the index that was there, or nil.
+// eachWay runs test for a new index, for one that belongs to another file and is rebuilt, and for one that is extended.
+// before is the index that existed at the start, or nil.
 func eachWay(t *testing.T, test func(t *testing.T, l logFile, before []byte)) {
 	for name, before := range map[string][]byte{
 		"new": nil, "foreign": entries(0, 3, 4), "extended": reference(manyBlocks[:300]),
@@ -75,7 +75,7 @@ func TestCancel(t *testing.T) {
 	})
 }
 
-// What an extension wrote before it was stopped need not be done again.
+// A canceled extension keeps the entries that it has written, and the next build continues from there.
 func TestCancelKeepsProgress(t *testing.T) {
 	l := newLog(t, strings.Repeat("{}\n", blockSize))
 	l.write(l.idx, append(entries(0), 1, 2))
@@ -118,7 +118,7 @@ func TestRecordsCutShort(t *testing.T) {
 	}
 }
 
-// Records that were read already are cut away.
+// If records are truncated after the build has read them, the build fails and leaves the index as it was.
 func TestRecordsCutShortBehind(t *testing.T) {
 	eachWay(t, func(t *testing.T, l logFile, before []byte) {
 		_, err := l.build(&Options{Progress: func(done, total int64) {
@@ -132,7 +132,7 @@ func TestRecordsCutShortBehind(t *testing.T) {
 	})
 }
 
-// What is cut away are lines that the index does not know of yet.
+// CheckFile fails if the file is truncated while it counts the lines that the index does not list yet.
 func TestRecordsCutShortWhileCounted(t *testing.T) {
 	l := newLog(t, manyBlocks)
 	l.write(l.idx, reference(manyBlocks[:30]))
@@ -141,7 +141,8 @@ func TestRecordsCutShortWhileCounted(t *testing.T) {
 	require.ErrorContains(t, err, l.idx)
 }
 
-// The name changes hands between locking the file and opening it.
+// A build fails if the records file is replaced after it was locked and before it is opened, because the lock does not
+// cover the new file.
 func TestRecordsReplacedBehindTheLock(t *testing.T) {
 	l := newLog(t, "{}\n")
 	_, err := l.build(failOn(func(op vfstest.Op) error {
@@ -186,8 +187,8 @@ func TestRecordsReplaced(t *testing.T) {
 	})
 }
 
-// failOn returns options with a file system on which what fails returns an
-// error for fails.
+// failOn returns options with a file system that calls fails before each operation. An error from it fails the
+// operation.
 func failOn(fails func(op vfstest.Op) error) *Options {
 	return &Options{FS: vfstest.NewFault(vfs.OS, fails)}
 }
@@ -248,7 +249,7 @@ func TestReadErrors(t *testing.T) {
 	})
 }
 
-// Whatever fails, the error comes back, and the index fits or is what it was.
+// If any file operation fails, the build returns that error, and the index is either complete or unchanged.
 func TestAnyOperationFails(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	eachWay(t, func(t *testing.T, l logFile, before []byte) {
@@ -267,7 +268,7 @@ func TestAnyOperationFails(t *testing.T) {
 				break
 			}
 			op := fsys.Ops()[n-1]
-			if op.Kind != vfstest.OpClose { // of a file that was only read
+			if op.Kind != vfstest.OpClose { // An error from closing a file that was only read is ignored.
 				require.ErrorIs(t, err, syscall.EIO, "%+v", op)
 			}
 			if now, err := os.ReadFile(l.idx); err == nil && bytes.Equal(now, after) {
@@ -296,7 +297,7 @@ func TestDirectoryNotWritable(t *testing.T) {
 	}
 }
 
-// An index that is up to date is opened once, for reading.
+// An index that is up to date is opened only once, for reading, so a build needs write permission only to change it.
 func TestReadOnlyIndex(t *testing.T) {
 	l := newLog(t, "{}\n")
 	_, err := l.build(nil)
@@ -322,7 +323,7 @@ func TestReadOnlyIndex(t *testing.T) {
 	l.requireIndex(entries(0, 3))
 }
 
-// A sync in the middle of an extension fails.
+// An extension returns the error of any of its syncs. If it was not complete by then, its entries are removed.
 func TestExtendSyncFails(t *testing.T) {
 	l := newLog(t, strings.Repeat("\n", trustOrdered+chunkSize))
 	l.write(l.idx, entries(0))
@@ -338,20 +339,20 @@ func TestExtendSyncFails(t *testing.T) {
 			return nil
 		}))
 		require.ErrorIs(t, err, syscall.EIO)
-		if fail < 3 { // after the third all entries are there
+		if fail < 3 { // The third sync comes after the last entry.
 			l.requireIndex(entries(0))
 		}
 	}
 }
 
-// No more entries are ever unsynced than are looked through after a crash.
+// An extension never leaves more entries unsynced than Trusted checks after a crash.
 func TestExtendSyncsAsItGoes(t *testing.T) {
 	l := newLog(t, strings.Repeat("\n", 3*trustOrdered))
 	l.write(l.idx, entries(0))
 	fsys := vfstest.NewFault(vfs.OS, nil)
 	_, err := l.build(&Options{FS: fsys})
 	require.NoError(t, err)
-	// A predecessor that was killed left as much as is allowed.
+	// Assume that a killed build left the greatest allowed number of entries unsynced.
 	dirty, most, total := trustOrdered*EntrySize, 0, 0
 	for _, op := range fsys.Ops() {
 		switch op.Kind {
@@ -367,7 +368,7 @@ func TestExtendSyncsAsItGoes(t *testing.T) {
 	require.Equal(t, 3*trustOrdered*EntrySize, total)
 }
 
-// Somebody who takes no lock writes to the same index.
+// An extension fails if a program that takes no lock extends, replaces or removes the index meanwhile.
 func TestIndexChangedMeanwhile(t *testing.T) {
 	for name, change := range map[string]func(l logFile) error{
 		"grown": func(l logFile) error { return os.WriteFile(l.idx, entries(0, 30, 60), 0o600) },

@@ -11,8 +11,8 @@ import (
 	"example.com/jlq/internal/base/vfs/vfstest"
 )
 
-// FuzzIndex gives every function an arbitrary index of arbitrary records:
-// nothing panics, what is accepted is right, and what is wrong is repaired.
+// FuzzIndex passes an arbitrary index and arbitrary records to every function. Nothing may panic, an index that is
+// accepted must be correct, and a build must repair any other.
 func FuzzIndex(f *testing.F) {
 	for _, records := range []string{"", "\n", "{}\n{\"a\":1}\n", "{}\n{", "\n\n\r\n"} {
 		idx := reference(records)
@@ -50,7 +50,7 @@ func fuzzLookups(t *testing.T, idx []byte, i uint64) {
 	}
 }
 
-// fuzzProofs compares what Trusted and Check say with the definition.
+// fuzzProofs checks that Trusted and Check accept an index exactly if it is a prefix of the correct one.
 func fuzzProofs(t *testing.T, idx, records []byte) {
 	want := reference(string(records))
 	whole := idx[:len(idx)/EntrySize*EntrySize]
@@ -75,7 +75,7 @@ func fuzzBuild(t *testing.T, idx, records []byte) {
 	require.NoError(t, vfs.ReplaceFile(m, "/x.jsonl.index", idx, 0o600))
 	_, _, err := CheckFile(t.Context(), "/x.jsonl", "/x.jsonl.index", &Options{FS: m})
 	require.NoError(t, err)
-	want := idx // of a refused file
+	want := idx // A refused file keeps its index.
 	if _, err = buildMem(m); !errors.Is(err, ErrForeignFormat) {
 		require.NoError(t, err)
 		want = reference(string(records))

@@ -13,7 +13,7 @@ import (
 	"example.com/jlq/internal/base/vfs/vfstest"
 )
 
-// anyRecords draws a records file, most often of lines that are not long.
+// anyRecords draws the content of a records file. Most of its lines are short.
 func anyRecords(t *rapid.T, label string) string {
 	line := rapid.OneOf(
 		rapid.StringMatching(`[ -~\r]{0,12}`),
@@ -63,8 +63,7 @@ func TestSpansAreLines(t *testing.T) {
 	})
 }
 
-// However a file grew, and whenever it was indexed, its index is the one that
-// is built at once.
+// An index that is extended in steps as its file grows equals the one that is built in a single pass.
 func TestExtendInAnySplits(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		records := anyRecords(t, "records")

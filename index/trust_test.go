@@ -57,7 +57,7 @@ func spoil(idx []byte, i int, v uint64) []byte {
 	return c
 }
 
-// Up to trustAll records no entry can be wrong by anything.
+// In an index of up to trustAll records, Trusted detects any wrong entry.
 func TestTrustedSeesAllOfASmallIndex(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	records := numbered(trustAll)
@@ -85,22 +85,22 @@ func TestTrustedSeesTheEndOfALargeIndex(t *testing.T) {
 			require.False(t, ok, "entry %d is %d, not %d", i, v, at)
 		}
 	}
-	// Further back it sees a hole, however small.
+	// Further from the end, Trusted still detects a hole of any size.
 	for i := n / 2; i < n/2+1000; i += 67 {
 		ok, _ := trusted(t, spoil(idx, i, 0), records)
 		require.False(t, ok, i)
 	}
 }
 
-// TestUnproven: where a writer left more entries unsynced than Trusted compares,
-// a hole that a power loss made in them is found.
+// A writer can leave more entries unsynced than Trusted checks. With Options.Unproven, a build checks all of those, and
+// so finds a hole that a power loss left among them.
 func TestUnproven(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	n := trustOrdered + 200_000
 	records := strings.Repeat("1\n", n)
 	good := reference(records)
 	spoiled := bytes.Clone(good)
-	clear(spoiled[100_001*EntrySize : 100_601*EntrySize]) // between two that Trusted looks at
+	clear(spoiled[100_001*EntrySize : 100_601*EntrySize]) // between two entries that Trusted samples
 	for _, c := range []struct {
 		idx      []byte
 		unsynced int64
@@ -108,7 +108,7 @@ func TestUnproven(t *testing.T) {
 	}{
 		{good, 0, false}, {good, int64(len(records)), false}, {good, 1 << 40, false},
 		{spoiled, int64(len(records)), true}, {spoiled, int64(len(records)) - 200_800, true},
-		{spoiled, int64(len(records)) - 250_000, false}, // it is said that these were synced
+		{spoiled, int64(len(records)) - 250_000, false}, // The hole lies before the unsynced part.
 	} {
 		l := newLog(t, records)
 		l.write(l.idx, c.idx)
@@ -122,8 +122,8 @@ func TestUnproven(t *testing.T) {
 	}
 }
 
-// TestProveBack: it goes back to an entry that is not above the position, and
-// proves that one.
+// checkOrderBack reads entries backward until one is at or before the given position. It must verify that entry too,
+// because a damaged entry with a small value would otherwise end the check early.
 func TestProveBack(t *testing.T) {
 	records := strings.Repeat("1\n", 40_000)
 	idx := reference(records)
@@ -133,7 +133,7 @@ func TestProveBack(t *testing.T) {
 		require.NoError(t, err)
 		require.Nil(t, p)
 	}
-	for _, v := range []uint64{0, 1, 3} { // what ends the way back, and is no line's end
+	for _, v := range []uint64{0, 1, 3} { // Each value stops the backward check early.
 		bad := spoil(idx, 40_000-8191*2, v)
 		p, err := w.checkOrderBack(bytes.NewReader(bad), 40_000, 47_000)
 		require.NoError(t, err)
@@ -144,7 +144,7 @@ func TestProveBack(t *testing.T) {
 func TestTrustedSpread(t *testing.T) {
 	n := 100_000
 	foreign := reference(strings.Repeat("{}\n", n))
-	records := strings.Repeat("[]\n", n-trustLast-1) // the same, so only the spread sample can tell
+	records := strings.Repeat("[]\n", n-trustLast-1) // The index matches both ends, so only the spread sample fails.
 	records = records[:30_000] + strings.Repeat("#", 30_000) + records[60_000:]
 	records += strings.Repeat("{}\n", n)[len(records):]
 	ok, why := trusted(t, foreign, records)
@@ -155,7 +155,7 @@ func TestTrustedSpread(t *testing.T) {
 func TestTrustedReasons(t *testing.T) {
 	large := numbered(50_000)
 	fits := reference(large)
-	i := 50_000 / trustSpread // the second of the sample
+	i := 50_000 / trustSpread // the second entry of the sample
 	for _, test := range []struct {
 		idx  []byte
 		recs string
@@ -175,7 +175,7 @@ func TestTrustedReasons(t *testing.T) {
 	}
 }
 
-// Inner newlines of long records are looked for near their start only.
+// To limit its reads, Trusted looks for a stray newline only near the start of a long record.
 func TestTrustedLongRecords(t *testing.T) {
 	long := strings.Repeat("x", 1<<20)
 	ok, _ := trusted(t, entries(0, 3<<20), long[:5000]+"\n"+strings.Repeat("y", 3<<20-5002)+"\n")
