@@ -20,8 +20,7 @@ import (
 // promised is there; what is there was sent, in order, without a gap; and
 // appends go on.
 
-// op is one step of a workload. It returns how many records it was told are
-// stored.
+// op is one step of a workload. It returns the number of records that the writer acknowledged.
 type op func(w *Writer, from int) (stored int, err error)
 
 func appendOne(w *Writer, from int) (int, error) {
@@ -80,8 +79,8 @@ func TestCrashMatrix(t *testing.T) {
 // run is what a workload did before the crash.
 type run struct {
 	sent    int // records given to the writer
-	acked   int // that it was told are stored
-	durable int // that survive a power loss, as the writer said
+	acked   int // records that the writer acknowledged
+	durable int // records that the writer reported as durable
 	crashed bool
 }
 
@@ -130,7 +129,7 @@ func perform(fsys vfs.FS, work []op, sync SyncMode) (r run) {
 			r.crashed = true
 		}
 		if r.crashed {
-			r.sent += 10 // how many of the call, at most, the crash left
+			r.sent += 10 // The crash may leave any number of this call's records.
 			break
 		}
 		r.sent = r.acked
@@ -147,8 +146,8 @@ func perform(fsys vfs.FS, work []op, sync SyncMode) (r run) {
 	return r
 }
 
-// requireSurvived opens what a crash left, checks it against the oracle, and
-// appends.
+// requireSurvived recovers the log after a crash. It checks that the log holds the first atLeast to atMost records, and
+// accepts another one.
 func requireSurvived(t *testing.T, fsys vfs.FS, atLeast, atMost int, what string) {
 	w, _, err := open(fsys, Options{})
 	require.NoError(t, err, what)
@@ -162,8 +161,7 @@ func requireSurvived(t *testing.T, fsys vfs.FS, atLeast, atMost int, what string
 	require.NoError(t, w.Close(), what)
 }
 
-// TestCrashRandom is the matrix with random workloads, crash points and
-// losses. The seed is in the failure.
+// No durable record is lost in random workloads with random crash points. The name of a subtest gives its seed.
 func TestCrashRandom(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	ops := []op{appendOne, appendThree, appendTen, doSync}
@@ -183,15 +181,14 @@ func TestCrashRandom(t *testing.T) {
 	}
 }
 
-// TestCrashTwice: what the first recovery stands on is on the disk, so a
-// second power loss does not take it away.
+// Recovery syncs the records that it keeps, so a power loss just after it does not lose them.
 func TestCrashTwice(t *testing.T) {
 	for _, loss := range losses {
 		mem := vfstest.NewMem()
 		w, _ := mustOpen(t, mem, Options{Sync: SyncOS})
 		_, err := w.AppendBatch(recs(0, 5))
 		require.NoError(t, err)
-		killed := mem.Kill() // written, published or not, and not synced
+		killed := mem.Kill() // The records are written, but not synced.
 		_ = w.Close()
 
 		w, _ = mustOpen(t, killed, Options{})

@@ -18,8 +18,7 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// switched fails the operations that fail says, once it is set. The writer's
-// goroutines may be at work meanwhile.
+// switched is a fault hook that a test can replace while the writer's goroutines are running.
 type switched struct {
 	mu   sync.Mutex
 	fail func(op vfstest.Op) error
@@ -59,8 +58,7 @@ func openFaulty(t *testing.T, opts Options) (*Writer, *switched, *vfstest.Mem) {
 	return w, s, mem
 }
 
-// TestShortWrite: a full disk stores nothing of the batch, leaves no
-// fragment, and ends with the fault.
+// On a full disk, a batch stores nothing and leaves no partial line. Appends succeed again once there is space.
 func TestShortWrite(t *testing.T) {
 	for _, sync := range []SyncMode{SyncAlways, SyncInterval, SyncOS} {
 		for _, n := range []int{0, 1, 9} {
@@ -83,8 +81,7 @@ func TestShortWrite(t *testing.T) {
 	}
 }
 
-// TestCutIsSynced: under SyncAlways the cut of a short write is durable, so
-// that its bytes do not come back after a power loss.
+// With SyncAlways, the truncation that undoes a short write is synced, so those bytes cannot return after a power loss.
 func TestCutIsSynced(t *testing.T) {
 	w, s, mem := openFaulty(t, Options{})
 	s.set(on(vfstest.OpWrite, pair.Records, vfstest.ShortWrite{N: 8, Err: syscall.ENOSPC}))
@@ -99,7 +96,7 @@ func TestCutIsSynced(t *testing.T) {
 	require.Error(t, w.Close())
 }
 
-// TestFailedCut: when cutting back fails too, the writer stops.
+// If a short write cannot be truncated, the writer is poisoned. The next open quarantines the partial line.
 func TestFailedCut(t *testing.T) {
 	for _, sync := range []SyncMode{SyncAlways, SyncOS} {
 		w, s, mem := openFaulty(t, Options{Sync: sync})
@@ -124,8 +121,8 @@ func TestFailedCut(t *testing.T) {
 	}
 }
 
-// TestFailedFsync: an fsync that failed is never tried again, although a
-// second one would succeed: the kernel may have dropped the pages.
+// A failed fsync poisons the writer and is never retried. A retry could succeed although the kernel has dropped the
+// pages.
 func TestFailedFsync(t *testing.T) {
 	each(t, func(t *testing.T, sync SyncMode) {
 		w, s, _ := openFaulty(t, Options{Sync: sync})
@@ -152,8 +149,7 @@ func TestFailedFsync(t *testing.T) {
 	})
 }
 
-// TestGroupBehindPoison: records that gathered while a commit failed are not
-// written.
+// Records that wait for a commit that then fails are never written, so their error does not report an unknown outcome.
 func TestGroupBehindPoison(t *testing.T) {
 	w, s, mem := openFaulty(t, Options{})
 	reached, release := make(chan struct{}), make(chan struct{})
@@ -194,8 +190,7 @@ func (w *Writer) gathered() int {
 	return len(w.forming.ends)
 }
 
-// TestIndexFull, SyncAlways: the records whose entries could not be written
-// are taken back, those whose entries were stay.
+// With SyncAlways, a failed write of the index keeps the records whose entries are complete, and removes the others.
 func TestIndexFull(t *testing.T) {
 	for n, kept := range map[int]int{0: 0, 7: 0, 8: 1, 20: 2} {
 		w, s, mem := openFaulty(t, Options{})
@@ -216,8 +211,8 @@ func TestIndexFull(t *testing.T) {
 	}
 }
 
-// TestIndexFullLater: in the other modes the records stay, the entries are
-// tried again, and an append learns of it as long as they cannot be written.
+// With SyncOS, records stay although their index entries cannot be written, because they were acknowledged. Further
+// appends fail until the entries are written.
 func TestIndexFullLater(t *testing.T) {
 	w, s, mem := openFaulty(t, Options{Sync: SyncOS})
 	s.set(on(vfstest.OpWrite, pair.Index, vfstest.ShortWrite{N: 3, Err: syscall.ENOSPC}))
@@ -234,8 +229,8 @@ func TestIndexFullLater(t *testing.T) {
 	require.Equal(t, lines(0, 6), stored(t, mem))
 }
 
-// TestFailedFlush: SyncBuffered has shown the records it could not write, so
-// it stops.
+// With SyncBuffered, a failed write poisons the writer, because readers in the process may already have seen the
+// records.
 func TestFailedFlush(t *testing.T) {
 	w, s, mem := openFaulty(t, Options{Sync: SyncBuffered})
 	require.NoError(t, w.Sync())
@@ -250,8 +245,8 @@ func TestFailedFlush(t *testing.T) {
 	require.Equal(t, string(rec(0))+"\n", readFile(t, mem, pair.Records))
 }
 
-// TestSyncBacklog: what is unsynced starts a background sync, and appends
-// wait for it when it is too much, so that recovery never looks further back.
+// Unsynced data starts a background sync. Appends wait for it once there are stallBytes of such data, which limits how
+// much recovery has to check.
 func TestSyncBacklog(t *testing.T) {
 	testplan.Concurrent(t)
 	t.Chdir(t.TempDir())
@@ -284,8 +279,7 @@ func TestSyncBacklog(t *testing.T) {
 	require.NotZero(t, w.Durable())
 }
 
-// TestIndexFullStillSyncs: while the index cannot be written, the records are
-// synced all the same, because that was promised.
+// Sync makes the acknowledged records durable even while their index entries cannot be written.
 func TestIndexFullStillSyncs(t *testing.T) {
 	w, s, mem := openFaulty(t, Options{Sync: SyncOS})
 	require.NoError(t, w.Sync())
@@ -299,8 +293,7 @@ func TestIndexFullStillSyncs(t *testing.T) {
 	_ = w.Close()
 }
 
-// TestIndexRetried: entries that could not be written are written once they
-// can be, without another append.
+// The writer retries a failed write of index entries by itself, without waiting for another append.
 func TestIndexRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, s, mem := openFaulty(t, Options{Sync: SyncOS, Validate: Frame})
@@ -315,8 +308,7 @@ func TestIndexRetried(t *testing.T) {
 	})
 }
 
-// TestSeenIsNotAcknowledged: an append whose own publication sees a foreign
-// write is not acknowledged.
+// An append fails with an unknown outcome if it detects another program's write while it publishes its records.
 func TestSeenIsNotAcknowledged(t *testing.T) {
 	mem := vfstest.NewMem()
 	w, _ := mustOpen(t, mem, Options{Sync: SyncOS})
@@ -328,7 +320,7 @@ func TestSeenIsNotAcknowledged(t *testing.T) {
 	require.Error(t, w.Close())
 }
 
-// TestBatchBytes: no size of a record makes the bound on a batch small.
+// The limit of a batch always fits the largest record. A very small or very large MaxRecordBytes does not shrink it.
 func TestBatchBytes(t *testing.T) {
 	require.Equal(t, int64(16777217), Options{}.BatchBytes())
 	require.Equal(t, int64(defaultBatch), Options{MaxRecordBytes: 1}.BatchBytes())

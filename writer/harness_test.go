@@ -87,8 +87,7 @@ func recs(from, to int) [][]byte {
 	return out
 }
 
-// stored returns the lines of the records file and checks that the index is
-// exactly theirs.
+// stored returns the lines of the records file, and checks that the index matches them exactly.
 func stored(t testing.TB, fsys vfs.FS) []string {
 	t.Helper()
 	data := readFile(t, fsys, pair.Records)

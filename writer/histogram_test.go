@@ -40,8 +40,8 @@ func TestHistogramIsExactWhereAllAreOne(t *testing.T) {
 	require.InDelta(t, 100, h.Mean(), 0)
 }
 
-// A quantile is never below the true one and less than twice as much, and
-// histograms add up as their values do.
+// An estimated quantile lies between the true value and twice that. The sum of histograms equals the histogram of all
+// their values.
 func TestHistogramAgainstSorting(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	var all Histogram

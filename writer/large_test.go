@@ -25,7 +25,7 @@ func largeBatch() (text []byte, records [][]byte) {
 	return text, records
 }
 
-// A large batch takes several writes. Whichever fails, none of them stays.
+// A large batch takes several writes. If any of them fails, the earlier ones are undone too.
 func TestLargeBatchFailsAsOne(t *testing.T) {
 	text, records := largeBatch()
 	first := string(rec(0)) + "\n"

@@ -19,13 +19,12 @@ import (
 // The tests of this file are about the bounds that recovery relies on, and
 // about callers that wait or come late.
 
-// TestLargeCallIsCut: a call of any size is written in batches, because
-// recovery relies on their bound.
+// A large call is split into batches of limited size, because recovery relies on that limit.
 func TestLargeCallIsCut(t *testing.T) {
 	for _, sync := range []SyncMode{SyncAlways, SyncOS} {
 		fsys := vfstest.NewFault(vfstest.NewMem(), nil)
 		w, _ := mustOpen(t, fsys, Options{Sync: sync})
-		w.batchLimit = 20 // of lines of 8 bytes
+		w.batchLimit = 20 // Each line has 8 bytes.
 		_, err := w.AppendBatch(recs(0, 9))
 		require.NoError(t, err)
 		for _, op := range fsys.Ops() {
@@ -35,8 +34,7 @@ func TestLargeCallIsCut(t *testing.T) {
 	}
 }
 
-// TestLargeCallStops: of a call of several batches nothing is stored behind
-// one that failed, although it could be.
+// If one batch of a large call fails, the later ones are not stored, so the stored records are a prefix of the call.
 func TestLargeCallStops(t *testing.T) {
 	for _, sync := range []SyncMode{SyncAlways, SyncOS} {
 		w, s, mem := openFaulty(t, Options{Sync: sync})
@@ -61,8 +59,7 @@ func TestLargeCallStops(t *testing.T) {
 	}
 }
 
-// TestPoisonedWritesNothing: behind a failed fsync not a byte reaches the
-// file, and of those records the outcome is known.
+// After a failed fsync, the writer writes nothing more, and every append fails with ErrPoisoned.
 func TestPoisonedWritesNothing(t *testing.T) {
 	each(t, func(t *testing.T, sync SyncMode) {
 		w, s, mem := openFaulty(t, Options{Sync: sync})
@@ -78,15 +75,14 @@ func TestPoisonedWritesNothing(t *testing.T) {
 		require.ErrorIs(t, err, ErrPoisoned)
 		require.ErrorIs(t, w.AppendAt(w.Next(), rec(5)), ErrPoisoned)
 		require.ErrorIs(t, w.Close(), ErrPoisoned)
-		if sync != SyncAlways { // whose first append found out by its own fsync
+		if sync != SyncAlways { // With SyncAlways, an append writes before its own fsync fails.
 			require.Equal(t, before, readFile(t, mem, pair.Records))
 		}
 		require.NotContains(t, readFile(t, mem, pair.Records), string(rec(3)))
 	})
 }
 
-// TestSyncByAmount: 64 MiB of records, or for a plain file 262,144 entries, are
-// synced without being asked for.
+// The writer syncs by itself after 64 MiB of records, or after 262,144 index entries of a plain file.
 func TestSyncByAmount(t *testing.T) {
 	for name, unsync := range map[string]func(w *Writer){
 		"bytes":                  func(w *Writer) { w.synced.position = w.end() - syncBytes },
@@ -110,8 +106,7 @@ func TestSyncByAmount(t *testing.T) {
 	}
 }
 
-// TestStall: where 256 MiB are unsynced, an append waits for the sync, so that
-// recovery never looks further back.
+// With 256 MiB unsynced, an append waits for the sync. That limits how much recovery has to check.
 func TestStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, s, _ := openFaulty(t, Options{Sync: SyncOS})
@@ -133,8 +128,7 @@ func TestStall(t *testing.T) {
 	})
 }
 
-// TestPoisonWakes: an append that waits for a sync to catch up learns that the
-// sync failed.
+// An append that waits for a background sync returns the error of that sync, and does not hang.
 func TestPoisonWakes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, s, _ := openFaulty(t, Options{Sync: SyncOS})
@@ -149,8 +143,7 @@ func TestPoisonWakes(t *testing.T) {
 	})
 }
 
-// TestIndexRetriedAgain: entries are tried again for as long as it takes,
-// without another append.
+// The writer keeps retrying a failed write of index entries until it succeeds, without another append.
 func TestIndexRetriedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, s, mem := openFaulty(t, Options{Sync: SyncOS})
@@ -166,8 +159,8 @@ func TestIndexRetriedAgain(t *testing.T) {
 	})
 }
 
-// TestUnpublishedIsNotPromised: partition.json names no position of which the
-// index holds no entry, because the next recovery begins at that entry.
+// The durable watermark in partition.json never passes the last index entry, because recovery starts at the watermark's
+// entry.
 func TestUnpublishedIsNotPromised(t *testing.T) {
 	w, s, mem := openFaulty(t, Options{Sync: SyncOS})
 	require.NoError(t, w.Sync())
@@ -190,8 +183,7 @@ func savedPosition(t *testing.T, fsys vfs.FS) int64 {
 	return meta.Synced.Position
 }
 
-// TestSyncedNeverBack: a sync that takes long does not put its older position
-// over that of one that came later.
+// A slow sync does not overwrite the durable watermark of a later sync with its own, older one.
 func TestSyncedNeverBack(t *testing.T) {
 	w, s, mem := openFaulty(t, Options{Sync: SyncOS})
 	reached, release := make(chan struct{}), make(chan struct{})
@@ -213,7 +205,7 @@ func TestSyncedNeverBack(t *testing.T) {
 	case err := <-late:
 		require.NoError(t, err)
 		late <- nil
-	case <-time.After(50 * time.Millisecond): // it waits for the first, as it should
+	case <-time.After(50 * time.Millisecond): // The later sync waits for the first, which is correct.
 	}
 	close(release)
 	require.NoError(t, <-slow)
@@ -222,8 +214,8 @@ func TestSyncedNeverBack(t *testing.T) {
 	require.NoError(t, w.Close())
 }
 
-// TestDurableNeverBack: under SyncAlways a group commit may pass a background
-// sync, which then must not say less.
+// Durable never decreases. With SyncAlways, a group commit can overtake a background sync, which then reports an older
+// offset.
 func TestDurableNeverBack(t *testing.T) {
 	w, _, _ := openFaulty(t, Options{})
 	w.durable.Store(10)
@@ -234,7 +226,7 @@ func TestDurableNeverBack(t *testing.T) {
 	require.NoError(t, w.Close())
 }
 
-// TestCloseWaits: a commit that is under way when Close is called finishes.
+// Close waits for a commit that is in progress, and that commit succeeds.
 func TestCloseWaits(t *testing.T) {
 	w, s, mem := openFaulty(t, Options{})
 	require.NoError(t, w.Sync())
@@ -262,7 +254,7 @@ func TestCloseWaits(t *testing.T) {
 	require.Equal(t, lines(0, 2), stored(t, mem))
 }
 
-// TestCompactCopies: the slice of the caller keeps what is in it.
+// Options.Compact does not change the caller's slices.
 func TestCompactCopies(t *testing.T) {
 	w, _ := mustOpen(t, vfstest.NewMem(), Options{Compact: true})
 	data := [][]byte{[]byte("[\n1]"), []byte("[\n2]")}
@@ -272,8 +264,7 @@ func TestCompactCopies(t *testing.T) {
 	require.NoError(t, w.Close())
 }
 
-// TestSyncAhead: a segment that comes near its limit is synced in the
-// background, once, so that the roll has little left to sync.
+// A segment that is nearly full is synced once in the background, so that the roll has little left to sync.
 func TestSyncAhead(t *testing.T) {
 	w, _ := mustOpen(t, vfstest.NewMem(), Options{Sync: SyncOS, SegmentBytes: 8 << 20})
 	record := append(append([]byte(`"`), bytes.Repeat([]byte("x"), 1<<20)...), '"')

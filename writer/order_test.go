@@ -21,8 +21,7 @@ import (
 // happen between them. Without such a line nothing goes wrong in a test that
 // looks at results alone: it takes a crash or another program at that moment.
 
-// changes returns the operations on records, index and partition.json that
-// change what a crash leaves, in short.
+// changes summarizes the operations that change or sync the records, the index or partition.json, such as "sync index".
 func changes(ops []vfstest.Op) (out []string) {
 	names := map[string]string{pair.Records: "records", pair.Index: "index", filepath.Join(dir, filename.Partition): "meta"}
 	for _, op := range ops {
@@ -37,8 +36,7 @@ func changes(ops []vfstest.Op) (out []string) {
 	return out
 }
 
-// TestOrderOfCommit: under SyncAlways entries are written, and so seen by
-// readers, when their records are on the disk.
+// With SyncAlways, index entries are written only after their records are synced, so readers see only durable records.
 func TestOrderOfCommit(t *testing.T) {
 	fsys := vfstest.NewFault(vfstest.NewMem(), nil)
 	w, _ := mustOpen(t, fsys, Options{})
@@ -49,13 +47,12 @@ func TestOrderOfCommit(t *testing.T) {
 	require.NoError(t, w.Close())
 }
 
-// TestOrderOfSync: nothing is promised before it holds. Entries are written
-// before partition.json names their position, and on the disk after their
-// records.
+// Sync and Close sync the records, then the index, and only then save the durable watermark in partition.json. The
+// watermark therefore never covers data that a power loss could remove.
 func TestOrderOfSync(t *testing.T) {
 	each(t, func(t *testing.T, sync SyncMode) {
 		for name, do := range map[string]func(*Writer) error{"Sync": (*Writer).Sync, "Close": (*Writer).Close} {
-			synctest.Test(t, func(t *testing.T) { // where the publisher's time does not come
+			synctest.Test(t, func(t *testing.T) { // The fake clock keeps the publisher's timer from firing.
 				fsys := vfstest.NewFault(vfstest.NewMem(), nil)
 				w, _ := mustOpen(t, fsys, Options{Sync: sync})
 				before := len(fsys.Ops())
@@ -75,7 +72,8 @@ func TestOrderOfSync(t *testing.T) {
 	})
 }
 
-// TestOrderOfVouching: a plain file's writer vouches for what is on the disk.
+// The writer of a plain file labels the index as matching its records only after both files are synced, and not if
+// either sync fails.
 func TestOrderOfVouching(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &switched{}
@@ -102,8 +100,7 @@ func TestOrderOfVouching(t *testing.T) {
 	})
 }
 
-// TestCutSpares: when a write fails, what another program appended meanwhile
-// is not cut off with it.
+// A failed write is not truncated if another program has appended meanwhile, because that would remove its lines too.
 func TestCutSpares(t *testing.T) {
 	for _, sync := range []SyncMode{SyncAlways, SyncOS} {
 		w, s, mem := openFaulty(t, Options{Sync: sync})
@@ -124,8 +121,7 @@ func TestCutSpares(t *testing.T) {
 	}
 }
 
-// TestForeignWriteEarly: what another program wrote is seen before it costs an
-// fsync, which would make it durable.
+// The writer detects another program's write before its own fsync, which would make that write durable.
 func TestForeignWriteEarly(t *testing.T) {
 	mem := vfstest.NewMem()
 	fsys := vfstest.NewFault(mem, nil)
@@ -138,8 +134,8 @@ func TestForeignWriteEarly(t *testing.T) {
 	require.ErrorIs(t, w.Close(), ErrPoisoned)
 }
 
-// TestForeignWriteDuringFsync: a file that was replaced or grown while its
-// bytes went to the disk is not acknowledged, and not published.
+// If another program extends or replaces the records file during an fsync, the batch is neither acknowledged nor
+// published.
 func TestForeignWriteDuringFsync(t *testing.T) {
 	for want, do := range map[error]func(mem *vfstest.Mem){
 		segment.ErrForeignWrite: func(mem *vfstest.Mem) { grow(t, mem, pair.Records) },
@@ -165,8 +161,8 @@ func TestForeignWriteDuringFsync(t *testing.T) {
 	}
 }
 
-// TestCutSyncFails: it is not known whether the cut of a failed write is on
-// the disk, so its bytes may come back.
+// If the truncation of a failed write cannot be synced, the outcome is unknown, because those bytes could return after
+// a power loss.
 func TestCutSyncFails(t *testing.T) {
 	w, s, _ := openFaulty(t, Options{})
 	s.set(func(op vfstest.Op) error {
@@ -185,7 +181,7 @@ func TestCutSyncFails(t *testing.T) {
 	require.ErrorIs(t, w.Close(), ErrPoisoned)
 }
 
-// TestIndexCutFails: behind part of an entry none may be written.
+// If a partial index entry cannot be truncated, the writer is poisoned, because all later entries would be misaligned.
 func TestIndexCutFails(t *testing.T) {
 	each(t, func(t *testing.T, sync SyncMode) {
 		w, s, _ := openFaulty(t, Options{Sync: sync})
@@ -206,7 +202,7 @@ func TestIndexCutFails(t *testing.T) {
 	})
 }
 
-// TestCloseErrors: an error of closing a file that was written to is told.
+// Close returns an error from closing the records file or the index.
 func TestCloseErrors(t *testing.T) {
 	for _, path := range []string{pair.Records, pair.Index} {
 		w, s, _ := openFaulty(t, Options{})
@@ -215,15 +211,14 @@ func TestCloseErrors(t *testing.T) {
 	}
 }
 
-// TestGroupsAreBounded: no write of SyncAlways has more bytes than the bound
-// that partition.json names, because recovery takes what lies further from the
-// end for acknowledged.
+// With SyncAlways, no group commit exceeds the batch limit in partition.json. Recovery treats all data that is further
+// than that from the end as acknowledged.
 func TestGroupsAreBounded(t *testing.T) {
 	reached, release := make(chan struct{}), make(chan struct{})
 	s := &switched{}
 	fsys := vfstest.NewFault(vfstest.NewMem(), s.hook)
 	w, _ := mustOpen(t, fsys, Options{})
-	w.batchLimit = 32 // of lines of 8 bytes
+	w.batchLimit = 32 // Each line has 8 bytes.
 	first := true
 	s.set(func(op vfstest.Op) error {
 		if op.Kind == vfstest.OpSync && op.Path == pair.Records && first {
@@ -251,8 +246,7 @@ func TestGroupsAreBounded(t *testing.T) {
 	require.NoError(t, w.Close())
 }
 
-// TestGroupPart: each caller of a group learns what is stored of its own
-// records.
+// If a group commit is only partly stored, each caller gets the result for its own records.
 func TestGroupPart(t *testing.T) {
 	full := errors.New("full")
 	g := &group{result: result{first: 10, stored: 3, err: full, unknown: true}}
@@ -268,8 +262,7 @@ func TestGroupPart(t *testing.T) {
 	}
 }
 
-// TestTargetBeforeFsync: what is written while an fdatasync is under way may
-// or may not be covered by it, so that sync promises nothing of it.
+// Records that are written during an fsync do not count as durable, because that fsync may not cover them.
 func TestTargetBeforeFsync(t *testing.T) {
 	w, s, mem := openFaulty(t, Options{Sync: SyncOS})
 	appended := false

@@ -15,7 +15,7 @@ import (
 	"example.com/jlq/internal/base/vfs/vfstest"
 )
 
-// slowSync is a file system whose records take that long to sync.
+// slowSync returns a file system on which each sync of the records file takes the given time.
 func slowSync(took time.Duration) vfs.FS {
 	return vfstest.NewFault(vfstest.NewMem(), func(op vfstest.Op) error {
 		if op.Kind == vfstest.OpSync && op.Path == pair.Records {
@@ -25,8 +25,7 @@ func slowSync(took time.Duration) vfs.FS {
 	})
 }
 
-// TestStatsCountWhatIsStored: the sums agree in every mode, whatever the
-// batches were.
+// In every sync mode, the totals and histograms of Stats agree with what was stored.
 func TestStatsCountWhatIsStored(t *testing.T) {
 	each(t, func(t *testing.T, sync SyncMode) {
 		fsys := vfstest.NewMem()
@@ -56,7 +55,7 @@ func TestStatsCountWhatIsStored(t *testing.T) {
 	})
 }
 
-// TestStatsRefused: what is not stored is not counted.
+// Stats counts neither invalid records nor failed writes.
 func TestStatsRefused(t *testing.T) {
 	each(t, func(t *testing.T, sync SyncMode) {
 		if sync == SyncBuffered {
@@ -80,7 +79,7 @@ func TestStatsRefused(t *testing.T) {
 	})
 }
 
-// TestStatsOfGroups: 64 appends come in groups, each of which takes one sync.
+// Stats counts one batch and one fsync for each group commit of concurrent appends.
 func TestStatsOfGroups(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const took = time.Millisecond
@@ -103,8 +102,7 @@ func TestStatsOfGroups(t *testing.T) {
 	})
 }
 
-// TestStatsOfCoalescing: in the weaker modes the first entry of a burst is written
-// alone, and the others together.
+// With SyncOS, Stats shows two writes of the index for each burst: one for its first entry, and one for the rest.
 func TestStatsOfCoalescing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, _ := mustOpen(t, vfstest.NewMem(), Options{Sync: SyncOS})
@@ -123,7 +121,7 @@ func TestStatsOfCoalescing(t *testing.T) {
 	})
 }
 
-// TestStatsOfStalls: an append that waits for the disk is counted once.
+// An append that waits for the disk counts as one stall, however long it waits.
 func TestStatsOfStalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, _ := mustOpen(t, slowSync(10*time.Second), Options{Sync: SyncInterval, Interval: time.Second})
@@ -139,8 +137,7 @@ func TestStatsOfStalls(t *testing.T) {
 	})
 }
 
-// TestStatsOfManySegments: figures of the last segments are kept, and the sums
-// of all.
+// To bound its memory, Stats lists only the latest segments. Its totals still cover all of them.
 func TestStatsOfManySegments(t *testing.T) {
 	var c counts
 	for base := range uint64(10_000) {
@@ -156,7 +153,7 @@ func TestStatsOfManySegments(t *testing.T) {
 	require.LessOrEqual(t, cap(c.sealed), 2*maxSealed)
 }
 
-// TestStatsNames: the names in JSON are an interface.
+// The JSON keys of Stats must not change, because scripts depend on them.
 func TestStatsNames(t *testing.T) {
 	text, err := json.Marshal(Stats{Segments: []SegmentStats{{}}})
 	require.NoError(t, err)
@@ -166,8 +163,7 @@ func TestStatsNames(t *testing.T) {
 		`,"segments":[{"base":0,"records":0,"bytes":0,"batches":0}],"rolls":0,"rolls_put_off":0}`, string(text))
 }
 
-// BenchmarkStatsShare measures what counting adds to one append of 255 bytes,
-// beside the append itself in the same run, and reports it in percent.
+// BenchmarkStatsShare reports the cost of the statistics as a percentage of one append of 255 bytes.
 func BenchmarkStatsShare(b *testing.B) {
 	record := fmt.Appendf(nil, `{"pad":"%s"}`, strings.Repeat("x", 245))
 	for _, sync := range []SyncMode{SyncOS, SyncBuffered} {
@@ -194,7 +190,8 @@ func BenchmarkStatsShare(b *testing.B) {
 	}
 }
 
-// BenchmarkStatsShareOfGroups is the same for 64 goroutines that share syncs.
+// BenchmarkStatsShareOfGroups reports the cost of the statistics as a percentage of an append, when many goroutines
+// share syncs.
 func BenchmarkStatsShareOfGroups(b *testing.B) {
 	record := fmt.Appendf(nil, `{"pad":"%s"}`, strings.Repeat("x", 245))
 	b.Chdir(b.TempDir())

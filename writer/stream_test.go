@@ -19,7 +19,7 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 )
 
-// readers are ways in which the same bytes come.
+// readers deliver the same bytes in different patterns of reads.
 var readers = map[string]func(io.Reader) io.Reader{
 	"at once":           func(r io.Reader) io.Reader { return r },
 	"byte by byte":      iotest.OneByteReader,
@@ -28,7 +28,7 @@ var readers = map[string]func(io.Reader) io.Reader{
 	"with empty reads":  func(r io.Reader) io.Reader { return &hesitant{r: r} },
 }
 
-// hesitant gives nothing at every other read.
+// hesitant is a Reader that returns no bytes from every other read.
 type hesitant struct {
 	r    io.Reader
 	next bool
@@ -72,7 +72,7 @@ func TestReadFrom(t *testing.T) {
 	}
 }
 
-// wide are records of 1 KiB: a stream of 1,100 is longer than its buffer.
+// wide returns records of about 1 KiB. A stream of 1,100 of them exceeds the buffer of ReadFrom.
 func wide(from, to int) []string {
 	var out []string
 	for n := from; n < to; n++ {
@@ -114,7 +114,7 @@ func TestReadFromPassesOverBlankLines(t *testing.T) {
 	}
 }
 
-// TestReadFromRefuses: every line before the bad one is stored, none behind it.
+// ReadFrom stores every line before an invalid one and none after it, and its error identifies that line.
 func TestReadFromRefuses(t *testing.T) {
 	for name, c := range map[string]struct {
 		line string
@@ -130,7 +130,7 @@ func TestReadFromRefuses(t *testing.T) {
 	} {
 		for _, before := range []int{0, 1, c.far} {
 			if name == "a mark" && before == 0 {
-				continue // there it is one
+				continue // At the start of a stream, a byte order mark is valid.
 			}
 			for way, reader := range map[string]func(io.Reader) io.Reader{"at once": readers["at once"], "half": iotest.HalfReader} {
 				t.Run(name+", "+way, func(t *testing.T) {
@@ -163,7 +163,7 @@ func TestReadFromRefuses(t *testing.T) {
 	}
 }
 
-// TestReadFromBrokenInput: what came behind the last newline is not stored.
+// If the input fails, ReadFrom stores the complete lines, but not the partial one after them.
 func TestReadFromBrokenInput(t *testing.T) {
 	fsys := vfstest.NewMem()
 	w, _ := mustOpen(t, fsys, Options{Sync: SyncOS})
@@ -185,12 +185,12 @@ func TestReadFromBrokenInput(t *testing.T) {
 
 func errClosed(w *Writer) error { return w.Err() }
 
-// silent gives nothing and does not end.
+// silent is a Reader that never returns bytes or an error.
 type silent struct{}
 
 func (silent) Read([]byte) (int, error) { return 0, nil }
 
-// TestReadFromPause: what came before a pause is stored during the pause.
+// ReadFrom stores the lines that have arrived without waiting for more input.
 func TestReadFromPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fsys := vfstest.NewMem()
@@ -214,8 +214,7 @@ func TestReadFromPause(t *testing.T) {
 	})
 }
 
-// TestReadFromFullDisk: the error says how many lines are stored, and the rest
-// of the stream is not read to its end.
+// On a full disk, ReadFrom stops reading, and its error has the number of stored lines, so the caller can resume.
 func TestReadFromFullDisk(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	mem, s := vfstest.NewMem(), &switched{}
@@ -241,15 +240,14 @@ func TestReadFromFullDisk(t *testing.T) {
 	require.EqualValues(t, w.Next(), batch.Stored)
 	s.set(nil)
 
-	// It goes on where that ended.
+	// Resume after the lines that were stored.
 	_, err = w.ReadFrom(strings.NewReader(strings.Join(all[batch.Stored:], "\n")))
 	require.NoError(t, err)
 	require.NoError(t, w.Close())
 	require.Equal(t, all, stored(t, mem))
 }
 
-// TestReadFromPanic: a stream that panics leaves no goroutine behind, and the
-// writer whole.
+// If the input panics, ReadFrom leaves no goroutine running, and the writer stays usable.
 func TestReadFromPanic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fsys := vfstest.NewMem()
@@ -265,7 +263,7 @@ type panics struct{}
 
 func (panics) Read([]byte) (int, error) { panic("boom") }
 
-// TestReadFromMemory: a stream of any length takes the memory of two buffers.
+// ReadFrom reuses its buffers, so it does not allocate for each line.
 func TestReadFromMemory(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	fsys := vfstest.NewMem()
@@ -279,7 +277,7 @@ func TestReadFromMemory(t *testing.T) {
 	require.NoError(t, w.Close())
 }
 
-// TestCheckShared: with help, the same record is found as without.
+// Validating a batch on several goroutines reports the same first invalid record as validating it on one.
 func TestCheckShared(t *testing.T) {
 	fsys := vfstest.NewMem()
 	w, _ := mustOpen(t, fsys, Options{Sync: SyncOS})
@@ -298,7 +296,7 @@ func TestCheckShared(t *testing.T) {
 	require.NoError(t, w.Close())
 }
 
-// TestCheckSharedRefuses: a large call is refused as a whole.
+// One invalid record makes a large call store nothing, although its records are validated in parallel.
 func TestCheckSharedRefuses(t *testing.T) {
 	fsys := vfstest.NewMem()
 	w, _ := mustOpen(t, fsys, Options{Sync: SyncOS})
@@ -340,8 +338,7 @@ func TestAppendAllocations(t *testing.T) {
 	})
 }
 
-// TestReadFromStopsAtFailure: what was read behind a batch that could not be
-// stored is not stored either, although it could be.
+// After a batch has failed, ReadFrom does not store the lines that it has read ahead, because that would leave a gap.
 func TestReadFromStopsAtFailure(t *testing.T) {
 	mem, s := vfstest.NewMem(), &switched{}
 	w, _ := mustOpen(t, vfstest.NewFault(mem, s.hook), Options{Sync: SyncOS})
@@ -366,7 +363,7 @@ func TestReadFromStopsAtFailure(t *testing.T) {
 		func() string { return "0\n" },
 		func() string { <-first; return "1\n" },
 		func() string { <-second; return "2\n" },
-		func() string { close(read); return "" }, // 2 was handed over
+		func() string { close(read); return "" }, // By now, ReadFrom has received line 2.
 	})
 	require.ErrorIs(t, err, syscall.ENOSPC)
 	batch, ok := errors.AsType[*BatchError](err)
@@ -377,7 +374,7 @@ func TestReadFromStopsAtFailure(t *testing.T) {
 	require.Equal(t, []string{"0"}, stored(t, mem))
 }
 
-// readSteps is a stream: what each of them returns, one a read.
+// readSteps is a Reader that calls the next function for each read, and delivers its result.
 type readSteps []func() string
 
 func (r *readSteps) Read(p []byte) (int, error) {

@@ -64,7 +64,7 @@ func TestAppendRefuses(t *testing.T) {
 	require.True(t, ok, "%v", err)
 	require.Equal(t, 6, syntax.Position)
 
-	// One bad record and nothing of its batch is stored.
+	// If one record is invalid, no record of its batch is stored.
 	_, err = w.AppendBatch([][]byte{rec(0), []byte("nonsense"), rec(2)})
 	refused, ok := errors.AsType[*RecordError](err)
 	require.True(t, ok, "%v", err)
@@ -100,8 +100,7 @@ func TestAppendAt(t *testing.T) {
 	})
 }
 
-// TestLargeCall: a call of more than one batch keeps its records together,
-// whoever else appends.
+// The records of a call get consecutive offsets even if they need several batches and other goroutines append.
 func TestLargeCall(t *testing.T) {
 	testplan.Concurrent(t)
 	each(t, func(t *testing.T, sync SyncMode) {
@@ -150,7 +149,7 @@ func (s *sync2) stop() {
 	s.wg.Wait()
 }
 
-// TestConcurrent: every goroutine gets the offset under which its record lies.
+// Each concurrent append returns the offset at which its own record is stored.
 func TestConcurrent(t *testing.T) {
 	each(t, func(t *testing.T, sync SyncMode) {
 		fsys := vfstest.NewMem()
@@ -185,7 +184,7 @@ func inParallel(n int, f func(int)) {
 	wg.Wait()
 }
 
-// TestGroupCommit: while one group is on its way, the others share the next.
+// Appends that arrive during a commit share the next one, so 64 of them need at most three fsyncs.
 func TestGroupCommit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fsys := vfstest.NewFault(vfstest.NewMem(), func(op vfstest.Op) error {
@@ -206,8 +205,8 @@ func TestGroupCommit(t *testing.T) {
 	})
 }
 
-// TestPublishDelay: other processes see a record at once after an idle moment, unless it is
-// buffered. In the weaker modes, they see the rest of a burst within 2 ms (SyncBuffered: 10 ms).
+// After an idle period, other processes see a record at once, except with SyncBuffered. Without SyncAlways, they see
+// the rest of a burst within 2 ms, or within 10 ms with SyncBuffered.
 func TestPublishDelay(t *testing.T) {
 	for sync, delay := range map[SyncMode]time.Duration{
 		SyncAlways: 0, SyncInterval: 2 * time.Millisecond, SyncOS: 2 * time.Millisecond, SyncBuffered: 10 * time.Millisecond,
@@ -235,7 +234,7 @@ func TestPublishDelay(t *testing.T) {
 	}
 }
 
-// TestPublishAfterBurst: a trickle that follows a burst does not stay batched.
+// Once a burst has slowed to single appends, each record is published at once again.
 func TestPublishAfterBurst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, live := mustOpen(t, vfstest.NewMem(), Options{Sync: SyncOS})
@@ -254,8 +253,7 @@ func TestPublishAfterBurst(t *testing.T) {
 	})
 }
 
-// TestInterval: under SyncInterval a record survives a power loss after the
-// interval.
+// With SyncInterval, a record survives a power loss once the interval has passed.
 func TestInterval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fsys := vfstest.NewMem()
@@ -271,7 +269,7 @@ func TestInterval(t *testing.T) {
 	})
 }
 
-// TestIntervalStall: appends wait when syncing falls two intervals behind.
+// With SyncInterval, appends wait if syncing falls two intervals behind.
 func TestIntervalStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		slow := false
@@ -310,8 +308,7 @@ func TestClosed(t *testing.T) {
 	})
 }
 
-// TestForeignWrite: what another program does to the files is noticed before
-// anything behind it is acknowledged (SyncAlways) or published.
+// If another program extends, replaces or removes the files, the next append fails and the writer is poisoned.
 func TestForeignWrite(t *testing.T) {
 	for name, c := range map[string]struct {
 		do   func(t *testing.T, fsys vfs.FS)
@@ -351,8 +348,7 @@ func grow(t *testing.T, fsys vfs.FS, name string) {
 	require.NoError(t, f.Close())
 }
 
-// TestCloseGetsItsTurn: a goroutine that appends conditionally without a pause
-// does not keep Close out.
+// A goroutine that makes conditional appends without a pause does not starve Close.
 func TestCloseGetsItsTurn(t *testing.T) {
 	w, _ := mustOpen(t, vfstest.NewMem(), Options{})
 	stopped := make(chan struct{})
