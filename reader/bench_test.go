@@ -19,8 +19,7 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// benchLog writes n records of 255 bytes, in a partition and without an index
-// beside it.
+// benchLog writes n records of 255 bytes to a partition, and to a plain file without an index.
 func benchLog(b *testing.B, n int) (dir, bare string) {
 	b.Helper()
 	dir = b.TempDir()
@@ -49,7 +48,7 @@ func openBench(b *testing.B, path string, opts *Options) *Log {
 	return log
 }
 
-// perRecord reports the time of one of n records.
+// perRecord reports the time per record, for a benchmark that reads n records in each iteration.
 func perRecord(b *testing.B, n int) {
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/float64(n), "ns/rec")
 }
@@ -94,7 +93,7 @@ func scanNaive(b *testing.B, path string) (n int) {
 	return n
 }
 
-// scanFloor reads the blocks that a reader reads, and does nothing with them.
+// scanFloor reads a file in the blocks that a reader uses, and ignores their content. It is the lower bound for a scan.
 func scanFloor(b *testing.B, path string) int {
 	f, err := os.Open(path)
 	require.NoError(b, err)
@@ -175,7 +174,7 @@ func BenchmarkGet(b *testing.B) {
 			{"unmapped", getInto(b, openBench(b, dir, &Options{FS: unmapped{vfs.OS}}))},
 		} {
 			b.Run(fmt.Sprintf("%d/%s", n, c.name), func(b *testing.B) {
-				for _, offset := range order { // warm
+				for _, offset := range order { // Warm the caches.
 					c.run(offset)
 				}
 				b.ReportAllocs()
@@ -189,7 +188,7 @@ func BenchmarkGet(b *testing.B) {
 	}
 }
 
-// unmapped hides that a file system can map.
+// unmapped wraps a file system so that it cannot map files into memory.
 type unmapped struct{ vfs.FS }
 
 func getInto(b *testing.B, log *Log) func(uint64) {
@@ -202,8 +201,7 @@ func getInto(b *testing.B, log *Log) func(uint64) {
 	}
 }
 
-// rawLoads copies a record by two loads from the same kind of mapping, without
-// any check.
+// rawLoads returns a function that copies a record from mapped files without any check. It is the lower bound for Get.
 func rawLoads(b *testing.B, dir string) func(uint64) {
 	pair := segment.PairAt(dir, 0)
 	m, ok := vfs.OS.(vfs.Mapper)

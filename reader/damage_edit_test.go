@@ -12,13 +12,12 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// edited is what a hand made of the records file of a partition, whose index
-// stayed as it was.
+// edited describes a manual edit of a partition's records file, which leaves the index unchanged.
 type edited struct {
 	name  string
 	lines func(lines []string) []byte
 	bad   []uint64 // the records that are errors, in order
-	other []uint64 // those that are read, but are other lines than they were
+	other []uint64 // the records that are read without an error, but with other content
 }
 
 func edits() []edited {
@@ -70,9 +69,8 @@ func edits() []edited {
 	}
 }
 
-// TestEditedByHand reads partitions whose records were edited. Every line that
-// the index still fits is read at its offset; the rest is one error. An edit that
-// keeps every length is not noticed, as the documents say.
+// After a manual edit, every line that still matches the index is read at its offset, and the others are one error.
+// Without checksums, an edit that keeps every line's length goes unnoticed.
 func TestEditedByHand(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	lines := numbered(0, 40)
@@ -87,8 +85,7 @@ func TestEditedByHand(t *testing.T) {
 	}
 }
 
-// TestEditedWhileOpen edits the files under a log and a reader that are open and
-// have mapped them: in place and by an editor's save, which renames.
+// An open log that has mapped its files detects an edit, whether it was made in place or saved by a rename.
 func TestEditedWhileOpen(t *testing.T) {
 	testplan.Concurrent(t)
 	lines := numbered(0, 40)
@@ -105,12 +102,12 @@ func TestEditedWhileOpen(t *testing.T) {
 				_, err := r.Next()
 				require.NoError(t, err)
 				save(d, t, recordsName, c.lines(lines))
-				// A file that was replaced is read on by whoever has it; who
-				// asks for the end of the log gets the new one.
+				// The log keeps reading a replaced file that it has open,
+				// until a call of Bounds makes it open the new one.
 				_, _, err = log.Bounds(t.Context())
 				require.NoError(t, err)
 				requireEdited(t, log, lines, c)
-				// What the reader holds is what was there when it was read.
+				// The Reader loaded its block before the edit, so it returns the old records.
 				for i := uint64(1); i < 40; i++ {
 					rec, err := r.Next()
 					require.NoError(t, err)
@@ -160,8 +157,7 @@ func requireEdited(t *testing.T, log *Log, lines []string, c edited) {
 	}
 }
 
-// TestEditedPlain reads plain files that were edited, with the index of what they
-// were: the lines are the records, whatever the index says.
+// After a plain file is edited, its current lines are its records, even if an outdated index lies beside it.
 func TestEditedPlain(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	lines := numbered(0, 40)
@@ -193,9 +189,8 @@ func TestEditedPlain(t *testing.T) {
 	}
 }
 
-// TestCutUnderReader cuts and empties both files of a partition under readers
-// that are in the middle of it, from mappings too: errors, which name all that
-// is gone, and never a crash.
+// If the records file or the index is truncated during a read, the lost records are errors. The process does not crash,
+// although the files are mapped.
 func TestCutUnderReader(t *testing.T) {
 	lines := numbered(0, 20_000)
 	for _, file := range []string{recordsName, indexName} {
@@ -232,9 +227,8 @@ func TestCutUnderReader(t *testing.T) {
 	}
 }
 
-// TestRolledBackBatch: what was read of a batch that is in flight cannot have
-// been anything, because it is not published: a reader sees the batch of equal
-// length that took its place.
+// A reader never sees an unpublished batch. If that batch is undone and replaced by one of the same length, the reader
+// returns the replacement and no stale bytes.
 func TestRolledBackBatch(t *testing.T) {
 	first := []string{`{"n":0}`, `{"n":1}`}
 	lost, kept := []string{`{"a":2}`, `{"a":3}`}, []string{`{"b":2}`, `{"b":3}`}
@@ -247,7 +241,7 @@ func TestRolledBackBatch(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, want, string(rec.Data))
 	}
-	d.append(t, recordsName, text(lost...)) // written, its fsync fails
+	d.append(t, recordsName, text(lost...)) // This batch is written, but its fsync fails.
 	_, err := r.Next()
 	require.Equal(t, io.EOF, err)
 	require.Len(t, collect(t, log.Records(0)), 2)

@@ -17,12 +17,12 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// hole is a partition with records of which a run of bytes is damaged.
+// hole is a partition in which one run of records is damaged.
 type hole struct {
 	records  []string
-	from, to uint64 // the records that are not what they were
+	from, to uint64 // the range of damaged records
 	log      *Log
-	told     []Damage // what Options.Skip was told
+	told     []Damage // the calls of Options.Skip
 }
 
 // openHole writes the records, lets do damage them and opens the log.
@@ -42,8 +42,7 @@ func openHole(t *testing.T, h *hole, do func(recs, idx []byte)) {
 // at is where record n begins.
 func (h *hole) at(n uint64) int { return len(text(h.records[:n]...)) }
 
-// sound reads on behind what is bad, in every direction, and wants everything
-// else; told once each time.
+// sound checks that every way to read the log returns all undamaged records, and reports the damage once, as want.
 func (h *hole) sound(t *testing.T, want error) {
 	t.Helper()
 	var good []kept
@@ -79,7 +78,7 @@ func (h *hole) sound(t *testing.T, want error) {
 	}
 }
 
-// requireKept shows the first difference only.
+// requireKept compares two lists of records, and reports only the first difference.
 func requireKept(t *testing.T, want, got []kept) {
 	t.Helper()
 	for i := range min(len(want), len(got)) {
@@ -92,8 +91,8 @@ func requireKept(t *testing.T, want, got []kept) {
 	}
 }
 
-// TestHoleInTheMiddle reads past what a power loss left in the middle of the
-// records: one error with all its bounds, in every direction.
+// A run of damaged records, such as a power loss leaves, is one error with exact bounds. Reads in both directions
+// continue after it.
 func TestHoleInTheMiddle(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	testplan.SkipRace(t)
@@ -127,7 +126,7 @@ func TestHoleInTheMiddle(t *testing.T) {
 			noise.Read(recs[h.at(5000):h.at(15_000)])
 			bad := recs[h.at(5000):h.at(15_000)]
 			copy(bad, bytes.ReplaceAll(bad, []byte{0}, []byte{1}))
-			bad[len(bad)-1] = '\n' // or the record behind it would be bad too
+			bad[len(bad)-1] = '\n' // Otherwise the next record would be damaged too.
 		}},
 		{"noise in the index", 4999, 15_000, segment.ErrIndexMismatch, func(_ *hole, _, idx []byte) {
 			noise.Read(idx[8*5000 : 8*15_000])
@@ -149,8 +148,8 @@ func TestHoleInTheMiddle(t *testing.T) {
 	}
 }
 
-// TestStaleEntries: entries that were those of other records prove themselves
-// one by one, but not behind what was read.
+// Index entries that were copied from earlier records each describe a whole line. A scan still treats them as damage,
+// because they point before the records that it has read.
 func TestStaleEntries(t *testing.T) {
 	h := &hole{records: numbered(0, 3000), from: 999, to: 2000}
 	openHole(t, h, func(_, idx []byte) { copy(idx[8*1000:8*2000], idx[:8*1000]) })
@@ -164,8 +163,8 @@ func TestStaleEntries(t *testing.T) {
 	}
 }
 
-// TestNULStays: NUL within one line is looked for on request only, and never
-// in a plain file, where every line is a record.
+// A line that contains NUL bytes is returned unless RejectNUL is set. In a plain file it is always returned, because
+// every line there is a record.
 func TestNULStays(t *testing.T) {
 	d := osDisk(t)
 	records := []string{`{"n":0}`, "{\x00\x00\x00\x00\x00}", `{"n":2}`}
@@ -179,8 +178,8 @@ func TestNULStays(t *testing.T) {
 	}
 }
 
-// TestHugeHole passes 100 MB of NUL under 800,000 clean index entries, which a
-// power loss in a weak mode leaves: one error, at once, in little memory.
+// A power loss can leave 100 MB of NUL bytes under 800,000 valid index entries. That is a single error, which a reader
+// finds in one pass and with little memory.
 func TestHugeHole(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	const n, size = 800_000, 125
@@ -215,7 +214,7 @@ func TestHugeHole(t *testing.T) {
 	require.Less(t, cap(r.buf), 4<<20)
 }
 
-// TestManyHoles reads the records between holes.
+// If every third record is damaged, each is reported separately, and all records between them are read.
 func TestManyHoles(t *testing.T) {
 	records := numbered(0, 300)
 	recs := text(records...)
@@ -243,7 +242,7 @@ func TestManyHoles(t *testing.T) {
 	require.Len(t, collect(t, log.Backward(UnknownOffset)), 200)
 }
 
-// TestSkipRefused ends a range with the error of Options.Skip.
+// An error from Options.Skip ends the read.
 func TestSkipRefused(t *testing.T) {
 	simulated(t, func(t *testing.T, d disk) {
 		recs := text(numbered(0, 10)...)
@@ -266,7 +265,7 @@ func TestSkipRefused(t *testing.T) {
 	})
 }
 
-// TestSkipTooLarge goes on behind records that are larger than they may be.
+// Options.Skip receives a record that exceeds MaxRecordBytes, and the read continues after it.
 func TestSkipTooLarge(t *testing.T) {
 	d := osDisk(t)
 	records := []string{"a", strings.Repeat("b", 1000), "c"}
@@ -286,8 +285,8 @@ func TestSkipTooLarge(t *testing.T) {
 	}
 }
 
-// TestSkipLostIndex goes on in the next segment where an index lost its end or
-// goes on too far.
+// If the index of a sealed segment is too short or too long, a read with Options.Skip reports that once, and continues
+// in the next segment.
 func TestSkipLostIndex(t *testing.T) {
 	for _, c := range []struct {
 		name  string
@@ -314,9 +313,8 @@ func TestSkipLostIndex(t *testing.T) {
 	}
 }
 
-// TestSkipLarge: what is larger than may be read is passed over in any direction, and
-// has its place among the pieces, whether there is an index or not. Damage is none of
-// that.
+// With Options.SkipLarge, reads in both directions skip records that exceed MaxRecordBytes, with or without an index.
+// Pieces yields such a record in its place instead of calling SkipLarge.
 func TestSkipLarge(t *testing.T) {
 	records := []string{`{"n":0}`, `"` + strings.Repeat("x", 99) + `"`, `{"n":2}`, `"` + strings.Repeat("y", 99) + `"`, `{"n":4}`}
 	for _, indexed := range []bool{true, false} {
@@ -353,7 +351,7 @@ func TestSkipLarge(t *testing.T) {
 	}
 }
 
-// TestSkipLargeOnly: damage ends the range all the same.
+// Options.SkipLarge does not skip damaged records.
 func TestSkipLargeOnly(t *testing.T) {
 	d := osDisk(t)
 	d.write(t, recordsName, text("0", "1", "2"))
@@ -368,8 +366,8 @@ func TestSkipLargeOnly(t *testing.T) {
 	t.Fatal("it was passed over")
 }
 
-// placesOf are the offsets that Pieces come to, those of large records with a mark. It
-// leaves the range once at a record and once at a large one, too.
+// placesOf lists the offsets that Pieces yields, with "!" before those of oversized records. It also checks that a loop
+// over Blocks can stop at either kind of record.
 func placesOf(t *testing.T, log *Log) string {
 	t.Helper()
 	var places []string
@@ -399,8 +397,7 @@ func placesOf(t *testing.T, log *Log) string {
 	return strings.Join(places, " ")
 }
 
-// skipping reads a log in one direction and leaves out what Options.Skip is
-// told of.
+// skipping reads a whole log in one direction. It returns the records, and the damage that Options.Skip received.
 func skipping(t *testing.T, d disk, name string, opts Options, back bool) (got []kept, skipped []Damage) {
 	t.Helper()
 	opts.Skip = func(d Damage) error {
@@ -414,8 +411,7 @@ func skipping(t *testing.T, d disk, name string, opts Options, back bool) (got [
 	return collect(t, log.Records(0)), skipped
 }
 
-// TestBackwardTooLarge leaves out records that are larger than they may be: the
-// others come with their offsets, each once, and the ones left out are named.
+// A backward read reports each record that exceeds MaxRecordBytes, and returns every other one once, with its offset.
 func TestBackwardTooLarge(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	for _, c := range []struct {
@@ -462,8 +458,7 @@ func TestBackwardTooLarge(t *testing.T) {
 	}
 }
 
-// TestSkipLineEnd: where a line is too long to be held, its end is not
-// known.
+// A line that is too long to hold in memory is reported before its end is found, so Damage.End is zero.
 func TestSkipLineEnd(t *testing.T) {
 	d := osDisk(t)
 	d.write(t, "app.jsonl", text("a", strings.Repeat("x", 5*blockBytes), "b"))
@@ -474,7 +469,7 @@ func TestSkipLineEnd(t *testing.T) {
 	require.Equal(t, Damage{Offset: 1, Records: 1, Position: 2}, skipped[0])
 }
 
-// TestBackwardTooLargeUnknown: the same where the offsets are not known.
+// A backward read skips an oversized record even in a plain file that is too large to count its offsets.
 func TestBackwardTooLargeUnknown(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	d := osDisk(t)
@@ -487,8 +482,7 @@ func TestBackwardTooLargeUnknown(t *testing.T) {
 	require.Equal(t, Damage{Offset: UnknownOffset, Records: 1, Position: 2, End: maxCounted + 3}, skipped[0])
 }
 
-// TestSkipShortIndex leaves out, in either direction, the records that the
-// index of a sealed segment should describe and does not.
+// Records that are missing from the index of a sealed segment are skipped and reported, in both directions.
 func TestSkipShortIndex(t *testing.T) {
 	for _, back := range []bool{false, true} {
 		d := osDisk(t)

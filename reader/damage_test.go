@@ -20,7 +20,7 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// damage is a partition of 100 records, a part of which is not what it was.
+// damage describes one way to damage a partition of 100 records.
 type damage struct {
 	name string
 	do   func(recs, idx []byte) ([]byte, []byte)
@@ -59,8 +59,8 @@ func damages() []damage {
 	}
 }
 
-// TestDamage reads damaged partitions in every direction: what is whole is
-// read, what is not is an error with its offset, and never other bytes.
+// Every way to read a damaged partition returns the intact records. A damaged record is an error with its offset, and
+// never yields wrong bytes.
 func TestDamage(t *testing.T) {
 	records := numbered(0, 100)
 	for _, c := range damages() {
@@ -80,7 +80,7 @@ func TestDamage(t *testing.T) {
 	}
 }
 
-// checkSkipping reads on behind the error, which is one for all that is bad.
+// checkSkipping checks that one error covers all damaged records, and that Reader.Skip continues after them.
 func checkSkipping(t *testing.T, log *Log, records []string, bad []uint64) {
 	t.Helper()
 	r := log.Reader(0)
@@ -101,13 +101,13 @@ func checkSkipping(t *testing.T, log *Log, records []string, bad []uint64) {
 	}
 	_, err := r.Next()
 	require.Equal(t, io.EOF, err)
-	require.NoError(t, r.Skip()) // does nothing
+	require.NoError(t, r.Skip()) // Without an error, Skip does nothing.
 	_, err = r.Next()
 	require.Equal(t, io.EOF, err)
 }
 
-// requireBounds wants an error about all that is bad: its offsets, and where
-// their lines were before the damage, as far as the file still reaches.
+// requireBounds checks that err has the offsets of all damaged records, and the byte positions that they had before the
+// damage.
 func requireBounds(t *testing.T, err error, records []string, bad []uint64) {
 	t.Helper()
 	e := requireCorrupt(t, err, segment.ErrIndexMismatch, bad[0])
@@ -133,7 +133,7 @@ func checkGets(t *testing.T, log *Log, records []string, bad []uint64) {
 	}
 }
 
-// checkStops reads up to the first error, from both ends.
+// checkStops checks that reads from both ends return the intact records and then fail at the damage.
 func checkStops(t *testing.T, log *Log, records []string, bad []uint64) {
 	t.Helper()
 	next := uint64(0)
@@ -167,8 +167,7 @@ func checkStops(t *testing.T, log *Log, records []string, bad []uint64) {
 	require.Equal(t, bad[len(bad)-1], next)
 }
 
-// TestForeignIndex reads partitions beside which the index of another log
-// lies.
+// If a partition has the index of another log, every read fails, and none returns a wrong record.
 func TestForeignIndex(t *testing.T) {
 	records := text(numbered(0, 5000)...)
 	noise := make([]byte, 8*5001)
@@ -201,9 +200,8 @@ func TestForeignIndex(t *testing.T) {
 	}
 }
 
-// TestIndexTail reads partitions whose index goes on behind the last record:
-// zeros and entries that do not increase are not there for anybody, others are
-// damage for who reads up to them, and neither counts.
+// Index entries after the last record do not count as records. Zeros and entries that do not increase are ignored. Any
+// other such entry is an error for a read that reaches it.
 func TestIndexTail(t *testing.T) {
 	records := numbered(0, 100)
 	recs, cut := text(records...), len(text(records[:70]...))
@@ -221,7 +219,7 @@ func TestIndexTail(t *testing.T) {
 		recs  []byte
 		idx   []byte
 		count uint64
-		bad   uint64 // records that the index has beyond that
+		bad   uint64 // the number of further records that the index lists
 	}{
 		{"one zero", recs, more(0), 100, 0},
 		{"zeros", recs, append(more(), make([]byte, 8*50_000)...), 100, 0},
@@ -287,7 +285,7 @@ func checkTail(t *testing.T, d disk, records []string, bad uint64) {
 	require.Len(t, collect(t, log.Backward(UnknownOffset)), int(count))
 }
 
-// TestIndexTailGrows: what lies behind zeros is seen once they are gone.
+// An open log that has ignored zeros at the end of its index sees the entries that later replace them.
 func TestIndexTailGrows(t *testing.T) {
 	d := osDisk(t)
 	recs := text(numbered(0, 100)...)
@@ -304,8 +302,7 @@ func TestIndexTailGrows(t *testing.T) {
 	}
 }
 
-// TestPlainForeignIndex reads plain files by their lines where the index beside
-// them is not theirs.
+// A plain file is read line by line if the index beside it does not match.
 func TestPlainForeignIndex(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	records := numbered(0, 5000)
@@ -332,8 +329,8 @@ func TestPlainForeignIndex(t *testing.T) {
 	}
 }
 
-// TestPlainCut: a plain file that is cut or rewritten in place, as
-// copytruncate does, has the bounds and records of what it is now.
+// If a plain file is truncated, rewritten or replaced, as by copytruncate, an open log reports its new bounds and
+// records.
 func TestPlainCut(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	records := numbered(0, 1000)
@@ -381,8 +378,8 @@ func TestPlainCut(t *testing.T) {
 	}
 }
 
-// TestTooLarge reads records that are larger than they may be, by the index
-// and by lines.
+// A record that exceeds MaxRecordBytes is an error in a partition and in a plain file, and the other records stay
+// readable.
 func TestTooLarge(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	for _, c := range []struct {
@@ -439,8 +436,8 @@ func checkTooLarge(t *testing.T, log *Log, records []string) {
 	}
 }
 
-// TestLimitOfWriter takes the limit from partition.json, also from one that
-// came later.
+// The default limit of a record's size comes from partition.json, even if that file is written after the log was
+// opened.
 func TestLimitOfWriter(t *testing.T) {
 	d := osDisk(t)
 	d.pair(t, 0, text("{}", strings.Repeat("x", 17<<20)))
@@ -453,7 +450,7 @@ func TestLimitOfWriter(t *testing.T) {
 	require.Len(t, data, 17<<20)
 }
 
-// TestHole counts and skips a hole that copytruncate left, in little memory.
+// A large hole that copytruncate left counts as one oversized record, and skipping it takes little memory.
 func TestHole(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	d := osDisk(t)
@@ -477,8 +474,7 @@ func TestHole(t *testing.T) {
 	require.Less(t, cap(r.buf), 4<<20)
 }
 
-// TestSystemErrors passes on what the operating system says: an I/O error is
-// not corruption.
+// An I/O error is returned as such and not as corruption, and reads succeed again once it ends.
 func TestSystemErrors(t *testing.T) {
 	for _, name := range []string{recordsName, indexName} {
 		t.Run(name, func(t *testing.T) {
@@ -512,7 +508,8 @@ func requireSystem(t *testing.T, err error) {
 	require.False(t, corrupt, "%v", err)
 }
 
-// A check of a damaged record would make a saved position look like one of another history.
+// A saved position includes a hash of the record before it. A blank or damaged record has no hash, because a mismatch
+// would make the log seem to have been replaced.
 func TestDamagedRecordHasNoCheck(t *testing.T) {
 	require.NotEmpty(t, checkOfStored([]byte(`{"n":1}`)))
 	for _, record := range []string{"", "       ", "\x00\x00\x00\x00:1}"} {
@@ -520,9 +517,8 @@ func TestDamagedRecordHasNoCheck(t *testing.T) {
 	}
 }
 
-// FuzzLog opens arbitrary bytes as records and index, in a partition and as a
-// plain file. Nothing panics, no record has a newline in it or is not a whole
-// line of the file, and every error is of a kind that callers know.
+// FuzzLog opens arbitrary records and an arbitrary index, as a partition and as a plain file. Nothing may panic, every
+// record must be one whole line of the file, and every error must be of a documented kind.
 func FuzzLog(f *testing.F) {
 	for _, records := range [][]string{nil, {""}, {"a"}, numbered(0, 20), {"\xef\xbb\xbf{}", "", "\r"}} {
 		f.Add(text(records...), entries(text(records...)))

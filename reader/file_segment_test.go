@@ -15,8 +15,7 @@ import (
 	"example.com/jlq/internal/base/vfs/vfstest"
 )
 
-// TestFewSegmentsOpen reads at random over many segments: few stay open, and the
-// directory is not read again.
+// Random reads of many segments keep few files open, and do not list the directory again.
 func TestFewSegmentsOpen(t *testing.T) {
 	mem := vfstest.NewMem()
 	require.NoError(t, mem.Mkdir("/log", 0o700))
@@ -53,14 +52,14 @@ func TestFewSegmentsOpen(t *testing.T) {
 	require.NoError(t, log.Close())
 }
 
-// fewOpen lets all logs have so few segments open, for one test.
+// fewOpen limits the number of segments that all logs together keep open, until the test ends.
 func fewOpen(t *testing.T, segments int) {
 	was := openFiles.limit
 	openFiles.limit = int(openFiles.count.Load()) + segments
 	t.Cleanup(func() { openFiles.limit = was })
 }
 
-// manyLogs are logs of n records each, on a file system that counts.
+// manyLogs opens count logs of n records each, on a file system that records its operations.
 func manyLogs(t *testing.T, count, n int, inject func(vfstest.Op) error) ([]*Log, *vfstest.Fault) {
 	mem := vfstest.NewMem()
 	fsys := vfstest.NewFault(mem, inject)
@@ -79,7 +78,7 @@ func manyLogs(t *testing.T, count, n int, inject func(vfstest.Op) error) ([]*Log
 	return logs, fsys
 }
 
-// mostHandles is how many handles were open at once.
+// mostHandles returns the greatest number of files that were open at once.
 func mostHandles(ops []vfstest.Op) (most int) {
 	open := 0
 	for _, op := range ops {
@@ -94,8 +93,7 @@ func mostHandles(ops []vfstest.Op) (most int) {
 	return most
 }
 
-// TestFewFilesOfManyLogs reads many logs in turn, forwards and backwards: all
-// records come, and few files are open at any time.
+// Interleaved reads of many logs return every record in both directions, and keep few files open at any time.
 func TestFewFilesOfManyLogs(t *testing.T) {
 	const logs, n, segments = 200, 3, 8
 	for _, back := range []bool{false, true} {
@@ -130,8 +128,7 @@ func TestFewFilesOfManyLogs(t *testing.T) {
 	}
 }
 
-// TestReaderWaitsWithoutFiles: who waits at the end of many logs holds no files
-// where there are too many, and sees what is appended.
+// Readers that wait at the end of many logs do not hold more files than the limit, and stay usable.
 func TestReaderWaitsWithoutFiles(t *testing.T) {
 	fewOpen(t, 2)
 	all, _ := manyLogs(t, 50, 1, nil)
@@ -165,8 +162,7 @@ func TestInUseNotEvicted(t *testing.T) {
 	require.Nil(t, seg.slot.seg.Load())
 }
 
-// TestTooManyOpenFiles: where the system has no more handles, those that nobody
-// reads are closed, and the read goes on.
+// If the process runs out of file descriptors, idle segments are closed and the read succeeds.
 func TestTooManyOpenFiles(t *testing.T) {
 	handles, most := 0, 1<<30
 	logs, _ := manyLogs(t, 20, 1, func(op vfstest.Op) error {
@@ -192,7 +188,7 @@ func TestTooManyOpenFiles(t *testing.T) {
 	}
 }
 
-// TestLimitFitsSystem: the part of the handles that logs take.
+// Open segments, with two files each, take a quarter of the process's file descriptors, within fixed bounds.
 func TestLimitFitsSystem(t *testing.T) {
 	require.Equal(t, 128, cacheLimit(0))
 	require.Equal(t, 4, cacheLimit(20))
@@ -201,8 +197,7 @@ func TestLimitFitsSystem(t *testing.T) {
 	require.Equal(t, 4096, cacheLimit(1<<30))
 }
 
-// TestReaderAbandoned lets the garbage collector release what a Reader held
-// that nobody uses any more.
+// The garbage collector releases the segment of a Reader that was abandoned without being closed.
 func TestReaderAbandoned(t *testing.T) {
 	d := osDisk(t)
 	d.pair(t, 0, text("a"))
@@ -218,8 +213,7 @@ func TestReaderAbandoned(t *testing.T) {
 	}, patience, 5*time.Millisecond)
 }
 
-// TestReplacedIsReleased closes the files that were replaced when their last
-// reader is done.
+// A file that was replaced stays open until its last reader is done, and is then closed.
 func TestReplacedIsReleased(t *testing.T) {
 	d := osDisk(t)
 	d.write(t, "app.jsonl", text("old 0", "old 1"))

@@ -26,7 +26,7 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// TestMain fails where a follower leaves a goroutine behind.
+// TestMain fails if a test leaves a goroutine running.
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // disk is a file system for a test and a directory in it.
@@ -141,7 +141,7 @@ func text(records ...string) []byte {
 	return b.Bytes()
 }
 
-// numbered makes records that tell their offset, of varied length.
+// numbered returns n records of varied length. Each contains its offset, starting at from.
 func numbered(from, n int) []string {
 	records := make([]string, n)
 	for i := range records {
@@ -207,7 +207,7 @@ func segmentsFixture(name string, records []string, bases ...int) fixture {
 	}}
 }
 
-// upToBases are the bases of n segments of one record, but for the first.
+// upToBases returns the first offsets of n segments of one record each, except for offset 0.
 func upToBases(n int) (bases []int) {
 	for base := 1; base < n; base++ {
 		bases = append(bases, base)
@@ -215,7 +215,7 @@ func upToBases(n int) (bases []int) {
 	return bases
 }
 
-// trimmedFixture is a partition of which retention took the first segments.
+// trimmedFixture is a partition whose first segments were trimmed.
 func trimmedFixture() fixture {
 	records := numbered(1000, 500)
 	return fixture{name: "trimmed", want: records, start: 1000, build: func(t testing.TB, d disk) string {
@@ -266,8 +266,7 @@ func fragmentFixture() fixture {
 	}}
 }
 
-// ambarFixture is a pair of the two-file emulator: 11 bytes a record, none of
-// them JSON.
+// ambarFixture has the records file and index of the two-file emulator. Each record has 11 bytes, and none is JSON.
 func ambarFixture() fixture {
 	var records []string
 	for i := range 100 {
@@ -287,7 +286,7 @@ func ambarFixture() fixture {
 // next is the offset after the last record.
 func (f *fixture) next() uint64 { return f.start + uint64(len(f.want)) }
 
-// kept is a record that a test keeps.
+// kept is a copy of a record, which stays valid after the next read.
 type kept struct {
 	offset   uint64
 	position int64
@@ -334,8 +333,8 @@ func collect(t testing.TB, seq func(func(Record, error) bool)) []kept {
 	return got
 }
 
-// keep copies a record that was read without an error. It is called for very
-// many, so that it does without package require.
+// keep checks that a record was read without an error, and copies it. It avoids package require, which is too slow for
+// so many calls.
 func keep(t testing.TB, rec Record, err error) kept {
 	if err != nil || len(rec.Data) != cap(rec.Data) {
 		t.Helper()
@@ -344,7 +343,7 @@ func keep(t testing.TB, rec Record, err error) kept {
 	return kept{rec.Offset, rec.Position, string(rec.Data)}
 }
 
-// linesOf takes blocks apart.
+// linesOf splits blocks into their records.
 func linesOf(t testing.TB, blocks iter.Seq2[Lines, error]) (got []kept) {
 	t.Helper()
 	for b, err := range blocks {
@@ -399,7 +398,7 @@ func readNext(t testing.TB, log *Log, f *fixture) (got []kept) {
 	}
 }
 
-// readRest takes some records step by step, and the others in a loop.
+// readRest reads the first third of the records with Pull.Next, and the rest with Pull.Records.
 func readRest(t testing.TB, log *Log, f *fixture) (got []kept) {
 	p := log.Pull(0, UnknownOffset)
 	defer p.Close()
@@ -410,7 +409,7 @@ func readRest(t testing.TB, log *Log, f *fixture) (got []kept) {
 	return append(got, collect(t, p.Records())...)
 }
 
-// pulled takes all of a range, and looks behind its end.
+// pulled returns all records of p, and checks that Next keeps returning io.EOF after them.
 func pulled(t testing.TB, p *Pull) (got []kept) {
 	defer p.Close()
 	for {
@@ -433,7 +432,7 @@ func readBackward(t testing.TB, log *Log, f *fixture) []kept {
 func readGet(t testing.TB, log *Log, f *fixture) (got []kept) {
 	step := 1 + uint64(len(f.want))/200
 	for at := f.start; at < f.next(); at++ {
-		if (at-f.start)%step != 0 && at+1 < f.next() { // the rest is taken from what is wanted
+		if (at-f.start)%step != 0 && at+1 < f.next() { // To save time, only a sample is read.
 			got = append(got, kept{at, -1, f.want[at-f.start]})
 			continue
 		}
@@ -543,5 +542,5 @@ func (f *faults) over(fsys vfs.FS) vfs.FS {
 	})
 }
 
-// failReads names the file; "" for none.
+// failReads makes reads of the named file fail. With "", no reads fail.
 func (f *faults) failReads(name string) { f.file.Store(name) }

@@ -25,19 +25,19 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// patience is how long a test waits for what must come.
+// patience is how long a test waits for an event before it fails.
 const patience = 20 * time.Second
 
-// following is a range over Follow in a goroutine of its own.
+// following runs a loop over Follow in its own goroutine.
 type following struct {
 	t    testing.TB
 	got  chan kept
 	stop context.CancelCauseFunc
-	last error // once got is closed
+	last error // the error that ended the loop; valid once got is closed
 	log  *syncBuffer
 }
 
-// syncBuffer is what a logger writes to.
+// syncBuffer collects the output of a logger. It is safe for concurrent use.
 type syncBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -81,14 +81,14 @@ func startFollowing(t testing.TB, d disk, name string, seq func(context.Context,
 	return f
 }
 
-// end stops following and takes what is left.
+// end stops the follower, and discards its remaining records.
 func (f *following) end() {
 	f.stop(nil)
 	for range f.got {
 	}
 }
 
-// wants waits for records with these offsets, from first on.
+// wants waits for the given records, and checks that their offsets start at first.
 func (f *following) wants(first uint64, records ...string) {
 	f.t.Helper()
 	for i, want := range records {
@@ -105,7 +105,7 @@ func (f *following) wants(first uint64, records ...string) {
 	}
 }
 
-// quiet checks that nothing comes for some intervals.
+// quiet checks that the follower delivers nothing for several poll intervals.
 func (f *following) quiet() {
 	f.t.Helper()
 	select {
@@ -115,15 +115,15 @@ func (f *following) quiet() {
 	}
 }
 
-// told waits until the logger was told.
+// told waits until the follower has logged a message that contains what.
 func (f *following) told(what string) {
 	f.t.Helper()
 	require.Eventually(f.t, func() bool { return strings.Contains(f.log.String(), what) },
 		patience, time.Millisecond, "%q is not in %q", what, f.log)
 }
 
-// TestFollowPartition follows another process's partition over its growth, a
-// roll and a rebuilt index.
+// A follower of another process's partition gets each record once it is published, also after a roll or a rebuilt
+// index.
 func TestFollowPartition(t *testing.T) {
 	disks(t, func(t *testing.T, d disk) {
 		d.pair(t, 0, nil)
@@ -150,7 +150,7 @@ func TestFollowPartition(t *testing.T) {
 	})
 }
 
-// TestFollowFrom begins at the watermark, and not beyond it.
+// A follower may start at the end of the log, but not beyond it. It ends with the cause of its context.
 func TestFollowFrom(t *testing.T) {
 	for _, name := range []string{"", "app.jsonl"} {
 		disks(t, func(t *testing.T, d disk) {
@@ -171,7 +171,7 @@ func TestFollowFrom(t *testing.T) {
 	}
 }
 
-// TestFollowFragments holds lines back until they are whole.
+// A follower of a plain file delivers a line only once its newline has arrived.
 func TestFollowFragments(t *testing.T) {
 	disks(t, func(t *testing.T, d disk) {
 		d.write(t, "f.jsonl", text(`{"n":0}`))
@@ -193,8 +193,8 @@ func TestFollowFragments(t *testing.T) {
 	})
 }
 
-// TestFollowRewritten follows a file that is rewritten in place with as many
-// bytes, more, or fewer.
+// If a plain file is rewritten in place, a follower warns and starts again, whether the new content is shorter, longer
+// or of the same size.
 func TestFollowRewritten(t *testing.T) {
 	testplan.Concurrent(t)
 	for _, indexed := range []bool{false, true} {
@@ -226,8 +226,8 @@ func TestFollowRewritten(t *testing.T) {
 	}
 }
 
-// TestFollowIndexedRewritten meets a file that was rewritten while the part
-// behind the index was still to be read.
+// If an indexed plain file is rewritten while a follower is still far from its end, the follower warns and continues
+// with the new content.
 func TestFollowIndexedRewritten(t *testing.T) {
 	simulated(t, func(t *testing.T, d disk) {
 		old := numbered(0, 30_000)
@@ -237,7 +237,7 @@ func TestFollowIndexedRewritten(t *testing.T) {
 		f.wants(0, old[:10]...)
 		now := []string{"new 0", "new 1"}
 		d.write(t, "app.jsonl", text(now...))
-		// The block that was read is still given, and then the new content.
+		// The follower delivers the rest of the block that it has loaded, and then the new content.
 		for got := range f.got {
 			if got.data == now[0] {
 				break
@@ -249,8 +249,8 @@ func TestFollowIndexedRewritten(t *testing.T) {
 	})
 }
 
-// TestFollowReplaced reads a file that is renamed away to its last newline,
-// also what its writer adds after that, and then the one that takes its name.
+// After a rotation by rename, a follower reads the rest of the old file, including lines that arrive late, and then the
+// new file.
 func TestFollowReplaced(t *testing.T) {
 	disks(t, func(t *testing.T, d disk) {
 		d.write(t, "app.jsonl", text("a0"))
@@ -279,7 +279,7 @@ func TestFollowReplaced(t *testing.T) {
 	})
 }
 
-// TestFollowUnlinked waits for a file that an editor unlinks and writes again.
+// If an editor removes a file and writes it again, a follower waits and then reads the new file.
 func TestFollowUnlinked(t *testing.T) {
 	d := osDisk(t)
 	d.write(t, "app.jsonl", text("a", "b"))
@@ -293,7 +293,7 @@ func TestFollowUnlinked(t *testing.T) {
 	}
 }
 
-// TestFollowTail begins with the last records.
+// FollowTail starts with the last n records, and then delivers the new ones.
 func TestFollowTail(t *testing.T) {
 	for _, name := range []string{"", "app.jsonl"} {
 		for _, n := range []uint64{0, 1, 7, 100, UnknownOffset} {
@@ -307,7 +307,7 @@ func TestFollowTail(t *testing.T) {
 				first := 50 - int(min(n, 50))
 				f.wants(uint64(first), all[first:50]...)
 				if n == 0 {
-					f.quiet() // it has found its place by then
+					f.quiet() // This gives the follower time to find the end of the log.
 				}
 				d.append(t, "app.jsonl", text(all[50:]...))
 				d.append(t, recordsName, text(all[50:]...))
@@ -318,8 +318,7 @@ func TestFollowTail(t *testing.T) {
 	}
 }
 
-// TestFollowTailOpen waits for the newline of a last line that a one-shot read
-// would count.
+// FollowTail does not count or deliver a last line until its newline arrives, although other reads would return it.
 func TestFollowTailOpen(t *testing.T) {
 	d := osDisk(t)
 	d.write(t, "app.jsonl", []byte("{\"n\":0}\n{\"n\":1}"))
@@ -332,7 +331,7 @@ func TestFollowTailOpen(t *testing.T) {
 	f.wants(1, `{"n":1}`)
 }
 
-// TestFollowRandomWrites writes bytes in pieces that respect no line.
+// A follower delivers whole lines, wherever the writes divide them.
 func TestFollowRandomWrites(t *testing.T) {
 	d := osDisk(t)
 	all := numbered(0, 3000)
@@ -350,8 +349,7 @@ func TestFollowRandomWrites(t *testing.T) {
 	f.wants(0, all...)
 }
 
-// TestFollowTooLarge reports a line that may not be held and never grows with
-// it.
+// A follower fails at a line that exceeds MaxRecordBytes, without waiting for the end of that line.
 func TestFollowTooLarge(t *testing.T) {
 	d := osDisk(t)
 	d.write(t, "app.jsonl", text("a"))
@@ -364,7 +362,7 @@ func TestFollowTooLarge(t *testing.T) {
 	require.ErrorContains(t, last, "offset 1, position 2")
 }
 
-// TestFollowDamaged ends with the error of a partition that is damaged.
+// A follower delivers the records before damage, and then fails.
 func TestFollowDamaged(t *testing.T) {
 	simulated(t, func(t *testing.T, d disk) {
 		data := text(numbered(0, 10)...)
@@ -378,8 +376,7 @@ func TestFollowDamaged(t *testing.T) {
 	})
 }
 
-// TestFollowIndexGone follows a partition whose index is removed, emptied or
-// cut, and made again later: it waits, tells so, and goes on.
+// If the index is removed or truncated, a follower logs that it is waiting, and continues once the index is rebuilt.
 func TestFollowIndexGone(t *testing.T) {
 	records := numbered(0, 200)
 	idx := entries(text(records...))
@@ -411,7 +408,8 @@ func TestFollowIndexGone(t *testing.T) {
 	}
 }
 
-// A follower must neither wait for ever nor apply its offset to other records.
+// A follower fails if its log is moved, replaced or truncated. It must neither wait forever nor apply its offset to
+// other records.
 func TestFollowEndsWithItsLog(t *testing.T) {
 	testplan.Concurrent(t)
 	for name, harm := range map[string]func(*testing.T, disk){
@@ -450,8 +448,7 @@ func TestFollowEndsWithItsLog(t *testing.T) {
 	}
 }
 
-// TestFollowIndexGoneBehind takes the index away from a follower that has not
-// come to its end.
+// A follower that is still far from the end loses no record if the index is emptied and rebuilt.
 func TestFollowIndexGoneBehind(t *testing.T) {
 	records := numbered(0, 20_000)
 	d := osDisk(t)
@@ -463,7 +460,7 @@ func TestFollowIndexGoneBehind(t *testing.T) {
 	f.wants(10, records[10:]...)
 }
 
-// TestFollowBreak leaves the loop; TestMain sees that nothing stays behind.
+// A follower releases its segments if its loop ends by a break, a panic or a timeout. TestMain checks its goroutines.
 func TestFollowBreak(t *testing.T) {
 	d := osDisk(t)
 	d.write(t, "app.jsonl", text("a", "b"))
@@ -495,8 +492,7 @@ func TestFollowBreak(t *testing.T) {
 	}
 }
 
-// TestFollowIndexBack: an index that comes back between the look that missed it
-// and the one that asks why is no reason to end.
+// A follower continues if the index is rebuilt between a read that failed and the search for the cause of that failure.
 func TestFollowIndexBack(t *testing.T) {
 	d := osDisk(t)
 	d.pair(t, 0, text(numbered(0, 200)...))
@@ -510,7 +506,7 @@ func TestFollowIndexBack(t *testing.T) {
 	require.False(t, withdrawn(t, f, &segment.CorruptError{Err: segment.ErrIndexMismatch}), "an index that reaches further is wrong")
 }
 
-// newFollower returns a follower that the test drives step by step.
+// withdrawn reports whether the follower attributes cause to an index that was removed or truncated.
 func withdrawn(t *testing.T, f *follower, cause error) bool {
 	is, err := f.indexWithdrawn(cause)
 	require.NoError(t, err)
@@ -543,7 +539,7 @@ func starving(d disk, lacks func() bool) disk {
 	}), d.dir}
 }
 
-// A shortage that begins at any step of a roll or a rotation only delays the records, whether it is brief or long.
+// A lack of file descriptors at any step of a roll or a rotation only delays the records, whether it is brief or long.
 func TestFollowPausesAtEveryStep(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	all := numbered(0, 9)

@@ -102,7 +102,8 @@ func TestWatchFilesWatchesOnlyTheActiveIndex(t *testing.T) {
 	requireEvent(t, f)
 }
 
-// A follower relies on notifications only where they announce every record. It then schedules its check in Waiter.due.
+// A follower stops polling only if file notifications announce every new record. It then schedules an occasional check
+// in Waiter.due.
 func TestFollowerRestsOnlyIfWatched(t *testing.T) {
 	plain := func(t *testing.T, d disk) string { return d.write(t, "app.log", text("1")) }
 	segments := func(t *testing.T, d disk) string { return filepath.Dir(writeSegment(t, d.dir, 0)) }

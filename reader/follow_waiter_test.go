@@ -14,8 +14,7 @@ import (
 	"example.com/jlq/reader"
 )
 
-// A Waiter is woken by any of several logs of other processes, by its channel,
-// and by the end of its context.
+// A Waiter wakes when another process appends to any of its logs, when its channel receives, or when its context ends.
 func TestWaiterIsWokenByAnyLog(t *testing.T) {
 	dir := t.TempDir()
 	var places []reader.Place
@@ -50,7 +49,7 @@ func TestWaiterIsWokenByAnyLog(t *testing.T) {
 	require.ErrorIs(t, w.Wait(ctx, nil, time.Hour, places...), context.Canceled)
 }
 
-// A file that is not open as a log ends the wait too.
+// A Waiter can also wait for the growth of a file that is not open as a log.
 func TestWaiterIsWokenByFile(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "a.log")
 	require.NoError(t, os.WriteFile(name, []byte("1\n"), 0o600))

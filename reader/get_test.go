@@ -16,7 +16,7 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// warm reads until the log is mapped, where it can be.
+// warm repeats a Get until the segment is mapped into memory, if the log can be mapped.
 func warm(t testing.TB, log *Log, offset uint64) {
 	t.Helper()
 	for range missesBeforeMap + 1 {
@@ -28,13 +28,13 @@ func warm(t testing.TB, log *Log, offset uint64) {
 	}
 }
 
-// mappable: what another program may replace at any time is never mapped.
+// mappable reports whether log can be mapped into memory. A file that another program may rewrite is never mapped.
 func mappable(log *Log) bool {
 	_, can := log.opts.FS.(vfs.Mapper)
 	return can && !log.source.files().foreign
 }
 
-// TestGetMapped reads the same from a mapping as from the files.
+// Get returns the same records from a mapping as from the files.
 func TestGetMapped(t *testing.T) {
 	records := numbered(0, 1000)
 	for _, name := range []string{"", "app.jsonl"} {
@@ -63,7 +63,7 @@ func TestGetMapped(t *testing.T) {
 	}
 }
 
-// TestGetInto uses the caller's memory where it is large enough.
+// GetInto uses the caller's buffer if it is large enough.
 func TestGetInto(t *testing.T) {
 	d := osDisk(t)
 	d.pair(t, 0, text("short", "a longer record", "", "x"))
@@ -85,7 +85,7 @@ func TestGetInto(t *testing.T) {
 	}
 }
 
-// TestGetGrowing maps again as the log grows, and not for each record.
+// A growing log is mapped again from time to time, but not for each new record.
 func TestGetGrowing(t *testing.T) {
 	d := osDisk(t)
 	if _, can := d.fs.(vfs.Mapper); !can {
@@ -106,7 +106,7 @@ func TestGetGrowing(t *testing.T) {
 	require.Less(t, maps, uint64(2000/missesBeforeMap+2))
 }
 
-// TestGetCut cuts a mapped file short: an error, not the death of the process.
+// If a mapped file is truncated, a Get of a lost record returns an error and does not crash the process.
 func TestGetCut(t *testing.T) {
 	records := numbered(0, 20_000)
 	for _, file := range []string{recordsName, indexName} {
@@ -126,7 +126,7 @@ func TestGetCut(t *testing.T) {
 	}
 }
 
-// TestGetReplaced takes no byte of a mapping whose file is no longer the log's.
+// After a plain file and its index are replaced, Get returns only records of the new file.
 func TestGetReplaced(t *testing.T) {
 	d := osDisk(t)
 	d.write(t, "app.jsonl", text(numbered(0, 100)...))
@@ -141,7 +141,7 @@ func TestGetReplaced(t *testing.T) {
 	}
 }
 
-// TestGetEdited reads a mapped file in which somebody split a line.
+// Get detects a line that an edit has split in two, even in a mapped file.
 func TestGetEdited(t *testing.T) {
 	d := osDisk(t)
 	records := numbered(0, 100)
@@ -156,7 +156,7 @@ func TestGetEdited(t *testing.T) {
 	require.NoError(t, err)
 }
 
-// TestGetMany reads at random from many goroutines while the log is mapped.
+// Concurrent calls of GetInto return the right records while the segments are being mapped.
 func TestGetMany(t *testing.T) {
 	d := osDisk(t)
 	records := numbered(0, 2000)
@@ -180,7 +180,7 @@ func TestGetMany(t *testing.T) {
 	wg.Wait()
 }
 
-// TestGetAllocations reads a warm log without allocating.
+// Once a log is warm, GetInto does not allocate, with or without a mapping.
 func TestGetAllocations(t *testing.T) {
 	if invariants {
 		t.Skip("memory is not used again in this build")

@@ -24,7 +24,7 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// TestOpenErrors opens what is not a log.
+// If a path is not a readable log, the error of Open says why and names the path.
 func TestOpenErrors(t *testing.T) {
 	d := osDisk(t)
 	mkdir := func(name string) { require.NoError(t, d.fs.Mkdir(d.path(name), 0o700)) }
@@ -50,8 +50,7 @@ func TestOpenErrors(t *testing.T) {
 	}
 }
 
-// TestOpenWritesNothing opens and reads a directory that cannot be written
-// to, and leaves it as it was.
+// No way of reading changes or locks a file, so a log on read-only storage can be read.
 func TestOpenWritesNothing(t *testing.T) {
 	d := osDisk(t)
 	d.pair(t, 0, text(numbered(0, 100)...))
@@ -78,7 +77,7 @@ func TestOpenWritesNothing(t *testing.T) {
 	require.Empty(t, changes)
 }
 
-// TestIndexForbidden reads a plain file whose index may not be read.
+// A plain file is read with a warning if there is no permission to read its index.
 func TestIndexForbidden(t *testing.T) {
 	d := osDisk(t)
 	d.write(t, "app.jsonl", text("a", "b"))
@@ -99,7 +98,7 @@ func TestIndexForbidden(t *testing.T) {
 	require.Contains(t, out.String(), "index cannot be read")
 }
 
-// TestClosed uses a log after Close, in every way.
+// After Close, every method fails with ErrClosed.
 func TestClosed(t *testing.T) {
 	for _, name := range []string{"", "app.jsonl"} {
 		d := osDisk(t)
@@ -138,7 +137,7 @@ func TestClosed(t *testing.T) {
 	}
 }
 
-// TestCloseWhileReading closes a log that others are reading.
+// Reads that run during Close either succeed or fail with ErrClosed.
 func TestCloseWhileReading(t *testing.T) {
 	d := osDisk(t)
 	d.pair(t, 0, text(numbered(0, 3000)...))
@@ -165,7 +164,7 @@ func TestCloseWhileReading(t *testing.T) {
 	wg.Wait()
 }
 
-// TestRefresh takes in what a caller knows to have changed.
+// Refresh finds the segments that were added since the log was opened.
 func TestRefresh(t *testing.T) {
 	d := osDisk(t)
 	hundreds(t, d, 0)
@@ -234,7 +233,8 @@ func TestViewStops(t *testing.T) {
 	require.ErrorIs(t, err, ErrClosed)
 }
 
-// The log starts at 100, and is trimmed to 200 just as segment 100 is being opened.
+// A read from the start of the log succeeds even if a trim removes the first segment just as it is being opened. Here
+// the start moves from 100 to 200.
 func TestEarliestRacesWithTrim(t *testing.T) {
 	offset := func(rec Record, err error) (uint64, error) { return rec.Offset, err }
 	for name, first := range map[string]func(*Log) (uint64, error){

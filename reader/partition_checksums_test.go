@@ -30,7 +30,7 @@ import (
 
 var firstPair = segment.PairAt("", 0)
 
-// heard collects notices.
+// heard collects the notices of a log.
 type heard struct {
 	mu  sync.Mutex
 	all []string
@@ -247,7 +247,7 @@ func TestNULWithoutChecksum(t *testing.T) {
 	require.ErrorIs(t, err, jsonl.ErrNUL)
 }
 
-// Without one entry, the later ones describe whole lines, but the wrong ones.
+// If an index entry is deleted, the later entries describe whole lines, but the wrong ones. The checksums reveal that.
 func TestShiftedIndex(t *testing.T) {
 	d, data := osDisk(t), text(numbered(0, 3000)...)
 	d.checkedPair(t, 0, data)
@@ -364,8 +364,8 @@ func TestDamagedChecksums(t *testing.T) {
 	}
 }
 
-// FuzzOverwrite overwrites a part of one file of a segment. No read may return another record
-// than was written, and damage to the checksums may fail none.
+// FuzzOverwrite overwrites a part of one file of a segment. No read may return a wrong record, and damage to the
+// checksum file alone must not fail any read.
 func FuzzOverwrite(f *testing.F) {
 	records := numbered(0, 3000)
 	data := text(records...)

@@ -157,7 +157,7 @@ func TestIndexAfterLastSegment(t *testing.T) {
 	}
 }
 
-// TestBehind counts whole lines that lie behind the index.
+// Behind counts the complete lines that the index does not list yet, and their bytes.
 func TestBehind(t *testing.T) {
 	disks(t, func(t *testing.T, d disk) {
 		hundreds(t, d, 0, 100)
@@ -183,7 +183,7 @@ func TestBehind(t *testing.T) {
 	})
 }
 
-// TestBehindWriter does not count what a writer is about to publish.
+// Behind does not count records that a writer is about to publish.
 func TestBehindWriter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := osDisk(t)

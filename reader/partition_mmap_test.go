@@ -14,7 +14,7 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// inMemory is a mapping of bytes.
+// inMemory presents a byte slice as a mapped file.
 type inMemory struct{ *bytes.Reader }
 
 func (m inMemory) Copy(p []byte, off int64) (int, error) { return m.ReadAt(p, off) }
@@ -159,7 +159,7 @@ func TestMappingsAreLimited(t *testing.T) {
 	require.Zero(t, log.Stats().Maps)
 }
 
-// scannedLog has records of more than bytesPerMiss in one segment.
+// scannedLog writes one segment that is large enough for repeated scans to map it.
 func scannedLog(t *testing.T, d disk) (records []string) {
 	t.Helper()
 	records = numbered(0, 60_000)
@@ -181,7 +181,7 @@ func requireScan(t *testing.T, log *Log, records []string) {
 	require.Len(t, records, n)
 }
 
-// rescan reads the log until it is mapped, where it can be.
+// rescan scans the log twice, and checks that only the second scan maps it, if it can be mapped.
 func rescan(t *testing.T, log *Log, records []string) {
 	t.Helper()
 	requireScan(t, log, records)
@@ -192,8 +192,7 @@ func rescan(t *testing.T, log *Log, records []string) {
 	}
 }
 
-// TestScanAgain: what is scanned again and again is read without system calls,
-// where it can be mapped.
+// After repeated scans, a log that can be mapped is read without system calls.
 func TestScanAgain(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	for _, name := range []string{"", "app.jsonl"} {
@@ -219,7 +218,7 @@ func TestScanAgain(t *testing.T) {
 	}
 }
 
-// mappedScan is a log that scans read from a mapping.
+// mappedScan returns a log whose scans read from a mapping.
 func mappedScan(t *testing.T, opts Options) (disk, *Log, []string) {
 	t.Helper()
 	d := osDisk(t)
@@ -232,8 +231,7 @@ func mappedScan(t *testing.T, opts Options) (disk, *Log, []string) {
 	return d, log, records
 }
 
-// TestScanCut cuts a mapped file short: what is left is read, then comes the
-// error, and the process lives.
+// If a mapped file is truncated, a scan returns the remaining records and then an error. The process does not crash.
 func TestScanCut(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	d, log, records := mappedScan(t, Options{})
@@ -254,8 +252,8 @@ func TestScanCut(t *testing.T) {
 	require.Equal(t, 50_000, n)
 }
 
-// TestScanEdited: a line that somebody split is found in a mapped file as well,
-// the others are read, and when it is mended all are.
+// A scan of a mapped file detects a line that an edit has split in two. It returns that record again once the edit is
+// undone.
 func TestScanEdited(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	var damage []Damage
@@ -278,16 +276,15 @@ func TestScanEdited(t *testing.T) {
 	requireScan(t, log, records)
 }
 
-// TestScanReplaced: the index and the records that replace mapped ones are what
-// is read where the old ones do not fit together.
+// If the mapped records no longer match the index, a scan reads the file that has replaced them.
 func TestScanReplaced(t *testing.T) {
 	d, log, records := mappedScan(t, Options{})
-	d.write(t, recordsName, nil) // the mapping is of nothing now
+	d.write(t, recordsName, nil) // This empties the mapped file.
 	d.rename(t, recordsName, text(records...))
 	requireScan(t, log, records)
 }
 
-// TestScanMany scans from several goroutines while the log is mapped.
+// Concurrent scans return the right records while the segment is being mapped.
 func TestScanMany(t *testing.T) {
 	d := osDisk(t)
 	records := scannedLog(t, d)
@@ -310,7 +307,7 @@ func TestScanMany(t *testing.T) {
 	wg.Wait()
 }
 
-// TestScanGrowing: what is appended behind a mapping is read from the file.
+// Records that are appended after a segment was mapped are read from the file.
 func TestScanGrowing(t *testing.T) {
 	d, log, records := mappedScan(t, Options{})
 	more := append(records, numbered(len(records), 1000)...)
@@ -320,8 +317,7 @@ func TestScanGrowing(t *testing.T) {
 	requireScan(t, log, more)
 }
 
-// strayFS maps files that are nothing but zeros, as a file system could whose
-// mappings do not keep up with its files.
+// strayFS is a file system whose mappings hold only zeros. It imitates mappings that lag behind their files.
 type strayFS struct{ vfs.FS }
 
 type strayMapping struct{ vfs.Mapping }
@@ -337,8 +333,7 @@ func (m strayMapping) ReadAt(p []byte, off int64) (int, error) {
 	return n, err
 }
 
-// TestScanStray: what a mapping holds that does not prove itself is read from
-// the file.
+// If mapped bytes do not match the index, a scan reads the file instead of reporting damage.
 func TestScanStray(t *testing.T) {
 	d, _, records := mappedScan(t, Options{})
 	log := disk{strayFS{vfs.OS}, d.dir}.open(t, "", Options{})

@@ -22,8 +22,7 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-// stage is how far the records of a fake writer have come: buffered in memory,
-// written to the file, described by the index.
+// stage is the progress of a fake writer's records: buffered in memory, written to the file, or published in the index.
 type stage int
 
 const (
@@ -32,8 +31,7 @@ const (
 	published
 )
 
-// fakeWriter drives a Live as a writer does, and lets a test choose how far
-// each batch comes.
+// fakeWriter updates a segment.Live as a writer does, and lets a test choose the stage that each batch reaches.
 type fakeWriter struct {
 	t    testing.TB
 	d    disk
@@ -63,8 +61,7 @@ func (w *fakeWriter) attach(opts Options) *Log {
 	return log
 }
 
-// add appends n records that come to that stage. Those added before come at
-// least as far.
+// add appends n records, and brings them to the given stage. Earlier records reach at least that stage too.
 func (w *fakeWriter) add(n int, to stage) {
 	records := numbered(int(w.next), n)
 	var ends []int64
@@ -85,7 +82,7 @@ func (w *fakeWriter) add(n int, to stage) {
 	}
 }
 
-// buffer keeps data in memory, and writes what was there where it has to.
+// buffer keeps data in memory, after a flush if it needs the room. It reports whether the data was buffered.
 func (w *fakeWriter) buffer(ends []int64, data []byte) bool {
 	room := w.live.Room(int64(len(data)), len(ends))
 	if room == nil {
@@ -107,7 +104,7 @@ func (w *fakeWriter) flush() {
 	}
 }
 
-// publish writes the entries of everything.
+// publish writes all buffered records, and the index entries of all unpublished ones.
 func (w *fakeWriter) publish() {
 	w.flush()
 	var idx []byte
@@ -118,8 +115,7 @@ func (w *fakeWriter) publish() {
 	w.live.SetPublished(len(idx) / index.EntrySize)
 }
 
-// TestLiveWays reads a log of which parts are published, written and
-// buffered.
+// In the writer's process, every way of reading returns all records, whether they are buffered, written or published.
 func TestLiveWays(t *testing.T) {
 	cases := []struct {
 		name                         string
@@ -159,7 +155,7 @@ func TestLiveWays(t *testing.T) {
 	}
 }
 
-// TestLiveNext returns io.EOF at the watermark and goes on from there.
+// Next returns io.EOF at the writer's last record, and continues after further appends.
 func TestLiveNext(t *testing.T) {
 	d := osDisk(t)
 	w := newFakeWriter(t, d, 0, 0)
@@ -181,7 +177,7 @@ func TestLiveNext(t *testing.T) {
 	}
 }
 
-// TestLiveConcurrent reads in several ways what a writer is adding.
+// Reads in the writer's process are correct during appends, with any size of the tail cache.
 func TestLiveConcurrent(t *testing.T) {
 	testplan.Concurrent(t)
 	for _, memory := range []int{0, 10_000, segment.DefaultTail} {
@@ -208,8 +204,8 @@ func liveConcurrent(t *testing.T, memory int) {
 	readers.Wait()
 }
 
-// TestGetBesideAppends asks for records that are being added, in this process
-// and from outside. Each is there, or the error says that the log ends before it.
+// A Get of a record that is being appended returns either that record or an error whose bounds exclude it. That holds
+// in the writer's process and in others.
 func TestGetBesideAppends(t *testing.T) {
 	testplan.Concurrent(t)
 	for _, ahead := range []uint64{0, 1} {
@@ -228,7 +224,7 @@ func TestGetBesideAppends(t *testing.T) {
 	}
 }
 
-// getAhead gets the record so many behind the end, until there are total.
+// getAhead repeatedly gets the record that is ahead offsets past the end of the log, until the log has total records.
 func getAhead(t *testing.T, name string, log *Log, ahead, total uint64) {
 	for {
 		_, next, err := log.Bounds(t.Context())
@@ -308,8 +304,7 @@ func scanOften(t *testing.T, log *Log, total uint64) {
 	}
 }
 
-// TestLiveRecordsEnd reads to the watermark seen at the start, however fast the
-// writer goes on.
+// A loop over records stops at the end that the log had when it started, however fast the writer appends.
 func TestLiveRecordsEnd(t *testing.T) {
 	d := osDisk(t)
 	w := newFakeWriter(t, d, 0, 10)
@@ -327,8 +322,7 @@ func TestLiveRecordsEnd(t *testing.T) {
 	}
 }
 
-// TestLiveFollowWaits waits without polling: in a bubble, where time passes
-// only when everybody waits, none passes.
+// The writer wakes a follower in its own process directly. The fake clock would advance if the follower polled.
 func TestLiveFollowWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfstest.NewMem()
@@ -368,7 +362,7 @@ func TestLiveFollowWaits(t *testing.T) {
 	})
 }
 
-// TestLiveClose ends followers when the writer or the log is closed.
+// A follower ends with fs.ErrClosed when the writer or the log is closed.
 func TestLiveClose(t *testing.T) {
 	for _, who := range []string{"writer", "log"} {
 		t.Run(who, func(t *testing.T) {
@@ -393,8 +387,8 @@ func TestLiveClose(t *testing.T) {
 	}
 }
 
-// TestLiveUnwritten: a block of which the first records are in the file and no
-// longer in memory ends where the file does.
+// If older records are only in the file and newer ones only in memory, a scan does not read past the end of the file,
+// so it needs no retry.
 func TestLiveUnwritten(t *testing.T) {
 	d := osDisk(t)
 	w := newFakeWriter(t, d, 0, 0)
@@ -402,7 +396,7 @@ func TestLiveUnwritten(t *testing.T) {
 	log := w.attach(Options{})
 	const total = 2000
 	for w.next < total {
-		w.add(1, buffered) // and the oldest are written where they have to be
+		w.add(1, buffered) // When the cache is full, this writes the oldest records.
 	}
 	require.Less(t, w.live.Written(), w.next)
 	next := uint64(0)
@@ -416,9 +410,8 @@ func TestLiveUnwritten(t *testing.T) {
 	require.Zero(t, log.Stats().Retries)
 }
 
-// TestEndOfRecent: who stands at the watermark of the writer in this process is
-// at the end. What comes a moment later is found in memory by the next call: the
-// files are not looked at for it.
+// A reader that has caught up with the writer in its process learns of the end and of new records from memory, without
+// looking at the files.
 func TestEndOfRecent(t *testing.T) {
 	disks(t, func(t *testing.T, d disk) {
 		w := newFakeWriter(t, d, 0, 3)
@@ -433,7 +426,7 @@ func TestEndOfRecent(t *testing.T) {
 		require.NoError(t, err)
 		require.True(t, done)
 
-		r = log.Reader(2) // from before the writer: in the files only
+		r = log.Reader(2) // This record is older than the writer, so it is not in memory.
 		require.NoError(t, r.begin())
 		done, err = r.cursor.(*partitionCursor).loadRecent()
 		require.NoError(t, err)

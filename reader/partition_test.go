@@ -18,7 +18,8 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// meta is a partition.json with that start, synced up to a segment's base.
+// meta returns a partition.json with the first offset start, whose durable watermark is at the start of the segment
+// base.
 func meta(start, base uint64) []byte {
 	return fmt.Appendf(nil, `{"format":1,"sync":"os","validate":"strict","batch":16777217,"start":%d,"synced":{"base":%d,"position":0}}`+"\n", start, base)
 }
@@ -72,7 +73,8 @@ func TestInterruptedTrim(t *testing.T) {
 	}
 }
 
-// TestSegmentAway reads up to a segment that is missing, and behind it.
+// A read that needs a missing segment fails and names it. The other segments stay readable, and so does that one once
+// it is back.
 func TestSegmentAway(t *testing.T) {
 	for _, c := range []struct {
 		name  string
@@ -139,9 +141,8 @@ func checkAround(t *testing.T, log *Log, bases []int, away uint64) {
 	}
 }
 
-// TestSegmentListedOnly reads logs in which the name of a segment leads
-// nowhere: a link to where cold segments are kept, or one that was moved away
-// after the names were read. It is away, and can be passed over.
+// A segment counts as missing if its name is a dangling link, as to unmounted storage. Options.Skip can skip it, and it
+// is readable again once it is back.
 func TestSegmentListedOnly(t *testing.T) {
 	for _, away := range []uint64{0, 100, 200} {
 		t.Run(fmt.Sprint(away), func(t *testing.T) {
@@ -184,8 +185,8 @@ func TestSegmentListedOnly(t *testing.T) {
 	}
 }
 
-// readPastAway reads up to a segment of 100 records of 300, and asks for what
-// lies in it, and where the log ends.
+// readPastAway checks the reads and bounds of a log with 300 records, in which the segment of 100 at offset away is
+// missing.
 func readPastAway(t *testing.T, log *Log, away uint64) {
 	t.Helper()
 	_, err := log.Get(away + 50)
@@ -204,7 +205,8 @@ func readPastAway(t *testing.T, log *Log, away uint64) {
 	require.NoError(t, err)
 }
 
-// TestJoints reads segments whose index does not lead to the next one.
+// If the index of a sealed segment does not end where the next segment begins, a scan fails at the first doubtful
+// offset. The next segment stays readable.
 func TestJoints(t *testing.T) {
 	whole := entries(text(numbered(0, 100)...))
 	for _, c := range []struct {
@@ -234,7 +236,8 @@ func TestJoints(t *testing.T) {
 	}
 }
 
-// TestRetention takes segments away from under readers.
+// After a trim, a reader finishes the segment that it has open. Other reads of trimmed records fail with the new
+// bounds.
 func TestRetention(t *testing.T) {
 	disks(t, func(t *testing.T, d disk) {
 		hundreds(t, d, 0, 100, 200)
@@ -254,7 +257,7 @@ func TestRetention(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, "200 300", fmt.Sprint(start, next))
 
-		// What has the segment open finishes it; then it is told.
+		// A Reader finishes the segment that it has open, and then learns of the trim.
 		for range 49 {
 			_, err = r.Next()
 			require.NoError(t, err)
@@ -271,8 +274,7 @@ func TestRetention(t *testing.T) {
 	})
 }
 
-// TestSegmentBelowStart leaves out segments that retention has dropped but not
-// unlinked.
+// A segment before the start in partition.json is not read, even if the trim has not deleted its files yet.
 func TestSegmentBelowStart(t *testing.T) {
 	d := osDisk(t)
 	hundreds(t, d, 0, 100, 200)
@@ -284,7 +286,7 @@ func TestSegmentBelowStart(t *testing.T) {
 	require.Len(t, collect(t, log.Tail(1000).Records()), 200)
 }
 
-// TestRoll finds segments that come while a Log is open.
+// An open log finds the segments that later rolls create.
 func TestRoll(t *testing.T) {
 	disks(t, func(t *testing.T, d disk) {
 		hundreds(t, d, 0)
@@ -307,7 +309,7 @@ func TestRoll(t *testing.T) {
 	})
 }
 
-// TestManySegments keeps few files open however many there are.
+// A log keeps few files open, however many segments it reads.
 func TestManySegments(t *testing.T) {
 	d := osDisk(t)
 	const segments = 5 * maxOpen
@@ -332,7 +334,7 @@ func TestManySegments(t *testing.T) {
 	require.NoError(t, err)
 }
 
-// TestRebuiltIndex goes on with an index that was replaced by rename.
+// An open log sees the further records of an index that was replaced by a rename.
 func TestRebuiltIndex(t *testing.T) {
 	disks(t, func(t *testing.T, d disk) {
 		hundreds(t, d, 0)
@@ -357,8 +359,7 @@ func TestRebuiltIndex(t *testing.T) {
 	})
 }
 
-// TestRepairedIndex finds a good index in the place of a bad one at the first
-// read that fails.
+// After a damaged index is replaced, an open log uses the new one instead of failing again.
 func TestRepairedIndex(t *testing.T) {
 	disks(t, func(t *testing.T, d disk) {
 		hundreds(t, d, 0)
@@ -376,7 +377,7 @@ func TestRepairedIndex(t *testing.T) {
 	})
 }
 
-// TestMeta opens partitions whose partition.json is not as expected.
+// A damaged partition.json does not prevent reading, but one of a newer format does.
 func TestMeta(t *testing.T) {
 	d := osDisk(t)
 	hundreds(t, d, 0)
@@ -390,8 +391,8 @@ func TestMeta(t *testing.T) {
 	require.ErrorIs(t, err, segment.ErrNewerFormat)
 }
 
-// TestCreatedMoment opens a partition that has no segment yet, and sees its
-// first one come.
+// A partition that is being created, and has no segment yet, reads as empty. Its first segment is found when it
+// appears.
 func TestCreatedMoment(t *testing.T) {
 	disks(t, func(t *testing.T, d disk) {
 		d.write(t, filename.Partition, meta(0, 0))
@@ -411,8 +412,7 @@ func TestCreatedMoment(t *testing.T) {
 	})
 }
 
-// TestUnlinkedUnseen reads a segment that retention took after its name was
-// read and before its file was opened.
+// If a trim deletes a segment that the log has listed but not opened, a read reports its records as trimmed.
 func TestUnlinkedUnseen(t *testing.T) {
 	disks(t, func(t *testing.T, d disk) {
 		hundreds(t, d, 0, 100, 200)
@@ -426,7 +426,7 @@ func TestUnlinkedUnseen(t *testing.T) {
 	})
 }
 
-// TestLostUnseen is the same, but nobody said that the segment may go.
+// If a listed segment disappears without a trim, a read reports it as missing, and succeeds once it is back.
 func TestLostUnseen(t *testing.T) {
 	disks(t, func(t *testing.T, d disk) {
 		hundreds(t, d, 0, 100, 200)
@@ -442,7 +442,7 @@ func TestLostUnseen(t *testing.T) {
 	})
 }
 
-// TestIndexCutWhileRead cuts the index under a range that has begun.
+// If the index is truncated during a scan, the scan fails instead of ending early.
 func TestIndexCutWhileRead(t *testing.T) {
 	disks(t, func(t *testing.T, d disk) {
 		records := numbered(0, 3*blockEntries)
@@ -467,8 +467,7 @@ func TestIndexCutWhileRead(t *testing.T) {
 	})
 }
 
-// TestRetentionOfAll: everything that a reader knows of is dropped, while the
-// log goes on under names that it has not seen.
+// An open log finds its new bounds even if a trim has deleted every segment that it knew of.
 func TestRetentionOfAll(t *testing.T) {
 	disks(t, func(t *testing.T, d disk) {
 		hundreds(t, d, 0)
@@ -496,7 +495,7 @@ func TestRetentionOfAll(t *testing.T) {
 	})
 }
 
-// TestAllDropped reads a log that holds nothing any more, and what comes then.
+// A log whose records were all trimmed is empty at its old end, and new records continue from that offset.
 func TestAllDropped(t *testing.T) {
 	disks(t, func(t *testing.T, d disk) {
 		d.pair(t, 300, text())
@@ -522,9 +521,8 @@ func TestAllDropped(t *testing.T) {
 	})
 }
 
-// TestCountComparedWithNames: the first record that is read of a sealed segment
-// brings to light that its index is not as long as the names say; what proves
-// itself is read, and the rest is an error.
+// The name of the next segment shows how many records a sealed segment has. If its index has another number, the first
+// read warns once, and the records that match the index stay readable.
 func TestCountComparedWithNames(t *testing.T) {
 	whole := entries(text(numbered(0, 100)...))
 	for _, c := range []struct {
@@ -581,9 +579,8 @@ func TestCountComparedWithNames(t *testing.T) {
 	})
 }
 
-// TestLeftover: the empty files of a roll that was put off, and that could not
-// be removed, hide nothing of the segment that went on beyond them: neither
-// from who comes later nor from who saw them as the end of the log.
+// A failed roll can leave the empty files of a new segment, while the writer continues in the old one. Those files hide
+// no records, even from a reader that had taken them for the end of the log.
 func TestLeftover(t *testing.T) {
 	for _, known := range []bool{true, false} {
 		disks(t, func(t *testing.T, d disk) {
@@ -618,8 +615,8 @@ func TestLeftover(t *testing.T) {
 	}
 }
 
-// TestRollBrokenOff: the empty segment that a roll made where the one before it
-// ends is part of the log, whether partition.json tells of it or not.
+// An empty segment that begins exactly where the previous one ends is part of the log, even if the roll did not update
+// partition.json.
 func TestRollBrokenOff(t *testing.T) {
 	for _, base := range []uint64{0, 100} {
 		disks(t, func(t *testing.T, d disk) {
@@ -639,8 +636,7 @@ func TestRollBrokenOff(t *testing.T) {
 	}
 }
 
-// TestForeignWithin: a file of another program that has the name of a segment
-// within the active one, or a pair of them, is no part of the log.
+// Files are ignored if they are named like a segment whose first offset lies inside the active segment.
 func TestForeignWithin(t *testing.T) {
 	disks(t, func(t *testing.T, d disk) {
 		d.pair(t, 0, text(numbered(0, 150)...))

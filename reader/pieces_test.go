@@ -18,7 +18,7 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// drop does what a trim does to segments of a hundred records.
+// drop imitates a trim. It saves the new start in partition.json, and then deletes the segments at bases.
 func drop(t *testing.T, d disk, start, last uint64, bases ...uint64) {
 	t.Helper()
 	d.write(t, filename.Partition, meta(start, last))
@@ -29,8 +29,7 @@ func drop(t *testing.T, d disk, start, last uint64, bases ...uint64) {
 	}
 }
 
-// TestPiecesDropped: what retention drops before its piece is read is missing in
-// the middle of what was asked for, and not left out in silence.
+// If records are trimmed after an earlier piece was read, their pieces fail, so that the scan has no silent gap.
 func TestPiecesDropped(t *testing.T) {
 	for _, start := range []uint64{300, 500} {
 		d := osDisk(t)
@@ -67,8 +66,7 @@ func TestPiecesDropped(t *testing.T) {
 	}
 }
 
-// TestPiecesAway: an error about a segment that is away comes behind what is
-// there.
+// Pieces yields the records before a missing segment, and an error for that segment.
 func TestPiecesAway(t *testing.T) {
 	d := osDisk(t)
 	hundreds(t, d, 0, 100, 200)
@@ -91,7 +89,7 @@ func TestPiecesAway(t *testing.T) {
 	require.GreaterOrEqual(t, read, 100)
 }
 
-// TestPiecesSmall: pieces are bounded in bytes, whatever the records.
+// The size of a piece is limited in bytes, so large records make more pieces.
 func TestPiecesSmall(t *testing.T) {
 	d := osDisk(t)
 	var records []string
@@ -113,8 +111,7 @@ func TestPiecesSmall(t *testing.T) {
 	require.Greater(t, pieces, 3)
 }
 
-// TestPiecesOpens: cutting a log of many small segments opens each of them once,
-// and not those that lie behind, to find out that they do.
+// Dividing a log of many small segments into pieces opens each segment only once.
 func TestPiecesOpens(t *testing.T) {
 	const segments = 5 * maxOpen
 	d := osDisk(t)
@@ -228,7 +225,8 @@ func TestChunksAgreeWithBlocks(t *testing.T) {
 	}
 }
 
-// The loop over Pieces reads only the first block and the last, and leaves the lines counted.
+// In a plain file, the loop over Pieces reads only the first and the last block, and each other piece reads its own. A
+// later Get reuses their counts of lines.
 func TestChunksReadForThemselves(t *testing.T) {
 	d := osDisk(t)
 	d.write(t, "app.jsonl", wide(2000, 1000))

@@ -14,8 +14,8 @@ import (
 	"example.com/jlq/internal/dev/testplan"
 )
 
-// bigFile is a file without index of which more than maxCounted is a hole, so
-// that the offsets of its end are not counted. It holds n records behind that.
+// bigFile writes a plain file without an index, and returns its last n records. A hole before them makes the file too
+// large for a read of its end to count offsets.
 func bigFile(t testing.TB, d disk, n int, tail string) []string {
 	t.Helper()
 	records := numbered(2, n)
@@ -26,7 +26,7 @@ func bigFile(t testing.TB, d disk, n int, tail string) []string {
 	return records
 }
 
-// TestTailUncounted finds the end of a large file without reading it all.
+// Tail finds the last records of a large plain file without counting its lines, so their offsets are unknown.
 func TestTailUncounted(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	for _, tail := range []string{"", `{"open":1}`, `{"fragment":`} {
@@ -59,7 +59,7 @@ func TestTailUncounted(t *testing.T) {
 	}
 }
 
-// TestTailCounted knows the offsets once the lines have been counted.
+// Tail knows the offsets in a large plain file once its lines have been counted.
 func TestTailCounted(t *testing.T) {
 	d := osDisk(t)
 	bigFile(t, d, 10, "")
@@ -75,7 +75,7 @@ func TestTailCounted(t *testing.T) {
 	require.Equal(t, numbered(9, 1)[0], string(rec.Data))
 }
 
-// TestTailGoesOn reads what is appended after the end was found.
+// A Reader from Tail continues with appended records, even if their offsets are unknown.
 func TestTailGoesOn(t *testing.T) {
 	d := osDisk(t)
 	want := bigFile(t, d, 3, "")
@@ -95,7 +95,7 @@ func TestTailGoesOn(t *testing.T) {
 	require.EqualValues(t, uint64(UnknownOffset), rec.Offset)
 }
 
-// TestBackwardUncounted reads a large file from its end.
+// Backward reads a large plain file without counting its lines, so the offsets are unknown.
 func TestBackwardUncounted(t *testing.T) {
 	for _, tail := range []string{"", `{"open":1}`, `{"fragment":`} {
 		d := osDisk(t)
@@ -120,8 +120,8 @@ func TestBackwardUncounted(t *testing.T) {
 	}
 }
 
-// TestOpenLineGoesOn has a last line without newline, which was read already,
-// get its newline, or more bytes.
+// After a last line without a newline was read, its newline may still arrive. Any other byte changes that record, which
+// is an error.
 func TestOpenLineGoesOn(t *testing.T) {
 	const changed = "an error"
 	for _, c := range []struct {
@@ -158,8 +158,8 @@ func TestOpenLineGoesOn(t *testing.T) {
 	}
 }
 
-// TestChangedWhileRead cuts or rewrites a plain file under a one-shot reader:
-// an error, and no byte of something else.
+// If a plain file is truncated or rewritten during a scan, the scan fails with ErrChanged, and returns none of the new
+// content.
 func TestChangedWhileRead(t *testing.T) {
 	records := numbered(0, 30_000)
 	data := text(records...)
@@ -198,8 +198,7 @@ func TestChangedWhileRead(t *testing.T) {
 	}
 }
 
-// TestTableRewritten counts again a file that was rewritten since it was
-// counted.
+// The lines of a plain file are counted again after it was rewritten.
 func TestTableRewritten(t *testing.T) {
 	disks(t, func(t *testing.T, d disk) {
 		d.write(t, "app.jsonl", text(numbered(0, 20_000)...))
@@ -223,7 +222,7 @@ func TestTableRewritten(t *testing.T) {
 	})
 }
 
-// TestTableGrowing counts only what was appended.
+// When a plain file grows, only its new lines are counted.
 func TestTableGrowing(t *testing.T) {
 	d := osDisk(t)
 	d.write(t, "app.jsonl", text(numbered(0, 20_000)...))
@@ -241,7 +240,7 @@ func TestTableGrowing(t *testing.T) {
 	require.Less(t, log.Stats().ScanBytes, size+4*blockBytes)
 }
 
-// TestBoundsStops ends counting with the context.
+// Bounds stops counting lines when its context is canceled.
 func TestBoundsStops(t *testing.T) {
 	d := osDisk(t)
 	d.write(t, "app.jsonl", text(numbered(0, 1000)...))
@@ -253,8 +252,8 @@ func TestBoundsStops(t *testing.T) {
 	require.Equal(t, why, err)
 }
 
-// TestIndexGrows uses a plain file's index that is extended, made or replaced
-// while the log is open.
+// An open plain file stays readable while its index is created, extended, replaced or removed. It uses the index
+// whenever that is valid.
 func TestIndexGrows(t *testing.T) {
 	d := osDisk(t)
 	all := numbered(0, 300)
@@ -284,8 +283,8 @@ func TestIndexGrows(t *testing.T) {
 	check(false)
 }
 
-// TestBackwardAt: stretches are read from their ends, and no further than they reach,
-// whatever lies in front; a last line without newline is one where it is complete.
+// BackwardAt and LastAt read nothing before their byte ranges. A last line without a newline is a record if it is
+// complete JSON.
 func TestBackwardAt(t *testing.T) {
 	d := osDisk(t)
 	large := `"` + strings.Repeat("x", 99) + `"`
@@ -319,8 +318,7 @@ func TestBackwardAt(t *testing.T) {
 	require.Equal(t, 1, told)
 }
 
-// TestCounting: who counts lines is told how far, and when it is over; nobody counts
-// what an index covers.
+// Options.Counting receives the progress of a count of lines, including its end. The lines are counted only once.
 func TestCounting(t *testing.T) {
 	d := osDisk(t)
 	d.write(t, "c.jsonl", bytes.Repeat([]byte("{\"n\":1}\n"), blockBytes/4))
@@ -329,7 +327,7 @@ func TestCounting(t *testing.T) {
 		require.Equal(t, int64(2*blockBytes), size)
 		at = append(at, position)
 	}})
-	for range 2 { // the second time it is known
+	for range 2 { // The second call reuses the count.
 		_, next, err := log.Bounds(t.Context())
 		require.NoError(t, err)
 		require.Equal(t, uint64(blockBytes/4), next)

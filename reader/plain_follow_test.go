@@ -17,7 +17,7 @@ import (
 	"example.com/jlq/internal/dev/testplan"
 )
 
-// steps drives the follower of app.jsonl, which reads nothing between the calls.
+// steps runs a follower of app.jsonl step by step, so that it reads nothing between the test's calls.
 type steps struct {
 	t      *testing.T
 	f      *fileFollower
@@ -57,7 +57,8 @@ func gzipOf(t *testing.T, data []byte) []byte {
 	return b.Bytes()
 }
 
-// The reader is blocked in the first file while the log is rotated three times.
+// A follower that is still in the first file after three rotations loses no record, with any naming scheme, copying or
+// compression.
 func TestFollowRotations(t *testing.T) {
 	testplan.Concurrent(t)
 	names := map[string]func(int) string{
@@ -122,7 +123,8 @@ func TestFollowLateWriters(t *testing.T) {
 	})
 }
 
-// Closing an old file is worth a warning only if a program has written to it late.
+// A follower keeps only a few rotated files open. When it closes one, it warns only if a program has written to that
+// file after its rotation.
 func TestFollowFrequentRotations(t *testing.T) {
 	for _, late := range []bool{false, true} {
 		simulated(t, func(t *testing.T, d disk) {
@@ -159,7 +161,8 @@ func TestFollowCopyWithTheSameHeader(t *testing.T) {
 	}
 }
 
-// A program that does not write in append mode leaves a hole after each truncation.
+// A program that does not write in append mode leaves a hole of NUL bytes after each truncation. A follower skips that
+// hole.
 func TestFollowSkipsHoles(t *testing.T) {
 	simulated(t, func(t *testing.T, d disk) {
 		first := append(make([]byte, 5000), text("a", "b")...)

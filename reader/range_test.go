@@ -19,7 +19,7 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// TestWays reads every fixture in every way: all give the same records.
+// Every way of reading returns the same records, for every kind of log.
 func TestWays(t *testing.T) {
 	testplan.SkipRace(t)
 	for _, f := range testplan.Sample(t, fixtures(), 6, testplan.All) {
@@ -40,8 +40,8 @@ func TestWays(t *testing.T) {
 	}
 }
 
-// checkRecords compares what was read with what the log holds. Positions
-// follow from the lengths, within a segment.
+// checkRecords checks the data and offsets of the records against the fixture. Within a segment, each record must begin
+// where the previous one ends.
 func checkRecords(t testing.TB, f *fixture, way string, got []kept) {
 	t.Helper()
 	want := f.want
@@ -68,7 +68,7 @@ func checkRecords(t testing.TB, f *fixture, way string, got []kept) {
 	}
 }
 
-// TestWaysBounds asks every fixture for its bounds.
+// Every kind of log reports its bounds, and has no unpublished lines.
 func TestWaysBounds(t *testing.T) {
 	for _, f := range testplan.Sample(t, fixtures(), 6, testplan.All) {
 		t.Run(f.name, func(t *testing.T) {
@@ -88,7 +88,7 @@ func TestWaysBounds(t *testing.T) {
 	}
 }
 
-// TestWaysWhole reads without a last line that has no newline.
+// With Options.WholeLines, no way of reading returns a last line that lacks its newline.
 func TestWaysWhole(t *testing.T) {
 	for _, f := range testplan.Sample(t, fixtures(), 6, testplan.All) {
 		if !f.open {
@@ -112,7 +112,7 @@ func TestWaysWhole(t *testing.T) {
 	}
 }
 
-// TestWaysRetain reads into memory that is never used again.
+// With Options.Retain, the data of earlier records stays valid in every kind of log.
 func TestWaysRetain(t *testing.T) {
 	for _, f := range testplan.Sample(t, fixtures(), 6, testplan.All) {
 		t.Run(f.name, func(t *testing.T) {
@@ -133,7 +133,7 @@ func TestWaysRetain(t *testing.T) {
 	}
 }
 
-// TestRangeClamps asks for ranges that are not wholly there.
+// Range, Blocks and Pieces limit a range to the bounds of the log.
 func TestRangeClamps(t *testing.T) {
 	for _, f := range testplan.Sample(t, fixtures(), 6, testplan.All) {
 		t.Run(f.name, func(t *testing.T) {
@@ -176,7 +176,7 @@ func TestRangeClamps(t *testing.T) {
 	}
 }
 
-// TestNotThere asks for offsets that are not there.
+// A read of an offset outside the log fails with the log's bounds. A scan may start at the end.
 func TestNotThere(t *testing.T) {
 	for _, f := range testplan.Sample(t, fixtures(), 6, testplan.All) {
 		t.Run(f.name, func(t *testing.T) {
@@ -191,7 +191,7 @@ func TestNotThere(t *testing.T) {
 					_, err := log.Get(offset)
 					requireRange(t, err, offset, f.start, f.next())
 					if offset == f.next() {
-						continue // is where a reader that has read all stands
+						continue // A reader may start at the end of the log.
 					}
 					for rec, err := range log.Records(offset) {
 						require.Zero(t, rec)
@@ -205,8 +205,7 @@ func TestNotThere(t *testing.T) {
 	}
 }
 
-// sampleFiles returns the files of the sample data that lies beside the
-// project, where it does.
+// sampleFiles returns the paths of the sample data, or skips the test if there is none.
 func sampleFiles(t *testing.T) []string {
 	t.Helper()
 	root := testplan.DataPath("")
@@ -223,8 +222,7 @@ func sampleFiles(t *testing.T) []string {
 	return files
 }
 
-// TestSampleData reads every line of every sample file, whatever it is, with
-// and without an index.
+// Every way of reading returns the lines of a sample file, whatever they contain, with and without an index.
 func TestSampleData(t *testing.T) {
 	testplan.SkipRace(t)
 	d := osDisk(t)
@@ -255,8 +253,8 @@ func TestSampleData(t *testing.T) {
 	}
 }
 
-// TestPullEnds: a range ends where it was told to, or where the log did when it
-// began, and for good when it is closed.
+// A Pull stops at the end of its range, or at the end that the log had at its first read. After Close, it fails with
+// ErrClosed.
 func TestPullEnds(t *testing.T) {
 	d := osDisk(t)
 	d.pair(t, 0, text(numbered(0, 3)...))
@@ -274,8 +272,7 @@ func TestPullEnds(t *testing.T) {
 	require.Len(t, pulled(t, p), 2)
 }
 
-// TestPullSkips: what cannot be read is passed over as in a loop over a range,
-// where Options.Skip says so, and is the error that ends it where it does not.
+// A Pull skips damaged records if Options.Skip allows it. Otherwise every further call returns the error of Skip.
 func TestPullSkips(t *testing.T) {
 	refused := errors.New("no more")
 	for _, back := range []bool{false, true} {

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestReaderRecords moves the Reader, also where the loop is left.
+// Reader.Records advances the Reader, so reading continues after the record at which a loop stopped.
 func TestReaderRecords(t *testing.T) {
 	d := osDisk(t)
 	d.pair(t, 0, text(numbered(0, 10)...))
@@ -33,7 +33,7 @@ func TestReaderRecords(t *testing.T) {
 	require.Equal(t, numbered(9, 1)[0]+"\n", b.String())
 }
 
-// TestWriteToError returns the writer's error as it is.
+// WriteTo returns the error of its destination unchanged.
 func TestWriteToError(t *testing.T) {
 	d := osDisk(t)
 	d.pair(t, 0, text(numbered(0, 10_000)...))
@@ -53,7 +53,7 @@ type shortWriter struct{}
 
 func (shortWriter) Write(p []byte) (int, error) { return len(p) / 2, nil }
 
-// retained reads a log and keeps every slice, against the rule.
+// retained reads a log, and returns each Record.Data without copying it, together with a copy.
 func retained(t *testing.T, opts Options) (slices, copies [][]byte) {
 	d := osDisk(t)
 	d.pair(t, 0, text(numbered(0, 5000)...))
@@ -65,8 +65,7 @@ func retained(t *testing.T, opts Options) (slices, copies [][]byte) {
 	return slices, copies
 }
 
-// TestLifetime sees that a caller who keeps Data finds it overwritten, in the
-// builds that are for finding that out.
+// With -race or -tags invariants, expired record data is overwritten, which exposes a caller that keeps it.
 func TestLifetime(t *testing.T) {
 	if !invariants {
 		t.Skip("needs -race or -tags invariants")
@@ -80,8 +79,7 @@ func TestLifetime(t *testing.T) {
 	}
 }
 
-// TestLifetimeNext overwrites a record with the next step already, not with
-// the next block.
+// With -race or -tags invariants, the very next read overwrites a record, even within one block.
 func TestLifetimeNext(t *testing.T) {
 	if !invariants {
 		t.Skip("needs -race or -tags invariants")
@@ -98,13 +96,13 @@ func TestLifetimeNext(t *testing.T) {
 	require.Equal(t, "second", string(second.Data))
 }
 
-// TestLifetimeRetain keeps Data valid for ever.
+// With Options.Retain, record data is never overwritten.
 func TestLifetimeRetain(t *testing.T) {
 	slices, copies := retained(t, Options{Retain: true})
 	require.Equal(t, copies, slices)
 }
 
-// TestDecode decodes into memory of the caller's own, past a byte order mark.
+// Decode skips a byte order mark, and its result shares no memory with the record.
 func TestDecode(t *testing.T) {
 	d := osDisk(t)
 	d.write(t, "app.jsonl", text("\xef\xbb\xbf{\"name\":\"alice\"}", `{"name":"bob"}`, `{"name":`))

@@ -66,8 +66,7 @@ func TestStatsPerSegment(t *testing.T) {
 	})
 }
 
-// TestStatsOfTouchedOnly: a log of many segments has figures of those that
-// were read from.
+// Stats lists only the segments that were opened, and keeps their figures after their files are closed.
 func TestStatsOfTouchedOnly(t *testing.T) {
 	d := osDisk(t)
 	manySegments(t, d, 60)
@@ -84,7 +83,7 @@ func TestStatsOfTouchedOnly(t *testing.T) {
 	require.Equal(t, uint64(300), s.Segments[1].Base)
 	require.Equal(t, uint64(3), s.Gets)
 
-	// Of segments whose files were closed again, the figures stay.
+	// A segment keeps its figures after its files are closed.
 	require.Equal(t, 600, readAll(t, log))
 	s = log.Stats()
 	require.Len(t, s.Segments, 60)
@@ -94,8 +93,7 @@ func TestStatsOfTouchedOnly(t *testing.T) {
 	require.Equal(t, uint64(3), s.Segments[0].Disk.Reads)
 }
 
-// TestStatsOfMapping: every byte of every random read is counted, however many
-// read at once.
+// Concurrent reads from a mapping are counted exactly.
 func TestStatsOfMapping(t *testing.T) {
 	d := osDisk(t)
 	records := manySegments(t, d, 2)
@@ -129,11 +127,10 @@ func TestStatsOfMapping(t *testing.T) {
 	require.Equal(t, s.Mapping, s.Segments[0].Mapping)
 }
 
-// TestMappedCountNeverRunsOver: lanes that are nearly full are emptied, and
-// nothing is lost.
+// Each shard of a mappedCount packs two counters into one word. It is emptied into the totals before either overflows.
 func TestMappedCountNeverRunsOver(t *testing.T) {
 	var m mappedCount
-	m.shards[0].n.Store(math.MaxUint64 >> 1 &^ (1 << (shardBits - 1))) // both numbers at their last
+	m.shards[0].n.Store(math.MaxUint64 >> 1 &^ (1 << (shardBits - 1))) // Both counters are about to overflow.
 	want := m.load()
 	for range 3 {
 		m.count(16, 1<<30)
@@ -148,8 +145,7 @@ func TestMappedCountNeverRunsOver(t *testing.T) {
 	require.Less(t, m.shards[1].n.Load()&(1<<shardBits-1), uint64(1<<shardBits-1))
 }
 
-// TestStatsOfTrimmed: what was read from a segment stays in the sums when
-// retention takes it, so that they never go back.
+// The totals of Stats still include the reads of trimmed segments, so they never decrease.
 func TestStatsOfTrimmed(t *testing.T) {
 	disks(t, func(t *testing.T, d disk) {
 		manySegments(t, d, 4)
@@ -170,8 +166,7 @@ func TestStatsOfTrimmed(t *testing.T) {
 	})
 }
 
-// TestStatsOfTail: what the writer of the process has not written yet is read
-// from its memory.
+// Reads of records that the writer still buffers count as reads of the tail cache.
 func TestStatsOfTail(t *testing.T) {
 	d := osDisk(t)
 	w := newFakeWriter(t, d, 0, 10)
@@ -185,8 +180,7 @@ func TestStatsOfTail(t *testing.T) {
 	require.Equal(t, uint64(15), s.Segments[0].Records)
 }
 
-// TestStatsCostsNoReading: taking the figures reads no file and asks
-// for the sizes of those that are open.
+// Stats reads no file. It only makes one stat call for each open segment.
 func TestStatsCostsNoReading(t *testing.T) {
 	mem := vfstest.NewMem()
 	require.NoError(t, mem.Mkdir("/log", 0o700))
@@ -204,7 +198,7 @@ func TestStatsCostsNoReading(t *testing.T) {
 	}
 }
 
-// TestStatsNames: the names in JSON are an interface.
+// The JSON keys of Stats must not change, because scripts depend on them.
 func TestStatsNames(t *testing.T) {
 	text, err := json.Marshal(Stats{Segments: []SegmentStats{{}}})
 	require.NoError(t, err)
@@ -215,8 +209,7 @@ func TestStatsNames(t *testing.T) {
 		`,"mapping":`+none+`,"tail":`+none+`}]}`, string(text))
 }
 
-// BenchmarkStatsShare measures what counting adds to a scan and to random
-// reads, beside these themselves in the same run, and reports it in percent.
+// BenchmarkStatsShare reports the cost of the statistics as a percentage of a scan and of a Get.
 func BenchmarkStatsShare(b *testing.B) {
 	d := disk{vfs.OS, b.TempDir()}
 	records := numbered(0, 10_000)
@@ -264,8 +257,7 @@ func BenchmarkStatsShare(b *testing.B) {
 	})
 }
 
-// BenchmarkStatsOfManySegments: a snapshot of a log of 10,000 segments, all of
-// which were read from.
+// BenchmarkStatsOfManySegments measures Stats for a log of 10,000 segments that have all been read.
 func BenchmarkStatsOfManySegments(b *testing.B) {
 	mem := vfstest.NewMem()
 	require.NoError(b, mem.Mkdir("/log", 0o700))
@@ -280,7 +272,6 @@ func BenchmarkStatsOfManySegments(b *testing.B) {
 	}
 }
 
-// TestInfo describes the files.
 func TestInfo(t *testing.T) {
 	d := osDisk(t)
 	hundreds(t, d, 100, 200)
@@ -306,8 +297,7 @@ func TestInfo(t *testing.T) {
 	require.Equal(t, "app.jsonl", filepath.Base(info.Segments[0].Records))
 }
 
-// TestInfoTellsErrors: what could not be read does not pass for what is not
-// there, at whichever operation the disk fails.
+// If any stat call fails, Info reports the error instead of describing the file as absent.
 func TestInfoTellsErrors(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "f.jsonl")
 	require.NoError(t, os.WriteFile(path, []byte("1\n2\n"), 0o600))
