@@ -39,7 +39,7 @@ var atomicScenarios = []atomicScenario{
 	{"trim", 0, []atomicStep{sendKeyed, trimBatches}},
 }
 
-// atomicRun is a run of a scenario, up to the crash.
+// atomicRun is one run of a scenario, up to the crash.
 type atomicRun struct {
 	atomicState
 	p        *Partition
@@ -72,7 +72,7 @@ func trimBatches(r *atomicRun) error {
 	return r.p.Trim(r.trimmed)
 }
 
-// sendGroup holds up one caller, so that the others form a group. The last one repeats a key of that group.
+// sendGroup delays one caller, so that the others share a commit. The last caller repeats a key of that commit.
 func sendGroup(r *atomicRun) error {
 	counts := []int{1, 2, 1, 1, 0}
 	r.gate, r.sent = make(chan struct{}), slices.Grow(r.sent, len(counts))
@@ -91,7 +91,7 @@ func sendGroup(r *atomicRun) error {
 	close(r.gate)
 	callers.Wait()
 	if b := &r.sent[twin.id]; twin.stored || b.refused {
-		*b = twin // it knows more about the batch
+		*b = twin // The repeat has learned the outcome of the batch.
 	}
 	return errors.Join(errs...)
 }
@@ -140,7 +140,7 @@ func eachAtomicCase(t *testing.T, test func(*testing.T, atomicCase)) {
 	}
 }
 
-// atomicFault is how one operation, and maybe those after it, fail.
+// atomicFault describes how one operation fails, and whether later ones do too.
 type atomicFault struct {
 	name string
 	op   vfstest.Op
@@ -159,8 +159,8 @@ func killedInWrite(f *faulty, op vfstest.Op) error {
 
 func isJournal(op vfstest.Op) bool { return filepath.Base(op.Path) == filename.Batches }
 
-// divisible reports whether op is a write that can be short. The header of the journal overwrites
-// bytes of one sector, which a kernel does whole or not at all.
+// divisible reports whether op is a write that can be short. The journal's header is overwritten within one sector,
+// which the kernel does completely or not at all.
 func divisible(op vfstest.Op) bool {
 	return op.Kind == vfstest.OpWrite || op.Kind == vfstest.OpWriteAt && !(isJournal(op) && op.Off == 0)
 }
@@ -181,7 +181,8 @@ func (c atomicCase) kills() []atomicFault {
 	return faults
 }
 
-// run performs the scenario with a fault, and then more steps. The survivor takes those, if there is one.
+// run performs the scenario with a fault, and then the steps in more. A second shared writer performs those steps, if
+// there is one.
 func (c atomicCase) run(fault atomicFault, more ...atomicStep) *atomicRun {
 	r := &atomicRun{atomicState: c.base.kill()}
 	r.what = fmt.Sprintf("%s at %+v, and %d more steps", fault.name, fault.op, len(more))
@@ -242,7 +243,8 @@ func atomicCuts(seed uint64) []cut {
 	return losses
 }
 
-// TestCrashAtomic kills the writer or cuts the power at every change. A second shared writer continues.
+// An atomic batch is stored completely or not at all, after a kill or a power loss at any change. A second shared
+// writer can continue.
 func TestCrashAtomic(t *testing.T) {
 	eachAtomicCase(t, func(t *testing.T, c atomicCase) {
 		for _, kill := range testplan.Sample(t, c.kills(), 6, 6) {
@@ -257,7 +259,8 @@ func TestCrashAtomic(t *testing.T) {
 	})
 }
 
-// TestFaultAtomic fails every operation. The crash follows at once, or after more appends.
+// An atomic batch is stored completely or not at all if any operation fails, whether a crash follows at once or after
+// more appends.
 func TestFaultAtomic(t *testing.T) {
 	eachAtomicCase(t, func(t *testing.T, c atomicCase) {
 		var faults []atomicFault
@@ -292,7 +295,7 @@ func eachAtomicCrash(t *testing.T, test func(c atomicCase, crashed atomicState, 
 	})
 }
 
-// TestCrashAtomicTwice also crashes the recovery. A third writer may then append and crash.
+// An atomic batch stays all or nothing if its recovery crashes too, and if a third writer then appends and crashes.
 func TestCrashAtomicTwice(t *testing.T) {
 	eachAtomicCrash(t, func(c atomicCase, crashed atomicState, losses []cut) {
 		for at, recovered := 1, false; !recovered; at++ {
@@ -314,8 +317,8 @@ func TestCrashAtomicTwice(t *testing.T) {
 	})
 }
 
-// TestCrashAtomicOlderRelease lets a writer that ignores the journal recover the log. What it
-// acknowledges in the place of the batch must stay, even if that is the start of the same batch.
+// An older release ignores the journal, and may append in the place of an unfinished batch. Those records must survive
+// the next recovery, even if they equal the start of that batch.
 func TestCrashAtomicOlderRelease(t *testing.T) {
 	eachAtomicCrash(t, func(c atomicCase, crashed atomicState, losses []cut) {
 		last := crashed.sent[len(crashed.sent)-1]
@@ -330,8 +333,8 @@ func TestCrashAtomicOlderRelease(t *testing.T) {
 	})
 }
 
-// TestCrashAtomicLostKey crashes the recovery that finds the records of an older release in the place
-// of a batch. The entry of that batch and the header of the journal are in different sectors.
+// If an older release has appended in the place of a batch, recovery must discard that batch's key. That must hold
+// after a crash in this recovery, although the key's entry and the journal's header are in different sectors.
 func TestCrashAtomicLostKey(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	synctest.Test(t, func(t *testing.T) {
@@ -439,7 +442,7 @@ func (b *sentBatch) send(p *Partition) (err error) {
 	return err
 }
 
-// atomicState is a disk, and what the log on it owes.
+// atomicState is a disk, together with the batches that its log must hold.
 type atomicState struct {
 	t       *testing.T
 	seen    *seen
@@ -459,8 +462,8 @@ func (s atomicState) kill() atomicState {
 	return s
 }
 
-// crashes returns the states after a kill and after each power loss, apart from those that it has
-// already returned for this purpose.
+// crashes returns the states after a kill and after each power loss. It omits those that it has already returned for
+// the same purpose.
 func (s atomicState) crashes(purpose string, losses []cut) (states []atomicState) {
 	add := func(c atomicState, name string, synced disk) {
 		c.what += "; " + name

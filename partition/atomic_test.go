@@ -115,7 +115,8 @@ func TestKeysOutliveSegments(t *testing.T) {
 	}
 }
 
-// A backup that is copied over a log, or that was made while it grew, has a journal that is ahead of its records.
+// A restored backup can have a journal that is ahead of its records. A batch whose records are missing is stored again
+// when its key is repeated.
 func TestKeysOfLostRecords(t *testing.T) {
 	for _, olderRelease := range []bool{false, true} {
 		dir, backup := t.TempDir(), t.TempDir()
@@ -145,7 +146,8 @@ func TestKeysOfLostRecords(t *testing.T) {
 	}
 }
 
-// Every caller sends every command, between ordinary appends.
+// If several callers send the same keyed batches between ordinary appends, each batch is stored once, and all callers
+// get its offset.
 func TestAppendAtomicConcurrently(t *testing.T) {
 	const callers, commands = 6, 30
 	for _, opts := range atomicModes {
@@ -188,7 +190,7 @@ func TestAppendAtomicConcurrently(t *testing.T) {
 	}
 }
 
-// TestGoldenJournal opens a log whose writer was killed within its third batch.
+// Every later version must recover this stored log, whose writer was killed during its third batch.
 func TestGoldenJournal(t *testing.T) {
 	dir := t.TempDir()
 	require.NoError(t, os.CopyFS(dir, os.DirFS(filepath.Join("..", "testdata", "batches-v1"))))
@@ -202,7 +204,8 @@ func TestGoldenJournal(t *testing.T) {
 	})
 }
 
-// A lookup cannot check trimmed records, so their loss must be noticed before.
+// The lookup of a key cannot check records that are trimmed. A loss of records must therefore be noticed before the
+// trim, or a repeated batch would not be stored.
 func TestKeysOfLostAndTrimmedRecords(t *testing.T) {
 	opts := &Options{SegmentRecords: 6, Logger: slog.New(slog.DiscardHandler)}
 	first := func(dir string) string { return segment.PairAt(dir, 0).Records }

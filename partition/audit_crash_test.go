@@ -153,7 +153,7 @@ func crashPoints(ops []vfstest.Op) []int {
 	return points
 }
 
-// TestCrashAudit kills the writer or cuts the power before every change.
+// After a kill or a power loss at any change, an audit log still verifies, and keeps its acknowledged records.
 func TestCrashAudit(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	eachAuditScenario(t, func(t *testing.T, base *auditRun, ops []vfstest.Op) {
@@ -166,7 +166,7 @@ func TestCrashAudit(t *testing.T) {
 	})
 }
 
-// TestCrashAuditTwice also crashes the writer that takes over after a crash.
+// An audit log still verifies if the writer that takes over after a crash also crashes.
 func TestCrashAuditTwice(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	eachAuditScenario(t, func(t *testing.T, base *auditRun, ops []vfstest.Op) {
@@ -193,7 +193,7 @@ func TestCrashAuditTwice(t *testing.T) {
 	})
 }
 
-// TestFaultAudit fails an operation, lets the writer continue, and then cuts the power.
+// An audit log still verifies if an operation fails, the writer continues, and the power then fails.
 func TestFaultAudit(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	eachAuditScenario(t, func(t *testing.T, base *auditRun, ops []vfstest.Op) {
@@ -232,8 +232,8 @@ func (r *auditRun) checkCrashes(step int) {
 	}
 }
 
-// A directory sync that fails to open the directory has already renamed the checkpoint.
-// A retry would take that checkpoint for another program's.
+// The sync of the directory can fail after the checkpoint was renamed. The writer must report that failure, and must
+// not mistake its own checkpoint for another program's.
 func TestFaultAuditAfterRename(t *testing.T) {
 	l := newSignedLog(t)
 	l.fill(Options{SigningKey: l.key}, 1)
@@ -257,8 +257,9 @@ func TestFaultAuditAfterRename(t *testing.T) {
 	})
 }
 
-// TestCrashAuditBeforeMark pins a case that TestCrashAuditTwice only samples: init dies
-// after it renames the checkpoint, and the next writer after it flags partition.json.
+// The checkpoint must survive a power loss once partition.json marks the log as an audit log. Here InitAudit dies after
+// it has renamed the checkpoint, and its repeat dies after it has set that mark. TestCrashAuditTwice only samples this
+// case.
 func TestCrashAuditBeforeMark(t *testing.T) {
 	l, mem := newSignedLog(t), vfstest.NewMem()
 	for _, last := range []string{filename.Checkpoint, filename.Partition} {
@@ -277,8 +278,9 @@ func TestCrashAuditBeforeMark(t *testing.T) {
 	}
 }
 
-// One shared writer withdraws the clean close, but stops before it has synced that. The records
-// of the other must not appear after a clean close when the power fails.
+// A shared writer replaces the checkpoint that records a clean close, but fails to sync the directory. If another
+// writer then appends, a power loss must not restore that checkpoint, because the new records would seem to follow a
+// clean close.
 func TestCrashAuditAfterWithdrawnClose(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newSignedLog(t)

@@ -329,7 +329,8 @@ func TestAuditRefusesStartAfterCheckpoint(t *testing.T) {
 	require.ErrorIs(t, err, ErrAuditMismatch)
 }
 
-// A writer that opens the log after a rollback cannot notice it, but one that was open must.
+// A shared writer that is open while the log is rolled back and signed again refuses to append. A writer that opens the
+// log afterwards cannot detect that.
 func TestAuditSharedWriterRefusesAFork(t *testing.T) {
 	for _, changed := range []string{"trimmed record", "history"} {
 		t.Run(changed, func(t *testing.T) {

@@ -194,7 +194,7 @@ func TestSharedWritersChecksumEverything(t *testing.T) {
 	requireChanged(t, opts.FS, 150)
 }
 
-// Readers run beside writers that overwrite the last checksum, roll, compress and trim.
+// Readers report no false mismatch while writers overwrite the last checksum, roll, compress and trim.
 func TestLiveLogCausesNoChecksumMismatch(t *testing.T) {
 	testplan.Concurrent(t)
 	for _, shared := range []bool{false, true} {
@@ -296,7 +296,8 @@ func TestOnlyMatchingBlocksAreValid(t *testing.T) {
 	require.NoError(t, log.Close())
 }
 
-// testdata/checksums-v1 holds a strict block and a framed block.
+// Every later version must accept and reproduce the checksums in testdata/checksums-v1. That log has one block of
+// strictly validated records, and one that was validated only by Frame.
 func TestGoldenChecksums(t *testing.T) {
 	const golden = "../testdata/checksums-v1"
 	require.Zero(t, requireClean(t, vfs.OS, golden))
@@ -323,7 +324,8 @@ func TestRepairBesideASharedWriter(t *testing.T) {
 	require.Equal(t, KindGap, found[0].Kind)
 }
 
-// A checksum block that is split between two reads is compared by neither.
+// Scans must end their reads at the boundaries of checksum blocks, because a block that is split between two reads is
+// compared by neither.
 func TestScanComparesEveryChecksum(t *testing.T) {
 	for _, size := range []int{30, 230, 3000} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {

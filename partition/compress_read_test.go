@@ -38,7 +38,8 @@ type zstdLog struct {
 	plain, packed []byte
 }
 
-// zstdRecord makes lines of 32 bytes. With equal lengths, a misplaced read looks valid.
+// zstdRecord returns a record whose line has 32 bytes. With equal lengths, a read at a wrong position still finds a
+// whole line, so only its content shows the mistake.
 func zstdRecord(offset uint64) []byte { return fmt.Appendf(nil, `{"n":"%023d"}`, offset) }
 
 func newZstdLog(t *testing.T, perFrame int) *zstdLog {

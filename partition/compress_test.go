@@ -140,7 +140,7 @@ func TestCompressSkipsDamage(t *testing.T) {
 	}
 }
 
-// Recovery may write every segment that partition.json does not show to be sealed.
+// Compress converts only the segments that partition.json shows to be sealed, because recovery may write to any other.
 func TestCompressOnlySealed(t *testing.T) {
 	mem := oneSealed(t, true)
 	meta, _, err := segment.ReadMeta(mem, "p")
@@ -318,7 +318,7 @@ func changingBefore(fsys vfs.FS, n int, kind vfstest.OpKind, path string, change
 	})
 }
 
-// Recovery may write to a segment that partition.json does not list as sealed.
+// A conversion stops if partition.json no longer lists its segment as sealed, because recovery may then write to it.
 func TestCompressKeepsSegmentThatIsNoLongerSealed(t *testing.T) {
 	path := "p/" + filename.Partition
 	for _, change := range []func(vfs.FS) error{
@@ -445,7 +445,8 @@ func TestCompressDuringTrim(t *testing.T) {
 	})
 }
 
-// The trim of an earlier version removes only the files that it knows.
+// The trim of an older release does not know compressed files. A conversion that it overtakes must remove its own
+// result.
 func TestCompressDuringOldTrim(t *testing.T) {
 	mem := oneSealed(t, false)
 	mustConvert(t, vfstest.NewFault(mem, func(op vfstest.Op) error {
@@ -499,7 +500,8 @@ func TestCompressReadsBack(t *testing.T) {
 	})
 }
 
-// A writer renames partition.json before it syncs the directory.
+// Compress syncs the directory before it renames a file. Otherwise a power loss could undo the roll that sealed the
+// segment, because a writer renames partition.json before it syncs the directory.
 func TestCompressSyncsRollFirst(t *testing.T) {
 	counted := vfstest.NewFault(oneSealed(t, false), nil)
 	mustConvert(t, counted, false)

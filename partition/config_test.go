@@ -61,8 +61,8 @@ func TestConfigRetentionAwaitsUse(t *testing.T) {
 	}
 }
 
-// TestConfigRetentionOnFullDisk: if each producer is a short process, none stores a record on a full disk, and only
-// their retention can free space.
+// Stored retention also runs after an append has failed on a full disk. Short-lived producers could otherwise never
+// free any space.
 func TestConfigRetentionOnFullDisk(t *testing.T) {
 	for _, o := range []Options{{}, {Sync: SyncOS}, {Shared: true}} {
 		full := false

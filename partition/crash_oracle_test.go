@@ -23,12 +23,12 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// promise is what a log owes after a crash: of the records that were sent, in
-// this order and not one that was not, at least the first few.
+// promise describes what a log must hold after a crash: a prefix of the records that were sent, with at least atLeast
+// of them.
 type promise struct {
 	sent    []string // by offset
 	atLeast int
-	torn    string // bytes behind the last record: still there, or set aside
+	torn    string // bytes after the last record, which must be kept or quarantined
 }
 
 // disk is the content of every file, by name.
@@ -78,8 +78,7 @@ func (d disk) readFile(fsys vfs.FS, name string, size int64) error {
 	return f.Close()
 }
 
-// seen remembers states, so that each is checked once however many ways lead
-// to it. It is shared by parallel tests.
+// seen remembers the states that were checked, so that each is checked only once. Parallel tests may share it.
 type seen struct {
 	mu    sync.Mutex
 	seeds [2]maphash.Seed
@@ -90,8 +89,8 @@ func newSeen() *seen {
 	return &seen{seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}, keys: map[[2]uint64]bool{}}
 }
 
-// before reports whether a log of this content was seen with this promise,
-// and notes it. kind keeps apart what else makes a difference.
+// before reports whether these disks were already checked against owed, and remembers them. kind distinguishes checks
+// that differ in some other way.
 func (s *seen) before(owed promise, kind string, disks ...disk) bool {
 	var b []byte
 	add := func(text string) { b = append(binary.AppendUvarint(b, uint64(len(text))), text...) }
@@ -139,8 +138,7 @@ func (l crashLog) pair() segment.Pair {
 	return segment.PairAt(l.path, 0)
 }
 
-// Records of the crash tests are long enough that a batch of three spans
-// sectors, and so short that the bound on a batch is passed by ten.
+// With these limits, a batch of three records spans several sectors, and one of ten exceeds the batch limit.
 const (
 	crashRecord = 400
 	crashBatch  = 1200
@@ -150,16 +148,14 @@ func (l crashLog) options(fsys vfs.FS, sync SyncMode) *Options {
 	return &Options{FS: fsys, Sync: sync, MaxRecordBytes: cmp.Or(l.record, crashRecord), batch: crashBatch, SegmentRecords: l.limit, postpone: l.postpone}
 }
 
-// crashRec is a record that nobody sent before: gen counts the openings, so
-// that a record which a power loss took and one that got its offset later
-// differ. Their lengths do, too.
+// crashRec returns a unique record. gen counts how often the log was opened, so that a lost record differs in content
+// and length from the one that later gets its offset.
 func crashRec(offset, gen int) string {
 	return fmt.Sprintf(`{"n":%d,"gen":%d,"pad":"%s"}`, offset, gen, strings.Repeat("x", (offset*53+gen*29)%300))
 }
 
-// requireSurvived opens what a crash left and holds it against what is owed.
-// It goes on with it: appends, loses power, opens again, closes, and opens
-// again. It returns the records that the crash left.
+// requireSurvived recovers the log after a crash, checks it against owed, and returns its records. It also appends a
+// record, and checks the log again after a second power loss.
 func (l crashLog) requireSurvived(t anyT, open *opened, after *vfstest.Mem, owed promise, sync SyncMode, what func() string) []string {
 	if l.rolls {
 		return l.requireRolled(t, open, after, owed, sync, what)
@@ -188,8 +184,8 @@ func (l crashLog) requireSurvived(t anyT, open *opened, after *vfstest.Mem, owed
 	return lines
 }
 
-// requireStable opens what a second power loss left, closes it, and opens it
-// again: now there is nothing to recover.
+// requireStable recovers the log after a second power loss. It then closes and reopens the log, and checks that nothing
+// is left to recover.
 func (l crashLog) requireStable(t anyT, open *opened, again *vfstest.Mem, owed promise, sync SyncMode, what func() string) {
 	was := readDisk(t, again)
 	l.requireSyncedIndex(t, was, what)
@@ -207,9 +203,8 @@ func (l crashLog) requireStable(t anyT, open *opened, again *vfstest.Mem, owed p
 	require.Equal(t, closed, readDisk(t, again), "%s", lazy(what))
 }
 
-// onDisk is what a log owes whose lines are on the disk: no crash within
-// recovery takes any of them away. Of a plain file the last may still lack its
-// newline.
+// onDisk returns what a log must hold after a crash during its recovery, if these lines were durable before. The last
+// line of a plain file is not required if it lacked its newline.
 func (l crashLog) onDisk(left disk, lines []string) promise {
 	if l.rolls {
 		return promise{sent: lines, atLeast: len(lines)}
@@ -225,8 +220,7 @@ func (l crashLog) onDisk(left disk, lines []string) promise {
 	return promise{lines, len(lines), recs[kept:]}
 }
 
-// requireSaved: torn bytes that are not in the records file any more are in a
-// file of their own.
+// requireSaved checks that the torn bytes that recovery has removed from a segment are in a quarantine file.
 func (l crashLog) requireSaved(t anyT, now disk, torn string, what func() string) {
 	if torn == "" || l.bare {
 		return
@@ -239,9 +233,8 @@ func (l crashLog) requireSaved(t anyT, now disk, torn string, what func() string
 	require.Fail(t, "torn bytes are lost", "%s\n%q", lazy(what), torn)
 }
 
-// requireSyncedIndex: the index is on the disk before partition.json says that
-// the records it describes are. Without that no record is lost, but a recovery
-// would cost as much as the log is long.
+// requireSyncedIndex checks that the index is correct up to the durable watermark in partition.json. Otherwise no
+// record would be lost, but recovery would have to read the whole segment.
 func (l crashLog) requireSyncedIndex(t anyT, left disk, what func() string) {
 	meta, err := l.meta(left)
 	require.NoError(t, err, "%s", lazy(what))
@@ -266,9 +259,8 @@ func (l crashLog) requireReads(t anyT, fsys vfs.FS, lines []string, what func() 
 	require.NoError(t, r.Close(), "%s", lazy(what))
 }
 
-// requireOwed: what must be there is, in order, and nothing that was not
-// sent. In a plain file nothing is cut, so what a power loss left behind the
-// promise stays, whatever it is.
+// requireOwed checks that lines has all records that owed requires, in order, and none that was not sent. Recovery
+// never truncates a plain file, so any lines may follow the required ones there.
 func (l crashLog) requireOwed(t anyT, lines []string, owed promise, what func() string) {
 	require.GreaterOrEqual(t, len(lines), owed.atLeast, "a promised record is lost: %s", lazy(what))
 	if l.bare {
@@ -279,10 +271,9 @@ func (l crashLog) requireOwed(t anyT, lines []string, owed promise, what func() 
 	requireLines(t, owed.sent[:len(lines)], lines, what)
 }
 
-// requireFiles compares the files before and after recovery: the records are
-// what they were, or their beginning; what was cut lies in a file of its own;
-// the index is what the newlines say; and the report tells just that. It
-// returns the lines.
+// requireFiles compares the files before and after recovery, and returns the records. Those must be a prefix of the old
+// records file, and any rest must be quarantined. The index must match them, and the report must describe exactly these
+// changes.
 func (l crashLog) requireFiles(t anyT, was, now disk, r RecoveryReport, what func() string) []string {
 	l.requireIndexReport(t, was[l.pair().Index], now[l.pair().Records], r, what)
 	for name := range was {
@@ -294,7 +285,8 @@ func (l crashLog) requireFiles(t anyT, was, now disk, r RecoveryReport, what fun
 	return l.requireRecords(t, was, now, r, what)
 }
 
-// requireRecords is requireFiles but for what is said of the index.
+// requireRecords checks that recovery has kept or quarantined every byte of the records, and that the index matches
+// them. It returns the records.
 func (l crashLog) requireRecords(t anyT, was, now disk, r RecoveryReport, what func() string) []string {
 	pair := l.pair()
 	recs := now[pair.Records]
@@ -334,8 +326,8 @@ func (l crashLog) requirePlainReport(t anyT, before, after string, r RecoveryRep
 	require.Equal(t, open, r.NewlineAdded, "%s", lazy(what))
 }
 
-// requireIndexReport works out, from the index before and the records after,
-// what recovery must have done, and compares.
+// requireIndexReport checks what the report says about the index, given the index before recovery and the records after
+// it.
 func (l crashLog) requireIndexReport(t anyT, idx, recs string, r RecoveryReport, what func() string) {
 	if r.Adopted > 0 {
 		require.Equal(t, uint64(strings.Count(recs, "\n")), r.AdoptedFrom+r.Adopted, "%s", lazy(what))
@@ -347,7 +339,7 @@ func (l crashLog) requireIndexReport(t anyT, idx, recs string, r RecoveryReport,
 	}
 }
 
-// wantReport is what is to be said of the index.
+// wantReport returns what recovery must report about the index idx, given the records that it has kept.
 func (l crashLog) wantReport(idx, recs string, r RecoveryReport) (want RecoveryReport) {
 	good := string(newlineIndex(recs))
 	records := uint64(strings.Count(recs, "\n"))
@@ -362,8 +354,8 @@ func (l crashLog) wantReport(idx, recs string, r RecoveryReport) (want RecoveryR
 	agrees := strings.HasPrefix(good, idx) || strings.HasPrefix(idx, good) && idx[len(idx)-index.EntrySize:] > good[len(good)-index.EntrySize:]
 	switch {
 	case l.bare && (idx == "" || !strings.HasPrefix(good, idx) || r.NewlineAdded):
-		// It is built again, or a missing one is built, or the line that has
-		// its newline now is not an adopted one. All the same to the user.
+		// The index was built or rebuilt, or the last line got its newline and so does not count as adopted.
+		// The result is the same in each case, so any such report is accepted.
 		return RecoveryReport{IndexRebuilt: r.IndexRebuilt, Adopted: r.Adopted}
 	case idx == "" && recs == "":
 	case idx == "":
@@ -397,13 +389,13 @@ func requireLines(t anyT, want, got []string, what func() string) {
 	}
 }
 
-// lazy is a text that is made when it is printed.
+// lazy is a message that is built only if it is printed.
 type lazy func() string
 
 func (l lazy) String() string { return l() }
 
-// opened are the partitions that are open: a test that fails must close them,
-// or their goroutines would keep its bubble from ending.
+// opened tracks the open partitions. A failing test must close them, or their goroutines would keep its synctest bubble
+// from ending.
 type opened struct{ all map[*Partition]bool }
 
 func trackOpened(t anyT) *opened {
@@ -424,7 +416,7 @@ func (o *opened) open(l crashLog, fsys vfs.FS, sync SyncMode) (*Partition, error
 	return p, err
 }
 
-// must opens what a crash left: that never fails.
+// must opens a log after a crash, which must always succeed.
 func (o *opened) must(t anyT, l crashLog, fsys vfs.FS, sync SyncMode, what func() string) *Partition {
 	p, err := o.open(l, fsys, sync)
 	require.NoError(t, err, "opening after a crash: %s", lazy(what))
@@ -436,7 +428,7 @@ func (o *opened) close(p *Partition) error {
 	return p.Close()
 }
 
-// drop ends a writer whose file system is dead.
+// drop closes a writer whose file system has crashed.
 func (o *opened) drop(p *Partition) {
 	if err := o.close(p); err != nil && !errors.Is(err, vfstest.ErrCrashed) && !errors.Is(err, errClosed) {
 		panic(err)

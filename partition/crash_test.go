@@ -62,7 +62,7 @@ type session struct {
 	mode   SyncMode
 	weak   SyncMode // the mode besides always, if any, that this session uses
 	p      *Partition
-	gen    int      // openings
+	gen    int      // how often the log was opened
 	sent   []string // by offset, all that may be there
 	acked  int      // of those, how many were acknowledged
 	power  int      // how many survive a power loss
@@ -71,11 +71,11 @@ type session struct {
 	what   func() string
 }
 
-// crashPoint fails the at-th operation that changes something, and all after.
+// crashPoint is a fault hook that fails the at-th change to the file system, and every operation after it.
 type crashPoint struct {
 	mu      sync.Mutex
 	at      int // 0: never
-	n       int // how many there were
+	n       int // the number of changes so far
 	crashed bool
 }
 
@@ -124,7 +124,7 @@ func (s *session) otherMode() SyncMode {
 	return SyncAlways
 }
 
-// failed notes that an error ended the session. There is one reason for that.
+// failed reports whether err is set, and then ends the session. The only error allowed is the injected crash.
 func (s *session) failed(err error) bool {
 	if err == nil {
 		return false
@@ -165,7 +165,7 @@ func (s *session) append(n int) {
 	s.told(n, err)
 }
 
-// appendAt appends under the right condition and then under a wrong one.
+// appendAt makes one conditional append that must succeed, and one that must conflict.
 func (s *session) appendAt() {
 	recs := s.make(2)
 	at := uint64(s.acked)
@@ -179,7 +179,7 @@ func (s *session) appendAt() {
 	}
 }
 
-// told notes the outcome of appending n records.
+// told records how many of n appended records were acknowledged, and which crashes they must survive.
 func (s *session) told(n int, err error) {
 	if batch, ok := errors.AsType[*BatchError](err); ok {
 		n = batch.Stored
@@ -200,7 +200,7 @@ func (s *session) sync() {
 	}
 }
 
-// wait lets the writer's goroutines do what is due.
+// wait advances the fake clock, so that the writer's background writes and syncs finish.
 func (s *session) wait() {
 	time.Sleep(3 * time.Second)
 	_, s.over = s.point.state()
@@ -237,7 +237,7 @@ func (s *session) kill(mode SyncMode) {
 	s.open(mode)
 }
 
-// leave takes down what the writer said last that survives a power loss.
+// leave records how many records the writer has reported as durable, and forgets the writer.
 func (s *session) leave() {
 	s.power = max(s.power, int(s.p.Durable()))
 	s.p = nil
@@ -258,8 +258,8 @@ func (s *session) owedAfterKill() promise {
 	return promise{sent: s.sent, atLeast: max(s.power, s.killed)}
 }
 
-// perform runs a workload up to the at-th operation on the file system. It
-// returns how many there had been before the workload's last.
+// perform runs a workload that crashes at the at-th change to the file system. before is the number of changes before
+// the workload's last step.
 func perform(t anyT, o *opened, log crashLog, mode SyncMode, work []crashOp, at int) (s *session, before int) {
 	s = newSession(t, o, log, mode, at)
 	for i, op := range work {
@@ -277,14 +277,14 @@ func perform(t anyT, o *opened, log crashLog, mode SyncMode, work []crashOp, at 
 
 var dataLosses = []vfstest.DataLoss{vfstest.DataLost, vfstest.DataKept, vfstest.DataTorn, vfstest.DataZeroed, vfstest.DataGarbage, vfstest.DataSubset}
 
-// cut is one way to lose what was not synced.
+// cut is one kind of power loss, which determines the unsynced data and names that survive.
 type cut struct {
 	name   string
 	config vfstest.CrashConfig
 }
 
-// cuts are all ways: what happens to bytes and to names, and what happens to
-// the records where something else happens to the index.
+// cuts returns every combination of lost data and lost names, and every one in which the records and the index lose
+// different data.
 func cuts(seed uint64) []cut {
 	var all []cut
 	for _, data := range dataLosses {
@@ -307,8 +307,8 @@ func cuts(seed uint64) []cut {
 	return all
 }
 
-// fewCuts are those that make a difference within recovery, which changes
-// names and sizes, and bytes only into what they are.
+// fewCuts returns the kinds of power loss that matter during recovery. Recovery changes names and sizes, but overwrites
+// bytes only with the same values.
 func fewCuts(seed uint64) []cut {
 	var few []cut
 	for _, data := range dataLosses {
@@ -329,7 +329,7 @@ type matrix struct {
 	depth  int // how many crashes may follow within recovery
 }
 
-// workloads does work, and every longer one up to length.
+// workloads tests the crashes of work, and of every extension of it with up to length steps.
 func (m *matrix) workloads(t anyT, work []crashOp, length int) {
 	m.crashes(t, work)
 	if len(work) == length {
@@ -340,8 +340,7 @@ func (m *matrix) workloads(t anyT, work []crashOp, length int) {
 	}
 }
 
-// crashes crashes a workload before each operation of its last step, and
-// after all.
+// crashes crashes a workload before each change of its last step, and after the last change.
 func (m *matrix) crashes(t anyT, work []crashOp) {
 	whole, before := perform(t, m.opened, m.log, m.mode, work, 0)
 	changes, _ := whole.point.state()
@@ -361,8 +360,8 @@ func (m *matrix) crashes(t anyT, work []crashOp) {
 	}
 }
 
-// moment is what a crash at some time may leave at the most and at the least,
-// and what is owed.
+// moment describes the disk at a crash, with all and with none of its unsynced changes, and the number of records that
+// must survive.
 type moment struct {
 	kept, lost    disk
 	sent          int
@@ -394,12 +393,11 @@ func (m *matrix) afterCut(t anyT, after *vfstest.Mem, owed promise, depth int, w
 	}
 }
 
-// afterKill checks what the death of the process left: all that was written,
-// some of it not on the disk. owedThen is what is owed when the power fails
-// before the next writer has opened it.
+// afterKill checks the log after a kill, which keeps all writes but leaves some unsynced. The log must hold owed, or
+// owedThen if the power fails before a recovery has finished.
 func (m *matrix) afterKill(t anyT, dead *vfstest.Mem, now moment, owed, owedThen promise, depth int, what func() string) {
-	// Two states that are the same before and after a power loss differ in
-	// nothing that matters.
+	// Two states need only one check if they are equal both with and without
+	// their unsynced changes.
 	if m.seen.before(owed, fmt.Sprint("killed", depth), now.kept, now.lost) {
 		return
 	}
@@ -412,9 +410,8 @@ func (m *matrix) afterKill(t anyT, dead *vfstest.Mem, now moment, owed, owedThen
 	}
 }
 
-// recoveries crashes the recovery of a log before each of its changes, and
-// after all of them: by a power loss, after which owedThen is owed, and by the
-// death of the process, after which owed is.
+// recoveries crashes the recovery of a log before each of its changes, and after the last. The log must then hold owed
+// after a kill, and owedThen after a power loss.
 func (m *matrix) recoveries(t anyT, dead *vfstest.Mem, owed, owedThen promise, sync SyncMode, depth int, what func() string) {
 	for at, whole := 1, false; !whole; at++ {
 		fsys, point := dead.Kill(), &crashPoint{at: at}
@@ -422,7 +419,7 @@ func (m *matrix) recoveries(t anyT, dead *vfstest.Mem, owed, owedThen promise, s
 		point.halt()
 		if whole = err == nil; whole {
 			_, next := p.Bounds()
-			owed.atLeast, owedThen.atLeast = int(next), int(next) // what a writer stands on is on the disk
+			owed.atLeast, owedThen.atLeast = int(next), int(next) // A successful Open has synced every record.
 			m.opened.drop(p)
 		} else {
 			require.ErrorIs(t, err, vfstest.ErrCrashed, "%s", lazy(what))
@@ -431,7 +428,7 @@ func (m *matrix) recoveries(t anyT, dead *vfstest.Mem, owed, owedThen promise, s
 		for _, c := range fewCuts(uint64(at)) {
 			m.afterCut(t, fsys.Crash(c.config), owedThen, depth-1, func() string { return what() + c.name })
 		}
-		if depth == m.depth { // by kills once: the matrix is large
+		if depth == m.depth { // Only the first recovery is killed, to limit the matrix.
 			now := moment{kept: readDisk(t, fsys.Kill()), lost: readDisk(t, fsys.Crash(vfstest.CrashConfig{}))}
 			m.afterKill(t, fsys, now, owed, owedThen, depth-1, func() string { return what() + "killed" })
 		}
@@ -455,8 +452,7 @@ func TestCrashMatrix(t *testing.T) {
 	})
 }
 
-// TestCrashInRecovery crashes within recovery, and within the recovery from
-// that.
+// A crash during recovery loses no durable record. At level full, the recovery from that crash crashes too.
 func TestCrashInRecovery(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	testplan.SkipRace(t)
@@ -464,7 +460,7 @@ func TestCrashInRecovery(t *testing.T) {
 	eachFirstOp(t, func(t *testing.T, m *matrix, first crashOp) {
 		m.depth = depth
 		if first.name == crashOps[0].name {
-			m.crashes(t, nil) // within the opening that makes the log
+			m.crashes(t, nil) // This crashes the Open that creates the log.
 		}
 		m.crashes(t, []crashOp{first})
 	})
@@ -501,8 +497,8 @@ func TestCrashAfterIndexRebuilt(t *testing.T) {
 	})
 }
 
-// eachFirstOp makes the parts of a matrix that run in parallel, each on a
-// clock of its own.
+// eachFirstOp divides a crash matrix by the first step of its workloads. The parts run in parallel, each on its own
+// fake clock.
 func eachFirstOp(t *testing.T, do func(t *testing.T, m *matrix, first crashOp)) {
 	for _, log := range []crashLog{dirLog, plainLog} {
 		for _, mode := range testplan.Sample(t, syncModes, 2, 2) {
@@ -522,9 +518,8 @@ func eachFirstOp(t *testing.T, do func(t *testing.T, m *matrix, first crashOp)) 
 // randomSeed names the environment variable that replays one seed.
 const randomSeed = "JLQ_CRASH_SEED"
 
-// TestCrashRandom does what the matrix cannot do exhaustively: long workloads
-// and several crashes in a row, kills and power cuts, also within recovery and
-// within rolls, each file with a loss of its own. A failure names its seed:
+// No durable record is lost in long random workloads with several kills and power losses in a row, also during recovery
+// and rolls. The crash matrices cannot cover those exhaustively. A failure names the seed that repeats it:
 //
 //	JLQ_CRASH_SEED=4711 go test -run TestCrashRandom ./partition
 func TestCrashRandom(t *testing.T) {
@@ -554,7 +549,7 @@ func TestCrashAfterUnsyncedIndexTruncation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { crashRandomly(t, trackOpened(t), 775958) })
 }
 
-// crashRandomly is the life of one log.
+// crashRandomly runs one random history of a log, with up to four crashes.
 func crashRandomly(t *testing.T, open *opened, seed uint64) {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	log := randomLogs[rng.IntN(len(randomLogs))]
@@ -582,8 +577,8 @@ func crashRandomly(t *testing.T, open *opened, seed uint64) {
 	}
 }
 
-// randomLogs are the logs that a seed chooses from: those of one segment, and
-// those that roll, by hand and by a limit.
+// randomLogs are the kinds of log that a seed chooses from: those with one segment, and those that roll on request or
+// at a limit.
 var randomLogs = []crashLog{dirLog, dirLog, plainLog, rollLog, limitedLog(3), limitedLog(20)}
 
 func limitedLog(records uint64) crashLog {
@@ -592,11 +587,11 @@ func limitedLog(records uint64) crashLog {
 	return l
 }
 
-// crashSoon is the change before which the file system crashes: often within
-// an opening, sometimes never.
+// crashSoon picks the change before which the file system crashes. It often lies within Open, and is sometimes never
+// reached.
 func crashSoon(rng *rand.Rand) int { return rng.IntN([]int{30, 60, 150}[rng.IntN(3)]) }
 
-// randomOp is an operation with something to choose.
+// randomOp is a step of a workload that makes random choices.
 type randomOp struct {
 	name string
 	do   func(*session, *rand.Rand)
@@ -612,7 +607,7 @@ var randomOps = []randomOp{
 	{"kill", func(s *session, rng *rand.Rand) { s.kill(syncModes[rng.IntN(4)]) }},
 }
 
-// randomOp is one of those, or a roll where the log has more than one segment.
+// randomOp picks one of randomOps, or a roll if the log can have several segments.
 func (l crashLog) randomOp(rng *rand.Rand) randomOp {
 	n := len(randomOps)
 	if l.rolls {
@@ -642,12 +637,12 @@ func crashSomehow(s *session, rng *rand.Rand) (after *vfstest.Mem, owed promise,
 	return s.mem.Crash(cfg), s.owedAfterPowerLoss(), how
 }
 
-// resume goes on with what a crash left.
+// resume reopens the log after a crash, checks it against owed, and continues the session with it.
 func (s *session) resume(after *vfstest.Mem, owed promise, mode SyncMode, at int) {
 	was := readDisk(s.t, after)
 	s.mem, s.point, s.over = after, &crashPoint{at: at}, false
-	// After a kill, what was not on the disk still is not, until it is opened:
-	// power stays what it was.
+	// After a kill, unsynced records stay unsynced until Open succeeds,
+	// so s.power does not change yet.
 	s.sent, s.killed = owed.sent, owed.atLeast
 	p, err := s.opened.open(s.log, vfstest.NewFault(s.mem, s.point.hook), mode)
 	if s.failed(err) {
@@ -660,8 +655,8 @@ func (s *session) resume(after *vfstest.Mem, owed promise, mode SyncMode, at int
 	s.sent, s.acked, s.power, s.killed = lines, len(lines), len(lines), len(lines)
 }
 
-// resumed returns the records that an opening found. Those of several segments
-// are read past the file system that may crash.
+// resumed returns the records of a log that was just recovered. It reads them without the fault hook, so that the check
+// cannot trigger the next crash.
 func (s *session) resumed(after *vfstest.Mem, was disk, p *Partition) []string {
 	if !s.log.rolls {
 		return s.log.requireFiles(s.t, was, readDisk(s.t, after), p.Recovery(), s.what)

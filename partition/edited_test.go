@@ -73,7 +73,7 @@ func TestStaleSaveLosesNothing(t *testing.T) {
 		for _, total := range []int{200, 210} {
 			eachEdit(t, fmt.Sprintf("%d of %d", kept, total), func(t *testing.T, l editedLog) {
 				if kept == total {
-					require.NoError(t, l.Sync()) // leaves the next Sync nothing but the save
+					require.NoError(t, l.Sync()) // The next Sync then has only the save to handle.
 				}
 				l.save(payments(0, kept))
 				appendPayments(t, l.Partition, 200, total)
@@ -169,7 +169,8 @@ func TestStaleSaveBetweenSharedTurns(t *testing.T) {
 	}
 }
 
-// After a crash at any step of a restore, the log is whole or refuses appends.
+// A writer restores the records that an editor's save has dropped. After a crash at any step of that, the log is either
+// complete or refuses appends.
 func TestCrashWhileRestoring(t *testing.T) {
 	for _, save := range saves {
 		for step, done := int64(1), false; !done; step++ {
@@ -264,10 +265,8 @@ func TestLongerSaveIsFoundWithoutAnAppend(t *testing.T) {
 	})
 }
 
-// TestSavedByRename: an editor saves by writing a new file and renaming it
-// over the old one, and few sync the directory. A record that is acknowledged
-// afterwards is in the new file; the power fails, and the name must not denote
-// the old one again.
+// Most editors save by renaming a new file, and do not sync the directory. A writer that opens the log must sync it, or
+// a power loss would restore the old file without the newly acknowledged records.
 func TestSavedByRename(t *testing.T) {
 	inTopic := dirLog
 	inTopic.postpone = true
@@ -294,9 +293,8 @@ func TestSavedByRename(t *testing.T) {
 	}
 }
 
-// TestSavedFileIsDurable: an editor saves by renaming, and does not sync the
-// directory. What is appended to the new file must not be lost with its name,
-// also where partition.json says all that there is to say already.
+// Open syncs the directory after an editor's save even if partition.json needs no update. Otherwise a power loss would
+// restore the old file without the newly acknowledged records.
 func TestSavedFileIsDurable(t *testing.T) {
 	mem := vfstest.NewMem()
 	p := mustOpen(t, "p", &Options{FS: mem})
@@ -316,8 +314,7 @@ func TestSavedFileIsDurable(t *testing.T) {
 	require.NoError(t, r.Close())
 }
 
-// TestCutUnderWriter: a records file that is emptied or grown under
-// a writer stops it; what it acknowledged before is not touched further.
+// If another program empties or extends the records file, the writer is poisoned, and removes nothing from that file.
 func TestCutUnderWriter(t *testing.T) {
 	for _, mode := range []SyncMode{SyncAlways, SyncInterval, SyncOS} {
 		for name, change := range map[string]func(f vfs.File) error{
@@ -350,8 +347,7 @@ func TestCutUnderWriter(t *testing.T) {
 	}
 }
 
-// TestReplacedUnderGet: a plain file that was replaced is read again, also by
-// reads at random alone.
+// A reader that only calls Get still notices that its plain file was replaced.
 func TestReplacedUnderGet(t *testing.T) {
 	path := writeFile(t, filepath.Join(t.TempDir(), "f.jsonl"), "\"old\"\n\"old\"\n")
 	require.NoError(t, mustOpen(t, path, nil).Close()) // builds the index

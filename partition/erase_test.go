@@ -31,7 +31,8 @@ import (
 	"example.com/jlq/reader"
 )
 
-// secrets erases records of both segments of an erasable log, and masks the word in two.
+// secrets is the erasure that the tests apply. It erases records in both segments of the log from erasable, and masks
+// the word "secret" in two others.
 var secrets = erasure.Entry{
 	Time: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), Reason: "ticket 7",
 	Records: []erasure.Range{{From: 2, To: 4}, {From: 12, To: 13}},
@@ -60,8 +61,8 @@ func secretBatch() (batch [][]byte) {
 	return batch
 }
 
-// erasable returns a log of secretLines whose first ten are sealed, in the form "plain", "compressed", "both" or
-// "unsummed".
+// erasable returns a log of secretLines whose first ten records are sealed. form describes that segment: "plain",
+// "compressed", "both", or "unsummed" for one without checksums.
 func erasable(t *testing.T, form string) *vfstest.Mem {
 	mem := vfstest.NewMem()
 	p := mustOpen(t, "p", &Options{FS: mem, SegmentRecords: 10})
@@ -128,8 +129,8 @@ func requireErased(t *testing.T, fsys vfs.FS) {
 	require.Contains(t, []string{"jsonl", "jsonl.zst"}, firstCopies(t, fsys))
 }
 
-// requireFinishable checks that an interrupted erasure of secrets has lost no other record, and that the given one of
-// three ways finishes it.
+// requireFinishable checks that an interrupted erasure of secrets has changed no other record, and that it can be
+// finished. way selects how: by repeating it, by an empty erasure, or by a repair.
 func requireFinishable(t *testing.T, fsys vfs.FS, way int) {
 	t.Helper()
 	list, got := erasuresOf(t, fsys), recordsIn(t, fsys)
@@ -428,7 +429,7 @@ func TestFirstSignatureWaitsForErasure(t *testing.T) {
 	require.NoError(t, opts.InitAudit(t.Context(), "p", merkle.Member{}))
 }
 
-// The signed erasure of a record that is not there would conceal its loss.
+// The erasure of a missing record is not signed, because the signature would conceal the loss of that record.
 func TestErasureOfAbsentRecordIsNotSigned(t *testing.T) {
 	l := newSignedLog(t)
 	p := l.open(Options{SigningKey: l.key})
@@ -526,7 +527,8 @@ func TestEraseIOError(t *testing.T) {
 	})
 }
 
-// These orders guard against states that only an unlucky power loss, or another process, would show.
+// An erasure writes, syncs and renames its files in exactly this order. A mistake would show only after an unlucky
+// power loss, or to another process, so the crash tests could miss it.
 func TestEraseOrder(t *testing.T) {
 	for form, want := range map[string]string{
 		"plain":      "sync crc, sync jsonl, write jsonl, sync jsonl",

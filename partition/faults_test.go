@@ -21,7 +21,7 @@ import (
 	"example.com/jlq/internal/dev/testplan"
 )
 
-// faulty is how a file system fails from its n-th operation on.
+// faulty is a fault hook. From the n-th operation on, fail decides which operations return err.
 type faulty struct {
 	n    int
 	err  error
@@ -44,7 +44,7 @@ func (f *faulty) hook(op vfstest.Op) error {
 	return err
 }
 
-// once fails one operation: all is well again afterwards.
+// once fails only the n-th operation.
 func once(f *faulty, op vfstest.Op) error {
 	if op.N == f.n {
 		return f.err
@@ -52,8 +52,7 @@ func once(f *faulty, op vfstest.Op) error {
 	return nil
 }
 
-// forGood fails whatever changes anything: a file system that was remounted
-// read-only, or is full.
+// forGood fails every change, like a file system that is full or was remounted read-only.
 func forGood(f *faulty, op vfstest.Op) error {
 	if op.Kind.Changes() && op.Kind != vfstest.OpOpen {
 		return f.err
@@ -61,7 +60,7 @@ func forGood(f *faulty, op vfstest.Op) error {
 	return nil
 }
 
-// short lets one write reach the file in part.
+// short makes one write store only a part of its data.
 func short(f *faulty, op vfstest.Op) error {
 	if f.hit == nil && (op.Kind == vfstest.OpWrite || op.Kind == vfstest.OpWriteAt) {
 		return vfstest.ShortWrite{N: op.Size * 2 / 3, Err: f.err}
@@ -77,8 +76,8 @@ func noSync(f *faulty, op vfstest.Op) error {
 	return nil
 }
 
-// The errors are those that a system has for it: of a broken or a full disk, of
-// too large a file, of too many files, of a disk that was write-protected.
+// No acknowledged record is lost if one operation fails. This test and the following ones use the errors that a real
+// system returns for each kind of fault.
 func TestFaultOnce(t *testing.T) { faults(t, once, syscall.EIO, syscall.EMFILE) }
 
 func TestFaultForGood(t *testing.T) { faults(t, forGood, syscall.EIO, syscall.EROFS) }
@@ -87,10 +86,8 @@ func TestFaultShort(t *testing.T) { faults(t, short, syscall.EIO, syscall.ENOSPC
 
 func TestFaultSync(t *testing.T) { faults(t, noSync, syscall.EIO, syscall.ENOSPC) }
 
-// faults runs a workload on a new log and on one that must be recovered, and
-// lets each of its operations fail. What was acknowledged is there afterwards,
-// in order and among what was sent; nothing is taken for damage; and once the
-// file system is well again, appends go on.
+// faults fails each operation of a workload in turn, on a new log and on one that needs recovery. Acknowledged records
+// must survive in order, no error may report corruption, and appends must succeed once the fault has ended.
 func faults(t *testing.T, fail func(*faulty, vfstest.Op) error, errnos ...syscall.Errno) {
 	testplan.Concurrent(t)
 	for _, mode := range testplan.Sample(t, syncModes, 1, testplan.All) {
@@ -106,7 +103,7 @@ func faults(t *testing.T, fail func(*faulty, vfstest.Op) error, errnos ...syscal
 	}
 }
 
-// workload is what was sent to a log and what it said.
+// workload records what was sent to a log, and the results.
 type workload struct {
 	opts  *Options
 	sent  []string
@@ -132,8 +129,8 @@ func (w *workload) send(p *Partition, n int) {
 	if be, ok := errors.AsType[*BatchError](err); ok && be.Stored > 0 {
 		stored, w.acked = be.Stored, int(be.First)+be.Stored
 	}
-	// What is not stored is not sent for certain, either, when its outcome is
-	// unknown: it may be there.
+	// If the outcome is unknown, the unacknowledged records may be stored too,
+	// so they count as sent.
 	if !errors.Is(err, ErrPoisoned) {
 		w.sent = w.sent[:len(w.sent)-n+stored]
 	}
@@ -162,7 +159,7 @@ func (w *workload) work(t *testing.T, fsys vfs.FS) {
 	w.sure = err == nil || o.Sync != SyncBuffered
 }
 
-// faultRun reports whether the workload was long enough to be hurt.
+// faultRun runs the workload with one fault and checks the log. It reports whether the workload reached that fault.
 func faultRun(t *testing.T, f *faulty, mode SyncMode, before bool) bool {
 	mem := vfstest.NewMem()
 	w := &workload{opts: &Options{Sync: mode}}
@@ -185,7 +182,8 @@ func faultRun(t *testing.T, f *faulty, mode SyncMode, before bool) bool {
 	return f.hit != nil
 }
 
-// requireKept opens the log on the file system that is well again.
+// requireKept reopens the log without faults, and checks that it holds the acknowledged records and accepts another
+// one.
 func (w *workload) requireKept(t *testing.T, fsys vfs.FS, where string) {
 	p, err := Open("p", &Options{FS: fsys})
 	require.NoError(t, err, where)
@@ -204,8 +202,8 @@ func (w *workload) requireKept(t *testing.T, fsys vfs.FS, where string) {
 	require.Empty(t, verifyState(t, fsys, "p"), where)
 }
 
-// appendForever is another process that appends numbered records from several
-// goroutines and prints the offset and the number of each once it is stored.
+// appendForever runs in a child process. It appends numbered records from several goroutines, and prints each
+// acknowledged record with its offset.
 func appendForever(path string) {
 	mode, path, _ := strings.Cut(path, ":")
 	sync, err := ParseSync(mode)
@@ -224,7 +222,7 @@ func appendForever(path string) {
 				if err != nil {
 					panic(err)
 				}
-				// One write(2) a line, so that a kill cuts between them.
+				// One system call for each line keeps a kill from leaving a partial line.
 				os.Stdout.WriteString(fmt.Sprintf("%d %s\n", offset, rec))
 			}
 		}()
@@ -232,8 +230,8 @@ func appendForever(path string) {
 	select {}
 }
 
-// streamForever is another process that stores numbered lines from a stream
-// that never ends, and prints how many there are by now.
+// streamForever runs in a child process. It stores an endless stream of numbered lines, and keeps printing the end of
+// the log.
 func streamForever(path string) {
 	mode, path, _ := strings.Cut(path, ":")
 	sync, err := ParseSync(mode)
@@ -256,7 +254,7 @@ func streamForever(path string) {
 	panic(err)
 }
 
-// numberedLines is a stream of line(n), line(n+1) and so on, cut anywhere.
+// numberedLines is a Reader of line(n), line(n+1) and so on, whose reads end at random positions.
 type numberedLines struct {
 	n    int
 	rest []byte
@@ -275,8 +273,8 @@ func (l *numberedLines) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// TestKillStream kills a process that stores a stream. What readers could see
-// is there afterwards, in order and without a gap, over rolls too.
+// If a process is killed while it stores a stream, every record that was visible survives, in order and without a gap,
+// also across rolls.
 func TestKillStream(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	rounds := testplan.Count(1, 1, 4)
@@ -303,8 +301,8 @@ func TestKillStream(t *testing.T) {
 	}
 }
 
-// TestKill kills an appending process again and again. What it acknowledged is
-// there afterwards under the offset it said, in every mode that promises that.
+// If an appending process is killed repeatedly, every acknowledged record survives at its offset. SyncBuffered does not
+// guarantee that.
 func TestKill(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	rounds := testplan.Count(1, 1, 5)
@@ -330,8 +328,8 @@ func TestKill(t *testing.T) {
 	}
 }
 
-// killOnce kills the process that does what the variable says, a moment after its
-// first acknowledgement, or early: while it opens what the kill before has left.
+// killOnce starts the child process that variable selects, and kills it shortly after its first acknowledgement. If
+// early is set, the kill may come while the child is still recovering the log.
 func killOnce(t *testing.T, rng *rand.Rand, variable, path string, mode SyncMode, acked map[uint64]string, early bool) {
 	cmd := exec.Command(os.Args[0])
 	cmd.Env = append(os.Environ(), variable+"="+mode.String()+":"+path)
@@ -339,7 +337,7 @@ func killOnce(t *testing.T, rng *rand.Rand, variable, path string, mode SyncMode
 	out, err := cmd.StdoutPipe()
 	require.NoError(t, err)
 	require.NoError(t, cmd.Start())
-	wait := time.Minute // that it starts at all may take long on a busy machine
+	wait := time.Minute // On a busy machine, the child may take long to start.
 	if early {
 		wait = time.Duration(rng.IntN(100)) * time.Millisecond
 	}

@@ -77,8 +77,7 @@ func repair(t require.TestingT, fsys vfs.FS, how partition.RepairOptions) partit
 
 var execute = partition.RepairOptions{Execute: true}
 
-// requireSound: verify has nothing but notes to say, and an append gets the
-// next offset.
+// requireSound checks that Verify finds no problem apart from notes, and that the next append gets the offset next.
 func requireSound(t require.TestingT, fsys vfs.FS, next uint64) {
 	requireSoundAs(t, fsys, next, partition.Strict)
 }

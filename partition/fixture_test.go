@@ -39,8 +39,8 @@ func TestMain(m *testing.M) {
 	if os.Getenv("JLQ_SHARED") != "" {
 		appendShared(os.Getenv("JLQ_SHARED"))
 	}
-	// Crash tests make and drop thousands of small file systems: by default a
-	// third of their time is the collector's, which begins again at each 4 MiB.
+	// Crash tests create thousands of small file systems. With the default settings, the garbage
+	// collector runs after every 4 MiB, and takes a third of their time.
 	debug.SetGCPercent(800)
 	goleak.VerifyTestMain(m)
 }
@@ -108,7 +108,7 @@ func appendRecord(p *Partition) error {
 	return err
 }
 
-// requireNumbered reads a log in every way: it holds line(0) to line(n-1).
+// requireNumbered checks that the log holds line(0) to line(n-1), by scans in both directions and by Get.
 func requireNumbered(t testing.TB, p *Partition, n int) {
 	t.Helper()
 	at := 0
@@ -136,11 +136,10 @@ func requireNumbered(t testing.TB, p *Partition, n int) {
 	require.Equal(t, uint64(n), next)
 }
 
-// rollDisk is a file system that can be crashed and has the directory to
-// open in.
+// rollDisk returns an empty file system in memory, which a test can crash.
 func rollDisk() *vfstest.Mem { return vfstest.NewMem() }
 
-// bases are the segments of a partition.
+// bases returns the first offset of each segment of a partition.
 func bases(t testing.TB, fsys vfs.FS, dir string) (out []uint64) {
 	t.Helper()
 	pairs, err := segment.LocalLog{Path: dir}.Segments(fsys).Pairs()
@@ -151,7 +150,7 @@ func bases(t testing.TB, fsys vfs.FS, dir string) (out []uint64) {
 	return out
 }
 
-// basesOf are those of the files with that ending.
+// basesOf returns the first offsets in the names of the files in "p" that have the extension ext.
 func basesOf(t testing.TB, fsys vfs.FS, ext string) (found []string) {
 	names, err := fsys.List("p")
 	require.NoError(t, err)
@@ -227,8 +226,8 @@ func saveInPlace(t *testing.T, fsys vfs.FS, name, text string) {
 	require.NoError(t, f.Close())
 }
 
-// doBehind does something before the first operation that when accepts, behind one
-// that after accepts.
+// doBehind returns a view of mem that calls do once. It waits for an operation that satisfies after, and then calls do
+// before the next one that satisfies when.
 func doBehind(mem *vfstest.Mem, after, when func(op vfstest.Op) bool, do func(mem *vfstest.Mem)) *vfstest.Fault {
 	armed, done := false, false
 	return vfstest.NewFault(mem, func(op vfstest.Op) error {
@@ -253,7 +252,7 @@ func opIs(kind vfstest.OpKind, path string) func(vfstest.Op) bool {
 
 const bomBytes = "\ufeff"
 
-// showFile is the fixture of a file.
+// showFile returns the content of a file in the readable notation of the fixtures.
 func showFile(name, content string) string {
 	if strings.HasSuffix(name, ".index") {
 		return showIndex(content)
@@ -387,7 +386,7 @@ func parseIndex(t testing.TB, shown string) string {
 	return string(b)
 }
 
-// TestFixture: what a fixture shows is what it means.
+// The notation of the fixtures preserves every byte of a file.
 func TestFixture(t *testing.T) {
 	for name, content := range map[string]string{
 		"a.jsonl": bomBytes + "{}\r\n\x00\n" + strings.Repeat("\x00", 40) + "é\xff\n\n{",
@@ -428,7 +427,7 @@ func put(t testing.TB, fsys vfs.FS, files map[string]string) {
 	require.NoError(t, fsys.SyncDir("."))
 }
 
-// taken is what lies in the directory p.
+// taken returns the content of each file in the directory "p", by name.
 func taken(t testing.TB, fsys vfs.FS) map[string]string {
 	names, err := fsys.List("p")
 	require.NoError(t, err)

@@ -104,8 +104,7 @@ func (h *history) add(process int, call int64, e historyEvent, end int64) {
 	h.ops = append(h.ops, porcupine.Operation{ClientId: process, Input: e, Call: call, Output: e, Return: end})
 }
 
-// kill ends a process by SIGKILL and returns the operations that were under
-// way.
+// kill ends a process by SIGKILL, and returns the operations that it had not finished.
 func (p *historyProcess) kill(t *testing.T) []historyEvent {
 	require.NoError(t, p.cmd.Process.Kill())
 	<-p.ended
@@ -131,12 +130,9 @@ func (p *historyProcess) waitFor(t *testing.T, n int) {
 	}
 }
 
-// TestHistory lets one process after the other append to a log and be killed,
-// while others read, and looks for an order of all operations in which the log
-// is a list that only grows: what was acknowledged is seen by every later read
-// of every process, nothing that was read goes away, and an append whose
-// process died took place, in part from the front on, or did not, before the
-// next writer had the log open.
+// The log is linearizable across processes, while successive writers are killed and others read. Every later read sees
+// an acknowledged record, and no record disappears once it was read. An append whose process died has stored a prefix
+// of its records, possibly none, by the time that the next writer has opened the log.
 func TestHistory(t *testing.T) {
 	testplan.Concurrent(t)
 	rounds := testplan.Count(2, 2, 15)
@@ -174,7 +170,7 @@ func recordHistory(t *testing.T, path string, rounds int) *history {
 		readers[0].waitFor(t, 1)
 	}
 	for _, r := range readers {
-		r.kill(t) // a read that was under way says nothing
+		r.kill(t) // An unfinished read does not constrain the history.
 	}
 	h.finalScan(t, path)
 	return h
@@ -186,8 +182,8 @@ func (h *history) hasRead(kind string) bool {
 	return lastOf(h.ops, kind) >= 0
 }
 
-// settle ends the operations of a killed writer: the next one has recovered
-// the log.
+// settle ends the unfinished operations of a killed writer. Call it once the next writer has recovered the log, because
+// they can take effect until then.
 func (h *history) settle(pending []historyEvent) {
 	now := historyNow()
 	for _, e := range pending {
@@ -208,8 +204,7 @@ func (h *history) finalScan(t *testing.T, path string) {
 	require.NotEmpty(t, values)
 }
 
-// requireNoticed changes a history as a fault would have, and makes sure that
-// it is noticed.
+// requireNoticed falsifies the result of one read of each kind, and checks that the model rejects that history.
 func requireNoticed(t *testing.T, ops []porcupine.Operation) {
 	for _, kind := range []string{"get", "scan", "bounds"} {
 		at := lastOf(ops, kind)
@@ -218,7 +213,7 @@ func requireNoticed(t *testing.T, ops []porcupine.Operation) {
 		e.Values = slices.Clone(e.Values)
 		switch kind {
 		case "bounds":
-			e.Next += 1 << 20 // one more may be of an append that was under way
+			e.Next += 1 << 20 // A small increase could be explained by an unfinished append.
 		default:
 			e.Values[len(e.Values)-1] = historyValue(99)
 		}
@@ -228,7 +223,7 @@ func requireNoticed(t *testing.T, ops []porcupine.Operation) {
 	}
 }
 
-// lastOf is the last operation of a kind that read something.
+// lastOf returns the index of the last successful operation of a kind that returned a result, or -1.
 func lastOf(ops []porcupine.Operation, kind string) int {
 	for i, op := range slices.Backward(ops) {
 		if e := op.Output.(historyEvent); e.Kind == kind && e.Outcome == historyDone && (kind == "bounds" || len(e.Values) > 0) {
@@ -242,15 +237,14 @@ func checkHistory(ops []porcupine.Operation) porcupine.CheckResult {
 	return porcupine.CheckOperationsTimeout(historyModel.ToModel(), ops, time.Minute)
 }
 
-// historyModel is a list that only grows. Its state is the values one behind
-// the other; they all have the same length.
+// historyModel is a list that only grows. Its state is the concatenation of the values, which all have the same length.
 var historyModel = porcupine.NondeterministicModel{
 	Init: func() []any { return []any{""} },
 	Step: func(state, _, output any) []any { return historyStep(state.(string), output.(historyEvent)) },
 }
 
-// historyStep returns the states that an operation may have led to from list;
-// none where its outcome contradicts it.
+// historyStep returns the states that can follow list after the operation e. It returns none if the result of e
+// contradicts list.
 func historyStep(list string, e historyEvent) []any {
 	next := uint64(len(list) / historyWidth)
 	same := []any{list}
@@ -285,8 +279,8 @@ func historyStep(list string, e historyEvent) []any {
 	return nil
 }
 
-// historyUnknownStep: the first of the values are there, or some more of
-// them, or all.
+// historyUnknownStep returns the states after an append with an unknown outcome, which may have stored any prefix of
+// its values.
 func historyUnknownStep(list string, next uint64, e historyEvent) []any {
 	states := []any{list}
 	if e.Kind == "append at" && e.At != next {
@@ -307,7 +301,7 @@ func historySplit(list string) []string {
 	return values
 }
 
-// TestHistoryModel: the model refuses what must not happen, and nothing else.
+// The model accepts legal histories and rejects illegal ones, so a pass of TestHistory is meaningful.
 func TestHistoryModel(t *testing.T) {
 	a, b, c := historyValue(1), historyValue(2), historyValue(3)
 	type op struct {
@@ -393,7 +387,7 @@ type historyLog struct {
 	id int
 }
 
-// begin prints what is about to be done. What it returns prints the outcome.
+// begin prints the start of an operation, and returns a function that prints its result.
 func (l *historyLog) begin(e historyEvent) func(historyEvent) {
 	l.mu.Lock()
 	l.id++
@@ -408,7 +402,7 @@ func (l *historyLog) begin(e historyEvent) func(historyEvent) {
 	}
 }
 
-// print writes a line with one write(2), so that a kill cuts between lines.
+// print writes a line with one system call, so that a kill is unlikely to leave a partial line.
 func (l *historyLog) print(e historyEvent) {
 	line, err := json.Marshal(e)
 	if err == nil {

@@ -20,8 +20,7 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// hold is the other process: it opens a log for appending, appends one
-// record, and waits to be killed.
+// hold runs in a child process. It opens a log for appending, appends one record, and waits to be killed.
 func hold(path string) {
 	p, err := Open(path, nil)
 	if err == nil {
@@ -45,8 +44,8 @@ func startHolder(t *testing.T, path string) *exec.Cmd {
 	return cmd
 }
 
-// TestLockedByAnotherProcess: a second writer is refused at once and told who
-// holds the lock; readers are not; and when the holder dies the lock is free.
+// A second writer is refused at once, and its error names the process that holds the lock. Readers are not blocked, and
+// the lock is free once its holder dies.
 func TestLockedByAnotherProcess(t *testing.T) {
 	for _, name := range []string{"p", "p.jsonl"} {
 		path := filepath.Join(t.TempDir(), name)
@@ -70,7 +69,7 @@ func TestLockedByAnotherProcess(t *testing.T) {
 	}
 }
 
-// TestAliases: one log has one writer, whatever name the second one comes by.
+// A second writer is refused even if it reaches the log through a link or another spelling of its path.
 func TestAliases(t *testing.T) {
 	dir := t.TempDir()
 	p := mustOpen(t, filepath.Join(dir, "p"), nil)
@@ -107,8 +106,7 @@ func TestAliases(t *testing.T) {
 	}
 }
 
-// TestRenamedDirectory: the lock follows the directory, and a new directory
-// under the old name is another log.
+// A renamed directory stays locked, and its writer fails. A new directory with the old name is a separate log.
 func TestRenamedDirectory(t *testing.T) {
 	testplan.NeedUnix(t, "Windows cannot rename a directory that holds an open file")
 	dir := t.TempDir()
@@ -130,8 +128,7 @@ func TestRenamedDirectory(t *testing.T) {
 	require.NoError(t, p.Close())
 }
 
-// TestSharedIndex: two files whose indexes have the same name are not written
-// at the same time.
+// The files x and x.records share x.index, so they cannot have writers at the same time.
 func TestSharedIndex(t *testing.T) {
 	dir := t.TempDir()
 	p := mustOpen(t, filepath.Join(dir, "x.records"), nil)
@@ -147,8 +144,7 @@ func TestSharedIndex(t *testing.T) {
 	require.NoError(t, p.Close())
 }
 
-// TestMovedAway: a partition whose directory was moved tells the one that has
-// its name now nothing about how far it is synced.
+// A writer whose directory was moved does not save its durable watermark in a new log at the old path.
 func TestMovedAway(t *testing.T) {
 	testplan.NeedUnix(t, "Windows cannot rename a directory that holds an open file")
 	dir := t.TempDir()
@@ -171,7 +167,7 @@ func TestMovedAway(t *testing.T) {
 	}
 }
 
-// TestLockedOnce: a refusal is one line.
+// The error for a locked log is a single line. An append to a closed log fails with a BatchError.
 func TestLockedOnce(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "f.jsonl")
 	p := mustOpen(t, path, nil)
@@ -183,8 +179,8 @@ func TestLockedOnce(t *testing.T) {
 	require.True(t, batch, "%v", err)
 }
 
-// TestLocksTaken: while a log is open for appending, everything that leads to
-// its records is locked.
+// A writer locks the directory and the active segment of a partition, or a plain file and its index. Close releases
+// them.
 func TestLocksTaken(t *testing.T) {
 	for log, names := range map[string][]string{
 		"p":       {"p", segment.PairAt("p", 0).Records},
@@ -207,8 +203,7 @@ func TestLocksTaken(t *testing.T) {
 	}
 }
 
-// TestLockedBeforeRecovery: nothing is changed before the locks are taken, and
-// they are held until everything is on the disk.
+// A writer takes its locks before it changes any file, and holds them until after its last change.
 func TestLockedBeforeRecovery(t *testing.T) {
 	pair := segment.PairAt("p", 0)
 	mem := vfstest.NewMem()
@@ -240,7 +235,7 @@ func TestLockedBeforeRecovery(t *testing.T) {
 	require.Less(t, changes[len(changes)-1], unlocks[0])
 }
 
-// TestFailedOpenGivesUp: a log that could not be opened is not locked.
+// If Open fails, it releases its locks.
 func TestFailedOpenGivesUp(t *testing.T) {
 	mem := vfstest.NewMem()
 	require.NoError(t, mustOpen(t, "p", &Options{FS: mem}).Close())
@@ -254,8 +249,8 @@ func TestFailedOpenGivesUp(t *testing.T) {
 	require.NoError(t, mustOpen(t, "p", &Options{FS: mem}).Close())
 }
 
-// TestReplacedAfterLocking: a file that an editor saves between locking and
-// opening is not the one that is locked, and another writer could have it.
+// Open fails if an editor replaces the records file after it was locked and before it is opened. The lock does not
+// cover the new file, so another writer could have it.
 func TestReplacedAfterLocking(t *testing.T) {
 	pair := segment.PairAt("p", 0)
 	for _, c := range []struct{ log, locked, replaced string }{
@@ -280,8 +275,8 @@ func TestReplacedAfterLocking(t *testing.T) {
 	}
 }
 
-// TestRenamedWhileLocking: a directory that is renamed between opening and
-// locking it is not what its name denotes, and the new one has its own writer.
+// Open fails if the directory is replaced while it is being locked. It creates nothing in the new directory, which that
+// lock does not cover.
 func TestRenamedWhileLocking(t *testing.T) {
 	mem := vfstest.NewMem()
 	require.NoError(t, mustOpen(t, "p", &Options{FS: mem}).Close())

@@ -24,12 +24,11 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// machine is a log beside the slice that it should be: s.sent[:s.acked].
+// machine compares a log with its model, which is the slice sent[:acked] of the session.
 type machine struct{ *session }
 
-// TestModel does random operations on a log and on a slice and compares:
-// appends and reads of every kind, openings in every mode, kills, power cuts,
-// and edits by hand.
+// A log behaves like a slice under random appends, reads, reopenings in every sync mode, kills, power losses and manual
+// edits.
 func TestModel(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	checkOnFalseClock(t, func(rt *rapid.T) {
@@ -65,7 +64,7 @@ func drawMode(t *rapid.T) SyncMode { return rapid.SampledFrom(syncModes).Draw(t,
 
 func (m *machine) want() []string { return m.sent[:m.acked] }
 
-// check is done after every operation.
+// check compares the bounds of the log with the model. It runs after every operation.
 func (m *machine) check(t *rapid.T) {
 	require.False(t, m.over)
 	start, next := m.p.Bounds()
@@ -99,7 +98,7 @@ func (m *machine) records(t *rapid.T) {
 	requireLines(t, m.want()[at:], read(t, m.p, uint64(at)), m.what)
 }
 
-// rangeOf reads a part and leaves the loop.
+// rangeOf reads a random range, and stops the loop at its end.
 func (m *machine) rangeOf(t *rapid.T) {
 	at := rapid.IntRange(0, m.acked).Draw(t, "from")
 	to := rapid.IntRange(at, m.acked).Draw(t, "to")
@@ -153,8 +152,7 @@ func (m *machine) powerCut(t *rapid.T) {
 	m.resume(m.mem.Crash(cfg), m.owedAfterPowerLoss(), drawMode(t), 0)
 }
 
-// edit is what somebody does to the files while nobody writes: the writer was
-// closed, or has died.
+// edit closes or kills the writer, changes the files at random, and checks how reads and the next Open handle that.
 func (m *machine) edit(t *rapid.T) {
 	if rapid.Bool().Draw(t, "closed") {
 		require.NoError(t, m.opened.close(m.p))
@@ -176,9 +174,8 @@ func (m *machine) edit(t *rapid.T) {
 	m.openEdited(t, old, now)
 }
 
-// openEdited opens an edited log. What is below the promise must be as it was,
-// or else opening refuses or Verify tells. What is above it is what a person
-// sees in the file, up to the first line that is none.
+// openEdited opens an edited log. If the edit has changed durable records, Open must fail or Verify must report it.
+// After the durable records, recovery must keep the lines up to the first invalid one.
 func (m *machine) openEdited(t *rapid.T, old, now triple) {
 	promise := m.log.promise(t, old)
 	touched := !strings.HasPrefix(now.recs, old.recs[:promise])
@@ -212,8 +209,7 @@ func (m *machine) isForeign(err error) bool {
 	return ok && m.log.bare && e.Format.Kind == frame.Values
 }
 
-// unchecked is up to where the records were taken over from a writer that
-// nobody knows: whether a line there is JSON, nobody has promised.
+// unchecked returns the position up to which an unknown writer stored the records, so that they need not be JSON.
 func (m *machine) unchecked(t *rapid.T) int64 {
 	if m.log.bare {
 		return 0
@@ -223,7 +219,7 @@ func (m *machine) unchecked(t *rapid.T) int64 {
 	return meta.Unchecked.Position
 }
 
-// differAt is where two texts begin to differ.
+// differAt returns the length of the common prefix of a and b.
 func differAt(a, b string) int64 {
 	n := min(len(a), len(b))
 	for i := range n {
@@ -234,7 +230,7 @@ func differAt(a, b string) int64 {
 	return int64(n)
 }
 
-// took makes the opened log the one that the model goes on with.
+// took checks the recovery of p, and makes its records the new state of the model.
 func (m *machine) took(t *rapid.T, p *Partition, was disk) {
 	lines := m.log.requireRecords(t, was, readDisk(t, m.mem), p.Recovery(), m.what)
 	m.p, m.mode, m.point = p, p.opts.Sync, &crashPoint{}
@@ -251,7 +247,7 @@ func (m *machine) undo(t *rapid.T, old triple) {
 	m.took(t, p, was)
 }
 
-// problems is how many Verify finds, notes left out.
+// problems returns the number of problems that Verify finds, without its notes.
 func (m *machine) problems(t *rapid.T) (n int) {
 	r, err := OpenReader(m.log.path, m.log.options(m.mem, SyncAlways))
 	require.NoError(t, err)
@@ -267,8 +263,7 @@ func (m *machine) problems(t *rapid.T) (n int) {
 	return n
 }
 
-// requireLinesOf reads a log in every way: what comes is a line of one of the
-// files.
+// requireLinesOf checks that every record that any kind of read returns is a whole line of one of the texts in recs.
 func (m *machine) requireLinesOf(t *rapid.T, r *Partition, recs ...string) {
 	check := func(data []byte) {
 		for _, file := range recs {
@@ -298,7 +293,7 @@ func (m *machine) requireLinesOf(t *rapid.T, r *Partition, recs ...string) {
 	}
 }
 
-// triple is the contents of a log's files.
+// triple is the content of a log's records file, index and partition.json.
 type triple struct {
 	recs, idx, meta string
 	noIdx, noMeta   bool
@@ -315,7 +310,7 @@ func (m *machine) triple(t anyT) triple { return m.log.triple(t, m.mem) }
 
 func (l crashLog) metaPath() string { return filepath.Join(l.path, filename.Partition) }
 
-// put writes those files that differ, in place or as most editors do.
+// put writes the files that differ between old and now, either in place or by a rename, as most editors do.
 func (m *machine) put(t anyT, old, now triple, byRename bool) {
 	write := func(name, old, now string, gone bool) {
 		if gone {
@@ -357,12 +352,12 @@ func drawEdit(t *rapid.T, l crashLog) (string, func(*rapid.T, triple) triple) {
 	return e.name, e.do
 }
 
-// onRecords makes an edit of one of the records file.
+// onRecords returns an edit that applies do to the records file.
 func onRecords(do func(*rapid.T, string) string) func(*rapid.T, triple) triple {
 	return func(t *rapid.T, f triple) triple { f.recs = do(t, f.recs); return f }
 }
 
-// onLine makes an edit of one of a line, which it is given with its newline.
+// onLine returns an edit that applies do to one random line, including its newline.
 func onLine(do func(line string) string) func(*rapid.T, triple) triple {
 	return onRecords(func(t *rapid.T, recs string) string {
 		lines := strings.SplitAfter(recs, "\n")
@@ -403,7 +398,7 @@ var recordEdits = []handEdit{
 	{"cut", onRecords(func(t *rapid.T, recs string) string { return recs[:rapid.IntRange(0, len(recs)).Draw(t, "size")] })},
 }
 
-// onIndex makes an edit of one of the index.
+// onIndex returns an edit that applies do to the index.
 func onIndex(do func(*rapid.T, string) string) func(*rapid.T, triple) triple {
 	return func(t *rapid.T, f triple) triple { f.idx = do(t, f.idx); return f }
 }
@@ -436,7 +431,7 @@ var indexEdits = []handEdit{
 	})},
 }
 
-// promise is how much of the records was promised when they were edited.
+// promise returns how many bytes of the records in f count as durable, so that recovery must not remove them.
 func (l crashLog) promise(t anyT, f triple) int64 {
 	if l.bare {
 		return 0
@@ -444,8 +439,8 @@ func (l crashLog) promise(t anyT, f triple) int64 {
 	return naivePromise(t, f.recs, f.idx, f.meta)
 }
 
-// sameShape reports whether an edit of old left every line as long as it was,
-// and every one of them JSON: nothing can tell that.
+// sameShape reports whether an edit has kept the length of every line of old, and has left valid JSON. Only checksums
+// can detect such an edit.
 func sameShape(old, now string) bool {
 	if len(now) < len(old) {
 		return false
@@ -464,9 +459,8 @@ func sameShape(old, now string) bool {
 	return true
 }
 
-// personSees is what recovery keeps of records that it does not refuse:
-// every line of a plain file; of a partition all that was promised, and the
-// good lines behind.
+// personSees returns the records that a successful recovery must keep. In a plain file, those are all lines. In a
+// partition, they are the durable records and the valid lines after them.
 func (l crashLog) personSees(t anyT, f triple) string {
 	if l.bare {
 		if f.recs != "" && !strings.HasSuffix(f.recs, "\n") {
@@ -474,7 +468,7 @@ func (l crashLog) personSees(t anyT, f triple) string {
 		}
 		return f.recs
 	}
-	// The bound on a batch may lie within a line, which was promised then.
+	// The durable bytes may end inside a line, so start from the beginning of that line.
 	kept := int64(strings.LastIndexByte(f.recs[:l.promise(t, f)], '\n') + 1)
 	for line := range strings.Lines(f.recs[kept:]) {
 		rec, whole := strings.CutSuffix(line, "\n")

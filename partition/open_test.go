@@ -25,8 +25,7 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// networkFS is a file system that says of one directory that it is another
-// machine's.
+// networkFS reports that the directory dir is on a network file system.
 type networkFS struct {
 	vfs.FS
 	dir string
@@ -39,8 +38,7 @@ func (r networkFS) Network(dir string) (string, error) {
 	return "", nil
 }
 
-// TestNetworkRefused: a log on a network file system is not written, and
-// nothing of it is made before that is known.
+// Without AllowNetwork, Open refuses a log on a network file system before it creates any file.
 func TestNetworkRefused(t *testing.T) {
 	for _, name := range []string{"p", "p/", "p.jsonl"} {
 		dir := t.TempDir()
@@ -61,8 +59,8 @@ func TestNetworkRefused(t *testing.T) {
 	}
 }
 
-// TestSegmentIsNoPlainFile: the files of a partition are written through its
-// directory only, where its promise and its lock are.
+// Open refuses a file of a partition as a plain file, because that writer would bypass the partition's lock and durable
+// watermark.
 func TestSegmentIsNoPlainFile(t *testing.T) {
 	mem := vfstest.NewMem()
 	require.NoError(t, mustOpen(t, "p", &Options{FS: mem}).Close())
@@ -75,8 +73,7 @@ func TestSegmentIsNoPlainFile(t *testing.T) {
 	require.Len(t, names, 4)
 }
 
-// TestForeignDirectory: a slip of the keyboard does not scatter files in a
-// directory that is something else.
+// Open refuses a directory that holds other files, so a mistyped path creates nothing there.
 func TestForeignDirectory(t *testing.T) {
 	mem := vfstest.NewMem()
 	require.NoError(t, mem.Mkdir("photos", 0o700))
@@ -153,7 +150,8 @@ func TestForeignFilesStayUnchanged(t *testing.T) {
 	}
 }
 
-// Earlier versions indexed any file, and appended to it.
+// Earlier versions indexed any file and appended to it. An index alone does not make a file of another format
+// acceptable, but a file to which records were already appended still opens.
 func TestForeignFilesWithIndex(t *testing.T) {
 	for _, content := range []string{"{\n \"a\": 1\n}\n", "{}{}{}", "{}\r{}\r{}\r", "[{},\n{}]", "\x1e{}\n", "{\"a\":[\n{},\n{}\n]}"} {
 		entries := binary.BigEndian.AppendUint64(make([]byte, 8), uint64(strings.IndexByte(content, '\n')+1))
@@ -184,8 +182,8 @@ func TestRepairKeepsClosedValue(t *testing.T) {
 	}
 }
 
-// A crash can leave any prefix of the records, followed by NUL bytes or not, and an
-// index that is empty, zero-filled or ahead.
+// Open must not mistake what a crash leaves of a plain file for another format. A crash can leave any prefix of the
+// records, possibly followed by NUL bytes, and an index that is empty, zero-filled or ahead.
 func TestOwnFilesAreNotForeign(t *testing.T) {
 	for _, records := range []string{"[{},{}]\n", "{}{}\n{}{}\n", "{\n \"a\":1\n}\n", "w | {}\n", "a,b\n", "\x1e{}\n", "{}\r{}\n"} {
 		zero := strings.Repeat("\x00", 8)
@@ -285,8 +283,7 @@ func TestOpenReportsEveryFailure(t *testing.T) {
 	}
 }
 
-// TestOpenManySegments counts what opening does to files: it reads the
-// directory once and looks at the last segments, however many there are.
+// With any number of segments, opening a log lists its directory once, and makes few other file operations.
 func TestOpenManySegments(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	mem := vfstest.NewMem()
@@ -316,8 +313,8 @@ func TestOpenManySegments(t *testing.T) {
 	}
 }
 
-// TestParentIsDurable: what is acknowledged is not lost with the name of its
-// directory, however that was written, and whoever made it.
+// Open syncs the parent of a new log's directory, however the path is spelled. Otherwise a power loss could remove the
+// directory with its acknowledged records.
 func TestParentIsDurable(t *testing.T) {
 	for _, path := range []string{"p", "p/", "p/.", "./p/", "p//", "p/../p"} {
 		t.Run(path, func(t *testing.T) {
@@ -334,9 +331,8 @@ func TestParentIsDurable(t *testing.T) {
 	}
 }
 
-// TestPlainNameIsDurable: what is acknowledged in a plain file is there after a
-// power loss, whoever made the file just now, and also where an index lay there
-// already, which need not be replaced.
+// Open makes the name of a new plain file durable, even if another program created the file, and its index exists
+// already.
 func TestPlainNameIsDurable(t *testing.T) {
 	for _, found := range []bool{false, true} {
 		mem := vfstest.NewMem()
@@ -358,9 +354,8 @@ func TestPlainNameIsDurable(t *testing.T) {
 	}
 }
 
-// TestDurableNames: what is acknowledged under SyncAlways is there after a
-// power loss also when somebody else made the directory, or wrote the lines
-// that were there before.
+// Open makes a directory durable that another program has created. It does the same for the unsynced lines of a plain
+// file.
 func TestDurableNames(t *testing.T) {
 	mem := vfstest.NewMem()
 	require.NoError(t, mem.Mkdir("d", 0o700))
@@ -390,10 +385,8 @@ func TestDurableNames(t *testing.T) {
 	require.NoError(t, r.Close())
 }
 
-// TestNewLogKilledTwice: a process that makes a log is killed, and so is the
-// one that goes on with what it left. Neither may have got as far as syncing
-// the names, that of the log's own directory not excepted, while all of them
-// are there to see: what the third acknowledges survives a power loss.
+// Two processes in turn are killed while they create a log, which can leave every name visible but unsynced. The
+// records that a third process acknowledges must still survive a power loss.
 func TestNewLogKilledTwice(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	for _, log := range []crashLog{dirLog, plainLog} {
@@ -414,8 +407,7 @@ func TestNewLogKilledTwice(t *testing.T) {
 	}
 }
 
-// openKilledAt opens a log in a process that is killed before its at-th
-// change, and reports whether it came through.
+// openKilledAt opens a log, and simulates a kill before the at-th change. It reports whether Open finished before that.
 func openKilledAt(t *testing.T, log crashLog, mem *vfstest.Mem, at int) bool {
 	point := &crashPoint{at: at}
 	p, err := Open(log.path, log.options(vfstest.NewFault(mem, point.hook), SyncAlways))
@@ -440,8 +432,8 @@ func afterAppendAndPowerLoss(t *testing.T, log crashLog, mem *vfstest.Mem) []str
 	return read(t, p, 0)
 }
 
-// TestCopiedDirectory: a log that was copied or renamed by hand has a name that
-// nobody synced. What is appended to it does not go with the name.
+// The name of a log that was copied or renamed by hand is not synced. Open syncs it, so that a power loss cannot remove
+// new records with it.
 func TestCopiedDirectory(t *testing.T) {
 	mem := vfstest.NewMem()
 	p := mustOpen(t, "/was", dirLog.options(mem, SyncAlways))
@@ -450,8 +442,8 @@ func TestCopiedDirectory(t *testing.T) {
 	require.Equal(t, []string{`{"n":0}`}, afterAppendAndPowerLoss(t, dirLog, mem))
 }
 
-// TestDirectoryAboveUnreadable: who may not read the directory above a log
-// opens it all the same.
+// An existing log opens even without permission to sync its parent directory. Without partition.json it does not,
+// because nothing then shows that the log's name was ever synced.
 func TestDirectoryAboveUnreadable(t *testing.T) {
 	mem := vfstest.NewMem()
 	p := mustOpen(t, dirLog.path, dirLog.options(mem, SyncAlways))

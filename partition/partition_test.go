@@ -80,7 +80,7 @@ func TestRoundTrip(t *testing.T) {
 	}
 }
 
-// TestFiles: what lies on the disk is what docs/reference/format.md and the README say, to the byte.
+// The files of a partition are byte for byte those that docs/reference/format.md and the README describe.
 func TestFiles(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "orders")
 	p := mustOpen(t, dir, nil)
@@ -100,8 +100,7 @@ func TestFiles(t *testing.T) {
 	}
 }
 
-// TestReaderWritesNothing: reading, verifying and looking around change no
-// byte and no name, whatever state the log is in.
+// Reading, verifying and inspecting a log change no file, whatever state the log is in.
 func TestReaderWritesNothing(t *testing.T) { synctest.Test(t, readerWritesNothing) }
 
 func readerWritesNothing(t *testing.T) {
@@ -131,7 +130,7 @@ func readerWritesNothing(t *testing.T) {
 	}
 }
 
-// TestPlainFile: every line of a plain file is a record and stays as it is.
+// Every line of a plain file is a record, and recovery changes none. It only adds a missing last newline.
 func TestPlainFile(t *testing.T) {
 	for name, c := range map[string]struct {
 		before, after string
@@ -160,8 +159,7 @@ func TestPlainFile(t *testing.T) {
 	}
 }
 
-// TestPlainFileIndex: a missing index is built, one that is behind is
-// extended, one of another file is replaced under a new inode.
+// Open builds the missing index of a plain file, extends one that is behind, and replaces a wrong one by a rename.
 func TestPlainFileIndex(t *testing.T) {
 	const content = "{\"n\":0}\n{\"n\":1}\n{\"n\":2}\n"
 	path := writeFile(t, filepath.Join(t.TempDir(), "app.jsonl"), content)
@@ -190,7 +188,7 @@ func TestPlainFileIndex(t *testing.T) {
 	require.Equal(t, good, readFile(t, path+".index"))
 }
 
-// TestAmbarPair: the pair of files of the Haskell original opens as it is.
+// The records file and index of the two-file emulator can be read and appended to without conversion.
 func TestAmbarPair(t *testing.T) {
 	dir := t.TempDir()
 	path := writeFile(t, filepath.Join(dir, "x.records"), "lorem ipsum\nmpsfn!jqtvn\n")
@@ -215,7 +213,7 @@ func TestAmbarPair(t *testing.T) {
 	require.Len(t, names, 2)
 }
 
-// TestFollow: a follower in the process gets records as they are appended.
+// A follower in the writer's process gets each record as it is appended, and ends with the cause of its context.
 func TestFollow(t *testing.T) {
 	p := mustOpen(t, filepath.Join(t.TempDir(), "p"), &Options{Sync: SyncOS})
 	got := make(chan string)
@@ -241,8 +239,7 @@ func TestFollow(t *testing.T) {
 	require.NoError(t, p.Close())
 }
 
-// TestFollowAnotherProcess: a reader that shares nothing with the writer but
-// the files.
+// A follower that shares only the files with the writer gets every record.
 func TestFollowAnotherProcess(t *testing.T) {
 	for _, name := range []string{"p", "p.jsonl"} {
 		path := filepath.Join(t.TempDir(), name)
@@ -288,9 +285,8 @@ func TestReaderWriteTo(t *testing.T) {
 	require.NoError(t, p.Close())
 }
 
-// TestTogether uses one partition from many goroutines while it is closed
-// under them. Nothing panics, nothing hangs, and what goes on ends with
-// errors that say so.
+// If a partition is closed while many goroutines use it, none panics or hangs, and their calls fail with errors that
+// say so.
 func TestTogether(t *testing.T) {
 	testplan.Concurrent(t)
 	for _, mode := range []SyncMode{SyncAlways, SyncInterval, SyncOS, SyncBuffered} {
@@ -349,8 +345,7 @@ func isConflict(err error) bool {
 	return is
 }
 
-// TestSaverKeeps: what a sync writes to partition.json keeps the start of the
-// log, and the larger bound on a batch.
+// Saving the durable watermark keeps the start offset in partition.json, and a larger batch limit of an earlier writer.
 func TestSaverKeeps(t *testing.T) {
 	mem := vfstest.NewMem()
 	require.NoError(t, mem.Mkdir("p", 0o700))
@@ -405,7 +400,7 @@ func TestAppendRunsStopsBetweenParts(t *testing.T) {
 	require.EqualValues(t, 8+2*store.MaxBatch, p.Durable())
 }
 
-// TestDeprecatedForwarders also passes nil options, which a private view does not accept.
+// The deprecated functions still work, also with nil options, which the private functions behind them do not accept.
 func TestDeprecatedForwarders(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "copy")
 	var opts *Options
@@ -430,18 +425,17 @@ func TestCopyCheckpointRefusesPlainFile(t *testing.T) {
 
 var update = flag.Bool("update", false, "rewrite the golden files of the current format")
 
-// golden is what the golden logs hold. It never changes: every later version
-// opens the logs of every earlier one.
+// golden holds the records of the golden logs. It must never change, because every version must open the logs of all
+// earlier ones.
 var golden = []string{
 	`{"n":0}`, `[1,"zwei",3.0]`, `"three"`, `18446744073709551615`,
 	`{"text":"line\nbreak, \u0000, \ud800, naïve, 🐢"}`, `{"a":1,"a":2}`, ` { "spaced" : true } `, `null`,
 }
 
-// lorem is what the golden pair of the Haskell original's format holds.
+// lorem holds the records of the golden log in the format of the two-file emulator.
 var lorem = []string{"lorem ipsum", "mpsfn!jqtvn", `nqtgo"kruwo`}
 
-// TestGolden opens logs that version 1 of the format wrote: for reading where
-// they lie, and for appending in a copy, where there is nothing to recover.
+// Every later version must read the stored logs of format 1, and append to a copy of each without any recovery.
 func TestGolden(t *testing.T) {
 	root := filepath.Join("..", "testdata", "v1")
 	if *update {

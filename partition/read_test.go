@@ -29,8 +29,7 @@ import (
 	"example.com/jlq/reader"
 )
 
-// TestReadBeside reads a log in this process as another would, while it is
-// appended to: every record is whole and the one that its offset has.
+// A follower that reads only the files gets each record whole and at its offset, while a writer appends at full speed.
 func TestReadBeside(t *testing.T) {
 	testplan.Concurrent(t)
 	path := filepath.Join(t.TempDir(), "p")
@@ -60,8 +59,7 @@ func TestReadBeside(t *testing.T) {
 	require.NoError(t, errors.Join(r.Close(), p.Close()))
 }
 
-// TestLocateWhileAppended asks for the position of records while they come: each is
-// there or not, wherever it is by then.
+// During appends, Locate either returns the right position or reports that the record does not exist yet.
 func TestLocateWhileAppended(t *testing.T) {
 	const n = 50_000
 	p := mustOpen(t, "log", &Options{FS: vfstest.NewMem(), Sync: SyncOS})
@@ -92,10 +90,8 @@ func TestLocateWhileAppended(t *testing.T) {
 	require.NoError(t, p.Close())
 }
 
-// TestFollowRollingOutside: followers that know of the writer by its files only,
-// as those in another process, get each record once and in order, or the offsets
-// that retention has taken, while the log rolls every few records, rolls fail,
-// and segments go.
+// A follower that reads only the files gets each record once and in order, or an error with the offsets that were
+// trimmed. That holds while the log rolls every few records, some rolls fail, and segments are trimmed.
 func TestFollowRollingOutside(t *testing.T) {
 	testplan.Concurrent(t)
 	for _, mode := range concurrentCases(t, syncModes) {
@@ -114,7 +110,7 @@ func followOutside(t *testing.T, mode SyncMode, trims, fails bool) {
 	path := filepath.Join(t.TempDir(), "p")
 	var tries atomic.Int32
 	fsys := vfstest.NewFault(vfs.OS, func(op vfstest.Op) error {
-		// Rolls are put off at one step after the other.
+		// Some rolls fail when they lock the new segment or sync partition.json.
 		step := op.Kind == vfstest.OpLock && strings.HasSuffix(op.Path, ".jsonl") || op.Kind == vfstest.OpSync && strings.HasSuffix(op.Path, ".tmp")
 		if fails && step && tries.Add(1)%5 < 2 {
 			return syscall.EIO
@@ -165,7 +161,7 @@ func followOutside(t *testing.T, mode SyncMode, trims, fails bool) {
 	_ = p.Close() // likewise
 }
 
-// openInSpite opens a log on a file system that fails now and then.
+// openInSpite retries Open, for a file system that sometimes fails.
 func openInSpite(t testing.TB, path string, opts *Options) *Partition {
 	t.Helper()
 	for range 10 {
@@ -202,13 +198,12 @@ func countThrough(ctx context.Context, p *Partition, n uint64, pause time.Durati
 	return nil
 }
 
-// shelf is another place where segments are kept.
+// shelf is a log's directory, and a second directory to which tests move its segments, as to cold storage.
 type shelf struct {
 	dir, cold string
 }
 
-// move takes files of a segment from one directory to another; those that a
-// segment has not are left out.
+// move moves the files of a segment that have the given extensions to another directory.
 func (s *shelf) move(from, to string, base uint64, exts ...string) error {
 	for _, ext := range exts {
 		name := fmt.Sprintf("%020d%s", base, ext)
@@ -219,10 +214,8 @@ func (s *shelf) move(from, to string, base uint64, exts ...string) error {
 	return nil
 }
 
-// TestColdStorageBesideAll moves sealed segments away and back, both files or
-// one of them, while the log is appended to and rolls, and readers in this and
-// in another process follow it, read ranges and look records up. Each gets what
-// is there, or an error that names what is not, and nothing is opened again.
+// Sealed segments, or single files of them, are moved away and back while the log grows and rolls. Every read returns
+// the right records or an error that names the missing file, and no reader has to reopen the log.
 func TestColdStorageBesideAll(t *testing.T) {
 	testplan.Concurrent(t)
 	for _, exts := range concurrentCases(t, [][]string{{".jsonl", ".index"}, {".jsonl"}, {".index"}}) {
@@ -334,7 +327,7 @@ func lookUp(p *Partition, rng *rand.Rand, misses *atomic.Uint64) error {
 	return nil
 }
 
-// rangeOver reads from some record on, as far as there is something.
+// rangeOver checks a scan from a random offset to the end of the log or to a missing segment.
 func rangeOver(p *Partition, rng *rand.Rand, misses *atomic.Uint64) error {
 	_, next := p.Bounds()
 	at := rng.Uint64N(next)
@@ -357,10 +350,8 @@ func rangeOver(p *Partition, rng *rand.Rand, misses *atomic.Uint64) error {
 	return nil
 }
 
-// TestSealedWithoutIndex takes the index of a segment away that was the last
-// when a reader of another process opened the log, and has been sealed since.
-// It does not look like one that holds nothing yet: all records come, from
-// files that are open, or the error names the index.
+// A segment is sealed and loses its index after a reader has opened it as the active one. The reader must not take it
+// for empty: it either returns all records, or fails with an error that names the index.
 func TestSealedWithoutIndex(t *testing.T) {
 	count := func(records iter.Seq2[Record, error]) (n int, err error) {
 		for _, err := range records {
@@ -424,11 +415,10 @@ func TestSealedWithoutIndex(t *testing.T) {
 	}
 }
 
-// TestNextAway takes the segment away that follows the one which was the last
-// when a reader of another process opened the log. That does not look like the
-// end: the log ends where it does, and who comes to the segment is told.
+// If the segment after the one that a reader knows as the last is missing, the reader still finds the true end of the
+// log. Only reads of that segment fail.
 func TestNextAway(t *testing.T) {
-	for _, mode := range syncModes[:3] { // what is buffered is nobody else's yet
+	for _, mode := range syncModes[:3] { // Other processes cannot see buffered records.
 		t.Run(fmt.Sprint(mode), func(t *testing.T) {
 			base := t.TempDir()
 			s := &shelf{filepath.Join(base, "p"), base}
@@ -472,8 +462,8 @@ func TestNextAway(t *testing.T) {
 	}
 }
 
-// TestFollowersReadNoFile: three followers that have caught up read and open
-// nothing while the writer appends, alone or in batches, over rolls too.
+// Followers in the writer's process that have caught up get new records from the tail cache. They read and open no
+// file, even across rolls.
 func TestFollowersReadNoFile(t *testing.T) {
 	for _, mode := range syncModes {
 		for _, records := range []uint64{0, 100} {
@@ -517,7 +507,7 @@ func appendRun(p *Partition, from, n int) error {
 	return err
 }
 
-// following are goroutines that follow a log of line(0), line(1) and so on.
+// following is a set of goroutines that follow a log of line(0), line(1) and so on.
 type following struct {
 	stop context.CancelCauseFunc
 	all  sync.WaitGroup
@@ -554,7 +544,7 @@ func (f *following) follow(ctx context.Context, p *Partition, i int) {
 	}
 }
 
-// wait returns when everyone has the records below next.
+// wait returns when every follower has received the records below next, or has failed.
 func (f *following) wait(next uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -573,8 +563,8 @@ func (f *following) end(t *testing.T) {
 	}
 }
 
-// TestTailCacheOff: without memory for them, records are read from the files,
-// and SyncBuffered keeps what is not written all the same.
+// Without a tail cache, every record is readable as soon as it is appended. SyncBuffered still holds unwritten records
+// in memory.
 func TestTailCacheOff(t *testing.T) {
 	for _, mode := range syncModes {
 		t.Run(mode.String(), func(t *testing.T) {
@@ -595,8 +585,7 @@ func TestTailCacheOff(t *testing.T) {
 	}
 }
 
-// TestTailAfterPoison: what was accepted before the writer was poisoned is
-// still read, and nothing of what failed is.
+// After the writer is poisoned, the acknowledged records stay readable, and those of a failed append do not appear.
 func TestTailAfterPoison(t *testing.T) {
 	for _, mode := range syncModes {
 		t.Run(mode.String(), func(t *testing.T) {
@@ -618,7 +607,7 @@ func TestTailAfterPoison(t *testing.T) {
 			require.Error(t, errors.Join(err, p.Sync()))
 			next := 20
 			if err == nil {
-				next = 25 // SyncBuffered had promised nothing more than that
+				next = 25 // SyncBuffered acknowledged the records before its write failed.
 			}
 			requireNumbered(t, p, next)
 			require.Equal(t, mode == SyncBuffered, err == nil)
@@ -627,8 +616,8 @@ func TestTailAfterPoison(t *testing.T) {
 	}
 }
 
-// TestTailAfterTrim: what was dropped is gone, also where the lines are still in
-// memory; what was kept is read from there.
+// Trimmed records cannot be read even if they are still in the tail cache. The retained records are read from that
+// cache.
 func TestTailAfterTrim(t *testing.T) {
 	for _, mode := range syncModes {
 		t.Run(mode.String(), func(t *testing.T) {
@@ -679,9 +668,8 @@ func TestTailAfterTrim(t *testing.T) {
 	}
 }
 
-// TestTailModel appends records of all sizes, rolls, trims, by hand and by
-// limits, opens again and kills, and reads at random places in every way; memory
-// and files give what was appended, and of what was dropped nothing.
+// Every kind of read returns exactly the appended records that were not trimmed, whether they come from the tail cache
+// or from files. The test mixes records of all sizes with rolls, trims, reopenings and crashes.
 func TestTailModel(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	rapid.Check(t, func(t *rapid.T) {
@@ -723,7 +711,7 @@ type tailModel struct {
 	p     *Partition
 	r     *reader.Reader
 	at    uint64 // of r
-	start uint64 // it was that when it was last looked at
+	start uint64 // the start of the log at the last check
 	want  [][]byte
 }
 
@@ -736,8 +724,7 @@ func (m *tailModel) open(t *rapid.T) {
 	m.r, m.at = p.Reader(m.start), m.start
 }
 
-// bounds looks where the log begins. Where nothing is limited, it is where the
-// last trim said.
+// bounds checks the bounds of the log, and returns its start. Without retention, only a trim may move the start.
 func (m *tailModel) bounds(t *rapid.T) (start uint64) {
 	start, next := m.p.Bounds()
 	require.Equal(t, uint64(len(m.want)), next)
@@ -747,8 +734,8 @@ func (m *tailModel) bounds(t *rapid.T) (start uint64) {
 	return start
 }
 
-// gone reports whether a record was dropped; then the error says so. before is
-// where the log began before it was asked for.
+// gone reports whether err says that the record at offset was trimmed, and checks that this is true. before is the
+// start of the log before the read.
 func (m *tailModel) gone(t *rapid.T, before, offset uint64, err error) bool {
 	if err == nil {
 		require.GreaterOrEqual(t, offset, before, "it was dropped")
@@ -761,7 +748,7 @@ func (m *tailModel) gone(t *rapid.T, before, offset uint64, err error) bool {
 	return true
 }
 
-// kill ends the process where SyncBuffered has written all.
+// kill simulates a kill and reopens the log. With SyncBuffered, it syncs first, so that no record is lost.
 func (m *tailModel) kill(t *rapid.T) {
 	if m.opts.Sync == SyncBuffered {
 		require.NoError(t, m.p.Sync())
@@ -772,7 +759,7 @@ func (m *tailModel) kill(t *rapid.T) {
 	m.open(t)
 }
 
-// powerCut: all that was synced, and where the log began.
+// powerCut syncs, simulates a power loss and reopens the log. Its records and its start must survive.
 func (m *tailModel) powerCut(t *rapid.T) {
 	require.NoError(t, m.p.Sync())
 	after := m.mem.Crash(vfstest.CrashConfig{
@@ -797,8 +784,7 @@ func (m *tailModel) trim(t *rapid.T) {
 	m.bounds(t)
 }
 
-// limits makes a round of retention and looks at what is left: as much as the
-// limits say, and no segment more.
+// limits runs retention once, and checks that it has kept no segment that the limits do not need.
 func (m *tailModel) limits(t *rapid.T) {
 	r := m.opts.Retention
 	if !r.any() {
@@ -839,7 +825,7 @@ func (m *tailModel) stream(t *rapid.T) {
 	m.want = append(m.want, data...)
 }
 
-// lines draws some to append.
+// lines draws a batch of records of very different sizes.
 func (m *tailModel) lines(t *rapid.T) (data [][]byte) {
 	size := rapid.OneOf(rapid.IntRange(1, 20), rapid.IntRange(1, 3000), rapid.IntRange(1, 40_000))
 	for i, n := range rapid.SliceOfN(size, 1, 12).Draw(t, "sizes") {
@@ -852,7 +838,7 @@ func (m *tailModel) lines(t *rapid.T) (data [][]byte) {
 	return data
 }
 
-// offset draws one that is there or was, most often one of the last.
+// offset draws an offset that exists or was trimmed, and favors the last ten.
 func (m *tailModel) offset(t *rapid.T) (offset uint64, ok bool) {
 	n := len(m.want)
 	if n == 0 {
@@ -883,8 +869,8 @@ func (m *tailModel) seek(t *rapid.T) {
 	m.at = offset
 }
 
-// read takes some records from the cursor, or all that there are. What it has
-// begun to read it may finish after that was dropped.
+// read checks the next few records of the model's Reader. It may still return trimmed records from a segment that it
+// has begun.
 func (m *tailModel) read(t *rapid.T) {
 	for range rapid.IntRange(1, 60).Draw(t, "records") {
 		rec, err := m.r.Next()
@@ -914,7 +900,7 @@ func (m *tailModel) backward(t *rapid.T) {
 	}
 	start, at := m.bounds(t), before+1
 	for rec, err := range m.p.Backward(at) {
-		if err != nil { // it was overtaken
+		if err != nil { // A trim has overtaken the read.
 			require.True(t, m.opts.Retention.any(), "%v", err)
 			_, out := errors.AsType[*RangeError](err)
 			require.True(t, out, "%v", err)
@@ -930,7 +916,7 @@ func (m *tailModel) backward(t *rapid.T) {
 	require.LessOrEqual(t, at, max(m.bounds(t), start), "it goes on to where the log begins")
 }
 
-// locate compares where a record lies with where the files say that it does.
+// locate checks that the file holds a record at the position that Locate reports.
 func (m *tailModel) locate(t *rapid.T) {
 	offset, ok := m.offset(t)
 	if !ok {

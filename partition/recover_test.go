@@ -38,9 +38,8 @@ func overwrite(t *testing.T, fsys vfs.FS, name string, at int64, content string)
 	require.NoError(t, errors.Join(f.Sync(), f.Close()))
 }
 
-// TestModeChanged: a log written in a weak mode and killed, then opened under
-// always. What the new writer found counts as promised from then on, also when
-// the power fails at once; damage above it is a torn tail, damage below is not.
+// A writer with SyncAlways makes the unsynced records of a killed SyncOS writer durable when it opens the log. From
+// then on, damage after them is a torn tail, but damage in them is corruption.
 func TestModeChanged(t *testing.T) {
 	weak := func() *vfstest.Mem {
 		fsys := vfstest.NewMem()
@@ -87,9 +86,8 @@ func TestModeChanged(t *testing.T) {
 	}
 }
 
-// TestAdoptedTwice: lines that a writer adopted are on the disk once it is
-// open, although they were not when they were written: a second power cut
-// takes none of them, nor what was appended behind them.
+// Open syncs the lines that it adopts, so a power loss removes neither them nor the records that were synced after
+// them.
 func TestAdoptedTwice(t *testing.T) {
 	for _, mode := range []SyncMode{SyncAlways, SyncInterval, SyncOS, SyncBuffered} {
 		for _, acknowledged := range []bool{false, true} {
@@ -123,9 +121,8 @@ func TestAdoptedTwice(t *testing.T) {
 	}
 }
 
-// TestNewNamesLost: a power cut right after a log was made takes its names or
-// leaves them; it opens all the same. Once something is acknowledged under
-// always, the names stay.
+// After a power loss at any step of its creation, a log opens, whichever names have survived. A record that was
+// acknowledged with SyncAlways is still there.
 func TestNewNamesLost(t *testing.T) {
 	for _, names := range []vfstest.NameLoss{vfstest.NamesLost, vfstest.NamesKept, vfstest.NamesSubset} {
 		for n := 1; ; n++ {
@@ -152,9 +149,8 @@ func TestNewNamesLost(t *testing.T) {
 	}
 }
 
-// TestSyncedIndexOfLostRecords: in a weak mode Sync takes the records, then
-// the index; records appended between the two have durable entries and may be
-// lost themselves. They are told as lost, and what was synced is there.
+// Sync syncs the records and then the index. A record that is appended in between can be lost while its entry survives.
+// Recovery reports that loss, and keeps the synced records.
 func TestSyncedIndexOfLostRecords(t *testing.T) {
 	for _, mode := range []SyncMode{SyncInterval, SyncOS} {
 		mem := vfstest.NewMem()
@@ -240,8 +236,7 @@ func TestLostNewlineNamesItsRecord(t *testing.T) {
 	require.ErrorContains(t, err, "corrupt at offset 1,")
 }
 
-// TestDamagedMeta: a partition.json that was damaged or edited is refused, and
-// nothing is stored under offsets that are taken.
+// Open refuses a damaged or edited partition.json and creates no file, because it could otherwise reuse offsets.
 func TestDamagedMeta(t *testing.T) {
 	for _, meta := range []string{
 		`{"format":1,"sync":"always","validate":"strict","batch":16777217,"start":0,"synced":{"base":7,"position":0}}`,
@@ -261,8 +256,7 @@ func TestDamagedMeta(t *testing.T) {
 	}
 }
 
-// TestStraySegment: a segment that does not follow the one before it is not
-// appended to, with and without a partition.json.
+// Open refuses a last segment that does not begin where the previous one ends, with or without partition.json.
 func TestStraySegment(t *testing.T) {
 	for _, meta := range []bool{true, false} {
 		for base, content := range map[string]string{
@@ -282,8 +276,7 @@ func TestStraySegment(t *testing.T) {
 	}
 }
 
-// TestSyncedSegmentAway: the segment that the promise names is missing, which
-// a later one does not make up for.
+// Open fails if the segment of the durable watermark is missing, even if a later segment exists.
 func TestSyncedSegmentAway(t *testing.T) {
 	mem := vfstest.NewMem()
 	require.NoError(t, mem.Mkdir("p", 0o700))
@@ -298,8 +291,8 @@ func TestSyncedSegmentAway(t *testing.T) {
 	require.Equal(t, uint64(50), away.Base)
 }
 
-// TestStartBeyondTheEnd: a partition.json whose start lies above all segments
-// tells of one that is away. Writers say so as readers do.
+// If no segment begins at the start offset in partition.json, Open reports that segment as missing and changes nothing.
+// Reads fail too.
 func TestStartBeyondTheEnd(t *testing.T) {
 	for _, start := range []uint64{5, 10, 11, segment.MaxOffset} {
 		dir := filepath.Join(t.TempDir(), "p")
@@ -332,16 +325,16 @@ func TestStartBeyondTheEnd(t *testing.T) {
 const (
 	holeSize    = 125     // bytes of a record of the log with a hole
 	holeBefore  = 1_000   // records before the hole, which are synced
-	holeRecords = 800_000 // records that it swallowed
-	holeBehind  = 1_000   // records behind it
+	holeRecords = 800_000 // records that the hole has replaced
+	holeBehind  = 1_000   // records after the hole
 )
 
 func holeRecord(n int) []byte {
 	return append(fmt.Appendf(nil, `{"n":%d,"pad":"%0*d"}`, n, holeSize-16-len(fmt.Sprint(n)), 0), '\n')
 }
 
-// hole makes a log whose records file lost 100 MB to a power cut, in a weak
-// mode, while its index was kept whole.
+// hole writes a log with SyncOS in which a power loss has replaced 100 MB of the records by NUL bytes, but has kept the
+// whole index.
 func hole(t *testing.T) string {
 	dir := filepath.Join(t.TempDir(), "p")
 	require.NoError(t, os.Mkdir(dir, 0o700))
@@ -390,10 +383,9 @@ func readBytes(ops []vfstest.Op, name string) (n int64) {
 	return n
 }
 
-// TestHugeHole: a hole of 100 MB under 800,000 clean entries. Reading gives the
-// records before it, one error, and can go on behind it; opening for appending
-// sets all from the hole on aside, in a file with the same hole, and tells the
-// loss. Neither takes memory for the hole, nor reads it more than twice.
+// A power loss can leave a hole of 100 MB under 800,000 valid index entries. Reads return the records before and after
+// it. Recovery quarantines everything from the hole on, and reports the loss. Neither holds the hole in memory or reads
+// it more than about twice.
 func TestHugeHole(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	dir := hole(t)
@@ -443,8 +435,7 @@ func TestHugeHole(t *testing.T) {
 	require.Empty(t, problems(t, dir))
 }
 
-// requireTail: what was set aside ends in the records that were behind the
-// hole.
+// requireTail checks that the quarantine file begins with the hole, and ends with the last record after it.
 func requireTail(t *testing.T, name string) {
 	f, err := os.Open(name)
 	require.NoError(t, err)
@@ -470,7 +461,7 @@ func storedID(t *testing.T, fsys vfs.FS) position.ID {
 	return id
 }
 
-// deletedLog returns what release 0.3.0 leaves of a log that it deletes.
+// deletedLog returns what release 0.3.0 leaves of a log that it deletes: a directory with only the ID.
 func deletedLog(t *testing.T) *vfstest.Mem {
 	mem := vfstest.NewMem()
 	require.NoError(t, mem.Mkdir("/p", 0o755))
@@ -550,7 +541,8 @@ func TestIDOfNewLogCrash(t *testing.T) {
 	}
 }
 
-// A power loss can undo a provisional ID that a reader has seen. That reader must still continue.
+// A log without an ID gets a provisional one, which a power loss can undo after a reader has seen it. That reader's
+// saved position must stay valid.
 func TestIDOfOlderLogCrash(t *testing.T) {
 	interruptAppend(t, olderLog, func(after *vfstest.Mem, seen position.ID, _ bool) {
 		survived := storedID(t, after)
@@ -600,7 +592,7 @@ func TestIDOfOlderLog(t *testing.T) {
 	}
 }
 
-// Whoever may read the records must be able to read the ID.
+// The ID file gets the permissions of the records, because everyone who reads them needs it.
 func TestIDMode(t *testing.T) {
 	for name, opts := range map[string]*Options{
 		"an older log":  {FS: olderLog(t)},
@@ -716,7 +708,8 @@ func TestPostponedSyncsPrecedeChanges(t *testing.T) {
 	}
 }
 
-// TestSyncsThatCannotBePostponed covers the changes that Open makes itself.
+// A topic postpones the syncs of Open for its partitions. Open must still sync first if it has to change a file, as for
+// a new sync mode or an interrupted roll, trim or signature.
 func TestSyncsThatCannotBePostponed(t *testing.T) {
 	weak := Options{Sync: SyncOS}
 	opening := func(mem *vfstest.Mem, opts Options) []string {

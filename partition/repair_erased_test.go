@@ -124,7 +124,8 @@ func TestRepairDamagedErasures(t *testing.T) {
 	require.Equal(t, damaged, fileText(t, mem, path+filename.BadExt))
 }
 
-// No crash of a repair lets the next one erase a record that has moved to a listed offset.
+// After lines were deleted and inserted, a repair moves the listed erasures with their records. No crash may let the
+// next repair erase another record that has moved to a listed offset.
 func TestRepairMovesErasures(t *testing.T) {
 	start := erasedLog(t, "plain")
 	var want []string
@@ -215,7 +216,8 @@ func TestRepairKeepsReturnedRecordAmongMovedLines(t *testing.T) {
 	require.Equal(t, before, fileText(t, mem, firstPair.Records))
 }
 
-// The first repair only unlists the offset, and the second one treats the line as damage.
+// An invalid line at an erased offset takes two repairs. The first removes the offset from the list of erasures, and
+// the second treats the line as damage.
 func TestRepairOfInvalidLineAtErasedOffset(t *testing.T) {
 	mem, want := erasedLog(t, "plain"), erasedLines()
 	editLines(t, mem, func(lines []string) []string { return slices.Replace(lines, 2, 3, "junk") })

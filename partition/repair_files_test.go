@@ -31,8 +31,7 @@ type unsyncedNames struct{ vfs.FS }
 
 func (unsyncedNames) SyncDir(string) error { return nil }
 
-// TestRepairKeepsBadMeta: a partition.json that cannot be read is kept under
-// another name, which is on the disk before the first is given to a new file.
+// Repair keeps an unreadable partition.json under another name, and syncs that name before it writes the new file.
 func TestRepairKeepsBadMeta(t *testing.T) {
 	mem := vfstest.NewMem()
 	p := mustOpen(t, "p", &Options{FS: mem})
@@ -61,7 +60,7 @@ func TestRepairKeepsBadMeta(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "{bad", string(kept))
 
-	// The next one gets the next name, and that is the one that is told.
+	// A second damaged file gets the next free name, and the report gives that name.
 	require.NoError(t, vfs.ReplaceFile(mem, meta, []byte("{worse"), 0o600))
 	report, err := Repair(t.Context(), "p", &Options{FS: mem}, RepairOptions{Execute: true})
 	require.NoError(t, err)
@@ -72,7 +71,7 @@ func TestRepairKeepsBadMeta(t *testing.T) {
 	require.Equal(t, "{worse", string(kept))
 }
 
-// damagedLog is a partition with a damaged record in the middle.
+// damagedLog returns a partition with a damaged record in the middle, a torn tail and a damaged index.
 func damagedLog(t *testing.T) *vfstest.Mem {
 	mem := vfstest.NewMem()
 	p := mustOpen(t, "p", &Options{FS: mem})
@@ -85,7 +84,7 @@ func damagedLog(t *testing.T) *vfstest.Mem {
 	return mem
 }
 
-// TestRepairPromisesLast: partition.json says what is on the disk already.
+// Repair writes partition.json last, because its durable watermark may cover only records and entries that are synced.
 func TestRepairPromisesLast(t *testing.T) {
 	mem := damagedLog(t)
 	require.NoError(t, vfs.ReplaceFile(mem, filepath.Join("p", filename.Partition), []byte("{bad"), 0o600))
@@ -108,8 +107,8 @@ func TestRepairPromisesLast(t *testing.T) {
 	require.NotZero(t, promised)
 }
 
-// TestRepairLocksRecords: a writer that came to the records under another name
-// has them locked, and not the directory.
+// Repair locks the records file too, because a writer that opened it through a link holds that lock but not the
+// directory's.
 func TestRepairLocksRecords(t *testing.T) {
 	mem := damagedLog(t)
 	records := segment.PairAt("p", 0).Records
@@ -125,8 +124,8 @@ func TestRepairLocksRecords(t *testing.T) {
 	require.Equal(t, before, after)
 }
 
-// TestRepairLeavesAlone: a segment of which it is not clear what it held stays
-// as it is, also where some of its damage could be filled.
+// If a segment's records cannot be assigned to offsets, repair leaves all of it unchanged, including damage that it
+// could fill.
 func TestRepairLeavesAlone(t *testing.T) {
 	mem := damagedLog(t)
 	first, next := segment.PairAt("p", 0), segment.PairAt("p", 2)
@@ -141,8 +140,7 @@ func TestRepairLeavesAlone(t *testing.T) {
 	require.Equal(t, content, string(after))
 }
 
-// TestRepairManySegments: planning a repair reads the directory a few times,
-// however many segments there are.
+// Planning a repair lists the directory only a few times, however many segments there are.
 func TestRepairManySegments(t *testing.T) {
 	mem := vfstest.NewMem()
 	const n = 2000
@@ -329,7 +327,7 @@ func TestRepairForgetsKeys(t *testing.T) {
 	}
 }
 
-// A missing segment may be restored, so its keys stay.
+// Repair keeps the idempotency keys of a missing segment, because that segment may still be restored.
 func TestRepairKeepsKeysOfAbsentSegments(t *testing.T) {
 	for _, base := range []uint64{0, 6} {
 		mem := keyedLog(t)
@@ -403,7 +401,8 @@ func TestRepairKeepsCommitMadeMeanwhile(t *testing.T) {
 	require.Equal(t, index, fileText(t, mem, firstPair.Index))
 }
 
-// A group that an edit leaves past the end follows its last record, and the preview does not also move it to the end.
+// If deleted lines leave a group's offset past the end, repair moves it to just after the last record that it consumed.
+// It must not also move the group to the end, which would skip a record.
 func TestRepairMovesGroupPastTheEndOnce(t *testing.T) {
 	mem := oneSealed(t, false)
 	group := placeGroup(t, mem, offsets.Entry{Next: 15, Check: position.Check(line(14))})
@@ -492,7 +491,8 @@ func TestRepairKeepsHashesIfCheckpointEndsBeforeStart(t *testing.T) {
 	l.requireHashesKept(RepairOptions{}, "00000000000000000002.hashes", "outside the signed records")
 }
 
-// The next writer would sign the records that a rewind makes unsigned, so a checksum is enough to prevent it.
+// A rewind makes the latest records unsigned, and the next writer would sign them. It is therefore refused if one of
+// them fails its checksum.
 func TestRewindRefusesRecordThatFailsItsChecksum(t *testing.T) {
 	l := newSignedLog(t)
 	opts := Options{SigningKey: l.key}
@@ -604,7 +604,7 @@ func TestResavedKeepsAgeAndReaders(t *testing.T) {
 	require.Equal(t, []any{before.Mode, before.ModTime}, []any{after.Mode, after.ModTime})
 }
 
-// A file that cannot be decoded to its end may hold records that a repair would drop.
+// Repair does not change a compressed file that it cannot decode to the end, because that could drop records.
 func TestResavedAndDamaged(t *testing.T) {
 	mem, text := resaved(t, editNothing)
 	whole := plainZstd(t, text)
@@ -689,7 +689,8 @@ func TestResavedIOError(t *testing.T) {
 	})
 }
 
-// The editor's file is replaced only by an equal one, and no conversion can interfere.
+// Repair replaces an editor's compressed file only if that file is unchanged and the new one reads back the same. It
+// locks its temporary file against other conversions.
 func TestResavedChangedDuringRepair(t *testing.T) {
 	for want, change := range map[string]func(mem *vfstest.Mem, temp, text string) (saved string){
 		segment.ErrEdited.Error(): func(mem *vfstest.Mem, _, text string) string {
@@ -725,7 +726,8 @@ func TestRepairKeepsStalePlainFileThatGrows(t *testing.T) {
 	require.Equal(t, "{\"n\":0}\n\"new\"\n", fileText(t, mem, firstPair.Records))
 }
 
-// The plan describes the file that the editor saved, so it must not be applied to one that replaces it.
+// The plan of a repair describes the compressed file that an editor saved. The repair stops if another file replaces
+// that one meanwhile.
 func TestResavedReplacedAfterItsTableIsRestored(t *testing.T) {
 	mem, _ := resaved(t, editLonger)
 	other := fileText(t, oneSealed(t, true), firstPair.Compressed())

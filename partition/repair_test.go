@@ -22,9 +22,8 @@ import (
 	"example.com/jlq/partition"
 )
 
-// TestRepairMiddle: records behind damage keep their offsets; what was lost
-// reads as a blank line; damage below the promise no longer keeps the log from
-// being opened.
+// Repair quarantines damaged records and replaces them by blank lines. The later records keep their offsets, and the
+// log accepts appends again.
 func TestRepairMiddle(t *testing.T) {
 	for _, sync := range []partition.SyncMode{partition.SyncAlways, partition.SyncOS} {
 		fsys := vfstest.NewMem()
@@ -57,7 +56,7 @@ func TestRepairMiddle(t *testing.T) {
 	}
 }
 
-// promising changes what partition.json says.
+// promising returns a function that applies change to partition.json.
 func promising(change func(*segment.Meta)) func(*testing.T, vfs.FS) {
 	return func(t *testing.T, fsys vfs.FS) {
 		m, _, err := segment.ReadMeta(fsys, "log")
@@ -67,8 +66,8 @@ func promising(change func(*segment.Meta)) func(*testing.T, vfs.FS) {
 	}
 }
 
-// TestRepairPromise: what was synced and is gone is reported once, by repair,
-// and the log goes on from what is there.
+// If synced records or metadata are lost, repair reports that once, and the log continues after the records that
+// remain.
 func TestRepairPromise(t *testing.T) {
 	for name, c := range map[string]struct {
 		damage  func(t *testing.T, fsys vfs.FS)
@@ -108,7 +107,7 @@ func TestRepairPromise(t *testing.T) {
 			require.Equal(t, c.actions, actionsOf(repair(t, fsys, partition.RepairOptions{})))
 			require.True(t, repair(t, fsys, execute).Done)
 			if c.actions == "meta" {
-				// The next writer makes the promise again.
+				// The next writer saves the durable watermark again.
 				writeLog(t, fsys, partition.Options{})
 			}
 			requireSound(t, fsys, c.next)
@@ -116,8 +115,8 @@ func TestRepairPromise(t *testing.T) {
 	}
 }
 
-// TestRepairUnchecked: records that were checked by frame only, or by nobody
-// knows whom, are no damage when a strict writer has followed.
+// Records that need not be JSON, because their writer used Frame or is unknown, do not become damage after a strict
+// writer has appended.
 func TestRepairUnchecked(t *testing.T) {
 	for name, first := range map[string]func(t *testing.T, fsys vfs.FS){
 		"frame": func(t *testing.T, fsys vfs.FS) {
@@ -149,8 +148,7 @@ func TestRepairUnchecked(t *testing.T) {
 	}
 }
 
-// TestRepairLargeRecords: a partition.json that was lost does not make damage
-// of records that were larger than usual.
+// After partition.json is lost, records that exceed the default size limit are not taken for damage.
 func TestRepairLargeRecords(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	testplan.SkipRace(t)
@@ -164,8 +162,8 @@ func TestRepairLargeRecords(t *testing.T) {
 	requireSound(t, fsys, 4)
 }
 
-// TestRepairForeignWrite: what another program appends to a plain file while it
-// is repaired is neither cut nor overwritten.
+// If another program appends to a plain file during a repair, the repair fails without removing or overwriting those
+// bytes.
 func TestRepairForeignWrite(t *testing.T) {
 	for name, text := range map[string]string{
 		"cut":  "{\"n\":1}\n{\"n\":",
@@ -195,8 +193,7 @@ func TestRepairForeignWrite(t *testing.T) {
 	}
 }
 
-// TestRepairShift: where nothing proves the offsets, nothing is done without
-// the word of the user.
+// If an edit may have shifted offsets, repair changes nothing unless Renumber is set.
 func TestRepairShift(t *testing.T) {
 	fsys := vfstest.NewMem()
 	writeLog(t, fsys, partition.Options{}, numbered(10)...)
@@ -216,7 +213,7 @@ func TestRepairShift(t *testing.T) {
 	requireSound(t, fsys, 11)
 }
 
-// TestRepairLocked: a log that is being written is not repaired.
+// Repair refuses a log that a writer has open.
 func TestRepairLocked(t *testing.T) {
 	for _, path := range []string{"log", "log.jsonl"} {
 		fsys := vfstest.NewMem()
@@ -230,8 +227,8 @@ func TestRepairLocked(t *testing.T) {
 	}
 }
 
-// TestRepairSegments: damage in a sealed segment is filled up to the base of
-// the next one; a segment that is away cannot be repaired.
+// Repair fills a damaged sealed segment with blank lines up to the first offset of the next one. It only reports a
+// missing segment.
 func TestRepairSegments(t *testing.T) {
 	put := func(t *testing.T) *vfstest.Mem {
 		fsys := vfstest.NewMem()
@@ -281,8 +278,8 @@ func TestRepairSegments(t *testing.T) {
 	})
 }
 
-// TestOpenSegments: a log is not appended to over what was promised of a
-// segment that is sealed, or of one that is away.
+// Open refuses a log whose durable records are truncated or whose last records file is missing, because appends would
+// reuse offsets.
 func TestOpenSegments(t *testing.T) {
 	put := func(t *testing.T) *vfstest.Mem {
 		fsys := vfstest.NewMem()
@@ -322,8 +319,7 @@ func TestOpenSegments(t *testing.T) {
 	})
 }
 
-// TestOpenSharedIndex: no file is a log of its own whose index is that of a
-// segment.
+// Open refuses a plain file whose index would have the name of a segment's index.
 func TestOpenSharedIndex(t *testing.T) {
 	fsys := vfstest.NewMem()
 	writeLog(t, fsys, partition.Options{}, numbered(4)...)
@@ -338,8 +334,7 @@ func TestOpenSharedIndex(t *testing.T) {
 	require.Equal(t, want, slurp(t, fsys, logPair.Index))
 }
 
-// TestRepairPlain: a file that is no partition keeps every line and needs no
-// index.
+// The repair of a plain file keeps every complete line, quarantines a partial last one, and creates no index.
 func TestRepairPlain(t *testing.T) {
 	dir := t.TempDir()
 	name := filepath.Join(dir, "app.jsonl")
@@ -358,9 +353,8 @@ func TestRepairPlain(t *testing.T) {
 	require.ErrorIs(t, err, os.ErrNotExist)
 }
 
-// TestRepairHole: 100 MB of NUL bytes under 800,000 clean entries, between
-// records, are filled with as many blank lines, and are saved without taking
-// room.
+// Repair replaces a large hole of NUL bytes by one blank line for each lost record, so the index stays the same. The
+// quarantine file is sparse.
 func TestRepairHole(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	testplan.SkipRace(t)
@@ -407,8 +401,7 @@ func TestRepairHole(t *testing.T) {
 	requireSparse(t, r.Actions[0].Saved)
 }
 
-// TestRepairSurvivors: whatever is overwritten, every record whose bytes are
-// as they were keeps its offset.
+// Whatever bytes are overwritten, each intact record keeps its position, unless the repair reports a shift.
 func TestRepairSurvivors(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		fsys := vfstest.NewMem()
@@ -450,10 +443,8 @@ func TestRepairSurvivors(t *testing.T) {
 	})
 }
 
-// TestRepairBrokenOffRoll: the empty files of a roll are neither damage nor an
-// end of the records before them, and repair leaves them to opening. Only where
-// they lie behind the end do they prove that records are lost, which then hold
-// their offsets as blank lines.
+// The empty files of an interrupted roll are not damage, and do not end the previous segment. Repair leaves them for
+// Open to handle.
 func TestRepairBrokenOffRoll(t *testing.T) {
 	for base, c := range map[uint64]struct {
 		actions string
@@ -476,8 +467,8 @@ func TestRepairBrokenOffRoll(t *testing.T) {
 	}
 }
 
-// TestRepairBeyondTheEnd: where an empty segment proves that records before it
-// are lost, repair says so and what it can do.
+// An empty segment that begins after the end of the previous one proves that records are missing. Repair reports them,
+// and changes nothing.
 func TestRepairBeyondTheEnd(t *testing.T) {
 	fsys := vfstest.NewMem()
 	writeLog(t, fsys, partition.Options{}, numbered(4)...)
@@ -492,8 +483,7 @@ func TestRepairBeyondTheEnd(t *testing.T) {
 	require.Equal(t, []uint64{4}, r.Missing)
 }
 
-// TestRepairSealedIndex: the index of a sealed segment that is gone, or behind,
-// is made again.
+// Repair rebuilds the index of a sealed segment if it is missing or too short.
 func TestRepairSealedIndex(t *testing.T) {
 	for _, left := range [][]byte{nil, make([]byte, 8)} {
 		fsys := vfstest.NewMem()
@@ -517,8 +507,8 @@ func TestRepairSealedIndex(t *testing.T) {
 	}
 }
 
-// damagedLog is a log of ten records with a hole, a lost newline and a cut
-// end, all of it below the promise, on a disk that has everything.
+// damagedLog returns a log of ten durable records with a hole, a lost newline and a truncated end. All of that damage
+// is synced.
 func damagedLog(t *testing.T) *vfstest.Mem {
 	fsys := vfstest.NewMem()
 	writeLog(t, fsys, partition.Options{}, numbered(10)...)
@@ -535,15 +525,15 @@ func tryRepair(fsys vfs.FS) error {
 	return err
 }
 
-// requireRepaired repairs what a crash or an error left, to the same end.
+// requireRepaired repeats an interrupted repair, and checks that the result is that of an uninterrupted one.
 func requireRepaired(t *testing.T, fsys vfs.FS, what string) {
 	require.NoError(t, tryRepair(fsys), what)
 	require.Equal(t, repairedLog, string(slurp(t, fsys, logPair.Records)), what)
 	requireSound(t, fsys, 9)
 }
 
-// TestRepairLogCrash: a repair that loses power at any step is done again.
-// Whoever appends instead is refused, or finds every record that survived.
+// After a power loss at any step, a repeated repair has the same result. A writer that opens the log instead is either
+// refused or keeps every intact record.
 func TestRepairLogCrash(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	whole := vfstest.NewFault(damagedLog(t), nil)
@@ -567,7 +557,8 @@ func TestRepairLogCrash(t *testing.T) {
 	}
 }
 
-// requireSurvivors opens for appending in the middle of a repair.
+// requireSurvivors opens a log whose repair was interrupted. Open must either report corruption or keep every intact
+// record.
 func requireSurvivors(t *testing.T, fsys vfs.FS, what string) {
 	p, err := partition.Open("log", &partition.Options{FS: fsys})
 	if err != nil {
@@ -582,7 +573,7 @@ func requireSurvivors(t *testing.T, fsys vfs.FS, what string) {
 	}
 }
 
-// TestRepairLogError: an error at any step is returned as what it is.
+// Repair returns an I/O error from any step, and can then be repeated.
 func TestRepairLogError(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	for n := 1; ; n++ {
@@ -605,8 +596,7 @@ func TestRepairLogError(t *testing.T) {
 	}
 }
 
-// TestRepairStops: the end of its context ends a repair, and nothing has been
-// changed by then.
+// A repair with a canceled context returns the cause, and changes nothing.
 func TestRepairStops(t *testing.T) {
 	fsys := damagedLog(t)
 	before := slurp(t, fsys, logPair.Records)

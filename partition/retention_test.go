@@ -28,7 +28,7 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-// TestRetentionOptions: a limit is not negative.
+// Open and trims refuse negative limits.
 func TestRetentionOptions(t *testing.T) {
 	for _, r := range []Retention{{MaxBytes: -1}, {MaxSegments: -1}, {MaxAge: -1}} {
 		_, err := Open("p", &Options{FS: vfstest.NewMem(), Retention: r})
@@ -45,7 +45,7 @@ func TestRetentionOptions(t *testing.T) {
 	require.NoError(t, p.Close())
 }
 
-// TestPlainFileHasNoRetention: it is one segment.
+// A plain file has no segments to drop, so retention and trims fail with ErrNoSegments.
 func TestPlainFileHasNoRetention(t *testing.T) {
 	mem := vfstest.NewMem()
 	_, err := Open("app.jsonl", &Options{FS: mem, Retention: Retention{MaxRecords: 1}})
@@ -90,8 +90,8 @@ func TestAgeWithoutUnitWarns(t *testing.T) {
 	}
 }
 
-// TestRetentionInBackground drops after opening and after each roll; the log
-// never holds less than it should, nor more than a segment above that.
+// Retention runs after Open and after each roll. The log never holds less than its limit, and at most about a segment
+// more.
 func TestRetentionInBackground(t *testing.T) {
 	for name, r := range map[string]Retention{
 		"records": {MaxRecords: 20}, "segments": {MaxSegments: 3}, "bytes": {MaxBytes: 200},
@@ -138,7 +138,8 @@ func TestRetentionInBackground(t *testing.T) {
 	}
 }
 
-// TestRetentionByAge drops segments as time goes by, without an append. The last one is sealed by its age.
+// MaxAge drops segments as time passes, even without appends. It also seals the active segment, so that this can be
+// dropped too.
 func TestRetentionByAge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
@@ -163,8 +164,7 @@ func TestRetentionByAge(t *testing.T) {
 	})
 }
 
-// TestRetentionGoesOn: errors stop neither appends nor later rounds, and each
-// is told once.
+// If retention cannot remove files, appends continue and it retries. It does not log the same error for every retry.
 func TestRetentionGoesOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfstest.NewMem()
@@ -202,7 +202,8 @@ func TestRetentionGoesOn(t *testing.T) {
 	})
 }
 
-// TestRetentionHeld: who lets go says nothing, so it is looked again.
+// Nothing announces that a hold has moved, so retention checks the holds periodically. It drops nothing while they
+// cannot be read.
 func TestRetentionHeld(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
@@ -241,8 +242,8 @@ func TestRetentionHeld(t *testing.T) {
 	})
 }
 
-// TestRetentionByFileTime goes by the times of the files: one that is absurd
-// pins nothing, and a clock that was set back drops nothing.
+// MaxAge uses the modification times of files. A time in the future does not keep older segments forever, and a clock
+// that was set back drops nothing.
 func TestRetentionByFileTime(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "p")
 	p := mustOpen(t, dir, &Options{SegmentRecords: 10, Sync: SyncOS})
@@ -281,9 +282,8 @@ func TestRetentionByFileTime(t *testing.T) {
 	require.Equal(t, "-----", shapeOf(), "the clock was set back")
 }
 
-// TestRetentionBesideAppends appends, rolls, syncs, trims and reads at once.
-// Offsets never change, and every reader gets a run of records, or is told how
-// many are gone.
+// During concurrent appends, rolls, syncs and trims, offsets never change. Every reader gets consecutive records, or an
+// error that says how many were trimmed.
 func TestRetentionBesideAppends(t *testing.T) {
 	testplan.Concurrent(t)
 	for _, mode := range syncModes {
@@ -327,7 +327,7 @@ func TestRetentionBesideAppends(t *testing.T) {
 
 const besideAppends = 400
 
-// recv waits a moment and reports whether a channel is still open.
+// recv waits for up to a millisecond, and reports whether done is still open.
 func recv(done chan struct{}) (struct{}, bool) {
 	select {
 	case <-done:
@@ -337,7 +337,7 @@ func recv(done chan struct{}) (struct{}, bool) {
 	}
 }
 
-// chase reads from the beginning again and again.
+// chase scans the log from its start repeatedly, until done is closed.
 func chase(t *testing.T, p *Partition, done chan struct{}) {
 	for open := true; open; _, open = recv(done) {
 		start, _ := p.Bounds()
@@ -361,7 +361,7 @@ func chase(t *testing.T, p *Partition, done chan struct{}) {
 	}
 }
 
-// getAnywhere gets point reads, also some that are gone.
+// getAnywhere gets records at scattered offsets, including trimmed ones, until done is closed.
 func getAnywhere(t *testing.T, p *Partition, done chan struct{}) {
 	for i, open := uint64(0), true; open; _, open = recv(done) {
 		start, next := p.Bounds()
@@ -382,8 +382,7 @@ func getAnywhere(t *testing.T, p *Partition, done chan struct{}) {
 	}
 }
 
-// TestRetentionAtClose: what a writer leaves does not depend on how soon it
-// closes. Here a round is under way all the while.
+// Close applies the retention limits even while a slow round is in progress, so the result does not depend on timing.
 func TestRetentionAtClose(t *testing.T) {
 	for range 10 {
 		synctest.Test(t, func(t *testing.T) {
@@ -399,9 +398,8 @@ func TestRetentionAtClose(t *testing.T) {
 	}
 }
 
-// TestRetentionAtCloseCounts: a closed log holds as many segments in every mode,
-// also where the round behind the last roll came before the first record of the
-// new segment, as it does where each record waits for the disk.
+// A closed log has the same segments in every sync mode. With SyncAlways, the round after a roll can run before the new
+// segment has a record, and then does not count it.
 func TestRetentionAtCloseCounts(t *testing.T) {
 	for _, mode := range syncModes {
 		t.Run(mode.String(), func(t *testing.T) {
@@ -435,9 +433,8 @@ func consumed(t testing.TB, fsys vfs.FS, path string, groups map[string]uint64) 
 	return place
 }
 
-// TestTrimKeepsWhatGroupsNeed: without being told, no trim drops what a
-// registered group has not consumed; a group that is new to the partition has
-// consumed nothing.
+// Without Force, a trim keeps the records that a registered group has not consumed. A group without an offset needs all
+// of them.
 func TestTrimKeepsWhatGroupsNeed(t *testing.T) {
 	mem := trimFiles(t)
 	place := consumed(t, mem, "p", map[string]uint64{"billing": 12, "audit": 25})
@@ -463,7 +460,7 @@ func TestTrimKeepsWhatGroupsNeed(t *testing.T) {
 	require.NoError(t, p.Close())
 }
 
-// TestTrimForceTellsWhoLoses: before it is done, and afterwards.
+// Both the plan and the result of a forced trim list the records that each group loses.
 func TestTrimForceTellsWhoLoses(t *testing.T) {
 	mem := trimFiles(t)
 	consumed(t, mem, "p", map[string]uint64{"billing": 12, "audit": 25, "new": 0})
@@ -481,7 +478,7 @@ func TestTrimForceTellsWhoLoses(t *testing.T) {
 	require.NoError(t, p.Close())
 }
 
-// TestTrimInTopic: the offsets of a partition in a topic are the topic's.
+// The trim of a topic's partition respects the offsets of the topic's groups.
 func TestTrimInTopic(t *testing.T) {
 	mem := trimFiles(t)
 	require.NoError(t, mem.Mkdir("t", 0o700))
@@ -493,7 +490,7 @@ func TestTrimInTopic(t *testing.T) {
 	require.NoError(t, p.Trim(20))
 	requireHolds(t, p, 10, 25)
 
-	// Without the topic's name nobody knows whose entries these are.
+	// Without the topic's name, the entries of this partition cannot be identified.
 	require.NoError(t, vfs.ReplaceFile(mem, "t/topic.json", nil, 0o600))
 	err := p.Trim(20)
 	require.ErrorContains(t, err, "nothing was dropped")
@@ -502,8 +499,8 @@ func TestTrimInTopic(t *testing.T) {
 	require.NoError(t, p.Close())
 }
 
-// TestTrimWithoutKnowingGroups: where both versions of the offsets are bad,
-// nothing goes but by force, which says so.
+// If both copies of the groups' offsets are damaged or missing, only a forced trim drops records. Its plan says that
+// the holds are unknown.
 func TestTrimWithoutKnowingGroups(t *testing.T) {
 	mem := trimFiles(t)
 	place := consumed(t, mem, "p", map[string]uint64{"billing": 25})
@@ -519,7 +516,7 @@ func TestTrimWithoutKnowingGroups(t *testing.T) {
 		require.Contains(t, p.Stats().Retention.Error, "offsets.json")
 	}
 	refused()
-	// Files that were removed are no better than bad ones.
+	// Missing files stop the trim like damaged ones.
 	require.NoError(t, mem.Mkdir(place.Groups.Path(), 0o700))
 	require.NoError(t, mem.Remove(place.File))
 	require.NoError(t, mem.Remove(place.Prev()))
@@ -535,8 +532,8 @@ func TestTrimWithoutKnowingGroups(t *testing.T) {
 	require.NoError(t, p.Close())
 }
 
-// TestTrimBesideCommits: no commit and no reset comes between the decision and
-// the partition.json that makes it durable; planning locks nothing.
+// A trim holds the lock of the groups' offsets until its new start is durable, so no commit or reset can invalidate its
+// decision. PlanTrim takes no lock.
 func TestTrimBesideCommits(t *testing.T) {
 	mem := trimFiles(t)
 	place := consumed(t, mem, "p", map[string]uint64{"billing": 20})
@@ -567,7 +564,7 @@ func TestTrimBesideCommits(t *testing.T) {
 	require.NoError(t, p.Close())
 }
 
-// TestTrimWithoutGroups makes no file that nobody asked for.
+// The trim of a log without groups creates no files for groups.
 func TestTrimWithoutGroups(t *testing.T) {
 	mem := trimFiles(t)
 	p := mustOpen(t, "p", &Options{FS: mem})
@@ -581,8 +578,7 @@ func TestTrimWithoutGroups(t *testing.T) {
 	}
 }
 
-// TestRetentionLosesPatience: beyond MaxHeldBytes or MaxHeldAge what is held
-// goes all the same, and who loses what is told.
+// Beyond MaxHeldBytes or MaxHeldAge, retention drops held records too, and the plan says who loses them.
 func TestRetentionLosesPatience(t *testing.T) {
 	old := time.Now().Add(-time.Hour)
 	for name, c := range map[string]struct {
@@ -622,15 +618,15 @@ func TestRetentionLosesPatience(t *testing.T) {
 	}
 }
 
-// TestRetentionTellsWhoHolds: the background keeps what a group needs, and says
-// once who that is; it goes when the patience ends, with a warning.
+// Background retention logs once which group keeps it from dropping segments. Beyond MaxHeldBytes, it drops them with a
+// warning.
 func TestRetentionTellsWhoHolds(t *testing.T) {
 	var told strings.Builder
 	mem := trimFiles(t)
 	consumed(t, mem, "p", map[string]uint64{"slow": 3})
 	opts := &Options{FS: mem, SegmentRecords: 10, Retention: Retention{MaxRecords: 1}, Logger: slog.New(slog.NewTextHandler(&told, nil))}
 	p := mustOpen(t, "p", opts)
-	appendWhole(t, p, 25, 45) // rolls wake it, and closing waits for it
+	appendWhole(t, p, 25, 45) // The rolls start retention, and Close waits for it.
 	require.NoError(t, p.Close())
 	require.Equal(t, 1, strings.Count(told.String(), "retention keeps segments that are still needed"), "%s", told.String())
 	require.Equal(t, []string{"0", "10", "20", "30", "40"}, basesOf(t, mem, ".jsonl"))
@@ -652,8 +648,7 @@ func appendWhole(t testing.TB, p *Partition, from, to int) {
 	}
 }
 
-// TestOpenBesideGroups: a group that was there first does not make a directory
-// foreign.
+// Open creates a log in a directory that so far holds only the files of groups.
 func TestOpenBesideGroups(t *testing.T) {
 	mem := vfstest.NewMem()
 	require.NoError(t, mem.Mkdir("p", 0o700))
@@ -666,8 +661,7 @@ func TestOpenBesideGroups(t *testing.T) {
 	require.ErrorIs(t, err, fs.ErrInvalid)
 }
 
-// TestTrimWithoutGroupsLooksLittle: where no group was ever registered, asking
-// costs a few looks at the directory, and opens and locks nothing that is there.
+// If no group was ever registered, looking for holds takes a few stat calls and no lock.
 func TestTrimWithoutGroupsLooksLittle(t *testing.T) {
 	mem := trimFiles(t)
 	fsys := vfstest.NewFault(mem, nil)

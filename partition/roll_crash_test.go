@@ -37,7 +37,7 @@ var rollOps = []crashOp{
 	{"kill and switch", func(s *session) { s.kill(s.otherMode()) }},
 }
 
-// roll seals what there is. All of it is on the disk then.
+// roll seals the active segment, which makes all acknowledged records durable.
 func (s *session) roll() {
 	err := s.p.Roll()
 	if errors.Is(err, ErrEmptySegment) {
@@ -48,9 +48,8 @@ func (s *session) roll() {
 	}
 }
 
-// requireRolled is requireSurvived for a log of several segments: the records
-// are what is owed, each segment leads to the next, and nothing is found that
-// has to be recovered a second time.
+// requireRolled recovers a log of several segments after a crash, checks it against owed, and returns its records. It
+// also checks that the log can roll again, survives a second power loss, and then needs no further recovery.
 func (l crashLog) requireRolled(t anyT, open *opened, after *vfstest.Mem, owed promise, sync SyncMode, what func() string) []string {
 	p := open.must(t, l, after, sync, what)
 	lines := read(t, p, 0)
@@ -85,8 +84,8 @@ func (l crashLog) requireRolled(t anyT, open *opened, after *vfstest.Mem, owed p
 	return lines
 }
 
-// requireJoined: the files of the segments, one after the other, are the
-// lines, each has the index of its records, and only the last may be empty.
+// requireJoined checks that the segments hold the given lines at their offsets, that each index matches, and that only
+// the last segment is empty, if any.
 func (l crashLog) requireJoined(t anyT, fsys vfs.FS, lines []string, what func() string) {
 	found, err := segment.LocalLog{Path: l.path}.Segments(fsys).List()
 	require.NoError(t, err)
@@ -108,8 +107,7 @@ func (l crashLog) requireJoined(t anyT, fsys vfs.FS, lines []string, what func()
 	}
 }
 
-// TestCrashRoll: whatever a crash within or behind a roll leaves, the log
-// opens, nothing that was owed is lost, and no offset is given out twice.
+// After a crash during or after a roll, the log opens, loses no durable record, and reuses no offset of one.
 func TestCrashRoll(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	length := testplan.Count(2, 2, 3)
@@ -129,8 +127,8 @@ func TestCrashRoll(t *testing.T) {
 	}
 }
 
-// rolls does work, and every longer one up to length. The shortest, of two
-// operations, are crashed within recovery as well.
+// rolls tests the crashes of work, and of every extension of it with up to length steps. If length exceeds 2, it also
+// crashes the recovery of the shortest workloads.
 func (m *matrix) rolls(t anyT, work []crashOp, length int) {
 	m.depth = 0
 	if len(work) == 2 && length > 2 {
@@ -145,17 +143,16 @@ func (m *matrix) rolls(t anyT, work []crashOp, length int) {
 	}
 }
 
-// rollFault is a file system on which one kind of operation on one file fails
-// for as long as broken says.
+// rollFault is a fault hook that fails one kind of operation on one file, while broken is 1.
 type rollFault struct {
 	kind   vfstest.OpKind
 	path   string // how the path ends
 	err    error
-	broken int32 // 1 while it does
+	broken int32 // 1 while the operation fails
 	hits   int32
 }
 
-// set says whether it fails; the writer's goroutines ask at any time.
+// set turns the fault on or off. It is atomic, because the writer's goroutines may run the hook at any time.
 func (f *rollFault) set(broken int32) { atomic.StoreInt32(&f.broken, broken) }
 
 func (f *rollFault) hook(op vfstest.Op) error {
@@ -171,9 +168,8 @@ var (
 	nextRecords = "00000000000000000002.jsonl"
 )
 
-// TestRollPutOff: where the files of the next segment cannot be made, appends
-// go on in the old one, nothing is left behind, the reason is told once, and
-// the next attempt comes a second later and not with every append.
+// If the next segment cannot be created, appends continue in the old one, and no files are left. The reason is logged
+// once, and the roll is retried after a second, not at every append.
 func TestRollPutOff(t *testing.T) {
 	for _, c := range []struct {
 		name string
@@ -251,8 +247,8 @@ func rollPutOff(t *testing.T, at rollFault, mode SyncMode) {
 	require.NoError(t, p.Close())
 }
 
-// TestRollNameTaken: a file that is not empty under a name that the next
-// segment needs is never written to; what a roll left behind is.
+// A roll fails rather than overwrite another file that has a name of the next segment. It reuses only the empty index
+// of an interrupted roll.
 func TestRollNameTaken(t *testing.T) {
 	for _, c := range []struct {
 		name, file, content string
@@ -295,9 +291,8 @@ func TestRollNameTaken(t *testing.T) {
 	}
 }
 
-// TestRollNameWithin: while a file that is not ours has the name of a segment
-// that would begin within the active one, that is not sealed, not even under
-// another name than the one that was taken. The reason names the file.
+// A roll fails while another file is named like a segment that begins inside the active one, because readers would then
+// take it for a sealed segment. The error names that file.
 func TestRollNameWithin(t *testing.T) {
 	for _, name := range []string{nextRecords, nextIndex} {
 		for _, records := range []int{2, 3} { // the name is taken first, or lies within at once
@@ -338,8 +333,8 @@ func TestRollNameWithin(t *testing.T) {
 	})
 }
 
-// TestRollUnknown: where partition.json names the new segment but may not keep
-// doing so, nobody appends to either, and opening decides.
+// If the directory cannot be synced after partition.json names the new segment, a power loss could undo the roll. The
+// writer is poisoned, and the next Open recovers the log.
 func TestRollUnknown(t *testing.T) {
 	at := rollFault{kind: vfstest.OpSyncDir, path: "p", err: syscall.EIO}
 	renamed := false
@@ -370,8 +365,8 @@ func TestRollUnknown(t *testing.T) {
 	require.NoError(t, p.Close())
 }
 
-// TestRollUnknownStays: from the failure on nobody changes partition.json: a trim
-// or a sync would write the old segment into it again, over what it says now.
+// After a roll with an unknown outcome, nothing may write partition.json. A trim or a sync would replace the new
+// segment in it by the old one.
 func TestRollUnknownStays(t *testing.T) {
 	var p *Partition
 	var meanwhile error
@@ -382,7 +377,7 @@ func TestRollUnknownStays(t *testing.T) {
 		if !renamed {
 			return nil
 		}
-		// The writer is told after this file is closed, and does not know yet.
+		// The writer is poisoned only after this file is closed, so the trim comes just before that.
 		if op.Kind == vfstest.OpClose && strings.HasSuffix(op.Path, "00000000000000000004.jsonl") && !tried {
 			tried = true
 			meanwhile = p.Trim(2)
@@ -402,7 +397,7 @@ func TestRollUnknownStays(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, string(after), `"base":4`)
 
-	failing, renamed = false, false // it would work again by now
+	failing, renamed = false, false // The fault has ended.
 	require.ErrorIs(t, p.Trim(2), ErrPoisoned)
 	require.ErrorIs(t, p.Roll(), ErrPoisoned)
 	require.ErrorIs(t, p.Sync(), ErrPoisoned)
@@ -416,8 +411,7 @@ func TestRollUnknownStays(t *testing.T) {
 	require.NoError(t, p.Close())
 }
 
-// TestRollSyncFails: a failed fsync of the old pair poisons, as always, and
-// nothing of the next segment is made.
+// If the sync of the old segment fails, the writer is poisoned, and the next segment is not created.
 func TestRollSyncFails(t *testing.T) {
 	for _, file := range []string{"00000000000000000000.jsonl", "00000000000000000000.index"} {
 		at := rollFault{kind: vfstest.OpSync, path: file, err: syscall.EIO}
@@ -432,7 +426,7 @@ func TestRollSyncFails(t *testing.T) {
 	}
 }
 
-// TestRollForeignWrite: a segment that another program wrote to is not sealed.
+// A roll does not seal a segment to which another program has written.
 func TestRollForeignWrite(t *testing.T) {
 	for _, mode := range syncModes {
 		mem := rollDisk()
@@ -450,9 +444,8 @@ func TestRollForeignWrite(t *testing.T) {
 	}
 }
 
-// TestReadersOfTakenBackSegment: readers that saw the files of a segment which
-// was then taken back, because the roll failed, read on in the old one, in the
-// process of the writer and in others.
+// A failed roll removes its new segment. Readers that have already seen that segment continue in the old one, in the
+// writer's process and in others.
 func TestReadersOfTakenBackSegment(t *testing.T) {
 	for _, mode := range syncModes {
 		t.Run(mode.String(), func(t *testing.T) {
@@ -463,7 +456,7 @@ func TestReadersOfTakenBackSegment(t *testing.T) {
 				if !broken.Load() || op.Kind != vfstest.OpSyncDir || !strings.HasSuffix(op.Path, "p") {
 					return nil
 				}
-				// The pair is there. Who looks now opens it.
+				// The files of the new segment exist, so a refresh opens them.
 				for _, r := range []*Partition{p, other} {
 					require.NoError(t, r.Log().Refresh())
 					_, err := r.Get(3)
@@ -480,7 +473,7 @@ func TestReadersOfTakenBackSegment(t *testing.T) {
 			var err error
 			other, err = OpenReader("p", &Options{FS: mem, Poll: time.Millisecond})
 			require.NoError(t, err)
-			inside, outside := p.Reader(2), other.Reader(2) // stand at the end when it happens
+			inside, outside := p.Reader(2), other.Reader(2) // These reach the end before the roll fails.
 			for _, r := range []interface{ Offset() uint64 }{inside, outside} {
 				require.Equal(t, uint64(2), r.Offset())
 			}
@@ -544,8 +537,7 @@ func requireFollowed(t testing.TB, p *Partition, n int) {
 	}
 }
 
-// rollingLog is a log of three records, closed, in which a roll has made what
-// made says, and synced none of it.
+// rollingLog returns a closed log of three records, to which an interrupted roll has added the unsynced files in made.
 func rollingLog(t *testing.T, made map[string]string) *vfstest.Mem {
 	t.Helper()
 	mem := vfstest.NewMem()
@@ -567,9 +559,7 @@ func rollingLog(t *testing.T, made map[string]string) *vfstest.Mem {
 	return mem
 }
 
-// TestRollBrokenOffCrash crashes the opening that finishes a roll, before each
-// of its changes, with each way to lose names and bytes. The next one comes to
-// the same end.
+// Open finishes an interrupted roll. After any power loss during that, the next Open reaches the same result.
 func TestRollBrokenOffCrash(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	testplan.SkipRace(t)
@@ -602,7 +592,7 @@ func crashedRoll(t *testing.T, mem *vfstest.Mem, at int) (crashed bool) {
 		crashed = true
 	}
 	ways := cuts(uint64(at))
-	for seed := range uint64(16) { // a name that comes to the disk, and others that do not
+	for seed := range uint64(16) { // Each seed keeps another subset of the unsynced names.
 		ways = append(ways, cut{fmt.Sprint("names ", seed), vfstest.CrashConfig{Names: vfstest.NamesSubset, Seed: seed}})
 	}
 	for _, c := range testplan.Sample(t, ways, 6, 6) {
@@ -625,10 +615,8 @@ func crashedRoll(t *testing.T, mem *vfstest.Mem, at int) (crashed bool) {
 	return crashed
 }
 
-// TestRollBrokenOffNames: partition.json never comes to the disk before the names
-// of the segment that it tells of, also where a process died within a roll and
-// nobody has synced them yet: readers would take that segment for one that was
-// moved away, and so would the next writer.
+// Open syncs the files of an interrupted roll into the directory before partition.json refers to them. Otherwise a
+// power loss could make that segment seem to be missing.
 func TestRollBrokenOffNames(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	mem := rollingLog(t, map[string]string{
@@ -654,8 +642,7 @@ func TestRollBrokenOffNames(t *testing.T) {
 	}
 }
 
-// TestRollUnlocked: once a roll is finished, the records that were appended to
-// before are locked no more, and the new ones are.
+// After Open has finished an interrupted roll, it holds the lock of the new segment and not that of the old one.
 func TestRollUnlocked(t *testing.T) {
 	mem := rollingLog(t, map[string]string{"00000000000000000003.index": "", "00000000000000000003.jsonl": ""})
 	p := mustOpen(t, "p", &Options{FS: mem})
@@ -667,9 +654,8 @@ func TestRollUnlocked(t *testing.T) {
 	require.NoError(t, p.Close())
 }
 
-// TestRollLeavesNothingBehind: where the files of a roll that was put off cannot
-// be removed, no other roll goes over them, because they would come to lie
-// among the sealed segments. Readers in other processes see past them.
+// While the files of a failed roll cannot be removed, later rolls fail too, because those files would then lie among
+// the sealed segments. Readers ignore them.
 func TestRollLeavesNothingBehind(t *testing.T) {
 	mem := vfstest.NewMem()
 	var syncs, removals bool

@@ -26,8 +26,7 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// TestRollByRecords: under every mode a segment gets no more records than it
-// may, and nothing is lost when the log is opened again.
+// In every sync mode, segments are limited to SegmentRecords, and the log reopens without recovery.
 func TestRollByRecords(t *testing.T) {
 	for _, mode := range syncModes {
 		t.Run(mode.String(), func(t *testing.T) {
@@ -50,7 +49,7 @@ func TestRollByRecords(t *testing.T) {
 	}
 }
 
-// TestRollByHand: Roll seals what is there, and says when there is nothing.
+// Roll seals the active segment and makes it durable. It fails with ErrEmptySegment if that has no records.
 func TestRollByHand(t *testing.T) {
 	for _, mode := range syncModes {
 		t.Run(mode.String(), func(t *testing.T) {
@@ -92,8 +91,8 @@ func TestRollsListLinearly(t *testing.T) {
 	require.Less(t, listed, (rolls+rolls/listedPerRoll)*listedPerRoll)
 }
 
-// TestRollByBytes: no segment is larger than it may be, unless one record is;
-// a call is divided only where it is larger than a segment may be.
+// A segment exceeds SegmentBytes only if a single record does. A call is split across segments only if it exceeds that
+// limit by itself.
 func TestRollByBytes(t *testing.T) {
 	for _, mode := range syncModes {
 		t.Run(mode.String(), func(t *testing.T) {
@@ -127,8 +126,7 @@ func TestRollByBytes(t *testing.T) {
 	}
 }
 
-// TestRollLimitsRefused: limits that are none, and those of what has no
-// segments.
+// Open refuses negative segment limits, and any for a plain file. Roll fails for a plain file and for a reader.
 func TestRollLimitsRefused(t *testing.T) {
 	mem := rollDisk()
 	for _, opts := range []Options{{SegmentBytes: -1}, {SegmentAge: -1}} {
@@ -154,9 +152,8 @@ func TestRollLimitsRefused(t *testing.T) {
 	require.NoError(t, r.Close())
 }
 
-// TestRollByAge: a segment is sealed when its first record is as old as it may
-// be, also when nobody appends; one that is empty never is, and its age begins
-// with its first record.
+// A segment is sealed once its first record is older than SegmentAge, even without appends. An empty segment is never
+// sealed.
 func TestRollByAge(t *testing.T) {
 	for _, mode := range syncModes {
 		t.Run(mode.String(), func(t *testing.T) {
@@ -183,9 +180,8 @@ func TestRollByAge(t *testing.T) {
 	}
 }
 
-// TestRollAgeKept: partition.json keeps since when a segment holds records,
-// over syncs in the background and openings, also those of a writer that does
-// not ask for the age.
+// The time of a segment's first record stays in partition.json across syncs and reopenings, even by a writer without
+// SegmentAge.
 func TestRollAgeKept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := rollDisk()
@@ -218,8 +214,7 @@ func TestRollAgeKept(t *testing.T) {
 	})
 }
 
-// TestRollAgeAhead: a segment that was made in the future, because the clock
-// was put back, is taken to be made now.
+// If the clock was set back, a segment that seems to begin in the future ages from now on.
 func TestRollAgeAhead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := rollDisk()
@@ -237,8 +232,7 @@ func TestRollAgeAhead(t *testing.T) {
 	})
 }
 
-// TestRollAgeRetried: a roll by age that was put off is tried again although
-// nobody appends.
+// A roll by age that has failed is retried every second, even without appends.
 func TestRollAgeRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		at := rollFault{kind: vfstest.OpOpen, path: "1.index", err: syscall.EMFILE, broken: 1}
@@ -314,8 +308,7 @@ func someLines(from, to int) (lines [][]byte) {
 	return lines
 }
 
-// TestRollEveryWay: by whichever way records come, no segment holds more than
-// it may, and nearly as much.
+// Every way of appending respects the segment limits, without making many more segments than it needs.
 func TestRollEveryWay(t *testing.T) {
 	for name, way := range appendWays {
 		for _, mode := range syncModes {
@@ -344,8 +337,7 @@ func TestRollEveryWay(t *testing.T) {
 	}
 }
 
-// TestRollAgeEveryWay: by whichever way the first record of a segment comes,
-// its age begins there.
+// With every way of appending, a segment's age starts at its first record.
 func TestRollAgeEveryWay(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	for name, way := range appendWays {
@@ -371,9 +363,8 @@ func TestRollAgeEveryWay(t *testing.T) {
 	}
 }
 
-// TestTailOfLargeRecords: under SyncBuffered a record that is larger than the
-// memory of the tail is written at once, behind what waits there, and what
-// comes after it waits again. Readers in the process see all of it in order.
+// With SyncBuffered, a record that exceeds the tail cache is written at once, after the buffered ones. Later records
+// are buffered again, and readers in the process see all of them in order.
 func TestTailOfLargeRecords(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	synctest.Test(t, func(t *testing.T) {
@@ -415,8 +406,7 @@ func TestTailOfLargeRecords(t *testing.T) {
 	})
 }
 
-// TestRollOrder: what a roll does to the disk, in the order that recovery
-// relies on.
+// A roll makes its file operations in exactly the order that recovery relies on.
 func TestRollOrder(t *testing.T) {
 	for _, mode := range syncModes {
 		t.Run(mode.String(), func(t *testing.T) {
@@ -424,7 +414,7 @@ func TestRollOrder(t *testing.T) {
 			p := mustOpen(t, "p", &Options{FS: fsys, Sync: mode})
 			appendOne(t, p, 0)
 			if mode != SyncAlways {
-				require.NoError(t, p.Sync()) // what is written late is written
+				require.NoError(t, p.Sync()) // This completes the delayed writes.
 				appendOne(t, p, 1)
 			}
 			before := len(fsys.Ops())
@@ -460,8 +450,7 @@ func TestRollOrder(t *testing.T) {
 	}
 }
 
-// TestRollGroups: callers that share one fdatasync do not share a segment
-// beyond its limit.
+// A group commit of concurrent appends does not exceed the segment limit.
 func TestRollGroups(t *testing.T) {
 	for _, mode := range syncModes {
 		t.Run(mode.String(), func(t *testing.T) {
@@ -490,8 +479,7 @@ func TestRollGroups(t *testing.T) {
 	}
 }
 
-// TestRollPermissions: a new segment may be read by those who may read the old
-// one, whatever the writer was opened with.
+// A new segment gets the permissions of the previous one, not the writer's default.
 func TestRollPermissions(t *testing.T) {
 	mem := rollDisk()
 	p := mustOpen(t, "p", &Options{FS: mem, Mode: 0o640})
@@ -507,8 +495,7 @@ func TestRollPermissions(t *testing.T) {
 	require.NoError(t, p.Close())
 }
 
-// TestRollLocks: the records file of the new segment is locked, that of the
-// sealed one no longer is.
+// A roll locks the new records file, and unlocks the sealed one.
 func TestRollLocks(t *testing.T) {
 	mem := rollDisk()
 	p := mustOpen(t, "p", &Options{FS: mem})
@@ -522,14 +509,14 @@ func TestRollLocks(t *testing.T) {
 	require.NoError(t, p.Close())
 }
 
-// sentRecord is a record that knows its number within what one goroutine sends.
+// sentRecord identifies the goroutine that sent it, and its number among that goroutine's records.
 type sentRecord struct {
 	By  int    `json:"by"`
 	N   int    `json:"n"`
 	Pad string `json:"pad"`
 }
 
-// crowd is many goroutines that append to one log, and what they were told.
+// crowd tracks the offsets that concurrent appends to one log have returned.
 type crowd struct {
 	p  *Partition
 	mu sync.Mutex
@@ -564,7 +551,7 @@ func (c *crowd) send(by, n int) error {
 	return nil
 }
 
-// follow reads what comes until it has n records, and compares.
+// follow follows the log until it has n records, and compares them with those that were sent.
 func (c *crowd) follow(n int) error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
@@ -591,7 +578,7 @@ func (c *crowd) follow(n int) error {
 }
 
 func (c *crowd) compare(got map[uint64]sentRecord) error {
-	// The last append may not have told yet which offset it had.
+	// The last append may not have recorded its offset yet.
 	for range 1000 {
 		c.mu.Lock()
 		all := len(c.at) == len(got)
@@ -611,7 +598,7 @@ func (c *crowd) compare(got map[uint64]sentRecord) error {
 	return nil
 }
 
-// read reads at random, forwards and backwards, what is there, until done.
+// read reads at random offsets in both directions, until done is closed.
 func (c *crowd) read(seed uint64, done <-chan struct{}) error {
 	rng := rand.New(rand.NewPCG(seed, 2))
 	for {
@@ -626,7 +613,7 @@ func (c *crowd) read(seed uint64, done <-chan struct{}) error {
 		}
 		at := rng.Uint64N(next)
 		if rng.IntN(4) > 0 {
-			at = next - 1 - min(next-1, rng.Uint64N(5)) // where it is hot
+			at = next - 1 - min(next-1, rng.Uint64N(5)) // Most reads are near the end, where the log changes.
 		}
 		if err := c.readAt(at, next); err != nil {
 			return err
@@ -665,8 +652,7 @@ func (c *crowd) readAt(at, next uint64) error {
 	return nil
 }
 
-// TestRollBesideReaders: writers, followers and readers at random see one log
-// without a seam, whatever rolls.
+// Concurrent writers, followers and random readers see one continuous log, whatever causes its rolls.
 func TestRollBesideReaders(t *testing.T) {
 	testplan.Concurrent(t)
 	limits := []Options{
@@ -716,7 +702,7 @@ func beside(t *testing.T, opts Options) {
 		require.NoError(t, err)
 	}
 	if c.p.Stats().Written.Rolls == 0 && !opts.hasSegmentLimit() {
-		require.NoError(t, c.p.Roll()) // the others were done before a roll had its turn
+		require.NoError(t, c.p.Roll()) // The other goroutines finished before any roll.
 	}
 	require.Eventually(t, func() bool { return c.p.Stats().Written.Rolls > 0 }, time.Minute, time.Millisecond)
 	require.NoError(t, c.p.Close())
@@ -734,7 +720,8 @@ func beside(t *testing.T, opts Options) {
 	require.Equal(t, c.at, got)
 }
 
-// rollByHand rolls again and again, also where the log rolls alone.
+// rollByHand calls Roll repeatedly until done is closed. alone says that the log also rolls by itself, and slows the
+// calls.
 func (c *crowd) rollByHand(alone bool, done <-chan struct{}) error {
 	for {
 		select {

@@ -80,8 +80,8 @@ func TestSearchIndexInBackground(t *testing.T) {
 	})
 }
 
-// Writers that never live long enough for a round still keep the index current, and
-// those that complete no block do not read it.
+// Writers that close before any background update still keep the search index current. Those that complete no block do
+// not open an existing one.
 func TestSearchIndexShortLivedWriters(t *testing.T) {
 	for _, o := range []struct {
 		path string
@@ -106,8 +106,8 @@ func TestSearchIndexShortLivedWriters(t *testing.T) {
 	}
 }
 
-// Close gives up on a sidecar that another process is updating, and does not hold the
-// writer's lock meanwhile.
+// Close waits only briefly for a search index that another process is updating, and does not hold the writer's lock
+// meanwhile.
 func TestSearchIndexDelaysCloseBriefly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfstest.NewMem()

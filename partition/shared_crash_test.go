@@ -27,7 +27,7 @@ import (
 // that its turn makes, and the other goes on; or the power fails then, or once
 // the other has gone on.
 
-// sharedOp is what the process does that dies.
+// sharedOp is an operation during which a shared writer is killed.
 type sharedOp struct {
 	name string
 	do   func(*sharedRun) error
@@ -79,7 +79,7 @@ type sharedRun struct {
 	sent   int
 }
 
-// newSharedRun begins with what both have appended.
+// newSharedRun opens two shared writers, and lets each append two records. Only writer a can be killed.
 func newSharedRun(t *testing.T, path string, mode, other SyncMode, limit uint64) *sharedRun {
 	r := &sharedRun{t: t, path: path, mode: mode, limit: limit, mem: vfstest.NewMem(), point: &crashPoint{}, acked: map[uint64]string{}}
 	r.fs = vfstest.NewFault(r.mem, r.point.hook)
@@ -92,7 +92,7 @@ func newSharedRun(t *testing.T, path string, mode, other SyncMode, limit uint64)
 	return r
 }
 
-// other does what the other process does, which the death spares.
+// other runs a step of the writer that is not killed, which must succeed.
 func (r *sharedRun) other(do func() error) { require.NoError(r.t, do()) }
 
 // append appends n records and notes what became of them.
@@ -117,8 +117,7 @@ func (r *sharedRun) append(p *Partition, n int) error {
 	return err
 }
 
-// dies does the operation and dies before its at-th change. It returns false
-// where the operation has fewer.
+// dies runs op, and kills writer a before its at-th change. It returns false if op makes fewer changes.
 func (r *sharedRun) dies(op sharedOp, at int) bool {
 	r.point.mu.Lock()
 	r.point.at = r.point.n + at
@@ -130,12 +129,12 @@ func (r *sharedRun) dies(op sharedOp, at int) bool {
 		return false
 	}
 	r.point.halt()
-	_ = r.a.Close() // the kernel closes what a process had open; nothing comes to the disk any more
+	_ = r.a.Close() // This releases the locks, as a kill would, and writes nothing.
 	return true
 }
 
-// check holds a log against what was acknowledged. Half a line that a power loss
-// leaves in a plain file stays as a line.
+// check recovers the log, and checks that it has every acknowledged record, no duplicate, and none that was not sent.
+// halves allows the partial lines that a power loss leaves in a plain file.
 func (r *sharedRun) check(fsys vfs.FS, what string, halves bool) {
 	p, err := Open(r.path, &Options{FS: fsys})
 	require.NoError(r.t, err, what)
@@ -167,8 +166,7 @@ func (r *sharedRun) check(fsys vfs.FS, what string, halves bool) {
 	}
 }
 
-// survivors goes on in the other process after the death, which must not notice
-// more of it than that there are more records.
+// survivors appends and rolls with writer b after the kill of writer a. All of that must succeed.
 func (r *sharedRun) survivors() {
 	for range 3 {
 		require.NoError(r.t, r.append(r.b, 2))
@@ -211,8 +209,8 @@ func TestCrashShared(t *testing.T) {
 	}
 }
 
-// diesAt runs one operation twice: once the power fails when the process dies,
-// once it fails later.
+// diesAt kills a writer before the at-th change of op, and checks the crashes at that moment. It then repeats that, and
+// checks the crashes after the other writer has continued. It reports whether op reached that change.
 func diesAt(t *testing.T, op sharedOp, path string, mode, other SyncMode, limit uint64, at int) bool {
 	what := fmt.Sprintf("dies before change %d", at)
 	r := newSharedRun(t, path, mode, other, limit)
@@ -236,7 +234,7 @@ func diesAt(t *testing.T, op sharedOp, path string, mode, other SyncMode, limit 
 	return died
 }
 
-// drop ends what a run has left running, on a file system that is gone.
+// drop crashes the file system and closes both writers, to end their goroutines.
 func (r *sharedRun) drop() {
 	r.point.halt()
 	for _, p := range []*Partition{r.a, r.b} {
@@ -253,9 +251,8 @@ type sharedRecord struct {
 	I int
 }
 
-// appendShared is another process that appends to a shared log: numbered records
-// for ever, each told of once it is stored, or, where many says how many, so
-// many increments of the number in the last record.
+// appendShared runs in a child process, with the argument "MODE:MANY:PATH". If MANY is 0, it appends records until it
+// is killed, and prints each acknowledged one. Otherwise it calls increment that many times.
 func appendShared(what string) {
 	f := strings.SplitN(what, ":", 3)
 	sync, err := ParseSync(f[0])
@@ -297,8 +294,7 @@ func appendShared(what string) {
 	select {}
 }
 
-// increment appends the number in the last record and one, of which no other
-// process must do the same.
+// increment appends the number in the last record plus one. It retries if another process has appended first.
 func increment(p *Partition) {
 	for {
 		_, next := p.Bounds()
@@ -322,7 +318,7 @@ func increment(p *Partition) {
 	}
 }
 
-// startShared starts such a process; what it prints comes to told.
+// startShared runs appendShared in a child process, whose output goes to told.
 func startShared(t *testing.T, mode SyncMode, many int, path string, told io.Writer) *exec.Cmd {
 	cmd := exec.Command(os.Args[0])
 	cmd.Env = append(os.Environ(), fmt.Sprintf("JLQ_SHARED=%v:%d:%s", mode, many, path))
@@ -332,8 +328,7 @@ func startShared(t *testing.T, mode SyncMode, many int, path string, told io.Wri
 	return cmd
 }
 
-// TestSharedIncrement: a conditional append compares and appends across
-// processes.
+// A conditional append is atomic across processes, so concurrent increments lose no update.
 func TestSharedIncrement(t *testing.T) {
 	testplan.Concurrent(t)
 	const processes, each = 4, 50
@@ -355,13 +350,13 @@ func TestSharedIncrement(t *testing.T) {
 	require.NoError(t, p.Close())
 }
 
-// acks collects what processes say, whole lines of it, from several of them.
+// acks collects the records that child processes have acknowledged, with their offsets.
 type acks struct {
 	mu   sync.Mutex
 	recs map[string]uint64
 }
 
-// scan takes in what one process says, until it ends.
+// scan adds the complete lines that one process prints, until its output ends.
 func (a *acks) scan(r io.Reader) {
 	lines := bufio.NewScanner(r)
 	for lines.Scan() {
@@ -375,9 +370,8 @@ func (a *acks) scan(r io.Reader) {
 	}
 }
 
-// TestSharedKill kills one after the other of processes that append to one log
-// in turns. Those that live are not stopped by it, and what any of them
-// acknowledged is there, once and whole.
+// While shared writers are killed one after another, the others continue. Every acknowledged record is stored exactly
+// once.
 func TestSharedKill(t *testing.T) {
 	testplan.Concurrent(t)
 	kills := testplan.Count(4, 4, 12)
@@ -427,8 +421,8 @@ func grows(t *testing.T, a *acks, more int) {
 	require.Eventually(t, func() bool { return count() >= want }, 2*time.Minute, time.Millisecond)
 }
 
-// requireEachOnce: every record that was acknowledged has the offset that it was
-// told, none is there twice, and those of one goroutine are in order.
+// requireEachOnce checks that every acknowledged record is at its offset, that none is stored twice, and that those of
+// each goroutine are in order.
 func requireEachOnce(t *testing.T, path string, acked map[string]uint64) {
 	p := mustOpen(t, path, nil)
 	seen := map[string]bool{}
@@ -455,7 +449,7 @@ func requireEachOnce(t *testing.T, path string, acked map[string]uint64) {
 	require.Empty(t, problems(t, path))
 }
 
-// TestSharedFair: of processes that append without a pause none is kept out.
+// Shared writers that append without a pause do not starve each other.
 func TestSharedFair(t *testing.T) {
 	testplan.Concurrent(t)
 	const processes, each = 4, 60

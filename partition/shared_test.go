@@ -23,7 +23,7 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// openShared opens a log as two processes would that append to it in turns.
+// openShared opens two shared writers of one log, which stand for two processes.
 func openShared(t anyT, path string, opts Options) (a, b *Partition) {
 	t.Helper()
 	opts.Shared = true
@@ -79,8 +79,7 @@ func TestSharedRefusesBuffered(t *testing.T) {
 	require.ErrorIs(t, err, fs.ErrInvalid)
 }
 
-// TestSharedRolls: a segment that one of them began is the other's as well, and
-// what one has trimmed is gone for both.
+// Each shared writer sees the rolls and trims of the other.
 func TestSharedRolls(t *testing.T) {
 	a, b := openShared(t, filepath.Join(t.TempDir(), "p"), Options{Sync: SyncOS, SegmentRecords: 3})
 	for i := range 14 {
@@ -112,8 +111,8 @@ func TestSharedRolls(t *testing.T) {
 	require.Empty(t, problems(t, a.Path()))
 }
 
-// TestSharedModes: partition.json promises what the one who appended last
-// promises, and each record is checked as it says.
+// Shared writers may use different sync and validation modes. partition.json has those of the writer that appended
+// last.
 func TestSharedModes(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "p")
 	strict := mustOpen(t, path, &Options{Shared: true})
@@ -135,8 +134,7 @@ func TestSharedModes(t *testing.T) {
 	require.NoError(t, p.Close())
 }
 
-// TestSharedAndAlone: a writer that is not shared keeps the others out while it
-// is open, and they do not keep it out between their turns.
+// An exclusive writer can open the log between the turns of shared writers, and blocks them until it closes.
 func TestSharedAndAlone(t *testing.T) {
 	for _, name := range []string{"p", "p.jsonl"} {
 		path := filepath.Join(t.TempDir(), name)
@@ -178,8 +176,7 @@ func TestSharedAndAlone(t *testing.T) {
 	}
 }
 
-// TestSharedCloseWhileWaiting: Close ends the waiting of appends, of which
-// nothing is stored, and does not wait itself.
+// Close does not wait for the lock. Appends that are waiting for it fail with fs.ErrClosed, and store nothing.
 func TestSharedCloseWhileWaiting(t *testing.T) {
 	for _, mode := range []SyncMode{SyncAlways, SyncOS} {
 		path := filepath.Join(t.TempDir(), "p")
@@ -215,8 +212,7 @@ func TestSharedCloseWhileWaiting(t *testing.T) {
 	}
 }
 
-// TestSharedGoroutines: those of one process share a turn where they come
-// while the lock is waited for.
+// Appends that arrive while a shared writer waits for the lock are stored together in one turn.
 func TestSharedGoroutines(t *testing.T) {
 	const goroutines, each = 16, 20
 	path := filepath.Join(t.TempDir(), "p")
@@ -244,8 +240,7 @@ func TestSharedGoroutines(t *testing.T) {
 	require.Empty(t, problems(t, path))
 }
 
-// TestSharedPerson: a line that somebody wrote without asking anybody is taken
-// in like one that opening finds.
+// A shared writer adopts a line that another program has appended between two turns, as Open would.
 func TestSharedPerson(t *testing.T) {
 	for _, name := range []string{"p", "p.jsonl"} {
 		path := filepath.Join(t.TempDir(), name)
@@ -265,8 +260,7 @@ func TestSharedPerson(t *testing.T) {
 	}
 }
 
-// TestSharedAge: the age of a segment counts from its first record for all who
-// append to it, whoever of them stored that.
+// For all shared writers, a segment's age counts from its first record, whichever of them stored that.
 func TestSharedAge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := openShared(t, "/p", Options{FS: vfstest.NewMem(), Sync: SyncOS, SegmentAge: time.Hour})
@@ -275,7 +269,7 @@ func TestSharedAge(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, c.Roll())
 		time.Sleep(10 * time.Hour)
-		_, err = a.Append(line(1)) // the segment was empty for all the time
+		_, err = a.Append(line(1)) // The segment was empty until now, so it has not aged.
 		require.NoError(t, err)
 		time.Sleep(30 * time.Minute)
 		_, err = b.Append(line(2))
@@ -299,8 +293,7 @@ func TestSharedAge(t *testing.T) {
 	})
 }
 
-// TestSharedSyncs: what others appended is synced with what this writer did, and
-// each of them learns of it.
+// The Sync of one shared writer also covers the records of the others, which learn of that at their next turn.
 func TestSharedSyncs(t *testing.T) {
 	a, b := openShared(t, filepath.Join(t.TempDir(), "p"), Options{Sync: SyncOS})
 	for i, p := range []*Partition{a, b, a} {
@@ -376,9 +369,8 @@ func TestSharedOpenUnlocksBeforeRollByAge(t *testing.T) {
 	})
 }
 
-// TestSharedSyncsBesideTurns: what syncs in the background looks at the writer
-// while a turn of another goroutine takes in what others appended. It is the
-// race detector that tells.
+// A background sync must not race with a turn that loads another writer's appends. Only the race detector can show
+// that.
 func TestSharedSyncsBesideTurns(t *testing.T) {
 	testplan.Concurrent(t)
 	opts := &Options{Shared: true, Sync: SyncInterval, Interval: 100 * time.Microsecond}
@@ -405,8 +397,7 @@ func TestSharedSyncsBesideTurns(t *testing.T) {
 	require.NoError(t, p.Close())
 }
 
-// TestSharedReplaced: an editor saves a file between two turns, which makes it
-// another one. What is appended goes to what the name denotes.
+// If an editor replaces the records file or the index between two turns, shared writers append to the new file.
 func TestSharedReplaced(t *testing.T) {
 	for _, name := range []string{"p", "p.jsonl"} {
 		for _, index := range []bool{false, true} {
@@ -431,8 +422,8 @@ func TestSharedReplaced(t *testing.T) {
 	}
 }
 
-// TestSharedRollBegun: somebody died in a roll, before partition.json named the
-// next segment. Nothing is appended to the last one with that behind it.
+// If a process died during a roll before it updated partition.json, a shared writer finishes that roll instead of
+// appending to the old segment.
 func TestSharedRollBegun(t *testing.T) {
 	for _, records := range []bool{false, true} {
 		path := filepath.Join(t.TempDir(), "p")
@@ -460,8 +451,7 @@ func TestSharedRollBegun(t *testing.T) {
 	}
 }
 
-// TestSharedStart: what one of them trimmed, the other does not bring back when
-// it writes partition.json.
+// A shared writer that saves partition.json does not undo another writer's trim.
 func TestSharedStart(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "p")
 	a, b := openShared(t, path, Options{Sync: SyncOS})
@@ -488,8 +478,7 @@ func TestSharedStart(t *testing.T) {
 	require.Empty(t, problems(t, path))
 }
 
-// TestSharedLeftovers: what a roll of another process could not take back does
-// not keep this one from rolling.
+// A roll removes the empty files that another process's failed roll has left.
 func TestSharedLeftovers(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "p")
 	a, b := openShared(t, path, Options{Sync: SyncOS})
@@ -510,8 +499,7 @@ func TestSharedLeftovers(t *testing.T) {
 	require.Empty(t, problems(t, path))
 }
 
-// TestSharedCloseSyncs: Close makes durable what was appended, also when another
-// process has the log.
+// Close syncs a shared writer's records even while another process holds the lock, and changes nothing else.
 func TestSharedCloseSyncs(t *testing.T) {
 	mem := vfstest.NewMem()
 	fault := vfstest.NewFault(mem, nil)
@@ -530,8 +518,7 @@ func TestSharedCloseSyncs(t *testing.T) {
 	require.NoError(t, alone.Close())
 }
 
-// TestSharedSyncOfOld: another process has begun the next segment while this one
-// syncs the last; its file is not closed before that has ended.
+// If another process rolls during a background sync, the old records file stays open until that sync has ended.
 func TestSharedSyncOfOld(t *testing.T) {
 	mem := vfstest.NewMem()
 	old := segment.PairAt("/p", 0).Records
@@ -557,14 +544,14 @@ func TestSharedSyncOfOld(t *testing.T) {
 	require.NoError(t, err)
 	// The sync may begin before that append closes its lock on the same path.
 	early.Store(false)
-	<-begun // in the background, and in no turn
+	<-begun // The sync runs in the background, outside any turn.
 	require.NoError(t, b.Roll())
 	appended := make(chan error, 1)
 	go func() { _, err := a.Append(line(1)); appended <- err }()
 	select {
 	case err = <-appended: // it did not wait
 		appended <- err
-	case <-time.After(20 * time.Millisecond): // it waits, or has not come so far
+	case <-time.After(20 * time.Millisecond): // The append is waiting for the sync, or has not reached it.
 	}
 	close(goOn)
 	require.NoError(t, <-appended)
@@ -573,8 +560,8 @@ func TestSharedSyncOfOld(t *testing.T) {
 	require.Empty(t, problemsOn(t, mem, "/p"))
 }
 
-// TestTurnPause: who has had a turn lets the others ask for theirs, where there
-// are others, and once in a while where none were seen.
+// After its turn, a shared writer pauses so that others can take the lock. It does so after every turn while it sees
+// contention, and otherwise only occasionally.
 func TestTurnPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newHandoff(0, func(error) {})
@@ -605,8 +592,7 @@ func TestTurnPause(t *testing.T) {
 	})
 }
 
-// TestTurnWait: waiting ends with the lock, with another error, after as long as
-// it may take, and when the log is closed; who waits long is told why, once.
+// The wait for a turn ends with the lock, another error, the timeout or Close. A long wait is reported once.
 func TestTurnWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		told := 0

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// requireSparse: the file takes a small part of its size on the disk.
+// requireSparse checks that the file takes less than a tenth of its size on the disk.
 func requireSparse(t *testing.T, name string) {
 	t.Helper()
 	var st syscall.Stat_t

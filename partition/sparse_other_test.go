@@ -4,5 +4,5 @@ package partition_test
 
 import "testing"
 
-// requireSparse is checked where the room that a file takes is known.
+// requireSparse does nothing here. Only the Linux version checks the disk space of a file.
 func requireSparse(*testing.T, string) {}

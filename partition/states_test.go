@@ -28,17 +28,15 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// TestStates opens every log of testdata/states, which shows what something
-// left on the disk, and compares what comes of it with what stands there:
+// Each fixture in testdata/states has the files that a crash or an edit has left, and these expected results:
 //
-//	then read      what a reader gets, which writes nothing
-//	then verify    what Verify finds
-//	then open      what opening for appending reports, or why it refuses
-//	then FILE      the files that are different afterwards
-//	then verify again   what Verify finds then, where it is anything
+//	then read          the records that a reader gets, without changing any file
+//	then verify        the problems that Verify finds
+//	then open          what Open reports, or why it refuses the log
+//	then FILE          the content of each file that Open has changed
+//	then verify again  the problems that remain, if any
 //
-// A second opening reports nothing, and the next append gets the next offset.
-// With -update, what comes of it is written down.
+// A second Open must report nothing, and the next append must get the next offset. -update records the results.
 func TestStates(t *testing.T) {
 	names, err := filepath.Glob(filepath.Join("testdata", "states", "*.txtar"))
 	require.NoError(t, err)
@@ -79,8 +77,8 @@ func writeFixture(t *testing.T, name, about string, files, got map[string]string
 	require.NoError(t, os.WriteFile(name, txtar.Format(archive), 0o644))
 }
 
-// logOf is the log that a fixture's files make: a plain file where there is one
-// of that name.
+// logOf returns the path of a fixture's log. That is the plain file app.jsonl if the fixture has one, and otherwise the
+// partition.
 func logOf(files map[string]string) string {
 	if _, bare := files["app.jsonl"]; bare {
 		return "p/app.jsonl"
@@ -88,7 +86,8 @@ func logOf(files map[string]string) string {
 	return "p"
 }
 
-// outcome does with a log what its users do.
+// outcome reads, verifies, opens and appends to the log of a fixture, and returns the results by the names of their
+// sections.
 func outcome(t *testing.T, files map[string]string) map[string]string {
 	fsys, log := vfstest.NewMem(), logOf(files)
 	put(t, fsys, files)
@@ -133,8 +132,8 @@ func outcome(t *testing.T, files map[string]string) map[string]string {
 	return got
 }
 
-// gone is what a fixture shows of a file that goes away: one without records
-// that a roll left, or one below the start of the log.
+// gone returns a fixture's text for a file that Open has removed. It checks that the file was empty of records, or
+// before the start of the log.
 func gone(t *testing.T, files map[string]string, name, content string) string {
 	file := filename.Classify(name)
 	require.True(t, file.IsSegment(), "%s goes away", name)
@@ -146,7 +145,7 @@ func gone(t *testing.T, files map[string]string, name, content string) string {
 	return "removed\n"
 }
 
-// readState is what a reader gets up to the first error.
+// readState describes the bounds and records of a log up to the first error, and checks that reading changes nothing.
 func readState(t *testing.T, fsys vfs.FS, log string) string {
 	counted := vfstest.NewFault(fsys, nil)
 	p, err := OpenReader(log, &Options{FS: counted})
@@ -170,7 +169,7 @@ func readState(t *testing.T, fsys vfs.FS, log string) string {
 	return b.String()
 }
 
-// verifyState is what Verify finds, by numbers: the words are for people.
+// verifyState describes the problems that Verify finds. It omits their messages, whose wording may change.
 func verifyState(t *testing.T, fsys vfs.FS, log string) string {
 	p, err := OpenReader(log, &Options{FS: fsys})
 	if err != nil {
@@ -206,8 +205,7 @@ func lastLine(report string) string {
 	return lines[len(lines)-1] + "\n"
 }
 
-// appendState: all records that are there can be read, and the next append
-// gets the offset behind them.
+// appendState checks that an append gets the next offset that report names, and leaves the readable records unchanged.
 func appendState(t *testing.T, fsys vfs.FS, log, report string) {
 	p, err := Open(log, &Options{FS: fsys})
 	require.NoError(t, err)
@@ -228,8 +226,8 @@ func appendState(t *testing.T, fsys vfs.FS, log, report string) {
 	require.NoError(t, p.Close())
 }
 
-// allThere reports whether nothing is wrong with sealed segments, which does not
-// keep a log from being appended to.
+// allThere reports whether every record is readable. A log can accept appends although a sealed segment is damaged or
+// missing.
 func allThere(t *testing.T, p *Partition) bool {
 	start, _ := p.Bounds()
 	for _, err := range p.Records(start) {
@@ -243,7 +241,7 @@ func allThere(t *testing.T, p *Partition) bool {
 	return true
 }
 
-// records are all that there are, each under the offset it should have.
+// records returns all records of the log, and checks their offsets against its bounds.
 func records(t *testing.T, p *Partition) []string {
 	start, next := p.Bounds()
 	out := read(t, p, start)
@@ -253,9 +251,8 @@ func records(t *testing.T, p *Partition) []string {
 	return out
 }
 
-// TestOpenAnything is FuzzOpen with files that are more often nearly right:
-// damaged lines between good ones, an index with some entries that are of
-// another line, zero, or nonsense, and a promise that ends anywhere.
+// Open either refuses a damaged log unchanged, or recovers it without losing durable records. Unlike FuzzOpen, this
+// test draws nearly valid files: good lines among damaged ones, a few wrong index entries, and any durable watermark.
 func TestOpenAnything(t *testing.T) {
 	checkOnFalseClock(t, func(rt *rapid.T) {
 		recs := drawRecords(rt)
@@ -271,12 +268,12 @@ func TestOpenAnything(t *testing.T) {
 	})
 }
 
-// checkOnFalseClock is rapid's Check in a bubble, where waiting costs nothing.
+// checkOnFalseClock runs rapid.Check on a fake clock, so that waiting takes no time.
 func checkOnFalseClock(t *testing.T, property func(*rapid.T)) {
 	synctest.Test(t, func(t *testing.T) { rapid.Check(noDeadline{t}, property) })
 }
 
-// noDeadline hides the deadline of a test, which is one of the true clock.
+// noDeadline hides the deadline of a test from rapid, because it refers to the real clock.
 type noDeadline struct{ rapid.TB }
 
 func drawRecords(t *rapid.T) string {
@@ -339,7 +336,7 @@ func drawMeta(t *rapid.T, recs string) string {
 	return string(text)
 }
 
-// put makes the files of a log that hold anything.
+// put returns a file system with a log whose files have the given content. An empty meta omits partition.json.
 func (l crashLog) put(t anyT, recs, idx, meta string) *vfstest.Mem {
 	fsys := vfstest.NewMem()
 	write := func(name, content string) {
@@ -359,11 +356,9 @@ func (l crashLog) put(t anyT, recs, idx, meta string) *vfstest.Mem {
 	return fsys
 }
 
-// FuzzOpen gives arbitrary bytes as records, index and partition.json. Opening
-// never panics. It refuses, and then it changes nothing; or it keeps what was
-// promised, sets aside what it cuts, brings the index in order, and a second
-// opening finds nothing to do. Reading and verifying never panic, before or
-// after, and no reader returns what is not a line.
+// FuzzOpen passes arbitrary bytes as the records, the index and partition.json. Open must either refuse the log and
+// change nothing, or keep the durable records, quarantine what it removes, and correct the index. A second Open must
+// find nothing to do. Reads and Verify must not panic, and every record must be a whole line.
 func FuzzOpen(f *testing.F) {
 	const three = "{\"n\":0}\n{\"n\":1}\n{\"n\":2}\n"
 	always := `{"format":1,"sync":"always","validate":"strict","batch":64,"start":0,"synced":{"base":0,"position":8}}`
@@ -387,7 +382,7 @@ func FuzzOpen(f *testing.F) {
 	})
 }
 
-// FuzzOpenPlain is FuzzOpen for a plain file, of which every byte stays.
+// FuzzOpenPlain opens arbitrary bytes as a plain file and its index. Open must keep every byte of that file.
 func FuzzOpenPlain(f *testing.F) {
 	const lines = "\xef\xbb\xbf{}\r\n\n[1]\n\x00\n"
 	f.Add(lines, string(newlineIndex(lines)))
@@ -439,7 +434,7 @@ func requireOpens(t anyT, open *opened, l crashLog, recs, idx, meta string) {
 	l.requireIdempotent(t, fsys)
 }
 
-// requireRefusal: an opening that fails says what is wrong with the files.
+// requireRefusal checks that err is one of the errors that describe what is wrong with a log's files.
 func requireRefusal(t anyT, err error) {
 	_, corrupt := errors.AsType[*CorruptError](err)
 	_, away := errors.AsType[*SegmentAwayError](err)
@@ -454,9 +449,8 @@ func (l crashLog) requireIdempotent(t anyT, fsys vfs.FS) {
 	require.Equal(t, closed, readDisk(t, fsys))
 }
 
-// naivePromise is how much of the records was promised: what was synced; under
-// always also the records of the entries that are right from the first one on,
-// and what lies further back than one batch.
+// naivePromise returns how many bytes of the records count as durable. Those are the bytes up to the durable watermark.
+// With SyncAlways, they also include the records of the valid prefix of the index, and all bytes before the last batch.
 func naivePromise(t anyT, recs, idx, text string) int64 {
 	if text == "" {
 		return 0
@@ -484,8 +478,8 @@ func naivePromise(t anyT, recs, idx, text string) int64 {
 
 func entryAt(idx []byte) uint64 { return binary.BigEndian.Uint64(idx) }
 
-// requireReadsLines reads in every way. Errors are fine, and so is nothing at
-// all; what comes is a line.
+// requireReadsLines checks that every record that any kind of read returns is a whole line of recs. Reads may also
+// fail, or return nothing.
 func (l crashLog) requireReadsLines(t anyT, fsys vfs.FS, recs string) {
 	r, err := OpenReader(l.path, &Options{FS: fsys})
 	if err != nil {
@@ -520,7 +514,7 @@ func (l crashLog) requireReadsLines(t anyT, fsys vfs.FS, recs string) {
 	}
 }
 
-// verify looks for nothing but panics and errors of reading.
+// verify checks that Verify neither panics nor fails with an unexpected error. It ignores the problems that are found.
 func (l crashLog) verify(t anyT, fsys vfs.FS) {
 	r, err := OpenReader(l.path, &Options{FS: fsys})
 	if err != nil {

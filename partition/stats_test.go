@@ -14,7 +14,7 @@ import (
 	"example.com/jlq/internal/base/vfs/vfstest"
 )
 
-// TestStats: the sums of one process that appends, rolls and reads.
+// Stats and its text have the totals of a process that appends, rolls and reads.
 func TestStats(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		slow := vfstest.NewFault(vfstest.NewMem(), func(op vfstest.Op) error {
@@ -72,7 +72,7 @@ func TestStats(t *testing.T) {
 	})
 }
 
-// TestStatsOfRetention: what was dropped is in the figures, and who kept what.
+// Stats shows what trims have dropped, and which holds have kept records.
 func TestStatsOfRetention(t *testing.T) {
 	p, err := Open("log", &Options{FS: vfstest.NewMem(), SegmentRecords: 10, Retention: Retention{
 		Hold: func() ([]Hold, func(), error) { return []Hold{{"billing", 12}}, func() {}, nil },
@@ -94,7 +94,7 @@ func TestStatsOfRetention(t *testing.T) {
 	require.GreaterOrEqual(t, s.Read.Disk.Bytes, uint64(8)) // of a segment that is gone
 }
 
-// TestStatsOfRollPutOff: why a roll was put off is said.
+// Stats shows why a roll was deferred.
 func TestStatsOfRollPutOff(t *testing.T) {
 	full := vfstest.NewFault(vfstest.NewMem(), func(op vfstest.Op) error {
 		if op.Kind == vfstest.OpOpen && strings.Contains(op.Path, "0000001.") {
@@ -113,7 +113,7 @@ func TestStatsOfRollPutOff(t *testing.T) {
 	require.NoError(t, p.Close())
 }
 
-// TestStatsReadOnly: a reader has no figures of appending.
+// The Stats of a reader have no figures for appends.
 func TestStatsReadOnly(t *testing.T) {
 	mem := vfstest.NewMem()
 	p, err := Open("log", &Options{FS: mem})
@@ -128,8 +128,8 @@ func TestStatsReadOnly(t *testing.T) {
 	require.NoError(t, p.Close())
 }
 
-// TestStatsNames: the names in JSON are an interface; those of the parts are
-// tested where they are.
+// The JSON keys of Stats must not change, because scripts depend on them. Packages reader and writer test the nested
+// keys.
 func TestStatsNames(t *testing.T) {
 	text, err := json.Marshal(Stats{})
 	require.NoError(t, err)
@@ -139,8 +139,7 @@ func TestStatsNames(t *testing.T) {
 	require.Equal(t, uint64(0), back.Written.Records)
 }
 
-// TestStatsManySegments: after reading every one of many segments, statistics
-// look at the files that are open, and at no other.
+// Stats looks only at the files that are open, however many segments were read.
 func TestStatsManySegments(t *testing.T) {
 	mem := vfstest.NewMem()
 	const n = 2000

@@ -20,8 +20,8 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// TestTrimOrder: start is durable before anything is unlinked, of each segment
-// the records go first, and that they were to go is forgotten once they have.
+// A trim makes its new start durable before it removes any file. It removes each records file before its index, and
+// only then clears the pending range in partition.json.
 func TestTrimOrder(t *testing.T) {
 	mem := trimFiles(t)
 	var steps []string
@@ -43,8 +43,8 @@ func TestTrimOrder(t *testing.T) {
 	require.NoError(t, p.Close())
 }
 
-// TestTrimCrash loses power at every step of a trim. What is left opens, holds
-// all from its start on, and has no file below that once it has been opened.
+// After a power loss at any step of a trim, the log opens with its old or its new start. It holds every record from
+// there on, and Open removes the earlier segments.
 func TestTrimCrash(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	trim := func(fsys vfs.FS) error {
@@ -73,8 +73,7 @@ func TestTrimCrash(t *testing.T) {
 	require.Len(t, starts, 2, "it is done or it is not")
 }
 
-// TestTrimCrashInOpening: a process is killed in a trim, and the power fails at
-// every step of the opening that finishes it.
+// Open finishes a trim whose process was killed. The log stays valid after a power loss at any step of that.
 func TestTrimCrashInOpening(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	trim := func(fsys vfs.FS) error {
@@ -100,7 +99,7 @@ func TestTrimCrashInOpening(t *testing.T) {
 	require.NoError(t, trim(whole))
 	for _, op := range whole.Ops() {
 		if op.Kind != vfstest.OpRemove && op.Kind != vfstest.OpSyncDir {
-			continue // a kill elsewhere leaves what one at these leaves
+			continue // A kill at any other operation leaves one of the same states.
 		}
 		second := vfstest.NewFault(killed(op.N), nil)
 		require.NoError(t, open(second))
@@ -144,9 +143,8 @@ func requireTrimmed(t *testing.T, fsys *vfstest.Mem, what string) (start uint64)
 	return start
 }
 
-// TestTrimKeepsWhatIsDurable: the records that a limit counts, and for which
-// others go, survive a power loss from the moment on that those are gone, also
-// in a mode that has not synced them yet.
+// A trim syncs the records that count toward its limit before it drops older ones. Otherwise a power loss could leave
+// fewer records than the limit.
 func TestTrimKeepsWhatIsDurable(t *testing.T) {
 	const keep = 10
 	for _, mode := range []SyncMode{SyncInterval, SyncOS, SyncBuffered} {
@@ -177,8 +175,7 @@ func TestTrimKeepsWhatIsDurable(t *testing.T) {
 	}
 }
 
-// TestTrimSealFails: where the last segment cannot be sealed, what lies before
-// it goes all the same, and nothing else.
+// If a trim cannot seal the active segment, it still drops the earlier segments, and returns the error.
 func TestTrimSealFails(t *testing.T) {
 	mem := trimFiles(t)
 	full := false
@@ -200,8 +197,7 @@ func TestTrimSealFails(t *testing.T) {
 	require.NoError(t, p.Close())
 }
 
-// TestTrimUnlinkFails: files that cannot be removed are no part of the log any
-// more, and are removed later.
+// Trimmed segments leave the log even if their files cannot be removed. The next trim or Open removes them.
 func TestTrimUnlinkFails(t *testing.T) {
 	for name, later := range map[string]func(p *Partition, fsys vfs.FS) *Partition{
 		"next trim": func(p *Partition, _ vfs.FS) *Partition {
@@ -240,8 +236,7 @@ func TestTrimUnlinkFails(t *testing.T) {
 	}
 }
 
-// TestTrimLeftoversStay: opening goes on where what a trim left cannot be
-// removed.
+// Open succeeds with a warning if it cannot remove the files of an interrupted trim.
 func TestTrimLeftoversStay(t *testing.T) {
 	mem := trimFiles(t)
 	require.NoError(t, vfs.ReplaceFile(mem, "p/partition.json", []byte(`{"format":1,"sync":"always","validate":"strict","batch":100,"start":10,"synced":{"base":20,"position":50},"dropping":{"from":0,"to":10}}`), 0o600))
@@ -274,8 +269,8 @@ func TestTrimAfterAFailedDirectorySync(t *testing.T) {
 	require.Equal(t, []uint64{20}, bases(t, mem, "p"))
 }
 
-// TestTrimOnFullDisk: a trim that cannot say in partition.json what it would
-// drop drops nothing, and the writer goes on: it is what makes room.
+// A trim that cannot save partition.json drops nothing. It must not poison the writer, because a later trim is what
+// frees space.
 func TestTrimOnFullDisk(t *testing.T) {
 	full := false
 	fsys := vfstest.NewFault(vfstest.NewMem(), func(op vfstest.Op) error {
@@ -299,7 +294,8 @@ func TestTrimOnFullDisk(t *testing.T) {
 	require.NoError(t, p.Close())
 }
 
-// TestSyncOnFullDisk: the last records have fitted, but a new partition.json does not. The writer must go on.
+// If the records fit on the disk but a new partition.json does not, Sync and Close succeed, and the records are
+// durable.
 func TestSyncOnFullDisk(t *testing.T) {
 	mem, full := vfstest.NewMem(), false
 	p := mustOpen(t, "p", &Options{Sync: SyncOS, FS: vfstest.NewFault(mem, func(op vfstest.Op) error {
@@ -319,8 +315,8 @@ func TestSyncOnFullDisk(t *testing.T) {
 	require.NoError(t, p.Close())
 }
 
-// fullDisk is a hook for a disk on which no file grows until so many files of the log are
-// removed. From operation crash on, if that is not 0, all operations fail.
+// fullDisk returns a fault hook that fails every write until the given number of the log's files are removed. If crash
+// is not 0, all operations fail from that one on.
 func fullDisk(removals, crash int, failure error) func(vfstest.Op) error {
 	return func(op vfstest.Op) error {
 		switch {
@@ -384,8 +380,8 @@ func checkedFiles(t testing.TB) *vfstest.Mem {
 	return mem.Crash(vfstest.CrashConfig{})
 }
 
-// TestTrimMakesRoom: removing one or two checksum files is enough, or only removing the
-// segments is, or there are no checksums.
+// A trim succeeds on a full disk, whether it has to remove checksum files or whole segments to make room for
+// partition.json.
 func TestTrimMakesRoom(t *testing.T) {
 	for _, errno := range []error{syscall.ENOSPC, syscall.EDQUOT} {
 		for removals := 1; removals <= 3; removals++ {
@@ -397,8 +393,8 @@ func TestTrimMakesRoom(t *testing.T) {
 	}
 }
 
-// TestTrimMakesNoRoom: if even an overwrite fails, as on a copy-on-write file system, the log
-// stays readable and valid. Any other error removes nothing.
+// If a trim on a full disk cannot even overwrite a file, as on a copy-on-write file system, the log stays readable and
+// valid. After any other error, the trim removes nothing.
 func TestTrimMakesNoRoom(t *testing.T) {
 	for _, c := range []struct {
 		write, overwrite error
@@ -426,7 +422,7 @@ func TestTrimMakesNoRoom(t *testing.T) {
 	}
 }
 
-// TestTrimKeepsLinkedIndex: a backup made of hard links shares the index's content.
+// A trim on a full disk does not overwrite an index that has another hard link, because a backup may share its content.
 func TestTrimKeepsLinkedIndex(t *testing.T) {
 	mem := openedFiles(t)
 	require.NoError(t, mem.Link(segment.PairAt("p", 0).Index, "backup"))
@@ -438,7 +434,8 @@ func TestTrimKeepsLinkedIndex(t *testing.T) {
 	require.Equal(t, want, got)
 }
 
-// TestTrimSealsOnFullDisk: the sealed segments make room for the roll, and one plan reports all.
+// To drop the active segment on a full disk, a trim first drops the sealed ones, which makes room for the roll. One
+// plan reports both steps.
 func TestTrimSealsOnFullDisk(t *testing.T) {
 	p := mustOpen(t, "p", &Options{FS: vfstest.NewFault(checkedFiles(t), fullDisk(3, 0, syscall.ENOSPC))})
 	defer p.Close()
@@ -450,7 +447,8 @@ func TestTrimSealsOnFullDisk(t *testing.T) {
 	require.Equal(t, []Loss{{"a", 5, 20}, {"b", 22, 3}}, plan.Lost)
 }
 
-// TestOpenOnFullDisk: the writer that filled the disk could not save its watermark.
+// A log opens on a full disk although its outdated durable watermark cannot be saved, so that it can be trimmed. A
+// change to a weaker sync mode fails, because that must be saved.
 func TestOpenOnFullDisk(t *testing.T) {
 	mem := checkedFiles(t)
 	meta, _, err := segment.ReadMeta(mem, "p")
@@ -469,7 +467,8 @@ func TestOpenOnFullDisk(t *testing.T) {
 	require.EqualValues(t, 20, requireTrimmed(t, mem, "after the trim"))
 }
 
-// TestTrimMakesNoRoomForSync: a failed sync is not tried again, whatever it says.
+// A trim does not make room and retry after a failed sync, even if the error is ENOSPC, because a repeated sync can
+// falsely succeed.
 func TestTrimMakesNoRoomForSync(t *testing.T) {
 	mem, wrote := openedFiles(t), false
 	err := trimTo20(t, vfstest.NewFault(mem, func(op vfstest.Op) error {
@@ -483,8 +482,8 @@ func TestTrimMakesNoRoomForSync(t *testing.T) {
 	require.Equal(t, []string{"0", "10", "20"}, basesOf(t, mem, ".index"))
 }
 
-// TestTrimMakesRoomCrash loses power at every step of a trim that has to make
-// room: all records are there that are not trimmed, and a trim goes through.
+// After a power loss at any step of a trim on a full disk, the log has every record from its start on, and the trim can
+// be repeated.
 func TestTrimMakesRoomCrash(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	whole := vfstest.NewFault(openedFiles(t), fullDisk(2, 0, syscall.ENOSPC))

@@ -19,8 +19,7 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// TestTrimPlan says what would be done and does nothing, also where the
-// partition is open for reading.
+// PlanTrim changes nothing, and also works on a log that is open only for reading.
 func TestTrimPlan(t *testing.T) {
 	mem := trimFiles(t)
 	for _, open := range []func(string, *Options) (*Partition, error){Open, OpenReader} {
@@ -44,11 +43,11 @@ func TestTrimPlan(t *testing.T) {
 	require.NoError(t, p.Close())
 }
 
-// planNow is when the decisions of these tests are made.
+// planNow is the current time for the plans in these tests.
 var planNow = time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
 
-// tens is a log of segments of ten records and 100 bytes each; ages are how
-// long ago the last append to each was, and the last one is active.
+// tens describes a log whose segments have ten records and 100 bytes each. ages has the time since the last append to
+// each. The last segment is active.
 func tens(start uint64, ages ...time.Duration) trimLog {
 	log := trimLog{start: start}
 	for i, age := range ages {
@@ -64,7 +63,7 @@ func decide(log trimLog, policy TrimPolicy, holds []Hold, seal bool) TrimPlan {
 	return d.plan()
 }
 
-// shape shows what goes (x) and what stays (-).
+// shape summarizes a plan with one character for each segment: x if it is dropped, and - if it is kept.
 func shape(p TrimPlan) string {
 	var b strings.Builder
 	for _, s := range p.Segments {
@@ -136,7 +135,7 @@ func TestDecide(t *testing.T) {
 	}
 }
 
-// TestDecideKeepsActive: in the background nothing is sealed.
+// A plan that may not seal, as in background retention, never drops the active segment.
 func TestDecideKeepsActive(t *testing.T) {
 	plan := decide(tens(0, 3*time.Hour, 2*time.Hour), TrimPolicy{Before: math.MaxUint64}, nil, false)
 	require.Equal(t, "x-", shape(plan))
@@ -144,9 +143,8 @@ func TestDecideKeepsActive(t *testing.T) {
 	require.False(t, plan.Seals)
 }
 
-// TestDecideAnything: whatever the log and the limits, what goes is a run from
-// the front, what remains keeps what every limit wants kept, and one segment
-// less would have been more than that.
+// For any log and limits, a plan drops a prefix of the segments. It drops a segment only if some limit allows that, and
+// keeps no more than the limits and holds need.
 func TestDecideAnything(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		log := trimLog{start: rapid.Uint64Range(0, 50).Draw(t, "start")}
@@ -207,8 +205,8 @@ func anyOlder(segs []trimSeg, age time.Duration) bool {
 	return false
 }
 
-// TestSegmentsFrom reads names: what lies below start has gone, what is missing
-// in front is away.
+// The planner ignores segments before the start of the log. If the first segment begins after that start, the gap is a
+// missing segment.
 func TestSegmentsFrom(t *testing.T) {
 	pairs := func(bases ...uint64) (out []segment.Pair) {
 		for _, base := range bases {
@@ -237,8 +235,7 @@ func TestSegmentsFrom(t *testing.T) {
 	require.Equal(t, "", show(segmentsFrom(0, 0, nil).withMissing(nil)))
 }
 
-// TestFilesBelow: only what ends at start or before it is below, and of a log
-// whose first segment is not there nothing is.
+// FilesBelow returns only the segments that certainly end at or before the start offset.
 func TestFilesBelow(t *testing.T) {
 	const a, b, c = "00000000000000000000", "00000000000000000010", "00000000000000000020"
 	show := func(start uint64, names ...string) (bases []uint64) {
@@ -262,15 +259,16 @@ func TestFilesBelow(t *testing.T) {
 	require.Equal(t, []uint64{0}, show(15, a+".index", a+".torn-0", b+".jsonl", "x.jsonl"))
 }
 
-// TestSegmentAge changes the file times of three sealed segments, which are all two days old
-// or all new, and trims those that are older than one day.
+// A segment's age survives an edit or a rebuilt index, because several file times are consulted. If those times are
+// implausible, the plan keeps the segment and says so. Each case changes some file times, and trims at an age of one
+// day.
 func TestSegmentAge(t *testing.T) {
 	now := time.Now().Add(-time.Minute).Truncate(time.Second)
 	old, wrong := now.Add(-48*time.Hour), time.Unix(86400, 0)
 	const first, second = "00000000000000000000", "00000000000000000001"
 	for name, c := range map[string]struct {
 		appended time.Time
-		files    string // get the time changed
+		files    string // the pattern of the files whose time is set to changed
 		changed  time.Time
 		prepare  func(*Partition, segment.Pair) error // runs after that, on the first segment
 		dropped  int
@@ -337,7 +335,7 @@ func TestSegmentAge(t *testing.T) {
 	}
 }
 
-// TestTrimAway drops segments of which the files are in another place.
+// A plan can drop segments whose files are missing. Adjacent missing segments appear as one.
 func TestTrimAway(t *testing.T) {
 	mem := trimFiles(t)
 	for _, base := range []uint64{0, 10} {
@@ -355,8 +353,7 @@ func TestTrimAway(t *testing.T) {
 	require.NoError(t, p.Close())
 }
 
-// takeAway moves a segment to cold storage: its records, and its index too
-// where that is asked for.
+// takeAway renames a segment's records file, and optionally its index, as a move to cold storage would.
 func takeAway(t testing.TB, fsys vfs.FS, base uint64, index bool) {
 	t.Helper()
 	pair := segment.PairAt("p", base)
@@ -378,8 +375,7 @@ func rows(plan TrimPlan) (shown []string) {
 	return shown
 }
 
-// TestTrimMiddleAway: a segment that is away between others is one of its own:
-// it is not counted with the one before it, which goes by itself.
+// A missing segment between two others has its own row in a plan, so the previous segment can be dropped without it.
 func TestTrimMiddleAway(t *testing.T) {
 	for _, index := range []bool{true, false} {
 		t.Run(fmt.Sprint("index too: ", index), func(t *testing.T) {
@@ -393,7 +389,7 @@ func TestTrimMiddleAway(t *testing.T) {
 			start, _ := p.Bounds()
 			require.EqualValues(t, 10, start)
 
-			// Who names an offset behind it means it, and is told.
+			// An explicit offset drops the missing segment too, and the plan says that it is missing.
 			plan, err = p.ApplyTrim(TrimPolicy{Before: 20})
 			require.NoError(t, err)
 			require.Equal(t, []string{"10: 10 records, 0 bytes, away, drop", "20: 5 records, 50 bytes, keep"}, rows(plan))
@@ -404,8 +400,8 @@ func TestTrimMiddleAway(t *testing.T) {
 	}
 }
 
-// TestTrimAwayBehindShortIndex: where the index of a segment is behind its
-// records, how many there are follows from the names.
+// If a segment's index is too short, the plan takes its number of records from the name of the next segment, and
+// reports no missing one.
 func TestTrimAwayBehindShortIndex(t *testing.T) {
 	mem := trimFiles(t)
 	name := segment.PairAt("p", 0).Index
@@ -420,8 +416,8 @@ func TestTrimAwayBehindShortIndex(t *testing.T) {
 	require.NoError(t, p.Close())
 }
 
-// TestDecideAway: what is away has no age, and nothing behind it goes by its
-// own; what is counted behind it makes it go.
+// A missing segment has no known age, so MaxAge drops neither it nor any later one. Limits by count or size drop it if
+// enough follows it.
 func TestDecideAway(t *testing.T) {
 	const h = time.Hour
 	middle := func() trimLog {
@@ -434,7 +430,7 @@ func TestDecideAway(t *testing.T) {
 		name   string
 		policy TrimPolicy
 		want   string
-		reason string // of the one that is away
+		reason string // the reason for the missing segment
 	}{
 		{"age", TrimPolicy{Retention: Retention{MaxAge: h}}, "x----", "is missing, so its age is unknown"},
 		{"records, not enough behind it", TrimPolicy{Retention: Retention{MaxRecords: 31}}, "x----", "is needed for the last 31 records"},
@@ -452,8 +448,8 @@ func TestDecideAway(t *testing.T) {
 		})
 	}
 
-	// One with a time in the future before it is as old as the next that is
-	// there, and one that is away in front keeps the rest.
+	// A segment with a time in the future takes the age of the next one that exists.
+	// A missing first segment keeps all later ones.
 	log := middle()
 	log.segs[0].last = planNow.Add(h)
 	require.Equal(t, "x----", shape(decide(log, TrimPolicy{Retention: Retention{MaxAge: h}}, nil, false)))
@@ -461,9 +457,7 @@ func TestDecideAway(t *testing.T) {
 	require.Equal(t, "-----", shape(decide(log, TrimPolicy{Retention: Retention{MaxAge: h}}, nil, false)))
 }
 
-// TestRetentionKeepsWhatIsAway: a segment in cold storage is not dropped by the
-// age of the one before it, however old that is, and is read again when it is
-// back.
+// MaxAge does not drop a segment in cold storage, however old its neighbors are. It is readable again once it is back.
 func TestRetentionKeepsWhatIsAway(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "p")
 	p := mustOpen(t, dir, &Options{SegmentRecords: 10})
@@ -491,7 +485,8 @@ func TestRetentionKeepsWhatIsAway(t *testing.T) {
 	require.Equal(t, 0, strings.Count(p.Stats().Retention.Error, "away"))
 }
 
-// TestTrimMostAway: of ten segments eight are away.
+// If eight of ten segments are missing, a plan marks them all as missing, and does not count their records with the
+// first segment.
 func TestTrimMostAway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfstest.NewMem()
@@ -510,8 +505,8 @@ func TestTrimMostAway(t *testing.T) {
 	})
 }
 
-// TestTrimUnreachableSegment: a segment can be listed but unreachable, as a link to
-// an unmounted disk is. Its cached size must not make the planner retry forever.
+// A segment can be listed but unreachable, as a link to an unmounted disk is. Its cached size must not make the planner
+// retry forever.
 func TestTrimUnreachableSegment(t *testing.T) {
 	unreachable, stats := false, 0
 	fsys := vfstest.NewFault(trimFiles(t), func(op vfstest.Op) error {
@@ -533,8 +528,8 @@ func TestTrimUnreachableSegment(t *testing.T) {
 	require.NoError(t, p.Close())
 }
 
-// coldLog writes a log of segments of ten records, of which the last appends
-// were so long ago, and returns it with another directory.
+// coldLog writes a log with segments of ten records, whose last appends have the given ages. It also creates a
+// directory for cold storage.
 func coldLog(t testing.TB, ages ...time.Duration) *shelf {
 	t.Helper()
 	base := t.TempDir()
@@ -552,7 +547,7 @@ func coldLog(t testing.TB, ages ...time.Duration) *shelf {
 	return s
 }
 
-// requireLeft reads all of a log of numbered records that begins with start.
+// requireLeft checks that the log holds exactly line(start) to line(next-1).
 func requireLeft(t testing.TB, p *Partition, start, next int) {
 	t.Helper()
 	from, to := p.Bounds()
@@ -566,8 +561,8 @@ func requireLeft(t testing.TB, p *Partition, start, next int) {
 	require.Equal(t, next, at)
 }
 
-// TestTrimAgeOfAway: a segment that is away between others does not go by the age
-// of the one before it, which seems to hold its records.
+// By the file names alone, the records of a missing segment seem to belong to the previous one. They must not be
+// dropped by that segment's age.
 func TestTrimAgeOfAway(t *testing.T) {
 	s := coldLog(t, 9*time.Hour, time.Hour, time.Minute)
 	policy := TrimPolicy{Retention: Retention{MaxAge: 5 * time.Hour}}
@@ -587,9 +582,8 @@ func TestTrimAgeOfAway(t *testing.T) {
 	require.NoError(t, p.Close())
 }
 
-// TestTrimWhileAway: the first segments are dropped while they are away. When
-// they come back they are no part of the log, and nobody removes them; what was
-// kept is whole.
+// A segment that is trimmed while it is in cold storage is no longer part of the log. If its files come back, they are
+// ignored but not removed.
 func TestTrimWhileAway(t *testing.T) {
 	s := coldLog(t, time.Hour, time.Hour, time.Minute)
 	require.NoError(t, s.move(s.dir, s.cold, 0, ".jsonl", ".index"))
@@ -608,7 +602,7 @@ func TestTrimWhileAway(t *testing.T) {
 	requireLeft(t, p, 20, 35)
 	require.NoError(t, p.Close())
 	for _, problem := range problems(t, s.dir) {
-		require.True(t, problem.Note, "%+v", problem) // that it lies below start
+		require.True(t, problem.Note, "%+v", problem) // The note says that the segment is before the start.
 	}
 	p = mustOpen(t, s.dir, nil)
 	requireLeft(t, p, 20, 35)
@@ -616,9 +610,8 @@ func TestTrimWhileAway(t *testing.T) {
 	require.FileExists(t, filepath.Join(s.dir, "00000000000000000000.jsonl"), "it is nobody's to remove")
 }
 
-// TestRetentionGoesOnBesideAway: limits by number count what is away, too, so
-// that moving segments to another place makes the log keep neither more nor
-// fewer records.
+// MaxRecords also counts the records of missing segments, so moving segments to cold storage does not change what the
+// log keeps.
 func TestRetentionGoesOnBesideAway(t *testing.T) {
 	for _, base := range []uint64{0, 10, 20} {
 		s := coldLog(t, time.Hour, time.Hour, time.Hour)

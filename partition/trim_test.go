@@ -27,7 +27,7 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// trimFiles is a log of segments of 10, 10 and 5 records, in the directory p.
+// trimFiles returns a file system with the log "p", whose segments have 10, 10 and 5 records.
 func trimFiles(t testing.TB) *vfstest.Mem {
 	log := files{}
 	for base := 0; base < 30; base += 10 {
@@ -50,7 +50,7 @@ func trimFiles(t testing.TB) *vfstest.Mem {
 	return mem.Crash(vfstest.CrashConfig{Data: vfstest.DataKept, Names: vfstest.NamesKept})
 }
 
-// requireHolds reads the log whole: it has the records from start up to next.
+// requireHolds checks in both directions that a log from trimFiles holds exactly the records [start, next).
 func requireHolds(t testing.TB, p *Partition, start, next int) {
 	t.Helper()
 	gotStart, gotNext := p.Bounds()
@@ -77,7 +77,8 @@ func requireGone(t testing.TB, err error, offset, start, next uint64) {
 	require.Equal(t, start-offset, gone.Gone())
 }
 
-// TestTrim drops two segments, and nothing but these.
+// Trim drops only whole segments before the given offset, and keeps quarantine files. The new start survives a
+// reopening.
 func TestTrim(t *testing.T) {
 	mem := trimFiles(t)
 	p := mustOpen(t, "p", &Options{FS: mem})
@@ -107,8 +108,7 @@ func TestTrim(t *testing.T) {
 	require.ErrorIs(t, p.Trim(0), fs.ErrClosed)
 }
 
-// TestTrimAll removes every record: the next one gets the number that it would
-// have got, also after the process was killed, and after all that once more.
+// After all records are trimmed, offsets continue from the old end, even after a kill.
 func TestTrimAll(t *testing.T) {
 	for _, mode := range syncModes {
 		for _, before := range []uint64{10, math.MaxUint64} {
@@ -126,7 +126,7 @@ func TestTrimAll(t *testing.T) {
 				require.NoError(t, p.Trim(10), "there is nothing more to drop")
 				require.NoError(t, p.Trim(math.MaxUint64))
 
-				// A process that is killed here leaves no more than that.
+				// The trim must survive a kill before Close.
 				left := mem.Kill()
 				_ = p.Close()
 				r, err := OpenReader("p", &Options{FS: left})
@@ -171,7 +171,7 @@ func requireEmpty(t testing.TB, p *Partition, next uint64) {
 	requireGone(t, err, next-1, next, next)
 }
 
-// TestTrimHolds: what is held stays, and where that is not known everything.
+// Without Force, a trim keeps the held records. It drops nothing if the holds cannot be read.
 func TestTrimHolds(t *testing.T) {
 	mem := trimFiles(t)
 	released := 0
@@ -203,8 +203,7 @@ func TestTrimHolds(t *testing.T) {
 	require.NoError(t, p.Close())
 }
 
-// TestTrimOfAnotherDirectory: where the directory was moved away and another
-// one has its name, nothing in that is changed.
+// If the log's directory was replaced, a trim fails and changes nothing in the new one.
 func TestTrimOfAnotherDirectory(t *testing.T) {
 	mem := trimFiles(t)
 	p := mustOpen(t, "p", &Options{FS: mem})
@@ -220,8 +219,7 @@ func TestTrimOfAnotherDirectory(t *testing.T) {
 	require.NoError(t, p.Close(), "it had nothing to sync")
 }
 
-// TestRepairHonoursStart: what lies below the start of the log is no part of
-// it, however it came there, and is not repaired.
+// Repair ignores segments before the start of the log, even if they are damaged or incomplete.
 func TestRepairHonoursStart(t *testing.T) {
 	for name, spoil := range map[string]func(t *testing.T, mem *vfstest.Mem){
 		"one put back": func(t *testing.T, mem *vfstest.Mem) { takeAway(t, mem, 10, true) },
@@ -247,8 +245,8 @@ func TestRepairHonoursStart(t *testing.T) {
 	}
 }
 
-// TestTrimLooksOnce: what a trim costs does not grow with the segments that are
-// kept: sealed ones are looked at once, and again only where it depends on them.
+// A trim caches the sizes of sealed segments, so its number of stat calls does not grow with the segments that it
+// keeps.
 func TestTrimLooksOnce(t *testing.T) {
 	var looks atomic.Int32 // the goroutines of the writer look, too
 	fsys := vfstest.NewFault(vfstest.NewMem(), func(op vfstest.Op) error {
@@ -273,8 +271,7 @@ func TestTrimLooksOnce(t *testing.T) {
 	require.NoError(t, p.Close())
 }
 
-// TestTrimOfTouchedFiles: the time that decides is the one that the file has
-// now, also where another was remembered.
+// A trim by age uses the current modification time of a file, not a cached one.
 func TestTrimOfTouchedFiles(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "p")
 	p := mustOpen(t, dir, &Options{SegmentRecords: 10, Sync: SyncOS})
@@ -301,9 +298,8 @@ func TestTrimOfTouchedFiles(t *testing.T) {
 	require.NoError(t, p.Close())
 }
 
-// TestGetOfUnlinkedMapping: what a reader has mapped stays readable although
-// retention has removed the file, in whichever process; once it looks again, the
-// records are gone.
+// A reader that has mapped a segment can still get its records after another process has trimmed it. After Refresh,
+// they are reported as trimmed.
 func TestGetOfUnlinkedMapping(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "p")
 	p := mustOpen(t, dir, &Options{SegmentRecords: 10, Sync: SyncOS, TailCache: -1})
@@ -341,7 +337,8 @@ func TestGetOfUnlinkedMapping(t *testing.T) {
 	require.NoError(t, errors.Join(r.Close(), p.Close()))
 }
 
-// TestFrequentTrims trims after every append, as a program does that consumes its own log.
+// A program that consumes its own log may trim after every append. Such trims roll only after 64 KiB or a long time,
+// and only once while a hold keeps all records.
 func TestFrequentTrims(t *testing.T) {
 	for _, held := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -372,7 +369,8 @@ func TestFrequentTrims(t *testing.T) {
 	}
 }
 
-// TestMaxAgeOfOldLog gives an age limit to a log whose partition.json does not say when its only segment was started.
+// MaxAge also drops the only segment of a log that was written without an age limit, although partition.json lacks the
+// time of its first record.
 func TestMaxAgeOfOldLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		opts := &Options{FS: vfstest.NewMem()}
@@ -435,9 +433,8 @@ func putBack(t testing.TB, from, to vfs.FS, base uint64) {
 	}
 }
 
-// TestTrimPutBack: segments that were put back when a trim had gone past them
-// are no part of the log, and nobody removes them: not a trim, not retention,
-// not an opening.
+// Segments that are copied back after they were trimmed are not part of the log. No trim, retention or Open removes
+// them, and Verify notes them.
 func TestTrimPutBack(t *testing.T) {
 	mem, archive := trimFiles(t), trimFiles(t)
 	p := mustOpen(t, "p", &Options{FS: mem, Retention: Retention{MaxSegments: 1}})
@@ -477,8 +474,7 @@ func TestTrimPutBack(t *testing.T) {
 	require.NoError(t, r.Close())
 }
 
-// TestTrimForgets: where it could not be written down that the files are gone,
-// the next trim does it.
+// If a trim cannot clear its pending range in partition.json after it has removed the files, the next trim does.
 func TestTrimForgets(t *testing.T) {
 	mem := trimFiles(t)
 	renames := 0
@@ -504,8 +500,8 @@ func TestTrimForgets(t *testing.T) {
 	require.NoError(t, p.Close())
 }
 
-// TestTrimBesideReaders opens and reads the log, as another process would, at
-// every step of a trim: it is as before or as after, and nothing is missing.
+// At every step of a trim, a reader in another process sees either the old or the new start, and every record from
+// there on.
 func TestTrimBesideReaders(t *testing.T) {
 	mem := trimFiles(t)
 	starts := map[uint64]bool{}
@@ -534,7 +530,7 @@ func TestTrimBesideReaders(t *testing.T) {
 	p := mustOpen(t, "p", &Options{FS: vfstest.NewFault(mem, func(op vfstest.Op) error {
 		if op.Kind.Changes() {
 			look()
-			// One that was there before asks only now.
+			// A reader that was opened before the trim makes its first read of this segment.
 			if _, err := early.Get(13); err != nil {
 				requireGone(t, err, 13, 20, 25)
 			}
@@ -546,7 +542,7 @@ func TestTrimBesideReaders(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, p.Trim(20))
 	require.Equal(t, map[uint64]bool{0: true, 20: true}, starts)
-	// Who is inside a segment finishes it, in this process and in others.
+	// A Reader finishes the segment that it has begun, in this process and in others.
 	for offset := uint64(6); offset < 10; offset++ {
 		for _, r := range []interface{ Next() (Record, error) }{inside, within} {
 			rec, err := r.Next()
@@ -562,8 +558,7 @@ func TestTrimBesideReaders(t *testing.T) {
 	require.NoError(t, errors.Join(early.Close(), other.Close()))
 }
 
-// TestTrimBesideBackward: what is dropped between finding records in memory and
-// taking them ends a range that goes backwards, and nothing else.
+// If records are trimmed while a backward read takes them from the tail cache, the only possible error is a RangeError.
 func TestTrimBesideBackward(t *testing.T) {
 	testplan.Concurrent(t)
 	p := mustOpen(t, "p", &Options{FS: vfstest.NewMem(), Sync: SyncOS})
@@ -592,14 +587,13 @@ func TestTrimBesideBackward(t *testing.T) {
 	require.NoError(t, p.Close())
 }
 
-// TestTrimBesideRoll: a roll that comes between the decision and the sealing of
-// the active segment has done what was to be done.
+// If another goroutine rolls just before a trim would seal the active segment, the trim succeeds without its own roll.
 func TestTrimBesideRoll(t *testing.T) {
 	var p *Partition
 	trimming, lists := false, 0
 	p = mustOpen(t, "p", &Options{FS: vfstest.NewFault(trimFiles(t), func(op vfstest.Op) error {
 		if trimming && op.Kind == vfstest.OpList {
-			// The first is that of a refresh, which a roll waits for.
+			// The first listing belongs to a refresh, which would block the roll.
 			lists++
 			if lists == 2 {
 				trimming = false
@@ -616,8 +610,7 @@ func TestTrimBesideRoll(t *testing.T) {
 	require.NoError(t, p.Close())
 }
 
-// TestTrimDuringRoll: the segment of a roll that is not done yet, and may be
-// taken back, is not counted on.
+// A plan ignores the new segment of an unfinished roll, because that roll may still fail.
 func TestTrimDuringRoll(t *testing.T) {
 	mem := trimFiles(t)
 	var p *Partition
@@ -637,8 +630,7 @@ func TestTrimDuringRoll(t *testing.T) {
 	require.NoError(t, p.Close())
 }
 
-// TestTrimAppendedMeanwhile: what is appended between the decision and the
-// sealing stays.
+// A record that is appended after a trim has decided to drop the active segment keeps that segment in the log.
 func TestTrimAppendedMeanwhile(t *testing.T) {
 	var p *Partition
 	appended := false
@@ -659,8 +651,7 @@ func TestTrimAppendedMeanwhile(t *testing.T) {
 	require.NoError(t, p.Close())
 }
 
-// TestCloseWaitsForTrim: nothing of the log is changed once its lock is given
-// up, so Close waits for a trim that is under way.
+// Close waits for a running trim, because no file may change after the lock is released.
 func TestCloseWaitsForTrim(t *testing.T) {
 	armed := false
 	reached, goOn := make(chan struct{}), make(chan struct{})
@@ -688,9 +679,8 @@ func TestCloseWaitsForTrim(t *testing.T) {
 	require.NoError(t, <-closed)
 }
 
-// meanwhileAt runs use with a log that is read, as by another process, and calls
-// meanwhile before the operations of reading that when picks by number. It
-// returns how many there were.
+// meanwhileAt calls use with options for a file system that calls meanwhile before each operation whose number
+// satisfies when. It returns the number of operations.
 func meanwhileAt(mem *vfstest.Mem, when func(op int) bool, meanwhile func(), use func(*Options)) (ops int) {
 	busy := false
 	use(&Options{FS: vfstest.NewFault(mem, func(vfstest.Op) error {
@@ -705,7 +695,7 @@ func meanwhileAt(mem *vfstest.Mem, when func(op int) bool, meanwhile func(), use
 	return ops
 }
 
-// everywhere trims to offset 20 before each operation of use in turn.
+// everywhere repeats use once for each of its file operations, with a trim to offset 20 just before that operation.
 func everywhere(t *testing.T, use func(t *testing.T, o *Options)) {
 	for at, ops := 0, 1; at < ops; at++ {
 		mem := trimFiles(t)
@@ -716,8 +706,7 @@ func everywhere(t *testing.T, use func(t *testing.T, o *Options)) {
 	}
 }
 
-// TestVerifyBesideTrim: segments that are dropped at any moment of a run of
-// verify are no problem and no error.
+// A trim at any moment of Verify causes at most a note, and never a problem or an error.
 func TestVerifyBesideTrim(t *testing.T) {
 	notes := 0
 	everywhere(t, func(t *testing.T, o *Options) {
@@ -735,8 +724,8 @@ func TestVerifyBesideTrim(t *testing.T) {
 	require.NotZero(t, notes)
 }
 
-// TestOpenBesideTrim: so it is with opening, asking for the bounds, reading and
-// planning.
+// A trim at any moment of OpenReader, Bounds, Get or PlanTrim causes no error, except that Get may report its record as
+// trimmed.
 func TestOpenBesideTrim(t *testing.T) {
 	everywhere(t, func(t *testing.T, o *Options) {
 		p, err := OpenReader("p", o)
@@ -752,9 +741,8 @@ func TestOpenBesideTrim(t *testing.T) {
 	})
 }
 
-// TestOvertaken rolls and drops all that was there before each of the first
-// operations, more often than a reader begins again where nothing moves on. It
-// goes on, or says that it was overtaken.
+// Another process rolls and trims every segment before each file operation of a read, more often than the reader's
+// usual limit of retries. The read must still succeed or return a RangeError.
 func TestOvertaken(t *testing.T) {
 	testplan.Concurrent(t)
 	for name, use := range map[string]func(*Partition) error{

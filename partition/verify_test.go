@@ -35,10 +35,10 @@ func verifyIdle(p *Partition) (out []Problem, n Verified, err error) {
 	return out, n, err
 }
 
-// files are the files of a log, by their names.
+// files holds the content of a log's files, by name.
 type files map[string]string
 
-// openFiles opens a log that consists of these files, in memory.
+// open opens a log in memory that consists of these files.
 func (fs files) open(t require.TestingT, log string) *Partition {
 	p, err := fs.tryOpen(t, log)
 	require.NoError(t, err)
@@ -75,7 +75,7 @@ func (fs files) segment(base uint64, n int) {
 	fs[fmt.Sprintf("%020d.jsonl", base)], fs[fmt.Sprintf("%020d.index", base)] = recs, string(newlineIndex(recs))
 }
 
-// promise writes a partition.json.
+// promise adds a partition.json with the first offset start, and a durable watermark at position in the segment base.
 func (fs files) promise(start, base uint64, position int64) {
 	fs["partition.json"] = fmt.Sprintf(`{"format":1,"sync":"os","validate":"strict","batch":100,"start":%d,"synced":{"base":%d,"position":%d}}`, start, base, position)
 }
@@ -117,7 +117,7 @@ func briefs(ps []Problem) []brief {
 	return out
 }
 
-// TestVerifyPartition breaks a partition of ten records of eight bytes each.
+// Verify reports the kind, offsets and bytes of each kind of damage. The log has ten records of eight bytes each.
 func TestVerifyPartition(t *testing.T) {
 	nul := strings.Repeat("\x00", 7)
 	for name, c := range map[string]struct {
@@ -278,8 +278,7 @@ func TestVerifyPlainFile(t *testing.T) {
 	}
 }
 
-// TestVerifyForeignIndex: a whole index of another file is a few problems and
-// not one a record.
+// If a plain file has the index of another file, Verify reports the index, and does not call the records damaged.
 func TestVerifyForeignIndex(t *testing.T) {
 	path := writeFile(t, filepath.Join(t.TempDir(), "f.jsonl"), strings.Repeat("{\"a\":1}\n", 1000))
 	var idx []byte
@@ -294,7 +293,7 @@ func TestVerifyForeignIndex(t *testing.T) {
 	}
 }
 
-// TestVerifySegments breaks a log of three segments of 100, 100 and 50 records.
+// Verify reports missing and damaged segments with their offsets. The log has segments of 100, 100 and 50 records.
 func TestVerifySegments(t *testing.T) {
 	const first, second, third = "00000000000000000000", "00000000000000000100", "00000000000000000200"
 	line := strings.Repeat("{\"n\":0}\n", 1)
@@ -369,7 +368,7 @@ func TestVerifySegments(t *testing.T) {
 	}
 }
 
-// TestVerifyPromise: what is bad above the promise is harmless and says so.
+// Verify calls damage after the durable records harmless, and advises a repair for damage in them.
 func TestVerifyPromise(t *testing.T) {
 	for name, c := range map[string]struct {
 		sync   string
@@ -409,8 +408,7 @@ func TestVerifyPromise(t *testing.T) {
 	}
 }
 
-// TestVerifyPublishedTail: bytes that the index has a record of were published
-// once, so they are no harmless tail, under whatever mode.
+// A truncated record that the index lists was once visible, so Verify does not call it harmless in any sync mode.
 func TestVerifyPublishedTail(t *testing.T) {
 	for sync, advice := range map[string]string{"always": "restore the records with 'jlq repair --from COPY d', or run 'jlq repair d' to preview a repair", "os": "the next writer to open the log removes the extra entries and reports the loss"} {
 		fs := files{}
@@ -424,7 +422,7 @@ func TestVerifyPublishedTail(t *testing.T) {
 	}
 }
 
-// TestVerifyZeroTail: zero entries claim no record, so that no loss is told.
+// Zeros at the end of the index describe no record, so Verify reports no loss for them.
 func TestVerifyZeroTail(t *testing.T) {
 	fs := files{}
 	fs.segment(0, 10)
@@ -435,8 +433,8 @@ func TestVerifyZeroTail(t *testing.T) {
 	require.Equal(t, "index entries 11 to 12 are zero, which is typical of a power loss; no record is affected; the next writer to open the log removes the zeros", got[0].Reason)
 }
 
-// TestVerifyGap: blank lines in the place of records that were set aside are
-// notes, one for each run.
+// Verify reports each run of blank lines that a repair has left as one note. Blank lines that no quarantine file covers
+// are problems.
 func TestVerifyGap(t *testing.T) {
 	const record, blank = "{\"n\":0}\n", "       \n"
 	recs := strings.Repeat(record, 2) + strings.Repeat(blank, 3) + record + blank + strings.Repeat(record, 2) + blank
@@ -479,8 +477,7 @@ func TestVerifyGap(t *testing.T) {
 	}
 }
 
-// TestVerifyGapFramed: where blank lines are records, those that were saved
-// are gaps all the same.
+// With Frame, a blank line is a valid record. Verify still notes one that a quarantine file covers as a gap.
 func TestVerifyGapFramed(t *testing.T) {
 	recs := "lorem\n     \n     \nipsum\n"
 	fs := files{recordsName: recs, entriesName: string(newlineIndex(recs)), "00000000000000000000.torn-12": "damage",
@@ -496,8 +493,8 @@ func bigFile(t testing.TB, size int) string {
 	return writeFile(t, filepath.Join(t.TempDir(), "f.jsonl"), strings.Repeat("bad\n", size/4))
 }
 
-// TestVerifyStops: leaving the loop, by whatever way, ends every goroutine
-// before the statement behind it runs.
+// A loop over Verify ends all of its goroutines before it returns, whether it stops by a break, a canceled context or a
+// panic.
 func TestVerifyStops(t *testing.T) {
 	testplan.Concurrent(t)
 	p, err := OpenReader(bigFile(t, 8<<20), nil)
@@ -538,11 +535,10 @@ func TestVerifyStops(t *testing.T) {
 	goleak.VerifyNone(t, before)
 }
 
-// TestVerifyStopsInALine: a line that is as long as the file does not keep
-// its reader either.
+// Verify notices a canceled context even inside a very long line.
 func TestVerifyStopsInALine(t *testing.T) {
 	testplan.From(t, testplan.CI)
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2)) // each worker has a block in hand
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2)) // Each worker reads one block ahead.
 	mem := vfstest.NewMem()
 	require.NoError(t, vfs.ReplaceFile(mem, "f.jsonl", make([]byte, 64<<20), 0o600))
 	ctx, cancel := context.WithCancel(t.Context())
@@ -590,8 +586,7 @@ func (f *countingFile) ReadAt(p []byte, off int64) (int, error) {
 	return n, err
 }
 
-// TestVerifyReadsOnce: a log is read once, but for a little at the ends of
-// blocks, on however many goroutines.
+// Verify reads each byte about once, however many goroutines share the work.
 func TestVerifyReadsOnce(t *testing.T) {
 	mem := vfstest.NewMem()
 	fs := files{}
@@ -613,7 +608,7 @@ func TestVerifyReadsOnce(t *testing.T) {
 	require.Less(t, c.read.Load(), int64(4_800_000*105/100))
 }
 
-// TestVerifyMemory: neither records nor problems cost memory that stays.
+// The memory of Verify grows with neither the number of records nor that of problems.
 func TestVerifyMemory(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	if testplan.Race {
@@ -637,7 +632,7 @@ func TestVerifyMemory(t *testing.T) {
 		}
 		runtime.ReadMemStats(&peak)
 		if name == "good" {
-			// Buffers only: not an allocation for a hundred records.
+			// Only buffers are allocated, so there is less than one allocation for 100 records.
 			require.Less(t, peak.Mallocs-before.Mallocs, uint64(16<<20/64/100))
 		} else {
 			require.Equal(t, 1<<19, problems)
@@ -653,7 +648,7 @@ func goodFile(t testing.TB, size int) string {
 	return writeFile(t, filepath.Join(t.TempDir(), "good.jsonl"), strings.Repeat(line, size/len(line)))
 }
 
-// TestVerifyProgress: it goes on to the end, whatever segments there are.
+// The progress of Verify increases across all segments, and ends at the total.
 func TestVerifyProgress(t *testing.T) {
 	mem := vfstest.NewMem()
 	require.NoError(t, mem.Mkdir("d", 0o700))
@@ -679,14 +674,14 @@ func TestVerifyProgress(t *testing.T) {
 	require.Equal(t, int64(1_200_000), seen[len(seen)-1])
 }
 
-// TestVerifyBesideWriter: appends in progress are not problems.
+// Verify does not report appends in progress as problems.
 func TestVerifyBesideWriter(t *testing.T) {
 	for _, mode := range []SyncMode{SyncAlways, SyncOS, SyncBuffered} {
 		t.Run(mode.String(), func(t *testing.T) { verifyBesideWriter(t, &Options{Sync: mode}, testplan.Count(10, 10, 60)) })
 	}
 }
 
-// TestVerifyBesideSlowDisk: neither are lines that wait for a slow sync.
+// Verify does not report lines as problems while they wait for a slow sync to be published.
 func TestVerifyBesideSlowDisk(t *testing.T) {
 	verifyBesideWriter(t, &Options{FS: vfstest.NewFault(vfs.OS, func(op vfstest.Op) error {
 		if op.Kind == vfstest.OpSync && filepath.Base(op.Path) == recordsName {
@@ -721,8 +716,7 @@ func verifyBesideWriter(t *testing.T, opts *Options, batches int) {
 	})
 }
 
-// TestVerifyWaitsForTheRest: a batch that is only half written when its end is
-// seen is no torn tail.
+// Verify waits briefly at a partial last line, because a writer may still be completing it.
 func TestVerifyWaitsForTheRest(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "log")
 	tenRecords(t, dir)
