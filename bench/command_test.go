@@ -47,7 +47,7 @@ func whole(dir, scratch string) map[string][]string {
 		"repair": {"repair", dir},
 		"stat":   {"stat", dir},
 		"append": {"append", "--sync", "os", filepath.Join(scratch, "log"), RecordsPath(dir)},
-		"index":  {"index", filepath.Join(scratch, "bare.jsonl")},
+		"index":  {"index", filepath.Join(scratch, "plain.jsonl")},
 	}
 }
 
@@ -57,7 +57,7 @@ func scratchFor(tb testing.TB, dir string) string {
 	scratch := tb.TempDir()
 	from, err := os.Open(RecordsPath(dir))
 	require.NoError(tb, err)
-	to, err := os.Create(filepath.Join(scratch, "bare.jsonl"))
+	to, err := os.Create(filepath.Join(scratch, "plain.jsonl"))
 	require.NoError(tb, err)
 	_, err = to.ReadFrom(from)
 	require.NoError(tb, errors.Join(err, from.Close(), to.Close()))
@@ -83,7 +83,7 @@ func BenchmarkCommands(b *testing.B) {
 		if n < largest {
 			scratch := scratchFor(b, dir)
 			runCommands(b, jlq, n, whole(dir, scratch), func() error {
-				return errors.Join(os.RemoveAll(filepath.Join(scratch, "log")), os.RemoveAll(filepath.Join(scratch, "bare.jsonl.index")))
+				return errors.Join(os.RemoveAll(filepath.Join(scratch, "log")), os.RemoveAll(filepath.Join(scratch, "plain.jsonl.index")))
 			})
 		}
 	}

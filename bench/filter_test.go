@@ -33,7 +33,7 @@ func BenchmarkFilter(b *testing.B) {
 		require.NoError(b, err)
 		want, err := NaiveFilter(dir, f.keep)
 		require.NoError(b, err)
-		log, bare := openLog(b, dir), openLog(b, RecordsPath(dir))
+		log, plain := openLog(b, dir), openLog(b, RecordsPath(dir))
 		b.Run(f.name+"/read", func(b *testing.B) { runReads(b, set, dir) })
 		b.Run(f.name+"/jlq", func(b *testing.B) {
 			runFilter(b, set, want, func() (int, error) { return countMatches(log, compiled) })
@@ -42,8 +42,8 @@ func BenchmarkFilter(b *testing.B) {
 			defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 			runFilter(b, set, want, func() (int, error) { return countMatches(log, compiled) })
 		})
-		b.Run(f.name+"/jlq-bare", func(b *testing.B) {
-			runFilter(b, set, want, func() (int, error) { return countMatches(bare, compiled) })
+		b.Run(f.name+"/jlq-file", func(b *testing.B) {
+			runFilter(b, set, want, func() (int, error) { return countMatches(plain, compiled) })
 		})
 		b.Run(f.name+"/naive", func(b *testing.B) {
 			runFilter(b, set, want, func() (int, error) { return NaiveFilter(dir, f.keep) })
@@ -81,13 +81,13 @@ func TestFiltersAgree(t *testing.T) {
 	for _, f := range filters {
 		dir := t.TempDir()
 		require.NoError(t, Fixture(dir, set))
-		log, bare := openLog(t, dir), openLog(t, RecordsPath(dir))
+		log, plain := openLog(t, dir), openLog(t, RecordsPath(dir))
 		compiled, err := query.CompileFilter(f.expr, time.Now())
 		require.NoError(t, err)
 		counts := map[string]func() (int, error){
 			"naive": func() (int, error) { return NaiveFilter(dir, f.keep) },
 			"jlq":   func() (int, error) { return countMatches(log, compiled) },
-			"bare":  func() (int, error) { return countMatches(bare, compiled) },
+			"plain": func() (int, error) { return countMatches(plain, compiled) },
 		}
 		want, err := counts["naive"]()
 		require.NoError(t, err)
@@ -102,7 +102,7 @@ func TestFiltersAgree(t *testing.T) {
 		_, err = damaged.WriteAt([]byte("x"), set.Size()-2)
 		require.NoError(t, err)
 		require.NoError(t, damaged.Close())
-		for _, name := range []string{"naive", "bare"} {
+		for _, name := range []string{"naive", "plain"} {
 			_, err := counts[name]()
 			require.ErrorContains(t, err, "'x'", name)
 		}

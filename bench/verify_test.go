@@ -36,7 +36,7 @@ func BenchmarkVerify(b *testing.B) {
 // long as a count that validates each record.
 func BenchmarkVerifyFile(b *testing.B) {
 	jlq := jlqtest.Binary(b)
-	file := filepath.Join(scratchFor(b, fixture(b, JSON(ManyRecords))), "bare.jsonl")
+	file := filepath.Join(scratchFor(b, fixture(b, JSON(ManyRecords))), "plain.jsonl")
 	var m Meter
 	for b.Loop() {
 		countTook, countCPU, _ := runToStatus(b, 0, []string{jlq, "count", "--where", "true", file})

@@ -117,7 +117,7 @@ func (s *seen) before(owed promise, kind string, disks ...disk) bool {
 // crashLog is the log whose crashes are tested.
 type crashLog struct {
 	path   string
-	bare   bool
+	plain  bool
 	record int // bytes of the largest record; 0 means crashRecord
 	rolls  bool
 	limit  uint64 // records of a segment; 0 means no limit
@@ -128,11 +128,11 @@ type crashLog struct {
 var (
 	dirLog   = crashLog{path: "/p"}
 	rollLog  = crashLog{path: "/p", rolls: true}
-	plainLog = crashLog{path: filepath.FromSlash("/p.jsonl"), bare: true}
+	plainLog = crashLog{path: filepath.FromSlash("/p.jsonl"), plain: true}
 )
 
 func (l crashLog) pair() segment.Pair {
-	if l.bare {
+	if l.plain {
 		return segment.PlainPair(l.path)
 	}
 	return segment.PairAt(l.path, 0)
@@ -210,7 +210,7 @@ func (l crashLog) onDisk(left disk, lines []string) promise {
 		return promise{sent: lines, atLeast: len(lines)}
 	}
 	recs := left[l.pair().Records]
-	if l.bare {
+	if l.plain {
 		return promise{sent: lines, atLeast: strings.Count(recs, "\n")}
 	}
 	kept := 0
@@ -222,7 +222,7 @@ func (l crashLog) onDisk(left disk, lines []string) promise {
 
 // requireSaved checks that the torn bytes that recovery has removed from a segment are in a quarantine file.
 func (l crashLog) requireSaved(t anyT, now disk, torn string, what func() string) {
-	if torn == "" || l.bare {
+	if torn == "" || l.plain {
 		return
 	}
 	for name, content := range now {
@@ -263,7 +263,7 @@ func (l crashLog) requireReads(t anyT, fsys vfs.FS, lines []string, what func() 
 // never truncates a plain file, so any lines may follow the required ones there.
 func (l crashLog) requireOwed(t anyT, lines []string, owed promise, what func() string) {
 	require.GreaterOrEqual(t, len(lines), owed.atLeast, "a promised record is lost: %s", lazy(what))
-	if l.bare {
+	if l.plain {
 		requireLines(t, owed.sent[:owed.atLeast], lines[:owed.atLeast], what)
 		return
 	}
@@ -290,7 +290,7 @@ func (l crashLog) requireFiles(t anyT, was, now disk, r RecoveryReport, what fun
 func (l crashLog) requireRecords(t anyT, was, now disk, r RecoveryReport, what func() string) []string {
 	pair := l.pair()
 	recs := now[pair.Records]
-	if l.bare {
+	if l.plain {
 		l.requirePlainReport(t, was[pair.Records], recs, r, what)
 	} else {
 		l.requireTorn(t, was, now, r, what)
@@ -322,7 +322,7 @@ func (l crashLog) requirePlainReport(t anyT, before, after string, r RecoveryRep
 	if open {
 		before += "\n"
 	}
-	require.Equal(t, before, after, "every line of a bare file stays: %s", lazy(what))
+	require.Equal(t, before, after, "every line of a plain file stays: %s", lazy(what))
 	require.Equal(t, open, r.NewlineAdded, "%s", lazy(what))
 }
 
@@ -345,7 +345,7 @@ func (l crashLog) wantReport(idx, recs string, r RecoveryReport) (want RecoveryR
 	records := uint64(strings.Count(recs, "\n"))
 	idx = idx[:len(idx)/index.EntrySize*index.EntrySize]
 	zeros := uint64(0)
-	if !l.bare {
+	if !l.plain {
 		for ; len(idx) > index.EntrySize && strings.HasSuffix(idx, "\x00\x00\x00\x00\x00\x00\x00\x00"); zeros++ {
 			idx = idx[:len(idx)-index.EntrySize]
 		}
@@ -353,7 +353,7 @@ func (l crashLog) wantReport(idx, recs string, r RecoveryReport) (want RecoveryR
 	claimed := index.Count(int64(len(idx)))
 	agrees := strings.HasPrefix(good, idx) || strings.HasPrefix(idx, good) && idx[len(idx)-index.EntrySize:] > good[len(good)-index.EntrySize:]
 	switch {
-	case l.bare && (idx == "" || !strings.HasPrefix(good, idx) || r.NewlineAdded):
+	case l.plain && (idx == "" || !strings.HasPrefix(good, idx) || r.NewlineAdded):
 		// The index was built or rebuilt, or the last line got its newline and so does not count as adopted.
 		// The result is the same in each case, so any such report is accepted.
 		return RecoveryReport{IndexRebuilt: r.IndexRebuilt, Adopted: r.Adopted}

@@ -74,8 +74,8 @@ func TestAliases(t *testing.T) {
 	dir := t.TempDir()
 	p := mustOpen(t, filepath.Join(dir, "p"), nil)
 	defer p.Close()
-	bare := mustOpen(t, filepath.Join(dir, "b.jsonl"), nil)
-	defer bare.Close()
+	plain := mustOpen(t, filepath.Join(dir, "b.jsonl"), nil)
+	defer plain.Close()
 	records := filepath.Join(dir, "p", "00000000000000000000.jsonl")
 	link := func(make func(old, new string) error, old, new string) string {
 		new = filepath.Join(dir, new)
@@ -89,9 +89,9 @@ func TestAliases(t *testing.T) {
 		"a symbolic link to it":      linked,
 		"its segment":                records,
 		"a link to its segment":      link(os.Symlink, records, "s.jsonl"),
-		"a bare file again":          bare.Path(),
-		"a link to a bare file":      link(os.Symlink, bare.Path(), "b-link.jsonl"),
-		"a second name of one":       link(os.Link, bare.Path(), "b-hard.jsonl"),
+		"a plain file again":         plain.Path(),
+		"a link to a plain file":     link(os.Symlink, plain.Path(), "b-link.jsonl"),
+		"a second name of one":       link(os.Link, plain.Path(), "b-hard.jsonl"),
 		"a second name of segment":   link(os.Link, records, "s-hard.jsonl"),
 		"another name in other case": filepath.Join(dir, ".", "p", "..", "p"),
 	} {
@@ -99,7 +99,7 @@ func TestAliases(t *testing.T) {
 			_, err := Open(path, nil)
 			require.Error(t, err)
 			_, statErr := os.Lstat(path + ".index")
-			if path != bare.Path() {
+			if path != plain.Path() {
 				require.ErrorIs(t, statErr, fs.ErrNotExist, "nothing was made")
 			}
 		})

@@ -34,7 +34,7 @@ func TestModel(t *testing.T) {
 	checkOnFalseClock(t, func(rt *rapid.T) {
 		open := trackOpened(rt)
 		log := rapid.SampledFrom([]crashLog{dirLog, plainLog}).Draw(rt, "log")
-		if log.bare {
+		if log.plain {
 			log.record = 1 << 20 // an edit makes lines of any length, and all of them stay
 		}
 		m := &machine{newSession(rt, open, log, drawMode(rt), 0)}
@@ -194,7 +194,7 @@ func (m *machine) openEdited(t *rapid.T, old, now triple) {
 	}
 	m.took(t, p, was)
 	requireLines(t, strings.SplitAfter(m.log.personSees(t, now), "\n"), strings.SplitAfter(m.log.triple(t, m.mem).recs, "\n"), m.what)
-	if touched && !m.log.bare && !sameShape(old.recs[:promise], now.recs) {
+	if touched && !m.log.plain && !sameShape(old.recs[:promise], now.recs) {
 		require.True(t, noticed, "what was promised is not as it was, and nothing tells")
 		// Opening does not look that far back, but a later one may.
 		require.NoError(t, m.opened.close(p))
@@ -206,12 +206,12 @@ func (m *machine) openEdited(t *rapid.T, old, now triple) {
 // the lines of a short file makes it concatenated JSON.
 func (m *machine) isForeign(err error) bool {
 	e, ok := errors.AsType[*foreign.Error](err)
-	return ok && m.log.bare && e.Format.Kind == frame.Values
+	return ok && m.log.plain && e.Format.Kind == frame.Values
 }
 
 // unchecked returns the position up to which an unknown writer stored the records, so that they need not be JSON.
 func (m *machine) unchecked(t *rapid.T) int64 {
-	if m.log.bare {
+	if m.log.plain {
 		return 0
 	}
 	meta, _, err := segment.ReadMeta(m.mem, m.log.path)
@@ -268,7 +268,7 @@ func (m *machine) requireLinesOf(t *rapid.T, r *Partition, recs ...string) {
 	check := func(data []byte) {
 		for _, file := range recs {
 			line := "\n" + string(data)
-			if strings.Contains("\n"+file, line+"\n") || m.log.bare && strings.HasSuffix("\n"+file, line) {
+			if strings.Contains("\n"+file, line+"\n") || m.log.plain && strings.HasSuffix("\n"+file, line) {
 				return
 			}
 		}
@@ -345,7 +345,7 @@ type handEdit struct {
 
 func drawEdit(t *rapid.T, l crashLog) (string, func(*rapid.T, triple) triple) {
 	edits := slices.Concat(recordEdits, indexEdits)
-	if !l.bare {
+	if !l.plain {
 		edits = append(edits, handEdit{"partition.json removed", func(_ *rapid.T, f triple) triple { f.meta, f.noMeta = "", true; return f }})
 	}
 	e := rapid.SampledFrom(edits).Draw(t, "edit")
@@ -433,7 +433,7 @@ var indexEdits = []handEdit{
 
 // promise returns how many bytes of the records in f count as durable, so that recovery must not remove them.
 func (l crashLog) promise(t anyT, f triple) int64 {
-	if l.bare {
+	if l.plain {
 		return 0
 	}
 	return naivePromise(t, f.recs, f.idx, f.meta)
@@ -462,7 +462,7 @@ func sameShape(old, now string) bool {
 // personSees returns the records that a successful recovery must keep. In a plain file, those are all lines. In a
 // partition, they are the durable records and the valid lines after them.
 func (l crashLog) personSees(t anyT, f triple) string {
-	if l.bare {
+	if l.plain {
 		if f.recs != "" && !strings.HasSuffix(f.recs, "\n") {
 			return f.recs + "\n"
 		}

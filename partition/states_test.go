@@ -80,7 +80,7 @@ func writeFixture(t *testing.T, name, about string, files, got map[string]string
 // logOf returns the path of a fixture's log. That is the plain file app.jsonl if the fixture has one, and otherwise the
 // partition.
 func logOf(files map[string]string) string {
-	if _, bare := files["app.jsonl"]; bare {
+	if _, plain := files["app.jsonl"]; plain {
 		return "p/app.jsonl"
 	}
 	return "p"
@@ -345,7 +345,7 @@ func (l crashLog) put(t anyT, recs, idx, meta string) *vfstest.Mem {
 		_, err = f.WriteAt([]byte(content), 0)
 		require.NoError(t, errors.Join(err, f.Close()))
 	}
-	if !l.bare {
+	if !l.plain {
 		require.NoError(t, fsys.Mkdir(l.path, 0o700))
 		if meta != "" {
 			write(path.Join(l.path, filename.Partition), meta)
@@ -421,7 +421,7 @@ func requireOpens(t anyT, open *opened, l crashLog, recs, idx, meta string) {
 	now := readDisk(t, fsys)
 	kept := now[l.pair().Records]
 	what := func() string { return "" }
-	if l.bare {
+	if l.plain {
 		l.requirePlainReport(t, recs, kept, p.Recovery(), what)
 	} else {
 		l.requireTorn(t, was, now, p.Recovery(), what)
@@ -488,7 +488,7 @@ func (l crashLog) requireReadsLines(t anyT, fsys vfs.FS, recs string) {
 	defer r.Close()
 	check := func(data []byte) {
 		line := "\n" + string(data)
-		if l.bare && strings.HasSuffix("\n"+recs, line) {
+		if l.plain && strings.HasSuffix("\n"+recs, line) {
 			return // the last one may have no newline
 		}
 		require.Contains(t, "\n"+recs, line+"\n", "%q is not a line", data)

@@ -397,7 +397,7 @@ func TestGroupsAreQueuesOfTheirOwn(t *testing.T) {
 	require.Equal(t, []string{"a", "b"}, takeAll(t, other, 2))
 }
 
-// A log that is there already becomes a queue of what it holds, bare files too.
+// A log that is there already becomes a queue of what it holds, plain files too.
 func TestLogsBecomeQueues(t *testing.T) {
 	for _, name := range []string{"jobs", "jobs.jsonl"} {
 		path := filepath.Join(t.TempDir(), name)

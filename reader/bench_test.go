@@ -20,10 +20,10 @@ import (
 )
 
 // benchLog writes n records of 255 bytes to a partition, and to a plain file without an index.
-func benchLog(b *testing.B, n int) (dir, bare string) {
+func benchLog(b *testing.B, n int) (dir, plain string) {
 	b.Helper()
 	dir = b.TempDir()
-	bare = filepath.Join(b.TempDir(), "bare.jsonl")
+	plain = filepath.Join(b.TempDir(), "plain.jsonl")
 	var recs, idx bytes.Buffer
 	idx.Write(index.AppendEntry(nil, 0))
 	for i := range n {
@@ -36,8 +36,8 @@ func benchLog(b *testing.B, n int) (dir, bare string) {
 	pair := segment.PairAt(dir, 0)
 	require.NoError(b, os.WriteFile(pair.Records, recs.Bytes(), 0o600))
 	require.NoError(b, os.WriteFile(pair.Index, idx.Bytes(), 0o600))
-	require.NoError(b, os.WriteFile(bare, recs.Bytes(), 0o600))
-	return dir, bare
+	require.NoError(b, os.WriteFile(plain, recs.Bytes(), 0o600))
+	return dir, plain
 }
 
 func openBench(b *testing.B, path string, opts *Options) *Log {
@@ -55,7 +55,7 @@ func perRecord(b *testing.B, n int) {
 
 func BenchmarkScan(b *testing.B) {
 	const n = 100_000
-	dir, bare := benchLog(b, n)
+	dir, plain := benchLog(b, n)
 	records := segment.PairAt(dir, 0).Records
 	for _, c := range []struct {
 		name string
@@ -67,7 +67,7 @@ func BenchmarkScan(b *testing.B) {
 		{"next", scanNext(openBench(b, dir, nil))},
 		{"retain", scanRecords(openBench(b, dir, &Options{Retain: true}))},
 		{"backward", scanBackward(openBench(b, dir, nil))},
-		{"bare", scanRecords(openBench(b, bare, nil))},
+		{"plain", scanRecords(openBench(b, plain, nil))},
 		{"writeto", scanWriteTo(openBench(b, dir, nil))},
 	} {
 		b.Run(c.name, func(b *testing.B) {

@@ -323,7 +323,7 @@ func TestSkipLarge(t *testing.T) {
 			d.write(t, recordsName, text(records...))
 			d.write(t, indexName, entries(text(records...)))
 		} else {
-			name = "bare.jsonl"
+			name = "plain.jsonl"
 			d.write(t, name, text(records...))
 		}
 		var told []uint64

@@ -171,17 +171,17 @@ func fixtures() []fixture {
 		segmentsFixture("segments small", numbered(0, 9), 3, 6),
 		segmentsFixture("segments of one", numbered(0, 40), upToBases(40)...),
 		trimmedFixture(),
-		plainFixture("bare", many, true),
-		plainFixture("bare plain", many, false),
-		plainFixture("bare large", large, false),
-		plainFixture("bare large indexed", large, true),
-		plainFixture("bare empty", nil, false),
-		plainFixture("bare blank", []string{"", `{"n":1}`, "", "", `{"n":4}`, ""}, false),
-		plainFixture("bare blank indexed", []string{"", `{"n":1}`, "", "", `{"n":4}`, ""}, true),
-		plainFixture("bare crlf", []string{"{\"n\":0}\r", "\r", "{\"n\":2}\r"}, false),
-		plainFixture("bare bom", []string{"\xef\xbb\xbf{\"n\":0}", `{"n":1}`}, true),
-		plainFixture("bare long line of NUL", []string{strings.Repeat("\x00", blockBytes+5), `{"n":1}`}, false),
-		plainFixture("bare shortest lines", make([]string, maxLines+77), false),
+		plainFixture("plain indexed", many, true),
+		plainFixture("plain", many, false),
+		plainFixture("plain large", large, false),
+		plainFixture("plain large indexed", large, true),
+		plainFixture("plain empty", nil, false),
+		plainFixture("plain blank", []string{"", `{"n":1}`, "", "", `{"n":4}`, ""}, false),
+		plainFixture("plain blank indexed", []string{"", `{"n":1}`, "", "", `{"n":4}`, ""}, true),
+		plainFixture("plain crlf", []string{"{\"n\":0}\r", "\r", "{\"n\":2}\r"}, false),
+		plainFixture("plain bom", []string{"\xef\xbb\xbf{\"n\":0}", `{"n":1}`}, true),
+		plainFixture("plain long line of NUL", []string{strings.Repeat("\x00", blockBytes+5), `{"n":1}`}, false),
+		plainFixture("plain shortest lines", make([]string, maxLines+77), false),
 		laggingFixture(many),
 		openFixture(many[:300], true), openFixture(nil, false), openFixture(many, false),
 		fragmentFixture(),
@@ -238,7 +238,7 @@ func plainFixture(name string, records []string, indexed bool) fixture {
 
 // laggingFixture is a plain file that grew after it was indexed.
 func laggingFixture(records []string) fixture {
-	return fixture{name: "bare lagging", want: records, build: func(t testing.TB, d disk) string {
+	return fixture{name: "plain lagging", want: records, build: func(t testing.TB, d disk) string {
 		d.write(t, "app.jsonl", text(records...))
 		d.write(t, "app.jsonl.index", entries(text(records[:len(records)/3]...)))
 		return "app.jsonl"
@@ -248,7 +248,7 @@ func laggingFixture(records []string) fixture {
 // openFixture is a plain file whose last record has no newline.
 func openFixture(records []string, indexed bool) fixture {
 	last := `{"last":"no newline"}`
-	name := fmt.Sprintf("bare open %d %v", len(records), indexed)
+	name := fmt.Sprintf("plain open %d %v", len(records), indexed)
 	return fixture{name: name, want: append(records[:len(records):len(records)], last), open: true, build: func(t testing.TB, d disk) string {
 		d.write(t, "app.jsonl", append(text(records...), last...))
 		if indexed {
@@ -260,7 +260,7 @@ func openFixture(records []string, indexed bool) fixture {
 
 // fragmentFixture is a plain file that ends within a record.
 func fragmentFixture() fixture {
-	return fixture{name: "bare fragment", want: []string{`{"n":0}`}, build: func(t testing.TB, d disk) string {
+	return fixture{name: "plain fragment", want: []string{`{"n":0}`}, build: func(t testing.TB, d disk) string {
 		d.write(t, "app.jsonl", []byte("{\"n\":0}\n{\"n\":"))
 		return "app.jsonl"
 	}}

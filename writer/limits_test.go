@@ -85,8 +85,8 @@ func TestPoisonedWritesNothing(t *testing.T) {
 // The writer syncs by itself after 64 MiB of records, or after 262,144 index entries of a plain file.
 func TestSyncByAmount(t *testing.T) {
 	for name, unsync := range map[string]func(w *Writer){
-		"bytes":                  func(w *Writer) { w.synced.position = w.end() - syncBytes },
-		"entries of a bare file": func(w *Writer) { w.synced.next, w.owner.Save = w.live.Next()-syncEntries, nil },
+		"bytes":                   func(w *Writer) { w.synced.position = w.end() - syncBytes },
+		"entries of a plain file": func(w *Writer) { w.synced.next, w.owner.Save = w.live.Next()-syncEntries, nil },
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -45,15 +45,15 @@ func read(t require.TestingT, fsys vfs.FS, name string) string {
 	return string(data)
 }
 
-func newLog(fsys vfs.FS, path string, bare bool, limit int) *Log {
-	return &Log{Set: segment.LocalLog{Path: path, Plain: bare}.Segments(fsys), MaxLine: limit, Strict: true, Perm: 0o600, Warn: func(string) {}}
+func newLog(fsys vfs.FS, path string, plain bool, limit int) *Log {
+	return &Log{Set: segment.LocalLog{Path: path, Plain: plain}.Segments(fsys), MaxLine: limit, Strict: true, Perm: 0o600, Warn: func(string) {}}
 }
 
 // setting is the context in which firstPair is repaired.
 type setting struct {
-	next        uint64
-	synced      int64
-	frame, bare bool
+	next         uint64
+	synced       int64
+	frame, plain bool
 }
 
 // runnablePlan is a plan together with its repairer.
@@ -65,8 +65,8 @@ type runnablePlan struct {
 func (p runnablePlan) apply() error { return p.r.apply(p.plan) }
 
 func (s setting) plan(fsys vfs.FS) (runnablePlan, error) {
-	r := &repairer{layout: &layout{Log: newLog(fsys, "p", s.bare, repairLimit)}, ctx: context.Background()}
-	if !s.bare {
+	r := &repairer{layout: &layout{Log: newLog(fsys, "p", s.plain, repairLimit)}, ctx: context.Background()}
+	if !s.plain {
 		r.meta = &segment.Meta{Sync: "os", Validate: "strict", Synced: segment.Boundary{Position: s.synced}}
 	}
 	if s.frame {

@@ -28,9 +28,9 @@ func FuzzRepair(f *testing.F) {
 	f.Add([]byte(three[:8]+"{}\n"+three[8:]), entries, uint64(0), true)
 	f.Add([]byte("{\"n\":0} {ff}\n\x00"), entries, uint64(0), true)
 	f.Add([]byte(three[:7]+"xxxx"+three[8:]), entriesOf(0, 8, 16, 1<<62), uint64(3), false)
-	f.Fuzz(func(t *testing.T, recs, idx []byte, next uint64, bare bool) {
-		opts := setting{bare: bare}
-		if next > 0 && next < 1<<10 && !bare {
+	f.Fuzz(func(t *testing.T, recs, idx []byte, next uint64, plain bool) {
+		opts := setting{plain: plain}
+		if next > 0 && next < 1<<10 && !plain {
 			opts.next = next
 		}
 		fsys := vfstest.NewMem()
@@ -57,9 +57,9 @@ func FuzzRepair(f *testing.F) {
 		}
 		requireLinesKept(t, recs, []byte(unspliced), p)
 		requireKept(t, fsys, string(recs), unspliced, "")
-		requireIndexOf(t, fsys, after, bare)
+		requireIndexOf(t, fsys, after, plain)
 		again, err := opts.plan(fsys)
-		if bare && errors.Is(err, foreign.ErrFormat) {
+		if plain && errors.Is(err, foreign.ErrFormat) {
 			return // only the damage showed that the file was a log
 		}
 		require.NoError(t, err)
@@ -82,7 +82,7 @@ func requireLinesKept(t *testing.T, before, after []byte, p runnablePlan) {
 }
 
 // requireIndexOf: the index is exactly that of the lines, where there is one.
-func requireIndexOf(t *testing.T, fsys vfs.FS, recs string, bare bool) {
+func requireIndexOf(t *testing.T, fsys vfs.FS, recs string, plain bool) {
 	got := read(t, fsys, firstPair.Index)
 	if got == "" && !strings.Contains(recs, "\n") {
 		return // an empty index describes no lines
@@ -93,5 +93,5 @@ func requireIndexOf(t *testing.T, fsys vfs.FS, recs string, bare bool) {
 			want = index.AppendEntry(want, int64(i+1))
 		}
 	}
-	require.Equal(t, want, []byte(got), "bare %v", bare)
+	require.Equal(t, want, []byte(got), "plain %v", plain)
 }

@@ -36,7 +36,7 @@ func TestRepair(t *testing.T) {
 	six := three + strings.ReplaceAll(strings.ReplaceAll(strings.ReplaceAll(three, "2", "5"), "1", "4"), "0", "3")
 	seven := []uint64{0, 8, 16, 24, 32, 40, 48}
 	next := func(n uint64) setting { return setting{next: n} }
-	frame, bare := setting{frame: true}, setting{bare: true}
+	frame, plain := setting{frame: true}, setting{plain: true}
 	get := `GET /0 {"a":0}` + "\n" + `GET /1 {"a":1}` + "\n" + `GET /2 {"a":2}` + "\n" // lines of 15 bytes
 	mixed := `{"n":0}` + "\n" + `{}` + "\n" + `{"n":1}` + "\n" + `[1,2]` + "\n" + `{"n":2}` + "\n"
 	mixedIdx := []uint64{0, 8, 11, 19, 25, 33}
@@ -183,19 +183,19 @@ func TestRepair(t *testing.T) {
 		"sealed: a line removed by hand": {
 			state: state{recs: six, idx: []uint64{0, 8, 11, 19, 27, 35, 43, 51}}, opts: next(7),
 			repaired: repaired{recs: six[:8] + blank(3) + six[8:], index: true, asides: map[int64]string{8: nul(3)}}},
-		"bare: text stays": {
-			state: state{recs: "text\n\n{\"n\":0}\n"}, opts: bare, repaired: repaired{recs: "text\n\n{\"n\":0}\n"}},
-		"bare: a hole before a record": {
-			state: state{recs: nul(20) + six}, opts: bare,
+		"plain: text stays": {
+			state: state{recs: "text\n\n{\"n\":0}\n"}, opts: plain, repaired: repaired{recs: "text\n\n{\"n\":0}\n"}},
+		"plain: a hole before a record": {
+			state: state{recs: nul(20) + six}, opts: plain,
 			repaired: repaired{recs: blank(20) + six, plan: "0-20 0 1 1 2", asides: map[int64]string{0: nul(20)}, shift: 1}},
-		"bare: the last line is complete": {
-			state: state{recs: six[:47]}, opts: bare, repaired: repaired{recs: six[:47]}},
-		"bare: a byte order mark and a record": {
-			state: state{recs: jsonl.BOM + `{"a":1}`}, opts: bare, repaired: repaired{recs: jsonl.BOM + `{"a":1}`}},
-		"bare: the last line is not": {
-			state: state{recs: six[:46]}, opts: bare, repaired: repaired{recs: six[:40], tail: six[40:46], asides: map[int64]string{40: six[40:46]}}},
-		"bare: text behind a hole": {
-			state: state{recs: "a\n" + nul(4) + "b\nc\nd\n"}, opts: bare,
+		"plain: the last line is complete": {
+			state: state{recs: six[:47]}, opts: plain, repaired: repaired{recs: six[:47]}},
+		"plain: a byte order mark and a record": {
+			state: state{recs: jsonl.BOM + `{"a":1}`}, opts: plain, repaired: repaired{recs: jsonl.BOM + `{"a":1}`}},
+		"plain: the last line is not": {
+			state: state{recs: six[:46]}, opts: plain, repaired: repaired{recs: six[:40], tail: six[40:46], asides: map[int64]string{40: six[40:46]}}},
+		"plain: text behind a hole": {
+			state: state{recs: "a\n" + nul(4) + "b\nc\nd\n"}, opts: plain,
 			repaired: repaired{recs: "a\n" + blank(6) + "c\nd\n", plan: "2-8 1 1 1 2", asides: map[int64]string{2: nul(4) + "b\n"}, shift: 2}},
 	} {
 		t.Run(name, func(t *testing.T) {

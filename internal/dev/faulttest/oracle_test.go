@@ -316,7 +316,7 @@ var known = regexp.MustCompile(`^(f\.jsonl|\d{20}\.crc|f\.jsonl\.index(\.tmp(-\d
 // knownOptional matches the files that audit logs and compression add.
 var knownOptional = regexp.MustCompile(`^(\d{20}\.(hashes|jsonl\.zst|tmp)|0{20}\.checkpoint(\.tmp)?|audit\.(tiles\d|(checkpoint|history|edge-\d+)(\.tmp)?))$`)
 
-// pairOf names the files of a log whose name ends in .jsonl if it is a bare
+// pairOf names the files of a log whose name ends in .jsonl if it is a plain
 // file; of a partition, those of its first segment as it was made.
 func pairOf(path string) segment.Pair {
 	if filepath.Ext(path) == ".jsonl" {

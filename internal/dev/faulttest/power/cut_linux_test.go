@@ -61,7 +61,7 @@ type plug struct {
 func newPlug(v *volume, rnd *rand.Rand, tally *tally) *plug {
 	p := &plug{volume: v, rnd: rnd, h: newHistory(), path: filepath.Join(v.dir, "log"), tally: tally}
 	if p.one(4) {
-		p.path, p.h.bare = p.path+".jsonl", true
+		p.path, p.h.plain = p.path+".jsonl", true
 	} else if p.one(2) {
 		p.roll = uint64(2 + rnd.IntN(40))
 		if p.one(2) {
@@ -104,8 +104,8 @@ func (p *plug) work(t *testing.T) {
 	p.epoch++
 	modes := []partition.SyncMode{partition.SyncAlways, partition.SyncAlways, partition.SyncInterval, partition.SyncOS, partition.SyncBuffered}
 	mode := modes[p.rnd.IntN(len(modes))]
-	if len(p.h.epochs) > 0 || p.h.bare {
-		// In other modes offsets are given out again after a loss, and a bare
+	if len(p.h.epochs) > 0 || p.h.plain {
+		// In other modes offsets are given out again after a loss, and a plain
 		// file keeps what the loss leaves there.
 		mode = partition.SyncAlways
 	}
@@ -149,7 +149,7 @@ func (p *plug) startWriter(t *testing.T, mode partition.SyncMode, limit int) *pr
 		Job: "append", Path: p.path, Sync: mode, Epoch: p.epoch, Limit: limit, Pause: pause,
 		Givers: 1 + p.rnd.IntN(4), Batch: 1 + p.rnd.IntN(3), Interval: 10 * time.Millisecond, Segment: p.roll, Keep: p.keep,
 	}
-	if !p.h.bare && p.one(2) {
+	if !p.h.plain && p.one(2) {
 		c.Atomic, c.Batch = true, 2+p.rnd.IntN(20) // most span pages
 		p.atomic = append(p.atomic, c)
 	}
@@ -218,7 +218,7 @@ func (p *plug) check(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, uint64(len(stored)), offset)
 	require.NoError(t, log.Close())
-	if !p.h.bare {
+	if !p.h.plain {
 		requireSound(t, p.path, p.told)
 	}
 	p.h.begin(append(stored, more))

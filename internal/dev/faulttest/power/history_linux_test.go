@@ -20,9 +20,9 @@ import (
 // past its index and see lines that are not synced yet, and what a loss leaves
 // behind those that are stays there.
 type history struct {
-	kept []string // all records, when the log was last opened for appending
-	bare bool     // it is a plain file
-	keep int      // records that retention has to leave; 0: nothing may be dropped
+	kept  []string // all records, when the log was last opened for appending
+	plain bool     // it is a plain file
+	keep  int      // records that retention has to leave; 0: nothing may be dropped
 
 	mu      sync.Mutex
 	epochs  map[int]partition.SyncMode // the processes since then
@@ -126,7 +126,7 @@ func (h *history) complaints(stored []string) []string {
 	for offset, rec := range h.acked {
 		c.want(stored, offset, rec, h.trusted || offset < h.durable, "was acknowledged")
 	}
-	if !h.bare {
+	if !h.plain {
 		for offset, rec := range h.seen {
 			c.want(stored, offset, rec, h.trusted, "was read by another process")
 		}
@@ -134,7 +134,7 @@ func (h *history) complaints(stored []string) []string {
 	if h.durable > uint64(len(stored)) {
 		c.say("%d records are there, %d were durable", len(stored), h.durable)
 	}
-	if !h.bare {
+	if !h.plain {
 		h.invented(stored, &c)
 	}
 	return c

@@ -85,7 +85,7 @@ func TestReadFails(t *testing.T) {
 // with it: it reads ahead, and keeps what it read in pieces larger than a page.
 const near = 60
 
-// requireRead gets a record. Only those at the bad place may fail. Of a bare
+// requireRead gets a record. Only those at the bad place may fail. Of a plain
 // file samples are read before its index is believed, and they may lie there.
 func requireRead(t testing.TB, p *partition.Partition, offset int, want string) {
 	t.Helper()
