@@ -376,46 +376,56 @@ func TestAnotherLogUnderTheName(t *testing.T) {
 	})
 }
 
-// Records are dropped by force under a member that has some of them in flight:
-// it is told how many it did not get, goes on behind them, and commits.
+// A forced trim drops records while a member has some of them in flight. The member gets a LostError for the records
+// that it never received, continues at the new start of the log, and commits up to the end.
 func TestTrimmedUnderAMember(t *testing.T) {
+	const records, inFlight, newStart = 10, 3, 8
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfstest.NewMem()
 		p, err := partition.Open("log", &partition.Options{FS: mem, SegmentRecords: 2, Sync: partition.SyncOS})
 		require.NoError(t, err)
-		for n := range 10 {
+		for n := range records {
 			_, err := p.Append(fmt.Appendf(nil, `{"n":%d}`, n))
 			require.NoError(t, err)
 		}
 		require.NoError(t, p.Sync())
-		g := open(t, mem, "log", Options{MaxInFlight: 3})
+
+		// The member receives the offsets 0 to 2, and acks them only after they were trimmed.
+		g := open(t, mem, "log", Options{MaxInFlight: inFlight})
 		m := join(t, g)
-		unacked := take(t, m, 3)
-		_, err = p.ApplyTrim(partition.TrimPolicy{Before: 8, Force: true})
+		unacked := take(t, m, inFlight)
+		_, err = p.ApplyTrim(partition.TrimPolicy{Before: newStart, Force: true})
 		require.NoError(t, err)
 		for _, msg := range unacked {
 			msg.Ack()
 		}
-		var got []uint64
+
+		var delivered []uint64
 		var lost *LostError
 		for msg, err := range m.MessagesToEnd(t.Context()) {
 			if err != nil {
 				require.ErrorAs(t, err, &lost)
 				continue
 			}
-			got = append(got, msg.Offset)
+			delivered = append(delivered, msg.Offset)
 			msg.Ack()
 		}
-		require.NotNil(t, lost, "%v", got)
-		require.Equal(t, uint64(8), lost.To)
-		require.Less(t, lost.From, uint64(5), "a segment that was being read is read to its end")
-		for i := range got[:len(got)-2] {
-			require.Equal(t, uint64(3+i), got[i])
+
+		// The member may finish the segment that it was reading, which ends at offset 4. The loss begins there at the latest.
+		require.NotNil(t, lost, "%v", delivered)
+		require.LessOrEqual(t, lost.From, uint64(4))
+		require.Equal(t, uint64(newStart), lost.To)
+
+		// Every other record is delivered once, in order.
+		require.GreaterOrEqual(t, lost.From, uint64(inFlight))
+		var want []uint64
+		for offset := uint64(inFlight); offset < lost.From; offset++ {
+			want = append(want, offset)
 		}
-		require.Len(t, got, int(lost.From-3)+2)
-		require.Equal(t, []uint64{8, 9}, got[len(got)-2:])
+		require.Equal(t, append(want, newStart, newStart+1), delivered)
+
 		require.NoError(t, m.Close())
-		require.Equal(t, uint64(10), place(t, g))
+		require.Equal(t, uint64(records), place(t, g), "the committed offset")
 		require.NoError(t, p.Close())
 	})
 }

@@ -296,48 +296,63 @@ func TestRepairOfLaterEdits(t *testing.T) {
 	}
 }
 
-// TestRepairOfEditsCrash checks that a repair that loses power at any step ends the same way when it is repeated. It
-// must never take its own blank lines for damage, or leave the group after a record that it has not consumed.
+// If the power fails at any step of a repair of deleted or inserted lines, a second repair reaches the result of an
+// uninterrupted one. It must never take the first repair's blank lines for damage, or leave a consumer group after a
+// record that the group has not consumed.
 func TestRepairOfEditsCrash(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	how := partition.RepairOptions{Execute: true, Renumber: true}
+	repairOn := func(fsys vfs.FS) error {
+		_, err := partition.Repair(t.Context(), "/p", &partition.Options{FS: fsys}, how)
+		return err
+	}
+	nothingLost := vfstest.CrashConfig{Data: vfstest.DataKept, Names: vfstest.NamesKept}
+	losses := []vfstest.CrashConfig{
+		{Data: vfstest.DataLost, Names: vfstest.NamesLost},
+		{Data: vfstest.DataLost, Names: vfstest.NamesKept},
+		nothingLost,
+	}
+	// The 12 lines have 10 to 21 bytes. Most come in pairs of equal length.
+	lineLength := func(i int) int { return 10 + i/2*(i/6+1) + i/11 }
+
 	for name, c := range map[string]struct {
 		sealed bool
 		edit   func([]string) []string
 	}{
-		"deleted":  {false, deleting(2, 11)},
-		"inserted": {true, func(l []string) []string { return slices.Insert(l, 3, "[]\n") }},
+		"deleted":  {sealed: false, edit: deleting(2, 11)},
+		"inserted": {sealed: true, edit: func(l []string) []string { return slices.Insert(l, 3, "[]\n") }},
 	} {
 		t.Run(name, func(t *testing.T) {
-			e := newEditable(t, 12, c.sealed, func(i int) int { return 10 + i/2*(i/6+1) + i/11 })
-			groups := e.groups(3)
+			e := newEditable(t, 12, c.sealed, lineLength)
+			readGroups := e.groups(3) // One group has consumed the first three records.
 			e.edit(c.edit)
-			before := e.fsys
-			e.fsys = before.Crash(vfstest.CrashConfig{Data: vfstest.DataKept, Names: vfstest.NamesKept})
-			whole := vfstest.NewFault(e.fsys, nil)
-			_, err := partition.Repair(t.Context(), "/p", &partition.Options{FS: whole}, how)
-			require.NoError(t, err)
-			want, next := e.stored(), groups(e.fsys)[0].Next
-			for _, op := range whole.Ops() {
+			edited := e.fsys
+			copyOfEdited := func() *vfstest.Mem { return edited.Crash(nothingLost) }
+
+			// An uninterrupted repair gives the expected result, and the operations at which to crash.
+			e.fsys = copyOfEdited()
+			uninterrupted := vfstest.NewFault(e.fsys, nil)
+			require.NoError(t, repairOn(uninterrupted))
+			wantRecords, wantGroupOffset := e.stored(), readGroups(e.fsys)[0].Next
+
+			for _, op := range uninterrupted.Ops() {
 				if !op.Kind.Changes() {
 					continue
 				}
-				mem := before.Crash(vfstest.CrashConfig{Data: vfstest.DataKept, Names: vfstest.NamesKept})
-				_, err := partition.Repair(t.Context(), "/p", &partition.Options{FS: vfstest.NewFault(mem, vfstest.CrashAt(op.N))}, how)
-				require.Error(t, err)
-				for _, loss := range []vfstest.CrashConfig{
-					{Data: vfstest.DataLost, Names: vfstest.NamesLost}, {Data: vfstest.DataLost, Names: vfstest.NamesKept}, {Data: vfstest.DataKept, Names: vfstest.NamesKept},
-				} {
-					e.fsys = mem.Crash(loss)
+				crashed := copyOfEdited()
+				require.Error(t, repairOn(vfstest.NewFault(crashed, vfstest.CrashAt(op.N))))
+				for _, loss := range losses {
+					e.fsys = crashed.Crash(loss)
 					for _, a := range e.repair(how).Actions {
-						require.False(t, a.Action == partition.ActionFill && a.Length > 0, "%v: %v", op, a)
+						overwritesDamage := a.Action == partition.ActionFill && a.Length > 0
+						require.False(t, overwritesDamage, "%v: %v", op, a)
 					}
-					require.Equal(t, want, e.stored(), op)
-					require.Equal(t, next, groups(e.fsys)[0].Next, op)
+					require.Equal(t, wantRecords, e.stored(), op)
+					require.Equal(t, wantGroupOffset, readGroups(e.fsys)[0].Next, op)
 					e.requireSound()
-					saved, err := segment.ListQuarantined(e.fsys, editedPair)
+					quarantined, err := segment.ListQuarantined(e.fsys, editedPair)
 					require.NoError(t, err)
-					require.NotEmpty(t, saved)
+					require.NotEmpty(t, quarantined)
 				}
 			}
 		})

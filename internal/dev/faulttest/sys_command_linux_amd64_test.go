@@ -13,13 +13,13 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// command is one that changes the segments of a log and appends nothing.
+// command is a run of jlq that changes the segments of a log and appends nothing.
 type command struct {
 	name    string
-	args    []string // the log is p
-	keep    int      // records that have to stay
-	prepare func(dir string) (*account, error)
-	done    func(a *account, pairs []segment.Pair) bool // whether it did what it is for
+	args    []string                                    // the arguments of jlq, in which the log is named p
+	keep    int                                         // the number of records that a trim must keep; 0 if nothing is trimmed
+	prepare func(dir string) (*account, error)          // creates the log, and returns what it holds
+	done    func(a *account, pairs []segment.Pair) bool // reports whether the command has had its effect
 }
 
 func (c *command) String() string { return c.name }
@@ -50,8 +50,8 @@ func (c *command) attempt(jlq, dir string, f *fault) (*traced, error) {
 	return run, err
 }
 
-// wantTold: it is done, or an error is told, as one of input and output, with
-// the text of the system.
+// wantTold checks how the command has reported the fault f. Unless it was killed or did not depend on the failed call,
+// it must print the system's message, and either succeed or exit with the code of an I/O error.
 func (r *traced) wantTold(f *fault) error {
 	switch {
 	case strings.Contains(r.stderr, "goroutine "):
@@ -87,12 +87,17 @@ func (c call) changes() bool {
 	return slices.Contains([]string{"write", "fsync", "fdatasync", "renameat", "unlinkat"}, c.name) && !strings.Contains(c.file, ".tmp")
 }
 
-func rolledOne(_ *account, pairs []segment.Pair) bool { return len(pairs) == 4 }
-
-// TestRollCommandFaults fails and kills jlq roll at every system call.
+// If a system call of jlq roll fails, or the process is killed there, the log stays valid and keeps its records. The
+// command reports a failure with the system's message, and exits with 0 only if it has created the new segment.
 func TestRollCommandFaults(t *testing.T) {
-	args := []string{"roll", "p"}
-	runMatrix(t, []*command{{"roll", args, 0, leftRolled(unspoilt), rolledOne}}, 1)
+	roll := &command{
+		name:    "roll",
+		args:    []string{"roll", "p"},
+		prepare: leftRolled(unspoilt), // a cleanly closed log of three segments
+		done:    func(_ *account, segments []segment.Pair) bool { return len(segments) == 4 },
+	}
+	const sampledFaults = 1 // A full run injects every fault at every system call.
+	runMatrix(t, []*command{roll}, sampledFaults)
 }
 
 func droppedTwo(a *account, pairs []segment.Pair) bool {

@@ -103,20 +103,38 @@ func TestLocate(t *testing.T) {
 	}
 }
 
+// If all lines are equal, every block has the same checksum and matches at any line. Locate must still report only the
+// blocks that an edit has changed. The log has 30 blocks of ten lines, so line 15 is in block 1.
 func TestLocateAmongIdenticalBlocks(t *testing.T) {
-	lines, blocks := written(30, func(int) string { return "[0]\n" })
-	require.Equal(t, []int{29}, missing(t, lines[1:], blocks))
-	require.Equal(t, []int{1}, missing(t, slices.Concat(lines[:15], []string{"[]\n"}, lines[15:]), blocks))
-	require.Equal(t, []int{1, 20}, missing(t, slices.Concat(lines[:15], []string{"[]\n"}, lines[16:205], []string{"[]\n"}, lines[206:]), blocks))
-	inserted := slices.Concat(lines[:15], []string{"[1]\n"}, lines[15:])
-	data := strings.NewReader(strings.Join(inserted, ""))
-	positions, err := Locate(data, data.Size(), blocks)
-	require.NoError(t, err)
-	require.Equal(t, []int64{0, Missing, blocks[2].Start + 4}, positions[:3], "the inserted line has moved the later blocks")
-	for _, i := range []int{12, 21, 30, 151} {
-		lines[i] = "[1]\n"
+	const line, shorter, sameLength = "[0]\n", "[]\n", "[1]\n"
+	lines, blocks := written(30, func(int) string { return line })
+	inserting := func(text string, at int) []string { return slices.Insert(slices.Clone(lines), at, text) }
+	replacing := func(text string, at ...int) []string {
+		edited := slices.Clone(lines)
+		for _, i := range at {
+			edited[i] = text
+		}
+		return edited
 	}
-	require.Equal(t, []int{1, 2, 3, 15}, missing(t, lines, blocks))
+	for name, c := range map[string]struct {
+		edited  []string
+		missing []int // the indexes of the blocks that are not found
+	}{
+		"first line deleted":     {lines[1:], []int{29}}, // This is indistinguishable from a deleted last line.
+		"shorter line inserted":  {inserting(shorter, 15), []int{1}},
+		"two lines shortened":    {replacing(shorter, 15, 205), []int{1, 20}},
+		"lines changed in place": {replacing(sameLength, 12, 21, 30, 151), []int{1, 2, 3, 15}},
+	} {
+		t.Run(name, func(t *testing.T) { require.Equal(t, c.missing, missing(t, c.edited, blocks)) })
+	}
+
+	// Block 2 also matches at its old position, but the inserted line has moved it.
+	t.Run("line of the same length inserted", func(t *testing.T) {
+		data := strings.NewReader(strings.Join(inserting(sameLength, 15), ""))
+		positions, err := Locate(data, data.Size(), blocks)
+		require.NoError(t, err)
+		require.Equal(t, []int64{0, Missing, blocks[2].Start + int64(len(sameLength))}, positions[:3])
+	})
 }
 
 // Each block that is damaged also grows, so the few intact ones lie far from any position that is known.

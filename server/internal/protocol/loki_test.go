@@ -361,23 +361,30 @@ func TestLocalTimeYieldsToTheShipper(t *testing.T) {
 	}
 }
 
-// A byte that is not UTF-8 is spelled in the same way on every route, and costs a line none of its fields.
-func TestInvalidByteKeepsTheFields(t *testing.T) {
+// pushRequest is a request of a log shipper, with the function that starts its protocol.
+type pushRequest struct {
+	begin             func(*http.Request) Exchange
+	contentType, body string
+}
+
+func (r pushRequest) decode(out *Events) error {
+	return r.begin(&http.Request{Header: http.Header{"Content-Type": {r.contentType}}}).Decode([]byte(r.body), out)
+}
+
+// invalidByteRequests returns a request in each protocol and encoding. All carry the same JSON line, which has bytes that
+// are not UTF-8 in a value, after an escaped backslash, and in a key.
+func invalidByteRequests() map[string]pushRequest {
 	const line = `{"time":"2026-01-02T11:00:00Z","level":"error","msg":"caf` + "\xe9" + ` \\xe9 \\` + "\xff" + `","k` + "\xe9" + `":7}`
-	const want = `{"time":"2026-01-02T11:00:00Z","level":"error","msg":"caf\\xe9 \\xe9 \\\\xff","k\\xe9":7`
 	pretty := strings.ReplaceAll(line, `,"`, ",\n \"")
 	labels, metadata := []string{"l", "\xe9"}, []string{"m\xe9", "\xe9"}
-	request := func(contentType string) *http.Request {
-		return &http.Request{Header: http.Header{"Content-Type": {contentType}}}
-	}
+
+	// Wrap the line in the fields of an OTLP request, from the innermost to the outermost.
+	const stringValue, body, logRecords, scopeLogs, resourceLogs = 1, 5, 2, 2, 1
 	otlpBatch := []byte(line)
-	for _, number := range []protowire.Number{1, 5, 2, 2, 1} { // from the string of the body up to the request
+	for _, number := range []protowire.Number{stringValue, body, logRecords, scopeLogs, resourceLogs} {
 		otlpBatch = lokiField(nil, number, otlpBatch)
 	}
-	for name, c := range map[string]struct {
-		begin             func(*http.Request) Exchange
-		contentType, body string
-	}{
+	return map[string]pushRequest{
 		"bulk":          {Bulk, "", `{"create":{}}` + "\n" + line},
 		"document":      {Document, "", pretty},
 		"loki protobuf": {Loki, "", string(snappy.Encode(nil, lokiStream(`{l="\xe9"}`, lokiEntry{lokiNoon, line, nil, metadata}.entry())))},
@@ -387,26 +394,38 @@ func TestInvalidByteKeepsTheFields(t *testing.T) {
 		"otlp protobuf": {OTLP, otlpProtobuf, string(otlpBatch)},
 		"otlp json": {OTLP, otlpJSON,
 			`{"resourceLogs":[{"scopeLogs":[{"logRecords":[{"body":{"stringValue":` + string(jsonl.AppendQuoted(nil, pretty)) + `}}]}]}]}`},
-	} {
+	}
+}
+
+// Every protocol stores a byte that is not UTF-8 as the text \xNN. The line stays a JSON object with all of its fields,
+// instead of becoming a single string.
+func TestInvalidByteKeepsTheFields(t *testing.T) {
+	// The closing brace is omitted, because a protocol may add fields.
+	const want = `{"time":"2026-01-02T11:00:00Z","level":"error","msg":"caf\\xe9 \\xe9 \\\\xff","k\\xe9":7`
+	for name, request := range invalidByteRequests() {
 		out := pushEvents()
-		require.NoError(t, c.begin(request(c.contentType)).Decode([]byte(c.body), out), name)
+		require.NoError(t, request.decode(out), name)
 		require.Len(t, out.Records, 1, name)
 		require.NoError(t, jsonl.CheckStrict(out.Records[0], -1), name)
 		require.Contains(t, recordLines(out), want, name)
+	}
+}
 
-		// The request fails, whichever reservation of memory is the first to be refused.
-		for allowed := 0; ; allowed++ {
+// Escaping invalid bytes needs extra memory. The request fails if any of its reservations of memory is refused.
+func TestInvalidByteWithoutMemory(t *testing.T) {
+	for name, request := range invalidByteRequests() {
+		for granted := 0; ; granted++ {
 			calls, out := 0, pushEvents()
 			out.Reserve = func(int) error {
 				calls++
-				if calls > allowed {
+				if calls > granted {
 					return errors.New("busy")
 				}
 				return nil
 			}
-			err := c.begin(request(c.contentType)).Decode([]byte(c.body), out)
-			if calls <= allowed {
-				break
+			err := request.decode(out)
+			if calls <= granted {
+				break // No reservation was refused, so each one has been tested.
 			}
 			require.ErrorContains(t, err, "busy", name)
 		}
