@@ -96,7 +96,9 @@ func (l *log) append(expect *uint64, records [][]byte, whole bool) (first uint64
 		err = l.retryFor(ctx, timeout, attemptTime(records), b.attempt)
 	}
 
-	// A stream with one replica also refuses a batch after it has stored all but the last record.
+	// After a failure, ask the server which records it has stored, unless that is certain. It is uncertain after an
+	// attempt with an unknown outcome. It is also uncertain after an error reply from a stream with one replica, because
+	// such a stream can store all but the last record of a batch before it refuses that batch.
 	if _, refused := errors.AsType[refusal](err); b.sent && (refused && l.replicas == 1 && len(records) > 1 || err != nil && b.unknown) {
 		if failed := l.retry(ctx, b.settle); failed != nil && failed != store.ErrConflict {
 			b.unknown = true

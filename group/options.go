@@ -133,11 +133,14 @@ type Options struct {
 	Notify func(*reader.Notice)
 
 	// Workers is the number of messages that [Member.Handle] processes concurrently.
-	// The default is 1, or GOMAXPROCS if Parallel is set. Parallel allows messages
-	// of the same partition to be processed concurrently and out of order. The
-	// committed offset never passes an unfinished record. Parallel also lets any
-	// loop reorder records in the search for one that crashes its consumer.
-	Workers  int
+	// The default is 1, or GOMAXPROCS if Parallel is set.
+	Workers int
+
+	// Parallel lets [Member.Handle] process messages of the same partition concurrently
+	// and out of order. The committed offset still never passes an unfinished record.
+	//
+	// Parallel also affects delivery after a consumer has crashed, even without Handle:
+	// a record that is suspected of causing the crash may be delivered before earlier ones.
 	Parallel bool
 
 	// OnError receives each [*PartitionError] during [Member.Handle], one at a time. With

@@ -36,7 +36,8 @@ func (w Waits) Observe(now time.Time, rows []GroupLag) Waits {
 			continue
 		}
 		key := waitKey(r)
-		// After a trim, the acknowledged records may be the first that are retained.
+		// If a trim has passed the committed offset, the oldest unconsumed record is not known exactly. Assume that the
+		// r.Acked records that the group has finished are the first retained ones, so that no age is overstated.
 		was, is := w[key], wait{First: int64(max(r.Committed, r.Start+min(r.Lost, 1)*r.Acked, r.RotatedOffset)), Rotated: r.Lag > r.Next}
 		// After a seek back, or in another file or log, the offsets that were seen prove nothing.
 		if n := len(was.Seen); is.First < was.First || was.Rotated && (!is.Rotated || is.First != was.First) || !is.Rotated && n > 0 && int64(r.Next) < was.Seen[n-1][0] {

@@ -71,7 +71,9 @@ func (s *Snapshot) Read(ctx context.Context, r Request, each func(*Item) bool) (
 			}
 			gap := &Item{Record: query.Record{ID: e.ID, Source: member, Position: position}, Gap: &e}
 			gap.From, gap.To = atByte(position), atByte(position+e.Bytes)
-			if page.End[log].Counted() { // damage can extend beyond what is left to read
+			// A run of damaged records can begin before the page's position, or end after the snapshot. If the offsets
+			// are known, report only the part of it that is still to be read.
+			if page.End[log].Counted() {
 				gap.ID.Offset = max(from.Offset, e.ID.Offset)
 				gap.From, gap.To = Point{Offset: gap.ID.Offset}, Point{Offset: min(to.Offset, e.ID.Offset+e.Records)}
 			}

@@ -32,11 +32,11 @@ func (l *List) Try(r *segment.Rewrite) (changes bool, err error) {
 	return c.differs, err
 }
 
-// change is the effect of a list on one segment.
+// change describes how one segment must be rewritten to apply a list of erasures.
 type change struct {
-	splices []segment.Splice
-	renewed checksum.Blocks
-	differs bool // some listed bytes are not overwritten yet
+	splices []segment.Splice // each replaces a run of lines by a copy in which the listed bytes are overwritten
+	renewed checksum.Blocks  // the new checksums of those runs, where the segment has checksums
+	differs bool             // some listed bytes are not overwritten yet
 }
 
 // plan checks each affected run of lines, and computes its new checksum.

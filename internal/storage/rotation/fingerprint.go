@@ -44,7 +44,9 @@ type priorFiles struct {
 	Head      string `json:"head"`
 	HeadBytes int    `json:"head_bytes"`
 
-	// Created is the latest creation time of these files and the identified one. It is set only with Fingerprint.Name.
+	// Created is the latest creation time among the rotated files and the file that was being read. A later creation time
+	// reveals a file that has arrived since, even if it kept an old modification time. Created is set only in a dated
+	// log, whose file names contain dates.
 	Created int64 `json:"created,omitempty"`
 
 	// Descending reports that the log had several numbered files, and the lowest number was the newest.
