@@ -107,7 +107,8 @@
 // limit of the destination in jlq-mirror.json, as its own or as inert. A value stays in its list whatever the source
 // does later. A value that is not listed yet is the destination's own, unless it equals the source's or may be an
 // earlier one of the source. In those cases it becomes inert and doubtful. Every Copy then warns, until 'jlq config'
-// stores the limit again or removes it.
+// stores the limit again or removes it. One case defeats this: the destination began as a copy of the files, and an
+// older settings file was moved back into the source before the first Copy. A copied limit then looks like an own one.
 //
 // Retention can move the start of the source at any time. So Copy reads the first batch before
 // it decides where the copy starts, and then moves an empty destination to that offset. Once the

@@ -49,7 +49,9 @@ mirror drops records from a local TO only by a retention limit that you set ther
 config', and reports each drop. A limit that came from FROM, through --groups or a copy of
 the files, does not apply. If mirror cannot tell who set a limit, as when it equals that of
 FROM, it keeps the records, and warns at each run until you store that value again or unset
-it. 'jlq config TO' marks the limits that do not apply.
+it. 'jlq config TO' marks the limits that do not apply. If TO began as a copy of the files,
+unset its limits or run mirror at once: after an older settings file is moved back into FROM,
+the first run can take a copied limit for yours.
 
 With --all, FROM and TO are directories of logs, prefixes in a bucket, or cluster URLs without
 a log name. The copy of a plain file loses its extension. A log that fails is reported, the
