@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/integrity"
 	"example.com/jlq/internal/storage/merkle"
@@ -21,6 +22,8 @@ import (
 
 // VerifyOptions configures [Verify].
 type VerifyOptions struct {
+	privateKey //lint:ignore U1000 private.Of uses it
+
 	// PublicKeys are the trusted keys. One of them must have signed the log's current
 	// checkpoint.
 	PublicKeys []*PublicKey
@@ -65,7 +68,21 @@ type VerifyOptions struct {
 	//
 	// Deprecated: FS exists for jlq's own tests.
 	FS vfs.FS
+
+	awaits bool // wait for the signature of the last lines, even without Strict
 }
+
+type privateKey = private.Key[*privateOptions]
+
+// privateOptions has the functions that only this module calls.
+type privateOptions VerifyOptions
+
+// Bind implements [private.Of].
+func (*privateOptions) Bind(o *VerifyOptions) *privateOptions { return (*privateOptions)(o) }
+
+// AwaitSignatures makes Verify list the same unauthorized changes as with Strict, but not fail for them. Otherwise the list
+// includes the lines that a running writer is about to sign.
+func (o *privateOptions) AwaitSignatures() { o.awaits = true }
 
 // Verify checks that a partition or topic holds exactly the records that were signed.
 // It hashes the lines of the segment files, and also makes the checks of
@@ -135,8 +152,9 @@ func Verify(ctx context.Context, path string, opts *VerifyOptions) (r Report, er
 	for _, reason := range foreign {
 		fail(KindOrigin, "%s", reason)
 	}
+	deadline := time.Now().Add(signWait) // one for all partitions, because they have all been read
 	for _, v := range verifiers {
-		if err := v.judge(ctx, began); err != nil {
+		if err := v.judge(ctx, began, deadline); err != nil {
 			return Report{}, err
 		}
 		r.Partitions = append(r.Partitions, v.PartitionReport)

@@ -34,6 +34,7 @@ type verifier struct {
 	head     *merkle.Checkpoint // the partition's checkpoint; nil if it is missing or malformed
 	meta     *segment.Meta      // partition.json; nil if it is missing or malformed
 	history  []byte             // the text of the signed history; nil unless it matches head
+	signers  []*PublicKey       // the keys that are accepted for head
 	keys     []*PublicKey       // the keys that are accepted for a checkpoint that the auditor saved earlier
 	erasures []merkle.Event     // the erasures in the signed history
 	erased   merkle.Erased      // the records of those erasures
@@ -257,7 +258,7 @@ func (v *verifier) authenticate() (err error) {
 	} else if m.Topic != v.member.Topic || m.Partition != v.member.Partition {
 		v.fail(KindMember, Range{}, "this directory is %s, but it was signed as %s", memberText(v.member), memberText(m))
 	}
-	v.keys = slices.Concat(logKeys, keys)
+	v.signers, v.keys = keys, slices.Concat(logKeys, keys)
 	return nil
 }
 

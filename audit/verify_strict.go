@@ -32,8 +32,9 @@ const KindCold = "cold"
 const KindStale = "stale"
 
 // judge finds the unauthorized changes of a partition that has been compared. began is a time
-// before the checkpoint was read. It uses nothing that differs between copies of a log, such as segments.
-func (v *verifier) judge(ctx context.Context, began time.Time) error {
+// before the checkpoint was read, and a running writer signs the lines that were read before the deadline.
+// judge uses nothing that differs between copies of a log, such as segments.
+func (v *verifier) judge(ctx context.Context, began, deadline time.Time) error {
 	if v.Key == "" || v.history == nil { // the verification has failed, and nothing can be trusted
 		return nil
 	}
@@ -49,9 +50,9 @@ func (v *verifier) judge(ctx context.Context, began time.Time) error {
 	if partial {
 		end++
 	}
-	if v.opts.Strict && end > v.Unsigned.From {
+	if (v.opts.Strict || v.opts.awaits) && end > v.Unsigned.From {
 		var err error
-		if latest, err = v.awaitSignature(ctx, dir, end); err != nil {
+		if latest, err = v.awaitSignature(ctx, dir, end, deadline); err != nil {
 			return v.damaged(err)
 		}
 	}
@@ -118,16 +119,16 @@ func (v *verifier) checkAge(began time.Time) {
 }
 
 // awaitSignature returns the latest authentic checkpoint, once it covers the lines below end or
-// a running writer would have signed them. The next verification compares those lines with it.
-func (v *verifier) awaitSignature(ctx context.Context, dir store.Location, end uint64) (*merkle.Checkpoint, error) {
-	latest, deadline := v.head, time.Now().Add(signWait)
+// the deadline has passed. The next verification compares those lines with it.
+func (v *verifier) awaitSignature(ctx context.Context, dir store.Location, end uint64, deadline time.Time) (*merkle.Checkpoint, error) {
+	latest := v.head
 	for {
 		late := time.Now().After(deadline)
 		c, err := merkle.CheckpointAt(dir)
 		if err != nil {
 			return nil, err
 		}
-		if c.Verify(v.opts.PublicKeys...) == nil && c.Origin == latest.Origin && c.Size >= latest.Size && c.HistoryBytes >= latest.HistoryBytes {
+		if c.Verify(v.signers...) == nil && c.Origin == latest.Origin && c.Size >= latest.Size && c.HistoryBytes >= latest.HistoryBytes {
 			latest = c
 		}
 		if late || latest.Next() >= end {

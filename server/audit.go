@@ -4,9 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"example.com/jlq/audit"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/query"
@@ -16,7 +18,7 @@ import (
 var errNoVerification = failure(http.StatusUnprocessableEntity, "verification and proofs are %v", store.ErrNeedsFiles)
 
 func (s *Server) verifyAudit(c *call) error {
-	const maxProblems = 100
+	const maxProblems, maxFindings = 100, 1000
 	l, err := c.openLog()
 	if err != nil {
 		return err
@@ -24,24 +26,40 @@ func (s *Server) verifyAudit(c *call) error {
 	if !l.loc.Can(store.Verification) {
 		return errNoVerification
 	}
-	report, err := audit.Verify(c.ctx, l.loc.Path(), &audit.VerifyOptions{UseLogKey: true})
+	opts := &audit.VerifyOptions{UseLogKey: true}
+	private.Of(opts).AwaitSignatures()
+	report, err := audit.Verify(c.ctx, l.loc.Path(), opts)
 	if err != nil && !errors.Is(err, audit.ErrMismatch) {
 		return err
 	}
-	found, problems := report.Problems, []string{}
+	found, unauthorized, omitted := report.Problems, report.Unauthorized, 0
 	for _, p := range report.Partitions {
 		found = append(found, p.Problems...)
+		unauthorized = append(unauthorized, p.Unauthorized...)
+		omitted += p.Omitted
 	}
+	var failures, remarks []audit.Problem
+	problems := []string{}
 	for _, p := range found {
-		if !p.Note && len(problems) < maxProblems {
+		if p.Note {
+			remarks = append(remarks, p)
+			continue
+		}
+		failures = append(failures, p)
+		if len(problems) < maxProblems {
 			problems = append(problems, p.Path+": "+p.Reason)
 		}
 	}
+	findings := slices.Concat(unauthorized, failures, remarks)
+	shown := min(len(findings), maxFindings)
 	return c.replyReport(struct {
 		OK         bool                    `json:"ok"`
 		Problems   []string                `json:"problems"`
+		StrictOK   bool                    `json:"strict_ok"`
+		Findings   []audit.Problem         `json:"findings"`
+		Omitted    int                     `json:"omitted"`
 		Partitions []audit.PartitionReport `json:"partitions"`
-	}{err == nil, problems, orEmpty(report.Partitions)})
+	}{err == nil, problems, err == nil && len(unauthorized) == 0, orEmpty(findings[:shown]), omitted + len(findings) - shown, orEmpty(report.Partitions)})
 }
 
 func (s *Server) proof(c *call) error {

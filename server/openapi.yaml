@@ -6,6 +6,7 @@ info:
     The HTTP API of `jlq serve`. Ranges, times and filters have the syntax of the command line; see
     `jlq help offsets`, `jlq help time` and `jlq help filter`. An unknown query parameter is an error.
     A parameter in the body has no effect. The response then has the notice `parameter_ignored`, or the status is 400 if records could be lost.
+    That is so for `dry_run` in JSON or any form, also if it is spelled `dryRun` or `dry-run`.
 
     A cursor is a position between records, written as PARTITION:OFFSET pairs, such as `0:15,1:20`. Reading
     forward starts at each offset, and reading in reverse starts before it. A log outside a topic is partition 0.
@@ -622,7 +623,9 @@ paths:
     get:
       summary: Verify an audit log against the key that the log names
       operationId: verifyAudit
-      description: This reads the whole log. It does not show who signed the log; `jlq verify --public-key` does.
+      description: |
+        This reads the whole log, and waits up to three seconds for a running writer to sign the last lines.
+        It does not show who signed the log; `jlq verify --public-key` does.
       responses:
         "200":
           description: The result, whether or not the log passed.
@@ -630,10 +633,13 @@ paths:
             application/json:
               schema:
                 type: object
-                required: [ok, problems, partitions]
+                required: [ok, problems, strict_ok, findings, omitted, partitions]
                 properties:
-                  ok: {type: boolean}
-                  problems: {type: array, items: {type: string}, description: The first 100 findings.}
+                  ok: {type: boolean, description: "The signed records are intact. An unauthorized change, such as a trim or an added line, does not affect this."}
+                  problems: {type: array, items: {type: string}, description: The first 100 reasons why `ok` is false.}
+                  strict_ok: {type: boolean, description: "The log also has no unauthorized change, as `jlq verify --strict` requires."}
+                  findings: {type: array, items: {type: object}, description: "The first 1,000 unauthorized changes, problems and notes, in that order, with the keys of `jlq verify --strict --json`."}
+                  omitted: {type: integer, description: The number of further findings.}
                   partitions: {type: array, items: {type: object}, description: The JSON form of audit.PartitionReport.}
         default: {$ref: "#/components/responses/Error"}
   /v1/logs/{log}/proof:

@@ -101,7 +101,9 @@ declare namespace API {
   type Range = { from: number; to: number };
   type Audit = {
     ok: boolean;
-    problems: string[];
+    strict_ok: boolean;
+    findings: { kind: string; path: string; offset: number; records: number; reason: string; note?: boolean }[];
+    omitted: number;
     partitions: { origin: string; key: string; verified: Range; trimmed: Range; unsigned: Range }[];
   };
   type Subject = { rule: string; log: string; group: string; state: string };

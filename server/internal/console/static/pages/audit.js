@@ -1,8 +1,8 @@
 // The checkpoints of an audit log, its verification and proofs.
 import { call, download, recordID } from "../api.js";
 import { h, latest } from "../dom.js";
-import { time, zone } from "../format.js";
-import { button, card, empty, load, notice, polled, table, toast } from "../ui.js";
+import { plural, time, zone } from "../format.js";
+import { badge, button, card, empty, load, notice, polled, table, toast } from "../ui.js";
 
 /** @param {API.Range} range */
 const offsets = ({ from, to }) => (to > from ? `${from} to ${to - 1}` : "none");
@@ -17,15 +17,21 @@ export const downloadProof = (log, offset) =>
 /** @param {API.Log} log @param {AbortSignal} signal */
 async function verify(log, signal) {
   /** @type {API.Audit} */
-  const { ok, problems, partitions } = await call(["logs", log.name, "audit"], { signal });
+  const { ok, strict_ok, findings, omitted, partitions } = await call(["logs", log.name, "audit"], { signal });
+  const failed = ok ? "The log has changes that the key holder did not authorize." : "The log failed verification.";
   return [
-    ok
+    strict_ok
       ? notice(
           "The records match a checkpoint signed with the log's own key. To check who signed them, run jlq verify --public-key.",
           "good",
         )
-      : notice("The log failed verification.", "bad"),
-    problems.map((problem) => notice(problem, "warn")),
+      : notice(failed, "bad"),
+    table(findings, {
+      Finding: ({ kind, note }) => (note ? badge(`note: ${kind}`) : badge(kind, "bad")),
+      Records: ({ offset, records }) => offsets({ from: offset, to: offset + records }),
+      Details: ({ path, reason }) => h("span", "wrap", `${path}: ${reason}`),
+    }),
+    omitted > 0 && notice(`The list leaves out ${plural(omitted, "more finding")}. Run jlq verify --strict.`, "warn"),
     table(partitions, {
       Origin: (p) => h("code", {}, p.origin),
       Key: (p) => h("code", {}, p.key),
