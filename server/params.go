@@ -1,11 +1,14 @@
 package server
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
+	"io"
+	"mime"
+	"mime/multipart"
 	"net/http"
 	"net/url"
 	"slices"
@@ -170,14 +173,14 @@ func (c *call) checkParams() error {
 		return cmp.Or(c.checkQuery(), err)
 	}
 	var ignored []string
-	for _, name := range bodyKeys(body) {
+	for _, name := range bodyKeys(body, c.req.Header.Get("Content-Type")) {
 		switch {
-		case c.has(name):
+		case c.has(name) && name != "dry_run": // dry_run=false in the query string must not overrule the body
 		case slices.Contains(m.refused, name):
 			e := failure(http.StatusBadRequest, "the body has %s, but parameters belong in the query string; nothing was changed", name)
 			e.Parameter = name
 			return cmp.Or(c.checkQuery(), error(e))
-		case slices.Contains(c.accepted, name):
+		case slices.Contains(c.accepted, name) && !c.has(name):
 			ignored = append(ignored, name)
 		}
 	}
@@ -192,16 +195,46 @@ func (c *call) checkParams() error {
 	return c.checkQuery()
 }
 
-// bodyKeys returns the sorted keys of a JSON object or a form. It omits those that are null or false, because they
-// ask for the default.
-func bodyKeys(body []byte) []string {
-	values := map[string]any{}
+// bodyKeys returns the sorted keys of a JSON object or a form, with every spelling of dry_run under that name. It omits
+// those that are null or false, because they ask for the default.
+func bodyKeys(body []byte, contentType string) (keys []string) {
+	var values map[string]any
 	if json.Unmarshal(jsonl.SkipBOM(body), &values) != nil {
-		form, _ := url.ParseQuery(string(body)) // it returns the valid pairs of any text
-		for key := range form {
-			values[key] = !strings.EqualFold(form.Get(key), "false")
+		values = map[string]any{}
+		for key, texts := range parseForm(body, contentType) {
+			values[key] = slices.ContainsFunc(texts, func(text string) bool { return !strings.EqualFold(text, "false") })
 		}
 	}
-	maps.DeleteFunc(values, func(_ string, value any) bool { return value == nil || value == false })
-	return slices.Sorted(maps.Keys(values))
+	for key, value := range values {
+		if strings.EqualFold(strings.NewReplacer("_", "", "-", "").Replace(key), "dryrun") {
+			key = "dry_run"
+		}
+		if value != nil && value != false {
+			keys = append(keys, key)
+		}
+	}
+	slices.Sort(keys)
+	return slices.Compact(keys)
+}
+
+// parseForm returns the fields of a multipart or URL-encoded form, as far as they are valid.
+func parseForm(body []byte, contentType string) url.Values {
+	_, media, _ := mime.ParseMediaType(contentType) // an invalid type has no boundary
+	boundary := media["boundary"]
+	if line, _, _ := bytes.Cut(body, []byte("\n")); bytes.HasPrefix(line, []byte("--")) {
+		boundary = string(bytes.TrimSpace(line[2:])) // a client that sets the header itself loses the boundary there
+	}
+	if boundary == "" {
+		form, _ := url.ParseQuery(string(body)) // it returns the valid pairs of any text
+		return form
+	}
+	form := url.Values{}
+	for parts := multipart.NewReader(bytes.NewReader(body), boundary); ; {
+		part, err := parts.NextPart()
+		if err != nil {
+			return form
+		}
+		value, _ := io.ReadAll(part) // a field that is cut off still counts
+		form.Add(part.FormName(), string(value))
+	}
 }

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"fmt"
 	"io"
 	"net/http"
 	"strings"
@@ -61,4 +62,39 @@ func TestParameterInBodyGetsNotice(t *testing.T) {
 	}
 	require.Contains(t, f.send("GET jobs/records", strings.NewReader(`{"limit":0}`)).Header.Get("Jlq-Notice"), code)
 	f.expect(http.StatusOK, "GET jobs/count", "not gzip", "Content-Encoding", "gzip")
+}
+
+func TestDryRunInAnyFormChangesNothing(t *testing.T) {
+	t.Parallel()
+	f := serve(t, plant(t, nil))
+	f.post("jobs/topic?partitions=2", "")
+	f.post("jobs/records?partition=0", records(0, 3))
+	f.post("jobs/groups/g/seek?to=start&create=true", "")
+	const formType, partsType, seek = "application/x-www-form-urlencoded", "multipart/form-data; boundary=b", "POST jobs/groups/g/seek?to=end"
+	parts := func(name, value string) string {
+		const part = "--b\r\nContent-Disposition: form-data; name=%q\r\n\r\n%s\r\n"
+		return fmt.Sprintf(part+part+"--b--\r\n", "why", "test", name, value)
+	}
+	for _, request := range []string{seek, seek + "&dry_run=false", "DELETE jobs/partitions/0?force=true", "DELETE jobs/groups/g?"} {
+		for _, name := range []string{"dry_run", "dryRun", "dry-run", "DryRun", "dryrun"} {
+			for _, body := range []struct{ text, contentType string }{
+				{`{"` + name + `":true}`, "application/json"},
+				{name + "=false&" + name + "=true", formType},
+				{parts(name, "true"), partsType},
+				{"A preamble.\r\n" + parts(name, "true"), partsType},
+				{parts(name, "true"), "multipart/form-data"},
+				{strings.TrimSuffix(parts(name, "true"), "\r\n--b--\r\n"), partsType},
+			} {
+				require.Contains(t, f.expect(http.StatusBadRequest, request, body.text, "Content-Type", body.contentType), `"parameter":"dry_run"`)
+			}
+			if name != "dry_run" {
+				require.Contains(t, f.expect(http.StatusBadRequest, request+"&"+name+"=true", ""), "unknown parameter")
+			}
+		}
+	}
+	f.expect(http.StatusOK, seek+"&dry_run=true", parts("dryRun", "true"), "Content-Type", partsType)
+	require.Contains(t, f.get("jobs/groups/g"), `"lag":3`)
+
+	f.expect(http.StatusOK, seek, parts("dryRun", "false"), "Content-Type", partsType)
+	require.Contains(t, f.get("jobs/groups/g"), `"lag":0`)
 }
