@@ -69,7 +69,7 @@ func (s *Server) fetch(c *call) error {
 	}
 	c.endAtShutdown()
 	opts := &group.Options{
-		Start: to, Member: memberName(ordered), OnMismatch: onMismatch, Logger: s.opts.Logger, MaxAttempts: s.opts.MaxAttempts,
+		Start: to, Member: inspect.ServerName(ordered), OnMismatch: onMismatch, Logger: s.opts.Logger, MaxAttempts: s.opts.MaxAttempts,
 		RetryFor: s.opts.RetryFor, RetryDelay: s.opts.RetryDelay, RetryMax: max(s.opts.RetryDelay, 30*time.Second),
 	}
 	private.Of(opts).Lease()

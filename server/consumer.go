@@ -127,14 +127,6 @@ func (s *Server) leaveOrWarn(key consumerKey, con *consumer, m *membership) {
 	}
 }
 
-// memberName shows the mode to people and to other servers.
-func memberName(ordered bool) string {
-	if ordered {
-		return "jlq serve (ordered)"
-	}
-	return "jlq serve"
-}
-
 // join returns the membership, and joins the group if there is none. It returns an *apiError if
 // this or another server has joined in the other mode, or if clients are using another
 // policy for mismatches.
@@ -173,7 +165,7 @@ func (con *consumer) join(ctx context.Context, path, name string, ordered bool, 
 	if err != nil {
 		return nil, err
 	}
-	if con.membership != nil || slices.ContainsFunc(members, func(i group.MemberInfo) bool { return i.Name == memberName(!ordered) }) {
+	if con.membership != nil || slices.ContainsFunc(members, func(i group.MemberInfo) bool { return i.Name == inspect.ServerName(!ordered) }) {
 		return nil, mixed
 	}
 	member, err := g.Join(ctx)

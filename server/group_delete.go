@@ -1,9 +1,7 @@
 package server
 
 import (
-	"errors"
 	"net/http"
-	"strings"
 
 	"example.com/jlq/group"
 	"example.com/jlq/internal/service/inspect"
@@ -32,7 +30,7 @@ func (s *Server) deleteGroup(c *call) error {
 		return err
 	}
 	err = g.Unregister(c.ctx)
-	if held, ok := errors.AsType[*group.HeldError](err); ok && strings.HasPrefix(held.Holder.Name, memberName(false)) {
+	if inspect.HeldByServer(err) {
 		return failure(http.StatusConflict, "%v; stop its HTTP clients, and wait until their leases have ended and the group has been idle for %v", err, idleAfter)
 	} else if err != nil {
 		return err

@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net/url"
 
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/group"
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/service/grammar"
+	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/query"
@@ -110,6 +112,10 @@ func (c *groupMoveCommand) run(cmd *cobra.Command, args []string) error {
 	if err = groupError(err, loc, name); err != nil {
 		if usage, ok := errors.AsType[*usageError](err); ok && errors.Is(err, group.ErrNotRegistered) && !c.commit && !c.create {
 			usage.hint = cmp.Or(usage.hint, "use --create to create it")
+		}
+		if inspect.HeldByServer(err) {
+			return &usageError{err: notice.WithPath(path, err), hint: fmt.Sprintf("the server can move the group: send POST /v1/logs/NAME/groups/%[1]s/seek?to=OFFSET, "+
+				"or click Reset on the console's page #/logs/NAME/groups/%[1]s; NAME is the log's name on that server", url.PathEscape(name))}
 		}
 		return notice.WithPath(path, err)
 	}

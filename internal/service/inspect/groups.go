@@ -113,3 +113,18 @@ func Unterminated(loc store.Location) (bool, error) {
 	last := end[bytes.LastIndexByte(end[:n], '\n')+1 : n]
 	return !jsonl.IsBlank(last) && last[len(last)-1] != 0, nil
 }
+
+// ServerName returns the member name that a server stores when it joins a group. The name shows the mode to people and
+// to other servers.
+func ServerName(ordered bool) string {
+	if ordered {
+		return "jlq serve (ordered)"
+	}
+	return "jlq serve"
+}
+
+// HeldByServer reports whether err means that a server holds a group for its HTTP clients.
+func HeldByServer(err error) bool {
+	held, ok := errors.AsType[*group.HeldError](err)
+	return ok && (held.Holder.Name == ServerName(false) || held.Holder.Name == ServerName(true))
+}
