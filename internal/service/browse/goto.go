@@ -228,5 +228,31 @@ func (t *task) findOffset(at query.Range, own *paging.Log) (paging.Place, error)
 	if found := place[*own]; err == nil && at.From.Kind == query.AtOffset && (found.Offset != at.From.N || found == t.snap.End[*own]) {
 		err = fmt.Errorf("there is no record at offset %d in the shown range of %s", at.From.N, in.Path)
 	}
+	if filtered := t.query.Filter != nil || t.query.Grep != nil || t.wholeLog; err == nil && filtered && at.From.Kind == query.AtOffset {
+		err = t.tellIfHidden(place, *own)
+	}
 	return place, err
+}
+
+// tellIfHidden tells the user if the filter leaves out the record of a log that follows a place. The jump then selects
+// another record.
+func (t *task) tellIfHidden(at paging.Place, log paging.Log) error {
+	offset, hidden := at[log].Offset, true
+	one := *t.snap.Snapshot
+	one.End = maps.Clone(at)
+	one.End[log] = paging.Point{Offset: offset + 1}
+	_, err := one.Read(t.ctx, paging.Request{Query: t.query, At: at, Limit: 1}, func(*paging.Item) bool {
+		hidden = false
+		return false
+	})
+	switch {
+	case err != nil || !hidden:
+	case t.query.Filter == nil && t.query.Grep == nil && t.query.Latest != "":
+		t.post(func() { t.model.say("--latest hides record %d. To see it, browse without that flag.", offset) })
+	default:
+		t.post(func() {
+			t.model.say("The filter hides record %d. Press & and Enter to clear it, and go there again.", offset)
+		})
+	}
+	return err
 }

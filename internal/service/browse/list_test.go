@@ -70,6 +70,29 @@ func TestGoTo(t *testing.T) {
 	viewWith(t, Config{Logs: []string{newFile(t, logLines(0, 100))}, Start: "-10"}).selects(90)
 }
 
+func TestGoToHiddenRecord(t *testing.T) {
+	eachKind(t, 600, func(t *testing.T, v *viewer) {
+		hidden, shown, last := ":30", ":57", ":297"
+		if v.snap.Source.Topic() != nil {
+			hidden, shown, last = ":orders-0@10", ":orders-0@19", ":orders-0@99"
+		}
+		for _, filter := range []string{"&error", "&level=error"} {
+			v.press("g").enter(filter).enter(hidden).selects(57).shows(`The filter hides record [13]0\. Press & and Enter`)
+			v.enter(last).shows("The filter hides").press("g")
+			require.NotContains(t, v.enter(shown).selects(57).screen(), "hides")
+			require.NotContains(t, v.enter("&").enter(hidden).selects(30).screen(), "hides")
+		}
+	})
+	logs := []string{newFile(t, logLines(0, 100))}
+	viewWith(t, Config{Logs: logs, Where: ".user.id == 3", Start: "0"}).selects(3).shows("The filter hides record 0")
+	v := viewWith(t, Config{Logs: logs, Query: query.Query{Latest: "user.id"}})
+	v.enter(":5").selects(90).shows("--latest hides record 5")
+	require.NotContains(t, v.enter(":95").selects(95).screen(), "hides")
+	v = viewWith(t, Config{Logs: logs, Where: `level() == "error"`, Query: query.Query{Related: "user.id"}})
+	require.NotContains(t, v.enter(":17").selects(17).screen(), "hides")
+	v.enter(":18").selects(27).shows("The filter hides record 18")
+}
+
 func TestSearchAndErrors(t *testing.T) {
 	eachKind(t, 600, func(t *testing.T, v *viewer) {
 		v.enter(`/EVENT \d?44\.`).selects(44).shows("Continued at the start")
