@@ -55,7 +55,7 @@ export function table(rows, columns, none) {
   const head = Object.keys(columns).map((heading) => h("th", align(heading), heading.replace(">", "")));
   const cells = (/** @type {T} */ row) => Object.entries(columns).map(([heading, cell]) => h("td", align(heading), cell(row)));
   const body = rows.map((row) => h("tr", {}, cells(row)));
-  return h("div", "table", h("table", {}, h("thead", {}, h("tr", {}, head)), h("tbody", {}, body)));
+  return h("div", { class: "table", tabindex: 0 }, h("table", {}, h("thead", {}, h("tr", {}, head)), h("tbody", {}, body)));
 }
 
 /**

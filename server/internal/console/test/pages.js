@@ -91,6 +91,10 @@ browserTest("a group shows its lag and members, and a reset asks first with a dr
   await fetch(`${base}v1/logs/jobs/groups/worker/fetch?limit=1&lease=12h`, { method: "POST", headers });
   await open(page, ["logs", "jobs", "groups"]);
   await page.getByRole("link", { name: "worker" }).click();
+  assert.throws(() => jlq(["group", "reset", "jobs", "worker", "end"]), {
+    status: 6,
+    message: /POST \/v1\/logs\/NAME\/groups\/worker\/seek.* #\/logs\/NAME\/groups\/worker;/,
+  });
   await see(page, '[aria-label="Lag"] canvas');
   await see(page, '[aria-label="Members"] td');
 
@@ -160,7 +164,7 @@ browserTest("partitions are added, hidden and deleted after confirmation", async
 
 browserTest("a topic is created, and a refusal keeps the dialog open", async (page) => {
   await open(page, []);
-  await click(page, "Create a topic");
+  await click(page, "Create topic");
   await enter(page, "Name", "My topic");
   await see(page, "dialog .notice.bad", "lowercase letters");
   await enter(page, "Name", "shop");

@@ -37,6 +37,69 @@ browserTest("a log of requests gets columns, which can be changed and are kept i
   assert.deepEqual(await texts(page, ".cell"), []);
 });
 
+browserTest("automatic columns give way to the message, and chosen ones stay", async (page) => {
+  const fields = { method: "POST", status: 503, path: `/v1/${"items/".repeat(20)}`, user: "ana" };
+  write("served.jsonl", [{ time: "2026-03-02T08:00:00Z", level: "error", msg: "database pool exhausted", ...fields }]);
+  /** @param {number} columns @param {number} characters at least, for the message */
+  const expect = async (columns, characters) => {
+    await page.waitForFunction((n) => document.querySelector(".sheet .cells")?.children.length === n + 1, columns);
+    const room = await page.locator(".sheet .content").evaluate((content) => {
+      const message = content.querySelector(".message") ?? content;
+      return (content.getBoundingClientRect().width / message.getBoundingClientRect().width) * message.textContent.length;
+    });
+    assert.ok(Math.round(room) >= characters, `${room} characters beside ${columns} columns`);
+  };
+  await open(page, ["logs", "served.jsonl"]);
+  await expect(4, 40);
+  await page.locator(".sheet .row").click();
+  await expect(2, 40);
+  await click(page, "Close the record");
+  await expect(4, 40);
+  await page.setViewportSize({ width: 390, height: 844 });
+  await expect(0, 20);
+  await see(page, ".sheet .key", "method=");
+  await open(page, ["logs", "served.jsonl"], { columns: ".method,.status" });
+  await expect(2, 1);
+
+  write("unsaid.jsonl", [fields]); // Without a message, the columns are what a row says.
+  await open(page, ["logs", "unsaid.jsonl"]);
+  await see(page, ".sheet .cell", "ana");
+});
+
+browserTest("going to a record that the filter hides says so, and offers to show it", async (page) => {
+  jlq(["append", "sieve"], numbered(0, 100));
+  await open(page, ["logs", "sieve"], { where: ".n == 10 || .n == 90" });
+  await selected(page, 90);
+  for (const [place, lands, note] of /** @type {const} */ ([
+    ["5", 10, "The filter hides record 5."],
+    ["95", 90, "The filter hides record 95."],
+    ["10", 10, ""],
+    ["500", 90, ""],
+    ["0@5", 10, "The filter hides record 0@5."],
+  ])) {
+    await enter(page, "Go to", place);
+    await selected(page, lands);
+    assert.deepEqual(await texts(page, ".missed"), [note && `${note}Show it without filters`]);
+  }
+  await click(page, "Show it without filters");
+  await selected(page, 5);
+  assert.deepEqual(await texts(page, ".missed"), [""]);
+
+  for (const query of [{ level: "fatal" }, { since: "2026-03-02T09:00:00Z" }]) {
+    await open(page, []);
+    await open(page, ["logs", "orders"], query);
+    await enter(page, "Go to", "orders-1@3");
+    await see(page, ".missed", "The filter hides record orders-1@3.");
+  }
+});
+
+browserTest("the filter's placeholder is a valid filter", async (page) => {
+  write("example.jsonl", [{ msg: "timeout", service: "payments", status: 503 }, { msg: "timeout" }]);
+  await open(page, ["logs", "example.jsonl"]);
+  await enter(page, "Filter", (await box(page, "Filter").getAttribute("placeholder")) ?? "");
+  await total(page, 1);
+});
+
 browserTest("wrapped rows adjoin while the keyboard, scrolling, the slider and the live tail move them", async (page) => {
   const record = (/** @type {number} */ n) => `${JSON.stringify({ n, msg: "line\n".repeat(n % 5) })}\n`;
   jlq(["append", "tall"], Array.from({ length: 500 }, (_, n) => record(n)).join(""));

@@ -1,7 +1,7 @@
 // Chooses the fields that the list shows as columns, and draws their headings.
 import { h } from "../dom.js";
 import { zone } from "../format.js";
-import { leaves, parse } from "../json.js";
+import { leaves, lookup, parse, unquote } from "../json.js";
 import { button, iconButton } from "../ui.js";
 
 // The usual names, in lower case without _ and -, for the action, the outcome, the target, the user and the client.
@@ -14,7 +14,15 @@ const roles = [
   /\.(?:(client\.?ip)|(client|remote|caller|source)\.?(ip|ips\[0\]|ipaddress|addr|address))$/,
 ];
 
-/** Returns for each role the field that most entries fill, if at least half have it. @param {API.Entry[]} entries */
+/** The characters of a row that automatic columns leave for its message. */
+export const messageWidth = 40;
+const [minWidth, maxWidth] = [9, 20]; // The characters that an automatic column needs for its heading, and at most.
+
+/**
+ * Returns for each role the field that most entries fill, if at least half have it. `needs` is the room in characters that
+ * a row must have for this column, the earlier ones and the message. It is 0 if no entry has a message.
+ * @param {API.Entry[]} entries
+ */
 export function defaultColumns(entries) {
   const sample = entries.slice(-50).flatMap((entry) => parse(entry.data, entry.truncated) ?? []);
   const paths = sample.flatMap((record) => [...leaves(record, "", 4)].map(([path]) => path));
@@ -28,7 +36,13 @@ export function defaultColumns(entries) {
     const [best] = [...scores].sort((a, b) => b[1] - a[1]);
     return best?.[1] >= sample.length / 2 ? [best[0]] : [];
   });
-  return columns.length > 1 ? columns : []; // One such name does not make a log of requests.
+  if (columns.length < 2) return []; // One such name does not make a log of requests.
+  let needs = messageWidth;
+  return columns.map((path) => {
+    const lengths = sample.flatMap((record) => lookup(record, path).map(({ text }) => unquote(text).length + 2));
+    needs += Math.min(Math.max(minWidth, ...lengths), maxWidth);
+    return { path, needs: entries.some((entry) => entry.message) ? needs : 0 };
+  });
 }
 
 /** Splits a list of paths at the commas outside quotes. "none" has no path. @param {string} list @returns {string[]} */
@@ -42,7 +56,7 @@ export function headings(columns, sort, onchange) {
   /** @param {string} label @param {string} key */
   const sorter = (label, key) => {
     const state = [`${key}:desc`, key].indexOf(sort ?? "") + 1;
-    const title = `Sort by ${key}${["", ", now descending", ", now ascending"][state]}`;
+    const title = `Sort by ${key.includes(label) ? key : label}${["", ", now descending", ", now ascending"][state]}`;
     const attributes = { title, "aria-label": title, "data-key": key, disabled: key.includes("[]") };
     return button(["", "↓", "↑"][state] + label, () => onchange({ sort: [`${key}:desc`, key, ""][state], at: "" }), attributes);
   };

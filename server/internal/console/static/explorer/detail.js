@@ -26,7 +26,9 @@ function fieldList(entry, onfilter, on) {
     // The filter goes into a URL, whose length is limited.
     const filters = value.text.length < 1000 && [true, false].map((include) => filterButton(path, value.text, onfilter, include));
     const actions = [filters, valueActions(path, value.text, on)];
-    rows.push(h("div", {}, h("dt", {}, path), h("dd", {}, showValue(value, maxCharacters)), h("dd", "actions", actions)));
+    const shown = showValue(value, maxCharacters);
+    if (value.text.length > 100) shown.tabIndex = 0; // A long value scrolls, which a keyboard can only do with the focus.
+    rows.push(h("div", {}, h("dt", {}, path), h("dd", {}, shown), h("dd", "actions", actions)));
   }
   return h("dl", "leaves", rows);
 }
@@ -86,7 +88,7 @@ export async function recordDetail(log, id, signal, on) {
     fieldList(entry, on.filter, on),
     h("h3", {}, "Stored line"),
     altered && notice("Invalid UTF-8 is shown and copied as \ufffd. Download the record for the exact bytes.", "warn"),
-    h("pre", {}, entry.data.slice(0, maxCharacters)),
+    h("pre", { tabindex: 0 }, entry.data.slice(0, maxCharacters)),
     cut && notice(`Only the first ${number(maxCharacters)} characters are shown. Copy or download the record for the rest.`),
     h("h3", {}, "Context"),
     context,

@@ -12,7 +12,7 @@ import { histogram } from "./histogram.js";
 import { isDiverged, isReplaced, reference, withoutChecksum } from "./identity.js";
 import { RecordList } from "./list.js";
 import { patterns } from "./patterns.js";
-import { idAt, locate, measure, parseCursor } from "./position.js";
+import { hiddenRecord, idAt, locate, measure, parseCursor } from "./position.js";
 import { narrow, noQuery, queryForm, selection, zoneParam } from "./query.js";
 import { follow } from "./tail.js";
 import { RecordWindow } from "./window.js";
@@ -52,6 +52,7 @@ export function explorer(log, signal) {
     if (!signal.aborted) setParams(view, "replace");
   }
 
+  const hasQuery = () => Object.keys(noQuery).some((name) => view[name]);
   /** @param {View} changes */
   const search = (changes) => go({ ...changes, at: "", ...(changes.until && { live: "" }) }, "query");
   /** How the server has read the current filter, once it has answered. @type {API.FilterParts | undefined} */
@@ -93,12 +94,12 @@ export function explorer(log, signal) {
     const scan = button("check every record", () => go({ scan: "1" }));
     const items = lines.map((line) =>
       h(
-        "li",
+        "p",
         {},
         line.split("pass scan=true").map((part, i) => [i > 0 && scan, part]),
       ),
     );
-    patch(notes, items.length > 0 && h("ul", { class: "notice warn", role: "status", tabindex: 0 }, items));
+    patch(notes, items.length > 0 && h("div", { class: "notice warn", role: "status", tabindex: 0 }, items));
   }
 
   /** Shows a warning of the console itself. @param {string} message */
@@ -126,6 +127,7 @@ export function explorer(log, signal) {
   const pastEnd = notice("No matching record is that late, so the list shows the end. A time without a date means today.");
   const unsort = button("Show in stored order", () => jump(""));
   const sorting = h("div", "sorting");
+  const missed = h("div", "missed");
 
   const form = queryForm(search);
   const fields = fieldsPanel(log, signal, filter, { ...onField, found: form.learn });
@@ -142,7 +144,7 @@ export function explorer(log, signal) {
       if (view.live) pause();
       const at = fraction === 0 ? "start" : fraction === 1 ? "" : idAt(log, await extent, fraction);
       save({ at });
-      showRecords();
+      showRecords(true);
     },
     scroll(entry) {
       if (entry && view.live) pause();
@@ -211,7 +213,8 @@ export function explorer(log, signal) {
     );
   }
 
-  async function showRecords() {
+  /** @param {boolean} [roughly] the user has chosen a part of the log, and not a record */
+  async function showRecords(roughly) {
     const signal = newPosition();
     const { at, live, sort } = view;
     const query = selection(view);
@@ -219,6 +222,7 @@ export function explorer(log, signal) {
     showLive();
     pastEnd.remove();
     fill(sorting);
+    fill(missed);
     list.wait();
     try {
       const range = await extent;
@@ -237,6 +241,7 @@ export function explorer(log, signal) {
       while (!loaded.entries.length && loaded.moreBefore) await loaded.extend(true);
       const whole = !loaded.entries.length && (query.since || query.until) ? await measure(log, {}, signal) : undefined;
       if (cursor?.startsWith("@") && !first && loaded.entries.length) notes.after(pastEnd);
+      if (cursor && !roughly) await explainMiss(withoutChecksum(at), loaded.entries, signal);
       records = loaded;
       if (!at && !sort) range.to = parseCursor(loaded.tail); // The log may have grown.
       list.show(loaded, range, signal, first);
@@ -256,11 +261,19 @@ export function explorer(log, signal) {
     }
   }
 
+  /** Says so if the query hides the record at a place. @param {string} place @param {API.Entry[]} listed @param {AbortSignal} signal */
+  async function explainMiss(place, listed, signal) {
+    if (!hasQuery()) return;
+    const entry = await hiddenRecord(log, selection(view), place, signal);
+    if (!entry || listed.some(({ id }) => id === entry.id)) return;
+    const reveal = button("Show it without filters", () => jump(reference(entry), noQuery));
+    fill(missed, notice([`The filter hides record ${place}.`, reveal], "warn"));
+  }
+
   /** @param {number[]} [times] at the ends of the whole log, if the query has a time range */
   function nothing(times) {
     if (view.live) return empty("Waiting for records", "Matching records appear here as they are appended.");
-    if (!Object.keys(noQuery).some((name) => view[name]))
-      return empty("This log is empty", "Start the live tail to wait for records.");
+    if (!hasQuery()) return empty("This log is empty", "Start the live tail to wait for records.");
     const clear = button("Clear the query", () => search(noQuery));
     const span = times?.length ? `The log runs from ${time(Math.min(...times))} to ${time(Math.max(...times))} ${zone}. ` : "";
     return empty("No records match", times && [`${span}A time without a date means today.`, h("br")], clear);
@@ -329,7 +342,7 @@ export function explorer(log, signal) {
 
   addEventListener("hashchange", () => update(), { signal });
   addEventListener("keydown", onkeydown, { signal });
-  const results = h("div", "results", chart.element, notes, sorting, toolbar, list.element);
+  const results = h("div", "results", chart.element, notes, sorting, missed, toolbar, list.element);
   const panes = h("div", "panes", results, recordPanel, fields.element);
   update("query");
   requestAnimationFrame(() => document.activeElement === document.body && list.focus());

@@ -2,12 +2,13 @@
 // moves with it, and a slider takes the place of the scroll bar. Only the rows in sight are in the document.
 import { fill, h, reserved } from "../dom.js";
 import { failure, loading } from "../ui.js";
-import { defaultColumns, headings, splitColumns } from "./columns.js";
+import { defaultColumns, headings, messageWidth, splitColumns } from "./columns.js";
 import { reference } from "./identity.js";
 import { distance } from "./position.js";
 import { cells, fitColumns, maxText } from "./record.js";
 
 const rowHeight = 24; // The height of .row in the style sheet. A wrapped row can be taller.
+const characterWidth = 7.25; // In pixels, of the font of .row.
 const margin = 60; // Rows from an end of the window at which the next page is loaded.
 const maxWidth = 80; // Of a column, in characters.
 const liveInterval = 200; // Milliseconds between redraws during a live tail.
@@ -37,8 +38,10 @@ export class RecordList {
   /** The widths of the columns in characters. They only grow, so that scrolling does not shake them. @type {number[]} */
   #widths = [];
   #view = /** @type {import("./query.js").View} */ ({});
-  /** The columns of a view that names none. @type {string[] | undefined} */
+  /** The candidates for the columns of a view that names none. @type {ReturnType<typeof defaultColumns> | undefined} */
   #defaults;
+  /** The paths of the candidates that fit. @type {string[]} */
+  #automatic = [];
   #scrollTop = 0;
   #extending = false;
   #dragging = false;
@@ -80,7 +83,7 @@ export class RecordList {
   }
 
   get columns() {
-    return this.#view.columns ? splitColumns(this.#view.columns) : (this.#defaults ?? []);
+    return this.#view.columns ? splitColumns(this.#view.columns) : this.#automatic;
   }
 
   /** Applies a view's columns, wrap and sort. @param {import("./query.js").View} view @param {boolean} [queried] other records follow */
@@ -192,12 +195,9 @@ export class RecordList {
     const { records, extent } = this.#source;
     const { entries } = records;
     const scroller = this.#scroller;
-    if (!this.#defaults && entries.length) {
-      this.#defaults = defaultColumns(entries);
-      this.#reset();
-    }
     this.#head.hidden = !entries.length;
     fitColumns(this.#table, entries);
+    if (entries.length) this.#chooseColumns(entries);
 
     // The top row keeps its place on the screen, while the window moves and the rows above it get their heights.
     const old = this.#rowAt(scrollTop);
@@ -211,7 +211,8 @@ export class RecordList {
     const rows = wanted.map(
       (entry, i) => this.#rows.get(entry) ?? this.#sheet.insertBefore(this.#row(entry), this.#sheet.children[i] ?? null),
     );
-    this.#table.style.setProperty("--columns", `${this.#widths.map((n) => `minmax(0, ${n}ch) `).join("")}minmax(20%, 1fr)`);
+    const rest = !this.#view.columns && this.#defaults?.[0]?.needs ? `min(${messageWidth}ch, 100%)` : "20%";
+    this.#table.style.setProperty("--columns", `${this.#widths.map((n) => `minmax(0, ${n}ch) `).join("")}minmax(${rest}, 1fr)`);
     if (this.#view.wrap) for (const [i, row] of rows.entries()) this.#heights.set(wanted[i], row.offsetHeight);
     const tops = [0];
     for (const [i, entry] of entries.entries()) tops.push(tops[i] + (this.#heights.get(entry) ?? rowHeight));
@@ -238,6 +239,17 @@ export class RecordList {
 
     if (records.moreAfter && entries.length - end < margin) this.#extend(false);
     else if (records.moreBefore && first < margin) this.#extend(true);
+  }
+
+  /** Keeps the automatic columns that leave room for the message. @param {API.Entry[]} entries */
+  #chooseColumns(entries) {
+    this.#defaults ??= defaultColumns(entries);
+    const width = (this.#head.querySelector(".cells")?.clientWidth ?? 0) / characterWidth;
+    const room = this.#view.wrap ? width + messageWidth : width; // A wrapped message has a line of its own.
+    const fitting = this.#defaults.filter(({ needs }) => needs <= room).map(({ path }) => path);
+    if (fitting.join() === this.#automatic.join()) return;
+    this.#automatic = fitting;
+    this.#reset();
   }
 
   /** @param {API.Entry} entry */

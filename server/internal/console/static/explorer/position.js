@@ -46,6 +46,18 @@ export function idAt(log, { from, to }, fraction) {
 }
 
 /**
+ * Returns the record that an offset or an ID names, if a query leaves it out.
+ * @param {API.Log} log @param {import("../route.js").Params} query @param {string} place @param {AbortSignal} signal
+ */
+export async function hiddenRecord(log, query, place, signal) {
+  const [, digits] = /^(?:(?:.+-)?\d+@)?(\d{1,15})$/.exec(place) ?? [];
+  if (!digits) return;
+  const one = { offset: `${place}:${Number(digits) + 1}`, truncate: 1, on_bad: "skip", on_mismatch: "warn" };
+  const [all, matching] = await Promise.all([one, { ...query, ...one }].map((params) => page(log.name, params, signal)));
+  return matching.records.length ? undefined : all.records[0];
+}
+
+/**
  * Returns the cursor parameter for a place: "start", an offset, -N, a record ID or a time.
  * @param {API.Log} log @param {Extent} extent @param {string} place @param {AbortSignal} signal
  */

@@ -67,7 +67,7 @@ export function queryForm(onsubmit) {
   const flag = (name) => h("input", { type: "checkbox", "aria-label": name, onchange: submit });
   const options = levels.map((value) => h("option", { value }, `${value}+`));
   const inputs = {
-    where: text("Filter", "words, service=payments or .status >= 500"),
+    where: text("Filter", "timeout service=payments && .status >= 500"),
     grep: text("Search text", "Search text"),
     level: h("select", { "aria-label": "Level", onchange: submit }, h("option", { value: "" }, "All levels"), options),
     since: text("Since", "Since", "times"),
@@ -75,7 +75,7 @@ export function queryForm(onsubmit) {
   };
   const flags = { match_case: flag("Match case"), regex: flag("Regular expression") };
   const times = ["-5m", "-1h", "-24h", "-7d", "today", "yesterday"].map((value) => h("option", { value }));
-  const problem = h("div", { id: "query-problem" });
+  const problem = h("div", { id: "query-problem", "aria-live": "polite" });
   const form = h(
     "form",
     { class: "query", role: "search" },

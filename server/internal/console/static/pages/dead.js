@@ -84,7 +84,7 @@ export function deadLettersCard(path, linked, signal) {
         ">Attempts": (letter) => number(letter.attempts),
         "Error and content": ({ error, data }) => [
           h("div", "problem", error),
-          h("code", "excerpt", data.slice(0, shownCharacters), data.length > shownCharacters && "…"),
+          h("code", { class: "excerpt", tabindex: 0 }, data.slice(0, shownCharacters), data.length > shownCharacters && "…"),
         ],
         ">Actions": ({ id }) => actions(path, id),
       },

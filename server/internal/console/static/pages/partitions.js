@@ -8,7 +8,7 @@ import { badge, card, empty, link, notice, polled, table } from "../ui.js";
 
 export const createTopicAction = () =>
   action("Create topic", {
-    title: "Create a topic",
+    title: "Create topic",
     text: "A topic spreads its records over partitions, which consumers share. Adding partitions later changes the partition of most keys.",
     fields: () => [
       // A browser would remove . and .. from the URL. The server checks the rest of the name.
