@@ -132,6 +132,8 @@ func runPage(t *testing.T, name string, sh shell) {
 				require.JSONEq(t, b.text, b.text, "the block must parse")
 			case "python":
 				// TestPythonReader and TestPythonWorker run these.
+			case "js":
+				// The console's tests run this in a browser.
 			case "sh", "text":
 				// .ci/run executes the README's sh blocks.
 			default:

@@ -7,6 +7,9 @@ import "./records.js";
 import "./pages.js";
 import "./search.js";
 import "./changing.js";
+import "./audit.js";
+import "./guide.js";
+import "./accessibility.js";
 import { runBrowserTests } from "./browser.js";
 
 runBrowserTests();
