@@ -37,7 +37,7 @@ A scan has three baselines, which read the same bytes into a buffer of 256 KiB:
 
 The baseline of a random read is one pread(2) at a position that is already known. For a
 compressed segment, every baseline includes the decoding. Each ratio is jlq's time divided
-by that of the baseline to its left, so below 1 is faster. Only jlq compares checksums: in
+by that of the baseline in its row, so below 1 is faster. Only jlq compares checksums: in
 every scan, and in the first random read of each block. Without --json, a line on stderr
 says whether the records have any; those of a plain file do not.
 Records appended during the run are ignored. Use -o to measure part of a large log.
@@ -112,22 +112,7 @@ func (c *benchCommand) run(cmd *cobra.Command, args []string) (err error) {
 		return err
 	}
 
-	t := ui.NewTable("lrrrrrrrrrrr")
-	heading := []string{"workload", "readers", "records", "ms", "ns/record", "jlq"}
-	if c.bench.Results[0].BaselineSeconds > 0 {
-		heading = append(heading, "read(2)", "ratio", "read+split", "ratio", "bufio.Scanner", "ratio")
-	}
-	t.Add(heading...)
-	for _, r := range c.bench.Results {
-		row := []string{r.Workload, strconv.Itoa(r.Readers), ui.Int(r.Records), fmt.Sprintf("%.2f", r.Seconds*1e3),
-			fmt.Sprintf("%.0f", 1e9/r.RecordsPerSecond), ui.Bytes(int64(r.BytesPerSecond)) + "/s"}
-		for _, seconds := range []float64{r.BaselineSeconds, r.LinesSeconds, r.ScannerSeconds} {
-			if seconds > 0 {
-				row = append(row, ui.Bytes(int64(float64(r.Bytes)/seconds))+"/s", fmt.Sprintf("%.2f", r.Seconds/seconds))
-			}
-		}
-		t.Add(row...)
-	}
+	t := benchTable(c.bench.Results)
 	if err := printRows(c.out, c.json, c.bench.Results, t); err != nil || len(args) == 0 {
 		return err
 	}
@@ -144,6 +129,28 @@ func (c *benchCommand) run(cmd *cobra.Command, args []string) (err error) {
 			args[0], ui.Bytes(scan.Bytes), ui.Bytes(minBenchBytes))
 	}
 	return nil
+}
+
+// benchTable lays out results. Each baseline has a row below its workload, so that the table fits 80 columns.
+func benchTable(results []workload.Result) *ui.Table {
+	t := ui.NewTable("lrrrrrr")
+	hasBaselines := results[0].BaselineSeconds > 0
+	t.Add("workload", "readers", "records", "ms", "ns/record", "speed", textIf(hasBaselines, "ratio"))
+	for _, r := range results {
+		t.Add(r.Workload, strconv.Itoa(r.Readers), ui.Int(r.Records), fmt.Sprintf("%.2f", r.Seconds*1e3),
+			fmt.Sprintf("%.0f", 1e9/r.RecordsPerSecond), ui.Bytes(int64(r.BytesPerSecond))+"/s")
+		names := []string{"read(2)", "read+split", "bufio.Scanner"}
+		for i, seconds := range []float64{r.BaselineSeconds, r.LinesSeconds, r.ScannerSeconds} {
+			if seconds > 0 {
+				t.Add("  "+names[i], "", "", "", "", ui.Bytes(int64(float64(r.Bytes)/seconds))+"/s", fmt.Sprintf("%.2f", r.Seconds/seconds))
+			}
+		}
+	}
+	t.Note("A higher speed and a lower time are better.")
+	if hasBaselines {
+		t.Note("A ratio is jlq's time divided by the baseline's; below 1, jlq is faster.")
+	}
+	return t
 }
 
 // benchLog measures reads of the records that path holds when it is opened.
