@@ -54,6 +54,7 @@ type roughValue struct {
 	brackets jsonl.Brackets
 	arrays   int  // the number of open arrays; only inside one can an object follow a comma
 	last     byte // the last byte that was copied
+	started  bool // a byte was copied; last cannot show that, because a crash can leave NUL bytes
 	spaced   bool // whitespace was dropped after that byte
 }
 
@@ -69,7 +70,7 @@ func (r *roughValue) copy(dst, data []byte, atEOF bool) (_ []byte, n int, done b
 		case c == ']' && !quoted:
 			r.arrays--
 		case c == '{' && !quoted:
-			if r.last != 0 && r.last != ':' && r.last != '[' && (r.last != ',' || r.arrays <= 0) {
+			if r.started && r.last != ':' && r.last != '[' && (r.last != ',' || r.arrays <= 0) {
 				return dst, i, true
 			}
 		case c == '{':
@@ -106,7 +107,7 @@ func (r *roughValue) copy(dst, data []byte, atEOF bool) (_ []byte, n int, done b
 			dst = append(dst, ' ')
 		}
 		dst = append(dst, c)
-		r.last, r.spaced = c, false
+		r.last, r.started, r.spaced = c, true, false
 		if r.brackets.Closed() {
 			return dst, i + 1, true
 		}
