@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/internal/record/compress"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/service/discover"
 	"example.com/jlq/internal/service/ui"
@@ -85,12 +87,14 @@ func (a *app) eachLog(ctx context.Context, args []string, recursive bool, unfit 
 		return do(args[0])
 	}
 	logs, worst := a.withoutNonLogs(args), exitOK
+	var skipped []string
 	if recursive {
 		found, err := a.findLogs(logs, readFlags{}, false)
 		if err != nil {
 			return err
 		}
 		logs = nil
+		skipped = slices.DeleteFunc(found.Copies, func(path string) bool { return slices.Contains(args, path) })
 		for _, path := range found.Paths {
 			if slices.Contains(args, path) {
 				logs = append(logs, path)
@@ -98,6 +102,7 @@ func (a *app) eachLog(ctx context.Context, args []string, recursive bool, unfit 
 				logs = append(logs, path)
 			} else {
 				a.report("%s: skipped, because %s", path, reason)
+				skipped = append(skipped, path)
 			}
 		}
 		if len(logs) == 0 {
@@ -114,6 +119,10 @@ func (a *app) eachLog(ctx context.Context, args []string, recursive bool, unfit 
 		}
 		a.complain(err)
 		worst = max(worst, exitCode(err))
+	}
+	// This comes last, so that the results of the other logs do not pass for those of the whole directory.
+	if compressed := slices.DeleteFunc(skipped, func(path string) bool { return !compress.IsExt(filepath.Ext(path)) }); len(compressed) > 0 {
+		a.report("skipped %s, such as %s", ui.Count(len(compressed), "compressed file"), compressed[0])
 	}
 	return silent(worst)
 }

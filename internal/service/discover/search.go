@@ -25,6 +25,8 @@ type Search struct {
 	Paths []string
 	// Others lists the files that were left out without a warning, because they do not seem to be logs.
 	Others []string
+	// Copies lists the files that were left out because one of Paths has their records.
+	Copies []string
 	// Incomplete is set if something that may be a log was left out. That causes a warning.
 	Incomplete bool
 
@@ -59,6 +61,7 @@ func NewSearch(paths []string, input frame.Kind, follow bool, output *Output, no
 	var files []string // the paths of the files that were found, which unlike the given ones may be reordered
 	var slots []int
 	for _, log := range s.logs {
+		s.Copies = append(s.Copies, log.Copies...)
 		if log.Whole {
 			s.Paths = append(s.Paths, log.Path)
 		}
@@ -68,6 +71,8 @@ func NewSearch(paths []string, input frame.Kind, follow bool, output *Output, no
 				s.Paths = append(s.Paths, f.Path)
 				s.inSet[f.Path] = len(log.Files) > 1 || f.Path != log.Path
 				s.rotated[f.Path] = f.Path != log.Path && log.current() != nil
+			} else {
+				s.Copies = append(s.Copies, f.Path)
 			}
 		}
 	}

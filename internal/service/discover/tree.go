@@ -88,6 +88,7 @@ type Log struct {
 
 	Files  []*File          // oldest first; only the current one may be empty
 	Others []*File          // files with this log's name that are left out, because they are not JSON logs or cannot be read
+	Copies []string         // the paths of the files that are left out because another file has their records
 	Doubts []*notice.Notice // warnings about files that may be copies of each other
 }
 
@@ -247,6 +248,7 @@ func (t *Tree) findOnce(f *folder, name string) (*Log, error) {
 		}
 		switch {
 		case copies[file.Path].Omit:
+			log.Copies = append(log.Copies, file.Path)
 		case file.IsLog, file.Empty && file.Path == log.Path:
 			log.Files = append(log.Files, file)
 		case !file.Empty:
