@@ -36,7 +36,7 @@ const (
 	KindIndex    = "index"    // the index is missing, ends in a partial entry, or belongs to another file
 	KindSegment  = "segment"  // a segment is missing, or its offsets do not follow the previous one
 	KindMeta     = "meta"     // partition.json is missing, damaged, or contradicts the records
-	KindBOM      = "bom"      // a note: a plain file starts with a byte order mark
+	KindBOM      = "bom"      // a note: a line of a plain file starts with a byte order mark
 	KindChecksum = "checksum" // records do not match their checksum
 	KindBatches  = "batches"  // the journal of atomic batches and idempotency keys is damaged
 	KindErased   = "erased"   // a note: records were erased, or text in them

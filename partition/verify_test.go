@@ -262,6 +262,7 @@ func TestVerifyPlainFile(t *testing.T) {
 		want    []brief
 	}{
 		"clean":               {"{}\n[]\n", nil},
+		"later marks":         {"{}\n\uFEFF[]\n\uFEFF{}", []brief{{KindBOM, 1, 1, 3, 3, true}, {KindBOM, 2, 1, 9, 3, true}, {KindTail, 2, 1, 9, 5, true}}},
 		"byte order mark":     {"\uFEFF{}\n[]\n", []brief{{KindBOM, 0, 1, 0, 3, true}}},
 		"carriage return":     {"{}\r\n[]\r\n", nil},
 		"blank lines":         {"{}\n\n\r\n", []brief{{KindRecord, 1, 1, 3, 1, false}, {KindRecord, 2, 1, 4, 2, false}}},

@@ -47,7 +47,7 @@ up a missing segment only if you first create its .jsonl file, empty.
 repair first copies all damaged bytes to BASE.torn-POSITION. It replaces each lost record
 with a blank line, so later records keep their positions and offsets. It truncates damage
 at the end of the log, and rebuilds a wrong or missing index. In a plain file, only NUL
-bytes and an incomplete last line count as damage. For other lines that are not JSON, repair
+bytes and an incomplete last line count as damage. For other lines that are not JSON, verify
 prints the command that writes a clean copy. A file of another format, such as gzip, UTF-16,
 concatenated JSON or CSV, is left unchanged, and the exit code is 2.
 
@@ -184,7 +184,7 @@ func (c *repairCommand) repair(ctx context.Context, path string, how partition.R
 	}
 	if isDecodable(err) {
 		c.complain(err)
-		c.hint(c.cleanCopyHint(path, c.readFlags))
+		c.hint("run 'jlq verify " + human.ShellPath(path) + "' to check the records; if they need a clean copy, it prints the command")
 	}
 	if err != nil {
 		return err
@@ -197,8 +197,7 @@ func (c *repairCommand) repair(ctx context.Context, path string, how partition.R
 		err = c.summarize(path, report, details)
 	}
 	if invalid {
-		c.report("%s: repair does not change lines that are not JSON; run 'jlq verify %s' to list them", path, human.ShellPath(path))
-		c.hint(c.cleanCopyHint(path, c.readFlags))
+		c.report("%s: repair does not change lines that are not JSON; run 'jlq verify %s' to list them and to get the command that writes a clean copy", path, human.ShellPath(path))
 	}
 	return err
 }

@@ -20,6 +20,7 @@ import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/integrity"
 	"example.com/jlq/internal/record/foreign"
+	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/recordfmt"
 	"example.com/jlq/internal/service/render"
 	"example.com/jlq/internal/service/ui"
@@ -53,9 +54,10 @@ leaves for lost records are notes, not problems.
 
 verify changes nothing and takes no lock, so a writer can keep running. For a topic it
 checks every partition, including hidden ones. For a file, also a compressed one or stdin, it
-prints FILE:LINE for each invalid line, and the command that writes a clean copy. UTF-16 and
-formats such as indented JSON are checked too, but fail because they are not JSON lines.
---input accepts the format that it names.
+prints FILE:LINE for each invalid line and byte order mark, and the command that writes a
+clean copy. The copy has no marks, and keeps whole records that are long, joined or indented.
+Further hints say what it drops. UTF-16 and formats such as indented JSON are checked too,
+but fail because they are not JSON lines. --input accepts the format that it names.
 
 ` + eachLogHelp + `
 
@@ -194,6 +196,9 @@ func (c *verifyCommand) run(ctx context.Context, loc store.Location) error {
 	}
 	c.report("%s: %s%s", path, verifySummary(problems, 0, notes, read), advice)
 	if problems == 0 {
+		if lines.marked {
+			c.hintCleanCopy(path, frame.Format{Kind: frame.Lines}, &integrity.CleanCopy{Marks: true})
+		}
 		return nil
 	}
 	for _, hint := range integrity.UnsavedHints(path) {
@@ -206,7 +211,7 @@ func (c *verifyCommand) run(ctx context.Context, loc store.Location) error {
 		c.hint(integrity.EditorHint(path, edited.Offset))
 	}
 	if lines.invalid && plainFile {
-		c.hint(c.cleanCopyHint(path, c.readFlags))
+		c.complain(c.examineAndHint(ctx, path))
 	}
 	return silent(exitInvalid)
 }

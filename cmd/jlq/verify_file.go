@@ -4,18 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"os"
-	"path/filepath"
-	"slices"
-	"strings"
+	"io"
 	"sync"
 
-	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/integrity"
-	"example.com/jlq/internal/record/compress"
 	"example.com/jlq/internal/record/foreign"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
@@ -47,58 +41,98 @@ func (c *verifyCommand) runStream(ctx context.Context, path string) error {
 	}
 	format := sync.OnceValues(private.Of(s.Source).WatchFormat(0))
 	var read partition.Verified
-	problems, failed := 0, error(nil)
-	// take accounts for the next line, and shows it if reason says why it is invalid.
-	take := func(position, length int64, reason error) {
-		if reason != nil && failed == nil {
+	var problems, notes int
+	// show prints a problem or note about the next line.
+	show := func(found partition.Problem) error {
+		f, err := format()
+		line := read.Records + 1
+		if f.Kind.Renumbers() {
+			line = 0
+		}
+		found.Path, found.Offset, found.Records = s.path, read.Records, 1
+		return cmp.Or(err, c.showAt(found, line))
+	}
+	clean, err := c.checkLines(ctx, s.Source, c.ui.Warn, func(rec *query.Record, reason error) (err error) {
+		position, length := read.Bytes, int64(0)
+		if rec != nil {
+			position, length = rec.Position, int64(len(rec.Data))+1
+		}
+		if rec != nil && len(jsonl.SkipBOM(rec.Data)) < len(rec.Data) {
+			notes++
+			err = show(partition.Problem(integrity.MarkNote(position).Public()))
+		}
+		if reason != nil && err == nil {
 			problems++
-			f, err := format()
-			line := read.Records + 1
-			if f.Kind.Renumbers() {
-				line = 0
-			}
-			found := partition.Problem{Kind: partition.KindRecord, Path: s.path, Offset: read.Records, Records: 1, Position: position, Length: length, Reason: reason.Error()}
-			failed = cmp.Or(err, c.showAt(found, line))
+			err = show(partition.Problem{Kind: partition.KindRecord, Position: position, Length: length, Reason: reason.Error()})
 		}
 		read.Records, read.Bytes = read.Records+1, position+length
-	}
-	// A query with Positions reads one record at a time, so its events arrive in order with its results.
-	q := &query.Query{Positions: true, Notify: func(e query.Event) {
-		if e.Kind == query.TooLarge {
-			take(read.Bytes, 0, errors.New("the line is longer than --max-record allows and was not validated"))
-		} else if e.Kind == query.Warning {
-			c.ui.Warn(e.Notice())
-		}
-	}}
-	private.Of(q).SetVerifying()
-	_, err = s.Run(ctx, q, func(rec *query.Record) error {
-		take(rec.Position, int64(len(rec.Data))+1, jsonl.CheckStrict(jsonl.SkipBOM(rec.Data), -1))
-		return failed
+		return err
 	})
-	if err == query.ErrSkipped {
-		err = nil
-	}
 	f, unknown := format()
-	if err = s.finish(cmp.Or(err, failed, unknown, c.out.Flush())); err != nil {
+	err = s.finish(cmp.Or(err, unknown, c.out.Flush()))
+	if errors.Is(err, query.ErrMalformed) && errors.Is(err, io.ErrUnexpectedEOF) && read.Records > 0 {
+		c.complain(err)
+		c.hintCleanCopy(path, f, clean)
+		c.hint("the copy ends with the last whole record before the cut")
+		return silent(exitCode(err))
+	} else if err != nil {
 		return err
 	}
 	if c.ifEmpty != nil && read.Records == 0 { // An unset variable in a script must not pass for a log without problems.
 		return c.ifEmpty
 	}
-	f.Compression = ""
+	stored := f
+	stored.Compression = ""
 	if c.options().Framing != "" {
-		f.Kind = frame.Lines
+		stored.Kind = frame.Lines
 	}
-	if problems > 0 || f.Plain() {
-		c.report("%s: %s", s.path, verifySummary(problems, 0, 0, read))
+	if problems > 0 || stored.Plain() {
+		c.report("%s: %s", s.path, verifySummary(problems, 0, notes, read))
 	}
-	if !f.Plain() {
-		c.report("%v", &foreign.Error{Path: s.path, Format: f})
-	} else if problems == 0 {
+	if !stored.Plain() {
+		c.report("%v", &foreign.Error{Path: s.path, Format: stored})
+	}
+	passes := problems == 0 && stored.Plain()
+	if !passes || notes > 0 {
+		c.hintCleanCopy(path, f, clean)
+	}
+	if passes {
 		return nil
 	}
-	c.hint(c.cleanCopyHint(path, c.readFlags))
 	return silent(exitInvalid)
+}
+
+// checkLines validates each decoded line of s, and returns what they need for a clean copy. It calls take for each line,
+// with the reason why it is invalid, or nil. The record is nil if the line is too long to read.
+func (c *verifyCommand) checkLines(ctx context.Context, s *query.Source, warn func(*notice.Notice), take func(*query.Record, error) error) (*integrity.CleanCopy, error) {
+	clean := &integrity.CleanCopy{Limit: cmp.Or(int(c.max), jsonl.DefaultMaxBytes)}
+	var lines uint64
+	var failed error
+	// A query with Positions reads one record at a time, so its events arrive in order with its results.
+	q := &query.Query{Positions: true, Notify: func(e query.Event) {
+		if e.Kind == query.TooLarge && failed == nil {
+			lines++
+			clean.Large, clean.Values = true, true
+			failed = take(nil, errors.New("the line is longer than --max-record allows and was not validated"))
+		} else if e.Kind == query.Warning {
+			warn(e.Notice())
+		}
+	}}
+	private.Of(q).SetVerifying()
+	_, err := s.Run(ctx, q, func(rec *query.Record) error {
+		lines++
+		reason := jsonl.CheckStrict(jsonl.SkipBOM(rec.Data), -1)
+		clean.Add(lines, rec.Data, reason)
+		if failed != nil {
+			return failed
+		}
+		return take(rec, reason)
+	})
+	if err == query.ErrSkipped {
+		err = nil
+	}
+	clean.Finish()
+	return clean, cmp.Or(err, failed)
 }
 
 // warnOfFormat warns if the records of a plain file may be inside its lines, as in an array or in Docker's format.
@@ -122,35 +156,18 @@ type fileLines struct {
 	indexed bool // the file has an index, which keeps the offsets of later records if damage splits or joins lines
 	shifted bool // offsets do not count lines, because that may have happened or the log is a partition
 	invalid bool // some problem was an invalid line
+	marked  bool // some line starts with a byte order mark
 }
 
-// find returns the line of p, counted from 1. It returns 0 if p is not an invalid line, or if its line is unknown.
+// find returns the line of p, counted from 1. It returns 0 if p is neither an invalid line nor a byte order mark, or if
+// its line is unknown.
 func (l *fileLines) find(p partition.Problem) (line uint64) {
 	invalid := !p.Note && (p.Kind == partition.KindRecord || p.Kind == partition.KindNUL || p.Kind == partition.KindTail)
-	if invalid && !l.shifted {
+	if (invalid || p.Kind == partition.KindBOM) && !l.shifted {
 		line = p.Offset + 1
 	}
 	l.invalid = l.invalid || invalid
+	l.marked = l.marked || p.Kind == partition.KindBOM
 	l.shifted = l.shifted || l.indexed && (p.Kind == partition.KindSplit || p.Kind == partition.KindNUL || invalid && p.Records > 1)
 	return line
-}
-
-// cleanCopyHint gives the command that copies the valid records of a file or pipe to a file that does not exist yet,
-// and that no earlier hint has named.
-func (a *app) cleanCopyHint(path string, f readFlags) string {
-	command, name := "jlq cat --where true --on-bad skip", filepath.Base(path)
-	command += textIf(f.options().Framing != "", " --input "+f.input.value) + textIf(f.max != 0, " --max-record "+f.max.String())
-	command += textIf(os.Getenv("JLQ_FORMAT") != "", " --format json")
-	if a.isStdin(path) || a.openPipe(path) != nil {
-		command, name = "pipe the input to: "+command, "input.jsonl"
-	} else {
-		command = "run: " + command + " " + human.ShellPath(path)
-	}
-	name = strings.TrimSuffix(name, textIf(compress.IsExt(filepath.Ext(name)), filepath.Ext(name)))
-	target := "clean-" + name
-	for n := 2; exists(target) || slices.Contains(a.cleanCopies, target); n++ {
-		target = fmt.Sprintf("clean%d-%s", n, name)
-	}
-	a.cleanCopies = append(a.cleanCopies, target)
-	return "to copy the valid records as JSON lines, " + command + " > " + human.ShellPath(target)
 }

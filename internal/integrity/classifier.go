@@ -200,7 +200,7 @@ func (c *classifier) takeBatch(b *batch) {
 	for i := range flagged {
 		l := &flagged[i]
 		if l.Kind == kindBOM {
-			c.reportLine(1, l.Problem, Advice{})
+			c.reportLine(c.lines+1, l.Problem, Advice{})
 			continue
 		}
 		// A flagged line that is left over is the end of the file, which has no newline.

@@ -104,9 +104,8 @@ func (c *classifier) fillBatch(b *batch) error {
 		if c.Local.Plain {
 			data = jsonl.SkipBOM(data) // Joined files can have a byte order mark on any line.
 		}
-		if l.Start == 0 && len(data) < len(l.Data) {
-			b.flagged = append(b.flagged, flaggedLine{Problem: Problem{
-				Kind: kindBOM, Records: 1, Length: int64(len(jsonl.BOM)), Note: true, Reason: "the file starts with a byte order mark"}})
+		if len(data) < len(l.Data) {
+			b.flagged = append(b.flagged, flaggedLine{Problem: MarkNote(l.Start), i: len(b.ends)})
 		}
 		known := l.Start < c.known.end && l.Start >= c.known.start
 		// Nearly every line is valid, so only one that is incomplete, possibly blank or invalid is examined further.
@@ -129,6 +128,15 @@ func (c *classifier) fillBatch(b *batch) error {
 		}
 	}
 	return nil
+}
+
+// MarkNote returns the note about a byte order mark that starts the line at position.
+func MarkNote(position int64) Problem {
+	reason := "the line starts with a byte order mark"
+	if position == 0 {
+		reason = "the file starts with a byte order mark"
+	}
+	return Problem{Kind: kindBOM, Records: 1, Position: position, Length: int64(len(jsonl.BOM)), Note: true, Reason: reason}
 }
 
 // lineProblem returns what is wrong with the line l, or a Problem without a Kind if there is nothing to report. data is

@@ -1,0 +1,115 @@
+package main
+
+import (
+	"bytes"
+	"compress/gzip"
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/record/jsonl"
+)
+
+// lineDamage is one way to write a record badly.
+type lineDamage struct {
+	write func(r *rand.Rand, record string) string
+	lost  bool // the record is no longer whole
+	// misleads means that the remains can have a value that looks like a record. The copy need not be exact if verify
+	// warns of that.
+	misleads bool
+	// ownLine means that the remains must start a line. A record directly before them would look like a part of them.
+	ownLine bool
+}
+
+func indented(text string) string {
+	var b bytes.Buffer
+	if err := json.Indent(&b, []byte(text), "", "  "); err != nil {
+		panic(err)
+	}
+	return b.String() + "\n"
+}
+
+// cutPoint returns a position inside text.
+func cutPoint(r *rand.Rand, text string) int { return 1 + r.IntN(len(text)-1) }
+
+var lineDamages = []lineDamage{
+	{write: func(_ *rand.Rand, s string) string { return s }},
+	{write: func(_ *rand.Rand, s string) string { return indented(s) }},
+	{write: func(_ *rand.Rand, s string) string { return jsonl.BOM + s + "\r\n" }},
+	{write: func(_ *rand.Rand, s string) string { return "\x00\x00\x00\x00\x00" + s + "\n" }},
+	{write: func(_ *rand.Rand, s string) string { return s + "\n\npanic: oops\n\tat main.go:12\n" }},
+	{write: func(r *rand.Rand, s string) string { return s[:cutPoint(r, s)] + "\n" }, lost: true},
+	{write: func(r *rand.Rand, s string) string { return s[cutPoint(r, s):] + "\n" }, lost: true, misleads: true, ownLine: true},
+	{write: func(r *rand.Rand, s string) string { return s[:cutPoint(r, s)] }, lost: true, misleads: true},
+	{write: func(r *rand.Rand, s string) string { return indented(s)[:cutPoint(r, s)] + "\n" }, lost: true},
+}
+
+// The command that verify prints copies the records that are still whole, and nothing else.
+func TestCleanCopyKeepsWholeRecords(t *testing.T) {
+	t.Chdir(t.TempDir())
+	r := testplan.Rand(t)
+	printed := regexp.MustCompile(`(?m)(?:run|pipe the input to): jlq (.*) > clean-`)
+	padding := strings.Repeat("x", jsonl.DefaultMaxBytes)
+	shorten := func(text string) string { return strings.Replace(text, padding, "PADDING", 1) }
+	for i := range testplan.Count(100, 500, 10_000) {
+		// A file has few kinds of damage, so that each kind also occurs alone.
+		kinds := []lineDamage{lineDamages[r.IntN(len(lineDamages))], lineDamages[r.IntN(len(lineDamages))]}
+		var text, want string
+		var lost, misleads bool
+		if r.IntN(8) == 0 {
+			text, want = indented(`[{"seq":-2},{"seq":-1}]`), `{"seq":-2}`+"\n"+`{"seq":-1}`+"\n"
+		}
+		long := -1 // the record that is too long to validate; few files have one, because it takes time
+		if i%250 == 249 {
+			long = r.IntN(10)
+		}
+		for seq := range 10 {
+			record := fmt.Sprintf(`{"seq":%d,"pad":"%s","tags":["a","b"],"items":[{"n":1},{}],"user":{"id":7}}`, seq, textIf(seq == long, padding))
+			damage := lineDamage{write: func(_ *rand.Rand, s string) string { return s + "\n" }}
+			if seq != long && r.IntN(4) == 0 {
+				damage = kinds[r.IntN(len(kinds))]
+			}
+			text += textIf(damage.ownLine && seq > 0 && !strings.HasSuffix(text, "\n"), "\n")
+			text += damage.write(r, record)
+			want += textIf(!damage.lost, record+"\n")
+			lost, misleads = lost || damage.lost, misleads || damage.misleads
+		}
+
+		stored := bytes.NewBufferString(text)
+		if r.IntN(3) == 0 {
+			stored.Reset()
+			w := gzip.NewWriter(stored)
+			_, err := w.Write([]byte(text))
+			require.NoError(t, err)
+			require.NoError(t, w.Close())
+		}
+		require.NoError(t, os.WriteFile("data", stored.Bytes(), 0o600))
+		jlq := func(command string) (stdout, stderr string, code int) {
+			var out, messages strings.Builder
+			code = run(strings.Fields(command), bytes.NewReader(stored.Bytes()), &out, &messages)
+			return out.String(), messages.String(), code
+		}
+		_, advice, _ := jlq("verify " + []string{"data", "data", "-"}[r.IntN(3)])
+		about := shorten(text) + "\n" + advice
+		command := printed.FindStringSubmatch(advice)
+		if command == nil {
+			require.Equal(t, shorten(want), shorten(strings.TrimSuffix(text, "\n")+"\n"), about)
+			continue
+		}
+		got, messages, code := jlq(command[1] + textIf(strings.Contains(advice, "pipe the input"), " -"))
+		require.Zero(t, code, about+messages)
+		if lost {
+			require.Contains(t, advice, "the copy drops invalid text", about)
+		}
+		if !misleads || !strings.Contains(advice, "check the copy there") {
+			require.Equal(t, shorten(want), shorten(got), about)
+		}
+	}
+}
