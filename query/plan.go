@@ -194,6 +194,7 @@ const maxReadAhead = 16
 func (r *run) scansAhead() bool {
 	// With more inputs than this, a task would hold only a few records.
 	const maxInputs = 1280
+	// Workers report skipped damage early, and date untimed records unlike a viewer. A wide merge avoids both.
 	return len(r.inputs) <= maxReadAhead || len(r.inputs) <= maxInputs && r.OnBad != Skip && !r.paging.interactive
 }
 

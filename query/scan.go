@@ -138,6 +138,10 @@ func (in *input) fillTasks(blocks chunks, backward bool, yield func(*task) bool)
 	t, spare := &task{backward: backward}, &task{backward: backward}
 	t.reset(in)
 	room := max(minTaskBytes, mergeBytes/max(len(in.run.inputs), 8))
+	piece := room
+	if !in.run.matches() {
+		piece /= 2 // Every line becomes an entry, which takes about as much memory as its text.
+	}
 	size, most := minTaskBytes, taskBytes
 	if in.run.Follow {
 		most = progressBytes // The server throttles followers by their progress.
@@ -155,7 +159,7 @@ func (in *input) fillTasks(blocks chunks, backward bool, yield func(*task) bool)
 			break
 		}
 		for more := true; more; more = rest.Count > 0 {
-			c := rest.takeBytes(min(size, room), backward)
+			c := rest.takeBytes(min(size, piece), backward)
 			t.addChunk(c)
 			if t.err != nil {
 				yield(t)
