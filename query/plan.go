@@ -192,10 +192,11 @@ const maxReadAhead = 16
 
 // scansAhead reports whether workers scan the inputs of a merge that keeps all records.
 func (r *run) scansAhead() bool {
-	// With more inputs than this, a task would hold only a few records.
-	const maxInputs = 1280
+	// With more inputs, a task would hold only a few records. With fewer results from each, a worker would not pay off.
+	const maxInputs, minResults = 1280, 32
+	n := uint64(len(r.inputs))
 	// Workers report skipped damage early, and date untimed records unlike a viewer. A wide merge avoids both.
-	return len(r.inputs) <= maxReadAhead || len(r.inputs) <= maxInputs && r.OnBad != Skip && !r.paging.interactive
+	return n <= maxReadAhead || n <= maxInputs && r.first >= minResults*n && r.OnBad != Skip && !r.paging.interactive
 }
 
 // scanMethod chooses how to read an input forward, once the part to read is known. It returns a description for
