@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -65,4 +66,20 @@ func TestWideMergeSkipsOnlyDamageThatItReaches(t *testing.T) {
 	s := open(t, dir)
 	require.NotContains(t, transcript(t, s, Query{OnBad: Skip, Take: First(uint64(len(partitions)) * 98)}), "skipped")
 	require.Contains(t, transcript(t, s, Query{OnBad: Skip}), "skipped")
+}
+
+func TestWideMergeReadsLongRecordsSingly(t *testing.T) {
+	const n = maxReadAhead + 2
+	partitions := slices.Repeat([][][]byte{haystack(testplan.Rand(t), 30, false)}, n)
+	partitions[0] = slices.Repeat([][]byte{fmt.Appendf(nil, `{"pad":"%s"}`, strings.Repeat("x", mergeBytes/n))}, 3)
+	r := newRun(nil)
+	var ahead []bool
+	_, err := r.execute(t.Context(), open(t, topicOf(t, partitions...)), func(*row) error {
+		if ahead == nil {
+			ahead = []bool{r.inputs[0].scansAhead(), r.inputs[1].scansAhead()}
+		}
+		return nil
+	})
+	require.NoError(t, err)
+	require.Equal(t, []bool{false, true}, ahead)
 }

@@ -10,6 +10,8 @@ import (
 
 	"example.com/jlq/internal/skipindex"
 	"example.com/jlq/reader"
+
+	"example.com/jlq/internal/base/private"
 )
 
 // plan describes how a query reads its inputs and transforms the rows. Query.Explain prints the same
@@ -190,13 +192,31 @@ func (q *Query) searchesBlocks() bool {
 // maxReadAhead is the most inputs that a merge reads in large blocks. Each one holds up to about 2 MiB.
 const maxReadAhead = 16
 
-// scansAhead reports whether workers scan the inputs of a merge that keeps all records.
-func (r *run) scansAhead() bool {
-	// With more inputs, a task would hold only a few records. With fewer results from each, a worker would not pay off.
-	const maxInputs, minResults = 1280, 32
-	n := uint64(len(r.inputs))
-	// Workers report skipped damage early, and date untimed records unlike a viewer. A wide merge avoids both.
-	return n <= maxReadAhead || n <= maxInputs && r.first >= minResults*n && r.OnBad != Skip && !r.paging.interactive
+// scansAhead reports whether a worker scans this input of a merge, although the query does not search blocks.
+func (in *input) scansAhead() bool {
+	// A worker pays off only if the input yields this many results, and a task holds this many records.
+	const minResults, minRecords = 32, 3
+	r, n := in.run, len(in.run.inputs)
+	if n <= maxReadAhead {
+		return true
+	}
+	// With Skip, every worker could report damage beyond the last result. A viewer has its own order for untimed records.
+	if r.first < minResults*uint64(n) || r.OnBad == Skip || r.paging.interactive || private.Of(in.log).Remote() != nil {
+		return false
+	}
+	// Long records would multiply the memory of the merge, because tasks hold copies. The first records serve as a sample.
+	log, room, sampled := in.log.View(in.ctx, peekOptions()), mergeBytes/2/n, 0
+	for rec, err := range read(in, log.Range, log.RecordsAt) {
+		room -= len(rec.Data)
+		if err != nil || room < 0 { // The read itself reports any error.
+			return false
+		}
+		sampled++
+		if sampled == minRecords {
+			return true
+		}
+	}
+	return false
 }
 
 // scanMethod chooses how to read an input forward, once the part to read is known. It returns a description for
@@ -216,7 +236,7 @@ func (in *input) scanMethod(slots chan struct{}) (name string, rows stream) {
 	case in.pageBytes() != nil:
 		// A page of results that is limited by a byte range needs each record's position, which a forward block scan does
 		// not find.
-	case r.merged && !r.Positions && (r.searchesBlocks() || r.scansAhead() && !short):
+	case r.merged && !r.Positions && (r.searchesBlocks() || !short && in.scansAhead()):
 		return "blocks, ahead of the merge", in.scan(in.serial(in.blocks, false, slots))
 	case r.Positions || r.merged || in.scattered():
 	// An interactive viewer's query with one worker avoids the parallel scan, which would hold copies of several large

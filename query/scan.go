@@ -140,7 +140,7 @@ func (in *input) fillTasks(blocks chunks, backward bool, yield func(*task) bool)
 	room := max(minTaskBytes, mergeBytes/max(len(in.run.inputs), 8))
 	piece := room
 	if !in.run.matches() {
-		piece /= 2 // Every line becomes an entry, which takes about as much memory as its text.
+		piece /= 2 // Every line becomes an entry, which takes more memory than a short line.
 	}
 	size, most := minTaskBytes, taskBytes
 	if in.run.Follow {
@@ -177,6 +177,9 @@ func (in *input) fillTasks(blocks chunks, backward bool, yield func(*task) bool)
 			}
 			t, spare = spare, t
 			t.reset(in)
+			if len(in.run.inputs) > maxReadAhead && cap(t.data) > 4*room {
+				t.data = nil // Otherwise each input would keep the memory of its longest record.
+			}
 			size = min(2*size, most)
 		}
 	}

@@ -77,7 +77,7 @@ type entry struct {
 	lineOrigin    *jsonl.Origin // the name and time from a line prefix or a wrapper such as Docker's, or nil
 }
 
-// emit passes on the entries of t as rows, reusing out. It does not report t.err.
+// emit passes on the entries of t as rows, reusing out. It fails if the query is canceled, but does not report t.err.
 func (t *task) emit(out *row, emit func(*row) error) error {
 	t.begin(out)
 	for t.next(out) {

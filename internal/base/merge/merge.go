@@ -27,7 +27,9 @@ func ByTime(n int, reverse bool, advance func(input int, at *time.Time) error, e
 	}
 	keyOf := func(i int) key {
 		const signBit = 1 << 63
-		return key{high: uint64(times[i].Unix()) ^ signBit ^ invert, low: (uint64(times[i].Nanosecond())<<32 | uint64(i)) ^ invert}
+		high := uint64(times[i].Unix()) ^ signBit // Negative seconds thus sort first.
+		low := uint64(times[i].Nanosecond())<<32 | uint64(i)
+		return key{high ^ invert, low ^ invert}
 	}
 	heap := make([]key, 0, n)
 	for i := range n {
