@@ -316,7 +316,7 @@ func (r *fileCursor) readPage(k uint64, many bool) (page checksum.Blocks, absent
 	}
 	// A reader that only moves forward, as at the end of a growing log, needs each page once.
 	if last := seg.checksums.Load(); err == nil && last != nil && len(*last) > 0 && k < (*last)[0].First {
-		err = r.verifiedRecords().countJump(f)
+		r.verifiedRecords().countJump(f)
 	}
 	scans := !r.purpose.pointRead && !r.log.opts.smallBlocks
 	if scans && f.Len() > blockBytes/checksum.BlockBytes && openFiles.hasSpare() {

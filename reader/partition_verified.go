@@ -112,19 +112,18 @@ func (v *verifiedSet) allChecksums() checksum.Blocks {
 
 // countJump counts that a Get has read an earlier page of f, the checksum file. Once such reads have cost about as much as
 // reading the whole file, it does that.
-func (v *verifiedSet) countJump(f *checksum.File) error {
+func (v *verifiedSet) countJump(f *checksum.File) {
 	n := f.Len()
 	if v == nil || v.jumps.Add(1) != 2+n/256 || liveChecksums.Load()+n > maxChecksums {
-		return nil
+		return
 	}
 	all, err := f.All()
 	if err != nil {
-		return err
+		return // A Get that needs the unreadable part reads its page, and reports the error.
 	}
 	liveChecksums.Add(n)
 	runtime.AddCleanup(v, func(n int64) { liveChecksums.Add(-n) }, n)
 	v.checksums.Store(&all)
-	return nil
 }
 
 // renewed returns v if it still applies to the files that rec and idx describe, and otherwise an empty set.

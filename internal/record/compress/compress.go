@@ -43,7 +43,7 @@ func IsExt(ext string) bool {
 func NewReader(r io.Reader) io.Reader { return &reader{raw: source{r: r}} }
 
 // NewFileReader is like [NewReader] for a file that is read to its end, and whose reads never wait for more data. It
-// reads gzip data in larger pieces, and fills the buffer of each Read, where the decoder returns only 32 KiB at once.
+// reads gzip data in larger pieces, and fills the buffer of each Read, whereas the decoder returns at most 32 KiB at once.
 // The decoders of the other formats gain nothing from that.
 func NewFileReader(r io.Reader) io.Reader { return &reader{raw: source{r: r}, file: true} }
 
