@@ -32,7 +32,7 @@ const KindCold = "cold"
 const KindStale = "stale"
 
 // judge finds the unauthorized changes of a partition that has been compared. began is a time
-// before the checkpoint was read, and a running writer signs the lines that were read before the deadline.
+// before the checkpoint was read. By deadline, a running writer has signed every line that was read.
 // judge uses nothing that differs between copies of a log, such as segments.
 func (v *verifier) judge(ctx context.Context, began, deadline time.Time) error {
 	if v.Key == "" || v.history == nil { // the verification has failed, and nothing can be trusted

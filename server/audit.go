@@ -38,20 +38,16 @@ func (s *Server) verifyAudit(c *call) error {
 		unauthorized = append(unauthorized, p.Unauthorized...)
 		omitted += p.Omitted
 	}
-	var failures, remarks []audit.Problem
 	problems := []string{}
 	for _, p := range found {
-		if p.Note {
-			remarks = append(remarks, p)
-			continue
-		}
-		failures = append(failures, p)
-		if len(problems) < maxProblems {
+		if !p.Note && len(problems) < maxProblems {
 			problems = append(problems, p.Path+": "+p.Reason)
 		}
 	}
-	findings := slices.Concat(unauthorized, failures, remarks)
+	findings := slices.Concat(unauthorized, found)
 	shown := min(len(findings), maxFindings)
+	omitted += len(findings) - shown
+	strictOK := err == nil && len(unauthorized) == 0
 	return c.replyReport(struct {
 		OK         bool                    `json:"ok"`
 		Problems   []string                `json:"problems"`
@@ -59,7 +55,7 @@ func (s *Server) verifyAudit(c *call) error {
 		Findings   []audit.Problem         `json:"findings"`
 		Omitted    int                     `json:"omitted"`
 		Partitions []audit.PartitionReport `json:"partitions"`
-	}{err == nil, problems, err == nil && len(unauthorized) == 0, orEmpty(findings[:shown]), omitted + len(findings) - shown, orEmpty(report.Partitions)})
+	}{err == nil, problems, strictOK, orEmpty(findings[:shown]), omitted, orEmpty(report.Partitions)})
 }
 
 func (s *Server) proof(c *call) error {

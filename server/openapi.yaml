@@ -6,7 +6,7 @@ info:
     The HTTP API of `jlq serve`. Ranges, times and filters have the syntax of the command line; see
     `jlq help offsets`, `jlq help time` and `jlq help filter`. An unknown query parameter is an error.
     A parameter in the body has no effect. The response then has the notice `parameter_ignored`, or the status is 400 if records could be lost.
-    That is so for `dry_run` in JSON or any form, also if it is spelled `dryRun` or `dry-run`.
+    The status is 400 for `dry_run` in JSON or any form, also if it is spelled `dryRun` or `dry-run`.
 
     A cursor is a position between records, written as PARTITION:OFFSET pairs, such as `0:15,1:20`. Reading
     forward starts at each offset, and reading in reverse starts before it. A log outside a topic is partition 0.
@@ -638,7 +638,7 @@ paths:
                   ok: {type: boolean, description: "The signed records are intact. An unauthorized change, such as a trim or an added line, does not affect this."}
                   problems: {type: array, items: {type: string}, description: The first 100 reasons why `ok` is false.}
                   strict_ok: {type: boolean, description: "The log also has no unauthorized change, as `jlq verify --strict` requires."}
-                  findings: {type: array, items: {type: object}, description: "The first 1,000 unauthorized changes, problems and notes, in that order, with the keys of `jlq verify --strict --json`."}
+                  findings: {type: array, items: {type: object}, description: "The first 1,000 unauthorized changes, problems and notes, with the keys of `jlq verify --strict --json`."}
                   omitted: {type: integer, description: The number of further findings.}
                   partitions: {type: array, items: {type: object}, description: The JSON form of audit.PartitionReport.}
         default: {$ref: "#/components/responses/Error"}

@@ -224,11 +224,7 @@ func parseForm(body []byte, contentType string) url.Values {
 	if line, _, _ := bytes.Cut(body, []byte("\n")); bytes.HasPrefix(line, []byte("--")) {
 		boundary = string(bytes.TrimSpace(line[2:])) // a client that sets the header itself loses the boundary there
 	}
-	if boundary == "" {
-		form, _ := url.ParseQuery(string(body)) // it returns the valid pairs of any text
-		return form
-	}
-	form := url.Values{}
+	form, _ := url.ParseQuery(string(body)) // it returns the valid pairs of any text, whatever the type claims
 	for parts := multipart.NewReader(bytes.NewReader(body), boundary); ; {
 		part, err := parts.NextPart()
 		if err != nil {

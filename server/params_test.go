@@ -83,6 +83,7 @@ func TestDryRunInAnyFormChangesNothing(t *testing.T) {
 				{parts(name, "true"), partsType},
 				{"A preamble.\r\n" + parts(name, "true"), partsType},
 				{parts(name, "true"), "multipart/form-data"},
+				{name + "=true", partsType},
 				{strings.TrimSuffix(parts(name, "true"), "\r\n--b--\r\n"), partsType},
 			} {
 				require.Contains(t, f.expect(http.StatusBadRequest, request, body.text, "Content-Type", body.contentType), `"parameter":"dry_run"`)
