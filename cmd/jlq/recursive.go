@@ -121,7 +121,8 @@ func (a *app) eachLog(ctx context.Context, args []string, recursive bool, unfit 
 		worst = max(worst, exitCode(err))
 	}
 	// This comes last, so that the results of the other logs do not pass for those of the whole directory.
-	if compressed := slices.DeleteFunc(skipped, func(path string) bool { return !compress.IsExt(filepath.Ext(path)) }); len(compressed) > 0 {
+	compressed := slices.DeleteFunc(skipped, func(path string) bool { return !compress.IsExt(filepath.Ext(path)) })
+	if len(compressed) > 0 {
 		a.report("skipped %s, such as %s", ui.Count(len(compressed), "compressed file"), compressed[0])
 	}
 	return silent(worst)
