@@ -61,9 +61,21 @@ browserTest("automatic columns give way to the message, and chosen ones stay", a
   await open(page, ["logs", "served.jsonl"], { columns: ".method,.status" });
   await expect(2, 1);
 
+  jlq(["topic", "create", "payment-events", "--partitions", "2"]);
+  jlq(["append", "payment-events"], JSON.stringify({ time: "2026-03-02T08:00:00Z", level: "error", msg: "pool exhausted" }));
+  await open(page, ["logs", "payment-events"]);
+  await expect(0, 20);
+
   write("unsaid.jsonl", [fields]); // Without a message, the columns are what a row says.
   await open(page, ["logs", "unsaid.jsonl"]);
   await see(page, ".sheet .cell", "ana");
+
+  await page.setViewportSize({ width: 1280, height: 844 });
+  await open(page, ["logs", "served.jsonl"]);
+  await page.locator(".sheet .row").click();
+  await page.locator(".detail .leaves > div", { hasText: ".level" }).hover();
+  await click(page, "Add the column .level");
+  await expect(5, 1); // The columns that gave way to the open record are kept.
 });
 
 browserTest("going to a record that the filter hides says so, and offers to show it", async (page) => {

@@ -69,7 +69,7 @@ export function explorer(log, signal) {
   const togglePatterns = () => go({ patterns: view.patterns ? "" : "1" });
   /** @type {import("./record.js").OnField} */
   const onField = {
-    column: (path) => go({ columns: [...new Set([...list.columns, path])].join(","), patterns: "" }),
+    column: (path) => go({ columns: [...new Set([...list.wanted, path])].join(","), patterns: "" }),
     related: (related) => search({ related }),
     same: (path, json) => search({ ...noQuery, ...inOrder, where: narrow("", path, json, true) }),
   };

@@ -86,6 +86,11 @@ export class RecordList {
     return this.#view.columns ? splitColumns(this.#view.columns) : this.#automatic;
   }
 
+  /** The columns that the list would show if it had room for all. */
+  get wanted() {
+    return this.#view.columns ? this.columns : (this.#defaults ?? []).map(({ path }) => path);
+  }
+
   /** Applies a view's columns, wrap and sort. @param {import("./query.js").View} view @param {boolean} [queried] other records follow */
   arrange(view, queried) {
     this.#view = view;

@@ -112,5 +112,7 @@ export const suspectText = "This record may be wrong, because its block was chan
 export function fitColumns(list, entries) {
   list.classList.toggle("no-time", !entries.some((entry) => entry.time));
   list.classList.toggle("no-level", !entries.some((entry) => entry.level));
-  list.style.setProperty("--id-width", `${Math.max(2, ...entries.map((entry) => shortID(entry).length))}ch`);
+  const idWidth = Math.max(2, ...entries.map((entry) => shortID(entry).length));
+  list.classList.toggle("long-ids", idWidth > 8);
+  list.style.setProperty("--id-width", `${idWidth}ch`);
 }
