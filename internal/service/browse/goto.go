@@ -245,14 +245,18 @@ func (t *task) tellIfHidden(at paging.Place, log paging.Log) error {
 		hidden = false
 		return false
 	})
-	switch {
-	case err != nil || !hidden:
-	case t.query.Filter == nil && t.query.Grep == nil && t.query.Latest != "":
-		t.post(func() { t.model.say("--latest hides record %d. To see it, browse without that flag.", offset) })
-	default:
-		t.post(func() {
-			t.model.say("The filter hides record %d. Press & and Enter to clear it, and go there again.", offset)
-		})
+	if err != nil || !hidden {
+		return err
 	}
-	return err
+	t.post(func() {
+		switch m := t.model; {
+		case m.selection.text() != "":
+			m.say("The filter hides record %d. Press & and Enter to clear it, and go there again.", offset)
+		case m.config.Query.Grep != nil:
+			m.say("--grep hides record %d. To see it, browse without that flag.", offset)
+		default:
+			m.say("--latest hides record %d. To see it, browse without that flag.", offset)
+		}
+	})
+	return nil
 }
