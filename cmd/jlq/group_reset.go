@@ -114,8 +114,10 @@ func (c *groupMoveCommand) run(cmd *cobra.Command, args []string) error {
 			usage.hint = cmp.Or(usage.hint, "use --create to create it")
 		}
 		if inspect.HeldByServer(err) {
-			return &usageError{err: notice.WithPath(path, err), hint: fmt.Sprintf("the server can move the group: send POST /v1/logs/NAME/groups/%[1]s/seek?to=OFFSET, "+
-				"or click Reset on the console's page #/logs/NAME/groups/%[1]s; NAME is the log's name on that server", url.PathEscape(name))}
+			hint := fmt.Sprintf("the server can move the group: send POST /v1/logs/NAME/groups/%[1]s/seek?to=OFFSET, "+
+				"or click Reset on the console's page #/logs/NAME/groups/%[1]s; NAME is the log's name on that server; "+
+				"in a topic, that moves every partition, and to=NAME-3@OFFSET only partition 3", url.PathEscape(name))
+			return &usageError{err: notice.WithPath(path, err), hint: hint}
 		}
 		return notice.WithPath(path, err)
 	}

@@ -93,7 +93,7 @@ browserTest("a group shows its lag and members, and a reset asks first with a dr
   await page.getByRole("link", { name: "worker" }).click();
   assert.throws(() => jlq(["group", "reset", "jobs", "worker", "end"]), {
     status: 6,
-    message: /POST \/v1\/logs\/NAME\/groups\/worker\/seek.* #\/logs\/NAME\/groups\/worker;/,
+    message: /POST \/v1\/logs\/NAME\/groups\/worker\/seek.* #\/logs\/NAME\/groups\/worker;.* to=NAME-3@OFFSET only/,
   });
   await see(page, '[aria-label="Lag"] canvas');
   await see(page, '[aria-label="Members"] td');
