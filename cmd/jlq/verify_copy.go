@@ -34,8 +34,19 @@ func (c *verifyCommand) examineAndHint(ctx context.Context, path string) error {
 		return err
 	}
 	defer s.Close() // it was only read
+	info, err := file.Stat()
+	if err != nil {
+		return err
+	}
+	bar := c.ui.Progress("examine " + path)
 	// The first reading has reported every warning and problem.
-	clean, err := c.checkLines(ctx, s, func(*notice.Notice) {}, func(*query.Record, error) error { return nil })
+	clean, err := c.checkLines(ctx, s, func(*notice.Notice) {}, func(rec *query.Record, _ error) error {
+		if rec != nil && rec.ID.Offset%1024 == 0 {
+			bar.Set(rec.Position, info.Size())
+		}
+		return nil
+	})
+	bar.Finish()
 	if err == nil {
 		c.hintCleanCopy(path, frame.Format{Kind: frame.Lines, Maybe: detected.Maybe}, clean)
 	}
@@ -66,20 +77,21 @@ func (c *verifyCommand) hintCleanCopy(path string, f frame.Format, clean *integr
 	} else {
 		command = "run: " + command + " " + human.ShellPath(path)
 	}
-	c.hint("to copy the valid records as JSON lines, " + command + " > " + human.ShellPath(c.cleanCopyName(name)))
+	compacts := clean.Marks || input == frame.Values || input == frame.Array
+	c.hint("to copy the valid records as " + textIf(compacts, "compact ") + "JSON lines, " + command + " > " + human.ShellPath(c.cleanCopyName(name)))
 
+	byValues := input == frame.Values || input == frame.Array || f.Kind == frame.Values || f.Kind == frame.Array
 	if dropped > 0 {
-		byValues := input == frame.Values || input == frame.Array || f.Kind == frame.Values || f.Kind == frame.Array
 		text := "the copy drops invalid text" + textIf(!byValues, ", with any object inside it,") + " in " + ui.Count(dropped, "place")
-		text += textIf(!f.Kind.Renumbers(), fmt.Sprintf(", starting on line %d", clean.FirstLine))
+		text += textIf(!f.Kind.Renumbers() && clean.FirstLine > 0, fmt.Sprintf(", starting on line %d", clean.FirstLine))
 		text += textIf(clean.Input != "", "; --input "+clean.Input+" may read some of it")
 		c.hint(text)
-		if byValues {
-			c.hint("check the copy there, because a value inside such text can be mistaken for a record, and a record beside it can be lost")
-		}
 	}
 	if clean.Large {
 		c.hint("the copy drops a long record if it is invalid or exceeds " + human.Size(maxSize) + ", and cat then reports it")
+	}
+	if byValues && (dropped > 0 || clean.Large) || clean.Inner {
+		c.hint("check the copy there, because a value inside invalid text can be mistaken for a record" + textIf(byValues, ", and a record beside it can be lost"))
 	}
 	if input == frame.Values && clean.Array > 1 && !clean.Arrays {
 		c.hint(fmt.Sprintf("the copy does not split the array on line %d into records", clean.Array))

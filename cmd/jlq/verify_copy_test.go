@@ -5,6 +5,7 @@ import (
 	"compress/gzip"
 	"encoding/json"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"os"
 	"regexp"
@@ -62,7 +63,7 @@ func TestCleanCopyKeepsWholeRecords(t *testing.T) {
 		// A file has few kinds of damage, so that each kind also occurs alone.
 		kinds := []lineDamage{lineDamages[r.IntN(len(lineDamages))], lineDamages[r.IntN(len(lineDamages))]}
 		var text, want string
-		var lost, misleads bool
+		var lost, afterLost, misleads bool
 		if r.IntN(8) == 0 {
 			text, want = indented(`[{"seq":-2},{"seq":-1}]`), `{"seq":-2}`+"\n"+`{"seq":-1}`+"\n"
 		}
@@ -73,13 +74,16 @@ func TestCleanCopyKeepsWholeRecords(t *testing.T) {
 		for seq := range 10 {
 			record := fmt.Sprintf(`{"seq":%d,"pad":"%s","tags":["a","b"],"items":[{"n":1},{}],"user":{"id":7}}`, seq, textIf(seq == long, padding))
 			damage := lineDamage{write: func(_ *rand.Rand, s string) string { return s + "\n" }}
-			if seq != long && r.IntN(4) == 0 {
-				damage = kinds[r.IntN(len(kinds))]
+			// The start of one record and the end of the next can form a valid record, which nothing could detect.
+			if kind := kinds[r.IntN(len(kinds))]; seq != long && r.IntN(4) == 0 && !(kind.ownLine && afterLost) {
+				damage = kind
 			}
+			afterLost = damage.lost
 			text += textIf(damage.ownLine && seq > 0 && !strings.HasSuffix(text, "\n"), "\n")
 			text += damage.write(r, record)
 			want += textIf(!damage.lost, record+"\n")
 			lost, misleads = lost || damage.lost, misleads || damage.misleads
+			misleads = misleads || damage.lost && seq+1 == long // Only the end of the long record would show that it is not nested.
 		}
 
 		stored := bytes.NewBufferString(text)
@@ -106,10 +110,26 @@ func TestCleanCopyKeepsWholeRecords(t *testing.T) {
 		got, messages, code := jlq(command[1] + textIf(strings.Contains(advice, "pipe the input"), " -"))
 		require.Zero(t, code, about+messages)
 		if lost {
-			require.Contains(t, advice, "the copy drops invalid text", about)
+			require.Contains(t, advice, "the copy drops", about)
 		}
 		if !misleads || !strings.Contains(advice, "check the copy there") {
 			require.Equal(t, shorten(want), shorten(got), about)
 		}
+	}
+}
+
+// Reading by values would turn the objects and arrays inside such text into records.
+func TestCleanCopyReadsByLinesAroundQuotedValues(t *testing.T) {
+	for name, text := range map[string]string{
+		"a hole in a record":  `{"id": 2, "m": "ab` + "\x00\x00\x00" + `cd"}, "res": {"zone": "a"}, "n": 1}`,
+		"a lost start":        `{"zone": "a"}, "n": 1}`,
+		"a Python traceback":  "Traceback (most recent call last):\n  File \"a.py\", line 3\n    [\"git\", \"pull\"], check=True\nKeyError: 1",
+		"a Node.js exception": "Error: x\n    at f (/a.js:1:2) {\n  codes: [\n    502,\n    503\n  ]\n}",
+	} {
+		var messages strings.Builder
+		code := run([]string{"verify", "-"}, strings.NewReader("{\"id\":1}\n"+text+"\n{\"id\":3}\n"), io.Discard, &messages)
+		require.Equal(t, exitInvalid, code, name)
+		require.Contains(t, messages.String(), "jlq cat --where true --on-bad skip > ", name)
+		require.Equal(t, strings.Contains(text, "503"), strings.Contains(messages.String(), "check the copy there"), name)
 	}
 }

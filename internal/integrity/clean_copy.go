@@ -19,6 +19,7 @@ type CleanCopy struct {
 	Marks     bool   // some line starts with a byte order mark
 	Large     bool   // some line or stretch exceeds Limit, and was not examined
 	Values    bool   // reading by lines would lose a whole record, or keep a part of one
+	Inner     bool   // some valid line seems to be part of a damaged stretch, such as a stack trace
 	Array     uint64 // the line of the first stretch that begins an array of objects, or 0
 	Arrays    bool   // some valid line is an array, so arrays seem to be records and not lists of them
 	Stretches int    // the number of stretches
@@ -29,6 +30,7 @@ type CleanCopy struct {
 	stretch []byte // the lines of the current stretch, with their newlines
 	line    uint64 // the line on which it begins
 	reason  error  // why that line is invalid
+	inner   bool   // one of its later lines is valid JSON
 	open    bool   // its last line is indented, or ends where a member or element must follow
 }
 
@@ -44,14 +46,14 @@ func (c *CleanCopy) Add(number uint64, line []byte, reason error) {
 		return
 	}
 	if c.continues(data[0]) {
-		c.Values = c.Values || reason == nil
+		c.inner = c.inner || reason == nil
 	} else {
 		c.Finish()
 		if reason == nil {
 			c.Arrays = c.Arrays || data[0] == '['
 			return
 		}
-		c.line, c.reason = number, reason
+		c.line, c.reason, c.inner = number, reason, false
 	}
 	text := bytes.TrimRight(data, " \t\r")
 	c.open = jsonl.IsSpace(text[0]) || bytes.ContainsAny(text[len(text)-1:], "{[,")
@@ -87,17 +89,24 @@ func (c *CleanCopy) Finish() {
 		return
 	}
 	pieces, err := io.ReadAll(frame.NewReader(bytes.NewReader(stretch), frame.Options{Kind: frame.Values, Text: true}))
-	whole, damaged := false, err != nil
+	// Only an object at either end counts as a whole record. One between damaged pieces was probably nested in them.
+	var first, last bool
+	damaged, number := err != nil, 0
 	for piece := range bytes.Lines(pieces) {
-		if jsonl.Complete(bytes.TrimSpace(piece)) {
-			whole = true
-			continue
-		}
-		damaged = true
+		piece = bytes.TrimSpace(piece)
+		complete := jsonl.Complete(piece)
+		last = complete && piece[0] == '{'
+		first = first || last && number == 0
 		// The rest of a record follows, so the values before it were nested in that record.
-		whole = whole && !bytes.ContainsAny(piece[:1], `}]"`)
+		first = first && !bytes.ContainsAny(piece[:min(1, len(piece))], `}]"`)
+		damaged = damaged || !complete
+		number++
 	}
-	c.Values = c.Values || whole
+	// Other text, such as a stack trace, has no records, even if it quotes values.
+	start := bytes.TrimLeft(stretch, "\x00 \t")[0]
+	records := start == '{' || start == '[' && c.Array == c.line || bytes.Contains(stretch, []byte("}{"))
+	c.Values = c.Values || !damaged || records && (first || last || c.inner)
+	c.Inner = c.Inner || damaged && c.inner
 	if damaged {
 		c.Damaged++
 		c.FirstLine = cmp.Or(c.FirstLine, c.line)
