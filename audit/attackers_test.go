@@ -230,15 +230,17 @@ var attacks = map[string]func(*site){
 func TestAttackers(t *testing.T) {
 	page, err := os.ReadFile(filepath.Join("..", "docs", "reference", "guarantees.md"))
 	require.NoError(t, err)
-	_, table, _ := strings.Cut(string(page), "| The attacker can |")
-	table, _, _ = strings.Cut(table, "\n\n")
-	rows := strings.Split(table, "\n")[2:]
+	var rows []string
+	for _, table := range strings.Split(string(page), "| Someone who ")[1:] {
+		table, _, _ = strings.Cut(table, "\n\n")
+		rows = append(rows, strings.Split(table, "\n")[2:]...)
+	}
 	require.Len(t, attacks, len(rows))
 	key, err := generateKey(vfstest.NewMem(), "example.com/test", "k")
 	require.NoError(t, err)
 	for _, row := range rows {
 		cells := strings.Split(row, "|")
-		name, results := strings.TrimSpace(cells[2]), cells[3:6]
+		name, results := strings.TrimSpace(cells[1]), cells[2:5]
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			require.Contains(t, attacks, name)
