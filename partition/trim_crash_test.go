@@ -8,6 +8,7 @@ import (
 	"math"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 
@@ -272,9 +273,9 @@ func TestTrimAfterAFailedDirectorySync(t *testing.T) {
 // A trim that cannot save partition.json drops nothing. It must not poison the writer, because a later trim is what
 // frees space.
 func TestTrimOnFullDisk(t *testing.T) {
-	full := false
+	var full atomic.Bool // The writer's goroutine that publishes records also calls the hook.
 	fsys := vfstest.NewFault(vfstest.NewMem(), func(op vfstest.Op) error {
-		if full && op.Kind == vfstest.OpWrite && strings.HasSuffix(op.Path, ".tmp") {
+		if full.Load() && op.Kind == vfstest.OpWrite && strings.HasSuffix(op.Path, ".tmp") {
 			return syscall.ENOSPC
 		}
 		return nil
@@ -282,10 +283,10 @@ func TestTrimOnFullDisk(t *testing.T) {
 	p := mustOpen(t, "p", &Options{FS: fsys, Sync: SyncOS, SegmentRecords: 9})
 	appendLines(t, p, 0, 25)
 	policy := TrimPolicy{Retention: Retention{MaxRecords: 10}}
-	full = true
+	full.Store(true)
 	_, err := p.ApplyTrim(policy)
 	require.ErrorIs(t, err, syscall.ENOSPC)
-	full = false
+	full.Store(false)
 	_, err = p.Append([]byte("25"))
 	require.NoError(t, err)
 	plan, err := p.ApplyTrim(policy)
