@@ -49,7 +49,7 @@ func order(fsys vfs.FS, paths []string, recent bool) {
 			minAge = 1
 		}
 		sortByScheme(dir, files, minAge)
-		sortByTime(files)
+		sortByTime(files, shardJitter)
 		for n, i := range slots {
 			paths[i] = files[n].Path
 		}
@@ -92,7 +92,7 @@ func sortByScheme(dir string, files []*Sibling, minAge time.Duration) {
 			continue
 		}
 		copy(set, sortRotated(log, rotated, minAge))
-		sortByTime(set)
+		sortByTime(set, rotatedJitter)
 		slices.Sort(slots)
 		for n, i := range slots {
 			files[i] = set[n]
@@ -127,9 +127,14 @@ func (s *Sibling) isShard() bool {
 	return padded && rest != "" && strings.Trim(rest, "0123456789") == ""
 }
 
+// A file whose records are in no order counts as ascending if it spans at most this share of the distance to its
+// neighbor. Files that are not named as a rotated log may be shards that each hold one day in random order. A few such
+// records often span only half of that day.
+const rotatedJitter, shardJitter = 1.0 / 2, 1.0 / 8
+
 // sortByTime sorts files by their timestamps, if each file ascends and then precedes the next. Blank files keep their
-// places.
-func sortByTime(files []*Sibling) {
+// places. jitter is rotatedJitter or shardJitter.
+func sortByTime(files []*Sibling, jitter float64) {
 	var filled []*Sibling
 	for _, s := range files {
 		if s.untimed() {
@@ -153,7 +158,7 @@ func sortByTime(files []*Sibling) {
 	for i := 1; i < len(filled); i++ {
 		a, b := spans[filled[i-1]], spans[filled[i]]
 		distance := b.from.Sub(a.from)
-		if a.to.Sub(b.from) > distance/4 || a.to.After(b.to) || !a.ascends(distance) || !b.ascends(distance) {
+		if a.to.Sub(b.from) > distance/4 || a.to.After(b.to) || !a.ascends(distance, jitter) || !b.ascends(distance, jitter) {
 			return
 		}
 	}
@@ -192,7 +197,7 @@ func (s *Sibling) span() timeSpan {
 
 // ascends reports whether a file is in time order, apart from jitter that is small beside the distance between its
 // start and that of its neighbor.
-func (t timeSpan) ascends(distance time.Duration) bool {
+func (t timeSpan) ascends(distance time.Duration, jitter float64) bool {
 	const manyPairs = 20 // Jitter does not reverse so many pairs and hardly any others.
 	switch length := t.to.Sub(t.from); {
 	case t.rises >= 2*t.falls:
@@ -200,7 +205,7 @@ func (t timeSpan) ascends(distance time.Duration) bool {
 	case t.falls > 6*t.rises: // The newest record is first, unless a few records were written at almost the same time.
 		return t.falls < manyPairs && length <= min(distance/10, 10*time.Second)
 	default:
-		return length <= distance/2
+		return length.Seconds() <= jitter*distance.Seconds()
 	}
 }
 

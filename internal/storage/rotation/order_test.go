@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -168,7 +169,8 @@ func TestCompressedFileIsOlderInCopy(t *testing.T) {
 }
 
 func TestShardsAndPagesKeepTheirOrder(t *testing.T) {
-	r := testplan.Rand(t)
+	// The seeds are fixed, because a dozen random times can ascend by chance, in all three files about once in 500 sets.
+	var r *rand.Rand
 	for name, second := range map[string]func(file, i, n int) int{
 		"pages":       func(file, i, n int) int { return -file*n - i },
 		"sparse":      func(file, i, n int) int { return -file*n*20 - i*4 },
@@ -176,9 +178,10 @@ func TestShardsAndPagesKeepTheirOrder(t *testing.T) {
 		"partitioned": func(file, i, n int) int { return -file*86400 + r.IntN(86400) },
 		"workers":     func(file, i, n int) int { return 3*i - file },
 	} {
-		for _, n := range []int{12, 50, 2000} {
+		for seed, n := range append(slices.Repeat([]int{12}, 30), 50, 2000) {
 			for _, ext := range []string{"", ".gz"} {
 				t.Run(fmt.Sprint(name, n, ext), func(t *testing.T) {
+					r = rand.New(rand.NewPCG(uint64(seed), 0))
 					var paths []string
 					dir := t.TempDir()
 					for file, number := range []int{1, 2, 10} {
