@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/testplan"
 )
 
 const output = `goos: linux
@@ -116,6 +118,7 @@ func TestReadmeTable(t *testing.T) {
 }
 
 func TestOnlyFailedStepsRunAgain(t *testing.T) {
+	testplan.Program(t, "go")
 	r := runner{work: t.TempDir()}
 	_, err := r.once(t.Context(), "step", ".", "go", "no-such-command")
 	require.Error(t, err)
