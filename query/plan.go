@@ -205,7 +205,9 @@ func (in *input) scansAhead() bool {
 		return false
 	}
 	// Long records would multiply the memory of the merge, because tasks hold copies. The first records serve as a sample.
-	log, room, sampled := in.log.View(in.ctx, peekOptions()), mergeBytes/2/n, 0
+	opts := peekOptions()
+	opts.OnMismatch = reader.MismatchFail // The sample then reads a whole checksum block, so the scan can reuse its buffer.
+	log, room, sampled := in.log.View(in.ctx, opts), mergeBytes/2/n, 0
 	for rec, err := range read(in, log.Range, log.RecordsAt) {
 		room -= len(rec.Data)
 		if err != nil || room < 0 { // The read itself reports any error.
