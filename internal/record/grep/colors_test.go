@@ -28,7 +28,9 @@ func TestIgnoreColors(t *testing.T) {
 			})
 			return texts
 		}
-		var block, want, got string
+		// Every pattern matches the first line, because the random ones may have no match.
+		block := `a \u00e9 31m b\\ ab` + "\n"
+		want, got := block, ""
 		for range 300 {
 			var colored, bare string
 			for range rng.IntN(8) {
@@ -47,7 +49,6 @@ func TestIgnoreColors(t *testing.T) {
 		for start, end := range m.Runs([]byte(block)) {
 			got += block[start:end]
 		}
-		require.NotEmpty(t, want)
 		require.Equal(t, want, got)
 		require.Equal(t, strings.Count(want, "\n"), m.Count([]byte(block)))
 	}
