@@ -175,12 +175,12 @@ func (c *call) checkParams() error {
 	var ignored []string
 	for _, name := range bodyKeys(body, c.req.Header.Get("Content-Type")) {
 		switch {
-		case c.has(name) && name != "dry_run": // dry_run=false in the query string must not overrule the body
+		case c.has(name):
 		case slices.Contains(m.refused, name):
 			e := failure(http.StatusBadRequest, "the body has %s, but parameters belong in the query string; nothing was changed", name)
 			e.Parameter = name
 			return cmp.Or(c.checkQuery(), error(e))
-		case slices.Contains(c.accepted, name) && !c.has(name):
+		case slices.Contains(c.accepted, name):
 			ignored = append(ignored, name)
 		}
 	}

@@ -75,7 +75,7 @@ func TestDryRunInAnyFormChangesNothing(t *testing.T) {
 		const part = "--b\r\nContent-Disposition: form-data; name=%q\r\n\r\n%s\r\n"
 		return fmt.Sprintf(part+part+"--b--\r\n", "why", "test", name, value)
 	}
-	for _, request := range []string{seek, seek + "&dry_run=false", "DELETE jobs/partitions/0?force=true", "DELETE jobs/groups/g?"} {
+	for _, request := range []string{seek, "DELETE jobs/partitions/0?force=true", "DELETE jobs/groups/g?"} {
 		for _, name := range []string{"dry_run", "dryRun", "dry-run", "DryRun", "dryrun"} {
 			for _, body := range []struct{ text, contentType string }{
 				{`{"` + name + `":true}`, "application/json"},
@@ -93,6 +93,8 @@ func TestDryRunInAnyFormChangesNothing(t *testing.T) {
 			}
 		}
 	}
+	// The query string decides if it has the parameter.
+	f.expect(http.StatusOK, "POST jobs/groups/g/seek?to=start&dry_run=false", `{"dry_run":true}`)
 	f.expect(http.StatusOK, seek+"&dry_run=true", parts("dryRun", "true"), "Content-Type", partsType)
 	require.Contains(t, f.get("jobs/groups/g"), `"lag":3`)
 
