@@ -8,10 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/skipindex"
 	"example.com/jlq/reader"
-
-	"example.com/jlq/internal/base/private"
 )
 
 // plan describes how a query reads its inputs and transforms the rows. Query.Explain prints the same
