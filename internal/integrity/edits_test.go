@@ -391,6 +391,23 @@ func TestRepairOfEditWithoutLastNewline(t *testing.T) {
 	}
 }
 
+// White space in the place of the last newline is damage, although the line is still valid JSON.
+func TestRepairRestoresOverwrittenLastNewline(t *testing.T) {
+	for _, with := range []string{" ", "\t", "\r", "z"} {
+		for _, sealed := range []bool{true, false} {
+			t.Run(fmt.Sprintf("%q/sealed=%v", with, sealed), func(t *testing.T) {
+				e := newEditable(t, 10, sealed, variedLength)
+				want := e.stored()
+				e.edit(func(l []string) []string { l[9] = strings.TrimSuffix(l[9], "\n") + with; return l })
+				r := e.repair(partition.RepairOptions{Execute: true})
+				require.True(t, r.Done && !r.Edited, "%v", r)
+				require.Equal(t, want, e.stored())
+				e.requireSound()
+			})
+		}
+	}
+}
+
 // A whole value after the last record was never acknowledged. If repair kept it, an audit log's next writer would sign it.
 func TestRepairQuarantinesUnacknowledgedValue(t *testing.T) {
 	for name, edit := range map[string]func([]string) []string{

@@ -115,10 +115,16 @@ func isWholeValue(data []byte) bool {
 // once had in full. wholeLine is false if NUL bytes precede them in their line.
 func (p *planner) lacksOnlyNewline(start, end int64, wholeLine bool) bool {
 	data := p.read(start, end)
+	if len(data) == 0 {
+		return false
+	}
+	if _, endsRecord := p.search(end); endsRecord && jsonl.SkipSpace(data, len(data)-1) == len(data) {
+		return false // White space has overwritten the newline.
+	}
 	_, indexed := p.search(end + 1)
 	// An edit may have moved the record. Bytes after all acknowledged records are a torn write, or another program's.
 	counted := p.lines < p.claimed && p.entry(p.claimed) != uint64(start) || p.watermark == end+1
-	return len(data) > 0 && (indexed || counted && wholeLine && isWholeValue(data)) && p.validate(start, data) == nil
+	return (indexed || counted && wholeLine && isWholeValue(data)) && p.validate(start, data) == nil
 }
 
 // isRecordAfterNUL reports whether the bytes [start, end), which follow NUL bytes and end with a newline, are a whole
