@@ -63,17 +63,18 @@ func ParseShort(text string, known []string) (s Short, _ error) {
 		}
 		word := firstWord(rest)
 		following := strings.TrimLeft(rest[len(word):], spaces)
-		if word == "&&" && rest != whole {
-			if _, _, ok := cutPair(following, known); ok {
-				rest = following
-				continue
-			}
+		pairFollows := false
+		if word == "&&" {
+			_, _, pairFollows = cutPair(following, known)
 		}
 		switch {
+		case pairFollows && rest != whole:
+			rest = following
+			continue
 		case rest == whole && isExpression(rest):
 			s.Expr = rest
 			return s, nil
-		case word == "&&" && isExpression(following):
+		case word == "&&" && !pairFollows && isExpression(following):
 			s.Expr = following
 			return s, nil
 		case word == "||" && s.Pairs != nil:
@@ -169,7 +170,8 @@ func (s Short) String() string {
 		parts = append(parts, p.Text)
 	}
 	for _, word := range s.Words {
-		if strings.ContainsAny(word, spaces+`"=`) || isExpression(word) || slices.Contains(operators, word) || s.doubtWord(word, "")+remarkOn(word) != "" {
+		mayClosePair := s.Pairs != nil && strings.ContainsAny(word, "]}") // as in x=[ ]
+		if mayClosePair || strings.ContainsAny(word, spaces+`"=`) || isExpression(word) || slices.Contains(operators, word) || s.doubtWord(word, "")+remarkOn(word) != "" {
 			word = strconv.Quote(word)
 		}
 		parts = append(parts, word)
@@ -278,7 +280,7 @@ func cutPair(text string, known []string) (p Pair, doubt string, ok bool) {
 	case p.Paths != nil:
 	case len(keys) <= maxKeys && dottedKeys().MatchString(key):
 		p.Label, p.Paths = key, spellings(keys, len(keys) <= maxFreeKeys)
-	case key == "" || isExpression(key):
+	case key == "" || isExpression(key) || strings.ContainsAny(key, "\t\r\n"):
 		return p, "", false
 	default: // such as tags[0] or "user agent"
 		if _, err := filter.ParseElementPath("." + key); err != nil {

@@ -150,5 +150,8 @@ func FuzzShort(f *testing.F) {
 	f.Add(`timeout "no route" ".env" && .a == 1`)
 	f.Add(`x x="a b" x.x=[1, 2] !x=null`)
 	f.Add("x x=\x80")
+	f.Add("&& !x=true")
+	f.Add("] x=[")
+	f.Add("x[\t]=1")
 	f.Fuzz(checkShort)
 }
