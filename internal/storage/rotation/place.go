@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"example.com/jlq/internal/base/vfs"
@@ -77,6 +78,8 @@ func (p *Place) identify(s *Sibling) {
 		p.setHead(head)
 	} else if len(s.head()) > 0 {
 		p.setHead(s.head())
+		// The line can be read as a record already, and a later copy of the file will have it with its newline.
+		p.First = position.Check(slices.Concat(s.head(), []byte("\n")))
 	}
 }
 

@@ -262,8 +262,11 @@ func (p *Place) heldBy(s *Sibling) bool {
 // while a rotation copied or compressed the file.
 func (p *Place) copiedEarlyTo(s *Sibling) bool {
 	compressed := s.Compressed && plainName(s.Path) == p.Path
-	copied := slices.Contains(originalNames(s.name()), filepath.Base(p.Path)) && s.modified() <= p.Modified+int64(copySlack)
-	return !p.Copy && (compressed || copied) && (p.matches(s) || p.beginsWith(s)) && p.fit(s) != Differs && s.err == nil
+	early := s.modified() <= p.Modified+int64(copySlack)
+	copied := early && slices.Contains(originalNames(s.name()), filepath.Base(p.Path))
+	// A first line alone may be a header, which a later file of the same name has too.
+	alike := p.matches(s) || early && p.beginsWith(s)
+	return !p.Copy && (compressed || copied) && alike && p.fit(s) != Differs && s.err == nil
 }
 
 // unlistedIn returns the regular files in dir that are not selected, by inode. It leaves out the backups of editors.

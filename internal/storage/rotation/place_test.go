@@ -201,6 +201,38 @@ func TestLogThatRepeatsItsContent(t *testing.T) {
 	})
 }
 
+// A header is all that the new archive has in common with the longer file that once had its name.
+func TestArchiveDoesNotTakePlaceOfEarlierFile(t *testing.T) {
+	for _, runsBetween := range []int{0, 1} {
+		placeTest(t, func(t *testing.T, c *placeClient) {
+			c.add("app.log.1", "header\na\nb\n")
+			require.Equal(t, "header a b", c.run())
+			c.must(c.fsys.Remove("app.log.1"))
+			for range runsBetween {
+				c.run()
+			}
+			time.Sleep(time.Minute)
+			c.add("app.log.1", "header\nc\n")
+			c.zip("app.log.1")
+			c.run()
+			places, err := ParsePlaces([]byte(c.stored))
+			require.NoError(t, err)
+			require.Len(t, places.All, 2, "the archive needs its own place")
+		})
+	}
+}
+
+func TestOnlyLineIsRecognizedOnceItHasItsNewline(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		c.add("app.log", "a")
+		require.Equal(t, "a", c.run())
+		c.add("app.log.2", "a\nb\n")
+		c.must(c.fsys.Remove("app.log"))
+		require.Equal(t, "b", c.run())
+		require.Empty(t, c.warnings)
+	})
+}
+
 func TestReplacedFileStopsNoOther(t *testing.T) {
 	placeTest(t, func(t *testing.T, c *placeClient) {
 		c.add("mail.log", "a\n")
