@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
@@ -195,8 +196,8 @@ var claims = []struct {
 	{inodeKey, func(p *Place, s *Sibling) bool { return p.sameInode(s) && p.heldBy(s) }},
 	// A rotation that compresses a file keeps its time.
 	{firstKey, func(p *Place, s *Sibling) bool { return p.sameFile(s) && plainName(s.Path) != p.Path && p.heldBy(s) }},
-	{inodeKey, (*Place).heldBy},
 	{func(p *Place) string { return plainName(p.Path) }, (*Place).heldBy},
+	{inodeKey, (*Place).heldBy}, // This follows the path, because a copy can get the number of a deleted inode.
 	{firstKey, (*Place).heldBy},
 	{firstKey, (*Place).copiedEarlyTo},
 }
@@ -262,10 +263,10 @@ func (p *Place) heldBy(s *Sibling) bool {
 // while a rotation copied or compressed the file.
 func (p *Place) copiedEarlyTo(s *Sibling) bool {
 	compressed := s.Compressed && plainName(s.Path) == p.Path
-	early := s.modified() <= p.Modified+int64(copySlack)
-	copied := early && slices.Contains(originalNames(s.name()), filepath.Base(p.Path))
-	// A first line alone may be a header, which a later file of the same name has too.
-	alike := p.matches(s) || early && p.beginsWith(s)
+	later := time.Duration(s.modified() - p.Modified)
+	copied := later <= copySlack && slices.Contains(originalNames(s.name()), filepath.Base(p.Path))
+	// A first line alone may be a header, which the earlier and later files of the log have too.
+	alike := p.matches(s) || later.Abs() <= copySlack && p.beginsWith(s)
 	return !p.Copy && (compressed || copied) && alike && p.fit(s) != Differs && s.err == nil
 }
 

@@ -222,6 +222,18 @@ func TestArchiveDoesNotTakePlaceOfEarlierFile(t *testing.T) {
 	}
 }
 
+func TestOlderFileIsNoCopyOfTruncatedOne(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		c.add("app.log", "header\nb\nc\n")
+		c.run()
+		c.add("app.log-20260302", "header\nb\nc\n")
+		require.Empty(t, c.run())
+		c.put("app.log", nil, time.Now())
+		c.put("app.log-20260301", []byte("header\na\n"), time.Now().Add(-24*time.Hour))
+		require.Equal(t, "header a", c.run())
+	})
+}
+
 func TestOnlyLineIsRecognizedOnceItHasItsNewline(t *testing.T) {
 	placeTest(t, func(t *testing.T, c *placeClient) {
 		c.add("app.log", "a")
