@@ -36,6 +36,7 @@ func TestCursorModel(t *testing.T) {
 			}
 			m.cronRun()
 		}
+		m.write(m.logs[0].current()) // After a late write to an older file, the current one could pass for a finished one.
 		m.cat(catRun{})
 		m.cat(catRun{})
 		m.replaceAndCat()
@@ -140,9 +141,11 @@ func newCursorModel(t *testing.T, scheme int, oneSet bool) *cursorModel {
 			t.Logf("history, in which 3:5 is line 5 of file 3:\n%s", strings.Join(m.history, "\n"))
 		}
 	})
-	m.addLog(scheme)
 	if !oneSet {
 		m.selection = []string{"wildcard", "several", "recursive"}[m.r.IntN(3)]
+	}
+	m.addLog(scheme)
+	if !oneSet {
 		for range 1 + m.r.IntN(2) {
 			m.addLog(m.r.IntN(len(namingSchemes)))
 		}
@@ -176,7 +179,7 @@ func (m *cursorModel) addLog(scheme int) {
 	}
 	s := namingSchemes[l.scheme]
 	l.copies = strings.HasPrefix(s.program, "logrotate") && m.chance(2)
-	l.named = m.selection == "several" && slices.Contains([]string{"logrotate", "logrotate dateext", "Docker"}, s.program) && m.chance(2)
+	l.named = n > 0 && m.selection == "several" && slices.Contains([]string{"logrotate", "logrotate dateext", "Docker"}, s.program) && m.chance(2)
 	m.note("%s/%s%s is a log of %s", l.dir, l.prefix, s.wildcard, s.program)
 	require.NoError(m.t, os.MkdirAll(m.abs(l.dir), 0o700))
 	m.logs = append(m.logs, l)
@@ -295,7 +298,7 @@ func (m *cursorModel) change(midway func()) {
 	}
 }
 
-// record returns the next line of a file. Its level and message let --recursive recognize a log under any name.
+// record returns the next line of a file. Its level and message let --recursive recognize a log.
 func (f *modelFile) record(at time.Time) string {
 	stamp := ""
 	if f.log == nil || f.log.timed {
@@ -309,7 +312,11 @@ func (f *modelFile) record(at time.Time) string {
 func (m *cursorModel) write(f *modelFile) {
 	m.finishLine(f)
 	from, text, last := f.written, m.header(f), ""
-	for range 1 + m.r.IntN(3) {
+	lines := 1 + m.r.IntN(3)
+	if from == 0 && !f.log.timed && m.selection == "recursive" {
+		lines = 3 // A search leaves out a file with one untimed record, which may be a configuration, unless it is named like a log.
+	}
+	for range lines {
 		last = f.record(m.tick())
 		text += last
 	}
