@@ -97,7 +97,7 @@ func (v *values) convert(dst, data []byte, atEOF bool) ([]byte, int, error) {
 			return dst, 0, nil
 		}
 		isJSON = after == len(rest) || ok && strings.IndexByte("\r\n\x1e,]{", rest[after]) >= 0 ||
-			c == '[' && (v.inArray || rest[after] == '[') || c == '{' && (v.midLine || !isWord(rest[after]))
+			c == '[' && (v.inArray || rest[after] == '[') || c == '{' && (v.midLine || rest[after] == 0 || !isWord(rest[after]))
 	}
 	switch {
 	case isJSON && c == '[' && v.unwrap && !v.inArray:
