@@ -314,7 +314,7 @@ func checkPair(pair segment.Pair, want []string) error {
 var known = regexp.MustCompile(`^(f\.jsonl|\d{20}\.crc|f\.jsonl\.index(\.tmp(-\d+)?)?|\d{20}\.jsonl|\d{20}\.index(\.tmp(-\d+)?)?|\d{20}\.torn-\d+(-\d+)?|partition\.json(\.id|\.batches)?(\.tmp(-\d+)?)?)$`)
 
 // knownOptional matches the files that audit logs and compression add.
-var knownOptional = regexp.MustCompile(`^(\d{20}\.(hashes|jsonl\.zst|tmp)|0{20}\.checkpoint(\.tmp)?|audit\.(tiles\d|(checkpoint|history|edge-\d+)(\.tmp)?))$`)
+var knownOptional = regexp.MustCompile(`^(\d{20}\.(hashes|jsonl\.zst|tmp)|0{20}\.checkpoint(\.tmp(-1)?)?|audit\.(tiles\d|(checkpoint|history|edge-\d+)(\.tmp(-1)?)?))$`)
 
 // pairOf names the files of a log whose name ends in .jsonl if it is a plain
 // file; of a partition, those of its first segment as it was made.
