@@ -171,12 +171,13 @@ func (p *planner) planSpans(spans []span, end int64) {
 		reachesEOF := s.stop == p.file.size
 		cutOffWithPrevious := i > 0 && p.incomplete && reachesEOF && p.at.position == s.stop
 		switch {
+		case cutOffWithPrevious: // The lines of s would take the offsets of the lost records before them.
+			p.leaveSpans(joined[i : i+1])
+			p.at.skipTo(s.Next, s.stop)
 		case s.restorable():
 			p.wrongSums = p.wrongSums || p.at.restored != s.Start
 			s.rebuilt.end = s.stop
 			p.replace(s.rebuilt)
-		case !s.summed && cutOffWithPrevious:
-			p.leaveSpans(joined[i : i+1])
 		case !s.summed:
 			p.planLines(s)
 		case s.obstacle == notInCopy && reachesEOF && p.copyContinues(s.Block, p.at.position):
@@ -254,6 +255,8 @@ func (p *planner) boundary(a, b span, fromStart, fromEnd, end int64) int64 {
 		}
 		return position
 	case endsWithinA && (!a.restorable() || p.isTruncated(a.rebuilt, start, end)):
+		return end
+	case !a.summed && end == p.file.size && p.copyContinues(a.Block, start):
 		return end
 	}
 	return -1

@@ -40,6 +40,7 @@ const eight = "0 1 2 3 4 5 6 7"
 // smallLog describes a log of one segment that held eight records. Its strings are arguments for expand.
 type smallLog struct {
 	blocks     []int // the record after each checksum block
+	unsummed   int   // the number of records before the first block
 	file, copy string
 	summed     string // the records from which the checksums were computed, if they are not the original ones
 	signed     bool
@@ -65,7 +66,7 @@ func (s smallLog) create(t *testing.T) world {
 	w.write("/copy/partition.json.id", w.read("/log/partition.json.id"))
 
 	var sums checksum.Blocks
-	summed, first := expand(cmp.Or(s.summed, eight)), 0
+	summed, first := expand(cmp.Or(s.summed, eight)), s.unsummed
 	for _, next := range s.blocks {
 		crc := checksum.Update(0, summed[8*first:8*next])
 		sums = append(sums, checksum.Block{First: uint64(first), Next: uint64(next), Start: int64(8 * first), End: int64(8 * next), CRC: crc})
@@ -101,6 +102,10 @@ func TestWhichBytesAreReplaced(t *testing.T) {
 		{"boundary is in a hole", smallLog{blocks: []int{4, 8}, file: "0 1 2 # # 5 7", copy: "0 1 2 3"}, "0 1 2 3 # 5 7", "records 4 to 7: the copy lacks"},
 		{"boundary is before a known line", smallLog{blocks: []int{4, 8}, file: "0 x 2 3 4 y 6 7", copy: "0 9 2 3 4 5 6 7"}, "0 x 2 3 4 5 6 7", "records 0 to 3: those in the copy do not match"},
 		{"boundary is expected too early", smallLog{blocks: []int{2, 4, 8}, file: "9 9 9 9 1 x y", copy: "0 1 9 9 4 5 6 7"}, "", "records 4 to 7: they cannot be separated"},
+		{"file ends before the first block", smallLog{unsummed: 2, blocks: []int{8}, file: "0", copy: eight, signed: true}, eight, ""},
+		{"empty file before the first block", smallLog{unsummed: 2, blocks: []int{8}, copy: eight}, eight, ""},
+		{"block cannot follow lost records", smallLog{unsummed: 2, blocks: []int{8}, file: "0", copy: "0 9 2 3 4 5 6 7", signed: true}, "", "records 2 to 7: they cannot be separated"},
+		{"part of a block cannot follow lost records", smallLog{blocks: []int{4, 8}, file: "0", copy: "0 9 2 3 4 5"}, "", "records 4 to 7: the copy lacks"},
 		{"inserted line is a missing record", smallLog{blocks: []int{2, 4, 8}, file: "0 1 7 2 3 4 5 6", copy: "0 1 2 3 4 5 6"}, "", "record 2: bytes before it seem to be inserted"},
 		{"missing record is inserted beside damage", smallLog{blocks: []int{2, 4, 8}, file: "x 1 7 2 3 4 5 6", copy: "0 1 2 3 4 5 6"}, "", "records 0 to 1: lines among them seem to be inserted"},
 		{"newer line after the last record", smallLog{file: "0 1 2 3 4 5 6 x 8", copy: eight}, eight + " 8", ""},
