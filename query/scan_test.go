@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -72,8 +73,12 @@ func transcript(t *testing.T, s *Source, q Query) string {
 		text = describe(text, rec)
 		return nil
 	})
-	return fmt.Sprint(string(text), err)
+	return string(text) + damageExtent.ReplaceAllString(fmt.Sprint(err), "")
 }
+
+// damageExtent matches where an error says that damage ends. A parallel scan stops at the first piece that fails, and so
+// knows only the damage in that piece.
+var damageExtent = regexp.MustCompile(` to \d+ \(\d+ records\), [^:]*`)
 
 // Query.Positions makes a query test each record by itself.
 func TestBlockSearchAgreesWithSingleRecords(t *testing.T) {
