@@ -233,7 +233,9 @@ func (f *placeReader) endOfFile(yield func(arrival) bool) (rotation.Step, error)
 		f.in, f.path = f.set.inputOf(f.place, nil), f.place.Path
 		info, err = f.file.Stat()
 	}
-	f.limit = info.Size // Stop at this size, or a fast writer could keep the other logs waiting.
+	// Stop at this size, or a fast writer could keep the other logs waiting. The limit also bounds the saved place, which a
+	// truncation must not move back over delivered records.
+	f.limit = max(info.Size, min(f.limit, f.at.byte))
 	return rotation.Again, err
 }
 
