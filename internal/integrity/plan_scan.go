@@ -118,7 +118,7 @@ func (p *planner) lacksOnlyNewline(start, end int64, wholeLine bool) bool {
 	if len(data) == 0 {
 		return false
 	}
-	if _, endsRecord := p.search(end); endsRecord && jsonl.SkipSpace(data, len(data)-1) == len(data) {
+	if _, endsRecord := p.search(end); endsRecord && jsonl.IsSpace(data[len(data)-1]) {
 		return false // White space has overwritten the newline.
 	}
 	_, indexed := p.search(end + 1)
