@@ -248,6 +248,15 @@ func TestBuildFileRefuses(t *testing.T) {
 	}
 }
 
+// A file with the index's own name may have any content, so only its identity reveals that it is the records file.
+func TestBuildFileRefusesLinkToRecords(t *testing.T) {
+	l := newLog(t, "{}\n")
+	require.NoError(t, os.Link(l.records, l.idx))
+	_, err := l.build(nil)
+	require.ErrorContains(t, err, "is the records file itself")
+	require.Equal(t, "{}\n", string(l.read(l.idx)))
+}
+
 func TestBuildFileLinks(t *testing.T) {
 	l := newLog(t, "{}\n{}\n")
 	target := filepath.Join(t.TempDir(), "target")
