@@ -245,6 +245,26 @@ func TestRepairSkipsErasureInSegmentDamagedMeanwhile(t *testing.T) {
 	requireErased(t, mem)
 }
 
+// The empty line of a lost record is the only one of its length. That must not identify a longer line that an edit has
+// moved to its offset.
+func TestRepairKeepsRecordAtErasedGap(t *testing.T) {
+	h := newEditHistory(t, rand.New(rand.NewPCG(1, 1)))
+	require.Nil(t, h.key, "an audit log would identify its records by their hashes")
+	editLines(t, h.mem, func(lines []string) []string { return lines[:editedRecords-1] })
+	require.True(t, h.repair(RepairOptions{Renumber: true}, -1).Done)
+	require.NoError(t, eraseIn(t, h.mem, erasure.Entry{Records: []erasure.Range{{From: editedRecords - 1, To: editedRecords}}}))
+	require.NoError(t, ignoreMissing(h.mem.Remove(firstPair.Checksums())))
+
+	var moved string
+	editLines(t, h.mem, func(lines []string) []string {
+		moved = lines[editedRecords-2]
+		return append(lines[:editedRecords-2], "", moved)
+	})
+	require.Contains(t, fmt.Sprint(h.repair(RepairOptions{}, -1).Shifts), "cannot tell whether erased data has come back")
+	require.True(t, h.repair(RepairOptions{Renumber: true}, -1).Done)
+	require.Contains(t, recordsIn(t, h.mem), moved)
+}
+
 // TestRepairErasesOnlyErasedRecords mixes erasures, edits and repairs on records of equal length. No record that was
 // never erased may vanish without a copy, and the advice of a repair that stops must lead to a working log.
 func TestRepairErasesOnlyErasedRecords(t *testing.T) {

@@ -21,6 +21,7 @@ type exposure struct {
 	unfit   erasure.Entry // the lines that their masks would make invalid
 	invalid erasure.Entry // the invalid lines that the classifier took for half-erased records
 	signed  erasure.Entry // the exposed lines that have the hash which the key holder signed as erased
+	resized erasure.Entry // the exposed lines that do not have the length which the index gives for their offset
 
 	unchanged erasure.Entry // the records of the checksum blocks that match without the erasures being applied
 	confirmed erasure.Entry // the records of the blocks that match their checksums, before or after the erasures are applied
@@ -36,7 +37,7 @@ func (p *planner) identifyErased(audited bool, signed merkle.Erased) {
 	found := p.findExposed(signed)
 	unchanged, confirmed := erasure.NewList(found.unchanged), erasure.NewList(found.confirmed)
 	hasHash, invalid, pending := erasure.NewList(found.signed), erasure.NewList(found.invalid), p.erasures.Pending()
-	hasRival := p.rivals(confirmed)
+	hasRival, resized := p.rivals(confirmed), erasure.NewList(found.resized)
 	unedited := !p.stale && len(p.splices) == 0 && len(p.changed) == 0 && !p.renumbers() && !p.listed.stray
 
 	p.listed.unfit = found.unfit
@@ -55,7 +56,7 @@ func (p *planner) identifyErased(audited bool, signed merkle.Erased) {
 				if !p.listed.stray {
 					verdict = &p.listed.identified
 				}
-			case (confirmed.Erased(offset) || unedited) && !hasRival(offset):
+			case (confirmed.Erased(offset) || unedited) && !resized.Erased(offset) && !hasRival(offset):
 				// A checksum from after the erasure says nothing about the erased bytes, so only the length is known.
 				verdict = &p.listed.identified
 			}
@@ -140,6 +141,9 @@ func (p *planner) findExposed(signed merkle.Erased) (found exposure) {
 			found.unfit.Add(offset)
 		default:
 			found.lines.Add(offset)
+			if k+1 < p.ordered && uint64(len(record))+1 != p.entry(k+1)-p.entry(k) {
+				found.resized.Add(offset)
+			}
 			if leaf, ok := signed.Leaf(offset); ok && leaf == tlog.RecordHash(record) {
 				found.signed.Add(offset)
 			}
