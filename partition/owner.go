@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"example.com/jlq/internal/base/vfs"
@@ -39,6 +40,8 @@ type fileOwner struct {
 	rollLeftovers []segment.Pair // files that failed rolls may have left
 	rollError     string         // why the last roll was deferred; "" if it succeeded
 	unlistedRolls int            // how many more rolls may skip listing the directory for overlapping files
+
+	staleWatermark atomic.Bool // the last save found no space, and a warning has said so
 }
 
 // hooks returns the callbacks that the writer needs. rolled is signaled after each roll.
@@ -90,10 +93,15 @@ func (o *fileOwner) save(position int64, created time.Time) error {
 			m.Created = segment.Timestamp(created)
 		}
 	})
-	if vfs.IsDiskFull(err) {
-		return nil // An old watermark is harmless, but an error would stop the writer, whose retention must free space.
+	if !vfs.IsDiskFull(err) {
+		o.staleWatermark.Store(false)
+		return err
 	}
-	return err
+	// An old watermark is harmless, but an error would stop the writer, whose retention must free space.
+	if !o.staleWatermark.Swap(true) {
+		o.warn("the durable watermark was not updated: " + err.Error())
+	}
+	return nil
 }
 
 // relock moves the lock of the records file to the new file of that name, after another program has

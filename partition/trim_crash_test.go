@@ -299,7 +299,8 @@ func TestTrimOnFullDisk(t *testing.T) {
 // durable.
 func TestSyncOnFullDisk(t *testing.T) {
 	mem, full := vfstest.NewMem(), false
-	p := mustOpen(t, "p", &Options{Sync: SyncOS, FS: vfstest.NewFault(mem, func(op vfstest.Op) error {
+	var logged strings.Builder
+	p := mustOpen(t, "p", &Options{Sync: SyncOS, Logger: slog.New(slog.NewTextHandler(&logged, nil)), FS: vfstest.NewFault(mem, func(op vfstest.Op) error {
 		if op.Kind == vfstest.OpWrite && strings.HasSuffix(op.Path, ".tmp") && full {
 			return syscall.ENOSPC
 		}
@@ -310,6 +311,7 @@ func TestSyncOnFullDisk(t *testing.T) {
 	require.NoError(t, p.Sync())
 	appendLines(t, p, 5, 10)
 	require.NoError(t, p.Close())
+	require.Equal(t, 1, strings.Count(logged.String(), "the durable watermark was not updated"), logged.String())
 	p = mustOpen(t, "p", &Options{FS: mem.Crash(vfstest.CrashConfig{})})
 	_, next := p.Bounds()
 	require.EqualValues(t, 10, next)
