@@ -41,8 +41,8 @@ func (w failingDisk) faults(calls []call) (all []fault) {
 		harmless := c.name == "close" || c.name == "flock"
 		// os.NewFile asks whether the descriptor blocks, and has no way to return an error.
 		harmless = harmless || c.name == "fcntl"
-		// The command selects how to open the log by this call, and Open repeats it.
-		harmless = harmless || c == call{"newfstatat", "topic.json", 1}
+		// The command selects how to open the log by these calls, and Open repeats them before it creates a log.
+		harmless = harmless || c == call{"newfstatat", "topic.json", 1} || c == call{"newfstatat", "0", 1}
 		// os.Getwd, vfs.Anchor and vfs.Reach identify the working directory. Each has another way to
 		// reach the same files.
 		harmless = harmless || c == call{"openat", ".", 1} || c.name == "newfstatat" && c.file == "." && c.nth <= 3
