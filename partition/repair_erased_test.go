@@ -265,6 +265,29 @@ func TestRepairKeepsRecordAtErasedGap(t *testing.T) {
 	require.Contains(t, recordsIn(t, h.mem), moved)
 }
 
+// A damaged index entry leaves in doubt whether a returned line is the erased record. The old checksums describe that
+// line as erased, so a repair that keeps it must replace them, also if it is killed and repeated.
+func TestRepairChecksumsLineKeptInDoubt(t *testing.T) {
+	for renames := -1; renames < 4; renames++ {
+		h := newEditHistory(t, rand.New(rand.NewPCG(1, 1)))
+		require.Nil(t, h.key, "an audit log would identify its records by their hashes")
+		old := fileText(t, h.mem, firstPair.Records)
+		require.NoError(t, eraseIn(t, h.mem, erasure.Entry{Records: []erasure.Range{{From: 4, To: 5}}}))
+		require.NoError(t, vfs.ReplaceFile(h.mem, firstPair.Records, []byte(old), 0o600))
+		entries := []byte(fileText(t, h.mem, firstPair.Index))
+		entries[5*8] = 0x50 // This is the highest byte of the position at which record 4 ends.
+		require.NoError(t, vfs.ReplaceFile(h.mem, firstPair.Index, entries, 0o600))
+
+		require.Contains(t, fmt.Sprint(h.repair(RepairOptions{}, -1).Shifts), "cannot tell whether erased data has come back")
+		h.repair(RepairOptions{Renumber: true}, renames)
+		if renames >= 0 {
+			h.repair(RepairOptions{Renumber: true}, -1)
+		}
+		require.Empty(t, findings(t, h.mem, false), "killed after %d renames", renames)
+		require.Equal(t, old, fileText(t, h.mem, firstPair.Records), "killed after %d renames", renames)
+	}
+}
+
 // TestRepairErasesOnlyErasedRecords mixes erasures, edits and repairs on records of equal length. No record that was
 // never erased may vanish without a copy, and the advice of a repair that stops must lead to a working log.
 func TestRepairErasesOnlyErasedRecords(t *testing.T) {

@@ -109,7 +109,9 @@ func (r *repairer) doubtProvisional() {
 		if elsewhere && !s.provisional.Empty() {
 			s.identified = erasure.NewList(s.provisional).Unlisted(s.identified)
 			s.unknown.Records = erasure.NewList(s.unknown, s.provisional).Changed()
-			p.newChecksums = true // The old ones may describe the lines as erased.
+		}
+		if !s.unknown.Empty() && p.unrepairable == "" {
+			p.newChecksums = true // The lines in doubt are kept, but the old checksums may describe them as erased.
 		}
 	}
 }
