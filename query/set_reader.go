@@ -186,6 +186,9 @@ func (f *placeReader) begin(in *input, yield func(arrival) bool) error {
 	if err != nil {
 		return err
 	}
+	if file.State().Rewritten {
+		return rotation.ErrMoved // The size is that of other content, and as a limit it would move the place back.
+	}
 	f.fileProgress = fileProgress{growingFile: growingFile{run: r, path: place.Path, file: file, limit: info.Size}, in: in}
 	f.tracker = new(tracker) // The set already holds the lock of the real one, and notes its own moves there.
 	f.atEnd = func() (rotation.Step, error) { return f.endOfFile(yield) }
