@@ -196,9 +196,9 @@ var claims = []struct {
 	{inodeKey, func(p *Place, s *Sibling) bool { return p.sameInode(s) && p.heldBy(s) }},
 	// A rotation that compresses a file keeps its time.
 	{firstKey, func(p *Place, s *Sibling) bool { return p.sameFile(s) && plainName(s.Path) != p.Path && p.heldBy(s) }},
-	{func(p *Place) string { return plainName(p.Path) }, (*Place).heldBy},
-	{inodeKey, (*Place).heldBy}, // This follows the path, because a copy can get the number of a deleted inode.
-	{firstKey, (*Place).heldBy},
+	{func(p *Place) string { return plainName(p.Path) }, (*Place).recognizes},
+	{inodeKey, (*Place).recognizes}, // This follows the path, because a copy can get the number of a deleted inode.
+	{firstKey, (*Place).recognizes},
 	{firstKey, (*Place).copiedEarlyTo},
 }
 
@@ -257,6 +257,13 @@ func (p *Place) heldBy(s *Sibling) bool {
 		return s.Compressed && (plainName(s.Path) == p.Path || s.modified() == p.Modified) && p.matches(s)
 	}
 	return p.matches(s) && p.fit(s) == Fits
+}
+
+// recognizes reports whether s is the file of p by its content alone. All files of a log can begin with the same header,
+// so a rotated file that had only one line must still be a rotated file with only that line.
+func (p *Place) recognizes(s *Sibling) bool {
+	onlyHeader := p.Name != "" && !p.Unread && p.Byte == int64(p.HeadBytes) && p.mayBeHeader(s)
+	return p.heldBy(s) && (!onlyHeader || len(s.head()) == p.HeadBytes && Holds(s.name(), p.Name))
 }
 
 // copiedEarlyTo reports whether s is a copy that may lack the last lines that were read, because they were written

@@ -28,6 +28,12 @@ func (ps *Places) ReportGaps(u Update) {
 			grown[dir] = map[string]*Place{}
 		}
 	}
+	// An empty file has no place, but it is not missing.
+	for _, s := range ps.Listing {
+		if dir, name := filepath.Split(s.Path); grown[dir] != nil {
+			grown[dir][name] = &Place{listed: s}
+		}
+	}
 	for _, p := range ps.All {
 		if dir, name := filepath.Split(p.Path); p.listed != nil && grown[dir] != nil {
 			grown[dir][name] = p
@@ -62,7 +68,7 @@ func sorted(fsys vfs.FS, places []*Place, recent bool) (result []*Place) {
 }
 
 // reportGaps warns if the names in dir show that a file is missing or unreadable between a new file and the one before
-// it. places has the listed files in dir by name.
+// it. places has the listed files in dir by name. Those without records have a place without a path.
 func reportGaps(u Update, dir string, places map[string]*Place) {
 	all, _ := u.FS.List(cmp.Or(dir, ".")) // Without the names, only the warning is lost.
 	unlisted := slices.DeleteFunc(all, func(name string) bool { return places[name] != nil })
@@ -86,18 +92,24 @@ func reportGaps(u Update, dir string, places map[string]*Place) {
 		// If the numbers count upward, a file in a gap may still arrive.
 		countsDown := len(l.files) > 0 && l.files[0].modified() <= l.files[len(l.files)-1].modified()
 		var gaps []error
-		for i, next := range set[1:] {
-			from, to := places[set[i].name()], places[next.name()]
-			if !to.isNew || !to.Unread || from.isNew && !from.Unread {
+		var from *Place // the last file with records so far
+		fromIndex := 0
+		for i, s := range set {
+			to := places[s.name()]
+			if to.Path == "" {
 				continue
 			}
-			gap := l.unreadableBetween(set[i], next)
-			if countsDown && from.Name != "" && l.nextIsMissing(set[i]) {
-				gap = l.missingAfter(set[i])
+			follows := from != nil && to.isNew && to.Unread && (!from.isNew || from.Unread)
+			for k := fromIndex; follows && k < i; k++ {
+				gap := l.unreadableBetween(set[k], set[k+1])
+				if countsDown && from.Name != "" && l.nextIsMissing(set[k]) {
+					gap = l.missingAfter(set[k])
+				}
+				if gap != nil {
+					gaps = append(gaps, gap)
+				}
 			}
-			if gap != nil {
-				gaps = append(gaps, gap)
-			}
+			from, fromIndex = to, i
 		}
 		if gaps != nil && staysPut(u.FS, set) {
 			for _, gap := range gaps {

@@ -4,7 +4,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
+	"math"
 	"os"
 	"slices"
 	"strings"
@@ -78,10 +80,9 @@ func (c *placeClient) run() string {
 			continue
 		}
 		c.must(err)
-		text := make([]byte, file.Opened().Size-p.Byte)
-		_, err = file.ReadAt(text, p.Byte)
+		text, err := io.ReadAll(io.NewSectionReader(file, p.Byte, math.MaxInt32))
 		c.must(err)
-		c.must(p.Advance(file.Opened().Size))
+		c.must(p.Advance(p.Byte + int64(len(text))))
 		p.Unread = false
 		p.Close()
 		words = append(words, strings.Fields(string(text))...)
@@ -218,6 +219,70 @@ func TestArchiveDoesNotTakePlaceOfEarlierFile(t *testing.T) {
 			places, err := ParsePlaces([]byte(c.stored))
 			require.NoError(t, err)
 			require.Len(t, places.All, 2, "the archive needs its own place")
+		})
+	}
+}
+
+// The only rotated file had nothing but a header when the next rotation replaced it.
+func TestHeaderOfDeletedFileClaimsNoOther(t *testing.T) {
+	for _, compress := range []bool{false, true} {
+		placeTest(t, func(t *testing.T, c *placeClient) {
+			rotate := func() {
+				_, modified := c.get("app.log")
+				c.must(c.fsys.Rename("app.log", "app.log.1"))
+				if compress {
+					c.zip("app.log.1")
+					packed, _ := c.get("app.log.1.gz")
+					c.put("app.log.1.gz", packed, modified)
+				}
+				time.Sleep(time.Second)
+				c.add("app.log", "header\n")
+			}
+			c.add("app.log", "header\n")
+			require.Equal(t, "header", c.run())
+			rotate()
+			c.add("app.log", "a\n")
+			require.Equal(t, "header a", c.run())
+			c.add("app.log", "b\n")
+			rotate()
+			require.Equal(t, "b header", c.run())
+			require.Empty(t, c.failures)
+			require.Empty(t, c.warnings)
+		})
+	}
+}
+
+func TestEmptyFileIsNoGap(t *testing.T) {
+	for name, test := range map[string]struct {
+		first   string   // the name that a rotation gives the file that was read
+		empty   []string // the rotated files without records
+		missing string   // the file after which one is missing
+	}{
+		"one":        {first: "app.log.2", empty: []string{"app.log.1"}},
+		"compressed": {first: "app.log.3", empty: []string{"app.log.2.gz", "app.log.1"}},
+		"gap before": {first: "app.log.3", empty: []string{"app.log.1"}, missing: "app.log.3"},
+		"gap after":  {first: "app.log.3", empty: []string{"app.log.2"}, missing: "app.log.2"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			placeTest(t, func(t *testing.T, c *placeClient) {
+				c.add("app.log", "a\n")
+				require.Equal(t, "a", c.run())
+				c.must(c.fsys.Rename("app.log", test.first))
+				for _, name := range test.empty {
+					c.put(plainName(name), nil, time.Now())
+					if name != plainName(name) {
+						c.zip(plainName(name))
+					}
+				}
+				c.add("app.log", "b\n")
+				require.Equal(t, "b", c.run())
+				if test.missing == "" {
+					require.Empty(t, c.warnings)
+					return
+				}
+				require.Len(t, c.warnings, 1)
+				require.Contains(t, c.warnings[0], "seems to be missing after "+test.missing+";")
+			})
 		})
 	}
 }
