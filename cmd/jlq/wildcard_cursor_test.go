@@ -60,6 +60,20 @@ func TestStartOfCursorInSeveralLogs(t *testing.T) {
 	}
 }
 
+// A search of a directory leaves out empty rotated files, but they are not missing.
+func TestCursorPassesDayWithoutRecords(t *testing.T) {
+	for _, logs := range []string{"@app.log*", "--recursive @"} {
+		d := logFolder{t, t.TempDir()}
+		line := "cat --fail-on-warning --cursor-file @.cursor " + logs
+		d.log("app.log", 1)
+		d.prints(line, minutes(1))
+		require.NoError(t, os.Rename(filepath.Join(d.dir, "app.log"), filepath.Join(d.dir, "app.log.2")))
+		require.NoError(t, os.WriteFile(filepath.Join(d.dir, "app.log.1"), nil, 0o600))
+		d.log("app.log", 2)
+		d.prints(line, minutes(2))
+	}
+}
+
 func TestCursorCountsOffsetsOfSkippedLines(t *testing.T) {
 	d := logFolder{t, t.TempDir()}
 	d.add("a.log", "10", "11")

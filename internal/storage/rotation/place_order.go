@@ -28,12 +28,6 @@ func (ps *Places) ReportGaps(u Update) {
 			grown[dir] = map[string]*Place{}
 		}
 	}
-	// An empty file has no place, but it is not missing.
-	for _, s := range ps.Listing {
-		if dir, name := filepath.Split(s.Path); grown[dir] != nil {
-			grown[dir][name] = &Place{listed: s}
-		}
-	}
 	for _, p := range ps.All {
 		if dir, name := filepath.Split(p.Path); p.listed != nil && grown[dir] != nil {
 			grown[dir][name] = p
@@ -68,11 +62,12 @@ func sorted(fsys vfs.FS, places []*Place, recent bool) (result []*Place) {
 }
 
 // reportGaps warns if the names in dir show that a file is missing or unreadable between a new file and the one before
-// it. places has the listed files in dir by name. Those without records have a place without a path.
+// it. places has the listed files in dir by name.
 func reportGaps(u Update, dir string, places map[string]*Place) {
 	all, _ := u.FS.List(cmp.Or(dir, ".")) // Without the names, only the warning is lost.
 	unlisted := slices.DeleteFunc(all, func(name string) bool { return places[name] != nil })
-	for log, names := range Sequences(slices.Sorted(maps.Keys(places))) {
+	files := withEmptyFiles(u.FS, dir, places, unlisted)
+	for log, names := range Sequences(slices.Sorted(maps.Keys(files))) {
 		if len(names) == 1 {
 			continue
 		}
@@ -81,7 +76,7 @@ func reportGaps(u Update, dir string, places map[string]*Place) {
 		var set []*Sibling
 		for _, name := range names {
 			s, _ := parseName(log, name)
-			s.Path, s.Info = dir+name, places[name].listed.Info
+			s.Path, s.Info = dir+name, files[name]
 			if name == log {
 				l.current = &s
 			} else {
@@ -96,7 +91,7 @@ func reportGaps(u Update, dir string, places map[string]*Place) {
 		fromIndex := 0
 		for i, s := range set {
 			to := places[s.name()]
-			if to.Path == "" {
+			if to == nil {
 				continue
 			}
 			follows := from != nil && to.isNew && to.Unread && (!from.isNew || from.Unread)
@@ -117,6 +112,31 @@ func reportGaps(u Update, dir string, places map[string]*Place) {
 			}
 		}
 	}
+}
+
+// withEmptyFiles returns the files of places by name, and the empty files of their families among unlisted. An empty file
+// has no place and need not be selected, but it is not missing.
+func withEmptyFiles(fsys vfs.FS, dir string, places map[string]*Place, unlisted []string) map[string]vfs.Info {
+	const maxEmptyArchive = 1 << 10 // Bytes. A larger file is not opened, because there can be thousands.
+	files, families := map[string]vfs.Info{}, map[string]bool{}
+	for name, p := range places {
+		files[name] = p.listed.Info
+		if p.isNew {
+			families[Family(name)] = true
+		}
+	}
+	for _, name := range unlisted {
+		if !families[Family(name)] {
+			continue
+		}
+		if info, err := fsys.Stat(dir + name); err != nil || info.Size > maxEmptyArchive {
+			continue
+		}
+		if s, err := describeNamed(fsys, dir+name); err == nil && s.isEmpty() {
+			files[name] = s.Info
+		}
+	}
+	return files
 }
 
 // staysPut reports whether files keep their names for a moment. Otherwise a gap is only a step of a rotation.
