@@ -199,6 +199,8 @@ var claims = []struct {
 	{func(p *Place) string { return plainName(p.Path) }, (*Place).recognizes},
 	{inodeKey, (*Place).recognizes}, // This follows the path, because a copy can get the number of a deleted inode.
 	{firstKey, (*Place).recognizes},
+	// A rotated file with only one line claims last. It cannot have become the current file again.
+	{firstKey, func(p *Place, s *Sibling) bool { return p.Name != "" && Holds(s.name(), p.Name) && p.heldBy(s) }},
 	{firstKey, (*Place).copiedEarlyTo},
 }
 
@@ -259,11 +261,11 @@ func (p *Place) heldBy(s *Sibling) bool {
 	return p.matches(s) && p.fit(s) == Fits
 }
 
-// recognizes reports whether s is the file of p by its content alone. All files of a log can begin with the same header,
-// so a rotated file that had only one line must still be a rotated file with only that line.
+// recognizes is like heldBy, but false if p is a rotated file with only one line. That line may be a header, which the
+// files of longer places have too.
 func (p *Place) recognizes(s *Sibling) bool {
 	onlyHeader := p.Name != "" && !p.Unread && p.Byte == int64(p.HeadBytes) && p.mayBeHeader(s)
-	return p.heldBy(s) && (!onlyHeader || len(s.head()) == p.HeadBytes && Holds(s.name(), p.Name))
+	return !onlyHeader && p.heldBy(s)
 }
 
 // copiedEarlyTo reports whether s is a copy that may lack the last lines that were read, because they were written
