@@ -75,6 +75,9 @@ func (p *Place) identify(s *Sibling) {
 	p.Path, p.listed, p.Gone, p.Failed = s.Path, s, 0, nil
 	p.Inode, p.Size, p.Modified = s.Info.Ino, s.Info.Size, s.modified()
 	if head := wholeLines(s.head()); len(head) > 0 {
+		if p.Byte > int64(len(head)) && p.Byte <= int64(len(s.head())) {
+			head = s.head()[:p.Byte] // The last line was read without its newline.
+		}
 		p.setHead(head)
 	} else if len(s.head()) > 0 {
 		p.setHead(s.head())
@@ -160,6 +163,15 @@ func (p *Place) Advance(at int64) error {
 	name := p.Name
 	p.Fingerprint, p.Byte, p.Check = f.State().Fingerprint, at, check
 	p.Name = name
+	// The fingerprint has only whole lines. If those are a header, only a line that was read without its newline tells
+	// this file from the others of its log.
+	if at > int64(p.HeadBytes) && at <= MaxHeadBytes {
+		head := make([]byte, at)
+		// After a failure, as on a file that was truncated meanwhile, the shorter fingerprint is still valid.
+		if n, _ := f.ReadAt(head, 0); n == len(head) && head[n-1] != '\n' && len(wholeLines(head)) > 0 {
+			p.setHead(head)
+		}
+	}
 	return nil
 }
 

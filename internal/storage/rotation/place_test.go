@@ -310,6 +310,25 @@ func TestOnlyLineIsRecognizedOnceItHasItsNewline(t *testing.T) {
 	})
 }
 
+// Two files have the same header, and their only records have the same length and end. The first of them was read before
+// its newline came, so no whole line tells the files apart.
+func TestUnfinishedLineIdentifiesFile(t *testing.T) {
+	end := strings.Repeat("x", checkBytes)
+	for _, touched := range []bool{false, true} {
+		placeTest(t, func(t *testing.T, c *placeClient) {
+			c.add("app.log", "header\na"+end)
+			require.Equal(t, "header a"+end, c.run())
+			if touched {
+				c.put("app.log", []byte("header\na"+end), time.Now())
+				require.Empty(t, c.run())
+			}
+			c.add("app.log.1", "header\na"+end+"\n")
+			c.put("app.log", []byte("header\nb"+end+"\n"), time.Now())
+			require.Equal(t, "header b"+end, c.run())
+		})
+	}
+}
+
 func TestReplacedFileStopsNoOther(t *testing.T) {
 	placeTest(t, func(t *testing.T, c *placeClient) {
 		c.add("mail.log", "a\n")
