@@ -255,6 +255,8 @@ func (p *Place) heldBy(s *Sibling) bool {
 	switch {
 	case p.describes(s.Info):
 		return p.Head == "" || s.err != nil || p.matches(s)
+	case p.Skipped && s.Path != p.Path && len(wholeLines(s.head())) > p.HeadBytes:
+		return false // The hash covers all of a short archive, so this is another file that begins like it.
 	case p.Copy:
 		return s.Compressed && (plainName(s.Path) == p.Path || s.modified() == p.Modified) && p.matches(s)
 	}

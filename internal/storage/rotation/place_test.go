@@ -252,6 +252,44 @@ func TestHeaderOfDeletedFileClaimsNoOther(t *testing.T) {
 	}
 }
 
+// A job that runs directly after each rotation sees every file only under a rotated name.
+func TestRetentionOfRotatedFilesIsNoLoss(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		c.put("app.log", nil, time.Now())
+		for day := range 5 {
+			if c.exists("app.log.1") {
+				c.must(c.fsys.Rename("app.log.1", "app.log.2"))
+			}
+			c.add("app.log.1", fmt.Sprintln(day))
+			require.Equal(t, fmt.Sprint(day), c.run())
+			require.Empty(t, c.warnings)
+		}
+	})
+}
+
+// Nothing is known of a skipped archive but its first lines, which here are only a header.
+func TestSkippedArchiveClaimsNoLongerFile(t *testing.T) {
+	for _, name := range []string{"app.log", "app.log.2"} {
+		placeTest(t, func(t *testing.T, c *placeClient) {
+			c.put("app.log", nil, time.Now())
+			c.add("app.log.1", "header\n")
+			c.zip("app.log.1")
+			var places Places
+			_, err := places.Update(Update{FS: c.fsys, List: func() ([]Entry, error) {
+				return []Entry{{Path: "app.log"}, {Path: "app.log.1.gz"}}, nil
+			}})
+			require.NoError(t, err)
+			places.All[0].Skip()
+			c.stored = places.String()
+
+			time.Sleep(time.Minute)
+			c.add(name, "header\na\n")
+			c.must(c.fsys.Remove("app.log.1.gz"))
+			require.Equal(t, "header a", c.run())
+		})
+	}
+}
+
 func TestEmptyFileIsNoGap(t *testing.T) {
 	for name, test := range map[string]struct {
 		first   string   // the name that a rotation gives the file that was read

@@ -307,18 +307,25 @@ func markFinished(places []*Place) {
 	// Some programs start a directory for each day.
 	familyOf := func(path string) string { return dirDatePattern().ReplaceAllString(familyOf(path), "") }
 	newest := map[string]*Place{}
+	// A reader that runs directly after each rotation never sees a new file under its first name.
+	lastRotated := map[string]int64{} // the latest modification time of the new rotated files
 	for _, p := range places {
-		if p.isNew && p.Name == "" && !p.Copy && !p.IsPartition() {
-			family := familyOf(p.Path)
-			if q := newest[family]; q == nil || cmp.Or(byCompressionAndAge(p.listed, q.listed), CompareNames(p.Path, q.Path)) > 0 {
-				newest[family] = p
-			}
+		if !p.isNew || p.Copy || p.IsPartition() {
+			continue
+		}
+		family := familyOf(p.Path)
+		if p.Name != "" {
+			lastRotated[family] = max(lastRotated[family], p.Modified)
+		} else if q := newest[family]; q == nil || cmp.Or(byCompressionAndAge(p.listed, q.listed), CompareNames(p.Path, q.Path)) > 0 {
+			newest[family] = p
 		}
 	}
 	for _, p := range places {
-		if len(newest) > 0 && !p.Finished && !p.IsPartition() {
-			q := newest[familyOf(p.Path)]
-			p.Finished = q != nil && q != p && (p.Modified <= q.Modified || p.Compressed() || p.Name != "")
+		if len(newest)+len(lastRotated) > 0 && !p.Finished && !p.IsPartition() {
+			family := familyOf(p.Path)
+			q := newest[family]
+			followed := q != nil && q != p && (p.Modified <= q.Modified || p.Compressed() || p.Name != "")
+			p.Finished = followed || p.Name != "" && p.Modified < lastRotated[family]
 		}
 	}
 }
