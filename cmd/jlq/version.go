@@ -29,7 +29,7 @@ has a version such as v0.3.0. The version of any other build ends in -dev.`,
 }
 
 // development is the version of a build that is not a release. It sorts after the latest release.
-const development = "v0.8.1-dev"
+const development = "v0.9.1-dev"
 
 // release is the tag of a release build. The linker sets it: -X main.release=v1.2.0.
 var release string

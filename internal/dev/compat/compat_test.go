@@ -48,8 +48,8 @@ var (
 
 const (
 	root     = "../../.."
-	latest   = "3f9c063d" // the newest release, 0.8.0
-	previous = "1a1503eb" // the release before it, 0.7.0
+	latest   = "69ad2cd0" // the newest release, 0.9.0
+	previous = "3f9c063d" // the release before it, 0.8.0
 
 	beforeDrain    = "f3b94762" // the last release whose workers stop at once, and whose wildcards ignore timestamps
 	beforeJournal  = "a05cdbe9" // the last release that has no batch journal
