@@ -23,19 +23,16 @@ import (
 // app-2026-03-01.log.gz and app-2026-03-01.log.1, because at times a logger has only such files. If nothing else
 // matches, it also stands for app-1.log.gz.
 func filesOfSet(arg string) []string {
-	if !isWildcard(arg) {
+	if !discover.IsWildcard(arg) {
 		return []string{arg}
 	}
-	files := glob(arg)
+	files := discover.Glob(arg)
 	none := len(files) == 0
-	for _, path := range glob(arg + ".*") {
-		name := filepath.Base(path)
-		if ext := filepath.Ext(name); compress.IsExt(ext) {
-			name = strings.TrimSuffix(name, ext)
-		}
+	for _, path := range discover.Glob(arg + ".*") {
+		name := compress.PlainName(filepath.Base(path))
 		counted := strings.Trim(filepath.Ext(name), ".0123456789") == ""
 		dated := rotation.Dated(name) != ""
-		if dated && counted || (dated || none) && matchesName(filepath.Base(arg), name) {
+		if dated && counted || (dated || none) && discover.MatchesName(filepath.Base(arg), name) {
 			files = append(files, path)
 		}
 	}
@@ -55,12 +52,12 @@ func (a *app) openSet(args []string, f *selectFlags, q *query.Query) *source {
 	switch only := args[0]; {
 	case q.Cursor == nil && !f.awaited && !a.followsWildcard(args, f, q):
 		return nil
-	case len(args) > 1, f.recursive, isWildcard(only), ofSet, isRegular(only) && compress.IsExt(filepath.Ext(only)):
+	case len(args) > 1, f.recursive, discover.IsWildcard(only), ofSet, isRegular(only) && compress.IsExt(filepath.Ext(only)):
 		if len(args) > 1 {
 			s.path = ui.Count(len(args), "log")
 		}
 		s.isSet = true
-		private.Of(s.Source).SetLogs(s.path, &logSelection{app: a, source: s, args: args, flags: f, follow: q.Follow, since: saved, lastDays: map[string]func(string) bool{}}, opts)
+		private.Of(s.Source).SetLogs(s.path, &logSelection{app: a, source: s, args: args, flags: f, follow: q.Follow, since: saved}, opts)
 	case !saved.IsZero() && !exists(only):
 		// A rotation may have yet to create the current file again.
 		dir, _ := filepath.Split(only)
@@ -78,7 +75,7 @@ func (a *app) openSet(args []string, f *selectFlags, q *query.Query) *source {
 // followsWildcard reports whether q follows a quoted wildcard, and the LOGs are all plain files. Other followers watch
 // partitions and read pipes.
 func (a *app) followsWildcard(args []string, f *selectFlags, q *query.Query) bool {
-	if f.recursive || q.Range.From.Kind == query.AtOffset || !slices.ContainsFunc(args, isWildcard) {
+	if f.recursive || q.Range.From.Kind == query.AtOffset || !slices.ContainsFunc(args, discover.IsWildcard) {
 		return false
 	}
 	return !slices.ContainsFunc(args, func(arg string) bool {
@@ -135,9 +132,7 @@ func (a *app) watchForNewer(path string, follow bool) (stop func()) {
 // such as 'app*.log' for app.log and app1.log.
 func wildcardFor(dir, a, b string) string {
 	const digits = "0123456789"
-	if ext := filepath.Ext(b); compress.IsExt(ext) {
-		b = strings.TrimSuffix(b, ext)
-	}
+	b = compress.PlainName(b)
 	prefix := a[:strings.IndexAny(a+"0", digits)]
 	for !strings.HasPrefix(b, prefix) {
 		prefix = prefix[:len(prefix)-1]
@@ -150,7 +145,7 @@ func wildcardFor(dir, a, b string) string {
 	foreign := func(path string) bool {
 		return rotation.Family(filepath.Base(path)) != rotation.Family(a) && !discover.IsOwnFile(path)
 	}
-	if i := strings.IndexAny(b, digits); i >= 0 && slices.ContainsFunc(glob(wildcard), foreign) {
+	if i := strings.IndexAny(b, digits); i >= 0 && slices.ContainsFunc(discover.Glob(wildcard), foreign) {
 		return human.ShellPath(dir+a) + " " + human.ShellQuote(dir+b[:i]+"[0-9]*"+suffix)
 	}
 	return human.ShellQuote(wildcard)

@@ -16,6 +16,7 @@ import (
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/service/discover"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/query"
 )
@@ -203,7 +204,7 @@ func (c *tailCommand) logExists(path string) (bool, error) {
 	var err error
 	switch {
 	case path == stdinArg:
-	case isWildcard(path):
+	case discover.IsWildcard(path):
 		return len(slices.DeleteFunc(filesOfSet(path), c.isOutput)) > 0, nil
 	case !hasFiles(path):
 		var log *query.Source

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
@@ -100,7 +99,7 @@ func (c *verifyCommand) hintCleanCopy(path string, f frame.Format, clean *integr
 
 // cleanCopyName returns the name for a copy of a file. No file has that name, and no earlier hint has proposed it.
 func (c *verifyCommand) cleanCopyName(name string) string {
-	name = strings.TrimSuffix(name, textIf(compress.IsExt(filepath.Ext(name)), filepath.Ext(name)))
+	name = compress.PlainName(name)
 	target := "clean-" + name
 	for n := 2; exists(target) || slices.Contains(c.cleanCopies, target); n++ {
 		target = fmt.Sprintf("clean%d-%s", n, name)

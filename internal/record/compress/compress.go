@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
+	"strings"
 
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
@@ -29,6 +31,15 @@ var errTrailing = errors.New("other data follows the last member")
 // IsExt reports whether ext is the usual file extension of a format that [NewReader] reads.
 func IsExt(ext string) bool {
 	return ext == ".gz" || ext == filename.ZstdExt || ext == ".bz2" || ext == ".xz"
+}
+
+// PlainName returns a file's name or path without the extension of a compression format, as app.log.1 for app.log.1.gz.
+// It returns any other name unchanged.
+func PlainName(name string) string {
+	if ext := filepath.Ext(name); IsExt(ext) {
+		return strings.TrimSuffix(name, ext)
+	}
+	return name
 }
 
 // NewReader returns a reader that decompresses r if it is compressed, and passes it

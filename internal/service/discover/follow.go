@@ -16,6 +16,7 @@ import (
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/shortage"
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/compress"
 	"example.com/jlq/internal/storage/rotation"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/query"
@@ -235,7 +236,7 @@ func (f *File) became(now *File) bool {
 	if f.Empty || f.Head != now.Head || !f.began.IsZero() && !f.began.Equal(now.began) {
 		return false
 	}
-	return os.SameFile(f.Info, now.Info) || uncompressed(f.Path) == uncompressed(now.Path) || rotation.Holds(now.Path, f.Path) || f.archivedAs(now)
+	return os.SameFile(f.Info, now.Info) || compress.PlainName(f.Path) == compress.PlainName(now.Path) || rotation.Holds(now.Path, f.Path) || f.archivedAs(now)
 }
 
 // archivedAs reports whether a rotation has copied or compressed f to a file outside its set.

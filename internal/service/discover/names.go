@@ -22,14 +22,8 @@ func PlainName(name string) bool {
 func LogName(name string) bool { return foreign.LinesName(name) || filepath.Ext(name) == ".log" }
 
 // jsonName reports whether a name ends in .json, apart from any compression.
-func jsonName(name string) bool { return strings.EqualFold(filepath.Ext(uncompressed(name)), ".json") }
-
-// uncompressed returns a name without the extension of a compression format.
-func uncompressed(name string) string {
-	if ext := filepath.Ext(name); compress.IsExt(ext) {
-		return strings.TrimSuffix(name, ext)
-	}
-	return name
+func jsonName(name string) bool {
+	return strings.EqualFold(filepath.Ext(compress.PlainName(name)), ".json")
 }
 
 // IsOwnFile reports whether jlq keeps path beside a plain file. The name is not enough,

@@ -14,6 +14,7 @@ import (
 
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/compress"
 	"example.com/jlq/internal/record/foreign"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/storage/rotation"
@@ -148,7 +149,7 @@ func (l *Log) current() *File {
 
 // isArchivedCopy reports whether f has only records of the plain file beside it, as after 'gzip -k'.
 func (f *File) isArchivedCopy() bool {
-	plain := uncompressed(f.Path)
+	plain := compress.PlainName(f.Path)
 	if info, err := os.Lstat(plain); plain == f.Path || err != nil || !info.Mode().IsRegular() {
 		return false
 	}
@@ -229,7 +230,7 @@ func (s *Search) names(f *File) bool {
 
 // hidesLogs reports whether a link may lead to logs that the search does not reach.
 func (s *Search) hidesLogs(link string) bool {
-	if info, err := os.Stat(link); err != nil || !info.IsDir() && !LogName(uncompressed(link)) {
+	if info, err := os.Stat(link); err != nil || !info.IsDir() && !LogName(compress.PlainName(link)) {
 		return false
 	}
 	const separator = string(filepath.Separator)
@@ -243,7 +244,7 @@ func (s *Search) reportOthers(log *Log) {
 		s.warn(doubt)
 	}
 	for _, f := range log.Others {
-		dataName := foreign.LinesName(uncompressed(strings.ToLower(log.Name))) || jsonName(f.Path) && f.Format.Compression != ""
+		dataName := foreign.LinesName(compress.PlainName(strings.ToLower(log.Name))) || jsonName(f.Path) && f.Format.Compression != ""
 		expected := log.HasRecords() || f.plausible || dataName
 		_, unreadable := errors.AsType[*fs.PathError](f.Err)
 		switch {

@@ -42,8 +42,8 @@ func Holds(path, log string) bool { _, ok := parseName(log, path); return ok }
 
 // parseName reports whether name is that of a rotated file of the log called base.
 func parseName(base, name string) (s Sibling, ok bool) {
-	if ext := filepath.Ext(name); compress.IsExt(ext) {
-		s.Compressed, name = true, strings.TrimSuffix(name, ext)
+	if plain := compress.PlainName(name); plain != name {
+		s.Compressed, name = true, plain
 	}
 	if isDated(base) {
 		var log string

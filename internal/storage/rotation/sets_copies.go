@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/vfs"
@@ -193,9 +192,4 @@ func Backups(log string, names []string) (backups []string) {
 }
 
 // plainName returns a name without the extension of a compression format.
-func plainName(name string) string {
-	if ext := filepath.Ext(name); compress.IsExt(ext) {
-		return strings.TrimSuffix(name, ext)
-	}
-	return name
-}
+func plainName(name string) string { return compress.PlainName(name) }
