@@ -227,6 +227,16 @@ func TestExistingNameIsNoWildcard(t *testing.T) {
 }
 
 // The shells of Windows leave every wildcard to the command.
+func TestNegatedWildcard(t *testing.T) {
+	d := logFolder{t, t.TempDir()}
+	d.add("api.log", "1")
+	d.add("debug.log", "2")
+	d.add("web.log", "3")
+	d.add(".hidden.log", "4")
+	d.prints("cat @[!d]*.log", "1 3")
+	d.prints("cat --cursor-file @seen @[!d]*.log", "1 3")
+}
+
 func TestWildcardInEachList(t *testing.T) {
 	d := logFolder{t, t.TempDir()}
 	d.add("a.jsonl", `{"level":"warn"}`)

@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"strings"
 
+	"example.com/jlq/internal/base/glob"
 	"example.com/jlq/internal/storage/store"
 )
 
@@ -49,10 +50,16 @@ func globDirs(dir string) []string {
 
 // MatchesName reports whether a pattern matches the name of a file. A wildcard does not match a leading dot.
 func MatchesName(pattern, name string) bool {
+	hidden := strings.HasPrefix(name, ".") && !strings.HasPrefix(pattern, ".")
+	return !hidden && matchesElement(pattern, name)
+}
+
+// matchesElement reports whether a pattern matches one element of a path. On Windows, it ignores case. A backslash
+// separates the elements there, so the pattern has none that could be taken for an escape.
+func matchesElement(pattern, name string) bool {
 	if runtime.GOOS == "windows" {
 		pattern, name = strings.ToLower(pattern), strings.ToLower(name)
 	}
-	hidden := strings.HasPrefix(name, ".") && !strings.HasPrefix(pattern, ".")
-	ok, _ := filepath.Match(pattern, name) // A malformed pattern has no matches.
-	return ok && !hidden
+	ok, _ := glob.Match(pattern, name) // A malformed pattern has no matches.
+	return ok
 }

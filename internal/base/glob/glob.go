@@ -1,0 +1,84 @@
+// Package glob matches names against the patterns of a Unix shell.
+package glob
+
+import (
+	"path"
+	"strings"
+)
+
+// Match is like [path.Match], but reads a bracket expression as a shell does:
+//
+//	[!a], [^a]    any character but a
+//	[]a], [!]a]   ] stands for itself if it comes first
+//	[-a], [a-]    - stands for itself if it comes first or last
+//	[[:digit:]]   a named class of ASCII characters
+//
+// A backslash escapes the next character, on every system. The only error is [path.ErrBadPattern].
+func Match(pattern, name string) (bool, error) {
+	if !strings.Contains(pattern, "[") {
+		return path.Match(pattern, name)
+	}
+	var translated strings.Builder
+	for pattern != "" {
+		n := tokenLen(pattern)
+		text, rest := pattern[:n], pattern[n:]
+		if text == "[" {
+			if class, after, ok := cutBrackets(rest); ok {
+				text, rest = class, after
+			}
+		}
+		translated.WriteString(text)
+		pattern = rest
+	}
+	return path.Match(translated.String(), name)
+}
+
+// tokenLen returns 2 if text starts with an escape, and otherwise 1. text must not be empty.
+func tokenLen(text string) int {
+	if len(text) > 1 && text[0] == '\\' {
+		return 2
+	}
+	return 1
+}
+
+// cutBrackets translates the bracket expression whose [ precedes text into the syntax of [path.Match], and returns the
+// text after it. ok is false if the expression has no end.
+func cutBrackets(text string) (class, rest string, ok bool) {
+	class = "["
+	if strings.HasPrefix(text, "!") || strings.HasPrefix(text, "^") {
+		class, text = "[^", text[1:]
+	}
+	for first := true; text != ""; first = false {
+		n := tokenLen(text)
+		member := text[:n]
+		switch {
+		case member == "]" && !first:
+			return class + "]", text[1:], true
+		case member == "]", member == "-" && (first || strings.HasPrefix(text, "-]")):
+			member = `\` + member
+		case member == "[":
+			for name, ranges := range namedClasses {
+				if strings.HasPrefix(text, name) {
+					member, n = ranges, len(name)
+				}
+			}
+		}
+		class, text = class+member, text[n:]
+	}
+	return "", "", false
+}
+
+var namedClasses = map[string]string{
+	"[:alnum:]":  "0-9A-Za-z",
+	"[:alpha:]":  "A-Za-z",
+	"[:blank:]":  " \t",
+	"[:cntrl:]":  "\x01-\x1f\x7f",
+	"[:digit:]":  "0-9",
+	"[:graph:]":  "!-~",
+	"[:lower:]":  "a-z",
+	"[:print:]":  " -~",
+	"[:punct:]":  "!-/:-@[-`{-~",
+	"[:space:]":  " \t-\r",
+	"[:upper:]":  "A-Z",
+	"[:xdigit:]": "0-9A-Fa-f",
+}
