@@ -109,8 +109,7 @@ func sortRotated(log string, files []*Sibling, minAge time.Duration) []*Sibling 
 		s.readStart()
 	}
 	if timed := filter(files, func(s *Sibling) bool { return !s.began.IsZero() }); len(timed) > 1 {
-		first, last := timed[0], timed[len(timed)-1]
-		if first.number() >= 0 && first.span().from.After(last.span().middle) {
+		if timed[0].number() >= 0 && countsUpward(timed) {
 			slices.Reverse(files)
 		}
 		return files
@@ -119,6 +118,33 @@ func sortRotated(log string, files []*Sibling, minAge time.Duration) []*Sibling 
 		return inOrder(files)
 	}
 	return files
+}
+
+// countsUpward reports whether most neighbors agree that the higher number is the later file. One file with wrong times
+// therefore cannot reverse the others. There must be at least two files, sorted as logrotate names them, and each must
+// have a first timestamp.
+func countsUpward(files []*Sibling) bool {
+	const maxPairs = 4 // A sample of the files is enough, and a set can have hundreds.
+	pairs := min(maxPairs, len(files)-1)
+	spans := make([]timeSpan, pairs+1)
+	for i := range spans {
+		s := files[i*(len(files)-1)/pairs]
+		spans[i] = s.span()
+		if spans[i].newestFirst() {
+			spans[i].middle = s.began // Its other records may reach far back, and do not show when it was written.
+		}
+	}
+	follows := func(a, b timeSpan) bool { return a.from.After(b.middle) }
+	following, votes := 0, 0
+	for i := range pairs {
+		higher, lower := spans[i], spans[i+1]
+		votes += higher.middle.Compare(lower.middle)
+		if follows(higher, lower) {
+			following++
+		}
+	}
+	// Files that overlap can get votes by chance, so those count only if the first and the last file confirm them.
+	return following > pairs/2 || votes > 0 && follows(spans[0], spans[pairs])
 }
 
 // isShard reports whether the name of s ends in a zero-padded number, as after 'split -d'.
@@ -198,15 +224,23 @@ func (s *Sibling) span() timeSpan {
 // ascends reports whether a file is in time order, apart from jitter that is small beside the distance between its
 // start and that of its neighbor.
 func (t timeSpan) ascends(distance time.Duration, jitter float64) bool {
-	const manyPairs = 20 // Jitter does not reverse so many pairs and hardly any others.
 	switch length := t.to.Sub(t.from); {
 	case t.rises >= 2*t.falls:
 		return true
-	case t.falls > 6*t.rises: // The newest record is first, unless a few records were written at almost the same time.
-		return t.falls < manyPairs && length <= min(distance/10, 10*time.Second)
+	case t.mostlyFalls(): // A few records that were written at almost the same time can fall by chance.
+		return !t.newestFirst() && length <= min(distance/10, 10*time.Second)
 	default:
 		return length.Seconds() <= jitter*distance.Seconds()
 	}
+}
+
+// mostlyFalls reports whether almost all pairs of records are in the opposite of time order.
+func (t timeSpan) mostlyFalls() bool { return t.falls > 6*t.rises }
+
+// newestFirst reports whether a file was written from its newest record to its oldest.
+func (t timeSpan) newestFirst() bool {
+	const manyPairs = 20 // Jitter does not reverse so many pairs and hardly any others.
+	return t.mostlyFalls() && t.falls >= manyPairs
 }
 
 // sampleTimes returns s.began, and then some of the timestamps at the start and the end of s. Only the start of a

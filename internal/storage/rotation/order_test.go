@@ -157,6 +157,60 @@ func TestOrderOfRotatedFiles(t *testing.T) {
 	}
 }
 
+// The times of one file do not turn its neighbors around.
+func TestOneOddFileReversesNoSet(t *testing.T) {
+	const records = 300
+	oddTimes := map[string]func(at time.Time, i int) time.Time{
+		"clock was reset": func(at time.Time, i int) time.Time {
+			return at.Add(-onlyIf(i >= 120, 20*365*24*time.Hour))
+		},
+		"newest first": func(at time.Time, i int) time.Time { return at.Add(-time.Duration(i) * 2 * time.Hour) },
+	}
+	for _, names := range []string{
+		"app.log.3 app.log.2 app.log.1 app.log",
+		"app.log.7.gz app.log.6.gz app.log.5.gz app.log.4.gz app.log.3.gz app.log.2.gz app.log.1 app.log",
+		"app.log.1 app.log.2 app.log.3 app.log.4 app.log",
+	} {
+		for kind, oddTime := range oddTimes {
+			t.Run(kind+" "+names, func(t *testing.T) {
+				dir, paths := t.TempDir(), strings.Fields(names)
+				for day, name := range paths {
+					times := make([]time.Time, records)
+					for i := range times {
+						times[i] = orderEpoch.AddDate(0, 0, day).Add(time.Duration(i) * time.Minute)
+						if day == len(paths)-2 {
+							times[i] = oddTime(times[i], i)
+						}
+					}
+					paths[day] = filepath.Join(dir, name)
+					writeTimes(t, paths[day], times, orderEpoch.AddDate(0, 0, day+1))
+				}
+				requireOrder(t, paths)
+			})
+		}
+	}
+}
+
+func TestUpwardSetIsReversed(t *testing.T) {
+	for kind, hour := range map[string]func(file, i int) int{
+		"each file is newest first": func(file, i int) int { return 100*file - i },
+		"neighbors overlap":         func(file, i int) int { return 10*file + i },
+	} {
+		t.Run(kind, func(t *testing.T) {
+			dir, paths := t.TempDir(), strings.Fields("app.log.1 app.log.2 app.log.3 app.log.4 app.log")
+			for file, name := range paths {
+				times := make([]time.Time, 50)
+				for i := range times {
+					times[i] = orderEpoch.Add(time.Duration(hour(file, i)) * time.Hour)
+				}
+				paths[file] = filepath.Join(dir, name)
+				writeTimes(t, paths[file], times, orderEpoch)
+			}
+			requireOrder(t, paths)
+		})
+	}
+}
+
 // Without timestamps, only compression shows that the highest number of a copied set is the oldest.
 func TestCompressedFileIsOlderInCopy(t *testing.T) {
 	var paths []string
