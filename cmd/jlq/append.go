@@ -184,7 +184,7 @@ func (a *app) appendCmd() *cobra.Command {
 }
 
 func (c *appendCommand) run(cmd *cobra.Command, args []string) error {
-	path, files, started := args[0], without(expandWildcards(args[1:]), isDesktopFile), time.Now()
+	path, files, started := args[0], without(c.expandWildcards(args[1:]), isDesktopFile), time.Now()
 	c.loc = store.Resolve(nil, path)
 	if len(files) == 0 {
 		files = []string{"-"}

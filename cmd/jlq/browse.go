@@ -166,7 +166,11 @@ func (c *browseCommand) config(cmd *cobra.Command, logs []string) (config browse
 			return config, badUsage(cmd, "%w", err)
 		}
 	}
-	logs = c.withoutNonLogs(expandWildcards(c.orStdin(logs)))
+	logs, err = c.selectLogs(c.orStdin(logs))
+	if err != nil {
+		return config, err
+	}
+	logs = c.withoutNonLogs(logs)
 	if c.recursive {
 		found, err := c.findLogs(logs, c.readFlags, false)
 		if err != nil {
@@ -174,6 +178,7 @@ func (c *browseCommand) config(cmd *cobra.Command, logs []string) (config browse
 		}
 		logs = found.Paths
 	}
+	c.hintAtUnmatchedPatterns()
 	logs = c.withoutCopies(logs)
 	switch i := slices.Index(logs, stdinArg); {
 	case i >= 0 && slices.Contains(logs[i+1:], stdinArg):
@@ -196,7 +201,7 @@ func (c *browseCommand) catFlags(cmd *cobra.Command, logs int) (args []string) {
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		value := f.Value.String()
 		switch f.Name {
-		case "order", "offset", "where", "level", "related", "recursive", "fields", "follow", "spool-limit", "s3-header": // a header may hold a key
+		case "order", "offset", "where", "level", "related", "recursive", "exclude", "fields", "follow", "spool-limit", "s3-header": // a header may hold a key
 			return
 		case "grep":
 			for _, pattern := range c.patterns {

@@ -130,7 +130,7 @@ func (c *countCommand) run(cmd *cobra.Command, args []string) error {
 	switch {
 	case g.Top > 0 && !divided:
 		return usagef("count: --top requires --by or --every")
-	case c.next && (len(expandWildcards(args)) > 1 || c.recursive):
+	case c.next && (len(c.expandWildcards(args)) > 1 || c.recursive):
 		return usagef("count: --next takes one LOG")
 	case c.next && (grouped || c.json):
 		return usagef("count: --next cannot be combined with --by, --every, --stats, --distinct, --share or --json")

@@ -45,6 +45,8 @@ func unknownCommand(parent *cobra.Command, args []string) error {
 	return &usageError{fmt.Errorf("unknown command %q", given), hint}
 }
 
+const leaveOutLinesHint = `to leave out the lines that match, add '| jlq grep -v PATTERN'; to leave out a value, use a filter such as --where '.level != "debug"'`
+
 // foreignFlags gives the hint for flags of other programs that jlq has in another form. The first row applies that has the
 // flag, and whose "with" names the command or one of its flags. A flag that only has another name belongs in
 // [help.NearestFlag].
@@ -57,9 +59,10 @@ var foreignFlags = []struct{ flags, with, hint string }{
 	{"f follow", "--offset", "use 'jlq tail -f' to follow a log"},
 	{"by group-by group", "--where", "use 'jlq count --by FIELD LOG' to count the records for each value of a field"},
 	{"i ignore-case", "--grep", "to ignore case, start the pattern with (?i), as in --grep '(?i)timeout'"},
-	{"v invert-match exclude", "--grep", `to leave out the lines that match, add '| jlq grep -v PATTERN'; to leave out a value, use a filter such as --where '.level != "debug"'`},
+	{"v invert-match", "--grep", leaveOutLinesHint},
 	{"E extended-regexp w", "--grep", `--grep takes an extended regular expression, such as --grep '\b(timeout|refused)\b'`},
-	{"include exclude", "grep", "to choose the files, quote a wildcard, such as 'logs/*/*.jsonl'"},
+	{"exclude-dir", "--exclude", "--exclude leaves out directories too"},
+	{"include", "grep", "to choose the files, quote a wildcard, such as 'logs/*/*.jsonl'"},
 	{"r reverse", "tail", "for the newest records first, use 'jlq cat -r -n 10'; for strings without quotes, use --jq with --raw-output"},
 	{"r j join-output", "--raw-output", "for strings without quotes, use --jq with --raw-output"},
 	{"c bytes count compact-output", "--format", "use -n N to limit the records, -F json to make them compact, or 'jlq count' to count them"},

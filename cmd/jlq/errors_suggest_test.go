@@ -28,6 +28,7 @@ func TestHintsForHabits(t *testing.T) {
 	for command, hint := range map[string]string{
 		"tail -i app":                       "--grep '(?i)timeout'",
 		"tail -v app":                       "jlq grep -v PATTERN",
+		"grep --exclude-dir x a app":        "--exclude leaves out directories",
 		"tail --filter x app":               "did you mean --where?",
 		"tail -r app":                       "jlq cat -r",
 		"tail +5 app":                       "jlq tail -n +5 app",

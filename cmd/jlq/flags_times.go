@@ -61,9 +61,9 @@ func (l commandLine) checkTimes() {
 		}
 	}
 
-	logs = without(expandWildcards(l.orStdin(logs)), discover.IsOwnFile)
+	logs = without(l.expandWildcards(l.orStdin(logs)), discover.IsOwnFile)
 	if l.given("recursive") != "" {
-		if found, err := discover.NewSearch(logs, frame.Auto, false, nil, func(*reader.Notice) {}); err == nil { // The command reports any error.
+		if found, err := discover.NewSearch(logs, frame.Auto, false, nil, l.exclusion, func(*reader.Notice) {}); err == nil { // The command reports any error.
 			logs = found.Paths
 		}
 	}

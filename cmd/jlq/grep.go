@@ -103,8 +103,12 @@ func (c *grepCommand) run(cmd *cobra.Command, logs []string) error {
 	if positional {
 		c.expressions, logs = logs[:1], logs[1:]
 	}
-	if logs = expandWildcards(c.orStdin(logs)); len(logs) == 0 || !positional && !given {
+	if logs = c.orStdin(logs); len(logs) == 0 || !positional && !given {
 		return &usageError{errors.New("grep: expected a PATTERN and a LOG, or -e PATTERN and a LOG"), seeHelp(cmd)}
+	}
+	logs, err := c.selectLogs(logs)
+	if err != nil {
+		return err
 	}
 	dialect := grep.Plain
 	if cmd.Flags().Changed("extended-regexp") {

@@ -109,6 +109,10 @@ type app struct {
 	cluster  clusterFlags
 	buckets  bucketFlags
 
+	exclusion        *discover.Exclusion // the patterns of --exclude; nil if there are none
+	excludeAdvice    string              // how this command leaves out lines, for a user who has tried --exclude; may be empty
+	hintedAtPatterns bool                // the patterns that match no file have been reported
+
 	pendingTimes *timeCheck // a check of the TIME arguments that waits until the command has read its streams, or nil
 
 	fromEnv []string // the environment variables that set flags

@@ -217,7 +217,8 @@ const (
 
 	logsHelp = `LOG may be compressed, a FIFO, or - for stdin, which is the default if stdin is piped.
 Several LOGs are read as one log, in the order given or merged with --order time.
---recursive reads the logs beneath a directory. See 'jlq help input' for it and the formats.`
+--recursive reads the logs beneath a directory, and --exclude leaves files out. See
+'jlq help input' for both, and for the formats.`
 )
 
 // piped reports whether stdin supplies data, unlike a terminal or /dev/null.

@@ -3,11 +3,9 @@ package main
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"io/fs"
 	"path/filepath"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
@@ -37,6 +35,9 @@ func (l *logSelection) Joined(path string, log *query.Source) {
 	l.source.names, l.source.opened = append(l.source.names, path), append(l.source.opened, log)
 }
 
+// Excludes reports whether --exclude leaves out path, which need not exist. List returns no such path.
+func (l *logSelection) Excludes(path string) bool { return l.excludes(path) }
+
 func (l *logSelection) List(known func(path string) bool) (logs []rotation.Entry, missing, err error) {
 	first, resumes := !l.listed, !l.since.IsZero()
 	l.listed = true
@@ -48,7 +49,7 @@ func (l *logSelection) List(known func(path string) bool) (logs []rotation.Entry
 		if !hasFiles(arg) {
 			remote = append(remote, arg)
 		}
-		for _, path := range filesOfSet(arg) {
+		for _, path := range l.filesOfSet(arg) {
 			switch {
 			case path == arg && !exists(path):
 				absent = append(absent, path)
@@ -57,9 +58,10 @@ func (l *logSelection) List(known func(path string) bool) (logs []rotation.Entry
 			}
 		}
 	}
-	related := l.relatives.Find(l.args, named, l.flags.recursive, known)
+	related := l.relatives.Find(l.withoutExcluded(l.args), named, l.flags.recursive, known)
+	related = slices.DeleteFunc(related, l.excludes)
 	if l.flags.recursive {
-		l.search, err = l.search.Again(named, frame.Kind(l.flags.options().Framing), l.output, known, l.ui.Warn)
+		l.search, err = l.search.Again(named, frame.Kind(l.flags.options().Framing), l.output, l.exclusion, known, l.ui.Warn)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -90,10 +92,14 @@ func (l *logSelection) List(known func(path string) bool) (logs []rotation.Entry
 	case !first:
 	case missing != nil && (none || l.follow):
 		return nil, nil, missing
+	case none && !l.flags.recursive && l.exclusion.Applied():
+		return nil, nil, allExcluded(l.args)
 	case none && !l.flags.recursive:
 		return nil, nil, noSuchLog(l.args[0])
 	case none && !l.follow:
-		return nil, nil, fmt.Errorf("%s: found no logs", strings.Join(l.args, ", "))
+		return nil, nil, l.foundNoLogs(l.args)
+	default:
+		l.hintAtUnmatchedPatterns()
 	}
 	return logs, missing, nil
 }

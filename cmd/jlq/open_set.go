@@ -21,18 +21,19 @@ import (
 
 // filesOfSet returns the files that a LOG names for a cursor or a follower. The wildcard app-*.log also stands for
 // app-2026-03-01.log.gz and app-2026-03-01.log.1, because at times a logger has only such files. If nothing else
-// matches, it also stands for app-1.log.gz.
-func filesOfSet(arg string) []string {
+// matches, it also stands for app-1.log.gz. The files that --exclude matches are left out.
+func (a *app) filesOfSet(arg string) []string {
 	if !discover.IsWildcard(arg) {
-		return []string{arg}
+		return slices.DeleteFunc([]string{arg}, a.excludes)
 	}
-	files := discover.Glob(arg)
+	files := slices.DeleteFunc(discover.Glob(arg), a.excludes)
 	none := len(files) == 0
 	for _, path := range discover.Glob(arg + ".*") {
 		name := compress.PlainName(filepath.Base(path))
 		counted := strings.Trim(filepath.Ext(name), ".0123456789") == ""
 		dated := rotation.Dated(name) != ""
-		if dated && counted || (dated || none) && discover.MatchesName(filepath.Base(arg), name) {
+		belongs := dated && counted || (dated || none) && discover.MatchesName(filepath.Base(arg), name)
+		if belongs && !a.excludes(path) {
 			files = append(files, path)
 		}
 	}
@@ -58,7 +59,7 @@ func (a *app) openSet(args []string, f *selectFlags, q *query.Query) *source {
 		}
 		s.isSet = true
 		private.Of(s.Source).SetLogs(s.path, &logSelection{app: a, source: s, args: args, flags: f, follow: q.Follow, since: saved}, opts)
-	case !saved.IsZero() && !exists(only):
+	case !saved.IsZero() && !exists(only) && !a.excludes(only):
 		// A rotation may have yet to create the current file again.
 		dir, _ := filepath.Split(only)
 		if older, err := rotation.Siblings(store.Local(nil, dir).FS(), only); err != nil || len(older) == 0 {
@@ -79,7 +80,7 @@ func (a *app) followsWildcard(args []string, f *selectFlags, q *query.Query) boo
 		return false
 	}
 	return !slices.ContainsFunc(args, func(arg string) bool {
-		return slices.ContainsFunc(filesOfSet(arg), func(path string) bool { return !isRegular(path) && !discover.IsOwnFile(path) })
+		return slices.ContainsFunc(a.filesOfSet(arg), func(path string) bool { return !isRegular(path) && !discover.IsOwnFile(path) })
 	})
 }
 
@@ -98,7 +99,7 @@ func (a *app) watchForNewer(path string, follow bool) (stop func()) {
 	}
 	report := func() bool {
 		newer := rotation.Newer(store.Local(nil, dir).FS(), path)
-		if newer == "" || a.isOutput(newer) {
+		if newer == "" || a.isOutput(newer) || a.excludes(newer) {
 			return false
 		}
 		a.report("%s: the newer file %s is not read; if it continues this log, name %s with 'tail -f' or --cursor-file",

@@ -29,6 +29,9 @@ func (a *app) queryLogs(logs []string, f *selectFlags, q *query.Query, streaming
 	if err != nil {
 		return err
 	}
+	if !s.isSet { // A set is listed only when the query runs.
+		a.hintAtUnmatchedPatterns()
+	}
 	if len(logs) == 1 && (q.Follow || q.Cursor != nil) {
 		defer a.watchForNewer(logs[0], q.Follow)()
 	}
@@ -67,13 +70,17 @@ func (a *app) queryLogs(logs []string, f *selectFlags, q *query.Query, streaming
 
 // openSelected opens the logs of q, which with --recursive are those beneath args.
 func (a *app) openSelected(args []string, f *selectFlags, q *query.Query) (*source, error) {
-	if a.output != nil {
-		private.Of(q).OmitFiles(a.output.LeavesOut)
+	if a.output != nil || a.exclusion != nil {
+		private.Of(q).OmitFiles(func(path string) bool { return a.excludes(path) || a.output.LeavesOut(path) })
 	}
 	if s := a.openSet(args, f, q); s != nil {
 		return s, nil
 	}
-	paths := a.withoutNonLogs(expandWildcards(args))
+	paths, err := a.selectLogs(args)
+	if err != nil {
+		return nil, err
+	}
+	paths = a.withoutNonLogs(paths)
 	if !f.recursive {
 		wildcard := slices.IndexFunc(args, discover.IsWildcard)
 		if q.Follow && wildcard >= 0 && !slices.Contains(paths, args[wildcard]) {

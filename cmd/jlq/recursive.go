@@ -23,8 +23,10 @@ const eachLogHelp = `With several LOGs, the command continues after a failure, a
 --recursive skips and reports the logs to which it does not apply, such as compressed files.
 If it skips them all, or warns that it has left out a possible log, the exit code is at least 2.`
 
+// addRecursive registers --recursive and --exclude.
 func addRecursive(cmd *cobra.Command, recursive *bool) {
 	cmd.Flags().BoolVar(recursive, "recursive", false, "include the logs beneath each LOG that is a directory (see 'jlq help input')")
+	addExclude(cmd)
 }
 
 // findLogs applies --recursive to paths. Only a follower can do without any log.
@@ -32,19 +34,24 @@ func (a *app) findLogs(paths []string, f readFlags, follow bool) (*discover.Sear
 	if follow && slices.ContainsFunc(paths, a.isPipe) {
 		return nil, &usageError{errors.New("tail: -f --recursive cannot read a pipe"), "name a directory, or remove --recursive"}
 	}
-	found, err := discover.NewSearch(paths, frame.Kind(f.options().Framing), follow, a.output, a.ui.Warn)
+	found, err := discover.NewSearch(paths, frame.Kind(f.options().Framing), follow, a.output, a.exclusion, a.ui.Warn)
 	if err != nil {
 		return nil, err
 	}
 	a.reportOthers(found)
-	switch where := strings.Join(paths, ", "); {
+	switch {
 	case len(found.Paths) > 0:
 	case follow:
-		a.report("%s: there are no logs yet; waiting for them", where)
+		a.report("%s: there are no logs yet; waiting for them", strings.Join(paths, ", "))
 	default:
-		return nil, fmt.Errorf("%s: found no logs", where)
+		return nil, a.foundNoLogs(paths)
 	}
 	return found, nil
+}
+
+// foundNoLogs is the error for a search without a result.
+func (a *app) foundNoLogs(paths []string) error {
+	return fmt.Errorf("%s: found no logs%s", strings.Join(paths, ", "), textIf(a.exclusion.Applied(), ", apart from what --exclude leaves out"))
 }
 
 func (a *app) reportOthers(found *discover.Search) {
@@ -82,8 +89,12 @@ func (f directoryFeed) Joined(path string, log *query.Source) {
 // eachLog calls do for each LOG. Of several, it reports failures and continues. Of the logs
 // that --recursive finds, it passes over those for which unfit gives a reason.
 func (a *app) eachLog(ctx context.Context, args []string, recursive bool, unfit func(*discover.Search, string) string, do func(path string) error) error {
-	args = expandWildcards(args)
+	args, err := a.selectLogs(args)
+	if err != nil {
+		return err
+	}
 	if len(args) == 1 && !recursive {
+		a.hintAtUnmatchedPatterns()
 		return do(args[0])
 	}
 	logs, worst := a.withoutNonLogs(args), exitOK
@@ -112,6 +123,7 @@ func (a *app) eachLog(ctx context.Context, args []string, recursive bool, unfit 
 			worst = exitUsage
 		}
 	}
+	a.hintAtUnmatchedPatterns()
 	for _, path := range logs {
 		err := do(path)
 		if ctx.Err() != nil || exitCode(err) >= exitSignal {

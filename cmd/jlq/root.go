@@ -84,6 +84,7 @@ func (a *app) rootWith(commands ...*cobra.Command) *cobra.Command {
 			}
 			line := commandLine{a, cmd, args}
 			a.ui.Terms.CanAdd = line.canAdd
+			line.settleExclusion()
 			line.warnOfIgnored()
 			line.warnOfLimits()
 			line.remarkOnHabits()

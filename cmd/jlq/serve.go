@@ -180,7 +180,7 @@ func (c *serveCommand) run(cmd *cobra.Command, args []string) (err error) {
 		return err
 	}
 
-	args = without(expandWildcards(args), isDesktopFile)
+	args = without(c.expandWildcards(args), isDesktopFile)
 	c.MorePaths = args[1:]
 	handler, err := server.New(args[0], &c.Options)
 	if err != nil {

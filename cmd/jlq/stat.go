@@ -115,7 +115,7 @@ func (a *app) statCmd() *cobra.Command {
 }
 
 // fieldsFlags are the flags that stat refuses without --fields.
-var fieldsFlags = []string{"grep", "level", "offset", "on-bad", "recursive", "scan", "since", "slack", "time-field", "time-layout", "until", "where", "zone"}
+var fieldsFlags = []string{"exclude", "grep", "level", "offset", "on-bad", "recursive", "scan", "since", "slack", "time-field", "time-layout", "until", "where", "zone"}
 
 func (c *statCommand) run(cmd *cobra.Command, args []string) error {
 	if c.fields && (cmd.Flags().Changed("watch") || c.segments) {
@@ -124,7 +124,7 @@ func (c *statCommand) run(cmd *cobra.Command, args []string) error {
 	for _, name := range fieldsFlags {
 		if !c.fields && c.onCommandLine(cmd, name) {
 			hint := "use 'jlq count' to count the records of a range"
-			if name == "recursive" {
+			if name == "recursive" || name == "exclude" {
 				hint = "to list the logs with their counts, run: jlq count --recursive --by 'source()' DIR"
 			}
 			return &usageError{fmt.Errorf("stat: --%s requires --fields", name), hint}

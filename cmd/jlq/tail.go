@@ -169,6 +169,7 @@ func (c *tailCommand) reportLeftOut(ctx context.Context, s *source, q query.Quer
 // awaitLogs waits until one of the logs exists, and sets c.awaited if others do not. A query can take in a log later only
 // if it reads no pipe and does not end at once, so otherwise awaitLogs waits for all.
 func (c *tailCommand) awaitLogs(ctx context.Context, logs []string) error {
+	logs = c.withoutExcluded(logs)
 	for first := true; ; first = false {
 		missing := 0
 		for _, path := range logs {
@@ -205,7 +206,7 @@ func (c *tailCommand) logExists(path string) (bool, error) {
 	switch {
 	case path == stdinArg:
 	case discover.IsWildcard(path):
-		return len(slices.DeleteFunc(filesOfSet(path), c.isOutput)) > 0, nil
+		return len(slices.DeleteFunc(c.filesOfSet(path), c.isOutput)) > 0, nil
 	case !hasFiles(path):
 		var log *query.Source
 		if log, err = query.Open(path, nil); err == nil {

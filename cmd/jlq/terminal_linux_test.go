@@ -81,6 +81,22 @@ func TestTerminalColour(t *testing.T) {
 	require.Equal(t, "{\n  \"a\": [\n    1,\n    \"x\"\n  ]\n}\n", plain)
 }
 
+func TestTerminalHearsOfUnmatchedExclusion(t *testing.T) {
+	d := logFolder{t, t.TempDir()}
+	d.add("app.log", `{"n":1}`)
+	d.add("debug.log", `{"n":2}`)
+	for line, hint := range map[string]string{
+		"cat @*.log":                     "| jlq grep -v PATTERN",
+		"cat --cursor-file @seen @*.log": "| jlq grep -v PATTERN",
+		"grep n --recursive @":           "use -v",
+	} {
+		shown := onTerminal(t, []string{"JLQ_PAGER=never"}, d.args(line+" --exclude debug.log --exclude healthz")...)
+		require.Contains(t, shown, "--exclude healthz matches no file", line)
+		require.Equal(t, 1, strings.Count(shown, "matches no file"), line)
+		require.Contains(t, shown, hint, line)
+	}
+}
+
 // TestTerminalProgress feeds append until a progress bar appears. The bar must be
 // erased before the summary.
 func TestTerminalProgress(t *testing.T) {

@@ -52,11 +52,11 @@ type root struct {
 
 // NewSearch finds the logs beneath each of paths that is a directory, and takes any other path for
 // a log. It tells notify, once, about each possible log that it leaves out. input is how the files
-// will be read. follow means that an unfinished first line can wait for [Search.Follow]. output, which may be nil, is left
-// out of every directory.
-func NewSearch(paths []string, input frame.Kind, follow bool, output *Output, notify func(*notice.Notice)) (*Search, error) {
+// will be read. follow means that an unfinished first line can wait for [Search.Follow]. output and exclusion, which may be
+// nil, apply to the contents of every directory.
+func NewSearch(paths []string, input frame.Kind, follow bool, output *Output, exclusion *Exclusion, notify func(*notice.Notice)) (*Search, error) {
 	s := &Search{notify: notify, follow: follow, inSet: map[string]bool{}, rotated: map[string]bool{}}
-	if err := s.begin(paths, Options{datasets: true, input: input, output: output}); err != nil {
+	if err := s.begin(paths, Options{datasets: true, input: input, output: output, exclusion: exclusion}); err != nil {
 		return nil, err
 	}
 	var files []string // the paths of the files that were found, which unlike the given ones may be reordered
@@ -87,12 +87,12 @@ func NewSearch(paths []string, input frame.Kind, follow bool, output *Output, no
 // Again is like [NewSearch] for a reader that has a place in each file, and so needs neither their order nor their copies
 // left out. It opens no file for which known returns true. It repeats no warning of s, the previous result, which may be
 // nil. Only the exported fields of the result are valid.
-func (s *Search) Again(paths []string, input frame.Kind, output *Output, known func(path string) bool, notify func(*notice.Notice)) (*Search, error) {
+func (s *Search) Again(paths []string, input frame.Kind, output *Output, exclusion *Exclusion, known func(path string) bool, notify func(*notice.Notice)) (*Search, error) {
 	next := &Search{notify: notify, follow: true}
 	if s != nil {
 		next.warned = s.warned
 	}
-	err := next.begin(paths, Options{datasets: true, input: input, output: output, known: known})
+	err := next.begin(paths, Options{datasets: true, input: input, output: output, exclusion: exclusion, known: known})
 	for _, log := range next.logs {
 		if log.Whole {
 			next.Paths = append(next.Paths, log.Path)

@@ -1,7 +1,8 @@
 // Package discover finds the logs beneath a directory, for 'jlq serve --discover' and --recursive.
 //
 // A [Tree] decides which files are logs, and which of them form one rotated log. A [Search] applies
-// that to the arguments of a command, and can follow the logs while they come and go.
+// that to the arguments of a command, and can follow the logs while they come and go. [Glob] expands a
+// wildcard, [Relatives] adds the files into which its matches were rotated, and an [Exclusion] leaves files out.
 package discover
 
 import (
@@ -52,6 +53,8 @@ type Options struct {
 	known func(path string) bool
 
 	output *Output // the file that the command prints to, which is never a log; may be nil
+
+	exclusion *Exclusion // the files and directories that are treated as absent; may be nil
 }
 
 // Tree remembers what it has found beneath a directory. It is safe for concurrent use.
@@ -138,6 +141,7 @@ func (t *Tree) folder(name string) (f *folder, err error) {
 	var files []string
 	for _, entry := range entries {
 		switch name := entry.Name(); {
+		case t.excludes(f, name):
 		case t.opts.known != nil && entry.Type().IsRegular() && t.opts.known(filepath.Join(f.path, name)):
 			now.known = append(now.known, name)
 		case !PlainName(name), name == filename.LostAndFound, filepath.Ext(name) == filename.IndexExt:
@@ -160,6 +164,11 @@ func (t *Tree) folder(name string) (f *folder, err error) {
 	}
 	*f = now
 	return f, nil
+}
+
+// excludes reports whether the exclusion leaves out an entry of f.
+func (t *Tree) excludes(f *folder, name string) bool {
+	return t.opts.exclusion != nil && t.opts.exclusion.Excludes(filepath.Join(f.path, name))
 }
 
 // sets divides the sorted names of the files in f into logs.
@@ -283,7 +292,10 @@ func (t *Tree) shifted(f *folder, base string, files []*File) bool {
 		return false
 	}
 	names, err := store.Local(nil, f.path).List()
-	names = slices.DeleteFunc(names, func(name string) bool { _, known := slices.BinarySearch(f.known, name); return known })
+	names = slices.DeleteFunc(names, func(name string) bool {
+		_, known := slices.BinarySearch(f.known, name)
+		return known || t.excludes(f, name)
+	})
 	slices.Sort(names)
 	return err != nil || !slices.Equal(t.sets(f, names)[base], f.sets[base])
 }

@@ -50,7 +50,7 @@ var (
 			"max-age max-held-bytes max-held-age new-keep-bytes new-max-age"},
 		{"Cluster (for every command; see 'jlq help cluster')", "creds nkey tlsca tlscert tlskey tlsfirst js-domain replicas max-stream-bytes cluster-timeout lease"},
 		{"Object storage (for every command; see 'jlq help object-storage')", "s3-header s3-instance-role s3-timeout"},
-		{"Input and bad records", "input recursive on-bad max-record"},
+		{"Input and bad records", "input recursive exclude on-bad max-record"},
 		{"Other", ""},
 	}
 )
