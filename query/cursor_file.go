@@ -57,8 +57,10 @@ func (c fileCursor) cursor() (Cursor, error) {
 // current one are still to be delivered.
 type fileProgress struct {
 	growingFile
-	tracker *tracker // its mutex guards walker, at and known
-	in      *input   // the input to which the records belong
+	// tracker has the mutex that guards walker, at and known. It is nil in a file of a set, because the set holds that
+	// mutex while it reads, and notes its moves itself.
+	tracker *tracker
+	in      *input // the input to which the records belong
 
 	at    lineEnd // the end of the last record that was delivered or skipped
 	known Cursor  // caches the encoded cursor; zero if it must be computed from at
@@ -264,8 +266,10 @@ func (p *fileProgress) readFile(yield func(chunk) bool) (err error) {
 // format of that file. It detects the format again, because the source's format may have been detected in a different
 // file, such as the empty one that log rotation leaves at the path.
 func (p *fileProgress) beginFile() (*Source, error) {
-	p.tracker.mu.Lock()
-	defer p.tracker.mu.Unlock()
+	if p.tracker != nil {
+		p.tracker.mu.Lock()
+		defer p.tracker.mu.Unlock()
+	}
 	s, file := new(*p.in.source), p.file
 	s.opts = cmp.Or(s.opts, &Options{Framing: Lines})
 	info, err := file.Stat()
@@ -342,9 +346,12 @@ func (p *fileProgress) endSkip() error {
 			return err
 		}
 	}
-	p.tracker.mu.Lock()
-	defer p.tracker.mu.Unlock()
-	p.skip, p.tracker.moved = position.Position{}, true
+	if p.tracker != nil {
+		p.tracker.mu.Lock()
+		defer p.tracker.mu.Unlock()
+		p.tracker.moved = true
+	}
+	p.skip = position.Position{}
 	return nil
 }
 

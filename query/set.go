@@ -60,9 +60,9 @@ func (r *run) resumeSet(t *tracker, saved Cursor) (_ progress, err error) {
 		if err != nil {
 			return nil, err
 		}
-		p.update.Earlier = &rotation.Earlier{Log: c.Log, Place: rotation.Place{Position: c.File, Offset: c.Offset, Last: c.Check}}
+		p.update.Earlier = &rotation.Earlier{Log: c.Log, Position: c.File, Offset: c.Offset, Last: c.Check}
 	} else if saved.text != "" {
-		p.update.Earlier = &rotation.Earlier{Place: rotation.Place{Cursor: saved.text}}
+		p.update.Earlier = &rotation.Earlier{Cursor: saved.text}
 	}
 	if err := p.list(); err != nil {
 		return nil, err
@@ -126,7 +126,7 @@ func (p *setProgress) arrivals(yield func(arrival, error) bool) {
 		err = errors.Join(p.allFailures(func(*rotation.Place) bool { return false })...)
 	}
 	for place, f := range p.readers {
-		if place.IsPartition() {
+		if place.Kind == rotation.Partition {
 			f.end() // The end of its query gives its cursor.
 		}
 	}
@@ -272,7 +272,7 @@ func (p *setProgress) newestRecords() (logs []iter.Seq[[]byte]) {
 // newestFiles returns up to n listed files that can still grow, starting with the one that was written last.
 func (p *setProgress) newestFiles(n int) []*rotation.Place {
 	files := slices.DeleteFunc(slices.Clone(p.places.All), func(place *rotation.Place) bool {
-		return !place.Listed() || place.IsPartition() || place.Compressed() || place.Copy || place.Skipped
+		return !place.Listed() || place.Kind != rotation.Lines || place.Compressed()
 	})
 	slices.SortStableFunc(files, func(a, b *rotation.Place) int { return cmp.Compare(b.Modified, a.Modified) })
 	return files[:min(n, len(files))]
@@ -280,7 +280,7 @@ func (p *setProgress) newestFiles(n int) []*rotation.Place {
 
 func (p *setProgress) pass(rec *Record) error {
 	p.current.passed = true
-	if p.current.place.IsPartition() {
+	if p.current.place.Kind == rotation.Partition {
 		return nil
 	}
 	return p.current.fileProgress.pass(rec)

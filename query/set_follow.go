@@ -21,11 +21,6 @@ import (
 const (
 	listPeriod = time.Second // between two listings, unless a file has moved; the waiter wakes about as often
 	maxHeld    = 256         // the most files that stay open
-
-	// A program has left a rotated file once that has not grown for quietFor. A deleted file without a successor stays
-	// open for lingerFor after its last write, and any other old file is watched for that long.
-	quietFor  = 2 * time.Second
-	lingerFor = 30 * time.Second
 )
 
 // setFollower waits for the logs of a set to change. It holds the newest files open and is woken by their writes. It finds
@@ -96,7 +91,7 @@ func (f *setFollower) turn(yield func(arrival) bool) error {
 func (f *setFollower) queue(readers []*placeReader) (truncated bool) {
 	for _, reader := range readers {
 		place, file := reader.place, reader.place.File()
-		wanted := place.IsPartition()
+		wanted := place.Kind == rotation.Partition
 		if file != nil {
 			info, err := file.Stat()
 			truncated = truncated || file.State().Rewritten
@@ -131,7 +126,7 @@ func (f *setFollower) relist() error {
 	if err := f.list(); err != nil {
 		return err
 	}
-	f.listing = min(time.Since(begun), lingerFor)
+	f.listing = min(time.Since(begun), rotation.LingerFor)
 	f.places.ReportGaps(f.update)
 	f.unread = f.places.Unread(f.update)
 	f.hold()
@@ -146,16 +141,16 @@ func (f *setFollower) hold() {
 		newest[place] = true
 	}
 	for place, reader := range f.readers {
-		if !place.IsPartition() && reader.file != place.File() {
+		if place.Kind != rotation.Partition && reader.file != place.File() {
 			reader.end() // The place has moved to a copy, or is gone.
 		}
-		if !place.IsPartition() && place.File() == nil {
+		if place.Kind != rotation.Partition && place.File() == nil {
 			delete(f.readers, place)
 		}
 	}
 	var older, current []*placeReader
 	for _, place := range f.places.All {
-		keep := place.IsPartition() && place.Listed()
+		keep := place.Kind == rotation.Partition && place.Listed()
 		if newest[place] {
 			_, err := place.Open(f.update.FS) // The attempt to read the file reports a failure.
 			keep = err == nil
@@ -174,7 +169,7 @@ func (f *setFollower) hold() {
 			f.readers[place] = reader
 		}
 		reader.held = true
-		if place.Finished || place.Name != "" || !place.Listed() {
+		if place.Finished || place.IsRotated() || !place.Listed() {
 			older = append(older, reader)
 		} else {
 			current = append(current, reader)
@@ -183,7 +178,7 @@ func (f *setFollower) hold() {
 	f.held = append(older, current...)
 	f.active = slices.DeleteFunc(slices.Clone(f.held), func(reader *placeReader) bool {
 		place := reader.place
-		return (place.Finished || !place.Listed()) && time.Since(time.Unix(place.Gone, 0)) > lingerFor && time.Since(time.Unix(0, place.Modified)) > lingerFor
+		return (place.Finished || !place.Listed()) && time.Since(time.Unix(place.Gone, 0)) > rotation.LingerFor && time.Since(time.Unix(0, place.Modified)) > rotation.LingerFor
 	})
 	f.watch()
 }
@@ -202,9 +197,9 @@ func mayGrow(place *rotation.Place, file *rotation.File) bool {
 	case info.Links > 0: // The file was moved, so keeping it open takes no disk space.
 		return quiet < time.Hour
 	case place.Finished:
-		return quiet < 2*quietFor
+		return quiet < 2*rotation.QuietFor
 	}
-	return quiet < lingerFor || place.Gone == 0
+	return quiet < rotation.LingerFor || place.Gone == 0
 }
 
 // watch chooses the paths whose changes wake the follower.
@@ -212,13 +207,13 @@ func (f *setFollower) watch() {
 	f.watched, f.paths, f.polls = map[string]vfs.Info{}, nil, false
 	for _, reader := range f.active {
 		place := reader.place
-		if place.IsPartition() || !place.Listed() {
+		if place.Kind == rotation.Partition || !place.Listed() {
 			f.polls = true
 			continue
 		}
 		// The program of a rotated file may have yet to create the new one.
 		dir, name := filepath.Split(place.Path)
-		f.watched[place.Path], f.watched[dir+cmp.Or(place.Name, name)] = vfs.Info{}, vfs.Info{}
+		f.watched[place.Path], f.watched[dir+cmp.Or(place.RotatedFrom, name)] = vfs.Info{}, vfs.Info{}
 	}
 	for _, s := range f.places.Listing {
 		if _, ok := f.watched[s.Path]; ok || s.Info.Size == 0 && s.Info.Mode.IsRegular() && len(f.watched) < 2*maxHeld {
@@ -236,10 +231,10 @@ func (f *setFollower) watch() {
 
 // isUnfinished reports whether a log may have failed only because it is still being created or compressed.
 func isUnfinished(place *rotation.Place) bool {
-	if place.IsPartition() {
+	if place.Kind == rotation.Partition {
 		return place.Cursor == "" && (errors.Is(place.Failed, fs.ErrNotExist) || errors.Is(place.Failed, partition.ErrNotLog))
 	}
-	return place.Compressed() && time.Since(time.Unix(0, place.Modified)) < lingerFor
+	return place.Compressed() && time.Since(time.Unix(0, place.Modified)) < rotation.LingerFor
 }
 
 // report warns of each new failure, and waits if it is a shortage. It fails if no log is left that may get records.
@@ -254,7 +249,7 @@ func (f *setFollower) report() error {
 		return f.short.Wait(f.run.ctx, failures[i])
 	}
 	isLive := func(place *rotation.Place) bool {
-		return place.Listed() && place.Failed == nil && !place.Finished && place.Name == "" && !place.Copy
+		return place.Listed() && place.Failed == nil && !place.Finished && !place.IsRotated() && place.Kind != rotation.Copy
 	}
 	// After a rotation, the only live file may be empty. A file that was truncated has failed instead.
 	isEmpty := func(s *rotation.Sibling) bool {

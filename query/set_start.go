@@ -23,7 +23,7 @@ func (p *setProgress) start() (err error) {
 	var logs []*Source
 	var places []*rotation.Place
 	for _, place := range p.places.Unread(p.update) {
-		if atEnd && !place.IsPartition() {
+		if atEnd && place.Kind != rotation.Partition {
 			place.Skip()
 			continue
 		}
@@ -72,7 +72,7 @@ func (p *setProgress) start() (err error) {
 		}
 		offset, found := first[logKey{i, logs[i].log.ID.Partition}]
 		switch {
-		case place.IsPartition():
+		case place.Kind == rotation.Partition:
 			place.Cursor = starts[i].String()
 		case found:
 			place.Offset = offset

@@ -32,7 +32,7 @@ type Fingerprint struct {
 	Empty bool `json:"empty,omitempty"`
 
 	// Name is the file's name without the extension of a compression format. It is set only in a dated log, whose files
-	// are never renamed, and in a Place.
+	// are never renamed.
 	Name string `json:"name,omitempty"`
 }
 

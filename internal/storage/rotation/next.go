@@ -17,10 +17,10 @@ const (
 	// once a second.
 	maxUnwatched = 2 * time.Second
 
-	// A reader that cannot return to an old file leaves it once it has not grown for
-	// quietFor, or after lingerFor if it keeps growing.
-	quietFor  = 2 * time.Second
-	lingerFor = 30 * time.Second
+	// QuietFor is how long a rotated file must stay unchanged before its program counts as having left it.
+	QuietFor = 2 * time.Second
+	// LingerFor is the longest that a follower waits for a rotation to end, or for late writes to an old file.
+	LingerFor = 30 * time.Second
 )
 
 // watch is what a [Walker] remembers between its checks for whether another program has started a new file after the
@@ -229,7 +229,7 @@ func (w *watch) peek(f *File, left Left) (*Successor, error) {
 }
 
 // quiet reports whether a reader may stop waiting for more writes to old, a file that another program has replaced with a
-// new one. It may once old has not grown for quietFor, or lingerFor after the new file was found.
+// new one. It may once old has not grown for QuietFor, or LingerFor after the new file was found.
 func (w *watch) quiet(old vfs.Info, now time.Time) bool {
 	if w.noticed.IsZero() {
 		// Count the quiet time from the last write to either file, so that a rotation long ago causes no wait. A file
@@ -239,7 +239,7 @@ func (w *watch) quiet(old vfs.Info, now time.Time) bool {
 	} else if old.Size != w.size {
 		w.size, w.grown = old.Size, now
 	}
-	return now.Sub(w.grown) >= quietFor || now.Sub(w.noticed) >= lingerFor
+	return now.Sub(w.grown) >= QuietFor || now.Sub(w.noticed) >= LingerFor
 }
 
 // successor returns the file in the directory listing l that follows f, or nil if there is none yet. info describes the

@@ -9,24 +9,29 @@ import (
 
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/position"
 )
 
 // Earlier is the cursor of one log, which [Places] replace once their reader selects several. Releases up to 0.8.0 also
 // wrote it for wildcards. It has one position, and counts every file before that as read.
 type Earlier struct {
-	Log   string // the name of the current file, of a dated log or of a family; empty for a partition or topic
-	Place Place  // has the Cursor, or the Position, Offset and Last
+	Cursor string // the cursor of a partition or topic; the other exported fields are then zero
+
+	Log      string // the name of the current file, of a dated log or of a family
+	Position Position
+	Offset   uint64 // as in a Place
+	Last     string // as in a Place
 
 	dir     string // the directory of the log; valid if related is set
 	related bool   // a selected file belongs to the family of Log
-	own     *Place // the place in the file of the position; nil if that was empty
+	own     *Place // the place in the file of the position
 }
 
-// places returns the places that e shows.
+// places returns the places that e shows: that of its position, and that of the rotated file which it had left.
 func (e *Earlier) places(entries []Entry) (places []*Place) {
-	e.own = new(e.Place)
 	if e.Log == "" {
+		e.own = &Place{Kind: Partition, Cursor: e.Cursor}
 		return []*Place{e.own}
 	}
 	i := slices.IndexFunc(entries, func(entry Entry) bool { return Family(filepath.Base(entry.Path)) == Family(e.Log) })
@@ -34,14 +39,16 @@ func (e *Earlier) places(entries []Entry) (places []*Place) {
 	if e.related {
 		e.dir, _ = filepath.Split(entries[i].Path)
 	}
-	for _, p := range []*Place{e.own, {Position: Position{Fingerprint: e.Place.Left.Fingerprint, Byte: e.Place.Left.Size}, Finished: true}} {
-		p.Path, p.Unread = e.dir+cmp.Or(p.Name, e.Log), p == e.own
+	e.own = &Place{Position: e.Position, Offset: e.Offset, Last: e.Last, Unread: true}
+	left := &Place{Position: Position{Fingerprint: e.Position.Left.Fingerprint, Byte: e.Position.Left.Size}, Finished: true}
+	if e.Position.Name == "" {
+		left.RotatedFrom = e.Log
+	}
+	for _, p := range []*Place{e.own, left} {
+		p.Path = e.dir + cmp.Or(p.Name, e.Log)
 		p.Name, p.Before, p.Left = "", priorFiles{}, Left{}
 		if p.Check == overwritten {
 			p.Check = ""
-		}
-		if p != e.own && e.Place.Name == "" {
-			p.Name = e.Log
 		}
 		if p.Head != "" && !p.Empty {
 			places = append(places, p)
@@ -67,40 +74,25 @@ func (e *Earlier) skipPassed(v *survey, places []*Place) (decided map[*Place]boo
 	if e == nil || !e.related {
 		return nil
 	}
-	p, own := e.Place.Position, e.own.listed
-	if own != nil && Family(own.name()) == Family(e.Log) {
+	if own := e.own.listed; own != nil && Family(own.name()) == Family(e.Log) {
 		e.dir, _ = filepath.Split(own.Path)
 	}
-	// Names ordered the files of a rotated or dated log. Contents ordered those of a family, and the cursor then has a name.
-	log, byNames := e.Log, p.Name == "" || isDated(e.Log) && Holds(p.Name, e.Log)
+	log, p := e.Log, e.Position
 	if dated := Dated(log); dated != "" && p.Name == "" {
 		log, p = dated, p.InDated(log)
 	}
-	later := map[string]bool{log: true}
-	if byNames {
-		files, _, err := Remaining(v.FS, e.dir+log, p.Fingerprint)
-		byNames = err == nil
-		for _, s := range files {
-			later[plainName(s.name())] = true
-		}
-	}
+	isAhead := e.ahead(v.FS, log, p)
 	decided = map[*Place]bool{}
 	var passed int
 	var changed []string
 	for _, place := range places {
 		s := place.listed
-		if !place.isNew || !place.Unread || place.IsPartition() || familyOf(s.Path) != e.dir+Family(e.Log) {
+		dir, name := filepath.Split(s.Path)
+		if !place.isNew || !place.Unread || place.Kind == Partition || dir != e.dir || Family(name) != Family(e.Log) {
 			continue
 		}
 		decided[place] = true
-		// If no file preceded that of the cursor, one that was written since cannot have been read.
-		unread := e.Place.Before.Modified == 0 && max(s.created, s.modified()) > p.Modified && !s.Compressed && !Holds(s.name(), e.Log)
-		if !byNames || s.name() != log && !Holds(s.name(), log) {
-			unread = unread || p.precedes(own, s)
-		} else {
-			unread = unread || later[plainName(s.name())] || !isDated(log) && own != nil && own.name() == log && own.overtakenBy(s)
-		}
-		if unread {
+		if isAhead(s) {
 			continue
 		}
 		place.Skip()
@@ -108,8 +100,8 @@ func (e *Earlier) skipPassed(v *survey, places []*Place) (decided map[*Place]boo
 		if !v.implied[s] {
 			passed++
 		}
-		if p.Name != "" && s.modified() > p.Before.Modified && !s.Compressed {
-			changed = append(changed, s.name())
+		if writtenSincePassed := p.Name != "" && s.modified() > p.Before.Modified && !s.Compressed; writtenSincePassed {
+			changed = append(changed, name)
 		}
 	}
 	if changed != nil {
@@ -119,6 +111,37 @@ func (e *Earlier) skipPassed(v *survey, places []*Place) (decided map[*Place]boo
 		v.Notify(notice.Newf(notice.FileRotated, e.dir+log, "the cursor now has a place in each file; %s before its earlier position counted as read", human.Count(passed, "file")))
 	}
 	return decided
+}
+
+// ahead returns a test of whether a reader with the cursor e had yet to come to a file. log is the name of the rotated or
+// dated log of e, and p is the position in that log.
+func (e *Earlier) ahead(fsys vfs.FS, log string, p Position) func(*Sibling) bool {
+	// That reader went through a rotated or dated log in the order of the names. In any other family it ordered the files
+	// by their contents, and its position then has the name of its file.
+	byNames := e.Position.Name == "" || isDated(e.Log) && Holds(e.Position.Name, e.Log)
+	remaining := map[string]bool{log: true}
+	if byNames {
+		files, _, err := Remaining(fsys, e.dir+log, p.Fingerprint)
+		byNames = err == nil
+		for _, s := range files {
+			remaining[plainName(s.name())] = true
+		}
+	}
+	own, beganInFirstFile := e.own.listed, e.Position.Before.Modified == 0
+	return func(s *Sibling) bool {
+		writtenSince := max(s.created, s.modified()) > p.Modified && !s.Compressed
+		inLog := s.name() == log || Holds(s.name(), log)
+		switch {
+		case beganInFirstFile && writtenSince && !Holds(s.name(), e.Log):
+			return true
+		case !byNames || !inLog:
+			return p.precedes(own, s)
+		case remaining[plainName(s.name())]:
+			return true
+		}
+		// Some programs go on from app.log to app.log.1, although that looks like the name of an older file.
+		return !isDated(log) && own != nil && own.name() == log && own.overtakenBy(s)
+	}
 }
 
 // precedes reports whether a reader that had stopped at p, in a file of a family, would have gone on to s. own is the
@@ -131,7 +154,7 @@ func (p Position) precedes(own, s *Sibling) bool {
 		return own.began.Before(s.began)
 	}
 	if own.Compressed != s.Compressed {
-		// A file that was written and compressed after the reader stopped can only follow a file that is compressed too.
+		// Programs compress their older files first. Of a compressed and a plain file, the plain one is therefore the later.
 		return own.Compressed
 	}
 	return cmp.Or(cmp.Compare(own.born(), s.born()), cmp.Compare(own.modified(), s.modified()), CompareNames(own.Path, s.Path)) < 0

@@ -19,15 +19,18 @@ type storedField struct {
 	value any
 }
 
+// storedKind has the keys that show the [Kind] of a stored place. A partition has neither of them, and no head.
+type storedKind struct{ skipped, copy bool }
+
 // stored lists the fields that are stored, unless they are zero. Package json would take a third of the time of a run in
 // which few of many files have changed.
-func (p *Place) stored() [18]storedField {
+func (p *Place) stored(kind *storedKind) [18]storedField {
 	return [...]storedField{
-		{"path", &p.Path}, {"name", &p.Name}, {"cursor", &p.Cursor},
+		{"path", &p.Path}, {"name", &p.RotatedFrom}, {"cursor", &p.Cursor},
 		{"byte", &p.Byte}, {"check", &p.Check}, {"offset", &p.Offset}, {"last", &p.Last},
 		{"head", &p.Head}, {"head_bytes", &p.HeadBytes}, {"first", &p.First},
 		{"inode", &p.Inode}, {"size", &p.Size}, {"modified", &p.Modified},
-		{"unread", &p.Unread}, {"skipped", &p.Skipped}, {"copy", &p.Copy}, {"finished", &p.Finished}, {"gone", &p.Gone},
+		{"unread", &p.Unread}, {"skipped", &kind.skipped}, {"copy", &kind.copy}, {"finished", &p.Finished}, {"gone", &p.Gone},
 	}
 }
 
@@ -36,7 +39,7 @@ func (ps *Places) String() string {
 	text := fmt.Appendf(make([]byte, 0, 256*len(ps.All)), `{"format":%d,"files":[`, placesFormat)
 	for _, p := range ps.All {
 		text = append(text, "\n{"...)
-		for _, f := range p.stored() {
+		for _, f := range p.stored(&storedKind{skipped: p.Kind == Skipped, copy: p.Kind == Copy}) {
 			start := len(text)
 			text = append(append(append(text, '"'), f.key...), `":`...)
 			value := len(text)
@@ -100,7 +103,8 @@ func ParsePlaces(text []byte) (*Places, error) {
 
 // parse sets the stored fields of p from valid JSON.
 func (p *Place) parse(entry []byte) (failed error) {
-	fields := p.stored()
+	var kind storedKind
+	fields := p.stored(&kind)
 	isObject := jsonl.Members(entry, func(key, value []byte) {
 		for _, f := range &fields {
 			if string(key) != f.key {
@@ -129,6 +133,14 @@ func (p *Place) parse(entry []byte) (failed error) {
 	})
 	if !isObject || p.Byte < 0 || p.HeadBytes < 0 {
 		return errors.New("it is not a place")
+	}
+	switch {
+	case kind.skipped:
+		p.Kind = Skipped
+	case p.Head == "":
+		p.Kind = Partition
+	case kind.copy:
+		p.Kind = Copy
 	}
 	return failed
 }

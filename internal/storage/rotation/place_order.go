@@ -24,7 +24,7 @@ func (ps *Places) Unread(u Update) []*Place {
 func (ps *Places) ReportGaps(u Update) {
 	grown := map[string]map[string]*Place{} // the listed places by name, in each directory that has a new file
 	for _, p := range ps.All {
-		if dir, _ := filepath.Split(p.Path); p.isNew && p.Unread && !p.IsPartition() {
+		if dir, _ := filepath.Split(p.Path); p.isNew && p.Unread && p.Kind != Partition {
 			grown[dir] = map[string]*Place{}
 		}
 	}
@@ -48,8 +48,8 @@ func sorted(fsys vfs.FS, places []*Place, recent bool) (result []*Place) {
 	// Only the current file shows that app.1.log and app.2.log are rotated files, so it takes part even if it is empty.
 	for _, p := range places {
 		dir, _ := filepath.Split(p.Path)
-		if _, ok := byPath[dir+p.Name]; p.Name != "" && !ok {
-			paths, byPath[dir+p.Name] = append(paths, dir+p.Name), nil
+		if _, ok := byPath[dir+p.RotatedFrom]; p.IsRotated() && !ok {
+			paths, byPath[dir+p.RotatedFrom] = append(paths, dir+p.RotatedFrom), nil
 		}
 	}
 	order(fsys, paths, recent)
@@ -97,7 +97,7 @@ func reportGaps(u Update, dir string, places map[string]*Place) {
 			follows := from != nil && to.isNew && to.Unread && (!from.isNew || from.Unread)
 			for k := fromIndex; follows && k < i; k++ {
 				gap := l.unreadableBetween(set[k], set[k+1])
-				if countsDown && from.Name != "" && l.nextIsMissing(set[k]) {
+				if countsDown && from.IsRotated() && l.nextIsMissing(set[k]) {
 					gap = l.missingAfter(set[k])
 				}
 				if gap != nil {

@@ -413,8 +413,8 @@ func TestPlacesSurviveStoring(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		want := new(Places)
 		for range rapid.IntRange(0, 3).Draw(t, "places") {
-			p := new(Place)
-			for _, f := range p.stored() {
+			p := &Place{Kind: Kind(rapid.IntRange(int(Lines), int(Partition)).Draw(t, "kind"))}
+			for _, f := range p.stored(new(storedKind)) {
 				switch v := f.value.(type) {
 				case *string:
 					*v = rapid.String().Draw(t, f.key)
@@ -427,6 +427,10 @@ func TestPlacesSurviveStoring(t *testing.T) {
 				case *bool:
 					*v = rapid.Bool().Draw(t, f.key)
 				}
+			}
+			p.Head = "0123456789abcdef"
+			if p.Kind == Partition {
+				p.Head = ""
 			}
 			want.All = append(want.All, p)
 		}

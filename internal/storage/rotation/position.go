@@ -106,18 +106,21 @@ func EndOf(fsys vfs.FS, name string) (Position, error) {
 // continue, and must lie between [Walker.Start] and the end of what was read. It costs one small read, and lists no
 // directory.
 func (w *Walker) Position(at int64) (Position, error) {
+	check, err := w.file.checkBefore(at)
+	return Position{Fingerprint: w.file.State().Fingerprint, Byte: at, Check: check, Left: w.left.Left}, err
+}
+
+// checkBefore reads the bytes before the position at, and returns the value of Position.Check for them.
+func (f *File) checkBefore(at int64) (string, error) {
 	before := make([]byte, min(at, checkBytes))
-	n, err := w.file.ReadAt(before, at-int64(len(before)))
-	state := w.file.State()
-	p := Position{Fingerprint: state.Fingerprint, Byte: at, Left: w.left.Left}
+	n, err := f.ReadAt(before, at-int64(len(before)))
 	switch {
 	case err != nil && err != io.EOF:
-		return p, err
-	case state.Rewritten:
-		p.Check = overwritten
-	// After a short read, Check stays empty: the file is now a rotated copy that ends before at.
-	case n > 0 && n == len(before):
-		p.Check = position.Check(before)
+		return "", err
+	case f.State().Rewritten:
+		return overwritten, nil
+	case n == 0 || n < len(before): // After a short read, the file is a rotated copy that ends before at.
+		return "", nil
 	}
-	return p, nil
+	return position.Check(before), nil
 }
