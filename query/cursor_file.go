@@ -72,6 +72,7 @@ type fileProgress struct {
 	// its stored lines.
 	decoded    bool
 	compressed bool // the content of the file is compressed, although its name does not say so
+	splits     bool // the format of the file divides a long message into several lines
 }
 
 // lineEnd is the boundary after a record in the file that is being read.
@@ -281,6 +282,7 @@ func (p *fileProgress) beginFile() (*Source, error) {
 		return nil, err
 	}
 	p.decoded, p.compressed = !s.format.Plain(), s.format.Compression != ""
+	p.splits = s.format.Kind == frame.CRI || s.format.Kind == frame.Docker
 	if !p.decoded {
 		s.format.Kind = frame.Lines
 	}

@@ -53,6 +53,7 @@ func (r *run) resumeSet(t *tracker, saved Cursor) (_ progress, err error) {
 		Notify:  func(n *notice.Notice) { r.notices.notify(warning(n)) },
 		Accepts: p.accepts,
 		First:   r.frontEnd.places == nil,
+		Follow:  r.Follow,
 		Restart: r.frontEnd.checkpoint == nil, // Without a cursor, a follower goes on in a truncated file.
 	}
 	if saved.inFile() {

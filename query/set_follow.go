@@ -41,6 +41,9 @@ type setFollower struct {
 	listed   time.Time       // the end of the last listing
 	listing  time.Duration   // how long it took
 	reported map[string]bool // the failures of the last listing
+	// awaited has the time at which each replaced file was first noticed, by the text of its failure, while the follower
+	// waits for the rotated file or after it has waited in vain.
+	awaited map[string]time.Time
 }
 
 // follow yields the records of the logs as they arrive. It returns errDone if yield returns false.
@@ -55,6 +58,12 @@ func (p *setProgress) follow(yield func(arrival) bool) error {
 	if errors.Is(err, idle.ErrTimeout) {
 		return cmp.Or(errors.Join(f.allFailures(isUnfinished)...), err)
 	}
+	if len(f.awaited) > 0 {
+		// After errDone the query takes no error. It has had records, so the failures are warnings.
+		if failed := f.report(0); failed != nil && err != errDone {
+			return failed
+		}
+	}
 	return err
 }
 
@@ -63,7 +72,7 @@ func (f *setFollower) turn(yield func(arrival) bool) error {
 	if err := f.readUnread(yield); err != nil {
 		return err
 	}
-	if err := f.report(); err != nil {
+	if err := f.report(rotation.LingerFor); err != nil {
 		return err
 	}
 	for due := false; !due; {
@@ -238,7 +247,8 @@ func isUnfinished(place *rotation.Place) bool {
 }
 
 // report warns of each new failure, and waits if it is a shortage. It fails if no log is left that may get records.
-func (f *setFollower) report() error {
+// A replaced file counts as a failure only once patience has passed, because a transfer may yet deliver its rotated file.
+func (f *setFollower) report(patience time.Duration) error {
 	failures, reported := f.allFailures(isUnfinished), map[string]bool{}
 	if i := slices.IndexFunc(failures, shortage.Is); i >= 0 {
 		for _, place := range f.places.All {
@@ -248,6 +258,16 @@ func (f *setFollower) report() error {
 		}
 		return f.short.Wait(f.run.ctx, failures[i])
 	}
+	awaited, all := map[string]time.Time{}, len(failures)
+	failures = slices.DeleteFunc(failures, func(err error) bool {
+		if !errors.Is(err, rotation.ErrReplaced) {
+			return false
+		}
+		awaited[err.Error()] = cmp.Or(f.awaited[err.Error()], time.Now())
+		return time.Since(awaited[err.Error()]) < patience
+	})
+	f.awaited = awaited
+	waits := len(failures) < all
 	isLive := func(place *rotation.Place) bool {
 		return place.Listed() && place.Failed == nil && !place.Finished && !place.IsRotated() && place.Kind != rotation.Copy
 	}
@@ -256,7 +276,7 @@ func (f *setFollower) report() error {
 		replaced := func(place *rotation.Place) bool { return place.Path == s.Path && !place.Listed() && place.Gone == 0 }
 		return s.Info.Mode.IsRegular() && s.Info.Size == 0 && !slices.ContainsFunc(f.places.All, replaced)
 	}
-	if len(failures) > 0 && !slices.ContainsFunc(f.places.All, isLive) && !slices.ContainsFunc(f.places.Listing, isEmpty) {
+	if len(failures) > 0 && !waits && !slices.ContainsFunc(f.places.All, isLive) && !slices.ContainsFunc(f.places.Listing, isEmpty) {
 		return errors.Join(failures...)
 	}
 	for _, err := range failures {

@@ -3,9 +3,12 @@ package query
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -58,4 +61,17 @@ func TestFollowerKeepsPlaceInTruncatedFileThatGrows(t *testing.T) {
 	})
 	require.ErrorIs(t, err, ended)
 	require.Equal(t, []string{`"first"`, `"second"`, `"other"`, "3"}, got)
+}
+
+func TestFollowerReportsReplacedFileAfterItsWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		replaced := fmt.Errorf("app.log: %w", rotation.ErrReplaced)
+		f := setFollower{setProgress: &setProgress{places: new(rotation.Places), failures: []error{replaced}}}
+		require.NoError(t, f.report(rotation.LingerFor))
+		require.ErrorIs(t, f.report(0), replaced, "the run ends during the wait")
+		time.Sleep(rotation.LingerFor - time.Second)
+		require.NoError(t, f.report(rotation.LingerFor))
+		time.Sleep(time.Second)
+		require.ErrorIs(t, f.report(rotation.LingerFor), replaced)
+	})
 }

@@ -193,3 +193,44 @@ func TestFollowerWithCursorReadsTree(t *testing.T) {
 	d.appendTo("orders", 3)
 	expect(minutes(3))
 }
+
+// A rotation comes between the two parts of a container's long line.
+func TestCursorReportsSplitMessage(t *testing.T) {
+	const stamp = "2026-03-02T08:00:00.000000001Z stdout "
+	for _, readBefore := range []bool{false, true} {
+		d := logFolder{t, t.TempDir()}
+		const line = "cat --cursor-file @cursor @0.log*"
+		d.add("0.log", stamp+`F {"n":1}`)
+		if readBefore {
+			d.add("0.log", stamp+`P {"msg":"first part, `)
+		}
+		d.prints(line, `{"n":1}`)
+		if !readBefore {
+			d.add("0.log", stamp+`P {"msg":"first part, `)
+		}
+		d.rotate("0.log", "0.log.20260302-080002")
+		d.add("0.log", stamp+`F second part"}`)
+		var stdout, stderr bytes.Buffer
+		require.Equal(t, exitOK, run(d.args(line), nil, &stdout, &stderr), &stderr)
+		require.Contains(t, stdout.String(), "first part")
+		require.Contains(t, stderr.String(), "split messages")
+		d.prints(line, "")
+	}
+}
+
+// A transfer delivers the new current file before the rotated one.
+func TestFollowerWaitsForRotatedFile(t *testing.T) {
+	testplan.Concurrent(t)
+	testplan.NeedUnix(t, "it replaces a file that is open")
+	d := logFolder{t, t.TempDir()}
+	d.log("app.log", 1)
+	expect := d.follow("*.log* --cursor-file @cursor", "app.log")
+	expect(minutes(1))
+	d.log("upload", 4)
+	d.rotate("upload", "app.log")
+	d.log("other.log", 2) // The listing that finds this file has found the replacement too.
+	expect(minutes(2))
+	d.log("upload", 1, 3)
+	d.rotate("upload", "app.log.1")
+	expect(minutes(3, 4))
+}

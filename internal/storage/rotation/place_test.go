@@ -1,6 +1,7 @@
 package rotation
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"io/fs"
 	"math"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -30,6 +32,11 @@ type placeClient struct {
 	warnings []string
 	failures []error
 	onOpen   func() // if not nil, it is called before each file is opened
+
+	skips    bool   // the next run skips all that is new, as -o end does
+	restarts bool   // the client keeps its places in memory and goes on in a replaced file, as a follower without a cursor does
+	excluded string // a pattern for the names that are left out
+	places   *Places
 }
 
 func newPlaceClient(t *testing.T) *placeClient {
@@ -58,16 +65,16 @@ func (c *placeClient) run() string {
 	c.opened, c.warnings = nil, nil
 	places, err := ParsePlaces([]byte(c.stored))
 	c.must(err)
+	if c.restarts && c.places != nil {
+		places = c.places
+	}
+	c.places = places
 	u := Update{
-		FS:     openRecorder{c.fsys, c},
-		Notify: func(n *notice.Notice) { c.warnings = append(c.warnings, n.Error()) },
-		List: func() (entries []Entry, err error) {
-			names, err := c.fsys.List(".")
-			for _, name := range names {
-				entries = append(entries, Entry{Path: name})
-			}
-			return entries, err
-		},
+		FS:       openRecorder{c.fsys, c},
+		Notify:   func(n *notice.Notice) { c.warnings = append(c.warnings, n.Error()) },
+		List:     func() ([]Entry, error) { return c.list("") },
+		Excludes: c.excludes,
+		Restart:  c.restarts,
 	}
 	c.failures, err = places.Update(u)
 	c.must(err)
@@ -75,6 +82,10 @@ func (c *placeClient) run() string {
 	places.ReportGaps(u)
 	var words []string
 	for _, p := range places.Unread(u) {
+		if c.skips {
+			p.Skip()
+			continue
+		}
 		file, err := p.Open(u.FS)
 		if errors.Is(err, ErrMoved) {
 			continue
@@ -87,9 +98,67 @@ func (c *placeClient) run() string {
 		p.Close()
 		words = append(words, strings.Fields(string(text))...)
 	}
-	c.stored = places.String()
+	c.stored, c.skips = places.String(), false
 	return strings.Join(words, " ")
 }
+
+// quiet is like run, but also requires that nothing is reported.
+func (c *placeClient) quiet() string {
+	c.t.Helper()
+	words := c.run()
+	require.Empty(c.t, c.warnings)
+	require.Empty(c.t, c.failures)
+	return words
+}
+
+// list returns the files beneath dir, which is empty or ends in a separator.
+func (c *placeClient) list(dir string) (entries []Entry, err error) {
+	names, err := c.fsys.List(cmp.Or(dir, "."))
+	for _, name := range names {
+		info, err := c.fsys.Stat(dir + name)
+		switch {
+		case c.excludes(dir + name):
+		case err == nil && info.Mode.IsDir():
+			beneath, err := c.list(dir + name + string(filepath.Separator))
+			c.must(err)
+			entries = append(entries, beneath...)
+		default:
+			entries = append(entries, Entry{Path: dir + name})
+		}
+	}
+	return entries, err
+}
+
+func (c *placeClient) excludes(path string) bool {
+	return slices.ContainsFunc(strings.Split(path, string(filepath.Separator)), func(name string) bool {
+		matches, err := filepath.Match(c.excluded, name)
+		c.must(err)
+		return matches
+	})
+}
+
+// deliver gives a path a new inode with the current time, as a transfer or an editor does. It compresses the text if the
+// path ends in .gz.
+func (c *placeClient) deliver(path, text string) {
+	time.Sleep(time.Second)
+	c.put("upload", []byte(text), time.Now())
+	from := "upload"
+	if plainName(path) != path {
+		c.zip("upload")
+		from = "upload.gz"
+	}
+	c.move(from, path)
+}
+
+// move renames a file, and creates the directory of its new path.
+func (c *placeClient) move(from, to string) {
+	if dir := filepath.Dir(to); !c.exists(dir) {
+		c.must(c.fsys.Mkdir(dir, 0o700))
+	}
+	c.must(c.fsys.Rename(filepath.FromSlash(from), filepath.FromSlash(to)))
+}
+
+func (c *placeClient) delete(path string) { c.must(c.fsys.Remove(filepath.FromSlash(path))) }
 
 func placeTest(t *testing.T, test func(*testing.T, *placeClient)) {
 	synctest.Test(t, func(t *testing.T) { test(t, newPlaceClient(t)) })
@@ -215,7 +284,7 @@ func TestArchiveDoesNotTakePlaceOfEarlierFile(t *testing.T) {
 			time.Sleep(time.Minute)
 			c.add("app.log.1", "header\nc\n")
 			c.zip("app.log.1")
-			c.run()
+			require.Equal(t, "header c", c.run())
 			places, err := ParsePlaces([]byte(c.stored))
 			require.NoError(t, err)
 			require.Len(t, places.All, 2, "the archive needs its own place")
@@ -265,29 +334,6 @@ func TestRetentionOfRotatedFilesIsNoLoss(t *testing.T) {
 			require.Empty(t, c.warnings)
 		}
 	})
-}
-
-// Nothing is known of a skipped archive but its first lines, which here are only a header.
-func TestSkippedArchiveClaimsNoLongerFile(t *testing.T) {
-	for _, name := range []string{"app.log", "app.log.2"} {
-		placeTest(t, func(t *testing.T, c *placeClient) {
-			c.put("app.log", nil, time.Now())
-			c.add("app.log.1", "header\n")
-			c.zip("app.log.1")
-			var places Places
-			_, err := places.Update(Update{FS: c.fsys, List: func() ([]Entry, error) {
-				return []Entry{{Path: "app.log"}, {Path: "app.log.1.gz"}}, nil
-			}})
-			require.NoError(t, err)
-			places.All[0].Skip()
-			c.stored = places.String()
-
-			time.Sleep(time.Minute)
-			c.add(name, "header\na\n")
-			c.must(c.fsys.Remove("app.log.1.gz"))
-			require.Equal(t, "header a", c.run())
-		})
-	}
 }
 
 func TestEmptyFileIsNoGap(t *testing.T) {

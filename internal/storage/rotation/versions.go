@@ -45,14 +45,19 @@ func isVersion(s, o *Sibling) bool {
 	if len(shared) == 0 {
 		return false
 	}
-	rest := s.read(int64(len(shared)), compareBytes)
-	others, kept := tally(o.read(int64(len(shared)), compareBytes)), 0
+	return agreeAfter(s, o, int64(len(shared))) || len(tally(shared)) > maxHeaderLines
+}
+
+// agreeAfter reports whether o has most of the lines that follow the position from in s.
+func agreeAfter(s, o *Sibling, from int64) bool {
+	rest := s.read(from, compareBytes)
+	others, kept := tally(o.read(from, compareBytes)), 0
 	for line, n := range tally(rest) {
 		if n == 1 && others[line] == 1 {
 			kept++
 		}
 	}
-	return kept > 0 && 2*kept >= lineCount(rest) || len(tally(shared)) > maxHeaderLines
+	return kept > 0 && 2*kept >= lineCount(rest)
 }
 
 // repeats reports whether the file next seems to begin with records of the file s, as it would if it were an edited or

@@ -1,0 +1,127 @@
+package rotation
+
+import (
+	"cmp"
+	"path/filepath"
+)
+
+// families groups the files of one survey by the program that seems to have written them in turn. That decides only
+// whether a deletion deserves a warning, and never whether a line is read. It examines the names on demand, because most
+// updates find no new file and miss none.
+type families struct {
+	survey *survey
+
+	dirs    map[string][]string // for each name, the directories that have or just had a file of that name
+	oldDirs map[string]bool     // the directories of the rotated files, each followed by the name of their log
+	sizes   map[string]familySize
+}
+
+// familySize has the numbers of a family's new files, and of its old ones without rotated names.
+type familySize struct{ added, old int }
+
+// of returns the family of the file at path, together with the directory of its log.
+func (f *families) of(path string) string { return f.home(path) + familyWithDays(filepath.Base(path)) }
+
+// isRotated is like [Place.IsRotated], but also true for a file that was first seen in the directory of old files.
+func (f *families) isRotated(p *Place) bool {
+	dir, _ := filepath.Split(p.Path)
+	return p.IsRotated() || f.home(p.Path) != dir
+}
+
+// home returns the directory of the log to which the file at path belongs. That is the file's own directory, unless a
+// rotation has moved it away, as logrotate's olddir does.
+func (f *families) home(path string) string {
+	if f.dirs == nil {
+		f.index()
+	}
+	dir, name := filepath.Split(path)
+	log := RotatedFrom(name, func(log string) bool { return f.dirs[log] != nil })
+	if log == "" || f.survey.taken[dir+log] {
+		return dir
+	}
+	parent, _ := filepath.Split(dir[:max(0, len(dir)-1)])
+	switch dirs := f.dirs[log]; {
+	case f.survey.taken[parent+log]:
+		return parent
+	case len(dirs) == 1 && (f.oldDirs[dir+log] || dirs[0] == parent):
+		return dirs[0]
+	}
+	return dir
+}
+
+// index sets f.dirs and f.oldDirs.
+func (f *families) index() {
+	f.dirs, f.oldDirs = map[string][]string{}, map[string]bool{}
+	add := func(path string) {
+		dir, name := filepath.Split(path)
+		f.dirs[name] = append(f.dirs[name], dir)
+	}
+	for _, s := range f.survey.files {
+		add(s.Path)
+	}
+	for _, p := range f.survey.old {
+		if dir, _ := filepath.Split(p.Path); p.IsRotated() {
+			f.oldDirs[dir+p.RotatedFrom] = true
+		}
+		if p.Gone == 0 && f.survey.byPath[p.previous] == nil {
+			add(p.previous)
+		}
+	}
+}
+
+// size returns the size of the family of the file at path.
+func (f *families) size(path string) familySize {
+	if f.sizes == nil {
+		f.sizes = map[string]familySize{}
+		count := func(path string, added, old int) {
+			family := f.of(path)
+			f.sizes[family] = familySize{f.sizes[family].added + added, f.sizes[family].old + old}
+		}
+		for _, p := range f.survey.old {
+			if p.Kind != Copy && !p.replaced && !f.isRotated(p) {
+				count(p.Path, 0, 1)
+			}
+		}
+		for _, s := range f.survey.changed {
+			count(s.Path, 1, 0)
+		}
+	}
+	return f.sizes[f.of(path)]
+}
+
+// markFinished notes which of the listed places belong to files that a later one has followed.
+func (v *survey) markFinished(places []*Place, logs *families) {
+	// Some programs start a directory for each day.
+	familyOf := func(p *Place) string { return withoutDates(logs.of(p.Path)) }
+	newest := map[string]*Place{}
+	// A reader that runs directly after each rotation never sees a new file under its first name.
+	lastRotated := map[string]int64{} // the latest modification time of the rotated files that are new or have moved
+	for _, p := range places {
+		if p.Kind == Copy || p.Kind == Partition || !p.isNew && (p.Path == p.previous || !p.IsRotated()) {
+			continue
+		}
+		family := familyOf(p)
+		if logs.isRotated(p) {
+			lastRotated[family] = max(lastRotated[family], p.Modified)
+		} else if q := newest[family]; q == nil || cmp.Or(byCompressionAndAge(p.listed, q.listed), CompareNames(p.Path, q.Path)) > 0 {
+			newest[family] = p
+		}
+	}
+	if len(newest)+len(lastRotated) == 0 {
+		return
+	}
+	for _, p := range places {
+		if p.Finished || p.Kind == Partition {
+			continue
+		}
+		family, rotated := familyOf(p), logs.isRotated(p)
+		q, successor := newest[family], v.placeOf[v.byPath[p.previous]]
+		followed := q != nil && q != p && (p.Modified <= q.Modified || p.Compressed() || rotated)
+		gaveUpPath := successor != nil && successor != p && successor.Kind == Lines
+		p.Finished = followed || gaveUpPath || rotated && p.Modified < lastRotated[family]
+		// A decoder holds back the first part of a message until the rest arrives, and only now is it known that it will not.
+		if p.Finished && p.IsRotated() && p.Last != "" && plainName(p.previous) == p.previous {
+			p.Unread = true
+		}
+	}
+}

@@ -1,0 +1,109 @@
+package rotation
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"example.com/jlq/internal/base/notice"
+)
+
+// keepGone is how long the place of a missing log is kept, because the log may return, as after a mount.
+const keepGone = 30 * 24 * time.Hour
+
+// fate is what has become of a file that is no longer selected.
+type fate int
+
+const (
+	retired  fate = iota // nothing suggests a loss
+	drained              // it was deleted while a reader had it open, and so may have been a later file
+	lost                 // it may have had unread records
+	replaced             // another file has its path, and there was no rotation
+)
+
+// reportGone returns the places that are no longer selected, and reports those whose records may be lost. Unless
+// Update.Restart is set, it takes the new place from a file that has replaced one in use.
+func (v *survey) reportGone(logs *families) (gone []*Place) {
+	var lostPaths []string
+	restarted := map[string]bool{} // the paths whose files were replaced in this update
+	for _, p := range v.old {
+		s, file := v.byPath[p.Path], v.fileOf[p]
+		if selected := file != nil && v.placeOf[file] == p; selected || file == nil && p.Kind == Copy {
+			continue
+		}
+		if v.excludes(p.Path) {
+			p.Gone = cmp.Or(p.Gone, time.Now().Unix())
+			gone = append(gone, p)
+			continue
+		}
+		// A follower remembers one replaced file for each path, because a program may replace its file at every write.
+		if expired := p.Gone != 0 && time.Since(time.Unix(p.Gone, 0)) > keepGone; expired || p.replaced && restarted[p.Path] {
+			continue
+		}
+		gone = append(gone, p)
+		mayBeUnreadable := s != nil && s.content != nil && s.err != nil
+		if p.Gone != 0 || v.unsure[p] || mayBeUnreadable {
+			continue
+		}
+		switch v.fateOf(p, s, logs) {
+		case drained:
+			v.Notify(notice.Newf(notice.RecordsMissed, p.Path, "the file was deleted; if a later one was deleted too before it could be read, records were missed"))
+		case lost:
+			lostPaths = append(lostPaths, p.Path)
+		case replaced:
+			p.Close()
+			if !v.Restart {
+				delete(v.placeOf, s)
+				v.failures = append(v.failures, fmt.Errorf("%s: %w", p.Path, ErrReplaced))
+				continue
+			}
+			// The place is kept, because a transfer may yet deliver the rotated file. Its inode now belongs to another.
+			v.Notify(notice.New(notice.RecordsMissed, p.Path, lostByRewrite(p.Path)))
+			p.replaced, p.Inode, p.Unread, restarted[p.Path] = true, 0, false, true
+		}
+		p.Gone = time.Now().Unix()
+	}
+	if len(lostPaths) > 0 {
+		text := "the log is gone"
+		if len(lostPaths) > 1 {
+			text = fmt.Sprintf("this log and %d more are gone", len(lostPaths)-1)
+		}
+		v.Notify(notice.Newf(notice.RecordsMissed, lostPaths[0], "%s; any records that had not been read were missed", text))
+	}
+	return gone
+}
+
+// fateOf judges the place p, whose file was not found. s is the file that now has its path, or nil.
+func (v *survey) fateOf(p *Place, s *Sibling, logs *families) fate {
+	family, rotated := logs.size(p.Path), logs.isRotated(p)
+	newUnderOtherName := family.added > 1 || family.added == 1 && (s == nil || s.Info.Size == 0)
+	if p.open != nil {
+		// A reader that has the file open misses none of it, unless it was truncated.
+		info, err := p.open.Stat()
+		switch {
+		case err != nil || p.open.State().Rewritten:
+		case p.isDone() || info.Links > 0 || s == nil && !newUnderOtherName:
+			return retired
+		case s == nil:
+			return drained
+		}
+	}
+	if s == nil {
+		lastArchive := p.Compressed() && !p.Unread && !newUnderOtherName // It was read, and an archive does not grow.
+		if p.isDone() || lastArchive {
+			return retired
+		}
+		return lost
+	}
+	namesAreReused := family.old > 1 || rotated
+	heldByOlderFile := v.placeOf[s] != nil && !v.placeOf[s].isNew
+	mayHaveShifted := family.old > 1 && Dated(s.name()) == "" && s.content != nil && !p.sameInode(s)
+	mayBeRecompressed := p.Kind == Skipped && s.content != nil && p.matches(s)
+	switch {
+	case p.isDone() && namesAreReused, mayBeRecompressed:
+		return retired
+	case newUnderOtherName, rotated, heldByOlderFile, mayHaveShifted: // Each is a sign of a rotation.
+		return lost
+	}
+	return replaced
+}

@@ -1,0 +1,108 @@
+package rotation
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestRetentionInOldDirIsNoLoss(t *testing.T) {
+	for _, dirs := range [][2]string{{"", "old/"}, {"live/", "archive/"}} {
+		for _, keep := range []int{1, 3} {
+			for _, runsFirst := range []bool{false, true} { // The job runs before the new file gets a line.
+				placeTest(t, func(t *testing.T, c *placeClient) {
+					current := dirs[0] + "app.log"
+					rotated := func(n int) string { return fmt.Sprint(dirs[1], "app.log.", n) }
+					c.deliver(current, "")
+					for day := range 6 {
+						c.add(filepath.FromSlash(current), linesFrom(day, day))
+						require.Equal(t, wordsOf(linesFrom(day, day)), c.quiet())
+						for n := min(keep-1, day); n > 0; n-- {
+							c.move(rotated(n), rotated(n+1))
+						}
+						c.move(current, rotated(1))
+						c.deliver(current, "")
+						if runsFirst {
+							require.Empty(t, c.quiet())
+						}
+					}
+				})
+			}
+		}
+	}
+}
+
+func TestWeekdaysAreUsedAgain(t *testing.T) {
+	for _, week := range []string{"Mon Tue Wed Thu Fri Sat Sun", "Monday Tuesday Wednesday Thursday Friday Saturday Sunday"} {
+		placeTest(t, func(t *testing.T, c *placeClient) {
+			for n := range 16 {
+				c.deliver("postgresql-"+strings.Fields(week)[n%7]+".json", "header\n"+linesFrom(n, n))
+				require.Equal(t, wordsOf("header\n"+linesFrom(n, n)), c.quiet())
+			}
+		})
+	}
+}
+
+func TestRotatedFilesGetNameOfMissingLog(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		c.add("app.log", "a\n")
+		c.run()
+		c.move("app.log", "app.log.2")
+		c.deliver("app.log.1", "b\n")
+		require.Equal(t, "b", c.quiet())
+		for _, p := range c.places.All {
+			require.Equal(t, "app.log", p.LogName(), p.Path)
+		}
+	})
+}
+
+func TestEditsAreReported(t *testing.T) {
+	text := linesFrom(1, 20)
+	edits := map[string]string{
+		"first line":  strings.Replace(text, "line", "edit", 1),
+		"middle line": linesFrom(1, 9) + linesFrom(11, 20),
+	}
+	for _, test := range []struct{ old, current, edited, backup string }{
+		{old: "app.log.1", current: "app.log", edited: "app.log.1"},
+		{old: "app.log-20260301", current: "app.log", edited: "app.log-20260301"},
+		{old: "app-2026-03-01.log", current: "app-2026-03-02.log", edited: "app-2026-03-01.log"},
+		{old: "app.log.1", current: "app.log", edited: "app.log.1", backup: ".bak"},
+		{old: "app.log.1", current: "app.log", edited: "app.log", backup: ".bak"},
+		{old: "app.log.1", current: "app.log", edited: "app.log", backup: ".20260301"},
+	} {
+		for name, edited := range edits {
+			t.Run(fmt.Sprint(test, name), func(t *testing.T) {
+				placeTest(t, func(t *testing.T, c *placeClient) {
+					for _, path := range []string{test.old, test.current} {
+						c.deliver(path, map[bool]string{true: text, false: "other\n"}[path == test.edited])
+					}
+					c.run()
+					if test.backup != "" {
+						c.move(test.edited, test.edited+test.backup)
+					}
+					c.deliver(test.edited, edited)
+					require.Equal(t, wordsOf(edited), c.run())
+					require.Len(t, c.warnings, 1)
+					require.Contains(t, c.warnings[0], test.edited+": the file seems to be an edited")
+					require.Empty(t, c.quiet())
+				})
+			})
+		}
+	}
+}
+
+func TestRotationOfFilesWithBannerIsNoEdit(t *testing.T) {
+	banner := linesFrom(1, 45)
+	for _, layout := range []string{"app.log.old", "app.log.1", "app.log-2026030%d"} {
+		placeTest(t, func(t *testing.T, c *placeClient) {
+			for day := 1; day < 4; day++ {
+				c.deliver("app.log", banner+linesFrom(100+day, 100+day))
+				require.Equal(t, wordsOf(banner+linesFrom(100+day, 100+day)), c.quiet())
+				c.move("app.log", strings.Replace(layout, "%d", fmt.Sprint(day), 1))
+			}
+		})
+	}
+}

@@ -1,0 +1,314 @@
+package rotation
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// linesFrom returns a line for each number from the first to the last.
+func linesFrom(first, last int) string {
+	var lines strings.Builder
+	for n := first; n <= last; n++ {
+		fmt.Fprintf(&lines, "line-%012d\n", n)
+	}
+	return lines.String()
+}
+
+// wordsOf returns what a placeClient reports of text.
+func wordsOf(text string) string { return strings.Join(strings.Fields(text), " ") }
+
+// longStart is more than the first bytes that identify a file.
+var longStart = strings.Repeat("x", 2*MaxHeadBytes)
+
+// A file vanishes, and one with another inode and time holds its lines and one more.
+func TestNamesTellFilesApart(t *testing.T) {
+	for _, test := range []struct {
+		old, new string
+		beside   string // a file that exists throughout
+		refilled bool   // another file takes the old name
+		same     bool
+	}{
+		{old: "app.log", new: "elsewhere/anything", same: true},
+		{old: "disk1/app.log", new: "disk2/app.log", same: true},
+		{old: "app.log", new: "app.log.1.gz", same: true},
+		{old: "app.log", new: "app.log-20260301", same: true},
+		{old: "app.log", new: "app.log-01-03-2026", same: true},
+		{old: "app.log", new: "app-2026-03-01T10-00-00.000.log.gz", same: true},
+		{old: "app.log", new: "app-Mon.log", same: true},
+		{old: "app.log", new: "app1.log", refilled: true, same: true},
+		{old: "app-0.log", new: "app-1.log.gz", refilled: true, same: true},
+		{old: "app.log.1", new: "app.log.2.gz", beside: "app.log", same: true},
+		{old: "app-2026-03-01.log", new: "app-2026-03-01.log.gz", same: true},
+		{old: "app-2026-03-01.log", new: "app-2026-03-01-1.log.gz", same: true},
+		{old: "app-2026-03-01.log", new: "done/app-2026-03-01.log", same: true},
+
+		{old: "app-2026-03-01.log", new: "app-2026-03-02.log"},
+		{old: "app-2026-03-01.log", new: "app-2026-03-02.log", refilled: true},
+		{old: "app-2026-03-01T01.log", new: "app-2026-03-01T02.log.gz"},
+		{old: "app-2026-03-01.1.log", new: "app-2026-03-01.10.log"},
+		{old: "app-01-03-2026.log", new: "app-02-03-2026.log"},
+		{old: "app-Mon.log", new: "app-Tue.log", refilled: true},
+		{old: "2026-03-01/export.jsonl", new: "2026-03-02/export.jsonl"},
+		{old: "app-3.log", new: "app-5.log"},
+		{old: "app.log", new: "app3.log"},
+		{old: "app.log-20260301", new: "app.log-20260302", beside: "app.log"},
+		{old: "app.log.1772323200", new: "app.log.1772409600", beside: "app.log"},
+		{old: "app.log.3", new: "app.log.1", beside: "app.log", refilled: true},
+		{old: "app.log-20260301", new: "app.log"},
+		{old: "app.log.3", new: "app.log", refilled: true},
+	} {
+		t.Run(fmt.Sprint(test.old, " ", test.new, " ", test.refilled), func(t *testing.T) {
+			placeTest(t, func(t *testing.T, c *placeClient) {
+				c.deliver(test.old, "a\nb\n")
+				if test.beside != "" {
+					c.deliver(test.beside, "beside\n")
+				}
+				c.run()
+				c.delete(test.old)
+				c.deliver(test.new, "a\nb\nc\n")
+				if test.refilled {
+					c.deliver(test.old, "other\n")
+				}
+				got := strings.TrimSpace(strings.Replace(c.run(), "other", "", 1))
+				require.Equal(t, map[bool]string{true: "c", false: "a b c"}[test.same], got)
+			})
+		})
+	}
+}
+
+func TestTimeShowsThatRedatedFileIsTheSame(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		c.add("app-2026-03-01.log", "a\n")
+		require.Equal(t, "a", c.run())
+		text, modified := c.get("app-2026-03-01.log")
+		c.delete("app-2026-03-01.log")
+		c.put("app-2026-03-02.log", text, modified)
+		require.Empty(t, c.quiet())
+	})
+}
+
+func TestCreationTimeShowsThatRedatedFileIsTheSame(t *testing.T) {
+	old := Place{Path: "app-2026-03-01.log", Position: Position{Fingerprint: Fingerprint{Inode: 7, Modified: 200}}}
+	for _, test := range []struct {
+		stored, now int64 // the creation times
+		same        bool
+	}{
+		{stored: 100, now: 100, same: true},
+		{stored: 250, now: 250, same: true}, // A transfer has kept an earlier modification time.
+		{stored: 0, now: 100, same: true},   // Release 0.9.0 has saved the place.
+		{stored: 100, now: 300},
+		{stored: 0, now: 300},
+		{stored: 0, now: 0}, // The number of the inode alone is not enough.
+	} {
+		old.Created = test.stored
+		s := &Sibling{Path: "app-2026-03-02.log", created: test.now}
+		s.Info.Ino, s.Info.ModTime = 7, time.Unix(0, 400)
+		require.Equal(t, test.same, !new(survey).differsByName(&old, s), "%+v", test)
+	}
+}
+
+// Log4j moves all its archives down by one, and a transfer gives them new times.
+func TestNumbersMayShiftDownward(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		for day := range 3 {
+			for n := range 3 {
+				c.deliver(fmt.Sprintf("app.log.%d.gz", n+1), linesFrom(day+n, day+n))
+			}
+			c.deliver("app.log", linesFrom(day+3, day+3))
+			if got := c.quiet(); day > 0 {
+				require.Equal(t, wordsOf(linesFrom(day+3, day+3)), got)
+			}
+		}
+	})
+}
+
+// withoutNewKeys returns a stored cursor as release 0.9.0 would have saved it.
+func withoutNewKeys(stored string) string {
+	return regexp.MustCompile(`"(stored|created)":[^,]*,`).ReplaceAllString(stored, "")
+}
+
+func TestSkippedArchiveClaimsNoOtherFile(t *testing.T) {
+	for _, start := range []string{"header\n", longStart} {
+		for _, name := range []string{"app.log", "app.log.1.gz", "app.log.2", "app.log.2.gz", "other.gz"} {
+			for _, save := range []func(string) string{strings.Clone, withoutNewKeys} {
+				placeTest(t, func(t *testing.T, c *placeClient) {
+					c.deliver("app.log.1.gz", start+"a\n")
+					c.skips = true
+					c.run()
+					c.stored = save(c.stored)
+					c.delete("app.log.1.gz")
+					c.deliver(name, start+"b\nc\n")
+					require.Equal(t, wordsOf(start+"b c"), c.run(), name)
+				})
+			}
+		}
+	}
+}
+
+func TestSkippedArchiveIsRecognizedAfterTransfer(t *testing.T) {
+	for _, save := range []func(string) string{strings.Clone, withoutNewKeys} {
+		placeTest(t, func(t *testing.T, c *placeClient) {
+			c.deliver("app.log.1.gz", "a\n")
+			c.deliver("app.log", "b\n")
+			c.skips = true
+			c.run()
+			c.stored = save(c.stored)
+			c.delete("app.log.1.gz")
+			c.deliver("app.log.2.gz", "a\n")
+			require.Empty(t, c.quiet())
+			require.Contains(t, c.stored, `"stored"`)
+		})
+	}
+}
+
+func TestSkippedArchiveOfReleaseGetsItsCheck(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		c.deliver("app.log.1.gz", longStart+"a\n")
+		c.skips = true
+		c.run()
+		c.stored = withoutNewKeys(c.stored)
+		require.Empty(t, c.quiet())
+		c.deliver("app.log.1.gz", longStart+"b\n") // It has the same stored size.
+		require.Equal(t, longStart+"b", c.run())
+	})
+}
+
+func TestLongerArchiveTakesPlace(t *testing.T) {
+	for _, lines := range []int{3, 5000} { // The second is more than compareBytes.
+		for _, name := range []string{"app.log.gz", "app.log-20260301", "old/app.log.1.gz"} {
+			for _, readFirst := range []bool{false, true} {
+				placeTest(t, func(t *testing.T, c *placeClient) {
+					c.deliver("app.log", linesFrom(1, lines))
+					from := 1
+					if readFirst {
+						c.run()
+						from = lines + 1
+					}
+					c.deliver(name, linesFrom(1, lines+2))
+					require.Equal(t, wordsOf(linesFrom(from, lines+2)), c.quiet())
+					require.Empty(t, c.quiet())
+					c.deliver("app.log", "next\n")
+					require.Equal(t, "next", c.quiet())
+				})
+			}
+		}
+	}
+}
+
+func TestLaterFileIsNoEarlierState(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		c.deliver("app.log.1", "header\na\n")
+		c.deliver("app.log", "header\n")
+		require.Equal(t, "header a header", c.quiet())
+	})
+}
+
+func TestArchiveThatDivergesLateIsRead(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		c.deliver("app.log", linesFrom(1, 5000)+"a\n")
+		c.run()
+		c.deliver("app.log.gz", linesFrom(1, 5000)+"b\n")
+		require.Equal(t, wordsOf(linesFrom(1, 5000)+"b"), c.run())
+	})
+}
+
+func TestFollowerComparesArchiveOnceItIsQuiet(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		c.deliver("app.log", linesFrom(1, 5000))
+		c.run()
+		c.deliver("app.log.gz", linesFrom(1, 5001))
+		u := Update{FS: c.fsys, Follow: true, List: func() ([]Entry, error) { return c.list("") }}
+		for _, unread := range []int{0, 1} {
+			_, err := c.places.Update(u)
+			require.NoError(t, err)
+			require.Len(t, c.places.Unread(u), unread)
+			time.Sleep(QuietFor)
+		}
+	})
+}
+
+func TestEqualFileOfAnotherLogIsNoCopy(t *testing.T) {
+	for _, paths := range [][]string{{"2026-03-01/app.log", "2026-03-02/app.log.gz"}, {"a/app.log", "b/app.log.1"}} {
+		placeTest(t, func(t *testing.T, c *placeClient) {
+			c.deliver(paths[0], "failed\n")
+			c.deliver("b/app.log", "")
+			require.Equal(t, "failed", c.run())
+			c.deliver(paths[1], "failed\n")
+			require.Equal(t, "failed", c.run())
+		})
+	}
+}
+
+// Two rotations within a minute delete the file that was being read.
+func TestLaterFileIsNoEarlyCopy(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		c.deliver("app.log", longStart+"a\n"+longStart+"b\n")
+		_, written := c.get("app.log")
+		c.run()
+		c.put("app.log.1", []byte(longStart+"c\n"), written.Add(time.Second))
+		c.deliver("app.log", longStart+"d\n")
+		require.Equal(t, longStart+"c "+longStart+"d", c.run())
+		require.Len(t, c.warnings, 1)
+	})
+}
+
+func TestReplacedFileIsRemembered(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		c.restarts = true
+		c.deliver("app.log", "a\n")
+		require.Equal(t, "a", c.run())
+		c.deliver("app.log", "c\n")
+		require.Equal(t, "c", c.run())
+		c.deliver("app.log.1", "a\nb\n")
+		require.Equal(t, "b", c.quiet())
+
+		c.put("app.log", nil, time.Now())
+		require.Empty(t, c.run())
+		c.add("app.log", "c\n")
+		require.Equal(t, "c", c.run(), "the same line was written again")
+		for n := range 10 {
+			c.deliver("app.log", linesFrom(n, n))
+			c.run()
+		}
+		require.Len(t, c.places.All, 3, "one replaced file is remembered")
+	})
+}
+
+func TestExcludedFileKeepsItsPlace(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		c.add("app.log", "a\n")
+		c.add("debug.log", "b\n")
+		require.Equal(t, "a b", c.run())
+		c.excluded = "debug*"
+		c.add("debug.log", "c\n")
+		require.Empty(t, c.quiet())
+		require.Empty(t, c.opened)
+		c.move("debug.log", "debug.log.1")
+		c.deliver("debug.log", "d\n")
+		time.Sleep(2 * keepGone)
+		require.Empty(t, c.quiet())
+		c.excluded = ""
+		require.Equal(t, "c d", c.quiet())
+	})
+}
+
+func TestFileThatIsRotatedToExcludedNameIsFinished(t *testing.T) {
+	for excluded, rotated := range map[string]string{"*.gz": "app.log.1.gz", "*.1": "app.log.1", "old": "old/app.log.1.gz"} {
+		placeTest(t, func(t *testing.T, c *placeClient) {
+			c.excluded = excluded
+			c.deliver("app.log", linesFrom(0, 0))
+			c.run()
+			for n := 0; n < 6; n += 2 {
+				c.deliver(rotated, linesFrom(n, n+1))
+				c.deliver("app.log", linesFrom(n+2, n+2))
+				require.ElementsMatch(t, strings.Fields(linesFrom(n+1, n+2)), strings.Fields(c.quiet()), excluded)
+				require.Empty(t, c.quiet())
+			}
+		})
+	}
+}

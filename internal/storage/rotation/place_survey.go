@@ -1,0 +1,122 @@
+package rotation
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+
+	"example.com/jlq/internal/base/vfs"
+)
+
+// survey relates the files of one listing to the places. It changes no place, so that it can be repeated.
+type survey struct {
+	Update
+	old     []*Place
+	files   []*Sibling          // all listed logs, in order
+	byPath  map[string]*Sibling // the same by path
+	taken   map[string]bool     // their paths without the extensions of compression formats
+	implied map[*Sibling]bool   // the files whose Entry is Implied
+	placeOf map[*Sibling]*Place // the place of each file that has one
+	fileOf  map[*Place]*Sibling // the reverse
+	changed []*Sibling          // the files that have no place so far; their first bytes are read
+	rests   map[*Sibling]rest   // for each changed file that has a place
+	copies  map[*Sibling]bool   // the changed files whose lines another file has
+	moving  map[string]bool     // the directories in which a file moved while it was examined
+	// unsure holds the places in use that have no file, perhaps only because a rotation has hidden it.
+	unsure   map[*Place]bool
+	failures []error
+}
+
+// rest says what a file has beyond the position of its place.
+type rest int
+
+const (
+	noRest rest = iota
+	hasRest
+	endsEarly // the file is a copy that lacks the last lines that were read
+)
+
+func newSurvey(u Update, old []*Place, entries []Entry) *survey {
+	v := &survey{
+		Update: u, old: old, byPath: map[string]*Sibling{}, taken: map[string]bool{}, implied: map[*Sibling]bool{},
+		placeOf: map[*Sibling]*Place{}, fileOf: map[*Place]*Sibling{}, rests: map[*Sibling]rest{}, copies: map[*Sibling]bool{},
+		moving: map[string]bool{}, unsure: map[*Place]bool{},
+	}
+	v.stat(entries)
+	for _, s := range v.files {
+		v.byPath[s.Path], v.taken[plainName(s.Path)] = s, true
+	}
+	v.match()
+	v.findCopies()
+	for _, s := range v.changed {
+		if errors.Is(s.err, ErrMoved) {
+			v.moving[filepath.Dir(s.Path)] = true
+		}
+	}
+	return v
+}
+
+// stat sets v.files. Of several names of one file, it keeps one, and prefers a name that is not a symbolic link.
+func (v *survey) stat(entries []Entry) {
+	type identity struct{ dev, ino uint64 }
+	seen, links := map[identity]*Sibling{}, map[*Sibling]bool{}
+	for _, e := range entries {
+		s := &Sibling{Path: e.Path, Compressed: plainName(e.Path) != e.Path, Info: vfs.Info{Mode: fs.ModeDir}}
+		if e.Remote {
+			v.files = append(v.files, s)
+			continue
+		}
+		info, err := v.FS.Lstat(e.Path)
+		isLink := err == nil && info.Mode&fs.ModeSymlink != 0
+		if isLink {
+			info, err = v.FS.Stat(e.Path)
+		}
+		s.Info = info
+		other := seen[identity{info.Dev, info.Ino}]
+		switch {
+		case errors.Is(err, fs.ErrNotExist) && !isLink:
+			v.moving[filepath.Dir(e.Path)] = true
+		case errors.Is(err, fs.ErrNotExist), e.Implied && (err != nil || isLink || !info.Mode.IsRegular()):
+		case err != nil:
+			v.failures = append(v.failures, err)
+		case !info.Mode.IsRegular() && !info.Mode.IsDir():
+			v.failures = append(v.failures, fmt.Errorf("%s: a cursor cannot continue in a pipe or a device", e.Path))
+		case other == nil:
+			seen[identity{info.Dev, info.Ino}], v.files = s, append(v.files, s)
+			links[s], v.implied[s] = isLink, e.Implied
+		case !e.Implied && (v.implied[other] || links[other] && !isLink):
+			*other, links[other], v.implied[other] = *s, isLink, false
+		}
+	}
+}
+
+func (v *survey) pair(s *Sibling, p *Place) { v.placeOf[s], v.fileOf[p] = p, s }
+
+// free returns the places that have no file so far.
+func (v *survey) free() []*Place {
+	return slices.DeleteFunc(slices.Clone(v.old), func(p *Place) bool { return v.fileOf[p] != nil })
+}
+
+// examine reads the first bytes of s.
+func (v *survey) examine(s *Sibling) {
+	s.attach(v.FS)
+	s.head()
+	s.err = ignoreEnd(s.err) // A compressed file may be unfinished.
+}
+
+// measure notes what s has beyond the position of p. It reports false if s has moved meanwhile.
+func (v *survey) measure(s *Sibling, p *Place) bool {
+	switch {
+	case p.describes(s.Info), p.Kind != Lines:
+	case p.fit(s) == Short:
+		v.rests[s] = endsEarly
+	case len(s.read(p.byteIn(s), 1)) > 0 || s.err != nil:
+		v.rests[s] = hasRest
+	}
+	return !errors.Is(s.err, ErrMoved)
+}
+
+// excludes reports whether the user has left out the file or directory at path.
+func (v *survey) excludes(path string) bool { return v.Excludes != nil && v.Excludes(path) }
