@@ -21,6 +21,8 @@ type selection interface {
 	// List returns the logs as they are now. known reports whether the last listing had a path, which then needs no
 	// examination. missing is the error for a log that was named and does not exist, and does not end the query.
 	List(known func(path string) bool) (logs []rotation.Entry, missing, err error)
+	// Excludes reports whether the user has left out the file or directory at path, which need not exist.
+	Excludes(path string) bool
 	// Joined announces that a log has been given the next value of Record.Source. It is called on the goroutine that
 	// delivers results.
 	Joined(path string, s *Source)
@@ -49,12 +51,13 @@ func (r *run) resumeSet(t *tracker, saved Cursor) (_ progress, err error) {
 	p.readers, p.inputs = map[*rotation.Place]*placeReader{}, map[[2]string]*input{}
 	t.arrivals = p.arrivals
 	p.update = rotation.Update{
-		FS:      r.source.files(),
-		Notify:  func(n *notice.Notice) { r.notices.notify(warning(n)) },
-		Accepts: p.accepts,
-		First:   r.frontEnd.places == nil,
-		Follow:  r.Follow,
-		Restart: r.frontEnd.checkpoint == nil, // Without a cursor, a follower goes on in a truncated file.
+		FS:       r.source.files(),
+		Notify:   func(n *notice.Notice) { r.notices.notify(warning(n)) },
+		Accepts:  p.accepts,
+		Excludes: r.source.set.Excludes,
+		First:    r.frontEnd.places == nil,
+		Follow:   r.Follow,
+		Restart:  r.frontEnd.checkpoint == nil, // Without a cursor, a follower goes on in a truncated file.
 	}
 	if saved.inFile() {
 		c, err := saved.file()

@@ -28,6 +28,8 @@ func (w wildcard) List(func(string) bool) (logs []rotation.Entry, missing, err e
 	return logs, nil, err
 }
 
+func (wildcard) Excludes(string) bool { return false }
+
 func (wildcard) Joined(string, *Source) {}
 
 // A rotation truncates a file while a follower reads it, and the file grows again before the next listing has found the

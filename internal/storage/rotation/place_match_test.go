@@ -133,11 +133,11 @@ func withoutNewKeys(stored string) string {
 }
 
 func TestSkippedArchiveClaimsNoOtherFile(t *testing.T) {
-	for _, start := range []string{"header\n", longStart} {
+	for _, start := range []string{"header\n", longStart + "\n"} {
 		for _, name := range []string{"app.log", "app.log.1.gz", "app.log.2", "app.log.2.gz", "other.gz"} {
 			for _, save := range []func(string) string{strings.Clone, withoutNewKeys} {
 				placeTest(t, func(t *testing.T, c *placeClient) {
-					c.deliver("app.log.1.gz", start+"a\n")
+					c.deliver("app.log.1.gz", start)
 					c.skips = true
 					c.run()
 					c.stored = save(c.stored)
