@@ -234,3 +234,20 @@ func TestFollowerWaitsForRotatedFile(t *testing.T) {
 	d.rotate("upload", "app.log.1")
 	expect(minutes(3, 4))
 }
+
+func TestCursorWithExclusions(t *testing.T) {
+	d := logFolder{t, t.TempDir()}
+	const line = "cat --cursor-file @.cursor --recursive @ "
+	d.log("app.log", 1)
+	d.log("debug.log", 2)
+	d.prints(line, minutes(1, 2))
+	d.log("app.log", 3)
+	d.rotate("app.log", "app.log.1.gz")
+	d.log("app.log", 4)
+	d.log("debug.log", 5)
+	d.prints(line+"--exclude *.gz --exclude debug.log", minutes(3, 4))
+	d.rotate("debug.log", "debug.log.1")
+	d.log("debug.log", 6)
+	d.prints(line+"--exclude *.gz --exclude debug.log", "")
+	d.prints(line, minutes(5, 6))
+}
