@@ -6,13 +6,13 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"path"
 	"runtime"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
-	"example.com/jlq/internal/base/glob"
 	"example.com/jlq/internal/base/inorder"
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/filter"
@@ -40,7 +40,7 @@ func (s *Server) search(c *call) error {
 	none := newest{limit: int(c.number("limit", 100, 0, 10_000)), truncate: c.truncate(), timeField: q.Times.Field}
 	pattern := cmp.Or(c.text("logs"), "*")
 	flat := strings.NewReplacer("/", "\x00").Replace // so that * matches slashes
-	_, err := glob.Match(flat(pattern), "")
+	_, err := path.Match(flat(pattern), "")
 	c.reject("logs", err)
 	if err := c.checkParams(); err != nil {
 		return err
@@ -58,7 +58,7 @@ func (s *Server) search(c *call) error {
 	var outages atomic.Int32
 	work := func(ctx context.Context, name string, r *logResult) {
 		*r = logResult{newest: none}
-		if ok, _ := glob.Match(flat(pattern), flat(name)); !ok && name != pattern { // the pattern was checked
+		if ok, _ := path.Match(flat(pattern), flat(name)); !ok && name != pattern { // the pattern was checked
 			return
 		}
 		if outages.Load() >= maxOutages {

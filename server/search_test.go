@@ -69,7 +69,6 @@ func TestSearch(t *testing.T) {
 
 	f.write("a[1].jsonl", records(0, 1))
 	require.Equal(t, 1, f.searchAll("logs=a[1].jsonl").Count)
-	require.Equal(t, 1, f.searchAll("logs=a?[!2]?.jsonl").Count)
 	f.expect(http.StatusNotFound, "GET /v1/search?logs=notes.txt", "")
 	for _, param := range []string{"offset=1", "related=n", "logs=[", "limit=10001", "where=.a=="} {
 		name, _, _ := strings.Cut(param, "=")

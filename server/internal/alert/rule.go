@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"time"
 
-	"example.com/jlq/internal/base/glob"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/service/grammar"
 	"example.com/jlq/internal/service/inspect"
@@ -43,7 +43,7 @@ func newRule(s ruleSpec, receivers map[string]receiver) (r rule, err error) {
 		Where: s.Where, MaxMatches: *cmp.Or(s.MaxMatches, new(uint64)), Unreadable: s.Unreadable,
 	}
 	for _, pattern := range []string{r.Log, r.Group} {
-		if _, err := glob.Match(pattern, ""); err != nil {
+		if _, err := path.Match(pattern, ""); err != nil {
 			return r, fmt.Errorf(`%q is not a pattern; close each [ and put \ before a literal one`, pattern)
 		}
 	}
@@ -96,7 +96,7 @@ func newRule(s ruleSpec, receivers map[string]receiver) (r rule, err error) {
 // match reports whether name matches a pattern that newRule has accepted.
 // "*" is the default, so it must also cover names with slashes.
 func match(pattern, name string) bool {
-	ok, err := glob.Match(pattern, name)
+	ok, err := path.Match(pattern, name)
 	return pattern == "*" || ok && err == nil
 }
 
