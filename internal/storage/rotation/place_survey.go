@@ -108,12 +108,13 @@ func (v *survey) examine(s *Sibling) {
 
 // measure notes what s has beyond the position of p. It reports false if s has moved meanwhile.
 func (v *survey) measure(s *Sibling, p *Place) bool {
-	switch {
-	case p.describes(s.Info), p.Kind != Lines:
-	case p.fit(s) == Short:
-		v.rests[s] = endsEarly
-	case len(s.read(p.byteIn(s), 1)) > 0 || s.err != nil:
-		v.rests[s] = hasRest
+	if p.Kind == Lines && !p.describes(s.Info) {
+		switch fit, more := p.compare(s); {
+		case fit == Short:
+			v.rests[s] = endsEarly
+		case more || s.err != nil:
+			v.rests[s] = hasRest
+		}
 	}
 	return !errors.Is(s.err, ErrMoved)
 }

@@ -22,16 +22,18 @@ import (
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // placeClient reads all files of a file system without creation times, and keeps only its stored places in between.
 type placeClient struct {
 	*model
-	stored   string
-	opened   []string
-	warnings []string
-	failures []error
-	onOpen   func() // if not nil, it is called before each file is opened
+	stored    string
+	opened    []string
+	bytesRead int
+	warnings  []string
+	failures  []error
+	onOpen    func() // if not nil, it is called before each file is opened
 
 	skips    bool   // the next run skips all that is new, as -o end does
 	restarts bool   // the client keeps its places in memory and goes on in a replaced file, as a follower without a cursor does
@@ -56,13 +58,29 @@ func (f openRecorder) Open(name string, flag int, perm fs.FileMode) (vfs.File, e
 	if !slices.Contains(f.client.opened, name) {
 		f.client.opened = append(f.client.opened, name)
 	}
-	return f.FS.Open(name, flag, perm)
+	file, err := f.FS.Open(name, flag, perm)
+	if err != nil {
+		return nil, err
+	}
+	return readCounter{file, &f.client.bytesRead}, nil
+}
+
+// readCounter adds the number of bytes that are read from a file to a total.
+type readCounter struct {
+	vfs.File
+	total *int
+}
+
+func (f readCounter) ReadAt(p []byte, off int64) (int, error) {
+	n, err := f.File.ReadAt(p, off)
+	*f.total += n
+	return n, err
 }
 
 // run returns the words that are new.
 func (c *placeClient) run() string {
 	time.Sleep(time.Minute)
-	c.opened, c.warnings = nil, nil
+	c.opened, c.bytesRead, c.warnings = nil, 0, nil
 	places, err := ParsePlaces([]byte(c.stored))
 	c.must(err)
 	if c.restarts && c.places != nil {
@@ -173,6 +191,24 @@ func TestOnlyChangedFilesAreOpened(t *testing.T) {
 		c.add("app-7.log", "more\n")
 		require.Equal(t, "more", c.run())
 		require.Equal(t, []string{"app-7.log"}, c.opened)
+	})
+}
+
+// One reading finds the place in the archive, and the other yields its rest.
+func TestArchiveOfRotationIsDecompressedTwice(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		var text strings.Builder
+		for r := testplan.Rand(t); text.Len() < 4<<20; {
+			fmt.Fprintln(&text, r.Uint64())
+		}
+		c.deliver("app.log", text.String())
+		c.skips = true
+		c.run()
+		c.deliver("app.log.1.gz", text.String()+"rest\n")
+		c.deliver("app.log", "next\n")
+		require.Equal(t, "rest next", c.quiet())
+		archive, _ := c.get("app.log.1.gz")
+		require.Less(t, c.bytesRead, len(archive)*5/2)
 	})
 }
 
