@@ -46,7 +46,9 @@ func (c *chunk) take() reader.Record {
 		c.First++
 	}
 	c.Count--
-	c.position += int64(len(rec.Data)) + 1
+	if c.position >= 0 {
+		c.position += int64(len(rec.Data)) + 1
+	}
 	return rec
 }
 

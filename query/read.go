@@ -129,8 +129,14 @@ func (in *input) copyBlocks(emit func(*row) error) error {
 		if err = cmp.Or(err, context.Cause(in.ctx)); err != nil {
 			return in.readError(err)
 		}
+		if lines.Large != nil {
+			if err := in.skipDamage(*lines.Large); err != nil {
+				return err
+			}
+			continue
+		}
 		in.run.notices.notify(Event{Kind: Scanned, Bytes: int64(len(lines.Data))})
-		out.Data, out.count = terminated(lines.Data), uint64(lines.Count)
+		out.Data, out.count, out.valid = terminated(lines.Data), uint64(lines.Count), lines.Valid
 		out.ID.Offset = lines.First
 		if err := emit(&out); err != nil {
 			return err

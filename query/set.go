@@ -282,13 +282,7 @@ func (p *setProgress) newestFiles(n int) []*rotation.Place {
 	return files[:min(n, len(files))]
 }
 
-func (p *setProgress) pass(rec *Record) error {
-	p.current.passed = true
-	if p.current.place.Kind == rotation.Partition {
-		return nil
-	}
-	return p.current.fileProgress.pass(rec)
-}
+func (p *setProgress) pass(rec *Record) error { return p.current.pass(rec) }
 
 // settle stores the progress of each reader in its place.
 func (p *setProgress) settle() error {
