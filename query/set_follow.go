@@ -29,11 +29,11 @@ type setFollower struct {
 	*setProgress
 	waiter reader.Waiter
 
-	held    []*placeReader      // the readers that keep their logs open, with those of rotated files first
-	active  []*placeReader      // those of them that look for new records at each wake
-	watched map[string]vfs.Info // the files at the watched paths, as of the last listing; zero if there was none
-	paths   []string            // the keys of watched
-	polls   bool                // some writes raise no event
+	held    []*placeReader // the readers that keep their logs open, with those of rotated files first
+	active  []*placeReader // those of them that look for new records at each wake
+	watched []*watchedPath // the paths whose changes wake the follower
+	paths   []string       // the same, as the waiter needs them
+	polls   bool           // some writes raise no event
 
 	progress uint64 // how often a held file had grown
 
@@ -44,6 +44,14 @@ type setFollower struct {
 	// awaited has the time at which each replaced file was first noticed, by the text of its failure, while the follower
 	// waits for the rotated file or after it has waited in vain.
 	awaited map[string]time.Time
+}
+
+// watchedPath is the path of a file that a follower holds, or at which it expects one.
+type watchedPath struct {
+	path   string
+	was    vfs.Info // the file as of the last listing; zero if there was none
+	linked bool     // the file has another name, whose writes raise no event for path
+	quiet  bool     // the file is known not to have changed before the last wake
 }
 
 // follow yields the records of the logs as they arrive. It returns errDone if yield returns false.
@@ -75,19 +83,24 @@ func (f *setFollower) turn(yield func(arrival) bool) error {
 	if err := f.report(rotation.LingerFor); err != nil {
 		return err
 	}
-	for due := false; !due; {
+	for changed, due := false, false; !due; {
 		f.tracker.mu.Unlock()
 		err := private.Of(&f.waiter).WaitFiles(f.run.ctx, f.paths, !f.polls, f.progress)
 		f.tracker.mu.Lock()
 		if err != nil {
 			return err
 		}
+		// A wake examines only the files that have caused it. Once one has moved, its watch no longer shows its writes.
+		for i, w := range f.watched {
+			w.quiet = private.Of(&f.waiter).Quiet(i) && !w.linked && !changed
+		}
 		// The held files are read before a listing too, because it may find that one has lost its name.
-		due = f.queue(f.active) || f.moved() || time.Since(f.listed) >= listPeriod-listPeriod/10
+		changed = f.queue(f.active, false) || f.moved()
+		due = changed || time.Since(f.listed) >= listPeriod-listPeriod/10
 		due = due && time.Since(f.listed) >= 5*f.listing // A large tree must not occupy a processor.
 		if due {
 			f.unread = nil
-			f.queue(f.held)
+			f.queue(f.held, true)
 		}
 		if err := f.readUnread(yield); err != nil {
 			return err
@@ -97,8 +110,12 @@ func (f *setFollower) turn(yield func(arrival) bool) error {
 }
 
 // queue adds the logs of those readers to f.unread that may have new records. It reports whether a file was truncated.
-func (f *setFollower) queue(readers []*placeReader) (truncated bool) {
+// It passes over the quiet files, unless all is set.
+func (f *setFollower) queue(readers []*placeReader, all bool) (truncated bool) {
 	for _, reader := range readers {
+		if !all && reader.watch != nil && reader.watch.quiet {
+			continue
+		}
 		place, file := reader.place, reader.place.File()
 		wanted := place.Kind == rotation.Partition
 		if file != nil {
@@ -119,9 +136,12 @@ func (f *setFollower) queue(readers []*placeReader) (truncated bool) {
 
 // moved reports whether a watched path names another file than at the last listing, or one that is no longer empty.
 func (f *setFollower) moved() bool {
-	for path, was := range f.watched {
-		now, _ := f.update.FS.Stat(path) // A missing file has the zero Info.
-		if !now.Same(was) || was.Size == 0 && now.Size > 0 {
+	for _, w := range f.watched {
+		if w.quiet {
+			continue
+		}
+		now, _ := f.update.FS.Stat(w.path) // A missing file has the zero Info.
+		if !now.Same(w.was) || w.was.Size == 0 && now.Size > 0 {
 			return true
 		}
 	}
@@ -213,27 +233,31 @@ func mayGrow(place *rotation.Place, file *rotation.File) bool {
 
 // watch chooses the paths whose changes wake the follower.
 func (f *setFollower) watch() {
-	f.watched, f.paths, f.polls = map[string]vfs.Info{}, nil, false
+	f.watched, f.paths, f.polls = nil, nil, false
+	byPath := map[string]*watchedPath{}
+	add := func(path string) *watchedPath {
+		if byPath[path] == nil {
+			byPath[path] = &watchedPath{path: path}
+			f.watched, f.paths = append(f.watched, byPath[path]), append(f.paths, vfs.Reach(f.update.FS, path))
+		}
+		return byPath[path]
+	}
 	for _, reader := range f.active {
 		place := reader.place
 		if place.Kind == rotation.Partition || !place.Listed() {
-			f.polls = true
+			f.polls, reader.watch = true, nil
 			continue
 		}
+		reader.watch = add(place.Path)
 		// The program of a rotated file may have yet to create the new one.
 		dir, name := filepath.Split(place.Path)
-		f.watched[place.Path], f.watched[dir+cmp.Or(place.RotatedFrom, name)] = vfs.Info{}, vfs.Info{}
+		add(dir + cmp.Or(place.RotatedFrom, name))
 	}
 	for _, s := range f.places.Listing {
-		if _, ok := f.watched[s.Path]; ok || s.Info.Size == 0 && s.Info.Mode.IsRegular() && len(f.watched) < 2*maxHeld {
-			f.watched[s.Path] = s.Info
-		}
-	}
-	for path := range f.watched {
-		f.paths = append(f.paths, vfs.Reach(f.update.FS, path))
-		// A watch misses the writes that use another name.
-		if info, err := f.update.FS.Lstat(path); err == nil && (info.Mode&fs.ModeSymlink != 0 || info.Links > 1) {
-			f.polls = true
+		if byPath[s.Path] != nil || s.Info.Size == 0 && s.Info.Mode.IsRegular() && len(f.watched) < 2*maxHeld {
+			w := add(s.Path)
+			w.was, w.linked = s.Info, s.IsLink || s.Info.Links > 1
+			f.polls = f.polls || w.linked
 		}
 	}
 }

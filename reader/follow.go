@@ -303,6 +303,10 @@ type Waiter struct {
 	retry    time.Time               // when to try again to watch such targets
 	acquired bool                    // Close must call filewatch.Release
 
+	paths []string       // the argument of the last call of WaitFiles
+	files []subscription // the elements of subs for those paths
+	woken bool           // a notification has ended that call
+
 	// These fields choose the interval of a follower.
 	timedOut bool      // the last sleep ended without a notification
 	progress uint64    // how far the follower had read before that sleep
@@ -355,11 +359,28 @@ func (p *privateWaiter) WaitFile(ctx context.Context, path string, opened vfs.In
 func (p *privateWaiter) WaitFiles(ctx context.Context, paths []string, named bool, progress uint64) error {
 	w := (*Waiter)(p)
 	w.init()
-	watched, begun, retry := named, false, time.Now().After(w.retry)
+	w.woken = false
+	retry := time.Now().After(w.retry)
+	broken := func(s subscription) bool { return s == nil && retry || s != nil && s.Stale() }
+	if !slices.Equal(paths, w.paths) || slices.ContainsFunc(w.files, broken) {
+		if begun := w.watchFiles(paths, broken); begun {
+			return nil // Do not sleep: a file may have grown before its watch began.
+		}
+	}
+	watched := named && !slices.ContainsFunc(w.files, func(s subscription) bool { return s == nil || s.Partial() })
+	err := w.rest(ctx, defaultPoll, watched, progress)
+	w.woken = !w.timedOut
+	return err
+}
+
+// watchFiles subscribes to changes of the plain files at paths, and unsubscribes from all others. It replaces the
+// subscriptions for which broken is true, and reports whether there were any. A missing subscription is nil.
+func (w *Waiter) watchFiles(paths []string, broken func(subscription) bool) (begun bool) {
+	w.paths, w.files = append(w.paths[:0], paths...), w.files[:0]
+	wanted := make(map[target]bool, len(paths))
 	for _, path := range paths {
 		t := target{files: filewatch.PlainFile(path)}
-		s := w.subs[t]
-		if s == nil && retry || s != nil && s.Stale() {
+		if broken(w.subs[t]) {
 			w.unsubscribe(t)
 			var err error
 			w.subs[t], err = w.watchPath(t)
@@ -368,19 +389,22 @@ func (p *privateWaiter) WaitFiles(ctx context.Context, paths []string, named boo
 			}
 			begun = true
 		}
-		watched = watched && s != nil && !s.Partial()
+		wanted[t], w.files = true, append(w.files, w.subs[t])
 	}
-	if len(w.subs) > len(paths) {
-		for t := range w.subs {
-			if !slices.ContainsFunc(paths, func(path string) bool { return filewatch.PlainFile(path) == t.files }) {
-				w.unsubscribe(t)
-			}
+	for t := range w.subs {
+		if !wanted[t] {
+			w.unsubscribe(t)
 		}
 	}
-	if begun {
-		return nil // Do not sleep: a file may have grown before its watch began.
-	}
-	return w.rest(ctx, defaultPoll, watched, progress)
+	return begun
+}
+
+// Quiet reports whether paths[i] of the last WaitFiles needs no examination: a notification has ended that wait, and none
+// was about this file since the previous call. It does not know of writes that use another name of the file.
+func (p *privateWaiter) Quiet(i int) bool {
+	s, ok := p.files[i].(*filewatch.Subscription)
+	// Only inotify is known to report every write.
+	return ok && s.Quiet() && p.woken && !s.Partial() && runtime.GOOS == "linux"
 }
 
 // soleName reports whether path is the only name of the file that opened describes. A watch of path misses the writes

@@ -61,7 +61,7 @@ func newSurvey(u Update, old []*Place, entries []Entry) *survey {
 // stat sets v.files. Of several names of one file, it keeps one, and prefers a name that is not a symbolic link.
 func (v *survey) stat(entries []Entry) {
 	type identity struct{ dev, ino uint64 }
-	seen, links := map[identity]*Sibling{}, map[*Sibling]bool{}
+	seen := map[identity]*Sibling{}
 	for _, e := range entries {
 		s := &Sibling{Path: e.Path, Compressed: plainName(e.Path) != e.Path, Info: vfs.Info{Mode: fs.ModeDir}}
 		if e.Remote {
@@ -73,7 +73,7 @@ func (v *survey) stat(entries []Entry) {
 		if isLink {
 			info, err = v.FS.Stat(e.Path)
 		}
-		s.Info = info
+		s.Info, s.IsLink = info, isLink
 		other := seen[identity{info.Dev, info.Ino}]
 		switch {
 		case errors.Is(err, fs.ErrNotExist) && !isLink:
@@ -85,9 +85,9 @@ func (v *survey) stat(entries []Entry) {
 			v.failures = append(v.failures, fmt.Errorf("%s: a cursor cannot continue in a pipe or a device", e.Path))
 		case other == nil:
 			seen[identity{info.Dev, info.Ino}], v.files = s, append(v.files, s)
-			links[s], v.implied[s] = isLink, e.Implied
-		case !e.Implied && (v.implied[other] || links[other] && !isLink):
-			*other, links[other], v.implied[other] = *s, isLink, false
+			v.implied[s] = e.Implied
+		case !e.Implied && (v.implied[other] || other.IsLink && !isLink):
+			*other, v.implied[other] = *s, false
 		}
 	}
 }

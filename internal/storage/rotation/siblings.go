@@ -19,6 +19,7 @@ type Sibling struct {
 	Path       string
 	Info       vfs.Info
 	Compressed bool
+	IsLink     bool // Path is a symbolic link, and Info describes its target; set only in [Places.Listing]
 
 	tag    string // the number or date in its name
 	infix  bool   // the tag precedes the extension, as in app.1.log

@@ -79,7 +79,11 @@ type Subscription struct {
 	remote  bool // the target may be on a network file system, where the writes of other machines raise no event
 	stale   atomic.Bool
 	routine atomic.Bool // every event since the last call of OnlyIndexWrites was a write to an index
+	quiet   atomic.Bool // there was no event since the last call of Quiet
 }
+
+// Quiet reports whether s has not signaled since the previous call. The first call reports false.
+func (s *Subscription) Quiet() bool { return s.quiet.Load() || s.quiet.Swap(true) }
 
 // OnlyIndexWrites reports whether writes to an index have caused all signals since its previous call. The first call
 // reports false.
@@ -90,6 +94,7 @@ func (s *Subscription) signal(indexWrite bool) {
 	if !indexWrite {
 		s.routine.Store(false)
 	}
+	s.quiet.Store(false)
 	Signal(s.changed)
 }
 
