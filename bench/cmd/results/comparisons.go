@@ -34,6 +34,8 @@ var roundSteps = []step{
 	{false, "(MergeTopic|FilterGzip)$", "3x"},
 	{false, "FirstGets$", "9x"},
 	{false, "CursorTree$", "9x"},
+	{false, "Cursor(AfterCompression|PartitionInTree)$", "5x"},
+	{false, "FollowBesideQuietLogs$", "3x"},
 	{false, "Ranges$", "9x"},
 	{false, "(Followers|Calls)$", "1x"},
 	{false, "Original(Write|Read)$/^(jlq|jlq-os|naive)$", "25x"},
@@ -193,6 +195,15 @@ var sections = []section{
 		comparisons: []comparison{
 			{"With `--recursive`", "`find -printf %s`", "CursorTree", "jlq-recursive", "find", perRun},
 			{"With a quoted wildcard", "`find -printf %s`", "CursorTree", "jlq-wildcard", "find", perRun},
+		},
+	},
+	{
+		title: "Cursors and followers of a set",
+		note:  "The figures are CPU time. Each peer is jlq itself, on the part of the set that the work needs.",
+		comparisons: []comparison{
+			{"A cursor's run after a compressing rotation", "`count` of the archive", "CursorAfterCompression", "jlq", "count", cpuPerRun},
+			{"A filter with a cursor, over a tree that holds a partition", "the same on that partition", "CursorPartitionInTree", "jlq", "alone", cpuPerRun},
+			{"Following one busy log beside 200 quiet ones", "the same beside 2", "FollowBesideQuietLogs", "200", "2", cpuPerRun},
 		},
 	},
 	{
