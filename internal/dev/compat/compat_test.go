@@ -20,6 +20,10 @@
 //
 //	go test ./internal/dev/compat -run Binary/output/topic -binary /path/to/jlq -commands '^grep'
 //	go test ./internal/dev/compat -run Binary/http -binary /path/to/jlq
+//
+// The kind cursor also runs with a binary, which must be of 0.9.0 or later:
+//
+//	go test ./internal/dev/compat -run Binary/cursor -binary /path/to/jlq
 package compat
 
 import (
@@ -51,6 +55,7 @@ const (
 	latest   = "69ad2cd0" // the newest release, 0.9.0
 	previous = "3f9c063d" // the release before it, 0.8.0
 
+	beforePlaces   = "3f9c063d" // the last release whose cursors keep one place, instead of one in each file
 	beforeDrain    = "f3b94762" // the last release whose workers stop at once, and whose wildcards ignore timestamps
 	beforeJournal  = "a05cdbe9" // the last release that has no batch journal
 	beforeClusters = "9dfcf1d"  // the only release that has no clusters
@@ -170,6 +175,7 @@ func TestBinary(t *testing.T) {
 	require.NotEmpty(t, selected)
 	found, _ := compareOutput(t, *baseline, jlqtest.Binary(t), func(*testing.T) []string { return selected }, true)
 	t.Run("http", func(t *testing.T) { found = append(found, compareResponses(t, *baseline, jlqtest.Binary(t))...) })
+	t.Run("cursor", func(t *testing.T) { found = append(found, compareCursors(t, latest, *baseline, jlqtest.Binary(t))...) })
 	for _, d := range found {
 		t.Errorf("%s\n%s", d.name, d.detail)
 	}

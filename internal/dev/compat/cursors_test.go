@@ -1,17 +1,10 @@
 package compat
 
 import (
-	"bufio"
-	"bytes"
-	"compress/gzip"
-	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -127,12 +120,22 @@ const (
 )
 
 // compareCursors runs each job with the old binary, with the current one, and with an upgrade between two of its runs.
+// If the release has a place in each file, it also plays generated histories.
 func compareCursors(t *testing.T, release, old, current string) (found []difference) {
 	testplan.NeedUnix(t, "it sends signals, and deletes files that are open")
 	if release != latest {
 		testplan.From(t, testplan.Full)
 	}
-	t.Run("downgrade", func(t *testing.T) { requireCursorRefused(t, old, current) })
+	t.Run("downgrade", func(t *testing.T) {
+		if release == beforePlaces {
+			requireCursorRefused(t, old, current)
+		} else {
+			requireCursorContinued(t, old, current)
+		}
+	})
+	if release != beforePlaces {
+		t.Run("generated", func(t *testing.T) { compareGeneratedHistories(t, old, current) })
+	}
 	var mu sync.Mutex
 	var running sync.WaitGroup
 	for _, job := range cursorJobs {
@@ -173,8 +176,8 @@ func (j cursorJob) compare(t *testing.T, release, old, current string) (found []
 		if oldRuns > 0 {
 			name += fmt.Sprintf(" with an upgrade after run %d", oldRuns)
 		}
-		// The conversion of an old cursor may say once how many files it counts as read.
-		mayInform := oldRuns > 0
+		// The conversion of a cursor with one place may say once how many files it counts as read.
+		mayInform := oldRuns > 0 && release == beforePlaces
 		got, _ := j.play(t, old, current, oldRuns)
 		for i := range want {
 			detail := differs(j.command, want[i], got[i])
@@ -220,7 +223,7 @@ func (j cursorJob) play(t *testing.T, old, current string, oldRuns int) (results
 				r = run(t, binary, files.dir, files.expand(j.command))
 			} else {
 				r = follower.stop()
-				success = 130
+				success = interrupted
 			}
 			outcome := ""
 			if r.code != success {
@@ -306,11 +309,7 @@ func (f *jobFiles) now() time.Time { return time.Unix(int64(epoch+60*f.records),
 
 func (f *jobFiles) write(path string, flag int, text []byte, modified time.Time) {
 	if filepath.Ext(path) == ".gz" {
-		var packed bytes.Buffer
-		w := gzip.NewWriter(&packed)
-		_, err := w.Write(text)
-		require.NoError(f.t, errors.Join(err, w.Close()))
-		text = packed.Bytes()
+		text = gzipped(f.t, text)
 	}
 	require.NoError(f.t, os.MkdirAll(filepath.Dir(path), 0o700))
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|flag, 0o600)
@@ -318,56 +317,4 @@ func (f *jobFiles) write(path string, flag int, text []byte, modified time.Time)
 	_, err = file.Write(text)
 	require.NoError(f.t, errors.Join(err, file.Close()))
 	require.NoError(f.t, os.Chtimes(path, time.Time{}, modified))
-}
-
-// jobFollower is a process of tail -f. It is killed after hangLimit, and the comparison then finds its missing lines.
-type jobFollower struct {
-	t       *testing.T
-	cmd     *exec.Cmd
-	stdout  *bufio.Reader
-	stderr  bytes.Buffer
-	printed string
-}
-
-func startFollower(t *testing.T, binary, dir string, args []string) *jobFollower {
-	ctx, cancel := context.WithTimeout(t.Context(), hangLimit)
-	t.Cleanup(cancel)
-	f := &jobFollower{t: t, cmd: jlqCommand(ctx, binary, dir, args)}
-	f.cmd.Stderr = &f.stderr
-	stdout, err := f.cmd.StdoutPipe()
-	require.NoError(t, err)
-	f.stdout = bufio.NewReader(stdout)
-	require.NoError(t, f.cmd.Start())
-	return f
-}
-
-// await returns when the follower has printed text, or has ended.
-func (f *jobFollower) await(text string) {
-	for !strings.Contains(f.printed, text) {
-		line, err := f.stdout.ReadString('\n')
-		f.printed += line
-		if err == io.EOF {
-			return
-		}
-		require.NoError(f.t, err)
-	}
-}
-
-// signal goes through the shell, because package syscall lacks these signals on Windows.
-func (f *jobFollower) signal(name string) {
-	tool(f.t, ".", "sh", "-c", fmt.Sprintf("kill -%s %d", name, f.cmd.Process.Pid))
-}
-
-// followerNotices match messages that only describe how a release follows a wildcard, and warn of no loss.
-var followerNotices = regexp.MustCompile(`.*(following this log and its later files|has grown after a later file began).*\n`)
-
-func (f *jobFollower) stop() result {
-	f.signal("INT")
-	rest, err := io.ReadAll(f.stdout)
-	require.NoError(f.t, err)
-	err = f.cmd.Wait()
-	if _, exited := errors.AsType[*exec.ExitError](err); !exited {
-		require.NoError(f.t, err)
-	}
-	return result{f.printed + string(rest), followerNotices.ReplaceAllString(f.stderr.String(), ""), f.cmd.ProcessState.ExitCode()}
 }

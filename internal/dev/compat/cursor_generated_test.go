@@ -1,0 +1,112 @@
+package compat
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"testing"
+
+	"example.com/jlq/internal/dev/testplan"
+)
+
+// currentJob is the name of the job that always runs the working tree.
+const currentJob = "current"
+
+// knownHistories have traits with which release 0.9.0 went wrong. The working tree must print each of their lines once.
+var knownHistories = []struct {
+	name    string
+	traits  logTraits
+	mayWarn bool
+}{
+	{name: "daily-export", traits: logTraits{content: cumulativeExport, naming: dated, keep: 3, wildcard: "*.log"}},
+	{name: "skipped-archives", traits: logTraits{
+		content: commonPrefix, naming: shifted, compression: compressedAtOnce, keep: 4, earlierFiles: 3, fromEnd: true, wildcard: "app*",
+	}},
+	{name: "stale-day", traits: logTraits{
+		content: uniqueLines, fileBytes: 70000, naming: dated, compression: compressedAtOnce, keep: 4, transfer: rsync, wildcard: "app*",
+	}},
+	{name: "olddir", traits: logTraits{content: uniqueLines, naming: shifted, oldDir: nestedOldDir, compression: compressedAtOnce, keep: 3}},
+	{name: "weekdays", traits: logTraits{content: uniqueLines, naming: weekday, keep: 7, earlierFiles: 6, wildcard: "*.log"}},
+	{name: "current-arrives-first", traits: logTraits{
+		content: uniqueLines, naming: shifted, keep: 20, transfer: rsync, interruption: afterFirstFile, wildcard: "app*", follows: true,
+	}},
+	{name: "current-arrives-first-cursorless", mayWarn: true, traits: logTraits{
+		content: uniqueLines, naming: shifted, keep: 20, transfer: rsync, interruption: afterFirstFile, wildcard: "app*", follows: true, cursorless: true,
+	}},
+}
+
+// compareGeneratedHistories plays untidy histories for cron jobs and followers. No entry in a release file excuses a failure.
+// A history depends only on the seed and its number, apart from the inodes and real times that its files get.
+func compareGeneratedHistories(t *testing.T, old, current string) {
+	seed := testplan.Seed(t)
+	var running sync.WaitGroup
+	slots := make(chan struct{}, 8) // A history spends much of its time waiting.
+	start := func(name string, number int, play func(*testing.T, *rand.Rand)) {
+		running.Go(func() {
+			slots <- struct{}{}
+			defer func() { <-slots }()
+			t.Run(name, func(t *testing.T) { play(t, rand.New(rand.NewPCG(seed, uint64(number)))) })
+		})
+	}
+	for i, known := range knownHistories {
+		start(known.name, i, func(t *testing.T, r *rand.Rand) {
+			h := newCursorHistory(t, r, known.traits)
+			job := h.addJob(currentJob, func() string { return current })
+			h.play()
+			if flaw := job.flaw(); flaw != "" {
+				t.Errorf("the working tree %s", flaw)
+			}
+			for i, run := range job.runs {
+				if run.stderr != "" && !known.mayWarn {
+					t.Errorf("the working tree warns in run %d", i+1)
+				}
+			}
+		})
+	}
+	for i := range testplan.Count(12, 12, 300) {
+		start(fmt.Sprint("cron-", i), 2*i, func(t *testing.T, r *rand.Rand) { compareHistory(t, r, randomTraits(r), old, current) })
+	}
+	for i := range testplan.Count(4, 4, 100) {
+		start(fmt.Sprint("follower-", i), 2*i+1, func(t *testing.T, r *rand.Rand) { compareHistory(t, r, randomFollowerTraits(r), old, current) })
+	}
+	running.Wait()
+}
+
+// compareHistory plays one history with both binaries. The current one must never skip in silence or end stuck.
+// If the old one prints each line once, the current one must too, with the same exit codes and no further warning.
+func compareHistory(t *testing.T, r *rand.Rand, traits logTraits, old, current string) {
+	h := newCursorHistory(t, r, traits)
+	was := h.addJob("release", func() string { return old })
+	is := h.addJob(currentJob, func() string { return current })
+	var inTurns *ledger
+	if !traits.follows && percent(r, 50) {
+		inTurns = h.addJob("turns", func() string {
+			binary := oneOf(r, old, current)
+			h.note("\tit is the turn of %s", binary)
+			return binary
+		})
+	}
+	h.play()
+
+	if _, silently := is.skipped(); silently > 0 {
+		t.Errorf("the working tree skips %d lines without a warning", silently)
+	}
+	if is.stuck() {
+		t.Error("the working tree ends stuck")
+	}
+	if was.flaw() != "" {
+		return
+	}
+	if flaw := is.flaw(); flaw != "" {
+		t.Errorf("unlike the release, the working tree %s", flaw)
+	} else if inTurns != nil && inTurns.flaw() != "" {
+		t.Errorf("each binary is right alone, but a job in which they take turns %s", inTurns.flaw())
+	}
+	for i, then := range was.runs {
+		if now := is.runs[i]; now.code != then.code {
+			t.Errorf("run %d has exit code %d, and had %d", i+1, now.code, then.code)
+		} else if now.stderr != "" && then.stderr == "" {
+			t.Errorf("unlike the release, the working tree warns in run %d", i+1)
+		}
+	}
+}

@@ -1,0 +1,203 @@
+package compat
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// cursorHistory lets several jobs read the very same files while those change at random. Each job has its own cursor.
+type cursorHistory struct {
+	logTraits
+	t    *testing.T
+	r    *rand.Rand
+	tree *logTree
+	log  *logger
+	jobs []*historyJob
+
+	runs  int
+	marks int              // the number of marks that the followers were given
+	seen  map[logLine]bool // the lines that a run could reach
+	trace []string
+}
+
+// historyJob is a cron job or a follower.
+type historyJob struct {
+	*ledger
+	name     string
+	binary   func() string // chooses the binary for a run
+	follower *jobFollower
+}
+
+func newCursorHistory(t *testing.T, r *rand.Rand, traits logTraits) *cursorHistory {
+	h := &cursorHistory{logTraits: traits, t: t, r: r, seen: map[logLine]bool{}}
+	h.tree = &logTree{t: t, dir: t.TempDir(), files: map[string][]logLine{}}
+	h.log = newLogger(traits, r, h.tree)
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Logf("%+v\nIn this history, app.log=3..7 has the lines with those serial numbers:\n%s", traits, strings.Join(h.trace, "\n"))
+		}
+	})
+	return h
+}
+
+func (h *cursorHistory) addJob(name string, binary func() string) *ledger {
+	job := &historyJob{ledger: newLedger(), name: name, binary: binary}
+	h.jobs = append(h.jobs, job)
+	return job.ledger
+}
+
+func (h *cursorHistory) note(format string, args ...any) {
+	h.trace = append(h.trace, fmt.Sprintf(format, args...))
+}
+
+// play alternates changes and runs. The history calms down toward its end, so that a job has time to recover.
+func (h *cursorHistory) play() {
+	for range h.earlierFiles {
+		h.log.rotate()
+	}
+	c := &courier{logTraits: h.logTraits, r: h.r, tree: h.tree, sent: map[string]os.FileInfo{}}
+	transferAndRun := func(midway func([]logLine)) {
+		if h.transfer != inPlace {
+			c.deliver(midway)
+		}
+		h.run(nil)
+	}
+	transferAndRun(nil)
+
+	busyRounds := 2 + h.r.IntN(4)
+	editAt := h.r.IntN(busyRounds)
+	for round := range busyRounds {
+		h.maybeWrite()
+		if h.edit != unedited && round == editAt {
+			h.note("edit %q", h.log.editRecord(h.seen))
+		}
+		for range oneOf(h.r, 0, 1, 1, 1, 2) {
+			h.log.rotate()
+		}
+		transferAndRun(h.run)
+	}
+	// A job rightly refuses an edited current file until that has been rotated.
+	for _, midway := range []func([]logLine){h.run, nil} {
+		h.maybeWrite()
+		h.log.rotate()
+		transferAndRun(midway)
+	}
+	h.maybeWrite()
+	transferAndRun(nil)
+	if h.follows {
+		h.stopFollowers()
+	}
+}
+
+func (h *cursorHistory) maybeWrite() {
+	if percent(h.r, 80) {
+		h.log.writeRecords(0)
+	}
+}
+
+// run lets each job read what is new. In the middle of a transfer, arriving has the lines of its temporary file.
+func (h *cursorHistory) run(arriving []logLine) {
+	n := h.takeNews(arriving)
+	h.runs++
+	h.note("run %d, with %d lines due: %s", h.runs, len(n.due), h.describeFiles())
+	h.ignoreLoneBanner()
+	if h.follows {
+		h.catchUpFollowers(n)
+		return
+	}
+	for _, job := range h.jobs {
+		h.enter(job, n, h.cat(job))
+	}
+}
+
+func (h *cursorHistory) enter(job *historyJob, n news, r result) {
+	h.note("\t%s: %s", job.name, job.enter(n, r))
+}
+
+func (h *cursorHistory) cat(job *historyJob) result {
+	args := []string{"cat", "--cursor-file", job.name + ".cursor"}
+	if h.fromEnd {
+		args = append(args, "-o", "end")
+	}
+	return run(h.t, job.binary(), h.tree.dir, append(args, h.selection()...))
+}
+
+// selection returns the arguments that name the logs.
+func (h *cursorHistory) selection() []string {
+	inNestedDir := len(h.tree.below(jobRoot+nestedOldDir)) > 0 // A wildcard must match something.
+	switch {
+	case h.wildcard == "":
+		return []string{"--recursive", jobRoot}
+	case h.follows, h.oldDir == siblingOldDir:
+		return []string{jobRoot + "*/" + h.wildcard}
+	case inNestedDir:
+		return []string{jobRoot + logDir + h.wildcard, jobRoot + nestedOldDir + h.wildcard}
+	}
+	return []string{jobRoot + logDir + h.wildcard}
+}
+
+// takeNews returns the lines that no run could reach so far, and counts those in the job's files as seen.
+func (h *cursorHistory) takeNews(arriving []logLine) (n news) {
+	first := h.runs == 0
+	paths := h.tree.below(jobRoot)
+	// A first run need not read the rotated files that its wildcard misses.
+	asked := func(path string) bool { return !first || h.wildcard != "*.log" || filepath.Ext(path) == ".log" }
+	for _, path := range paths {
+		for _, line := range h.tree.files[path] {
+			switch {
+			case h.seen[line], first && h.fromEnd:
+			case line.edited, !asked(path):
+				n.optional = append(n.optional, line.text)
+			default:
+				n.due = append(n.due, line.text)
+			}
+			h.seen[line] = true
+		}
+	}
+	for _, line := range h.tree.removed {
+		if h.follows && !h.seen[line] { // A follower may still have the file open.
+			n.optional = append(n.optional, line.text)
+			h.seen[line] = true
+		}
+	}
+	h.tree.removed = nil
+	for _, line := range arriving {
+		if !h.seen[line] {
+			n.arriving = append(n.arriving, line.text)
+		}
+	}
+	return n
+}
+
+// ignoreLoneBanner stops counting banners once a run meets a file that has nothing else, under a name that is used again.
+// No reader can tell whether the next file of that name is the same one.
+func (h *cursorHistory) ignoreLoneBanner() {
+	onlyBanner := func(path string) bool {
+		return slices.EqualFunc(h.tree.files[path], h.log.banner, func(line logLine, text string) bool { return line.text == text })
+	}
+	if !h.naming.reusesNames() || !slices.ContainsFunc(h.tree.below(jobRoot), onlyBanner) {
+		return
+	}
+	for _, job := range h.jobs {
+		for _, text := range h.log.banner {
+			job.ignored[text] = true
+		}
+	}
+}
+
+func (h *cursorHistory) describeFiles() string {
+	var files []string
+	for _, path := range h.tree.below(jobRoot) {
+		serials := "empty"
+		if lines := h.tree.files[path]; len(lines) > 0 {
+			serials = fmt.Sprintf("%d..%d", lines[0].serial, lines[len(lines)-1].serial)
+		}
+		files = append(files, strings.TrimPrefix(strings.TrimPrefix(path, jobRoot), logDir)+"="+serials)
+	}
+	return strings.Join(files, " ")
+}
