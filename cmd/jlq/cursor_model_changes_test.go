@@ -48,12 +48,15 @@ func (m *cursorModel) change(midway func()) {
 
 // record returns the next line of a file. Its level and message let --recursive recognize a log.
 func (f *modelFile) record(at time.Time) string {
-	stamp := ""
+	start := ""
+	if f.log != nil && f.log.padded {
+		start = fmt.Sprintf(`"resource":%q,`, strings.Repeat("a constant ", 140))
+	}
 	if f.log == nil || f.log.timed {
-		stamp = fmt.Sprintf(`"ts":%d,`, at.Unix())
+		start += fmt.Sprintf(`"ts":%d,`, at.Unix())
 	}
 	f.written++
-	return fmt.Sprintf(`{%s"level":"info","msg":"m","file":%d,"line":%d}`+"\n", stamp, f.id, f.written-1)
+	return fmt.Sprintf(`{%s"level":"info","msg":"m","file":%d,"line":%d}`+"\n", start, f.id, f.written-1)
 }
 
 // write appends a few lines, of which the last may be unfinished.
@@ -82,12 +85,12 @@ func (m *cursorModel) write(f *modelFile) {
 }
 
 func (m *cursorModel) header(f *modelFile) string {
-	if !f.log.headed || f.written > 0 {
+	if f.log.headers == 0 || f.written > 0 {
 		return ""
 	}
-	m.note("begin %s with the header", f.path)
-	m.headersWritten++
-	return modelHeader
+	m.note("begin %s with %d headers", f.path, f.log.headers)
+	m.headersWritten += f.log.headers
+	return strings.Repeat(modelHeader, f.log.headers)
 }
 
 func (m *cursorModel) finishLine(f *modelFile) {
@@ -103,6 +106,14 @@ func (m *cursorModel) finishLine(f *modelFile) {
 }
 
 func (m *cursorModel) appendText(f *modelFile, text string) {
+	if f.log.transferred {
+		before, err := os.ReadFile(m.abs(f.path))
+		if !errors.Is(err, os.ErrNotExist) {
+			require.NoError(m.t, err)
+		}
+		m.deliver(f.path, append(before, text...), m.tick())
+		return
+	}
 	file, err := os.OpenFile(m.abs(f.path), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	require.NoError(m.t, err)
 	_, err = file.WriteString(text)
@@ -149,9 +160,11 @@ func (m *cursorModel) rotate(l *modelLog, midway func()) {
 	}
 }
 
-// move renames a file, and compresses it if only the new name ends in .gz.
+// move renames a file, and compresses it if only the new name ends in .gz. A transfer copies a plain file instead,
+// except under a follower, which could meet both copies and would rightly read them as two files.
 func (m *cursorModel) move(f *modelFile, to string) {
-	if filepath.Ext(to) == ".gz" && filepath.Ext(f.path) != ".gz" {
+	copied := filepath.Ext(to) == ".gz" || f.log.transferred && !m.following
+	if copied && filepath.Ext(f.path) != ".gz" {
 		m.finishLine(f)
 		m.copyFile(f, to)
 		m.note("delete %s", f.path)

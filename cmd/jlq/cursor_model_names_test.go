@@ -55,17 +55,21 @@ var nameTemplate = regexp.MustCompile(`^(.*)\{(.+)\}(.*)$`)
 func (l *modelLog) path(generation int) string {
 	s := namingSchemes[l.scheme]
 	names, further := strings.Fields(s.names), furtherNames[s.program]
+	dir := l.dir
+	if l.oldDir != "" && generation < l.rotations {
+		dir = l.oldDir
+	}
 	i := generation
 	if further.shifts {
 		slices.Reverse(names)
 		i = l.rotations - generation
 	} else if s.renames && generation == l.rotations {
-		return l.dir + "/" + l.prefix + names[2]
+		return dir + "/" + l.prefix + names[2]
 	} else if s.renames {
 		names = names[:2]
 	}
 	if i < len(names) {
-		return l.dir + "/" + l.prefix + names[i]
+		return dir + "/" + l.prefix + names[i]
 	}
 	i -= len(names)
 	parts := nameTemplate.FindStringSubmatch(further.template)
@@ -73,5 +77,5 @@ func (l *modelLog) path(generation int) string {
 	if first, err := strconv.Atoi(parts[2]); err == nil && !strings.Contains(parts[2], "2006") {
 		field = fmt.Sprintf("%0*d", len(parts[2]), first+i)
 	}
-	return l.dir + "/" + l.prefix + parts[1] + field + parts[3]
+	return dir + "/" + l.prefix + parts[1] + field + parts[3]
 }

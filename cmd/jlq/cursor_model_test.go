@@ -94,11 +94,15 @@ type cursorModel struct {
 
 // modelLog is the files of one program.
 type modelLog struct {
-	scheme        int    // the index in namingSchemes
-	dir, prefix   string // the directory within the tree, and the start of each name
-	timed, headed bool   // records have timestamps; files begin with modelHeader
-	copies        bool   // a rotation copies and truncates the current file
-	named         bool   // the commands name the current file instead of a wildcard
+	scheme      int    // the index in namingSchemes
+	dir, prefix string // the directory within the tree, and the start of each name
+	oldDir      string // the directory of the rotated files, if they leave dir
+	timed       bool   // records have timestamps
+	padded      bool   // records share their first 1.5 KB, which is more than jlq hashes of a file
+	headers     int    // files begin with modelHeader this many times
+	transferred bool   // each change arrives as a new copy of the file, as from rsync
+	copies      bool   // a rotation copies and truncates the current file
+	named       bool   // the commands name the current file instead of a wildcard
 
 	files     []*modelFile // the files that exist, with the current one last
 	rotations int
@@ -160,7 +164,10 @@ func (m *cursorModel) tick() time.Time {
 
 func (m *cursorModel) addLog(scheme int) {
 	n := len(m.logs)
-	l := &modelLog{scheme: scheme, dir: fmt.Sprint("logs/service", n), timed: !m.chance(3), headed: !m.oneSet && m.chance(3)}
+	l := &modelLog{scheme: scheme, dir: fmt.Sprint("logs/service", n), timed: !m.chance(3), padded: m.chance(4)}
+	if !m.oneSet && m.chance(3) {
+		l.headers = []int{1, 45}[m.r.IntN(2)] // The long banner exceeds 1 KiB.
+	}
 	if n > 0 && m.chance(2) {
 		// A worker writes beside the first log, and names its files in the same way.
 		l.scheme = m.logs[0].scheme
@@ -170,7 +177,13 @@ func (m *cursorModel) addLog(scheme int) {
 	s := namingSchemes[l.scheme]
 	l.copies = strings.HasPrefix(s.program, "logrotate") && m.chance(2)
 	l.named = n > 0 && m.selection == "several" && slices.Contains([]string{"logrotate", "logrotate dateext", "Docker"}, s.program) && m.chance(2)
-	m.note("%s/%s%s is a log of %s", l.dir, l.prefix, s.wildcard, s.program)
+	l.transferred = !l.copies && !l.named && m.chance(4)
+	// Only the commands that read the whole tree reach another directory.
+	if strings.HasPrefix(s.program, "logrotate") && !l.copies && !m.oneSet && m.selection != "several" && m.chance(2) {
+		l.oldDir = l.dir + "-old"
+		require.NoError(m.t, os.MkdirAll(m.abs(l.oldDir), 0o700))
+	}
+	m.note("%s/%s%s is a log of %s (padded: %t, transferred: %t)", l.dir, l.prefix, s.wildcard, s.program, l.padded, l.transferred)
 	require.NoError(m.t, os.MkdirAll(m.abs(l.dir), 0o700))
 	m.logs = append(m.logs, l)
 	l.files = append(l.files, m.newFile(l))
