@@ -140,16 +140,24 @@ func eachCheckpoint(loc store.Location, format func(store.Location, *merkle.Chec
 	return text, nil
 }
 
-// durableCheckpoint reads a checkpoint that is safe to publish. The writer may not
-// have synced its rename yet, and a power loss would then look like a rollback.
+// durableCheckpoint reads a checkpoint that is safe to publish.
 func durableCheckpoint(loc store.Location) (*merkle.Checkpoint, error) {
 	c, err := merkle.CheckpointAt(loc)
-	if err != nil || !loc.Can(store.Segments) {
-		return c, asMismatch(err)
+	if err != nil {
+		return nil, asMismatch(err)
+	}
+	return c, syncCheckpoint(loc)
+}
+
+// syncCheckpoint makes a checkpoint that was read from loc safe to publish. The writer may not
+// have synced its rename yet, and a power loss would then look like a rollback.
+func syncCheckpoint(loc store.Location) error {
+	if !loc.Can(store.Segments) {
+		return nil
 	}
 	// Read-only media reject the sync and have nothing to lose.
 	if err := loc.FS().SyncDir(loc.Path()); err != nil && !errors.Is(err, syscall.EROFS) && !errors.Is(err, syscall.EINVAL) {
-		return nil, err
+		return err
 	}
-	return c, nil
+	return nil
 }

@@ -69,7 +69,8 @@ type VerifyOptions struct {
 	// Deprecated: FS exists for jlq's own tests.
 	FS vfs.FS
 
-	awaits bool // wait for the signature of the last lines, even without Strict
+	awaits     bool                    // wait for the signature of the last lines, even without Strict
+	onVerified func(checkpoint []byte) // receives the checkpoint of each partition that passes; may be nil
 }
 
 type privateKey = private.Key[*privateOptions]
@@ -83,6 +84,10 @@ func (*privateOptions) Bind(o *VerifyOptions) *privateOptions { return (*private
 // AwaitSignatures makes Verify list the same unauthorized changes as with Strict, but not fail for them. Otherwise the list
 // includes the lines that a running writer is about to sign.
 func (o *privateOptions) AwaitSignatures() { o.awaits = true }
+
+// OnVerified makes Verify call receive, in the order of the partitions, with each checkpoint that the records were found
+// to match. Like the result of [Checkpoint], it is safe to publish. The log as a whole may still fail.
+func (o *privateOptions) OnVerified(receive func(checkpoint []byte)) { o.onVerified = receive }
 
 // Verify checks that a partition or topic holds exactly the records that were signed.
 // It hashes the lines of the segment files, and also makes the checks of
@@ -156,6 +161,12 @@ func Verify(ctx context.Context, path string, opts *VerifyOptions) (r Report, er
 	for _, v := range verifiers {
 		if err := v.judge(ctx, began, deadline); err != nil {
 			return Report{}, err
+		}
+		if o.onVerified != nil && v.Key != "" && v.Err() == nil {
+			if err := syncCheckpoint(v.loc); err != nil {
+				return Report{}, err
+			}
+			o.onVerified(v.head.Note)
 		}
 		r.Partitions = append(r.Partitions, v.PartitionReport)
 	}

@@ -30,6 +30,7 @@ JSON lines.
 
 Keep saved checkpoints where the writer cannot change them. Without one, verify cannot detect
 that the log was replaced by an older copy, or rewritten by someone who has the secret key.
+From cron, 'jlq audit monitor' verifies the log and saves its checkpoint in one step.
 
 append, import and 'topic add-partition' need the secret key. Pass the path of its file with
 --signing-key or JLQ_SIGNING_KEY. A log or topic that is created with a key is an audit log.
@@ -53,7 +54,7 @@ func (a *app) auditCmd() *cobra.Command {
 		Long:    auditLong,
 		Example: "  jlq audit init orders --signing-key shop.key\n  jlq audit checkpoint ledger >> saved.checkpoint",
 	}, a.auditKeygenCmd(), a.auditInitCmd(), a.auditCheckpointCmd(), a.auditProveCmd(), a.auditConsistencyCmd(), a.auditCheckCmd(), a.auditRotateCmd(),
-		a.auditAcceptCmd())
+		a.auditAcceptCmd(), a.auditMonitorCmd())
 }
 
 func (a *app) auditKeygenCmd() *cobra.Command {

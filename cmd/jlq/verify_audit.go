@@ -53,8 +53,7 @@ func isAuditLog(loc store.Location) (bool, error) {
 // runAudit verifies an audit log, and compares it with the saved checkpoints.
 func (c *verifyCommand) runAudit(ctx context.Context, loc store.Location) (err error) {
 	path := loc.Given()
-	opts := audit.VerifyOptions{UseLogKey: len(c.publicKeys) == 0, MaxRecordBytes: int(c.max)}
-	opts.Strict, opts.SignedWithin, opts.RetainedFrom = c.strict, c.signedWithin, c.retainedFrom
+	opts := audit.VerifyOptions{UseLogKey: len(c.publicKeys) == 0, Strict: c.strict}
 	opts.PublicKeys, err = loadPublicKeys(c.publicKeys)
 	if err != nil {
 		return err
@@ -67,34 +66,15 @@ func (c *verifyCommand) runAudit(ctx context.Context, loc store.Location) (err e
 		defer saved.close()
 		opts.CheckpointReader = saved
 	}
-	current, bar := path, c.ui.Progress("verify "+path)
-	opts.Progress = func(dir string, done, total int64) {
-		if dir != current {
-			bar.Finish()
-			current, bar = dir, c.ui.Progress("verify "+dir)
-		}
-		bar.Set(done, total)
-	}
-	report, err := audit.Verify(ctx, path, &opts)
-	bar.Finish()
-	switch {
-	case errors.Is(err, audit.ErrNotAudit):
-		report.Problems = []audit.Problem{{Kind: audit.KindAuditFile, Path: path,
-			Reason: "not an audit log: it was never signed, or its audit files were removed; no records were verified"}}
-	case errors.Is(err, audit.ErrMismatch) && report.Err() == nil:
-		return &usageError{fmt.Errorf("%s: %w", strings.Join(c.checkpoints, ", "), err), "no records were verified; --checkpoint takes the output of 'jlq audit checkpoint'"}
-	case err != nil && !errors.Is(err, audit.ErrMismatch):
-		return noLog(loc, err)
+	report, err := c.verifyAudit(ctx, loc, &opts)
+	if err != nil {
+		return err
 	}
 
 	for _, p := range report.Partitions {
 		if err := c.showPartition(p); err != nil {
 			return err
 		}
-	}
-	for _, i := range report.Deleted {
-		report.Problems = append(report.Problems, audit.Problem{Kind: audit.KindMember, Path: topic.PartitionPath(path, i), Note: true,
-			Reason: fmt.Sprintf("partition %d was deleted according to topic.json, which is not signed", i)})
 	}
 	for _, p := range report.Problems {
 		if err := c.show(p); err != nil {
@@ -113,6 +93,37 @@ func (c *verifyCommand) runAudit(ctx context.Context, loc store.Location) (err e
 	}
 	c.report("%s: verification failed", path)
 	return silent(exitInvalid)
+}
+
+// verifyAudit adds the limits that the flags set to opts, and verifies an audit log. The error is nil if there is a
+// report, even one with problems.
+func (c *verifyCommand) verifyAudit(ctx context.Context, loc store.Location, opts *audit.VerifyOptions) (audit.Report, error) {
+	path := loc.Given()
+	opts.MaxRecordBytes, opts.SignedWithin, opts.RetainedFrom = int(c.max), c.signedWithin, c.retainedFrom
+	current, bar := path, c.ui.Progress("verify "+path)
+	opts.Progress = func(dir string, done, total int64) {
+		if dir != current {
+			bar.Finish()
+			current, bar = dir, c.ui.Progress("verify "+dir)
+		}
+		bar.Set(done, total)
+	}
+	report, err := audit.Verify(ctx, path, opts)
+	bar.Finish()
+	switch {
+	case errors.Is(err, audit.ErrNotAudit):
+		report.Problems = []audit.Problem{{Kind: audit.KindAuditFile, Path: path,
+			Reason: "not an audit log: it was never signed, or its audit files were removed; no records were verified"}}
+	case errors.Is(err, audit.ErrMismatch) && report.Err() == nil:
+		return report, &usageError{fmt.Errorf("%s: %w", strings.Join(c.checkpoints, ", "), err), "no records were verified; --checkpoint takes the output of 'jlq audit checkpoint'"}
+	case err != nil && !errors.Is(err, audit.ErrMismatch):
+		return report, noLog(loc, err)
+	}
+	for _, i := range report.Deleted {
+		report.Problems = append(report.Problems, audit.Problem{Kind: audit.KindMember, Path: topic.PartitionPath(path, i), Note: true,
+			Reason: fmt.Sprintf("partition %d was deleted according to topic.json, which is not signed", i)})
+	}
+	return report, nil
 }
 
 // readAtMost returns the first n bytes of a file or pipe.
@@ -192,15 +203,23 @@ func (c *verifyCommand) showPartition(p audit.PartitionReport) error {
 	if len(c.checkpoints) > 0 && len(p.Saved) == 0 && p.Err() == nil {
 		say("the saved checkpoint does not cover this partition, so a rollback of it would not be detected")
 	}
-	if slices.ContainsFunc(p.Problems, func(p audit.Problem) bool {
-		return p.Kind == audit.KindChanged || p.Kind == audit.KindMissing || p.Kind == audit.KindUnverified
-	}) {
+	if lacksSignedRecords(p) {
 		c.hint(restoreHint(p))
 	}
 	if p.EndsEarly {
-		c.hint("if you copied this log while it was being written, see --rewind in 'jlq help repair'")
+		c.hint(rewindHint)
 	}
 	return nil
+}
+
+// rewindHint is for a partition that ends before its checkpoint.
+const rewindHint = "if you copied this log while it was being written, see --rewind in 'jlq help repair'"
+
+// lacksSignedRecords reports whether records of a partition are missing, or may differ from what was signed.
+func lacksSignedRecords(p audit.PartitionReport) bool {
+	return slices.ContainsFunc(p.Problems, func(p audit.Problem) bool {
+		return p.Kind == audit.KindChanged || p.Kind == audit.KindMissing || p.Kind == audit.KindUnverified
+	})
 }
 
 // restoreHint says how to undo a change of the signed records of a partition. A repair works only on files, and

@@ -33,6 +33,11 @@ var strictKinds = []string{
 
 func (c *verifyCommand) addStrictFlags(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&c.strict, "strict", false, "fail for any change that the key holder did not authorize; needs --public-key")
+	c.addLimitFlags(cmd)
+}
+
+// addLimitFlags adds the flags that limit the age of the signature and the start of the log.
+func (c *verifyCommand) addLimitFlags(cmd *cobra.Command) {
 	cmd.Flags().Var(parsed("DURATION", func(text string) (err error) {
 		c.signedWithin, err = human.ParseAge(text)
 		return err
@@ -71,7 +76,12 @@ func (c *verifyCommand) reportUnauthorized(loc store.Location, report audit.Repo
 		c.hint("add --strict to fail for changes that the key holder did not authorize")
 	}
 	if c.strict && loc.Can(store.Signing) && slices.ContainsFunc(changes, func(p audit.Problem) bool { return p.Kind != audit.KindMember }) {
-		c.hint("if these changes are legitimate, the key holder can run 'jlq audit accept " + human.ShellPath(loc.Given()) + "'; " +
-			"if this is a mirror, do not sign it: accept them in its source, or mirror to a new destination")
+		c.hint(acceptHint(loc))
 	}
+}
+
+// acceptHint says how to authorize the changes of a local log.
+func acceptHint(loc store.Location) string {
+	return "if these changes are legitimate, the key holder can run 'jlq audit accept " + human.ShellPath(loc.Given()) + "'; " +
+		"if this is a mirror, do not sign it: accept them in its source, or mirror to a new destination"
 }

@@ -62,6 +62,7 @@ const (
 	AheadInfix    = ".ahead-"  // a replaced checkpoint, followed by the number of records that it signed
 	RecountExt    = ".recount" // an empty file that marks an index as covering lines that are blank or in UTF-16
 	AlertStateExt = ".state"   // the state of the alerts of a server
+	SeenExt       = ".seen"    // what the monitor of an audit log has reported
 )
 
 // Names of the files of an audit log; see package merkle. A number follows each prefix.

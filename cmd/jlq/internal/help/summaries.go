@@ -77,7 +77,13 @@ func summaries() map[string]summary {
 			{"mode", "set the permissions of new files, such as 640"},
 		}},
 		"jlq audit keygen": {note: "NAME identifies the signer. The secret key goes to FILE, and the public key to\nFILE.pub."},
-		"jlq audit prove":  {note: "'jlq audit check' validates the proof and the record without the log."},
+		"jlq audit monitor": {"It verifies as 'jlq verify --strict' does, and is silent while all is well.", []commonFlag{
+			{"public-key", "trust the public key in FILE (required)"},
+			{"checkpoint", "keep the verified checkpoints in FILE (required)"},
+			{"signed-within", "fail if the latest signature is older than this"},
+			json,
+		}},
+		"jlq audit prove": {note: "'jlq audit check' validates the proof and the record without the log."},
 		"jlq audit rotate": {"It prints a checkpoint that both keys sign. Save it for the auditors.", []commonFlag{
 			{"signing-key", "read the current secret key from FILE (required)"},
 			{"new-key", "read the new secret key from FILE (required)"},
