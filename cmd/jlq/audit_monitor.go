@@ -9,15 +9,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/audit"
-	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/service/monitor"
 	"example.com/jlq/internal/storage/store"
 )
 
-const monitorLong = `monitor is for cron. It verifies a partition or topic as 'jlq verify --strict' does, and compares
-it with every checkpoint in the file of --checkpoint. If the log passes, monitor adds the
-checkpoint that it has verified to that file, unless the file ends with it. It needs no secret
-key and no write access to the log. Run it as a user other than the writer.
+const monitorLong = `monitor is for cron. It verifies a partition or topic as 'jlq verify --strict' does, and
+compares it with every checkpoint in the FILE of --checkpoint. If the log passes, monitor adds
+the checkpoint that it has verified to FILE, unless FILE ends with it. It needs no secret key
+and no write access to the log. Run it as a user other than the writer.
 
 monitor prints nothing while all is well. It prints each signed erasure and each note once, and
 an erasure again if a restore brings its records back. The run that creates FILE says so.
@@ -85,7 +84,6 @@ func (c *monitorCommand) check(ctx context.Context, loc store.Location) error {
 		return err
 	}
 	err = monitor.Monitor{
-		FS:   vfs.OS,
 		File: c.checkpoints[0],
 		Verify: func(opts *audit.VerifyOptions) (audit.Report, error) {
 			opts.PublicKeys = keys

@@ -14,6 +14,7 @@
 package monitor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,9 +35,9 @@ const lockWait = time.Minute
 // fileMode is the mode of new files. They hold nothing secret.
 const fileMode = 0o644
 
-// Monitor describes how to check one log. All fields are required.
+// Monitor describes how to check one log. All fields but FS are required.
 type Monitor struct {
-	FS   vfs.FS // holds the monitor's own files
+	FS   vfs.FS // holds the monitor's own files; nil means [vfs.OS]
 	File string // the path of the checkpoint file
 
 	// Verify adds the trusted keys and any limits to opts, and verifies the log. It returns a nil error if it has a
@@ -53,6 +54,7 @@ var ErrFailed = errors.New("verification failed")
 // Run checks the log once. It returns [ErrFailed] if the log has problems. Runs with the same checkpoint file take
 // turns, and the error matches [vfs.ErrLocked] if another run takes more than a minute.
 func (m Monitor) Run(ctx context.Context) (err error) {
+	m.FS = cmp.Or(m.FS, vfs.OS)
 	saved, err := locateCheckpoints(m.FS, m.File)
 	if err != nil {
 		return err
