@@ -1,8 +1,10 @@
 package shell
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 
@@ -29,19 +31,33 @@ func (r *Runner) openInput(abort func(error), parts ...[]byte) (input, error) {
 	if cause == nil || vfs.Exhausted(cause) {
 		return in, cause
 	}
-	readEnd, writeEnd, err := os.Pipe()
+	data := bytes.NewReader(slices.Concat(parts...)) // The write can outlast the caller's use of the parts.
+	readEnd, writeEnd, err := primedPipe(data)
 	if err != nil {
 		return input{}, err
 	}
 	r.warnOfStreaming.Do(func() {
 		fmt.Fprintln(&stderrTail{runner: r}, "jlq: --exec: if jlq is killed, a command may get only part of a large record, because it cannot be buffered:", cause)
 	})
-	data := slices.Concat(parts...) // The write can outlast the caller's use of the parts.
 	go func() {
-		_, _ = writeEnd.Write(data) // A command need not read its input.
+		_, _ = data.WriteTo(writeEnd) // A command need not read its input.
 		writeEnd.Close()
 	}()
 	return input{readEnd, writeEnd}, nil
+}
+
+// primedPipe returns a pipe into which it has moved the first bytes of source. A script that tests whether input is
+// waiting would take an empty pipe for no input, and its record would be acked unread.
+func primedPipe(source io.Reader) (readEnd, writeEnd *os.File, err error) {
+	const leastCapacity = 512 // Every pipe holds this many bytes, so the write needs no reader.
+	readEnd, writeEnd, err = os.Pipe()
+	if err != nil {
+		return nil, nil, err
+	}
+	if _, err := io.CopyN(writeEnd, source, leastCapacity); err != nil && err != io.EOF {
+		return nil, nil, errors.Join(err, readEnd.Close(), writeEnd.Close())
+	}
+	return readEnd, writeEnd, nil
 }
 
 // close frees the input after the command has ended. That also ends a write that is still waiting for a reader.

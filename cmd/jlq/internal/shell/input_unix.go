@@ -76,7 +76,7 @@ func fedPipe(file *os.File, abort func(error)) (input, error) {
 	if err != nil {
 		return input{}, err
 	}
-	readEnd, writeEnd, err := os.Pipe()
+	readEnd, writeEnd, err := primedPipe(file) // The feeder shares the file's position, so it continues from there.
 	if err != nil {
 		return input{}, err
 	}

@@ -5,6 +5,7 @@ package shell
 import (
 	"bytes"
 	"errors"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,6 +17,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
 )
 
 // withoutMemoryFiles makes Linux behave like other systems.
@@ -55,6 +57,29 @@ func requireFeederReaped(t *testing.T, dir string) {
 	pid, err := strconv.Atoi(strings.TrimSpace(string(text)))
 	require.NoError(t, err)
 	require.Eventually(t, func() bool { return syscall.Kill(pid, 0) == syscall.ESRCH }, time.Minute, time.Millisecond)
+}
+
+func TestInputIsWaitingAtTheStart(t *testing.T) {
+	gate := filepath.Join(t.TempDir(), "go")
+	defer func(script string) { feederScript = script }(feederScript)
+	feederScript = `until [ -e '` + gate + `' ]; do sleep .01; done; ` + feederScript
+	check := func(name string) {
+		in, err := (&Runner{Stderr: io.Discard}).openInput(func(err error) { t.Error(err) }, largeInput)
+		require.NoError(t, err, name)
+		defer in.close()
+		ready, err := unix.Poll([]unix.PollFd{{Fd: int32(in.file.Fd()), Events: unix.POLLIN}}, 0)
+		require.NoError(t, os.WriteFile(gate, nil, 0o600))
+		require.NoError(t, err, name)
+		require.Equal(t, 1, ready, name)
+		got, err := io.ReadAll(in.file)
+		require.NoError(t, err, name)
+		require.True(t, bytes.Equal(largeInput, got), name)
+	}
+	check("from a feeder that is slow to start")
+
+	withoutMemoryFiles(t)
+	t.Setenv("TMPDIR", filepath.Join(t.TempDir(), "missing"))
+	check("without room for a copy")
 }
 
 func TestUnreadInputLeavesNoFeeder(t *testing.T) {
