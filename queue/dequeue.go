@@ -100,19 +100,23 @@ func (q *Queue[T]) tryNext(fetch func(*group.Puller) (*group.Message, error)) (*
 // openPuller sets q.puller if it is nil. The caller holds the lock. ctx applies only to joining the group.
 func (q *Queue[T]) openPuller(ctx context.Context) (err error) {
 	if err = q.join(ctx); err == nil && q.puller == nil {
-		q.puller, err = q.member.Puller()
+		q.puller, err = q.member.Load().Puller()
 	}
 	return err
 }
 
 // join joins the group on the first dequeue. A process that only enqueues must
 // not block other consumers.
-func (q *Queue[T]) join(ctx context.Context) (err error) {
+func (q *Queue[T]) join(ctx context.Context) error {
 	if q.handling.Load() {
 		return errHandling
 	}
-	if q.member == nil {
-		q.member, err = q.group.Join(ctx)
+	if q.member.Load() != nil {
+		return nil
+	}
+	m, err := q.group.Join(ctx)
+	if err == nil {
+		q.member.Store(m)
 	}
 	return err
 }

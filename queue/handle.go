@@ -37,7 +37,7 @@ func (q *Queue[T]) Handle(ctx context.Context, fn func(context.Context, *Item[T]
 				"set Delivery.Parallel to handle them concurrently and in any order", "path", q.Path(), "workers", d.Workers)
 		})
 	}
-	err := q.member.Handle(ctx, func(ctx context.Context, msg *group.Message) error {
+	err := q.member.Load().Handle(ctx, func(ctx context.Context, msg *group.Message) error {
 		item := q.decode(msg)
 		if item == nil {
 			return nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"runtime"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -13,6 +14,7 @@ import (
 
 	"example.com/jlq/group"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // handleUntil runs Handle on one goroutine until it has passed the value last to fn, and
@@ -154,6 +156,93 @@ func TestCloseCancelsAHandler(t *testing.T) {
 		item := take(t, texts(t, "jobs", on(mem)))
 		require.Equal(t, 1, item.Attempts)
 		item.Ack()
+	})
+}
+
+func TestJobUsesTheQueueDuringClose(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := vfstest.NewMem()
+		q := texts(t, "jobs", on(mem), func(o *Options[string]) { o.Delivery.CommitEvery = -1 })
+		put(t, q, "done", "charge", "waits")
+		closed := make(chan error, 1)
+		err := q.Handle(t.Context(), func(_ context.Context, item *Item[string]) error {
+			if item.Value == "done" {
+				return nil
+			}
+			go func() { closed <- q.Close() }()
+			time.Sleep(3 * time.Second)
+			put(t, q, "ship")
+			require.NoError(t, q.Sync())
+			lags, err := q.Group().Lag(t.Context())
+			require.NoError(t, err)
+			require.EqualValues(t, 3, lags[0].Lag, "Sync has committed the first ack")
+			n, err := q.Len()
+			require.NoError(t, err)
+			require.Equal(t, 2, n)
+			return nil
+		})
+		require.ErrorIs(t, err, fs.ErrClosed)
+		require.NoError(t, <-closed)
+		require.ErrorIs(t, q.Sync(), fs.ErrClosed)
+		_, err = q.Len()
+		require.ErrorIs(t, err, fs.ErrClosed)
+		require.Equal(t, []string{"waits", "ship"}, takeAll(t, texts(t, "jobs", on(mem)), 2))
+	})
+}
+
+// No moment of Close may fail a job: neither before it has the lock, nor while it waits for other jobs.
+func TestSyncAndLenRaceWithClose(t *testing.T) {
+	testplan.Concurrent(t)
+	const workers = 3
+	for range testplan.Count(5, 30, 300) {
+		q := texts(t, "jobs", on(vfstest.NewMem()), func(o *Options[string]) {
+			o.Delivery.Parallel, o.Delivery.Workers, o.Delivery.DrainTimeout = true, workers, time.Hour
+		})
+		put(t, q, "a", "b", "c")
+		var running sync.WaitGroup
+		running.Add(workers)
+		closed := make(chan error, 1)
+		go func() {
+			running.Wait()
+			closed <- q.Close()
+		}()
+		err := q.Handle(t.Context(), func(context.Context, *Item[string]) error {
+			running.Done()
+			for afterClose := 0; afterClose < 10; runtime.Gosched() {
+				if _, err := q.Len(); err != nil {
+					t.Error("Len:", err)
+				}
+				if err := q.Sync(); err != nil {
+					t.Error("Sync:", err)
+				}
+				if q.closed.Load() {
+					afterClose++
+				}
+			}
+			return nil
+		})
+		require.ErrorIs(t, err, fs.ErrClosed)
+		require.NoError(t, <-closed)
+	}
+}
+
+func TestCloseCancelsAHandlerThatHasAcked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := vfstest.NewMem()
+		q := texts(t, "jobs", on(mem))
+		put(t, q, "job")
+		began, closed := time.Now(), make(chan error, 1)
+		err := q.Handle(t.Context(), func(ctx context.Context, item *Item[string]) error {
+			item.Ack()
+			go func() { closed <- q.Close() }()
+			<-ctx.Done()
+			return ctx.Err()
+		})
+		require.ErrorIs(t, err, fs.ErrClosed)
+		require.NoError(t, <-closed)
+		require.Zero(t, time.Since(began))
+		_, err = texts(t, "jobs", on(mem)).TryDequeue()
+		require.ErrorIs(t, err, ErrEmpty)
 	})
 }
 

@@ -23,12 +23,11 @@ type Queue[T any] struct {
 	group *group.Group
 	opts  Options[T]
 
-	// lock guards the next two fields. It is a channel, so that a context can end the
-	// wait for it.
+	// lock guards puller. It is a channel, so that a context can end the wait for it.
 	lock   chan struct{}
-	member *group.Member // nil until the first dequeue
 	puller *group.Puller // fetches values for Dequeue; created on demand, and nil again once Handle has taken over
 
+	member     atomic.Pointer[group.Member]            // nil until the first dequeue; set under the lock
 	handling   atomic.Bool                             // Handle is running; set under the lock
 	contenders atomic.Int64                            // the number of non-blocking calls that are waiting for the lock
 	interrupt  atomic.Pointer[context.CancelCauseFunc] // wakes a Dequeue that waits for a value, so that it releases the lock
@@ -131,8 +130,9 @@ func (q *Queue[T]) Log() *partition.Partition { return q.p }
 func (q *Queue[T]) Group() *group.Group { return q.group }
 
 // Sync makes all earlier enqueues, acks and nacks durable against power loss.
+// It also works while Close waits for items in flight.
 func (q *Queue[T]) Sync() error {
-	if q.closed.Load() {
+	if q.drained() {
 		return closedError(q.p.Path())
 	}
 	var err error
@@ -140,8 +140,11 @@ func (q *Queue[T]) Sync() error {
 	if log := &q.opts.Log; !q.opts.ConsumeOnly && (log.Sync != partition.SyncAlways || log.SigningKey != nil) {
 		err = q.p.Sync()
 	}
-	if m := q.joined(); m != nil {
+	if m := q.member.Load(); m != nil {
 		err = errors.Join(err, m.CommitSync())
+		if err == nil && q.drained() { // Close has taken over the commit of the acks, and may not have finished it.
+			return closedError(q.p.Path())
+		}
 	}
 	return err
 }
@@ -151,6 +154,9 @@ func (q *Queue[T]) Sync() error {
 // for eight seconds in all. For other items, it waits for one second.
 // Options.Delivery.DrainTimeout replaces these times. Close then commits, syncs the log
 // and releases the locks. Unacknowledged values are delivered again when the queue is reopened.
+//
+// While Close waits, Enqueue, EnqueueBatch, Sync and Len still work. Close does not wait for a call
+// that has already acked, nacked, dead-lettered or released its item.
 //
 // Blocked Dequeue calls and later Close calls return an error that matches
 // [fs.ErrClosed]. A later Close first waits until the first one has finished.
@@ -163,21 +169,15 @@ func (q *Queue[T]) Close() error {
 	q.cancel()
 	q.lock <- struct{}{} // blocked calls release it now, and it is never released again
 	var err error
-	if q.member != nil {
+	if m := q.member.Load(); m != nil {
 		q.closePuller()
-		err = q.member.Close()
+		err = m.Close()
 	}
 	return errors.Join(err, q.dropper.stop(), q.p.Close())
 }
 
-// joined returns the member, or nil.
-func (q *Queue[T]) joined() *group.Member {
-	if q.preempt() != nil {
-		return nil
-	}
-	defer q.release()
-	return q.member
-}
+// drained reports whether Close was called and waits for no item in flight.
+func (q *Queue[T]) drained() bool { return q.closed.Load() && !q.consuming() }
 
 func closedError(path string) error {
 	return &fs.PathError{Op: "use queue", Path: path, Err: fs.ErrClosed}
@@ -190,14 +190,30 @@ func closedError(path string) error {
 //
 // The count is exact if this Queue is the consumer. Otherwise it reflects the
 // last commit, which is about one second old at most, and includes values in
-// flight.
+// flight. Len also works while Close waits for items in flight.
 func (q *Queue[T]) Len() (n int, err error) {
+	n, err = q.lenWhileOpen()
+	if err == nil || !q.closed.Load() {
+		return n, err
+	}
+	// Close keeps the lock, but nothing is dequeued any more, so the count needs none.
+	if q.consuming() {
+		waiting, err := q.member.Load().Waiting(context.Background())
+		if q.consuming() { // Otherwise the count may omit the partition that Close has just released.
+			return int(waiting), err
+		}
+	}
+	return 0, closedError(q.p.Path())
+}
+
+// lenWhileOpen counts the waiting values under the lock. Close interrupts it.
+func (q *Queue[T]) lenWhileOpen() (n int, err error) {
 	if err := q.preempt(); err != nil {
 		return 0, err
 	}
 	defer q.release()
 	if q.consuming() {
-		waiting, failed := q.member.Waiting(q.ctx)
+		waiting, failed := q.member.Load().Waiting(q.ctx)
 		n, err = int(waiting), failed
 	} else if lags, failed := q.group.Lag(q.ctx); errors.Is(failed, group.ErrNotRegistered) {
 		start, next := q.p.Bounds() // nobody has consumed anything yet
@@ -216,7 +232,10 @@ func (q *Queue[T]) Len() (n int, err error) {
 func (q *Queue[T]) InFlight() int { return int(q.inFlight.Load()) }
 
 // consuming reports whether this Queue is the consumer.
-func (q *Queue[T]) consuming() bool { return q.member != nil && len(q.member.Partitions()) > 0 }
+func (q *Queue[T]) consuming() bool {
+	m := q.member.Load()
+	return m != nil && len(m.Partitions()) > 0
+}
 
 // Enqueue appends v and returns its offset. On return, the value is available to
 // consumers and as durable as Options.Log specifies. If the codec or the log
