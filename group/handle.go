@@ -25,8 +25,8 @@ import (
 // If Close has begun, Handle also waits until it has committed.
 //
 // The context passed to fn is not canceled with ctx. It is canceled when the
-// member loses the partition, and by default seven seconds into Close. The record of a canceled
-// call is delivered again whatever fn returns, and no attempt is counted.
+// member loses or releases the partition, and by default seven seconds into Close. Unless the call has
+// acked its message before, the record is delivered again whatever fn returns, and no attempt is counted.
 // Nor is an attempt counted if ctx is done or Close was called, and fn returns an error that
 // matches [context.Canceled] or ctx.Err(). To end a call early at any other time without using an
 // attempt, call [Message.Release].

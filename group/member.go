@@ -198,14 +198,18 @@ func (m *Member) Partitions() []int {
 // messages in flight are acked or nacked. A later call waits for the first, and
 // returns the same result.
 //
-// By default, the running calls of [Member.Handle] are undisturbed for seven seconds.
-// Close then warns of each, cancels its context, and waits for one more second. The
+// By default, Close waits seven seconds for the messages of the running calls of [Member.Handle].
+// It then warns of each call, cancels its context, and waits for one more second. The
 // next holder gets those records again whatever the calls return, and no attempt
 // is counted. For other messages in flight, Close waits for one second.
 // Options.DrainTimeout replaces all these times.
 //
-// A handler may call Close. Close then waits for that call too, until its time
-// is up, unless the handler has acked or released its message first.
+// A call that has already acked, nacked, dead-lettered or released its message counts
+// as finished. Close does not wait for it, and cancels its context without a warning
+// as soon as the partition has no other message in flight.
+//
+// A handler may call Close. Unless that call counts as finished, Close then waits
+// for it too, until its time is up.
 func (m *Member) Close() error {
 	m.closeMu.Lock()
 	defer m.closeMu.Unlock()

@@ -55,7 +55,10 @@ type Options struct {
 	//
 	// By default, the limit is one second, except while [Member.Handle] or [Member.HandleToEnd] runs.
 	// A rebalance then waits without a limit. [Member.Close] then cancels the running calls after seven
-	// seconds, and waits for eight in all. With a DrainTimeout, no call is canceled before it expires.
+	// seconds, and waits for eight in all. A DrainTimeout replaces both times.
+	//
+	// The wait is for messages, not for calls. A call that has already acked, nacked, dead-lettered or released
+	// its message is canceled as soon as its partition is released, whatever the limit is.
 	DrainTimeout time.Duration
 
 	// MaxAttempts is the number of deliveries after which a failing record becomes a dead letter. The default is
