@@ -37,13 +37,32 @@ func (o *Options) prepare(data [][]byte) ([][]byte, error) {
 			}
 		}
 	}
-	switch {
-	case err == nil:
+	if err == nil {
 		return data, nil
-	case len(data) == 1:
+	}
+	if !o.Compact {
+		err = explainNewline(err, data[i])
+	}
+	if len(data) == 1 {
 		return nil, err
 	}
 	return nil, &RecordError{Index: i, Err: err}
+}
+
+// explainNewline adds the remedy to err, the reason why rec was refused, if rec is JSON with a newline.
+// Any other error is returned unchanged.
+func explainNewline(err error, rec []byte) error {
+	syntax, ok := errors.AsType[*jsonl.SyntaxError](err)
+	if !ok || syntax.Err != jsonl.ErrNewline || jsonl.CheckText(rec) != nil {
+		return err
+	}
+	explained := *syntax
+	if syntax.Position == len(rec)-1 {
+		explained.Reason = "newline at the end, as json.Encoder writes it; remove the newline, or set Options.Compact"
+	} else {
+		explained.Reason = "newline, as in indented JSON; encode the record on one line, or set Options.Compact"
+	}
+	return &explained
 }
 
 // explain returns o.tooLarge in place of the error for an oversized record. o.tooLarge is set if the storage

@@ -73,6 +73,28 @@ func TestAppendRefuses(t *testing.T) {
 	require.Empty(t, stored(t, fsys))
 }
 
+func TestRefusedNewlineHasARemedy(t *testing.T) {
+	strict, _ := mustOpen(t, vfstest.NewMem(), Options{})
+	defer strict.Close()
+	compacting, _ := mustOpen(t, vfstest.NewMem(), Options{Compact: true})
+	defer compacting.Close()
+	for record, want := range map[string]string{
+		"{\"n\":1}\n":        "invalid record at byte 7: newline at the end, as json.Encoder writes it; remove the newline, or set Options.Compact",
+		"{\n  \"n\": 1\n}\n": "invalid record at byte 1: newline, as in indented JSON; encode the record on one line, or set Options.Compact",
+		"{}\n{}":             "invalid record at byte 2: newline",
+		"text\n":             "invalid record at byte 4: newline",
+	} {
+		_, err := strict.Append([]byte(record))
+		require.ErrorIs(t, err, jsonl.ErrNewline)
+		require.IsType(t, &jsonl.SyntaxError{}, err)
+		require.EqualError(t, err, want)
+		_, err = strict.AppendBatch([][]byte{[]byte("{}"), []byte(record)})
+		require.ErrorContains(t, err, want)
+		_, err = compacting.Append([]byte(record))
+		require.Equal(t, strings.Contains(want, "Options.Compact"), err == nil, "the remedy is given exactly if it works: %q", record)
+	}
+}
+
 func TestAppendCompact(t *testing.T) {
 	fsys := vfstest.NewMem()
 	w, _ := mustOpen(t, fsys, Options{Compact: true})
