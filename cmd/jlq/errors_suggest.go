@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"example.com/jlq/audit"
 	"example.com/jlq/cmd/jlq/internal/help"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
@@ -54,6 +55,12 @@ var foreignFlags = []struct{ flags, with, hint string }{
 	{"t topic", "append consume create", "jlq needs no broker; give the directory of the log or topic as an argument"},
 	{"g group topic to-earliest to-latest to-offset to-datetime", "reset", "use 'jlq group reset LOG GROUP OFFSET', where OFFSET is start, end, N or @TIME"},
 	{"g group topic", "show", "give the log as an argument, as in 'jlq group show LOG GROUP'"},
+	{"g group", "seek", "seek only prints the offset of a time; to move a group, use 'jlq group reset LOG GROUP OFFSET'"},
+	{"from start", "consume", "-o OFFSET or --since TIME sets the start of a new group; to move an existing one, use 'jlq group reset LOG GROUP OFFSET'"},
+	{"from start", "--since", "use --since TIME to start at a time, or -o N: to start at an offset"},
+	{"to end", "--until", "use --until TIME to stop at a time, or -o :N to stop before an offset"},
+	{"key", "serve", "use --tls-key for HTTPS, or --signing-key to append to audit logs"},
+	{"key", "rotate", "use --signing-key for the current key, and --new-key for the next one"},
 	{"q quiet silent", "head tail", "the names of the logs are never printed, so leave this flag out"},
 	{"s sleep-interval pid", "tail", "-f prints each record as it arrives; --idle-timeout ends it when none does"},
 	{"f follow", "--offset", "use 'jlq tail -f' to follow a log"},
@@ -131,6 +138,19 @@ func unknownFlagHint(cmd *cobra.Command, name string) string {
 		return "did you mean --" + near + "?"
 	}
 	return ""
+}
+
+// keyWithoutTopicHint returns the hint for 'append --key field path' if path is not a topic.
+func keyWithoutTopicHint(field, path string) string {
+	for _, file := range []string{field, "." + field} { // The flag drops a leading dot, as that of ./shop.key.
+		if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() { // Opening a named pipe could block.
+			continue
+		}
+		if _, err := audit.LoadSigningKey(file); err == nil {
+			return "--key names the field that selects a partition; did you mean --signing-key " + human.ShellPath(file) + "?"
+		}
+	}
+	return "run '" + createTopicCommand(path) + "' to create a topic"
 }
 
 // foreignFormats maps the output formats of programs such as journalctl and kubectl to those of jlq.

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -25,6 +26,7 @@ func failure(t *testing.T, args ...string) string {
 func TestHintsForHabits(t *testing.T) {
 	t.Chdir(t.TempDir())
 	require.NoError(t, os.WriteFile("app", []byte("{}\n"), 0o600))
+	require.Zero(t, newApp(nil, io.Discard, io.Discard).run([]string{"audit", "keygen", "example.com/shop", "shop.key"}))
 	for command, hint := range map[string]string{
 		"tail -i app":                       "--grep '(?i)timeout'",
 		"tail -v app":                       "jlq grep -v PATTERN",
@@ -56,6 +58,17 @@ func TestHintsForHabits(t *testing.T) {
 		"head -n -2 app":                    "jlq cat -o :-2",
 		"cat app .user.id":                  "use --jq .user.id",
 		"tail --folow app":                  "did you mean --follow?",
+		"verify --key shop.key.pub app":     "did you mean --public-key?",
+		"trim --key shop.key app":           "did you mean --signing-key?",
+		"serve --key shop.key .":            "use --tls-key for HTTPS, or --signing-key",
+		"append --key shop.key log":         "did you mean --signing-key shop.key?",
+		"append --key ./shop.key log":       "did you mean --signing-key ./shop.key?",
+		"append --key user.key log":         "jlq topic create log",
+		"append --key app log":              "jlq topic create log",
+		"seek -g g app 0":                   "jlq group reset LOG GROUP OFFSET",
+		"consume -g g --from 0 app":         "-o OFFSET or --since TIME",
+		"cat --from 5 app":                  "--since TIME to start at a time, or -o N:",
+		"cat --to 5 app":                    "--until TIME to stop at a time, or -o :N",
 		"tial app":                          "did you mean tail?",
 
 		// A word that is only near in spelling means something else.

@@ -69,14 +69,16 @@ func misspelled(given string, names []string) string {
 	return human.Nearest(given, names)
 }
 
-// flagSynonyms maps flags of other tools to those of jlq. It has no single letters, because tools disagree on them.
+// flagSynonyms maps flags of other tools to those of jlq. If it lists several, the first that the command has applies.
+// It has no single letters, because tools disagree on them.
 var flagSynonyms = map[string]string{
 	"segment-size": "segment-bytes", "max-bytes": "keep-bytes", "max-records": "keep-records", "max-segments": "keep-segments", "retention": "max-age",
 	"lines": "number", "limit": "number", "max": "number", "max-count": "number", "max-messages": "number",
 	"query": "where", "filter": "where", "selector": "where", "select": "fields", "output-fields": "fields", "output": "format",
 	"pattern": "grep", "regexp": "grep", "search": "grep", "match": "grep", "priority": "level", "severity": "level",
-	"since-time": "since", "from": "since", "after": "since", "to": "until", "before": "until",
+	"since-time": "since", "after": "since", "before": "until",
 	"group-id": "group", "shift-by": "by", "timezone": "zone", "tz": "zone", "replication-factor": "replicas",
+	"key": "public-key signing-key", "pubkey": "public-key", "private-key": "signing-key", "secret-key": "signing-key",
 }
 
 // NearestFlag returns the flag of cmd that given is a synonym, prefix or misspelling
@@ -88,8 +90,10 @@ func NearestFlag(cmd *cobra.Command, given string) string {
 			names = append(names, f.Name)
 		}
 	})
-	if name := flagSynonyms[given]; slices.Contains(names, name) {
-		return name
+	for name := range strings.FieldsSeq(flagSynonyms[given]) {
+		if slices.Contains(names, name) {
+			return name
+		}
 	}
 	return misspelled(given, names)
 }
