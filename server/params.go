@@ -1,14 +1,9 @@
 package server
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"mime"
-	"mime/multipart"
 	"net/http"
 	"net/url"
 	"slices"
@@ -17,7 +12,6 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/human"
-	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/service/ui"
@@ -149,88 +143,4 @@ func (p *params) duration(name string, fallback, least, most time.Duration) time
 		}
 		return d, err
 	})
-}
-
-// misplaced is the search for parameters in the body of a request. Only those in the query string take effect.
-type misplaced struct {
-	refused []string   // the parameters without which the request would skip or delete what the client wants to keep
-	done    bool       // the body was searched, or the handler reads it itself
-	readErr error      // why the body could not be searched
-	notice  *apiNotice // the notice that the JSON response must include, or nil
-}
-
-// checkParams is like checkQuery, and also reads the body. If that has parameters of the route that the query string
-// lacks, the response gets a notice, or the request is refused.
-func (c *call) checkParams() error {
-	m := &c.misplaced
-	if m.done || c.req.ContentLength == 0 {
-		return c.checkQuery()
-	}
-	m.done = true
-	body, err := c.body(16<<10, &c.server.commandBytes)
-	m.readErr = err
-	if err != nil && m.refused != nil {
-		return cmp.Or(c.checkQuery(), err)
-	}
-	var ignored []string
-	for _, name := range bodyKeys(body, c.req.Header.Get("Content-Type")) {
-		switch {
-		case c.has(name):
-		case slices.Contains(m.refused, name):
-			e := failure(http.StatusBadRequest, "the body has %s, but parameters belong in the query string; nothing was changed", name)
-			e.Parameter = name
-			return cmp.Or(c.checkQuery(), error(e))
-		case slices.Contains(c.accepted, name):
-			ignored = append(ignored, name)
-		}
-	}
-	if ignored != nil {
-		e := warningEvent(notice.ParameterIgnored, "ignored %s in the body; parameters belong in the query string", strings.Join(ignored, ", "))
-		if c.selected != nil { // its notices also reach the responses that are streams
-			c.selected.Notify(e)
-		} else {
-			m.notice = new(newAPINotice(c.req.PathValue("log"), c.server.catalog.paths, e))
-		}
-	}
-	return c.checkQuery()
-}
-
-// bodyKeys returns the sorted keys of a JSON object or a form, with every spelling of dry_run under that name. It omits
-// those that are null or false, because they ask for the default.
-func bodyKeys(body []byte, contentType string) (keys []string) {
-	var values map[string]any
-	if json.Unmarshal(jsonl.SkipBOM(body), &values) != nil {
-		values = map[string]any{}
-		for key, texts := range parseForm(body, contentType) {
-			values[key] = slices.ContainsFunc(texts, func(text string) bool { return !strings.EqualFold(text, "false") })
-		}
-	}
-	for key, value := range values {
-		if strings.EqualFold(strings.NewReplacer("_", "", "-", "").Replace(key), "dryrun") {
-			key = "dry_run"
-		}
-		if value != nil && value != false {
-			keys = append(keys, key)
-		}
-	}
-	slices.Sort(keys)
-	return slices.Compact(keys)
-}
-
-// parseForm returns the fields of a multipart or URL-encoded form, as far as they are valid.
-func parseForm(body []byte, contentType string) url.Values {
-	_, media, _ := mime.ParseMediaType(contentType) // an invalid type has no boundary
-	boundary := media["boundary"]
-	if line, _, _ := bytes.Cut(body, []byte("\n")); bytes.HasPrefix(line, []byte("--")) {
-		boundary = string(bytes.TrimSpace(line[2:])) // a client that sets the header itself loses the boundary there
-	}
-	form, _ := url.ParseQuery(string(body)) // it returns the valid pairs of any text, whatever the type claims
-	for parts := multipart.NewReader(bytes.NewReader(body), boundary); ; {
-		part, err := parts.NextPart()
-		if err != nil {
-			return form
-		}
-		value, _ := io.ReadAll(part) // a field that is cut off still counts
-		form.Add(part.FormName(), string(value))
-	}
 }

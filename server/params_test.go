@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"pgregory.net/rapid"
 )
 
 func TestParameterInBodyIsRefused(t *testing.T) {
@@ -84,6 +86,8 @@ func TestDryRunInAnyFormChangesNothing(t *testing.T) {
 				{"A preamble.\r\n" + parts(name, "true"), partsType},
 				{parts(name, "true"), "multipart/form-data"},
 				{name + "=true", partsType},
+				{"{" + name + ":true}", formType},
+				{strings.ReplaceAll(parts(name, "true"), "form-data", "attachment"), "multipart/mixed; boundary=b"},
 				{strings.TrimSuffix(parts(name, "true"), "\r\n--b--\r\n"), partsType},
 			} {
 				require.Contains(t, f.expect(http.StatusBadRequest, request, body.text, "Content-Type", body.contentType), `"parameter":"dry_run"`)
@@ -98,6 +102,81 @@ func TestDryRunInAnyFormChangesNothing(t *testing.T) {
 	f.expect(http.StatusOK, seek+"&dry_run=true", parts("dryRun", "true"), "Content-Type", partsType)
 	require.Contains(t, f.get("jobs/groups/g"), `"lag":3`)
 
+	f.expect(http.StatusOK, "POST jobs/groups/g/seek?to=start&dry_run=false", `{dry_run:true}`)
+	f.expect(http.StatusOK, "POST jobs/groups/g/seek?to=start", `{dry_run:false,why:after a dry_run}`)
 	f.expect(http.StatusOK, seek, parts("dryRun", "false"), "Content-Type", partsType)
 	require.Contains(t, f.get("jobs/groups/g"), `"lag":0`)
+}
+
+func findsDryRun(body string) bool {
+	return slices.Contains(bodyKeys([]byte(body), "multipart/form-data; boundary=b", true), "dry_run")
+}
+
+// onePart returns a multipart body with the boundary b.
+func onePart(header, value string) string {
+	return "--b\r\n" + header + "\r\n\r\n" + value + "\r\n--b--\r\n"
+}
+
+var (
+	dryRunBodies = []string{
+		`{dry_run:true}`, `{ to: end, dryRun: 1 }`, `'{dry_run:true}'`, `{'dry_run': True}`, `{\"dry_run\":true}`, `{“dry_run”:true}`,
+		`{"dry_run":true,}`, `{"dry_run":tr`, `{"dry_run":`, `"{\"dry_run\":true}"`, `[{"dry_run":true}]`, `{"dry run":true}`,
+		`{:dry_run=>true}`, `@{to=end; DryRun=True}`, `{to=end, dry_run=true}`, `dry_run:true`, "why:\ndry-run: yes\n", `--dry-run`,
+		`to=end;dry_run=true`, "to=end\ndry_run = true", `{to:end}&{dry_run:true}`, `{dry_run:false,dry_run:true}`,
+		`{why:it's late,dry_run:true}`, `{why:'tis late,dry_run:true}`, `{why:{a:[1,2]},dry_run:true}`, `{why:[,dry_run:true`,
+		"\xff\xfe" + strings.Join(strings.Split(`{"dry_run":true}`, ""), "\x00") + "\x00",
+		onePart(`Content-Disposition: inline; name=dry_run`, "true"),
+		onePart(`Content-Disposition: name="dry_run"`, "true"),
+		onePart(`Content-Disposition: form-data; name='dry_run'`, "true"),
+		onePart("no header\r\nContent-Disposition: form-data; name=dry_run", "true"),
+		onePart(`Content-Type: application/json`, `{"dry_run":true}`),
+		"\r\n--other\r\nContent-Disposition: form-data; name=dry_run\r\n\r\ntrue\r\n--other--",
+		`--b\r\nContent-Disposition: form-data; name="dry_run"\r\n\r\ntrue\r\n--b--`,
+	}
+	otherBodies = []string{
+		`{dry_run:false}`, `'{dry_run:false}'`, `{'dry_run': False, 'to': 'end'}`, `{dry_run:null}`, "{\"dry_run\":\n  false,}",
+		`{:dry_run=>false}`, `{dry_run=false, to=end}`, "dry_run=false\n", `{no_dry_run:true}`, `{dry_run_id:7}`, `after a dry run`,
+		`{why:dry_run}`, `{why:dry_run:true}`, `{why:tested, dry_run, fine}`, `{why:{a:1,dry_run:true}}`, `{why:"a\", dry_run:true"}`,
+		`{'why': 'a, dry_run: true'}`, `{"why":"a, dry_run:true"}`, `why=dry_run=true`, `why=a,dry_run:true`,
+		onePart(`Content-Disposition: form-data; name="why"`, "dry_run: true\r\n&dry_run=true"),
+		onePart(`Content-Disposition: attachment; name="why"; filename="dry_run"`, `{"dry_run":true}`),
+		onePart(`Content-Disposition: form-data; name="dry_run_id"`, "7"),
+		onePart("Content-Disposition: name=dry_run\r\nContent-Type: text/plain", "false"),
+		onePart(`Content-Type: application/json`, `{"dry_run":false}`),
+	}
+)
+
+func TestDryRunInMalformedBody(t *testing.T) {
+	for _, body := range dryRunBodies {
+		require.True(t, findsDryRun(body), "%q", body)
+	}
+	for _, body := range otherBodies {
+		require.False(t, findsDryRun(body), "%q", body)
+	}
+}
+
+func TestDryRunDoesNotDependOnQuotes(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		keys := rapid.SampledFrom([]string{"dry_run", "dryRun", "to", "why"})
+		values := rapid.SampledFrom([]string{`true`, `false`, `null`, `1`, `"dry_run"`, `"see dry_run: true"`, `[1,2]`, `{"a":1,"dry_run":true}`})
+		var members []string
+		for _, key := range rapid.SliceOfDistinct(keys, rapid.ID).Draw(t, "keys") {
+			members = append(members, `"`+key+`":`+values.Draw(t, key))
+		}
+		object := "{" + strings.Join(members, rapid.SampledFrom([]string{",", ", ", ",\n  "}).Draw(t, "comma")) + "}"
+		for _, quote := range []string{"", "'"} {
+			require.Equal(t, findsDryRun(object), findsDryRun(strings.ReplaceAll(object, `"`, quote)), "%s with the quote %q", object, quote)
+		}
+	})
+}
+
+// No text that follows can hide a request for a dry run.
+func FuzzDryRunInBody(f *testing.F) {
+	for _, body := range slices.Concat(dryRunBodies, otherBodies) {
+		f.Add(body)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		findsDryRun(text) // It must not panic.
+		require.True(t, findsDryRun("{dry_run:true,"+strings.ReplaceAll(text, "--b", "")))
+	})
 }
