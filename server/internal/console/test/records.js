@@ -39,7 +39,8 @@ browserTest("a log of requests gets columns, which can be changed and are kept i
 
 browserTest("automatic columns give way to the message, and chosen ones stay", async (page) => {
   const fields = { method: "POST", status: 503, path: `/v1/${"items/".repeat(20)}`, user: "ana" };
-  write("served.jsonl", [{ time: "2026-03-02T08:00:00Z", level: "error", msg: "database pool exhausted", ...fields }]);
+  const msg = "the database pool is exhausted, so the request was refused";
+  write("served.jsonl", [{ time: "2026-03-02T08:00:00Z", level: "error", msg, ...fields }]);
   /** @param {number} columns @param {number} characters at least, for the message */
   const expect = async (columns, characters) => {
     await page.waitForFunction((n) => document.querySelector(".sheet .cells")?.children.length === n + 1, columns);
@@ -76,6 +77,26 @@ browserTest("automatic columns give way to the message, and chosen ones stay", a
   await page.locator(".detail .leaves > div", { hasText: ".level" }).hover();
   await click(page, "Add the column .level");
   await expect(5, 1); // The columns that gave way to the open record are kept.
+});
+
+browserTest("short messages leave room for the status beside an open record, until a long one is shown", async (page) => {
+  const request = { time: "2026-03-02T08:00:00Z", level: "info", method: "GET", status: 418, uri: "/items/7" };
+  const startup = { ...request, msg: "the server is listening, and its cache is warm" };
+  write("handled.jsonl", [startup, ...Array(100).fill({ ...request, msg: "handled request" })]);
+  await page.setViewportSize({ width: 1280, height: 844 });
+  await open(page, ["logs", "handled.jsonl"]);
+  await selected(page, 100);
+  await page.locator(".sheet .row").last().click();
+  await see(page, ".detail .leaves");
+  await page.evaluate(() => new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))); // The list has its new size.
+  assert.deepEqual(await texts(page, ".sheet .row:last-child .cell"), ["GET", "418", "/items/7"]);
+  const overflow = (/** @type {Element} */ message) =>
+    message.getBoundingClientRect().right - (message.parentElement?.getBoundingClientRect().right ?? 0);
+  assert.ok((await page.locator(".sheet .message").last().evaluate(overflow)) <= 0);
+
+  await page.locator(".scroller").evaluate((scroller) => scroller.scrollTo(0, 0));
+  await see(page, ".sheet .message", "listening");
+  assert.ok(!(await texts(page, ".sheet .cell")).includes("418"));
 });
 
 browserTest("going to a record that the filter hides says so, and offers to show it", async (page) => {

@@ -14,13 +14,12 @@ const roles = [
   /\.(?:(client\.?ip)|(client|remote|caller|source)\.?(ip|ips\[0\]|ipaddress|addr|address))$/,
 ];
 
-/** The characters of a row that automatic columns leave for its message. */
-export const messageWidth = 40;
+const maxMessageWidth = 40; // The characters of a row that automatic columns leave for its message, at most.
 const [minWidth, maxWidth] = [9, 20]; // The characters that an automatic column needs for its heading, and at most.
 
 /**
  * Returns for each role the field that most entries fill, if at least half have it. `needs` is the room in characters that
- * a row must have for this column, the earlier ones and the message. It is 0 if no entry has a message.
+ * a row must have for this column and the earlier ones.
  * @param {API.Entry[]} entries
  */
 export function defaultColumns(entries) {
@@ -37,12 +36,18 @@ export function defaultColumns(entries) {
     return best?.[1] >= sample.length / 2 ? [best[0]] : [];
   });
   if (columns.length < 2) return []; // One such name does not make a log of requests.
-  let needs = messageWidth;
+  let needs = 0;
   return columns.map((path) => {
     const lengths = sample.flatMap((record) => lookup(record, path).map(({ text }) => unquote(text).length + 2));
     needs += Math.min(Math.max(minWidth, ...lengths), maxWidth);
-    return { path, needs: entries.some((entry) => entry.message) ? needs : 0 };
+    return { path, needs };
   });
+}
+
+/** Returns the characters that automatic columns must leave for the messages, or 0 if there are none. @param {API.Entry[]} entries */
+export function messageWidth(entries) {
+  const widths = entries.map(({ message }) => (message ? message.length + 2 : 0)); // The ellipsis after a message needs room too.
+  return Math.min(Math.max(0, ...widths), maxMessageWidth);
 }
 
 /** Splits a list of paths at the commas outside quotes. "none" has no path. @param {string} list @returns {string[]} */

@@ -42,6 +42,8 @@ export class RecordList {
   #defaults;
   /** The paths of the candidates that fit. @type {string[]} */
   #automatic = [];
+  /** The characters that automatic columns leave for the message. Like the widths, it only grows until the next query. */
+  #messageWidth = 0;
   #scrollTop = 0;
   #extending = false;
   #dragging = false;
@@ -94,8 +96,12 @@ export class RecordList {
   /** Applies a view's columns, wrap and sort. @param {import("./query.js").View} view @param {boolean} [queried] other records follow */
   arrange(view, queried) {
     this.#view = view;
-    if (queried) this.#defaults = undefined;
-    else this.#reset();
+    if (queried) {
+      this.#defaults = undefined;
+      this.#messageWidth = 0;
+    } else {
+      this.#reset();
+    }
     this.#draw(this.#atEnd);
   }
 
@@ -202,7 +208,6 @@ export class RecordList {
     const scroller = this.#scroller;
     this.#head.hidden = !entries.length;
     fitColumns(this.#table, entries);
-    if (entries.length) this.#chooseColumns(entries);
 
     // The top row keeps its place on the screen, while the window moves and the rows above it get their heights.
     const old = this.#rowAt(scrollTop);
@@ -212,11 +217,13 @@ export class RecordList {
     const screen = Math.ceil(scroller.clientHeight / rowHeight);
     const start = Math.max(Math.min(anchor, entries.length - screen) - 10, 0);
     const wanted = entries.slice(start, anchor + screen + 10);
+    if (entries.length) this.#chooseColumns(entries, wanted);
     for (const [entry, row] of this.#rows) if (!wanted.includes(entry) && this.#rows.delete(entry)) row.remove();
     const rows = wanted.map(
       (entry, i) => this.#rows.get(entry) ?? this.#sheet.insertBefore(this.#row(entry), this.#sheet.children[i] ?? null),
     );
-    const rest = !this.#view.columns && this.#defaults?.[0]?.needs ? `min(${messageWidth}ch, 100%)` : "20%";
+    const rest =
+      !this.#view.columns && this.#automatic.length && this.#messageWidth ? `min(${this.#messageWidth}ch, 100%)` : "20%";
     this.#table.style.setProperty("--columns", `${this.#widths.map((n) => `minmax(0, ${n}ch) `).join("")}minmax(${rest}, 1fr)`);
     if (this.#view.wrap) for (const [i, row] of rows.entries()) this.#heights.set(wanted[i], row.offsetHeight);
     const tops = [0];
@@ -246,12 +253,16 @@ export class RecordList {
     else if (records.moreBefore && first < margin) this.#extend(true);
   }
 
-  /** Keeps the automatic columns that leave room for the message. @param {API.Entry[]} entries */
-  #chooseColumns(entries) {
+  /**
+   * Keeps the automatic columns that leave room for the messages. Without messages, it keeps all.
+   * @param {API.Entry[]} entries of the window @param {API.Entry[]} drawn those that get a row
+   */
+  #chooseColumns(entries, drawn) {
     this.#defaults ??= defaultColumns(entries);
+    this.#messageWidth = Math.max(this.#messageWidth, messageWidth(drawn));
     const width = (this.#head.querySelector(".cells")?.clientWidth ?? 0) / characterWidth;
-    const room = this.#view.wrap ? width + messageWidth : width; // A wrapped message has a line of its own.
-    const fitting = this.#defaults.filter(({ needs }) => needs <= room).map(({ path }) => path);
+    const room = this.#view.wrap ? width : width - this.#messageWidth; // A wrapped message has a line of its own.
+    const fitting = this.#defaults.filter(({ needs }) => !this.#messageWidth || needs <= room).map(({ path }) => path);
     if (fitting.join() === this.#automatic.join()) return;
     this.#automatic = fitting;
     this.#reset();
