@@ -233,3 +233,35 @@ browserTest("the theme follows the system until it is switched, and a narrow win
   await page.keyboard.press("?");
   await see(page, "dialog", "Keyboard shortcuts");
 });
+
+browserTest("on a phone, every page shows its navigation, and search results show their messages", async (page) => {
+  await page.setViewportSize({ width: 390, height: 844 });
+  await open(page, [], {}, { base, token: readToken }); // Its badge makes the top bar widest.
+  await see(page, ".top .badge", "firing");
+  const pages = {
+    "": "td .badge",
+    alerts: '[aria-label="Recent changes"] td',
+    "logs/orders": ".sheet .row",
+    "logs/orders/groups": "td a",
+    "logs/orders/partitions": "td .badge",
+    "logs/exact/groups/mailer": ".excerpt",
+    "logs/shop/segments": "td .badge",
+    "logs/ledger/audit": "td",
+    "search?logs=shop&level=error": ".search .row",
+  };
+  for (const [path, content] of Object.entries(pages)) {
+    await page.goto(`${base}#/${path}`);
+    await see(page, content);
+    const covered = await page.locator(".top :is(a, button), .tabs a").evaluateAll((controls) =>
+      controls.flatMap((control) => {
+        const { left, right, top, height } = control.getBoundingClientRect();
+        const inSight = [left + 2, right - 2].every((x) => control.contains(document.elementFromPoint(x, top + height / 2)));
+        return inSight ? [] : [control.textContent];
+      }),
+    );
+    assert.deepEqual(covered, [], path);
+    assert.ok(await page.locator(".view").evaluate((view) => view.scrollWidth <= innerWidth), path);
+  }
+  const result = await page.locator(".search .row .content").first().boundingBox();
+  assert.ok(result && result.width > 300, `a result has ${result?.width} pixels`);
+});
