@@ -112,6 +112,22 @@ func TestCreationTimeShowsThatRedatedFileIsTheSame(t *testing.T) {
 	}
 }
 
+// The file system gives the temporary file of a transfer the inode that it has just freed.
+func TestArrivingFileIsJudgedByItsFinalName(t *testing.T) {
+	for _, test := range []struct{ old, arriving, want string }{
+		{"app.log", ".app.log.1.Xy12Zw", "b"},
+		{"app-2026-03-01.log", ".app-2026-03-02.log.Xy12Zw", ""},
+	} {
+		placeTest(t, func(t *testing.T, c *placeClient) {
+			c.add(test.old, "a\n")
+			c.run()
+			c.move(test.old, test.arriving)
+			c.add(test.arriving, "b\n")
+			require.Equal(t, test.want, c.run())
+		})
+	}
+}
+
 // Log4j moves all its archives down by one, and a transfer gives them new times.
 func TestNumbersMayShiftDownward(t *testing.T) {
 	placeTest(t, func(t *testing.T, c *placeClient) {

@@ -135,7 +135,7 @@ func (c *placeClient) list(dir string) (entries []Entry, err error) {
 	for _, name := range names {
 		info, err := c.fsys.Stat(dir + name)
 		switch {
-		case c.excludes(dir + name):
+		case c.excludes(dir + name), strings.HasPrefix(name, "."):
 		case err == nil && info.Mode.IsDir():
 			beneath, err := c.list(dir + name + string(filepath.Separator))
 			c.must(err)
