@@ -25,7 +25,7 @@ func (p *part) checkAccess(ctx context.Context) (err error) {
 		return nil
 	}
 	defer func() {
-		if errors.Is(err, fs.ErrPermission) && !errors.Is(err, vfs.ErrAppendOnly) {
+		if errors.Is(err, fs.ErrPermission) && !errors.Is(err, vfs.ErrAppendOnly) && !errors.Is(err, vfs.ErrImmutable) {
 			err = fmt.Errorf("%w; change the permissions or run as the owner, and repeat the erasure", err)
 		}
 	}()

@@ -95,3 +95,26 @@ func TestAppendOnlyAttribute(t *testing.T) {
 		require.NoError(t, exec.Command(chattr, "-a", path).Run())
 	}
 }
+
+// TestImmutableAttribute checks that a command which would remove or change an immutable segment stops before any change.
+func TestImmutableAttribute(t *testing.T) {
+	testplan.From(t, testplan.CI)
+	needsRoot(t)
+	chattr := testplan.Program(t, "chattr")
+	log := filepath.Join(t.TempDir(), "log")
+	_, stderr, code := runJLQ(t, accidentRecords(0, 30), "append", "--segment-records", "10", log)
+	require.Zero(t, code, stderr)
+	second := filepath.Join(log, "00000000000000000010.jsonl")
+	if out, err := exec.Command(chattr, "+i", second).CombinedOutput(); err != nil {
+		testplan.Missing(t, "the immutable attribute cannot be set: %s", out)
+	}
+	t.Cleanup(func() { require.NoError(t, exec.Command(chattr, "-i", second).Run()) })
+	for _, args := range [][]string{
+		{"delete", "--execute", log}, {"trim", "--keep-segments", "1", "--execute", log}, {"compress", log}, {"erase", "--execute", log, "12"},
+	} {
+		_, stderr, code := runJLQ(t, "", args...)
+		require.NotZero(t, code, args)
+		require.Contains(t, stderr, "'chattr -i "+second+"'", args)
+		require.Equal(t, accidentRecords(0, 30), accident{T: t}.works("cat", log), args)
+	}
+}

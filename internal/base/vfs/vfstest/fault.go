@@ -195,7 +195,16 @@ func (f *Fault) List(dir string) ([]string, error) {
 }
 
 // AppendOnly implements [vfs.Protector]. It cannot fail, so it does not count as an operation.
-func (f *Fault) AppendOnly(name string) bool { return vfs.RefuseAppendOnly(f.fs, "", name) != nil }
+func (f *Fault) AppendOnly(name string) bool {
+	p, ok := f.fs.(vfs.Protector)
+	return ok && p.AppendOnly(name)
+}
+
+// Immutable implements [vfs.Protector]. It does not count as an operation either.
+func (f *Fault) Immutable(name string) bool {
+	p, ok := f.fs.(vfs.Protector)
+	return ok && p.Immutable(name)
+}
 
 // SyncDir implements [vfs.FS].
 func (f *Fault) SyncDir(dir string) error {

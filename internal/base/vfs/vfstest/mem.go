@@ -299,6 +299,9 @@ func (m *Mem) AppendOnly(name string) bool {
 	return err == nil && n.appendOnly
 }
 
+// Immutable implements [vfs.Protector]. No file of a Mem has that attribute.
+func (m *Mem) Immutable(string) bool { return false }
+
 // List implements [vfs.FS].
 func (m *Mem) List(dir string) (names []string, err error) {
 	err = m.do("list", dir, func() error {
