@@ -52,8 +52,10 @@ func (p *planner) isPlaceholder(count uint64) bool {
 // finishSealed makes a sealed segment hold count records, as the base of the next
 // segment requires, or marks it as unrepairable. allLost says that the user has given up all of them.
 func (p *planner) finishSealed(count uint64, allLost bool) {
-	// Unless the index has count records, those that the file lacks may belong to a missing segment.
-	onceComplete := p.ordered > count || allLost
+	// Unless the index or the checksums have count records, those that the file lacks may belong to a missing segment.
+	onceIndexed := p.ordered > count || allLost
+	changed := p.sums.Changed
+	onceSummed := len(changed) > 0 && changed[len(changed)-1].Next == count
 	if d := p.open; d != nil {
 		size := uint64(d.end - d.start)
 		d.evidence, d.slots = byCount, count-min(count, p.records)
@@ -62,7 +64,7 @@ func (p *planner) finishSealed(count uint64, allLost bool) {
 		switch {
 		case exact && last == count && p.anchored(d):
 			d.evidence = byEntries
-		case !p.canHold(size, d.slots), mustGrow && !onceComplete:
+		case !p.canHold(size, d.slots), mustGrow && !onceIndexed && !onceSummed:
 			p.markUnrepairable(count, d)
 			return
 		}
@@ -75,10 +77,14 @@ func (p *planner) finishSealed(count uint64, allLost bool) {
 	if p.distribute(count) || p.records == count {
 		return
 	}
-	truncatedBetweenLines := p.records < count && onceComplete && !p.renumbers() && p.endsInPlace()
+	// Without the index, a single missing line was more likely deleted than cut off, and only a copy can show where.
+	truncatedBetweenLines := p.records < count && (onceIndexed || onceSummed && count-p.records > 1) && !p.renumbers() && p.endsInPlace()
 	if !truncatedBetweenLines {
 		p.markUnrepairable(count, nil)
 		return
+	}
+	if !onceIndexed {
+		p.renumbering = renumbering{from: min(changed[0].First, p.records), reason: "the file seems truncated, but without its index, deleted lines would look the same"}
 	}
 	d := damage{start: p.end, end: p.end, reason: cmp.Or(p.endReason, "the file is truncated"), evidence: byCount, first: p.records, slots: count - p.records}
 	p.addDamage(d)

@@ -44,6 +44,8 @@ func TestAdviceLeadsToHealthyLog(t *testing.T) {
 	damages := []damage{
 		{"cut in a line", func(a accident) { a.cut(10, 14, 5) }, 14, 20},
 		{"cut between lines", func(a accident) { a.cut(10, 14, 0) }, 14, 20},
+		{"cut in a line, without an index", func(a accident) { a.cut(10, 14, 2); a.remove(10, ".index") }, 14, 20},
+		{"cut between lines, without an index", func(a accident) { a.cut(10, 14, 0); a.remove(10, ".index") }, 14, 20},
 		{"cut before a newline", func(a accident) { a.cut(10, 14, -1) }, 14, 20},
 		{"cut before an erased record", func(a accident) { a.cut(20, 23, -1) }, 23, 30},
 		{"cut after an erased record", func(a accident) { a.cut(20, 27, -1) }, 27, 30},
