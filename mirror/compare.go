@@ -8,8 +8,11 @@ import (
 	"iter"
 	"math"
 	"reflect"
+	"slices"
 
 	"example.com/jlq/internal/archive"
+	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/position"
@@ -184,9 +187,11 @@ func checks(ctx context.Context, log *openLog, from, to uint64, erased *erasure.
 }
 
 // differs returns the error for a record that is not the same in both logs. If the record fails its checksum in one
-// log, the error reports damage to that log instead of a divergence.
+// log, the error reports damage to that log instead of a divergence. If it is blank in one, the error says how to restore it.
 func (l *link) differs(ctx context.Context, offset uint64) error {
-	for _, e := range []endpoint{l.from, l.to} {
+	var blank, gap [2]bool // for the source and the destination: the line is blank, and a repair may have written it
+	ends := []endpoint{l.from, l.to}
+	for i, e := range ends {
 		log, err := l.read(e, nil)
 		if err != nil {
 			return err
@@ -198,6 +203,21 @@ func (l *link) differs(ctx context.Context, offset uint64) error {
 			} else if isDamage(c.err) {
 				return log.damaged(c.err)
 			}
+			blank[i] = c.lines != nil && len(bytes.TrimSpace(c.lines)) == 0
+		}
+		// A mirror of a repaired log has its blank lines without the quarantine files, and a restore does not fill those.
+		if blank[i] && log.segmented {
+			names, err := e.List()
+			if err != nil {
+				return err
+			}
+			gap[i] = slices.ContainsFunc(names, func(name string) bool { return filename.Classify(name).Kind == filename.Quarantine })
+		}
+	}
+	for i, lacking := range ends {
+		if holding := ends[1-i]; gap[i] && !blank[1-i] {
+			return diverged(l.from, l.to, "the records at offset %d differ, and that of %s is blank; if a repair gave it up, bring it back with 'jlq repair --from %s --execute %s'",
+				offset, lacking, human.ShellPath(holding.String()), human.ShellPath(lacking.String()))
 		}
 	}
 	return diverged(l.from, l.to, "the records at offset %d differ", offset)
@@ -254,7 +274,12 @@ func (l *link) explainShortSource(ctx context.Context, end uint64) error {
 	} else if end+lines >= l.next {
 		return fmt.Errorf("%s: a crash left the records from offset %d on without index entries; run 'jlq repair' on it, or start its writer", l.from, end)
 	}
-	return diverged(l.from, l.to, "its next offset is %d, but that of the source is only %d", l.next, end)
+	reason := fmt.Sprintf("its next offset is %d, but that of the source is only %d", l.next, end)
+	if !l.source.plain && l.start <= end {
+		reason += fmt.Sprintf("; if the source has lost those records, bring them back with 'jlq mirror %s %s' before any append",
+			human.ShellPath(l.to.String()), human.ShellPath(l.from.String()))
+	}
+	return diverged(l.from, l.to, "%s", reason)
 }
 
 // scanBoth scans the records [from, end) of the source and of dest, and yields chunks that
