@@ -113,6 +113,9 @@ func (p *part) sortFiles(dir string, dead bool, erased func() *erasure.List) (fi
 			}
 		case n.Kind == filename.Conversion:
 			err = p.removeLeftover(path)
+		case n.Kind == filename.Evidence && n.Base < meta.Start:
+			// An earlier release has trimmed the segment. The checksums could confirm a guess of a trimmed record.
+			err = p.remove(path)
 		case n.Kind != filename.Quarantine:
 		case !strings.Contains(name, filename.BadExt):
 			info, err := p.fs.Lstat(path)

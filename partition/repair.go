@@ -161,8 +161,8 @@ func Repair(ctx context.Context, path string, opts *Options, how RepairOptions) 
 	return report, err
 }
 
-// Repair is like the function [Repair]. Unless how.From is set, it also returns the report of package integrity, which
-// has the causes that the public report lacks.
+// Repair is like the function [Repair]. It also returns the report of package integrity, which has the causes that the
+// public report lacks. If how.From is set, that report has only CopyHoldsMore.
 func (v *privateOptions) Repair(ctx context.Context, path string, how RepairOptions) (report RepairReport, r integrity.Report, err error) {
 	o := (*Options)(v).withDefaults()
 	t, err := locate(store.Resolve(o.FS, path), o)
@@ -176,7 +176,7 @@ func (v *privateOptions) Repair(ctx context.Context, path string, how RepairOpti
 		return report, r, err
 	}
 	if how.From != "" {
-		report, err = t.repairFrom(ctx, store.Resolve(o.FS, how.From), how)
+		report, r.CopyHoldsMore, err = t.repairFrom(ctx, store.Resolve(o.FS, how.From), how)
 		return report, r, err
 	}
 	var derived RepairReport
@@ -385,23 +385,26 @@ func repairSearch(ctx context.Context, t *target, execute bool, report *RepairRe
 
 // repairFrom is Repair with how.From. It restores the records, and then runs an ordinary repair for the files that are
 // derived from them. It holds the writer's lock throughout, and moves no consumer group.
-func (t *target) repairFrom(ctx context.Context, from store.Location, how RepairOptions) (report RepairReport, err error) {
+func (t *target) repairFrom(ctx context.Context, from store.Location, how RepairOptions) (report RepairReport, holdsMore bool, err error) {
 	if how.Renumber || how.AddChecksums || how.Rewind || how.Checkpoint != "" {
-		return report, fmt.Errorf("%w: a repair from a copy cannot renumber records, add checksums or rewind", fs.ErrInvalid)
+		return report, false, fmt.Errorf("%w: a repair from a copy cannot renumber records, add checksums or rewind", fs.ErrInvalid)
 	} else if t.local.Plain {
-		return report, &fs.PathError{Op: "repair from a copy", Path: t.local.Path, Err: ErrNoSegments}
+		return report, false, &fs.PathError{Op: "repair from a copy", Path: t.local.Path, Err: ErrNoSegments}
 	}
 	var locks segment.Locks
 	defer func() { err = errors.Join(err, locks.Release()) }()
 	if err := locks.Take(t.opts.FS, t.local.Path); err != nil {
-		return report, err
+		return report, false, err
 	}
 	// A rewrite discards the segment's search index, which may be the only one that names the time field.
 	timeField, searchable, err := t.searchSettings()
 	if err != nil {
-		return report, err
+		return report, false, err
 	}
 	result, err := t.restoreRecords(ctx, from, how)
+	if how.Execute { // After an error, a repeat would not mention the segments that are restored already.
+		t.warnOfPassedGaps(result.Changes)
+	}
 	report.Left, report.Begun = result.Left, result.Begun
 	var changed []affectedSegment
 	for _, c := range result.Changes {
@@ -425,7 +428,34 @@ func (t *target) repairFrom(ctx context.Context, from store.Location, how Repair
 		}
 	}
 	report.Left, report.Done = append(report.Left, result.Gaps...), how.Execute && err == nil
-	return report, err
+	return report, result.Again, err
+}
+
+// warnOfPassedGaps names each consumer group that is past records which have replaced blank lines. It moves no group,
+// because a group may have consumed those records before they were lost.
+func (t *target) warnOfPassedGaps(changes []restore.Change) {
+	i := slices.IndexFunc(changes, func(c restore.Change) bool { return c.Refills })
+	if i < 0 {
+		return
+	}
+	first := changes[i].Offset
+	var file offsets.File
+	groupStore, err := offsets.Locate(t.loc)
+	if err == nil {
+		file, _, err = offsets.Read(groupStore)
+	}
+	if err != nil {
+		t.warn(fmt.Sprintf("consumer groups were not checked, and may have skipped the restored records: %v", err))
+		return
+	}
+	for _, name := range slices.Sorted(maps.Keys(file.Groups)) {
+		entry, ok := file.Lookup(name, groupStore.Key(groupStore.Partition))
+		// The group of a mirror only holds back retention, so a reset would copy nothing.
+		if ok && max(entry.Next, entry.Progress.End()) > first && !strings.HasPrefix(name, "mirror-") {
+			t.warn(fmt.Sprintf("group %s has passed the restored records from offset %d on; if it skipped them, run 'jlq group reset %s %s %d', which also repeats the later records",
+				name, first, human.ShellPath(t.local.Path), human.ShellQuote(name), min(first, entry.Next)))
+		}
+	}
 }
 
 // restoreRecords runs the restore. It excludes erasures, because it could write the old bytes after one has passed.

@@ -34,9 +34,10 @@ A directory with only the .jsonl and .jsonl.zst files is enough. It has no ID, s
 
 The new bytes must match the log's checksums, and in an audit log its signed hashes. Where
 neither survives, COPY must have the log's ID and match its index and the neighboring records,
-and the bytes are reported as unconfirmed. So are records that replace the blank lines of an
-earlier repair, whatever their lengths. The next record that both logs have must be equal.
+and the bytes are reported as unconfirmed. The next record that both logs have must be equal.
 If there is none, repair says so: check that COPY never had appends of its own.
+Records that replace the blank lines of an earlier repair must match the lengths and checksums
+that it kept in BASE.index.recount. Without such a checksum, they are unconfirmed too.
 Erased records stay erased. Whatever --from cannot restore stays as it is, and the exit code
 is 4. If COPY only lacks records whose loss an earlier repair has accepted, that is a warning.
 Even a dry run needs room in $TMPDIR for the restored bytes of one segment.

@@ -32,7 +32,7 @@ func (c *repairCommand) restoreDeadLetters(ctx context.Context, source, loc stor
 	groupOf := func(dir string) string { return filepath.Base(filepath.Dir(dir)) }
 	changed := false
 	for _, dir := range dirs {
-		var report partition.RepairReport
+		var report restoreReport
 		err := fs.ErrNotExist
 		if i := slices.IndexFunc(copies, func(other string) bool { return groupOf(other) == groupOf(dir) }); i >= 0 {
 			report, err = c.restoreLog(ctx, copies[i], dir)

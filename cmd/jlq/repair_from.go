@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/internal/storage/store"
@@ -75,22 +76,28 @@ func (c *repairCommand) restorePartition(ctx context.Context, source, loc store.
 	return result
 }
 
+// restoreReport is the outcome of the restore of one log.
+type restoreReport struct {
+	partition.RepairReport
+	copyHoldsMore bool // the copy can supply further records after an ordinary repair
+}
+
 // restoreLog restores the records of a partition, or the dead letters of one group.
-func (c *repairCommand) restoreLog(ctx context.Context, from, path string) (partition.RepairReport, error) {
+func (c *repairCommand) restoreLog(ctx context.Context, from, path string) (restoreReport, error) {
 	bar := c.ui.Progress("repair " + path)
-	r, err := partition.Repair(ctx, path, &partition.Options{MaxRecordBytes: int(c.max), Logger: c.logger(), Progress: bar.Set},
-		partition.RepairOptions{From: from, Execute: c.how.Execute})
+	opts := &partition.Options{MaxRecordBytes: int(c.max), Logger: c.logger(), Progress: bar.Set}
+	r, details, err := private.Of(opts).Repair(ctx, path, partition.RepairOptions{From: from, Execute: c.how.Execute})
 	bar.Finish()
 	if err != nil && r.Begun {
 		c.report("%s: the repair was interrupted, which loses no records; run it again to finish", path)
 	}
-	return r, err
+	return restoreReport{r, details.CopyHoldsMore}, err
 }
 
 // summarizeRestore prints the outcome for the log at path, and the next step. That log is the partition at owner, whose
 // copy is source, or holds dead letters of it.
-func (c *repairCommand) summarizeRestore(r partition.RepairReport, path string, source store.Location, owner string) error {
-	if err := c.print(r); err != nil {
+func (c *repairCommand) summarizeRestore(r restoreReport, path string, source store.Location, owner string) error {
+	if err := c.print(r.RepairReport); err != nil {
 		return err
 	}
 	var records, unconfirmed uint64
@@ -119,6 +126,10 @@ func (c *repairCommand) summarizeRestore(r partition.RepairReport, path string, 
 	}
 	if len(r.Left) > 0 {
 		c.hint("what cannot be restored is unchanged; try --from with another copy, or run 'jlq repair " + log + "' to preview accepting the loss")
+	}
+	if r.copyHoldsMore {
+		c.hint(fmt.Sprintf("the copy has some of those records; after you accept the loss, run 'jlq repair --from %s --execute %s' again to restore them",
+			human.ShellPath(source.String()), log))
 	}
 	if len(r.Left) > 0 || n > 0 && !r.Done {
 		return silent(exitInvalid)

@@ -30,7 +30,8 @@ const joinBytes = 4 << 10
 //	replace the index               the old index, which is rebuilt
 //	replace the checksums           the old checksums, which still report the change
 //
-// The caller updates partition.json after all segments are repaired.
+// The caller first saves the evidence of the lost records, and updates partition.json after all segments
+// are repaired.
 func (r *repairer) apply(p *plan) (err error) {
 	if len(p.splices) > 0 || len(p.marks) > 0 {
 		return r.applyEdits(p)

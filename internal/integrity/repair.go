@@ -320,6 +320,9 @@ func (r *repairer) execute() error {
 		if err := discardSearch(); err != nil {
 			return err
 		}
+		if err := r.saveEvidence(p); err != nil {
+			return err
+		}
 		if err := r.apply(p); err != nil {
 			return err
 		}

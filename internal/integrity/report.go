@@ -23,6 +23,8 @@ type Report struct {
 
 	// NeedsCopy is set if the repair of a partition gives up records or their offsets, which a copy could restore.
 	NeedsCopy bool
+	// CopyHoldsMore is set by a restore whose copy has further records, which it can supply after an ordinary repair.
+	CopyHoldsMore bool
 }
 
 // Action is one step of a repair. All fields but Cause are documented in partition.RepairAction.

@@ -83,6 +83,7 @@ func (p *planner) save(r replacement) (c Change, err error) {
 		what, saves = "missing from the file", false
 	case p.allBlank(r.start, r.end):
 		what, saves = "replaced by blank lines", false
+		c.Refills = c.Records > 0
 	case r.size == 0:
 		what = "bytes were inserted before it"
 	}

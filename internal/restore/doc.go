@@ -33,6 +33,12 @@
 // the index gives, and follows the same record 5. It is restored, and reported as unconfirmed. If the copy lacked it,
 // it would be left as it is, and reported in [Result.Left].
 //
+// # Gaps
+//
+// A repair that accepts a loss leaves blank lines, and gives them a new index and new checksums. It keeps the old lengths
+// and checksums as evidence; see package lost. A copy that contradicts that evidence has diverged, and supplies only
+// records that a checksum or signature confirms (evidence.go).
+//
 // # Crash table
 //
 //	a crash before this step             leaves

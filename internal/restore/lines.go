@@ -116,7 +116,7 @@ func (s *survey) isFiller(line []byte, position int64) bool {
 }
 
 // fillerSize returns the size of the line at position if a repair has written and indexed it in the place of record k,
-// and otherwise 0. The repair may not have known the size of the record, so the index says nothing about that.
+// and otherwise 0. That size need not be the record's, so the index says nothing about the latter.
 func (s *survey) fillerSize(k uint64, position int64) int64 {
 	if len(s.quarantined) == 0 || k >= s.indexed || s.entry(k) != position {
 		return 0
@@ -252,8 +252,18 @@ func (s *survey) validLines(start, end int64) map[uint64]int64 {
 
 // objection returns the obstacle to a replacement r in the span s that no checksum or signature confirms, or "". The
 // copy must be of this log, the old lines must be evidently wrong, and the log and the copy must agree around them.
-// It sets r.uncompared.
+// The copy must also agree with the evidence that earlier repairs have kept. objection sets r.uncompared, and sets
+// r.evidence if the checksums in that evidence confirm r after all.
 func (p *planner) objection(s span, r *replacement) string {
+	compared := p.compareEvidence()
+	fillsGap := r.next > r.first && p.allBlank(r.start, r.end) && p.countLines(r.start, r.end) == r.next-r.first
+	if fillsGap && compared.confirms(r.first, r.next) && p.agreesBefore(*r) {
+		r.evidence = byChecksum
+		return ""
+	}
+	if p.source.diverged {
+		return otherEvidence
+	}
 	if !p.source.sameLog {
 		return noID
 	}

@@ -26,6 +26,7 @@ const (
 	otherSum      = "those in the copy do not match the log's checksum"
 	otherHash     = "those in the copy do not match the log's signed hashes"
 	otherLines    = "no checksum confirms the copy, and it does not match the log's index or the neighboring records"
+	otherEvidence = "the copy contradicts the lengths or checksums that the log had before its repair, so it has other records"
 	noID          = "no checksum confirms the copy, and it does not have the log's ID or enough of its records"
 	noPlace       = "they cannot be separated from the records beside them, which cannot be restored"
 	notDecodable  = "the compressed file is replaced only if all of its damage can be restored"

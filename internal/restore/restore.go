@@ -39,6 +39,7 @@ type Change struct {
 	Reason           string // what is wrong, and what confirms the new bytes
 	Saved            string // the quarantine file, if there is one
 	Unconfirmed      bool   // neither a checksum nor a signature confirms the new bytes
+	Refills          bool   // the records replace blank lines, which consumers may have skipped
 	Index            bool   // the change rebuilds the index at Path
 }
 
@@ -47,6 +48,7 @@ type Result struct {
 	Changes []Change
 	Left    []string // a message for each run of records that is not restored
 	Gaps    []string // like Left, for an accepted loss whose records the copy has, but may not be trusted with
+	Again   bool     // the copy has some of the records in Left, which it can restore once their loss is accepted
 	Begun   bool     // a file may have changed
 }
 
@@ -232,13 +234,14 @@ func (r *restorer) restoreSegment(base uint64) (next uint64, err error) {
 	default:
 		p.plan()
 	}
+	if p.incomplete && s.err == nil {
+		p.dropUnsafe()
+		r.Again = r.Again || p.copyHoldsLeft()
+	}
 	if s.err != nil {
 		return 0, s.err
 	}
 	r.done += s.file.size
-	if p.incomplete {
-		p.dropUnsafe()
-	}
 	p.reportLeft()
 	return next, p.apply()
 }

@@ -214,7 +214,7 @@ var restorable = []damage{
 	{"edits without checksums", func(w world) { w.remove(200, "crc"); w.swap(210, "{}\n"); w.swap(250, ""); w.swap(289, "x\n") }, true},
 	{"deletion without index or checksums", func(w world) { w.remove(100, "crc", "index"); w.swap(150, "") }, true},
 	{"insertion without index or checksums", func(w world) { w.remove(100, "crc", "index"); w.swap(150, "{}\n"+string(record(150))+"\n") }, true},
-	{"gaps", func(w world) { w.overwrite(150, 7, nuls(5000)); w.repair(acceptLoss) }, true},
+	{"gaps", func(w world) { w.overwrite(150, 7, nuls(5000)); w.repair(acceptLoss) }, false},
 }
 
 func TestRestore(t *testing.T) {
@@ -618,7 +618,8 @@ func TestRestoreAfterGapIsFilled(t *testing.T) {
 
 					report := w.repair(restore)
 					require.Empty(t, report.Left)
-					require.Equal(t, partition.ActionUnconfirmed, report.Actions[0].Action, "no checksum is left that could expose a diverged copy")
+					unconfirmed := slices.ContainsFunc(report.Actions, func(a partition.RepairAction) bool { return a.Action == partition.ActionUnconfirmed })
+					require.Equal(t, copied < total || name == "without a trace", unconfirmed, "only a whole block can match its old checksum")
 					require.Empty(t, w.repair(partition.RepairOptions{}).Actions)
 					require.Empty(t, w.repair(restore).Actions)
 					lines := bytes.Split(w.read(file(100, "jsonl")), []byte("\n"))
@@ -681,15 +682,19 @@ func TestGapIsComparedWithLaterRecord(t *testing.T) {
 	for name, c := range map[string]struct {
 		copied         [][]byte
 		erased         bool // the record after the gap is erased
+		forgotten      bool // the repair has kept no evidence, as in an earlier release
 		refused, warns bool
 	}{
 		"same":                    {copied: records(0, 210)},
 		"same, next one erased":   {copied: records(0, 210), erased: true},
 		"diverged":                {copied: append(records(0, 150), records(500, 560)...), refused: true},
-		"diverged, next erased":   {copied: append(records(0, 150), records(500, 560)...), erased: true, refused: true},
-		"ends with the gap":       {copied: append(records(0, 150), records(500, 550)...), warns: true},
+		"diverged, next erased":   {copied: append(records(0, 150), records(500, 560)...), erased: true, forgotten: true, refused: true},
+		"ends with the gap":       {copied: append(records(0, 150), records(500, 550)...), refused: true},
+		"same, ends with the gap": {copied: records(0, 200)},
+		"no evidence":             {copied: append(records(0, 150), records(500, 550)...), forgotten: true, warns: true},
+		"diverged, no evidence":   {copied: append(records(0, 150), records(500, 560)...), forgotten: true, refused: true},
 		"ends within the gap":     {copied: records(0, 170), warns: true},
-		"ends with an erased one": {copied: records(0, 201), erased: true, warns: true},
+		"ends with an erased one": {copied: records(0, 201), erased: true, forgotten: true, warns: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := world{t, vfstest.NewMem()}
@@ -701,6 +706,9 @@ func TestGapIsComparedWithLaterRecord(t *testing.T) {
 			}
 			w.cut(file(100, "jsonl"), 70_001)
 			w.repair(acceptLoss)
+			if c.forgotten {
+				w.remove(100, "index.recount")
+			}
 			before := w.files()
 			report := w.repair(restore)
 			require.Equal(t, c.refused, len(report.Left) > 0, "%v", report)

@@ -40,15 +40,16 @@ func (r *restorer) openSigned() (*signed, error) {
 		return nil, err
 	}
 	s := &signed{head: head, erased: erased}
-	for _, read := range []merkle.HashSource{tree.Read, r.derive(tree, head, false), r.derive(tree, head, true)} {
+	for _, read := range []merkle.HashSource{tree.Read, r.derive(tree, s, false), r.derive(tree, s, true)} {
 		s.candidates = append(s.candidates, merkle.Trust(read, r.Local.Path, head))
 	}
 	return s, nil
 }
 
 // derive returns a source that hashes the records of the log, and with useCopy prefers those of the copy. It takes the
-// hashes of the other records, and those of the higher levels, from tree.
-func (r *restorer) derive(tree *merkle.Tree, head *merkle.Checkpoint, useCopy bool) merkle.HashSource {
+// hash of an erased record from its signed erasure. The other hashes, and those of the higher levels, come from tree.
+func (r *restorer) derive(tree *merkle.Tree, s *signed, useCopy bool) merkle.HashSource {
+	head := s.head
 	return func(level int, index int64, dst []byte) error {
 		if level > 0 {
 			return tree.Read(level, index, dst)
@@ -72,7 +73,9 @@ func (r *restorer) derive(tree *merkle.Tree, head *merkle.Checkpoint, useCopy bo
 					record = line[:len(line)-1]
 				}
 			}
-			if record != nil {
+			if leaf, ok := s.erased.Leaf(head.First + uint64(index)); ok {
+				copy(dst, leaf[:])
+			} else if record != nil {
 				hash := tlog.RecordHash(record)
 				copy(dst, hash[:])
 			} else if err := tree.Read(0, index, dst[:tlog.HashSize]); err != nil {

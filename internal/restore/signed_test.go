@@ -52,3 +52,32 @@ func TestSignedErasureWithoutList(t *testing.T) {
 	w.requireLog(records(0, 6))
 	require.Empty(t, w.repair(restore).Actions)
 }
+
+// The segment is lost together with its hashes, and the copy has erased the record too.
+func TestLostSegmentWithSignedErasure(t *testing.T) {
+	w := world{t, vfstest.NewMem()}
+	text, _, err := merkle.GenerateKey("test")
+	require.NoError(t, err)
+	signing := options(w.fs)
+	signing.SigningKey, err = merkle.ParseKey(text)
+	require.NoError(t, err)
+	signing.SegmentRecords = 3
+	p, err := partition.Open("/log", signing)
+	require.NoError(t, err)
+	for _, r := range records(0, 9) {
+		_, err = p.Append(r)
+		require.NoError(t, err)
+	}
+	require.NoError(t, p.Close())
+	erased := erasure.Entry{Records: []erasure.Range{{From: 4, To: 5}}}
+	_, err = private.Of(signing).Erase(t.Context(), "/log", erased)
+	require.NoError(t, err)
+	w.addCopy("/copy", records(0, 9))
+	w.erase("/copy", erased)
+
+	w.remove(3, "jsonl", "index", "crc", "hashes")
+	require.Empty(t, w.repair(restore).Left)
+	want := records(0, 9)
+	erasure.Fill(want[4], erasure.Blank)
+	w.requireLog(want)
+}

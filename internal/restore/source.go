@@ -30,6 +30,8 @@ type source struct {
 
 	// sameLog is set if the copy is known to be of this log. Otherwise only checksums and signatures can show that.
 	sameLog bool
+	// diverged is set once the copy has contradicted the evidence of lost records. It has other records from there on.
+	diverged bool
 	// unsaved is set if the copy is a file named BASE.unsaved-OFFSET. The log's writer saves acknowledged records in
 	// such a file when another program has edited or replaced the active segment.
 	unsaved bool

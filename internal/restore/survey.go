@@ -30,6 +30,7 @@ type survey struct {
 	index       *index.Cursor   // nil if there is no index
 	indexFile   vfs.File
 	quarantined segment.Quarantined
+	compared    *comparison     // the copy against the evidence of lost records; nil until it is needed
 	originals   map[uint64]bool // the hashes of the erased records as the copy has them; nil until they are needed
 }
 

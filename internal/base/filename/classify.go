@@ -20,6 +20,7 @@ const (
 	Checksums
 	Search
 	Hashes
+	Evidence   // describes lost records; beside a plain file, the same name marks the index
 	Conversion // the output of a compression or decompression that has not finished
 	Quarantine
 	PartitionMeta
@@ -102,7 +103,8 @@ var table = []row{
 	{true, SearchExt, nil, Search, OfSegment, Derived, 2, reserved | beforePartition},
 	{true, TempExt, nil, Conversion, OfSegment, Transient, 0, 0},
 	{true, IndexExt, isTemp, Other, OfSegment, Transient, 0, 0},
-	{true, IndexExt + RecountExt, nil, Other, OfSegment, Derived, 0, 0},
+	{true, EvidenceExt, nil, Evidence, OfSegment, Derived, 0, 0},
+	{true, EvidenceExt, isTemp, Evidence, OfSegment, Transient, 0, 0},
 	{true, TornInfix, isNumberedCopy, Quarantine, OfSegment, Salvaged, 0, 0},
 	{true, RecordsExt + TornInfix, isNumberedCopy, Quarantine, OfSegment, Salvaged, 0, 0},
 	{true, UnsavedInfix, isNumberedCopy, Quarantine, OfSegment, Salvaged, 0, 0},

@@ -47,6 +47,10 @@ const (
 	SearchExt     = ".search"
 	TornInfix     = ".torn-"    // bytes that were truncated or overwritten
 	UnsavedInfix  = ".unsaved-" // records from before an edit
+
+	// EvidenceExt names the lengths and checksums of records that a repair gave up. Older releases know this name from
+	// plain files, and so delete the file with its log.
+	EvidenceExt = IndexExt + RecountExt
 )
 
 // Extensions that are added to the name of another file.

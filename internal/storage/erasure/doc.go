@@ -19,7 +19,7 @@
 //	7 list the entry as finished    erased records
 //
 // The checksums are written before the records, and only after the old records have matched the old ones.
-// Damage can therefore never get a valid checksum.
+// Damage can therefore never get a valid checksum. Step 3 also drops the affected checksums from the evidence of lost records.
 //
 // The next erasure or repair finishes a pending entry. An erasure does that before it lists another, because the
 // checksums of step 4 would match neither the old records nor those with both entries applied.

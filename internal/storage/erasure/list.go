@@ -148,6 +148,13 @@ func (l *List) Changes(from, to uint64) bool {
 	return l != nil && len(rangesWithin(l.all.Records, from, to))+len(masksWithin(l.all.Masks, from, to)) > 0
 }
 
+// Items returns the number of erased records and masks at the offsets [from, to). Each erasure that changes one of those
+// records increases it.
+func (l *List) Items(from, to uint64) uint64 {
+	listed := l.Within(from, to)
+	return Count(listed.Records) + uint64(len(listed.Masks))
+}
+
 // Within returns the records and masks of all entries at the offsets [from, to). Its masks may overlap.
 func (l *List) Within(from, to uint64) Entry {
 	if l == nil {

@@ -8,15 +8,20 @@ import (
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/storage/checksum"
+	"example.com/jlq/internal/storage/lost"
 	"example.com/jlq/internal/storage/segment"
 )
 
 // ApplyTo overwrites the listed bytes in a locked segment, and renews its checksums. It reads and writes only the
 // checksum blocks of the listed records, unless the segment is compressed. It may be repeated after any failure.
 // If one of those blocks is damaged, it changes nothing and returns a [*segment.CorruptError].
+// It also drops the checksums that a repair has kept of those blocks.
 func (l *List) ApplyTo(r *segment.Rewrite) error {
 	c, err := l.plan(r)
 	if err != nil {
+		return err
+	}
+	if err := lost.DropChecksums(r.FS, r.Segment.Pair, l.Changes); err != nil {
 		return err
 	}
 	return r.Apply(c.splices, c.renewed)

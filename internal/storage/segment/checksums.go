@@ -22,6 +22,9 @@ const maxUnsavedBlocks = 2 * MaxUnsynced / checksum.BlockBytes
 // Checksums returns the path of the checksum file of a partition's segment.
 func (p Pair) Checksums() string { return p.stem() + filename.ChecksumsExt }
 
+// Evidence returns the path of the file in which a repair keeps the lengths and checksums of the segment's lost records.
+func (p Pair) Evidence() string { return p.stem() + filename.EvidenceExt }
+
 // unsavedSums holds the checksums that are not in the checksum file yet. They are
 // computed from the writer's memory, so they also expose an edit that is made
 // before they are saved.
@@ -183,9 +186,11 @@ func (h *Handle) OpenChecker(fsys vfs.FS, step func(position int64) error) (*che
 	return checksum.OpenChecker(fsys, h.Checksums(), &stepped{h.Rec, step}, size)
 }
 
-// removeChecksums removes the checksum file of a segment, if there is one. Call it before creating a segment, which
-// would otherwise inherit the checksums of a lost segment with the same base.
-func removeChecksums(fsys vfs.FS, pair Pair) error { return removeIfExists(fsys, pair.Checksums()) }
+// removeChecksums removes the checksum file of a segment and the evidence of its lost records, if they exist. Call it
+// before creating a segment, which would otherwise inherit those of a lost segment with the same base.
+func removeChecksums(fsys vfs.FS, pair Pair) error {
+	return errors.Join(removeIfExists(fsys, pair.Checksums()), removeIfExists(fsys, pair.Evidence()))
+}
 
 func removeIfExists(fsys vfs.FS, name string) error {
 	if found, err := exists(fsys, name); !found {

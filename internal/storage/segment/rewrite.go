@@ -112,7 +112,7 @@ func (s Set) MayRewrite(p Pair) error {
 			return err
 		}
 	}
-	for _, name := range []string{p.Records, p.Compressed(), p.Search()} {
+	for _, name := range []string{p.Records, p.Compressed(), p.Search(), p.Evidence()} {
 		if err := vfs.CheckRemove(s.FS, name); err != nil {
 			return err
 		}
@@ -120,8 +120,8 @@ func (s Set) MayRewrite(p Pair) error {
 	return s.CompareForms(p)
 }
 
-// RefuseAppendOnly returns an error if the records file of one of the segments is append-only, in either form. op is a
-// verb for the change that this would prevent.
+// RefuseAppendOnly returns an error if the records file of one of the segments is append-only or immutable, in either
+// form. op is a verb for the change that this would prevent.
 func (s Set) RefuseAppendOnly(op string, pairs ...Pair) error {
 	var names []string
 	for _, p := range pairs {

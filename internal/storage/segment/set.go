@@ -290,7 +290,7 @@ func (s Set) Remove(f Files) error {
 	return ignoreMissing(s.FS.Remove(f.Index))
 }
 
-// RemoveOptional removes the checksums and the search index of a segment, which stays
+// RemoveOptional removes the checksums, the evidence of lost records and the search index of a segment, which stays
 // readable without them. Missing files are not an error.
 func (s Set) RemoveOptional(p Pair) error {
 	return errors.Join(removeChecksums(s.FS, p), removeIfExists(s.FS, p.Search()))
