@@ -46,16 +46,22 @@ func (g *Group) Commit(ctx context.Context, to To, partitions ...int) (moved []M
 // move sets the committed offset of each of the partitions to the one that the argument to selects. If forwardOnly is
 // set, no offset moves back, and the acks of records from the new offset on are kept.
 func (g *Group) move(ctx context.Context, to To, partitions []int, forwardOnly bool) (moved []Moved, err error) {
-	if forwardOnly || g.opts.CreateOnReset {
-		// Validate the move before registering the group. A refused move would otherwise leave a new group behind,
-		// and retention would keep all records for it.
-		if _, err := g.preview(ctx, to, partitions, true); err != nil {
-			return nil, err
-		}
-		if err := g.Register(ctx); err != nil {
-			return nil, err
-		}
+	if !forwardOnly && !g.opts.CreateOnReset {
+		return g.moveRegistered(ctx, to, partitions, false)
 	}
+	// Validate the move before registering the group, so that a refused move changes no file.
+	if _, err := g.preview(ctx, to, partitions, true); err != nil {
+		return nil, err
+	}
+	err = g.registerFor(ctx, func() (err error) {
+		moved, err = g.moveRegistered(ctx, to, partitions, forwardOnly)
+		return err
+	})
+	return moved, err
+}
+
+// moveRegistered is like move, but fails if the group does not exist.
+func (g *Group) moveRegistered(ctx context.Context, to To, partitions []int, forwardOnly bool) (moved []Moved, err error) {
 	numbers, err := g.selectPartitions(partitions)
 	if err != nil {
 		return nil, err
@@ -205,21 +211,25 @@ func (g *Group) Unregister(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		// Remove the lock directories. This is safe while a member joins: a directory with its file is not empty
-		// and stays, and the member recreates a missing one. Errors are ignored, because the directories hold no
-		// state and do not exist on a cluster.
-		remove := func(l store.Location) { _ = l.FS().Remove(l.Path()) }
-		for _, c := range claims {
-			if c.lock != nil && c.lock.Intact() {
-				// The lock still covers this directory, so no other holder can be using it.
-				remove(g.holderFile(c.number))
-				remove(g.holderFile(c.number).Dir())
-			}
-		}
-		remove(g.membersDir())
-		remove(g.membersDir().Dir())
+		g.removeLockDirs(claims)
 		return nil
 	})
+}
+
+// removeLockDirs removes the lock directories of a deleted group, whose partitions the caller has claimed. This is safe
+// while a member joins: a directory with its file is not empty and stays, and the member recreates a missing one. Errors
+// are ignored, because the directories hold no state and do not exist on a cluster.
+func (g *Group) removeLockDirs(claims []*claim) {
+	remove := func(l store.Location) { _ = l.FS().Remove(l.Path()) }
+	for _, c := range claims {
+		if c.lock != nil && c.lock.Intact() {
+			// The lock still covers this directory, so no other holder can be using it.
+			remove(g.holderFile(c.number))
+			remove(g.holderFile(c.number).Dir())
+		}
+	}
+	remove(g.membersDir())
+	remove(g.membersDir().Dir())
 }
 
 // entryNumbers returns the sorted numbers of the partitions for which file has an offset of this group. That

@@ -122,7 +122,7 @@ func (m *Member) balance(ctx context.Context) error {
 		return err
 	}
 	if !slices.Equal(numbers, m.registered) {
-		if err := m.g.register(ctx, numbers); err != nil {
+		if _, err := m.g.register(ctx, numbers); err != nil {
 			return err
 		}
 		m.registered = numbers
@@ -327,6 +327,9 @@ func (m *Member) claimSome(ctx context.Context, numbers []int, count int) (got i
 			}
 			got++
 			m.lastGen[b.number] = b.gen
+			if b.next >= b.logEnd {
+				m.unstarted.Store(false) // The group is waiting for records, which it must not lose by a later failure.
+			}
 			if err := b.lock.Publish(); err != nil && !m.g.diskFull(err) {
 				m.report(&PartitionError{Partition: b.number, Err: err})
 			}

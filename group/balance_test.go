@@ -224,7 +224,8 @@ func TestLooksSoonerWhereItLacks(t *testing.T) {
 		newTopic(t, mem, 1, 0)
 		g := open(t, mem, "orders", Options{})
 		c := g.newClaim(0)
-		require.NoError(t, g.register(t.Context(), []int{0}))
+		_, registerErr := g.register(t.Context(), []int{0})
+		require.NoError(t, registerErr)
 		require.NoError(t, c.acquire(""))
 		m := join(t, g)
 		m.cancel(errMemberClosed) // its goroutine, but not what this test does in its place

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -20,6 +21,7 @@ import (
 	"example.com/jlq/internal/record/codec"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/erasure"
+	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
@@ -205,9 +207,8 @@ const maxReason = 4 << 10 // limit on Letter.Error, in bytes
 // deadLetters stores the dead letters of one partition. They go to a separate partition, which is opened on first use. It
 // is safe for concurrent use.
 type deadLetters struct {
-	dir store.Location
-	// model is the path of a file of the consumed log. New dead-letter files get its owner, group and mode.
-	model  string
+	dir    store.Location
+	paths  *offsets.Paths // the group files of the consumed log
 	opts   *Options
 	mu     sync.Mutex
 	p      *partition.Partition
@@ -217,15 +218,15 @@ type deadLetters struct {
 }
 
 func (g *Group) deadLetters(number int) *deadLetters {
-	return &deadLetters{dir: g.src.paths.DeadDir(g.name, number), model: g.src.paths.Model(), opts: &g.opts}
+	return &deadLetters{dir: g.src.paths.DeadDir(g.name, number), paths: &g.src.paths, opts: &g.opts}
 }
+
+// errNoReason stands for the nil error of a nack.
+var errNoReason = errors.New("no reason was given")
 
 // reasonText returns the text of a failure as valid UTF-8 of limited length.
 func reasonText(reason error) string {
-	text := "no reason was given"
-	if reason != nil {
-		text = strings.ToValidUTF8(reason.Error(), string(utf8.RuneError))
-	}
+	text := strings.ToValidUTF8(cmp.Or(reason, errNoReason).Error(), string(utf8.RuneError))
 	if len(text) > maxReason {
 		text = strings.ToValidUTF8(text[:maxReason], "") + "…"
 	}
@@ -254,7 +255,8 @@ func (s *stream) newLetter(m *Message, data []byte, reason error) *Letter {
 	return l
 }
 
-// write stores a dead letter durably, and returns its offset in the dead-letter partition.
+// write stores a dead letter durably, and returns its offset in the dead-letter partition. On a full disk it spends the
+// log's reserve, because retention can free no record from the failed one on until its dead letter is stored.
 func (d *deadLetters) write(l *Letter) (number uint64, err error) {
 	line, err := l.line(min(deadletter.MaxBytes, d.dir.MaxBytes()))
 	if err != nil {
@@ -262,6 +264,23 @@ func (d *deadLetters) write(l *Letter) (number uint64, err error) {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	number, err = d.append(line)
+	err = offsets.SpendReserve(*d.paths, err, func() (err error) {
+		number, err = d.append(line)
+		if p := d.p; p != nil {
+			d.p = nil // Closing saves the checksums and the durable watermark, which need space too.
+			err = errors.Join(err, p.Close())
+		}
+		return err
+	})
+	if vfs.NoSpace(err) && d.dir.Can(store.Segments) {
+		err = fmt.Errorf("%w; %s", err, offsets.SpaceAdvice(len(line)))
+	}
+	return number, err
+}
+
+// append appends a line to the dead-letter partition, and returns its offset. The caller holds d.mu.
+func (d *deadLetters) append(line []byte) (number uint64, err error) {
 	p, err := d.open()
 	if err != nil {
 		return 0, err
@@ -334,7 +353,7 @@ func (d *deadLetters) create() (fs.FileMode, error) {
 	}
 	// Create each directory down to d.dir and sync its parent, so that a power loss cannot remove a dead letter.
 	// Sync even if the directory exists, because its creator may have been killed before its own sync.
-	fsys := d.dir.Like(d.model).FS()
+	fsys := d.dir.Like(d.paths.Model()).FS()
 	for _, dir := range []store.Location{d.dir.Dir().Dir(), d.dir.Dir(), d.dir} {
 		if err := fsys.Mkdir(dir.Path(), store.DirMode(d.opts.Mode)); err != nil && !errors.Is(err, fs.ErrExist) {
 			return 0, err
@@ -343,7 +362,7 @@ func (d *deadLetters) create() (fs.FileMode, error) {
 			return 0, err
 		}
 	}
-	return vfs.PermLike(d.dir.FS(), d.model, d.opts.Mode)
+	return vfs.PermLike(d.dir.FS(), d.paths.Model(), d.opts.Mode)
 }
 
 // recover opens the dead-letter partition, if it exists and an earlier call has not done so. Opening rebuilds the

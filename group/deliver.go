@@ -132,11 +132,18 @@ func (s *stream) blocked() bool {
 // nextRedelivery returns a retry that is due, or else a step that delivers a dead letter whose redelivery was
 // requested.
 func (s *stream) nextRedelivery() (*Message, deferred) {
-	if len(s.retry.queue) > 0 {
-		if m := s.retry.queue.take(time.Now()); m != nil {
+	for len(s.retry.queue) > 0 {
+		now := time.Now()
+		m := s.retry.queue.take(now)
+		if m == nil {
+			break
+		}
+		if !m.awaitsLetter() || !now.Before(s.errs.deadResume) {
 			s.unacked++
 			return s.deliverRetry(m)
 		}
+		// Another dead letter has just failed. If hundreds were tried in turn, they would leave no time for other records.
+		s.retry.queue.add(s.errs.deadResume, m)
 	}
 	if !s.redrive.idle() && s.admitsLetter() {
 		number := s.redrive.wanted[0]
@@ -150,7 +157,7 @@ func (s *stream) nextRedelivery() (*Message, deferred) {
 // as a dead letter, or to prepare it for delivery.
 func (s *stream) deliverRetry(m *Message) (*Message, deferred) {
 	switch x := m.extra; {
-	case x != nil && x.deadReason != nil:
+	case m.awaitsLetter():
 		m.state.Store(resolved)
 		return nil, func() (*Message, error) { s.writeDead(m, x.deadReason); return nil, nil }
 	case x != nil && x.unprepared:

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/offsets"
@@ -124,5 +126,108 @@ func TestDeadLetterWaitsForSpace(t *testing.T) {
 		require.Len(t, lettersOf(t, g.opts.FS, g), 1)
 		require.NoError(t, m.Close())
 		<-handled
+	})
+}
+
+// failing returns a handler that fails the records that bad selects, and counts its calls.
+func failing(calls *atomic.Int64, bad func(offset uint64) bool) func(context.Context, *Message) error {
+	return func(_ context.Context, msg *Message) error {
+		calls.Add(1)
+		if bad(msg.Offset) {
+			return errors.New("poison")
+		}
+		return nil
+	}
+}
+
+// TestDeadLettersSpendTheReserve: a producer takes each free block before each job.
+func TestDeadLettersSpendTheReserve(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := vfstest.NewDisk(vfstest.NewMem(), nil)
+		newTopic(t, disk, 1, 60)
+		g := open(t, disk, "orders", Options{MaxAttempts: 1, Logger: slog.New(slog.DiscardHandler)})
+		require.NoError(t, g.Register(t.Context()))
+		disk.Leave(0)
+		m := join(t, g)
+		for msg, err := range m.MessagesToEnd(t.Context()) {
+			require.NoError(t, err)
+			disk.Leave(0)
+			msg.Nack(errors.New("poison"))
+		}
+		require.NoError(t, m.Close())
+		require.Equal(t, map[int]uint64{0: 60}, committed(t, g))
+		require.Len(t, lettersOf(t, disk, g), 60)
+	})
+}
+
+// TestIterationEndsWhileLettersWait: HandleToEnd finishes what it can and fails. Once the fault is gone, it finishes the rest.
+func TestIterationEndsWhileLettersWait(t *testing.T) {
+	const records = 1100
+	one, every := func(offset uint64) bool { return offset == 5 }, func(offset uint64) bool { return offset >= 5 }
+	for name, c := range map[string]struct {
+		opts  Options
+		errno error
+		bad   func(uint64) bool
+		calls int64
+	}{
+		"one":             {Options{}, syscall.ENOSPC, one, records},
+		"parallel":        {Options{Workers: 4, Parallel: true}, syscall.ENOSPC, one, records},
+		"no permission":   {Options{}, syscall.EACCES, one, records},
+		"1,024":           {Options{}, syscall.ENOSPC, every, 5 + 1024},
+		"bytes in flight": {Options{MaxInFlightBytes: 20}, syscall.ENOSPC, every, 5 + 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				mem := vfstest.NewMem()
+				newTopic(t, mem, 1, records)
+				var mended atomic.Bool
+				fsys := vfstest.NewFault(mem, func(op vfstest.Op) error {
+					if op.Kind != vfstest.OpMkdir || !strings.HasSuffix(op.Path, "dead") || mended.Load() {
+						return nil
+					}
+					return c.errno
+				})
+				c.opts.MaxAttempts, c.opts.Logger = 1, slog.New(slog.DiscardHandler)
+				g := open(t, fsys, "orders", c.opts)
+				m := join(t, g)
+				defer m.Close()
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
+				var calls atomic.Int64
+				err := m.HandleToEnd(ctx, failing(&calls, c.bad))
+				require.ErrorIs(t, err, c.errno)
+				if c.errno == syscall.ENOSPC {
+					require.ErrorContains(t, err, "stop the producers and free 65 KiB")
+				}
+				require.Equal(t, c.calls, calls.Load())
+				require.NoError(t, m.CommitSync())
+				require.Equal(t, map[int]uint64{0: 5}, committed(t, g))
+
+				mended.Store(true)
+				require.NoError(t, m.HandleToEnd(ctx, failing(&calls, one)))
+				require.EqualValues(t, records, calls.Load(), "each record once")
+				require.NoError(t, m.CommitSync())
+				require.Equal(t, map[int]uint64{0: records}, committed(t, g))
+			})
+		})
+	}
+}
+
+// TestWaitingLettersAreTriedOneAtATime: if each were tried after each delay, their failures would starve the other records.
+func TestWaitingLettersAreTriedOneAtATime(t *testing.T) {
+	onFullDisk(t, func(t *testing.T, g *Group, _ *atomic.Bool) {
+		g.opts.RetryDelay, g.opts.RetryMax = time.Hour, time.Hour
+		m := join(t, g)
+		ctx, cancel := context.WithTimeout(t.Context(), claimBackoff+time.Second)
+		defer cancel()
+		require.ErrorIs(t, m.Handle(ctx, func(_ context.Context, msg *Message) error {
+			msg.Dead(nil)
+			return nil
+		}), context.DeadlineExceeded)
+		for _, s := range *m.list.Load() {
+			require.Equal(t, 5+1, s.errs.deadStreak.count, "five first writes, and one more")
+		}
+		require.ErrorContains(t, private.Of(m).UnwrittenLetters(), "10 dead letters")
+		require.NoError(t, m.Close())
 	})
 }

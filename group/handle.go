@@ -45,13 +45,17 @@ func (m *Member) Handle(ctx context.Context, fn func(context.Context, *Message) 
 
 // HandleToEnd is like [Member.Handle], but stops at the end offset that each
 // partition had when it was first read. It returns nil once all those records
-// are finished.
+// are finished. If a dead letter cannot be written, as on a full disk, it finishes the other
+// records and returns that error.
 //
 // Options.RetryFor does not prolong panics here, so that a loop around HandleToEnd ends. The
 // record is due again at once, and becomes a dead letter when it has panicked
 // Options.MaxAttempts times in this member.
 func (m *Member) HandleToEnd(ctx context.Context, fn func(context.Context, *Message) error) error {
-	return m.handle(ctx, fn, loop{toEnd: true, awaitAcks: true})
+	if err := m.handle(ctx, fn, loop{toEnd: true, awaitAcks: true}); err != nil {
+		return err
+	}
+	return private.Of(m).UnwrittenLetters()
 }
 
 func (m *Member) handle(ctx context.Context, fn func(context.Context, *Message) error, how loop) (err error) {

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 )
@@ -41,6 +42,9 @@ func (m *Member) Messages(ctx context.Context) iter.Seq2[*Message, error] {
 // members hold all partitions, it waits until it gets a partition. If another program has rotated a plain file, it also
 // reads the newer files, each once all messages of the previous file are finished. A full disk, a lack of descriptors
 // or an outage is an error here. A partition that is paused counts as finished.
+//
+// If a dead letter cannot be written, the iteration yields a [*PartitionError], and ends once it has delivered the other
+// records that Options.MaxInFlight admits. The record of that dead letter stays unconsumed.
 func (m *Member) MessagesToEnd(ctx context.Context) iter.Seq2[*Message, error] {
 	return m.messages(ctx, loop{toEnd: true})
 }
@@ -262,6 +266,9 @@ func (p *loop) attach(s *stream) error {
 	}
 	s.mu.Lock()
 	s.until, s.serial, s.ordered, s.loopEnded = until, p.serial, p.ordered, false
+	if p.toEnd {
+		s.errs.deadStreak.last = nil // The dead letters that an earlier iteration gave up must be tried again.
+	}
 	s.mu.Unlock()
 	p.seen[s] = true
 	return nil
@@ -304,7 +311,7 @@ func (s *stream) due(before time.Time) time.Time {
 
 // caughtUp reports whether the partition has delivered all records of the iteration, and no retry or redelivery of a
 // dead letter is pending. If finish is set, the records must also be acked or nacked. A stopped, paused or failing
-// partition counts as caught up.
+// partition counts as caught up. So does one that can go no further because its dead letters cannot be written.
 func (s *stream) caughtUp(finish bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -312,5 +319,30 @@ func (s *stream) caughtUp(finish bool) bool {
 	if s.stopped || s.paused || !s.errs.resume.IsZero() {
 		return true
 	}
-	return s.window.next >= s.until && !s.tail.rotating && len(s.retry.queue) == 0 && s.redrive.idle() && (!finish || s.unacked == 0)
+	delivered := s.window.next >= s.until && s.redrive.idle() && (!finish || s.unacked == 0)
+	if s.onlyFailingLettersWait() {
+		return delivered || s.unacked == 0 && s.atLimit()
+	}
+	return delivered && !s.tail.rotating && len(s.retry.queue) == 0
+}
+
+// letterTries is how many writes of dead letters must fail in a row before an iteration to the end gives them up.
+const letterTries = 3
+
+// onlyFailingLettersWait reports whether all pending retries are dead letters, whose writes keep failing with an error that
+// will not pass soon and that the consumer has received. The caller holds s.mu.
+func (s *stream) onlyFailingLettersWait() bool {
+	k := s.errs.deadStreak
+	lasting := k.count >= letterTries && k.last != nil && (vfs.Shortage(k.last) || k.stalled != nil)
+	return lasting && len(s.errs.unreported) == 0 && len(s.retry.queue) > 0 &&
+		!slices.ContainsFunc(s.retry.queue, func(r retry) bool { return !r.msg.awaitsLetter() })
+}
+
+// atLimit reports whether the limits on the records in flight hold back the next record, or the next dead letter that is
+// to be delivered again. The caller holds s.mu.
+func (s *stream) atLimit() bool {
+	if !s.redrive.idle() {
+		return !s.admitsLetter()
+	}
+	return s.cursor.buffered && !s.window.admits(int64(len(s.cursor.record.Data)), s.opts.MaxInFlight, s.opts.MaxInFlightBytes)
 }

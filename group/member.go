@@ -81,6 +81,10 @@ type Member struct {
 	blockedAt    time.Time                 // when the member last warned that delivery is blocked; only the fetching goroutine uses this
 	deadLettered atomic.Uint64             // the number of records that the member has given up
 
+	// unstarted is set if the member has created the group, until it first stores a delivery or a commit, or claims a
+	// partition that has nothing to deliver.
+	unstarted atomic.Bool
+
 	rotating atomic.Bool // the member is waiting to move on from a rotated file
 
 	list atomic.Pointer[[]*stream] // sorted snapshot of streams for the delivery loop
@@ -114,6 +118,9 @@ var errMemberClosed = fmt.Errorf("group: the member was closed: %w", fs.ErrClose
 // partitions immediately. It receives the rest of its share when other members
 // release partitions, which takes about a second plus the time of their running
 // jobs, or when they exit. ctx applies only to the Join call.
+//
+// A new group is removed again if Join fails, or if the member is closed while it still lacks
+// the disk space or the descriptors to begin consuming. It stays if another member has joined.
 func (g *Group) Join(ctx context.Context) (*Member, error) {
 	doubts, err := newDoubts(g)
 	if err != nil {
@@ -138,7 +145,11 @@ func (g *Group) Join(ctx context.Context) (*Member, error) {
 	if err := join(ctx); err != nil {
 		m.cancel(err)
 		close(m.done)
-		return nil, errors.Join(err, m.releaseAll())
+		err = errors.Join(err, m.releaseAll())
+		if m.unstarted.Load() {
+			err = g.withdrawAfter(ctx, err, m.lastGen)
+		}
+		return nil, err
 	}
 	go m.run()
 	return m, nil
@@ -158,7 +169,9 @@ func (m *Member) join(ctx context.Context) error {
 	}
 	m.floating = m.g.floats(file)
 	defer func() { m.floating = false }()
-	if err := m.g.registerIn(ctx, file, numbers); err != nil {
+	created, err := m.g.registerIn(ctx, file, numbers)
+	m.unstarted.Store(created)
+	if err != nil {
 		return err
 	}
 	m.registered = numbers
@@ -231,7 +244,11 @@ func (m *Member) Close() error {
 		}).Stop()
 	}
 	<-m.done
+	failedToStart := m.failedToStart()
 	m.closeErr = errors.Join(m.handOverAll(), m.settleOffsets(), m.releaseAll())
+	if failedToStart {
+		m.closeErr = errors.Join(m.closeErr, m.g.withdraw(context.Background(), m.lastGen))
+	}
 	m.doubts.close()
 	return m.closeErr
 }

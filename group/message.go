@@ -2,6 +2,7 @@ package group
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -267,7 +268,7 @@ func (s *stream) writeDead(m *Message, reason error) {
 	s.mu.Lock()
 	if m.session == s.session {
 		if err == nil {
-			s.errs.deadStreak = streak{}
+			s.errs.deadStreak, s.errs.deadResume = streak{}, time.Time{}
 			s.m.deadLettered.Add(1)
 			s.clearCurrent(m)
 			s.finish(m)
@@ -277,8 +278,9 @@ func (s *stream) writeDead(m *Message, reason error) {
 			s.errs.unreported = append(s.errs.unreported, &PartitionError{Partition: s.claim.number, Err: fmt.Errorf("cannot write the dead letter for record %s: %w", m, err)})
 			s.errs.deadStreak.add(err)
 			s.m.noteShortage(err)
-			retry := s.scheduleRetry(m, time.Now().Add(s.failureDelay(s.errs.deadStreak)), m.Attempts)
-			retry.extra = m.extraWith(func(x *extra) { x.deadReason = reason })
+			s.errs.deadResume = time.Now().Add(s.failureDelay(s.errs.deadStreak))
+			retry := s.scheduleRetry(m, s.errs.deadResume, m.Attempts)
+			retry.extra = m.extraWith(func(x *extra) { x.deadReason, x.deadError = cmp.Or(reason, errNoReason), err })
 		}
 	}
 	s.mu.Unlock()
@@ -335,6 +337,7 @@ type extra struct {
 	limit      int    // attempt limit of a redriven message
 	lost       uint64 // number of unreadable records that the message represents
 	deadReason error  // if set, dead-letter the message instead of delivering it
+	deadError  error  // why the last write of that dead letter failed
 	unprepared bool   // the delivery was postponed, so the consumer never got the message
 	// rejected is used only if unprepared is set. If it is not nil, the message becomes a dead letter with this reason
 	// once the offsets file has been written.
@@ -361,6 +364,9 @@ func (m *Message) redriven() (number uint64, ok bool) {
 	}
 	return m.extra.letter - 1, true
 }
+
+// awaitsLetter reports whether m stands for a dead letter that could not be written.
+func (m *Message) awaitsLetter() bool { return m.extra != nil && m.extra.deadReason != nil }
 
 // limit returns the maximum number of attempts. Zero or less means no limit.
 func (m *Message) limit() int {

@@ -47,6 +47,9 @@ func (m *Member) updateClaims(save saver, change func(offsets.Entries) error) er
 		refused = change(f)
 		return refused
 	})
+	if err == nil {
+		m.unstarted.Store(false)
+	}
 	return m.g.saveError(err, refused)
 }
 
@@ -86,34 +89,47 @@ func (g *Group) logFallback(fallback *offsets.Fallback) {
 // on, retention keeps the records that the group has not consumed. [Group.Join]
 // also registers the group; call Register if producers start before consumers.
 func (g *Group) Register(ctx context.Context) error {
+	return g.registerFor(ctx, func() error { return nil })
+}
+
+// registerFor registers the group, and then calls use. If either fails, it removes a group that it has created.
+func (g *Group) registerFor(ctx context.Context, use func() error) error {
 	numbers, err := g.src.partitions()
 	if err != nil {
 		return err
 	}
-	if err := g.register(ctx, numbers); err != nil {
-		return err
+	created, err := g.register(ctx, numbers)
+	if err == nil {
+		// The producers may fill the disk before the first member joins.
+		err = g.saveError(offsets.Reserve(g.src.paths, g.name, numbers, g.opts.Mode), nil)
 	}
-	// The producers may fill the disk before the first member joins.
-	return g.saveError(offsets.Reserve(g.src.paths, g.name, numbers, g.opts.Mode), nil)
+	if err == nil {
+		err = use()
+	}
+	if err != nil && created {
+		return g.withdrawAfter(ctx, err, nil)
+	}
+	return err
 }
 
 // register adds the group, or its new partitions, to the offsets file. A new group
 // starts at Options.Start. A partition that was added later starts at its first record,
-// so nothing appended since the group was registered is skipped.
+// so nothing appended since the group was registered is skipped. created reports that this call has added the group,
+// or may have done so before it failed.
 //
 // It must run before any of the group's directories is created, because a group
 // directory without an offsets file means that the file was lost.
-func (g *Group) register(ctx context.Context, numbers []int) error {
+func (g *Group) register(ctx context.Context, numbers []int) (created bool, _ error) {
 	file, err := g.readOffsets()
 	if err != nil {
-		return err
+		return false, err
 	}
 	return g.registerIn(ctx, file, numbers)
 }
 
 // registerIn adds the group, or its new partitions, to the offsets file. file is the content that the caller has just
 // read from it.
-func (g *Group) registerIn(ctx context.Context, file offsets.File, numbers []int) error {
+func (g *Group) registerIn(ctx context.Context, file offsets.File, numbers []int) (created bool, _ error) {
 	entries, known := file.Groups[g.name]
 	start := g.opts.Start
 	if known {
@@ -126,14 +142,15 @@ func (g *Group) registerIn(ctx context.Context, file offsets.File, numbers []int
 		}
 		e, err := g.startEntry(ctx, n, start, file.Trims[g.src.key(n)])
 		if err != nil {
-			return err
+			return false, err
 		}
 		fresh[g.src.key(n)] = e
 	}
 	if known && len(fresh) == 0 {
-		return nil
+		return false, nil
 	}
-	return g.updateOffsets(func(f *offsets.File) error {
+	err := g.updateOffsets(func(f *offsets.File) error {
+		created = f.Groups[g.name] == nil
 		f.Register(g.name)
 		for key, e := range fresh {
 			// Another member may have registered the partition first.
@@ -147,6 +164,7 @@ func (g *Group) registerIn(ctx context.Context, file offsets.File, numbers []int
 		}
 		return nil
 	})
+	return created, err
 }
 
 // startEntry returns the group's initial entry for a partition, with the offset that the [To] value selects. If a trim

@@ -385,7 +385,7 @@ func (d *deadLetters) parseRedrive(data []byte) (redriveState, error) {
 
 // updateRedrive updates redrive.json durably. Members and Redrive calls may do so concurrently.
 func (d *deadLetters) updateRedrive(do func(*redriveState)) error {
-	return d.redriveFile().Like(d.model).UpdateShared(d.opts.Mode, func(old []byte) ([]byte, error) {
+	return d.redriveFile().Like(d.paths.Model()).UpdateShared(d.opts.Mode, func(old []byte) ([]byte, error) {
 		m, err := d.parseRedrive(old)
 		if err != nil {
 			return nil, err

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/shortage"
@@ -206,3 +207,23 @@ func (m *privateMember) Full() (err error) {
 
 // DeadLettered returns the number of records that the member has made dead letters.
 func (m *privateMember) DeadLettered() uint64 { return m.deadLettered.Load() }
+
+// UnwrittenLetters returns an error if any dead letters wait because their write has failed, and otherwise nil.
+func (m *privateMember) UnwrittenLetters() error {
+	var count int
+	var cause error
+	for _, s := range *m.list.Load() {
+		s.mu.Lock()
+		for _, r := range s.retry.queue {
+			if r.msg.awaitsLetter() {
+				count++
+				cause = cmp.Or(cause, r.msg.extra.deadError)
+			}
+		}
+		s.mu.Unlock()
+	}
+	if count == 0 {
+		return nil
+	}
+	return fmt.Errorf("group %s has not finished, because %s could not be written: %w", m.g.name, human.Count(count, "dead letter"), cause)
+}

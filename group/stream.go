@@ -226,6 +226,7 @@ type errorState struct {
 	// deadStreak tracks consecutive failures to write a dead letter. They are counted separately,
 	// because delivery continues meanwhile.
 	deadStreak streak
+	deadResume time.Time // no failed dead letter is written again before this time
 }
 
 // idle reports whether the last read succeeded and no error is left to report.

@@ -187,7 +187,8 @@ func (t *trimmer) preview(policy *TrimPolicy) (TrimPlan, error) {
 
 // trim drops the segments that policy selects, and adds the result to the statistics. It may seal
 // and drop the active segment only if seal is set. In an audit log, it keeps the edge: the hashes
-// of dropped records that proofs of the remaining ones need.
+// of dropped records that proofs of the remaining ones need. If seal is set and the disk is full, it may spend
+// the disk space that the consumer groups keep in reserve.
 //
 // The effect of a power loss before each step:
 //
@@ -221,16 +222,31 @@ func (t *trimmer) trim(policy *TrimPolicy, seal bool) (TrimPlan, error) {
 		return plan, err
 	}
 	plan, err := pass()
+	again := func() error {
+		rest, err := pass()
+		sealed := plan.Seals || rest.Seals
+		if rest.Done && plan.Done {
+			rest.prepend(&plan)
+		}
+		if rest.Done || !plan.Done {
+			plan = rest
+		}
+		plan.Seals = sealed
+		return err
+	}
 	if seal && plan.Done && vfs.IsDiskFull(err) {
 		// The disk was too full to seal the active segment. The segments that were dropped have
 		// made room, so try again.
-		var rest TrimPlan
-		rest, err = pass()
-		if rest.Done {
-			rest.prepend(&plan)
-			plan = rest
+		err = again()
+	}
+	if lacksSpace := seal && vfs.IsDiskFull(err); lacksSpace || plan.Done {
+		// The reserve is among the files of the consumer groups. A log whose groups cannot be located is trimmed without it.
+		if groups, locateErr := offsets.Locate(t.loc); locateErr == nil {
+			if lacksSpace {
+				err = offsets.SpendReserve(groups, err, again)
+			}
+			offsets.RefillReserve(groups) // Producers may fill the disk again before the next commit.
 		}
-		plan.Seals = plan.Seals || rest.Seals
 	}
 	t.stats.countTrim(&plan, err)
 	return plan, err
@@ -316,7 +332,7 @@ func (t *trimmer) raiseStart(turn writer.Turn, policy *TrimPolicy, holds []Hold,
 	}
 	if plan.NewStart == plan.Start {
 		if vfs.IsDiskFull(sealErr) {
-			sealErr = fmt.Errorf("cannot seal the active segment to drop it: %w; free a few kilobytes on this file system and trim again", sealErr)
+			sealErr = fmt.Errorf("cannot seal the active segment to drop it: %w; %s, then trim again", sealErr, offsets.SpaceAdvice(0))
 		}
 		return plan, sealErr
 	}
@@ -409,7 +425,7 @@ func (t *trimmer) commitTrim(plan *TrimPlan) error {
 		}
 	}
 	if vfs.IsDiskFull(err) {
-		err = fmt.Errorf("nothing was dropped: %w; free a few kilobytes on this file system and trim again", err)
+		err = fmt.Errorf("nothing was dropped: %w; %s, then trim again", err, offsets.SpaceAdvice(0))
 	}
 	return err
 }

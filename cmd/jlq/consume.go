@@ -84,10 +84,12 @@ not stored. After a kill, the work since the last commit (--commit-every) is rep
 consume is killed again before it has passed that work, it says so, and runs the records
 that were in flight one at a time, to find one that crashes it.
 
-An existing group of a partition or topic can consume and commit on a full disk. With -f, any
-other lack of space or of file descriptors, or the outage of a cluster, is a pause. consume
-warns, keeps trying, and says when it has resumed. It does stop if the stdout of its commands is
-full, or after a --cluster-timeout that you have set.
+An existing group of a partition or topic can consume and commit on a full disk, and has a
+reserve of 64 KiB for dead letters. Without -f, if a dead letter cannot be written, consume
+finishes the other records, commits, and exits with code 2. With -f, any lack of space or of
+file descriptors, or the outage of a cluster, is a pause. consume warns, keeps trying, and
+says when it has resumed. It does stop if the stdout of its commands is full, or after a
+--cluster-timeout that you have set.
 
 With --jq, a record on which the program fails becomes a dead letter at once, after any
 output it produced. halt_error ends consume without consuming the record. halt consumes it,

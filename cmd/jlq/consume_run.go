@@ -156,6 +156,9 @@ func (c *consumeCommand) reportDead() bool {
 
 // finish leaves the group after delivery ended with err.
 func (c *consumeCommand) finish(err error) error {
+	if err == nil && !c.follow {
+		err = private.Of(c.member).UnwrittenLetters()
+	}
 	if closeErr := c.member.Close(); closeErr != nil && !errors.Is(err, closeErr) {
 		c.complain(c.explain(err))
 		err = closeErr // a failed commit decides the exit code

@@ -12,6 +12,7 @@ import (
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/service/trim"
 	"example.com/jlq/internal/service/ui"
+	groupfiles "example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/settings"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
@@ -294,7 +295,11 @@ func (c *trimCommand) printResult(ctx context.Context, loc store.Location, resul
 		return err
 	}
 	for _, h := range plan.Held {
-		c.report("%s: group %s still needs offset %d; use --force to drop it anyway", path, h.Name, h.Offset)
+		advice := "use --force to drop it anyway"
+		if groupfiles.NearlyFull(loc) { // The group may only lack the space for a dead letter, and --force would drop its backlog.
+			advice = "if its consumer waits for disk space, " + groupfiles.SpaceAdvice(0)
+		}
+		c.report("%s: group %s still needs offset %d; %s", path, h.Name, h.Offset, advice)
 	}
 	c.warnOfPlan(loc, plan)
 	lost := "would lose"

@@ -35,6 +35,7 @@ const (
 	Redrive = "redrive.json" // in a partition of dead letters
 	Spares  = "jlq-spare"    // among the groups' directories: has the files that replace offsets.json on a full disk
 	Next    = "next"         // a link to one of those files that is about to become offsets.json
+	Reserve = "reserve"      // beside those files: holds disk space for a dead letter or a trim
 )
 
 // Extensions of the files of a segment. A number follows each infix.

@@ -54,3 +54,9 @@ type Reserver interface {
 	// nothing if the file system cannot.
 	Reserve(position, n int64) error
 }
+
+// Gauge is a file system that can measure its free space.
+type Gauge interface {
+	// FreeBytes returns how many bytes a user other than root can still write to the disk that holds dir. It may ignore quotas.
+	FreeBytes(dir string) (uint64, error)
+}

@@ -14,7 +14,7 @@ import (
 )
 
 // OS is the file system of the operating system. On Linux and macOS it is
-// also a [Mapper], and everywhere a [Networker]. It refuses URLs with [ErrNeedsFiles].
+// also a [Mapper], and everywhere a [Networker] and a [Gauge]. It refuses URLs with [ErrNeedsFiles].
 var OS FS = urlFS{}
 
 type osFS struct {
@@ -24,6 +24,7 @@ type osFS struct {
 
 var (
 	_ Networker = osFS{}
+	_ Gauge     = osFS{}
 	_ File      = (*osFile)(nil)
 )
 

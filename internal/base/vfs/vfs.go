@@ -2,7 +2,7 @@
 // so that tests can simulate crashes, full disks and I/O errors.
 //
 // [OS] is the real file system, and package vfstest has the test implementations.
-// [Mapper], [Networker], [Director], [Protector] and [Labeler] are optional interfaces.
+// [Mapper], [Networker], [Gauge], [Director], [Protector] and [Labeler] are optional interfaces.
 // [Replace] replaces a small file atomically. [Like] gives new files the owner,
 // group and mode of their log. A [Fence] keeps [OS] from following symbolic links.
 // [Anchor] lets relative names outlast a change of the working directory.

@@ -149,3 +149,61 @@ func TestDiskFailsUnderAMember(t *testing.T) {
 		})
 	}
 }
+
+// fullQueue returns a log on a full disk. Its group w has consumed the first record, and not the given number that follow.
+func fullQueue(t *testing.T, records int) (path, filler string) {
+	testplan.From(t, testplan.CI)
+	dir := tmpfs(t, "size=512k,nr_inodes=0")
+	path = filepath.Join(dir, "jobs")
+	storeSome(t, path, 1)
+	_, stderr, code := runJLQ(t, "", "consume", "-g", "w", path)
+	require.Zero(t, code, stderr)
+	storeSome(t, path, records)
+	return path, fill(t, dir, 0)
+}
+
+// TestReserveDrainsFullDisk: one reserve serves a dead letter and then the trim of the only segment, although another
+// program takes each free block.
+func TestReserveDrainsFullDisk(t *testing.T) {
+	path, filler := fullQueue(t, 3)
+	_, stderr, code := runJLQ(t, "", "consume", "-g", "w", "--max-attempts", "1", "--exec", "test $JLQ_OFFSET != 2", path)
+	require.Zero(t, code, stderr)
+	require.Contains(t, stderr, "1 record dead-lettered")
+	require.ErrorIs(t, appendTo(filler, make([]byte, 512<<10)), unix.ENOSPC)
+	_, stderr, code = runJLQ(t, "", "trim", "--before", "end", "--execute", path)
+	require.Zero(t, code, stderr)
+	out, stderr, _ := runJLQ(t, "", "count", path)
+	require.Equal(t, "0\n", out, stderr)
+}
+
+// TestConsumeEndsWhileLettersWait: the reserve is spent, so consume finishes the other jobs, commits them, and fails.
+func TestConsumeEndsWhileLettersWait(t *testing.T) {
+	for name, c := range map[string]struct {
+		records int
+		args    []string
+		left    int // the records that the next run gets
+	}{
+		"exec":       {4, []string{"--exec", "test $JLQ_OFFSET != 2"}, 1},
+		"last job":   {4, []string{"--parallel", "4", "--exec", "test $JLQ_OFFSET != 4"}, 1},
+		"with limit": {4, []string{"-n", "1", "--exec", "false"}, 4},
+		"over 1,024": {1100, []string{"--jq", `if .n > 0 then error("poison") end`}, 1099},
+	} {
+		t.Run(name, func(t *testing.T) {
+			path, filler := fullQueue(t, c.records)
+			require.NoError(t, os.Remove(filepath.Join(path, "groups/jlq-spare/0/reserve")))
+			require.ErrorIs(t, appendTo(filler, make([]byte, 512<<10)), unix.ENOSPC)
+			_, stderr, code := runJLQ(t, "", append([]string{"consume", "-g", "w", "--max-attempts", "1", path}, c.args...)...)
+			require.Equal(t, 2, code, stderr)
+			require.Contains(t, stderr, "stop the producers and free 65 KiB")
+
+			_, stderr, _ = runJLQ(t, "", "trim", "--before", "end", path)
+			require.Contains(t, stderr, "stop the producers")
+			require.NotContains(t, stderr, "--force")
+
+			require.NoError(t, os.Remove(filler))
+			out, stderr, code := runJLQ(t, "", "consume", "-g", "w", path)
+			require.Zero(t, code, stderr)
+			require.Equal(t, c.left, strings.Count(out, "\n"))
+		})
+	}
+}

@@ -20,7 +20,7 @@ import (
 var FS = newFS()
 
 func newFS() vfs.FS {
-	s := fileSystem{vfs.OS, vfs.OS.(vfs.Networker)}
+	s := fileSystem{vfs.OS, vfs.OS.(vfs.Networker), vfs.OS.(vfs.Gauge)}
 	if mapper, ok := vfs.OS.(vfs.Mapper); ok {
 		return mappingFileSystem{s, mapper}
 	}
@@ -39,6 +39,7 @@ func BelowCI() vfs.FS {
 type fileSystem struct {
 	vfs.FS
 	vfs.Networker
+	vfs.Gauge
 }
 
 type mappingFileSystem struct {

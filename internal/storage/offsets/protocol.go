@@ -6,6 +6,8 @@ import (
 	"io/fs"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/store"
 )
 
 // protocol reads and replaces the offsets file in a way that is safe against concurrent updates. There is one
@@ -33,6 +35,21 @@ func Read(p Paths) (File, *Fallback, error) { return p.protocol.read(p) }
 // result, and after an error the file may hold either version.
 func Update(p Paths, perm fs.FileMode, change func(*File) error) (*Fallback, error) {
 	return p.protocol.update(p, perm, change)
+}
+
+// Shrink is like [Update], for a change that must succeed so that retention can free space. If the disk is full and no
+// spare file is free, it removes the previous version of offsets.json for its block. A crash can then leave offsets.json
+// without that fallback until the next update.
+func Shrink(p Paths, perm fs.FileMode, change func(*File) error) error {
+	fallback, err := Update(p, perm, change)
+	if !vfs.IsDiskFull(err) || fallback != nil || !p.Dir.Can(store.Segments) {
+		return err
+	}
+	if removeErr := p.Dir.FS().Remove(p.Prev()); removeErr != nil {
+		return errors.Join(err, unlessOptional(removeErr))
+	}
+	_, err = Update(p, perm, change)
+	return err
 }
 
 // Settle copies offsets.json over its previous version, offsets.json.prev. A group member calls it after its last commit,

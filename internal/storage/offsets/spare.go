@@ -16,10 +16,10 @@ import (
 // spares names the files that stand by for a full disk. offsets.json and its previous version can each occupy one.
 var spares = []string{"0", "1", "2"}
 
-// Reserve creates what a registered group needs on a full disk: the spare files, and the directories that members lock
-// to claim the partitions. Those suit files of permission perm, or of the log's if perm is 0.
+// Reserve creates what a registered group needs on a full disk: the spare files, the reserve, and the directories that
+// members lock to claim the partitions. Those suit files of permission perm, or of the log's if perm is 0.
 func Reserve(p Paths, group string, partitions []int, perm fs.FileMode) error {
-	if p.Plain || !p.Dir.Can(store.Segments) {
+	if !p.hasSpares() {
 		return nil
 	}
 	dir, dirErr := p.Dir.FS().Stat(p.Path)
@@ -45,7 +45,7 @@ func Reserve(p Paths, group string, partitions []int, perm fs.FileMode) error {
 //	the directory is synced   the complete old or new version
 func replace(fsys vfs.FS, p Paths, data []byte, perm fs.FileMode) error {
 	err := vfs.ReplaceKeep(fsys, p.File, p.Prev(), data, perm)
-	if err == nil && !p.Plain { // No retention frees space in a plain file.
+	if err == nil && p.hasSpares() {
 		return unlessOptional(growSpares(fsys, p))
 	} else if !vfs.NoSpace(err) || shortage.FailedSync(err) {
 		return err
@@ -79,14 +79,15 @@ func replace(fsys vfs.FS, p Paths, data []byte, perm fs.FileMode) error {
 	return fmt.Errorf("%w; free a few kilobytes on this file system", err)
 }
 
-// growSpares gives each spare file twice the size of offsets.json, once the groups directory exists. It needs no lock,
-// because it only appends spaces, or removes a second name. It needs no sync, because the next call makes up for what a power loss takes.
+// growSpares gives each spare file twice the size of offsets.json, once the groups directory exists, and then refills the
+// reserve. It needs no lock, because it only appends spaces, or removes a second name. It needs no sync, because the next
+// call makes up for what a power loss takes.
 func growSpares(fsys vfs.FS, p Paths) error {
 	file, err := fsys.Stat(p.File)
 	if err != nil || !unused(file) { // If offsets.json is a spare file, its size includes the padding.
 		return err
 	}
-	size := min((2*file.Size/4096+1)*4096, maxFileBytes) // whole blocks of most file systems
+	size := min((2*file.Size/blockBytes+1)*blockBytes, maxFileBytes)
 	for _, name := range spares {
 		info, err := fsys.Lstat(p.spare(name))
 		if err == nil && info.Links > 1 && !isPrevious(fsys, p, info) {
@@ -108,8 +109,12 @@ func growSpares(fsys vfs.FS, p Paths) error {
 			return err
 		}
 	}
+	RefillReserve(p)
 	return nil
 }
+
+// hasSpares reports whether the log is of a kind that has spare files. No retention frees space in a plain file.
+func (p Paths) hasSpares() bool { return !p.Plain && p.Dir.Can(store.Segments) }
 
 // isPrevious reports whether a file is the previous version of offsets.json.
 func isPrevious(fsys vfs.FS, p Paths, info vfs.Info) bool {
