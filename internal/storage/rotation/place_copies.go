@@ -1,6 +1,7 @@
 package rotation
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"path/filepath"
@@ -9,6 +10,42 @@ import (
 
 	"example.com/jlq/internal/record/frame"
 )
+
+// releaseCopies takes the place from each copy whose original has lost its lines, so that the copy is examined again. That
+// original was truncated after the copy was made. It has kept its own place only because it begins as before.
+func (v *survey) releaseCopies() {
+	changed := map[string][]*Sibling{} // the plain originals that have changed, by their first lines
+	for _, s := range v.files {
+		if p := v.placeOf[s]; p != nil && p.Kind == Lines && s.content != nil && !s.Compressed && s.Path == p.Path {
+			changed[p.First] = append(changed[p.First], s)
+		}
+	}
+	for _, s := range v.files {
+		p := v.placeOf[s]
+		if p == nil || p.Kind != Copy {
+			continue
+		}
+		lacksCopy := func(o *Sibling) bool {
+			if !slices.Contains(originalNames(filepath.Base(p.Path)), o.name()) {
+				return false
+			}
+			if p.Compressed() { // The length of its text is unknown.
+				return o.Info.Size < v.placeOf[o].Size
+			}
+			own := *s
+			v.examine(&own)
+			end := p.Size - own.hole
+			n := min(end, checkBytes)
+			return !bytes.Equal(own.read(end-n, n), o.read(end-n, n)) && own.err == nil && o.err == nil
+		}
+		if slices.ContainsFunc(changed[p.First], lacksCopy) {
+			delete(v.placeOf, s)
+			delete(v.fileOf, p)
+			v.examine(s)
+			v.changed = append(v.changed, s)
+		}
+	}
+}
 
 // findCopies compares each file without a place with the listed files from which its name shows that it may have been
 // made, as by a compression, a rotation or a backup. If one of two such files has all the lines of the other, only one of
