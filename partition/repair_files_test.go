@@ -732,7 +732,8 @@ func TestResavedReplacedAfterItsTableIsRestored(t *testing.T) {
 	mem, _ := resaved(t, editLonger)
 	other := fileText(t, oneSealed(t, true), firstPair.Compressed())
 	index := fileText(t, mem, firstPair.Index)
-	_, err := executeRepair(t, changingBefore(mem, 1, vfstest.OpSyncDir, "p", func() {
+	// The first sync of the directory saves the evidence of the edit, and the second the restored table.
+	_, err := executeRepair(t, changingBefore(mem, 2, vfstest.OpSyncDir, "p", func() {
 		require.NoError(t, vfs.ReplaceFile(mem, firstPair.Compressed(), []byte(other), 0o600))
 	}))
 	require.ErrorIs(t, err, segment.ErrReplaced)

@@ -235,7 +235,9 @@ func TestCrashesKeepEvidence(t *testing.T) {
 					if err != nil {
 						require.NoError(t, run(options(after)), "run %d, step %d", i, step)
 					}
-					require.Equal(t, want, world{t, after.Crash(vfstest.CrashConfig{})}.evidence(10), "run %d, step %d", i, step)
+					got := world{t, after.Crash(vfstest.CrashConfig{})}.evidence(10)
+					got.Edited = nil // To a repeat, blank lines under the old checksums look like an edit.
+					require.Equal(t, want, got, "run %d, step %d", i, step)
 				}
 			}
 		}
