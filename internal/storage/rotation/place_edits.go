@@ -43,10 +43,14 @@ func (v *survey) isInPlaceOf(q, p *Place) bool {
 		return true // No program uses a date again.
 	}
 	if p.IsRotated() && q.RotatedFrom == p.RotatedFrom && (sameName || rotationCount(q) > rotationCount(p)) {
-		// A rotation adds files only in front of those that were read. One that had only a header may have become q.
+		// A rotation adds files only in front of those that were read.
 		return slices.ContainsFunc(v.old, func(o *Place) bool {
-			sameLog := o.LogName() == q.RotatedFrom && filepath.Dir(o.Path) == filepath.Dir(q.Path)
-			return sameLog && o.listed != nil && o.Kind == Lines && rotationCount(o) < rotationCount(q) && o.fit(q.listed) != Fits
+			if o.listed == nil || o.Kind != Lines || o.LogName() != q.RotatedFrom || filepath.Dir(o.Path) != filepath.Dir(q.Path) {
+				return false
+			}
+			inFront := !o.IsRotated() || rotationCount(o) >= 0 && rotationCount(o) < rotationCount(q)
+			// A file that a transfer delivers late is older than o. And if o had only a header, it may itself have become q.
+			return inFront && q.Modified > o.previousTime && o.fit(q.listed) != Fits
 		})
 	}
 	// A program may reuse a few names in turn, but then only a header, which other files have too, stays the same.

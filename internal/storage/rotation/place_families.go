@@ -3,6 +3,7 @@ package rotation
 import (
 	"cmp"
 	"path/filepath"
+	"strings"
 )
 
 // families groups the files of one survey by the program that seems to have written them in turn. That decides only
@@ -43,7 +44,8 @@ func (f *families) home(path string) string {
 	switch dirs := f.dirs[log]; {
 	case f.survey.taken[parent+log]:
 		return parent
-	case len(dirs) == 1 && (f.oldDirs[dir+log] || dirs[0] == parent):
+	// A name such as app-2026-03-01.log may also be the current file of another program, so it needs further evidence.
+	case len(dirs) == 1 && (strings.HasPrefix(name, log) || f.oldDirs[dir+log] || dirs[0] == parent):
 		return dirs[0]
 	}
 	return dir

@@ -3,6 +3,8 @@ package rotation
 import (
 	"cmp"
 	"fmt"
+	"path/filepath"
+	"slices"
 	"time"
 
 	"example.com/jlq/internal/base/notice"
@@ -102,8 +104,16 @@ func (v *survey) fateOf(p *Place, s *Sibling, logs *families) fate {
 	switch {
 	case p.isDone() && namesAreReused, mayBeRecompressed:
 		return retired
-	case newUnderOtherName, rotated, heldByOlderFile, mayHaveShifted: // Each is a sign of a rotation.
+	case newUnderOtherName, rotated, heldByOlderFile, mayHaveShifted, v.isOfLastWeek(p, logs): // Each is a sign of a rotation.
 		return lost
 	}
 	return replaced
+}
+
+// isOfLastWeek reports whether the file of p is named after a weekday or a month, and another of its family was written
+// later. Its program then uses the name again, even if a late write has kept the file from counting as finished.
+func (v *survey) isOfLastWeek(p *Place, logs *families) bool {
+	return dayNamePattern().MatchString(filepath.Base(p.Path)) && slices.ContainsFunc(v.old, func(o *Place) bool {
+		return o.listed != nil && o.Modified > p.Modified && logs.of(o.Path) == logs.of(p.Path)
+	})
 }

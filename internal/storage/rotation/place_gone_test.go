@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -44,6 +45,43 @@ func TestWeekdaysAreUsedAgain(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestWeekdayIsUsedAgainAfterLateWrite(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		for _, day := range []string{"Mon", "Tue", "Mon", "Tue"} {
+			c.add("app-"+day+".log", day+"\n")
+			require.Equal(t, day, c.quiet())
+		}
+		c.put("app-Mon.log", []byte("next\n"), time.Now())
+		require.Equal(t, "next", c.run())
+		require.Empty(t, c.failures)
+	})
+}
+
+// Two rotations have passed, and a transfer delivers the file between them last.
+func TestLateRotatedFileIsNoEdit(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		c.deliver("app.log.1", "a\n")
+		between := time.Now().Add(time.Millisecond)
+		c.deliver("app.log", "c\n")
+		c.run()
+		c.put("app.log.1", []byte("b\n"), between)
+		require.Equal(t, "b", c.quiet())
+	})
+}
+
+// The only rotated file is not the one that was being read, and no file was ever seen to move to its directory.
+func TestTwoRotationsIntoOldDirStopNoJob(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		c.deliver("live/app.log", "a\n")
+		c.run()
+		c.deliver("archive/app.log.1", "b\n")
+		c.deliver("live/app.log", "c\n")
+		require.Equal(t, "b c", c.run())
+		require.Len(t, c.warnings, 1)
+		require.Empty(t, c.failures)
+	})
 }
 
 func TestRotatedFilesGetNameOfMissingLog(t *testing.T) {
