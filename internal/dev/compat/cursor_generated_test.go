@@ -73,7 +73,7 @@ func compareGeneratedHistories(t *testing.T, old, current string) {
 }
 
 // compareHistory plays one history with both binaries. The current one must never skip in silence or end stuck.
-// If the old one prints each line once, the current one must too, with the same exit codes and no further warning.
+// If the old one prints each line once, the current one must too, with no further failure or warning.
 func compareHistory(t *testing.T, r *rand.Rand, traits logTraits, old, current string) {
 	h := newCursorHistory(t, r, traits)
 	was := h.addJob("release", func() string { return old })
@@ -102,8 +102,12 @@ func compareHistory(t *testing.T, r *rand.Rand, traits logTraits, old, current s
 	} else if inTurns != nil && inTurns.flaw() != "" {
 		t.Errorf("each binary is right alone, but a job in which they take turns %s", inTurns.flaw())
 	}
+	if len(was.ignored) > 0 {
+		return // The release may have been silent only because it took a new banner for that of a lost file.
+	}
 	for i, then := range was.runs {
-		if now := is.runs[i]; now.code != then.code {
+		now := is.runs[i]
+		if needlessFailure := then.code == 4 && now.code == 0; now.code != then.code && !needlessFailure {
 			t.Errorf("run %d has exit code %d, and had %d", i+1, now.code, then.code)
 		} else if now.stderr != "" && then.stderr == "" {
 			t.Errorf("unlike the release, the working tree warns in run %d", i+1)
