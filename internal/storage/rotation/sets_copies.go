@@ -23,6 +23,7 @@ type setFile struct {
 	plain string // path without the extension of a compression format
 	// name holds what was parsed from the file's name: its number or date, and its naming pattern.
 	name  Sibling
+	rank  int // the file's index in the set, oldest first
 	stamp vfs.Stamp
 	// head holds the first bytes of the file, decompressed. They suffice to show that most other files are not copies of
 	// it.
@@ -60,10 +61,12 @@ func (c *Copies) Find(fsys vfs.FS, path string, set []string) map[string]Finding
 		return nil
 	}
 	files := c.examine(fsys, set)
-	series := map[string]int{}
-	for _, f := range files {
+	series, forms := map[string]int{}, map[string][]*setFile{}
+	for i, f := range files {
+		f.rank = i
 		f.name, _ = parseName(path, f.path) // A backup such as app.log.bak does not parse, and gets no tag.
 		series[f.name.series]++
+		forms[f.plain] = append(forms[f.plain], f)
 	}
 	for _, f := range files {
 		f.name.peers = series[f.name.series]
@@ -72,34 +75,70 @@ func (c *Copies) Find(fsys vfs.FS, path string, set []string) map[string]Finding
 	// If a file and its compressed form are equal, keep the uncompressed one, because the archive may be
 	// unfinished.
 	for _, f := range slices.Backward(files) {
-		for _, original := range files {
-			if !found[original.path].Omit && f != original && f.plain == original.plain && f.compare(fsys, original, false) >= contained {
+		for _, original := range forms[f.plain] {
+			if !found[original.path].Omit && f != original && f.compare(fsys, original, false) >= contained {
 				found[f.path] = Finding{Omit: true}
 			}
 		}
 	}
+	byHead := slices.SortedFunc(slices.Values(files), func(a, b *setFile) int { return bytes.Compare(a.head, b.head) })
 	for _, f := range files {
-		for _, original := range slices.Backward(files) {
-			if found[f.path] != (Finding{}) || f.path == path || len(f.head) == 0 {
-				break
+		if found[f.path].Omit || f.path == path || len(f.head) == 0 {
+			continue
+		}
+		for _, original := range f.possibleOriginals(byHead, c.files[path]) {
+			if f == original || found[original.path] != (Finding{}) {
+				continue
 			}
-			if f != original && found[original.path] == (Finding{}) {
-				if finding, ok := f.judge(fsys, path, original); ok {
-					found[f.path] = finding
-				}
+			if finding, ok := f.judge(fsys, path, original); ok {
+				found[f.path] = finding
+				break
 			}
 		}
 	}
 	return found
 }
 
+// possibleOriginals returns the files with which f may overlap, newest first, so that thousands of files need not be
+// compared in pairs. They are those that begin as f does, and the log's current file, which may be nil. byHead has all
+// files of the set, sorted by their heads.
+func (f *setFile) possibleOriginals(byHead []*setFile, current *setFile) (originals []*setFile) {
+	start := f.sharedStart(f.mayBeBackup(false))
+	first, _ := slices.BinarySearchFunc(byHead, start, func(o *setFile, start []byte) int { return bytes.Compare(o.head, start) })
+	for _, o := range byHead[first:] {
+		if !bytes.HasPrefix(o.head, start) {
+			break
+		}
+		originals = append(originals, o)
+	}
+	if current != nil && !slices.Contains(originals, current) {
+		originals = append(originals, current)
+	}
+	slices.SortFunc(originals, func(a, b *setFile) int { return b.rank - a.rank })
+	return originals
+}
+
+// mayBeBackup reports whether the name of f suggests that a person has made it from another file, which may have been
+// edited since. ofCurrent says that the other file is the log's current one.
+func (f *setFile) mayBeBackup(ofCurrent bool) bool {
+	return f.name.tag == "" || f.name.lone() || f.name.number() < 0 && ofCurrent
+}
+
+// sharedStart returns the bytes with which a file must begin to overlap f. If edits is set, it may be an edited version
+// of f, and need share only the first line.
+func (f *setFile) sharedStart(edits bool) []byte {
+	if line := firstLine(f.head); edits && len(line) > 0 {
+		return line
+	}
+	return f.head
+}
+
 // judge decides whether to omit f or only to warn, if it shares lines with original, another file of the log at path.
 // ok is false if the two do not overlap.
 func (f *setFile) judge(fsys vfs.FS, path string, original *setFile) (finding Finding, ok bool) {
 	current := original.path == path
-	mayBeBackup := f.name.tag == "" || f.name.lone() || f.name.number() < 0 && current
 	var layout string
-	switch overlap := f.compare(fsys, original, mayBeBackup); {
+	switch overlap := f.compare(fsys, original, f.mayBeBackup(current)); {
 	case overlap == separate:
 		return finding, false
 	case overlap == edited:
@@ -142,11 +181,7 @@ func (c *Copies) examine(fsys vfs.FS, set []string) (files []*setFile) {
 // compare returns what f has in common with original. Only if edits is set does it check whether one is an edited
 // version of the other.
 func (f *setFile) compare(fsys vfs.FS, original *setFile, edits bool) overlap {
-	start := f.head
-	if line := firstLine(start); edits && len(line) > 0 {
-		start = line
-	}
-	if !bytes.HasPrefix(original.head, start) {
+	if !bytes.HasPrefix(original.head, f.sharedStart(edits)) {
 		return separate
 	}
 	last := f.compared[original.path]

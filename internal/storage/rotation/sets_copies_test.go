@@ -3,6 +3,7 @@ package rotation
 import (
 	"bytes"
 	"compress/gzip"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -61,5 +62,26 @@ func TestCopies(t *testing.T) {
 			}
 		}
 		require.Equal(t, c.want, got, c.name)
+	}
+}
+
+// The cost of a set must not grow with the square of its files, even if they all begin with the same banner.
+func TestCopiesComparesFewPairs(t *testing.T) {
+	mem := vfstest.NewMem()
+	var set []string
+	for day := range 28 {
+		set = append(set, fmt.Sprintf("x.log-202602%02d", day+1))
+	}
+	set = append(set, "x.log")
+	for _, name := range set {
+		require.NoError(t, vfs.ReplaceFile(mem, name, []byte("banner\n"+name+"\n"), 0o600))
+	}
+	var copies Copies
+	require.Empty(t, copies.Find(mem, "x.log", set))
+	byHead := slices.SortedFunc(maps.Values(copies.files), func(a, b *setFile) int { return bytes.Compare(a.head, b.head) })
+	current := copies.files["x.log"]
+	for _, name := range set[:len(set)-1] {
+		f := copies.files[name]
+		require.Equal(t, []*setFile{current, f}, f.possibleOriginals(byHead, current), name)
 	}
 }
