@@ -3,7 +3,6 @@ package integrity
 import (
 	"bytes"
 	"cmp"
-	"io"
 
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
@@ -32,6 +31,7 @@ type CleanCopy struct {
 	reason  error  // why that line is invalid
 	inner   bool   // one of its later lines is valid JSON
 	open    bool   // its last line is indented, or ends where a member or element must follow
+	pieces  []byte // a buffer that Finish reuses
 }
 
 // Add examines the next line, which has no newline, and whose number counts from 1. reason says why the line is
@@ -88,7 +88,8 @@ func (c *CleanCopy) Finish() {
 		c.Large, c.Values = true, true
 		return
 	}
-	pieces, err := io.ReadAll(frame.NewReader(bytes.NewReader(stretch), frame.Options{Kind: frame.Values, Text: true}))
+	pieces, err := frame.AppendValues(c.pieces[:0], stretch)
+	c.pieces = pieces
 	// Only an object at either end counts as a whole record. One between damaged pieces was probably nested in them.
 	var first, last bool
 	damaged, number := err != nil, 0

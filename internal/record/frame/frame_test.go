@@ -360,6 +360,26 @@ func TestSlowStoredInput(t *testing.T) {
 	})
 }
 
+func TestAppendValuesEqualsReader(t *testing.T) {
+	rng := testplan.Rand(t)
+	pieces := []string{`{"a":1}`, `{"a":`, `{"a":"b`, "[", "]", "}", ",", " ", "\n", "text", "12", "\x1e"}
+	texts := []string{`{"long":"` + strings.Repeat("x", window) + "\"} {}\n"}
+	for range 500 {
+		text := ""
+		for range rng.IntN(10) {
+			text += pieces[rng.IntN(len(pieces))]
+		}
+		texts = append(texts, text)
+	}
+	for _, text := range texts {
+		want, err := io.ReadAll(NewReader(strings.NewReader(text), Options{Kind: Values, Text: true}))
+		require.NoError(t, err)
+		got, err := AppendValues([]byte("before"), []byte(text))
+		require.NoError(t, err)
+		require.Equal(t, "before"+string(want), string(got), "%.200q", text)
+	}
+}
+
 func TestReadError(t *testing.T) {
 	for _, l := range layouts {
 		torn, _, _ := strings.Cut(l.item(t, 1, rec), "}")

@@ -27,6 +27,19 @@ type values struct {
 	rough    *roughValue // the invalid or oversized value that is being copied, or nil
 }
 
+// AppendValues appends to dst the lines that a [Reader] of the kind [Values] makes of text, which must be UTF-8. It is for
+// many short texts, for which the buffers of a Reader would cost more than the conversion.
+func AppendValues(dst, text []byte) ([]byte, error) {
+	var v values
+	for {
+		out, n, err := v.convert(dst, text[:min(len(text), window)], len(text) < window)
+		if err != nil || n == 0 && len(out) == len(dst) {
+			return out, err
+		}
+		dst, text = out, text[n:]
+	}
+}
+
 func (v *values) convert(dst, data []byte, atEOF bool) ([]byte, int, error) {
 	more, listless := canGrow(data, atEOF), false
 	switch {
