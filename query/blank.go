@@ -129,7 +129,12 @@ func (r *run) countsLines() bool {
 // settleBlankLines removes trailing blank lines from the part of the input to read or, if the query keeps them,
 // warns that its count includes blank lines.
 func (in *input) settleBlankLines() error {
-	if in.run.blank != keepBlank {
+	r := in.run
+	filtersAll := r.access.does&doesScan != 0 && r.Filter != nil && r.wholeRange() && !r.timed()
+	if filtersAll && r.blank == omitEveryBlank && r.OnBad == Report && !r.Explain {
+		return nil // The scan omits each blank line anyway, and finding the last line can mean counting all of them.
+	}
+	if r.blank != keepBlank {
 		return in.trimBlankLines()
 	}
 	if in.sequential() { // This input is tested record by record, and its blank lines are counted during that read.

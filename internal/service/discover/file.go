@@ -130,14 +130,10 @@ func (f *File) judge(file io.ReaderAt, input frame.Kind, named, data bool) {
 			timed++
 			f.began = cmp.Or(f.began, at)
 		}
-		entry := jsonl.Detect(line)
-		envelope, _ := frame.Examine(line, nil, otlp.IsBatch)
-		isMessage := entry.Message != nil && (hasTime || entry.Level != 0)
-		secret := hasSecretKey(line)
-		loneSecret = objects == 1 && secret && entry.Level == 0
-		if envelope != frame.Auto || named && hasTime || isMessage {
+		loneSecret = objects == 1 && jsonl.Detect(line).Level == 0 && hasSecretKey(line)
+		if named && hasTime || isEvent(line, hasTime) {
 			events++
-		} else if secret {
+		} else if hasSecretKey(line) {
 			secrets++
 		}
 		f.IsLog = named && begins && secrets == 0
@@ -164,6 +160,16 @@ func (f *File) judge(file io.ReaderAt, input frame.Kind, named, data bool) {
 	}
 }
 
+// isEvent reports whether an object is a log record in any file: it has a message with a time or a level, or it is an
+// envelope such as Docker's.
+func isEvent(object []byte, hasTime bool) bool {
+	if entry := jsonl.Detect(object); entry.Message != nil && (hasTime || entry.Level != 0) {
+		return true
+	}
+	envelope, _ := frame.Examine(object, nil, otlp.IsBatch)
+	return envelope != frame.Auto
+}
+
 // endsLine reports whether the first size bytes of a file end in a newline.
 func endsLine(file io.ReaderAt, size int64) bool {
 	var last [1]byte
@@ -171,9 +177,12 @@ func endsLine(file io.ReaderAt, size int64) bool {
 	return err == nil && last[0] == '\n'
 }
 
+// keySeparators removes the characters that may separate the words of a key.
+var keySeparators = strings.NewReplacer("_", "", "-", "")
+
 // hasSecretKey reports whether a key of an object ends like the name of a credential.
 func hasSecretKey(object []byte) bool {
-	lower := strings.NewReplacer("_", "", "-", "").Replace(strings.ToLower(string(jsonl.AppendCompact(nil, object))))
+	lower := keySeparators.Replace(strings.ToLower(string(jsonl.AppendCompact(nil, object))))
 	endings := []string{"apikey", "privatekey", "accesskey", "secretkey", "secret", "password", "passwordhash", "token", "auth", "auths"}
 	return slices.ContainsFunc(endings, func(ending string) bool { return strings.Contains(lower, ending+`":`) })
 }

@@ -150,7 +150,10 @@ func (l *Log) current() *File {
 // isArchivedCopy reports whether f has only records of the plain file beside it, as after 'gzip -k'.
 func (f *File) isArchivedCopy() bool {
 	plain := compress.PlainName(f.Path)
-	if info, err := os.Lstat(plain); plain == f.Path || err != nil || !info.Mode().IsRegular() {
+	if plain == f.Path {
+		return false
+	}
+	if info, err := os.Lstat(plain); err != nil || !info.Mode().IsRegular() {
 		return false
 	}
 	copied, err := rotation.IsCopy(vfs.OS, f.Path, plain)
