@@ -155,7 +155,7 @@ func (in *input) newDecoder(ctx context.Context) *decoder {
 	r, s := in.run, in.source
 	d := &decoder{
 		ctx: ctx, query: r, source: s, limit: cmp.Or(cmp.Or(s.opts, &Options{}).MaxRecordBytes, jsonl.DefaultMaxBytes),
-		trimBlank: r.blank != keepBlank, follow: r.Follow && s.grows() && !r.final(s),
+		trimBlank: r.blank != keepBlank, follow: in.followsStream(),
 		chunks: make(chan chunk), readBytes: in.readBytes,
 	}
 	if d.limit < 0 {

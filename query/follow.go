@@ -278,7 +278,7 @@ func (r *run) backlog(next map[int]uint64) stream {
 		r.beginFollowing()
 		slots := make(chan struct{}, r.Workers)
 		scan := func(in *input) stream { return in.scan(in.serial(in.blocks, false, slots)) }
-		_ = r.combine(scan, false, func(row *row) error {
+		_ = r.combine(r.inputs, scan, false, func(row *row) error {
 			if row.ID.Offset == reader.UnknownOffset {
 				return nil
 			}

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io"
 	"io/fs"
 	"path/filepath"
 	"slices"
@@ -42,10 +43,18 @@ func (s *Source) extensible() *Source {
 }
 
 // identifyFiles records the identity of each followed plain file in its input, so that following can continue in that
-// file even if another program has rotated it by then.
+// file even if another program has rotated it by then. Of a compressed file, it records the size.
 func identifyFiles(inputs []*input) error {
 	for _, in := range inputs {
-		if !in.source.plain || in.pipe() || in.source.format.Compression != "" || in.run.final(in.source) {
+		if !in.source.plain || in.pipe() || in.run.final(in.source) {
+			continue
+		}
+		if in.source.format.Compression != "" {
+			info, err := in.source.file.Stat()
+			if err != nil {
+				return err
+			}
+			in.archiveBytes = info.Size
 			continue
 		}
 		start, err := rotation.StartOf(in.source.files(), in.path)
@@ -87,12 +96,32 @@ func unreadQueries(inputs []*input, all Query) (map[string]Query, error) {
 				q.Spans = map[int]reader.Span{}
 			}
 			q.Spans[in.id.Partition] = reader.Span{From: in.next, To: unlimited}
+		case in.archiveBytes > 0 && in.decoder == nil: // The later logs had enough records for Last.
+			q.parent.skippedBytes = in.archiveBytes
 		case !in.source.plain || in.source.format.Compression != "":
 			q.Range.From = Bound{Kind: AtOffset, N: in.next}
 		}
 		rest[in.source.path] = q
 	}
 	return rest, nil
+}
+
+// startAfterSkipped makes the range start after the records in the first r.parent.skippedBytes of the compressed file s.
+// Counting them has waited until now, because most archives never change and so are never read.
+func (r *run) startAfterSkipped(ctx context.Context, s *Source) error {
+	if r.parent.skippedBytes == 0 || r.Range.From.Kind != AtStart || s.file == nil {
+		return nil
+	}
+	skipped, err := FromReader(s.path, io.NewSectionReader(s.file, 0, r.parent.skippedBytes), s.opts)
+	if err != nil {
+		return err
+	}
+	// Those bytes can end in the middle of the data, if the file was still being written.
+	_, err = skipped.Run(ctx, peekQuery(unlimited), func(rec *Record) error {
+		r.Range.From = Bound{Kind: AtOffset, N: rec.ID.Offset + 1}
+		return nil
+	})
+	return err
 }
 
 // memberQuery returns a query for all records of one of the logs that come and go while r runs. It leaves their

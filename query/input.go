@@ -36,6 +36,7 @@ type input struct {
 	// ascending ranges of bytes. At most one of the two is set.
 	spans      []reader.Span
 	byteRanges []reader.Stretch
+	postponed  bool // neither is set yet, because the query may not need this input; see [input.resolvePostponed]
 
 	index        *skipindex.Index // the search index, if the query uses one
 	noIndex      string           // the reason why index is nil, for Query.Explain
@@ -58,6 +59,8 @@ type input struct {
 	// fileStart identifies a followed plain file, even after another program renames it. It is nil unless
 	// run.frontEnd.feed is set.
 	fileStart *rotation.Position
+	// archiveBytes is the size of a followed compressed file when the query began. It is 0 unless run.frontEnd.feed is set.
+	archiveBytes int64
 
 	lost atomic.Pointer[reader.Damage] // records of the range that are lost at the end of the log
 	// endCheck is a hash of the last record of a plain file, or empty. A query that reads the file twice uses it to detect

@@ -24,7 +24,7 @@ func (q *Query) searchesLast() bool { return q.matches() || q.JQ != nil }
 // last emits the last Take.n matches and their context, in forward order.
 func (r *run) last(emit func(*row) error) error {
 	if r.sequential {
-		return r.lastInOnePass(emit)
+		return r.lastInMemory(emit)
 	}
 	if !r.searchesLast() {
 		return r.selected(r.lastRecords)(emit)
@@ -100,21 +100,79 @@ func (r *run) searchBackward(rows stream, size *Context) stream {
 	return limit(r.jq.counted(rows), r.Take.n)
 }
 
-// lastInOnePass emits the last Take.n matches and their context, for inputs that cannot be read
-// backward. It reads forward and holds the latest results in memory.
-func (r *run) lastInOnePass(emit func(*row) error) error {
+// lastInMemory emits the last Take.n matches and their context, if some inputs cannot be read backward. It reads the logs
+// from last to first and holds their results, so that an archive is decompressed only if the later logs have too few.
+func (r *run) lastInMemory(emit func(*row) error) error {
 	r.bulk = false
-	for _, in := range r.inputs {
+	groups := mergeGroups(r.inputs, r.Order)
+	// Context continues from one log into the next. The writer of a pipe may wait until the pipes before it have been read.
+	if r.Context != nil || slices.ContainsFunc(r.inputs, (*input).pipe) {
+		groups = [][]*input{r.inputs}
+	}
+	var kept []Record // the results so far, last first
+	var malformed error
+	enough := false
+	for _, group := range slices.Backward(groups) {
+		if enough && !slices.ContainsFunc(group, (*input).followsStream) {
+			continue
+		}
+		wanted := r.Take.n - uint64(len(kept))
+		found, err := r.lastOfGroup(group, wanted)
+		switch {
+		case errors.Is(err, ErrMalformed):
+			// A stream is cut short or damaged. The results end with its last readable records, so that they have no hole.
+			kept, malformed = nil, err
+		case err != nil:
+			return err
+		case len(kept) > 0:
+			found = found[:min(uint64(len(found)), wanted)]
+		}
+		kept = append(kept, found...)
+		// A log without timestamps fails a search by time unless another log has some, which only a read shows.
+		enough = uint64(len(kept)) >= r.Take.n && group[0].noTime == nil
+	}
+	slices.Reverse(kept)
+	return cmp.Or(replay(r.ctx, kept, emit), malformed)
+}
+
+// followsStream reports whether the query follows a file that it decodes. Only a read finds the end of such a file, at
+// which following starts.
+func (in *input) followsStream() bool {
+	return in.run.Follow && in.source.grows() && !in.run.final(in.source)
+}
+
+// lastOfGroup returns the last results of inputs, last first. If it can search backward, it stops after wanted matches.
+// Otherwise it returns up to Take.n matches and their context, even with an error.
+func (r *run) lastOfGroup(inputs []*input, wanted uint64) (found []Record, err error) {
+	if len(inputs) > 1 || inputs[0].sequential() || !r.searchesLast() || wanted == 0 {
+		found, err = r.lastInOnePass(inputs)
+		slices.Reverse(found)
+		return found, err
+	}
+	err = limit(r.jq.counted(r.bad.screen(r.backwardIn(inputs))), wanted)(func(row *row) error {
+		found = append(found, row.clone())
+		return nil
+	})
+	return found, err
+}
+
+// lastInOnePass reads inputs forward, and returns their last Take.n matches and the context of those. With an error, it
+// returns the last ones before the error.
+func (r *run) lastInOnePass(inputs []*input) ([]Record, error) {
+	for _, in := range inputs {
+		if err := in.resolvePostponed(); err != nil {
+			return nil, err
+		}
 		if !in.sequential() && (!r.searchesLast() || r.Take.n == 0) {
 			if err := in.keepLast(in.linesOfLast(r.Take.n)); err != nil {
-				return err
+				return nil, err
 			}
 		}
 	}
 	var kept []Record // kept[head:] are the results so far. The buffers of the others are reused.
 	var matches uint64
 	head := 0
-	err := r.jq.counted(r.selected(r.forward))(func(row *row) error {
+	err := r.jq.counted(r.selected(r.forwardIn(inputs)))(func(row *row) error {
 		if head > len(kept)/2 {
 			for i := head; i < len(kept); i++ {
 				kept[i-head], kept[i] = kept[i], kept[i-head]
@@ -136,34 +194,50 @@ func (r *run) lastInOnePass(emit func(*row) error) error {
 		}
 		return nil
 	})
-	// ErrMalformed means that a stream is cut short or damaged. Its last readable records are emitted before the error.
-	if matches == 0 || err != nil && !errors.Is(err, ErrMalformed) {
-		return err
+	if matches == 0 {
+		return nil, err
 	}
 	kept = kept[head:]
 	leading := uint64(slices.IndexFunc(kept, func(rec Record) bool { return !rec.Context }))
 	kept = kept[leading-min(leading, cmp.Or(r.Context, &Context{}).Before):]
 	kept[0].Gap = false
-	return cmp.Or(replay(r.ctx, kept, emit), err)
+	return kept, err
 }
 
 // lastRecords emits the last Take.n records of a query in which every record matches. It reads up to the
-// last Take.n of each input, and drops the surplus from the front. Reading fewer would be a guess, because
+// last Take.n of each input that it needs, and drops the surplus from the front. Reading fewer would be a guess, because
 // the times in a partition need not be in order.
 func (r *run) lastRecords(emit func(*row) error) error {
-	for _, in := range r.inputs {
-		if err := in.keepLast(in.linesOfLast(r.Take.n)); err != nil {
-			return err
-		}
+	groups := [][]*input{r.inputs}
+	if r.source.members != nil {
+		groups = mergeGroups(r.inputs, r.Order)
 	}
-	total, sparse := totalSize(r.inputs), r.sparse()
+	sparse := r.sparse()
 	counts := func(row *row) bool { return !sparse || !jsonl.IsBlank(row.Data) }
-	if total > r.Take.n && (r.OnBad == Skip || sparse) || r.source.members != nil {
+	var total uint64
+	for _, group := range slices.Backward(groups) {
+		n := r.Take.n
+		if total >= n {
+			n = 0 // The later logs have enough records.
+		}
+		for _, in := range group {
+			if n > 0 {
+				if err := in.resolvePostponed(); err != nil {
+					return err
+				}
+			}
+			if err := in.keepLast(in.linesOfLast(n)); err != nil {
+				return err
+			}
+		}
+		if size := totalSize(group); r.source.members == nil && (size <= n || r.OnBad != Skip && !sparse) {
+			total += size
+			continue
+		}
 		// The offsets do not give the total, because records may be unreadable, blank or in byte ranges.
 		// Count them in a silent read.
-		total = 0
 		r.notices.quiet.Store(true)
-		err := r.forward(func(row *row) error {
+		err := r.forwardIn(group)(func(row *row) error {
 			if counts(row) {
 				total++
 			}

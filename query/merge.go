@@ -16,15 +16,15 @@ import (
 	"example.com/jlq/reader"
 )
 
-// combine emits the rows of all inputs, concatenated or merged as the plan says. open returns the rows
+// combine emits the rows of inputs, concatenated or merged as the plan says. open returns the rows
 // of one input.
-func (r *run) combine(open func(*input) stream, reverse bool, emit func(*row) error) (err error) {
-	groups := mergeGroups(r.inputs, r.Order)
+func (r *run) combine(inputs []*input, open func(*input) stream, reverse bool, emit func(*row) error) (err error) {
+	groups := mergeGroups(inputs, r.Order)
 	if reverse {
 		slices.Reverse(groups)
 	}
 	for i := 0; i < len(groups) && err == nil; i++ {
-		if !reverse && (i > 0 || r.ends != nil) { // A backward read notices a trim when it ends early.
+		if !reverse && (groups[i][0] != r.inputs[0] || r.ends != nil) { // A backward read notices a trim when it ends early.
 			for _, in := range groups[i] {
 				in.warnIfOvertaken()
 			}

@@ -210,6 +210,9 @@ type parentOptions struct {
 	unheard   bool       // the parent's caller set no Query.Notify, so events reach nobody
 	histogram *histogram // set if the parent is a CountBy that can use cached counts
 	spoolsFor *Query     // set if this query makes the temporary copy of a stream that the parent reads
+	// skippedBytes is the size that a compressed file had when the parent passed over it unread. Unless Range has a start,
+	// this query starts after the records in those bytes.
+	skippedBytes int64
 }
 
 // Order is a way to combine the partitions of a topic and the members of a [Union].
@@ -283,6 +286,9 @@ func FirstOfEach(n uint64) Take { return Take{kind: takeFirst, n: n, each: true}
 // the interleaving of the partitions, and thus which records are last, is unspecified.
 // For a stream, or a time range of
 // a log that is not in time order, the query holds the results in memory.
+//
+// The members of a [Union] are read from last to first, unless they are merged by time. The query does not
+// read a member that it does not need, and so does not report damage there. With Context or a pipe, it reads every stream.
 func Last(n uint64) Take { return Take{kind: takeLast, n: n} }
 
 // Sample takes n matches, chosen uniformly at random. The same seed chooses the same records of the same range.

@@ -42,45 +42,12 @@ func (r *run) resolve(n need) (err error) {
 		if in.source.streamed {
 			continue
 		}
-		err := in.loadIndex()
-		if err == nil {
-			// No part of the log is selected yet, so this call only counts and caches the lines of a plain file, which
-			// speeds up the steps below.
-			_, err = in.countBlankLines()
+		in.postponed = in.mayBeUnneeded()
+		if in.postponed {
+			continue
 		}
-		switch {
-		case err != nil:
-		case r.Times.Scan && r.canTestEachRecord() && (r.form.newPartial == nil || in.zonesOf(in.index) == nil || in.index.Uncovered > maxUncovered):
-			// errSequential makes the query test each record's time while reading. An aggregate with a usable search index
-			// skips this case, because a search by time is then just as exact, and lets the aggregate run in parallel.
-			err = errSequential
-		case in.source.topic != nil || r.Follow:
-			// Note where every partition ends now, before the first is read.
-			err = in.resolveToPresentEnd()
-		default:
-			err = in.resolve(n)
-		}
-		if errors.Is(err, errSequential) {
-			in.window = newWindow(in)
-			in.byteRanges, in.spans = nil, []reader.Span{{To: unlimited}}
-			err = nil
-		}
-		if err == nil {
-			err = in.settleBlankLines()
-		}
-		if err == nil && len(r.inputs) > 1 && !in.source.plain {
-			// The start is needed to notice a trim before this log's turn. If it cannot be loaded, the read reports why.
-			_ = in.loadBounds()
-		}
-		switch {
-		case errors.Is(err, reader.ErrNoTime):
-			in.noTime = err
-		case err != nil && in.source.topic != nil:
-			return fmt.Errorf("partition %d: %w", in.id.Partition, err)
-		case err != nil:
+		if err := in.prepare(n); err != nil {
 			return err
-		default:
-			in.skipBlocks()
 		}
 	}
 	r.sequential = slices.ContainsFunc(r.inputs, (*input).sequential)
@@ -91,6 +58,70 @@ func (r *run) resolve(n need) (err error) {
 		return nil // An input that is tested record by record shows only during the read whether it has timestamps.
 	}
 	return reportUntimed(r.inputs)
+}
+
+// mayBeUnneeded reports whether the input is a plain file that a query for the last records reads only if the logs after
+// it have too few. Finding the part to read can mean counting all its lines.
+func (in *input) mayBeUnneeded() bool {
+	r := in.run
+	lastOfSeveral := r.Take.kind == takeLast && r.source.members != nil && !r.merged
+	needsEnd := r.Follow && !r.final(in.source) || r.ends != nil || r.Explain
+	return lastOfSeveral && in.source.plain && r.wholeRange() && !r.timed() && !needsEnd
+}
+
+// resolvePostponed finds the part of the input to read, if that was left until the query needs the input.
+func (in *input) resolvePostponed() error {
+	if !in.postponed {
+		return nil
+	}
+	in.postponed = false
+	return in.prepare(needEnd)
+}
+
+// prepare finds the part to read of an input that is not a stream, or else makes the query test each of its records.
+func (in *input) prepare(n need) error {
+	r := in.run
+	err := in.loadIndex()
+	if err == nil {
+		// No part of the log is selected yet, so this call only counts and caches the lines of a plain file, which
+		// speeds up the steps below.
+		_, err = in.countBlankLines()
+	}
+	switch {
+	case err != nil:
+	case r.Times.Scan && r.canTestEachRecord() && (r.form.newPartial == nil || in.zonesOf(in.index) == nil || in.index.Uncovered > maxUncovered):
+		// errSequential makes the query test each record's time while reading. An aggregate with a usable search index
+		// skips this case, because a search by time is then just as exact, and lets the aggregate run in parallel.
+		err = errSequential
+	case in.source.topic != nil || r.Follow:
+		// Note where every partition ends now, before the first is read.
+		err = in.resolveToPresentEnd()
+	default:
+		err = in.resolve(n)
+	}
+	if errors.Is(err, errSequential) {
+		in.window = newWindow(in)
+		in.byteRanges, in.spans = nil, []reader.Span{{To: unlimited}}
+		err = nil
+	}
+	if err == nil {
+		err = in.settleBlankLines()
+	}
+	if err == nil && len(r.inputs) > 1 && !in.source.plain {
+		// The start is needed to notice a trim before this log's turn. If it cannot be loaded, the read reports why.
+		_ = in.loadBounds()
+	}
+	switch {
+	case errors.Is(err, reader.ErrNoTime):
+		in.noTime = err
+	case err != nil && in.source.topic != nil:
+		return fmt.Errorf("partition %d: %w", in.id.Partition, err)
+	case err != nil:
+		return err
+	default:
+		in.skipBlocks()
+	}
+	return nil
 }
 
 // resolveToPresentEnd notes where the log ends now, and then resolves the query's range to offsets before that end.

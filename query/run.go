@@ -177,6 +177,9 @@ func (r *run) open(ctx context.Context, s *Source) error {
 	if r.frontEnd.feed != nil {
 		s = s.extensible()
 	}
+	if err := r.startAfterSkipped(ctx, s); err != nil {
+		return err
+	}
 	callerResumes := r.Cursor != nil
 	if s.set != nil {
 		r.Cursor = cmp.Or(r.Cursor, &Cursor{})
@@ -328,19 +331,24 @@ func (r *run) close(err error) (Cursor, error) {
 }
 
 // forward reads the offsets or bytes that the query selects in every input, first record first.
-func (r *run) forward(emit func(*row) error) error {
-	slots := make(chan struct{}, r.Workers)
-	for _, in := range r.inputs {
-		in.stopped = true
-	}
-	return r.combine(func(in *input) stream {
-		return func(emit func(*row) error) error {
-			_, rows := in.scanMethod(slots)
-			err := rows(emit)
-			in.stopped = err != nil
-			return err
+func (r *run) forward(emit func(*row) error) error { return r.forwardIn(r.inputs)(emit) }
+
+// forwardIn returns the rows of the given inputs, first record first.
+func (r *run) forwardIn(inputs []*input) stream {
+	return func(emit func(*row) error) error {
+		slots := make(chan struct{}, r.Workers)
+		for _, in := range inputs {
+			in.stopped = true
 		}
-	}, false, emit)
+		return r.combine(inputs, func(in *input) stream {
+			return func(emit func(*row) error) error {
+				_, rows := in.scanMethod(slots)
+				err := rows(emit)
+				in.stopped = err != nil
+				return err
+			}
+		}, false, emit)
+	}
 }
 
 // countAll emits the number of records in the range as rows that each stand for many records. It subtracts offsets

@@ -72,7 +72,7 @@ func (r *run) draw(emit func(*row) error) error {
 func (r *run) readChosen(emit func(*row) error) error {
 	chosen := r.chooseOffsets()
 	if !r.Shuffle {
-		return r.combine(func(in *input) stream {
+		return r.combine(r.inputs, func(in *input) stream {
 			if in.sequential() {
 				return in.rows(in.sequentialRecords)
 			}

@@ -63,6 +63,8 @@ An interrupt ends -f with exit code 130. --idle-timeout and -e end it with exit 
 
 ` + logsHelp + `
 
+tail reads several LOGs from last to first, and stops when it has enough, so it does not notice
+damage in an earlier one. With --order time, context or a pipe, it reads every compressed file.
 For a stream, tail reads to the end and holds N records in memory. With -f, it prints every
 record of a pipe as it arrives. New records of several LOGs are printed in order of arrival.
 To follow a rotated set, name only its current file, or quote a wildcard: 'app*.log'.
