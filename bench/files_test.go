@@ -1,0 +1,274 @@
+package bench
+
+import (
+	"bytes"
+	"compress/gzip"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/jlqtest"
+	"example.com/jlq/internal/dev/testplan"
+)
+
+// This file measures commands on plain files that have a history: archives, many small files, or damage.
+// Each benchmark has a test that limits what its command does to those files.
+
+// BenchmarkTailOfSet prints the last records of a rotated set. That should take at most 1.5 times the CPU time that its
+// current file takes alone.
+func BenchmarkTailOfSet(b *testing.B) {
+	jlq := jlqtest.Binary(b)
+	for _, archives := range []int{4, 40} {
+		b.Run(fmt.Sprintf("archives=%d", archives), func(b *testing.B) {
+			current := writeRotatedSet(b, archives, 50_000)
+			compareCPU(b, 0, []string{jlq, "tail", current + "*"}, []string{jlq, "tail", current})
+		})
+	}
+}
+
+func TestTailReadsLittleOfOlderFiles(t *testing.T) {
+	jlq := newTracer(t)
+	current := writeRotatedSet(t, 2, 40_000)
+	dir, wildcard := filepath.Dir(current), current+"*"
+	for _, args := range [][]string{
+		{wildcard},
+		{"--level", "error", wildcard},
+		{"--recursive", dir},
+		{"-f", "--idle-timeout", "1ms", wildcard},
+		{"-f", "--idle-timeout", "1ms", "--recursive", dir},
+		{"--cursor-file", filepath.Join(t.TempDir(), "cursor"), wildcard},
+	} {
+		use := jlq.run(0, append([]string{"tail"}, args...)...)
+		require.Positive(t, use[current].bytes, "%q", args)
+		// The start and the end of each file are sampled, to find the order of the files.
+		for _, older := range []string{current + ".1", current + ".2.gz", current + ".3.gz"} {
+			require.Less(t, use[older].bytes, treeSize(t, older)/2, "%q reads %s", args, older)
+		}
+	}
+}
+
+// BenchmarkHourlyFiles counts the records in 5,000 files of one log. That should take at most 11 times the CPU time of 500.
+func BenchmarkHourlyFiles(b *testing.B) {
+	jlq := jlqtest.Binary(b)
+	compareCPU(b, 0, []string{jlq, "count", writeHourlyFiles(b, 5000)}, []string{jlq, "count", writeHourlyFiles(b, 500)})
+}
+
+func TestCountUsesEachHourlyFileLittle(t *testing.T) {
+	jlq := newTracer(t)
+	const files = 100
+	wildcard := writeHourlyFiles(t, files)
+	total := jlq.run(0, "count", wildcard).beneath(filepath.Dir(wildcard))
+	t.Logf("%d files: %+v", files, total)
+	require.LessOrEqual(t, total.opens, 9*files/2)
+	require.LessOrEqual(t, total.stats, 37*files)
+}
+
+// BenchmarkVerifyInvalid verifies a file in which every fifth line is cut short. That should take at most 8 times the CPU
+// time of the intact file.
+func BenchmarkVerifyInvalid(b *testing.B) {
+	jlq := jlqtest.Binary(b)
+	intact, damaged := writeDamagedFile(b, 300_000)
+	compareCPU(b, exitInvalid, []string{jlq, "verify", damaged}, []string{jlq, "verify", intact})
+}
+
+func TestVerifyReadsDamagedFileTwice(t *testing.T) {
+	jlq := newTracer(t)
+	_, damaged := writeDamagedFile(t, 40_000)
+	read := jlq.run(exitInvalid, "verify", damaged)[damaged].bytes
+	require.InDelta(t, 2, float64(read)/float64(treeSize(t, damaged)), 0.5)
+}
+
+// BenchmarkSmallFiles searches a tree of 10,000 files of 25 KB. ripgrep neither judges which of them are logs, nor puts
+// them in order.
+func BenchmarkSmallFiles(b *testing.B) {
+	if !ripgrep().installed() {
+		b.Skip("rg is not installed")
+	}
+	dir := writeSmallFiles(b, 100)
+	own := []string{jlqtest.Binary(b), "cat", "--level", "error", "--recursive", dir}
+	peer := []string{"rg", "--no-config", "--no-filename", "--no-ignore", `"level":"error"`, dir}
+	require.Equal(b, pipeTo(b, io.Discard, peer...), pipeTo(b, io.Discard, own...), "jlq and ripgrep give different answers")
+	compareCPU(b, 0, own, peer)
+}
+
+func TestSearchUsesEachSmallFileLittle(t *testing.T) {
+	jlq := newTracer(t)
+	const width, files = 2, 2 * 100
+	dir := writeSmallFiles(t, width)
+	total := jlq.run(0, "cat", "--level", "error", "--recursive", dir).beneath(dir)
+	t.Logf("%d files of %d bytes: %+v", files, treeSize(t, dir), total)
+	require.LessOrEqual(t, total.opens, 9*files/2)
+	require.LessOrEqual(t, total.stats, 29*files)
+	require.LessOrEqual(t, total.bytes, 7*treeSize(t, dir)/2)
+}
+
+// exitInvalid is the exit code of jlq for a log with invalid records.
+const exitInvalid = 4
+
+// compareCPU alternates a command, which must exit with status, and its peer, which must succeed.
+func compareCPU(b *testing.B, status int, args, peer []string) {
+	var m Meter
+	for b.Loop() {
+		_, peerCPU, _ := runToStatus(b, 0, peer)
+		took, cpu, peak := runToStatus(b, status, args)
+		m.addCommand(took, cpu, peak)
+		m.add("x-cpu", float64(cpu)/float64(peerCPU))
+	}
+	m.Report(b)
+}
+
+// requestLines returns n records of about 130 bytes, one for each second from the given one. One in 100 is an error.
+func requestLines(second, n int) (text []byte) {
+	for i := second; i < second+n; i++ {
+		level := "info"
+		if i%100 == 0 {
+			level = "error"
+		}
+		id := uint64(i) * 0x9e3779b97f4a7c15
+		text = fmt.Appendf(text, `{"ts":%d,"level":%q,"id":"%016x","req":{"path":"/items/%d"},"msg":"request served from the cache"}`+"\n", 1770000000+i, level, id, id%9999)
+	}
+	return text
+}
+
+// writeRotatedSet writes a log as logrotate leaves it with delaycompress, and returns the path of its current file.
+// That has 2,000 records, and each older file has the given number.
+func writeRotatedSet(tb testing.TB, archives, records int) string {
+	current := filepath.Join(tb.TempDir(), "app.log")
+	for i := range archives {
+		var archive bytes.Buffer
+		w, err := gzip.NewWriterLevel(&archive, gzip.BestSpeed)
+		require.NoError(tb, err)
+		_, err = w.Write(requestLines(i*records, records))
+		require.NoError(tb, err)
+		require.NoError(tb, w.Close())
+		require.NoError(tb, os.WriteFile(fmt.Sprintf("%s.%d.gz", current, archives+1-i), archive.Bytes(), 0o600))
+	}
+	require.NoError(tb, os.WriteFile(current+".1", requestLines(archives*records, records), 0o600))
+	require.NoError(tb, os.WriteFile(current, requestLines((archives+1)*records, 2000), 0o600))
+	return current
+}
+
+// writeHourlyFiles writes n short files of one log, and returns a wildcard for them.
+func writeHourlyFiles(tb testing.TB, n int) string {
+	dir := tb.TempDir()
+	for hour := range n {
+		name := time.Date(2026, 1, 1, hour, 0, 0, 0, time.UTC).Format("app-2006-01-02-15.log")
+		require.NoError(tb, os.WriteFile(filepath.Join(dir, name), requestLines(hour*3600, 20), 0o600))
+	}
+	return filepath.Join(dir, "*")
+}
+
+// writeDamagedFile writes a file of n records, and a copy in which every fifth line is cut short.
+func writeDamagedFile(tb testing.TB, n int) (intact, damaged string) {
+	text := requestLines(0, n)
+	var cut []byte
+	number := 0
+	for line := range bytes.Lines(text) {
+		number++
+		if number%5 == 0 {
+			cut = append(append(cut, line[:70]...), '\n')
+		} else {
+			cut = append(cut, line...)
+		}
+	}
+	intact, damaged = filepath.Join(tb.TempDir(), "intact.jsonl"), filepath.Join(tb.TempDir(), "damaged.jsonl")
+	require.NoError(tb, os.WriteFile(intact, text, 0o600))
+	require.NoError(tb, os.WriteFile(damaged, cut, 0o600))
+	return intact, damaged
+}
+
+// writeSmallFiles writes a tree with 100 files of 25 KB for each service, and returns its path.
+func writeSmallFiles(tb testing.TB, services int) string {
+	const jobs, records = 100, 200
+	root := tb.TempDir()
+	for service := range services {
+		dir := filepath.Join(root, fmt.Sprintf("service-%02d", service))
+		require.NoError(tb, os.Mkdir(dir, 0o700))
+		for job := range jobs {
+			text := requestLines((service*jobs+job)*records, records)
+			require.NoError(tb, os.WriteFile(filepath.Join(dir, fmt.Sprintf("job-%02d.log", job)), text, 0o600))
+		}
+	}
+	return root
+}
+
+// tracer runs jlq under strace.
+type tracer struct {
+	t           *testing.T
+	strace, jlq string
+}
+
+// newTracer skips the test if it cannot or need not run.
+func newTracer(t *testing.T) tracer {
+	testplan.From(t, testplan.CI)
+	testplan.SkipRace(t)
+	return tracer{t, findStrace(t), jlqtest.Binary(t)}
+}
+
+// fileUse counts what a command did to a file.
+type fileUse struct {
+	opens, stats int
+	bytes        int64 // the bytes that it read
+}
+
+// fileUses holds the use of each file by its absolute path.
+type fileUses map[string]fileUse
+
+// tracedCall matches the name of a system call, the path of the file that it names or whose descriptor it takes, and its
+// result.
+var tracedCall = regexp.MustCompile(`(?m)^(\w+)\((?:\w+<[^>]*>, "(/[^"]*)"|\d+<([^>]*)>).* = (-?\d+)`)
+
+// run runs jlq, which must exit with status. The paths in args must be absolute.
+func (r tracer) run(status int, args ...string) fileUses {
+	dir := r.t.TempDir()
+	// Each thread gets its own output file, so that no call is split over two lines.
+	options := []string{"-ff", "--seccomp-bpf", "-y", "-s", "0", "-o", filepath.Join(dir, "calls"), "-e", "trace=openat,read,pread64,%%stat", r.jlq}
+	cmd := exec.Command(r.strace, append(options, args...)...)
+	var messages bytes.Buffer
+	cmd.Stderr = &messages
+	err := cmd.Run()
+	require.Equal(r.t, status, cmd.ProcessState.ExitCode(), "%q: %v: %s", args, err, &messages)
+
+	threads, err := os.ReadDir(dir)
+	require.NoError(r.t, err)
+	uses := fileUses{}
+	for _, thread := range threads {
+		calls, err := os.ReadFile(filepath.Join(dir, thread.Name()))
+		require.NoError(r.t, err)
+		for _, call := range tracedCall.FindAllStringSubmatch(string(calls), -1) {
+			path := call[2] + call[3]
+			use := uses[path]
+			switch call[1] {
+			case "openat":
+				use.opens++
+			case "read", "pread64":
+				n, err := strconv.ParseInt(call[4], 10, 64)
+				require.NoError(r.t, err)
+				use.bytes += max(n, 0)
+			default:
+				use.stats++
+			}
+			uses[path] = use
+		}
+	}
+	return uses
+}
+
+// beneath adds up the uses of the files in a directory tree.
+func (uses fileUses) beneath(dir string) (total fileUse) {
+	for path, use := range uses {
+		if strings.HasPrefix(path, dir+"/") {
+			total = fileUse{total.opens + use.opens, total.stats + use.stats, total.bytes + use.bytes}
+		}
+	}
+	return total
+}
