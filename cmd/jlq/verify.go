@@ -272,7 +272,7 @@ func (c *verifyCommand) showAt(p partition.Problem, lineNumber uint64) (err erro
 		case p.Length == 0 && (p.Kind == partition.KindErased || p.Kind == partition.KindErasure && p.Note): // The reason names the records.
 			where = ""
 		case p.Length > 0 || !slices.Contains(auditKinds, p.Kind):
-			where += fmt.Sprintf(", %sposition %d: ", length, p.Position)
+			where += ", " + length + "position " + ui.Int(p.Position) + ": "
 		case p.Records > 0:
 			where += ": "
 		default:
@@ -281,7 +281,8 @@ func (c *verifyCommand) showAt(p partition.Problem, lineNumber uint64) (err erro
 		if p.Note {
 			where = "note: " + where
 		}
-		line = recordfmt.AppendVisible(nil, []byte(p.Path+textIf(lineNumber > 0, ":"+ui.Int(lineNumber))+": "+where+p.Reason))
+		text := p.Path + textIf(lineNumber > 0, ":"+ui.Int(lineNumber)) + ": " + where + p.Reason
+		line = recordfmt.AppendVisible(make([]byte, 0, len(text)+1), []byte(text))
 	}
 	if err := c.out.WriteLine(line, "\n"); err != nil || !c.out.Terminal {
 		return err

@@ -1,7 +1,6 @@
 package human
 
 import (
-	"fmt"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -14,10 +13,13 @@ type Integer interface {
 
 // Count formats n with a noun whose plural ends in s: "1 segment", "2 segments".
 func Count[N Integer](n N, noun string) string {
-	if n == 1 {
+	switch {
+	case n == 1:
 		return "1 " + noun
+	case n < 0:
+		return strconv.FormatInt(int64(n), 10) + " " + noun + "s"
 	}
-	return fmt.Sprintf("%d %ss", n, noun)
+	return strconv.FormatUint(uint64(n), 10) + " " + noun + "s"
 }
 
 // Excerpt returns the first 60 characters of text for a message, and "…" if there are more.

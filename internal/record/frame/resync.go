@@ -61,6 +61,11 @@ type roughValue struct {
 // copy appends the next n bytes of the value to dst, without white space, and reports whether the value ends there.
 func (r *roughValue) copy(dst, data []byte, atEOF bool) (_ []byte, n int, done bool) {
 	for i, c := range data {
+		if r.brackets.Quoted && c >= ' ' && c != '"' && c != '{' { // Most bytes are such text, which cannot end the value.
+			r.brackets.Step(c)
+			dst, r.last = append(dst, c), c
+			continue
+		}
 		quoted, more := r.brackets.Quoted, canGrow(data[i:], atEOF)
 		switch {
 		case c == jsonl.RS:

@@ -32,7 +32,7 @@ type SyntaxError struct {
 
 // Error implements error.
 func (e *SyntaxError) Error() string {
-	return fmt.Sprintf("invalid record at byte %d: %s", e.Position, e.Reason)
+	return "invalid record at byte " + strconv.Itoa(e.Position) + ": " + e.Reason
 }
 
 // Unwrap returns Err.
