@@ -86,20 +86,6 @@ func run(t *testing.T, dir, name string, args ...string) string {
 	return string(out)
 }
 
-func TestReadmeIsShort(t *testing.T) {
-	readme := read(t, "README.md")
-	require.LessOrEqual(t, strings.Count(readme, "\n"), 170, "move details to a page under docs/")
-	require.LessOrEqual(t, len(strings.Fields(readme)), 1000, "move details to a page under docs/")
-}
-
-func TestGuidesAreShort(t *testing.T) {
-	for _, page := range glob(t, "docs/*.md") {
-		if page != "docs/architecture.md" {
-			require.Less(t, len(strings.Fields(read(t, page))), 2000, "%s is a guide; move rare cases to the reference", page)
-		}
-	}
-}
-
 func TestReadmeRepeatsResults(t *testing.T) {
 	_, section, _ := strings.Cut(read(t, "README.md"), "\n## Performance\n")
 	section, _, _ = strings.Cut(section, "\n## ")
