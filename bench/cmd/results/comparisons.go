@@ -288,9 +288,9 @@ var sections = []section{
 var headlines = []comparison{
 	{"Write 10,000 11-byte records, unsynced", "A log without locks or checksums", "OriginalWrite", "jlq-os", "naive", perRun},
 	{"Read those", "The same", "OriginalRead", "jlq", "naive", perRun},
-	{"Scan", "Go's `bufio.Scanner`", "Scan", "jlq-first", "scanner", perRecord},
-	{"Scan", "`read(2)`, without splitting lines", "Scan", "jlq-first", "read", perRecord},
-	{"Scan, two parallel readers", "One reader", "Ranges", "readers=2", "readers=1", perRecord},
+	{"First scan, including opening the log", "Go's `bufio.Scanner`", "Scan", "jlq-first", "scanner", perRecord},
+	{"First scan, including opening the log", "`read(2)`, without splitting lines", "Scan", "jlq-first", "read", perRecord},
+	{"Read by ranges, two parallel readers", "One reader of the same records", "Ranges", "readers=2", "readers=1", perRecord},
 	{"Decode into structs", "sonic, a single-threaded JSON decoder", "Decode/event/cores=2", "jlq", "sonic", perRecord},
 	{"Random read", "tidwall/wal, a log library", "Random/n=1000000", "jlq", "tidwall", perRecord},
 	{"Fsync append, 1 goroutine", "raft-wal, HashiCorp's Raft log", "SyncOne", "jlq", "raft-wal", perRecord},

@@ -111,7 +111,7 @@ func TestReadmeTable(t *testing.T) {
 	p := page{samples: parsed(t, adapt(output))}
 	text, err := p.readme(string(old))
 	require.NoError(t, err)
-	require.Contains(t, text, "| Scan | 25.0 ns | `read(2)`, without splitting lines | **2.50** |\n")
+	require.Contains(t, text, "| First scan, including opening the log | 25.0 ns | `read(2)`, without splitting lines | **2.50** |\n")
 	require.Contains(t, text, "| not run |\n\n## Limits")
 	_, err = p.readme("# No table\n")
 	require.ErrorContains(t, err, "needs a table")
