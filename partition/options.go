@@ -41,8 +41,12 @@ func ParseSync(name string) (SyncMode, error) { return writer.ParseSync(name) }
 // ParseValidate parses "strict" or "frame".
 func ParseValidate(name string) (Validate, error) { return writer.ParseValidate(name) }
 
-// Options configure a partition. The zero value of each field is the safest
-// setting, and a nil *Options means all defaults. [Open] copies the options.
+// Options configure a partition. The zero value of each field selects its default,
+// and a nil *Options means all defaults. [Open] copies the options.
+//
+// By default, an append is validated, and is durable when it returns. A read is more
+// lenient: it returns a record that fails its checksum, such as an edited one, with a
+// warning. Set OnMismatch to [reader.MismatchFail] to get an error instead.
 type Options struct {
 	optionsKey //lint:ignore U1000 private.Of uses it
 

@@ -173,8 +173,14 @@ func TestRefresh(t *testing.T) {
 	require.NoError(t, log.Refresh())
 	require.Len(t, log.source.files().layout.Load().slots, 2)
 	require.Equal(t, segment.LocalLog{Path: d.dir}, private.Of(log).Local())
-	_, _, err := log.Bounds(context.Background())
+	start, next, err := log.Bounds(context.Background())
 	require.NoError(t, err)
+	require.Equal(t, []uint64{0, 200}, []uint64{start, next})
+	for i, want := range numbered(100, 100) {
+		got, err := log.Get(uint64(100 + i))
+		require.NoError(t, err)
+		require.Equal(t, want, string(got))
+	}
 }
 
 // firstOf returns the first element of a sequence.

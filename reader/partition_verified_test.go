@@ -62,14 +62,20 @@ func TestAscendingGetsLoadOnlyPages(t *testing.T) {
 	})
 }
 
+// Once the process holds maxChecksums, random Gets load no more. They read pages from the file instead, and still find a
+// changed record.
 func TestLoadedChecksumsAreBounded(t *testing.T) {
 	liveChecksums.Add(maxChecksums)
 	defer liveChecksums.Add(-maxChecksums)
 	offsets := testplan.Rand(t).Perm(blockRecords - 1)
 	withBlockRecords(t, func(t *testing.T, log *Log, opens *checksumOpens) {
+		before := liveChecksums.Load() // It can fall meanwhile, when the sets of earlier tests are collected.
 		getEach(t, log, offsets[:100])
 		opens.n = 0
 		getEach(t, log, offsets[100:])
+		require.LessOrEqual(t, liveChecksums.Load(), before)
 		require.Positive(t, opens.n)
+		_, err := log.Get(blockRecords - 1)
+		require.ErrorIs(t, err, segment.ErrChecksum)
 	})
 }

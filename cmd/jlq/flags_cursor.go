@@ -23,10 +23,13 @@ the new place in FILE. It needs no write access to the logs. -o, --since and tai
 only if FILE is missing or empty. With a wildcard, several LOGs or --recursive, FILE has a place
 for each file, partition and topic, so each line comes once, whenever its file arrives. If a log
 was replaced, truncated or restored to an earlier state, the command reads only the others, and
-exits with code 4. Trimmed records and deleted files give a warning. An unfinished last line
-of a file waits for its newline. A run without a match exits with code 1, as any filter does,
-and each run of -F csv prints its own table. The cursor also passes the records that a filter
-rejects, so a warning about the filter comes with the command that takes the cursor back.
+exits with code 4. Trimmed records and deleted files give a warning.
+
+With a cursor, the last line of a file waits for its newline. However, with a wildcard, several
+LOGs or --recursive, it is printed at once if it is a whole JSON object. A run without a match
+exits with code 1, as any filter does, and each run of -F csv prints its own table. The cursor
+also passes the records that a filter rejects, so a warning about the filter comes with the
+command that takes the cursor back.
 
 A record counts as written once a pipe has accepted it; to confirm each one, use 'jlq consume'.
 After a kill or a failed write, the next run repeats up to 250 ms of output, or about 1 MB if

@@ -250,10 +250,17 @@ func (s *survey) validLines(start, end int64) map[uint64]int64 {
 	return positions
 }
 
-// objection returns the obstacle to a replacement r in the span s that no checksum or signature confirms, or "". The
-// copy must be of this log, the old lines must be evidently wrong, and the log and the copy must agree around them.
-// The copy must also agree with the evidence that earlier repairs have kept. objection sets r.uncompared, and sets
-// r.evidence if the checksums in that evidence confirm r after all.
+// objection decides whether it is safe to apply the replacement r in the span s, although no current checksum or
+// signature confirms its records. It returns the reason to refuse r, as a text for the user, or "" if there is none.
+//
+// If r fills blank lines, and the checksums that an earlier repair kept for the lost records confirm it, objection accepts
+// r and sets r.evidence to byChecksum. Otherwise all of the following must hold:
+//   - The copy is of this log, and does not contradict the lengths and checksums that earlier repairs have kept.
+//   - The lines that r replaces are evidently wrong.
+//   - The log and the copy agree on the records before and after r.
+//
+// If the log and the copy share no record after r, the last test proves nothing. objection then sets r.uncompared, so
+// that the report can tell the user.
 func (p *planner) objection(s span, r *replacement) string {
 	compared := p.compareEvidence()
 	fillsGap := r.next > r.first && p.allBlank(r.start, r.end) && p.countLines(r.start, r.end) == r.next-r.first

@@ -98,8 +98,11 @@ type Lock interface {
 	// Intact reports whether the lock still excludes others. It does not if a user has
 	// removed or replaced its file or directory.
 	Intact() bool
-	// Publish lets other processes read the data that describes the holder, unless the backend has done so already. The
-	// lock stays valid after an error. Only after a lack of space does another call try again.
+	// Publish stores the data that was passed to [Locker.Lock] under the lock's name, so that other processes can see
+	// who holds the lock. It does nothing if the backend stored the data when it granted the lock.
+	//
+	// The lock stays valid if Publish fails. If the disk was full, a later call tries again. After a success or any
+	// other error, later calls do nothing and return nil.
 	Publish() error
 	// Close removes the data and releases the lock.
 	Close() error
