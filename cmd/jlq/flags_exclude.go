@@ -38,7 +38,7 @@ func (l commandLine) settleExclusion() {
 	if l.given("recursive") != "" {
 		searched, _ = l.splitOperands()
 	}
-	l.exclusion = discover.NewExclusion(*l.cmd.Flag("exclude").Value.(*excludeFlag), searched)
+	l.exclusion = discover.NewExclusion(*l.cmd.Flag("exclude").Value.(*excludeFlag), localLogs(searched))
 	switch {
 	case l.cmd.Name() == "grep":
 		l.excludeAdvice = "to leave out the lines that match, use -v"
@@ -50,11 +50,14 @@ func (l commandLine) settleExclusion() {
 }
 
 // excludes reports whether --exclude leaves out a LOG or a file. It is not meant for a wildcard, but for its matches.
-func (a *app) excludes(path string) bool { return !a.isStdin(path) && a.exclusion.Excludes(path) }
+// Stdin and URLs are never left out.
+func (a *app) excludes(path string) bool {
+	return a.exclusion != nil && !a.isStdin(path) && hasFiles(path) && a.exclusion.Excludes(path)
+}
 
 // withoutExcluded drops the LOGs that --exclude leaves out. It keeps each wildcard.
 func (a *app) withoutExcluded(args []string) []string {
-	return slices.DeleteFunc(slices.Clone(args), func(arg string) bool { return !discover.IsWildcard(arg) && a.excludes(arg) })
+	return slices.DeleteFunc(slices.Clone(args), func(arg string) bool { return !isWildcard(arg) && a.excludes(arg) })
 }
 
 // selectLogs expands the wildcards among LOGs and applies --exclude. It fails if that leaves none of them.

@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"example.com/jlq/internal/base/human"
-	"example.com/jlq/internal/service/discover"
 	"example.com/jlq/internal/storage/store"
 )
 
@@ -51,7 +50,7 @@ func (l commandLine) remarkOnHabits() {
 	}
 	logs, _ := l.splitOperands()
 	for _, arg := range logs {
-		if before, _, ok := strings.Cut(arg, "**"); ok && discover.IsWildcard(arg) && l.canAdd("recursive", "") {
+		if before, _, ok := strings.Cut(arg, "**"); ok && isWildcard(arg) && l.canAdd("recursive", "") {
 			dir, _ := filepath.Split(before)
 			l.report("%s: ** was read as *, which matches within one directory; for all logs beneath a directory, use --recursive %s", arg, human.ShellPath(filepath.Clean(dir)))
 		}

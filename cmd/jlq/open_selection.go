@@ -58,7 +58,7 @@ func (l *logSelection) List(known func(path string) bool) (logs []rotation.Entry
 			}
 		}
 	}
-	related := l.relatives.Find(l.withoutExcluded(l.args), named, l.flags.recursive, known)
+	related := l.relatives.Find(localLogs(l.withoutExcluded(l.args)), named, l.flags.recursive, known)
 	related = slices.DeleteFunc(related, l.excludes)
 	if l.flags.recursive {
 		l.search, err = l.search.Again(named, frame.Kind(l.flags.options().Framing), l.output, l.exclusion, known, l.ui.Warn)

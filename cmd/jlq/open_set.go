@@ -23,7 +23,7 @@ import (
 // app-2026-03-01.log.gz and app-2026-03-01.log.1, because at times a logger has only such files. If nothing else
 // matches, it also stands for app-1.log.gz. The files that --exclude matches are left out.
 func (a *app) filesOfSet(arg string) []string {
-	if !discover.IsWildcard(arg) {
+	if !isWildcard(arg) {
 		return slices.DeleteFunc([]string{arg}, a.excludes)
 	}
 	files := slices.DeleteFunc(discover.Glob(arg), a.excludes)
@@ -53,7 +53,7 @@ func (a *app) openSet(args []string, f *selectFlags, q *query.Query) *source {
 	switch only := args[0]; {
 	case q.Cursor == nil && !f.awaited && !a.followsWildcard(args, f, q):
 		return nil
-	case len(args) > 1, f.recursive, discover.IsWildcard(only), ofSet, isRegular(only) && compress.IsExt(filepath.Ext(only)):
+	case len(args) > 1, f.recursive, isWildcard(only), ofSet, isRegular(only) && compress.IsExt(filepath.Ext(only)):
 		if len(args) > 1 {
 			s.path = ui.Count(len(args), "log")
 		}
@@ -76,7 +76,7 @@ func (a *app) openSet(args []string, f *selectFlags, q *query.Query) *source {
 // followsWildcard reports whether q follows a quoted wildcard, and the LOGs are all plain files. Other followers watch
 // partitions and read pipes.
 func (a *app) followsWildcard(args []string, f *selectFlags, q *query.Query) bool {
-	if f.recursive || q.Range.From.Kind == query.AtOffset || !slices.ContainsFunc(args, discover.IsWildcard) {
+	if f.recursive || q.Range.From.Kind == query.AtOffset || !slices.ContainsFunc(args, isWildcard) {
 		return false
 	}
 	return !slices.ContainsFunc(args, func(arg string) bool {

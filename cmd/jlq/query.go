@@ -13,7 +13,6 @@ import (
 	"example.com/jlq/internal/base/pace"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/recordfmt"
-	"example.com/jlq/internal/service/discover"
 	"example.com/jlq/internal/service/render"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/internal/storage/store"
@@ -82,7 +81,7 @@ func (a *app) openSelected(args []string, f *selectFlags, q *query.Query) (*sour
 	}
 	paths = a.withoutNonLogs(paths)
 	if !f.recursive {
-		wildcard := slices.IndexFunc(args, discover.IsWildcard)
+		wildcard := slices.IndexFunc(args, isWildcard)
 		if q.Follow && wildcard >= 0 && !slices.Contains(paths, args[wildcard]) {
 			a.report("%s: following only the logs that match now; for new ones, use --recursive with their directory", args[wildcard])
 		}

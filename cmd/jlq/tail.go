@@ -16,7 +16,6 @@ import (
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/private"
-	"example.com/jlq/internal/service/discover"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/query"
 )
@@ -207,7 +206,7 @@ func (c *tailCommand) logExists(path string) (bool, error) {
 	var err error
 	switch {
 	case path == stdinArg:
-	case discover.IsWildcard(path):
+	case isWildcard(path):
 		return len(slices.DeleteFunc(c.filesOfSet(path), c.isOutput)) > 0, nil
 	case !hasFiles(path):
 		var log *query.Source

@@ -11,7 +11,6 @@ import (
 	"example.com/jlq/internal/base/glob"
 	"example.com/jlq/internal/record/compress"
 	"example.com/jlq/internal/storage/rotation"
-	"example.com/jlq/internal/storage/store"
 )
 
 // Exclusion decides which paths the patterns of --exclude leave out. A pattern with a slash matches a path as it is
@@ -49,7 +48,7 @@ func CheckPattern(pattern string) error {
 
 // NewExclusion returns the exclusion of patterns that [CheckPattern] accepts, or nil if there are none.
 //
-// searched are the paths and wildcards that a [Search] is given, if there is one. The names above a directory among them
+// searched are the local paths and wildcards that a [Search] is given, if there is one. The names above a directory among them
 // only say where it is, so they are not matched. Otherwise 'log*' would leave out all of /var/log/apps.
 func NewExclusion(patterns, searched []string) *Exclusion {
 	if len(patterns) == 0 {
@@ -70,9 +69,9 @@ func NewExclusion(patterns, searched []string) *Exclusion {
 	return e
 }
 
-// Excludes reports whether path is left out. It opens no file, and the file need not exist. A URL is never left out.
+// Excludes reports whether a local path is left out. It opens no file, and the file need not exist.
 func (e *Exclusion) Excludes(path string) bool {
-	if e == nil || store.IsURL(path) {
+	if e == nil {
 		return false
 	}
 	elements := elementsOf(path)

@@ -16,7 +16,7 @@ func TestExcludes(t *testing.T) {
 		{
 			pattern:  "debug.log",
 			excluded: "debug.log a/debug.log debug.log.gz debug.log.1 a/debug.log.12.zst debug.1.log debug.log-20260301.gz debug-2026-03-01.log",
-			kept:     "app.log debug.logs my-debug.log debug-2.log debug2.log debug.log.8080 nats://localhost/debug.log",
+			kept:     "app.log debug.logs my-debug.log debug-2.log debug2.log debug.log.8080",
 		},
 		{pattern: "*.gz", excluded: "app.log.2.gz .old.gz", kept: "app.log app.log.1"},
 		{pattern: "app.log.1", excluded: "app.log.1 app.log.1.gz", kept: "app.log app.log.2 app.log.10"},

@@ -10,7 +10,6 @@ import (
 
 	"example.com/jlq/internal/record/compress"
 	"example.com/jlq/internal/storage/rotation"
-	"example.com/jlq/internal/storage/store"
 )
 
 // Relatives finds the files that a cursor or a follower needs although its arguments do not name them, because unread
@@ -27,8 +26,8 @@ type Relatives struct {
 	lastDays map[string]func(name string) bool
 }
 
-// Find returns the relatives that exist now, sorted by directory and name. args are paths and wildcards, and named are
-// the files that they stand for, which are not returned. recursive says that a [Search] covers the directories among args.
+// Find returns the relatives that exist now, sorted by directory and name. args are local paths and wildcards, and named
+// are the files that they stand for, which are not returned. recursive says that a [Search] covers the directories among args.
 // known reports whether the reader already has a place in a file.
 func (r *Relatives) Find(args, named []string, recursive bool, known func(path string) bool) (relatives []string) {
 	n := newNeighborhood(args, named, recursive)
@@ -88,8 +87,7 @@ func newNeighborhood(args, named []string, recursive bool) *neighborhood {
 	for _, arg := range args {
 		wildcard := IsWildcard(arg)
 		n.named[arg] = !wildcard
-		remote := !store.Resolve(nil, arg).Can(store.Segments)
-		if remote || recursive && exists(arg) && !isRegular(arg) {
+		if recursive && exists(arg) && !isRegular(arg) {
 			continue
 		}
 		parent, name := filepath.Split(arg)

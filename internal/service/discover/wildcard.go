@@ -10,18 +10,15 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-// IsWildcard reports whether an argument is a pattern that no shell has expanded. A name that exists is never a pattern.
-func IsWildcard(arg string) bool { return strings.ContainsAny(arg, "*?[") && !isLiteral(arg) }
-
-// isLiteral reports whether a path names a file or has the form of a URL, so that it is no pattern.
-func isLiteral(path string) bool { return exists(path) || store.IsURL(path) }
+// IsWildcard reports whether a local path is a pattern that no shell has expanded. A name that exists is never a pattern.
+func IsWildcard(path string) bool { return strings.ContainsAny(path, "*?[") && !exists(path) }
 
 // Glob returns the sorted paths that match pattern. Unlike filepath.Glob, it takes each part of the path that exists
 // literally.
 func Glob(pattern string) (matches []string) {
 	dir, base := filepath.Split(pattern)
 	for _, dir := range globDirs(dir) {
-		if isLiteral(dir + base) {
+		if exists(dir + base) {
 			matches = append(matches, dir+base)
 			continue
 		}
