@@ -66,11 +66,17 @@ func (p *setProgress) follow(yield func(arrival) bool) error {
 	if errors.Is(err, idle.ErrTimeout) {
 		return cmp.Or(errors.Join(f.allFailures(isUnfinished)...), err)
 	}
-	if len(f.awaited) > 0 {
-		// After errDone the query takes no error. It has had records, so the failures are warnings.
-		if failed := f.report(0); failed != nil && err != errDone {
-			return failed
-		}
+	if len(f.awaited) == 0 {
+		return err
+	}
+	switch failed := f.report(0); {
+	case failed == nil:
+	case err == errDone: // The query takes no error any more.
+		f.run.notices.notify(warning(notice.New(notice.InputIncomplete, f.run.source.path, failed)))
+	case f.run.ctx.Err() != nil:
+		return failed
+	default:
+		return errors.Join(err, failed)
 	}
 	return err
 }

@@ -21,7 +21,7 @@ func (v *survey) reportEdits(logs *families) {
 		return
 	}
 	for _, p := range v.old {
-		vanished := v.fileOf[p] == nil && p.Gone == 0 && p.Kind != Partition && p.Kind != Copy && p.isDone() && !v.excludes(p.Path)
+		vanished := v.fileOf[p] == nil && p.Gone == 0 && p.Kind != Partition && p.Kind != Copy && p.isDone() && !v.isSetAside(p)
 		backedUp := p.listed != nil && p.Path != p.previous && v.hasBackupName(p)
 		if !vanished && !backedUp {
 			continue

@@ -1,7 +1,6 @@
 package rotation
 
 import (
-	"cmp"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -33,8 +32,7 @@ func (v *survey) reportGone(logs *families) (gone []*Place) {
 		if selected := file != nil && v.placeOf[file] == p; selected || file == nil && p.Kind == Copy {
 			continue
 		}
-		if v.excludes(p.Path) {
-			p.Gone = cmp.Or(p.Gone, time.Now().Unix())
+		if v.isSetAside(p) {
 			gone = append(gone, p)
 			continue
 		}

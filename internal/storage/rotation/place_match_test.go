@@ -330,6 +330,36 @@ func TestExcludedFileKeepsItsPlace(t *testing.T) {
 	})
 }
 
+func TestLossIsReportedOnceFileIsSelectedAgain(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		c.add("debug.log", "a\n")
+		c.run()
+		c.excluded = "debug*"
+		c.delete("debug.log")
+		require.Empty(t, c.quiet())
+		c.excluded = ""
+		c.run()
+		require.Len(t, c.warnings, 1)
+	})
+}
+
+func TestExcludedArchiveIsFinishedAfterEarlyStop(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		c.excluded = "*.gz"
+		c.deliver("app.log", "a\n")
+		c.run()
+		c.deliver("app.log.1.gz", "a\nb\n")
+		c.deliver("app.log", "c\n")
+		_, err := c.places.Update(Update{FS: c.fsys, Excludes: c.excludes, List: func() ([]Entry, error) { return c.list("") }})
+		require.NoError(t, err)
+		c.stored = c.places.String()
+		require.Equal(t, "b c", c.quiet())
+		time.Sleep(keepGone)
+		require.Empty(t, c.quiet())
+		require.NotContains(t, c.stored, ".gz", "each rotation would leave a place for good")
+	})
+}
+
 func TestFileThatIsRotatedToExcludedNameIsFinished(t *testing.T) {
 	for excluded, rotated := range map[string]string{"*.gz": "app.log.1.gz", "*.1": "app.log.1", "old": "old/app.log.1.gz"} {
 		placeTest(t, func(t *testing.T, c *placeClient) {
