@@ -31,8 +31,9 @@ FILE is missing but FILE.seen exists, monitor fails with code 2, because a rollb
 unnoticed. Restore FILE, or remove FILE.seen to trust the log as it is now.
 
 monitor replaces FILE by a longer copy, so that no crash leaves part of a checkpoint. It needs
-write access to the directory, and FILE must not have the attribute of 'chattr +a'. Runs take
-turns through FILE.lock. A run that has waited for a minute exits with code 6.
+write access to the directory. If FILE has the attribute of 'chattr +a', monitor appends to it
+instead, which a crash or a full disk can cut short. Runs take turns through FILE.lock.
+A run that has waited for a minute exits with code 6.
 
 With --json, each event has the keys of a problem of 'jlq verify --json'. A problem also has
 remedy, and every other event has "note":true. A signed erasure has the kind "erased", or
@@ -60,7 +61,7 @@ func (a *app) auditMonitorCmd() *cobra.Command {
 				return badUsage(cmd, "LOG must be a partition or topic, not stdin (-)")
 			case len(c.publicKeys) == 0:
 				return badUsage(cmd, "--public-key is required, because anyone can sign a log with another key")
-			case len(c.checkpoints) != 1 || c.checkpoints[0] == stdinArg:
+			case len(c.checkpoints) != 1 || c.checkpoints[0] == stdinArg || c.checkpoints[0] == "":
 				return badUsage(cmd, "--checkpoint must name one file, to which each run adds the checkpoint that it has verified")
 			}
 			if err := cmp.Or(c.refuseSmall(a, cmd), c.checkStrictFlags(cmd), c.refuseOutput(c.checkpoints[0])); err != nil {
@@ -139,6 +140,10 @@ func (c *monitorCommand) showEvents(loc store.Location, events []monitor.Event) 
 	return c.out.Sync()
 }
 
+// otherLogRemedy is for a log that is not the one that the key and the checkpoints describe.
+const otherLogRemedy = "check that the path, the public key and the checkpoint file belong to the same log; " +
+	"if they do, stop the writers, keep a copy of the log as evidence, and restore it from a backup that passes this check"
+
 // remedyOf says what to do about a problem of the log at loc.
 func remedyOf(loc store.Location, e monitor.Event) string {
 	switch e.Kind {
@@ -149,9 +154,10 @@ func remedyOf(loc store.Location, e monitor.Event) string {
 			return "run the mirror again; if these changes remain and are legitimate, the key holder can run 'jlq audit accept' on the source"
 		}
 		return acceptHint(loc)
-	case audit.KindSignature, audit.KindOrigin, audit.KindRollback, audit.KindFork, audit.KindMember:
-		return "check that the path, the public key and the checkpoint file belong to the same log; " +
-			"if they do, stop the writers, keep a copy of the log as evidence, and restore it from a backup that passes this check"
+	case audit.KindSignature:
+		return "if the log's owner has rotated the key, get the new public key from them, and give it to --public-key; otherwise " + otherLogRemedy
+	case audit.KindOrigin, audit.KindRollback, audit.KindFork, audit.KindMember:
+		return otherLogRemedy
 	case audit.KindCold:
 		return "restore the objects from cold storage, or monitor a copy that can be read"
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"os"
 	"path/filepath"
 
 	"example.com/jlq/internal/base/vfs"
@@ -77,10 +78,26 @@ func (c checkpointFile) add(checkpoints []byte, create bool) error {
 		if len(end) > 0 && end[len(end)-1] != '\n' {
 			separator = []byte("\n")
 		}
+		if p, ok := c.fsys.(vfs.Protector); ok && p.AppendOnly(c.path) {
+			return c.append(append(separator, checkpoints...))
+		}
 		content = io.MultiReader(old, bytes.NewReader(separator), content)
 	}
 	return vfs.Replace(c.fsys, c.path, fileMode, func(w io.Writer) error {
 		_, err := io.Copy(w, content)
 		return err
 	})
+}
+
+// append durably adds text with one write. It is for a file with the attribute of 'chattr +a', which cannot be replaced.
+func (c checkpointFile) append(text []byte) error {
+	f, err := c.fsys.Open(c.path, os.O_WRONLY|os.O_APPEND, 0)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(text)
+	if err == nil {
+		err = f.Sync()
+	}
+	return errors.Join(err, f.Close())
 }

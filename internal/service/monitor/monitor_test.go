@@ -326,3 +326,13 @@ func TestFaultMonitor(t *testing.T) {
 		l.requireRecovers(mem, before, delivered, err, step)
 	})
 }
+
+func TestAppendOnlyFileGetsCheckpoints(t *testing.T) {
+	l, fsys := newLedger(t), vfstest.NewMem()
+	first := l.checkpoint()
+	l.pass(fsys)
+	require.NoError(t, fsys.SetAppendOnly(savedPath, true))
+	second := l.append()
+	require.Empty(t, l.pass(fsys))
+	require.Equal(t, first+second, contentOf(t, fsys.Crash(vfstest.CrashConfig{}), savedPath))
+}
