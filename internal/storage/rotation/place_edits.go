@@ -78,11 +78,12 @@ func (v *survey) hasBackupName(p *Place) bool {
 	})
 }
 
-// sharesRecords reports whether s seems to be o after an edit, which may have changed the first line or all lines.
+// sharesRecords reports whether s seems to be o after an edit.
 func sharesRecords(o, s *Sibling) bool {
 	if len(sharedLines(o, s)) > 0 {
 		return isVersion(o, s)
 	}
+	// An edit may have changed the first line, or all. The signs of that are weak, so they count only beside an editor's suffix.
 	began := o.firstTime()
-	return agreeAfter(o, s, 0) || !began.IsZero() && began.Equal(s.firstTime())
+	return isBackupName(o.name()) && (agreeAfter(o, s, 0) || !began.IsZero() && began.Equal(s.firstTime()))
 }

@@ -112,6 +112,9 @@ func TestEditsAreReported(t *testing.T) {
 		{old: "app.log.1", current: "app.log", edited: "app.log", backup: ".20260301"},
 	} {
 		for name, edited := range edits {
+			if name == "first line" && test.backup == ".20260301" {
+				continue // That looks like a rotation of a log that repeats itself.
+			}
 			t.Run(fmt.Sprint(test, name), func(t *testing.T) {
 				placeTest(t, func(t *testing.T, c *placeClient) {
 					for _, path := range []string{test.old, test.current} {
@@ -130,6 +133,28 @@ func TestEditsAreReported(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestFirstRotationByDateIsNoEdit(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		c.deliver("app.log", "ping\na\n")
+		c.run()
+		c.move("app.log", "app.log-20260301")
+		c.deliver("app.log", "b\nping\n")
+		require.Equal(t, "b ping", c.quiet())
+	})
+}
+
+func TestExcludedFileIsNoGap(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		c.excluded = "*.gz"
+		c.deliver("app.log", "a\n")
+		c.run()
+		c.deliver("app.log.2.gz", "a\n")
+		c.deliver("app.log.1.gz", "b\n")
+		c.deliver("app.log", "c\n")
+		require.Equal(t, "c", c.quiet())
+	})
 }
 
 func TestRotationOfFilesWithBannerIsNoEdit(t *testing.T) {

@@ -102,3 +102,8 @@ func originalNames(name string) (names []string) {
 	}
 	return names
 }
+
+// isBackupName reports whether a name ends as those of an editor's backups do.
+func isBackupName(name string) bool {
+	return slices.ContainsFunc(backupSuffixes, func(suffix string) bool { return strings.HasSuffix(name, suffix) })
+}

@@ -66,7 +66,8 @@ func sorted(fsys vfs.FS, places []*Place, recent bool) (result []*Place) {
 func reportGaps(u Update, dir string, places map[string]*Place) {
 	all, _ := u.FS.List(cmp.Or(dir, ".")) // Without the names, only the warning is lost.
 	unlisted := slices.DeleteFunc(all, func(name string) bool { return places[name] != nil })
-	files := withEmptyFiles(u.FS, dir, places, unlisted)
+	files := presentFiles(u, dir, places, unlisted)
+	unlisted = slices.DeleteFunc(unlisted, func(name string) bool { return u.excludes(dir + name) })
 	for log, names := range Sequences(slices.Sorted(maps.Keys(files))) {
 		if len(names) == 1 {
 			continue
@@ -114,9 +115,9 @@ func reportGaps(u Update, dir string, places map[string]*Place) {
 	}
 }
 
-// withEmptyFiles returns the files of places by name, and the empty files of their families among unlisted. An empty file
-// has no place and need not be selected, but it is not missing.
-func withEmptyFiles(fsys vfs.FS, dir string, places map[string]*Place, unlisted []string) map[string]vfs.Info {
+// presentFiles returns the files of places by name, and the empty or excluded files of their families among unlisted. Such
+// a file has no place and need not be selected, but it is not missing.
+func presentFiles(u Update, dir string, places map[string]*Place, unlisted []string) map[string]vfs.Info {
 	const maxEmptyArchive = 1 << 10 // Bytes. A larger file is not opened, because there can be thousands.
 	files, families := map[string]vfs.Info{}, map[string]bool{}
 	for name, p := range places {
@@ -129,11 +130,14 @@ func withEmptyFiles(fsys vfs.FS, dir string, places map[string]*Place, unlisted 
 		if !families[Family(name)] {
 			continue
 		}
-		if info, err := fsys.Stat(dir + name); err != nil || info.Size > maxEmptyArchive {
-			continue
-		}
-		if s, err := describeNamed(fsys, dir+name); err == nil && s.isEmpty() {
-			files[name] = s.Info
+		switch info, err := u.FS.Stat(dir + name); {
+		case err != nil:
+		case u.excludes(dir + name):
+			files[name] = info
+		case info.Size <= maxEmptyArchive:
+			if s, err := describeNamed(u.FS, dir+name); err == nil && s.isEmpty() {
+				files[name] = s.Info
+			}
 		}
 	}
 	return files

@@ -119,9 +119,6 @@ func (v *survey) measure(s *Sibling, p *Place) bool {
 	return !errors.Is(s.err, ErrMoved)
 }
 
-// excludes reports whether the user has left out the file or directory at path.
-func (v *survey) excludes(path string) bool { return v.Excludes != nil && v.Excludes(path) }
-
 // isSetAside reports whether the user has excluded the file of p, whose place then stays as it is. That does not apply to
 // a file that a rotation has given an excluded name, because it became gone at that moment.
 func (v *survey) isSetAside(p *Place) bool { return p.Gone == 0 && v.excludes(p.Path) }
