@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -34,9 +35,15 @@ func (l commandLine) settleExclusion() {
 	if l.given("exclude") == "" {
 		return
 	}
+	logs, _ := l.splitOperands()
 	var searched []string
-	if l.given("recursive") != "" {
-		searched, _ = l.splitOperands()
+	for _, log := range logs {
+		if l.given("recursive") != "" {
+			searched = append(searched, log)
+		}
+		if isWildcard(log) { // Its search starts in the last directory that it spells out.
+			searched = append(searched, filepath.Dir(log[:strings.IndexAny(log, "*?[")]))
+		}
 	}
 	l.exclusion = discover.NewExclusion(*l.cmd.Flag("exclude").Value.(*excludeFlag), localLogs(searched))
 	switch {

@@ -48,7 +48,7 @@ func CheckPattern(pattern string) error {
 
 // NewExclusion returns the exclusion of patterns that [CheckPattern] accepts, or nil if there are none.
 //
-// searched are the local paths and wildcards that a [Search] is given, if there is one. The names above a directory among them
+// searched are the local paths and wildcards at which a [Search] or a wildcard starts. The names above a directory among them
 // only say where it is, so they are not matched. Otherwise 'log*' would leave out all of /var/log/apps.
 func NewExclusion(patterns, searched []string) *Exclusion {
 	if len(patterns) == 0 {
