@@ -1,5 +1,6 @@
 # Runs the README's test command on each system, with two releases of Go.
-# Once a week, it runs that command with the latest versions of all dependencies instead.
+# Once a week, it runs that command with the latest versions of all dependencies instead,
+# and each part of the full run.
 # This workflow has never run: it has only been checked with actionlint.
 name: test
 
@@ -46,3 +47,45 @@ jobs:
       - run: go get -u -t ./... && go mod tidy
       # The skipped test compares the Dockerfile with the version of Go in go.mod, which go get may have raised.
       - run: go test ./... -skip '^TestBuildsUseLatestPatchOfGo$'
+
+  # The script names the parts, so that the matrix cannot lack one.
+  parts:
+    if: github.event_name == 'schedule'
+    runs-on: ubuntu-latest
+    timeout-minutes: 10
+    outputs:
+      names: ${{ steps.list.outputs.names }}
+    steps:
+      - uses: actions/checkout@v5
+      - id: list
+        shell: bash
+        run: |
+          names=$(.ci/run parts | jq -cnR '[inputs | split(" ")[0]]')
+          echo "names=$names" >>"$GITHUB_OUTPUT"
+
+  full:
+    needs: parts
+    strategy:
+      fail-fast: false
+      matrix:
+        part: ${{ fromJSON(needs.parts.outputs.names) }}
+    runs-on: ubuntu-latest
+    timeout-minutes: 180
+    # The script installs Debian's packages as root. Tests mount loop devices, and leave orphans for init to reap.
+    container:
+      image: golang:1.26-bookworm
+      options: --privileged --init --volume /dev:/dev
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # The comparisons build earlier releases from the history.
+          fetch-depth: 0
+      - uses: actions/setup-node@v5
+        with:
+          node-version: lts/*
+      - uses: mamba-org/setup-micromamba@v2
+      # The checkout belongs to the runner's user.
+      - run: git config --system --add safe.directory '*'
+      - run: .ci/run part "$PART"
+        env:
+          PART: ${{ matrix.part }}
