@@ -29,6 +29,14 @@ func TestGoldenCursorOfTree(t *testing.T) {
 	d.prints("cat --cursor-file @cursor --recursive @logs", minutes(7, 8, 9, 10))
 }
 
+// The stored cursor has skipped the archive. The copy has a new inode and time, so only its stored bytes identify it.
+func TestGoldenCursorOfSkippedArchive(t *testing.T) {
+	d := logFolder{t, t.TempDir()}
+	require.NoError(t, os.CopyFS(d.dir, os.DirFS("../../testdata/cursor-v2-skipped")))
+	d.log("logs/app.log", 3)
+	d.prints("cat --cursor-file @cursor --recursive @logs", minutes(3))
+}
+
 func TestCursorMergesNewRecordsByTime(t *testing.T) {
 	d := logFolder{t, t.TempDir()}
 	for _, start := range []int{0, 10} {
