@@ -85,8 +85,16 @@ func (r *repairer) gatherEvidence(p *plan, older *lost.Evidence) (e lost.Evidenc
 		indexed = old.ordered - 1
 	}
 	// An earlier repair has indexed and summed its own blank lines. Those lie within quarantined ranges.
+	// A range outlasts the restore of its records, so a line in it counts only if it is as long as its blank lines can be.
+	anyLength := slices.DeleteFunc(slices.Clone(quarantined), func(q segment.QuarantinedRange) bool {
+		return indexed > 0 && r.heldEmptyLines(old, q, p.records)
+	})
 	mayBeBlank := func(k uint64) bool {
-		return quarantined.Gap(nil, int64(old.entry(k)), int64(old.entry(k+1))-1) != ""
+		start, newline := int64(old.entry(k)), int64(old.entry(k+1))-1
+		if start == newline {
+			return quarantined.Gap(nil, start, newline) != ""
+		}
+		return anyLength.Gap(nil, start, newline) != ""
 	}
 	mayHaveBlank := func(b checksum.Block) bool {
 		if b.Next > indexed {
@@ -124,6 +132,26 @@ func (r *repairer) gatherEvidence(p *plan, older *lost.Evidence) (e lost.Evidenc
 		}
 	}
 	return e, old.err
+}
+
+// heldEmptyLines reports whether an earlier repair has filled q with empty lines, as it does at the end of a truncated
+// segment. Such a range has one byte for each record from its start to the end of the segment. old reads the index of
+// that segment, and records is the number of its records.
+func (r *repairer) heldEmptyLines(old *planner, q segment.QuarantinedRange, records uint64) bool {
+	first, startsLine := old.search(q.Start)
+	if !startsLine || first+uint64(q.End-q.Start) != records {
+		return false
+	}
+	if _, endsLine := old.search(q.End); !endsLine {
+		return true
+	}
+	// Longer blank lines can have that size by chance. The saved bytes of a truncation are a partial line and padding.
+	saved, err := vfs.ReadFile(r.FS, q.Path, q.End-q.Start)
+	if err != nil {
+		r.Warn(err.Error() + "; a restore may be unable to confirm the records at that position")
+		return false
+	}
+	return len(saved) > 0 && saved[0] != 0 && saved[len(saved)-1] == 0
 }
 
 // gaps returns the records that the repair fills or adds blank lines for, as ascending and disjoint spans.

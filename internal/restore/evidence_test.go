@@ -389,3 +389,44 @@ func TestDamagedEvidenceIsReported(t *testing.T) {
 	require.Contains(t, warnings.String(), "it cannot confirm the records")
 	require.Equal(t, partition.ActionUnconfirmed, report.Actions[0].Action)
 }
+
+// A release without evidence has repaired a segment, and its quarantine file outlasts any restore.
+func TestEvidenceUnderOldQuarantine(t *testing.T) {
+	const size = 10 // of each line
+	for name, c := range map[string]struct {
+		lose     func(w world)
+		restored bool
+	}{
+		"restored cut":                         {func(w world) { w.cut(file(0, "jsonl"), 15*size+3) }, true},
+		"restored cut between lines":           {func(w world) { w.cut(file(0, "jsonl"), 15*size) }, true},
+		"restored cut whose range ends a line": {func(w world) { w.cut(file(0, "jsonl"), 20*size+3) }, true},
+		"cut":                                  {func(w world) { w.cut(file(0, "jsonl"), 15*size+3) }, false},
+		"hole of one byte for each later record": {func(w world) {
+			w.edit(file(0, "jsonl"), func(b []byte) []byte { b[30*size+3] = 0; return b })
+		}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var all [][]byte
+			for n := range 42 {
+				all = append(all, fmt.Appendf(nil, `{"n":%d}`, 100+n))
+			}
+			w := world{t, vfstest.NewMem()}
+			w.fill("/log", 40, all)
+			honest := w.addCopy("/copy", all)
+			diverged := w.addCopy("/old", append(slices.Clone(all[:39]), []byte(`{"n":999}`)))
+			c.lose(w)
+			require.Empty(t, w.repair(acceptLoss).Left)
+			w.remove(0, "index.recount")
+			if c.restored {
+				require.Empty(t, w.repair(honest).Left)
+			}
+			w.cut(file(0, "jsonl"), 5*size+3)
+			require.Empty(t, w.repair(acceptLoss).Left)
+			if c.restored {
+				w.requireRefused(diverged)
+			}
+			require.Empty(t, w.repair(honest).Left)
+			w.requireLog(all)
+		})
+	}
+}
