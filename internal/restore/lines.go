@@ -28,7 +28,8 @@ func (p *planner) planLines(s span) {
 		}
 
 		r, obstacle := p.propose(s)
-		if obstacle == "" && r.evidence == byNeighbors {
+		// A signed erasure does not cover the length of its blank line, so the copy must pass the other tests too.
+		if obstacle == "" && r.evidence != bySignature {
 			obstacle = p.objection(s, &r)
 		}
 		if obstacle == "" {
@@ -175,7 +176,11 @@ func (p *planner) propose(s span) (r replacement, obstacle string) {
 			if !fits && !fills {
 				return r, otherLines
 			}
-			r.evidence = byNeighbors
+			if r.evidence != byNeighbors && p.erasedWithSignature(ahead.record, line) {
+				r.evidence = byErasures
+			} else {
+				r.evidence = byNeighbors
+			}
 		}
 		p.write(line)
 		r.size += size
@@ -292,7 +297,7 @@ func (p *planner) objection(s span, r *replacement) string {
 	}
 	// A copy that has diverged within the replaced records differs only after them. One search serves a whole gap.
 	at, agrees := p.compare(max(p.pair.Base+r.next, p.searched), p.source.end)
-	p.searched, r.uncompared = at, at == p.source.end && !p.source.unsaved
+	p.searched, r.uncompared = at, at == p.source.end && !p.source.unsaved && r.evidence == byNeighbors
 	if !agrees {
 		return otherLines
 	}

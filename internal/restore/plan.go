@@ -17,6 +17,7 @@ import (
 const (
 	byChecksum  = "the checksums confirm the new bytes"
 	bySignature = "the signed hashes confirm the new bytes"
+	byErasures  = "the signed hashes and the signed erasures confirm the new bytes"
 	byNeighbors = "the new bytes are unconfirmed, because no checksum or signature covers them"
 )
 
@@ -57,7 +58,7 @@ type replacement struct {
 	first, next uint64
 	start, end  int64
 	from, size  int64  // the position and the length of the new bytes in the planner's spool
-	evidence    string // byChecksum, bySignature or byNeighbors
+	evidence    string // byChecksum, bySignature, byErasures or byNeighbors
 	moves       bool   // lines of the damaged file change their position, so a torn write could destroy or miscount them
 	uncompared  bool   // the evidence is byNeighbors, and the log and the copy share no later record
 }

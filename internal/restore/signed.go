@@ -111,6 +111,15 @@ func (s *survey) requireListed(at cursor, line []byte) {
 	}
 }
 
+// erasedWithSignature reports whether line is the blank line that a signed erasure has left of record k.
+func (s *survey) erasedWithSignature(k uint64, line []byte) bool {
+	if s.signed == nil || !isBlank(line) || !s.erasures.Erased(s.pair.Base+k) {
+		return false
+	}
+	_, ok := s.signed.erased.Leaf(s.pair.Base + k)
+	return ok
+}
+
 // verdict is what the signed hashes say about a line.
 type verdict int
 

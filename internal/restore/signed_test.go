@@ -76,7 +76,10 @@ func TestLostSegmentWithSignedErasure(t *testing.T) {
 	w.erase("/copy", erased)
 
 	w.remove(3, "jsonl", "index", "crc", "hashes")
-	require.Empty(t, w.repair(restore).Left)
+	report := w.repair(restore)
+	require.Empty(t, report.Left)
+	require.Equal(t, partition.ActionRestore, report.Actions[0].Action)
+	require.Equal(t, "the segment is missing; the signed hashes and the signed erasures confirm the new bytes", report.Actions[0].Reason)
 	want := records(0, 9)
 	erasure.Fill(want[4], erasure.Blank)
 	w.requireLog(want)
