@@ -162,7 +162,7 @@ func Repair(ctx context.Context, path string, opts *Options, how RepairOptions) 
 }
 
 // Repair is like the function [Repair]. It also returns the report of package integrity, which has the causes that the
-// public report lacks. If how.From is set, that report has only CopyHoldsMore.
+// public report lacks. If how.From is set, that report has only CopyHoldsMore and OnlyGapsLeft.
 func (v *privateOptions) Repair(ctx context.Context, path string, how RepairOptions) (report RepairReport, r integrity.Report, err error) {
 	o := (*Options)(v).withDefaults()
 	t, err := locate(store.Resolve(o.FS, path), o)
@@ -176,8 +176,7 @@ func (v *privateOptions) Repair(ctx context.Context, path string, how RepairOpti
 		return report, r, err
 	}
 	if how.From != "" {
-		report, r.CopyHoldsMore, err = t.repairFrom(ctx, store.Resolve(o.FS, how.From), how)
-		return report, r, err
+		return t.repairFrom(ctx, store.Resolve(o.FS, how.From), how)
 	}
 	var derived RepairReport
 	groups := editedGroups{t: t}
@@ -385,21 +384,21 @@ func repairSearch(ctx context.Context, t *target, execute bool, report *RepairRe
 
 // repairFrom is Repair with how.From. It restores the records, and then runs an ordinary repair for the files that are
 // derived from them. It holds the writer's lock throughout, and moves no consumer group.
-func (t *target) repairFrom(ctx context.Context, from store.Location, how RepairOptions) (report RepairReport, holdsMore bool, err error) {
+func (t *target) repairFrom(ctx context.Context, from store.Location, how RepairOptions) (report RepairReport, details integrity.Report, err error) {
 	if how.Renumber || how.AddChecksums || how.Rewind || how.Checkpoint != "" {
-		return report, false, fmt.Errorf("%w: a repair from a copy cannot renumber records, add checksums or rewind", fs.ErrInvalid)
+		return report, details, fmt.Errorf("%w: a repair from a copy cannot renumber records, add checksums or rewind", fs.ErrInvalid)
 	} else if t.local.Plain {
-		return report, false, &fs.PathError{Op: "repair from a copy", Path: t.local.Path, Err: ErrNoSegments}
+		return report, details, &fs.PathError{Op: "repair from a copy", Path: t.local.Path, Err: ErrNoSegments}
 	}
 	var locks segment.Locks
 	defer func() { err = errors.Join(err, locks.Release()) }()
 	if err := locks.Take(t.opts.FS, t.local.Path); err != nil {
-		return report, false, err
+		return report, details, err
 	}
 	// A rewrite discards the segment's search index, which may be the only one that names the time field.
 	timeField, searchable, err := t.searchSettings()
 	if err != nil {
-		return report, false, err
+		return report, details, err
 	}
 	result, err := t.restoreRecords(ctx, from, how)
 	if how.Execute { // After an error, a repeat would not mention the segments that are restored already.
@@ -427,8 +426,9 @@ func (t *target) repairFrom(ctx context.Context, from store.Location, how Repair
 			t.warn(fmt.Sprintf("the records are restored, but the search index is not: %v; run 'jlq index --search %s'", err, human.ShellPath(t.local.Path)))
 		}
 	}
+	details.CopyHoldsMore, details.OnlyGapsLeft = result.Again, len(report.Left) == 0
 	report.Left, report.Done = append(report.Left, result.Gaps...), how.Execute && err == nil
-	return report, result.Again, err
+	return report, details, err
 }
 
 // warnOfPassedGaps names each consumer group that is past records which have replaced blank lines. It moves no group,

@@ -80,6 +80,7 @@ func (c *repairCommand) restorePartition(ctx context.Context, source, loc store.
 type restoreReport struct {
 	partition.RepairReport
 	copyHoldsMore bool // the copy can supply further records after an ordinary repair
+	onlyGapsLeft  bool // the loss of all records that are left was accepted earlier
 }
 
 // restoreLog restores the records of a partition, or the dead letters of one group.
@@ -91,7 +92,7 @@ func (c *repairCommand) restoreLog(ctx context.Context, from, path string) (rest
 	if err != nil && r.Begun {
 		c.report("%s: the repair was interrupted, which loses no records; run it again to finish", path)
 	}
-	return restoreReport{r, details.CopyHoldsMore}, err
+	return restoreReport{r, details.CopyHoldsMore, details.OnlyGapsLeft}, err
 }
 
 // summarizeRestore prints the outcome for the log at path, and the next step. That log is the partition at owner, whose
@@ -125,7 +126,8 @@ func (c *repairCommand) summarizeRestore(r restoreReport, path string, source st
 		c.report("%s: nothing to repair", path)
 	}
 	if len(r.Left) > 0 {
-		c.hint("what cannot be restored is unchanged; try --from with another copy, or run 'jlq repair " + log + "' to preview accepting the loss")
+		accept := textIf(!r.onlyGapsLeft, ", or run 'jlq repair "+log+"' to preview accepting the loss")
+		c.hint("what cannot be restored is unchanged; try --from with another copy" + accept)
 	}
 	if r.copyHoldsMore {
 		c.hint(fmt.Sprintf("the copy has some of those records; after you accept the loss, run 'jlq repair --from %s --execute %s' again to restore them",

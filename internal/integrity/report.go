@@ -25,6 +25,8 @@ type Report struct {
 	NeedsCopy bool
 	// CopyHoldsMore is set by a restore whose copy has further records, which it can supply after an ordinary repair.
 	CopyHoldsMore bool
+	// OnlyGapsLeft is set by a restore if an earlier repair has accepted the loss of all records that it leaves.
+	OnlyGapsLeft bool
 }
 
 // Action is one step of a repair. All fields but Cause are documented in partition.RepairAction.
