@@ -279,15 +279,17 @@ func TestEqualFileOfAnotherLogIsNoCopy(t *testing.T) {
 
 // Two rotations within a minute delete the file that was being read.
 func TestLaterFileIsNoEarlyCopy(t *testing.T) {
-	placeTest(t, func(t *testing.T, c *placeClient) {
-		c.deliver("app.log", longStart+"a\n"+longStart+"b\n")
-		_, written := c.get("app.log")
-		c.run()
-		c.put("app.log.1", []byte(longStart+"c\n"), written.Add(time.Second))
-		c.deliver("app.log", longStart+"d\n")
-		require.Equal(t, longStart+"c "+longStart+"d", c.run())
-		require.Len(t, c.warnings, 1)
-	})
+	for _, start := range []string{longStart, "header\n"} {
+		placeTest(t, func(t *testing.T, c *placeClient) {
+			c.deliver("app.log", start+"a\n"+start+"b\n")
+			_, written := c.get("app.log")
+			c.run()
+			c.put("app.log.1", []byte(start+"c\n"), written.Add(time.Second))
+			c.deliver("app.log", start+"d\n")
+			require.Equal(t, wordsOf(start+"c "+start+"d"), c.run())
+			require.Len(t, c.warnings, 1)
+		})
+	}
 }
 
 func TestReplacedFileIsRemembered(t *testing.T) {
