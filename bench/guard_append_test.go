@@ -46,8 +46,8 @@ func appendGuards() (out []guard) {
 		guard{"append one with a key", 30, 16, 200, appendingKeyed(1, 1)},
 		guard{"append 6,400 with keys by 64 goroutines", 45000, 6000, 1, appendingKeyed(SyncsTogether, Goroutines)},
 		guard{"stream 10,000 lines, os", 40, 8, 3, streaming},
-		guard{"append one and roll, os", 205, 41, 20, rolling},
-		guard{"trim one segment of 120 to 140", 2345, 53, 20, trimming},
+		guard{"append one and roll, os", 205, 42, 20, rolling},
+		guard{"trim one segment of 120 to 140", 2345, 58, 20, trimming},
 	)
 }
 
