@@ -180,9 +180,9 @@ func TestIterationEndsWhileLettersWait(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				mem := vfstest.NewMem()
 				newTopic(t, mem, 1, records)
-				var mended atomic.Bool
+				var fixed atomic.Bool
 				fsys := vfstest.NewFault(mem, func(op vfstest.Op) error {
-					if op.Kind != vfstest.OpMkdir || !strings.HasSuffix(op.Path, "dead") || mended.Load() {
+					if op.Kind != vfstest.OpMkdir || !strings.HasSuffix(op.Path, "dead") || fixed.Load() {
 						return nil
 					}
 					return c.errno
@@ -203,7 +203,7 @@ func TestIterationEndsWhileLettersWait(t *testing.T) {
 				require.NoError(t, m.CommitSync())
 				require.Equal(t, map[int]uint64{0: 5}, committed(t, g))
 
-				mended.Store(true)
+				fixed.Store(true)
 				require.NoError(t, m.HandleToEnd(ctx, failing(&calls, one)))
 				require.EqualValues(t, records, calls.Load(), "each record once")
 				require.NoError(t, m.CommitSync())

@@ -70,7 +70,7 @@ func (r *repairer) gatherEvidence(p *plan, older *lost.Evidence) (e lost.Evidenc
 	old := r.newPlanner(p, h)
 	old.measure(h.IdxInfo.Size)
 
-	// Each entry of the checksums has a CRC, and so can vouch for the index. Without one, the lines must do that.
+	// Each entry of the checksums has a CRC, and so can confirm the index. Without one, the lines must do that.
 	agreeing, disagreeing := 0, 0
 	for _, b := range sums {
 		if b.Next < old.ordered && old.entry(b.Next) == uint64(b.End) {

@@ -57,7 +57,7 @@ func (c checkpointFile) open() (*snapshot, error) {
 // add durably makes the file end with checkpoints. Only with create may the file be missing.
 //
 // It replaces the file by a longer copy, because a crash or a full disk could cut an append short. It opens the file
-// anew, to keep what a command such as 'jlq audit rotate >>FILE' has added during the verification.
+// again, to keep what a command such as 'jlq audit rotate >>FILE' has added during the verification.
 func (c checkpointFile) add(checkpoints []byte, create bool) error {
 	content := io.Reader(bytes.NewReader(checkpoints))
 	switch old, err := c.open(); {
