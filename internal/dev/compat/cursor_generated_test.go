@@ -97,6 +97,12 @@ func compareHistory(t *testing.T, r *rand.Rand, traits logTraits, old, current s
 	if was.flaw() != "" {
 		return
 	}
+	// The release avoids a repeat after an edit in two ways that can lose lines. It refuses the file until that has expired,
+	// or takes a shortened file for an early copy without reading it.
+	avoidedRepeat := traits.edit != unedited && was.failed() || h.log.shortened
+	if avoidedRepeat && is.flaw() != "" && is.onlyRepeatsWithWarning() {
+		return
+	}
 	if flaw := is.flaw(); flaw != "" {
 		t.Errorf("unlike the release, the working tree %s", flaw)
 	} else if inTurns != nil && inTurns.flaw() != "" {

@@ -151,7 +151,9 @@ func (h *cursorHistory) takeNews(arriving []logLine) (n news) {
 		for _, line := range h.tree.files[path] {
 			switch {
 			case h.seen[line], first && h.fromEnd:
-			case line.edited, !asked(path):
+			case !asked(path):
+				n.unasked = append(n.unasked, line.text)
+			case line.edited:
 				n.optional = append(n.optional, line.text)
 			default:
 				n.due = append(n.due, line.text)

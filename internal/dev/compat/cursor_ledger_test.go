@@ -13,6 +13,7 @@ import (
 type news struct {
 	due      []string // must be printed, by this run or a later one
 	optional []string // may be printed, by this run or a later one
+	unasked  []string // are in rotated files that the first run need not read; no later run may print them
 	arriving []string // are in the temporary file of a transfer, and may be printed before they are due
 }
 
@@ -50,7 +51,10 @@ func (l *ledger) enter(n news, r result) string {
 	for _, text := range n.optional {
 		l.optional[text]++
 	}
-	arriving := map[string]int{}
+	unasked, arriving := map[string]int{}, map[string]int{}
+	for _, text := range n.unasked {
+		unasked[text]++
+	}
 	for _, text := range n.arriving {
 		arriving[text]++
 	}
@@ -61,6 +65,8 @@ func (l *ledger) enter(n news, r result) string {
 			l.owed[text] = owed[:len(owed)-1]
 		case l.optional[text] > 0:
 			l.optional[text]--
+		case unasked[text] > 0:
+			unasked[text]--
 		case arriving[text] > 0:
 			arriving[text]--
 			l.early[text]++
@@ -92,6 +98,18 @@ func (l *ledger) skipped() (all, silently int) {
 
 // stuck reports whether the last run has failed. No rotation precedes that run, so later ones would fail too.
 func (l *ledger) stuck() bool { return l.runs[len(l.runs)-1].code != 0 }
+
+// failed reports whether any run has failed.
+func (l *ledger) failed() bool {
+	return slices.ContainsFunc(l.runs, func(r ledgerRun) bool { return r.code != 0 })
+}
+
+// onlyRepeatsWithWarning reports whether the job has skipped no line, and has warned in each run that has repeated one.
+func (l *ledger) onlyRepeatsWithWarning() bool {
+	skipped, _ := l.skipped()
+	silent := slices.ContainsFunc(l.runs, func(r ledgerRun) bool { return r.repeats > 0 && r.stderr == "" })
+	return skipped == 0 && !silent
+}
 
 // flaw says why the job has not printed each line exactly once and ended well. It returns "" if it has.
 func (l *ledger) flaw() string {

@@ -23,6 +23,8 @@ type logger struct {
 	serial int            // that of the latest line
 	banner []string
 	export []string // all records so far
+
+	shortened bool // an edit has deleted a line
 }
 
 // newLogger returns a logger that has written its first file.
@@ -193,7 +195,7 @@ func (l *logger) editRecord(seen map[logLine]bool) (path string) {
 	path = oneOf(l.r, slices.Sorted(maps.Keys(editable))...)
 	lines, i := slices.Clone(l.tree.files[path]), oneOf(l.r, editable[path]...)
 	if key := oneOf(l.r, "", `"m":`, `"redacted":`); key == "" {
-		lines = slices.Delete(lines, i, i+1)
+		lines, l.shortened = slices.Delete(lines, i, i+1), true
 	} else {
 		lines[i].text = strings.Replace(lines[i].text, `"n":`, key, 1)
 		lines[i].edited = true

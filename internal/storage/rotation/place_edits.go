@@ -3,6 +3,7 @@ package rotation
 import (
 	"path/filepath"
 	"slices"
+	"time"
 
 	"example.com/jlq/internal/base/notice"
 )
@@ -27,7 +28,7 @@ func (v *survey) reportEdits(logs *families) {
 			continue
 		}
 		for _, q := range added[logs.of(p.previous)] {
-			if vanished && v.isInPlaceOf(q, p) || backedUp && sharesRecords(p.listed, q.listed) {
+			if vanished && v.isInPlaceOf(q, p, logs) || backedUp && sharesRecords(p.listed, q.listed) {
 				v.Notify(notice.New(notice.RecordsMissed, q.Path,
 					doubtf("%s: the file seems to be an edited or restored form of one that was read, so records may be repeated", q.Path)))
 			}
@@ -37,7 +38,7 @@ func (v *survey) reportEdits(logs *families) {
 
 // isInPlaceOf reports whether the new file of q stands where the finished file of p has vanished, although no rotation
 // would have put it there.
-func (v *survey) isInPlaceOf(q, p *Place) bool {
+func (v *survey) isInPlaceOf(q, p *Place, logs *families) bool {
 	sameName := pathKey(p) == pathKey(q)
 	if sameName && Dated(filepath.Base(p.Path)) != "" {
 		return true // No program uses a date again.
@@ -55,7 +56,16 @@ func (v *survey) isInPlaceOf(q, p *Place) bool {
 	}
 	// A program may reuse a few names in turn, but then only a header, which other files have too, stays the same.
 	isHeader := slices.ContainsFunc(v.old, func(o *Place) bool { return o != p && o.Kind != Copy && o.First == p.First })
-	return sameName && q.First == p.First && !isHeader
+	return sameName && (q.First == p.First && !isHeader || v.isOutOfTurn(q, p, logs))
+}
+
+// isOutOfTurn reports whether the file of q has taken the name of a weekday or a month from that of p before a program
+// would use it again: too few days have passed, and an older file of the family is still unchanged.
+func (v *survey) isOutOfTurn(q, p *Place, logs *families) bool {
+	const mostOfWeek = 5 * 24 * time.Hour
+	return p.hasDayName() && time.Duration(q.Modified-p.Modified) < mostOfWeek && slices.ContainsFunc(v.old, func(o *Place) bool {
+		return o.listed != nil && o.Modified < p.Modified && logs.of(o.Path) == logs.of(p.Path)
+	})
 }
 
 // rotationCount returns the number in the name of a rotated file, such as 2 for app.log.2. It is -1 for other files.

@@ -2,7 +2,6 @@ package rotation
 
 import (
 	"fmt"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -77,19 +76,21 @@ func (v *survey) reportGone(logs *families) (gone []*Place) {
 func (v *survey) fateOf(p *Place, s *Sibling, logs *families) fate {
 	family, rotated := logs.size(p.Path), logs.isRotated(p)
 	newUnderOtherName := family.added > 1 || family.added == 1 && (s == nil || s.Info.Size == 0)
+	// Where names of days go round, the deletion of an old file is routine, and says nothing of the later ones.
+	mayHaveMissedFile := newUnderOtherName && !p.hasDayName()
 	if p.open != nil {
 		// A reader that has the file open misses none of it, unless it was truncated.
 		info, err := p.open.Stat()
 		switch {
 		case err != nil || p.open.State().Rewritten:
-		case p.isDone() || info.Links > 0 || s == nil && !newUnderOtherName:
+		case p.isDone() || info.Links > 0 || s == nil && !mayHaveMissedFile:
 			return retired
 		case s == nil:
 			return drained
 		}
 	}
 	if s == nil {
-		lastArchive := p.Compressed() && !p.Unread && !newUnderOtherName // It was read, and an archive does not grow.
+		lastArchive := p.Compressed() && !p.Unread && !mayHaveMissedFile // It was read, and an archive does not grow.
 		if p.isDone() || lastArchive {
 			return retired
 		}
@@ -111,7 +112,7 @@ func (v *survey) fateOf(p *Place, s *Sibling, logs *families) fate {
 // isOfLastWeek reports whether the file of p is named after a weekday or a month, and another of its family was written
 // later. Its program then uses the name again, even if a late write has kept the file from counting as finished.
 func (v *survey) isOfLastWeek(p *Place, logs *families) bool {
-	return dayNamePattern().MatchString(filepath.Base(p.Path)) && slices.ContainsFunc(v.old, func(o *Place) bool {
+	return p.hasDayName() && slices.ContainsFunc(v.old, func(o *Place) bool {
 		return o.listed != nil && o.Modified > p.Modified && logs.of(o.Path) == logs.of(p.Path)
 	})
 }

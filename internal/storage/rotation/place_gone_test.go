@@ -135,6 +135,49 @@ func TestEditsAreReported(t *testing.T) {
 	}
 }
 
+func TestEditOfWeekdayIsReported(t *testing.T) {
+	for name, test := range map[string]struct {
+		day      string
+		after    time.Duration
+		warnings int
+	}{
+		"yesterday":                  {day: "Tue", warnings: 1},
+		"the oldest name":            {day: "Mon"},
+		"after a day without a file": {day: "Tue", after: 6 * 24 * time.Hour},
+	} {
+		t.Run(name, func(t *testing.T) {
+			placeTest(t, func(t *testing.T, c *placeClient) {
+				for _, day := range []string{"Mon", "Tue", "Wed"} {
+					c.deliver("app-"+day+".log", day+"\nlast\n")
+					c.run()
+				}
+				time.Sleep(test.after)
+				c.deliver("app-"+test.day+".log", "last\n")
+				require.Equal(t, "last", c.run())
+				require.Len(t, c.warnings, test.warnings)
+			})
+		})
+	}
+}
+
+func TestDeletionOfOpenFileIsReportedUnlessItHasDayName(t *testing.T) {
+	for names, warnings := range map[[2]string]int{{"app-1.log", "app-2.log"}: 1, {"app-Mon.log", "app-Tue.log"}: 0} {
+		placeTest(t, func(t *testing.T, c *placeClient) {
+			c.restarts = true
+			c.deliver(names[0], "a\n")
+			c.run()
+			held := c.places.All[0]
+			_, err := held.Open(c.fsys)
+			require.NoError(t, err)
+			defer held.Close()
+			c.delete(names[0])
+			c.deliver(names[1], "b\n")
+			require.Equal(t, "b", c.run())
+			require.Len(t, c.warnings, warnings)
+		})
+	}
+}
+
 func TestFirstRotationByDateIsNoEdit(t *testing.T) {
 	placeTest(t, func(t *testing.T, c *placeClient) {
 		c.deliver("app.log", "ping\na\n")

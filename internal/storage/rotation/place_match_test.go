@@ -148,6 +148,19 @@ func withoutNewKeys(stored string) string {
 	return regexp.MustCompile(`"(stored|created)":[^,]*,`).ReplaceAllString(stored, "")
 }
 
+// A run has seen an export beside its archive. The next export begins with the same rows.
+func TestOwnArchiveIsNoSignOfShiftedNumbers(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		c.deliver("app-1.log", "a\n")
+		c.run()
+		c.deliver("app-1.log.gz", "a\n")
+		require.Empty(t, c.quiet())
+		c.delete("app-1.log")
+		c.deliver("app-2.log", "a\nb\n")
+		require.Equal(t, "a b", c.quiet())
+	})
+}
+
 func TestSkippedArchiveClaimsNoOtherFile(t *testing.T) {
 	for _, start := range []string{"header\n", longStart + "\n"} {
 		for _, name := range []string{"app.log", "app.log.1.gz", "app.log.2", "app.log.2.gz", "other.gz"} {

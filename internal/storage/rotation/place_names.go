@@ -53,13 +53,23 @@ func (v *survey) differsByName(p *Place, s *Sibling) bool {
 
 	// A rotation shifts a number to make room for another file. Most programs raise it. Log4j lowers it, but only in files
 	// that no longer grow.
-	madeRoom := v.taken[oldDir+old] || v.taken[dir+old]
+	madeRoom := (v.taken[oldDir+old] || v.taken[dir+old]) && !v.isLeftAsArchive(p)
 	raised := len(numbers) > len(oldNumbers) || len(numbers) == len(oldNumbers) && slices.CompareFunc(numbers, oldNumbers, CompareNames) > 0
 	if raised {
 		return !madeRoom && !(p.IsRotated() && day == "")
 	}
 	return !madeRoom || len(numbers) < len(oldNumbers) || p.endsBefore(s)
 }
+
+// isLeftAsArchive reports whether only the archive of the file of p, which an earlier listing has found, still has its name.
+func (v *survey) isLeftAsArchive(p *Place) bool {
+	return v.byPath[p.Path] == nil && slices.ContainsFunc(v.old, func(o *Place) bool {
+		return o.Kind == Copy && o.First == p.First && v.fileOf[o] != nil && plainName(o.Path) == p.Path
+	})
+}
+
+// hasDayName reports whether the file of p is named after a weekday or a month.
+func (p *Place) hasDayName() bool { return dayNamePattern().MatchString(filepath.Base(p.Path)) }
 
 // familyWithDays is like [Family], but also takes the name of a weekday or a month for a number.
 func familyWithDays(name string) string {
