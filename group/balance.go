@@ -328,9 +328,7 @@ func (m *Member) claimSome(ctx context.Context, numbers []int, count int) (got i
 			got++
 			m.lastGen[b.number] = b.gen
 			if b.next >= b.logEnd {
-				// The group is waiting for records, which it must not lose by a later failure.
-				m.unstarted.Store(false)
-				m.disposable.Store(false)
+				m.unstarted.Store(false) // The group is waiting for records, which it must not lose by a later failure.
 			}
 			if err := b.lock.Publish(); err != nil && !m.g.diskFull(err) {
 				m.report(&PartitionError{Partition: b.number, Err: err})

@@ -84,9 +84,6 @@ type Member struct {
 	// unstarted is set if the member has created the group, until it first stores a delivery or a commit, or claims a
 	// partition that has nothing to deliver.
 	unstarted atomic.Bool
-	// disposable is set if the member has created the group, until it claims a partition that has nothing to deliver.
-	disposable atomic.Bool
-	unable     atomic.Bool // the caller has reported that it could not begin to process any record
 
 	rotating atomic.Bool // the member is waiting to move on from a rotated file
 
@@ -174,7 +171,6 @@ func (m *Member) join(ctx context.Context) error {
 	defer func() { m.floating = false }()
 	created, err := m.g.registerIn(ctx, file, numbers)
 	m.unstarted.Store(created)
-	m.disposable.Store(created)
 	if err != nil {
 		return err
 	}

@@ -17,17 +17,10 @@ import (
 var errInUse = errors.New("the group is in use")
 
 // failedToStart reports whether the member has created its group, and has lacked the disk space or the descriptors to
-// begin consuming ever since, or has a caller that could not begin.
+// begin consuming ever since.
 func (m *Member) failedToStart() bool {
-	if m.unable.Load() && m.disposable.Load() && m.deadLettered.Load() == 0 {
-		return true
-	}
 	return m.unstarted.Load() && vfs.Shortage(private.Of(m).Failing())
 }
-
-// FailStart reports that the caller could not begin to process any record. Close then removes the group if this member
-// has created it, unless the group has waited for records or anyone else has used it.
-func (m *privateMember) FailStart() { m.unable.Store(true) }
 
 // withdrawAfter removes a group that the caller has created, because the step that followed has failed with cause. It
 // returns cause, and any error of the removal. own has the generations of the caller's claims, by partition.

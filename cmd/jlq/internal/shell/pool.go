@@ -46,7 +46,6 @@ type Pool struct {
 	finished   int64             // the number of records that were acked or became dead letters
 	unfinished map[recordID]bool // the records whose command is running or waits for a retry
 	cannotRun  error             // the last error that matched ErrCannotRun, or nil
-	ran        bool              // a command has ended with another result than ErrCannotRun
 }
 
 type recordID struct {
@@ -58,8 +57,7 @@ type recordID struct {
 // messages is m.Messages, m.MessagesToEnd or a wrapper of one. Consume stops at
 // the end of the messages, at Limit, when ctx is done, or at the first error. It
 // always waits for the running commands. A record costs no attempt if its command
-// fails with [ErrCannotRun], or while Consume is stopping. If no command could run, closing m removes a group that
-// m has created.
+// fails with [ErrCannotRun], or while Consume is stopping.
 func (p *Pool) Consume(ctx context.Context, m *group.Member, messages func(context.Context) iter.Seq2[*group.Message, error]) (err error) {
 	defer context.AfterFunc(ctx, func() {
 		p.mu.Lock()
@@ -113,9 +111,6 @@ func (p *Pool) Consume(ctx context.Context, m *group.Member, messages func(conte
 			case <-ctx.Done():
 			}
 		}
-	}
-	if p.cannotRun != nil && !p.ran {
-		private.Of(m).FailStart()
 	}
 	// The timer can expire just before a command starts, which must not hide its failure.
 	if err = context.Cause(ctx); p.cannotRun != nil && errors.Is(err, idle.ErrTimeout) {
@@ -183,8 +178,6 @@ func (p *Pool) process(ctx context.Context, stop context.CancelCauseFunc, m *gro
 	}
 	if errors.Is(err, ErrCannotRun) {
 		p.cannotRun = err
-	} else {
-		p.ran = true
 	}
 	if dead || err == nil {
 		p.finished++

@@ -71,11 +71,8 @@ func TestPoolDoesNotWaitForReleasedPartitions(t *testing.T) {
 
 func TestPoolReleasesRecordsIfTheCommandCannotRun(t *testing.T) {
 	g, m := join(t, 3, group.Options{MaxAttempts: 1, DrainTimeout: time.Hour})
-	require.NoError(t, m.Close()) // The member that has created the group would remove it.
-	m, err := g.Join(t.Context())
-	require.NoError(t, err)
 	p := Pool{Runner: &Runner{Command: "exit 127", Stderr: io.Discard}, Parallel: 2, Limit: -1}
-	err = p.Consume(t.Context(), m, m.MessagesToEnd)
+	err := p.Consume(t.Context(), m, m.MessagesToEnd)
 	require.ErrorIs(t, err, ErrCannotRun)
 	flight := m.InFlight()[0]
 	require.Equal(t, flight.Records, flight.Waiting, "Close would wait for the others")
