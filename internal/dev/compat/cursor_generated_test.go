@@ -73,7 +73,8 @@ func compareGeneratedHistories(t *testing.T, old, current string) {
 }
 
 // compareHistory plays one history with both binaries. The current one must never skip in silence or end stuck.
-// If the old one prints each line once, the current one must too, with no further failure or warning.
+// If the old one prints each line once, the current one must too, with no further failure.
+// It may warn only if the old one does.
 func compareHistory(t *testing.T, r *rand.Rand, traits logTraits, old, current string) {
 	h := newCursorHistory(t, r, traits)
 	was := h.addJob("release", func() string { return old })
@@ -99,8 +100,8 @@ func compareHistory(t *testing.T, r *rand.Rand, traits logTraits, old, current s
 	}
 	// The release avoids a repeat after an edit in two ways that can lose lines. It refuses the file until that has expired,
 	// or takes a shortened file for an early copy without reading it.
-	avoidedRepeat := traits.edit != unedited && was.failed() || h.log.shortened
-	if avoidedRepeat && is.flaw() != "" && is.onlyRepeatsWithWarning() {
+	excused := traits.edit != unedited && was.refusedFile() || h.log.shortened && !is.repeatsSilently()
+	if skipped, _ := is.skipped(); excused && skipped == 0 && is.flaw() != "" {
 		return
 	}
 	if flaw := is.flaw(); flaw != "" {
@@ -115,7 +116,7 @@ func compareHistory(t *testing.T, r *rand.Rand, traits logTraits, old, current s
 		now := is.runs[i]
 		if needlessFailure := then.code == 4 && now.code == 0; now.code != then.code && !needlessFailure {
 			t.Errorf("run %d has exit code %d, and had %d", i+1, now.code, then.code)
-		} else if now.stderr != "" && then.stderr == "" {
+		} else if now.stderr != "" && !was.warned() {
 			t.Errorf("unlike the release, the working tree warns in run %d", i+1)
 		}
 	}

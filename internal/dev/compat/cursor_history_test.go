@@ -148,6 +148,10 @@ func (h *cursorHistory) takeNews(arriving []logLine) (n news) {
 	// A first run need not read the rotated files that its wildcard misses.
 	asked := func(path string) bool { return !first || h.wildcard != "*.log" || filepath.Ext(path) == ".log" }
 	for _, path := range paths {
+		// An editor's backup is no rotated file, so a wildcard that misses it need never reach its lines.
+		if h.wildcard == "*.log" && strings.HasSuffix(path, string(plainBackup)) {
+			continue
+		}
 		for _, line := range h.tree.files[path] {
 			switch {
 			case h.seen[line], first && h.fromEnd:
