@@ -35,6 +35,10 @@ func CheckPattern(pattern string) error {
 	if pattern == "" {
 		return errors.New("expected a name or a pattern, such as debug.log or '*.gz'")
 	}
+	// Other programs read *.{gz,zip} as two patterns.
+	if _, list, found := strings.Cut(strings.ReplaceAll(pattern, "[{]", ""), "{"); found && strings.Contains(list, ",") {
+		return errors.New("braces are not supported; repeat the flag for each pattern, or write [{] for a literal brace")
+	}
 	for _, element := range elementsOf(pattern) {
 		if element == "**" {
 			return errors.New("** is not supported; a name without a slash matches at any depth, and a directory covers all beneath it")
