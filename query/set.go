@@ -21,8 +21,9 @@ type selection interface {
 	// List returns the logs as they are now. known reports whether the last listing had a path, which then needs no
 	// examination. missing is the error for a log that was named and does not exist, and does not end the query.
 	List(known func(path string) bool) (logs []rotation.Entry, missing, err error)
-	// Excludes reports whether the user has left out the file or directory at path, which need not exist.
-	Excludes(path string) bool
+	// Exclusion returns a function that reports whether the user has left out the file or directory at path, which need
+	// not exist. It returns nil if the user has left out nothing.
+	Exclusion() func(path string) bool
 	// Joined announces that a log has been given the next value of Record.Source. It is called on the goroutine that
 	// delivers results.
 	Joined(path string, s *Source)
@@ -54,7 +55,7 @@ func (r *run) resumeSet(t *tracker, saved Cursor) (_ progress, err error) {
 		FS:       r.source.files(),
 		Notify:   func(n *notice.Notice) { r.notices.notify(warning(n)) },
 		Accepts:  p.accepts,
-		Excludes: r.source.set.Excludes,
+		Excludes: r.source.set.Exclusion(),
 		First:    r.frontEnd.places == nil,
 		Follow:   r.Follow,
 		Restart:  r.frontEnd.checkpoint == nil, // Without a cursor, a follower goes on in a truncated file.

@@ -28,7 +28,7 @@ func (w wildcard) List(func(string) bool) (logs []rotation.Entry, missing, err e
 	return logs, nil, err
 }
 
-func (wildcard) Excludes(string) bool { return false }
+func (wildcard) Exclusion() func(string) bool { return nil }
 
 func (wildcard) Joined(string, *Source) {}
 

@@ -35,8 +35,13 @@ func (l *logSelection) Joined(path string, log *query.Source) {
 	l.source.names, l.source.opened = append(l.source.names, path), append(l.source.opened, log)
 }
 
-// Excludes reports whether --exclude leaves out path, which need not exist. List returns no such path.
-func (l *logSelection) Excludes(path string) bool { return l.excludes(path) }
+// Exclusion returns the test of --exclude, or nil without that flag. List returns no path that passes it.
+func (l *logSelection) Exclusion() func(path string) bool {
+	if l.exclusion == nil {
+		return nil
+	}
+	return l.excludes
+}
 
 func (l *logSelection) List(known func(path string) bool) (logs []rotation.Entry, missing, err error) {
 	first, resumes := !l.listed, !l.since.IsZero()

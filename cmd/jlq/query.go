@@ -69,8 +69,9 @@ func (a *app) queryLogs(logs []string, f *selectFlags, q *query.Query, streaming
 
 // openSelected opens the logs of q, which with --recursive are those beneath args.
 func (a *app) openSelected(args []string, f *selectFlags, q *query.Query) (*source, error) {
-	if a.output != nil || a.exclusion != nil {
-		private.Of(q).OmitFiles(func(path string) bool { return a.excludes(path) || a.output.LeavesOut(path) })
+	// A reader of one log enters a rotated file only for lines that it has yet to read, so --exclude does not apply there.
+	if a.output != nil {
+		private.Of(q).OmitFiles(a.output.LeavesOut)
 	}
 	if s := a.openSet(args, f, q); s != nil {
 		return s, nil

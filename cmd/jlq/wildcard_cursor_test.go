@@ -37,6 +37,16 @@ func TestGoldenCursorOfSkippedArchive(t *testing.T) {
 	d.prints("cat --cursor-file @cursor --recursive @logs", minutes(3))
 }
 
+// The stored cursor has seen an empty app.log, whose later lines are now in an excluded file.
+func TestGoldenCursorOfEmptyFile(t *testing.T) {
+	d := logFolder{t, t.TempDir()}
+	require.NoError(t, os.CopyFS(d.dir, os.DirFS("../../testdata/cursor-v2-empty")))
+	t.Chdir(d.dir)
+	d.log("logs/app.log.1", 1)
+	d.log("logs/app.log", 2)
+	d.prints("cat --cursor-file cursor --recursive logs --exclude *.1", minutes(1, 2))
+}
+
 func TestCursorMergesNewRecordsByTime(t *testing.T) {
 	d := logFolder{t, t.TempDir()}
 	for _, start := range []int{0, 10} {

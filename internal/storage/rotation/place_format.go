@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 
 	"example.com/jlq/internal/record/jsonl"
@@ -36,7 +38,15 @@ func (p *Place) stored(kind *storedKind) [20]storedField {
 
 // String returns a JSON object that has a line for each place.
 func (ps *Places) String() string {
-	text := fmt.Appendf(make([]byte, 0, 256*len(ps.All)), `{"format":%d,"files":[`, placesFormat)
+	text := fmt.Appendf(make([]byte, 0, 256*len(ps.All)), `{"format":%d,`, placesFormat)
+	if len(ps.empty) > 0 {
+		text = append(text, `"empty":{`...)
+		for _, path := range slices.Sorted(maps.Keys(ps.empty)) {
+			text = fmt.Appendf(jsonl.AppendQuoted(text, path), ":%d,", ps.empty[path])
+		}
+		text = append(bytes.TrimSuffix(text, []byte(",")), "},"...)
+	}
+	text = append(text, `"files":[`...)
 	for _, p := range ps.All {
 		text = append(text, "\n{"...)
 		for _, f := range p.stored(&storedKind{skipped: p.Kind == Skipped, copy: p.Kind == Copy}) {
@@ -74,7 +84,7 @@ func ParsePlaces(text []byte) (*Places, error) {
 		text = append(bytes.Clone(text[:bytes.LastIndexByte(text[:i], ',')]), text[i:]...)
 	}
 	var format int
-	var files []byte
+	var files, empty []byte
 	var err error
 	valid := json.Valid(text) && jsonl.Members(text, func(key, value []byte) {
 		switch string(key) {
@@ -82,6 +92,8 @@ func ParsePlaces(text []byte) (*Places, error) {
 			format, err = strconv.Atoi(string(value))
 		case "files":
 			files = value
+		case "empty":
+			empty = value
 		}
 	})
 	switch {
@@ -91,6 +103,9 @@ func ParsePlaces(text []byte) (*Places, error) {
 		return nil, fmt.Errorf("%.40q is not a cursor", text)
 	}
 	ps := new(Places)
+	if empty != nil && json.Unmarshal(empty, &ps.empty) != nil {
+		return nil, errors.New(`the key "empty" of the cursor is invalid`)
+	}
 	for entry := range jsonl.Elements(files) {
 		p := new(Place)
 		if err := p.parse(entry); err != nil {

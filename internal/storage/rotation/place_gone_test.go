@@ -188,18 +188,6 @@ func TestFirstRotationByDateIsNoEdit(t *testing.T) {
 	})
 }
 
-func TestExcludedFileIsNoGap(t *testing.T) {
-	placeTest(t, func(t *testing.T, c *placeClient) {
-		c.excluded = "*.gz"
-		c.deliver("app.log", "a\n")
-		c.run()
-		c.deliver("app.log.2.gz", "a\n")
-		c.deliver("app.log.1.gz", "b\n")
-		c.deliver("app.log", "c\n")
-		require.Equal(t, "c", c.quiet())
-	})
-}
-
 func TestRotationOfFilesWithBannerIsNoEdit(t *testing.T) {
 	banner := linesFrom(1, 45)
 	for _, layout := range []string{"app.log.old", "app.log.1", "app.log-2026030%d"} {

@@ -25,8 +25,10 @@ type survey struct {
 	copies  map[*Sibling]bool   // the changed files whose lines another file has
 	moving  map[string]bool     // the directories in which a file moved while it was examined
 	// unsure holds the places in use that have no file, perhaps only because a rotation has hidden it.
-	unsure   map[*Place]bool
-	failures []error
+	unsure map[*Place]bool
+	// unselected has the results of [survey.unselectedIn], by directory.
+	unselected map[string][]*Sibling
+	failures   []error
 }
 
 // rest says what a file has beyond the position of its place.
@@ -42,7 +44,7 @@ func newSurvey(u Update, old []*Place, entries []Entry) *survey {
 	v := &survey{
 		Update: u, old: old, byPath: map[string]*Sibling{}, taken: map[string]bool{}, implied: map[*Sibling]bool{},
 		placeOf: map[*Sibling]*Place{}, fileOf: map[*Place]*Sibling{}, rests: map[*Sibling]rest{}, copies: map[*Sibling]bool{},
-		moving: map[string]bool{}, unsure: map[*Place]bool{},
+		moving: map[string]bool{}, unsure: map[*Place]bool{}, unselected: map[string][]*Sibling{},
 	}
 	v.stat(entries)
 	for _, s := range v.files {
