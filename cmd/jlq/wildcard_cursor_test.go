@@ -42,6 +42,7 @@ func TestGoldenCursorOfEmptyFile(t *testing.T) {
 	d := logFolder{t, t.TempDir()}
 	require.NoError(t, os.CopyFS(d.dir, os.DirFS("../../testdata/cursor-v2-empty")))
 	t.Chdir(d.dir)
+	require.NoError(t, os.Mkdir("logs", 0o755))
 	d.log("logs/app.log.1", 1)
 	d.log("logs/app.log", 2)
 	d.prints("cat --cursor-file cursor --recursive logs --exclude *.1", minutes(1, 2))
