@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -38,39 +39,36 @@ func (v *survey) claimUnselected(p *Place) {
 	}
 }
 
-// adoptExcluded returns new places for the files that a selected log has filled since the last update, and that a rotation
-// has given excluded names before any listing found their lines. It must run after the places have moved.
+// adoptExcluded finds the lines that selected logs have got since the last update, and that a rotation has given excluded
+// names before any listing found them. It returns the places that it adds. It must run after the others have moved.
 func (v *survey) adoptExcluded(empty map[string]int64) (adopted []*Place) {
 	if v.Excludes == nil || v.First {
 		return nil
 	}
-	lastWrite := map[string]int64{} // for each path, the modification time of the file that had it at the last update
-	maps.Copy(lastWrite, empty)
-	for _, p := range v.old {
-		if p.Kind == Lines && p.wasListed {
-			lastWrite[p.previous] = p.previousTime
-		}
-	}
-	for _, current := range v.files {
-		since, known := lastWrite[current.Path]
-		if p := v.placeOf[current]; !known || current.modified() == since || p != nil && !p.isNew {
-			continue // The log has not been rotated.
-		}
-		dir, log := filepath.Split(current.Path)
-		for _, s := range v.unselectedIn(dir) {
-			if s.modified() <= since || !Holds(s.name(), log) || !v.excludes(s.Path) || v.isBesideOriginal(s) {
+	changed := v.changedLogs(empty)
+	isAdopted := map[string]bool{} // A name such as app.log.1.gz belongs to both app.log and app.log.1.
+	for _, log := range slices.Sorted(maps.Keys(changed)) {
+		for _, s := range v.excludedFilesOf(log) {
+			if s.modified() <= changed[log] || v.isBesideOriginal(s) || isAdopted[s.Path] {
 				continue
 			}
+			isAdopted[s.Path] = true
 			v.examine(s)
-			hasPlace := func(p *Place) bool {
-				return p.listed == s || p.Kind == Lines && p.listed == nil && p.heldBy(s) && !p.endsBefore(s)
-			}
+			// An earlier update may have read the file, before a late write or a compression gave it a new time.
+			i := slices.IndexFunc(v.old, func(p *Place) bool {
+				return p.listed != nil && p.Path == s.Path || p.Kind == Lines && p.listed == nil && p.heldBy(s) && (p.hasInode(s) || !p.endsBefore(s))
+			})
 			switch {
-			case s.isEmpty(), slices.ContainsFunc(v.old, hasPlace):
+			case s.isEmpty():
+			case i >= 0:
+				if p := v.old[i]; p.listed == nil && v.measure(s, p) {
+					v.fileOf[p] = s
+					v.moveTo(p, s)
+				}
 			case s.err != nil:
-				v.Notify(notice.New(notice.RecordsMissed, s.Path, fmt.Errorf("records of %s were missed: %w", current.Path, s.err)))
+				v.Notify(notice.New(notice.RecordsMissed, s.Path, fmt.Errorf("records of %s were missed: %w", log, s.err)))
 			default:
-				p := &Place{RotatedFrom: log, Unread: true, Finished: true, isNew: true}
+				p := &Place{RotatedFrom: filepath.Base(log), Unread: true, Finished: true, isNew: true}
 				p.identify(s)
 				p.Gone = time.Now().Unix()
 				adopted = append(adopted, p)
@@ -80,31 +78,84 @@ func (v *survey) adoptExcluded(empty map[string]int64) (adopted []*Place) {
 	return adopted
 }
 
-// isBesideOriginal reports whether s is an archive whose plain file still exists, as it does during a compression.
-func (v *survey) isBesideOriginal(s *Sibling) bool {
-	if !s.Compressed {
-		return false
+// changedLogs returns the paths at which a file has appeared, vanished or been replaced since the last update. Each has
+// the modification time up to which that update knew the log's files.
+func (v *survey) changedLogs(empty map[string]int64) map[string]int64 {
+	known, latest := map[string]int64{}, int64(0)
+	maps.Copy(known, empty)
+	for _, p := range v.old {
+		if p.Kind == Lines && p.wasListed {
+			known[p.previous] = p.previousTime
+		}
+		latest = max(latest, p.previousTime)
 	}
-	_, err := v.FS.Lstat(plainName(s.Path))
-	return err == nil
+	changed := map[string]int64{}
+	for path, modified := range known {
+		latest = max(latest, modified)
+		if v.byPath[path] == nil && !v.excludes(path) {
+			changed[path] = modified
+		}
+	}
+	for _, s := range v.files {
+		modified, wasListed := known[s.Path]
+		switch p := v.placeOf[s]; {
+		case p != nil && !p.isNew, !s.Info.Mode.IsRegular():
+		case !wasListed:
+			// The older archives of a log that has just been copied here stay excluded, as do all if no file was known.
+			changed[s.Path] = cmp.Or(latest, math.MaxInt64)
+		case s.modified() > modified || p != nil:
+			changed[s.Path] = modified
+		}
+	}
+	return changed
 }
 
-// emptyFiles returns the value of Places.empty for this listing.
-func (v *survey) emptyFiles() map[string]int64 {
+// emptyFiles returns the value of Places.empty for this listing. before is its last value.
+func (v *survey) emptyFiles(before map[string]int64) map[string]int64 {
 	if v.Excludes == nil {
 		return nil
 	}
 	empty := map[string]int64{}
 	for _, s := range v.files {
-		if s.Info.Mode.IsRegular() && s.Info.Size == 0 {
-			empty[s.Path] = s.modified()
+		if !s.Info.Mode.IsRegular() || s.Info.Size > 0 {
+			continue
 		}
+		latest := max(s.modified(), before[s.Path])
+		if latest != before[s.Path] {
+			// A program writes to the rotated file until it has opened the new one.
+			for _, rotated := range v.excludedFilesOf(s.Path) {
+				latest = max(latest, rotated.modified())
+			}
+		}
+		empty[s.Path] = latest
 	}
 	return empty
 }
 
-// unselectedIn returns the regular files that are not selected, in dir and in the excluded directories directly beneath
-// it. It leaves out the backups of editors.
+// excludedFilesOf returns the excluded rotated files of the log at path.
+func (v *survey) excludedFilesOf(path string) []*Sibling {
+	home, log := filepath.Split(path)
+	return filter(v.unselectedIn(home), func(s *Sibling) bool {
+		if !Holds(s.name(), log) || !v.excludes(s.Path) {
+			return false
+		}
+		dir, _ := filepath.Split(s.Path)
+		return dir == home || !v.exists(dir+log) // Another directory may have its own log of that name.
+	})
+}
+
+// isBesideOriginal reports whether s is an archive whose plain file still exists, as it does during a compression.
+func (v *survey) isBesideOriginal(s *Sibling) bool {
+	return s.Compressed && v.exists(plainName(s.Path))
+}
+
+func (v *survey) exists(path string) bool {
+	_, err := v.FS.Lstat(path)
+	return err == nil
+}
+
+// unselectedIn returns the regular files in dir that are not selected, and the excluded files of the directories directly
+// beneath it, to which a rotation may move files. It leaves out the backups of editors.
 func (v *survey) unselectedIn(dir string) []*Sibling {
 	files, listed := v.unselected[dir]
 	if listed {
@@ -114,14 +165,14 @@ func (v *survey) unselectedIn(dir string) []*Sibling {
 		names, _ := v.FS.List(cmp.Or(dirs[0], ".")) // After a failure, the caller reports its file as gone.
 		for _, name := range names {
 			path := dirs[0] + name
-			if v.byPath[path] != nil || isBackupName(name) {
+			if v.byPath[path] != nil || isBackupName(name) || dirs[0] != dir && !v.excludes(path) {
 				continue
 			}
 			switch info, err := v.FS.Lstat(path); {
 			case err != nil:
 			case info.Mode.IsRegular():
 				files = append(files, &Sibling{Path: path, Info: info, Compressed: plainName(name) != name})
-			case info.Mode.IsDir() && dirs[0] == dir && v.excludes(path):
+			case info.Mode.IsDir() && dirs[0] == dir && v.Excludes != nil:
 				dirs = append(dirs, path+string(filepath.Separator))
 			}
 		}

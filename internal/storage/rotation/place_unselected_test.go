@@ -58,7 +58,7 @@ func TestExcludedArchiveIsFinishedAfterEarlyStop(t *testing.T) {
 }
 
 func TestFileThatIsRotatedToExcludedNameIsFinished(t *testing.T) {
-	for excluded, rotated := range map[string]string{"*.gz": "app.log.1.gz", "*.1": "app.log.1", "old": "old/app.log.1.gz"} {
+	for excluded, rotated := range map[string]string{"*.gz": "app.log.1.gz", "*.1": "app.log.1", "old": "old/app.log.1.gz", "*.1.gz": "old/app.log.1.gz"} {
 		placeTest(t, func(t *testing.T, c *placeClient) {
 			c.excluded = excluded
 			c.deliver("app.log", linesFrom(0, 0))
@@ -91,7 +91,7 @@ func TestTwoRotationsToExcludedNamesLoseNoFile(t *testing.T) {
 
 // Each run directly follows a rotation, and so finds the current file empty.
 func TestEmptyFileThatIsRotatedToExcludedNameIsRead(t *testing.T) {
-	for excluded, rotated := range map[string]string{"*.gz": "app.log.%d.gz", "*.[0-9]": "app.log.%d", "old": "old/app.log.%d"} {
+	for excluded, rotated := range map[string]string{"*.gz": "app.log.%d.gz", "*.[0-9]": "app.log.%d", "old": "old/app.log.%d", "*z": "old/app.log.%d.gz"} {
 		placeTest(t, func(t *testing.T, c *placeClient) {
 			c.excluded = excluded
 			c.deliver(fmt.Sprintf(rotated, 1), "old\n")
@@ -137,5 +137,55 @@ func TestUnfinishedExcludedArchiveIsNotRead(t *testing.T) {
 		require.Equal(t, "b c", c.quiet())
 		c.delete("app.log.1")
 		require.Empty(t, c.quiet())
+	})
+}
+
+func TestLateWriteToExcludedFileRepeatsNothing(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		c.excluded = "*.[0-9]"
+		c.deliver("app.log", "")
+		time.Sleep(time.Second)
+		c.deliver("app.log.1", "old\n")
+		require.Empty(t, c.quiet())
+		c.add("app.log", "a\n")
+		require.Equal(t, "a", c.quiet())
+
+		c.move("app.log", "app.log.1")
+		c.deliver("app.log", "")
+		require.Empty(t, c.quiet())
+		c.add("app.log.1", "late\n")
+		c.add("app.log", "b\n")
+		require.Equal(t, "late b", c.quiet())
+	})
+}
+
+// The log has no current file at one of the two runs, because it is new or its rotation creates none.
+func TestExcludedFileOfMissingLogIsRead(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		c.excluded = "*.gz"
+		longAgo := time.Now().Add(-time.Hour)
+		c.deliver("other.log", "other\n")
+		c.run()
+		c.put("app.log.2.gz", []byte("old\n"), longAgo)
+		c.deliver("app.log.1.gz", "a\n")
+		c.deliver("app.log", "b\n")
+		require.Equal(t, "a b", c.quiet())
+
+		c.delete("app.log")
+		c.deliver("app.log.2.gz", "b\n")
+		c.deliver("app.log.1.gz", "c\n")
+		require.Equal(t, "c", c.quiet())
+	})
+}
+
+func TestExcludedDirectoryWithItsOwnLogIsNotRead(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		c.excluded = "debug"
+		c.deliver("app.log", "")
+		c.run()
+		c.deliver("debug/app.log.1", "noise\n")
+		c.deliver("debug/app.log", "noise\n")
+		c.add("app.log", "a\n")
+		require.Equal(t, "a", c.quiet())
 	})
 }
