@@ -29,11 +29,12 @@ func (v *survey) releaseCopies() {
 			if !slices.Contains(originalNames(filepath.Base(p.Path)), o.name()) {
 				return false
 			}
-			if p.Compressed() { // The length of its text is unknown.
-				return o.Info.Size < v.placeOf[o].Size
-			}
 			own := *s
 			v.examine(&own)
+			if p.Compressed() { // The end of its text is costly to reach, so only the beginning is compared.
+				_, all := common(&own, o)
+				return o.Info.Size < v.placeOf[o].Size || !all && ignoreEnd(own.err) == nil && o.err == nil
+			}
 			end := p.Size - own.hole
 			n := min(end, checkBytes)
 			return !bytes.Equal(own.read(end-n, n), o.read(end-n, n)) && own.err == nil && o.err == nil

@@ -231,18 +231,23 @@ func TestLongerArchiveTakesPlace(t *testing.T) {
 
 // A run comes between the copy and the truncation, and leaves the file before its records. The truncated file then begins
 // with all that was read.
+// A run stops before it reads the original. That is then truncated, and gets fewer or more lines than it had.
 func TestCopyIsReadIfOriginalHasLostItsLines(t *testing.T) {
+	old := longStart + "a\n" + longStart + "b\n"
 	for _, name := range []string{"app.log.1", "app.log.1.gz"} {
-		placeTest(t, func(t *testing.T, c *placeClient) {
-			c.add("app.log", longStart+"a\n"+longStart+"b\n")
-			c.deliver(name, longStart+"a\n"+longStart+"b\n")
-			var places Places
-			_, err := places.Update(Update{FS: c.fsys, List: func() ([]Entry, error) { return c.list("") }})
-			require.NoError(t, err)
-			c.stored = places.String()
-			c.put("app.log", []byte(longStart+"c\n"), time.Now())
-			require.Equal(t, longStart+"a "+longStart+"b "+longStart+"c", c.quiet())
-		})
+		for _, lines := range []int{1, 3} {
+			placeTest(t, func(t *testing.T, c *placeClient) {
+				c.add("app.log", old)
+				c.deliver(name, old)
+				var places Places
+				_, err := places.Update(Update{FS: c.fsys, List: func() ([]Entry, error) { return c.list("") }})
+				require.NoError(t, err)
+				c.stored = places.String()
+				later := strings.Repeat(longStart+"c\n", lines)
+				c.put("app.log", []byte(later), time.Now())
+				require.Equal(t, wordsOf(old+later), c.quiet())
+			})
+		}
 	}
 }
 
