@@ -25,8 +25,12 @@ func (f *families) of(path string) string { return f.home(path) + familyWithDays
 
 // isRotated is like [Place.IsRotated], but also true for a file that was first seen in the directory of old files.
 func (f *families) isRotated(p *Place) bool {
-	dir, _ := filepath.Split(p.Path)
-	return p.IsRotated() || f.home(p.Path) != dir
+	dir, name := filepath.Split(p.Path)
+	if p.IsRotated() || f.home(p.Path) != dir {
+		return true
+	}
+	// If several directories have a log of that name, its home is unknown. Other files of it were seen to move here, though.
+	return RotatedFrom(name, func(log string) bool { return f.oldDirs[dir+log] && !f.survey.taken[dir+log] }) != ""
 }
 
 // home returns the directory of the log to which the file at path belongs. That is the file's own directory, unless a

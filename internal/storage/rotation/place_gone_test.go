@@ -84,6 +84,23 @@ func TestTwoRotationsIntoOldDirStopNoJob(t *testing.T) {
 	})
 }
 
+// A file is first seen among the old files, and has expired by the next run. Its log has a namesake.
+func TestOldDirOfOneOfTwoLogsStopsNoJob(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		c.deliver("other/app.log", "other\n")
+		c.deliver("live/app.log", "a\n")
+		c.run()
+		c.move("live/app.log", "archive/app.log.2")
+		c.deliver("archive/app.log.1", "b\n")
+		c.deliver("live/app.log", "")
+		require.Equal(t, "b", c.quiet())
+		c.delete("archive/app.log.2")
+		c.deliver("archive/app.log.1", "c\n")
+		require.Equal(t, "c", c.run())
+		require.Empty(t, c.failures)
+	})
+}
+
 func TestRotatedFilesGetNameOfMissingLog(t *testing.T) {
 	placeTest(t, func(t *testing.T, c *placeClient) {
 		c.add("app.log", "a\n")
