@@ -19,6 +19,7 @@ import (
 // only after a kill, and the lines of a file must come in order.
 func TestCursorModel(t *testing.T) {
 	eachCursorModel(t, testplan.Count(8, 64, 640), func(m *cursorModel) {
+		m.t.Parallel() // A run waits for the sync of its cursor, and before it reports a loss.
 		m.cursor = true
 		for range testplan.Count(4, 10, 16) {
 			for range m.r.IntN(8) {

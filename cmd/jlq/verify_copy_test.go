@@ -85,6 +85,8 @@ func TestCleanCopyKeepsWholeRecords(t *testing.T) {
 			lost, misleads = lost || damage.lost, misleads || damage.misleads
 			misleads = misleads || damage.lost && seq+1 == long // Only the end of the long record would show that it is not nested.
 		}
+		// In a sequence of values, NUL bytes at the very start make the first line invalid text, which verify warns of.
+		misleads = misleads || strings.HasPrefix(text, "\x00")
 
 		stored := bytes.NewBufferString(text)
 		if r.IntN(3) == 0 {
