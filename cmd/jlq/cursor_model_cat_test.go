@@ -104,6 +104,9 @@ func (m *cursorModel) cat(c catRun) {
 	out.save()
 	if complete {
 		m.caughtUp(present)
+	} else if out.headers > 0 {
+		// If only the header of a file has been read, no reader could tell its copy from the other files of the log.
+		m.cat(catRun{})
 	}
 }
 

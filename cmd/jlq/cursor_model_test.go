@@ -184,6 +184,10 @@ func (m *cursorModel) addLog(scheme int) {
 		l.oldDir = l.dir + "-old"
 		require.NoError(m.t, os.MkdirAll(m.abs(l.oldDir), 0o700))
 	}
+	// Only a name shows whether app.log.1 in another directory belongs to app.log, so no other log may have that name.
+	if l.prefix == "" && !m.oneSet && (l.oldDir != "" || s.program == "pino-roll suffix") {
+		l.prefix = fmt.Sprintf("service%d-", n)
+	}
 	m.note("%s/%s%s is a log of %s (padded: %t, transferred: %t)", l.dir, l.prefix, s.wildcard, s.program, l.padded, l.transferred)
 	require.NoError(m.t, os.MkdirAll(m.abs(l.dir), 0o700))
 	m.logs = append(m.logs, l)
