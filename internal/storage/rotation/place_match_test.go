@@ -251,21 +251,23 @@ func TestCopyIsReadIfOriginalHasLostItsLines(t *testing.T) {
 	}
 }
 
-// All files begin alike, and no line of the current one has been read when a transfer delivers them again.
-func TestLateWriteToDatedFileRepeatsNothing(t *testing.T) {
-	placeTest(t, func(t *testing.T, c *placeClient) {
-		c.deliver("app.log-20260301", longStart+"a\n")
-		c.deliver("app.log", "")
-		c.run()
-		c.add("app.log", longStart+"b\n")
-		_, err := c.places.Update(Update{FS: c.fsys, List: func() ([]Entry, error) { return c.list("") }})
-		require.NoError(t, err)
-		c.stored = c.places.String()
-		c.deliver("app.log-20260301", longStart+"a\nlate\n")
-		c.deliver("app.log-20260302", longStart+"b\n")
-		c.deliver("app.log", "")
-		require.Equal(t, "late "+longStart+"b", c.quiet())
-	})
+// All files begin alike, and no line of one log has been read when a transfer delivers them again.
+func TestLateWriteRepeatsNothingBesideUnreadFile(t *testing.T) {
+	for _, rotated := range []string{"app.log.1", "app.log-20260301"} {
+		placeTest(t, func(t *testing.T, c *placeClient) {
+			c.deliver(rotated, longStart+"a\n")
+			c.deliver("app.log", "")
+			c.run()
+			c.deliver("other/app.log", longStart+"b\n")
+			_, err := c.places.Update(Update{FS: c.fsys, List: func() ([]Entry, error) { return c.list("") }})
+			require.NoError(t, err)
+			c.stored = c.places.String()
+			c.deliver(rotated, longStart+"a\nlate\n")
+			c.deliver("other/app.log-20260302", longStart+"b\n")
+			c.deliver("other/app.log", "")
+			require.Equal(t, "late "+longStart+"b", c.quiet())
+		})
+	}
 }
 
 func TestLaterFileIsNoEarlierState(t *testing.T) {
