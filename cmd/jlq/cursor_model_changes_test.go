@@ -142,7 +142,11 @@ func (m *cursorModel) rotate(l *modelLog, midway func()) {
 		}
 		if f == ending && l.copies {
 			m.copyFile(f, to)
-			midway()
+			// If files begin alike, a reader could take the copy for an older file of which it has read nothing.
+			unread := slices.ContainsFunc(l.files, func(o *modelFile) bool { return o != f && o.saved == 0 })
+			if !unread || !l.padded && l.headers == 0 {
+				midway()
+			}
 			m.note("truncate %s", f.path)
 			require.NoError(m.t, os.Truncate(m.abs(f.path), 0))
 			require.NoError(m.t, os.Chtimes(m.abs(f.path), time.Time{}, m.tick()))

@@ -270,6 +270,22 @@ func TestLateWriteRepeatsNothingBesideUnreadFile(t *testing.T) {
 	}
 }
 
+// The files begin alike, and a transfer shifts one that was read to the name of one that was not.
+func TestUnreadFileClaimsNoFileThatWasRead(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		c.deliver("app.log", longStart+"b\n")
+		c.run()
+		c.deliver("app.log.1", longStart+"a\n")
+		_, err := c.places.Update(Update{FS: c.fsys, List: func() ([]Entry, error) { return c.list("") }})
+		require.NoError(t, err)
+		c.stored = c.places.String()
+		c.deliver("app.log.2", longStart+"a\n")
+		c.deliver("app.log.1", longStart+"b\n")
+		c.deliver("app.log", "")
+		require.Equal(t, longStart+"a", c.quiet())
+	})
+}
+
 func TestLaterFileIsNoEarlierState(t *testing.T) {
 	placeTest(t, func(t *testing.T, c *placeClient) {
 		c.deliver("app.log.1", "header\na\n")
