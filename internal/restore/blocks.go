@@ -258,8 +258,18 @@ func (p *planner) boundary(a, b span, fromStart, fromEnd, end int64) int64 {
 		return end
 	case !a.summed && end == p.file.size && p.copyContinues(a.Block, start):
 		return end
+	case b.restorable() && p.endsWithin(b.firstLine, fromStart, end):
+		return fromStart
 	}
 	return -1
+}
+
+// endsWithin reports whether the file ends at end, and is cut off within line, which starts a line at position.
+func (s *survey) endsWithin(line []byte, position, end int64) bool {
+	if end != s.file.size || position <= 0 || position >= end || end-position >= int64(len(line)) {
+		return false
+	}
+	return bytes.Equal(s.read(position-1, end), slices.Concat([]byte("\n"), line[:end-position]))
 }
 
 // findLine returns the positions before and after line in the bytes [start, end) of the file, or -1 twice. The line must

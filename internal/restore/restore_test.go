@@ -2,6 +2,7 @@ package restore_test
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -237,6 +238,20 @@ func TestRestore(t *testing.T) {
 				require.Contains(t, slices.Collect(maps.Keys(w.files())), name, "a compressed segment stays compressed")
 			}
 		})
+	}
+}
+
+// A crash has left the first records without a checksum. The file is later cut off in the line that follows them.
+func TestTruncationDirectlyAfterRecordsWithoutChecksum(t *testing.T) {
+	for _, kept := range []int{1, 50, len(record(100))} {
+		w := newWorld(t)
+		const entryBytes = 32
+		sums := w.read(file(100, "crc"))
+		w.write(file(100, "crc"), sums[entryBytes:])
+		secondBlock := int(binary.BigEndian.Uint64(sums[entryBytes+8:]))
+		w.cut(file(100, "jsonl"), secondBlock+kept)
+		require.Empty(t, w.repair(restore).Left)
+		w.requireLog(records(0, total))
 	}
 }
 
