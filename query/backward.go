@@ -46,22 +46,17 @@ func (p portion) before(end place) portion {
 }
 
 // backward reads the offsets or bytes that the query selects in every input, last record first.
-func (r *run) backward(emit func(*row) error) error { return r.backwardIn(r.inputs)(emit) }
-
-// backwardIn returns the rows of the given inputs, last record first.
-func (r *run) backwardIn(inputs []*input) stream {
-	return func(emit func(*row) error) error {
-		slots := make(chan struct{}, r.Workers)
-		return r.combine(inputs, func(in *input) stream {
-			if err := in.resolvePostponed(); err != nil {
-				return func(func(*row) error) error { return err }
-			}
-			if !r.searchesBlocks() || r.sorter != nil || in.scattered() {
-				return in.rows(in.whole().records)
-			}
-			return func(emit func(*row) error) error { return in.whole().search(slots, emit) }
-		}, true, emit)
-	}
+func (r *run) backward(emit func(*row) error) error {
+	slots := make(chan struct{}, r.Workers)
+	return r.combine(r.inputs, func(in *input) stream {
+		if err := in.resolvePostponed(); err != nil {
+			return func(func(*row) error) error { return err }
+		}
+		if !r.searchesBlocks() || r.sorter != nil || in.scattered() {
+			return in.rows(in.whole().records)
+		}
+		return func(emit func(*row) error) error { return in.whole().search(slots, emit) }
+	}, true, emit)
 }
 
 // serialBytes is how far a backward search goes before it uses all workers, which read about that much ahead.

@@ -102,6 +102,7 @@ func (r *run) searchBackward(rows stream, size *Context) stream {
 
 // lastInMemory emits the last Take.n matches and their context, if some inputs cannot be read backward. It reads the logs
 // from last to first and holds their results, so that an archive is decompressed only if the later logs have too few.
+// It searches each log forward, so that it reports the same invalid lines whether or not that log is compressed.
 func (r *run) lastInMemory(emit func(*row) error) error {
 	r.bulk = false
 	groups := mergeGroups(r.inputs, r.Order)
@@ -117,7 +118,8 @@ func (r *run) lastInMemory(emit func(*row) error) error {
 			continue
 		}
 		wanted := r.Take.n - uint64(len(kept))
-		found, err := r.lastOfGroup(group, wanted)
+		found, err := r.lastInOnePass(group)
+		slices.Reverse(found)
 		switch {
 		case errors.Is(err, ErrMalformed):
 			// A stream is cut short or damaged. The results end with its last readable records, so that they have no hole.
@@ -139,21 +141,6 @@ func (r *run) lastInMemory(emit func(*row) error) error {
 // which following starts.
 func (in *input) followsStream() bool {
 	return in.run.Follow && in.source.grows() && !in.run.final(in.source)
-}
-
-// lastOfGroup returns the last results of inputs, last first. If it can search backward, it stops after wanted matches.
-// Otherwise it returns up to Take.n matches and their context, even with an error.
-func (r *run) lastOfGroup(inputs []*input, wanted uint64) (found []Record, err error) {
-	if len(inputs) > 1 || inputs[0].sequential() || !r.searchesLast() || wanted == 0 {
-		found, err = r.lastInOnePass(inputs)
-		slices.Reverse(found)
-		return found, err
-	}
-	err = limit(r.jq.counted(r.bad.screen(r.backwardIn(inputs))), wanted)(func(row *row) error {
-		found = append(found, row.clone())
-		return nil
-	})
-	return found, err
 }
 
 // lastInOnePass reads inputs forward, and returns their last Take.n matches and the context of those. With an error, it

@@ -63,6 +63,20 @@ func TestLastBesideDamagedArchive(t *testing.T) {
 	require.Equal(t, linesOf(3, 10), got, "the results end at the damage")
 }
 
+func TestLastBesideArchiveReportsEveryLineOfNeededLog(t *testing.T) {
+	set := Union(fileSource(t, gzipped(t, linesOf(0, 5))), fileSource(t, linesOf(5, 7)+`{"n":`+"\n"+linesOf(7, 10)))
+	q := Query{Order: BySource, Take: Last(1), Filter: must(CompileFilter(".n > 0", noon)), OnBad: Fail}
+	got, err := copyText(t, set, &q)
+	require.Error(t, err)
+	require.Empty(t, got)
+
+	q.OnBad = Skip
+	stats, err := set.Run(t.Context(), &q, func(*Record) error { return nil })
+	require.NoError(t, err)
+	require.EqualValues(t, 1, stats.Skipped)
+	require.EqualValues(t, 1, stats.Results)
+}
+
 func TestLastDrainsPipes(t *testing.T) {
 	pipe := strings.NewReader(linesOf(0, 5))
 	got, err := copyText(t, Union(must(FromReader("pipe", pipe, nil)), fileSource(t, linesOf(5, 10))), &Query{Order: BySource, Take: Last(1)})
