@@ -32,6 +32,8 @@ type RepairOptions struct {
 	// not show which lines were deleted, or if the number of lost records is unknown.
 	// It also allows Repair to keep a line at an erased offset that may be another record, and to unlist that erasure.
 	// Without Renumber, such a log is left unchanged.
+	// A truncated sealed segment that has lost its index can need Renumber too. Without it, Repair lists that segment in
+	// RepairReport.Left, and repairs the others.
 	//
 	// There is one exception. If a segment ends with lines of equal length, deleting one
 	// of them can look like a truncation, and inserting one like an append. Repair then

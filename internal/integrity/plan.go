@@ -149,7 +149,9 @@ func (r *repairer) planSegment(pair segment.Pair, next uint64) (*plan, error) {
 	if next > 0 {
 		// An empty file that begins among the records of the previous segment is left from a failed roll.
 		follows := len(r.plans) == 0 || r.plans[len(r.plans)-1].unrepairable == ""
-		p.finishSealed(count, follows && p.isPlaceholder(count))
+		if unindexedLoss := p.finishSealed(count, follows && p.isPlaceholder(count)); unindexedLoss {
+			p.doubtUnindexedLoss(r.opts.Renumber)
+		}
 	} else {
 		p.finishActive()
 		if r.meta != nil || r.replacesMeta() {

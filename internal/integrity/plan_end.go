@@ -51,7 +51,8 @@ func (p *planner) isPlaceholder(count uint64) bool {
 
 // finishSealed makes a sealed segment hold count records, as the base of the next
 // segment requires, or marks it as unrepairable. allLost says that the user has given up all of them.
-func (p *planner) finishSealed(count uint64, allLost bool) {
+// It reports whether the plan ends with blank lines for a truncation that only the checksums show.
+func (p *planner) finishSealed(count uint64, allLost bool) (unindexedLoss bool) {
 	// Unless the index or the checksums have count records, those that the file lacks may belong to a missing segment.
 	onceIndexed := p.ordered > count || allLost
 	changed := p.sums.Changed
@@ -66,29 +67,44 @@ func (p *planner) finishSealed(count uint64, allLost bool) {
 			d.evidence = byEntries
 		case !p.canHold(size, d.slots), mustGrow && !onceIndexed && !onceSummed:
 			p.markUnrepairable(count, d)
-			return
+			return false
+		default:
+			unindexedLoss = mustGrow && !onceIndexed
 		}
 		p.addDamage(*d)
 		p.end = d.filledEnd()
 	}
 	if p.matched {
-		return // The splices give the segment its old number of lines.
+		return unindexedLoss // The splices give the segment its old number of lines.
 	}
 	if p.distribute(count) || p.records == count {
-		return
+		return unindexedLoss
 	}
 	// Without the index, a single missing line was more likely deleted than cut off, and only a copy can show where.
 	truncatedBetweenLines := p.records < count && (onceIndexed || onceSummed && count-p.records > 1) && !p.renumbers() && p.endsInPlace()
 	if !truncatedBetweenLines {
 		p.markUnrepairable(count, nil)
-		return
-	}
-	if !onceIndexed {
-		p.renumbering = renumbering{from: min(changed[0].First, p.records), reason: "the file seems truncated, but without its index, deleted lines would look the same"}
+		return false
 	}
 	d := damage{start: p.end, end: p.end, reason: cmp.Or(p.endReason, "the file is truncated"), evidence: byCount, first: p.records, slots: count - p.records}
 	p.addDamage(d)
 	p.end = d.filledEnd()
+	return !onceIndexed
+}
+
+// doubtUnindexedLoss makes a truncation that only the checksums show depend on the user's consent to new offsets.
+// Without that consent, only this segment is left unchanged, so that an unattended repair still reaches the others.
+func (p *planner) doubtUnindexedLoss(mayRenumber bool) {
+	const reason = "the file seems truncated, but without its index, deleted lines would look the same"
+	path := p.Local.Path
+	switch {
+	case segment.IsAudited(p.FS, path):
+		p.unrepairable = reason + "; " + segment.AuditAdvice(path)
+	case !mayRenumber:
+		p.unrepairable = fmt.Sprintf("%s; %s, or run 'jlq repair --renumber --execute %s' to accept the loss", reason, segment.RestoreAdvice(path), human.ShellPath(path))
+	default:
+		p.renumbering = renumbering{from: min(p.sums.Changed[0].First, p.damages[0].first), reason: reason}
+	}
 }
 
 // markUnrepairable explains why a sealed segment cannot be made to hold count records. trailing is the damaged range

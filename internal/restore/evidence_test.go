@@ -65,6 +65,34 @@ func cutAndRepair(w world) {
 	require.Empty(w, w.repair(acceptLoss).Left)
 }
 
+// Without the index, lines may have been deleted before the cut, so an unattended repair must not accept the loss.
+func TestUnindexedTruncationNeedsConsent(t *testing.T) {
+	for name, extra := range map[string]int{"between lines": 0, "in a line": 3} {
+		t.Run(name, func(t *testing.T) {
+			w := world{t, vfstest.NewMem()}
+			all := records(0, 50)
+			w.fill("/log", 20, all)
+			honest := w.addCopy("/copy", all)
+			w.cut(file(0, "jsonl"), len(all[0])+1+extra)
+			w.remove(0, "index")
+			w.remove(20, "index")
+			truncated := w.read(file(0, "jsonl"))
+
+			report := w.repair(partition.RepairOptions{Execute: true})
+			require.Len(t, report.Left, 1)
+			require.Contains(t, report.Left[0], "'jlq repair --renumber --execute ")
+			require.Equal(t, truncated, w.read(file(0, "jsonl")))
+			require.NotEmpty(t, w.read(file(20, "index")), "the other segment is repaired")
+
+			report = w.repair(partition.RepairOptions{Execute: true, Renumber: true})
+			require.Empty(t, report.Left)
+			require.Len(t, report.Shifts, 1)
+			require.Empty(t, w.repair(honest).Left)
+			w.requireLog(all)
+		})
+	}
+}
+
 func TestEvidenceRefusesDivergedCopy(t *testing.T) {
 	cut := func(w world) { w.cut(file(100, "jsonl"), 70_001) }
 	for name, c := range map[string]struct {

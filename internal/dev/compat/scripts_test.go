@@ -35,6 +35,23 @@ var userScripts = map[string]string{
 		trimmed || grep -q keep-records report && echo applied or reported || echo ignored`,
 	"limit in config": doubtfulLimit + `
 		trimmed || jlq config backup | grep -q 'keep-records.*mirror' && echo applied or marked || echo ignored`,
+	"repair without index": `
+		seq 1000 1299 | old append --segment-records 100 whole
+		for size in 100 102; do
+			cp -a whole log$size
+			for base in 00000000000000000000 00000000000000000100; do
+				head -c $size whole/$base.jsonl >log$size/$base.jsonl
+			done
+			rm log$size/*100.index
+			jlq repair --execute log$size >/dev/null || echo exit $?
+			cksum log$size/*.jsonl
+		done`,
+	"tail beside archive": `
+		echo '{"n":1}' | gzip >app.log.1.gz
+		printf '%s\n' '{"n":2}' '{"n":' '{"n":3}' '{"n":4}' >app.log
+		for option in --on-bad=fail --on-bad=skip --fail-on-warning; do
+			jlq tail -n 1 --where '.n > 0' $option 'app.log*' || echo exit $?
+		done`,
 	"jq rounding": `
 		printf '%s\n' 9007199254740993 -1767225600123456789 123456789012345678901234567890 1.5 >in
 		jlq cat --jq '[. == (floor, ceil, round, trunc, rint, nearbyint), abs == fabs] | all' in`,
