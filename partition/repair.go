@@ -32,12 +32,13 @@ type RepairOptions struct {
 	// not show which lines were deleted, or if the number of lost records is unknown.
 	// It also allows Repair to keep a line at an erased offset that may be another record, and to unlist that erasure.
 	// Without Renumber, such a log is left unchanged.
-	// A truncated sealed segment that has lost its index can need Renumber too. Without it, Repair lists that segment in
-	// RepairReport.Left, and repairs the others.
 	//
 	// There is one exception. If a segment ends with lines of equal length, deleting one
 	// of them can look like a truncation, and inserting one like an append. Repair then
 	// proceeds without Renumber. For a possible deletion, it logs a warning.
+	//
+	// A truncated sealed segment that has lost its index can need Renumber too. Without Renumber,
+	// Repair lists that segment in RepairReport.Left, and repairs the others.
 	Renumber bool
 
 	// AddChecksums computes checksums for the records of a partition that have

@@ -102,7 +102,7 @@ func (r *run) searchBackward(rows stream, size *Context) stream {
 
 // lastInMemory emits the last Take.n matches and their context, if some inputs cannot be read backward. It reads the logs
 // from last to first and holds their results, so that an archive is decompressed only if the later logs have too few.
-// It searches each log forward, so that it reports the same invalid lines whether or not that log is compressed.
+// A search reads each needed log forward, so that it reports the same invalid lines whether or not that log is compressed.
 func (r *run) lastInMemory(emit func(*row) error) error {
 	r.bulk = false
 	groups := mergeGroups(r.inputs, r.Order)
@@ -117,7 +117,6 @@ func (r *run) lastInMemory(emit func(*row) error) error {
 		if enough && !slices.ContainsFunc(group, (*input).followsStream) {
 			continue
 		}
-		wanted := r.Take.n - uint64(len(kept))
 		found, err := r.lastInOnePass(group)
 		slices.Reverse(found)
 		switch {
@@ -127,6 +126,7 @@ func (r *run) lastInMemory(emit func(*row) error) error {
 		case err != nil:
 			return err
 		case len(kept) > 0:
+			wanted := r.Take.n - uint64(len(kept))
 			found = found[:min(uint64(len(found)), wanted)]
 		}
 		kept = append(kept, found...)

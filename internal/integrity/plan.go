@@ -149,8 +149,9 @@ func (r *repairer) planSegment(pair segment.Pair, next uint64) (*plan, error) {
 	if next > 0 {
 		// An empty file that begins among the records of the previous segment is left from a failed roll.
 		follows := len(r.plans) == 0 || r.plans[len(r.plans)-1].unrepairable == ""
-		if unindexedLoss := p.finishSealed(count, follows && p.isPlaceholder(count)); unindexedLoss {
-			p.doubtUnindexedLoss(r.opts.Renumber)
+		unindexedLoss := p.finishSealed(count, follows && p.isPlaceholder(count))
+		if unindexedLoss {
+			p.doubtUnindexedLoss(r.opts.Renumber, r.audited)
 		}
 	} else {
 		p.finishActive()

@@ -51,7 +51,7 @@ func (p *planner) isPlaceholder(count uint64) bool {
 
 // finishSealed makes a sealed segment hold count records, as the base of the next
 // segment requires, or marks it as unrepairable. allLost says that the user has given up all of them.
-// It reports whether the plan ends with blank lines for a truncation that only the checksums show.
+// It reports whether the plan extends the file with blank lines, for a truncation that only the checksums show.
 func (p *planner) finishSealed(count uint64, allLost bool) (unindexedLoss bool) {
 	// Unless the index or the checksums have count records, those that the file lacks may belong to a missing segment.
 	onceIndexed := p.ordered > count || allLost
@@ -92,13 +92,14 @@ func (p *planner) finishSealed(count uint64, allLost bool) (unindexedLoss bool) 
 	return !onceIndexed
 }
 
-// doubtUnindexedLoss makes a truncation that only the checksums show depend on the user's consent to new offsets.
+// doubtUnindexedLoss requires consent to new offsets for a truncation that only the checksums show.
 // Without that consent, only this segment is left unchanged, so that an unattended repair still reaches the others.
-func (p *planner) doubtUnindexedLoss(mayRenumber bool) {
+// The segment of an audit log always stays unchanged, because blank lines would not match its signatures.
+func (p *planner) doubtUnindexedLoss(mayRenumber, audited bool) {
 	const reason = "the file seems truncated, but without its index, deleted lines would look the same"
 	path := p.Local.Path
 	switch {
-	case segment.IsAudited(p.FS, path):
+	case audited:
 		p.unrepairable = reason + "; " + segment.AuditAdvice(path)
 	case !mayRenumber:
 		p.unrepairable = fmt.Sprintf("%s; %s, or run 'jlq repair --renumber --execute %s' to accept the loss", reason, segment.RestoreAdvice(path), human.ShellPath(path))

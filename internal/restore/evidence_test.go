@@ -65,7 +65,7 @@ func cutAndRepair(w world) {
 	require.Empty(w, w.repair(acceptLoss).Left)
 }
 
-// Without the index, lines may have been deleted before the cut, so an unattended repair must not accept the loss.
+// Without the index, lines may have been deleted before the cut, so an unattended repair must not extend the file.
 func TestUnindexedTruncationNeedsConsent(t *testing.T) {
 	for name, extra := range map[string]int{"between lines": 0, "in a line": 3} {
 		t.Run(name, func(t *testing.T) {

@@ -46,6 +46,15 @@ var userScripts = map[string]string{
 			jlq repair --execute log$size >/dev/null || echo exit $?
 			cksum log$size/*.jsonl
 		done`,
+	"repair of audit log without index": `
+		old audit keygen example.com/shop key
+		seq 1000 1199 | old append --signing-key key --segment-records 100 log
+		first=log/00000000000000000000
+		head -c 102 $first.jsonl >cut
+		cp cut $first.jsonl
+		rm $first.index log/partition.json
+		jlq repair --renumber --execute log >/dev/null || echo exit $?
+		cksum $first.jsonl`,
 	"tail beside archive": `
 		echo '{"n":1}' | gzip >app.log.1.gz
 		printf '%s\n' '{"n":2}' '{"n":' '{"n":3}' '{"n":4}' >app.log
