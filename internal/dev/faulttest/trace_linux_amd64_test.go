@@ -2,6 +2,7 @@ package faulttest
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
@@ -13,7 +14,6 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
-	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -81,8 +81,9 @@ var knownCalls = map[uint64]struct {
 	unix.SYS_FCNTL:      {"fcntl", 0, -1},
 }
 
-// tracer runs one process, stops it at each system call, and puts a fault in
-// the place of one. It belongs to one thread of this process.
+// tracer runs one process, stops it before each of the known calls, and puts a fault in
+// the place of one. It belongs to one thread of this process. The traced process must not start
+// another, whose known calls would fail with ENOSYS.
 type tracer struct {
 	dir   string // everything in it are the log's files
 	fault *fault // nil: only watch
@@ -91,13 +92,16 @@ type tracer struct {
 	calls  []call
 	count  map[call]int // by name and file
 	struck bool         // the fault was injected
-	broken int          // the thread whose call is to fail, or 0
 	seen   map[int]bool // threads
 }
 
 // start starts the process, stopped before its first instruction. The caller
 // has locked its thread.
 func (tr *tracer) start(args []string, files []*os.File) error {
+	// Without this, only root can install a seccomp filter. The process inherits it from this thread.
+	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
+		return err
+	}
 	p, err := os.StartProcess(args[0], args, &os.ProcAttr{
 		Dir: tr.dir, Files: files, Env: append(os.Environ(), "NO_COLOR=1"),
 		Sys: &syscall.SysProcAttr{Ptrace: true, Setpgid: true, Pdeathsig: syscall.SIGKILL},
@@ -113,11 +117,72 @@ func (tr *tracer) start(args []string, files []*os.File) error {
 	if _, err := wait(tr.pid, &status); err != nil {
 		return err
 	}
-	options := unix.PTRACE_O_TRACESYSGOOD | unix.PTRACE_O_TRACECLONE | unix.PTRACE_O_EXITKILL
+	options := unix.PTRACE_O_TRACESECCOMP | unix.PTRACE_O_TRACECLONE | unix.PTRACE_O_EXITKILL
 	if err := unix.PtraceSetOptions(tr.pid, options); err != nil {
 		return err
 	}
-	return unix.PtraceSyscall(tr.pid, 0)
+	if err := stopAtKnownCalls(tr.pid); err != nil {
+		return fmt.Errorf("install the seccomp filter: %w", err)
+	}
+	return unix.PtraceCont(tr.pid, 0)
+}
+
+// stopAtKnownCalls makes a stopped process install a seccomp filter, which stops it before each known call.
+// PTRACE_SYSCALL would stop it twice for every call, also of the Go runtime, and those stops would take most of a test's time.
+func stopAtKnownCalls(pid int) error {
+	filter := []unix.SockFilter{{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS}} // loads the number of the call
+	for number := range knownCalls {
+		filter = append(filter,
+			unix.SockFilter{Code: unix.BPF_JMP | unix.BPF_JEQ, K: uint32(number), Jf: 1},
+			unix.SockFilter{Code: unix.BPF_RET, K: unix.SECCOMP_RET_TRACE})
+	}
+	filter = append(filter, unix.SockFilter{Code: unix.BPF_RET, K: unix.SECCOMP_RET_ALLOW})
+
+	// The unused part of the stack gets a struct sock_fprog, followed by the filter that it points to.
+	var saved unix.PtraceRegs
+	if err := unix.PtraceGetRegs(pid, &saved); err != nil {
+		return err
+	}
+	address := saved.Rsp - uint64(unix.SizeofSockFprog+binary.Size(filter))
+	program := binary.LittleEndian.AppendUint64(nil, uint64(len(filter)))
+	program = binary.LittleEndian.AppendUint64(program, address+unix.SizeofSockFprog)
+	program, err := binary.Append(program, binary.LittleEndian, filter)
+	if err != nil {
+		return err
+	}
+	if _, err := unix.PtracePokeData(pid, uintptr(address), program); err != nil {
+		return err
+	}
+
+	// For one step, the next instruction is replaced by SYSCALL.
+	syscallInstruction, original := []byte{0x0f, 0x05}, make([]byte, 2)
+	if _, err := unix.PtracePeekText(pid, uintptr(saved.Rip), original); err != nil {
+		return err
+	}
+	if _, err := unix.PtracePokeText(pid, uintptr(saved.Rip), syscallInstruction); err != nil {
+		return err
+	}
+	regs := saved
+	regs.Rax, regs.Rdi, regs.Rsi, regs.Rdx = unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, 0, address
+	if err := unix.PtraceSetRegs(pid, &regs); err != nil {
+		return err
+	}
+	if err := unix.PtraceSingleStep(pid); err != nil {
+		return err
+	}
+	if _, err := wait(pid, nil); err != nil {
+		return err
+	}
+	if err := unix.PtraceGetRegs(pid, &regs); err != nil {
+		return err
+	}
+	if regs.Rax != 0 {
+		return syscall.Errno(-regs.Rax)
+	}
+	if _, err := unix.PtracePokeText(pid, uintptr(saved.Rip), original); err != nil {
+		return err
+	}
+	return unix.PtraceSetRegs(pid, &saved)
 }
 
 // wait waits for children of this thread only: those of the others are not
@@ -148,7 +213,7 @@ func (tr *tracer) run() (unix.WaitStatus, error) {
 		}
 		sig := tr.stopped(tid, status)
 		// A thread that was killed meanwhile cannot go on; its end comes next.
-		if err := unix.PtraceSyscall(tid, int(sig)); err != nil && err != unix.ESRCH {
+		if err := unix.PtraceCont(tid, int(sig)); err != nil && err != unix.ESRCH {
 			return status, fmt.Errorf("go on: %w", err)
 		}
 	}
@@ -158,8 +223,8 @@ func (tr *tracer) run() (unix.WaitStatus, error) {
 func (tr *tracer) stopped(tid int, status unix.WaitStatus) syscall.Signal {
 	sig := status.StopSignal()
 	switch {
-	case sig == unix.SIGTRAP|0x80:
-		tr.atCall(tid)
+	case status.TrapCause() == unix.PTRACE_EVENT_SECCOMP:
+		tr.enter(tid)
 		return 0
 	case sig == unix.SIGTRAP:
 		return 0 // a clone
@@ -170,42 +235,18 @@ func (tr *tracer) stopped(tid int, status unix.WaitStatus) syscall.Signal {
 	return sig
 }
 
-// callInfo is struct ptrace_syscall_info of the kernel.
-type callInfo struct {
-	op   uint8
-	_    [7]byte
-	_    [2]uint64
-	nr   uint64 // of an exit: the result
-	args [6]uint64
-}
-
-// atCall looks at the beginning or the end of a system call.
-func (tr *tracer) atCall(tid int) {
-	const getSyscallInfo, entry, exit = 0x420e, 1, 2
-	var info callInfo
-	_, _, errno := syscall.Syscall6(syscall.SYS_PTRACE, getSyscallInfo, uintptr(tid),
-		unsafe.Sizeof(info), uintptr(unsafe.Pointer(&info)), 0, 0)
-	switch {
-	case errno != 0: // it was killed
-	case info.op == entry:
-		tr.enter(tid, &info)
-	case info.op == exit && tr.broken == tid:
-		tr.broken = 0
-		tr.setRegs(tid, func(regs *unix.PtraceRegs) { regs.Rax = -uint64(tr.fault.errno) })
-	}
-}
-
 // enter counts a call on the log's files and strikes where the fault is.
-func (tr *tracer) enter(tid int, info *callInfo) {
-	k, ok := knownCalls[info.nr]
-	if !ok {
-		return
+func (tr *tracer) enter(tid int) {
+	var regs unix.PtraceRegs
+	if unix.PtraceGetRegs(tid, &regs) != nil {
+		return // The thread was killed.
 	}
-	path := tr.pathOf(tid, k.fd, k.path, info)
+	k := knownCalls[regs.Orig_rax]
+	path := tr.pathOf(tid, k.fd, k.path, []uint64{regs.Rdi, regs.Rsi, regs.Rdx, regs.R10, regs.R8})
 	if path != tr.dir && !strings.HasPrefix(path, tr.dir+"/") {
 		return
 	}
-	if info.nr == unix.SYS_UNLINKAT {
+	if regs.Orig_rax == unix.SYS_UNLINKAT {
 		if _, err := os.Lstat(path); errors.Is(err, os.ErrNotExist) {
 			return // os.Remove would retry with rmdir, and report ENOENT instead of the fault
 		}
@@ -226,7 +267,7 @@ func (tr *tracer) enter(tid int, info *callInfo) {
 		c.nth = tr.count[c]
 	}
 	if f := tr.fault; f != nil && f.hits(c, tr.struck) {
-		tr.strike(tid, info.args[2])
+		tr.strike(tid, &regs)
 	}
 }
 
@@ -241,34 +282,27 @@ func (f *fault) hits(c call, struck bool) bool {
 }
 
 // strike injects the fault into the call that tid is about to make.
-func (tr *tracer) strike(tid int, size uint64) {
+func (tr *tracer) strike(tid int, regs *unix.PtraceRegs) {
 	first := !tr.struck
 	tr.struck = true
 	switch {
 	case tr.fault.errno == 0:
 		_ = unix.Kill(tr.pid, unix.SIGKILL)
-	case tr.fault.short && first && size > 1:
-		tr.setRegs(tid, func(regs *unix.PtraceRegs) { regs.Rdx = size - 1 })
+		return
+	case tr.fault.short && first && regs.Rdx > 1:
+		regs.Rdx-- // the size of the write
 	default:
-		// A call without a number does nothing.
-		tr.broken = tid
-		tr.setRegs(tid, func(regs *unix.PtraceRegs) { regs.Orig_rax = ^uint64(0) })
+		// A call without a number does nothing, and returns what Rax holds.
+		regs.Orig_rax, regs.Rax = ^uint64(0), -uint64(tr.fault.errno)
 	}
-}
-
-func (tr *tracer) setRegs(tid int, set func(*unix.PtraceRegs)) {
-	var regs unix.PtraceRegs
-	if unix.PtraceGetRegs(tid, &regs) == nil {
-		set(&regs)
-		_ = unix.PtraceSetRegs(tid, &regs) // fails only where the thread is dead
-	}
+	_ = unix.PtraceSetRegs(tid, regs) // It fails only if the thread is dead.
 }
 
 // pathOf is the file that a call is about; "" where there is none.
-func (tr *tracer) pathOf(tid, fd, path int, info *callInfo) string {
+func (tr *tracer) pathOf(tid, fd, path int, args []uint64) string {
 	name := ""
 	if path >= 0 {
-		name = readString(tid, uintptr(info.args[path]))
+		name = readString(tid, uintptr(args[path]))
 		if filepath.IsAbs(name) {
 			return filepath.Clean(name)
 		}
@@ -277,8 +311,8 @@ func (tr *tracer) pathOf(tid, fd, path int, info *callInfo) string {
 		}
 	}
 	at := "cwd"
-	if fd >= 0 && int32(info.args[fd]) != unix.AT_FDCWD {
-		at = "fd/" + strconv.Itoa(int(int32(info.args[fd])))
+	if fd >= 0 && int32(args[fd]) != unix.AT_FDCWD {
+		at = "fd/" + strconv.Itoa(int(int32(args[fd])))
 	}
 	dir, err := os.Readlink(fmt.Sprintf("/proc/%d/%s", tr.pid, at))
 	if err != nil {
