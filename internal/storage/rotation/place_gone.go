@@ -98,7 +98,8 @@ func (v *survey) fateOf(p *Place, s *Sibling, logs *families) fate {
 	}
 	namesAreReused := family.old > 1 || rotated
 	heldByOlderFile := v.placeOf[s] != nil && !v.placeOf[s].isNew
-	mayHaveShifted := family.old > 1 && Dated(s.name()) == "" && s.content != nil && !p.sameInode(s)
+	isOtherUndatedFile := Dated(s.name()) == "" && s.content != nil && !p.sameInode(s)
+	mayHaveShifted := isOtherUndatedFile && (family.old > 1 || v.hasEmptySuccessor(p, logs))
 	mayBeRecompressed := p.Kind == Skipped && s.content != nil && p.matches(s)
 	switch {
 	case p.isDone() && namesAreReused, mayBeRecompressed:
@@ -107,6 +108,14 @@ func (v *survey) fateOf(p *Place, s *Sibling, logs *families) fate {
 		return lost
 	}
 	return replaced
+}
+
+// hasEmptySuccessor reports whether an empty file of the family of p was begun after the last write to the file of p.
+// A rotation leaves such a file, which has no place and so does not count in the size of the family.
+func (v *survey) hasEmptySuccessor(p *Place, logs *families) bool {
+	return slices.ContainsFunc(v.files, func(s *Sibling) bool {
+		return s.Info.Mode.IsRegular() && s.Info.Size == 0 && s.modified() > p.Modified && logs.of(s.Path) == logs.of(p.Path)
+	})
 }
 
 // isOfLastWeek reports whether the file of p is named after a weekday or a month, and another of its family was written

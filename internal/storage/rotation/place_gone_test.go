@@ -36,6 +36,32 @@ func TestRetentionInOldDirIsNoLoss(t *testing.T) {
 	}
 }
 
+// The program keeps one old file, whose name does not look rotated, and the job runs before the new file gets a line.
+func TestShiftBesideEmptyFileIsNoRewrite(t *testing.T) {
+	for _, current := range []string{"app.log", "app0.log"} {
+		placeTest(t, func(t *testing.T, c *placeClient) {
+			for day := range 3 {
+				c.deliver(current, linesFrom(day, day))
+				c.move(current, "app1.log")
+				c.deliver(current, "")
+				require.Equal(t, wordsOf(linesFrom(day, day)), c.run())
+				require.Empty(t, c.failures)
+			}
+		})
+	}
+}
+
+func TestRewriteBesideIdleEmptyFileFails(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		c.put("worker0.log", nil, time.Now().Add(-time.Hour))
+		c.deliver("worker1.log", "a\n")
+		require.Equal(t, "a", c.quiet())
+		c.deliver("worker1.log", "b\n")
+		require.Empty(t, c.run())
+		require.NotEmpty(t, c.failures)
+	})
+}
+
 func TestWeekdaysAreUsedAgain(t *testing.T) {
 	for _, week := range []string{"Mon Tue Wed Thu Fri Sat Sun", "Monday Tuesday Wednesday Thursday Friday Saturday Sunday"} {
 		placeTest(t, func(t *testing.T, c *placeClient) {
