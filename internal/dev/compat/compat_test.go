@@ -66,6 +66,16 @@ type difference struct{ name, detail string }
 
 func TestReleases(t *testing.T) {
 	testplan.From(t, testplan.CI)
+	compareReleases(t, true)
+}
+
+func TestEarlierReleases(t *testing.T) {
+	testplan.From(t, testplan.Full)
+	compareReleases(t, false)
+}
+
+// compareReleases compares the working tree with the last two releases if recent is set, and otherwise with all others.
+func compareReleases(t *testing.T, recent bool) {
 	testplan.SkipRace(t)
 	files, err := filepath.Glob("releases/*.txt")
 	require.NoError(t, err)
@@ -73,8 +83,7 @@ func TestReleases(t *testing.T) {
 	current := jlqtest.Binary(t)
 	for _, file := range files {
 		release := strings.TrimSuffix(filepath.Base(file), ".txt")
-		recent := release == latest || release == previous
-		if !recent && !testplan.Runs(testplan.Full) {
+		if isRecent := release == latest || release == previous; isRecent != recent {
 			continue
 		}
 		t.Run(release, func(t *testing.T) {
@@ -87,7 +96,7 @@ func TestReleases(t *testing.T) {
 				compareUse(t, release, tree, old, current, []string{"program", "wildcard"})
 			}
 			// This comes last, because the comparison of the API moves packages in tree.
-			if release == latest || testplan.Runs(testplan.Full) {
+			if release != previous || testplan.Runs(testplan.Full) {
 				t.Run("interface", func(t *testing.T) { compareInterface(t, release, tree, old, current) })
 			}
 		})
