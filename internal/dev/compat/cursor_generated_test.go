@@ -57,7 +57,8 @@ func compareGeneratedHistories(t *testing.T, old, current string) {
 				t.Errorf("the working tree %s", flaw)
 			}
 			for i, run := range job.runs {
-				if run.stderr != "" && !known.mayWarn {
+				mayHaveMissed := i > 0 && !h.follows && !h.overlaps[i]
+				if run.stderr != "" && !known.mayWarn && !mayHaveMissed {
 					t.Errorf("the working tree warns in run %d", i+1)
 				}
 			}

@@ -23,6 +23,10 @@ type cursorHistory struct {
 	marks int              // the number of marks that the followers were given
 	seen  map[logLine]bool // the lines that a run could reach
 	trace []string
+
+	// overlaps says for each run whether a file still had a line that an earlier run could reach. If none had, the lines
+	// do not show whether retention has deleted others between them.
+	overlaps []bool
 }
 
 // historyJob is a cron job or a follower.
@@ -102,6 +106,9 @@ func (h *cursorHistory) maybeWrite() {
 
 // run lets each job read what is new. In the middle of a transfer, arriving has the lines of its temporary file.
 func (h *cursorHistory) run(arriving []logLine) {
+	h.overlaps = append(h.overlaps, slices.ContainsFunc(h.tree.below(jobRoot), func(path string) bool {
+		return slices.ContainsFunc(h.tree.files[path], func(line logLine) bool { return h.seen[line] })
+	}))
 	n := h.takeNews(arriving)
 	h.runs++
 	h.note("run %d, with %d lines due: %s", h.runs, len(n.due), h.describeFiles())
