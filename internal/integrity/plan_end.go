@@ -80,8 +80,7 @@ func (p *planner) finishSealed(count uint64, allLost bool) (unindexedLoss bool) 
 	if p.distribute(count) || p.records == count {
 		return unindexedLoss
 	}
-	// Without the index, a single missing line was more likely deleted than cut off, and only a copy can show where.
-	truncatedBetweenLines := p.records < count && (onceIndexed || onceSummed && count-p.records > 1) && !p.renumbers() && p.endsInPlace()
+	truncatedBetweenLines := p.records < count && (onceIndexed || onceSummed) && !p.renumbers() && p.endsInPlace()
 	if !truncatedBetweenLines {
 		p.markUnrepairable(count, nil)
 		return false
