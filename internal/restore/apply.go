@@ -130,6 +130,16 @@ func (s *survey) allBlank(start, end int64) bool {
 	return true
 }
 
+// hasFiller reports whether the bytes [start, end) of the file include a blank line that a repair has written.
+func (s *survey) hasFiller(start, end int64) bool {
+	for l, line := range s.lines(start, end) {
+		if s.isFiller(line, l.Start) {
+			return true
+		}
+	}
+	return false
+}
+
 // spliceBytes limits the new bytes that are in memory at once.
 const spliceBytes = 1 << 20
 
@@ -159,6 +169,8 @@ func (p *planner) rewrite() (err error) {
 	atomic := p.file.missing() || p.file.badTable
 	for _, r := range p.replacements {
 		atomic = atomic || r.moves
+		// A torn write over a blank line can leave spaces within a string, which would pass for an intact record.
+		atomic = atomic || p.hasFiller(r.start, r.end)
 		// A replacement without new bytes still needs one splice, which removes the old ones.
 		for done := int64(0); done == 0 || done < r.size; done += spliceBytes {
 			size := min(r.size-done, spliceBytes)

@@ -109,6 +109,27 @@ func TestNewerRecordsAreNotOverwritten(t *testing.T) {
 	w.requireLog(records(0, total))
 }
 
+// A torn write over a blank line can leave spaces within a string. That is valid JSON, and no checksum covers it yet.
+func TestTornRefillChangesNoRecord(t *testing.T) {
+	w := newWorld(t)
+	w.overwrite(150, 7, nuls(5000))
+	w.repair(acceptLoss)
+	written := false
+	_, err := partition.Repair(t.Context(), "/log", options(vfstest.NewFault(w.fs, func(op vfstest.Op) error {
+		if written && op.Kind == vfstest.OpSync {
+			return vfstest.ErrCrashed
+		}
+		written = written || op.Kind == vfstest.OpWriteAt && op.Size >= len(record(150))
+		return nil
+	})), restore)
+	require.ErrorIs(t, err, vfstest.ErrCrashed)
+	for seed := range uint64(8) {
+		crashed := world{t, w.fs.Crash(vfstest.CrashConfig{Data: vfstest.DataSubset, Names: vfstest.NamesSubset, Seed: seed})}
+		require.Empty(t, crashed.repair(restore).Left)
+		crashed.requireLog(records(0, total))
+	}
+}
+
 func TestCrashWhileCreatingEmptySegment(t *testing.T) {
 	for step, done := 0, false; !done; step++ {
 		w := world{t, vfstest.NewMem()}

@@ -51,5 +51,6 @@
 //	5 replace the checksums              records without a checksum, or blocks that the next restore finds moved
 //
 // A checksum is overruled if its block matches it but is restored anyway, because an earlier repair computed it over
-// the damage. A file is overwritten in place only if no record of which the log has the only copy moves.
+// the damage. A file is overwritten in place only if no record of which the log has the only copy moves, and no gap is
+// filled. A mix of a record and a blank line could be valid JSON, so the next restore would keep it.
 package restore
