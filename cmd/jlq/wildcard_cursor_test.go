@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -40,8 +41,12 @@ func TestGoldenCursorOfSkippedArchive(t *testing.T) {
 // The stored cursor has seen an empty app.log, whose later lines are now in an excluded file.
 func TestGoldenCursorOfEmptyFile(t *testing.T) {
 	d := logFolder{t, t.TempDir()}
-	require.NoError(t, os.CopyFS(d.dir, os.DirFS("../../testdata/cursor-v2-empty")))
+	golden, err := os.ReadFile("../../testdata/cursor-v2-empty/cursor")
+	require.NoError(t, err)
 	t.Chdir(d.dir)
+	// Only its path identifies an empty file, and a cursor has the separators of the system that wrote it.
+	cursor := strings.Replace(string(golden), `"logs/app.log"`, strconv.Quote(filepath.Join("logs", "app.log")), 1)
+	require.NoError(t, os.WriteFile("cursor", []byte(cursor), 0o600))
 	require.NoError(t, os.Mkdir("logs", 0o755))
 	d.log("logs/app.log.1", 1)
 	d.log("logs/app.log", 2)
