@@ -44,3 +44,19 @@ func TestOpenOSAllowsRotation(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "old", string(got))
 }
+
+func TestStatBesideClose(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "f")
+	require.NoError(t, os.WriteFile(path, nil, 0o600))
+	for range 50 {
+		f, err := vfs.OS.Open(path, os.O_RDONLY, 0)
+		require.NoError(t, err)
+		closed := make(chan error, 1)
+		go func() { closed <- f.Close() }()
+		for err == nil {
+			_, err = f.Stat()
+		}
+		require.ErrorIs(t, err, fs.ErrClosed)
+		require.NoError(t, <-closed)
+	}
+}

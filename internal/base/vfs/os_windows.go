@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"io/fs"
@@ -214,16 +215,17 @@ func (f *osFile) SyncModTime(t time.Time) error {
 	return f.Sync()
 }
 
-// Stat reads the file ID first, so that a closed file gives fs.ErrClosed. Package os would report
-// an invalid handle.
+// Stat keeps the handle open for both of its calls, so that a concurrent Close gives fs.ErrClosed. Package os does
+// not, and would report an invalid handle, or describe another file that has got the same handle.
 func (f *osFile) Stat() (Info, error) {
 	var id windows.ByHandleFileInformation
-	err := f.control("stat", func(h windows.Handle) error { return windows.GetFileInformationByHandle(h, &id) })
-	if err != nil {
-		return Info{}, err
-	}
-	fi, err := f.File.Stat()
-	if err != nil {
+	var fi fs.FileInfo
+	var statErr error
+	err := f.control("stat", func(h windows.Handle) error {
+		fi, statErr = f.File.Stat()
+		return windows.GetFileInformationByHandle(h, &id)
+	})
+	if err := cmp.Or(err, statErr); err != nil {
 		return Info{}, err
 	}
 	return Info{
