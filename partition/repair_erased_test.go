@@ -444,8 +444,10 @@ func (h *editHistory) mend() bool {
 		require.True(h, maps.Equal(before, taken(h.T, h.mem)), "a repair that stopped has changed a file")
 		report = h.repair(RepairOptions{Renumber: true}, -1)
 	}
-	if strings.Contains(strings.Join(report.Left, ""), "run 'jlq repair' again") {
-		report = h.repair(RepairOptions{Renumber: true}, -1)
+	for _, advice := range []string{"run 'jlq repair --renumber", "run 'jlq repair' again"} {
+		if strings.Contains(strings.Join(report.Left, ""), advice) {
+			report = h.repair(RepairOptions{Renumber: true}, -1)
+		}
 	}
 	if len(report.Left) > 0 {
 		if h.key == nil {
