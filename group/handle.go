@@ -83,7 +83,7 @@ func (m *Member) handle(ctx context.Context, fn func(context.Context, *Message) 
 	workers := startWorkers(base, opts.Workers, call)
 	defer workers.wait()
 
-	how.serial = !opts.Parallel
+	how.serial, how.handles = !opts.Parallel, true
 	for msg, err := range m.messages(ctx, how) {
 		switch _, onePartition := errors.AsType[*PartitionError](err); {
 		case onePartition:

@@ -100,6 +100,7 @@ type loop struct {
 	ordered   bool // a record that waits for its retry also blocks its partition
 	timed     bool // limit the time of a batch from one partition
 	noWait    bool // return ErrNone instead of waiting
+	handles   bool // serve Handle or HandleToEnd, which do not return the error of a partition
 
 	s        *stream          // the partition that is being served
 	batchEnd time.Time        // when to move on from it, if timed is set
@@ -135,10 +136,12 @@ func (p *loop) next() (*Message, error) {
 			}
 			p.m.quota = 0
 			if isConsumerError(err) && !p.pausesAt(err) {
+				p.noteReturned(err)
 				return nil, err
 			}
 		}
 		if msg, err := p.round(); msg != nil || err != errRetryLater && !p.pausesAt(err) {
+			p.noteReturned(err)
 			return msg, err
 		}
 	}

@@ -84,6 +84,8 @@ type Member struct {
 	// unstarted is set if the member has created the group, until it first stores a delivery or a commit, or claims a
 	// partition that has nothing to deliver.
 	unstarted atomic.Bool
+	// returnedShortage is set once a fetch of such a member has failed for lack of disk space or descriptors.
+	returnedShortage atomic.Bool
 
 	rotating atomic.Bool // the member is waiting to move on from a rotated file
 
@@ -119,8 +121,8 @@ var errMemberClosed = fmt.Errorf("group: the member was closed: %w", fs.ErrClose
 // release partitions, which takes about a second plus the time of their running
 // jobs, or when they exit. ctx applies only to the Join call.
 //
-// A new group is removed again if Join fails, or if the member is closed while it still lacks
-// the disk space or the descriptors to begin consuming. It stays if another member has joined.
+// A new group is removed again if Join fails. Close also removes it if an iteration or a [Puller] has returned an error
+// for lack of disk space or descriptors, and the member still cannot begin. It stays if another member has joined.
 func (g *Group) Join(ctx context.Context) (*Member, error) {
 	doubts, err := newDoubts(g)
 	if err != nil {

@@ -16,10 +16,18 @@ import (
 // errInUse ends the withdrawal of a group without a change to the offsets file.
 var errInUse = errors.New("the group is in use")
 
+// noteReturned notes that the consumer gets err, which may be nil, as the result of a fetch.
+func (p *loop) noteReturned(err error) {
+	if !p.handles && p.m.unstarted.Load() && vfs.Shortage(err) {
+		p.m.returnedShortage.Store(true)
+	}
+}
+
 // failedToStart reports whether the member has created its group, and has lacked the disk space or the descriptors to
-// begin consuming ever since.
+// begin consuming ever since. A caller that has got no such error relies on the group to keep its records, as one does
+// that joins only to register it.
 func (m *Member) failedToStart() bool {
-	return m.unstarted.Load() && vfs.Shortage(private.Of(m).Failing())
+	return m.unstarted.Load() && m.returnedShortage.Load() && vfs.Shortage(private.Of(m).Failing())
 }
 
 // withdrawAfter removes a group that the caller has created, because the step that followed has failed with cause. It

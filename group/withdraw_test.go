@@ -1,6 +1,7 @@
 package group
 
 import (
+	"context"
 	"errors"
 	"io/fs"
 	"log/slog"
@@ -121,6 +122,22 @@ func TestExistingGroupStaysIfItCannotStart(t *testing.T) {
 		require.NoError(t, g.Register(t.Context()))
 		m := join(t, g)
 		require.Empty(t, m.Partitions())
+		for _, err := range m.MessagesToEnd(t.Context()) {
+			require.ErrorIs(t, err, syscall.ENOSPC)
+		}
+		require.NoError(t, m.Close())
+		require.Equal(t, []string{"g"}, groupsOf(t, mem))
+	})
+}
+
+// A script registers a group with consume -n 0. If that or HandleToEnd succeeds, retention must keep the group's records.
+func TestNewGroupStaysIfNothingHasFailed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := vfstest.NewMem()
+		newTopic(t, mem, 1, 1)
+		m := join(t, open(t, withoutLockDirs(mem, syscall.ENOSPC, func() {}), "orders", Options{Logger: slog.New(slog.DiscardHandler)}))
+		require.NoError(t, m.HandleToEnd(t.Context(), func(context.Context, *Message) error { return nil }))
+		require.Error(t, private.Of(m).Failing())
 		require.NoError(t, m.Close())
 		require.Equal(t, []string{"g"}, groupsOf(t, mem))
 	})
