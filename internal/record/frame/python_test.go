@@ -85,13 +85,21 @@ func TestPythonAgrees(t *testing.T) {
 func FuzzPython(f *testing.F) {
 	f.Add(`{"NaN":"\",NaN,","b":[-Infinity ,NaN]}`)
 	f.Add(`["\\",":Infinity}",1e3]`)
+	f.Add("0\n")
 	f.Fuzz(func(t *testing.T, value string) {
+		// Only a growing file is always read as lines. In another, an array of several lines yields its elements.
+		readLines := func(in string, size int) string {
+			out, _, err := read(t, in, Options{Kind: Python, MayBeCut: true, Growing: true}, size)
+			require.NoError(t, err)
+			return out
+		}
 		in := "[NaN," + value + ",Infinity]"
-		got := readPython(t, in, 3)
+		got := readLines(in, 3)
 		require.Equal(t, strings.Count(in, "\n"), strings.Count(got, "\n"))
-		require.Equal(t, got, readPython(t, got, 5))
+		require.Equal(t, got, readLines(got, 5))
 		if jsonl.CheckStrict([]byte(value), 0) == nil {
 			require.Equal(t, "[null,"+value+",null]", got)
+			require.Equal(t, got, readPython(t, in, 3))
 		}
 	})
 }
