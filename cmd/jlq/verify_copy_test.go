@@ -114,7 +114,9 @@ func TestCleanCopyKeepsWholeRecords(t *testing.T) {
 		if lost {
 			require.Contains(t, advice, "the copy drops", about)
 		}
-		if !misleads || !strings.Contains(advice, "check the copy there") {
+		// A record with a byte order mark that directly follows a torn "{" counts as part of the invalid text.
+		dropsInner := strings.Contains(text, "{"+jsonl.BOM) && strings.Contains(advice, "with any object inside it")
+		if !misleads || !strings.Contains(advice, "check the copy there") && !dropsInner {
 			require.Equal(t, shorten(want), shorten(got), about)
 		}
 	}
