@@ -3,6 +3,7 @@ package compat
 import (
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"testing"
 
@@ -75,7 +76,7 @@ func compareGeneratedHistories(t *testing.T, old, current string) {
 
 // compareHistory plays one history with both binaries. The current one must never skip in silence or end stuck.
 // If the old one prints each line once, the current one must too, with no further failure.
-// It may warn only if the old one does.
+// It may warn only if the old one does, or of lines that are really lost.
 func compareHistory(t *testing.T, r *rand.Rand, traits logTraits, old, current string) {
 	h := newCursorHistory(t, r, traits)
 	was := h.addJob("release", func() string { return old })
@@ -99,10 +100,7 @@ func compareHistory(t *testing.T, r *rand.Rand, traits logTraits, old, current s
 	if was.flaw() != "" {
 		return
 	}
-	// The release avoids a repeat after an edit in two ways that can lose lines. It refuses the file until that has expired,
-	// or takes a shortened file for an early copy without reading it.
-	excused := traits.edit != unedited && was.refusedFile() || h.log.shortened && !is.repeatsSilently()
-	if skipped, _ := is.skipped(); excused && skipped == 0 && is.flaw() != "" {
+	if skipped, _ := is.skipped(); skipped == 0 && is.flaw() != "" && h.mayRepeat(was, is) {
 		return
 	}
 	if flaw := is.flaw(); flaw != "" {
@@ -115,10 +113,29 @@ func compareHistory(t *testing.T, r *rand.Rand, traits logTraits, old, current s
 	}
 	for i, then := range was.runs {
 		now := is.runs[i]
+		reportsLoss := h.firstLoss > 0 && i+1 >= h.firstLoss && strings.Contains(now.stderr, "were missed")
 		if needlessFailure := then.code == 4 && now.code == 0; now.code != then.code && !needlessFailure {
 			t.Errorf("run %d has exit code %d, and had %d", i+1, now.code, then.code)
-		} else if now.stderr != "" && !was.warned() {
+		} else if now.stderr != "" && !was.warned() && !reportsLoss {
 			t.Errorf("unlike the release, the working tree warns in run %d", i+1)
 		}
 	}
+}
+
+// mayRepeat reports whether the working tree may repeat lines although the release has not. Its parameters are their ledgers.
+// In each of these cases, the release relies on a guess that loses lines in other histories.
+func (h *cursorHistory) mayRepeat(release, current *ledger) bool {
+	// The release refuses an edited file until that has expired.
+	refused := h.edit != unedited && release.refusedFile()
+
+	// The release takes a shortened file for an early copy, without reading it. The working tree must warn of the repeat,
+	// except in a follower that has the old file open under a backup's name, which its wildcard misses.
+	hiddenBackup := h.follows && h.wildcard == "*.log" && h.edit == plainBackup
+	shortened := h.log.shortened && (hiddenBackup || !current.repeatsSilently())
+
+	// The release knows a file by its first line under any number. The working tree needs a sign that a rotation has
+	// shifted the number: the same time, or another file at the old name. But --recursive does not list an empty archive.
+	hiddenShift := h.naming == shiftedInfix && h.dropsTimes && h.wildcard == "" && h.metEmptyArchive
+
+	return refused || shortened || hiddenShift
 }

@@ -27,6 +27,12 @@ type cursorHistory struct {
 	// overlaps says for each run whether a file still had a line that an earlier run could reach. If none had, the lines
 	// do not show whether retention has deleted others between them.
 	overlaps []bool
+	// firstLoss is the first run, counted from 1, before which retention has deleted a line that no run could reach, or 0.
+	firstLoss int
+	// serialAtStart is the serial number of the last line that was written before the first run.
+	serialAtStart int
+
+	metEmptyArchive bool // a run has met a compressed file without lines
 }
 
 // historyJob is a cron job or a follower.
@@ -64,6 +70,7 @@ func (h *cursorHistory) play() {
 	for range h.earlierFiles {
 		h.log.rotate()
 	}
+	h.serialAtStart = h.log.serial
 	c := &courier{logTraits: h.logTraits, r: h.r, tree: h.tree, sent: map[string]os.FileInfo{}}
 	transferAndRun := func(midway func([]logLine)) {
 		if h.transfer != inPlace {
@@ -111,6 +118,12 @@ func (h *cursorHistory) run(arriving []logLine) {
 	}))
 	n := h.takeNews(arriving)
 	h.runs++
+	if h.firstLoss == 0 && h.lacksUnseenLine() {
+		h.firstLoss = h.runs
+	}
+	h.metEmptyArchive = h.metEmptyArchive || slices.ContainsFunc(h.tree.below(jobRoot), func(path string) bool {
+		return filepath.Ext(path) == ".gz" && len(h.tree.files[path]) == 0
+	})
 	h.note("run %d, with %d lines due: %s", h.runs, len(n.due), h.describeFiles())
 	h.ignoreLoneBanner()
 	if h.follows {
@@ -185,6 +198,25 @@ func (h *cursorHistory) takeNews(arriving []logLine) (n news) {
 		}
 	}
 	return n
+}
+
+// lacksUnseenLine reports whether a line that was written after the first run has not been seen, and is in no file.
+func (h *cursorHistory) lacksUnseenLine() bool {
+	reachable := map[int]bool{}
+	for line := range h.seen {
+		reachable[line.serial] = true
+	}
+	for _, lines := range h.tree.files {
+		for _, line := range lines {
+			reachable[line.serial] = true
+		}
+	}
+	for serial := h.serialAtStart + 1; serial <= h.log.serial; serial++ {
+		if !reachable[serial] {
+			return true
+		}
+	}
+	return false
 }
 
 // ignoreLoneBanner stops counting banners once a run meets a file that has nothing else, under a name that is used again.
