@@ -22,6 +22,10 @@ func TestMain(m *testing.M) {
 	if what := os.Getenv(childEnv); what != "" {
 		os.Exit(runChild(what))
 	}
+	if err := makeMountsPrivate(); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
 	code := m.Run()
 	for _, p := range []*program{&jlqProgram, &diskProgram} {
 		if p.dir != "" {
