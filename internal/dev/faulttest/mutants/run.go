@@ -61,8 +61,9 @@ func (r *Runner) limit(control time.Duration) time.Duration {
 	return max(least, 5*control)
 }
 
-// controlLimit is how long a test may take without a mutant.
-const controlLimit = 2 * time.Minute
+// controlLimit is how long a test may take without a mutant. It only ends a test that hangs, so it
+// leaves room for a machine that runs other parts of a full run at the same time.
+const controlLimit = 20 * time.Minute
 
 // Run tries the mutants, after it has seen that all the named tests pass
 // without one. Its own error means that it could not go on; what was found is
