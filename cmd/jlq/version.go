@@ -17,7 +17,8 @@ func (a *app) versionCmd() *cobra.Command {
 		Use:   "version",
 		Short: "print the version",
 		Long: `version prints the version, source revision, Go version and platform of this build. A release
-has a version such as v0.3.0. The version of any other build ends in -dev.`,
+has a version such as v0.3.0. Any other build has the version of the release that it leads to,
+followed by -dev.`,
 		Example: `  jlq version
   jlq version | cut -d' ' -f2`,
 		Args: wantArgs(0, 0, "no arguments"),
@@ -28,8 +29,8 @@ has a version such as v0.3.0. The version of any other build ends in -dev.`,
 	}
 }
 
-// development is the version of a build that is not a release. It sorts after the latest release.
-const development = "v0.9.1-dev"
+// development is the version of a build that is not a release. It names the release that the build leads to.
+const development = "v0.11.0-dev"
 
 // release is the tag of a release build. The linker sets it: -X main.release=v1.2.0.
 var release string

@@ -11,7 +11,7 @@
 //
 // The last two releases are also compared in use, by the kinds of case program,
 // history, clock, wildcard, cursor and script. Level full also compares programs and
-// wildcards with 0.6.0. To run one kind alone:
+// wildcards with 0.6.0, and cursors with 0.8.0. To run one kind alone:
 //
 //	go test ./internal/dev/compat -run TestReleases//wildcard
 //
@@ -52,8 +52,8 @@ var (
 
 const (
 	root     = "../../.."
-	latest   = "69ad2cd0" // the newest release, 0.9.0
-	previous = "3f9c063d" // the release before it, 0.8.0
+	latest   = "5c1d1c5a" // the newest release, 0.10.0
+	previous = "69ad2cd0" // the release before it, 0.9.0
 
 	beforePlaces   = "3f9c063d" // the last release whose cursors keep one place, instead of one in each file
 	beforeDrain    = "f3b94762" // the last release whose workers stop at once, and whose wildcards ignore timestamps
@@ -94,6 +94,8 @@ func compareReleases(t *testing.T, recent bool) {
 				compareUse(t, release, tree, old, current, useKinds)
 			} else if release == beforeDrain {
 				compareUse(t, release, tree, old, current, []string{"program", "wildcard"})
+			} else if release == beforePlaces {
+				compareUse(t, release, tree, old, current, []string{"cursor"})
 			}
 			// This comes last, because the comparison of the API moves packages in tree.
 			if release != previous || testplan.Runs(testplan.Full) {
