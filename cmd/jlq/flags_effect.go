@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/recordfmt"
 	"example.com/jlq/internal/storage/store"
@@ -48,6 +49,7 @@ var ignoredFlags = []struct {
 	{"checkpoint", "plain", withFlag("witness-key")},
 	{"config", "mode", commandLine.onExistingLog},
 	{"count", "order", withoutFlag("latest")},
+	{"count", "order", commandLine.withOneFile},
 	{"count", "explain no-search-index", withFlag("next")},
 	{"consume", "tag-field", withoutFlag("tag")},
 	{"consume", "commit-every no-wait", withFlag("no-commit")},
@@ -227,8 +229,26 @@ func (l commandLine) withoutRecordTimes() string {
 func (l commandLine) withOneFile() string {
 	logs, _ := l.splitOperands()
 	single := len(logs) == 1 && (logs[0] == stdinArg || exists(logs[0])) && !l.mayBeTopic(logs[0])
-	advice := textIf(l.canAdd("sort", "time()"), "; to sort the records, use --sort 'time()'")
-	return textIf(single && l.value("order") == "time", "on one file or partition, because it only merges logs"+advice)
+	if !single || l.value("order") != "time" {
+		return ""
+	}
+	const why = "on one file or partition, because it only merges logs"
+	if l.value("latest") == "" {
+		return why + textIf(l.canAdd("sort", "time()"), "; to sort the records, use --sort 'time()'")
+	}
+	// --sort runs after --latest has chosen its records, so an earlier command has to sort.
+	sort := "jlq cat --sort 'time()'"
+	for _, flag := range []string{"time-field", "time-layout", "zone", "input", "max-record"} {
+		if value := l.value(flag); value != "" {
+			sort += " --" + flag + " " + human.ShellQuote(value)
+		}
+	}
+	keep := "jlq cat"
+	if l.cmd.Name() == "count" {
+		keep = "jlq count"
+	}
+	return fmt.Sprintf("%s; to keep the records with the latest times, sort first: %s %s | %s --latest %s",
+		why, sort, human.ShellPath(logs[0]), keep, human.ShellQuote(l.value("latest")))
 }
 
 func (l commandLine) withFormattedMatches() string {
