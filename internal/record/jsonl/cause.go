@@ -21,6 +21,7 @@ const (
 	causePrefix   = "a prefix precedes the JSON"
 	causeCRI      = "a CRI prefix precedes the JSON"
 	causeLogfmt   = "key=value pairs"
+	causeAuditd   = "key=value pairs of Linux's audit log"
 )
 
 const notJSON = " is not valid JSON"
@@ -140,6 +141,9 @@ func likelyCause(d []byte, pos int, reason string) string {
 	if ResemblesLogfmt(line) {
 		return causeLogfmt
 	}
+	if isAuditd(line) {
+		return causeAuditd
+	}
 	first, _ := utf8.DecodeRune(line)
 	if (unicode.IsLetter(first) || bytes.ContainsAny(line, " \t")) && !bytes.Contains(line, []byte(`":`)) && utf8.Valid(line) {
 		return "plain text"
@@ -154,9 +158,16 @@ var logfmtStart = sync.OnceValue(func() *regexp.Regexp {
 		`[\w.@-]+=(?:"(?:[^"\\]|\\.)*"|[^ "]*) [\w.@-]+=`)
 })
 
-// ResemblesLogfmt reports whether line begins with key=value pairs.
+// ResemblesLogfmt reports whether line begins with key=value pairs that can be read as logfmt.
 func ResemblesLogfmt(line []byte) bool {
-	return bytes.IndexByte(line, '=') > 0 && logfmtStart().Match(line[:min(len(line), 1024)])
+	return bytes.IndexByte(line, '=') > 0 && logfmtStart().Match(line[:min(len(line), 1024)]) && !isAuditd(line)
+}
+
+// isAuditd reports whether line is from Linux's audit log, as in "type=USER_AUTH msg=audit(1772438401.100:1): …".
+// That format nests fields in single quotes, so a reader of logfmt would get wrong values for them.
+func isAuditd(line []byte) bool {
+	head, _, found := bytes.Cut(line[:min(len(line), 1024)], []byte(" msg=audit("))
+	return found && bytes.HasPrefix(head[bytes.LastIndexByte(head, ' ')+1:], []byte("type="))
 }
 
 func inWord(r rune) bool {
