@@ -45,7 +45,11 @@ func (c *call) checkParams() error {
 		switch {
 		case c.has(name):
 		case slices.Contains(m.refused, name):
-			e := failure(http.StatusBadRequest, "the body has %s, but parameters belong in the query string; nothing was changed", name)
+			why := "parameters belong in the query string"
+			if name == "dry_run" && !slices.Contains(c.accepted, name) {
+				why = "this route has no dry run"
+			}
+			e := failure(http.StatusBadRequest, "the body has %s, but %s; nothing was changed", name, why)
 			e.Parameter = name
 			return cmp.Or(c.checkQuery(), error(e))
 		case slices.Contains(c.accepted, name):

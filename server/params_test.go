@@ -28,6 +28,9 @@ func TestParameterInBodyIsRefused(t *testing.T) {
 		require.Contains(t, f.expect(http.StatusBadRequest, test.request, test.body), `"parameter":"`+test.parameter+`"`)
 	}
 	const seek, dryRun = "POST jobs/groups/g/seek?to=end", `{"dry_run":true}`
+	require.Contains(t, f.expect(http.StatusBadRequest, "DELETE jobs/groups/g", dryRun), "this route has no dry run")
+	require.Contains(t, f.expect(http.StatusBadRequest, "DELETE jobs/partitions/0", dryRun), "belong in the query string")
+	require.Contains(t, f.expect(http.StatusBadRequest, seek, dryRun), "belong in the query string")
 	f.expect(http.StatusBadRequest, seek, gzipped(t, dryRun), "Content-Encoding", "gzip")
 	f.expect(http.StatusRequestEntityTooLarge, seek, dryRun+strings.Repeat(" ", 20<<10))
 	require.Equal(t, http.StatusBadRequest, f.send(seek, io.MultiReader(strings.NewReader(dryRun))).StatusCode, "a chunked body")
