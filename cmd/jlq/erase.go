@@ -276,7 +276,9 @@ func (c *eraseCommand) explain(loc store.Location, err error) error {
 	case hasType[*grep.Doubt](err): // It has its own advice.
 		return &usageError{err: err}
 	case hasType[*filter.GuessError](err):
-		return &usageError{err, "to erase such records too, give their offsets, or test for them with == or !exists()"}
+		guess, _ := errors.AsType[*filter.GuessError](err)
+		test := guess.ExplicitTest()
+		return &usageError{err, "to erase such records too, give their offsets" + textIf(test != "", ", or test for them with "+test)}
 	case errors.Is(err, partition.ErrNoKey):
 		return &usageError{err, "pass the secret key with --signing-key FILE"}
 	case errors.Is(err, partition.ErrNotAudit):

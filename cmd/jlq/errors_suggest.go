@@ -59,6 +59,7 @@ var foreignFlags = []struct{ flags, with, hint string }{
 	{"from start", "consume", "-o OFFSET or --since TIME sets the start of a new group; to move an existing one, use 'jlq group reset LOG GROUP OFFSET'"},
 	{"from start", "--since", "use --since TIME to start at a time, or -o N: to start at an offset"},
 	{"to end", "--until", "use --until TIME to stop at a time, or -o :N to stop before an offset"},
+	{"o offset", "erase", "give offsets and ranges as arguments, as in 'jlq erase LOG 5 10:20'"},
 	{"key", "serve", "use --tls-key for HTTPS, or --signing-key to append to audit logs"},
 	{"key", "rotate", "use --signing-key for the current key, and --new-key for the next one"},
 	{"q quiet silent", "head tail", "the names of the logs are never printed, so leave this flag out"},

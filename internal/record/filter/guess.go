@@ -47,6 +47,18 @@ func (g *GuessError) Error() string {
 // name returns the operand that caused the error, as the user wrote it.
 func (g *GuessError) name() string { return g.filter.text[g.operand.start:g.operand.end] }
 
+// ExplicitTest says how a filter can select records like this one on purpose, as in "!exists(.a)". It returns "" if a
+// strict filter would refuse that too.
+func (g *GuessError) ExplicitTest() string {
+	switch {
+	case g.operand == nil || g.filter.absent&g.operand.field == 0:
+		return "== or !exists()"
+	case g.in.isExists() || replacement(g.operand.path, g.record) != nil:
+		return ""
+	}
+	return "!exists(" + formatPath(g.operand.path) + ")" // No record has the field, so a comparison with null is refused.
+}
+
 // Corrected returns the filter that the user probably meant, or else one that leaves out records like this one. The new
 // filter may still be uncertain about other records. It is nil if there is no such filter. An error either comes from
 // has, or is advice about a choice that only the user can make.
