@@ -87,20 +87,27 @@ func (p *Partition) Verify(ctx context.Context) iter.Seq2[Problem, error] {
 // VerifyCount is like [Partition.Verify], and also stores totals in n. They are complete
 // when the iteration ends.
 func (p *Partition) VerifyCount(ctx context.Context, n *Verified) iter.Seq2[Problem, error] {
+	return (*privatePartition)(p).Verify(ctx, n, nil)
+}
+
+// Verify is [Partition.VerifyCount] with a function for [integrity.Log.HalfPair], which may be nil.
+func (p *privatePartition) Verify(ctx context.Context, n *Verified, halfPair func(line uint64)) iter.Seq2[Problem, error] {
 	return func(yield func(Problem, error) bool) {
-		err := p.verify(ctx, (*integrity.Totals)(n), func(found integrity.Problem) bool { return yield(Problem(found.Public()), nil) })
+		err := (*Partition)(p).verify(ctx, (*integrity.Totals)(n), halfPair, func(found integrity.Problem) bool { return yield(Problem(found.Public()), nil) })
 		if err != nil {
 			yield(Problem{}, err)
 		}
 	}
 }
 
-func (p *Partition) verify(ctx context.Context, totals *integrity.Totals, yield func(integrity.Problem) bool) error {
+func (p *Partition) verify(ctx context.Context, totals *integrity.Totals, halfPair func(uint64), yield func(integrity.Problem) bool) error {
 	if err := p.loc.Need("verify", store.Verification); err != nil {
 		return err
 	}
 	if p.loc.Can(store.Segments) {
-		return p.checker().Verify(ctx, totals, yield)
+		log := p.checker()
+		log.HalfPair = halfPair
+		return log.Verify(ctx, totals, yield)
 	}
 	archive, err := p.loc.OpenArchive(ctx)
 	if err != nil {

@@ -52,18 +52,24 @@ segments and a damaged batch journal. A partly written atomic batch is a torn ta
 code is 4 if there is a problem. A byte order mark and the blank lines that 'jlq repair'
 leaves for lost records are notes, not problems.
 
-verify changes nothing and takes no lock, so a writer can keep running. For a topic it
-checks every partition, including hidden ones. For a file, also a compressed one or stdin, it
-prints FILE:LINE for each invalid line and byte order mark, and the command that writes a
-clean copy. The copy has no marks, and keeps whole records that are long, joined or indented.
-Further hints say what it drops. UTF-16 and formats such as indented JSON are checked too,
-but fail because they are not JSON lines. --input accepts the format that it names.
+verify changes nothing and takes no lock, so a writer can keep running. One edit is one
+problem, however many records it moved. For a topic it checks every partition, including
+hidden ones.
 
 ` + eachLogHelp + `
 
-One edit is one problem, however many records it moved. Records are validated in the mode
-that partition.json names. Records in a plain file must be valid JSON.
+Plain files and streams:
 
+Records must be valid JSON. For a file, also a compressed one or stdin, verify prints
+FILE:LINE for each invalid line and byte order mark, and the command that writes a clean copy.
+The copy has no marks, and keeps whole records that are long, joined or indented. Further
+hints say what it drops. UTF-16 and formats such as indented JSON are checked too, but fail
+because they are not JSON lines. --input accepts the format that it names. A string with half
+of a surrogate pair is valid, but other programs can refuse it, so stderr names such lines.
+
+Partitions and topics:
+
+Records are validated in the mode that partition.json names.
 A partition has a checksum for each block of about 64 KiB, so verify also finds an edit
 that leaves valid JSON, and names the block's records. The summary says how many bytes
 have no checksum: the latest records of a running writer, or those of an earlier version
@@ -74,10 +80,14 @@ Records that 'jlq erase' has changed are notes of the kind "erased", with the ti
 After 100 ranges, one more note counts the rest. An unfinished erasure, an erased record that
 an old copy has brought back, and a damaged list of erasures are problems of the kind "erasure".
 
+Output:
+
 The summary goes to stderr. With --json, each problem has the keys kind, path, offset,
 records, position, length and reason. A note also has "note":true, and an invalid line of a
 file has "line", counted from 1. The blank lines that repair left have the kind "gap" and one
 more key, "saved": the path of the file to which repair copied the damaged bytes.
+
+Audit logs:
 
 An audit log (see 'jlq help audit') is also compared with its signed checkpoint. verify names
 every range that was edited, inserted, deleted, reordered or truncated. If the stored hashes
@@ -95,6 +105,8 @@ path, origin, time, key, signed, verified, trimmed, unsigned, pre_init, adopted,
 omitted (problems that are not shown). Ranges are {"from":N,"to":M} and exclude M. The key
 ends_early is present, and true, if the log ends before its checkpoint and no record differs.
 saved has at most 1,000 entries, and saved_omitted counts any others.
+
+Unauthorized changes:
 
 ` + strictLong,
 		Example: `  jlq verify orders
@@ -158,12 +170,15 @@ func (c *verifyCommand) run(ctx context.Context, loc store.Location) error {
 	var absent, edited partition.Problem // the first problems that may deserve a hint
 	plainFile, advice := private.Of(p.Log()).Local().Plain, ""
 	lines := fileLines{indexed: exists(index.Path(path)), shifted: !plainFile}
+	var halves halfPairs
+	var addHalf func(line uint64)
 	if plainFile {
 		if err := c.warnOfFormat(ctx, path); err != nil {
 			return err
 		}
+		addHalf = halves.add
 	}
-	for found, err := range p.VerifyCount(ctx, &read) {
+	for found, err := range private.Of(p).Verify(ctx, &read, addHalf) {
 		if err == nil {
 			err = c.showAt(found, lines.find(found))
 		}
@@ -191,6 +206,7 @@ func (c *verifyCommand) run(ctx context.Context, loc store.Location) error {
 		return err
 	}
 
+	c.reportHalfPairs(path, halves, "line")
 	if read.Unchecksummed > 0 {
 		advice = " (" + ui.Bytes(read.Unchecksummed) + " without a checksum)" + advice
 	}

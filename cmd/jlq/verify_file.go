@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"io"
+	"strconv"
+	"strings"
 	"sync"
 
 	"example.com/jlq/internal/base/notice"
@@ -13,6 +15,7 @@ import (
 	"example.com/jlq/internal/record/foreign"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
 )
@@ -42,6 +45,7 @@ func (c *verifyCommand) runStream(ctx context.Context, path string) error {
 	format := sync.OnceValues(private.Of(s.Source).WatchFormat(0))
 	var read partition.Verified
 	var problems, notes int
+	var halves halfPairs
 	// show prints a problem or note about the next line.
 	show := func(found partition.Problem) error {
 		f, err := format()
@@ -65,11 +69,19 @@ func (c *verifyCommand) runStream(ctx context.Context, path string) error {
 			problems++
 			err = show(partition.Problem{Kind: partition.KindRecord, Position: position, Length: length, Reason: reason.Error()})
 		}
+		if reason == nil && jsonl.HasHalfPair(rec.Data) {
+			halves.add(read.Records + 1)
+		}
 		read.Records, read.Bytes = read.Records+1, position+length
 		return err
 	})
 	f, unknown := format()
 	err = s.finish(cmp.Or(err, unknown, c.out.Flush()))
+	if f.Kind.Renumbers() {
+		c.reportHalfPairs(s.path, halves, "record")
+	} else {
+		c.reportHalfPairs(s.path, halves, "line")
+	}
 	if errors.Is(err, query.ErrMalformed) && errors.Is(err, io.ErrUnexpectedEOF) && read.Records > 0 {
 		c.complain(err)
 		c.hintCleanCopy(path, f, clean)
@@ -170,4 +182,28 @@ func (l *fileLines) find(p partition.Problem) (line uint64) {
 	l.marked = l.marked || p.Kind == partition.KindBOM
 	l.shifted = l.shifted || l.indexed && (p.Kind == partition.KindSplit || p.Kind == partition.KindNUL || invalid && p.Records > 1)
 	return line
+}
+
+// halfPairs counts the records in which a string has half of a surrogate pair. They are valid JSON, and so no problem
+// for jlq, but stricter programs stop at them.
+type halfPairs struct {
+	count uint64
+	first []string // the numbers of the first five, counted from 1
+}
+
+func (h *halfPairs) add(number uint64) {
+	h.count++
+	if len(h.first) < 5 {
+		h.first = append(h.first, strconv.FormatUint(number, 10))
+	}
+}
+
+// reportHalfPairs names the records of h on stderr. unit is what their numbers count: "line" or "record".
+func (c *verifyCommand) reportHalfPairs(path string, h halfPairs, unit string) {
+	if h.count == 0 {
+		return
+	}
+	numbers := strings.Join(h.first, ", ") + textIf(h.count > uint64(len(h.first)), ", …") + textIf(unit != "line", ", counted from 1")
+	c.report("%s: half of a surrogate pair, as from a cut emoji, is in %s (%s%s %s); that is valid JSON, but jq and DuckDB can refuse it",
+		path, ui.Count(h.count, unit), unit, textIf(h.count > 1, "s"), numbers)
 }

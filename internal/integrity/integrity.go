@@ -69,6 +69,10 @@ type Log struct {
 
 	Observer *Observer // receives the hashes of the lines that Verify reads; may be nil
 
+	// HalfPair, if not nil, receives the number of each valid line that has half of a surrogate pair, in ascending
+	// order. Lines are counted from 1 in each segment.
+	HalfPair func(line uint64)
+
 	// Repaired, if not nil, repairs the files that depend on the records, which end before offset
 	// next. If applied is false, the repair is a preview and Repaired must change nothing.
 	Repaired func(next uint64, applied bool) error

@@ -34,6 +34,7 @@ type batch struct {
 	ends    []int64 // position after each complete line
 	hashes  []byte  // the concatenated leaf hashes of those lines, if an audit needs them
 	blanks  []int   // which of those hashes belong to lines that look like erased records
+	halves  []int   // which lines have half of a surrogate pair, if the caller wants to know
 	flagged []flaggedLine
 	rest    *segment.Scanner // reads the remaining lines of the range if the batch ended early; otherwise nil
 	err     error
@@ -69,6 +70,9 @@ func (c *classifier) scanLines() error {
 			if b.err != nil {
 				return readError(c.h.Records, b.err)
 			}
+			for _, i := range b.halves {
+				c.HalfPair(c.lines + uint64(i) + 1)
+			}
 			c.takeBatch(b)
 			if c.err != nil || b.rest == nil {
 				break
@@ -91,6 +95,7 @@ func (c *classifier) scanLines() error {
 // the last line.
 func (c *classifier) fillBatch(b *batch) error {
 	b.ends, b.hashes, b.blanks, b.flagged = b.ends[:0], b.hashes[:0], b.blanks[:0], b.flagged[:0]
+	b.halves = b.halves[:0]
 	var l segment.Line
 	for len(b.flagged) < maxFlagged {
 		if err := b.rest.Scan(&l); err == io.EOF {
@@ -117,6 +122,9 @@ func (c *classifier) fillBatch(b *batch) error {
 			if p.Kind != "" {
 				b.flagged = append(b.flagged, flaggedLine{p, len(b.ends), max(l.Start, l.AfterNUL), p.Kind == kindTail && jsonl.Complete(data)})
 			}
+		}
+		if c.HalfPair != nil && jsonl.HasHalfPair(data) && jsonl.CheckStrict(data, -1) == nil {
+			b.halves = append(b.halves, len(b.ends))
 		}
 		if l.Whole {
 			b.ends = append(b.ends, l.End)

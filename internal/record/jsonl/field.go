@@ -120,6 +120,26 @@ func unescapeRune(raw []byte) (rune, int) {
 	return utf8.RuneError, min(6, len(raw))
 }
 
+// HasHalfPair reports whether the JSON text rec has the escape of a surrogate without the other half of its pair.
+func HasHalfPair(rec []byte) bool {
+	for {
+		i := bytes.Index(rec, []byte(`\u`))
+		if i < 0 {
+			return false
+		}
+		size := len(`\u`)
+		// After an odd number of backslashes, this one is itself escaped.
+		if backslashes := i - len(bytes.TrimRight(rec[:i], `\`)); backslashes%2 == 0 {
+			var r rune
+			r, size = unescapeRune(rec[i:])
+			if r == utf8.RuneError && utf16.IsSurrogate(hex4(rec[i:])) {
+				return true
+			}
+		}
+		rec = rec[i+size:]
+	}
+}
+
 // hex4 parses the four digits of an escape such as \u00e9.
 func hex4(esc []byte) (r rune) {
 	for i := 2; i < 6; i++ {

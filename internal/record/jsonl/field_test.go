@@ -129,3 +129,17 @@ func FuzzField(f *testing.F) {
 		Field(d, name, name)
 	})
 }
+
+// TestHasHalfPair relies on encoding/json, which decodes half of a pair, and nothing else in these strings, to U+FFFD.
+func TestHasHalfPair(t *testing.T) {
+	pieces := []string{`\ud83d`, `\uDBFF`, `\ude00`, `\uDC00`, `\ud7ff`, `\ue000`, `\u0041`, `\\`, `\n`, `ud83d`, `é`}
+	rapid.Check(t, func(t *rapid.T) {
+		rec := `"` + strings.Join(rapid.SliceOfN(rapid.SampledFrom(pieces), 0, 6).Draw(t, "pieces"), "") + `"`
+		var text string
+		require.NoError(t, json.Unmarshal([]byte(rec), &text))
+		require.Equal(t, strings.Contains(text, "\uFFFD"), HasHalfPair([]byte(rec)), rec)
+	})
+	for _, rec := range []string{`"\ufffd"`, `\u`, `\ud8`, `\`} {
+		require.False(t, HasHalfPair([]byte(rec)), rec)
+	}
+}
