@@ -226,5 +226,22 @@ func Backups(log string, names []string) (backups []string) {
 	return backups
 }
 
+// KeptOriginal returns a warning if an archive shares lines with the file of its plain name, as after 'gzip -k app.log'.
+// Otherwise it returns nil, as it does if either file cannot be read.
+func KeptOriginal(fsys vfs.FS, archive string) *notice.Notice {
+	plain := plainName(archive)
+	files := new(Copies).examine(fsys, []string{archive, plain})
+	if len(files) < 2 || len(files[0].head) == 0 || len(files[1].head) == 0 {
+		return nil
+	}
+	// Either file may be the longer one, because a transfer can leave an earlier state of a file beside its archive.
+	for i, f := range files {
+		if finding, ok := f.judge(fsys, plain, files[1-i]); ok {
+			return finding.Notice
+		}
+	}
+	return nil
+}
+
 // plainName returns a name without the extension of a compression format.
 func plainName(name string) string { return compress.PlainName(name) }

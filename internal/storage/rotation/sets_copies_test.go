@@ -65,6 +65,29 @@ func TestCopies(t *testing.T) {
 	}
 }
 
+func TestKeptOriginal(t *testing.T) {
+	for _, test := range []struct{ plain, archive, want string }{
+		{"a\nb\n", "a\nb\n", "x.log begins with all the lines of x.log.gz"},
+		{"a\nb\nc\n", "a\nb\n", "x.log begins with all the lines of x.log.gz"},
+		{"a\n", "a\nb\n", "x.log.gz begins with all the lines of x.log"},
+		{"a\nB\nc\n", "a\nb\nc\n", "x.log.gz shares many lines with x.log"},
+		{"banner\n" + linesFrom(21, 40), "banner\n" + linesFrom(1, 20), ""},
+		{"a\n", "", ""},
+		{"", "a\n", ""},
+	} {
+		placeTest(t, func(t *testing.T, c *placeClient) {
+			c.deliver("x.log", test.plain)
+			c.deliver("x.log.gz", test.archive)
+			if warning := KeptOriginal(c.fsys, "x.log.gz"); test.want == "" {
+				require.Nil(t, warning, test)
+			} else {
+				require.NotNil(t, warning, test)
+				require.ErrorContains(t, warning, test.want)
+			}
+		})
+	}
+}
+
 // The cost of a set must not grow with the square of its files, even if they all begin with the same banner.
 func TestCopiesComparesFewPairs(t *testing.T) {
 	mem := vfstest.NewMem()
