@@ -4,6 +4,7 @@ package glob
 import (
 	"path"
 	"strings"
+	"unicode/utf8"
 )
 
 // Match is like [path.Match], but reads a bracket expression as a shell does:
@@ -11,6 +12,7 @@ import (
 //	[!a], [^a]    any character but a
 //	[]a], [!]a]   ] stands for itself if it comes first
 //	[-a], [a-]    - stands for itself if it comes first or last
+//	[a-z-_]       and also after a range or a named class
 //	[[:digit:]]   a named class of ASCII characters
 //
 // A backslash escapes the next character, on every system. The only error is [path.ErrBadPattern].
@@ -49,23 +51,33 @@ func cutBrackets(text string) (class, rest string, ok bool) {
 		class, text = "[^", text[1:]
 	}
 	for first := true; text != ""; first = false {
-		n := tokenLen(text)
-		member := text[:n]
-		switch {
-		case member == "]" && !first:
+		if text[0] == ']' && !first {
 			return class + "]", text[1:], true
-		case member == "]", member == "-" && (first || strings.HasPrefix(text, "-]")):
-			member = `\` + member
-		case member == "[":
-			for name, ranges := range namedClasses {
-				if strings.HasPrefix(text, name) {
-					member, n = ranges, len(name)
-				}
-			}
 		}
-		class, text = class+member, text[n:]
+		if end := strings.Index(text, ":]") + len(":]"); end > 1 && namedClasses[text[:end]] != "" {
+			class, text = class+namedClasses[text[:end]], text[end:]
+			continue
+		}
+		var member string
+		member, text = cutMember(text)
+		class += member
+		if len(text) > 1 && text[0] == '-' && text[1] != ']' {
+			member, text = cutMember(text[1:])
+			class += "-" + member
+		}
 	}
 	return "", "", false
+}
+
+// cutMember cuts one character, with its escape if it has one, from the start of text, which must not be empty. It escapes
+// a character that [path.Match] would not take literally in a bracket expression.
+func cutMember(text string) (member, rest string) {
+	if text[0] == '-' || text[0] == ']' {
+		return `\` + text[:1], text[1:]
+	}
+	escape := tokenLen(text) - 1
+	_, size := utf8.DecodeRuneInString(text[escape:])
+	return text[:escape+size], text[escape+size:]
 }
 
 var namedClasses = map[string]string{
