@@ -97,8 +97,15 @@ func (a *app) hintAtUnmatchedPatterns() {
 		return
 	}
 	a.hintedAtPatterns = true
-	for _, pattern := range patterns {
-		a.report("--exclude %s matches no file", human.ShellQuote(pattern))
+	mayMeanLines := false
+	for _, p := range patterns {
+		a.report("--exclude %s matches no file", human.ShellQuote(p.Pattern))
+		if p.Listed != "" {
+			a.hint("a pattern with a slash must match a path from its start, as it is listed, such as " + human.ShellQuote(p.Listed))
+		}
+		mayMeanLines = mayMeanLines || !p.NameMatches
 	}
-	a.hint(a.excludeAdvice)
+	if mayMeanLines {
+		a.hint(a.excludeAdvice)
+	}
 }

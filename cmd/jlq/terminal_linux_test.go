@@ -97,6 +97,18 @@ func TestTerminalHearsOfUnmatchedExclusion(t *testing.T) {
 	}
 }
 
+func TestTerminalSeesListedPathOfUnmatchedExclusion(t *testing.T) {
+	d := logFolder{t, t.TempDir()}
+	require.NoError(t, os.Mkdir(filepath.Join(d.dir, "web"), 0o700))
+	d.add("web/app.log", `{"n":1}`)
+	d.add("web/debug.log", `{"n":2}`)
+	for _, line := range []string{"cat @*/*.log", "cat --cursor-file @seen @*/*.log", "cat --recursive @"} {
+		shown := onTerminal(t, []string{"JLQ_PAGER=never"}, d.args(line+" --exclude web/debug.log")...)
+		require.Contains(t, shown, "as it is listed, such as "+filepath.Join(d.dir, "web/debug.log"), line)
+		require.NotContains(t, shown, "grep -v", line)
+	}
+}
+
 // TestTerminalProgress feeds append until a progress bar appears. The bar must be
 // erased before the summary.
 func TestTerminalProgress(t *testing.T) {

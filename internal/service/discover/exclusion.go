@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	"example.com/jlq/internal/base/glob"
@@ -28,6 +29,19 @@ type excludePattern struct {
 	elements []string
 	isPath   bool // the pattern has a slash, so it matches from the start of a path
 	matched  atomic.Bool
+
+	mu      sync.Mutex
+	nearest []string // the elements of the path that is most like a pattern with a slash, while that matches none
+	shared  int      // how many of their last elements match
+}
+
+// Unmatched describes a pattern that has left out no path.
+type Unmatched struct {
+	Pattern string
+	// Listed is the tested path that is most like the pattern. It is empty unless the pattern has a slash.
+	Listed string
+	// NameMatches says that the pattern matches the last name of Listed, so that only the directories differ.
+	NameMatches bool
 }
 
 // CheckPattern returns an error that tells a user what to write instead, if a pattern cannot be part of an [Exclusion].
@@ -90,6 +104,8 @@ func (e *Exclusion) Excludes(path string) bool {
 		if p.covers(path, elements, above) {
 			p.matched.Store(true)
 			excluded = true
+		} else if p.isPath && !p.matched.Load() {
+			p.noteMiss(elements)
 		}
 	}
 	return excluded
@@ -99,13 +115,15 @@ func (e *Exclusion) Excludes(path string) bool {
 func (e *Exclusion) Applied() bool { return e != nil && len(e.Unmatched()) < len(e.patterns) }
 
 // Unmatched returns the patterns that have left out no path so far.
-func (e *Exclusion) Unmatched() (patterns []string) {
+func (e *Exclusion) Unmatched() (patterns []Unmatched) {
 	if e == nil {
 		return nil
 	}
 	for _, p := range e.patterns {
 		if !p.matched.Load() {
-			patterns = append(patterns, p.text)
+			p.mu.Lock()
+			patterns = append(patterns, Unmatched{p.text, filepath.FromSlash(strings.Join(p.nearest, "/")), p.shared > 0})
+			p.mu.Unlock()
 		}
 	}
 	return patterns
@@ -127,8 +145,6 @@ func (p *excludePattern) covers(path string, elements []string, above int) bool 
 
 // matches reports whether p itself matches an entry of a directory, which is given by its elements.
 func (p *excludePattern) matches(dir []string, name string) bool {
-	// A name such as app[1].log also stands for itself, as it does in an argument.
-	fits := func(pattern, name string) bool { return pattern == name || matchesElement(pattern, name) }
 	last := len(p.elements) - 1
 	if p.isPath {
 		return slices.EqualFunc(p.elements[:last], dir, fits) && fits(p.elements[last], name)
@@ -136,6 +152,26 @@ func (p *excludePattern) matches(dir []string, name string) bool {
 	isName := name != "" && name != "." && name != ".."
 	return isName && fits(p.elements[last], name)
 }
+
+// noteMiss keeps a path that p does not cover, or one of its directories, if its end is more like p than any before. If
+// no name matches, it keeps the deepest path, which shows the most of how paths are listed.
+func (p *excludePattern) noteMiss(elements []string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for end := len(elements); end > 0; end-- {
+		shared := 0
+		for shared < min(end, len(p.elements)) && fits(p.elements[len(p.elements)-1-shared], elements[end-1-shared]) {
+			shared++
+		}
+		if shared > p.shared || p.shared == 0 && end > len(p.nearest) {
+			p.nearest, p.shared = elements[:end], shared
+		}
+	}
+}
+
+// fits reports whether an element of a pattern matches one of a path. A name such as app[1].log also stands for itself,
+// as it does in an argument.
+func fits(pattern, name string) bool { return pattern == name || matchesElement(pattern, name) }
 
 // elementsOf splits a path, so that ./a//b/ gives a and b. The first element of an absolute Unix path is empty.
 func elementsOf(path string) []string {

@@ -49,5 +49,23 @@ func TestUnmatchedPatterns(t *testing.T) {
 	require.False(t, e.Applied())
 	require.True(t, e.Excludes("a.log"))
 	require.True(t, e.Applied())
-	require.Equal(t, []string{"healthz"}, e.Unmatched())
+	require.Equal(t, []Unmatched{{Pattern: "healthz"}}, e.Unmatched())
+}
+
+func TestUnmatchedPathIsShownAsListed(t *testing.T) {
+	for _, want := range []Unmatched{
+		{"web/debug.log", "logs/web/debug.log", true},
+		{"/var/logs/web/debug.log", "logs/web/debug.log", true},
+		{"web/*.log", "logs/web/app.log", true},
+		{"web/dumps", "logs/web/dumps", true},
+		{"./web", "logs/web", true},
+		{"/healthz", "logs/web/dumps/1.json", false},
+	} {
+		e := NewExclusion([]string{want.Pattern}, nil)
+		for path := range strings.FieldsSeq("logs logs/api/debug.log logs/web/app.log logs/web/debug.log logs/web/dumps/1.json") {
+			require.False(t, e.Excludes(filepath.FromSlash(path)))
+		}
+		want.Listed = filepath.FromSlash(want.Listed)
+		require.Equal(t, []Unmatched{want}, e.Unmatched())
+	}
 }
