@@ -32,7 +32,7 @@ type setFollower struct {
 	held    []*placeReader // the readers that keep their logs open, with those of rotated files first
 	active  []*placeReader // those of them that look for new records at each wake
 	watched []*watchedPath // the paths whose changes wake the follower
-	paths   []string       // the same, as the waiter needs them
+	paths   []string       // their targets, as the waiter needs them
 	polls   bool           // some writes raise no event
 
 	progress uint64 // how often a held file had grown
@@ -49,9 +49,14 @@ type setFollower struct {
 // watchedPath is the path of a file that a follower holds, or at which it expects one.
 type watchedPath struct {
 	path   string
+	target string   // path as the waiter watches it, without the symbolic links among its directories
 	was    vfs.Info // the file as of the last listing; zero if there was none
 	linked bool     // the file has another name, whose writes raise no event for path
-	quiet  bool     // the file is known not to have changed before the last wake
+	// silent says that the file has grown without an event, as a bind-mounted one does, and has raised none since.
+	silent bool
+
+	notified bool // the file has raised an event before the last wake
+	quiet    bool // the file is known not to have changed before the last wake
 }
 
 // follow yields the records of the logs as they arrive. It returns errDone if yield returns false.
@@ -90,15 +95,18 @@ func (f *setFollower) turn(yield func(arrival) bool) error {
 		return err
 	}
 	for changed, due := false, false; !due; {
+		polls := f.polls || slices.ContainsFunc(f.watched, func(w *watchedPath) bool { return w.silent })
 		f.tracker.mu.Unlock()
-		err := private.Of(&f.waiter).WaitFiles(f.run.ctx, f.paths, !f.polls, f.progress)
+		err := private.Of(&f.waiter).WaitFiles(f.run.ctx, f.paths, !polls, f.progress)
 		f.tracker.mu.Lock()
 		if err != nil {
 			return err
 		}
 		// A wake examines only the files that have caused it. Once one has moved, its watch no longer shows its writes.
 		for i, w := range f.watched {
-			w.quiet = private.Of(&f.waiter).Quiet(i) && !w.linked && !changed
+			notified, quiet := private.Of(&f.waiter).Events(i)
+			w.notified, w.silent = notified, w.silent && !notified
+			w.quiet = quiet && !w.linked && !w.silent && !changed
 		}
 		// The held files are read before a listing too, because it may find that one has lost its name.
 		changed = f.queue(f.active, false) || f.moved()
@@ -131,6 +139,10 @@ func (f *setFollower) queue(readers []*placeReader, all bool) (truncated bool) {
 			wanted = err != nil || info.Size > reader.size || reader.file != nil && reader.at.byte < reader.size
 			if info.Size > reader.size {
 				f.progress++
+				// If the event is only late, it ends the next wait and takes the mark away.
+				if w := reader.watch; w != nil && !w.notified && place.Failed == nil {
+					w.silent = true
+				}
 			}
 		}
 		if wanted && place.Failed == nil {
@@ -239,12 +251,16 @@ func mayGrow(place *rotation.Place, file *rotation.File) bool {
 
 // watch chooses the paths whose changes wake the follower.
 func (f *setFollower) watch() {
+	before := make(map[string]*watchedPath, len(f.watched))
+	for _, w := range f.watched {
+		before[w.path] = w
+	}
 	f.watched, f.paths, f.polls = nil, nil, false
 	byPath := map[string]*watchedPath{}
 	add := func(path string) *watchedPath {
 		if byPath[path] == nil {
 			byPath[path] = &watchedPath{path: path}
-			f.watched, f.paths = append(f.watched, byPath[path]), append(f.paths, vfs.Reach(f.update.FS, path))
+			f.watched = append(f.watched, byPath[path])
 		}
 		return byPath[path]
 	}
@@ -265,6 +281,19 @@ func (f *setFollower) watch() {
 			w.was, w.linked = s.Info, s.IsLink || s.Info.Links > 1
 			f.polls = f.polls || w.linked
 		}
+	}
+	for _, w := range f.watched {
+		if old := before[w.path]; old != nil && old.was.Same(w.was) {
+			w.target, w.silent = old.target, old.silent
+		} else {
+			// A watch stays with its directory. If a link such as current has moved, only a new target begins a new one.
+			w.target = vfs.Reach(f.update.FS, w.path)
+			dir, name := filepath.Split(w.target)
+			if resolved, err := filepath.EvalSymlinks(dir); err == nil { // Otherwise the waiter fails too, and polls.
+				w.target = filepath.Join(resolved, name)
+			}
+		}
+		f.paths = append(f.paths, w.target)
 	}
 }
 

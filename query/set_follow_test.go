@@ -77,3 +77,79 @@ func TestFollowerReportsReplacedFileAfterItsWait(t *testing.T) {
 		require.ErrorIs(t, f.report(rotation.LingerFor), replaced)
 	})
 }
+
+// In each round, a line is written to a log whose writes raise no event for the first watch of its path. A line in a busy
+// log follows and wakes the follower, which must then read both, and not leave the first for its next listing.
+func TestFollowerKeepsPaceWithUnwatchedFile(t *testing.T) {
+	testplan.NeedUnix(t, "it replaces a link, and removes a name of an open file")
+	open := func(t *testing.T, path string) *os.File {
+		require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o700))
+		file, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+		require.NoError(t, err)
+		t.Cleanup(func() { require.NoError(t, file.Close()) })
+		return file
+	}
+	// Each function runs once the follower watches logs/current/app.log, and returns the file that then has that path.
+	for name, change := range map[string]func(*testing.T) *os.File{
+		"moved link": func(t *testing.T) *os.File {
+			file := open(t, "two/app.log")
+			require.NoError(t, os.Symlink("../two", "next"))
+			require.NoError(t, os.Rename("next", "logs/current"))
+			return file
+		},
+		// As with a bind mount, the file has one name, and its writer has opened it in another directory.
+		"other directory": func(t *testing.T) *os.File {
+			require.NoError(t, os.Link("one/app.log", "outside.log"))
+			file := open(t, "outside.log")
+			require.NoError(t, os.Remove("outside.log"))
+			return file
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			t.Chdir(dir)
+			write := func(file *os.File, line string) {
+				_, err := file.WriteString(line + "\n")
+				require.NoError(t, err)
+			}
+			busy := open(t, "logs/other/busy.log")
+			write(open(t, "one/app.log"), "0")
+			write(busy, "1")
+			require.NoError(t, os.Symlink("../one", "logs/current"))
+			var logs Source
+			private.Of(&logs).SetLogs(dir, wildcard("logs/*/*.log"), new(Options))
+
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			var app *os.File
+			var rounds, unread, inStep int
+			keptPace := errors.New("the follower has kept pace")
+			_, err := logs.Run(ctx, &Query{Follow: true}, func(rec *Record) error {
+				switch string(rec.Data) {
+				case "2":
+					unread--
+				case "1":
+					rounds++
+					inStep++
+					if unread > 1 {
+						inStep = 0
+					}
+					if inStep == 100 {
+						return keptPace
+					}
+					if rounds == 10 {
+						app = change(t)
+					}
+					if app != nil {
+						write(app, "2")
+						unread++
+					}
+					time.Sleep(time.Millisecond) // The log is busy, but must not occupy a processor.
+					write(busy, "1")
+				}
+				return nil
+			})
+			require.ErrorIs(t, err, keptPace)
+		})
+	}
+}

@@ -399,12 +399,17 @@ func (w *Waiter) watchFiles(paths []string, broken func(subscription) bool) (beg
 	return begun
 }
 
-// Quiet reports whether paths[i] of the last WaitFiles needs no examination: a notification has ended that wait, and none
-// was about this file since the previous call. It does not know of writes that use another name of the file.
-func (p *privateWaiter) Quiet(i int) bool {
+// Events describes paths[i] of the last WaitFiles. notified says that a notification may have been about this file since
+// the previous call. quiet says that the file needs no examination, because only notifications about others have ended the
+// wait. Events does not know of writes that use another name of the file.
+func (p *privateWaiter) Events(i int) (notified, quiet bool) {
 	s, ok := p.files[i].(*filewatch.Subscription)
+	if !ok {
+		return false, false
+	}
+	notified = !s.Quiet()
 	// Only inotify is known to report every write.
-	return ok && s.Quiet() && p.woken && !s.Partial() && runtime.GOOS == "linux"
+	return notified, !notified && p.woken && !s.Partial() && runtime.GOOS == "linux"
 }
 
 // soleName reports whether path is the only name of the file that opened describes. A watch of path misses the writes
