@@ -1,18 +1,3 @@
-// Package rotation follows a file through log rotation.
-//
-// A rotation renames or deletes the file at a log's path and creates another, or it copies the file and truncates it. The
-// old files, its siblings, may then be renamed again or compressed. A [File] reads one generation, the records between
-// two rotations, wherever they move. A [Walker] passes from one generation to the next, and a [Position] lets a reader
-// continue after a restart. All three ask one function, listing.route, in which file a reader stopped and which files
-// follow it.
-//
-// A file is identified by its inode, its first kilobyte and the bytes that were read last.
-// A new file with the same first kilobyte can be taken for the old one if it is written during a copytruncate.
-// The siblings of app.log have a number or date in their names, as in app.log.1,
-// app.log-20260301.gz, app.1.log and app-2026-03-01.log, and are in the same directory. A dated log, such as
-// app-{date}.log, has only siblings, and its program writes to the newest.
-//
-// [Places] serves a reader of any set of files instead. It keeps a position in each, and so needs no order of the files.
 package rotation
 
 import (
