@@ -123,19 +123,16 @@ func compareHistory(t *testing.T, r *rand.Rand, traits logTraits, old, current s
 }
 
 // mayRepeat reports whether the working tree may repeat lines although the release has not. Its parameters are their ledgers.
-// In each of these cases, the release relies on a guess that loses lines in other histories.
+// Each case says whether it is a regression, that is, whether a user of the release had the better result.
 func (h *cursorHistory) mayRepeat(release, current *ledger) bool {
-	// The release refuses an edited file until that has expired.
+	// This is no regression. Release 0.9.0 repeats nothing only because it fails on an edited file until that has expired.
 	refused := h.edit != unedited && release.refusedFile()
 
-	// The release takes a shortened file for an early copy, without reading it. The working tree must warn of the repeat,
-	// except in a follower that has the old file open under a backup's name, which its wildcard misses.
+	// This is an accepted regression from 0.9.0, which takes a shortened file for an early copy and does not read it. That
+	// guess loses lines in other histories. The working tree must warn of the repeat, except in a follower that has the old
+	// file open under a backup's name, which its wildcard misses.
 	hiddenBackup := h.follows && h.wildcard == "*.log" && h.edit == plainBackup
 	shortened := h.log.shortened && (hiddenBackup || !current.repeatsSilently())
 
-	// The release knows a file by its first line under any number. The working tree needs a sign that a rotation has
-	// shifted the number: the same time, or another file at the old name. But --recursive does not list an empty archive.
-	hiddenShift := h.naming == shiftedInfix && h.dropsTimes && h.wildcard == "" && h.metEmptyArchive
-
-	return refused || shortened || hiddenShift
+	return refused || shortened
 }

@@ -31,8 +31,6 @@ type cursorHistory struct {
 	firstLoss int
 	// serialAtStart is the serial number of the last line that was written before the first run.
 	serialAtStart int
-
-	metEmptyArchive bool // a run has met a compressed file without lines
 }
 
 // historyJob is a cron job or a follower.
@@ -121,9 +119,6 @@ func (h *cursorHistory) run(arriving []logLine) {
 	if h.firstLoss == 0 && h.lacksUnseenLine() {
 		h.firstLoss = h.runs
 	}
-	h.metEmptyArchive = h.metEmptyArchive || slices.ContainsFunc(h.tree.below(jobRoot), func(path string) bool {
-		return filepath.Ext(path) == ".gz" && len(h.tree.files[path]) == 0
-	})
 	h.note("run %d, with %d lines due: %s", h.runs, len(n.due), h.describeFiles())
 	h.ignoreLoneBanner()
 	if h.follows {

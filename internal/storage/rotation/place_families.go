@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// families groups the files of one survey by the program that seems to have written them in turn. That decides only
-// whether a deletion deserves a warning, and never whether a line is read. It examines the names on demand, because most
-// updates find no new file and miss none.
+// families groups the files of one survey by the program that seems to have written them in turn. That decides
+// whether a deletion deserves a warning, and which place goes first if several could claim a file. It examines the names
+// on demand, because most updates find no new file and miss none.
 type families struct {
 	survey *survey
 
@@ -36,11 +36,8 @@ func (f *families) isRotated(p *Place) bool {
 // home returns the directory of the log to which the file at path belongs. That is the file's own directory, unless a
 // rotation has moved it away, as logrotate's olddir does.
 func (f *families) home(path string) string {
-	if f.dirs == nil {
-		f.index()
-	}
 	dir, name := filepath.Split(path)
-	log := RotatedFrom(name, func(log string) bool { return f.dirs[log] != nil })
+	log := f.logOf(name)
 	if log == "" || f.survey.taken[dir+log] {
 		return dir
 	}
@@ -53,6 +50,14 @@ func (f *families) home(path string) string {
 		return dirs[0]
 	}
 	return dir
+}
+
+// logOf returns the name of the log, in any directory, of which name is a rotated file, or "".
+func (f *families) logOf(name string) string {
+	if f.dirs == nil {
+		f.index()
+	}
+	return RotatedFrom(name, func(log string) bool { return f.dirs[log] != nil })
 }
 
 // index sets f.dirs and f.oldDirs.
@@ -128,6 +133,24 @@ func (v *survey) markFinished(places []*Place, logs *families) {
 		// A decoder holds back the first part of a message until the rest arrives, and only now is it known that it will not.
 		if p.Finished && p.IsRotated() && p.Last != "" && plainName(p.previous) == p.previous {
 			p.Unread = true
+		}
+	}
+}
+
+// markQuiet sets SeenUntil in the listed places. Empty files have no places, so nothing else records that they were seen.
+func (v *survey) markQuiet(places []*Place, logs *families) {
+	latest := map[string]int64{} // by directory, because transfers from different hosts need not keep pace
+	for _, s := range v.files {
+		if dir, _ := filepath.Split(s.Path); s.Info.Mode.IsRegular() && s.Info.Size == 0 {
+			latest[dir] = max(latest[dir], s.modified())
+		}
+	}
+	for _, p := range places {
+		switch {
+		case p.Finished:
+			p.SeenUntil = 0
+		case len(latest) > 0 && p.Kind == Lines && (p.Compressed() || logs.isRotated(p)):
+			p.SeenUntil = max(p.SeenUntil, latest[logs.home(p.Path)])
 		}
 	}
 }

@@ -26,13 +26,14 @@ type storedKind struct{ skipped, copy bool }
 
 // stored lists the fields that are stored, unless they are zero. Package json would take a third of the time of a run in
 // which few of many files have changed.
-func (p *Place) stored(kind *storedKind) [20]storedField {
+func (p *Place) stored(kind *storedKind) [21]storedField {
 	return [...]storedField{
 		{"path", &p.Path}, {"name", &p.RotatedFrom}, {"cursor", &p.Cursor},
 		{"byte", &p.Byte}, {"check", &p.Check}, {"offset", &p.Offset}, {"last", &p.Last},
 		{"head", &p.Head}, {"head_bytes", &p.HeadBytes}, {"first", &p.First}, {"stored", &p.Stored},
 		{"inode", &p.Inode}, {"created", &p.Created}, {"size", &p.Size}, {"modified", &p.Modified},
-		{"unread", &p.Unread}, {"skipped", &kind.skipped}, {"copy", &kind.copy}, {"finished", &p.Finished}, {"gone", &p.Gone},
+		{"unread", &p.Unread}, {"skipped", &kind.skipped}, {"copy", &kind.copy}, {"finished", &p.Finished},
+		{"seen_until", &p.SeenUntil}, {"gone", &p.Gone},
 	}
 }
 

@@ -1,7 +1,9 @@
 package rotation
 
 import (
+	"cmp"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -74,6 +76,9 @@ func (v *survey) reportGone(logs *families) (gone []*Place) {
 
 // fateOf judges the place p, whose file was not found. s is the file that now has its path, or nil.
 func (v *survey) fateOf(p *Place, s *Sibling, logs *families) fate {
+	if v.hasExpiredInTurn(p, logs) {
+		return retired
+	}
 	family, rotated := logs.size(p.Path), logs.isRotated(p)
 	newUnderOtherName := family.added > 1 || family.added == 1 && (s == nil || s.Info.Size == 0)
 	// Where names of days go round, the deletion of an old file is routine, and says nothing of the later ones.
@@ -108,6 +113,21 @@ func (v *survey) fateOf(p *Place, s *Sibling, logs *families) fate {
 		return lost
 	}
 	return replaced
+}
+
+// hasExpiredInTurn reports whether the file of p was read, and its log still has a later, empty file that existed at the
+// last update. Retention deletes the oldest files first, so it cannot have deleted one that was written since.
+func (v *survey) hasExpiredInTurn(p *Place, logs *families) bool {
+	if p.Unread || p.SeenUntil < p.Modified {
+		return false
+	}
+	dir, name := filepath.Split(p.Path)
+	log := cmp.Or(p.RotatedFrom, logs.logOf(name), Dated(name))
+	// A search of a directory does not select empty rotated files.
+	return log != "" && slices.ContainsFunc(slices.Concat(v.files, v.unselectedIn(dir)), func(s *Sibling) bool {
+		in, _ := filepath.Split(s.Path)
+		return in == dir && v.placeOf[s] == nil && p.Modified <= s.modified() && s.modified() <= p.SeenUntil && Holds(s.name(), log)
+	})
 }
 
 // hasEmptySuccessor reports whether an empty file of the family of p was begun after the last write to the file of p.

@@ -36,6 +36,51 @@ func TestRetentionInOldDirIsNoLoss(t *testing.T) {
 	}
 }
 
+// Logrotate also rotates a log that is empty. A job that runs every day misses nothing. One that pauses for longer than
+// the retention must hear of it, although it then finds empty files too.
+func TestExpiryBesideEmptyArchivesIsLossOnlyAfterPause(t *testing.T) {
+	const keep = 3
+	for _, layout := range []string{"app.log.%d.gz", "app.log.%d", "old/app.log.%d.gz", "app.log-202603%02d.gz"} {
+		for _, searches := range []bool{false, true} {
+			t.Run(fmt.Sprint(layout, " ", searches), func(t *testing.T) {
+				placeTest(t, func(t *testing.T, c *placeClient) {
+					c.searches = searches
+					var rotated []string // oldest first
+					day := 0
+					rotate := func(text string) {
+						day++
+						if len(rotated) == keep {
+							c.delete(rotated[0])
+							rotated = rotated[1:]
+						}
+						next := fmt.Sprintf(layout, day)
+						if !strings.Contains(layout, "2026") {
+							next = fmt.Sprintf(layout, 1)
+							for i, path := range rotated {
+								rotated[i] = fmt.Sprintf(layout, len(rotated)+1-i)
+								c.move(path, rotated[i])
+							}
+						}
+						rotated = append(rotated, next)
+						c.deliver(next, text)
+						c.deliver("app.log", "")
+					}
+					for _, text := range []string{"a\n", "", "", "b\n", "", "", "", "c\n", ""} {
+						rotate(text)
+						require.Equal(t, wordsOf(text), c.quiet())
+					}
+					for _, text := range []string{"missed\n", "", "", "d\n"} {
+						rotate(text)
+					}
+					require.Equal(t, "d", c.run())
+					require.Len(t, c.warnings, 1)
+					require.Contains(t, c.warnings[0], "the log is gone")
+				})
+			})
+		}
+	}
+}
+
 // The program keeps one old file, whose name does not look rotated, and the job runs before the new file gets a line.
 func TestShiftBesideEmptyFileIsNoRewrite(t *testing.T) {
 	for _, current := range []string{"app.log", "app0.log"} {

@@ -366,3 +366,30 @@ func TestReplacedFileIsRemembered(t *testing.T) {
 		require.Len(t, c.places.All, 3, "one replaced file is remembered")
 	})
 }
+
+// The busy worker's file counts as finished, because that of the idle one is newer. Its copy begins with both.
+func TestIdleWorkerClaimsNoFileOfBusyOne(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		c.deliver("worker-1.log", "start\na\n")
+		c.deliver("worker-2.log", "start\n")
+		c.run()
+		c.deliver("worker-1.log.1", "start\na\nb\n")
+		c.put("worker-1.log", nil, time.Now())
+		c.deliver("worker-2.log.1", "start\n")
+		c.put("worker-2.log", nil, time.Now())
+		require.Equal(t, "b", c.quiet())
+	})
+}
+
+// A transfer gives the shifted archive a new time, and a search of the directory leaves out the empty one.
+func TestEmptyArchiveShowsThatNumbersHaveShifted(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		c.searches = true
+		c.deliver("app-1.log.gz", "a\n")
+		c.deliver("app-0.log", "")
+		require.Equal(t, "a", c.quiet())
+		c.deliver("app-2.log.gz", "a\n")
+		c.deliver("app-1.log.gz", "")
+		require.Empty(t, c.quiet())
+	})
+}

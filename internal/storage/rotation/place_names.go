@@ -53,12 +53,24 @@ func (v *survey) differsByName(p *Place, s *Sibling) bool {
 
 	// A rotation shifts a number to make room for another file. Most programs raise it. Log4j lowers it, but only in files
 	// that no longer grow.
-	madeRoom := (v.taken[oldDir+old] || v.taken[dir+old]) && !v.isLeftAsArchive(p)
+	madeRoom := (v.taken[oldDir+old] || v.taken[dir+old] || v.hasEmptyArchive(oldDir, old)) && !v.isLeftAsArchive(p)
 	raised := len(numbers) > len(oldNumbers) || len(numbers) == len(oldNumbers) && slices.CompareFunc(numbers, oldNumbers, CompareNames) > 0
 	if raised {
 		return !madeRoom && !(p.IsRotated() && day == "")
 	}
 	return !madeRoom || len(numbers) < len(oldNumbers) || p.endsBefore(s)
+}
+
+// hasEmptyArchive reports whether dir has an empty archive of the file name that is not selected. A search of a directory
+// leaves out such a file, although it takes up the name.
+func (v *survey) hasEmptyArchive(dir, name string) bool {
+	return slices.ContainsFunc(v.unselectedIn(dir), func(s *Sibling) bool {
+		if !s.Compressed || plainName(s.Path) != dir+name || v.excludes(s.Path) {
+			return false
+		}
+		v.examine(s)
+		return s.isEmpty()
+	})
 }
 
 // isLeftAsArchive reports whether only the archive of the file of p, which an earlier listing has found, still has its name.

@@ -37,6 +37,7 @@ type placeClient struct {
 
 	skips    bool   // the next run skips all that is new, as -o end does
 	restarts bool   // the client keeps its places in memory and goes on in a replaced file, as a follower without a cursor does
+	searches bool   // empty archives are not listed, as with --recursive
 	excluded string // a pattern for the names that are left out
 	places   *Places
 }
@@ -136,6 +137,7 @@ func (c *placeClient) list(dir string) (entries []Entry, err error) {
 		info, err := c.fsys.Stat(dir + name)
 		switch {
 		case c.excludes(dir + name), strings.HasPrefix(name, "."):
+		case c.searches && plainName(name) != name && describeAll(c.fsys, []string{dir + name})[0].isEmpty():
 		case err == nil && info.Mode.IsDir():
 			beneath, err := c.list(dir + name + string(filepath.Separator))
 			c.must(err)

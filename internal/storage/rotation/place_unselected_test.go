@@ -189,3 +189,20 @@ func TestExcludedDirectoryWithItsOwnLogIsNotRead(t *testing.T) {
 		require.Equal(t, "a", c.quiet())
 	})
 }
+
+// The first worker's file counts as finished, because that of the second is newer.
+func TestExcludedArchiveOfNumberedWorkerIsFinished(t *testing.T) {
+	for log, archive := range map[string]string{"worker-%d.log": ".1.gz", "app-out-%d.log": "-20260301.gz", "worker-%d-2026-03-01.log": ".gz"} {
+		placeTest(t, func(t *testing.T, c *placeClient) {
+			c.excluded = "*.gz"
+			first, second := fmt.Sprintf(log, 1), fmt.Sprintf(log, 2)
+			c.deliver(first, "a\n")
+			c.deliver(second, "b\n")
+			require.Equal(t, "a b", c.quiet())
+			c.deliver(first+archive, "a\nc\n")
+			c.delete(first)
+			require.Equal(t, "c", c.quiet(), log)
+			require.Empty(t, c.quiet())
+		})
+	}
+}
