@@ -208,7 +208,7 @@ func (c *grepCommand) search(cmd *cobra.Command, logs []string, patterns *query.
 		q.Take = query.FirstOfEach(uint64(c.limit))
 	}
 	style := &render.Grep{
-		Patterns: patterns, Invert: c.options.Invert, OnlyMatching: c.only, ShowPath: c.names, Column: c.vimgrep,
+		Patterns: patterns, Invert: c.options.Invert, OnlyMatching: c.only, ShowPath: c.names, Null: c.null, Column: c.vimgrep,
 		Color: c.useColor(c.format.color.value), Escape: c.out.Terminal || c.format.color.value == "always",
 	}
 	timed := c.ranged() && !c.offsets.HasOffset() || len(logs) > 1
@@ -256,7 +256,7 @@ func (c *grepCommand) printSummary(style *render.Grep, matches uint64) error {
 	case c.quiet, list && c.filesWithMatches != (matches > 0):
 		return nil
 	case list:
-		return c.out.WriteLine(style.AppendPath(nil, ""), "\n")
+		return c.out.WriteLine(style.AppendPath(nil, ""), textIf(!c.null, "\n"))
 	case c.names:
 		return c.out.WriteLine(style.AppendPath(nil, ":"), ui.Int(matches)+"\n")
 	}
@@ -274,7 +274,7 @@ type grepCommand struct {
 	count, quiet                        bool
 	filesWithMatches, filesWithoutMatch bool
 	only, names, noNames, lineNumber    bool
-	noMessages, lineBuffered            bool
+	noMessages, lineBuffered, null      bool
 }
 
 // otherGrepFlags are hidden flags of grep and ripgrep. Those with a hint are
@@ -288,7 +288,6 @@ var otherGrepFlags = []struct {
 	{"P", "perl-regexp", notice.Remedyf("patterns are RE2, which is Perl syntax without look-around and back-references")},
 	{"G", "basic-regexp", notice.Remedyf("patterns are RE2, in which ( ) { } | + ? need no backslash")},
 	{"z", "null-data", notice.Remedyf("records end with a newline and never contain \\x00")},
-	{"Z", "null", notice.Remedyf("paths end with a newline")},
 	{"R", "dereference-recursive", notice.Remedyf("use %s instead, which follows no symbolic links", notice.Switch("recursive"))},
 	{"b", "byte-offset", notice.Remedyf("use %s to print record offsets for 'jlq get'", notice.Switch("offsets"))},
 	{"U", "multiline", notice.Remedyf("a record is one line")},
@@ -319,6 +318,7 @@ func (c *grepCommand) addFlags(cmd *cobra.Command) {
 	flags.BoolVar(&c.only, "only-matching", false, "print only the matching text, one match per line")
 	flags.BoolVarP(&c.names, "with-filename", "H", false, "start each line with the path of its LOG")
 	flags.BoolVarP(&c.noNames, "no-filename", "h", false, "do not start lines with a path")
+	flags.BoolVarP(&c.null, "null", "Z", false, "end each path with a NUL byte instead of a colon or newline, as for xargs -0")
 	flags.BoolVarP(&c.reverse, "reverse", "r", false, reverseUsage)
 	flags.VarP(&c.limit, "max-count", "m", "stop after N selected records in each LOG")
 	flags.BoolVarP(&c.lineNumber, "line-number", "n", false, "print the line number of each record in its file or segment")

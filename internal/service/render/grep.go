@@ -19,6 +19,7 @@ type Grep struct {
 	// The remaining fields select the prefix of each line.
 	Paths       []string // the path of each log, indexed by Record.Source
 	ShowPath    bool
+	Null        bool  // a NUL byte follows each path, instead of a separator
 	Lines       Lines // if not nil, show each record's line number, and the name of its file instead of the log's path
 	Column      bool
 	Offsets, ID bool
@@ -66,9 +67,17 @@ func (g *Grep) Prefix(rec query.Record) []byte {
 	return g.appendPrefix(nil, &rec, g.firstMatch(&rec))
 }
 
-// AppendPath appends the path of the first log, followed by separator.
+// AppendPath appends the path of the first log, followed by separator or, if Null is set, by a NUL byte.
 func (g *Grep) AppendPath(dst []byte, separator string) []byte {
-	return g.paint(g.paint(dst, pathColor, []byte(g.Paths[0])), separatorColor, []byte(separator))
+	return g.appendPath(dst, g.Paths[0], []byte(separator))
+}
+
+func (g *Grep) appendPath(dst []byte, path string, separator []byte) []byte {
+	dst = g.paint(dst, pathColor, []byte(path))
+	if g.Null {
+		return append(dst, 0)
+	}
+	return g.paint(dst, separatorColor, separator)
 }
 
 func (g *Grep) firstMatch(rec *query.Record) int {
@@ -96,7 +105,7 @@ func (g *Grep) appendPrefix(dst []byte, rec *query.Record, at int) []byte {
 		path = g.Paths[rec.Source]
 	}
 	if g.ShowPath {
-		field(pathColor, []byte(path))
+		dst = g.appendPath(dst, path, separator)
 	}
 	if g.Lines != nil {
 		field(numberColor, strconv.AppendUint(scratch[:0], line, 10))
