@@ -372,8 +372,9 @@ func (c *grepCommand) readPatterns(path string) error {
 	return err
 }
 
-// addFromFiles adds the lines of the files of -f to the patterns. A carriage return is part of the line ending. With -x it
-// may also be part of the pattern, because it is part of a record's line.
+// addFromFiles adds the lines of the files of -f to the patterns, without the carriage returns of Windows line endings.
+// With -x a pattern must match a record's whole line, including any carriage return at its end. Such a pattern is
+// therefore added both with and without its own, so that it matches records with either line ending.
 func (c *grepCommand) addFromFiles() {
 	for _, line := range c.fromFiles {
 		line = string(jsonl.SkipBOM([]byte(line)))
