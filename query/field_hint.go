@@ -22,7 +22,7 @@ import (
 // similar field in the sample records. It returns "" if it has none.
 func similarField(field string, samples [][]byte) string {
 	if strings.Contains(field, "[]") {
-		return "; [] works only in filters and counts, so use [0]"
+		return "; [] works only in filters, counts and printed fields, so use [0]"
 	}
 	similar := filter.Suggest(field, samples)
 	if _, err := filter.ParsePath(similar); err != nil {

@@ -89,7 +89,7 @@ func TestSortKeysAndHints(t *testing.T) {
 		{"level", `"warn"|"ERROR"|"odd"|30`, "level():desc", "1032", "1 of 4 records have no usable level"},
 		{"latency_ms", `2|1`, "latencyms", "01", "did you mean .latency_ms?"},
 		{"v", `"b"|"a"`, "number(v)", "01", "2 of 2 records have no usable number"},
-		{"v", `[1]|[0]`, "v[]", "01", "[] works only in filters and counts"},
+		{"v", `[1]|[0]`, "v[]", "01", "[] works only in filters, counts and printed fields"},
 		{"v", `2|1`, "time()", "01", "--time-field"},
 	} {
 		got, warnings := resultsOf(t, valuesLog(t, c.field, c.values), Query{Sort: must(ParseSort(c.key))})

@@ -146,7 +146,7 @@ type formatFlags struct {
 func (f *formatFlags) add(cmd *cobra.Command) {
 	f.color = newChoice("auto", "always", "never")
 	flags := cmd.Flags()
-	flags.VarP(&parsedFlag{typ: "FORMAT", offers: recordfmt.Names, set: f.setFormat}, "format", "F", "the output format: raw, json, pretty, log, csv, tsv, or a template such as '%o %{user.id}\\n' (see 'jlq help formats')")
+	flags.VarP(&parsedFlag{typ: "FORMAT", offers: recordfmt.Names, set: f.setFormat}, "format", "F", "the output format: raw, json, pretty, log, brief, csv, tsv, or a template such as '%o %{user.id}\\n' (see 'jlq help formats')")
 	flags.Var(parsed("FIELDS", func(text string) error {
 		if f.fields != "" && text == "" {
 			return errors.New("want a field")

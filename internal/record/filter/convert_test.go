@@ -39,5 +39,5 @@ func TestConversionsAndElements(t *testing.T) {
 		}
 	}
 	_, err := ParsePath(".a[].b")
-	require.ErrorContains(t, err, "[] works only in filters and counts")
+	require.ErrorContains(t, err, "[] works only in filters, counts and printed fields")
 }

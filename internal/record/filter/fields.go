@@ -60,7 +60,12 @@ type take struct {
 	function      function
 	// level is set if the requested field is the function level(), which gives the record's detected log level.
 	level    bool
-	computed []byte // the latest value of the function or level, as JSON
+	computed []byte // the latest value of the function, the level or the elements, as JSON
+
+	// If the field stands for the elements of an array, array is the index in Fields.paths of the path before the first
+	// [], and within holds the path after each []. Otherwise within is nil.
+	array  int
+	within [][]step
 }
 
 // function appends the JSON value that it computes from a valid record to dst. It
@@ -98,11 +103,23 @@ var fieldFunctions = map[string]function{
 // filter path: .user.id, ."odd key", .a[0]. Otherwise it is a key or, in records
 // without that key, a dotted path such as user.id or user-info.id. It may also be
 // a function, such as [LevelField]. An invalid path is an [*Error].
-func (f *Fields) Add(text string) (int, error) {
+func (f *Fields) Add(text string) (int, error) { return f.add(text, nil) }
+
+// AddPrinted is like [Fields.Add], but a path may contain [], which stands for each element of an array. The field's
+// value is then one array of all the values at that path, and is missing if there are none. A key that is spelled with
+// the brackets still wins.
+func (f *Fields) AddPrinted(text string) (int, error) { return f.add(text, splitAtElements(text)) }
+
+// add adds a field. parts, if there are several, are the paths before, between and after each [] of text.
+func (f *Fields) add(text string, parts [][]step) (int, error) {
 	t := take{literal: -1, path: -1, function: fieldFunctions[text], level: text == LevelField}
+	if len(parts) > 1 {
+		t.array, t.within = f.slot(parts[0]), parts[1:]
+	}
 	path, err := ParsePath(text)
 	switch {
 	case t.function != nil || t.level:
+	case strings.HasPrefix(text, ".") && t.within != nil:
 	case strings.HasPrefix(text, "."):
 		if err != nil {
 			return 0, err
@@ -122,7 +139,7 @@ func (f *Fields) Add(text string) (int, error) {
 	f.level = f.level || t.level
 	twoReadings := min(t.literal, t.path) >= 0
 	ownSlot := max(t.literal, t.path) == len(f.takes)-1
-	f.indirect = f.indirect || twoReadings || !ownSlot
+	f.indirect = f.indirect || twoReadings || !ownSlot || t.within != nil
 	f.doc.slots = make([][]byte, len(f.paths))
 	f.found = f.doc.slots
 	if f.indirect {
@@ -197,7 +214,34 @@ func (f *Fields) fillFound(rec []byte) {
 		if f.found[i] == nil && t.path >= 0 {
 			f.found[i] = f.doc.slots[t.path]
 		}
+		if f.found[i] == nil && t.within != nil {
+			t.computed = appendElements(t.computed[:0], f.doc.slots[t.array], t.within)
+			if len(t.computed) > 0 {
+				t.computed[0] = '['
+				t.computed = append(t.computed, ']')
+				f.found[i] = t.computed
+			}
+		}
 	}
+}
+
+// appendElements appends the value at within[0] in each element of array, each after a comma. If there are more paths,
+// each such value is an array to which they apply in turn.
+func appendElements(dst, array []byte, within [][]step) []byte {
+	if kindOf(array) != kindArray {
+		return dst
+	}
+	for value := range jsonl.Elements(array) {
+		for _, s := range within[0] {
+			value = s.child(value)
+		}
+		if len(within) > 1 {
+			dst = appendElements(dst, value, within[1:])
+		} else if value != nil {
+			dst = append(append(dst, ','), value...)
+		}
+	}
+	return dst
 }
 
 // scanPays estimates whether skipping to the wanted key of rec costs more than a scan of all of it.
@@ -267,7 +311,7 @@ func (f *Fields) Unmet() (texts []string) {
 func ParsePath(text string) ([]step, error) {
 	path, err := ParseElementPath(text)
 	if err == nil && slices.ContainsFunc(path, func(s step) bool { return s.any }) {
-		err = &Error{Expr: text, Position: max(0, strings.Index(text, "[]")), Reason: "[] works only in filters and counts; use [0] for the first element"}
+		err = &Error{Expr: text, Position: max(0, strings.Index(text, "[]")), Reason: "[] works only in filters, counts and printed fields; use [0] for the first element"}
 	}
 	return path, err
 }

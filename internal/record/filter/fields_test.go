@@ -45,3 +45,24 @@ func TestFieldsAgreeWithField(t *testing.T) {
 		}
 	}
 }
+
+func TestPrintedElements(t *testing.T) {
+	const rec = `{"ids[]":"7","ids":[1,2],"q":{"t[]":"red"},"none":[],"text":"x","a-b":[{"c":[1,2]},{"d":0},{"c":[null]},{"c":3}]}`
+	for name, want := range map[string]string{
+		"ids[]": `"7"`, ".ids[]": "[1,2]", `."ids[]"`: `"7"`, "q.t[]": `"red"`, "none[]": "", "text[]": "", "absent[].c": "",
+		"a-b[].c": "[[1,2],[null],3]", "a-b[].c[]": "[1,2,null]", `."a-b"[].c[-1]`: "[2,null]", "a-b[].e": "",
+	} {
+		var printed, plain Fields
+		_, err := printed.AddPrinted(name)
+		require.NoError(t, err)
+		values, err := printed.Find([]byte(rec), false)
+		require.NoError(t, err)
+		require.Equal(t, want, string(values[0]), name)
+
+		if _, err := plain.Add(name); err == nil && strings.HasPrefix(want, "[") {
+			values, err := plain.Find([]byte(rec), false)
+			require.NoError(t, err)
+			require.Nil(t, values[0], "only a printed field stands for elements")
+		}
+	}
+}

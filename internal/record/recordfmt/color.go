@@ -21,6 +21,7 @@ const (
 	infoText
 	warnText
 	errorText
+	matchText
 	colorOff
 )
 
@@ -40,7 +41,16 @@ var Colors = Palette{
 	infoText:    "\x1b[32m",
 	warnText:    "\x1b[33m",
 	errorText:   "\x1b[1;31m",
+	matchText:   "\x1b[1;31m",
 	colorOff:    "\x1b[0m",
+}
+
+// paint appends text in the color of c.
+func (p *Palette) paint(dst []byte, c class, text string) []byte {
+	if p[c] == "" {
+		return append(dst, text...)
+	}
+	return append(append(append(dst, p[c]...), text...), p[colorOff]...)
 }
 
 // AppendColored appends src, valid JSON of one or more lines, in the colors of p.

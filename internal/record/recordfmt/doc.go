@@ -4,12 +4,13 @@
 //	json      one compact value per line
 //	pretty    indented JSON
 //	log       time, level, message, and the other fields as key=value
+//	brief     a summary: the time, a few short values, and the start of the main text
 //	csv, tsv  a header, then one row per record
 //	%o %v\n   a template, in which each % token expands to a part of the record
 //
 // A [Layout] is a format with its options: the fields, the prefix of each record,
 // colors, and escaping of terminal control characters. It reuses its buffers, so
-// it does not allocate per record.
+// only a summary allocates per record. A [Summarizer] makes summaries for other displays.
 //
 // # Tables
 //

@@ -98,7 +98,7 @@ func newObject(o *Options, fields []string, style style) (*object, error) {
 			continue // JSON parsers disagree about duplicate keys
 		}
 		seen[name] = true
-		if _, err := f.fields.Add(text); err != nil {
+		if _, err := f.fields.AddPrinted(text); err != nil {
 			return nil, err
 		}
 		f.keys = append(f.keys, append(jsonl.AppendQuoted(nil, name), ':'))

@@ -19,6 +19,7 @@ type Record struct {
 	Data      []byte
 	Checked   bool // Data is known to be valid JSON
 	Origin    jsonl.Origin
+	Margin    int // the terminal columns that precede the record on its first line
 }
 
 // find returns the values of fields in the record.
@@ -31,7 +32,7 @@ func (r *Record) find(fields *filter.Fields) ([][]byte, error) {
 const UnknownOffset = math.MaxUint64
 
 // Names lists the formats other than templates.
-var Names = []string{"raw", "json", "pretty", "log", "csv", "tsv"}
+var Names = []string{"raw", "json", "pretty", "log", "brief", "csv", "tsv"}
 
 // Prefix selects what precedes each record.
 type Prefix uint8
@@ -56,6 +57,16 @@ type Options struct {
 	Palette   Palette
 	RawCells  bool // csv and tsv cells are not made safe for spreadsheets
 	NoNewline bool // omit the newline after each record
+
+	// Find, if not nil, finds the matches of the user's pattern. The format "brief" shows the text around the first. On
+	// a terminal, the format "log" cuts a long value around it.
+	Find Finder
+	// Width is the number of columns for the rows of the format "brief". If it is 0, a summary is one line.
+	Width int
+	// Summarize selects the format "brief" for each long record that would be shown as JSON. Format and Fields must be "".
+	Summarize bool
+	// CutHuge makes the format "log" cut a message or a string of several lines that would fill many screens.
+	CutHuge bool
 }
 
 // form is one of the formats.
@@ -69,6 +80,7 @@ type Layout struct {
 	opts  Options
 	form  form
 	table *table // the same value as form if the format is csv or tsv; otherwise nil
+	brief brief  // the format "brief", which may also stand in for form
 	end   string // the text after each record
 	began bool   // a record has been written, and so has any heading row
 }
@@ -82,11 +94,12 @@ func New(opts Options) (*Layout, error) {
 	if l.opts.Zone == nil {
 		l.opts.Zone = time.UTC
 	}
-	fields, err := SplitFields(opts.Fields)
+	fields, err := SplitElementFields(opts.Fields)
 	if err != nil {
 		return l, err
 	}
 	o := &l.opts
+	l.brief.opts = o
 	switch o.Format {
 	case "", "raw", "json", "pretty":
 		style := map[string]style{"json": compact, "pretty": indented}[o.Format]
@@ -94,18 +107,20 @@ func New(opts Options) (*Layout, error) {
 		case len(fields) > 0:
 			l.form, err = newObject(o, fields, style)
 		case o.Format == "" && o.Human:
-			l.form = &value{opts: o, log: &logView{opts: o}}
+			l.form = &value{opts: o, brief: &l.brief, log: &logView{opts: o, brief: &l.brief}}
 		default:
-			l.form = &value{opts: o, style: style}
+			l.form = &value{opts: o, brief: &l.brief, style: style}
 		}
 	case "csv", "tsv":
 		l.table, err = newTable(o, fields)
 		l.form = l.table
 	case "log":
+		l.form, err = newLogView(o, &l.brief, fields)
+	case "brief":
 		if len(fields) > 0 {
-			return l, fmt.Errorf("the log format shows all fields; use raw, json, pretty, csv or tsv to select fields")
+			return l, fmt.Errorf("the format brief chooses its own fields; use raw, json, pretty, log, csv or tsv to select fields")
 		}
-		l.form = &logView{opts: o, chosen: true}
+		l.form = &l.brief
 	default:
 		if !strings.Contains(o.Format, "%") {
 			return l, fmt.Errorf("unknown format; use %s, or a template such as '%%o %%v\\n'", strings.Join(Names, ", "))
@@ -131,13 +146,14 @@ func (l *Layout) Settled() bool {
 // cover only the fork's own records.
 func (l *Layout) Fork() (*Layout, error) {
 	opts := l.opts
-	opts.Human = false
-	if v, ok := l.form.(*value); ok && v.log != nil {
-		opts.Format = "log"
-	}
+	v, ok := l.form.(*value)
+	opts.Human = ok && v.log != nil
 	fork, err := New(opts)
 	if err != nil {
 		return nil, err
+	}
+	if opts.Human {
+		fork.form.(*value).log.chosen = true
 	}
 	fork.began = true
 	if l.table != nil && !l.table.given {
@@ -172,6 +188,8 @@ func (l *Layout) Unmet() []string {
 		return f.fields.Unmet()
 	case *table:
 		return f.fields.Unmet()
+	case *logView:
+		return f.fields.Unmet()
 	case *template:
 		return distinct(f.fields.Unmet())
 	}
@@ -201,7 +219,7 @@ func (l *Layout) Quoted() int64 {
 // Reads returns the fields that l looks up in each record: the requested ones or, for the log
 // format, the level and the message. It must be called before Append.
 func (l *Layout) Reads() []string {
-	if _, ok := l.form.(*logView); ok {
+	if v, ok := l.form.(*logView); ok && v.names == nil {
 		return []string{"level()", "msg"}
 	}
 	return l.Unmet()
@@ -209,7 +227,8 @@ func (l *Layout) Reads() []string {
 
 // Append appends a record, after the heading if it is the first. On error, dst is unchanged.
 func (l *Layout) Append(dst []byte, rec *Record) ([]byte, error) {
-	begin := len(dst)
+	begin, margin := len(dst), rec.Margin
+	l.brief.used = false
 	var err error
 	if !l.began && l.table != nil {
 		if dst, err = l.table.heading(dst, rec); err != nil {
@@ -224,12 +243,29 @@ func (l *Layout) Append(dst []byte, rec *Record) ([]byte, error) {
 			dst = append(dst, p[colorOff]...)
 		}
 		dst = append(dst, '\t')
+		const tabStop = 8
+		rec.Margin += len(dst) - begin - len(p[metaText]) - len(p[colorOff]) + tabStop - 1
+		rec.Margin -= rec.Margin % tabStop
 	}
-	if dst, err = l.form.append(dst, rec); err != nil {
+	dst, err = l.form.append(dst, rec)
+	rec.Margin = margin
+	if err != nil {
 		return dst[:begin], err
 	}
 	l.began = true
 	return append(dst, l.end...), nil
+}
+
+// Summarized reports whether the latest call of Append has used the format "brief", which colors the match itself.
+func (l *Layout) Summarized() bool { return l.brief.used }
+
+// AppendSummary appends a summary of rec, without a prefix or a final newline, if [Options.Summarize] applies to it. It
+// reports whether it did. It is for a caller that prints the other records itself.
+func (l *Layout) AppendSummary(dst []byte, rec *Record) (_ []byte, ok bool) {
+	if !l.brief.replaces(rec) {
+		return dst, false
+	}
+	return l.brief.summarize(dst, rec), true
 }
 
 // Heading appends the heading row of a table that has had no records, if the user named its columns.

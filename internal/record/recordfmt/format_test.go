@@ -161,7 +161,8 @@ func TestSteadyState(t *testing.T) {
 // damaged now are laid out somehow, or refused, but end nothing.
 func TestBrokenWhereTrusted(t *testing.T) {
 	whole := `{"ts":1,"level":"info","msg":"a\tb","user":{"id":[1,{"x":"y"}]}}`
-	for _, opts := range []Options{{}, {Format: "json"}, {Format: "pretty"}, {Format: "csv"}, {Format: "csv", Fields: "user.id,msg"}, {Fields: "msg,user"}, {Format: "log"}, {Human: true, Visible: true, Palette: Colors}, {Format: `%{user.id} %{.} %t`}} {
+	for _, opts := range []Options{{}, {Format: "json"}, {Format: "pretty"}, {Format: "csv"}, {Format: "csv", Fields: "user.id,msg"}, {Fields: "msg,user"}, {Format: "log"}, {Human: true, Visible: true, Palette: Colors}, {Format: `%{user.id} %{.} %t`},
+		{Format: "brief"}, {Format: "log", Terminal: true}, {Format: "log", Fields: "msg,user,user.id[].x"}} {
 		l, err := New(opts)
 		require.NoError(t, err)
 		for cut := range whole {

@@ -3,7 +3,7 @@ package recordfmt
 import (
 	"bytes"
 	"slices"
-	"unicode/utf8"
+	"strconv"
 
 	"example.com/jlq/internal/record/jsonl"
 )
@@ -42,6 +42,18 @@ func (v *logView) appendPairs(dst, text []byte) []byte {
 			key = v.shownKey(key)
 		}
 		dst, _ = v.appendPair(dst, text, key, start)
+	}
+	return dst
+}
+
+// appendFields appends the values of the fields that the user has named, unless they are shown separately.
+func (v *logView) appendFields(dst []byte, values [][]byte) []byte {
+	for i, raw := range values {
+		if len(raw) > 0 && !v.isShown(&raw[0]) {
+			v.hidden = v.hidden || v.opts.Visible && visiblePrefix(raw) < len(raw) // a function's value is not in the record
+			v.escapes = v.escapes || slices.Contains(raw, '\\')
+			dst, _ = v.appendPair(dst, slices.Clip(raw), v.names[i], 0)
+		}
 	}
 	return dst
 }
@@ -103,9 +115,6 @@ func (v *logView) appendObject(dst, text []byte, i int) ([]byte, int) {
 	}
 }
 
-// maxShown is the most bytes of one value that are shown on a terminal.
-const maxShown = 2000
-
 // appendPair appends the member whose value is at text[i], and returns the position after it.
 func (v *logView) appendPair(dst, text, key []byte, i int) (_ []byte, end int) {
 	var value []byte
@@ -127,7 +136,7 @@ func (v *logView) appendPair(dst, text, key []byte, i int) (_ []byte, end int) {
 				value = value[1:last]
 			}
 		}
-	case c == '{' && text[i+1] != '}':
+	case c == '{' && i+1 < len(text) && text[i+1] != '}':
 		parent := len(v.path)
 		v.path = append(v.path, key...)
 		if len(v.path) > 0 {
@@ -139,6 +148,11 @@ func (v *logView) appendPair(dst, text, key []byte, i int) (_ []byte, end int) {
 	case c == '[':
 		v.buf, end = appendArray(v.buf[:0], text, i)
 		value = v.buf
+		// The limit on the path bounds how often nested arrays are read.
+		const maxPath = 200
+		if v.unfolds && v.escapes && len(v.path) < maxPath && mayHaveNewline(value) {
+			return v.appendElements(dst, text[i:end], key), end
+		}
 		if v.escapes {
 			v.plain = AppendReadable(v.plain[:0], value)
 			value = v.plain
@@ -153,16 +167,25 @@ func (v *logView) appendPair(dst, text, key []byte, i int) (_ []byte, end int) {
 	}
 	dst = append(v.close(appendShort(dst, key), keyText), '=')
 	switch {
-	case len(value) > maxShown && v.opts.Visible:
-		cut := maxShown
-		for cut > maxShown-utf8.UTFMax && !utf8.RuneStart(value[cut]) {
-			cut--
-		}
-		return append(AppendVisible(dst, value[:cut]), "..."...), end
+	case len(value) > maxShown && v.opts.Visible && (!v.unfolds || v.isHuge(value)):
+		return v.appendCut(dst, text[i:end], value), end
 	case v.hidden:
 		return AppendVisible(dst, value), end
 	}
 	return appendShort(dst, value), end
+}
+
+// appendElements appends each element of an array as a pair of its own, such as key[0]=value.
+func (v *logView) appendElements(dst, array, key []byte) []byte {
+	parent, n := len(v.path), 0
+	v.path = append(v.path, key...)
+	var index [24]byte
+	for element := range jsonl.Elements(array) {
+		dst, _ = v.appendPair(dst, element, append(strconv.AppendInt(append(index[:0], '['), int64(n), 10), ']'), 0)
+		n++
+	}
+	v.path = v.path[:parent]
+	return dst
 }
 
 // appendArray appends the array at text[i] without white space, and returns the position after it.
@@ -193,6 +216,9 @@ func (v *logView) putBelow(key, raw []byte) bool {
 	text := v.text(raw)
 	if bytes.IndexByte(text, '\n') < 0 {
 		return false
+	}
+	if v.isHuge(raw) {
+		text = v.text(v.cutString(raw))
 	}
 	v.lines = append(append(v.lines, "\n    "...), v.opts.Palette[keyText]...)
 	v.lines = append(append(v.lines, v.path...), key...)

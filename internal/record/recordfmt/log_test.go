@@ -157,3 +157,58 @@ func FuzzLog(f *testing.F) {
 	f.Add([]byte(`{"ts":1767225600,"log":{"level":"warn","":{ }},"msg":"a\nb","k\t": [1, "] "],"e":"x\ny","s":"é"}`))
 	f.Fuzz(func(t *testing.T, rec []byte) { logChecker(t)(rec) })
 }
+
+func TestLogFields(t *testing.T) {
+	const record = `{"ts":1772409600,"level":"warn","msg":"slow","host":"a","user":{"id":7,"tags":[{"n":"x"},{"n":"y"}]}}`
+	for fields, want := range map[string]string{
+		"host,msg,level,ts":  "2026-03-02 00:00:00.000Z WARN  slow host=a",
+		"msg,user.id,absent": "slow user.id=7",
+		"level(),user":       `level()=warn user.id=7 user.tags=[{"n":"x"},{"n":"y"}]`,
+		"user.tags[].n":      `user.tags[].n=["x","y"]`,
+	} {
+		require.Equal(t, want+"\n", layOut(t, Options{Format: "log", Fields: fields}, record), fields)
+	}
+}
+
+// TestLogWithoutMessage checks that such a record is shown as pairs only if the user asks for the format on a terminal.
+func TestLogWithoutMessage(t *testing.T) {
+	long := strings.Repeat("x", maxShown+1)
+	record := `{"ts":1772409600,"n":[1,2],"parts":[{"who":"a","say":"one\ntwo"},"` + long + `"]}`
+	terminal := Options{Format: "log", Terminal: true, Visible: true}
+	want := "2026-03-02 00:00:00.000Z n=[1,2] parts[0].who=a parts[1]=" + long + "\n    parts[0].say:\n        one\n        two\n"
+	require.Equal(t, want, layOut(t, terminal, record))
+	require.Equal(t, record+"\n", layOut(t, Options{Format: "log"}, record))
+	require.Equal(t, "{}\n[1]\n", layOut(t, terminal, "{ }", "[1]"))
+}
+
+func TestLogCuts(t *testing.T) {
+	around := func(size int, filler string) string {
+		return strings.Repeat(filler, size/len(filler)) + "LEAK" + strings.Repeat(filler, size/len(filler))
+	}
+	for _, record := range []string{
+		`{"msg":"m","body":"` + around(maxShown*4, `\u00e9 `) + `"}`,
+		`{"msg":"m","list":["` + around(maxShown*2, `é", "`) + `"]}`,
+		`{"msg":"` + around(hugeText, "é ") + `"}`,
+		`{"msg":"m","stack":"` + around(hugeText, `one line\n`) + `"}`,
+		`{"body":"` + around(hugeText, "é ") + `"}`,
+	} {
+		opts := Options{Format: "log", Terminal: true, Visible: true, CutHuge: true}
+		start := layOut(t, opts, record)
+		require.NotContains(t, start, "LEAK")
+		require.Equal(t, 1, strings.Count(start, cutMark), start)
+
+		opts.Find = finder("LEAK")
+		middle := layOut(t, opts, record)
+		require.Contains(t, middle, "LEAK")
+		require.Equal(t, 2, strings.Count(middle, cutMark), middle)
+		require.NotContains(t, middle, `\`, "a cut splits no character or escape")
+		require.Less(t, max(len(start), len(middle)), 2*maxShown)
+
+		opts.Terminal, opts.CutHuge = false, false
+		require.Equal(t, layOut(t, Options{Format: "log", Visible: true}, record), layOut(t, opts, record), "a pipe ignores the match")
+		opts.Terminal = true
+		if len(record) > hugeText {
+			require.Greater(t, len(layOut(t, opts, record)), hugeText)
+		}
+	}
+}

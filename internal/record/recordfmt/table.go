@@ -39,7 +39,7 @@ func newTable(o *Options, fields []string) (*table, error) {
 	}
 	t.visitor = t.visit
 	for _, text := range fields {
-		if _, err := t.fields.Add(text); err != nil {
+		if _, err := t.fields.AddPrinted(text); err != nil {
 			return nil, err
 		}
 		t.columns = append(t.columns, ColumnName(text))

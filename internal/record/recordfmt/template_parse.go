@@ -36,7 +36,7 @@ func newTemplate(o *Options) (*template, error) {
 				if n < 0 {
 					return fail("unmatched %%{")
 				}
-				field, err := t.fields.Add(rest[1 : 1+n])
+				field, err := t.fields.AddPrinted(rest[1 : 1+n])
 				if e, ok := err.(*filter.Error); ok {
 					pos += len("%{") + e.Position
 					return fail("%s", e.Reason)

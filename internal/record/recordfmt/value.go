@@ -20,6 +20,7 @@ const (
 type value struct {
 	opts  *Options
 	style style
+	brief *brief
 	// log is the format that is used instead of this one if the first record looks like a log message of a service. It
 	// is nil once that is ruled out.
 	log *logView
@@ -37,6 +38,8 @@ func (v *value) append(dst []byte, rec *Record) ([]byte, error) {
 		}
 	}
 	switch {
+	case v.brief.replaces(rec):
+		return v.brief.append(dst, rec)
 	case v.style == stored && !v.opts.Visible:
 		return append(dst, rec.Data...), nil
 	case v.style == stored && (v.opts.Palette == Palette{} || !rec.Checked && jsonl.CheckStrict(rec.json(), -1) != nil):

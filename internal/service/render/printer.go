@@ -241,7 +241,7 @@ func (p *Printer) ReportMissingFields() {
 	}
 	var names []string
 	for _, f := range p.fields.Fields() {
-		if name := strings.TrimPrefix(f.Path, "."); name != "" && !strings.Contains(name, "[]") {
+		if name := strings.TrimPrefix(f.Path, "."); name != "" {
 			names = append(names, name)
 		}
 	}
@@ -251,10 +251,6 @@ func (p *Printer) ReportMissingFields() {
 		unmet = slices.DeleteFunc(unmet, func(field string) bool { return !slices.Contains(theirs, field) })
 	}
 	for _, field := range unmet {
-		if strings.Contains(field, "[]") {
-			p.Console.Warn(notice.Newf(notice.FieldAbsent, p.Path, "no printed record has the field %s; [] works only in filters and counts, so use [0] or --jq", ui.Visible(field)))
-			continue
-		}
 		given, dotted := strings.CutPrefix(field, ".")
 		similar := human.Nearest(given, names)
 		if i := slices.IndexFunc(names, func(name string) bool { return strings.EqualFold(name, given) || strings.HasSuffix(name, "."+given) }); i >= 0 {

@@ -1,0 +1,300 @@
+package recordfmt
+
+import (
+	"bytes"
+	"cmp"
+	"regexp"
+	"slices"
+	"sync"
+	"unicode/utf8"
+
+	"example.com/jlq/internal/record/jsonl"
+)
+
+// outline lists the values of a record that a summary may show. A text is a string with a space or a character that is
+// not ASCII. A word is a short member of an object: true, a number, or another string that is neither an ID nor a time.
+//
+// Of an array, an outline has only the last two elements, because a conversation ends with its newest part. It has the
+// others too if the record would otherwise have no text.
+type outline struct {
+	text  []byte // the stored record
+	nodes []node // the record, the values listed below, and their ancestors, in the order of the record
+
+	// These are indexes in nodes.
+	texts []int // the first two texts that differ
+	words []int
+	hit   int // the innermost member or element that contains the position match, or none
+
+	match      int  // a position in text, or -1
+	everything bool // the walk visits all elements of an array
+	skipped    bool // the walk has left out an element that could hold text
+	numbers    bool // some array holds numbers
+}
+
+// node is a value in a record.
+type node struct {
+	parent     int    // an index in outline.nodes; none for the record itself
+	depth      int    // the number of its ancestors
+	key        []byte // the stored key, if the parent is an object
+	index      int    // the place in the parent if that is an array; otherwise none
+	from       int    // the position of the key, or else of the value
+	start, end int    // the bounds of the value
+}
+
+// none stands for a missing node or index.
+const none = -1
+
+const (
+	maxDepth     = 32   // deeper values are not examined; each enclosing array costs one more pass over a value
+	maxWords     = 1000 // further words are ignored, which bounds the memory
+	maxWord      = 200  // the most stored bytes of a word
+	maxShortWord = 26   // the most stored bytes of a word in a heading, with its quotes, unless it is a path
+)
+
+// load makes the outline of a record, and reports whether that is JSON. match is a position in the record, or -1.
+func (o *outline) load(record []byte, match int) bool {
+	*o = outline{text: record, nodes: o.nodes[:0], texts: o.texts[:0], words: o.words[:0], hit: none, match: match}
+	json := jsonl.SkipBOM(record)
+	if jsonl.CheckStrict(json, -1) != nil {
+		return false
+	}
+	start := jsonl.SkipSpace(record, len(record)-len(json))
+	root := node{parent: none, index: none, from: start, start: start}
+	o.walk(root)
+	if len(o.texts) == 0 && o.skipped {
+		o.nodes, o.words, o.hit, o.everything = o.nodes[:0], o.words[:0], none, true
+		o.walk(root)
+	}
+	return true
+}
+
+// walk visits the value n, whose end is not yet known, and returns that end.
+func (o *outline) walk(n node) (end int) {
+	id := len(o.nodes)
+	o.nodes = append(o.nodes, n)
+	listed := n.parent == none
+	switch c := o.text[n.start]; {
+	case c == '{' && n.depth < maxDepth:
+		end = o.walkObject(id)
+	case c == '[' && n.depth < maxDepth:
+		end = o.walkArray(id)
+	default:
+		end = jsonl.SkipValue(o.text, n.start)
+		listed = o.list(id, o.text[n.start:end]) || listed
+	}
+	o.nodes[id].end = end
+	if o.hit == none && n.from <= o.match && o.match < end {
+		o.hit, listed = id, true
+	}
+	if !listed && len(o.nodes) == id+1 {
+		o.nodes = o.nodes[:id]
+	}
+	return end
+}
+
+func (o *outline) walkObject(id int) (end int) {
+	depth := o.nodes[id].depth + 1
+	i := jsonl.SkipSpace(o.text, o.nodes[id].start+1)
+	for o.text[i] != '}' {
+		keyEnd := jsonl.SkipString(o.text, i)
+		start := jsonl.SkipSpace(o.text, jsonl.SkipSpace(o.text, keyEnd)+1)
+		i = o.next(o.walk(node{parent: id, depth: depth, key: o.text[i+1 : keyEnd-1], index: none, from: i, start: start}))
+	}
+	return i + 1
+}
+
+func (o *outline) walkArray(id int) (end int) {
+	element := node{parent: id, depth: o.nodes[id].depth + 1}
+	last := make([]node, 0, 2)
+	i := jsonl.SkipSpace(o.text, o.nodes[id].start+1)
+	for ; o.text[i] != ']'; element.index++ {
+		element.from, element.start = i, i
+		o.numbers = o.numbers || isNumber(o.text[i])
+		if o.everything {
+			i = o.next(o.walk(element))
+			continue
+		}
+		if len(last) == cap(last) {
+			if old := last[0]; old.start <= o.match && o.match < old.end {
+				o.walk(old)
+			} else if !isNumber(o.text[old.start]) {
+				o.skipped = true
+			}
+			last = append(last[:0], last[1])
+		}
+		element.end = jsonl.SkipValue(o.text, i)
+		last = append(last, element)
+		i = o.next(element.end)
+	}
+	for _, element := range last {
+		o.walk(element)
+	}
+	return i + 1
+}
+
+// next is given the end of a value. It returns the position of the following member or element, or of the closing bracket.
+func (o *outline) next(i int) int {
+	if i = jsonl.SkipSpace(o.text, i); o.text[i] == ',' {
+		return jsonl.SkipSpace(o.text, i+1)
+	}
+	return i
+}
+
+// list adds a node with the value raw to the texts or the words, and reports whether it did.
+func (o *outline) list(id int, raw []byte) bool {
+	if raw[0] == '"' && isText(raw) {
+		if len(o.texts) == 2 || len(o.texts) == 1 && repeats(o.value(o.texts[0]), raw) {
+			return false
+		}
+		o.texts = append(o.texts, id)
+		return true
+	}
+	if o.nodes[id].key == nil || len(o.words) == maxWords || !isWord(raw) {
+		return false
+	}
+	o.words = append(o.words, id)
+	return true
+}
+
+func isNumber(first byte) bool { return first == '-' || '0' <= first && first <= '9' }
+
+// isText reports whether a JSON string is a text. It examines only the string's start.
+func isText(raw []byte) bool {
+	const examined = 500 // characters, apart from white space
+	seen, spaced := 0, false
+	for rest := raw[1 : len(raw)-1]; len(rest) > 0 && seen < examined; {
+		r, size := decodeChar(rest)
+		rest = rest[size:]
+		switch {
+		case isBlank(r):
+			spaced = seen > 0
+		case spaced || r >= utf8.RuneSelf:
+			return !isTime(raw)
+		default:
+			seen++
+		}
+	}
+	return false
+}
+
+// isTime reports whether a JSON string is a date or a Unix time.
+func isTime(raw []byte) bool {
+	const minTime, maxTime = len(`"2026-01-02"`), 48
+	if len(raw) < minTime || len(raw) > maxTime {
+		return false
+	}
+	_, ok := jsonl.ValueTime(raw)
+	return ok
+}
+
+// generatedID matches a UUID, or a long run of letters and digits that ends an ID such as call_9f8a7b6c5d4e3f2a.
+var generatedID = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f]{4}-|[0-9][A-Za-z0-9]{15}|[A-Za-z0-9]{8}[0-9][A-Za-z0-9]{7}|[A-Za-z0-9]{15}[0-9]`)
+})
+
+// isWord reports whether a value that is not a text is a word.
+func isWord(raw []byte) bool {
+	const maxNumber = 9 // bytes; a longer number is an ID, a time or a measurement
+	const minID = 16
+	switch {
+	case raw[0] != '"':
+		return raw[0] == 't' || isNumber(raw[0]) && len(raw) <= maxNumber
+	case len(raw) == len(`""`) || len(raw) > maxWord || isTime(raw):
+		return false
+	}
+	if first, _ := decodeChar(raw[1:]); isBlank(first) {
+		return false
+	}
+	return len(raw) < minID || isPath(raw) || !generatedID().Match(raw)
+}
+
+func isPath(raw []byte) bool { return bytes.IndexByte(raw, '/') >= 0 }
+
+// repeats reports whether the JSON string second repeats the start of first, or quotes a part of it.
+func repeats(first, second []byte) bool {
+	const sample, searched = 40, 4 << 10
+	first, second = first[1:min(len(first)-1, searched)], second[1:min(len(second)-1, searched)]
+	if bytes.Contains(first, second[:min(len(second), sample)]) {
+		return true
+	}
+	return len(first) >= sample && bytes.Contains(second, first[:sample])
+}
+
+// value returns the stored value of a node.
+func (o *outline) value(id int) []byte { return o.text[o.nodes[id].start:o.nodes[id].end] }
+
+// excerpt returns the excerpt that shows a node from its start.
+func (o *outline) excerpt(id int) excerpt {
+	e := excerpt{node: id, raw: o.value(id), labeled: true}
+	if e.raw[0] == '"' {
+		e.raw, e.decoded = e.raw[1:len(e.raw)-1], true
+	}
+	return e
+}
+
+// parent returns the object or array that holds a node. For the record itself, and for none, it returns the record, or
+// none if the record is not JSON.
+func (o *outline) parent(id int) int {
+	switch {
+	case len(o.nodes) == 0:
+		return none
+	case id <= 0:
+		return 0
+	}
+	return o.nodes[id].parent
+}
+
+// commonAncestor returns the innermost object or array that holds both of two nodes.
+func (o *outline) commonAncestor(a, b int) int {
+	a, b = o.parent(a), o.parent(b)
+	for a != b { // a parent precedes its children
+		a, b = min(a, b), o.nodes[max(a, b)].parent
+	}
+	return a
+}
+
+func (o *outline) inArray(id int) bool {
+	for id != none && o.nodes[id].index == none {
+		id = o.nodes[id].parent
+	}
+	return id != none
+}
+
+// deepestWord returns the longest of the most deeply nested strings among the words. It returns none if no string is
+// nested, or if the record has a list of numbers, which is then its real content.
+func (o *outline) deepestWord() int {
+	words := slices.DeleteFunc(slices.Clone(o.words), func(id int) bool { return o.nodes[id].depth < 2 || o.value(id)[0] != '"' })
+	if o.numbers || len(words) == 0 {
+		return none
+	}
+	slices.Reverse(words) // of equal words, the last is the newest
+	return slices.MaxFunc(words, func(a, b int) int {
+		return cmp.Or(cmp.Compare(o.nodes[a].depth, o.nodes[b].depth), cmp.Compare(len(o.value(a)), len(o.value(b))))
+	})
+}
+
+// suitsHeading reports whether a word is short, or is a path beside the node main, such as the file that a text is for.
+func (o *outline) suitsHeading(word, main int) bool {
+	raw := o.value(word)
+	return len(raw) <= maxShortWord || isPath(raw) && o.parent(word) == o.parent(main)
+}
+
+// compareWords orders the words around one text, the most telling first. Numbers come last. Otherwise a word that is
+// nearer to the text wins, then true, which often marks an error, and then a word that is short enough for a category.
+func (o *outline) compareWords(a, b int) int {
+	rank := func(id int) (rank int) {
+		const maxCategory = 18
+		const perLevel = 3
+		raw := o.value(id)
+		switch {
+		case isNumber(raw[0]):
+			rank = perLevel * (maxDepth + 1)
+		case len(raw) > maxCategory:
+			rank = 2
+		case raw[0] == '"':
+			rank = 1
+		}
+		return rank - perLevel*o.nodes[id].depth
+	}
+	return cmp.Compare(rank(a), rank(b))
+}
