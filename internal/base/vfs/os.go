@@ -79,8 +79,9 @@ func (wd *workDir) openExisting(name string, flag int) (File, error) {
 	if err != nil {
 		return nil, wd.explainDenied(err, "open", name)
 	}
-	if info, err = f.Stat(); err == nil {
-		err = checkKind("open", name, info.Mode)
+	f.opened, err = f.Stat()
+	if err == nil {
+		err = checkKind("open", name, f.opened.Mode)
 	}
 	if err != nil {
 		f.Close()
@@ -178,6 +179,19 @@ type osFile struct {
 	*os.File
 	append bool
 	wd     *workDir // where the name of the file starts
+	opened Info     // what openExisting found; zero for a file that was created
+}
+
+// statOpened is f.Stat for a file that was opened just now, and not created. It does not repeat the system call with
+// which [OS] has checked the type of the file.
+func statOpened(f File) (Info, error) {
+	switch f := f.(type) {
+	case *osFile:
+		return f.opened, nil
+	case *rationedFile:
+		return statOpened(f.File)
+	}
+	return f.Stat()
 }
 
 func (f *osFile) Write(p []byte) (int, error) {

@@ -78,7 +78,7 @@ func (r rationedFS) Open(name string, flag int, perm fs.FileMode) (File, error) 
 		return f, nil
 	}
 	r.kept.Add(-1)
-	f.info, err = file.Stat()
+	f.info, err = statOpened(file)
 	if err == nil && f.info.Mode.IsRegular() {
 		f.stamp, f.born = f.info.Stamp(), BirthTime(r, name, f.info.Ino)
 		f.head, err = headSum(file, f.info.Size)
@@ -90,8 +90,8 @@ func (r rationedFS) Open(name string, flag int, perm fs.FileMode) (File, error) 
 // rationedFile is a read-only file that either has its own descriptor, or shares one with other files
 // and is reopened for a read if another file has used that descriptor since.
 type rationedFile struct {
-	// File is the handle with which the file was first opened, and may be closed by now. It is used only for its Name
-	// method and to refuse writes.
+	// File is the handle with which the file was first opened, and may be closed by now. It is used only for its name,
+	// for what was known at that time, and to refuse writes.
 	File
 	fsys   FS // where the file is opened again
 	ration *ration

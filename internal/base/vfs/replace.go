@@ -18,7 +18,7 @@ func OpenRegular(fsys FS, name string) (File, Info, error) {
 	if err != nil {
 		return nil, Info{}, err
 	}
-	info, err := f.Stat()
+	info, err := statOpened(f)
 	if err == nil && !info.Mode.IsRegular() {
 		err = &fs.PathError{Op: "open", Path: name, Err: ErrNotRegular}
 	}

@@ -58,6 +58,9 @@ func NoSpace(err error) bool { return vfs.NoSpace(err) }
 // Shortage reports whether err means a lack of space or of file descriptors.
 func Shortage(err error) bool { return vfs.Shortage(err) }
 
+// FileWorkers returns how many goroutines should open local files at once, which is at least 1.
+func FileWorkers() int { return vfs.Workers() }
+
 // Stamp tells whether a local file has changed.
 type Stamp = vfs.Stamp
 
