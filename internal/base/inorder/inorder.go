@@ -84,3 +84,46 @@ func Starts(n, size int) iter.Seq[int] {
 		}
 	}
 }
+
+// aheadBatch is the number of items that a worker of [Ahead] takes at once. Waking a goroutine takes about as long as
+// opening a file.
+const aheadBatch = 16
+
+// Ahead calls work(i) concurrently for each i from 0 to n-1, and yields i, in ascending order, once that call has
+// returned. It is for many short jobs that store their own results. With one worker or few items, it starts no goroutine,
+// and makes each call only when its index is due.
+//
+// If the iteration ends early, work may have been called for up to 32*(workers+1) later indexes. All calls have returned
+// by then.
+func Ahead(workers, n int, work func(i int)) iter.Seq[int] {
+	return func(yield func(int) bool) {
+		if workers == 1 || n <= aheadBatch {
+			for i := range n {
+				work(i)
+				if !yield(i) {
+					return
+				}
+			}
+			return
+		}
+		next := 0
+		for end := range EachN(context.Background(), workers, Starts(n, aheadBatch), func(ctx context.Context, start int, end *int) {
+			*end = min(start+aheadBatch, n)
+			for i := start; i < *end && ctx.Err() == nil; i++ {
+				work(i)
+			}
+		}) {
+			for ; next < *end; next++ {
+				if !yield(next) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// All is like [Ahead] for a caller that waits for every call.
+func All(workers, n int, work func(i int)) {
+	for range Ahead(workers, n, work) {
+	}
+}

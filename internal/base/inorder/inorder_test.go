@@ -68,3 +68,30 @@ func TestEachCanceled(t *testing.T) {
 	require.Less(t, n, 1<<20)
 	require.ErrorIs(t, ctx.Err(), context.Canceled)
 }
+
+func TestAheadYieldsFinishedIndexesInOrder(t *testing.T) {
+	defer goleak.VerifyNone(t)
+	for _, workers := range []int{1, 3} {
+		for _, n := range []int{0, 1, aheadBatch, aheadBatch + 1, 1000} {
+			calls, next := make([]int, n), 0
+			for i := range Ahead(workers, n, func(i int) { calls[i]++ }) {
+				require.Equal(t, next, i)
+				require.Equal(t, 1, calls[i])
+				next++
+			}
+			require.Equal(t, n, next)
+		}
+	}
+}
+
+// TestAheadStopsEarly: the work beyond the last index that was yielded is bounded, and one worker does none.
+func TestAheadStopsEarly(t *testing.T) {
+	defer goleak.VerifyNone(t)
+	for workers, most := range map[int]int64{1: 1, 3: 32 * 4} {
+		var calls atomic.Int64
+		for range Ahead(workers, 1<<20, func(int) { calls.Add(1) }) {
+			break
+		}
+		require.LessOrEqual(t, calls.Load(), most)
+	}
+}
