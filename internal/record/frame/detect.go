@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"errors"
 	"io"
+	"sync"
 
 	"example.com/jlq/internal/record/jsonl"
 )
@@ -14,11 +15,16 @@ const (
 	maxBanner   = 256 << 10 // detection gives up after this many bytes of text without a record
 )
 
+// detectBuffers saves most of the garbage of opening a file, which matters to a query of thousands.
+var detectBuffers = sync.Pool{New: func() any { return new(Buffer) }}
+
 // Detect returns the format of a file of size bytes. For ordinary JSON lines it reads
 // 4 KiB. It returns only the errors of r.
 func Detect(r io.ReaderAt, size int64) (Format, error) {
+	buf := detectBuffers.Get().(*Buffer)
+	defer detectBuffers.Put(buf)
 	p := pump{src: io.NewSectionReader(r, 0, size)}
-	encoding := p.decodeText(false)
+	encoding := p.decodeText(false, buf)
 	var d detector
 	for !d.scan(p.peek()) {
 		switch {

@@ -33,8 +33,11 @@ var encodings = []encoding{
 
 // decodeText makes p, which must be unread, supply UTF-8. It returns the name of the encoding
 // in which the text starts, or "" for UTF-8. anyText says that the lines may hold any bytes, even NUL, so that
-// UTF-16 and UTF-32 need stronger evidence.
-func (p *pump) decodeText(anyText bool) (name string) {
+// UTF-16 and UTF-32 need stronger evidence. p uses buf, unless that is nil, until it needs more room.
+func (p *pump) decodeText(anyText bool, buf *Buffer) (name string) {
+	if buf != nil {
+		p.buf, p.in, p.out = buf.raw[:], buf.raw[:0], buf.converted[:0]
+	}
 	e, more := encodingOf(p.in, anyText)
 	// A whole line of text must not wait for the next one.
 	for more && p.err == nil && !(anyText && bytes.HasSuffix(p.in, newline)) {
@@ -47,6 +50,9 @@ func (p *pump) decodeText(anyText bool) (name string) {
 	raw, t := *p, &transcoder{from: e}
 	raw.convert, raw.unchanged = t.convert, t.unchanged
 	*p = pump{src: &raw}
+	if buf != nil {
+		p.buf, p.in, p.out = buf.text[:], buf.text[:0], buf.records[:0]
+	}
 	return name
 }
 

@@ -45,7 +45,8 @@ func Examine(line []byte, uses map[Kind]Use, isBatch func([]byte) bool) (kind Ki
 	case bytes.Contains(line[:min(len(line), 8)], []byte(`"log"`)) && bytes.Contains(line, []byte(`"stream"`)):
 		mayBeSplit := !bytes.Contains(line, []byte(`\n","stream":"`))
 		return Docker, examineMessage(Docker, uses[Docker], line, line[skip(line, len(`{"log"`), `: "`):], mayBeSplit)
-	case bytes.Contains(line, []byte(`"__REALTIME_TIMESTAMP"`)):
+	// A search that starts with a quote is slow in JSON, so one that starts with a rare letter precedes it.
+	case bytes.Contains(line, []byte("REALTIME_")) && bytes.Contains(line, []byte(`"__REALTIME_TIMESTAMP"`)):
 		_, text, _ := bytes.Cut(line, []byte(`"MESSAGE"`))
 		mayBeSplit := bytes.Contains(line, []byte(`"line-max"`)) || bytes.Contains(line, []byte(`_PARTIAL_MESSAGE"`))
 		return Journald, examineMessage(Journald, uses[Journald], line, text[skip(text, 0, `: "[`):], mayBeSplit)

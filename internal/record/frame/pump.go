@@ -13,6 +13,13 @@ import (
 // values are converted piece by piece.
 const window = 1 << 20
 
+// firstRead is the size of a pump's first read. It is small, because it is all that [Detect] usually needs.
+const firstRead = 4 << 10
+
+// Buffer holds the first read of an input at each step of its conversion. A caller that reads the start of many files
+// can use one Buffer for them in turn.
+type Buffer struct{ raw, converted, text, records [firstRead]byte }
+
 // converter consumes n bytes from the start of data and appends their conversion to dst. To ask for more input, it
 // consumes and appends nothing. It may do so only if data is empty, or is shorter than a window and not the end of the input.
 type converter func(dst, data []byte, atEOF bool) (out []byte, n int, err error)
@@ -126,9 +133,8 @@ func (p *pump) drain() {
 func (p *pump) fill(deadline <-chan time.Time) bool {
 	if p.pending == nil {
 		if len(p.in) == cap(p.in) {
-			// The first read is small, because it is all that Detect usually needs.
 			if len(p.buf) < max(64<<10, 2*len(p.in)) {
-				p.buf = make([]byte, cmp.Or(4*len(p.buf), 4<<10))
+				p.buf = make([]byte, cmp.Or(4*len(p.buf), firstRead))
 			}
 			p.in = p.buf[:copy(p.buf, p.in)]
 		}

@@ -41,6 +41,9 @@ type Options struct {
 	MayBeCut bool
 
 	Batches Batches // required if Kind is OTLP; one Reader owns it
+
+	// Buffer, if not nil, saves allocations. It requires Stored, and the Reader owns it until the last Read has returned.
+	Buffer *Buffer
 }
 
 // Mark gives the origin of one line of the output: the name and time that a tool such as Docker had put before or around
@@ -122,7 +125,7 @@ func (r *Reader) mark(dst []byte, origin jsonl.Origin, original []byte) {
 func (r *Reader) Read(b []byte) (int, error) {
 	p := &r.pump
 	if !r.started {
-		r.started, r.encoding = true, p.decodeText(r.opts.Text)
+		r.started, r.encoding = true, p.decodeText(r.opts.Text, r.opts.Buffer)
 		// Read past the leading byte order marks, so that the result does not depend on how they arrive.
 		for p.err == nil && len(p.in) < sniffBytes && bytes.HasPrefix([]byte(jsonl.BOM), jsonl.SkipBOM(p.in)) {
 			p.fill(nil)

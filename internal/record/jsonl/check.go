@@ -90,6 +90,10 @@ func Complete(rec []byte) bool {
 	if i == len(rec) || rec[i] != '{' && rec[i] != '[' {
 		return false
 	}
+	var members [1]memberBounds
+	if vectorScan(rec, members[:]).valid(rec) {
+		return true
+	}
 	_, reason := scan(rec, false)
 	return reason == ""
 }

@@ -12,6 +12,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -100,13 +101,29 @@ func Examine(path string, named bool, known []*File, opts Options) *File {
 	return f
 }
 
+// sampleBuffer is the memory in which the first records of a file are read, unless they are long.
+type sampleBuffer struct {
+	frame frame.Buffer
+	lines [8 << 10]byte
+}
+
+var sampleBuffers = sync.Pool{New: func() any { return new(sampleBuffer) }}
+
 // judge sets the fields of f that depend on its first records. With data, they need not be events.
 func (f *File) judge(file io.ReaderAt, input frame.Kind, named, data bool) {
 	const maxBytes, maxLines, maxObjects = 1 << 20, 2000, 16
-	raw := compress.NewReader(io.NewSectionReader(file, 0, math.MaxInt64))
-	text := frame.NewReader(raw, frame.Options{Kind: input, Stored: true, Batches: new(otlp.Reader)})
+	buf := sampleBuffers.Get().(*sampleBuffer)
+	defer sampleBuffers.Put(buf)
+	var raw io.Reader = io.NewSectionReader(file, 0, math.MaxInt64)
+	opts := frame.Options{Kind: input, Stored: true, Batches: new(otlp.Reader), Buffer: &buf.frame}
+	if f.Format.Plain() && f.Info.Size() > 0 {
+		opts.Kind = cmp.Or(input, frame.Lines) // The format is known, and need not be detected again.
+	} else {
+		raw = compress.NewReader(raw)
+	}
+	text := frame.NewReader(raw, opts)
 	sample := bufio.NewScanner(io.LimitReader(text, maxBytes))
-	sample.Buffer(nil, 2*maxBytes)
+	sample.Buffer(buf.lines[:], 2*maxBytes)
 	var lines, objects, timed, events, secrets int
 	begins := false     // with an object
 	loneSecret := false // the only object has a credential, as a saved session does
