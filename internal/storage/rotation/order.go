@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"example.com/jlq/internal/base/inorder"
 	"example.com/jlq/internal/base/vfs"
 )
 
@@ -27,32 +28,34 @@ func order(fsys vfs.FS, paths []string, recent bool) {
 		family := dir + Family(name)
 		families[family] = append(families[family], i)
 	}
-	for family, members := range families {
-		if len(members) == 1 {
-			continue
+	maps.DeleteFunc(families, func(_ string, members []int) bool { return len(members) == 1 })
+	groups := slices.Collect(maps.Values(families))
+	inorder.All(vfs.Workers(), len(groups), func(i int) { orderFamily(fsys, paths, groups[i], recent) })
+}
+
+// orderFamily is [order] for the paths with the given indexes, which are those of one family. It touches no other path.
+func orderFamily(fsys vfs.FS, paths []string, members []int, recent bool) {
+	dir, _ := filepath.Split(paths[members[0]])
+	var files []*Sibling
+	var slots []int
+	for _, i := range members {
+		if info, err := fsys.Stat(paths[i]); err == nil && info.Mode.IsRegular() {
+			s := &Sibling{Path: paths[i], Info: info, Compressed: plainName(paths[i]) != paths[i]}
+			s.attach(fsys)
+			files, slots = append(files, s), append(slots, i)
 		}
-		dir, _ := filepath.Split(family)
-		var files []*Sibling
-		var slots []int
-		for _, i := range members {
-			if info, err := fsys.Stat(paths[i]); err == nil && info.Mode.IsRegular() {
-				s := &Sibling{Path: paths[i], Info: info, Compressed: plainName(paths[i]) != paths[i]}
-				s.attach(fsys)
-				files, slots = append(files, s), append(slots, i)
-			}
-		}
-		slices.SortStableFunc(files, func(a, b *Sibling) int { return CompareNames(a.Path, b.Path) })
-		// The files in a copy of a directory have ages that differ by less than a minute.
-		minAge := time.Minute
-		if recent && slices.ContainsFunc(files, (*Sibling).untimed) {
-			slices.SortStableFunc(files, byCompressionAndAge)
-			minAge = 1
-		}
-		sortByScheme(dir, files, minAge)
-		sortByTime(files, shardJitter)
-		for n, i := range slots {
-			paths[i] = files[n].Path
-		}
+	}
+	slices.SortStableFunc(files, func(a, b *Sibling) int { return CompareNames(a.Path, b.Path) })
+	// The files in a copy of a directory have ages that differ by less than a minute.
+	minAge := time.Minute
+	if recent && slices.ContainsFunc(files, (*Sibling).untimed) {
+		slices.SortStableFunc(files, byCompressionAndAge)
+		minAge = 1
+	}
+	sortByScheme(dir, files, minAge)
+	sortByTime(files, shardJitter)
+	for n, i := range slots {
+		paths[i] = files[n].Path
 	}
 }
 
@@ -103,11 +106,12 @@ func sortByScheme(dir string, files []*Sibling, minAge time.Duration) {
 // sortRotated corrects the order of the rotated files of a log, which are sorted as logrotate names them. Some programs
 // count upward instead, and a log may have changed between numbers and dates.
 func sortRotated(log string, files []*Sibling, minAge time.Duration) []*Sibling {
-	for _, s := range files {
+	inorder.All(vfs.Workers(), len(files), func(i int) {
+		s := files[i]
 		parsed, _ := parseName(log, s.name())
 		s.tag, s.series = parsed.tag, parsed.series
 		s.readStart()
-	}
+	})
 	if timed := filter(files, func(s *Sibling) bool { return !s.began.IsZero() }); len(timed) > 1 {
 		if timed[0].number() >= 0 && countsUpward(timed) {
 			slices.Reverse(files)
@@ -162,8 +166,8 @@ const rotatedJitter, shardJitter = 1.0 / 2, 1.0 / 8
 // places. jitter is rotatedJitter or shardJitter.
 func sortByTime(files []*Sibling, jitter float64) {
 	var filled []*Sibling
-	for _, s := range files {
-		if s.untimed() {
+	for i := range inorder.Ahead(vfs.Workers(), len(files), func(i int) { files[i].readStart() }) {
+		if s := files[i]; s.untimed() {
 			return
 		} else if !s.blank {
 			filled = append(filled, s)
@@ -175,8 +179,9 @@ func sortByTime(files []*Sibling, jitter float64) {
 		return
 	}
 	spans := map[*Sibling]timeSpan{}
-	for _, s := range filled {
-		spans[s] = s.span()
+	sampled := make([]timeSpan, len(filled))
+	for i := range inorder.Ahead(vfs.Workers(), len(filled), func(i int) { sampled[i] = filled[i].span() }) {
+		spans[filled[i]] = sampled[i]
 	}
 	slices.SortStableFunc(filled, func(a, b *Sibling) int {
 		return cmp.Or(spans[a].from.Compare(spans[b].from), spans[a].to.Compare(spans[b].to))
@@ -248,7 +253,7 @@ func (t timeSpan) newestFirst() bool {
 func (s *Sibling) sampleTimes() []time.Time {
 	const blockBytes, samples = 64 << 10, 32
 	text := s.read(0, blockBytes)
-	if off := max(s.Info.Size-s.hole-blockBytes, blockBytes); !s.Compressed {
+	if off := max(s.Info.Size-s.hole-blockBytes, blockBytes); !s.Compressed && max(int64(len(text)), s.Info.Size) >= blockBytes {
 		_, end, _ := bytes.Cut(s.read(off, blockBytes), []byte("\n"))
 		text = append(text[:bytes.LastIndexByte(text, '\n')+1], end...)
 	}
