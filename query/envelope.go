@@ -7,11 +7,14 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"unicode/utf8"
 
+	"example.com/jlq/internal/base/inorder"
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
@@ -29,8 +32,8 @@ const (
 // Docker's or journald's. It warns once if a [Framing] that unwraps them could change the result. Only
 // one goroutine may call block and end. The other methods are safe for concurrent use.
 type envelopeWatch struct {
-	notices *notifier
-	follows bool // the query has Follow
+	report  func(*reader.Notice) // receives the warning
+	follows bool                 // the query has Follow
 	source  *Source
 	uses    map[frame.Kind]frame.Use // for each kind of envelope, what the query would take from the records inside
 	keys    []string                 // the top-level keys and the functions that the query names
@@ -58,21 +61,30 @@ func (r *run) watchEnvelopes() {
 	// reads the records anyway, so it needs no probe in advance.
 	onlyText := len(uses) == 1 && uses[frame.Journald] == frame.UseText
 	r.envelopes = make([]*envelopeWatch, len(r.source.sources()))
+	var probed []*input
 	for _, in := range r.inputs {
 		s := in.source
 		if len(uses) == 0 || r.envelopes[in.member] != nil || cmp.Or(s.opts, &Options{}).Framing != "" {
 			continue
 		}
-		w := r.newEnvelopeWatch(s, uses, keys)
-		r.envelopes[in.member] = w
+		r.envelopes[in.member] = r.newEnvelopeWatch(s, uses, keys)
 		if !onlyText && !s.streamed && private.Of(in.log).Location().Can(store.Segments) {
-			w.probe(in)
+			probed = append(probed, in)
+		}
+	}
+	// The probes run in parallel, but their warnings follow the order of the logs.
+	warnings := make([]*reader.Notice, len(probed))
+	probe := func(i int) { warnings[i] = r.envelopes[probed[i].member].probe(probed[i]) }
+	for i := range inorder.Ahead(min(r.Workers, vfs.Workers()), len(probed), probe) {
+		if warnings[i] != nil {
+			r.notices.notify(warning(warnings[i]))
 		}
 	}
 }
 
 func (r *run) newEnvelopeWatch(s *Source, uses map[frame.Kind]frame.Use, keys []string) *envelopeWatch {
-	w := &envelopeWatch{notices: r.notices, follows: r.Follow, source: s, uses: uses, keys: keys, grep: r.Grep}
+	report := func(n *reader.Notice) { r.notices.notify(warning(n)) }
+	w := &envelopeWatch{report: report, follows: r.Follow, source: s, uses: uses, keys: keys, grep: r.Grep}
 	w.patience.Store(64)
 	return w
 }
@@ -137,8 +149,12 @@ func (r *run) envelopeUse(kind frame.Kind, keys []string) (use frame.Use) {
 
 // probe examines the start of a log for envelopes, such as Docker's wrapper around each line. It runs in advance,
 // because a query that searches or counts may read none of the log's records. It ignores errors, since the query
-// reports those that affect it.
-func (w *envelopeWatch) probe(in *input) {
+// reports those that affect it. It returns the warning, or nil, instead of reporting it. No other method may run
+// meanwhile.
+func (w *envelopeWatch) probe(in *input) (doubt *reader.Notice) {
+	report := w.report
+	defer func() { w.report = report }()
+	w.report = func(n *reader.Notice) { doubt = n }
 	opts := peekOptions()
 	opts.SkipLarge = func(reader.Damage) error { return nil }
 	log := in.log.View(in.ctx, opts)
@@ -148,20 +164,22 @@ func (w *envelopeWatch) probe(in *input) {
 				w.examine(record)
 			}
 		}
-		return
+		return doubt
 	}
-	// If the variable all is set, the probe continues past the first block. An unfiltered count examines no record
+	// If the function all returns true, the probe continues past the first block. An unfiltered count examines no record
 	// itself. Without an index it reads the whole file anyway, so probing all of the file adds little time.
 	r := in.run
-	all := (r.form.countOnly || r.frontEnd.verifies) && r.everyRecord() && r.wholeRange() && !r.timed() && !in.indexed()
+	all := sync.OnceValue(func() bool {
+		return (r.form.countOnly || r.frontEnd.verifies) && r.everyRecord() && r.wholeRange() && !r.timed() && !in.indexed()
+	})
 	first := true
 	for lines, err := range log.Blocks(0, unlimited) {
 		if err != nil {
-			return
+			return doubt
 		}
 		w.block(lines, first)
-		if w.list == "" && !(all && w.found.Load() && w.patience.Load() > 0) {
-			return
+		if w.list == "" && !(w.found.Load() && w.patience.Load() > 0 && all()) {
+			return doubt
 		}
 		first = false
 	}
@@ -169,6 +187,7 @@ func (w *envelopeWatch) probe(in *input) {
 	if !in.indexed() {
 		w.end(in.source.format)
 	}
+	return doubt
 }
 
 // block examines the next block of a file or stream for records that are wrapped in another format or in an array.
@@ -266,6 +285,6 @@ func (w *envelopeWatch) warn(kind frame.Kind, reason string) {
 	w.patience.Store(0)
 	if path := w.source.path; !w.warned.Swap(true) {
 		doubt := &frame.AmbiguousError{Path: path, Maybe: kind, Reason: reason, Stored: !w.source.plain}
-		w.notices.notify(warning(notice.New(notice.InputAmbiguous, path, doubt)))
+		w.report(notice.New(notice.InputAmbiguous, path, doubt))
 	}
 }

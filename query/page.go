@@ -77,7 +77,7 @@ func (q *privateQuery) AddGrep(g *Grep) {
 // Pin returns a source that reads the plain files that s names now, even after log rotation renames them. The
 // caller must close it.
 func (s *privateSource) Pin() (*Source, error) {
-	pinned, release, err := (*Source)(s).pin()
+	pinned, release, err := (*Source)(s).pin(1)
 	if err == nil {
 		pinned.owned = &closers{func() error { release(); return nil }}
 	}

@@ -1,13 +1,16 @@
 package query
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/inorder"
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/partition"
 )
@@ -15,26 +18,26 @@ import (
 // This file handles plain files that another program rotates or appends to during a query.
 
 // pin returns a source that reads the plain files that s names now, even if another program renames (rotates) them
-// before the query reaches them. The caller must call release.
-func (s *Source) pin() (_ *Source, release func(), err error) {
-	var pins []func()
+// before the query reaches them. It examines up to the given number of files at once. The caller must call release.
+func (s *Source) pin(workers int) (_ *Source, release func(), err error) {
+	members := slices.Clone(s.sources())
+	pins, errs := make([]func(), len(members)), make([]error, len(members))
 	release = func() {
 		for _, unpin := range pins {
-			unpin()
+			if unpin != nil {
+				unpin()
+			}
 		}
 	}
-	members := slices.Clone(s.sources())
-	for i, m := range members {
-		if !m.plain || m.streamed {
-			continue
+	inorder.All(min(workers, vfs.Workers()), len(members), func(i int) {
+		if m := members[i]; m.plain && !m.streamed {
+			members[i] = new(*m)
+			members[i].log.Log, pins[i], errs[i] = private.Of(m.log.Log).Pin()
 		}
-		log, unpin, err := private.Of(m.log.Log).Pin()
-		if err != nil {
-			release()
-			return nil, nil, err
-		}
-		members[i], pins = new(*m), append(pins, unpin)
-		members[i].log.Log = log
+	})
+	if err := cmp.Or(errs...); err != nil {
+		release()
+		return nil, nil, err
 	}
 	return Union(members...), release, nil
 }

@@ -104,6 +104,8 @@ type run struct {
 	background sync.WaitGroup // the goroutines that exit when ctx ends
 	cleanup    closers        // releases the plain files that the run holds open, and its temporary copies
 
+	spareTask atomic.Pointer[task] // lets the scans of small files share their buffers; nil while one uses it
+
 	// results is written for every result. It is last so that it shares no cache line with the fields that workers read.
 	results results
 }
@@ -195,7 +197,7 @@ func (r *run) open(ctx context.Context, s *Source) error {
 		return err
 	}
 	if s.plain && !r.Follow && r.Cursor == nil {
-		pinned, release, err := s.pin()
+		pinned, release, err := s.pin(r.Workers)
 		if err != nil {
 			return err
 		}

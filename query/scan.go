@@ -41,7 +41,7 @@ func (in *input) scan(tasks iter.Seq[*task]) stream {
 }
 
 // parallel scans in.byteRanges and the given spans of offsets on all workers, and yields the results in order. done is
-// the number of spans of this input that were read before these.
+// the number of spans of this input that were read before these. A small file is scanned on the calling goroutine.
 func (in *input) parallel(spans []reader.Span, done int) iter.Seq[*task] {
 	r, log := in.run, in.blockLog()
 	pieces := func(yield func(reader.Piece) bool) {
@@ -71,7 +71,7 @@ func (in *input) parallel(spans []reader.Span, done int) iter.Seq[*task] {
 	} else if r.JQ != nil && r.bulk {
 		workers = min(workers, r.JQ.maxScanWorkers())
 	}
-	return inorder.EachN(in.ctx, workers, pieces, func(ctx context.Context, blocks reader.Piece, t *task) {
+	work := func(ctx context.Context, blocks reader.Piece, t *task) {
 		t.reset(in)
 		for lines, err := range blocks {
 			t.err = cmp.Or(err, context.Cause(ctx))
@@ -86,8 +86,28 @@ func (in *input) parallel(spans []reader.Span, done int) iter.Seq[*task] {
 		if r.sorter != nil {
 			r.sorter.dropOutranked(t)
 		}
-	})
+	}
+	if size, pinned := private.Of(in.log).PinnedSize(); !pinned || size > smallFileBytes {
+		return inorder.EachN(in.ctx, workers, pieces, work)
+	}
+	return func(yield func(*task) bool) {
+		t := r.spareTask.Swap(nil)
+		if t == nil {
+			t = new(task)
+		}
+		defer r.spareTask.Store(t)
+		for blocks := range pieces {
+			work(in.ctx, blocks, t)
+			if !yield(t) {
+				return
+			}
+		}
+	}
 }
+
+// smallFileBytes is the size up to which a plain file is read as one block. Only one worker could scan it, and starting
+// the workers would take about as long as the scan.
+const smallFileBytes = 256 << 10
 
 // serial scans blocks one after another, as a merge needs for each of its inputs. It works on its own goroutine, one task
 // ahead of its consumer. slots is a semaphore that limits how many inputs do so at once.

@@ -100,6 +100,9 @@ func Open(path string, opts *Options) (*Source, error) {
 		return nil, err
 	}
 	loc := store.Resolve(nil, path)
+	if info, err := vfs.OS.Stat(path); err == nil && info.Mode.IsRegular() {
+		return openLog(path, opts)
+	}
 	if isTopic, err := topicfile.Exists(loc); err != nil {
 		return nil, err
 	} else if isTopic {
@@ -128,6 +131,11 @@ func Open(path string, opts *Options) (*Source, error) {
 			return s, err
 		}
 	}
+	return openLog(path, opts)
+}
+
+// openLog is [Open] for a partition or a regular file.
+func openLog(path string, opts *Options) (*Source, error) {
 	log, err := reader.Open(path, &reader.Options{MaxRecordBytes: opts.MaxRecordBytes, Counting: opts.Counting, Logger: opts.Logger, OnMismatch: opts.OnMismatch, RejectNUL: true})
 	if err != nil {
 		return nil, err
@@ -157,8 +165,10 @@ func FromLog(log *reader.Log) *Source {
 	s := &Source{path: log.Path(), fs: private.Of(log).OS(), log: Input{Log: log}, plain: private.Of(log).Local().Plain}
 	// Find the topic and partition for record IDs. An error is ignored, so that a partition stays readable even if its
 	// topic.json is damaged.
-	if place, err := offsets.Locate(private.Of(log).Location()); err == nil {
-		s.log.ID = topic.ID{Topic: place.Topic, Partition: max(place.Partition, 0)}
+	if !s.plain {
+		if place, err := offsets.Locate(private.Of(log).Location()); err == nil {
+			s.log.ID = topic.ID{Topic: place.Topic, Partition: max(place.Partition, 0)}
+		}
 	}
 	if n, ok := offsets.ParsePartition(filepath.Base(s.path)); ok && s.log.ID.Topic == "" {
 		// The log may be part of a copy of a topic's records files, which has no topic.json.

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/compress"
 	"example.com/jlq/internal/record/frame"
@@ -80,19 +81,24 @@ func (s *Source) grows() bool { return s.streamed && !s.pipe() && s.format.Compr
 // detectFormat sets s.format from the content of the file. If the file must be decoded, because its
 // stored lines are not its records, s becomes a stream.
 func (s *Source) detectFormat() error {
+	var detected vfs.Info
+	err := private.Of(s.log.Log).UseFile(func(file io.ReaderAt, opened vfs.Info) (err error) {
+		detected = opened
+		s.format, err = s.formatOf(file, opened.Size)
+		return err
+	})
+	if err != nil || s.format.Plain() {
+		return err
+	}
+	// A stream keeps a file of its own open, so that the query reads the same file even if another program rotates it.
 	file, info, err := vfs.OpenRegular(vfs.Rationed(s.files()), s.path)
 	if err != nil {
 		return err
 	}
-	defer func() {
-		if !s.streamed {
-			file.Close()
-			return
-		}
-		// The file stays open, so that the query reads the same file even if another program rotates it.
-		s.file, s.owned = file, &closers{s.owned.Close, file.Close}
-	}()
-	s.format, err = s.formatOf(file, info.Size)
+	s.file, s.owned = file, &closers{s.owned.Close, file.Close}
+	if !info.Unchanged(detected) {
+		s.format, err = s.formatOf(file, info.Size)
+	}
 	s.streamed = !s.format.Plain()
 	return err
 }

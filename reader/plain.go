@@ -85,6 +85,21 @@ func (l *fileSource) openFile() (*openSegment, int64, error) {
 	return seg, size, nil
 }
 
+// UseFile calls use with the plain file that the log has open, and with its state when it was opened. file is valid only
+// during the call. Its reads do not count in the log's statistics.
+func (p *privateLog) UseFile(use func(file io.ReaderAt, opened vfs.Info) error) error {
+	files, err := (*Log)(p).plainFile()
+	if err != nil {
+		return err
+	}
+	seg, err := files.acquire(files.layout.Load().last())
+	if err != nil {
+		return err
+	}
+	defer seg.release()
+	return use(seg.Rec, seg.RecInfo)
+}
+
 // BlocksAt, RecordsAt, PiecesAt and BackwardAt read a plain file by byte position, so that any part of a very large
 // file can be read without counting the lines before it.
 
@@ -487,6 +502,14 @@ func (l *privateLog) Pin() (view *Log, release func(), err error) {
 	base := plain.Log
 	base.isView, base.pin = true, &pin{seg, size}
 	return plain.view(base), seg.release, nil
+}
+
+// PinnedSize returns the size in bytes that the file had when Pin was called. ok is false if l is not pinned.
+func (l *privateLog) PinnedSize() (size int64, ok bool) {
+	if l.pin == nil {
+		return 0, false
+	}
+	return l.pin.size, true
 }
 
 // Rotated reports whether the path of the file that Pin keeps open now names another file, which is not empty.
