@@ -32,6 +32,7 @@ type readFlags struct {
 
 	keepPrefixes bool                       // keep the Compose or CRI prefix of each line, so that a text search covers it
 	counting     func(position, size int64) // reports progress while a file's lines are counted; nil selects a progress bar
+	early        *earlyFile                 // the next LOG, if it was opened during the previous query; may be nil
 }
 
 // addInput registers --input, for a command that reads other programs' logs.

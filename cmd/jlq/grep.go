@@ -155,7 +155,7 @@ func (c *grepCommand) run(cmd *cobra.Command, logs []string) error {
 	if !c.summary() { // a summary lists every file, even a copy
 		searched = c.withoutCopies(searched)
 	}
-	for group := range slices.Chunk(searched, together) {
+	for group := range c.groupsAhead(searched, together, &c.readFlags) {
 		matches, err := c.search(cmd, group, patterns)
 		unreadable := errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) ||
 			errors.Is(err, syscall.ENOTDIR) || errors.Is(err, partition.ErrNotLog)

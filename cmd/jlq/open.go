@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
 	"slices"
 	"time"
@@ -53,9 +54,10 @@ func (a *app) openAll(paths []string, id *topic.ID, f readFlags) (_ *source, err
 			err = cmp.Or(err, s.close())
 		}
 	}()
-	for i, path := range paths {
+	for i, early := range a.openAhead(paths, f) {
+		path := paths[i]
 		loc := store.Resolve(nil, path)
-		if len(paths) == 1 && path != stdinArg {
+		if len(paths) == 1 && path != stdinArg && (id != nil || !hasFiles(path)) {
 			if loc, _, err = within(loc, id); err != nil {
 				return nil, err
 			}
@@ -64,25 +66,17 @@ func (a *app) openAll(paths []string, id *topic.ID, f readFlags) (_ *source, err
 		if err := a.refuseOutput(path); err != nil {
 			return nil, err
 		}
-		counting := a.ui.Counting(path)
-		opts := f.options()
-		opts.Logger = a.logger()
-		if opts.Counting == nil {
-			opts.Counting = counting.Set
-		}
-		var log *query.Source
 		if a.isStdin(path) && slices.Contains(paths[:i], stdinArg) {
 			return nil, errStdinTwice
 		}
-		switch pipe := a.openPipe(path); {
-		case pipe != nil:
-			path, s.pipes = pipe.name, append(s.pipes, pipe)
-			log, err = query.FromReader(path, pipe, opts)
-		case !a.isStdin(path):
-			log, err = query.Open(path, opts)
-		default:
-			path = stdinName
-			log, err = query.FromReader(path, a.stdin, opts)
+		var log *query.Source
+		var counting *ui.Counting
+		if early != nil {
+			counting = early.counting
+			log, err = early.take()
+		} else {
+			counting = a.ui.Counting(path)
+			path, log, err = a.openInTurn(s, path, f.optionsWith(a.logger(), counting))
 		}
 		if err != nil {
 			return nil, withExpressionHint(noLog(loc, err), paths[i:])
@@ -115,6 +109,32 @@ func (a *app) openAll(paths []string, id *topic.ID, f readFlags) (_ *source, err
 		}
 	}
 	return s, nil
+}
+
+// optionsWith returns the options for opening one LOG. counting shows its progress, unless f has another way.
+func (f *readFlags) optionsWith(logger *slog.Logger, counting *ui.Counting) *query.Options {
+	opts := f.options()
+	opts.Logger = logger
+	if opts.Counting == nil {
+		opts.Counting = counting.Set
+	}
+	return opts
+}
+
+// openInTurn opens any kind of LOG, and also returns its name in messages. If it is a pipe, s gets that pipe to close.
+func (a *app) openInTurn(s *source, path string, opts *query.Options) (name string, log *query.Source, err error) {
+	switch pipe := a.openPipe(path); {
+	case pipe != nil:
+		name, s.pipes = pipe.name, append(s.pipes, pipe)
+		log, err = query.FromReader(name, pipe, opts)
+	case a.isStdin(path):
+		name = stdinName
+		log, err = query.FromReader(name, a.stdin, opts)
+	default:
+		name = path
+		log, err = query.Open(path, opts)
+	}
+	return name, log, err
 }
 
 // isStream reports whether path would be read as a stream. It is false for a log that
