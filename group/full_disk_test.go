@@ -197,7 +197,7 @@ func TestIterationEndsWhileLettersWait(t *testing.T) {
 				err := m.HandleToEnd(ctx, failing(&calls, c.bad))
 				require.ErrorIs(t, err, c.errno)
 				if c.errno == syscall.ENOSPC {
-					require.ErrorContains(t, err, "stop the producers and free 65 KiB")
+					require.ErrorContains(t, err, "stop the producers and free 513 KiB")
 				}
 				require.Equal(t, c.calls, calls.Load())
 				require.NoError(t, m.CommitSync())

@@ -248,6 +248,7 @@ func (t *trimmer) trim(policy *TrimPolicy, seal bool) (TrimPlan, error) {
 			offsets.RefillReserve(groups) // Producers may fill the disk again before the next commit.
 		}
 	}
+	err = offsets.AdviseTrim(err)
 	t.stats.countTrim(&plan, err)
 	return plan, err
 }
@@ -332,7 +333,7 @@ func (t *trimmer) raiseStart(turn writer.Turn, policy *TrimPolicy, holds []Hold,
 	}
 	if plan.NewStart == plan.Start {
 		if vfs.IsDiskFull(sealErr) {
-			sealErr = fmt.Errorf("cannot seal the active segment to drop it: %w; %s, then trim again", sealErr, offsets.SpaceAdvice(0))
+			sealErr = fmt.Errorf("cannot seal the active segment to drop it: %w", sealErr)
 		}
 		return plan, sealErr
 	}
@@ -425,7 +426,7 @@ func (t *trimmer) commitTrim(plan *TrimPlan) error {
 		}
 	}
 	if vfs.IsDiskFull(err) {
-		err = fmt.Errorf("nothing was dropped: %w; %s, then trim again", err, offsets.SpaceAdvice(0))
+		err = fmt.Errorf("nothing was dropped: %w", err)
 	}
 	return err
 }

@@ -53,7 +53,7 @@ func TestTrimSpendsTheReserve(t *testing.T) {
 		require.Equal(t, []any{true, true, 1, uint64(consumedRecords)}, []any{plan.Done, plan.Seals, segments, records})
 		reserve, err := disk.Stat(reservePath)
 		require.NoError(t, err)
-		require.EqualValues(t, 64<<10, reserve.Size, "the reserve is whole before the producers go on")
+		require.GreaterOrEqual(t, reserve.Size, int64(64<<10), "the reserve has grown before the producers go on")
 		require.NoError(t, appendRecord(p))
 		require.NoError(t, p.Close())
 	}
@@ -67,7 +67,7 @@ func TestTrimWithoutReserveSaysWhatToDo(t *testing.T) {
 	defer p.Close()
 	err := p.Trim(consumedRecords)
 	require.ErrorIs(t, err, syscall.ENOSPC)
-	require.ErrorContains(t, err, "stop the producers and free 64 KiB")
+	require.ErrorContains(t, err, "stop the producers and free 512 KiB")
 	disk.Leave(16)
 	require.NoError(t, p.Trim(consumedRecords))
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/service/trim"
 	"example.com/jlq/internal/service/ui"
@@ -252,7 +253,8 @@ func (c *trimCommand) trim(ctx context.Context, loc store.Location) error {
 // authorizeCopy tells how the trim of a copy passes a strict verification.
 const authorizeCopy = "the key holder can sign a policy or a trim that covers these records in the source; then run the mirror"
 
-// warnOfPlan reports the protections that a trim passes without knowing the cost, or without authority.
+// warnOfPlan warns if no signed policy allows the trim of an audit log, or if --force drops records although the offsets
+// of the consumer groups cannot be read.
 func (c *trimCommand) warnOfPlan(loc store.Location, plan *partition.TrimPlan) {
 	remedy, lost := "add --signing-key to authorize it", "would lose"
 	if plan.Done {
@@ -295,11 +297,7 @@ func (c *trimCommand) printResult(ctx context.Context, loc store.Location, resul
 		return err
 	}
 	for _, h := range plan.Held {
-		advice := "use --force to drop it anyway"
-		if groupfiles.NearlyFull(loc) { // The group may only lack the space for a dead letter, and --force would drop its backlog.
-			advice = "if its consumer waits for disk space, " + groupfiles.SpaceAdvice(0)
-		}
-		c.report("%s: group %s still needs offset %d; %s", path, h.Name, h.Offset, advice)
+		c.report("%s: group %s still needs offset %d; %s", path, h.Name, h.Offset, heldAdvice(loc, h.Name))
 	}
 	c.warnOfPlan(loc, plan)
 	lost := "would lose"
@@ -363,6 +361,20 @@ func (c *trimCommand) printResult(ctx context.Context, loc store.Location, resul
 		c.report("%s: would drop %s; the log would start at offset %d%s; add --execute to apply", path, dropped, plan.NewStart, c.variables)
 	}
 	return nil
+}
+
+// heldAdvice says how to get past a group that keeps the partition at loc from being trimmed.
+func heldAdvice(loc store.Location, group string) string {
+	if !groupfiles.NearlyFull(loc) {
+		return "use --force to drop it anyway"
+	}
+	// The group may only lack the space for a dead letter, and --force would drop its backlog.
+	owner := loc.Given()
+	if groups, err := groupfiles.Locate(loc); err == nil && groups.Topic != "" {
+		owner = groups.Path
+	}
+	return fmt.Sprintf("if its consumer waits for disk space, %s; if the group is no longer used, run 'jlq group delete %s %s'",
+		groupfiles.SpaceAdvice(0), human.ShellPath(owner), human.ShellQuote(group))
 }
 
 // trimTable lists segments. It omits the middle of a long run with the same action.

@@ -14,6 +14,7 @@ import (
 
 	"example.com/jlq/group"
 	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
 )
 
@@ -176,6 +177,50 @@ func TestReserveDrainsFullDisk(t *testing.T) {
 	require.Equal(t, "0\n", out, stderr)
 }
 
+// TestTrimNamesWayPastAbandonedGroup follows the advice of trim, in a partition and in a topic.
+func TestTrimNamesWayPastAbandonedGroup(t *testing.T) {
+	testplan.From(t, testplan.CI)
+	for _, inTopic := range []bool{false, true} {
+		dir := tmpfs(t, "size=512k,nr_inodes=0")
+		path := filepath.Join(dir, "jobs")
+		jlq := func(stdin string, want int, args ...string) string {
+			_, stderr, code := runJLQ(t, stdin, args...)
+			require.Equal(t, want, code, "%v: %s", args, stderr)
+			return stderr
+		}
+		if inTopic {
+			jlq("", 0, "topic", "create", "--partitions", "1", path)
+		}
+		jlq("1\n", 0, "append", path)
+		jlq("", 0, "consume", "-g", "w", path)
+		jlq("2\n", 0, "append", path)
+		fill(t, dir, 0)
+		stderr := jlq("", 1, "trim", "--keep-records", "0", path)
+		require.Contains(t, stderr, fmt.Sprintf("if the group is no longer used, run 'jlq group delete %s w'", path))
+		jlq("", 0, "group", "delete", path, "w")
+		jlq("", 0, "trim", "--keep-records", "0", "--execute", path)
+	}
+}
+
+// TestTrimRecoversOnFullDisk: a crash has left a torn record, which recovery must save before the trim can start.
+func TestTrimRecoversOnFullDisk(t *testing.T) {
+	for _, hasReserve := range []bool{true, false} {
+		path, filler := fullQueue(t, 0)
+		require.NoError(t, appendTo(segment.PairAt(path, 0).Records, []byte(`{"torn`)))
+		trim := []string{"trim", "--before", "1", "--execute", path}
+		if !hasReserve {
+			require.NoError(t, os.Remove(filepath.Join(path, "groups/jlq-spare/0/reserve")))
+			require.ErrorIs(t, appendTo(filler, make([]byte, 512<<10)), unix.ENOSPC)
+			_, stderr, code := runJLQ(t, "", trim...)
+			require.Equal(t, 2, code, stderr)
+			require.Contains(t, stderr, "stop the producers and free 512 KiB on this file system, then trim again")
+			require.NoError(t, os.Remove(filler))
+		}
+		_, stderr, code := runJLQ(t, "", trim...)
+		require.Zero(t, code, stderr)
+	}
+}
+
 // TestConsumeEndsWhileLettersWait: the reserve is spent, so consume finishes the other jobs, commits them, and fails.
 func TestConsumeEndsWhileLettersWait(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -194,7 +239,7 @@ func TestConsumeEndsWhileLettersWait(t *testing.T) {
 			require.ErrorIs(t, appendTo(filler, make([]byte, 512<<10)), unix.ENOSPC)
 			_, stderr, code := runJLQ(t, "", append([]string{"consume", "-g", "w", "--max-attempts", "1", path}, c.args...)...)
 			require.Equal(t, 2, code, stderr)
-			require.Contains(t, stderr, "stop the producers and free 65 KiB")
+			require.Contains(t, stderr, "stop the producers and free 513 KiB")
 
 			_, stderr, _ = runJLQ(t, "", "trim", "--before", "end", path)
 			require.Contains(t, stderr, "stop the producers")

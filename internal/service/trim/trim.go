@@ -10,9 +10,11 @@ import (
 	"slices"
 
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/integrity"
 	"example.com/jlq/internal/record/foreign"
 	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
@@ -77,7 +79,7 @@ func (j Job) Run(ctx context.Context, loc store.Location) (Result, error) {
 	}
 	var p *partition.Partition
 	if local {
-		p, err = private.Of(&partition.Options{Logger: j.Logger, AllowNetwork: j.AllowNetwork, SigningKey: j.SigningKey}).Reopen(loc.Path())
+		p, err = j.reopen(loc)
 	} else {
 		p, err = partition.Open(loc.Path(), &partition.Options{Override: partition.AllSettings, NoCreate: true, Logger: j.Logger, Progress: j.Progress})
 	}
@@ -85,7 +87,28 @@ func (j Job) Run(ctx context.Context, loc store.Location) (Result, error) {
 		return Result{}, err
 	}
 	plan, err = p.ApplyTrim(policy)
-	return Result{TrimPlan: plan}, cmp.Or(err, p.Close())
+	closeErr := p.Close()
+	if local {
+		closeErr = offsets.AdviseTrim(closeErr)
+	}
+	return Result{TrimPlan: plan}, cmp.Or(err, closeErr)
+}
+
+// reopen opens a local log for writing. After a crash, its recovery needs disk space, so it may spend the reserve as the
+// trim itself does.
+func (j Job) reopen(loc store.Location) (p *partition.Partition, err error) {
+	open := func() (err error) {
+		p, err = private.Of(&partition.Options{Logger: j.Logger, AllowNetwork: j.AllowNetwork, SigningKey: j.SigningKey}).Reopen(loc.Path())
+		return err
+	}
+	if err = open(); !vfs.NoSpace(err) {
+		return p, err
+	}
+	// The reserve is among the files of the consumer groups. A log whose groups cannot be located has none to spend.
+	if groups, locateErr := offsets.Locate(loc); locateErr == nil {
+		err = offsets.SpendReserve(groups, err, open)
+	}
+	return p, offsets.AdviseTrim(err)
 }
 
 // runOnArchive is Run for a log in object storage, which has no writer to open.

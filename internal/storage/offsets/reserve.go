@@ -16,12 +16,18 @@ import (
 // The reserve is a file beside the spare files that only occupies disk space. Two steps that a full disk needs in order
 // to drain may spend it: writing a dead letter, and the trim that seals the active segment.
 const (
-	// reserveBytes is the size of a whole reserve. The first dead letter of a partition takes about 28 KiB on ext4.
-	reserveBytes = 64 << 10
-	// ampleBytes is how much space must be free before the reserve grows, so that it never takes the last blocks of a disk.
-	ampleBytes = 4 * reserveBytes
+	// reserveBytes is the size of a whole reserve. XFS creates no file unless about 216 KiB are free, and the first dead
+	// letter of each partition takes another 28 KiB or more.
+	reserveBytes = 512 << 10
+	// leastReserveBytes is the size with which a reserve starts on a disk that has little space. It is enough on ext4.
+	leastReserveBytes = 64 << 10
+	// freeShare is how many times its new size must be free before the reserve grows, so that it never takes the last
+	// blocks of a disk.
+	freeShare = 4
 	// blockBytes is the block size of most file systems.
 	blockBytes = 4096
+
+	createFlag = os.O_WRONLY | os.O_CREATE | os.O_EXCL
 )
 
 // SpendReserve is for a step that has failed with the error cause. If that is a lack of space and the log has a reserve,
@@ -47,50 +53,85 @@ func SpendReserve(p Paths, cause error, retry func() error) error {
 		return errors.Join(cause, unlessOptional(err))
 	}
 	err = retry()
-	_ = writeReserve(p, min(info.Size, reserveBytes)) // This usually ends at a full disk, and a short reserve is still of use.
+	if f, err := p.inherit().Open(path, createFlag, 0); err == nil {
+		_, _ = fillReserve(f, 0, min(info.Size, reserveBytes)) // This usually ends at a full disk, and a short reserve is still of use.
+		_ = f.Close()
+	}
 	return err
 }
 
-// RefillReserve makes the reserve whole if the log has spare files and its disk has ample space. It reports no error,
-// because the caller's own work has succeeded, and the next call tries again.
+// RefillReserve grows the reserve to a quarter of the free space, until it is whole. It does nothing if the log has no
+// spare files, or if that quarter is less than the least reserve. It reports no error, because the caller's own work has
+// succeeded, and the next call tries again.
+//
+// It only appends to a usable reserve, so a failure or a crash leaves at least the size that the reserve had.
 func RefillReserve(p Paths) {
 	if !p.hasSpares() {
 		return
 	}
 	fsys, path := p.Dir.FS(), p.spare(filename.Reserve)
-	// If a backup has a hard link to the reserve, removing it would free nothing.
 	info, err := fsys.Lstat(path)
-	if err == nil && unused(info) && info.Size >= reserveBytes {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return
 	}
-	if free, known := freeBytes(p.Dir); !known || free < ampleBytes {
+	// If a backup has a hard link to the reserve, removing it would free nothing.
+	exists, had := err == nil, int64(0)
+	if unused(info) {
+		had = info.Size
+	}
+	if had >= reserveBytes {
 		return
 	}
-	if err := fsys.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	free, known := freeBytes(p.Dir)
+	want := int64(min(free/freeShare, reserveBytes)) / blockBytes * blockBytes
+	if !known || want < leastReserveBytes || want <= had {
 		return
 	}
-	if err := writeReserve(p, reserveBytes); vfs.NoSpace(err) {
-		_ = fsys.Remove(path) // The free space of the disk does not show a quota, whose last blocks belong to the producers.
-	}
-}
 
-// writeReserve creates the reserve with the given size, or with as many blocks as fit.
-func writeReserve(p Paths, size int64) error {
-	f, err := p.inherit().Open(p.spare(filename.Reserve), os.O_WRONLY|os.O_APPEND|os.O_CREATE|os.O_EXCL, 0)
+	flag := os.O_WRONLY
+	if had == 0 {
+		flag = createFlag
+		if exists && fsys.Remove(path) != nil {
+			return
+		}
+	}
+	f, err := p.inherit().Open(path, flag, 0)
 	if err != nil {
-		return err
+		return
 	}
-	block := slices.Repeat([]byte(" "), blockBytes)
-	for ; size > 0 && err == nil; size -= blockBytes {
-		_, err = f.Write(block)
+	defer f.Close() // Nothing reads the reserve.
+	// A link to another file may have taken the name meanwhile.
+	if opened, err := f.Stat(); err != nil || had > 0 && !opened.Same(info) {
+		return
 	}
-	return errors.Join(err, f.Close())
+	if size, err := fillReserve(f, had, want); vfs.NoSpace(err) {
+		// The free space of the disk does not show a quota, whose last blocks belong to the producers.
+		if size >= leastReserveBytes {
+			had = max(had, leastReserveBytes)
+		}
+		_ = f.Truncate(had)
+	}
 }
 
-// NearlyFull reports whether log is on a local disk that is known to lack the space for a reserve.
+// fillReserve extends f from size to want bytes, or by as many blocks as fit, and returns its new size. It writes at
+// positions, so that two processes which grow the reserve at once do not double it.
+func fillReserve(f vfs.File, size, want int64) (_ int64, err error) {
+	spaces := slices.Repeat([]byte(" "), leastReserveBytes)
+	for size < want && err == nil {
+		var n int
+		n, err = f.WriteAt(spaces[:min(int64(len(spaces)), want-size)], size)
+		size += int64(n)
+		if vfs.NoSpace(err) && len(spaces) > blockBytes {
+			spaces, err = spaces[:blockBytes], nil // A file system may refuse the whole of a large write.
+		}
+	}
+	return size, err
+}
+
+// NearlyFull reports whether log is on a local disk that is known to have less free space than [SpaceAdvice] asks for.
 func NearlyFull(log store.Location) bool {
 	free, known := freeBytes(log)
-	return known && free < ampleBytes
+	return known && free < reserveBytes
 }
 
 // freeBytes returns the free space on the disk of dir, and whether that is known.
@@ -107,4 +148,12 @@ func freeBytes(dir store.Location) (free uint64, known bool) {
 // record that the step writes, if any.
 func SpaceAdvice(recordBytes int) string {
 	return fmt.Sprintf("stop the producers and free %d KiB on this file system", (reserveBytes+recordBytes+1023)/1024)
+}
+
+// AdviseTrim adds advice to err if a trim has failed for lack of space. It returns any other error as it is.
+func AdviseTrim(err error) error {
+	if !vfs.NoSpace(err) {
+		return err
+	}
+	return fmt.Errorf("%w; %s, then trim again", err, SpaceAdvice(0))
 }

@@ -44,11 +44,11 @@ func TestReserveKeepsWhatIsLeft(t *testing.T) {
 	mem, p := withReserve(t)
 	disk := vfstest.NewDisk(mem, nil)
 	disk.Leave(0)
-	require.ErrorIs(t, spend(disk, p, "/huge", 17), syscall.ENOSPC)
+	require.ErrorIs(t, spend(disk, p, "/huge", reserveBytes/blockBytes+1), syscall.ENOSPC)
 	require.EqualValues(t, reserveBytes, reserveSize(t, mem, p), "a step that fails spends nothing")
 	for _, name := range []string{"/first", "/second"} {
 		disk.Leave(0) // A producer takes each free block.
-		require.NoError(t, spend(disk, p, name, 7))
+		require.NoError(t, spend(disk, p, name, reserveBytes/blockBytes/2-1))
 	}
 	require.EqualValues(t, 2*blockBytes, reserveSize(t, mem, p))
 
@@ -67,7 +67,7 @@ func TestReserveIsOnlyForLackOfSpace(t *testing.T) {
 func TestReserveReturnsWithAmpleSpace(t *testing.T) {
 	mem, p := reserved(t)
 	disk := vfstest.NewDisk(mem, nil)
-	disk.Leave(ampleBytes/blockBytes - 2)
+	disk.Leave(freeShare*leastReserveBytes/blockBytes - 2)
 	mustCommit(t, disk, p, 2)
 	require.Zero(t, reserveSize(t, mem, p), "the last blocks belong to the producers")
 
@@ -81,8 +81,49 @@ func TestReserveReturnsWithAmpleSpace(t *testing.T) {
 	require.Len(t, disk.Ops(), 1, "a whole reserve costs one stat")
 }
 
+// TestReserveGrowsWithTheFreeSpace also covers the reserve of release 0.10.0, which has the least size.
+func TestReserveGrowsWithTheFreeSpace(t *testing.T) {
+	mem, p := reserved(t)
+	disk := vfstest.NewDisk(mem, nil)
+	for _, step := range []struct{ freeKiB, wantKiB int64 }{
+		{252, 0}, {256, 64}, {0, 64}, {260, 64}, {1000, 248}, {500, 248}, {2048, 512}, {1 << 20, 512},
+	} {
+		disk.Leave(step.freeKiB << 10 / blockBytes)
+		RefillReserve(on(disk, p))
+		require.Equal(t, step.wantKiB<<10, reserveSize(t, mem, p), "%d KiB free", step.freeKiB)
+	}
+}
+
+// TestGrowingReserveKeepsItsBlocks kills the process before each operation that grows the least reserve.
+func TestGrowingReserveKeepsItsBlocks(t *testing.T) {
+	for n, done := 1, false; !done; n++ {
+		mem, p := reserved(t)
+		require.NoError(t, vfs.ReplaceFile(mem, p.spare(filename.Reserve), make([]byte, leastReserveBytes), 0o600))
+		disk := vfstest.NewDisk(mem, vfstest.CrashAt(n))
+		RefillReserve(on(disk, p))
+		done = len(disk.Ops()) < n
+		after := mem.Kill()
+		require.GreaterOrEqual(t, reserveSize(t, after, p), int64(leastReserveBytes), "operation %d", n)
+		RefillReserve(on(vfstest.NewDisk(after, nil), p))
+		require.EqualValues(t, reserveBytes, reserveSize(t, after, p), "operation %d", n)
+	}
+}
+
+func TestReserveGrowsNoOtherFile(t *testing.T) {
+	mem, p := reserved(t)
+	path := p.spare(filename.Reserve)
+	require.NoError(t, vfs.ReplaceFile(mem, path, make([]byte, leastReserveBytes), 0o600))
+	RefillReserve(on(vfstest.NewDisk(mem, func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpOpen {
+			return vfs.ReplaceFile(mem, path, []byte("other"), 0o600)
+		}
+		return nil
+	}), p))
+	require.EqualValues(t, len("other"), reserveSize(t, mem, p))
+}
+
 func TestReserveFailsNoCommit(t *testing.T) {
-	for _, kind := range []vfstest.OpKind{vfstest.OpStat, vfstest.OpRemove, vfstest.OpOpen, vfstest.OpWrite, vfstest.OpClose} {
+	for _, kind := range []vfstest.OpKind{vfstest.OpStat, vfstest.OpRemove, vfstest.OpOpen, vfstest.OpWriteAt, vfstest.OpClose} {
 		for _, errno := range []error{syscall.EIO, syscall.ENOSPC} {
 			mem, p := reserved(t)
 			mustCommit(t, vfstest.NewDisk(mem, func(op vfstest.Op) error {
@@ -99,14 +140,17 @@ func TestReserveFailsNoCommit(t *testing.T) {
 
 // TestReserveLeavesQuotaToProducers: the disk reports ample space, but only a part of the reserve can be written.
 func TestReserveLeavesQuotaToProducers(t *testing.T) {
-	mem, p := reserved(t)
-	mustCommit(t, vfstest.NewDisk(mem, func(op vfstest.Op) error {
-		if op.Kind == vfstest.OpWrite && reserveSize(t, mem, p) > blockBytes {
-			return syscall.ENOSPC
-		}
-		return nil
-	}), p, 2)
-	require.Zero(t, reserveSize(t, mem, p))
+	for _, c := range []struct{ hadKiB, quotaKiB, wantKiB int64 }{{0, 8, 0}, {0, 64, 64}, {0, 300, 64}, {20, 40, 20}, {200, 300, 200}} {
+		mem, p := reserved(t)
+		require.NoError(t, vfs.ReplaceFile(mem, p.spare(filename.Reserve), make([]byte, c.hadKiB<<10), 0o600))
+		mustCommit(t, vfstest.NewDisk(mem, func(op vfstest.Op) error {
+			if op.Kind == vfstest.OpWriteAt && op.Off+int64(op.Size) > c.quotaKiB<<10 {
+				return syscall.ENOSPC
+			}
+			return nil
+		}), p, 2)
+		require.Equal(t, c.wantKiB<<10, reserveSize(t, mem, p), "%+v", c)
+	}
 }
 
 func TestReserveInBackupIsReplaced(t *testing.T) {
@@ -127,7 +171,7 @@ func TestReserveCrash(t *testing.T) {
 		disk := vfstest.NewDisk(mem, vfstest.CrashAt(n))
 		disk.Leave(0)
 		err := spend(disk, p, "/letter", 12)
-		disk.Leave(100)
+		disk.Leave(freeShare * reserveBytes / blockBytes)
 		RefillReserve(on(disk, p))
 		if done = len(disk.Ops()) < n; done {
 			require.NoError(t, err)
