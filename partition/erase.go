@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"math"
+	"slices"
 	"time"
 
 	"golang.org/x/mod/sumdb/tlog"
@@ -31,7 +32,7 @@ const eraseLockWait = 3 * time.Second
 
 // Erase lists the entries as erasures of the partition in dir, and applies them to its segments. It first finishes any
 // earlier erasure that was interrupted. Package erasure has the crash table. Erase does not touch dead letters or
-// quarantine files. It returns the parts of the entries that are listed afterwards, even if they were before.
+// quarantine files, but removes the temporary files of those segments. It returns the parts of the entries that are listed afterwards, even if they were before.
 //
 // Nothing is listed if an offset is past the end of the log, which gives a [*RangeError], or if an affected block is
 // damaged or its segment is missing or not writable. The active segment is rolled if an entry concerns it. If a writer
@@ -74,6 +75,9 @@ func (o *privateOptions) Erase(ctx context.Context, dir string, entries ...erasu
 	listed = wanted.Entries()
 	needed, err := t.tryErasures(ctx, wanted)
 	if err != nil {
+		return nil, err
+	}
+	if err := t.removeTemps(ctx, wanted); err != nil {
 		return nil, err
 	}
 	for i := range listed {
@@ -397,6 +401,23 @@ func (t *target) tryErasures(ctx context.Context, wanted *erasure.List) (changes
 		}
 	}
 	return changes, nil
+}
+
+// removeTemps removes the temporary files of the sealed segments that wanted concerns, because those of an interrupted
+// repair can hold the records or their checksums. The caller holds the lock of the list.
+func (t *target) removeTemps(ctx context.Context, wanted *erasure.List) error {
+	affected, err := t.affectedBy(wanted)
+	if err != nil {
+		return err
+	}
+	return t.retryWhileLocked(func() error {
+		if err := context.Cause(ctx); err != nil {
+			return err
+		}
+		return t.segments().RemoveTemps(func(base uint64) bool {
+			return slices.ContainsFunc(affected, func(s affectedSegment) bool { return s.Base == base })
+		})
+	})
 }
 
 // mayRewrite returns an error if this process cannot store the list of erasures, or change a segment that wanted concerns.

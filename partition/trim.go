@@ -440,6 +440,7 @@ func (t *trimmer) saveEdge(start uint64) error {
 // removeDropped removes the segments that partition.json lists as dropped, oldest
 // first. It then clears the list, so that segments which a user restores later are
 // not mistaken for leftovers. Quarantine files (BASE.torn-POSITION) are kept.
+// The caller holds the writer's lock.
 //
 // The effect of a power loss before each step:
 //
@@ -477,7 +478,7 @@ func (t *trimmer) removeDropped() (removed int, err error) {
 		}
 	}
 	err = t.audit.withTree(func(tree *merkle.Tree) error { return tree.RemoveEdges(meta.Start) })
-	if err := errors.Join(err, t.segments().RemoveHashes(meta.Dropping)); err != nil {
+	if err := errors.Join(err, t.segments().RemoveRemains(meta.Dropping)); err != nil {
 		return removed, err
 	}
 	if err := t.opts.FS.SyncDir(t.local.Path); err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/batches"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/segment"
@@ -284,6 +285,9 @@ func (r *repairer) endsBeforeSynced() (bool, error) {
 // execute applies the plans. It writes partition.json last, because that file may
 // describe only durable records.
 func (r *repairer) execute() error {
+	if err := r.removeTemps(); err != nil {
+		return err
+	}
 	// The idempotency keys of lost records are forgotten first. A crash could otherwise leave a log that looks
 	// repaired, and whose keys make a repeated append skip those records.
 	if r.journal.Needed() {
@@ -332,6 +336,22 @@ func (r *repairer) execute() error {
 		}
 	}
 	return r.writeMeta()
+}
+
+// removeTemps removes the temporary files of an interrupted repair, restore or conversion. It keeps those of a segment
+// that is missing or cannot be repaired, because they may hold the only copy of some records.
+func (r *repairer) removeTemps() error {
+	err := r.RemoveTemps(func(base uint64) bool {
+		i := slices.IndexFunc(r.plans, func(p *plan) bool { return p.Base == base })
+		if i < 0 {
+			return r.meta != nil && base < r.meta.Start
+		}
+		return r.plans[i].unrepairable == ""
+	})
+	if errors.Is(err, vfs.ErrLocked) {
+		return nil // A compression is running, and the next repair removes what remains.
+	}
+	return err
 }
 
 // keepBad durably renames the damaged file at path, and returns its new path. That is to, or a numbered variant if to exists.

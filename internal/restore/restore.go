@@ -10,6 +10,7 @@ import (
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
@@ -64,6 +65,7 @@ type restorer struct {
 
 	files       []segment.Files // the segments that have a records file and are not trimmed
 	namedBases  []uint64        // the bases that the log's file names and its durable watermark give, ascending
+	settled     []uint64        // the bases of the segments that are intact or restored, whose temporary files are not needed
 	done, total int64           // the bytes of the segments that are planned, and of all segments
 
 	startGuessed bool // partition.json does not say where the log starts, so its first file does
@@ -98,6 +100,12 @@ func (j *Job) Run(ctx context.Context) (_ Result, err error) {
 	r.signed, err = r.openSigned()
 	for err == nil && base != noNext {
 		base, err = r.restoreSegment(base)
+	}
+	if err == nil && r.Execute {
+		err = r.RemoveTemps(func(base uint64) bool { return slices.Contains(r.settled, base) })
+		if errors.Is(err, vfs.ErrLocked) {
+			err = nil // A compression is running, and the next repair removes what remains.
+		}
 	}
 	if len(r.Left) > 0 {
 		// Any other loss at the end of the copy is among the records that are left.
@@ -242,6 +250,9 @@ func (r *restorer) restoreSegment(base uint64) (next uint64, err error) {
 		return 0, s.err
 	}
 	r.done += s.file.size
+	if !p.incomplete || len(p.replacements) > 0 {
+		r.settled = append(r.settled, base)
+	}
 	p.reportLeft()
 	return next, p.apply()
 }

@@ -296,12 +296,17 @@ func (s Set) RemoveOptional(p Pair) error {
 	return errors.Join(removeChecksums(s.FS, p), removeIfExists(s.FS, p.Search()))
 }
 
-// RemoveHashes removes the audit hash files of the segments that begin within dropped.
-func (s Set) RemoveHashes(dropped Span) error {
+// RemoveRemains removes what [Set.Remove] has left of the segments that begin within dropped: the hash files of an audit
+// log, and temporary files. It also removes the temporary files of segments that were trimmed earlier. The caller holds
+// the writer's lock, which excludes the repair, restore or recovery that writes such files.
+func (s Set) RemoveRemains(dropped Span) error {
 	names, err := s.FS.List(s.Local.Path)
 	for _, name := range names {
-		if file := filename.Classify(name); file.Kind == filename.Hashes && dropped.Contains(file.Base) {
+		switch file := filename.Classify(name); {
+		case file.Kind == filename.Hashes && dropped.Contains(file.Base):
 			err = errors.Join(err, ignoreMissing(s.FS.Remove(s.Pair(file.Base).Hashes())))
+		case isTemp(name, file) && file.Base < dropped.To:
+			err = errors.Join(err, s.removeTemp(name))
 		}
 	}
 	return err
