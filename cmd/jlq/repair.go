@@ -25,12 +25,14 @@ It also repairs the dead letters of consumer groups.
 A writer recovers from a crash automatically when it opens the log. Use repair for other
 damage, such as a failing disk, a manual edit or an incomplete copy.
 
+Restoring from a copy:
+
 If you have a copy of the log, start with --from COPY. It restores damaged, edited and missing
 records and whole segments, and keeps the records that are newer than the copy. COPY is a
 mirror or a copy of the files, in a directory, on a cluster or in a bucket. For a topic it is
 the copy of the topic. Dead letters are restored too, unless all their files are gone.
-A directory with only the .jsonl and .jsonl.zst files is enough. It has no ID, so at least
-10 different records that it shares with the log take the place of that.
+A directory with only the .jsonl and .jsonl.zst files is enough. Such a directory has no ID,
+so repair accepts it as a copy of this log if the two share at least 10 different records.
 
 The new bytes must match the log's checksums, and in an audit log its signed hashes. Where
 neither survives, COPY must have the log's ID and match its index and the neighboring records,
@@ -42,8 +44,13 @@ Erased records stay erased. Whatever --from cannot restore stays as it is, and t
 is 4. If COPY only lacks records whose loss an earlier repair has accepted, that is a warning.
 Even a dry run needs room in $TMPDIR for the restored bytes of one segment.
 
+Accepting a loss:
+
 Without --from, repair accepts losses and edits, as the rest of this page describes. It gives
-up a missing segment only if you first create its .jsonl file, empty.
+up a missing segment if you first create its .jsonl file, empty. If a sealed segment has no
+index and lacks its last records, as after a restore from a copy that ends within it, repair
+requires --renumber. It then gives up all offsets up to the next segment, so first put back
+any segment that you have moved. Later segments keep their offsets.
 
 repair first copies all damaged bytes to BASE.torn-POSITION. It replaces each lost record
 with a blank line, so later records keep their positions and offsets. It truncates damage
@@ -51,6 +58,10 @@ at the end of the log, and rebuilds a wrong or missing index. In a plain file, o
 bytes and an incomplete last line count as damage. For other lines that are not JSON, verify
 prints the command that writes a clean copy. A file of another format, such as gzip, UTF-16,
 concatenated JSON or CSV, is left unchanged, and the exit code is 2.
+
+Keep the .torn files: without them, verify reports the blank lines as damage.
+
+Accepting an edit:
 
 repair accepts an edit: it computes new checksums for the current content. Repairing damage
 also accepts the rest of its checksum block, about 64 KiB. Dead letters and copies keep the
@@ -71,6 +82,12 @@ An editor saves a compressed segment without its seek table, which makes it unre
 whole file can be decoded, repair compresses it again, and treats any edit as in a plain
 segment. Even a dry run then needs room for a compressed copy in $TMPDIR.
 
+If an editor changed a live log, BASE.unsaved-N holds the original records from offset N
+up to the save. To undo the edit, stop the writer and pass that file to --from. To keep the
+edit instead, repair the log and append only the missing records from the file.
+
+Interrupted writes and copies:
+
 repair drops a partly written atomic batch, as a writer does. It forgets the idempotency keys
 of lost, changed or renumbered records, and those in the damaged parts of the batch journal,
 partition.json.batches. Repeating such an append stores its records again.
@@ -78,6 +95,11 @@ partition.json.batches. Repeating such an append stores its records again.
 A copy of a live log mixes files from different moments. repair makes the index, checksums,
 search index and partition.json agree with the records. It removes an incomplete .jsonl
 file beside the complete .jsonl.zst file, and resets groups that are past the end of the log.
+
+With --execute, repair removes temporary files that an interrupted command has left of a
+segment, such as BASE.index.tmp. It keeps those of a segment that it cannot repair.
+
+Audit logs:
 
 repair rebuilds the stored hashes of an audit log if the records lead to the signed root.
 It needs no key. If a signed record was changed or lost, it keeps the hashes and checksums
@@ -89,13 +111,7 @@ checkpoint that its records match. The records after that checkpoint become unsi
 the next writer adopts them, so --rewind fails if one differs from its stored hash or checksum.
 A program that copies in name order, such as rsync or restic, leaves a suitable checkpoint in
 the copy unless the log rolls meanwhile. To be certain, save the output of
-'jlq audit checkpoint' before each copy, and pass it with --checkpoint.
-
-If an editor changed a live log, BASE.unsaved-N holds the original records from offset N
-up to the save. To undo the edit, stop the writer and pass that file to --from. To keep the
-edit instead, repair the log and append only the missing records from the file.
-
-Keep the .torn files: without them, verify reports the blank lines as damage.`
+'jlq audit checkpoint' before each copy, and pass it with --checkpoint.`
 
 type repairCommand struct {
 	*app

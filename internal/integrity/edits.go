@@ -382,6 +382,9 @@ func (p *planner) splicedRecords(yield func([]byte) bool) {
 // shifted describes the offsets that the repair may change.
 func (p *plan) shifted() string {
 	const shown = 20
+	if r := p.renumbering; r.to > 0 {
+		return fmt.Sprintf("the offsets %d to %d", p.Base+r.from, p.Base+r.to-1)
+	}
 	if !p.matched || p.records != p.wasIndexed {
 		return fmt.Sprintf("the offsets from %d on", p.Base+p.renumbering.from)
 	}

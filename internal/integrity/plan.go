@@ -66,6 +66,7 @@ type plan struct {
 // renumbering says why a repair may change offsets, which needs the user's consent. It is zero if no offset changes.
 type renumbering struct {
 	from   uint64 // the number, within the segment, of the first record whose offset may change
+	to     uint64 // if it is not 0, the records from this number on keep their offsets, as do those of later segments
 	reason string
 }
 
@@ -147,11 +148,11 @@ func (r *repairer) planSegment(pair segment.Pair, next uint64) (*plan, error) {
 	count := next - min(next, p.Base)
 	p.matchEdits(count, r.audited)
 	if next > 0 {
-		// An empty file that begins among the records of the previous segment is left from a failed roll.
+		// A file that begins among the records of the previous segment is left from a failed roll, or is misplaced.
 		follows := len(r.plans) == 0 || r.plans[len(r.plans)-1].unrepairable == ""
-		unindexedLoss := p.finishSealed(count, follows && p.isPlaceholder(count))
+		unindexedLoss := p.finishSealed(count, follows && p.isPlaceholder(count), follows && p.lostItsLength(count))
 		if unindexedLoss {
-			p.doubtUnindexedLoss(r.opts.Renumber, r.audited)
+			p.doubtUnindexedLoss(count, r.opts.Renumber, r.audited)
 		}
 	} else {
 		p.finishActive()

@@ -41,22 +41,36 @@ func (p *planner) finishActive() {
 	}
 }
 
+// maxPadded is the most records of a segment whose length only the next base shows. A stray file with a huge base must
+// not fill the disk with blank lines.
+const maxPadded = 1 << 28
+
 // isPlaceholder reports whether a user has created the file, empty, to accept the loss of a whole segment of count
 // records. An interrupted repair may have written some of their blank lines, of which a power loss can leave NUL bytes.
 func (p *planner) isPlaceholder(count uint64) bool {
-	const maxRecords = 1 << 28 // A stray file with a huge base must not fill the disk with blank lines.
-	small := count <= maxRecords && uint64(p.size) <= min(count, uint64(p.limit))
+	small := count <= maxPadded && uint64(p.size) <= min(count, uint64(p.limit))
 	return p.h.Idx == nil && small && len(bytes.Trim(p.read(0, p.size), "\n\x00")) == 0
+}
+
+// lostItsLength reports whether a sealed segment has records, but neither an index nor checksums that show it to end with
+// them. A restore from a copy that ends within a lost segment leaves such a file. count is the number of offsets up to
+// the next segment.
+func (p *planner) lostItsLength(count uint64) bool {
+	intact, changed := p.sums.Intact, p.sums.Changed
+	endsWithSums := len(changed) == 0 && len(intact) > 0 && intact[len(intact)-1].End == p.size
+	overlapsNext := len(changed) > 0 && changed[len(changed)-1].Next > count
+	return p.h.Idx == nil && p.records > 0 && count <= maxPadded && !endsWithSums && !overlapsNext
 }
 
 // finishSealed makes a sealed segment hold count records, as the base of the next
 // segment requires, or marks it as unrepairable. allLost says that the user has given up all of them.
-// It reports whether the plan extends the file with blank lines, for a truncation that only the checksums show.
-func (p *planner) finishSealed(count uint64, allLost bool) (unindexedLoss bool) {
+// lengthUnknown says that nothing shows where the segment ended, so the missing records may all have been in it.
+// finishSealed reports whether the plan extends the file with blank lines, for a loss that no index confirms.
+func (p *planner) finishSealed(count uint64, allLost, lengthUnknown bool) (unindexedLoss bool) {
 	// Unless the index or the checksums have count records, those that the file lacks may belong to a missing segment.
 	onceIndexed := p.ordered > count || allLost
-	changed := p.sums.Changed
-	onceSummed := len(changed) > 0 && changed[len(changed)-1].Next == count
+	onceSummed := p.summedUpTo(count)
+	mayGrow := onceIndexed || onceSummed || lengthUnknown
 	if d := p.open; d != nil {
 		size := uint64(d.end - d.start)
 		d.evidence, d.slots = byCount, count-min(count, p.records)
@@ -65,7 +79,7 @@ func (p *planner) finishSealed(count uint64, allLost bool) (unindexedLoss bool) 
 		switch {
 		case exact && last == count && p.anchored(d):
 			d.evidence = byEntries
-		case !p.canHold(size, d.slots), mustGrow && !onceIndexed && !onceSummed:
+		case !p.canHold(size, d.slots), mustGrow && !mayGrow:
 			p.markUnrepairable(count, d)
 			return false
 		default:
@@ -80,7 +94,7 @@ func (p *planner) finishSealed(count uint64, allLost bool) (unindexedLoss bool) 
 	if p.distribute(count) || p.records == count {
 		return unindexedLoss
 	}
-	truncatedBetweenLines := p.records < count && (onceIndexed || onceSummed) && !p.renumbers() && p.endsInPlace()
+	truncatedBetweenLines := p.records < count && mayGrow && !p.renumbers() && p.endsInPlace()
 	if !truncatedBetweenLines {
 		p.markUnrepairable(count, nil)
 		return false
@@ -91,11 +105,27 @@ func (p *planner) finishSealed(count uint64, allLost bool) (unindexedLoss bool) 
 	return !onceIndexed
 }
 
-// doubtUnindexedLoss requires consent to new offsets for a truncation that only the checksums show.
+// summedUpTo reports whether the checksums show that the segment once had count records, some of which it has lost.
+func (p *planner) summedUpTo(count uint64) bool {
+	changed := p.sums.Changed
+	return len(changed) > 0 && changed[len(changed)-1].Next == count
+}
+
+// doubtUnindexedLoss requires consent to new offsets for a sealed segment that is shorter than its count
+// records, and has no index to confirm a truncation.
 // Without that consent, only this segment is left unchanged, so that an unattended repair still reaches the others.
 // The segment of an audit log always stays unchanged, because blank lines would not match its signatures.
-func (p *planner) doubtUnindexedLoss(mayRenumber, audited bool) {
-	const reason = "the file seems truncated, but without its index, deleted lines would look the same"
+func (p *planner) doubtUnindexedLoss(count uint64, mayRenumber, audited bool) {
+	reason := "the file seems truncated, but without its index, deleted lines would look the same"
+	// Lines may have been deleted from the first block that fails its checksum, or from anywhere if none does.
+	confirmed := uint64(0)
+	if changed := p.sums.Changed; len(changed) > 0 {
+		confirmed = changed[0].First
+	}
+	if !p.summedUpTo(count) {
+		reason = fmt.Sprintf("the file lacks %s before the next segment at offset %d; it seems truncated or partly restored, but without its index, deleted lines or a missing segment would look the same",
+			human.Count(p.damages[len(p.damages)-1].slots, "record"), p.Base+count)
+	}
 	path := p.Local.Path
 	switch {
 	case audited:
@@ -103,7 +133,7 @@ func (p *planner) doubtUnindexedLoss(mayRenumber, audited bool) {
 	case !mayRenumber:
 		p.unrepairable = fmt.Sprintf("%s; %s, or run 'jlq repair --renumber --execute %s' to accept the loss", reason, segment.RestoreAdvice(path), human.ShellPath(path))
 	default:
-		p.renumbering = renumbering{from: min(p.sums.Changed[0].First, p.damages[0].first), reason: reason}
+		p.renumbering = renumbering{from: min(confirmed, p.damages[0].first), to: count, reason: reason}
 	}
 }
 

@@ -105,6 +105,58 @@ func TestAdviceLeadsToHealthyLog(t *testing.T) {
 	}
 }
 
+// TestAdviceAfterPartialRestore loses sealed segments, within which the last backup ends. The advice must lead to a healthy
+// log that lacks only the records after that backup, and a complete backup must then still restore those.
+func TestAdviceAfterPartialRestore(t *testing.T) {
+	testplan.From(t, testplan.CI)
+	type story struct {
+		name     string
+		do       func(accident)
+		from, to int // the records that the first backup lacks
+	}
+	for _, s := range testplan.Sample(t, []story{
+		{"segment", func(a accident) { a.remove(10, ".*") }, 15, 20},
+		{"first segment", func(a accident) { a.remove(0, ".*") }, 5, 10},
+		{"erasure after the backup", func(a accident) { a.remove(20, ".*") }, 23, 30},
+		{"erasure within the backup", func(a accident) { a.remove(20, ".*") }, 27, 30},
+		{"records file", func(a accident) { a.remove(10, ".jsonl") }, 15, 20},
+		{"records file and index", func(a accident) { a.remove(10, ".jsonl"); a.remove(10, ".index") }, 15, 20},
+		{"two segments, ending in the first", func(a accident) { a.remove(10, ".*"); a.remove(20, ".*") }, 15, 30},
+		{"two segments, ending in the second", func(a accident) { a.remove(10, ".*"); a.remove(20, ".*") }, 23, 30},
+		{"two segments but for checksums", func(a accident) { a.remove(10, ".jsonl"); a.remove(10, ".index"); a.remove(20, ".*") }, 15, 30},
+		{"segment and next records file", func(a accident) { a.remove(10, ".*"); a.remove(20, ".jsonl") }, 15, 30},
+		{"compressed segment", func(a accident) { a.works("compress", a.log); a.remove(10, ".*") }, 15, 20},
+	}, 1, 3) {
+		t.Run(s.name, func(t *testing.T) {
+			const erased = 25
+			dir := t.TempDir()
+			a := accident{t, filepath.Join(dir, "log"), filepath.Join(dir, "backup")}
+			complete := filepath.Join(dir, "complete")
+			store := func(from, to int) {
+				_, stderr, code := runJLQ(t, accidentRecords(from, to), "append", "--segment-records", "10", a.log)
+				require.Zero(t, code, stderr)
+			}
+			sealedAt := s.from/10*10 + 10
+			store(0, s.from)
+			a.works("mirror", a.log, a.backup)
+			store(s.from, sealedAt)
+			store(sealedAt, 40)
+			a.works("mirror", a.log, complete)
+			a.works("erase", "--execute", a.log, fmt.Sprint(erased))
+			s.do(a)
+
+			a.follow(true, "verify", a.log)
+			withoutErased := strings.NewReplacer(accidentRecord(erased), "")
+			require.Equal(t, withoutErased.Replace(accidentRecords(0, s.from)+accidentRecords(s.to, 40)), a.works("cat", "--on-bad", "skip", a.log))
+			require.Equal(t, accidentRecord(35), a.works("get", a.log, "35"))
+
+			a.works("repair", "--from", complete, "--execute", a.log)
+			a.works("verify", a.log)
+			require.Equal(t, withoutErased.Replace(accidentRecords(0, 40)), a.works("cat", "--on-bad", "skip", a.log))
+		})
+	}
+}
+
 var advisedCommand = regexp.MustCompile(`'((?:jlq (?:repair|trim|mirror)|touch) [^']*)'`)
 
 // follow runs a command, and then each time the first one that the output advises, until the log verifies. It passes
@@ -115,7 +167,7 @@ func (a accident) follow(hasCopy bool, args ...string) {
 	for range 20 {
 		stdout, stderr, code := runJLQ(a, "", args...)
 		a.Logf("jlq %s: exit code %d\n%s%s", strings.Join(args, " "), code, stdout, stderr)
-		if slices.Contains(args, "--execute") || args[0] == "mirror" {
+		if slices.Contains(args, "--execute") && stdout != "" || args[0] == "mirror" {
 			tried, advised = nil, nil
 		}
 		var printed []string
