@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/mod/sumdb/tlog"
 
+	"example.com/jlq/internal/proofs"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
@@ -56,7 +57,7 @@ func ProveConsistency(ctx context.Context, path string, saved io.Reader, opts *C
 			}
 		}
 		hashes, err := proveTree(ctx, dir, from, head)
-		return appendProof(fmt.Appendf(nil, "%s%d\n", oldPrefix, from.Size), hashes, note), err
+		return proofs.AppendPath(fmt.Appendf(nil, "%s%d\n", oldPrefix, from.Size), hashes, note), err
 	})
 	if err == nil && len(old) > 0 && (!partOfTopic || len(old) == origins) {
 		return nil, &merkle.MismatchError{Reason: fmt.Sprintf("%s: the saved checkpoint of %s belongs to another log, or this log was replaced", path, firstOrigin(old))}
@@ -110,16 +111,16 @@ func firstOrigin(checkpoints map[string]*merkle.Checkpoint) string {
 // proveTree returns the hashes that lead from old to head, the checkpoint of the partition at dir.
 func proveTree(ctx context.Context, dir store.Location, old, head *merkle.Checkpoint) (hashes []tlog.Hash, err error) {
 	if 0 < old.Size && old.Size < head.Size {
-		src, err := openSource(ctx, dir)
+		src, err := merkle.OpenStorage(ctx, dir)
 		if err != nil {
 			return nil, err
 		}
-		stored, err := src.hashes(ctx, head)
+		stored, err := src.Hashes(ctx, head)
 		if err != nil {
 			return nil, err
 		}
 		if hashes, err = tlog.ProveTree(head.Size, old.Size, merkle.Trust(stored, dir.String(), head)); err != nil {
-			_, start, startErr := src.start(ctx)
+			_, start, startErr := src.Start(ctx)
 			if errors.Is(err, ErrMismatch) && lastLeavesTrimmed(old.Size, head.First, start) {
 				err = fmt.Errorf("%s: the hashes for a proof from the saved checkpoint were trimmed; use a later checkpoint: %w",
 					dir, &partition.RangeError{Offset: head.First + uint64(old.Size) - 1, Start: start, Next: max(start, head.Next())})
@@ -168,7 +169,7 @@ func CheckConsistency(proof []byte, saved io.Reader, keys ...*PublicKey) ([]Exte
 	if len(keys) == 0 || slices.Contains(keys, nil) {
 		return nil, fmt.Errorf("%w: checking a proof requires a public key", fs.ErrInvalid)
 	}
-	proofs, err := parseConsistency(proof)
+	parsed, err := parseConsistency(proof)
 	if err != nil {
 		return nil, &merkle.MismatchError{Reason: "invalid proof: " + err.Error()}
 	}
@@ -177,7 +178,7 @@ func CheckConsistency(proof []byte, saved io.Reader, keys ...*PublicKey) ([]Exte
 		return nil, err
 	}
 	var proved []Extension
-	for _, p := range proofs {
+	for _, p := range parsed {
 		head := p.checkpoint
 		from, covered := old[head.Origin]
 		delete(old, head.Origin)
@@ -214,7 +215,7 @@ type consistencyProof struct {
 }
 
 // parseConsistency never quotes text in an error, because it could be a secret key.
-func parseConsistency(text []byte) (proofs []consistencyProof, err error) {
+func parseConsistency(text []byte) (parsed []consistencyProof, err error) {
 	if err := merkle.CheckEncoding(text); err != nil {
 		return nil, err
 	}
@@ -230,7 +231,7 @@ func parseConsistency(text []byte) (proofs []consistencyProof, err error) {
 		if err != nil || p.oldSize < 0 || size != strconv.FormatInt(p.oldSize, 10) {
 			return nil, errors.New("the old size is invalid")
 		}
-		p.hashes, err = parseHashes(hashes)
+		p.hashes, err = proofs.ParseHashes(hashes)
 		if err != nil {
 			return nil, err
 		}
@@ -238,10 +239,10 @@ func parseConsistency(text []byte) (proofs []consistencyProof, err error) {
 		if err != nil {
 			return nil, err
 		}
-		if slices.ContainsFunc(proofs, func(q consistencyProof) bool { return q.checkpoint.Origin == p.checkpoint.Origin }) {
+		if slices.ContainsFunc(parsed, func(q consistencyProof) bool { return q.checkpoint.Origin == p.checkpoint.Origin }) {
 			return nil, errors.New("it covers a partition twice")
 		}
-		proofs = append(proofs, p)
+		parsed = append(parsed, p)
 	}
-	return proofs, nil
+	return parsed, nil
 }

@@ -17,6 +17,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/proofs"
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
@@ -44,7 +45,7 @@ func (l *ledger) list(entries ...erasure.Entry) {
 }
 
 func (l *ledger) prove(offset uint64) ([]byte, error) {
-	return prove(l.Context(), store.Local(l.opts.FS, ledgerDir), offset)
+	return proofs.One(l.Context(), store.Local(l.opts.FS, ledgerDir), offset)
 }
 
 func (l *ledger) repairAll() {

@@ -215,7 +215,7 @@ func Rotate(ctx context.Context, path string, next *SigningKey, opts *partition.
 		if err != nil {
 			return nil, err
 		}
-		c, err := durableCheckpoint(store.Local(o.FS, dir))
+		c, err := merkle.DurableCheckpoint(store.Local(o.FS, dir))
 		if err != nil {
 			return nil, err
 		}

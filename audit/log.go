@@ -1,14 +1,11 @@
 package audit
 
 import (
-	"errors"
 	"fmt"
-	"path/filepath"
 	"strconv"
-	"syscall"
 
+	"example.com/jlq/internal/proofs"
 	"example.com/jlq/internal/storage/merkle"
-	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/internal/storage/topicfile"
 )
@@ -26,16 +23,13 @@ var (
 	// or different from what was signed. An I/O error never matches it.
 	ErrMismatch = merkle.ErrMismatch
 	// ErrUnsigned means that no checkpoint covers a record yet.
-	ErrUnsigned = errors.New("not signed yet")
+	ErrUnsigned = proofs.ErrUnsigned
 )
 
 // members returns the partitions of the log at loc. For a topic, dirs[k] is partition
 // m.All()[k]. Otherwise m is nil.
 func members(loc store.Location) (dirs []store.Location, m *topicfile.Meta, err error) {
-	if err := loc.Need("open", store.Verification); err != nil {
-		return nil, nil, err
-	}
-	if ok, err := isTopic(loc); err != nil {
+	if ok, err := merkle.IsTopic(loc); err != nil {
 		return nil, nil, err
 	} else if !ok {
 		return []store.Location{loc}, nil, nil
@@ -60,29 +54,6 @@ func partitions(loc store.Location) (dirs []string, m *topicfile.Meta, err error
 		dirs = append(dirs, dir.Path())
 	}
 	return dirs, m, err
-}
-
-// isTopic reports whether loc is a topic or a partition. Anything else is an error.
-func isTopic(loc store.Location) (bool, error) {
-	if !loc.Can(store.Segments) {
-		ok, err := topicfile.Exists(loc)
-		if !ok && err == nil {
-			_, err = loc.Stat()
-		}
-		return ok, err
-	}
-	fsys, path := loc.FS(), loc.Path()
-	switch local, err := segment.Locate(fsys, path); {
-	case errors.Is(err, segment.ErrTopic):
-		return true, nil
-	case err != nil:
-		return false, err
-	case local.Plain && segment.OwnedByPartition(fsys, path):
-		return false, fmt.Errorf("%s is one file of a partition; use its directory, %s", path, filepath.Dir(path))
-	case local.Plain:
-		return false, fmt.Errorf("%s: %w: a plain file cannot be signed", path, ErrNotAudit)
-	}
-	return false, segment.CheckTopicLost(fsys, path)
 }
 
 // Checkpoint returns the latest signed checkpoint of a partition. For a topic, it
@@ -127,37 +98,15 @@ func eachCheckpoint(loc store.Location, format func(store.Location, *merkle.Chec
 	}
 	var text []byte
 	for _, dir := range dirs {
-		c, err := durableCheckpoint(dir)
+		c, err := merkle.DurableCheckpoint(dir)
 		if err != nil {
 			return nil, err
 		}
 		part, err := format(dir, c)
 		if err != nil {
-			return nil, asMismatch(err)
+			return nil, merkle.AsMismatch(err)
 		}
 		text = append(text, part...)
 	}
 	return text, nil
-}
-
-// durableCheckpoint reads a checkpoint that is safe to publish.
-func durableCheckpoint(loc store.Location) (*merkle.Checkpoint, error) {
-	c, err := merkle.CheckpointAt(loc)
-	if err != nil {
-		return nil, asMismatch(err)
-	}
-	return c, syncCheckpoint(loc)
-}
-
-// syncCheckpoint makes a checkpoint that was read from loc safe to publish. The writer may not
-// have synced its rename yet, and a power loss would then look like a rollback.
-func syncCheckpoint(loc store.Location) error {
-	if !loc.Can(store.Segments) {
-		return nil
-	}
-	// Read-only media reject the sync and have nothing to lose.
-	if err := loc.FS().SyncDir(loc.Path()); err != nil && !errors.Is(err, syscall.EROFS) && !errors.Is(err, syscall.EINVAL) {
-		return err
-	}
-	return nil
 }

@@ -21,6 +21,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/proofs"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
@@ -46,7 +47,7 @@ func provableLog(t testing.TB, n uint64) (*vfstest.Mem, *partition.Partition, *S
 
 func requireProvable(t testing.TB, fsys vfs.FS, key *SigningKey, offset uint64) []byte {
 	t.Helper()
-	proof, err := prove(t.Context(), store.Resolve(fsys, "log"), offset)
+	proof, err := proofs.One(t.Context(), store.Resolve(fsys, "log"), offset)
 	require.NoError(t, err)
 	in, err := Check(proof, numberedRecord(offset), key.Public())
 	require.NoError(t, err)
@@ -62,7 +63,7 @@ func TestProveAndCheck(t *testing.T) {
 			_, err := Check(requireProvable(t, mem, key, offset), numberedRecord(offset+1), key.Public())
 			require.ErrorIs(t, err, ErrMismatch)
 		}
-		_, err := prove(t.Context(), store.Resolve(mem, "log"), n)
+		_, err := proofs.One(t.Context(), store.Resolve(mem, "log"), n)
 		require.ErrorAs(t, err, new(*partition.RangeError))
 	}
 }
@@ -101,7 +102,6 @@ func TestCheckProofSyntax(t *testing.T) {
 	require.ErrorIs(t, err, fs.ErrInvalid)
 }
 
-// FuzzCheck requires that no edit of a proof changes what it proves.
 func TestConcatenatedCheckpoints(t *testing.T) {
 	mem, _, _ := provableLog(t, 5)
 	c, err := merkle.ReadCheckpoint(mem, "log")
@@ -141,6 +141,32 @@ func TestUTF16InputIsNamed(t *testing.T) {
 	require.ErrorContains(t, err, "UTF-16LE")
 }
 
+func TestChangedDashIsNamed(t *testing.T) {
+	mem, _, key := provableLog(t, 5)
+	proof := requireProvable(t, mem, key, 2)
+	c, err := merkle.ReadCheckpoint(mem, "log")
+	require.NoError(t, err)
+	verify := func(saved []byte) error {
+		_, err := Verify(t.Context(), "log", &VerifyOptions{FS: mem, UseLogKey: true, Checkpoint: saved})
+		return err
+	}
+	for _, dash := range []string{"- ", "-- ", "? ", "– ", "\x97 ", "â€” ", "ΓÇö ", "=E2=80=94 ", "&mdash; ", " ", ""} {
+		change := func(text []byte) []byte { return bytes.ReplaceAll(text, []byte("— "), []byte(dash)) }
+		_, proofErr := Check(change(proof), numberedRecord(2), key.Public())
+		for _, err := range []error{proofErr, verify(change(c.Note)), verify(slices.Concat(c.Note, change(c.Note), c.Note))} {
+			require.ErrorIs(t, err, ErrMismatch, dash)
+			require.ErrorContains(t, err, "em dash", dash)
+			require.NotContains(t, err.Error(), "complete", dash)
+		}
+	}
+
+	text, _, _ := bytes.Cut(c.Note, []byte("— "))
+	for _, rest := range []string{"", "Kind regards, the operator\n", string(c.Note)} {
+		require.ErrorContains(t, verify(slices.Concat(text, []byte(rest))), "must be complete")
+	}
+}
+
+// FuzzCheck requires that no edit of a proof changes what it proves.
 func FuzzCheck(f *testing.F) {
 	mem, _, key := provableLog(f, 5)
 	proof := requireProvable(f, mem, key, 2)
@@ -180,7 +206,7 @@ func TestProveWaitsForTheSignature(t *testing.T) {
 		require.NoError(t, err)
 
 		require.NoError(t, vfs.ReplaceFile(mem, "log/"+filename.Checkpoint, old.Note, 0))
-		_, err = prove(t.Context(), store.Resolve(mem, "log"), 1)
+		_, err = proofs.One(t.Context(), store.Resolve(mem, "log"), 1)
 		require.ErrorIs(t, err, ErrUnsigned)
 		require.NoError(t, vfs.ReplaceFile(mem, "log/"+filename.Checkpoint, current.Note, 0)) // for Close
 	})
@@ -200,7 +226,7 @@ func TestProveDuringTrim(t *testing.T) {
 				}
 				return err
 			})
-			proof, err := prove(t.Context(), store.Resolve(fsys, "log"), offset)
+			proof, err := proofs.One(t.Context(), store.Resolve(fsys, "log"), offset)
 			if offset < 200 && err != nil {
 				require.ErrorAs(t, err, new(*partition.RangeError), n)
 				continue
@@ -223,7 +249,7 @@ func TestReturnedCheckpointSurvivesPowerLoss(t *testing.T) {
 		return nil
 	})
 	require.ErrorIs(t, Init(t.Context(), "log", &opts), syscall.EIO)
-	saved, err := durableCheckpoint(store.Local(mem, "log"))
+	saved, err := merkle.DurableCheckpoint(store.Local(mem, "log"))
 	require.NoError(t, err)
 	found, err := merkle.ReadCheckpoint(mem.Crash(vfstest.CrashConfig{Data: vfstest.DataLost, Names: vfstest.NamesLost}), "log")
 	require.NoError(t, err)

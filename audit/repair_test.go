@@ -16,6 +16,7 @@ import (
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/proofs"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
@@ -182,7 +183,7 @@ func TestDamagedHashesNameTheRemedy(t *testing.T) {
 		require.ErrorContains(t, err, "jlq repair")
 		_, err = l.verify(l.opts.FS)
 		require.ErrorContains(t, err, "jlq repair")
-		_, err = prove(t.Context(), store.Resolve(l.opts.FS, ledgerDir), 7)
+		_, err = proofs.One(t.Context(), store.Resolve(l.opts.FS, ledgerDir), 7)
 		require.ErrorContains(t, err, "jlq repair")
 	}
 }

@@ -3,7 +3,6 @@ package audit
 import (
 	"bytes"
 	"context"
-	"errors"
 	"io"
 	"math"
 	"time"
@@ -18,14 +17,10 @@ import (
 	"example.com/jlq/writer"
 )
 
-// source reads the records and the stored hashes of one partition.
+// source reads the records of one partition.
 type source interface {
-	// start returns partition.json, if it is usable, and the offset at which readers start.
-	start(ctx context.Context) (*segment.Meta, uint64, error)
 	// unreadable is [store.Archive.Unreadable].
 	unreadable(ctx context.Context) (*store.Damage, error)
-	// hashes returns the stored hashes of c, which must have been read before the call.
-	hashes(ctx context.Context, c *merkle.Checkpoint) (merkle.HashSource, error)
 	// scan makes the ordinary checks for s, and passes every line to sink.
 	scan(ctx context.Context, s *scanner, sink lineSink) error
 	// locate sets the file and byte range of changes, which are in the order of their lines.
@@ -40,38 +35,17 @@ type lineSink struct {
 	leaves func(hashes []byte, blanks []int) error
 }
 
-func openSource(ctx context.Context, dir store.Location) (source, error) {
-	if dir.Can(store.Segments) {
-		return fileSource{segment.LocalLog{Path: dir.Path()}.Segments(dir.FS())}, nil
+func sourceOf(s *merkle.Storage) source {
+	if s.Archive != nil {
+		return objectSource{s.Archive}
 	}
-	archive, err := dir.OpenArchive(ctx)
-	return objectSource{archive}, err
+	return fileSource{s.Files}
 }
 
 // fileSource is a partition directory.
 type fileSource struct{ segment.Set }
 
-func (f fileSource) start(context.Context) (*segment.Meta, uint64, error) {
-	meta, ok, err := segment.ReadMeta(f.FS, f.Local.Path)
-	if _, corrupt := errors.AsType[*segment.CorruptError](err); ok || err != nil && !corrupt {
-		return &meta, meta.Start, err
-	}
-	pairs, err := f.Pairs()
-	if len(pairs) == 0 {
-		return nil, 0, err
-	}
-	return nil, pairs[0].Base, err
-}
-
 func (fileSource) unreadable(context.Context) (*store.Damage, error) { return nil, nil }
-
-func (f fileSource) hashes(_ context.Context, c *merkle.Checkpoint) (merkle.HashSource, error) {
-	tree, err := merkle.OpenTree(f.FS, f.Local.Path, c)
-	if err != nil {
-		return nil, err
-	}
-	return tree.Read, nil
-}
 
 // writerGrace can be short, because an unfinished append is only a note.
 const writerGrace = 2 * time.Millisecond
@@ -135,22 +109,8 @@ func (f fileSource) locateInSegment(ctx context.Context, changes []change) error
 // objectSource is a partition in object storage.
 type objectSource struct{ store.Archive }
 
-func (o objectSource) start(ctx context.Context) (*segment.Meta, uint64, error) {
-	state, err := o.State(ctx)
-	return nil, state.Start, err
-}
-
 func (o objectSource) unreadable(ctx context.Context) (*store.Damage, error) {
 	return o.Unreadable(ctx)
-}
-
-func (o objectSource) hashes(ctx context.Context, _ *merkle.Checkpoint) (merkle.HashSource, error) {
-	return func(level int, index int64, dst []byte) error {
-		if len(dst) == 0 {
-			return nil
-		}
-		return asMismatch(o.Hashes(ctx, level, index, dst))
-	}, nil
 }
 
 func (o objectSource) scan(ctx context.Context, s *scanner, sink lineSink) error {
@@ -178,11 +138,3 @@ func (o objectSource) scan(ctx context.Context, s *scanner, sink lineSink) error
 
 // locate does nothing, because a record in an object has no byte position.
 func (objectSource) locate(context.Context, []change) error { return nil }
-
-// asMismatch makes an error about a damaged object match [ErrMismatch]. It returns other errors unchanged.
-func asMismatch(err error) error {
-	if d, ok := errors.AsType[*store.Damage](err); ok {
-		return &merkle.MismatchError{Path: d.Path, Reason: d.Reason()}
-	}
-	return err
-}

@@ -69,8 +69,9 @@ type VerifyOptions struct {
 	// Deprecated: FS exists for jlq's own tests.
 	FS vfs.FS
 
-	awaits     bool                    // wait for the signature of the last lines, even without Strict
-	onVerified func(checkpoint []byte) // receives the checkpoint of each partition that passes; may be nil
+	awaits       bool                    // wait for the signature of the last lines, even without Strict
+	onVerified   func(checkpoint []byte) // receives the checkpoint of each partition that passes; may be nil
+	onUnfinished func(Problem)           // receives the findings that work in progress can explain; may be nil
 }
 
 type privateKey = private.Key[*privateOptions]
@@ -88,6 +89,11 @@ func (o *privateOptions) AwaitSignatures() { o.awaits = true }
 // OnVerified makes Verify call receive, in the order of the partitions, with each checkpoint that the records were found
 // to match. Like the result of [Checkpoint], it is safe to publish. The log as a whole may still fail.
 func (o *privateOptions) OnVerified(receive func(checkpoint []byte)) { o.onVerified = receive }
+
+// OnUnfinished makes Verify call receive with each finding that a writer, mirror or erasure causes while it works. Those
+// findings stay in the report, because a crash or an attacker can cause them too. All are notes, except for those of a
+// signed erasure that is pending.
+func (o *privateOptions) OnUnfinished(receive func(Problem)) { o.onUnfinished = receive }
 
 // Verify checks that a partition or topic holds exactly the records that were signed.
 // It hashes the lines of the segment files, and also makes the checks of
@@ -157,16 +163,21 @@ func Verify(ctx context.Context, path string, opts *VerifyOptions) (r Report, er
 	for _, reason := range foreign {
 		fail(KindOrigin, "%s", reason)
 	}
-	deadline := time.Now().Add(signWait) // one for all partitions, because they have all been read
+	deadline := time.Now().Add(merkle.SignWait) // one for all partitions, because they have all been read
 	for _, v := range verifiers {
 		if err := v.judge(ctx, began, deadline); err != nil {
 			return Report{}, err
 		}
 		if o.onVerified != nil && v.Key != "" && v.Err() == nil {
-			if err := syncCheckpoint(v.loc); err != nil {
+			if err := merkle.SyncCheckpoint(v.loc); err != nil {
 				return Report{}, err
 			}
 			o.onVerified(v.head.Note)
+		}
+		for _, p := range v.Problems {
+			if o.onUnfinished != nil && v.isUnfinished(p) {
+				o.onUnfinished(p)
+			}
 		}
 		r.Partitions = append(r.Partitions, v.PartitionReport)
 	}
@@ -212,7 +223,7 @@ func audited(dirs []store.Location, m *topicfile.Meta) (_ bool, first error) {
 		}
 		switch _, err := merkle.CheckpointAt(loc); {
 		case m != nil && errors.As(err, new(*store.Damage)): // the other partitions decide
-		case err == nil, errors.Is(asMismatch(err), ErrMismatch):
+		case err == nil, errors.Is(merkle.AsMismatch(err), ErrMismatch):
 			return true, nil
 		case !errors.Is(err, ErrNotAudit):
 			first = cmp.Or(first, err)

@@ -24,11 +24,12 @@ const maxRestarts = 100
 
 // verifier verifies one partition.
 type verifier struct {
-	opts   *VerifyOptions
-	loc    store.Location
-	dir    string        // the path of loc
-	member merkle.Member // the topic and partition number that the directory's location implies
-	source source
+	opts    *VerifyOptions
+	loc     store.Location
+	dir     string        // the path of loc
+	member  merkle.Member // the topic and partition number that the directory's location implies
+	storage *merkle.Storage
+	source  source
 
 	PartitionReport
 	head     *merkle.Checkpoint // the partition's checkpoint; nil if it is missing or malformed
@@ -65,7 +66,7 @@ func (v *verifier) fail(kind string, records Range, format string, args ...any) 
 
 // damaged reports err if it is about the content of an audit file, and otherwise returns it.
 func (v *verifier) damaged(err error) error {
-	e, ok := errors.AsType[*merkle.MismatchError](asMismatch(err))
+	e, ok := errors.AsType[*merkle.MismatchError](merkle.AsMismatch(err))
 	if !ok {
 		return err
 	}
@@ -104,7 +105,7 @@ func (v *verifier) run(ctx context.Context) error {
 		} else if again {
 			continue
 		}
-		_, now, startErr := v.source.start(ctx)
+		_, now, startErr := v.storage.Start(ctx)
 		trimmedDuringRead := now > v.Verified.To || slices.ContainsFunc(v.Problems, func(p Problem) bool { return !p.Note && p.Offset < now })
 		if startErr != nil || now == start || !trimmedDuringRead {
 			return cmp.Or(err, startErr)
@@ -113,13 +114,14 @@ func (v *verifier) run(ctx context.Context) error {
 	return fmt.Errorf("%s: the log is trimmed or erased faster than it can be verified; pause its retention, or verify a copy", v.dir)
 }
 
-// readStart opens the partition, and calls source.start.
+// readStart opens the partition, and calls [merkle.Storage.Start].
 func (v *verifier) readStart(ctx context.Context) (_ *segment.Meta, start uint64, err error) {
-	v.source, err = openSource(ctx, v.loc)
+	v.storage, err = merkle.OpenStorage(ctx, v.loc)
 	if err != nil {
 		return nil, 0, err
 	}
-	return v.source.start(ctx)
+	v.source = sourceOf(v.storage)
+	return v.storage.Start(ctx)
 }
 
 func (v *verifier) attempt(ctx context.Context) (err error) {
@@ -265,7 +267,7 @@ func (v *verifier) authenticate() (err error) {
 // compareRecords compares the lines with the authenticated checkpoint. The error matches
 // ErrMismatch if stored hashes are missing or damaged.
 func (v *verifier) compareRecords(ctx context.Context, scan *scanner) error {
-	stored, err := v.source.hashes(ctx, v.head)
+	stored, err := v.storage.Hashes(ctx, v.head)
 	if err != nil {
 		return err
 	}

@@ -201,7 +201,7 @@ func (v *verifier) comparePrefix(ctx context.Context, c *merkle.Checkpoint) erro
 	result, fork, err := compareRoots(v.trusted, v.head.First, v.Verified.From, c)
 	if errors.Is(err, ErrMismatch) && v.Err() == nil {
 		// The hashes were there when the records were compared. A trim may have removed them since.
-		_, start, startErr := v.source.start(ctx)
+		_, start, startErr := v.storage.Start(ctx)
 		if startErr != nil {
 			return startErr
 		}

@@ -135,7 +135,7 @@ func (v *verifier) awaitSignature(ctx context.Context, dir store.Location, end u
 			return latest, nil
 		}
 		select {
-		case <-time.After(signPoll):
+		case <-time.After(merkle.SignPoll):
 		case <-ctx.Done():
 			return nil, context.Cause(ctx)
 		}

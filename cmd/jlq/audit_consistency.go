@@ -3,13 +3,18 @@ package main
 import (
 	"errors"
 	"fmt"
+	"io"
+	"os"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/audit"
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/proofs"
 	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/store"
 )
 
@@ -51,13 +56,33 @@ the proof needs, which can happen once all records of OLD are trimmed.`,
 	return cmd
 }
 
-// checkConsistency validates the proof from the file name against the checkpoints in the file old.
-func (a *app) checkConsistency(name string, proof []byte, old string, keys []*audit.PublicKey) error {
-	saved, err := openCheckpoints([]string{old})
+// checkConsistency validates the proof in the file name against the checkpoints in the file old.
+//
+// It never takes old for a file of records. Otherwise an operator who is asked for a proof of consistency could pass that
+// check with proofs of records.
+func (a *app) checkConsistency(name, old string, keys []*audit.PublicKey) error {
+	proof, err := readAtMost(name, proofs.MaxBytes)
 	if err != nil {
 		return err
 	}
-	defer saved.close()
+	saved, err := openCheckpoints([]string{old})
+	if err == nil {
+		defer saved.close()
+	}
+	if proofs.IsOfRecord(proof) { // The check below refuses it. That is no sign of tampering if old has no checkpoints.
+		if err == nil {
+			_, err = merkle.NewSavedReader(saved).Next()
+		}
+		if errors.Is(err, audit.ErrMismatch) {
+			return &usageError{
+				fmt.Errorf("%s is a proof of records, but a second file asks for a check of consistency, and %s holds no checkpoint", name, old),
+				"pass the records on stdin: jlq audit check " + human.ShellPath(name) + " --public-key FILE < " + human.ShellPath(old),
+			}
+		}
+	}
+	if err != nil {
+		return err
+	}
 	proved, err := audit.CheckConsistency(proof, saved, keys...)
 	if errors.Is(err, audit.ErrWrongKey) || errors.Is(err, audit.ErrMismatch) {
 		return &codeError{exitInvalid, fmt.Errorf("%s: %w", name, err)}
@@ -73,4 +98,14 @@ func (a *app) checkConsistency(name string, proof []byte, old string, keys []*au
 		text.WriteString("\n")
 	}
 	return a.out.WriteText(text.String())
+}
+
+// readAtMost returns the first n bytes of a file or pipe.
+func readAtMost(path string, n int64) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close() // it was only read
+	return io.ReadAll(io.LimitReader(f, n))
 }

@@ -42,7 +42,8 @@ audit)
 	jlq audit keygen example.com/shop shop.key; jlq audit keygen example.com/shop next.key
 	jlq append --signing-key shop.key ledger more.jsonl; cp -R ledger orders
 	jlq audit checkpoint ledger > saved.checkpoint; jlq audit prove ledger 42 > 42.tlog-proof
-	jlq get ledger 42 > record.json; jlq audit consistency ledger saved.checkpoint > ledger.consistency
+	jlq audit prove ledger 10:20 42 > sample.proofs; jlq get ledger 10:20 42 > sample.jsonl
+	jlq audit consistency ledger saved.checkpoint > ledger.consistency
 	exit ;;
 esac
 jlq group commit --partition 0 orders billing 1

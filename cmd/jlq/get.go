@@ -122,15 +122,8 @@ func (c *getCommand) run(cmd *cobra.Command, path string, args []string) (err er
 		stdin := c.drainedStdin()
 		defer stdin.Close() // leaves stdin open, so it cannot fail
 		go readRequests(ctx, stdin, zone, requests)
-	} else {
-		for _, text := range args {
-			r, err := query.ParseRange(text, zone.now())
-			if err != nil {
-				return &usageError{err: err}
-			}
-			requests <- getRequest{Range: r, text: text}
-		}
-		close(requests)
+	} else if err := parseRequests(args, zone, requests); err != nil {
+		return &usageError{err: err}
 	}
 
 	// Consecutive requests for the same partition share one open log.
@@ -282,6 +275,19 @@ func nextRequest(ctx context.Context, requests <-chan getRequest) getRequest {
 	case <-ctx.Done():
 		return getRequest{err: context.Cause(ctx)}
 	}
+}
+
+// parseRequests sends a request for each argument, and closes the channel, which must have room for all of them.
+func parseRequests(args []string, zone *zoneFlag, requests chan<- getRequest) error {
+	defer close(requests)
+	for _, text := range args {
+		r, err := query.ParseRange(text, zone.now())
+		if err != nil {
+			return err
+		}
+		requests <- getRequest{Range: r, text: text}
+	}
+	return nil
 }
 
 // readRequests parses stdin. It runs on its own goroutine, because a read cannot be

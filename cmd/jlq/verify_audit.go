@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -124,16 +122,6 @@ func (c *verifyCommand) verifyAudit(ctx context.Context, loc store.Location, opt
 			Reason: fmt.Sprintf("partition %d was deleted according to topic.json, which is not signed", i)})
 	}
 	return report, nil
-}
-
-// readAtMost returns the first n bytes of a file or pipe.
-func readAtMost(path string, n int64) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close() // it was only read
-	return io.ReadAll(io.LimitReader(f, n))
 }
 
 // showPartition prints the problems of a partition, and then what was and was not verified.

@@ -29,7 +29,7 @@ var layers = [][]string{
 	{"server"},
 	{"internal/service"},
 	{"bucket", "cluster", "mirror"},
-	{"audit", "erase", "query"},
+	{"audit", "erase", "query", "internal/proofs"},
 	{"queue", "group", "topic", "logsink"},
 	{"internal/deadletter", "internal/mirrorfile"},
 	{"partition"},

@@ -1,11 +1,13 @@
 package merkle
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"golang.org/x/mod/sumdb/note"
@@ -20,6 +22,13 @@ import (
 const (
 	maxCheckpointBytes = 1 << 20
 	maxSize            = 1 << 56 // the most leaves in a tree, which keeps tlog's indexes and file positions from overflowing
+)
+
+// A running writer signs a record within one second. A reader that needs the signature looks for it at intervals of
+// SignPoll, for up to SignWait.
+const (
+	SignWait = 3 * time.Second
+	SignPoll = 50 * time.Millisecond
 )
 
 // Checkpoint is the signed size and root hash of a log's Merkle tree, whose leaves are the records. It has the C2SP
@@ -101,6 +110,10 @@ func openUnverified(data []byte) (*note.Note, error) {
 	_, err := note.Open(data, nil)
 	if unverified, ok := errors.AsType[*note.UnverifiedNoteError](err); ok {
 		return unverified.Note, nil
+	}
+	_, signatures, _ := bytes.Cut(data, []byte("\n\n"))
+	if first, _, _ := bytes.Cut(signatures, []byte("\n")); hasChangedDash(first) {
+		return nil, errChangedDash
 	}
 	return nil, mismatch("", "not a signed checkpoint")
 }
@@ -231,4 +244,26 @@ func CheckpointAt(dir store.Location) (*Checkpoint, error) {
 		return nil, mismatch(file.String(), "%v", err)
 	}
 	return c, nil
+}
+
+// DurableCheckpoint is like [CheckpointAt], but returns a checkpoint that is safe to publish.
+func DurableCheckpoint(loc store.Location) (*Checkpoint, error) {
+	c, err := CheckpointAt(loc)
+	if err != nil {
+		return nil, AsMismatch(err)
+	}
+	return c, SyncCheckpoint(loc)
+}
+
+// SyncCheckpoint makes a checkpoint that was read from loc safe to publish. The writer may not
+// have synced its rename yet, and a power loss would then look like a rollback.
+func SyncCheckpoint(loc store.Location) error {
+	if !loc.Can(store.Segments) {
+		return nil
+	}
+	// Read-only media reject the sync and have nothing to lose.
+	if err := loc.FS().SyncDir(loc.Path()); err != nil && !errors.Is(err, syscall.EROFS) && !errors.Is(err, syscall.EINVAL) {
+		return err
+	}
+	return nil
 }

@@ -26,6 +26,7 @@ import (
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 )
 
 var (
@@ -65,6 +66,14 @@ func (e *MismatchError) Unwrap() error { return ErrMismatch }
 // mismatch returns a [*MismatchError] about path, which may be empty.
 func mismatch(path, format string, args ...any) error {
 	return &MismatchError{Path: path, Reason: fmt.Sprintf(format, args...)}
+}
+
+// AsMismatch makes an error about a damaged object match [ErrMismatch]. It returns other errors unchanged.
+func AsMismatch(err error) error {
+	if d, ok := errors.AsType[*store.Damage](err); ok {
+		return &MismatchError{Path: d.Path, Reason: d.Reason()}
+	}
+	return err
 }
 
 // blameHashes returns err. If it is a [*MismatchError], it first sets Hashes, so that the message suggests a

@@ -1,0 +1,184 @@
+package proofs
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"time"
+
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/storage/merkle"
+)
+
+// maxLineBytes is the size of the largest record that any log accepts, with its newline.
+const maxLineBytes int64 = 1<<31 + 1
+
+// Proved lists the records of one partition that have passed a check.
+type Proved struct {
+	Origin    string
+	Topic     string // empty outside a topic
+	Partition int
+
+	Earliest, Latest time.Time // when the checkpoints of the proofs were signed
+	Offsets          []uint64  // ascending
+	MaybeAdopted     []uint64  // those of Offsets that a writer may have adopted; ascending
+
+	lines map[uint64]int // by offset: the line of the record
+}
+
+// CheckError means that records and proofs do not match. It matches [merkle.ErrMismatch].
+type CheckError struct {
+	Problems []error // each names its line, unless there is only one proof
+	Omitted  int     // the number of further problems
+}
+
+// Error returns the first problem.
+func (e *CheckError) Error() string { return e.Problems[0].Error() }
+
+// Unwrap returns [merkle.ErrMismatch].
+func (e *CheckError) Unwrap() error { return merkle.ErrMismatch }
+
+// CheckAll compares line N of records with proof N of proofs. Only LF ends a line, and the last line needs none. It
+// returns the partitions in the order of their first proofs. Memory grows by about 50 bytes for each record.
+//
+// The error is a [*CheckError] if there is no proof, the counts differ, a pair fails [Check], or two proofs have the same
+// origin and offset. Any other error comes from reading.
+func CheckAll(proofs, records io.Reader, keys []*merkle.PublicKey) ([]*Proved, error) {
+	split, lines, checker := newSplitter(proofs), bufio.NewReaderSize(records, 64<<10), newChecker(keys)
+	var result tally
+	proofCount, lineCount := 0, 0
+	for proofCount == 0 || split.more() {
+		proofCount++
+		text, firstLine, err := split.next()
+		if err == errTooLarge { // The end of this proof is unknown, so the later ones cannot be paired.
+			result.fail(fmt.Errorf("proof %d, from line %d of this file: %w", proofCount, firstLine, invalid(err)))
+			return nil, &result.failed
+		} else if err != nil {
+			return nil, err
+		}
+		record, err := readLine(lines)
+		if err != nil {
+			return nil, err
+		}
+		if proofCount == 1 && !split.more() {
+			return checkOnly(checker, text, record, lines)
+		}
+		if len(record) == 0 { // The records have ended. The remaining proofs are only counted.
+			continue
+		}
+		lineCount++
+		in, err := checker.check(text, record)
+		if err == nil {
+			err = result.add(in, lineCount)
+		}
+		if err != nil {
+			result.fail(fmt.Errorf("line %d of the records, with the proof from line %d of this file: %w", lineCount, firstLine, err))
+		}
+	}
+	// Unequal counts come first, because a line that is added or removed makes all later pairs fail.
+	if lineCount < proofCount {
+		result.failFirst(fmt.Errorf("there are %d proofs, but the records have only %s, so line %d is missing", proofCount, human.Count(lineCount, "line"), lineCount+1))
+	} else if _, err := lines.Peek(1); err == nil {
+		result.failFirst(fmt.Errorf("there are %d proofs, but the records have more lines, so line %d has no proof", proofCount, proofCount+1))
+	} else if err != io.EOF {
+		return nil, err
+	}
+	return result.finish()
+}
+
+// checkOnly checks a file's only proof against all of the input, of which record is the first line.
+func checkOnly(checker *checker, text, record []byte, rest *bufio.Reader) ([]*Proved, error) {
+	// One more byte is enough to reject several lines, without holding a whole log in memory. After a line without a
+	// newline there is none, and a terminal would wait for a second end of input.
+	if len(record) > 0 && record[len(record)-1] == '\n' {
+		more, err := rest.Peek(1)
+		if err != nil && err != io.EOF {
+			return nil, err
+		}
+		record = append(record, more...)
+	}
+	var result tally
+	in, err := checker.check(text, record)
+	if err == nil {
+		err = result.add(in, 1)
+	}
+	if err != nil {
+		result.fail(err)
+	}
+	return result.finish()
+}
+
+// readLine returns the next line with its newline, if it has one. The result is empty at the end of the input. A line
+// that is too long to be a record is cut, and then matches no proof.
+func readLine(r *bufio.Reader) (line []byte, err error) {
+	for {
+		piece, err := r.ReadSlice('\n')
+		line = append(line, piece...)
+		switch {
+		case err == nil, err == io.EOF, int64(len(line)) > maxLineBytes:
+			return line, nil
+		case !errors.Is(err, bufio.ErrBufferFull):
+			return nil, err
+		}
+	}
+}
+
+// tally collects the results of the pairs.
+type tally struct {
+	partitions []*Proved
+	byOrigin   map[string]*Proved
+	failed     CheckError
+}
+
+// add notes that the record in a line has passed. It fails if an earlier line had the same record.
+func (t *tally) add(in Inclusion, line int) error {
+	p := t.byOrigin[in.Origin]
+	if p == nil {
+		p = &Proved{Origin: in.Origin, Topic: in.ID.Topic, Partition: in.ID.Partition, Earliest: in.Time, Latest: in.Time, lines: map[uint64]int{}}
+		if t.byOrigin == nil {
+			t.byOrigin = map[string]*Proved{}
+		}
+		t.partitions, t.byOrigin[in.Origin] = append(t.partitions, p), p
+	}
+	if earlier, repeated := p.lines[in.ID.Offset]; repeated {
+		return fmt.Errorf("it repeats line %d: both are record %d of %s", earlier, in.ID.Offset, in.Origin)
+	}
+	p.lines[in.ID.Offset] = line
+	if in.MaybeAdopted {
+		p.MaybeAdopted = append(p.MaybeAdopted, in.ID.Offset)
+	}
+	if in.Time.Before(p.Earliest) {
+		p.Earliest = in.Time
+	}
+	if in.Time.After(p.Latest) {
+		p.Latest = in.Time
+	}
+	return nil
+}
+
+func (t *tally) fail(problem error) {
+	if len(t.failed.Problems) < maxFailures {
+		t.failed.Problems = append(t.failed.Problems, problem)
+	} else {
+		t.failed.Omitted++
+	}
+}
+
+func (t *tally) failFirst(problem error) {
+	t.failed.Problems = slices.Insert(t.failed.Problems, 0, problem)
+}
+
+func (t *tally) finish() ([]*Proved, error) {
+	if len(t.failed.Problems) > 0 {
+		return nil, &t.failed
+	}
+	for _, p := range t.partitions {
+		p.Offsets = slices.Sorted(maps.Keys(p.lines))
+		p.lines = nil
+		slices.Sort(p.MaybeAdopted)
+	}
+	return t.partitions, nil
+}
