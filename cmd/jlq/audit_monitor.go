@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/audit"
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/service/monitor"
 	"example.com/jlq/internal/storage/store"
 )
@@ -22,6 +23,9 @@ monitor prints nothing while all is well. It prints each signed erasure and each
 an erasure again if a restore brings its records back. The run that creates FILE says so.
 After a kill or a failed write to stdout, the next run may repeat a report, but loses none.
 
+If monitor finds only work in progress, such as an unfinished append, roll, upload or erasure,
+it repeats the verification for up to ten seconds, and then reports what remains.
+
 If the log fails, monitor prints every problem and its remedy, at every run. It saves nothing,
 so it also repeats new erasures and notes until the log passes. The exit codes are those of
 verify: 4 for a problem, and 2 for an error such as a missing log.
@@ -31,9 +35,10 @@ FILE is missing but FILE.seen exists, monitor fails with code 2, because a rollb
 unnoticed. Restore FILE, or remove FILE.seen to trust the log as it is now.
 
 monitor replaces FILE by a longer copy, so that no crash leaves part of a checkpoint. It needs
-write access to the directory. If FILE has the attribute of 'chattr +a', monitor appends to it
-instead, which a crash or a full disk can cut short. Runs take turns through FILE.lock.
-A run that has waited for a minute exits with code 6.
+write access to the directory, so give a container that directory and not FILE alone. If FILE
+has the attribute of 'chattr +a', monitor appends to it instead, which a crash or a full disk
+can cut short. Runs take turns through FILE.lock. A run that has waited for a minute exits with
+code 6.
 
 With --json, each event has the keys of a problem of 'jlq verify --json'. A problem also has
 remedy, and every other event has "note":true. A signed erasure has the kind "erased", or
@@ -146,6 +151,9 @@ const otherLogRemedy = "check that the path, the public key and the checkpoint f
 
 // remedyOf says what to do about a problem of the log at loc.
 func remedyOf(loc store.Location, e monitor.Event) string {
+	if e.Unfinished { // A restore would bring back the records that the key holder wants erased.
+		return "finish the erasure: if it is still running, wait for it; otherwise repeat the 'jlq erase' command, or run 'jlq repair --execute " + human.ShellPath(e.Partition.Path) + "'"
+	}
 	switch e.Kind {
 	case audit.KindStale:
 		return "check the clocks, and that the writer and any mirror are running; to have an idle log signed, see --sign-interval in 'jlq help config'"

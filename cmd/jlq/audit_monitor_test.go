@@ -3,19 +3,21 @@ package main
 import (
 	"bytes"
 	"encoding/json"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/audit"
-	"example.com/jlq/internal/archive/archivetest"
 	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/store"
-	"example.com/jlq/mirror"
 )
 
 // watched is a directory with a key, a signed topic "ledger" of two partitions, and a copy "older" that lacks its last
@@ -185,30 +187,29 @@ func TestMonitorAgreesWithVerify(t *testing.T) {
 	}
 }
 
-func TestMonitorOfABucket(t *testing.T) {
+func TestMonitorAdvisesFinishingAnErasure(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	t.Parallel()
-	w := newWatched(t)
-	_, url := archivetest.New(t)
-	check := func(source string) (code int, stdout string) {
-		copied := url + "/" + source + "/ledger"
-		_, err := mirror.Copy(t.Context(), w.path(source), copied, nil)
-		require.NoError(t, err)
-		var out bytes.Buffer
-		c := monitorCommand{verifyCommand{app: newApp(nil, &out, new(bytes.Buffer)), publicKeys: []string{w.path("key.pub")}, checkpoints: []string{w.path("saved")}}}
-		code = exitCode(c.check(t.Context(), store.Resolve(nil, copied)))
-		return code, out.String()
-	}
-	w.must("{}\n", "append @ledger/1 --signing-key @key")
-	_, checkpoint, _ := w.jlq("", "audit checkpoint @ledger")
-	want := w.read("saved") + checkpoint
-	code, stdout := check("ledger")
-	require.Zero(t, code)
-	require.Empty(t, stdout)
-	require.Equal(t, want, w.read("saved"))
+	const erase = "erase @ledger/0 1 --signing-key @key --execute"
+	for _, c := range []struct{ line, finish string }{ // line is what a crash has left of the record.
+		{`{"n":1}`, "repair --execute @ledger/0"},
+		{`   ":1}`, erase},
+	} {
+		w := newWatched(t)
+		w.must("", erase)
+		w.edit("ledger/0/00000000000000000000.jsonl", "       ", c.line)
+		pending := erasure.NewList(erasure.Entry{Time: time.Now(), Records: []erasure.Range{{From: 1, To: 2}}, Pending: true})
+		require.NoError(t, pending.Save(store.Resolve(nil, w.path("ledger/0")), 0))
 
-	code, stdout = check("older")
-	require.Equal(t, exitInvalid, code)
-	require.Contains(t, stdout, "rollback")
-	require.Equal(t, want, w.read("saved"))
+		synctest.Test(t, func(t *testing.T) { // The monitor waits for the erasure.
+			var out bytes.Buffer
+			m := monitorCommand{verifyCommand{app: newApp(nil, &out, io.Discard), publicKeys: []string{w.path("key.pub")}, checkpoints: []string{w.path("saved")}}}
+			require.Equal(t, exitInvalid, exitCode(m.check(t.Context(), store.Resolve(nil, w.path("ledger")))))
+			require.Contains(t, out.String(), "is unfinished")
+			require.Equal(t, 1, strings.Count(out.String(), "remedy: "), out.String())
+			require.Contains(t, out.String(), "remedy: finish the erasure")
+		})
+		w.must("", c.finish)
+		w.must("", "audit monitor @ledger --public-key @key.pub --checkpoint @saved")
+	}
 }

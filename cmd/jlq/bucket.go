@@ -44,7 +44,7 @@ func writesTo(command string, arg int) bool {
 	case "import":
 		return arg == 1
 	case "audit":
-		return !slices.Contains([]string{"check", "checkpoint", "consistency", "prove"}, sub)
+		return slices.Contains([]string{"accept", "init", "keygen", "rotate"}, sub)
 	case "group":
 		return !slices.Contains([]string{"export", "list", "show"}, sub)
 	case "topic":

@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -143,6 +144,27 @@ func TestArchivedLogs(t *testing.T) {
 		require.Len(t, topics, 1)
 		require.Equal(t, exitInvalid, exitCode(topics[0].Err))
 	})
+}
+
+// A new subcommand fails this test until it is listed, so that none is refused for a bucket by oversight.
+func TestSubcommandsOnBuckets(t *testing.T) {
+	reads := []string{
+		"audit check", "audit checkpoint", "audit consistency", "audit monitor", "audit prove",
+		"group export", "group list", "group show", "topic list", "topic show",
+	}
+	writes := []string{ // A bucket has no consumer groups, so those that need one are refused too.
+		"audit accept", "audit init", "audit keygen", "audit rotate",
+		"dead list", "dead redrive", "dead skip",
+		"group commit", "group delete", "group reset", "group watch",
+		"topic add-partition", "topic create", "topic delete", "topic hide", "topic unhide",
+	}
+	for _, parent := range newApp(nil, io.Discard, io.Discard).root().Commands() {
+		for _, cmd := range parent.Commands() {
+			name := parent.Name() + " " + cmd.Name()
+			require.Contains(t, slices.Concat(reads, writes), name)
+			require.Equal(t, slices.Contains(writes, name), writesTo(name, 0), name)
+		}
+	}
 }
 
 func TestTrimOfExpiredObjects(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 
 	"example.com/jlq/internal/base/vfs"
 )
@@ -83,10 +84,14 @@ func (c checkpointFile) add(checkpoints []byte, create bool) error {
 		}
 		content = io.MultiReader(old, bytes.NewReader(separator), content)
 	}
-	return vfs.Replace(c.fsys, c.path, fileMode, func(w io.Writer) error {
+	err := vfs.Replace(c.fsys, c.path, fileMode, func(w io.Writer) error {
 		_, err := io.Copy(w, content)
 		return err
 	})
+	if errors.Is(err, syscall.EBUSY) {
+		return fmt.Errorf("%w; a file that is mounted alone, as into a container, cannot be replaced, so mount the directory that holds %s instead", err, filepath.Base(c.path))
+	}
+	return err
 }
 
 // append durably adds text with one write. It is for a file with the attribute of 'chattr +a', which cannot be replaced.

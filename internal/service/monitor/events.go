@@ -28,6 +28,10 @@ type Event struct {
 
 	// Partition is the report that a problem comes from. It is nil if the problem concerns the whole log.
 	Partition *audit.PartitionReport
+
+	// Unfinished means that a writer, mirror or erasure causes this event while it works. Such an event is a note, unless
+	// a signed erasure is pending.
+	Unfinished bool
 }
 
 func note(kind, path, reason string) Event {
@@ -36,20 +40,21 @@ func note(kind, path, reason string) Event {
 
 // compare returns every problem of report, and the erasures and notes that are not in r. now is what counts as reported
 // once those events are delivered. It lacks the notes that have gone, so that they are reported again if they return.
-func (r reported) compare(report audit.Report) (events []Event, now reported) {
+// unfinished holds the findings that work in progress can explain.
+func (r reported) compare(report audit.Report, unfinished map[audit.Problem]bool) (events []Event, now reported) {
 	now = reported{Format: seenFormat, Erasures: map[string]uint64{}, Notes: []string{}}
 	maps.Copy(now.Erasures, r.Erasures)
 	addFindings := func(findings []audit.Problem, from *audit.PartitionReport) {
 		for _, p := range findings {
 			switch {
 			case !p.Note:
-				events = append(events, Event{Problem: p, Partition: from})
+				events = append(events, Event{Problem: p, Partition: from, Unfinished: unfinished[p]})
 			case p.Kind == partition.KindErased, p.Kind == partition.KindErasure: // These repeat a signed erasure, range by range.
 			default:
 				id := noteID(p)
 				now.Notes = append(now.Notes, id)
 				if !slices.Contains(r.Notes, id) {
-					events = append(events, Event{Problem: p})
+					events = append(events, Event{Problem: p, Unfinished: unfinished[p]})
 				}
 			}
 		}
@@ -60,17 +65,26 @@ func (r reported) compare(report audit.Report) (events []Event, now reported) {
 			omitted := audit.Problem{Kind: KindOmitted, Path: p.Path, Reason: human.Count(p.Omitted, "more problem") + " not shown"}
 			events = append(events, Event{Problem: omitted, Partition: &p})
 		}
+		mayBeErasing := slices.ContainsFunc(p.Problems, func(p audit.Problem) bool { return p.Kind == partition.KindErasure && unfinished[p] })
 		for _, e := range p.Erasures {
 			id := erasureID(p.Origin, e)
 			now.Erasures[id] = e.Remaining
 			// Only a restore raises the number of readable records. A trim or a mirror's own erasure lowers it.
 			if remaining, ok := r.Erasures[id]; !ok || e.Remaining > remaining {
-				events = append(events, erasureEvent(p.Path, e))
+				event := erasureEvent(p.Path, e)
+				event.Unfinished = mayBeErasing && !ok && e.Remaining > 0
+				events = append(events, event)
 			}
 		}
 	}
 	addFindings(report.Problems, nil)
 	return events, now
+}
+
+// mayClear reports whether events show work in progress, and no other problem.
+func mayClear(events []Event) bool {
+	return slices.ContainsFunc(events, func(e Event) bool { return e.Unfinished }) &&
+		!slices.ContainsFunc(events, func(e Event) bool { return !e.Unfinished && !e.Note })
 }
 
 func erasureEvent(path string, e audit.Erasure) Event {

@@ -18,6 +18,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"time"
 
@@ -32,6 +33,14 @@ import (
 // lockWait limits the wait for another run. Without a limit, one hung run would silence all later ones.
 const lockWait = time.Minute
 
+// settleWait is how long a run repeats a verification that finds only work in progress. The pauses between the passes
+// grow, because each pass reads the whole log.
+const (
+	settleWait   = 10 * time.Second
+	firstPause   = 50 * time.Millisecond
+	longestPause = time.Second
+)
+
 // fileMode is the mode of new files. They hold nothing secret.
 const fileMode = 0o644
 
@@ -41,7 +50,7 @@ type Monitor struct {
 	File string // the path of the checkpoint file
 
 	// Verify adds the trusted keys and any limits to opts, and verifies the log. It returns a nil error if it has a
-	// report, even if that lists problems.
+	// report, even if that lists problems. A run can call it several times.
 	Verify func(opts *audit.VerifyOptions) (audit.Report, error)
 
 	// Deliver passes on the events of a run, if there are any. They count as reported once it returns nil.
@@ -51,7 +60,8 @@ type Monitor struct {
 // ErrFailed means that the log has problems, and that they were delivered as events.
 var ErrFailed = errors.New("verification failed")
 
-// Run checks the log once. It returns [ErrFailed] if the log has problems. Runs with the same checkpoint file take
+// Run checks the log, and gives work in progress ten seconds to finish.
+// It returns [ErrFailed] if the log has problems. Runs with the same checkpoint file take
 // turns, and the error matches [vfs.ErrLocked] if another run takes more than a minute.
 func (m Monitor) Run(ctx context.Context) (err error) {
 	m.FS = cmp.Or(m.FS, vfs.OS)
@@ -73,7 +83,6 @@ func (m Monitor) Run(ctx context.Context) (err error) {
 		return err
 	}
 
-	opts := audit.VerifyOptions{Strict: true}
 	earlier, err := saved.open()
 	startAgain := "restore it from a backup, or run 'rm -f " + human.ShellPath(m.File) + " " + human.ShellPath(seen.path) + "' to trust the log as it is now"
 	switch missing := errors.Is(err, fs.ErrNotExist); {
@@ -87,37 +96,75 @@ func (m Monitor) Run(ctx context.Context) (err error) {
 		if earlier.Size() == 0 {
 			return fmt.Errorf("%s: %w: the file is empty, so a rollback would go unnoticed; %s", m.File, audit.ErrMismatch, startAgain)
 		}
-		opts.CheckpointReader = earlier
 	}
-	// Reading the checkpoint again afterward could return one that was signed in between, and never compared.
-	var verified []byte
-	private.Of(&opts).OnVerified(func(checkpoint []byte) { verified = append(verified, checkpoint...) })
-	report, err := m.Verify(&opts)
+	last, err := m.verifyUntilSettled(ctx, earlier, seen.reported)
 	if err != nil {
 		return err
 	}
 
 	var events []Event
-	passed := report.Err() == nil
-	if passed && earlier == nil {
+	if last.passed && earlier == nil {
 		events = append(events, note(KindCreated, m.File, "creating this file with the log's present checkpoint; later runs detect a rollback to any earlier state"))
 	}
 	if seen.damaged {
 		events = append(events, note(KindSeen, seen.path, "this file is damaged or belongs to another program, so erasures and notes are reported again, and a run that passes replaces it"))
 	}
-	found, now := seen.compare(report)
-	if events = append(events, found...); len(events) > 0 {
+	if events = append(events, last.events...); len(events) > 0 {
 		if err := m.Deliver(events); err != nil {
 			return err
 		}
 	}
-	if !passed {
+	if !last.passed {
 		return ErrFailed
 	}
-	if err := saved.add(verified, earlier == nil); err != nil {
+	if err := saved.add(last.verified, earlier == nil); err != nil {
 		return fmt.Errorf("the log has passed, but its checkpoint cannot be saved: %w", err)
 	}
-	return seen.save(now)
+	return seen.save(last.reported)
+}
+
+// pass is the result of one verification.
+type pass struct {
+	passed   bool
+	verified []byte   // the checkpoints that the records were found to match
+	events   []Event  // every problem, and the erasures and notes that are new
+	reported reported // what counts as reported once events are delivered
+}
+
+// verifyUntilSettled verifies the log against the checkpoints in earlier, which may be nil. While it finds only work in
+// progress, it repeats the whole verification, and returns the last result unchanged.
+//
+// It does not ask whether a process holds a lock in the log. Whoever can change the log could hold one forever.
+func (m Monitor) verifyUntilSettled(ctx context.Context, earlier *snapshot, seen reported) (pass, error) {
+	var deadline time.Time
+	for pause := firstPause; ; pause = min(2*pause, longestPause) {
+		var p pass
+		opts, unfinished := audit.VerifyOptions{Strict: true}, map[audit.Problem]bool{}
+		if earlier != nil {
+			opts.CheckpointReader = io.NewSectionReader(earlier, 0, earlier.Size())
+		}
+		// Reading the checkpoint again afterward could return one that was signed in between, and never compared.
+		private.Of(&opts).OnVerified(func(checkpoint []byte) { p.verified = append(p.verified, checkpoint...) })
+		private.Of(&opts).OnUnfinished(func(found audit.Problem) { unfinished[found] = true })
+		report, err := m.Verify(&opts)
+		if err != nil {
+			return pass{}, err
+		}
+		p.passed = report.Err() == nil
+		p.events, p.reported = seen.compare(report, unfinished)
+
+		if deadline.IsZero() { // The time counts from here, so that a log whose verification takes longer gets a second pass too.
+			deadline = time.Now().Add(settleWait)
+		}
+		if !mayClear(p.events) || !time.Now().Before(deadline) {
+			return p, nil
+		}
+		select {
+		case <-time.After(min(pause, time.Until(deadline))):
+		case <-ctx.Done():
+			return pass{}, context.Cause(ctx)
+		}
+	}
 }
 
 // waitForLock takes the lock at path, and waits for up to lockWait.

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -325,6 +326,19 @@ func TestFaultMonitor(t *testing.T) {
 		err := l.monitor(vfstest.NewFault(mem, failOnce), &delivered).Run(t.Context())
 		l.requireRecovers(mem, before, delivered, err, step)
 	})
+}
+
+func TestMountedFileHasARemedy(t *testing.T) {
+	l, mem := newLedger(t), vfstest.NewMem()
+	l.pass(mem)
+	l.append()
+	mounted := vfstest.NewFault(mem, func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpRename && op.To == savedPath {
+			return syscall.EBUSY
+		}
+		return nil
+	})
+	require.ErrorContains(t, l.monitor(mounted, new([]string)).Run(t.Context()), "mount the directory that holds saved")
 }
 
 func TestAppendOnlyFileGetsCheckpoints(t *testing.T) {

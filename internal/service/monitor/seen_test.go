@@ -33,13 +33,13 @@ func goldenReport() audit.Report {
 func TestGoldenSeen(t *testing.T) {
 	golden, err := readSeen(vfs.OS, goldenSeen)
 	require.NoError(t, err)
-	events, _ := golden.compare(goldenReport())
+	events, _ := golden.compare(goldenReport(), nil)
 	require.Empty(t, events)
 
 	mem := vfstest.NewMem()
 	fresh, err := readSeen(mem, seenPath)
 	require.NoError(t, err)
-	events, now := fresh.compare(goldenReport())
+	events, now := fresh.compare(goldenReport(), nil)
 	require.Equal(t, []string{partition.KindSegment, partition.KindErased, partition.KindErasure}, kindsOf(events))
 	require.NoError(t, fresh.save(now))
 	require.Equal(t, string(golden.text), contentOf(t, mem, seenPath))
@@ -47,20 +47,20 @@ func TestGoldenSeen(t *testing.T) {
 
 func TestErasureIsReportedAgainOnlyIfRecordsReturn(t *testing.T) {
 	report := goldenReport()
-	_, seen := reported{}.compare(report)
+	_, seen := reported{}.compare(report, nil)
 	for _, step := range []struct {
 		remaining uint64
 		events    int
 	}{{0, 0}, {2, 1}, {2, 0}, {3, 1}, {1, 0}, {0, 0}, {1, 1}} {
 		report.Partitions[0].Erasures[0].Remaining = step.remaining
 		var events []Event
-		events, seen = seen.compare(report)
+		events, seen = seen.compare(report, nil)
 		require.Len(t, events, step.events, step)
 	}
 }
 
 func TestOmittedProblemsAreCounted(t *testing.T) {
-	events, _ := reported{}.compare(audit.Report{Partitions: []audit.PartitionReport{{Path: "ledger", Omitted: 2}}})
+	events, _ := reported{}.compare(audit.Report{Partitions: []audit.PartitionReport{{Path: "ledger", Omitted: 2}}}, nil)
 	require.Len(t, events, 1)
 	require.Equal(t, audit.Problem{Kind: KindOmitted, Path: "ledger", Reason: "2 more problems not shown"}, events[0].Problem)
 }
@@ -100,11 +100,11 @@ func FuzzSeen(f *testing.F) {
 			require.ErrorContains(t, err, "upgrade jlq")
 			return
 		}
-		_, now := seen.compare(goldenReport())
+		_, now := seen.compare(goldenReport(), nil)
 		require.NoError(t, seen.save(now))
 		seen, err = readSeen(mem, seenPath)
 		require.NoError(t, err)
-		events, _ := seen.compare(goldenReport())
+		events, _ := seen.compare(goldenReport(), nil)
 		require.Empty(t, events)
 	})
 }
