@@ -51,8 +51,7 @@ func (a *app) auditProveCmd() *cobra.Command {
 		Long:  proveLong,
 		Example: `  jlq audit prove ledger 42 > 42.tlog-proof
   jlq audit prove ledger 10:20 42 > sample.proofs
-  jlq cat --where customer=c3 -F '%i\n' ledger |
-    jlq audit prove ledger - > c3.proofs`,
+  jlq cat --where customer=c3 -F '%i\n' ledger | jlq audit prove ledger -`,
 		Args: wantArgs(2, -1, "a LOG and at least one OFFSET"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c := &proveCommand{app: a, log: store.Resolve(nil, args[0]), parts: map[topic.ID]store.Location{}, sources: map[string]*source{}}
