@@ -66,7 +66,8 @@ var ignoredFlags = []struct {
 	{"grep", "smart-case", withFlag("ignore-case")},
 	{"grep", "word-regexp", withFlag("line-regexp")},
 	{"grep", "with-filename", withFlag("no-filename")},
-	{"grep", "with-filename only-matching", commandLine.withFormattedMatches},
+	{"grep", "only-matching", commandLine.withFormattedMatches},
+	{"grep", "with-filename", commandLine.withoutPaths},
 	{"import", "validate wrap max-record signing-key allow-network " + strings.Join(settingNames(), " "), commandLine.withOffsetsFile},
 	{"mirror", "object-lock", withFlag("check")},
 	{"seek", "verbose zone scan", withFlag("check")},
@@ -207,7 +208,7 @@ func (l commandLine) withoutTimeRange() string {
 // usesTimes reports whether the command selects, groups or prints records by their times.
 func (l commandLine) usesTimes() bool {
 	format := l.value("format")
-	prints := format == "log" || strings.Contains(format, "%t") || format == "" && l.out.Terminal && takes(l.cmd, "format")
+	prints := format == "log" || format == "brief" || strings.Contains(format, "%t") || format == "" && l.out.Terminal && takes(l.cmd, "format")
 	return prints || l.withoutTimeRange() == "" || l.given("every") != ""
 }
 
@@ -254,6 +255,11 @@ func (l commandLine) withOneFile() string {
 func (l commandLine) withFormattedMatches() string {
 	formatted := l.given("fields jq") != "" || l.value("format") != "" && l.value("format") != "raw"
 	return textIf(formatted && l.given("line-number vimgrep count") == "", "with --format, --fields or --jq")
+}
+
+// withoutPaths is like withFormattedMatches, except that a summary does name its log.
+func (l commandLine) withoutPaths() string {
+	return textIf(l.value("format") != "brief", l.withFormattedMatches())
 }
 
 // withSeparateSearches gives the reason why grep searches each log separately, if it does. No order then merges them.

@@ -19,6 +19,7 @@ import (
 	"example.com/jlq/internal/record/recordfmt"
 	"example.com/jlq/internal/service/grammar"
 	"example.com/jlq/internal/service/render"
+	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/query"
 	"example.com/jlq/topic"
 )
@@ -37,6 +38,7 @@ type printFlags struct {
 	step             uint64
 	sort             []query.SortKey
 	reverse, vimgrep bool
+	shortening       *shortening
 
 	// printed, if not nil, is called after the results of q have been printed, while s is still open.
 	printed func(ctx context.Context, s *source, q query.Query, stats query.Stats)
@@ -109,7 +111,8 @@ const (
 	reverseUsage = "print the last record first"
 	vimgrepUsage = "print FILE:LINE:COLUMN:TEXT, for the quickfix list of an editor"
 	vimgrepHelp  = `--vimgrep prints FILE:LINE:COLUMN:TEXT for an editor's list of matches. FILE is the plain
-file or the segment that holds the record. --fields and --jq shorten TEXT. In vim:
+file or the segment that holds the record. --fields and --jq shorten TEXT, and --format brief
+summarizes a long record. In vim:
 `
 )
 
@@ -141,6 +144,7 @@ type formatFlags struct {
 	format, fields         string
 	ids, offsets, rawCells bool
 	color                  choice
+	oneLine                bool // a summary takes one line even on a terminal, because an editor lists it
 }
 
 func (f *formatFlags) add(cmd *cobra.Command) {
@@ -197,6 +201,9 @@ func (a *app) newPrinter(path string, f *formatFlags, opts recordfmt.Options) (p
 	opts.Human = opts.Human && a.out.Terminal
 	opts.Visible = a.out.Terminal || f.color.value == "always"
 	opts.Terminal = a.out.Terminal
+	if a.out.Terminal && !f.oneLine {
+		opts.Width = ui.Columns(a.out.Raw)
+	}
 	if a.useColor(f.color.value) {
 		opts.Palette = recordfmt.Colors
 	}

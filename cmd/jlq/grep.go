@@ -33,6 +33,9 @@ return is part of the line, but a byte order mark is not. To test the value of a
 --where. For a long list of IDs, use -F -f FILE: their number barely affects its speed. To
 follow a log or to count by field, give the PATTERN to tail or count with --grep.
 
+On a terminal, a record of over 1,000 bytes is summarized with the text around its first
+match. --format raw prints it whole; see 'jlq help formats'.
+
 grep warns if a pattern matches nothing but would match as literal text, or with the operators
 of GNU grep, such as \|. [|] is a literal bar without that doubt. Text such as file(s) or [main]
 gets the warning even if it matches other records. \w and \b know only ASCII letters, and grep
@@ -140,6 +143,9 @@ func (c *grepCommand) run(cmd *cobra.Command, logs []string) error {
 		c.limit = 1
 	}
 
+	c.shortening = &shortening{app: c.app, whole: c.limit == 1 || c.only || c.null}
+	defer c.shortening.hint()
+
 	worst, found := exitOK, false
 	together := 1
 	if cmd.Flags().Changed("order") && c.order.value == "time" && !c.summary() && !c.offsets.HasOffset() {
@@ -189,11 +195,10 @@ func (c *grepCommand) summary() bool {
 // search searches logs as one and returns the number of matches.
 func (c *grepCommand) search(cmd *cobra.Command, logs []string, patterns *query.Grep) (matches uint64, err error) {
 	ctx, lineNumbers := cmd.Context(), c.lineNumber || c.vimgrep
-	q, p, err := c.printQuery(cmd, &c.printFlags, lineNumbers)
+	q, p, err := c.printQuery(cmd, &c.printFlags, patterns, lineNumbers)
 	if err != nil {
 		return 0, err
 	}
-	q.Grep = patterns
 	private.Of(q).SharePatternWatch(c.watch)
 	if q.JQ == nil && !c.options.Invert && c.useColor(c.format.color.value) {
 		p.Highlight(patterns)
@@ -230,6 +235,9 @@ func (c *grepCommand) search(cmd *cobra.Command, logs []string, patterns *query.
 			defer warn()
 			style.Lines, p.Prefix = lines, style.Prefix
 		}
+		if c.format.format == "brief" && c.names { // Unlike the other formats, it is not read by programs.
+			p.Prefix = style.Prefix
+		}
 		var stats query.Stats
 		switch {
 		case q.JQ != nil:
@@ -239,6 +247,9 @@ func (c *grepCommand) search(cmd *cobra.Command, logs []string, patterns *query.
 			stats, err = s.print(ctx, q, p)
 		default:
 			style.Offsets, style.ID = c.format.offsets, c.format.ids || c.format.offsets && s.Topic() != nil
+			if c.out.Terminal {
+				style.Summaries = p
+			}
 			if !style.Plain() || q.Context != nil {
 				q.Format = style.Append
 			}

@@ -102,8 +102,8 @@ func (a *app) openSelected(args []string, f *selectFlags, q *query.Query) (*sour
 	return s, err
 }
 
-// printQuery builds the query and the printer that the flags describe.
-func (a *app) printQuery(cmd *cobra.Command, f *printFlags, lineNumbers bool) (*query.Query, *render.Printer, error) {
+// printQuery builds the query and the printer that the flags describe. patterns are those of grep, or nil.
+func (a *app) printQuery(cmd *cobra.Command, f *printFlags, patterns *query.Grep, lineNumbers bool) (*query.Query, *render.Printer, error) {
 	q, err := f.query(cmd)
 	if err = cmp.Or(err, f.jq.check(cmd, &f.format)); err != nil {
 		return nil, nil, err
@@ -118,7 +118,16 @@ func (a *app) printQuery(cmd *cobra.Command, f *printFlags, lineNumbers bool) (*
 	if lineNumbers && (f.format.format == "csv" || f.format.format == "tsv") {
 		return nil, nil, &usageError{errors.New("line numbers cannot be printed in a csv or tsv table"), "remove --format, or use --offsets instead"}
 	}
-	p, err := a.newPrinter("", &f.format, recordfmt.Options{TimeField: string(f.field), Zone: zoneOf(cmd).Location, Human: !lineNumbers})
+	opts := recordfmt.Options{TimeField: string(f.field), Zone: zoneOf(cmd).Location, Human: !lineNumbers}
+	q.Grep = cmp.Or(patterns, q.Grep)
+	if q.Grep != nil {
+		opts.Find = q.Grep.Find
+	}
+	if f.shortening != nil {
+		f.shortening.apply(&opts, f)
+	}
+	f.format.oneLine = f.vimgrep
+	p, err := a.newPrinter("", &f.format, opts)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -174,7 +183,7 @@ func (f *printFlags) checkContext(held uint64) error {
 // printLogs implements cat, filter, head, tail and sample. adjust, if not nil,
 // completes the query.
 func (a *app) printLogs(cmd *cobra.Command, logs []string, f *printFlags, adjust func(*query.Query)) error {
-	q, p, err := a.printQuery(cmd, f, f.vimgrep)
+	q, p, err := a.printQuery(cmd, f, nil, f.vimgrep)
 	if err != nil {
 		return err
 	}

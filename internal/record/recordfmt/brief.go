@@ -41,6 +41,9 @@ func (b *brief) summarize(dst []byte, rec *Record) []byte {
 	const minRows = 40 // the fewest columns that hold a time and a size
 	o, s := b.opts, &b.summarizer
 	b.used = true
+	if o.OnSummary != nil {
+		o.OnSummary()
+	}
 	s.palette = o.Palette
 	s.load(rec.Data, o.Find)
 

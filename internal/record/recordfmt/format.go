@@ -65,6 +65,8 @@ type Options struct {
 	Width int
 	// Summarize selects the format "brief" for each long record that would be shown as JSON. Format and Fields must be "".
 	Summarize bool
+	// OnSummary, if not nil, is called for each summary. The forks of a layout may call it concurrently.
+	OnSummary func()
 	// CutHuge makes the format "log" cut a message or a string of several lines that would fill many screens.
 	CutHuge bool
 }

@@ -139,13 +139,13 @@ func (v *logView) append(dst []byte, rec *Record) ([]byte, error) {
 		dst = append(v.open(dst, metaText), '@')
 		dst = v.close(v.opts.appendShown(dst, v.text(caller)), metaText)
 	}
-	if len(v.lines) > 0 {
-		if len(dst) == v.begin && (!isEntry || v.names != nil) {
-			return append(dst, v.lines[1:]...), nil // without an empty first line
-		}
-		dst = append(dst, v.lines...)
+	switch {
+	case len(dst) > v.begin || isEntry && v.names == nil:
+		return append(dst, v.lines...), nil
+	case len(v.lines) > 0:
+		return append(dst, v.lines[1:]...), nil // without an empty first line
 	}
-	return dst, nil
+	return append(dst, "{}"...), nil // as the other formats show a record that has none of the fields
 }
 
 // hasMembers reports whether a valid record is an object that is not empty.

@@ -162,6 +162,7 @@ func TestLogFields(t *testing.T) {
 	const record = `{"ts":1772409600,"level":"warn","msg":"slow","host":"a","user":{"id":7,"tags":[{"n":"x"},{"n":"y"}]}}`
 	for fields, want := range map[string]string{
 		"host,msg,level,ts":  "2026-03-02 00:00:00.000Z WARN  slow host=a",
+		"absent":             "{}",
 		"msg,user.id,absent": "slow user.id=7",
 		"level(),user":       `level()=warn user.id=7 user.tags=[{"n":"x"},{"n":"y"}]`,
 		"user.tags[].n":      `user.tags[].n=["x","y"]`,

@@ -62,8 +62,10 @@ func (s *Summarizer) load(record []byte, find Finder) {
 		s.excerpts = append(s.excerpts, whole)
 	case start >= 0:
 		s.excerpts = append(s.excerpts, s.aroundMatch(start, end, find))
-		// A match in an ID or a key says little about its record.
-		if hit := o.value(o.hit); len(o.texts) > 0 && (hit[0] != '"' || !isText(hit)) {
+		// A match in an ID or a key says little about its record. A text at the top, such as a message, describes all of it.
+		hit := o.value(o.hit)
+		inText := hit[0] == '"' && isText(hit)
+		if len(o.texts) > 0 && o.texts[0] != o.hit && (!inText || o.nodes[o.texts[0]].depth == 1) {
 			s.excerpts = append(s.excerpts, o.excerpt(o.texts[0]))
 		}
 	case len(o.texts) > 0:
@@ -73,10 +75,12 @@ func (s *Summarizer) load(record []byte, find Finder) {
 	default:
 		// A message may be one word, and the arguments of a call one path.
 		word := o.deepestWord()
-		if word != none {
+		switch {
+		case word != none && o.inArray(word):
 			s.excerpts = append(s.excerpts, o.excerpt(word))
-		}
-		if word == none || !o.inArray(word) {
+		case word != none && len(record) > briefLine: // the start of the JSON may not reach the word
+			s.excerpts = append(s.excerpts, o.excerpt(word), whole)
+		default:
 			s.excerpts = append(s.excerpts, whole)
 		}
 	}

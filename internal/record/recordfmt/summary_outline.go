@@ -11,8 +11,9 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 )
 
-// outline lists the values of a record that a summary may show. A text is a string with a space or a character that is
-// not ASCII. A word is a short member of an object: true, a number, or another string that is neither an ID nor a time.
+// outline lists the values of a record that a summary may show. A text is a string with a space, or a longer one that is
+// not ASCII, since some languages use no spaces. A word is a short member of an object: true, a number, or another string
+// that is neither an ID nor a time.
 //
 // Of an array, an outline has only the last two elements, because a conversation ends with its newest part. It has the
 // others too if the record would otherwise have no text.
@@ -160,18 +161,20 @@ func isNumber(first byte) bool { return first == '-' || '0' <= first && first <=
 
 // isText reports whether a JSON string is a text. It examines only the string's start.
 func isText(raw []byte) bool {
-	const examined = 500 // characters, apart from white space
-	seen, spaced := 0, false
+	// These count decoded bytes, apart from white space.
+	const examined = 500
+	const maxLabel = 12 // a name such as José, or four Chinese characters
+	seen, spaced, ascii := 0, false, true
 	for rest := raw[1 : len(raw)-1]; len(rest) > 0 && seen < examined; {
 		r, size := decodeChar(rest)
 		rest = rest[size:]
-		switch {
-		case isBlank(r):
+		if isBlank(r) {
 			spaced = seen > 0
-		case spaced || r >= utf8.RuneSelf:
+			continue
+		}
+		seen, ascii = seen+utf8.RuneLen(r), ascii && r < utf8.RuneSelf
+		if spaced || !ascii && seen > maxLabel {
 			return !isTime(raw)
-		default:
-			seen++
 		}
 	}
 	return false

@@ -54,6 +54,7 @@ func TestBriefRows(t *testing.T) {
 		"a repeated text":            {`{"a":"It is on.","b":"It is on.","c":"Or not."}`, "", "[… 47 B]\n    a: It is on.\n    c: Or not."},
 		"a date is no text":          {`{"due":"2026-03-04 05:06:07","status":404,"ok":true,"a":"x y"}`, "", "status=404 ok=true [… 62 B]\n    a: x y"},
 		"text before the last parts": {`{"p":[{"t":"Look here."},{"n":null},{"n":null}]}`, "", "[… 48 B]\n    t: Look here."},
+		"labels that are not ASCII":  {`{"who":"用户","by":"José","say":"今天天气怎么样"}`, "", "who=用户 by=José [… 59 B]\n    say: 今天天气怎么样"},
 		"one word":                   {`{"m":{"who":"person","p":[{"say":"yes"}]}}`, "", "who=person [… 42 B]\n    say: yes"},
 		"control codes":              {`{"a\u001b":"bell \u0007 \u001b[2J \u202e\té"}`, "", "[… 46 B]\n" + `    a\u001b: bell \u0007 \u001b[2J \u202e é`},
 		"numbers": {`{"id":"a","v":[` + strings.Repeat("0.125,", 30) + `1]}`, "", "id=a [… 198 B]\n" +
@@ -66,11 +67,12 @@ func TestBriefRows(t *testing.T) {
 		"match in an early element": {dialogue, "brief", "set=train who=system [… 126 B]\n    say: Be «brief»."},
 		"match deep in a text": {`{"a":"` + strings.Repeat(`caf\u00e9 `, 500) + "leak " + strings.Repeat("pipe ", 500) + `"}`, "leak", "[… 7.5 kB]\n" +
 			"    a: …fé café café café café «leak» pipe pipe pipe pipe pipe pipe pipe pipe pip…"},
-		"match in a key":       {`{"a":"x y","cost":{"usd":1}}`, "cost", "[… 28 B]\n    …\"«cost»\":{\"usd\":1}}\n    a: x y"},
-		"match in a number":    {`{"a":"x y","n":12345}`, "234", "[… 21 B]\n    n: 1«234»5\n    a: x y"},
-		"match in an escape":   {`{"a":"caf\u00e9 noir"}`, "00e9", "[… 22 B]\n" + `    …"a":"caf\u«00e9» noir"}`},
-		"match of an escape":   {`{"a":"one\ntwo"}`, `e\\nt`, "[… 16 B]\n" + `    …"a":"on«e\nt»wo"}`},
-		"match in a torn line": {`{"a":"` + strings.Repeat("x", 900) + "leak", "leak", "…" + strings.Repeat("x", 64) + "«leak» [… 910 B]"},
+		"match beside a message": {`{"level":"warn","msg":"no reply","err":"a leak"}`, "leak", "level=warn [… 48 B]\n    err: a «leak»\n    msg: no reply"},
+		"match in a key":         {`{"a":"x y","cost":{"usd":1}}`, "cost", "[… 28 B]\n    …\"«cost»\":{\"usd\":1}}\n    a: x y"},
+		"match in a number":      {`{"a":"x y","n":12345}`, "234", "[… 21 B]\n    n: 1«234»5\n    a: x y"},
+		"match in an escape":     {`{"a":"caf\u00e9 noir"}`, "00e9", "[… 22 B]\n" + `    …"a":"caf\u«00e9» noir"}`},
+		"match of an escape":     {`{"a":"one\ntwo"}`, `e\\nt`, "[… 16 B]\n" + `    …"a":"on«e\nt»wo"}`},
+		"match in a torn line":   {`{"a":"` + strings.Repeat("x", 900) + "leak", "leak", "…" + strings.Repeat("x", 64) + "«leak» [… 910 B]"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := layOut(t, Options{Format: "brief", Width: 80, Find: finder(c.pattern), Palette: marks}, c.record)

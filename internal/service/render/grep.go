@@ -15,6 +15,7 @@ type Grep struct {
 	OnlyMatching bool // print each match instead of the record
 	Escape       bool // escape terminal control characters
 	Color        bool
+	Summaries    *Printer // if not nil, prints the records that its layout summarizes
 
 	// The remaining fields select the prefix of each line.
 	Paths       []string // the path of each log, indexed by Record.Source
@@ -50,7 +51,13 @@ func (g *Grep) Append(dst []byte, rec *query.Record) []byte {
 	if rec.Gap {
 		dst = append(g.paint(dst, separatorColor, []byte("--")), '\n')
 	}
+	begin := len(dst)
 	dst = g.appendPrefix(dst, rec, g.firstMatch(rec))
+	if g.Summaries != nil {
+		if dst, ok := g.Summaries.AppendSummary(dst, dst[begin:], rec); ok {
+			return append(dst, '\n')
+		}
+	}
 	done := 0
 	if g.Color && rec.Context == g.Invert {
 		for start, end := range g.Patterns.Find(rec.Data) {

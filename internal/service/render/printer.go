@@ -15,6 +15,7 @@ import (
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/fieldstats"
+	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/internal/record/jq"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/recordfmt"
@@ -27,7 +28,7 @@ import (
 // maxReports is the number of bad records that are reported individually.
 const maxReports = 20
 
-// Printer writes records to stdout in a layout. Except for Fork, it is not safe for
+// Printer writes records to stdout in a layout. Except for Fork and AppendSummary, it is not safe for
 // concurrent use.
 type Printer struct {
 	Console *ui.Console
@@ -49,7 +50,7 @@ type Printer struct {
 	fields *fieldstats.Profile
 
 	settled atomic.Bool         // later records affect neither Layout nor fields, so workers may format them in parallel
-	mu      sync.Mutex          // guards forks
+	mu      sync.Mutex          // guards forks, and Layout in AppendSummary
 	forks   []*recordfmt.Layout // the workers' copies of Layout
 	quoted  atomic.Int64        // the cells to which workers gave a leading quote, in the records that they did not decline
 }
@@ -116,11 +117,19 @@ func (s *scratch) append(dst []byte, p *Printer, layout *recordfmt.Layout, rec *
 	if p.Prefix == nil && p.highlight == nil {
 		return layout.Append(dst, &s.rec)
 	}
+	var prefix []byte
+	if p.Prefix != nil {
+		prefix = p.Prefix(*rec)
+		s.rec.Margin = p.margin(prefix)
+	}
 	s.text, err = layout.Append(s.text[:0], &s.rec)
 	if err != nil {
 		return dst, err
 	}
 	text := s.text
+	if layout.Summarized() { // The rows below a heading need their whole width, and the match has its color.
+		return append(append(dst, prefix...), text...), nil
+	}
 	if p.highlight != nil && !rec.Context {
 		s.highlighted = appendHighlighted(s.highlighted[:0], text, p.highlight)
 		text = s.highlighted
@@ -128,11 +137,28 @@ func (s *scratch) append(dst []byte, p *Printer, layout *recordfmt.Layout, rec *
 	if p.Prefix == nil {
 		return append(dst, text...), nil
 	}
-	prefix := p.Prefix(*rec)
 	for line := range bytes.Lines(text) {
 		dst = append(append(append(dst, prefix...), bytes.TrimSuffix(line, []byte{'\n'})...), '\n')
 	}
 	return dst, nil
+}
+
+// margin returns the columns that the prefix of a line takes on a terminal.
+func (p *Printer) margin(prefix []byte) int {
+	if !p.Console.Out.Terminal {
+		return 0
+	}
+	return ui.Width(string(grep.DropColors(nil, prefix)))
+}
+
+// AppendSummary appends a summary of rec without a final newline, if the layout summarizes that record. It reports
+// whether it did. prefix is the text that precedes the summary on its line. AppendSummary is for a caller that prints the
+// other records itself. It may be called concurrently, but not together with Print.
+func (p *Printer) AppendSummary(dst, prefix []byte, rec *query.Record) (_ []byte, ok bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.own.rec = recordfmt.Record{Data: rec.Data, Origin: jsonl.Origin(rec.Origin), Margin: p.margin(prefix)}
+	return p.Layout.AppendSummary(dst, &p.own.rec)
 }
 
 // Fork returns a formatter for a worker of [query.Source.Print], or nil while the first

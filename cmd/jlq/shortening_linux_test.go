@@ -1,0 +1,77 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+const summaryHint = "hint: long records are summarized"
+
+// plainTerminal is the environment of a terminal without colors that no editor owns.
+var plainTerminal = []string{"NO_COLOR=1", "TERM=xterm", "INSIDE_EMACS="}
+
+// writeChat writes a short record and two long ones. A long one has the word "gasket" in the middle of its text, and
+// ends with "Finis".
+func writeChat(t *testing.T) string {
+	filler := strings.Repeat(`the pump hums.\n`, 100)
+	long := `{"turn":{"who":"robot","parts":[{"words":"Valve open. ` + filler + "a cracked gasket " + filler + `Finis"}]}}` + "\n"
+	path := filepath.Join(t.TempDir(), "chat.jsonl")
+	require.NoError(t, os.WriteFile(path, []byte(`{"note":"new gasket"}`+"\n"+long+long), 0o600))
+	return path
+}
+
+func TestSummariesOnTerminal(t *testing.T) {
+	path := writeChat(t)
+	for _, args := range [][]string{{"tail"}, {"tail", "-f", "-e"}, {"tail", "-f", "--idle-timeout", "1ms"}, {"grep", "-v", "absent"}} {
+		shown := onTerminal(t, plainTerminal, append(args, path)...)
+		require.Contains(t, shown, `{"note":"new gasket"}`+"\n", "%q", args)
+		require.Equal(t, 2, strings.Count(shown, "who=robot [… 3.3 kB]\n    words: Valve open. the pump"), "%q:\n%s", args, shown)
+		require.Equal(t, 1, strings.Count(shown, summaryHint), "%q:\n%s", args, shown)
+	}
+
+	colored := []string{"NO_COLOR=", "TERM=xterm", "INSIDE_EMACS="}
+	for _, args := range [][]string{{"tail", "--grep", "gasket|kB"}, {"grep", "gasket|kB"}} {
+		shown := onTerminal(t, colored, append(args, path)...)
+		require.Equal(t, 2, strings.Count(shown, "a cracked \x1b[1;31mgasket\x1b[0m the pump"), "%q:\n%s", args, shown)
+		require.Contains(t, shown, "[… 3.3 kB]", "only the record is searched")
+	}
+
+	for _, args := range [][]string{{"grep", "-n", "cracked"}, {"grep", "-n", "--format", "brief", "cracked"}} {
+		shown := onTerminal(t, plainTerminal, append(args, path, writeChat(t))...)
+		require.Contains(t, shown, path+":3:who=robot [… 3.3 kB]\n    words: …", "%q", args)
+		require.Equal(t, len(args) == 3, strings.Count(shown, summaryHint) == 1, "%q:\n%s", args, shown)
+	}
+	require.Regexp(t, `^(.*:\d:1665:who=robot words: ….* cracked gasket .*\n){2}$`, onTerminal(t, plainTerminal, "grep", "--vimgrep", "--format", "brief", "gasket the", path))
+}
+
+func TestWholeRecordsOnTerminal(t *testing.T) {
+	path := writeChat(t)
+	for _, c := range []struct{ env, args string }{
+		{"", "cat"}, {"", "head"}, {"", "tail -n 1"}, {"", "grep -m 1 cracked"}, {"", "tail -F raw"}, {"", "tail -F log"},
+		{"", "tail --fields turn"}, {"", "tail --jq ."}, {"", "tail --cursor-file " + filepath.Join(t.TempDir(), "cursor")},
+		{"", "grep --vimgrep cracked"}, {"", "grep --only-matching cracked.*"}, {"", "grep --null cracked"}, {"", "tail --color never"},
+		{"JLQ_FORMAT=json", "tail"}, {"JLQ_GREP_FIELDS=turn", "grep cracked"}, {"INSIDE_EMACS=30.1,compile", "grep cracked"}, {"TERM=dumb", "tail"},
+	} {
+		env := append(append([]string{"PAGER=cat"}, plainTerminal...), strings.Fields(c.env)...)
+		shown := onTerminal(t, env, append(strings.Fields(c.args), path)...)
+		require.Contains(t, shown, "Finis", "%s %s", c.env, c.args)
+		require.NotContains(t, shown, summaryHint, "%s %s", c.env, c.args)
+	}
+}
+
+func TestHugeMessageOnTerminal(t *testing.T) {
+	filler := strings.Repeat("the pump hums. ", 20_000)
+	path := filepath.Join(t.TempDir(), "app.jsonl")
+	require.NoError(t, os.WriteFile(path, []byte(`{"ts":1772409600,"msg":"`+filler+"a cracked gasket "+filler+`"}`+"\n"), 0o600))
+	env := append([]string{"PAGER=cat"}, plainTerminal...)
+	for _, args := range [][]string{{"tail", "--grep", "gasket"}, {"grep", "--format", "log", "gasket"}} {
+		shown := onTerminal(t, env, append(args, path)...)
+		require.Less(t, len(shown), 3000, "%q", args)
+		require.Regexp(t, `Z \.\.\..* a cracked gasket .*\.\.\.\n$`, shown)
+	}
+	require.Greater(t, len(onTerminal(t, env, "get", "-F", "log", path, "0")), 2*len(filler))
+}
