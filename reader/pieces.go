@@ -189,12 +189,17 @@ func (l *Log) serialPieces(from, to uint64) iter.Seq[Piece] {
 func (r *Reader) pieces(err error, yield func(Piece) bool) {
 	plain, _ := r.cursor.(*plainCursor)
 	r.blocks(err, func(lines Lines, err error) bool {
-		buf := pieceBuffers.Get().(*[]byte)
-		*buf = append((*buf)[:0], lines.Data...)
-		lines.Data = *buf
+		buf, pool := r.long, &longBuffers
+		if buf != nil && lines.Count > 0 && r.i == r.block.n {
+			r.long = nil // The cursor is done with the block, so the piece takes its buffer instead of copying a long line.
+		} else {
+			buf, pool = pieceBuffers.Get().(*[]byte), &pieceBuffers
+			*buf = append((*buf)[:0], lines.Data...)
+			lines.Data = *buf
+		}
 		more := yield(func(yield func(Lines, error) bool) {
 			yield(lines, err)
-			pieceBuffers.Put(buf)
+			pool.Put(buf)
 		})
 		return more && (plain == nil || lines.Count == 0 || plain.yieldChunks(yield))
 	})
@@ -214,6 +219,11 @@ var pieceBuffers = sync.Pool{New: func() any { return new([]byte) }}
 const (
 	chunkBytes = blockBytes
 	usualLine  = 4 << 10 // how many extra bytes to read before a chunk, to include the start of its first line
+
+	// After a line that is longer than maxChunkedLine, the cursor reads chunkPause bytes by itself. Such a line is seldom
+	// alone. Chunks would read much of it twice, and one that lies within the line wastes all those that were read ahead.
+	maxChunkedLine = chunkBytes / 4
+	chunkPause     = 8 * chunkBytes
 )
 
 // chunkBuffer has room for a chunk, which is chunkBytes of a plain file, and before it for the unfinished last line of
@@ -228,7 +238,7 @@ var chunkBuffers = sync.Pool{New: func() any { return new(chunkBuffer) }}
 // nor very short lines.
 func (r *plainCursor) yieldChunks(yield func(Piece) bool) bool {
 	ordinary := r.byLine && r.i == r.block.n && r.block.n > 1 && r.block.n < r.lineLimit() && len(r.line.overlap) == overlapBytes
-	if !ordinary || r.log.opts.smallBlocks || r.files.recordLimit() < 2*chunkBytes {
+	if !ordinary || r.line.pos < r.chunksFrom || r.log.opts.smallBlocks || r.files.recordLimit() < 2*chunkBytes {
 		return true
 	}
 	c := &chunkRelay{cursor: r, seen: bytes.Clone(r.line.overlap)}
@@ -284,7 +294,9 @@ func (c *chunkRelay) read(buf *chunkBuffer, at int64, previous func()) Lines {
 		behind = before
 		whole = err == nil && n == len(text)
 	}
-	load(int(min(c.guess.Load()+usualLine, chunkBytes, at)))
+	if !c.stopped.Load() {
+		load(int(min(c.guess.Load()+usualLine, chunkBytes, at)))
+	}
 
 	previous()
 	if c.stopped.Load() {
@@ -301,7 +313,7 @@ func (c *chunkRelay) read(buf *chunkBuffer, at int64, previous func()) Lines {
 		c.stopped.Store(true)
 		return Lines{}
 	}
-	end := bytes.LastIndexByte(text, '\n') + 1
+	end := linesearch.LastNewline(text) + 1
 	lines := Lines{First: r.next, Count: count, Data: text[overlapBytes:end]}
 	if hasNUL && jsonl.HasUTF16(lines.Data) {
 		r.log.warnOfUTF16()

@@ -22,6 +22,11 @@ type plainCursor struct {
 	line   lineState // where the next line starts, if byLine is set
 	end    int64     // the position at which the read ends
 	short  bool      // the read will probably stop after a few lines
+
+	carried carriedLine // the start of the line after the block, if much of it was read
+	// chunksFrom is the position from which a parallel scan may read in chunks. It lies some way after the last line that
+	// was too long for chunks.
+	chunksFrom int64
 }
 
 var plainCursors sync.Pool
@@ -29,17 +34,22 @@ var plainCursors sync.Pool
 func (l *fileSource) newPlainCursor(p purpose) *plainCursor {
 	r := newCursor[plainCursor](&plainCursors, p)
 	r.init(l, r, &plainCursors, p)
-	r.byLine, r.short = false, false
-	r.line = lineState{overlap: r.line.overlap[:0]}
-	r.end = math.MaxInt64
+	r.short, r.end = false, math.MaxInt64
+	r.forgetLines()
 	return r
 }
 
 // holdFile makes seg the current file. It takes over the caller's reference.
 func (r *plainCursor) holdFile(seg *openSegment) {
 	r.hold(seg, UnknownOffset)
-	r.byLine = false
+	r.forgetLines()
+}
+
+// forgetLines drops what the cursor has learned by searching for newlines, and keeps its buffers.
+func (r *plainCursor) forgetLines() {
+	r.byLine, r.chunksFrom = false, 0
 	r.line = lineState{overlap: r.line.overlap[:0]}
+	r.carried.data = r.carried.data[:0]
 }
 
 // openFile moves the cursor to the file that now has the log's path, and returns its size.
@@ -384,35 +394,33 @@ func (l *fileSource) isWholeValue(seg *openSegment, start, end int64) (bool, err
 	return err == nil && n == len(tail) && jsonl.Complete(tail), err
 }
 
-// loadLines loads the block of lines that starts at r.line.pos. It reads more and more bytes until it has
-// a whole line. r.block.n stays 0 if the file has none yet.
+// loadLines loads the block of lines that starts at r.line.pos. r.block.n stays 0 if the file has no whole line there yet.
 func (r *plainCursor) loadLines() error {
-	limit := r.files.recordLimit()
-	for want := r.firstRead(); ; want = min(2*want, limit, math.MaxInt-overlapBytes-1) + 1 {
-		body, atEnd, err := r.readBody(int(want))
-		if err != nil {
-			return err
-		}
-		r.positions = linesearch.AppendLineEnds(append(r.positions[:0], r.line.pos), body, r.line.pos, r.lineLimit())
-		r.block.positions, r.block.n, r.block.nulFree = r.positions, len(r.positions)-1, false
-		switch {
-		case r.block.n > 0:
-			if err := r.withinLimit(r.next); err != nil || r.block.n == 0 {
-				return err
-			}
-			r.advanceLines(false)
-			if r.step == 1 {
-				r.lease.seg.lines.Add(linesearch.Line{Offset: r.next + uint64(r.block.n), Position: r.line.pos}, r.line.overlap)
-			}
-			return nil
-		case int64(len(body)) > limit:
-			err := r.checkLimit(r.lease.seg.Records, r.next, r.line.pos, int64(len(body)))
-			r.bad.end = 0 // The line may continue after the bytes that were read.
-			return err
-		case atEnd:
+	if err := r.findLines(); err != nil {
+		return err
+	}
+	b := &r.block
+	if b.n == 0 {
+		body := b.buf[min(int64(len(b.buf)), r.line.pos-b.at):]
+		if int64(len(body)) <= r.files.recordLimit() {
 			return r.loadUnterminated(body)
 		}
+		err := r.checkLimit(r.lease.seg.Records, r.next, r.line.pos, int64(len(body)))
+		r.bad.end = 0 // The line may continue after the bytes that were read.
+		return err
 	}
+	if err := r.withinLimit(r.next); err != nil || b.n == 0 {
+		return err
+	}
+	r.advanceLines(false)
+	r.carryUnfinished()
+	if b.positions[1]-b.positions[0] > maxChunkedLine || len(r.carried.data) > maxChunkedLine {
+		r.chunksFrom = r.line.pos + chunkPause
+	}
+	if r.step == 1 {
+		r.lease.seg.lines.Add(linesearch.Line{Offset: r.next + uint64(b.n), Position: r.line.pos}, r.line.overlap)
+	}
+	return nil
 }
 
 // firstRead returns how many bytes to read first for a block of lines. That is little if few lines are needed.
@@ -522,7 +530,8 @@ func (r *plainCursor) skipped(backward bool) error {
 		r.line.pos = r.bad.start
 		return nil
 	}
-	end, err := r.files.search(r.lease.seg).LineEnd(r.ctx, r.line.pos, r.end)
+	// The line is longer than the limit, so that many bytes are known to have no newline.
+	end, err := r.files.search(r.lease.seg).LineEnd(r.ctx, r.line.pos+r.files.recordLimit(), r.end)
 	if err != nil {
 		return err
 	}
@@ -566,43 +575,46 @@ func (r *plainCursor) loadLastLine(pos int64) error {
 	return nil
 }
 
-// loadLinesBack loads the block of lines that ends at r.line.pos. It reads more and more bytes until it has a whole line.
+// loadLinesBack loads the block of lines that ends at r.line.pos.
 func (r *plainCursor) loadLinesBack() error {
-	seg, floor := r.lease.seg, int64(0)
+	seg, b, floor := r.lease.seg, &r.block, int64(0)
 	if r.step == 1 {
 		floor = seg.lines.First().Position
 	}
-	limit := r.files.recordLimit()
-	// want doubles up to limit+2, which fits the longest record with a newline on each side. The 2 is added after min,
-	// because limit+2 could overflow.
-	for _, want := r.blockSize(); ; want = min(2*want-2, limit) + 2 {
-		from := max(floor, r.line.pos-want)
-		if err := r.readBytes(seg, from, r.line.pos); err != nil {
+	_, size := r.blockSize()
+	from := max(floor, r.line.pos-size)
+	if err := r.readBytes(seg, from, r.line.pos); err != nil {
+		return err
+	}
+	if int64(len(b.buf)) < r.line.pos-b.at || b.buf[len(b.buf)-1] != '\n' {
+		return r.changed("it no longer has a line that ends at %d", r.line.pos)
+	}
+	if limit := r.files.recordLimit(); from > floor && size <= limit && bytes.IndexByte(b.buf, '\n') == len(b.buf)-1 {
+		from = max(floor, r.line.pos-2-limit) // That leaves room for the longest record, with a newline on each side.
+		if err := r.joinLineBack(max(from-1, 0)); err != nil {
 			return err
 		}
-		if int64(len(r.block.buf)) < r.line.pos-r.block.at || r.block.buf[len(r.block.buf)-1] != '\n' {
-			return r.changed("it no longer has a line that ends at %d", r.line.pos)
-		}
-		if from == floor && floor > 0 && r.block.buf[0] != '\n' {
-			return seg.corrupt(r.next, floor, 0, mismatch("no newline before position %d", floor))
-		}
-		r.findLinesBack(from)
-		if r.block.n > 0 {
-			if err := r.withinLimitBack(); err != nil {
-				return err
-			}
-			r.line.pos = r.block.positions[0]
-			return nil
-		}
-		if want > limit {
-			// Find the start of the oversized line without buffering it.
-			start, err := r.files.search(seg).LineStart(r.line.pos-1, floor, 1)
-			if err != nil {
-				return err
-			}
-			return r.checkLimit(seg.Records, r.next-r.step, start, r.line.pos-1-start)
+		if b.at > 0 {
+			from = b.at + 1 // The buffer begins with the byte before from, except at the start of the file.
 		}
 	}
+	if from == floor && floor > 0 && b.buf[0] != '\n' {
+		return seg.corrupt(r.next, floor, 0, mismatch("no newline before position %d", floor))
+	}
+	r.findLinesBack(from)
+	if b.n == 0 {
+		// Find the start of the oversized line without buffering it.
+		start, err := r.files.search(seg).LineStart(b.at, floor, 1)
+		if err != nil {
+			return err
+		}
+		return r.checkLimit(seg.Records, r.next-r.step, start, r.line.pos-1-start)
+	}
+	if err := r.withinLimitBack(); err != nil {
+		return err
+	}
+	r.line.pos = b.positions[0]
+	return nil
 }
 
 // findLinesBack sets the lines of the block to the last whole lines in its buffer. from is the position from which the

@@ -79,6 +79,9 @@ type Reader struct {
 	next  uint64 // the offset of that line, or UnknownOffset
 	step  uint64 // what each record adds to next: 1, or 0 if offsets are unknown
 
+	long      *[]byte // the buffer from longBuffers that holds block, if that was joined from several reads
+	longBytes int64   // the size of the largest such buffer that the Reader has allocated
+
 	cursor  cursor     // loads the blocks, and embeds this Reader
 	pool    *sync.Pool // takes cursor back when the read ends
 	purpose purpose
@@ -544,6 +547,7 @@ func (r *Reader) endBlock() {
 		poison(r.buf[:cap(r.buf)])
 		r.buf = nil
 	}
+	r.releaseLong()
 	r.block.n, r.i = 0, 0
 }
 

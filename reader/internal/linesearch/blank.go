@@ -56,7 +56,7 @@ func (f File) extend(ctx context.Context, found Survey, end int64) (Survey, erro
 	lines := jsonl.Survey{Blank: found.Blank, UTF16: found.UTF16}
 	err := f.scanWithProgress(ctx, found.Next.Position, end, func(at int64, block []byte) bool {
 		lines.Add(block)
-		if whole := bytes.LastIndexByte(block, '\n') + 1; whole > 0 {
+		if whole := LastNewline(block) + 1; whole > 0 {
 			found.Next = Line{found.Next.Offset + uint64(bytes.Count(block, newline)), at + int64(whole)}
 			f.Table.Add(found.Next, block[:whole])
 		}

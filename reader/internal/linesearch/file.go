@@ -59,7 +59,7 @@ func (f File) Seek(ctx context.Context, offset uint64, end int64) (Line, error) 
 			found = Line{offset, at + int64(NthNewline(p, offset-found.Offset)) + 1}
 			return false
 		}
-		last := bytes.LastIndexByte(p, '\n')
+		last := LastNewline(p)
 		found = Line{found.Offset + lines, at + int64(last) + 1}
 		f.Table.Add(found, p[:last+1])
 		return true

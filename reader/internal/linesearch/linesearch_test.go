@@ -1,6 +1,7 @@
 package linesearch
 
 import (
+	"bytes"
 	"math/rand/v2"
 	"testing"
 
@@ -41,5 +42,14 @@ func TestNthNewline(t *testing.T) {
 				t.Fatalf("newline %d is at %d, not at %d", n, i, got)
 			}
 		}
+	}
+}
+
+func TestLastNewline(t *testing.T) {
+	text := bytes.Repeat([]byte("x"), 3000)
+	require.Equal(t, -1, LastNewline(text))
+	for i := range text {
+		text[i] = '\n'
+		require.Equal(t, i, LastNewline(text))
 	}
 }

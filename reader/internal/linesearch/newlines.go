@@ -22,6 +22,16 @@ func NthNewline(p []byte, n uint64) int {
 	return at + bytes.IndexByte(p[at:], '\n')
 }
 
+// LastNewline returns the index of the last newline of p, or -1. It passes over a long line many times faster than
+// [bytes.LastIndexByte], which has no vector instructions.
+func LastNewline(p []byte) int {
+	const chunk = 1 << 10
+	for len(p) > chunk && bytes.IndexByte(p[len(p)-chunk:], '\n') < 0 {
+		p = p[:len(p)-chunk]
+	}
+	return bytes.LastIndexByte(p, '\n')
+}
+
 // AppendLineEnds appends the position after each newline of p, whose first byte is at position at.
 // It stops early once positions has most+1 elements, which delimit that many lines.
 func AppendLineEnds(positions []int64, p []byte, at int64, most int) []int64 {
