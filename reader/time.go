@@ -1,6 +1,7 @@
 package reader
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -23,9 +24,10 @@ import (
 //
 // In a log of up to 256 MiB (uncompressed; 8 MiB on a cluster), a search tests every record in
 // parallel, so the result is exact in any order. An open Log keeps a summary of about 0.2% of
-// that size, and later searches read only the new records and those around their bounds.
+// that size, and later searches read only the new records and those around their bounds. The same
+// holds for a larger log of up to about 16,000 long records, if all of them are readable.
 //
-// In a larger log, a search checks that no record is further out of order than Slack or SlackTime allows.
+// In any other log, a search checks that no record is further out of order than Slack or SlackTime allows.
 // It reads 1,024 records at each end, 64 evenly spaced samples, and more samples around each
 // boundary. It then uses binary search, or scans the log if the check fails, which is reported
 // as [ViewOptions].Unordered describes. Misplaced records that lie between the samples go
@@ -419,6 +421,16 @@ func (t *timeLog) Changed() bool { return t.log.mismatches.Load() != t.mismatche
 
 func (t *timeLog) Small() (bool, error) { return t.log.source.isSmall() }
 
+func (t *timeLog) Size() (size int64) {
+	if backend, ok := t.log.source.(*backendSource); ok {
+		return backend.remote.KnownBytes()
+	}
+	for _, s := range t.log.Info().Segments {
+		size += s.Bytes
+	}
+	return size
+}
+
 func (t *timeLog) Files() ([]timesearch.Stamped, error) {
 	// A remote log needs no file stamps to reveal changes: its records never change, and its reads fail if it was
 	// created again.
@@ -480,6 +492,14 @@ func (t *timeLog) Back(position, n uint64) (uint64, error) {
 func (t *timeLog) Forward(from, to, n uint64) (uint64, error) {
 	at, err := t.files.search(t.file).CountForward(t.ctx, int64(from), int64(to), n)
 	return uint64(at), err
+}
+
+func (t *timeLog) Count(from, to, most uint64) (n uint64, err error) {
+	err = t.files.search(t.file).Scan(t.ctx, int64(from), int64(to), func(_ int64, p []byte) bool {
+		n += uint64(bytes.Count(p, newline))
+		return n < most
+	})
+	return min(n, most), err
 }
 
 func (t *timeLog) Close() { t.file.release() }

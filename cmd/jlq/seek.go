@@ -29,8 +29,8 @@ that can include older records, and seek prints a note. --since and --until sele
 record by its own timestamp instead.
 
 The result is exact in any order for a log of up to 256 MiB, with a search index, or with
---scan. In a larger log, seek samples the order and uses binary search, or scans the log if it
-finds records further out of order than --slack.
+--scan. In a larger log, seek samples the order and uses binary search. It scans the log
+instead if that has few long records, or records further out of order than --slack.
 
 --check reads the whole log and reports how far its records are out of order. It exits with
 code 4 if --slack is too small for binary search.`

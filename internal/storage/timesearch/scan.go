@@ -21,10 +21,10 @@ type unreadable struct {
 	fatal   error // the first error that the log's options do not skip
 }
 
-// find chooses how to search the log. If the log is small, has a search index or must be scanned, find runs a survey,
-// which is one pass that works in any order. It then sets s.surveyed, and leaves up to keep spans in s.found. Otherwise
-// it checks the time order and calls binary, the caller's binary search. If neither method works, it sets s.Scan, and the
-// caller must test every record.
+// find chooses how to search the log. If the log is small, has few records, has a search index or must be scanned, find
+// runs a survey, which is one pass that works in any order. It then sets s.surveyed, and leaves up to keep spans in
+// s.found. Otherwise, or if the survey meets damage, it checks the time order and calls binary, the caller's binary search.
+// If neither method works, it sets s.Scan, and the caller must test every record.
 func (s *Search) find(keep int, binary func() error) (err error) {
 	survey := func(save bool) error {
 		if s.Damaged {
@@ -42,7 +42,14 @@ func (s *Search) find(keep int, binary func() error) (err error) {
 	if err != nil {
 		return err
 	}
-	if indexed := s.Notes.Zones != nil; s.small || indexed || s.Scan {
+	indexed := s.Notes.Zones != nil
+	if !s.small && !indexed && !s.Scan {
+		s.long, err = s.hasFewLongRecords()
+		if err != nil {
+			return err
+		}
+	}
+	if s.small || s.long || indexed || s.Scan {
 		if err := survey(!indexed && !s.Scan); err != nil || s.surveyed {
 			return err
 		}
@@ -71,6 +78,35 @@ func (s *Search) find(keep int, binary func() error) (err error) {
 		s.Notify(notice.New(notice.TimeScanned, s.Name, err))
 	}
 	return survey(false)
+}
+
+// hasFewLongRecords reports whether a binary search would read much of a large log. Its probes read some thousand records,
+// whatever their size. In a search by byte position, the number of records is estimated from samples.
+func (s *Search) hasFewLongRecords() (bool, error) {
+	probed := uint64(4 * endRecords)
+	if s.SlackTime <= 0 {
+		probed += 6 * min(s.Slack, defaultSlack) // Several steps each pass over the slack around a bound of the range.
+	}
+	if s.File == nil {
+		records := s.End - s.Start
+		return records <= probed && uint64(s.Log.Size()) > records*shortLine, nil
+	}
+	// The samples cover one byte in share. Each counts only up to a limit, so that one burst of short lines does not
+	// decide, and a log of short lines is recognized after a few small reads.
+	const share, mostPerSample = 64, 32
+	stride, found := s.End/samples, uint64(0)
+	for i := range uint64(samples) {
+		from := i*stride + stride/2
+		n, err := s.File.Count(from, from+stride/share, mostPerSample)
+		if err != nil {
+			return false, err
+		}
+		found += n
+		if found*share > probed {
+			return false, nil
+		}
+	}
+	return s.End > max(found, 1)*share*shortLine, nil
 }
 
 func (s *Search) errScattered() error {

@@ -1,8 +1,10 @@
 package timesearch
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"runtime"
 	"slices"
 	"time"
 
@@ -187,7 +189,10 @@ func (s *Search) savedZones(now *Surveyed) []Zone {
 // not enough.
 func (s *Search) pieces(zones []Zone) (pieces []piece) {
 	size := min(max((s.End-s.Start)/32, probeRecords), pieceRecords)
-	if s.File != nil {
+	if s.long {
+		// Finding each end of a piece can mean reading a whole record, so there are only a few pieces for each worker.
+		size = (s.End-s.Start)/uint64(2*cmp.Or(max(s.Notes.Workers, 0), runtime.GOMAXPROCS(0))) + 1
+	} else if s.File != nil {
 		size = pieceBytes
 	}
 	at := s.Start

@@ -1,11 +1,11 @@
 // Package timesearch finds the records of a log that lie in a range of time.
 //
-// A [Search] surveys a small log, or one with a search index: it tests every record, except where a saved summary of
-// their times settles the answer. That is exact in any order. In a large or damaged log, it first checks that no record
-// is further out of order than a limit, the slack, allows. If the log is large, it checks only samples. It then finds
-// each end of the range by binary search, and tests the records within the slack around it. If the check fails, it tests
-// every record. The search works on keys, which are offsets, or byte positions in a plain file whose lines are too many
-// to count.
+// A [Search] surveys a log that is small, has few records or has a search index: it tests every record, except where a
+// saved summary of their times settles the answer. That is exact in any order. In any other log, and in a damaged one, it
+// first checks that no record is further out of order than a limit, the slack, allows. If the log is large, it checks only
+// samples. It then finds each end of the range by binary search, and tests the records within the slack around it. If the
+// check fails, it tests every record. The search works on keys, which are offsets, or byte positions in a plain file whose
+// lines are too many to count.
 package timesearch
 
 import (
@@ -81,6 +81,8 @@ type Log interface {
 	SkippedBefore(key uint64) (uint64, error)
 	// Small reports whether the log is small enough to check every record.
 	Small() (bool, error)
+	// Size returns about how many bytes the records have, uncompressed. It is 0 if that is unknown.
+	Size() int64
 	// Files returns a stamp of each records file, in order. Later reads use those files or newer ones.
 	Files() ([]Stamped, error)
 	// Changed reports whether the search may have read records that fail their checksum.
@@ -98,6 +100,8 @@ type File interface {
 	Back(position, n uint64) (uint64, error)
 	// Forward returns the position after the n-th newline in [from, to), or to. n is at least 1.
 	Forward(from, to, n uint64) (uint64, error)
+	// Count returns the number of newlines in [from, to), or most if that is less.
+	Count(from, to, most uint64) (uint64, error)
 	Close()
 }
 
@@ -138,6 +142,7 @@ type Search struct {
 	ctx     context.Context
 	grain   uint64 // the binary search stops at a range of this many offsets or bytes
 	small   bool   // the log is small enough to check every record
+	long    bool   // the log is large, but its records are so long that a binary search would read much of it
 	stated  bool   // the caller said how far records may be out of order, in Slack or SlackTime
 	untimed bool   // a record that was read may have no usable time
 	// surveyed means that found is exact, because it came from a pass over all records or over summaries of their
