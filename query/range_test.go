@@ -328,40 +328,63 @@ func TestTimeRangeModel(t *testing.T) {
 	}
 }
 
-func TestAssumedOrder(t *testing.T) {
+// largeTopic creates a topic of two partitions that a search by time treats as too large to check. Record i of each has
+// the time of second i, except that record 1500 is a line of text.
+func largeTopic(t *testing.T) (dir string) {
 	setFor(t, &timesearch.SmallBytes, 0)
 	seconds := make([]int, 3000)
 	for i := range seconds {
 		seconds[i] = i
 	}
 	seconds[1500] = textLine
-	dir := filepath.Join(t.TempDir(), "log")
+	dir = filepath.Join(t.TempDir(), "log")
 	require.NoError(t, topic.Create(dir, 2, nil))
 	for i := range 2 {
 		appendTo(t, topic.PartitionPath(dir, i), 0, modelLines(seconds)...)
 	}
+	return dir
+}
+
+// A binary search warns once for a topic that it has assumed the order. It does not if the query tests every record or
+// states the order, or if the topic has a search index.
+func TestAssumedOrder(t *testing.T) {
+	dir := largeTopic(t)
 	s := open(t, dir)
-	times, position := reader.TimeRange{Since: at(2900)}, Range{From: Bound{Kind: AtTime, Time: at(2900)}}
-	for _, q := range []Query{{Times: times}, {Range: position}, {Times: times, Take: Last(1)}} {
+	since, fromTime := reader.TimeRange{Since: at(2900)}, Range{From: Bound{Kind: AtTime, Time: at(2900)}}
+	warningsOf := func(q Query) []string {
 		_, warnings := timeWarnings(t, s, q)
-		require.Len(t, warnings, 1)
-		require.Regexp(t, "log: time order was assumed.*jlq index --search ", warnings[0])
-		for _, q.Times = range []reader.TimeRange{{Since: q.Times.Since, Scan: true}, {Since: q.Times.Since, Slack: 5}} {
-			_, warnings = timeWarnings(t, s, q)
-			require.Empty(t, warnings)
-		}
+		return warnings
 	}
-	_, warnings := timeWarnings(t, s, Query{Times: reader.TimeRange{Since: at(1501), Slack: 5}})
-	require.Len(t, warnings, 1)
-	require.Contains(t, warnings[0], "no usable time in 2 of a sample of ")
+	for name, q := range map[string]Query{
+		"a time range":             {Times: since},
+		"a start at a time":        {Range: fromTime},
+		"the last of a time range": {Times: since, Take: Last(1)},
+	} {
+		warnings := warningsOf(q)
+		require.Len(t, warnings, 1, name)
+		require.Regexp(t, "log: time order was assumed.*jlq index --search ", warnings[0], name)
+
+		scanned, stated := q, q
+		scanned.Times.Scan = true
+		stated.Times.Slack = 5
+		require.Empty(t, warningsOf(scanned), "%s, with Scan", name)
+		require.Empty(t, warningsOf(stated), "%s, with Slack", name)
+	}
 
 	for i := range 2 {
 		indexTiny(t, topic.PartitionPath(dir, i))
 	}
-	for _, q := range []Query{{Times: times}, {Range: position}, {Times: times, Follow: true, Take: First(1)}} {
-		_, warnings := timeWarnings(t, s, q)
-		require.Empty(t, warnings)
-	}
+	require.Empty(t, warningsOf(Query{Times: since}))
+	require.Empty(t, warningsOf(Query{Range: fromTime}))
+	require.Empty(t, warningsOf(Query{Times: since, Follow: true, Take: First(1)}))
+}
+
+// The line of text in each partition comes just before the range, so it could belong to it. A binary search reads only a
+// sample of the records, and its warning says so.
+func TestUnusableTimeAtBoundOfBinarySearch(t *testing.T) {
+	_, warnings := timeWarnings(t, open(t, largeTopic(t)), Query{Times: reader.TimeRange{Since: at(1501), Slack: 5}})
+	require.Len(t, warnings, 1)
+	require.Contains(t, warnings[0], "no usable time in 2 of a sample of ")
 }
 
 // A pipe may never end, so its first unusable time is reported before the next record arrives.
