@@ -81,7 +81,7 @@ func BenchmarkScanCold(b *testing.B) {
 func evict(b *testing.B, dir string) {
 	runtime.GC() // unmaps what earlier readers had mapped, and so held in the cache
 	for _, ext := range segmentFiles {
-		err := dropCache(segmentPath(dir, 0, ext))
+		err := workload.Evict(segmentPath(dir, 0, ext))
 		if errors.Is(err, errors.ErrUnsupported) {
 			b.Skip("this system cannot be told to forget a file")
 		}

@@ -85,6 +85,7 @@ type Options struct {
 
 	name          string // replaces the path of a temporary copy in messages; takes precedence over Name
 	pollGiven     bool   // the caller set Poll, so it applies even to a log that is watched
+	unmapped      bool   // no read maps a segment into memory
 	unmappedScans bool   // scans never map a segment into memory
 	followedBlock *Lines // receives the blocks of a follower; see FollowInBlocks
 	omitErased    bool   // blocks of lines leave out the erased records

@@ -177,7 +177,7 @@ func (l *fileSource) countMiss(seg *openSegment, k uint64) {
 // mayMap reports whether seg may be mapped. A plain file that another program writes may be
 // replaced at any time, and a read from a mapping would not notice.
 func (l *fileSource) mayMap(seg *openSegment) bool {
-	return seg.useIndex && !l.foreign && !seg.IsCompressed
+	return seg.useIndex && !l.foreign && !seg.IsCompressed && !l.opts.unmapped
 }
 
 // remap maps the current contents of seg. If that fails, reads continue to use the files.

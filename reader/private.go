@@ -54,6 +54,10 @@ func (l *privateLog) UseSmallBlocks() { l.opts.smallBlocks = true }
 // reads a log twice would otherwise hold all of it in resident memory.
 func (l *privateLog) KeepScansUnmapped() { l.opts.unmappedScans = true }
 
+// KeepUnmapped stops all reads of l, a new result of [Log.View], from mapping segments into memory. Mapped pages cannot
+// be evicted from the page cache.
+func (l *privateLog) KeepUnmapped() { l.opts.unmapped = true }
+
 // OmitFiles keeps the followers of l, a new result of [Log.View], from moving on to a file for which omit returns true.
 func (l *privateLog) OmitFiles(omit func(path string) bool) { l.opts.omitFile = omit }
 

@@ -36,8 +36,8 @@ A scan has three baselines, which read the same bytes into a buffer of 256 KiB:
   bufio.Scanner   what a Go program would use without jlq
 
 The baseline of a random read is one pread(2) at a position that is already known. For a
-compressed segment, every baseline includes the decoding. Each ratio is jlq's time divided
-by that of the baseline in its row, so below 1 is faster. Only jlq compares checksums: in
+compressed segment, every baseline includes the decoding. The row of each baseline says
+whether it or jlq is faster, and by what factor. Only jlq compares checksums: in
 every scan, and in the first random read of each block. Without --json, a line on stderr
 says whether the records have any; those of a plain file do not.
 Records appended during the run are ignored. Use -o to measure part of a large log.
@@ -51,10 +51,17 @@ write-while-read. Creating and closing the log are not timed.
 Each time is the median of --rounds runs after one warm-up run. A log that fits in memory
 is therefore read from the page cache, not from the disk.
 
+--cold measures reads from the disk instead. Before each run of jlq and of each baseline,
+it evicts the log's own files from the page cache. That needs Linux, but neither root nor
+write access. It slows other readers of a live log, which must then use the disk too. The
+host of a virtual disk may still cache the files. jlq maps no file into memory in this mode.
+If a run does not read its records from the disk, as on tmpfs, bench fails without figures.
+
 --json prints one object per workload: workload, readers, records, bytes, seconds,
 records_per_second, bytes_per_second and, with LOG, baseline_seconds and ratio for read(2).
 A scan adds lines_seconds and lines_ratio for read+split, scanner_seconds and scanner_ratio,
-and checked_bytes if any of its bytes have checksums.`
+and checked_bytes if any of its bytes have checksums. Each ratio is jlq's time divided by
+that of the baseline, so below 1, jlq is faster.`
 
 // maxBenchReaders bounds the buffers and descriptors of the parallel workload.
 const maxBenchReaders = 128
@@ -78,6 +85,7 @@ func (a *app) benchCmd() *cobra.Command {
 		Short:      "measure read speed on a log, or run the built-in workloads",
 		Long:       benchLong,
 		Example: `  jlq bench orders
+  jlq bench --cold orders
   jlq bench -o -1000000 --readers 8 --json orders
   jlq bench`,
 		Args: wantArgs(0, 1, "at most one LOG"),
@@ -87,6 +95,7 @@ func (a *app) benchCmd() *cobra.Command {
 	c.offsets.add(cmd, "the range to read, "+offsetsHelp)
 	cmd.Flags().IntVar(&c.bench.Rounds, "rounds", 3, "time each workload `N` times and report the median")
 	cmd.Flags().IntVar(&c.readers, "readers", 0, "use `N` readers in the parallel workload (default: one per core)")
+	cmd.Flags().BoolVar(&c.bench.Cold, "cold", false, "read from the disk, by evicting LOG from the page cache before each run")
 	cmd.Flags().BoolVar(&c.json, "json", false, "print one JSON object per workload")
 	return cmd
 }
@@ -105,6 +114,8 @@ func (c *benchCommand) run(cmd *cobra.Command, args []string) (err error) {
 		err = c.benchLog(cmd, args[0])
 	case given("offset") || given("readers"):
 		return usagef("bench: --offset and --readers need a LOG")
+	case c.bench.Cold:
+		return usagef("bench: --cold needs a LOG")
 	default:
 		err = c.bench.Builtin(cmd.Context())
 	}
@@ -117,6 +128,9 @@ func (c *benchCommand) run(cmd *cobra.Command, args []string) (err error) {
 		return err
 	}
 	scan := c.bench.Results[0]
+	if c.bench.Cold && !c.json {
+		c.report("the log was evicted from the page cache before each run; the host of a virtual disk may still cache it")
+	}
 	switch {
 	case c.json:
 	case scan.CheckedBytes == 0:
@@ -133,22 +147,33 @@ func (c *benchCommand) run(cmd *cobra.Command, args []string) (err error) {
 
 // benchTable lays out results. Each baseline has a row below its workload, so that the table fits 80 columns.
 func benchTable(results []workload.Result) *ui.Table {
+	figure := func(v float64) string { // A large figure has no decimals, to keep its column narrow.
+		if v >= 100 {
+			return fmt.Sprintf("%.0f", v)
+		}
+		return fmt.Sprintf("%.2f", v)
+	}
 	t := ui.NewTable("lrrrrrr")
 	hasBaselines := results[0].BaselineSeconds > 0
-	t.Add("workload", "readers", "records", "ms", "ns/record", "speed", textIf(hasBaselines, "ratio"))
+	t.Add("workload", "readers", "records", "ms", "ns/record", "speed", textIf(hasBaselines, "faster"))
 	for _, r := range results {
-		t.Add(r.Workload, strconv.Itoa(r.Readers), ui.Int(r.Records), fmt.Sprintf("%.2f", r.Seconds*1e3),
+		t.Add(r.Workload, strconv.Itoa(r.Readers), ui.Int(r.Records), figure(r.Seconds*1e3),
 			fmt.Sprintf("%.0f", 1e9/r.RecordsPerSecond), ui.Bytes(int64(r.BytesPerSecond))+"/s")
 		names := []string{"read(2)", "read+split", "bufio.Scanner"}
 		for i, seconds := range []float64{r.BaselineSeconds, r.LinesSeconds, r.ScannerSeconds} {
-			if seconds > 0 {
-				t.Add("  "+names[i], "", "", "", "", ui.Bytes(int64(float64(r.Bytes)/seconds))+"/s", fmt.Sprintf("%.2f", r.Seconds/seconds))
+			if seconds == 0 {
+				continue
 			}
+			faster := "jlq " + figure(seconds/r.Seconds) + "x"
+			if seconds < r.Seconds {
+				faster = "baseline " + figure(r.Seconds/seconds) + "x"
+			}
+			t.Add("  "+names[i], "", "", "", "", ui.Bytes(int64(float64(r.Bytes)/seconds))+"/s", faster)
 		}
 	}
 	t.Note("A higher speed and a lower time are better.")
 	if hasBaselines {
-		t.Note("A ratio is jlq's time divided by the baseline's; below 1, jlq is faster.")
+		t.Note("The last column says whether jlq or that baseline is faster, and by what factor.")
 	}
 	return t
 }
@@ -164,13 +189,18 @@ func (c *benchCommand) benchLog(cmd *cobra.Command, path string) error {
 	}
 	var ranges []workload.Range
 	for _, in := range s.inputs {
-		span, err := c.offsets.Resolve(cmd.Context(), in.Log, c.times())
+		log := in.Log
+		if c.bench.Cold {
+			log = log.View(cmd.Context(), reader.ViewOptions{})
+			private.Of(log).KeepUnmapped()
+		}
+		span, err := c.offsets.Resolve(cmd.Context(), log, c.times())
 		if s.Topic() != nil && errors.Is(err, reader.ErrNoTime) {
 			c.complain(err)
 		} else if err != nil {
 			return s.finish(err)
 		}
-		ranges = append(ranges, workload.Range{Log: in.Log, From: span.From, To: span.To})
+		ranges = append(ranges, workload.Range{Log: log, From: span.From, To: span.To})
 	}
 	return s.finish(c.measure(cmd.Context(), path, ranges))
 }
@@ -202,6 +232,13 @@ func (c *benchCommand) measure(ctx context.Context, path string, ranges []worklo
 		bar.Finish()
 		if hasType[*partition.RangeError](err) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, io.ErrUnexpectedEOF) {
 			return &usageError{err, "if the log is being trimmed, use -o to measure only its newer records"}
+		}
+		if errors.Is(err, workload.ErrStillCached) {
+			return &usageError{fmt.Errorf("%s: %w", path, err),
+				"it is in memory, as on tmpfs, or another process maps or reads it; measure a copy on a disk, or omit --cold"}
+		}
+		if c.bench.Cold && errors.Is(err, errors.ErrUnsupported) {
+			return &usageError{err, "--cold needs Linux, and a file system that can evict a file from the page cache"}
 		}
 		if err != nil {
 			return err

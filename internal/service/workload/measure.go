@@ -10,6 +10,10 @@ import (
 type Bench struct {
 	Rounds int // timed runs of each workload, after one warm-up run; at least 1
 
+	// Cold makes Scan and Random evict the log's files from the page cache before each run. They fail with
+	// [ErrStillCached] if that has no effect, so the logs of their ranges must not map their files.
+	Cold bool
+
 	// Progress, if not nil, receives the bytes read by all runs of the current Scan
 	// or Random workload. It may be called concurrently.
 	Progress func(done, total int64)

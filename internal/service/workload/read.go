@@ -36,6 +36,8 @@ type extent struct {
 	file     string
 	from, to int64
 	checked  int64 // how many of the bytes have checksums
+	// compressed is set if the file holds those bytes in less space, so that fewer are read from the disk.
+	compressed bool
 }
 
 // tracker returns a function that adds to the progress of trials that each read the
@@ -55,6 +57,7 @@ func (b *Bench) tracker(ctx context.Context, r Result, trials int64) func(bytes 
 func (b *Bench) Scan(ctx context.Context, name string, ranges []Range, readers int, reopen *reader.Options) error {
 	result := Result{Workload: name, Readers: readers}
 	shares, extents := make([][]Range, readers), make([][]extent, readers)
+	var stored int64 // the bytes that lie on the disk as they are
 	for _, r := range ranges {
 		n, parts := r.To-r.From, uint64(readers)
 		result.Records += n
@@ -70,6 +73,9 @@ func (b *Bench) Scan(ctx context.Context, name string, ranges []Range, readers i
 			for _, e := range found {
 				result.Bytes += e.to - e.from
 				result.CheckedBytes += e.checked
+				if !e.compressed {
+					stored += e.to - e.from
+				}
 			}
 			shares[i], extents[i] = append(shares[i], share), append(extents[i], found...)
 		}
@@ -100,7 +106,8 @@ func (b *Bench) Scan(ctx context.Context, name string, ranges []Range, readers i
 	for _, baseline := range baselines {
 		trials = append(trials, concurrently(func(i int) error { return readExtents(extents[i], baseline, buffers[i][:], advance) }))
 	}
-	return b.measure(ctx, result, trials...)
+	// A few pages may stay cached, such as those that a live writer is filling.
+	return b.measure(ctx, result, b.cold(ranges, stored-stored/10, trials...)...)
 }
 
 // extents returns the bytes that hold the records of a non-empty range.
@@ -125,6 +132,8 @@ func (r Range) extents() (extents []extent, err error) {
 			return nil, err
 		}
 		e.to = info.Size
+		_, err = vfs.OS.Stat(pair.Records)
+		e.compressed = errors.Is(err, fs.ErrNotExist)
 		if e.file == lastFile || pair.Compressed() == lastFile {
 			e.to = min(e.to, last+int64(length)+1) // a plain file may lack its last newline
 		}
@@ -289,13 +298,14 @@ func (b *Bench) Random(ctx context.Context, ranges []Range) (err error) {
 		})
 	}
 	buf := make([]byte, longest+1)
-	return b.measure(ctx, result, forEach(func(t *target) error {
+	own := forEach(func(t *target) error {
 		_, err := t.log.GetInto(buf[:0], t.offset)
 		if err != nil && errors.Is(err, reader.ErrErased) {
 			return nil
 		}
 		return err
-	}), forEach(func(t *target) (err error) {
+	})
+	baseline := forEach(func(t *target) (err error) {
 		f := t.file
 		if f == nil {
 			if f, err = openRecords(t.path); err != nil {
@@ -307,5 +317,7 @@ func (b *Bench) Random(ctx context.Context, ranges []Range) (err error) {
 			return fmt.Errorf("%s: %w", t.path, err)
 		}
 		return nil
-	}))
+	})
+	// Records can be drawn twice and can share pages, so it is unknown how much must come from the disk.
+	return b.measure(ctx, result, b.cold(ranges, 0, own, baseline)...)
 }

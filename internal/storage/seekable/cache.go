@@ -113,6 +113,15 @@ func (c *frameCache) close(r *Reader) {
 	}
 }
 
+// EmptyCache drops the decoded frames of all readers, so that a benchmark's next reads use the files.
+func EmptyCache() {
+	cache.mu.Lock()
+	defer cache.mu.Unlock()
+	for len(cache.frames) > 0 {
+		cache.evict(0)
+	}
+}
+
 // find returns the index in c.frames of frame id of r, or -1. The caller holds c.mu.
 func (c *frameCache) find(r *Reader, id int64) int {
 	return slices.IndexFunc(c.frames, func(f *frame) bool { return f.reader == r && f.entry.ID == id })
