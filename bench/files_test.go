@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"compress/gzip"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -87,23 +87,57 @@ func TestVerifyReadsDamagedFileTwice(t *testing.T) {
 	require.InDelta(t, 2, float64(read)/float64(treeSize(t, damaged)), 0.5)
 }
 
-// BenchmarkSmallFiles searches a tree of 10,000 files of 25 KB. ripgrep neither judges which of them are logs, nor puts
+// BenchmarkSmallFiles reads a tree of 10,000 files of 25 KB. ripgrep neither judges which of them are logs, nor puts
 // them in order.
 func BenchmarkSmallFiles(b *testing.B) {
 	if !ripgrep().installed() {
 		b.Skip("rg is not installed")
 	}
-	dir := writeSmallFiles(b, 100)
-	own := []string{jlqtest.Binary(b), "cat", "--level", "error", "--recursive", dir}
-	peer := []string{"rg", "--no-config", "--no-filename", "--no-ignore", `"level":"error"`, dir}
-	require.Equal(b, pipeTo(b, io.Discard, peer...), pipeTo(b, io.Discard, own...), "jlq and ripgrep give different answers")
-	compareCPU(b, 0, own, peer)
+	f := newFixtures(b)
+	dir := f.get(b, "small-files", func(path string) { writeSmallFiles(b, path, 100) })
+	const rare = `"ts":1771000000,` // one record has this text
+	rg := []string{"rg", "--no-config", "--no-filename", "--no-ignore"}
+	for _, w := range []struct {
+		name      string
+		own, peer []string
+	}{
+		{"grep", []string{"grep", "--no-filename", rare}, []string{rare}},
+		{"count", []string{"count"}, []string{"--count", ""}},
+		{"level", []string{"cat", "--level", "error"}, []string{`"level":"error"`}},
+	} {
+		own := slices.Concat([]string{f.jlq(b)}, w.own, []string{"--recursive", dir})
+		peer := slices.Concat(rg, w.peer, []string{dir})
+		b.Run(w.name, func(b *testing.B) {
+			// These runs also load the files into the page cache.
+			var got, want bytes.Buffer
+			pipeTo(b, &got, own...)
+			pipeTo(b, &want, peer...)
+			if w.name == "count" {
+				require.Equal(b, sumOfLines(b, &want), sumOfLines(b, &got), "jlq and ripgrep give different answers")
+			} else {
+				require.Equal(b, slices.Sorted(strings.Lines(want.String())), slices.Sorted(strings.Lines(got.String())), "jlq and ripgrep give different answers")
+			}
+			b.Run("rg", func(b *testing.B) { runJLQ(b, peer[0], peer[1:], nil) })
+			b.Run("jlq", func(b *testing.B) { runJLQ(b, own[0], own[1:], nil) })
+		})
+	}
+}
+
+// sumOfLines adds up the numbers in output, which has one on each line.
+func sumOfLines(tb testing.TB, output *bytes.Buffer) (sum int) {
+	for line := range strings.FieldsSeq(output.String()) {
+		n, err := strconv.Atoi(line)
+		require.NoError(tb, err)
+		sum += n
+	}
+	return sum
 }
 
 func TestSearchUsesEachSmallFileLittle(t *testing.T) {
 	jlq := newTracer(t)
 	const width, files = 2, 2 * 100
-	dir := writeSmallFiles(t, width)
+	dir := t.TempDir()
+	writeSmallFiles(t, dir, width)
 	total := jlq.run(0, "cat", "--level", "error", "--recursive", dir).beneath(dir)
 	t.Logf("%d files of %d bytes: %+v", files, treeSize(t, dir), total)
 	require.LessOrEqual(t, total.opens, 9*files/2)
@@ -186,19 +220,17 @@ func writeDamagedFile(tb testing.TB, n int) (intact, damaged string) {
 	return intact, damaged
 }
 
-// writeSmallFiles writes a tree with 100 files of 25 KB for each service, and returns its path.
-func writeSmallFiles(tb testing.TB, services int) string {
+// writeSmallFiles writes a tree at root, with 100 files of 25 KB for each service.
+func writeSmallFiles(tb testing.TB, root string, services int) {
 	const jobs, records = 100, 200
-	root := tb.TempDir()
 	for service := range services {
 		dir := filepath.Join(root, fmt.Sprintf("service-%02d", service))
-		require.NoError(tb, os.Mkdir(dir, 0o700))
+		require.NoError(tb, os.MkdirAll(dir, 0o700))
 		for job := range jobs {
 			text := requestLines((service*jobs+job)*records, records)
 			require.NoError(tb, os.WriteFile(filepath.Join(dir, fmt.Sprintf("job-%02d.log", job)), text, 0o600))
 		}
 	}
-	return root
 }
 
 // tracer runs jlq under strace.

@@ -1,6 +1,9 @@
 package main
 
-import "strings"
+import (
+	"regexp"
+	"strings"
+)
 
 // step is one run of a benchmark binary.
 type step struct {
@@ -23,6 +26,8 @@ var largeSteps = []step{
 var roundSteps = []step{
 	{false, "Query$/./^(index|filter|count|stats|level|jq|literal|export|log|ids300)$", commandTime},
 	{false, "Regexp$/standard", "3x"},
+	{false, "LongLines$", "5x"},
+	{false, "SmallFiles$", "3x"},
 	{false, "ManyGroups$", commandTime},
 	{false, "Sort$/sort-(top|all)/^(duckdb|jlq-file)$", commandTime},
 	{false, "Latest$/count-trace/^(duckdb|jlq-file)$", commandTime},
@@ -164,6 +169,20 @@ var sections = []section{
 		},
 	},
 	{
+		title: "Long lines and small files",
+		note:  "The long lines are a plain file of 300 MB, in which every eighth record has 1 to 7 MB. The small files are a tree of 10,000 files of 25 KB.",
+		comparisons: []comparison{
+			{"Long lines: `count --since`, the last tenth", "the same with `--scan`", "LongLines/since-tenth", "jlq", "scan", perRun},
+			{"Long lines: `count --since`, nine tenths", "the same with `--scan`", "LongLines/since-most", "jlq", "scan", perRun},
+			{"Long lines: `grep`", "ripgrep", "LongLines/grep", "jlq", "rg", perRun},
+			{"Long lines: `count`", "`wc -l`", "LongLines/count", "jlq", "wc", perRun},
+			{"Long lines: `count --by`", "DuckDB", "LongLines/by", "jlq", "duckdb", perRun},
+			{"Small files: `grep --recursive`", "ripgrep", "SmallFiles/grep", "jlq", "rg", perRun},
+			{"Small files: `count`", "`rg --count`", "SmallFiles/count", "jlq", "rg", perRun},
+			{"Small files: `cat --level error`", "ripgrep", "SmallFiles/level", "jlq", "rg", perRun},
+		},
+	},
+	{
 		title: "Other ways to read",
 		note:  "Each command is compared with a simpler jlq command. A search matches one record unless the row says otherwise.",
 		comparisons: []comparison{
@@ -297,6 +316,31 @@ var headlines = []comparison{
 	{"Fsync append, 64 goroutines", "bbolt, a key-value store", "SyncMany", "jlq", "bbolt", perRecord},
 	{"Filter", "DuckDB, an SQL engine", "Query/*/filter", "jlq-file", "duckdb", perRun},
 	{"`grep`", "ripgrep, a text searcher", "Query/*/literal", "jlq-file", "rg", perRun},
+	{"`grep` of 10,000 files of 25 KB", "ripgrep", "SmallFiles/grep", "jlq", "rg", perRun},
+}
+
+// runs reports whether the step runs the named benchmark.
+func (s step) runs(name string) bool {
+	parts := strings.Split(name, "/")
+	for i, pattern := range strings.Split("^"+s.bench, "/") {
+		if i >= len(parts) || !regexp.MustCompile(pattern).MatchString(parts[i]) {
+			return false
+		}
+	}
+	return true
+}
+
+// benchmarks returns the names of the benchmarks whose figures the section shows.
+func (s *section) benchmarks() (names []string) {
+	for _, c := range s.comparisons {
+		for _, shape := range shapes {
+			names = append(names, c.key(shape, c.own).bench, c.key(shape, c.peer).bench)
+		}
+	}
+	for _, f := range s.figures {
+		names = append(names, f.key.bench)
+	}
+	return names
 }
 
 // key names one side's figure for a shape.

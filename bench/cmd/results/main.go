@@ -2,6 +2,7 @@
 //
 //	go run ./bench/cmd/results
 //	go run ./bench/cmd/results -rounds 1 -records 20000 -o /tmp/trial
+//	go run ./bench/cmd/results -section Viewer
 //
 // It runs the benchmarks of bench and bench/peers in rounds and takes ratios within
 // each round, so a temporary slowdown of the machine affects both sides.
@@ -16,6 +17,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"time"
 )
 
@@ -33,6 +35,14 @@ type config struct {
 	rounds, records int
 	out, dir, keep  string
 	peers           bool
+	section         *section // the only section to measure; nil for all
+}
+
+// needed returns the steps that measure the selected sections.
+func (c config) needed(steps []step) []step {
+	return slices.DeleteFunc(slices.Clone(steps), func(s step) bool {
+		return s.peers && !c.peers || c.section != nil && !slices.ContainsFunc(c.section.benchmarks(), s.runs)
+	})
 }
 
 func parseFlags(args []string) (config, error) {
@@ -44,6 +54,14 @@ func parseFlags(args []string) (config, error) {
 	flags.StringVar(&c.dir, "dir", os.TempDir(), "`directory` on the file system to measure; needs 12 GB")
 	flags.StringVar(&c.keep, "keep", "", "work in this `directory` instead of -dir and keep it, so that a second run skips the finished steps; empty it when the code changes")
 	flags.BoolVar(&c.peers, "peers", true, "also run the Go libraries in bench/peers, which need a download")
+	flags.Func("section", "measure only the section with this `title`, which must not be in the chart, and keep the other results", func(title string) error {
+		i := slices.IndexFunc(sections, func(s section) bool { return s.title == title && !s.charted })
+		if i < 0 {
+			return errors.New("want a heading of " + pageFile + " whose rows are not in the chart")
+		}
+		c.section = &sections[i]
+		return nil
+	})
 	err := flags.Parse(args)
 	if err != nil {
 		return c, err
@@ -82,7 +100,16 @@ func run(ctx context.Context, args []string) (err error) {
 	}
 
 	write := func(name, text string) error { return os.WriteFile(filepath.Join(out, name), []byte(text), 0o644) }
-	if err := errors.Join(write("bench/"+pageFile, p.markdown()), write("bench/"+chartFile, chart(p.samples))); err != nil {
+	if c.section == nil {
+		err = errors.Join(write("bench/"+pageFile, p.markdown()), write("bench/"+chartFile, chart(p.samples)))
+	} else {
+		var results []byte
+		results, err = os.ReadFile(filepath.Join(root, "bench", pageFile))
+		if err == nil {
+			err = write("bench/"+pageFile, p.replaceSection(string(results)))
+		}
+	}
+	if err != nil {
 		return err
 	}
 	old, err := os.ReadFile(filepath.Join(root, "README.md"))

@@ -59,7 +59,7 @@ func (r runner) measure(ctx context.Context, root string, p *page) (failed int, 
 	if _, err := r.execute(ctx, "build bench", ownDir, "go", "test", "-c", "-o", ownBinary); err != nil {
 		return 0, err
 	}
-	if c.peers {
+	if slices.ContainsFunc(c.needed(roundSteps), func(s step) bool { return s.peers }) {
 		if _, err := r.execute(ctx, "build bench/peers", peersDir, "go", "test", "-c", "-o", peersBinary); err != nil {
 			return 0, fmt.Errorf("%w(-peers=false omits them)", err)
 		}
@@ -77,12 +77,10 @@ func (r runner) measure(ctx context.Context, root string, p *page) (failed int, 
 		if n == c.rounds-1 {
 			steps = slices.Concat(roundSteps, largeSteps)
 		}
-		for _, s := range steps {
+		for _, s := range c.needed(steps) {
 			dir, args := peersDir, []string{peersBinary}
 			if !s.peers {
 				dir, args = ownDir, []string{ownBinary, "-big", "-fixtures=" + r.work, fmt.Sprint("-records=", c.records)}
-			} else if !c.peers {
-				continue
 			}
 			args = append(args, "-test.run=^$", "-test.bench=^Benchmark"+s.bench, "-test.benchtime="+s.benchtime)
 			out, err := r.once(ctx, fmt.Sprintf("round %d, %d records: %s", n+1, c.records, s.bench), dir, args...)

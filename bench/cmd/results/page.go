@@ -45,13 +45,36 @@ One run of `+"`go run ./bench/cmd/results -rounds %d`"+` generated this page on 
 `, thousands(int64(p.config.records)), p.config.rounds, p.start.UTC().Format(time.DateOnly),
 		m.cpu, m.cores, vectors, m.kernel, m.fileSystem, m.build, strings.Join(m.peers, ", "), chartFile)
 	for _, s := range sections {
-		fmt.Fprintf(&b, "\n## %s\n\n%s\n\n", s.title, s.note)
-		p.writeComparisons(&b, s.comparisons)
-		if len(s.figures) > 0 {
-			b.WriteString("\n| Measurement | Result |\n|---|--:|\n")
-		}
-		for _, f := range s.figures {
-			writeRow(&b, f.title, cmp.Or(withUnit(p.samples.of(f.key), f.key.unit), notRun))
+		p.writeSection(&b, s)
+	}
+	return b.String()
+}
+
+func (p page) writeSection(b *strings.Builder, s section) {
+	fmt.Fprintf(b, "%s\n%s\n\n", s.heading(), s.note)
+	p.writeComparisons(b, s.comparisons)
+	if len(s.figures) > 0 {
+		b.WriteString("\n| Measurement | Result |\n|---|--:|\n")
+	}
+	for _, f := range s.figures {
+		writeRow(b, f.title, cmp.Or(withUnit(p.samples.of(f.key), f.key.unit), notRun))
+	}
+}
+
+func (s *section) heading() string { return "\n## " + s.title + "\n" }
+
+// replaceSection returns the page of an earlier run, with the one section that this run has measured replaced or added.
+func (p page) replaceSection(old string) string {
+	var b strings.Builder
+	introduction, _, _ := strings.Cut(old, "\n## ")
+	b.WriteString(introduction)
+	for _, s := range sections {
+		if s.title == p.config.section.title {
+			s.note += fmt.Sprintf("\nA separate run measured this section on %s, with %s on %s.", p.start.UTC().Format(time.DateOnly), p.machine.build, p.machine.cpu)
+			p.writeSection(&b, s)
+		} else if _, rest, found := strings.Cut(old, s.heading()); found {
+			text, _, _ := strings.Cut(rest, "\n## ")
+			b.WriteString(s.heading() + text)
 		}
 	}
 	return b.String()
@@ -98,7 +121,8 @@ func (p page) ownTime(c comparison) string {
 	return withUnit(p.samples.of(c.key(shapes[0], c.own)), c.unit)
 }
 
-// readme returns the text of the project's README, with the rows of its performance table replaced.
+// readme returns the text of the project's README, with the rows of its performance table replaced. After a run of one
+// section, it replaces only the rows that the run has measured.
 func (p page) readme(text string) (string, error) {
 	const heading = "| Work | jlq | Peer | Ratio |\n|---|--:|---|--:|\n"
 	table := regexp.MustCompile(regexp.QuoteMeta(heading) + `(\|.*\n)*`)
@@ -108,6 +132,11 @@ func (p page) readme(text string) (string, error) {
 	var rows strings.Builder
 	for _, c := range headlines {
 		ratio := c.ratio(p.samples, shapes[0])
+		if p.config.section != nil && !slices.Contains(p.config.section.benchmarks(), c.key(shapes[0], c.own).bench) {
+			row := regexp.MustCompile(`(?m)^\| ` + regexp.QuoteMeta(c.work) + ` \|[^|]*\| ` + regexp.QuoteMeta(c.against) + ` \|.*\n`)
+			rows.WriteString(row.FindString(table.FindString(text)))
+			continue
+		}
 		cell := cmp.Or(withUnit(ratio, ""), notRun)
 		if ratio.median() > 1 && cell != number(1) {
 			cell = "**" + cell + "**"

@@ -172,31 +172,35 @@ func TestChart(t *testing.T) {
 
 // A benchmark that no step selects would show as "not run" only after a full run.
 func TestStepsSelectEveryComparison(t *testing.T) {
-	selected := func(name string) bool {
-		parts := strings.Split(name, "/")
-		return slices.ContainsFunc(slices.Concat(roundSteps, largeSteps), func(s step) bool {
-			for i, pattern := range strings.Split("^"+s.bench, "/") {
-				if i >= len(parts) || !regexp.MustCompile(pattern).MatchString(parts[i]) {
-					return false
-				}
-			}
-			return true
-		})
-	}
-	comparisons := slices.Clone(headlines)
-	for _, s := range sections {
-		comparisons = append(comparisons, s.comparisons...)
-		for _, f := range s.figures {
-			require.True(t, selected(f.key.bench), f.key.bench)
+	for _, s := range append(slices.Clone(sections), section{comparisons: headlines}) {
+		for _, name := range s.benchmarks() {
+			require.True(t, slices.ContainsFunc(slices.Concat(roundSteps, largeSteps), func(s step) bool { return s.runs(name) }), name)
 		}
 	}
-	for _, c := range comparisons {
-		for _, shape := range shapes {
-			for _, side := range []string{c.own, c.peer} {
-				require.True(t, selected(c.key(shape, side).bench), c.key(shape, side).bench)
-			}
-		}
+}
+
+func TestOneSection(t *testing.T) {
+	c, err := parseFlags([]string{"-section", "Long lines and small files"})
+	require.NoError(t, err)
+	require.Equal(t, []step{{false, "LongLines$", "5x"}, {false, "SmallFiles$", "3x"}}, c.needed(slices.Concat(roundSteps, largeSteps)))
+
+	const small = "BenchmarkSmallFiles/grep/jlq-2 3 900 ms/run\nBenchmarkSmallFiles/grep/rg-2 3 100 ms/run\n"
+	earlier, later := page{samples: parsed(t, adapt(output))}, page{config: c, samples: parsed(t, adapt(small))}
+	both := page{samples: parsed(t, adapt(output+small))}
+
+	merged := later.replaceSection(earlier.markdown())
+	remark := regexp.MustCompile(`A separate run measured this section.*\n`)
+	require.Regexp(t, remark, merged)
+	require.Equal(t, both.markdown(), remark.ReplaceAllString(merged, ""))
+
+	readme := func(p page, old string) string {
+		text, err := p.readme(old)
+		require.NoError(t, err)
+		return text
 	}
+	const empty = "| Work | jlq | Peer | Ratio |\n|---|--:|---|--:|\n"
+	require.Equal(t, readme(both, empty), readme(later, readme(earlier, empty)))
+	require.Contains(t, readme(both, empty), "| 900 ms | ripgrep | **9.00** |\n")
 }
 
 // adapt gives the names in out the suffix that they have on this machine:
