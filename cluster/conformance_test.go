@@ -63,6 +63,8 @@ var conformance = map[string]func(*testing.T, newHost){
 	"group-reset":   testGroupReset,
 	"group-seek":    testGroupSeek,
 	"group-retry":   testGroupRetry,
+	"group-ordered": testGroupOrdered,
+	"group-end":     testGroupEnd,
 	"group-dead.v1": testGroupDead,
 }
 

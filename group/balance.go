@@ -397,6 +397,7 @@ func (m *Member) deliverFrom(c *claim, lost *LostError) {
 		m.report(&PartitionError{Partition: c.number, Err: c.missed})
 		c.missed = nil
 	}
+	m.warnOfOvertaken(c)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	delete(m.failed, c.number)

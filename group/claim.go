@@ -46,7 +46,7 @@ type claim struct {
 
 	next     uint64 // the offset at which delivery begins
 	logEnd   uint64 // the offset at which the log ended when it was claimed
-	attempts int    // the number of consumer crashes with the record at next in flight
+	attempts int    // the number of consumer crashes with the record at next in flight; Member.commitMu guards changes
 	crashed  bool   // the previous holder crashed with records in flight
 
 	// floating means that the group is new, and starts at whichever record is the oldest when it first reads.

@@ -56,6 +56,7 @@ type commitEntry struct {
 	progress offsets.Progress // acks and nacks above next
 	suspects offsets.Suspects // the records that can have crashed an earlier holder
 	heldFlag bool             // the value for offsets.Entry.Held: whether records are still in flight
+	renews   bool             // the record at next has all its attempts again, so its crashes are not counted any more
 	lost     error            // why the claim has ended, or nil: another holder took over, or the log was replaced
 }
 
@@ -147,7 +148,7 @@ func planEntry(s *stream) (v commitEntry, ok bool, err error) {
 		c.mayDeliver.Store(true)
 	}
 	v = commitEntry{s: s, next: max(next, c.committed), heldFlag: c.heldFlag && !idle}
-	v.progress, v.suspects = progress.From(v.next), suspects
+	v.progress, v.suspects, v.renews = progress.From(v.next), suspects, s.forgotCrashes()
 	if v.advances() {
 		v.check, v.progress.Check, err = s.checks(v.next, v.progress.End())
 	}
@@ -159,7 +160,7 @@ func planEntry(s *stream) (v commitEntry, ok bool, err error) {
 		s.abort()
 		v.heldFlag, v.lost, err = false, err, nil
 	}
-	return v, v.advances() || v.heldFlag != c.heldFlag || v.suspects != c.suspects || v.lost != nil, err
+	return v, v.advances() || v.heldFlag != c.heldFlag || v.suspects != c.suspects || v.renews || v.lost != nil, err
 }
 
 // progress returns what a commit stores: the offset below which every record is finished, the acks and nacks of
@@ -216,6 +217,9 @@ func (m *Member) writeCommit(save saver, all []commitEntry) error {
 				c.committed, c.check = v.next, v.check
 			}
 			c.progress, c.suspects, c.heldFlag = v.progress, v.suspects, v.heldFlag
+			if v.renews {
+				c.attempts = 0
+			}
 		} else {
 			// The failed write may or may not have cleared the flag on disk. Assume that it did, so that the next
 			// delivery stores the flag again.
@@ -260,6 +264,9 @@ func (v *commitEntry) put(f offsets.Entries) error {
 	}
 	e.Progress = v.progress.From(e.Next)
 	e.Held, e.Suspects = v.heldFlag, v.suspects
+	if v.renews {
+		e.Attempts = 0
+	}
 	e.Log = c.id // an older release of jlq may have rewritten the entry without the log's ID
 	c.identify(&e)
 	f.Set(c.g.name, c.key, e)

@@ -383,7 +383,7 @@ func (s *stream) isLastTurn() bool {
 }
 
 // chargeCrashes adds the crashes that count against the record of m to m.Attempts, which so far counts its nacks and this
-// delivery. It returns the reason for a dead letter if the crashes have used up the record's attempts.
+// delivery. It returns the reason to give the record up if the crashes have used up the record's attempts.
 func (s *stream) chargeCrashes(m *Message) error {
 	x, limit := &s.suspects, s.opts.MaxAttempts
 	crashes := 0
@@ -402,7 +402,7 @@ func (s *stream) chargeCrashes(m *Message) error {
 	switch {
 	case limit < 0 || crashes == 0:
 		return nil
-	case used >= limit && (blamed || limit == 1):
+	case used >= limit && (blamed || limit == 1 && !s.opts.Ordered): // An ordered member must not stop at an innocent record.
 		// This record explains the crashes, so they must not add up against the other suspects.
 		x.Crashes = min(x.Crashes, isolateAfter)
 		m.Attempts--

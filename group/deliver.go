@@ -59,6 +59,9 @@ func (s *stream) next() (m *Message, work deferred, err error) {
 	}
 	s.burst = burst{} // drop the state of lock-free delivery, which would keep an old read buffer alive
 	s.retireCurrent()
+	if s.holdsBack() {
+		s.full.begin()
+	}
 	switch {
 	case len(s.errs.unreported) > 0:
 		err := s.errs.unreported[0]
@@ -126,7 +129,7 @@ func (s *stream) reuse(m *Message) {
 
 // blocked reports whether delivery waits for an event, such as an ack or Resume.
 func (s *stream) blocked() bool {
-	return s.stopped || s.paused || s.draining.active() || s.serial && s.unacked > 0 || s.claim.expired()
+	return s.stopped || s.paused || s.draining.active() || s.serial && s.unacked > 0 || s.claim.expired() || s.m.stuck.Load() != nil
 }
 
 // nextRedelivery returns a retry that is due, or else a step that delivers a dead letter whose redelivery was
@@ -174,6 +177,9 @@ func (s *stream) deliverRetry(m *Message) (*Message, deferred) {
 
 // nextRecord delivers the next record of the log that passes the filters.
 func (s *stream) nextRecord() (*Message, deferred, error) {
+	if s.holdsBack() {
+		return nil, nil, errBlocked
+	}
 	for first := s.window.next; s.window.next-first < skipBatch; {
 		if len(s.cursor.acked) > 0 {
 			// Move past the records that an earlier holder of the partition finished.
@@ -184,6 +190,9 @@ func (s *stream) nextRecord() (*Message, deferred, error) {
 			s.cursor.acked = s.cursor.acked[s.cursor.acked.at(s.window.next):]
 		}
 		if s.window.next >= s.until {
+			if s.final {
+				return nil, nil, errBlocked // After errEnd, the later records would wake the loop endlessly.
+			}
 			if s.claim.file == nil {
 				return nil, nil, errEnd
 			}
@@ -242,8 +251,8 @@ func (s *stream) admits(rec reader.Record) bool {
 	room := s.window.admits(int64(len(rec.Data)), s.opts.MaxInFlight, s.opts.MaxInFlightBytes)
 	if room {
 		s.full = fullState{}
-	} else if s.full.since.IsZero() {
-		s.full.since = time.Now()
+	} else {
+		s.full.begin()
 	}
 	return room
 }
@@ -252,7 +261,7 @@ func (s *stream) admits(rec reader.Record) bool {
 func (s *stream) mustSaveFirst() bool { return !s.claim.mayDeliver.Load() || s.m.search.active() }
 
 // deliver creates the message for a record. The record is in flight from here on, so no
-// commit can pass it. If rejected is not nil, the record becomes a dead letter.
+// commit can pass it. If rejected is not nil, the record is given up.
 func (s *stream) deliver(rec reader.Record, rejected error) (*Message, deferred, error) {
 	m := s.spare
 	s.spare = nil
@@ -285,7 +294,7 @@ func (s *stream) postpone(m *Message, due time.Time, rejected error) {
 
 // prepare does the steps of delivering m that must run without the stream's lock: it stores in the offsets file
 // that the partition has records in flight, and decodes the record. m already counts as in flight. If rejected is
-// not nil or decoding fails, m becomes a dead letter and prepare returns no message. Nor does it return one for an
+// not nil or decoding fails, m is given up and prepare returns no message. Nor does it return one for an
 // erased record.
 func (s *stream) prepare(m *Message, rejected error) (*Message, error) {
 	var err error
@@ -318,8 +327,7 @@ func (s *stream) prepare(m *Message, rejected error) (*Message, error) {
 	if m.copied && rejected == nil && !bytes.Equal(data, m.Data) {
 		m.Data, m.Value = data, nil
 	}
-	// A record that is rejected or does not decode becomes a dead letter at once, because a retry
-	// would not help.
+	// A record that is rejected or does not decode is given up at once, because a retry would not help.
 	if rejected == nil && s.opts.Decode != nil && m.Value == nil {
 		m.Value, rejected = s.opts.Decode(m.Data)
 		if rejected != nil {
@@ -328,7 +336,7 @@ func (s *stream) prepare(m *Message, rejected error) (*Message, error) {
 	}
 	if rejected != nil {
 		m.state.Store(resolved)
-		s.writeDead(m, rejected)
+		s.giveUp(m, rejected)
 		return nil, nil
 	}
 	s.mu.Lock()

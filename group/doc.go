@@ -76,7 +76,10 @@
 //
 //	{"time":"…","group":"billing","partition":"orders-0","offset":42,"attempts":5,"error":"…","record":{…}}
 //
-// In that partition's directory, redrive.json lists the dead letters to redrive
+// With Options.Ordered, a partition has one unfinished record at most, so a retry holds up the later
+// ones. After the last attempt, the member stops with a [*StuckError] instead of writing a dead letter.
+//
+// In the directory of the dead-letter partition, redrive.json lists the dead letters to redrive
 // (wanted), their delivery counts (tried), and those that are done (settled). It
 // is replaced atomically under redrive.json.lock. A delivery is counted before
 // it happens. If it has not failed when the member releases the partition, the count is

@@ -221,7 +221,7 @@ func lettersOf(t *testing.T, fsys vfs.FS, g *Group) (out []Letter) {
 const serviceWorkers = 8
 
 // service runs Handle on the topic "orders" as a service manager would: it starts a killed process again, and the process
-// calls Handle again after a panic or a cancellation. It must be used in a bubble of fake time.
+// calls Handle again after a panic, a stop or a cancellation. It must be used in a bubble of fake time.
 type service struct {
 	t    *testing.T
 	opts Options
@@ -252,7 +252,7 @@ func startService(t *testing.T, partitions, records int, opts Options, job func(
 	s := &service{t: t, opts: opts, mem: vfstest.NewMem(), ended: make(chan struct{}), started: map[string]int{}, finished: map[string]bool{}}
 	s.struck = map[string]bool{}
 	s.job = func(ctx context.Context, msg *Message) error { return job(s, ctx, msg) }
-	s.opts.Workers, s.opts.Parallel = serviceWorkers, true
+	s.opts.Workers, s.opts.Parallel = serviceWorkers, !opts.Ordered
 	s.opts.Logger = slog.New(slog.NewTextHandler(s, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	newTopic(t, s.mem, partitions, records)
 	go func() {
@@ -343,7 +343,8 @@ func (s *service) work(ctx context.Context, closeFirst bool) {
 		s.cancel = cancel
 		s.mu.Unlock()
 		err := m.Handle(call, func(_ context.Context, msg *Message) error { return s.handle(life, running, msg) })
-		if _, panicked := errors.AsType[*PanicError](err); !panicked && locked(s, call.Err) == nil && ctx.Err() == nil {
+		expected := errors.As(err, new(*PanicError)) || opts.Ordered && errors.As(err, new(*StuckError))
+		if !expected && locked(s, call.Err) == nil && ctx.Err() == nil {
 			s.t.Errorf("Handle has ended: %v", err)
 		}
 		cancel()

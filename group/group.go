@@ -39,6 +39,9 @@ func Open(path, name string, opts *Options) (*Group, error) {
 	if err := offsets.CheckName(name); err != nil {
 		return nil, fmt.Errorf("group: %w", err)
 	}
+	if o.Ordered && o.Parallel {
+		return nil, fmt.Errorf("group: %w: Ordered cannot be combined with Parallel; set Workers to handle several partitions at once", fs.ErrInvalid)
+	}
 	o.FS = vfs.Anchor(o.FS, path)
 	loc := store.Resolve(o.FS, path)
 	if err := loc.Writable("consume"); err != nil {

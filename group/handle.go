@@ -14,8 +14,12 @@ import (
 // acked if fn returns nil and nacked otherwise, unless fn has already acked,
 // nacked or dead-lettered it.
 //
-// The messages of a partition are handled in order, one at a time, unless
-// Options.Parallel is set. A message and its Data are valid until fn returns.
+// The messages of a partition are handled one at a time, unless Options.Parallel is set. First attempts are in offset
+// order, but later records pass one that waits for a retry. A message and its Data are valid until fn returns.
+//
+// With Options.Ordered, no record passes an earlier one of its partition. If a record fails or panics in its last
+// attempt, Handle waits for the other calls, and returns a [*StuckError]. It commits first, unless Options.CommitEvery is
+// negative.
 //
 // When ctx is done, Handle starts no further call and waits for the running
 // ones, without a limit. If they take long, other members of the group take over each
@@ -52,7 +56,13 @@ func (m *Member) Handle(ctx context.Context, fn func(context.Context, *Message) 
 // record is due again at once, and becomes a dead letter when it has panicked
 // Options.MaxAttempts times in this member.
 func (m *Member) HandleToEnd(ctx context.Context, fn func(context.Context, *Message) error) error {
-	if err := m.handle(ctx, fn, loop{toEnd: true, awaitAcks: true}); err != nil {
+	return m.HandleTo(ctx, ToEnd(), fn)
+}
+
+// HandleTo is like [Member.HandleToEnd], but stops before the offset that end selects in each partition, as
+// [Member.MessagesTo] describes.
+func (m *Member) HandleTo(ctx context.Context, end To, fn func(context.Context, *Message) error) error {
+	if err := m.handle(ctx, fn, loop{toEnd: true, end: end, awaitAcks: true}); err != nil {
 		return err
 	}
 	return private.Of(m).UnwrittenLetters()
@@ -70,7 +80,7 @@ func (m *Member) handle(ctx context.Context, fn func(context.Context, *Message) 
 
 	opts := &m.g.opts
 	h := &handler{m: m, fn: fn, ctx: ctx, toEnd: how.toEnd, first: firstPanic{m: m, stop: stop}, reporter: reporter{opts: opts}}
-	defer func() { err = h.first.result(err) }()
+	defer func() { err = h.result(err) }()
 	call := h.call
 	if opts.RetryFor > 0 && opts.Workers > 1 {
 		h.first.late = true
@@ -130,12 +140,32 @@ func (h *handler) onPanic(msg *Message, value any) {
 	p := &PanicError{Record: msg.String(), Value: value, Stack: debug.Stack()}
 	count := msg.countPanic()
 	if h.reporter.takesPanic(count) {
-		msg.failByPanic(value, count, h.toEnd)
+		msg.failByPanic(p, count, h.toEnd)
 		h.reporter.report(&PartitionError{Partition: msg.Partition(), Err: p})
 		return
 	}
 	h.first.note(p)
-	msg.failByPanic(value, count, h.toEnd)
+	msg.failByPanic(p, count, h.toEnd)
+}
+
+// result returns the outcome of Handle, whose delivery has ended with err. All calls must have ended.
+func (h *handler) result(err error) error {
+	m := h.m
+	stuck := private.Of(m).TakeStuck() // a call can give up its record after delivery has ended
+	if _, ok := errors.AsType[*StuckError](err); ok {
+		stuck = err
+	}
+	fatal := h.first.result(stuck)
+	if fatal == nil {
+		return err
+	}
+	// Many programs exit at this error. Without a commit, the next holder would have to search for the record.
+	if m.g.opts.CommitEvery > 0 && m.ctx.Err() == nil {
+		if err := m.CommitSync(); err != nil {
+			m.g.opts.OnError(err)
+		}
+	}
+	return fatal
 }
 
 // workerPool passes messages to a function, on a fixed number of workers. A single worker is the caller's own goroutine.

@@ -11,14 +11,14 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/vfs"
-	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 )
 
 var errIterating = errors.New("group: another loop or Puller is already reading this member's messages")
 
 // Messages yields the records of the member's partitions, and retries of nacked
-// records. Each partition is delivered in offset order, and partitions are
+// records. The first attempts of each partition are in offset order, but later records pass
+// one that waits for a retry, unless Options.Ordered is set. Partitions are
 // served round-robin. It blocks while no record is available or
 // Options.MaxInFlight is reached. The blank lines of a plain file are passed over.
 //
@@ -46,7 +46,19 @@ func (m *Member) Messages(ctx context.Context) iter.Seq2[*Message, error] {
 // If a dead letter cannot be written, the iteration yields a [*PartitionError], and ends once it has delivered the other
 // records that Options.MaxInFlight admits. The record of that dead letter stays unconsumed.
 func (m *Member) MessagesToEnd(ctx context.Context) iter.Seq2[*Message, error] {
-	return m.messages(ctx, loop{toEnd: true})
+	return m.MessagesTo(ctx, ToEnd())
+}
+
+// MessagesTo is like [Member.MessagesToEnd], but stops before the offset that end selects in each partition. Later records
+// stay unconsumed. An offset beyond the log stands for the end of the log, so the iteration never waits for new records.
+//
+// A time selects the first unconsumed record that is not earlier. If a partition has no timestamps, it fails with a
+// [*PartitionError] that matches [reader.ErrNoTime]. [ToBy] counts from the first unfinished record. In a rotated plain
+// file, [ToOffset] and [ToLast] refer to the newest file.
+//
+// The end does not apply to redriven dead letters, or to the retries of records that an earlier iteration has delivered.
+func (m *Member) MessagesTo(ctx context.Context, end To) iter.Seq2[*Message, error] {
+	return m.messages(ctx, loop{toEnd: true, end: end})
 }
 
 func (m *Member) messages(ctx context.Context, how loop) iter.Seq2[*Message, error] {
@@ -95,6 +107,7 @@ type loop struct {
 	m         *Member
 	ctx       context.Context
 	toEnd     bool // stop at the end that each partition had when it was first read
+	end       To   // with toEnd, stop here if that comes first
 	awaitAcks bool // with toEnd, also wait for messages in flight, which may be nacked
 	serial    bool // deliver one message of a partition at a time
 	ordered   bool // a record that waits for its retry also blocks its partition
@@ -251,24 +264,18 @@ func (p *loop) attach(s *stream) error {
 	if p.seen[s] {
 		return nil
 	}
-	until := uint64(noEnd)
 	if p.toEnd {
-		_, next, err := s.claim.log.Bounds(p.ctx)
-		switch {
-		case err != nil && s.isStopped():
-			return errBlocked // the partition was released after the loop loaded the list
-		case err != nil:
-			return s.lockAndFail(err)
+		if p.end.kind == toTime && s.backsOff() {
+			return errRetryLater // A search by time takes too long to repeat it in every round.
 		}
-		until = next
-		if lost, ok := errors.AsType[*partition.CorruptError](s.claim.log.CheckEnd()); ok {
-			// The log has lost its last records. Extend the iteration over them, so that reading them reports the
-			// damage.
-			until += max(lost.Records, 1)
+		if err := s.setEnd(p.ctx, p.end); err == errBlocked {
+			return err
+		} else if err != nil {
+			return s.lockAndFail(err)
 		}
 	}
 	s.mu.Lock()
-	s.until, s.serial, s.ordered, s.loopEnded = until, p.serial, p.ordered, false
+	s.serial, s.ordered, s.loopEnded = p.serial || s.opts.Ordered, p.ordered, false
 	if p.toEnd {
 		s.errs.deadStreak.last = nil // The dead letters that an earlier iteration gave up must be tried again.
 	}
@@ -280,7 +287,7 @@ func (p *loop) attach(s *stream) error {
 func (p *loop) close() {
 	for s := range p.seen {
 		s.mu.Lock()
-		s.until, s.serial, s.ordered, s.loopEnded = noEnd, false, false, true
+		s.until, s.final, s.serial, s.ordered, s.loopEnded = noEnd, false, false, false, true
 		s.mu.Unlock()
 	}
 	if err := p.waiter.Close(); err != nil {
@@ -347,5 +354,5 @@ func (s *stream) atLimit() bool {
 	if !s.redrive.idle() {
 		return !s.admitsLetter()
 	}
-	return s.cursor.buffered && !s.window.admits(int64(len(s.cursor.record.Data)), s.opts.MaxInFlight, s.opts.MaxInFlightBytes)
+	return s.holdsBack() || s.cursor.buffered && !s.window.admits(int64(len(s.cursor.record.Data)), s.opts.MaxInFlight, s.opts.MaxInFlightBytes)
 }

@@ -81,6 +81,10 @@ type Member struct {
 	blockedAt    time.Time                 // when the member last warned that delivery is blocked; only the fetching goroutine uses this
 	deadLettered atomic.Uint64             // the number of records that the member has given up
 
+	// These fields serve Options.Ordered.
+	stuck     atomic.Pointer[StuckError] // stops all delivery until the consumer has received it
+	overtaken sync.Map                   // has the numbers of the partitions whose out-of-order acks were reported
+
 	// unstarted is set if the member has created the group, until it first stores a delivery or a commit, or claims a
 	// partition that has nothing to deliver.
 	unstarted atomic.Bool
@@ -284,12 +288,12 @@ func (m *Member) report(err error) {
 	notify(m.wake)
 }
 
-// nextReport removes and returns the oldest queued error, or nil.
+// nextReport removes and returns the oldest queued error, or nil. A [*StuckError] comes last, because it ends the iteration.
 func (m *Member) nextReport() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if len(m.reports) == 0 {
-		return nil
+		return private.Of(m).TakeStuck()
 	}
 	err := m.reports[0]
 	m.reports = m.reports[1:]

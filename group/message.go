@@ -79,6 +79,9 @@ func (m *Message) Ack() {
 // or Options.RetryFor it becomes a dead letter, which is durable when Nack returns.
 // Options.Logger receives err.
 //
+// With Options.Ordered, the later records of the partition wait for the retries. After the last attempt,
+// the iteration ends with a [*StuckError], and there is no dead letter.
+//
 // Nack acts as [Message.Release] if a shutdown may have caused the failure. That applies to any
 // error once [Member.Close] has canceled the running jobs. It applies to a context's error as
 // soon as Close is called, or the context of [Member.Handle] is done.
@@ -96,26 +99,37 @@ func (m *Message) Nack(err error) {
 	logged := debugs && !reportsFailure(m.Data)
 	if m.Last() {
 		s.mu.Unlock()
-		s.writeDead(m, err)
+		s.giveUp(m, err)
 		return
 	}
 	offset, attempts := m.Offset, m.Attempts
-	s.nack(m, time.Now().Add(s.backoff.delay(m.recentAttempts())))
+	due := time.Now().Add(s.backoff.delay(m.recentAttempts()))
+	s.nack(m, due)
+	var longWait error
+	if m.keepsPlace() {
+		longWait = s.noteWait(err, due)
+	}
 	s.mu.Unlock()
+	if longWait != nil {
+		s.m.logBlocked(longWait)
+	}
 	if logged {
 		s.logRetry(offset, attempts, err)
 	}
 }
 
 // Last reports whether this is the last attempt: a Nack makes the record a
-// dead letter.
+// dead letter, or stops a member with Options.Ordered.
 func (m *Message) Last() bool { return m.limit() > 0 && m.Attempts >= m.limit() }
 
 // Dead dead-letters the record without further attempts. The dead letter is
 // durable when Dead returns. If the write fails, [Member.Messages] yields the
 // error and the write is retried. In a shutdown, Dead acts as [Message.Release]
-// whenever [Message.Nack] does.
-func (m *Message) Dead(reason error) {
+// whenever [Message.Nack] does. A member with Options.Ordered goes on after Dead.
+func (m *Message) Dead(reason error) { m.abandon(reason, m.stream.writeDead) }
+
+// abandon resolves m and passes it to dispose, unless m was answered before or a shutdown may have caused the failure.
+func (m *Message) abandon(reason error, dispose func(*Message, error)) {
 	if m.releaseIfCanceled(reason) {
 		return
 	}
@@ -124,7 +138,7 @@ func (m *Message) Dead(reason error) {
 	ok := m.resolve() && m.session == s.session
 	s.mu.Unlock()
 	if ok {
-		s.writeDead(m, reason)
+		dispose(m, reason)
 	}
 }
 
@@ -339,7 +353,7 @@ type extra struct {
 	deadReason error  // if set, dead-letter the message instead of delivering it
 	deadError  error  // why the last write of that dead letter failed
 	unprepared bool   // the delivery was postponed, so the consumer never got the message
-	// rejected is used only if unprepared is set. If it is not nil, the message becomes a dead letter with this reason
+	// rejected is used only if unprepared is set. If it is not nil, the message is given up with this reason
 	// once the offsets file has been written.
 	rejected error
 

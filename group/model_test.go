@@ -45,7 +45,7 @@ type modelPartition struct {
 
 const modelAttempts = 3
 
-func newGroupModel(t *rapid.T, partitions int) *groupModel {
+func newGroupModel(t *rapid.T, partitions int, ordered bool) *groupModel {
 	m := &groupModel{fs: vfstest.NewMem(), parts: make([]modelPartition, partitions)}
 	require.NoError(t, topic.Create("orders", partitions, &topic.Options{Partition: partition.Options{FS: m.fs}}))
 	for i := range m.parts {
@@ -53,7 +53,7 @@ func newGroupModel(t *rapid.T, partitions int) *groupModel {
 		m.write(t, i, func(*partition.Partition) {})
 	}
 	var err error
-	m.g, err = Open("orders", "g", &Options{FS: m.fs, MaxAttempts: modelAttempts, RetryDelay: 100 * time.Millisecond, RetryMax: time.Second, MaxInFlight: 8})
+	m.g, err = Open("orders", "g", &Options{FS: m.fs, MaxAttempts: modelAttempts, RetryDelay: 100 * time.Millisecond, RetryMax: time.Second, MaxInFlight: 8, Ordered: ordered})
 	require.NoError(t, err)
 	return m
 }
@@ -178,6 +178,9 @@ func (m *groupModel) next(t *rapid.T, x *modelMember) bool {
 	if errors.Is(err, ErrNone) {
 		return false
 	}
+	if m.g.opts.Ordered && errors.As(err, new(*StuckError)) {
+		return true
+	}
 	if err != nil {
 		var lost *LostError
 		require.ErrorAs(t, err, &lost)
@@ -190,6 +193,9 @@ func (m *groupModel) next(t *rapid.T, x *modelMember) bool {
 	require.False(t, p.acked.has(msg.Offset), "a committed ack is delivered again")
 	require.Less(t, msg.Offset, p.next)
 	require.Equal(t, fmt.Sprintf(`{"n":%d}`, msg.Offset), string(msg.Data))
+	for o := max(p.from, p.start); o < msg.Offset && m.g.opts.Ordered; o++ {
+		require.True(t, p.done[o], "%s is delivered before offset %d has succeeded", msg, o)
+	}
 	// One crash does not dead-letter a record, even during its last attempt.
 	require.LessOrEqual(t, msg.Attempts, modelAttempts+min(m.crashes, 1))
 	x.unacked = append(x.unacked, msg)
@@ -242,6 +248,7 @@ func (m *groupModel) check(t *rapid.T) {
 	}
 	for letter, err := range m.g.DeadLetters(t.Context()) {
 		require.NoError(t, err)
+		require.False(t, m.g.opts.Ordered, "an ordered member has written a dead letter")
 		_, number, err := offsets.ParseKey(letter.Partition)
 		require.NoError(t, err)
 		m.parts[number].done[letter.Offset] = true
@@ -294,12 +301,17 @@ func (m *groupModel) finish(t *rapid.T) {
 // appended and dropped, in any order: what is committed was finished, what is
 // committed does not come again, no partition has two members, and in the end
 // each record was finished.
-func TestGroupModel(t *testing.T) {
+func TestGroupModel(t *testing.T) { checkGroupModel(t, false) }
+
+// With ordered members, the first successes of each partition are also in offset order without a gap.
+func TestOrderedGroupModel(t *testing.T) { checkGroupModel(t, true) }
+
+func checkGroupModel(t *testing.T, ordered bool) {
 	testplan.From(t, testplan.CI)
 	synctest.Test(t, func(t *testing.T) {
 		noDeadline := struct{ rapid.TB }{t} // which nobody may ask for here
 		rapid.Check(noDeadline, func(t *rapid.T) {
-			m := newGroupModel(t, rapid.IntRange(1, 3).Draw(t, "partitions"))
+			m := newGroupModel(t, rapid.IntRange(1, 3).Draw(t, "partitions"), ordered)
 			defer func() { // also where a check failed
 				for _, x := range m.members {
 					x.die(t)

@@ -69,10 +69,15 @@ type Options struct {
 	// unfinished record.
 	MaxAttempts int
 
-	// RetryFor, if positive, retries a nacked record until its delays add up to this time, however many attempts
-	// that takes. Set it to outlast an outage: the default attempts take three seconds in all. A panic is retried
-	// likewise in [Member.Handle], but not in [Member.HandleToEnd]. Crashes still count against MaxAttempts. A restart or
-	// handover skips the current delay, which counts nonetheless.
+	// RetryFor, if positive, limits the retries of a nacked record by time instead of by MaxAttempts. The record is
+	// retried until its retry delays add up to RetryFor. Set it to outlast an outage, because the default attempts take
+	// three seconds in all.
+	//
+	// The time that the attempts themselves take does not count. After a restart or a handover, the record is retried at
+	// once, but the delay that this cuts short counts in full.
+	//
+	// MaxAttempts still limits how often a record may crash its consumer. [Member.Handle] retries a panic for RetryFor too,
+	// whereas [Member.HandleToEnd] and [Member.HandleTo] give a record up after MaxAttempts panics.
 	RetryFor time.Duration
 
 	// RetryDelay is the delay before the first retry. It doubles with each attempt,
@@ -146,6 +151,18 @@ type Options struct {
 	// a record that is suspected of causing the crash may be delivered before earlier ones.
 	Parallel bool
 
+	// Ordered delivers a record only when all earlier records of its partition are finished. A retry therefore holds up its
+	// partition. The other partitions continue, and [Member.Handle] works on up to Workers of them at once. Answer each
+	// message before you wait for the next one of its partition. [Open] refuses Ordered together with Parallel.
+	//
+	// Where another member would write a dead letter, an ordered member ends the iteration with a [*StuckError], and the
+	// record stays unconsumed. That happens after the last attempt, after an error of Where or Decode, and if the record
+	// keeps crashing its consumer. Only [Message.Dead] and SkipDamage write a dead letter and go on.
+	//
+	// Order is not stored with the group, so set Ordered in all its members. A redriven dead letter has no place in the
+	// order: it is delivered between two records, and becomes a dead letter again if it fails.
+	Ordered bool
+
 	// OnError receives each [*PartitionError] during [Member.Handle], one at a time. With
 	// RetryFor, these include the repeated panics of a record, each of which wraps a [*PanicError].
 	// By default these errors are logged.
@@ -217,7 +234,9 @@ func (o *Options) withDefaults() Options {
 	if logger := out.Logger; out.OnError == nil {
 		out.OnError = func(err error) {
 			text := "cannot consume a partition"
-			if _, panicked := errors.AsType[*PanicError](err); panicked {
+			if _, panicked := errors.AsType[*PanicError](err); panicked && out.Ordered {
+				text = "a record keeps panicking; the later records of its partition wait"
+			} else if panicked {
 				text = "a record keeps panicking; the other records continue"
 			}
 			notice.OrDefault(logger).Error(text, "error", err)

@@ -2,6 +2,7 @@ package group
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -21,6 +22,12 @@ type PanicError struct {
 func (e *PanicError) Error() string {
 	return fmt.Sprintf("group: the handler of record %s panicked: %v\n%s", e.Record, e.Value, e.Stack)
 }
+
+// panicReason is a panic as the reason why an attempt failed. Its message omits the stack.
+type panicReason struct{ cause *PanicError }
+
+func (r panicReason) Error() string { return fmt.Sprintf("the handler panicked: %v", r.cause.Value) }
+func (r panicReason) Unwrap() error { return r.cause }
 
 // firstPanic is the default policy for panics: the first one stops delivery, and becomes the result of Handle.
 type firstPanic struct {
@@ -43,20 +50,21 @@ func (f *firstPanic) note(p *PanicError) {
 	}
 }
 
-// result returns the first panic, or err if there was none. All calls must have ended.
-func (f *firstPanic) result(err error) error {
+// result returns stuck if that is not nil, and otherwise the first panic or nil. All calls must have ended.
+func (f *firstPanic) result(stuck error) error {
 	p := f.err.Load()
 	if p == nil {
-		return err
+		return stuck
 	}
 	f.overdue.Stop()
-	// Many programs exit at this error. Without a commit, the next holder would have to search for the record.
-	if m := f.m; m.g.opts.CommitEvery > 0 && m.ctx.Err() == nil {
-		if err := m.CommitSync(); err != nil {
-			m.g.opts.OnError(err)
-		}
+	e, ok := errors.AsType[*StuckError](stuck)
+	if !ok {
+		return p
 	}
-	return p
+	if e.Record != p.Record {
+		notice.OrDefault(f.m.g.opts.Logger).Warn("a record panicked while Handle stopped at another one", "error", p)
+	}
+	return stuck
 }
 
 // lateStop is the policy for several workers with Options.RetryFor: delivery goes on after the first panic, until the
@@ -107,16 +115,16 @@ func (m *Message) countPanic() panicCount {
 	return count
 }
 
-// failByPanic counts an attempt of m, whose handler has panicked with value. count includes that panic, and toEnd is set
+// failByPanic counts an attempt of m, whose handler has panicked with p. count includes that panic, and toEnd is set
 // for HandleToEnd. Unless the panic is retried for Options.RetryFor, no later record overtakes m.
-func (m *Message) failByPanic(value any, count panicCount, toEnd bool) {
-	s, reason := m.stream, fmt.Errorf("the handler panicked: %v", value)
+func (m *Message) failByPanic(p *PanicError, count panicCount, toEnd bool) {
+	s, reason := m.stream, panicReason{p}
 	switch limit := s.opts.MaxAttempts; {
 	case m.releaseIfCanceled(reason):
 	case m.Last() || s.opts.RetryFor > 0 && !toEnd:
 		m.Nack(reason)
 	case limit > 0 && count.seen >= limit: // count.earlier may stand for the errors of an outage, which must not end the retries
-		m.Dead(reason)
+		m.abandon(reason, s.giveUp)
 	default:
 		s.mu.Lock()
 		counts := m.resolve() && m.session == s.session

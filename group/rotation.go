@@ -236,11 +236,7 @@ func (s *stream) atEnd(changed bool) (work deferred, _ error) {
 		// The rotated file may have grown since it was last read, so read it again before leaving it.
 		s.tail.size = info.Size
 		if s.until != noEnd {
-			_, s.until, err = c.log.Bounds(s.m.ctx)
-			if err != nil {
-				s.tail.size = -1
-				return nil, s.fail(err)
-			}
+			return s.extendEnd, nil
 		}
 		return nil, errYield
 	}
@@ -260,6 +256,16 @@ func (s *stream) atEnd(changed bool) (work deferred, _ error) {
 		}
 	}
 	return func() (*Message, error) { return nil, s.m.rotate(s, next) }, nil
+}
+
+// extendEnd finds the end of the iteration again, because a rotated file may have grown. It returns no message.
+func (s *stream) extendEnd() (*Message, error) {
+	err := s.setEnd(s.m.ctx, s.end)
+	if err == nil || err == errBlocked {
+		return nil, nil
+	}
+	s.tail.size = -1
+	return nil, err
 }
 
 // checkLateWrites reports records that the group has missed because another program rotated (renamed or copied away) the

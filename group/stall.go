@@ -131,10 +131,18 @@ func (m *Member) endPause() {
 	}
 }
 
-// fullState tracks a partition whose next record waits because too many are in flight.
+// fullState tracks a partition whose next record waits because too many are in flight. With Options.Ordered, one is too many.
 type fullState struct {
 	since    time.Time // when the record was first held back; zero if none is
 	reported bool
+	failure  string // with Options.Ordered, why the last attempt of the unfinished record failed
+}
+
+// begin notes that the next record is held back, unless it is already.
+func (f *fullState) begin() {
+	if f.since.IsZero() {
+		f.since = time.Now()
+	}
 }
 
 const (
@@ -147,6 +155,9 @@ const (
 
 // fullError describes a partition whose next record waits because too many are in flight. The caller holds s.mu.
 func (s *stream) fullError() error {
+	if s.opts.Ordered {
+		return &PartitionError{Partition: s.claim.number, Err: s.waitError()}
+	}
 	return &PartitionError{Partition: s.claim.number, Err: fmt.Errorf(
 		"the limit of records in flight (MaxInFlight or MaxInFlightBytes) is reached: %d are unfinished, of which %d wait for a retry, and the oldest is at offset %d",
 		s.window.open, len(s.retry.queue), s.window.frontier())}
@@ -154,6 +165,9 @@ func (s *stream) fullError() error {
 
 // reportFull warns once of a partition that has been at its limit of records in flight for the given time.
 func (m *Member) reportFull(least time.Duration) {
+	if m.g.opts.Ordered && m.jobLoops.Load() > 0 {
+		return // Waiting for a slow job is no fault, and Nack warns of a failing one.
+	}
 	for _, s := range *m.list.Load() {
 		var err error
 		s.mu.Lock()
@@ -176,8 +190,12 @@ func (m *Member) warnBlocked(reason error) bool {
 		return false
 	}
 	m.blockedAt = time.Now()
-	notice.OrDefault(m.g.opts.Logger).Warn("delivery is blocked", "path", m.g.src.paths.Path, "group", m.g.name, "reason", reason)
+	m.logBlocked(reason)
 	return true
+}
+
+func (m *Member) logBlocked(reason error) {
+	notice.OrDefault(m.g.opts.Logger).Warn("delivery is blocked", "path", m.g.src.paths.Path, "group", m.g.name, "reason", reason)
 }
 
 // ReportBlocked is for a caller that got [ErrNone], and is about to say that the log is empty or, if waits is set, to wait.

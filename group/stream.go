@@ -43,7 +43,9 @@ type stream struct {
 	loopEnded bool   // no iteration is active, so no ack is expected for cur
 	serial    bool   // the iteration takes one message at a time
 	ordered   bool   // a record that waits for its retry blocks the later ones
+	end       To     // selects until, if the iteration does not follow the log
 	until     uint64 // the iteration stops before this offset
+	final     bool   // the iteration stops at until even if a newer plain file follows
 
 	// Delivery takes its fast path only while the next five fields have no pending work.
 	erasures erasureState
@@ -127,6 +129,9 @@ func (s *stream) finish(m *Message) {
 	} else {
 		s.window.finish(m.Offset)
 		delete(s.retry.nacks, m.Offset)
+		if s.opts.Ordered {
+			s.full = fullState{}
+		}
 	}
 	s.wakeDrain()
 }
@@ -240,6 +245,13 @@ func (e *errorState) reset() { e.streak, e.resume, e.reported = streak{}, time.T
 // long.
 func (s *stream) failureDelay(k streak) time.Duration {
 	return min(s.backoff.delay(k.count), claimBackoff)
+}
+
+// backsOff reports whether the partition is suspended after an error.
+func (s *stream) backsOff() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return time.Now().Before(s.errs.resume)
 }
 
 // lockAndFail suspends the partition after err, and returns the error for the delivery loop. The

@@ -10,7 +10,7 @@ import (
 	"example.com/jlq/reader"
 )
 
-// To selects an offset in a partition, for starting or resetting a group. The
+// To selects an offset in a partition, for starting or resetting a group, or for ending an iteration. The
 // zero value is [ToStart].
 type To struct {
 	kind   toKind

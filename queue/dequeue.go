@@ -18,6 +18,9 @@ var ErrElsewhere = errors.New("the queue is held by another consumer")
 // error that affects only some records, such as values trimmed before they were
 // consumed, is returned once, and the next call continues. If it lacks disk space
 // or descriptors, Dequeue warns and waits.
+//
+// With Delivery.Ordered, Dequeue also waits until the previous item is finished. After the last attempt of a
+// value, it returns a [*group.StuckError]. The next call then begins the attempts of that value again.
 func (q *Queue[T]) Dequeue(ctx context.Context) (*Item[T], error) {
 	for {
 		item, err := q.dequeue(ctx)
@@ -56,7 +59,7 @@ func (q *Queue[T]) dequeue(ctx context.Context) (*Item[T], error) {
 
 // TryDequeue returns the next value without blocking, or [ErrEmpty]. A nacked
 // value is not available until its retry is due. Values that are held back by
-// damage, by Delivery.MaxInFlight, or by the search for a value that crashes its
+// damage, by Delivery.MaxInFlight or Delivery.Ordered, or by the search for a value that crashes its
 // consumer also cause ErrEmpty, with a warning.
 func (q *Queue[T]) TryDequeue() (*Item[T], error) {
 	if err := q.preempt(); err != nil {
@@ -158,12 +161,12 @@ func (q *Queue[T]) decodeOrNack(msg *group.Message) *Item[T] {
 	return item
 }
 
-// decode returns a message as an Item in flight. If the message does not decode, it is
-// dead-lettered and the result is nil.
+// decode returns a message as an Item in flight. If the message does not decode, the result is nil, and
+// the message is dead-lettered or stops an ordered queue.
 func (q *Queue[T]) decode(msg *group.Message) *Item[T] {
 	v, err := q.opts.Codec.Decode(msg.Data)
 	if err != nil {
-		msg.Dead(err)
+		private.Of(msg).Reject(err)
 		return nil
 	}
 	q.dropper.wake()

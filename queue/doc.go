@@ -42,6 +42,10 @@
 // each value, and acks or nacks according to its result. Each dead letter is logged as a
 // warning with its error, to [log/slog.Default] if there is no logger.
 //
+// Later values pass one that waits for a retry. To prevent that, set Options.Delivery.Ordered.
+// A value that uses up its attempts or cannot be decoded then stays in the queue,
+// and Dequeue or Handle returns a [*group.StuckError].
+//
 // Delivery is at least once: if the process exits for any reason, every value
 // without a committed ack is delivered again. Acks make no system call. They are
 // committed once a second, and by Sync and Close.

@@ -15,8 +15,8 @@ var errHandling = errors.New("queue: Handle is already consuming the values of t
 // otherwise, unless fn has already acked, nacked, dead-lettered or released it. While another
 // Queue is the consumer, Handle waits.
 //
-// Values are handled in order, each after all earlier items are acked or nacked, unless
-// Options.Delivery.Parallel is set. [group.Member.Handle] describes workers, the context
+// Values are handled one at a time, unless Options.Delivery.Parallel is set. Later values pass one that waits
+// for a retry, unless Options.Delivery.Ordered is set. [group.Member.Handle] describes order, workers, the context
 // of fn, shutdown and panics.
 //
 // While Handle runs, Dequeue, TryDequeue, Peek and a second Handle fail. The other methods

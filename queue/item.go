@@ -34,6 +34,9 @@ func (i *Item[T]) Ack() {
 // Options.Delivery.MaxAttempts or RetryFor it becomes a dead letter, which is
 // durable when Nack returns. Options.Delivery.Logger receives err. If a shutdown may have
 // caused the failure, Nack and Dead act as [Item.Release]; see [group.Message.Nack].
+//
+// With Options.Delivery.Ordered, later values wait for the retries, and the last failure stops the queue with a
+// [*group.StuckError].
 func (i *Item[T]) Nack(err error) {
 	if i.resolve() {
 		i.msg.Nack(err)

@@ -33,7 +33,7 @@ type Options[T any] struct {
 	// size.
 	Log partition.Options
 
-	// Delivery configures retries, in-flight limits and the commit interval. Workers, Parallel and OnError apply to
+	// Delivery configures retries, order, in-flight limits and the commit interval. Workers, Parallel and OnError apply to
 	// [Queue.Handle]. Decode and AutoAck are ignored. FS, Logger, Notify and Mode default to those of Log. OnMismatch
 	// is not taken from Log: unless it is set here, values that do not match their checksum are not dequeued.
 	Delivery group.Options

@@ -1,0 +1,317 @@
+package group
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
+)
+
+var errOutage = errors.New("the database is down")
+
+// handleAttempts handles the records of m to the end with job, and returns each attempt as OFFSET/ATTEMPT.
+func handleAttempts(t *testing.T, m *Member, job func(*Message) error) (attempts string, err error) {
+	var all []string
+	err = m.HandleToEnd(t.Context(), func(_ context.Context, msg *Message) error {
+		all = append(all, fmt.Sprintf("%d/%d", msg.Offset, msg.Attempts))
+		return job(msg)
+	})
+	return strings.Join(all, " "), err
+}
+
+func failAt(offset uint64, err error) func(*Message) error {
+	return func(msg *Message) error {
+		if msg.Offset == offset {
+			return err
+		}
+		return nil
+	}
+}
+
+func succeed(*Message) error { return nil }
+
+func requireStuck(t *testing.T, err error, offset uint64) *StuckError {
+	t.Helper()
+	var stuck *StuckError
+	require.ErrorAs(t, err, &stuck)
+	require.Equal(t, offset, stuck.Offset)
+	return stuck
+}
+
+func warningsTo(text *strings.Builder) *slog.Logger {
+	return slog.New(slog.NewTextHandler(text, &slog.HandlerOptions{Level: slog.LevelWarn}))
+}
+
+func TestOrderedRefusesParallel(t *testing.T) {
+	_, err := Open("log", "g", &Options{FS: vfstest.NewMem(), Ordered: true, Parallel: true})
+	require.ErrorIs(t, err, fs.ErrInvalid)
+}
+
+func TestOrderedRetryHoldsBackLaterRecords(t *testing.T) {
+	bubble(t, 4, Options{Ordered: true}, func(t *testing.T, _ *vfstest.Mem, g *Group) {
+		m := join(t, g)
+		attempts, err := handleAttempts(t, m, func(msg *Message) error {
+			if msg.Offset == 1 && msg.Attempts < 3 {
+				return errOutage
+			}
+			return nil
+		})
+		require.NoError(t, errors.Join(err, m.Close()))
+		require.Equal(t, "0/1 1/1 1/2 1/3 2/1 3/1", attempts)
+	})
+}
+
+func TestOrderedStopsAfterTheLastAttempt(t *testing.T) {
+	// A handler's error must not pass for a clean stop or a pause.
+	for _, cause := range []error{errOutage, context.Canceled, syscall.ENOSPC} {
+		bubble(t, 4, Options{Ordered: true, MaxAttempts: 3}, func(t *testing.T, _ *vfstest.Mem, g *Group) {
+			m := join(t, g)
+			attempts, err := handleAttempts(t, m, failAt(1, cause))
+			require.Equal(t, "0/1 1/1 1/2 1/3", attempts)
+			require.Equal(t, cause, requireStuck(t, err, 1).Err)
+			require.NotErrorIs(t, err, cause)
+			require.EqualError(t, err, "stopped at record 0@1 after 3 attempts: "+cause.Error()+
+				"; the next run tries that record again; to skip it, run 'jlq group commit log g 2'")
+
+			attempts, err = handleAttempts(t, m, failAt(1, cause))
+			require.Equal(t, "1/1 1/2 1/3", attempts)
+			requireStuck(t, err, 1)
+
+			die(t, m) // as a program does that exits at the error
+			m = join(t, g)
+			attempts, err = handleAttempts(t, m, succeed)
+			require.NoError(t, errors.Join(err, m.Close()))
+			require.Equal(t, "1/1 2/1 3/1", attempts)
+			require.Empty(t, listed(t, g))
+		})
+	}
+}
+
+func TestOrderedStopsAfterRetryFor(t *testing.T) {
+	var warnings strings.Builder
+	bubble(t, 2, Options{Ordered: true, RetryFor: time.Hour, Logger: warningsTo(&warnings)}, func(t *testing.T, _ *vfstest.Mem, g *Group) {
+		m, began := join(t, g), time.Now()
+		_, err := handleAttempts(t, m, failAt(1, errOutage))
+		requireStuck(t, err, 1)
+		require.GreaterOrEqual(t, time.Since(began), time.Hour)
+		require.NoError(t, m.Close())
+	})
+	require.Equal(t, 1, strings.Count(warnings.String(), "\n"))
+	require.Regexp(t, `wait for 0@1, which has failed \d times: the database is down`, warnings.String())
+}
+
+func TestOrderedStopsAtARejectedRecord(t *testing.T) {
+	broken := true
+	check := func(data []byte) error {
+		if broken && string(data) == `{"n":1}` {
+			return errOutage
+		}
+		return nil
+	}
+	for _, opts := range []Options{
+		{Ordered: true, Where: func(data []byte) (bool, error) { return true, check(data) }},
+		{Ordered: true, Decode: func(data []byte) (any, error) { return 1, check(data) }},
+	} {
+		bubble(t, 3, opts, func(t *testing.T, _ *vfstest.Mem, g *Group) {
+			m := join(t, g)
+			broken = true
+			attempts, err := handleAttempts(t, m, succeed)
+			require.Equal(t, "0/1", attempts)
+			require.ErrorIs(t, requireStuck(t, err, 1).Err, errOutage)
+			broken = false
+			attempts, err = handleAttempts(t, m, succeed)
+			require.NoError(t, errors.Join(err, m.Close()))
+			require.Equal(t, "1/1 2/1", attempts)
+		})
+	}
+}
+
+func TestOrderedStopsAtTheLastPanic(t *testing.T) {
+	for _, retryFor := range []time.Duration{0, time.Hour} {
+		bubble(t, 2, Options{Ordered: true, MaxAttempts: 2, RetryFor: retryFor}, func(t *testing.T, _ *vfstest.Mem, g *Group) {
+			m := join(t, g)
+			crash := func(*Message) error { panic("nil map") }
+			_, err := handleAttempts(t, m, crash)
+			require.ErrorAs(t, err, new(*PanicError))
+			attempts, err := handleAttempts(t, m, crash)
+			require.Equal(t, "0/2", attempts)
+			require.NotErrorAs(t, err, new(*PanicError), "a loop that continues after a panic must end")
+			require.ErrorAs(t, requireStuck(t, err, 0).Err, new(*PanicError))
+			require.NoError(t, m.Close())
+			require.Empty(t, listed(t, g))
+		})
+	}
+}
+
+func TestOrderedStopsAtARecordThatCrashes(t *testing.T) {
+	for _, limit := range []int{1, 2, 5} {
+		bubble(t, 4, Options{Ordered: true, MaxAttempts: limit, Logger: slog.New(slog.DiscardHandler)}, func(t *testing.T, _ *vfstest.Mem, g *Group) {
+			// run acks the records before offset 2, at which it dies.
+			run := func() error {
+				m := join(t, g)
+				for msg, err := range m.MessagesToEnd(t.Context()) {
+					if err != nil {
+						require.NoError(t, m.Close())
+						return err
+					}
+					if msg.Offset == 2 {
+						break
+					}
+					msg.Ack()
+				}
+				die(t, m)
+				return nil
+			}
+			var err error
+			for runs := 0; err == nil; runs++ {
+				require.Less(t, runs, 10)
+				err = run()
+			}
+			require.ErrorContains(t, requireStuck(t, err, 2), "consumer crashed")
+			require.Empty(t, listed(t, g))
+
+			m := join(t, g)
+			attempts, err := handleAttempts(t, m, succeed)
+			require.NoError(t, errors.Join(err, m.Close()))
+			require.Equal(t, "2/1 3/1", attempts)
+		})
+	}
+}
+
+func TestOrderedGoesOnAfterDead(t *testing.T) {
+	bubble(t, 3, Options{Ordered: true, MaxAttempts: 1, Logger: slog.New(slog.DiscardHandler)}, func(t *testing.T, _ *vfstest.Mem, g *Group) {
+		m := join(t, g)
+		attempts, err := handleAttempts(t, m, func(msg *Message) error {
+			if msg.Offset == 1 {
+				msg.Dead(errOutage)
+			}
+			return nil
+		})
+		require.NoError(t, errors.Join(err, m.Close()))
+		require.Equal(t, "0/1 1/1 2/1", attempts)
+
+		// A redriven record has been passed already, so its failure stops nothing.
+		_, err = g.Redrive(t.Context(), nil)
+		require.NoError(t, err)
+		m = join(t, g)
+		attempts, err = handleAttempts(t, m, failAt(1, errOutage))
+		require.NoError(t, errors.Join(err, m.Close()))
+		require.Equal(t, "1/2", attempts)
+		require.Len(t, listed(t, g), 1)
+		require.Equal(t, map[int]uint64{0: 3}, committed(t, g))
+	})
+}
+
+func TestOrderedStopAwaitsTheOtherPartitions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := vfstest.NewMem()
+		newTopic(t, mem, 3, 2)
+		g := open(t, mem, "orders", Options{Ordered: true, Workers: 3, MaxAttempts: 2})
+		m := join(t, g)
+		err := m.Handle(t.Context(), func(job context.Context, msg *Message) error {
+			if msg.Partition() == 1 {
+				return errOutage
+			}
+			return busy(job, time.Minute)
+		})
+		require.Equal(t, 1, requireStuck(t, err, 0).Partition)
+		require.ErrorContains(t, err, "'jlq group commit orders/1 g 1'")
+		require.Equal(t, map[int]uint64{0: 1, 1: 0, 2: 1}, committed(t, g))
+		require.NoError(t, m.Close())
+	})
+}
+
+func TestOrderedWarnsOfAnUnansweredMessage(t *testing.T) {
+	var warnings strings.Builder
+	bubble(t, 2, Options{Ordered: true, Logger: warningsTo(&warnings)}, func(t *testing.T, _ *vfstest.Mem, g *Group) {
+		m := join(t, g)
+		take(t, m, 1)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		for _, err := range m.Messages(ctx) {
+			require.ErrorIs(t, err, context.DeadlineExceeded)
+		}
+		require.NoError(t, m.Close())
+	})
+	require.Contains(t, warnings.String(), "wait until 0@0 is finished")
+}
+
+func TestOrderedWarnsOfOvertakenRecords(t *testing.T) {
+	bubble(t, 4, Options{}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
+		require.Len(t, runOnce(t, g, 1, 3), 4)
+
+		var warnings strings.Builder
+		m := join(t, open(t, mem, "log", Options{Ordered: true, MaxAttempts: 2, Logger: warningsTo(&warnings)}))
+		_, err := handleAttempts(t, m, failAt(1, errOutage))
+		requireStuck(t, err, 1)
+		attempts, err := handleAttempts(t, m, succeed)
+		require.NoError(t, errors.Join(err, m.Close()))
+		require.Equal(t, "1/1 3/2", attempts, "the stop keeps the ack of record 2")
+		require.Equal(t, 1, strings.Count(warnings.String(), "'jlq group reset log g 1'"))
+	})
+}
+
+// Workers with several goroutines fail, panic, join, stop and are killed at random. In each partition, the first successes
+// are in offset order without a gap.
+func TestOrderedServiceModel(t *testing.T) {
+	testplan.Concurrent(t)
+	const partitions, records = 4, 60
+	random := testplan.Rand(t)
+	var mu sync.Mutex // guards random and next
+	draw := func(n int) int {
+		mu.Lock()
+		defer mu.Unlock()
+		return random.IntN(n)
+	}
+	for range testplan.Count(2, 5, 100) {
+		synctest.Test(t, func(t *testing.T) {
+			var next [partitions]uint64 // the offset after the furthest success
+			opts := Options{Ordered: true, MaxAttempts: 1 + draw(3)}
+			s := startService(t, partitions, records, opts, func(_ *service, life context.Context, msg *Message) error {
+				mu.Lock()
+				if want := next[msg.Partition()]; msg.Offset > want {
+					t.Errorf("%s is delivered before offset %d has succeeded", msg, want)
+				}
+				mu.Unlock()
+				if err := busy(life, time.Duration(draw(400))*time.Millisecond); err != nil {
+					return err
+				}
+				switch draw(12) {
+				case 0, 1:
+					return errOutage
+				case 2:
+					panic("nil map")
+				}
+				mu.Lock()
+				defer mu.Unlock()
+				next[msg.Partition()] = max(next[msg.Partition()], msg.Offset+1)
+				return nil
+			})
+			stopPeer := func() {}
+			for steps := 0; s.finishedCount() < partitions*records; steps++ {
+				require.Less(t, steps, 1000, "the group stands still")
+				pass(time.Duration(draw(3000)) * time.Millisecond)
+				switch draw(6) {
+				case 0:
+					s.killNow()
+				case 1, 2:
+					stopPeer()
+					stopPeer = s.addWorker(draw(2) == 0)
+				}
+			}
+			require.Empty(t, s.deadLetters())
+		})
+	}
+}
