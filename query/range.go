@@ -109,7 +109,7 @@ func (r *resolver) span(of Range) (reader.Span, error) {
 //	-N               the last N records
 //	A:B  A:  :B      from A up to, but excluding, B; each is one of the above
 //	@TIME            from the first record at or after TIME
-//	@T1:T2           from T1 up to, but excluding, T2; also @T1:@T2
+//	@T1:T2           from T1 up to, but excluding, T2; also @T1:@T2 and @T1:end
 //	orders-0@RANGE   any of the above in partition 0 of the topic orders
 //
 // TIME is a timestamp, a date, or a relative time such as -3h or yesterday. Relative

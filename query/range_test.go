@@ -50,6 +50,8 @@ func TestParseRange(t *testing.T) {
 		"3:end":                {From: at(3), To: end},
 
 		"@now":                             {From: Bound{Kind: AtTime, Time: noon}, To: end, Single: true},
+		"@-3h:end":                         {From: utc("2026-05-04T09:00:00Z"), To: end},
+		"@2026-01-02T03:04:05Z:end":        {From: utc("2026-01-02T03:04:05Z"), To: end},
 		"@-3h":                             {From: utc("2026-05-04T09:00:00Z"), To: end, Single: true},
 		"@-1h30m:now":                      {From: utc("2026-05-04T10:30:00Z"), To: Bound{Kind: AtTime, Time: noon}},
 		"@-1w1d:-2d":                       {From: utc("2026-04-26T12:00:00Z"), To: utc("2026-05-02T12:00:00Z")},
@@ -115,6 +117,8 @@ func TestParseRangeRefuses(t *testing.T) {
 		"18446744073709551616":   "does not fit in 64 bits",
 		"@":                      "missing time after @",
 		"@:":                     "is not a time",
+		"@:end":                  "is not a time",
+		"@lately:end":            "is not a time",
 		"@lately":                "is not a time",
 		"@-5":                    "is not a duration",
 		"@--5h":                  "is not a duration",

@@ -69,11 +69,14 @@ func IsTimeOfDay(text string) bool {
 }
 
 // SplitMoments divides T1:T2 or T1:@T2 into two texts, each of which is empty or valid for [ParseMoment]. Times contain
-// colons, so the separator is the last colon that has a time, or nothing, on each side.
+// colons, so the separator is the last colon that has a time, or nothing, on each side. T1:end is the same as T1:.
 func SplitMoments(text string, now time.Time) (from, to string, ok bool) {
 	valid := func(side string) bool {
 		_, err := ParseMoment(side, now)
 		return side == "" || err == nil && len(side) > 2 // One or two digits are part of a time of day, not seconds since 1970.
+	}
+	if strings.HasSuffix(text, ":end") {
+		text = strings.TrimSuffix(text, "end")
 	}
 	for i := strings.LastIndexByte(text, ':'); i >= 0 && text != ":"; i = strings.LastIndexByte(text[:i], ':') {
 		from, to = text[:i], text[i+1:]
