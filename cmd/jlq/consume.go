@@ -17,11 +17,9 @@ import (
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/jq"
 	"example.com/jlq/internal/record/recordfmt"
-	"example.com/jlq/internal/service/grammar"
 	"example.com/jlq/internal/service/render"
 	groupfiles "example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
-	"example.com/jlq/query"
 	"example.com/jlq/reader"
 )
 
@@ -30,14 +28,91 @@ group's offsets to offsets.json (see 'jlq help group'). Each record is delivered
 to one consumer of the group. A record is consumed once it is written to stdout or the
 --exec command succeeds. Unconsumed records are delivered again to the next consumer.
 
+The consumers of a group share the partitions of a topic. Each partition has one consumer
+at a time. If other consumers hold all partitions, consume waits. With --no-wait, or
+after --timeout, it names a holder and exits with code 6.
+
+Start and end:
+
 A new group starts at the first record, or at -o. An existing group resumes at its
 committed offsets. Without -f, consume stops at the end offset that each partition had
 when it was first read. With -f, it waits for new records. On a signal it finishes the
 records in flight, commits, and exits with code 130 or 143.
 
+-o A:B, -o :B, -o @T1:T2 and --until TIME stop before that record, also in an existing group.
+Later records stay unconsumed. consume never waits for an end beyond the log, and refuses -f
+with an end. A whole topic needs times. A time ends each partition at its first unconsumed
+record that is not earlier. In a rotated plain file, an offset refers to the newest file.
+
+Selecting records:
+
 Records that --where, --level or --tag reject count as consumed. If the selection looks like a
 mistake, as when no record has its field, consume warns and prints the command that takes
 the group back to where this run started. Use --no-commit to try a selection first.
+
+With --jq, a record on which the program fails becomes a dead letter at once, after any
+output it produced. halt_error ends consume without consuming the record. halt consumes it,
+and so does null | halt_error(0), which means the same.
+
+Running a command:
+
+--exec runs a command for each record (sh -c, or cmd /c on Windows). The command gets the
+record and a newline on stdin. Its environment has JLQ_LOG, JLQ_GROUP, JLQ_PARTITION,
+JLQ_OFFSET and JLQ_ATTEMPTS (starting at 1). Exit code 0 acknowledges the record. Codes
+126 and 127 (not executable, not found) stop consume. Any other code schedules a retry.
+
+Commands run one at a time. First attempts are in offset order within each partition, but
+later records pass one that waits for a retry. --parallel N runs up to N commands at once,
+in any order. To keep the order, use --ordered.
+
+--timeout and --idle-timeout count only the time during which no command runs. To limit
+a command's run time, use "timeout 10 CMD" on Linux, or "perl -e 'alarm 10; exec @ARGV' CMD".
+
+A command's stdin is a pipe, and a kill of consume cannot cut the record short. On Unix, a
+separate cat feeds a large record from a file without a name: in memory on Linux, and in
+$TMPDIR on macOS. If that cat fails, consume ends the command and stops without an ack. If
+the file cannot be written, consume warns once, and feeds such records itself.
+
+Retries and dead letters:
+
+The delay before a retry starts at --retry-delay and doubles each time.
+After --max-attempts the record becomes a dead letter (see 'jlq help dead'), which stores the
+last line of the command's stderr. The default attempts take three seconds in all, so give a
+service --retry-for, such as 24h. Otherwise a short outage makes dead letters of its backlog.
+
+Dead letters are reported on stderr: on exit, and with -f also as they happen, at most once
+a minute. The exit code is 4 if --jq, --where or -F failed on a record; dead letters from
+--exec leave it 0.
+
+Keeping the order:
+
+With --ordered, no record is delivered before all earlier ones of its partition are finished.
+A retry holds up only its own partition, and --parallel N works on N partitions at once. If
+the wait is long, consume names the record. The wait does not count towards a timeout.
+
+Where a record would become a dead letter, consume stops instead. It lets the running commands
+end, commits, and exits with code 4. The error names the record, its last failure, and a
+command that skips it. Otherwise the next run begins with that record and all its attempts.
+
+The order is not stored with the group, so give --ordered to all its consumers. consume warns
+if an earlier run without that flag has finished records out of order.
+
+Signals and restarts:
+
+consume does not pass a signal on to a command. A command that fails after the signal costs
+no attempt, and its record is delivered again after a restart. If consume is killed or gets a
+second signal, the running commands and their children are killed too. Processes that a
+finished command left in the background keep running. A command cannot read the terminal.
+In a rebalance or after a signal, each partition is handed over as soon as its own commands
+have ended.
+
+A restart does not repeat the records that succeeded after a failing one, and attempt
+counts continue, for up to 1,024 unfinished records per partition. The retry delay is
+not stored. After a kill, the work since the last commit (--commit-every) is repeated. If
+consume is killed again before it has passed that work, it says so, and runs the records
+that were in flight one at a time, to find one that crashes it.
+
+Rotated, changed and removed records:
 
 If a plain file is rotated, the group finishes the old file and continues at offset 0 of the
 next. If the old file is gone, or a partition cannot be read, consume reports it and exits with
@@ -48,57 +123,17 @@ nothing past them, and exits with code 4. Restore it with 'jlq repair --from', o
 an intended edit with 'jlq repair', which an audit log does not allow. With --on-mismatch warn,
 consume reports the block and delivers its records. It omits records that 'jlq erase' erased.
 
-The consumers of a group share the partitions of a topic. Each partition has one consumer
-at a time. If other consumers hold all partitions, consume waits. With --no-wait, or
-after --timeout, it names a holder and exits with code 6.
+If retention removed records before the group consumed them, consume reports them, continues,
+and exits with code 2.
 
---exec runs a command for each record (sh -c, or cmd /c on Windows). The command gets the
-record and a newline on stdin. Its environment has JLQ_LOG, JLQ_GROUP, JLQ_PARTITION,
-JLQ_OFFSET and JLQ_ATTEMPTS (starting at 1). Exit code 0 acknowledges the record. Codes
-126 and 127 (not executable, not found) stop consume. Any other code schedules a retry
-while later records continue. The delay starts at --retry-delay and doubles each time.
-After --max-attempts the record becomes a dead letter (see 'jlq help dead'), which stores the
-last line of the command's stderr. The default attempts take three seconds in all, so give a
-service --retry-for, such as 24h. Otherwise a short outage makes dead letters of its backlog.
-
-Commands run one at a time, in offset order within each partition. --parallel N runs up
-to N at once, in any order. In a rebalance or after a signal, each partition is handed over
-as soon as its own commands have ended.
-
---timeout and --idle-timeout count only the time during which no command runs. To limit
-a command's run time, use "timeout 10 CMD" on Linux, or "perl -e 'alarm 10; exec @ARGV' CMD".
-
-consume does not pass a signal on to a command. A command that fails after the signal costs
-no attempt, and its record is delivered again after a restart. If consume is killed or gets a
-second signal, the running commands and their children are killed too. Processes that a
-finished command left in the background keep running. A command cannot read the terminal.
-
-A command's stdin is a pipe, and a kill of consume cannot cut the record short. On Unix, a
-separate cat feeds a large record from a file without a name: in memory on Linux, and in
-$TMPDIR on macOS. If that cat fails, consume ends the command and stops without an ack. If
-the file cannot be written, consume warns once, and feeds such records itself.
-
-A restart does not repeat the records that succeeded after a failing one, and attempt
-counts continue, for up to 1,024 unfinished records per partition. The retry delay is
-not stored. After a kill, the work since the last commit (--commit-every) is repeated. If
-consume is killed again before it has passed that work, it says so, and runs the records
-that were in flight one at a time, to find one that crashes it.
+A full disk or an outage:
 
 An existing group of a partition or topic can consume and commit on a full disk, and has a
 reserve of 64 KiB for dead letters. Without -f, if a dead letter cannot be written, consume
 finishes the other records, commits, and exits with code 2. With -f, any lack of space or of
 file descriptors, or the outage of a cluster, is a pause. consume warns, keeps trying, and
 says when it has resumed. It does stop if the stdout of its commands is full, or after a
---cluster-timeout that you have set.
-
-With --jq, a record on which the program fails becomes a dead letter at once, after any
-output it produced. halt_error ends consume without consuming the record. halt consumes it,
-and so does null | halt_error(0), which means the same.
-
-Dead letters are reported on stderr: on exit, and with -f also as they happen, at most once
-a minute. The exit code is 4 if --jq, --where or -F failed on a record; dead letters from
---exec leave it 0. If retention removed records before the group consumed them, consume
-reports them, continues, and exits with code 2.`
+--cluster-timeout that you have set.`
 
 // consumeCommand holds the flags and the state of 'jlq consume'.
 type consumeCommand struct {
@@ -110,14 +145,17 @@ type consumeCommand struct {
 	format               formatFlags
 	jq                   jqFlags
 	where                whereFlag
-	start                rangeFlag
-	since                momentFlag
+	offsets              rangeFlag
+	since, until         momentFlag
 	limit                countFlag
 	timeout, idleTimeout ageFlag
 	follow, exitAtEnd    bool
 	exec                 string
 	parallel             int
 	onMismatch           choice
+
+	start string   // where a new group starts, as an OFFSET of group reset; "" if no flag says so
+	end   group.To // where a run without --follow stops
 
 	command *shell.Runner   // runs --exec; nil without that flag
 	printer *render.Printer // prints the records; nil with --exec
@@ -140,6 +178,7 @@ func (a *app) consumeCmd() *cobra.Command {
 		Long:  consumeLong,
 		Example: `  jlq consume -g billing orders
   jlq consume -f -g mailer --retry-for 24h --exec 'mail shop@example.com' orders
+  jlq consume -g replica --ordered -o :1000 --exec 'cat >>replica.jsonl' orders
   jlq consume -f -g audit -o end --where 'level() == "error"' app.jsonl`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if c.group != "" || len(args) == 0 || len(args) > 2 {
@@ -166,9 +205,11 @@ func (a *app) consumeCmd() *cobra.Command {
 	f.StringVarP(&c.group, "group", "g", "", "consumer `GROUP`: a-z, 0-9, and . _ - after the first character")
 	c.format.add(cmd)
 	c.jq.add(cmd)
-	c.start.add(cmd, "start `OFFSET` of a new group: start, end, N, -N or @TIME (default start)")
+	c.offsets.add(cmd, "start `OFFSET` of a new group: start, end, N, -N or @TIME (default start); A:B, :B and @T1:T2 also give an end")
 	addTimeFlags(cmd)
 	f.Var(&c.since, "since", "start time of a new group; same as -o @TIME (see 'jlq help time')")
+	f.Var(&c.until, "until", "stop at the first unconsumed record at or after TIME; same as -o @:TIME")
+	f.BoolVar(&c.opts.Ordered, "ordered", false, "never pass a failing record: wait for its retries, and exit with code 4 after the last")
 	f.VarP(&c.limit, "number", "n", "consume at most N records (default all)")
 	f.BoolVarP(&c.follow, "follow", "f", false, "wait for new records at the end of the log")
 	f.Var(&c.timeout, "timeout", "exit with code 6 if no record arrives for this long")
@@ -183,8 +224,8 @@ func (a *app) consumeCmd() *cobra.Command {
 	f.StringArrayVar(&c.opts.Tags, "tag", nil, "consume only records whose --tag-field is `VALUE`; repeat for several values")
 	(*fieldFlag)(&c.opts.TagField).add(cmd, "tag-field", "`FIELD` that --tag matches")
 	f.StringVar(&c.exec, "exec", "", "run `CMD` for each record instead of printing it; exit code 0 acknowledges the record")
-	f.IntVar(&c.parallel, "parallel", 1, "with --exec, run up to `N` commands at once, in any order")
-	f.IntVar(&c.opts.MaxAttempts, "max-attempts", 5, "dead-letter a record after `N` attempts; -1 means no limit")
+	f.IntVar(&c.parallel, "parallel", 1, "with --exec, run up to `N` commands at once: in any order, or with --ordered one for each partition")
+	f.IntVar(&c.opts.MaxAttempts, "max-attempts", 5, "dead-letter a record, or with --ordered stop, after `N` attempts; -1 means no limit")
 	f.VarPF((*ageFlag)(&c.opts.RetryFor), "retry-for", "", "with --exec, retry a failing record for this long; --max-attempts then limits only crashes").DefValue = ""
 	f.VarPF((*ageFlag)(&c.opts.RetryDelay), "retry-delay", "", "with --exec, delay before the first retry; doubles with each attempt (default 200ms)").DefValue = ""
 	return cmd
@@ -193,8 +234,6 @@ func (a *app) consumeCmd() *cobra.Command {
 // checkFlags rejects invalid values and combinations.
 func (c *consumeCommand) checkFlags(cmd *cobra.Command) error {
 	switch changed := cmd.Flags().Changed; {
-	case c.since.text != "" && c.start.given:
-		return errors.New("-o cannot be combined with --since")
 	case c.timeout > 0 && c.idleTimeout > 0:
 		return errors.New("--timeout (exit code 6) cannot be combined with --idle-timeout (exit code 0)")
 	case c.exec == "" && changed("parallel"):
@@ -243,26 +282,8 @@ func (c *consumeCommand) configure(cmd *cobra.Command) error {
 		return err
 	}
 
-	if c.start.Partition != nil {
-		log, _, err := within(c.loc, c.start.Partition)
-		if err != nil {
-			return err
-		}
-		if log.Path() != c.loc.Path() {
-			return &usageError{
-				err:  fmt.Errorf("consume: -o: %s is in one partition, but a new group starts in all partitions", c.start.text),
-				hint: fmt.Sprintf("run 'jlq group reset --create %s %s %s'", human.ShellPath(c.path), c.group, human.ShellQuote(c.start.text)),
-			}
-		}
-	}
-	if c.since.text != "" {
-		c.start = rangeFlag{query.Range{From: query.Bound{Kind: query.AtTime, Time: c.since.time}, Single: true}, "@" + stamp(c.since.time), true}
-	}
-	if c.start.given {
-		c.opts.Start, err = grammar.GroupOffset(c.start.Range, c.start.text, timeSearchOf(cmd))
-		if err != nil {
-			return badUsage(cmd, "-o: %w", err)
-		}
+	if err := c.configureRange(cmd); err != nil {
+		return err
 	}
 	if c.where.Given() {
 		if _, err := c.where.compile(cmd); err != nil {
@@ -276,7 +297,7 @@ func (c *consumeCommand) configure(cmd *cobra.Command) error {
 		c.filter = f.From(c.sourceName())
 	}
 	if c.exec != "" {
-		c.opts.Parallel = c.parallel > 1
+		c.opts.Parallel = c.parallel > 1 && !c.opts.Ordered
 	}
 	if c.onMismatch.value == "warn" {
 		c.opts.OnMismatch = reader.MismatchWarn

@@ -38,16 +38,7 @@ func (c *consumeCommand) run(cmd *cobra.Command) error {
 		return err
 	}
 	defer c.watchForNewer(c.path, c.follow)()
-	if c.start.given {
-		// If the groups cannot be listed, Join reports why.
-		if names, err := group.List(c.path, nil); err == nil && slices.Contains(names, c.group) {
-			flag := cmp.Or(textIf(c.since.text != "", "--since"), "-o")
-			timeFlags := textIf(c.start.From.Kind == query.AtTime, jsonl.TimeFlags(timeFieldOf(cmd)))
-			position := strings.TrimSpace(human.ShellQuote(c.start.text) + " " + timeFlags)
-			c.warn(notice.FlagIgnored, c.path, "group %s already exists, so %s is ignored; run 'jlq group reset %s %[1]s %[4]s' to move it",
-				c.group, flag, human.ShellPath(c.path), position)
-		}
-	}
+	c.warnOfIgnoredStart(cmd)
 	ctx, cancel := context.WithCancelCause(parent)
 	defer cancel(nil)
 	c.out.Follow(cancel)
@@ -80,7 +71,9 @@ func (c *consumeCommand) run(cmd *cobra.Command) error {
 		})
 	}
 	if c.idle != nil {
-		c.idle.Unless(func() bool { return c.member.Rotating() || private.Of(c.member).Paused() })
+		c.idle.Unless(func() bool {
+			return c.member.Rotating() || private.Of(c.member).Paused() || c.exec != "" && private.Of(c.member).WaitsInOrder()
+		})
 	}
 	if c.idleTimeout > 0 {
 		c.idle.Start()
@@ -107,6 +100,9 @@ func (c *consumeCommand) run(cmd *cobra.Command) error {
 	}
 	cancel(nil)
 	monitor.Wait()
+	if err == nil || errors.Is(err, idle.ErrTimeout) {
+		err = cmp.Or(private.Of(c.member).TakeStuck(), err) // Delivery can end before it has returned this error.
+	}
 	if errors.Is(err, idle.ErrTimeout) && c.idleTimeout > 0 {
 		err = nil
 	} else if errors.Is(err, idle.ErrTimeout) && len(c.member.Partitions()) == 0 {
@@ -184,12 +180,12 @@ func (c *consumeCommand) finish(err error) error {
 // messages yields the member's messages. It reports the errors of single partitions
 // itself, because the other partitions continue.
 func (c *consumeCommand) messages(ctx context.Context) iter.Seq2[*group.Message, error] {
-	source := c.member.MessagesToEnd
+	source := c.member.MessagesTo(ctx, c.end)
 	if c.follow {
-		source = c.member.Messages
+		source = c.member.Messages(ctx)
 	}
 	return func(yield func(*group.Message, error) bool) {
-		source(ctx)(func(msg *group.Message, err error) bool {
+		source(func(msg *group.Message, err error) bool {
 			if err != nil && hasType[*group.PartitionError](err) {
 				c.report("%v", c.explain(err))
 				if code := exitCode(err); code != exitUsage || c.code == exitOK {
@@ -202,8 +198,8 @@ func (c *consumeCommand) messages(ctx context.Context) iter.Seq2[*group.Message,
 	}
 }
 
-// print prints and acks each message. It dead-letters a record on which --jq or
-// the format fails, because a retry would fail too.
+// print prints and acks each message. It gives up a record on which --jq or
+// the format fails at once, because a retry would fail too.
 func (c *consumeCommand) print(ctx context.Context) error {
 	defer c.printer.ReportMissingFields()
 	place, err := groupfiles.Locate(c.loc)
@@ -233,7 +229,7 @@ func (c *consumeCommand) print(ctx context.Context) error {
 			msg.Ack()
 			continue
 		case recordFailed(err):
-			msg.Dead(err)
+			private.Of(msg).Reject(err)
 			c.invalid++
 		default:
 			if halt, ok := errors.AsType[*jq.Halt](err); ok && halt.Code == exitOK && !halt.HasValue {
@@ -253,6 +249,10 @@ func (c *consumeCommand) print(ctx context.Context) error {
 func (c *consumeCommand) explain(err error) error {
 	if _, stdout := errors.AsType[*ui.OutputError](err); stdout || err == nil || quiet(err) {
 		return err
+	}
+	if stuck, ok := errors.AsType[*group.StuckError](err); ok {
+		problem, advice := private.Of(stuck).Parts()
+		return &codeError{exitInvalid, &usageError{fmt.Errorf("%s: %s", c.path, problem), advice}}
 	}
 	if errors.Is(err, idle.ErrTimeout) {
 		err = &codeError{exitLocked, fmt.Errorf("nothing to consume for %v", time.Duration(c.timeout))}

@@ -32,6 +32,8 @@ var hintCases = []struct{ name, setup, commands string }{
 	{"stale index", `r a >"$L"; jlq index "$L"; r b >>"$L"`, "index --check LOG, index --search --check LOG"},
 	{"wrong index", `r a b >"$L"; jlq index "$L"; r aaa b >"$L"`, "index --check LOG, verify LOG"},
 	{"partition", `r a b | jlq append "$L"; jlq consume -g g "$L"`, "index LOG, consume --group=g --offset=0 LOG, compress LOG, delete LOG"},
+	{"ordered", `r a b | jlq append "$L"`, "consume --group=g.1 --ordered --jq=error LOG"},
+	{"ordered file", `r a b >"$L"`, "consume --group=g.1 --ordered --jq=error LOG"},
 	{"edited", `r a b | jlq append "$L"; jlq mirror "$L" COPY; for f in "$L"/*.jsonl; do r a c >"$f"; done`, "cat LOG, verify LOG, repair LOG"},
 	{"byte order mark", `r a b | jlq append "$L"; jlq mirror "$L" COPY; perl -pi -e 'print "\xef\xbb\xbf" if $. == 1' "$L"/*.jsonl`, "verify LOG"},
 	{"CRLF", `r a b | jlq append "$L"; perl -pi -e 's/\n/\r\n/' "$L"/*.jsonl`, "verify LOG"},

@@ -36,18 +36,23 @@ func GroupOffset(r query.Range, text string, times reader.TimeRange) (group.To, 
 	if !r.Single {
 		return group.To{}, fmt.Errorf("%s is a range; specify a single offset", text)
 	}
-	switch r.From.Kind {
+	return GroupBound(r.From, times), nil
+}
+
+// GroupBound converts one end of a range for package group. times supplies the settings of a search by time.
+func GroupBound(b query.Bound, times reader.TimeRange) group.To {
+	switch b.Kind {
 	case query.AtEnd:
-		return group.ToEnd(), nil
+		return group.ToEnd()
 	case query.AtOffset:
-		return group.ToOffset(r.From.N), nil
+		return group.ToOffset(b.N)
 	case query.BeforeEnd:
-		return group.ToLast(r.From.N), nil
+		return group.ToLast(b.N)
 	case query.AtTime:
-		times.Since = r.From.Time
-		return group.ToSince(times), nil
+		times.Since = b.Time
+		return group.ToSince(times)
 	}
-	return group.ToStart(), nil
+	return group.ToStart()
 }
 
 // Field parses the name or path of exactly one field.

@@ -40,7 +40,7 @@ var (
 			"line-number line-buffered vimgrep ack only-matching quiet no-messages " +
 			"with-filename no-filename files-with-matches files-without-match"},
 		{"Following", "follow timeout idle-timeout exit-at-end retry"},
-		{"Consumer group", "group commit-every no-commit no-wait"},
+		{"Consumer group", "group ordered commit-every no-commit no-wait"},
 		{"Running a command", "exec parallel"},
 		{"Retries", "max-attempts retry-for retry-delay"},
 		{"Network and access", "listen discover write token-file read-token-file append-token-file tls-cert tls-key allow-http allow-host"},

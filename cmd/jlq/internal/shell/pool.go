@@ -54,7 +54,7 @@ type recordID struct {
 }
 
 // Consume processes the messages of m.
-// messages is m.Messages, m.MessagesToEnd or a wrapper of one. Consume stops at
+// messages is m.Messages, m.MessagesTo or a wrapper of one. Consume stops at
 // the end of the messages, at Limit, when ctx is done, or at the first error. It
 // always waits for the running commands. A record costs no attempt if its command
 // fails with [ErrCannotRun], or while Consume is stopping.
@@ -139,7 +139,7 @@ func stopping(ctx context.Context) bool {
 
 // process runs the command for msg, a message of m, and acks or nacks it.
 func (p *Pool) process(ctx context.Context, stop context.CancelCauseFunc, m *group.Member, msg *group.Message) {
-	id, last := recordID{msg.Partition(), msg.Offset}, msg.Last()
+	id, last, keepsPlace := recordID{msg.Partition(), msg.Offset}, msg.Last(), private.Of(msg).KeepsPlace()
 	err := p.run(ctx, m, msg)
 	if signaled := stoppedBySignal(err); signaled || err != nil && last {
 		// A service manager signals every process, in no fixed order.
@@ -167,7 +167,7 @@ func (p *Pool) process(ctx context.Context, stop context.CancelCauseFunc, m *gro
 		msg.Release()
 	default:
 		msg.Nack(err)
-		dead = last
+		dead = last && !keepsPlace
 	}
 
 	p.mu.Lock()

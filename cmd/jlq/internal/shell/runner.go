@@ -2,7 +2,8 @@
 // of a consumer group.
 //
 // A running command does not outlive this process, even if the process is killed.
-// Its input does not depend on this process, so it cannot take a part for the whole.
+// A kill of this process cannot cut a command's input short, so the command never mistakes
+// the first part of a record for the whole record.
 // Background processes that a finished command left behind keep running.
 package shell
 
