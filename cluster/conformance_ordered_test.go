@@ -17,6 +17,7 @@ import (
 // testGroupOrdered lets ordered members on two hosts fail, panic, stop and rejoin at random. In each partition, the first
 // successes must be in offset order without a gap.
 func testGroupOrdered(t *testing.T, host newHost) {
+	testplan.From(t, testplan.CI) // the handovers take seconds
 	const partitions, total, members = 3, 60, 2
 	fillTopic(t, host(), partitions, total)
 	ctx, finish := context.WithCancel(deadline(t))
