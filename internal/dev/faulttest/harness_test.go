@@ -150,9 +150,10 @@ func (s *source) note(stdout io.Reader, first int, acks chan<- int) error {
 // exit code.
 func runJLQ(t testing.TB, stdin string, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
+	program := jlq(t) // The first call builds it, which must not count as a hang.
 	ctx, stop := context.WithTimeout(noContext, runLimit)
 	defer stop()
-	cmd := exec.CommandContext(ctx, jlq(t), args...)
+	cmd := exec.CommandContext(ctx, program, args...)
 	return finish(t, ctx, cmd, stdin)
 }
 
