@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/inorder"
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/frame"
@@ -192,17 +193,19 @@ func (t *Tree) Find(name string) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	return t.findIn(f, name)
+	return t.findIn(f, name, nil)
 }
 
-// findIn is Find in a folder that was just listed. The caller holds the lock.
-func (t *Tree) findIn(f *folder, name string) (*Log, error) {
+// findIn is Find in a folder that was just listed. examined holds the results of [Tree.examine] for the files that this
+// listing has for the log, or is nil. The caller holds the lock.
+func (t *Tree) findIn(f *folder, name string, examined []*File) (*Log, error) {
 	const attempts = 5
 	for attempt := 1; ; attempt++ {
-		log, err := t.findOnce(f, name)
+		log, err := t.findOnce(f, name, examined)
 		if err != ErrShifted || attempt == attempts {
 			return log, err
 		}
+		examined = nil
 		f.modified = time.Time{} // so that the directory is listed again
 		if f, err = t.folder(path.Dir(name)); err != nil {
 			return nil, err
@@ -211,7 +214,7 @@ func (t *Tree) findIn(f *folder, name string) (*Log, error) {
 }
 
 // findOnce returns ErrShifted if a rotation may have hidden a file.
-func (t *Tree) findOnce(f *folder, name string) (*Log, error) {
+func (t *Tree) findOnce(f *folder, name string, examined []*File) (*Log, error) {
 	base := path.Base(name)
 	log := &Log{Name: name, Path: filepath.Join(f.path, base)}
 	managed := f.managed[base] && LogName(base)
@@ -222,18 +225,18 @@ func (t *Tree) findOnce(f *folder, name string) (*Log, error) {
 	case f.sets[base] == nil:
 		return nil, fs.ErrNotExist
 	}
-	spelled := base
-	if t.opts.datasets {
-		spelled = strings.ToLower(base)
-	}
-	named := LogName(spelled) || LogName(strings.TrimSuffix(spelled, filepath.Ext(spelled)))
 	var files []*File
 	var logs []string
-	for _, member := range f.sets[base] {
-		if t.opts.output.LeavesOut(filepath.Join(f.path, member)) {
+	for i, member := range f.sets[base] {
+		var file *File
+		if examined != nil {
+			file = examined[i]
+		} else {
+			file = t.examine(filepath.Join(f.path, member), base, f.examined[base])
+		}
+		if file == nil {
 			continue
 		}
-		file := Examine(filepath.Join(f.path, member), named, f.examined[base], t.opts)
 		if managed && member == base && file.Err == nil {
 			file.IsLog = true
 		}
@@ -280,6 +283,19 @@ func (t *Tree) findOnce(f *folder, name string) (*Log, error) {
 	return log, nil
 }
 
+// examine judges the file at path, which belongs to the log called base. known holds the earlier results for that log. It
+// returns nil for the command's own output. It needs no lock.
+func (t *Tree) examine(path, base string, known []*File) *File {
+	if t.opts.output.LeavesOut(path) {
+		return nil
+	}
+	if t.opts.datasets {
+		base = strings.ToLower(base)
+	}
+	named := LogName(base) || LogName(strings.TrimSuffix(base, filepath.Ext(base)))
+	return Examine(path, named, known, t.opts)
+}
+
 // shifted reports whether a set no longer has the files that were listed for it.
 func (t *Tree) shifted(f *folder, base string, files []*File) bool {
 	if slices.ContainsFunc(files, func(file *File) bool { return errors.Is(file.Err, fs.ErrNotExist) || file.Err == ErrShifted }) {
@@ -321,6 +337,7 @@ func (t *Tree) List() (*Listing, error) {
 			l.Unreadable[filepath.Join(top, name)] = err
 		}
 	}
+	var candidates []*candidate
 	for queue, visited := []string{"."}, 0; len(queue) > 0; queue = queue[1:] {
 		dir := queue[0]
 		if visited == maxFolders || strings.Count(dir, "/") == maxDepth {
@@ -330,6 +347,9 @@ func (t *Tree) List() (*Listing, error) {
 		t.mu.Lock()
 		f, err := t.folder(dir)
 		now := *cmp.Or(f, &folder{}) // its sets and folders do not change
+		for base, members := range now.sets {
+			candidates = append(candidates, &candidate{name: path.Join(dir, base), folder: f, dir: now.path, listed: now.read, members: members, known: now.examined[base]})
+		}
 		t.mu.Unlock()
 		switch {
 		case err != nil && visited == 0:
@@ -350,17 +370,54 @@ func (t *Tree) List() (*Listing, error) {
 			file := &File{Path: filepath.Join(now.path, name), IsLog: true}
 			l.Logs = append(l.Logs, &Log{Name: path.Join(dir, name), Path: file.Path, Files: []*File{file}})
 		}
-		for base := range now.sets {
-			t.mu.Lock()
-			log, err := t.findIn(f, path.Join(dir, base))
-			t.mu.Unlock()
-			if err != nil {
-				note(path.Join(dir, base), err)
-			} else {
-				l.Logs = append(l.Logs, log)
-			}
+	}
+	// A server takes one log after another under the lock instead, so that concurrent requests share the results.
+	if t.opts.datasets {
+		t.examineAll(candidates)
+	}
+	for _, c := range candidates {
+		t.mu.Lock()
+		if !c.folder.read.Equal(c.listed) { // The directory was listed again, and the log may have other files now.
+			c.examined = nil
+		}
+		log, err := t.findIn(c.folder, c.name, c.examined)
+		t.mu.Unlock()
+		if err != nil {
+			note(c.name, err)
+		} else {
+			l.Logs = append(l.Logs, log)
 		}
 	}
 	slices.SortFunc(l.Logs, func(a, b *Log) int { return strings.Compare(a.Name, b.Name) })
 	return l, nil
+}
+
+// candidate is a possible log, as one listing of its directory shows it.
+type candidate struct {
+	name     string // as in Log
+	folder   *folder
+	dir      string    // the path of folder
+	listed   time.Time // when that listing was read
+	members  []string  // the names of its files
+	known    []*File   // the earlier results for the log
+	examined []*File   // the result of [Tree.examine] for each of members; nil until they are examined
+}
+
+// examineAll examines the files of all candidates, several at once. It needs no lock.
+func (t *Tree) examineAll(candidates []*candidate) {
+	type member struct {
+		of    *candidate
+		index int
+	}
+	var members []member
+	for _, c := range candidates {
+		c.examined = make([]*File, len(c.members))
+		for i := range c.members {
+			members = append(members, member{c, i})
+		}
+	}
+	inorder.All(vfs.Workers(), len(members), func(n int) {
+		c, i := members[n].of, members[n].index
+		c.examined[i] = t.examine(filepath.Join(c.dir, c.members[i]), path.Base(c.name), c.known)
+	})
 }
