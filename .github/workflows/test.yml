@@ -1,6 +1,6 @@
 # Runs the README's test command on each system, with two releases of Go.
 # Once a week, it runs that command with the latest versions of all dependencies instead,
-# and each part of the full run.
+# and also govulncheck and each part of the full run.
 # This workflow has never run: it has only been checked with actionlint.
 name: test
 
@@ -47,6 +47,18 @@ jobs:
       - run: go get -u -t ./... && go mod tidy
       # The skipped test compares the Dockerfile with the version of Go in go.mod, which go get may have raised.
       - run: go test ./... -skip '^TestBuildsUseLatestPatchOfGo$'
+
+  vulnerabilities:
+    if: github.event_name == 'schedule'
+    runs-on: ubuntu-latest
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-go@v6
+        with:
+          go-version: stable
+          check-latest: true
+      - run: go run golang.org/x/vuln/cmd/govulncheck@v1.10.0 ./...
 
   # The script names the parts, so that the matrix cannot lack one.
   parts:
