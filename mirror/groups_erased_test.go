@@ -9,13 +9,16 @@ import (
 	"example.com/jlq/topic"
 )
 
-func TestLettersOfTheCopyAreNotCalledDeleted(t *testing.T) {
+// A group that consumes only the copy has dead letters that the source never had. A mirror keeps them, and does not
+// warn that they were deleted from the source.
+func TestOwnDeadLettersOfCopyAreKept(t *testing.T) {
 	from, to := paths(t)
 	add(t, from, nil, 2, 0)
 	mustCopy(t, from, to)
 	own := openGroup(t, nil, to, "own")
-	consume(t, own, 2, 1)
-	require.Empty(t, copyLogged(t, from, to, Options{Erasures: true, Groups: true}))
+	consume(t, own, 2, 1) // Record 1 becomes a dead letter.
+	logged := copyLogged(t, from, to, Options{Erasures: true, Groups: true})
+	require.Empty(t, logged)
 	require.Equal(t, []uint64{1}, pending(t, own))
 }
 

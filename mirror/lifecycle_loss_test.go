@@ -99,11 +99,18 @@ func TestLifecycleGapIsNotExpiry(t *testing.T) {
 	}
 }
 
+// After it has copied, a mirror asks for the oldest object, to learn whether a lifecycle rule has deleted it. If only
+// that request fails, the copy is complete, so the mirror succeeds with a warning.
 func TestLifecycleFailedProbeOnlyWarns(t *testing.T) {
 	from, b, _ := paged(t)
 	oldest := b.Keys(filename.CompressedExt)[0]
-	b.Hook(func(r archivetest.Request) error { return map[string]error{oldest: store.ErrUnavailable}[r.Key] })
-	require.Contains(t, warnings(t, from, b.Mount(t)+"/log"), "cannot determine")
+	b.Hook(func(r archivetest.Request) error {
+		if r.Key == oldest {
+			return store.ErrUnavailable
+		}
+		return nil
+	})
+	require.Contains(t, warnings(t, from, b.Mount(t)+"/log"), "cannot determine whether the oldest records of the copy have expired")
 }
 
 // Release 0.3.0 renews neither the catalog of a topic nor that of a quiet partition.

@@ -352,10 +352,13 @@ func TestRebuiltIndex(t *testing.T) {
 		requireRange(t, err, 70, 0, 50)
 
 		d.rename(t, indexName, whole)
-		_, err = r.Next()
+		rec, err := r.Next()
 		require.NoError(t, err)
-		_, err = log.Get(70)
+		require.EqualValues(t, 50, rec.Offset)
+		require.Equal(t, numbered(50, 1)[0], string(rec.Data))
+		data, err := log.Get(70)
 		require.NoError(t, err)
+		require.Equal(t, numbered(70, 1)[0], string(data))
 	})
 }
 

@@ -139,7 +139,10 @@ func TestLargeCall(t *testing.T) {
 		others.stop()
 		require.NoError(t, err)
 		require.NoError(t, w.Close())
-		for i, line := range stored(t, fsys) {
+		lines := stored(t, fsys)
+		require.Len(t, lines, int(w.Next()))
+		require.GreaterOrEqual(t, len(lines), int(first)+len(batch))
+		for i, line := range lines {
 			in := uint64(i) >= first && uint64(i) < first+9
 			require.Equal(t, in, len(line) == 1<<20, "record %d", i)
 		}
