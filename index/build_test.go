@@ -413,11 +413,7 @@ func TestBuildFileIsReadableWhileGrowing(t *testing.T) {
 // are not JSON lines.
 func TestBuildFileSamples(t *testing.T) {
 	testplan.From(t, testplan.CI)
-	root := testplan.DataPath("")
-	if _, err := os.Stat(root); err != nil {
-		t.Skip("the sample data is not here")
-	}
-	err := filepath.WalkDir(root, func(name string, d fs.DirEntry, err error) error {
+	err := filepath.WalkDir(testplan.NeedData(t, ""), func(name string, d fs.DirEntry, err error) error {
 		if err != nil || !d.Type().IsRegular() {
 			return err
 		}

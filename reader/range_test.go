@@ -208,7 +208,7 @@ func TestNotThere(t *testing.T) {
 // sampleFiles returns the paths of the sample data, or skips the test if there is none.
 func sampleFiles(t *testing.T) []string {
 	t.Helper()
-	root := testplan.DataPath("")
+	root := testplan.NeedData(t, "")
 	var files []string
 	err := filepath.WalkDir(root, func(path string, e fs.DirEntry, err error) error {
 		if err == nil && e.Type().IsRegular() && filepath.Ext(path) != ".index" {
@@ -216,9 +216,7 @@ func sampleFiles(t *testing.T) []string {
 		}
 		return err
 	})
-	if err != nil {
-		t.Skipf("no sample data: %v", err)
-	}
+	require.NoError(t, err)
 	return files
 }
 

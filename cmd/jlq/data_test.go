@@ -26,10 +26,7 @@ var sampleData = testplan.DataPath("")
 // samplePaths returns the files in sampleData, or skips the test if it is absent.
 func samplePaths(t *testing.T) (paths []string) {
 	t.Helper()
-	if _, err := os.Stat(sampleData); err != nil {
-		t.Skip("no sample data next to this checkout")
-	}
-	require.NoError(t, filepath.WalkDir(sampleData, func(path string, d fs.DirEntry, err error) error {
+	require.NoError(t, filepath.WalkDir(testplan.NeedData(t, ""), func(path string, d fs.DirEntry, err error) error {
 		if err == nil && !d.IsDir() && d.Name() != "SOURCE.txt" {
 			paths = append(paths, path)
 		}

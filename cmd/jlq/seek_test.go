@@ -84,11 +84,9 @@ func TestTimesAsPython(t *testing.T) {
 	if err != nil {
 		t.Skip("no python3")
 	}
-	files, err := filepath.Glob(filepath.Join(sampleData, "*", "*"))
+	files, err := filepath.Glob(filepath.Join(testplan.NeedData(t, ""), "*", "*"))
 	require.NoError(t, err)
-	if len(files) == 0 {
-		t.Skip("no sample data beside this checkout")
-	}
+	require.NotEmpty(t, files)
 	all := filepath.Join(t.TempDir(), "all")
 	var content []byte
 	for _, name := range files {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/service/render"
 )
 
@@ -74,7 +75,7 @@ func TestFieldsOfSampleData(t *testing.T) {
 	}
 	var files []string
 	var found []*render.FieldsReport
-	err = filepath.WalkDir(sampleData, func(path string, d fs.DirEntry, err error) error {
+	err = filepath.WalkDir(testplan.NeedData(t, ""), func(path string, d fs.DirEntry, err error) error {
 		if err != nil || filepath.Ext(path) != ".jsonl" {
 			return err
 		}
@@ -87,9 +88,6 @@ func TestFieldsOfSampleData(t *testing.T) {
 		files, found = append(files, path), append(found, report)
 		return nil
 	})
-	if os.IsNotExist(err) {
-		t.Skip("no sample data beside this checkout")
-	}
 	require.NoError(t, err)
 	require.Greater(t, len(files), 10)
 	oracle := exec.Command(python, append([]string{"-c", fieldsOracle}, files...)...)

@@ -1,8 +1,11 @@
 package testplan
 
 import (
+	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"testing"
 )
 
 // root is found at start-up, because tests change their directory. It is "." in a child
@@ -25,3 +28,13 @@ func Path(name string) string { return filepath.Join(root, filepath.FromSlash(na
 // DataPath is like [Path] for the optional directory of real files beside the checkout.
 // Tests skip if it is absent, so a relative path would turn them off when they move.
 func DataPath(name string) string { return Path("../shared/data/" + name) }
+
+// NeedData returns the [DataPath] of name, and skips the test if nothing exists there.
+func NeedData(t testing.TB, name string) string {
+	t.Helper()
+	path := DataPath(name)
+	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+		t.Skipf(`%s is absent; see "Real files" in CONTRIBUTING.md`, path)
+	}
+	return path
+}

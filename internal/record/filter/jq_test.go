@@ -196,15 +196,13 @@ func TestJQSamples(t *testing.T) {
 	testplan.SkipRace(t)
 	needJQ(t)
 	var files []string
-	err := filepath.WalkDir(testplan.DataPath(""), func(path string, e fs.DirEntry, err error) error {
+	err := filepath.WalkDir(testplan.NeedData(t, ""), func(path string, e fs.DirEntry, err error) error {
 		if err == nil && e.Type().IsRegular() {
 			files = append(files, path)
 		}
 		return err
 	})
-	if err != nil {
-		t.Skipf("no sample data: %v", err)
-	}
+	require.NoError(t, err)
 	selected, compared := 0, 0
 	for _, path := range testplan.Sample(t, everyOf(files, 120), 12, testplan.All) {
 		if lines := sampleLines(t, path); len(lines) > 0 {

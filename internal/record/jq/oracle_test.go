@@ -202,11 +202,9 @@ func rounded(t *testing.T, text string) string {
 // TestSamples: of the lines of the sample data that lies beside the project,
 // where it does, programs make what gojq makes of them.
 func TestSamples(t *testing.T) {
-	files, err := filepath.Glob(testplan.DataPath("*/*"))
+	files, err := filepath.Glob(testplan.NeedData(t, "") + "/*/*")
 	require.NoError(t, err)
-	if len(files) == 0 {
-		t.Skip("no sample data")
-	}
+	require.NotEmpty(t, files)
 	var runners []*Runner
 	for _, text := range []string{".", "{a: .}", "[.[]?]", "[..]", "to_entries?", "del(.[0]?, .ts?, .time?)", "{msg, level}?"} {
 		runners = append(runners, compile(t, text).Runner())

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // attributes have names that mean something to another logger.
@@ -76,11 +78,9 @@ func TestAttributesChangeNothing(t *testing.T) {
 }
 
 func TestLevelsOfRealLoggers(t *testing.T) {
-	paths, err := filepath.Glob(filepath.Join(sharedData, "../loggers/*.jsonl"))
+	paths, err := filepath.Glob(testplan.NeedData(t, "../loggers") + "/*.jsonl")
 	require.NoError(t, err)
-	if len(paths) == 0 {
-		t.Skip("the shared data is not present")
-	}
+	require.NotEmpty(t, paths)
 	for _, path := range paths {
 		data, err := os.ReadFile(path)
 		require.NoError(t, err)

@@ -14,6 +14,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
+
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // eventTime is the time of the records below, where $T is its text and $S its Unix seconds.
@@ -262,11 +264,9 @@ func TestMomentWithoutSeparators(t *testing.T) {
 // Every record that contains exactly one timestamp has that time. A record with
 // several has one of them.
 func TestTimeInSharedData(t *testing.T) {
-	paths, err := filepath.Glob(sharedData + "/*/*.*")
+	paths, err := filepath.Glob(testplan.NeedData(t, "") + "/*/*.*")
 	require.NoError(t, err)
-	if len(paths) == 0 {
-		t.Skip("the shared data is not present")
-	}
+	require.NotEmpty(t, paths)
 	stamp := regexp.MustCompile(`^("\d{4}-\d\d-\d\d[T ]\d\d:[^"]*"|"?1[3-7]\d{8}(\d{3}){0,3}(\.\d+)?"?|"[1-9]\d{15,16}000")$`)
 	timed := 0
 	for _, path := range paths {

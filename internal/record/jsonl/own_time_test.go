@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // An attribute, placed where each logger would place it, never replaces its time silently.
@@ -140,11 +142,9 @@ func TestHasUnusedTime(t *testing.T) {
 }
 
 func TestTimeOfSharedLoggers(t *testing.T) {
-	paths, err := filepath.Glob(filepath.Join(sharedData, "../loggers/*.jsonl"))
+	paths, err := filepath.Glob(testplan.NeedData(t, "../loggers") + "/*.jsonl")
 	require.NoError(t, err)
-	if len(paths) == 0 {
-		t.Skip("the loggers' output is not present")
-	}
+	require.NotEmpty(t, paths)
 	for _, path := range paths {
 		data, err := os.ReadFile(path)
 		require.NoError(t, err)

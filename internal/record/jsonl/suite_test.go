@@ -12,8 +12,6 @@ import (
 	"example.com/jlq/internal/dev/testplan"
 )
 
-var sharedData = testplan.DataPath("")
-
 // implementationDefined is what becomes of the files that JSONTestSuite leaves
 // to the implementation: the error, or nil for those accepted.
 var implementationDefined = map[string]error{
@@ -90,11 +88,9 @@ func checkCase(t *testing.T, name string, rec []byte) {
 }
 
 func TestJSONTestSuite(t *testing.T) {
-	paths, err := filepath.Glob(filepath.Join(sharedData, "jsontestsuite/test_parsing/*.json"))
+	paths, err := filepath.Glob(testplan.NeedData(t, "jsontestsuite") + "/test_parsing/*.json")
 	require.NoError(t, err)
-	if len(paths) == 0 {
-		t.Skip("no JSONTestSuite in", sharedData)
-	}
+	require.NotEmpty(t, paths)
 	count := map[byte]int{}
 	for _, path := range paths {
 		rec, err := os.ReadFile(path)
@@ -108,11 +104,8 @@ func TestJSONTestSuite(t *testing.T) {
 
 func TestJSONTestSuiteLines(t *testing.T) {
 	for kind, want := range map[string]int{"y": 91, "n": 182, "i": 35} {
-		path := filepath.Join(sharedData, "jsontestsuite-lines", kind)
+		path := filepath.Join(testplan.NeedData(t, "jsontestsuite-lines"), kind)
 		data, err := os.ReadFile(path + ".jsonl")
-		if os.IsNotExist(err) {
-			t.Skip("no JSONTestSuite lines in", sharedData)
-		}
 		require.NoError(t, err)
 		names, err := os.ReadFile(path + ".names")
 		require.NoError(t, err)
@@ -127,11 +120,9 @@ func TestJSONTestSuiteLines(t *testing.T) {
 // Every line of the sample data gets the answer that encoding/json and UTF-8
 // give it.
 func TestSampleData(t *testing.T) {
-	paths, err := filepath.Glob(filepath.Join(sharedData, "*/*"))
+	paths, err := filepath.Glob(testplan.NeedData(t, "") + "/*/*")
 	require.NoError(t, err)
-	if len(paths) == 0 {
-		t.Skip("no sample data in", sharedData)
-	}
+	require.NotEmpty(t, paths)
 	for _, path := range paths {
 		if info, err := os.Stat(path); err != nil || info.IsDir() {
 			continue
