@@ -27,7 +27,7 @@ func summaries() map[string]summary {
 		number  = commonFlag{"number", "print at most N records"}
 		reverse = commonFlag{"reverse", "print the last record first"}
 		context = commonFlag{"context", "also print N records before and after each match"}
-		format  = commonFlag{"format", "print as raw, json, pretty, log, csv, tsv or a template"}
+		format  = commonFlag{"format", "print as raw, json, log, brief, csv, a template and more"}
 		fields  = commonFlag{"fields", "print only these fields, such as ts,user.id"}
 		jq      = commonFlag{"jq", "transform each record with jq, such as '{ts, msg}'"}
 		offsets = commonFlag{"offsets", "print the offset before each record"}
