@@ -48,7 +48,7 @@ The log remembers the offsets, the time and --reason, but never the text or the 
 --json reads an environment variable. After Ctrl-C or a crash, run the command again to finish.
 
 erase also changes dead letters and quarantine files, and discards the search index of each
-changed segment. It removes that segment's BASE.zst.bad, and any leftover BASE.tmp. It names
+changed segment. It removes that segment's BASE.zst.bad, and leftover .tmp files. It names
 what it finds but cannot reach, such as an editor's backup or a mirror. An existing mirror
 keeps the records until you run 'jlq mirror --erasures'. Freed disk blocks, snapshots and what
 consumers have read are out of reach. Hashes of a record remain in an audit log, in saved
