@@ -129,7 +129,7 @@ and exits with code 2.
 A full disk or an outage:
 
 An existing group of a partition or topic can consume and commit on a full disk, and has a
-reserve of 64 KiB for dead letters. Without -f, if a dead letter cannot be written, consume
+reserve of space for dead letters. Without -f, if a dead letter cannot be written, consume
 finishes the other records, commits, and exits with code 2. With -f, any lack of space or of
 file descriptors, or the outage of a cluster, is a pause. consume warns, keeps trying, and
 says when it has resumed. It does stop if the stdout of its commands is full, or after a
