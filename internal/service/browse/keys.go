@@ -3,7 +3,6 @@ package browse
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -25,7 +24,7 @@ const KeyHelp = `  j k, arrows, wheel   move and scroll; click a row or the hist
   c                    show the equivalent 'jlq cat' command
   m, H                 list the notices; compute a missing histogram
   Esc                  cancel a scan, go back, or undo the last filter
-  h, q                 show the keys; quit
+  h, q                 show the keys; close them, or else quit
 
 On a field of an open record:
   Enter, left, right   fold or unfold
@@ -89,13 +88,17 @@ func (m *Model) Press(key string) {
 	times := max(n, 1)
 	switch key {
 	case "q":
-		m.quit = true
+		if m.showsHelp() {
+			m.closePanel()
+		} else {
+			m.quit = true
+		}
 	case "Esc":
 		m.back()
 	case "Ctrl-C":
 		m.interrupt()
 	case "h":
-		m.open(textPanel("Keys", KeyHelp))
+		m.openHelp()
 	case "m":
 		m.open(textPanel("Notices, newest first", cmp.Or(strings.Join(m.notices.all(), "\n\n"), "There are none.")))
 	case "c":
@@ -229,7 +232,7 @@ func (m *Model) cancelTask() bool {
 func (m *Model) back() {
 	switch last := len(m.earlier) - 1; {
 	case m.panel() != nil && m.tasks[jobDetail] == nil:
-		m.panels = slices.Delete(m.panels, len(m.panels)-1, len(m.panels))
+		m.closePanel()
 	case m.snap.Snapshot == nil, m.snap.decoding && m.goal == nil && last < 0:
 		m.snap.stopCopies()
 	case m.cancelTask():

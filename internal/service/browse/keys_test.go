@@ -73,6 +73,14 @@ func TestCtrlC(t *testing.T) {
 	require.True(t, v.quit && v.InterruptsJob())
 }
 
+func TestQClosesTheHelp(t *testing.T) {
+	v := view(t, newFile(t, logLines(0, 3)))
+	v.press("h", "F1").shows("^Keys", "^q back").press("q").shows("event 2")
+	v.press("Enter", "h", "Q").shows("^Record 2")
+	require.False(t, v.quit)
+	require.True(t, v.press("q").quit)
+}
+
 func TestColorCodes(t *testing.T) {
 	const colored = `{"level":"info","msg":"GET \u001b[1;32m200\u001b[0m in 5\u001b[2mms\u001b[m\u001b[2J"}`
 	v := view(t, newFile(t, colored+"\n\x1b[31mpanic\x1b[0m: x\n"+logLines(0, 2)))

@@ -3,6 +3,7 @@ package browse
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -14,6 +15,7 @@ type panel struct {
 	press  func(key string) bool  // handles a key and reports whether it did; may be nil
 	reveal func(*search) bool     // unfolds the selected line if it hides a match; may be nil
 
+	isHelp      bool // q closes the panel, as in less, instead of quitting
 	selects     bool // the panel highlights the line at cursor; otherwise the text only scrolls
 	cursor, top int
 	lines       []Line
@@ -32,6 +34,20 @@ func (m *Model) open(p *panel) {
 	p.relayout(m.width)
 	m.panels = append(m.panels, p)
 }
+
+func (m *Model) closePanel() { m.panels = slices.Delete(m.panels, len(m.panels)-1, len(m.panels)) }
+
+// openHelp shows the keys, unless they are shown already.
+func (m *Model) openHelp() {
+	if m.showsHelp() {
+		return
+	}
+	p := textPanel("Keys", KeyHelp)
+	p.isHelp, p.keys = true, "q back, j down, k up"
+	m.open(p)
+}
+
+func (m *Model) showsHelp() bool { return m.panel() != nil && m.panel().isHelp }
 
 // panelHeight returns the number of lines below a panel's title.
 func (m *Model) panelHeight() int { return max(1, m.height-1-m.footerHeight()) }
