@@ -257,6 +257,7 @@ paths:
         - {name: limit, in: query, description: The maximum number of records to return. A page also ends after 4 MiB., schema: {type: integer, minimum: 0, maximum: 10000, default: 100}}
         - {name: cursor, in: query, description: "Where to start within the selected records. `@TIME` is the position of a time in each partition.", schema: {type: string}}
         - {$ref: "#/components/parameters/truncate"}
+        - {name: column, in: query, description: "A field, such as `.usage.ms` or `.content[].type`, whose values each Entry gets in `columns`. They come from the whole record, whatever `truncate` is. The parameter can be repeated.", schema: {type: array, maxItems: 100, items: {type: string}}}
       responses:
         "200":
           description: The records in reading order.
@@ -830,6 +831,15 @@ components:
         truncated: {type: boolean}
         suspect: {type: boolean, description: "The record may be wrong, because its block does not match the checksum from when it was written."}
         erased: {type: boolean, description: "The record was erased, so `data` is blank."}
+        columns:
+          type: array
+          description: One item for each parameter `column`, in their order.
+          items:
+            type: object
+            required: [values]
+            properties:
+              values: {type: array, items: {type: string}, description: "Each value as JSON in a string. A missing field has none, and only a field with `[]` can have several."}
+              truncated: {type: boolean, description: "The field exceeds 4 KiB or 100 values, so the last value is cut or further ones are left out."}
     Group:
       type: object
       required: [group, lag, age_seconds, dead_letters, active]

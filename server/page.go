@@ -4,16 +4,12 @@ import (
 	"bufio"
 	"cmp"
 	"errors"
-	"fmt"
-	"hash/crc32"
 	"maps"
 	"math"
 	"net/http"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
-	"unicode/utf8"
 
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
@@ -26,59 +22,12 @@ import (
 	"example.com/jlq/reader"
 )
 
-// entry is a record with its identity and what the console shows of it.
-type entry struct {
-	ID        string    `json:"id"`
-	Partition int       `json:"partition"`
-	Offset    uint64    `json:"offset"`
-	Time      time.Time `json:"time,omitzero"`
-	Level     string    `json:"level,omitempty"`
-	Message   string    `json:"message,omitempty"`
-	Size      int       `json:"size"`
-	Checksum  string    `json:"checksum"`
-	Data      string    `json:"data"`
-	Truncated bool      `json:"truncated,omitempty"`
-	Suspect   bool      `json:"suspect,omitempty"` // the record is in a block that does not match its checksum, so it may be wrong
-	Erased    bool      `json:"erased,omitempty"`  // the record was erased, so Data is blank
-}
-
-func (p *params) truncate() int { return int(p.number("truncate", math.MaxInt32, 0, math.MaxInt32)) }
-
-func newEntry(rec *query.Record, timeField string, truncate int) entry {
-	detected := query.Detect(rec.Data, timeField)
-	e := entry{
-		ID: rec.ID.String(), Partition: rec.ID.Partition, Offset: rec.ID.Offset, Size: len(rec.Data),
-		Message: strings.Clone(prefix(detected.Message, truncate)), Data: string(prefix(rec.Data, truncate)), Truncated: len(rec.Data) > truncate,
-	}
-	e.Checksum = fmt.Sprintf("%08x", crc32.ChecksumIEEE(rec.Data))
-	if timeField == "" {
-		detected.Time = cmp.Or(detected.Time, rec.Origin.Time)
-	}
-	if year := detected.Time.Year(); year >= 0 && year <= 9999 { // the range of RFC 3339
-		e.Time = detected.Time
-	}
-	if detected.Level != 0 {
-		e.Level = detected.Level.String()
-	}
-	return e
-}
-
-// prefix returns at most n bytes of text, without splitting a character.
-func prefix[T string | []byte](text T, n int) T {
-	if len(text) <= n {
-		return text
-	}
-	for n > 0 && !utf8.RuneStart(text[n]) {
-		n--
-	}
-	return text[:n]
-}
-
 // readPage returns records from a cursor, and the cursors on both sides of them.
 func (s *Server) readPage(c *call) error {
 	q := c.selection()
 	c.order(q)
 	limit, truncate := c.number("limit", 100, 0, 10_000), c.truncate()
+	columns := c.columns()
 	var at position.Set
 	var atTime *query.Query
 	c.param("cursor", func(text string) (err error) {
@@ -152,8 +101,11 @@ func (s *Server) readPage(c *call) error {
 		if !full {
 			e := newEntry(&item.Record, q.Times.Field, truncate)
 			e.Suspect, e.Erased = q.found.suspect(item.ID), item.Erased
+			for _, col := range columns {
+				e.Columns = append(e.Columns, col.cellOf(&item.Record))
+			}
 			records = append(records, e)
-			size += len(e.Data) + len(e.Message)
+			size += e.textBytes()
 			full = size >= maxReplyBytes
 		}
 		return !full

@@ -210,7 +210,7 @@ func (n *newest) cut() []*hit {
 			h.entry, h.rec.Data = newEntry(&h.rec, n.timeField, n.truncate), nil
 			h.Suspect = h.suspect
 		}
-		size += len(h.Data) + len(h.Message)
+		size += h.textBytes()
 	}
 	n.hits, n.added = slices.Delete(n.hits, kept, len(n.hits)), 0
 	return n.hits

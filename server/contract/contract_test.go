@@ -119,7 +119,7 @@ func TestEveryOperationMatchesItsSchema(t *testing.T) {
 		ok(log, log+"/stat", log+"/records", log+"/records?follow=true&offset=start&limit=1", log+"/page?truncate=9&where=.levl!=1",
 			log+"/count", log+"/count?by=level&every=1h&top=1", log+"/count?by=pattern()&distinct=tags[]&share=true", log+"/fields",
 			log+"/page?sort=level:desc&limit=1", log+"/records?sort=time()&where=true&related=level", log+"/count?where=true&related=level", log+"/page?latest=level",
-			log+"/page?filter=a+level=info", log+"/count?filter=a")
+			log+"/page?filter=a+level=info", log+"/count?filter=a", log+"/page?column=level&column=.tags[]")
 	}
 	ok("GET /v1/search?where=.levl!=1&limit=2&truncate=9", "GET /v1/search?logs=*r*&level=warn&since=2026-01-01&on_bad=skip")
 	ok("DELETE orders/partitions/2", "GET ledger/audit", "GET ledger/proof?offset=1")

@@ -17,7 +17,9 @@ declare namespace API {
     truncated?: boolean;
     suspect?: boolean;
     erased?: boolean;
+    columns?: Cell[];
   };
+  type Cell = { values: string[]; truncated?: boolean };
   type Page = Notes & {
     records: Entry[];
     start_position: string;

@@ -6,6 +6,7 @@
 
 // Characters that are invisible or reorder the text around them. Joiners are left alone, because scripts and emoji need them.
 const hidden = /([\p{Cc}\p{Cs}\p{Bidi_Control}\u200b\u2028\u2029\u2060\ufeff])/u;
+const hiddenInLines = new RegExp(`(?![\\n\\t])${hidden.source}`, "u");
 /** @type {Record<string, string>} */
 const escapes = { "\n": "\\n", "\r": "\\r", "\t": "\\t" };
 
@@ -20,6 +21,13 @@ function nodes(child) {
     return h("span", part === "\n" ? "control newline" : "control", name);
   });
 }
+
+/** Returns the children for a text in which line breaks and tabs take effect, instead of being shown as escapes. @param {string} text */
+export const multiline = (text) =>
+  text
+    .replaceAll("\r\n", "\n")
+    .split(hiddenInLines)
+    .map((part, i) => (i % 2 ? part : new Text(part)));
 
 /**
  * Creates an element. A string in place of the attributes is the class. Attributes named onEVENT are listeners.

@@ -16,6 +16,13 @@ export function unquote(text) {
   }
 }
 
+/** Returns a value without its members. Its text may be cut off. @param {string} text @returns {Value} */
+export function shallow(text) {
+  /** @type {Record<string, Value["type"]>} */
+  const types = { "{": "object", "[": "array", '"': "string", t: "literal", f: "literal", n: "literal" };
+  return { type: types[text[0]] ?? "number", text, members: [] };
+}
+
 /**
  * Returns undefined if the source is not JSON or is nested too deeply for the stack.
  * @param {string} source
@@ -29,9 +36,7 @@ export function parse(source, truncated) {
 
   /** @param {string} first @returns {Value} */
   const read = (first) => {
-    if (first !== "{" && first !== "[") {
-      return { type: first[0] === '"' ? "string" : /^[-\d]/.test(first) ? "number" : "literal", text: first, members: [] };
-    }
+    if (first !== "{" && first !== "[") return shallow(first);
     const start = tokens.lastIndex - 1;
     const members = [];
     for (let token = next(); token && token !== "}" && token !== "]"; token = next()) {

@@ -1,11 +1,12 @@
 // Keeps the view in the URL's fragment, as #/PATH?PARAMETERS, so that the console works under any path prefix.
 
-/** @typedef {Record<string, string | number | boolean | undefined>} Params */
+/** @typedef {Record<string, string | number | boolean | string[] | undefined>} Params an array repeats its parameter */
 
 /** Returns the parameters that are set as a query string, with its "?". @param {Params} params */
 export function queryString(params) {
   const set = Object.entries(params).filter(([, value]) => value || value === 0);
-  return set.length ? `?${new URLSearchParams(set.map(([name, value]) => [name, String(value)]))}` : "";
+  const pairs = set.flatMap(([name, values]) => [values].flat().map((value) => [name, String(value)]));
+  return pairs.length ? `?${new URLSearchParams(pairs)}` : "";
 }
 
 /** @param {string[]} path @param {Params} [params] */

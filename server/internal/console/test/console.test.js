@@ -4,6 +4,7 @@ import "./shippers.js";
 import "./generated.js";
 import "./explorer.js";
 import "./records.js";
+import "./long.js";
 import "./pages.js";
 import "./search.js";
 import "./changing.js";

@@ -20,7 +20,8 @@ browserTest("a log of requests gets columns, which can be changed and are kept i
   write("access.jsonl", [fields, { pad: "p".repeat(20000), ...fields }]);
   await open(page, ["logs", "access.jsonl"]);
   await selected(page, 1);
-  assert.deepEqual(await texts(page, ".sheet .cell"), ["GET", "200", "/cart", "ana", "…", "…", "…", "…"]);
+  await see(page, ".sheet .row:last-child .cell", "ana");
+  assert.deepEqual(await texts(page, ".sheet .cell"), ["GET", "200", "/cart", "ana", "GET", "200", "/cart", "ana"]);
   assert.deepEqual(await texts(page, ".sheet .row:first-child .key"), ["result=", "user=", "a.b,c=", "request="]);
   await click(page, "Remove the column .request.method");
   const field = page.locator("details", { hasText: '."a.b,c"[]' });

@@ -1,42 +1,95 @@
 // One whole record, with the records around it in its partition.
 import { download, page } from "../api.js";
-import { h } from "../dom.js";
-import { bytes, number, time, zone } from "../format.js";
-import { leaves, parse } from "../json.js";
+import { fill, h, multiline } from "../dom.js";
+import { bytes, plural, time, zone } from "../format.js";
+import { leaves, parse, unquote } from "../json.js";
 import { downloadProof } from "../pages/audit.js";
 import { button, empty, notice, toast } from "../ui.js";
+import { foldedText } from "./fold.js";
 import { isNamed, isReplaced, reference, withoutChecksum } from "./identity.js";
 import { cells, filterButton, fitColumns, levelLabel, showValue, suspectText, valueActions } from "./record.js";
 import { rowBytes } from "./window.js";
 
 const contextRecords = 5;
-// A record can have 16 MiB, which would take the browser minutes to lay out.
+// A record can have millions of values, which would take the browser minutes to lay out.
 const maxValues = 500;
-const maxCharacters = 20000;
+const maxLaterMatches = 50; // The values with a match that are shown beyond the first maxValues.
+/** The characters of a value that stands beside its path. A longer one gets the width of the panel. */
+const maxBeside = 40;
 
 const gone = () => empty("The log does not have this record", "It may have been trimmed, or the log was rotated or replaced.");
 
-/** @param {API.Entry} entry @param {import("./record.js").OnFilter} onfilter @param {import("./record.js").OnField} on */
-function fieldList(entry, onfilter, on) {
+/**
+ * @typedef {object} Field
+ * @property {string} path
+ * @property {import("../json.js").Value} value
+ * @property {boolean} [matches] the search matches the path or the value
+ * @property {number[]} [match] the start and end of the first match in the value
+ */
+
+/** @param {Field} field @param {import("./record.js").OnFilter} onfilter @param {import("./record.js").OnField} on */
+function fieldRow({ path, value, matches, match }, onfilter, on) {
+  // The filter goes into a URL, whose length is limited.
+  const filters = value.text.length < 1000 && [true, false].map((include) => filterButton(path, value.text, onfilter, include));
+  const text = unquote(value.text);
+  const long = text.length > maxBeside || text.includes("\n");
+  const shown = long
+    ? foldedText(text, match, (part) => h("span", `value ${value.type}`, multiline(part)))
+    : showValue(value, maxBeside);
+  const row = [h("dt", {}, path), h("dd", {}, shown), h("dd", "actions", filters, valueActions(path, value.text, on))];
+  return h("div", { class: long && "long", "data-matches": matches }, row);
+}
+
+/** @param {Field[]} fields @param {import("./record.js").OnFilter} onfilter @param {import("./record.js").OnField} on */
+function fieldList(fields, onfilter, on) {
+  if (!fields.length) return notice("This record cannot be shown as JSON.", "warn");
+  const later = fields.filter(({ matches }, i) => matches && i >= maxValues).slice(0, maxLaterMatches);
+  const rows = [...fields.slice(0, maxValues), ...later].map((field) => fieldRow(field, onfilter, on));
+  const also = later.length ? `, and ${plural(later.length, "later value")} with a match` : "";
+  const cut = rows.length < fields.length && notice(`Only the first ${maxValues} values are shown${also}.`);
+  return [h("dl", "leaves", rows), cut];
+}
+
+/**
+ * Returns the fields and the stored line of a record. They are drawn at once, and again around the matches of a search
+ * when those have been found.
+ * @param {API.Entry} entry @param {Parameters<typeof recordDetail>[3]} on
+ */
+function contents(entry, on) {
   const root = parse(entry.data);
-  if (!root) return notice("This record cannot be shown as JSON.", "warn");
-  const rows = [];
-  for (const [path, value] of leaves(root)) {
-    if (rows.length === maxValues) return [h("dl", "leaves", rows), notice(`Only the first ${maxValues} values are shown.`)];
-    // The filter goes into a URL, whose length is limited.
-    const filters = value.text.length < 1000 && [true, false].map((include) => filterButton(path, value.text, onfilter, include));
-    const actions = [filters, valueActions(path, value.text, on)];
-    const shown = showValue(value, maxCharacters);
-    if (value.text.length > 100) shown.tabIndex = 0; // A long value scrolls, which a keyboard can only do with the focus.
-    rows.push(h("div", {}, h("dt", {}, path), h("dd", {}, shown), h("dd", "actions", actions)));
+  /** @type {Field[]} */
+  const fields = root ? Array.from(leaves(root), ([path, value]) => ({ path, value })) : [];
+  const [list, line] = [h("div", "stack"), h("div")];
+  /** @param {number[]} [match] in the stored line */
+  const draw = (match) => {
+    fill(list, fieldList(fields, on.filter, on));
+    fill(
+      line,
+      foldedText(entry.data, match, (part) => h("pre", {}, part)),
+    );
+  };
+  draw();
+
+  /** @param {import("./highlight.js").Find} find */
+  async function showMatches(find) {
+    const [inLine, ...found] = await find([entry.data, ...fields.flatMap(({ path, value }) => [path, unquote(value.text)])]);
+    for (const [i, field] of fields.entries()) {
+      [field.match] = found[2 * i + 1];
+      field.matches = Boolean(field.match ?? found[2 * i][0]);
+    }
+    if (!inLine.length && !fields.some(({ matches }) => matches)) return;
+    draw(inLine[0]);
+    await new Promise(requestAnimationFrame); // The caller may not have added the elements to the page yet.
+    (list.querySelector("[data-matches]") ?? line).scrollIntoView({ block: "nearest" });
   }
-  return h("dl", "leaves", rows);
+  if (on.find) showMatches(on.find);
+  return { list, line };
 }
 
 /**
  * @param {API.Log} log @param {string} id or reference @param {AbortSignal} signal
- * @param {{filter: import("./record.js").OnFilter, open: (id: string) => void, reveal: (id: string) => void}
- *   & import("./record.js").OnField} on
+ * @param {{filter: import("./record.js").OnFilter, open: (id: string) => void, reveal: (id: string) => void,
+ *   find?: import("./highlight.js").Find} & import("./record.js").OnField} on
  */
 export async function recordDetail(log, id, signal, on) {
   if (log.files && (await isReplaced(log.name, id, signal))) return gone();
@@ -64,7 +117,7 @@ export async function recordDetail(log, id, signal, on) {
     if (await isReplaced(log.name, reference(entry), signal)) throw new Error("The log no longer has this record. Use Copy.");
     await download(["logs", log.name, "records"], { params: { offset: entry.id, limit: 1 } }, `${log.name}-${entry.id}.json`);
   };
-  const cut = entry.data.length > maxCharacters;
+  const { list, line } = contents(entry, on);
   // The server replaces each invalid byte with U+FFFD, which takes three.
   const altered = new TextEncoder().encode(entry.data).length !== entry.size;
   return [
@@ -85,11 +138,10 @@ export async function recordDetail(log, id, signal, on) {
     ),
     entry.suspect && notice(`${suspectText} Run jlq verify on the log for details and a remedy.`, "bad"),
     h("h3", {}, "Fields"),
-    fieldList(entry, on.filter, on),
+    list,
     h("h3", {}, "Stored line"),
     altered && notice("Invalid UTF-8 is shown and copied as \ufffd. Download the record for the exact bytes.", "warn"),
-    h("pre", { tabindex: 0 }, entry.data.slice(0, maxCharacters)),
-    cut && notice(`Only the first ${number(maxCharacters)} characters are shown. Copy or download the record for the rest.`),
+    line,
     h("h3", {}, "Context"),
     context,
   ];

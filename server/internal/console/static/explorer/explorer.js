@@ -57,6 +57,10 @@ export function explorer(log, signal) {
   const search = (changes) => go({ ...changes, at: "", ...(changes.until && { live: "" }) }, "query");
   /** How the server has read the current filter, once it has answered. @type {API.FilterParts | undefined} */
   let parts;
+  /** Reports that the server has answered. */
+  let onparts = () => {};
+  /** Finds the matches of the current query in the texts of an open record. @type {import("./highlight.js").Find | undefined} */
+  let find;
   /** @type {import("./record.js").OnFilter} */
   const filter = (path, json, include) => search({ where: narrow(view.where, path, json, include, parts?.expression) });
   const choosePattern = (/** @type {string} */ json) =>
@@ -81,6 +85,7 @@ export function explorer(log, signal) {
   /** @param {API.Notes} more */
   function addNotes(more) {
     parts ??= more.filter;
+    if (parts) onparts();
     // Requests overlap to an unknown degree, so the largest count is a lower bound.
     skipped = Math.max(skipped, more.skipped ?? 0);
     // Each code has its own limit, so that many invalid lines cannot hide a checksum mismatch.
@@ -151,6 +156,7 @@ export function explorer(log, signal) {
       save({ at: entry && reference(entry) });
     },
     change: go,
+    warn,
   });
 
   const place = h("input", {
@@ -172,7 +178,13 @@ export function explorer(log, signal) {
   const ends = [button("Start", () => jump("start")), button("End", () => jump(""))];
   const toggles = { patterns: button("Patterns", togglePatterns), wrap: button("Wrap", toggleWrap) };
   const tools = [Object.values(toggles), button("Export", () => exportRecords(log, selection(view), view.sort))];
-  const toolbar = h("div", "toolbar", fieldsButton, jumpForm, ends, tools, h("span", "grow"), liveState, liveButton);
+  // On a phone, the records come first, and this button shows the chart and the other controls.
+  const unfold = button("Tools", toggleTools, { class: "phone", "aria-expanded": "false" });
+  function toggleTools() {
+    unfold.ariaExpanded = `${element.classList.toggle("unfolded")}`;
+  }
+  const secondary = h("span", "secondary", ends, tools);
+  const toolbar = h("div", "toolbar", unfold, fieldsButton, jumpForm, secondary, h("span", "grow"), liveState, liveButton);
 
   const recordTitle = h("h2");
   const recordBody = h("div", "body");
@@ -191,7 +203,13 @@ export function explorer(log, signal) {
     list.select(id);
     fill(recordTitle, `Record ${withoutChecksum(id)}`);
     /** @type {Parameters<typeof recordDetail>[3]} */
-    const on = { ...onField, filter, open: (record) => go({ record }), reveal: (at) => jump(at, { ...noQuery, record: id }) };
+    const on = {
+      ...onField,
+      filter,
+      find,
+      open: (record) => go({ record }),
+      reveal: (at) => jump(at, { ...noQuery, record: id }),
+    };
     if (id) load(recordBody, signal, () => recordDetail(log, id, signal, on));
     else fill(recordBody);
   }
@@ -205,7 +223,13 @@ export function explorer(log, signal) {
     skipped = 0;
     parts = undefined;
     addNotes({});
-    highlight(panes, view, () => parts?.words ?? [], signal, warn);
+    const findNow = highlight(panes, view, () => parts?.words ?? [], signal, warn);
+    /** The words of a filter arrive with the first records. @type {Promise<void>} */
+    const wordsKnown = new Promise((resolve) => {
+      onparts = resolve;
+      if (!view.where) resolve();
+    });
+    find = findNow && ((texts) => wordsKnown.then(() => findNow(texts)));
     extent = measure(log, query, signal);
     extent.then(
       (extent) => Promise.all([chart.load(query, extent, signal), fields.load(query, signal)]),
@@ -344,7 +368,8 @@ export function explorer(log, signal) {
   addEventListener("keydown", onkeydown, { signal });
   const results = h("div", "results", chart.element, notes, sorting, missed, toolbar, list.element);
   const panes = h("div", "panes", results, recordPanel, fields.element);
+  const element = h("div", "explorer", form.element, panes);
   update("query");
   requestAnimationFrame(() => document.activeElement === document.body && list.focus());
-  return h("div", "explorer", form.element, panes);
+  return element;
 }

@@ -2,6 +2,11 @@
 // browser's can take exponential time, so a worker runs them.
 import { h } from "../dom.js";
 
+/**
+ * Returns the start and end of the first matches in each text. It never settles if the search fails or is aborted.
+ * @typedef {(texts: string[]) => Promise<number[][][]>} Find
+ */
+
 const patience = 15000; // Milliseconds for one batch of texts.
 const searched = ".sheet .cells, .leaves dt, .leaves .value, .detail pre";
 
@@ -20,10 +25,12 @@ function compile(text, regex, matchCase) {
 }
 
 /**
- * Marks what is below an element and what is added later, until the signal aborts.
+ * Marks what is below an element and what is added later, until the signal aborts. It returns a function that finds the
+ * same matches in other texts, or undefined if there is no search.
  * @param {HTMLElement} root @param {import("./query.js").View} view
  * @param {() => string[]} words of the filter, which arrive with the first records
  * @param {AbortSignal} signal @param {(why: string) => void} onfail
+ * @returns {Find | undefined}
  */
 export function highlight(root, { where, grep, regex, match_case }, words, signal, onfail) {
   if (!grep && !where) return;
@@ -32,17 +39,38 @@ export function highlight(root, { where, grep, regex, match_case }, words, signa
   try {
     search = grep ? [compile(grep, Boolean(regex), Boolean(match_case))] : [];
   } catch {
-    return onfail("Matches are not highlighted, because the browser cannot read this regular expression.");
+    onfail("Matches are not highlighted, because the browser cannot read this regular expression.");
+    return;
   }
   const worker = new Worker(script, { type: "module" });
   const done = new WeakSet(root.querySelectorAll(searched)); // These belong to the previous query.
-  /** The texts that the worker has. @type {Text[]} */
-  const batch = [];
-  let timer = 0;
+  /** The requests that the worker has not answered, oldest first. @type {{resolve: (found: number[][][]) => void, timer: number}[]} */
+  const pending = [];
+  let marking = false;
 
-  function send() {
-    const patterns = [...search, ...words().map((word) => compile(word, false, false))];
-    if (batch.length || !patterns.length) return;
+  /** @type {Find} */
+  const find = (texts) =>
+    new Promise((resolve) => {
+      if (signal.aborted) return;
+      const patterns = [...search, ...words().map((word) => compile(word, false, false))];
+      if (!patterns.length) return resolve(texts.map(() => []));
+      worker.postMessage({ patterns, texts });
+      const timer = window.setTimeout(() => {
+        worker.terminate();
+        onfail("Matches are not highlighted, because the search takes the browser too long.");
+      }, patience);
+      pending.push({ resolve, timer });
+    });
+  worker.onmessage = (/** @type {MessageEvent<number[][][]>} */ { data }) => {
+    const request = pending.shift();
+    clearTimeout(request?.timer);
+    request?.resolve(data);
+  };
+
+  async function mark() {
+    if (marking || !(search.length || words().length)) return;
+    /** @type {Text[]} */
+    const batch = [];
     for (const element of root.querySelectorAll(searched)) {
       if (done.has(element)) continue;
       done.add(element);
@@ -50,28 +78,24 @@ export function highlight(root, { where, grep, regex, match_case }, words, signa
       while (walker.nextNode()) batch.push(/** @type {Text} */ (walker.currentNode));
     }
     if (!batch.length) return;
-    worker.postMessage({ patterns, texts: batch.map((text) => text.data) });
-    timer = window.setTimeout(() => {
-      worker.terminate();
-      onfail("Matches are not highlighted, because the search takes the browser too long.");
-    }, patience);
-  }
-  worker.onmessage = (/** @type {MessageEvent<number[][][]>} */ { data }) => {
-    clearTimeout(timer);
-    for (const [i, text] of batch.splice(0).entries()) {
-      for (const [start, end] of data[i].reverse()) {
+    marking = true;
+    const found = await find(batch.map((text) => text.data));
+    marking = false;
+    for (const [i, text] of batch.entries()) {
+      for (const [start, end] of found[i].reverse()) {
         text.splitText(end);
         const match = text.splitText(start);
-        match.replaceWith(h("mark", "match", match.data));
+        match.replaceWith(h("mark", "match", new Text(match.data)));
       }
     }
-    send();
-  };
-  const observer = new MutationObserver(send);
+    mark();
+  }
+  const observer = new MutationObserver(mark);
   observer.observe(root, { childList: true, subtree: true });
   signal.addEventListener("abort", () => {
-    clearTimeout(timer);
+    for (const { timer } of pending) clearTimeout(timer);
     observer.disconnect();
     worker.terminate();
   });
+  return find;
 }

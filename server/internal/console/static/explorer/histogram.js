@@ -20,6 +20,9 @@ const steps = Object.entries({
   d: [1, 2, 7, 30, 90, 365, 3650],
 }).flatMap(([unit, sizes]) => sizes.map((n) => ({ every: n + unit, ms: n * units[/** @type {keyof units} */ (unit)] })));
 
+// The user has asked for neither levels nor times, and the summary and the legend count the records that lack them.
+const needless = /no counted record has a recognized level|no time was found in \d+ of \d+ records/;
+
 /** @param {number[]} times */
 const limits = (times) => times.reduce(([min, max], at) => [Math.min(min, at), Math.max(max, at)], [Infinity, -Infinity]);
 
@@ -180,8 +183,7 @@ export function histogram(log, signal, on) {
       step = tried;
       counted = query;
       draw(groups, times);
-      // The server warns when level() finds nothing, but the user has not asked for levels.
-      const notices = result.notices?.filter(({ message }) => !message.includes("no counted record has a recognized level"));
+      const notices = result.notices?.filter(({ message }) => !needless.test(message));
       on.notes({ skipped: result.skipped, notices });
       const untimed = result.count - sum(groups, (group) => group.count);
       const why = times.length ? `${number(untimed)} without a time` : `no timestamps in the first or last ${endRecords} records`;

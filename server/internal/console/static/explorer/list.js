@@ -1,7 +1,7 @@
 // The record list. No element can be as tall as a large log, so the list scrolls through a window of records that
 // moves with it, and a slider takes the place of the scroll bar. Only the rows in sight are in the document.
 import { fill, h, reserved } from "../dom.js";
-import { failure, loading } from "../ui.js";
+import { failure, loading, message } from "../ui.js";
 import { defaultColumns, headings, messageWidth, splitColumns } from "./columns.js";
 import { reference } from "./identity.js";
 import { distance } from "./position.js";
@@ -21,6 +21,7 @@ const liveInterval = 200; // Milliseconds between redraws during a live tail.
  * @property {(fraction: number) => void} seek
  * @property {(entry: API.Entry | undefined) => void} scroll the user has scrolled to an entry, or to the end
  * @property {(changes: import("./query.js").View) => void} change the user has sorted, or removed a column
+ * @property {(message: string) => void} warn
  */
 
 export class RecordList {
@@ -46,6 +47,7 @@ export class RecordList {
   #messageWidth = 0;
   #scrollTop = 0;
   #extending = false;
+  #loadingColumns = false;
   #dragging = false;
   /** Whether the last matching record was in sight when the list was last drawn. */
   #atEnd = false;
@@ -251,6 +253,7 @@ export class RecordList {
 
     if (records.moreAfter && entries.length - end < margin) this.#extend(false);
     else if (records.moreBefore && first < margin) this.#extend(true);
+    this.#loadColumns(wanted);
   }
 
   /**
@@ -277,12 +280,33 @@ export class RecordList {
       this.#on.select(entry, true);
     };
     const id = `record-${entry.partition}-${entry.offset}`;
-    const content = cells(entry, this.columns, this.#view.wrap ? maxText : undefined);
+    const loaded = this.#source?.records.loadedCells.get(entry);
+    const content = cells(entry, { columns: this.columns, loaded, limit: this.#view.wrap ? maxText : undefined });
     const row = h("div", { class: "row", role: "option", id, "data-level": entry.level, onclick }, content);
     for (const [i, cell] of row.querySelectorAll(".cell").entries())
       this.#widths[i] = Math.min(Math.max(this.#widths[i], cell.textContent.length + 1), maxWidth);
     this.#rows.set(entry, row);
     return row;
+  }
+
+  /** Completes the columns of the truncated entries, and draws their rows again. @param {API.Entry[]} drawn those that have a row */
+  async #loadColumns(drawn) {
+    if (this.#loadingColumns || !this.#source) return;
+    const { records, signal } = this.#source;
+    const { columns } = this;
+    const lacking = drawn.filter((entry) => records.lacksColumns(entry, columns));
+    if (!lacking.length) return;
+    this.#loadingColumns = true;
+    try {
+      await records.loadColumns(lacking, columns, (entry) => {
+        this.#rows.get(entry)?.remove();
+        this.#rows.delete(entry);
+      });
+    } catch (error) {
+      if (!signal.aborted) this.#on.warn(`The columns of long records are incomplete: ${message(error)}`);
+    }
+    this.#loadingColumns = false;
+    this.#draw(this.#atEnd);
   }
 
   /** @param {boolean} reverse */

@@ -82,7 +82,7 @@ export function queryForm(onsubmit) {
     h("div", "box where", inputs.where, completion(inputs.where, paths), h("kbd", {}, "/")),
     h(
       "div",
-      "box",
+      "box text",
       inputs.grep,
       h("label", { class: "flag", title: "Match case" }, flags.match_case, "Aa"),
       h("label", { class: "flag", title: "Regular expression" }, flags.regex, ".*"),

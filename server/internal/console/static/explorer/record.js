@@ -1,7 +1,7 @@
 // Draws records and their values.
 import { h } from "../dom.js";
 import { time } from "../format.js";
-import { lookup, parse, unquote } from "../json.js";
+import { lookup, parse, shallow, unquote } from "../json.js";
 import { button, iconButton } from "../ui.js";
 
 /** @typedef {(path: string, json: string, include: boolean) => void} OnFilter */
@@ -72,15 +72,22 @@ export const levelLabel = (level) => h("span", { class: "level", "data-level": l
 
 /**
  * Returns the cells of a record's row. The style sheet hides the time and the level if no row of a list has one.
- * @param {API.Entry} entry @param {string[]} [columns] paths @param {number} [limit] of a value, in characters
+ * @param {API.Entry} entry
+ * @param {object} [options]
+ * @param {string[]} [options.columns] paths
+ * @param {import("./window.js").LoadedCells} [options.loaded] the columns of the whole record, if the entry is truncated
+ * @param {number} [options.limit] of a value, in characters
  */
-export function cells(entry, columns = [], limit = 200) {
+export function cells(entry, { columns = [], loaded, limit = 200 } = {}) {
   const value = parse(entry.data, entry.truncated);
   const chosen = columns.map((path) => (value ? lookup(value, path) : []));
-  const fields = chosen.map((values) => {
+  const fields = columns.map((path, column) => {
+    const whole = loaded?.get(path);
+    const values = whole ? whole.values.map(shallow) : chosen[column];
     const shown = values.slice(0, maxMembers).map((value, i) => [i > 0 && ", ", showValue(value, limit)]);
-    // The field may be in the part of the record that was not loaded, or reach into it.
-    const cut = values.length > maxMembers || (entry.truncated && entry.data.endsWith(values.at(-1)?.text ?? ""));
+    // Without the whole record, the field may be in the part that was not loaded, or reach into it.
+    const partial = whole ? whole.truncated : entry.truncated && entry.data.endsWith(values.at(-1)?.text ?? "");
+    const cut = values.length > maxMembers || partial;
     return h("span", "cell", shown, cut && h("span", { class: "muted", title: "Open the record to see all of it" }, "…"));
   });
   const suspect = entry.suspect && h("span", { class: "badge bad", title: suspectText }, "checksum mismatch");

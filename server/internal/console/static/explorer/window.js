@@ -1,13 +1,18 @@
 // Holds a bounded run of consecutive matching records, and the positions that extend it at either end.
 import { page } from "../api.js";
-import { isDiverged } from "./identity.js";
+import { isDiverged, reference } from "./identity.js";
 import { parseCursor } from "./position.js";
+
+/** @typedef {Map<string, API.Cell | undefined>} LoadedCells */
 
 const pageSize = 200;
 const capacity = 1000;
 
-/** The bytes of a record that a row gets. The field of a column can be far from the start. */
+/** The bytes of a record that a row gets. The columns of a longer record take another request. */
 export const rowBytes = 16384;
+
+/** The offsets that one request for columns spans at most, because the server reads the records between the wanted ones too. */
+const columnSpan = 100;
 
 export class RecordWindow {
   /** @type {API.Entry[]} */
@@ -24,6 +29,10 @@ export class RecordWindow {
   origin = 0;
   /** Whether a sorted result has more records, which no cursor can reach. */
   cut = false;
+  /** The columns that were loaded for truncated entries, by path. One that could not be loaded is undefined. @type {WeakMap<API.Entry, LoadedCells>} */
+  loadedCells = new WeakMap();
+  #log;
+  #signal;
 
   /**
    * @param {string} log @param {import("../route.js").Params} query
@@ -31,6 +40,8 @@ export class RecordWindow {
    * @param {() => void} onreplaced must abort the signal
    */
   constructor(log, query, signal, onnotes, onreplaced) {
+    this.#log = log;
+    this.#signal = signal;
     this.sorted = Boolean(query.sort);
     const limit = this.sorted ? capacity : pageSize;
     /** @param {string | undefined} cursor @param {boolean} reverse */
@@ -108,6 +119,37 @@ export class RecordWindow {
         this.moreBefore = true;
       }
     }
+  }
+
+  /** Reports whether an entry is truncated, and has columns that were not asked for yet. @param {API.Entry} entry @param {string[]} columns */
+  lacksColumns(entry, columns) {
+    return Boolean(entry.truncated) && columns.some((path) => !this.loadedCells.get(entry)?.has(path));
+  }
+
+  /**
+   * Loads columns from the whole records, for at least one of some entries, and those near it. It reads by offset, so the
+   * server does not repeat the search.
+   * @param {API.Entry[]} entries @param {string[]} columns @param {(entry: API.Entry) => void} onload
+   */
+  async loadColumns(entries, columns, onload) {
+    const sorted = entries.filter(({ partition }) => partition === entries[0].partition).sort((a, b) => a.offset - b.offset);
+    const near = sorted.filter(({ offset }) => offset < sorted[0].offset + columnSpan);
+    // Each entry counts as asked for from now on, so that a failure does not repeat itself.
+    const unknown = columns.map((path) => /** @type {const} */ ([path, undefined]));
+    for (const entry of near) this.loadedCells.set(entry, new Map([...unknown, ...(this.loadedCells.get(entry) ?? [])]));
+    const offset = `${near[0].id}:${near[near.length - 1].offset + 1}`;
+    const params = { offset, limit: columnSpan, truncate: 1, column: columns };
+    /** @type {API.Page | undefined} */
+    let result;
+    do {
+      result = await page(this.#log, { ...params, cursor: result?.end }, this.#signal);
+      for (const whole of result.records) {
+        const entry = near.find((entry) => reference(entry) === reference(whole));
+        if (!entry) continue;
+        this.loadedCells.set(entry, new Map(columns.map((path, i) => [path, whole.columns?.[i]])));
+        onload(entry);
+      }
+    } while (result.more);
   }
 
   /** Returns the cursor before the entry at an index. @param {number} index */
