@@ -11,6 +11,8 @@ import (
 
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/recordfmt"
+	"example.com/jlq/internal/service/paging"
 	"example.com/jlq/query"
 )
 
@@ -29,6 +31,8 @@ type entry struct {
 	Suspect   bool      `json:"suspect,omitempty"` // the record is in a block that does not match its checksum, so it may be wrong
 	Erased    bool      `json:"erased,omitempty"`  // the record was erased, so Data is blank
 	Columns   []cell    `json:"columns,omitempty"` // one for each parameter column
+	Summary   string    `json:"summary,omitempty"`
+	Nested    bool      `json:"nested,omitempty"` // Summary shows the record better than its fields do
 }
 
 func (p *params) truncate() int { return int(p.number("truncate", math.MaxInt32, 0, math.MaxInt32)) }
@@ -54,7 +58,7 @@ func newEntry(rec *query.Record, timeField string, truncate int) entry {
 
 // textBytes returns the length of the parts of e that depend on the size of its record.
 func (e *entry) textBytes() int {
-	n := len(e.Data) + len(e.Message)
+	n := len(e.Data) + len(e.Message) + len(e.Summary)
 	for _, c := range e.Columns {
 		for _, value := range c.Values {
 			n += len(value)
@@ -72,6 +76,30 @@ func prefix[T string | []byte](text T, n int) T {
 		n--
 	}
 	return text[:n]
+}
+
+// summaries describes the summaries that a request asks for. The zero value asks for none.
+type summaries struct {
+	width int // in columns of a terminal
+	find  recordfmt.Finder
+}
+
+// summaries parses the parameter summary. If q searches for text, a summary shows the match.
+func (p *params) summaries(q *selection) summaries {
+	const minWidth, maxWidth = 24, 1000
+	s := summaries{width: int(p.number("summary", 0, minWidth, maxWidth))}
+	if q.Grep != nil {
+		s.find = q.Grep.Find
+	}
+	return s
+}
+
+// addTo gives an entry the summary of its whole record.
+func (s summaries) addTo(e *entry, record []byte) {
+	if s.width > 0 {
+		e.Summary = string(new(recordfmt.Summarizer).AppendLine(nil, record, s.width, s.find))
+		e.Nested = paging.NeedsSummary(record)
+	}
 }
 
 // These limits bound the columns of an entry, whatever the size of its record.

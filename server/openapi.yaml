@@ -97,6 +97,7 @@ paths:
         {$ref: "#/components/parameters/since"}, {$ref: "#/components/parameters/until"},
         {$ref: "#/components/parameters/time_field"}, {$ref: "#/components/parameters/time_layout"}, {$ref: "#/components/parameters/zone"}, {$ref: "#/components/parameters/scan"},
         {$ref: "#/components/parameters/on_bad"}, {$ref: "#/components/parameters/on_mismatch"}, {$ref: "#/components/parameters/truncate"},
+        {$ref: "#/components/parameters/summary"},
         {name: logs, in: query, description: "A name, or a pattern such as `nginx/*`. `*` also matches slashes. The status is 404 if no log matches.", schema: {type: string}},
         {name: limit, in: query, description: The maximum number of records to return. A response also ends after 4 MiB., schema: {type: integer, minimum: 0, maximum: 10000, default: 100}}]
       responses:
@@ -257,6 +258,7 @@ paths:
         - {name: limit, in: query, description: The maximum number of records to return. A page also ends after 4 MiB., schema: {type: integer, minimum: 0, maximum: 10000, default: 100}}
         - {name: cursor, in: query, description: "Where to start within the selected records. `@TIME` is the position of a time in each partition.", schema: {type: string}}
         - {$ref: "#/components/parameters/truncate"}
+        - {$ref: "#/components/parameters/summary"}
         - {name: column, in: query, description: "A field, such as `.usage.ms` or `.content[].type`, whose values each Entry gets in `columns`. They come from the whole record, whatever `truncate` is. The parameter can be repeated.", schema: {type: array, maxItems: 100, items: {type: string}}}
       responses:
         "200":
@@ -704,6 +706,7 @@ components:
         `offset`, `since` and `until` limit both the matches and the result. Each page takes its values from the
         whole range as it is then, whatever the cursor. The status is 422 if they need more than 32 MiB. `follow` is refused.
       schema: {type: string}
+    summary: {name: summary, in: query, description: "Give each Entry a `summary` of at most this many characters, and `nested`. A wide character counts twice.", schema: {type: integer, minimum: 24, maximum: 1000}}
     truncate: {name: truncate, in: query, description: Cut the data and message of an Entry to this many bytes., schema: {type: integer, minimum: 0}}
     dry_run: {name: dry_run, in: query, description: Report the change without making it., schema: {type: boolean}}
     from: {name: from, in: query, description: The clients that the change applies to., schema: {type: string, enum: [both, producers, consumers], default: both}}
@@ -831,6 +834,8 @@ components:
         truncated: {type: boolean}
         suspect: {type: boolean, description: "The record may be wrong, because its block does not match the checksum from when it was written."}
         erased: {type: boolean, description: "The record was erased, so `data` is blank."}
+        summary: {type: string, description: "The whole record on one line for people, as in `--format brief` but without the time. With `grep` or the words of `filter`, it shows the text around a match. Its form can change in any release."}
+        nested: {type: boolean, description: "`summary` shows the record better than its fields do, because its text lies in nested arrays."}
         columns:
           type: array
           description: One item for each parameter `column`, in their order.

@@ -27,7 +27,7 @@ func (s *Server) readPage(c *call) error {
 	q := c.selection()
 	c.order(q)
 	limit, truncate := c.number("limit", 100, 0, 10_000), c.truncate()
-	columns := c.columns()
+	columns, summaries := c.columns(), c.summaries(q)
 	var at position.Set
 	var atTime *query.Query
 	c.param("cursor", func(text string) (err error) {
@@ -101,6 +101,7 @@ func (s *Server) readPage(c *call) error {
 		if !full {
 			e := newEntry(&item.Record, q.Times.Field, truncate)
 			e.Suspect, e.Erased = q.found.suspect(item.ID), item.Erased
+			summaries.addTo(&e, item.Data)
 			for _, col := range columns {
 				e.Columns = append(e.Columns, col.cellOf(&item.Record))
 			}

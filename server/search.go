@@ -37,7 +37,7 @@ func (s *Server) search(c *call) error {
 	const maxOpen, maxProblems, maxOutages = 8, 20, 3 // logs; each outage costs a timeout
 	q := c.selection()
 	c.accepted = slices.DeleteFunc(c.accepted, func(name string) bool { return name == "offset" || name == "latest" || name == "related" })
-	none := newest{limit: int(c.number("limit", 100, 0, 10_000)), truncate: c.truncate(), timeField: q.Times.Field}
+	none := newest{limit: int(c.number("limit", 100, 0, 10_000)), truncate: c.truncate(), timeField: q.Times.Field, summaries: c.summaries(q)}
 	pattern := cmp.Or(c.text("logs"), "*")
 	flat := strings.NewReplacer("/", "\x00").Replace // so that * matches slashes
 	_, err := path.Match(flat(pattern), "")
@@ -187,6 +187,7 @@ type newest struct {
 	// added is the number of bytes that were added to hits since that list was last shortened to fit in a response.
 	added     int
 	timeField string
+	summaries summaries
 	hits      []*hit
 }
 
@@ -207,8 +208,9 @@ func (n *newest) cut() []*hit {
 	for size := 0; kept < min(n.limit, len(n.hits)) && size < maxReplyBytes; kept++ {
 		h := n.hits[kept]
 		if h.ID == "" {
-			h.entry, h.rec.Data = newEntry(&h.rec, n.timeField, n.truncate), nil
-			h.Suspect = h.suspect
+			h.entry = newEntry(&h.rec, n.timeField, n.truncate)
+			n.summaries.addTo(&h.entry, h.rec.Data)
+			h.Suspect, h.rec.Data = h.suspect, nil
 		}
 		size += h.textBytes()
 	}

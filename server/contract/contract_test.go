@@ -95,6 +95,8 @@ func TestEveryOperationMatchesItsSchema(t *testing.T) {
 	call(400, "GET orders/count?where=.a==", "")
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "docker.jsonl"), []byte(`{"log":"{}\n","stream":"stdout"}`+"\n"), 0o600))
 	ok("GET docker.jsonl/count?input=docker", "GET docker.jsonl/fields?input=docker", "GET docker.jsonl/records?input=docker")
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "chat.jsonl"), []byte(`{"parts":[{"say":"`+strings.Repeat("a b ", 2000)+`"}]}`+"\n"), 0o600))
+	require.Regexp(t, `"truncated":true.*"nested":true`, call(200, "GET chat.jsonl/page?summary=80&column=.parts[].say", ""))
 	call(400, "GET orders/count?input=docker", "")
 	call(400, "GET orders/count?share=.a==", "")
 
@@ -119,9 +121,9 @@ func TestEveryOperationMatchesItsSchema(t *testing.T) {
 		ok(log, log+"/stat", log+"/records", log+"/records?follow=true&offset=start&limit=1", log+"/page?truncate=9&where=.levl!=1",
 			log+"/count", log+"/count?by=level&every=1h&top=1", log+"/count?by=pattern()&distinct=tags[]&share=true", log+"/fields",
 			log+"/page?sort=level:desc&limit=1", log+"/records?sort=time()&where=true&related=level", log+"/count?where=true&related=level", log+"/page?latest=level",
-			log+"/page?filter=a+level=info", log+"/count?filter=a", log+"/page?column=level&column=.tags[]")
+			log+"/page?filter=a+level=info", log+"/count?filter=a", log+"/page?column=level&column=.tags[]&summary=80")
 	}
-	ok("GET /v1/search?where=.levl!=1&limit=2&truncate=9", "GET /v1/search?logs=*r*&level=warn&since=2026-01-01&on_bad=skip")
+	ok("GET /v1/search?where=.levl!=1&limit=2&truncate=9&summary=80", "GET /v1/search?logs=*r*&level=warn&since=2026-01-01&on_bad=skip")
 	ok("DELETE orders/partitions/2", "GET ledger/audit", "GET ledger/proof?offset=1")
 	ok("GET /v1/logs", "GET /v1/access", "GET /metrics", "GET /healthz", "GET /openapi.yaml")
 	require.Empty(t, untried)

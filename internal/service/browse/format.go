@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/jsonl"
@@ -12,14 +13,17 @@ import (
 )
 
 // rowFormat lays out the rows of the record list. A row has a gutter with the offset, then any columns, and
-// then the record in the log format. In a table, the log format is left out.
+// then the record in the log format. In a table, the log format is left out, or a summary takes its place.
 type rowFormat struct {
-	log     *recordfmt.Layout
-	columns []column
-	fields  *filter.Fields // extracts the values of the columns from a record
-	table   bool
-	wrap    bool
-	left    int // how many screen cells the rows are scrolled sideways
+	log       *recordfmt.Layout
+	columns   []column
+	fields    *filter.Fields // extracts the values of the columns from a record
+	zone      *time.Location
+	width     int // of the screen, in cells
+	table     bool
+	summaries bool // the table shows a summary of each record, and only the columns that the user has chosen
+	wrap      bool
+	left      int // how many screen cells the rows are scrolled sideways
 
 	sampled        int  // the number of records from which the format was chosen
 	fixed          bool // the user has chosen the columns
@@ -49,7 +53,7 @@ func newLogLayout(c *Config, palette recordfmt.Palette) (*recordfmt.Layout, erro
 
 func newRowFormat(c *Config) (*rowFormat, error) {
 	log, err := newLogLayout(c, recordfmt.Colors)
-	f := &rowFormat{log: log, fixed: len(c.Columns) > 0}
+	f := &rowFormat{log: log, zone: c.Zone, fixed: len(c.Columns) > 0}
 	return f, cmp.Or(err, f.setColumns(c.Columns))
 }
 
@@ -87,10 +91,11 @@ func (f *rowFormat) toggleColumn(path string) error {
 	return f.setColumns(append([]string{path}, names...)) // the end of a table may be out of view
 }
 
-// choose decides between the log format and a table, until it has seen enough rows.
+// choose decides between the log format, a table and summaries, until it has seen enough rows. A table can still turn
+// into summaries later, because a transcript often starts with records that have no text.
 func (f *rowFormat) choose(rows []*row) error {
 	var records [][]byte
-	logLike := 0
+	logLike, nested := 0, 0
 	for _, r := range rows {
 		f.timed, f.leveled = f.timed || !r.time.IsZero(), f.leveled || r.level != 0
 		if r.valid {
@@ -99,22 +104,31 @@ func (f *rowFormat) choose(rows []*row) error {
 		if r.logLike {
 			logLike++
 		}
+		if r.nested {
+			nested++
+		}
 	}
-	if f.sampled >= min(len(records), sampleRows) {
+	mostlyNested := 2*nested > len(records)
+	switch {
+	case f.sampled < min(len(records), sampleRows):
+		f.sampled, f.table = len(records), 4*logLike < len(records)
+		f.summaries = f.table && mostlyNested
+	case f.table && !f.summaries && mostlyNested && len(records) >= sampleRows:
+		f.summaries = true
+	default:
 		return nil
 	}
-	f.sampled, f.table = len(records), 4*logLike < len(records)
 	switch {
 	case f.fixed:
 		return nil
-	case f.table:
+	case f.table && !f.summaries:
 		return f.setColumns(usefulFields(records))
 	}
 	return f.setColumns(nil)
 }
 
 // measure widens the gutter and the columns for rows. They never shrink, so the text stays in place.
-func (f *rowFormat) measure(rows []*row, several bool, width int) {
+func (f *rowFormat) measure(rows []*row, several bool) {
 	several = several || f.sourceWidth > 0 || slices.ContainsFunc(rows, func(r *row) bool {
 		return r.Gap == nil && rows[0].Gap == nil && r.Origin.Name != rows[0].Origin.Name
 	})
@@ -124,18 +138,18 @@ func (f *rowFormat) measure(rows []*row, several bool, width int) {
 			f.sourceWidth = max(f.sourceWidth, sourceOf(r).Width())
 		}
 		for i, cell := range f.cells(r) {
-			_, used := prefixOf(cell.text, width)
+			_, used := prefixOf(cell.text, f.width)
 			f.columns[i].widest = max(f.columns[i].widest, used)
 		}
 	}
 	// The columns of a table share the room that is left.
-	spare := width - f.gutterWidth() + columnGap
+	spare := f.width - f.gutterWidth() + columnGap
 	for i := range f.columns {
 		c := &f.columns[i]
 		c.width = min(c.widest, narrowColumn)
 		spare -= c.width + columnGap
 	}
-	for grown := f.table; grown; {
+	for grown := f.table && !f.summaries; grown; {
 		grown = false
 		for i := range f.columns {
 			if c := &f.columns[i]; spare > 0 && c.width < c.widest {
@@ -178,7 +192,7 @@ func (f *rowFormat) showsColumns() bool { return len(f.columns) > 0 && !(f.table
 // join aligns one cell for each column.
 func (f *rowFormat) join(cells []Span) (line Line) {
 	for i, c := range f.columns {
-		if f.table && i == len(f.columns)-1 {
+		if f.table && !f.summaries && i == len(f.columns)-1 {
 			return append(line, cells[i], spaces(c.width-cells[i].Width()))
 		}
 		line = append(append(line, Line{cells[i]}.fit(c.width)...), spaces(columnGap))
@@ -217,6 +231,11 @@ func (f *rowFormat) content(r *row) []Line {
 			lines[0] = append(first, lines[0]...)
 			return lines
 		}
+	case f.summaries:
+		if cells == nil {
+			cells = make([]Span, len(f.columns))
+		}
+		return []Line{f.summaryLine(append(f.join(cells), first...), r)}
 	case !f.showsColumns(), f.table && cells == nil:
 	case f.table:
 		return []Line{slices.Concat(first, f.join(cells), f.otherFields(record))}
@@ -244,11 +263,11 @@ func (f *rowFormat) content(r *row) []Line {
 }
 
 // lines returns at most height lines for a row.
-func (f *rowFormat) lines(r *row, s *search, width, height int) (lines []Line) {
+func (f *rowFormat) lines(r *row, s *search, height int) (lines []Line) {
 	for _, line := range f.content(r) {
 		line = line.highlight(s)
 		if f.wrap {
-			lines = append(lines, line.wrap(width-f.gutterWidth())...)
+			lines = append(lines, line.wrap(f.width-f.gutterWidth())...)
 		} else {
 			lines = append(lines, line.skip(f.left))
 		}
@@ -259,7 +278,7 @@ func (f *rowFormat) lines(r *row, s *search, width, height int) (lines []Line) {
 	name := styled(r.name(), faint)
 	gutter := append(Line{sourceOf(r)}.fit(f.sourceWidth), spaces(f.gutterWidth()-f.sourceWidth-name.Width()-1), name, spaces(1))
 	for i, line := range lines {
-		lines[i] = append(gutter, line...).fit(width)
+		lines[i] = append(gutter, line...).fit(f.width)
 		gutter = Line{spaces(f.gutterWidth())}
 	}
 	return lines

@@ -32,9 +32,9 @@ func (m *Model) layout() []placedRow {
 		m.complain(err)
 	}
 	height := m.listHeight()
-	f.measure(w.rows[max(0, cursor-height):min(len(w.rows), cursor+height)], len(m.config.Logs) > 1, m.width)
+	f.measure(w.rows[max(0, cursor-height):min(len(w.rows), cursor+height)], len(m.config.Logs) > 1)
 	place := func(i int) placedRow {
-		return placedRow{index: i, lines: f.lines(w.rows[i], m.search, m.width, height)}
+		return placedRow{index: i, lines: f.lines(w.rows[i], m.search, height)}
 	}
 
 	// Tops count from the selected row until the first visible line is known.

@@ -1,6 +1,7 @@
 package browse
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -172,6 +173,32 @@ func TestColumns(t *testing.T) {
 	v.shows(`^4 4        2026-03-02 08:00:04.000Z INFO  event 4.`)
 	v.Resize(40, 10)
 	v.press("Right", "Right", "Right", "Right", "Right").shows(`^4 .*tags=\["k1"\]$`)
+}
+
+// turnLine returns a record of a transcript, with its text after an ID and the given number of earlier parts.
+func turnLine(n, earlier int, text string) string {
+	parts := strings.Repeat(`{"say":"an earlier zebra"},`, earlier)
+	return fmt.Sprintf(`{"id":"%08d-1111-4222","ts":"2026-03-02T08:00:%02dZ","turn":{"who":"bot","parts":[%s{"n":%d},{"say":%q}]}}`+"\n", n, n, parts, n, text)
+}
+
+func TestSummaries(t *testing.T) {
+	long := "Valve 1 is shut. " + strings.Repeat("The pump hums. ", 2000) + "A walrus came."
+	v := view(t, newFile(t, turnLine(0, 0, "Valve 0\nis open.")+turnLine(1, 0, long)+turnLine(2, 1000, "The end.")+`{"title":"no time"}`+"\npanic\n"))
+	v.shows(`^0 08:00:00 who=bot say: Valve 0 ↵ is open\. \[… \d+ B\]$`, `^1 08:00:01 who=bot say: Valve 1 is shut\..*… \[… 30\.\d kB\]$`,
+		`^2 08:00:02 who=bot say: The end\.`, `^3 {10}title: no time`, `^4 \[not JSON\] panic$`)
+	v.Resize(120, 24)
+	v.shows(`^0 2026-03-02 08:00:00Z who=bot say: Valve 0`)
+	v.press("g").enter("/bot say: the end").shows("at 2 ")
+	v.enter("&walrus").shows(`^1 .*hums\. A walrus came\. \[`).enter("&")
+	v.press("g", "Enter", "a", "Esc").shows(`^  id$`, `^0 00000000-1111-4222  2026-03-02 08:00:00Z who=bot say: Valve 0`)
+	v.press("w").shows(`^  turn\.who: bot$`)
+}
+
+func TestTableTurnsIntoSummaries(t *testing.T) {
+	path := newFile(t, strings.Repeat(`{"setting":"on"}`+"\n", sampleRows))
+	v := viewWith(t, Config{Logs: []string{path}, Follow: true}).shows(`^ +setting$`)
+	appendTo(t, path, strings.Repeat(turnLine(0, 0, "Good morning."), sampleRows+1))
+	v.await("say: Good morning.")
 }
 
 func TestBadRecordsAreVisible(t *testing.T) {

@@ -118,6 +118,7 @@ func New(ctx context.Context, c Config) (_ *Model, err error) {
 	if err != nil {
 		return nil, err
 	}
+	m.format.width = m.width
 	m.ctx, m.cancel = context.WithCancel(ctx)
 	m.notices = newNoticeLog(c.Console, m.wake)
 	m.logs = newLogSet(m.ctx, &m.config, m.notices, m.markStale, m.forwardPanic)
@@ -153,6 +154,7 @@ func (m *Model) Apply(u Update) {
 // Resize sets the size of the screen, in cells.
 func (m *Model) Resize(width, height int) {
 	m.width, m.height = max(width, 1), max(height, 1)
+	m.format.width = m.width
 	m.plan()
 }
 

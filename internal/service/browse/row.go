@@ -12,6 +12,7 @@ import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/recordfmt"
 	"example.com/jlq/internal/service/paging"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/query"
@@ -32,6 +33,10 @@ type row struct {
 	time    time.Time
 	level   jsonl.Level
 	logLike bool // the record looks like a log event: it has a level, or a time and a message
+
+	nested  bool             // a summary shows the record better than its fields do
+	find    recordfmt.Finder // finds the text for which the filter has selected the record; may be nil
+	summary string           // set only if Data is shortened, which may remove what a summary shows
 }
 
 func (r *row) log() paging.Log { return paging.LogOf(&r.Record) }
@@ -85,14 +90,19 @@ func trimmedRow(log paging.Log, id topic.ID, from, to paging.Point) *row {
 // rowMaker turns the items of a task's query into rows.
 type rowMaker struct {
 	timeField string
+	room      summaryRoom
+	find      recordfmt.Finder
 
 	mu      sync.Mutex
 	suspect map[paging.Log][]*notice.Notice
 }
 
-// newRowMaker must be called before t.query is copied.
+// newRowMaker must be called before t.query is copied or narrowed.
 func (t *task) newRowMaker() *rowMaker {
-	rm := &rowMaker{timeField: t.query.Times.Field, suspect: map[paging.Log][]*notice.Notice{}}
+	rm := &rowMaker{timeField: t.query.Times.Field, room: t.room, suspect: map[paging.Log][]*notice.Notice{}}
+	if t.query.Grep != nil {
+		rm.find = t.query.Grep.Find
+	}
 	t.query.Notify = func(e query.Event) {
 		if n, ok := e.Err.(*notice.Notice); ok && n.Code == notice.ChecksumMismatch {
 			if log, ok := t.snap.LogOfEvent(e); ok {
@@ -121,6 +131,10 @@ func (rm *rowMaker) make(item *paging.Item) *row {
 	entry := jsonl.Detect(value)
 	r.Data, r.level = abridge(nil, value, rowBytes), entry.Level
 	r.logLike = r.level != 0 || entry.Message != nil && !r.time.IsZero()
+	r.nested, r.find = !r.logLike && paging.NeedsSummary(value), rm.find
+	if r.size > rowBytes {
+		r.summary = summarize(value, rm.room.beside(r.time), rm.find)
+	}
 	return r
 }
 

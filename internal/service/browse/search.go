@@ -82,11 +82,19 @@ func (m *Model) searchAgain(opposite bool, n int) {
 			return
 		}
 		var short, text []byte
+		summaries, room, timeField := m.format.summaries, m.format.summaryRoom(), m.config.Query.Times.Field
 		wanted.narrow = nil
 		wanted.matches = func(rec *query.Record) (Line, bool) {
 			value := jsonValue(rec.Data)
 			if message, ok := excerpt(rec.Data, pattern.grep); ok || value == nil {
 				return message, ok
+			}
+			if summaries {
+				// The values in a summary depend on its width, so it gets about that of its row.
+				at, _ := (*jsonl.Origin)(&rec.Origin).TimeOf(value, timeField)
+				if message, ok := excerpt([]byte(summarize(value, room.beside(at), nil)), pattern.highlight); ok {
+					return message, true
+				}
 			}
 			short = abridge(short[:0], grep.DropColors(nil, value), rowBytes)
 			if text, err = layout.Append(text[:0], &recordfmt.Record{Data: short, Checked: true, Origin: jsonl.Origin(rec.Origin)}); err != nil {
@@ -98,7 +106,7 @@ func (m *Model) searchAgain(opposite bool, n int) {
 	m.find(s, wanted)
 }
 
-// mayMatchOnlyRows reports whether the pattern resembles a level, a time or a pair of the log format,
+// mayMatchOnlyRows reports whether the pattern resembles a level, a time or a pair in a row,
 // which the stored JSON can spell differently. Only such a search pays for formatting each record.
 func (s *search) mayMatchOnlyRows() bool {
 	return strings.ContainsAny(s.text, "=:") || firstMatch(s.highlight, []byte("TRACE DEBUG INFO NOTE WARN ERROR FATAL")) >= 0
@@ -154,6 +162,7 @@ func (m *Model) startFind(s side, wanted target) {
 		wanted.absent += " The input has not been read to its end."
 	}
 	m.start(jobSeek, "searching", func(t *task) (Update, error) {
+		rows := t.newRowMaker()
 		// In a merge, only the records between the targets show how far the other logs have come.
 		// With Related, a narrower query would select other values.
 		t.query.Reverse = s == before
@@ -163,7 +172,6 @@ func (m *Model) startFind(s side, wanted target) {
 		var hit *row
 		var message Line
 		found := 0
-		rows := t.newRowMaker()
 		read := func(within *paging.Snapshot, from paging.Place) (paging.Page, error) {
 			return within.Read(t.ctx, paging.Request{Query: t.query, At: from, Limit: math.MaxUint64}, func(item *paging.Item) bool {
 				var ok bool

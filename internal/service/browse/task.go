@@ -44,6 +44,8 @@ type task struct {
 	// a field is often absent from the few records of a page.
 	wholeLog bool
 
+	room summaryRoom // as it was when the task started
+
 	growing bool // the user is following, so an unfinished last line is expected and gets no warning
 	model   *Model
 	job     job
@@ -62,7 +64,7 @@ func (m *Model) start(j job, label string, work func(*task) (Update, error)) {
 	if m.largeRecords {
 		t.query.Workers = 1 // each worker holds a few records
 	}
-	t.growing = m.follower.on
+	t.growing, t.room = m.follower.on, m.format.summaryRoom()
 	t.ctx, t.cancel = context.WithCancel(m.ctx)
 	t.query.Range = m.snap.bounds
 	t.query.Notify = t.notify

@@ -18,6 +18,8 @@ declare namespace API {
     suspect?: boolean;
     erased?: boolean;
     columns?: Cell[];
+    summary?: string;
+    nested?: boolean;
   };
   type Cell = { values: string[]; truncated?: boolean };
   type Page = Notes & {

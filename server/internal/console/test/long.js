@@ -12,6 +12,42 @@ const lines = (/** @type {unknown[]} */ records) => records.map((record) => `${J
 const write = (/** @type {string} */ name, /** @type {unknown[]} */ records) => writeFileSync(join(logs, name), lines(records));
 const texts = (/** @type {Page} */ page, /** @type {string} */ selector) => page.locator(selector).allTextContents();
 
+browserTest("the rows of a transcript show summaries, and those of a search show the match", async (page) => {
+  const turn = (/** @type {string} */ say) => ({ id: "c".repeat(300), turn: { who: "bot", parts: [{ say }] } });
+  const long = `Good morning. ${"The pump hums. ".repeat(2000)}A walrus came.`;
+  write("chat.jsonl", [turn(`Look: ${markup}`), turn(long), turn("Good night."), { level: "warn", msg: "slow" }]);
+  await open(page, ["logs", "chat.jsonl"], { record: "0@0" });
+  await see(page, ".context .row", "say: Good night.");
+  await see(page, ".sheet .row", "slow");
+  const rows = await texts(page, ".sheet .content");
+  assert.ok(rows[0].startsWith(`who=bot say: Look: ${markup} [… `), rows[0]);
+  assert.match(rows[1], /^who=bot say: Good morning\. .*… \[… 30\.\d kB\]$/);
+  assert.equal(rows[3], "slow");
+  assert.equal(await page.locator("main img, .row b").count(), 0);
+  await click(page, "Wrap");
+  await see(page, ".sheet .key", "id=");
+
+  await open(page, ["logs", "chat.jsonl"], { grep: "walrus" });
+  await see(page, ".sheet mark", "walrus");
+  await open(page, ["search"], { logs: "chat.jsonl", grep: "walrus" });
+  await see(page, ".search .row", "A walrus came.");
+
+  await page.setViewportSize({ width: 390, height: 844 });
+  await open(page, ["logs", "chat.jsonl"]);
+  assert.equal(await page.locator(".sheet .content").nth(2).innerText(), "bot Good night.");
+});
+
+browserTest("a few nested records do not change the rows of flat data, and a log of requests keeps its rows", async (page) => {
+  const notes = [{ text: "Try again later." }];
+  write("towns.jsonl", [{ town: "New Haven" }, { town: "Bath", notes }, { town: "Wells" }]);
+  write("changes.jsonl", [{ action: "delete", user: "ana", notes }]);
+  for (const name of ["towns.jsonl", "changes.jsonl"]) {
+    await open(page, ["logs", name]);
+    await see(page, "h1", name);
+    await see(page, ".sheet .content", 'notes=[{"text":"Try again later."}]');
+  }
+});
+
 browserTest("a column shows a field that follows a long text, also in a filtered topic and in a live tail", async (page) => {
   const call = (/** @type {number} */ n) => ({ prompt: "x".repeat(20000), n, steps: [{ ms: n }, { ms: markup }] });
   jlq(["topic", "create", "calls", "--partitions", "2"]);

@@ -7,8 +7,8 @@ import { downloadProof } from "../pages/audit.js";
 import { button, empty, notice, toast } from "../ui.js";
 import { foldedText } from "./fold.js";
 import { isNamed, isReplaced, reference, withoutChecksum } from "./identity.js";
-import { cells, filterButton, fitColumns, levelLabel, showValue, suspectText, valueActions } from "./record.js";
-import { rowBytes } from "./window.js";
+import { cells, filterButton, fitColumns, levelLabel, mostlyNested, showValue, suspectText, valueActions } from "./record.js";
+import { rowParams } from "./window.js";
 
 const contextRecords = 5;
 // A record can have millions of values, which would take the browser minutes to lay out.
@@ -97,13 +97,13 @@ export async function recordDetail(log, id, signal, on) {
   // A range is clamped to the log, so the server answers with a later record if this one was trimmed.
   if (!entry || !isNamed(entry, id)) return gone();
   const around = `${entry.id.replace(/\d+$/, "")}${Math.max(entry.offset - contextRecords, 0)}:${entry.offset + contextRecords + 1}`;
-  const { records } = await page(log.name, { offset: around, truncate: rowBytes }, signal);
+  const { records } = await page(log.name, { offset: around, ...rowParams() }, signal);
   if (!records.some((other) => isNamed(other, reference(entry)))) return gone();
   const context = h(
     "div",
     "rows context",
     records.map((other) =>
-      button(cells(other), () => on.open(reference(other)), {
+      button(cells(other, { summarized: mostlyNested(records) }), () => on.open(reference(other)), {
         class: "row",
         "data-level": other.level,
         "aria-current": other.id === entry.id && "true",

@@ -14,6 +14,7 @@ const boundary = (text, at) => (at > 0 && /^(\r\n|[\u{10000}-\u{10ffff}])$/u.tes
 
 /** Returns the start and end of what a folded text shows. @param {string} text @param {number[]} match its start and end */
 function foldedRange(text, [start, end]) {
+  if (text.length <= folded.characters && text.split("\n").length <= 2 * folded.lines) return [0, text.length];
   const lead = text.slice(Math.max(start - beforeMatch.characters, 0), start).split("\n");
   const from = start - lead.slice(-beforeMatch.lines).join("\n").length;
   const lines = text.slice(from, from + folded.characters).split("\n", folded.lines);

@@ -5,7 +5,7 @@ import { failure, loading, message } from "../ui.js";
 import { defaultColumns, headings, messageWidth, splitColumns } from "./columns.js";
 import { reference } from "./identity.js";
 import { distance } from "./position.js";
-import { cells, fitColumns, maxText } from "./record.js";
+import { cells, fitColumns, maxText, mostlyNested } from "./record.js";
 
 const rowHeight = 24; // The height of .row in the style sheet. A wrapped row can be taller.
 const characterWidth = 7.25; // In pixels, of the font of .row.
@@ -43,6 +43,8 @@ export class RecordList {
   #defaults;
   /** The paths of the candidates that fit. @type {string[]} */
   #automatic = [];
+  /** Whether the rows show summaries. Once they do, they keep them until the next query, so that scrolling does not shake them. */
+  #summarized = false;
   /** The characters that automatic columns leave for the message. Like the widths, it only grows until the next query. */
   #messageWidth = 0;
   #scrollTop = 0;
@@ -101,6 +103,7 @@ export class RecordList {
     if (queried) {
       this.#defaults = undefined;
       this.#messageWidth = 0;
+      this.#summarized = false;
     } else {
       this.#reset();
     }
@@ -115,6 +118,7 @@ export class RecordList {
     if (focused) /** @type {HTMLElement} */ (this.#head.querySelector(`[data-key="${key}"]`) ?? this.#scroller).focus();
     this.#widths = [...this.#head.querySelectorAll(".cell")].map((cell) => cell.textContent.length + 2);
     this.#table.classList.toggle("wrapped", Boolean(this.#view.wrap));
+    this.#table.classList.toggle("summarized", this.#summarized);
     this.#heights = new WeakMap();
     this.#rows.clear();
     fill(this.#sheet);
@@ -220,6 +224,11 @@ export class RecordList {
     const start = Math.max(Math.min(anchor, entries.length - screen) - 10, 0);
     const wanted = entries.slice(start, anchor + screen + 10);
     if (entries.length) this.#chooseColumns(entries, wanted);
+    // A log of requests keeps its fields beside its automatic columns.
+    if (!this.#summarized && !this.#defaults?.length && mostlyNested(entries)) {
+      this.#summarized = true;
+      this.#reset();
+    }
     for (const [entry, row] of this.#rows) if (!wanted.includes(entry) && this.#rows.delete(entry)) row.remove();
     const rows = wanted.map(
       (entry, i) => this.#rows.get(entry) ?? this.#sheet.insertBefore(this.#row(entry), this.#sheet.children[i] ?? null),
@@ -281,7 +290,8 @@ export class RecordList {
     };
     const id = `record-${entry.partition}-${entry.offset}`;
     const loaded = this.#source?.records.loadedCells.get(entry);
-    const content = cells(entry, { columns: this.columns, loaded, limit: this.#view.wrap ? maxText : undefined });
+    const layout = this.#view.wrap ? { limit: maxText } : { summarized: this.#summarized };
+    const content = cells(entry, { columns: this.columns, loaded, ...layout });
     const row = h("div", { class: "row", role: "option", id, "data-level": entry.level, onclick }, content);
     for (const [i, cell] of row.querySelectorAll(".cell").entries())
       this.#widths[i] = Math.min(Math.max(this.#widths[i], cell.textContent.length + 1), maxWidth);

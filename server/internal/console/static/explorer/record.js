@@ -70,15 +70,33 @@ export const valueActions = (path, json, on) => [
 /** @param {string | undefined} level */
 export const levelLabel = (level) => h("span", { class: "level", "data-level": level }, level);
 
+/** Reports whether the text of most entries lies in nested arrays. @param {API.Entry[]} entries */
+export const mostlyNested = (entries) => 2 * entries.filter(({ nested }) => nested).length > entries.length;
+
+/**
+ * Styles the parts of a summary, such as "role=user text: Hello [… 1.1 kB]", so that a narrow list can keep only the
+ * values and the text. A summary of another form is shown as it is.
+ * @param {string} summary
+ */
+function showSummary(summary) {
+  const [, pairs, label, text = summary, size] = /^((?:[^\s=]+=\S+ )*)(\S+: )(.*)( \[… [^[]+\])$/s.exec(summary) ?? [];
+  const values = Array.from(pairs?.matchAll(/([^=]+=)(\S+ )/g) ?? [], ([, key, value]) => [
+    h("span", "key minor", key),
+    h("span", "value literal", value),
+  ]);
+  return [values, label && h("span", "key minor", label), h("span", "value", text), size && h("span", "key minor", size)];
+}
+
 /**
  * Returns the cells of a record's row. The style sheet hides the time and the level if no row of a list has one.
  * @param {API.Entry} entry
  * @param {object} [options]
  * @param {string[]} [options.columns] paths
  * @param {import("./window.js").LoadedCells} [options.loaded] the columns of the whole record, if the entry is truncated
+ * @param {boolean} [options.summarized] the summary takes the place of the fields, unless the record has a level
  * @param {number} [options.limit] of a value, in characters
  */
-export function cells(entry, { columns = [], loaded, limit = 200 } = {}) {
+export function cells(entry, { columns = [], loaded, summarized, limit = 200 } = {}) {
   const value = parse(entry.data, entry.truncated);
   const chosen = columns.map((path) => (value ? lookup(value, path) : []));
   const fields = columns.map((path, column) => {
@@ -95,7 +113,9 @@ export function cells(entry, { columns = [], loaded, limit = 200 } = {}) {
   const problem = !value && !entry.truncated && h("span", "badge warn", entry.data.trim() ? "not JSON" : blank);
   /** @type {import("../dom.js").Child} */
   let content = [problem, entry.data.slice(0, maxText), entry.data.length > maxText && "…"];
-  if (value?.type === "object" && value.members.length) {
+  if (summarized && value && entry.summary && !entry.level) {
+    content = showSummary(entry.summary);
+  } else if (value?.type === "object" && value.members.length) {
     const others = otherMembers(value, entry).filter((member) => !chosen.flat().includes(member.value));
     others.sort((a, b) => Number(a.value.text.length > 80) - Number(b.value.text.length > 80)); // Bulky values come last.
     const message = chosen.flat().some(({ text }) => unquote(text) === entry.message) ? "" : entry.message;

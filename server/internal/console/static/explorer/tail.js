@@ -2,7 +2,7 @@
 // shares among all its tabs.
 import { APIError, delay, page } from "../api.js";
 import { visible } from "../dom.js";
-import { rowBytes } from "./window.js";
+import { rowParams } from "./window.js";
 
 const interval = 400; // Milliseconds.
 const limit = 1000; // As many records as a window holds.
@@ -18,7 +18,7 @@ const temporary = [0, 404, 429, 502, 503, 504];
  */
 export async function follow(log, query, records, signal, on) {
   // A relative time would skip the records that arrived during a rest.
-  const params = { ...query, since: undefined, scan: undefined, limit, truncate: rowBytes };
+  const params = { ...query, since: undefined, scan: undefined, limit, ...rowParams() };
   /** @param {import("../route.js").Params} position */
   const read = async (position) => {
     const result = await page(log, { ...params, ...position }, signal);

@@ -9,7 +9,10 @@ const pageSize = 200;
 const capacity = 1000;
 
 /** The bytes of a record that a row gets. The columns of a longer record take another request. */
-export const rowBytes = 16384;
+const rowBytes = 16384;
+
+/** Returns the parameters that ask for what a row shows. The summary gets about the characters that a row has room for. */
+export const rowParams = () => ({ truncate: rowBytes, summary: Math.min(Math.max(Math.floor(innerWidth / 7.25) - 72, 80), 300) });
 
 /** The offsets that one request for columns spans at most, because the server reads the records between the wanted ones too. */
 const columnSpan = 100;
@@ -46,7 +49,7 @@ export class RecordWindow {
     const limit = this.sorted ? capacity : pageSize;
     /** @param {string | undefined} cursor @param {boolean} reverse */
     this.read = async (cursor, reverse) => {
-      const result = await page(log, { ...query, cursor, reverse, limit, truncate: rowBytes }, signal).catch((error) => {
+      const result = await page(log, { ...query, cursor, reverse, limit, ...rowParams() }, signal).catch((error) => {
         if (isDiverged(error) && !signal.aborted) onreplaced();
         throw error;
       });

@@ -4,6 +4,7 @@ import { fill, h, latest, reserved } from "../dom.js";
 import { reference } from "../explorer/identity.js";
 import { queryForm, selection } from "../explorer/query.js";
 import { cells, fitColumns } from "../explorer/record.js";
+import { rowParams } from "../explorer/window.js";
 import { number, plural } from "../format.js";
 import { current, href, setParams } from "../route.js";
 import { badge, card, empty, link, load, notice, table } from "../ui.js";
@@ -22,7 +23,7 @@ function results({ count, searched, failed, warned, warnings, logs, problems, re
   const rows = records.map(({ log, ...entry }) => {
     const url = href(["logs", log], { ...query, at: reference(entry), record: reference(entry) });
     const name = h("span", { title: log }, log.length > width ? `…${log.slice(1 - width)}` : log.padEnd(width));
-    return h("a", { class: "row", href: url, "data-level": entry.level }, name, cells(entry));
+    return h("a", { class: "row", href: url, "data-level": entry.level }, name, cells(entry, { summarized: entry.nested }));
   });
   const list = h("div", "rows", rows);
   fitColumns(list, records);
@@ -53,7 +54,7 @@ export function searchPage(signal) {
     names.value = logs === "*" ? "" : logs;
     if (!Object.keys(params).length) return fill(content, empty("Search all logs", "Enter a filter or text, and press Run."));
     const blame = (/** @type {unknown} */ error) => (form.blame(error) ? null : Promise.reject(error));
-    const options = { params: { ...selection(query), logs, truncate: 1000 }, signal };
+    const options = { params: { ...selection(query), logs, ...rowParams(), truncate: 1000 }, signal };
     load(content, signal, () => call(["search"], options).then((found) => results(found, query), blame), "Searching…");
   }
   addEventListener("hashchange", update, { signal });
