@@ -12,14 +12,17 @@ import (
 // NeedsSummary reports whether a summary shows a record better than its fields do, because its text lies in nested
 // arrays, as in a transcript. The viewer and the console show summaries if that is true of most records in a list.
 //
-// It is false for events, of which every field can matter. Those are records with a level, batches of a log shipper,
-// and records with an IP address, which marks an access log or an audit trail.
+// It is false for events, of which every field can matter. Those are records with a level or a message, batches of a
+// log shipper, and records with an IP address, which marks an access log or an audit trail.
 func NeedsSummary(record []byte) bool {
 	if !new(recordfmt.Summarizer).TextInArray(record) || isFlat(record) {
 		return false
 	}
+	if event := jsonl.Detect(record); event.Level != 0 || bytes.HasPrefix(event.Message, []byte(`"`)) {
+		return false
+	}
 	envelope, _ := frame.Examine(record, nil, func([]byte) bool { return false })
-	return envelope == frame.Auto && jsonl.Detect(record).Level == 0 && !hasAddress(record)
+	return envelope == frame.Auto && !hasAddress(record)
 }
 
 // isFlat reports whether valid JSON is an object that nests nothing but lists of short values, such as tags.

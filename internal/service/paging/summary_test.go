@@ -20,6 +20,7 @@ func TestNeedsSummary(t *testing.T) {
 		`{"points":[[1,2],[3,4]]}`:                    false,
 		`{` + parts:                                   false,
 
+		`{` + parts + `,"msg":"order placed"}`:                                               false,
 		`{"level":"info",` + parts + `}`:                                                     false,
 		`{` + parts + `,"client":"192.0.2.7"}`:                                               false,
 		`{"from":["[2001:db8::1]:443"],` + parts + `}`:                                       false,
