@@ -90,7 +90,7 @@ func CheckAll(proofs, records io.Reader, keys []*merkle.PublicKey) ([]*Proved, e
 }
 
 // checkOnly checks a file's only proof against all of the input, of which record is the first line.
-func checkOnly(checker *checker, text, record []byte, rest *bufio.Reader) ([]*Proved, error) {
+func checkOnly(k *checker, text, record []byte, rest *bufio.Reader) ([]*Proved, error) {
 	// One more byte is enough to reject several lines, without holding a whole log in memory. After a line without a
 	// newline there is none, and a terminal would wait for a second end of input.
 	if len(record) > 0 && record[len(record)-1] == '\n' {
@@ -101,7 +101,7 @@ func checkOnly(checker *checker, text, record []byte, rest *bufio.Reader) ([]*Pr
 		record = append(record, more...)
 	}
 	var result tally
-	in, err := checker.check(text, record)
+	in, err := k.check(text, record)
 	if err == nil {
 		err = result.add(in, 1)
 	}
