@@ -4,7 +4,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -55,7 +54,7 @@ func TestMonitorOfABucket(t *testing.T) {
 	require.Empty(t, h.run(monitorArgs(h.url)...))
 }
 
-// A mirror has uploaded objects, and publishes them as soon as the monitor has listed them.
+// A mirror has uploaded objects, and publishes them during a verification. Each verification ends with one listing.
 func TestMonitorWaitsForTheMirror(t *testing.T) {
 	h := newAuditedHost(t, 5)
 	h.run(monitorArgs(h.url)...)
@@ -64,24 +63,27 @@ func TestMonitorWaitsForTheMirror(t *testing.T) {
 	h.add(5)
 	h.run("mirror", "orders", h.url)
 	published := h.bucket.Get(catalog)
-	h.bucket.Put(catalog, unpublished)
-	require.Contains(t, h.run("verify", h.url), "has not published yet")
 
-	publish := sync.OnceValue(func() error {
-		_, err := h.bucket.Do("PUT", catalog, "", published)
-		return err
-	})
 	var listings atomic.Int64
-	h.bucket.Inject(func(r *http.Request) s3test.Fault {
-		if r.URL.Query().Has("list-type") && r.URL.Query().Get("prefix") == "shop/orders/" {
-			listings.Add(1)
-			publish() // The error is checked below.
-		}
-		return s3test.None
-	})
+	publishAt := func(listing int64) {
+		h.bucket.Put(catalog, unpublished)
+		listings.Store(0)
+		h.bucket.Inject(func(r *http.Request) s3test.Fault {
+			if r.URL.Query().Has("list-type") && r.URL.Query().Get("prefix") == "shop/orders/" && listings.Add(1) == listing {
+				if _, err := h.bucket.Do("PUT", catalog, "", published); err != nil {
+					t.Error(err)
+				}
+			}
+			return s3test.None
+		})
+	}
+	publishAt(2)
+	require.Contains(t, h.run("verify", h.url), "has not published yet")
+	publishAt(1)
+	require.Empty(t, h.run("verify", h.url))
+	publishAt(2)
 	require.Empty(t, h.run(monitorArgs(h.url)...))
-	require.NoError(t, publish())
-	require.Greater(t, listings.Load(), int64(1), "each pass lists the objects")
+	require.EqualValues(t, 2, listings.Load())
 }
 
 func TestProofsFromABucket(t *testing.T) {

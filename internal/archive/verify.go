@@ -169,6 +169,9 @@ func endsWithTable(data []byte, position int64) bool {
 
 // reportUnlisted reports the records objects that h does not list, because other programs read them too.
 func (l *log) reportUnlisted(ctx context.Context, h *head, report func(*store.Damage)) error {
+	// A verification can take longer than the interval of a running mirror. What that has published since h was read is
+	// part of the log, and is left to the next verification.
+	published, reread := h.Next, false
 	var earlier, later int
 	err := l.objects.List(ctx, l.name, func(name string) error {
 		file := filename.Classify(name)
@@ -176,7 +179,19 @@ func (l *log) reportUnlisted(ctx context.Context, h *head, report func(*store.Da
 			return nil
 		}
 		if file.Kind == filename.Compressed && file.Base >= h.Next {
-			later++
+			if !reread {
+				now, err := l.currentHead(ctx, l.name)
+				if err != nil {
+					return err
+				}
+				if now.ID == h.ID {
+					published = max(published, now.Next)
+				}
+				reread = true
+			}
+			if file.Base >= published {
+				later++
+			}
 			return nil
 		}
 		if file.Kind == filename.Compressed && file.Base < h.Start {
@@ -199,7 +214,7 @@ func (l *log) reportUnlisted(ctx context.Context, h *head, report func(*store.Da
 		report(d)
 	}
 	if later > 0 {
-		d := l.damage(l.name, h.Next, h.Next, fmt.Sprintf("not verified: %s from offset %d on, which a mirror has not published yet", human.Count(later, "object"), h.Next))
+		d := l.damage(l.name, published, published, fmt.Sprintf("not verified: %s from offset %d on, which a mirror has not published yet", human.Count(later, "object"), published))
 		d.Note = true
 		report(d)
 	}
