@@ -62,7 +62,7 @@ func summaries() map[string]summary {
 			signingKey,
 			{"execute", "sign the changes instead of only listing them"},
 		}},
-		"jlq audit check": {"PROOF comes from 'jlq audit prove', and the record is read from stdin. For a\nproof from 'jlq audit consistency', OLD is the saved checkpoint.", []commonFlag{
+		"jlq audit check": {"PROOF comes from 'jlq audit prove', and the records are read from stdin. For a\nproof from 'jlq audit consistency', OLD is the saved checkpoint.", []commonFlag{
 			{"public-key", "trust the public key in FILE (required)"},
 		}},
 		"jlq audit checkpoint": {"Store it apart from the log, and give it to 'jlq verify --checkpoint' later.", []commonFlag{
@@ -83,7 +83,7 @@ func summaries() map[string]summary {
 			{"signed-within", "fail if the latest signature is older than this"},
 			json,
 		}},
-		"jlq audit prove": {note: "'jlq audit check' validates the proof and the record without the log."},
+		"jlq audit prove": {note: "OFFSET is as in 'jlq get', and - reads offsets from stdin. 'jlq audit check'\nvalidates the proofs and the records without the log."},
 		"jlq audit rotate": {"It prints a checkpoint that both keys sign. Save it for the auditors.", []commonFlag{
 			{"signing-key", "read the current secret key from FILE (required)"},
 			{"new-key", "read the new secret key from FILE (required)"},
