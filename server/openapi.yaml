@@ -422,6 +422,7 @@ paths:
           in: query
           description: |
             Lease the messages of one partition, and deliver no more of it until they are finished. A retry comes first.
+            After its last attempt, a record becomes a dead letter and the partition continues, whereas `jlq consume --ordered` stops.
             The status is 409 while other clients fetch for the group in the other mode.
           schema: {type: boolean, default: false}
         - name: on_mismatch

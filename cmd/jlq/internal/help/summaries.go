@@ -92,6 +92,7 @@ func summaries() map[string]summary {
 			offset,
 			{"readers", "use N parallel readers (default: one per core)"},
 			{"rounds", "report the median of N runs (default 3)"},
+			{"cold", "read from the disk; this slows other readers of LOG"},
 			json,
 		}},
 		"jlq browse": {logNote + "\nIt opens at the end. Press h for the keys, and q to quit.", []commonFlag{
