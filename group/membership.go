@@ -79,6 +79,7 @@ func (m *Member) announce() error {
 		lock, err := g.membersDir().Join(info.ID).Lock(store.Presence, g.opts.Mode, data)
 		if err == nil || m.presence == nil && g.diskFull(err) {
 			if err != nil && m.roster == nil {
+				// Meanwhile its partitions have no listed holder, so a report on the group can take it for crashed.
 				g.opts.Logger.Warn("this consumer is not listed as a member until the disk has space", "group", g.name)
 			}
 			m.presence, m.roster = lock, newRoster(g, info.ID)

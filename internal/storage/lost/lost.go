@@ -4,6 +4,16 @@
 // are the only [Evidence] of whether a copy has the acknowledged records, or others that were appended to it alone.
 // Only a restore reads the evidence. It is stored in one optional file for each segment; see docs/reference/format.md.
 //
+// A checksum covers a block of about 64 KiB, so it cannot always be compared. A restore then calls the records unconfirmed:
+//
+//	case                                                      what is compared
+//	the log and the copy both lack a record of the block      the lengths
+//	a record of the block was erased after the repair         the lengths
+//	0.9.0 or earlier has repaired other damage in the block   at most the lengths
+//	the segment had lost both its index and its checksums     nothing
+//	an earlier repair accepted an edit there                  nothing
+//	0.9.0 or earlier accepted the loss                        nothing
+//
 // # Crash table
 //
 // The file is replaced atomically. A repair does that before it changes the segment, and so does an erasure:
