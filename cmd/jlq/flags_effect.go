@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
@@ -229,6 +230,9 @@ func (l commandLine) withoutRecordTimes() string {
 
 func (l commandLine) withOneFile() string {
 	logs, _ := l.splitOperands()
+	if len(logs) == 0 && l.value("latest") != "" {
+		logs = []string{stdinArg}
+	}
 	single := len(logs) == 1 && (logs[0] == stdinArg || exists(logs[0])) && !l.mayBeTopic(logs[0])
 	if !single || l.value("order") != "time" {
 		return ""
@@ -237,19 +241,39 @@ func (l commandLine) withOneFile() string {
 	if l.value("latest") == "" {
 		return why + textIf(l.canAdd("sort", "time()"), "; to sort the records, use --sort 'time()'")
 	}
-	// --sort runs after --latest has chosen its records, so an earlier command has to sort.
-	sort := "jlq cat --sort 'time()'"
-	for _, flag := range []string{"time-field", "time-layout", "zone", "input", "max-record"} {
-		if value := l.value(flag); value != "" {
-			sort += " --" + flag + " " + human.ShellQuote(value)
+	return why + "; to keep the records with the latest times, sort first: " + l.sortedPipeline(logs[0])
+}
+
+// sortedPipeline returns this command behind one that sorts log by time. Adding --sort would not do, because it runs
+// after --latest has chosen its records.
+func (l commandLine) sortedPipeline(log string) string {
+	first, second := "jlq cat --sort 'time()'", l.cmd.CommandPath()
+	given := pflag.NewFlagSet(l.cmd.Name(), pflag.ContinueOnError)
+	l.cmd.Flags().Visit(given.AddFlag)
+	_ = given.ParseAll(l.args, func(f *pflag.Flag, value string) error { // These arguments have been parsed before.
+		flag := " --" + f.Name + " " + human.ShellQuote(value)
+		if f.NoOptDefVal != "" {
+			flag = " --" + f.Name + textIf(value != f.NoOptDefVal, "="+human.ShellQuote(value))
 		}
+		switch f.Name {
+		case "order":
+		case "offset", "input":
+			first += flag
+		case "time-field", "time-layout":
+			first += flag
+			second += textIf(l.usesTimes() || l.mentions("time()", "sort"), flag)
+		case "max-record", "on-bad":
+			first += flag
+			second += flag
+		default:
+			second += flag
+		}
+		return nil
+	})
+	for _, operand := range l.operands {
+		second += textIf(operand != log, " "+human.ShellQuote(operand))
 	}
-	keep := "jlq cat"
-	if l.cmd.Name() == "count" {
-		keep = "jlq count"
-	}
-	return fmt.Sprintf("%s; to keep the records with the latest times, sort first: %s %s | %s --latest %s",
-		why, sort, human.ShellPath(logs[0]), keep, human.ShellQuote(l.value("latest")))
+	return first + textIf(log != stdinArg, " "+human.ShellPath(log)) + " | " + second
 }
 
 func (l commandLine) withFormattedMatches() string {
