@@ -57,6 +57,7 @@ type Reserver interface {
 
 // Gauge is a file system that can measure its free space.
 type Gauge interface {
-	// FreeBytes returns how many bytes a user other than root can still write to the disk that holds dir. It may ignore quotas.
-	FreeBytes(dir string) (uint64, error)
+	// Space returns how many bytes a user other than root can still write to the disk that holds dir, and the size of that
+	// disk in bytes. It may ignore quotas.
+	Space(dir string) (free, total uint64, err error)
 }

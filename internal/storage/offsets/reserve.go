@@ -21,6 +21,9 @@ const (
 	reserveBytes = 512 << 10
 	// leastReserveBytes is the size with which a reserve starts on a disk that has little space. It is enough on ext4.
 	leastReserveBytes = 64 << 10
+	// smallVolumeBytes is the size below which a volume gets only the least reserve, because the whole reserves of many
+	// logs could fill it. The smallest volume that mkfs.xfs makes is larger.
+	smallVolumeBytes = 200 << 20
 	// freeShare is how many times its new size must be free before the reserve grows, so that it never takes the last
 	// blocks of a disk.
 	freeShare = 4
@@ -39,7 +42,7 @@ const (
 //	power fails before    result
 //	the reserve is freed  no change
 //	retry has ended       what retry leaves at that point, with or without the reserve
-//	it is taken back      the reserve is whole, short or missing, until [RefillReserve] finds ample space
+//	it is taken back      the reserve is whole, short or missing, until [RefillReserve] extends it
 func SpendReserve(p Paths, cause error, retry func() error) error {
 	if !vfs.NoSpace(cause) || shortage.FailedSync(cause) || !p.hasSpares() {
 		return cause
@@ -82,8 +85,11 @@ func RefillReserve(p Paths) {
 	if had >= reserveBytes {
 		return
 	}
-	free, known := freeBytes(p.Dir)
+	free, total, known := space(p.Dir)
 	want := int64(min(free/freeShare, reserveBytes)) / blockBytes * blockBytes
+	if total < smallVolumeBytes {
+		want = min(want, leastReserveBytes)
+	}
 	if !known || want < leastReserveBytes || want <= had {
 		return
 	}
@@ -130,18 +136,18 @@ func fillReserve(f vfs.File, size, want int64) (_ int64, err error) {
 
 // NearlyFull reports whether log is on a local disk that is known to have less free space than [SpaceAdvice] asks for.
 func NearlyFull(log store.Location) bool {
-	free, known := freeBytes(log)
+	free, _, known := space(log)
 	return known && free < reserveBytes
 }
 
-// freeBytes returns the free space on the disk of dir, and whether that is known.
-func freeBytes(dir store.Location) (free uint64, known bool) {
+// space returns the free bytes and the size of the disk of dir, and whether they are known.
+func space(dir store.Location) (free, total uint64, known bool) {
 	gauge, ok := dir.FS().(vfs.Gauge)
 	if !ok || !dir.Can(store.Segments) {
-		return 0, false
+		return 0, 0, false
 	}
-	free, err := gauge.FreeBytes(dir.Path())
-	return free, err == nil
+	free, total, err := gauge.Space(dir.Path())
+	return free, total, err == nil
 }
 
 // SpaceAdvice says what to do if a step lacks space although it may spend the reserve. recordBytes is the size of the

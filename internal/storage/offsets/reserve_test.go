@@ -94,6 +94,15 @@ func TestReserveGrowsWithTheFreeSpace(t *testing.T) {
 	}
 }
 
+func TestReserveStaysSmallOnSmallVolume(t *testing.T) {
+	mem, p := reserved(t)
+	disk := vfstest.NewDisk(mem, nil)
+	disk.VolumeBytes = 64 << 20
+	disk.Leave(60 << 20 / blockBytes)
+	RefillReserve(on(disk, p))
+	require.EqualValues(t, leastReserveBytes, reserveSize(t, mem, p))
+}
+
 // TestGrowingReserveKeepsItsBlocks kills the process before each operation that grows the least reserve.
 func TestGrowingReserveKeepsItsBlocks(t *testing.T) {
 	for n, done := 1, false; !done; n++ {

@@ -13,13 +13,16 @@ const BlockBytes = 4096
 // A write or a Mkdir that does not fit fails with ENOSPC.
 type Disk struct {
 	*Fault
+	// VolumeBytes is the size that Space reports, which includes the files of other programs. Set it before any use.
+	VolumeBytes uint64
+
 	mem    *Mem
-	blocks atomic.Int64 // the size of the disk
+	blocks atomic.Int64 // the blocks that the files of mem may take
 }
 
 // NewDisk returns mem as a disk that has ample space until [Disk.Leave] is called. hook is as for [NewFault].
 func NewDisk(mem *Mem, hook func(Op) error) *Disk {
-	d := &Disk{mem: mem}
+	d := &Disk{mem: mem, VolumeBytes: math.MaxInt32 * BlockBytes}
 	d.blocks.Store(math.MaxInt32)
 	d.Fault = NewFault(mem, func(op Op) error {
 		if hook != nil {
@@ -38,8 +41,10 @@ func NewDisk(mem *Mem, hook func(Op) error) *Disk {
 // Leave resizes the disk so that the given number of blocks is free, as if another program had taken or freed the rest.
 func (d *Disk) Leave(blocks int64) { d.blocks.Store(d.used() + blocks) }
 
-// FreeBytes implements [vfs.Gauge].
-func (d *Disk) FreeBytes(string) (uint64, error) { return uint64(d.free()) * BlockBytes, nil }
+// Space implements [vfs.Gauge].
+func (d *Disk) Space(string) (free, total uint64, _ error) {
+	return uint64(d.free()) * BlockBytes, d.VolumeBytes, nil
+}
 
 func (d *Disk) free() int64 { return max(0, d.blocks.Load()-d.used()) }
 

@@ -22,7 +22,8 @@ import (
 // smallVolume mounts a file system that has about 10 MiB free. takeFreeBlocks gives all free blocks to the file filler.
 func smallVolume(t *testing.T, kind string) (v *volume, filler *os.File, takeFreeBlocks func()) {
 	needVolumes(t, kind)
-	v = mountImage(t, kind, "", newImage(t, kind, map[string]string{"ext4": "-b 4096 -m 0"}[kind]))
+	// ext4 gets as large an image as XFS, because a much smaller volume has only the least reserve.
+	v = mountImage(t, kind, "", newImageOfSize(t, kind, map[string]string{"ext4": "-b 4096 -m 0"}[kind], xfsImageBytes))
 	filler, err := os.OpenFile(filepath.Join(v.dir, "filler"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, filler.Close()) })

@@ -53,10 +53,21 @@ var kinds = []struct{ name, kind, mkfs, options string }{
 // newImage makes a file that holds an empty file system.
 func newImage(t testing.TB, kind, mkfs string) string {
 	t.Helper()
-	image := filepath.Join(t.TempDir(), "image")
-	size, quiet := int64(64<<20), []string{"-q", "-F"}
 	if kind == "xfs" {
-		size, quiet = 320<<20, []string{"-q", "-f"} // the least that mkfs.xfs accepts is 300 MiB
+		return newImageOfSize(t, kind, mkfs, xfsImageBytes)
+	}
+	return newImageOfSize(t, kind, mkfs, 64<<20)
+}
+
+// xfsImageBytes is a little more than the least that mkfs.xfs accepts, which is 300 MiB.
+const xfsImageBytes = 320 << 20
+
+func newImageOfSize(t testing.TB, kind, mkfs string, size int64) string {
+	t.Helper()
+	image := filepath.Join(t.TempDir(), "image")
+	quiet := []string{"-q", "-F"}
+	if kind == "xfs" {
+		quiet = []string{"-q", "-f"}
 	}
 	require.NoError(t, os.WriteFile(image, nil, 0o600))
 	require.NoError(t, os.Truncate(image, size))
