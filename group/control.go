@@ -93,8 +93,8 @@ func (m *Member) InFlight() []InFlight {
 // this value. It only samples the time, because reading the clock for each record would cost more
 // than delivering it.
 func (s *stream) stuckSince(done uint64, now time.Time) time.Time {
-	if s.stuckAt != done || s.stuck.IsZero() {
-		s.stuckAt, s.stuck = done, now
+	if s.stuckAt != done || s.stuckSeen.IsZero() {
+		s.stuckAt, s.stuckSeen = done, now
 	}
-	return s.stuck
+	return s.stuckSeen
 }

@@ -129,7 +129,7 @@ func (s *stream) reuse(m *Message) {
 
 // blocked reports whether delivery waits for an event, such as an ack or Resume.
 func (s *stream) blocked() bool {
-	return s.stopped || s.paused || s.draining.active() || s.serial && s.unacked > 0 || s.claim.expired() || s.m.stuck.Load() != nil
+	return s.stopped || s.paused || s.draining.active() || s.serial && s.unacked > 0 || s.claim.expired() || s.m.stuckError.Load() != nil
 }
 
 // nextRedelivery returns a retry that is due, or else a step that delivers a dead letter whose redelivery was

@@ -110,10 +110,13 @@ type loop struct {
 	end       To   // with toEnd, stop here if that comes first
 	awaitAcks bool // with toEnd, also wait for messages in flight, which may be nacked
 	serial    bool // deliver one message of a partition at a time
-	ordered   bool // a record that waits for its retry also blocks its partition
 	timed     bool // limit the time of a batch from one partition
 	noWait    bool // return ErrNone instead of waiting
 	handles   bool // serve Handle or HandleToEnd, which do not return the error of a partition
+
+	// retryBlocks is set by Puller.Order: a record that waits for its retry blocks its partition, but becomes a dead
+	// letter after its last attempt. Options.Ordered does not set it.
+	retryBlocks bool
 
 	s        *stream          // the partition that is being served
 	batchEnd time.Time        // when to move on from it, if timed is set
@@ -136,9 +139,9 @@ func (p *loop) next() (*Message, error) {
 				p.m.quota = 0
 			}
 		}
-		if p.s != nil && p.m.quota > 0 && !p.ordered {
-			// Stay with the current partition for up to roundRobinBatch messages. An ordered loop skips this and moves
-			// to the next partition on every call, because it builds its batches with TryMore.
+		if p.s != nil && p.m.quota > 0 && !p.retryBlocks {
+			// Stay with the current partition for up to roundRobinBatch messages. After Puller.Order, the loop instead
+			// moves to the next partition on every call, because the caller builds its batches with TryMore.
 			p.m.quota--
 			if msg := p.s.burst.next(); msg != nil {
 				return msg, nil
@@ -275,7 +278,7 @@ func (p *loop) attach(s *stream) error {
 		}
 	}
 	s.mu.Lock()
-	s.serial, s.ordered, s.loopEnded = p.serial || s.opts.Ordered, p.ordered, false
+	s.serial, s.retryBlocks, s.loopEnded = p.serial || s.opts.Ordered, p.retryBlocks, false
 	if p.toEnd {
 		s.errs.deadStreak.last = nil // The dead letters that an earlier iteration gave up must be tried again.
 	}
@@ -287,7 +290,7 @@ func (p *loop) attach(s *stream) error {
 func (p *loop) close() {
 	for s := range p.seen {
 		s.mu.Lock()
-		s.until, s.final, s.serial, s.ordered, s.loopEnded = noEnd, false, false, false, true
+		s.until, s.final, s.serial, s.retryBlocks, s.loopEnded = noEnd, false, false, false, true
 		s.mu.Unlock()
 	}
 	if err := p.waiter.Close(); err != nil {

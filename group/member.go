@@ -82,8 +82,8 @@ type Member struct {
 	deadLettered atomic.Uint64             // the number of records that the member has given up
 
 	// These fields serve Options.Ordered.
-	stuck     atomic.Pointer[StuckError] // stops all delivery until the consumer has received it
-	overtaken sync.Map                   // has the numbers of the partitions whose out-of-order acks were reported
+	stuckError atomic.Pointer[StuckError] // stops all delivery until the consumer has received it
+	overtaken  sync.Map                   // has the numbers of the partitions whose out-of-order acks were reported
 
 	// unstarted is set if the member has created the group, until it first stores a delivery or a commit, or claims a
 	// partition that has nothing to deliver.

@@ -258,7 +258,7 @@ func (s *stream) scheduleRetry(m *Message, due time.Time, attempts int) *Message
 		Record: m.Record, Attempts: attempts, Value: m.Value, copied: true,
 		session: m.session, extra: m.extra,
 	}
-	if s.ordered {
+	if s.retryBlocks {
 		// Delay the whole partition instead of this record, so that no later record overtakes it.
 		if due.After(s.errs.resume) {
 			s.errs.resume = due

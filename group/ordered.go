@@ -100,7 +100,7 @@ func (s *stream) giveUp(m *Message, reason error) {
 		return
 	}
 	// No partition delivers until the consumer has this error. If another record is stuck already, a later run finds this one.
-	s.m.stuck.CompareAndSwap(nil, stuck)
+	s.m.stuckError.CompareAndSwap(nil, stuck)
 
 	// Forget the failures, so that the next run has all its attempts.
 	delete(s.retry.nacks, m.Offset)
@@ -172,7 +172,7 @@ func (m *Member) warnOfOvertaken(c *claim) {
 
 // TakeStuck returns the [*StuckError] that the consumer has yet to receive, or nil. Delivery can then continue.
 func (m *privateMember) TakeStuck() error {
-	if stuck := m.stuck.Swap(nil); stuck != nil {
+	if stuck := m.stuckError.Swap(nil); stuck != nil {
 		return stuck
 	}
 	return nil

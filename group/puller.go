@@ -69,7 +69,7 @@ func (*privatePuller) Bind(p *Puller) *privatePuller { return (*privatePuller)(p
 
 // Order makes Next and TryNext skip a partition while one of its messages awaits an ack, a nack
 // or its retry delay. Retries then come first, in offset order. Call it before the first fetch.
-func (p *privatePuller) Order() { p.p.ordered, p.p.serial = true, true }
+func (p *privatePuller) Order() { p.p.retryBlocks, p.p.serial = true, true }
 
 // Peek is like [Puller.TryNext] for a caller that releases the message without processing it. A crash therefore costs the
 // record no attempt.
@@ -92,7 +92,7 @@ func (p *privatePuller) Poll() (*Message, error) {
 // message comes from the same partition as the previous one, even while that one is in flight. Otherwise TryMore
 // is [Puller.TryNext].
 func (p *privatePuller) TryMore() (*Message, error) {
-	if !p.p.ordered {
+	if !p.p.retryBlocks {
 		return (*Puller)(p).TryNext()
 	}
 	s := p.p.s

@@ -42,10 +42,13 @@ type stream struct {
 	stopped   bool   // delivery has ended
 	loopEnded bool   // no iteration is active, so no ack is expected for cur
 	serial    bool   // the iteration takes one message at a time
-	ordered   bool   // a record that waits for its retry blocks the later ones
 	end       To     // selects until, if the iteration does not follow the log
 	until     uint64 // the iteration stops before this offset
 	final     bool   // the iteration stops at until even if a newer plain file follows
+
+	// retryBlocks is set by an iteration after Puller.Order: a record that waits for its retry blocks the later ones.
+	// Options.Ordered does not set it.
+	retryBlocks bool
 
 	// Delivery takes its fast path only while the next five fields have no pending work.
 	erasures erasureState
@@ -65,8 +68,8 @@ type stream struct {
 	// notices holds the reader's warnings that records may be wrong, for records that the consumer has not finished.
 	notices []*reader.Notice
 
-	stuckAt uint64    // the offset of the first unfinished record when it was last sampled
-	stuck   time.Time // when stuckAt was first seen to have this value
+	stuckAt   uint64    // the offset of the first unfinished record when it was last sampled
+	stuckSeen time.Time // when stuckAt was first seen to have this value
 
 	removed atomic.Bool // the member is releasing the partition, so its commits no longer include this stream
 }
