@@ -33,8 +33,11 @@ func (q *Queue[T]) Handle(ctx context.Context, fn func(context.Context, *Item[T]
 	}
 	if d.Workers > 1 && !d.Parallel {
 		q.warnOfWorkers.Do(func() {
-			logger.Warn("the values of a queue are handled one at a time, whatever Delivery.Workers is; "+
-				"set Delivery.Parallel to handle them concurrently and in any order", "path", q.Path(), "workers", d.Workers)
+			advice := "set Delivery.Parallel to handle them concurrently and in any order"
+			if d.Ordered {
+				advice = "remove Workers to keep the order, or replace Ordered by Parallel to handle them concurrently and in any order"
+			}
+			logger.Warn("the values of a queue are handled one at a time, whatever Delivery.Workers is; "+advice, "path", q.Path(), "workers", d.Workers)
 		})
 	}
 	err := q.member.Load().Handle(ctx, func(ctx context.Context, msg *group.Message) error {

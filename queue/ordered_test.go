@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -37,6 +38,15 @@ func TestOrderedDequeue(t *testing.T) {
 		require.Equal(t, 2, length(t, q))
 		require.Equal(t, []string{"a", "b"}, takeAll(t, q, 2))
 	})
+}
+
+func TestOrderedWithWorkersGetsAdviceThatOpenAccepts(t *testing.T) {
+	var warnings strings.Builder
+	q := texts(t, newPath(t), warnTo(&warnings), func(o *Options[string]) { o.Delivery.Ordered, o.Delivery.Workers = true, 4 })
+	put(t, q, "job")
+	handleUntil(t, q, "job", func(*Item[string]) error { return nil })
+	require.Contains(t, warnings.String(), "replace Ordered by Parallel")
+	require.NotContains(t, warnings.String(), "set Delivery.Parallel")
 }
 
 func TestOrderedStopsAtAValueThatDoesNotDecode(t *testing.T) {
