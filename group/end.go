@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 )
@@ -56,7 +58,7 @@ func (s *stream) findEnd(ctx context.Context, end To) (until uint64, final bool,
 	case toOffset:
 		until, final = end.offset, true
 	case toTime:
-		until, err = firstNotEarlier(ctx, s.m.g.forSearch(log), end.times, unread, acked)
+		until, err = s.firstNotEarlier(ctx, end.times, unread, next, acked)
 		final = until < next
 	default:
 		until, err = end.resolve(ctx, log, frontier)
@@ -83,19 +85,38 @@ func (s *stream) hasNewerFile() (bool, error) {
 }
 
 // firstNotEarlier returns the offset of the first unconsumed record whose time is times.Since or later, or an offset at
-// or beyond the end of the log. The records before the offset unread are consumed, and so are those in acked.
-func firstNotEarlier(ctx context.Context, log *reader.Log, times reader.TimeRange, unread uint64, acked ranges) (uint64, error) {
+// or beyond next, the end of the log. The records before the offset unread are consumed, and so are those in acked.
+// It warns if an older record follows the result.
+func (s *stream) firstNotEarlier(ctx context.Context, times reader.TimeRange, unread, next uint64, acked ranges) (uint64, error) {
+	g := s.m.g
+	var disorder *reader.Notice // held back, because it names a record that may be consumed
+	log := private.Of(g.forSearch(s.claim.log)).WithNotices(reader.MismatchDefault, func(n *reader.Notice) {
+		if n.Code == notice.TimeUnordered {
+			disorder = n
+		} else {
+			g.warn(n)
+		}
+	})
 	first, err := log.OffsetSince(ctx, times)
 	if err != nil || first >= unread && !acked.has(first) {
+		if disorder != nil {
+			g.warn(disorder)
+		}
 		return first, err
 	}
 	// That record is consumed. If the times are out of order, earlier records can still follow it.
 	times.Until = time.Time{}
 	spans, err := log.Between(ctx, &times)
 	for _, span := range spans {
-		if first := acked.skip(max(span.From, unread)); first < span.To {
-			return first, nil
+		first := acked.skip(max(span.From, unread))
+		if first >= span.To {
+			continue
 		}
+		if span.To < next {
+			g.warn(notice.Newf(notice.TimeUnordered, s.claim.path,
+				"the log is not in time order: offset %d is the first unconsumed record at or after the end time, but offset %d is older", first, span.To))
+		}
+		return first, nil
 	}
 	return noEnd, err
 }

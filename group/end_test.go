@@ -111,6 +111,25 @@ func TestEndTimeInAnyOrder(t *testing.T) {
 	}
 }
 
+func TestEndTimeWarnsOfTheRecordAtWhichItStops(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := vfstest.NewMem()
+		fillLines(t, mem, timedLines(0, 9, 1, 9, 2, 9)...)
+		var warnings string
+		g := open(t, mem, "log", Options{Notify: func(n *reader.Notice) { warnings += n.Err.Error() }})
+		for _, stop := range []uint64{1, 3, 5} {
+			warnings = ""
+			require.Equal(t, []uint64{stop - 1}, consumeTo(t, g, ToTime(second(5), "")))
+			if stop == 5 {
+				require.Empty(t, warnings, "no older record follows")
+			} else {
+				require.Regexp(t, fmt.Sprintf(`^[^0-9]*offset %d is the first [^,]*, but offset %d is older$`, stop, stop+1), warnings)
+			}
+			consumeTo(t, g, ToBy(1))
+		}
+	})
+}
+
 func TestEndTimeNeedsTimestamps(t *testing.T) {
 	bubble(t, 3, Options{}, func(t *testing.T, _ *vfstest.Mem, g *Group) {
 		m := join(t, g)
