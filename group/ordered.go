@@ -28,10 +28,11 @@ type StuckError struct {
 	Attempts  int
 	Err       error // why the last attempt failed; it wraps a [*PanicError] if the handler panicked
 
-	skip string // the shell command that skips the record; "" with Options.NoCommit
+	advice string // how to get past the record
 }
 
-// Error implements error. The message includes a command that skips the record.
+// Error implements error. The message includes a command that skips the record, if there is one. That command moves the
+// group, so it does not help a program that resets its group at each start.
 func (e *StuckError) Error() string {
 	problem, advice := private.Of(e).Parts()
 	return problem + "; " + advice
@@ -48,10 +49,7 @@ func (*privateStuck) Bind(e *StuckError) *privateStuck { return (*privateStuck)(
 // Parts returns the two parts of the error's message.
 func (e *privateStuck) Parts() (problem, advice string) {
 	problem = fmt.Sprintf("stopped at record %s after %s: %s", e.Record, human.Count(e.Attempts, "attempt"), reasonText(e.Err))
-	if e.skip == "" {
-		return problem, "this run commits nothing, so it cannot skip that record"
-	}
-	return problem, fmt.Sprintf("the next run tries that record again; to skip it, run '%s'", e.skip)
+	return problem, e.advice
 }
 
 // holdsBack reports whether an unfinished record keeps the partition from reading the next one. The caller holds s.mu.
@@ -93,7 +91,7 @@ func (s *stream) giveUp(m *Message, reason error) {
 	if reason == nil {
 		reason = errNoReason
 	}
-	stuck := &StuckError{Record: m.String(), Partition: s.claim.number, Offset: m.Offset, Attempts: m.Attempts, Err: reason, skip: s.skipCommand(m.Offset)}
+	stuck := &StuckError{Record: m.String(), Partition: s.claim.number, Offset: m.Offset, Attempts: m.Attempts, Err: reason, advice: s.skipAdvice(m.Offset)}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if m.session != s.session {
@@ -116,17 +114,25 @@ func (s *stream) giveUp(m *Message, reason error) {
 	notify(s.m.wake)
 }
 
-// skipCommand returns the shell command that consumes only the record at offset, which is the first unconsumed one.
-func (s *stream) skipCommand(offset uint64) string {
+// skipAdvice says how to consume only the record at offset, which is the first unconsumed one. The caller does not hold
+// s.mu.
+func (s *stream) skipAdvice(offset uint64) string {
+	const retried = "the next run tries that record again; "
 	path, name := human.ShellPath(s.claim.path), s.m.g.name
 	if s.opts.NoCommit {
-		return ""
+		return "this run commits nothing, so it cannot skip that record"
 	}
 	if !s.plain {
-		return fmt.Sprintf("jlq group commit %s %s %d", path, name, offset+1)
+		return retried + fmt.Sprintf("to skip it, run 'jlq group commit %s %s %d'", path, name, offset+1)
 	}
-	// A commit would refer to the newest file, and the record's file can be rotated before the command runs. Until then,
-	// the end offset makes the command safe to repeat.
+	// A commit would refer to the newest file, and the record's file can be rotated before the command runs. The command
+	// therefore consumes the group's next record, which would be a redriven dead letter if one is waiting.
+	if pending, err := s.redrivePending(); err != nil {
+		return retried + "it cannot be skipped while the state of the dead letters is unknown: " + err.Error()
+	} else if pending {
+		return retried + "it cannot be skipped until a run has finished the redriven dead letters, which come first"
+	}
+	// Until the file is rotated, the end offset makes the command safe to repeat.
 	flags := ""
 	if !s.claim.rotated {
 		flags += fmt.Sprintf(" -o :%d", offset+1)
@@ -137,7 +143,8 @@ func (s *stream) skipCommand(offset uint64) string {
 	if s.opts.OnMismatch != reader.MismatchFail {
 		flags += " --on-mismatch warn"
 	}
-	return fmt.Sprintf("jlq consume -g %s -n 1%s %s", name, flags, path)
+	return retried + fmt.Sprintf("to print and skip it instead, run this only once, before the consumer runs again and before any redrive: "+
+		"'jlq consume -g %s -n 1%s %s'", name, flags, path)
 }
 
 // forgotCrashes reports whether the offsets file counts crashes against a record that has since been given all its

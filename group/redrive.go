@@ -170,6 +170,20 @@ func (s *stream) saveRedrive() error {
 	return nil
 }
 
+// redrivePending reports whether a dead letter has been requested for redelivery, and is not finished. It reads
+// redrive.json, because a request can be newer than the last poll.
+func (s *stream) redrivePending() (bool, error) {
+	s.mu.Lock()
+	s.finishAcked()
+	done := slices.Clone(s.redrive.done)
+	s.mu.Unlock()
+	state, err := s.dead.readRedrive()
+	for _, letter := range done {
+		state.Wanted.remove(letter)
+	}
+	return len(state.Wanted) > 0, err
+}
+
 // unfailedLetters returns the dead letters in flight that have not been nacked since they were loaded.
 func (s *stream) unfailedLetters() (letters []uint64) {
 	s.mu.Lock()
