@@ -278,15 +278,22 @@ func (p *Printer) ReportMissingFields() {
 	}
 	for _, field := range unmet {
 		given, dotted := strings.CutPrefix(field, ".")
-		similar := human.Nearest(given, names)
-		if i := slices.IndexFunc(names, func(name string) bool { return strings.EqualFold(name, given) || strings.HasSuffix(name, "."+given) }); i >= 0 {
-			similar = names[i]
-		}
+		// A path into an array is a guess only if the user wrote one, or if no other name is similar.
+		inOtherArray := func(name string) bool { return strings.Contains(name, "[]") && !strings.Contains(given, "[]") }
+		similar := cmp.Or(similarName(given, slices.DeleteFunc(slices.Clone(names), inOtherArray)), similarName(given, names))
 		if similar != "" && dotted {
 			similar = "." + similar
 		}
 		p.Console.Warn(notice.Newf(notice.FieldAbsent, p.Path, "no printed record has the field %s%s", ui.Visible(field), human.DidYouMean(similar)))
 	}
+}
+
+// similarName returns the one of names that the field given most likely means, or "".
+func similarName(given string, names []string) string {
+	if i := slices.IndexFunc(names, func(name string) bool { return strings.EqualFold(name, given) || strings.HasSuffix(name, "."+given) }); i >= 0 {
+		return names[i]
+	}
+	return human.Nearest(given, names)
 }
 
 // RecordName identifies a record in a message.
