@@ -42,7 +42,8 @@ func TestSummariesOnTerminal(t *testing.T) {
 
 	for _, args := range [][]string{{"grep", "-n", "cracked"}, {"grep", "-n", "--format", "brief", "cracked"}} {
 		shown := onTerminal(t, plainTerminal, append(args, path, writeChat(t))...)
-		require.Contains(t, shown, path+":3:who=robot [… 3.3 kB]\n    words: …", "%q", args)
+		// A long path puts the heading on a row of its own.
+		require.Contains(t, strings.ReplaceAll(shown, ":\n", ":"), path+":3:who=robot [… 3.3 kB]\n    words: …", "%q", args)
 		require.Equal(t, len(args) == 3, strings.Count(shown, summaryHint) == 1, "%q:\n%s", args, shown)
 	}
 	require.Regexp(t, `^(.*:\d:1665:who=robot words: ….* cracked gasket .*\n){2}$`, onTerminal(t, plainTerminal, "grep", "--vimgrep", "--format", "brief", "gasket the", path))
@@ -71,7 +72,18 @@ func TestHugeMessageOnTerminal(t *testing.T) {
 	for _, args := range [][]string{{"tail", "--grep", "gasket"}, {"grep", "--format", "log", "gasket"}} {
 		shown := onTerminal(t, env, append(args, path)...)
 		require.Less(t, len(shown), 3000, "%q", args)
-		require.Regexp(t, `Z \.\.\..* a cracked gasket .*\.\.\.\n$`, shown)
+		require.Regexp(t, `Z \.\.\..* a cracked gasket .*\.\.\.\njlq: hint: huge texts are cut; .*\n$`, shown)
 	}
-	require.Greater(t, len(onTerminal(t, env, "get", "-F", "log", path, "0")), 2*len(filler))
+	for _, args := range [][]string{{"get", "-F", "log", path, "0"}, {"tail", "-n", "1", path}, {"grep", "-m", "1", "--format", "log", "gasket", path}} {
+		shown := onTerminal(t, env, args...)
+		require.Equal(t, 2, strings.Count(shown, strings.TrimSpace(filler)), "%q", args)
+		require.NotContains(t, shown[len(shown)-200:], "hint", "%q", args)
+	}
+}
+
+func TestGrepLeavesServiceRecordsWhole(t *testing.T) {
+	record := `{"level":"error","msg":"no pressure","stack":"` + strings.Repeat(`at pump\n`, 200) + `at gasket"}` + "\n"
+	path := filepath.Join(t.TempDir(), "app.jsonl")
+	require.NoError(t, os.WriteFile(path, []byte(record), 0o600))
+	require.Equal(t, record, onTerminal(t, plainTerminal, "grep", "gasket", path))
 }

@@ -27,9 +27,9 @@ type brief struct {
 }
 
 // replaces reports whether rec, which the layout would otherwise show as it is stored, is to be summarized instead. A
-// line of a text log is not, but a torn record is.
+// line of a text log is not, but a torn record is. A service's record is summarized only if it is huge.
 func (b *brief) replaces(rec *Record) bool {
-	if !b.opts.Summarize || len(rec.Data) <= longRecord {
+	if !b.opts.Summarize || len(rec.Data) <= longRecord || len(rec.Data) <= hugeText && serviceEntry(rec.Data).Level != 0 {
 		return false
 	}
 	return rec.Checked || bytes.HasPrefix(rec.json(), []byte("{")) || jsonl.CheckStrict(rec.json(), -1) == nil
@@ -55,6 +55,10 @@ func (b *brief) summarize(dst []byte, rec *Record) []byte {
 	if len(s.outline.nodes) == 0 || s.fitsWhole(room) { // a line that is not JSON has no heading
 		return s.appendLine(dst, room)
 	}
+	if o.Width > 0 && rec.Margin > 0 && width-rec.Margin < minRows { // the terminal would break the heading at any character
+		dst = append(dst, '\n')
+		room = width
+	}
 	if at, ok := rec.Origin.TimeOf(rec.json(), o.TimeField); ok {
 		stamp := at.In(o.Zone).Format("2006-01-02 15:04:05Z07:00")
 		dst = append(o.Palette.paint(dst, timeText, stamp), ' ')
@@ -62,9 +66,6 @@ func (b *brief) summarize(dst []byte, rec *Record) []byte {
 	}
 	if o.Width == 0 {
 		return s.appendLine(dst, room)
-	}
-	if o.Width-rec.Margin < minRows { // the heading wraps anyway
-		room += width - minRows
 	}
 	return s.appendRows(dst, room, width)
 }

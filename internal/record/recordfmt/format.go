@@ -63,12 +63,15 @@ type Options struct {
 	Find Finder
 	// Width is the number of columns for the rows of the format "brief". If it is 0, a summary is one line.
 	Width int
-	// Summarize selects the format "brief" for each long record that would be shown as JSON. Format and Fields must be "".
+	// Summarize selects the format "brief" for each long record that would be shown as JSON, unless it has a level and a
+	// message and is not huge. Format and Fields must be "".
 	Summarize bool
 	// OnSummary, if not nil, is called for each summary. The forks of a layout may call it concurrently.
 	OnSummary func()
 	// CutHuge makes the format "log" cut a message or a string of several lines that would fill many screens.
 	CutHuge bool
+	// OnCut, if not nil, is called for each cut that CutHuge causes. The forks of a layout may call it concurrently.
+	OnCut func()
 }
 
 // form is one of the formats.

@@ -236,7 +236,7 @@ func (v *logView) appendMessage(dst []byte) []byte {
 	if raw == nil {
 		return dst
 	}
-	if v.isHuge(raw) {
+	if v.cutsHuge(raw) {
 		raw = v.cutString(raw)
 	}
 	if len(raw) > 2 && raw[0] == '"' && !v.hidden && !v.escapes {

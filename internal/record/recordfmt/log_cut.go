@@ -15,8 +15,17 @@ const (
 	cutMark = "..."
 )
 
-// isHuge reports whether a value must be cut, although values of its kind are normally shown whole.
-func (v *logView) isHuge(value []byte) bool { return v.opts.CutHuge && len(value) > hugeText }
+// cutsHuge reports whether a value must be cut, although values of its kind are normally shown whole. If so, it calls
+// [Options.OnCut].
+func (v *logView) cutsHuge(value []byte) bool {
+	if !v.opts.CutHuge || len(value) <= hugeText {
+		return false
+	}
+	if v.opts.OnCut != nil {
+		v.opts.OnCut()
+	}
+	return true
+}
 
 // appendCut appends the start of value, which is how the stored value raw is shown. If that would hide the first match
 // in raw, it appends the text around the match instead.

@@ -167,7 +167,7 @@ func (v *logView) appendPair(dst, text, key []byte, i int) (_ []byte, end int) {
 	}
 	dst = append(v.close(appendShort(dst, key), keyText), '=')
 	switch {
-	case len(value) > maxShown && v.opts.Visible && (!v.unfolds || v.isHuge(value)):
+	case len(value) > maxShown && v.opts.Visible && (!v.unfolds || v.cutsHuge(value)):
 		return v.appendCut(dst, text[i:end], value), end
 	case v.hidden:
 		return AppendVisible(dst, value), end
@@ -217,7 +217,7 @@ func (v *logView) putBelow(key, raw []byte) bool {
 	if bytes.IndexByte(text, '\n') < 0 {
 		return false
 	}
-	if v.isHuge(raw) {
+	if v.cutsHuge(raw) {
 		text = v.text(v.cutString(raw))
 	}
 	v.lines = append(append(v.lines, "\n    "...), v.opts.Palette[keyText]...)

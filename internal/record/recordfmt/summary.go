@@ -15,18 +15,21 @@ import (
 // Finder yields the start and end of each match of a pattern in a stored record, in order.
 type Finder func(record []byte) iter.Seq2[int, int]
 
-// Summarizer shortens a record to its main text, a few short values near that text, and its size. It knows no keys,
-// and a summary depends on no other record. It takes time in proportion to the record, and a bounded amount of memory.
+// Summarizer shortens a record to its main text, a few short values near that text, and its size. It knows no keys but
+// those of a level and a message, and a summary depends on no other record. It takes time in proportion to the record,
+// and a bounded amount of memory.
 //
 // The zero value is ready to use. A Summarizer is not safe for concurrent use.
 type Summarizer struct {
 	palette  Palette
 	outline  outline
-	excerpts []excerpt // what the summary shows of the current record: one or two
+	excerpts []excerpt   // what the summary shows of the current record: one or two
+	near     [2][]int    // for each excerpt, the words that describe it, the best first
+	entry    jsonl.Entry // zero unless the current record has a level and a message
 
 	// The remaining fields are buffers.
-	near, chosen []int // indexes in outline.nodes
-	label, flat  []byte
+	words, chosen []int // indexes in outline.nodes
+	label, flat   []byte
 }
 
 const (
@@ -46,16 +49,29 @@ func (s *Summarizer) AppendLine(dst, record []byte, width int, find Finder) []by
 // TextInArray reports whether record is JSON whose main text lies inside an array, as in a transcript of a chat.
 func (s *Summarizer) TextInArray(record []byte) bool {
 	o := &s.outline
-	return o.load(record, -1) && len(o.texts) > 0 && o.inArray(o.texts[0])
+	return o.load(record, -1, nil) && len(o.texts) > 0 && o.inArray(o.texts[0])
 }
 
-// load chooses the excerpts of a record.
+// serviceEntry returns the parts of a record that has both a level and a message. For any other record they are zero.
+func serviceEntry(record []byte) jsonl.Entry {
+	if entry := jsonl.Detect(record); entry.Level != 0 && entry.Message != nil {
+		return entry
+	}
+	return jsonl.Entry{}
+}
+
+// load chooses the excerpts of a record, and the words that describe them.
 func (s *Summarizer) load(record []byte, find Finder) {
 	o := &s.outline
+	s.entry = serviceEntry(record)
 	start, end := firstMatch(record, find)
 	whole := excerpt{node: none, raw: bytes.TrimSuffix(jsonl.SkipBOM(record), []byte("\r"))}
 	s.excerpts = s.excerpts[:0]
-	switch isJSON := o.load(record, start); {
+	isJSON := o.load(record, start, s.entry.Message)
+	if !isJSON {
+		s.entry = jsonl.Entry{}
+	}
+	switch {
 	case start >= 0 && (!isJSON || o.hit == none):
 		bom := len(record) - len(jsonl.SkipBOM(record))
 		whole.start, whole.end = min(max(start-bom, 0), len(whole.raw)), min(max(end-bom, 0), len(whole.raw))
@@ -65,7 +81,7 @@ func (s *Summarizer) load(record []byte, find Finder) {
 		// A match in an ID or a key says little about its record. A text at the top, such as a message, describes all of it.
 		hit := o.value(o.hit)
 		inText := hit[0] == '"' && isText(hit)
-		if len(o.texts) > 0 && o.texts[0] != o.hit && (!inText || o.nodes[o.texts[0]].depth == 1) {
+		if len(o.texts) > 0 && o.texts[0] != o.hit && (!inText || o.message != none || o.nodes[o.texts[0]].depth == 1) {
 			s.excerpts = append(s.excerpts, o.excerpt(o.texts[0]))
 		}
 	case len(o.texts) > 0:
@@ -83,6 +99,10 @@ func (s *Summarizer) load(record []byte, find Finder) {
 		default:
 			s.excerpts = append(s.excerpts, whole)
 		}
+	}
+	s.near[0] = s.appendWordsNear(s.near[0][:0], s.excerpts[0].node)
+	if s.apart() {
+		s.near[1] = s.appendWordsNear(s.near[1][:0], s.excerpts[1].node)
 	}
 }
 
@@ -123,41 +143,53 @@ func (s *Summarizer) aroundMatch(start, end int, find Finder) excerpt {
 
 // appendLine appends the summary as one line of at most width columns.
 func (s *Summarizer) appendLine(dst []byte, width int) []byte {
-	first := &s.excerpts[0]
+	o := &s.outline
 	if s.fitsWhole(width) {
-		dst, _ = s.appendExcerpt(dst, first, width)
+		dst, _ = s.appendExcerpt(dst, &s.excerpts[0], width)
 		return dst
 	}
 	size := s.sizeMark()
 	room := width - displaywidth.String(size) - 1
-	dst, used := s.appendValues(dst, s.outline.parent(first.node), room*2/5)
-	dst, n := s.appendLabeled(dst, first, false, room-used)
-	// The short values describe the first text, so a second one must belong to the same object.
+	dst, used := s.appendValues(dst, s.near[0], room*2/5)
+	room -= used
+
+	// The short values describe the first text. A second one must belong to the same object, be the message of the whole
+	// record, or be a reply, whose label then names its own speaker.
 	const gap, minText = "  ", 30
-	if room -= used + n + len(gap); len(s.excerpts) > 1 && !s.apart() && room >= minText {
-		dst, _ = s.appendLabeled(append(dst, gap...), &s.excerpts[1], false, room)
+	second, isReply, reserved := len(s.excerpts) > 1 && !s.apart(), false, 0
+	if len(s.excerpts) > 1 && s.excerpts[1].node != none {
+		id := s.excerpts[1].node
+		isReply = s.apart() && o.follows(id, o.nodes[s.excerpts[0].node])
+		second = second || isReply || id == o.message
+		if id == o.message && room >= 3*minText {
+			reserved = room/3 + len(gap)
+		}
+	}
+	dst, used = s.appendLabeled(dst, 0, false, room-reserved)
+	room -= used + len(gap)
+	if second && room >= minText {
+		dst, _ = s.appendLabeled(append(dst, gap...), 1, isReply, room)
 	}
 	return s.palette.paint(append(dst, ' '), metaText, size)
 }
 
 // appendRows appends the summary as a heading of at most room columns, and one or two rows of at most width columns.
 func (s *Summarizer) appendRows(dst []byte, room, width int) []byte {
-	o, first, apart := &s.outline, &s.excerpts[0], s.apart()
-	around := o.parent(first.node)
+	words, apart := s.near[0], s.apart()
 	if apart {
 		// A value near only one of the texts, such as its speaker, would seem to describe the other too.
-		around = o.commonAncestor(first.node, s.excerpts[1].node)
+		words = s.wordsOf(0, true)
 	}
 	size := s.sizeMark()
-	dst, _ = s.appendValues(dst, around, room-displaywidth.String(size))
+	dst, _ = s.appendValues(dst, words, room-displaywidth.String(size))
 	dst = s.palette.paint(dst, metaText, size)
 
 	width -= len(rowIndent)
-	if len(s.excerpts) == 1 && first.start == first.end {
-		return s.appendWrapped(append(dst, "\n"+rowIndent...), first, width)
+	if len(s.excerpts) == 1 && s.excerpts[0].start == s.excerpts[0].end {
+		return s.appendWrapped(append(dst, "\n"+rowIndent...), width)
 	}
 	for i := range s.excerpts {
-		dst, _ = s.appendLabeled(append(dst, "\n"+rowIndent...), &s.excerpts[i], apart, width)
+		dst, _ = s.appendLabeled(append(dst, "\n"+rowIndent...), i, apart, width)
 	}
 	return dst
 }
@@ -183,16 +215,14 @@ func (s *Summarizer) sizeMark() string {
 	return "[" + ellipsis + " " + human.Bytes(int64(len(s.outline.text))) + "]"
 }
 
-// appendValues appends the best short values in the node around and its ancestors, each as "key=value ". It returns the
-// columns that they take, which are at most room.
-func (s *Summarizer) appendValues(dst []byte, around, room int) (_ []byte, used int) {
-	o := &s.outline
+// appendValues appends the record's level, if it has a message too, and the first of words, each as "key=value ". It
+// returns the columns that they take, which are at most room.
+func (s *Summarizer) appendValues(dst []byte, words []int, room int) (_ []byte, used int) {
+	if level := &levelStyles[s.entry.Level]; s.entry.Level != 0 && len(level.label) < room {
+		dst, used = append(s.palette.paint(dst, level.class, level.label), ' '), len(level.label)+1
+	}
 	s.chosen = s.chosen[:0]
-	for _, id := range s.wordsNear(around, none) {
-		sameKey := func(other int) bool { return bytes.Equal(o.nodes[other].key, o.nodes[id].key) }
-		if slices.ContainsFunc(s.chosen, sameKey) {
-			continue
-		}
+	for _, id := range words {
 		key, value := s.pair(id)
 		if n := displaywidth.Bytes(key) + displaywidth.Bytes(value) + len("= "); used+n <= room {
 			s.chosen, used = append(s.chosen, id), used+n
@@ -210,27 +240,68 @@ func (s *Summarizer) appendValues(dst []byte, around, room int) (_ []byte, used 
 	return dst, used
 }
 
-// wordsNear returns the short values of the node inner and of its ancestors below outer, the best first. It omits those
-// that the excerpts already show. The next call overwrites the result.
-func (s *Summarizer) wordsNear(inner, outer int) []int {
+// appendWordsNear appends the words in the objects around the node text, the best first. It omits those that the summary
+// already shows. dst must be empty.
+func (s *Summarizer) appendWordsNear(dst []int, text int) []int {
 	o := &s.outline
-	s.near = s.near[:0]
-	for ; inner != outer; inner = o.nodes[inner].parent {
+	// A nearer member hides a word with the same key, even if it is no word itself. The text of a reply must not stand
+	// under the author of the post.
+	var around []int // the innermost first
+	for id := o.parent(text); id != none; id = o.nodes[id].parent {
+		around = append(around, id)
+	}
+	for _, object := range slices.Backward(around) {
+		dst = s.dropHidden(dst, object)
 		for _, id := range o.words {
-			if o.nodes[id].parent == inner && !s.shows(id) && o.suitsHeading(id, s.excerpts[0].node) {
-				s.near = append(s.near, id)
+			if o.nodes[id].parent == object && !s.shows(id) && o.suitsHeading(id, s.excerpts[0].node) {
+				dst = append(dst, id)
 			}
 		}
 	}
-	slices.SortStableFunc(s.near, o.compareWords)
-	return s.near
+	slices.SortFunc(dst, o.compareWords)
+	return dst
 }
 
-// shows reports whether a short value is an excerpt, or only repeats the key of one, as in type=text.
-func (s *Summarizer) shows(word int) bool {
+// dropHidden removes each of words whose key is also that of a member of object.
+func (s *Summarizer) dropHidden(words []int, object int) []int {
 	o := &s.outline
-	return slices.ContainsFunc(s.excerpts, func(e excerpt) bool {
-		return e.node == word || e.node != none && bytes.Equal(o.nodes[e.node].key, o.excerpt(word).raw)
+	if len(words) == 0 || o.value(object)[0] != '{' {
+		return words
+	}
+	hidden := make(map[string]bool)
+	for _, id := range words {
+		hidden[string(o.nodes[id].key)] = false
+	}
+	jsonl.Members(o.value(object), func(key, value []byte) {
+		if was, ok := hidden[string(key)]; ok && !was && !s.namesExcerpt(value) {
+			hidden[string(key)] = true
+		}
+	})
+	return slices.DeleteFunc(words, func(id int) bool { return hidden[string(o.nodes[id].key)] })
+}
+
+// wordsOf returns the words near excerpt i that describe the other excerpt too, or else those that do not. The two
+// excerpts must be apart. The next call overwrites the result.
+func (s *Summarizer) wordsOf(i int, shared bool) []int {
+	s.words = s.words[:0]
+	for _, id := range s.near[i] {
+		if _, found := slices.BinarySearchFunc(s.near[1-i], id, s.outline.compareWords); found == shared {
+			s.words = append(s.words, id)
+		}
+	}
+	return s.words
+}
+
+// shows reports whether a word is an excerpt or the level, or only repeats the key of an excerpt.
+func (s *Summarizer) shows(word int) bool {
+	raw := s.outline.value(word)
+	return first(raw) == first(s.entry.RawLevel) || s.namesExcerpt(raw) || slices.ContainsFunc(s.excerpts, func(e excerpt) bool { return e.node == word })
+}
+
+// namesExcerpt reports whether a stored value is the key of an excerpt, as in "type":"text".
+func (s *Summarizer) namesExcerpt(raw []byte) bool {
+	return len(raw) > len(`""`) && raw[0] == '"' && slices.ContainsFunc(s.excerpts, func(e excerpt) bool {
+		return e.node != none && bytes.Equal(s.outline.nodes[e.node].key, raw[1:len(raw)-1])
 	})
 }
 
@@ -240,29 +311,34 @@ func (s *Summarizer) pair(id int) (key, value []byte) {
 	s.flat = appendKey(s.flat[:0], s.outline.nodes[id].key)
 	n := len(s.flat)
 	s.flat, _ = appendFlat(s.flat, s.outline.excerpt(id).raw, true, 2*maxWord)
-	s.flat = keepEnd(s.flat, n, maxValue)
+	s.flat = keepEnd(append(s.flat[:n], bytes.Trim(s.flat[n:], lineBreak)...), n, maxValue)
 	return s.flat[:n], s.flat[n:]
 }
 
-// appendLabeled appends the label and the text of e in at most width columns, and returns the columns that they take.
-func (s *Summarizer) appendLabeled(dst []byte, e *excerpt, apart bool, width int) (_ []byte, used int) {
-	dst, used = s.appendLabel(dst, e, apart, width/2)
-	dst, n := s.appendExcerpt(dst, e, width-used)
+// appendLabeled appends the label and the text of excerpt i in at most width columns, and returns the columns that they take.
+func (s *Summarizer) appendLabeled(dst []byte, i int, apart bool, width int) (_ []byte, used int) {
+	dst, used = s.appendLabel(dst, i, apart, width/2)
+	dst, n := s.appendExcerpt(dst, &s.excerpts[i], width-used)
 	return dst, used + n
 }
 
-// appendLabel appends "key: " in at most width columns, and returns the columns that it takes. If the two excerpts are
-// apart, the label is the whole path and the words that describe only this excerpt, as in "turns[2].say (robot): ".
-func (s *Summarizer) appendLabel(dst []byte, e *excerpt, apart bool, width int) (_ []byte, used int) {
+// appendLabel appends "key: " for excerpt i in at most width columns, and returns the columns that it takes. If the two
+// excerpts are apart, the label is the whole path and the words that describe only this one, as in "turns[2].say (robot): ".
+func (s *Summarizer) appendLabel(dst []byte, i int, apart bool, width int) (_ []byte, used int) {
+	o, e := &s.outline, &s.excerpts[i]
 	if !e.labeled {
 		return dst, 0
 	}
-	o := &s.outline
 	s.label = s.appendPath(s.label[:0], e.node, apart)
 	if apart {
 		const maxWords = 2
-		words := s.wordsNear(o.parent(e.node), o.commonAncestor(s.excerpts[0].node, s.excerpts[1].node))
-		words = slices.DeleteFunc(words, func(id int) bool { return o.value(id)[0] != '"' || len(o.value(id)) > maxShortWord })
+		other := o.nodes[s.excerpts[1-i].node].start
+		words := slices.DeleteFunc(s.wordsOf(i, false), func(id int) bool {
+			// A word in an object around both texts would seem to tell them apart. It does so only if it is beside this one.
+			p := o.parent(id)
+			aroundBoth := p != o.parent(e.node) && o.nodes[p].start <= other && other < o.nodes[p].end
+			return aroundBoth || o.value(id)[0] != '"' || len(o.value(id)) > maxShortWord
+		})
 		words = words[:min(len(words), maxWords)]
 		slices.Sort(words)
 		separator := " ("

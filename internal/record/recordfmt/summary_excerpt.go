@@ -55,11 +55,11 @@ func (s *Summarizer) appendExcerpt(dst []byte, e *excerpt, width int) (_ []byte,
 	return append(dst, text[end:]...), displaywidth.Bytes(text)
 }
 
-// appendWrapped appends the label and the start of e in up to two rows of at most width columns.
-func (s *Summarizer) appendWrapped(dst []byte, e *excerpt, width int) []byte {
+// appendWrapped appends the label and the start of the only excerpt in up to two rows of at most width columns.
+func (s *Summarizer) appendWrapped(dst []byte, width int) []byte {
 	const maxRagged = 20 // how many bytes a row may end early, in order to end at a space
-	dst, used := s.appendLabel(dst, e, false, width/2)
-	text, _, _, more := s.flatten(e, 2*width)
+	dst, used := s.appendLabel(dst, 0, false, width/2)
+	text, _, _, more := s.flatten(&s.excerpts[0], 2*width)
 	if n := fittingStart(text, width-used); n < len(text) {
 		if space := bytes.LastIndexByte(text[:n+1], ' '); space > max(0, n-maxRagged) {
 			n = space

@@ -12,8 +12,9 @@ import (
 )
 
 // outline lists the values of a record that a summary may show. A text is a string with a space, or a longer one that is
-// not ASCII, since some languages use no spaces. A word is a short member of an object: true, a number, or another string
-// that is neither an ID nor a time.
+// not ASCII, since some languages use no spaces. A reply is a text too, however short: it is a string that has the key of a
+// text, in a later element of the same array. A word is a short member of an object: true, a number, or another string
+// that is neither an ID nor a time. Inside an array, a name such as "Ann Lee" is a word, because it is usually a speaker.
 //
 // Of an array, an outline has only the last two elements, because a conversation ends with its newest part. It has the
 // others too if the record would otherwise have no text.
@@ -22,14 +23,17 @@ type outline struct {
 	nodes []node // the record, the values listed below, and their ancestors, in the order of the record
 
 	// These are indexes in nodes.
-	texts []int // the first two texts that differ
-	words []int
-	hit   int // the innermost member or element that contains the position match, or none
+	texts   []int // at most two texts, normally the first that differ
+	words   []int
+	hit     int // the innermost member or element that contains the position match, or none
+	message int // the message of a service's record, which is then the first text; otherwise none
 
-	match      int  // a position in text, or -1
-	everything bool // the walk visits all elements of an array
-	skipped    bool // the walk has left out an element that could hold text
-	numbers    bool // some array holds numbers
+	match      int    // a position in text, or -1
+	rawMessage []byte // the part of text that is the message, or nil
+	earlier    []node // texts in elements that the walk leaves out, whose replies it lists
+	everything bool   // the walk visits all elements of an array
+	skipped    bool   // the walk has left out an element that could hold text
+	numbers    bool   // some array holds numbers
 }
 
 // node is a value in a record.
@@ -52,19 +56,32 @@ const (
 	maxShortWord = 26   // the most stored bytes of a word in a heading, with its quotes, unless it is a path
 )
 
-// load makes the outline of a record, and reports whether that is JSON. match is a position in the record, or -1.
-func (o *outline) load(record []byte, match int) bool {
-	*o = outline{text: record, nodes: o.nodes[:0], texts: o.texts[:0], words: o.words[:0], hit: none, match: match}
+// load makes the outline of a record, and reports whether that is JSON. match is a position in the record, or -1. message
+// is nil, or the part of the record that is to be its first text.
+func (o *outline) load(record []byte, match int, message []byte) bool {
+	*o = outline{text: record, nodes: o.nodes[:0], texts: o.texts[:0], words: o.words[:0], hit: none, message: none, match: match, rawMessage: message}
 	json := jsonl.SkipBOM(record)
 	if jsonl.CheckStrict(json, -1) != nil {
 		return false
 	}
 	start := jsonl.SkipSpace(record, len(record)-len(json))
-	root := node{parent: none, index: none, from: start, start: start}
-	o.walk(root)
-	if len(o.texts) == 0 && o.skipped {
-		o.nodes, o.words, o.hit, o.everything = o.nodes[:0], o.words[:0], none, true
-		o.walk(root)
+	hasText := func(everything bool) bool {
+		o.nodes, o.texts, o.words, o.hit, o.message, o.everything = o.nodes[:0], o.texts[:0], o.words[:0], none, none, everything
+		o.walk(node{parent: none, index: none, from: start, start: start})
+		if o.message != none {
+			o.texts = slices.Insert(o.texts[:min(len(o.texts), 1)], 0, o.message)
+		}
+		return len(o.texts) > 0
+	}
+	if hasText(false) || !o.skipped || !hasText(true) {
+		return true
+	}
+	// Only earlier elements have texts. The last ones may still hold replies of one word.
+	for _, id := range o.texts {
+		o.earlier = append(o.earlier, o.nodes[id])
+	}
+	if !hasText(false) {
+		hasText(true)
 	}
 	return true
 }
@@ -143,17 +160,74 @@ func (o *outline) next(i int) int {
 
 // list adds a node with the value raw to the texts or the words, and reports whether it did.
 func (o *outline) list(id int, raw []byte) bool {
-	if raw[0] == '"' && isText(raw) {
-		if len(o.texts) == 2 || len(o.texts) == 1 && repeats(o.value(o.texts[0]), raw) {
-			return false
-		}
-		o.texts = append(o.texts, id)
+	if first(raw) == first(o.rawMessage) {
+		o.message = id
 		return true
+	}
+	if raw[0] == '"' {
+		reply := o.isReply(id) && !isEmpty(raw)
+		if reply || isText(raw) && !o.isSpeaker(id, raw) {
+			return o.listText(id, raw, reply)
+		}
 	}
 	if o.nodes[id].key == nil || len(o.words) == maxWords || !isWord(raw) {
 		return false
 	}
 	o.words = append(o.words, id)
+	return true
+}
+
+// listText adds a node with the value raw to the texts if it is among the best two so far, and reports whether it did.
+func (o *outline) listText(id int, raw []byte, reply bool) bool {
+	// A text dominates a short line if it is most of the record, and many times as long. Length alone is no guide, because
+	// a short command or question often precedes longer texts that matter less.
+	dominates := func(text []byte, other int) bool {
+		const maxLine, factor = 80, 8
+		line := o.value(other)
+		return len(text) > len(o.text)/2 && len(line) < min(maxLine, len(text)/factor) && !mayHaveNewline(line)
+	}
+	switch {
+	case len(o.texts) == 1 && !reply && repeats(o.value(o.texts[0]), raw):
+		return false
+	case len(o.texts) < 2:
+		o.texts = append(o.texts, id)
+	case dominates(raw, o.texts[1]):
+		o.texts[1] = id
+	case dominates(o.value(o.texts[1]), o.texts[0]) && o.follows(id, o.nodes[o.texts[1]]):
+		o.texts[0], o.texts[1] = o.texts[1], id
+	default:
+		return false
+	}
+	return true
+}
+
+// isReply reports whether a node follows one of the texts found so far.
+func (o *outline) isReply(id int) bool {
+	return slices.ContainsFunc(o.texts, func(text int) bool { return o.follows(id, o.nodes[text]) }) ||
+		slices.ContainsFunc(o.earlier, func(text node) bool { return o.follows(id, text) })
+}
+
+// follows reports whether a node has the key and the depth of text, and is in a later element of the same array.
+func (o *outline) follows(id int, text node) bool {
+	n := &o.nodes[id]
+	if n.start <= text.start || n.depth != text.depth || !bytes.Equal(n.key, text.key) {
+		return false
+	}
+	for o.nodes[n.parent].start > text.start {
+		n = &o.nodes[n.parent]
+	}
+	return n.index != none
+}
+
+// isEmpty reports whether a JSON string holds nothing but white space.
+func isEmpty(raw []byte) bool {
+	for rest := raw[1 : len(raw)-1]; len(rest) > 0; {
+		r, size := decodeChar(rest)
+		if !isBlank(r) {
+			return false
+		}
+		rest = rest[size:]
+	}
 	return true
 }
 
@@ -180,10 +254,21 @@ func isText(raw []byte) bool {
 	return false
 }
 
+// isSpeaker reports whether a node with the value raw is a name in an object inside an array.
+func (o *outline) isSpeaker(id int, raw []byte) bool {
+	return len(raw) <= maxShortWord && o.nodes[id].key != nil && o.inArray(id) && properName().Match(raw)
+}
+
+// properName matches a JSON string of two or three capitalized words, such as "Ann Lee".
+var properName = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^"\p{Lu}\p{Ll}[\pL.'-]*( \p{Lu}[\pL.'-]*){1,2}"$`)
+})
+
 // isTime reports whether a JSON string is a date or a Unix time.
 func isTime(raw []byte) bool {
-	const minTime, maxTime = len(`"2026-01-02"`), 48
-	if len(raw) < minTime || len(raw) > maxTime {
+	const minTime, maxTime = len("2026-01-02"), 48 // a shorter number is a count, even if blanks pad it
+	var buf [maxTime]byte
+	if len(raw) > maxTime || len(bytes.TrimSpace(jsonl.AppendUnescaped(buf[:0], raw[1:len(raw)-1]))) < minTime {
 		return false
 	}
 	_, ok := jsonl.ValueTime(raw)
@@ -202,10 +287,7 @@ func isWord(raw []byte) bool {
 	switch {
 	case raw[0] != '"':
 		return raw[0] == 't' || isNumber(raw[0]) && len(raw) <= maxNumber
-	case len(raw) == len(`""`) || len(raw) > maxWord || isTime(raw):
-		return false
-	}
-	if first, _ := decodeChar(raw[1:]); isBlank(first) {
+	case len(raw) > maxWord || isEmpty(raw) || isTime(raw):
 		return false
 	}
 	return len(raw) < minID || isPath(raw) || !generatedID().Match(raw)
@@ -247,15 +329,6 @@ func (o *outline) parent(id int) int {
 	return o.nodes[id].parent
 }
 
-// commonAncestor returns the innermost object or array that holds both of two nodes.
-func (o *outline) commonAncestor(a, b int) int {
-	a, b = o.parent(a), o.parent(b)
-	for a != b { // a parent precedes its children
-		a, b = min(a, b), o.nodes[max(a, b)].parent
-	}
-	return a
-}
-
 func (o *outline) inArray(id int) bool {
 	for id != none && o.nodes[id].index == none {
 		id = o.nodes[id].parent
@@ -270,9 +343,15 @@ func (o *outline) deepestWord() int {
 	if o.numbers || len(words) == 0 {
 		return none
 	}
+	length := func(id int) int {
+		if id+1 < len(o.nodes) && bytes.Equal(o.excerpt(id).raw, o.nodes[id+1].key) {
+			return 0 // the word only announces the next member, as in "type":"text","text":"hi"
+		}
+		return len(o.value(id))
+	}
 	slices.Reverse(words) // of equal words, the last is the newest
 	return slices.MaxFunc(words, func(a, b int) int {
-		return cmp.Or(cmp.Compare(o.nodes[a].depth, o.nodes[b].depth), cmp.Compare(len(o.value(a)), len(o.value(b))))
+		return cmp.Or(cmp.Compare(o.nodes[a].depth, o.nodes[b].depth), cmp.Compare(length(a), length(b)))
 	})
 }
 
@@ -299,5 +378,5 @@ func (o *outline) compareWords(a, b int) int {
 		}
 		return rank - perLevel*o.nodes[id].depth
 	}
-	return cmp.Compare(rank(a), rank(b))
+	return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a, b))
 }

@@ -67,7 +67,7 @@ func TestBriefRows(t *testing.T) {
 		"match in an early element": {dialogue, "brief", "set=train who=system [… 126 B]\n    say: Be «brief»."},
 		"match deep in a text": {`{"a":"` + strings.Repeat(`caf\u00e9 `, 500) + "leak " + strings.Repeat("pipe ", 500) + `"}`, "leak", "[… 7.5 kB]\n" +
 			"    a: …fé café café café café «leak» pipe pipe pipe pipe pipe pipe pipe pipe pip…"},
-		"match beside a message": {`{"level":"warn","msg":"no reply","err":"a leak"}`, "leak", "level=warn [… 48 B]\n    err: a «leak»\n    msg: no reply"},
+		"match beside a message": {`{"level":"warn","msg":"no reply","err":"a leak"}`, "leak", "WARN  [… 48 B]\n    err: a «leak»\n    msg: no reply"},
 		"match in a key":         {`{"a":"x y","cost":{"usd":1}}`, "cost", "[… 28 B]\n    …\"«cost»\":{\"usd\":1}}\n    a: x y"},
 		"match in a number":      {`{"a":"x y","n":12345}`, "234", "[… 21 B]\n    n: 1«234»5\n    a: x y"},
 		"match in an escape":     {`{"a":"caf\u00e9 noir"}`, "00e9", "[… 22 B]\n" + `    …"a":"caf\u«00e9» noir"}`},
@@ -81,13 +81,68 @@ func TestBriefRows(t *testing.T) {
 	}
 }
 
+// TestBriefChoices checks which texts and words a summary chooses. It ignores the size, and the end of a long row.
+func TestBriefChoices(t *testing.T) {
+	long := strings.Repeat("the pump hums ", 100)
+	ignored := regexp.MustCompile(`\[… .*B\]|pump hums .*|   `)
+	reply := func(author string) string {
+		return `{"by":"bob","n":1,"replies":[{"by":` + author + `,"say":"I did it"}]}`
+	}
+	for name, c := range map[string]struct{ record, pattern, want string }{
+		"level and message":  {`{"a":"x y","b":"y z","level":50,"host":"h","msg":"failed"}`, "", "ERROR host=h \n msg: failed\n a: x y"},
+		"a nested message":   {`{"level":"info","a":"x y","fields":{"message":"up"}}`, "y", "INFO  \n a: x y\n fields.message: up"},
+		"a reply of a word":  {`{"t":[{"say":"Say yes or no."},{"who":"robot","say":"no"}]}`, "", "\n t[0].say: Say yes or no.\n t[1].say (robot): no"},
+		"two short replies":  {`{"t":[{"say":"Be brief."},{"say":"Or not."},{"say":"hi"},{"say":"晴天"}]}`, "", "\n t[2].say: hi\n t[3].say: 晴天"},
+		"an empty reply":     {`{"t":[{"say":"Is it on?"},{"say":" \n"}]}`, "", "\n say: Is it on?"},
+		"no reply":           {`{"a":{"say":"Is it on?"},"b":{"say":"no"}}`, "", "\n say: Is it on?"},
+		"a padded word":      {`{"p":[{"type":"text","text":"      77\n"}]}`, "", "\n text: 77"},
+		"a very short word":  {`{"p":[{"type":"text","text":"y"}]}`, "", "\n text: y"},
+		"a padded value":     {`{"n":" 77\n","a":"x y"}`, "", "n=77 \n a: x y"},
+		"a nearer name":      {reply(`"Ann Lee"`), "did", "n=1 by=Ann Lee \n say: I did it"},
+		"a nearer address":   {reply(`"ann.lee@mail.example-company.com"`), "", "n=1 \n say: I did it"},
+		"a nearer ID":        {reply(`"3f2a9c1e-1111-4c1d-9d7e-5f3a8b6c1d20"`), "", "n=1 \n say: I did it"},
+		"a nearer object":    {reply(`{"id":null}`), "did", "n=1 \n say: I did it"},
+		"a kind hides none":  {`{"type":"user","p":[{"type":"text","text":"x y"}]}`, "", "type=user \n text: x y"},
+		"hidden for one":     {`{"by":"bob","say":"Who did?","re":{"by":"ann","say":"I did it"}}`, "", "\n say (bob): Who did?\n re.say (ann): I did it"},
+		"hidden from afar":   {`{"type":"turn","p":[{"say":"x y"},{"type":"call","run":"y z"}]}`, "", "\n p[0].say: x y\n p[1].run (call): y z"},
+		"names are no texts": {`{"t":[{"by":"Ann Lee","say":"Who did?"},{"by":"Bob Ray","say":"I did"}]}`, "", "\n t[0].say (Ann Lee): Who did?\n t[1].say (Bob Ray): I did"},
+		"a dominant text":    {`{"a":"x y","b":"y z","c":"` + long + `"}`, "", "\n a: x y\n c: the "},
+		"and its reply":      {`{"f":[{"d":"x y"},{"d":"y z"}],"t":[{"say":"` + long + `"},{"say":"ok"}]}`, "", "\n t[0].say: the \n t[1].say: ok"},
+		"a title":            {`{"title":"Needle Pickup","n":1}`, "", "n=1 \n title: Needle Pickup"},
+		"short code stays":   {`{"a":"x y","b":"y z\n","c":"` + long + `"}`, "", "\n a: x y\n b: y z"},
+		"two long texts":     {`{"a":"x y","b":"y z","c":"` + long + `","d":"` + long + `"}`, "", "\n a: x y\n b: y z"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			got := layOut(t, Options{Format: "brief", Width: 80, Find: finder(c.pattern)}, c.record)
+			require.Equal(t, c.want+"\n", ignored.ReplaceAllString(got, ""))
+		})
+	}
+}
+
+func TestBriefAfterLongPrefix(t *testing.T) {
+	l, err := New(Options{Format: "brief", Width: 50})
+	require.NoError(t, err)
+	for margin, want := range map[int]string{10: "2026-03-04 05:06:07Z ", 30: "\n2026-03-04 05:06:07Z "} {
+		out, err := l.Append(nil, &Record{Data: []byte(toolCall), Margin: margin})
+		require.NoError(t, err)
+		require.True(t, strings.HasPrefix(string(out), want), "%s", out)
+		for row := range strings.SplitSeq(strings.Repeat(" ", margin)+string(out), "\n") {
+			require.LessOrEqual(t, displaywidth.String(row), 50, row)
+		}
+	}
+}
+
 func TestSummaryLine(t *testing.T) {
 	var s Summarizer
 	line := func(record string, width int, pattern string) string {
 		return string(s.AppendLine(nil, []byte(record), width, finder(pattern)))
 	}
 	require.Equal(t, "role=assistant type=tool_use name=shell command: ls -l  description: List the files [… 237 B]", line(toolCall, 120, ""))
-	require.Equal(t, "set=train who=person say: Is it on? [… 126 B]", line(dialogue, 120, ""), "the other speaker's text is left out")
+	require.Equal(t, "set=train who=person say: Is it on?  turns[2].say (robot): It is. [… 126 B]", line(dialogue, 120, ""))
+	require.Equal(t, "who=person q: Is it on? [… 72 B]", line(`{"a":{"who":"person","q":"Is it on?"},"b":{"who":"robot","r":"It is."}}`+" ", 120, ""),
+		"another speaker's text is left out unless it is a reply")
+	trace := `{"level":50,"err":{"stack":"leak` + strings.Repeat(" at pump", 50) + `"},"msg":"failed"}`
+	require.Regexp(t, `^ERROR stack: leak at .*…  msg: failed \[`, line(trace, 120, "leak"))
 	require.Equal(t, "set=train who=robot say: It is. [… 126 B]", line(dialogue, 120, "It is"))
 	require.Equal(t, "a: 漢字漢字漢字漢字… [… 188 B]", line(`{"a":"`+strings.Repeat("漢字", 30)+`"}`, 31, ""))
 	require.Equal(t, "2026-03-04 05:06:07Z "+line(toolCall, 120, "")+"\n", layOut(t, Options{Format: "brief"}, toolCall))
@@ -118,6 +173,9 @@ func TestSummarize(t *testing.T) {
 		{`{}`, sized(`[main] `, 2000), false},
 		{entry, sized(`{"a":"`, 2000), true},
 		{entry, sized(`{"msg":"`, 2000), false},
+		{`{}`, sized(`{"msg":"`, 2000), true},
+		{`{}`, sized(`{"level":"warn","msg":"`, hugeText), false},
+		{`{}`, sized(`{"level":"warn","msg":"`, hugeText+1), true},
 	} {
 		l, err := New(Options{Human: true, Summarize: true, Terminal: true, Visible: true, Width: 80})
 		require.NoError(t, err)
@@ -140,6 +198,7 @@ func TestSummaryMemory(t *testing.T) {
 	for _, record := range []string{
 		"[" + strings.Repeat("1,", n) + "1]",
 		"[" + strings.Repeat(`{"a":"b"},`, n) + "1]",
+		`[{"a":"b c"},` + strings.Repeat(`{"a":"b"},`, n) + "1,1]",
 		"{" + strings.Repeat(`"a":"b c",`, n) + `"z":1}`,
 		strings.Repeat("[0,", 900) + `"` + strings.Repeat(`\n`, n) + `"` + strings.Repeat("]", 900),
 	} {
