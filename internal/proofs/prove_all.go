@@ -8,12 +8,16 @@ import (
 	"io"
 	"slices"
 
+	"example.com/jlq/internal/base/spool"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
 
 // maxFailures is the number of records that [WriteAll] and [CheckAll] name before they give up.
 const maxFailures = 10
+
+// spoolMemory is the number of bytes that [WriteAll] keeps in memory, which is enough for several thousand proofs.
+const spoolMemory = 8 << 20
 
 // Selection is consecutive records of one partition.
 type Selection struct {
@@ -39,8 +43,8 @@ func WriteAll(ctx context.Context, w io.Writer, selected []Selection) (failures 
 	if err != nil {
 		return nil, err
 	}
-	b := &batch{}
-	defer func() { err = errors.Join(err, b.spool.close()) }()
+	b := &batch{spool: spool.Buffer{Memory: spoolMemory}}
+	defer func() { err = errors.Join(err, b.spool.Close()) }()
 	for _, sorted := range partitions {
 		if more, err := b.provePartition(ctx, sorted); err != nil {
 			return nil, err
@@ -52,8 +56,9 @@ func WriteAll(ctx context.Context, w io.Writer, selected []Selection) (failures 
 		return b.failures, nil
 	}
 	buf := make([]byte, 64<<10)
+	w = struct{ io.Writer }{w} // This hides a ReadFrom method, which may allocate a buffer for each part.
 	for _, p := range parts {
-		if _, err := io.CopyBuffer(w, b.spool.section(p.position, p.length), buf); err != nil {
+		if _, err := io.CopyBuffer(w, io.NewSectionReader(&b.spool, p.position, p.length), buf); err != nil {
 			return nil, err
 		}
 	}
@@ -89,7 +94,7 @@ func sortSelections(selected []Selection) (partitions [][]*part, parts []*part, 
 
 // batch is the result of [WriteAll] so far.
 type batch struct {
-	spool    spool
+	spool    spool.Buffer
 	failures []Failure
 }
 
@@ -102,17 +107,17 @@ func (b *batch) provePartition(ctx context.Context, parts []*part) (more bool, e
 	}
 	defer prover.close()
 	for _, p := range parts {
-		p.position = b.spool.size
+		p.position = b.spool.Size()
 		for i := range p.Count {
 			text, err := prover.prove(ctx, p.First+i)
 			if err != nil && !b.fail(p.Log, err) {
 				return false, nil
 			}
-			if err := b.spool.add(text); err != nil {
+			if _, err := b.spool.Write(text); err != nil {
 				return false, fmt.Errorf("cannot keep the proofs in a temporary file until all are made: %w; set TMPDIR to a directory with about 2 kB of space for each record", err)
 			}
 		}
-		p.length = b.spool.size - p.position
+		p.length = b.spool.Size() - p.position
 	}
 	return true, nil
 }

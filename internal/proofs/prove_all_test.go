@@ -2,9 +2,7 @@ package proofs
 
 import (
 	"bytes"
-	"io"
 	"math"
-	"os"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -114,30 +112,4 @@ func TestWriteAllWaitsForTheLastSignature(t *testing.T) {
 		}), 0, 2, 1)
 		require.Greater(t, reads, 1)
 	})
-}
-
-func TestSpool(t *testing.T) {
-	dir := t.TempDir()
-	t.Setenv("TMPDIR", dir)
-	r, want := testplan.Rand(t), make([]byte, spoolMemory*5/2)
-	for i := 0; i < len(want); i += 97 {
-		want[i] = byte(r.Uint32())
-	}
-	var s spool
-	for rest := want; len(rest) > 0; {
-		n := min(len(rest), r.IntN(1<<20))
-		require.NoError(t, s.add(rest[:n]))
-		require.LessOrEqual(t, len(s.memory), spoolMemory)
-		rest = rest[n:]
-	}
-	inFile := len(want) - len(s.memory)
-	for _, span := range [][2]int{{0, len(want)}, {5, 500}, {inFile - 200, inFile}, {inFile - 200, inFile + 200}, {inFile, inFile + 200}, {len(want) - 200, len(want)}} {
-		got, err := io.ReadAll(s.section(int64(span[0]), int64(span[1]-span[0])))
-		require.NoError(t, err)
-		require.True(t, bytes.Equal(want[span[0]:span[1]], got), span)
-	}
-	require.NoError(t, s.close())
-	left, err := os.ReadDir(dir)
-	require.NoError(t, err)
-	require.Empty(t, left)
 }

@@ -102,7 +102,7 @@ func (p *planner) save(r replacement) (c Change, err error) {
 	}
 	var old io.ReaderAt = &p.file
 	if p.erasures.Changes(from, to) {
-		old = displaced{&p.spool, p.spool.size - r.start} // The scrubbed bytes are appended there.
+		old = displaced{&p.spool, p.spool.Size() - r.start} // The scrubbed bytes are appended there.
 		if p.onlyErases(r) || !p.scrub(r) {
 			c.Reason += "; the old bytes are not saved, because they may include erased ones"
 			return c, p.err

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/base/spool"
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/reader"
 )
@@ -71,8 +72,8 @@ func (p *planner) scrub(r replacement) (remains bool) {
 			remains = true
 			continue
 		}
-		for left := l.End - l.Start - 1; left > 0; left -= spoolMemory {
-			p.write(bytes.Repeat([]byte{erasure.Blank}, int(min(left, spoolMemory))))
+		for left := l.End - l.Start - 1; left > 0; left -= spool.DefaultMemory {
+			p.write(bytes.Repeat([]byte{erasure.Blank}, int(min(left, spool.DefaultMemory))))
 		}
 		p.write(newline)
 	}
@@ -97,7 +98,7 @@ func (s *survey) isErasedRecord(line []byte) bool {
 
 // displaced reads bytes of a spool at the positions that they have in a records file.
 type displaced struct {
-	*spool
+	spool *recordSpool
 	shift int64 // the position in the spool minus that in the file
 }
 

@@ -133,7 +133,7 @@ func (s *survey) fillerSize(k uint64, position int64) int64 {
 // to the spool until it reaches one that the file has too. It does not move the cursor. If it returns an obstacle,
 // r.next is the record at which it met that.
 func (p *planner) propose(s span) (r replacement, obstacle string) {
-	r = replacement{first: p.at.record, start: p.at.position, from: p.spool.size, evidence: bySignature}
+	r = replacement{first: p.at.record, start: p.at.position, from: p.spool.Size(), evidence: bySignature}
 	var later map[uint64]int64 // the positions of the valid lines after the cursor, by their hashes
 	ahead := p.at              // where the next record is if the damage has moved nothing
 	for p.err == nil {

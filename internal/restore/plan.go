@@ -40,7 +40,7 @@ type planner struct {
 	*survey
 	at cursor // the records before it are planned
 
-	spool        spool // the new bytes of the replacements
+	spool        recordSpool // the new bytes of the replacements
 	replacements []replacement
 	left         []leftRange
 	incomplete   bool // damage will remain, so the index and the checksums must not be computed from the records

@@ -35,7 +35,7 @@ func (p *planner) rebuild(s span, end int64, guesses []int64) span {
 		b.CRC, b.JSON = checksum.Update(0, lines), false
 		p.renewed = append(p.renewed, b)
 	}
-	s.rebuilt = replacement{from: p.spool.size, size: s.Len(), evidence: byChecksum, moves: moves}
+	s.rebuilt = replacement{from: p.spool.Size(), size: s.Len(), evidence: byChecksum, moves: moves}
 	p.write(lines)
 	return s
 }

@@ -228,7 +228,7 @@ func (r *restorer) roundDown(offset uint64) (_ uint64, err error) {
 func (r *restorer) restoreSegment(base uint64) (next uint64, err error) {
 	s := &survey{restorer: r, pair: r.Pair(base)}
 	p := &planner{survey: s}
-	defer func() { err = errors.Join(err, s.close(), p.spool.close()) }()
+	defer func() { err = errors.Join(err, s.close(), p.spool.Close()) }()
 	if err := s.open(); err != nil {
 		return 0, err
 	}
