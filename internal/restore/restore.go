@@ -65,7 +65,7 @@ type restorer struct {
 
 	files       []segment.Files // the segments that have a records file and are not trimmed
 	namedBases  []uint64        // the bases that the log's file names and its durable watermark give, ascending
-	settled     []uint64        // the bases of the segments that are intact or restored, whose temporary files are not needed
+	settled     []uint64        // the bases of the segments that are intact or fully restored, whose temporary files are not needed
 	done, total int64           // the bytes of the segments that are planned, and of all segments
 
 	startGuessed bool // partition.json does not say where the log starts, so its first file does
@@ -250,7 +250,8 @@ func (r *restorer) restoreSegment(base uint64) (next uint64, err error) {
 		return 0, s.err
 	}
 	r.done += s.file.size
-	if !p.incomplete || len(p.replacements) > 0 {
+	// While damage may remain, a temporary file may hold the only copy of some records.
+	if !p.incomplete && !s.twoForms {
 		r.settled = append(r.settled, base)
 	}
 	p.reportLeft()

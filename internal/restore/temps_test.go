@@ -96,6 +96,39 @@ func TestTempsAreRemoved(t *testing.T) {
 	}
 }
 
+func TestTempsOfPartlyRestoredSegmentStay(t *testing.T) {
+	w := newWorld(t)
+	w.leaveTemps(200)
+	w.overwrite(205, 0, "x")
+	w.overwrite(295, 0, "x")
+	report := w.repair(restore)
+	require.NotEmpty(t, report.Actions)
+	require.NotEmpty(t, report.Left)
+	for _, ext := range tempExts {
+		if ext != "tmp" { // Any rewrite of the segment needs that name.
+			require.Equal(t, record(200), w.read(file(200, ext)), ext)
+		}
+	}
+}
+
+// A restore does not examine a segment that is both compressed and plain, so it leaves the decision to the ordinary repair.
+func TestTempsOfSegmentInTwoForms(t *testing.T) {
+	for _, damaged := range []bool{false, true} {
+		w := newWorld(t)
+		plain := w.read(file(100, "jsonl"))
+		w.compress()
+		w.write(file(100, "jsonl"), plain[:1000])
+		var kept []int
+		if damaged {
+			w.cut(file(100, "jsonl.zst"), 10)
+			kept = []int{100}
+		}
+		w.leaveTemps(0, 100, 200)
+		require.Equal(t, damaged, len(w.repair(restore).Left) > 0)
+		require.Equal(t, kept, w.withTemps())
+	}
+}
+
 // A compression holds the lock of its segment while it writes BASE.tmp.
 func TestTempsOfLockedSegmentStay(t *testing.T) {
 	w := newWorld(t)
