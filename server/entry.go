@@ -98,7 +98,7 @@ func (p *params) summaries(q *selection) summaries {
 func (s summaries) addTo(e *entry, record []byte) {
 	if s.width > 0 {
 		e.Summary = string(new(recordfmt.Summarizer).AppendLine(nil, record, s.width, s.find))
-		e.Nested = paging.NeedsSummary(record)
+		e.Nested = e.Level == "" && paging.NeedsSummary(record) // A level decides this without another pass over the record.
 	}
 }
 
