@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"strings"
 	"time"
 
 	"example.com/jlq/internal/base/filename"
@@ -177,20 +176,9 @@ func (j *job) erasureRemedies() (direct, inherited string) {
 func offsetsText(list *erasure.List) string {
 	const most = 10
 	ranges := list.Changed()
-	var parts []string
-	for _, r := range ranges[:min(len(ranges), most)] {
-		if r.To-r.From == 1 {
-			parts = append(parts, fmt.Sprint(r.From))
-		} else {
-			parts = append(parts, fmt.Sprintf("%d to %d", r.From, r.To-1))
-		}
-	}
-	text := strings.Join(parts, ", ")
+	text := human.Offsets(erasure.Count(ranges), ranges[:min(len(ranges), most)])
 	if len(ranges) > most {
 		text += fmt.Sprintf(" and %d more", erasure.Count(ranges[most:]))
 	}
-	if erasure.Count(ranges) == 1 {
-		return "offset " + text
-	}
-	return "offsets " + text
+	return text
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/audit"
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/proofs"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/topic"
@@ -138,14 +139,12 @@ func provedText(proved []*proofs.Proved) string {
 
 // offsetList formats ascending offsets as in "offsets 3, 7 to 9".
 func offsetList(offsets []uint64) string {
-	var runs []string
-	for rest := offsets; len(rest) > 0; {
-		n := 1
-		for n < len(rest) && rest[n] == rest[n-1]+1 {
-			n++
+	var runs []topic.Span
+	for i, offset := range offsets {
+		if i == 0 || offset != offsets[i-1]+1 {
+			runs = append(runs, topic.Span{From: offset})
 		}
-		runs = append(runs, ui.Int(rest[0])+textIf(n > 1, " to "+ui.Int(rest[n-1])))
-		rest = rest[n:]
+		runs[len(runs)-1].To = offset + 1
 	}
-	return "offset" + textIf(len(offsets) > 1, "s") + " " + strings.Join(runs, ", ")
+	return human.Offsets(uint64(len(offsets)), runs)
 }

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
@@ -187,18 +188,14 @@ func (s *skipped) add(e query.Event) {
 
 // summary returns "skipped 3 records (offsets 5 to 7, 1024 bytes) that are damaged".
 func (s *skipped) summary() string {
-	label, verb := "offsets ", "are"
+	verb := "are"
 	if s.records == 1 {
-		label, verb = "offset ", "is"
+		verb = "is"
 	}
 	var details []string
-	slices.SortFunc(s.runs, func(a, b reader.Span) int { return cmp.Compare(a.From, b.From) })
-	for _, run := range s.runs {
-		text := label + ui.Int(run.From)
-		if run.To-run.From > 1 {
-			text += " to " + ui.Int(run.To-1)
-		}
-		details, label = append(details, text), ""
+	if len(s.runs) > 0 {
+		slices.SortFunc(s.runs, func(a, b reader.Span) int { return cmp.Compare(a.From, b.From) })
+		details = append(details, human.Offsets(s.records, s.runs))
 	}
 	if s.moreRuns > 0 {
 		details = append(details, "and "+ui.Count(s.moreRuns, "more range"))
