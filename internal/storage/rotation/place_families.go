@@ -137,7 +137,8 @@ func (v *survey) markFinished(places []*Place, logs *families) {
 	}
 }
 
-// markQuiet sets SeenUntil in the listed places. Empty files have no places, so nothing else records that they were seen.
+// markQuiet sets SeenUntil in the listed places. Empty files have no places, and Places.empty records them only if
+// Update.Excludes is set, so the places of their neighbors must show that they were seen.
 func (v *survey) markQuiet(places []*Place, logs *families) {
 	latest := map[string]int64{} // by directory, because transfers from different hosts need not keep pace
 	for _, s := range v.files {

@@ -123,11 +123,12 @@ func (v *survey) hasExpiredInTurn(p *Place, logs *families) bool {
 	}
 	dir, name := filepath.Split(p.Path)
 	log := cmp.Or(p.RotatedFrom, logs.logOf(name), Dated(name))
-	// A search of a directory does not select empty rotated files.
-	return log != "" && slices.ContainsFunc(slices.Concat(v.files, v.unselectedIn(dir)), func(s *Sibling) bool {
+	isLaterEmptyFile := func(s *Sibling) bool {
 		in, _ := filepath.Split(s.Path)
 		return in == dir && v.placeOf[s] == nil && p.Modified <= s.modified() && s.modified() <= p.SeenUntil && Holds(s.name(), log)
-	})
+	}
+	// A search of a directory does not select empty rotated files.
+	return log != "" && (slices.ContainsFunc(v.files, isLaterEmptyFile) || slices.ContainsFunc(v.unselectedIn(dir), isLaterEmptyFile))
 }
 
 // hasEmptySuccessor reports whether an empty file of the family of p was begun after the last write to the file of p.
