@@ -32,7 +32,8 @@ const eraseLockWait = 3 * time.Second
 
 // Erase lists the entries as erasures of the partition in dir, and applies them to its segments. It first finishes any
 // earlier erasure that was interrupted. Package erasure has the crash table. Erase does not touch dead letters or
-// quarantine files, but removes the temporary files of those segments. It returns the parts of the entries that are listed afterwards, even if they were before.
+// quarantine files, but removes the temporary files of those segments. It returns the parts of the entries that are
+// listed afterwards, even if they were before.
 //
 // Nothing is listed if an offset is past the end of the log, which gives a [*RangeError], or if an affected block is
 // damaged or its segment is missing or not writable. The active segment is rolled if an entry concerns it. If a writer
