@@ -108,7 +108,7 @@ func (s *survey) ownLine(k uint64) []byte {
 func (p *planner) copyHoldsLeft() bool {
 	return slices.ContainsFunc(p.left, func(r leftRange) bool {
 		switch {
-		case r.gap, r.obstacle == otherHash, r.obstacle == otherLines, r.obstacle == noID:
+		case r.gap, r.obstacle == otherHash, r.obstacle == noHash, r.obstacle == otherLines, r.obstacle == noID:
 			return false
 		case r.obstacle == otherSum && !p.compareEvidence().hasEvidence: // Otherwise the checksum may cover blank lines.
 			return false

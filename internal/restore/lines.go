@@ -168,8 +168,10 @@ func (p *planner) propose(s span) (r replacement, obstacle string) {
 		size := int64(len(line))
 		crossesWatermark := !p.incomplete && ahead.restored < p.durable && p.durable < ahead.restored+size
 		switch p.judge(ahead.record, line) {
-		case forged, unknown:
+		case forged:
 			return r, otherHash
+		case unknown:
+			return r, noHash
 		case unsigned:
 			fits := p.plausible(ahead.record, line, ahead.restored) && !crossesWatermark
 			fills := filler > 0 && (isBlank(line) || p.valid(line, ahead.restored))

@@ -26,6 +26,7 @@ const (
 	notInCopy     = "the copy lacks some of them, or has erased them"
 	otherSum      = "those in the copy do not match the log's checksum"
 	otherHash     = "those in the copy do not match the log's signed hashes"
+	noHash        = "the signed hashes cannot confirm those in the copy, which may end too early or have other records"
 	otherLines    = "no checksum confirms the copy, and it does not match the log's index or the neighboring records"
 	otherEvidence = "the copy contradicts the lengths or checksums that the log had before its repair, so it has other records"
 	noID          = "no checksum confirms the copy, and it does not have the log's ID or enough of its records"

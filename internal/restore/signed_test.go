@@ -53,8 +53,8 @@ func TestSignedErasureWithoutList(t *testing.T) {
 	require.Empty(t, w.repair(restore).Actions)
 }
 
-// The segment is lost together with its hashes, and the copy has erased the record too.
-func TestLostSegmentWithSignedErasure(t *testing.T) {
+// signedWorld returns an audit log with three segments of three records, and the options that sign it.
+func signedWorld(t *testing.T) (world, *partition.Options) {
 	w := world{t, vfstest.NewMem()}
 	text, _, err := merkle.GenerateKey("test")
 	require.NoError(t, err)
@@ -69,8 +69,14 @@ func TestLostSegmentWithSignedErasure(t *testing.T) {
 		require.NoError(t, err)
 	}
 	require.NoError(t, p.Close())
+	return w, signing
+}
+
+// The segment is lost together with its hashes, and the copy has erased the record too.
+func TestLostSegmentWithSignedErasure(t *testing.T) {
+	w, signing := signedWorld(t)
 	erased := erasure.Entry{Records: []erasure.Range{{From: 4, To: 5}}}
-	_, err = private.Of(signing).Erase(t.Context(), "/log", erased)
+	_, err := private.Of(signing).Erase(t.Context(), "/log", erased)
 	require.NoError(t, err)
 	w.addCopy("/copy", records(0, 9))
 	w.erase("/copy", erased)
@@ -83,4 +89,17 @@ func TestLostSegmentWithSignedErasure(t *testing.T) {
 	want := records(0, 9)
 	erasure.Fill(want[4], erasure.Blank)
 	w.requireLog(want)
+}
+
+// Without the segment's hashes, the checkpoint confirms only all of its records together, so a short copy may be honest.
+func TestShortCopyOfLostSignedSegment(t *testing.T) {
+	w, _ := signedWorld(t)
+	w.addCopy("/copy", records(0, 5))
+
+	w.remove(3, "jsonl", "index", "crc", "hashes")
+	before := w.files()
+	report := w.repair(restore)
+	require.Len(t, report.Left, 1)
+	require.Contains(t, report.Left[0], "records 3 to 5: the signed hashes cannot confirm those in the copy")
+	require.Equal(t, before, w.files())
 }
