@@ -419,6 +419,13 @@ func (l *privateLog) DamageBefore(ctx context.Context, offset uint64, rejectNUL 
 
 func (t *timeLog) Changed() bool { return t.log.mismatches.Load() != t.mismatches }
 
+func (t *timeLog) WithNotify(notify func(*Notice)) timesearch.Log {
+	v := *t
+	v.log = private.Of(t.log).WithNotices(MismatchDefault, notify)
+	v.files = v.log.source.files()
+	return &v
+}
+
 func (t *timeLog) Small() (bool, error) { return t.log.source.isSmall() }
 
 func (t *timeLog) Size() (size int64) {

@@ -1,13 +1,17 @@
 package timesearch_test
 
 import (
+	"bytes"
+	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/timesearch"
+	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 )
 
@@ -39,11 +43,11 @@ func TestLongRecordsAreReadOnce(t *testing.T) {
 	require.Equal(t, []reader.Stretch{{From: int64(len(text(records[:90]...))), To: int64(len(data))}}, parts)
 	requireOnePass(file)
 
-	partition := withWorkers(d.open(t, "", reader.Options{}))
-	spans, err := partition.Between(t.Context(), &r)
+	segments := withWorkers(d.open(t, "", reader.Options{}))
+	spans, err := segments.Between(t.Context(), &r)
 	require.NoError(t, err)
 	require.Equal(t, []reader.Span{{From: 90, To: 100}}, spans)
-	requireOnePass(partition)
+	requireOnePass(segments)
 }
 
 // withWorkers returns a view of log whose searches read the same on any number of cores.
@@ -72,6 +76,64 @@ func TestLongRecordsWithOversizedOne(t *testing.T) {
 	skipsLarge := reader.Options{MaxRecordBytes: 32 << 10, SkipLarge: func(d reader.Damage) error { return d.Err }}
 	requireModel(t, d.open(t, "app.jsonl", skipsLarge), records, times, reader.TimeRange{Since: second(90)})
 	requireModel(t, d.open(t, "app.jsonl", reader.Options{MaxRecordBytes: 32 << 10}), records, times, reader.TimeRange{Since: second(90), Slack: 5})
+}
+
+// longPartition appends 4,500 records of over 4 KiB to a new partition, and returns the path of its records file.
+func longPartition(t *testing.T, d disk) string {
+	records, _ := shifted(4500, 0, 0, 0)
+	p, err := partition.Open(d.dir, &partition.Options{Sync: partition.SyncOS})
+	require.NoError(t, err)
+	for _, record := range lengthen(records, 1, 4<<10) {
+		_, err = p.Append([]byte(record))
+		require.NoError(t, err)
+	}
+	require.NoError(t, p.Close())
+	return d.path(recordsName)
+}
+
+// Damage that a binary search does not read causes neither a warning nor an error, whatever the policy for mismatches.
+func TestLongRecordsWithOldDamage(t *testing.T) {
+	d := newDisk(t)
+	path := longPartition(t, d)
+	data, err := os.ReadFile(path)
+	require.NoError(t, err)
+	at := bytes.Index(data, []byte(`{"n":1240,`)) + 100 // The record lies between two samples of the check for order.
+	r := reader.TimeRange{Since: second(4400), Slack: defaultSlack}
+	for _, damage := range []byte{'y', 0} {
+		data[at] = damage
+		d.write(t, recordsName, data)
+		for _, policy := range []reader.MismatchPolicy{reader.MismatchDefault, reader.MismatchFail, reader.MismatchSalvage} {
+			log, notes := d.openNoting(t, "", reader.Options{OnMismatch: policy})
+			spans, err := log.Between(t.Context(), &r)
+			require.NoError(t, err)
+			require.Equal(t, []reader.Span{{From: 4400, To: 4500}}, spans)
+			offset, err := log.OffsetSince(t.Context(), r)
+			require.NoError(t, err)
+			require.Equal(t, uint64(4400), offset)
+			require.Empty(t, notes.String(), "byte %q, policy %d", damage, policy)
+		}
+	}
+
+	log, notes := d.openNoting(t, "", reader.Options{})
+	_, err = log.OffsetSince(t.Context(), reader.TimeRange{Since: second(1240), Slack: defaultSlack})
+	require.NoError(t, err)
+	require.Contains(t, notes.String(), "checksum", "damage at the bound of the range is still reported")
+}
+
+// A small slack makes the probes cheaper than a pass over the log.
+func TestLongRecordsWithSmallSlack(t *testing.T) {
+	records, _ := shifted(4500, 0, 0, 0)
+	data := text(lengthen(records, 1, 4<<10)...)
+	d := newDisk(t)
+	d.pair(t, 0, data)
+	for _, r := range []reader.TimeRange{{Slack: 5}, {SlackTime: time.Second}} {
+		r.Since = second(4400)
+		log := d.open(t, "", reader.Options{})
+		spans, err := log.Between(t.Context(), &r)
+		require.NoError(t, err)
+		require.Equal(t, []reader.Span{{From: 4400, To: 4500}}, spans)
+		require.Less(t, log.Stats().Bytes, uint64(len(data))*3/4, "%+v", r)
+	}
 }
 
 // Long records at the start of a log do not cause a scan of its many short ones.

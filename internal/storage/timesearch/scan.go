@@ -42,7 +42,7 @@ func (s *Search) find(keep int, binary func() error) (err error) {
 	if err != nil {
 		return err
 	}
-	indexed := s.Notes.Zones != nil
+	indexed, damaged := s.Notes.Zones != nil, s.Damaged
 	if !s.small && !indexed && !s.Scan {
 		s.long, err = s.hasFewLongRecords()
 		if err != nil {
@@ -53,6 +53,10 @@ func (s *Search) find(keep int, binary func() error) (err error) {
 		if err := survey(!indexed && !s.Scan); err != nil || s.surveyed {
 			return err
 		}
+	}
+	if s.long {
+		// That survey was only a shortcut, so the search continues as in any large log.
+		s.long, s.Damaged = false, damaged
 	}
 	// s.Slack, which says how far records may be out of time order, is counted in records. A search by byte position
 	// therefore cannot check it exactly. If the log is small, scan it instead.

@@ -6,9 +6,11 @@ import (
 	"errors"
 	"runtime"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"example.com/jlq/internal/base/inorder"
+	"example.com/jlq/internal/base/notice"
 )
 
 // This file implements the survey: one parallel pass that finds a time range in a log of any order. The pass
@@ -239,6 +241,19 @@ func (s *Search) readPiece(ctx context.Context, p piece, out *piece) {
 	w := &Search{Range: s.Range, Config: s.Config, ctx: ctx}
 	w.Scan = true    // A scan reads in large blocks.
 	w.untimed = true // The records are classified below, so walk can skip its own test for unusable times.
+	var suspect atomic.Bool
+	if s.long {
+		// This survey replaces a binary search, which may never read the damaged records. It must therefore give up
+		// without a warning. The binary search then warns of the damage that it does read.
+		w.Log = s.Log.WithNotify(func(n *notice.Notice) {
+			switch n.Code {
+			case notice.ChecksumMismatch, notice.ChecksumsUnreadable, notice.IndexMismatch, notice.NULByte, notice.InputAmbiguous:
+				suspect.Store(true)
+			default: // A later read may not raise the notice again.
+				s.Notify(n)
+			}
+		})
+	}
 	from, err := w.align(p.From, s.End)
 	to, err2 := w.align(p.To, s.End)
 	out.err = errors.Join(err, err2)
@@ -249,7 +264,7 @@ func (s *Search) readPiece(ctx context.Context, p piece, out *piece) {
 	size, next, gap := ZoneBytes, from, false
 	out.err = w.walk(from, to, true, func(p probe) bool {
 		gap = p.From != next
-		if gap {
+		if gap || suspect.Load() {
 			return false
 		}
 		if size >= ZoneBytes {
@@ -283,7 +298,7 @@ func (s *Search) readPiece(ctx context.Context, p piece, out *piece) {
 	})
 	// Report records that were skipped or not reached. The read may stop short only at the end of a plain file, whose
 	// last line can be incomplete. Anywhere else, a short read means that the log has shrunk.
-	if gap || w.unreadable.records > 0 || next < to && (s.File == nil || to < s.End) {
+	if gap || suspect.Load() || w.unreadable.records > 0 || next < to && (s.File == nil || to < s.End) {
 		out.err = errUnreadable
 	}
 }

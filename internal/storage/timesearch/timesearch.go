@@ -87,6 +87,8 @@ type Log interface {
 	Files() ([]Stamped, error)
 	// Changed reports whether the search may have read records that fail their checksum.
 	Changed() bool
+	// WithNotify returns the same log, except that its reads pass their notices to notify.
+	WithNotify(notify func(*notice.Notice)) Log
 	// ByPosition returns a search of the same log by byte position, if that is the faster way to
 	// sample it, and otherwise nil. The caller closes its File.
 	ByPosition(r Range) (*Search, error)
