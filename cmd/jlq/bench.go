@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"path/filepath"
+	"os"
 	"runtime"
 	"slices"
 	"strconv"
@@ -57,6 +57,9 @@ write access. It slows other readers of a live log, which must then use the disk
 host of a virtual disk may still cache the files. jlq maps no file into memory in this mode.
 If a run does not read its records from the disk, as on tmpfs, bench fails without figures.
 
+A pipe, a .gz file or another stream is first decoded into a temporary file under $TMPDIR.
+bench then measures that copy, and --cold evicts it instead of LOG.
+
 --json prints one object per workload: workload, readers, records, bytes, seconds,
 records_per_second, bytes_per_second and, with LOG, baseline_seconds and ratio for read(2).
 A scan adds lines_seconds and lines_ratio for read+split, scanner_seconds and scanner_ratio,
@@ -75,6 +78,7 @@ type benchCommand struct {
 	bench   workload.Bench
 	readers int
 	json    bool
+	copied  bool // LOG is a stream, so a temporary copy of its records is measured
 }
 
 func (a *app) benchCmd() *cobra.Command {
@@ -128,7 +132,12 @@ func (c *benchCommand) run(cmd *cobra.Command, args []string) (err error) {
 		return err
 	}
 	scan := c.bench.Results[0]
-	if c.bench.Cold && !c.json {
+	switch {
+	case !c.bench.Cold:
+	case c.copied: // This is said even with --json, because the figures may describe another disk than that of LOG.
+		c.report("%s: these figures are for a decoded copy in $TMPDIR (%s), which was evicted from the page cache before each run; "+
+			"the host of a virtual disk may still cache it", args[0], os.TempDir())
+	case !c.json:
 		c.report("the log was evicted from the page cache before each run; the host of a virtual disk may still cache it")
 	}
 	switch {
@@ -180,9 +189,13 @@ func benchTable(results []workload.Result) *ui.Table {
 
 // benchLog measures reads of the records that path holds when it is opened.
 func (c *benchCommand) benchLog(cmd *cobra.Command, path string) error {
-	s, err := c.openSeekable(cmd.Context(), path, c.offsets.Partition, c.readFlags)
+	s, err := c.open(path, c.offsets.Partition, c.readFlags)
 	if err != nil {
 		return err
+	}
+	c.copied = s.Streamed()
+	if err := c.spool(cmd.Context(), s); err != nil {
+		return s.finish(err)
 	}
 	if s.Topic() != nil && c.offsets.HasOffset() {
 		return s.finish(ambiguousOffset(store.Resolve(nil, path), c.offsets.text))
@@ -222,7 +235,7 @@ func (c *benchCommand) measure(ctx context.Context, path string, ranges []worklo
 			err = c.bench.Scan(ctx, name, ranges, 1, &reader.Options{MaxRecordBytes: int(c.max), Notify: func(*reader.Notice) {}})
 		case private.Of(log).Local().Plain && !log.Info().HasIndex:
 			remedy := fmt.Sprintf("run 'jlq index %s'", human.ShellPath(path))
-			if filepath.Clean(log.Path()) != filepath.Clean(path) { // The input was converted to a temporary file.
+			if c.copied {
 				remedy = "store the records with 'jlq append'"
 			}
 			c.report("%s: random reads need an index and were skipped; %s first", path, remedy)
@@ -232,6 +245,10 @@ func (c *benchCommand) measure(ctx context.Context, path string, ranges []worklo
 		bar.Finish()
 		if hasType[*partition.RangeError](err) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, io.ErrUnexpectedEOF) {
 			return &usageError{err, "if the log is being trimmed, use -o to measure only its newer records"}
+		}
+		if errors.Is(err, workload.ErrStillCached) && c.copied {
+			return &usageError{fmt.Errorf("%s: measuring a decoded copy in $TMPDIR (%s): %w", path, os.TempDir(), err),
+				"that directory is in memory, as on tmpfs; set TMPDIR to a directory on a disk, or omit --cold"}
 		}
 		if errors.Is(err, workload.ErrStillCached) {
 			return &usageError{fmt.Errorf("%s: %w", path, err),

@@ -12,7 +12,7 @@ import (
 )
 
 // ErrStillCached reports that a run with [Bench].Cold did not read its records from the disk.
-var ErrStillCached = errors.New("evicting the log from the page cache had no effect")
+var ErrStillCached = errors.New("eviction from the page cache had no effect")
 
 // cold returns the trials unchanged unless b.Cold is set. Otherwise each first evicts the files of the ranges from the page
 // cache, and fails unless the process then reads at least the given number of bytes from the disk, and more than none.
