@@ -14,7 +14,6 @@ import (
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/proofs"
 	"example.com/jlq/internal/service/ui"
-	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/store"
 )
 
@@ -70,10 +69,11 @@ func (a *app) checkConsistency(name, old string, keys []*audit.PublicKey) error 
 		defer saved.close()
 	}
 	if proofs.IsOfRecord(proof) { // The check below refuses it. That is no sign of tampering if old has no checkpoints.
+		holds := false
 		if err == nil {
-			_, err = merkle.NewSavedReader(saved).Next()
+			holds, err = proofs.HoldsCheckpoint(saved)
 		}
-		if errors.Is(err, audit.ErrMismatch) {
+		if err == nil && !holds || errors.Is(err, audit.ErrMismatch) { // That error is for an empty file.
 			return &usageError{
 				fmt.Errorf("%s is a proof of records, but a second file asks for a check of consistency, and %s holds no checkpoint", name, old),
 				"pass the records on stdin: jlq audit check " + human.ShellPath(name) + " --public-key FILE < " + human.ShellPath(old),

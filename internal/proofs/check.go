@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/mod/sumdb/tlog"
+
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/topic"
 )
@@ -21,7 +23,15 @@ type Inclusion struct {
 
 // Check validates one proof against a record, which may end in one newline. Its errors are documented in audit.Check.
 func Check(text, record []byte, keys []*merkle.PublicKey) (Inclusion, error) {
-	return newChecker(keys).check(text, record)
+	result, err := newChecker(keys).check(text, record)
+	return result.Inclusion, err
+}
+
+// checked is the result of a valid proof, with the size and the root of its checkpoint's tree.
+type checked struct {
+	Inclusion
+	size int64
+	root tlog.Hash
 }
 
 // checker validates proofs. It verifies a signature only once for consecutive proofs of an origin, because that costs
@@ -35,29 +45,30 @@ func newChecker(keys []*merkle.PublicKey) *checker {
 	return &checker{keys, map[string][]byte{}}
 }
 
-func (k *checker) check(text, record []byte) (Inclusion, error) {
+func (k *checker) check(text, record []byte) (checked, error) {
 	p, err := parse(text)
 	if err != nil {
-		return Inclusion{}, invalid(err)
+		return checked{}, invalid(err)
 	}
 	c := p.checkpoint
 	if !bytes.Equal(k.verified[c.Origin], c.Note) {
 		if err := c.Verify(k.keys...); errors.Is(err, merkle.ErrWrongKey) {
-			return Inclusion{}, fmt.Errorf("%w; if the key was rotated, use the one that was current when the proof was made", err)
+			return checked{}, fmt.Errorf("%w; if the key was rotated, use the one that was current when the proof was made", err)
 		} else if err != nil {
-			return Inclusion{}, err
+			return checked{}, err
 		}
 		k.verified[c.Origin] = c.Note
 	}
 	offset := c.First + uint64(p.index)
 	record = bytes.TrimSuffix(record, []byte("\n"))
 	if !p.proves(record) {
-		return Inclusion{}, &merkle.MismatchError{Reason: fmt.Sprintf("the record does not match the proof for offset %d: %s", offset, p.whyNot(record))}
+		return checked{}, &merkle.MismatchError{Reason: fmt.Sprintf("the record does not match the proof for offset %d: %s", offset, p.whyNot(record))}
 	}
-	return Inclusion{
+	in := Inclusion{
 		Origin: c.Origin, ID: topic.ID{Topic: c.Member.Topic, Partition: c.Member.Partition, Offset: offset}, Time: c.Time,
 		MaybeAdopted: c.Adopted.From <= offset && offset < c.Adopted.To,
-	}, nil
+	}
+	return checked{in, c.Size, c.Root}, nil
 }
 
 // invalid returns the error for a proof that cannot be parsed.

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/mod/sumdb/tlog"
+
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/storage/merkle"
 )
@@ -26,7 +28,18 @@ type Proved struct {
 	Offsets          []uint64  // ascending
 	MaybeAdopted     []uint64  // those of Offsets that a writer may have adopted; ascending
 
-	lines map[uint64]int // by offset: the line of the record
+	// Sizes is the number of different sizes among the checkpoints. Proofs of records cannot show that a larger checkpoint
+	// extends a smaller one.
+	Sizes int
+
+	lines map[uint64]int       // by offset: the line of the record
+	roots map[int64]signedRoot // by the size of the checkpoint
+}
+
+// signedRoot is the root of a checkpoint, and the first line whose proof has it.
+type signedRoot struct {
+	hash tlog.Hash
+	line int
 }
 
 // CheckError means that records and proofs do not match. It matches [merkle.ErrMismatch].
@@ -44,8 +57,8 @@ func (e *CheckError) Unwrap() error { return merkle.ErrMismatch }
 // CheckAll compares line N of records with proof N of proofs. Only LF ends a line, and the last line needs none. It
 // returns the partitions in the order of their first proofs. Memory grows by about 50 bytes for each record.
 //
-// The error is a [*CheckError] if there is no proof, the counts differ, a pair fails [Check], or two proofs have the same
-// origin and offset. Any other error comes from reading.
+// The error is a [*CheckError] if there is no proof, the counts differ, a pair fails [Check], two proofs have the same
+// origin and offset, or two checkpoints have the same origin and size but different roots. Any other error comes from reading.
 func CheckAll(proofs, records io.Reader, keys []*merkle.PublicKey) ([]*Proved, error) {
 	split, lines, checker := newSplitter(proofs), bufio.NewReaderSize(records, 64<<10), newChecker(keys)
 	var result tally
@@ -78,11 +91,10 @@ func CheckAll(proofs, records io.Reader, keys []*merkle.PublicKey) ([]*Proved, e
 			result.fail(fmt.Errorf("line %d of the records, with the proof from line %d of this file: %w", lineCount, firstLine, err))
 		}
 	}
-	// Unequal counts come first, because a line that is added or removed makes all later pairs fail.
 	if lineCount < proofCount {
-		result.failFirst(fmt.Errorf("there are %d proofs, but the records have only %s, so line %d is missing", proofCount, human.Count(lineCount, "line"), lineCount+1))
+		result.failCounts(proofCount, "only "+human.Count(lineCount, "line"), fmt.Sprintf("line %d is missing", lineCount+1))
 	} else if _, err := lines.Peek(1); err == nil {
-		result.failFirst(fmt.Errorf("there are %d proofs, but the records have more lines, so line %d has no proof", proofCount, proofCount+1))
+		result.failCounts(proofCount, "more lines", fmt.Sprintf("line %d has no proof", proofCount+1))
 	} else if err != io.EOF {
 		return nil, err
 	}
@@ -133,15 +145,23 @@ type tally struct {
 	failed     CheckError
 }
 
-// add notes that the record in a line has passed. It fails if an earlier line had the same record.
-func (t *tally) add(in Inclusion, line int) error {
+// add notes that the record in a line has passed. It fails if an earlier line had the same record, or a checkpoint that
+// contradicts this one.
+func (t *tally) add(in checked, line int) error {
 	p := t.byOrigin[in.Origin]
 	if p == nil {
-		p = &Proved{Origin: in.Origin, Topic: in.ID.Topic, Partition: in.ID.Partition, Earliest: in.Time, Latest: in.Time, lines: map[uint64]int{}}
+		p = &Proved{Origin: in.Origin, Topic: in.ID.Topic, Partition: in.ID.Partition, Earliest: in.Time, Latest: in.Time}
+		p.lines, p.roots = map[uint64]int{}, map[int64]signedRoot{}
 		if t.byOrigin == nil {
 			t.byOrigin = map[string]*Proved{}
 		}
 		t.partitions, t.byOrigin[in.Origin] = append(t.partitions, p), p
+	}
+	if earlier, known := p.roots[in.size]; !known {
+		p.roots[in.size] = signedRoot{in.root, line}
+	} else if earlier.hash != in.root {
+		return fmt.Errorf("fork: its checkpoint and that of line %d both cover %s of %s, but have different roots, so two versions of the log were signed; keep the proofs as evidence",
+			earlier.line, human.Count(in.size, "record"), in.Origin)
 	}
 	if earlier, repeated := p.lines[in.ID.Offset]; repeated {
 		return fmt.Errorf("it repeats line %d: both are record %d of %s", earlier, in.ID.Offset, in.Origin)
@@ -167,8 +187,14 @@ func (t *tally) fail(problem error) {
 	}
 }
 
-func (t *tally) failFirst(problem error) {
-	t.failed.Problems = slices.Insert(t.failed.Problems, 0, problem)
+// failCounts reports unequal counts before the other problems, because a line that is added or removed makes all later
+// pairs fail. It adds atEnd, which blames the end of the records, only if every pair has passed.
+func (t *tally) failCounts(proofs int, lines, atEnd string) {
+	problem := fmt.Sprintf("there are %d proofs, but the records have %s", proofs, lines)
+	if len(t.failed.Problems) == 0 {
+		problem += ", so " + atEnd
+	}
+	t.failed.Problems = slices.Insert(t.failed.Problems, 0, errors.New(problem))
 }
 
 func (t *tally) finish() ([]*Proved, error) {
@@ -177,7 +203,8 @@ func (t *tally) finish() ([]*Proved, error) {
 	}
 	for _, p := range t.partitions {
 		p.Offsets = slices.Sorted(maps.Keys(p.lines))
-		p.lines = nil
+		p.Sizes = len(p.roots)
+		p.lines, p.roots = nil, nil
 		slices.Sort(p.MaybeAdopted)
 	}
 	return t.partitions, nil

@@ -12,7 +12,11 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/partition"
 )
 
 // The check passes exactly if each line has its own proof, and no record is repeated.
@@ -76,7 +80,9 @@ func TestCheckAllNamesTheLines(t *testing.T) {
 		"swapped lines":    {p0 + p1 + p2, r0 + r2 + r1, "^line 2 of .* offset 1: .*\nline 3 of .* offset 2: "},
 		"repeated pair":    {p0 + p1 + p0, r0 + r1 + r0, "^line 3 of .* repeats line 1: both are record 0 of "},
 		"CRLF":             {p0 + p1, r0 + strings.Replace(r1, "\n", "\r\n", 1), "^line 2 of .* carriage return was added"},
-		"CR alone":         {p0 + p1, strings.Replace(r0, "\n", "\r", 1) + r1, "line 2 is missing"},
+		"CR alone":         {p0 + p1, strings.Replace(r0, "\n", "\r", 1) + r1, "only 1 line\nline 1 of "},
+		"removed line":     {p0 + p1 + p2, r0 + r2, "^there are 3 proofs, but the records have only 2 lines\nline 2 of "},
+		"inserted line":    {p0 + p1, r0 + r2 + r1, "^there are 2 proofs, but the records have more lines\nline 2 of "},
 		"text in between":  {p0 + "and\n" + p1, r0 + r1, "^line 1 of .* invalid proof"},
 		"text at the end":  {p0 + p1 + "bye\n", r0 + r1, "^line 2 of .* invalid proof"},
 		"forged later one": {p0 + strings.Replace(p1, "\ntime 2", "\ntime 1", 1), r0 + r1, "^line 2 of .* does not match its signature"},
@@ -93,6 +99,40 @@ func TestCheckAllNamesTheLines(t *testing.T) {
 	failed, _ := errors.AsType[*CheckError](err)
 	require.Len(t, failed.Problems, maxFailures)
 	require.Equal(t, 25-maxFailures, failed.Omitted)
+}
+
+func TestCheckAllFindsAFork(t *testing.T) {
+	l := newLedger(t, "log", 2)
+	early := l.proof(0)
+	opts := l.opts
+	opts.FS = vfstest.NewMem()
+	require.NoError(t, opts.FS.Mkdir("log", 0o700))
+	names, err := l.loc.List()
+	require.NoError(t, err)
+	for _, name := range names {
+		path := l.loc.Join(name).Path()
+		data, err := vfs.ReadFile(l.opts.FS, path, 1<<24)
+		require.NoError(t, err)
+		require.NoError(t, vfs.ReplaceFile(opts.FS, path, data, 0o600))
+	}
+	fork, err := partition.Open("log", &opts)
+	require.NoError(t, err)
+	_, err = fork.Append([]byte(`{"n":"forked"}`))
+	require.NoError(t, errors.Join(err, fork.Close()))
+	forked, err := One(t.Context(), store.Resolve(opts.FS, "log"), 1)
+	require.NoError(t, err)
+	l.add(1)
+
+	// A checkpoint of another size lies between the two that contradict each other.
+	_, err = CheckAll(strings.NewReader(l.proof(2)+early+string(forked)), strings.NewReader(lineAt(2)+lineAt(0)+lineAt(1)), l.keys)
+	require.ErrorIs(t, err, merkle.ErrMismatch)
+	require.Regexp(t, "^line 3 of .* fork: .* line 1 both cover 3 records of ", err.Error())
+
+	for sizes, first := range map[int]string{1: l.proof(0), 2: early} {
+		proved, err := CheckAll(strings.NewReader(first+l.proof(1)), strings.NewReader(lineAt(0)+lineAt(1)), l.keys)
+		require.NoError(t, err)
+		require.Equal(t, sizes, proved[0].Sizes)
+	}
 }
 
 // A failed read is no verdict, wherever it happens.

@@ -14,9 +14,12 @@
 package proofs
 
 import (
+	"bytes"
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"io"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -40,6 +43,14 @@ type proof struct {
 
 // IsOfRecord reports whether text starts like the proof of a record, and not like a consistency proof.
 func IsOfRecord(text []byte) bool { return strings.HasPrefix(merkle.Normalize(text), header+"\n") }
+
+// HoldsCheckpoint reports whether the first mebibyte of r has the size and the root of a checkpoint on consecutive lines,
+// which no lines of JSON have. The checkpoint may be damaged, in UTF-16, or among other text.
+func HoldsCheckpoint(r io.Reader) (bool, error) {
+	text, err := io.ReadAll(io.LimitReader(r, 1<<20))
+	sizeAndRoot := regexp.MustCompile(`\d[ \t]*[\r\n][>\s]*[A-Za-z0-9+/]{43}=`) // Mail quotes a line with ">".
+	return sizeAndRoot.Match(bytes.ReplaceAll(text, []byte{0}, nil)), err
+}
 
 // parse parses one proof. It never quotes text in an error, because it could be a secret key.
 func parse(text []byte) (*proof, error) {

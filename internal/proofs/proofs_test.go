@@ -2,9 +2,12 @@ package proofs
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
+	"unicode/utf16"
 
 	"github.com/stretchr/testify/require"
 
@@ -57,4 +60,30 @@ func (l *ledger) proof(offset uint64) string {
 	text, err := One(l.t.Context(), l.loc, offset)
 	require.NoError(l.t, err)
 	return string(text)
+}
+
+func TestHoldsCheckpoint(t *testing.T) {
+	_, saved, _ := strings.Cut(newLedger(t, "log", 3).proof(0), "\n\n")
+	inUTF16 := func(order binary.ByteOrder, text string) string {
+		encoded, err := binary.Append(nil, order, utf16.Encode([]rune("\ufeff"+text)))
+		require.NoError(t, err)
+		return string(encoded)
+	}
+	for text, want := range map[string]bool{
+		saved:                                   true,
+		strings.ReplaceAll(saved, "—", "?"):     true,
+		strings.ReplaceAll(saved, "\n", "\n> "): true,
+		lineAt(0) + saved:                       true,
+		inUTF16(binary.BigEndian, saved):        true,
+		inUTF16(binary.LittleEndian, strings.ReplaceAll(saved, "\n", "\r\n")): true,
+
+		"":                                      false,
+		lineAt(0) + lineAt(1):                   false,
+		inUTF16(binary.LittleEndian, lineAt(0)): false,
+		fmt.Sprintf("3\n%q\n", saved):           false,
+	} {
+		got, err := HoldsCheckpoint(strings.NewReader(text))
+		require.NoError(t, err)
+		require.Equal(t, want, got, "%q", text)
+	}
 }
