@@ -92,7 +92,7 @@ func (o *privateOptions) OnVerified(receive func(checkpoint []byte)) { o.onVerif
 
 // OnUnfinished makes Verify call receive with each finding that a writer, mirror or erasure causes while it works. Those
 // findings stay in the report, because a crash or an attacker can cause them too. All are notes, except for those of a
-// signed erasure that is pending.
+// signed erasure that is pending, and those of records in a mirror's copy whose checkpoint has not arrived.
 func (o *privateOptions) OnUnfinished(receive func(Problem)) { o.onUnfinished = receive }
 
 // Verify checks that a partition or topic holds exactly the records that were signed.

@@ -50,6 +50,8 @@ type verifier struct {
 	scanned  []integrity.Problem // the findings of those checks, with their advice still apart
 	saved    comparer
 	stray    bool // bytes that are not a record follow the signed records, although the writer closed the log cleanly
+
+	neverSigned bool // the partition has no checkpoint, and no saved checkpoint shows that it had one
 }
 
 func (v *verifier) rebuildAdvice() string {
@@ -207,6 +209,7 @@ const behindAdvice = "; if this is a copy, it may only be behind its source: run
 func (v *verifier) authenticate() (err error) {
 	v.head, err = merkle.CheckpointAt(v.loc)
 	if errors.Is(err, ErrNotAudit) {
+		v.neverSigned = true
 		v.fail(KindAuditFile, Range{}, "the partition has no checkpoint: its audit files were removed, or 'jlq audit init' did not finish")
 		return nil
 	}

@@ -173,6 +173,7 @@ func (v *verifier) failSaved(kind string, records Range, format string, args ...
 
 // compareSaved checks that the log extends c. signature is the result of authenticating c.
 func (v *verifier) compareSaved(ctx context.Context, c *merkle.Checkpoint, signature error) error {
+	v.neverSigned = false
 	switch head := v.head; {
 	case v.Key == "":
 	case c.Origin != head.Origin && c.IsPlain() && v.member.Topic != "":

@@ -14,7 +14,7 @@ import (
 // not find p.
 func (v *verifier) isUnfinished(p Problem) bool {
 	if !p.Note {
-		return v.isUnfinishedErasure(p)
+		return v.isUnfinishedCopy(p) || v.isUnfinishedErasure(p)
 	}
 	switch p.Kind {
 	case partition.KindBehind, partition.KindTail, partition.KindIndex: // An append stores its lines before their index entries.
@@ -25,6 +25,21 @@ func (v *verifier) isUnfinished(p Problem) bool {
 		return p.Records == 0 && p.Offset >= v.Signed.To
 	case partition.KindErasure: // An erasure is signed before it is applied, but it is never applied in object storage.
 		return v.loc.Can(store.Segments)
+	}
+	return false
+}
+
+// isUnfinishedCopy reports whether the partition has the mark of a mirror, and the problem p says only that records lack
+// their checkpoint, which a mirror stores after them.
+func (v *verifier) isUnfinishedCopy(p Problem) bool {
+	if v.meta == nil || !v.meta.Mirror {
+		return false
+	}
+	switch p.Kind {
+	case KindUnsigned, KindAfterClose: // An adoption has the second kind too, but its records are signed.
+		return p.Offset >= v.Signed.To
+	case KindAuditFile:
+		return v.neverSigned && p.Path == v.dir
 	}
 	return false
 }

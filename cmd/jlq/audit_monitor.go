@@ -12,6 +12,7 @@ import (
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/service/monitor"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/partition"
 )
 
 const monitorLong = `monitor is for cron. It verifies a partition or topic as 'jlq verify --strict' does, and
@@ -24,7 +25,9 @@ an erasure again if a restore brings its records back. The run that creates FILE
 After a kill or a failed write to stdout, the next run may repeat a report, but loses none.
 
 If monitor finds only work in progress, such as an unfinished append, roll, upload or erasure,
-it repeats the verification for up to ten seconds, and then reports what remains.
+it repeats the verification for up to ten seconds, and then reports what remains. In a mirror's
+copy, that includes records and new partitions whose checkpoint has not arrived. A mirror that
+is far behind can need longer, so monitor such a copy after 'jlq mirror' has ended.
 
 If the log fails, monitor prints every problem and its remedy, at every run. It saves nothing,
 so it also repeats new erasures and notes until the log passes. The exit codes are those of
@@ -117,6 +120,9 @@ func (c *monitorCommand) showEvents(loc store.Location, events []monitor.Event) 
 		}
 		if e.Erasure != nil {
 			e.Reason = erasureText(*e.Erasure)
+			if e.Erasure.Remaining > 0 && loc.Can(store.Segments) { // Records in object storage cannot be erased.
+				e.Reason += "; to finish the erasure, repeat the 'jlq erase' command, or run 'jlq mirror --erasures' if this is a mirror's copy"
+			}
 		}
 		var err error
 		switch {
@@ -151,7 +157,8 @@ const otherLogRemedy = "check that the path, the public key and the checkpoint f
 
 // remedyOf says what to do about a problem of the log at loc.
 func remedyOf(loc store.Location, e monitor.Event) string {
-	if e.Unfinished { // A restore would bring back the records that the key holder wants erased.
+	// A restore would bring back the records that the key holder wants erased.
+	if e.Unfinished && (e.Kind == partition.KindErasure || e.Kind == audit.KindChanged) {
 		return "finish the erasure: if it is still running, wait for it; otherwise repeat the 'jlq erase' command, or run 'jlq repair --execute " + human.ShellPath(e.Partition.Path) + "'"
 	}
 	switch e.Kind {

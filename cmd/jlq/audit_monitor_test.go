@@ -187,6 +187,20 @@ func TestMonitorAgreesWithVerify(t *testing.T) {
 	}
 }
 
+// monitorInBubble runs the monitor on a log with the clock of synctest, by which it also measures the wait.
+func (w watched) monitorInBubble(log string) (code int, stdout string, waited time.Duration) {
+	var out bytes.Buffer
+	synctest.Test(w.T, func(t *testing.T) {
+		m := monitorCommand{verifyCommand{app: newApp(nil, &out, io.Discard), publicKeys: []string{w.path("key.pub")}, checkpoints: []string{w.path("saved")}}}
+		began := time.Now()
+		if err := m.check(t.Context(), store.Resolve(nil, w.path(log))); err != nil {
+			code = exitCode(err)
+		}
+		waited = time.Since(began)
+	})
+	return code, out.String(), waited
+}
+
 func TestMonitorAdvisesFinishingAnErasure(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	t.Parallel()
@@ -201,15 +215,75 @@ func TestMonitorAdvisesFinishingAnErasure(t *testing.T) {
 		pending := erasure.NewList(erasure.Entry{Time: time.Now(), Records: []erasure.Range{{From: 1, To: 2}}, Pending: true})
 		require.NoError(t, pending.Save(store.Resolve(nil, w.path("ledger/0")), 0))
 
-		synctest.Test(t, func(t *testing.T) { // The monitor waits for the erasure.
-			var out bytes.Buffer
-			m := monitorCommand{verifyCommand{app: newApp(nil, &out, io.Discard), publicKeys: []string{w.path("key.pub")}, checkpoints: []string{w.path("saved")}}}
-			require.Equal(t, exitInvalid, exitCode(m.check(t.Context(), store.Resolve(nil, w.path("ledger")))))
-			require.Contains(t, out.String(), "is unfinished")
-			require.Equal(t, 1, strings.Count(out.String(), "remedy: "), out.String())
-			require.Contains(t, out.String(), "remedy: finish the erasure")
-		})
+		code, out, _ := w.monitorInBubble("ledger")
+		require.Equal(t, exitInvalid, code)
+		require.Contains(t, out, "is unfinished")
+		require.Equal(t, 1, strings.Count(out, "remedy: "), out)
+		require.Contains(t, out, "remedy: finish the erasure")
 		w.must("", c.finish)
 		w.must("", "audit monitor @ledger --public-key @key.pub --checkpoint @saved")
+	}
+}
+
+func TestMonitorAdvisesFinishingAnErasureThatHasNotBegun(t *testing.T) {
+	testplan.From(t, testplan.CI)
+	t.Parallel()
+	const erase = "erase @ledger/0 1 --signing-key @key --execute"
+	w := newWatched(t)
+	w.must("", erase)
+	w.edit("ledger/0/00000000000000000000.jsonl", "       ", `{"n":1}`)
+	w.write("ledger/0/00000000000000000000.crc", w.read("older/0/00000000000000000000.crc"))
+	w.remove("ledger/0/partition.json.erasures")
+
+	code, out, _ := w.monitorInBubble("ledger")
+	require.Zero(t, code, out)
+	require.Regexp(t, "still holds 1 record .*; to finish the erasure, repeat the 'jlq erase' command", out)
+	w.must("", erase)
+	require.NotContains(t, w.read("ledger/0/00000000000000000000.jsonl"), `{"n":1}`)
+}
+
+// The monitor waits for a checkpoint only where a mirror may be about to store it, and the wait changes no verdict.
+func TestMonitorWaitsForAMirror(t *testing.T) {
+	testplan.From(t, testplan.CI)
+	t.Parallel()
+	original := newWatched(t)
+	original.must("", "topic add-partition @ledger --signing-key @key")
+	original.must("{}\n", "append @ledger/2 --signing-key @key")
+	earlier := original.read("ledger/0/audit.checkpoint")
+	original.must("{}\n", "append @ledger/0 --signing-key @key")
+	original.must("", "mirror @ledger @copy")
+	unpublished := func(w watched, log string) {
+		w.write(log+"/0/audit.checkpoint", earlier)
+	}
+	unsign := func(w watched, dir string) {
+		w.remove(dir + "/audit.checkpoint")
+		w.edit(dir+"/partition.json", `,"audit":true`, "")
+	}
+	for _, c := range []struct {
+		name, want string
+		waits      bool
+		change     func(w watched, log string)
+	}{
+		{"unpublished record", "added after a clean close, and not signed", true, unpublished},
+		{"new partition", "has no checkpoint", true, func(w watched, log string) { unsign(w, log+"/2") }},
+		{"lost checkpoint", "has no checkpoint", false, func(w watched, log string) { unsign(w, log+"/1") }},
+		{"edit beside an unpublished record", "record 1 is the first that differs", false, func(w watched, log string) {
+			unpublished(w, log)
+			w.edit(log+"/0/00000000000000000000.jsonl", "1", "7")
+		}},
+	} {
+		for _, log := range []string{"copy", "ledger"} {
+			t.Run(c.name+" in "+log, func(t *testing.T) {
+				w := watched{t, t.TempDir()}
+				require.NoError(t, os.CopyFS(w.dir, os.DirFS(original.dir)))
+				c.change(w, log)
+				code, out, waited := w.monitorInBubble(log)
+				require.Equal(t, exitInvalid, code)
+				require.Contains(t, out, c.want)
+				require.NotContains(t, out, "erasure")
+				require.Equal(t, c.waits && log == "copy", waited >= 10*time.Second, waited)
+				require.Equal(t, original.read("saved"), w.read("saved"))
+			})
+		}
 	}
 }

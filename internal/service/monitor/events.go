@@ -30,7 +30,7 @@ type Event struct {
 	Partition *audit.PartitionReport
 
 	// Unfinished means that a writer, mirror or erasure causes this event while it works. Such an event is a note, unless
-	// a signed erasure is pending.
+	// a signed erasure is pending, or a mirror has not yet stored the checkpoint of its records.
 	Unfinished bool
 }
 
