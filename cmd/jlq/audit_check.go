@@ -33,7 +33,9 @@ largest checkpoint of each partition in the file OLD, and prints the old and the
 If the key was rotated in between, pass both public keys.
 
 The exit code is 4 if a record, OLD, a proof or the key does not match. It is also 4 if PROOF is
-empty, if the numbers of lines and proofs differ, or if two proofs are for the same record.`
+empty, if the numbers of lines and proofs differ, or if two proofs are for the same record.
+So it is for a fork: two checkpoints of one log that have the same size but different roots.
+Checkpoints of different sizes cannot be compared, and check says so.`
 
 func (a *app) auditCheckCmd() *cobra.Command {
 	var keyFiles []string
@@ -131,6 +133,10 @@ func provedText(proved []*proofs.Proved) string {
 		fmt.Fprintf(&text, "ok: %s of %s%s, signed %s: %s\n", ui.Records(len(p.Offsets)), p.Origin, member, signed, offsetList(p.Offsets))
 		if len(p.MaybeAdopted) > 0 {
 			fmt.Fprintf(&text, "%s of %s %s", offsetList(p.MaybeAdopted), p.Origin, adopted)
+		}
+		if p.Sizes > 1 {
+			fmt.Fprintf(&text, "the proofs of %s have checkpoints of %d sizes, which were not compared with each other; "+
+				"to rule out a fork, ask for all proofs from one run of 'jlq audit prove'\n", p.Origin, p.Sizes)
 		}
 	}
 	fmt.Fprintf(&text, "all %d records are authentic; this does not show that the selection is complete\n", total)

@@ -104,6 +104,9 @@ func (c *proveCommand) run(cmd *cobra.Command, args []string) error {
 		err := c.explain(f.Log, f.Err)
 		c.complain(err)
 		code = max(code, exitCode(err))
+		if f.More {
+			c.report("%s: more of the selected records are absent; only the first %d are named", c.log.Given(), len(failures))
+		}
 	}
 	c.report("%s: no proof was printed, because not every record can be proved", c.log.Given())
 	return silent(code)

@@ -30,6 +30,8 @@ type Selection struct {
 type Failure struct {
 	Log store.Location
 	Err error // an error of [One]
+
+	More bool // a further record is absent too, and the search for failures has ended there
 }
 
 // WriteAll writes a proof of each selected record to w, in the order of selected. All proofs of a partition have the same
@@ -125,7 +127,12 @@ func (b *batch) provePartition(ctx context.Context, parts []*part) (more bool, e
 // fail records a failure, and reports whether to look for more. That is useful only if a record is merely absent, because
 // the user can then leave out all such records at once.
 func (b *batch) fail(log store.Location, err error) bool {
-	b.failures = append(b.failures, Failure{log, err})
 	_, outside := errors.AsType[*partition.RangeError](err)
-	return (outside || errors.Is(err, partition.ErrErased)) && len(b.failures) < maxFailures
+	absent := outside || errors.Is(err, partition.ErrErased)
+	if absent && len(b.failures) == maxFailures {
+		b.failures[maxFailures-1].More = true
+		return false
+	}
+	b.failures = append(b.failures, Failure{Log: log, Err: err})
+	return absent
 }

@@ -59,10 +59,13 @@ func TestWriteAllWritesNothingAfterAFailure(t *testing.T) {
 	require.ErrorAs(t, failures[1].Err, new(*partition.RangeError))
 	require.Empty(t, out.String())
 
-	failures, err = WriteAll(t.Context(), &out, []Selection{{b.loc, 0, 200}})
-	require.NoError(t, err)
-	require.Len(t, failures, maxFailures)
-	require.Empty(t, out.String())
+	for _, absent := range []uint64{maxFailures, maxFailures + 1, 100} {
+		failures, err = WriteAll(t.Context(), &out, []Selection{{b.loc, 100 - absent, 120}})
+		require.NoError(t, err)
+		require.Len(t, failures, maxFailures)
+		require.Equal(t, absent > maxFailures, failures[maxFailures-1].More)
+		require.Empty(t, out.String())
+	}
 }
 
 // requireOneCheckpoint proves some records of l through fsys, and requires valid proofs that share a checkpoint.
