@@ -81,7 +81,7 @@ func (d declarations) add(file *ast.File) {
 }
 
 // guards names the functions and constants with which a test avoids what its system lacks.
-var guards = []string{"From", "Concurrent", "Program", "Missing", "LookPath", "Skip", "Skipf", "GOOS"}
+var guards = []string{"From", "Concurrent", "Program", "Missing", "NeedData", "LookPath", "Skip", "Skipf", "GOOS"}
 
 // follow reports what the named declaration needs, and what those that it uses need.
 // It passes over any that has a guard, and removes those that it has read.
