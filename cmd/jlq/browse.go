@@ -33,9 +33,10 @@ LOGs are merged by time, and a bare offset at the : prompt refers to the selecte
 
 ` + browse.KeyHelp + `
 
-Records with levels or timed messages have the log format. If the text of most records lies in
-nested arrays, as in a chat, each row is a summary. Other records get columns. In both cases,
-w gives each field a line. A row holds about 16 KiB of its record; Enter reads the rest.
+Records with levels or timed messages have the log format. If most records consist mainly of
+text in nested arrays, as in a chat, each row is a summary; press w to see the fields instead.
+Other records get columns, and there too w gives each field a line.
+A row holds about 16 KiB of its record; Enter reads the rest.
 The strip counts the selected records by time, with a separate scale for each line. For more
 than 100,000 records at a URL it waits for H, because it downloads them all.
 

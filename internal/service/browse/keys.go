@@ -18,7 +18,7 @@ const KeyHelp = `  j k, arrows, wheel   move and scroll; click a row or the hist
   &                    filter by words, pairs or an expression; empty clears it
   e E                  go to the next or previous error
   F                    follow new records, or stop; moving up pauses
-  w                    wrap long records, and show their stack traces
+  w                    wrap long records; show stack traces and all fields
   Enter                open the record as a tree
   y, v                 copy the record; open it in the editor
   c                    show the equivalent 'jlq cat' command

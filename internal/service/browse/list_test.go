@@ -194,6 +194,11 @@ func TestSummaries(t *testing.T) {
 	v.press("w").shows(`^  turn\.who: bot$`)
 }
 
+func TestOrdersKeepTheirColumns(t *testing.T) {
+	const order = `{"id":1014,"customer":"ana","total":17.5,"items":[{"name":"Blue cotton shirt, large"}]}` + "\n"
+	view(t, newFile(t, strings.Repeat(order, 3))).shows(`^ +id +customer +total +items`, `^2 +1014 +ana +17\.5 `)
+}
+
 func TestTableTurnsIntoSummaries(t *testing.T) {
 	path := newFile(t, strings.Repeat(`{"setting":"on"}`+"\n", sampleRows))
 	v := viewWith(t, Config{Logs: []string{path}, Follow: true}).shows(`^ +setting$`)
