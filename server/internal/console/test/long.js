@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { browserTest, click, open, see, selected } from "./browser.js";
+import { browserTest, click, enter, open, see, selected } from "./browser.js";
 import { markup } from "./fixtures.js";
 import { jlq, logs } from "./harness.js";
 
@@ -15,12 +15,12 @@ const texts = (/** @type {Page} */ page, /** @type {string} */ selector) => page
 browserTest("the rows of a transcript show summaries, and those of a search show the match", async (page) => {
   const turn = (/** @type {string} */ say) => ({ id: "c".repeat(300), turn: { who: "bot", parts: [{ say }] } });
   const long = `Good morning. ${"The pump hums. ".repeat(2000)}A walrus came.`;
-  write("chat.jsonl", [turn(`Look: ${markup}`), turn(long), turn("Good night."), { level: "warn", msg: "slow" }]);
+  write("chat.jsonl", [turn(`Look: ${markup}.`), turn(long), turn("Good night."), { level: "warn", msg: "slow" }]);
   await open(page, ["logs", "chat.jsonl"], { record: "0@0" });
   await see(page, ".context .row", "say: Good night.");
   await see(page, ".sheet .row", "slow");
   const rows = await texts(page, ".sheet .content");
-  assert.ok(rows[0].startsWith(`who=bot say: Look: ${markup} [… `), rows[0]);
+  assert.ok(rows[0].startsWith(`who=bot say: Look: ${markup}. [… `), rows[0]);
   assert.match(rows[1], /^who=bot say: Good morning\. .*… \[… 30\.\d kB\]$/);
   assert.equal(rows[3], "slow");
   assert.equal(await page.locator("main img, .row b").count(), 0);
@@ -37,11 +37,33 @@ browserTest("the rows of a transcript show summaries, and those of a search show
   assert.equal(await page.locator(".sheet .content").nth(2).innerText(), "bot Good night.");
 });
 
-browserTest("a few nested records do not change the rows of flat data, and a log of requests keeps its rows", async (page) => {
+browserTest("a search keeps the summaries of a log, and leaves none behind in flat data", async (page) => {
+  const turn = (/** @type {string} */ say) => ({ id: 1, turn: { parts: [{ say }] } });
+  const dump = turn(`${"x".repeat(2000)}Zeppelin${"x".repeat(2000)}`);
+  write("dump.jsonl", [turn("Good morning."), dump, turn("Good night.")]);
+  const match = /say: …x+Zeppelinx+… \[/;
+  await open(page, ["logs", "dump.jsonl"], { grep: "Zeppelin" });
+  await see(page, ".sheet .content", match);
+  await enter(page, "Search text", "");
+  await see(page, ".sheet .content", "say: Good night.");
+  await enter(page, "Search text", "Zeppelin");
+  await see(page, ".summary strong", /^1 record$/);
+  await selected(page, 1);
+  assert.match((await texts(page, ".sheet .content")).join(), match);
+
+  write("one-turn.jsonl", [{ town: "Bath" }, turn("Good morning."), { town: "Wells" }]);
+  await open(page, ["logs", "one-turn.jsonl"], { grep: "morning" });
+  await see(page, ".sheet .content", "say: Good morning.");
+  await enter(page, "Search text", "");
+  await see(page, ".sheet .content", "town=Wells");
+});
+
+browserTest("a few nested records do not change the rows of flat data, and requests and orders keep theirs", async (page) => {
   const notes = [{ text: "Try again later." }];
   write("towns.jsonl", [{ town: "New Haven" }, { town: "Bath", notes }, { town: "Wells" }]);
   write("changes.jsonl", [{ action: "delete", user: "ana", notes }]);
-  for (const name of ["towns.jsonl", "changes.jsonl"]) {
+  write("sales.jsonl", [{ sale: 1014, buyer: "ana", total: 175, notes }]);
+  for (const name of ["towns.jsonl", "changes.jsonl", "sales.jsonl"]) {
     await open(page, ["logs", name]);
     await see(page, "h1", name);
     await see(page, ".sheet .content", 'notes=[{"text":"Try again later."}]');

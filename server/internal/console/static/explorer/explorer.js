@@ -13,13 +13,14 @@ import { isDiverged, isReplaced, reference, withoutChecksum } from "./identity.j
 import { RecordList } from "./list.js";
 import { patterns } from "./patterns.js";
 import { hiddenRecord, idAt, locate, measure, parseCursor } from "./position.js";
-import { narrow, noQuery, queryForm, selection, zoneParam } from "./query.js";
+import { hasQuery, narrow, noQuery, queryForm, selection, zoneParam } from "./query.js";
 import { follow } from "./tail.js";
-import { RecordWindow } from "./window.js";
+import { RecordWindow, rowParams } from "./window.js";
 
 /** @typedef {import("./query.js").View} View */
 
 const maxWarnings = 10;
+const sampleSize = 50; // The last records of a log, which decide whether the results of a query get summaries.
 
 /** The parameters that replace the records in their stored order, all unset. */
 const inOrder = { sort: "", patterns: "" };
@@ -52,7 +53,6 @@ export function explorer(log, signal) {
     if (!signal.aborted) setParams(view, "replace");
   }
 
-  const hasQuery = () => Object.keys(noQuery).some((name) => view[name]);
   /** @param {View} changes */
   const search = (changes) => go({ ...changes, at: "", ...(changes.until && { live: "" }) }, "query");
   /** How the server has read the current filter, once it has answered. @type {API.FilterParts | undefined} */
@@ -256,6 +256,7 @@ export function explorer(log, signal) {
       if (at && !live && log.files && (await isReplaced(log.name, at, signal))) return replaced();
       const cursor = at && !live && !sort ? await locate(log, range, withoutChecksum(at), signal) : undefined;
       await loaded.open(cursor);
+      await list.learnSummaries(() => lastRecords(signal));
       await page(log.name, { cursor: range.position, limit: 0 }, signal); // Fails if the log is no longer the measured one.
       if (at && !live && (await isReplaced(log.name, at, signal))) return replaced();
       const resumed = loaded.entries.find((entry) => sort && entry.id === withoutChecksum(at));
@@ -285,9 +286,19 @@ export function explorer(log, signal) {
     }
   }
 
+  /** Loads the end of the log, whatever the query. @param {AbortSignal} signal */
+  async function lastRecords(signal) {
+    try {
+      return (await page(log.name, { ...selection({}), reverse: true, limit: sampleSize, ...rowParams() }, signal)).records;
+    } catch (error) {
+      if (signal.aborted) throw error;
+      return []; // These records only decide the layout, so a query of other records must not fail with them.
+    }
+  }
+
   /** Says so if the query hides the record at a place. @param {string} place @param {API.Entry[]} listed @param {AbortSignal} signal */
   async function explainMiss(place, listed, signal) {
-    if (!hasQuery()) return;
+    if (!hasQuery(view)) return;
     const entry = await hiddenRecord(log, selection(view), place, signal);
     if (!entry || listed.some(({ id }) => id === entry.id)) return;
     const reveal = button("Show it without filters", () => jump(reference(entry), noQuery));
@@ -297,7 +308,7 @@ export function explorer(log, signal) {
   /** @param {number[]} [times] at the ends of the whole log, if the query has a time range */
   function nothing(times) {
     if (view.live) return empty("Waiting for records", "Matching records appear here as they are appended.");
-    if (!hasQuery()) return empty("This log is empty", "Start the live tail to wait for records.");
+    if (!hasQuery(view)) return empty("This log is empty", "Start the live tail to wait for records.");
     const clear = button("Clear the query", () => search(noQuery));
     const span = times?.length ? `The log runs from ${time(Math.min(...times))} to ${time(Math.max(...times))} ${zone}. ` : "";
     return empty("No records match", times && [`${span}A time without a date means today.`, h("br")], clear);

@@ -5,6 +5,7 @@ import { failure, loading, message } from "../ui.js";
 import { defaultColumns, headings, messageWidth, splitColumns } from "./columns.js";
 import { reference } from "./identity.js";
 import { distance } from "./position.js";
+import { hasQuery } from "./query.js";
 import { cells, fitColumns, maxText, mostlyNested } from "./record.js";
 
 const rowHeight = 24; // The height of .row in the style sheet. A wrapped row can be taller.
@@ -45,6 +46,8 @@ export class RecordList {
   #automatic = [];
   /** Whether the rows show summaries. Once they do, they keep them until the next query, so that scrolling does not shake them. */
   #summarized = false;
+  /** Whether the log has summaries without a query, once that is known. A query keeps them. @type {boolean | undefined} */
+  #logSummarized;
   /** The characters that automatic columns leave for the message. Like the widths, it only grows until the next query. */
   #messageWidth = 0;
   #scrollTop = 0;
@@ -103,11 +106,22 @@ export class RecordList {
     if (queried) {
       this.#defaults = undefined;
       this.#messageWidth = 0;
-      this.#summarized = false;
+      this.#summarized = hasQuery(view) && Boolean(this.#logSummarized);
     } else {
       this.#reset();
     }
     this.#draw(this.#atEnd);
+  }
+
+  /**
+   * Finds out whether the log has summaries, if the list has only shown the results of queries so far.
+   * @param {() => Promise<API.Entry[]>} sample loads some records of the whole log
+   */
+  async learnSummaries(sample) {
+    if (this.#logSummarized !== undefined || !hasQuery(this.#view)) return;
+    const entries = await sample();
+    this.#logSummarized = mostlyNested(entries) && !defaultColumns(entries).length;
+    this.#summarized ||= this.#logSummarized;
   }
 
   /** Draws the headings, and drops the rows and their measurements. */
@@ -229,6 +243,7 @@ export class RecordList {
       this.#summarized = true;
       this.#reset();
     }
+    if (!hasQuery(this.#view)) this.#logSummarized = this.#summarized;
     for (const [entry, row] of this.#rows) if (!wanted.includes(entry) && this.#rows.delete(entry)) row.remove();
     const rows = wanted.map(
       (entry, i) => this.#rows.get(entry) ?? this.#sheet.insertBefore(this.#row(entry), this.#sheet.children[i] ?? null),

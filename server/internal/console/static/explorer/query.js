@@ -12,6 +12,9 @@ export const levels = ["trace", "debug", "info", "notice", "warn", "error", "fat
 /** The parameters of a view that select records, all unset. */
 export const noQuery = { where: "", grep: "", regex: "", match_case: "", level: "", since: "", until: "", scan: "", related: "" };
 
+/** Reports whether a view selects only some records. @param {View} view */
+export const hasQuery = (view) => Object.keys(noQuery).some((name) => view[name]);
+
 /** Returns the zone in which a view's times are read: that of the URL's author if it matters, or else ours. @param {View} view */
 function zoneOf({ since, until, where = "", at = "", zone: given }) {
   const times = [
