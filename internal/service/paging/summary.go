@@ -11,7 +11,7 @@ import (
 )
 
 // NeedsSummary reports whether a summary shows a record better than its fields do, because its text lies in nested
-// arrays, as in a transcript. The viewer and the console show summaries if that is true of most records in a list.
+// arrays, as in a transcript. The viewer and the console show summaries if most records in a list qualify.
 //
 // A summary hides most fields, so the text must outweigh them. The name of an item in an order does not.
 //
