@@ -445,6 +445,22 @@ func TestCompressDuringTrim(t *testing.T) {
 	})
 }
 
+// A conversion ends by renaming its temporary file. If a trim removed that file only after the records, the rename could
+// come in between, and bring the segment back.
+func TestTrimRemovesTempOfConversionFirst(t *testing.T) {
+	mem := oneSealed(t, false)
+	fsys := vfstest.NewFault(mem, nil)
+	p := mustOpen(t, "p", &Options{FS: fsys})
+	temp := strings.TrimSuffix(firstPair.Records, ".jsonl") + ".tmp"
+	require.NoError(t, vfs.ReplaceFile(mem, temp, []byte("half"), 0o600))
+	require.NoError(t, errors.Join(p.Trim(10), p.Close()))
+	removal := func(path string) int {
+		return slices.IndexFunc(fsys.Ops(), func(op vfstest.Op) bool { return op.Kind == vfstest.OpRemove && op.Path == path })
+	}
+	require.Positive(t, removal(temp))
+	require.Less(t, removal(temp), removal(firstPair.Records))
+}
+
 // The trim of an older release does not know compressed files. A conversion that it overtakes must remove its own
 // result.
 func TestCompressDuringOldTrim(t *testing.T) {
