@@ -1,6 +1,8 @@
 package rotation
 
 import (
+	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -51,6 +53,7 @@ func newSurvey(u Update, old []*Place, entries []Entry) *survey {
 		v.byPath[s.Path], v.taken[plainName(s.Path)] = s, true
 	}
 	v.match()
+	v.confirmHeads()
 	v.findCopies()
 	for _, s := range v.changed {
 		if errors.Is(s.err, ErrMoved) {
@@ -106,6 +109,21 @@ func (v *survey) examine(s *Sibling) {
 	s.attach(v.FS)
 	s.head()
 	s.err = ignoreEnd(s.err) // A compressed file may be unfinished.
+}
+
+// confirmHeads reads the first bytes again of each file that has the path of a place, but has got no place. If they have
+// changed, the file counts as moved. It was truncated between two reads, and a new place with its old beginning would
+// never be found again.
+func (v *survey) confirmHeads() {
+	for _, p := range v.old {
+		s := v.byPath[p.Path]
+		if s == nil || v.placeOf[s] != nil || s.content == nil || s.Compressed || s.err != nil {
+			continue
+		}
+		if head := s.head(); len(head) > 0 && !bytes.Equal(s.read(0, int64(len(head))), head) {
+			s.err = cmp.Or(s.err, moved(s.Path))
+		}
+	}
 }
 
 // measure notes what s has beyond the position of p. It reports false if s has moved meanwhile.

@@ -33,7 +33,7 @@ type placeClient struct {
 	bytesRead int
 	warnings  []string
 	failures  []error
-	onOpen    func() // if not nil, it is called before each file is opened
+	onAccess  func() // if not nil, it is called before each opening of a file, and before each read
 
 	skips    bool   // the next run skips all that is new, as -o end does
 	restarts bool   // the client keeps its places in memory and goes on in a replaced file, as a follower without a cursor does
@@ -53,8 +53,8 @@ type openRecorder struct {
 }
 
 func (f openRecorder) Open(name string, flag int, perm fs.FileMode) (vfs.File, error) {
-	if f.client.onOpen != nil {
-		f.client.onOpen()
+	if f.client.onAccess != nil {
+		f.client.onAccess()
 	}
 	if !slices.Contains(f.client.opened, name) {
 		f.client.opened = append(f.client.opened, name)
@@ -63,18 +63,21 @@ func (f openRecorder) Open(name string, flag int, perm fs.FileMode) (vfs.File, e
 	if err != nil {
 		return nil, err
 	}
-	return readCounter{file, &f.client.bytesRead}, nil
+	return readCounter{file, f.client}, nil
 }
 
-// readCounter adds the number of bytes that are read from a file to a total.
+// readCounter counts the bytes that a placeClient reads from a file.
 type readCounter struct {
 	vfs.File
-	total *int
+	client *placeClient
 }
 
 func (f readCounter) ReadAt(p []byte, off int64) (int, error) {
+	if f.client.onAccess != nil {
+		f.client.onAccess()
+	}
 	n, err := f.File.ReadAt(p, off)
-	*f.total += n
+	f.client.bytesRead += n
 	return n, err
 }
 
@@ -97,7 +100,7 @@ func (c *placeClient) run() string {
 	}
 	c.failures, err = places.Update(u)
 	c.must(err)
-	c.onOpen = nil
+	c.onAccess = nil
 	places.ReportGaps(u)
 	var words []string
 	for _, p := range places.Unread(u) {
@@ -260,17 +263,18 @@ func TestRenamedCopyTakesPlaceOfOriginal(t *testing.T) {
 	})
 }
 
-// TestRotationDuringUpdate lets a rotation take its next step before each of the reads of an update in turn.
+// TestRotationDuringUpdate lets a rotation take its next step before each opening and each read of an update in turn.
 func TestRotationDuringUpdate(t *testing.T) {
 	for name, step := range map[string]func(*placeClient){
 		"truncate": func(c *placeClient) { c.put("app.log", nil, time.Now()) },
+		"refill":   func(c *placeClient) { c.put("app.log", []byte(" \n \n \n"), time.Now()) }, // It is longer, but has no word.
 		"delete":   func(c *placeClient) { c.must(c.fsys.Remove("app.log")) },
 		"shift": func(c *placeClient) {
 			c.must(c.fsys.Rename("app.log.1", "app.log.2"))
 			c.put("app.log", nil, time.Now())
 		},
 	} {
-		for reads := range 12 {
+		for reads := range 40 {
 			t.Run(fmt.Sprint(name, reads), func(t *testing.T) {
 				placeTest(t, func(t *testing.T, c *placeClient) {
 					c.add("app.log", "a\n")
@@ -278,7 +282,7 @@ func TestRotationDuringUpdate(t *testing.T) {
 					c.add("app.log", "b\n")
 					c.add("app.log.1", "a\nb\n")
 					left := reads
-					c.onOpen = func() {
+					c.onAccess = func() {
 						if left == 0 {
 							step(c)
 						}
@@ -287,7 +291,7 @@ func TestRotationDuringUpdate(t *testing.T) {
 					got := c.run()
 					require.Empty(t, c.warnings)
 					require.Empty(t, c.failures)
-					require.Equal(t, "b", got+c.run())
+					require.Equal(t, "b", got+c.quiet())
 				})
 			})
 		}
