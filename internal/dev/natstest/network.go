@@ -11,7 +11,66 @@ import (
 // server, give that client a proxy of its own with [StartProxy].
 func StartProxied(t testing.TB, nodes int, config ...string) *Cluster {
 	t.Helper()
-	return start(t, nodes, true, config)
+	c := start(t, nodes, true, config)
+	c.awaitStatistics()
+	return c
+}
+
+// awaitStatistics waits until each server has sent its statistics to every other, after all
+// routes have connected. A server places no replica on a peer of which it has none, and it
+// forgets them when the first route to that peer connects. If a server were isolated earlier,
+// the others might be unable to create a stream.
+func (c *Cluster) awaitStatistics() {
+	c.t.Helper()
+	const routesToPeer = 4 // a pool of three, and one for the system account
+	type link struct{ from, to string }
+	before := map[link]int{}
+	for _, isBaseline := range []bool{true, false} {
+		await(c.t, c.Nodes, func() error {
+			for _, n := range c.Nodes {
+				sent, routes, err := n.statisticsSent()
+				if err != nil {
+					return err
+				}
+				if peers := len(c.Nodes) - 1; routes < routesToPeer*peers || len(sent) < peers {
+					return fmt.Errorf("%s has only %d routes", n.Name, routes)
+				}
+				for peer, count := range sent {
+					if isBaseline {
+						before[link{n.Name, peer}] = count
+					} else if count <= before[link{n.Name, peer}] {
+						return fmt.Errorf("%s has sent no statistics to %s", n.Name, peer)
+					}
+				}
+			}
+			return nil
+		})
+	}
+}
+
+// statisticsSent returns how often n has sent its statistics to each peer, and its number of routes.
+func (n *Node) statisticsSent() (sent map[string]int, routes int, err error) {
+	var state struct {
+		Routes []struct {
+			Peer          string `json:"remote_name"`
+			Subscriptions []struct {
+				Subject string
+				Msgs    int
+			} `json:"subscriptions_list_detail"`
+		}
+	}
+	if err := n.get("/routez?subs=detail", &state); err != nil {
+		return nil, 0, err
+	}
+	sent = map[string]int{}
+	for _, route := range state.Routes {
+		for _, s := range route.Subscriptions {
+			if s.Subject == "$SYS.SERVER.*.STATSZ" {
+				sent[route.Peer] += s.Msgs
+			}
+		}
+	}
+	return sent, len(state.Routes), nil
 }
 
 // Hold delays all data from one server to another until Heal.
