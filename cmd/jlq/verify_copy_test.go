@@ -85,8 +85,9 @@ func TestCleanCopyKeepsWholeRecords(t *testing.T) {
 			lost, misleads = lost || damage.lost, misleads || damage.misleads
 			misleads = misleads || damage.lost && seq+1 == long // Only the end of the long record would show that it is not nested.
 		}
-		// In a sequence of values, NUL bytes at the very start make the first line invalid text, which verify warns of.
-		misleads = misleads || strings.HasPrefix(text, "\x00")
+		// In a sequence of values, NUL bytes in the first line make it invalid text, which verify warns of.
+		firstLine, _, _ := strings.Cut(text, "\n")
+		misleads = misleads || strings.Contains(firstLine, "\x00")
 
 		stored := bytes.NewBufferString(text)
 		if r.IntN(3) == 0 {
