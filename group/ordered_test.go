@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"path/filepath"
 	"strings"
 	"sync"
 	"syscall"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/testplan"
 )
@@ -227,7 +229,7 @@ func TestOrderedStopAwaitsTheOtherPartitions(t *testing.T) {
 			return busy(job, time.Minute)
 		})
 		require.Equal(t, 1, requireStuck(t, err, 0).Partition)
-		require.ErrorContains(t, err, "'jlq group commit orders/1 g 1'")
+		require.ErrorContains(t, err, "'jlq group commit "+human.ShellPath(filepath.Join("orders", "1"))+" g 1'")
 		require.Equal(t, map[int]uint64{0: 1, 1: 0, 2: 1}, committed(t, g))
 		require.NoError(t, m.Close())
 	})
