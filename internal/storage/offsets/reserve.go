@@ -1,6 +1,7 @@
 package offsets
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -56,11 +57,38 @@ func SpendReserve(p Paths, cause error, retry func() error) error {
 		return errors.Join(cause, unlessOptional(err))
 	}
 	err = retry()
-	if f, err := p.inherit().Open(path, createFlag, 0); err == nil {
-		_, _ = fillReserve(f, 0, min(info.Size, reserveBytes)) // This usually ends at a full disk, and a short reserve is still of use.
+	takeBackReserve(p, min(info.Size, reserveBytes))
+	return err
+}
+
+// takeBackReserve grows a spent reserve to want bytes, or as far as the disk allows. It reports no error, because the
+// disk is usually full before that, and a short reserve is still of use.
+func takeBackReserve(p Paths, want int64) {
+	path, had := p.spare(filename.Reserve), int64(0)
+	f, err := p.inherit().Open(path, createFlag, 0)
+	if errors.Is(err, fs.ErrExist) {
+		// A commit has begun a new reserve meanwhile, but with only a quarter of the space that was freed.
+		if begun, statErr := p.Dir.FS().Lstat(path); statErr == nil && unused(begun) {
+			had = begun.Size
+			f, err = reopenReserve(p, begun)
+		}
+	}
+	if err == nil {
+		_, _ = fillReserve(f, had, want)
 		_ = f.Close()
 	}
-	return err
+}
+
+// reopenReserve opens the reserve that info describes. It fails if a link to another file has taken the name meanwhile.
+func reopenReserve(p Paths, info vfs.Info) (vfs.File, error) {
+	f, err := p.inherit().Open(p.spare(filename.Reserve), os.O_WRONLY, 0)
+	if err != nil {
+		return nil, err
+	}
+	if opened, err := f.Stat(); err != nil || !opened.Same(info) {
+		return nil, errors.Join(cmp.Or(err, fs.ErrNotExist), f.Close())
+	}
+	return f, nil
 }
 
 // RefillReserve grows the reserve to a quarter of the free space, until it is whole. It does nothing if the log has no
@@ -94,22 +122,19 @@ func RefillReserve(p Paths) {
 		return
 	}
 
-	flag := os.O_WRONLY
-	if had == 0 {
-		flag = createFlag
-		if exists && fsys.Remove(path) != nil {
-			return
-		}
+	if had == 0 && exists && fsys.Remove(path) != nil {
+		return
 	}
-	f, err := p.inherit().Open(path, flag, 0)
+	var f vfs.File
+	if had == 0 {
+		f, err = p.inherit().Open(path, createFlag, 0)
+	} else {
+		f, err = reopenReserve(p, info)
+	}
 	if err != nil {
 		return
 	}
 	defer f.Close() // Nothing reads the reserve.
-	// A link to another file may have taken the name meanwhile.
-	if opened, err := f.Stat(); err != nil || had > 0 && !opened.Same(info) {
-		return
-	}
 	if size, err := fillReserve(f, had, want); vfs.NoSpace(err) {
 		// The free space of the disk does not show a quota, whose last blocks belong to the producers.
 		if size >= leastReserveBytes {

@@ -57,6 +57,19 @@ func TestReserveKeepsWhatIsLeft(t *testing.T) {
 	require.EqualValues(t, 2*blockBytes, reserveSize(t, mem, p))
 }
 
+// A commit of another partition finds no reserve while it is spent, and begins one with a quarter of the freed space.
+func TestReserveIsTakenBackAfterConcurrentRefill(t *testing.T) {
+	mem, p := withReserve(t)
+	disk := vfstest.NewDisk(mem, nil)
+	disk.Leave(0)
+	require.NoError(t, SpendReserve(on(disk, p), syscall.ENOSPC, func() error {
+		RefillReserve(on(disk, p))
+		require.EqualValues(t, reserveBytes/freeShare, reserveSize(t, mem, p))
+		return vfs.ReplaceFile(disk, "/letter", make([]byte, blockBytes), 0o600)
+	}))
+	require.EqualValues(t, reserveBytes-blockBytes, reserveSize(t, mem, p))
+}
+
 func TestReserveIsOnlyForLackOfSpace(t *testing.T) {
 	mem, p := withReserve(t)
 	for _, cause := range []error{nil, syscall.EIO, &fs.PathError{Op: "sync", Path: "f", Err: syscall.ENOSPC}} {
