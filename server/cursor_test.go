@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/partition"
 )
 
@@ -54,6 +55,15 @@ func emptyDir(dir string) error {
 	return err
 }
 
+// removeMetadata removes the files that make a directory a topic and register its groups. As long as they exist, a
+// live member recreates what it misses, so it would race with the removal of the rest.
+func removeMetadata(t *testing.T, dir string) {
+	t.Helper()
+	for _, name := range []string{filename.Topic, filename.Offsets + filename.PrevExt, filename.Offsets} {
+		require.NoError(t, os.RemoveAll(filepath.Join(dir, name)))
+	}
+}
+
 func TestPositionInAnotherHistory(t *testing.T) {
 	for _, c := range []struct{ log, removed, written string }{{"app", "app", "app"}, {"orders", "orders", "orders/1"}, {"orders", "orders/1", "orders/1"}} {
 		for how, remove := range map[string]func(string) error{"removed": os.RemoveAll, "emptied": emptyDir} {
@@ -70,6 +80,7 @@ func TestPositionInAnotherHistory(t *testing.T) {
 					at := decode[page](t, f.get(c.log+"/page")).EndPosition
 					held := f.fetch(c.log + "/groups/g/fetch?lease=1h&limit=100")
 
+					removeMetadata(t, f.path(c.removed))
 					require.NoError(t, remove(f.path(c.removed)))
 					require.NoError(t, os.CopyFS(f.path(c.removed), os.DirFS(filepath.Join(other, c.removed))))
 					f.refuses(c.log, at, reason)
