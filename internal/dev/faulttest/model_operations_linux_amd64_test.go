@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/erase"
 	"example.com/jlq/internal/archive/archivetest"
 	"example.com/jlq/mirror"
 	"example.com/jlq/topic"
@@ -367,18 +368,30 @@ func (m *model) erase() {
 	e := pick(m, pick(m, intact...), intact[len(intact)-1])
 	args := pick(m, []string{m.id(e)}, []string{"--where", fmt.Sprintf(`.id == "r%d"`, e.serial)})
 	line := strings.Repeat(" ", len(e.line)-1) + "\n"
-	if !m.audit && m.rand.IntN(3) == 0 {
+	masked := !m.audit && m.rand.IntN(3) == 0
+	if masked {
 		args = []string{"--text", e.secret()}
 		line = strings.Replace(e.line, e.secret(), strings.Repeat("*", len(e.secret())), 1)
 	}
-	args = m.signed(append([]string{"erase", "--execute", m.log}, args...)...)
-	if _, finished := m.try("", args...); !finished {
-		m.read(args...) // nothing may be left to erase
+	args = m.signed(append([]string{"erase", "--execute", "--json", m.log}, args...)...)
+	stdout, finished := m.try("", args...)
+	if !finished {
+		var stderr string
+		var code int
+		stdout, stderr, code = runJLQ(m, "", args...)
+		require.Contains(m, []int{0, 1}, code, "jlq %v: %s", args, stderr) // nothing may be left to erase
 	}
+	var report erase.Report
+	require.NoError(m, json.Unmarshal([]byte(stdout), &report), "jlq %v: %s", args, stdout)
 	m.parts[e.partition].sent[e.offset].line = line
 
 	for path, data := range m.files(m.log) {
-		require.NotContains(m, string(data), e.secret(), path)
+		// A damaged copy can look like another record, so erase may name its quarantine file instead of blanking it.
+		if !masked && slices.Contains(report.Unreached, erase.Unreached{Kind: erase.KindQuarantine, Name: path}) {
+			require.NotContains(m, string(data), strings.TrimSpace(e.line), path)
+		} else {
+			require.NotContains(m, string(data), e.secret(), path)
+		}
 	}
 	// The bucket cannot follow an erasure. Neither can the backup, which keeps the other form of a compressed segment.
 	m.bucket, m.saved = "", nil
