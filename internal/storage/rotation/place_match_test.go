@@ -393,3 +393,17 @@ func TestEmptyArchiveShowsThatNumbersHaveShifted(t *testing.T) {
 		require.Empty(t, c.quiet())
 	})
 }
+
+// The transfer runs between the two steps of copytruncate, so the file has a new inode, and the same lines as its copy.
+func TestWorkerKeepsItsPlaceBesideItsCopy(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		c.deliver("worker-1.log", "a\n")
+		c.deliver("worker-2.log", "x\n")
+		require.Equal(t, "a x", c.quiet())
+		c.deliver("worker-1.log", "a\nb\n")
+		c.deliver("worker-1.log.1", "a\nb\n")
+		require.Equal(t, "b", c.quiet())
+		c.deliver("worker-1.log", "c\n")
+		require.Equal(t, "c", c.quiet())
+	})
+}
