@@ -64,9 +64,7 @@ type VerifyOptions struct {
 	// in dir. It is called on another goroutine, but never concurrently.
 	Progress func(dir string, done, total int64)
 
-	// FS replaces the file system.
-	//
-	// Deprecated: FS exists for jlq's own tests.
+	// FS replaces the operating system's file system in jlq's own tests. Other programs leave it nil.
 	FS vfs.FS
 
 	awaits       bool                    // wait for the signature of the last lines, even without Strict

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/cluster"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/dev/natstest"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/store"
@@ -14,7 +15,6 @@ import (
 func TestCopyCheckpointNeedsFiles(t *testing.T) {
 	t.Parallel()
 	p := open(t, connect(t, natstest.Start(t, 1).Address(), cluster.Options{}).Path("copy"), nil)
-	//lint:ignore SA1019 the deprecated method is the only way to make this call on a cluster
-	err := p.CopyCheckpoint(t.Context(), &merkle.Checkpoint{}, nil)
+	err := private.Of(p).CopyCheckpoint(t.Context(), &merkle.Checkpoint{}, nil)
 	require.ErrorIs(t, err, store.ErrNeedsFiles)
 }

@@ -191,9 +191,7 @@ type Options struct {
 	// so that a service can consume its own log.
 	Logger *slog.Logger
 
-	// FS replaces the operating system's file system.
-	//
-	// Deprecated: FS exists for jlq's own tests.
+	// FS replaces the operating system's file system in jlq's own tests. Other programs leave it nil.
 	FS vfs.FS
 
 	leases     bool // the member passes its records on to HTTP clients

@@ -13,9 +13,7 @@ const defaultProblems = 100
 // Options configure [BuildFile], [CheckFile] and [RemoveFile]. A nil *Options selects
 // the defaults.
 type Options struct {
-	// FS replaces the operating system's file system.
-	//
-	// Deprecated: FS exists for jlq's own tests.
+	// FS replaces the operating system's file system in jlq's own tests. Other programs leave it nil.
 	FS vfs.FS
 
 	// Progress is called before each block is read and once at the end, with the current

@@ -177,9 +177,7 @@ type Options struct {
 	// index and during Verify. It runs on the caller's goroutine.
 	Progress func(done, total int64)
 
-	// FS replaces the operating system's file system in tests.
-	//
-	// Deprecated: FS exists for jlq's own tests.
+	// FS replaces the operating system's file system in jlq's own tests. Other programs leave it nil.
 	FS vfs.FS
 
 	// These fields are set only while InitAudit opens the log.

@@ -1,12 +1,9 @@
 package partition
 
 import (
-	"cmp"
 	"context"
 
 	"example.com/jlq/internal/base/private"
-	"example.com/jlq/internal/storage/merkle"
-	"example.com/jlq/internal/storage/store"
 )
 
 // privatePartition and privateOptions have the methods that jlq's other packages call through
@@ -51,44 +48,4 @@ func (p *privatePartition) AppendValid(ctx context.Context, data [][]byte, store
 		stored(head.first, head.n)
 	}
 	return err
-}
-
-// Check returns the error for which the log at path would reject a record, or nil.
-//
-// Deprecated: It exists for jlq's own packages, which no longer use it.
-// Call [example.com/jlq/writer.Validate.Check].
-func (o *Options) Check(path string, record []byte) error {
-	return private.Of(cmp.Or(o, &Options{})).Check(record, store.Resolve(nil, path).MaxBytes())
-}
-
-// InitAudit makes a new or existing partition an audit log.
-//
-// Deprecated: It exists for jlq's own packages, which no longer use it.
-// Call [example.com/jlq/audit.Init], which also refuses a damaged log and handles topics.
-func InitAudit(ctx context.Context, path string, member merkle.Member, opts *Options) error {
-	return private.Of(cmp.Or(opts, &Options{})).InitAudit(ctx, path, member)
-}
-
-// OpenMirror opens a partition directory as the copy of another log.
-//
-// Deprecated: It exists for jlq's own packages, which no longer use it.
-// Call [example.com/jlq/mirror.Copy].
-func OpenMirror(path string, first uint64, audit bool, opts *Options) (*Partition, error) {
-	return private.Of(cmp.Or(opts, &Options{})).OpenMirror(path, first, "", audit)
-}
-
-// CopyCheckpoint stores the checkpoint and history of the log that p is a copy of.
-//
-// Deprecated: It exists for jlq's own packages, which no longer use it.
-// Call [example.com/jlq/mirror.Copy].
-func (p *Partition) CopyCheckpoint(ctx context.Context, c *merkle.Checkpoint, history []byte) error {
-	return private.Of(p).CopyCheckpoint(ctx, c, history)
-}
-
-// AppendRuns stores records, and calls stored for each run of consecutive offsets.
-//
-// Deprecated: It exists for jlq's own packages, which no longer use it.
-// Call [Partition.AppendBatch] or [Partition.AppendAt].
-func (p *Partition) AppendRuns(expect *uint64, data [][]byte, stored func(first uint64, n int)) error {
-	return private.Of(p).AppendRuns(context.Background(), expect, data, stored)
 }

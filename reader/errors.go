@@ -138,7 +138,7 @@ func (l *Log) notify(n Notice) {
 }
 
 // displayName names the log in messages. A temporary copy has the name of its original.
-func (l *Log) displayName() string { return cmp.Or(l.opts.name, l.opts.Name, l.loc.String()) }
+func (l *Log) displayName() string { return cmp.Or(l.opts.name, l.loc.String()) }
 
 // Notify reports a notice as if a read of l had raised it.
 func (l *privateLog) Notify(n *Notice) { (*Log)(l).notify(*n) }

@@ -115,11 +115,6 @@ type ViewOptions struct {
 	SkipLarge func(Damage) error
 	RejectNUL bool
 
-	// Checksums has no effect.
-	//
-	// Deprecated: Every read compares checksums. Use OnMismatch.
-	Checksums bool
-
 	// Unordered is called when a search by time finds that a large log is not in time
 	// order, before it scans the log instead. The reason is a message for the user and
 	// starts with the log's path. If Unordered returns an error, the search stops and

@@ -42,11 +42,6 @@ type Options struct {
 	// failure can. Plain files are not affected.
 	RejectNUL bool
 
-	// Checksums has no effect.
-	//
-	// Deprecated: Every read compares checksums; see OnMismatch.
-	Checksums bool
-
 	// Skip is called for each run of damaged or oversized records that a sequence, a
 	// [Pull] or WriteTo reaches. Reading continues after the run unless Skip returns an
 	// error. If Skip is nil, the read fails. Reader.Next and Get always return the
@@ -73,17 +68,10 @@ type Options struct {
 	// a warning of records that may be wrong, and the pauses of a follower, go to [slog.Default].
 	Logger *slog.Logger
 
-	// Name replaces the path of a temporary copy in the messages of searches by time.
-	//
-	// Deprecated: It exists for jlq's own packages, which no longer use it.
-	Name string
-
-	// FS replaces the file system in tests.
-	//
-	// Deprecated: FS exists for jlq's own tests.
+	// FS replaces the operating system's file system in jlq's own tests. Other programs leave it nil.
 	FS vfs.FS
 
-	name          string // replaces the path of a temporary copy in messages; takes precedence over Name
+	name          string // replaces the path of a temporary copy in messages
 	pollGiven     bool   // the caller set Poll, so it applies even to a log that is watched
 	unmapped      bool   // no read maps a segment into memory
 	unmappedScans bool   // scans never map a segment into memory

@@ -1,8 +1,6 @@
 package reader
 
 import (
-	"iter"
-
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/jsonl"
@@ -136,51 +134,3 @@ func (r *privateReader) Buffered() (lines []byte, positions []int64) {
 
 // BufferedValid reports whether the lines that r has in memory are known to be valid JSON, as Lines.Valid does.
 func (r *privateReader) BufferedValid() bool { return r.block.json }
-
-// Attach opens a log in the process of its writer.
-//
-// Deprecated: It exists for jlq's own packages, which no longer use it. Use [Open].
-func Attach(place segment.Place, live *segment.Live, pairs []segment.Pair, opts *Options) (*Log, error) {
-	local := segment.LocalLog{Path: place.Path, Plain: place.Bare}
-	return (*privateOptions)(opts).Attach(store.Resolve(opts.filled().FS, place.Path), local, live, pairs)
-}
-
-// Place returns the location of the log.
-//
-// Deprecated: It exists for jlq's own packages, which no longer use it. Use [Log.Path].
-func (l *Log) Place() segment.Place {
-	local := private.Of(l).Local()
-	return segment.Place{Path: local.Path, Bare: local.Plain}
-}
-
-// Files returns the file names of the known segments.
-//
-// Deprecated: It exists for jlq's own packages, which no longer use it. Use [Log.Info].
-func (l *Log) Files() []segment.Pair { return private.Of(l).Files() }
-
-// Rolled registers the new active segment of the writer in this process.
-//
-// Deprecated: It exists for jlq's own packages, which no longer use it.
-func (l *Log) Rolled(base uint64) { private.Of(l).Rolled(base) }
-
-// ReleaseStale drops the cached files of segments that were compressed, decompressed, replaced or removed.
-//
-// Deprecated: It exists for jlq's own packages, which no longer use it.
-func (l *Log) ReleaseStale() { private.Of(l).ReleaseStale() }
-
-// Remote returns the log on a cluster that l reads, or nil if l reads files.
-//
-// Deprecated: It exists for jlq's own packages, which no longer use it.
-func (l *Log) Remote() store.Log { return private.Of(l).Remote() }
-
-// AssumeLines records the offsets and positions of some lines of a plain file.
-//
-// Deprecated: It exists for jlq's own packages, which no longer use it.
-func (l *Log) AssumeLines(info vfs.Info, starts iter.Seq2[uint64, int64]) error {
-	return private.Of(l).AssumeLines(info, starts)
-}
-
-// RecordLimit returns the size in bytes of the largest record that the log reads.
-//
-// Deprecated: It exists for jlq's own packages, which no longer use it.
-func (l *Log) RecordLimit() int64 { return private.Of(l).RecordLimit() }

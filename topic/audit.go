@@ -4,21 +4,12 @@ import (
 	"errors"
 	"fmt"
 
-	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
-
-// RequireAudit makes the topic refuse producers without a key.
-//
-// Deprecated: It exists for jlq's own packages, which no longer use it. Use audit.Init.
-func RequireAudit(dir string, opts *Options) error {
-	o := opts.withDefaults()
-	return private.Of(&o).RequireAudit(store.Resolve(o.fs(), dir))
-}
 
 // RequireAudit sets Meta.Audit, so that the topic refuses producers without a key. It
 // is the first step of audit.Init, which then converts the partitions. A power loss

@@ -48,7 +48,7 @@ func List(root string, opts *Options) ([]Listed, error) {
 }
 
 // IsTopic reports whether dir contains a topic.json, even a damaged one. It returns false if a
-// cluster is unavailable; [ReadMeta] reports that as an error.
+// cluster is unavailable; [OpenReader] reports that as an error.
 func IsTopic(dir string, opts *Options) bool {
 	o := opts.withDefaults()
 	ok, _ := topicfile.Exists(store.Resolve(o.fs(), dir))

@@ -102,14 +102,6 @@ func PartitionPath(dir string, i int) string {
 	return store.Resolve(nil, dir).Join(strconv.Itoa(i)).Path()
 }
 
-// ReadMeta reads the topic.json in dir, where a nil fsys means the operating system.
-//
-// Deprecated: It exists for jlq's own packages, which no longer use it. Call [OpenReader]
-// and [Topic.Meta], which read the same file and return the same errors.
-func ReadMeta(fsys vfs.FS, dir string) (Meta, error) {
-	return readMeta(store.Resolve(fsys, dir))
-}
-
 // writeMeta replaces the topic.json of dir durably. The caller holds the lock.
 func writeMeta(fsys vfs.FS, dir string, m Meta, perm fs.FileMode) error {
 	data, err := topicfile.Encode(*m.stored())

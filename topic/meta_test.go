@@ -198,10 +198,3 @@ func TestList(t *testing.T) {
 	}, found)
 }
 
-func TestReadMetaWithNilFS(t *testing.T) {
-	dir := filepath.Join(t.TempDir(), "orders")
-	require.NoError(t, Create(dir, 3, nil))
-	m, err := ReadMeta(nil, dir)
-	require.NoError(t, err)
-	require.Equal(t, 3, m.Partitions)
-}

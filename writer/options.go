@@ -100,10 +100,6 @@ type Options struct {
 	Validate Validate
 	// Compact accepts multi-line JSON and stores it without insignificant whitespace.
 	Compact bool
-	// AllowEmpty accepts empty records, which a copy of another log may need.
-	//
-	// Deprecated: It exists for jlq's own packages, which no longer use it.
-	AllowEmpty bool
 	// MaxRecordBytes is the record size limit, at most 2 GiB; 0 means 16 MiB.
 	MaxRecordBytes int
 	// Batch is the batch size limit in bytes; 0 means 4 MiB. It is raised if necessary

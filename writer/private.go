@@ -83,22 +83,3 @@ func (o *privateOptions) NewWriter(active *segment.Active, live *segment.Live, o
 	w.start()
 	return w
 }
-
-// New starts a Writer on a recovered segment and takes ownership of active.
-//
-// Deprecated: It exists for jlq's own packages, which no longer use it.
-// Call [example.com/jlq/partition.Open].
-func New(active *segment.Active, live *segment.Live, owner Owner, opts Options) *Writer {
-	opts.allowEmpty = opts.AllowEmpty
-	return private.Of(&opts).NewWriter(active, live, owner)
-}
-
-// Owner holds the callbacks through which a Writer changes its directory and locks.
-//
-// Deprecated: It exists for jlq's own packages, which no longer use it.
-type Owner = hooks.Owner
-
-// Taken is the state of a shared log after its locks were acquired.
-//
-// Deprecated: It exists for jlq's own packages, which no longer use it.
-type Taken = hooks.Taken

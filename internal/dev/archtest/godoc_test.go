@@ -4,7 +4,6 @@ import (
 	"go/ast"
 	"go/types"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -12,38 +11,13 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// ownNames lists the exported names that releases had for the use of jlq's own packages.
-// They must stay, and the list must not grow: use package private instead.
-var ownNames = []string{
-	"audit.VerifyOptions.FS", "group.Options.FS", "index.Options.FS",
-	"partition.InitAudit", "partition.OpenMirror", "partition.Options.Check", "partition.Options.FS",
-	"partition.Partition.AppendRuns", "partition.Partition.CopyCheckpoint",
-	"reader.Attach", "reader.Log.AssumeLines", "reader.Log.Files", "reader.Log.Place", "reader.Log.RecordLimit",
-	"reader.Log.ReleaseStale", "reader.Log.Remote", "reader.Log.Rolled", "reader.Options.FS", "reader.Options.Name",
-	"topic.ReadMeta", "topic.RequireAudit",
-	"writer.New", "writer.Options.AllowEmpty", "writer.Owner", "writer.Taken",
-}
-
-// ownUse matches a comment that reserves an exported name for this module.
-var ownUse = regexp.MustCompile(`(?i)jlq's own (packages|tests)|outside (of )?this module|internal use`)
-
-// TestOwnNames checks that exactly the names in ownNames are reserved, and that they are deprecated.
-func TestOwnNames(t *testing.T) {
-	var reserved []string
-	for _, s := range sources(t) {
-		for _, e := range s.exports() {
-			if s.public() && ownUse.MatchString(oneLine(e.doc)) {
-				reserved = append(reserved, s.fullName(e))
-				require.Contains(t, "\n\n"+e.doc, "\n\nDeprecated: ", s.fullName(e))
-			}
-		}
-	}
-	require.ElementsMatch(t, ownNames, reserved, "use package private instead of exporting a name for jlq's own packages")
-}
+// isTestSeam reports whether e is the field of an options struct through which tests substitute a file system. It is the
+// only exported name that may have an internal type.
+func (e export) isTestSeam() bool { return strings.HasSuffix(e.owner, "Options") && e.name == "FS" }
 
 // TestInternalTypesInDocs: go doc shows nothing of an internal package. An alias
 // of an internal type must therefore list its fields and methods in its comment,
-// and no other exported name may mention one, except those in ownNames.
+// and no other exported name may mention one, except the option FS.
 func TestInternalTypesInDocs(t *testing.T) {
 	for _, problem := range hiddenAPI(sources(t)) {
 		t.Error(problem)
@@ -73,7 +47,7 @@ func TestHiddenAPI(t *testing.T) {
 			var V in.T`),
 		parse(t, "writer", `package writer
 			import "example.com/jlq/internal/in"
-			func New() in.T`),
+			type Options struct { FS in.T }`),
 	})
 	const leaks = " mentions an internal type; use package private"
 	require.Equal(t, []string{
@@ -190,7 +164,7 @@ func hiddenAPI(all []source) (problems []string) {
 	for _, s := range all {
 		for _, e := range s.exports() {
 			name, doc := s.fullName(e), oneLine(e.doc+docs[s.pkg+"."+e.owner])
-			if !s.public() || e.typ == nil || slices.Contains(ownNames, name) || slices.Contains(ownNames, s.pkg+"."+e.owner) {
+			if !s.public() || e.typ == nil || e.isTestSeam() {
 				continue
 			}
 			target := s.internalType(e.typ)

@@ -20,16 +20,6 @@ type LocalLog struct {
 	Plain bool   // a plain file, not a partition directory
 }
 
-// Place is the form of [LocalLog] in two deprecated functions of package reader. Programs that
-// were written against a release can use its field names, so they must not change.
-type Place struct {
-	Path string
-	Bare bool // the log is a plain file
-}
-
-// Segments returns the segments of the log at p.
-func (p Place) Segments(fsys vfs.FS) Set { return LocalLog{Path: p.Path, Plain: p.Bare}.Segments(fsys) }
-
 // Locate identifies the log at path. It rejects a topic with [ErrTopic]. If path does not
 // exist, the error matches [fs.ErrNotExist].
 func Locate(fsys vfs.FS, path string) (LocalLog, error) {
