@@ -92,7 +92,7 @@ func (j *job) topicUnchanged(m *topicfile.Meta) bool {
 
 // wantedTopic returns the topic.json that the destination should have. old is its current one, and m that of the source.
 func (j *job) wantedTopic(old, m *topicfile.Meta) (*topicfile.Meta, error) {
-	if old.Guessed || m.Guessed && old.Partitions > 0 {
+	if topicfile.Guessed(old) || topicfile.Guessed(m) && old.Partitions > 0 {
 		// A copy of the records files shows only the number of partitions, and not which ones are hidden.
 		kept := *old
 		kept.Partitions = m.Partitions
@@ -138,7 +138,7 @@ func (j *job) link(m *topicfile.Meta, i int) *link {
 func (j *job) compareTopics(old, m *topicfile.Meta) error {
 	switch {
 	case old.Partitions == 0:
-	case old.Name != m.Name && !old.Guessed:
+	case old.Name != m.Name && !topicfile.Guessed(old):
 		return diverged(j.from, j.to, "it is the topic %s, but the source is %s", old.Name, m.Name)
 	case old.Partitions > m.Partitions:
 		return diverged(j.from, j.to, "it has %d partitions, but the source has only %d", old.Partitions, m.Partitions)

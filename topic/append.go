@@ -95,7 +95,7 @@ func (t *Topic) afterFailure(v *view, i int, err error) (retry bool, _ error) {
 		return true, nil
 	}
 	if !now.meta.Has(i) {
-		return false, errors.Join(now.meta.need(t.dir, i), err)
+		return false, errors.Join(needPartition(now.meta, t.dir, i), err)
 	}
 	return false, err
 }

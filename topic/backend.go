@@ -58,7 +58,7 @@ type streams struct{ store.Location }
 // lock takes no lock, because the backend detects concurrent updates. It removes the
 // partitions that an interrupted deletion left.
 func (s streams) lock() (*segment.Locks, error) {
-	m, err := readMeta(s.Location)
+	m, err := topicfile.ReadStored(s.Location)
 	if err != nil {
 		return nil, err
 	}
@@ -101,7 +101,7 @@ func (s streams) create(m Meta) error {
 		if err := s.addPartitions(&created, m.Partitions); err != nil {
 			return nil, err
 		}
-		return topicfile.Encode(*created.stored())
+		return topicfile.Encode(created)
 	})
 }
 

@@ -22,8 +22,6 @@ const (
 	Consumers                      // consumer groups and reads of the whole topic
 )
 
-func (m *Meta) equal(o *Meta) bool { return reflect.DeepEqual(m.clone(), o.clone()) }
-
 // AddPartitions adds n empty partitions and returns the new metadata. Most keys
 // then map to a different partition. Existing records are not moved. An audit topic
 // requires its current key in Options.Partition.SigningKey.
@@ -88,7 +86,7 @@ func Unhide(dir string, partition int, from Audience, opts *Options) (Meta, erro
 
 func setHidden(dir store.Location, partition int, from Audience, o *Options, set func([]int) []int) (Meta, error) {
 	return change(dir, o, func(m *Meta) error {
-		if err := m.need(dir, partition); err != nil {
+		if err := needPartition(*m, dir, partition); err != nil {
 			return err
 		}
 		if from&Producers != 0 {
@@ -119,21 +117,21 @@ func change(dir store.Location, o *Options, edit func(*Meta) error) (m Meta, err
 		if old == nil {
 			return nil, topicfile.Missing(dir)
 		}
-		if m, err = publicMeta(topicfile.Decode(file, old)); err != nil {
+		if m, err = topicfile.Decode(file, old); err != nil {
 			return nil, err
 		}
-		edited := m.clone()
+		edited := cloneMeta(m)
 		if err := edit(&edited); err != nil {
 			return nil, err
 		}
-		if edited.equal(&m) {
+		if reflect.DeepEqual(edited, m) {
 			return nil, errUnchanged
 		}
-		if err := topicfile.Check(edited.stored()); err != nil {
+		if err := topicfile.Check(&edited); err != nil {
 			return nil, file.Error("change", err)
 		}
 		m = edited
-		return topicfile.Encode(*m.stored())
+		return topicfile.Encode(m)
 	})
 	if err == errUnchanged {
 		err = nil

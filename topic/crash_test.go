@@ -16,6 +16,7 @@ import (
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/topicfile"
 )
 
 // changes are what changes a topic. Each is crashed, and fails, at every step.
@@ -101,14 +102,14 @@ func TestCrashMatrix(t *testing.T) {
 				mem := again(base)
 				require.NoError(t, c.do(inMemory(mem)))
 				after := mem.Crash(loss)
-				m, err := readMeta(store.Local(after, "orders"))
+				m, err := topicfile.ReadStored(store.Local(after, "orders"))
 				if c.after.Format == 0 && c.name != "create" {
 					require.ErrorIs(t, err, fs.ErrNotExist)
 				} else if c.name != "create" {
 					require.NoError(t, err)
 					require.Equal(t, c.after, m, "%+v", loss)
 				} else {
-					_, err = readMeta(store.Local(after, "new"))
+					_, err = topicfile.ReadStored(store.Local(after, "new"))
 					require.NoError(t, err)
 				}
 			}
@@ -122,7 +123,7 @@ func requireWhole(t *testing.T, mem *vfstest.Mem, do func(*Options) error, done 
 	opts := inMemory(mem)
 	before := Meta{Format: 1, Name: "orders", Partitions: 3, Hidden: Hidden{Producers: []int{2}, Consumers: []int{2}}}
 	for _, name := range []string{"orders", "new"} {
-		m, err := readMeta(store.Local(mem, name))
+		m, err := topicfile.ReadStored(store.Local(mem, name))
 		if err != nil {
 			require.True(t, errors.Is(err, fs.ErrNotExist) || errors.Is(err, ErrNotTopic) || errors.Is(err, segment.ErrTopicLost), "%s: %v", what, err)
 			continue
@@ -140,7 +141,7 @@ func requireWhole(t *testing.T, mem *vfstest.Mem, do func(*Options) error, done 
 	}
 	require.NoError(t, err, what)
 	for _, name := range []string{"orders", "new"} {
-		if m, err := readMeta(store.Local(mem, name)); err == nil {
+		if m, err := topicfile.ReadStored(store.Local(mem, name)); err == nil {
 			requireOpens(t, name, opts, m, what)
 			for _, i := range m.Deleted {
 				requireGone(t, mem, PartitionPath(name, i))
@@ -208,7 +209,7 @@ func requireClean(t *testing.T, mem *vfstest.Mem, what string) {
 	t.Helper()
 	_, err := mem.Lstat("new")
 	if err == nil {
-		_, err = readMeta(store.Local(mem, "new"))
+		_, err = topicfile.ReadStored(store.Local(mem, "new"))
 		require.NoError(t, err, what)
 		return
 	}
@@ -268,7 +269,7 @@ func TestChangeAgainIsDurable(t *testing.T) {
 				require.Len(t, c.done, 1)
 				require.ErrorIs(t, err, c.done[0])
 			}
-			m, err := readMeta(store.Local(mem.Crash(vfstest.CrashConfig{}), "orders"))
+			m, err := topicfile.ReadStored(store.Local(mem.Crash(vfstest.CrashConfig{}), "orders"))
 			require.NoError(t, err)
 			require.Equal(t, c.after, m)
 		})
@@ -282,7 +283,7 @@ func TestNamesOfTheDirectory(t *testing.T) {
 		mem := vfstest.NewMem()
 		require.NoError(t, Create(dir, 1, &Options{Name: "new", Partition: inMemory(mem).Partition}), dir)
 		after := mem.Crash(vfstest.CrashConfig{})
-		_, err := readMeta(store.Local(after, "new"))
+		_, err := topicfile.ReadStored(store.Local(after, "new"))
 		require.NoError(t, err, dir)
 		_, err = Delete(dir, Deletion{Force: true}, inMemory(after))
 		require.NoError(t, err, dir)

@@ -52,7 +52,7 @@ func Create(dir string, partitions int, opts *Options) error {
 	if err := loc.Writable("create"); err != nil {
 		return err
 	}
-	if err := topicfile.Check(m.stored()); err != nil {
+	if err := topicfile.Check(&m); err != nil {
 		return loc.Error("create", err)
 	}
 	return backendOf(loc, &o).create(m)
@@ -149,7 +149,7 @@ func makePartitions(o *Options, dir string, m *Meta, from int, perm fs.FileMode)
 
 // refuseUsed returns an error unless d holds only what an interrupted Create leaves, or a new file system has.
 func (d directory) refuseUsed() error {
-	_, err := readMeta(d.Location)
+	_, err := topicfile.ReadStored(d.Location)
 	switch {
 	case err == nil:
 		return d.Error("create", ErrExists)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"time"
 
@@ -95,9 +96,9 @@ func Delete(dir string, what Deletion, opts *Options) (plan DeletePlan, err erro
 	if err := d.refuseAppendOnly(&plan); err != nil {
 		return plan, fmt.Errorf("nothing was deleted: %w", err)
 	}
-	m := d.meta.clone()
+	m := cloneMeta(d.meta)
 	for _, i := range d.numbers {
-		m.delete(i)
+		markDeleted(&m, i)
 	}
 	if plan.Whole {
 		m.Name, m.Deleted = deletedName, slices.Sorted(slices.Values(append(m.Deleted, m.All()...)))
@@ -144,8 +145,8 @@ func (d *deletion) refuseAppendOnly(plan *DeletePlan) error {
 	return vfs.RefuseAppendOnly(fsys, "remove", paths...)
 }
 
-// delete marks partition i as deleted.
-func (m *Meta) delete(i int) {
+// markDeleted marks partition i as deleted.
+func markDeleted(m *Meta, i int) {
 	drop := func(list []int) []int {
 		return slices.DeleteFunc(list, func(n int) bool { return n == i })
 	}
@@ -158,15 +159,15 @@ func (m *Meta) delete(i int) {
 // false if the deletion goes on without that mark.
 func (d *deletion) markDeleted(m Meta) (bool, error) {
 	listed := d.meta.Name != ""
-	if m.equal(&d.meta) || !listed && !d.dir.Can(store.Segments) { // store.Logs.Remove closes the name itself
+	if reflect.DeepEqual(m, d.meta) || !listed && !d.dir.Can(store.Segments) { // store.Logs.Remove closes the name itself
 		return listed, nil
 	}
 	err := d.dir.Join(filename.Topic).Update(d.o.Partition.Mode, func(old []byte) ([]byte, error) {
-		now, err := publicMeta(topicfile.Parse(old))
-		if listed != (err == nil) || listed && !now.equal(&d.meta) && !now.equal(&m) {
+		now, err := topicfile.Parse(old)
+		if listed != (err == nil) || listed && !reflect.DeepEqual(now, d.meta) && !reflect.DeepEqual(now, m) {
 			return nil, d.errChanged()
 		}
-		return topicfile.Encode(*m.stored())
+		return topicfile.Encode(m)
 	})
 	// A deletion is the remedy for full storage. If it is interrupted too, the log is damaged,
 	// and repeating it needs Force.
@@ -272,7 +273,7 @@ func wholeLog(dir store.Location) (store.Location, error) {
 		return refuse("holds the dead letters of another log",
 			"run 'jlq dead skip' to dismiss them, or 'jlq trim --keep-records 0' to drop them")
 	}
-	if _, err := readMeta(parent); errors.Is(err, ErrNotTopic) && dir.Can(store.Segments) {
+	if _, err := topicfile.ReadStored(parent); errors.Is(err, ErrNotTopic) && dir.Can(store.Segments) {
 		return dir, nil
 	} else if err != nil && !unlisted(err) {
 		return dir, err

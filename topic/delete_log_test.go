@@ -15,6 +15,7 @@ import (
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/partition"
 )
 
@@ -62,7 +63,7 @@ func TestDeleteLogInterrupted(t *testing.T) {
 			}
 			plan, err := PlanDelete("orders", what, inMemory(mem))
 			require.NoError(t, err, step)
-			if m, err := readMeta(store.Local(mem, "orders")); err == nil {
+			if m, err := topicfile.ReadStored(store.Local(mem, "orders")); err == nil {
 				require.Empty(t, m.All(), step)
 			} else if records, _ := plan.Lost(); records != 3 {
 				require.Subset(t, []string{"offsets.json.lock"}, names, step)

@@ -16,6 +16,7 @@ import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/partition"
 )
 
@@ -172,7 +173,7 @@ func unlisted(err error) bool {
 
 // load finds the partitions to delete.
 func (d *deletion) load() (err error) {
-	d.meta, err = readMeta(d.dir)
+	d.meta, err = topicfile.ReadStored(d.dir)
 	d.paths = offsets.In(d.dir, d.meta.Name)
 	if unlisted(err) && d.what.Partitions == nil {
 		found, surveyErr := d.backend.survey(err)
@@ -194,7 +195,7 @@ func (d *deletion) load() (err error) {
 		d.numbers = slices.Compact(slices.Sorted(slices.Values(d.what.Partitions)))
 	}
 	for _, i := range d.numbers {
-		if err := d.meta.need(d.dir, i); err != nil {
+		if err := needPartition(d.meta, d.dir, i); err != nil {
 			return err
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/partition"
 )
 
@@ -116,7 +117,7 @@ func TestDeleteRules(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			mem, opts := filled(t)
 			c.set(t, mem, opts)
-			was, err := readMeta(store.Local(mem, "orders"))
+			was, err := topicfile.ReadStored(store.Local(mem, "orders"))
 			require.NoError(t, err)
 			what := Deletion{Partitions: []int{1}}
 			planned, err := PlanDelete("orders", what, opts)
@@ -129,7 +130,7 @@ func TestDeleteRules(t *testing.T) {
 				require.Len(t, planned.Against(), 1)
 				require.Contains(t, filepath.ToSlash(planned.Against()[0]), c.why)
 				require.Equal(t, planned, refused.Plan)
-				m, err := readMeta(store.Local(mem, "orders"))
+				m, err := topicfile.ReadStored(store.Local(mem, "orders"))
 				require.NoError(t, err)
 				require.Equal(t, was, m, "nothing is changed")
 				what.Force = true
@@ -141,7 +142,7 @@ func TestDeleteRules(t *testing.T) {
 			}
 			require.True(t, plan.Done)
 			requireGone(t, mem, "orders/1")
-			m, err := readMeta(store.Local(mem, "orders"))
+			m, err := topicfile.ReadStored(store.Local(mem, "orders"))
 			require.NoError(t, err)
 			require.Equal(t, Meta{Format: 1, Name: "orders", Partitions: 2, Deleted: []int{1}}, m)
 			_, err = Delete("orders", what, opts)

@@ -38,7 +38,7 @@ func List(root string, opts *Options) ([]Listed, error) {
 			continue // a dangling link or a file
 		}
 		t := Listed{Dir: dir.Path()}
-		t.Meta, t.Err = publicMeta(topicfile.Read(dir))
+		t.Meta, t.Err = topicfile.Read(dir)
 		if errors.Is(t.Err, ErrNotTopic) {
 			continue
 		}

@@ -10,6 +10,7 @@ import (
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/topicfile"
 )
 
 const (
@@ -49,7 +50,7 @@ func lockBefore(locks *segment.Locks, fsys vfs.FS, path string, end time.Time) e
 // because the previous holder may have been killed before its change was durable, and the
 // caller relies on that change. Then it removes the files that a deletion left.
 func (d directory) lock() (*segment.Locks, error) {
-	if _, err := readMeta(d.Location); err != nil {
+	if _, err := topicfile.ReadStored(d.Location); err != nil {
 		return nil, err // only a topic gets a lock file
 	}
 	fsys, dir := d.FS(), d.Path()
@@ -57,7 +58,7 @@ func (d directory) lock() (*segment.Locks, error) {
 	if err != nil {
 		return nil, err
 	}
-	m, err := readMeta(d.Location)
+	m, err := topicfile.ReadStored(d.Location)
 	if err == nil {
 		err = fsys.SyncDir(dir)
 	}

@@ -197,4 +197,3 @@ func TestList(t *testing.T) {
 		{Dir: "orders", Meta: Meta{Format: 1, Name: "orders", Partitions: 2}},
 	}, found)
 }
-

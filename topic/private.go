@@ -33,7 +33,7 @@ func (t *privateTopic) Hidden(i int) bool {
 // WithWriter calls f with partition i open for appending, even if it is hidden. f must not use the topic.
 func (t *privateTopic) WithWriter(i int, f func(*partition.Partition) error) error {
 	defer t.acquire(i)()
-	if v := t.current.Load(); v.gone != nil || !v.meta.hiddenFromAll(i) {
+	if v := t.current.Load(); v.gone != nil || !hiddenFromAll(v.meta, i) {
 		p, err := (*Topic)(t).writer(i)
 		if err != nil {
 			return err

@@ -297,8 +297,8 @@ func (t *Topic) explain(i int, err error) error {
 	}
 	switch {
 	case refreshed == nil && !v.meta.Has(i):
-		return v.meta.need(t.dir, i)
-	case errors.Is(err, fs.ErrClosed) && v.meta.Has(i) && v.meta.hiddenFromAll(i):
+		return needPartition(v.meta, t.dir, i)
+	case errors.Is(err, fs.ErrClosed) && v.meta.Has(i) && hiddenFromAll(v.meta, i):
 		return fmt.Errorf("%s: partition %d was closed because it is hidden from producers and consumers: %w", t.dir, i, err)
 	}
 	return err

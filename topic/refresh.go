@@ -73,7 +73,7 @@ func (t *Topic) Refresh() error {
 	for i, p := range v.parts {
 		switch {
 		case p == nil:
-		case !m.Has(i) || v.writes[i] && m.hiddenFromAll(i):
+		case !m.Has(i) || v.writes[i] && hiddenFromAll(m, i):
 			closing = append(closing, p)
 		default:
 			c.parts[i], c.writes[i] = p, v.writes[i]
@@ -85,6 +85,6 @@ func (t *Topic) Refresh() error {
 
 // hiddenFromAll reports whether partition i is hidden from producers and consumers. It can
 // then be deleted, which an open writer would block.
-func (m *Meta) hiddenFromAll(i int) bool {
+func hiddenFromAll(m Meta, i int) bool {
 	return slices.Contains(m.Hidden.Producers, i) && slices.Contains(m.Hidden.Consumers, i)
 }

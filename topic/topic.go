@@ -95,7 +95,7 @@ func (t *Topic) openWriters(files int) (*Topic, error) {
 	t.writes = true
 	if t.info == (store.Info{}) {
 		// A copy without topic.json may lack partitions, so keys could go to the wrong ones.
-		if _, err := readMeta(t.dir); err != nil {
+		if _, err := topicfile.ReadStored(t.dir); err != nil {
 			return nil, err
 		}
 	}
@@ -168,7 +168,7 @@ func (t *Topic) read() (store.Info, Meta, error) {
 	if t.writes {
 		read = topicfile.ReadStored
 	}
-	m, err := publicMeta(read(t.dir))
+	m, err := read(t.dir)
 	return info, m, err
 }
 
@@ -176,7 +176,7 @@ func (t *Topic) read() (store.Info, Meta, error) {
 func (t *Topic) Path() string { return t.dir.Path() }
 
 // Meta returns a copy of the most recently loaded metadata; see [Topic.Refresh].
-func (t *Topic) Meta() Meta { return t.current.Load().meta.clone() }
+func (t *Topic) Meta() Meta { return cloneMeta(t.current.Load().meta) }
 
 // Partition returns partition i. It is writable if the topic was opened by [Open]
 // and the partition is visible to producers.
@@ -200,7 +200,7 @@ func (t *Topic) usable(v *view, i int) error {
 	if v.gone != nil {
 		return v.gone
 	}
-	return v.meta.need(t.dir, i)
+	return needPartition(v.meta, t.dir, i)
 }
 
 // writer returns partition i, open for appending.
@@ -236,8 +236,8 @@ func (t *Topic) open(i int, writes bool, opts partition.Options) (*partition.Par
 	}
 	p, err := do(t.dir.Join(strconv.Itoa(i)).Path(), &opts)
 	if errors.Is(err, fs.ErrNotExist) {
-		if m, readErr := readMeta(t.dir); readErr == nil && !m.Has(i) {
-			return nil, m.need(t.dir, i) // it was just deleted
+		if m, readErr := topicfile.ReadStored(t.dir); readErr == nil && !m.Has(i) {
+			return nil, needPartition(m, t.dir, i) // it was just deleted
 		}
 		return nil, fmt.Errorf("partition %d is missing and will not be recreated; restore its directory: %w", i, err)
 	} else if err != nil {

@@ -68,7 +68,7 @@ func (a *app) eachPartition(ctx context.Context, loc store.Location, changes boo
 	if err != nil {
 		return err
 	}
-	if changes && m.Guessed { // A writer gives each partition an ID, after which they look like separate logs.
+	if changes && topicfile.Guessed(&m) { // A writer gives each partition an ID, after which they look like separate logs.
 		return topicfile.Missing(loc)
 	}
 	worst, some := exitOK, false

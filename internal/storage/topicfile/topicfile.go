@@ -28,7 +28,7 @@ const (
 // ErrNotTopic reports a directory without a topic.json.
 var ErrNotTopic = errors.New("not a topic: it has no topic.json")
 
-// Meta is the content of topic.json. topic.Meta is its public form, and documents the fields.
+// Meta is the content of topic.json. topic.Meta is its public name, and documents the fields.
 type Meta struct {
 	Format     int    `json:"format"`
 	Name       string `json:"name"`
@@ -36,8 +36,12 @@ type Meta struct {
 	Hidden     Hidden `json:"hidden,omitzero"`
 	Deleted    []int  `json:"deleted,omitempty"`
 	Audit      bool   `json:"audit,omitempty"`
-	Guessed    bool   `json:"-"` // there is no topic.json, but only a copy of the records files
+
+	guessed bool
 }
+
+// Guessed reports whether m describes a copy of a topic's records files, which has no topic.json.
+func Guessed(m *Meta) bool { return m.guessed }
 
 // Hidden lists the partitions hidden from each audience, in ascending order.
 type Hidden struct {
@@ -84,7 +88,7 @@ func Read(dir store.Location) (Meta, error) {
 		return m, cmp.Or(err, notTopic)
 	}
 	path, err := filepath.Abs(vfs.Reach(dir.FS(), dir.Path()))
-	m = Meta{Format: Format, Name: filepath.Base(path), Partitions: n, Guessed: true}
+	m = Meta{Format: Format, Name: filepath.Base(path), Partitions: n, guessed: true}
 	if offsets.CheckName(m.Name) != nil {
 		m.Name = "copy"
 	}
