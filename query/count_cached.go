@@ -49,7 +49,7 @@ func newHistogram(q *Query, opts *tally.Options) *histogram {
 		if q.Grep.and != nil { // The cache key covers only one set of patterns.
 			return nil
 		}
-		patterns = *q.Grep.source
+		patterns = q.Grep.source
 	}
 	// A query without Notify caches no data for the filter's warnings, so it must not share a cache key with one that warns.
 	watched := q.Notify != nil

@@ -104,7 +104,7 @@ func (q *Query) firstKeys() (keys []string) {
 	if q.JQ != nil {
 		keys = append(keys, q.JQ.program.Keys()...)
 	}
-	for _, pattern := range cmp.Or(q.Grep, &Grep{source: new(grepSource)}).source.patterns {
+	for _, pattern := range cmp.Or(q.Grep, &Grep{}).source.patterns {
 		// A wrapper format such as Docker's stores its record as a string with escaped quotes, which a pattern such as
 		// "n":1 cannot match. Treat the pattern's first word as a key that the query names.
 		if strings.Contains(pattern, `"`) && !strings.Contains(pattern, `\"`) {

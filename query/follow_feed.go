@@ -39,7 +39,7 @@ func (q *Query) final(s *Source) bool {
 // extensible returns a union of the logs of s, to which more logs can be added. Unlike Union, it returns a union even
 // for a single log.
 func (s *Source) extensible() *Source {
-	return &Source{path: "the followed logs", members: new(slices.Clone(s.sources())), plain: true, streamed: s.streamed}
+	return &Source{path: "the followed logs", members: slices.Clone(s.sources()), plain: true, streamed: s.streamed}
 }
 
 // identifyFiles records the identity of each followed plain file in its input, so that following can continue in that
@@ -208,7 +208,7 @@ func (r *run) join(path string, s *Source, taken map[string]bool) int {
 
 // addMember adds a log to the union r.source, and returns its index.
 func (r *run) addMember(s *Source, name string) int {
-	*r.source.members = append(*r.source.members, s)
+	r.source.members = append(r.source.members, s)
 	r.names, r.envelopes = append(r.names, name), append(r.envelopes, nil)
 	return len(r.names) - 1
 }

@@ -74,9 +74,9 @@ type Grep struct {
 	privateGrepKey //lint:ignore U1000 private.Of uses it
 
 	matcher *grep.Matcher
-	source  *grepSource // the arguments of CompileGrep; a pointer, so that Grep stays comparable
-	and     *Grep       // further patterns that a record must also match, or nil
-	added   bool        // the viewer has generated the patterns, so they get no warnings
+	source  grepSource
+	and     *Grep // further patterns that a record must also match, or nil
+	added   bool  // the viewer has generated the patterns, so they get no warnings
 }
 
 // grepSource holds the arguments of CompileGrep. They are kept so that a query that finds a search index can derive from
@@ -98,9 +98,9 @@ func (*privateGrep) Bind(g *Grep) *privateGrep { return (*privateGrep)(g) }
 
 // WithoutColors returns a Grep like g that skips the color codes in a record.
 func (g *privateGrep) WithoutColors() *Grep {
-	source := *g.source
+	source := g.source
 	source.ignoresColors = true
-	return &Grep{matcher: g.matcher.WithoutColors(), source: &source}
+	return &Grep{matcher: g.matcher.WithoutColors(), source: source}
 }
 
 // GrepOptions configures [CompileGrep]. Nil is the same as the zero value.
@@ -127,7 +127,7 @@ func CompileGrep(patterns []string, opts *GrepOptions) (*Grep, error) {
 	if err != nil {
 		return nil, err
 	}
-	source := &grepSource{patterns: slices.Clone(patterns), opts: grep.Options(*cmp.Or(opts, &GrepOptions{}))}
+	source := grepSource{patterns: slices.Clone(patterns), opts: grep.Options(*cmp.Or(opts, &GrepOptions{}))}
 	return &Grep{matcher: matcher, source: source}, nil
 }
 

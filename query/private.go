@@ -92,7 +92,7 @@ func (s *privateSource) SetUnopened(path string, opts *Options) {
 // Query.Context. Its cursor cannot be parsed as a [Cursor]; see [privateQuery.SetPlaces].
 func (s *privateSource) SetLogs(name string, logs selection, opts *Options) {
 	s.SetUnopened(name, opts)
-	s.members, s.set = &[]*Source{new(Source(*s))}, logs
+	s.members, s.set = []*Source{new(Source(*s))}, logs
 }
 
 // SetPlaces makes a query on the source of [privateSource.SetLogs] continue from places, unless that is nil.

@@ -61,7 +61,7 @@ type Source struct {
 
 	// A source reads a topic if topic is set, a union if members is set, and otherwise log.
 	topic   *topic.Topic
-	members *[]*Source // the members of a union; a pointer keeps the type comparable
+	members []*Source // the members of a union; not nil even if it has none
 	log     Input
 	plain   bool         // the log, or any member, is a plain file or a stream
 	format  frame.Format // the compression and framing of a regular file
@@ -172,7 +172,7 @@ func FromLog(log *reader.Log) *Source {
 	}
 	if n, ok := offsets.ParsePartition(filepath.Base(s.path)); ok && s.log.ID.Topic == "" {
 		// The log may be part of a copy of a topic's records files, which has no topic.json.
-		if m, err := topicfile.Read(private.Of(log).Location().Join().Dir()); err == nil && m.Guessed {
+		if m, err := topicfile.Read(private.Of(log).Location().Join().Dir()); err == nil && topicfile.Guessed(&m) {
 			s.log.ID = topic.ID{Topic: m.Name, Partition: n}
 		}
 	}
@@ -270,15 +270,14 @@ func (s *Source) pathOfRecord(rec *Record) string { return s.sources()[rec.Sourc
 // is in use, further files are closed and reopened on demand. A query then fails if such a file was removed or
 // rewritten.
 func Union(sources ...*Source) *Source {
-	var members []*Source
-	u := &Source{members: &members}
+	u := &Source{members: []*Source{}}
 	for _, s := range sources {
-		members = append(members, s.sources()...)
+		u.members = append(u.members, s.sources()...)
 		u.plain, u.streamed = u.plain || s.plain, u.streamed || s.streamed
 	}
-	u.path = fmt.Sprintf("%d logs", len(members))
-	if len(members) == 1 {
-		*u = *members[0]
+	u.path = fmt.Sprintf("%d logs", len(u.members))
+	if len(u.members) == 1 {
+		*u = *u.members[0]
 		u.owned = nil
 	}
 	return u
@@ -287,7 +286,7 @@ func Union(sources ...*Source) *Source {
 // sources returns the members of a union, or else s itself.
 func (s *Source) sources() []*Source {
 	if s.members != nil {
-		return *s.members
+		return s.members
 	}
 	return []*Source{s}
 }

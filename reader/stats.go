@@ -253,7 +253,7 @@ func loadOrNew[T any](p *atomic.Pointer[T]) *T {
 
 // Info describes the files of a log.
 type Info struct {
-	Bare     bool          // the log is a plain JSON-lines file, not a partition directory
+	Plain    bool          // the log is a plain JSON-lines file, not a partition directory
 	HasIndex bool          // the last segment or the plain file has a usable index
 	BOM      bool          // the first record begins with a byte order mark
 	Start    uint64        // first retained offset
@@ -289,7 +289,7 @@ func (l *fileSource) info() Info {
 	if err != nil {
 		ly = l.layout.Load()
 	}
-	info := Info{Bare: l.isPlain, Start: ly.start}
+	info := Info{Plain: l.isPlain, Start: ly.start}
 	info.note(err)
 	for i, s := range ly.slots {
 		si := l.segmentInfo(s, &info)

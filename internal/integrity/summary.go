@@ -60,7 +60,7 @@ func Summarize(ctx context.Context, log *reader.Log, info reader.Info, next uint
 	s := new(Summary)
 	ly := &layout{Log: &Log{Set: private.Of(log).Local().Segments(private.Of(log).OS()), MaxLine: jsonl.DefaultMaxBytes}}
 	activeIndex := s.readActiveIndex(log, info, next)
-	if !info.Bare {
+	if !info.Plain {
 		meta, ok, err := segment.ReadMeta(ly.FS, ly.Local.Path)
 		s.MetaErr = err
 		if ok {
@@ -87,7 +87,7 @@ func Summarize(ctx context.Context, log *reader.Log, info reader.Info, next uint
 		if ctx.Err() != nil {
 			return s
 		}
-		if covered < seg.Base && !info.Bare {
+		if covered < seg.Base && !info.Plain {
 			addMissing(covered, seg.Base-covered)
 		}
 		row, n := SegmentSummary{seg, next - min(next, seg.Base), "active", activeIndex}, seg.Count
@@ -113,7 +113,7 @@ func Summarize(ctx context.Context, log *reader.Log, info reader.Info, next uint
 			end, err = measure(seg, n)
 		}
 		switch {
-		case !info.Bare && seg.Bytes > 0 && seg.IndexBytes == 0 && ly.lacksIndex(seg.Base):
+		case !info.Plain && seg.Bytes > 0 && seg.IndexBytes == 0 && ly.lacksIndex(seg.Base):
 			row.IndexState, err = "missing", nil
 			if s.Index == "complete" {
 				s.Index = "incomplete"
@@ -181,7 +181,7 @@ func (s *Summary) readActiveIndex(log *reader.Log, info reader.Info, next uint64
 		return ""
 	}
 	seg, state := info.Segments[len(info.Segments)-1], "missing"
-	if !info.Bare {
+	if !info.Plain {
 		var err error
 		s.Behind, _, s.Unfinished, err = private.Of(log).Unpublished()
 		s.add(err)
@@ -198,7 +198,7 @@ func (s *Summary) readActiveIndex(log *reader.Log, info reader.Info, next uint64
 		s.Index, state = "damaged", "damaged"
 	case s.Behind > 0:
 		s.Index, state = "behind", "behind"
-	case !info.Bare || info.HasIndex:
+	case !info.Plain || info.HasIndex:
 		s.Index, state = "complete", "ok"
 	case seg.IndexBytes > 0:
 		s.Index, state = IndexForeign, "damaged"
@@ -206,7 +206,7 @@ func (s *Summary) readActiveIndex(log *reader.Log, info reader.Info, next uint64
 	switch unread, failed := errors.AsType[*fs.PathError](info.Err); {
 	case failed && (unread.Path == seg.Index || unread.Path == seg.Records && state != "ok"):
 		return "unknown"
-	case !info.Bare && seg.IndexBytes < index.EntrySize && seg.Bytes > 0:
+	case !info.Plain && seg.IndexBytes < index.EntrySize && seg.Bytes > 0:
 		return "missing"
 	}
 	return state

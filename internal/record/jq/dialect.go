@@ -9,7 +9,7 @@ import (
 	"github.com/itchyny/gojq"
 )
 
-// This file keeps programs working that jq 1.6 and the releases up to 0.7.0 run, but gojq 0.12.21 treats differently.
+// This file gives programs the results of jq 1.6 where gojq 0.12.21 treats them differently.
 
 // lenientBase64 makes @base64d and format("base64d") ignore what follows the padding, such as the newline
 // that many encoders add. gojq compiles @base64d to a call of _tobase64d, which these definitions shadow.

@@ -109,7 +109,7 @@ func (o *order) listNames() {
 	}
 	read := &o.program.parts[wholeProgram].projection
 	for _, m := range o.scanned.members() {
-		if read.all || read.ranksAll || slices.Contains(read.names, m.key) {
+		if read.all || slices.Contains(read.names, m.key) {
 			o.names = append(o.names, m.key)
 			if isContainer(m.value) {
 				o.addKeys(m.value)

@@ -13,11 +13,6 @@ import (
 type projection struct {
 	all   bool // the program may read any field
 	names []string
-
-	// ranksAll affects the order of the keys in results, and so of CSV columns. If it is set, that order follows all
-	// keys of the record, and not only those in names. It is set for expressions such as try and reduce, to keep the
-	// order that release 0.3.0 gives them.
-	ranksAll bool
 }
 
 // query adds the fields that q reads when its input is the record. result means that the output of q is only printed.
@@ -83,17 +78,13 @@ func (n *projection) term(t *gojq.Term, result bool) {
 			n.all = true
 		}
 	case gojq.TermTypeIndex:
-		n.ranksAll = n.ranksAll || t.Index.Start != nil
 		n.field(constantKey(t.Index), nil)
 	case gojq.TermTypeFunc:
 		switch f := t.Func; {
-		case len(f.Args) == 0 && (strings.HasPrefix(f.Name, "$") || f.Name == "empty"):
+		case len(f.Args) == 0 && (strings.HasPrefix(f.Name, "$") || f.Name == "empty" || f.Name == "now"):
 		case len(f.Args) == 1 && f.Name == "select" && result:
 			n.query(f.Args[0], false)
-		case len(f.Args) == 0 && f.Name == "now":
-			n.ranksAll = true
 		case len(f.Args) == 1 && (f.Name == "first" || f.Name == "last"), len(f.Args) == 2 && (f.Name == "any" || f.Name == "all"):
-			n.ranksAll = true
 			n.query(f.Args[0], false)
 		default:
 			n.all = true
@@ -128,10 +119,8 @@ func (n *projection) term(t *gojq.Term, result bool) {
 		n.text(t.Str)
 	case gojq.TermTypeNull, gojq.TermTypeTrue, gojq.TermTypeFalse, gojq.TermTypeNumber:
 	case gojq.TermTypeTry:
-		n.ranksAll = true
 		n.query(t.Try.Body, result)
 	case gojq.TermTypeReduce:
-		n.ranksAll = true
 		n.query(t.Reduce.Query, false)
 		n.query(t.Reduce.Start, false)
 	default: // .. foreach label break, and a format such as @text

@@ -291,7 +291,7 @@ func (fileGauge) stat(ctx context.Context, loc store.Location, log *reader.Log) 
 // describe makes one pass over the segments in info.
 func describe(ctx context.Context, loc store.Location, log *reader.Log, info reader.Info) *Log {
 	start, next, boundsErr := log.Bounds(ctx)
-	if n := len(info.Segments); n > 0 && !info.Bare {
+	if n := len(info.Segments); n > 0 && !info.Plain {
 		// Take the offsets from the same snapshot as the segments.
 		last := info.Segments[n-1]
 		start, next = info.Start, max(info.Start, last.Base+last.Count)
@@ -304,7 +304,7 @@ func describe(ctx context.Context, loc store.Location, log *reader.Log, info rea
 		Diagnosis: sum.Diagnosis, Unfinished: sum.Unfinished, Erased: sum.Erased, Masked: sum.Masked, Erasing: sum.Erasing,
 	}
 	problems := append([]error{info.Err, boundsErr}, sum.Problems...)
-	if info.Bare {
+	if info.Plain {
 		l.Kind = KindFile
 		if len(sum.Problems) == 0 && len(info.Segments) > 0 {
 			problems = append(problems, sizes.addUnindexed(info.Segments[0]))

@@ -119,7 +119,7 @@ func requireGoesOn(t *testing.T, d *disk, path string, all []string) {
 		// It may be there, or not. Of a plain file nothing is cut, not even
 		// the NULs that it left there.
 		remains := stored[len(all)]
-		require.True(t, remains == marked || p.Log().Info().Bare, "it is %s", brief(remains))
+		require.True(t, remains == marked || p.Log().Info().Plain, "it is %s", brief(remains))
 		all = append(all, remains)
 	}
 	requireSame(t, all, stored)

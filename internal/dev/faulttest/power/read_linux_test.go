@@ -90,7 +90,7 @@ const near = 60
 func requireRead(t testing.TB, p *partition.Partition, offset int, want string) {
 	t.Helper()
 	data, err := p.Get(uint64(offset))
-	if offset == 300 || err != nil && (p.Log().Info().Bare || offset > 300-near && offset < 300+near) {
+	if offset == 300 || err != nil && (p.Log().Info().Plain || offset > 300-near && offset < 300+near) {
 		requireEIO(t, err)
 		return
 	}
