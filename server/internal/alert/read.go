@@ -35,7 +35,7 @@ func (p *progress) positions() position.Set {
 // history from its start, because a missed match is worse than a repeated one.
 func (p *progress) readPartitions(ctx context.Context, l Log, s *query.Source, q query.Query, skip bool, each func(*query.Record) error) error {
 	at := p.positions()
-	p.Behind, p.Offsets = false, map[int]uint64{}
+	p.Behind = false
 	for _, e := range l.Partitions {
 		log, err := inspect.PartitionLog(s, e.Partition)
 		if err != nil {
@@ -72,10 +72,7 @@ func (p *progress) readPartitions(ctx context.Context, l Log, s *query.Source, q
 		at[e.Partition] = to
 		p.Behind = p.Behind || to.Offset < end
 	}
-	for n, to := range at {
-		p.Offsets[n] = to.Offset
-	}
-	p.Cursor = at.String()
+	p.Cursor, p.Offsets = at.String(), nil
 	return nil
 }
 
@@ -138,7 +135,7 @@ func (p *progress) readFile(ctx context.Context, name, path string, framed bool,
 	return p.moveTo(w.Position(at))
 }
 
-// moveTo stores a position in a file, with its byte where release 0.3.0 looks for it.
+// moveTo stores a position in a file, and its byte under a key of its own, as the state file has it.
 func (p *progress) moveTo(at rotation.Position, err error) error {
 	p.Byte, at.Byte = at.Byte, 0
 	p.File = at

@@ -33,7 +33,7 @@ type progress struct {
 	Version logVersion `json:"version"`
 	Behind  bool       `json:"behind,omitempty"` // new records remain to be read
 	Cursor  string     `json:"cursor,omitempty"` // where reading continues in each partition, as the text of a position.Set
-	// Offsets holds the offsets in Cursor, by partition. They are stored for release 0.3.0, which does not read Cursor.
+	// Offsets is what release 0.3.0 stored instead of Cursor, by partition. The next read replaces it by Cursor.
 	Offsets map[int]uint64    `json:"offsets,omitempty"`
 	File    rotation.Position `json:"file,omitzero"`
 	Byte    int64             `json:"position,omitempty"` // the position in File at which reading continues
