@@ -36,11 +36,14 @@ func TestOpenAPIListsRoutesAndParameters(t *testing.T) {
 		Components struct{ Parameters map[string]parameter }
 	}
 	require.NoError(t, yaml.Unmarshal([]byte(f.get("/openapi.yaml")), &spec))
-	described := map[string][]string{}
+	described, takesBody := map[string][]string{}, map[string]bool{}
 	for path, item := range spec.Paths {
 		delete(item, "parameters")
 		for method, node := range item {
-			var operation struct{ Parameters []parameter }
+			var operation struct {
+				Parameters  []parameter
+				RequestBody any `yaml:"requestBody"`
+			}
 			require.NoError(t, node.Decode(&operation))
 			var names []string
 			for _, p := range operation.Parameters {
@@ -52,10 +55,12 @@ func TestOpenAPIListsRoutesAndParameters(t *testing.T) {
 				}
 			}
 			described[strings.ToUpper(method)+" "+path] = names
+			takesBody[strings.ToUpper(method)+" "+path] = operation.RequestBody != nil
 		}
 	}
 	for _, r := range f.routes()[2:] { // after the console's files
 		require.Contains(t, described, r.pattern)
+		require.Equal(t, takesBody[r.pattern], r.body == anyBody, r.pattern)
 		if r.needs != public && r.pattern != "GET /metrics" {
 			e := decode[apiError](t, f.expect(http.StatusBadRequest, example(r.pattern, "orders")+"?typo=1", ""))
 			_, list, _ := strings.Cut(e.Message, `unknown parameter "typo"; this route accepts: `)
@@ -108,7 +113,7 @@ func TestReadingChangesNoFile(t *testing.T) {
 	before := files()
 	for _, r := range f.routes() {
 		for _, log := range []string{"app", "orders", "plain.jsonl", "new"} {
-			f.send(example(r.pattern, log), strings.NewReader("1"), "Authorization", "Bearer "+readToken)
+			f.send(example(r.pattern, log), strings.NewReader("null"), "Authorization", "Bearer "+readToken)
 		}
 	}
 	require.Equal(t, before, files())
@@ -218,7 +223,7 @@ func TestAppendTokens(t *testing.T) {
 	})
 	for _, r := range f.routes() {
 		want := map[permission]int{public: http.StatusOK, mayAppend: http.StatusOK, mayRead: http.StatusForbidden, mayWrite: http.StatusForbidden}
-		f.expect(want[r.needs], example(r.pattern, "orders"), "1", "Authorization", "Bearer "+anyLog)
+		f.expect(want[r.needs], example(r.pattern, "orders"), "null", "Authorization", "Bearer "+anyLog)
 	}
 	for log, status := range map[string]int{"app": 200, "web-1": 200, "orders": 403, "web": 403, "web-%2F..%2Forders": 403} {
 		f.expect(status, "POST "+log+"/records", "1", "Authorization", "Bearer "+someLogs)

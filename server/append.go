@@ -37,7 +37,7 @@ func (s *Server) appendRecords(c *call) error {
 		c.reject("key", errors.New("the parameter cannot be combined with partition or expect"))
 	}
 	array, skip, wrap := c.choice("input", "lines", "array") == "array", c.choice("on_bad", "fail", "skip") == "skip", c.flag("wrap_text")
-	if err := c.checkQuery(); err != nil { // the keys of a record are not parameters
+	if err := c.checkParams(); err != nil {
 		return err
 	}
 	body, err := c.body(s.opts.MaxBodyBytes, &s.bodyBytes)

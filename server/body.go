@@ -127,6 +127,28 @@ func (c *call) decodeZstd(body []byte, limit int, memory *quota) (_ []byte, err 
 	return c.readAll(d, limit, limit, memory)
 }
 
+// refuseBody fails unless the request has no body, or one that says nothing: generated clients send {} or null. Any other
+// body may hold parameters, such as dry_run, without which the request would do what the client did not ask for.
+func (c *call) refuseBody() error {
+	if c.req.ContentLength == 0 {
+		return nil
+	}
+	body, err := c.body(1<<10, &c.server.commandBytes)
+	if err != nil && classify(err).status != http.StatusRequestEntityTooLarge {
+		return err
+	}
+	if err == nil && saysNothing(jsonl.SkipBOM(body)) {
+		return nil
+	}
+	return failure(http.StatusBadRequest, "this route takes no body, so nothing was done; put its parameters in the query string, as /openapi.yaml lists them")
+}
+
+// saysNothing reports whether body is blank, null or an empty object.
+func saysNothing(body []byte) bool {
+	var members map[string]json.RawMessage
+	return len(bytes.TrimSpace(body)) == 0 || json.Unmarshal(body, &members) == nil && len(members) == 0
+}
+
 // decode reads a body of one JSON object into the struct that v points to.
 func (c *call) decode(v any) error {
 	body, err := c.body(1<<20, &c.server.commandBytes)

@@ -20,16 +20,15 @@ import (
 type call struct {
 	http.ResponseWriter
 	params
-	misplaced misplaced
-	server    *Server
-	req       *http.Request
-	exchange  protocol.Exchange
-	ctx       context.Context
-	control   *http.ResponseController
-	status    int   // the HTTP status that was sent; 0 until the response has begun
-	writeErr  error // the first failure to write to the client
-	cleanups  []func()
-	room      struct { // initial storage for two slices, which saves most requests an allocation
+	server   *Server
+	req      *http.Request
+	exchange protocol.Exchange
+	ctx      context.Context
+	control  *http.ResponseController
+	status   int   // the HTTP status that was sent; 0 until the response has begun
+	writeErr error // the first failure to write to the client
+	cleanups []func()
+	room     struct { // initial storage for two slices, which saves most requests an allocation
 		accepted [8]string
 		cleanups [8]func()
 	}
@@ -79,6 +78,9 @@ func (s *Server) serve(r route, exchange protocol.Exchange, w http.ResponseWrite
 	}
 	if err == nil && r.quota != nil {
 		err = c.reserve(r.quota, 1)
+	}
+	if err == nil && r.body == noBody {
+		err = c.refuseBody()
 	}
 	if err == nil {
 		err = r.handle(c)
@@ -207,9 +209,6 @@ func (c *call) reply(v any) error { return c.replyStatus(http.StatusOK, v) }
 
 func (c *call) replyStatus(status int, v any) error {
 	text, err := encodeJSON(v)
-	if err == nil && c.misplaced.notice != nil {
-		text, err = withNotice(text, *c.misplaced.notice)
-	}
 	if err != nil {
 		return err
 	}

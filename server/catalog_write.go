@@ -17,8 +17,8 @@ import (
 	"example.com/jlq/partition"
 )
 
-// defaultMaxLogs applies to shippers and append tokens. The main token of earlier releases
-// could create any number of logs on the records route.
+// defaultMaxLogs applies to shippers and append tokens, whose log names often come from the data. The holder of the
+// main token is trusted to create any number of logs on the records route.
 const defaultMaxLogs = 1000
 
 // destination uses shared writers, so that the server does not lock out the commands of jlq.

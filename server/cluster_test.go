@@ -191,7 +191,7 @@ func TestClusterOutage(t *testing.T) {
 	for _, request := range []string{
 		"POST app/records", "POST new/records", "GET app", "GET app/page", "GET /v1/logs", "POST app/groups/g/fetch", "GET app/stat",
 	} {
-		replies = append(replies, f.async(request, strings.NewReader("1")))
+		replies = append(replies, f.async(request, strings.NewReader("null")))
 	}
 	require.Contains(t, f.get("/metrics"), `jlq_log_up{log="app"} 0`)
 	for i, reply := range replies {

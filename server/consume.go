@@ -64,9 +64,6 @@ func (s *Server) fetch(c *call) error {
 	if err != nil {
 		return err
 	}
-	if err := c.misplaced.readErr; err != nil { // net/http notices a disconnect only after the body
-		return err
-	}
 	c.endAtShutdown()
 	opts := &group.Options{
 		Start: to, Member: inspect.ServerName(ordered), OnMismatch: onMismatch, Logger: s.opts.Logger, MaxAttempts: s.opts.MaxAttempts,
@@ -108,9 +105,6 @@ func (s *Server) fetch(c *call) error {
 	buf := replyBuffers.Get().(*[]byte)
 	defer replyBuffers.Put(buf)
 	problems := m.notes(l, leases, err)
-	if n := c.misplaced.notice; n != nil {
-		problems.add(*n)
-	}
 	*buf, err = appendFetched((*buf)[:0], leases, problems)
 	// Only now does a disconnect mean a loss. Later, the client may have the whole response.
 	if err = cmp.Or(err, c.req.Context().Err()); err == nil {
@@ -270,7 +264,6 @@ func (s *Server) renew(c *call) error {
 
 // answer decodes body, and calls apply, which returns the receipts that were still valid.
 func (c *call) answer(body any, receipts *[]string, apply func(*membership) (map[string]bool, error)) error {
-	c.misplaced.done = true // decode refuses unknown keys
 	_, con, err := c.openConsumer()
 	if err != nil {
 		return err
@@ -325,12 +318,6 @@ func (s *Server) seek(c *call) error {
 	c.reject("to", err)
 	if !c.has("to") {
 		c.reject("to", errors.New("the parameter is required; use start, end, an offset, a record ID or @TIME"))
-	}
-	if !dryRun {
-		c.misplaced.refused = []string{"dry_run"}
-		if position.From.Kind == query.AtTime {
-			c.misplaced.refused = append(c.misplaced.refused, "time_field", "time_layout", "zone", "scan")
-		}
 	}
 	l, err := c.openRange(position)
 	if err != nil {

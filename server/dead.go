@@ -64,7 +64,6 @@ func (s *Server) redriveDead(c *call) error { return c.changeDead((*group.Group)
 func (s *Server) skipDead(c *call) error    { return c.changeDead((*group.Group).DropDead) }
 
 func (c *call) changeDead(apply func(*group.Group, context.Context, func(group.DeadLetter) bool) (int, error)) error {
-	c.misplaced.done = true // decode refuses unknown keys
 	g, err := c.openDead(nil)
 	if err != nil {
 		return err

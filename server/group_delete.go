@@ -11,8 +11,7 @@ import (
 // the server's own membership: a client's next fetch would create the group again, and receive
 // every record a second time.
 func (s *Server) deleteGroup(c *call) error {
-	c.misplaced.refused = []string{"dry_run"} // the route has no dry run, but such a client wants to keep the group
-	l, err := c.openLog()                     // openConsumer would count as a use, and prolong the membership
+	l, err := c.openLog() // openConsumer would count as a use, and prolong the membership
 	if err != nil {
 		return err
 	}

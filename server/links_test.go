@@ -102,7 +102,11 @@ func TestLinkPlantedBetweenRequestsIsNotFollowed(t *testing.T) {
 
 			target := f.moveOut(c.link)
 			before := contentOf(t, target)
-			require.Contains(t, f.expect(http.StatusForbidden, c.request, `{"all":true}`), "symbolic link")
+			body := "{}"
+			if strings.HasSuffix(c.request, "/redrive") {
+				body = `{"all":true}`
+			}
+			require.Contains(t, f.expect(http.StatusForbidden, c.request, body), "symbolic link")
 			require.Equal(t, before, contentOf(t, target))
 
 			// The list refuses the whole log, until the file is back.

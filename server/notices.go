@@ -34,19 +34,6 @@ func (n *notes) add(a apiNotice) {
 	n.Warnings = append(n.Warnings, a.Message)
 }
 
-// withNotice adds a notice to those of an encoded JSON object.
-func withNotice(object []byte, a apiNotice) ([]byte, error) {
-	var all notes
-	var members map[string]json.RawMessage
-	decodeErr := cmp.Or(json.Unmarshal(object, &all), json.Unmarshal(object, &members))
-	all.add(a)
-	added, err := encodeJSON(all)
-	if err := cmp.Or(decodeErr, err, json.Unmarshal(added, &members)); err != nil {
-		return nil, err
-	}
-	return encodeJSON(members)
-}
-
 // apiNotice is a notice as a client sees it.
 type apiNotice struct {
 	Code          notice.Code `json:"code"`

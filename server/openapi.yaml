@@ -5,8 +5,7 @@ info:
   description: |
     The HTTP API of `jlq serve`. Ranges, times and filters have the syntax of the command line; see
     `jlq help offsets`, `jlq help time` and `jlq help filter`. An unknown query parameter is an error.
-    A parameter in the body has no effect. The response then has the notice `parameter_ignored`, or the status is 400 if records could be lost.
-    The status is 400 for `dry_run` in JSON or any form, also if the body is malformed or the key is spelled `dryRun` or `dry-run`.
+    Parameters belong in the query string. An operation without a `requestBody` refuses a body with the status 400, unless that is empty, `{}` or `null`.
 
     A cursor is a position between records, written as PARTITION:OFFSET pairs, such as `0:15,1:20`. Reading
     forward starts at each offset, and reading in reverse starts before it. A log outside a topic is partition 0.

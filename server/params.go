@@ -54,9 +54,9 @@ func (p *params) reject(name string, err error) {
 	}
 }
 
-// checkQuery returns the first error. A parameter that the handler did not read is an
+// checkParams returns the first error. A parameter that the handler did not read is an
 // error too, because ignoring a misspelled filter would give a wrong answer.
-func (p *params) checkQuery() error {
+func (p *params) checkParams() error {
 	var unknown []string
 	for name := range p.values {
 		if !slices.Contains(p.accepted, name) {

@@ -22,50 +22,59 @@ type route struct {
 	pattern string
 	needs   permission
 	quota   *quota // limits concurrent requests; nil if there is no limit, or the handler applies its own
+	body    bodyRule
 	handle  func(*call) error
 }
+
+// bodyRule says what happens to the body of a request.
+type bodyRule int
+
+const (
+	noBody  bodyRule = iota // a request with a body is refused before its handler runs
+	anyBody                 // the handler decides
+)
 
 func (s *Server) routes() []route {
 	const log, group = "/v1/logs/{log}", "/v1/logs/{log}/groups/{group}"
 	return []route{
-		{"GET /{$}", public, nil, serveConsole},
-		{"GET /static/{file...}", public, nil, serveConsole},
-		{"GET /healthz", public, nil, serveText("text/plain; charset=utf-8", "ok\n")},
-		{"GET /openapi.yaml", public, nil, serveText("application/yaml", openAPI)},
+		{"GET /{$}", public, nil, noBody, serveConsole},
+		{"GET /static/{file...}", public, nil, noBody, serveConsole},
+		{"GET /healthz", public, nil, noBody, serveText("text/plain; charset=utf-8", "ok\n")},
+		{"GET /openapi.yaml", public, nil, noBody, serveText("application/yaml", openAPI)},
 
-		{"GET /metrics", mayRead, &s.statuses, s.metrics},
-		{"GET /v1/access", mayRead, nil, s.access},
-		{"GET /v1/alerts", mayRead, &s.statuses, s.listAlerts},
-		{"GET /v1/logs", mayRead, &s.statuses, s.listLogs},
-		{"GET /v1/search", mayRead, &s.queries, s.search},
-		{"GET " + log, mayRead, &s.statuses, s.getLog},
-		{"GET " + log + "/stat", mayRead, &s.queries, s.stat},
+		{"GET /metrics", mayRead, &s.statuses, noBody, s.metrics},
+		{"GET /v1/access", mayRead, nil, noBody, s.access},
+		{"GET /v1/alerts", mayRead, &s.statuses, noBody, s.listAlerts},
+		{"GET /v1/logs", mayRead, &s.statuses, noBody, s.listLogs},
+		{"GET /v1/search", mayRead, &s.queries, noBody, s.search},
+		{"GET " + log, mayRead, &s.statuses, noBody, s.getLog},
+		{"GET " + log + "/stat", mayRead, &s.queries, noBody, s.stat},
 
-		{"GET " + log + "/records", mayRead, nil, s.readRecords},
-		{"GET " + log + "/page", mayRead, &s.queries, s.readPage},
-		{"GET " + log + "/count", mayRead, &s.queries, s.count},
-		{"GET " + log + "/fields", mayRead, &s.queries, s.fields},
-		{"POST " + log + "/records", mayAppend, nil, s.appendRecords},
+		{"GET " + log + "/records", mayRead, nil, noBody, s.readRecords},
+		{"GET " + log + "/page", mayRead, &s.queries, noBody, s.readPage},
+		{"GET " + log + "/count", mayRead, &s.queries, noBody, s.count},
+		{"GET " + log + "/fields", mayRead, &s.queries, noBody, s.fields},
+		{"POST " + log + "/records", mayAppend, nil, anyBody, s.appendRecords},
 
-		{"GET " + group, mayRead, &s.statuses, s.getGroup},
-		{"DELETE " + group, mayWrite, &s.queries, s.deleteGroup},
-		{"POST " + group + "/fetch", mayWrite, &s.waiting, s.fetch},
-		{"POST " + group + "/ack", mayWrite, nil, s.ack},
-		{"POST " + group + "/nack", mayWrite, nil, s.nack},
-		{"POST " + group + "/renew", mayWrite, nil, s.renew},
-		{"POST " + group + "/seek", mayWrite, &s.queries, s.seek},
-		{"GET " + group + "/dead", mayRead, &s.queries, s.listDead},
-		{"POST " + group + "/dead/redrive", mayWrite, &s.queries, s.redriveDead},
-		{"POST " + group + "/dead/skip", mayWrite, &s.queries, s.skipDead},
+		{"GET " + group, mayRead, &s.statuses, noBody, s.getGroup},
+		{"DELETE " + group, mayWrite, &s.queries, noBody, s.deleteGroup},
+		{"POST " + group + "/fetch", mayWrite, &s.waiting, noBody, s.fetch},
+		{"POST " + group + "/ack", mayWrite, nil, anyBody, s.ack},
+		{"POST " + group + "/nack", mayWrite, nil, anyBody, s.nack},
+		{"POST " + group + "/renew", mayWrite, nil, anyBody, s.renew},
+		{"POST " + group + "/seek", mayWrite, &s.queries, noBody, s.seek},
+		{"GET " + group + "/dead", mayRead, &s.queries, noBody, s.listDead},
+		{"POST " + group + "/dead/redrive", mayWrite, &s.queries, anyBody, s.redriveDead},
+		{"POST " + group + "/dead/skip", mayWrite, &s.queries, anyBody, s.skipDead},
 
-		{"POST " + log + "/topic", mayWrite, &s.queries, s.createTopic},
-		{"POST " + log + "/partitions", mayWrite, &s.queries, s.addPartitions},
-		{"POST " + log + "/partitions/{partition}/hide", mayWrite, &s.queries, s.hidePartition},
-		{"POST " + log + "/partitions/{partition}/unhide", mayWrite, &s.queries, s.unhidePartition},
-		{"DELETE " + log + "/partitions/{partition}", mayWrite, &s.queries, s.deletePartition},
+		{"POST " + log + "/topic", mayWrite, &s.queries, noBody, s.createTopic},
+		{"POST " + log + "/partitions", mayWrite, &s.queries, noBody, s.addPartitions},
+		{"POST " + log + "/partitions/{partition}/hide", mayWrite, &s.queries, noBody, s.hidePartition},
+		{"POST " + log + "/partitions/{partition}/unhide", mayWrite, &s.queries, noBody, s.unhidePartition},
+		{"DELETE " + log + "/partitions/{partition}", mayWrite, &s.queries, noBody, s.deletePartition},
 
-		{"GET " + log + "/audit", mayRead, &s.queries, s.verifyAudit},
-		{"GET " + log + "/proof", mayRead, &s.queries, s.proof},
+		{"GET " + log + "/audit", mayRead, &s.queries, noBody, s.verifyAudit},
+		{"GET " + log + "/proof", mayRead, &s.queries, noBody, s.proof},
 	}
 }
 
@@ -95,7 +104,7 @@ func (s *Server) serveUnrouted(w http.ResponseWriter, req *http.Request) {
 			req.SetPathValue("log", name)
 		}
 	}
-	s.serve(route{unrouted, public, nil, s.noRoute}, nil, w, req)
+	s.serve(route{unrouted, public, nil, anyBody, s.noRoute}, nil, w, req)
 }
 
 // noRoute replaces the plain-text 404 and 405 of the mux.

@@ -24,7 +24,7 @@ type shipperRoute struct {
 // shipperRoutes returns the routes of each protocol, for the inbox and for a named log.
 func shipperRoutes() (all []shipperRoute) {
 	handle := func(pattern string, begin func(*http.Request) protocol.Exchange, handler func(*call) error) {
-		all = append(all, shipperRoute{route{pattern, mayShip, nil, handler}, begin})
+		all = append(all, shipperRoute{route{pattern, mayShip, nil, anyBody, handler}, begin})
 	}
 	for _, prefix := range []string{"", "/ingest/{log}"} {
 		handle("POST "+prefix+"/v1/logs", protocol.OTLP, (*call).ship)

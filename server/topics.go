@@ -123,8 +123,6 @@ func (s *Server) deletePartition(c *call) error {
 	remove, force := topic.Delete, c.flag("force")
 	if c.flag("dry_run") {
 		remove = topic.PlanDelete
-	} else {
-		c.misplaced.refused = []string{"dry_run"}
 	}
 	l, number, opts, err := c.openTopic()
 	if err != nil {

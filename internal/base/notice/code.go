@@ -48,7 +48,6 @@ const (
 	PositionUnverified Code = "position_unverified"
 	CountEstimated     Code = "count_estimated"
 	RecordsPassed      Code = "records_passed"
-	ParameterIgnored   Code = "parameter_ignored"
 )
 
 // The read has found another way to the same result.
