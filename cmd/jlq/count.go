@@ -125,7 +125,7 @@ func (c *countCommand) run(cmd *cobra.Command, args []string) error {
 	divided := g.By != nil || g.Every > 0
 	grouped := divided || g.Stats != "" || g.Distinct != "" || c.groups.share.Given()
 	if !grouped && slices.Contains(c.fromEnv, envPrefix+"JSON") {
-		c.json = false // scripts that set JLQ_JSON for other commands rely on a bare number
+		c.json = false // the variable asks for reports as JSON, which a bare number already is
 	}
 	switch {
 	case g.Top > 0 && !divided:

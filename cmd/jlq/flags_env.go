@@ -1,7 +1,6 @@
 package main
 
 import (
-	_ "embed"
 	"errors"
 	"fmt"
 	"os"
@@ -29,10 +28,19 @@ var commandLineOnly = []string{
 // execVariables are passed to the command of --exec and set no flag.
 var execVariables = []string{"JLQ_LOG", "JLQ_OFFSET", "JLQ_PARTITION", "JLQ_ATTEMPTS", "JLQ_STATE", "JLQ_LAG", "JLQ_AGE", "JLQ_RUN"}
 
-// sharedVariables lists the flags that also read JLQ_FLAG, one line for each command.
-//
-//go:embed shared_variables.txt
-var sharedVariables string
+// longVariableOnly lists, by command, the flags whose name has another meaning in other commands. Only the harmless meaning
+// reads JLQ_FLAG, so that a variable for one command cannot delete records or change the result in another.
+var longVariableOnly = map[string][]string{
+	"append":              {"max-age", "on-bad"},          // an alarm's threshold; what a read passes over
+	"consume":             {"since", "until"},             // the range of a read, which moves no group
+	"count":               {"by", "every", "share"},       // a group's step; an alarm's interval; the size of a sample
+	"group show":          {"number"},                     // a number of records
+	"group watch":         {"number"},                     // a number of records
+	"mirror":              {"check", "max-lag"},           // the check of an index; an alarm's threshold
+	"stat":                {"fields", "number"},           // the fields to print; a number of records
+	"topic add-partition": {"number"},                     // a number of records
+	"trim":                {"max-age", "fail-on-warning"}, // an alarm's threshold; the exit code of a read
+}
 
 // readVariablesIf makes a flag ignore its variables unless applies returns true. It is for a
 // flag that only some invocations accept, because a variable may be meant for the others.
@@ -99,7 +107,7 @@ func (a *app) applicableVariables(cmd *cobra.Command, f *pflag.Flag, args []stri
 }
 
 // variableNames returns a flag's variables by precedence: JLQ_APPEND_SYNC, and JLQ_SYNC
-// if the flag is in [sharedVariables].
+// unless the flag is in [longVariableOnly].
 func variableNames(cmd *cobra.Command, flag string) []string {
 	if slices.Contains(commandLineOnly, flag) {
 		return nil
@@ -116,23 +124,12 @@ func variableNames(cmd *cobra.Command, flag string) []string {
 	if cmd.Name() == "erase" && flag != "json" {
 		return nil
 	}
-	path := strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name())
+	path := strings.TrimSpace(strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()))
 	names := []string{variableName(path + " " + flag)}
-	if hasSharedVariable(cmd, flag) {
+	if !slices.Contains(longVariableOnly[path], flag) {
 		names = append(names, variableName(flag))
 	}
 	return names
-}
-
-// hasSharedVariable reports whether [sharedVariables] lists the flag. A global flag is listed
-// under the root.
-func hasSharedVariable(cmd *cobra.Command, flag string) bool {
-	if cmd.Root().PersistentFlags().Lookup(flag) != nil {
-		cmd = cmd.Root()
-	}
-	_, rest, _ := strings.Cut(sharedVariables, "\n"+cmd.CommandPath()+": ")
-	flags, _, _ := strings.Cut(rest, "\n")
-	return slices.Contains(strings.Fields(flags), flag)
 }
 
 func variableName(words string) string {

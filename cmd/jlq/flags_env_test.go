@@ -2,12 +2,9 @@ package main
 
 import (
 	"bytes"
-	"crypto/sha256"
-	"fmt"
 	"strings"
 	"testing"
 
-	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
 
@@ -46,31 +43,48 @@ func TestFromEnvironmentNever(t *testing.T) {
 	require.False(t, cmd.Flags().Changed("execute"))
 }
 
-func TestNewFlagReadsOnlyItsCommandsVariable(t *testing.T) {
-	a := newApp(nil, &bytes.Buffer{}, &bytes.Buffer{})
-	old, added := a.getCmd(), &cobra.Command{Use: "browse"}
-	a.rootWith(old, added)
-	for _, cmd := range []*cobra.Command{old, added} {
-		sync := cmd.Flags().String("sync", "", "")
-		require.NoError(t, a.fromEnvironment(cmd, nil, getenv("JLQ_SYNC=meant for append")))
-		require.Empty(t, *sync)
-		require.NoError(t, a.fromEnvironment(cmd, nil, getenv("JLQ_GET_SYNC=own", "JLQ_BROWSE_SYNC=own")))
-		require.Equal(t, "own", *sync)
+func TestVariableNames(t *testing.T) {
+	root := newApp(nil, nil, nil).root()
+	for line, want := range map[string]string{
+		"append atomic":              "JLQ_APPEND_ATOMIC JLQ_ATOMIC",
+		"append max-age":             "JLQ_APPEND_MAX_AGE",
+		"group watch max-age":        "JLQ_GROUP_WATCH_MAX_AGE JLQ_MAX_AGE",
+		"mirror check":               "JLQ_MIRROR_CHECK",
+		"index check":                "JLQ_INDEX_CHECK JLQ_CHECK",
+		"verify checkpoint":          "JLQ_VERIFY_CHECKPOINT JLQ_CHECKPOINT",
+		"audit monitor public-key":   "JLQ_AUDIT_MONITOR_PUBLIC_KEY JLQ_PUBLIC_KEY",
+		"topic add-partition number": "JLQ_TOPIC_ADD_PARTITION_NUMBER",
+		"config max-age":             "",
+	} {
+		words := strings.Fields(line)
+		last := len(words) - 1
+		cmd, _, err := root.Find(words[:last])
+		require.NoError(t, err)
+		require.Equal(t, want, strings.Join(variableNames(cmd, words[last]), " "), line)
 	}
-	require.Contains(t, variableNames(added, "creds"), "JLQ_CREDS", "a global flag is not new")
+	for path, flags := range longVariableOnly {
+		cmd, _, err := root.Find(strings.Fields(path))
+		require.NoError(t, err)
+		for _, flag := range flags {
+			require.NotNil(t, cmd.Flag(flag), "%s --%s", path, flag)
+		}
+	}
 }
 
-func TestSharedVariablesAreThoseOfTheRelease(t *testing.T) {
-	digest := sha256.New()
-	for _, cmd := range help.Commands(newApp(nil, &bytes.Buffer{}, &bytes.Buffer{}).root()) {
+// A name that is a switch in one command and takes a value in another has several meanings.
+func TestShortVariableHasOneKindOfValue(t *testing.T) {
+	isSwitch := map[string]bool{}
+	for _, cmd := range help.Commands(newApp(nil, nil, nil).root()) {
 		cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
-			if len(variableNames(cmd, f.Name)) > 1 {
-				fmt.Fprintf(digest, "%s --%s\n", cmd.CommandPath(), f.Name)
+			if len(variableNames(cmd, f.Name)) < 2 {
+				return
 			}
+			if other, seen := isSwitch[f.Name]; seen {
+				require.Equal(t, other, f.Value.Type() == "bool", "add %s --%s or its namesake to longVariableOnly", cmd.CommandPath(), f.Name)
+			}
+			isSwitch[f.Name] = f.Value.Type() == "bool"
 		})
 	}
-	require.Equal(t, "f2dff74c9aed7335", fmt.Sprintf("%.8x", digest.Sum(nil)),
-		"the flags that read JLQ_FLAG are released: none may lose it, and a new flag reads only JLQ_COMMAND_FLAG")
 }
 
 // A new command's JLQ_SEARCH_INDEX, for its --index, would take the variable of --search-index.
