@@ -30,7 +30,7 @@ followed by -dev.`,
 }
 
 // development is the version of a build that is not a release. It names the release that the build leads to.
-const development = "v0.11.0-dev"
+const development = "v0.12.0-dev"
 
 // release is the tag of a release build. The linker sets it: -X main.release=v1.2.0.
 var release string

@@ -33,7 +33,7 @@ func TestVersionOfBuild(t *testing.T) {
 }
 
 func TestDevelopmentVersionFollowsReleases(t *testing.T) {
-	page, err := os.ReadFile("../../docs/reference/compatibility.md")
+	page, err := os.ReadFile("../../CHANGELOG.md")
 	require.NoError(t, err)
 	releases := regexp.MustCompile(`(?m)^\| (\d+\.\d+\.\d+) \|`).FindAllSubmatch(page, -1)
 	require.NotEmpty(t, releases)
