@@ -2,7 +2,7 @@ package main
 
 import (
 	"bytes"
-	"os"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -13,44 +13,55 @@ import (
 	"example.com/jlq/cmd/jlq/internal/help"
 )
 
-func TestIgnoredFlagsExist(t *testing.T) {
+func TestMisleadingFlagsExist(t *testing.T) {
 	commands := help.Commands(newApp(nil, nil, nil).root())
-	for _, row := range ignoredFlags {
+	for _, row := range misleadingFlags {
 		for flag := range strings.FieldsSeq(row.flags) {
 			for name := range strings.SplitSeq(row.commands, " ") {
-				has := func(cmd *cobra.Command) bool { return (name == "" || name == cmd.Name()) && cmd.Flag(flag) != nil }
+				has := func(cmd *cobra.Command) bool { return name == cmd.Name() && cmd.Flag(flag) != nil }
 				require.True(t, slices.ContainsFunc(commands, has), "%s --%s", name, flag)
 			}
 		}
 	}
 }
 
-// The last flag of each line is reported, and the result is the same without it.
-func TestIgnoredFlagsAreReported(t *testing.T) {
+func TestMisleadingFlagsAreRefused(t *testing.T) {
 	t.Chdir(t.TempDir())
-	t.Setenv("JLQ_CAT_JQ_MEMORY", "1G") // a variable is never reported
-	require.NoError(t, os.WriteFile("a.jsonl", []byte(`{"ts":"2026-01-01T00:00:00Z","m":"x"}`+"\n"+`{"ts":"2026-01-02T00:00:00Z","m":"X"}`+"\n"), 0o600))
-	for _, line := range []string{
-		"cat --jq-memory=1G", "cat --fail-on-warning --raw-cells", "cat --scan", "cat --since=2026-01-02 --scan --slack=1",
-		"cat --zone=+01:00", "cat --order=time", "cat --replicas=1", "cat --s3-timeout=1s", "count --time-field=m",
-		"count --order=time", "count --next --explain", "tail --exit-at-end", "tail -f -e --idle-timeout=1s",
-		"grep x -c --context=1", "grep x --only-matching --context=1", "grep x -l --count", "grep x -c --line-number",
-		"grep X -i --smart-case", "grep x --fields=m --with-filename", "grep x --jq=.m --only-matching",
-		"cat --fields=ts --zone=+01:00", "cat --sort=m --time-field=m", "count --by=m --zone=+01:00", "count --where=.m --time-layout=%Y%m%d",
-		"cat --where=.m -A0 -B0 --context=1", "grep x -q --line-number", "grep x -c --jq=.m", "grep x -c --reverse", "grep x -l --max-count=2",
-		"grep x -q --files-with-matches", "grep x --vimgrep --no-filename", "grep x -o0: a.jsonl --order=time", "seek --check --zone=+01:00",
-		"consume -g g --no-commit --exit-at-end", "consume -g g --no-commit --zone=+01:00",
-		"seek --check --verbose", "consume -g g --no-commit --tag-field=m", "consume -g g --no-commit --commit-every=1s",
-	} {
+	messages(t, "config log --segment-records=1 --mode=640")
+	messages(t, "append log")
+	messages(t, "append log")
+	lines := []string{
+		"append new --replicas=3", "topic create new --replicas=3", "mirror log new --max-stream-bytes=1G",
+		"append nats://127.0.0.1:1/new --mode=600", "consume log -g g --tag-field=m", "consume log -g g --exec=cat --fields=ts",
+		"grep ts log -c --jq=empty", "mirror --check log s3://bucket/new --object-lock=1d",
+		"trim log --before=end --force --execute --max-held-age=1d",
+	}
+	if runtime.GOOS != "windows" {
+		lines = append(lines, "config log --keep-records=1 --mode=600")
+	}
+	for _, line := range lines {
+		var stdout, stderr bytes.Buffer
 		args := strings.Fields(line)
-		last := len(args) - 1
-		var with, without, warned, quiet bytes.Buffer
-		require.Zero(t, run(append(args, "a.jsonl"), nil, &with, &warned), line)
-		require.Zero(t, run(append(args[:last:last], "a.jsonl"), nil, &without, &quiet), line)
-		flag, _, _ := strings.Cut(args[last], "=")
-		require.Contains(t, warned.String(), "jlq: "+flag+" has no effect", line)
-		require.NotContains(t, quiet.String(), "no effect", line)
-		require.Equal(t, without.String(), with.String(), line)
+		require.Equal(t, exitUsage, run(args, strings.NewReader("{}\n"), &stdout, &stderr), line)
+		flag, _, _ := strings.Cut(args[len(args)-1], "=")
+		require.Contains(t, stderr.String(), flag+" has no effect", line)
+		require.Empty(t, stdout.String(), line)
+	}
+	require.NoDirExists(t, "new")
+	require.Empty(t, messages(t, "get log 0"), "the first record is still there")
+}
+
+// A wrapper script may pass the same flags to every command, and a variable may be meant for other invocations.
+func TestHarmlessFlagsAreAccepted(t *testing.T) {
+	t.Chdir(t.TempDir())
+	messages(t, "config log --segment-records=1 --mode=640")
+	t.Setenv("JLQ_REPLICAS", "3")
+	t.Setenv("JLQ_TAG_FIELD", "m")
+	for _, line := range []string{
+		"config log --segment-records=1 --mode=640", "append log", "consume log -g g", "cat log --jq-memory=1G --zone=+01:00 --replicas=3",
+		"count log --scan --time-field=ts --order=time", "grep ts log -c --line-number -E -a", "trim log --before=1 --scan",
+	} {
+		require.NotContains(t, messages(t, line), "no effect", line)
 	}
 }
 
@@ -62,31 +73,14 @@ func messages(t *testing.T, line string) string {
 	return stderr.String()
 }
 
-func TestIgnoredFlagsOfPartitions(t *testing.T) {
+func TestIgnoredOrderAndStartAreReported(t *testing.T) {
 	t.Chdir(t.TempDir())
-	require.NoError(t, os.WriteFile("a.records", []byte("{}\n"), 0o600))
-	for _, c := range [][2]string{
-		{"config log --segment-records=1 --mode=640", ""},
-		{"config log --segment-records=1 --mode=640", "--mode has no effect"},
-		{"append log --wrap-text --validate=frame", "--validate has no effect"},
-		{"import a.records other --segment-records=1", ""},
-		{"consume log -g g --no-commit -o 0", ""},
-		{"consume log -g g", ""},
-		{"consume log -g g --no-commit -o 0", "so -o is ignored"},
-		{"group reset log g 0 --time-field=ts", "--time-field has no effect"},
-		{"group reset log g @2026-01-01 --time-field=ts --zone=+01:00 --scan", ""},
-		{"cat log --order=time", "--order has no effect"},
-		{"cat log --sort=time() --sort=m --time-field=ts", ""},
-		{"cat log --where=.ts>@2026-01-01 --where=.ts --zone=+01:00", ""},
-		{"cat log --format=%t --zone=+01:00 --time-field=ts", ""},
-		{"get log 0 --format=%o --no-newline", "--no-newline has no effect"},
-		{"trim log --before=1 --scan", "--scan has no effect"},
-		{"trim log --before=1 --force --max-held-age=1d", "--max-held-age has no effect"},
-	} {
-		got := messages(t, c[0])
-		require.Contains(t, got, c[1], c[0])
-		require.Equal(t, c[1] != "", strings.Contains(got, "no effect") || strings.Contains(got, "ignored"), "%s: %s", c[0], got)
-	}
+	messages(t, "append log")
+	require.Contains(t, messages(t, "cat log --order=time"), "--order has no effect on one file or partition, because it only merges logs; to sort")
+	require.NotContains(t, messages(t, "cat log log --order=time"), "no effect")
+
+	require.NotContains(t, messages(t, "consume log -g g -o 0"), "ignored")
+	require.Contains(t, messages(t, "consume log -g g --no-commit -o 0"), "so -o is ignored")
 }
 
 func TestRetentionGivesTheTrueReason(t *testing.T) {

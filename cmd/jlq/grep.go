@@ -96,11 +96,6 @@ func (c *grepCommand) run(cmd *cobra.Command, logs []string) error {
 		cmd.HelpFunc()(cmd, c.args)
 		return silent(exitUsage)
 	}
-	for _, f := range otherGrepFlags {
-		if f.hint.Flags != "" && cmd.Flags().Changed(f.long) {
-			return withRemedies(fmt.Errorf("grep: -%s is not supported", cmp.Or(f.short, "-"+f.long)), "", f.hint)
-		}
-	}
 	given := cmd.Flags().Changed("regexp") || cmd.Flags().Changed("file")
 	positional := !given && len(logs) > 0
 	if positional {
@@ -288,23 +283,6 @@ type grepCommand struct {
 	noMessages, lineBuffered, null      bool
 }
 
-// otherGrepFlags are hidden flags of grep and ripgrep. Those with a hint are
-// rejected, and the others have no effect.
-var otherGrepFlags = []struct {
-	short, long string
-	hint        notice.Remedy
-}{
-	{"E", "extended-regexp", notice.Remedy{}},
-	{"a", "text", notice.Remedy{}},
-	{"P", "perl-regexp", notice.Remedyf("patterns are RE2, which is Perl syntax without look-around and back-references")},
-	{"G", "basic-regexp", notice.Remedyf("patterns are RE2, in which ( ) { } | + ? need no backslash")},
-	{"z", "null-data", notice.Remedyf("records end with a newline and never contain \\x00")},
-	{"R", "dereference-recursive", notice.Remedyf("use %s instead, which follows no symbolic links", notice.Switch("recursive"))},
-	{"b", "byte-offset", notice.Remedyf("use %s to print record offsets for 'jlq get'", notice.Switch("offsets"))},
-	{"U", "multiline", notice.Remedyf("a record is one line")},
-	{"", "json", notice.Remedyf("use %s to print compact records", notice.Option("format", "json"))},
-}
-
 func (c *grepCommand) addFlags(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.Bool("help", false, "help for grep") // -h is --no-filename
@@ -349,10 +327,11 @@ func (c *grepCommand) addFlags(cmd *cobra.Command) {
 			flags.AddFlag(f)
 		}
 	})
-	for _, f := range otherGrepFlags {
-		flags.BoolP(f.long, f.short, false, f.hint.Flags)
-		flags.Lookup(f.long).Hidden = true
-	}
+	// These flags of GNU grep ask for what jlq always does.
+	flags.BoolP("extended-regexp", "E", false, "")
+	flags.BoolP("text", "a", false, "")
+	flags.Lookup("extended-regexp").Hidden = true
+	flags.Lookup("text").Hidden = true
 	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		if invalid, ok := errors.AsType[*pflag.InvalidValueError](err); ok && invalid.GetFlag().Shorthand == "o" {
 			return &usageError{fmt.Errorf("grep: %w", err), "-o takes a RANGE; use --only-matching to print the matching text"}

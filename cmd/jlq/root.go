@@ -85,7 +85,10 @@ func (a *app) rootWith(commands ...*cobra.Command) *cobra.Command {
 			line := commandLine{a, cmd, args}
 			a.ui.Terms.CanAdd = line.canAdd
 			line.settleExclusion()
-			line.warnOfIgnored()
+			if err := line.refuseMisleading(); err != nil {
+				return err
+			}
+			line.remarkOnOrder()
 			line.warnOfLimits()
 			line.remarkOnHabits()
 			if err := a.connect(cmd, args); err != nil {

@@ -86,13 +86,11 @@ With --retry, it does so for each LOG that was missing, and follows the others m
 	c.addMatch(cmd)
 	c.context.add(cmd, "match")
 	c.addValueFlags(cmd)
-	c.addSort(cmd)
 	c.addCursor(cmd)
 	flags := cmd.Flags()
 	flags.Lookup("number").Value = parsed("N", c.setNumber)
 	// A pager starts at the top, and would hide the newest records.
 	c.pager, flags.Lookup("pager").DefValue = "never", "never"
-	flags.Lookup("sort").Hidden = true // it only explains what to run instead
 	flags.BoolVarP(&c.follow, "follow", "f", false, "wait for new records")
 	flags.Var(&c.idle, "idle-timeout", "with -f, exit when no record arrives for this long")
 	flags.BoolVarP(&c.atEnd, "exit-at-end", "e", false, "with -f, exit at the current end of the log")
@@ -117,8 +115,6 @@ func (c *tailCommand) setNumber(text string) error {
 
 func (c *tailCommand) run(cmd *cobra.Command, args []string) error {
 	switch {
-	case c.sort != nil:
-		return &usageError{errors.New("tail: --sort is not supported"), "for the greatest values, run: jlq cat --sort FIELD:desc -n 10 LOG"}
 	case c.follow && c.valueFlag() != "":
 		return &usageError{fmt.Errorf("tail: %s cannot be combined with -f, because it reads the log twice", c.valueFlag()), "remove -f"}
 	case c.nth > 1 && c.ranged():
