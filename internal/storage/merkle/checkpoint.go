@@ -54,8 +54,12 @@ type Checkpoint struct {
 	HistoryBytes int
 	HistoryHash  tlog.Hash // SHA-256 of those bytes
 	Adopted      Adopted
-	Marks        []AgeMark // the evidence of the records' ages, oldest first
-	Closed       bool      // the writer closed the log cleanly, so no unsigned record should follow
+	// ListsUnaccepted reports whether the checkpoint states Unaccepted. Releases up to 0.11.0 omit that, and so does a
+	// log without an adoption.
+	ListsUnaccepted bool
+	Unaccepted      Unaccepted
+	Marks           []AgeMark // the evidence of the records' ages, oldest first
+	Closed          bool      // the writer closed the log cleanly, so no unsigned record should follow
 }
 
 // Member identifies a partition of a topic. It is zero outside a topic.
@@ -69,6 +73,9 @@ type Member struct {
 // not the log's history file. Records is their number. They all lie in the offsets [From, To), which may include other
 // records too.
 type Adopted struct{ Records, From, To uint64 }
+
+// Spans reports whether offset lies between the first and the last adopted record.
+func (a Adopted) Spans(offset uint64) bool { return a.From <= offset && offset < a.To }
 
 // Next returns the offset of the first record that c does not cover.
 func (c *Checkpoint) Next() uint64 { return c.First + uint64(c.Size) }
@@ -91,6 +98,9 @@ func (c *Checkpoint) text() string {
 	}
 	if a := c.Adopted; a.Records > 0 {
 		text += fmt.Sprintf("adopted %d %d %d\n", a.Records, a.From, a.To)
+	}
+	if c.ListsUnaccepted {
+		text += fmt.Sprintf("unaccepted %s\n", c.Unaccepted.text())
 	}
 	if len(c.Marks) > 0 {
 		text += "marks"
@@ -159,6 +169,9 @@ func ParseCheckpoint(data []byte) (*Checkpoint, error) {
 			valid = c.Member.Partition >= 0 && c.Member.Partitions >= 0
 		case key == "adopted":
 			_, err = fmt.Sscanf(value, "%d %d %d", &c.Adopted.Records, &c.Adopted.From, &c.Adopted.To)
+		case key == "unaccepted":
+			c.ListsUnaccepted = true
+			c.Unaccepted, err = parseUnaccepted(value)
 		case key == "marks":
 			c.Marks, err = parseAgeMarks(value)
 		case line == "closed":

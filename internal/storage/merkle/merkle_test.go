@@ -99,6 +99,7 @@ func TestCheckpointRoundTrip(t *testing.T) {
 			First: r.Uint64N(3), TileRoot: hash(), HistoryBytes: r.IntN(1000), HistoryHash: hash(),
 			Member: Member{"orders", r.IntN(5), 5}, Adopted: Adopted{1 + r.Uint64N(9), r.Uint64(), r.Uint64()},
 			Marks: []AgeMark{{r.Uint64N(1 << 63), time.Unix(r.Int64N(1<<33), 0).UTC()}, {1, time.Unix(2, 0).UTC()}}, Closed: r.IntN(2) == 0,
+			ListsUnaccepted: true, Unaccepted: Unaccepted{{r.Uint64N(5), 5}, {6, 7 + r.Uint64N(1<<62)}},
 		}
 		c.Note = signText(t, key, c.text()+"unknown extension\n")
 		got, err := ParseCheckpoint(c.Note)
@@ -116,7 +117,8 @@ func TestCheckpointRoundTrip(t *testing.T) {
 func TestInvalidCheckpoints(t *testing.T) {
 	key, root := newKey(t), tlog.Hash{}.String()
 	for _, text := range []string{"o|1", "|1|R", "o|01|R", "o|+1|R", "o|-1|R", "o|9223372036854775807|R", "o|1|AAAA",
-		"o|1|R||x", "o|1|R|history -1 R", "o|1|R|history 1", "o|1|R|first -1", "o|1|R|topic t -1 2", "o|1|R|time now"} {
+		"o|1|R||x", "o|1|R|history -1 R", "o|1|R|history 1", "o|1|R|first -1", "o|1|R|topic t -1 2", "o|1|R|time now",
+		"o|1|R|unaccepted", "o|1|R|unaccepted 1", "o|1|R|unaccepted 2:2", "o|1|R|unaccepted -1:2", "o|1|R|unaccepted 1:2 none"} {
 		_, err := ParseCheckpoint(signText(t, key, strings.NewReplacer("|", "\n", "R", root).Replace(text)+"\n"))
 		require.ErrorIs(t, err, ErrMismatch, text)
 	}
@@ -124,7 +126,8 @@ func TestInvalidCheckpoints(t *testing.T) {
 
 func FuzzCheckpoint(f *testing.F) {
 	key := newKey(f)
-	signed := Checkpoint{Origin: "o", Size: 300, First: 1, Member: Member{"t", 0, 1}, Adopted: Adopted{1, 2, 3}}
+	signed := Checkpoint{Origin: "o", Size: 300, First: 1, Member: Member{"t", 0, 1}, Adopted: Adopted{1, 2, 3},
+		ListsUnaccepted: true, Unaccepted: Unaccepted{{2, 3}}}
 	f.Add(signText(f, key, signed.text()))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		c, err := ParseCheckpoint(data)

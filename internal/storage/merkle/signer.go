@@ -240,6 +240,7 @@ func (s *Signer) sign(cosigners ...note.Signer) (err error) {
 	}
 	c.Time = now()
 	c.Marks = s.Policy().ageMarks(&c)
+	c.ListsUnaccepted, c.Unaccepted = c.Adopted.Records > 0, s.authority.Unaccepted()
 	c.Root, err = s.root(c.Size)
 	if err != nil {
 		return err
