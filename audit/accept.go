@@ -15,7 +15,7 @@ import (
 	"example.com/jlq/partition"
 )
 
-// Pending verifies the partition or topic at path strictly, with the public half of
+// Pending verifies the partition or topic at path, with the public half of
 // opts.SigningKey. It changes nothing, and returns the unauthorized changes for [Accept]. If the
 // log has any other problem, the error matches [ErrMismatch].
 func Pending(ctx context.Context, path string, opts *partition.Options) (changes []Problem, err error) {
@@ -23,7 +23,7 @@ func Pending(ctx context.Context, path string, opts *partition.Options) (changes
 	if err != nil {
 		return nil, err
 	}
-	r, err := Verify(ctx, path, &VerifyOptions{PublicKeys: []*PublicKey{o.SigningKey.Public()}, Strict: true, FS: o.FS})
+	r, err := Verify(ctx, path, &VerifyOptions{PublicKeys: []*PublicKey{o.SigningKey.Public()}, FS: o.FS})
 	if r.Err() == nil || !errors.Is(err, ErrMismatch) { // only a finished verification has every change
 		return nil, err
 	}
@@ -39,8 +39,8 @@ func Pending(ctx context.Context, path string, opts *partition.Options) (changes
 }
 
 // Accept signs that the key holder accepts changes, which [Pending] returned for the same path.
-// The history records each of them, and they then pass a strict [Verify]. Accept adopts unsigned
-// lines, as any writer does, but accepts only the offsets that changes name.
+// The history records each of them, and they then pass [Verify]. Accept adopts unsigned
+// lines, as any writer does, but accepts only the offsets that changes name. [Prove] can then prove those records.
 //
 // Accept works beside shared writers. It fails with [partition.ErrLocked] if another writer has
 // the log open. If it is interrupted in a topic, Pending returns the changes that remain.

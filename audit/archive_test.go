@@ -195,7 +195,7 @@ func TestArchiveOfATrimmedTopic(t *testing.T) {
 	saved, err := audit.Checkpoint(url)
 	require.NoError(t, err)
 	for _, log := range []string{url, url + "/1"} {
-		r, err := audit.Verify(t.Context(), log, &audit.VerifyOptions{PublicKeys: []*audit.PublicKey{a.key.Public()}, Checkpoint: saved})
+		r, err := audit.Verify(t.Context(), log, &audit.VerifyOptions{PublicKeys: []*audit.PublicKey{a.key.Public()}, Checkpoint: saved, NoStrict: true})
 		require.NoError(t, err)
 		last := r.Partitions[len(r.Partitions)-1]
 		require.Equal(t, []audit.Range{{To: 300}, {From: 300, To: 700}, {To: 700}}, []audit.Range{last.Trimmed, last.Verified, last.Saved[0].Matched})

@@ -240,7 +240,7 @@ func TestAttackers(t *testing.T) {
 	require.NoError(t, err)
 	for _, row := range rows {
 		cells := strings.Split(row, "|")
-		name, results := strings.TrimSpace(cells[1]), cells[2:5]
+		name, results := strings.TrimSpace(cells[1]), cells[2:4]
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			require.Contains(t, attacks, name)
@@ -248,7 +248,7 @@ func TestAttackers(t *testing.T) {
 				s := &site{T: t, path: filepath.Join(t.TempDir(), "log"), key: key}
 				attacks[name](s)
 				var want string
-				for column, opts := range []VerifyOptions{{}, {Checkpoint: s.saved}, {Checkpoint: s.saved, Strict: true}} {
+				for column, opts := range []VerifyOptions{{}, {Checkpoint: s.saved}} {
 					if cell := strings.TrimSpace(results[column]); !strings.HasPrefix(cell, "The same") {
 						want = cell
 					}
@@ -259,7 +259,7 @@ func TestAttackers(t *testing.T) {
 						continue
 					}
 					require.NoError(t, err, "column %d", column)
-					reported := len(r.Unauthorized)+len(r.Partitions[0].Unauthorized)+len(r.Partitions[0].Erasures) > 0
+					reported := len(r.Partitions[0].Erasures) > 0
 					require.Equal(t, strings.HasPrefix(want, "**Reported**"), reported, "column %d", column)
 				}
 			})

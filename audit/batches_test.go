@@ -24,7 +24,7 @@ func TestVerifyInterruptedBatch(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), b, 0o600))
 	}
-	report, err := Verify(t.Context(), dir, &VerifyOptions{UseLogKey: true})
+	report, err := Verify(t.Context(), dir, &VerifyOptions{UseLogKey: true, NoStrict: true})
 	require.NoError(t, err)
 	require.NoError(t, report.Err())
 	p := report.Partitions[0]

@@ -55,7 +55,7 @@ func TestGoldenWitnessFormats(t *testing.T) {
 	require.ErrorIs(t, err, ErrWrongKey)
 
 	growGolden(t, path, current, 0, 600)
-	r, err := Verify(t.Context(), path, &VerifyOptions{PublicKeys: []*PublicKey{current.Public()}, Checkpoint: plain})
+	r, err := Verify(t.Context(), path, &VerifyOptions{PublicKeys: []*PublicKey{current.Public()}, Checkpoint: plain, NoStrict: true})
 	require.NoError(t, err)
 	require.Equal(t, []Comparison{{Matched: Range{2, 270}}}, r.Partitions[0].Saved)
 }

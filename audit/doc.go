@@ -6,8 +6,7 @@
 //
 // The owner of the log creates the key and calls Init once. From then
 // on, every writer needs the key in [partition.Options].SigningKey, including the
-// writers of packages topic, queue and logsink. Reading, consuming and trimming
-// need no key.
+// writers of packages topic, queue and logsink. Reading and consuming need no key.
 //
 // An auditor calls Verify to check a whole log. [Prove] makes a short proof for
 // one record, which [Check] validates without the log.
@@ -27,7 +26,8 @@
 //
 // A crash can leave durable records that are not signed. The next writer cannot
 // distinguish them from lines that were added by hand. It adopts them: it signs
-// them and records their offsets under the signature. Verify and Check report this.
+// them and records their offsets under the signature. Until the key holder accepts
+// those records with [Pending] and [Accept], Verify fails, and they have no valid proof.
 //
 // # Erasure
 //

@@ -66,7 +66,7 @@ func TestErasureKeepsTheTree(t *testing.T) {
 	l.erase(6, 7)
 	require.Contains(t, string(l.read(ledgerFile(filename.Checkpoint))), "\nclosed\n")
 
-	opts := &VerifyOptions{FS: l.opts.FS, PublicKeys: []*PublicKey{public}, Checkpoint: l.saved, Strict: true}
+	opts := &VerifyOptions{FS: l.opts.FS, PublicKeys: []*PublicKey{public}, Checkpoint: l.saved}
 	r, err := Verify(t.Context(), ledgerDir, opts)
 	require.NoError(t, err)
 	found := r.Partitions[0].Erasures
@@ -328,7 +328,7 @@ func TestGoldenErasure(t *testing.T) {
 	}
 	saved, err := os.ReadFile(savedPath)
 	require.NoError(t, err)
-	r, err := Verify(t.Context(), path, &VerifyOptions{PublicKeys: []*PublicKey{key.Public()}, Strict: true, Checkpoint: saved})
+	r, err := Verify(t.Context(), path, &VerifyOptions{PublicKeys: []*PublicKey{key.Public()}, Checkpoint: saved})
 	require.NoError(t, err)
 	found := r.Partitions[0].Erasures
 	require.Equal(t, []Erasure{{Time: found[0].Time, Reason: "request 7", Records: []Range{{2, 4}, {6, 7}}}}, found)

@@ -40,7 +40,7 @@ func TestGolden(t *testing.T) {
 	require.NoError(t, err)
 	saved := append(file("saved.checkpoint"), file("log/audit.checkpoint")...)
 	verify := func(next uint64) {
-		report, err := Verify(t.Context(), path, &VerifyOptions{PublicKeys: []*PublicKey{public}, Checkpoint: saved})
+		report, err := Verify(t.Context(), path, &VerifyOptions{PublicKeys: []*PublicKey{public}, Checkpoint: saved, NoStrict: true})
 		require.NoError(t, err)
 		p := report.Partitions[0]
 		require.Empty(t, p.Problems)
@@ -73,7 +73,7 @@ func TestGoldenPolicy(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) { writeGoldenPolicy(t, path, key) })
 	}
 	synctest.Test(t, func(t *testing.T) { // the clock is before the time of the log
-		report, err := Verify(t.Context(), path, &VerifyOptions{PublicKeys: []*PublicKey{key.Public()}, Strict: true})
+		report, err := Verify(t.Context(), path, &VerifyOptions{PublicKeys: []*PublicKey{key.Public()}})
 		require.ErrorIs(t, err, ErrMismatch)
 		p := report.Partitions[0]
 		require.Equal(t, Range{6, 10}, p.Verified)

@@ -43,9 +43,12 @@ type VerifyOptions struct {
 	// signed after the call began.
 	CheckpointReader io.Reader
 
-	// Strict fails the verification for each change that the key holder did not authorize. Verify then
-	// waits up to three seconds for the signature of a partition's last lines. Strict needs
-	// PublicKeys.
+	// NoStrict checks only that the signed records are intact. Changes that the key holder did not authorize,
+	// such as added lines and trims, then pass, and Verify does not wait for a running writer's signature.
+	NoStrict bool
+
+	// Strict asks for the default, which fails for each change that the key holder did not authorize. It is an
+	// error to set it with NoStrict, or without PublicKeys.
 	Strict bool
 
 	// SignedWithin, unless it is 0, is the greatest age that the latest signature of each
@@ -67,7 +70,6 @@ type VerifyOptions struct {
 	// FS replaces the operating system's file system in jlq's own tests. Other programs leave it nil.
 	FS vfs.FS
 
-	awaits       bool                    // wait for the signature of the last lines, even without Strict
 	onVerified   func(checkpoint []byte) // receives the checkpoint of each partition that passes; may be nil
 	onUnfinished func(Problem)           // receives the findings that work in progress can explain; may be nil
 }
@@ -79,10 +81,6 @@ type privateOptions VerifyOptions
 
 // Bind implements [private.Of].
 func (*privateOptions) Bind(o *VerifyOptions) *privateOptions { return (*privateOptions)(o) }
-
-// AwaitSignatures makes Verify list the same unauthorized changes as with Strict, but not fail for them. Otherwise the list
-// includes the lines that a running writer is about to sign.
-func (o *privateOptions) AwaitSignatures() { o.awaits = true }
 
 // OnVerified makes Verify call receive, in the order of the partitions, with each checkpoint that the records were found
 // to match. Like the result of [Checkpoint], it is safe to publish. The log as a whole may still fail.
@@ -101,16 +99,21 @@ func (o *privateOptions) OnUnfinished(receive func(Problem)) { o.onUnfinished = 
 // The error is nil only if the log passes. If the log fails, the error is [Report.Err]
 // and the report is complete. Any other error means that Verify could not finish; it
 // matches [ErrNotAudit] if the log has no audit files. Unsigned, adopted and trimmed
-// records fail only with [VerifyOptions.Strict]. A blank line passes in place of a record
-// only if the key holder signed its erasure; see [PartitionReport.Erasures].
+// records fail unless the key holder has authorized them; see [Accept] and [SignPolicy]. A blank
+// line passes in place of a record only if the key holder signed its erasure; see
+// [PartitionReport.Erasures].
 //
 // Verify changes nothing and takes no lock, so the log may be appended to, trimmed and
-// compressed meanwhile. It uses all processors and a bounded amount of memory.
+// compressed meanwhile. It waits for a running writer to sign the last lines, until that
+// writer has signed nothing for three seconds. It uses all processors and a bounded amount of memory.
 func Verify(ctx context.Context, path string, opts *VerifyOptions) (r Report, err error) {
 	o := *cmp.Or(opts, &VerifyOptions{})
 	o.FS = cmp.Or(o.FS, vfs.OS)
 	if len(o.PublicKeys) == 0 && (!o.UseLogKey || o.Strict || o.SignedWithin != 0) || slices.Contains(o.PublicKeys, nil) {
 		return r, fmt.Errorf("verify %s: %w: a public key is required", path, fs.ErrInvalid)
+	}
+	if o.Strict && o.NoStrict {
+		return r, fmt.Errorf("verify %s: %w: Strict and NoStrict are both set", path, fs.ErrInvalid)
 	}
 	saved, err := openSaved(&o)
 	if err != nil {
@@ -187,7 +190,7 @@ func Verify(ctx context.Context, path string, opts *VerifyOptions) (r Report, er
 	if err != nil {
 		return r, err
 	}
-	r.judgeTopic(path, m, o.Strict)
+	r.judgeTopic(path, m, !o.NoStrict)
 	if signedCount > now.Partitions {
 		fail(KindMember, "partition %d was removed: the topic was signed with %d partitions, but topic.json lists %d", now.Partitions, signedCount, now.Partitions)
 	}

@@ -43,7 +43,7 @@ type Report struct {
 	Problems   []Problem         // findings that belong to no entry of Partitions
 
 	// Unauthorized lists the changes to a topic that the key holder did not authorize, such as deleting a partition or
-	// hiding it from producers or consumers.
+	// hiding it from consumers. Unless [VerifyOptions.NoStrict] is set, they are in Problems too.
 	Unauthorized []Problem
 }
 
@@ -65,8 +65,8 @@ type PartitionReport struct {
 	// Erasures lists the signed erasures, oldest first. Their records count as verified if they are blank or unchanged.
 	Erasures []Erasure `json:"erasures,omitempty"`
 
-	// Unauthorized lists the changes that the key holder did not authorize. With
-	// [VerifyOptions.Strict], they are in Problems too.
+	// Unauthorized lists the changes that the key holder did not authorize. Unless
+	// [VerifyOptions.NoStrict] is set, they are in Problems too.
 	Unauthorized []Problem      `json:"unauthorized,omitempty"`
 	accepted     []merkle.Event // the history's events in which the key holder approved deleting or hiding a partition
 

@@ -14,7 +14,7 @@ import (
 )
 
 // Values of Problem.Kind for the changes that the key holder did not authorize. They are in
-// [Report.Unauthorized] and [PartitionReport.Unauthorized], and fail only a strict verification.
+// [Report.Unauthorized] and [PartitionReport.Unauthorized], and fail unless [VerifyOptions.NoStrict] is set.
 const (
 	KindTrimmed    = merkle.ChangeTrimmed    // neither the signed policy nor a signature allowed the trim
 	KindUnsigned   = "unsigned"              // no checkpoint covers these lines
@@ -32,7 +32,7 @@ const KindCold = "cold"
 const KindStale = "stale"
 
 // judge finds the unauthorized changes of a partition that has been compared. began is a time
-// before the checkpoint was read. By deadline, a running writer has signed every line that was read.
+// before the checkpoint was read. By deadline, a running writer has signed again.
 // judge uses nothing that differs between copies of a log, such as segments.
 func (v *verifier) judge(ctx context.Context, began, deadline time.Time) error {
 	if v.Key == "" || v.history == nil { // the verification has failed, and nothing can be trusted
@@ -50,7 +50,7 @@ func (v *verifier) judge(ctx context.Context, began, deadline time.Time) error {
 	if partial {
 		end++
 	}
-	if (v.opts.Strict || v.opts.awaits) && end > v.Unsigned.From {
+	if !v.opts.NoStrict && end > v.Unsigned.From {
 		var err error
 		if latest, err = v.awaitSignature(ctx, dir, end, deadline); err != nil {
 			return v.damaged(err)
@@ -99,7 +99,7 @@ func (v *verifier) judge(ctx context.Context, began, deadline time.Time) error {
 		v.Unauthorized = append(v.Unauthorized, Problem{Kind: KindMember, Path: v.dir,
 			Reason: "the other partitions of topic " + m.Topic + " are absent; to verify this one alone, pass its own saved checkpoint"})
 	}
-	if v.opts.Strict {
+	if !v.opts.NoStrict {
 		v.Problems = append(v.Problems, v.Unauthorized...)
 	}
 	return nil
@@ -120,6 +120,9 @@ func (v *verifier) checkAge(began time.Time) {
 
 // awaitSignature returns the latest authentic checkpoint, once it covers the lines below end or
 // the deadline has passed. The next verification compares those lines with it.
+//
+// On a slow disk, a writer can need several signatures to reach end, so each one that covers more records moves the
+// deadline. Only the key holder can prolong the wait in that way.
 func (v *verifier) awaitSignature(ctx context.Context, dir store.Location, end uint64, deadline time.Time) (*merkle.Checkpoint, error) {
 	latest := v.head
 	for {
@@ -129,6 +132,9 @@ func (v *verifier) awaitSignature(ctx context.Context, dir store.Location, end u
 			return nil, err
 		}
 		if c.Verify(v.signers...) == nil && c.Origin == latest.Origin && c.Size >= latest.Size && c.HistoryBytes >= latest.HistoryBytes {
+			if c.Size > latest.Size {
+				deadline, late = time.Now().Add(merkle.SignWait), false
+			}
 			latest = c
 		}
 		if late || latest.Next() >= end {

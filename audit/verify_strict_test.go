@@ -44,7 +44,7 @@ func (l *ledger) verifyWith(opts VerifyOptions) (Report, error) {
 // strictly requires exactly the findings "KIND FROM TO", and returns the start of the log.
 func (l *ledger) strictly(want ...string) uint64 {
 	l.Helper()
-	r, err := l.verifyWith(VerifyOptions{Strict: true})
+	r, err := l.verifyWith(VerifyOptions{})
 	var got []string
 	for _, p := range r.Partitions[0].Problems {
 		if !p.Note {
@@ -268,6 +268,45 @@ func TestStrictNeedsATrustedKey(t *testing.T) {
 	}
 }
 
+func TestOnlyNoStrictPassesUnauthorizedChanges(t *testing.T) {
+	l := newLedger(t, 1)
+	l.extend(ledgerPair(0).Records, "{}\n")
+	l.append(2, 3)
+	for _, opts := range []VerifyOptions{{}, {Strict: true}} {
+		_, err := l.verifyWith(opts)
+		require.ErrorIs(t, err, ErrMismatch)
+	}
+	_, err := Verify(t.Context(), ledgerDir, &VerifyOptions{FS: l.opts.FS, UseLogKey: true})
+	require.ErrorIs(t, err, ErrMismatch)
+	r, err := l.verifyWith(VerifyOptions{NoStrict: true})
+	require.NoError(t, err)
+	require.Len(t, r.Partitions[0].Unauthorized, 1)
+	_, err = l.verifyWith(VerifyOptions{Strict: true, NoStrict: true})
+	require.ErrorIs(t, err, fs.ErrInvalid)
+}
+
+// A writer on a slow disk needs three signatures, two seconds apart, for the lines that Verify has read.
+func TestVerifyWaitsForASlowWriter(t *testing.T) {
+	eachWriter(t, 1, func(l *ledger) {
+		var checkpoints [][]byte
+		for next := range uint64(4) {
+			l.append(next+1, next+2)
+			checkpoints = append(checkpoints, l.read(ledgerFile(filename.Checkpoint)))
+		}
+		l.write(ledgerFile(filename.Checkpoint), checkpoints[0])
+		verified := make(chan error, 1)
+		go func() {
+			_, err := l.verifyWith(VerifyOptions{})
+			verified <- err
+		}()
+		for _, c := range checkpoints[1:] {
+			time.Sleep(2 * time.Second)
+			l.write(ledgerFile(filename.Checkpoint), c)
+		}
+		require.NoError(l, <-verified)
+	})
+}
+
 // Retention must be able to make room, even if the disk has none for a signature.
 func TestFullDiskNeedsNoSignature(t *testing.T) {
 	eachWriter(t, 1, func(l *ledger) {
@@ -387,7 +426,7 @@ func TestPolicyReleasesNoMissingRecords(t *testing.T) {
 							}
 							return err
 						})
-						_, err := l.verifyWith(VerifyOptions{Strict: true})
+						_, err := l.verifyWith(VerifyOptions{})
 						require.ErrorIs(l, err, ErrMismatch)
 						end(l, moveBack)
 					})
@@ -401,7 +440,7 @@ func TestPolicyReleasesNoMissingRecords(t *testing.T) {
 			l.opts.Retention.MaxRecords = 40
 			l.write(ledgerFile("00000000000000000010.jsonl"), nil)
 			l.append(40, 80)
-			_, err := l.verifyWith(VerifyOptions{Strict: true})
+			_, err := l.verifyWith(VerifyOptions{})
 			require.ErrorIs(l, err, ErrMismatch)
 		})
 	})
@@ -451,7 +490,7 @@ func TestAcceptedHideCoversNoLaterRecords(t *testing.T) {
 		s.must(err)
 		require.Len(t, changes, 1)
 		s.must(Accept(t.Context(), s.path, opts, changes))
-		_, err = Verify(t.Context(), s.path, &VerifyOptions{PublicKeys: []*PublicKey{s.key.Public()}, Strict: true})
+		_, err = Verify(t.Context(), s.path, &VerifyOptions{PublicKeys: []*PublicKey{s.key.Public()}})
 		s.must(err)
 		s.add(s.file("1"), 0, 1)
 	}

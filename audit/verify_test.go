@@ -144,8 +144,9 @@ func (l *ledger) fork(n uint64) {
 	l.append(5000, 5600)
 }
 
+// verify checks only for damage, so that a test can trim and crash the log without the key holder's acceptance.
 func (l *ledger) verify(fsys vfs.FS) (Report, error) {
-	return Verify(l.Context(), ledgerDir, &VerifyOptions{FS: fsys, PublicKeys: []*PublicKey{l.opts.SigningKey.Public()}, Checkpoint: l.saved})
+	return Verify(l.Context(), ledgerDir, &VerifyOptions{FS: fsys, PublicKeys: []*PublicKey{l.opts.SigningKey.Public()}, Checkpoint: l.saved, NoStrict: true})
 }
 
 func (l *ledger) passes() PartitionReport {

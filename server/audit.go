@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"example.com/jlq/audit"
-	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/query"
@@ -16,6 +15,9 @@ import (
 )
 
 var errNoVerification = failure(http.StatusUnprocessableEntity, "verification and proofs are %v", store.ErrNeedsFiles)
+
+// ownKeyCaveat is part of every verification, because the server is given no public key.
+const ownKeyCaveat = "checked with the log's own key, which does not show who signed it; to check that, run 'jlq verify --public-key'"
 
 func (s *Server) verifyAudit(c *call) error {
 	const maxProblems, maxFindings = 100, 1000
@@ -26,36 +28,40 @@ func (s *Server) verifyAudit(c *call) error {
 	if !l.loc.Can(store.Verification) {
 		return errNoVerification
 	}
-	opts := &audit.VerifyOptions{UseLogKey: true}
-	private.Of(opts).AwaitSignatures()
-	report, err := audit.Verify(c.ctx, l.loc.Path(), opts)
+	report, err := audit.Verify(c.ctx, l.loc.Path(), &audit.VerifyOptions{UseLogKey: true})
 	if err != nil && !errors.Is(err, audit.ErrMismatch) {
 		return err
 	}
-	found, unauthorized, omitted := report.Problems, report.Unauthorized, 0
+	found, omitted := report.Problems, 0
 	for _, p := range report.Partitions {
 		found = append(found, p.Problems...)
-		unauthorized = append(unauthorized, p.Unauthorized...)
 		omitted += p.Omitted
 	}
-	problems := []string{}
+	var failures, notes []audit.Problem
 	for _, p := range found {
-		if !p.Note && len(problems) < maxProblems {
-			problems = append(problems, p.Path+": "+p.Reason)
+		if p.Note {
+			notes = append(notes, p)
+		} else {
+			failures = append(failures, p)
 		}
 	}
-	findings := slices.Concat(unauthorized, found)
+	problems := []string{}
+	for _, p := range failures[:min(len(failures), maxProblems)] {
+		problems = append(problems, p.Path+": "+p.Reason)
+	}
+	findings := slices.Concat(failures, notes) // In this order, no note displaces a failure.
 	shown := min(len(findings), maxFindings)
 	omitted += len(findings) - shown
-	strictOK := err == nil && len(unauthorized) == 0
 	return c.replyReport(struct {
 		OK         bool                    `json:"ok"`
 		Problems   []string                `json:"problems"`
 		StrictOK   bool                    `json:"strict_ok"`
+		Trusted    bool                    `json:"trusted"`
+		Caveat     string                  `json:"caveat"`
 		Findings   []audit.Problem         `json:"findings"`
 		Omitted    int                     `json:"omitted"`
 		Partitions []audit.PartitionReport `json:"partitions"`
-	}{err == nil, problems, strictOK, orEmpty(findings[:shown]), omitted, orEmpty(report.Partitions)})
+	}{err == nil, problems, err == nil, false, ownKeyCaveat, orEmpty(findings[:shown]), omitted, orEmpty(report.Partitions)})
 }
 
 func (s *Server) proof(c *call) error {

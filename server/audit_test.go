@@ -69,9 +69,14 @@ func TestAuditReportsUnauthorizedChanges(t *testing.T) {
 	require.NoError(t, errors.Join(err, file.Close()))
 	appendLines(t, path, &partition.Options{SigningKey: key}, records(4, 5))
 	reply := f.verify("ledger")
-	require.True(t, reply.OK, "monitors rely on this for logs whose retention has no key")
-	require.Empty(t, reply.Problems)
+	require.False(t, reply.OK)
+	require.Len(t, reply.Problems, 1)
 	require.False(t, reply.StrictOK)
 	require.Len(t, reply.Findings, 1)
 	require.Equal(t, audit.KindAfterClose, reply.Findings[0].Kind)
+	require.Contains(t, f.get("ledger/audit"), `"trusted":false,"caveat":"checked with the log's own key`)
+
+	f.expect(http.StatusConflict, "GET ledger/proof?offset=3", "")
+	_, err = audit.Check([]byte(f.get("ledger/proof?offset=4")), []byte(records(4, 5)), key.Public())
+	require.NoError(t, err)
 }

@@ -26,7 +26,7 @@ JSON lines.
   jlq audit init ledger --signing-key shop.key
   app | jlq append ledger --signing-key shop.key
   jlq audit checkpoint ledger >> saved.checkpoint
-  jlq verify ledger --strict --public-key shop.key.pub --checkpoint saved.checkpoint
+  jlq verify ledger --public-key shop.key.pub --checkpoint saved.checkpoint
 
 Keep saved checkpoints where the writer cannot change them. Without one, verify cannot detect
 that the log was replaced by an older copy, or rewritten by someone who has the secret key.
@@ -40,8 +40,9 @@ A crash can leave records that are stored but not signed. The next writer cannot
 them from lines that were added by hand. It adopts them: it signs them, reports them, and
 records their offsets under the signature.
 
-'jlq verify --strict' fails for adopted records until the key holder runs 'jlq audit accept'. It
-fails for a trim, unless that had --signing-key or follows a policy that 'jlq config' signed.
+Adopted records have no proof, and fail 'jlq verify', until the key holder runs
+'jlq audit accept'. A trim fails it too, unless that had --signing-key or follows a policy that
+'jlq config' signed.
 
 'jlq erase' needs the secret key too, and signs which records it turns into blank lines. Saved
 checkpoints and the proofs of other records stay valid. The log keeps the hash of an erased

@@ -17,9 +17,10 @@ func (a *app) auditAcceptCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "accept LOG",
 		Short: "accept unsigned changes (dry run unless --execute is given)",
-		Long: `accept lists the changes that fail 'jlq verify --strict' because the key holder did not
+		Long: `accept lists the changes that fail 'jlq verify' because the key holder did not
 authorize them: adopted and unsigned records, trims, and deleted or hidden partitions. With
---execute, it signs the listed changes into the log's history, and they no longer fail.
+--execute, it signs the listed changes into the log's history. They then no longer fail, and
+'jlq audit prove' proves the accepted records.
 
 Read the records first. A crash leaves less than a second of appends. It cannot leave records
 that were added after a clean close. --execute lists the changes again and accepts those, so

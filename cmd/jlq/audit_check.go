@@ -25,8 +25,11 @@ Only LF ends a line, and the last line needs none. The pairs may be in any order
 
 check prints the origin of each log, the offsets of its records and the time of the signature.
 The origin is the first line of the log's checkpoints. If one key signs several logs, make sure
-that it is the origin that you expect. check also reports if a record may have been adopted;
-see 'jlq help audit'. Proofs show that records are authentic, but not that none was left out.
+that it is the origin that you expect. Proofs show that records are authentic, but not that
+none was left out.
+
+A record fails if its checkpoint lists it as adopted and not accepted; see 'jlq help audit'.
+If a checkpoint lacks that list, check passes, and names the records that may have been adopted.
 
 With OLD, check reads no record. It validates a PROOF from 'jlq audit consistency' against the
 largest checkpoint of each partition in the file OLD, and prints the old and the new size.
@@ -112,7 +115,7 @@ func (a *app) checkRecords(cmd *cobra.Command, name string, keys []*audit.Public
 
 // provedText summarizes a check that has passed.
 func provedText(proved []*proofs.Proved) string {
-	const adopted = "may have been adopted: found unsigned after a crash or an edit, and signed later; 'jlq verify' lists adopted records\n"
+	const adopted = "may have been adopted: found unsigned after a crash or an edit, and signed later; 'jlq verify --public-key' lists adopted records\n"
 	if p := proved[0]; len(proved) == 1 && len(p.Offsets) == 1 {
 		name := ui.Int(p.Offsets[0])
 		if p.Topic != "" {

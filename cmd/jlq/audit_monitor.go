@@ -15,7 +15,7 @@ import (
 	"example.com/jlq/partition"
 )
 
-const monitorLong = `monitor is for cron. It verifies a partition or topic as 'jlq verify --strict' does, and
+const monitorLong = `monitor is for cron. It verifies a partition or topic as 'jlq verify' does, and
 compares it with every checkpoint in the FILE of --checkpoint. If the log passes, monitor adds
 the checkpoint that it has verified to FILE, unless FILE ends with it. It needs no secret key
 and no write access to the log. Run it as a user other than the writer.
@@ -53,7 +53,7 @@ FILE.seen, and "omitted" counts problems that are not shown.`
 type monitorCommand struct{ verifyCommand }
 
 func (a *app) auditMonitorCmd() *cobra.Command {
-	c := &monitorCommand{verifyCommand{app: a, strict: true}}
+	c := &monitorCommand{verifyCommand{app: a}}
 	cmd := &cobra.Command{
 		Use:   "monitor LOG",
 		Short: "verify from cron, save the checkpoint and print what is new",
@@ -165,9 +165,6 @@ func remedyOf(loc store.Location, e monitor.Event) string {
 	case audit.KindStale:
 		return "check the clocks, and that the writer and any mirror are running; to have an idle log signed, see --sign-interval in 'jlq help config'"
 	case audit.KindTrimmed, audit.KindUnsigned, audit.KindAdopted, audit.KindAfterClose, audit.KindDeleted, audit.KindHidden:
-		if !loc.Can(store.Signing) {
-			return "run the mirror again; if these changes remain and are legitimate, the key holder can run 'jlq audit accept' on the source"
-		}
 		return acceptHint(loc)
 	case audit.KindSignature:
 		return "if the log's owner has rotated the key, get the new public key from them, and give it to --public-key; otherwise " + otherLogRemedy

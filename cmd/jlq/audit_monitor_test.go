@@ -167,7 +167,7 @@ func TestMonitorAgreesWithVerify(t *testing.T) {
 			}
 			before := files()
 			args := " @ledger --public-key @key.pub --checkpoint @saved " + c.flags
-			wantCode, want, _ := w.problems("verify --strict" + args)
+			wantCode, want, _ := w.problems("verify" + args)
 			require.NotZero(t, wantCode)
 			require.Equal(t, c.kind != "", slices.ContainsFunc(want, func(p audit.Problem) bool { return p.Kind == c.kind }), want)
 

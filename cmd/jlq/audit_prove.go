@@ -10,7 +10,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/audit"
-	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/proofs"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
@@ -29,11 +28,12 @@ If the log is growing, avoid -N and open ranges, because get may then select oth
 
 prove prints nothing unless it has proved every record. Until then, it keeps large output in a
 temporary file. If a record is not signed yet, prove waits up to three seconds for a running
-writer.
+writer. A record that a writer found unsigned and adopted has no proof until the key holder
+runs 'jlq audit accept'.
 
-The exit code is 1 if a record is trimmed, erased, unsigned or not written yet, if a range is
-partly trimmed, or if nothing is selected. It is 2 if a record is selected twice, and 4 if a
-record was changed.`
+The exit code is 1 if a record is trimmed, erased, unsigned, not accepted or not written yet, if
+a range is partly trimmed, or if nothing is selected. It is 2 if a record is selected twice, and
+4 if a record was changed.`
 
 // proveCommand holds the state of 'jlq audit prove'.
 type proveCommand struct {
@@ -189,8 +189,7 @@ func (c *proveCommand) addRange(ctx context.Context, part store.Location, s *sou
 func (c *proveCommand) explain(part store.Location, err error) error {
 	switch {
 	case errors.Is(err, audit.ErrUnsigned):
-		return &usageError{err, "a writer crashed or the line was added by hand; if the unsigned records are genuine, run 'jlq append " +
-			human.ShellPath(c.log.Given()) + " --signing-key FILE </dev/null' to adopt them"}
+		return &usageError{err, "a writer crashed or the line was added by hand; " + acceptHint(c.log)}
 	case errors.Is(err, partition.ErrIndexMismatch): // An edit has changed a record's length, or cut the log.
 		return &codeError{exitInvalid, &usageError{err, auditHint(c.log, audit.ErrMismatch)}}
 	}

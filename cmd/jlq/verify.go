@@ -92,14 +92,16 @@ Audit logs:
 An audit log (see 'jlq help audit') is also compared with its signed checkpoint. verify names
 every range that was edited, inserted, deleted, reordered or truncated. If the stored hashes
 were changed too, it names a wider range. A wrong key and missing audit files also fail.
-Without --public-key, it uses the log's own key, which proves nothing about who signed.
+
+An audit log needs --public-key, because anyone can sign a log with another key. Without it,
+verify exits with code 2. To check only for damage, pass --strict=false, which needs no key.
 
 Only --checkpoint detects a rollback, or a log that was changed and signed again. The file
 holds any number of earlier outputs of 'jlq audit checkpoint'. The log's current public key
 is enough, even if the key was rotated since.
 
 The summary states which records were verified, trimmed, unsigned, adopted, or written before
-'jlq audit init'. Unsigned records and the leftovers of a crash do not fail. With --json, each
+'jlq audit init'. A partial line that a crash has left does not fail. With --json, each
 partition ends with a note of the kind "audit". Its "audit" object has the keys ok, trusted,
 path, origin, time, key, signed, verified, trimmed, unsigned, pre_init, adopted, saved and
 omitted (problems that are not shown). Ranges are {"from":N,"to":M} and exclude M. The key
@@ -111,8 +113,7 @@ Unauthorized changes:
 ` + strictLong,
 		Example: `  jlq verify orders
   jlq verify --json app.jsonl | jq -r .reason | sort | uniq -c
-  jlq verify ledger --strict --public-key shop.key.pub \
-    --checkpoint saved.checkpoint`,
+  jlq verify ledger --public-key shop.key.pub --checkpoint saved.checkpoint`,
 		Args: a.wantLogs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := cmp.Or(c.refuseSmall(c.app, cmd), c.checkStrictFlags(cmd)); err != nil {
@@ -137,18 +138,22 @@ func (c *verifyCommand) runLog(ctx context.Context, loc store.Location) error {
 	if err := c.refuseOutput(loc.Given()); err != nil {
 		return err
 	}
-	if len(c.checkpoints) > 0 || len(c.publicKeys) > 0 {
+	if len(c.publicKeys) > 0 {
 		return c.runAudit(ctx, loc)
 	}
-	if c.mustDecode(loc.Given()) {
+	if len(c.checkpoints) == 0 && c.mustDecode(loc.Given()) {
 		return c.runStream(ctx, loc.Given())
 	}
-	if audited, err := isAuditLog(loc); err != nil {
+	audited, err := isAuditLog(loc)
+	switch {
+	case err != nil:
 		return err
-	} else if audited {
+	case audited && c.strict:
+		return needsPublicKey(loc)
+	case audited, len(c.checkpoints) > 0:
 		return c.runAudit(ctx, loc)
 	}
-	err := c.eachPartition(ctx, loc, false, c.run)
+	err = c.eachPartition(ctx, loc, false, c.run)
 	if other, ok := errors.AsType[*foreign.Error](err); ok && other.Format.Compression == "" {
 		c.complain(err)
 		return silent(exitInvalid) // its lines are not valid records
@@ -232,8 +237,8 @@ func (c *verifyCommand) run(ctx context.Context, loc store.Location) error {
 	return silent(exitInvalid)
 }
 
-// verifySummary says what was found in the records. unauthorized counts the changes of an audit log that fail only
-// with --strict, which makes them problems.
+// verifySummary says what was found in the records. unauthorized counts the changes of an audit log that the key
+// holder did not authorize. They are among the problems too, except with --strict=false.
 func verifySummary(problems, unauthorized, notes int, read partition.Verified) string {
 	summary := "no problems"
 	if problems > 0 {

@@ -51,7 +51,7 @@ func isAuditLog(loc store.Location) (bool, error) {
 // runAudit verifies an audit log, and compares it with the saved checkpoints.
 func (c *verifyCommand) runAudit(ctx context.Context, loc store.Location) (err error) {
 	path := loc.Given()
-	opts := audit.VerifyOptions{UseLogKey: len(c.publicKeys) == 0, Strict: c.strict}
+	opts := audit.VerifyOptions{UseLogKey: len(c.publicKeys) == 0, NoStrict: !c.strict}
 	opts.PublicKeys, err = loadPublicKeys(c.publicKeys)
 	if err != nil {
 		return err
@@ -82,12 +82,11 @@ func (c *verifyCommand) runAudit(ctx context.Context, loc store.Location) (err e
 	if err := c.out.Flush(); err != nil {
 		return err
 	}
-	c.reportUnauthorized(loc, report)
-	if opts.UseLogKey && len(report.Partitions) > 0 {
-		c.report("%s: the key came from the log itself, so this proves nothing about who signed it; pass --public-key", path)
-	}
 	if report.Err() == nil {
 		return nil
+	}
+	if c.strict && hasAcceptable(report) {
+		c.hint(acceptHint(loc))
 	}
 	c.report("%s: verification failed", path)
 	return silent(exitInvalid)

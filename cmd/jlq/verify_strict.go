@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 
@@ -12,16 +13,20 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-const strictLong = `--strict also fails for every change that the key holder did not authorize. These have the kinds
-trimmed, unsigned, adopted, after-close, deleted and hidden. It waits up to three seconds for a
-running writer to sign the last lines. Without --strict, they are listed on stderr, and in the
-key unauthorized of the "audit" object. See 'jlq help audit accept' and 'jlq help config'.
+const strictLong = `An audit log also fails for every change that the key holder did not authorize. These have the
+kinds trimmed, unsigned, adopted, after-close, deleted and hidden, and are also in the key
+unauthorized of the "audit" object. See 'jlq help audit accept' and 'jlq help config'. verify
+waits for a running writer to sign the last lines. It gives up after three seconds in which no
+record is signed.
 
-A signed erasure passes, also with --strict, and is listed on stderr and in the key erasures of
-the "audit" object. Each has the keys time, reason, records (a list of ranges) and remaining
-(how many are still readable). An audit log's notes of the kind "erased" come from its signed
-history, and remain after a trim. Records that a backup or restored log still holds are notes
-of the kind "erasure" instead. A line that was blanked without the key is a changed record.
+With --strict=false, these changes pass. Without --public-key, the signature is then checked
+with the key that the log itself names, which finds damage but not a replaced log.
+
+A signed erasure passes, and is listed on stderr and in the key erasures of the "audit" object.
+Each has the keys time, reason, records (a list of ranges) and remaining (how many are still
+readable). An audit log's notes of the kind "erased" come from its signed history, and remain
+after a trim. Records that a backup or restored log still holds are notes of the kind "erasure"
+instead. A line that was blanked without the key is a changed record.
 
 A copy has the signed policy of its source. If it is to keep more, as in object storage, add
 --retained-from with its first offset. That also fails if a record from there on is erased.`
@@ -32,7 +37,7 @@ var strictKinds = []string{
 }
 
 func (c *verifyCommand) addStrictFlags(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&c.strict, "strict", false, "fail for any change that the key holder did not authorize; needs --public-key")
+	cmd.Flags().BoolVar(&c.strict, "strict", true, "in an audit log, require --public-key and fail for unauthorized changes; --strict=false checks only for damage")
 	c.addLimitFlags(cmd)
 }
 
@@ -53,35 +58,38 @@ func (c *verifyCommand) addLimitFlags(cmd *cobra.Command) {
 }
 
 func (c *verifyCommand) checkStrictFlags(cmd *cobra.Command) error {
+	// The default applies only to audit logs. A user who asks for --strict expects a signature in any log.
+	askedForStrict := c.strict && cmd.Flags().Changed("strict")
 	switch {
 	case cmd.Flags().Changed("signed-within") && c.signedWithin == 0:
 		return badUsage(cmd, "--signed-within must be greater than 0")
-	case (c.strict || c.signedWithin > 0 || c.retainedFrom != nil) && len(c.publicKeys) == 0:
+	case (askedForStrict || c.signedWithin > 0 || c.retainedFrom != nil) && len(c.publicKeys) == 0:
 		return badUsage(cmd, "--strict, --signed-within and --retained-from need --public-key, because anyone can sign a log with another key")
 	}
 	return nil
 }
 
-// reportUnauthorized lists the unauthorized changes, unless --strict has made them problems.
-func (c *verifyCommand) reportUnauthorized(loc store.Location, report audit.Report) {
-	var changes []audit.Problem
-	for _, p := range report.Partitions {
-		changes = append(changes, p.Unauthorized...)
-	}
-	changes = append(changes, report.Unauthorized...)
-	if !c.strict && len(changes) > 0 {
-		for _, change := range changes {
-			c.report("%s: not authorized: %s", change.Path, change.Reason)
-		}
-		c.hint("add --strict to fail for changes that the key holder did not authorize")
-	}
-	if c.strict && loc.Can(store.Signing) && slices.ContainsFunc(changes, func(p audit.Problem) bool { return p.Kind != audit.KindMember }) {
-		c.hint(acceptHint(loc))
+// needsPublicKey returns the refusal to judge the audit log at loc by the key that it names itself.
+func needsPublicKey(loc store.Location) error {
+	command := "jlq verify " + human.ShellPath(loc.Given())
+	return &usageError{
+		fmt.Errorf("%s: not verified: an audit log needs --public-key, because anyone can sign a log with another key", loc.Given()),
+		"run '" + command + " --public-key FILE.pub' with the key of the log's owner, or '" + command + " --strict=false' to check only for damage",
 	}
 }
 
-// acceptHint says how to authorize the changes of a local log.
+// hasAcceptable reports whether the report has a change that the key holder can accept.
+func hasAcceptable(report audit.Report) bool {
+	acceptable := func(p audit.Problem) bool { return p.Kind != audit.KindMember }
+	return len(report.Unauthorized) > 0 ||
+		slices.ContainsFunc(report.Partitions, func(p audit.PartitionReport) bool { return slices.ContainsFunc(p.Unauthorized, acceptable) })
+}
+
+// acceptHint says how to authorize the changes of a log.
 func acceptHint(loc store.Location) string {
-	return "if these changes are legitimate, the key holder can run 'jlq audit accept " + human.ShellPath(loc.Given()) + "'; " +
+	if !loc.Can(store.Signing) {
+		return "run the mirror again; if these changes remain and are legitimate, the key holder can run 'jlq audit accept' on the source"
+	}
+	return "if these changes are legitimate, the key holder can run 'jlq audit accept " + human.ShellPath(loc.Given()) + " --signing-key FILE --execute'; " +
 		"if this is a mirror, do not sign it: accept them in its source, or mirror to a new destination"
 }

@@ -64,9 +64,13 @@ func (k *checker) check(text, record []byte) (checked, error) {
 	if !p.proves(record) {
 		return checked{}, &merkle.MismatchError{Reason: fmt.Sprintf("the record does not match the proof for offset %d: %s", offset, p.whyNot(record))}
 	}
+	if _, found := c.Unaccepted.Find(offset); found {
+		return checked{}, &merkle.MismatchError{Reason: fmt.Sprintf("record %d may be forged: a writer found it unsigned and adopted it, "+
+			"and the key holder had not accepted it; ask for a proof that was made after 'jlq audit accept'", offset)}
+	}
 	in := Inclusion{
 		Origin: c.Origin, ID: topic.ID{Topic: c.Member.Topic, Partition: c.Member.Partition, Offset: offset}, Time: c.Time,
-		MaybeAdopted: c.Adopted.From <= offset && offset < c.Adopted.To,
+		MaybeAdopted: !c.ListsUnaccepted && c.Adopted.Spans(offset),
 	}
 	return checked{in, c.Size, c.Root}, nil
 }

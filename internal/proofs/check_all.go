@@ -26,7 +26,7 @@ type Proved struct {
 
 	Earliest, Latest time.Time // when the checkpoints of the proofs were signed
 	Offsets          []uint64  // ascending
-	MaybeAdopted     []uint64  // those of Offsets that a writer may have adopted; ascending
+	MaybeAdopted     []uint64  // those of Offsets for which [Inclusion] has MaybeAdopted; ascending
 
 	// Sizes is the number of different sizes among the checkpoints. Proofs of records cannot show that a larger checkpoint
 	// extends a smaller one.

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"golang.org/x/mod/sumdb/tlog"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/merkle"
@@ -18,6 +20,23 @@ import (
 
 // ErrUnsigned means that no checkpoint covers a record yet.
 var ErrUnsigned = errors.New("not signed yet")
+
+// UnacceptedError means that a writer adopted a record, and that the key holder has not accepted it. It matches
+// [ErrUnsigned].
+type UnacceptedError struct {
+	Path    string // the partition
+	Offset  uint64
+	Adopted merkle.Span // the unaccepted records around Offset
+}
+
+// Error implements error.
+func (e *UnacceptedError) Error() string {
+	return fmt.Sprintf("%s: record %d cannot be proved: a writer found %s unsigned, and 'jlq audit accept' has not signed that adoption",
+		e.Path, e.Offset, human.RecordRange(e.Adopted.From, e.Adopted.To-e.Adopted.From))
+}
+
+// Unwrap returns [ErrUnsigned].
+func (e *UnacceptedError) Unwrap() error { return ErrUnsigned }
 
 // One returns the proof of the record at offset in the partition at loc. Its errors are documented in audit.Prove.
 func One(ctx context.Context, loc store.Location, offset uint64) ([]byte, error) {
@@ -34,6 +53,8 @@ type prover struct {
 	loc        store.Location
 	storage    *merkle.Storage
 	checkpoint *merkle.Checkpoint
+	// unaccepted returns the adopted records that the key holder had not accepted at the time of checkpoint.
+	unaccepted func() (merkle.Unaccepted, error)
 
 	start  uint64 // the first offset of the partition, as it was before log and hashes were opened
 	log    *reader.Log
@@ -59,6 +80,7 @@ func openProver(ctx context.Context, loc store.Location, last uint64) (*prover, 
 		if err != nil {
 			return nil, err
 		}
+		p.unaccepted = sync.OnceValues(p.readUnaccepted)
 		if err := p.openFiles(ctx); err != nil {
 			return nil, err
 		}
@@ -148,7 +170,22 @@ func (p *prover) attempt(offset uint64) ([]byte, error) {
 	if !made.proves(record) {
 		return nil, &merkle.MismatchError{Reason: fmt.Sprintf("%s: record %d differs from the record that was signed", dir, offset)}
 	}
+	if c.Adopted.Spans(offset) {
+		unaccepted, err := p.unaccepted()
+		if err != nil {
+			return nil, err
+		}
+		if adopted, found := unaccepted.Find(offset); found {
+			return nil, &UnacceptedError{Path: dir, Offset: offset, Adopted: adopted}
+		}
+	}
 	return AppendPath(fmt.Appendf(nil, "%s\nindex %d\n", header, made.index), made.hashes, c.Note), nil
+}
+
+// readUnaccepted uses the signed history, because a checkpoint of release 0.11.0 or earlier does not list these records.
+func (p *prover) readUnaccepted() (merkle.Unaccepted, error) {
+	authority, err := merkle.AuthorityAt(p.loc, p.checkpoint)
+	return authority.Unaccepted(), err
 }
 
 // signedErasure reports whether the erasure of the record at offset is signed. It reads the latest checkpoint, because

@@ -139,7 +139,7 @@ func (m Monitor) verifyUntilSettled(ctx context.Context, earlier *snapshot, seen
 	var deadline time.Time
 	for pause := firstPause; ; pause = min(2*pause, longestPause) {
 		var p pass
-		opts, unfinished := audit.VerifyOptions{Strict: true}, map[audit.Problem]bool{}
+		opts, unfinished := audit.VerifyOptions{}, map[audit.Problem]bool{}
 		if earlier != nil {
 			opts.CheckpointReader = io.NewSectionReader(earlier, 0, earlier.Size())
 		}
