@@ -43,7 +43,7 @@ func newEndpoint(loc store.Location) endpoint {
 	switch {
 	case loc.Can(store.Segments):
 		e.backend = &files{Location: loc}
-		e.auditRemedy = "run 'jlq verify " + human.ShellPath(loc.String()) + "' and restore the files that it names"
+		e.auditRemedy = "run 'jlq verify " + human.ShellPath(loc.String()) + " --public-key FILE.pub' and restore the files that it names"
 	case loc.Can(store.Archival):
 		e.backend = &objects{Location: loc}
 		e.batchRecords = 256 << 10 // bounds the memory for the hashes of very short records

@@ -295,7 +295,7 @@ func (f *files) storeHashes(c *merkle.Checkpoint, level int, first int64, parts 
 func (f *files) storeCheckpoint(ctx context.Context, _ *link, c *merkle.Checkpoint, history []byte, _ *merkle.Frontier) error {
 	err := private.Of(f.writer).CopyCheckpoint(ctx, c, history)
 	if errors.Is(err, merkle.ErrMismatch) {
-		err = fmt.Errorf("%w; the checkpoint was not copied; run 'jlq verify' on both logs", err)
+		err = fmt.Errorf("%w; the checkpoint was not copied; run 'jlq verify --public-key' on both logs", err)
 	}
 	return err
 }

@@ -223,11 +223,12 @@ func (l *link) giveUpOnSignature(advanced bool) bool {
 // verifiable is part of the backends that package audit can verify, which are local files and object storage.
 type verifiable struct{}
 
-// verifySigned runs [audit.Verify] on log, and adds the problems that it reports to the findings of c.
+// verifySigned runs [audit.Verify] on log, and adds the problems that it reports to the findings of c. It looks only for
+// damage, because a faithful copy also has the changes that the key holder did not authorize.
 func (verifiable) verifySigned(ctx context.Context, c *checker, log *openLog) error {
 	progress := c.pass()
 	report, err := audit.Verify(ctx, log.at.Path(), &audit.VerifyOptions{
-		UseLogKey: true, FS: c.fs, Progress: func(_ string, done, total int64) { progress(done, total) },
+		UseLogKey: true, NoStrict: true, FS: c.fs, Progress: func(_ string, done, total int64) { progress(done, total) },
 	})
 	// cold is set if some records are in an archival storage class. They cannot be read, which fails the verification
 	// but does not show that the logs differ.

@@ -103,7 +103,7 @@ func (r *repairer) planAudit(applied bool) (a auditPlan, err error) {
 	if start > head.First {
 		cause += ", or a hash of trimmed records in " + filename.TilesPrefix + "1 or " + filename.EdgePrefix + "* is damaged"
 	}
-	return leave("%v: %s; the stored hashes are kept as evidence; restore what 'jlq verify %s' names from a copy, with 'jlq repair --from COPY %[3]s'", err, cause, human.ShellPath(r.Local.Path))
+	return leave("%v: %s; the stored hashes are kept as evidence; restore what 'jlq verify %s --public-key FILE.pub' names from a copy, with 'jlq repair --from COPY %[3]s'", err, cause, human.ShellPath(r.Local.Path))
 }
 
 var errRewound = errors.New("the log cannot be rewound")

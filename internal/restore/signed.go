@@ -107,7 +107,7 @@ func (s *survey) requireListed(at cursor, line []byte) {
 	}
 	if _, ok := s.signed.erased.Leaf(offset); ok && !s.isGap(at.record, line, at.position) {
 		s.fail(fmt.Errorf("%s: record %d was erased with a signature, but the list of erasures lacks it, so it could come back; "+
-			"repeat 'jlq erase' with the offsets that 'jlq verify' shows as erased, and then this command", s.Local.Path, offset))
+			"repeat 'jlq erase' with the offsets that 'jlq verify --public-key' shows as erased, and then this command", s.Local.Path, offset))
 	}
 }
 
