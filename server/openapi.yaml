@@ -627,8 +627,8 @@ paths:
       summary: Verify an audit log against the key that the log names
       operationId: verifyAudit
       description: |
-        This reads the whole log, and waits up to three seconds for a running writer to sign the last lines.
-        It does not show who signed the log; `jlq verify --public-key` does.
+        This reads the whole log, and waits for a running writer to sign the last lines, as `jlq verify` does.
+        The server has no public key, so the result does not show who signed the log; `jlq verify --public-key` does.
       responses:
         "200":
           description: The result, whether or not the log passed.
@@ -636,12 +636,14 @@ paths:
             application/json:
               schema:
                 type: object
-                required: [ok, problems, strict_ok, findings, omitted, partitions]
+                required: [ok, problems, strict_ok, trusted, caveat, findings, omitted, partitions]
                 properties:
-                  ok: {type: boolean, description: "The signed records are intact. An unauthorized change, such as a trim or an added line, does not affect this."}
+                  ok: {type: boolean, description: "The signed records are intact, and the log has no unauthorized change, such as a trim or an added line."}
                   problems: {type: array, items: {type: string}, description: The first 100 reasons why `ok` is false.}
-                  strict_ok: {type: boolean, description: "The log also has no unauthorized change, as `jlq verify --strict` requires."}
-                  findings: {type: array, items: {type: object}, description: "The first 1,000 unauthorized changes, problems and notes, with the keys of `jlq verify --strict --json`."}
+                  strict_ok: {type: boolean, description: The same as `ok`.}
+                  trusted: {type: boolean, description: "Always false, because the key came from the log itself."}
+                  caveat: {type: string, description: A sentence that says so.}
+                  findings: {type: array, items: {type: object}, description: "The first 1,000 problems and notes, with the keys of `jlq verify --json`."}
                   omitted: {type: integer, description: The number of further findings.}
                   partitions: {type: array, items: {type: object}, description: The JSON form of audit.PartitionReport.}
         default: {$ref: "#/components/responses/Error"}

@@ -105,7 +105,6 @@ declare namespace API {
   type Range = { from: number; to: number };
   type Audit = {
     ok: boolean;
-    strict_ok: boolean;
     findings: { kind: string; path: string; offset: number; records: number; reason: string; note?: boolean }[];
     omitted: number;
     partitions: { origin: string; key: string; verified: Range; trimmed: Range; unsigned: Range }[];

@@ -1,4 +1,4 @@
-// Compares the console's Verify with jlq verify --strict, for each kind of tampering.
+// Compares the console's Verify with jlq verify, for each kind of tampering.
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { appendFileSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -48,7 +48,7 @@ const cases = [
   ],
 ];
 
-browserTest("Verify shows the findings of jlq verify --strict, and is green only if that passes", async (page) => {
+browserTest("Verify shows the findings of jlq verify, and is green only if that passes", async (page) => {
   for (const [name, kind, tamper] of cases) {
     const log = `${name}-audit`;
     if (name.startsWith("topic")) {
@@ -61,7 +61,7 @@ browserTest("Verify shows the findings of jlq verify --strict, and is green only
     await see(page, "h1", log);
     await click(page, "Verify");
 
-    const args = ["verify", "--strict", "--json", "--public-key", `${key}.pub`, join(logs, log)];
+    const args = ["verify", "--json", "--public-key", `${key}.pub`, join(logs, log)];
     const { status, stdout } = spawnSync(binary, args, { encoding: "utf8" });
     /** @type {API.Audit["findings"]} */
     const printed = JSON.parse(`[${stdout.trim().replaceAll("\n", ",")}]`);

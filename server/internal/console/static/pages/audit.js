@@ -17,21 +17,20 @@ export const downloadProof = (log, offset) =>
 /** @param {API.Log} log @param {AbortSignal} signal */
 async function verify(log, signal) {
   /** @type {API.Audit} */
-  const { ok, strict_ok, findings, omitted, partitions } = await call(["logs", log.name, "audit"], { signal });
-  const failed = ok ? "The log has changes that the key holder did not authorize." : "The log failed verification.";
+  const { ok, findings, omitted, partitions } = await call(["logs", log.name, "audit"], { signal });
   return [
-    strict_ok
+    ok
       ? notice(
           "The records match a checkpoint signed with the log's own key. To check who signed them, run jlq verify --public-key.",
           "good",
         )
-      : notice(failed, "bad"),
+      : notice("The log failed verification.", "bad"),
     table(findings, {
       Finding: ({ kind, note }) => (note ? badge(`note: ${kind}`) : badge(kind, "bad")),
       Records: ({ offset, records }) => offsets({ from: offset, to: offset + records }),
       Details: ({ path, reason }) => h("span", "wrap", `${path}: ${reason}`),
     }),
-    omitted > 0 && notice(`The list leaves out ${plural(omitted, "more finding")}. Run jlq verify --strict.`, "warn"),
+    omitted > 0 && notice(`The list leaves out ${plural(omitted, "more finding")}. Run jlq verify --public-key.`, "warn"),
     table(partitions, {
       Origin: (p) => h("code", {}, p.origin),
       Key: (p) => h("code", {}, p.key),
