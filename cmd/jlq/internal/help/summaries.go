@@ -58,7 +58,7 @@ func summaries() map[string]summary {
 			{"signing-key", "sign an audit log with the secret key in FILE"},
 		}},
 		"jlq audit": {note: "Start with keygen and init, append with --signing-key, and check the log with\n'jlq verify --public-key'."},
-		"jlq audit accept": {"It lists the changes that fail 'jlq verify --strict', and can sign them.", []commonFlag{
+		"jlq audit accept": {"It lists the changes that fail 'jlq verify', and can sign them.", []commonFlag{
 			signingKey,
 			{"execute", "sign the changes instead of only listing them"},
 		}},
@@ -77,7 +77,7 @@ func summaries() map[string]summary {
 			{"mode", "set the permissions of new files, such as 640"},
 		}},
 		"jlq audit keygen": {note: "NAME identifies the signer. The secret key goes to FILE, and the public key to\nFILE.pub."},
-		"jlq audit monitor": {"It verifies as 'jlq verify --strict' does, and is silent while all is well.", []commonFlag{
+		"jlq audit monitor": {"It verifies as 'jlq verify' does, and is silent while all is well.", []commonFlag{
 			{"public-key", "trust the public key in FILE (required)"},
 			{"checkpoint", "keep the verified checkpoints in FILE (required)"},
 			{"signed-within", "fail if the latest signature is older than this"},
@@ -301,9 +301,9 @@ EXPR tests fields, and joins the tests with && || ! and parentheses:
 			json,
 		}},
 		"jlq verify": {"It reads the whole log and changes nothing. The exit code is 4 for a problem.", []commonFlag{
-			{"public-key", "require an audit log signed by the key in FILE"},
+			{"public-key", "trust the key in FILE (required for an audit log)"},
 			{"checkpoint", "require that the log extends a saved checkpoint"},
-			{"strict", "with --public-key, fail for any unauthorized change"},
+			{"strict", "set it to false to check an audit log only for damage"},
 			json,
 		}},
 		"jlq version": {},
