@@ -78,9 +78,9 @@ func TestMonitorWaitsForTheMirror(t *testing.T) {
 		})
 	}
 	publishAt(2)
-	require.Contains(t, h.run("verify", h.url), "has not published yet")
+	require.Contains(t, h.verify(h.url), "has not published yet")
 	publishAt(1)
-	require.Empty(t, h.run("verify", h.url))
+	require.Empty(t, h.verify(h.url))
 	publishAt(2)
 	require.Empty(t, h.run(monitorArgs(h.url)...))
 	require.EqualValues(t, 2, listings.Load())

@@ -91,7 +91,8 @@ func TestDocumentedCommands(t *testing.T) {
 	require.Equal(t, lines[1], g.do("jlq grep -w d78262b005e3c2d8 $L"))
 	require.Regexp(t, `^\D*2\D*$`, g.do("jlq count --by level --since 2026-03-01 --until 2026-04-01 $L"))
 	require.Equal(t, g.records, g.do("jlq cat $L"))
-	g.do("jlq verify $L")
+	require.Contains(t, g.fail(2, g.args("jlq verify $L")...), "--public-key")
+	g.do("jlq verify --public-key shop.key.pub $L")
 
 	server := g.command(append(g.args("jlq serve s3://archive/shop"), "--listen", "127.0.0.1:0")...)
 	r, w, err := os.Pipe()

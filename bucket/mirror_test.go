@@ -107,11 +107,20 @@ func (h *host) check() {
 	h.t.Helper()
 	h.bucket.Inject(nil)
 	require.Equal(h.t, h.records, h.run("cat", h.url))
-	h.run("verify", h.url)
+	h.verify(h.url)
 	h.restore()
 	if _, err := exec.LookPath("zstdcat"); err == nil {
 		require.Equal(h.t, h.records, output(h.t, exec.Command("zstdcat", h.download()...)))
 	}
+}
+
+// verify requires that the log passes, and returns its notes.
+func (h *host) verify(log string) string {
+	h.t.Helper()
+	if h.audit {
+		return h.run("verify", "--public-key", "shop.key.pub", log)
+	}
+	return h.run("verify", log)
 }
 
 func (h *host) restore() {
@@ -119,7 +128,7 @@ func (h *host) restore() {
 	restored := filepath.Join(h.t.TempDir(), "restored")
 	h.run("mirror", h.url, restored)
 	require.Equal(h.t, h.records, h.run("cat", restored))
-	h.run("verify", restored)
+	h.verify(restored)
 }
 
 // eachLog runs test with a plain log and an audit log on each server.
@@ -377,12 +386,12 @@ func TestExpiredObjects(t *testing.T) {
 		h.run("mirror", "--skip-expired", h.url, "rest")
 		require.Equal(t, h.records, h.run("cat", "rest"))
 		h.run("trim", h.url) // a dry run
-		for _, command := range []string{"cat", "verify", "count", "stat"} {
-			require.Contains(t, h.fail(4, command, h.url), "'jlq trim --execute "+h.url+"'")
+		for _, command := range []string{"cat", "verify --strict=false", "count", "stat"} {
+			require.Contains(t, h.fail(4, append(strings.Fields(command), h.url)...), "'jlq trim --execute "+h.url+"'")
 		}
 		h.run("trim", "--execute", h.url)
 		require.Contains(t, h.fail(4, "mirror", "--check", "orders", h.url), "because it starts later")
-		h.run("verify", h.url)
+		h.run("verify", "--strict=false", h.url) // The key holder has not authorized the trim.
 		require.Equal(t, h.records, h.run("cat", h.url))
 	})
 }

@@ -171,8 +171,9 @@ func newKey(t *testing.T) *audit.SigningKey {
 	return key
 }
 
+// verify checks only for damage, because many tests trim without the key.
 func verify(fsys vfs.FS, path string, key *audit.SigningKey) (audit.Report, error) {
-	return audit.Verify(context.Background(), path, &audit.VerifyOptions{PublicKeys: []*audit.PublicKey{key.Public()}, FS: fsys})
+	return audit.Verify(context.Background(), path, &audit.VerifyOptions{PublicKeys: []*audit.PublicKey{key.Public()}, FS: fsys, NoStrict: true})
 }
 
 // requireSigned checks that to verifies and has the checkpoints of from.

@@ -17,7 +17,7 @@ import (
 
 func init() {
 	partition.RequireUntampered = func(t *testing.T, fsys vfs.FS, path string, saved []byte, keys ...*audit.PublicKey) {
-		report, err := audit.Verify(t.Context(), path, &audit.VerifyOptions{FS: fsys, PublicKeys: keys, Checkpoint: saved})
+		report, err := audit.Verify(t.Context(), path, &audit.VerifyOptions{FS: fsys, PublicKeys: keys, Checkpoint: saved, NoStrict: true})
 		require.NoError(t, err, "%+v", report)
 		p := report.Partitions[0]
 		require.Equal(t, p.Signed.To, p.Verified.To)

@@ -104,7 +104,7 @@ func TestGolden(t *testing.T) {
 	key, err := audit.LoadPublicKey(filepath.Join(dir, "key.pub"))
 	require.NoError(t, err)
 	for _, path := range []string{url + "/orders", restored} {
-		report, err := audit.Verify(t.Context(), path, &audit.VerifyOptions{PublicKeys: []*audit.PublicKey{key}})
+		report, err := audit.Verify(t.Context(), path, &audit.VerifyOptions{PublicKeys: []*audit.PublicKey{key}, NoStrict: true})
 		require.NoError(t, err)
 		require.Equal(t, audit.Range{From: goldenStart, To: goldenNext}, report.Partitions[0].Verified)
 	}
@@ -157,7 +157,7 @@ func TestGoldenTrimmed(t *testing.T) {
 	upload(t, golden, dir)
 	for _, b := range []*archivetest.Bucket{trimmed, golden} {
 		url := b.Mount(t) + "/orders"
-		report, err := audit.Verify(t.Context(), url, &audit.VerifyOptions{PublicKeys: []*audit.PublicKey{key}})
+		report, err := audit.Verify(t.Context(), url, &audit.VerifyOptions{PublicKeys: []*audit.PublicKey{key}, NoStrict: true})
 		require.NoError(t, err)
 		require.Equal(t, audit.Range{From: start, To: goldenNext}, report.Partitions[0].Verified)
 		state, err := openWriter(t, url+"/0").State(t.Context())

@@ -240,7 +240,7 @@ func (m *model) accept() {
 	if _, finished := m.try("", args...); !finished {
 		m.read(args...)
 	}
-	m.must("verify", "--strict", "--public-key", m.key+".pub", m.log)
+	m.must("verify", "--public-key", m.key+".pub", m.log)
 }
 
 func (m *model) dropMirror() {

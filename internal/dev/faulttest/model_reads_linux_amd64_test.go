@@ -40,8 +40,8 @@ func (m *model) stat(log string) []partitionStat {
 func (m *model) verify(log string) {
 	m.Helper()
 	args := []string{"verify", log}
-	if m.audit {
-		args = append(args, "--public-key", m.key+".pub")
+	if m.audit { // A kill leaves unauthorized changes until the operation accept has run.
+		args = append(args, "--strict=false", "--public-key", m.key+".pub")
 	}
 	stdout, stderr, code := runJLQ(m, "", args...)
 	require.Zero(m, code, "jlq %v: %s%s", args, stdout, stderr)

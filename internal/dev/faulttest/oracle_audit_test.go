@@ -44,10 +44,10 @@ func signed(path string, a *account) error {
 	return a.audit.verify(path)
 }
 
-// verify checks the log against the saved checkpoint, and saves the current one.
+// verify checks the log against the saved checkpoint, and saves the current one. It allows what a crash leaves unsigned.
 func (a *auditAccount) verify(path string) error {
 	keys := []*audit.PublicKey{a.old.Public(), a.next.Public()}
-	report, err := audit.Verify(noContext, path, &audit.VerifyOptions{PublicKeys: keys, Checkpoint: a.saved})
+	report, err := audit.Verify(noContext, path, &audit.VerifyOptions{PublicKeys: keys, Checkpoint: a.saved, NoStrict: true})
 	if err != nil {
 		return fmt.Errorf("verify: %w: %+v", err, report)
 	}
@@ -97,6 +97,12 @@ func (a *auditAccount) check(path string, records []string) error {
 	}
 	for _, offset := range []int{count(records, isDropped), last} {
 		proof, err := audit.Prove(noContext, path, uint64(offset))
+		if _, adopted := after.Unaccepted.Find(uint64(offset)); adopted {
+			if !errors.Is(err, audit.ErrUnsigned) {
+				return fmt.Errorf("record %d was adopted, but proving it gave the error %v", offset, err)
+			}
+			continue
+		}
 		if err == nil {
 			_, err = audit.Check(proof, []byte(records[offset]), a.old.Public(), a.next.Public())
 		}

@@ -72,7 +72,7 @@ func TestAppendOnlyAttribute(t *testing.T) {
 	stops(first, "compress", log)
 	stops(first, "trim", "--before", "3", "--execute", log)
 	stops(first, "erase", "--signing-key", key, "--execute", log, "1")
-	works("verify", "--public-key", key+".pub", log)
+	works("verify", "--strict=false", "--public-key", key+".pub", log)
 	require.Equal(t, "4\n", works("count", log))
 
 	f, err := os.OpenFile(second, os.O_WRONLY|os.O_APPEND, 0)
