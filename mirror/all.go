@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"path"
 	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"example.com/jlq/internal/base/filename"
@@ -75,6 +77,9 @@ func (j *job) copyEntry(ctx context.Context, e entry, c *job) error {
 		return e.err
 	}
 	if dest, ok := c.to.backend.(directory); ok {
+		if err := j.addParents(e.copy); err != nil {
+			return err
+		}
 		if err := dest.refuseStalePlain(); err != nil {
 			return err
 		}
@@ -305,7 +310,7 @@ func (j *job) followAll(ctx context.Context) error {
 func (j *job) caughtUp() bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return j.started.Load() && j.result.Behind == 0 && (!j.Groups || j.groupsTried.Load())
+	return j.started.Load() && j.result.Behind == 0 && (!j.withGroups || j.groupsTried.Load())
 }
 
 // checkAll compares every log of the source with its copy.
@@ -320,7 +325,7 @@ func (j *job) checkAll(ctx context.Context) (Report, error) {
 	if err != nil {
 		return Report{}, err
 	}
-	copies, err := j.to.List()
+	copies, err := j.listCopies(logs)
 	if err != nil {
 		return Report{}, err
 	}
@@ -344,12 +349,38 @@ func (j *job) checkAll(ctx context.Context) (Report, error) {
 	for i, r := range reports {
 		all.merge(r)
 		all.Compared += r.Compared
-		sources[logs[i].copy] = true
+		for name := logs[i].copy; name != "."; name = path.Dir(name) {
+			sources[name] = true
+		}
 	}
 	for _, name := range copies {
-		if !sources[name] && name != filename.LostAndFound {
+		if !sources[name] && path.Base(name) != filename.LostAndFound {
 			all.add(Finding{Verdict: Identical, Path: j.to.Join(name).String(), Reason: "not compared: it is not in the source"})
 		}
 	}
 	return all.report(err)
+}
+
+// listCopies returns the sorted paths of the entries in the destination, and in those of its directories that should
+// lead to a copy of one of logs.
+func (j *job) listCopies(logs []entry) ([]string, error) {
+	copies, err := j.to.List()
+	if err != nil {
+		return nil, err
+	}
+	listed := map[string]bool{".": true}
+	for _, e := range logs {
+		for dir := path.Dir(e.copy); e.err == nil && !listed[dir]; dir = path.Dir(dir) {
+			listed[dir] = true
+			names, err := j.to.Join(dir).List()
+			if ignore(ignore(err, fs.ErrNotExist), syscall.ENOTDIR) != nil {
+				return nil, err
+			}
+			for _, name := range names {
+				copies = append(copies, path.Join(dir, name))
+			}
+		}
+	}
+	slices.Sort(copies)
+	return copies, nil
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -17,73 +18,135 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/topicfile"
 )
 
 // entry is one of the logs that Options.All finds in a directory, cluster or bucket prefix.
 type entry struct {
-	name, copy string // the log's names in the source and in the destination
+	name, copy string // the log's paths beneath the source and the destination, with slashes
 	err        error  // why the log cannot be copied, or nil
 }
 
-// list returns the logs of the source, sorted by name. It warns about the other entries.
-func (j *job) list() (logs []entry, err error) {
-	names, err := j.from.List()
+// list returns the logs in and beneath the source, sorted by name. It warns about the other entries.
+func (j *job) list() ([]entry, error) {
+	logs, skipped, err := j.listIn("", []store.Location{j.to.Location, j.from.Location})
 	if err != nil {
 		return nil, err
 	}
-	var others []string
-	for _, name := range names {
-		e, at := entry{name: name, copy: name}, j.from.Join(name)
-		log, plain := true, false
-		if source, ok := j.from.backend.(listing); ok {
-			log, plain, e.err = source.isLog(at)
+	for _, name := range skipped {
+		j.warnOnce("skipped, because it is not a log", "path", j.from.Join(name).String())
+	}
+	slices.SortFunc(logs, func(a, b entry) int { return cmp.Compare(a.name, b.name) })
+
+	taken := map[string]int{}
+	for _, e := range logs {
+		taken[e.copy]++
+	}
+	for i, e := range logs {
+		clash := ""
+		if taken[e.copy] > 1 && e.copy != e.name {
+			clash = e.copy
 		}
-		if _, local := j.from.backend.(directory); !local && !filepath.IsLocal(name) {
-			log = false // An object's key may contain "..", which must not reach a path.
+		for dir := path.Dir(e.copy); dir != "."; dir = path.Dir(dir) {
+			if taken[dir] > 0 {
+				clash = dir
+			}
+		}
+		if clash != "" {
+			logs[i].err = fmt.Errorf("another log is also copied to %s; rename one, or mirror this one separately", j.to.Join(clash))
+		} else if err := offsets.CheckName(e.copy); err != nil && j.to.Can(store.Replication) {
+			logs[i].err = fmt.Errorf("%w; rename the log, or mirror it separately", err)
+		}
+	}
+	return logs, nil
+}
+
+// listIn returns the logs in and beneath dir, a directory of the source, and the paths of the entries that hold none. It
+// does not enter the directories in visited, which are the destination and those that a symbolic link could lead back to.
+func (j *job) listIn(dir string, visited []store.Location) (logs []entry, skipped []string, err error) {
+	names, err := j.from.Join(dir).List()
+	if err != nil {
+		return nil, nil, err
+	}
+	_, fromFiles := j.from.backend.(directory)
+	_, toFiles := j.to.backend.(directory)
+	var others, dirs []string
+	isSource := map[string]bool{}
+	for _, name := range names {
+		e := entry{name: path.Join(dir, name)}
+		at := j.from.Join(e.name)
+		if !fromFiles && (!filepath.IsLocal(name) || name == ".") { // An object's key may contain "..", which must not reach a path.
+			skipped = append(skipped, e.name)
+			continue
+		}
+		log, file := true, false
+		if source, ok := j.from.backend.(listing); ok {
+			log, file, e.err = source.isLog(at)
 		}
 		if errors.Is(e.err, fs.ErrNotExist) {
 			if _, err := j.fs.Lstat(at.Path()); err != nil {
 				continue // the entry was removed meanwhile; a broken symbolic link stays an error
 			}
 		}
-		if name == filename.LostAndFound {
+		switch {
+		case name == filename.LostAndFound:
 			continue
-		}
-		if !log && e.err == nil {
+		case log, e.err != nil:
+		case file:
 			others = append(others, name)
+			continue
+		case !topicfile.IsCopy(at):
+			dirs = append(dirs, name)
 			continue
 		}
 		// A local copy is a directory, and a name such as app.jsonl would denote a plain file. So drop the extension.
-		if _, local := j.to.backend.(directory); plain || local && foreign.LinesName(name) {
-			e.copy = cmp.Or(strings.TrimSuffix(name, filepath.Ext(name)), "_")
+		e.copy = e.name
+		if file || toFiles && foreign.LinesName(name) {
+			e.copy = path.Join(dir, cmp.Or(strings.TrimSuffix(name, filepath.Ext(name)), "_"))
 		}
-		if err := offsets.CheckName(e.copy); err != nil && j.to.Can(store.Replication) {
-			e.err = fmt.Errorf("%w; rename the log, or mirror it separately", err)
-		}
+		isSource[name] = true
 		logs = append(logs, e)
 	}
 
-	taken := map[string]int{}
-	isSource := map[string]bool{}
-	for _, e := range logs {
-		taken[e.copy]++
-		isSource[e.name] = true
-	}
-	for i, e := range logs {
-		if taken[e.copy] > 1 && e.copy != e.name {
-			logs[i].err = fmt.Errorf("another log is also copied to %s; rename one, or mirror this one separately", j.to.Join(e.copy))
-		}
-	}
 	for _, name := range others {
-		if !isCompanion(name, isSource) && !sameDir(j.from.Join(name), j.to.Location) {
-			at, reason := newEndpoint(j.from.Join(name)), "it is not a log"
-			if at.holdsLogs() {
-				reason = "it is a directory of logs; mirror it separately"
-			}
-			j.warnOnce("skipped, because "+reason, "path", at.String())
+		if !isCompanion(name, isSource) {
+			skipped = append(skipped, path.Join(dir, name))
 		}
 	}
-	return logs, nil
+	for _, name := range dirs {
+		sub := path.Join(dir, name)
+		at := j.from.Join(sub)
+		if isCompanion(name, isSource) || slices.ContainsFunc(visited, func(v store.Location) bool { return sameDir(v, at) }) {
+			continue
+		}
+		switch found, rest, err := j.listIn(sub, append(slices.Clip(visited), at)); {
+		case errors.Is(err, fs.ErrNotExist): // It was removed meanwhile.
+		case err != nil:
+			logs = append(logs, entry{name: sub, copy: sub, err: err})
+		case len(found) == 0:
+			skipped = append(skipped, sub)
+		default:
+			logs = append(logs, found...)
+			skipped = append(skipped, rest...)
+		}
+	}
+	return logs, skipped, nil
+}
+
+// addParents creates the directories of a local destination that lead to name, the path of a log beneath it.
+func (j *job) addParents(name string) error {
+	dir := path.Dir(name)
+	if dir == "." {
+		return nil
+	}
+	if err := j.addParents(dir); err != nil {
+		return err
+	}
+	parent := newEndpoint(j.to.Join(dir))
+	if log, _, _ := parent.backend.(listing).isLog(parent.Location); log { // Any error recurs when it is created.
+		return fmt.Errorf("%s: %w: it is a log, so it cannot contain another; move it away", parent, fs.ErrInvalid)
+	}
+	return parent.backend.(directory).addRoot()
 }
 
 // refuseStalePlain returns an error if the destination does not exist yet and a plain file has the same name plus an

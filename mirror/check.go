@@ -22,7 +22,7 @@ import (
 )
 
 // Check compares the log at to with the log at from. It reads every record of both, with their checksums, and also
-// compares topic.json and the audit files. It changes nothing and takes no lock, so writers and a mirror may be
+// compares topic.json, the audit files, and the groups and settings that [Copy] would copy. It changes nothing and takes no lock, so writers and a mirror may be
 // running. If the destination is behind, Check gives a running mirror three seconds to catch up. opts may be nil, and
 // must not set Follow or Erasures.
 //
@@ -33,6 +33,9 @@ import (
 // for example because a log does not exist or cannot be read. The report then has no verdict.
 func Check(ctx context.Context, from, to string, opts *Options) (Report, error) {
 	j := newJob(opts)
+	if err := j.checkOptions(); err != nil {
+		return Report{}, err
+	}
 	if j.Follow || j.Erasures {
 		return Report{}, fmt.Errorf("%w: a check cannot follow or apply erasures", fs.ErrInvalid)
 	}
@@ -49,7 +52,7 @@ func Check(ctx context.Context, from, to string, opts *Options) (Report, error) 
 // check compares one log or topic.
 func (c *checker) check(ctx context.Context) (Report, error) {
 	err := c.run(ctx)
-	if err == nil && c.Groups {
+	if err == nil && c.withGroups {
 		err = c.groups(ctx)
 	}
 	return c.report(c.note(c.from.String(), err))

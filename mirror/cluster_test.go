@@ -173,7 +173,7 @@ func TestCluster(t *testing.T) {
 			// A copy of the unfinished copy gets the trimmed hashes later.
 			mustCopy(t, to, restored)
 		}
-		require.Zero(t, mustCopy(t, from, to))
+		require.Zero(t, mustCopy(t, from, to).Records)
 		mustCopy(t, to, restored)
 		requireSigned(t, from, restored, opts.SigningKey)
 	})

@@ -224,7 +224,8 @@ func (l *link) differs(ctx context.Context, offset uint64) error {
 }
 
 func (l *link) gap(start uint64) error {
-	return diverged(l.from, l.to, "its next offset is %d, but the source was trimmed to offset %d", l.next, start)
+	reason := fmt.Sprintf("its next offset is %d, but the source was trimmed to offset %d, and a copy cannot have a gap", l.next, start)
+	return &DivergedError{From: l.from.String(), To: l.to.String(), Reason: reason, Gap: true}
 }
 
 // resume returns the bounds of the source, and checks that the copy can continue at the end of the

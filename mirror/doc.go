@@ -45,14 +45,16 @@
 // # Erasures
 //
 // A record that is erased or masked when it is copied arrives in that form, and is listed in the destination first. A
-// record that is erased later stays in the destination, with a warning, until Options.Erasures applies the erasure.
+// record that is erased later stays in the destination, with [ErrErasedKept], until Options.Erasures applies the erasure.
 // Comparisons ignore the bytes that either log lists as erased. Records on a cluster or in object storage never change,
 // so the list there has only those that arrived erased.
 //
 // Any destination remembers its unapplied erasures in partition.json.unapplied. That is a separate file, because readers
 // and repairs apply what the ordinary list has. Copy cannot tell a restore from a mirror of a mirror, so it treats both
-// alike: the erasures that the source remembers are applied with Options.Erasures, and otherwise reported and remembered
-// in turn. A destination forgets an erasure once the source has the record again and does not remember the erasure.
+// alike. It applies the erasures that the source remembers to each batch before it stores that batch, so no interrupted
+// restore leaves the erased bytes. In an audit log, it applies only the signed ones. For records that the destination
+// already has, they are reported and remembered in turn.
+// A destination forgets an erasure once the source has the record again and does not remember the erasure.
 //
 // # Identity
 //
@@ -90,7 +92,7 @@
 //
 // # Groups and settings
 //
-// With Options.Groups, Copy reads the offsets, the redrive states and the settings of the source
+// Unless Options.NoGroups is set, Copy reads the offsets, the redrive states and the settings of the source
 // before its records, and stores them afterward. It locks no partition. Instead it leaves a group
 // alone that has members in the destination, and raises the generation of each offset that it
 // stores, so that a consumer that has just joined cannot commit over it.
@@ -103,12 +105,15 @@
 //
 // # Retention
 //
-// A local destination is trimmed only by the limits that a user set there. Before it opens a writer, Copy lists each
-// limit of the destination in jlq-mirror.json, as its own or as inert. A value stays in its list whatever the source
-// does later. A value that is not listed yet is the destination's own, unless it equals the source's or may be an
-// earlier one of the source. In those cases it becomes inert and doubtful. Every Copy then warns, until 'jlq config'
-// stores the limit again or removes it. One case defeats this: the destination began as a copy of the files, and an
-// older settings file was moved back into the source before the first Copy. A copied limit then looks like an own one.
+// A local destination is trimmed only by the limits that 'jlq config' has set there. That command records them in
+// jlq-mirror.json, with the path and inode of the log, so a copy of the files does not inherit them. It cannot do so
+// before the first Copy, which therefore accepts the limits of an empty destination with an ID of its own. Before it
+// opens a writer, Copy lists every other limit as inert. One that no mirror has stored is also doubtful. Every Copy then
+// warns, until 'jlq config' stores the limit again or removes it.
+//
+// Retention in the source waits for the mirror's consumer group; see [Options].NoHold. An update registers none in a
+// source that is itself a destination, because it may be a restore. partition.json shows that a mirror wrote a log
+// last. On a cluster or in the validation mode frame it cannot, so jlq-mirror.json has the end that the last Copy left.
 //
 // Retention can move the start of the source at any time. So Copy reads the first batch before
 // it decides where the copy starts, and then moves an empty destination to that offset. Once the
@@ -128,7 +133,7 @@
 //
 //	a crash before this step     leaves
 //	register the hold            nothing
-//	list the existing limits     a hold, and a destination whose files still show how it was made
+//	list the existing limits     a hold, and an unchanged destination
 //	create each log              a hold on all records; an empty directory, or some empty logs
 //	write topic.json             empty logs that the topic does not list, or no topic yet
 //	fill in missing hashes       hashes that do not lead to the root; the next call starts over
@@ -163,5 +168,6 @@
 //	replace the settings         the same; the old and the new limits are inert
 //	drop the old limits          the new settings; the old and the new limits are inert
 //	drop the old digests         a complete copy
+//	record the copy's end        a copy that may be taken for an original, and get a hold, until the next call
 //	advance the hold             a hold that keeps more records than necessary
 package mirror

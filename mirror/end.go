@@ -5,6 +5,7 @@ import (
 	"context"
 	"io/fs"
 	"math"
+	"path/filepath"
 	"strconv"
 	"syscall"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/settings"
@@ -152,6 +154,21 @@ func (e endpoint) isTopic() (bool, error) {
 	return found || topicfile.IsCopy(e.Location), ignore(err, syscall.ENOTDIR)
 }
 
+// inTopic reports whether e is one partition of a topic, even if that partition is lost. Opening e reports any error.
+func (e endpoint) inTopic() bool {
+	if e.Can(store.Archival) {
+		return false // Object storage has no groups to share, and each request has a price.
+	}
+	if paths, err := offsets.Locate(e.Location); err == nil {
+		return isPartition(paths)
+	}
+	if _, numbered := offsets.ParsePartition(filepath.Base(e.Name())); !numbered {
+		return false
+	}
+	found, _ := exists(e.Join().Dir().Join(filename.Topic))
+	return found
+}
+
 // exists reports whether a small file, log or topic is at loc.
 func exists(loc store.Location) (bool, error) {
 	_, err := loc.Stat()
@@ -185,6 +202,7 @@ type openLog struct {
 
 	remembered     *erasure.List // the unapplied erasures that were read last
 	rememberedFile store.Info    // describes their file at that time
+	rememberedAt   time.Time     // when that file was last examined
 }
 
 // read opens the log at e for reading. opts may be nil.

@@ -79,7 +79,7 @@ func (f *files) open(ctx context.Context, l *link, start uint64) error {
 	if err, ok := errors.AsType[*DivergedError](l.compare(ctx, false)); ok {
 		return err
 	}
-	if err := l.decideLimits(); err != nil {
+	if err := l.decideLimits(ctx); err != nil {
 		return err
 	}
 	// The log keeps its validation mode until a new record needs the other one. The writer reports an unreadable file.
@@ -107,6 +107,9 @@ func (f *files) openWriter(l *link, start uint64, size int) error {
 	if l.limits.mask&partition.RetentionLimits != 0 {
 		opts = partition.Options{Override: mirrorfile.AllLimits &^ l.limits.mask}
 		f.dropLog = l.Logger
+		if !l.Groups {
+			opts.Retention.Hold = l.usedGroups()
+		}
 	}
 	if l.partitions > 0 { // a new partition is as accessible as the rest of its topic
 		opts.Mode, err = vfs.PermLike(l.fs, l.job.to.Join(filename.Topic).Path(), 0)
@@ -331,7 +334,7 @@ func (f *files) claimTopic(notTopic error) error {
 	return err
 }
 
-// addRoot durably creates the directory that receives the logs of Options.All.
+// addRoot durably creates a directory that receives logs of Options.All.
 func (f *files) addRoot() error {
 	if err := ignore(f.FS().Mkdir(f.Path(), 0o700), fs.ErrExist); err != nil {
 		return err

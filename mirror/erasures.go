@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/erasure"
+	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/store"
 )
 
@@ -60,6 +62,37 @@ func shownIn(e erasure.Entry, c chunk) erasure.Entry {
 	return shown
 }
 
+// loadInherited reads the erasures that the source remembers, before new records are copied. A following job reads them
+// at most once in each interval of its checks, because on a cluster that takes a request.
+func (l *link) loadInherited() error {
+	if l.NoErasures || l.Follow && time.Since(l.source.rememberedAt) < poll {
+		return nil
+	}
+	return l.source.loadRemembered()
+}
+
+// eraseRemembered erases in b what the source remembers as erased but still holds, so that a restore never stores those
+// bytes. It sets b.inherited. c is the checkpoint that signs the records, or nil.
+func (l *link) eraseRemembered(b *batch, c *merkle.Checkpoint) {
+	b.inherited = nil
+	if l.NoErasures || !l.source.remembered.Changes(b.first, b.next()) {
+		return
+	}
+	list := l.source.remembered.Clip(b.first, b.next())
+	if c != nil || l.signed != nil {
+		// In an audit log, only a signed erasure leaves the root as it is.
+		var signed erasure.Entry
+		for _, run := range l.signedErased {
+			signed.Records = append(signed.Records, erasure.Range{From: run.From, To: run.To()})
+		}
+		list = erasure.Without(list, erasure.Without(list, erasure.NewList(signed)))
+	}
+	if list != nil {
+		list.Apply(b.first, b.lines)
+		b.inherited = list
+	}
+}
+
 // listErased lists the erased and masked records of b in the destination, before it gets them. It refuses a record
 // that the destination had erased before it lost its end, because copying that would bring it back.
 func (l *link) listErased(ctx context.Context, b *batch) error {
@@ -73,6 +106,9 @@ func (l *link) listErased(ctx context.Context, b *batch) error {
 	}
 	// An erasure lists its records before it changes them, so a list that is read after them has all that they show.
 	list, err := private.Of(l.source.Log).Erasures()
+	if b.inherited != nil {
+		list = erasure.Union(list, b.inherited)
+	}
 	if err != nil || !list.Changes(b.first, b.next()) {
 		return err
 	}
@@ -132,12 +168,15 @@ func (c *checker) noteErasures(ctx context.Context, l *link, first, next uint64)
 
 // warnOfBacklog names the erased records that the partition dest holds.
 func (j *job) warnOfBacklog(dest endpoint, b backlog) {
-	direct, inherited := j.erasureRemedies()
+	if b.all() != nil {
+		cmp.Or(j.lettersOf, j).keepsErased.Store(true)
+	}
+	remedy := j.erasureRemedy()
 	if b.direct != nil {
-		j.noticeOnce(notice.ErasedKept, dest, "the copy still holds what the source has erased at %s; %s", offsetsText(b.direct), direct)
+		j.noticeOnce(notice.ErasedKept, dest, "the copy still holds what the source has erased at %s; %s", offsetsText(b.direct), remedy)
 	}
 	if b.inherited != nil {
-		j.noticeOnce(notice.ErasedKept, dest, "the copy holds what was erased at %s, because the source has not applied that erasure; %s", offsetsText(b.inherited), inherited)
+		j.noticeOnce(notice.ErasedKept, dest, "the copy holds what was erased at %s, because the source has not applied that erasure; %s", offsetsText(b.inherited), remedy)
 	}
 }
 
@@ -151,25 +190,23 @@ func (l *link) signedAsErased(ctx context.Context, offset uint64) error {
 	if err != nil || !b.direct.Changes(offset, offset+1) {
 		return err
 	}
-	remedy, _ := l.erasureRemedies()
-	return diverged(l.from, l.to, "it still holds what the source erased at offset %d before 'jlq audit init' signed the result; %s", offset, remedy)
+	return diverged(l.from, l.to, "it still holds what the source erased at offset %d before 'jlq audit init' signed the result; %s", offset, l.erasureRemedy())
 }
 
-// erasureRemedies says how to remove from the destination what the source has erased, and what it only remembers as erased.
-func (j *job) erasureRemedies() (direct, inherited string) {
+// erasureRemedy says how to remove from the destination what the source has erased, or remembers as erased.
+func (j *job) erasureRemedy() string {
 	if _, ok := j.to.backend.(eraser); !ok {
-		return "nothing can be erased there, so mirror to a new destination, and then delete this one",
-			"nothing can be erased there, so mirror to a directory with --erasures, and from that to a new destination"
+		return "nothing can be erased there, so mirror to a new destination, and then delete this one"
 	}
-	log, flags, action := j, "--erasures", "run"
-	if j.lettersOf != nil {
-		log, flags = j.lettersOf, "--erasures --groups"
-	}
+	log, action := cmp.Or(j.lettersOf, j), "run"
 	if log.Follow {
 		action = "stop this mirror and run"
 	}
-	remedy := fmt.Sprintf("to erase that too, %s: jlq mirror %s %s %s", action, flags, human.ShellPath(log.from.String()), human.ShellPath(log.to.String()))
-	return remedy, remedy
+	flags := "--erasures"
+	if log.NoGroups && j.lettersOf == nil { // The advice must not give an auditor's copy the dead letters.
+		flags += " --groups=false"
+	}
+	return fmt.Sprintf("to erase that too, %s: jlq mirror %s %s %s", action, flags, human.ShellPath(log.from.String()), human.ShellPath(log.to.String()))
 }
 
 // offsetsText names the records that list changes, as in "offsets 3, 7 to 9".

@@ -58,10 +58,7 @@ func (f *files) applyErasures(ctx context.Context, l *link) error {
 	for _, u := range unreached {
 		l.warnOfUnreached(u.Name)
 	}
-	held := list.Within(l.start, l.next)
-	l.mu.Lock()
-	l.result.Erased += erasure.Count(held.Changed())
-	l.mu.Unlock()
+	l.countErased(list, l.start, l.next)
 	if err := l.warnOfReturned(ctx, earlier); err != nil {
 		return err
 	}
@@ -83,6 +80,14 @@ func (f *files) applyErasures(ctx context.Context, l *link) error {
 		return nil
 	}
 	return err
+}
+
+// countErased adds the records in [from, to) that list changes to the result.
+func (j *job) countErased(list *erasure.List, from, to uint64) {
+	changed := list.Within(from, to)
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.result.Erased += erasure.Count(changed.Changed())
 }
 
 // refuseDoubtfulErasures returns an error if Options.Erasures would destroy records of a destination that may not be a

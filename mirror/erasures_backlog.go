@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io/fs"
 	"syscall"
+	"time"
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/private"
@@ -47,6 +48,18 @@ func (log *openLog) erasures() (erasures, error) {
 		return erasures{}, nil
 	}
 	// A mirror lists an erasure before it stops remembering it, so reading in the opposite order misses none.
+	if err := log.loadRemembered(); err != nil {
+		return erasures{}, err
+	}
+	listed, err := private.Of(log.Log).Erasures()
+	return erasures{listed, log.remembered}, err
+}
+
+// loadRemembered brings log.remembered up to date.
+func (log *openLog) loadRemembered() error {
+	if log.plain {
+		return nil
+	}
 	file, err := log.at.Join(filename.Unapplied).Stat()
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -54,12 +67,10 @@ func (log *openLog) erasures() (erasures, error) {
 	case err == nil && !file.Unchanged(log.rememberedFile):
 		log.remembered, err = erasure.LoadUnapplied(log.at.Location)
 	}
-	if err != nil {
-		return erasures{}, err
+	if err == nil {
+		log.rememberedFile, log.rememberedAt = file, time.Now()
 	}
-	log.rememberedFile = file
-	listed, err := private.Of(log.Log).Erasures()
-	return erasures{listed, log.remembered}, err
+	return err
 }
 
 // readBacklog returns the erasures that the destination has not applied at its offsets from on, and its own lists.

@@ -30,12 +30,26 @@ import (
 // copyLogged returns the warnings of a copy that must succeed.
 func copyLogged(t *testing.T, from, to string, opts Options) string {
 	t.Helper()
+	logged, err := tryCopy(t, from, to, opts)
+	require.NoError(t, err)
+	return logged
+}
+
+// tryCopy returns the warnings and the error of a copy.
+func tryCopy(t *testing.T, from, to string, opts Options) (string, error) {
 	var logged bytes.Buffer
 	opts.Logger = slog.New(slog.NewTextHandler(&logged, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	opts.fs = cmp.Or(opts.fs, nosync.BelowCI())
 	_, err := Copy(t.Context(), from, to, &opts)
-	require.NoError(t, err)
-	return strings.ReplaceAll(logged.String(), `\\`, `\`) // The logger escapes the separators of Windows.
+	return strings.ReplaceAll(logged.String(), `\\`, `\`), err // The logger escapes the separators of Windows.
+}
+
+// copyKeeping returns the warnings of a copy that must succeed, except that the destination keeps erased records.
+func copyKeeping(t *testing.T, from, to string, opts Options) string {
+	t.Helper()
+	logged, err := tryCopy(t, from, to, opts)
+	require.ErrorIs(t, err, ErrErasedKept)
+	return logged
 }
 
 // blanked describes the erasure of the records [from, to).
@@ -84,7 +98,7 @@ func testErasedBeforeCopy(t *testing.T, remote string) {
 		require.NoError(t, log.Close())
 	}
 	eraseIn(t, from, partition.Options{}, blanked(0, 1))
-	require.Contains(t, copyLogged(t, from, remote, Options{}), "erased at offset 0; nothing can be erased there")
+	require.Contains(t, copyKeeping(t, from, remote, Options{}), "erased at offset 0; nothing can be erased there")
 }
 
 func TestErasedAfterCopy(t *testing.T) {
@@ -102,8 +116,8 @@ func TestErasedAfterCopy(t *testing.T) {
 
 	const held = "still holds what the source has erased at offsets 3 to 4, 17, 29; "
 	for range 2 {
-		require.Contains(t, copyLogged(t, from, to, Options{}), held+"to erase that too, run: jlq mirror --erasures "+human.ShellPath(from)+" "+human.ShellPath(to))
-		require.Contains(t, copyLogged(t, from, url+"/log", Options{}), held+"nothing can be erased there")
+		require.Contains(t, copyKeeping(t, from, to, Options{}), held+"to erase that too, run: jlq mirror --erasures "+human.ShellPath(from)+" "+human.ShellPath(to))
+		require.Contains(t, copyKeeping(t, from, url+"/log", Options{}), held+"nothing can be erased there")
 	}
 	for _, dest := range []string{to, url + "/log"} {
 		requireVerdict(t, from, dest, Behind, trimmedSource, "3 to 4: erased only in the source", "17: erased", "29: erased")
@@ -117,7 +131,7 @@ func TestErasedAfterCopy(t *testing.T) {
 	for _, erased := range []uint64{4, 0} {
 		r, err := Copy(t.Context(), from, to, &Options{Erasures: true})
 		require.NoError(t, err)
-		require.Equal(t, Result{Erased: erased}, r)
+		require.Equal(t, Result{Erased: erased, Group: r.Group}, r)
 	}
 	require.Equal(t, want, erasuresOf(t, nil, to))
 	require.Empty(t, copyLogged(t, from, to, Options{}))
@@ -151,7 +165,7 @@ func TestErasureNotCarriedOut(t *testing.T) {
 	require.ErrorContains(t, err, "lists an erasure at offsets 2, 5")
 	require.Empty(t, rememberedBy(t, nil, to))
 	requireSame(t, nil, from, to)
-	mustCopy(t, from, to+"-new")
+	copyKeeping(t, from, to+"-new", Options{})
 	require.Empty(t, erasuresOf(t, nil, to+"-new"))
 }
 
@@ -200,7 +214,7 @@ func TestErasedAuditLog(t *testing.T) {
 	mustCopy(t, from, to)
 	add(t, from, &opts, 5, 0)
 	eraseIn(t, from, opts, blanked(9, 12))
-	require.Contains(t, copyLogged(t, from, to, Options{}), "erased at offset 9;")
+	require.Contains(t, copyKeeping(t, from, to, Options{}), "erased at offset 9;")
 	requireSigned(t, from, to, key)
 	require.Empty(t, copyLogged(t, from, to, Options{Erasures: true}))
 	requireSame(t, nil, from, to)
@@ -292,7 +306,7 @@ func TestErasuresOfMovedRecord(t *testing.T) {
 	require.NoError(t, err)
 	eraseIn(t, from, partition.Options{}, blanked(0, 1), blanked(2, 3))
 	for range 2 {
-		require.Contains(t, copyLogged(t, from, to, Options{}), "erased at offsets 0, 2")
+		require.Contains(t, copyKeeping(t, from, to, Options{}), "erased at offsets 0, 2")
 		require.Equal(t, []erasure.Entry{blanked(2, 3)}, rememberedBy(t, nil, to))
 	}
 	_, err = Copy(t.Context(), from, to, &Options{Erasures: true})

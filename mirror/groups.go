@@ -1,7 +1,6 @@
 package mirror
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,8 +27,11 @@ import (
 func (j *job) copyWithGroups(ctx context.Context) error {
 	if !j.Follow {
 		source, readErr := j.snapshot(ctx, j.from)
-		if err := cmp.Or(j.copyRecords(ctx), readErr); err != nil {
+		if err := j.copyRecords(ctx); err != nil {
 			return err
+		}
+		if readErr != nil {
+			return fmt.Errorf("the groups and settings are not copied: %w; to copy only the records, add --groups=false", readErr)
 		}
 		return j.storeGroups(ctx, source)
 	}
@@ -132,10 +134,16 @@ func (j *job) storeGroups(ctx context.Context, source *snapshot) error {
 			errs = append(errs, j.eraseInLetters(ctx, dest.paths, number))
 		}
 	}
+	if !j.NoErasures {
+		errs = append(errs, j.eraseRememberedInLetters(ctx, source, dest.paths))
+	}
 	changed = slices.DeleteFunc(changed, func(name string) bool { return refused[name] != nil })
-	storedOffsets, err := j.storeOffsets(source, dest, changed)
+	storedOffsets, raced, err := j.storeOffsets(source, dest, changed)
 	if err != nil {
 		return errors.Join(append(errs, err)...)
+	}
+	for _, name := range raced {
+		refused[name] = j.used("the group was used or changed during the copy, and is left as it is")
 	}
 	// Store the settings last. They may turn on retention, which must see the groups' offsets to keep their unread
 	// records.
@@ -143,6 +151,11 @@ func (j *job) storeGroups(ctx context.Context, source *snapshot) error {
 
 	copied := 0
 	for _, name := range groupNames(source, dest) {
+		if used, ok := errors.AsType[usedError](refused[name]); ok && !j.Groups {
+			j.warnOnce(fmt.Sprintf("group %s is not copied: %s", name, used.Reason), "log", j.to.String())
+			j.warnOfErasedLetters(source, dest, name)
+			continue
+		}
 		if err := refused[name]; err != nil {
 			errs = append(errs, fmt.Errorf("group %s is not copied: %w", name, err))
 			continue
@@ -221,7 +234,33 @@ func (j *job) awaitRecords(ctx context.Context, entries map[string]offsets.Entry
 	return nil
 }
 
-// planGroup reports whether a group of the destination is to be updated. It fails with a [*DivergedError] if the update
+// usedError reports a group that is left as it is, because someone uses it in the destination.
+type usedError struct{ *DivergedError }
+
+func (e usedError) Unwrap() error { return e.DivergedError }
+
+func (j *job) used(format string, args ...any) error {
+	return usedError{&DivergedError{From: j.from.String(), To: j.to.String(), Reason: fmt.Sprintf(format, args...)}}
+}
+
+// usedInCopy reports whether a copy of the named group would overwrite changes that were made in the destination.
+func usedInCopy(source, dest *snapshot, name string) bool {
+	want, have := source.groups[name], dest.groups[name]
+	// Deleting a group in the destination gives up its work, but leaves the redrive state of its dead letters. That
+	// state must then be overwritten even if it was changed.
+	if want.entries != nil && have.entries == nil {
+		return false
+	}
+	old := have.digests(name)
+	for item, digest := range want.digests(name) {
+		if old[item] != digest && old[item] != "" && !replaceable(source, dest, item, old[item]) {
+			return true
+		}
+	}
+	return false
+}
+
+// planGroup reports whether a group of the destination is to be updated. It fails with a [usedError] if the update
 // would overwrite changes made in the destination, or if the group has a consumer there.
 func (j *job) planGroup(source, dest *snapshot, name string) (stale bool, err error) {
 	want, have := source.groups[name], dest.groups[name]
@@ -240,20 +279,13 @@ func (j *job) planGroup(source, dest *snapshot, name string) (stale bool, err er
 	if have.err != nil {
 		return false, have.err
 	}
-	advice := fmt.Sprintf("if the log has moved, stop this mirror; to discard that work, run 'jlq group delete %s %s' and mirror again", human.ShellPath(j.to.String()), name)
-	// recopied means that only the source has the group. Deleting a group, as the advice above suggests, leaves the
-	// redrive state of its dead letters. That state must then be overwritten even if it was changed, or the advice
-	// would not help.
-	recopied := want.entries != nil && have.entries == nil
+	if usedInCopy(source, dest, name) {
+		return false, j.used("the group was used or changed in the copy, and is left as it is; "+
+			"if the log has moved, stop this mirror; to discard that work, run 'jlq group delete %s %s' and mirror again", human.ShellPath(j.to.String()), name)
+	}
 	old := have.digests(name)
 	for item, digest := range want.digests(name) {
-		if digest == old[item] {
-			continue
-		}
-		stale = true
-		if old[item] != "" && !recopied && !replaceable(source, dest, item, old[item]) {
-			return false, diverged(j.from, j.to, "the group was used or changed in the copy, and is left as it is; %s", advice)
-		}
+		stale = stale || digest != old[item]
 	}
 	for number, d := range want.dead {
 		stale = stale || j.outdated(d, have.dead[number])
@@ -267,7 +299,7 @@ func (j *job) planGroup(source, dest *snapshot, name string) (stale bool, err er
 	}
 	members, err := g.Members()
 	if len(members) > 0 {
-		return false, diverged(j.from, j.to, "the group has a consumer in the copy (%s), and is left as it is", members[0])
+		return false, j.used("the group has a consumer in the copy (%s), and is left as it is", members[0])
 	}
 	return true, err
 }
@@ -313,26 +345,28 @@ func (j *job) storeDead(ctx context.Context, paths offsets.Paths, name string, n
 	}
 	return to.Join(filename.Redrive).UpdateShared(0, func(old []byte) ([]byte, error) {
 		if now := redriveDigest(old); now != redriveDigest(have.redrive) && now != redriveDigest(data) {
-			return nil, diverged(j.from, j.to, "its dead letters were redriven or dropped during the copy")
+			return nil, j.used("its dead letters were redriven or dropped during the copy")
 		}
 		return data, nil
 	})
 }
 
-// storeOffsets replaces the offsets of the named groups at once, and returns the stored file.
-func (j *job) storeOffsets(source, dest *snapshot, names []string) (stored *offsets.File, err error) {
+// storeOffsets replaces the offsets of the named groups at once, and returns the stored file. It leaves out the groups
+// that have changed since dest was read, and returns their names in raced.
+func (j *job) storeOffsets(source, dest *snapshot, names []string) (stored *offsets.File, raced []string, err error) {
 	if len(names) == 0 {
-		return nil, nil
+		return nil, nil, nil
 	}
 	_, err = offsets.Update(dest.paths, 0, func(f *offsets.File) error {
-		stored = f
+		stored, raced = f, nil
 		for _, name := range names {
 			want, old := source.groups[name].entries, f.Groups[name]
 			if offsetsDigest(old) == offsetsDigest(want) {
 				continue
 			}
 			if offsetsDigest(old) != offsetsDigest(dest.groups[name].entries) {
-				return diverged(j.from, j.to, "its group %s was used or changed during the copy, so no offsets were stored", name)
+				raced = append(raced, name)
+				continue
 			}
 			delete(f.Groups, name)
 			if want != nil {
@@ -346,9 +380,12 @@ func (j *job) storeOffsets(source, dest *snapshot, names []string) (stored *offs
 		return nil
 	})
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	for _, name := range names {
+		if slices.Contains(raced, name) {
+			continue
+		}
 		want, old := source.groups[name].entries, dest.groups[name].entries
 		var was []string
 		back := false
@@ -366,5 +403,5 @@ func (j *job) storeOffsets(source, dest *snapshot, names []string) (stored *offs
 			log.Info("copied a group again that was deleted in the copy")
 		}
 	}
-	return stored, offsets.Settle(dest.paths)
+	return stored, raced, offsets.Settle(dest.paths)
 }

@@ -15,16 +15,20 @@ import (
 func (c *checker) groups(ctx context.Context) error {
 	var firstSource, firstDest, source, dest *snapshot
 	var found []Finding
+	var used map[string]bool // the groups that Copy leaves alone without an error
 	for deadline := time.Now().Add(c.patience); ; {
 		var err error
 		if dest, err = c.snapshot(ctx, c.to); err != nil {
 			return err
 		}
+		if dest.paths.Plain && !c.Groups { // No mirror copies groups to a plain file.
+			return nil
+		}
 		if source, err = c.snapshot(ctx, c.from); err != nil {
 			return err
 		}
 		firstSource, firstDest = cmp.Or(firstSource, source), cmp.Or(firstDest, dest)
-		found = nil
+		found, used = nil, map[string]bool{}
 		add := func(v Verdict, format string, args ...any) {
 			found = append(found, Finding{Verdict: v, Path: c.to.String(), Reason: fmt.Sprintf(format, args...)})
 		}
@@ -32,6 +36,11 @@ func (c *checker) groups(ctx context.Context) error {
 			want, have := source.groups[name], dest.groups[name]
 			if err := cmp.Or(want.err, have.err); err != nil {
 				add(Different, "group %s cannot be compared: %v", name, err)
+				continue
+			}
+			if _, copied := source.groups[name]; copied && !c.Groups && usedInCopy(source, dest, name) {
+				used[name] = true
+				add(Identical, "not compared: group %s was used or changed in the copy", name)
 				continue
 			}
 			digests, old := want.digests(name), have.digests(name)
@@ -76,6 +85,9 @@ func (c *checker) groups(ctx context.Context) error {
 
 	deadline := time.Now().Add(c.patience)
 	for _, name := range slices.Sorted(maps.Keys(firstSource.groups)) {
+		if used[name] {
+			continue
+		}
 		dead := firstSource.groups[name].dead
 		for _, number := range slices.Sorted(maps.Keys(dead)) {
 			d, to := dead[number], dest.paths.DeadDir(name, number)
@@ -84,7 +96,7 @@ func (c *checker) groups(ctx context.Context) error {
 				continue
 			}
 			letters := &checker{job: c.child(d.at, to), deadline: deadline}
-			letters.Groups, letters.lettersOf = false, c.job
+			letters.lettersOf = c.job
 			report, err := letters.check(ctx)
 			c.merge(report)
 			if err != nil {

@@ -29,35 +29,93 @@ func (d deadState) backlog(want deadState) backlog {
 	return backlogOf(want.erased, d.erased, d.start, d.next)
 }
 
+// partitionOf returns the partition of the log e that has the given number in a snapshot.
+func (j *job) partitionOf(e endpoint, number int) endpoint {
+	if j.ofTopic {
+		return e.partition(number)
+	}
+	return e
+}
+
 // eraseInLetters applies the erasures of one partition of the destination to its dead letters. Those are copied after
 // the records were erased, and a source that only remembers an erasure still has the record in them.
 func (j *job) eraseInLetters(ctx context.Context, paths offsets.Paths, number int) error {
 	if slices.Contains(paths.Deleted, number) {
 		return nil
 	}
-	to := j.to
-	if paths.Partition < 0 {
-		to = to.partition(number)
-	}
+	to := j.partitionOf(j.to, number)
 	list, err := erasure.Load(to.Location)
-	if err != nil || list == nil {
+	if err != nil {
 		return err
 	}
+	return j.applyToLetters(ctx, to, list)
+}
+
+// eraseRememberedInLetters erases the dead letters of the records that arrived erased because the source remembers their
+// erasure. A backup that was updated without its groups remembers no erasure of the dead letters themselves.
+func (j *job) eraseRememberedInLetters(ctx context.Context, source *snapshot, paths offsets.Paths) error {
+	if source.paths.Plain {
+		return nil
+	}
+	withLetters := map[int]bool{}
+	for _, g := range source.groups {
+		for number := range g.dead {
+			withLetters[number] = !slices.Contains(paths.Deleted, number)
+		}
+	}
+	for _, number := range slices.Sorted(maps.Keys(withLetters)) {
+		if !withLetters[number] {
+			continue
+		}
+		remembered, err := erasure.LoadUnapplied(j.partitionOf(j.from, number).Location)
+		if err != nil {
+			return err
+		}
+		if remembered == nil {
+			continue
+		}
+		to := j.partitionOf(j.to, number)
+		listed, err := erasure.Load(to.Location)
+		if err != nil {
+			return err
+		}
+		applied := erasure.Without(remembered, erasure.Without(remembered, listed))
+		if err := j.applyToLetters(ctx, to, applied); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// applyToLetters applies list, which has erasures of the partition to, to its dead letters. Where records cannot be
+// erased, it names the partition if any dead letter would change.
+func (j *job) applyToLetters(ctx context.Context, to endpoint, list *erasure.List) error {
+	if list == nil {
+		return nil
+	}
+	_, erasable := to.backend.(eraser)
 	latest := list.Latest() // The dead letters are listed under this erasure.
-	letters := deadletter.Erasure{Source: list, Time: latest.Time, Reason: latest.Reason, Execute: true, AllowNetwork: j.AllowNetwork, Logger: j.Logger}
-	_, err = deadletter.Erase(ctx, to.Location, letters)
+	letters := deadletter.Erasure{Source: list, Time: latest.Time, Reason: latest.Reason, Execute: erasable, AllowNetwork: j.AllowNetwork, Logger: j.Logger}
+	count, err := deadletter.Erase(ctx, to.Location, letters)
+	if kept := count.Erased + count.Masked; kept > 0 && !erasable {
+		j.keepsErased.Store(true)
+		j.noticeOnce(notice.ErasedKept, to, "the copy holds erased records in %s; nothing can be erased there, so mirror to a directory, and from that to a new destination",
+			human.Count(kept, "dead letter"))
+	}
 	return err
 }
 
-// warnOfLetters names the dead letters that the destination keeps after Options.Erasures without Options.Groups. The
+// warnOfLetters names the dead letters that the destination keeps after a copy without the groups. The
 // erasures of the log itself do not cover a dead letter whose record was trimmed, or a text in its error.
 func (j *job) warnOfLetters(ctx context.Context) error {
+	if !j.bothHoldGroups() || j.to.inTopic() && !j.Erasures {
+		return nil
+	}
 	paths, err := offsets.Locate(j.to.Location)
 	if err != nil {
 		return err
 	}
-	_, hasGroups := j.from.backend.(groupStore)
-	if names, err := paths.Dead.List(); len(names) == 0 || !hasGroups {
+	if names, err := paths.Dead.List(); len(names) == 0 {
 		return ignore(err, fs.ErrNotExist)
 	}
 	source, err := j.snapshot(ctx, j.from)
@@ -78,18 +136,30 @@ func (j *job) warnOfLetters(ctx context.Context) error {
 	return nil
 }
 
-// warnErased warns of dead letters of the named group that were deleted or erased in the source but remain in the
-// copy. A mirror never deletes them itself, but a user who deletes a dead letter may need its record erased everywhere.
-func (j *job) warnErased(source, dest *snapshot, name string) {
-	copied := dest.groups[name]
-	for _, number := range slices.Sorted(maps.Keys(copied.dead)) {
-		have := copied.dead[number]
-		want, exists := source.groups[name].dead[number]
-		if exists && !(j.Erasures && j.Groups) {
+// warnOfErasedLetters names the dead letters of the named group that were erased in the source but not in the copy.
+func (j *job) warnOfErasedLetters(source, dest *snapshot, name string) {
+	copied := dest.groups[name].dead
+	for _, number := range slices.Sorted(maps.Keys(copied)) {
+		have := copied[number]
+		// Dead letters with another ID were written by a consumer of the copy, so their offsets mean something else.
+		if want, exists := source.groups[name].dead[number]; exists && !replaced(have.id, want.id) {
 			letters := j.child(want.at, have.at)
 			letters.lettersOf = j
 			letters.warnOfBacklog(letters.to, have.backlog(want))
 		}
+	}
+}
+
+// warnErased warns of dead letters of the named group that were deleted or erased in the source but remain in the
+// copy. A mirror never deletes them itself, but a user who deletes a dead letter may need its record erased everywhere.
+func (j *job) warnErased(source, dest *snapshot, name string) {
+	if !j.Erasures || !j.withGroups { // Otherwise dest was read before this job erased them.
+		j.warnOfErasedLetters(source, dest, name)
+	}
+	copied := dest.groups[name]
+	for _, number := range slices.Sorted(maps.Keys(copied.dead)) {
+		have := copied.dead[number]
+		want, exists := source.groups[name].dead[number]
 		if !exists {
 			if copied.entries != nil && !replaceable(source, dest, offsetsItem(name), offsetsDigest(copied.entries)) {
 				continue // a consumer of the copy may have written these dead letters

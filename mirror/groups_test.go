@@ -292,7 +292,7 @@ func TestCopiedRetentionKeepsRecords(t *testing.T) {
 		requireSame(t, nil, from, to)
 	}
 
-	require.NoError(t, partition.WriteConfig(to, nil, partition.Config{SegmentRecords: 2, MaxRecords: 4}))
+	configure(t, to, "keep-records", "4")
 	add(t, from, keepAll, 2, 0)
 	_, err := Copy(t.Context(), from, to, withGroups)
 	require.NoError(t, err)

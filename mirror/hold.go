@@ -7,12 +7,17 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"path/filepath"
 	"sync"
 	"time"
 
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/mirrorfile"
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/settings"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/internal/storage/topicfile"
+	"example.com/jlq/partition"
 )
 
 // maxHoldPause is the longest time between two attempts to update the mirror's consumer group in
@@ -44,20 +49,81 @@ func (j *job) storedHold() map[string]offsets.Entry {
 	return file.Groups[name]
 }
 
+// needsHold reports whether the job registers its consumer group with the source. A first copy to a directory or a
+// cluster does not, because a copy that is made once and forgotten would fill the disk of the source.
+func (j *job) needsHold(ctx context.Context) bool {
+	_, toBucket := j.to.backend.(lifecycle)
+	switch _, hasGroups := j.from.backend.(groupStore); {
+	case j.NoHold, !hasGroups:
+		return false
+	case j.Follow, toBucket:
+		return true
+	}
+	paths, err := offsets.Locate(j.from.Location)
+	if err != nil || paths.Plain { // A plain file has no retention.
+		return false
+	}
+	if j.from.Can(store.Segments) {
+		// No writer uses a directory that has only records files.
+		if _, err := j.fs.Stat(paths.Model()); errors.Is(err, fs.ErrNotExist) {
+			return false
+		}
+	}
+	// A run whose source is a copy may be a restore, which nobody repeats.
+	return j.isUpdate(ctx) && !j.isCopy(ctx, j.from) && !j.lostOffsets(paths)
+}
+
+// lostOffsets reports whether the source, whose group files are at paths, has no offsets file although the destination
+// has groups from it. A hold would create that file, and those groups would then seem to be deleted and not lost.
+func (j *job) lostOffsets(paths offsets.Paths) bool {
+	if found, err := exists(paths.Dir.Join(filepath.Base(paths.File))); found || err != nil {
+		return false
+	}
+	dest, err := j.readSettings(j.to)
+	if err != nil || dest.paths.File == "" {
+		return false
+	}
+	file, _, err := offsets.Read(dest.paths)
+	for name := range file.Groups {
+		if dest.ledger.Copied[offsetsItem(name)] != nil {
+			return true
+		}
+	}
+	return err != nil
+}
+
+// unheld returns the error for a copy whose consumer group could not be registered, because of cause. It returns nil if
+// the source has no stored retention limit, or if the job follows, which ends only with another error.
+func (j *job) unheld(cause error) error {
+	source, err := j.readSettings(j.from)
+	if j.Follow || err != nil {
+		return nil // A source whose ledger cannot be read is a copy.
+	}
+	if !settings.Values(source.settings).Has(partition.RetentionLimits &^ mirrorfile.Unapplied(j.from.Location, source.settings)) {
+		return nil
+	}
+	// The cause is not wrapped, because the copy has not failed for that reason.
+	return fmt.Errorf("%s: %w: %v; allow this user to write there, or add --no-hold to accept that retention can drop uncopied records",
+		j.from, ErrNoHold, cause)
+}
+
 // hold keeps a consumer group of the source at the next offset of the destination until stop is
 // called, so that retention keeps the records that are not copied yet. It advances an existing group,
-// and creates a missing one only if registers is set.
+// and creates a missing one only if registers is set. stop returns [ErrNoHold] if that failed and the source has a limit.
 //
 // It writes offsets.json directly, because package group cannot commit in a partition that topic.json hides from
 // consumers, and the mirror copies such partitions too.
-func (j *job) hold(registers bool) (stop func()) {
-	stop = func() {}
+func (j *job) hold(registers bool) (stop func() error) {
+	stop = func() error { return nil }
 	if _, ok := j.from.backend.(groupStore); !ok {
 		return stop
 	}
+	_, toBucket := j.to.backend.(lifecycle)
 	warned := false
 	warn := func(err error) {
-		if !warned {
+		// An update of a source that it may only read would warn at every run, even if that source keeps all records.
+		expected := j.Follow || toBucket || j.earlierHold != nil
+		if expected && !warned {
 			j.Logger.Warn("cannot update the mirror's consumer group, so retention does not follow the copy", "log", j.from.String(), "error", err)
 		}
 		warned = true
@@ -70,6 +136,7 @@ func (j *job) hold(registers bool) (stop func()) {
 	if err != nil {
 		if registers {
 			warn(err)
+			return func() error { return j.unheld(err) }
 		}
 		return stop
 	}
@@ -135,9 +202,15 @@ func (j *job) hold(registers bool) (stop func()) {
 		}
 		return nil
 	}
+	announced := existed && !j.NoHold
 	attempt := func(last bool) {
 		if failed = update(last); failed != nil {
 			warn(failed)
+		}
+		if !announced && saved != nil && j.started.Load() {
+			announced = true
+			j.Logger.Info(fmt.Sprintf("group %s keeps the records that are not copied yet; when you stop updating %s, run 'jlq group delete %s %[1]s'",
+				name, j.to, human.ShellPath(j.from.String())), "log", j.from.String())
 		}
 	}
 
@@ -161,12 +234,16 @@ func (j *job) hold(registers bool) (stop func()) {
 			}
 		}
 	})
-	return func() {
+	return func() error {
 		cancel()
 		running.Wait()
 		if failed == nil {
 			attempt(true)
 		}
+		if registers && saved == nil && j.earlierHold == nil {
+			return j.unheld(failed)
+		}
+		return nil
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/store"
 )
 
@@ -26,8 +27,8 @@ func (o *objects) compareExpired(l *link, start, end uint64) error {
 	}
 	got, err := private.Of(l.source.Log).CheckBefore(l.next)
 	if err == nil && got != "" && got != want {
-		list, err := private.Of(l.source.Log).Erasures()
-		if err != nil || list.Changes(l.next-1, l.next) {
+		lists, err := l.source.erasures()
+		if err != nil || erasure.Union(lists.listed, lists.remembered).Changes(l.next-1, l.next) {
 			return err
 		}
 		return diverged(l.from, l.to, "the records at offset %d differ", l.next-1)

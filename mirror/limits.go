@@ -1,6 +1,8 @@
 package mirror
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 	"reflect"
@@ -10,6 +12,7 @@ import (
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/mirrorfile"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/settings"
@@ -26,8 +29,9 @@ type ownLimits struct {
 }
 
 // decideLimits finds the limits that a user set in the destination, once for each job, and records them in the ledger.
-// It must precede the first writer, which removes a sign that the destination is a copy of the source's files.
-func (j *job) decideLimits() error {
+// It must precede the first writer, after which the destination no longer looks newly created.
+func (l *link) decideLimits(ctx context.Context) error {
+	j := l.job
 	j.limits.mu.Lock()
 	defer j.limits.mu.Unlock()
 	if j.limits.decided || j.lettersOf != nil {
@@ -42,59 +46,45 @@ func (j *job) decideLimits() error {
 		if _, err := j.fs.Stat(dest.paths.Model()); err != nil {
 			return ignore(err, fs.ErrNotExist)
 		}
-		j.limits.mask, err = j.recordLimits(dest)
+		j.limits.mask, err = j.recordLimits(dest, l.createdByUser(ctx, dest))
 	}
 	j.limits.decided = err == nil
 	return err
 }
 
-// recordLimits lists each limit of dest in its ledger as own or inert, and returns those that apply.
-func (j *job) recordLimits(dest *snapshot) (own settings.Mask, err error) {
+// createdByUser reports whether the destination, whose settings are in dest, is an empty log of its own, to which no
+// mirror has written. 'jlq config' could not know that it would become a copy, so the ledger lacks its limits. A copy of
+// the source's files would have the source's ID.
+func (l *link) createdByUser(ctx context.Context, dest *snapshot) bool {
+	if l.destID == "" || l.destID == l.identity.Log || dest.ledger.Limits.Checked != (mirrorfile.Place{}) || len(dest.ledger.Copied) > 0 {
+		return false
+	}
+	hasRecords, err := l.hasGrown(ctx, newEndpoint(dest.paths.Dir), 0)
+	return err == nil && !hasRecords
+}
+
+// recordLimits lists each limit of dest in its ledger as own or inert, and returns those that apply. If claimAll is set,
+// all of them are its own.
+func (j *job) recordLimits(dest *snapshot, claimAll bool) (own settings.Mask, err error) {
 	here, err := mirrorfile.PlaceOf(dest.paths)
 	if err != nil {
 		return 0, err
 	}
 	known := &dest.ledger.Limits
-	source, sourceErr := j.readSettings(j.from)
-	if sourceErr == nil {
-		sourceErr = source.settingsErr
-	}
-	plan := j.planSettings(source, dest)
-	replaced := j.Groups && sourceErr == nil && plan.stale
-	copiedWhole := dest.ledger.Has(filename.Config, mirrorfile.Digest(dest.settings))
-	ofSource := mixSettings(source.settings, j.from.inertSettings, source.ledger.Unused)
-	untraced := sync.OnceValues(func() (settings.Mask, error) { return j.traceLimits(source, dest, ofSource) })
-
 	own = known.Owned(dest.settings, here)
-	var doubtful, lost settings.Mask
+	if claimAll {
+		own = settings.Values(dest.settings).Among(mirrorfile.AllLimits)
+	}
+	// A limit is doubtful if neither 'jlq config' nor a mirror is known to have stored it.
+	var doubtful settings.Mask
+	copiedWhole := dest.ledger.Has(filename.Config, mirrorfile.Digest(dest.settings))
 	for s, value := range mirrorfile.Each(dest.settings, ^own) {
-		switch checked := known.Checked != (mirrorfile.Place{}); {
-		case slices.Contains(known.Inert[s.String()], value):
-			inDoubt, recorded := known.Doubtful[s.String()]
-			if !recorded { // Release 0.8.0 listed copied and doubtful limits alike.
-				copied, _ := copiedLimits(dest, ofSource) // A limit that cannot be traced is doubtful.
-				inDoubt = copied&s == 0
-			}
-			if inDoubt {
-				doubtful |= s
-			}
-		case copiedWhole && (replaced || !checked):
-		case replaced:
-			lost |= s
-		case sourceErr != nil:
-			j.warnOnce("new retention limits are not applied, because the source's settings cannot be read", "log", j.to.String(), "error", sourceErr)
-			return known.Owned(dest.settings, here), nil
-		case copiedWhole, value == settings.Values(ofSource).Get(s), checked && !known.Checked.Is(here):
+		inDoubt, recorded := known.Doubtful[s.String()]
+		if !recorded || !slices.Contains(known.Inert[s.String()], value) {
+			inDoubt = !copiedWhole
+		}
+		if inDoubt {
 			doubtful |= s
-		case checked:
-			own |= s
-		default:
-			suspect, err := untraced()
-			if err != nil {
-				return 0, err
-			}
-			doubtful |= s & suspect
-			own |= s &^ suspect
 		}
 	}
 
@@ -103,7 +93,7 @@ func (j *job) recordLimits(dest *snapshot) (own settings.Mask, err error) {
 		if own&s != 0 {
 			want.Claim(s, value, here)
 		} else {
-			want.AddInert(s, value, (doubtful|lost)&s != 0)
+			want.AddInert(s, value, doubtful&s != 0)
 		}
 	}
 	if !reflect.DeepEqual(want, *known) {
@@ -119,16 +109,15 @@ func (j *job) recordLimits(dest *snapshot) (own settings.Mask, err error) {
 			return 0, err
 		}
 	}
-	if lost != 0 { // This is no warning, because it is the normal end of a migration that is reversed.
-		j.Logger.Info(lostLimitsText(dest, lost), "log", j.to.String())
-	}
-	if replaced {
+	// Limits that this job is about to replace drop nothing, and need no warning. If the source's settings cannot be
+	// read, they replace none, and the copy of the groups reports that.
+	if source, err := j.readSettings(j.from); err == nil && j.withGroups && j.planSettings(source, dest).stale {
 		return 0, nil
 	}
 	// Each limit has its own commands, because the user may have set only some of them. A backup can fill its disk
 	// meanwhile, so every run warns, even without a logger.
 	for s, value := range mirrorfile.Each(dest.settings, doubtful) {
-		message := fmt.Sprintf("mirror does not apply %[1]v, which may have been copied from the source; "+
+		message := fmt.Sprintf("mirror does not apply %[1]v, because 'jlq config' is not known to have set it in this copy; "+
 			"to drop records here by that limit, confirm it with 'jlq config --%[1]v %[2]s %[3]s', or else remove it with 'jlq config --unset %[1]v %[3]s'",
 			s, value, human.ShellPath(dest.paths.Dir.String()))
 		if _, repeated := j.warned.LoadOrStore(message, true); !repeated { // A follower of many logs reopens them.
@@ -156,6 +145,45 @@ func (j *job) listCopiedLimits(paths offsets.Paths, versions ...partition.Config
 		return err
 	}
 	return mirrorfile.Update(paths, func(l *mirrorfile.Ledger) { l.Limits = want })
+}
+
+// usedGroups returns the holds for the retention of the local destination of l. Those are the groups that were used
+// there. A copied group that has stopped in the source would otherwise let the backup grow without bound.
+func (l *link) usedGroups() partition.HoldFunc {
+	quiet := newJob(&Options{fs: l.fs})
+	to := l.to
+	return func() (holds []partition.Hold, release func(), err error) {
+		paths, err := offsets.Locate(to.Location)
+		if err != nil {
+			return nil, nil, err
+		}
+		groups, unlock, err := offsets.Holds(paths, paths.Partition)
+		release = func() { _ = unlock() } // Closing the lock file loses nothing.
+		if err != nil || len(groups) == 0 {
+			return nil, release, err
+		}
+		file, _, err := offsets.Read(paths)
+		if err != nil {
+			return nil, release, err
+		}
+		ledger, err := mirrorfile.Read(paths)
+		if err != nil {
+			return nil, release, err
+		}
+		log, err := quiet.read(to, nil)
+		if err != nil {
+			return nil, release, err
+		}
+		for _, g := range groups {
+			if ledger.Has(offsetsItem(g.Group), offsetsDigest(file.Groups[g.Group])) {
+				continue
+			}
+			from, failed := g.From(private.Of(log.Log).Resume)
+			err = errors.Join(err, failed)
+			holds = append(holds, partition.Hold{Name: g.Group, Offset: from})
+		}
+		return holds, release, errors.Join(err, log.Close())
+	}
 }
 
 // reportDrops logs what retention has dropped since the last call.

@@ -2,17 +2,16 @@ package mirror
 
 import (
 	"context"
-	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/group"
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/nosync"
@@ -65,13 +64,12 @@ func configure(t *testing.T, path, flag, value string) {
 	require.NoError(t, err)
 }
 
-// history runs steps on the logs of one directory, and gives the files of each step a later time than all before.
+// history runs steps on the logs of one directory.
 type history struct {
 	*testing.T
 	dir     string
 	topic   bool
 	options partition.Options // for appends
-	now     time.Time
 	logged  strings.Builder
 }
 
@@ -88,11 +86,11 @@ func (h *history) records(log string) string {
 func (h *history) run(steps string) {
 	for step := range strings.SplitSeq(steps, "; ") {
 		switch w := strings.Fields(step); w[0] {
-		case "mirror", "groups": // The source first gets records, because a writer without any drops none.
+		case "mirror", "groups", "records": // The source first gets records, because a writer without any drops none.
 			opts := h.options
 			opts.FS = nosync.FS
 			add(h.T, h.records(w[1]), &opts, 30, 0)
-			_, err := Copy(h.Context(), h.path(w[1]), h.path(w[2]), &Options{Groups: w[0] == "groups", fs: nosync.FS, Logger: slog.New(slog.NewTextHandler(&h.logged, nil))})
+			_, err := Copy(h.Context(), h.path(w[1]), h.path(w[2]), &Options{Groups: w[0] == "groups", NoGroups: w[0] == "records", fs: nosync.FS, Logger: slog.New(slog.NewTextHandler(&h.logged, nil))})
 			require.NoError(h, err, step)
 		case "append":
 			opts := h.options
@@ -111,36 +109,18 @@ func (h *history) run(steps string) {
 			require.NoError(h, os.RemoveAll(h.path(w[1])))
 		case "mv":
 			require.NoError(h, os.Rename(h.path(w[1]), h.path(w[2])))
-		case "cp-r":
+		case "cp":
 			require.NoError(h, os.CopyFS(h.path(w[2]), os.DirFS(h.path(w[1]))))
-		case "cp-a":
-			require.NoError(h, os.CopyFS(h.path(w[2]), os.DirFS(h.path(w[1]))))
-			h.eachFile(h.path(w[1]), func(name string, at time.Time) {
-				require.NoError(h, os.Chtimes(filepath.Join(h.path(w[2]), name), at, at))
-			})
+		case "create":
+			if h.topic {
+				createTopic(h.T, h.path(w[1]), 1)
+			}
+		case "edit": // The settings are stored by another program than 'jlq config'.
+			require.NoError(h, partition.WriteConfig(h.path(w[1]), &partition.Options{FS: nosync.FS}, partition.Config{SegmentRecords: 10, MaxRecords: 20}))
 		default:
 			h.Fatalf("unknown step %q", step)
 		}
-		h.now = h.now.Add(time.Minute)
-		h.eachFile(h.dir, func(name string, at time.Time) {
-			if at.After(h.now) {
-				require.NoError(h, os.Chtimes(filepath.Join(h.dir, name), h.now, h.now))
-			}
-		})
 	}
-}
-
-func (h *history) eachFile(dir string, do func(name string, modified time.Time)) {
-	require.NoError(h, fs.WalkDir(os.DirFS(dir), ".", func(name string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() {
-			return err
-		}
-		info, err := d.Info()
-		if err == nil {
-			do(name, info.ModTime())
-		}
-		return err
-	}))
 }
 
 // trims mirrors a to b until any limit of the test is exceeded, and reports whether that dropped records.
@@ -167,82 +147,66 @@ func TestLimits(t *testing.T) {
 		trimmed = "trimmed" // b applies a limit
 	)
 	for steps, want := range map[string]string{
-		"groups a b":                                                                       kept,
-		"groups a b; config b compress true":                                               kept,
-		"groups a b; config b max-age 3650d":                                               kept,
-		"groups a b; config b compress true; config a keep-records 20":                     kept,
-		"groups a b; config b compress true; config a keep-records 5":                      kept,
-		"groups a b; config b compress true; config a keep-records 0":                      kept,
-		"groups a b; config a keep-records 20; groups a b; config b compress true":         kept,
-		"groups a b; config b segment-records 5; config a segment-records 20":              kept,
-		"groups a b; config b keep-records 20":                                             trimmed,
-		"groups a b; config b keep-records 10":                                             trimmed,
-		"groups a b; config b keep-records 10; config a keep-records 500":                  trimmed,
-		"groups a b; config b keep-records 20; groups a b; config a keep-records 20":       trimmed,
-		"groups a b; config b keep-records 500; groups a b; config b keep-records 10":      warned,
-		"groups a b; config b compress true; rm b/jlq-mirror.json; config a keep-bytes 1G": warned,
-		"groups a b; rm b/jlq-mirror.json; config a keep-records 20":                       warned,
+		"mirror a b":                         kept,
+		"records a b":                        kept,
+		"groups a b":                         kept,
+		"mirror a b; config b compress true": kept,
+		"mirror a b; config b max-age 3650d": kept,
+		"mirror a b; config b compress true; config a keep-records 20":                     kept,
+		"mirror a b; config b compress true; config a keep-records 0":                      kept,
+		"mirror a b; config a keep-records 20; mirror a b; config b compress true":         kept,
+		"mirror a b; config b segment-records 5; config a segment-records 20":              kept,
+		"mirror a b; config b keep-records 20; config b keep-records 0":                    kept,
 		"mirror a b; config b keep-records 20":                                             trimmed,
-		"mirror a b; config b keep-records 20; config a max-age 9d":                        trimmed,
-		"mirror a b; config b keep-records 10":                                             warned,
-		"mirror a b; config b keep-records 10; mirror a b; config a keep-records 20":       warned,
-		"rm a/jlq-config.json; mirror a b; config b keep-records 20":                       trimmed,
+		"mirror a b; config b keep-records 10":                                             trimmed,
+		"mirror a b; config b keep-records 10; config a keep-records 500":                  trimmed,
+		"mirror a b; config b keep-records 20; mirror a b; config a keep-records 20":       trimmed,
+		"mirror a b; config b keep-records 500; mirror a b; config b keep-records 10":      trimmed,
+		"records a b; config b keep-records 10":                                            trimmed,
+		"create b; config b keep-records 20":                                               trimmed,
+		"mirror a b; edit b":                                                               warned,
+		"mirror a b; config b compress true; rm b/jlq-mirror.json; config a keep-bytes 1G": warned,
+		"mirror a b; rm b/jlq-mirror.json; config a keep-records 20":                       warned,
 
 		// Copies of the files.
-		"cp-a a b":                                                                                       warned,
-		"cp-a a b; config a keep-records 20":                                                             warned,
-		"cp-r a b; config a keep-records 20":                                                             warned,
-		"cp-a a b; config a keep-records 0":                                                              warned,
-		"cp-a a b; rm a/jlq-config.json":                                                                 warned,
-		"cp-a a b; config a keep-records 20; config b compress true":                                     warned,
-		"cp-a a b; mirror a b; config a keep-records 20":                                                 warned,
-		"cp-a a b; config b keep-records 20":                                                             trimmed,
-		"cp-a a b; append a; config b keep-records 20":                                                   trimmed,
-		"mirror a c; config c keep-records 20; mirror a c; cp-a c b":                                     warned,
-		"mirror a c; config c keep-records 20; mirror a c; mv c b":                                       trimmed,
-		"mv a c; groups c a; config a keep-records 10; cp-a a b; config a keep-records 20":               warned,
-		"mv a c; groups c a; old a; config a keep-records 15; cp-a a b; config a keep-records 10; old a": warned,
+		"cp a b":                                                                         warned,
+		"cp a b; config a keep-records 20":                                               warned,
+		"cp a b; rm a/jlq-config.json":                                                   warned,
+		"cp a b; config b keep-records 20":                                               warned,
+		"cp a b; records a b; config a keep-records 20":                                  warned,
+		"cp a b; mirror a b; config b keep-records 20":                                   trimmed,
+		"rm a; create a; config a keep-records 10; cp a b":                               warned,
+		"mirror a c; config c keep-records 20; mirror a c; cp c b":                       warned,
+		"mirror a c; config c keep-records 20; mirror a c; mv c b":                       trimmed,
+		"mv a c; mirror c a; config a keep-records 10; cp a b; config a keep-records 20": warned,
 
 		// Backups of release 0.7.0.
-		"groups a b; old b":                                                                kept,
-		"groups a b; old b; config b compress true":                                        warned,
-		"groups a b; old b; config b compress true; config a keep-records 20":              warned,
-		"groups a b; old b; config b compress true; config a max-age 1000d":                warned,
-		"groups a b; old b; config b keep-records 20":                                      trimmed,
-		"groups a b; old b; config b keep-records 20; config a max-age 1000d":              trimmed,
-		"groups a b; config b keep-records 20; groups a b; old b":                          trimmed,
-		"mirror a b; config b keep-records 20; mirror a b; old b":                          trimmed,
-		"mirror a b; config b keep-records 20; mirror a b; old b; config a max-age 9d":     warned,
-		"cp-r a b; mirror a b; old b; config a keep-records 20":                            warned,
-		"cp-a a b; mirror a b; old b; config a keep-records 20":                            warned,
-		"cp-a a b; mirror a b; old b; rm a; mirror b a":                                    warned,
-		"cp-a a b; config b keep-records 500; mirror a b; old b; config b keep-records 20": trimmed,
+		"groups a b; old b":                                         kept,
+		"groups a b; old b; config b compress true":                 warned,
+		"groups a b; old b; config b keep-records 20":               trimmed,
+		"records a b; config b keep-records 20; records a b; old b": warned,
 
 		// Backups of release 0.8.0.
 		"groups a b; 0.8.0 b": kept,
-		"groups a b; config b compress true; config a keep-records 20; groups a b; 0.8.0 b":     kept,
-		"groups a b; config b keep-records 20; groups a b; 0.8.0 b":                             trimmed,
-		"mirror a b; config b keep-records 10; mirror a b; 0.8.0 b":                             warned,
-		"mirror a b; config b keep-records 20; old b; config a max-age 9d; mirror a b; 0.8.0 b": warned,
-		"cp-a a b; mirror a b; config a keep-records 20; 0.8.0 b":                               warned,
+		"groups a b; config b keep-records 20; groups a b; 0.8.0 b": trimmed,
+		"cp a b; records a b; config a keep-records 20; 0.8.0 b":    warned,
 
 		// Restores.
-		"groups a b; config b compress true; rm a; groups b a; config a keep-records 20":                         kept,
-		"groups a b; rm a; mirror b a; config b compress true":                                                   kept,
-		"groups a b; config b keep-records 20; groups a b; rm a; groups b a":                                     trimmed,
-		"groups a b; config b keep-records 20; groups a b; rm a; groups b a; config a keep-records 5":            trimmed,
-		"groups a b; config b keep-records 20; groups a b; rm a; groups b a; groups a b; config a compress true": trimmed,
-		"cp-a a b; rm a; mirror b a": warned,
+		"mirror a b; config b compress true; rm a; mirror b a; config a keep-records 20":              kept,
+		"mirror a b; rm a; records b a; config b compress true":                                       kept,
+		"mirror a b; config b keep-records 20; mirror a b; rm a; mirror b a":                          trimmed,
+		"mirror a b; config b keep-records 20; mirror a b; rm a; mirror b a; config a keep-records 5": trimmed,
+		"cp a b; rm a; records b a": warned,
 	} {
-		for _, kind := range []string{"mirror", "groups", "topic", "audit"} {
+		for _, kind := range []string{"mirror", "groups", "records", "topic", "audit"} {
 			t.Run(steps+"/"+kind, func(t *testing.T) {
 				if kind != "mirror" {
 					testplan.From(t, testplan.Full)
 				}
-				if strings.Contains(steps, "cp-a") || strings.Contains(steps, "mv ") {
-					testplan.NeedUnix(t, "it needs inodes and change times")
+				if strings.Contains(steps, "mv ") {
+					testplan.NeedUnix(t, "it needs inodes")
 				}
-				h := &history{T: t, dir: t.TempDir(), topic: kind == "topic", now: time.Now().Add(-24 * time.Hour).Truncate(time.Hour)}
+				h := &history{T: t, dir: t.TempDir(), topic: kind == "topic"}
 				h.options.Override = partition.RetentionLimits
 				if h.topic {
 					createTopic(t, h.path("a"), 1)
@@ -250,8 +214,9 @@ func TestLimits(t *testing.T) {
 					h.options.SigningKey = newKey(t)
 				}
 				h.run("append a; config a segment-records 10; config a keep-records 10; append a; " + steps)
+				h.logged.Reset()
 				verb := "mirror"
-				if kind == "groups" {
+				if kind == "groups" || kind == "records" {
 					verb = kind
 				}
 				require.Equal(t, want == trimmed, h.trims(verb))
@@ -266,7 +231,7 @@ func TestLimits(t *testing.T) {
 				}
 				h.logged.Reset()
 				h.run(verb + " a b; " + verb + " a b")
-				if warnings := strings.Count(h.logged.String(), warning); verb == "mirror" || warnings > 0 { // With groups, the settings may be replaced instead.
+				if warnings := strings.Count(h.logged.String(), warning); verb == "records" || warnings > 0 { // With groups, the settings may be replaced instead.
 					require.Equal(t, 2, warnings, h.logged.String())
 				}
 				got, err := load(nil, h.records("b"))
@@ -285,11 +250,11 @@ func TestLimits(t *testing.T) {
 // A restore can look like a migration, whose reversal replaces the settings of the backup b.
 func TestLimitReplacedAfterRestore(t *testing.T) {
 	for name, steps := range map[string]string{
-		"applied":     "mirror a b; config b keep-records 20; mirror a b",
+		"applied":     "records a b; config b keep-records 20; records a b",
 		"not applied": "groups a b; config b keep-records 20",
 	} {
 		t.Run(name, func(t *testing.T) {
-			h := &history{T: t, dir: t.TempDir(), now: time.Now().Add(-time.Hour)}
+			h := &history{T: t, dir: t.TempDir()}
 			h.run("append a; " + steps + "; config b segment-records 10; rm a; groups b a")
 			require.Contains(t, h.logged.String(), "copied the settings: --segment-records 10 --keep-records 20; ")
 			h.run("config a keep-records 500")
@@ -306,11 +271,12 @@ func TestUnappliedBeforeTheNextMirror(t *testing.T) {
 	testplan.NeedUnix(t, "it needs inodes")
 	for steps, want := range map[string]settings.Mask{
 		"groups a b; old b": partition.SettingMaxRecords,
-		"mirror a c; config c keep-records 20; mirror a c; cp-a c b": partition.SettingMaxRecords,
-		"groups a b; config b keep-records 20":                       0,
-		"cp-a a b":                                                   0,
+		"mirror a c; config c keep-records 20; mirror a c; cp c b": partition.SettingMaxRecords,
+		"groups a b; config b keep-records 20":                     0,
+		"cp a b":                                                   0,
+		"mirror a b; append b":                                     0,
 	} {
-		h := &history{T: t, dir: t.TempDir(), now: time.Now().Add(-time.Hour)}
+		h := &history{T: t, dir: t.TempDir()}
 		h.run("config a keep-records 1000; " + steps)
 		c, _, err := partition.ReadConfig(h.path("b"), nil)
 		require.NoError(t, err)
@@ -319,7 +285,7 @@ func TestUnappliedBeforeTheNextMirror(t *testing.T) {
 }
 
 func TestOwnSettingsWarnOnce(t *testing.T) {
-	h := &history{T: t, dir: t.TempDir(), now: time.Now().Add(-time.Hour)}
+	h := &history{T: t, dir: t.TempDir()}
 	warnings := func(steps string) int {
 		h.logged.Reset()
 		h.run(steps)
@@ -332,13 +298,28 @@ func TestOwnSettingsWarnOnce(t *testing.T) {
 
 // A copied max-held limit must not let a backup's own limit drop records that its groups need.
 func TestCopiedHoldLimit(t *testing.T) {
-	h := &history{T: t, dir: t.TempDir(), now: time.Now().Add(-time.Hour)}
+	h := &history{T: t, dir: t.TempDir()}
 	h.run("config a segment-records 10; config a max-held-bytes 1; append a")
 	require.NoError(t, openGroup(t, nil, h.path("a"), "g").Register(t.Context()))
 	h.run("groups a b; config b keep-records 10")
 	require.False(t, h.trims("groups"))
 	h.run("config b max-held-bytes 1")
 	require.True(t, h.trims("groups"))
+}
+
+// A group that has stopped in the source must not let the backup grow, but one that consumes the backup is waited for.
+func TestCopiedGroupsHoldNoRecords(t *testing.T) {
+	for _, verb := range []string{"mirror", "records"} {
+		h := &history{T: t, dir: t.TempDir()}
+		h.run("config a segment-records 10; append a")
+		consume(t, openGroup(t, nil, h.path("a"), "g"), 1)
+		h.run("mirror a b; config b keep-records 10")
+		require.False(t, h.trims("groups"))
+		require.True(t, h.trims(verb))
+		_, err := openGroup(t, nil, h.path("b"), "g").Reset(t.Context(), group.ToStart())
+		require.NoError(t, err)
+		require.False(t, h.trims(verb))
+	}
 }
 
 // dropSignal is the output of a logger. It notes when a drop is reported.
@@ -353,7 +334,7 @@ func (d *dropSignal) Write(line []byte) (int, error) {
 
 func TestFollowerReportsDrops(t *testing.T) {
 	testplan.From(t, testplan.CI)
-	h := &history{T: t, dir: t.TempDir(), now: time.Now().Add(-time.Hour)}
+	h := &history{T: t, dir: t.TempDir()}
 	h.run("config a keep-records 1000; groups a b; config b keep-records 10; append a")
 	var dropped dropSignal
 	wait := follow(t, h.path("a"), h.path("b"), Options{Groups: true, Logger: slog.New(slog.NewTextHandler(&dropped, nil))})
@@ -395,7 +376,9 @@ func TestLimitsCrash(t *testing.T) {
 			return nil
 		}))
 		add(t, "/from", keepAll(mem), 10, 0)
-		_, err = Copy(t.Context(), "/from", "/to", &Options{fs: mem})
+		var logged strings.Builder
+		_, err = Copy(t.Context(), "/from", "/to", &Options{fs: mem, Logger: slog.New(slog.NewTextHandler(&logged, nil))})
+		require.NotContains(t, logged.String(), "does not apply", "step %d", step)
 		require.NoError(t, err, "step %d", step)
 		requireSame(t, mem, "/from", "/to")
 	}

@@ -338,6 +338,9 @@ func (l *link) copyNew(ctx context.Context) error {
 		if err := l.syncSource(end); err != nil {
 			return err
 		}
+		if err := l.loadInherited(); err != nil {
+			return err
+		}
 		if dest, ok := l.to.backend.(keyStore); ok {
 			l.keys, err = dest.keysToCopy(ctx, l, l.next, end)
 			if err != nil {

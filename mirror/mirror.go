@@ -40,10 +40,7 @@ const (
 
 // Options configure [Copy] and [Check]. A nil *Options selects the defaults.
 type Options struct {
-	// Follow continues with new records and partitions until the context ends. It
-	// registers a consumer group with the source, so that retention keeps the records
-	// that are not copied yet. The group remains after Copy returns; see [Result].
-	// A copy to object storage registers the group even without Follow.
+	// Follow continues with new records and partitions until the context ends.
 	//
 	// A following copy pauses while a disk is full or no file descriptor is free. It fails instead if it cannot open
 	// the destination, if descriptors run out before it has first caught up, or if a sync fails.
@@ -58,22 +55,39 @@ type Options struct {
 	// They cannot be added to that copy later.
 	SkipExpired bool
 
-	// Groups also copies or compares consumer groups, dead letters and stored settings. It
-	// never replaces those that were changed in the destination; see the package comment.
-	// A group that cannot be copied causes an error after all else is copied. With Follow,
-	// it causes a warning to the Logger instead, and is tried again.
+	// NoGroups copies or compares only the records. Otherwise consumer groups, dead letters and stored settings are
+	// included wherever both logs can hold them, which object storage and a single partition of a topic cannot.
+	//
+	// Groups and settings that were changed in the destination stay as they are; see the package comment. Any other
+	// group that cannot be copied causes an error after all else is copied. With Follow, it causes a warning to the
+	// Logger instead, and is tried again.
+	NoGroups bool
+
+	// Groups insists on a copy of every group, as a migration needs. A log that cannot hold groups is refused, a group
+	// that was changed in the destination causes a [*DivergedError], and the destination's retention waits for copied
+	// groups too. It cannot be combined with NoGroups.
 	Groups bool
 
+	// NoHold registers no consumer group with the source. Otherwise Copy registers one, so that retention keeps the
+	// records that are not copied yet. It does so with Follow, for a destination in object storage, and whenever it
+	// updates an existing copy, unless the source is a plain file or itself a mirror's destination. The group remains
+	// after Copy returns; see [Result]. A group that exists already is advanced even with NoHold.
+	NoHold bool
+
 	// Erasures applies the source's erasures to the records that the destination already has, and to its dead letters
-	// and quarantine files. Otherwise the Logger receives a warning with their offsets, so that one mistake cannot
-	// destroy a record and its backup. Records that are erased before they are copied arrive erased in any case. The
-	// destination must be local.
+	// and quarantine files. The destination must be local. Otherwise those records stay, so that one mistake cannot
+	// destroy a record and its backup. The Logger then receives their offsets, the destination remembers the erasures,
+	// and Copy returns [ErrErasedKept] unless Follow is set.
 	//
-	// A destination remembers the erasures that it has not applied. When it is the source, as in a restore, those are
-	// applied or reported like its own.
+	// A record that is erased before it is copied arrives erased. So does one whose erasure the source only
+	// remembers, as in a restore.
 	Erasures bool
 
-	// All copies or compares every log of a directory, or of a cluster whose path has no log
+	// NoErasures keeps erased records without an error, and copies those whose erasure the source only remembers. That
+	// undoes a mistaken erasure. It cannot be combined with Erasures.
+	NoErasures bool
+
+	// All copies or compares every log in or beneath a directory or prefix, or of a cluster whose path has no log
 	// name. The destination is one of those too. The copy of a plain file has its name
 	// without the extension. The Logger receives the entries that are not logs.
 	//
@@ -118,29 +132,41 @@ type Result struct {
 	Bytes   int64  // their size, including newlines
 	Behind  uint64 // records that were seen in the source and are not copied yet
 
-	Erased uint64 // with [Options.Erasures], the records of the destination that were erased or masked
+	Erased uint64 // records that the source still holds or the destination held, and that were erased or masked in the destination
 
 	// Group is the consumer group that holds records in the source for this destination,
 	// or "". Delete the group when the destination is no longer updated.
 	// With [Options.All], only the result of each log has it.
 	Group string
 
-	Groups      int    // with [Options.Groups], the groups that the destination has as the source had them
-	DeadLetters uint64 // with [Options.Groups], the dead letters that were copied
+	Groups      int    // the groups that the destination has as the source had them
+	DeadLetters uint64 // the dead letters that were copied
 	Logs        int    // with [Options.All], the logs that had no error
 }
 
 // ErrManyLogs reports a source that needs [Options.All]. It also matches [partition.ErrNotLog].
 var ErrManyLogs = fmt.Errorf("%w, but a directory, cluster or prefix of logs", partition.ErrNotLog)
 
+// ErrErasedKept reports a destination that is up to date, except that it holds records that were erased in the source.
+// See [Options].Erasures.
+var ErrErasedKept = errors.New("the copy is up to date, but still holds erased records")
+
+// ErrNoHold reports a destination that is up to date, but for which the retention limit of the source does not wait.
+// See [Options].NoHold.
+var ErrNoHold = errors.New("the copy is up to date, but the consumer group that makes retention wait for it cannot be registered")
+
 // DivergedError reports a destination that cannot be continued from the source.
 type DivergedError struct {
 	From, To string // the logs; in a topic, the partitions if their records differ
 	Reason   string // what differs, and at which offset
+	Gap      bool   // no record differs, but the source has dropped records that the destination lacks
 }
 
 // Error implements error.
 func (e *DivergedError) Error() string {
+	if e.Gap {
+		return fmt.Sprintf("%s cannot be updated from %s: %s", e.To, e.From, e.Reason)
+	}
 	return fmt.Sprintf("%s has diverged from %s: %s", e.To, e.From, e.Reason)
 }
 
@@ -152,8 +178,8 @@ func diverged(from, to endpoint, format string, args ...any) error {
 // durable records that the destination lacks. It creates the destination if necessary, and holds its write lock. opts
 // may be nil.
 //
-// It drops records from a local destination only by the retention limits that a user stored there. A limit that may
-// have come from the source is not applied, and causes one warning that says how to confirm it.
+// It drops records from a local destination only by the retention limits that 'jlq config' has set there. Any other
+// limit that no mirror has copied causes a warning that says how to confirm it.
 //
 // It checks each record before it stores it. A record that fails its checksum causes a
 // [*partition.CorruptError]. In an audit log, records that do not lead to the signed root
@@ -165,6 +191,9 @@ func diverged(from, to endpoint, format string, args ...any) error {
 // an error. Its records are durable, and another call continues after them.
 func Copy(ctx context.Context, from, to string, opts *Options) (Result, error) {
 	j := newJob(opts)
+	if err := j.checkOptions(); err != nil {
+		return j.result, err
+	}
 	j.fs = vfs.Anchor(j.fs, from, to)
 	j.from, j.to = newEndpoint(store.Resolve(j.fs, from)), newEndpoint(store.Resolve(j.fs, to))
 	if _, ok := j.to.backend.(eraser); j.Erasures && !ok {
@@ -193,7 +222,7 @@ func (j *job) copyLog(ctx context.Context) (err error) {
 	if err != nil && !outage(err) {
 		return err
 	}
-	stop := j.hold(j.Follow || toBucket)
+	stop := j.hold(j.needsHold(ctx))
 	defer func() {
 		if outage(err) {
 			j.started.Store(true)
@@ -202,18 +231,26 @@ func (j *job) copyLog(ctx context.Context) (err error) {
 			// stop deletes the consumer group if this call created it.
 			j.started.Store(false)
 		}
-		stop()
+		// A copy that the source can overtake is worse than one with erased records, of which the Logger was told.
+		if unheld := stop(); unheld != nil && ignore(err, ErrErasedKept) == nil {
+			err = unheld
+		}
 	}()
 	if err != nil {
 		return err
 	}
-	if j.Groups {
-		return j.copyWithGroups(ctx)
+	if j.withGroups {
+		err = j.copyWithGroups(ctx)
+	} else if err = j.copyRecords(ctx); err == nil && !j.NoErasures {
+		err = j.warnOfLetters(ctx)
 	}
-	if err := j.copyRecords(ctx); err != nil || !j.Erasures {
-		return err
+	if err == nil || ctx.Err() != nil { // A following copy ends only with its context.
+		err = cmp.Or(err, j.markCopy())
 	}
-	return j.warnOfLetters(ctx)
+	if err == nil && j.keepsErased.Load() && !j.NoErasures {
+		return fmt.Errorf("%s: %w", j.to, ErrErasedKept)
+	}
+	return err
 }
 
 // copyRecords copies the records of a log or topic. After a shortage, a following job opens both logs again, and
@@ -239,7 +276,7 @@ func (j *job) copyRecords(ctx context.Context) error {
 }
 
 // checkLogs refuses a source or destination that is not one log or topic, or that contradicts the options. It sets
-// j.ofTopic.
+// j.ofTopic and j.withGroups.
 func (j *job) checkLogs() error {
 	if j.from.holdsLogs() && !topicfile.IsCopy(j.from.Location) {
 		return j.from.Error("open", ErrManyLogs)
@@ -247,12 +284,11 @@ func (j *job) checkLogs() error {
 	if err := j.checkGroupsOption(); err != nil {
 		return err
 	}
-	if j.Groups {
-		// An error of Locate is ignored here, because opening the destination reports it.
-		if paths, err := offsets.Locate(j.to.Location); err == nil && isPartition(paths) {
-			return fmt.Errorf("%s: %w: the partitions of a topic share their groups and settings; mirror the whole topic, or omit --groups", j.to, fs.ErrInvalid)
-		}
+	inTopic := j.to.inTopic()
+	if j.Groups && inTopic {
+		return fmt.Errorf("%s: %w: the partitions of a topic share their groups and settings; mirror the whole topic, or omit --groups", j.to, fs.ErrInvalid)
 	}
+	j.withGroups = !j.NoGroups && !inTopic && j.bothHoldGroups()
 	source, err := j.from.Identify(context.Background())
 	if err != nil {
 		return err
@@ -266,14 +302,30 @@ func (j *job) checkLogs() error {
 	return err
 }
 
-// checkGroupsOption refuses Options.Groups unless both ends hold groups.
-func (j *job) checkGroupsOption() error {
-	for _, e := range []endpoint{j.from, j.to} {
-		if _, ok := e.backend.(groupStore); j.Groups && !ok {
-			return fmt.Errorf("%w: object storage holds no groups or settings; omit --groups", fs.ErrInvalid)
-		}
+// checkOptions refuses options that contradict each other.
+func (j *job) checkOptions() error {
+	switch {
+	case j.Groups && j.NoGroups:
+		return fmt.Errorf("%w: Options.Groups and Options.NoGroups are both set", fs.ErrInvalid)
+	case j.Erasures && j.NoErasures:
+		return fmt.Errorf("%w: Options.Erasures and Options.NoErasures are both set", fs.ErrInvalid)
 	}
 	return nil
+}
+
+// checkGroupsOption refuses Options.Groups unless both ends hold groups.
+func (j *job) checkGroupsOption() error {
+	if j.Groups && !j.bothHoldGroups() {
+		return fmt.Errorf("%w: object storage holds no groups or settings; omit --groups", fs.ErrInvalid)
+	}
+	return nil
+}
+
+// bothHoldGroups reports whether the backends of the source and the destination store groups and settings.
+func (j *job) bothHoldGroups() bool {
+	_, from := j.from.backend.(groupStore)
+	_, to := j.to.backend.(groupStore)
+	return from && to
 }
 
 func newJob(opts *Options) *job {
@@ -321,11 +373,13 @@ func (j *job) checkSource(ctx context.Context) error {
 // job is one call of Copy or Check.
 type job struct {
 	Options
-	from, to   endpoint
-	ofTopic    bool          // the source is a topic
-	slots      chan struct{} // has an element for each partition that is being copied
-	started    atomic.Bool   // the destination has passed its checks
-	hasRecords atomic.Bool   // a log of the destination was found with records
+	from, to    endpoint
+	ofTopic     bool          // the source is a topic
+	withGroups  bool          // groups, dead letters and settings are copied or compared too
+	keepsErased atomic.Bool   // the destination was found to hold records or dead letters that were erased
+	slots       chan struct{} // has an element for each partition that is being copied
+	started     atomic.Bool   // the destination has passed its checks
+	hasRecords  atomic.Bool   // a log of the destination was found with records
 
 	// starting counts the partitions of a following job that have yet to catch up since they were opened. The last
 	// one to do so ends the pause.

@@ -193,15 +193,15 @@ func TestResume(t *testing.T) {
 	opts := &partition.Options{SegmentRecords: 100}
 	add(t, from, opts, 450, 200)
 	require.Equal(t, Result{Records: 250, Bytes: 2500}, mustCopy(t, from, to))
-	require.Equal(t, Result{}, mustCopy(t, from, to))
+	require.Zero(t, mustCopy(t, from, to).Records)
 	add(t, from, opts, 100, 0)
 
 	ctx, cancel := context.WithCancel(t.Context())
 	r, err := Copy(ctx, from, to, &Options{batch: 30, Progress: func(Result) { cancel() }})
 	require.ErrorIs(t, err, context.Canceled)
-	require.Equal(t, Result{Records: 30, Bytes: 300, Behind: 70}, r)
+	require.Equal(t, Result{Records: 30, Bytes: 300, Behind: 70, Group: r.Group}, r)
 	require.EqualValues(t, 70, mustCopy(t, from, to).Records)
-	require.NoFileExists(t, filepath.Join(from, "offsets.json"))
+	require.Len(t, holds(t, from), 1)
 }
 
 func TestWhollyTrimmed(t *testing.T) {
@@ -268,13 +268,14 @@ func TestDiverged(t *testing.T) {
 			change(t, from, to)
 			before, err := os.ReadFile(filepath.Join(to, "partition.json"))
 			require.NoError(t, err)
+			held := holds(t, from) // An update in change may have registered the group.
 			r, err := Copy(t.Context(), from, to, &Options{Follow: true})
 			requireDiverged(t, err, reason)
-			require.Zero(t, r)
+			require.Zero(t, r.Records)
 			after, err := os.ReadFile(filepath.Join(to, "partition.json"))
 			require.NoError(t, err)
 			require.Equal(t, string(before), string(after))
-			require.Empty(t, holds(t, from))
+			require.Len(t, holds(t, from), len(held))
 		})
 	}
 }

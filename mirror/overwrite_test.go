@@ -14,6 +14,7 @@ import (
 
 	"example.com/jlq/internal/archive/archivetest"
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/erasure"
@@ -101,7 +102,9 @@ func TestGroupsOutliveOffsetsOfSource(t *testing.T) {
 	for _, name := range []string{filename.Offsets, filename.Offsets + filename.PrevExt, filename.Groups} {
 		require.NoError(t, os.RemoveAll(filepath.Join(from, name)))
 	}
-	_, err := Copy(t.Context(), from, to, withGroups)
+	_, err := Copy(t.Context(), from, to, nil)
+	requireDiverged(t, err, "lost its offsets")
+	_, err = Copy(t.Context(), from, to, withGroups)
 	requireDiverged(t, err, "the source has lost its offsets")
 	require.EqualValues(t, 2, readOffsets(t, nil, to).Groups["g"]["0"].Next)
 }
@@ -202,7 +205,7 @@ func TestErasuresOfDeadLetters(t *testing.T) {
 	source, copied := filepath.Join(from, "dead", "g", "0"), filepath.Join(to, "dead", "g", "0")
 	eraseIn(t, source, partition.Options{}, blanked(0, 1))
 
-	require.Contains(t, copyLogged(t, from, to, Options{Erasures: true}), "jlq mirror --erasures --groups")
+	require.Contains(t, copyKeeping(t, from, to, Options{Erasures: true, NoGroups: true}), "jlq mirror --erasures "+human.ShellPath(from))
 	require.Contains(t, linesOf(t, copied), `{"n":0}`)
 	require.Empty(t, copyLogged(t, from, to, Options{Erasures: true, Groups: true}))
 	require.Equal(t, linesOf(t, source), linesOf(t, copied))

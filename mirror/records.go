@@ -9,6 +9,7 @@ import (
 	"io/fs"
 
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/partition"
@@ -22,6 +23,9 @@ type batch struct {
 	ends    []int    // the position in lines after each newline
 	records [][]byte // the lines without their newlines; set when the batch is stored
 	readErr error    // the read error that ended the batch early, if any
+
+	// inherited holds the erasures that the source only remembers, and that were applied to lines.
+	inherited *erasure.List
 }
 
 func (b *batch) next() uint64 { return b.first + uint64(len(b.ends)) }
@@ -159,6 +163,7 @@ func (l *link) store(ctx context.Context, b *batch, c *merkle.Checkpoint) error 
 	if err := l.confirmSource(ctx); err != nil {
 		return err
 	}
+	l.eraseRemembered(b, c)
 	if err := l.listErased(ctx, b); err != nil {
 		return err
 	}
@@ -178,6 +183,10 @@ func (l *link) store(ctx context.Context, b *batch, c *merkle.Checkpoint) error 
 			end := b.ends[done-1]
 			l.next += uint64(stored)
 			l.lastCheck = position.Check(b.records[done-1])
+			if b.inherited.Changes(l.next-1, l.next) { // The source still has the original, so this hash would not match.
+				l.lastCheck = ""
+			}
+			l.countErased(b.inherited, l.next-uint64(stored), l.next)
 			l.report(stored, end-begin)
 			begin = end
 		}

@@ -118,7 +118,7 @@ func requireRestorable(t *testing.T, path string, key *audit.SigningKey) {
 func warnings(t *testing.T, from, to string) string {
 	t.Helper()
 	var logged strings.Builder
-	_, err := Copy(t.Context(), from, to, &Options{Logger: slog.New(slog.NewTextHandler(&logged, nil)), fs: nosync.BelowCI()})
+	_, err := Copy(t.Context(), from, to, &Options{Logger: slog.New(slog.NewTextHandler(&logged, &slog.HandlerOptions{Level: slog.LevelWarn})), fs: nosync.BelowCI()})
 	require.NoError(t, err)
 	return logged.String()
 }

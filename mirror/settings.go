@@ -161,7 +161,7 @@ func lostLimitsText(dest *snapshot, lost settings.Mask) string {
 func (j *job) replaceSettings(dest *snapshot, want partition.Config) error {
 	_, local := j.to.backend.(directory) // A mirror drops no records anywhere else.
 	hadLimits := local && settings.Values(dest.settings).Has(mirrorfile.AllLimits)
-	// List the limits first. After a crash, the next run would take an unlisted value for one that a user has set.
+	// List the limits first. After a crash, the next run would ask the user to confirm an unlisted value.
 	if hadLimits || local && settings.Values(want).Has(mirrorfile.AllLimits) {
 		if err := j.listCopiedLimits(dest.paths, dest.settings, want); err != nil {
 			return err
@@ -210,7 +210,7 @@ func (*files) chooseWriter(j *job) error {
 	}
 	j.writer.Override = mirrorfile.AllLimits
 	j.writer.SegmentBytes = settings.Values(dest.settings).SegmentBytesOrDefault()
-	if !j.Groups {
+	if !j.withGroups {
 		return nil
 	}
 	source, err := j.readSettings(j.from)

@@ -28,7 +28,7 @@ func copySignedErasures(t *testing.T, existing, fresh string) {
 		for to, remaining := range map[string]uint64{existing: 50, fresh: 0} {
 			_, restored := paths(t)
 			for _, pair := range [][2]string{{from, to}, {to, restored}} {
-				_, err := Copy(t.Context(), pair[0], pair[1], nil)
+				_, err := Copy(t.Context(), pair[0], pair[1], &Options{NoErasures: true})
 				require.NoError(t, err)
 			}
 			if remaining > 0 {
@@ -40,6 +40,12 @@ func copySignedErasures(t *testing.T, existing, fresh string) {
 			r, err := verify(nil, restored, opts.SigningKey)
 			require.NoError(t, err)
 			require.Equal(t, remaining, r.Partitions[0].Erasures[0].Remaining)
+
+			// By default, a restore applies the signed erasures.
+			erased := restored + "-erased"
+			require.Empty(t, copyLogged(t, to, erased, Options{}))
+			requireSame(t, nil, from, erased)
+			requireSigned(t, from, erased, opts.SigningKey)
 		}
 		add(t, from, &opts, 10, 0)
 	}

@@ -16,7 +16,7 @@ func TestTopicSyncs(t *testing.T) {
 	require.NoError(t, topic.Create("/from", n, &topic.Options{Partition: opts}))
 	syncs := func() int {
 		fsys := vfstest.NewFault(opts.FS, nil)
-		_, err := Copy(t.Context(), "/from", "/to", &Options{fs: fsys})
+		_, err := Copy(t.Context(), "/from", "/to", &Options{fs: fsys, NoHold: true})
 		require.NoError(t, err)
 		return fsys.Syncs()
 	}

@@ -10,8 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/group"
-	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/internal/storage/store"
@@ -33,30 +31,38 @@ syncs the file itself. The checkpoints of an audit log are copied too, without a
 Idempotency keys are copied from one directory to another, so a load that is repeated after
 a restore stores nothing twice. A cluster or bucket neither gets nor gives them; mirror warns.
 
+mirror also copies the offsets, dead letters and redrives of the consumer groups, and the
+stored settings, unless a bucket or a single partition of a topic would have to hold them.
+Groups and settings that were used or changed in TO stay as they are. --groups=false copies
+only the records, as for an auditor or for consumers that start over in TO. An explicit
+--groups insists on every group: the exit code is 4 if one was used in TO, and the retention
+of TO waits for the copied groups too.
+
+An update of an existing copy registers a consumer group named mirror-ID with FROM, so that
+retention keeps the records that are not copied yet. With -f or a bucket as TO, the first copy
+does so too. Otherwise nothing is registered if FROM is a plain file or itself a copy, as in a
+restore. The group outlives the command: run 'jlq group delete' when you retire TO. If FROM
+has a stored limit and the group cannot be registered, mirror copies and exits with code 2.
+--no-hold registers no group.
+
 Records that 'jlq erase' has changed are copied as they are now. If TO already has their old
-content, it keeps that, so that one mistake cannot destroy the backup too, and each run warns.
---erasures erases them in TO, with its dead letters and quarantine files. On a cluster or in
-a bucket that is impossible: mirror to a new destination, and then delete the old one.
-TO remembers the erasures that it has not applied. A restore from it applies them with
---erasures, and otherwise names the records that return. To keep those for good, remove
-every partition.json.unapplied from the restored log, also among its dead letters.
+content, it keeps that, so that one mistake cannot destroy the backup too. Each run then names
+them and exits with code 1; -f only warns. --erasures erases them in TO, with its dead letters
+and quarantine files. On a cluster or in a bucket that is impossible: mirror to a new
+destination, and then delete the old one. TO remembers the erasures that it has not applied,
+and a restore from it applies them. With --erasures=false, an update exits with code 0, and a
+restore brings the records back. To keep those for good, remove every partition.json.unapplied
+from the restored log, also among its dead letters.
 
-With --groups, mirror also copies the offsets, dead letters and redrives of the consumer
-groups, and the stored settings. A later run updates them. A group that was used or changed
-in TO is left as it is, and the exit code is 4. Settings that were changed in TO stay too.
-
-mirror drops records from a local TO only by a retention limit that you set there with 'jlq
-config', and reports each drop. A limit that came from FROM, through --groups or a copy of
-the files, does not apply. If mirror cannot tell who set a limit, as when it equals that of
-FROM, it keeps the records, and warns at each run until you store that value again or unset
-it. 'jlq config TO' marks the limits that do not apply. If TO began as a copy of the files,
-unset its limits or run mirror at once: after an older settings file is moved back into FROM,
-the first run can take a copied limit for yours.
+mirror drops records from a local TO only by a retention limit that 'jlq config' has set there,
+and reports each drop. A limit that mirror has copied does not apply. Neither does one that came
+with a copy of the files, or that another program stored. Each run warns of those, until you
+store the value again or unset it. 'jlq config TO' marks the limits that do not apply.
 
 With --all, FROM and TO are directories of logs, prefixes in a bucket, or cluster URLs without
-a log name. The copy of a plain file loses its extension. A log that fails is reported, the
-others are still copied, and the exit code is not 0. With -f, mirror adds new logs and retries
-failed ones.
+a log name. Logs in subdirectories keep their paths. The copy of a plain file loses its
+extension. A log that fails is reported, the others are still copied, and the exit code is not
+0. With -f, mirror adds new logs and retries failed ones.
 
 mirror checks each record before it stores it. It stops with exit code 4 at a record that
 fails its checksum, and if the records of an audit log do not lead to the signed root.
@@ -76,16 +82,14 @@ differs, is damaged or is missing. Writers and another mirror may be running. Th
   1  behind: TO lacks only the latest records, erasures or other changes
   4  different: records differ, TO has others or lacks earlier ones, or a log is damaged
 
-With -f, mirror also copies new records and partitions until it is interrupted. It registers
-a consumer group named mirror-ID with FROM, so that retention keeps the records that
-are not copied yet. The group outlives the command. Run 'jlq group delete' to remove it.`
+With -f, mirror also copies new records and partitions until it is interrupted.`
 
 // longCheck is the size in bytes from which a check interrupts the progress bar of a copy.
 const longCheck = 64 << 20
 
 func (a *app) mirrorCmd() *cobra.Command {
 	var opts mirror.Options
-	var check bool
+	var check, groups bool
 	maxLag := ageFlag(mirror.DefaultMaxLag)
 	// Only a follower that uploads to a bucket waits for more records.
 	waits := func(args []string) bool { return opts.Follow && len(args) == 2 && isBucketURL(args[1]) }
@@ -97,10 +101,13 @@ func (a *app) mirrorCmd() *cobra.Command {
 		Example: `  jlq mirror orders orders-backup
   jlq mirror --check orders orders-backup
   jlq mirror app.jsonl app-backup
-  jlq mirror --groups orders orders-standby`,
+  jlq mirror --erasures orders orders-backup`,
 		Args: wantArgs(2, 2, "FROM and TO"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			opts.MaxLag = time.Duration(maxLag)
+			opts.Groups = groups && cmd.Flags().Changed("groups")
+			opts.NoGroups = !groups
+			opts.NoErasures = !opts.Erasures && cmd.Flags().Changed("erasures")
 			if check && slices.Contains(a.fromEnv, variableName("check")) {
 				// The variable may be meant for index or seek. A follower cannot use it.
 				if opts.Follow {
@@ -127,9 +134,10 @@ func (a *app) mirrorCmd() *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVarP(&opts.Follow, "follow", "f", false, "keep copying new records and partitions")
-	cmd.Flags().BoolVar(&opts.Groups, "groups", false, "also copy consumer groups, dead letters and stored settings")
-	cmd.Flags().BoolVar(&opts.Erasures, "erasures", false, "also erase in TO what was erased in FROM after it was copied")
-	cmd.Flags().BoolVar(&opts.All, "all", false, "copy every log of a directory, cluster or prefix")
+	cmd.Flags().BoolVar(&groups, "groups", true, "copy consumer groups, dead letters and stored settings")
+	cmd.Flags().BoolVar(&opts.NoHold, "no-hold", false, "register no group that makes the retention of FROM wait for TO")
+	cmd.Flags().BoolVar(&opts.Erasures, "erasures", false, "also erase in TO what FROM erased after it was copied; =false keeps it without an error")
+	cmd.Flags().BoolVar(&opts.All, "all", false, "copy every log beneath a directory or prefix, or of a cluster")
 	cmd.Flags().BoolVar(&check, "check", false, "compare the logs completely, and change nothing")
 	cmd.Flags().Var(&maxLag, "max-lag", "with -f, upload each record to object storage within this time")
 	a.readVariablesIf(cmd.Flags().Lookup("max-lag"), waits)
@@ -168,52 +176,54 @@ func (a *app) mirror(ctx context.Context, from, to string, opts mirror.Options) 
 		copied = time.Now()
 		show("copying", r.Bytes, total)
 	}
-	failed, hintGroups := 0, false
-	source := store.Resolve(nil, from)
-	toCluster := store.Resolve(nil, to).Can(store.Replication) && !source.Can(store.Replication)
-	done := func(from, to string, r mirror.Result, err error) {
+	failed, keptErased := 0, 0
+	done := func(to string, r mirror.Result, err error) {
 		bar.Finish()
 		bar, phase = nil, ""
-		if err == nil || r.Records+r.Erased > 0 {
+		upToDate := err == nil || errors.Is(err, mirror.ErrErasedKept) || errors.Is(err, mirror.ErrNoHold)
+		if upToDate || r.Records+r.Erased > 0 {
 			a.report("%s: %s", to, copiedText(r))
 		}
-		if r.Group != "" {
-			a.report("%s: group %s keeps the records that are not copied yet; to release them, run 'jlq group delete %s %[2]s'", from, r.Group, human.ShellPath(from))
-		}
-		hintGroups = hintGroups || err == nil && r.Records > 0 && !opts.Groups && toCluster && lostGroups(from, to)
 	}
 	opts.LogDone = func(from, to string, r mirror.Result, err error) {
-		done(from, to, r, err)
-		if err == nil {
-			return
-		}
-		failed++
-		if opts.Follow {
-			a.report("%v; mirror keeps trying this log", notice.WithPath(from, err))
+		done(to, r, err)
+		if errors.Is(err, mirror.ErrErasedKept) {
+			keptErased++
+		} else if err != nil {
+			failed++
+			if opts.Follow {
+				a.report("%v; mirror keeps trying this log", notice.WithPath(from, err))
+			}
 		}
 	}
 	r, err := mirror.Copy(ctx, from, to, &opts)
 	if !opts.All {
-		done(from, to, r, err)
+		done(to, r, err)
 	}
 	bar.Finish()
-	if opts.All && r.Logs > 1 && failed == 0 {
+	if opts.All && r.Logs > 1 && failed+keptErased == 0 {
 		a.report("%s: %s in %s", to, copiedText(r), ui.Count(r.Logs, "log"))
-	}
-	if hintGroups {
-		a.hint("consumer groups are not copied; add --groups before you move a consumer")
 	}
 	switch {
 	case err == nil || quiet(err):
 	case failed > 0 && !opts.Follow:
 		err = a.summarize(err, "the copy is incomplete: %s failed", ui.Count(failed, "log"))
-	case opts.Groups && strings.Contains(err.Error(), "\n"):
+	case errors.Is(err, mirror.ErrErasedKept):
+		if opts.All {
+			err = fmt.Errorf("%s: %w in %s", to, mirror.ErrErasedKept, ui.Count(keptErased, "log"))
+		}
+		return &codeError{exitMissing, &usageError{err: err, hint: "to keep them on purpose, add --erasures=false"}}
+	case strings.Contains(err.Error(), "\n"):
 		err = a.summarize(err, "the copy is incomplete")
 	case !opts.All:
-		err = noMirrorLog(source, err)
+		err = noMirrorLog(store.Resolve(nil, from), err)
 	}
-	if errors.As(err, new(*mirror.DivergedError)) {
-		return &codeError{exitInvalid, &usageError{err: err, hint: "check the order of FROM and TO; --check lists the differences; to start over, mirror to a new destination"}}
+	if e, ok := errors.AsType[*mirror.DivergedError](err); ok {
+		hint := "check the order of FROM and TO; --check lists the differences; to start over, mirror to a new destination"
+		if e.Gap {
+			hint = "keep TO for its older records, and mirror to a new destination; if FROM has a group mirror-ID for TO, delete it"
+		}
+		return &codeError{exitInvalid, &usageError{err: err, hint: hint}}
 	}
 	return err
 }
@@ -232,14 +242,6 @@ func copiedText(r mirror.Result) string {
 		text += ", " + ui.Records(r.Erased) + " erased or masked"
 	}
 	return text
-}
-
-// lostGroups reports whether the log from has consumer groups, and its copy to has none.
-func lostGroups(from, to string) bool {
-	// An error only loses the hint.
-	had, _ := group.List(from, nil)
-	has, _ := group.List(to, nil)
-	return len(has) == 0 && slices.ContainsFunc(had, func(name string) bool { return !strings.HasPrefix(name, "mirror-") })
 }
 
 // summarized is an error whose details were printed. They still decide the exit code.

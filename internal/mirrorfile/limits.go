@@ -1,13 +1,10 @@
 package mirrorfile
 
 import (
-	"errors"
-	"io/fs"
 	"iter"
 	"path/filepath"
 	"slices"
 
-	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/settings"
@@ -21,10 +18,9 @@ const AllLimits = partition.RetentionLimits | partition.SettingMaxHeldBytes | pa
 // Limits records who set each limit of a local log. The keys of its maps are flag names, and values are written as
 // flags take them.
 type Limits struct {
-	// Checked is where the log was when a mirror last listed every one of its limits in Own or Inert. A value that is
-	// in neither was therefore stored later.
+	// Checked is where the log was when a mirror last listed every one of its limits in Own or Inert.
 	Checked Place `json:"checked,omitzero"`
-	// Own holds the limits that a user set. A mirror applies them.
+	// Own holds the limits that 'jlq config' has set. A mirror applies only these.
 	Own map[string]Claim `json:"own,omitempty"`
 	// Inert holds the values that were copied, or may have been. A limit has two while a mirror replaces it.
 	Inert map[string][]string `json:"inert,omitempty"`
@@ -116,51 +112,49 @@ func (l *Limits) AddInert(s settings.Mask, value string, doubtful bool) {
 	}
 }
 
-// Unapplied returns those limits of c, the settings of the log at loc, that a mirror is known not to apply, whatever
-// its source. It is for advice, and returns none after an error.
-func Unapplied(loc store.Location, c partition.Config) (inert settings.Mask) {
-	paths, err := offsets.Locate(loc)
+// destination returns the files and the ledger of the log at loc. ok is false unless a mirror has left a trace there,
+// and no other writer is known to have appended since.
+func destination(loc store.Location) (paths offsets.Paths, ledger Ledger, ok bool, err error) {
+	paths, err = offsets.Locate(loc)
 	if err != nil {
+		return paths, ledger, false, err
+	}
+	last := LastWriter(paths)
+	if last == OtherWriter {
+		return paths, ledger, false, nil
+	}
+	ledger, err = Read(paths)
+	traced := len(ledger.Copied) > 0 || ledger.Limits.Checked != (Place{}) || ledger.Next != nil
+	return paths, ledger, err == nil && (traced || last == MirrorWriter), err
+}
+
+// Unapplied returns those limits of c, the settings of the log at loc, that a mirror to that log does not apply. It is
+// for advice, and returns none after an error, or if the log is no mirror's destination.
+func Unapplied(loc store.Location, c partition.Config) settings.Mask {
+	paths, ledger, ok, _ := destination(loc)
+	if !ok {
 		return 0
 	}
-	ledger, err := Read(paths)
-	if err != nil || len(ledger.Copied) == 0 && ledger.Limits.Checked == (Place{}) { // No mirror has left a trace.
-		return 0
-	}
+	all := settings.Values(c).Among(AllLimits)
 	if !loc.Can(store.Segments) { // A mirror trims only local logs.
-		return settings.Values(c).Among(AllLimits)
+		return all
 	}
 	here, err := PlaceOf(paths)
 	if err != nil {
 		return 0
 	}
-	known := &ledger.Limits
-	moved := known.Checked != Place{} && !known.Checked.Is(here)
-	for s, value := range Each(c, ^known.Owned(c, here)) {
-		if moved || slices.Contains(known.Inert[s.String()], value) || ledger.Has(filename.Config, Digest(c)) {
-			inert |= s
-		}
-	}
-	return inert
+	return all &^ ledger.Limits.Owned(c, here)
 }
 
 // Confirm notes that a user has stored the settings given in the log at loc, which changed its settings from before to
-// after. It does nothing unless the log is local and has a ledger.
-//
-// A limit that was stored with the value that it already had becomes the log's own. The result has those that were not
-// its own before. A limit that has changed is left for the next mirror to judge, because the user may have set it back
-// to the source's value only to have the settings copied again.
+// after. The limits among them become the log's own, which a mirror to it applies. The result has those that a mirror
+// did not apply before. Confirm does nothing unless the log is local and a mirror's destination.
 func Confirm(loc store.Location, given settings.Mask, before, after partition.Config) (confirmed settings.Mask, err error) {
 	if given&AllLimits == 0 || !loc.Can(store.Segments) {
 		return 0, nil
 	}
-	if _, err := loc.Join(filename.Mirror).Stat(); errors.Is(err, fs.ErrNotExist) {
-		return 0, nil
-	} else if err != nil {
-		return 0, err
-	}
-	paths, err := offsets.Locate(loc)
-	if err != nil {
+	paths, _, ok, err := destination(loc)
+	if !ok {
 		return 0, err
 	}
 	here, err := PlaceOf(paths)
@@ -169,14 +163,14 @@ func Confirm(loc store.Location, given settings.Mask, before, after partition.Co
 	}
 	err = Update(paths, func(l *Ledger) {
 		owned := l.Limits.Owned(before, here)
-		for s, value := range Each(before, given) {
-			if value == settings.Values(after).Get(s) {
-				l.Limits.Claim(s, value, here)
-				confirmed |= s &^ owned
-			} else {
-				delete(l.Limits.Own, s.String())
-				delete(l.Limits.Inert, s.String())
-			}
+		for s := range Each(before, given) {
+			delete(l.Limits.Own, s.String())
+			delete(l.Limits.Inert, s.String())
+			delete(l.Limits.Doubtful, s.String())
+		}
+		for s, value := range Each(after, given) {
+			l.Limits.Claim(s, value, here)
+			confirmed |= s &^ owned
 		}
 	})
 	return confirmed, err

@@ -43,6 +43,9 @@ type Ledger struct {
 	// Limits is zero in a ledger of release 0.7.0 or earlier. Those releases remove it whenever they write the file, so
 	// it never describes settings that they have replaced.
 	Limits Limits `json:"limits,omitzero"`
+	// Next is the sum of the next offsets of all partitions when a mirror last ended. A higher sum shows that another
+	// program has appended since. It is stored only where [LastWriter] cannot tell.
+	Next *uint64 `json:"next,omitempty"`
 }
 
 // Has reports whether a mirror stored the version of item that has this digest.

@@ -54,3 +54,9 @@ func requireWrittenAs(t *testing.T, golden string, want Limits) {
 	require.NoError(t, err)
 	require.Equal(t, string(data), string(written))
 }
+
+func TestNextGolden(t *testing.T) {
+	l, err := Read(offsets.In(store.Resolve(nil, testplan.Path("testdata/mirror-next-v1")), ""))
+	require.NoError(t, err)
+	require.Equal(t, new(uint64(3000)), l.Next)
+}

@@ -1,0 +1,48 @@
+package mirrorfile
+
+import (
+	"path/filepath"
+	"slices"
+	"strconv"
+
+	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
+)
+
+// Writer is the kind of program that last wrote the records of a log.
+type Writer int
+
+// Values of [Writer].
+const (
+	UnknownWriter Writer = iota
+	MirrorWriter         // the log is a mirror's destination, and nothing else has appended to it since
+	OtherWriter          // the log is an original, or was restored and then appended to
+)
+
+// LastWriter returns what partition.json shows of the last writer of a log, or of all partitions of a topic. It shows
+// that only for a local log in the validation mode strict.
+func LastWriter(paths offsets.Paths) Writer {
+	if paths.Plain || !paths.Dir.Can(store.Segments) {
+		return UnknownWriter
+	}
+	var dirs []string
+	if paths.Topic == "" {
+		dirs = append(dirs, paths.Dir.Path())
+	}
+	for i := range paths.Partitions {
+		if !slices.Contains(paths.Deleted, i) {
+			dirs = append(dirs, filepath.Join(paths.Dir.Path(), strconv.Itoa(i)))
+		}
+	}
+	last := MirrorWriter
+	for _, dir := range dirs {
+		switch meta, found, err := segment.ReadMeta(paths.Dir.FS(), dir); {
+		case err != nil, !found, meta.Validate != segment.ValidateStrictName:
+			last = UnknownWriter
+		case !meta.Mirror:
+			return OtherWriter
+		}
+	}
+	return last
+}
