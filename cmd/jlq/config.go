@@ -39,9 +39,8 @@ config drops and compresses nothing itself, but reports the records that exceed 
 limits. A writer starts to drop and compress once it has stored a record, has met a
 full disk or has run for a minute. To do it now, run 'jlq trim' or 'jlq compress'.
 
-'jlq mirror' does not apply a limit that it copied to a backup. To make it do so, store
-that limit in the backup again, with the value that it already has. config marks each limit
-that mirror is known not to apply.
+'jlq mirror' does not apply a limit that it copied to a backup. It applies those that config
+stores in the backup. config marks each limit that mirror does not apply.
 
 A topic has one set of settings. The limits apply to each of its partitions separately,
 including those that are added later.

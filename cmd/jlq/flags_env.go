@@ -21,7 +21,7 @@ const envPrefix = "JLQ_"
 // move data, remove a protection, or apply to a single invocation.
 var commandLineOnly = []string{
 	"help", "version", "all", "allow-http", "allow-network", "before", "cursor-file", "discover", "distinct", "drop", "erasures", "exclude", "exec", "execute", "expect-offset",
-	"file", "force", "grep", "idempotency-key", "input", "latest", "level", "new-key", "object-lock", "offset", "on-mismatch", "partition", "partitions", "plain", "regexp",
+	"file", "force", "grep", "idempotency-key", "input", "latest", "level", "new-key", "no-hold", "object-lock", "offset", "on-mismatch", "partition", "partitions", "plain", "regexp",
 	"related", "renumber", "search", "skip-expired", "sort", "witness-key", "write",
 }
 

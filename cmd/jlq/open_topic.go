@@ -136,7 +136,7 @@ func createTopicCommand(path string) string {
 func lostTopic(err error) string {
 	// A command opens a topic as a partition only if it has found no topic.json.
 	if e, ok := errors.AsType[*fs.PathError](err); ok && errors.Is(err, partition.ErrTopic) && !store.Resolve(nil, e.Path).Can(store.Segments) {
-		return fmt.Sprintf("the cluster has this topic's records, but not its topic.json; read each partition, such as %s, or restore the topic with 'jlq mirror --groups BACKUP %s'",
+		return fmt.Sprintf("the cluster has this topic's records, but not its topic.json; read each partition, such as %s, or restore the topic with 'jlq mirror BACKUP %s'",
 			topic.PartitionPath(e.Path, 0), human.ShellQuote(e.Path))
 	}
 	corrupt, ok := errors.AsType[*partition.CorruptError](err)

@@ -227,7 +227,6 @@ EXPR tests fields, and joins the tests with && || ! and parentheses:
 		"jlq man": {flags: []commonFlag{{"dir", "write all pages to DIR instead of printing one"}}},
 		"jlq mirror": {"FROM and TO are paths, nats://HOST:PORT/NAME or s3://BUCKET/PREFIX. Run the same\ncommand again to update the copy. To restore it, mirror it to a new directory.", []commonFlag{
 			{"follow", "keep copying new records"},
-			{"groups", "also copy consumer groups, dead letters and settings"},
 			{"check", "compare the logs completely, and change nothing"},
 			{"erasures", "also erase in TO what was erased in FROM"},
 			{"all", "copy every log of a directory, cluster or prefix"},
