@@ -49,7 +49,7 @@ func TestMonitorOfABucket(t *testing.T) {
 	require.Equal(t, want, h.read("saved"))
 
 	h.run("erase", "orders", "3", "--signing-key", "shop.key", "--execute")
-	h.run("mirror", "orders", h.url)
+	h.run("mirror", "--erasures=false", "orders", h.url)
 	require.Contains(t, h.run(monitorArgs(h.url)...), "still holds 1 record")
 	require.Empty(t, h.run(monitorArgs(h.url)...))
 }

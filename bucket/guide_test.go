@@ -123,7 +123,7 @@ func TestDocumentedCommands(t *testing.T) {
 	require.Equal(t, g.records, g.run("cat", "orders"))
 
 	require.Contains(t, g.fail(1, g.args("jlq trim --execute $L")...), "no object has expired")
-	g.fail(1, g.args("jlq trim --max-age 360d --fail-on-warning --execute $L")...)
+	g.fail(1, g.args("jlq trim --max-age 360d --execute $L")...)
 
 	g.do("jlq mirror $L s3://archive/shop/orders-2")
 	g.do("jlq mirror --check $L s3://archive/shop/orders-2")

@@ -257,7 +257,8 @@ func (m *model) updateMirror(flags ...string) {
 		}
 	}
 	dirty := m.dirty
-	m.finish(append([]string{"mirror", m.log, m.mirror}, flags...)...)
+	// The model expects trims that wait for no mirror, and restores that take groups back or lose them.
+	m.finish(append([]string{"mirror", "--no-hold", "--groups=false", m.log, m.mirror}, flags...)...)
 	m.dirty = dirty // only the mirror was interrupted
 	m.copied, m.copiedAudit = nil, m.audit
 	for _, p := range m.parts {
@@ -283,14 +284,14 @@ func (m *model) copyToMirror() {
 	}
 	m.verify(m.mirror)
 	if !m.dirty { // lines without index entries count as not copied
-		m.must("mirror", "--check", m.log, m.mirror)
+		m.must("mirror", "--check", "--groups=false", m.log, m.mirror)
 	}
 
 	// A copy in object storage would hold back the retention of its source, so that is the mirror.
 	if m.bucket == "" {
 		_, m.bucket = archivetest.New(m)
 	}
-	_, err := mirror.Copy(m.Context(), m.mirror, m.bucket+"/log", nil)
+	_, err := mirror.Copy(m.Context(), m.mirror, m.bucket+"/log", &mirror.Options{NoErasures: true})
 	require.NoError(m, err)
 	report, err := mirror.Check(m.Context(), m.mirror, m.bucket+"/log", nil)
 	require.NoError(m, err)
