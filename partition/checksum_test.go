@@ -89,7 +89,7 @@ func TestOnlyRepairAcceptsAnEdit(t *testing.T) {
 			require.NoError(t, p.Close())
 			for _, execute := range []bool{false, true} {
 				requireChanged(t, opts.FS, uint64(n))
-				report, err := Repair(t.Context(), "p", opts, RepairOptions{Execute: execute})
+				report, err := Repair(t.Context(), "p", opts, RepairOptions{Execute: execute, AcceptEdits: true})
 				require.NoError(t, err)
 				require.Len(t, report.Actions, 1)
 				require.Equal(t, ActionChecksum, report.Actions[0].Action)

@@ -214,7 +214,7 @@ func TestLostRecordsNeedRepair(t *testing.T) {
 			require.ErrorAs(t, err, new(*CorruptError))
 			require.Equal(t, before, readDisk(t, opts.FS))
 
-			_, err = Repair(t.Context(), "p", opts, RepairOptions{Execute: true, Renumber: true})
+			_, err = Repair(t.Context(), "p", opts, RepairOptions{Execute: true, Renumber: true, AcceptEdits: name == "line deleted"})
 			require.NoError(t, err)
 			p = mustOpen(t, "p", opts)
 			require.NoError(t, p.AppendAt(c.next, []byte("7")))

@@ -27,6 +27,15 @@ type RepairOptions struct {
 	// Execute applies the repair. Without it, Repair only reports the plan.
 	Execute bool
 
+	// AcceptEdits accepts records that were changed, inserted or deleted since they were written, and gives them new
+	// checksums. From can then no longer undo the change. A flipped bit looks the same as an edit, so set AcceptEdits
+	// only if you know the cause.
+	//
+	// Without AcceptEdits, Repair keeps each mismatching checksum, lists it in RepairReport.Left, and repairs the rest.
+	// If lines have changed their length or number, it leaves their whole segment unchanged. Invalid lines, NUL bytes
+	// and a lost end do not need AcceptEdits, and neither does a plain file, which has no checksums.
+	AcceptEdits bool
+
 	// Renumber allows a repair that may change the offsets of records. That happens if
 	// lines were moved or were inserted into the last segment, if the old index and checksums do
 	// not show which lines were deleted, or if the number of lost records is unknown.
@@ -68,7 +77,7 @@ type RepairOptions struct {
 	// Dead letters are separate partitions, which need their own calls.
 	//
 	// From may also name a file BASE.unsaved-OFFSET. The error matches [io/fs.ErrInvalid] if From is another log or
-	// the log itself, or if Renumber, AddChecksums or Rewind is set too.
+	// the log itself, or if AcceptEdits, Renumber, AddChecksums or Rewind is set too.
 	From string
 }
 
@@ -76,7 +85,7 @@ type RepairOptions struct {
 type RepairReport struct {
 	Actions []RepairAction // in the order of execution
 	Shifts  []string       // which offsets may change, and why; see RepairOptions.Renumber
-	Left    []string       // damage that cannot be repaired
+	Left    []string       // damage that cannot be repaired, and edits that are not accepted
 	Missing []uint64       // base offsets of the segments that appear to be missing, in order; see Left
 	Edited  bool           // the repair accepts an edit, whose old content dead letters, quarantine files and copies may still hold
 	Begun   bool           // Repair started to change files
@@ -132,12 +141,12 @@ const (
 // replaces each lost record with a blank line, so later records keep their positions.
 // They also keep their offsets if the index or the next segment shows how many records
 // were lost. Damage at the end of the last segment is truncated. An index that does not
-// match the records is rebuilt. Valid records that do not match their checksums are
-// accepted and get new checksums. A repaired segment loses its search index.
+// match the records is rebuilt. A checksum block that has lost a record gets a new checksum,
+// so a change to its other records goes unnoticed. A repaired segment loses its search index.
 //
-// A line that an edit has deleted is replaced with a blank line too, and one that it has added to a sealed
-// segment is moved to such a file. A consumer group whose last record was changed or moved is set to an
-// offset at which it skips no record.
+// With how.AcceptEdits, valid records that do not match their checksums get new ones. A line that an edit has deleted
+// is replaced with a blank line too, and one that it has added to a sealed segment is moved to a quarantine file.
+// A consumer group whose last record was changed or moved is set to an offset at which it skips no record.
 //
 // A partly written atomic batch is dropped, as in recovery. The idempotency keys of lost,
 // changed or renumbered records are forgotten, as are those in damaged parts of their journal.
@@ -158,7 +167,8 @@ const (
 // Left explains why the log will not verify.
 //
 // If no damage remains in a partition, Repair also rebuilds wrong files of its search
-// index, and moves consumer groups that are past the end of the log back to the end.
+// index, and moves consumer groups that are past the end of the log back to the end. A mismatching checksum alone
+// does not keep it from moving the groups.
 func Repair(ctx context.Context, path string, opts *Options, how RepairOptions) (report RepairReport, err error) {
 	report, _, err = (*privateOptions)(opts).Repair(ctx, path, how)
 	return report, err
@@ -189,7 +199,8 @@ func (v *privateOptions) Repair(ctx context.Context, path string, how RepairOpti
 		return resetGroupsPastEnd(t, next, applied, groups.moves, &derived)
 	}
 	r, err = checker.Repair(ctx, integrity.RepairOptions{
-		Execute: how.Execute, Renumber: how.Renumber, AddChecksums: how.AddChecksums, Rewind: how.Rewind, Checkpoint: how.Checkpoint,
+		Execute: how.Execute, AcceptEdits: how.AcceptEdits, Renumber: how.Renumber, AddChecksums: how.AddChecksums,
+		Rewind: how.Rewind, Checkpoint: how.Checkpoint,
 	})
 	if r.Renumbers {
 		groups.warnOfShift(r.FirstShift)
@@ -388,8 +399,8 @@ func repairSearch(ctx context.Context, t *target, execute bool, report *RepairRe
 // repairFrom is Repair with how.From. It restores the records, and then runs an ordinary repair for the files that are
 // derived from them. It holds the writer's lock throughout, and moves no consumer group.
 func (t *target) repairFrom(ctx context.Context, from store.Location, how RepairOptions) (report RepairReport, details integrity.Report, err error) {
-	if how.Renumber || how.AddChecksums || how.Rewind || how.Checkpoint != "" {
-		return report, details, fmt.Errorf("%w: a repair from a copy cannot renumber records, add checksums or rewind", fs.ErrInvalid)
+	if how.AcceptEdits || how.Renumber || how.AddChecksums || how.Rewind || how.Checkpoint != "" {
+		return report, details, fmt.Errorf("%w: a repair from a copy cannot accept edits, renumber records, add checksums or rewind", fs.ErrInvalid)
 	} else if t.local.Plain {
 		return report, details, &fs.PathError{Op: "repair from a copy", Path: t.local.Path, Err: ErrNoSegments}
 	}

@@ -86,7 +86,7 @@ func TestRepairKeepsErasedLines(t *testing.T) {
 	t.Run("shorter line", func(t *testing.T) {
 		mem := erasedLog(t, "plain")
 		editLines(t, mem, func(lines []string) []string { return slices.Replace(lines, 1, 2, `"short"`) })
-		require.NotContains(t, repairActions(t, mem, RepairOptions{}), ActionFill)
+		require.NotContains(t, repairActions(t, mem, RepairOptions{AcceptEdits: true}), ActionFill)
 		require.Equal(t, []erasure.Entry{secrets}, erasuresOf(t, mem).Entries())
 	})
 	t.Run("hole in a pending block", func(t *testing.T) {
@@ -107,7 +107,7 @@ func TestRepairKeepsErasedLines(t *testing.T) {
 	t.Run("edited masked record", func(t *testing.T) {
 		mem := erasedLog(t, "plain")
 		editLines(t, mem, func(lines []string) []string { return slices.Replace(lines, 6, 7, `{"number":12345678}`) })
-		require.Contains(t, repairActions(t, mem, RepairOptions{}), ActionErasures)
+		require.Contains(t, repairActions(t, mem, RepairOptions{AcceptEdits: true}), ActionErasures)
 		require.Equal(t, `{"number":12345678}`, recordsIn(t, mem)[6])
 	})
 }
@@ -163,7 +163,7 @@ func TestRepairErasesNoMovedRecord(t *testing.T) {
 		require.NoError(t, errors.Join(err, p.Close()))
 		require.NoError(t, eraseIn(t, mem, e))
 		editLines(t, mem, func(lines []string) []string { return slices.Sorted(slices.Values(lines)) })
-		repairActions(t, mem, RepairOptions{Renumber: true})
+		repairActions(t, mem, RepairOptions{Renumber: true, AcceptEdits: true})
 		require.Equal(t, []string{first, `"a"`, `"c"`}, recordsIn(t, mem))
 	}
 }
@@ -209,7 +209,7 @@ func TestRepairKeepsReturnedRecordAmongMovedLines(t *testing.T) {
 	})
 	var log strings.Builder
 	before, opts := fileText(t, mem, firstPair.Records), &Options{FS: mem, Logger: slog.New(slog.NewTextHandler(&log, nil))}
-	report, err := Repair(t.Context(), "p", opts, RepairOptions{Execute: true, Renumber: true})
+	report, err := Repair(t.Context(), "p", opts, RepairOptions{Execute: true, Renumber: true, AcceptEdits: true})
 	require.NoError(t, err)
 	require.True(t, report.Done)
 	require.Contains(t, log.String(), "may hold erased records again, but their offsets are in doubt")
@@ -221,7 +221,7 @@ func TestRepairKeepsReturnedRecordAmongMovedLines(t *testing.T) {
 func TestRepairOfInvalidLineAtErasedOffset(t *testing.T) {
 	mem, want := erasedLog(t, "plain"), erasedLines()
 	editLines(t, mem, func(lines []string) []string { return slices.Replace(lines, 2, 3, "junk") })
-	report, err := Repair(t.Context(), "p", &Options{FS: mem}, RepairOptions{Execute: true, Renumber: true})
+	report, err := Repair(t.Context(), "p", &Options{FS: mem}, RepairOptions{Execute: true, Renumber: true, AcceptEdits: true})
 	require.NoError(t, err)
 	require.Contains(t, fmt.Sprint(report.Left), "run 'jlq repair' again")
 	require.Contains(t, fileText(t, mem, firstPair.Records), "junk")
@@ -280,8 +280,8 @@ func TestRepairChecksumsLineKeptInDoubt(t *testing.T) {
 
 		require.Contains(t, fmt.Sprint(h.repair(RepairOptions{}, -1).Shifts), "cannot tell whether erased data has come back")
 		h.repair(RepairOptions{Renumber: true}, renames)
-		if renames >= 0 {
-			h.repair(RepairOptions{Renumber: true}, -1)
+		if renames >= 0 { // Once the erasure is unlisted, nothing explains the old checksum.
+			h.repair(RepairOptions{Renumber: true, AcceptEdits: true}, -1)
 		}
 		require.Empty(t, findings(t, h.mem, false), "killed after %d renames", renames)
 		require.Equal(t, old, fileText(t, h.mem, firstPair.Records), "killed after %d renames", renames)
@@ -430,23 +430,23 @@ func (h *editHistory) edit(old string) {
 // mend repairs the log as the reports advise, and reports whether that is possible without another edit or copy.
 func (h *editHistory) mend() bool {
 	if h.key != nil {
-		h.repair(RepairOptions{Renumber: true}, -1)
+		h.repair(RepairOptions{Renumber: true, AcceptEdits: true}, -1)
 	}
 	if h.rand.IntN(3) == 0 || h.key != nil {
 		h.repair(RepairOptions{From: "c"}, -1)
 	}
 	if h.rand.IntN(4) == 0 {
-		h.repair(RepairOptions{Renumber: true}, h.rand.IntN(4))
+		h.repair(RepairOptions{Renumber: true, AcceptEdits: true}, h.rand.IntN(4))
 	}
 	before := taken(h.T, h.mem)
-	report := h.repair(RepairOptions{}, -1)
+	report := h.repair(RepairOptions{AcceptEdits: true}, -1)
 	if len(report.Shifts) > 0 {
 		require.True(h, maps.Equal(before, taken(h.T, h.mem)), "a repair that stopped has changed a file")
-		report = h.repair(RepairOptions{Renumber: true}, -1)
+		report = h.repair(RepairOptions{Renumber: true, AcceptEdits: true}, -1)
 	}
 	for _, advice := range []string{"run 'jlq repair --renumber", "run 'jlq repair' again"} {
 		if strings.Contains(strings.Join(report.Left, ""), advice) {
-			report = h.repair(RepairOptions{Renumber: true}, -1)
+			report = h.repair(RepairOptions{Renumber: true, AcceptEdits: true}, -1)
 		}
 	}
 	if len(report.Left) > 0 {

@@ -199,8 +199,9 @@ func diagnoseKeyed(t *testing.T, fsys vfs.FS) (kinds []string, behind uint64) {
 }
 
 // eachRepairCrash calls check with every state that a repair of damaged can leave, including its result.
-func eachRepairCrash(t *testing.T, damaged *vfstest.Mem, check func(*vfstest.Mem)) {
-	kept, how := vfstest.CrashConfig{Data: vfstest.DataKept, Names: vfstest.NamesKept}, RepairOptions{Execute: true, Renumber: true}
+func eachRepairCrash(t *testing.T, damaged *vfstest.Mem, acceptEdits bool, check func(*vfstest.Mem)) {
+	kept := vfstest.CrashConfig{Data: vfstest.DataKept, Names: vfstest.NamesKept}
+	how := RepairOptions{Execute: true, Renumber: true, AcceptEdits: acceptEdits}
 	repaired := damaged.Crash(kept)
 	whole := vfstest.NewFault(repaired, nil)
 	_, err := Repair(t.Context(), "/p", &Options{FS: whole}, how)
@@ -259,7 +260,7 @@ func TestRepairInterruptedBatch(t *testing.T) {
 			require.Empty(t, plan.Shifts)
 			require.EqualValues(t, c.cut, plan.Actions[0].Length)
 
-			eachRepairCrash(t, crashed, func(after *vfstest.Mem) {
+			eachRepairCrash(t, crashed, false, func(after *vfstest.Mem) {
 				withLog(t, "/p", &Options{FS: after}, func(p *Partition) {
 					require.Equal(t, 3+c.behind, p.Writer().Next())
 					requireCommand(t, p, 0, 0)
@@ -303,13 +304,14 @@ func TestRepairForgetsKeys(t *testing.T) {
 			changeBytes(t, mem, c.path, c.change)
 			kinds, _ := diagnoseKeyed(t, mem)
 			require.Equal(t, c.path == keyedJournal, slices.Contains(kinds, KindBatches))
-			plan, err := Repair(t.Context(), "/p", &Options{FS: mem}, RepairOptions{})
+			isEdit := name == "edited" || name == "renumbered"
+			plan, err := Repair(t.Context(), "/p", &Options{FS: mem}, RepairOptions{AcceptEdits: isEdit})
 			require.NoError(t, err)
 			require.Equal(t, c.path == keyedJournal || c.forgotten != nil, plan.Actions[0].Action == ActionBatches)
 
-			eachRepairCrash(t, mem, func(after *vfstest.Mem) {
+			eachRepairCrash(t, mem, isEdit, func(after *vfstest.Mem) {
 				if kinds, _ := diagnoseKeyed(t, after); kinds != nil {
-					_, err := Repair(t.Context(), "/p", &Options{FS: after}, RepairOptions{Execute: true, Renumber: true})
+					_, err := Repair(t.Context(), "/p", &Options{FS: after}, RepairOptions{Execute: true, Renumber: true, AcceptEdits: isEdit})
 					require.NoError(t, err)
 				}
 				withLog(t, "/p", &Options{FS: after}, func(p *Partition) {
@@ -384,7 +386,7 @@ func TestRepairForgetsAcksOfEditedRecords(t *testing.T) {
 	acks := offsets.Progress{Acked: [][2]uint64{{3, 4}}, Check: position.Check(line(3))}
 	group := placeGroup(t, mem, offsets.Entry{Next: 2, Check: check, Progress: acks})
 	editLines(t, mem, editFourthLine)
-	require.Contains(t, repairActions(t, mem, RepairOptions{}), ActionGroup)
+	require.Contains(t, repairActions(t, mem, RepairOptions{AcceptEdits: true}), ActionGroup)
 	require.Equal(t, offsets.Entry{Next: 2, Check: check, Gen: 1}, group())
 }
 
@@ -407,7 +409,7 @@ func TestRepairMovesGroupPastTheEndOnce(t *testing.T) {
 	mem := oneSealed(t, false)
 	group := placeGroup(t, mem, offsets.Entry{Next: 15, Check: position.Check(line(14))})
 	saveInPlace(t, mem, segment.PairAt("p", 10).Records, "{\"n\":10}\n{\"n\":14}\n{\"n\":99}\n")
-	require.Contains(t, repairActions(t, mem, RepairOptions{}), ActionGroup)
+	require.Contains(t, repairActions(t, mem, RepairOptions{AcceptEdits: true}), ActionGroup)
 	require.Equal(t, uint64(12), group().Next, "the group must get the record that it has not seen")
 }
 
@@ -424,7 +426,7 @@ func TestRepairFromRefusesOptionsAndPlainFiles(t *testing.T) {
 	mem := withCopy(t)
 	overwrite(t, mem, firstPair.Records, 0, "x")
 	before := taken(t, mem)
-	for _, how := range []RepairOptions{{Renumber: true}, {AddChecksums: true}, {Rewind: true}, {Checkpoint: "saved"}} {
+	for _, how := range []RepairOptions{{AcceptEdits: true}, {Renumber: true}, {AddChecksums: true}, {Rewind: true}, {Checkpoint: "saved"}} {
 		how.From, how.Execute = "copy", true
 		_, err := Repair(t.Context(), "p", &Options{FS: mem}, how)
 		require.ErrorIs(t, err, fs.ErrInvalid)
@@ -531,7 +533,7 @@ func editNothing([]string) {}
 func editLonger(lines []string) { lines[3] = " " + lines[3] }
 
 func executeRepair(t *testing.T, fsys vfs.FS) (RepairReport, error) {
-	return Repair(t.Context(), "p", &Options{FS: fsys}, RepairOptions{Execute: true})
+	return Repair(t.Context(), "p", &Options{FS: fsys}, RepairOptions{Execute: true, AcceptEdits: true})
 }
 
 // requireRepairable checks that a repair leaves a sound log whose first segment is text, compressed.
@@ -566,7 +568,7 @@ func TestResavedIsRepairedLikePlain(t *testing.T) {
 			require.NoError(t, err)
 
 			before := taken(t, mem)
-			planned, err := Repair(t.Context(), "p", &Options{FS: mem}, RepairOptions{})
+			planned, err := Repair(t.Context(), "p", &Options{FS: mem}, RepairOptions{AcceptEdits: true})
 			require.NoError(t, err)
 			require.Equal(t, before, taken(t, mem))
 			got, err := executeRepair(t, mem)

@@ -201,13 +201,13 @@ func TestRepairShift(t *testing.T) {
 	edited := append(append(bytes.Clone(data[:32]), `{"by":"hand"}`+"\n"...), data[32:]...)
 	require.NoError(t, vfs.ReplaceFile(fsys, logPair.Records, edited, 0o600))
 
-	r := repair(t, fsys, execute)
+	r := repair(t, fsys, partition.RepairOptions{Execute: true, AcceptEdits: true})
 	require.False(t, r.Done)
 	require.Len(t, r.Shifts, 1)
 	require.Contains(t, r.Shifts[0], "offsets from 4 on")
 	require.Equal(t, edited, slurp(t, fsys, logPair.Records))
 
-	r = repair(t, fsys, partition.RepairOptions{Execute: true, Renumber: true})
+	r = repair(t, fsys, partition.RepairOptions{Execute: true, Renumber: true, AcceptEdits: true})
 	require.True(t, r.Done)
 	require.Equal(t, edited, slurp(t, fsys, logPair.Records))
 	requireSound(t, fsys, 11)
@@ -272,7 +272,7 @@ func TestRepairSegments(t *testing.T) {
 	t.Run("too many records in the first", func(t *testing.T) {
 		fsys := put(t)
 		require.NoError(t, vfs.ReplaceFile(fsys, logPair.Records, []byte(strings.Repeat("{}\n", 5)), 0o600))
-		r := repair(t, fsys, execute)
+		r := repair(t, fsys, partition.RepairOptions{Execute: true, AcceptEdits: true})
 		require.False(t, r.Begun)
 		require.Contains(t, r.Shifts[0], "the offsets 0 to 3 may change")
 	})
@@ -420,7 +420,7 @@ func TestRepairSurvivors(t *testing.T) {
 		}
 		damaged := slurp(t, fsys, logPair.Records)
 
-		r, err := partition.Repair(context.Background(), "log", &partition.Options{FS: fsys}, partition.RepairOptions{Execute: true, Renumber: true})
+		r, err := partition.Repair(context.Background(), "log", &partition.Options{FS: fsys}, partition.RepairOptions{Execute: true, Renumber: true, AcceptEdits: true})
 		after := slurp(t, fsys, logPair.Records)
 		if errors.Is(err, partition.ErrForeignFormat) && bytes.Count(damaged[:4], []byte{0}) >= 2 {
 			require.Equal(t, damaged, after, "a file that starts like UTF-16 or UTF-32 is refused unchanged")

@@ -156,7 +156,7 @@ func TestSearchIndexDiscardedBeforeRecordsChange(t *testing.T) {
 		return p.Close()
 	}
 	repair := func(fsys vfs.FS) error {
-		_, err := Repair(t.Context(), "p", &Options{FS: fsys}, RepairOptions{Execute: true, AddChecksums: true})
+		_, err := Repair(t.Context(), "p", &Options{FS: fsys}, RepairOptions{Execute: true, AddChecksums: true, AcceptEdits: true})
 		return err
 	}
 	for name, c := range map[string]struct {

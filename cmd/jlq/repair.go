@@ -46,7 +46,7 @@ Even a dry run needs room in $TMPDIR for the restored bytes of one segment.
 
 Accepting a loss:
 
-Without --from, repair accepts losses and edits, as the rest of this page describes. It gives
+Without --from, repair accepts the loss of damaged and missing records. It gives
 up a missing segment if you first create its .jsonl file, empty. If a sealed segment has no
 index and lacks its last records, as after a restore from a copy that ends within it, repair
 requires --renumber. It then gives up all offsets up to the next segment, so first put back
@@ -59,16 +59,21 @@ bytes and an incomplete last line count as damage. For other lines that are not 
 prints the command that writes a clean copy. A file of another format, such as gzip, UTF-16,
 concatenated JSON or CSV, is left unchanged, and the exit code is 2.
 
-Keep the .torn files: without them, verify reports the blank lines as damage.
+Keep the .torn files: without them, verify reports the blank lines as damage. A checksum block
+of about 64 KiB that has lost a record gets a new checksum, which hides any other change in it.
 
 Accepting an edit:
 
-repair accepts an edit: it computes new checksums for the current content. Repairing damage
-also accepts the rest of its checksum block, about 64 KiB. Dead letters and copies keep the
-old content, so use 'jlq erase' to remove data.
+Valid records that differ from what was written may be an edit or a flipped bit. repair keeps
+their checksum, so that --from can still restore them, repairs the rest, and exits with code 4.
+If lines have changed their length or number, it leaves their whole segment unchanged.
 
-A deleted line becomes a blank line, and a line that was added to a sealed segment moves to a
-.torn file. The old index and checksums show where they were. If that is ambiguous, if lines
+--accept-edits computes new checksums for the current content, also in dead letters. --from
+can then no longer undo the edit. Dead letters and copies keep the old content, so use
+'jlq erase' to remove data. A plain file has no checksums, and does not need the flag.
+
+A deleted line then becomes a blank line, and a line that was added to a sealed segment moves to
+a .torn file. The old index and checksums show where they were. If that is ambiguous, if lines
 were moved or were inserted into the last segment, or if the number of lost records is unknown,
 repair names the offsets that may change and requires --renumber. It moves consumer groups so
 that they skip no record. Among lines of equal length, an edit can go unnoticed: at the end
@@ -84,7 +89,7 @@ segment. Even a dry run then needs room for a compressed copy in $TMPDIR.
 
 If an editor changed a live log, BASE.unsaved-N holds the original records from offset N
 up to the save. To undo the edit, stop the writer and pass that file to --from. To keep the
-edit instead, repair the log and append only the missing records from the file.
+edit instead, use --accept-edits, and append only the missing records from the file.
 
 Interrupted writes and copies:
 
@@ -133,6 +138,7 @@ func (a *app) repairCmd() *cobra.Command {
 		Example: `  jlq repair orders
   jlq repair --from orders-backup --execute orders
   jlq repair --execute orders && jlq verify orders
+  jlq repair --accept-edits --execute orders
   jlq repair --execute --rewind --checkpoint saved.checkpoint ledger`,
 		Args: wantArgs(1, 1, "one LOG"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -164,6 +170,7 @@ func (a *app) repairCmd() *cobra.Command {
 	cmd.Flags().BoolVar(&c.how.Execute, "execute", false, "apply the repair instead of only printing it")
 	cmd.Flags().StringVar(&c.how.From, "from", "", "restore damaged and missing records from `COPY`, and accept no loss")
 	a.readVariablesIf(cmd.Flags().Lookup("from"), func([]string) bool { return false })
+	cmd.Flags().BoolVar(&c.how.AcceptEdits, "accept-edits", false, "accept changed records, and give them new checksums")
 	cmd.Flags().BoolVar(&c.how.Renumber, "renumber", false, "allow a repair that may change the offsets of records")
 	cmd.Flags().BoolVar(&c.how.AddChecksums, "add-checksums", false, "compute checksums for the records of a partition that have none")
 	cmd.Flags().BoolVar(&c.how.Rewind, "rewind", false, "return the copy of a live audit log to an earlier checkpoint if it ends before its own")
@@ -180,8 +187,9 @@ func (c *repairCommand) run(ctx context.Context, loc store.Location) error {
 		return result
 	}
 	dirs, err := inspect.DeadLetterLogs(loc)
+	how := partition.RepairOptions{Execute: c.how.Execute, AcceptEdits: c.how.AcceptEdits, Renumber: c.how.Renumber}
 	for _, dir := range dirs {
-		result = c.lastError(result, c.repair(ctx, dir, partition.RepairOptions{Execute: c.how.Execute, Renumber: c.how.Renumber}, true))
+		result = c.lastError(result, c.repair(ctx, dir, how, true))
 	}
 	return cmp.Or(result, err)
 }
@@ -261,6 +269,9 @@ func (c *repairCommand) print(report partition.RepairReport) (err error) {
 func (c *repairCommand) summarize(path string, r partition.RepairReport, details integrity.Report) error {
 	n, lost, editorHint, flags := len(r.Actions), uint64(0), "", "--execute"
 	uncounted := len(r.Shifts) > 0 // the actions count neither deleted lines nor the records of absent segments
+	if c.how.AcceptEdits {
+		flags = "--accept-edits " + flags
+	}
 	if c.how.AddChecksums {
 		flags = "--add-checksums " + flags
 	}
@@ -290,6 +301,11 @@ func (c *repairCommand) summarize(path string, r partition.RepairReport, details
 			editorHint = integrity.EditorHint(path, a.Offset)
 		}
 	}
+	for _, base := range details.Unaccepted {
+		if editorHint == "" {
+			editorHint = integrity.EditorHint(path, base)
+		}
+	}
 	for _, text := range r.Shifts {
 		c.report("%s", text)
 	}
@@ -307,7 +323,7 @@ func (c *repairCommand) summarize(path string, r partition.RepairReport, details
 	}
 	c.hint(editorHint)
 	c.hint(utf16Hint)
-	if n > 0 {
+	if n > 0 || len(details.Unaccepted) > 0 {
 		for _, hint := range integrity.UnsavedHints(path) {
 			c.hint(hint)
 		}

@@ -24,8 +24,8 @@ func (c *repairCommand) restore(cmd *cobra.Command, loc store.Location) (err err
 	from := c.how.From
 	if from == "" {
 		return &usageError{errors.New("--from: the name of the copy is empty"), "check the variable that should hold it"}
-	} else if c.how.Renumber || c.how.AddChecksums || c.how.Rewind || len(c.checkpoints) > 0 {
-		return &usageError{errors.New("--from cannot be combined with --renumber, --add-checksums, --rewind or --checkpoint"), "restore first, and then repair what is left"}
+	} else if c.how.AcceptEdits || c.how.Renumber || c.how.AddChecksums || c.how.Rewind || len(c.checkpoints) > 0 {
+		return &usageError{errors.New("--from cannot be combined with --accept-edits, --renumber, --add-checksums, --rewind or --checkpoint"), "restore first, and then repair what is left"}
 	}
 	from, err = c.connectIfURL(from)
 	if err != nil {

@@ -136,7 +136,7 @@ func TestVerifyAndRepairAgree(t *testing.T) {
 		require.Equal(t, want, byVerify.blocks(t, blocks), "verify in round %d", round)
 
 		var byRepair mismatches
-		report, err := partition.Repair(t.Context(), "/p", byRepair.options(e), partition.RepairOptions{})
+		report, err := partition.Repair(t.Context(), "/p", byRepair.options(e), partition.RepairOptions{AcceptEdits: true})
 		require.NoError(t, err)
 		var surplus []partition.RepairAction
 		for _, a := range report.Actions {
@@ -160,7 +160,7 @@ func TestVerifyAndRepairAgree(t *testing.T) {
 		require.Empty(t, report.Left)
 		require.Equal(t, want, named, "repair in round %d", round)
 
-		e.repair(partition.RepairOptions{Execute: true, Renumber: true})
+		e.repair(partition.RepairOptions{Execute: true, Renumber: true, AcceptEdits: true})
 		e.requireSound()
 	}
 }
@@ -188,7 +188,7 @@ func TestRepairedEditsVerify(t *testing.T) {
 					require.NoError(t, e.fsys.Remove(name))
 				}
 			}
-			r, err := partition.Repair(t.Context(), "/p", &partition.Options{FS: e.fsys}, partition.RepairOptions{Execute: true, Renumber: true})
+			r, err := partition.Repair(t.Context(), "/p", &partition.Options{FS: e.fsys}, partition.RepairOptions{Execute: true, Renumber: true, AcceptEdits: true})
 			require.NoError(t, err)
 			if len(r.Left) == 0 {
 				e.requireSound()
@@ -208,7 +208,7 @@ func TestDeletedBlockKeepsOffsets(t *testing.T) {
 			to++
 		}
 		e.edit(func(lines []string) []string { return slices.Delete(lines, from, to) })
-		e.repair(partition.RepairOptions{Execute: true, Renumber: true})
+		e.repair(partition.RepairOptions{Execute: true, Renumber: true, AcceptEdits: true})
 		e.requireSound()
 		after := e.stored()
 		require.Equal(t, e.lines[:from], after[:from], "round %d", round)

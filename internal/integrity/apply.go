@@ -28,7 +28,7 @@ const joinBytes = 4 << 10
 //	clear a dropped atomic append   none of its bytes, but its entry in the batch journal, which is cleared again
 //	rewrite unsynced bytes, sync    the same bytes
 //	replace the index               the old index, which is rebuilt
-//	replace the checksums           the old checksums, which still report the change
+//	replace the checksums           the old checksums; those from before a blank line are renewed
 //
 // The caller first saves the evidence of the lost records, and updates partition.json after all segments
 // are repaired.
@@ -90,7 +90,7 @@ func (r *repairer) writeSidecars(p *plan, rec segment.Blob) error {
 			return err
 		}
 	}
-	blocks, err := segment.ComputeChecksums(src, p.end, r.limit())
+	blocks, err := segment.ComputeChecksums(src, p.end, r.limit(), p.keptSums...)
 	if err != nil {
 		return err
 	}

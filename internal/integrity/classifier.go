@@ -297,7 +297,7 @@ func (c *classifier) compareChecksums(position int64) {
 func (c *classifier) changedRanges(isDamaged func(checksum.Block) bool) checksum.Blocks {
 	damaged, changed := c.sums.Changed.Ranges(isDamaged)
 	for _, b := range damaged {
-		c.Warn("checksum mismatch in " + human.RecordRange(c.h.Base+b.First, b.Next-b.First) + ", which include a damaged record; repair accepts any other change in that range")
+		c.Warn("checksum mismatch in " + human.RecordRange(c.h.Base+b.First, b.Next-b.First) + ", which include a damaged record; only a copy can show whether the others are intact")
 	}
 	return changed
 }

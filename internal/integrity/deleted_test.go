@@ -91,7 +91,7 @@ func TestDeletedLineHasOneDiagnosis(t *testing.T) {
 				require.Len(t, stat, 1)
 				require.ErrorContains(t, stat[0], c.want)
 
-				r, err := partition.Repair(t.Context(), dir, nil, partition.RepairOptions{Execute: true})
+				r, err := partition.Repair(t.Context(), dir, nil, partition.RepairOptions{Execute: true, AcceptEdits: true})
 				require.NoError(t, err)
 				located := c.from < 0 || c.name == "varied"
 				require.Equal(t, located, r.Begun, "repair must not renumber records unasked")
@@ -117,7 +117,7 @@ func TestChecksumsLocateEditsAmongEqualLines(t *testing.T) {
 		verify, _ := diagnoses(t, dir)
 		require.Equal(t, []string{want}, verify)
 		for _, renumber := range []bool{false, true} {
-			r, err := partition.Repair(t.Context(), dir, nil, partition.RepairOptions{Execute: true, Renumber: renumber})
+			r, err := partition.Repair(t.Context(), dir, nil, partition.RepairOptions{Execute: true, Renumber: renumber, AcceptEdits: true})
 			require.NoError(t, err)
 			require.Equal(t, renumber, r.Done)
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // syncGrace multiplies Log.Grace for a writer that syncs records before it indexes
@@ -97,7 +98,7 @@ func (c *classifier) edit(m *mismatch) finding {
 		index: true, renumbers: m.lines != 0 || m.to.line != m.line}
 	switch {
 	case !c.Local.Plain:
-		f.Advice = c.restoreOrRepair()
+		f.Advice.Repair = segment.EditAdvice(c.FS, c.Local.Path)
 	case f.renumbers:
 		f.Advice.Text = RebuildAdvice(c.Local.Path)
 	default:

@@ -173,14 +173,14 @@ func TestRepairOfEdits(t *testing.T) {
 				e.edit(c.edit)
 				edited := e.stored()
 
-				planned := e.repair(partition.RepairOptions{})
+				planned := e.repair(partition.RepairOptions{AcceptEdits: true})
 				require.True(t, planned.Edited)
 				require.Equal(t, edited, e.stored())
-				r := e.repair(partition.RepairOptions{Execute: true})
+				r := e.repair(partition.RepairOptions{Execute: true, AcceptEdits: true})
 				require.Equal(t, want == "", r.Done, "%v", r.Shifts)
 				if want != "" {
 					require.Contains(t, r.Shifts[0], "the offsets "+want+" may change")
-					r = e.repair(partition.RepairOptions{Execute: true, Renumber: true})
+					r = e.repair(partition.RepairOptions{Execute: true, Renumber: true, AcceptEdits: true})
 				}
 				require.Len(t, r.Actions, len(planned.Actions))
 				e.requireSound()
@@ -214,8 +214,8 @@ func TestRepairOfEditWithImpossibleLength(t *testing.T) {
 	require.NoError(t, e.fsys.Remove(editedPair.Checksums()))
 	e.setEntry(6, 20<<20)
 
-	require.False(t, e.repair(partition.RepairOptions{Execute: true}).Done, "the offsets are in doubt")
-	require.True(t, e.repair(partition.RepairOptions{Execute: true, Renumber: true}).Done)
+	require.False(t, e.repair(partition.RepairOptions{Execute: true, AcceptEdits: true}).Done, "the offsets are in doubt")
+	require.True(t, e.repair(partition.RepairOptions{Execute: true, Renumber: true, AcceptEdits: true}).Done)
 	require.True(t, slices.Equal(deleting(1)(e.lines), e.stored()))
 	e.requireSound()
 }
@@ -238,7 +238,7 @@ func TestRepairOfEditWithWrongEntry(t *testing.T) {
 					if !checksums {
 						require.NoError(t, e.fsys.Remove(editedPair.Checksums()))
 					}
-					if !e.repair(partition.RepairOptions{Execute: true}).Done {
+					if !e.repair(partition.RepairOptions{Execute: true, AcceptEdits: true}).Done {
 						continue
 					}
 					for offset, line := range e.stored() {
@@ -284,7 +284,7 @@ func TestRepairOfLaterEdits(t *testing.T) {
 	e := newEditable(t, 3000, true, func(i int) int { return 12 + i%50 })
 	for _, edit := range []func([]string) []string{deleting(2500), deleting(1024, 7), replacing(4000, shorten), deleting(1)} {
 		e.edit(edit)
-		r := e.repair(partition.RepairOptions{Execute: true})
+		r := e.repair(partition.RepairOptions{Execute: true, AcceptEdits: true})
 		require.True(t, r.Done, "%v", r.Shifts)
 		for _, a := range r.Actions {
 			require.True(t, a.Lost == 0 || a.Length == 0, "an old gap counts as damage: %v", a)
@@ -301,7 +301,7 @@ func TestRepairOfLaterEdits(t *testing.T) {
 // record that the group has not consumed.
 func TestRepairOfEditsCrash(t *testing.T) {
 	testplan.From(t, testplan.CI)
-	how := partition.RepairOptions{Execute: true, Renumber: true}
+	how := partition.RepairOptions{Execute: true, Renumber: true, AcceptEdits: true}
 	repairOn := func(fsys vfs.FS) error {
 		_, err := partition.Repair(t.Context(), "/p", &partition.Options{FS: fsys}, how)
 		return err
@@ -378,11 +378,11 @@ func TestRepairOfEditWithoutLastNewline(t *testing.T) {
 				length := func(i int) int { return variedLength(i) / 10 }
 				want, e := newEditable(t, count, sealed, length), newEditable(t, count, sealed, length)
 				want.edit(edit)
-				want.repair(partition.RepairOptions{Execute: true})
+				want.repair(partition.RepairOptions{Execute: true, AcceptEdits: true})
 
 				e.edit(edit)
 				e.edit(func(l []string) []string { return []string{strings.TrimSuffix(strings.Join(l, ""), "\n")} })
-				r := e.repair(partition.RepairOptions{Execute: true})
+				r := e.repair(partition.RepairOptions{Execute: true, AcceptEdits: true})
 				require.True(t, r.Done && r.Edited, "%v", r)
 				require.Equal(t, want.stored(), e.stored())
 				e.requireSound()
@@ -419,7 +419,7 @@ func TestRepairQuarantinesUnacknowledgedValue(t *testing.T) {
 			const fragment = `{"forged":1}`
 			e := newEditable(t, 10, false, variedLength)
 			e.edit(func(l []string) []string { return append(edit(l), fragment) })
-			r := e.repair(partition.RepairOptions{Execute: true, Renumber: name == "shortened"})
+			r := e.repair(partition.RepairOptions{Execute: true, Renumber: name == "shortened", AcceptEdits: name == "shortened"})
 			require.Len(t, e.stored(), 10)
 			cut := slices.IndexFunc(r.Actions, func(a partition.RepairAction) bool { return a.Action == partition.ActionCut })
 			require.GreaterOrEqual(t, cut, 0, "%v", r)

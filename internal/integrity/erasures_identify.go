@@ -97,7 +97,7 @@ func (p *planner) identifyErased(audited bool, signed merkle.Erased) {
 func (r *repairer) doubtProvisional() {
 	var incomplete []*plan
 	for _, p := range r.plans {
-		edited := len(p.splices) > 0 || len(p.changed) > 0 || p.listed.stray
+		edited := len(p.splices) > 0 || len(p.changed)+len(p.keptSums) > 0 || p.listed.stray
 		lost := len(p.damages) > 0 && !p.holes || p.lostTail > 0 // Records that NUL bytes have replaced have not moved.
 		if edited || lost || p.unrepairable != "" {
 			incomplete = append(incomplete, p)

@@ -54,6 +54,7 @@ type setting struct {
 	next         uint64
 	synced       int64
 	frame, plain bool
+	acceptEdits  bool
 }
 
 // runnablePlan is a plan together with its repairer.
@@ -66,6 +67,7 @@ func (p runnablePlan) apply() error { return p.r.apply(p.plan) }
 
 func (s setting) plan(fsys vfs.FS) (runnablePlan, error) {
 	r := &repairer{layout: &layout{Log: newLog(fsys, "p", s.plain, repairLimit)}, ctx: context.Background()}
+	r.opts.AcceptEdits = s.acceptEdits
 	if !s.plain {
 		r.meta = &segment.Meta{Sync: "os", Validate: "strict", Synced: segment.Boundary{Position: s.synced}}
 	}

@@ -222,7 +222,7 @@ func (r *repairer) applyAudit(a auditPlan) error {
 		if !p.awaitsRoot || a.left != "" {
 			continue
 		}
-		sums := &plan{Pair: p.Pair, path: p.path, info: p.info, end: p.end, rewriteFrom: -1, newChecksums: true}
+		sums := &plan{Pair: p.Pair, path: p.path, info: p.info, end: p.end, rewriteFrom: -1, newChecksums: true, keptSums: p.keptSums}
 		sums.info.Size, r.done, r.total = p.end, 0, p.end
 		if err := r.apply(sums); err != nil {
 			return err

@@ -43,6 +43,10 @@ type plan struct {
 	newChecksums  bool            // the file of checksums is replaced
 	awaitsRoot    bool            // the new checksums are written only if the repaired audit log matches its signed root
 
+	altered  alteration      // the changes to records that survive
+	refusal  string          // says which of those changes are not accepted, and what to do; "" if there are none
+	keptSums checksum.Blocks // the mismatching checksums that a new file of checksums keeps
+
 	records      uint64 // the number of records after the repair
 	end          int64  // the size of the records file after the repair
 	longest      int64  // the length of the longest line in bytes
@@ -105,6 +109,9 @@ type planner struct {
 	open       *damage    // the damaged range that the next invalid line extends, or nil
 	pageStarts []int64    // the position of every pageLines-th line, from which any line can be found again
 	blanks     byteRanges // the blank lines that an earlier repair or an erasure has left
+	gapLines   byteRanges // only those of an earlier repair, without the short distances between them
+
+	explained func(checksum.Block) bool // reports whether other damage accounts for a block's mismatch
 }
 
 func (r *repairer) newPlanner(p *plan, h *segment.Handle) *planner {
@@ -171,14 +178,20 @@ func (r *repairer) planSegment(pair segment.Pair, next uint64) (*plan, error) {
 		// A signed erasure must stay in the list, or a restore would bring its record back.
 		p.unrepairable = unknownText + rangesText(p.listed.unknown.Records) + "; " + segment.AuditAdvice(r.Local.Path)
 	}
+	// Checksums of a changed record would reject the original when it is restored.
+	p.awaitsRoot = r.audited && p.newChecksums && len(p.damages) == 0 && (!p.newline || p.stale)
+	rootDecides := p.awaitsRoot && p.alteredEnd() <= r.signedEnd
+	if p.unrepairable == "" && p.altered.exists() && !r.opts.AcceptEdits && !rootDecides {
+		p.refuseAlteration()
+		p.awaitsRoot = p.awaitsRoot && p.newChecksums
+	}
 	if p.unrepairable == "" {
-		r.journal.Compare(p.Base, p.next(), p.splicedRecords, p.hasErased)
+		keepsKey := func(from, to uint64) bool { return p.hasErased(from, to) || p.awaitsRestore(from, to) }
+		r.journal.Compare(p.Base, p.next(), p.splicedRecords, keepsKey)
 	}
 	if p.unrepairable == "" && !r.audited && !r.Local.Plain {
 		p.placeBookmarks(r.bookmarks, count)
 	}
-	// Checksums of a changed record would reject the original when it is restored.
-	p.awaitsRoot = r.audited && p.newChecksums && len(p.damages) == 0 && (!p.newline || p.stale)
 	for _, group := range p.quarantineGroups() {
 		for _, d := range group {
 			d.saved = pair.QuarantinePath(group[0].start)
@@ -300,26 +313,3 @@ func (p *planner) checkOffsets() {
 // endsInPlace reports whether the last indexed record of the file is where it was written. Records that the file lacks
 // were then lost from its end.
 func (p *planner) endsInPlace() bool { return !p.staleAtLast && !p.hiddenEdit }
-
-// planChecksums decides whether the checksum file is replaced, and which changes that accepts. add asks for checksums
-// of the records that have none.
-func (p *planner) planChecksums(add bool) {
-	if p.Local.Plain {
-		return
-	}
-	if add || p.sums.Damaged {
-		p.unchecksummed = p.sums.Uncovered(p.end)
-	}
-	// Repaired lines always get checksums. Otherwise a shared writer could later save those of the old content.
-	p.newChecksums = len(p.sums.Changed) > 0 || p.unchecksummed > 0 || len(p.damages) > 0 || len(p.splices) > 0
-
-	pastEnd := func(b checksum.Block) bool { return b.End > min(p.end, p.size) }
-	p.edited = slices.DeleteFunc(slices.Clone(p.sums.Changed), pastEnd)
-	endsBeforeWatermark := p.indexReason == "" && p.rewriteFrom > p.end
-	truncated := p.tail != nil || p.newline && !p.stale || p.lostTail > 0 || endsBeforeWatermark
-	p.changed = p.changedRanges(func(b checksum.Block) bool {
-		// Damage at the end of the file also explains the blocks that the file no longer reaches.
-		overlaps := func(d damage) bool { return d.start < b.End && (b.Start < d.end || d.end == p.size) }
-		return truncated && pastEnd(b) || slices.ContainsFunc(p.damages, overlaps)
-	})
-}

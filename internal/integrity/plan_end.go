@@ -163,7 +163,7 @@ func (p *planner) markUnrepairable(count uint64, trailing *damage) {
 	case segment.IsAudited(p.FS, p.Local.Path):
 		advice = segment.AuditAdvice(p.Local.Path)
 	case p.missingNext == 0:
-		advice += fmt.Sprintf(", or edit the file until it has %s, and repair again", human.Count(count, "line"))
+		advice += fmt.Sprintf(", or edit the file until it has %s, and repair again with --accept-edits", human.Count(count, "line"))
 	}
 	p.unrepairable = fmt.Sprintf("%s; the segment holds %s, but the next segment starts at offset %d%s; %s", cause, content, p.Base+count, conflict, advice)
 }

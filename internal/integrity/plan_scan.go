@@ -26,6 +26,7 @@ type disagreement struct {
 
 	stale       bool   // a record does not end where its index entry says
 	staleFrom   uint64 // the number of the first such record in the segment
+	staleStart  int64  // the position of that record
 	staleAtLast bool   // the same holds for the last record so far that has an entry
 }
 
@@ -34,7 +35,10 @@ func (p *planner) takeFinding(f finding) error {
 	switch {
 	case f.Kind == kindNUL:
 		p.holes = true
-	case f.Kind == kindGap, f.Cause == recordErased:
+	case f.Kind == kindGap:
+		p.blanks.add(f.Position, f.Position+f.Length)
+		p.gapLines.addExact(f.Position, f.Position+f.Length)
+	case f.Cause == recordErased:
 		p.blanks.add(f.Position, f.Position+f.Length)
 	case f.Kind == kindShift, f.Kind == kindEntry && p.align.abandoned:
 		p.edits++
@@ -164,7 +168,7 @@ func (p *planner) addRecord(start, end int64) {
 	if p.records <= p.claimed {
 		p.staleAtLast = p.entry(p.records) != uint64(end)
 		if p.staleAtLast && !p.stale {
-			p.stale, p.staleFrom = true, p.records-1
+			p.stale, p.staleFrom, p.staleStart = true, p.records-1, start
 		}
 	}
 }

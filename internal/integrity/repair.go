@@ -18,8 +18,8 @@ import (
 
 // RepairOptions control [Log.Repair]. The fields are documented in partition.RepairOptions.
 type RepairOptions struct {
-	Execute, Renumber, AddChecksums, Rewind bool
-	Checkpoint                              string
+	Execute, AcceptEdits, Renumber, AddChecksums, Rewind bool
+	Checkpoint                                           string
 }
 
 // repairer is one run of Repair.
@@ -37,6 +37,8 @@ type repairer struct {
 	saved   []*merkle.Checkpoint // earlier checkpoints from the user, to one of which the audit log may be set back
 	audit   auditPlan
 
+	signedEnd uint64 // the offset after the signed records; 0 if the log has no readable checkpoint
+
 	missing     []uint64 // the base offsets of the missing segments
 	endLost     bool     // partition.json names a segment after all that exist, so the end of the log is lost
 	plans       []*plan  // one for each segment that exists, in order
@@ -46,8 +48,8 @@ type repairer struct {
 }
 
 // Repair takes the writer's locks, plans the repair of the log and, with opts.Execute,
-// applies it. It is safe to interrupt and to run again. If no damage remains in a
-// partition, Repair then calls l.Repaired with the locks still held.
+// applies it. It is safe to interrupt and to run again. If no damage remains in a partition, apart from
+// changed records that are in their places, Repair then calls l.Repaired with the locks still held.
 func (l *Log) Repair(ctx context.Context, opts RepairOptions) (report Report, err error) {
 	r := &repairer{ctx: ctx, opts: opts, badMetaPath: l.metaPath() + filename.BadExt}
 	defer func() { report.Begun, err = r.begun, errors.Join(err, r.locks.Release()) }()
@@ -103,7 +105,13 @@ func (l *Log) Repair(ctx context.Context, opts RepairOptions) (report Report, er
 	}
 
 	report = r.report(apply) // the names of the quarantine files are final only now
-	if n := len(r.plans); l.Repaired != nil && !l.Local.Plain && n > 0 && len(report.Left) == 0 {
+	inPlace := 0             // how many entries of report.Left leave no offset in doubt
+	for _, p := range r.plans {
+		if len(p.keptSums) > 0 {
+			inPlace++
+		}
+	}
+	if n := len(r.plans); l.Repaired != nil && !l.Local.Plain && n > 0 && len(report.Left) == inPlace {
 		err = l.Repaired(r.plans[n-1].next(), apply)
 	}
 	return report, err
@@ -152,6 +160,14 @@ func (r *repairer) load(l *Log, opts RepairOptions) (err error) {
 	}
 	if l.Local.Plain {
 		return nil
+	}
+	if r.audited {
+		head, err := merkle.ReadCheckpoint(l.FS, l.Local.Path)
+		if err == nil {
+			r.signedEnd = head.Next()
+		} else if !errors.Is(err, merkle.ErrMismatch) { // The check of the audit files reports that damage.
+			return err
+		}
 	}
 	r.journal, err = batches.NewRepair(l.FS, l.Local.Path, l.Perm)
 	if err != nil {

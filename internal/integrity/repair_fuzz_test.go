@@ -29,7 +29,7 @@ func FuzzRepair(f *testing.F) {
 	f.Add([]byte("{\"n\":0} {ff}\n\x00"), entries, uint64(0), true)
 	f.Add([]byte(three[:7]+"xxxx"+three[8:]), entriesOf(0, 8, 16, 1<<62), uint64(3), false)
 	f.Fuzz(func(t *testing.T, recs, idx []byte, next uint64, plain bool) {
-		opts := setting{plain: plain}
+		opts := setting{plain: plain, acceptEdits: true}
 		if next > 0 && next < 1<<10 && !plain {
 			opts.next = next
 		}

@@ -201,6 +201,7 @@ func TestRepair(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			fsys := vfstest.NewMem()
 			c.state.put(t, fsys)
+			c.opts.acceptEdits = strings.Contains(name, "by hand") || strings.Contains(name, "edited")
 			plan, err := c.opts.plan(fsys)
 			require.NoError(t, err)
 			c.requirePlan(t, plan, c.state)

@@ -21,6 +21,9 @@ type Report struct {
 	Renumbers  bool
 	FirstShift uint64
 
+	// Unaccepted holds the base offsets of the segments whose changed records are in Left for want of AcceptEdits.
+	Unaccepted []uint64
+
 	// NeedsCopy is set if the repair of a partition gives up records or their offsets, which a copy could restore.
 	NeedsCopy bool
 	// CopyHoldsMore is set by a restore whose copy has further records, which it can supply after an ordinary repair.
@@ -54,8 +57,13 @@ func (r *repairer) report(done bool) Report {
 	}
 	mayLose := false
 	for _, p := range r.plans {
+		if p.refusal != "" {
+			report.Unaccepted = append(report.Unaccepted, p.Base)
+		}
+		if left := cmp.Or(p.unrepairable, p.refusal); left != "" {
+			report.Left = append(report.Left, p.path+": "+left)
+		}
 		if p.unrepairable != "" {
-			report.Left = append(report.Left, p.path+": "+p.unrepairable)
 			if p.missingNext > 0 {
 				report.Missing = append(report.Missing, p.missingNext)
 			}

@@ -342,3 +342,12 @@ func (rs *byteRanges) add(start, end int64) {
 		*rs = append(*rs, byteRange{start, end})
 	}
 }
+
+// addExact joins only ranges that touch.
+func (rs *byteRanges) addExact(start, end int64) {
+	if n := len(*rs) - 1; n >= 0 && (*rs)[n].end == start {
+		(*rs)[n].end = end
+	} else {
+		*rs = append(*rs, byteRange{start, end})
+	}
+}

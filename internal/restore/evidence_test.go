@@ -124,7 +124,7 @@ func TestEvidenceRefusesDivergedCopy(t *testing.T) {
 			}
 			diverged := w.addCopy("/old", forked(c.fork, c.end, c.extra))
 			c.lose(w)
-			require.Empty(t, w.repair(acceptLoss).Left)
+			require.Empty(t, w.repair(partition.RepairOptions{Execute: true, AcceptEdits: name == "deleted line"}).Left)
 			require.Contains(t, strings.Join(w.repair(diverged).Left, "\n"), "contradicts the lengths or checksums")
 			require.Empty(t, w.repair(restore).Left)
 			w.requireLog(want)

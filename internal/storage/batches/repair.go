@@ -76,8 +76,8 @@ func NewRepair(fsys vfs.FS, dir string, perm fs.FileMode) (Repair, error) {
 
 // Compare sets Lost in each entry of the segment [base, next) that does not match the segment's records. It
 // reads the records at most once, and only if the segment has an entry. Call it for the segments in order.
-// An entry also matches if erased reports that an erasure has changed one of its records, at the offsets [from, to).
-func (r *Repair) Compare(base, next uint64, records iter.Seq[[]byte], erased func(from, to uint64) bool) {
+// An entry also matches if excused reports true for its offsets [from, to), as after an erasure of one of its records.
+func (r *Repair) Compare(base, next uint64, records iter.Seq[[]byte], excused func(from, to uint64) bool) {
 	pull, stop := iter.Pull(records)
 	defer stop()
 	offset := base
@@ -96,7 +96,7 @@ func (r *Repair) Compare(base, next uint64, records iter.Seq[[]byte], erased fun
 				sum.Add(record)
 			}
 		}
-		e.Lost = sum.Sum() != e.Sum && !erased(e.First, e.Next())
+		e.Lost = sum.Sum() != e.Sum && !excused(e.First, e.Next())
 		if e.Lost {
 			r.Forgotten++
 		} else {

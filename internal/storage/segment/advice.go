@@ -54,7 +54,7 @@ func EditAdvice(fsys vfs.FS, dir string) string {
 	if IsAudited(fsys, dir) {
 		return AuditAdvice(dir) + ", and --on-mismatch warn reads them"
 	}
-	return RestoreAdvice(dir) + ", or accept the change with 'jlq repair " + human.ShellPath(dir) + "'"
+	return RestoreAdvice(dir) + ", or accept the change with 'jlq repair --accept-edits " + human.ShellPath(dir) + "'"
 }
 
 // AuditAdvice says how to make an audit log verify again. No repair can accept a change there.

@@ -52,9 +52,21 @@ func RewriteUnsynced(fsys vfs.FS, rec vfs.File, src io.ReaderAt, synced, end int
 	return ensureOnDisk(fsys, rec, from, end)
 }
 
-// ComputeChecksums returns the checksums of the first size bytes of a records file.
-func ComputeChecksums(rec io.ReaderAt, size int64, maxLine int) (checksum.Blocks, error) {
-	return checksumRange(nil, rec, lineEnd{}, size, maxLine)
+// ComputeChecksums returns the checksums of the first size bytes of a records file. The blocks in kept, which must be
+// ascending and disjoint runs of its lines, are not computed but returned as they are.
+func ComputeChecksums(rec io.ReaderAt, size int64, maxLine int, kept ...checksum.Block) (checksum.Blocks, error) {
+	var all checksum.Blocks
+	var from lineEnd
+	for _, b := range kept {
+		before, err := checksumRange(nil, rec, from, b.Start, maxLine)
+		if err != nil {
+			return nil, err
+		}
+		all = append(append(all, before...), b)
+		from = lineEnd{b.Next, b.End}
+	}
+	rest, err := checksumRange(nil, rec, from, size, maxLine)
+	return append(all, rest...), err
 }
 
 // Stepped returns a reader that calls step before each read of r, and fails with its error.
