@@ -20,7 +20,7 @@ const envPrefix = "JLQ_"
 // commandLineOnly lists the flags that have no variable, because they delete or
 // move data, remove a protection, or apply to a single invocation.
 var commandLineOnly = []string{
-	"help", "version", "all", "allow-http", "allow-network", "before", "cursor-file", "discover", "distinct", "drop", "erasures", "exclude", "exec", "execute", "expect-offset",
+	"help", "version", "accept-edits", "all", "allow-http", "allow-network", "before", "cursor-file", "discover", "distinct", "drop", "erasures", "exclude", "exec", "execute", "expect-offset",
 	"file", "force", "grep", "idempotency-key", "input", "latest", "level", "new-key", "no-hold", "object-lock", "offset", "on-mismatch", "partition", "partitions", "plain", "regexp",
 	"related", "renumber", "search", "skip-expired", "sort", "witness-key", "write",
 }

@@ -234,6 +234,7 @@ EXPR tests fields, and joins the tests with && || ! and parentheses:
 		"jlq repair": {"'jlq verify' lists the damage, and repair prints its plan for it.", []commonFlag{
 			{"execute", "apply the repair instead of only printing it"},
 			{"from", "restore damaged and missing records from this copy"},
+			{"accept-edits", "accept changed records, and give them new checksums"},
 			{"renumber", "allow a repair that may change the offsets of records"},
 			json,
 		}},
