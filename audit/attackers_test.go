@@ -125,7 +125,7 @@ var attacks = map[string]func(*site){
 	"Also runs `repair`, with any flags": func(s *site) {
 		s.log()
 		s.replace(lastSegment+".jsonl", "{\"n\":22}\n", "")
-		_, err := partition.Repair(s.Context(), s.path, nil, partition.RepairOptions{Execute: true, Renumber: true, Rewind: true})
+		_, err := partition.Repair(s.Context(), s.path, nil, partition.RepairOptions{Execute: true, AcceptEdits: true, Renumber: true, Rewind: true})
 		s.must(err)
 	},
 	"Blanks a record, as `erase` does": func(s *site) {

@@ -113,7 +113,7 @@ func TestInitRefusesDamage(t *testing.T) {
 		_, err := l.verify(l.opts.FS)
 		require.ErrorIs(t, err, ErrNotAudit)
 
-		_, err = partition.Repair(t.Context(), ledgerDir, &partition.Options{FS: l.opts.FS}, partition.RepairOptions{Execute: true})
+		_, err = partition.Repair(t.Context(), ledgerDir, &partition.Options{FS: l.opts.FS}, partition.RepairOptions{Execute: true, AcceptEdits: true})
 		require.NoError(t, err)
 		l.extend(ledgerPair(2).Records, `{"torn`) // a crash is not damage
 		require.NoError(t, Init(t.Context(), ledgerDir, &l.opts))

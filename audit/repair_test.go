@@ -140,7 +140,7 @@ func TestRepairConcealsNothing(t *testing.T) {
 			l.saved = nil
 			before := l.files(l.opts.FS)
 			for _, rewind := range []bool{false, true} {
-				require.NotEmpty(t, l.repair(partition.RepairOptions{Execute: true, Renumber: true, Rewind: rewind}).Left)
+				require.NotEmpty(t, l.repair(partition.RepairOptions{Execute: true, AcceptEdits: true, Renumber: true, Rewind: rewind}).Left)
 				_, err := l.verify(l.opts.FS)
 				require.ErrorIs(t, err, ErrMismatch)
 			}

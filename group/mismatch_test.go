@@ -45,7 +45,7 @@ func edit(t *testing.T, fsys vfs.FS, dir string) (restore func()) {
 }
 
 func acceptEdit(t *testing.T, fsys vfs.FS, dir string) {
-	_, err := partition.Repair(t.Context(), dir, &partition.Options{FS: fsys}, partition.RepairOptions{Execute: true})
+	_, err := partition.Repair(t.Context(), dir, &partition.Options{FS: fsys}, partition.RepairOptions{Execute: true, AcceptEdits: true})
 	require.NoError(t, err)
 }
 
@@ -104,7 +104,7 @@ func TestMismatchWaitsForRepairOrRestore(t *testing.T) {
 					acked, err := ackForAMinute(t, m)
 					require.Equal(t, []uint64{0, 1, 2}, acked)
 					require.ErrorIs(t, err, partition.ErrChecksum)
-					require.Equal(t, 1, strings.Count(err.Error(), "'jlq repair log'"), err)
+					require.Equal(t, 1, strings.Count(err.Error(), "'jlq repair --accept-edits log'"), err)
 					require.ErrorIs(t, m.Stalled(), partition.ErrChecksum)
 					if !opts.NoCommit {
 						require.EqualValues(t, 3, place(t, g))

@@ -110,7 +110,7 @@ func checkSave(t *testing.T, log, content string, inPlace bool) {
 	}
 	if len(s.failed) > 0 {
 		require.ErrorContains(t, s.errs, "jlq repair")
-		_, err := partition.Repair(t.Context(), s.path, nil, partition.RepairOptions{Execute: true, Renumber: true})
+		_, err := partition.Repair(t.Context(), s.path, nil, partition.RepairOptions{Execute: true, Renumber: true, AcceptEdits: true})
 		require.NoError(t, err)
 		time.Sleep(retryInterval)
 	}

@@ -61,7 +61,7 @@ func flip(position int) func([]byte) []byte {
 // accept gives the records of a log new checksums.
 func accept(t *testing.T, path string) {
 	t.Helper()
-	_, err := partition.Repair(t.Context(), path, nil, partition.RepairOptions{Execute: true})
+	_, err := partition.Repair(t.Context(), path, nil, partition.RepairOptions{Execute: true, AcceptEdits: true})
 	require.NoError(t, err)
 	// Repair keeps the checksums of an audit log that fails its root.
 	pair := segment.PairAt(path, 0)

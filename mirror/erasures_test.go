@@ -287,7 +287,7 @@ func TestErasuresOfEditedRecord(t *testing.T) {
 	mustCopy(t, from, to)
 	edited := strings.Replace(linesOf(t, from), `{"n":3}`, `{"x":4}`, 1)
 	require.NoError(t, os.WriteFile(segment.PairAt(from, 0).Records, []byte(edited), 0o600))
-	_, err := partition.Repair(t.Context(), from, nil, partition.RepairOptions{Execute: true})
+	_, err := partition.Repair(t.Context(), from, nil, partition.RepairOptions{Execute: true, AcceptEdits: true})
 	require.NoError(t, err)
 	eraseIn(t, from, partition.Options{}, masked(3), masked(4))
 	_, err = Copy(t.Context(), from, to, &Options{Erasures: true})
@@ -302,7 +302,7 @@ func TestErasuresOfMovedRecord(t *testing.T) {
 	mustCopy(t, from, to)
 	swapped := strings.NewReplacer(":0}", ":1}", ":1}", ":0}").Replace(linesOf(t, from))
 	require.NoError(t, os.WriteFile(segment.PairAt(from, 0).Records, []byte(swapped), 0o600))
-	_, err := partition.Repair(t.Context(), from, nil, partition.RepairOptions{Execute: true})
+	_, err := partition.Repair(t.Context(), from, nil, partition.RepairOptions{Execute: true, AcceptEdits: true})
 	require.NoError(t, err)
 	eraseIn(t, from, partition.Options{}, blanked(0, 1), blanked(2, 3))
 	for range 2 {

@@ -112,7 +112,7 @@ func TestRestoredLogIsTheLog(t *testing.T) {
 				damageSegment(t, segment.PairAt(path, base), kind, where)
 
 				results = append(results, problemsOf(t, nil, path))
-				report, err := partition.Repair(t.Context(), path, unsynced(nil), partition.RepairOptions{Execute: true, Renumber: true})
+				report, err := partition.Repair(t.Context(), path, unsynced(nil), partition.RepairOptions{Execute: true, Renumber: true, AcceptEdits: true})
 				require.NoError(t, err)
 				for _, a := range report.Actions {
 					// The blocks of checksums depend on how the records were written, and a renumbering moves a group

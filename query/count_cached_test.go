@@ -216,7 +216,7 @@ func TestCachedCountsAreThoseOfAScan(t *testing.T) {
 						if history = append(history, name); name == "damage" && kind != "file" {
 							check()
 							for _, part := range l.parts {
-								must(partition.Repair(t.Context(), part, nil, partition.RepairOptions{Execute: true}))
+								must(partition.Repair(t.Context(), part, nil, partition.RepairOptions{Execute: true, AcceptEdits: true}))
 							}
 							l.index()
 						}

@@ -32,7 +32,7 @@ func TestFetchWaitsForRepairOrRestore(t *testing.T) {
 			}
 			require.EqualValues(t, 10, f.backlog("app/groups/g").Lag)
 			if cure == "repair" {
-				_, err := partition.Repair(t.Context(), f.path("app"), nil, partition.RepairOptions{Execute: true})
+				_, err := partition.Repair(t.Context(), f.path("app"), nil, partition.RepairOptions{Execute: true, AcceptEdits: true})
 				require.NoError(t, err)
 			} else {
 				f.flipKey("app")
