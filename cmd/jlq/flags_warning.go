@@ -16,9 +16,9 @@ func addFailOnWarning(cmd *cobra.Command) {
 // stopsBeforeChange is the annotation of a --fail-on-warning that the command applies itself, with stopIfWarned.
 const stopsBeforeChange = "stops-before-change"
 
-// addStopIfWarned registers --fail-on-warning for a command that cannot be undone.
+// addStopIfWarned registers --fail-on-warning for a command that cannot be undone. It is on by default.
 func addStopIfWarned(cmd *cobra.Command, given *bool) {
-	cmd.Flags().BoolVar(given, failOnWarning, false, "if there is a warning, change nothing and exit with code 4")
+	cmd.Flags().BoolVar(given, failOnWarning, true, "if there is a warning, change nothing and exit with code 4; =false proceeds anyway")
 	cmd.Flags().Lookup(failOnWarning).Annotations = map[string][]string{stopsBeforeChange: nil}
 }
 
@@ -26,7 +26,7 @@ func addStopIfWarned(cmd *cobra.Command, given *bool) {
 // one about an argument.
 func (a *app) stopIfWarned() error {
 	if a.reported.Load() || a.ui.Notices.Affected() {
-		return &codeError{exitInvalid, errors.New("nothing was changed, because there is a warning and --fail-on-warning is set")}
+		return &codeError{exitInvalid, errors.New("nothing was changed, because of the warning; to proceed despite it, add --fail-on-warning=false")}
 	}
 	return nil
 }
