@@ -65,8 +65,8 @@ func (s scope) hasField(ctx context.Context) filter.HasField {
 			return false, err
 		}
 		n, err := s.count(ctx, f, 1)
-		if err == nil && n == 0 && len(s) > 0 && s[0].Logger != nil {
-			notice.Log(s[0].Logger, notice.Newf(notice.FieldAbsent, s[0].paths.Dir.Path(), "no record has the field %s; use 'jlq stat --fields' to list the fields", path))
+		if err == nil && n == 0 && len(s) > 0 {
+			s[0].warn(notice.Newf(notice.FieldAbsent, s[0].paths.Dir.Path(), "no record has the field %s; use 'jlq stat --fields' to list the fields", path))
 		}
 		return n > 0, err
 	}
@@ -130,8 +130,8 @@ func (p *part) recordAt(log *reader.Log, times timesearch.Range, first uint64) (
 		}
 		found = reader.Span{From: rec.Offset, To: rec.Offset + 1}
 	}
-	if found.From == found.To && p.Logger != nil {
-		notice.Log(p.Logger, notice.Newf(notice.TimeUncertain, p.Path, "the search for %s found no record with exactly that time; give an offset, or a range such as @:%[1]s for the older records", wanted))
+	if found.From == found.To {
+		p.warn(notice.Newf(notice.TimeUncertain, p.Path, "the search for %s found no record with exactly that time; give an offset, or a range such as @:%[1]s for the older records", wanted))
 	}
 	return found, nil
 }

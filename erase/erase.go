@@ -14,6 +14,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/offsets"
@@ -26,9 +27,11 @@ import (
 	"example.com/jlq/topic"
 )
 
-// ErrIncomplete is matched by the error of a [Run] that has handled all other records, but could not test some with
-// Selection.Where, or could not mask Selection.Text in them. The [Report] lists those.
-var ErrIncomplete = errors.New("some records may still hold what was to be erased")
+// ErrIncomplete is matched by the error of a [Run] that could not test some records with Selection.Where, or could not
+// mask Selection.Text in them. It is also matched if a file that Run cannot change, such as an editor's backup in the
+// log's directory, keeps what was erased. The [Report] lists those. Unless the error also matches [ErrWarned], Run has
+// handled all other records.
+var ErrIncomplete = errors.New("some of what was to be erased may remain")
 
 // Selection says what to erase. Exactly one field must be set.
 type Selection struct {
@@ -41,7 +44,8 @@ type Selection struct {
 	Where *query.Filter
 
 	// Text selects its occurrences in JSON strings, however they are escaped, and in lines that are not JSON. Each
-	// becomes as many asterisks as it has stored bytes. An audit log does not allow that.
+	// becomes as many asterisks as it has stored bytes. An accented letter matches both as one character and with
+	// combining marks. An audit log does not allow Text.
 	Text string
 }
 
@@ -51,6 +55,9 @@ type Options struct {
 
 	Execute bool   // change the log; otherwise Run only reports what it would do
 	Reason  string // is stored with the offsets and the time; it must not contain Selection.Text
+
+	// IgnoreWarnings erases what is selected although Run would otherwise fail with [ErrWarned].
+	IgnoreWarnings bool
 
 	// SigningKey signs the erasure. An audit log needs it with Execute, and any other log refuses it.
 	SigningKey *partition.SigningKey
@@ -79,6 +86,10 @@ type Options struct {
 // another type, or because of a doubtful time or level. The error then suggests a filter that states the intent,
 // if Run finds one.
 //
+// Unless opts.IgnoreWarnings is set, Run fails with [ErrWarned] if the selection looks like a slip: a range with two zero
+// bounds, a search for an empty text, or a cutoff that lies in the future or has an age of zero. It does the same if
+// records are selected, and the search warns or cannot test or mask a record. The report is then that of a dry run.
+//
 // Readers, shared writers and consumers can keep running. If another kind of writer has selected records in its active
 // segment, Run erases the others, and returns an error that matches [partition.ErrLocked].
 func Run(ctx context.Context, path string, what Selection, opts *Options) (Report, error) {
@@ -88,6 +99,11 @@ func Run(ctx context.Context, path string, what Selection, opts *Options) (Repor
 	}
 	if err := j.check(); err != nil {
 		return Report{}, err
+	}
+	if !j.IgnoreWarnings {
+		if err := j.refuseSlips(); err != nil {
+			return Report{}, err
+		}
 	}
 	parts, err := j.partitions(store.Resolve(j.fs, path))
 	if err != nil {
@@ -101,15 +117,20 @@ func Run(ctx context.Context, path string, what Selection, opts *Options) (Repor
 	if err := j.searchAll(ctx, parts); err != nil {
 		return Report{}, err
 	}
+	var errs []error
+	if err := j.refuseDoubt(parts); err != nil && !j.IgnoreWarnings {
+		errs = append(errs, fmt.Errorf("%s: %w", path, err))
+		j.Execute = false
+	}
 	for _, p := range parts {
 		if err := p.checkAccess(ctx); err != nil {
 			return Report{}, err
 		}
 	}
+	errs = append(errs, j.findTopicStrays())
 
 	// A failure in one partition does not keep the secret in the others.
 	var report Report
-	var errs []error
 	for _, p := range parts {
 		errs = append(errs, p.apply(ctx))
 		report.Partitions = append(report.Partitions, p.Partition)
@@ -117,9 +138,13 @@ func Run(ctx context.Context, path string, what Selection, opts *Options) (Repor
 			return report, context.Cause(ctx)
 		}
 	}
-	errs = append(errs, j.findCopies(report.Found()))
+	if report.Found() {
+		errs = append(errs, j.findMirrors())
+	}
 	report.Unreached = j.unreached
-	if j.incomplete {
+	if j.Execute && len(j.keepers) > 0 {
+		errs = append(errs, fmt.Errorf("%s: %w: erase cannot change %s, so remove the data there yourself", path, ErrIncomplete, strings.Join(j.keepers, ", ")))
+	} else if j.incomplete {
 		errs = append(errs, fmt.Errorf("%s: %w", path, ErrIncomplete))
 	}
 	return report, errors.Join(errs...)
@@ -135,8 +160,10 @@ type job struct {
 
 	searched, size int64 // for Progress
 	unreached      []Unreached
+	keepers        []string // the paths of the unreached files that hold what is selected
 	incomplete     bool
-	absent         []string // the fields of Where that some partition of a topic lacks
+	warning        *notice.Notice // the first notice that casts doubt on the selection
+	absent         []string       // the fields of Where that some partition of a topic lacks
 }
 
 // check rejects a selection that is empty or ambiguous. No error quotes the text.
@@ -158,7 +185,7 @@ func (j *job) check() error {
 		return errors.New("erase: the text has only asterisks, which would replace themselves")
 	case !utf8.ValidString(j.Text):
 		return errors.New("erase: the text is not valid UTF-8; erase the whole records instead")
-	case strings.Contains(j.Reason, j.Text):
+	case mentions(j.Reason, j.Text):
 		return errors.New("erase: the reason contains the text, and the log stores the reason; give another one")
 	}
 	return nil

@@ -319,7 +319,7 @@ func TestUnreached(t *testing.T) {
 	put(t, mem, "log/sedA1b2C3", record(4))
 	put(t, mem, "log/offsets.json", `{"format":1,"groups":{"billing":{},"mirror-0a1b2c3d":{}}}`)
 	report, err := Run(t.Context(), "log", Selection{Text: secret}, &Options{Execute: true, fs: mem})
-	require.NoError(t, err)
+	require.ErrorIs(t, err, ErrIncomplete)
 	require.Equal(t, []Unreached{
 		{KindTrimmedRecords, "log"}, {KindTrimmedSegment, filepath.FromSlash(seg0 + ".jsonl.zst")}, {KindQuarantine, filepath.FromSlash(seg0 + ".zst.bad")},
 		{KindUnknownFile, filepath.FromSlash(seg3 + ".jsonl~")}, {KindUnknownFile, filepath.FromSlash("log/sedA1b2C3")}, {KindMirror, "mirror-0a1b2c3d"},

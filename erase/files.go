@@ -180,24 +180,24 @@ func (p *part) remove(path string) error {
 	return nil
 }
 
-// findCopies reports the unknown files in the directory of a topic and, if anything was found, the known mirrors.
-func (j *job) findCopies(found bool) error {
-	if j.paths.Topic != "" {
-		names, err := j.paths.Dir.List()
-		if err != nil {
-			return err
-		}
-		for _, name := range names {
-			n, numbered := offsets.ParsePartition(name)
-			member := numbered && n < j.paths.Partitions && !slices.Contains(j.paths.Deleted, n)
-			if !member && !filename.InLog(name) {
-				j.miss(KindUnknownFile, j.paths.Dir.Join(name).Path())
-			}
-		}
-	}
-	if !found {
+// findTopicStrays reports the unknown files in the directory of a topic.
+func (j *job) findTopicStrays() error {
+	if j.paths.Topic == "" {
 		return nil
 	}
+	names, err := j.paths.Dir.List()
+	for _, name := range names {
+		n, numbered := offsets.ParsePartition(name)
+		member := numbered && n < j.paths.Partitions && !slices.Contains(j.paths.Deleted, n)
+		if !member && !filename.InLog(name) {
+			j.miss(KindUnknownFile, j.paths.Dir.Join(name).Path())
+		}
+	}
+	return err
+}
+
+// findMirrors reports the mirrors that have registered a consumer group.
+func (j *job) findMirrors() error {
 	file, _, err := offsets.Read(j.paths)
 	for _, name := range slices.Sorted(maps.Keys(file.Groups)) {
 		if strings.HasPrefix(name, "mirror-") {

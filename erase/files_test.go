@@ -22,7 +22,7 @@ func TestStrayFileAmongDeadLetters(t *testing.T) {
 	letter := putLetter(t, mem, group.Letter{Offset: 4, Record: []byte(record(4))})
 	put(t, mem, stray, letter)
 	report, err := Run(t.Context(), "log", at(t, "4"), &Options{Execute: true, fs: mem})
-	require.NoError(t, err)
+	require.ErrorIs(t, err, ErrIncomplete)
 	require.Equal(t, []Unreached{{KindUnknownFile, filepath.FromSlash(stray)}}, report.Unreached)
 	require.Equal(t, []string{stray}, holders(t, mem, "log", record(4)))
 }
@@ -41,7 +41,7 @@ func TestTopicDirectory(t *testing.T) {
 	require.Len(t, holders(t, mem, "log", secret), 2)
 
 	report, err := Run(t.Context(), "log", at(t, "log-0@0"), &Options{Execute: true, fs: mem})
-	require.NoError(t, err)
+	require.ErrorIs(t, err, ErrIncomplete)
 	require.Equal(t, []Unreached{{KindUnknownFile, filepath.FromSlash("log/export.txt")}}, report.Unreached)
 	require.Equal(t, []string{"log/export.txt"}, holders(t, mem, "log", secret))
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/private"
@@ -27,6 +26,7 @@ type part struct {
 	ranges []query.Range // those of the selection that concern this partition
 	entry  erasure.Entry // what search has found
 
+	already erasure.Entry // the selected offsets that were erased before
 	trimmed trimmed
 }
 
@@ -81,8 +81,10 @@ func (p *part) prepare(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if p.Text != "" && slices.ContainsFunc(list.Entries(), func(e erasure.Entry) bool { return strings.Contains(e.Reason, p.Text) }) {
-		p.miss(KindReason, p.location().Join(filename.Erasures).Path())
+	if p.Text != "" && slices.ContainsFunc(list.Entries(), func(e erasure.Entry) bool { return mentions(e.Reason, p.Text) }) {
+		path := p.location().Join(filename.Erasures).Path()
+		p.miss(KindReason, path)
+		p.keepers = append(p.keepers, path)
 	}
 	p.Resumed = list.Pending() != nil
 	if err := p.recoverTail(p.Path, p.SigningKey); err != nil {
@@ -144,6 +146,11 @@ func (p *part) apply(ctx context.Context) error {
 	p.Remaining = offsetsOf(p.entry.Changed())
 	if err := p.scrubFiles(ctx); err != nil {
 		return err
+	}
+	if p.Execute {
+		if err := p.findKeepers(ctx); err != nil {
+			return err
+		}
 	}
 
 	done, failed := p.entry, error(nil)

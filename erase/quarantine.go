@@ -178,12 +178,14 @@ func maskPiece(data, text []byte) {
 		masks = append(masks, occurrences(data, text, false, maxNesting)...)
 	}
 	if !isJSON(data) && !erasure.IsBlank(data) {
-		for n := minCutText; n < len(text); n++ {
-			if bytes.HasPrefix(data, text[len(text)-n:]) {
-				masks = append(masks, erasure.Mask{End: n})
-			}
-			if bytes.HasSuffix(data, text[:n]) {
-				masks = append(masks, erasure.Mask{Start: len(data) - n, End: len(data)})
+		for _, text := range spellings(text) {
+			for n := minCutText; n < len(text); n++ {
+				if bytes.HasPrefix(data, text[len(text)-n:]) {
+					masks = append(masks, erasure.Mask{End: n})
+				}
+				if bytes.HasSuffix(data, text[:n]) {
+					masks = append(masks, erasure.Mask{Start: len(data) - n, End: len(data)})
+				}
 			}
 		}
 	}

@@ -35,7 +35,7 @@ func TestLinkedQuarantineIsOnlyNamed(t *testing.T) {
 	put(t, mem, tornAt4, record(4))
 	require.NoError(t, mem.Link(tornAt4, "backup"))
 	report, err := Run(t.Context(), "log", at(t, "4"), &Options{Execute: true, fs: mem})
-	require.NoError(t, err)
+	require.ErrorIs(t, err, ErrIncomplete)
 	require.Equal(t, quarantined(tornAt4), report.Unreached)
 	require.Equal(t, record(4), content(t, mem, "backup"))
 	require.Equal(t, []string{tornAt4}, holders(t, mem, "log", record(4)))

@@ -47,6 +47,6 @@ func (o *privateOptions) Repeat(ctx context.Context, loc store.Location, start u
 	if err := p.eraseLetters(ctx); err != nil {
 		return nil, err
 	}
-	err = j.findCopies(false)
+	err = j.findTopicStrays()
 	return j.unreached, err
 }

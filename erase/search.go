@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/storage/erasure"
@@ -111,6 +110,7 @@ func (p *part) searchOffsets(ctx context.Context, log *reader.Log) error {
 	return eachRecord(ctx, log, wanted.Changed(), func(rec reader.Record) error {
 		if list.Explains(rec.Offset, rec.Data) {
 			p.Already++
+			p.already.Add(rec.Offset)
 			return nil
 		}
 		return p.add(&p.entry, rec.Offset)
@@ -165,8 +165,8 @@ func (p *part) scan(ctx context.Context, log *reader.Log) error {
 		case query.Warning:
 			if absent, ok := errors.AsType[*filter.AbsentError](e.Err); ok && p.paths.Partition < 0 {
 				p.absent = append(p.absent, absent.Fields...)
-			} else if p.Logger != nil && ctx.Err() == nil { // A refusal has its own advice.
-				notice.Log(p.Logger, e.Notice())
+			} else if ctx.Err() == nil { // A refusal has its own advice.
+				p.warn(e.Notice())
 			}
 		}
 	}

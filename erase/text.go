@@ -45,8 +45,9 @@ func findText(line, text []byte) (masks []erasure.Mask, outside bool) {
 // isJSON reports whether data is one JSON value. Like most parsers, it accepts invalid UTF-8 in strings.
 func isJSON(data []byte) bool { return json.Valid(jsonl.SkipBOM(data)) }
 
-// occurrences returns the ascending and disjoint runs of data that spell text, as they are or after their escapes are
-// decoded up to depth times. If escaped is set, a backslash in data is known to start an escape, which no run divides.
+// occurrences returns the ascending and disjoint runs of data that spell text in any Unicode form, as they are or after
+// their escapes are decoded up to depth times.
+// If escaped is set, a backslash in data is known to start an escape, which no run divides.
 func occurrences(data, text []byte, escaped bool, depth int) (found []erasure.Mask) {
 	hasEscapes := bytes.IndexByte(data, '\\') >= 0
 	starts, ends := walker{data: data}, walker{data: data}
@@ -62,6 +63,15 @@ func occurrences(data, text []byte, escaped bool, depth int) (found []erasure.Ma
 		if !escaped || !hasEscapes || starts.isBoundary(m.Start) && ends.isBoundary(m.End) {
 			found = appendRun(found, m)
 		}
+	}
+	if !leaveToDecoded {
+		starts, ends = walker{data: data}, walker{data: data}
+		for _, m := range respellings(data, text) {
+			if !escaped || !hasEscapes || starts.isBoundary(m.Start) && ends.isBoundary(m.End) {
+				found = append(found, m)
+			}
+		}
+		found = mergeRuns(found)
 	}
 	if !hasEscapes || depth == 0 {
 		return found
@@ -80,9 +90,14 @@ func occurrences(data, text []byte, escaped bool, depth int) (found []erasure.Ma
 	for _, m := range inner {
 		found = append(found, erasure.Mask{Start: w.stored(m.Start), End: w.stored(m.End)})
 	}
-	slices.SortFunc(found, func(a, b erasure.Mask) int { return cmp.Compare(a.Start, b.Start) })
-	merged := found[:0]
-	for _, m := range found {
+	return mergeRuns(found)
+}
+
+// mergeRuns sorts runs in place, and joins those that overlap or touch.
+func mergeRuns(runs []erasure.Mask) []erasure.Mask {
+	slices.SortFunc(runs, func(a, b erasure.Mask) int { return cmp.Compare(a.Start, b.Start) })
+	merged := runs[:0]
+	for _, m := range runs {
 		merged = appendRun(merged, m)
 	}
 	return merged

@@ -39,7 +39,8 @@ say so, as in '!exists(.ts) || .ts < @-30d'. --where takes only a full expressio
 such as customer=c-17, erase prints their full form and exits with code 3.
 
 With --text or --text-file, each occurrence in a JSON string or key becomes as many * as it
-had bytes, however it is escaped, and the record stays valid. Case matters. In a line that
+had bytes, however it is escaped, and the record stays valid. Case matters. An accented letter
+matches both as one character and with combining marks, as in a Mac's file names. In a line that
 is not JSON, every occurrence is masked. One outside a string, such as a number, cannot be,
 so erase lists those records for you to erase whole. Prefer --text-file, because other users
 and the shell's history can see arguments. One final newline of the file is ignored.
@@ -49,7 +50,9 @@ The log remembers the offsets, the time and --reason, but never the text or the 
 
 erase also changes dead letters and quarantine files, and discards the search index of each
 changed segment. It removes that segment's BASE.zst.bad, and leftover .tmp files. It names
-what it finds but cannot reach, such as an editor's backup or a mirror. An existing mirror
+what it finds but cannot reach, such as an editor's backup or a mirror. If such a file in the
+log's directory has the text or a selected record, erase does the rest and exits with code 4.
+It does the same if it cannot check a file that is named after a segment. An existing mirror
 keeps the records until you run 'jlq mirror --erasures'. Freed disk blocks, snapshots and what
 consumers have read are out of reach. Hashes of a record remain in an audit log, in saved
 positions and with idempotency keys, and can confirm a guess of the record.
@@ -60,15 +63,18 @@ Writers can keep running. To reach the active segment, erase seals it. Only a wr
 An audit log needs --signing-key, and allows only whole records. Its checkpoints and the proofs
 of other records stay valid. A log on a cluster, in a bucket or in a plain file is refused.
 
-In a script, add --fail-on-warning, because an empty variable can select every record. erase
-then does a dry run first. If that warns, or cannot test or mask a record, erase changes nothing
-and exits with code 4. Copies that it cannot reach do not count as warnings.
+An empty variable can select every record. erase therefore changes nothing, and exits with
+code 4, for the range :, a search for an empty text, or a suspicious cutoff. It does the same if
+it selects records and the search warns, or cannot test or mask a record. To erase anyway, pass
+--fail-on-warning=false. An explicit --fail-on-warning also turns exit code 1 into 4 after a
+warning.
 
 --json prints one object with the keys log, executed, partitions and, if not empty, unreached.
 
 The exit code is 0 also if the OFFSETs were erased before, or if only earlier work was left. It
 is 1 if nothing matches, as when --where or --text is repeated, or if an OFFSET does not exist.
-It is 4 for damage, or if a record cannot be tested or masked, and 6 if a writer holds the lock.`
+It is 4 for damage, after a warning, or if selected data may remain in the log's directory.
+It is 6 if a writer holds the lock.`
 
 // eraseCommand holds the flags of 'jlq erase'.
 type eraseCommand struct {
@@ -90,7 +96,7 @@ func (a *app) eraseCmd() *cobra.Command {
 		Long:       eraseLong,
 		Example: `  jlq erase orders 184467
   jlq erase --execute --reason 'ticket 4711' orders orders-0@42
-  jlq erase --where '.customer == "c-17"' --fail-on-warning --execute orders
+  jlq erase --where '.customer == "c-17"' --execute orders
   jlq erase --text hunter2 orders
   echo hunter2 >secret; jlq erase --text-file secret --execute orders`,
 		Args: wantArgs(1, -1, "a LOG"),
@@ -120,22 +126,23 @@ func (c *eraseCommand) run(cmd *cobra.Command, path string, args []string) error
 	if err != nil {
 		return err
 	}
+	if c.cautious { // Only the arguments as they were typed show some slips, such as 6m for months.
+		if err := c.stopIfWarned(); err != nil {
+			return err
+		}
+	}
 	c.opts.SigningKey, err = c.key.load(c.app)
 	if err != nil {
 		return err
 	}
 	bar := c.ui.Progress("erase " + path)
 	c.opts.Times, c.opts.Logger, c.opts.Progress = timeSearchOf(cmd), c.logger(), bar.Set
-	execute := c.opts.Execute
-	c.opts.Execute = execute && !c.cautious
+	c.opts.IgnoreWarnings = !c.cautious
 	report, err := erase.Run(cmd.Context(), path, what, &c.opts)
-	if err == nil && c.cautious {
-		if err = c.stopIfWarned(); err == nil && execute {
-			c.opts.Execute = true
-			report, err = erase.Run(cmd.Context(), path, what, &c.opts)
-		}
-	}
 	bar.Finish()
+	if errors.Is(err, erase.ErrWarned) {
+		c.opts.Execute = false // The report is that of a dry run.
+	}
 	if err != nil && report.Partitions == nil {
 		return c.explain(loc, err)
 	}
@@ -145,6 +152,8 @@ func (c *eraseCommand) run(cmd *cobra.Command, path string, args []string) error
 	switch {
 	case err != nil:
 		return c.explain(loc, err)
+	case !report.Found() && c.cautious && cmd.Flags().Changed(failOnWarning) && c.ui.Notices.Affected():
+		return c.stopIfWarned() // As in a read with this flag, a doubtful result of nothing is a failure too.
 	case !report.Found() && strings.TrimSpace(what.Text) != what.Text:
 		return missing("%s: nothing to erase: no record matches; the text begins or ends with white space, which must match too", path)
 	case !report.Found():
@@ -209,8 +218,8 @@ func (c *eraseCommand) selection(cmd *cobra.Command, loc store.Location, args []
 		}
 		if r.To.Kind == query.AtTime {
 			c.warnOfCutoff(text, r.To.Time)
-		} else if text == ":" {
-			c.report("both ends of the range are empty, so it selects every record; write start:end to avoid this warning")
+		} else if text == ":" || strings.HasSuffix(text, "@:") {
+			c.report("both ends of the range are empty, so it selects every record; if you mean that, write start:end")
 		}
 		what.Ranges = append(what.Ranges, r)
 	}
@@ -264,6 +273,8 @@ func (c *eraseCommand) explain(loc store.Location, err error) error {
 	path := loc.Given()
 	log := human.ShellPath(path)
 	switch {
+	case errors.Is(err, erase.ErrWarned):
+		return &codeError{exitInvalid, &usageError{err, "to erase what is selected anyway, add --fail-on-warning=false"}}
 	case errors.Is(err, partition.ErrLocked) && c.key != "": // signing needs the lock, whatever the segment
 		return &usageError{err, "stop the writer, or restart it with 'jlq append --shared'; then repeat the command"}
 	case errors.Is(err, partition.ErrLocked):

@@ -1,0 +1,80 @@
+package erase
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"time"
+
+	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/query"
+)
+
+// ErrWarned is matched by the error of a [Run] that has erased nothing, because the selection may not be what was meant.
+// Options.IgnoreWarnings prevents it.
+var ErrWarned = errors.New("nothing was changed")
+
+// zeroAge matches the end of a time such as @-0d.
+var zeroAge = regexp.MustCompile(`(-0[a-z]+|\b0 ?[a-z]+ ago)"?$`)
+
+// refuseSlips rejects the selections that an empty or wrong variable turns into one of every record.
+func (j *job) refuseSlips() error {
+	refuseFuture := func(t time.Time) error {
+		if t.After(time.Now()) {
+			return fmt.Errorf("%w: %s is in the future, so it includes the newest records", ErrWarned, t.Format(time.RFC3339))
+		}
+		return nil
+	}
+	for _, r := range j.Ranges {
+		if !r.Single && r.From == (query.Bound{}) && r.To == (query.Bound{}) {
+			return fmt.Errorf("%w: both ends of the range are empty, so it selects every record; if you mean that, use query.AtStart and query.AtEnd", ErrWarned)
+		}
+		if err := refuseFuture(r.To.Time); err != nil {
+			return err
+		}
+	}
+	if j.Where == nil {
+		return nil
+	}
+	compiled := private.Of(j.Where).Compiled()
+	if compiled.SearchesEmpty() {
+		return fmt.Errorf("%w: the filter searches for an empty text, which is in every string", ErrWarned)
+	}
+	for text, t := range compiled.Cutoffs() {
+		if zeroAge.MatchString(text) {
+			return fmt.Errorf("%w: %s has an age of zero, so it includes the newest records; if you mean that, write @now", ErrWarned, text)
+		}
+		if err := refuseFuture(t); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// warn logs a notice about the search, and remembers the first one that casts doubt on the selection. Records that a
+// running writer has just trimmed, or has not indexed yet, do not.
+func (j *job) warn(n *notice.Notice) {
+	if j.warning == nil && n.AffectsResult && n.Code != notice.RecordsTrimmed && n.Code != notice.LinesUnindexed {
+		j.warning = n
+	}
+	if j.Logger != nil {
+		notice.Log(j.Logger, n)
+	}
+}
+
+// refuseDoubt returns an error if the search of parts has warned, or could not test or mask a record. It returns nil if
+// no record is selected, because the repeat of an interrupted erasure must reach the dead letters, although the search
+// may then warn that the erased fields are absent.
+func (j *job) refuseDoubt(parts scope) error {
+	switch {
+	case !slices.ContainsFunc(parts, func(p *part) bool { return !p.entry.Empty() }):
+		return nil
+	case j.incomplete:
+		return fmt.Errorf("%w, because some records cannot be tested or masked", ErrWarned)
+	case j.warning != nil:
+		return fmt.Errorf("%w, because the selection caused the warning %s", ErrWarned, j.warning.Code)
+	}
+	return nil
+}
