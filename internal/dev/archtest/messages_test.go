@@ -18,9 +18,6 @@ var messageReaders = map[string]string{
 	"internal/record/jq/program.go Compile":      "gojq's syntax errors are only text",
 	"internal/record/jq/program.go compileError": "gojq's compile errors are only text",
 
-	"erase/erase.go check":       "the reason is the user's, and must not contain the text to erase",
-	"erase/partition.go prepare": "the reasons are the user's, and must not contain the text to erase",
-
 	// These look only for a path, which the errors of the operating system and of other libraries may contain.
 	"cmd/jlq/consume_run.go explain":          "it avoids naming the log twice",
 	"mirror/check.go note":                    "a finding has the path in a field of its own",
