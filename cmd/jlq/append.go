@@ -198,6 +198,9 @@ func (c *appendCommand) run(cmd *cobra.Command, args []string) error {
 	if err := cmp.Or(c.settings.configure("append", c.loc, &c.opts), c.configure(), checkAppendArgs(path, files)); err != nil {
 		return err
 	}
+	if err := c.refuseRejectsAsInput(files); err != nil {
+		return err
+	}
 	c.RejectBlank = c.onBad == "fail" && cmd.Flags().Changed("on-bad")
 	pipes := make([]*pipeInput, len(files))
 	for i, name := range files {
