@@ -183,9 +183,11 @@ func (r *Range) parseTimes(text string, now time.Time) error {
 		r.From, r.Single = Bound{Kind: AtTime, Time: t}, true
 		return nil
 	}
-	from, to, ok := jsonl.SplitMoments(text, now)
-	if !ok {
+	from, to, splitErr := jsonl.SplitMoments(text, now)
+	if errors.Is(splitErr, jsonl.ErrNoRange) {
 		return err
+	} else if splitErr != nil {
+		return splitErr
 	}
 	if t, err := jsonl.ParseMoment(from, now); err == nil { // Otherwise that end is open.
 		r.From = Bound{Kind: AtTime, Time: t}

@@ -35,7 +35,7 @@ func Size(n int64) string {
 	return strconv.FormatInt(n, 10) + units[0]
 }
 
-// ParseAge parses a Go duration, optionally preceded by a number of days: 90s, 7d,
+// ParseAge parses a duration in the syntax of [ParseDuration], optionally preceded by a number of days: 90s, 7d,
 // 1d12h. The result is not negative.
 func ParseAge(text string) (time.Duration, error) {
 	days, rest, found := strings.Cut(text, "d")
@@ -43,15 +43,24 @@ func ParseAge(text string) (time.Duration, error) {
 		days, rest = "0", text
 	}
 	n, daysErr := strconv.ParseUint(days, 10, 16)
-	d, err := time.ParseDuration(cmp.Or(rest, "0"))
+	d, err := ParseDuration(cmp.Or(rest, "0"))
 	if daysErr != nil || err != nil || text == "" {
-		return 0, fmt.Errorf("%q is not a duration, such as 90s, 30m, 24h or 7d; give months and years in days", text)
+		return 0, fmt.Errorf("%q is not a duration, such as 90s, 30min, 24h or 7d; give months and years in days", text)
 	}
 	d += time.Duration(n) * day
 	if d < 0 {
 		return 0, fmt.Errorf("%q: want a positive duration", text)
 	}
 	return d, nil
+}
+
+// ParseDuration is [time.ParseDuration], but also accepts the unit min, which cannot be mistaken for months.
+func ParseDuration(text string) (time.Duration, error) {
+	// Only a number may follow the unit. Otherwise 6mins would become 6ms.
+	if before, after, ok := strings.Cut(text, "min"); ok && (after == "" || '0' <= after[0] && after[0] <= '9') {
+		text = before + "m" + after
+	}
+	return time.ParseDuration(text)
 }
 
 // Age is the inverse of [ParseAge].

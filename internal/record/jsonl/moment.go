@@ -3,8 +3,11 @@ package jsonl
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
+
+	"example.com/jlq/internal/base/human"
 )
 
 const momentHelp = "use RFC 3339 (2026-01-02T15:04:05Z), a date, a time of day (15:04), unix seconds, ms, µs or ns, a relative time (-3h, 3h ago), now, today or yesterday"
@@ -13,7 +16,7 @@ var shortUnits = map[string]string{"second": "s", "sec": "s", "minute": "m", "mi
 
 // ParseMoment parses a time on a command line: any format of [Time], a time of day, a
 // relative time (-3h, 2d ago, 1 week ago), now, or the midnight that starts today,
-// yesterday or tomorrow. The default zone is that of now.
+// yesterday or tomorrow. The default zone is that of now. It refuses a text that has two readings, such as 10.03.26.
 func ParseMoment(text string, now time.Time) (time.Time, error) {
 	switch {
 	case text == "":
@@ -32,6 +35,9 @@ func ParseMoment(text string, now time.Time) (time.Time, error) {
 	case isYear(text):
 		return time.Time{}, fmt.Errorf("%q looks like a year; use %s-01-01, or %s.0 for the unix second", text, text, text)
 	}
+	if err := checkDotted(text); err != nil {
+		return time.Time{}, err
+	}
 	year, month, day := now.Date()
 	midnight := time.Date(year, month, day, 0, 0, 0, 0, time.UTC) // as a wall-clock time
 	if days, ok := map[string]int{"yesterday": -1, "today": 0, "tomorrow": 1}[text]; ok {
@@ -41,7 +47,7 @@ func ParseMoment(text string, now time.Time) (time.Time, error) {
 		return t, nil
 	}
 	if t, ok := parseUnix([]byte(text)); ok {
-		if resemblesDate(text, t, now) {
+		if resemblesDate(text, t, now) || isShortDate(text, t) {
 			return time.Time{}, fmt.Errorf("%q looks like an incomplete or invalid date; use a form such as 2026-01-02T15:04, or %s.0 for the unix time", text, text)
 		}
 		return t, nil
@@ -53,6 +59,31 @@ func ParseMoment(text string, now time.Time) (time.Time, error) {
 		return wallTime(midnight.Add(since), now.Location()), nil
 	}
 	return time.Time{}, fmt.Errorf("%q is not a time; %s", text, momentHelp)
+}
+
+// checkDotted refuses numbers with dots that can be read in two ways. Dots separate the parts of a date in much of Europe,
+// but also those of a time of day, and they start the fraction of a Unix time.
+func checkDotted(text string) error {
+	if !strings.Contains(text, ".") {
+		return nil
+	}
+	// A colon may separate a date from its time of day, or the two ends of a range.
+	last := text[strings.LastIndexByte(text, ':')+1:]
+	if _, isClock := timeOfDay(last); isClock && fitsLayout(last, "2.1.06", "1.2.06", "06.1.2") {
+		return fmt.Errorf("%q can be a date or a time of day; write a date as in 2026-01-31, and a time of day as in 15:04:05", last)
+	}
+	if fitsLayout(text, "2.01", "15.04", "2006.01") && (len(text) <= len("15.04") || isYear(text[:4])) {
+		return fmt.Errorf("%q can be a part of a date, a time of day or a unix time; use a form such as 2026-01-31 or 15:04, or %s0 for the unix time", text, text)
+	}
+	return nil
+}
+
+// fitsLayout reports whether text is a valid time in any of the layouts of [time.Parse].
+func fitsLayout(text string, layouts ...string) bool {
+	return slices.ContainsFunc(layouts, func(layout string) bool {
+		_, err := time.Parse(layout, text)
+		return err == nil
+	})
 }
 
 // timeOfDay parses a time without a date, such as 17:00, as the time since midnight.
@@ -68,26 +99,40 @@ func IsTimeOfDay(text string) bool {
 	return ok
 }
 
+// ErrNoRange means that a text is not two times with a colon between them.
+var ErrNoRange = errors.New("not a range of times")
+
 // SplitMoments divides T1:T2 or T1:@T2 into two texts, each of which is empty or valid for [ParseMoment]. Times contain
-// colons, so the separator is the last colon that has a time, or nothing, on each side. T1:end is the same as T1:.
-func SplitMoments(text string, now time.Time) (from, to string, ok bool) {
-	valid := func(side string) bool {
-		_, err := ParseMoment(side, now)
-		return side == "" || err == nil && len(side) > 2 // One or two digits are part of a time of day, not seconds since 1970.
+// colons, so the separator is a colon that has a time, or nothing, on each side. T1:end is the same as T1:. The error is
+// [ErrNoRange] if there is no such colon. If several give a range that does not end before it starts, the error lists two.
+func SplitMoments(text string, now time.Time) (from, to string, err error) {
+	parse := func(side string) (t time.Time, valid bool) {
+		t, err := ParseMoment(side, now)
+		return t, side == "" || err == nil && len(side) > 2 // One or two digits are part of a time of day, not seconds since 1970.
 	}
 	if strings.HasSuffix(text, ":end") {
 		text = strings.TrimSuffix(text, "end")
 	}
+	err = ErrNoRange
+	foundOrdered := false
 	for i := strings.LastIndexByte(text, ':'); i >= 0 && text != ":"; i = strings.LastIndexByte(text[:i], ':') {
-		from, to = text[:i], text[i+1:]
-		if to != "@" {
-			to = strings.TrimPrefix(to, "@")
+		left, right := text[:i], text[i+1:]
+		if right != "@" {
+			right = strings.TrimPrefix(right, "@")
 		}
-		if valid(from) && valid(to) {
-			return from, to, true
+		start, leftValid := parse(left)
+		end, rightValid := parse(right)
+		ordered := right == "" || !end.Before(start)
+		switch {
+		case !leftValid || !rightValid:
+		case ordered && foundOrdered:
+			return "", "", fmt.Errorf("the range has two readings; write @%s:@%s or @%s:@%s", left, right, from, to)
+		case ordered || err != nil:
+			from, to, err = left, right, nil
+			foundOrdered = ordered
 		}
 	}
-	return "", "", false
+	return from, to, err
 }
 
 // CheckRangeEnd returns a warning if a range starts on a past date and ends with a time of day. That time is today's, but
@@ -127,6 +172,16 @@ func resemblesDate(text string, unix, now time.Time) bool {
 	return false
 }
 
+// isShortDate reports whether a number is also a date that has a two-digit year or ends with its year, such as 260310 or
+// 10032026. unix is its value as a Unix time, which is the likelier meaning if it is a plausible timestamp.
+func isShortDate(text string, unix time.Time) bool {
+	if Plausible(unix) || digits([]byte(text), 0) < len(text) {
+		return false
+	}
+	yearLast := len(text) >= 8 && isYear(text[4:8]) && fitsLayout(text, "02012006", "01022006", "020120061504", "010220061504")
+	return yearLast || fitsLayout(text, "060102", "020106", "010206", "060102150405")
+}
+
 // parseAgo subtracts a duration in the syntax of [ParseAge] from now.
 func parseAgo(text string, now time.Time) (time.Time, error) {
 	d, err := ParseAge(text)
@@ -136,7 +191,7 @@ func parseAgo(text string, now time.Time) (time.Time, error) {
 	return now.Add(-d), nil
 }
 
-// ParseAge parses a duration such as 90s, 3h or 1w2d3h. It is [time.ParseDuration] with
+// ParseAge parses a duration such as 90s, 3h or 1w2d3h. It is [human.ParseDuration] with
 // optional leading weeks and days of 24 hours.
 func ParseAge(text string) (time.Duration, error) {
 	var total time.Duration
@@ -158,7 +213,7 @@ func ParseAge(text string) (time.Duration, error) {
 		rest = after
 	}
 	if rest != "" || text == "" {
-		d, err := time.ParseDuration(rest)
+		d, err := human.ParseDuration(rest)
 		if err != nil || d < 0 {
 			return 0, wrong
 		}

@@ -15,9 +15,12 @@ import (
 )
 
 // Time parses a TIME, with or without the @ of the offset syntax. A duration without
-// a sign means that long before now, as in kubectl and docker.
+// a sign means that long before now, as in kubectl and docker. One with a plus sign is refused, because it could mean earlier or later.
 func Time(text string, now time.Time) (time.Time, error) {
 	if age, err := jsonl.ParseAge(text); err == nil && age > 0 {
+		if unsigned, plus := strings.CutPrefix(text, "+"); plus {
+			return time.Time{}, fmt.Errorf("%q can mean an earlier or a later time; for %s ago, write -%[2]s; a later time needs a date or a time of day", text, unsigned)
+		}
 		return now.Add(-age), nil
 	}
 	return jsonl.ParseMoment(strings.TrimPrefix(text, "@"), now)
@@ -57,13 +60,12 @@ func DoubtfulRange(now time.Time, since, until string, ranges ...string) *reader
 	return nil
 }
 
-// Ambiguous is a TIME argument that may have been meant differently: a small number, a time of day, or a
-// duration with a plus sign. The times of the log decide; see [Ambiguous.Remark].
+// Ambiguous is a TIME argument that may have been meant differently: a small number or a time of day.
+// The times of the log decide; see [Ambiguous.Remark].
 type Ambiguous struct {
 	text  string
 	read  time.Time // the meaning that it has, in the user's zone
 	isEnd bool      // it is the end of a range
-	start time.Time // the start of the range that it ends, or zero
 
 	// AsOffset is advice for a user who meant a small number as an offset. %[1]s stands for the number.
 	AsOffset string
@@ -85,9 +87,9 @@ func AmbiguousTimes(now time.Time, since, until string, ranges ...string) (found
 			if err != nil {
 				continue // The end is open.
 			}
-			a := Ambiguous{text: text, read: read.In(now.Location()), isEnd: side == 1, start: start, AsOffset: asOffset}
+			a := Ambiguous{text: text, read: read.In(now.Location()), isEnd: side == 1, AsOffset: asOffset}
 			// The start of a range shows which day its end is meant on, as in --since -3d --until 17:00.
-			if a.isSmallNumber() || a.hasPlus() || jsonl.IsTimeOfDay(text) && start.IsZero() {
+			if a.isSmallNumber() || jsonl.IsTimeOfDay(text) && start.IsZero() {
 				found = append(found, a)
 			}
 			start = a.read
@@ -100,8 +102,6 @@ func AmbiguousTimes(now time.Time, since, until string, ranges ...string) (found
 func (a Ambiguous) isSmallNumber() bool {
 	return strings.Trim(a.text, "0123456789") == "" && a.read.Year() < firstLikelyYear && a.read.Unix() > 0
 }
-
-func (a Ambiguous) hasPlus() bool { return strings.HasPrefix(a.text, "+") }
 
 // Remark says how the argument was read and what to write instead, or returns "" if it probably was read as it was meant.
 // times are timestamps from both ends of the logs, and are empty if those are unknown.
@@ -123,11 +123,6 @@ func (a Ambiguous) Remark(times []time.Time) string {
 			return ""
 		}
 		meaning, advice = "a Unix time", fmt.Sprintf(a.AsOffset, a.text)
-	case a.hasPlus():
-		meaning, advice = a.text[1:]+" ago", "for that, write -"+a.text[1:]+"; a later time needs a date or a time of day"
-		if age, err := jsonl.ParseAge(a.text); err == nil && !a.start.IsZero() {
-			advice = fmt.Sprintf("for %s after the start, write %s", a.text[1:], a.start.Add(age).Format(time.RFC3339Nano))
-		}
 	case span == "", !a.read.Before(first) && !a.read.After(last):
 		return ""
 	case !a.isEnd && a.read.Before(first) && date(first) == date(a.read), a.isEnd && a.read.After(last) && date(last) == date(a.read):

@@ -31,8 +31,6 @@ func TestAmbiguousTimes(t *testing.T) {
 		"before today's first one":  {until: "08:00", times: today, want: "if the time is not in UTC"},
 		"on the last day":           {since: "05:00", times: twoDays, want: "'2026-03-03 05:00'"},
 		"on the day before":         {until: "20:00", times: twoDays, want: "'2026-03-02 20:00'"},
-		"a plus":                    {since: "+5m", times: today, want: "5m ago (2026-03-10T14:55:00Z), and the log runs from 2026-03-10T09:00:00Z to"},
-		"a plus after a start":      {since: "10:00", until: "+1h", times: today, want: "write 2026-03-10T11:00:00Z"},
 	} {
 		remarks := ""
 		for _, a := range AmbiguousTimes(now, test.since, test.until) {
