@@ -23,7 +23,8 @@ const turnWait = 5 * time.Second
 // segments, because a checkpoint cannot prove them.
 type Policy struct {
 	// MaxAge releases records this long after they were signed, plus up to 1/32 of MaxAge. Records from before the
-	// first policy with a MaxAge count as signed with that policy. 0 means no limit.
+	// first policy with a MaxAge count as signed with that policy. 0 means no limit. An age that
+	// [partition.Retention] refuses is refused here too.
 	MaxAge time.Duration `json:"max_age_ns"`
 	// MaxRecords releases all but this number of the newest signed records. 0 means no limit.
 	MaxRecords uint64 `json:"keep_records"`
@@ -55,7 +56,11 @@ func SignPolicy(ctx context.Context, path string, opts *partition.Options, chang
 	if policy.MaxAge < 0 || policy.SignInterval != 0 && policy.SignInterval < time.Second {
 		return fmt.Errorf("%s: %w: the age limit must not be negative, and the signing interval must be 0 or at least 1s", path, fs.ErrInvalid)
 	}
-	settings.WarnOfUnit(o.Logger, path, "Policy.MaxAge", policy.MaxAge)
+	if signed == nil || signed.MaxAge != policy.MaxAge {
+		if err := settings.CheckAge("Policy.MaxAge", policy.MaxAge); err != nil {
+			return fmt.Errorf("%s: %w", path, err)
+		}
+	}
 	for i, dir := range dirs {
 		err := amend(ctx, dir, o, func(p *partition.Partition) error { return private.Of(p).SignPolicy(merkle.Policy(policy)) })
 		if err != nil && i > 0 {

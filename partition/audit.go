@@ -83,6 +83,17 @@ func (p *Partition) RotateKey(next *SigningKey) error {
 // records. nil means none.
 func (o *privateOptions) SetPolicy(policy *merkle.Policy) { o.policy = policy }
 
+// signableLimits returns the retention limits of o as the policy of a new audit log, or nil if they cannot all be signed.
+// A policy would stop every drop by another limit, and so fill the disk. configured has the options that came from the
+// stored settings. Anyone can edit those, so they are never signed.
+func (o *Options) signableLimits(configured Setting) *merkle.Policy {
+	r := &o.Retention
+	if !r.any() || r.MaxBytes > 0 || r.MaxSegments > 0 || configured&RetentionLimits != 0 {
+		return nil
+	}
+	return &merkle.Policy{MaxAge: r.MaxAge, MaxRecords: r.MaxRecords}
+}
+
 // SignPolicy signs the given policy, which then determines what may be trimmed without the signing key. The log must
 // be an audit log that is open with its key.
 func (v *privatePartition) SignPolicy(policy merkle.Policy) error {
@@ -111,6 +122,8 @@ type auditor struct {
 	*target
 	meta    *metaWriter // nil unless the log is a partition directory that is open for writing
 	signing *signing    // nil unless the log is open for writing with a signing key
+
+	firstPolicy *merkle.Policy // is signed if this writer creates the audit log; may be nil
 
 	audited      atomic.Bool // the log is an audit log; not determined for a read-only partition
 	inAuditTopic atomic.Bool // the log is not an audit log, but its topic requires signatures
@@ -204,7 +217,7 @@ func (a *auditor) unsyncedCheckpoint() bool {
 }
 
 // recover signs the records below offset next that the checkpoint does not cover, and adds their
-// range to report. For a new audit log, it writes the first checkpoint. segments lists the log's
+// range to report. For a new audit log, it writes the first checkpoint, with a.firstPolicy. segments lists the log's
 // segments. recover does nothing without a signing key.
 //
 // The effect of a power loss before each step:
@@ -267,7 +280,11 @@ func (a *auditor) recover(segments []segment.Pair, next uint64, report *Recovery
 	// The new checkpoint says that the log is closed. Before its first append, this writer signs another, which says that
 	// the log is open.
 	s.signer.SetClosed(true)
-	err = s.signer.Adopt()
+	if a.firstPolicy != nil && !a.audited.Load() {
+		err = s.signer.SignFirst(*a.firstPolicy)
+	} else {
+		err = s.signer.Adopt()
+	}
 	if vfs.IsDiskFull(err) && next == from && a.audited.Load() && !explicit {
 		// Every record is already signed, so only warn. The log must open on a full disk, so that retention can make
 		// room.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -26,7 +25,9 @@ import (
 // the setting is not stored. The JSON keys are those of 'jlq config --json'.
 //
 // [Open] uses each stored setting whose option is zero and not in
-// [Options.Override]. A writer keeps the settings that it was opened with.
+// [Options.Override]. Before each drop, a writer rereads the retention and hold limits that it took
+// from them, so it obeys one that was raised or removed. If it cannot read them, it drops nothing, logs
+// the error and keeps appending. Any other change applies from the next Open on.
 //
 // If a writer uses stored retention or compression, both start only after it has
 // stored a record or has been open for a minute. A program that opens a log, fails
@@ -70,6 +71,9 @@ const (
 	AllSettings     = ^Setting(0)
 )
 
+// dropLimits are the settings that decide what a trim drops.
+const dropLimits = RetentionLimits | SettingMaxHeldBytes | SettingMaxHeldAge
+
 // ConfigError reports an invalid jlq-config.json. It stops writers, but not readers.
 // Correct the file, or replace it with [WriteConfig].
 type ConfigError struct {
@@ -98,15 +102,15 @@ func ReadConfig(path string, opts *Options) (c Config, file string, err error) {
 
 // UpdateConfig calls change with the settings of the partition or topic at path,
 // and stores the result atomically and durably unless change fails. It drops no
-// records and works beside a running writer, which keeps its old settings; see [Config].
+// records and works beside a running writer; see [Config].
 // Concurrent updates run one at a time, and each waits for up to [Options.LockWait].
 //
 // If there is no log at path, UpdateConfig first creates an empty partition, unless
 // [Options.NoCreate] is set. Mode and AllowNetwork also apply. opts may be nil.
 //
 // The error is a [*ConfigError] if the stored settings are invalid. It matches
-// [ErrNoSegments] for a plain file, and [fs.ErrInvalid] for a negative value or
-// for one partition of a topic.
+// [ErrNoSegments] for a plain file, and [fs.ErrInvalid] for a negative value, for
+// a new age that [Retention.MaxAge] refuses, or for one partition of a topic.
 //
 // On a cluster, change is called again if another process has updated the settings meanwhile. A setting that needs
 // segments is refused with an error that matches cluster.ErrNeedsFiles.
@@ -121,6 +125,9 @@ func WriteConfig(path string, opts *Options, c Config) error {
 	return saveConfig(store.Resolve(o.FS, path), o, true, func(old *Config) error { *old = c; return nil })
 }
 
+// SetCopiesConfig tells [UpdateConfig] that the new settings are those of another log, so that it accepts any age.
+func (o *privateOptions) SetCopiesConfig() { o.copiesConfig = true }
+
 // applyConfig completes t.opts with the settings that are stored with a local log. It returns which
 // options it has set.
 func (t *target) applyConfig() (configured Setting, err error) {
@@ -132,6 +139,22 @@ func (t *target) applyConfig() (configured Setting, err error) {
 		return 0, err
 	}
 	return c.apply(&t.opts), nil
+}
+
+// rereadLimits replaces the limits of r that are in taken with those that a local log stores now, but with none
+// below the one that the log was opened with. A lower limit in a mirror's copy, for example, may come from its source.
+func (t *target) rereadLimits(r *Retention, taken Setting) error {
+	if taken == 0 {
+		return nil
+	}
+	c, _, err := readConfig(t.loc)
+	if err != nil {
+		return fmt.Errorf("nothing was dropped, because the stored limits cannot be read: %w", err)
+	}
+	stored, opened := settings.Values(c), t.opts.Retention.values()
+	stored = stored.With(stored.Stricter(taken, opened), opened)
+	r.setValues(r.values().With(taken, stored))
+	return nil
 }
 
 // storeLimits returns the retention limits of a log on a cluster: those of t.opts, completed with
@@ -340,7 +363,7 @@ func saveConfig(loc store.Location, opts Options, replace bool, change func(*Con
 	}
 
 	c, _, err := readConfig(loc)
-	data, err := changeConfig(loc, o.Logger, c, err, replace, change)
+	data, err := changeConfig(loc, o, c, err, replace, change)
 	if err != nil {
 		return err
 	}
@@ -353,7 +376,7 @@ func saveConfig(loc store.Location, opts Options, replace bool, change func(*Con
 func saveClusterConfig(loc store.Location, o *Options, replace bool, change func(*Config) error) error {
 	_, err := loc.Stat()
 	if errors.Is(err, fs.ErrNotExist) && !o.NoCreate && !strings.Contains(loc.Name(), "/") {
-		if _, err := changeConfig(loc, o.Logger, Config{}, nil, replace, change); err != nil {
+		if _, err := changeConfig(loc, o, Config{}, nil, replace, change); err != nil {
 			return err // the change is tried first, so that refused settings create no log
 		}
 		_, err = loc.OpenOrCreateLog(context.Background(), 0)
@@ -371,19 +394,28 @@ func saveClusterConfig(loc store.Location, o *Options, replace bool, change func
 		if old != nil {
 			c, _, err = parseConfig(file.String(), old, nil)
 		}
-		return changeConfig(loc, o.Logger, c, err, replace, change)
+		return changeConfig(loc, o, c, err, replace, change)
 	})
 }
 
 // changeConfig applies change to c, checks the result, and returns it as the new content of
 // jlq-config.json. c and err are the result of reading that file. If replace is set, an err that
 // reports invalid settings is ignored.
-func changeConfig(loc store.Location, logger *slog.Logger, c Config, err error, replace bool, change func(*Config) error) ([]byte, error) {
+func changeConfig(loc store.Location, o *Options, c Config, err error, replace bool, change func(*Config) error) ([]byte, error) {
 	if _, invalid := errors.AsType[*ConfigError](err); err != nil && !(invalid && replace) {
 		return nil, err
 	}
+	before := settings.Values(c)
 	if err := change(&c); err != nil {
 		return nil, err
+	}
+	if !o.copiesConfig {
+		// An age that is stored already must not block a change of another setting.
+		after := settings.Values(c)
+		lowered := after.Stricter(AllSettings, before) | SettingMaxSegments
+		if err := after.With(^lowered, settings.Values{}).CheckAges(); err != nil {
+			return nil, fmt.Errorf("%s: %w", loc, err)
+		}
 	}
 	if refused := settings.Values(c).Among(settings.NeedSegments); refused != 0 && !loc.Can(store.Segments) {
 		return nil, loc.Error("configure", errNeedsSegments(refused))
@@ -392,8 +424,6 @@ func changeConfig(loc store.Location, logger *slog.Logger, c Config, err error, 
 	if _, err := settings.Parse(data); err != nil {
 		return nil, fmt.Errorf("%s: %w: %w", loc, fs.ErrInvalid, err)
 	}
-	limits := Retention{MaxAge: c.MaxAge, MaxHeldAge: c.MaxHeldAge}
-	limits.warnOfUnits(logger, loc.String())
 	return data, nil
 }
 

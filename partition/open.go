@@ -40,12 +40,11 @@ import (
 // path may also be a URL; see [example.com/jlq/cluster].
 func Open(path string, opts *Options) (*Partition, error) {
 	o := opts.withDefaults()
-	if err := errors.Join(o.writer().Check(), o.Retention.check(), o.checkShared()); err != nil {
+	if err := errors.Join(o.writer().Check(), o.Retention.check(), o.limits().CheckAges(), o.checkShared()); err != nil {
 		return nil, err
 	}
 	o.FS = vfs.Anchor(o.FS, path)
 	p := &Partition{target: target{opts: o, loc: store.Resolve(o.FS, path)}}
-	o.Retention.warnOfUnits(o.Logger, p.loc.String())
 	if !p.loc.Can(store.Segments) {
 		if err := p.openStore(); err != nil {
 			return nil, err
@@ -113,7 +112,7 @@ func (p *Partition) openFiles(lockWaiter *handoff) error {
 		meta = &metaWriter{fs: t.opts.FS, dir: t.local.Path, perm: perm}
 		journal = &batchJournal{target: t, file: batches.NewJournal(t.opts.FS, t.local.Path, perm), meta: meta}
 	}
-	p.audit = &auditor{target: t, meta: meta}
+	p.audit = &auditor{target: t, meta: meta, firstPolicy: t.opts.signableLimits(configured)}
 	if t.opts.SigningKey != nil {
 		p.audit.signing = &signing{key: t.opts.SigningKey, losses: lossWatch{target: t, meta: meta}}
 	}

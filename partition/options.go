@@ -100,6 +100,9 @@ type Options struct {
 	// with a key fails with [ErrNotAudit]; see [example.com/jlq/audit.Init]. Without the
 	// key, an audit log can be opened, rolled and trimmed, but appends fail with
 	// [ErrNoKey].
+	//
+	// If MaxAge and MaxRecords of Retention are the only limits of a new audit log, they are signed
+	// as its policy. To change that, or to sign one later, use [example.com/jlq/audit.SignPolicy].
 	SigningKey *SigningKey
 
 	// Override lists the settings whose option applies even if it is zero. For the
@@ -185,6 +188,8 @@ type Options struct {
 	// member gives the partition's topic and its number there, for a partition that the topic does not list yet.
 	member merkle.Member
 	policy *merkle.Policy // the policy to sign; may be nil
+
+	copiesConfig bool // the settings to store are those of another log
 
 	// mirror holds the arguments of the OpenMirror call that opens the log, if any.
 	mirror mirrorOptions

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io/fs"
-	"log/slog"
 	"math"
 	"strings"
 	"sync/atomic"
@@ -28,7 +27,7 @@ import (
 // The writer runs a round of retention in the background after Open, after each
 // roll, periodically if MaxAge is set, and during Close. Dropped records cannot
 // be recovered, and reading them returns a [*RangeError]. In an audit log with a signed
-// policy, a round drops only what that policy allows too; see [example.com/jlq/audit.SignPolicy].
+// policy, a round drops only what that policy allows too; see [Options.SigningKey].
 //
 // A log on a cluster has no segments, so the limits apply to single records, and MaxSegments
 // is refused. Ages come from the servers' clocks. A round runs at most five seconds after an
@@ -48,7 +47,8 @@ type Retention struct {
 	// [Partition.Roll]. Without such a limit, Open warns even if there is no Logger.
 	MaxSegments int
 	// MaxAge is how long to keep a segment after its last append. 0 means no limit.
-	// A number without a unit, such as 28, is in nanoseconds, and causes a warning even without a Logger.
+	// A number without a unit, such as 28, is in nanoseconds. An age below a second is therefore refused with
+	// [fs.ErrInvalid], unless it is a whole number of milliseconds.
 	//
 	// Age comes from the modification time of the records file, not from timestamps
 	// in the records. If the segment's index and checksum file are both older, the
@@ -92,10 +92,18 @@ func (r *Retention) check() error {
 	return nil
 }
 
-// warnOfUnits warns of each age limit that looks like a number without a unit.
-func (r *Retention) warnOfUnits(logger *slog.Logger, path string) {
-	settings.WarnOfUnit(logger, path, "MaxAge", r.MaxAge)
-	settings.WarnOfUnit(logger, path, "MaxHeldAge", r.MaxHeldAge)
+// values returns the limits of r as settings.
+func (r *Retention) values() settings.Values {
+	return settings.Values{
+		MaxBytes: r.MaxBytes, MaxRecords: r.MaxRecords, MaxSegments: r.MaxSegments, MaxAge: r.MaxAge,
+		MaxHeldBytes: r.MaxHeldBytes, MaxHeldAge: r.MaxHeldAge,
+	}
+}
+
+// setValues replaces the limits of r with those of v.
+func (r *Retention) setValues(v settings.Values) {
+	r.MaxBytes, r.MaxRecords, r.MaxSegments, r.MaxAge = v.MaxBytes, v.MaxRecords, v.MaxSegments, v.MaxAge
+	r.MaxHeldBytes, r.MaxHeldAge = v.MaxHeldBytes, v.MaxHeldAge
 }
 
 // Hold keeps the records from Offset on for the consumer called Name.
@@ -148,10 +156,11 @@ func (r *retainer) run(ctx context.Context) {
 		return
 	}
 	r.started = true
-	policy := TrimPolicy{Retention: r.opts.Retention, brief: true, routine: true}
+	opened := r.opts.Retention
+	policy := TrimPolicy{Retention: opened, brief: true, routine: true, reread: r.configured & dropLimits}
 	for closing := false; ; {
 		wait := time.Duration(math.MaxInt64)
-		if policy.any() {
+		if opened.any() {
 			plan, err := r.trimmer.trim(&policy, false)
 			r.trimmer.logTrim(&plan, err)
 			if err != nil || len(plan.Held) > 0 || plan.awaitsPolicy {
@@ -161,8 +170,8 @@ func (r *retainer) run(ctx context.Context) {
 		if closing {
 			return
 		}
-		if policy.MaxAge > 0 {
-			wait = min(wait, max(policy.MaxAge/8, time.Millisecond), maxAgeRound)
+		if opened.MaxAge > 0 {
+			wait = min(wait, max(opened.MaxAge/8, time.Millisecond), maxAgeRound)
 		}
 		// Compression comes second, so that it spends no time on dropped segments.
 		if r.compressor != nil {
@@ -284,7 +293,7 @@ func (t *trimmer) logTrim(plan *TrimPlan, err error) {
 		logger.Debug("retention dropped segments", "log", t.local.Path,
 			"segments", segments, "records", records, "bytes", bytes, "start", plan.NewStart)
 		if plan.Unauthorized && !t.warnedUnsigned.Swap(true) {
-			logger.Warn("retention dropped records without a signed policy, so 'jlq verify --strict' fails; see --signing-key in 'jlq help config'", "log", t.local.Path)
+			logger.Warn("retention dropped records without a signed policy, so 'jlq verify' fails; see --signing-key in 'jlq help config'", "log", t.local.Path)
 		}
 		for _, l := range plan.Lost {
 			logger.Warn("retention dropped records that were still needed", "log", t.local.Path,

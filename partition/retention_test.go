@@ -73,20 +73,58 @@ func TestRetentionWithoutSegmentLimitWarns(t *testing.T) {
 	require.Contains(t, out.String(), "no segment limit is set")
 }
 
-func TestAgeWithoutUnitWarns(t *testing.T) {
-	var logged bytes.Buffer
-	defer slog.SetDefault(slog.Default())
-	slog.SetDefault(slog.New(slog.NewTextHandler(&logged, nil)))
-	for age, want := range map[time.Duration]int{28: 3, 28 * 86400: 3, 28 * time.Millisecond: 0, 28 * time.Hour: 0} {
-		logged.Reset()
-		dir, limits := filepath.Join(t.TempDir(), "log"), Retention{MaxAge: age}
-		p, err := Open(dir, &Options{SegmentRecords: 1, Retention: limits})
-		require.NoError(t, err)
+func TestAgeWithoutUnitIsRefused(t *testing.T) {
+	mem := trimFiles(t)
+	p := mustOpen(t, "p", &Options{FS: mem})
+	for _, limits := range []Retention{{MaxAge: 28}, {MaxAge: 28 * 86400}, {MaxRecords: 1, MaxHeldAge: 28}} {
+		_, err := Open("new", &Options{FS: mem, Retention: limits})
+		require.ErrorIs(t, err, fs.ErrInvalid)
+		_, err = p.PlanTrim(TrimPolicy{Retention: limits})
+		require.ErrorIs(t, err, fs.ErrInvalid)
 		_, err = p.ApplyTrim(TrimPolicy{Retention: limits})
-		require.NoError(t, err)
-		require.NoError(t, p.Close())
-		require.NoError(t, WriteConfig(dir, nil, Config{MaxAge: age}))
-		require.Equal(t, want, strings.Count(logged.String(), "MaxAge is only"), age)
+		require.ErrorIs(t, err, fs.ErrInvalid)
+		require.ErrorContains(t, WriteConfig("p", &Options{FS: mem}, Config(limits.values())), "Age is only")
+	}
+	_, err := Open("new", &Options{FS: mem, SegmentAge: 24, Retention: Retention{MaxSegments: 7}})
+	require.ErrorContains(t, err, "SegmentAge is only 24ns")
+	requireHolds(t, p, 0, 25)
+	require.NoError(t, p.Close())
+	require.NoError(t, WriteConfig("p", &Options{FS: mem}, Config{MaxAge: time.Millisecond}))
+}
+
+// Before each drop, a writer rereads the limits that it took from the stored settings.
+func TestWriterRereadsStoredLimits(t *testing.T) {
+	for name, c := range map[string]struct {
+		own     Retention
+		changed string // the new content of the settings file
+		start   int
+	}{
+		"unchanged":           {changed: `{"keep_records": 20}`, start: 80},
+		"raised":              {changed: `{"keep_records": 50}`, start: 50},
+		"lowered":             {changed: `{"keep_records": 10}`, start: 80},
+		"removed":             {changed: `{}`},
+		"replaced by another": {changed: `{"keep_segments": 1}`},
+		"invalid":             {changed: `{"keep_records": 2`},
+		"own option":          {own: Retention{MaxRecords: 30}, changed: `{}`, start: 70},
+		"own option, invalid": {own: Retention{MaxRecords: 30}, changed: `{`, start: 70},
+		"another own option":  {own: Retention{MaxSegments: 4}, changed: `{}`, start: 60},
+	} {
+		t.Run(name, func(t *testing.T) {
+			opts := &Options{FS: vfstest.NewMem(), SegmentRecords: 10, Retention: c.own}
+			require.NoError(t, WriteConfig("p", opts, Config{MaxRecords: 20}))
+			p := mustOpen(t, "p", opts)
+			require.NoError(t, vfs.ReplaceFile(opts.FS, filepath.Join("p", filename.Config), []byte(c.changed), 0o600))
+			for n := range 100 {
+				_, err := p.Append(line(100 + n))
+				require.NoError(t, err)
+			}
+			require.NoError(t, p.Close())
+			require.Equal(t, name == "invalid", p.Stats().Retention.Error != "")
+			r, err := OpenReader("p", opts)
+			require.NoError(t, err)
+			requireHolds(t, r, c.start, 100)
+			require.NoError(t, r.Close())
+		})
 	}
 }
 

@@ -147,11 +147,14 @@ func (o *Options) hasSegmentLimit() bool {
 
 // deriveSegmentLimits adds the segment limits that the retention limits need.
 func (o *Options) deriveSegmentLimits() {
-	r := &o.Retention
-	o.SegmentBytes, o.SegmentRecords, o.SegmentAge = settings.Values{
-		SegmentBytes: o.SegmentBytes, SegmentRecords: o.SegmentRecords, SegmentAge: o.SegmentAge,
-		MaxBytes: r.MaxBytes, MaxRecords: r.MaxRecords, MaxSegments: r.MaxSegments, MaxAge: r.MaxAge,
-	}.SegmentLimits()
+	o.SegmentBytes, o.SegmentRecords, o.SegmentAge = o.limits().SegmentLimits()
+}
+
+// limits returns the segment limits and the retention limits of o.
+func (o *Options) limits() settings.Values {
+	v := o.Retention.values()
+	v.SegmentBytes, v.SegmentRecords, v.SegmentAge = o.SegmentBytes, o.SegmentRecords, o.SegmentAge
+	return v
 }
 
 // activeSince returns when the active segment was started, or zero if that is unknown. Until the first roll,

@@ -39,7 +39,6 @@ func (p *Partition) Trim(before uint64) error {
 // PlanTrim reports what [Partition.ApplyTrim] would do, and why. It changes
 // nothing, and also works on a read-only partition.
 func (p *Partition) PlanTrim(policy TrimPolicy) (TrimPlan, error) {
-	policy.warnOfUnits(p.opts.Logger, p.loc.String())
 	return p.trimmer.preview(&policy)
 }
 
@@ -65,7 +64,6 @@ func (p *Partition) ApplyTrim(policy TrimPolicy) (TrimPlan, error) {
 	if policy.Sign && p.audit.signing == nil {
 		return TrimPlan{}, fmt.Errorf("%s: %w", p.loc, ErrNoKey)
 	}
-	policy.warnOfUnits(p.opts.Logger, p.loc.String())
 	return p.trimmer.trim(&policy, true)
 }
 
@@ -90,11 +88,22 @@ type TrimPolicy struct {
 	// beforeReason is why the segments that are not below Before are kept, if the caller derived Before from something else.
 	beforeReason string
 
-	routine bool // the trim must stay within the signed policy of an audit log
+	// routine marks a writer's own retention, or a trim by the stored limits. It must stay within the signed policy of an
+	// audit log.
+	routine bool
+	reread  Setting // the limits that the trim replaces with the stored ones, once it holds the locks
 	// brief makes the TrimPlan omit its reasons for keeping the segments that exceed no limit.
 	brief      bool
 	background bool            // this is background retention on a cluster, which may drop less to save reads
 	ctx        context.Context // interrupts the trim of a log without segments; nil means never
+}
+
+// check rejects limits that are negative or lack a unit. A stored limit applies however small it is.
+func (p *TrimPolicy) check() error {
+	if err := p.Retention.check(); err != nil || p.routine {
+		return err
+	}
+	return p.values().CheckAges()
 }
 
 type (
@@ -214,6 +223,10 @@ func (t *trimmer) trim(policy *TrimPolicy, seal bool) (TrimPlan, error) {
 	pass := func() (plan TrimPlan, err error) {
 		err = t.writer.Alone(func(turn writer.Turn) (err error) {
 			plan, err = t.withHolds(policy, true, func(holds []Hold) (TrimPlan, error) {
+				// The wait for the locks can be long, and a user may have raised a limit during it.
+				if err := t.rereadLimits(&policy.Retention, policy.reread); err != nil {
+					return TrimPlan{}, err
+				}
 				return t.raiseStart(turn, policy, holds, seal)
 			})
 			_, removeErr := t.removeDropped()

@@ -547,7 +547,7 @@ func (d *trimPlanner) exceeds(c trimCandidate, r *Retention) string {
 	case r.MaxSegments > 0 && c.newerSegments >= r.MaxSegments:
 		return followed + human.Count(r.MaxSegments, "segment")
 	case r.MaxAge > 0 && !c.missing && !c.appended.IsZero() && d.now.Sub(c.appended) > r.MaxAge:
-		return fmt.Sprintf("%s, more than %v", d.age(c), r.MaxAge)
+		return d.age(c) + ", more than " + r.values().Text(SettingMaxAge)
 	}
 	return ""
 }

@@ -103,7 +103,7 @@ func TestDecide(t *testing.T) {
 		{"records, the last is empty", empty, TrimPolicy{Retention: Retention{MaxRecords: 1}}, nil, "xx--", "is needed for the last 1 record"},
 		{"age", same, TrimPolicy{Retention: Retention{MaxAge: 150 * time.Minute}}, nil, "xx--", "was last appended to 2h0m0s ago"},
 		{"age, to the moment", same, TrimPolicy{Retention: Retention{MaxAge: 3 * h}}, nil, "x---", "was last appended to 3h0m0s ago"},
-		{"all too old", same, TrimPolicy{Retention: Retention{MaxAge: time.Minute}}, nil, "xxxx", "was last appended to 1h0m0s ago, more than 1m0s"},
+		{"all too old", same, TrimPolicy{Retention: Retention{MaxAge: time.Minute}}, nil, "xxxx", "was last appended to 1h0m0s ago, more than 1min"},
 		{"the strictest decides", same, TrimPolicy{Before: 10, Retention: Retention{MaxRecords: 20, MaxAge: 1000 * h}}, nil, "xx--", "extends past offset 9, is needed for the last 20 records, was last appended to 2h0m0s ago"},
 		{"one time in the future", tens(0, 4*h, -1000*h, 2*h, 0), TrimPolicy{Retention: Retention{MaxAge: h}}, nil, "xxx-", "was last appended to 0s ago"},
 		{"it goes with the next one only", tens(0, 4*h, -1000*h, 0, 0), TrimPolicy{Retention: Retention{MaxAge: h}}, nil, "x---", "has a modification time in the future; a later segment was last appended to 0s ago"},

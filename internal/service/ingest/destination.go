@@ -180,8 +180,7 @@ func (d *Destination) use(f func(target) error) (err error) {
 	for {
 		var config partition.Config
 		if d.opts.Resident {
-			// A writer keeps the settings that it was opened with, so it is reopened when they change. Otherwise it
-			// would still drop records after a retention limit was removed.
+			// A writer follows only raised and removed limits, so it is reopened when the settings change.
 			if config, err = d.settings(); err != nil {
 				return err
 			}

@@ -84,6 +84,15 @@ func (s *Signer) SetPolicy(p Policy, start uint64) error {
 	return s.addEvent(Event{Kind: EventPolicy, From: s.head.First, To: min(start, allowed), Policy: &p})
 }
 
+// SignFirst is [Signer.Adopt] for a new log without records. Its first checkpoint has the policy p, so no crash can leave
+// an audit log without it.
+func (s *Signer) SignFirst(p Policy) error {
+	if err := s.addEvent(Event{Kind: EventInit, From: s.head.First, To: s.head.First, Key: s.key.public.text}); err != nil {
+		return err
+	}
+	return s.signEvent(Event{Kind: EventPolicy, From: s.head.First, Policy: &p})
+}
+
 // AuthorizeTrim authorizes dropping the records [start, end), where start is the log's first offset. If records below
 // start were trimmed without authorization, that trim stays unauthorized.
 func (s *Signer) AuthorizeTrim(start, end uint64) error {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"iter"
 	"math"
+	"math/bits"
 	"reflect"
 	"strconv"
 	"strings"
@@ -132,6 +133,19 @@ func (c Values) Get(s Mask) string {
 func (c Values) Among(s Mask) (set Mask) {
 	for one := range c.fields(s) {
 		if c.Has(one) {
+			set |= one
+		}
+	}
+	return set
+}
+
+// Stricter returns the limits in s that c has, and that other lacks or sets higher.
+func (c Values) Stricter(s Mask, other Values) (set Mask) {
+	for one := range c.fields(s) {
+		i := bits.TrailingZeros32(uint32(one))
+		mine, theirs := reflect.ValueOf(c).Field(i), reflect.ValueOf(other).Field(i)
+		lower := mine.CanInt() && mine.Int() < theirs.Int() || mine.CanUint() && mine.Uint() < theirs.Uint()
+		if !mine.IsZero() && (theirs.IsZero() || lower) {
 			set |= one
 		}
 	}
