@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -513,9 +512,11 @@ func TestInitRefusesAPlantedPartition(t *testing.T) {
 }
 
 func TestPolicyAgeWithoutUnit(t *testing.T) {
-	var logged strings.Builder
-	l := &ledger{T: t, opts: partition.Options{FS: vfstest.NewMem(), SigningKey: memoryKey(t), Logger: slog.New(slog.NewTextHandler(&logged, nil))}}
-	l.append(0, 1)
-	l.signPolicy(Policy{MaxAge: 28})
-	require.Contains(t, logged.String(), "Policy.MaxAge is only 28ns")
+	opts := &partition.Options{FS: vfstest.NewMem(), SigningKey: memoryKey(t)}
+	require.NoError(t, Init(t.Context(), "log", opts))
+	err := SignPolicy(t.Context(), "log", opts, func(p *Policy) error {
+		p.MaxAge = 28
+		return nil
+	})
+	require.ErrorContains(t, err, "Policy.MaxAge is only 28ns")
 }

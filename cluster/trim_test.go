@@ -85,7 +85,7 @@ func testTrimLimits(t *testing.T, path string, opts partition.Options) {
 	trimTo(t, p, keeping(partition.Retention{MaxRecords: 80, MaxBytes: sizeOf(30, 100)}), 30)
 	require.Equal(t, records(30, 100), contents(t, p))
 	await(t, "the records to expire", func() bool {
-		plan, err := p.ApplyTrim(keeping(partition.Retention{MaxAge: time.Nanosecond}))
+		plan, err := p.ApplyTrim(keeping(partition.Retention{MaxAge: time.Millisecond}))
 		require.NoError(t, err)
 		return plan.NewStart == 100
 	})
@@ -111,7 +111,7 @@ func testTrimHolds(t *testing.T, path string, opts partition.Options) {
 	require.EqualValues(t, 30, lag(t, g).Lost)
 	trimTo(t, p, partition.TrimPolicy{Before: 60, Retention: partition.Retention{Hold: partition.HoldNothing}}, 60)
 	await(t, "the hold to expire", func() bool {
-		plan, err := p.ApplyTrim(keeping(partition.Retention{MaxRecords: 30, MaxHeldAge: time.Nanosecond}))
+		plan, err := p.ApplyTrim(keeping(partition.Retention{MaxRecords: 30, MaxHeldAge: time.Millisecond}))
 		require.NoError(t, err)
 		return plan.NewStart == 70
 	})

@@ -10,6 +10,7 @@ import (
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/mirrorfile"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/settings"
@@ -38,7 +39,7 @@ func settingNames(c partition.Config) string {
 func settingFlags(c partition.Config, mask settings.Mask) string {
 	var words []string
 	for s := settings.Mask(1); s <= partition.SettingSearchIndex; s <<= 1 {
-		switch value := settings.Values(c).Get(s & mask); value {
+		switch value := settings.Values(c).Text(s & mask); value {
 		case "":
 		case "true":
 			words = append(words, "--"+s.String())
@@ -167,7 +168,9 @@ func (j *job) replaceSettings(dest *snapshot, want partition.Config) error {
 			return err
 		}
 	}
-	err := partition.UpdateConfig(j.to.Path(), &partition.Options{NoCreate: true, AllowNetwork: j.AllowNetwork, FS: j.fs}, func(c *partition.Config) error {
+	opts := &partition.Options{NoCreate: true, AllowNetwork: j.AllowNetwork, FS: j.fs}
+	private.Of(opts).SetCopiesConfig()
+	err := partition.UpdateConfig(j.to.Path(), opts, func(c *partition.Config) error {
 		if *c != dest.settings && *c != want {
 			return errors.New("they were changed during the copy")
 		}

@@ -77,7 +77,7 @@ type Options struct {
 	SigningKey *audit.SigningKey
 
 	// NewKeepBytes and NewMaxAge are stored as the retention limits of each partition or topic
-	// that the server creates. 0 means no limit.
+	// that the server creates. 0 means no limit. New refuses an age that partition.Retention refuses.
 	NewKeepBytes int64
 	NewMaxAge    time.Duration
 
@@ -115,8 +115,7 @@ type Options struct {
 	// 1 MiB of a response. The default is 30 seconds.
 	ClientTimeout time.Duration
 
-	// Logger receives failed requests, dead letters, crash recovery and alerts. Nil disables logging, except that a
-	// warning about NewMaxAge goes to [slog.Default].
+	// Logger receives failed requests, dead letters, crash recovery and alerts. Nil disables logging.
 	Logger *slog.Logger
 
 	// Only tests set the remaining fields.
@@ -168,6 +167,9 @@ func New(path string, opts *Options) (*Server, error) {
 	if min(o.Every, o.ClientTimeout, o.RetryDelay, o.RetryFor, o.NewMaxAge) < 0 || min(o.MaxBodyBytes, o.MaxQueries, o.MaxWaiting, o.MaxLogs) < 0 || o.NewKeepBytes < 0 {
 		return nil, errors.New("server: intervals and limits must not be negative")
 	}
+	if err := settings.CheckAge("NewMaxAge", o.NewMaxAge); err != nil {
+		return nil, fmt.Errorf("server: %w", err)
+	}
 	o.Hosts, o.Secrets, o.AppendTokens = slices.Clone(o.Hosts), slices.Clone(o.Secrets), slices.Clone(o.AppendTokens)
 	for i, secret := range o.Secrets {
 		o.Secrets[i] = store.Absolute(secret) // A secret stays hidden after a change of the working directory.
@@ -178,7 +180,6 @@ func New(path string, opts *Options) (*Server, error) {
 	o.lockWait = cmp.Or(o.lockWait, 3*time.Second)
 	o.maxIdle = cmp.Or(o.maxIdle, min(cmp.Or(store.OpenLimit(), 1<<20)/16, 1024)) // a written partition has about six files open
 	o.maxSpoolBytes, o.countBytes = cmp.Or(o.maxSpoolBytes, 4<<30), cmp.Or(o.countBytes, 4<<20)
-	settings.WarnOfUnit(o.Logger, store.Resolve(nil, path).String(), "NewMaxAge", o.NewMaxAge)
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 
 	var rules *alert.Config

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -229,11 +228,8 @@ func TestNewRejectsBadOptions(t *testing.T) {
 }
 
 func TestNewMaxAgeWithoutUnit(t *testing.T) {
-	var logged strings.Builder
-	s, err := New(t.TempDir(), &Options{Token: token, Write: true, NewMaxAge: 28, Logger: slog.New(slog.NewTextHandler(&logged, nil))})
-	require.NoError(t, err)
-	require.NoError(t, s.Close())
-	require.Contains(t, logged.String(), "NewMaxAge is only 28ns")
+	_, err := New(t.TempDir(), &Options{Token: token, Write: true, NewMaxAge: 28})
+	require.ErrorContains(t, err, "NewMaxAge is only 28ns")
 }
 
 func TestCloseDrains(t *testing.T) {
