@@ -106,10 +106,13 @@ the setting off.
 while append runs; see 'jlq help trim'. The strictest limit applies. append derives the
 segment limits that they need, unless you set those. Records that a consumer group
 has not consumed are kept, up to --max-held-bytes and --max-held-age. append reports
-what it dropped and which groups prevented a drop.
+what it dropped and which groups prevented a drop. It refuses a limit whose unit is in doubt:
+write 6min for 6m, and 500B for 500.
 
 An audit log requires --signing-key and --sync always; see 'jlq help audit'. With a key,
-a new log becomes an audit log, and an existing ordinary log is refused.
+a new log becomes an audit log, and an existing ordinary log is refused. If --max-age and
+--keep-records are the only limits of a new audit log, append signs them as its policy; see
+'jlq help config'.
 
 By default append locks the log until it exits. It fails with exit code 6 if another
 writer holds the lock. With --shared it locks the log for each batch and waits up to one
@@ -217,6 +220,9 @@ func (c *appendCommand) run(cmd *cobra.Command, args []string) error {
 	}
 	if err != nil {
 		return damaged(c.loc, err)
+	}
+	if c.opts.SigningKey != nil {
+		c.settings.warnOfUnsigned(c.app, c.loc)
 	}
 	rejects, err := c.openOutputs()
 	for i := 0; i < len(files) && err == nil; i++ {

@@ -32,8 +32,12 @@ Every writer applies the stored settings: append, import and Go programs. A writ
 flag replaces that one setting for that run. For example, --max-age 0 or
 --compress=false turns it off. 'jlq trim LOG' without limits uses the stored ones.
 
-You can store settings while a writer is running, but they take effect only when it
-opens the log again. Restart it after you raise or remove a retention limit.
+You can store settings while a writer is running. Before each drop, it rereads the limits
+that it took from them, so it obeys one that you raise or remove. Any other change takes
+effect when it opens the log again.
+
+config refuses a limit whose unit is in doubt. Write 6min for 6m, which could mean months,
+and 500B for a small size such as 500. In jlq-config.json, these are always minutes and bytes.
 
 config drops and compresses nothing itself, but reports the records that exceed the new
 limits. A writer starts to drop and compress once it has stored a record, has met a
@@ -46,17 +50,21 @@ A topic has one set of settings. The limits apply to each of its partitions sepa
 including those that are added later.
 
 The settings are in LOG/jlq-config.json, which you can edit. If it is invalid, writers
-refuse to start and readers are unaffected. Correct the file, or replace it with --reset.
+refuse to start, running writers drop nothing by its limits, and readers are unaffected.
+Correct the file, or replace it with --reset.
 
 With --signing-key, config also signs --max-age, --keep-records and --sign-interval as the
 policy of an audit log. Retention then needs no key, drops only what the policy allows, and
-passes 'jlq verify --strict'. It can keep records for up to 1/32 longer than --max-age. Limits
+passes 'jlq verify'. It can keep records for up to 1/32 longer than --max-age. Limits
 of bytes and segments cannot be signed. A stored limit that is not signed yet must be given
 again. Stop the writers first, unless they are shared. The signed policy is shown on stderr, or
 in the key signed_policy.
 
+In an audit log without a policy, config refuses to add or lower a retention limit without
+--signing-key. A mirror's copy cannot be signed, and accepts any limit.
+
 A log on a cluster has no segments. It accepts --keep-bytes, --keep-records, --max-age,
---max-held-bytes and --max-held-age. Its writers follow changes of these limits without a
+--max-held-bytes and --max-held-age. Its writers follow any change of these limits without a
 restart, unless they were started without any limit.`
 
 type configCommand struct {
@@ -160,9 +168,16 @@ func (c *configCommand) show(loc store.Location) (settings.Values, error) {
 	}
 	err = cmp.Or(err, c.out.Flush())
 	if audited {
-		c.reportPolicy(path, policy, config)
+		c.reportPolicy(loc, policy, config)
 	}
 	return config, err
+}
+
+// needsRestart reports whether the settings have changed in a way that a running writer does not follow. It follows only
+// a retention or hold limit that is raised or removed.
+func needsRestart(before, after settings.Values) bool {
+	const limits = partition.RetentionLimits | holdLimits
+	return after.Stricter(limits, before) != 0 || before.With(limits, after) != after
 }
 
 // store changes the settings, prints them and reports their consequences.
@@ -179,9 +194,12 @@ func (c *configCommand) store(cmd *cobra.Command, loc store.Location) error {
 	isNew := errors.Is(err, fs.ErrNotExist)
 	opts := &partition.Options{NoCreate: !c.settings.values.Has(partition.AllSettings), Mode: mode, AllowNetwork: c.network, Logger: c.logger()}
 	if c.key != "" {
-		if err := c.signPolicy(cmd.Context(), loc, *opts, cmd.Flags().Changed("sign-interval")); err != nil {
-			return err
-		}
+		err = c.signPolicy(cmd.Context(), loc, *opts, cmd.Flags().Changed("sign-interval"))
+	} else {
+		err = c.refuseUnsigned(loc)
+	}
+	if err != nil {
+		return err
 	}
 	var before partition.Config
 	given, after := c.settings.given, partition.Config(c.settings.values)
@@ -208,8 +226,10 @@ func (c *configCommand) store(cmd *cobra.Command, loc store.Location) error {
 	switch {
 	case isNew:
 		c.report("%s: created an empty partition with these settings", path)
+	case !needsRestart(settings.Values(before), config):
+		c.report("%s: settings stored", path)
 	case loc.Can(store.Segments):
-		c.report("%s: settings stored; a running writer keeps its old settings until it is restarted", path)
+		c.report("%s: settings stored; a running writer applies them only after a restart, except for raised or removed limits", path)
 	default:
 		c.report("%s: settings stored; running writers follow them, but one that started without a retention limit needs a restart", path)
 	}

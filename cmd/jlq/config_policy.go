@@ -5,12 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"strconv"
 	"strings"
 
 	"example.com/jlq/audit"
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/settings"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/partition"
 )
 
@@ -68,6 +71,61 @@ func (c *configCommand) signPolicy(ctx context.Context, loc store.Location, opts
 	return auditError(loc, err)
 }
 
+// refuseUnsigned rejects a retention limit whose drops would make the audit log at loc fail its verification. A signed
+// policy bounds every stored limit, and a copy cannot be signed, so both take any. A limit that is stored already can be
+// kept or raised.
+func (c *configCommand) refuseUnsigned(loc store.Location) error {
+	if !c.settings.values.Has(partition.RetentionLimits) || !lacksPolicy(loc) || mayBeMirrorCopy(loc) {
+		return nil
+	}
+	stored, _, err := partition.ReadConfig(loc.Given(), nil)
+	if err != nil && !c.reset {
+		return err
+	}
+	unsigned := c.settings.values.Stricter(partition.RetentionLimits, settings.Values(stored))
+	if unsigned == 0 {
+		return nil
+	}
+	hint := "add --signing-key to sign it"
+	if unsigned&^provableLimits != 0 {
+		hint = "only --max-age and --keep-records can be signed, with --signing-key; to drop by another limit, give it to 'jlq trim --signing-key'"
+	}
+	return &usageError{fmt.Errorf("config: %s is an audit log, and would fail 'jlq verify' after a drop by an unsigned %v", loc.Given(), unsigned), hint}
+}
+
+// lacksPolicy reports whether the log at loc is known to be an audit log without a signed policy.
+func lacksPolicy(loc store.Location) bool {
+	if audited, err := audit.Enabled(loc.Given()); err != nil || !audited {
+		return false
+	}
+	policy, err := audit.ReadPolicy(loc.Given())
+	return err == nil && policy == nil
+}
+
+// mayBeMirrorCopy reports whether the audit log or topic at loc may be a mirror's copy, to which no other program
+// has appended.
+func mayBeMirrorCopy(loc store.Location) bool {
+	if !loc.Can(store.Signing) { // Only a mirror can store an audit log there.
+		return true
+	}
+	partitions := []store.Location{loc}
+	if m, err := topicfile.Read(loc); err == nil {
+		partitions = nil
+		for _, i := range m.All() {
+			partitions = append(partitions, loc.Join(strconv.Itoa(i)))
+		}
+	}
+	for _, p := range partitions {
+		meta, _, err := segment.ReadMeta(p.FS(), p.Path())
+		// A mirror marks only a copy that it validates strictly. Any other log may be one too.
+		copied := meta.Mirror || meta.Validate != segment.ValidateStrictName
+		if err != nil || !copied {
+			return false
+		}
+	}
+	return true
+}
+
 // signedPolicy returns the policy of the log at loc, or nil, and whether it is known to be an
 // audit log. A damaged one must not hide the stored settings, so an error is only reported.
 func (c *configCommand) signedPolicy(loc store.Location) (policy *audit.Policy, audited bool) {
@@ -85,11 +143,17 @@ func (c *configCommand) signedPolicy(loc store.Location) (policy *audit.Policy, 
 }
 
 // reportPolicy describes the policy of an audit log, and how the stored limits differ from it.
-func (c *configCommand) reportPolicy(path string, policy *audit.Policy, stored settings.Values) {
+func (c *configCommand) reportPolicy(loc store.Location, policy *audit.Policy, stored settings.Values) {
+	path := loc.Given()
 	if policy == nil {
-		if stored.Has(partition.RetentionLimits) {
-			c.report("%s: the retention limits are not signed, so a trim fails 'jlq verify --strict'; store them with --signing-key", path)
+		if !stored.Has(partition.RetentionLimits) {
+			return
 		}
+		remedy := "store them with --signing-key"
+		if mayBeMirrorCopy(loc) {
+			remedy = authorizeCopy
+		}
+		c.report("%s: the retention limits are not signed, so their first drop fails 'jlq verify'; %s", path, remedy)
 		return
 	}
 	signed := settings.Values{MaxAge: policy.MaxAge, MaxRecords: policy.MaxRecords}
@@ -107,5 +171,5 @@ func settingText(values settings.Values, s partition.Setting) string {
 	if !values.Has(s) {
 		return "not set"
 	}
-	return values.Get(s)
+	return values.Text(s)
 }

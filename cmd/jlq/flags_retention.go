@@ -70,7 +70,13 @@ func (f *settingFlags) add(cmd *cobra.Command, which partition.Setting) {
 		}
 		flag := cmd.Flags().VarPF(parsed(s.typ, func(text string) error {
 			f.given |= s.Setting
-			return f.values.Set(s.Setting, text)
+			if err := f.values.Set(s.Setting, text); err != nil {
+				return err
+			}
+			if f.values.With(^s.Setting, settings.Values{}).CheckAges() != nil {
+				return fmt.Errorf("%q: want at least 1s, or whole milliseconds", text)
+			}
+			return nil
 		}), s.String(), "", s.usage)
 		if s.typ == "bool" {
 			flag.NoOptDefVal = "true"
@@ -116,6 +122,14 @@ func (f *settingFlags) configure(command string, loc store.Location, o *partitio
 	return nil
 }
 
+// warnOfUnsigned reports limits that the flags give to the writer of the audit log at loc, unless a signed policy bounds
+// them. The writer goes on, because refusing would lose its input.
+func (f *settingFlags) warnOfUnsigned(a *app, loc store.Location) {
+	if f.values.Has(partition.RetentionLimits) && lacksPolicy(loc) {
+		a.report("%s: the retention limits are not signed, so their first drop fails 'jlq verify'; sign --max-age or --keep-records with 'jlq config --signing-key'", loc.Given())
+	}
+}
+
 // retentionOf returns the retention settings of c.
 func retentionOf(c settings.Values) partition.Retention {
 	return partition.Retention{
@@ -141,7 +155,7 @@ func (f *beforeFlags) add(cmd *cobra.Command, usage string) {
 
 // parse checks the flags and returns the log that they apply to: loc, or the
 // partition that a record ID names.
-func (f *beforeFlags) parse(a *app, cmd *cobra.Command, loc store.Location) (log store.Location, err error) {
+func (f *beforeFlags) parse(cmd *cobra.Command, loc store.Location) (log store.Location, err error) {
 	var before query.Range
 	if f.text != "" {
 		now := zoneOf(cmd).now()
@@ -158,9 +172,6 @@ func (f *beforeFlags) parse(a *app, cmd *cobra.Command, loc store.Location) (log
 		}
 	}
 	f.bound = before.From
-	if f.bound.Kind == query.AtTime {
-		a.warnOfCutoff("--before "+f.text, f.bound.Time)
-	}
 	if f.field != "" && f.bound.Kind != query.AtTime {
 		flags := jsonl.TimeFlags(string(f.field))
 		err = fmt.Errorf("%s: %s requires --before @TIME", cmd.Name(), strings.Fields(flags)[0])

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/audit"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/service/trim"
@@ -74,12 +75,18 @@ a lifecycle rule has expired. A mirror may be running.
 
 In an audit log with a signed policy (see 'jlq help config'), stored limits drop only what that
 policy allows too. So do --max-age and --keep-records if they are no stricter than the policy.
-Any other trim fails 'jlq verify --strict', unless --signing-key signs it. That needs a limit on
-the command line, and JLQ_SIGNING_KEY does not apply.
+Any other drop needs --signing-key, or the log would fail 'jlq verify'. The key signs only a
+limit on the command line, and JLQ_SIGNING_KEY does not apply. A mirror's copy cannot be signed,
+so its stored limits need no key.
 
-In a script, add --fail-on-warning. trim then plans every partition first. If it warns of a
-limit, a timestamp, damage or a missing signature, it changes nothing and exits with code 4.
-What it reports of consumer groups and remaining copies does not count as a warning.
+trim changes nothing in any partition, and exits with code 4, if it warns of one of these:
+
+  * A limit whose unit is in doubt. Write 6min for 6m, and 500B for a small size such as 500.
+  * An empty --before, an empty variable in place of any limit, or a TIME in the future.
+  * With --before @TIME, a timestamp or damage that puts the cutoff in doubt.
+  * A drop from an audit log that no key or policy authorizes.
+
+A dry run still shows the plan. To proceed despite a warning, add --fail-on-warning=false.
 
 The exit code is 1 if there is nothing to drop, also if a segment was sealed. It is 6 if a
 writer holds the lock, and there is something to drop or seal.`
@@ -98,6 +105,9 @@ type trimCommand struct {
 	job      trim.Job
 	json     bool
 	cautious bool // --fail-on-warning
+
+	rehearsed map[string]rehearsal // by the path of the partition
+	refused   bool                 // a warning forbids any change
 }
 
 func (a *app) trimCmd() *cobra.Command {
@@ -107,8 +117,8 @@ func (a *app) trimCmd() *cobra.Command {
 		Short: "drop the oldest segments (dry run unless --execute is given)",
 		Long:  trimLong,
 		Example: `  jlq trim --keep-bytes 20G orders
-  jlq trim --before @-30d --fail-on-warning --execute orders
-  jlq trim --max-age 7d --max-held-age 30d --fail-on-warning --execute orders
+  jlq trim --before @-30d --execute orders
+  jlq trim --max-age 7d --max-held-age 30d --execute orders
   jlq trim --keep-records 0 --execute orders`,
 		Args: wantArgs(1, 1, "one LOG"),
 		RunE: c.run,
@@ -162,8 +172,11 @@ func (c *trimCommand) run(cmd *cobra.Command, args []string) (err error) {
 			return &usageError{err: errors.New("trim: no limit is set"), hint: "add --before, --keep-records, --keep-bytes, --keep-segments or --max-age, or store a limit with 'jlq config'"}
 		}
 	}
-	if loc, err = c.before.parse(c.app, cmd, loc); err != nil {
+	if loc, err = c.before.parse(cmd, loc); err != nil {
 		return err
+	}
+	if c.before.bound.Kind == query.AtTime {
+		c.warnOfCutoff("--before "+c.before.text, c.before.bound.Time)
 	}
 	c.job.SigningKey, err = c.key.load(c.app)
 	if err != nil {
@@ -176,26 +189,70 @@ func (c *trimCommand) run(cmd *cobra.Command, args []string) (err error) {
 	}
 	c.job.MaxRecordBytes = int(c.max)
 	c.job.Logger = c.logger()
+	var refusal error
 	if c.cautious {
+		c.rehearsed = map[string]rehearsal{}
 		if err := c.eachPartition(cmd.Context(), loc, false, c.rehearse); err != nil {
 			return err
 		}
-		if err := c.stopIfWarned(); err != nil {
-			return err
-		}
+		refusal = c.stopIfWarned()
 	}
-	return c.eachPartition(cmd.Context(), loc, true, c.trim)
-}
-
-// rehearse plans the trim of one partition, and prints only its warnings.
-func (c *trimCommand) rehearse(ctx context.Context, loc store.Location) error {
-	job := c.job
-	job.Execute = false
-	result, err := c.runJob(ctx, job, loc)
-	if err == nil {
-		c.warnOfPlan(loc, &result.TrimPlan)
+	c.refused = refusal != nil
+	if c.refused && c.job.Execute {
+		return refusal
+	}
+	err = c.eachPartition(cmd.Context(), loc, true, c.trim)
+	if code := exitCode(err); c.refused && (code == exitOK || code == exitMissing) {
+		c.complain(err)
+		return refusal
 	}
 	return err
+}
+
+// rehearsal is what the trim of one partition reuses from its plan.
+type rehearsal struct {
+	before      uint64 // the offset of --before, which can take long to find
+	keptBecause string
+	err         error // why there is no plan; it does not stop the trims of other partitions
+}
+
+// rehearse plans the trim of one partition if that can cause a warning, and prints only the warnings.
+func (c *trimCommand) rehearse(ctx context.Context, loc store.Location) error {
+	needsAuthority := c.needsAuthority(loc)
+	if !needsAuthority && c.before.bound.Kind != query.AtTime {
+		return nil
+	}
+	var r rehearsal
+	job := c.job
+	job.Execute = false
+	if job.Before != nil {
+		job.Before = func(ctx context.Context, log *reader.Log) (_ uint64, _ string, err error) {
+			r.before, r.keptBecause, err = c.resolveBefore(ctx, log)
+			return r.before, r.keptBecause, err
+		}
+	}
+	result, err := c.runJob(ctx, job, loc)
+	if ctx.Err() != nil {
+		return cmp.Or(err, context.Cause(ctx))
+	}
+	r.err = err
+	c.rehearsed[loc.Given()] = r
+	if err == nil && needsAuthority && result.Unauthorized {
+		c.warnOfUnauthorized(loc, false)
+	}
+	return nil
+}
+
+// needsAuthority reports whether the partition at loc may be an audit log from which this trim must not drop more than
+// its policy allows. Objects that have expired are gone already, and the stored limits of a copy cannot be signed.
+func (c *trimCommand) needsAuthority(loc store.Location) bool {
+	if c.job.SigningKey != nil || c.job.Expired {
+		return false
+	}
+	if audited, err := audit.Enabled(loc.Given()); err == nil && !audited {
+		return false
+	}
+	return !c.job.Stored || !mayBeMirrorCopy(loc)
 }
 
 // resolveBefore is the [trim.Job.Before] of --before.
@@ -231,7 +288,13 @@ func (c *trimCommand) runJob(ctx context.Context, job trim.Job, loc store.Locati
 // trim runs the job on one partition, and prints its result.
 func (c *trimCommand) trim(ctx context.Context, loc store.Location) error {
 	path := loc.Given()
-	result, failed := c.runJob(ctx, c.job, loc)
+	job := c.job
+	if r, ok := c.rehearsed[path]; r.err != nil {
+		return r.err
+	} else if ok && job.Before != nil {
+		job.Before = func(context.Context, *reader.Log) (uint64, string, error) { return r.before, r.keptBecause, nil }
+	}
+	result, failed := c.runJob(ctx, job, loc)
 	if result.VersionsRemain {
 		c.report("%s: earlier versions behind delete markers still hold records below offset %d; after the trim, jlq no longer reads them", path, result.ExpiredBelow)
 	}
@@ -250,25 +313,21 @@ func (c *trimCommand) trim(ctx context.Context, loc store.Location) error {
 	return failed // If set, the segments are dropped but some of their files remain.
 }
 
-// authorizeCopy tells how the trim of a copy passes a strict verification.
+// authorizeCopy tells how the trim of a copy passes a verification.
 const authorizeCopy = "the key holder can sign a policy or a trim that covers these records in the source; then run the mirror"
 
-// warnOfPlan warns if no signed policy allows the trim of an audit log, or if --force drops records although the offsets
-// of the consumer groups cannot be read.
-func (c *trimCommand) warnOfPlan(loc store.Location, plan *partition.TrimPlan) {
-	remedy, lost := "add --signing-key to authorize it", "would lose"
-	if plan.Done {
-		remedy, lost = "the key holder can accept it with 'jlq audit accept'", "lost"
-	}
-	if loc.Can(store.Archival) {
+// warnOfUnauthorized says that no signed policy allows the trim of the audit log at loc, which is done or only planned.
+func (c *trimCommand) warnOfUnauthorized(loc store.Location, done bool) {
+	remedy := "add --signing-key to authorize it"
+	switch {
+	case mayBeMirrorCopy(loc):
 		remedy = authorizeCopy
+	case done:
+		remedy = "the key holder can accept it with 'jlq audit accept'"
+	case c.job.Stored:
+		remedy = "sign the limits with 'jlq config --signing-key', or give trim a limit and --signing-key"
 	}
-	if plan.Unauthorized {
-		c.report("%s: no signed policy allows this trim, so it fails 'jlq verify --strict'; %s", loc.Given(), remedy)
-	}
-	if plan.HoldsUnknown != "" {
-		c.report("%s: cannot determine which groups %s records: %s", loc.Given(), lost, plan.HoldsUnknown)
-	}
+	c.report("%s: no signed policy allows this trim, so it fails 'jlq verify'; %s", loc.Given(), remedy)
 }
 
 // printResult prints the plan on stdout and a summary on stderr.
@@ -299,10 +358,15 @@ func (c *trimCommand) printResult(ctx context.Context, loc store.Location, resul
 	for _, h := range plan.Held {
 		c.report("%s: group %s still needs offset %d; %s", path, h.Name, h.Offset, heldAdvice(loc, h.Name))
 	}
-	c.warnOfPlan(loc, plan)
+	if plan.Unauthorized && !c.refused { // Otherwise the rehearsal has warned.
+		c.warnOfUnauthorized(loc, plan.Done)
+	}
 	lost := "would lose"
 	if plan.Done {
 		lost = "lost"
+	}
+	if plan.HoldsUnknown != "" {
+		c.report("%s: cannot determine which groups %s records: %s", path, lost, plan.HoldsUnknown)
 	}
 	for _, l := range plan.Lost {
 		c.report("%s: group %s %s %s starting at offset %d", path, l.Name, lost, ui.Records(l.Records), l.Offset)
@@ -358,7 +422,8 @@ func (c *trimCommand) printResult(ctx context.Context, loc store.Location, resul
 	case plan.Done:
 		c.report("%s: dropped %s; the log now starts at offset %d%s", path, dropped, plan.NewStart, c.variables)
 	default:
-		c.report("%s: would drop %s; the log would start at offset %d%s; add --execute to apply", path, dropped, plan.NewStart, c.variables)
+		c.report("%s: would drop %s; the log would start at offset %d%s%s", path, dropped, plan.NewStart, c.variables,
+			textIf(!c.refused, "; add --execute to apply"))
 	}
 	return nil
 }

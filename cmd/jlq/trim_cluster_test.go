@@ -31,8 +31,8 @@ func TestTrimOnCluster(t *testing.T) {
 		1 trim --keep-records 10 --execute $C/log => group billing still needs offset 45
 		1 trim --before 101 --execute $C/log => $C/log: offset 101 does not exist yet
 		2 trim --keep-segments 1 $C/log => keep-segments: supported only for local files
-		0 trim --keep-bytes 30 --force --execute $C/log => group billing lost 45 records
-		0 append --keep-records 1 --max-held-bytes 30 $C/log => dropped 100 records that a group had not consumed
+		0 trim --keep-bytes 30B --force --execute $C/log => group billing lost 45 records
+		0 append --keep-records 1 --max-held-bytes 30B $C/log => dropped 100 records that a group had not consumed
 		2 roll $C/log => only on local files
 		0 topic create -p 2 $C/shop => created
 		0 append $C/shop => 100 records stored
@@ -48,7 +48,12 @@ func TestTrimOnCluster(t *testing.T) {
 		0 trim --execute $C/ledger => the log now starts at offset 40
 		0 mirror $C/ledger $D/restored => 60 records copied
 		0 verify --strict --public-key $D/key.pub $D/restored => trimmed: records 0 to 39
-		0 trim --keep-records 10 --execute $C/ledger => fails 'jlq verify --strict'
+		4 trim --keep-records 10 --execute $C/ledger => nothing was changed
+		0 trim --keep-records 10 --fail-on-warning=false --execute $C/ledger => fails 'jlq verify'
+		0 append --signing-key $D/key $D/unsigned => 100 records stored
+		0 mirror $D/unsigned $C/unsigned => 100 records copied
+		0 config --keep-records 10 $C/unsigned => the next writer can drop 90 records
+		0 trim --execute $C/unsigned => the log now starts at offset 90
 		0 config --keep-records 500 $D/source => created an empty partition
 		0 append $D/source => 100 records stored
 		0 mirror --groups $D/source $C/backup => 100 records copied
