@@ -57,7 +57,7 @@ func (a *app) compressCmd() *cobra.Command {
   jlq compress --undo orders`,
 		Args: wantArgs(1, 1, "one LOG"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			loc, err := c.before.parse(c.app, cmd, store.Resolve(nil, args[0]))
+			loc, err := c.before.parse(cmd, store.Resolve(nil, args[0]))
 			if err != nil {
 				return err
 			}

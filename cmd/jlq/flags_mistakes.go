@@ -125,6 +125,9 @@ func (a *app) checkEmpty(cmd *cobra.Command, args []string) error {
 		case slices.Contains(neverEmpty, name):
 			command := strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()+" ")
 			return &usageError{fmt.Errorf("%s: %s is set but empty", command, empty), "give it a value, or remove it to run without --" + name}
+		case !f.Changed && cmd.Name() == "trim" && commandLine{a, cmd, args}.given("before keep-bytes keep-records keep-segments max-age") != "":
+			// Beside another limit, a missing one only keeps more records, so this must not count as a warning that stops the trim.
+			a.ui.Report("%s is set but empty; running without --%s", empty, name)
 		case !f.Changed || name != "token-file": // serve rejects that flag itself
 			a.report("%s is set but empty; running without --%s", empty, name)
 		}

@@ -89,7 +89,9 @@ func (a *app) rootWith(commands ...*cobra.Command) *cobra.Command {
 				return err
 			}
 			line.remarkOnOrder()
-			line.warnOfLimits()
+			if err := line.checkLimits(); err != nil {
+				return err
+			}
 			line.remarkOnHabits()
 			if err := a.connect(cmd, args); err != nil {
 				return err
