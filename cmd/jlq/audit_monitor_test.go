@@ -121,7 +121,7 @@ func TestMonitorAgreesWithVerify(t *testing.T) {
 			w.write("ledger/1/00000000000000000000.jsonl", "{}\n")
 			w.must("", "append @ledger/1 --signing-key @key")
 		}},
-		{"unsigned trim", audit.KindTrimmed, "", func(w watched) { w.must("", "trim @ledger/0 --keep-records 1 --execute") }},
+		{"unsigned trim", audit.KindTrimmed, "", func(w watched) { w.must("", "trim @ledger/0 --keep-records 1 --fail-on-warning=false --execute") }},
 		{"signed trim of a copy", audit.KindMissing, "--retained-from 0", func(w watched) {
 			w.must("", "trim @ledger/0 --keep-records 1 --execute --signing-key @key")
 		}},

@@ -190,7 +190,7 @@ func (m *model) trim() {
 	keep := m.rand.IntN(pick(m, 1, 100, 400))
 	before := m.stat(m.log)
 	dirty := m.dirty
-	_, finished := m.try("", m.maybeSigned("trim", "--keep-records", strconv.Itoa(keep), "--execute", m.log)...)
+	_, finished := m.try("", m.maybeSigned("trim", "--keep-records", strconv.Itoa(keep), "--fail-on-warning=false", "--execute", m.log)...)
 	for i := range m.parts {
 		p := &m.parts[i]
 		p.mayTrim(len(p.sent) - keep)
@@ -206,7 +206,7 @@ func (m *model) config() {
 	switch m.rand.IntN(5) {
 	case 0:
 		keep := pick(m, 150, 300)
-		if _, finished := m.try("", m.maybeSigned("config", "--keep-records", strconv.Itoa(keep), m.log)...); finished || m.keep == 0 || keep < m.keep {
+		if _, finished := m.try("", m.signed("config", "--keep-records", strconv.Itoa(keep), m.log)...); finished || m.keep == 0 || keep < m.keep {
 			m.keep = keep
 		}
 	case 1:

@@ -48,6 +48,6 @@ func TestCompressFaults(t *testing.T) {
 	runMatrix(t, []*command{
 		{"compress", strings.Fields("compress p"), 0, leftRolled(signed), plainFiles(1)},
 		{"undo", strings.Fields("compress --undo p"), 0, compressed, plainFiles(3)},
-		{"trim", strings.Fields("trim --before 7 --execute p"), 3, compressed, droppedTwo},
+		{"trim", strings.Fields("trim --before 7 --fail-on-warning=false --execute p"), 3, compressed, droppedTwo},
 	}, 1)
 }

@@ -26,7 +26,7 @@ const cases = [
   ["reordered", "changed", (log) => edit(segment(log), numbered(0, 2), numbered(1, 2) + numbered(0, 1))],
   ["truncated", "missing", (log) => edit(segment(log), numbered(2, 4), "")],
   ["recounted", "signature", (log) => edit(join(logs, log, "audit.checkpoint"), /^4$/m, "3")],
-  ["trimmed", "trimmed", (log) => jlq(["trim", log, "--keep-records", "0", "--execute"])],
+  ["trimmed", "trimmed", (log) => jlq(["trim", log, "--keep-records", "0", "--fail-on-warning=false", "--execute"])],
   [
     "adopted",
     "after-close",
