@@ -116,10 +116,10 @@ func (j *job) recordLimits(dest *snapshot, claimAll bool) (own settings.Mask, er
 	}
 	// Each limit has its own commands, because the user may have set only some of them. A backup can fill its disk
 	// meanwhile, so every run warns, even without a logger.
-	for s, value := range mirrorfile.Each(dest.settings, doubtful) {
+	for s := range mirrorfile.Each(dest.settings, doubtful) {
 		message := fmt.Sprintf("mirror does not apply %[1]v, because 'jlq config' is not known to have set it in this copy; "+
 			"to drop records here by that limit, confirm it with 'jlq config --%[1]v %[2]s %[3]s', or else remove it with 'jlq config --unset %[1]v %[3]s'",
-			s, value, human.ShellPath(dest.paths.Dir.String()))
+			s, settings.Values(dest.settings).Text(s), human.ShellPath(dest.paths.Dir.String()))
 		if _, repeated := j.warned.LoadOrStore(message, true); !repeated { // A follower of many logs reopens them.
 			notice.OrDefault(j.Logger).Warn(message, "log", j.to.String())
 		}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -108,14 +107,6 @@ func (a *app) mirrorCmd() *cobra.Command {
 			opts.Groups = groups && cmd.Flags().Changed("groups")
 			opts.NoGroups = !groups
 			opts.NoErasures = !opts.Erasures && cmd.Flags().Changed("erasures")
-			if check && slices.Contains(a.fromEnv, variableName("check")) {
-				// The variable may be meant for index or seek. A follower cannot use it.
-				if opts.Follow {
-					check = false
-				} else {
-					a.report("JLQ_CHECK is set, so mirror only compares the logs and copies nothing; to copy, add --check=false")
-				}
-			}
 			switch {
 			case a.buckets.objectLock > 0 && !isBucketURL(args[1]):
 				return badUsage(cmd, "--object-lock needs a TO of the form s3://BUCKET/PREFIX")
