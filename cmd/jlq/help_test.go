@@ -16,7 +16,7 @@ import (
 	"example.com/jlq/internal/dev/testplan"
 )
 
-var updateReference = flag.Bool("update", false, "regenerate docs/reference/commands.md, docs/images/browse.svg and testdata/surface/commands.txt")
+var updateReference = flag.Bool("update", false, "regenerate docs/reference/commands.md and docs/images/browse.svg")
 
 func TestCommandReference(t *testing.T) {
 	const path, regenerate = "../../docs/reference/commands.md", "go test ./cmd/jlq -run TestCommandReference -update"
