@@ -1,4 +1,4 @@
-package compat
+package rotation_test
 
 import (
 	"bufio"
@@ -8,15 +8,50 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/jlqtest"
 )
 
-// jobFollower is a process of tail -f. It is killed if it makes the test wait for hangLimit, and the comparison then
+// hangLimit is how long a test waits for a command to end, or for a follower's next line.
+const hangLimit = 2 * time.Minute
+
+// result is the outcome of a command.
+type result struct {
+	stdout, stderr string
+	code           int
+}
+
+// run runs jlq in dir.
+func run(t *testing.T, dir string, args []string) result {
+	t.Helper()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	var stdout, stderr strings.Builder
+	cmd := jlqCommand(ctx, t, dir, args)
+	cmd.Stdout, cmd.Stderr = &stdout, &stderr
+	defer time.AfterFunc(hangLimit, cancel).Stop()
+	err := cmd.Run()
+	if exit, ok := errors.AsType[*exec.ExitError](err); !ok || !exit.Exited() {
+		require.NoError(t, err, "%s\n%s", cmd, &stderr)
+	}
+	return result{stdout.String(), stderr.String(), cmd.ProcessState.ExitCode()}
+}
+
+func jlqCommand(ctx context.Context, t *testing.T, dir string, args []string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, jlqtest.Binary(t), args...)
+	cmd.Dir = dir
+	cmd.Env = slices.DeleteFunc(cmd.Environ(), func(v string) bool { return strings.HasPrefix(v, "JLQ_") })
+	cmd.Env = append(cmd.Env, "GOGC=off") // The logs are tiny, and collecting takes a fifth of each of thousands of runs.
+	return cmd
+}
+
+// jobFollower is a process of tail -f. It is killed if it makes the test wait for hangLimit, and the test then
 // finds its missing lines.
 type jobFollower struct {
 	t      *testing.T
@@ -29,9 +64,9 @@ type jobFollower struct {
 	ended   bool            // stdout is closed
 }
 
-func startFollower(t *testing.T, binary, dir string, args []string) *jobFollower {
+func startFollower(t *testing.T, dir string, args []string) *jobFollower {
 	ctx, cancel := context.WithCancel(t.Context())
-	f := &jobFollower{t: t, cmd: jlqCommand(ctx, binary, dir, args), kill: cancel}
+	f := &jobFollower{t: t, cmd: jlqCommand(ctx, t, dir, args), kill: cancel}
 	stderr, err := os.CreateTemp(t.TempDir(), "stderr")
 	require.NoError(t, err)
 	f.stderr, err = os.Open(stderr.Name())
@@ -66,19 +101,17 @@ func (f *jobFollower) readLine() string {
 // signal goes through the shell, because package syscall lacks these signals on Windows.
 func (f *jobFollower) signal(name string) {
 	if !f.ended {
-		tool(f.t, ".", "sh", "-c", fmt.Sprintf("kill -%s %d", name, f.cmd.Process.Pid))
+		out, err := exec.Command("sh", "-c", fmt.Sprintf("kill -%s %d", name, f.cmd.Process.Pid)).CombinedOutput()
+		require.NoError(f.t, err, "%s", out)
 	}
 }
-
-// followerNotices match messages that only describe how a release follows a wildcard, and warn of no loss.
-var followerNotices = regexp.MustCompile(`.*(following this log and its later files|has grown after a later file began).*\n`)
 
 // take returns the output since its last call. The exit code is zero.
 func (f *jobFollower) take() result {
 	stderr, err := io.ReadAll(f.stderr)
 	require.NoError(f.t, err)
 	defer f.printed.Reset()
-	return result{stdout: f.printed.String(), stderr: followerNotices.ReplaceAllString(string(stderr), "")}
+	return result{stdout: f.printed.String(), stderr: string(stderr)}
 }
 
 // interrupted is the exit code of a follower that ran until it was stopped.

@@ -1,10 +1,11 @@
-package compat
+package rotation_test
 
 import (
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -36,7 +37,7 @@ type cursorJob struct {
 	//	pause, resume keep the follower from running, so that it finds several changes at once
 	//	stop [OUTCOME] interrupt the follower
 	//
-	// OUTCOME is what the latest release does: "warns", or an exit code. Without one, it succeeds and is silent.
+	// OUTCOME is what the command does: "warns", or an exit code. Without one, it succeeds and is silent.
 	script string
 }
 
@@ -119,127 +120,84 @@ const (
 	followDeletedScript = "add app1.log, start, await, pause, add app1.log app2.log, rm app1.log, resume, await, stop warns"
 )
 
-// compareCursors runs each job with the old binary, with the current one, and with an upgrade between two of its runs.
-// If the release has a place in each file, it also plays generated histories.
-func compareCursors(t *testing.T, release, old, current string) (found []difference) {
+// omittedRecords has the first and the last number of the records that a job never prints.
+var omittedRecords = map[string][2]int{
+	// The first run starts after these, or the filter rejects them.
+	"kubelet": {1, 2}, "unmatched-at-first": {1, 2}, "filter": {1, 4},
+	"first-tail": {1, 3}, "first-tail-none": {1, 6}, "first-end": {1, 6}, "first-offset": {1, 1}, "first-from-end": {1, 1},
+	"first-time": {1, 3}, "first-since": {1, 3}, "follow-days": {1, 1}, "follow-days-cursor": {1, 1},
+
+	// The job warns that it cannot read these.
+	"zipped-day": {3, 4}, "zipped-day-at-first": {3, 4}, "deleted-unread": {5, 6},
+
+	// The job refuses the file that has these.
+	"truncated": {5, 6}, "replaced": {3, 6}, "replaced-beside-rotated": {5, 6}, "replaced-day": {5, 8},
+}
+
+// TestScriptedHistories plays the histories of common loggers and rotators. Each job must print its records once, and in order.
+func TestScriptedHistories(t *testing.T) {
+	testplan.From(t, testplan.CI)
+	testplan.SkipRace(t)
 	testplan.NeedUnix(t, "it sends signals, and deletes files that are open")
-	if release != latest {
-		testplan.From(t, testplan.Full)
-	}
-	t.Run("downgrade", func(t *testing.T) {
-		if release == beforePlaces {
-			requireCursorRefused(t, old, current)
-		} else {
-			requireCursorContinued(t, old, current)
-		}
-	})
-	if release != beforePlaces {
-		t.Run("generated", func(t *testing.T) { compareGeneratedHistories(t, old, current) })
-	}
-	var mu sync.Mutex
+	t.Parallel()
 	var running sync.WaitGroup
 	for _, job := range cursorJobs {
-		compare := func() {
-			t.Run(job.name, func(t *testing.T) {
-				differences := job.compare(t, release, old, current)
-				mu.Lock()
-				defer mu.Unlock()
-				found = append(found, differences...)
-			})
-		}
+		check := func() { t.Run(job.name, job.check) }
 		if strings.Contains(job.script, "start") {
-			running.Go(compare) // A follower spends its time waiting to notice a new file.
+			running.Go(check) // A follower spends its time waiting to notice a new file.
 		} else {
-			compare()
+			check()
 		}
 	}
 	running.Wait()
-	return found
 }
 
-func (j cursorJob) compare(t *testing.T, release, old, current string) (found []difference) {
-	want, surprises := j.play(t, old, current, testplan.All)
-	if release != latest && len(surprises) > 0 {
-		t.Skip("the job did not yet work in this release")
-	}
-	require.Empty(t, surprises, "the script misstates what the release does")
+var recordNumber = regexp.MustCompile(`"n":(\d+)`)
 
-	upgrades := []int{0}
-	r := testplan.Rand(t)
-	for oldRuns := 1; oldRuns < len(want); oldRuns++ {
-		if testplan.Runs(testplan.Full) || r.IntN(5) == 0 {
-			upgrades = append(upgrades, oldRuns)
-		}
-	}
-	for _, oldRuns := range upgrades {
-		name := "cursor " + j.name
-		if oldRuns > 0 {
-			name += fmt.Sprintf(" with an upgrade after run %d", oldRuns)
-		}
-		// The conversion of a cursor with one place may say once how many files it counts as read.
-		mayInform := oldRuns > 0 && release == beforePlaces
-		got, _ := j.play(t, old, current, oldRuns)
-		for i := range want {
-			detail := differs(j.command, want[i], got[i])
-			warned, warns := want[i].stderr != "", got[i].stderr != ""
-			if mayInform && warns && !warned {
-				mayInform = false
-			} else if detail == "" && warns != warned {
-				detail = fmt.Sprintf("stderr is %q, was %q", got[i].stderr, want[i].stderr)
-			}
-			if detail != "" {
-				found = append(found, difference{name, fmt.Sprintf("run %d: %s\njlq %s\n%s", i+1, detail, j.command, j.script)})
-				break
-			}
-		}
-	}
-	return found
-}
-
-// play runs the script in a new directory, with the old binary for the first oldRuns runs and the current one for the
-// rest. It returns the result of each run, and describes those whose outcome is not the one in the script.
-func (j cursorJob) play(t *testing.T, old, current string, oldRuns int) (results []result, surprises []string) {
+// check runs the script in a new directory.
+func (j cursorJob) check(t *testing.T) {
 	files := jobFiles{t: t, dir: t.TempDir()}
 	var follower *jobFollower
-	for step := range strings.SplitSeq(j.script, ", ") {
-		binary := current
-		if len(results) < oldRuns {
-			binary = old
+	var printed string
+	expect := func(outcome string, r result, success int) {
+		got := ""
+		if r.code != success {
+			got = strconv.Itoa(r.code)
+		} else if r.stderr != "" {
+			got = "warns"
 		}
-		verb, rest, _ := strings.Cut(step, " ")
-		switch verb {
+		require.Equal(t, outcome, got, "after record %d: %+v", files.records, r)
+		printed += r.stdout
+	}
+	for step := range strings.SplitSeq(j.script, ", ") {
+		switch verb, rest, _ := strings.Cut(step, " "); verb {
 		case "start":
-			follower = startFollower(t, binary, files.dir, files.expand(j.command))
+			follower = startFollower(t, files.dir, files.expand(j.command))
 		case "await":
 			follower.await(fmt.Sprintf(`"n":%d}`, files.records))
 		case "pause":
 			follower.signal("STOP")
 		case "resume":
 			follower.signal("CONT")
-		case "run", "stop":
-			var r result
-			success := 0
-			if verb == "run" {
-				r = run(t, binary, files.dir, files.expand(j.command))
-			} else {
-				r = follower.stop()
-				success = interrupted
-			}
-			outcome := ""
-			if r.code != success {
-				outcome = strconv.Itoa(r.code)
-			} else if r.stderr != "" {
-				outcome = "warns"
-			}
-			results = append(results, r)
-			if outcome != rest {
-				surprises = append(surprises, fmt.Sprintf("run %d: %+v", len(results), r))
-			}
+		case "run":
+			expect(rest, run(t, files.dir, files.expand(j.command)), 0)
+		case "stop":
+			expect(rest, follower.stop(), interrupted)
 		default:
 			files.change(verb, strings.Fields(rest))
 		}
 	}
-	return results, surprises
+
+	var want, got []string
+	for n := 1; n <= files.records; n++ {
+		if omitted := omittedRecords[j.name]; n < omitted[0] || n > omitted[1] {
+			want = append(want, strconv.Itoa(n))
+		}
+	}
+	for _, m := range recordNumber.FindAllStringSubmatch(printed, -1) {
+		got = append(got, m[1])
+	}
+	require.Equal(t, want, got)
 }
 
 // jobFiles is the directory of a job. Its clock advances by a minute with each record, and gives

@@ -1,4 +1,4 @@
-package compat
+package rotation_test
 
 import (
 	"fmt"
@@ -10,39 +10,33 @@ import (
 	"testing"
 )
 
-// cursorHistory lets several jobs read the very same files while those change at random. Each job has its own cursor.
+// cursorHistory lets a cron job or a follower read files while those change at random.
 type cursorHistory struct {
 	logTraits
 	t    *testing.T
 	r    *rand.Rand
 	tree *logTree
 	log  *logger
-	jobs []*historyJob
+
+	job      *ledger
+	follower *jobFollower // nil for a cron job
 
 	runs  int
-	marks int              // the number of marks that the followers were given
+	marks int              // the number of marks that the follower was given
 	seen  map[logLine]bool // the lines that a run could reach
 	trace []string
 
 	// overlaps says for each run whether a file still had a line that an earlier run could reach. If none had, the lines
 	// do not show whether retention has deleted others between them.
 	overlaps []bool
-	// firstLoss is the first run, counted from 1, before which retention has deleted a line that no run could reach, or 0.
-	firstLoss int
+	// lostLine says that retention has deleted a line that no run could reach.
+	lostLine bool
 	// serialAtStart is the serial number of the last line that was written before the first run.
 	serialAtStart int
 }
 
-// historyJob is a cron job or a follower.
-type historyJob struct {
-	*ledger
-	name     string
-	binary   func() string // chooses the binary for a run
-	follower *jobFollower
-}
-
 func newCursorHistory(t *testing.T, r *rand.Rand, traits logTraits) *cursorHistory {
-	h := &cursorHistory{logTraits: traits, t: t, r: r, seen: map[logLine]bool{}}
+	h := &cursorHistory{logTraits: traits, t: t, r: r, job: newLedger(), seen: map[logLine]bool{}}
 	h.tree = &logTree{t: t, dir: t.TempDir(), files: map[string][]logLine{}}
 	h.log = newLogger(traits, r, h.tree)
 	t.Cleanup(func() {
@@ -51,12 +45,6 @@ func newCursorHistory(t *testing.T, r *rand.Rand, traits logTraits) *cursorHisto
 		}
 	})
 	return h
-}
-
-func (h *cursorHistory) addJob(name string, binary func() string) *ledger {
-	job := &historyJob{ledger: newLedger(), name: name, binary: binary}
-	h.jobs = append(h.jobs, job)
-	return job.ledger
 }
 
 func (h *cursorHistory) note(format string, args ...any) {
@@ -99,7 +87,7 @@ func (h *cursorHistory) play() {
 	h.maybeWrite()
 	transferAndRun(nil)
 	if h.follows {
-		h.stopFollowers()
+		h.stopFollower()
 	}
 }
 
@@ -109,37 +97,31 @@ func (h *cursorHistory) maybeWrite() {
 	}
 }
 
-// run lets each job read what is new. In the middle of a transfer, arriving has the lines of its temporary file.
+// run lets the job read what is new. In the middle of a transfer, arriving has the lines of its temporary file.
 func (h *cursorHistory) run(arriving []logLine) {
 	h.overlaps = append(h.overlaps, slices.ContainsFunc(h.tree.below(jobRoot), func(path string) bool {
 		return slices.ContainsFunc(h.tree.files[path], func(line logLine) bool { return h.seen[line] })
 	}))
 	n := h.takeNews(arriving)
 	h.runs++
-	if h.firstLoss == 0 && h.lacksUnseenLine() {
-		h.firstLoss = h.runs
-	}
+	h.lostLine = h.lostLine || h.lacksUnseenLine()
 	h.note("run %d, with %d lines due: %s", h.runs, len(n.due), h.describeFiles())
 	h.ignoreLoneBanner()
 	if h.follows {
-		h.catchUpFollowers(n)
-		return
-	}
-	for _, job := range h.jobs {
-		h.enter(job, n, h.cat(job))
+		h.catchUpFollower(n)
+	} else {
+		h.enter(n, h.cat())
 	}
 }
 
-func (h *cursorHistory) enter(job *historyJob, n news, r result) {
-	h.note("\t%s: %s", job.name, job.enter(n, r))
-}
+func (h *cursorHistory) enter(n news, r result) { h.note("\t%s", h.job.enter(n, r)) }
 
-func (h *cursorHistory) cat(job *historyJob) result {
-	args := []string{"cat", "--cursor-file", job.name + ".cursor"}
+func (h *cursorHistory) cat() result {
+	args := strings.Fields(cronJob)
 	if h.fromEnd {
 		args = append(args, "-o", "end")
 	}
-	return run(h.t, job.binary(), h.tree.dir, append(args, h.selection()...))
+	return run(h.t, h.tree.dir, append(args, h.selection()...))
 }
 
 // selection returns the arguments that name the logs.
@@ -223,10 +205,8 @@ func (h *cursorHistory) ignoreLoneBanner() {
 	if !h.naming.reusesNames() || !slices.ContainsFunc(h.tree.below(jobRoot), onlyBanner) {
 		return
 	}
-	for _, job := range h.jobs {
-		for _, text := range h.log.banner {
-			job.ignored[text] = true
-		}
+	for _, text := range h.log.banner {
+		h.job.ignored[text] = true
 	}
 }
 

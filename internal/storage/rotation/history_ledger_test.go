@@ -1,4 +1,4 @@
-package compat
+package rotation_test
 
 import (
 	"fmt"
@@ -98,21 +98,6 @@ func (l *ledger) skipped() (all, silently int) {
 
 // stuck reports whether the last run has failed. No rotation precedes that run, so later ones would fail too.
 func (l *ledger) stuck() bool { return l.runs[len(l.runs)-1].code != 0 }
-
-// refusedFile reports whether a run has refused to read a replaced file.
-func (l *ledger) refusedFile() bool {
-	return slices.ContainsFunc(l.runs, func(r ledgerRun) bool { return strings.Contains(r.stderr, "belongs to another history") })
-}
-
-// warned reports whether a run has written to stderr.
-func (l *ledger) warned() bool {
-	return slices.ContainsFunc(l.runs, func(r ledgerRun) bool { return r.stderr != "" })
-}
-
-// repeatsSilently reports whether a run has repeated a line without a warning.
-func (l *ledger) repeatsSilently() bool {
-	return slices.ContainsFunc(l.runs, func(r ledgerRun) bool { return r.repeats > 0 && r.stderr == "" })
-}
 
 // flaw says why the job has not printed each line exactly once and ended well. It returns "" if it has.
 func (l *ledger) flaw() string {

@@ -1,4 +1,4 @@
-package compat
+package rotation_test
 
 import (
 	"fmt"

@@ -1,4 +1,4 @@
-package compat
+package rotation_test
 
 import (
 	"fmt"
@@ -9,6 +9,9 @@ import (
 	"strings"
 	"time"
 )
+
+// epoch is the Unix time of the first record of a history, 2026-03-01T21:20:00Z.
+const epoch = 1772400000
 
 // logger plays a program that writes a file each day, the tool that rotates those files, and a person who edits one.
 type logger struct {
@@ -23,8 +26,6 @@ type logger struct {
 	serial int            // that of the latest line
 	banner []string
 	export []string // all records so far
-
-	shortened bool // an edit has deleted a line
 }
 
 // newLogger returns a logger that has written its first file.
@@ -195,7 +196,7 @@ func (l *logger) editRecord(seen map[logLine]bool) (path string) {
 	path = oneOf(l.r, slices.Sorted(maps.Keys(editable))...)
 	lines, i := slices.Clone(l.tree.files[path]), oneOf(l.r, editable[path]...)
 	if key := oneOf(l.r, "", `"m":`, `"redacted":`); key == "" {
-		lines, l.shortened = slices.Delete(lines, i, i+1), true
+		lines = slices.Delete(lines, i, i+1)
 	} else {
 		lines[i].text = strings.Replace(lines[i].text, `"n":`, key, 1)
 		lines[i].edited = true
