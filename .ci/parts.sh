@@ -16,8 +16,6 @@ test_parts=(
 	'faults-model     ^internal/dev/faulttest$  ^TestOperationSequences'
 	'faults           ^internal/dev/faulttest$  .'
 	'power            ^internal/dev/faulttest/power$  .'
-	'compat-earlier   ^internal/dev/compat$     ^TestEarlierReleases'
-	'compat           ^internal/dev/compat$     .'
 	'commands         ^(cmd|internal/dev)/      .'
 	'reads            ^(query|reader|internal/(record|service))(/|$)  .'
 	'services         ^(bucket|cluster|group|mirror|queue|server)(/|$)  .'

@@ -90,7 +90,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          # The comparisons build earlier releases from the history.
+          # The previous release's examples come from the history.
           fetch-depth: 0
       - uses: actions/setup-node@v5
         with:

@@ -5,10 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"iter"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -16,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/cmd/jlq/internal/help"
+	"example.com/jlq/internal/dev/compat"
 	"example.com/jlq/internal/dev/macshell"
 	"example.com/jlq/internal/dev/testplan"
 )
@@ -62,21 +66,15 @@ func TestExamples(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	t.Parallel()
 	testplan.SkipRace(t)
-	path := examplePath(t)
-	worlds := map[string]string{}
-	for _, kind := range []string{"partition", "topic", "nothing", "audit"} {
-		worlds[kind] = t.TempDir()
-		out, code := runExample(os.Getenv("PATH"), worlds[kind], "set -- "+kind+"\n"+exampleWorld, macshell.Bash)
-		require.Zero(t, code, "%s: %s", kind, out)
-	}
+	path, worlds := examplePath(t), newExampleWorlds(t)
 	for _, cmd := range help.Commands(newApp(nil, nil, nil).root())[1:] { // TestFirstSteps runs those of the root
 		if cmd.Name() == "browse" {
 			continue // TestBrowseExamples gives it a terminal
 		}
 		t.Run(strings.ReplaceAll(cmd.CommandPath(), " ", "-"), func(t *testing.T) {
 			t.Parallel()
-			for line := range strings.SplitSeq(strings.ReplaceAll(cmd.Example, "\\\n", " "), "\n") {
-				requireExample(t, path, worlds, strings.TrimSpace(line))
+			for _, command := range exampleCommands(cmd.Example) {
+				require.NoError(t, tryExample(path, worlds.dirFor(t, command), command))
 			}
 		})
 	}
@@ -86,11 +84,72 @@ func TestExamples(t *testing.T) {
 func TestFirstSteps(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	t.Parallel()
-	path, dir := examplePath(t), t.TempDir()
+	path, dir := examplePath(t), firstStepsDir(t)
+	for _, command := range exampleCommands(rootExample) {
+		require.NoError(t, tryExample(path, dir, command))
+	}
+}
+
+func firstStepsDir(t *testing.T) string {
+	dir := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "app.jsonl"), []byte(`{"level":"error"}`+"\n"), 0o600))
-	for command := range strings.SplitSeq(rootExample, "\n") {
-		out, code := runExample(path, dir, command, macshell.Paste)
-		require.Contains(t, []int{0, 124}, code, "%s: %s", command, out)
+	return dir
+}
+
+// referenceExamples matches the heading of a command in the command reference, or the examples below it.
+var referenceExamples = regexp.MustCompile("(?ms)^## (jlq[^\n]*)$|^Examples:\n\n```text\n(.*?)^```$")
+
+// TestPreviousRelease runs the examples of the previous release's help, as its command reference has them.
+func TestPreviousRelease(t *testing.T) {
+	testplan.From(t, testplan.CI)
+	t.Parallel()
+	testplan.SkipRace(t)
+	const name = "docs/reference/commands.md"
+	data, err := fs.ReadFile(compat.Manual(t), name)
+	require.NoError(t, err)
+	page, path, worlds := string(data), examplePath(t), newExampleWorlds(t)
+	try := func(_ *testing.T, command string, dir compat.Dir) error { return tryExample(path, dir.Path, command) }
+
+	firstSteps := compat.Sequence{NewDir: func(t *testing.T) compat.Dir { return compat.Dir{Path: firstStepsDir(t)} }}
+	var others []compat.Sequence
+	var heading string
+	for _, m := range referenceExamples.FindAllStringSubmatchIndex(page, -1) {
+		if m[2] >= 0 {
+			heading = page[m[2]:m[3]]
+			continue
+		}
+		firstLine := 1 + strings.Count(page[:m[4]], "\n")
+		for line, command := range exampleCommands(page[m[4]:m[5]]) {
+			example := compat.Example{Line: firstLine + line, Text: command, Run: try}
+			switch heading {
+			case "jlq":
+				firstSteps.Examples = append(firstSteps.Examples, example)
+			case "jlq browse": // It needs a person at a terminal.
+			default:
+				newDir := func(t *testing.T) compat.Dir { return compat.Dir{Path: worlds.dirFor(t, command)} }
+				others = append(others, compat.Sequence{Examples: []compat.Example{example}, NewDir: newDir})
+			}
+		}
+	}
+	require.NotEmpty(t, firstSteps.Examples)
+	require.NotEmpty(t, others)
+	compat.Check(t, name, append(others, firstSteps)...)
+}
+
+// exampleCommands yields each command of a help text's examples on one line, with the index of the line on which it begins.
+func exampleCommands(examples string) iter.Seq2[int, string] {
+	return func(yield func(int, string) bool) {
+		lines := strings.Split(examples, "\n")
+		for i := 0; i < len(lines); i++ {
+			first, command := i, strings.TrimSpace(lines[i])
+			for strings.HasSuffix(command, `\`) {
+				i++
+				command = strings.TrimSuffix(command, `\`) + strings.TrimSpace(lines[i])
+			}
+			if command != "" && !yield(first, command) {
+				return
+			}
+		}
 	}
 }
 
@@ -139,27 +198,59 @@ var (
 	creates    = regexp.MustCompile(`^jlq (topic create|import (--wrap )?queue)`)
 )
 
-func requireExample(t *testing.T, path string, worlds map[string]string, line string) {
-	if line == "" {
-		return
+// exampleWorlds holds a directory for each shape of exampleWorld.
+type exampleWorlds map[string]string
+
+func newExampleWorlds(t *testing.T) exampleWorlds {
+	worlds := exampleWorlds{}
+	for _, kind := range []string{"partition", "topic", "nothing", "audit"} {
+		worlds[kind] = t.TempDir()
+		out, code := runExample(os.Getenv("PATH"), worlds[kind], "set -- "+kind+"\n"+exampleWorld, macshell.Bash)
+		require.Zero(t, code, "%s: %s", kind, out)
 	}
+	return worlds
+}
+
+// dirFor returns a new copy of the world that a command talks about.
+func (worlds exampleWorlds) dirFor(t *testing.T, command string) string {
 	kind := "partition"
 	switch {
-	case strings.Contains(line, "jlq audit "), strings.Contains(line, "shop.key"), strings.Contains(line, "ledger"):
+	case strings.Contains(command, "jlq audit "), strings.Contains(command, "shop.key"), strings.Contains(command, "ledger"):
 		kind = "audit"
-	case creates.MatchString(line):
+	case creates.MatchString(command):
 		kind = "nothing"
-	case aboutTopic.MatchString(line):
+	case aboutTopic.MatchString(command):
 		kind = "topic"
 	}
 	dir := t.TempDir()
 	require.NoError(t, os.CopyFS(dir, os.DirFS(worlds[kind])))
+	return dir
+}
+
+// findsNothing matches the examples that may exit with code 1, because their world lacks what they look for.
+// Every other one must succeed, so that a change from 0 to 1 is noticed.
+var findsNothing = regexp.MustCompile(strings.Join([]string{
+	` \d{4,}$|orders-0@42|orders-3@|^jlq dead skip .* 42$`,                            // an offset
+	`^jlq (grep|filter|sample -p) |\| jlq filter |jlq erase |--related `,              // a match
+	`^jlq (trim|compress|delete|topic delete|audit accept) |^jlq topic list /var/lib`, // something to act on
+}, "|"))
+
+// notUnderstood matches the complaints of jlq and the shell that an exit code can hide, as in a list of commands.
+var notUnderstood = regexp.MustCompile(`unknown|command not found|zsh: |: on macOS, `)
+
+// tryExample runs a command of the help in dir, and returns an error unless it works.
+func tryExample(path, dir, command string) error {
 	shell := macshell.Paste
-	if strings.Contains(line, "completion bash") {
+	if strings.Contains(command, "completion bash") {
 		shell = macshell.Bash
 	}
-	out, code := runExample(path, dir, strings.ReplaceAll(line, "/var/", dir+"/var/"), shell)
-	// 1: what it looks for is not there; 124: it followed; 141: who read it left.
-	require.Contains(t, []int{0, 1, 124, 141}, code, "%s\n%s", line, out)
-	require.NotRegexp(t, `unknown|command not found|zsh: |: on macOS, `, out, line)
+	out, code := runExample(path, dir, strings.ReplaceAll(command, "/var/", dir+"/var/"), shell)
+	allowed := []int{0, 124, 141} // With 124 it has followed a log, and with 141 its reader has left.
+	if findsNothing.MatchString(command) {
+		allowed = append(allowed, 1)
+	}
+	if !slices.Contains(allowed, code) || notUnderstood.MatchString(out) {
+		return fmt.Errorf("$ %s\n%s[exit %d]", command, out, code)
+	}
+	return nil
 }

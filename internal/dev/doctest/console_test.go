@@ -3,6 +3,7 @@ package doctest
 import (
 	"context"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -37,12 +38,27 @@ type shell struct {
 }
 
 func newShell(t *testing.T, path string, process func(context.Context, string) *exec.Cmd) shell {
+	return newShellWith(t, os.DirFS(root), path, process)
+}
+
+// newShellWith takes the sample logs from tree, which has the layout of the repository.
+func newShellWith(t *testing.T, tree fs.FS, path string, process func(context.Context, string) *exec.Cmd) shell {
 	dir := t.TempDir()
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "shop.jsonl"), []byte(read(t, "testdata/sample/shop.jsonl")), 0o600))
-	require.NoError(t, os.CopyFS(filepath.Join(dir, "inputs"), os.DirFS(filepath.Join(root, "testdata", "inputs"))))
+	sample, err := fs.ReadFile(tree, "testdata/sample/shop.jsonl")
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "shop.jsonl"), sample, 0o600))
+	inputs, err := fs.Sub(tree, "testdata/inputs")
+	require.NoError(t, err)
+	require.NoError(t, os.CopyFS(filepath.Join(dir, "inputs"), inputs))
 	// The developer's JLQ_ variables would act as flags.
 	env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "JLQ_") })
 	return shell{dir, append(env, "PATH="+path, "TZ=UTC", "LC_ALL=C.UTF-8"), process}
+}
+
+// serve starts a server for the directory, and gives the commands its URL and TOKEN.
+func (sh *shell) serve(t *testing.T) {
+	url, token, _ := startServer(t, sh.dir, "--listen", "127.0.0.1:0")
+	sh.env = append(sh.env, "URL="+url, "TOKEN="+token, "no_proxy=127.0.0.1")
 }
 
 // runBlock runs a console block and checks the output of each command. With
@@ -66,13 +82,23 @@ func (sh shell) runBlock(t *testing.T, text string) (updated string) {
 
 // output returns a command's stdout and stderr, followed by "[exit N]" if it fails.
 func (sh shell) output(command string) string {
+	cmd := sh.command(command)
+	out, err := cmd.CombinedOutput()
+	return string(out) + exitLine(cmd, err)
+}
+
+func (sh shell) command(command string) *exec.Cmd {
 	cmd := sh.process(context.Background(), command)
 	cmd.Dir, cmd.Env = sh.dir, sh.env
-	out, err := cmd.CombinedOutput()
-	if err != nil {
-		return fmt.Sprintf("%s[exit %d]\n", out, cmd.ProcessState.ExitCode())
+	return cmd
+}
+
+// exitLine returns what a page shows for a command that has ended with err.
+func exitLine(cmd *exec.Cmd, err error) string {
+	if err == nil {
+		return ""
 	}
-	return string(out)
+	return fmt.Sprintf("[exit %d]\n", cmd.ProcessState.ExitCode())
 }
 
 // step is a command and the output that the page shows for it.

@@ -49,8 +49,7 @@ func TestExamples(t *testing.T) {
 				t.Parallel()
 				sh := newShell(t, path, process)
 				if name == serverPage {
-					url, token, _ := startServer(t, sh.dir, "--listen", "127.0.0.1:0")
-					sh.env = append(sh.env, "URL="+url, "TOKEN="+token, "no_proxy=127.0.0.1")
+					sh.serve(t)
 				}
 				runPage(t, name, sh)
 			})
@@ -152,11 +151,25 @@ var outputComment = regexp.MustCompile("(?m)^// Output: (.*)$")
 
 // runProgram builds a Go program, runs it in dir and checks its output comment. If the source is a test, it must pass.
 func runProgram(t *testing.T, source, dir string) {
+	stderr, err := tryProgram(t, source, dir)
+	require.NoError(t, err)
+	require.Empty(t, stderr)
+}
+
+// tryProgram is like runProgram, but returns the failure, and the messages of a program that succeeds.
+func tryProgram(t *testing.T, source, dir string) (stderr string, err error) {
+	goCommand := func(module string, args ...string) error {
+		cmd := exec.Command("go", args...)
+		cmd.Dir = module
+		if out, err := cmd.CombinedOutput(); err != nil {
+			return fmt.Errorf("%v: %w\n%s", cmd, err, out)
+		}
+		return nil
+	}
 	if strings.Contains(source, "\nfunc Test") {
 		file := filepath.Join(t.TempDir(), "page_test.go")
 		require.NoError(t, os.WriteFile(file, []byte(source), 0o600))
-		run(t, root, "go", "test", "-vet=off", "-timeout=5m", file)
-		return
+		return "", goCommand(root, "test", "-vet=off", "-timeout=5m", file)
 	}
 	want := outputComment.FindStringSubmatch(source)
 	require.NotNil(t, want, "the program needs an // Output: comment")
@@ -167,6 +180,18 @@ func runProgram(t *testing.T, source, dir string) {
 	}
 	program := filepath.Join(t.TempDir(), "main")
 	require.NoError(t, os.WriteFile(program+".go", []byte(source), 0o600))
-	run(t, module, "go", "build", "-ldflags=-s -w", "-o", program, program+".go")
-	require.Equal(t, want[1], strings.TrimSpace(run(t, dir, program)))
+	if err := goCommand(module, "build", "-ldflags=-s -w", "-o", program, program+".go"); err != nil {
+		return "", err
+	}
+	var messages strings.Builder
+	cmd := exec.Command(program)
+	cmd.Dir, cmd.Stderr = dir, &messages
+	out, err := cmd.Output()
+	if err != nil {
+		return "", fmt.Errorf("the program fails: %w\n%s%s", err, out, &messages)
+	}
+	if got := strings.TrimSpace(string(out)); got != want[1] {
+		return "", fmt.Errorf("the program prints %q instead of %q\n%s", got, want[1], &messages)
+	}
+	return messages.String(), nil
 }

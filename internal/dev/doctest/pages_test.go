@@ -1,5 +1,6 @@
 // Package doctest checks the documentation against the product. It runs the
 // examples, follows the links and looks up the tests that the pages name.
+// It also runs the examples of the previous release's pages.
 //
 // To refresh the output of the console examples and the tour's picture:
 //
