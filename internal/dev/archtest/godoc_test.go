@@ -62,8 +62,6 @@ type export struct {
 	owner, name string   // owner is the type of a method or field
 	typ         ast.Expr // nil for a struct, and where the type is inferred
 	alias       bool
-	isStruct    bool
-	isFunc      bool // a function or method, as opposed to a field or type that holds one
 	doc         string
 }
 
@@ -82,7 +80,7 @@ func (s source) exports() (all []export) {
 			groupDoc = n.Doc.Text()
 			return true
 		case *ast.FuncDecl:
-			e := export{name: n.Name.Name, typ: n.Type, isFunc: true, doc: n.Doc.Text()}
+			e := export{name: n.Name.Name, typ: n.Type, doc: n.Doc.Text()}
 			if n.Recv != nil {
 				e.owner = typeName(n.Recv.List[0].Type)
 			}
@@ -94,7 +92,7 @@ func (s source) exports() (all []export) {
 		case *ast.TypeSpec:
 			e := export{name: n.Name.Name, typ: n.Type, alias: n.Assign.IsValid(), doc: groupDoc + n.Doc.Text()}
 			if st, ok := n.Type.(*ast.StructType); ok {
-				e.typ, e.isStruct = nil, true
+				e.typ = nil
 				for _, f := range st.Fields.List {
 					names := f.Names
 					if names == nil {

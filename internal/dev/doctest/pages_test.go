@@ -27,7 +27,7 @@ const testMatrix = "internal/dev/test-matrix.md"
 
 // pages returns the name of every page, with the README first.
 func pages(t *testing.T) []string {
-	outsideDocs := []string{"README.md", "CONTRIBUTING.md", "bench/README.md", "bench/RESULTS.md", testMatrix}
+	outsideDocs := []string{"README.md", "CHANGELOG.md", "CONTRIBUTING.md", "bench/README.md", "bench/RESULTS.md", testMatrix}
 	return slices.Concat(outsideDocs, glob(t, "docs/*.md"), glob(t, "docs/reference/*.md"))
 }
 
