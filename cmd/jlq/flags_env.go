@@ -22,7 +22,7 @@ const envPrefix = "JLQ_"
 var commandLineOnly = []string{
 	"help", "version", "accept-edits", "all", "allow-http", "allow-network", "before", "cursor-file", "discover", "distinct", "drop", "erasures", "exclude", "exec", "execute", "expect-offset",
 	"file", "force", "grep", "idempotency-key", "input", "latest", "level", "new-key", "no-hold", "object-lock", "offset", "on-mismatch", "partition", "partitions", "plain", "regexp",
-	"related", "renumber", "search", "skip-expired", "sort", "witness-key", "write",
+	"related", "renumber", "search", "skip-expired", "sort", "strict", "witness-key", "write",
 }
 
 // execVariables are passed to the command of --exec and set no flag.
@@ -31,15 +31,15 @@ var execVariables = []string{"JLQ_LOG", "JLQ_OFFSET", "JLQ_PARTITION", "JLQ_ATTE
 // longVariableOnly lists, by command, the flags whose name has another meaning in other commands. Only the harmless meaning
 // reads JLQ_FLAG, so that a variable for one command cannot delete records or change the result in another.
 var longVariableOnly = map[string][]string{
-	"append":              {"max-age", "on-bad"},          // an alarm's threshold; what a read passes over
-	"consume":             {"since", "until"},             // the range of a read, which moves no group
-	"count":               {"by", "every", "share"},       // a group's step; an alarm's interval; the size of a sample
-	"group show":          {"number"},                     // a number of records
-	"group watch":         {"number"},                     // a number of records
-	"mirror":              {"check", "max-lag"},           // the check of an index; an alarm's threshold
-	"stat":                {"fields", "number"},           // the fields to print; a number of records
-	"topic add-partition": {"number"},                     // a number of records
-	"trim":                {"max-age", "fail-on-warning"}, // an alarm's threshold; the exit code of a read
+	"append":              {"max-age", "on-bad"},    // an alarm's threshold; what a read passes over
+	"consume":             {"since", "until"},       // the range of a read, which moves no group
+	"count":               {"by", "every", "share"}, // a group's step; an alarm's interval; the size of a sample
+	"group show":          {"number"},               // a number of records
+	"group watch":         {"number"},               // a number of records
+	"mirror":              {"check", "max-lag"},     // the check of an index; an alarm's threshold
+	"stat":                {"fields", "number"},     // the fields to print; a number of records
+	"topic add-partition": {"number"},               // a number of records
+	"trim":                {"max-age"},              // an alarm's threshold
 }
 
 // readVariablesIf makes a flag ignore its variables unless applies returns true. It is for a
@@ -116,8 +116,8 @@ func variableNames(cmd *cobra.Command, flag string) []string {
 	if cmd.Name() == "config" && flag != "json" && flag != "mode" || cmd.Name() == "import" && slices.Contains(settingNames(), flag) {
 		return nil
 	}
-	// Authorizing a trim is deliberate, so no variable can do it.
-	if cmd.Name() == "trim" && flag == "signing-key" {
+	// Authorizing a trim, or letting it pass a warning, is deliberate, so no variable can do it.
+	if cmd.Name() == "trim" && (flag == "signing-key" || flag == failOnWarning) {
 		return nil
 	}
 	// Every other flag of erase selects or authorizes a change that cannot be undone.

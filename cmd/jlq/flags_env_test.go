@@ -54,6 +54,8 @@ func TestVariableNames(t *testing.T) {
 		"verify checkpoint":          "JLQ_VERIFY_CHECKPOINT JLQ_CHECKPOINT",
 		"audit monitor public-key":   "JLQ_AUDIT_MONITOR_PUBLIC_KEY JLQ_PUBLIC_KEY",
 		"topic add-partition number": "JLQ_TOPIC_ADD_PARTITION_NUMBER",
+		"trim fail-on-warning":       "",
+		"verify strict":              "",
 		"config max-age":             "",
 	} {
 		words := strings.Fields(line)
