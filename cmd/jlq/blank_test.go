@@ -106,7 +106,8 @@ func runnerOn(t *testing.T, text string) func(command string) (string, int) {
 	return func(command string) (string, int) {
 		args := strings.Fields(command)
 		if args[0] == "GET" || args[0] == "POST" {
-			reply, req := httptest.NewRecorder(), httptest.NewRequest(args[0], "http://localhost/v1/logs/"+args[1], strings.NewReader(text))
+			body := strings.NewReader(textIf(args[0] == "POST", text))
+			reply, req := httptest.NewRecorder(), httptest.NewRequest(args[0], "http://localhost/v1/logs/"+args[1], body)
 			req.Header.Set("Authorization", "Bearer "+damageToken)
 			web.ServeHTTP(reply, req)
 			return reply.Body.String(), reply.Code

@@ -39,7 +39,7 @@ mkdir -p var/lib/jlq var/log
 echo 0123456789abcdef > token; echo '{"rules":[{"name":"behind","max_lag":1000}]}' > alerts.json
 echo '{"mailer":{"orders-0":0}}' > consume-offsets.json
 case $1 in
-partition) jlq append --sync os orders more.jsonl; jlq topic create topic --partitions 2; jlq mirror orders orders-backup ;;
+partition) jlq append --sync os orders more.jsonl; jlq topic create topic --partitions 2 ;;
 topic) jlq topic create orders --partitions 4; jlq append --sync os orders more.jsonl ;;
 nothing) exit ;;
 audit)
@@ -52,6 +52,7 @@ audit)
 esac
 jlq group commit --partition 0 orders billing 1
 jlq consume -g billing -n 1 --max-attempts 1 --exec false orders || true
+if [ "$1" = partition ]; then jlq mirror orders orders-backup; fi
 `
 
 // exampleTools stand for the programs of others that examples name.

@@ -2,13 +2,13 @@ package main
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
 
 	"example.com/jlq/internal/base/filename"
-	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/store"
 )
 
@@ -80,8 +80,8 @@ func (l commandLine) onLogOfOtherMode() string {
 		return ""
 	}
 	for _, name := range []string{filename.Topic, filename.Partition} {
-		if info, err := vfs.OS.Stat(filepath.Join(l.operands[0], name)); err == nil && info.Mode.Perm() != want {
-			return fmt.Sprintf("on an existing log, whose files have the mode %o", info.Mode.Perm())
+		if info, err := os.Stat(filepath.Join(l.operands[0], name)); err == nil && info.Mode().Perm() != want {
+			return fmt.Sprintf("on an existing log, whose files have the mode %o", info.Mode().Perm())
 		}
 	}
 	return ""
