@@ -18,15 +18,19 @@ const stopsBeforeChange = "stops-before-change"
 
 // addStopIfWarned registers --fail-on-warning for a command that cannot be undone. It is on by default.
 func addStopIfWarned(cmd *cobra.Command, given *bool) {
-	cmd.Flags().BoolVar(given, failOnWarning, true, "if there is a warning, change nothing and exit with code 4; =false proceeds anyway")
+	cmd.Flags().BoolVar(given, failOnWarning, true, "if a warning says that too much may be deleted, change nothing and exit with code 4; =false proceeds anyway")
 	cmd.Flags().Lookup(failOnWarning).Annotations = map[string][]string{stopsBeforeChange: nil}
 }
 
+// errWarned ends a command that a warning has stopped before any change.
+var errWarned = &codeError{exitInvalid, errors.New("nothing was changed, because of the warning; to proceed despite it, add --fail-on-warning=false")}
+
 // stopIfWarned applies --fail-on-warning between a dry run and a change. Any message up to then is a warning, such as
-// one about an argument.
+// one about an argument. Of the notices of a search, only damage counts, because it can make offsets name other records.
+// A doubtful time only keeps more records.
 func (a *app) stopIfWarned() error {
-	if a.reported.Load() || a.ui.Notices.Affected() {
-		return &codeError{exitInvalid, errors.New("nothing was changed, because of the warning; to proceed despite it, add --fail-on-warning=false")}
+	if a.reported.Load() || a.ui.Notices.Damaged() {
+		return errWarned
 	}
 	return nil
 }

@@ -83,10 +83,11 @@ trim changes nothing in any partition, and exits with code 4, if it warns of one
 
   * A limit whose unit is in doubt. Write 6min for 6m, and 500B for a small size such as 500.
   * An empty --before, an empty variable in place of any limit, or a TIME in the future.
-  * With --before @TIME, a timestamp or damage that puts the cutoff in doubt.
+  * With --before @TIME, damage that puts the cutoff in doubt.
   * A drop from an audit log that no key or policy authorizes.
 
 A dry run still shows the plan. To proceed despite a warning, add --fail-on-warning=false.
+A warning that only says why records stay, such as a missing timestamp, does not stop a trim.
 
 The exit code is 1 if there is nothing to drop, also if a segment was sealed. It is 6 if a
 writer holds the lock, and there is something to drop or seal.`

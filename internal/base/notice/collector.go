@@ -90,6 +90,13 @@ func (c *Collector) Affected() bool {
 	return slices.ContainsFunc(c.kinds, func(k kind) bool { return k.affectsResult })
 }
 
+// Damaged reports whether any notice so far, shown or not, is about damage that affects the result.
+func (c *Collector) Damaged() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.ContainsFunc(c.kinds, func(k kind) bool { return k.affectsResult && IsDamage(k.code) })
+}
+
 // Omission is the notices of one kind that a limit has left out.
 type Omission struct {
 	Code          Code
