@@ -29,8 +29,8 @@ import (
 
 // ErrIncomplete is matched by the error of a [Run] that could not test some records with Selection.Where, or could not
 // mask Selection.Text in them. It is also matched if a file that Run cannot change, such as an editor's backup in the
-// log's directory, keeps what was erased. The [Report] lists those. Unless the error also matches [ErrWarned], Run has
-// handled all other records.
+// log's directory, keeps what was erased. The [Report] lists those. It is matched too after a warning that the search may
+// have missed records. Unless the error also matches [ErrWarned], Run has handled all other records.
 var ErrIncomplete = errors.New("some of what was to be erased may remain")
 
 // Selection says what to erase. Exactly one field must be set.
@@ -56,7 +56,8 @@ type Options struct {
 	Execute bool   // change the log; otherwise Run only reports what it would do
 	Reason  string // is stored with the offsets and the time; it must not contain Selection.Text
 
-	// IgnoreWarnings erases what is selected although Run would otherwise fail with [ErrWarned].
+	// IgnoreWarnings erases what is selected although Run would otherwise fail with [ErrWarned]. A warning then causes
+	// no [ErrIncomplete] either.
 	IgnoreWarnings bool
 
 	// SigningKey signs the erasure. An audit log needs it with Execute, and any other log refuses it.
@@ -88,7 +89,8 @@ type Options struct {
 //
 // Unless opts.IgnoreWarnings is set, Run fails with [ErrWarned] if the selection looks like a slip: a range with two zero
 // bounds, a search for an empty text, or a cutoff that lies in the future or has an age of zero. It does the same if
-// records are selected, and the search warns or cannot test or mask a record. The report is then that of a dry run.
+// the search warns that it may have selected the wrong records. The report is then that of a dry run. If it may only
+// have missed some, Run erases the others and fails with [ErrIncomplete].
 //
 // Readers, shared writers and consumers can keep running. If another kind of writer has selected records in its active
 // segment, Run erases the others, and returns an error that matches [partition.ErrLocked].
@@ -118,7 +120,7 @@ func Run(ctx context.Context, path string, what Selection, opts *Options) (Repor
 		return Report{}, err
 	}
 	var errs []error
-	if err := j.refuseDoubt(parts); err != nil && !j.IgnoreWarnings {
+	if err := j.heedWarnings(parts); err != nil {
 		errs = append(errs, fmt.Errorf("%s: %w", path, err))
 		j.Execute = false
 	}
@@ -162,8 +164,9 @@ type job struct {
 	unreached      []Unreached
 	keepers        []string // the paths of the unreached files that hold what is selected
 	incomplete     bool
-	warning        *notice.Notice // the first notice that casts doubt on the selection
-	absent         []string       // the fields of Where that some partition of a topic lacks
+	doubt          notice.Code // the first warning that the wrong records may be selected
+	mayHaveMissed  bool        // a warning says that records may have been left out
+	absent         []string    // the fields of Where that some partition of a topic lacks
 }
 
 // check rejects a selection that is empty or ambiguous. No error quotes the text.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/storage/erasure"
@@ -22,7 +23,14 @@ func (j *job) searchAll(ctx context.Context, parts scope) error {
 	var given *filter.Filter
 	if j.Where != nil {
 		given = private.Of(j.Where).Compiled()
-		strict, err := given.Strict(parts.hasField(ctx))
+		// Strict asks for the fields whose absence selects a record. If such a name is misspelled, all records lack it.
+		strict, err := given.Strict(func(path string) (bool, error) {
+			found, err := parts.hasField(ctx)(path)
+			if !found {
+				j.doubt = notice.FieldAbsent
+			}
+			return found, err
+		})
 		if err != nil {
 			return err
 		}

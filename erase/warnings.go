@@ -1,6 +1,7 @@
 package erase
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -53,28 +54,41 @@ func (j *job) refuseSlips() error {
 	return nil
 }
 
-// warn logs a notice about the search, and remembers the first one that casts doubt on the selection. Records that a
-// running writer has just trimmed, or has not indexed yet, do not.
+// warn logs a notice about the search, and remembers whether it casts doubt on the selection. Records that a running
+// writer has just trimmed, or has not indexed yet, do not.
 func (j *job) warn(n *notice.Notice) {
-	if j.warning == nil && n.AffectsResult && n.Code != notice.RecordsTrimmed && n.Code != notice.LinesUnindexed {
-		j.warning = n
+	switch {
+	case !n.AffectsResult, n.Code == notice.RecordsTrimmed, n.Code == notice.LinesUnindexed:
+	case onlyOmits(n.Code):
+		j.mayHaveMissed = true
+	default:
+		j.doubt = cmp.Or(j.doubt, n.Code)
 	}
 	if j.Logger != nil {
 		notice.Log(j.Logger, n)
 	}
 }
 
-// refuseDoubt returns an error if the search of parts has warned, or could not test or mask a record. It returns nil if
-// no record is selected, because the repeat of an interrupted erasure must reach the dead letters, although the search
-// may then warn that the erased fields are absent.
-func (j *job) refuseDoubt(parts scope) error {
-	switch {
-	case !slices.ContainsFunc(parts, func(p *part) bool { return !p.entry.Empty() }):
-		return nil
-	case j.incomplete:
-		return fmt.Errorf("%w, because some records cannot be tested or masked", ErrWarned)
-	case j.warning != nil:
-		return fmt.Errorf("%w, because the selection caused the warning %s", ErrWarned, j.warning.Code)
+// onlyOmits reports whether a warning with the given code can only mean that records were left out. The search fails
+// if a record is selected because of a field, a type, a time or a level that is in doubt.
+func onlyOmits(code notice.Code) bool {
+	switch code {
+	case notice.FieldAbsent, notice.FilterDoubtful, notice.TimeUncertain, notice.LevelUncertain, notice.MatchEscaped:
+		return true
 	}
+	return false
+}
+
+// heedWarnings returns an error if the search of parts may have selected the wrong records. If it may only have missed
+// some, the job goes on, but counts as incomplete. Neither applies if no record is selected, because the repeat of an
+// interrupted erasure must reach the dead letters, although the search may then warn that the erased fields are absent.
+func (j *job) heedWarnings(parts scope) error {
+	if j.IgnoreWarnings || !slices.ContainsFunc(parts, func(p *part) bool { return !p.entry.Empty() }) {
+		return nil
+	}
+	if j.doubt != "" {
+		return fmt.Errorf("%w, because the selection caused the warning %s", ErrWarned, j.doubt)
+	}
+	j.incomplete = j.incomplete || j.mayHaveMissed
 	return nil
 }

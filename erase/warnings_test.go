@@ -17,7 +17,7 @@ func TestDoubtfulSelectionChangesNothing(t *testing.T) {
 		"empty text":    where(t, `contains(.user, "")`),
 		"zero age":      where(t, `exists(.ts) && .ts < @-0d`),
 		"future cutoff": where(t, `exists(.ts) && .ts < @2999-01-01`),
-		"absent field":  where(t, `.user == "ann" || .absent == 1`),
+		"absent field":  where(t, `.user == "ann" && !exists(.absent)`),
 	} {
 		t.Run(name, func(t *testing.T) {
 			mem := newLog(t)
@@ -31,9 +31,17 @@ func TestDoubtfulSelectionChangesNothing(t *testing.T) {
 	}
 }
 
+func TestPossibleOmissionErasesTheRest(t *testing.T) {
+	mem := newLog(t)
+	_, err := Run(t.Context(), "log", where(t, `.user == "ann" || .absent == 1`), &Options{Execute: true, fs: mem})
+	require.ErrorIs(t, err, ErrIncomplete)
+	require.NotErrorIs(t, err, ErrWarned)
+	require.Empty(t, holders(t, mem, "log", secret))
+}
+
 func TestIgnoreWarningsErases(t *testing.T) {
 	mem := newLog(t)
-	_, err := Run(t.Context(), "log", where(t, `.user == "ann" || .absent == 1`), &Options{Execute: true, IgnoreWarnings: true, fs: mem})
+	_, err := Run(t.Context(), "log", where(t, `.user == "ann" && !exists(.absent)`), &Options{Execute: true, IgnoreWarnings: true, fs: mem})
 	require.NoError(t, err)
 	require.Empty(t, holders(t, mem, "log", secret))
 }

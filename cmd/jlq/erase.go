@@ -17,6 +17,7 @@ import (
 	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/internal/service/grammar"
 	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
@@ -65,9 +66,10 @@ of other records stay valid. A log on a cluster, in a bucket or in a plain file 
 
 An empty variable can select every record. erase therefore changes nothing, and exits with
 code 4, for the range :, a search for an empty text, or a suspicious cutoff. It does the same if
-it selects records and the search warns, or cannot test or mask a record. To erase anyway, pass
---fail-on-warning=false. An explicit --fail-on-warning also turns exit code 1 into 4 after a
-warning.
+a warning says that it may have selected the wrong records, as for !exists(.a) if no record has
+that field. To erase anyway, pass --fail-on-warning=false. If erase may only have missed
+something, or cannot test or mask a record, it does the rest and exits with code 4. An explicit
+--fail-on-warning also turns exit code 1 into 4 after a warning.
 
 --json prints one object with the keys log, executed, partitions and, if not empty, unreached.
 
@@ -153,7 +155,7 @@ func (c *eraseCommand) run(cmd *cobra.Command, path string, args []string) error
 	case err != nil:
 		return c.explain(loc, err)
 	case !report.Found() && c.cautious && cmd.Flags().Changed(failOnWarning) && c.ui.Notices.Affected():
-		return c.stopIfWarned() // As in a read with this flag, a doubtful result of nothing is a failure too.
+		return errWarned // As in a read with this flag, a doubtful result of nothing is a failure too.
 	case !report.Found() && strings.TrimSpace(what.Text) != what.Text:
 		return missing("%s: nothing to erase: no record matches; the text begins or ends with white space, which must match too", path)
 	case !report.Found():
@@ -298,6 +300,8 @@ func (c *eraseCommand) explain(loc store.Location, err error) error {
 		return &codeError{exitMissing, err}
 	case hasType[*partition.SegmentAwayError](err), auditHint(loc, err) != "":
 		return damaged(loc, err)
+	case errors.Is(err, partition.ErrChecksum): // A plain repair keeps the checksum of a changed record.
+		return &usageError{err, segment.EditAdvice(loc.FS(), path) + "; then repeat the command"}
 	case ui.Corrupt(err) && lostTopic(err) == "":
 		return &usageError{err, ui.RepairHint(path) + "; then repeat the command"}
 	case errors.Is(err, erase.ErrIncomplete):
