@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"io/fs"
 	"path/filepath"
 	"testing"
 	"time"
@@ -12,6 +13,17 @@ import (
 )
 
 // A writer signs its limits only if it creates the audit log, and the policy then allows every drop that they ask for.
+func TestNewAuditLogRefusesStoredLimit(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "log")
+	opts := &partition.Options{FS: nosync.FS, SigningKey: memoryKey(t), Retention: partition.Retention{MaxAge: time.Hour}}
+	require.NoError(t, partition.WriteConfig(path, opts, partition.Config{MaxRecords: 1}))
+	_, err := partition.Open(path, opts)
+	require.ErrorIs(t, err, fs.ErrInvalid)
+	audited, err := Enabled(path)
+	require.NoError(t, err)
+	require.False(t, audited)
+}
+
 func TestWriterSignsFirstPolicy(t *testing.T) {
 	signable := partition.Retention{MaxAge: time.Hour, MaxRecords: 20}
 	for name, c := range map[string]struct {
@@ -20,12 +32,13 @@ func TestWriterSignsFirstPolicy(t *testing.T) {
 		exists bool
 		want   *Policy
 	}{
-		"new log":       {limits: signable, want: &Policy{MaxAge: time.Hour, MaxRecords: 20}},
-		"stored layout": {limits: signable, stored: partition.Config{SegmentRecords: 5}, want: &Policy{MaxAge: time.Hour, MaxRecords: 20}},
-		"no limit":      {},
-		"bytes":         {limits: partition.Retention{MaxAge: time.Hour, MaxBytes: 1 << 30}},
-		"stored limit":  {limits: partition.Retention{MaxAge: time.Hour}, stored: partition.Config{MaxRecords: 1}},
-		"existing log":  {limits: signable, exists: true},
+		"new log":        {limits: signable, want: &Policy{MaxAge: time.Hour, MaxRecords: 20}},
+		"stored layout":  {limits: signable, stored: partition.Config{SegmentRecords: 5}, want: &Policy{MaxAge: time.Hour, MaxRecords: 20}},
+		"no limit":       {},
+		"bytes":          {limits: partition.Retention{MaxAge: time.Hour, MaxBytes: 1 << 30}},
+		"replaced limit": {limits: signable, stored: partition.Config{MaxRecords: 1}, want: &Policy{MaxAge: time.Hour, MaxRecords: 20}},
+		"existing limit": {stored: partition.Config{MaxRecords: 1}, exists: true},
+		"existing log":   {limits: signable, exists: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "log")

@@ -84,11 +84,10 @@ func (p *Partition) RotateKey(next *SigningKey) error {
 func (o *privateOptions) SetPolicy(policy *merkle.Policy) { o.policy = policy }
 
 // signableLimits returns the retention limits of o as the policy of a new audit log, or nil if they cannot all be signed.
-// A policy would stop every drop by another limit, and so fill the disk. configured has the options that came from the
-// stored settings. Anyone can edit those, so they are never signed.
-func (o *Options) signableLimits(configured Setting) *merkle.Policy {
+// A policy would stop every drop by another limit, and so fill the disk.
+func (o *Options) signableLimits() *merkle.Policy {
 	r := &o.Retention
-	if !r.any() || r.MaxBytes > 0 || r.MaxSegments > 0 || configured&RetentionLimits != 0 {
+	if !r.any() || r.MaxBytes > 0 || r.MaxSegments > 0 {
 		return nil
 	}
 	return &merkle.Policy{MaxAge: r.MaxAge, MaxRecords: r.MaxRecords}
@@ -123,7 +122,8 @@ type auditor struct {
 	meta    *metaWriter // nil unless the log is a partition directory that is open for writing
 	signing *signing    // nil unless the log is open for writing with a signing key
 
-	firstPolicy *merkle.Policy // is signed if this writer creates the audit log; may be nil
+	firstPolicy  *merkle.Policy // is signed if this writer creates the audit log; may be nil
+	storedLimits Setting        // the retention limits that this writer took from the stored settings
 
 	audited      atomic.Bool // the log is an audit log; not determined for a read-only partition
 	inAuditTopic atomic.Bool // the log is not an audit log, but its topic requires signatures
@@ -248,6 +248,13 @@ func (a *auditor) recover(segments []segment.Pair, next uint64, report *Recovery
 		// someone who removed the audit files would get any content signed.
 		if !explicit && (next > 0 || topic.Topic != "") {
 			return fmt.Errorf("%s: %w", dir, ErrNotAudit)
+		}
+		// Signing a stored limit would let anyone who can write the directory choose what the log may lose. Not signing
+		// it would make the log fail its verification after the first drop.
+		if a.storedLimits != 0 {
+			return fmt.Errorf("%s: %w: a new audit log cannot sign the stored %v, because anyone can edit the stored limits; "+
+				"give the writer max-age or keep-records itself, or run 'jlq config --unset %[3]v %s'",
+				dir, fs.ErrInvalid, a.storedLimits, human.ShellPath(dir))
 		}
 		s.signer = merkle.Create(a.opts.FS, dir, a.opts.Mode.Perm(), s.key, a.meta.current().Start)
 		s.signer.Join(member)

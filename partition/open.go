@@ -112,7 +112,7 @@ func (p *Partition) openFiles(lockWaiter *handoff) error {
 		meta = &metaWriter{fs: t.opts.FS, dir: t.local.Path, perm: perm}
 		journal = &batchJournal{target: t, file: batches.NewJournal(t.opts.FS, t.local.Path, perm), meta: meta}
 	}
-	p.audit = &auditor{target: t, meta: meta, firstPolicy: t.opts.signableLimits(configured)}
+	p.audit = &auditor{target: t, meta: meta, firstPolicy: t.opts.signableLimits(), storedLimits: configured & RetentionLimits}
 	if t.opts.SigningKey != nil {
 		p.audit.signing = &signing{key: t.opts.SigningKey, losses: lossWatch{target: t, meta: meta}}
 	}

@@ -102,7 +102,8 @@ type Options struct {
 	// [ErrNoKey].
 	//
 	// If MaxAge and MaxRecords of Retention are the only limits of a new audit log, they are signed
-	// as its policy. To change that, or to sign one later, use [example.com/jlq/audit.SignPolicy].
+	// as its policy. To change that, or to sign one later, use [example.com/jlq/audit.SignPolicy]. Anyone can edit
+	// a stored limit, so Open fails with [fs.ErrInvalid] instead of creating an audit log that would use one.
 	SigningKey *SigningKey
 
 	// Override lists the settings whose option applies even if it is zero. For the

@@ -112,7 +112,8 @@ write 6min for 6m, and 500B for 500.
 An audit log requires --signing-key and --sync always; see 'jlq help audit'. With a key,
 a new log becomes an audit log, and an existing ordinary log is refused. If --max-age and
 --keep-records are the only limits of a new audit log, append signs them as its policy; see
-'jlq help config'.
+'jlq help config'. Anyone can edit a stored limit, so append refuses to create an audit log that
+would use one. Give that limit as a flag too.
 
 By default append locks the log until it exits. It fails with exit code 6 if another
 writer holds the lock. With --shared it locks the log for each batch and waits up to one

@@ -122,10 +122,15 @@ func (f *settingFlags) configure(command string, loc store.Location, o *partitio
 	return nil
 }
 
-// warnOfUnsigned reports limits that the flags give to the writer of the audit log at loc, unless a signed policy bounds
-// them. The writer goes on, because refusing would lose its input.
+// warnOfUnsigned reports limits that the flags or the stored settings give to the writer of the audit log at loc, unless
+// a signed policy bounds them. The writer goes on, because refusing would lose its input.
 func (f *settingFlags) warnOfUnsigned(a *app, loc store.Location) {
-	if f.values.Has(partition.RetentionLimits) && lacksPolicy(loc) {
+	stored, _, err := partition.ReadConfig(loc.Given(), nil)
+	if err != nil {
+		a.report("cannot check whether the stored limits are signed: %v", err)
+	}
+	limits := settings.Values(stored).With(f.given, f.values)
+	if limits.Has(partition.RetentionLimits) && lacksPolicy(loc) {
 		a.report("%s: the retention limits are not signed, so their first drop fails 'jlq verify'; sign --max-age or --keep-records with 'jlq config --signing-key'", loc.Given())
 	}
 }
