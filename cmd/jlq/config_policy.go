@@ -162,7 +162,7 @@ func (c *configCommand) reportPolicy(loc store.Location, policy *audit.Policy, s
 		parts = append(parts, "sign-interval "+human.Age(policy.SignInterval))
 	}
 	c.report("%s: signed policy: %s", path, strings.Join(parts, ", "))
-	if signed.With(partition.RetentionLimits, stored) != signed {
+	if stored.Has(partition.RetentionLimits) && signed.With(partition.RetentionLimits, stored) != signed {
 		c.report("%s: the stored limits differ from the signed policy; retention drops only what both allow", path)
 	}
 }
