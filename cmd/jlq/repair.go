@@ -60,7 +60,9 @@ prints the command that writes a clean copy. A file of another format, such as g
 concatenated JSON or CSV, is left unchanged, and the exit code is 2.
 
 Keep the .torn files: without them, verify reports the blank lines as damage. A checksum block
-of about 64 KiB that has lost a record gets a new checksum, which hides any other change in it.
+of about 64 KiB that has lost a record gets a new checksum, so verify misses any other change in
+it. --from still restores such a change by the old checksum, unless you used --accept-edits, or
+repair has truncated that block at the end of the log.
 
 Accepting an edit:
 

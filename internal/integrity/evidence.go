@@ -35,6 +35,11 @@ func (r *repairer) saveEvidence(p *plan) error {
 		for _, b := range p.changed {
 			newer.Edited = append(newer.Edited, lost.Span{First: b.First, Next: b.Next})
 		}
+		if r.opts.AcceptEdits { // A loss hides any edit in its block, which a restore must not undo either.
+			for _, b := range newer.Blocks {
+				newer.Edited = append(newer.Edited, lost.Span{First: b.First, Next: b.Next})
+			}
+		}
 		if p.linesEdited && len(p.changed)+len(newer.Blocks) == 0 { // No checksum locates the edit.
 			newer.Edited = append(newer.Edited, lost.Span{Next: p.records})
 		}

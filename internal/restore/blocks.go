@@ -33,6 +33,7 @@ func (s span) restorable() bool { return s.summed && s.obstacle == "" }
 // plan decides what happens to each record of the segment. It looks for the blocks that are intact. The bytes between
 // two of those must be what is left of the spans between them.
 func (p *planner) plan() {
+	p.changed = p.changedBlocks()
 	var spans []span
 	var last checksum.Block
 	for _, b := range p.sums {
@@ -93,7 +94,7 @@ func (p *planner) plan() {
 
 // planIntact plans the block b, whose lines are at the cursor and match its checksum. A repair computes new checksums
 // when it accepts a loss or an edit. So a block is kept only if it has no blank line for a lost record, and does not
-// contradict the signed hashes. Otherwise it is compared line by line.
+// contradict an old checksum or the signed hashes. Otherwise it is compared line by line.
 func (p *planner) planIntact(b checksum.Block, lines []byte) {
 	p.wrongSums = p.wrongSums || p.at.restored != b.Start
 	if !p.hidesDamage(b.First, lines, p.at.position) {
@@ -107,14 +108,14 @@ func (p *planner) planIntact(b checksum.Block, lines []byte) {
 	}
 }
 
-// hidesDamage reports whether one of lines stands for a lost record, or contradicts its signed hash. The first of them
-// is record k, and is at position.
+// hidesDamage reports whether one of lines stands for a lost record, or contradicts an old checksum or its signed
+// hash. The first of them is record k, and is at position.
 func (s *survey) hidesDamage(k uint64, lines []byte, position int64) bool {
-	if s.signed == nil && len(s.quarantined) == 0 {
+	if s.signed == nil && len(s.quarantined) == 0 && len(s.changed) == 0 {
 		return false
 	}
 	for line := range bytes.Lines(lines) {
-		if s.isGap(k, line, position) || s.judge(k, line) == forged {
+		if s.isGap(k, line, position) || s.isChanged(k, line) || s.judge(k, line) == forged {
 			return true
 		}
 		k++

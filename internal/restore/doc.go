@@ -1,7 +1,7 @@
 // Package restore replaces the damaged and missing records of a partition with those of a copy.
 //
 // A copy is trusted only as far as the log's own evidence goes. It is read by offset, because its files have other
-// boundaries, and only where the log is damaged. Each segment is restored on its own, in three steps:
+// boundaries, and only where the log is or was damaged. Each segment is restored on its own, in three steps:
 //
 //	measure   work out how many records the segment must have (survey.go, measure.go)
 //	plan      go through them once, and keep, replace or leave each (plan.go, blocks.go, rebuild.go, lines.go)
@@ -37,7 +37,8 @@
 //
 // A repair that accepts a loss leaves blank lines, and gives them a new index and new checksums. It keeps the old lengths
 // and checksums as evidence; see package lost. A copy that contradicts that evidence has diverged, and supplies only
-// records that a checksum or signature confirms (evidence.go).
+// records that a checksum or signature confirms (evidence.go). If the copy matches an old checksum and the log's other
+// records do not, those were changed, and are restored too (changed.go).
 //
 // # Crash table
 //

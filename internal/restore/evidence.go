@@ -43,8 +43,7 @@ func (s *survey) compareEvidence() *comparison {
 	s.compared = c
 
 	for _, b := range known.Blocks {
-		// An earlier release does not remove the checksums that its erasures outdate.
-		if s.err != nil || b.Next > s.records || b.Erased != s.erasures.Items(s.pair.Base+b.First, s.pair.Base+b.Next) {
+		if !s.isCurrent(b) {
 			continue
 		}
 		// The repair may have accepted an edit of the other records, so either log can have them as they were summed.
@@ -68,8 +67,15 @@ func (s *survey) compareEvidence() *comparison {
 	return c
 }
 
+// isCurrent reports whether the old checksum b still describes records of the segment. An earlier release does not
+// remove the checksums that its erasures outdate.
+func (s *survey) isCurrent(b lost.Block) bool {
+	return s.err == nil && b.Next <= s.records && b.Erased == s.erasures.Items(s.pair.Base+b.First, s.pair.Base+b.Next)
+}
+
 // assemble returns two versions of the lines of b, which prefer those of the copy and those of the log. mixed is set if
-// the copy lacks some of them. ok is false if both logs lack one, or if the log lacks none.
+// the copy lacks some of them. ok is false if the log lacks none, or if both logs lack one. In the latter case, both
+// versions are nil.
 func (s *survey) assemble(known *lost.Evidence, b lost.Block) (fromCopy, fromLog []byte, mixed, ok bool) {
 	// A length that is far off must not exhaust the memory.
 	for k := b.First; k < b.Next && int64(max(len(fromCopy), len(fromLog))) <= 2*b.Bytes+int64(s.MaxLine); k++ {

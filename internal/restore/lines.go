@@ -68,8 +68,11 @@ func (s *survey) expects(sp span, at cursor) bool {
 }
 
 // intact reports whether line is the record of the span sp that belongs at the cursor at. A plausible line is compared
-// with the copy only if checkAll is set, and no signed hash confirms it.
+// with the copy only if it lies in a changed block, or if checkAll is set and no signed hash confirms it.
 func (s *survey) intact(sp span, at cursor, line []byte, checkAll bool) bool {
+	if s.isChanged(at.record, line) {
+		return false
+	}
 	plausible := s.plausible(at.record, line, at.position)
 	if plausible && (!checkAll || s.judge(at.record, line) == genuine) {
 		return true
@@ -160,7 +163,9 @@ func (p *planner) propose(s span) (r replacement, obstacle string) {
 			break
 		}
 		filler := p.fillerSize(ahead.record, ahead.position)
-		if position, ok := later[hashLine(line)]; ok && filler == 0 && (r.size > 0 || position > r.start) {
+		// A blank or changed line holds the place of its record, so a later line that is equal is another record.
+		inPlace := filler > 0 || p.changedInPlace(ahead.record, ahead.position)
+		if position, ok := later[hashLine(line)]; ok && !inPlace && (r.size > 0 || position > r.start) {
 			r.end = position
 			break
 		}
@@ -260,7 +265,7 @@ func (s *survey) validLines(start, end int64) map[uint64]int64 {
 // objection decides whether it is safe to apply the replacement r in the span s, although no current checksum or
 // signature confirms its records. It returns the reason to refuse r, as a text for the user, or "" if there is none.
 //
-// If r fills blank lines, and the checksums that an earlier repair kept for the lost records confirm it, objection accepts
+// If r replaces blank or changed lines, and the checksums that an earlier repair kept confirm it, objection accepts
 // r and sets r.evidence to byChecksum. Otherwise all of the following must hold:
 //   - The copy is of this log, and does not contradict the lengths and checksums that earlier repairs have kept.
 //   - The lines that r replaces are evidently wrong.
@@ -269,9 +274,8 @@ func (s *survey) validLines(start, end int64) map[uint64]int64 {
 // If the log and the copy share no record after r, the last test proves nothing. objection then sets r.uncompared, so
 // that the report can tell the user.
 func (p *planner) objection(s span, r *replacement) string {
-	compared := p.compareEvidence()
-	fillsGap := r.next > r.first && p.allBlank(r.start, r.end) && p.countLines(r.start, r.end) == r.next-r.first
-	if fillsGap && compared.confirms(r.first, r.next) && p.agreesBefore(*r) {
+	p.compareEvidence() // This finds out whether the copy has diverged.
+	if p.confirmedByEvidence(*r) && p.agreesBefore(*r) {
 		r.evidence = byChecksum
 		return ""
 	}
@@ -310,7 +314,7 @@ func (p *planner) objection(s span, r *replacement) string {
 func (s *survey) replacesPlausible(r replacement) bool {
 	k := r.first
 	for l, line := range s.lines(r.start, r.end) {
-		if s.plausible(k, line, l.Start) && s.fillerSize(k, l.Start) == 0 {
+		if s.plausible(k, line, l.Start) && s.fillerSize(k, l.Start) == 0 && !s.isChanged(k, line) {
 			return true
 		}
 		k++

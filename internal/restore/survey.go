@@ -10,6 +10,7 @@ import (
 	"example.com/jlq/index"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/checksum"
+	"example.com/jlq/internal/storage/lost"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -31,6 +32,7 @@ type survey struct {
 	indexFile   vfs.File
 	quarantined segment.Quarantined
 	compared    *comparison     // the copy against the evidence of lost records; nil until it is needed
+	changed     []lost.Block    // the blocks in which the checksums of a repair hide a changed record
 	originals   map[uint64]bool // the hashes of the erased records as the copy has them; nil until they are needed
 }
 
