@@ -70,7 +70,7 @@ func TestAppendOnlyAttribute(t *testing.T) {
 	protect(second)
 	works("append", "--signing-key", key, log)
 	stops(first, "compress", log)
-	stops(first, "trim", "--before", "3", "--execute", log)
+	stops(first, "trim", "--signing-key", key, "--before", "3", "--execute", log)
 	stops(first, "erase", "--signing-key", key, "--execute", log, "1")
 	works("verify", "--strict=false", "--public-key", key+".pub", log)
 	require.Equal(t, "4\n", works("count", log))

@@ -53,7 +53,7 @@ func TestOwnerGroupAndModeKept(t *testing.T) {
 		`rm p/partition.json.id; jlq append p </dev/null`,
 		`rm f.jsonl.index; jlq index f.jsonl`,
 		`rm p/*.index; jlq repair --execute p`,
-		`printf x | dd of=p/00000000000000000000.jsonl conv=notrunc; jlq repair --execute p`,
+		`printf x | dd of=p/00000000000000000000.jsonl conv=notrunc; jlq repair --accept-edits --execute p`,
 		`jlq roll p; echo 8 | jlq append p`,
 		`rm t/topic.json.lock; jlq topic add-partition t`,
 		`for log in p t f.jsonl; do jlq consume -g ok $log; done`,
