@@ -13,7 +13,6 @@ import (
 	"syscall"
 	"time"
 
-	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/shortage"
 	"example.com/jlq/internal/base/vfs"
@@ -155,6 +154,9 @@ func (j *job) copyAll(ctx context.Context) error {
 	}
 	if dest, ok := j.to.backend.(directory); ok {
 		if err := dest.addRoot(); err != nil {
+			return err
+		}
+		if err := j.markNested(); err != nil {
 			return err
 		}
 	}
@@ -354,7 +356,7 @@ func (j *job) checkAll(ctx context.Context) (Report, error) {
 		}
 	}
 	for _, name := range copies {
-		if !sources[name] && path.Base(name) != filename.LostAndFound {
+		if !sources[name] && !isHousekeeping(path.Base(name)) {
 			all.add(Finding{Verdict: Identical, Path: j.to.Join(name).String(), Reason: "not compared: it is not in the source"})
 		}
 	}

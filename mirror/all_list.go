@@ -14,6 +14,7 @@ import (
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/mirrorfile"
 	"example.com/jlq/internal/record/foreign"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/offsets"
@@ -29,7 +30,7 @@ type entry struct {
 
 // list returns the logs in and beneath the source, sorted by name. It warns about the other entries.
 func (j *job) list() ([]entry, error) {
-	logs, skipped, err := j.listIn("", []store.Location{j.to.Location, j.from.Location})
+	logs, skipped, err := j.listIn("", nil)
 	if err != nil {
 		return nil, err
 	}
@@ -61,9 +62,11 @@ func (j *job) list() ([]entry, error) {
 	return logs, nil
 }
 
-// listIn returns the logs in and beneath dir, a directory of the source, and the paths of the entries that hold none. It
-// does not enter the directories in visited, which are the destination and those that a symbolic link could lead back to.
-func (j *job) listIn(dir string, visited []store.Location) (logs []entry, skipped []string, err error) {
+// listIn returns the logs in and beneath dir, a directory of the source, and the paths of the entries that hold none.
+// parents are the directories of the source that lead to dir. It enters neither the destination, nor a symbolic link, nor a
+// backup of dir or of a parent, because two such backups would copy each other without end.
+func (j *job) listIn(dir string, parents []store.Location) (logs []entry, skipped []string, err error) {
+	parents = append(slices.Clip(parents), j.from.Join(dir))
 	names, err := j.from.Join(dir).List()
 	if err != nil {
 		return nil, nil, err
@@ -89,7 +92,7 @@ func (j *job) listIn(dir string, visited []store.Location) (logs []entry, skippe
 			}
 		}
 		switch {
-		case name == filename.LostAndFound:
+		case isHousekeeping(name):
 			continue
 		case log, e.err != nil:
 		case file:
@@ -116,10 +119,20 @@ func (j *job) listIn(dir string, visited []store.Location) (logs []entry, skippe
 	for _, name := range dirs {
 		sub := path.Join(dir, name)
 		at := j.from.Join(sub)
-		if isCompanion(name, isSource) || slices.ContainsFunc(visited, func(v store.Location) bool { return sameDir(v, at) }) {
+		if isCompanion(name, isSource) || sameDir(j.to.Location, at) {
 			continue
 		}
-		switch found, rest, err := j.listIn(sub, append(slices.Clip(visited), at)); {
+		if fromFiles {
+			if info, err := j.fs.Lstat(at.Path()); err == nil && !info.Mode.IsDir() {
+				skipped = append(skipped, sub)
+				continue
+			}
+			if slices.ContainsFunc(parents, func(parent store.Location) bool { return mirrorfile.IsBackupOf(at, parent) }) {
+				j.warnOnce("skipped, because its "+filename.Mirror+" marks it as a backup of a directory that contains it", "path", at.String())
+				continue
+			}
+		}
+		switch found, rest, err := j.listIn(sub, parents); {
 		case errors.Is(err, fs.ErrNotExist): // It was removed meanwhile.
 		case err != nil:
 			logs = append(logs, entry{name: sub, copy: sub, err: err})
@@ -131,6 +144,28 @@ func (j *job) listIn(dir string, visited []store.Location) (logs []entry, skippe
 		}
 	}
 	return logs, skipped, nil
+}
+
+// isHousekeeping reports whether name is an entry that the file system or a mirror keeps in a directory of logs.
+func isHousekeeping(name string) bool {
+	return name == filename.LostAndFound || name == filename.Mirror || name == filename.Mirror+filename.LockExt
+}
+
+// markNested marks a local destination as a backup if it lies within the source, so that other mirrors skip it.
+func (j *job) markNested() error {
+	dir, err := filepath.Abs(vfs.Reach(j.fs, j.to.Path()))
+	if err != nil {
+		return err
+	}
+	if target, err := filepath.EvalSymlinks(dir); err == nil { // Otherwise the path is compared as it is.
+		dir = target
+	}
+	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if sameDir(store.Local(j.fs, filepath.Dir(dir)), j.from.Location) {
+			return mirrorfile.MarkBackup(j.to.Location, j.from.Location)
+		}
+	}
+	return nil
 }
 
 // addParents creates the directories of a local destination that lead to name, the path of a log beneath it.

@@ -3,8 +3,10 @@ package mirror
 import (
 	"io/fs"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -14,10 +16,14 @@ import (
 	"example.com/jlq/cluster"
 	"example.com/jlq/internal/archive/archivetest"
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/natstest"
 	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/mirrorfile"
+	"example.com/jlq/internal/storage/settings"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -246,4 +252,92 @@ func TestAllIncludesSubdirectories(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(from, "eu.jsonl"), []byte("{}\n"), 0o600))
 	_, err = Copy(t.Context(), from, local+"-new", opts)
 	require.ErrorContains(t, err, "another log is also copied to "+filepath.Join(local+"-new", "eu"))
+}
+
+func TestAllSkipsBackupsAndLinks(t *testing.T) {
+	from, outside := paths(t)
+	require.NoError(t, os.MkdirAll(filepath.Join(from, "eu"), 0o700))
+	require.NoError(t, os.Mkdir(outside, 0o700))
+	for _, log := range []string{from + "/a", from + "/eu/a", outside + "/x"} {
+		add(t, log, nil, 1, 0)
+	}
+	copies := func(from, to string) int {
+		opts := &Options{All: true, fs: nosync.FS}
+		r, err := Copy(t.Context(), from, to, opts)
+		require.NoError(t, err)
+		require.Empty(t, checkWith(t, from, to, opts, Identical).Findings)
+		return r.Logs
+	}
+	for range 2 {
+		require.Equal(t, 2, copies(from, from+"/b1"))
+		require.Equal(t, 2, copies(from, from+"/eu/b2"))
+	}
+
+	// A restore into a subdirectory is no backup of its parent.
+	require.Equal(t, 2, copies(from+"/b1", from+"/restored"))
+	require.Equal(t, 4, copies(from, from+"/b1"))
+	// Neither is a backup that was moved to another directory.
+	require.NoError(t, os.Rename(from+"/eu/b2", outside+"/b2"))
+	require.Equal(t, 3, copies(outside, outside+"-copy"))
+
+	testplan.Symlink(t, outside, from+"/link")
+	require.Equal(t, 4, copies(from, from+"/b1"))
+}
+
+func TestHoldFollowsDestination(t *testing.T) {
+	testplan.NeedUnix(t, "it needs inodes")
+	from, to := paths(t)
+	add(t, from, nil, 1, 0)
+	holds := func() []string { return slices.Collect(maps.Keys(readOffsets(t, nil, from).Groups)) }
+	update := func(to string) string { return mustCopy(t, from, to).Group }
+	update(to)
+	update(to)
+	testplan.Symlink(t, to, to+"-link")
+	for _, spelling := range []string{to + "-link", to} {
+		name := update(spelling)
+		require.Equal(t, []string{name}, holds())
+	}
+	require.NoError(t, os.Rename(to, to+"-moved"))
+	moved := update(to + "-moved")
+	require.Equal(t, []string{moved}, holds())
+
+	require.NoError(t, os.CopyFS(to+"-copy", os.DirFS(to+"-moved")))
+	copied := update(to + "-copy")
+	require.ElementsMatch(t, []string{moved, copied}, holds())
+
+	// A new backup at the old path has taken over the group.
+	require.NoError(t, os.Rename(to+"-moved", to+"-old"))
+	require.Equal(t, moved, update(to+"-moved"))
+	old := update(to + "-old")
+	require.ElementsMatch(t, []string{moved, copied, old}, holds())
+}
+
+func TestErasureAdviceNamesHold(t *testing.T) {
+	from, _ := paths(t)
+	_, bucket := archivetest.New(t)
+	add(t, from, nil, 2, 0)
+	advice := "jlq group delete " + human.ShellPath(from) + " " + mustCopy(t, from, bucket+"/log").Group
+	eraseIn(t, from, partition.Options{}, blanked(0, 1))
+	require.Contains(t, copyKeeping(t, from, bucket+"/log", Options{}), strings.ReplaceAll(advice, `\`, `\\`))
+	_, err := Copy(t.Context(), from, bucket+"/log", &Options{Erasures: true})
+	require.ErrorContains(t, err, advice)
+}
+
+// The growth of a copy must not pass for the appends of a writer while a mirror causes it.
+func TestGrowingCopyAppliesNoCopiedLimit(t *testing.T) {
+	eachStore(t, func(t *testing.T, path func(string) string) {
+		from, _ := paths(t)
+		to, frames := path("backup"), &partition.Options{Validate: partition.Frame}
+		config := partition.Config{MaxRecords: 1000}
+		add(t, from, frames, 1, 0)
+		require.NoError(t, partition.WriteConfig(from, nil, config))
+		mustCopy(t, from, to)
+		add(t, from, frames, 1, 0)
+		var during settings.Mask
+		_, err := Copy(t.Context(), from, to, &Options{Progress: func(Result) { during = mirrorfile.Unapplied(store.Resolve(nil, to), config) }})
+		require.NoError(t, err)
+		require.Equal(t, partition.SettingMaxRecords, during)
+		add(t, to, frames, 1, 0)
+		require.Zero(t, mirrorfile.Unapplied(store.Resolve(nil, to), config))
+	})
 }

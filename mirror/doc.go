@@ -111,9 +111,14 @@
 // opens a writer, Copy lists every other limit as inert. One that no mirror has stored is also doubtful. Every Copy then
 // warns, until 'jlq config' stores the limit again or removes it.
 //
+// 'jlq trim' ignores the inert limits too, until another program appends. A copy from a backup omits the backup's own
+// limits, unless Options.Groups is set.
+//
 // Retention in the source waits for the mirror's consumer group; see [Options].NoHold. An update registers none in a
 // source that is itself a destination, because it may be a restore. partition.json shows that a mirror wrote a log
 // last. On a cluster or in the validation mode frame it cannot, so jlq-mirror.json has the end that the last Copy left.
+// The group is named after the destination's path. A local destination remembers it, so that Copy can delete it after a
+// rename, or when a link leads to the same directory.
 //
 // Retention can move the start of the source at any time. So Copy reads the first batch before
 // it decides where the copy starts, and then moves an empty destination to that offset. Once the
@@ -145,6 +150,7 @@
 //	store the trimmed hashes     an empty log; each file of hashes is absent or whole
 //	check the root               unconfirmed hashes, which the next call copies again
 //	add the missing keys         the old journal, which is replaced atomically
+//	forget the copy's end        the old records, and the end that matches them
 //	store a batch's hashes       on a cluster, the hashes of all stored records that were signed
 //	list a batch's erasures      the same
 //	change the validation mode   the old mode, which fits all stored records; the next record changes it
@@ -168,6 +174,8 @@
 //	replace the settings         the same; the old and the new limits are inert
 //	drop the old limits          the new settings; the old and the new limits are inert
 //	drop the old digests         a complete copy
-//	record the copy's end        a copy that may be taken for an original, and get a hold, until the next call
+//	record the copy's end        a possible copy: it may get a hold, but its copied limits stay inert
 //	advance the hold             a hold that keeps more records than necessary
+//	delete the earlier hold      two holds; the ledger still names the earlier one
+//	record the hold's name       the earlier name, which the next call replaces
 package mirror

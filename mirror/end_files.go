@@ -108,7 +108,7 @@ func (f *files) openWriter(l *link, start uint64, size int) error {
 		opts = partition.Options{Override: mirrorfile.AllLimits &^ l.limits.mask}
 		f.dropLog = l.Logger
 		if !l.Groups {
-			opts.Retention.Hold = l.usedGroups()
+			private.Of(&opts).WaiveHolds(mirrorfile.CopiedGroups)
 		}
 	}
 	if l.partitions > 0 { // a new partition is as accessible as the rest of its topic

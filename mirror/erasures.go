@@ -196,7 +196,7 @@ func (l *link) signedAsErased(ctx context.Context, offset uint64) error {
 // erasureRemedy says how to remove from the destination what the source has erased, or remembers as erased.
 func (j *job) erasureRemedy() string {
 	if _, ok := j.to.backend.(eraser); !ok {
-		return "nothing can be erased there, so mirror to a new destination, and then delete this one"
+		return "nothing can be erased there, so mirror to a new destination, and then " + cmp.Or(j.lettersOf, j).retirement()
 	}
 	log, action := cmp.Or(j.lettersOf, j), "run"
 	if log.Follow {

@@ -87,6 +87,7 @@ func (j *job) storeGroups(ctx context.Context, source *snapshot) error {
 	saved := dest.ledger
 	ledger := saved
 	ledger.Copied = maps.Clone(saved.Copied)
+	ledger.Backup = j.toBackup && len(source.groups) > 0
 	save := func() error {
 		if reflect.DeepEqual(ledger, saved) {
 			return nil
@@ -95,6 +96,7 @@ func (j *job) storeGroups(ctx context.Context, source *snapshot) error {
 		saved.Copied = maps.Clone(ledger.Copied)
 		return mirrorfile.Update(dest.paths, func(l *mirrorfile.Ledger) {
 			l.Copied, l.Unused, l.Chosen, l.Declined = ledger.Copied, ledger.Unused, ledger.Chosen, ledger.Declined
+			l.Backup = ledger.Backup
 		})
 	}
 	var changed []string
@@ -147,7 +149,7 @@ func (j *job) storeGroups(ctx context.Context, source *snapshot) error {
 	}
 	// Store the settings last. They may turn on retention, which must see the groups' offsets to keep their unread
 	// records.
-	errs = append(errs, j.storeSettings(settings, dest, &ledger))
+	errs = append(errs, j.storeSettings(settings, source, dest, &ledger))
 
 	copied := 0
 	for _, name := range groupNames(source, dest) {
@@ -165,7 +167,7 @@ func (j *job) storeGroups(ctx context.Context, source *snapshot) error {
 		// Record the digest of the offsets as they were stored. They can differ from those of the source, because an
 		// offsets file that reaches its size limit omits some acknowledgments.
 		if slices.Contains(changed, name) {
-			digests[offsetsItem(name)] = offsetsDigest(storedOffsets.Groups[name])
+			digests[mirrorfile.OffsetsItem(name)] = mirrorfile.OffsetsDigest(storedOffsets.Groups[name])
 		}
 		for item, digest := range digests {
 			ledger.Copied[item] = []string{digest}
@@ -267,10 +269,10 @@ func (j *job) planGroup(source, dest *snapshot, name string) (stale bool, err er
 	if _, ok := source.groups[name]; !ok && have.entries == nil {
 		return false, nil
 	}
-	if !source.hasOffsets && want.entries == nil && have.entries != nil && dest.ledger.Copied[offsetsItem(name)] != nil {
+	if !source.hasOffsets && want.entries == nil && have.entries != nil && dest.ledger.Copied[mirrorfile.OffsetsItem(name)] != nil {
 		return false, diverged(j.from, j.to, "the source has lost its offsets, so the copy keeps the group; restore the source, or delete the group in the copy")
 	}
-	if item := offsetsItem(name); want.entries == nil && have.entries != nil && !replaceable(source, dest, item, offsetsDigest(have.entries)) {
+	if item := mirrorfile.OffsetsItem(name); want.entries == nil && have.entries != nil && !replaceable(source, dest, item, mirrorfile.OffsetsDigest(have.entries)) {
 		if dest.ledger.Copied[item] != nil {
 			j.Logger.Warn("keeping a group that was deleted in the source, because it was used in the copy", "log", j.to.String(), "group", name)
 		}
@@ -361,10 +363,10 @@ func (j *job) storeOffsets(source, dest *snapshot, names []string) (stored *offs
 		stored, raced = f, nil
 		for _, name := range names {
 			want, old := source.groups[name].entries, f.Groups[name]
-			if offsetsDigest(old) == offsetsDigest(want) {
+			if mirrorfile.OffsetsDigest(old) == mirrorfile.OffsetsDigest(want) {
 				continue
 			}
-			if offsetsDigest(old) != offsetsDigest(dest.groups[name].entries) {
+			if mirrorfile.OffsetsDigest(old) != mirrorfile.OffsetsDigest(dest.groups[name].entries) {
 				raced = append(raced, name)
 				continue
 			}
@@ -399,7 +401,7 @@ func (j *job) storeOffsets(source, dest *snapshot, names []string) (stored *offs
 			log.Info("deleted a group, as in the source", "was at", strings.Join(was, " "))
 		case back:
 			log.Info("moved a group back, as in the source", "was at", strings.Join(was, " "))
-		case want != nil && old == nil && slices.ContainsFunc(dest.ledger.Copied[offsetsItem(name)], func(digest string) bool { return digest != "" }):
+		case want != nil && old == nil && slices.ContainsFunc(dest.ledger.Copied[mirrorfile.OffsetsItem(name)], func(digest string) bool { return digest != "" }):
 			log.Info("copied a group again that was deleted in the copy")
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/mirrorfile"
 )
 
 // groups compares the groups, dead letters and settings of both logs.
@@ -46,7 +47,7 @@ func (c *checker) groups(ctx context.Context) error {
 			digests, old := want.digests(name), have.digests(name)
 			for _, item := range slices.Sorted(maps.Keys(digests)) {
 				what := "the redrives of group " + name
-				if item == offsetsItem(name) {
+				if item == mirrorfile.OffsetsItem(name) {
 					what = "the offsets of group " + name
 				}
 				switch digest := old[item]; {
@@ -57,7 +58,7 @@ func (c *checker) groups(ctx context.Context) error {
 					if digest == firstDest.groups[name].digests(name)[item] {
 						add(Behind, "%s lack a change of the source", what)
 					}
-				case want.entries == nil && item == offsetsItem(name):
+				case want.entries == nil && item == mirrorfile.OffsetsItem(name):
 					add(Identical, "not compared: group %s is not in the source", name)
 				default:
 					add(Different, "%s were changed in the copy", what)

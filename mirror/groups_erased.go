@@ -11,6 +11,7 @@ import (
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/deadletter"
+	"example.com/jlq/internal/mirrorfile"
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/offsets"
 )
@@ -99,8 +100,8 @@ func (j *job) applyToLetters(ctx context.Context, to endpoint, list *erasure.Lis
 	count, err := deadletter.Erase(ctx, to.Location, letters)
 	if kept := count.Erased + count.Masked; kept > 0 && !erasable {
 		j.keepsErased.Store(true)
-		j.noticeOnce(notice.ErasedKept, to, "the copy holds erased records in %s; nothing can be erased there, so mirror to a directory, and from that to a new destination",
-			human.Count(kept, "dead letter"))
+		j.noticeOnce(notice.ErasedKept, to, "the copy holds erased records in %s; nothing can be erased there, so mirror to a directory, and from that to a new destination; then %s",
+			human.Count(kept, "dead letter"), j.retirement())
 	}
 	return err
 }
@@ -161,7 +162,7 @@ func (j *job) warnErased(source, dest *snapshot, name string) {
 		have := copied.dead[number]
 		want, exists := source.groups[name].dead[number]
 		if !exists {
-			if copied.entries != nil && !replaceable(source, dest, offsetsItem(name), offsetsDigest(copied.entries)) {
+			if copied.entries != nil && !replaceable(source, dest, mirrorfile.OffsetsItem(name), mirrorfile.OffsetsDigest(copied.entries)) {
 				continue // a consumer of the copy may have written these dead letters
 			}
 			want.start, want.next = have.next, have.next

@@ -6,13 +6,11 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io/fs"
 	"maps"
 	"path"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strconv"
 	"sync"
 
@@ -23,6 +21,7 @@ import (
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/rotation"
+	"example.com/jlq/internal/storage/settings"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
@@ -44,6 +43,8 @@ type snapshot struct {
 	settingsErr error // why the settings are unknown
 	// ledger records which offsets and settings a mirror has stored in this log.
 	ledger mirrorfile.Ledger
+	// backupLimits are the limits that a user set in this log while it is a copy. They are not meant for a restored log.
+	backupLimits settings.Mask
 
 	// These report whether the offsets file and the settings file exist. Removing the last group or
 	// setting leaves its file, so a missing file never existed or was lost.
@@ -81,24 +82,8 @@ func portable(entries map[string]offsets.Entry) map[string]offsets.Entry {
 	return entries
 }
 
-func offsetsItem(group string) string { return path.Join(filename.Groups, group) }
-
 func redriveItem(group string, number int) string {
 	return path.Join(filename.Dead, group, strconv.Itoa(number))
-}
-
-// offsetsDigest returns a short hash of a group's offsets, attempts and acks, or "" if the group is
-// not registered.
-func offsetsDigest(entries map[string]offsets.Entry) string {
-	if entries == nil {
-		return ""
-	}
-	var text []byte
-	for _, key := range slices.Sorted(maps.Keys(entries)) {
-		e := entries[key]
-		text = fmt.Appendln(text, key, e.Next, e.Attempts, e.Progress.Acked, e.Progress.Nacks)
-	}
-	return position.Check(text)
 }
 
 // redriveDigest returns a short hash of the content of a redrive.json, or "" if there are no
@@ -113,7 +98,7 @@ func redriveDigest(data []byte) string {
 // digests returns short hashes of the group's offsets and of each partition's redrive state. The
 // keys are the names that these have in jlq-mirror.json.
 func (g groupState) digests(name string) map[string]string {
-	digests := map[string]string{offsetsItem(name): offsetsDigest(g.entries)}
+	digests := map[string]string{mirrorfile.OffsetsItem(name): mirrorfile.OffsetsDigest(g.entries)}
 	for number, d := range g.dead {
 		digests[redriveItem(name, number)] = redriveDigest(d.redrive)
 	}
@@ -141,6 +126,7 @@ func (j *job) snapshot(ctx context.Context, log endpoint) (_ *snapshot, err erro
 	}
 	var settingsFile string
 	s.settings, settingsFile, s.settingsErr = partition.ReadConfig(log.Path(), &partition.Options{FS: j.fs})
+	s.findBackupLimits()
 	_, err = s.paths.Dir.Join(filepath.Base(s.paths.File)).Stat()
 	if ignore(err, fs.ErrNotExist) != nil {
 		return nil, err

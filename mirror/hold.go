@@ -49,6 +49,63 @@ func (j *job) storedHold() map[string]offsets.Entry {
 	return file.Groups[name]
 }
 
+// deleteHoldCommand returns the command that deletes the group name from the source, whose group files are at paths.
+func (j *job) deleteHoldCommand(name string, paths offsets.Paths) string {
+	owner := j.from.String()
+	if isPartition(paths) {
+		owner = paths.Dir.String()
+	}
+	return fmt.Sprintf("jlq group delete %s %s", human.ShellPath(owner), name)
+}
+
+// retirement says how to give up the destination. A group that it left behind would fill the disk of the source.
+func (j *job) retirement() string {
+	const advice = "delete this one"
+	if j.All {
+		return advice + ", and its group mirror-ID in each source log with 'jlq group delete'"
+	}
+	name, paths, err := j.locateHold()
+	if err != nil || j.storedHold() == nil {
+		return advice
+	}
+	return fmt.Sprintf("%s and run '%s'", advice, j.deleteHoldCommand(name, paths))
+}
+
+// replaceEarlierHold deletes the group that the source, whose group files are at paths, has for another path of a local
+// destination. Nothing would advance that group. It then records the current group, name, in the destination's ledger.
+func (j *job) replaceEarlierHold(name string, paths offsets.Paths) error {
+	if _, local := j.to.backend.(directory); !local {
+		return nil
+	}
+	dest, err := offsets.Locate(j.to.Location)
+	if err != nil || isPartition(dest) {
+		return err
+	}
+	ledger, err := mirrorfile.Read(dest)
+	if err != nil {
+		return err
+	}
+	here, err := mirrorfile.PlaceOf(dest.Dir)
+	earlier, current := ledger.Hold, mirrorfile.Claim{Value: name, Place: here}
+	if err != nil || earlier == current {
+		return err
+	}
+	// A copy of the files has the ledger too, and a new backup at the earlier path has taken over the group.
+	was := store.Local(j.fs, earlier.Path)
+	_, err = was.Stat()
+	renamed := errors.Is(err, fs.ErrNotExist) && earlier.Is(here)
+	if earlier.Value != name && holdPattern().MatchString(earlier.Value) && (renamed || sameDir(was, dest.Dir)) {
+		_, err := offsets.Update(paths, 0, func(f *offsets.File) error {
+			delete(f.Groups, earlier.Value)
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return mirrorfile.Update(dest, func(l *mirrorfile.Ledger) { l.Hold = current })
+}
+
 // needsHold reports whether the job registers its consumer group with the source. A first copy to a directory or a
 // cluster does not, because a copy that is made once and forgotten would fill the disk of the source.
 func (j *job) needsHold(ctx context.Context) bool {
@@ -69,8 +126,7 @@ func (j *job) needsHold(ctx context.Context) bool {
 			return false
 		}
 	}
-	// A run whose source is a copy may be a restore, which nobody repeats.
-	return j.isUpdate(ctx) && !j.isCopy(ctx, j.from) && !j.lostOffsets(paths)
+	return j.updatesBackup(ctx) && !j.lostOffsets(paths)
 }
 
 // lostOffsets reports whether the source, whose group files are at paths, has no offsets file although the destination
@@ -85,7 +141,7 @@ func (j *job) lostOffsets(paths offsets.Paths) bool {
 	}
 	file, _, err := offsets.Read(dest.paths)
 	for name := range file.Groups {
-		if dest.ledger.Copied[offsetsItem(name)] != nil {
+		if dest.ledger.Copied[mirrorfile.OffsetsItem(name)] != nil {
 			return true
 		}
 	}
@@ -203,14 +259,21 @@ func (j *job) hold(registers bool) (stop func() error) {
 		return nil
 	}
 	announced := existed && !j.NoHold
+	recorded := false
 	attempt := func(last bool) {
 		if failed = update(last); failed != nil {
 			warn(failed)
 		}
+		if !recorded && saved != nil && j.started.Load() {
+			recorded = true
+			if err := j.replaceEarlierHold(name, paths); err != nil {
+				j.Logger.Warn("cannot record the mirror's consumer group; if this copy gets another path, delete its earlier group", "log", j.to.String(), "error", err)
+			}
+		}
 		if !announced && saved != nil && j.started.Load() {
 			announced = true
-			j.Logger.Info(fmt.Sprintf("group %s keeps the records that are not copied yet; when you stop updating %s, run 'jlq group delete %s %[1]s'",
-				name, j.to, human.ShellPath(j.from.String())), "log", j.from.String())
+			j.Logger.Info(fmt.Sprintf("group %s keeps the records that are not copied yet; when you stop updating %s, run '%s'",
+				name, j.to, j.deleteHoldCommand(name, paths)), "log", j.from.String())
 		}
 	}
 

@@ -2,7 +2,6 @@ package mirror
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io/fs"
 	"reflect"
@@ -12,7 +11,6 @@ import (
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
-	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/mirrorfile"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/settings"
@@ -59,14 +57,14 @@ func (l *link) createdByUser(ctx context.Context, dest *snapshot) bool {
 	if l.destID == "" || l.destID == l.identity.Log || dest.ledger.Limits.Checked != (mirrorfile.Place{}) || len(dest.ledger.Copied) > 0 {
 		return false
 	}
-	hasRecords, err := l.hasGrown(ctx, newEndpoint(dest.paths.Dir), 0)
+	hasRecords, err := mirrorfile.HasGrown(ctx, dest.paths.Dir, 0)
 	return err == nil && !hasRecords
 }
 
 // recordLimits lists each limit of dest in its ledger as own or inert, and returns those that apply. If claimAll is set,
 // all of them are its own.
 func (j *job) recordLimits(dest *snapshot, claimAll bool) (own settings.Mask, err error) {
-	here, err := mirrorfile.PlaceOf(dest.paths)
+	here, err := mirrorfile.PlaceOf(dest.paths.Dir)
 	if err != nil {
 		return 0, err
 	}
@@ -127,7 +125,7 @@ func (j *job) recordLimits(dest *snapshot, claimAll bool) (own settings.Mask, er
 	return own, nil
 }
 
-// listCopiedLimits records that the limits of a local destination are all copied, and have the values of one of the
+// listCopiedLimits records that the limits of a destination are all copied, and have the values of one of the
 // given versions of its settings. No writer that is opened later applies any limit.
 func (j *job) listCopiedLimits(paths offsets.Paths, versions ...partition.Config) error {
 	var want mirrorfile.Limits
@@ -140,50 +138,11 @@ func (j *job) listCopiedLimits(paths offsets.Paths, versions ...partition.Config
 	defer j.limits.mu.Unlock()
 	j.limits.mask, j.limits.decided = 0, true
 	var err error
-	want.Checked, err = mirrorfile.PlaceOf(paths)
+	want.Checked, err = mirrorfile.PlaceOf(paths.Dir)
 	if err != nil {
 		return err
 	}
 	return mirrorfile.Update(paths, func(l *mirrorfile.Ledger) { l.Limits = want })
-}
-
-// usedGroups returns the holds for the retention of the local destination of l. Those are the groups that were used
-// there. A copied group that has stopped in the source would otherwise let the backup grow without bound.
-func (l *link) usedGroups() partition.HoldFunc {
-	quiet := newJob(&Options{fs: l.fs})
-	to := l.to
-	return func() (holds []partition.Hold, release func(), err error) {
-		paths, err := offsets.Locate(to.Location)
-		if err != nil {
-			return nil, nil, err
-		}
-		groups, unlock, err := offsets.Holds(paths, paths.Partition)
-		release = func() { _ = unlock() } // Closing the lock file loses nothing.
-		if err != nil || len(groups) == 0 {
-			return nil, release, err
-		}
-		file, _, err := offsets.Read(paths)
-		if err != nil {
-			return nil, release, err
-		}
-		ledger, err := mirrorfile.Read(paths)
-		if err != nil {
-			return nil, release, err
-		}
-		log, err := quiet.read(to, nil)
-		if err != nil {
-			return nil, release, err
-		}
-		for _, g := range groups {
-			if ledger.Has(offsetsItem(g.Group), offsetsDigest(file.Groups[g.Group])) {
-				continue
-			}
-			from, failed := g.From(private.Of(log.Log).Resume)
-			err = errors.Join(err, failed)
-			holds = append(holds, partition.Hold{Name: g.Group, Offset: from})
-		}
-		return holds, release, errors.Join(err, log.Close())
-	}
 }
 
 // reportDrops logs what retention has dropped since the last call.

@@ -65,7 +65,7 @@ type Options struct {
 
 	// Groups insists on a copy of every group, as a migration needs. A log that cannot hold groups is refused, a group
 	// that was changed in the destination causes a [*DivergedError], and the destination's retention waits for copied
-	// groups too. It cannot be combined with NoGroups.
+	// groups too. The limits that were set in a backup are restored only with Groups. It cannot be combined with NoGroups.
 	Groups bool
 
 	// NoHold registers no consumer group with the source. Otherwise Copy registers one, so that retention keeps the
@@ -89,7 +89,8 @@ type Options struct {
 
 	// All copies or compares every log in or beneath a directory or prefix, or of a cluster whose path has no log
 	// name. The destination is one of those too. The copy of a plain file has its name
-	// without the extension. The Logger receives the entries that are not logs.
+	// without the extension. The Logger receives the entries that are not logs. Those include links to other
+	// directories, and local backups of the source that lie within it.
 	//
 	// A log that fails does not stop the others. The error then joins one error for each such
 	// log, as [errors.Join] does. With Follow, a failed log is reported only to LogDone, and is
@@ -198,7 +199,7 @@ func Copy(ctx context.Context, from, to string, opts *Options) (Result, error) {
 	j.from, j.to = newEndpoint(store.Resolve(j.fs, from)), newEndpoint(store.Resolve(j.fs, to))
 	if _, ok := j.to.backend.(eraser); j.Erasures && !ok {
 		return j.result, fmt.Errorf("%s: %w: records cannot be erased on a cluster or in object storage; "+
-			"mirror to a new destination without --erasures, and then delete this one", j.to, fs.ErrInvalid)
+			"mirror to a new destination without --erasures, and then %s", j.to, fs.ErrInvalid, j.retirement())
 	}
 	var err error
 	if j.All {
@@ -240,6 +241,7 @@ func (j *job) copyLog(ctx context.Context) (err error) {
 		return err
 	}
 	if j.withGroups {
+		j.toBackup = !j.Groups && j.updatesBackup(ctx)
 		err = j.copyWithGroups(ctx)
 	} else if err = j.copyRecords(ctx); err == nil && !j.NoErasures {
 		err = j.warnOfLetters(ctx)
@@ -376,6 +378,7 @@ type job struct {
 	from, to    endpoint
 	ofTopic     bool          // the source is a topic
 	withGroups  bool          // groups, dead letters and settings are copied or compared too
+	toBackup    bool          // the retention of the destination need not wait for the copied groups
 	keepsErased atomic.Bool   // the destination was found to hold records or dead letters that were erased
 	slots       chan struct{} // has an element for each partition that is being copied
 	started     atomic.Bool   // the destination has passed its checks
@@ -386,6 +389,9 @@ type job struct {
 	starting atomic.Int64
 	pause    shortage.Pause
 	repeats  atomic.Pointer[sync.Map] // the messages of the destination's writers during the pause; nil outside one
+
+	unmarking sync.Mutex // guards unmarked
+	unmarked  bool       // the ledger of the destination no longer has its earlier end
 
 	lettersOf *job // if this job is for dead letters, the job for their log
 

@@ -163,6 +163,9 @@ func (l *link) store(ctx context.Context, b *batch, c *merkle.Checkpoint) error 
 	if err := l.confirmSource(ctx); err != nil {
 		return err
 	}
+	if err := l.unmarkCopy(); err != nil {
+		return err
+	}
 	l.eraseRemembered(b, c)
 	if err := l.listErased(ctx, b); err != nil {
 		return err

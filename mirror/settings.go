@@ -20,7 +20,8 @@ import (
 
 // settingsPlan says what becomes of the settings of a source.
 type settingsPlan struct {
-	all            partition.Config // all settings of the source, even those that have no effect there
+	all            partition.Config // the settings to copy, even those that have no effect in the source
+	withheld       settings.Mask    // the limits of the source that are left out, because they are those of a backup
 	usable, unused partition.Config // those that do and do not have an effect in the destination
 	// own means that the destination's settings differ from usable and are left alone, because someone other than a
 	// mirror chose them.
@@ -55,6 +56,13 @@ func mixSettings(c partition.Config, mask settings.Mask, other partition.Config)
 	return partition.Config(settings.Values(c).With(mask, settings.Values(other)))
 }
 
+// findBackupLimits sets s.backupLimits from the settings and the ledger.
+func (s *snapshot) findBackupLimits() {
+	if claimed := s.ledger.Limits.Claimed(s.settings); claimed != 0 && s.ledger.Role(s.paths) != mirrorfile.Original {
+		s.backupLimits = claimed
+	}
+}
+
 // lostSettings reports whether the source s has lost its settings file: it has none, yet a mirror stored the settings
 // of dest.
 func (s *snapshot) lostSettings(dest *snapshot) bool {
@@ -71,7 +79,11 @@ func (j *job) planSettings(source, dest *snapshot) (p settingsPlan) {
 		p.err = errors.New("the source has lost its settings, so the copy keeps them; restore the source, or run 'jlq config --reset' on the copy")
 		return p
 	}
+	if !j.Groups {
+		p.withheld = source.backupLimits
+	}
 	p.all = mixSettings(source.settings, j.from.inertSettings, source.ledger.Unused)
+	p.all = mixSettings(p.all, p.withheld, partition.Config{})
 	p.usable = mixSettings(p.all, j.to.inertSettings, partition.Config{})
 	p.unused = mixSettings(partition.Config{}, j.to.inertSettings, p.all)
 	if p.usable != dest.settings {
@@ -80,7 +92,7 @@ func (j *job) planSettings(source, dest *snapshot) (p settingsPlan) {
 		digest := mirrorfile.Digest(dest.settings)
 		unset := digest == "" && dest.ledger.Copied[filename.Config] == nil
 		// A user may have confirmed a limit that a mirror stored, which makes it the destination's own.
-		copied := dest.ledger.Has(filename.Config, digest) && !dest.ledger.Limits.Claims(dest.settings)
+		copied := dest.ledger.Has(filename.Config, digest) && dest.ledger.Limits.Claimed(dest.settings) == 0
 		// If the source got these settings from the destination, a migration is being reversed, and they are outdated.
 		// But if the destination already had them as a mirror's copy, it is a backup that the source was restored from.
 		reversed := source.ledger.Has(filename.Config, digest) && (digest == "" || digest != dest.ledger.Chosen)
@@ -88,18 +100,14 @@ func (j *job) planSettings(source, dest *snapshot) (p settingsPlan) {
 		p.own = !p.stale
 	}
 	if _, local := j.to.backend.(directory); local && p.stale {
-		for s, value := range mirrorfile.Each(dest.settings, mirrorfile.AllLimits) {
-			if dest.ledger.Limits.Own[s.String()].Value == value {
-				p.lost |= s
-			}
-		}
+		p.lost = dest.ledger.Limits.Claimed(dest.settings)
 	}
 	return p
 }
 
 // storeSettings stores the settings in the destination if p says that they are stale, and records in l a hash of the
 // settings that a mirror has stored there.
-func (j *job) storeSettings(p settingsPlan, dest *snapshot, l *mirrorfile.Ledger) error {
+func (j *job) storeSettings(p settingsPlan, source, dest *snapshot, l *mirrorfile.Ledger) error {
 	if p.stale {
 		p.err = j.replaceSettings(dest, p.usable)
 	}
@@ -135,6 +143,9 @@ func (j *job) storeSettings(p settingsPlan, dest *snapshot, l *mirrorfile.Ledger
 	if p.stale {
 		j.reportSettings(p, dest)
 	}
+	if p.withheld != 0 && !p.own && !j.Follow {
+		j.Logger.Info(fmt.Sprintf("the limit %s is not copied, because it was set in a backup", settingFlags(source.settings, p.withheld)), "log", j.to.String())
+	}
 	return nil
 }
 
@@ -160,10 +171,9 @@ func lostLimitsText(dest *snapshot, lost settings.Mask) string {
 
 // replaceSettings gives the destination the settings want, unless its own have changed since dest was read.
 func (j *job) replaceSettings(dest *snapshot, want partition.Config) error {
-	_, local := j.to.backend.(directory) // A mirror drops no records anywhere else.
-	hadLimits := local && settings.Values(dest.settings).Has(mirrorfile.AllLimits)
+	hadLimits := settings.Values(dest.settings).Has(mirrorfile.AllLimits)
 	// List the limits first. After a crash, the next run would ask the user to confirm an unlisted value.
-	if hadLimits || local && settings.Values(want).Has(mirrorfile.AllLimits) {
+	if hadLimits || settings.Values(want).Has(mirrorfile.AllLimits) {
 		if err := j.listCopiedLimits(dest.paths, dest.settings, want); err != nil {
 			return err
 		}
@@ -199,6 +209,7 @@ func (j *job) readSettings(log endpoint) (s *snapshot, err error) {
 	s.settings, file, s.settingsErr = partition.ReadConfig(log.Path(), &partition.Options{FS: j.fs})
 	s.hasSettings = file != ""
 	s.ledger, err = mirrorfile.Read(s.paths)
+	s.findBackupLimits()
 	return s, err
 }
 

@@ -10,6 +10,7 @@ import (
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/reader"
 	"example.com/jlq/writer"
 )
@@ -191,6 +192,8 @@ type Options struct {
 	policy *merkle.Policy // the policy to sign; may be nil
 
 	copiesConfig bool // the settings to store are those of another log
+
+	waived func(offsets.Paths) ([]string, error) // returns the consumer groups for which no trim waits; may be nil
 
 	// mirror holds the arguments of the OpenMirror call that opens the log, if any.
 	mirror mirrorOptions

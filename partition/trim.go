@@ -96,7 +96,18 @@ type TrimPolicy struct {
 	brief      bool
 	background bool            // this is background retention on a cluster, which may drop less to save reads
 	ctx        context.Context // interrupts the trim of a log without segments; nil means never
+
+	waived []string // the consumer groups whose holds this pass ignores
 }
+
+// binding returns the holds that are not waived.
+func (p *TrimPolicy) binding(holds []Hold) []Hold {
+	return slices.DeleteFunc(slices.Clone(holds), func(h Hold) bool { return slices.Contains(p.waived, h.Name) })
+}
+
+// WaiveHolds lets trims drop the records that the groups returned by waived have not consumed. Each trim calls it after
+// it has read the offsets of the groups.
+func (o *privateOptions) WaiveHolds(waived func(offsets.Paths) ([]string, error)) { o.waived = waived }
 
 // check rejects limits that are negative or lack a unit. A stored limit applies however small it is.
 func (p *TrimPolicy) check() error {
@@ -271,6 +282,12 @@ func (t *trimmer) trim(policy *TrimPolicy, seal bool) (TrimPlan, error) {
 // lose the records it rewound to.
 func (t *trimmer) withHolds(policy *TrimPolicy, lock bool, do func([]Hold) (TrimPlan, error)) (TrimPlan, error) {
 	holds, release, holdErr := t.readHolds(policy.Hold, lock)
+	if holdErr == nil && len(holds) > 0 && t.opts.waived != nil {
+		var groups offsets.Paths
+		if groups, holdErr = offsets.Locate(t.loc); holdErr == nil {
+			policy.waived, holdErr = t.opts.waived(groups)
+		}
+	}
 	if holdErr != nil && !policy.Force {
 		return TrimPlan{}, errors.Join(fmt.Errorf("nothing was dropped, because the holds cannot be read: %w", holdErr), release())
 	}

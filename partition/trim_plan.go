@@ -120,7 +120,7 @@ func (t *trimmer) planTrim(policy *TrimPolicy, holds []Hold, seal bool) (TrimPla
 		if policy.Before > log.next && policy.Before != math.MaxUint64 {
 			return TrimPlan{}, &RangeError{Offset: policy.Before, Start: log.start, Next: log.next}
 		}
-		d := trimPlanner{policy: policy, log: log, holds: holds, now: time.Now(), seal: seal}
+		d := trimPlanner{policy: policy, log: log, holds: policy.binding(holds), now: time.Now(), seal: seal}
 		c, err := t.audit.checkpoint()
 		if err != nil {
 			return TrimPlan{}, err

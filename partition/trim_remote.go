@@ -78,6 +78,7 @@ func (t *trimmer) planStore(policy *TrimPolicy, holds []Hold, save bool) (TrimPl
 	if policy.Before > state.Next && policy.Before != math.MaxUint64 {
 		return TrimPlan{}, &RangeError{Offset: policy.Before, Start: state.Start, Next: state.Next}
 	}
+	holds = policy.binding(holds)
 	d := trimPlanner{policy: policy, holds: holds, log: trimLog{start: state.Start, next: state.Next, ranges: true}}
 	dated := !policy.brief || policy.MaxAge > 0 || policy.MaxHeldAge > 0
 	if dated { // use the servers' clock, so that a client with a wrong one expires nothing early

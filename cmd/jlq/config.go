@@ -43,8 +43,8 @@ config drops and compresses nothing itself, but reports the records that exceed 
 limits. A writer starts to drop and compress once it has stored a record, has met a
 full disk or has run for a minute. To do it now, run 'jlq trim' or 'jlq compress'.
 
-'jlq mirror' does not apply a limit that it copied to a backup. It applies those that config
-stores in the backup. config marks each limit that mirror does not apply.
+'jlq mirror' and 'jlq trim' do not apply a limit that was copied to a backup. They apply those that
+config stores in the backup, which a restore leaves out. config marks each limit that they ignore.
 
 A topic has one set of settings. The limits apply to each of its partitions separately,
 including those that are added later.
@@ -61,7 +61,8 @@ again. Stop the writers first, unless they are shared. The signed policy is show
 in the key signed_policy.
 
 In an audit log without a policy, config refuses to add or lower a retention limit without
---signing-key. A mirror's copy cannot be signed, and accepts any limit.
+--signing-key. To limit its bytes or segments, give that limit to 'jlq trim --signing-key' instead.
+A mirror's copy cannot be signed, and accepts any limit.
 
 A log on a cluster has no segments. It accepts --keep-bytes, --keep-records, --max-age,
 --max-held-bytes and --max-held-age. Its writers follow any change of these limits without a
@@ -234,8 +235,8 @@ func (c *configCommand) store(cmd *cobra.Command, loc store.Location) error {
 		c.report("%s: settings stored; running writers follow them, but one that started without a retention limit needs a restart", path)
 	}
 	if confirmErr != nil {
-		c.report("%s: a mirror to this log may not apply these limits: %v", path, confirmErr)
-	} else if confirmed != 0 {
+		c.report("%s: trim and a mirror to this log may not apply these limits: %v", path, confirmErr)
+	} else if confirmed != 0 && loc.Can(store.Segments) { // A mirror trims only local logs.
 		c.report("%s: a mirror to this log now applies %v", path, confirmed)
 	}
 	if c.settings.values.SearchIndex && !isNew {
@@ -254,9 +255,9 @@ func (c *configCommand) store(cmd *cobra.Command, loc store.Location) error {
 		return nil
 	}
 	unapplied := mirrorfile.Unapplied(loc, partition.Config(config))
-	backup := unapplied != 0 && loc.Can(store.Segments)
+	backup := unapplied != 0
 	if backup {
-		c.report("%s: a mirror to this log does not apply %v, which may come from its source; append and trim do", path, unapplied)
+		c.report("%s: a mirror to this log does not apply %v, which may come from its source; nor does trim, but append does", path, unapplied)
 	}
 	var excess uint64
 	err = c.eachPartition(cmd.Context(), loc, false, func(ctx context.Context, part store.Location) error {

@@ -10,6 +10,7 @@ import (
 
 	"example.com/jlq/audit"
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/mirrorfile"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/settings"
 	"example.com/jlq/internal/storage/store"
@@ -40,7 +41,7 @@ func (c *configCommand) signPolicy(ctx context.Context, loc store.Location, opts
 	limits := settings.Values(config)
 	if other := limits.Among(partition.RetentionLimits &^ provableLimits); other != 0 {
 		return &usageError{fmt.Errorf("config: %v cannot be signed, because a checkpoint states neither sizes nor segments", other),
-			fmt.Sprintf("use --max-age or --keep-records instead, and remove a stored limit with --unset %v", other)}
+			fmt.Sprintf("%s; remove a stored limit with --unset %v", unprovableAdvice(loc, limits, other), other)}
 	}
 	if !opts.NoCreate && !exists(path) {
 		if err := audit.Init(ctx, path, &opts); err != nil {
@@ -87,10 +88,20 @@ func (c *configCommand) refuseUnsigned(loc store.Location) error {
 		return nil
 	}
 	hint := "add --signing-key to sign it"
-	if unsigned&^provableLimits != 0 {
-		hint = "only --max-age and --keep-records can be signed, with --signing-key; to drop by another limit, give it to 'jlq trim --signing-key'"
+	if other := unsigned &^ provableLimits; other != 0 {
+		hint = unprovableAdvice(loc, c.settings.values, other)
 	}
 	return &usageError{fmt.Errorf("config: %s is an audit log, and would fail 'jlq verify' after a drop by an unsigned %v", loc.Given(), unsigned), hint}
+}
+
+// unprovableAdvice says how to keep the audit log at loc within the limits that mask selects, which no policy can have.
+func unprovableAdvice(loc store.Location, limits settings.Values, mask settings.Mask) string {
+	var flags []string
+	for s := range mirrorfile.Each(partition.Config(limits), mask) {
+		flags = append(flags, fmt.Sprintf("--%v %s", s, limits.Text(s)))
+	}
+	return fmt.Sprintf("run 'jlq trim %s --signing-key FILE --execute %s' regularly, which signs each drop, or store --max-age or --keep-records with --signing-key",
+		strings.Join(flags, " "), human.ShellPath(loc.Given()))
 }
 
 // lacksPolicy reports whether the log at loc is known to be an audit log without a signed policy.

@@ -48,8 +48,9 @@ Records that 'jlq erase' has changed are copied as they are now. If TO already h
 content, it keeps that, so that one mistake cannot destroy the backup too. Each run then names
 them and exits with code 1; -f only warns. --erasures erases them in TO, with its dead letters
 and quarantine files. On a cluster or in a bucket that is impossible: mirror to a new
-destination, and then delete the old one. TO remembers the erasures that it has not applied,
-and a restore from it applies them. With --erasures=false, an update exits with code 0, and a
+destination, delete the old one, and run 'jlq group delete' for its group mirror-ID in FROM.
+TO remembers the erasures that it has not applied, and a restore from it applies them.
+With --erasures=false, an update exits with code 0, and a
 restore brings the records back. To keep those for good, remove every partition.json.unapplied
 from the restored log, also among its dead letters.
 
@@ -57,11 +58,13 @@ mirror drops records from a local TO only by a retention limit that 'jlq config'
 and reports each drop. A limit that mirror has copied does not apply. Neither does one that came
 with a copy of the files, or that another program stored. Each run warns of those, until you
 store the value again or unset it. 'jlq config TO' marks the limits that do not apply.
+A restore leaves out the limits that were set in the backup, unless --groups is given.
 
 With --all, FROM and TO are directories of logs, prefixes in a bucket, or cluster URLs without
 a log name. Logs in subdirectories keep their paths. The copy of a plain file loses its
 extension. A log that fails is reported, the others are still copied, and the exit code is not
-0. With -f, mirror adds new logs and retries failed ones.
+0. With -f, mirror adds new logs and retries failed ones. It skips links to other directories,
+and a directory within FROM that 'mirror --all' has filled from FROM.
 
 mirror checks each record before it stores it. It stops with exit code 4 at a record that
 fails its checksum, and if the records of an audit log do not lead to the signed root.

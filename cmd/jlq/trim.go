@@ -11,6 +11,7 @@ import (
 
 	"example.com/jlq/audit"
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/mirrorfile"
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/service/trim"
 	"example.com/jlq/internal/service/ui"
@@ -28,7 +29,8 @@ To trim while a writer is running, use 'jlq append --keep-bytes' or a related fl
 
 Without --before, --max-age or a --keep flag, trim uses the limits that 'jlq config'
 stored. With any of them, it ignores all stored settings. Byte limits count the
-uncompressed size of the records.
+uncompressed size of the records. In a mirror's copy, trim ignores the limits that came from
+the source, until another program appends to it.
 
 If several limits are set, the strictest applies. Only whole segments are dropped, so
 up to one segment more than the limit can remain. If the limits keep none of the active
@@ -51,7 +53,8 @@ missing or doubtful only if a later record, or the last append to its segment, i
 trim keeps records that a registered consumer group has not consumed, and names the
 group. --max-held-bytes and --max-held-age limit this protection, and --force disables
 it. The dry run shows how many records each group would lose. If offsets.json cannot be
-read, nothing is dropped without --force.
+read, nothing is dropped without --force. In a backup, trim does not wait for copied groups that
+were not used there. A copy counts as a backup once 'jlq mirror' has updated it from the original.
 
 On a topic, the limits apply to each partition separately. --before takes a time or a
 record ID. With an ID, only that partition is trimmed.
@@ -157,18 +160,26 @@ func (c *trimCommand) run(cmd *cobra.Command, args []string) (err error) {
 	}
 	c.job.Expired = unlimited && archival
 	c.job.Stored = unlimited && !archival
+	dest, destErr := mirrorfile.Find(loc) // After an error, every group holds its records.
+	c.job.Backup = dest.IsBackup()
 	if c.job.Stored {
 		if c.key != "" {
 			return badUsage(cmd, "--signing-key needs --before, --max-age or a --keep flag, because anyone can edit the stored limits")
 		}
 		stored, _, err := partition.ReadConfig(loc.Given(), nil)
-		if err == nil {
-			err = c.keep.overlay(&stored)
-		}
-		if err != nil {
+		if err = cmp.Or(err, destErr); err != nil {
 			return noLog(loc, err)
 		}
+		inert := dest.Inert(stored)
+		stored = partition.Config(settings.Values(stored).With(inert, settings.Values{}))
+		if err := c.keep.overlay(&stored); err != nil {
+			return err
+		}
 		c.keep.values = settings.Values(stored)
+		if copied := inert & partition.RetentionLimits; copied != 0 && !c.keep.values.Has(partition.RetentionLimits) {
+			return &usageError{fmt.Errorf("trim: %s is a mirror's copy without a limit of its own; %v may come from its source", loc.Given(), copied),
+				"to drop records here, store a limit with 'jlq config', even if it has the same value, or give one to trim"}
+		}
 		if !c.keep.values.Has(partition.RetentionLimits) {
 			return &usageError{err: errors.New("trim: no limit is set"), hint: "add --before, --keep-records, --keep-bytes, --keep-segments or --max-age, or store a limit with 'jlq config'"}
 		}

@@ -15,11 +15,7 @@ import (
 func TestTrimOnCluster(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	t.Parallel()
-	root := natstest.Start(t, 1).Address()
-	dir := t.TempDir()
-	// A line has the exit code, the arguments and, after =>, a part of the output. Each append
-	// stores 100 records of three bytes.
-	for line := range strings.Lines(strings.TrimSpace(`
+	runSteps(t, natstest.Start(t, 1).Address(), `
 		2 trim --keep-records 1 --execute $C/log => no such log
 		2 config --compress $C/log => compress: supported only for local files
 		0 config --keep-records 60 $C/log => created an empty partition
@@ -59,7 +55,14 @@ func TestTrimOnCluster(t *testing.T) {
 		0 mirror --groups $D/source $C/backup => 100 records copied
 		0 config $C/backup => (not applied by mirror)
 		0 config --keep-records 10 $C/backup => run 'jlq trim
-	`)) {
+	`)
+}
+
+// runSteps runs jlq for each line of steps. A line has the exit code, the arguments and, after =>, a part of the output.
+// $C stands for root, and $D for a new directory. Each append stores 100 records of three bytes.
+func runSteps(t *testing.T, root, steps string) {
+	dir := t.TempDir()
+	for line := range strings.Lines(strings.TrimSpace(steps)) {
 		command, want, _ := strings.Cut(strings.ReplaceAll(strings.TrimSpace(line), "$C", root), " => ")
 		words := strings.Fields(command)
 		for i := range words {

@@ -5,8 +5,8 @@ import (
 	"path/filepath"
 	"slices"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
-	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/settings"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
@@ -15,7 +15,7 @@ import (
 // AllLimits selects the settings that let retention drop records, or more of them.
 const AllLimits = partition.RetentionLimits | partition.SettingMaxHeldBytes | partition.SettingMaxHeldAge
 
-// Limits records who set each limit of a local log. The keys of its maps are flag names, and values are written as
+// Limits records who set each limit of a log. The keys of its maps are flag names, and values are written as
 // flags take them.
 type Limits struct {
 	// Checked is where the log was when a mirror last listed every one of its limits in Own or Inert.
@@ -28,7 +28,7 @@ type Limits struct {
 	Doubtful map[string]bool `json:"doubtful,omitempty"`
 }
 
-// Claim is the value of a limit, and the log in which a user set it.
+// Claim is a value, such as that of a limit, and the log for which it was stored.
 type Claim struct {
 	Value string `json:"value"`
 	Place
@@ -41,9 +41,12 @@ type Place struct {
 	Inode uint64 `json:"inode"`
 }
 
-// PlaceOf returns the place of a local log.
-func PlaceOf(paths offsets.Paths) (Place, error) {
-	fsys, dir := paths.Dir.FS(), paths.Dir.Path()
+// PlaceOf returns the place of a directory. It is zero on a cluster, whose files nobody copies.
+func PlaceOf(loc store.Location) (Place, error) {
+	if !loc.Can(store.Segments) {
+		return Place{}, nil
+	}
+	fsys, dir := loc.FS(), loc.Path()
 	info, err := fsys.Stat(dir)
 	if err != nil {
 		return Place{}, err
@@ -77,14 +80,14 @@ func (l *Limits) Owned(c partition.Config, here Place) (own settings.Mask) {
 	return own
 }
 
-// Claims reports whether a user is known to have set any limit of c, in this log or in one whose files it copies.
-func (l *Limits) Claims(c partition.Config) bool {
+// Claimed returns the limits of c that a user is known to have set, in this log or in one whose files it copies.
+func (l *Limits) Claimed(c partition.Config) (claimed settings.Mask) {
 	for s, value := range Each(c, AllLimits) {
 		if l.Own[s.String()].Value == value {
-			return true
+			claimed |= s
 		}
 	}
-	return false
+	return claimed
 }
 
 // Claim records that a user set the limit s to value in the log at here.
@@ -112,64 +115,53 @@ func (l *Limits) AddInert(s settings.Mask, value string, doubtful bool) {
 	}
 }
 
-// destination returns the files and the ledger of the log at loc. ok is false unless a mirror has left a trace there,
-// and no other writer is known to have appended since.
-func destination(loc store.Location) (paths offsets.Paths, ledger Ledger, ok bool, err error) {
-	paths, err = offsets.Locate(loc)
-	if err != nil {
-		return paths, ledger, false, err
+// Inert returns those limits of c, the settings of d, by which neither a mirror nor a trim drops records.
+func (d Destination) Inert(c partition.Config) (inert settings.Mask) {
+	if d.role == Original {
+		return 0
 	}
-	last := LastWriter(paths)
-	if last == OtherWriter {
-		return paths, ledger, false, nil
+	// No mirror opens a writer with limits on a cluster, so none lists those that a user stored before the first copy.
+	// There, a limit applies unless it is known to be copied.
+	all := d.paths.Dir.Can(store.Segments) || d.ledger.Has(filename.Config, Digest(c))
+	for s, value := range Each(c, ^d.ledger.Limits.Owned(c, d.here)) {
+		if all || slices.Contains(d.ledger.Limits.Inert[s.String()], value) {
+			inert |= s
+		}
 	}
-	ledger, err = Read(paths)
-	traced := len(ledger.Copied) > 0 || ledger.Limits.Checked != (Place{}) || ledger.Next != nil
-	return paths, ledger, err == nil && (traced || last == MirrorWriter), err
+	return inert
 }
 
-// Unapplied returns those limits of c, the settings of the log at loc, that a mirror to that log does not apply. It is
-// for advice, and returns none after an error, or if the log is no mirror's destination.
+// Unapplied is [Destination.Inert] for the log at loc. It is for advice, and returns none after an error.
 func Unapplied(loc store.Location, c partition.Config) settings.Mask {
-	paths, ledger, ok, _ := destination(loc)
-	if !ok {
-		return 0
-	}
-	all := settings.Values(c).Among(AllLimits)
-	if !loc.Can(store.Segments) { // A mirror trims only local logs.
-		return all
-	}
-	here, err := PlaceOf(paths)
-	if err != nil {
-		return 0
-	}
-	return all &^ ledger.Limits.Owned(c, here)
+	d, _ := Find(loc)
+	return d.Inert(c)
 }
 
 // Confirm notes that a user has stored the settings given in the log at loc, which changed its settings from before to
-// after. The limits among them become the log's own, which a mirror to it applies. The result has those that a mirror
-// did not apply before. Confirm does nothing unless the log is local and a mirror's destination.
+// after. The limits among them become the log's own. The result has those that were not its own before. Confirm does
+// nothing unless the log is a mirror's destination.
 func Confirm(loc store.Location, given settings.Mask, before, after partition.Config) (confirmed settings.Mask, err error) {
-	if given&AllLimits == 0 || !loc.Can(store.Segments) {
+	if given&AllLimits == 0 {
 		return 0, nil
 	}
-	paths, _, ok, err := destination(loc)
-	if !ok {
+	d, err := Find(loc)
+	if d.role == Original {
 		return 0, err
 	}
-	here, err := PlaceOf(paths)
-	if err != nil {
-		return 0, err
-	}
-	err = Update(paths, func(l *Ledger) {
-		owned := l.Limits.Owned(before, here)
+	err = Update(d.paths, func(l *Ledger) {
+		owned := l.Limits.Owned(before, d.here)
+		if !loc.Can(store.Segments) { // The digest of the settings will no longer show that the other limits are copied.
+			for s, value := range Each(before, d.Inert(before)) {
+				l.Limits.AddInert(s, value, false)
+			}
+		}
 		for s := range Each(before, given) {
 			delete(l.Limits.Own, s.String())
 			delete(l.Limits.Inert, s.String())
 			delete(l.Limits.Doubtful, s.String())
 		}
 		for s, value := range Each(after, given) {
-			l.Limits.Claim(s, value, here)
+			l.Limits.Claim(s, value, d.here)
 			confirmed |= s &^ owned
 		}
 	})

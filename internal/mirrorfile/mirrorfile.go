@@ -44,8 +44,15 @@ type Ledger struct {
 	// it never describes settings that they have replaced.
 	Limits Limits `json:"limits,omitzero"`
 	// Next is the sum of the next offsets of all partitions when a mirror last ended. A higher sum shows that another
-	// program has appended since. It is stored only where [LastWriter] cannot tell.
+	// program has appended since. It is stored only where [LastWriter] cannot tell, and is nil while a mirror appends.
 	Next *uint64 `json:"next,omitempty"`
+	// Backup means that the groups were last copied by an update from an original, without --groups. A restore or a
+	// migration is a first copy, has a copy as its source, or has that flag.
+	Backup bool `json:"backup,omitempty"`
+	// Hold is the consumer group that a mirror last advanced in its source for this log.
+	Hold Claim `json:"hold,omitzero"`
+	// BackupOf is set only in a directory of copies that lies within its source, and is the place of that source.
+	BackupOf Place `json:"backup_of,omitzero"`
 }
 
 // Has reports whether a mirror stored the version of item that has this digest.
@@ -75,7 +82,10 @@ func Read(paths offsets.Paths) (Ledger, error) {
 // Update applies change to the ledger of a log, and stores the result atomically and durably. Concurrent updates run
 // one at a time. On a cluster, change may be called more than once.
 func Update(paths offsets.Paths, change func(*Ledger)) error {
-	file := paths.Dir.Join(filename.Mirror).Like(paths.Model())
+	return update(paths.Dir.Join(filename.Mirror).Like(paths.Model()), change)
+}
+
+func update(file store.Location, change func(*Ledger)) error {
 	return file.UpdateShared(0, func(old []byte) ([]byte, error) {
 		l, err := parse(file, old)
 		if err != nil {

@@ -12,6 +12,7 @@ import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/integrity"
+	"example.com/jlq/internal/mirrorfile"
 	"example.com/jlq/internal/record/foreign"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/offsets"
@@ -34,6 +35,8 @@ type Job struct {
 	// Stored says that the limits are the log's stored settings. Anyone can edit those, so the trim of an audit log then
 	// stays within its signed policy.
 	Stored bool
+	// Backup says that the log is a backup, so the trim does not wait for the groups that a mirror has copied to it.
+	Backup bool
 
 	Execute    bool                  // otherwise Run only plans the trim
 	Force      bool                  // also drop records that a consumer group has not consumed
@@ -81,7 +84,7 @@ func (j Job) Run(ctx context.Context, loc store.Location) (Result, error) {
 	if local {
 		p, err = j.reopen(loc)
 	} else {
-		p, err = partition.Open(loc.Path(), &partition.Options{Override: partition.AllSettings, NoCreate: true, Logger: j.Logger, Progress: j.Progress})
+		p, err = partition.Open(loc.Path(), j.options(partition.Options{Override: partition.AllSettings, NoCreate: true, Progress: j.Progress}))
 	}
 	if err != nil {
 		return Result{}, err
@@ -94,11 +97,20 @@ func (j Job) Run(ctx context.Context, loc store.Location) (Result, error) {
 	return Result{TrimPlan: plan}, cmp.Or(err, closeErr)
 }
 
+// options completes opts with what every step of the job needs.
+func (j Job) options(opts partition.Options) *partition.Options {
+	opts.Logger = j.Logger
+	if j.Backup {
+		private.Of(&opts).WaiveHolds(mirrorfile.CopiedGroups)
+	}
+	return &opts
+}
+
 // reopen opens a local log for writing. After a crash, its recovery needs disk space, so it may spend the reserve as the
 // trim itself does.
 func (j Job) reopen(loc store.Location) (p *partition.Partition, err error) {
 	open := func() (err error) {
-		p, err = private.Of(&partition.Options{Logger: j.Logger, AllowNetwork: j.AllowNetwork, SigningKey: j.SigningKey}).Reopen(loc.Path())
+		p, err = private.Of(j.options(partition.Options{AllowNetwork: j.AllowNetwork, SigningKey: j.SigningKey})).Reopen(loc.Path())
 		return err
 	}
 	if err = open(); !vfs.NoSpace(err) {
@@ -160,7 +172,7 @@ func (j Job) plan(ctx context.Context, loc store.Location, dryRun bool) (policy 
 	if err := integrity.Format(loc.Path(), foreign.Verify); err != nil {
 		return policy, plan, err
 	}
-	p, err := partition.OpenReader(loc.Path(), &partition.Options{MaxRecordBytes: j.MaxRecordBytes, Logger: j.Logger, Progress: j.Progress})
+	p, err := partition.OpenReader(loc.Path(), j.options(partition.Options{MaxRecordBytes: j.MaxRecordBytes, Progress: j.Progress}))
 	if err != nil {
 		return policy, plan, err
 	}
