@@ -5,16 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"strconv"
 	"strings"
 
 	"example.com/jlq/audit"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/mirrorfile"
-	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/settings"
 	"example.com/jlq/internal/storage/store"
-	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/partition"
 )
 
@@ -76,7 +73,7 @@ func (c *configCommand) signPolicy(ctx context.Context, loc store.Location, opts
 // policy bounds every stored limit, and a copy cannot be signed, so both take any. A limit that is stored already can be
 // kept or raised.
 func (c *configCommand) refuseUnsigned(loc store.Location) error {
-	if !c.settings.values.Has(partition.RetentionLimits) || !lacksPolicy(loc) || mayBeMirrorCopy(loc) {
+	if !c.settings.values.Has(partition.RetentionLimits) || !lacksPolicy(loc) || mirrorfile.MayBeCopy(loc) {
 		return nil
 	}
 	stored, _, err := partition.ReadConfig(loc.Given(), nil)
@@ -113,30 +110,6 @@ func lacksPolicy(loc store.Location) bool {
 	return err == nil && policy == nil
 }
 
-// mayBeMirrorCopy reports whether the audit log or topic at loc may be a mirror's copy, to which no other program
-// has appended.
-func mayBeMirrorCopy(loc store.Location) bool {
-	if !loc.Can(store.Signing) { // Only a mirror can store an audit log there.
-		return true
-	}
-	partitions := []store.Location{loc}
-	if m, err := topicfile.Read(loc); err == nil {
-		partitions = nil
-		for _, i := range m.All() {
-			partitions = append(partitions, loc.Join(strconv.Itoa(i)))
-		}
-	}
-	for _, p := range partitions {
-		meta, _, err := segment.ReadMeta(p.FS(), p.Path())
-		// A mirror marks only a copy that it validates strictly. Any other log may be one too.
-		copied := meta.Mirror || meta.Validate != segment.ValidateStrictName
-		if err != nil || !copied {
-			return false
-		}
-	}
-	return true
-}
-
 // signedPolicy returns the policy of the log at loc, or nil, and whether it is known to be an
 // audit log. A damaged one must not hide the stored settings, so an error is only reported.
 func (c *configCommand) signedPolicy(loc store.Location) (policy *audit.Policy, audited bool) {
@@ -161,7 +134,7 @@ func (c *configCommand) reportPolicy(loc store.Location, policy *audit.Policy, s
 			return
 		}
 		remedy := "store them with --signing-key"
-		if mayBeMirrorCopy(loc) {
+		if mirrorfile.MayBeCopy(loc) {
 			remedy = authorizeCopy
 		}
 		c.report("%s: the retention limits are not signed, so their first drop fails 'jlq verify'; %s", path, remedy)

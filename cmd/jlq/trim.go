@@ -264,7 +264,7 @@ func (c *trimCommand) needsAuthority(loc store.Location) bool {
 	if audited, err := audit.Enabled(loc.Given()); err == nil && !audited {
 		return false
 	}
-	return !c.job.Stored || !mayBeMirrorCopy(loc)
+	return !c.job.Stored || !mirrorfile.MayBeCopy(loc)
 }
 
 // resolveBefore is the [trim.Job.Before] of --before.
@@ -332,7 +332,7 @@ const authorizeCopy = "the key holder can sign a policy or a trim that covers th
 func (c *trimCommand) warnOfUnauthorized(loc store.Location, done bool) {
 	remedy := "add --signing-key to authorize it"
 	switch {
-	case mayBeMirrorCopy(loc):
+	case mirrorfile.MayBeCopy(loc):
 		remedy = authorizeCopy
 	case done:
 		remedy = "the key holder can accept it with 'jlq audit accept'"

@@ -46,3 +46,12 @@ func LastWriter(paths offsets.Paths) Writer {
 	}
 	return last
 }
+
+// MayBeCopy reports whether the audit log or topic at loc may be a mirror's copy, to which no other program has appended.
+func MayBeCopy(loc store.Location) bool {
+	if !loc.Can(store.Signing) { // Only a mirror can store an audit log there.
+		return true
+	}
+	paths, err := offsets.Locate(loc)
+	return err == nil && LastWriter(paths) != OtherWriter
+}
