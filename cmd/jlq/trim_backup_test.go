@@ -42,7 +42,7 @@ func TestRetentionOfCopies(t *testing.T) {
 			1 trim --keep-records 80 --execute $C/b => held by w
 			0 mirror $D/s $C/b
 			0 trim --keep-records 80 $C/b => would drop
-			0 group reset $C/b w 12
+			0 group reset $C/b w 10
 			1 trim --keep-records 70 --execute $C/b => held by w
 			0 mirror $D/s $C/promoted
 			0 mirror $D/s $C/promoted
