@@ -159,11 +159,6 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 		}
 		warn(notice.FieldAbsent, "no counted record has the field %s%s", field, advice)
 	}
-	if g.Distinct != "" && scan.Notify != nil && !slices.Contains(table.Missing(), g.Distinct) {
-		// Warn if some records use another name for the Distinct field, because the result would not show that. A field of
-		// By needs no such check, since records without it form the group null.
-		s.reportOtherNames(ctx, &scan, g.Distinct, nil, scan.Notify)
-	}
 	if table.Whole && table.Empty > 0 {
 		warn(notice.ValuesOmitted, `some records have a key with [] in its name, and %d that have neither the key nor an element are left out; to count them as null, quote the key, as in '."tags[]"'`, table.Empty)
 	}

@@ -2,15 +2,12 @@ package query
 
 import (
 	"bytes"
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"iter"
 	"strings"
 
 	"example.com/jlq/internal/base/human"
-	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/reader"
@@ -30,78 +27,6 @@ func similarField(field string, samples [][]byte) string {
 	}
 	return human.DidYouMean(human.ShellQuote(similar))
 }
-
-// reportOtherNames warns if the first records of a log seem to have another name for a field,
-// such as traceId for trace_id. Such records would be missing from the results of q unnoticed. joins is nil if the field
-// matters only in the records that q selects. Otherwise it reports whether a value, encoded by a valueReader, ties its
-// record to others.
-func (s *Source) reportOtherNames(ctx context.Context, q *Query, field string, joins func(key []byte) bool, notify func(Event)) {
-	const sampleRecords = 200
-	letters := strings.NewReplacer("_", "", "-", "", ".", "", `"`, "").Replace
-	var example string
-	others := 0
-	for _, log := range s.sources() {
-		v, err := newValueReader(field)
-		if err != nil || log.pipe() || strings.ContainsAny(field, "[(") {
-			continue
-		}
-		var lacking fieldSamples
-		_, err = log.Run(ctx, peekQuery(sampleRecords), func(rec *Record) error {
-			if found, err := v.fields.Find(rec.Data, false); err == nil && found[0] == nil {
-				lacking.add(rec.Data)
-			}
-			return nil
-		})
-		// A similar name counts only if it differs just in case and punctuation, or if the query reads several logs and
-		// no sampled record of this one has the field. Otherwise the name probably means something else. An error in
-		// reading the sample is ignored, because the main query reports any that affects it.
-		similar := filter.Suggest(field, lacking.records)
-		suspected := err == nil && similar != "" && (s.members != nil && v.fields.Unmet() != nil || strings.EqualFold(letters(similar), letters(field)))
-		if suspected && s.otherNameMatters(ctx, q, log, v, similar, joins) {
-			others, example = others+1, cmp.Or(example, log.path+" has "+human.Excerpt([]byte(similar)))
-		}
-	}
-	if others > 0 {
-		notify(warning(notice.Newf(notice.FieldAbsent, s.path, "%s seems to have another name in %s (%s), so it counts as missing there; rename it with --jq and pipe the records in",
-			field, human.Count(others, "log"), example)))
-	}
-}
-
-// otherNameMatters reports whether a record of log, which is s or a member of it, could change the result of q by having
-// the field similar in place of the one that v reads. Such a record must be selected by q, or have a value for which joins,
-// if not nil, returns true. The answer is true if the search for one fails, or would read much of a large log again.
-func (s *Source) otherNameMatters(ctx context.Context, q *Query, log *Source, v *valueReader, similar string, joins func(key []byte) bool) bool {
-	other, err := newValueReader(similar)
-	if err != nil {
-		return true
-	}
-	// The filter does not show what q selects if related records are added. Nor does it if it tests source(), which may
-	// differ between a union and a member that is read by itself.
-	selectsAll := q.Related != "" && (joins == nil || q.Related != v.field) || s.members != nil && q.Filter != nil && q.Filter.compiled.UsesSource()
-	search := peekQuery(unlimited)
-	search.Range, search.Times, search.Order = q.Range, q.Times, ByPartition
-	left := 64 << 20 // bytes
-	_, err = log.Run(ctx, search, func(rec *Record) error {
-		left -= len(rec.Data)
-		if left < 0 {
-			return errOtherName
-		}
-		if value, err := other.read(rec, false); value == nil || err != nil {
-			return nil
-		}
-		if value, err := v.find(rec, true); value != nil || err != nil {
-			return nil
-		}
-		if selectsAll || joins != nil && joins(other.key) || q.Grep.selects(rec.Data) && q.filterSelects(rec.Data, rec.Origin.Name) {
-			return errOtherName
-		}
-		return nil
-	})
-	return err != nil
-}
-
-// errOtherName ends a search once a record that matters may have another name for a field.
-var errOtherName = errors.New("a record has another name for the field")
 
 // fieldSamples holds copies of about 64 KiB of records, in which to look for a field with a similar
 // name.

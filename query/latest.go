@@ -112,8 +112,6 @@ func (r *run) findLatest() (err error) {
 	case r.notices.unheard, stats.Matched == 0:
 	case l.values == 0:
 		r.notices.warn(notice.FieldAbsent, r.source.path, "no record has a value in %s, so every record counts as the latest%s", l.field, similarField(l.field, r.source.firstRecords(r.ctx)))
-	default:
-		r.source.reportOtherNames(r.ctx, &r.Query, l.field, table.has, r.notices.notify)
 	}
 	return nil
 }
@@ -246,17 +244,6 @@ func (t *latestTable) prefetch(data []byte) {
 			t.fetched += t.slots[s.hash()&uint32(len(t.slots)-1)].at
 		}
 	}
-}
-
-// has reports whether t has an entry with the given key. t must not be empty.
-func (t *latestTable) has(key []byte) bool {
-	hash, mask := uint32(maphash.Bytes(keyEntrySeed, key)), uint32(len(t.slots)-1)
-	for i := hash & mask; t.slots[i].chunk != 0; i = (i + 1) & mask {
-		if slot := t.slots[i]; slot.hash == hash && bytes.Equal(firstKeyEntry(t.chunks[slot.chunk-1][slot.at:]).key(), key) {
-			return true
-		}
-	}
-	return false
 }
 
 // put stores the entry s, which comes from the log with the given number. It returns the log and the

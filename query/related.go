@@ -162,13 +162,6 @@ func (r *run) relate() (err error) {
 		}
 		r.notices.warn(notice.ValuesOmitted, r.source.path, "left out %d of %d selected records, which have no %s (the first is at %s)%s", left, stats.Matched, r.Related, example, advice)
 	}
-	if len(rel.values) > 0 && r.Notify != nil {
-		joins := func(key []byte) bool {
-			_, ok := rel.values[string(key)]
-			return ok
-		}
-		r.source.reportOtherNames(r.ctx, &r.Query, r.Related, joins, r.notices.notify)
-	}
 	r.Filter, r.Grep = validRecords, nil
 	return nil
 }

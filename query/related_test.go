@@ -152,21 +152,8 @@ func TestRelatedUsesTheSearchIndex(t *testing.T) {
 	}
 }
 
-func TestOtherNameOfAField(t *testing.T) {
-	const want = "trace_id seems to have another name in 1 log"
+func TestRelatedWarnsOfRemovedPrefixes(t *testing.T) {
 	mixed := fileSource(t, `api | {"level":"error","trace_id":"a"}`+"\n"+`db  | {"level":"info","traceId":"a"}`+"\n")
-	isError := must(CompileFilter(`level() == "error"`, noon))
-	_, warnings := resultsOf(t, mixed, Query{Filter: isError, Related: "trace_id"})
-	require.Contains(t, warnings, want)
-
-	warnings = ""
-	must(mixed.CountBy(t.Context(), &Query{Notify: func(e Event) { warnings += fmt.Sprint(e.Err) }}, &Grouping{Distinct: "trace_id"}))
-	require.Contains(t, warnings, want)
-
-	clean := fileSource(t, `{"level":"error","trace_id":"a"}`+"\n"+`{"level":"info","trace_ids":[],"span_id":"b"}`+"\n")
-	_, warnings = resultsOf(t, clean, Query{Filter: isError, Related: "trace_id"})
-	require.Empty(t, warnings)
-
-	_, warnings = resultsOf(t, mixed, Query{Grep: must(CompileGrep([]string{"db"}, nil)), Related: "level"})
+	_, warnings := resultsOf(t, mixed, Query{Grep: must(CompileGrep([]string{"db"}, nil)), Related: "level"})
 	require.Contains(t, warnings, "line prefixes were removed")
 }

@@ -201,8 +201,6 @@ func (s *sorter) reportDoubts(samples [][]byte) {
 		}
 		if doubt := all.doubt(key, s.run.Times.Field, samples); doubt != nil && len(samples) > 0 {
 			s.run.notices.warn(notice.OrderDoubtful, s.run.source.path, "%w", doubt)
-		} else if _, field := key.reading(); field != "" && all.values > 0 && s.run.Notify != nil {
-			s.run.source.reportOtherNames(s.run.ctx, &s.run.Query, field, nil, s.run.notices.notify)
 		}
 	}
 }
