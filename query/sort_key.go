@@ -18,7 +18,8 @@ import (
 	"example.com/jlq/internal/storage/timesearch"
 )
 
-// SortKey is one key of Query.Sort. Values are ordered as in a [Filter]. Records in which
+// SortKey is one key of Query.Sort. Numbers are ordered by value, also those in strings such as "900", and so are
+// RFC 3339 times. "" and "-" are less than any other value. Other values are ordered as in a [Filter]. Records in which
 // the key is missing or null come last, in both directions.
 type SortKey struct {
 	// Field is named as in Grouping.By, or is one of these:
@@ -27,7 +28,7 @@ type SortKey struct {
 	//	level(FIELD)     the severity that a string names
 	//	time()           the detected time, or that of Query.Times.Field
 	//	time(FIELD)      a timestamp in any zone and precision
-	//	number(FIELD)    a number, even if it is in a string
+	//	number(FIELD)    only numbers, also those in strings
 	//	duration(FIELD)  a string such as "1.5s" or "20ms"
 	//	size(FIELD)      a string such as "10MB" or "4 KiB"
 	//	version(FIELD)   a string such as "v1.10.2"
@@ -86,11 +87,9 @@ func (k SortKey) reading() (_ reading, field string) {
 }
 
 // append interprets raw, a JSON value other than null, as how says, and appends its sort key to dst. It appends nothing
-// if the value cannot be interpreted in that way.
+// if the value cannot be interpreted in that way. how is not asStored.
 func (how reading) append(dst, raw []byte) []byte {
 	switch how {
-	case asStored:
-		return filter.AppendOrder(dst, raw)
 	case asTime:
 		if t, ok := jsonl.ValueTime(raw); ok {
 			return appendTimeOrder(dst, t)
@@ -124,9 +123,10 @@ type keyColumn struct {
 	rivaled    bool // the record has two fields that give different times or levels
 	detected   bool // the key is time() or level()
 	how        reading
-	field      int    // the index in keyReader.fields, or -1 for time()
-	value      []byte // the JSON value; nil if it counts as missing
-	unread     []byte // the value that could not be interpreted or, for time() and level(), the whole record; otherwise nil
+	field      int         // the index in keyReader.fields, or -1 for time()
+	value      []byte      // the JSON value; nil if it counts as missing
+	held       filter.Held // what value holds, if it is a string that is sorted by value without a function
+	unread     []byte      // the value that could not be interpreted or, for time() and level(), the whole record; otherwise nil
 }
 
 func newKeyReader(keys []SortKey, timeField string) (_ *keyReader, err error) {
@@ -166,7 +166,11 @@ func (k *keyReader) read(rec *Record, checked bool) error {
 			}
 		} else {
 			c.value = values[c.field]
-			if c.value != nil && c.value[0] != 'n' {
+			switch {
+			case c.value == nil || c.value[0] == 'n':
+			case c.how == asStored:
+				k.key, c.held = filter.AppendSortOrder(k.key, c.value)
+			default:
 				k.key, c.rivaled = c.how.append(k.key, c.value), c.detected && k.fields.RivalLevel
 			}
 		}
@@ -188,8 +192,9 @@ func (k *keyReader) read(rec *Record, checked bool) error {
 // keyProfile describes the values of one sort key, so that the query can warn of an order that the
 // user probably does not mean.
 type keyProfile struct {
-	values, numbers uint64       // how many records have a value, and how many of those are JSON numbers
-	types           filter.Types // the JSON types of the values that are sorted without a function
+	values         uint64       // how many records have a value
+	numbers, times uint64       // how many of those are numbers, with or without quotes, and RFC 3339 times
+	types          filter.Types // the JSON types of the values that are sorted without a function, except quoted numbers
 	// units has a bit for each unit, such as ms, in which a value that is sorted without a function could be a Unix
 	// time.
 	units   uint8
@@ -197,7 +202,7 @@ type keyProfile struct {
 	unread  stringProfile // values or records that the key's function, such as time(), cannot read
 	rivaled stringProfile // records with two fields that give different times or levels
 	dates   stringProfile // strings that are dates, but that only a time layout can read
-	// strings has a profile for each kind of value that a string can hold, such as a number or a time. The one at index
+	// strings has a profile for each kind of value that a string can hold, such as a duration or a size. The one at index
 	// asStored is for all other text.
 	strings [asLevel + 1]stringProfile
 
@@ -211,8 +216,8 @@ type stringProfile struct {
 	// example is the string that sorts first. Unlike the first one seen, it does not depend on how the records were
 	// divided among the workers.
 	example []byte
-	// shape is roughly the first string with each digit replaced by 0. Strings of different shapes, such as "9" and
-	// "10", may be in the wrong order if they are sorted as text.
+	// shape is roughly the first string with each digit replaced by 0. Strings of different shapes, such as "9s" and
+	// "10s", may be in the wrong order if they are sorted as text.
 	shape string
 	mixed bool // sorting these strings as text may give the wrong order
 }
@@ -230,13 +235,23 @@ func (p *keyProfile) add(c *keyColumn, rec []byte) {
 	if c.rivaled {
 		p.rivaled.add(rec[:min(len(rec), maxRecord)])
 	}
-	if c.how == asStored {
-		p.types |= filter.TypeOf(raw)
-		p.units |= filter.UnixUnit(raw)
-	}
 	p.values++
-	if c.how != asStored || raw[0] != '"' {
-		if c.how == asStored && raw[0] <= '9' {
+	if c.how != asStored {
+		return
+	}
+	if c.held == filter.HeldNumber { // It adds no type, because some hexadecimal IDs are numbers by chance.
+		p.numbers++
+		p.units |= filter.UnixUnit(raw[1:])
+		return
+	}
+	p.types |= filter.TypeOf(raw)
+	p.units |= filter.UnixUnit(raw)
+	if c.held == filter.HeldTime {
+		p.times++
+		return
+	}
+	if raw[0] != '"' {
+		if raw[0] <= '9' {
 			p.numbers++
 		}
 		return
@@ -298,7 +313,7 @@ func alike(a, b []byte) bool {
 func (p *keyProfile) classify(raw, rec []byte) {
 	var scratch [96]byte
 	p.previous = append(p.previous[:0], raw...)
-	p.how = asNumber
+	p.how = asDuration
 	for p.how < asLevel && (p.how == asVersion && !filter.SuggestsVersion(raw) || len(p.how.append(scratch[:0], raw)) == 0) {
 		p.how++
 	}
@@ -317,10 +332,6 @@ func (p *keyProfile) classify(raw, rec []byte) {
 // their values. ordered is false if even that is not enough.
 func appendShape(dst, raw []byte, how reading) (_ []byte, ordered bool) {
 	ordered = raw[1] != '-'
-	if how == asNumber {
-		ordered = ordered && !bytes.ContainsAny(raw, "eE")
-		raw, _, _ = bytes.Cut(raw[:len(raw)-1], []byte("."))
-	}
 	for _, c := range raw {
 		if '0' <= c && c <= '9' {
 			c = '0'
@@ -340,6 +351,7 @@ func appendShape(dst, raw []byte, how reading) (_ []byte, ordered bool) {
 
 func (p *keyProfile) merge(other *keyProfile) {
 	p.values, p.numbers, p.blanks = p.values+other.values, p.numbers+other.numbers, p.blanks+other.blanks
+	p.times += other.times
 	p.types |= other.types
 	p.units |= other.units
 	p.unread.merge(other.unread)
@@ -384,14 +396,18 @@ func (p *keyProfile) doubt(key SortKey, timeField string, samples [][]byte) erro
 	}
 
 	how, most := asStored, p.strings[asStored].count-p.blanks
-	for other := asNumber; other <= asLevel; other++ {
+	for other := asDuration; other <= asLevel; other++ {
 		if n := p.strings[other].count; n > most {
 			how, most = other, n
 		}
 	}
 	s := p.strings[how]
-	if how == asStored && p.numbers > most {
+	switch {
+	case how != asStored, most == 0 && key.Descending: // In descending order, "-" comes last, as a missing value does.
+	case p.numbers > most:
 		how = asNumber // The values are numbers with a few strings, such as "timeout", among them.
+	case p.times > most:
+		how = asTime
 	}
 	var problem string
 	switch {

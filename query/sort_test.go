@@ -59,12 +59,14 @@ func TestSortKeysAndHints(t *testing.T) {
 	for _, c := range []struct{ field, values, key, want, warning string }{
 		{"v", `9007199254740993|1e3|null|9007199254740992|999.5|1000`, "v", "415302", ""},
 		{"v", `null|"\u0062"|"a"|"c"`, "v:desc", "3120", ""},
-		{"v", `"900"|"1000"|"-"`, "v:desc", "012", "--sort 'number(.v):desc'"},
+		{"v", `"900"|"1000"|"-"`, "v:desc", "102", ""},
+		{"v", `"900"|"1000"|"-"`, "v", "201", "--sort 'number(.v)'"},
+		{"v", `"900"|"1000"|"timeout"`, "v:desc", "210", "--sort 'number(.v):desc'"},
 		{"v", `"900"|"1000"|"-"`, "number(.v):desc", "102", ""},
 		{"v", `"502"|"200"|"404.5"`, "v", "120", ""},
-		{"v", `"-1"|"-2"`, "v", "01", "number(.v)"},
+		{"v", `"-1"|"-2"`, "v", "10", ""},
 		{"v", `5|7|"timeout"`, "v:desc", "210", "number(.v):desc"},
-		{"v", `5|"1"`, "v", "01", "number(.v)"},
+		{"v", `5|"1"`, "v", "10", ""},
 		{"v", `"ab12"|"1234"|"ffe"|"12"|"c"`, "v", "31042", ""},
 		{"v", `"1.5s"|"20ms"`, "v", "01", "duration(.v)"},
 		{"v", `"1.5s"|"20ms"|"soon"|"900\u00b5s"`, "duration(v)", "3102", `1 of 4 records have no usable duration, and were sorted last (example: v is "soon")`},
@@ -75,11 +77,12 @@ func TestSortKeysAndHints(t *testing.T) {
 		{"v", `"1.10.0"|"1.9.2"|"v1.10.0-rc1"`, "version(.v)", "120", ""},
 		{"v", `"12-ab"|"9-c"`, "v", "01", ""},
 		{"v", `"ERROR"|"odd"|"info"`, "level(.v)", "201", `.v is "odd"`},
-		{"ts", zones, "ts", "210", "time(.ts)"},
+		{"ts", zones, "ts", "021", ""},
+		{"ts", zones + `|"never"`, "ts:desc", "3120", "time(.ts):desc"},
 		{"ts", zones, "time(.ts)", "021", ""},
 		{"ts", zones + "|null|1700000000", "time():desc", "12043", "1 of 5 records have no usable time"},
 		{"ts", `"03/28/2026 08:00"|1700000000`, "time():desc", "10", "--time-layout"},
-		{"ts", `"2026-01-02T12:00:00Z"|"2026-01-02T12:00:00.5Z"`, "ts", "10", "time(.ts)"},
+		{"ts", `"2026-01-02T12:00:00Z"|"2026-01-02T12:00:00.5Z"`, "ts", "01", ""},
 		{"ts", `"2026-01-02T12:00:01+02:00"|"2026-01-02T12:00:00+02:00"`, "ts", "10", ""},
 		{"v", `"03/02/2026"|"12/31/2025"|"01/15/2026"`, "v:desc", "102", `v has dates, such as "01/15/2026", that were sorted as text; to sort by time, use --sort 'time():desc' --time-field v --time-layout `},
 		{"v", `"12/31/2025"|"01/15/2026"`, "time(.v)", "01", "--time-field v --time-layout "},
@@ -101,7 +104,7 @@ func TestSortKeysAndHints(t *testing.T) {
 
 func TestSortMemory(t *testing.T) {
 	testplan.From(t, testplan.CI)
-	s := open(t, writeFile(t, string(bytes.Join(numbered(60_000), newline))+"\n{\"n\":\"-5\"}\n"))
+	s := open(t, writeFile(t, string(bytes.Join(numbered(60_000), newline))+"\n{\"n\":\"none\"}\n"))
 	q := Query{Sort: []SortKey{{Field: "n"}}, MaxBytes: 10_000}
 	stats, err := s.Copy(t.Context(), &q, io.Discard)
 	require.ErrorIs(t, err, ErrMemoryLimit)

@@ -8,7 +8,7 @@ import (
 	"example.com/jlq/internal/record/words"
 )
 
-// AppendOrder appends a key for a valid JSON value. [bytes.Compare] orders keys as a filter
+// AppendOrder appends a key for a valid JSON value. [bytes.Compare] orders keys as [CompareValues]
 // orders their values, so equal values have equal keys. No key is a prefix of another, and
 // none begins with the byte 0 or 255.
 func AppendOrder(dst, raw []byte) []byte {
