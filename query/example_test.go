@@ -34,7 +34,7 @@ func Example() {
 }
 
 func ExampleCompileFilter() {
-	f, err := query.CompileFilter(`level() >= "warn" && number(.calls[].status) >= 500`, time.Now())
+	f, err := query.CompileFilter(`level() >= "warn" && .calls[].status >= 500`, time.Now())
 	if err != nil {
 		log.Fatal(err)
 	}

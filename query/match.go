@@ -18,8 +18,10 @@ import (
 //
 // A query reports a [Warning] with a corrected expression if the filter does not fit
 // the records: a field is in none of them, has another type than it is compared with, is
-// ordered as text although it holds levels, times or quantities, or satisfies < only by being
-// missing or null. It also reports, for each log, the records whose missing, unknown or
+// ordered as text although it holds levels, times or quantities, or is less than a string only by
+// being missing or null. A value with digits that a comparison cannot use, such as "12ms" for
+// .ms > 5, has the code values_omitted.
+// A query also reports, for each log, the records whose missing, unknown or
 // ambiguous level could change the result, unless the filter compares level() with null.
 // A query that reads only a part of a log does not report a field that the log's newest records have.
 // The warnings come at the end, or as soon as possible if the query follows a log or reads
@@ -50,11 +52,12 @@ func (f *privateFilter) SetCompiled(compiled *filter.Filter) { f.compiled = comp
 //	.level in ["error", "warn"] || !exists(.status)
 //	.msg =~ "^time(d )?out" && .ts >= @-3h
 //	startswith(.path, "/api") && contains(.tags[0], "x")
-//	number(.status) >= 500 && .items[].name == "lamp"
+//	.status >= 500 && .items[].name == "lamp"
 //	level() >= "warn"
 //	source() == "web-1" && pattern() == "user <n> logged in"
 //
-// Values compare as in jq, but numbers compare exactly. A missing field is null.
+// A comparison with a number is exact and by value, so .status >= 500 matches "503", and
+// .ms < 5 matches no record without ms. Other values compare as in jq. A missing field is null.
 // Relative times count from now, and a time without a zone is in now's location.
 // "jlq help filter" describes the whole language.
 func CompileFilter(expr string, now time.Time) (*Filter, error) {

@@ -106,7 +106,7 @@ func TestFilterWarnings(t *testing.T) {
 	// The log spans several scan tasks.
 	filler := strings.Repeat(`{"n":1,"pad":"`+strings.Repeat("x", 1000)+"\"}\n", 1500)
 	path := filepath.Join(t.TempDir(), "app.jsonl")
-	require.NoError(t, os.WriteFile(path, []byte(filler+`{"rare":1,"n":"7"}`+"\n"+filler+`{"n":"8"}`+"\n"), 0o600))
+	require.NoError(t, os.WriteFile(path, []byte(filler+`{"rare":1,"n":"7s"}`+"\n"+filler+`{"n":"8s"}`+"\n"), 0o600))
 	s := open(t, path)
 	for _, c := range []struct {
 		expr string
@@ -119,11 +119,11 @@ func TestFilterWarnings(t *testing.T) {
 		{`.n || .rare`, Query{Take: First(1)}, ""},
 		{`.n || .rare`, Query{Take: Last(4), Step: 2}, ""},
 		{`.n > 0`, Query{Take: First(3)}, ""},
-		{`.n > 0`, Query{}, `such as "7"`},
-		{`.n > 0`, Query{Context: &Context{}}, `such as "7"`},
-		{`.n > 0`, Query{Take: Last(1)}, `such as "8"`},
+		{`.n > 0`, Query{OnBad: Skip}, `such as "7s"`},
+		{`.n > 0`, Query{Context: &Context{}, OnBad: Skip}, `such as "7s"`},
+		{`.n > 0`, Query{Take: Last(1), OnBad: Skip}, `such as "8s"`},
 		{`.N == 1`, Query{Take: First(1)}, `try '.n == 1'`},
-		{`.rare < 5`, Query{Follow: true}, "is missing"},
+		{`.rare < "m"`, Query{Follow: true}, "is missing"},
 	} {
 		c.q.Filter = must(CompileFilter(c.expr, noon))
 		for _, c.q.Workers = range []int{1, 4} { // the second query reuses the filter
@@ -146,7 +146,7 @@ func TestFilterWarnings(t *testing.T) {
 
 func TestFilterWarnsBeforeAPipeEnds(t *testing.T) {
 	r, w := io.Pipe()
-	go fmt.Fprintln(w, `{"status":"200"}`)
+	go fmt.Fprintln(w, `{"status":"200 OK"}`)
 	var warning error
 	q := &Query{Filter: must(CompileFilter(`.status < 400`, noon)), Notify: func(e Event) {
 		if e.Kind == Warning {
@@ -154,8 +154,9 @@ func TestFilterWarnsBeforeAPipeEnds(t *testing.T) {
 			w.Close()
 		}
 	}}
+	q.OnBad = Skip
 	require.Zero(t, must(must(FromReader("pipe", r, nil)).Count(t.Context(), q)))
-	require.ErrorContains(t, warning, "number(.status) < 400")
+	require.ErrorContains(t, warning, `cannot compare values in .status, such as "200 OK"`)
 }
 
 func TestLevelWarningsOfEachLog(t *testing.T) {

@@ -27,7 +27,8 @@ test, and for 'jlq erase', write a full expression:
   .user.id  .a[0]  .a[-1]  ."odd key"  .     a field, an array element, the whole record
   == != < <= > >=                            compare fields and JSON values
   .items[].name == "lamp"                    true for any element of an array
-  number(.status) >= 500                     compare as a number, even if it is a string
+  .status >= 500                             by value, also if the number is in a string
+  number(.zip) == 7                          the number in any spelling, such as "007"
   level() >= "warn"                          severity on any logger's scale; same as --level
   level(.alarm) >= "warn"                    the severity that a given field names
   duration(.took) > "1.5s"                   also size(.a) > "10MB" and version(.a) < "1.10"
@@ -41,16 +42,25 @@ test, and for 'jlq erase', write a full expression:
   && || ! ( )                                also "and" and "or"; ! binds tightest
   .a                                         the field is neither false nor null
 
-Values are ordered as in jq: null < false < true < numbers < strings < arrays < objects.
-A missing field is null, so .ms < 5 matches records without ms. Use exists(.ms) && .ms < 5
-to exclude them, or .ms != null && .ms < 5 to exclude explicit nulls too.
+A comparison with a number is by value. < <= > and >= read the field as number() does, so
+.ms < 5 matches 3 and "3", but no record in which ms is missing, null or a word such as "-".
+For ==, != and in, a number also equals the string with the same spelling, as in a pair:
+.id == 7 matches "7", but not "007". .id == "7" matches only the string.
 Numbers compare exactly: 9007199254740993 is not 9007199254740992.
-Strings compare after unescaping: "A" equals "\u0041".
 
-number() reads decimal strings such as "500", "007" and "1.5e3". Other values, such as "-"
-or "12ms", satisfy none of < <= > >=. Nor does level() in a record without a level.
+Other values are ordered as in jq: null < false < true < numbers < strings < arrays < objects.
+A missing field is null, so .name < "m" matches records without a name, unless you put
+.name != null && before it. Strings compare after unescaping: "A" equals "\u0041".
+
+number() reads decimal strings such as "500", "007" and "1.5e3". It is null for other values,
+and then satisfies none of < <= > >=. Nor does level() in a record without a level.
 duration() reads the units ns to w. In size(), kB and k are 1000, and KiB and Ki are 1024.
 version() reads up to four numbers and a suffix: "1.9" < "v1.10.0-rc1" < "1.10".
+
+If the result depends on a value with digits that cannot be read, such as "12ms" in .ms > 5,
+the command prints the other matches, names the value, and exits with code 4. That applies to
+< <= > >= with a number, and to any comparison through duration(), size() or version().
+To accept this, put number(.ms) != null && before the comparison, or use --on-bad skip.
 
 Each [] chooses its own element, so .a[].x == 1 && .a[].y == 2 may match two different ones.
 .a[] != 1 means that some element is not 1, and !(.a[] == 1) means that none is 1.
@@ -61,8 +71,8 @@ or null. A guard such as exists(.a) && ... turns off the first and the last of t
 A warning also suggests level() if you compare a level such as 30 or "INFO" with "error".
 Strings are ordered as text. A warning says if that gives a level, number, time, duration,
 size or version the wrong result, or if a value that is compared with @TIME is not a time.
-Warnings also cover 5 against "5", true against "true", a value inside an array or object, one
-time in two spellings or units, and a value with digits that number() or the like cannot read.
+Warnings also cover "5" against the number 5, 5 against "5.0", true against "true", a value
+inside an array or object, and one time in two spellings or units.
 A regular expression gets the warnings of 'jlq help grep', and one for "\b", a backspace.
 A search index can skip the records that would cause a warning.
 For records whose level is missing, unknown or ambiguous, see 'jlq help loggers'.
@@ -91,7 +101,7 @@ func (a *app) filterCmd() *cobra.Command {
 		Example: `  jlq filter app.jsonl service=payments level=error
   jlq filter app.jsonl 'level() == "error" && .user.id > 100'
   jlq filter -o @-3h -n 10 orders '.total >= 1000 || .items[].name == "lamp"'
-  kubectl logs web | jlq filter --level warn 'number(.status) >= 500'`,
+  kubectl logs web | jlq filter --level warn '.status >= 500'`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			logs = args
 			if len(args) > 0 {

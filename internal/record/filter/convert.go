@@ -155,11 +155,14 @@ func Number(value []byte) []byte {
 		return nil
 	}
 	text := inside(value)
+	if isPlainNumber(text) {
+		return text
+	}
 	if bytes.IndexByte(text, '\\') >= 0 {
 		text = jsonl.AppendUnescaped(nil, text)
 	}
 	text = bytes.TrimSpace(text)
-	if !bytes.ContainsAny(text, "0123456789") || len(bytes.TrimLeft(text, "0123456789+-.eE")) > 0 {
+	if !slices.ContainsFunc(text, isDigit) || len(bytes.TrimLeft(text, "0123456789+-.eE")) > 0 {
 		return nil
 	}
 	if jsonl.CheckStrict(text, -1) == nil {
@@ -178,3 +181,24 @@ func Number(value []byte) []byte {
 	}
 	return slices.Concat(m[1], whole, []byte("."), m[3], m[4])
 }
+
+// isPlainNumber reports whether text is a JSON number without a sign or an exponent, as most quoted numbers are.
+func isPlainNumber(text []byte) bool {
+	n := leadingDigits(text)
+	if n == 0 || n > 1 && text[0] == '0' {
+		return false
+	}
+	rest := text[n:]
+	return len(rest) == 0 || len(rest) > 1 && rest[0] == '.' && leadingDigits(rest[1:]) == len(rest)-1
+}
+
+// hasDigits reports whether a raw value has a digit, apart from those that spell an escape such as \u00e9.
+func hasDigits(value []byte) bool {
+	if bytes.IndexByte(value, '\\') >= 0 {
+		var room [128]byte
+		return slices.ContainsFunc(jsonl.AppendUnescaped(room[:0], value), isDigit)
+	}
+	return slices.ContainsFunc(value, isDigit)
+}
+
+func isDigit(c byte) bool { return '0' <= c && c <= '9' }

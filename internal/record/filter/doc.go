@@ -23,22 +23,28 @@
 //	! && || ( )                in order of precedence; "and" and "or" also work
 //	.a   true                  is neither false nor null
 //
-// Values are ordered as in jq: null < false < true < numbers < strings < arrays <
-// objects. Strings compare by code point, arrays element by element, and objects
+// A comparison with a number is by value. For < <= > and >=, the other side is read
+// as by number(). For == != and in, a number also equals the string that spells it in
+// the same way, so 7 equals "7" but not "007". The number is a literal, or the value of
+// one of two paths. A path is not converted for a literal string.
+//
+// Other values are ordered as in jq: null < false < true < numbers < strings < arrays
+// < objects. Strings compare by code point, arrays element by element, and objects
 // by their sorted keys and then by their values. The last of duplicate keys wins.
 // Unlike in jq, numbers of any length and exponent compare exactly. Strings and
 // keys are compared after unescaping, so "\u0061" equals "a".
 //
-//	record        .x == null  .x != null  .x < 5  .x > 5  exists(.x)  .x
-//	{}            true        false       true    false   false       false
-//	{"x":null}    true        false       true    false   true        false
-//	{"x":false}   false       true        true    false   true        false
-//	{"x":7}       false       true        false   true    true        true
-//	{"x":"7"}     false       true        false   true    true        true
-//	{"x":[]}      false       true        false   true    true        true
-//	17            true        false       true    false   false       false
+//	record        .x == null  .x == 7  .x < 5  .x > 5  .x < "a"  exists(.x)  .x
+//	{}            true        false    false   false   true      false       false
+//	{"x":null}    true        false    false   false   true      true        false
+//	{"x":false}   false       false    false   false   true      true        false
+//	{"x":7}       false       true     false   true    true      true        true
+//	{"x":"7"}     false       true     false   true    true      true        true
+//	{"x":"07"}    false       false    false   true    true      true        true
+//	{"x":[]}      false       false    false   false   false     true        true
+//	17            true        false    false   false   true      false       false
 //
-// A missing field compares as null, as in jq. To match only an explicit null, use
+// A missing field compares as null. To match only an explicit null, use
 // exists(.x) && .x == null. If .x is a number or a string, .x.y is missing,
 // whereas jq reports an error.
 //
@@ -46,7 +52,7 @@
 // value is not a timestamp, only != is true.
 //
 // number(.a) is null if .a is not numeric, and level() is null if [jsonl.ReadLevel]
-// finds none. Unlike a field, they then satisfy none of < <= > >=.
+// finds none. They then satisfy none of < <= > >=.
 //
 // Each [] chooses its element independently. A value that is not an array has no
 // elements, so every condition on them is false.

@@ -1,7 +1,6 @@
 package filter
 
 import (
-	"bytes"
 	"math"
 	"slices"
 	"unicode/utf8"
@@ -22,7 +21,7 @@ type fact uint8
 
 const (
 	present        fact = iota // a record has the field
-	stringAsNumber             // a string was compared with a number
+	otherSpelling              // a string such as "5.0" was tested for equality with its number in another spelling
 	missingBelow               // a comparison was true because the field is missing
 	nullBelow                  // a comparison was true because the field is null
 	numberAsString             // the field's first value is a number, but is compared with a string such as "500"
@@ -32,7 +31,8 @@ const (
 	holdsLevel                 // the value that caused textOrder was the record's level
 	notTime                    // a value that is not a time was compared with a time
 	otherType                  // a value's type decided a condition in any other way
-	unconverted                // a function such as number() could not read a value that has digits
+	unusable                   // a comparison with a number, or a function such as duration(), could not read a value that has digits
+	unconverted                // level(PATH) could not read a value, or number() could not in a test for equality
 	dateOrder                  // a date that only a layout can read was ordered as text
 	factCount
 )
@@ -48,28 +48,29 @@ func (f *facts) add(other *facts) {
 
 // beyond reports whether f has a doubt that known lacks.
 func (f *facts) beyond(known *facts) bool {
-	return f[stringAsNumber]&^known[stringAsNumber]|f[missingBelow]&^known[missingBelow]|f[nullBelow]&^known[nullBelow]|
-		f[textOrder]&^known[textOrder]|f[notTime]&^known[notTime]|f[otherType]&^known[otherType]|f[unconverted]&^known[unconverted]|
-		f[dateOrder]&^known[dateOrder] != 0
+	return f[otherSpelling]&^known[otherSpelling]|f[missingBelow]&^known[missingBelow]|f[nullBelow]&^known[nullBelow]|
+		f[textOrder]&^known[textOrder]|f[notTime]&^known[notTime]|f[otherType]&^known[otherType]|f[unusable]&^known[unusable]|
+		f[unconverted]&^known[unconverted]|f[dateOrder]&^known[dateOrder] != 0
 }
 
 // doubtClass is a group of doubts that one kind of correction removes.
 type doubtClass uint8
 
 const (
-	stringDoubts doubtClass = iota + 1
+	spellingDoubts doubtClass = iota + 1
 	nullDoubts
 	textDoubts
 	timeDoubts
 	typeDoubts
+	unusableDoubts
 	conversionDoubts
 	dateDoubts
 )
 
 // valueDoubts maps a class of doubts to the fact that records it. It omits nullDoubts, whose warning shows no value.
 var valueDoubts = [...]fact{
-	stringDoubts: stringAsNumber, textDoubts: textOrder, timeDoubts: notTime, typeDoubts: otherType,
-	conversionDoubts: unconverted, dateDoubts: dateOrder,
+	spellingDoubts: otherSpelling, textDoubts: textOrder, timeDoubts: notTime, typeDoubts: otherType,
+	unusableDoubts: unusable, conversionDoubts: unconverted, dateDoubts: dateOrder,
 }
 
 // field is a distinct path in a filter expression, or level(). The warnings about a filter refer to
@@ -121,6 +122,7 @@ func (f *Filter) collectFields() {
 		e.numeric = e.comparesWith(func(o *operand) bool { return o.kind == kindNumber })
 		e.onLevel = suggestsLevel(formatPath(e.left.path))
 		e.readings = e.findReadings()
+		e.quick = e.readings == nil && e.comparesWith(func(o *operand) bool { return o.small })
 		e.plainKinds = e.findPlainKinds()
 		if e.op.orders() {
 			e.leftName = formatPath(e.left.path)
@@ -168,8 +170,8 @@ func (f *Filter) collectFields() {
 			e := u.in
 			field.optional = field.optional || tested && (field.parent || u.negated || !e.isExists())
 			lower := e.op.orders() && (u.operand == &e.left) == (e.op <= opLessEqual)
-			// A test such as exists() cannot be tied to one element, so only number() can correct a path with [].
-			correctable := e.numeric || len(u.rest) == 0 && (e.right.isPath || e.right.kind > kindTrue)
+			// A test such as exists() cannot be tied to one element, so it cannot correct a path with [].
+			correctable := len(u.rest) == 0 && (e.right.isPath || e.right.kind > kindNumber)
 			u.belowAll = lower && correctable && e.left.convert == asIs && !tested && !u.negated
 		}
 	}
@@ -182,21 +184,16 @@ func (e *expr) doubtOrder(d *doc, left, right []byte) bool {
 	case l == Strings && r == Strings:
 		return e.doubtDates(d, left, right)
 	case l == r, l == 0, r == 0:
-	case l == Strings && r == Numbers, l|r == Numbers|Strings && e.right.isPath: // number() corrects these
 	case e.right.isPath && r&(Numbers|Strings) == 0:
 		return d.doubtValue(otherType, &e.right, right)
 	case r&(Numbers|Strings) != 0: // a comparison with any other literal deliberately tests the type
 		return d.doubtValue(otherType, &e.left, left)
 	}
-	lower, higher := &e.left, &e.right
+	lower := &e.left
 	if e.op >= opGreater {
-		lower, higher, left, right = higher, lower, right, left
+		lower, left, right = &e.right, right, left
 	}
 	switch l, r := kindOf(left), kindOf(right); {
-	case l == kindString && r == kindNumber:
-		return d.doubtValue(stringAsNumber, lower, left)
-	case l == kindNumber && r == kindString:
-		return d.doubtValue(stringAsNumber, higher, right)
 	case l != kindNull || !lower.belowAll || r == kindNull && !e.op.holds(0):
 		return false
 	case left == nil:
@@ -207,11 +204,11 @@ func (e *expr) doubtOrder(d *doc, left, right []byte) bool {
 	return d.without == nullDoubts
 }
 
-// doubtEqual records a doubt in d if the string left holds a number with which e tests it for equality, as in "500" ==
-// 500. It reports whether the comparison must count as false.
-func (e *expr) doubtEqual(d *doc, left []byte) bool {
+// doubtSpelling is called when the string left has failed a test for equality with numbers. It records a doubt in d if
+// only the spelling differs, as in "5.0" == 5, and reports whether the comparison must count as false.
+func (e *expr) doubtSpelling(d *doc, left []byte) bool {
 	n := Number(left)
-	return n != nil && (e.among(d, n) || e.op != opIn && d.equal(n, e.right.raw, &e.right)) && d.doubtValue(stringAsNumber, &e.left, left)
+	return n != nil && e.equalsAny(d, n, e.right.raw) && d.doubtValue(otherSpelling, &e.left, left)
 }
 
 // misreads reports whether the comparison e would have another result if its values were compared by their meaning,
@@ -243,7 +240,7 @@ func (e *expr) findPlainKinds() uint8 {
 			kinds |= 1 << k
 		}
 	}
-	if e.op >= opMatch || e.numeric { // doubtEqual examines the strings that are compared with numbers
+	if e.op >= opMatch || e.numeric { // doubtSpelling examines the strings that are compared with numbers
 		kinds |= 1 << kindString
 	}
 	if e.left.convert != asIs || e.op < opMatch && e.comparesWith(func(o *operand) bool { return !o.isPath && o.kind == kindNull }) {
@@ -258,13 +255,18 @@ func (e *expr) findPlainKinds() uint8 {
 // level(). So does a missing one, if the filter has turned to PATH because level() found nothing.
 func (e *expr) doubtUnconverted(d *doc, o *operand, value []byte) bool {
 	compares := e.op == opIn || e.right.isPath || e.right.kind == kindNumber
-	doubtful := bytes.ContainsAny(value, "0123456789")
-	if e.left.convert == toNamedLevel && kindOf(value) == kindNull {
-		doubtful, value = d.levelRead && d.found == 0, []byte("null")
-	} else if e.left.convert == toNamedLevel {
-		doubtful = true
+	switch {
+	case !compares:
+		return false
+	case e.left.convert == toNumber && !e.op.orders():
+		// This is only a doubt. A search index skips such records, and must not decide whether a query fails.
+		return hasDigits(value) && d.doubtValue(unconverted, o, value)
+	case e.left.convert != toNamedLevel:
+		return hasDigits(value) && d.doubtValue(unusable, o, value)
+	case kindOf(value) == kindNull:
+		return d.levelRead && d.found == 0 && d.doubtValue(unconverted, o, []byte("null"))
 	}
-	return compares && doubtful && d.doubtValue(unconverted, o, value)
+	return d.doubtValue(unconverted, o, value)
 }
 
 // doubtValue records a doubt about the field of o, whose value in the record is value. If d.without selects that doubt,

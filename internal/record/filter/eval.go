@@ -43,6 +43,7 @@ type expr struct {
 	// indirect is set if an operand is level() or a path that contains []. Its value cannot simply be read from a slot.
 	indirect bool
 	numeric  bool // left is compared only with number literals
+	quick    bool // left is compared only with small number literals, and a number there raises no doubt
 	onLevel  bool // the name of the left operand suggests that it holds a level
 	// readings lists the possible meanings of the right operand, such as a level, a number or a time, likeliest first.
 	readings []reading
@@ -73,7 +74,7 @@ type operand struct {
 	start, end int        // the operand's byte range in the filter's text
 
 	field fieldSet // identifies the path in warnings; empty if the filter has too many paths
-	// belowAll is set on the lesser side of a comparison, such as .n in .n < 5, if a null there deserves a warning. Null
+	// belowAll is set on the lesser side of a comparison, such as .a in .a < "m", if a null there deserves a warning. Null
 	// sorts below all values, so it makes the comparison true, probably by accident.
 	belowAll bool
 
@@ -144,6 +145,11 @@ func (e *expr) testAny(d *doc, values [2][]byte, steps [2][]step) bool {
 
 // test applies a single condition to the values of its operands.
 func (e *expr) test(d *doc, left, right []byte) bool {
+	if e.quick && kindOf(left) == kindNumber {
+		if n, ok := parseNumber(left); ok {
+			return e.holdsForNumber(n)
+		}
+	}
 	if c := e.left.convert; c != asIs {
 		rawLeft, rawRight := left, right
 		if left = c.apply(left); e.right.isPath {
@@ -171,9 +177,16 @@ func (e *expr) test(d *doc, left, right []byte) bool {
 		}
 		return found
 	}
-	switch {
-	case e.right.isTime:
+	if e.right.isTime {
 		return e.comparesTime(d, left)
+	}
+	if e.op.orders() && e.mixesNumber(left, right) {
+		left, right = e.asNumber(d, &e.left, left), e.asNumber(d, &e.right, right)
+		if left == nil || right == nil {
+			return false
+		}
+	}
+	switch {
 	case e.readings != nil && e.misreads(d, left, right):
 		return !d.doubtValue(textOrder, &e.left, left) && e.op.holds(d.order(left, right, &e.right))
 	case e.op.orders():
@@ -181,12 +194,43 @@ func (e *expr) test(d *doc, left, right []byte) bool {
 			return false
 		}
 		return e.op.holds(d.order(left, right, &e.right))
-	case e.numeric && kindOf(left) == kindString && e.doubtEqual(d, left):
-		return false
-	case e.op == opIn && e.among(d, left), e.op != opIn && d.equal(left, right, &e.right):
+	case e.equalsAny(d, left, right):
 		return e.op != opNotEqual
+	case e.numeric && kindOf(left) == kindString && e.doubtSpelling(d, left):
+		return false
 	}
 	return !e.doubtMiss(d, left, right) && e.op == opNotEqual
+}
+
+// holdsForNumber applies the single condition e, which has quick set, to n.
+func (e *expr) holdsForNumber(n number) bool {
+	if e.op != opIn {
+		return e.op.holds(n.compare(e.right.number))
+	}
+	for i := range e.list {
+		if n.compare(e.list[i].number) == 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// mixesNumber reports whether e compares a number with a value of another type, which must then be read as a number. A
+// field is never converted for a literal of another type, so that a condition such as .a < "" can test its type.
+func (e *expr) mixesNumber(left, right []byte) bool {
+	if kindOf(left) != kindNumber {
+		return kindOf(right) == kindNumber
+	}
+	return e.left.isPath == e.right.isPath && kindOf(right) != kindNumber
+}
+
+// asNumber reads value, which is that of o, as number() does. It returns nil if value holds no number.
+func (e *expr) asNumber(d *doc, o *operand, value []byte) []byte {
+	n := Number(value)
+	if n == nil && d.whole(value) && hasDigits(value) {
+		d.doubtValue(unusable, o, value)
+	}
+	return n
 }
 
 func (o op) orders() bool { return opLess <= o && o <= opGreaterEqual }
@@ -208,12 +252,41 @@ func (o op) holds(order int) bool {
 	return order >= 0
 }
 
-// equal reports whether left equals right, which is the value of o.
-func (d *doc) equal(left, right []byte, o *operand) bool {
-	if o.isPath || o.kind != kindString {
-		return d.order(left, right, o) == 0
+// equalsAny reports whether left equals right or, if e is an "in", one of the values in its list.
+func (e *expr) equalsAny(d *doc, left, right []byte) bool {
+	if e.op != opIn {
+		return e.equal(d, left, right, &e.right)
 	}
-	return kindOf(left) == kindString && jsonl.StringIs(inside(left), o.text)
+	for i := range e.list {
+		if o := &e.list[i]; e.equal(d, left, o.raw, o) {
+			return true
+		}
+	}
+	return false
+}
+
+// equal reports whether left equals right, which is the value of o.
+func (e *expr) equal(d *doc, left, right []byte, o *operand) bool {
+	if o.kind == kindString && e.left.isPath {
+		return kindOf(left) == kindString && jsonl.StringIs(inside(left), o.text)
+	}
+	switch l, r := kindOf(left), kindOf(right); {
+	case l == kindString && r == kindNumber:
+		return spells(left, right)
+	case l == kindNumber && r == kindString && e.left.isPath == o.isPath:
+		return spells(right, left)
+	}
+	return d.order(left, right, o) == 0
+}
+
+// spells reports whether a raw string is a raw number in quotes. Other spellings do not count, because strings such as
+// "007" and "1.10" are often IDs and versions, which differ from 7 and 1.1.
+func spells(quoted, number []byte) bool {
+	text := inside(quoted)
+	if len(text) > len(number) && bytes.IndexByte(text, '\\') >= 0 {
+		return jsonl.StringIs(text, string(number))
+	}
+	return bytes.Equal(text, number)
 }
 
 // order compares left with right, which is the value of o.
@@ -236,15 +309,6 @@ func (d *doc) whole(raw []byte) bool {
 		return true
 	}
 	d.broken = true
-	return false
-}
-
-func (e *expr) among(d *doc, left []byte) bool {
-	for i := range e.list {
-		if o := &e.list[i]; d.equal(left, o.raw, o) {
-			return true
-		}
-	}
 	return false
 }
 

@@ -61,7 +61,7 @@ func TestMatch(t *testing.T) {
 		`.n`: false, `.f`: false, `.t`: true, `.missing`: false, `.a`: true, `.z`: true, `!.f`: true, `!!.a`: true,
 		`.f == false`: true, `.t == true`: true, `.t != false`: true,
 
-		`.n < false`: true, `.f < true`: true, `.t < 0`: true, `.a < ""`: true, `.s < []`: true, `.z < {}`: true, `.missing < 5`: true, `.missing > 5`: false,
+		`.n < false`: true, `.f < true`: true, `.t < 0`: false, `.a < ""`: true, `.s < []`: true, `.z < {}`: true, `.missing < 5`: false, `.missing > 5`: false,
 		`.a.b == null`: true, `.s.x.y != 1`: true, `.a[0] == null`: true,
 
 		`.o.b[0] == 10`: true, `.o.b[1][1] == 21`: true, `.o.b[2].c == "deep"`: true, `.o.b[-1].c == "deep"`: true, `.o.b[-2][-2] == 20`: true,
@@ -82,7 +82,7 @@ func TestMatch(t *testing.T) {
 		`!(.a == 1) || !.t`: false, `!.f && .t`: true, `((.a == 1))`: true,
 
 		`.a == .a`: true, `.a == .s`: false, `.d < .a`: true, `.o.b[1] == [2e1, 21.0]`: true, `.o == {"b.c":4,"odd key":3,"b":[10,[20,21],{"c":"d\u0065ep"}]}`: true,
-		`.o > {"b":1}`: true, `.tags < ["y"]`: true, `.tags > ["x"]`: true, `1 == 1`: true, `"a" > 1`: true,
+		`.o > {"b":1}`: true, `.tags < ["y"]`: true, `.tags > ["x"]`: true, `1 == 1`: true, `"a" > 1`: false,
 
 		`.ts == @2026-11-30T10:00:00Z`: true, `.ts >= @-3h`: true, `.ts >= @-1h`: false, `.ts < @now`: true, `@-1h > .ts`: true, `.ts == @"2026-11-30 11:00:00+01:00"`: true,
 		`.ts > @2026-11-30&&.a==1`: true, `.ms < @2026-12-01`: true, `.s < @now`: false, `.s >= @now`: false, `.s == @now`: false, `.s != @now`: true, `.missing < @now`: false,
@@ -97,7 +97,7 @@ func TestMatchOtherValues(t *testing.T) {
 		expr, line string
 		want       bool
 	}{
-		{`. == 7`, `7`, true}, {`. == 7`, " 7.0 \r", true}, {`. > 7`, `"a"`, true}, {`.`, `null`, false}, {`.x == null`, `17`, true},
+		{`. == 7`, `7`, true}, {`. == 7`, " 7.0 \r", true}, {`. > 7`, `"8"`, true}, {`.`, `null`, false}, {`.x == null`, `17`, true},
 		{`.[0] == 1`, `[1,2]`, true}, {`.[1] == 1`, `[ ]`, false}, {`.[0].a == 1`, ` [ {"b":[], "a" : 1 } ] `, true},
 		{`.a == 1`, jsonl.BOM + `{"a":1}`, true}, {`.a == 1`, jsonl.BOM + "\t{ }", false}, {`true`, `0`, true}, {`. == {}`, `{}`, true},
 		{`.a.b == 1`, `{"a":{"b":1},"a":{"c":2}}`, false}, {`.a.b == null`, `{"a":{"b":1},"a":3}`, true}, {`.a.b == 1`, `{"a":3,"\u0061":{"b":2,"b":1}}`, true},

@@ -39,6 +39,7 @@ func (g *GuessError) Error() string {
 	return matches + g.name() + " is " + human.Excerpt(g.value) + map[cause]string{
 		notConverted: ", which the filter's function cannot read",
 		notDated:     ", which cannot be compared with that time",
+		quotedNumber: ", a string that was read as a number",
 		wrongType:    ", which was tested by its type, not by its content",
 		misread:      ", which was compared as written, not by what it means",
 	}[g.cause]
@@ -51,6 +52,8 @@ func (g *GuessError) name() string { return g.filter.text[g.operand.start:g.oper
 // strict filter would refuse that too.
 func (g *GuessError) ExplicitTest() string {
 	switch {
+	case g.cause == quotedNumber:
+		return "number()"
 	case g.operand == nil || g.filter.absent&g.operand.field == 0:
 		return "== or !exists()"
 	case g.in.isExists() || replacement(g.operand.path, g.record) != nil:
@@ -74,6 +77,10 @@ func (g *GuessError) Corrected(has HasField) (*Filter, error) {
 		return nil, errors.New("the record has its time in another field")
 	case g.cause == quotedField:
 		return compile(edit{e.left.start, e.left.end, KeyPath(e.left.text)})
+	case g.cause == quotedNumber && e.op == opIn && !e.numeric: // number() cannot be compared with the other values.
+		return compile(edit{e.list[0].start, e.list[0].start, string(g.value) + ", "})
+	case g.cause == quotedNumber:
+		return compile(edit{g.operand.start, g.operand.end, "number(" + g.name() + ")"})
 	case e.op == opNotEqual && kindOf(g.value) == kindArray && e.left.convert == asIs && (e.right.kind == kindString || e.numeric):
 		// With != and [], one other element would be enough to select a record.
 		return compile(edit{e.start, max(e.left.end, e.right.end), "!(" + g.name() + "[] == " + f.text[e.right.start:e.right.end] + ")"})

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -119,6 +120,22 @@ func needJQ(t *testing.T) {
 	}
 }
 
+// readsNumber reports whether e may read a value of line as a number, where jq compares the types.
+func (e *expr) readsNumber(t *testing.T, line []byte) bool {
+	if e.a != nil {
+		return e.a.readsNumber(t, line) || e.b != nil && e.b.readsNumber(t, line)
+	}
+	record, err := oracleDecode(jsonl.SkipBOM(line))
+	require.NoError(t, err)
+	left := e.left.oracle(t, record)[0]
+	return slices.ContainsFunc(e.others(), func(o *operand) bool {
+		const number = 3
+		right := o.oracle(t, record)[0]
+		mixed := (oracleRank(left) == number) != (oracleRank(right) == number)
+		return e.op.orders() && mixed || oracleSpells(left, right) || oracleSpells(right, left)
+	})
+}
+
 func compareWithJQ(t *testing.T, exprs []string, lines [][]byte) (selected int) {
 	t.Helper()
 	if most := 40; len(exprs) > most { // jq bounds a program
@@ -131,6 +148,9 @@ func compareWithJQ(t *testing.T, exprs []string, lines [][]byte) (selected int) 
 	}
 	for i, want := range jqSelects(t, filters, lines) {
 		for j, f := range filters {
+			if f.root.readsNumber(t, lines[i]) {
+				continue
+			}
 			got := mustMatch(t, f, string(lines[i]))
 			require.Equal(t, want[j], got, "%s of %s; jq: %s", f, lines[i], f.root.jqProgram())
 			if got {

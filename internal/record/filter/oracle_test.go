@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/jsonl"
 )
 
@@ -198,12 +199,31 @@ func (e *expr) oracleTest(t require.TestingT, left, right any) bool {
 		list, _ := left.([]any)
 		return isText && strings.Contains(text, string(e.text)) || slices.ContainsFunc(list, func(v any) bool { return v == string(e.text) })
 	case opIn:
-		return slices.ContainsFunc(e.list, func(o operand) bool { return oracleCompare(left, o.oracle(t, nil)[0]) == 0 })
+		return slices.ContainsFunc(e.list, func(o operand) bool {
+			listed := o.oracle(t, nil)[0]
+			return oracleCompare(left, listed) == 0 || oracleSpells(left, listed)
+		})
 	}
 	if n, ok := left.(json.Number); e.right.isTime && !(ok && len(n) == len(e.right.raw)) {
 		return e.oracleTime(t, left)
 	}
+	_, leftNumber := left.(json.Number)
+	_, rightNumber := right.(json.Number)
+	byValue := !e.right.isTime && (rightNumber || leftNumber && e.left.isPath == e.right.isPath)
+	if byValue && e.op.orders() {
+		left, right = oracleNumber(left), oracleNumber(right)
+		if left == (absent{}) || right == (absent{}) {
+			return false
+		}
+	} else if byValue && (oracleSpells(left, right) || oracleSpells(right, left)) {
+		return e.op == opEqual
+	}
 	return e.op.holds(oracleCompare(left, right))
+}
+
+func oracleSpells(text, number any) bool {
+	n, ok := number.(json.Number)
+	return ok && text == string(n)
 }
 
 func (e *expr) oracleTime(t require.TestingT, left any) bool {
@@ -237,7 +257,7 @@ func agree(t require.TestingT, f *Filter, line []byte) {
 var (
 	someNumbers = []string{"0", "-0", "0.0", "1", "1.0", "10e-1", "-1", "1.5", "9007199254740992", "9007199254740993", "9007199254740993.0", "1e30", "1E+30", "1000000000000000000000000000000",
 		"0.1", "0.10", "1e-1", "0.01e1", "-2.5", "-25e-1", "99999999999999999999", "9999999999999999999", "999999999999999999.9", "0.0000000000000000001", "1e0", "0e5", "1764496800"}
-	someStrings = []string{`""`, `"1"`, `"+01.50"`, `"a"`, `"\u0061"`, `"ab"`, `"b\\"`, `"\""`, `"é"`, `"\u00e9"`, `"\ud83d\ude00"`, `"😀"`, `"\/"`, `"/"`, `"\n"`, `"2026-11-30T10:00:00Z"`, `"\ud800"`}
+	someStrings = []string{`""`, `"1"`, `"\u0031"`, `"1.0"`, `"-2.5"`, `"1e30"`, `"12ms"`, `"-"`, `"+01.50"`, `"a"`, `"\u0061"`, `"ab"`, `"b\\"`, `"\""`, `"é"`, `"\u00e9"`, `"\ud83d\ude00"`, `"😀"`, `"\/"`, `"/"`, `"\n"`, `"2026-11-30T10:00:00Z"`, `"\ud800"`}
 	someKeys    = []string{`"a"`, `"b"`, `"\u0061"`, `"odd key"`, `"é"`, `"c"`, `""`}
 )
 
@@ -300,7 +320,7 @@ func expressions(depth int) *rapid.Generator[string] {
 			return path + ` =~ ` + rapid.SampledFrom([]string{`"a"`, `"^.$"`, `""`, `"\\\\"`, `"[^a]"`}).Draw(t, "pattern")
 		case 5, 6, 7, 8, 9:
 			op := rapid.SampledFrom([]string{"==", "!=", "<", "<=", ">", ">="}).Draw(t, "op")
-			other := rapid.SampledFrom([]string{literal, text, paths().Draw(t, "other"), "@2026-11-30T10:00:00Z", "@1764496800"}).Draw(t, "right")
+			other := rapid.SampledFrom([]string{literal, text, rapid.SampledFrom(someNumbers).Draw(t, "number"), paths().Draw(t, "other"), "@2026-11-30T10:00:00Z", "@1764496800"}).Draw(t, "right")
 			if rapid.IntRange(0, 3).Draw(t, "converted") == 3 {
 				path, other = "number("+path+")", rapid.OneOf(rapid.SampledFrom(someNumbers), paths()).Draw(t, "numeric")
 			}
@@ -346,6 +366,33 @@ func TestNumbersProperty(t *testing.T) {
 	})
 }
 
+// A comparison of order with a number gives the same results and the same reports of unusable values as one with number().
+func TestOrderIsThatOfNumber(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		test := rapid.SampledFrom([]string{" < ", " <= ", " > ", " >= "}).Draw(t, "op") + rapid.SampledFrom(someNumbers).Draw(t, "number")
+		line := []byte(`{"a":` + documents(1).Draw(t, "value") + `}`)
+		outcome := func(expr string) (matches, omits bool) {
+			f, err := Compile(expr)
+			require.NoError(t, err)
+			w := f.Watch(false, func(err error) { omits = omits || Code(err) == notice.ValuesOmitted })
+			var notes Notes
+			w.Scan(line, true, &notes, func(_, _ int, err error) bool {
+				require.NoError(t, err)
+				matches = true
+				return true
+			})
+			w.Observe(&notes)
+			w.Finish(true)
+			return matches, omits
+		}
+		wantMatch, wantOmits := outcome("number(.a)" + test)
+		matches, omits := outcome(".a" + test)
+		require.Equal(t, wantMatch, matches)
+		require.Equal(t, wantOmits, omits)
+		require.False(t, matches && omits)
+	})
+}
+
 func FuzzCompile(f *testing.F) {
 	for _, expr := range []string{`.level == "error" && .user.id > 100`, `!(.a."odd key"[0] in [1, "b"]) || .x =~ "^re2$"`, `exists(.a) and .ts >= @-3h or contains(.t, "x")`,
 		`. == {"a":[1E400]}`, `.a.["b"]?[-1]`, `@"2026-11-30 10:00" < .a`, `.a == 'x'`, `((`, `number(.a[].b[]) < 5 || level() in ["warn"]`} {
@@ -384,6 +431,8 @@ func FuzzMatch(f *testing.F) {
 	f.Add(`.a in [1, "b"] && !exists(.c[-1])`, []byte(`{"\u0061":"b","c":[]}`))
 	f.Add(`. > [1] && .ts != @2026-11-30`, []byte(jsonl.BOM+` [1,{"ts":0}] `))
 	f.Add(`number(.a[].b) < .c[]`, []byte(`{"a":[{"b":"+01.e1"},{}],"c":[11]}`))
+	f.Add(`.a >= 500 && !(.b < 1) && .c in [1.50, "x"]`, []byte(`{"a":" 5e2","b":"12ms","c":"1.5\u0030"}`))
+	f.Add(`.a < .b || .b == .c`, []byte(`{"a":null,"b":7,"c":"7"}`))
 	f.Add(`contains(.t, "x") || .t =~ "y$"`, []byte(`{"t":["\u0078"]`))
 	f.Fuzz(func(t *testing.T, text string, line []byte) {
 		compiled, err := CompileAt(text, noon)

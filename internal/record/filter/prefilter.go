@@ -72,7 +72,7 @@ func (n *literal) valueMayMatch(block []byte, i int) bool {
 	}
 	var d doc
 	end := jsonl.SkipValue(block, i)
-	// A doubtful line passes too, such as one with "500" where the filter expects 500, so
+	// A doubtful line passes too, such as one with "12ms" where the filter expects a number, so
 	// that a Watch can warn of it.
 	return n.leaf.test(&d, block[i:end:end], n.leaf.right.raw) || d.broken || d.doubts.beyond(&facts{}) || d.patterns.Missed != 0
 }

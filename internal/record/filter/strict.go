@@ -15,8 +15,8 @@ import (
 type HasField func(path string) (bool, error)
 
 // Strict returns a filter that matches the same records as f, but fails with a [*GuessError] for a record that matches
-// only because a field is missing, null or of another type, or because a time or a level is doubtful. A doubt that
-// leaves a record out is no error.
+// only because a field is missing, null or of another type, because a string was read as a number without number(), or
+// because a time or a level is doubtful. A doubt that leaves a record out is no error.
 //
 // A test such as .a == null or !.a deliberately selects records without the field. If no record has the field, however,
 // its name is probably wrong, and such a match is an error too. For !exists(.a), it is an error only if the record has
@@ -177,6 +177,7 @@ const (
 	notDated             // the value is compared with a time, but is not a plausible time
 	quotedField          // two literals are compared, and the first is the name of a field
 	doubtedPattern       // the regular expression was probably meant differently
+	quotedNumber         // a string was read as a number, although the filter does not say number()
 	wrongType            // the value's type decided the result, not its content
 	misread              // the value was compared as written, and its meaning gives another result
 )
@@ -209,6 +210,10 @@ func (f *Filter) flawOf(e *expr, left, right []byte, result, doubted bool) flaw 
 	case again.doubts[notTime] != 0, e.unsetTime(left), !e.date.IsZero() && !startsWithYear(left), e.ordersTimeByText(left):
 		return flaw{notDated, &e.left, left}
 	case e.left.convert != asIs, e.right.isTime:
+	case e.unquotes(left, right):
+		return flaw{quotedNumber, &e.left, left}
+	case e.right.isPath && e.unquotes(right, left):
+		return flaw{quotedNumber, &e.right, right}
 	case e.ordersLevelByText(left):
 		return flaw{misread, &e.left, left}
 	case e.acceptedTypes(right)&typeOfKind[kindOf(left)] == 0:
@@ -217,6 +222,23 @@ func (f *Filter) flawOf(e *expr, left, right []byte, result, doubted bool) flaw 
 		return flaw{misread, &e.left, left}
 	}
 	return flaw{}
+}
+
+// unquotes reports whether the single condition e gets its result by reading the string value as a number. other is the
+// value of the other operand.
+func (e *expr) unquotes(value, other []byte) bool {
+	switch {
+	case kindOf(value) != kindString:
+		return false
+	case e.op == opIn:
+		listed := func(o operand) bool { return o.kind == kindString && jsonl.StringIs(inside(value), o.text) }
+		return !slices.ContainsFunc(e.list, listed) && e.equalsAny(new(doc), value, nil)
+	case kindOf(other) != kindNumber:
+		return false
+	case e.op.orders():
+		return Number(value) != nil
+	}
+	return spells(value, other)
 }
 
 // flawOfElements is flawOf for a condition with []. A true result is certain if it is certain for one element, and a

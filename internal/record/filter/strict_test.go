@@ -46,12 +46,19 @@ func TestStrict(t *testing.T) {
 		{`.levle != "error"`, `{"level":"error"}`, `.level != "error"`},
 		{`.uesr == null`, `{"user":1}`, `.user == null`},
 		{`!.kepe`, `{"keep":true}`, `!.keep`},
-		{`.a < 5`, `{}`, `exists(.a) && .a < 5`},
-		{`.a < 5`, `{"a":null}`, `.a != null && .a < 5`},
+		{`.a < "m"`, `{}`, `exists(.a) && .a < "m"`},
+		{`.a < "m"`, `{"a":null}`, `.a != null && .a < "m"`},
 		{`.a != "x"`, `{}`, `exists(.a) && .a != "x"`},
 		{`!(.a >= 5)`, `{}`, `!((!(exists(.a)) || .a >= 5))`},
-		{`.a > 5`, `{"a":"3"}`, `number(.a) > 5`},
-		{`.a != 5`, `{"a":"5"}`, `number(.a) != 5`},
+		{`.a > 5`, `{"a":"7"}`, `number(.a) > 5`},
+		{`!(.a > 5)`, `{"a":"3"}`, `!(number(.a) > 5)`},
+		{`.a == 5`, `{"a":"5"}`, `number(.a) == 5`},
+		{`!(.a != 5)`, `{"a":"5"}`, `!(number(.a) != 5)`},
+		{`.a != 5`, `{"a":"05"}`, `number(.a) != 5`},
+		{`.a in [4, 5]`, `{"a":"5"}`, `number(.a) in [4, 5]`},
+		{`.a in [5, "x"]`, `{"a":"5"}`, `.a in ["5", 5, "x"]`},
+		{`.a < .b`, `{"a":1,"b":"2"}`, `.a < number(.b)`},
+		{`.a == .b`, `{"a":"2","b":2}`, `number(.a) == .b`},
 		{`.a != "x"`, `{"a":{"name":"x"}}`, `.a =~ "^" && .a != "x"`},
 		{`.a != "keep"`, `{"a":["keep","x"]}`, `!(.a[] == "keep")`},
 		{`"level" != "error"`, `{"level":"error"}`, `.level != "error"`},
@@ -85,14 +92,18 @@ func TestStrict(t *testing.T) {
 		{`.a < @2026-03-01`, `{"a":12}`, `.a >= @1990-01-01 && .a < @2026-03-01`},
 		{`.a < @2026-03-01`, `{"a":"0001-01-01T00:00:00Z"}`, `.a >= @1990-01-01 && .a < @2026-03-01`},
 		{`.a < @2026-03-01`, `{"a":"1970-01-01T00:05:00Z"}`, `.a >= @1990-01-01 && .a < @2026-03-01`},
-		{`.a[].n < 5`, `{"a":[{"n":7},{}]}`, `number(.a[].n) < 5`},
+		{`.a[].n < 5`, `{"a":[{"n":7},{"n":"3"}]}`, `number(.a[].n) < 5`},
 		{`.level != "error"`, `{"level":"ERROR"}`, `level() != "error"`},
 		{`.level != "error"`, `{"levelname":"INFO"}`, `level() != "error"`},
 		{`.level < "warn"`, `{"level":"error"}`, `level() < "warn"`},
 		{`level() != "error"`, `{}`, `level() >= "trace" && level() != "error"`},
 		{`level() <= "info"`, `{"level":"info","severity":"ERROR"}`, advice},
 
-		{`.a == 5`, `{"a":"5"}`, certain},
+		{`number(.a) == 5`, `{"a":"5"}`, certain},
+		{`.a in [5, "5"]`, `{"a":"5"}`, certain},
+		{`.a == 5 || .b`, `{"a":"5","b":true}`, certain},
+		{`.a > 5`, `{"a":"3"}`, certain},
+		{`.a < 5`, `{}`, certain},
 		{`.a > 5`, `{}`, certain},
 		{`.a < 5 || .b == 1`, `{"b":1}`, certain},
 		{`.a < 5 || !exists(.a)`, `{}`, certain},
@@ -130,7 +141,7 @@ func TestStrict(t *testing.T) {
 func TestStrictRandom(t *testing.T) {
 	rng := testplan.Rand(t)
 	pick := func(from ...string) string { return from[rng.IntN(len(from))] }
-	values := []string{`null`, `true`, `1`, `7`, `"5"`, `"x"`, `""`, `[1]`, `{}`, `"2026-01-02"`, `"0001-01-01T00:00:00Z"`}
+	values := []string{`null`, `true`, `1`, `7`, `"5"`, `"7"`, `"12ms"`, `"x"`, `""`, `[1]`, `{}`, `"2026-01-02"`, `"0001-01-01T00:00:00Z"`}
 	var expression func(depth int) string
 	expression = func(depth int) string {
 		if depth > 0 {

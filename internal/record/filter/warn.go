@@ -29,8 +29,15 @@ type AbsentError struct {
 	Matched error
 }
 
+// unusableError reports values with digits that a comparison could not use. Unlike a doubt about the filter, it means
+// that the result has left out records that may belong to it.
+type unusableError struct{ error }
+
 // Code returns the code for a warning of a [Watch].
 func Code(err error) notice.Code {
+	if _, unusable := errors.AsType[unusableError](err); unusable {
+		return notice.ValuesOmitted
+	}
 	if _, absent := errors.AsType[*AbsentError](err); absent {
 		return notice.FieldAbsent
 	}
@@ -157,9 +164,16 @@ func (w *Watch) report(known facts, absent []absence, when string) {
 	} else if unknown != 0 {
 		w.warn(&AbsentError{fmt.Errorf("no record%s has the field %s; use 'jlq stat --fields' to list the fields", when, names(unknown)), list(unknown), instead})
 	}
-	once(stringAsNumber, fmt.Sprintf("strings in %s, such as %s, were compared with a number by type, not by value", names(known[stringAsNumber]), w.examples[stringAsNumber]))
+	if known[unusable] != 0 && !w.warned[unusable] {
+		w.warned[unusable] = true
+		w.warn(unusableError{fmt.Errorf("the filter cannot compare values in %s, such as %s, so the result may be wrong%s",
+			names(known[unusable]), w.examples[unusable], w.unusableAdvice(&known, try))})
+	}
+	once(otherSpelling, fmt.Sprintf("strings in %s, such as %s, count as unequal, because they spell the number differently", names(known[otherSpelling]), w.examples[otherSpelling]))
 	once(numberAsString, "a number in "+names(known[numberAsString])+" was compared with a string")
-	once(arrayAsScalar, "an array in "+names(known[arrayAsScalar])+" was compared as a whole")
+	if known[arrayAsScalar]&^known[unusable] != 0 {
+		once(arrayAsScalar, "an array in "+names(known[arrayAsScalar])+" was compared as a whole")
+	}
 	if known[otherLevels]&^known[textOrder] != 0 {
 		once(otherLevels, "a level in "+names(known[otherLevels])+" is a number or has a different letter case or name")
 	}
@@ -202,6 +216,36 @@ func (w *Watch) report(known facts, absent []absence, when string) {
 	}
 }
 
+// unusableIsTime reports whether the first value that a comparison could not use is a timestamp.
+func (w *Watch) unusableIsTime() bool {
+	_, isTime := jsonl.ValueTime([]byte(w.examples[unusable]))
+	return isTime
+}
+
+// unusableAdvice returns the end of the message about values that a comparison could not use. try is empty, or suggests
+// the expression with all corrections applied.
+func (w *Watch) unusableAdvice(known *facts, try string) string {
+	if try != "" && (known[unusable]&known[arrayAsScalar] != 0 || w.unusableIsTime()) {
+		return try
+	}
+	example := w.examples[unusable]
+	advice := "run 'jlq help filter' for the formats"
+	for _, c := range []conversion{toDuration, toSize} {
+		if names := conversionNames[c]; c.apply([]byte(example)) != nil {
+			advice = fmt.Sprintf("use %s() to compare them with a string such as %s", names.function, names.example)
+			break
+		}
+	}
+	advice = "; " + typeAdvice(example, advice)
+	for _, f := range w.filter.fields {
+		if f.bit == known[unusable] && len(f.uses[0].rest) == 0 { // A guard cannot be tied to one element.
+			function := conversionNames[cmp.Or(f.uses[0].in.left.convert, toNumber)].function
+			return advice + "; to omit them, put " + human.ShellQuote(function+"("+f.name+") != null &&") + " before the comparison"
+		}
+	}
+	return advice
+}
+
 // typeAdvice says how a filter can test the content of a value, of which example is an excerpt. It returns forScalar
 // unless the value is an object or an array.
 func typeAdvice(example, forScalar string) string {
@@ -217,9 +261,7 @@ func typeAdvice(example, forScalar string) string {
 // corrected returns the user's expression with the known problems corrected.
 func (w *Watch) corrected(known *facts, absent []absence) string {
 	f := w.filter
-	// number() cannot read a timestamp, but @ reads the number as Unix time.
-	_, isTime := jsonl.ValueTime([]byte(w.examples[stringAsNumber]))
-	isTime = isTime && Number([]byte(w.examples[stringAsNumber])) == nil
+	isTime := w.unusableIsTime() // A comparison with a number cannot read a timestamp, but @ reads the number as Unix time.
 	var edits []edit
 	for _, field := range f.fields {
 		is := func(f fact) bool { return known[f]&field.bit != 0 }
@@ -255,14 +297,14 @@ func (w *Watch) corrected(known *facts, absent []absence) string {
 				default:
 					text = conversionNames[c].function + "(" + text + ")"
 				}
-			case isTime && known[stringAsNumber] == field.bit && isMoment(e.right.raw):
+			case isTime && known[unusable] == field.bit && isMoment(e.right.raw):
 				edits = append(edits, edit{e.right.start, e.right.start, "@"})
 			case is(numberAsString):
 				for _, o := range e.others() {
 					edits = append(edits, edit{o.start, o.end, string(Number(o.raw))})
 				}
 				fallthrough
-			case is(stringAsNumber) && (e.numeric || e.right.isPath && e.op.orders()), below && len(u.rest) > 0:
+			case is(otherSpelling) && e.numeric:
 				text = "number(" + text + ")"
 			case below && is(nullBelow):
 				edits = append(edits, edit{e.start, e.start, text + " != null && "})

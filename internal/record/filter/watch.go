@@ -263,9 +263,10 @@ func (n *Notes) add(found note) {
 // addDoubts notes those doubts of an evaluated record on which its result depends.
 func (n *Notes) addDoubts(root *expr, d *doc) {
 	met := [...]fieldSet{
-		stringDoubts: d.doubts[stringAsNumber], nullDoubts: d.doubts[missingBelow] | d.doubts[nullBelow],
+		spellingDoubts: d.doubts[otherSpelling], nullDoubts: d.doubts[missingBelow] | d.doubts[nullBelow],
 		textDoubts: d.doubts[textOrder], timeDoubts: d.doubts[notTime],
-		typeDoubts: d.doubts[otherType], conversionDoubts: d.doubts[unconverted], dateDoubts: d.doubts[dateOrder],
+		typeDoubts: d.doubts[otherType], unusableDoubts: d.doubts[unusable],
+		conversionDoubts: d.doubts[unconverted], dateDoubts: d.doubts[dateOrder],
 	}
 	for class, fields := range met {
 		if fields == 0 {

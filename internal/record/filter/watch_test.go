@@ -6,6 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
+
+	"example.com/jlq/internal/base/notice"
 )
 
 // warnings checks that a block scan and single matches give the same warnings, and the
@@ -52,19 +54,19 @@ func TestWarnings(t *testing.T) {
 		{`.amont < 1`, `{"amount":1}`, `try '.amount < 1'`},
 		{`.id`, `{"ip":"id"} {"id":1,`, `to list the fields`},
 		{`.a[5]`, `{"a":[1]}`, `to list the fields`},
-		{`.s >= 500 && 600 > .s`, `{"s":"200"}`, `such as "200", were compared with a number by type, not by value; try 'number(.s) >= 500 && 600 > number(.s)'`},
+		{`.ms >= 500 && 600 > .ms`, `{"ms":1} {"ms":"12ms"}`, `such as "12ms", so the result may be wrong; use duration() to compare them with a string such as "1.5s"; to omit them, put 'number(.ms) != null &&'`},
 		{`.t > 1764496800`, `{"t":"2026-03-02T08:00:00Z"}`, `try '.t > @1764496800'`},
-		{`.s == 500`, `{"s":1} {"s":"500"}`, `try 'number(.s) == 500'`},
-		{`.s != 500`, `{"s":"500"}`, `try 'number(.s) != 500'`},
-		{`.a[].s in [4, 5]`, `{"a":[{"s":"5"}]}`, `try 'number(.a[].s) in [4, 5]'`},
-		{`.a < .b`, `{"a":1,"b":"0"}`, `try '.a < number(.b)'`},
+		{`.a > 1`, `{"a":[5]}`, `cannot compare values in .a, such as [5], so the result may be wrong; try '.a[] > 1'`},
+		{`.a < .b`, `{"a":1,"b":"2kB"}`, `values in .b, such as "2kB", so the result may be wrong; use size()`},
+		{`.s == 500`, `{"s":1} {"s":"500.0"}`, `spell the number differently; try 'number(.s) == 500'`},
+		{`.s != 500`, `{"s":"0500"}`, `try 'number(.s) != 500'`},
+		{`.a[].s in [4, 5]`, `{"a":[{"s":"05"}]}`, `try 'number(.a[].s) in [4, 5]'`},
 		{`.s in ["4", "5"]`, `{"s":1}`, `a number in .s was compared with a string; try 'number(.s) in [4, 5]'`},
 		{`.tags == "x"`, `{"tags":["y"]}`, `try '.tags[] == "x"'`},
-		{`.a < 10`, `{"a":1} {}`, `only because .a is missing; try 'exists(.a) && .a < 10'`},
-		{"10 >= .a ||\n.b < 1", `{"a":1,"b":1} {}`, `try 'exists(.a) && 10 >= .a || exists(.b) && .b < 1'`},
+		{`.a < "m"`, `{"a":"b"} {}`, `only because .a is missing; try 'exists(.a) && .a < "m"'`},
+		{"\"m\" >= .a ||\n.b < \"m\"", `{"a":"b","b":"b"} {}`, `try 'exists(.a) && "m" >= .a || exists(.b) && .b < "m"'`},
 		{`.a <= "m"`, `{"a":null} {}`, `missing or null; try '.a != null && .a <= "m"'`},
-		{`.a > .b`, `{"a":1} {"b":1}`, `try 'exists(.b) && .a > .b'`},
-		{`.[].n < 1`, `[{"n":5},{}]`, `try 'number(.[].n) < 1'`},
+		{`.a > .b`, `{"a":"x"} {"b":"x"}`, `try 'exists(.b) && .a > .b'`},
 		{`.level == "error"`, `{"level":30}`, `try 'level() == "error"'`},
 		{`.log.level in ["warn", "error"]`, `{"log":{"level":"INFO"}}`, `try 'level() in ["warn", "error"]'`},
 		{`"INFO" != .level`, `{"level":"info"}`, `try '"INFO" != level()'`},
@@ -73,6 +75,11 @@ func TestWarnings(t *testing.T) {
 		{`.level in ["error", "ERROR"]`, `{"level":"INFO"}`, ``},
 		{`.state == "error"`, `{"level":"INFO","state":"INFO"}`, ``},
 		{`.a < 1`, ``, ``},
+		{`.a < 1`, `{"a":"5"} {} {"a":null} {"a":"-"} {"a":true} {"a":"d\u00e9lai"}`, ``},
+		{`.a == 5`, `{"a":"5"} {"a":"12ms"}`, ``},
+		{`number(.a) != null && .a < 1`, `{"a":"12ms"}`, ``},
+		{`.a < 1 && .b`, `{"a":"12ms","b":false}`, ``},
+		{`.a < 1 || .b`, `{"a":"12ms","b":true}`, ``},
 		{`.a < 1`, `text`, ``},
 		{`exists(.a)`, `{}`, ``},
 		{`exists(.a) && .a < 1`, `{"A":1}`, ``},
@@ -97,6 +104,25 @@ func TestWarnings(t *testing.T) {
 		}
 		require.Len(t, got, 1, c.expr)
 		require.Contains(t, got[0], c.want)
+	}
+}
+
+// Only a value that a comparison cannot use makes a read fail. Any other warning is a doubt about the filter.
+func TestCodeOfUnreadableValues(t *testing.T) {
+	for expr, want := range map[string]notice.Code{
+		`.a > 5`:              notice.ValuesOmitted,
+		`!(.a > 5)`:           notice.ValuesOmitted,
+		`number(.a) > 5`:      notice.ValuesOmitted,
+		`size(.a) == "1kB"`:   notice.ValuesOmitted,
+		`number(.a) == 5`:     notice.FilterDoubtful,
+		`level(.a) >= "warn"`: notice.FilterDoubtful,
+	} {
+		var codes []notice.Code
+		w := compile(t, expr).Watch(false, func(err error) { codes = append(codes, Code(err)) })
+		_, err := w.Match([]byte(`{"a":"12ms"}`), false, nil)
+		require.NoError(t, err)
+		w.Finish(true)
+		require.Equal(t, []notice.Code{want}, codes, expr)
 	}
 }
 
@@ -138,7 +164,7 @@ func TestWarningsProperty(t *testing.T) {
 
 func TestWatchAllocatesNothingPerRecord(t *testing.T) {
 	w := compile(t, `.a < 1 && number(.b[].c) > 1`).Watch(false, func(error) {})
-	lines := [][]byte{[]byte(`{"a":0,"b":[{"c":"2"}]}`), []byte(`{"b":[{"c":"2"}]}`)}
+	lines := [][]byte{[]byte(`{"a":0,"b":[{"c":"2"}]}`), []byte(`{"a":"0.5","b":[{"c":"2"}]}`)}
 	// Under the race detector, a sync.Pool drops some items. Many runs keep their average below one.
 	require.Zero(t, testing.AllocsPerRun(200, func() {
 		for _, line := range lines {

@@ -19,7 +19,7 @@ func TestPlainNumber(t *testing.T) {
 
 // FuzzWords checks that a value has the words of every literal that it equals.
 func FuzzWords(f *testing.F) {
-	values := []string{`100`, `1e2`, `"\t+0100.\u00a0"`, `0.250`, `".25"`, `25E-2`, `-0`, `0`, `"a\nb"`, `"a\u000ab"`, `"\ud800x"`, `"\ufffdx"`, `true`}
+	values := []string{`100`, `1e2`, `"100"`, `"1e2"`, `"0.250"`, `"-\u0030"`, `"\t+0100.\u00a0"`, `0.250`, `".25"`, `25E-2`, `-0`, `0`, `"a\nb"`, `"a\u000ab"`, `"\ud800x"`, `"\ufffdx"`, `true`}
 	for _, value := range values {
 		for _, literal := range values {
 			f.Add(value, literal)
