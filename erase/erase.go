@@ -85,7 +85,7 @@ type Options struct {
 //
 // Run also fails before any change, even in a dry run, if a record is selected only because a field is missing or has
 // another type, or because of a doubtful time or level. The error then suggests a filter that states the intent,
-// if Run finds one.
+// if Run finds one. A string such as "7" is of another type than 7, unless the filter reads it with number().
 //
 // Unless opts.IgnoreWarnings is set, Run fails with [ErrWarned] if the selection looks like a slip: a range with two zero
 // bounds, a search for an empty text, or a cutoff that lies in the future or has an age of zero. It does the same if

@@ -689,6 +689,7 @@ components:
       in: query
       description: |
         Sort by these keys, such as `latency_ms:desc,user.id`. Ties keep their order, and missing values come last.
+        Quoted numbers and RFC 3339 times are ordered by value.
         `reverse` inverts the keys and the ties. The status is 422 if the records to return need more than 32 MiB.
         A sorted page is the only one: its cursors and positions are empty, and `cursor` is refused. So is `follow`.
       schema: {type: string}

@@ -132,8 +132,9 @@ func TestSearchReportsFieldsThatNoLogHas(t *testing.T) {
 	require.Empty(t, f.searchAll("where=.rare==1").Warnings, "the log that failed has the field")
 	require.NoError(t, os.Remove(f.path("bad.jsonl")))
 
-	r := f.searchAll("where=.status<300")
-	require.Equal(t, []int{21, 2}, []int{r.Count, r.Warned})
+	require.Equal(t, 1, f.searchAll("where=.status<300").Count)
+	r := f.searchAll(`where=.status<"m"`)
+	require.Equal(t, []int{21, 3}, []int{r.Count, r.Warned})
 	require.Contains(t, r.Problems[0].Warnings[0], "matched only because .status is missing")
 }
 

@@ -24,14 +24,16 @@ The partitions of a topic are merged by timestamp (see --order). A record withou
 timestamp follows the previous record of its partition. For a topic, -o takes times, or
 record IDs that select one partition: orders-0@42 or orders-0@42:50.
 
---sort orders records by the values of fields, as filters order them. Ties keep their order,
-and missing and null values come last in both directions. -r inverts the keys and the ties.
+--sort orders records by the values of fields, as filters order them. Quoted numbers such as
+"900" and RFC 3339 times are ordered by value, and "" and "-" are less than any other value.
+Missing and null values come last in both directions. Ties keep their order.
+-r inverts the keys and the ties.
 Sorting precedes -n, --step and --jq. Besides a field, a key can be:
 
   level()          the detected level, by severity
   time()           the detected time
   time(.field)     timestamps in any zone and precision
-  number(.field)   numbers, also those in strings such as "900"
+  number(.field)   only numbers, with or without quotes
   duration(.field) strings such as "1.5s" and "20ms"
   size(.field), version(.field) or level(.field), as in 'jlq help filter'
 

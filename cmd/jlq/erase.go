@@ -38,6 +38,8 @@ another type, or because of a doubtful time or level. It then exits with code 2,
 run, and prints a filter that needs no guess if it finds one. To select records without a field,
 say so, as in '!exists(.ts) || .ts < @-30d'. --where takes only a full expression. For pairs
 such as customer=c-17, erase prints their full form and exits with code 3.
+erase also refuses a record that is selected only by reading a string as a number, such as "7"
+for .id == 7. To select it, write number(.id) == 7, or .id in [7, "7"] to leave out "007".
 
 With --text or --text-file, each occurrence in a JSON string or key becomes as many * as it
 had bytes, however it is escaped, and the record stays valid. Case matters. An accented letter
