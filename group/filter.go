@@ -167,7 +167,7 @@ func tagMatcher(tags []string) *grep.Matcher {
 	if len(tags) == 0 || strings.ContainsRune(strings.Join(tags, " "), utf8.RuneError) {
 		return nil
 	}
-	matcher, err := grep.Compile(append([]string{`\`}, tags...), &grep.Options{Fixed: true})
+	matcher, err := grep.Compile(append([]string{`\`}, tags...), &grep.Options{Fixed: true, Stored: true})
 	if err != nil {
 		return nil
 	}

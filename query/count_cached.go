@@ -224,7 +224,7 @@ func (in *input) countBlock(ctx context.Context, b cacheable, out *cachedTask) {
 	out.intact, out.counted, out.notes = true, table.AddTicks(counted.Ticks), counted.Notes
 	out.addBulk(int(table.Records))
 	if table.Records > 0 && r.frontEnd.patterns != nil {
-		out.patterns.Evidence = r.frontEnd.patterns.AfterMatch()
+		out.patterns = r.frontEnd.patterns.AfterMatch()
 	}
 }
 

@@ -115,26 +115,35 @@ type GrepOptions struct {
 	Line       bool // a match must be the whole line
 	Invert     bool // select the records that do not match
 
-	// Decoded replaces JSON escapes, such as \u00e9 and \", before a record is matched. An escaped
-	// newline then matches . and \s. Results and positions still refer to the stored line.
+	// Stored matches only the stored line, as GNU grep does, and not also its decoded text.
+	Stored bool
+
+	// Decoded has no effect, because decoded text is matched unless Stored is set.
 	Decoded bool
 }
 
 // CompileGrep compiles regular expressions in the syntax of package regexp. A record
-// matches if any pattern matches its stored line. A query reports a [Warning] if it meets
-// a record that would match only with GrepOptions.Decoded. It also warns of a pattern
-// that was probably meant as literal text or for GNU grep, or that has \b beside a letter
-// that is not ASCII. The warnings never change the results.
+// matches if any pattern matches its stored line, or that line with its JSON escapes,
+// such as \u00e9 and \", decoded. JSON within a string is decoded too. An escaped newline
+// then matches . and \s. Results and positions always refer to the stored line.
+//
+// A query reports a [Warning] of a pattern that was probably meant as literal text or for
+// GNU grep, or that has \b beside a letter that is not ASCII. The warnings never change
+// the results.
 func CompileGrep(patterns []string, opts *GrepOptions) (*Grep, error) {
-	matcher, err := grep.Compile(patterns, (*grep.Options)(opts))
+	o := cmp.Or(opts, &GrepOptions{})
+	source := grepSource{patterns: slices.Clone(patterns), opts: grep.Options{
+		Fixed: o.Fixed, IgnoreCase: o.IgnoreCase, SmartCase: o.SmartCase, Word: o.Word, Line: o.Line, Invert: o.Invert, Stored: o.Stored,
+	}}
+	matcher, err := grep.Compile(patterns, &source.opts)
 	if err != nil {
 		return nil, err
 	}
-	source := grepSource{patterns: slices.Clone(patterns), opts: grep.Options(*cmp.Or(opts, &GrepOptions{}))}
 	return &Grep{matcher: matcher, source: source}, nil
 }
 
-// Find yields the start and end of each non-empty match in a record. It ignores Invert.
+// Find yields the start and end of each non-empty match in a record. It ignores Invert. If the stored line
+// has no match, the ranges are the stored spellings of the matches in its decoded text.
 func (g *Grep) Find(record []byte) iter.Seq2[int, int] {
 	return func(yield func(start, end int) bool) { g.matcher.Find(record, yield) }
 }

@@ -349,6 +349,9 @@ func (in *input) describeIndex() string {
 	if invalid > 0 {
 		text += fmt.Sprintf("; reading %d to report their invalid lines, which grep -w would skip", invalid)
 	}
+	if in.indexLacksForms() {
+		text += "; a text search cannot skip the blocks that an earlier release indexed"
+	}
 	if in.index.Uncovered > 0 {
 		text += fmt.Sprintf("; %d bytes are not indexed", in.index.Uncovered)
 	}

@@ -295,7 +295,7 @@ func (r *run) conclude(err error) error {
 		}
 	}
 	r.finishFilterWatch(err)
-	r.reportPatterns(r.source.path, "", true)
+	r.reportPatterns(r.source.path, true)
 	if stats := r.stats(); err == nil && (stats.Failed > 0 || stats.Skipped > 0 && r.OnBad == Report) {
 		return ErrSkipped
 	}

@@ -68,6 +68,9 @@ func (in *input) loadIndex() (err error) {
 		}
 		in.warn(notice.SearchIndexIgnored, notice.Errorf("%s: the time range does not use the search index, which was built %s; run the query %[2]s, or %s",
 			in.path, built, notice.Add(notice.Switch("scan"))))
+	} else if in.indexLacksForms() && private.Of(in.log).Location().Can(store.Segments) {
+		in.warn(notice.SearchIndexIgnored, fmt.Errorf("%s: the text search does not use the search index, which an earlier release built; run 'jlq index --search %s' to rebuild it",
+			in.path, human.ShellPath(in.path)))
 	}
 	if len(in.index.Ignored) == 0 {
 		return nil
@@ -82,6 +85,13 @@ func (in *input) loadIndex() (err error) {
 	}
 	in.warn(notice.SearchIndexIgnored, fmt.Errorf("%s: ignoring this search index file%s: %w; %s", first.Path, others, first.Err, advice))
 	return nil
+}
+
+// indexLacksForms reports whether the query cannot skip some blocks by any of its words, only because their filters lack
+// the words of decoded text.
+func (in *input) indexLacksForms() bool {
+	need := in.run.words()
+	return need != nil && need.WithoutForms() == nil && skipindex.LacksForms(in.index.Blocks)
 }
 
 // noWords returns the reason why the query has no words to look up in a search index, for
@@ -162,11 +172,9 @@ func (in *input) skipBlocks() {
 	}
 	parts := in.parts(whole)
 	if in.wordsUnusable() == "" {
-		// The search index has the words of an invalid line only as they are stored, without decoding JSON escapes. A
-		// query that decodes escapes, or that reports invalid lines, must therefore read every block that has an
-		// invalid line. So must one with context in a partition, where that line may be an erased record. It is no
-		// context, so the margins below would be too narrow.
-		readsInvalid := r.reportsInvalid() || r.Grep != nil && r.Grep.source.opts.Decoded || r.Context != nil && !in.source.plain
+		// A query that reports invalid lines must read every block that has one. So must one with context in a partition,
+		// where that line may be an erased record. It is no context, so the margins below would be too narrow.
+		readsInvalid := r.reportsInvalid() || r.Context != nil && !in.source.plain
 		for i, p := range parts {
 			parts[i].skip = p.block != nil && p.block.Lacks && !(readsInvalid && p.block.Flags&skipindex.Invalid != 0)
 		}

@@ -25,7 +25,7 @@ import (
 var spellings = []string{
 	`100`, `1e2`, `100.0`, `0.1E+3`, `-100`, `"100"`, `" +0100. "`, `"1\u00652"`, `0.5`, `5e-1`, `".50"`, `0`, `-0.0`, `1e400`, `10e399`,
 	`"ok"`, `"OK"`, `"o\u006b"`, `"oK"`, `"ſo"`, `"SO"`, `"a\nok"`, `"nok"`, `"ok-so"`, `"so ok so"`, `"ok_so"`, `"éok"`, `"\u00e9ok"`, `"ÉOK"`,
-	`"a\/b"`, `"a/b"`, `"\ud83d\ude00ok"`, `""`, `true`, `false`, `null`, `["ok",1.00e2]`,
+	`"a\/b"`, `"a/b"`, `"\"a\\nok\""`, `"\\u00e9ok"`, `"\ud83d\ude00ok"`, `""`, `true`, `false`, `null`, `["ok",1.00e2]`,
 }
 
 func pick[T any](rng *rand.Rand, from ...T) T { return from[rng.IntN(len(from))] }
@@ -188,6 +188,72 @@ func TestSearchIndexChangesNoResult(t *testing.T) {
 				}
 			}
 			require.Greater(t, skipping, rounds/20, "%s: too few queries skip blocks", kind)
+		}
+	}
+}
+
+// Each record holds a known text, which is escaped up to three times, so a search must find what a search of those texts finds.
+func TestGrepFindsEscapedWordsWithAndWithoutIndex(t *testing.T) {
+	rng := testplan.Rand(t)
+	names := []string{"Müller", "支付", "timeout", "café", "users"}
+	escape := func(text string) string {
+		var out strings.Builder
+		for _, r := range text {
+			switch {
+			case r == '"', r == '\\', r == '/' && rng.IntN(2) == 0:
+				out.WriteString(`\` + string(r))
+			case r == '\n':
+				out.WriteString(`\n`)
+			case r > '~' && rng.IntN(2) == 0, r == '<', rng.IntN(40) == 0:
+				fmt.Fprintf(&out, `\u%04x`, r)
+			default:
+				out.WriteRune(r)
+			}
+		}
+		return out.String()
+	}
+	var texts []string
+	var data []byte
+	for range testplan.Count(400, 2000, 20_000) {
+		text := "nothing"
+		if rng.IntN(10) == 0 {
+			text = pick(rng, "", "a\n", "<", "“", "/") + pick(rng, names...) + pick(rng, "", "\n", "”")
+		}
+		line := text
+		for range 1 + rng.IntN(3) {
+			line = `{"m":"` + escape(line) + `"}`
+		}
+		texts = append(texts, text)
+		data = append(data, pick(rng, "", "", "", "", "", "not JSON: ")+line+"\n"...)
+	}
+	path := filepath.Join(t.TempDir(), "log")
+	require.NoError(t, os.WriteFile(path, data, 0o600))
+	indexTiny(t, path)
+	s := must(Open(path, &Options{Framing: Lines}))
+	defer s.Close()
+
+	for _, name := range names {
+		for _, opts := range []GrepOptions{{}, {Word: true}, {Word: true, IgnoreCase: true}, {Word: true, Invert: true}} {
+			var want []uint64
+			for i, text := range texts {
+				if strings.Contains(text, name) != opts.Invert {
+					want = append(want, uint64(i))
+				}
+			}
+			for _, noIndex := range []bool{false, true} {
+				var got []uint64
+				q := Query{Grep: must(CompileGrep([]string{name}, &opts)), NoSearchIndex: noIndex}
+				_, err := s.Run(t.Context(), &q, func(rec *Record) error {
+					got = append(got, rec.ID.Offset)
+					return nil
+				})
+				require.NoError(t, err)
+				require.Equal(t, want, got, "%s %+v, no index: %v", name, opts, noIndex)
+				if opts.Word && !opts.Invert && !noIndex {
+					_, plan := outcome(t, s, q)
+					require.Regexp(t, `skipped [1-9]`, plan)
+				}
+			}
 		}
 	}
 }

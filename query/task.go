@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/record/filter"
+	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/internal/record/jq"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/tally"
@@ -31,7 +32,7 @@ type task struct {
 	// jqEnded means that the worker has stopped running Query.JQ in this task. A later stage of the query runs it on the
 	// remaining matches.
 	jqEnded  bool
-	patterns patternEvidence // the data for the warnings about Query.Grep
+	patterns grep.Evidence // the data for the warnings about Query.Grep
 	matches  uint64
 	scanned  int64 // the number of bytes that were read
 	err      error // the error that ended the read, after the last entry
@@ -226,7 +227,7 @@ func (t *task) add(lines reader.Lines) {
 		t.format = r.form.format()
 	}
 	before := t.matches
-	defer func() { t.patterns.add(r.examinePatterns(block, t.in.name, t.matches > before)) }()
+	defer func() { t.patterns.Add(r.examinePatterns(block, t.in.name, t.matches > before)) }()
 	defer t.arrange(lines, len(t.entries), t.origins)
 	// In a merge, any record can be the context of a match in another log.
 	needsAll := r.Context != nil && (r.merged || r.bad.skipsFiller)

@@ -28,7 +28,7 @@ import (
 
 const grepLong = `grep prints the records that match PATTERN, unchanged and in order. It uses all cores.
 PATTERN is an RE2 regular expression (Perl syntax without look-around and back-references),
-or a literal string with -F. It is matched against the stored line: a trailing carriage
+or a literal string with -F. It is matched against the whole line: a trailing carriage
 return is part of the line, but a byte order mark is not. To test the value of a field, add
 --where. For a long list of IDs, use -F -f FILE: their number barely affects its speed. To
 follow a log or to count by field, give the PATTERN to tail or count with --grep.
@@ -41,9 +41,11 @@ of GNU grep, such as \|. [|] is a literal bar without that doubt. Text such as f
 gets the warning even if it matches other records. \w and \b know only ASCII letters, and grep
 warns if another letter is beside \b; -w knows all letters.
 
-Some loggers store "é" as "\u00e9", "<" as "\u003c" or "/" as "\/". grep warns if such an
-escape hides a match. --decoded matches each line with its JSON escapes replaced, and still
-prints the stored text. An escaped newline then matches . and \s, and separates words.
+Some loggers store "é" as "\u00e9", "<" as "\u003c" or "/" as "\/". A line therefore also
+matches if it does with its JSON escapes decoded, including those of JSON within a string. An
+escaped newline then matches . and \s, and separates words. -v selects the lines that match
+neither way. grep always prints the stored text; if that matches, --only-matching and columns
+show only its matches. --decoded=false matches only the stored text, as GNU grep does.
 
 grep has the common flags of GNU grep. However, -o takes a RANGE (use --only-matching), and -r
 reads backward. Unlike in other commands, -f reads patterns from a file, -F selects
@@ -113,6 +115,7 @@ func (c *grepCommand) run(cmd *cobra.Command, logs []string) error {
 		dialect = grep.Extended
 	}
 	c.addFromFiles()
+	c.options.Stored = !c.decoded
 	patterns, err := compileGrep(c.expressions, &c.options, dialect, "use -F for a literal string")
 	if err != nil {
 		return err
@@ -277,7 +280,7 @@ type grepCommand struct {
 	expressions                         []string    // PATTERN, or those of -e
 	fromFiles                           []string    // the lines of the files of -f, with any carriage returns
 	watch                               *grep.Watch // warns once for all LOGs if a pattern was meant differently
-	count, quiet                        bool
+	decoded, count, quiet               bool
 	filesWithMatches, filesWithoutMatch bool
 	only, names, noNames, lineNumber    bool
 	noMessages, lineBuffered, null      bool
@@ -296,7 +299,7 @@ func (c *grepCommand) addFlags(cmd *cobra.Command) {
 	flags.BoolVarP(&c.options.SmartCase, "smart-case", "S", false, "ignore case unless a pattern has an uppercase letter")
 	flags.BoolVarP(&c.options.Word, "word-regexp", "w", false, "match whole words only")
 	flags.BoolVarP(&c.options.Line, "line-regexp", "x", false, "match whole lines only")
-	flags.BoolVar(&c.options.Decoded, "decoded", false, `match the text with its JSON escapes, such as \u00e9, decoded`)
+	flags.BoolVar(&c.decoded, "decoded", true, `also match the text with its JSON escapes, such as \u00e9, decoded`)
 	flags.BoolVarP(&c.options.Invert, "invert-match", "v", false, "select the records that do not match")
 	flags.BoolVarP(&c.count, "count", "c", false, "print the number of selected records")
 	flags.BoolVarP(&c.filesWithMatches, "files-with-matches", "l", false, "print the paths of the LOGs that have a match")

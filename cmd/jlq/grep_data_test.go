@@ -23,7 +23,7 @@ var greps = [][]string{
 }
 
 // TestGrepSampleData: of real files, what is printed and the exit code are those of
-// GNU grep.
+// GNU grep, if escapes are not decoded.
 func TestGrepSampleData(t *testing.T) {
 	if out, err := exec.Command("grep", "--version").Output(); err != nil || !bytes.Contains(out, []byte("GNU grep")) {
 		t.Skip("needs GNU grep") // the grep of macOS calls itself "GNU compatible"
@@ -39,7 +39,7 @@ func TestGrepSampleData(t *testing.T) {
 			args := greps[compared%len(greps)]
 			compared++
 			want, code := gnuGrep(t, append(slices.Clone(args), path))
-			got, stderr := jlq(t, code, append(append([]string{"grep"}, args...), path)...)
+			got, stderr := jlq(t, code, append(append([]string{"grep", "--decoded=false"}, args...), path)...)
 			require.Equal(t, want, got, "%q %s: %s", args, path, stderr)
 		}
 	}

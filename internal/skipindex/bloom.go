@@ -62,6 +62,9 @@ type prober struct {
 // lacks reports whether the Bloom filter of b proves that no line has the words that need requires.
 func (p *prober) lacks(b *Block, need *words.Need) (bool, error) {
 	p.block, p.reads, p.whole = b, 0, false
+	if !b.AllForms {
+		need = need.WithoutForms()
+	}
 	return !need.Holds(p.has) && p.err == nil, p.err
 }
 

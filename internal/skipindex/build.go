@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"example.com/jlq/internal/record/filter"
+	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/words"
 	"example.com/jlq/internal/storage/timesearch"
@@ -43,7 +44,7 @@ func split(ctx context.Context, records io.ReaderAt, from, to int64, size int, w
 	return func(yield func(*chunk) bool) {
 		for from < to && (!whole || to-from >= int64(size)) {
 			c := chunks.Get().(*chunk)
-			c.Block = Block{Position: from}
+			c.Block = Block{Position: from, AllForms: true}
 			c.err = c.read(ctx, records, to, size)
 			if c.err == nil && c.End == 0 {
 				return // the last line is incomplete
@@ -96,16 +97,35 @@ func (c *chunk) read(ctx context.Context, records io.ReaderAt, to int64, size in
 type scratch struct {
 	set       wordSet
 	respelled []byte
+	decoder   grep.Decoder
+}
+
+// addForms adds the words of the decoded forms of line. respelled says that those of the first form are present.
+func (s *scratch) addForms(line []byte, respelled bool) {
+	if respelled && !bytes.Contains(line, []byte(`\\`)) && !bytes.Contains(line, []byte(`\u005`)) {
+		return // No backslash is left for a second form.
+	}
+	for form := range s.decoder.Forms(line) {
+		if !respelled {
+			words.Each(form, s.set.add)
+		}
+		respelled = false
+	}
 }
 
 // index computes the summary and the Bloom filter of c's lines, and counts the lines in c.To.
 func (c *chunk) index(s *scratch, timeField string) {
 	s.set.reset()
 	words.Each(c.lines, s.set.add)
+	escapes := bytes.IndexByte(c.lines, '\\') >= 0
 	for line := range bytes.Lines(c.lines) {
 		line = line[:len(line)-1]
 		c.Longest = max(c.Longest, int64(len(line)))
-		if jsonl.CheckStrict(line, -1) == nil {
+		valid := jsonl.CheckStrict(line, -1) == nil
+		if escapes {
+			s.addForms(line, valid)
+		}
+		if valid {
 			s.respelled = filter.AppendRespelled(s.respelled[:0], line)
 			words.Each(s.respelled, s.set.add)
 		} else {

@@ -25,6 +25,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"slices"
 	"time"
 	"unicode"
 
@@ -153,6 +154,10 @@ type Block struct {
 	Position, End int64  // their byte range in the records file
 	Summary
 
+	// AllForms reports that the Bloom filter has the words of every decoded form of the lines. Releases up to 0.11.0
+	// decoded only valid lines, and only once, so their filters cannot show that a text search finds nothing.
+	AllForms bool
+
 	// Lacks is set by [Load]. It reports that no line has the words that were asked for.
 	Lacks bool
 
@@ -165,6 +170,11 @@ type Block struct {
 	filter int64 // the position of the filter in the search index file
 }
 
+// LacksForms reports whether a block does not have Block.AllForms.
+func LacksForms(blocks []Block) bool {
+	return slices.ContainsFunc(blocks, func(b Block) bool { return !b.AllForms })
+}
+
 // encode returns the stored entry of b, and sets b.seed. base is the first offset of the block's segment.
 func (b *Block) encode(base uint64) []byte {
 	p := make([]byte, 0, entryBytes)
@@ -175,6 +185,9 @@ func (b *Block) encode(base uint64) []byte {
 		p = be.AppendUint32(be.AppendUint64(p, uint64(t.Unix())), uint32(t.Nanosecond()))
 	}
 	p = append(p, byte(b.Flags), byte(b.probes))[:entryBytes]
+	if b.AllForms {
+		p[70] = 1
+	}
 	seal(p, 0)
 	b.seed = be.Uint32(p[entryBytes-4:])
 	return p
@@ -193,6 +206,7 @@ func readBlocks(f io.ReaderAt, h header, base uint64) (blocks []Block, err error
 			From: b.To, To: base + be.Uint64(p), Position: b.End, End: int64(be.Uint64(p[8:])),
 			Summary: Summary{Longest: int64(be.Uint64(p[16:])), Min: timeAt(32), Max: timeAt(44), Last: timeAt(56), Flags: Flags(p[68])},
 			sum:     be.Uint32(p[24:]), buckets: int(be.Uint32(p[28:])), probes: int(p[69]), seed: be.Uint32(p[entryBytes-4:]), filter: at + entryBytes,
+			AllForms: p[70] == 1,
 		}
 		at = b.filter + int64(b.buckets)*bucketBytes
 		if !sealed(p, 0) || b.To <= b.From || b.End <= b.Position || b.buckets < 1 || b.buckets > maxBuckets || at > h.end {

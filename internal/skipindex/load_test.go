@@ -14,6 +14,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/words"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/reader"
 )
 
 func check(t testing.TB, path string) Status {
@@ -80,7 +81,7 @@ var updateGolden = flag.Bool("update", false, "rewrite the golden sidecar")
 // TestGolden fails if the same records give another sidecar. Such a change needs a new
 // version, because old sidecars would hide records.
 func TestGolden(t *testing.T) {
-	const golden = "../../testdata/search-v2/app.jsonl"
+	const golden = "../../testdata/search-v2-forms/app.jsonl"
 	records, err := os.ReadFile(golden)
 	require.NoError(t, err)
 	path := filepath.Join(t.TempDir(), "app.jsonl")
@@ -99,8 +100,9 @@ func TestGolden(t *testing.T) {
 	require.Equal(t, want, got)
 }
 
-func TestOldTimes(t *testing.T) {
-	const golden = "../../testdata/search-v1/app.jsonl"
+// copyGolden copies the records and the sidecar of a directory in testdata, and returns the path of the records.
+func copyGolden(t *testing.T, dir string) string {
+	golden := filepath.Join("../../testdata", dir, "app.jsonl")
 	records, err := os.ReadFile(golden)
 	require.NoError(t, err)
 	old, err := os.ReadFile(golden + filename.SearchExt)
@@ -114,7 +116,33 @@ func TestOldTimes(t *testing.T) {
 	copy(old[32:48], current[32:48])
 	seal(old[:headerBytes], 0)
 	require.NoError(t, os.WriteFile(path+filename.SearchExt, old, 0o644))
+	return path
+}
 
+// The golden sidecar is that of release 0.11.0. It lacks the word Müller, which a record has escaped twice.
+func TestSidecarWithoutForms(t *testing.T) {
+	path := copyGolden(t, "search-v2-nested")
+	lacks := func(need *words.Need) bool {
+		x, err := Load(t.Context(), openLog(t, path), Lookup{Within: reader.Span{To: noNext}, Need: need})
+		require.NoError(t, err)
+		require.NotEmpty(t, x.Blocks)
+		return len(candidates(x)) == 0
+	}
+	name, absent := words.Template("Müller"), words.Template("absentword")
+	require.True(t, lacks(name))
+	require.False(t, lacks(words.InAnyForm(name)))
+	require.False(t, lacks(words.Any(absent, words.InAnyForm(name))))
+	require.True(t, lacks(words.All(absent, words.InAnyForm(name))))
+	require.Empty(t, check(t, path).Wrong)
+
+	require.Contains(t, update(t, path, Options{}).Rebuilt, "escaped twice")
+	require.False(t, lacks(name))
+	require.True(t, lacks(words.InAnyForm(absent)))
+	require.Empty(t, update(t, path, Options{}).Rebuilt)
+}
+
+func TestOldTimes(t *testing.T) {
+	path := copyGolden(t, "search-v1")
 	x := lookUp(t, path, "absentword")
 	require.True(t, x.Blocks[0].Lacks && x.OldTimes && x.OtherTimeField)
 	status := check(t, path)

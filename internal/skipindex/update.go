@@ -216,6 +216,8 @@ func (u *updater) reuse(r *recordsFile, s *opened, info vfs.Info) (err error) {
 		return err
 	case s.oldTimes:
 		return errors.New("an earlier release built it, which read timestamps differently")
+	case LacksForms(s.blocks):
+		return errors.New("an earlier release built it, which left out words that are escaped twice")
 	case s.timeField != u.TimeField:
 		return errors.New("it was built for another time field")
 	case wider != 0:

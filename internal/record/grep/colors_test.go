@@ -16,9 +16,9 @@ func TestIgnoreColors(t *testing.T) {
 	colors := []string{"\x1b[31m", `\u001b[0m`, `\u001B[38:5:1;1m`, `\u001b[m\u001b[K`, "\x1b(B"}
 	others := []string{"a", "b", " ", `\u00e9`, `\\`, `\\u001b[1m`, `\u001b[2J`, `\u001a[1m`, "31m"}
 	for _, pattern := range []string{"ab", "a é", "31m", `^a.*b$`, `b\\`} {
-		plain, err := Compile([]string{pattern}, &Options{Decoded: true})
+		plain, err := Compile([]string{pattern}, nil)
 		require.NoError(t, err)
-		m, err := Compile([]string{pattern}, &Options{Decoded: true})
+		m, err := Compile([]string{pattern}, nil)
 		require.NoError(t, err)
 		m = m.WithoutColors()
 		found := func(m *Matcher, line string) (texts []string) {

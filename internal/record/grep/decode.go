@@ -3,81 +3,106 @@ package grep
 import (
 	"bytes"
 	"iter"
+	"slices"
 	"unicode/utf8"
 
 	"example.com/jlq/internal/record/jsonl"
 )
 
-// This file implements Options.Decoded. A search runs on a decoded copy, and its results are
-// mapped back to the stored bytes.
+// This file defines the decoded forms of a line, and maps their matches back to the stored bytes.
 
 // lineBreak stands for an escaped newline, which must not end the line. Both . and \s match it.
 const lineBreak = '\f'
 
+// maxDecodings limits how often a line is decoded. Each level of JSON within a string doubles the backslashes, so only a
+// contrived line has more levels, and that could take quadratic time.
+const maxDecodings = 16
+
 func hasEscapes(text []byte) bool { return bytes.IndexByte(text, '\\') >= 0 }
 
-// appendDecoded appends text with its JSON escapes replaced. The lines remain the same in number.
-func appendDecoded(dst, text []byte) []byte {
+// Decoder replaces the JSON escapes of lines. Its zero value is ready for use by one goroutine.
+type Decoder struct {
+	buffers [2][]byte
+}
+
+// Forms yields line with its JSON escapes replaced, and then the result of decoding that again, for each level of JSON
+// within a string. It yields nothing if line has no escape. Each form is valid until the next is requested.
+//
+// A backslash that is left after decoding may stand for itself, as in C:\temp. A form is therefore decoded again only if
+// a quote was escaped, as those of JSON in a string are, or if it has \u or \/.
+//
+// Search indexes hold the words of these forms, so a change to them requires a new version of that format.
+func (d *Decoder) Forms(line []byte) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		text, nested := line, true
+		for depth := 0; depth < maxDecodings && hasEscapes(text); depth++ {
+			if !nested && !bytes.Contains(text, []byte(`\u`)) && !bytes.Contains(text, []byte(`\/`)) {
+				return
+			}
+			form := &d.buffers[depth%2]
+			*form, nested = appendDecoded((*form)[:0], text)
+			if len(*form) == len(text) || !yield(*form) {
+				return
+			}
+			text = *form
+		}
+	}
+}
+
+// appendDecoded appends text with its JSON escapes replaced. quoted reports whether one of them was that of a quote.
+func appendDecoded(dst, text []byte) (_ []byte, quoted bool) {
 	for {
 		i := bytes.IndexByte(text, '\\')
 		if i < 0 {
-			return append(dst, text...)
+			return append(dst, text...), quoted
 		}
 		r, size := jsonl.DecodeEscape(text[i:])
-		if r == '\n' {
+		switch r {
+		case '\n':
 			r = lineBreak
+		case '"':
+			quoted = true
 		}
-		dst, text = utf8.AppendRune(append(dst, text[:i]...), r), text[i+size:]
+		dst = utf8.AppendRune(append(dst, text[:i]...), r)
+		text = text[i+size:]
 	}
 }
 
-// decode returns text as the patterns see it. The result is valid until the next call.
-func (s *search) decode(text []byte) []byte {
-	if s.m.ignoresBOM && hasBOM(text) {
-		s.unmarked = appendWithoutBOMs(s.unmarked[:0], text)
-		text = s.unmarked
+// findDecoded is Find for a line in whose stored text there is nothing to report. It reports the matches of the first
+// form that has any, even an empty one.
+func (m *Matcher) findDecoded(line []byte, each func(start, end int) bool) {
+	s := m.acquire()
+	defer m.release(s)
+	if s.matchesLine(line) {
+		return
 	}
-	if s.m.ignoresColors {
-		if plain := DropColors(s.plain, text); len(plain) < len(text) {
-			s.plain, text = plain, plain
-		}
-	}
-	if !s.m.opts.Decoded || !hasEscapes(text) {
-		return text
-	}
-	s.decoded = appendDecoded(s.decoded[:0], text)
-	return s.decoded
-}
-
-// storedLines converts ranges of whole lines in decoded to the same lines in stored.
-func storedLines(runs iter.Seq2[int, int], decoded, stored []byte, yield func(start, end int) bool) {
-	inDecoded, inStored := 0, 0
-	convert := func(at int) int {
-		for inDecoded < at {
-			inDecoded, inStored = lineEnd(decoded, inDecoded), lineEnd(stored, inStored)
-		}
-		return inStored
-	}
-	for start, end := range runs {
-		if !yield(convert(start), convert(end)) {
+	escaped := line
+	for form := range s.decoder.Forms(line) {
+		each = aroundEscapes(escaped, each)
+		escaped = slices.Clone(form)
+		if s.matchesLine(form) {
+			m.find(form, each)
 			return
 		}
 	}
 }
 
-// findDecoded is Find for a line with escapes.
-func (m *Matcher) findDecoded(line []byte, each func(start, end int) bool) {
-	inDecoded, inStored := 0, 0
+// aroundEscapes wraps each for matches that were found in text after decoding it once. The returned function converts a
+// match to positions in text itself, and calls each. It must be given the matches in order.
+func aroundEscapes(text []byte, each func(start, end int) bool) func(start, end int) bool {
+	inDecoded, inText := 0, 0
 	convert := func(at int) int {
 		for inDecoded < at {
-			decodedSize, storedSize := 1, 1
-			if line[inStored] == '\\' {
-				r, size := jsonl.DecodeEscape(line[inStored:])
-				decodedSize, storedSize = utf8.RuneLen(r), size
+			decodedSize, size := 1, 1
+			if text[inText] == '\\' {
+				var r rune
+				r, size = jsonl.DecodeEscape(text[inText:])
+				decodedSize = utf8.RuneLen(r)
 			}
-			inDecoded, inStored = inDecoded+decodedSize, inStored+storedSize
+			inDecoded += decodedSize
+			inText += size
 		}
-		return inStored
+		return inText
 	}
-	m.find(appendDecoded(nil, line), func(start, end int) bool { return each(convert(start), convert(end)) })
+	return func(start, end int) bool { return each(convert(start), convert(end)) }
 }

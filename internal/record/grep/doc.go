@@ -14,6 +14,13 @@
 // Invalid UTF-8 is matched as U+FFFD, so it matches . and [^a] and does not hide
 // the rest of the line.
 //
+// # Escapes
+//
+// A line matches if its stored text does, or one of the forms that [Decoder.Forms]
+// gives by replacing JSON escapes. The stored text is searched first. Of the other
+// lines, only those are decoded whose escapes and literals could make them match.
+// Options.Stored turns decoding off.
+//
 // # Mistaken patterns
 //
 // A pattern always keeps its meaning. [Suspect] finds the signs that it was meant

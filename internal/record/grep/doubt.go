@@ -43,7 +43,6 @@ const (
 	pastedText                   // literal text has characters that are operators
 	backspace                    // \b has been read as a string's escape
 	wideBoundary                 // \b stands beside a letter that is not ASCII
-	jsonEscape                   // the records spell the text with JSON escapes
 	angleBracket                 // \< or \> has matched a bracket, which does not show that no word edge was meant
 )
 
@@ -80,9 +79,7 @@ func (d *Doubt) Literal() bool {
 
 // Code returns the code of the warning.
 func (d *Doubt) Code() notice.Code {
-	if d.slip == jsonEscape {
-		return notice.MatchEscaped
-	} else if d.slip == angleBracket {
+	if d.slip == angleBracket {
 		return notice.PatternEscape
 	}
 	return notice.PatternDoubtful
@@ -101,10 +98,8 @@ func (d *Doubt) Error() string {
 		return fmt.Sprintf("patterns are RE2, in which %s matches a literal %s; if you mean that, write [%[2]s], and otherwise try %s", d.detail, d.detail[1:], d.spell(d.Meant))
 	case d.slip == pastedText && d.pattern == "":
 		return "a pattern does not match some records that contain its text, because characters such as ?, + and ( are operators"
-	case d.slip == pastedText:
-		return fmt.Sprintf("%s does not match some records that contain its text, because characters such as ?, + and ( are operators; try %s", pattern, d.spell(d.Meant))
 	}
-	return `some records match only if their JSON escapes, such as \u00e9 or \n, are decoded`
+	return fmt.Sprintf("%s does not match some records that contain its text, because characters such as ?, + and ( are operators; try %s", pattern, d.spell(d.Meant))
 }
 
 // spell returns a pattern as the user must type it.

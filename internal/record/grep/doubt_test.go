@@ -51,7 +51,7 @@ func FuzzSuspect(f *testing.F) {
 			return
 		}
 		w := m.Watch(Plain)
-		found, _ := w.Examine([]byte(block), true, false, func(line []byte) bool {
+		found := w.Examine([]byte(block), true, false, func(line []byte) bool {
 			require.False(t, m.Selects(line), "a missed line does not match")
 			return true
 		})
@@ -67,7 +67,7 @@ func FuzzSuspect(f *testing.F) {
 func slipsIn(t *testing.T, opts Options, patterns []string, blocks ...string) (slips []slip) {
 	w := compile(t, opts, patterns...).Watch(Plain)
 	for i, block := range blocks {
-		found, _ := w.Examine([]byte(block), true, false, func([]byte) bool { return true })
+		found := w.Examine([]byte(block), true, false, func([]byte) bool { return true })
 		w.Observe(found)
 		for _, d := range w.Due(i == len(blocks)-1) {
 			slips = append(slips, d.slip)
@@ -100,7 +100,7 @@ func TestWatch(t *testing.T) {
 		"pasted and escaped":         {Options{}, []string{`q=1&r+s`}, []string{`q=1\u0026r+s` + "\n"}, []slip{pastedText}},
 		"the last of a long list":    {Options{}, list, []string{"/aq=tea\n/j?q=tea\n"}, []slip{pastedText}},
 		"boundary, with a match":     {Options{}, []string{`café\b`}, []string{"cafés\n"}, []slip{wideBoundary}},
-		"escape, with a match":       {Options{}, []string{`"a":1`}, []string{`{"a":1}` + "\n", `{"m":"{\"a\":1}"}` + "\n"}, []slip{jsonEscape}},
+		"escape, with a match":       {Options{}, []string{`"a":1`}, []string{`{"a":1}` + "\n", `{"m":"{\"a\":1}"}` + "\n"}, nil},
 	} {
 		require.Equal(t, c.want, slipsIn(t, c.opts, c.patterns, c.blocks...), name)
 	}
@@ -108,7 +108,7 @@ func TestWatch(t *testing.T) {
 
 func TestEndlessWatchDoesNotWait(t *testing.T) {
 	w := compile(t, Options{}, `a\|b`).Watch(Plain)
-	found, _ := w.Examine([]byte("b\n"), true, false, func([]byte) bool { return true })
+	found := w.Examine([]byte("b\n"), true, false, func([]byte) bool { return true })
 	w.Observe(found)
 	require.Empty(t, w.Due(false))
 	w.Endless()

@@ -8,7 +8,9 @@ import (
 )
 
 // Find calls each for the non-empty, non-overlapping, leftmost-first matches in
-// line, until each returns false. line has no newline.
+// line, until each returns false. line has no newline. If its stored text
+// does not match, the matches are those of its first decoded form that does. The
+// positions always refer to the stored line.
 func (m *Matcher) Find(line []byte, each func(start, end int) bool) {
 	if m.ignoresBOM && bytes.HasPrefix(line, []byte(jsonl.BOM)) {
 		m.Find(line[len(jsonl.BOM):], func(start, end int) bool { return each(len(jsonl.BOM)+start, len(jsonl.BOM)+end) })
@@ -17,10 +19,13 @@ func (m *Matcher) Find(line []byte, each func(start, end int) bool) {
 	if m.ignoresColors {
 		line, each = DropColors(nil, line), aroundColors(line, each)
 	}
-	if m.opts.Decoded && hasEscapes(line) {
+	found := false
+	m.find(line, func(start, end int) bool {
+		found = true
+		return each(start, end)
+	})
+	if !found && m.escaped != nil && hasEscapes(line) {
 		m.findDecoded(line, each)
-	} else {
-		m.find(line, each)
 	}
 }
 

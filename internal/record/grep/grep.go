@@ -22,7 +22,7 @@ type Options struct {
 	Word       bool // a match must be whole words
 	Line       bool // a match must be the whole line
 	Invert     bool // the lines that do not match are selected
-	Decoded    bool // JSON escapes are replaced before a line is matched
+	Stored     bool // only the stored text of a line is matched, and not also its decoded forms
 }
 
 // Error reports an invalid pattern.
@@ -57,10 +57,10 @@ type Matcher struct {
 	word  bool
 	nfa   *nfa // the source of each search's DFA; nil if the pattern is too large for one
 	never bool // there are no patterns
-	// suspects is what a line must contain if JSON escapes hide a match in it. It has no clauses if
-	// they cannot hide one.
-	suspects requirement
-	idle     *sync.Pool // unused values of type *search
+	// escaped has requirements, one of which a line meets if only a decoded form of it matches. It is nil if no line is
+	// decoded.
+	escaped []requirement
+	idle    *sync.Pool // unused values of type *search
 
 	ignoresBOM    bool // lines are matched without their byte order marks
 	ignoresColors bool // lines are matched without their ANSI color codes
@@ -84,21 +84,26 @@ func Compile(patterns []string, opts *Options) (*Matcher, error) {
 	m := &Matcher{patterns: all, opts: *opts, never: len(all) == 0, word: opts.Word && !opts.Line}
 	m.opts.IgnoreCase, m.opts.SmartCase = fold, false
 	m.idle = m.newPool()
+	var chars alphabet
 	if texts := literalTexts(all, opts.Fixed, fold); len(texts) > 0 {
 		m.set = newLiteralSet(texts, fold, opts)
 		m.required = requiredByTexts(texts, fold, opts.Word || opts.Line)
 		m.ignoresBOM = opts.Line && !slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(text, jsonl.BOM) })
-	} else if err := m.compileRegexp(all, fold, opts); err != nil {
+		chars.anyEscape = m.word
+		for _, text := range texts {
+			chars.addText(text, fold)
+		}
+	} else if err := m.compileRegexp(all, fold, opts, &chars); err != nil {
 		return nil, err
 	}
-	if !opts.Decoded && !m.never {
-		m.suspects = m.findSuspects()
+	if !opts.Stored && !m.never {
+		m.escaped = m.required.whenEscaped(&chars)
 	}
 	return m, nil
 }
 
-// compileRegexp prepares m to search for the alternation of patterns.
-func (m *Matcher) compileRegexp(patterns []string, fold bool, opts *Options) (err error) {
+// compileRegexp prepares m to search for the alternation of patterns, and adds their characters to chars.
+func (m *Matcher) compileRegexp(patterns []string, fold bool, opts *Options, chars *alphabet) (err error) {
 	group := "(?:"
 	if fold {
 		group = "(?i:"
@@ -152,6 +157,7 @@ func (m *Matcher) compileRegexp(patterns []string, fold bool, opts *Options) (er
 	}
 	m.ignoresBOM = anchored && !anyNode(tree, namesBOM)
 	m.required = requiredBy(tree.Simplify())
+	chars.addRegexp(tree)
 	prog, err := syntax.Compile(tree.Simplify())
 	if err != nil {
 		return patternError(expr, err)

@@ -27,7 +27,7 @@ func compile(t testing.TB, opts Options, patterns ...string) checked {
 		return checked{m, m}
 	}
 	oracle := &Matcher{opts: m.opts, word: m.word}
-	require.NoError(t, oracle.compileRegexp(strings.Split(strings.Join(patterns, "\n"), "\n"), m.set.folder != nil, &opts))
+	require.NoError(t, oracle.compileRegexp(strings.Split(strings.Join(patterns, "\n"), "\n"), m.set.folder != nil, &opts, new(alphabet)))
 	return checked{m, oracle}
 }
 
@@ -358,7 +358,7 @@ func FuzzAgree(f *testing.F) {
 		if len(pattern) > 60 || len(block) > 4<<10 {
 			return
 		}
-		opts := Options{Fixed: bits&1 > 0, IgnoreCase: bits&2 > 0, Word: bits&4 > 0, Line: bits&8 > 0, Invert: bits&16 > 0}
+		opts := Options{Fixed: bits&1 > 0, IgnoreCase: bits&2 > 0, Word: bits&4 > 0, Line: bits&8 > 0, Invert: bits&16 > 0, Stored: true}
 		if _, err := Compile([]string{pattern}, &opts); err == nil {
 			requireAgree(t, compile(t, opts, pattern), block)
 		}

@@ -15,6 +15,14 @@ type byteSet [4]uint64
 
 var anyByte = byteSet{math.MaxUint64, math.MaxUint64, math.MaxUint64, math.MaxUint64}
 
+// setOf returns the set of the bytes of text.
+func setOf(text string) (s byteSet) {
+	for i := range len(text) {
+		s.add(text[i])
+	}
+	return s
+}
+
 func (s *byteSet) has(c byte) bool { return s[c/64]&(1<<(c%64)) != 0 }
 
 func (s *byteSet) add(c byte) { s[c/64] |= 1 << (c % 64) }

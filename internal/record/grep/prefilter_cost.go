@@ -26,6 +26,8 @@ const (
 	perSetLine      = 3000 // searching one line for a set of literals
 	perGram         = 16   // reading one gram in a gramFilter
 	perFoldByte     = 6    // folding the case of one byte
+	perDecodedByte  = 60   // decoding and matching one byte
+	perDecodedLine  = 3000 // deciding whether to decode one line
 )
 
 // engineCosts holds the costs of the engine, which is the DFA or the literal set that decides whether a line matches. A

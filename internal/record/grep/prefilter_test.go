@@ -136,23 +136,6 @@ func TestAgreeOnNearMatches(t *testing.T) {
 			block = append(block, []string{"", "\n", "\n", " ", "a", "é"}[src.IntN(6)]...)
 		}
 		requireAgree(t, m, block)
-		requireHiddenFound(t, m, []byte(strings.NewReplacer("é", `\u00e9`, `"`, `\"`).Replace(string(block))))
-	}
-}
-
-// requireHiddenFound checks that the search for lines that match only when decoded passes each of them.
-func requireHiddenFound(t *testing.T, m checked, block []byte) {
-	t.Helper()
-	if len(m.suspects.clauses) == 0 {
-		return
-	}
-	s := m.newSearch()
-	s.suspects.force(0, block)
-	for line := range bytes.Lines(block) {
-		if hasEscapes(line) && m.oracle.re.Match(appendDecoded(nil, withoutNewline(line))) && s.suspects.begin(line) {
-			start, _ := s.suspects.nextLine(0)
-			require.Zero(t, start, "%q in %q", m.oracle.re, line)
-		}
 	}
 }
 
@@ -167,7 +150,17 @@ func TestBlockUnlikeItsSample(t *testing.T) {
 	start, end := s.next(block, 0)
 	require.True(t, s.prefilter.gaveUp())
 	require.Equal(t, capitals+"x/\n", string(block[start:end]))
-	require.Len(t, slices.Collect(m.hidden(block)), 1)
+
+	s = m.newSearch()
+	for i := range s.escaped.filters {
+		f := &s.escaped.filters[i]
+		f.force(0, nil)
+		f.chosen[0].searches[0].probes = rare.Probes{{Value: 'A'}, {Value: 'A'}, {Value: 'A'}}
+	}
+	s.escaped.begin(block)
+	start, end = s.nextDecoded(block, 0, len(block))
+	require.False(t, s.escaped.filtered)
+	require.Equal(t, capitals[:50]+"x\\/\n", string(block[start:end]))
 }
 
 func TestLongLiteral(t *testing.T) {

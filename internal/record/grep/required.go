@@ -14,6 +14,7 @@ const (
 	maxLiterals = 8   // the most literals in one clause; each costs a pass over the data
 	maxClauses  = 8   // the most clauses of one pattern; each is tried on a sample of the data
 	maxLength   = 256 // a literal of this many bytes is not extended
+	maxClass    = 128 // the most characters that one position of a literal allows
 
 	// maxAlternatives limits the analysis of an alternation that yields no literals. Beyond this many alternatives, it
 	// is assumed to match any byte.
@@ -230,17 +231,16 @@ func (q *requirement) either(alternatives ...*syntax.Regexp) part {
 // character returns the part that matches one character. ranges holds the first and the last character of each range
 // of the allowed ones. The part has a literal if they are few and have the same length.
 func (q *requirement) character(ranges []rune) (p part) {
-	const most = 128
 	var allowed []rune
 	for bounds := range slices.Chunk(ranges, 2) {
 		p.bytes.addRange(bounds[0], bounds[1])
-		for r := bounds[0]; r <= bounds[1] && len(allowed) <= most; r++ {
+		for r := bounds[0]; r <= bounds[1] && len(allowed) <= maxClass; r++ {
 			if r != '\n' {
 				allowed = append(allowed, r)
 			}
 		}
 	}
-	if len(allowed) == 0 || len(allowed) > most {
+	if len(allowed) == 0 || len(allowed) > maxClass {
 		return p
 	}
 	t := make(literal, len(string(slices.Min(allowed))))

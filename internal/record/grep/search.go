@@ -16,22 +16,26 @@ type search struct {
 	counting  bool      // matching lines are only counted, so their starts need not be found
 	prefilter prefilter // finds the lines that may match
 	filtered  bool      // prefilter is in use for the current block
-	suspects  prefilter // finds the lines in which JSON escapes may hide a match
 	scan      setScan   // the search of the current block, if the patterns are all literals
 	folded    []byte    // a buffer for one case-folded line
-	decoded   []byte    // a buffer for a line or block without its JSON escapes
 	plain     []byte    // a buffer for a line or block without its color codes
 	unmarked  []byte    // a buffer for a line or block without its byte order marks
+
+	escaped escapedSearch // finds the lines that may match once they are decoded
+	decoder Decoder
+	inner   *search // matches the decoded forms of a line during the search of a block; nil until it is needed
 }
 
 func (m *Matcher) newSearch() *search {
-	s := &search{m: m}
-	s.prefilter = prefilter{requirement: &m.required, engine: m.engineCosts()}
-	s.suspects = prefilter{requirement: &m.suspects, engine: engineCosts{perDFAByte, perSetLine}}
+	s := &search{m: m, prefilter: m.newPrefilter(), escaped: newEscapedSearch(m.escaped)}
 	if m.nfa != nil {
 		s.dfa = newDFA(m.nfa)
 	}
 	return s
+}
+
+func (m *Matcher) newPrefilter() prefilter {
+	return prefilter{requirement: &m.required, engine: m.engineCosts()}
 }
 
 // newPool returns an empty pool of searches with m.
@@ -42,7 +46,8 @@ func (m *Matcher) newPool() *sync.Pool {
 func (m *Matcher) acquire() *search { return m.idle.Get().(*search) }
 
 func (m *Matcher) release(s *search) {
-	s.prefilter.block, s.suspects.block, s.scan.text = nil, nil, nil
+	s.prefilter.block, s.scan.text = nil, nil
+	s.escaped.release()
 	m.idle.Put(s)
 }
 
@@ -53,15 +58,26 @@ func (m *Matcher) Selects(line []byte) bool {
 	}
 	s := m.acquire()
 	defer m.release(s)
-	line = s.decode(line)
+	line = s.visible(line)
+	if s.matchesLine(line) {
+		return !m.opts.Invert
+	}
+	s.escaped.begin(line)
+	start, end := s.nextDecoded(line, 0, len(line))
+	matched := start < end
+	return matched != m.opts.Invert
+}
+
+// matchesLine reports whether line matches as it is. Unlike matches, it may use the prefilter, and so it ends the search of
+// any block.
+func (s *search) matchesLine(line []byte) bool {
 	if len(line) == 0 { // As a block, it would have no lines.
-		return s.matches(line) != m.opts.Invert
+		return s.matches(line)
 	}
 	s.begin(line)
 	s.counting = true
 	start, _ := s.next(line, 0)
-	matched := start < len(line)
-	return matched != m.opts.Invert
+	return start < len(line)
 }
 
 // selectsAny reports whether a line of block is selected.
@@ -79,7 +95,7 @@ func (m *Matcher) Runs(block []byte) iter.Seq2[int, int] {
 	return func(yield func(start, end int) bool) {
 		s := m.acquire()
 		defer m.release(s)
-		if text := s.decode(block); len(text) < len(block) {
+		if text := s.visible(block); len(text) < len(block) {
 			storedLines(s.runs(text, false), text, block, yield)
 		} else {
 			s.runs(block, false)(yield)
@@ -87,14 +103,23 @@ func (m *Matcher) Runs(block []byte) iter.Seq2[int, int] {
 	}
 }
 
-// runs is Runs without decoding. If counting is set, the caller only counts lines, so a range may start anywhere in its
-// line.
+// runs is Runs for a block in which nothing is ignored. If counting is set, the caller only counts lines, so a range may
+// start anywhere in its line.
 func (s *search) runs(block []byte, counting bool) iter.Seq2[int, int] {
 	return func(yield func(start, end int) bool) {
 		s.begin(block)
 		s.counting = counting
+		s.escaped.begin(block)
+		// The next line that matches as stored. Only the lines before it need be decoded.
+		storedStart, storedEnd := 0, 0
 		for at := 0; at < len(block); {
-			start, end := s.next(block, at)
+			if storedEnd <= at {
+				storedStart, storedEnd = s.next(block, at)
+			}
+			start, end := s.nextDecoded(block, at, storedStart)
+			if start == end {
+				start, end = storedStart, storedEnd
+			}
 			from, to := start, end
 			if s.m.opts.Invert {
 				from, to = at, start
@@ -111,7 +136,7 @@ func (s *search) runs(block []byte, counting bool) iter.Seq2[int, int] {
 func (m *Matcher) Count(block []byte) (n int) {
 	s := m.acquire()
 	defer m.release(s)
-	block = s.decode(block)
+	block = s.visible(block)
 	for start, end := range s.runs(block, !m.opts.Invert) {
 		if !m.opts.Invert {
 			n++
@@ -132,7 +157,7 @@ func (s *search) begin(block []byte) {
 	s.filtered = s.prefilter.begin(block)
 }
 
-// next returns the byte range of the first matching line at or after at. If there
+// next returns the byte range of the first line at or after at that matches as it is. If there
 // is none, both results are len(block).
 func (s *search) next(block []byte, at int) (start, end int) {
 	if s.m.never {

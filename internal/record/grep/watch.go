@@ -1,7 +1,6 @@
 package grep
 
 import (
-	"cmp"
 	"sync/atomic"
 
 	"example.com/jlq/internal/record/words"
@@ -43,7 +42,7 @@ type Watch struct {
 // evidence.
 type doubtSearch struct {
 	written *Matcher // the pattern as written; nil if a match does not clear the doubt
-	meant   *Matcher // the corrected pattern; nil for the doubt about JSON escapes
+	meant   *Matcher // the corrected pattern
 }
 
 // NewWatch returns a Watch for up to [MaxDoubts] doubts, whose evidence the caller finds.
@@ -59,8 +58,8 @@ func NewWatch(doubts []*Doubt) *Watch {
 
 // Watch returns a Watch for the patterns of m, whose evidence [Watch.Examine] finds.
 func (m *Matcher) Watch(dialect Dialect) *Watch {
-	// Two doubts are reserved: one for all further pasted texts, and one for JSON escapes.
-	const maxSingle = MaxDoubts - 2
+	// One doubt is reserved for all further pasted texts.
+	const maxSingle = MaxDoubts - 1
 	var doubts []*Doubt
 	var pasted []string // the corrections of the pasted texts that have no doubt of their own
 	for i := 0; i < len(m.patterns) && !m.opts.Fixed; i++ {
@@ -84,10 +83,6 @@ func (m *Matcher) Watch(dialect Dialect) *Watch {
 	if pasted != nil { // These share one doubt, which no match clears: a match of one says nothing about the others.
 		doubts = append(doubts, &Doubt{slip: pastedText})
 		searches = append(searches, doubtSearch{meant: m.with(pasted...)})
-	}
-	if len(m.suspects.clauses) > 0 {
-		doubts = append(doubts, &Doubt{slip: jsonEscape})
-		searches = append(searches, doubtSearch{})
 	}
 	w := NewWatch(doubts)
 	w.searches, w.matcher = searches, m
@@ -120,8 +115,8 @@ func (w *Watch) OrMissed(need *words.Need) *words.Need {
 // Examine returns the evidence in a block of lines. selected says that the search has selected a line of this block. If
 // it has not, Examine can skip the search for the patterns as written. A line that only a corrected pattern matches
 // counts only if wanted returns true for it. Once such a line has been observed for a doubt, Examine looks for another
-// only if again is set. escaped is the line that matches only if its JSON escapes are decoded, if Examine finds one.
-func (w *Watch) Examine(block []byte, selected, again bool, wanted func(line []byte) bool) (found Evidence, escaped string) {
+// only if again is set.
+func (w *Watch) Examine(block []byte, selected, again bool, wanted func(line []byte) bool) (found Evidence) {
 	matched, missed := DoubtSet(w.matched.Load()), DoubtSet(w.missed.Load())
 	for i, s := range w.searches {
 		bit := DoubtSet(1) << i
@@ -135,32 +130,21 @@ func (w *Watch) Examine(block []byte, selected, again bool, wanted func(line []b
 		if missed&bit != 0 && !again {
 			continue
 		}
-		if line, ok := s.firstMissed(w.matcher, block, wanted); ok {
+		if s.misses(w.matcher, block, wanted) {
 			found.Missed |= bit
-			if w.doubts[i].slip == jsonEscape {
-				escaped = string(line)
-			}
 		}
 	}
-	return found, escaped
+	return found
 }
 
-// firstMissed returns a wanted line of block that m does not match, but would if the doubt were corrected.
-func (s doubtSearch) firstMissed(m *Matcher, block []byte, wanted func(line []byte) bool) (line []byte, ok bool) {
-	missed := func(line []byte) bool { return m.Selects(line) == m.opts.Invert && wanted(line) }
-	if s.meant != nil {
-		for start, end := range s.meant.Runs(block) {
-			if line := withoutNewline(block[start:end]); missed(line) {
-				return line, true
-			}
+// misses reports whether block has a wanted line that m does not match, but would if the doubt were corrected.
+func (s doubtSearch) misses(m *Matcher, block []byte, wanted func(line []byte) bool) bool {
+	for start, end := range s.meant.Runs(block) {
+		if line := withoutNewline(block[start:end]); m.Selects(line) == m.opts.Invert && wanted(line) {
+			return true
 		}
 	}
-	for line := range cmp.Or(s.meant, m).hidden(block) { // JSON escapes may hide the corrected pattern too.
-		if missed(line) {
-			return line, true
-		}
-	}
-	return nil, false
+	return false
 }
 
 // AfterMatch returns the evidence for a line that the search has selected, if the caller cannot pass that line to

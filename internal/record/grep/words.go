@@ -10,7 +10,8 @@ import (
 // every block of a search index would match one.
 const maxWordPatterns = 10_000
 
-// Words returns the words that a line has if [Compile] with the same arguments selects it.
+// Words returns the words that a line has if [Compile] with the same arguments selects it. Unless opts.Stored is
+// set, they may be those of a decoded form.
 func Words(patterns []string, opts Options) *words.Need {
 	if opts.Invert {
 		return nil
@@ -34,5 +35,8 @@ func Words(patterns []string, opts Options) *words.Need {
 			choices = append(choices, need)
 		}
 	}
-	return words.Any(choices...)
+	if opts.Stored {
+		return words.Any(choices...)
+	}
+	return words.InAnyForm(words.Any(choices...))
 }

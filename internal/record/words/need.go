@@ -13,6 +13,8 @@ type Need struct {
 	text  string // the word itself, for messages
 	parts []*Need
 	any   bool // one of the parts is enough; otherwise all are needed
+
+	anyForm bool // the words may appear only when the line is decoded more than once
 }
 
 // All returns the condition that every part holds.
@@ -27,6 +29,35 @@ func Any(parts ...*Need) *Need {
 		return nil
 	}
 	return combine(parts, true)
+}
+
+// InAnyForm returns the condition that n holds for a line as it is stored, or after its JSON escapes are decoded any
+// number of times.
+func InAnyForm(n *Need) *Need {
+	if n == nil {
+		return nil
+	}
+	marked := *n
+	marked.anyForm = true
+	return &marked
+}
+
+// WithoutForms returns what remains of n without the parts that [InAnyForm] has made. It is the condition to test if the
+// words of some decoded forms are unknown.
+func (n *Need) WithoutForms() *Need {
+	if n == nil || n.anyForm {
+		return nil
+	} else if n.parts == nil {
+		return n
+	}
+	parts := make([]*Need, len(n.parts))
+	for i, part := range n.parts {
+		parts[i] = part.WithoutForms()
+	}
+	if n.any {
+		return Any(parts...)
+	}
+	return All(parts...)
 }
 
 func combine(parts []*Need, any bool) *Need {

@@ -33,7 +33,7 @@ func (s *selection) command(c *Config, offsets string) pipeline {
 	}
 	p := pipeline{cat}
 	for _, word := range s.words {
-		p = append(p, []string{"jlq", "grep", "--decoded", "-iFe", word})
+		p = append(p, []string{"jlq", "grep", "-iFe", word})
 	}
 	return p
 }

@@ -20,7 +20,7 @@ import (
 type search struct {
 	text      string
 	grep      *query.Grep // matches stored records, as grammar.CompileShown does
-	highlight *query.Grep // matches text on the screen, which is already decoded
+	highlight *query.Grep // matches text on the screen, which has no color codes
 	side      side
 }
 

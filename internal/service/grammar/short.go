@@ -224,10 +224,8 @@ func (s Short) AddWords(q *query.Query) error {
 	return nil
 }
 
-// CompileShown compiles patterns that match the text of a stored record as a viewer shows it: with its JSON escapes
-// decoded, and without color codes.
+// CompileShown compiles patterns that match the text of a stored record as a viewer shows it, without color codes.
 func CompileShown(patterns []string, opts query.GrepOptions) (*query.Grep, error) {
-	opts.Decoded = true
 	g, err := query.CompileGrep(patterns, &opts)
 	if err != nil {
 		return nil, err
