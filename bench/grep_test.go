@@ -3,6 +3,7 @@ package bench
 import (
 	"crypto/sha256"
 	"io"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -26,6 +27,39 @@ func BenchmarkGrep(b *testing.B) {
 	d := newDataset(newFixtures(b), shapes[0], *queryRecords)
 	for _, g := range greps {
 		d.run(b, grepTask("grep-"+g.name, g.args...))
+	}
+}
+
+// BenchmarkGrepEscaped measures the cost of also matching decoded text. Every nested record has JSON escapes, and JSON in
+// a string. Each ratio compares a search with the same one of only the stored text, which finds nothing for the searches
+// named "escaped".
+func BenchmarkGrepEscaped(b *testing.B) {
+	nested := shapes[slices.IndexFunc(shapes, func(s shape) bool { return s.name == "nested" })]
+	d := newDataset(newFixtures(b), nested, *queryRecords)
+	for _, g := range []struct {
+		name         string
+		args         []string
+		storedStatus int
+	}{
+		{"literal", []string{"rebalanced"}, 0},
+		{"field", []string{`"level":"error"`}, 0},
+		{"word", []string{"-iw", "GATEWAY"}, 0},
+		{"regexp", []string{`"status":5\d\d`}, 0},
+		{"escaped-letter", []string{"café"}, 1},
+		{"escaped-field", []string{`"user":"alice","retry"`}, 1},
+	} {
+		b.Run(g.name, func(b *testing.B) {
+			run := slices.Clip(slices.Concat([]string{d.jlq(b), "grep", "-c"}, g.args, []string{d.file(b)}))
+			var m Meter
+			for b.Loop() {
+				storedTook, storedCPU, _ := runToStatus(b, g.storedStatus, append(run, "--decoded=false"))
+				took, cpu, _ := runToStatus(b, 0, run)
+				m.add("ms/run", millis(took))
+				m.add("x-stored", float64(took)/float64(storedTook))
+				m.add("x-stored-cpu", float64(cpu)/float64(storedCPU))
+			}
+			m.Report(b)
+		})
 	}
 }
 
