@@ -672,7 +672,7 @@ components:
     grep: {name: grep, in: query, description: A regular expression for the stored line., schema: {type: string}}
     fixed: {name: fixed, in: query, description: Treat `grep` as literal text., schema: {type: boolean}}
     ignore_case: {name: ignore_case, in: query, description: Let `grep` match letters in any case., schema: {type: boolean}}
-    decoded: {name: decoded, in: query, description: Let `grep` match the line with its JSON escapes decoded., schema: {type: boolean}}
+    decoded: {name: decoded, in: query, description: "Let `grep` also match the line with its JSON escapes decoded, including those of JSON within a string.", schema: {type: boolean, default: true}}
     since: {name: since, in: query, description: Select records at or after this time., schema: {type: string}}
     until: {name: until, in: query, description: Select records before this time., schema: {type: string}}
     time_field: {name: time_field, in: query, description: The field that holds the timestamp. The default is detected., schema: {type: string}}

@@ -115,8 +115,10 @@ func (p *params) choice(name string, values ...string) string {
 	})
 }
 
-func (p *params) flag(name string) bool {
-	return parsed(p, name, false, func(text string) (bool, error) {
+func (p *params) flag(name string) bool { return p.flagOr(name, false) }
+
+func (p *params) flagOr(name string, fallback bool) bool {
+	return parsed(p, name, fallback, func(text string) (bool, error) {
 		on, err := strconv.ParseBool(text)
 		if err != nil {
 			err = errors.New("expected true or false")

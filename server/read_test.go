@@ -263,6 +263,7 @@ func TestEveryWhereMustMatch(t *testing.T) {
 func TestGrepOfEscapedText(t *testing.T) {
 	f := start(t)
 	f.write("python.jsonl", `{"msg":"caf\u00e9"}`+"\n")
-	require.Contains(t, f.get("python.jsonl/count?grep=caf%C3%A9"), "pass decoded=true")
-	require.JSONEq(t, `{"count":1}`, f.get("python.jsonl/count?grep=caf%C3%A9&decoded=true"))
+	require.JSONEq(t, `{"count":1}`, f.get("python.jsonl/count?grep=caf%C3%A9"))
+	require.JSONEq(t, `{"count":1}`, f.get("python.jsonl/count?grep=u00e9&decoded=true"))
+	require.JSONEq(t, `{"count":0}`, f.get("python.jsonl/count?grep=caf%C3%A9&decoded=false"))
 }

@@ -78,7 +78,7 @@ func (p *params) selection() *selection {
 		p.reject("where", err)
 	}
 	pattern := p.text("grep")
-	opts := query.GrepOptions{Fixed: p.flag("fixed"), IgnoreCase: p.flag("ignore_case"), Decoded: p.flag("decoded")}
+	opts := query.GrepOptions{Fixed: p.flag("fixed"), IgnoreCase: p.flag("ignore_case"), Stored: !p.flagOr("decoded", true)}
 	if pattern != "" {
 		q.Grep, err = query.CompileGrep([]string{pattern}, &opts)
 		p.reject("grep", err)

@@ -39,8 +39,7 @@ export const selection = ({ where, grep, regex, match_case, level, since, until,
   zone: zoneParam({ since, until, where, at, zone }),
   on_bad: "skip",
   on_mismatch: "warn", // The list marks such records instead of hiding them.
-  // The list shows decoded text, but a search for an escape means the stored line.
-  ...(grep && { grep, fixed: !regex, ignore_case: !match_case, decoded: !/\\(u[0-9a-f]{4}|")/i.test(grep) }),
+  ...(grep && { grep, fixed: !regex, ignore_case: !match_case }),
   ...(related && (where || level || grep) && { related }), // Without a condition, every record is a match.
 });
 
