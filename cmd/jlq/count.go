@@ -154,7 +154,10 @@ func (c *countCommand) run(cmd *cobra.Command, args []string) error {
 			return err
 		}
 	}
-	c.keepPrefixes = c.next
+	// As in grep -c, a search covers the prefixes of Compose and CRI unless another flag needs the JSON after them.
+	timed := c.ranged() && !c.offsets.HasOffset()
+	searchesText := q.Grep != nil && q.Filter == nil && c.valueFlag() == "" && !grouped && !timed
+	c.keepPrefixes = c.next || searchesText
 	return c.queryLogs(args, &c.selectFlags, q, false, func(s *source) error {
 		if c.next {
 			return c.printNext(cmd.Context(), s)
