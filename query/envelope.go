@@ -4,12 +4,9 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
-	"unicode/utf8"
 
 	"example.com/jlq/internal/base/inorder"
 	"example.com/jlq/internal/base/notice"
@@ -103,15 +100,6 @@ func (q *Query) firstKeys() (keys []string) {
 	}
 	if q.JQ != nil {
 		keys = append(keys, q.JQ.program.Keys()...)
-	}
-	for _, pattern := range cmp.Or(q.Grep, &Grep{}).source.patterns {
-		// A wrapper format such as Docker's stores its record as a string with escaped quotes, which a pattern such as
-		// "n":1 cannot match. Treat the pattern's first word as a key that the query names.
-		if strings.Contains(pattern, `"`) && !strings.Contains(pattern, `\"`) {
-			keys = append(keys, regexp.MustCompile(`\w+`).FindString(pattern))
-		} else if strings.ContainsFunc(pattern, func(c rune) bool { return c >= utf8.RuneSelf }) {
-			keys = append(keys, pattern) // A wrapper may escape non-ASCII text twice, so this pattern could miss it too.
-		}
 	}
 	return append(keys, filter.FirstKey(q.Related), filter.FirstKey(q.Latest))
 }

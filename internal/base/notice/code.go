@@ -40,7 +40,6 @@ const (
 	FieldAbsent        Code = "field_absent"
 	FilterDoubtful     Code = "filter_doubtful"
 	PatternDoubtful    Code = "pattern_doubtful"
-	MatchEscaped       Code = "match_escaped"
 	OrderDoubtful      Code = "order_doubtful"
 	TypesMixed         Code = "types_mixed"
 	RangeDoubtful      Code = "range_doubtful"

@@ -44,15 +44,3 @@ type Preventable struct {
 
 // Error returns the description, without the command.
 func (p *Preventable) Error() string { return p.Err.Error() }
-
-// Filterable is the cause of a notice that a text search has missed a record, which a filter would find.
-type Filterable struct {
-	Err    error
-	Filter string // the expression that finds the record
-}
-
-// Error returns the description, without the filter.
-func (f *Filterable) Error() string { return f.Err.Error() }
-
-// Unwrap returns the description.
-func (f *Filterable) Unwrap() error { return f.Err }

@@ -16,8 +16,6 @@ type Remedy struct {
 
 	library string   // for the logger of a Go program, as in "set TimeRange.Scan"; only [RemedyFor] sets it
 	options []option // the options that the advice names
-
-	otherwise string // for a command that can add none of the options; only [RemedyFor] sets it
 }
 
 // option is the name of a flag without its dashes, and the suggested value, if there is one.
@@ -97,12 +95,6 @@ func RemedyFor(n *Notice) (r Remedy) {
 		r.Flags = purpose + "use 'jlq cat' with --since or --until"
 		r.Parameters = purpose + "pass since or until"
 		r.library = purpose + "use Log.Between or Query.Times"
-	case n.Code == MatchEscaped:
-		r = Remedyf("to search the decoded text, %s", Add(Switch("decoded")))
-		r.otherwise = "to search the decoded text, remove --grep and pipe the records through 'jlq grep --decoded'"
-		if cause, ok := errors.AsType[*Filterable](n); ok {
-			r.otherwise = "to search the decoded text of a field, replace --grep by " + Option("where", cause.Filter).Flags
-		}
 	case n.Code == LineUnfinished:
 		r.Flags = "to read it anyway, pipe the file to jlq"
 	}

@@ -16,12 +16,11 @@ type Terms struct {
 	CanAdd func(flag, value string) bool
 }
 
-// Advice returns the text of r. If r names options, and none of them can be added, it returns the advice for such a
-// command, which is usually "".
+// Advice returns the text of r. If r names options, and none of them can be added, it returns "".
 func (t Terms) Advice(r Remedy) string {
 	accepted := func(o option) bool { return t.CanAdd(o.name, o.value) }
 	if t.CanAdd != nil && r.options != nil && !slices.ContainsFunc(r.options, accepted) {
-		return r.otherwise
+		return ""
 	}
 	return t.words(r)
 }

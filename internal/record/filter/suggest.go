@@ -2,7 +2,6 @@ package filter
 
 import (
 	"bytes"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -28,45 +27,6 @@ func Suggest(field string, samples [][]byte) string {
 		return formatPath(meant)
 	}
 	return ""
-}
-
-// SearchFor returns an expression that searches one field for any of the regular expressions. The field is the first
-// string in record that matches. SearchFor returns "" if there is none.
-func SearchFor(patterns []string, record []byte) string {
-	const maxDepth = 16
-	pattern := strings.Join(patterns, ")|(")
-	if len(patterns) > 1 {
-		pattern = "(" + pattern + ")" // The parentheses keep a flag such as (?i) from reaching the next pattern.
-	}
-	re, err := regexp.Compile(pattern)
-	record = bytes.TrimSpace(jsonl.SkipBOM(record))
-	if err != nil || jsonl.CheckStrict(record, -1) != nil {
-		return ""
-	}
-	var found []step
-	var visit func(path []step, value []byte)
-	visit = func(path []step, value []byte) {
-		switch {
-		case found != nil, len(path) > maxDepth:
-		case kindOf(value) == kindString:
-			if re.Match(jsonl.AppendUnescaped(nil, value[1:len(value)-1])) {
-				found = slices.Clone(path)
-			}
-		case kindOf(value) == kindArray:
-			for v := range jsonl.Elements(value) {
-				visit(append(path, step{element: true, any: true}), v)
-			}
-		default:
-			jsonl.Members(value, func(key, v []byte) {
-				visit(append(path, step{key: string(jsonl.AppendUnescaped(nil, key))}), v)
-			})
-		}
-	}
-	visit(nil, record)
-	if found == nil {
-		return ""
-	}
-	return formatPath(found) + " =~ " + string(jsonl.AppendQuoted(nil, pattern))
 }
 
 func suggest(want []step, samples [][]byte) (meant []step, how similarity) {
