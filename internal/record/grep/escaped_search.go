@@ -8,24 +8,28 @@ import (
 
 // escapedSearch finds the lines of a block that may match once they are decoded.
 type escapedSearch struct {
+	decodes  bool        // there can be candidates at all
 	filters  []prefilter // one for each of Matcher.escaped
 	block    []byte
 	escape   int  // the next backslash in block; stale once the search has passed it
+	unusual  int  // the next unusual escape, likewise
 	started  bool // the filters have begun with block
 	filtered bool // the filters are in use; otherwise every line with a backslash is a candidate
 }
 
-func newEscapedSearch(requirements []requirement) (e escapedSearch) {
-	for i := range requirements {
-		e.filters = append(e.filters, prefilter{requirement: &requirements[i], engine: engineCosts{perDecodedByte, perDecodedLine}})
+func (m *Matcher) newEscapedSearch() escapedSearch {
+	e := escapedSearch{decodes: m.decodes()}
+	for i := range m.escaped {
+		e.filters = append(e.filters, prefilter{requirement: &m.escaped[i], engine: engineCosts{perDecodedByte, perDecodedLine}})
 	}
 	return e
 }
 
 // begin starts the search of a block. It does no work yet, because most blocks need none.
 func (e *escapedSearch) begin(block []byte) {
-	e.block, e.escape, e.started = block, -1, false
-	if e.filters == nil {
+	e.block, e.started = block, false
+	e.escape, e.unusual = -1, -1
+	if !e.decodes {
 		e.escape = len(block)
 	}
 }
@@ -64,7 +68,10 @@ func (e *escapedSearch) nextHit(at int) int {
 			e.filtered = e.filters[i].begin(e.block) && e.filtered
 		}
 	}
-	hit := len(e.block)
+	if e.filtered && e.unusual < at {
+		e.unusual = unusualEscapes.Index(e.block, e.escape)
+	}
+	hit := e.unusual
 	for i := 0; i < len(e.filters) && e.filtered; i++ {
 		f := &e.filters[i]
 		hit = min(hit, f.next(&f.chosen[0], at))
@@ -76,9 +83,9 @@ func (e *escapedSearch) nextHit(at int) int {
 	return hit
 }
 
-// admits reports whether the line of the latest hit may meet one of the requirements.
+// admits reports whether the line of the latest hit is a candidate.
 func (e *escapedSearch) admits(start, end int) bool {
-	if !e.filtered {
+	if !e.filtered || e.unusual < end {
 		return true
 	}
 	for i := range e.filters {

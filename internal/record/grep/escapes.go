@@ -8,6 +8,8 @@ import (
 	"unicode"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"example.com/jlq/internal/record/rare"
 )
 
 // This file derives what a stored line must contain if it matches only once it is decoded, so that few lines need be.
@@ -17,14 +19,14 @@ import (
 // pattern's literals between those characters. JSON allows an escape for any other character too, such as \u0061 for a.
 // Those escapes are so unusual that every line with one can be decoded.
 
-// usuallyEscaped reports whether some common JSON encoder writes r as an escape. It leaves out the exceptions of a
-// requirement, such as the Kelvin sign, because no literal accounts for them.
+// usuallyEscaped reports whether some common JSON encoder writes r as an escape.
 func usuallyEscaped(r rune) bool {
-	if r >= utf8.RuneSelf {
-		return !hasShorterCase(r)
-	}
-	return r < ' ' || strings.ContainsRune(`"\/<>&'=+`, r)
+	return r < ' ' || r >= utf8.RuneSelf || strings.ContainsRune(`"\/<>&'=+`, r)
 }
+
+// unusualEscapes finds the escapes for which a line is decoded whatever the pattern is. \u005c is among them, because it
+// hides the escapes of JSON in a string: \u005cn does not contain \n.
+var unusualEscapes = rare.NewEscapes(func(r rune) bool { return !usuallyEscaped(r) || r == '\\' })
 
 // The characters that have an escape of two bytes, and the second byte of each. An escaped newline becomes lineBreak.
 const (
@@ -71,7 +73,7 @@ func (a *alphabet) addText(text string, fold bool) {
 func (a *alphabet) addRange(low, high rune) {
 	if high-low >= maxClass {
 		a.anyEscape = true
-		high = utf8.RuneSelf - 1
+		return
 	}
 	for r := low; r <= high; r++ {
 		a.add(r)
@@ -99,86 +101,36 @@ func (a *alphabet) addRegexp(re *syntax.Regexp) {
 	}
 }
 
-// characters returns the characters of a, divided by whether they are usually escaped.
-func (a *alphabet) characters() (usual, unusual []rune) {
-	all := slices.Sorted(maps.Keys(a.others))
+// usual returns the characters of a that are usually escaped.
+func (a *alphabet) usual() []rune {
+	all := slices.Collect(maps.Keys(a.others))
 	for c := range a.ascii.all() {
-		all = append(all, rune(c))
-	}
-	for _, r := range all {
-		if usuallyEscaped(r) {
-			usual = append(usual, r)
-		} else {
-			unusual = append(unusual, r)
+		if usuallyEscaped(rune(c)) {
+			all = append(all, rune(c))
 		}
 	}
-	return usual, unusual
+	return all
 }
 
-// whenEscaped returns requirements, one of which a stored line meets if only a decoded form of it matches. q is the
-// requirement of the pattern, and a is its alphabet.
-func (q *requirement) whenEscaped(a *alphabet) []requirement {
-	if a.anyEscape {
-		all := []requirement{{append(q.pieces(), clause{literals: []literal{{setOf(`\`)}}}), q.exceptions}}
-		if len(q.clauses) == 0 {
-			return all
-		}
-		// A line with an escape is then missed only if that escape is in a literal.
-		_, unusual := q.alphabet().characters()
-		return append(all, requirement{clauses: unusualEscapes(unusual)})
+// whenEscaped returns requirements for a stored line without unusual escapes. The line meets one of them if only a decoded
+// form of it matches. q is the requirement of the pattern, and a is its alphabet.
+func (q *requirement) whenEscaped(a *alphabet) (all []requirement) {
+	// A line with the escape of an exception, such as the Kelvin sign, need not have the pieces of any literal.
+	exceptions := []rune(strings.Join(q.exceptions, ""))
+	if len(exceptions) > 0 {
+		all = append(all, requirement{clauses: []clause{{literals: escapesOf(exceptions)}}})
 	}
-	usual, unusual := a.characters()
-	all := []requirement{{clauses: unusualEscapes(unusual)}}
-	if len(usual) == 0 {
+	var escapes clause
+	usual := slices.DeleteFunc(a.usual(), func(r rune) bool { return slices.Contains(exceptions, r) })
+	switch {
+	case a.anyEscape:
+		escapes.literals = []literal{{setOf(`\`)}}
+	case len(usual) > 0:
+		escapes.literals = escapesOf(usual)
+	default:
 		return all
 	}
-	return append(all, requirement{append(q.pieces(), clause{literals: escapesOf(usual)}), q.exceptions})
-}
-
-// alphabet returns the ASCII characters of the literals of q, and its exceptions.
-func (q *requirement) alphabet() *alphabet {
-	a := new(alphabet)
-	for _, c := range q.clauses {
-		for _, allowed := range slices.Concat(c.literals...) {
-			a.ascii.addSet(byteSet{allowed[0], allowed[1]})
-		}
-	}
-	a.addText(strings.Join(q.exceptions, ""), false)
-	return a
-}
-
-// unusualEscapes returns clauses, each of which finds the \u escapes of chars. They also find those of the characters that
-// an escape consists of, because JSON in a string may have its escapes escaped in this way. The first clause takes one pass
-// over the data. The others take several, but the second is not slowed by \u003c, and the third not by \u0022 either.
-func unusualEscapes(chars []rune) []clause {
-	var likeDigits, digits, punctuation, letters, wide []rune
-	for _, r := range slices.Concat(chars, []rune(`\u0123456789abcdefABCDEFnrt`)) {
-		switch {
-		case r >= utf8.RuneSelf:
-			wide = append(wide, r)
-		case r >= '@':
-			letters = append(letters, r)
-		case '0' <= r && r <= '9':
-			digits = append(digits, r)
-		case r%16 < 10: // Its escape ends with a decimal digit.
-			likeDigits = append(likeDigits, r)
-		default:
-			punctuation = append(punctuation, r)
-		}
-	}
-	clauseOf := func(groups ...[]rune) (c clause) {
-		for _, group := range groups {
-			if len(group) > 0 {
-				c.literals = append(c.literals, longEscape(group))
-			}
-		}
-		return c
-	}
-	return []clause{
-		clauseOf(slices.Concat(likeDigits, digits, punctuation, letters, wide)),
-		clauseOf(slices.Concat(likeDigits, digits), punctuation, letters, wide),
-		clauseOf(likeDigits, digits, punctuation, letters, wide),
-	}
+	return append(all, requirement{append(q.pieces(), escapes), q.exceptions})
 }
 
 // escapesOf returns literals that match every escape of chars.
@@ -220,7 +172,7 @@ func hexDigit(n rune) (digits byteSet) {
 	return digits
 }
 
-// pieces returns clauses that a stored line satisfies if a decoded form of it meets q, and if it has only usual escapes.
+// pieces returns clauses that a stored line satisfies if it has only usual escapes, and a decoded form of it meets q.
 func (q *requirement) pieces() (clauses []clause) {
 	for _, c := range q.clauses {
 		// The nth new clause takes the nth piece of each literal, or its last piece if it has fewer.

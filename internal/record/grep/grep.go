@@ -57,8 +57,8 @@ type Matcher struct {
 	word  bool
 	nfa   *nfa // the source of each search's DFA; nil if the pattern is too large for one
 	never bool // there are no patterns
-	// escaped has requirements, one of which a line meets if only a decoded form of it matches. It is nil if no line is
-	// decoded.
+	// escaped has requirements, one of which a line meets if only a decoded form of it matches, unless it has an unusual
+	// escape.
 	escaped []requirement
 	idle    *sync.Pool // unused values of type *search
 
@@ -96,11 +96,14 @@ func Compile(patterns []string, opts *Options) (*Matcher, error) {
 	} else if err := m.compileRegexp(all, fold, opts, &chars); err != nil {
 		return nil, err
 	}
-	if !opts.Stored && !m.never {
+	if m.decodes() {
 		m.escaped = m.required.whenEscaped(&chars)
 	}
 	return m, nil
 }
+
+// decodes reports whether a line can match through its decoded forms.
+func (m *Matcher) decodes() bool { return !m.opts.Stored && !m.never }
 
 // compileRegexp prepares m to search for the alternation of patterns, and adds their characters to chars.
 func (m *Matcher) compileRegexp(patterns []string, fold bool, opts *Options, chars *alphabet) (err error) {

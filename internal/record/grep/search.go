@@ -27,7 +27,7 @@ type search struct {
 }
 
 func (m *Matcher) newSearch() *search {
-	s := &search{m: m, prefilter: m.newPrefilter(), escaped: newEscapedSearch(m.escaped)}
+	s := &search{m: m, prefilter: m.newPrefilter(), escaped: m.newEscapedSearch()}
 	if m.nfa != nil {
 		s.dfa = newDFA(m.nfa)
 	}

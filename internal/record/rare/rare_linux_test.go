@@ -3,6 +3,7 @@ package rare_test
 import (
 	"bytes"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"testing"
 
@@ -56,6 +57,29 @@ func TestVectorsStayInTheirBuffers(t *testing.T) {
 				want++
 			}
 			require.Equal(t, want, probes.Find(data, from, to), "%v in %q from %d", probes, data, from)
+		}
+	}
+}
+
+func TestEscapesStayInTheirBuffers(t *testing.T) {
+	page, random := testplan.Fenced(t), rand.New(rand.NewPCG(1, 2))
+	others := []string{`\u003c`, `\u00e9`, `\u0430`, `\u3061`, `u0061`, `\u006`, `\n`, " ", "0", "\xff"}
+	for at := 0; at < len(page); {
+		text := others[random.IntN(len(others))]
+		if random.IntN(40) == 0 {
+			text = []string{`\u0061`, `\u006c`, `\u006C`, `\u0033`}[random.IntN(4)]
+		}
+		at += copy(page[at:], text)
+	}
+	escapes := rare.NewEscapes(func(r rune) bool { return r == 'a' || r == 'l' || r == '3' })
+	oracle := regexp.MustCompile(`\\u00(6[1cC]|33)`)
+	for size := range 600 {
+		for _, data := range [][]byte{page[:size], page[size : 2*size], page[len(page)-size:]} {
+			from, want := random.IntN(size+1), size
+			if found := oracle.FindIndex(data[from:]); found != nil {
+				want = from + found[0]
+			}
+			require.Equal(t, want, escapes.Index(data, from), "%q from %d", data, from)
 		}
 	}
 }

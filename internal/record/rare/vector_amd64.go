@@ -12,6 +12,12 @@ var hasVector = cpu.X86.HasAVX2 && cpu.X86.HasBMI1 && cpu.X86.HasBMI2 && cpu.X86
 //go:noescape
 func findAVX2(p *byte, size int, probes *Probes) int
 
+// findEscapeAVX2 is [Escapes.Index] for the size positions from p on, and returns size if it finds nothing. size is a
+// positive multiple of 64, and five more bytes must follow.
+//
+//go:noescape
+func findEscapeAVX2(p *byte, size int, wanted *Escapes) int
+
 // countLinesAVX2 is [CountLines] for a size that is a positive multiple of 64.
 //
 //go:noescape

@@ -70,6 +70,78 @@ done:
 	VZEROUPPER
 	RET
 
+// func findEscapeAVX2(p *byte, size int, wanted *byte) int
+// Requires: AVX, AVX2, BMI
+TEXT ·findEscapeAVX2(SB), NOSPLIT, $0-32
+	MOVQ         p+0(FP), AX
+	MOVQ         size+8(FP), CX
+	MOVQ         wanted+16(FP), DX
+	MOVL         $0x00000075, BX
+	VMOVD        BX, X0
+	VPBROADCASTB X0, Y0
+	MOVL         $0x00000030, BX
+	VMOVD        BX, X1
+	VPBROADCASTB X1, Y1
+	MOVL         $0x00000038, BX
+	VMOVD        BX, X2
+	VPBROADCASTB X2, Y2
+	XORL         BX, BX
+
+chunk:
+	VPCMPEQB  1(AX)(BX*1), Y0, Y3
+	VPCMPGTB  4(AX)(BX*1), Y2, Y4
+	VPAND     Y4, Y3, Y3
+	VPCMPEQB  2(AX)(BX*1), Y1, Y4
+	VPAND     Y4, Y3, Y3
+	VPCMPEQB  3(AX)(BX*1), Y1, Y4
+	VPAND     Y4, Y3, Y3
+	VPCMPEQB  33(AX)(BX*1), Y0, Y4
+	VPCMPGTB  36(AX)(BX*1), Y2, Y5
+	VPAND     Y5, Y4, Y4
+	VPCMPEQB  34(AX)(BX*1), Y1, Y5
+	VPAND     Y5, Y4, Y4
+	VPCMPEQB  35(AX)(BX*1), Y1, Y5
+	VPAND     Y5, Y4, Y4
+	VPOR      Y3, Y4, Y5
+	VPMOVMSKB Y5, SI
+	TESTL     SI, SI
+	JNZ       found
+
+next:
+	ADDQ $0x40, BX
+	CMPQ BX, CX
+	JL   chunk
+	MOVQ CX, DI
+	JMP  done
+
+found:
+	VPMOVMSKB Y3, SI
+	VPMOVMSKB Y4, DI
+	SHLQ      $0x20, DI
+	ORQ       DI, SI
+
+hit:
+	TZCNTQ  SI, DI
+	ADDQ    BX, DI
+	MOVBQZX 4(AX)(DI*1), R8
+	MOVBQZX 5(AX)(DI*1), R9
+	MOVBQZX (DX)(R8*1), R8
+	MOVBQZX 256(DX)(R9*1), R9
+	TESTQ   R8, R9
+	JZ      rejected
+	CMPB    (AX)(DI*1), $0x5c
+	JE      done
+
+rejected:
+	BLSRQ SI, SI
+	JNZ   hit
+	JMP   next
+
+done:
+	MOVQ DI, ret+24(FP)
+	VZEROUPPER
+	RET
+
 // func countLinesAVX2(p *byte, size int) (n int, hasNUL bool)
 // Requires: AVX, AVX2, POPCNT
 TEXT ·countLinesAVX2(SB), NOSPLIT, $0-25

@@ -23,7 +23,7 @@ func main() {
 	flag.Parse()
 	routines := map[string][]func(){
 		"structure": {scan, skipText},
-		"vector":    {find, countLines, skipToNUL},
+		"vector":    {find, findEscape, countLines, skipToNUL},
 		"crc":       {updateCRC, hasVPCLMULQDQ},
 	}[flag.Arg(0)]
 	if routines == nil {

@@ -107,6 +107,80 @@ func find() {
 	build.RET()
 }
 
+// findEscape generates findEscapeAVX2, which package rare documents. Vectors find "u00" before a digit below 8, and the
+// tables decide.
+func findEscape() {
+	const columnsField = 256 // the layout of rare.Escapes
+	build.TEXT("findEscapeAVX2", attr.NOSPLIT, "func(p *byte, size int, wanted *byte) int")
+	base, size := build.Load(build.Param("p"), build.GP64()), build.Load(build.Param("size"), build.GP64())
+	tables := build.Load(build.Param("wanted"), build.GP64())
+	repeated := func(c byte) reg.VecVirtual {
+		value, vector := build.GP32(), build.YMM()
+		build.MOVL(operand.U32(c), value)
+		build.VMOVD(value, vector.AsX())
+		build.VPBROADCASTB(vector.AsX(), vector)
+		return vector
+	}
+	letter, digit, eight := repeated('u'), repeated('0'), repeated('8')
+	at, found, hit := zero(), build.GP64(), build.GP64()
+
+	build.Label("chunk")
+	var passed [2]reg.VecVirtual
+	for half := range passed {
+		data := operand.Mem{Base: base, Index: at, Scale: 1, Disp: 32 * half}
+		passed[half] = build.YMM()
+		build.VPCMPEQB(data.Offset(1), letter, passed[half])
+		below := build.YMM()
+		build.VPCMPGTB(data.Offset(4), eight, below)
+		build.VPAND(below, passed[half], passed[half])
+		for _, offset := range []int{2, 3} {
+			equal := build.YMM()
+			build.VPCMPEQB(data.Offset(offset), digit, equal)
+			build.VPAND(equal, passed[half], passed[half])
+		}
+	}
+	either := build.YMM()
+	build.VPOR(passed[0], passed[1], either)
+	build.VPMOVMSKB(either, found.As32())
+	build.TESTL(found.As32(), found.As32())
+	build.JNZ(operand.LabelRef("found"))
+	build.Label("next")
+	build.ADDQ(operand.U8(64), at)
+	build.CMPQ(at, size)
+	build.JL(operand.LabelRef("chunk"))
+	build.MOVQ(size, hit)
+	build.JMP(operand.LabelRef("done"))
+
+	build.Label("found")
+	high := build.GP64()
+	build.VPMOVMSKB(passed[0], found.As32())
+	build.VPMOVMSKB(passed[1], high.As32())
+	build.SHLQ(operand.U8(32), high)
+	build.ORQ(high, found)
+
+	build.Label("hit")
+	build.TZCNTQ(found, hit)
+	build.ADDQ(at, hit)
+	escape, row, column := operand.Mem{Base: base, Index: hit, Scale: 1}, build.GP64(), build.GP64()
+	build.MOVBQZX(escape.Offset(4), row)
+	build.MOVBQZX(escape.Offset(5), column)
+	build.MOVBQZX(operand.Mem{Base: tables, Index: row, Scale: 1}, row)
+	build.MOVBQZX(operand.Mem{Base: tables, Index: column, Scale: 1, Disp: columnsField}, column)
+	build.TESTQ(row, column)
+	build.JZ(operand.LabelRef("rejected"))
+	build.CMPB(escape, operand.U8('\\'))
+	build.JE(operand.LabelRef("done"))
+	build.Label("rejected")
+	build.BLSRQ(found, found)
+	build.JNZ(operand.LabelRef("hit"))
+	build.JMP(operand.LabelRef("next"))
+
+	build.Label("done")
+	build.Store(hit, build.ReturnIndex(0))
+	build.VZEROUPPER()
+	build.RET()
+}
+
 // skipToNUL generates skipToNULAVX2, which package rare documents.
 func skipToNUL() {
 	build.TEXT("skipToNULAVX2", attr.NOSPLIT, "func(p *byte, size int) int")
