@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -49,8 +51,9 @@ type envelopeWatch struct {
 // examines the start of each log now. The query examines the rest as it reads it.
 func (r *run) watchEnvelopes() {
 	uses, keys := map[frame.Kind]frame.Use{}, r.firstKeys()
+	patternKeys := r.patternKeys()
 	for _, kind := range [...]frame.Kind{frame.Docker, frame.Journald, frame.OTLP, frame.Logfmt, frame.Array} {
-		if use := r.envelopeUse(kind, keys); use != 0 && r.Notify != nil {
+		if use := r.envelopeUse(kind, keys, patternKeys); use != 0 && r.Notify != nil {
 			uses[kind] = use
 		}
 	}
@@ -64,7 +67,7 @@ func (r *run) watchEnvelopes() {
 		if len(uses) == 0 || r.envelopes[in.member] != nil || cmp.Or(s.opts, &Options{}).Framing != "" {
 			continue
 		}
-		r.envelopes[in.member] = r.newEnvelopeWatch(s, uses, keys)
+		r.envelopes[in.member] = r.newEnvelopeWatch(s, uses, slices.Concat(keys, patternKeys))
 		if !onlyText && !s.streamed && private.Of(in.log).Location().Can(store.Segments) {
 			probed = append(probed, in)
 		}
@@ -104,10 +107,21 @@ func (q *Query) firstKeys() (keys []string) {
 	return append(keys, filter.FirstKey(q.Related), filter.FirstKey(q.Latest))
 }
 
+// patternKeys returns the first word of each pattern that has a quote. Such a pattern, as in "n":1, presumably names a key.
+func (q *Query) patternKeys() (keys []string) {
+	for _, pattern := range cmp.Or(q.Grep, &Grep{}).source.patterns {
+		if strings.Contains(pattern, `"`) && !strings.Contains(pattern, `\"`) {
+			keys = append(keys, regexp.MustCompile(`\w+`).FindString(pattern))
+		}
+	}
+	return keys
+}
+
 // envelopeUse returns what the query would take from the records inside an envelope of the given kind, such as Docker's
-// JSON wrapper around each line. keys are the top-level JSON keys that the query names. If one of them is a key of the
-// envelope itself, the user presumably means to count envelopes, so the result omits UseCount.
-func (r *run) envelopeUse(kind frame.Kind, keys []string) (use frame.Use) {
+// JSON wrapper around each line. keys are the top-level JSON keys that the query names, and patternKeys are those
+// of its patterns. If one of them is a key of the envelope itself, the user presumably means to count envelopes, so the
+// result omits UseCount.
+func (r *run) envelopeUse(kind frame.Kind, keys, patternKeys []string) (use frame.Use) {
 	timed := r.timed() || r.Range.From.Kind == AtTime || r.Range.To.Kind == AtTime || slices.Contains(keys, timeKey)
 	if timed && (r.Times.Field == "" || !kind.Owns(r.Times.Field)) {
 		use |= frame.UseTime
@@ -123,6 +137,14 @@ func (r *run) envelopeUse(kind frame.Kind, keys []string) (use frame.Use) {
 		case kind.Owns(key):
 			counts = false
 		default:
+			use |= frame.UseFields
+		}
+	}
+	searchable := kind == frame.Docker || kind == frame.Journald // Their records are JSON in a string, which a search decodes.
+	for _, key := range patternKeys {
+		if kind.Owns(key) {
+			counts = false
+		} else if key != "" && !searchable {
 			use |= frame.UseFields
 		}
 	}
