@@ -117,9 +117,6 @@ type GrepOptions struct {
 
 	// Stored matches only the stored line, as GNU grep does, and not also its decoded text.
 	Stored bool
-
-	// Decoded has no effect, because decoded text is matched unless Stored is set.
-	Decoded bool
 }
 
 // CompileGrep compiles regular expressions in the syntax of package regexp. A record
