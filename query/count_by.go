@@ -52,8 +52,13 @@ type Grouping struct {
 	Every time.Duration
 	Zone  *time.Location // nil means UTC
 
-	// Stats names a field to summarize in each group. Strings that hold a number count
-	// as numbers. Other values, and numbers outside the range of float64, are left out.
+	// Stats names the fields to summarize in each group, separated by commas, as in "usage.in,usage.out".
+	// A key that contains a comma is written as a path: ."a,b". Strings that hold a number count as numbers.
+	// Other values, and numbers outside the range of float64, are left out and reported. The code of that
+	// notice is values_omitted if the values have digits, as "12ms" has.
+	//
+	// Percentiles are exact while all groups and fields together have at most MaxBytes/64 numbers, which
+	// is 4,194,304 by default. Beyond that, the largest groups get estimates, and a [Warning] event says so.
 	Stats string
 
 	// Distinct names a field whose distinct values are counted in each group. They compare as
@@ -89,9 +94,13 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 	if g.Every < 0 || g.Top < 0 || g.MaxGroups < 0 || g.MaxBytes < 0 {
 		return nil, errors.New("query: Every, Top, MaxGroups and MaxBytes must not be negative")
 	}
+	summarized, err := recordfmt.SplitElementFields(g.Stats)
+	if err != nil {
+		return nil, err
+	}
 	scan := *cmp.Or(q, &Query{})
 	scan.JQ, scan.Context = nil, nil
-	scan.frontEnd.reads = slices.Concat(g.By, []string{g.Stats, g.Distinct})
+	scan.frontEnd.reads = slices.Concat(g.By, summarized, []string{g.Distinct})
 	if g.Every > 0 {
 		scan.frontEnd.reads = append(scan.frontEnd.reads, timeKey)
 	}
@@ -104,7 +113,11 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 		}
 	}
 	warn := func(code notice.Code, layout string, args ...any) { warnOf(code, s.path, layout, args...) }
-	columns, err := g.columns(warn)
+	prefixes, err := statsPrefixes(summarized)
+	if err != nil {
+		return nil, err
+	}
+	columns, err := g.columns(prefixes, warn)
 	if err != nil {
 		return nil, err
 	}
@@ -113,7 +126,7 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
 	opts := &tally.Options{
-		By: g.By, Stats: g.Stats, Distinct: g.Distinct, TimeField: scan.Times.Field, Clock: tally.NewClock(g.Every, cmp.Or(g.Zone, time.UTC)),
+		By: g.By, Stats: summarized, Distinct: g.Distinct, TimeField: scan.Times.Field, Clock: tally.NewClock(g.Every, cmp.Or(g.Zone, time.UTC)),
 		MaxGroups: cmp.Or(g.MaxGroups, 1_000_000), MaxBytes: cmp.Or(g.MaxBytes, 256<<20), Abort: abort,
 		Workers: cmp.Or(max(0, scan.Workers), runtime.GOMAXPROCS(0)),
 	}
@@ -145,7 +158,7 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 		warn(notice.TimeUncertain, "%w", timesearch.Doubt{Kind: timesearch.Rivaled, Rivaled: table.Rivaled, Of: stats.Matched, Example: table.Rival}.Describe(scan.Times.Field))
 	}
 	for _, field := range table.Missing() {
-		if field == filter.LevelField && field != g.Stats {
+		if field == filter.LevelField && !slices.Contains(summarized, field) {
 			warn(notice.FieldAbsent, "no counted record has a recognized level; name the field itself, or run 'jlq help loggers' for the known formats")
 			continue
 		}
@@ -168,12 +181,17 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 	if m := table.NotArrays; m.Count > 0 {
 		warn(notice.ValuesOmitted, "the value before [] is not an array in %d of %d records (for example %s); the result omits those values", m.Count, stats.Matched, m.Example)
 	}
-	if m := table.Ignored; m.Count > 0 {
+	for i, field := range summarized {
 		among := fmt.Sprintf("%d records", stats.Matched)
-		if table.Expanded || strings.Contains(g.Stats, "[]") {
+		if table.Expanded || strings.Contains(field, "[]") {
 			among = "the elements"
 		}
-		warn(notice.ValuesOmitted, "%s is not a usable number in %d of %s (for example %s); the statistics omit those values", g.Stats, m.Count, among, m.Example)
+		if m := table.Unusable[i].WithDigits; m.Count > 0 {
+			warn(notice.ValuesOmitted, "%s is not a usable number in %d of %s (for example %s); the statistics omit those values; convert them with --jq and pipe the records in", field, m.Count, among, m.Example)
+		}
+		if m := table.Unusable[i].Others; m.Count > 0 {
+			warn(notice.TypesMixed, "%s has no digits in %d of %s (for example %s); the statistics treat those values as missing", field, m.Count, among, m.Example)
+		}
 	}
 
 	const mixed = "%s has %v, and a value counts separately in each type; give it one type with --jq and pipe the records in"
@@ -197,7 +215,7 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 	}
 	counts := &Counts{
 		Columns: columns, Records: stats.Matched, Omitted: omitted, fields: len(g.By), zone: opts.Clock.Zone,
-		bucketed: g.Every > 0, stats: g.Stats != "", distinct: g.Distinct != "", share: g.Share != nil,
+		bucketed: g.Every > 0, statsPrefixes: prefixes, distinct: g.Distinct != "", share: g.Share != nil,
 	}
 	if table.Expanded {
 		counts.Elements = table.Total
@@ -217,9 +235,21 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 		warn(notice.CountEstimated, "distinct is an estimate in %d of %d groups, with a standard error of up to %.2g%%; for exact numbers, select records with at most %d values of %s in all groups together",
 			estimates, groups.Len(), min(100*worst, 99), opts.Budget(), g.Distinct)
 	}
+	for i, field := range summarized {
+		rounded := 0
+		for group := range groups.Unordered() {
+			if numbers := groups.Stats(&group, i); numbers != nil && numbers.Estimated() {
+				rounded++
+			}
+		}
+		if rounded > 0 {
+			warn(notice.CountEstimated, "the percentiles of %s are estimates in %d of %d groups, with an error of up to 0.5%%; for exact ones, select at most %d numbers in all groups and fields together",
+				field, rounded, groups.Len(), opts.Budget())
+		}
+	}
 	switch {
 	case groups.Len() == 0 && len(g.By) == 0 && g.Every == 0:
-		counts.Groups = []Group{{}}
+		counts.Groups = []Group{{Summaries: make([]*Summary, len(summarized))}}
 	case scan.frontEnd.defersGroups:
 		counts.deferred = &groups
 	default:
@@ -238,25 +268,45 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 	return counts, err
 }
 
+// statsPrefixes returns, for each summarized field, the text that precedes "sum" and the other statistics in the
+// names of its columns. A single field has none.
+func statsPrefixes(fields []string) (prefixes []string, _ error) {
+	if len(fields) == 1 {
+		return []string{""}, nil
+	}
+	for _, field := range fields {
+		name := recordfmt.ColumnName(field)
+		if slices.Contains(prefixes, name+"_") {
+			return nil, fmt.Errorf("cannot summarize two fields named %s; remove one of them", name)
+		}
+		prefixes = append(prefixes, name+"_")
+	}
+	return prefixes, nil
+}
+
 // columns returns Counts.Columns. It calls warn for each field that it renames to avoid a clash.
-func (g *Grouping) columns(warn func(notice.Code, string, ...any)) ([]string, error) {
-	var bucket, fields []string
+func (g *Grouping) columns(statsPrefixes []string, warn func(notice.Code, string, ...any)) ([]string, error) {
+	var bucket, fields, marks []string
 	if g.Every > 0 {
 		bucket = []string{"time"}
 	}
 	results := []string{"count"}
-	if g.Stats != "" {
-		results = append(results, "sum", "min", "mean", "max", "p50", "p95", "p99")
+	for _, prefix := range statsPrefixes {
+		for _, statistic := range tally.Statistics {
+			results = append(results, prefix+statistic)
+		}
+		marks = append(marks, prefix+percentilesEstimatedKey)
 	}
 	if g.Distinct != "" {
 		results = append(results, "distinct")
+		marks = append(marks, distinctEstimatedKey)
 	}
 	if g.Share != nil {
 		results = append(results, "share")
 	}
 	for _, field := range g.By {
 		name := recordfmt.ColumnName(field)
-		if slices.Contains(bucket, name) || slices.Contains(results, name) || g.Distinct != "" && name == estimatedKey {
+		if slices.Contains(bucket, name) || slices.Contains(results, name) || slices.Contains(marks, name) {
 			name = "." + name
 			if name != field {
 				warn(notice.ColumnRenamed, "the field %s is shown as %s, because the result has a column of that name", field, name)
@@ -280,15 +330,17 @@ type Counts struct {
 
 	// Columns names the parts of a group: "time" with Every, the fields of By, "count",
 	// with Stats "sum", "min", "mean", "max", "p50", "p95" and "p99", and then "distinct" and
-	// "share" if they were requested. A field with the name of another column gets a leading
-	// dot, as in ".count".
+	// "share" if they were requested. If Stats has several fields, each has its own statistics,
+	// with names such as "usage.in_sum". A field of By with the name of another column gets a
+	// leading dot, as in ".count".
 	Columns []string
 
 	Records  uint64 // records selected, including those of omitted groups and those without elements
 	Elements uint64 // if By has [], the elements counted, including those of omitted groups
 	Omitted  int    // groups that Top removed
 
-	bucketed, stats, distinct, share bool // which columns are present
+	bucketed, distinct, share bool     // which columns are present
+	statsPrefixes             []string // for each field of Grouping.Stats, the start of the names of its columns
 
 	fields   int // the number of fields in Grouping.By
 	zone     *time.Location
@@ -301,30 +353,40 @@ type Group struct {
 	HasTime bool      // Grouping.Every is set and the records have a time
 	Values  []string  // the JSON text of each field of Grouping.By
 	Count   uint64
-	Stats   *Summary // nil if the group has no number in Grouping.Stats
+
+	// Summaries has an element for each field of Grouping.Stats, which is nil if the group has no number there.
+	Summaries []*Summary
+	Stats     *Summary // the first of Summaries, or nil
 
 	Distinct  uint64 // the number of values of Grouping.Distinct
 	Estimated bool   // Distinct is an estimate
 	Matches   uint64 // the part of Count that matches Grouping.Share
 }
 
-// estimatedKey is the JSON key that flags an estimated distinct count. It is not a column, so that all
-// rows have the same columns.
-const estimatedKey = "distinct_estimated"
+// These JSON keys mark estimates. They are not columns, so that all rows have the same columns.
+const (
+	distinctEstimatedKey    = "distinct_estimated"
+	percentilesEstimatedKey = "percentiles_estimated"
+)
 
 // Summary describes the numbers of a group. Sum, Min and Max are exact. The other results
 // have the precision of a float64. The percentile p is the smallest number that at least
-// p% of the numbers do not exceed. If Count is above 4096, percentiles are rounded to three
-// significant digits, an error of at most 0.5%.
+// p% of the numbers do not exceed.
 type Summary struct {
 	Count                              uint64 // records or elements that have a number
 	Sum, Min, Mean, Max, P50, P95, P99 json.Number
+
+	// Estimated is set if the numbers exceeded the limit that Grouping.Stats describes. The percentiles
+	// are then rounded to three significant digits, an error of at most 0.5%.
+	Estimated bool
 }
 
 // describe fills dst with consecutive elements of groups, beginning at the index start. It reuses the Values slices in
 // dst.
 func (c *Counts) describe(dst []Group, groups tally.Sorted, start int) {
 	var space []string
+	summarized := len(c.statsPrefixes)
+	summaries := make([]*Summary, len(dst)*summarized)
 	for i, from := range groups.Range(start, start+len(dst)) {
 		group := &dst[i-start]
 		values := group.Values
@@ -342,8 +404,14 @@ func (c *Counts) describe(dst []Group, groups tally.Sorted, start int) {
 		if at, ok := from.Time(); ok {
 			group.Time, group.HasTime = at.In(c.zone), true
 		}
-		if from.Stats != nil {
-			group.Stats = (*Summary)(from.Stats.Summary())
+		group.Summaries, summaries = summaries[:summarized:summarized], summaries[summarized:]
+		for field := range summarized {
+			if numbers := groups.Stats(&from, field); numbers != nil {
+				group.Summaries[field] = (*Summary)(numbers.Summary())
+			}
+		}
+		if summarized > 0 {
+			group.Stats = group.Summaries[0]
 		}
 	}
 }
@@ -363,10 +431,12 @@ func (c *Counts) appendRow(row []string, i int) []string {
 		row = append(row, "null")
 	}
 	row = append(append(row, g.Values...), strconv.FormatUint(g.Count, 10))
-	if s := g.Stats; s != nil {
-		row = append(row, string(s.Sum), string(s.Min), string(s.Mean), string(s.Max), string(s.P50), string(s.P95), string(s.P99))
-	} else if c.stats {
-		row = append(row, "null", "null", "null", "null", "null", "null", "null")
+	for _, s := range g.Summaries {
+		if s != nil {
+			row = append(row, string(s.Sum), string(s.Min), string(s.Mean), string(s.Max), string(s.P50), string(s.P95), string(s.P99))
+		} else {
+			row = append(row, "null", "null", "null", "null", "null", "null", "null")
+		}
 	}
 	if c.distinct {
 		row = append(row, strconv.FormatUint(g.Distinct, 10))
@@ -381,15 +451,22 @@ func (c *Counts) appendRow(row []string, i int) []string {
 }
 
 // AppendJSON appends Groups[i] to dst as one object, such as {"level":"info","count":12}.
-// If Distinct is an estimate, the object ends with "distinct_estimated":true.
+// Estimates are marked at its end, by "percentiles_estimated":true and "distinct_estimated":true. If
+// Grouping.Stats has several fields, the first key names its field, as in "ms_percentiles_estimated".
 func (c *Counts) AppendJSON(dst []byte, i int) []byte {
 	separator := byte('{')
 	for column, value := range c.Row(i) {
 		dst = jsonl.AppendQuoted(append(dst, separator), c.Columns[column])
 		dst, separator = append(append(dst, ':'), value...), ','
 	}
+	for field, s := range c.Groups[i].Summaries {
+		if s != nil && s.Estimated {
+			dst = jsonl.AppendQuoted(append(dst, ','), c.statsPrefixes[field]+percentilesEstimatedKey)
+			dst = append(dst, ":true"...)
+		}
+	}
 	if c.Groups[i].Estimated {
-		dst = append(dst, `,"`+estimatedKey+`":true`...)
+		dst = append(dst, `,"`+distinctEstimatedKey+`":true`...)
 	}
 	return append(dst, '}')
 }

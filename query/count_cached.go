@@ -40,7 +40,7 @@ type histogram struct {
 // if the count is not of a kind that can be cached.
 func newHistogram(q *Query, opts *tally.Options) *histogram {
 	byLevel := opts.Clock.Every > 0 && slices.Equal(opts.By, []string{filter.LevelField})
-	onlyCounts := opts.Stats == "" && opts.Distinct == "" && opts.Share == nil
+	onlyCounts := len(opts.Stats) == 0 && opts.Distinct == "" && opts.Share == nil
 	if q.frontEnd.cache == nil || !byLevel || !onlyCounts || q.NoSearchIndex || q.Related != "" || q.Latest != "" || q.Filter.compiled.HasTime() {
 		return nil
 	}

@@ -73,7 +73,7 @@ func TestBadParameters(t *testing.T) {
 		"records?cursor=0:1": "cursor", "records?follow=1&offset=1:2": "offset", "records?follow=1&reverse=1": "reverse",
 		"page?cursor=5": "cursor", "page?cursor=0:1,0:2": "cursor", "page?cursor=@x": "cursor", "page?limit=10001": "limit", "page?zone=Mars": "zone",
 		"count?by=a[]&distinct=b[]": "distinct", "count?share=.a==": "share",
-		"count?by=a,a": "by", "count?stats=.a[": "stats", "count?every=0s": "every", "count?top=3": "top", "count?sample=NaN": "sample",
+		"count?by=a,a": "by", "count?stats=.a[": "stats", "count?stats=a,a": "stats", "count?every=0s": "every", "count?top=3": "top", "count?sample=NaN": "sample",
 		"records?offset=orders-0@1": "", "records?where=%zz": "", "proof": "offset",
 	} {
 		require.Equal(t, parameter, decode[apiError](t, f.expect(http.StatusBadRequest, "GET app/"+request, "")).Parameter, request)
@@ -197,6 +197,7 @@ func TestCount(t *testing.T) {
 	require.JSONEq(t, `{"count":0,"columns":["level","count"],"groups":[]}`, f.get("app/count?by=level&sample=0"))
 	require.JSONEq(t, `{"count":10,"columns":["count","distinct","share"],"groups":[{"count":10,"distinct":2,"share":0.3}]}`, f.get("app/count?distinct=level&share=.n<3"))
 	require.Contains(t, f.get("app/count?stats=n"), `"sum":45`)
+	require.Regexp(t, `"absent_sum":null,.*"n_sum":45,`, f.get("app/count?stats=absent,n"))
 	f.write("big.jsonl", `{"id":9007199254740993}`+"\nnot json\n")
 	require.Contains(t, f.get("big.jsonl/count?by=id&on_bad=skip"), `[{"id":9007199254740993,"count":1}],"skipped":1`)
 	f.expect(http.StatusUnprocessableEntity, "GET big.jsonl/count?by=id", "")

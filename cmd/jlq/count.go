@@ -66,11 +66,16 @@ at midnight and weeks on Monday. A duration that does not divide a day is counte
 --top keeps the N largest groups. With --by and --every it keeps N in each bucket. With
 --every alone it keeps the N busiest buckets.
 
---stats adds the sum, min, mean, max, p50, p95 and p99 of a field. Strings such as "0.25"
-count as numbers. Null and missing values are omitted; other values are omitted and reported.
+--stats adds the sum, min, mean, max, p50, p95 and p99 of each field. With several fields, the
+columns have names such as usage.in_sum. Strings such as "0.25" count as numbers. Null and
+missing values are omitted, and values without digits, such as "-", are omitted with a warning.
+Any other value, such as "12ms", is omitted too, and makes count exit with code 4.
+
 The sum, min and max are exact. p95 is the smallest value that 95% of the values do not exceed.
-Percentiles are exact to 15 digits for up to 4096 values in a group. Beyond that, they are
-rounded to three significant digits, an error of at most 0.5%.
+Percentiles are exact to 15 digits for up to 4,194,304 numbers in all groups and fields
+together. Beyond that, the largest groups get estimates with three significant digits, an error
+of at most 0.5%. They cause a warning, and have a ~ in a table and "percentiles_estimated":true
+in JSON.
 
 --distinct adds the number of different values of a field, apart from null and missing ones.
 It is exact for up to 4,194,304 values in all groups together. Beyond that, the groups with
@@ -254,18 +259,24 @@ func (f *groupingFlags) add(cmd *cobra.Command) {
 		}
 		return nil
 	}), "top", "print only the N largest groups")
-	oneField := func(field *string) func(string) error {
-		return func(text string) error {
-			fields, err := split(text)
-			if len(fields) != 1 || *field != "" {
-				return cmp.Or(err, errors.New("only one field can be summarized; run count once for each"))
-			}
-			*field = fields[0]
-			return nil
+	flags.Var(parsed("FIELDS", func(text string) error {
+		if _, err := split(text); err != nil {
+			return err
 		}
-	}
-	flags.Var(parsed("FIELD", oneField(&f.Stats)), "stats", "add the sum, min, mean, max, p50, p95 and p99 of FIELD")
-	flags.Var(parsed("FIELD", oneField(&f.Distinct)), "distinct", "add the number of distinct values of FIELD")
+		if f.Stats != "" {
+			f.Stats += ","
+		}
+		f.Stats += text
+		return nil
+	}), "stats", "add the sum, min, mean, max, p50, p95 and p99 of each of FIELDS (repeatable)")
+	flags.Var(parsed("FIELD", func(text string) error {
+		fields, err := split(text)
+		if len(fields) != 1 || f.Distinct != "" {
+			return cmp.Or(err, errors.New("the distinct values of only one field can be counted; run count once for each"))
+		}
+		f.Distinct = fields[0]
+		return nil
+	}), "distinct", "add the number of distinct values of FIELD")
 	flags.Var(parsed("EXPR", func(text string) error {
 		switch {
 		case text == "":

@@ -8,7 +8,7 @@ import (
 	"example.com/jlq/internal/record/filter"
 )
 
-// batchSize is the most keys, numbers or values in a batch.
+// batchSize is the number of keys, numbers or values that fills a batch.
 const batchSize = 256
 
 // batch holds the fields of the latest records in arrays, until Flush adds each array to the table.
@@ -133,11 +133,15 @@ func (t *Table) extract(values [][]byte, depth, counted int, matches bool) {
 		}
 	}
 	row := uint32(len(b.ends))
-	if t.opts.Stats != "" && depth == max(counted, depths[by]) && !isNull(values[by]) {
-		if n, ok := parseNumber(values[by], &t.number); ok {
-			b.numbers = append(b.numbers, pendingNumber{n, row})
+	for field := range t.opts.Stats {
+		value := values[by+field]
+		if depth != max(counted, depths[by+field]) || isNull(value) {
+			continue
+		}
+		if n, ok := parseNumber(value, &t.number); ok {
+			b.numbers = append(b.numbers, pendingNumber{n, row, uint32(field)})
 		} else {
-			t.Ignored.add(values[by])
+			t.Unusable[field].add(value)
 		}
 	}
 	if last := len(values) - 1; t.opts.Distinct != "" && depth == max(counted, depths[last]) && !isNull(values[last]) {
@@ -147,7 +151,7 @@ func (t *Table) extract(values [][]byte, depth, counted int, matches bool) {
 		b.values = append(b.values, pendingValue{fingerprintOf(t.value), row})
 	}
 	const maxKeyBytes = 16 << 10
-	if max(len(b.ends), len(b.numbers), len(b.values)) == batchSize || len(b.keys) > maxKeyBytes {
+	if max(len(b.ends), len(b.numbers), len(b.values)) >= batchSize || len(b.keys) > maxKeyBytes {
 		t.Flush()
 	}
 }

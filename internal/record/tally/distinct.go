@@ -107,7 +107,7 @@ func (s *valueSet) claim(quota int) int {
 	return min(s.n, quota)
 }
 
-// Budget returns the number of distinct values that a table counts exactly.
+// Budget returns the number of distinct values that a table counts exactly. It has exact percentiles of as many numbers.
 func (o *Options) Budget() int { return int(max(minQuota, min(o.MaxBytes/2/valueCost, 1<<25))) }
 
 // values returns the set of a group, creating it if necessary.

@@ -6,14 +6,16 @@ import (
 
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/record/filter"
+	"example.com/jlq/internal/record/jsonl"
 )
 
 // Findings counts the records that were added to a [Table], and describes those that did not fit its [Options].
 type Findings struct {
 	Records uint64
-	Empty   uint64  // records that are in no group, because the array to count has no elements
-	Untimed uint64  // records that are in a group but have no time
-	Ignored Misfits // values of the field Options.Stats that are neither null nor a usable number
+	Empty   uint64 // records that are in no group, because the array to count has no elements
+	Untimed uint64 // records that are in a group but have no time
+	// Unusable has an element for each field of Options.Stats.
+	Unusable []Unusable
 	// RivalLevels counts the records that have two fields that give different log levels.
 	RivalLevels Misfits
 	// NotArrays counts values to which a [] was applied although they are neither null nor an array; at most one for each
@@ -53,6 +55,24 @@ func (m *Misfits) merge(later Misfits) {
 	m.Count, m.Example = m.Count+later.Count, cmp.Or(m.Example, later.Example)
 }
 
+// Unusable counts the values of a field that are neither null nor a number that can be summarized.
+type Unusable struct {
+	WithDigits Misfits // values such as "12ms" or [12], whose quantity the statistics lack
+	Others     Misfits // values such as "-" or "n/a", which stand for no quantity
+}
+
+func (u *Unusable) add(raw []byte) {
+	text := raw
+	if bytes.IndexByte(raw, '\\') >= 0 { // The digits of an escape, as in "\u2014", are not those of the value.
+		text = jsonl.AppendUnescaped(nil, raw)
+	}
+	if bytes.ContainsAny(text, "0123456789") {
+		u.WithDigits.add(raw)
+	} else {
+		u.Others.add(raw)
+	}
+}
+
 // merge adds the findings about later records.
 func (f *Findings) merge(other *Findings) {
 	f.Records, f.Empty, f.Untimed = f.Records+other.Records, f.Empty+other.Empty, f.Untimed+other.Untimed
@@ -65,7 +85,10 @@ func (f *Findings) merge(other *Findings) {
 		f.Timeless = other.Timeless
 	}
 	f.DistinctTypes |= other.DistinctTypes
-	f.Ignored.merge(other.Ignored)
+	for i, later := range other.Unusable {
+		f.Unusable[i].WithDigits.merge(later.WithDigits)
+		f.Unusable[i].Others.merge(later.Others)
+	}
 	f.NotArrays.merge(other.NotArrays)
 	f.RivalLevels.merge(other.RivalLevels)
 	for i, seen := range other.seenField {

@@ -12,6 +12,7 @@ import (
 type Group struct {
 	Count uint64
 	details
+	number uint32 // identifies the group in its table
 
 	// key is the encoded time bucket, followed by each value as canonical JSON and a NUL. The bucket
 	// is a single byte for records without a time. Otherwise it is timedSize bytes that sort in time
@@ -27,12 +28,11 @@ const (
 // details is the part of a group that a plain count does not store.
 type details struct {
 	Matches uint64    // how many of the group's records match the filter Options.Share
-	Stats   *Stats    // summarizes the field Options.Stats; nil if the group has no numbers in it
 	values  *valueSet // the values of the field Options.Distinct; nil if the group has none
 }
 
 // group returns a copy of a group. It is valid until the table is reset.
-func (t *Table) group(i uint32) Group { return Group{t.entry(i).count, t.details.get(i), t.key(i)} }
+func (t *Table) group(i uint32) Group { return Group{t.entry(i).count, t.details.get(i), i, t.key(i)} }
 
 // byRank orders groups by descending count, then by time and value.
 func (x *index) byRank(i, j uint32) int {

@@ -29,7 +29,7 @@ func TestLargeTablesAgreeWithMap(t *testing.T) {
 	}
 	want := slices.SortedFunc(maps.Keys(counts), func(a, b string) int { return cmp.Or(counts[b]-counts[a], strings.Compare(a, b)) })
 	for _, workers := range []int{1, 3} {
-		opts := &Options{By: []string{"k"}, Stats: "v[]", MaxGroups: len(want), MaxBytes: 1 << 30, Workers: workers, Abort: func(err error) { t.Fatal(err) }}
+		opts := &Options{By: []string{"k"}, Stats: []string{"v[]"}, MaxGroups: len(want), MaxBytes: 1 << 30, Workers: workers, Abort: func(err error) { t.Fatal(err) }}
 		total, part := New(opts), New(opts)
 		for chunk := range slices.Chunk(records, 4*minParallel+r.IntN(minParallel)) {
 			total.Add(chunk[0])
@@ -43,7 +43,7 @@ func TestLargeTablesAgreeWithMap(t *testing.T) {
 		require.Equal(t, len(want), groups.Len())
 		for i, g := range groups.Range(0, groups.Len()) {
 			key := want[i]
-			require.Equal(t, fmt.Sprintln(key, counts[key], sums[key]), fmt.Sprintln(g.AppendValues(nil)[0], g.Count, g.Stats.Summary().Sum))
+			require.Equal(t, fmt.Sprintln(key, counts[key], sums[key]), fmt.Sprintln(g.AppendValues(nil)[0], g.Count, groups.Stats(&g, 0).Summary().Sum))
 		}
 	}
 }

@@ -7,17 +7,18 @@ import (
 	"strconv"
 )
 
-// maxExact is the most numbers that a group keeps individually.
-const maxExact = 4096
+// blockSize is the length of each of Stats.blocks.
+const blockSize = 1024
 
-// Stats summarizes the numbers of one group. Beyond maxExact numbers, it rounds each to
-// three significant digits and keeps a histogram. Rounding preserves order, so a
+// Stats summarizes the numbers of one field in one group. It keeps them individually while its table has room.
+// Beyond that, it rounds each to three significant digits and keeps a histogram. Rounding preserves order, so a
 // percentile is then the true one rounded: it is off by at most 0.5%.
 type Stats struct {
 	n         uint64
 	sum       sum
 	min, max  number
-	values    []float64
+	values    []float64         // the latest numbers, at most blockSize
+	blocks    [][]float64       // the earlier numbers; a single slice would leave several times its size as garbage while it grows
 	histogram map[uint64]uint64 // counts the rounded numbers by their bits, which hash faster than a float; nil while values is used
 
 	firstValues [4]float64 // the initial storage of values, which saves small groups an allocation
@@ -25,7 +26,7 @@ type Stats struct {
 }
 
 func (s *Stats) add(n *number) {
-	if s.min.value < n.value && n.value < s.max.value && s.n != maxExact {
+	if s.min.value < n.value && n.value < s.max.value {
 		s.n++
 	} else {
 		s.extend(1, n, n)
@@ -35,24 +36,28 @@ func (s *Stats) add(n *number) {
 	} else {
 		s.sum.add(n.units, n.exponent)
 	}
-	if s.histogram == nil {
+	if s.histogram == nil && len(s.values) < blockSize {
 		s.values = append(s.values, n.value)
 	} else {
 		s.keep(n.value)
 	}
 }
 
+// merge adds the numbers of other, and may take over its blocks.
 func (s *Stats) merge(other *Stats) {
 	s.extend(other.n, &other.min, &other.max)
 	s.sum.merge(&other.sum)
+	if other.Estimated() && !s.Estimated() {
+		s.useHistogram()
+	}
+	s.keepBlocks(other.blocks)
 	s.keep(other.values...)
 	for bits, n := range other.histogram {
 		s.histogram[bits] += n
 	}
 }
 
-// extend counts n more numbers that lie between low and high, and updates the minimum and maximum. It
-// switches to a histogram once there are too many to keep.
+// extend counts n more numbers that lie between low and high, and updates the minimum and maximum.
 func (s *Stats) extend(n uint64, low, high *number) {
 	if s.n == 0 || low.less(&s.min) {
 		s.min = *low
@@ -61,20 +66,44 @@ func (s *Stats) extend(n uint64, low, high *number) {
 		s.max = *high
 	}
 	s.n += n
-	if s.n > maxExact && s.histogram == nil {
-		s.histogram = map[uint64]uint64{}
-		s.keep(s.values...)
-		s.values = nil
+}
+
+// Estimated reports whether the percentiles are those of rounded numbers.
+func (s *Stats) Estimated() bool { return s.histogram != nil }
+
+// useHistogram replaces the individual numbers by a histogram.
+func (s *Stats) useHistogram() {
+	s.histogram = map[uint64]uint64{}
+	s.keepBlocks(s.blocks)
+	s.keep(s.values...)
+	s.blocks, s.values = nil, nil
+}
+
+func (s *Stats) keepBlocks(blocks [][]float64) {
+	if s.histogram == nil {
+		s.blocks = append(s.blocks, blocks...)
+		return
+	}
+	for _, block := range blocks {
+		s.keep(block...)
 	}
 }
 
 func (s *Stats) keep(values ...float64) {
-	if s.histogram == nil {
-		s.values = append(s.values, values...)
+	if s.histogram != nil {
+		for _, v := range values {
+			s.histogram[math.Float64bits(round(v))]++
+		}
 		return
 	}
-	for _, v := range values {
-		s.histogram[math.Float64bits(round(v))]++
+	for len(values) > 0 {
+		if len(s.values) == blockSize {
+			s.blocks = append(s.blocks, s.values)
+			s.values = make([]float64, 0, blockSize)
+		}
+		n := min(len(values), blockSize-len(s.values))
+		s.values = append(s.values, values[:n]...)
+		values = values[n:]
 	}
 }
 
@@ -107,7 +136,7 @@ func round(v float64) float64 {
 // growth estimates by how many bytes s has grown since the previous call.
 func (s *Stats) growth() int {
 	before := s.size
-	s.size = 304 + 8*len(s.sum.limbs) + s.min.size() + s.max.size() + 10*len(s.values) + 28*len(s.histogram)
+	s.size = 328 + 8*len(s.sum.limbs) + s.min.size() + s.max.size() + 10*(blockSize*len(s.blocks)+len(s.values)) + 28*len(s.histogram)
 	return s.size - before
 }
 
@@ -116,7 +145,11 @@ func (s *Stats) growth() int {
 type Summary struct {
 	Count                              uint64
 	Sum, Min, Mean, Max, P50, P95, P99 json.Number
+	Estimated                          bool // the percentiles are rounded
 }
+
+// Statistics names the results in a [Summary], in the order of its fields.
+var Statistics = [...]string{"sum", "min", "mean", "max", "p50", "p95", "p99"}
 
 // Summary computes the statistics.
 func (s *Stats) Summary() *Summary {
@@ -140,10 +173,17 @@ func (s *Stats) Summary() *Summary {
 		d.parse(strconv.AppendFloat(make([]byte, 0, 32), v, 'e', -1, 64))
 		return json.Number(d.String())
 	}
+	var ranks *ranker
+	if len(s.blocks) > 0 {
+		ranks = newRanker(append(s.blocks, s.values), s.n, s.min.value, s.max.value)
+	}
 	percentile := func(p uint64) json.Number {
 		rank := (s.n*p + 99) / 100
 		if rank == s.n {
 			return high
+		}
+		if ranks != nil {
+			return text(ranks.nthSmallest(int(rank - 1)))
 		}
 		if s.histogram == nil {
 			return text(nthSmallest(values, int(rank-1)))
@@ -155,31 +195,5 @@ func (s *Stats) Summary() *Summary {
 		return text(values[i-1])
 	}
 	total, mean := s.sum.result(s.n)
-	return &Summary{s.n, json.Number(total), low, text(mean), high, percentile(50), percentile(95), percentile(99)}
-}
-
-// nthSmallest returns what values[n] would be after a sort, by Hoare's selection. It reorders values.
-func nthSmallest(values []float64, n int) float64 {
-	for low, high := 0, len(values)-1; low < high; {
-		pivot, i, j := values[n], low, high
-		for i <= j {
-			for values[i] < pivot {
-				i++
-			}
-			for values[j] > pivot {
-				j--
-			}
-			if i <= j {
-				values[i], values[j] = values[j], values[i]
-				i, j = i+1, j-1
-			}
-		}
-		if j < n {
-			low = i
-		}
-		if n < i {
-			high = j
-		}
-	}
-	return values[n]
+	return &Summary{s.n, json.Number(total), low, text(mean), high, percentile(50), percentile(95), percentile(99), s.Estimated()}
 }

@@ -1,5 +1,5 @@
 // Package tally counts JSON records by field values and time. For each group, it can
-// summarize a numeric field, count distinct values and count the matches of a filter.
+// summarize numeric fields, count distinct values and count the matches of a filter.
 //
 // A table extracts the fields of a batch of records into arrays, and then adds each array.
 // Tables are filled in parallel and merged. Nothing is rounded in a way that depends
@@ -9,7 +9,6 @@ package tally
 import (
 	"errors"
 	"fmt"
-	"runtime"
 	"slices"
 
 	"example.com/jlq/internal/record/filter"
@@ -25,7 +24,7 @@ type Options struct {
 	By        []string
 	Clock     Clock // the zero value means no time buckets
 	TimeField string
-	Stats     string        // the field to summarize, if any
+	Stats     []string      // the fields to summarize
 	Distinct  string        // the field whose distinct values are counted, if any
 	Share     *filter.Watch // the filter whose matches are counted, if any
 	MaxGroups int
@@ -41,13 +40,14 @@ type Table struct {
 	Findings
 	index
 	details column[details]
+	stats   []column[*Stats] // the statistics of each group, for each field of opts.Stats
 	batch   batch
 
 	Total uint64 // the sum of all counts, including groups that are not among the top ones; set by Finish
 
 	opts   *Options
 	clock  Clock
-	names  []string // the fields to extract: opts.By, then opts.Stats and opts.Distinct if they are set
+	names  []string // the fields to extract: opts.By, then opts.Stats, then opts.Distinct if it is set
 	fields *filter.Elements
 	// share is the filter opts.Share, in which the filter function source() returns the name of the current input.
 	share  *filter.Watch
@@ -55,10 +55,13 @@ type Table struct {
 	bytes  int64        // estimated memory, which opts.MaxBytes limits
 	failed bool
 
-	// pending holds the first values of the field opts.Stats in each group, which are not in the group's Stats yet. For
+	// pending holds the first values of opts.Stats in each group, which are not in the group's Stats yet. For
 	// a small group, passing them on in Merge costs much less than building a Stats and merging it.
 	pending []pendingNumber
 	spare   [][]float64 // buffers for Stats.values, kept by Reset for reuse
+
+	numberQuota    uint64 // the most numbers that one Stats keeps individually
+	numbersClaimed uint64 // the sum of the numbers of all Stats, counting at most numberQuota for each
 
 	// pendingValues holds the values of the field opts.Distinct that are not yet in a group's set, so that a worker does not
 	// build sets only to merge them.
@@ -77,6 +80,7 @@ type Table struct {
 type pendingNumber struct {
 	number
 	group uint32
+	field uint32 // an index of Options.Stats
 }
 
 const (
@@ -93,12 +97,13 @@ const (
 
 // New returns an empty table, which keeps opts. It calls Abort if a field is invalid.
 func New(opts *Options) *Table {
-	t := &Table{opts: opts, share: opts.Share, names: slices.Clip(opts.By), clock: opts.Clock, budget: opts.Budget(), quota: opts.Budget()}
-	for _, name := range []string{opts.Stats, opts.Distinct} {
-		if name != "" {
-			t.names = append(t.names, name)
-		}
+	t := &Table{opts: opts, share: opts.Share, names: slices.Concat(opts.By, opts.Stats), clock: opts.Clock, budget: opts.Budget(), quota: opts.Budget()}
+	if opts.Distinct != "" {
+		t.names = append(t.names, opts.Distinct)
 	}
+	t.stats = make([]column[*Stats], len(opts.Stats))
+	t.Unusable = make([]Unusable, len(opts.Stats))
+	t.resetNumberQuota()
 	fields, err := filter.NewElements(t.names)
 	if err != nil {
 		t.fail(err)
@@ -114,16 +119,23 @@ func (t *Table) Reset() {
 	t.index.reset()
 	t.batch.reset()
 	for _, page := range t.details {
-		for _, d := range page {
-			if d.Stats != nil && cap(d.Stats.values) > smallGroup && len(t.spare) < maxSpare {
-				t.spare = append(t.spare, d.Stats.values[:0])
-			}
-		}
 		clear(page[:])
 	}
+	for _, field := range t.stats {
+		for _, page := range field {
+			for _, s := range page {
+				if s != nil && cap(s.values) > smallGroup && len(t.spare) < maxSpare {
+					t.spare = append(t.spare, s.values[:0])
+				}
+			}
+			clear(page[:])
+		}
+	}
+	t.resetNumberQuota()
+	clear(t.Unusable)
 	clear(t.seenField)
 	t.pending, t.pendingValues = t.pending[:0], t.pendingValues[:0]
-	t.bytes, t.Findings = 0, Findings{seenField: t.seenField}
+	t.bytes, t.Findings = 0, Findings{seenField: t.seenField, Unusable: t.Unusable}
 	t.quota, t.claimed, t.charged, t.notes = t.budget, 0, 0, filter.Notes{}
 }
 
@@ -142,42 +154,6 @@ func (t *Table) SetOrigin(o jsonl.Origin, log int) {
 	t.fields.Origin = o
 }
 
-// addNumbers adds each number to the statistics of its group. The groups are probably not in the processor's cache, so
-// it loads several at a time, which lets the cache misses overlap.
-func (t *Table) addNumbers(numbers []pendingNumber) {
-	for batch := range slices.Chunk(numbers, prefetchSize) {
-		var fetched int
-		for i := range batch {
-			if s := t.details.get(batch[i].group).Stats; s != nil {
-				fetched += int(s.n) + s.min.exponent + len(s.values)
-			}
-		}
-		runtime.KeepAlive(fetched)
-		for i := range batch {
-			t.addNumber(&batch[i])
-		}
-	}
-}
-
-func (t *Table) addNumber(p *pendingNumber) {
-	s := t.stats(p.group)
-	s.add(&p.number)
-	t.grow(s.growth())
-}
-
-// stats returns the statistics of a group, creating them if necessary.
-func (t *Table) stats(group uint32) *Stats {
-	d := t.details.at(group)
-	if d.Stats == nil {
-		d.Stats = new(Stats)
-		d.Stats.values = d.Stats.firstValues[:0]
-		if len(t.spare) > 0 {
-			d.Stats.values, t.spare = t.spare[0], t.spare[1:]
-		}
-	}
-	return d.Stats
-}
-
 // Merge adds the groups of other, which holds later records. other must then be reset.
 func (t *Table) Merge(other *Table) {
 	t.Flush()
@@ -186,6 +162,9 @@ func (t *Table) Merge(other *Table) {
 	other.observe()
 	for t.quota > other.quota {
 		t.halveQuota()
+	}
+	for t.numberQuota > other.numberQuota {
+		t.halveNumberQuota()
 	}
 	if t.failed {
 		return
@@ -201,10 +180,12 @@ func (t *Table) Merge(other *Table) {
 		if from.values != nil {
 			t.mergeValues(to.group, from.values)
 		}
-		if from.Stats != nil {
-			s := t.stats(to.group)
-			s.merge(from.Stats)
-			t.grow(s.growth())
+		for field := range other.stats {
+			if theirs := other.stats[field].get(uint32(i)); theirs != nil {
+				s := t.statsOf(to.group, uint32(field))
+				s.merge(theirs)
+				t.claimNumbers(s, theirs.n)
+			}
 		}
 	}
 	for i, p := range other.pending {

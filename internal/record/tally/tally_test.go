@@ -58,10 +58,15 @@ func FuzzCanonical(f *testing.F) {
 	})
 }
 
+// maxExact is the budget of the tables of summarize.
+const maxExact = 5000
+
 // summarize merges tables that hold size numbers each.
 func summarize(t *testing.T, numbers []string, size int) *Summary {
-	opts := &Options{Stats: ".", MaxGroups: 1, MaxBytes: 1 << 30, Abort: func(err error) { t.Fatal(err) }}
+	opts := &Options{Stats: []string{"."}, MaxGroups: 1, MaxBytes: 1 << 30, Abort: func(err error) { t.Fatal(err) }}
 	total, part := New(opts), New(opts)
+	total.budget, part.budget = maxExact, maxExact
+	total.Reset()
 	for chunk := range slices.Chunk(numbers, size) {
 		part.Reset()
 		for _, n := range chunk {
@@ -69,9 +74,9 @@ func summarize(t *testing.T, numbers []string, size int) *Summary {
 		}
 		total.Merge(part)
 	}
-	require.Zero(t, total.Ignored)
+	require.Zero(t, total.Unusable[0])
 	total.Finish(0)
-	return total.group(0).Stats.Summary()
+	return total.stats[0].get(0).Summary()
 }
 
 func TestStatsAgainstExactArithmetic(t *testing.T) {
@@ -105,6 +110,7 @@ func TestStatsAgainstExactArithmetic(t *testing.T) {
 			slices.SortFunc(numbers, func(a, b string) int { return filter.CompareNumbers([]byte(a), []byte(b)) })
 			require.Equal(t, got, summarize(t, numbers, 1+r.IntN(n)), "%s: order and division must not matter", name)
 
+			require.Equal(t, n > maxExact, got.Estimated, name)
 			require.Zero(t, total.Cmp(exact(got.Sum)), name)
 			require.Zero(t, exact(json.Number(numbers[0])).Cmp(exact(got.Min)), name)
 			require.Zero(t, exact(json.Number(numbers[n-1])).Cmp(exact(got.Max)), name)
@@ -124,7 +130,7 @@ func TestStatsAgainstExactArithmetic(t *testing.T) {
 func TestManyGroups(t *testing.T) {
 	testplan.Concurrent(t)
 	const n = maxPending + 100
-	opts := &Options{By: []string{".[0]"}, Stats: ".[1]", MaxGroups: n, MaxBytes: 1 << 30, Abort: func(err error) { t.Fatal(err) }}
+	opts := &Options{By: []string{".[0]"}, Stats: []string{".[1]"}, MaxGroups: n, MaxBytes: 1 << 30, Abort: func(err error) { t.Fatal(err) }}
 	total, part := New(opts), New(opts)
 	for _, table := range []*Table{total, part, part} {
 		part.Reset()
@@ -136,15 +142,16 @@ func TestManyGroups(t *testing.T) {
 	groups, _ := total.Finish(0)
 	require.Equal(t, n, groups.Len())
 	for i, g := range groups.Range(0, groups.Len()) {
-		require.Equal(t, fmt.Sprintln(i-50, 3, 3*(i-50)), fmt.Sprintln(g.AppendValues(nil)[0], g.Count, g.Stats.Summary().Sum))
+		require.Equal(t, fmt.Sprintln(i-50, 3, 3*(i-50)), fmt.Sprintln(g.AppendValues(nil)[0], g.Count, groups.Stats(&g, 0).Summary().Sum))
 	}
 }
 
 func TestStatsAtTheLimitsOfFloat64(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	const largest = "1.7976931348623157e308"
-	require.Equal(t, &Summary{10000, "1.7976931348623157e312", largest, largest, largest, largest, largest, largest},
+	require.Equal(t, &Summary{10000, "1.7976931348623157e312", largest, largest, largest, largest, largest, largest, true},
 		summarize(t, slices.Repeat([]string{largest}, 10000), 5000))
+	require.EqualValues(t, largest, summarize(t, slices.Repeat([]string{largest}, maxExact), 5000).P50)
 	require.EqualValues(t, "5e-324", summarize(t, []string{"1e308", "5e-324", "-1e308"}, 1).Sum)
 }
 

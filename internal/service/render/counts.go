@@ -123,6 +123,11 @@ func CountsTable(w io.Writer, c *query.Counts, g *query.Grouping, width int) err
 				cell = percentage(c.Groups[i].Matches, c.Groups[i].Count)
 			case column > count:
 				cell = shortNumber(cell, abbreviate)
+				field, statistic := (column-count-1)/len(tally.Statistics), (column-count-1)%len(tally.Statistics)
+				isPercentile := strings.HasPrefix(tally.Statistics[statistic], "p")
+				if s := c.Groups[i].Summaries[field]; isPercentile && s != nil && s.Estimated {
+					cell = "~" + cell
+				}
 			case column == 0 && c.Groups[i].HasTime:
 				cell = c.Groups[i].Time.Format(layout)
 			case cell == "" || cell != strings.TrimSpace(cell):
@@ -166,14 +171,25 @@ func CountsTable(w io.Writer, c *query.Counts, g *query.Grouping, width int) err
 		return room
 	}
 	room := measure()
-	var hidden []string
+	var hidden []string // the statistics for which there is no room
+	isHidden := make([]bool, len(c.Columns))
 	if g.Stats != "" && room < noBar {
 		abbreviate = true
 		room = measure()
-		for _, name := range []string{"min", "p99", "p50", "max", "p95", "sum"} {
-			if room < noBar {
-				hidden = append(hidden, name)
-				room += widths[slices.Index(c.Columns, name)] + 2
+		dispensable := []string{"min", "p99", "p50", "max", "p95", "sum"}
+		fields := (len(c.Columns) - count - 1) / len(tally.Statistics) // distinct and share are too few to count as a field
+		if fields > 1 {                                                // Several fields are mostly summarized for their totals.
+			dispensable[len(dispensable)-1] = "mean"
+		}
+		for _, name := range dispensable {
+			if room >= noBar {
+				break
+			}
+			hidden = append(hidden, name)
+			for field := range fields {
+				column := count + 1 + field*len(tally.Statistics) + slices.Index(tally.Statistics[:], name)
+				isHidden[column] = true
+				room += widths[column] + 2
 			}
 		}
 	}
@@ -190,7 +206,7 @@ func CountsTable(w io.Writer, c *query.Counts, g *query.Grouping, width int) err
 	writeRow := func(cells []string, n uint64) {
 		line := ""
 		for column, cell := range cells {
-			if slices.Contains(hidden, c.Columns[column]) {
+			if isHidden[column] {
 				continue
 			}
 			cell = ui.Fit(cell, widths[column])

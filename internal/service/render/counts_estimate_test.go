@@ -40,3 +40,19 @@ func TestEstimatesAreLabeled(t *testing.T) {
 	require.NoError(t, CountsTable(&out, counts, g, 80))
 	require.Regexp(t, `distinct +share\n0 +2998 +~\d{4} +<0.1% +█+\n1 +1 +1 +100.0% +▏\n… 1 more group with 1 element\n$`, out.String())
 }
+
+func TestTableOfSeveralStats(t *testing.T) {
+	data := `{"a":1,"b":5}` + "\n" + strings.Repeat(`{"a":19.99}`+"\n", 5000) + `{"a":99}` + "\n"
+	src, err := query.FromReader("log", strings.NewReader(data), nil)
+	require.NoError(t, err)
+	defer src.Close()
+	g := &query.Grouping{Stats: "a,b", MaxBytes: 256 << 10}
+	counts, err := src.CountBy(t.Context(), &query.Query{Notify: func(query.Event) {}}, g)
+	require.NoError(t, err)
+	var out strings.Builder
+	require.NoError(t, CountsTable(&out, counts, g, 200))
+	require.Regexp(t, `b_p99\n +5002 +100050 +1 +20 +99 +~20 +~20 +~20( +5){7}\n$`, out.String())
+	out.Reset()
+	require.NoError(t, CountsTable(&out, counts, g, 30))
+	require.Equal(t, "count  a_sum  b_sum\n 5002   100k      5\n… no room for min, p99, p50, max, p95, mean; use --json\n", out.String())
+}
