@@ -28,7 +28,7 @@ func BenchmarkCountBy(b *testing.B) {
 		{"top", "--by user.id --top 10", `"user": 'STRUCT(id BIGINT)'`, `"user".id, count(*) GROUP BY 1 ORDER BY 2 DESC, 1 LIMIT 10`},
 		{"every", "--by level --every 1m", "ts: 'TIMESTAMP', level: 'VARCHAR'", "time_bucket(INTERVAL 1 MINUTE, ts), level, count(*) GROUP BY 1, 2 ORDER BY 1"},
 		{"stats", "--by level --stats amount", "level: 'VARCHAR', amount: 'DOUBLE'",
-			"level, count(*), sum(amount), min(amount), avg(amount), max(amount), approx_quantile(amount, [0.5, 0.95, 0.99]) GROUP BY 1"},
+			"level, count(*), sum(amount), min(amount), avg(amount), max(amount), quantile_disc(amount, [0.5, 0.95, 0.99]) GROUP BY 1"},
 	} {
 		count := func(name, log string) command {
 			return jlqCommand(name, lineCount, strings.Fields("count "+c.flags+" "+log)...)
@@ -67,9 +67,6 @@ func requireCounts(t *testing.T, d *duckdb, src *query.Source, q *query.Query, g
 		for j, value := range decode(row[exact:]) {
 			name, tolerance := got.Columns[exact+j], 1e-12
 			if number, _ := stats[j].(float64); value != stats[j] {
-				if name[0] == 'p' && group.Count > 4096 {
-					tolerance = 0.005
-				}
 				require.InDelta(t, stats[j], value, tolerance*math.Abs(number), "%s of %v: %s", name, row, sql)
 			}
 		}

@@ -40,7 +40,7 @@ const (
 	exactOutput outputKind = iota // every byte
 	csvOutput                     // the cells, because programs quote differently
 	lineCount                     // only the number of lines
-	countOutput                   // the first three cells of each line, because percentiles are estimates
+	countOutput                   // the first three cells of each line, because programs format statistics differently
 )
 
 func jlqCommand(name string, output outputKind, args ...string) command {

@@ -244,7 +244,7 @@ var sections = []section{
 	},
 	{
 		title: "Search index and memory",
-		note:  "The large log has ten times as many records, and is measured once. The memory of `--stats` grows with its groups, each of which keeps up to 4,096 numbers.",
+		note:  "The large log has ten times as many records, and is measured once. The memory of `--stats` grows with the numbers that it keeps for exact percentiles.",
 		comparisons: []comparison{
 			{"One ID in the large log, indexed", "ripgrep", "LargeLookup/id", "jlq", "rg", perRun},
 		},
