@@ -82,7 +82,8 @@ service --retry-for, such as 24h. Otherwise a short outage makes dead letters of
 
 Dead letters are reported on stderr: on exit, and with -f also as they happen, at most once
 a minute. The exit code is 4 if --jq, --where or -F failed on a record; dead letters from
---exec leave it 0.
+--exec leave it 0. Without --fields, -F csv and -F tsv stop with code 4 at a key that the first
+record lacked. That record stays uncommitted, so the next run starts a new table with it.
 
 Keeping the order:
 

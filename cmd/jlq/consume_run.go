@@ -235,7 +235,7 @@ func (c *consumeCommand) print(ctx context.Context) error {
 			if halt, ok := errors.AsType[*jq.Halt](err); ok && halt.Code == exitOK && !halt.HasValue {
 				msg.Ack()
 			}
-			return cmp.Or(jqError(c.path, rec.ID, err), err)
+			return cmp.Or(jqError(c.path, rec.ID, err), explainKey(err))
 		}
 		c.limit--
 		if c.limit == 0 {

@@ -112,6 +112,10 @@ func (c *getCommand) run(cmd *cobra.Command, path string, args []string) (err er
 	if err != nil {
 		return err
 	}
+	if c.printer.Layout.ColumnsAreKeys() {
+		c.printer.HoldRows()
+		defer func() { err = cmp.Or(c.printer.ReleaseRows(ctx), explainKey(err)) }() // A failure also prints the rows so far.
+	}
 	c.out.Paginate(c.pager)
 	requests := make(chan getRequest, max(len(args), 1024))
 	fromStdin := len(args) == 1 && args[0] == stdinArg
@@ -160,6 +164,9 @@ func (c *getCommand) run(cmd *cobra.Command, path string, args []string) (err er
 		if err != nil {
 			return err
 		}
+	}
+	if err := c.printer.ReleaseRows(ctx); err != nil {
+		return err
 	}
 	if err := c.printer.Finish(); err == query.ErrSkipped {
 		c.code = max(c.code, exitInvalid)

@@ -47,7 +47,7 @@ func TestPrintInWorkers(t *testing.T) {
 			require.True(t, wantOut == out, "%v differs with %d workers", args, workers)
 		}
 	}
-	compare(exitInvalid, "because the first record determines the columns", "cat", "-F", "csv", file)
+	compare(exitInvalid, "offset 3600: not shown", "cat", "-F", "csv", file)
 	compare(exitOK, "no printed record has the field levle", "cat", "-F", "tsv", "--fields", "ts,late,levle", "--on-bad", "skip", file)
 	compare(exitInvalid, "offset 3500: not valid JSON", "cat", "-F", "json", "--on-bad", "fail", file)
 	compare(exitInvalid, "offset 3900: not shown", "cat", "-F", `%i %{late}\n`, part, file)

@@ -268,7 +268,7 @@ func (s *source) print(ctx context.Context, q *query.Query, p *render.Printer) (
 	if p.Layout.Raw() && p.Prefix == nil {
 		return s.Copy(ctx, q, p.Console.Out)
 	}
-	stats, err = s.Print(ctx, q, p.Console.Out, p.Fork, func(rec *query.Record, valid bool) error {
+	each := func(rec *query.Record, valid bool) error {
 		if rec.Gap && p.Prefix == nil {
 			if err := p.Separate(); err != nil {
 				return err
@@ -294,8 +294,11 @@ func (s *source) print(ctx context.Context, q *query.Query, p *render.Printer) (
 			p.Reject(rec, err)
 		}
 		return nil
+	}
+	stats, err = s.withAllColumns(ctx, q, p, func() (query.Stats, error) {
+		defer func() { p.Path = s.path }()
+		return s.Print(ctx, q, p, p.Fork, each)
 	})
-	p.Path = s.path
 	if err == nil || err == query.ErrSkipped {
 		err = cmp.Or(p.Finish(), err)
 	} else if q.Follow { // Ctrl-C is the usual end of a follower.

@@ -14,7 +14,8 @@
 //
 // # Tables
 //
-// The columns are the requested fields, or else the keys of the first record.
+// The columns are the requested fields, or else the keys of the records, in the
+// order of their appearance; see [Layout.GrowColumns].
 // Strings are unescaped, numbers are copied unchanged, and arrays and objects
 // become compact JSON. A null or missing field is an empty cell. csv quotes
 // values as RFC 4180 requires, and quotes the empty string to distinguish it from

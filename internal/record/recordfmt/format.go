@@ -147,8 +147,8 @@ func (l *Layout) Settled() bool {
 }
 
 // Fork returns a layout that continues l, for use on another goroutine. [Layout.Settled] must be
-// true for l, which may then be in use during the call. [Layout.Unmet], [Layout.Omitted] and [Layout.Quoted]
-// cover only the fork's own records.
+// true for l, unless its columns are growing. l may then be in use during the call. [Layout.Unmet] and [Layout.Quoted] cover only the
+// fork's own records. A fork returns a [*KeyError] for a key to which l has not given a column.
 func (l *Layout) Fork() (*Layout, error) {
 	opts := l.opts
 	v, ok := l.form.(*value)
@@ -161,9 +161,10 @@ func (l *Layout) Fork() (*Layout, error) {
 		fork.form.(*value).log.chosen = true
 	}
 	fork.began = true
-	if l.table != nil && !l.table.given {
+	if l.ColumnsAreKeys() {
 		t := fork.table
-		t.columns, t.columnOf, t.values = l.table.columns, l.table.columnOf, make([][]byte, len(l.table.columns))
+		t.isFork, t.shared, t.growing = true, l.table.shared, l.table.growing
+		t.setColumns(t.shared.load())
 	}
 	return fork, nil
 }
@@ -201,18 +202,6 @@ func (l *Layout) Unmet() []string {
 	return nil
 }
 
-// MaxOmitted is the most keys that [Layout.Omitted] returns. Keys may be data, such as IDs, so
-// their number has no other bound.
-const MaxOmitted = 200
-
-// Omitted returns the keys that had no column in a table, in the order of their appearance.
-func (l *Layout) Omitted() []string {
-	if l.table == nil {
-		return nil
-	}
-	return l.table.omitted
-}
-
 // Quoted returns the number of cells that got a leading quote, so that no spreadsheet runs them as formulas.
 func (l *Layout) Quoted() int64 {
 	if l.table == nil {
@@ -235,11 +224,14 @@ func (l *Layout) Append(dst []byte, rec *Record) ([]byte, error) {
 	begin, margin := len(dst), rec.Margin
 	l.brief.used = false
 	var err error
-	if !l.began && l.table != nil {
-		if dst, err = l.table.heading(dst, rec); err != nil {
-			return dst[:begin], err
+	growing := l.table != nil && l.table.growing
+	if !l.began && l.table != nil && !growing {
+		if l.ColumnsAreKeys() {
+			if err := l.AddColumns(rec); err != nil {
+				return dst, err
+			}
 		}
-		dst = append(dst, '\n')
+		dst = l.table.heading(dst)
 	}
 	if l.opts.Prefix != NoPrefix && l.table == nil { // a table has a column for the prefix
 		p := &l.opts.Palette
@@ -258,6 +250,9 @@ func (l *Layout) Append(dst []byte, rec *Record) ([]byte, error) {
 		return dst[:begin], err
 	}
 	l.began = true
+	if growing {
+		return dst, nil
+	}
 	return append(dst, l.end...), nil
 }
 
@@ -273,13 +268,13 @@ func (l *Layout) AppendSummary(dst []byte, rec *Record) (_ []byte, ok bool) {
 	return l.brief.summarize(dst, rec), true
 }
 
-// Heading appends the heading row of a table that has had no records, if the user named its columns.
+// Heading appends the heading row of a table, unless it has been written or the table has no columns.
 func (l *Layout) Heading(dst []byte) []byte {
 	if l.began || l.table == nil || len(l.table.columns) == 0 {
 		return dst
 	}
-	dst, _ = l.table.heading(dst, nil) // only reading the columns from a record can fail
-	return append(dst, '\n')
+	l.began = true
+	return l.table.heading(dst)
 }
 
 func (r *Record) appendPrefix(dst []byte, p Prefix) []byte {

@@ -59,8 +59,9 @@ func TestCells(t *testing.T) {
 
 // TestColumns: the members of later records find their columns in any order.
 func TestColumns(t *testing.T) {
-	got := layOut(t, Options{Format: "csv"}, `{"a":1,"b":2,"a":3}`, `{"b":4,"a":5}`, `{"\u0062":6}`, `{"c":1,"d":2}`, `{"e":1}`, `17`, `{"a":`)
-	require.Equal(t, "a,b\n3,2\n5,4\n,6\n,\n,\n"+
+	got := layOut(t, Options{Format: "csv"}, `{"a":1,"b":2,"a":3}`, `{"b":4,"a":5}`, `{"\u0062":6}`, `{"c":1,"d":2}`, `{}`, `17`, `{"a":`)
+	require.Equal(t, "a,b\n3,2\n5,4\n,6\n"+
+		`! the key "c" has no column, because it first appeared after the header was printed`+"\n,\n"+
 		"! is not an object, so it has no column names\n! invalid record at byte 5: unexpected end where a value should be (the record is truncated)\n", got)
 
 	// The first record that is an object makes the heading.
@@ -209,6 +210,12 @@ func TestFork(t *testing.T) {
 			require.True(t, l.Settled())
 			fork, err := l.Fork()
 			require.NoError(t, err)
+			next := next
+			if l.ColumnsAreKeys() {
+				_, err = fork.Append(nil, &Record{Data: []byte(next)})
+				require.Equal(t, &KeyError{Key: "level"}, err)
+				next = `{"msg":"b"}`
+			}
 			out, err = fork.Append(out, &Record{Offset: 1, Data: []byte(next)})
 			require.NoError(t, err)
 			require.Equal(t, layOut(t, opts, first, next), string(out))

@@ -2,8 +2,6 @@ package recordfmt
 
 import (
 	"bytes"
-	"cmp"
-	"errors"
 	"regexp"
 	"sync"
 
@@ -16,24 +14,26 @@ type table struct {
 	opts    *Options
 	comma   byte     // the separator of cells
 	columns []string // the headings
-	given   bool     // the user named the columns; otherwise they are the keys of the first record
+	given   bool     // the user named the columns; otherwise they are the keys of the records
 	fields  filter.Fields
 
-	walker    walker
-	visitor   func(key, value []byte) // the method value t.visit, kept to avoid an allocation for each record
-	columnOf  map[string]int          // each key's column; unused if the user named the columns
-	next      int                     // the probable column of the record's next key
-	values    [][]byte
-	omitted   []string // the keys that had no column, in order of appearance
-	isOmitted map[string]bool
-	quoted    int64  // the number of cells that got a leading quote
-	row       []byte // a buffer for a row before it is escaped for a terminal
-	cell      []byte
-	safe      []byte // a buffer for a cell that was made safe for spreadsheets
+	walker   walker
+	visitor  func(key, value []byte) // the method value t.visit, kept to avoid an allocation for each record
+	columnOf map[string]int          // each key's column; unused if the user named the columns
+	next     int                     // the probable column of the record's next key
+	values   [][]byte
+	newKeys  []string // the keys of the current record that have no column
+	shared   *sharedColumns
+	isFork   bool   // the table takes new columns only from shared
+	growing  bool   // the heading is written last, so a new key gets a column
+	quoted   int64  // the number of cells that got a leading quote
+	row      []byte // a buffer for a row before it is escaped for a terminal
+	cell     []byte
+	safe     []byte // a buffer for a cell that was made safe for spreadsheets
 }
 
 func newTable(o *Options, fields []string) (*table, error) {
-	t := &table{opts: o, comma: ',', given: len(fields) > 0, columnOf: map[string]int{}, isOmitted: map[string]bool{}}
+	t := &table{opts: o, comma: ',', given: len(fields) > 0, columnOf: map[string]int{}, shared: new(sharedColumns)}
 	if o.Format == "tsv" {
 		t.comma = '\t'
 	}
@@ -47,29 +47,8 @@ func newTable(o *Options, fields []string) (*table, error) {
 	return t, nil
 }
 
-// heading appends the column names. If none were given, they are the keys of rec.
-func (t *table) heading(dst []byte, rec *Record) ([]byte, error) {
-	if !t.given {
-		if err := t.walker.load(rec); err != nil {
-			return dst, err
-		}
-		var columns []string
-		clear(t.columnOf)
-		isObject := t.walker.members(func(key, _ []byte) {
-			name := string(jsonl.AppendUnescaped(nil, key))
-			if _, there := t.columnOf[name]; !there {
-				t.columnOf[name] = len(columns)
-				columns = append(columns, name)
-			}
-		})
-		if !isObject {
-			return dst, errNoObject
-		}
-		if len(columns) == 0 {
-			return dst, errors.New("is an empty object, so it has no columns")
-		}
-		t.columns, t.values = columns, make([][]byte, len(columns))
-	}
+// heading appends the column names and a newline.
+func (t *table) heading(dst []byte) []byte {
 	begin := len(dst)
 	if t.opts.Prefix != NoPrefix {
 		name := map[Prefix]string{OffsetPrefix: "offset", IDPrefix: "id"}[t.opts.Prefix]
@@ -81,7 +60,7 @@ func (t *table) heading(dst []byte, rec *Record) ([]byte, error) {
 		}
 		dst = t.appendText(dst, []byte(name))
 	}
-	return t.escapeRow(dst, begin), nil
+	return append(t.escapeRow(dst, begin), '\n')
 }
 
 // escapeRow escapes the row dst[begin:] for a terminal, if Options.Visible is set. Tabs
@@ -99,8 +78,6 @@ func (t *table) escapeRow(dst []byte, begin int) []byte {
 	return AppendVisible(dst, rest)
 }
 
-var errNoObject = errors.New("is not an object, so it has no column names")
-
 func (t *table) append(dst []byte, rec *Record) ([]byte, error) {
 	values, err := t.find(rec)
 	if err != nil {
@@ -116,10 +93,18 @@ func (t *table) append(dst []byte, rec *Record) ([]byte, error) {
 		}
 		dst = t.appendValue(dst, raw)
 	}
-	if len(dst) == begin && t.comma == ',' {
-		dst = append(dst, `""`...) // many readers skip an empty line
+	if len(dst) == begin && !t.growing {
+		dst = t.appendEmptyRow(dst)
 	}
 	return t.escapeRow(dst, begin), nil
+}
+
+// appendEmptyRow appends the text of a row whose only cell is empty.
+func (t *table) appendEmptyRow(dst []byte) []byte {
+	if t.comma == ',' {
+		return append(dst, `""`...) // many readers skip an empty line
+	}
+	return dst
 }
 
 // find returns the values of the columns, nil where one is missing.
@@ -127,37 +112,7 @@ func (t *table) find(rec *Record) ([][]byte, error) {
 	if t.given {
 		return rec.find(&t.fields)
 	}
-	if err := t.walker.load(rec); err != nil {
-		return nil, err
-	}
-	clear(t.values)
-	t.next = 0
-	if !t.walker.members(t.visitor) {
-		return nil, cmp.Or(jsonl.CheckStrict(rec.json(), -1), errNoObject)
-	}
-	return t.values, nil
-}
-
-// visit stores a member of the record in its column. It tries the next column first, because most
-// records have their keys in column order.
-func (t *table) visit(key, value []byte) {
-	if t.next < len(t.columns) && string(key) == t.columns[t.next] {
-		t.values[t.next] = value
-		t.next++
-		return
-	}
-	if bytes.IndexByte(key, '\\') >= 0 {
-		t.cell = jsonl.AppendUnescaped(t.cell[:0], key)
-		key = t.cell
-	}
-	i, there := t.columnOf[string(key)]
-	if there {
-		t.values[i] = value
-		t.next = i + 1
-	} else if len(t.omitted) < MaxOmitted && !t.isOmitted[string(key)] {
-		t.isOmitted[string(key)] = true
-		t.omitted = append(t.omitted, string(key))
-	}
+	return t.findByKeys(rec)
 }
 
 // distinct removes duplicates, and keeps the order.

@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -43,8 +44,7 @@ type Printer struct {
 	buf       []byte
 	rejected  int
 	printed   bool
-	// named counts the keys that a warning has named because the CSV or TSV output has no column for them.
-	named int
+	held      *heldRows // the rows that wait for the heading of their table; nil if rows are written at once
 	// fields, if not nil, lists the fields of the first records. It is used to suggest a similar name if the user asks for
 	// a field that is absent.
 	fields *fieldstats.Profile
@@ -65,7 +65,7 @@ func (e *FormatError) Error() string { return e.Err.Error() }
 func (e *FormatError) Unwrap() error { return e.Err }
 
 // Print writes one record. valid reports that it is known to be valid JSON. The error is a
-// [*FormatError] or comes from stdout.
+// [*FormatError], wraps a [*recordfmt.KeyError], or comes from the output.
 func (p *Printer) Print(rec *query.Record, valid bool) error {
 	if !p.RawText || !p.Console.Out.Terminal {
 		return p.print(rec, rec.Data, valid)
@@ -80,13 +80,11 @@ func (p *Printer) Print(rec *query.Record, valid bool) error {
 }
 
 func (p *Printer) print(rec *query.Record, data []byte, valid bool) (err error) {
-	p.buf, err = p.own.append(p.buf[:0], p, p.Layout, rec, data, valid)
-	if err != nil {
+	p.buf, err = p.own.appendOutput(p.buf[:0], p, p.Layout, rec, data, valid)
+	if _, noColumn := err.(*recordfmt.KeyError); noColumn {
+		return fmt.Errorf("%s: %s: %w", p.Path, RecordName(rec.ID), err)
+	} else if err != nil {
 		return &FormatError{err}
-	}
-	// One more warning names all later keys, unless the output may never end.
-	if len(p.Layout.Omitted()) > p.named && (p.named == 0 || p.Console.Out.Following()) {
-		p.reportOmitted()
 	}
 
 	const sampleRecords, samplePaths = 100, 1000
@@ -99,7 +97,16 @@ func (p *Printer) print(rec *query.Record, data []byte, valid bool) (err error) 
 	} else if !p.settled.Load() && p.Layout.Settled() {
 		p.settled.Store(true)
 	}
-	return p.Console.Out.WriteLine(p.buf, "")
+	_, err = p.Write(p.buf)
+	return err
+}
+
+// Write writes the text that a formatter of [Printer.Fork] has made.
+func (p *Printer) Write(text []byte) (int, error) {
+	if p.held != nil {
+		return p.held.write(text)
+	}
+	return p.Console.Out.Write(text)
 }
 
 // scratch holds the buffers that one goroutine needs to format records.
@@ -178,9 +185,9 @@ func (p *Printer) Fork() query.Formatter {
 	p.forks = append(p.forks, layout)
 	var s scratch
 	return func(dst []byte, rec *query.Record, valid bool) ([]byte, bool) {
-		omitted, quoted := len(layout.Omitted()), layout.Quoted()
-		dst, err := s.append(dst, p, layout, rec, rec.Data, valid)
-		accepted := err == nil && len(layout.Omitted()) == omitted
+		quoted := layout.Quoted()
+		dst, err := s.appendOutput(dst, p, layout, rec, rec.Data, valid)
+		accepted := err == nil
 		if accepted && layout.Quoted() > quoted {
 			p.quoted.Add(layout.Quoted() - quoted)
 		}
@@ -224,11 +231,12 @@ func (p *Printer) Separate() error {
 	if !p.Console.Out.Terminal {
 		return nil
 	}
-	return p.Console.Out.WriteLine(nil, "--\n")
+	_, err := p.Write(p.appendVerbatim(nil, "--\n"))
+	return err
 }
 
 // Finish prints the header of a table without rows and the final warnings. It returns
-// [query.ErrSkipped] if a record was rejected.
+// [query.ErrSkipped] if a record was rejected. Rows that were held must have been released.
 func (p *Printer) Finish() error {
 	err := p.Console.Out.WriteLine(p.Layout.Heading(nil), "")
 	p.ReportMissingFields()
@@ -241,27 +249,12 @@ func (p *Printer) Finish() error {
 	return err
 }
 
-// reportOmitted names the keys without a column that it has not named before.
-func (p *Printer) reportOmitted() {
-	keys := p.Layout.Omitted()
-	if len(keys) == p.named {
-		return
-	}
-	names := ui.Visible(strings.Join(keys[p.named:], ", "))
-	if len(keys) == recordfmt.MaxOmitted {
-		names += " and any further keys"
-	}
-	p.named = len(keys)
-	p.Console.Warn(notice.Newf(notice.FieldsOmitted, p.Path, "omitted %s, because the first record determines the columns; use --fields to choose them", names))
-}
-
-// ReportMissingFields warns of keys that had no column, of cells that were changed, and of requested fields that no
-// printed record had. It suggests similar ones. The workers must have stopped.
+// ReportMissingFields warns of cells that were changed, and of requested fields that no printed record had. It
+// suggests similar ones. The workers must have stopped.
 func (p *Printer) ReportMissingFields() {
 	if n := p.Layout.Quoted() + p.quoted.Load(); n > 0 {
 		p.Console.Warn(notice.Newf(notice.CellsQuoted, p.Path, "put a ' before %s that a spreadsheet would run as a formula; to keep the text exact, add --raw-cells", ui.Count(n, "cell")))
 	}
-	p.reportOmitted()
 	if p.fields == nil {
 		return
 	}
