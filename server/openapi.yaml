@@ -306,7 +306,7 @@ paths:
         - {name: by, in: query, description: "Fields to group by, such as `level(),user.id`, `pattern()` or `items[].name`.", schema: {type: string}}
         - {name: every, in: query, description: "The length of time buckets, such as `5m` or `1d`.", schema: {type: string}}
         - {name: top, in: query, description: Keep only this many of the largest groups., schema: {type: integer, minimum: 0}}
-        - {name: stats, in: query, description: "Add the sum, min, mean, max and percentiles of this field.", schema: {type: string}}
+        - {name: stats, in: query, description: "Add the sum, min, mean, max and percentiles of these fields, such as `ms` or `usage.in,usage.out`. With several, the columns have names such as `usage.in_sum`. Above 524,288 numbers in all groups and fields together, a group may have estimated percentiles and the key `percentiles_estimated`, or `FIELD_percentiles_estimated`.", schema: {type: string}}
         - {name: distinct, in: query, description: "Add the number of distinct values of this field. Above 524,288 values in all groups together, a group may have an estimate and the key `distinct_estimated`.", schema: {type: string}}
         - {name: share, in: query, description: "Add the fraction of each group that matches this filter, which is as in `where`, from 0 to 1.", schema: {type: string}}
         - {name: sample, in: query, description: Count only this random fraction of the records. The counts are not scaled., schema: {type: number, minimum: 0, maximum: 1}}

@@ -140,7 +140,7 @@ func summaries() map[string]summary {
 			{"by", "count by the values of fields, such as level,user.id"},
 			{"every", "count in time buckets, such as 5m or 1d"},
 			{"top", "print only the N largest groups"},
-			{"stats", "add the sum, min, mean, max and percentiles of FIELD"},
+			{"stats", "add the sum, min, mean, max and percentiles of FIELDS"},
 			{"distinct", "add the number of distinct values of FIELD"},
 			json,
 		}},
