@@ -14,9 +14,10 @@ import (
 	"example.com/jlq/topic"
 )
 
-// ErrSkipped is returned by a query that delivered all its other results but
-// skipped records while Query.OnBad was [Report], or whose JQ program failed on some
-// records. Query.Notify receives the details.
+// ErrSkipped is matched by the error of a query that has delivered all the results that it could, but not the
+// whole answer. Either it skipped records while Query.OnBad was [Report], its JQ program failed on some, or the
+// result has a gap as [BadPolicy] describes. For a gap, the error also wraps the [reader.Notice] of the cause.
+// Query.Notify receives the details.
 var ErrSkipped = errors.New("some records were skipped because they are invalid, are too large, or made the jq program fail")
 
 // RecordError reports the record at which a query stopped. The record is not valid

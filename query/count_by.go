@@ -107,9 +107,12 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 	if g.Share != nil {
 		scan.frontEnd.reads = append(scan.frontEnd.reads, g.Share.compiled.FirstKeys()...)
 	}
+	var gaps notice.Gaps
 	warnOf := func(code notice.Code, path, layout string, args ...any) {
+		n := notice.Newf(code, path, layout, args...)
+		gaps.Add(n)
 		if scan.Notify != nil {
-			scan.Notify(warning(notice.Newf(code, path, layout, args...)))
+			scan.Notify(warning(n))
 		}
 	}
 	warn := func(code notice.Code, layout string, args ...any) { warnOf(code, s.path, layout, args...) }
@@ -136,7 +139,7 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 			scope = "among the selected records, "
 		}
 		opts.Share = g.Share.compiled.Watch(false, func(err error) { warn(filter.Code(err), "share: %s%v", scope, err) })
-		opts.Share.WarnLog = func(member int, err error) { warnOf(notice.LevelUncertain, s.sources()[member].path, "share: %v", err) }
+		opts.Share.WarnLog = func(member int, err error) { warnOf(filter.Code(err), s.sources()[member].path, "share: %v", err) }
 		if scope != "" {
 			opts.Share.Logs = func() []iter.Seq[[]byte] { return s.newestRecords(ctx) }
 		}
@@ -144,7 +147,7 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 	scan.parent.histogram = newHistogram(&scan, opts)
 	table, stats, err := Aggregate(ctx, s, &scan, func() *tally.Table { return tally.New(opts) })
 	table.Flush() // This cancels ctx if the last records exceed the limits on groups.
-	if err = cmp.Or(context.Cause(ctx), err); err != nil && err != ErrSkipped {
+	if err = cmp.Or(context.Cause(ctx), err); err != nil && !errors.Is(err, ErrSkipped) {
 		return nil, err
 	}
 
@@ -176,7 +179,7 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 		warn(notice.ValuesOmitted, `some records have a key with [] in its name, and %d that have neither the key nor an element are left out; to count them as null, quote the key, as in '."tags[]"'`, table.Empty)
 	}
 	if m := table.RivalLevels; m.Count > 0 {
-		warn(notice.LevelUncertain, "%s, as in %s", describeRivalLevels(m.Count, stats.Matched, m.Example), notice.Option("by", "level"))
+		warn(notice.LevelUnusable, "%s, as in %s", describeRivalLevels(m.Count, stats.Matched, m.Example), notice.Option("by", "level"))
 	}
 	if m := table.NotArrays; m.Count > 0 {
 		warn(notice.ValuesOmitted, "the value before [] is not an array in %d of %d records (for example %s); the result omits those values", m.Count, stats.Matched, m.Example)
@@ -265,7 +268,7 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 			return nil, context.Cause(ctx)
 		}
 	}
-	return counts, err
+	return counts, scan.failAtGap(&gaps, err)
 }
 
 // statsPrefixes returns, for each summarized field, the text that precedes "sum" and the other statistics in the

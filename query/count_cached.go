@@ -51,8 +51,8 @@ func newHistogram(q *Query, opts *tally.Options) *histogram {
 		}
 		patterns = q.Grep.source
 	}
-	// A query without Notify caches no data for the filter's warnings, so it must not share a cache key with one that warns.
-	watched := q.Notify != nil
+	// A query that does not watch its filter caches no data for warnings, so it must not share a cache key with one that does.
+	watched := q.watchesFilter()
 	return &histogram{opts, digest(q.Filter.compiled.String(), patterns, q.Times.Field, watched)}
 }
 

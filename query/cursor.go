@@ -176,7 +176,7 @@ func (r *run) firstOffsets(s *Source, q Query) (map[logKey]uint64, error) {
 		return nil
 	})
 	// A log without timestamps is no error when it is followed, because later records may have them.
-	if err == ErrSkipped || r.Follow && errors.Is(err, reader.ErrNoTime) {
+	if errors.Is(err, ErrSkipped) || r.Follow && errors.Is(err, reader.ErrNoTime) {
 		err = nil
 	}
 	return first, err

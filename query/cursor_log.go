@@ -49,7 +49,7 @@ func (r *run) resumeLog(saved Cursor) (_ progress, err error) {
 			return nil, fmt.Errorf("%s: %w: it includes a partition %d", s.path, position.ErrDiverged, n)
 		}
 		if s.topic != nil && slices.Contains(s.topic.Meta().Deleted, n) {
-			r.notices.warn(notice.RecordsTrimmed, topic.PartitionPath(s.path, n), "the partition was deleted, with any records from offset %d on", p.at[n].Offset)
+			r.notices.warn(notice.RecordsMissed, topic.PartitionPath(s.path, n), "the partition was deleted, with any records from offset %d on", p.at[n].Offset)
 			delete(p.at, n)
 		}
 	}

@@ -188,7 +188,7 @@ func (d *decoder) run() {
 func (d *decoder) decodeFile(file *growingFile) error {
 	err := d.decode(file)
 	for _, text := range d.format.Warnings() {
-		d.query.notices.warn(notice.InputIncomplete, file.path, "%s", text)
+		d.query.notices.warn(notice.InputAmbiguous, file.path, "%s", text)
 	}
 	return err
 }

@@ -28,8 +28,9 @@ const (
 )
 
 // envelopeWatch looks for signs that the records of one source are wrapped in envelopes, such as
-// Docker's or journald's. It warns once if a [Framing] that unwraps them could change the result. Only
-// one goroutine may call block and end. The other methods are safe for concurrent use.
+// Docker's or journald's. It warns once if a [Framing] that unwraps them could change the result, and
+// reports a gap if they hide a field that selects or groups the records. Only one goroutine may call block and
+// end. The other methods are safe for concurrent use.
 type envelopeWatch struct {
 	report  func(*reader.Notice) // receives the warning
 	follows bool                 // the query has Follow
@@ -38,13 +39,18 @@ type envelopeWatch struct {
 	keys    []string                 // the top-level keys and the functions that the query names
 	grep    *Grep
 
+	deciding     []string                 // the result of [run.decidingKeys]
+	decidingUses map[frame.Kind]frame.Use // the part of uses that comes from those keys
+
 	patience atomic.Int32 // the number of lines still to examine before the source counts as having no envelope
 	found    atomic.Bool  // some line was an envelope
 	journal  atomic.Bool  // the first envelope that was found is a journal entry
 	warned   atomic.Bool
+	failed   atomic.Bool // a gap was reported
 	// list is a pending warning that the input is a single JSON value that may hold an array of records, or "". It is
 	// dropped if a second block of lines follows.
-	list string
+	list      string
+	listHides bool // that array has a field that selects or groups the records
 }
 
 // watchEnvelopes prepares r.envelopes, which warn if records are wrapped in another format, such as Docker's. It
@@ -52,8 +58,10 @@ type envelopeWatch struct {
 func (r *run) watchEnvelopes() {
 	uses, keys := map[frame.Kind]frame.Use{}, r.firstKeys()
 	patternKeys := r.patternKeys()
+	decides := len(r.decidingKeys()) > 0
+	heeded := r.Notify != nil || r.seeksGaps() && decides
 	for _, kind := range [...]frame.Kind{frame.Docker, frame.Journald, frame.OTLP, frame.Logfmt, frame.Array} {
-		if use := r.envelopeUse(kind, keys, patternKeys); use != 0 && r.Notify != nil {
+		if use := r.envelopeUse(kind, keys, patternKeys); use != 0 && heeded {
 			uses[kind] = use
 		}
 	}
@@ -64,7 +72,10 @@ func (r *run) watchEnvelopes() {
 	var probed []*input
 	for _, in := range r.inputs {
 		s := in.source
-		if len(uses) == 0 || r.envelopes[in.member] != nil || cmp.Or(s.opts, &Options{}).Framing != "" {
+		framing := frame.Kind(cmp.Or(s.opts, &Options{}).Framing)
+		ignored := !s.plain && framing.Envelope() // A partition is never unwrapped.
+		chosen := framing != "" && !(ignored && decides)
+		if len(uses) == 0 || r.envelopes[in.member] != nil || chosen {
 			continue
 		}
 		r.envelopes[in.member] = r.newEnvelopeWatch(s, uses, slices.Concat(keys, patternKeys))
@@ -85,8 +96,29 @@ func (r *run) watchEnvelopes() {
 func (r *run) newEnvelopeWatch(s *Source, uses map[frame.Kind]frame.Use, keys []string) *envelopeWatch {
 	report := func(n *reader.Notice) { r.notices.notify(warning(n)) }
 	w := &envelopeWatch{report: report, follows: r.Follow, source: s, uses: uses, keys: keys, grep: r.Grep}
+	w.deciding, w.decidingUses = r.decidingKeys(), map[frame.Kind]frame.Use{}
+	for _, kind := range [...]frame.Kind{frame.Docker, frame.Journald, frame.OTLP} {
+		w.decidingUses[kind] = r.envelopeUse(kind, w.deciding) & (frame.UseLevel | frame.UseFields)
+	}
 	w.patience.Store(64)
 	return w
+}
+
+// decidingKeys returns the top-level keys by which the query selects or groups records, and level() if it uses that.
+// If a wrapper hides one of them, the result is wrong. Other keys only affect how a result is shown.
+func (r *run) decidingKeys() []string {
+	keys := []string{filter.FirstKey(r.Related), filter.FirstKey(r.Latest)}
+	if r.Filter != nil {
+		keys = append(keys, r.Filter.compiled.FirstKeys()...)
+	}
+	if r.form.summarizes() {
+		for _, field := range r.frontEnd.reads {
+			keys = append(keys, filter.FirstKey(field))
+		}
+	}
+	return slices.DeleteFunc(keys, func(key string) bool {
+		return key == "" || key == "." || strings.HasSuffix(key, "()") && key != filter.LevelField
+	})
 }
 
 // firstKeys returns the top-level keys and the functions that the query names.
@@ -207,7 +239,7 @@ func (w *envelopeWatch) block(lines reader.Lines, first bool) {
 		return
 	}
 	w.examine(lines.Data)
-	w.list = ""
+	w.list, w.listHides = "", false
 	switch {
 	case !first || w.found.Load() || w.uses[frame.Array] == 0 || w.follows:
 	case lines.Large != nil:
@@ -218,9 +250,10 @@ func (w *envelopeWatch) block(lines reader.Lines, first bool) {
 		switch key := frame.ListKey(record, alone); {
 		case key == "" || slices.Contains(w.keys, key):
 		case !alone:
-			w.warn(frame.Array, fmt.Sprintf("each object around an array %.40q is read as a single record", key))
+			w.warn(frame.Array, fmt.Sprintf("each object around an array %.40q is read as a single record", key), w.hidesInList(record))
 		default:
 			w.list = fmt.Sprintf("the object around the array %.40q is read as a single record", key)
+			w.listHides = w.hidesInList(record)
 		}
 	}
 }
@@ -229,7 +262,7 @@ func (w *envelopeWatch) block(lines reader.Lines, first bool) {
 // records, end warns of that, unless format detection has already suggested another framing in f.Maybe. w may be nil.
 func (w *envelopeWatch) end(f frame.Format) {
 	if w != nil && w.list != "" && f.Maybe == frame.Auto {
-		w.warn(frame.Array, w.list)
+		w.warn(frame.Array, w.list, w.listHides)
 	}
 }
 
@@ -257,21 +290,22 @@ func (w *envelopeWatch) examine(lines []byte) {
 	for line := range bytes.Lines(lines) {
 		switch kind, reason := frame.Examine(line, w.uses, otlp.IsBatch); {
 		case kind == frame.Auto:
-			if !w.found.Load() && w.patience.Add(-1) <= 0 {
-				return
+			if !w.found.Load() {
+				w.patience.Add(-1)
 			}
 		case w.uses[kind] == 0, kind == frame.Logfmt && reason == "":
 			w.patience.Store(0)
-			return
 		case reason != "":
-			w.warn(kind, reason)
-			return
+			w.found.Store(true)
+			w.warn(kind, reason, w.hidesInEnvelope(kind, line))
 		case w.uses[kind]&frame.UseText != 0 && w.missesText(line):
-			w.warn(kind, "a MESSAGE is an array, whose text is not read")
-			return
+			w.warn(kind, "a MESSAGE is an array, whose text is not read", false)
 		case !w.found.Load():
 			w.found.Store(true)
 			w.journal.Store(kind == frame.Journald)
+		}
+		if w.patience.Load() <= 0 {
+			return
 		}
 	}
 }
@@ -291,10 +325,59 @@ func (w *envelopeWatch) missesText(entry []byte) bool {
 	return w.grep.matcher.Selects(decoded) != w.grep.matcher.Selects(entry)
 }
 
-func (w *envelopeWatch) warn(kind frame.Kind, reason string) {
-	w.patience.Store(0)
-	if path := w.source.path; !w.warned.Swap(true) {
+// hidesInEnvelope reports whether line, an envelope of the given kind, keeps a deciding key from the query.
+func (w *envelopeWatch) hidesInEnvelope(kind frame.Kind, line []byte) bool {
+	if _, reason := frame.Examine(line, w.decidingUses, otlp.IsBatch); reason == "" {
+		return false
+	}
+	record := frame.Unwrap(kind, line)
+	if record == nil { // A batch or a part of a split message may have any field.
+		return true
+	}
+	return slices.ContainsFunc(w.deciding, func(key string) bool {
+		if key == filter.LevelField {
+			return jsonl.Detect(record).Level != 0
+		}
+		return !kind.Owns(key) && bytes.Contains(record, []byte(key))
+	})
+}
+
+// hidesInList reports whether a deciding key occurs only below the top level of object, which holds an array of records.
+func (w *envelopeWatch) hidesInList(object []byte) bool {
+	if len(w.deciding) == 0 {
+		return false
+	}
+	var own []string
+	hasLevels := false
+	jsonl.Members(jsonl.SkipBOM(object), func(key, value []byte) {
+		own = append(own, string(key))
+		if !bytes.HasPrefix(value, []byte("[")) {
+			return
+		}
+		for element := range jsonl.Elements(value) {
+			hasLevels = hasLevels || jsonl.Detect(element).Level != 0
+		}
+	})
+	return slices.ContainsFunc(w.deciding, func(key string) bool {
+		if key == filter.LevelField {
+			return hasLevels
+		}
+		return !slices.Contains(own, key) && bytes.Contains(object, []byte(key))
+	})
+}
+
+// warn reports envelopes of the given kind. hides says that they keep a deciding key from the query, which is a gap.
+// Otherwise the watch goes on for as long as a later line could do so.
+func (w *envelopeWatch) warn(kind frame.Kind, reason string, hides bool) {
+	if hides || w.decidingUses[kind] == 0 {
+		w.patience.Store(0)
+	}
+	code, reported := notice.InputAmbiguous, &w.warned
+	if hides {
+		code, reported = notice.RecordsWrapped, &w.failed
+	}
+	if path := w.source.path; !reported.Swap(true) {
 		doubt := &frame.AmbiguousError{Path: path, Maybe: kind, Reason: reason, Stored: !w.source.plain}
-		w.report(notice.New(notice.InputAmbiguous, path, doubt))
+		w.report(notice.New(code, path, doubt))
 	}
 }

@@ -346,7 +346,9 @@ func (r *run) topicArrivals(member int, from map[int]uint64) arrivals {
 		Dropped:     func(i int, gone *partition.RangeError) { r.notices.notifyTrimmed(s.pathOf(id(i)), id(i), gone) },
 	}
 	if !r.notices.unheard {
-		opts.Notify = func(i int, n *reader.Notice) { r.notices.forReader(s.pathOf(id(i)), id(i))(n) }
+		opts.Notify = func(i int, n *reader.Notice) {
+			r.notices.notify(Event{Kind: Warning, Path: s.pathOf(id(i)), ID: id(i), Err: n})
+		}
 	}
 	live := s.topic.Follow(r.ctx, from, opts)
 	return func(yield func(arrival, error) bool) {

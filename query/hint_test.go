@@ -37,7 +37,7 @@ func TestLateEnvelopeWarning(t *testing.T) {
 					}
 				}
 				_, err := source.Run(t.Context(), &q, func(*query.Record) error { return nil })
-				require.NoError(t, err)
+				require.Equal(t, want > 0, err != nil, "%v", err)
 				require.Equal(t, want, warnings)
 			}
 		}

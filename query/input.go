@@ -107,7 +107,7 @@ func (r *run) openInputs() error {
 // openViews sets in.log to a view of log that has the query's context, and its policy for damage.
 func (in *input) openViews(log *reader.Log) {
 	r := in.run
-	opts := reader.ViewOptions{RejectNUL: true, OnMismatch: r.mismatchPolicy(), Notify: r.notices.forReader(in.path, in.id)}
+	opts := reader.ViewOptions{RejectNUL: true, OnMismatch: r.mismatchPolicy(), Notify: r.notices.forReader(log, in.path, in.id)}
 	if r.OnBad == Skip {
 		opts.Skip = in.skipDamage
 	} else if r.bad.skipsLarge {

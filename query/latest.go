@@ -67,7 +67,7 @@ func (r *run) findLatest() (err error) {
 
 	var table latestTable
 	var single []byte
-	doubted := false
+	reported := map[notice.Code]bool{}
 	limit := cmp.Or(r.MaxBytes, 1<<30)
 	stats, err := r.runPass(pass, func(row *row) error {
 		key := logKey{row.Source, row.ID.Partition}
@@ -88,8 +88,8 @@ func (r *run) findLatest() (err error) {
 		table.prefetch(data)
 		for s := range keyEntries(data) {
 			if len(s.key()) > 0 {
-				if oldLog, oldTime := table.put(s, n); oldLog != n && !doubted {
-					doubted = l.doubtOrder(r.notices, &l.logs[oldLog], log, oldTime, s.time())
+				if oldLog, oldTime := table.put(s, n); oldLog != n && !reported[notice.OrderWrong] {
+					l.doubtOrder(r.notices, reported, &l.logs[oldLog], log, oldTime, s.time())
 				}
 				continue
 			}
@@ -156,26 +156,28 @@ func (l *latest) collect(table *latestTable) {
 }
 
 // doubtOrder is called when a record replaces one from another log as the latest with its value. next is the log of the
-// replacing record, and old that of the replaced one. doubtOrder warns, and returns true, if the replacing record may
-// be the older one. The times are in µs since 1970, or 0 if they are unknown.
-func (l *latest) doubtOrder(notices *notifier, old, next *survivors, oldTime, nextTime int64) bool {
+// replacing record, and old that of the replaced one. doubtOrder warns if the replacing record is or may be the older
+// one, unless reported has the code of that warning. The times are in µs since 1970, or 0 if they are unknown.
+func (l *latest) doubtOrder(notices *notifier, reported map[notice.Code]bool, old, next *survivors, oldTime, nextTime int64) {
 	timed := oldTime != 0 && nextTime != 0
-	var text string
+	code, text := notice.OrderWrong, ""
 	switch {
 	case timed && nextTime > oldTime:
-		return false
+		return
 	case old.member == next.member, l.order == ByTime && (!timed || nextTime < oldTime):
-		text = "the timestamps do not show which record is the latest"
+		code, text = notice.OrderDoubtful, "the timestamps do not show which record is the latest"
 	case timed && nextTime < oldTime:
 		text = "an older record counts as the latest, because its log is read later; add --order time"
 	// The shell lists app.log before the older app.log.1.
 	case !timed && strings.HasPrefix(filepath.Base(next.path), filepath.Base(old.path)+"."):
 		text = "the rotated file is read later, so its record counts as the latest; name the oldest file first"
 	default:
-		return false
+		return
 	}
-	notices.warn(notice.OrderDoubtful, next.path, "a value of %s is also in %s, and %s", l.field, old.path, text)
-	return true
+	if !reported[code] {
+		reported[code] = true
+		notices.warn(code, next.path, "a value of %s is also in %s, and %s", l.field, old.path, text)
+	}
 }
 
 // keeps reports whether Query.Latest keeps a record. It is not safe for concurrent use.

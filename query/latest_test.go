@@ -41,6 +41,9 @@ func TestLatestKeepsTheLastOfEachValue(t *testing.T) {
 				return v != "" && v != "null" && (last[v].ID != rec.ID || last[v].Source != rec.Source)
 			})
 			q.Latest = field
+			if !f.single() && q.Order == BySource {
+				q.OnBad = Skip // The times of the logs overlap, so reading one after another is a gap.
+			}
 			requireResults(t, rng, f.Source, q, want)
 		}
 	}

@@ -195,11 +195,16 @@ func (r *run) classify(line []byte, source string, valid bool, notes *filter.Not
 	return candidate, err
 }
 
+// watchesFilter reports whether the query collects the evidence for notices about its filter.
+func (q *Query) watchesFilter() bool {
+	return q.Filter != nil && q.seeksGaps() && (q.Notify != nil || q.Filter != validRecords)
+}
+
 // watchFilter replaces r.Filter by a copy that warns if the filter does not fit the records, for example if it names a
 // field that none has. It makes a copy because other queries may share the original. ctx is the caller's context, which
 // outlasts r.ctx.
 func (r *run) watchFilter(ctx context.Context) {
-	if r.Filter == nil || r.Notify == nil {
+	if !r.watchesFilter() {
 		return
 	}
 	endless := r.Follow || slices.ContainsFunc(r.inputs, (*input).pipe)
@@ -218,7 +223,7 @@ func (r *run) watchFilter(ctx context.Context) {
 			r.tracker.mu.Lock()
 			defer r.tracker.mu.Unlock()
 		}
-		r.notices.warn(notice.LevelUncertain, r.source.sources()[member].path, "%w", err)
+		r.notices.warn(filter.Code(err), r.source.sources()[member].path, "%w", err)
 		r.notices.reportCursorStart()
 	}
 	watch.Selects = func(line []byte) bool {

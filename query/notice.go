@@ -86,6 +86,9 @@ type notifier struct {
 	// logger, and checks that could only produce a warning are left out.
 	unheard bool
 
+	gaps        notice.Gaps // makes the query fail at its end
+	acceptsLoss bool        // gaps does not receive the notices of records that no longer exist
+
 	// The run sets afterPass and mergeDoubts without a lock, before the goroutines that read them start.
 	rereads   bool        // the query reads its logs in several passes, which can meet the same damage
 	afterPass bool        // an earlier pass has already reported every invalid, blank or oversized line
@@ -119,6 +122,10 @@ func (n *notifier) notify(e Event) {
 		n.skipped += e.Records
 	case e.Kind == JQFailed:
 		n.failed++
+	case e.Kind == Warning, e.Kind == Trimmed:
+		if problem := e.Notice(); !n.acceptsLoss || !notice.IsLoss(problem.Code) {
+			n.gaps.Add(problem)
+		}
 	}
 	if n.callback != nil {
 		if e.Path == "" && e.Kind != Scanned && e.Kind != Following {
@@ -153,14 +160,17 @@ func (n *notifier) notifyTrimmed(path string, id topic.ID, gone *partition.Range
 	n.notify(Event{Kind: Trimmed, Path: path, ID: id, Records: gone.Start - gone.Offset, Err: gone})
 }
 
-// forReader returns a callback that turns the notices of the reader of one log into Warning
-// events. It returns nil if the caller takes no events, so that the log's own callback or logger
-// receives them.
-func (n *notifier) forReader(path string, id topic.ID) func(*reader.Notice) {
-	if n.unheard {
-		return nil
+// forReader returns a callback that turns the notices of the reader of one log into Warning events. If the caller takes
+// no events, it passes them to log's own callback or logger, and only the gaps also become events.
+func (n *notifier) forReader(log *reader.Log, path string, id topic.ID) func(*reader.Notice) {
+	return func(problem *reader.Notice) {
+		if n.unheard {
+			private.Of(log).Notify(problem)
+		}
+		if !n.unheard || notice.IsGap(problem.Code) {
+			n.notify(Event{Kind: Warning, Path: path, ID: id, Err: problem})
+		}
 	}
-	return func(problem *reader.Notice) { n.notify(Event{Kind: Warning, Path: path, ID: id, Err: problem}) }
 }
 
 // warning returns a Warning event for n, without a record ID.
@@ -177,9 +187,11 @@ func (in *input) notify(n *reader.Notice) {
 // reportFraming warns if the detected format f may not be the one that the caller expects.
 func (in *input) reportFraming(f frame.Format) {
 	for _, text := range f.Warnings() {
-		in.run.notices.warn(notice.InputIncomplete, in.path, "%s", text)
+		in.run.notices.warn(notice.InputAmbiguous, in.path, "%s", text)
 	}
 	switch opts := in.source.opts; {
+	case f.Maybe == frame.Array && len(in.run.decidingKeys()) > 0:
+		in.warn(notice.RecordsWrapped, &frame.AmbiguousError{Path: in.path, Maybe: f.Maybe})
 	case f.Maybe != frame.Auto && !(f.Maybe == frame.Prefixed && opts.KeepPrefixes):
 		in.warn(notice.InputAmbiguous, &frame.AmbiguousError{Path: in.path, Maybe: f.Maybe})
 	case !in.source.origins.empty() && !in.source.searched && in.run.Grep != nil && opts.Framing == "":

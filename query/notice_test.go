@@ -62,18 +62,18 @@ func TestMismatchIsReportedOnce(t *testing.T) {
 				}
 				return errors.Join(err, s.Close())
 			}
-			require.ErrorIs(t, read(reader.MismatchFail), partition.ErrChecksum)
+			require.ErrorIs(t, read(reader.MismatchDefault), partition.ErrChecksum)
 			require.NoError(t, read(reader.MismatchIgnore))
 			require.Empty(t, logged.String())
-			require.NoError(t, read(reader.MismatchDefault))
+			require.NoError(t, read(reader.MismatchWarn))
 			require.Equal(t, 1, strings.Count(logged.String(), "code=checksum_mismatch"))
 			if !q.Follow && name != "get" {
 				q.OnBad = Skip
-				require.NoError(t, read(reader.MismatchDefault))
+				require.NoError(t, read(reader.MismatchWarn))
 				require.Contains(t, logged.String(), "code=records_damaged")
 			}
 			q.OnBad = Fail
-			require.ErrorIs(t, read(reader.MismatchDefault), partition.ErrChecksum)
+			require.ErrorIs(t, read(reader.MismatchWarn), partition.ErrChecksum)
 
 			var heard []string
 			q.OnBad = Report
@@ -82,7 +82,7 @@ func TestMismatchIsReportedOnce(t *testing.T) {
 					heard = append(heard, fmt.Sprint(n.Code, " ", e.ID.Partition, n.From, n.To, errors.Is(e.Err, partition.ErrChecksum)))
 				}
 			}
-			require.NoError(t, read(reader.MismatchDefault))
+			require.NoError(t, read(reader.MismatchWarn))
 			require.Equal(t, []string{"checksum_mismatch 1 0 2 true"}, heard)
 			require.Empty(t, logged.String())
 		})

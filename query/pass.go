@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
 	"example.com/jlq/internal/storage/position"
@@ -130,7 +131,7 @@ func (r *run) newPass() *run {
 func (r *run) runPass(pass *run, deliver func(*row) error) (Stats, error) {
 	stats, err := pass.execute(r.ctx, r.source, deliver)
 	r.notices.afterPass = true
-	if err == ErrSkipped { // r has counted the skipped records, and returns ErrSkipped at its own end.
+	if errors.Is(err, ErrSkipped) { // r has received the events, and fails at its own end.
 		err = nil
 	}
 	return stats, err

@@ -41,6 +41,7 @@ type frontEndOptions struct {
 	streamTimes  func(...time.Time)    // receives the time span of each stream; may be nil
 	nth          uint64                // the number of the first record to read, counted from 1; 0 leaves that to Query.Range
 	reportsKept  bool                  // the query warns of the first invalid line among its results
+	acceptsLoss  bool                  // records that no longer exist are reported, but do not make the query fail
 	verifies     bool                  // the query warns of the input's format as a count does
 }
 
@@ -60,8 +61,9 @@ func (q *privateQuery) SetFeed(f feed) { q.frontEnd.feed = f }
 // from several goroutines.
 func (q *privateQuery) OmitFiles(omit func(path string) bool) { q.frontEnd.omitFile = omit }
 
-// StartAtNth makes a query without a Range start at the nth record, which has offset n-1 even after a trim. The query
-// warns if that record was trimmed or lies beyond the end, where a follower waits for it. If n is above 1, the source
+// StartAtNth makes a query without a Range start at the nth record, which has offset n-1 even after a trim. A trim of
+// that record is a gap, unless n is 1. The query warns if it lies beyond the end, where a follower waits for it.
+// If n is above 1, the source
 // must be one partition, file or stream.
 func (q *privateQuery) StartAtNth(n uint64) { q.frontEnd.nth = n }
 
@@ -101,6 +103,10 @@ func (q *privateQuery) SetPlaces(places *rotation.Places) { q.frontEnd.places = 
 // SetOnMismatch overrides what Query.OnBad implies for checksum mismatches. With reader.MismatchFail, even a count
 // without a filter reads the records.
 func (q *privateQuery) SetOnMismatch(policy reader.MismatchPolicy) { q.frontEnd.onMismatch = policy }
+
+// AcceptLostRecords makes the query succeed although retention or a rotation has removed records that it asks for. It is
+// for a caller that passes the notice on and continues.
+func (q *privateQuery) AcceptLostRecords() { q.frontEnd.acceptsLoss = true }
 
 // ReportKeptLines makes a query that parses no records, but whose Query.OnBad is [Skip] or [Fail], warn of the first
 // line among its results that is not JSON. It applies only to plain files and streams.

@@ -29,10 +29,13 @@
 // Query.Shuffle and Query.MaxBytes. It stops promptly when its context ends and returns the context's
 // cause. No goroutine outlives it, except one that is blocked on a FIFO or io.Reader.
 //
+// A nil error means that the answer is whole. A query that knows of lost, omitted or misread records fails,
+// unless Query.OnBad is [Skip]; see [BadPolicy].
+//
 // If a trim overtakes a read, in either direction, the query fails with a
 // *partition.RangeError. A query that follows the log reports a [Trimmed] event instead and
-// continues. A trim causes only a [Warning] event if it comes before a forward read reaches the
-// partition, or if it cuts short the search for [Last] or a reverse read of Query.Spans.
+// continues. A query also continues, after a [Warning] event, if the trim comes before a forward read reaches the
+// partition, or cuts short the search for [Last] or a reverse read of Query.Spans. Its result then has a gap.
 //
 // Unless it follows them, a query reads the plain files that their paths name when it starts,
 // even if they are rotated meanwhile. A last line without a newline is a record only if it is a
@@ -77,7 +80,8 @@ type Query struct {
 	// available. If it points to the zero Cursor, Range.From, Times.Since or [Last] selects the start; otherwise they are
 	// ignored. If the log no longer has what was read, because it was truncated, rewritten, created again or restored
 	// to an earlier state, the error matches [reader.ErrDiverged]. Unread records that were trimmed or rotated away
-	// give a [Trimmed] or [Warning] event. The source must be a partition, a topic, or an uncompressed file, which is
+	// give a [Trimmed] or [Warning] event. If the loss is certain, the error matches [ErrSkipped], and the cursor
+	// still moves on. The source must be a partition, a topic, or an uncompressed file, which is
 	// then read together with the older files that log rotation made of it. The range must have no end, and the
 	// results must keep their order. The cursor also passes the records that Filter or Grep rejects, so a [Warning]
 	// about those is followed by one that says where it started.
@@ -241,14 +245,19 @@ type Context struct{ Before, After uint64 }
 // records, or has Times, TrimBlankLines or [Skip]. Any other query returns its blank line.
 //
 // Skip and Fail treat a block that does not match its checksum as damaged. If the policy is [Report], the OnMismatch
-// option of the source decides, which by default returns the records after a [Warning].
+// option of the source decides, which by default does the same.
+//
+// A result has a gap if retention or a rotation has certainly removed records that the query asks for, or if the query
+// knows that it has left out or misread some. For example, a filter cannot see the records inside Docker's wrapper.
+// The query reports each gap as an event and delivers its other results. Unless the policy is Skip, its error then
+// matches [ErrSkipped]. 'jlq help warnings' lists all kinds of gap.
 type BadPolicy uint8
 
 const (
 	// Report stops at damaged or missing records. A query that parses records skips
 	// invalid and oversized ones, finishes, and then returns [ErrSkipped].
 	Report BadPolicy = iota
-	// Skip skips damaged, missing, oversized, blank and invalid records.
+	// Skip skips damaged, missing, oversized, blank and invalid records, and accepts gaps.
 	Skip
 	// Fail stops at the first record that cannot be read, parsed or processed by JQ.
 	Fail

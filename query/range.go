@@ -297,7 +297,7 @@ func (s *Source) Spans(ctx context.Context, q *Query) (map[int]reader.Span, erro
 		if r.paging.interactive { // In a viewer, damage must not stop a search by time.
 			bounds.openViews(in.Log)
 		} else {
-			bounds.setLog(private.Of(in.Log).WithNotices(reader.MismatchDefault, r.notices.forReader(in.Path, in.ID)))
+			bounds.setLog(private.Of(in.Log).WithNotices(reader.MismatchDefault, r.notices.forReader(in.Log, in.Path, in.ID)))
 		}
 		r.inputs = append(r.inputs, bounds)
 		span, err := bounds.span(r.Range)

@@ -160,7 +160,7 @@ func (r *run) relate() (err error) {
 			// This advice is not given for a name such as a.b, which may be a single key that the path .a.b would miss.
 			advice = notice.Remedyf("; to see them, replace %s by %s", related, notice.Option("where", path+` in [null, ""]`))
 		}
-		r.notices.warn(notice.ValuesOmitted, r.source.path, "left out %d of %d selected records, which have no %s (the first is at %s)%s", left, stats.Matched, r.Related, example, advice)
+		r.notices.warn(notice.FieldAbsent, r.source.path, "left out %d of %d selected records, which have no %s (the first is at %s)%s", left, stats.Matched, r.Related, example, advice)
 	}
 	r.Filter, r.Grep = validRecords, nil
 	return nil

@@ -292,7 +292,7 @@ func reportTrimmed(inputs []*input) {
 			end = to.N
 		}
 		// If the bounds cannot be loaded, the read reports the cause.
-		if from.N < min(start, end) && (from.N > 0 || end <= start || in.run.frontEnd.nth > 0) && in.loadBounds() == nil {
+		if from.N < min(start, end) && (from.N > 0 || end <= start) && in.loadBounds() == nil {
 			in.notify(in.trimmedNotice(&partition.RangeError{Offset: from.N, Start: start, Next: in.next}, end))
 		}
 	}

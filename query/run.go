@@ -196,6 +196,9 @@ func (r *run) open(ctx context.Context, s *Source) error {
 	if err != nil {
 		return err
 	}
+	if from := &r.Range.From; r.Follow && from.Kind == AtOffset && from.N == 0 {
+		from.Kind = AtStart // A read from the start loses nothing to an earlier trim.
+	}
 	if s.plain && !r.Follow && r.Cursor == nil {
 		pinned, release, err := s.pin(r.Workers)
 		if err != nil {
@@ -252,11 +255,12 @@ func ambiguousNth(path string, n uint64) error {
 func (r *run) bind(ctx context.Context, s *Source) {
 	r.ctx, r.source = ctx, s
 	r.notices = &notifier{
-		callback:  r.Notify,
-		source:    s,
-		timeField: r.Times.Field,
-		unheard:   r.Notify == nil || r.parent.unheard,
-		rereads:   r.rereads(),
+		callback:    r.Notify,
+		source:      s,
+		timeField:   r.Times.Field,
+		unheard:     r.Notify == nil || r.parent.unheard,
+		rereads:     r.rereads(),
+		acceptsLoss: r.frontEnd.acceptsLoss,
 	}
 	r.bad = badRecords{
 		policy:      r.OnBad,
@@ -297,9 +301,9 @@ func (r *run) conclude(err error) error {
 	r.finishFilterWatch(err)
 	r.reportPatterns(r.source.path, true)
 	if stats := r.stats(); err == nil && (stats.Failed > 0 || stats.Skipped > 0 && r.OnBad == Report) {
-		return ErrSkipped
+		err = ErrSkipped
 	}
-	return err
+	return r.failAtGap(&r.notices.gaps, err)
 }
 
 // stats returns the counts of a run whose readers have stopped.

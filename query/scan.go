@@ -242,6 +242,6 @@ func (w warnings) Error() string { return w[0].Error() }
 
 func (w warnings) report(in *input) {
 	for _, n := range w {
-		in.run.notices.forReader(in.path, in.id)(n)
+		in.notify(n)
 	}
 }

@@ -139,6 +139,9 @@ func TestSearchWarnsOnlyOfDamageThatItReaches(t *testing.T) {
 				warned++
 			}
 		}}
+		_, err := open(t, dir).Count(t.Context(), q)
+		require.Equal(t, want > 0, err != nil, "%s: %v", filter, err)
+		private.Of(q).SetOnMismatch(reader.MismatchWarn)
 		require.EqualValues(t, 1, must(open(t, dir).Count(t.Context(), q)))
 		require.Equal(t, want, warned, filter)
 	}

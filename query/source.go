@@ -38,7 +38,7 @@ type Options struct {
 	Logger *slog.Logger
 
 	// OnMismatch is the policy for records that do not match their checksum, in queries whose
-	// OnBad is [Report]. By default, they are returned after a [Warning] event.
+	// OnBad is [Report]. By default, a query fails before it returns them.
 	OnMismatch reader.MismatchPolicy
 
 	// Framing overrides detection for a file or stream. Partitions and topics ignore it.

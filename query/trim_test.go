@@ -48,9 +48,9 @@ func TestOvertakenQuerySaysSo(t *testing.T) {
 		"reverse, many spans":      {q: Query{Reverse: true, Order: ByPartition, Times: reader.TimeRange{Since: at(1)}}, trimmed: 1, want: "error"},
 		"reverse, retained range":  {q: Query{Reverse: true, Range: lastOfFirst}},
 		"reverse, limit":           {q: Query{Reverse: true, Take: First(5)}},
-		"reverse page":             {q: Query{Reverse: true, Spans: map[int]reader.Span{0: {To: 100}}}, want: "warning"},
-		"later partition":          {q: Query{Order: ByPartition}, trimmed: 1, want: "warning"},
-		"later log":                {q: Query{Order: BySource}, union: true, trimmed: 1, want: "warning"},
+		"reverse page":             {q: Query{Reverse: true, Spans: map[int]reader.Span{0: {To: 100}}}, want: "warning, error"},
+		"later partition":          {q: Query{Order: ByPartition}, trimmed: 1, want: "warning, error"},
+		"later log":                {q: Query{Order: BySource}, union: true, trimmed: 1, want: "warning, error"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir, trim := trimmableTopic(t, c.trimmed)
@@ -62,7 +62,7 @@ func TestOvertakenQuerySaysSo(t *testing.T) {
 			c.q.Notify = func(e Event) {
 				if n := e.Notice(); n != nil && n.Code == notice.RecordsTrimmed {
 					require.EqualValues(t, []uint64{0, 80}, []uint64{n.From, n.To})
-					got += "warning"
+					got += "warning, "
 				}
 			}
 			_, err := s.Run(t.Context(), &c.q, func(*Record) error { trim(); return nil })
@@ -82,14 +82,22 @@ func TestOvertakenIteratorSaysSo(t *testing.T) {
 			dir, trim := trimmableTopic(t, i)
 			tp := must(topic.OpenReader(dir, nil))
 			var last error
-			warned := false
-			opts.Notify = func(_ int, n *reader.Notice) { warned = n.Code == notice.RecordsTrimmed }
 			for _, last = range tp.Records(&opts) {
 				trim()
 			}
-			later := opts.ByPartition && opts.Backward == (i == 0)
-			require.Equal(t, later, warned, "%+v, partition %d", opts, i)
-			require.Equal(t, !later, trimmed(last) != nil, "%+v, partition %d: %v", opts, i, last)
+			require.NotNil(t, trimmed(last), "%+v, partition %d: %v", opts, i, last)
+			if later := opts.ByPartition && opts.Backward == (i == 0); later {
+				dir, trim := trimmableTopic(t, i)
+				accepting, dropped := opts, 0
+				accepting.Dropped = func(int, *partition.RangeError) { dropped++ }
+				other := must(topic.OpenReader(dir, nil))
+				for _, err := range other.Records(&accepting) {
+					require.NoError(t, err)
+					trim()
+				}
+				require.Equal(t, 1, dropped)
+				require.NoError(t, other.Close())
+			}
 			require.NoError(t, tp.Close())
 		}
 	}

@@ -170,7 +170,7 @@ func TestNULStays(t *testing.T) {
 	records := []string{`{"n":0}`, "{\x00\x00\x00\x00\x00}", `{"n":2}`}
 	d.pair(t, 0, text(records...))
 	d.write(t, "app.jsonl", text(records...))
-	for _, log := range []*Log{d.open(t, "", Options{}), d.open(t, "app.jsonl", Options{RejectNUL: true})} {
+	for _, log := range []*Log{d.open(t, "", Options{OnMismatch: MismatchWarn}), d.open(t, "app.jsonl", Options{RejectNUL: true})} {
 		data, err := log.Get(1)
 		require.NoError(t, err)
 		require.Equal(t, records[1], string(data))

@@ -374,7 +374,7 @@ func (l *fileSource) readLayout(pairs []segment.Pair) (*layout, []segment.Pair, 
 	}
 	// The pattern *.jsonl omits the compressed segments, which are the oldest. A copy that has some did not use it.
 	if !known && ly.start > 0 && len(files) > 0 && files[0].HasPlain && !files[0].HasIndex {
-		l.notify(*notice.Newf(notice.InputIncomplete, l.path, "this copy starts at offset %d; unless the earlier records were trimmed, copy *.jsonl.zst too", ly.start))
+		l.notify(*notice.Newf(notice.InputAmbiguous, l.path, "this copy starts at offset %d; unless the earlier records were trimmed, copy *.jsonl.zst too", ly.start))
 	}
 	pairs = segment.Retained(pairs, ly.start)
 	if known {

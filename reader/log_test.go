@@ -194,7 +194,7 @@ func firstOf[T any](seq iter.Seq2[T, error]) (v T, err error) {
 func TestViewHasOwnPolicy(t *testing.T) {
 	d := osDisk(t)
 	d.pair(t, 0, text("a", "b\x00b", "c"))
-	log := d.open(t, "", Options{})
+	log := d.open(t, "", Options{OnMismatch: MismatchWarn})
 	var skipped []uint64
 	view := log.View(t.Context(), ViewOptions{RejectNUL: true, Skip: func(d Damage) error {
 		skipped = append(skipped, d.Offset)

@@ -31,6 +31,7 @@ type Options struct {
 	WholeLines bool
 
 	// OnMismatch is the policy for records of a partition that do not match their checksum.
+	// By default, a read fails before it returns them.
 	OnMismatch MismatchPolicy
 
 	// Notify receives each [Notice] in place of Logger, before the records that it concerns
@@ -98,9 +99,17 @@ func (o *Options) filled() Options {
 	return f
 }
 
+// mismatchPolicy returns OnMismatch, or the policy that its default stands for.
+func (o *Options) mismatchPolicy() MismatchPolicy {
+	if o.Skip != nil {
+		return cmp.Or(o.OnMismatch, MismatchSalvage)
+	}
+	return cmp.Or(o.OnMismatch, MismatchFail)
+}
+
 // rejectsNUL reports whether a record with a NUL byte counts as damaged.
 func (o *Options) rejectsNUL() bool {
-	return o.RejectNUL || o.OnMismatch == MismatchFail || o.OnMismatch == MismatchSalvage
+	return o.RejectNUL || o.OnMismatch != MismatchWarn && o.OnMismatch != MismatchIgnore
 }
 
 // limit returns the maximum record size. batch is the writer's batch size limit in
@@ -121,7 +130,7 @@ func (o *Options) limit(batch int64) int64 {
 type MismatchPolicy uint8
 
 const (
-	// MismatchDefault means MismatchWarn for a log, and MismatchFail for a consumer.
+	// MismatchDefault means MismatchFail, or MismatchSalvage for a read that skips damage.
 	// A view keeps the policy of its log.
 	MismatchDefault MismatchPolicy = iota
 	// MismatchWarn returns the records after a [Notice].

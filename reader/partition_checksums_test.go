@@ -74,7 +74,7 @@ func TestEveryWayChecks(t *testing.T) {
 			sums := d.checkedPair(t, 0, text(records...))
 			for _, w := range testplan.Sample(t, ways(), 4, testplan.All) {
 				var h heard
-				log := d.open(t, "", Options{Notify: h.add})
+				log := d.open(t, "", Options{OnMismatch: MismatchWarn, Notify: h.add})
 				f := &fixture{want: records}
 				checkRecords(t, f, w.name, w.read(t, log, f))
 				require.Empty(t, h.take(), w.name)
@@ -84,7 +84,7 @@ func TestEveryWayChecks(t *testing.T) {
 				d.write(t, firstPair.Records, text(f.want...))
 				for _, w := range testplan.Sample(t, ways(), 4, testplan.All) {
 					var h heard
-					log := d.open(t, "", Options{Notify: h.add})
+					log := d.open(t, "", Options{OnMismatch: MismatchWarn, Notify: h.add})
 					checkRecords(t, f, w.name, w.read(t, log, f))
 					require.Equal(t, mismatchOf(sum.First, sum.Next), h.take(), w.name)
 				}
@@ -129,6 +129,18 @@ func TestMismatchPolicies(t *testing.T) {
 	}
 }
 
+func TestMismatchFailsByDefault(t *testing.T) {
+	d, records := osDisk(t), numbered(0, 10)
+	d.checkedPair(t, 0, text(records...))
+	d.write(t, firstPair.Records, text(flipped(records, 5)...))
+	log := d.open(t, "", Options{})
+	_, err := log.Get(0)
+	require.ErrorIs(t, err, segment.ErrChecksum)
+	n, err := upTo(t, log, 0)
+	require.ErrorIs(t, err, segment.ErrChecksum)
+	require.Zero(t, n)
+}
+
 func TestMismatchReachesDefaultLogger(t *testing.T) {
 	var logged bytes.Buffer
 	defer slog.SetDefault(slog.Default())
@@ -136,7 +148,7 @@ func TestMismatchReachesDefaultLogger(t *testing.T) {
 	d, records := osDisk(t), numbered(0, 10)
 	d.checkedPair(t, 0, text(records...))
 	d.write(t, firstPair.Records, text(flipped(records, 5)...))
-	log := d.open(t, "", Options{})
+	log := d.open(t, "", Options{OnMismatch: MismatchWarn})
 	collect(t, log.Records(0))
 	collect(t, log.Records(0))
 	require.Equal(t, 1, strings.Count(logged.String(), "checksum mismatch"))
@@ -175,13 +187,13 @@ func TestEverySearchByTimeMeetsAChange(t *testing.T) {
 	sum := d.checkedPair(t, 0, text(records...))[1]
 	d.write(t, firstPair.Records, text(flipped(records, sum.First)...))
 	var h heard
-	log := d.open(t, "", Options{Notify: h.add})
+	log := d.open(t, "", Options{OnMismatch: MismatchWarn, Notify: h.add})
 	for range 2 {
 		_, err := log.Between(t.Context(), &TimeRange{Since: time.Unix(epoch+1900, 0)})
 		require.NoError(t, err)
 		require.Equal(t, mismatchOf(sum.First, sum.Next), h.take())
 	}
-	_, err := log.TrimOffset(t.Context(), TimeRange{Since: time.Unix(epoch+int64(sum.Next), 0)})
+	_, err := d.open(t, "", Options{}).TrimOffset(t.Context(), TimeRange{Since: time.Unix(epoch+int64(sum.Next), 0)})
 	require.ErrorIs(t, err, segment.ErrChecksum)
 }
 
@@ -190,7 +202,7 @@ func TestOpenLogSeesASavedSegment(t *testing.T) {
 	d.checkedPair(t, 0, text(records...))
 	d.checkedPair(t, 10, text("10"))
 	var h heard
-	log := d.open(t, "", Options{Notify: h.add})
+	log := d.open(t, "", Options{OnMismatch: MismatchWarn, Notify: h.add})
 	collect(t, log.Records(0))
 	d.rename(t, firstPair.Records, text(flipped(records, 5)...))
 	collect(t, log.Records(0))
@@ -207,7 +219,7 @@ func TestScanChecksATrimmedSegment(t *testing.T) {
 		d.checkedPair(t, n, text("1"))
 		d.write(t, firstPair.Records, text(flipped(records, n-1)...))
 		var h heard
-		r := d.open(t, "", Options{Notify: h.add}).Reader(0)
+		r := d.open(t, "", Options{OnMismatch: MismatchWarn, Notify: h.add}).Reader(0)
 		_, err := r.Next()
 		require.NoError(t, err)
 		d.write(t, filename.Partition, meta(n, n))
@@ -237,7 +249,7 @@ func TestNULWithoutChecksum(t *testing.T) {
 	d := osDisk(t)
 	d.pair(t, 0, text("1", "2\x002", "3"))
 	var h heard
-	log := d.open(t, "", Options{Notify: h.add})
+	log := d.open(t, "", Options{OnMismatch: MismatchWarn, Notify: h.add})
 	warm(t, log, 0)
 	for _, w := range ways() {
 		w.read(t, log, &fixture{want: make([]string, 3)})
@@ -266,7 +278,7 @@ func TestLongerLineSpoilsOnlyItsBlock(t *testing.T) {
 	records[3] += " "
 	d.pair(t, 0, text(records...))
 	var h heard
-	log := d.open(t, "", Options{Notify: h.add})
+	log := d.open(t, "", Options{OnMismatch: MismatchWarn, Notify: h.add})
 	for _, w := range ways() {
 		w.read(t, log, &fixture{want: records})
 		require.Equal(t, mismatchOf(0, sum.Next), h.take(), w.name)
@@ -297,7 +309,7 @@ func TestNoWarningAfterARestore(t *testing.T) {
 	d.checkedPair(t, 100, text("100"))
 	d.write(t, firstPair.Records, text(flipped(records, 5)...))
 	var h heard
-	log := d.open(t, "", Options{Notify: h.add})
+	log := d.open(t, "", Options{OnMismatch: MismatchWarn, Notify: h.add})
 	collect(t, log.Backward(100))
 	require.Equal(t, mismatchOf(0, 100), h.take())
 
@@ -323,7 +335,7 @@ func TestChecksumsSavedAfterARead(t *testing.T) {
 	d, records := osDisk(t), numbered(0, 10)
 	d.pair(t, 0, text(records...))
 	var h heard
-	log := d.open(t, "", Options{Notify: h.add})
+	log := d.open(t, "", Options{OnMismatch: MismatchWarn, Notify: h.add})
 	collect(t, log.Records(0))
 	d.checkedPair(t, 0, text(records...))
 	d.write(t, firstPair.Records, text(flipped(records, 5)...))

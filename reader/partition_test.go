@@ -223,7 +223,7 @@ func TestJoints(t *testing.T) {
 			disks(t, func(t *testing.T, d disk) {
 				hundreds(t, d, 0, 100)
 				d.write(t, indexName, c.index)
-				log := d.open(t, "", Options{})
+				log := d.open(t, "", Options{OnMismatch: MismatchWarn})
 				n, err := upTo(t, log, 0)
 				require.Equal(t, c.before, n)
 				e := requireCorrupt(t, err, segment.ErrIndexMismatch, c.offset)
@@ -543,7 +543,7 @@ func TestCountComparedWithNames(t *testing.T) {
 				d.write(t, indexName, c.index)
 				d.write(t, recordsName, text(numbered(0, max(100, c.records))...))
 				var told bytes.Buffer
-				log := d.open(t, "", Options{Logger: slog.New(slog.NewTextHandler(&told, nil))})
+				log := d.open(t, "", Options{OnMismatch: MismatchWarn, Logger: slog.New(slog.NewTextHandler(&told, nil))})
 				for range 3 {
 					data, err := log.Get(7)
 					require.NoError(t, err)
@@ -573,7 +573,7 @@ func TestCountComparedWithNames(t *testing.T) {
 		d := osDisk(t)
 		hundreds(t, d, 0, 200)
 		var told bytes.Buffer
-		log := d.open(t, "", Options{Logger: slog.New(slog.NewTextHandler(&told, nil))})
+		log := d.open(t, "", Options{OnMismatch: MismatchWarn, Logger: slog.New(slog.NewTextHandler(&told, nil))})
 		_, err := log.Get(7)
 		require.NoError(t, err)
 		require.Empty(t, told.String())

@@ -318,6 +318,6 @@ func (l *Log) missed(reason error) {
 	if l.onMissed != nil {
 		l.onMissed(reason)
 	} else {
-		l.notify(*notice.New(notice.RecordsMissed, l.path, reason))
+		l.notify(*rotation.MissedNotice(l.path, reason))
 	}
 }

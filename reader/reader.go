@@ -333,7 +333,7 @@ func (r *Reader) warnOfNUL(offset uint64) {
 // warnOfUTF16 raises the notice for a plain file that has lines in UTF-16. Its offsets and positions refer to
 // the stored bytes, so it cannot be converted as a stream is.
 func (l *Log) warnOfUTF16() {
-	l.notify(*notice.Newf(notice.InputAmbiguous, l.displayName(), "some lines are in UTF-16, and are not read correctly; to convert them, pipe the file to jlq"))
+	l.notify(*notice.Newf(notice.EncodingMixed, l.displayName(), "some lines are in UTF-16, and are not read correctly; to convert them, pipe the file to jlq"))
 }
 
 // startAt sets the offset of the next record, which may be Earliest.
@@ -479,7 +479,7 @@ func newCursor[C any](pool *sync.Pool, p purpose) *C {
 func (r *Reader) init(l *Log, c cursor, pool *sync.Pool, p purpose) {
 	*r = Reader{
 		log: l, cursor: c, pool: pool, purpose: p, buffers: r.buffers,
-		step: 1, limit: math.MaxUint64, skip: l.opts.skip(), onMismatch: l.opts.OnMismatch, ctx: l.ctx,
+		step: 1, limit: math.MaxUint64, skip: l.opts.skip(), onMismatch: l.opts.mismatchPolicy(), ctx: l.ctx,
 	}
 }
 

@@ -24,6 +24,7 @@ import (
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
+	"example.com/jlq/reader"
 	"example.com/jlq/topic"
 )
 
@@ -283,7 +284,7 @@ func (c *catalog) openSource(l *openLog, r *root, info fs.FileInfo) (err error) 
 		if err != nil {
 			return err
 		}
-		l.source, err = query.Open(l.loc.Path(), &query.Options{Logger: c.opts.Logger})
+		l.source, err = query.Open(l.loc.Path(), &query.Options{Logger: c.opts.Logger, OnMismatch: reader.MismatchWarn}) // A selection has its own policy.
 	}
 	if err == nil && l.source.Streamed() {
 		err = refuse(errNotLines, "%s is compressed or is not one JSON value per line; pass --discover, or convert it with 'jlq append NEW FILE'", l.loc)

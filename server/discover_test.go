@@ -248,7 +248,8 @@ func TestCopiesAreBounded(t *testing.T) {
 	for _, name := range []string{"a.log.gz", "b.log.gz", "a.log.gz"} {
 		require.Equal(t, records(0, 10), f.get(name+"/records"))
 	}
-	require.Contains(t, f.get("cut.log.gz/count"), "skipping the rest")
+	f.expect(http.StatusUnprocessableEntity, "GET cut.log.gz/count", "")
+	require.Contains(t, f.get("cut.log.gz/count?on_bad=skip"), "skipping the rest")
 	f.expect(http.StatusInsufficientStorage, "GET c.log.gz/count", "")
 	require.Zero(t, f.catalog.spooled.Load())
 }

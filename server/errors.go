@@ -55,6 +55,9 @@ func classify(err error) *apiError {
 	if errors.Is(err, discover.ErrShifted) {
 		return errShifted
 	}
+	if gap, ok := errors.AsType[*notice.Notice](err); ok && errors.Is(err, query.ErrSkipped) {
+		return gapFailure(gap)
+	}
 	e := &apiError{status: http.StatusInternalServerError, Message: notice.Terms{Parameters: true}.Render(err)}
 	with := func(status int, hint string) *apiError {
 		e.status, e.Message = status, e.Message+"; "+hint

@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"path/filepath"
 
-	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/service/discover"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/query"
@@ -47,7 +46,7 @@ func newFileSet(log *discover.Log) (*fileSet, error) {
 	var unreadable error
 	for _, f := range log.Others {
 		unreadable = f.Err
-		s.warnings = append(s.warnings, warningEvent(notice.InputIncomplete, "%s is left out, because it is not a JSON log or cannot be read", filepath.Base(f.Path)))
+		s.warnings = append(s.warnings, warningEvent(f.OmissionCode(), "%s is left out, because it is not a JSON log or cannot be read", filepath.Base(f.Path)))
 	}
 	if !log.HasRecords() {
 		return nil, cmp.Or(unreadable, noLog(log.Name))

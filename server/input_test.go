@@ -14,7 +14,7 @@ func TestInputParameter(t *testing.T) {
 	require.Equal(t, `{"n":1}`+"\n", f.get("docker.log/records?input=docker&reverse=true"))
 	require.NotContains(t, f.get("docker.log/fields?input=docker"), "stream")
 
-	warned := f.get("docker.log/count?by=n")
+	warned := f.expect(http.StatusUnprocessableEntity, "GET docker.log/count?by=n", "")
 	require.Contains(t, warned, "pass input=docker")
 	require.NotContains(t, warned, f.dir)
 

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -57,18 +58,42 @@ type findings struct {
 	log       string // the name of the log
 	paths     spellings
 	collector notice.Collector
+	gaps      notice.Gaps // without the records that no longer exist
 
 	mu      sync.Mutex
 	listed  notes
 	changed []recordSpan // every range of records with a checksum mismatch, even if its notice is not listed; sorted
 }
 
-// begin names the log, and adds what was found when it was opened. It precedes the queries.
-func (f *findings) begin(l *openLog) {
+// begin names the log, and adds what was found when it was opened. It precedes the queries. It fails if that
+// includes a gap, such as a rotated file that cannot be read, unless onBad accepts it.
+func (f *findings) begin(l *openLog, onBad query.BadPolicy) error {
 	f.log, f.paths = l.name, l.paths
 	for _, e := range l.set.warnings {
 		f.add(e)
 	}
+	return f.refuseGaps(onBad)
+}
+
+// refuseGaps fails if a gap was found, unless onBad accepts it. Records that no longer exist do not count, because a
+// client that reads on from a position could otherwise never pass them.
+func (f *findings) refuseGaps(onBad query.BadPolicy) error {
+	if gap := f.gaps.Cause(); gap != nil && onBad != query.Skip {
+		return gapFailure(gap)
+	}
+	return nil
+}
+
+// gapFailure returns the response to a read whose result has a gap.
+func gapFailure(gap *notice.Notice) *apiError {
+	status := http.StatusUnprocessableEntity
+	if notice.IsLoss(gap.Code) {
+		status = http.StatusGone
+	}
+	text := eventText(query.Event{Kind: query.Warning, Path: gap.Log, Err: gap}, notice.Remedy{})
+	e := failure(status, "%s; pass on_bad=skip to accept such a result", text)
+	e.Reason = string(gap.Code)
+	return e
 }
 
 // add is the Query.Notify of a request that has one response.
@@ -78,6 +103,9 @@ func (f *findings) add(e query.Event) {
 		return
 	}
 	f.markChanged(e)
+	if !notice.IsLoss(n.Code) {
+		f.gaps.Add(n)
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if e.Kind >= query.Damaged && e.Kind <= query.Invalid {

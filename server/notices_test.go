@@ -35,33 +35,55 @@ func TestEveryReadCarriesItsNotices(t *testing.T) {
 	}
 	const log = "/v1/logs/orders/"
 	for range 2 {
-		for _, route := range []string{"page", "page?on_bad=skip&on_mismatch=warn", "page?cursor=@2026-01-02", "count?by=level()&every=1m", "fields"} {
-			check(decode[notes](t, f.get(log+route)).Notices...)
+		for _, route := range []string{"page?", "page?on_bad=skip&", "page?cursor=@2026-01-02&", "count?by=level()&every=1m&", "fields?"} {
+			check(decode[notes](t, f.get(log+route+"on_mismatch=warn")).Notices...)
 		}
-		check(decode[struct{ Problems []notes }](t, f.get("/v1/search")).Problems[0].Notices...)
+		check(decode[struct{ Problems []notes }](t, f.get("/v1/search?on_mismatch=warn")).Problems[0].Notices...)
 
-		res := f.send("GET "+log+"records?offset=orders-1@1&limit=1", nil)
+		res := f.send("GET "+log+"records?offset=orders-1@1&limit=1&on_mismatch=warn", nil)
 		_, err := io.Copy(io.Discard, res.Body)
 		require.NoError(t, errors.Join(err, res.Body.Close()))
 		check(decode[apiNotice](t, res.Header.Get("Jlq-Notice")))
 		check(decode[apiNotice](t, res.Trailer.Get("Jlq-Notice")))
 
-		stream := f.get(log + "records?follow=true&offset=start&entries=true&limit=10")
+		stream := f.get(log + "records?follow=true&offset=start&entries=true&limit=10&on_mismatch=warn")
 		require.Equal(t, 1, strings.Count(stream, `"notice":{"code":"checksum_mismatch"`))
 		require.Equal(t, 5, strings.Count(stream, `"suspect":true`))
 	}
-	for _, route := range []string{log + "page", "/v1/search?logs=orders"} {
+	for _, route := range []string{log + "page?on_mismatch=warn", "/v1/search?logs=orders&on_mismatch=warn"} {
 		for _, e := range decode[struct{ Records []entry }](t, f.get(route)).Records {
 			require.Equal(t, e.Partition == 1, e.Suspect, e.ID)
 		}
 	}
 
-	f.expect(http.StatusInternalServerError, "GET "+log+"page?on_bad=fail", "")
+	for _, route := range []string{"page", "records?offset=orders-1@1", "count?by=n", "fields"} {
+		f.expect(http.StatusInternalServerError, "GET "+log+route, "")
+	}
 	f.expect(http.StatusInternalServerError, "GET "+log+"count?on_mismatch=fail", "")
 	skipped := decode[notes](t, f.get(log+"page?on_bad=skip"))
 	require.EqualValues(t, 5, skipped.Skipped)
 	require.Equal(t, notice.RecordsDamaged, skipped.Notices[0].Code)
 	require.NotContains(t, skipped.Warnings[0], f.dir)
+}
+
+func TestGapIsAnErrorStatus(t *testing.T) {
+	f := start(t)
+	f.write("numbers.jsonl", `{"level":3}`+"\n"+strings.Repeat(`{"level":"error"}`+"\n", 3))
+	for _, route := range []string{"count?", "records?", "page?", "page?limit=1&", "fields?"} {
+		request := "/v1/logs/numbers.jsonl/" + route + "level=error"
+		require.Contains(t, f.expect(http.StatusUnprocessableEntity, "GET "+request, ""), `"reason":"level_unusable"`)
+		f.expect(http.StatusOK, "GET "+request+"&on_bad=skip", "")
+	}
+}
+
+func TestGapBreaksADownload(t *testing.T) {
+	f := start(t)
+	f.write("numbers.jsonl", `{"level":3}`+"\n"+strings.Repeat(`{"level":"error"}`+"\n", 10_000))
+	res := f.send("GET /v1/logs/numbers.jsonl/records?level=error", nil)
+	body, err := io.ReadAll(res.Body)
+	require.ErrorIs(t, err, io.ErrUnexpectedEOF)
+	require.NoError(t, res.Body.Close())
+	require.Regexp(t, `}\nerror: ".*fits no scale.*"$`, string(body))
 }
 
 func TestDamagedMetadataReachesEveryClient(t *testing.T) {

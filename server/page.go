@@ -26,6 +26,7 @@ import (
 func (s *Server) readPage(c *call) error {
 	q := c.selection()
 	c.order(q)
+	private.Of(&q.Query).AcceptLostRecords() // The reply has the notice, and the position after the loss.
 	limit, truncate := c.number("limit", 100, 0, 10_000), c.truncate()
 	columns, summaries := c.columns(), c.summaries(q)
 	var at position.Set
@@ -111,6 +112,7 @@ func (s *Server) readPage(c *call) error {
 		}
 		return !full
 	})
+	err = cmp.Or(err, q.found.refuseGaps(q.OnBad)) // A query that a full page has stopped does not fail by itself.
 	var start, end position.Set
 	if q.Sort != nil { // a position in the log is no position in the sorted order
 		page.More = full
@@ -200,6 +202,7 @@ func (s *Server) readRecords(c *call) error {
 	}
 	if q.Follow {
 		c.param("input", func(string) error { return errors.New("the parameter cannot be combined with follow") })
+		private.Of(&q.Query).AcceptLostRecords() // The client gets the notice, and the position after the loss.
 		return t.run(limit)
 	}
 	for _, name := range []string{"cursor", "entries", "positions", "truncate"} {

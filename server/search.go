@@ -131,7 +131,9 @@ func (s *Server) searchLog(ctx context.Context, name string, q query.Query, r *l
 	defer s.catalog.release(l)
 	r.Name, q.Order = name, query.ByPartition
 	var found findings
-	found.begin(l)
+	if err := found.begin(l, q.OnBad); err != nil {
+		return err
+	}
 	q.Notify = func(e query.Event) {
 		absent, ok := errors.AsType[*filter.AbsentError](e.Err)
 		if !ok {

@@ -99,7 +99,7 @@ func (p *params) selection() *selection {
 	switch {
 	case p.choice("on_mismatch", "warn", "fail") == "fail":
 		private.Of(&q.Query).SetOnMismatch(reader.MismatchFail)
-	case p.has("on_mismatch") || !p.has("on_bad"): // otherwise on_bad decides, as --on-bad does
+	case p.has("on_mismatch"): // otherwise on_bad decides, as --on-bad does
 		private.Of(&q.Query).SetOnMismatch(reader.MismatchWarn)
 	}
 	return q
@@ -138,7 +138,7 @@ func (c *call) openInput(r query.Range) (name string, _ *query.Source, _ error) 
 func (c *call) openRange(r query.Range) (*openLog, error) {
 	l, err := c.openLog()
 	if err == nil && c.selected != nil {
-		c.selected.found.begin(l)
+		err = c.selected.found.begin(l, c.selected.OnBad)
 	}
 	if err != nil || r.Partition == nil {
 		return l, err

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/merge"
-	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/partition"
@@ -56,6 +55,7 @@ type ReadOptions struct {
 
 	// Dropped is called by Follow when records were trimmed before they were read.
 	// Follow then continues after them. If Dropped is nil, Follow fails instead.
+	// Records does likewise for a partition that is trimmed before its turn, but fails only at its end.
 	Dropped func(partition int, gone *partition.RangeError)
 
 	// Skip, if set, replaces the partitions' own Skip option for this read. It is
@@ -164,16 +164,21 @@ func (t *Topic) scan(o ReadOptions, yield func(Record, error) bool) error {
 		if o.Backward {
 			slices.Reverse(inputs)
 		}
+		var lost error
 		for k, in := range inputs {
 			// A reader ignores the records that were trimmed before it began, which may be long after the iteration did.
 			if s := spans[in.partition]; k > 0 && s.From < s.To {
-				warnIfTrimmed(in.log, s)
+				if gone := trimmedFrom(in.log, s); gone != nil && o.Dropped != nil {
+					o.Dropped(in.partition, gone)
+				} else if gone != nil && lost == nil {
+					lost = t.explain(in.partition, gone)
+				}
 			}
 			if err := drain(in); err != io.EOF {
 				return err
 			}
 		}
-		return nil
+		return lost
 	}
 
 	advance := func(k int, at *time.Time) (err error) {
@@ -201,15 +206,14 @@ func (t *Topic) scan(o ReadOptions, yield func(Record, error) bool) error {
 	})
 }
 
-// warnIfTrimmed sends a notice if log no longer has the start of s. It ignores a failure to load the bounds, because
+// trimmedFrom returns an error if log no longer has the start of s. It ignores a failure to load the bounds, because
 // the read that follows reports the cause.
-func warnIfTrimmed(log *reader.Log, s Span) {
+func trimmedFrom(log *reader.Log, s Span) *partition.RangeError {
 	start, next, err := log.Bounds(context.Background())
-	if err == nil && start > s.From {
-		lost := notice.Newf(notice.RecordsTrimmed, log.Path(), "%w", &partition.RangeError{Offset: s.From, Start: start, Next: next})
-		lost.From, lost.To = s.From, min(start, s.To)
-		private.Of(log).Notify(lost)
+	if err != nil || start <= s.From {
+		return nil
 	}
+	return &partition.RangeError{Offset: s.From, Start: start, Next: next}
 }
 
 // skipping returns a view of log that behaves as if skip were partition.Options.Skip.

@@ -20,7 +20,7 @@ func TestReadOptionsSkip(t *testing.T) {
 	require.NoError(t, err)
 	defer top.Close()
 	var skipped []ID
-	read := &ReadOptions{Skip: func(i int, d partition.Damage) error {
+	read := &ReadOptions{OnMismatch: reader.MismatchWarn, Skip: func(i int, d partition.Damage) error {
 		skipped = append(skipped, ID{Partition: i, Offset: d.Offset})
 		return nil
 	}}

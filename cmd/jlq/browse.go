@@ -226,6 +226,7 @@ func (c *browseCommand) catFlags(cmd *cobra.Command, logs int) (args []string) {
 
 func (c *browseCommand) openLog(path string, counting func(position, size int64)) (*query.Source, func() error, error) {
 	flags := c.readFlags
+	flags.onMismatch.value = "warn" // The viewer marks such records.
 	flags.counting = counting
 	s, err := c.open(path, c.offsets.Partition, flags)
 	if err != nil {

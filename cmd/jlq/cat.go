@@ -9,9 +9,9 @@ func (a *app) catCmd() *cobra.Command {
 		Short: "print records",
 		Long: `cat prints the records of a log or of a range. It stops at the end that the log had when
 the command started, and never waits for a writer. A range that starts before the first
-retained record starts at that record. cat warns of that, unless the range starts at 0, and
-of a start beyond the end. If retention overtakes cat, cat reports the lost offsets. It
-exits with code 1, unless a forward read has yet to begin their partition.
+retained record starts at that record. Unless the range starts at 0, cat then reports the lost
+offsets and exits with code 4, as it does if retention overtakes it. It warns of a start beyond
+the end.
 
 At a damaged record, cat reports the damage and exits with code 4 or 5. With --on-bad skip
 it skips damaged records and blank lines, reports the total and exits with code 0. To skip
@@ -51,9 +51,10 @@ cat fails if the values need more than 256 MiB.
 Values compare as for --related. Records in which FIELD is missing, null or "" are all kept.
 -o, --since and --until apply first, so --until gives the state at a time. Filters and all
 other flags apply afterwards. In a topic, the last record is that of the merge by timestamp.
-Several LOGs count in the order given, unless --order time merges them. cat warns if a
-record may be older than the one that it replaces in another log or partition. Each value takes
-about 100 bytes more than its length. cat fails above 1 GiB, which holds 7 million UUIDs.
+Several LOGs count in the order given, unless --order time merges them. If a record is older
+than the one that it replaces in another log, the exit code is 4. If it only may be, cat warns.
+Each value takes about 100 bytes more than its length. cat fails above 1 GiB, which holds
+7 million UUIDs.
 
 Both flags read the logs twice, and first copy a pipe or compressed file to $TMPDIR.
 

@@ -150,7 +150,7 @@ func (c *countCommand) run(cmd *cobra.Command, args []string) error {
 	}
 	q.Order = orderOf(cmd)
 	private.Of(q).ReportKeptLines()
-	if q.OnBad == query.Fail {
+	if q.OnBad == query.Fail && c.mismatchPolicy() != reader.MismatchWarn {
 		private.Of(q).SetOnMismatch(reader.MismatchFail) // the index alone would show no bad record
 	}
 	if c.groups.share.Given() {
@@ -189,7 +189,7 @@ func (c *countCommand) run(cmd *cobra.Command, args []string) error {
 			return cmp.Or(render.CountsTSV(c.out, counts), err)
 		}
 		n, err := s.Count(cmd.Context(), q)
-		if err != nil && err != query.ErrSkipped {
+		if err != nil && !errors.Is(err, query.ErrSkipped) {
 			return err
 		}
 		if c.json {

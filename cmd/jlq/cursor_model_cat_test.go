@@ -78,6 +78,8 @@ func (m *cursorModel) cat(c catRun) {
 	case len(present) == 0:
 		require.Equal(m.t, exitUsage, code)
 		return
+	case m.deleted && strings.Contains(stderr.String(), "(records_lost)"):
+		require.Equal(m.t, exitInvalid, code)
 	case c.absent != "" && m.selection == "several":
 		require.Contains(m.t, []int{exitOK, exitUsage}, code, "an argument that names nothing may be an error")
 	default:

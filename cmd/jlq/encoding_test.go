@@ -93,16 +93,20 @@ func TestOddLinesAreReportedWithAndWithoutIndex(t *testing.T) {
 			} else {
 				require.NoError(t, os.WriteFile(path, []byte(half+odd+half), 0o600))
 			}
-			count, warning := jlq(t, 0, "count", path)
+			code := exitOK
+			if strings.Contains(want, "UTF-16") {
+				code = exitInvalid
+			}
+			count, warning := jlq(t, code, "count", path)
 			require.Contains(t, warning, want)
-			_, missed := jlq(t, 0, "grep", "-c", "backup", path)
+			_, missed := jlq(t, code, "grep", "-c", "backup", path)
 			require.Equal(t, strings.Contains(want, "UTF-16"), missed == warning, missed)
 
 			jlq(t, 0, "index", path)
-			indexedCount, indexedWarning := jlq(t, 0, "count", path)
+			indexedCount, indexedWarning := jlq(t, code, "count", path)
 			require.Equal(t, count, indexedCount)
 			require.Equal(t, warning, indexedWarning)
-			_, indexedMissed := jlq(t, 0, "grep", "-c", "backup", path)
+			_, indexedMissed := jlq(t, code, "grep", "-c", "backup", path)
 			require.Equal(t, missed, indexedMissed)
 
 			jlq(t, 0, "index", "--drop", path)

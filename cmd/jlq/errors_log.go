@@ -34,7 +34,7 @@ func (s *source) explain(err error) error {
 	if err == nil {
 		return nil
 	}
-	if err == query.ErrSkipped {
+	if errors.Is(err, query.ErrSkipped) {
 		return silent(exitInvalid)
 	}
 	if errors.Is(err, query.ErrTooFew) {

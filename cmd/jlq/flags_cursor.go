@@ -23,7 +23,9 @@ the new place in FILE. It needs no write access to the logs. -o, --since and tai
 only if FILE is missing or empty. With a wildcard, several LOGs or --recursive, FILE has a place
 for each file, partition and topic, so each line comes once, whenever its file arrives. If a log
 was replaced, truncated or restored to an earlier state, the command reads only the others, and
-exits with code 4. Trimmed records and deleted files give a warning.
+exits with code 4. If retention or a rotation has removed unread records, the command prints the
+rest, saves its place and exits with code 4. A deleted file that may have had no new lines only
+gives a warning.
 
 With a cursor, the last line of a file waits for its newline. However, with a wildcard, several
 LOGs or --recursive, it is printed at once if it is a whole JSON object. A run without a match

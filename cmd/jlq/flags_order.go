@@ -52,7 +52,7 @@ func (l commandLine) sortedPipeline(log string) string {
 		case "order":
 		case "offset", "input":
 			first += flag
-		case "time-field", "time-layout", "max-record", "on-bad":
+		case "time-field", "time-layout", "max-record", "on-bad", "on-mismatch":
 			first += flag
 			second += flag
 		default:

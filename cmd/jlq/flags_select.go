@@ -26,10 +26,12 @@ const offsetsHelp = "for example 100:200, -10 or @-1h (see 'jlq help offsets')"
 
 // readFlags are the flags of every command that reads records.
 type readFlags struct {
-	max   sizeFlag
-	onBad choice // --on-bad; empty in commands without that flag
-	input choice // --input; empty in commands without that flag
+	max        sizeFlag
+	onBad      choice // --on-bad; empty in commands without that flag
+	onMismatch choice // --on-mismatch; empty in commands without that flag
+	input      choice // --input; empty in commands without that flag
 
+	partial      bool                       // of several logs, those that may not be opened are reported and left out
 	keepPrefixes bool                       // keep the Compose or CRI prefix of each line, so that a text search covers it
 	counting     func(position, size int64) // reports progress while a file's lines are counted; nil selects a progress bar
 	early        *earlyFile                 // the next LOG, if it was opened during the previous query; may be nil
@@ -43,7 +45,21 @@ func (f *readFlags) addInput(cmd *cobra.Command) {
 
 func (f *readFlags) addOnBad(cmd *cobra.Command) {
 	f.onBad = newChoice("fail", "skip")
-	cmd.Flags().VarPF(&f.onBad, "on-bad", "", "fail at the first bad record, or skip bad records and blank lines (default: fail at damage, but warn of a checksum mismatch, and skip and report invalid JSON)").DefValue = ""
+	cmd.Flags().VarPF(&f.onBad, "on-bad", "", "fail at the first bad record, or skip bad records and blank lines and accept gaps (default: fail at damage; report invalid JSON and gaps, and fail at the end)").DefValue = ""
+	f.addOnMismatch(cmd)
+}
+
+func (f *readFlags) addOnMismatch(cmd *cobra.Command) {
+	f.onMismatch = newChoice("fail", "warn")
+	cmd.Flags().Var(&f.onMismatch, "on-mismatch", "treat records that do not match their checksum as damaged, or warn and read them")
+}
+
+// mismatchPolicy returns the policy that --on-mismatch selects. The default leaves the decision to --on-bad.
+func (f *readFlags) mismatchPolicy() reader.MismatchPolicy {
+	if f.onMismatch.value == "warn" {
+		return reader.MismatchWarn
+	}
+	return reader.MismatchDefault
 }
 
 // badPolicy returns the policy that --on-bad selects.
@@ -62,7 +78,7 @@ func (f *readFlags) add(cmd *cobra.Command) {
 }
 
 func (f *readFlags) options() *query.Options {
-	opts := &query.Options{MaxRecordBytes: int(f.max), KeepPrefixes: f.keepPrefixes, Counting: f.counting}
+	opts := &query.Options{MaxRecordBytes: int(f.max), KeepPrefixes: f.keepPrefixes, Counting: f.counting, OnMismatch: f.mismatchPolicy()}
 	if f.input.value != "auto" {
 		opts.Framing = query.Framing(f.input.value)
 	}
@@ -131,6 +147,7 @@ func (f *selectFlags) times() reader.TimeRange {
 func (f *selectFlags) query(cmd *cobra.Command) (q *query.Query, err error) {
 	q = &query.Query{Range: f.offsets.Range, Times: f.times(), Explain: f.explain, NoSearchIndex: f.noSearchIndex}
 	q.OnBad = f.badPolicy(cmd)
+	private.Of(q).SetOnMismatch(f.mismatchPolicy())
 	if q.OnBad != query.Fail {
 		private.Of(q).PassOverBlankLines()
 	}

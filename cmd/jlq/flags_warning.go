@@ -2,15 +2,18 @@ package main
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/spf13/cobra"
+
+	"example.com/jlq/internal/base/notice"
 )
 
 const failOnWarning = "fail-on-warning"
 
 // addFailOnWarning registers the flag that settleWarnings applies.
 func addFailOnWarning(cmd *cobra.Command) {
-	cmd.Flags().Bool(failOnWarning, false, "exit with code 4 if a warning says that the result may be wrong or incomplete (see 'jlq help warnings')")
+	cmd.Flags().Bool(failOnWarning, false, "also exit with code 4 if a hint says that the result may be wrong or incomplete (see 'jlq help warnings')")
 }
 
 // stopsBeforeChange is the annotation of a --fail-on-warning that the command applies itself, with stopIfWarned.
@@ -35,12 +38,30 @@ func (a *app) stopIfWarned() error {
 	return nil
 }
 
-// settleWarnings reports how many warnings were left out, and applies --fail-on-warning to
-// err, the result of cmd.
+// failAtGap turns err, the result of a read, into a failure if a notice has reported a gap.
+func (a *app) failAtGap(err error) error {
+	gap := a.ui.Notices.Gaps.Cause()
+	// That nothing matched is a result too. A query that has met a gap or a bad record itself ends without a message.
+	code := exitCode(err)
+	concluded := code == exitOK || code == exitMissing || code == exitInvalid && quiet(err)
+	if gap == nil || !a.failsAtGaps || !concluded {
+		return err
+	}
+	a.complain(err)
+	code = exitInvalid
+	if notice.IsInaccessible(gap) {
+		code = exitUsage
+	}
+	return &codeError{code, withRemedies(fmt.Errorf("the result is incomplete or wrong (%s)", gap.Code), "", skipRemedy("accept such a result"))}
+}
+
+// settleWarnings reports how many warnings were left out. It then applies the gaps and --fail-on-warning to err, the
+// result of cmd.
 func (a *app) settleWarnings(cmd *cobra.Command, err error) error {
 	for _, omission := range a.ui.Notices.Omitted() {
 		a.report("%v", omission)
 	}
+	err = a.failAtGap(err)
 	flag := cmd.Flags().Lookup(failOnWarning)
 	if flag == nil || flag.Value.String() != "true" || !a.ui.Notices.Affected() {
 		return err

@@ -103,6 +103,7 @@ func (c *getCommand) run(cmd *cobra.Command, path string, args []string) (err er
 	zone := zoneOf(cmd)
 	c.times = timeSearchOf(cmd)
 	c.policy = c.badPolicy(cmd)
+	c.failsAtGaps = c.policy != query.Skip
 	c.events = render.NewEvents(c.ui, path, nil, true)
 	c.runner, err = c.jqRunner(cmd, path, &c.jq, &c.format)
 	if err != nil {
@@ -168,7 +169,7 @@ func (c *getCommand) run(cmd *cobra.Command, path string, args []string) (err er
 	if err := c.printer.ReleaseRows(ctx); err != nil {
 		return err
 	}
-	if err := c.printer.Finish(); err == query.ErrSkipped {
+	if err := c.printer.Finish(); errors.Is(err, query.ErrSkipped) {
 		c.code = max(c.code, exitInvalid)
 	} else if err != nil {
 		return err
@@ -200,6 +201,8 @@ func (c *getCommand) get(ctx context.Context, s *source, r query.Range) error {
 	q := query.Query{Range: r, Times: c.times, Positions: c.printer.Layout.Positions(), OptionalOffsets: !r.Single || !c.readsRange()}
 	q.Explain = c.showPlan
 	q.OnBad = c.policy
+	private.Of(&q).SetOnMismatch(c.mismatchPolicy())
+	private.Of(&q).AcceptLostRecords() // Notify decides which losses count.
 	q.TrimBlankLines = (c.runner != nil || c.format.needsJSON()) && c.policy != query.Fail
 	if q.TrimBlankLines {
 		private.Of(&q).PassOverBlankLines()

@@ -161,12 +161,15 @@ func (c *grepCommand) run(cmd *cobra.Command, logs []string) error {
 	}
 	for group := range c.groupsAhead(searched, together, &c.readFlags) {
 		matches, err := c.search(cmd, group, patterns)
-		unreadable := errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) ||
-			errors.Is(err, syscall.ENOTDIR) || errors.Is(err, partition.ErrNotLog)
+		denied := errors.Is(err, fs.ErrPermission)
+		unreadable := denied || errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || errors.Is(err, partition.ErrNotLog)
 		if c.noMessages && unreadable && exitCode(err) == exitUsage && !hasType[*partition.SegmentAwayError](err) {
 			err = silent(exitUsage) // -s does not hide damage
 		}
 		found = found || matches > 0
+		if c.quiet && found {
+			c.failsAtGaps = false // No other record could change the answer.
+		}
 		switch {
 		case len(logs) == 1 && positional && errors.Is(err, fs.ErrNotExist) && exists(c.expressions[0]) && strings.Trim(c.expressions[0], ".") != "":
 			return &usageError{err, fmt.Sprintf("the PATTERN comes before the LOG: jlq grep %s %s", human.ShellQuote(logs[0]), human.ShellPath(c.expressions[0]))}
@@ -177,7 +180,9 @@ func (c *grepCommand) run(cmd *cobra.Command, logs []string) error {
 		if c.quiet && found {
 			return nil
 		}
-		worst = max(worst, exitCode(err))
+		if !denied || c.onBad.value != "skip" {
+			worst = max(worst, exitCode(err))
+		}
 	}
 	if !found {
 		worst = max(worst, exitMissing)
@@ -219,7 +224,7 @@ func (c *grepCommand) search(cmd *cobra.Command, logs []string, patterns *query.
 	err = c.queryLogs(logs, &c.selectFlags, q, !c.summary(), func(s *source) (err error) {
 		style.Paths = s.names
 		if c.summary() {
-			if matches, err = s.Count(ctx, q); err == nil || err == query.ErrSkipped {
+			if matches, err = s.Count(ctx, q); err == nil || errors.Is(err, query.ErrSkipped) {
 				err = cmp.Or(c.printSummary(style, matches), err)
 			}
 			return err

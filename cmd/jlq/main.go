@@ -23,6 +23,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	"github.com/spf13/cobra"
@@ -103,6 +104,8 @@ type app struct {
 	cleanCopies  []string         // the files that hints have proposed for clean copies
 	lastReported error
 	reported     atomic.Bool // report has printed a message
+	failsAtGaps  bool        // the command fails at its end if a notice says that its result has a gap
+	unreadable   sync.Map    // the set of paths that leaveOut has reported
 
 	args     []string // the command line, after shorthands such as 'head -5' have been expanded
 	shutdown shutdown

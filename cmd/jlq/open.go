@@ -78,6 +78,11 @@ func (a *app) openAll(paths []string, id *topic.ID, f readFlags) (_ *source, err
 			counting = a.ui.Counting(path)
 			path, log, err = a.openInTurn(s, path, f.optionsWith(a.logger(), counting))
 		}
+		othersRemain := len(s.opened) > 0 || i < len(paths)-1
+		if f.partial && othersRemain && errors.Is(err, fs.ErrPermission) && hasFiles(paths[i]) {
+			a.leaveOut(paths[i], err)
+			continue
+		}
 		if err != nil {
 			return nil, withExpressionHint(noLog(loc, err), paths[i:])
 		}
@@ -89,8 +94,8 @@ func (a *app) openAll(paths []string, id *topic.ID, f readFlags) (_ *source, err
 			}
 		}
 	}
-	s.Source, s.path = query.Union(s.opened...), ui.Count(len(paths), "log")
-	if len(paths) == 1 {
+	s.Source, s.path = query.Union(s.opened...), ui.Count(len(s.opened), "log")
+	if len(s.opened) == 1 {
 		s.path = s.names[0]
 	}
 	s.inputs, err = s.Inputs()

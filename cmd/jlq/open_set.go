@@ -26,7 +26,7 @@ func (a *app) filesOfSet(arg string) []string {
 	if !isWildcard(arg) {
 		return slices.DeleteFunc([]string{arg}, a.excludes)
 	}
-	files := slices.DeleteFunc(discover.Glob(arg), a.excludes)
+	files := slices.DeleteFunc(a.glob(arg), a.excludes)
 	none := len(files) == 0
 	for _, path := range discover.Glob(arg + ".*") {
 		name := compress.PlainName(filepath.Base(path))

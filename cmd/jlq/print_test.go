@@ -57,5 +57,5 @@ func TestPrintInWorkers(t *testing.T) {
 	// A parallel scan ends at the last sound record, so it would miss this damage.
 	segment := filepath.Join(part, "00000000000000000000.jsonl")
 	require.NoError(t, os.Truncate(segment, 100_000))
-	compare(exitIndex, "extends past the end of the file", "cat", "-F", "csv", part)
+	compare(exitIndex, "extends past the end of the file", "cat", "--on-mismatch", "warn", "-F", "csv", part)
 }

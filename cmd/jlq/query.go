@@ -24,6 +24,7 @@ import (
 // queryLogs opens the logs, or stdin if there are none, and calls do, which runs q. It reports
 // the events of the query on stderr. streaming is true if do prints results as it finds them.
 func (a *app) queryLogs(logs []string, f *selectFlags, q *query.Query, streaming bool, do func(*source) error) error {
+	a.failsAtGaps = q.OnBad != query.Skip
 	s, err := a.openSelected(a.orStdin(logs), f, q)
 	if err != nil {
 		return err
@@ -52,6 +53,8 @@ func (a *app) queryLogs(logs []string, f *selectFlags, q *query.Query, streaming
 	}
 	if err = do(s); errors.Is(err, query.ErrNoPartition) {
 		err = ambiguousOffset(store.Resolve(nil, s.path), f.offsets.text)
+	} else if overtaken(err) && (a.failsAtGaps || q.OnBad == query.Skip) {
+		err = &codeError{exitInvalid, err} // Code 1 would say that nothing matched.
 	} else if errors.Is(err, query.ErrMemoryLimit) {
 		limit := ""
 		if q.Sort != nil && q.Take == (query.Take{}) {
@@ -67,6 +70,12 @@ func (a *app) queryLogs(logs []string, f *selectFlags, q *query.Query, streaming
 	return s.finish(err)
 }
 
+// overtaken reports whether a query has stopped because retention removed the records that it was about to read.
+func overtaken(err error) bool {
+	gone, ok := errors.AsType[*partition.RangeError](err)
+	return ok && gone.Gone() > 0 && !errors.Is(err, query.ErrSkipped)
+}
+
 // openSelected opens the logs of q, which with --recursive are those beneath args.
 func (a *app) openSelected(args []string, f *selectFlags, q *query.Query) (*source, error) {
 	// A reader of one log enters a rotated file only for lines that it has yet to read, so --exclude does not apply there.
@@ -76,6 +85,7 @@ func (a *app) openSelected(args []string, f *selectFlags, q *query.Query) (*sour
 	if s := a.openSet(args, f, q); s != nil {
 		return s, nil
 	}
+	f.partial = true
 	paths, err := a.selectLogs(args)
 	if err != nil {
 		return nil, err
@@ -229,7 +239,7 @@ func (a *app) printLogs(cmd *cobra.Command, logs []string, f *printFlags, adjust
 		} else {
 			stats, err = s.print(ctx, q, p)
 		}
-		if f.printed != nil && (err == nil || err == query.ErrSkipped) {
+		if f.printed != nil && (err == nil || errors.Is(err, query.ErrSkipped)) {
 			f.printed(ctx, s, *q, stats)
 		}
 		if err == nil && stats.Results == 0 && (f.matches() || q.JQ != nil) {
@@ -299,7 +309,7 @@ func (s *source) print(ctx context.Context, q *query.Query, p *render.Printer) (
 		defer func() { p.Path = s.path }()
 		return s.Print(ctx, q, p, p.Fork, each)
 	})
-	if err == nil || err == query.ErrSkipped {
+	if err == nil || errors.Is(err, query.ErrSkipped) {
 		err = cmp.Or(p.Finish(), err)
 	} else if q.Follow { // Ctrl-C is the usual end of a follower.
 		p.ReportMissingFields()

@@ -93,7 +93,8 @@ func (a *app) eachLog(ctx context.Context, args []string, recursive bool, unfit 
 	if err != nil {
 		return err
 	}
-	if len(args) == 1 && !recursive {
+	incomplete := a.ui.Notices.Gaps.Cause() != nil // A wildcard has met a directory that it cannot read.
+	if len(args) == 1 && !recursive && !incomplete {
 		a.hintAtUnmatchedPatterns()
 		return do(args[0])
 	}
@@ -119,9 +120,10 @@ func (a *app) eachLog(ctx context.Context, args []string, recursive bool, unfit 
 		if len(logs) == 0 {
 			return fmt.Errorf("%s: every log was skipped", strings.Join(args, ", "))
 		}
-		if found.Incomplete {
-			worst = exitUsage
-		}
+		incomplete = incomplete || found.Incomplete
+	}
+	if incomplete {
+		worst = exitUsage
 	}
 	a.hintAtUnmatchedPatterns()
 	for _, path := range logs {

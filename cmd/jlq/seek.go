@@ -68,6 +68,7 @@ func (a *app) seekCmd() *cobra.Command {
 	a.stdinFirst(cmd)
 	c.addTimeSearch(cmd)
 	c.addInput(cmd)
+	c.addOnMismatch(cmd)
 	addFailOnWarning(cmd)
 	cmd.Flags().BoolVar(&c.check, "check", false, "read all records and report those that are out of time order")
 	cmd.Flags().BoolVarP(&c.verbose, "verbose", "v", false, "print the parsed TIME and the timestamp of the record to stderr")

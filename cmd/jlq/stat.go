@@ -115,7 +115,7 @@ func (a *app) statCmd() *cobra.Command {
 }
 
 // fieldsFlags are the flags that stat refuses without --fields.
-var fieldsFlags = []string{"exclude", "grep", "level", "offset", "on-bad", "recursive", "scan", "since", "slack", "time-field", "time-layout", "until", "where", "zone"}
+var fieldsFlags = []string{"exclude", "grep", "level", "offset", "on-bad", "on-mismatch", "recursive", "scan", "since", "slack", "time-field", "time-layout", "until", "where", "zone"}
 
 func (c *statCommand) run(cmd *cobra.Command, args []string) error {
 	if c.fields && (cmd.Flags().Changed("watch") || c.segments) {

@@ -40,8 +40,9 @@ summarizes a record of over 1,000 bytes that it would print as JSON. --format ra
 it whole; see 'jlq help formats'.
 
 -n +N prints everything from the Nth record of one file, stream or partition. It counts from 1,
-and includes records that were trimmed or do not match, so it starts at offset N-1. tail warns
-if that record was trimmed or is beyond the end. With -f and no cursor, it then waits for it.
+and includes records that were trimmed or do not match, so it starts at offset N-1. If that record
+was trimmed, tail prints the others and exits with code 4. If it is beyond the end, tail warns,
+and with -f and no cursor waits for it.
 -n +1 prints all records, also of a topic, several LOGs or a range. Without -n, tail says if it
 leaves out the start of a range.
 
@@ -58,6 +59,7 @@ Plain files, topics and several LOGs are not read in batches.
 If a plain file is rotated, tail finishes it, reads any files that were rotated after it, and
 continues with the new one. It also prints lines that are added to the old file later. If lines
 may have been missed, for example because the file was truncated without a copy, tail warns.
+If records were certainly lost, it also goes on, but exits with code 4 once it ends by itself.
 
 An interrupt ends -f with exit code 130. --idle-timeout and -e end it with exit code 0, or
 1 if --where or --grep matched nothing.

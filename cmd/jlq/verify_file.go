@@ -140,7 +140,7 @@ func (c *verifyCommand) checkLines(ctx context.Context, s *query.Source, warn fu
 		}
 		return take(rec, reason)
 	})
-	if err == query.ErrSkipped {
+	if errors.Is(err, query.ErrSkipped) {
 		err = nil
 	}
 	clean.Finish()

@@ -87,9 +87,11 @@ func (c *viewCommand) run(cmd *cobra.Command, args []string) error {
 		at.From = query.Bound{Kind: query.BeforeEnd, N: 1}
 	}
 
+	c.onMismatch.value = "warn" // A changed record is a reason to look at it.
 	c.keepPrefixes = at.From.Kind != query.AtTime
 	q := &query.Query{Range: at, Times: timeSearchOf(cmd), OptionalOffsets: !c.print}
 	return c.queryLogs(args[:1], &selectFlags{readFlags: c.readFlags, offsets: rangeFlag{text: position, given: true}}, q, false, func(s *source) error {
+		c.failsAtGaps = false // The result is one record.
 		if c.print {
 			return c.printLocation(cmd.Context(), s, q, position)
 		}

@@ -181,7 +181,7 @@ func TestUnreadableDayIsReported(t *testing.T) {
 		d.add("app-2026-03-02.log"+c[0], "2")
 		d.add(c[1], "4")
 		var stdout, stderr bytes.Buffer
-		require.Equal(t, exitOK, run(d.args("cat --cursor-file @cursor @app*.log"), nil, &stdout, &stderr))
+		require.Equal(t, exitInvalid, run(d.args("cat --cursor-file @cursor @app*.log"), nil, &stdout, &stderr))
 		require.Equal(t, "1\n4\n", stdout.String())
 		require.Contains(t, stderr.String(), "missed the records in app-2026-03-02.log"+c[0]+";")
 		d.prints("cat --cursor-file @cursor @app*.log", "")

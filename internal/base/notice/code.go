@@ -3,29 +3,44 @@ package notice
 // Code identifies a kind of [Notice]. Released codes do not change. 'jlq help warnings' explains each.
 type Code string
 
-// Stored records or their files are damaged.
+// Records are bad. The reader's or the query's policy decides at each one whether the read fails, so the notice
+// comes only from a read that goes on.
 const (
-	ChecksumMismatch    Code = "checksum_mismatch"
-	NULByte             Code = "nul_byte"
+	ChecksumMismatch Code = "checksum_mismatch"
+	NULByte          Code = "nul_byte"
+	RecordsDamaged   Code = "records_damaged"
+	SegmentMissing   Code = "segment_missing"
+	RecordInvalid    Code = "record_invalid"
+	RecordTooLarge   Code = "record_too_large"
+	JQFailed         Code = "jq_failed"
+)
+
+// The result has a gap: records are known to be lost, left out or misread. See [IsGap].
+const (
+	RecordsTrimmed  Code = "records_trimmed"
+	RecordsLost     Code = "records_lost"
+	LinesUnindexed  Code = "lines_unindexed"
+	InputIncomplete Code = "input_incomplete"
+	ValuesOmitted   Code = "values_omitted"
+	RecordsWrapped  Code = "records_wrapped"
+	EncodingMixed   Code = "encoding_mixed"
+	LevelUnusable   Code = "level_unusable"
+	OrderWrong      Code = "order_wrong"
+)
+
+// A file beside the records is damaged.
+const (
 	IndexMismatch       Code = "index_mismatch"
 	MetadataDamaged     Code = "metadata_damaged"
-	RecordsDamaged      Code = "records_damaged"
-	SegmentMissing      Code = "segment_missing"
 	ChecksumsUnreadable Code = "checksums_unreadable"
 )
 
-// The read has left something out.
+// The read has left out something that need not belong to the result.
 const (
-	RecordInvalid   Code = "record_invalid"
-	RecordTooLarge  Code = "record_too_large"
-	JQFailed        Code = "jq_failed"
-	RecordsTrimmed  Code = "records_trimmed"
 	RecordsMissed   Code = "records_missed"
-	LinesUnindexed  Code = "lines_unindexed"
 	LineUnfinished  Code = "line_unfinished"
 	PartitionHidden Code = "partition_hidden"
-	InputIncomplete Code = "input_incomplete"
-	ValuesOmitted   Code = "values_omitted"
+	FileOmitted     Code = "file_omitted"
 	FieldsOmitted   Code = "fields_omitted"
 	BlankLine       Code = "blank_line"
 )
@@ -99,7 +114,11 @@ func (c Code) harmless() bool {
 // recurs reports whether the code stands for an event, which no second read can meet again.
 // Two such notices are two events, even if they read the same.
 func (c Code) recurs() bool {
-	return c == RecordsMissed || c == InputIncomplete || c == FileRotated || c == IndexAwaited
+	switch c {
+	case RecordsMissed, RecordsLost, InputIncomplete, FileOmitted, FileRotated, IndexAwaited:
+		return true
+	}
+	return false
 }
 
 // IsDamage reports whether a code is about damage to a stored log.

@@ -19,6 +19,8 @@ const repeatAfter = 10 * time.Minute
 // Collector decides which notices to show. Its memory is bounded: it forgets the oldest problems,
 // so it may show one again. The zero value is ready for use, also concurrently.
 type Collector struct {
+	Gaps Gaps // has seen every notice, shown or not
+
 	mu            sync.Mutex
 	recent, older map[problem]time.Time // when each problem was shown; when recent is full, it becomes the new older
 	kinds         []kind                // the counts for each kind of notice, in order of first arrival
@@ -45,6 +47,7 @@ func (c *Collector) Add(n *Notice) bool { return c.AddUpTo(n, 0) }
 // AddUpTo is like Add, but leaves n out if limit notices of its kind were shown. Each kind has
 // its own count, so no problem can hide one of another kind. A limit of 0 means none.
 func (c *Collector) AddUpTo(n *Notice, limit int) bool {
+	c.Gaps.Add(n)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !n.Code.recurs() && c.remember(n) {

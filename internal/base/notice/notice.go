@@ -1,4 +1,5 @@
-// Package notice describes the problems that do not stop a read, and removes their repeats.
+// Package notice describes the problems that do not stop a read, and removes their repeats. The code of a notice
+// decides whether the read fails at its end; see [IsGap].
 //
 // The code that finds a problem describes it in a [Notice]. The command, the server and [Log]
 // each pass their notices through a [Collector], and add the advice that [RemedyFor] gives for its code.

@@ -77,11 +77,15 @@ func TestHelpListsEveryCode(t *testing.T) {
 	require.NoError(t, err)
 	help, err := os.ReadFile("../../../cmd/jlq/internal/help/topics/warnings.txt")
 	require.NoError(t, err)
-	affecting, harmless, _ := strings.Cut(string(help), "do not affect the result")
+	bad, rest, _ := strings.Cut(string(help), "These are gaps")
+	gaps, rest, _ := strings.Cut(rest, "These are hints")
+	hints, harmless, _ := strings.Cut(rest, "do not affect the result")
 	for _, rest := range strings.Split(string(source), `Code = "`)[1:] {
 		code, _, _ := strings.Cut(rest, `"`)
-		section := affecting
-		if Code(code).harmless() {
+		section := bad + hints
+		if IsGap(Code(code)) {
+			section = gaps
+		} else if Code(code).harmless() {
 			section = harmless
 		}
 		require.Contains(t, section, "\n  "+code+" ")

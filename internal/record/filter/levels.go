@@ -17,10 +17,11 @@ import (
 
 // This file counts, for each log, the records whose level is uncertain and could change whether they match.
 
-// The ways in which a level is uncertain.
+// The ways in which a level is uncertain. From unknownNumber on, the record states a level that cannot be used.
 const (
 	noLevel = iota
 	unknownLevel
+	unknownNumber
 	ambiguousLevel
 	rivalLevels
 )
@@ -28,6 +29,7 @@ const (
 var levelProblems = [...]string{
 	noLevel:        "no level",
 	unknownLevel:   "an unknown level",
+	unknownNumber:  "a level number that fits no scale",
 	ambiguousLevel: "a level number that pino and Python read differently",
 	rivalLevels:    "level fields that disagree",
 }
@@ -35,10 +37,34 @@ var levelProblems = [...]string{
 // levelTally counts the records whose level is uncertain and could change the result of a filter.
 type levelTally struct {
 	counts [len(levelProblems)]uint64 // the number of records with each kind of problem
-	first  []byte                     // the first record that was counted; set only in a worker's tally
-	// advice is the part of the warning that shows the first counted record; set only in the total for a log.
+	// first is the first record with an unusable level, or else the first that was counted. It is set only in a worker's
+	// tally.
+	first []byte
+	// advice is the part of the warning that shows such a record; set only in the total for a log.
 	advice string
 	warned bool
+}
+
+// unusable reports whether a counted record states a level that cannot be used.
+func (t *levelTally) unusable() bool {
+	return slices.Max(t.counts[unknownNumber:]) > 0
+}
+
+// levelError is a warning about records with an uncertain level.
+type levelError struct {
+	error
+	unusable bool // some of them state a level that cannot be used
+}
+
+// statesNumber reports whether the unknown level of a record is a number, with or without quotes.
+func statesNumber(record []byte) bool {
+	_, _, raw, _ := jsonl.ReadLevel(record, nil)
+	text := bytes.Trim(raw, `" `)
+	if string(text) == "0" && (bytes.Contains(record, []byte("everityNumber")) || bytes.Contains(record, []byte("severity_number"))) {
+		return false // OpenTelemetry writes 0 for a record without a level.
+	}
+	_, err := strconv.ParseFloat(string(text), 64)
+	return err == nil && bytes.ContainsAny(text, "0123456789")
 }
 
 // addLevel counts the record d, whose level is missing or ambiguous, if another level would change the filter's result
@@ -60,10 +86,13 @@ func (n *Notes) addLevel(root *expr, d *doc, result bool) {
 	if selects := n.watch.Selects; selects != nil && !selects(d.line()) {
 		return
 	}
-	n.levels.counts[problem]++
-	if n.levels.first == nil {
+	if problem == unknownLevel && statesNumber(d.line()) {
+		problem = unknownNumber
+	}
+	if n.levels.first == nil || problem >= unknownNumber && !n.levels.unusable() {
 		n.levels.first = bytes.Clone(bytes.TrimSpace(d.line()))
 	}
+	n.levels.counts[problem]++
 }
 
 func (w *Watch) observeLevels(notes *Notes) {
@@ -73,13 +102,19 @@ func (w *Watch) observeLevels(notes *Notes) {
 	if t == nil {
 		t = &levelTally{advice: w.filter.levelAdvice(notes.levels.first)}
 		w.levels[notes.Log] = t
+	} else if notes.levels.unusable() && !t.unusable() { // An earlier hint must not hide this.
+		t.advice, t.warned = w.filter.levelAdvice(notes.levels.first), false
 	}
 	for i, n := range notes.levels.counts {
 		t.counts[i] += n
 	}
 	if w.live && !t.warned {
 		// How many records have arrived together is an accident, so the warning has no count.
-		problem := slices.IndexFunc(t.counts[:], func(n uint64) bool { return n > 0 })
+		problem := noLevel
+		if t.unusable() {
+			problem = unknownNumber
+		}
+		problem += slices.IndexFunc(t.counts[problem:], func(n uint64) bool { return n > 0 })
 		w.warnLevels(notes.Log, "records with "+levelProblems[problem])
 	}
 	notes.levels = levelTally{}
@@ -88,7 +123,8 @@ func (w *Watch) observeLevels(notes *Notes) {
 func (w *Watch) warnLevels(log int, records string) {
 	t := w.levels[log]
 	t.warned = true
-	if warning := errors.New(records + " could change the result" + t.advice); w.WarnLog != nil {
+	warning := levelError{errors.New(records + " could change the result" + t.advice), t.unusable()}
+	if w.WarnLog != nil {
 		w.WarnLog(log, warning)
 	} else {
 		w.warn(warning)

@@ -41,6 +41,11 @@ func Code(err error) notice.Code {
 	if _, absent := errors.AsType[*AbsentError](err); absent {
 		return notice.FieldAbsent
 	}
+	if level, ok := errors.AsType[levelError](err); ok && level.unusable {
+		return notice.LevelUnusable
+	} else if ok {
+		return notice.LevelUncertain
+	}
 	if doubt, ok := errors.AsType[*grep.Doubt](err); ok {
 		return doubt.Code()
 	}

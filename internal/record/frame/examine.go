@@ -93,6 +93,19 @@ func examineMessage(kind Kind, use Use, entry, text []byte, mayBeSplit bool) str
 	return ""
 }
 
+// Unwrap returns the application's record in an entry of Docker or journald. It returns nil for any other kind, and
+// if the message is text or is split.
+func Unwrap(kind Kind, entry []byte) []byte {
+	if kind != Docker && kind != Journald {
+		return nil
+	}
+	m, ok := parseMessage(kind, bytes.Trim(jsonl.SkipBOM(entry), blanks+"\n"), nil)
+	if !ok || m.split() {
+		return nil
+	}
+	return m.record(kind, nil)
+}
+
 // MayEncodeMessage quickly reports whether any of the journal entries in lines may have a MESSAGE that is an array.
 func MayEncodeMessage(lines []byte) bool {
 	for {

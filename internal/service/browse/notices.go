@@ -73,7 +73,7 @@ func (l *noticeLog) event(e query.Event, wholeLog bool) {
 }
 
 // filterCodes are the notices that apply only while their filter does.
-var filterCodes = []notice.Code{notice.RecordInvalid, notice.FieldAbsent, notice.FilterDoubtful, notice.ValuesOmitted, notice.PatternDoubtful, notice.LevelUncertain}
+var filterCodes = []notice.Code{notice.RecordInvalid, notice.FieldAbsent, notice.FilterDoubtful, notice.ValuesOmitted, notice.PatternDoubtful, notice.LevelUncertain, notice.LevelUnusable, notice.RecordsWrapped}
 
 // forgetFilter removes the notices of the previous filter.
 func (l *noticeLog) forgetFilter() {

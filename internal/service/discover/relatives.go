@@ -91,7 +91,7 @@ func newNeighborhood(args, named []string, recursive bool) *neighborhood {
 			continue
 		}
 		parent, name := filepath.Split(arg)
-		for _, dir := range globDirs(parent) {
+		for _, dir := range globDirs(parent, func(string, error) {}) {
 			n.list(dir)
 			if wildcard {
 				n.wildcards[dir] = append(n.wildcards[dir], name)

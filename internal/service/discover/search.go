@@ -193,10 +193,10 @@ func (s *Search) list() (logs []*Log, _ error) {
 			return nil, err
 		}
 		for _, path := range slices.Sorted(maps.Keys(found.Unreadable)) {
-			s.leaveOut(path, found.Unreadable[path])
+			s.leaveOut(unreadableCode(found.Unreadable[path]), path, found.Unreadable[path])
 		}
 		if found.Beyond != "" {
-			s.leaveOut(found.Beyond, fmt.Errorf("the search ends after %d levels or %d directories; name this and any further ones as arguments", maxDepth, maxFolders))
+			s.leaveOut(notice.InputIncomplete, found.Beyond, fmt.Errorf("the search ends after %d levels or %d directories; name this and any further ones as arguments", maxDepth, maxFolders))
 		}
 		links = append(links, found.Links...)
 		slices.SortStableFunc(found.Logs, func(a, b *Log) int { return rotation.CompareNames(a.Name, b.Name) })
@@ -218,7 +218,7 @@ func (s *Search) list() (logs []*Log, _ error) {
 	}
 	for _, link := range links {
 		if s.hidesLogs(link) {
-			s.leaveOut(link, errors.New("it is a symbolic link; name it as an argument to read it"))
+			s.leaveOut(notice.FileOmitted, link, errors.New("it is a symbolic link; name it as an argument to read it"))
 		}
 	}
 	return logs, s.short
@@ -252,16 +252,37 @@ func (s *Search) reportOthers(log *Log) {
 		_, unreadable := errors.AsType[*fs.PathError](f.Err)
 		switch {
 		case unreadable, expected && f.Err != nil:
-			s.leaveOut(f.Path, f.Err)
+			s.leaveOut(f.OmissionCode(), f.Path, f.Err)
 		case expected && !(f.unfinished && s.follow):
-			s.leaveOut(f.Path, errors.New("it does not start like a JSON log, or seems to hold credentials; name it as an argument to read it"))
+			s.leaveOut(notice.FileOmitted, f.Path, errors.New("it does not start like a JSON log, or seems to hold credentials; name it as an argument to read it"))
 		default:
 			s.Others = append(s.Others, f.Path)
 		}
 	}
 }
 
-func (s *Search) leaveOut(path string, cause error) {
+// OmissionCode returns the code of the notice that f, one of Log.Others, is not read. That is a gap if f cannot be
+// opened or is a damaged archive, but not if it is of another kind, or is still being compressed.
+func (f *File) OmissionCode() notice.Code {
+	if _, ok := errors.AsType[*fs.PathError](f.Err); ok {
+		return unreadableCode(f.Err)
+	}
+	plain := compress.PlainName(f.Path)
+	if errors.Is(f.Err, frame.ErrMalformed) && plain != f.Path && !exists(plain) {
+		return notice.InputIncomplete
+	}
+	return notice.FileOmitted
+}
+
+// unreadableCode returns the code of the notice that a listed path cannot be read because of err.
+func unreadableCode(err error) notice.Code {
+	if errors.Is(err, fs.ErrNotExist) { // A rotation has renamed or deleted it since.
+		return notice.FileOmitted
+	}
+	return notice.InputIncomplete
+}
+
+func (s *Search) leaveOut(code notice.Code, path string, cause error) {
 	if s.follow && vfs.Shortage(cause) {
 		s.short = cause
 		return
@@ -270,7 +291,7 @@ func (s *Search) leaveOut(path string, cause error) {
 		cause = e.Err
 	}
 	s.Incomplete = true
-	s.warn(notice.Newf(notice.InputIncomplete, path, "left out: %w", cause))
+	s.warn(notice.Newf(code, path, "left out: %w", cause))
 }
 
 func (s *Search) warn(n *notice.Notice) {

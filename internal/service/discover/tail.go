@@ -166,7 +166,7 @@ func (t *tail) run(ctx context.Context, path string, follow bool, idle time.Dura
 	}
 
 	switch {
-	case err == nil, err == query.ErrSkipped, errors.Is(err, errInTopic):
+	case err == nil, errors.Is(err, query.ErrSkipped), errors.Is(err, errInTopic):
 		return true
 	case ctx.Err() != nil:
 	case vfs.Shortage(err):

@@ -2,6 +2,9 @@ package discover
 
 import (
 	"cmp"
+	"errors"
+	"io/fs"
+	"os"
 	"path/filepath"
 	"runtime"
 	"strings"
@@ -14,15 +17,25 @@ import (
 func IsWildcard(path string) bool { return strings.ContainsAny(path, "*?[") && !exists(path) }
 
 // Glob returns the sorted paths that match pattern. Unlike filepath.Glob, it takes each part of the path that exists
-// literally.
-func Glob(pattern string) (matches []string) {
+// literally. A directory that cannot be read has no matches.
+func Glob(pattern string) []string { return GlobChecked(pattern, func(string, error) {}) }
+
+// GlobChecked is like [Glob], and calls unreadable for each directory that may have matches but cannot be read.
+func GlobChecked(pattern string, unreadable func(dir string, err error)) (matches []string) {
 	dir, base := filepath.Split(pattern)
-	for _, dir := range globDirs(dir) {
-		if exists(dir + base) {
+	for _, dir := range globDirs(dir, unreadable) {
+		_, err := os.Lstat(dir + base)
+		if err == nil {
 			matches = append(matches, dir+base)
 			continue
 		}
-		names, _ := store.Local(nil, cmp.Or(dir, ".")).List() // As in a shell, what cannot be listed has no matches.
+		if errors.Is(err, fs.ErrNotExist) && !strings.ContainsAny(base, `*?[\`) {
+			continue // No listing is needed to rule out a literal name.
+		}
+		names, err := store.Local(nil, cmp.Or(dir, ".")).List()
+		if errors.Is(err, fs.ErrPermission) || err != nil && isDir(cmp.Or(dir, ".")) {
+			unreadable(filepath.Clean(dir), err)
+		}
 		for _, name := range names {
 			if MatchesName(base, name) {
 				matches = append(matches, dir+name)
@@ -33,12 +46,12 @@ func Glob(pattern string) (matches []string) {
 }
 
 // globDirs returns the matches of dir, which is empty or ends with a separator, as the results do.
-func globDirs(dir string) []string {
+func globDirs(dir string, unreadable func(dir string, err error)) []string {
 	parent := dir[:len(strings.TrimRight(filepath.ToSlash(dir), "/"))]
 	if parent == filepath.VolumeName(dir) || !IsWildcard(parent) {
 		return []string{dir}
 	}
-	dirs := Glob(parent)
+	dirs := GlobChecked(parent, unreadable)
 	for i := range dirs {
 		dirs[i] += dir[len(parent):]
 	}

@@ -50,7 +50,11 @@ func (v *survey) reportGone(logs *families) (gone []*Place) {
 		case drained:
 			v.Notify(notice.Newf(notice.RecordsMissed, p.Path, "the file was deleted; if a later one was deleted too before it could be read, records were missed"))
 		case lost:
-			lostPaths = append(lostPaths, p.Path)
+			if p.hadUnreadLines() {
+				v.Notify(notice.Newf(notice.RecordsLost, p.Path, "the file is gone, with records that had not been read"))
+			} else {
+				lostPaths = append(lostPaths, p.Path)
+			}
 		case replaced:
 			p.Close()
 			if !v.Restart {
@@ -59,7 +63,11 @@ func (v *survey) reportGone(logs *families) (gone []*Place) {
 				continue
 			}
 			// The place is kept, because a transfer may yet deliver the rotated file. Its inode now belongs to another.
-			v.Notify(notice.New(notice.RecordsMissed, p.Path, lostByRewrite(p.Path)))
+			cause := lostByRewrite(p.Path)
+			if p.hadUnreadLines() {
+				cause = loss{cause}
+			}
+			v.Notify(MissedNotice(p.Path, cause))
 			p.replaced, p.Inode, p.Unread, restarted[p.Path] = true, 0, false, true
 		}
 		p.Gone = time.Now().Unix()
@@ -72,6 +80,14 @@ func (v *survey) reportGone(logs *families) (gone []*Place) {
 		v.Notify(notice.Newf(notice.RecordsMissed, lostPaths[0], "%s; any records that had not been read were missed", text))
 	}
 	return gone
+}
+
+// hadUnreadLines reports whether reading stopped before the end that the file of p had when it was last seen.
+func (p *Place) hadUnreadLines() bool {
+	if p.Compressed() { // Its size says nothing about the position.
+		return p.Unread && p.Byte == 0 && p.Offset == 0
+	}
+	return p.Unread && p.Kind == Lines && p.Byte < p.Size
 }
 
 // fateOf judges the place p, whose file was not found. s is the file that now has its path, or nil.

@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/vfs"
 )
 
@@ -100,6 +99,9 @@ func reportGaps(u Update, dir string, places map[string]*Place) {
 				gap := l.unreadableBetween(set[k], set[k+1])
 				if countsDown && from.IsRotated() && l.nextIsMissing(set[k]) {
 					gap = l.missingAfter(set[k])
+					if certain, ok := gap.(loss); ok && from.isNew {
+						gap = certain.error // The log is read from its start, which loses nothing.
+					}
 				}
 				if gap != nil {
 					gaps = append(gaps, gap)
@@ -109,7 +111,7 @@ func reportGaps(u Update, dir string, places map[string]*Place) {
 		}
 		if gaps != nil && staysPut(u.FS, set) {
 			for _, gap := range gaps {
-				u.Notify(notice.New(notice.RecordsMissed, l.path, gap))
+				u.Notify(MissedNotice(l.path, gap))
 			}
 		}
 	}

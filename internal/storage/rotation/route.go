@@ -308,7 +308,11 @@ func (l *listing) gapAfter(at *Sibling, later []*Sibling, ordered bool) error {
 }
 
 func (l *listing) missingAfter(s *Sibling) error {
-	return fmt.Errorf("%s: a rotated file seems to be missing after %s; its records were not read", l.path, s.name())
+	err := fmt.Errorf("%s: a rotated file seems to be missing after %s; its records were not read", l.path, s.name())
+	if s.displaced { // Its number proves no gap.
+		return err
+	}
+	return loss{err}
 }
 
 // unreadableBetween returns a warning if a date between those of two files has only a file that cannot be read, such as
@@ -327,7 +331,7 @@ func (l *listing) unreadableBetween(at, next *Sibling) error {
 	if names == nil {
 		return nil
 	}
-	return fmt.Errorf("%s: missed the records in %s; only plain, gzip, zstd, bzip2 and xz files can be read", l.path, strings.Join(names, ", "))
+	return loss{fmt.Errorf("%s: missed the records in %s; only plain, gzip, zstd, bzip2 and xz files can be read", l.path, strings.Join(names, ", "))}
 }
 
 func filter(files []*Sibling, keep func(*Sibling) bool) []*Sibling {

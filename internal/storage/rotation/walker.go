@@ -45,7 +45,7 @@ type Walker struct {
 
 // Options configures a [Walker].
 type Options struct {
-	// Notify receives a notice.RecordsMissed if unread files were deleted, if it is uncertain which file to read, or if
+	// Notify receives a [MissedNotice] if unread files were deleted, if it is uncertain which file to read, or if
 	// a program wrote to a file after the walker left it. A File never calls it. Resuming from a position that was
 	// saved after the notice does not repeat it. Notify may be nil.
 	Notify func(*notice.Notice)
@@ -84,6 +84,17 @@ func lostByRewrite(path string) error {
 type Doubt struct{ error }
 
 func doubtf(layout string, args ...any) error { return Doubt{fmt.Errorf(layout, args...)} }
+
+// loss is the cause of a notice that records were certainly not read.
+type loss struct{ error }
+
+// MissedNotice returns the notice for cause, which says why records of the log at path were or may have been missed.
+func MissedNotice(path string, cause error) *notice.Notice {
+	if errors.As(cause, new(loss)) || errors.As(cause, new(*LateError)) {
+		return notice.New(notice.RecordsLost, path, cause)
+	}
+	return notice.New(notice.RecordsMissed, path, cause)
+}
 
 func newWalker(f *File, opts Options) *Walker {
 	return &Walker{fsys: f.fsys, path: f.path, opts: opts, file: f, watch: watch{checked: time.Now(), mayHaveMissed: f.state.Name != f.path}}
@@ -217,7 +228,7 @@ func Remaining(fsys vfs.FS, path string, m Fingerprint) (files []*Sibling, found
 func (w *Walker) notify(causes ...error) {
 	for _, err := range causes {
 		if err != nil && w.opts.Notify != nil {
-			w.opts.Notify(notice.New(notice.RecordsMissed, w.path, err))
+			w.opts.Notify(MissedNotice(w.path, err))
 		}
 	}
 }

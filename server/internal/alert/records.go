@@ -113,7 +113,7 @@ func (w *watch) advance(ctx context.Context, now, deadline time.Time, e *entry, 
 // logNotice logs the damage and the losses that the read of a rule meets. A rule reads a few new
 // records at a time, so other notices, such as that they lack a field, would be constant noise.
 func (m *Manager) logNotice(e query.Event) {
-	if n := e.Notice(); n != nil && (notice.IsDamage(n.Code) || n.Code == notice.RecordTooLarge || n.Code == notice.RecordsTrimmed || n.Code == notice.RecordsMissed) {
+	if n := e.Notice(); n != nil && (notice.IsDamage(n.Code) || n.Code == notice.RecordTooLarge || notice.IsLoss(n.Code) || n.Code == notice.RecordsMissed) {
 		m.notices.Warn(m.logger, n)
 	}
 }

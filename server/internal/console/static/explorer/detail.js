@@ -115,7 +115,8 @@ export async function recordDetail(log, id, signal, on) {
   const copy = async () => navigator.clipboard.writeText(entry.data);
   const save = async () => {
     if (await isReplaced(log.name, reference(entry), signal)) throw new Error("The log no longer has this record. Use Copy.");
-    await download(["logs", log.name, "records"], { params: { offset: entry.id, limit: 1 } }, `${log.name}-${entry.id}.json`);
+    const params = { offset: entry.id, limit: 1, on_mismatch: "warn" };
+    await download(["logs", log.name, "records"], { params }, `${log.name}-${entry.id}.json`);
   };
   const { list, line } = contents(entry, on);
   // The server replaces each invalid byte with U+FFFD, which takes three.
