@@ -138,7 +138,8 @@ func (g *Group) lettersOf(ctx context.Context, number int, yield func(DeadLetter
 	if err != nil {
 		return false, err
 	}
-	opts := partition.Options{MaxRecordBytes: deadletter.MaxBytes, Notify: g.warn, FS: g.opts.FS, Logger: g.opts.Logger}
+	// A changed letter is listed with a notice, so that an operator can still decide about the others.
+	opts := partition.Options{MaxRecordBytes: deadletter.MaxBytes, OnMismatch: reader.MismatchWarn, Notify: g.warn, FS: g.opts.FS, Logger: g.opts.Logger}
 	if g.opts.OnMismatch == reader.MismatchIgnore {
 		opts.OnMismatch = reader.MismatchIgnore
 	}

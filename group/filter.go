@@ -33,7 +33,7 @@ func (m *privateMember) SetFilter(f *filter.Filter, live bool, searched func(byt
 	m.filters, m.searched = true, searched
 	d := m.doubts
 	d.where = f.Watch(live, func(warning error) { d.raise(filter.Code(warning), warning) })
-	d.where.WarnLog = func(_ int, warning error) { d.raise(notice.LevelUncertain, warning) }
+	d.where.WarnLog = func(_ int, warning error) { d.raise(filter.Code(warning), warning) }
 	d.where.Logs = d.newest
 }
 

@@ -336,7 +336,7 @@ func (a *auditor) hashFirst(ctx context.Context, signer *merkle.Signer, pairs []
 // to signer. pairs lists the segments of the log.
 func (a *auditor) hashStored(ctx context.Context, signer *merkle.Signer, pairs []segment.Pair, next uint64) (err error) {
 	meta := a.meta.current()
-	log, err := reader.Open(a.local.Path, &reader.Options{FS: a.opts.FS, MaxRecordBytes: a.lineLimit(&meta), Logger: a.opts.Logger})
+	log, err := reader.Open(a.local.Path, &reader.Options{FS: a.opts.FS, MaxRecordBytes: a.lineLimit(&meta), OnMismatch: reader.MismatchWarn, Logger: a.opts.Logger})
 	if err != nil {
 		return err
 	}

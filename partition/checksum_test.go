@@ -279,7 +279,7 @@ func TestOnlyMatchingBlocksAreValid(t *testing.T) {
 		require.NoError(t, p.Close())
 	}
 	changeAmount(t, mem, 4000, "12x.80")
-	log, err := reader.Open("p", &reader.Options{FS: mem})
+	log, err := reader.Open("p", &reader.Options{FS: mem, OnMismatch: reader.MismatchWarn})
 	require.NoError(t, err)
 	all, next, valid := []byte(payments(0, 5)), uint64(5), 0
 	for lines, err := range log.Blocks(next, reader.UnknownOffset) {

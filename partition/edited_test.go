@@ -21,6 +21,7 @@ import (
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/reader"
 )
 
 // saveByRename replaces a file without syncing anything.
@@ -287,7 +288,9 @@ func TestSavedByRename(t *testing.T) {
 		require.NoError(t, err)
 		after := mem.Crash(vfstest.CrashConfig{})
 		require.Error(t, p.Close(), "the power is gone")
-		p = mustOpen(t, log.path, log.options(after, SyncAlways))
+		opts := log.options(after, SyncAlways)
+		opts.OnMismatch = reader.MismatchWarn
+		p = mustOpen(t, log.path, opts)
 		require.Equal(t, []string{`{"n":7}`, `{"n":1}`, `{"n":2}`}, read(t, p, 0), log.path)
 		require.NoError(t, p.Close())
 	}

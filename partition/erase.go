@@ -273,10 +273,11 @@ func (p *Partition) signErasure(ctx context.Context, e erasure.Entry) error {
 		return err
 	}
 	trusted := merkle.Trust(tree.Read, dir, head)
+	log := private.Of(p.log).WithNotices(reader.MismatchWarn, nil) // The signed hashes name a changed record exactly.
 	var leaves merkle.Erased
 	for _, r := range unsigned {
 		offset := r.From
-		for block, err := range p.log.Blocks(r.From, r.To) {
+		for block, err := range log.Blocks(r.From, r.To) {
 			if err := errors.Join(err, context.Cause(ctx)); err != nil {
 				return err
 			}

@@ -45,9 +45,8 @@ func ParseValidate(name string) (Validate, error) { return writer.ParseValidate(
 // Options configure a partition. The zero value of each field selects its default,
 // and a nil *Options means all defaults. [Open] copies the options.
 //
-// By default, an append is validated, and is durable when it returns. A read is more
-// lenient: it returns a record that fails its checksum, such as an edited one, with a
-// warning. Set OnMismatch to [reader.MismatchFail] to get an error instead.
+// By default, an append is validated, and is durable when it returns. A read fails at a
+// record that does not match its checksum, such as an edited one; see OnMismatch.
 type Options struct {
 	optionsKey //lint:ignore U1000 private.Of uses it
 
@@ -167,7 +166,7 @@ type Options struct {
 	Skip func(Damage) error
 
 	// OnMismatch is the policy for records that do not match their checksum. By default,
-	// reads return them with a warning.
+	// a read fails before it returns them.
 	OnMismatch reader.MismatchPolicy
 
 	// Notify receives the notices of reads in place of Logger, as in [reader.Options].

@@ -26,6 +26,7 @@ import (
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/reader"
 )
 
 // Each fixture in testdata/states has the files that a crash or an edit has left, and these expected results:
@@ -148,7 +149,7 @@ func gone(t *testing.T, files map[string]string, name, content string) string {
 // readState describes the bounds and records of a log up to the first error, and checks that reading changes nothing.
 func readState(t *testing.T, fsys vfs.FS, log string) string {
 	counted := vfstest.NewFault(fsys, nil)
-	p, err := OpenReader(log, &Options{FS: counted})
+	p, err := OpenReader(log, &Options{FS: counted, OnMismatch: reader.MismatchWarn})
 	if err != nil {
 		return fmt.Sprintf("refused: %v\n", err)
 	}
@@ -207,7 +208,7 @@ func lastLine(report string) string {
 
 // appendState checks that an append gets the next offset that report names, and leaves the readable records unchanged.
 func appendState(t *testing.T, fsys vfs.FS, log, report string) {
-	p, err := Open(log, &Options{FS: fsys})
+	p, err := Open(log, &Options{FS: fsys, OnMismatch: reader.MismatchWarn})
 	require.NoError(t, err)
 	whole := allThere(t, p)
 	var before []string

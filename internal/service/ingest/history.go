@@ -13,6 +13,7 @@ import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/batches"
 	"example.com/jlq/partition"
+	"example.com/jlq/reader"
 )
 
 // ErrKeyBusy means that another process stored records with the key of an [Appender].
@@ -196,7 +197,9 @@ func survives(t target, record *slot, data, source []byte, seen bool) (bool, err
 	var erased bool
 	offset := record.offset
 	err := t.with(int(record.partition), true, func(p *partition.Partition) (err error) {
-		stored, err = private.Of(p.Log()).Line(nil, offset)
+		// A changed block is expected here, and the comparison below shows whether this record is affected.
+		log := private.Of(p.Log()).WithNotices(reader.MismatchWarn, nil)
+		stored, err = private.Of(log).Line(nil, offset)
 		if err != nil || bytes.Equal(stored, data) {
 			return err
 		}

@@ -17,6 +17,7 @@ import (
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
+	"example.com/jlq/reader"
 )
 
 // Values of [Copy.Kind].
@@ -97,7 +98,7 @@ func restoredSegments(path string, names []string) (copies []Copy, err error) {
 
 // countDeadLetters sets c.Records and c.Others.
 func (c *Copy) countDeadLetters(ctx context.Context, start uint64) error {
-	p, err := partition.OpenReader(c.Path, nil)
+	p, err := partition.OpenReader(c.Path, &partition.Options{OnMismatch: reader.MismatchWarn})
 	if deadletter.None(err) {
 		return nil
 	}

@@ -37,7 +37,7 @@ type Options struct {
 func (o *Options) open(loc store.Location) (*reader.Log, error) {
 	o = cmp.Or(o, &Options{})
 	logger := cmp.Or(o.Logger, slog.New(slog.DiscardHandler)) // with nil, each poll would log any damage again
-	return reader.Open(loc.Path(), &reader.Options{MaxRecordBytes: o.MaxRecordBytes, Logger: logger, FS: loc.FS()})
+	return reader.Open(loc.Path(), &reader.Options{MaxRecordBytes: o.MaxRecordBytes, OnMismatch: reader.MismatchWarn, Logger: logger, FS: loc.FS()})
 }
 
 // gauge is a way of measuring logs.

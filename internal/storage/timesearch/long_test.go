@@ -102,7 +102,7 @@ func TestLongRecordsWithOldDamage(t *testing.T) {
 	for _, damage := range []byte{'y', 0} {
 		data[at] = damage
 		d.write(t, recordsName, data)
-		for _, policy := range []reader.MismatchPolicy{reader.MismatchDefault, reader.MismatchFail, reader.MismatchSalvage} {
+		for _, policy := range []reader.MismatchPolicy{reader.MismatchWarn, reader.MismatchFail, reader.MismatchSalvage} {
 			log, notes := d.openNoting(t, "", reader.Options{OnMismatch: policy})
 			spans, err := log.Between(t.Context(), &r)
 			require.NoError(t, err)
@@ -114,7 +114,7 @@ func TestLongRecordsWithOldDamage(t *testing.T) {
 		}
 	}
 
-	log, notes := d.openNoting(t, "", reader.Options{})
+	log, notes := d.openNoting(t, "", reader.Options{OnMismatch: reader.MismatchWarn})
 	_, err = log.OffsetSince(t.Context(), reader.TimeRange{Since: second(1240), Slack: defaultSlack})
 	require.NoError(t, err)
 	require.Contains(t, notes.String(), "checksum", "damage at the bound of the range is still reported")

@@ -247,7 +247,7 @@ func (s *Search) readPiece(ctx context.Context, p piece, out *piece) {
 		// without a warning. The binary search then warns of the damage that it does read.
 		w.Log = s.Log.WithNotify(func(n *notice.Notice) {
 			switch n.Code {
-			case notice.ChecksumMismatch, notice.ChecksumsUnreadable, notice.IndexMismatch, notice.NULByte, notice.InputAmbiguous:
+			case notice.ChecksumMismatch, notice.ChecksumsUnreadable, notice.IndexMismatch, notice.NULByte, notice.EncodingMixed:
 				suspect.Store(true)
 			default: // A later read may not raise the notice again.
 				s.Notify(n)
