@@ -679,8 +679,8 @@ components:
     time_layout: {name: time_layout, in: query, description: "The format of the timestamp, for strftime or Go, such as `%d/%m/%Y %H:%M:%S`. Most formats need none.", schema: {type: string}}
     zone: {name: zone, in: query, description: "The zone of times and buckets, such as `Europe/Berlin`.", schema: {type: string, default: UTC}}
     scan: {name: scan, in: query, description: "Find times by reading every record, which is exact in any order.", schema: {type: boolean}}
-    on_bad: {name: on_bad, in: query, description: "Fail at a damaged record or one that a filter cannot parse, or skip it with a warning. A blank line fails only if a record follows it and `fail` is passed explicitly.", schema: {type: string, enum: [fail, skip], default: fail}}
-    on_mismatch: {name: on_mismatch, in: query, description: "`warn` returns records that do not match their checksum, with a notice. `fail` treats their block as damaged, so `on_bad` applies to it. The default is `fail` if the request has `on_bad`, and otherwise `warn`.", schema: {type: string, enum: [warn, fail]}}
+    on_bad: {name: on_bad, in: query, description: "Fail at a damaged record or one that a filter cannot parse, or skip it with a warning. `skip` also accepts the gaps that `jlq help warnings` lists. A blank line fails only if a record follows it and `fail` is passed explicitly.", schema: {type: string, enum: [fail, skip], default: fail}}
+    on_mismatch: {name: on_mismatch, in: query, description: "`warn` returns records that do not match their checksum, with a notice. `fail` treats their block as damaged, so `on_bad` applies to it.", schema: {type: string, enum: [warn, fail], default: fail}}
     input: {name: input, in: query, description: "Read the records inside the lines of a file, as `--input` does. Offsets then count those records. It is an error for a partition or topic, and with `follow`.", schema: {type: string, enum: [auto, lines, array, docker, journald, otlp, logfmt, python], default: auto}}
     order: {name: order, in: query, description: How to combine the partitions of a topic., schema: {type: string, enum: [time, partition], default: time}}
     reverse: {name: reverse, in: query, description: Read the last record first., schema: {type: boolean}}
@@ -748,7 +748,7 @@ components:
             required: [error]
             properties:
               error: {type: string, description: A message for people. Its wording can change.}
-              reason: {type: string, description: "A stable code: `replaced` or `truncated` for a position that cannot be continued, `erased` for a single erased record, and `key_reused` or `not_atomic` for an append."}
+              reason: {type: string, description: "A stable code: `replaced` or `truncated` for a position that cannot be continued, `erased` for a single erased record, the code of a notice such as `records_trimmed` for a read with a gap, and `key_reused` or `not_atomic` for an append."}
               parameter: {type: string, description: The invalid query parameter.}
               line: {type: integer, description: "The invalid line of the body, from 1."}
               column: {type: integer, description: "The invalid character of that line, `where` or `share`, from 1."}
