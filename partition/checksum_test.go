@@ -74,7 +74,7 @@ func TestOnlyRepairAcceptsAnEdit(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	for _, mode := range syncModes {
 		for _, n := range []int{0, 1000, 1999} {
-			opts := &Options{FS: vfstest.NewMem(), Sync: mode}
+			opts := &Options{FS: vfstest.NewMem(), Sync: mode, OnMismatch: reader.MismatchWarn}
 			p := mustOpen(t, "p", opts)
 			appendPayments(t, p, 0, 2000)
 			require.NoError(t, p.Close())
