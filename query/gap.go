@@ -14,7 +14,7 @@ func (e gapError) Is(target error) bool { return target == ErrSkipped }
 
 // failAtGap returns the error of a query that has met gaps. err is its outcome otherwise.
 func (q *Query) failAtGap(gaps *notice.Gaps, err error) error {
-	if cause := gaps.Cause(); cause != nil && q.OnBad != Skip && (err == nil || errors.Is(err, ErrSkipped)) {
+	if cause := gaps.Cause(); cause != nil && q.OnBad != Skip && (err == nil || err == ErrSkipped) {
 		return gapError{cause}
 	}
 	return err
