@@ -98,7 +98,7 @@ func (r *run) newEnvelopeWatch(s *Source, uses map[frame.Kind]frame.Use, keys []
 	w := &envelopeWatch{report: report, follows: r.Follow, source: s, uses: uses, keys: keys, grep: r.Grep}
 	w.deciding, w.decidingUses = r.decidingKeys(), map[frame.Kind]frame.Use{}
 	for _, kind := range [...]frame.Kind{frame.Docker, frame.Journald, frame.OTLP} {
-		w.decidingUses[kind] = r.envelopeUse(kind, w.deciding) & (frame.UseLevel | frame.UseFields)
+		w.decidingUses[kind] = r.envelopeUse(kind, w.deciding, nil) & (frame.UseLevel | frame.UseFields)
 	}
 	w.patience.Store(64)
 	return w
