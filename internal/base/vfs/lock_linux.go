@@ -9,6 +9,25 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// showLock sets or clears a shared record lock beside the flock of a directory. Linux cannot test a flock without taking
+// it, and /proc/locks omits the processes of other containers, but fcntl can test this lock from anywhere.
+func showLock(dir *osFile, kind int16) {
+	// The flock alone excludes other writers, so a file system without record locks must not fail.
+	_ = dir.control("lock", func(fd int) error {
+		return unix.FcntlFlock(uintptr(fd), unix.F_OFD_SETLK, &unix.Flock_t{Type: kind})
+	})
+}
+
+// isLocked reports whether a process holds the flock of dir. It also consults /proc/locks, because a holder need not
+// have set the record lock: it may be flock(1) or an earlier release.
+func isLocked(dir *osFile) (bool, error) {
+	if locked, err := hasRecordLock(dir); locked || err != nil {
+		return locked, err
+	}
+	info, err := dir.Stat()
+	return err == nil && lockHolder(info) != 0, err
+}
+
 // lockHolder finds the process that holds the flock of a file in /proc/locks,
 // whose lines read
 //

@@ -33,7 +33,26 @@ func (o osFS) Lock(name string) (Lock, error) {
 		}
 		return nil, err
 	}
+	if info.Mode.IsDir() {
+		showLock(f, unix.F_RDLCK)
+	}
 	return &osLock{f, info}, nil
+}
+
+func (o osFS) Locked(dir string) (bool, error) {
+	file, err := o.wd.openExisting(dir, os.O_RDONLY)
+	if err != nil {
+		return false, withOp(err, "test lock")
+	}
+	locked, err := isLocked(file.(*osFile))
+	return locked, errors.Join(err, file.Close())
+}
+
+// hasRecordLock reports whether fcntl finds a lock on any part of f.
+func hasRecordLock(f *osFile) (bool, error) {
+	lock := unix.Flock_t{Type: unix.F_WRLCK}
+	err := f.control("test lock", func(fd int) error { return unix.FcntlFlock(uintptr(fd), unix.F_GETLK, &lock) })
+	return err == nil && lock.Type != unix.F_UNLCK, err
 }
 
 func (l *osLock) Info() Info { return l.info }
@@ -41,6 +60,9 @@ func (l *osLock) Info() Info { return l.info }
 // Close unlocks explicitly. A forked child has a copy of every descriptor until it calls exec, and
 // that copy would keep the lock held.
 func (l *osLock) Close() error {
+	if l.info.Mode.IsDir() {
+		showLock(l.f, unix.F_UNLCK)
+	}
 	unlocked := l.f.control("unlock", func(fd int) error { return unix.Flock(fd, unix.LOCK_UN) })
 	return errors.Join(unlocked, l.f.Close())
 }

@@ -2,6 +2,7 @@ package vfs
 
 import (
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
 
@@ -52,6 +53,22 @@ func (o osFS) Lock(name string) (Lock, error) {
 		return nil, err
 	}
 	return &osLock{f, info}, nil
+}
+
+// Locked reads the locked byte, which fails while another handle holds its lock.
+func (o osFS) Locked(dir string) (bool, error) {
+	file, err := urlFS{osFS{wd: o.wd}}.Open(filepath.Join(dir, filename.DirLock), os.O_RDONLY, 0)
+	if errors.Is(err, os.ErrNotExist) {
+		return false, nil
+	} else if err != nil {
+		return false, withOp(err, "test lock")
+	}
+	_, err = file.ReadAt(make([]byte, 1), int64(lockByte.OffsetHigh)<<32)
+	locked := errors.Is(err, windows.ERROR_LOCK_VIOLATION)
+	if locked || err == io.EOF {
+		err = nil
+	}
+	return locked, errors.Join(err, file.Close())
 }
 
 func (l *osLock) Info() Info { return l.info }

@@ -55,6 +55,10 @@ type FS interface {
 	// the lock is held, even by this process, the error is a [*LockedError]. The kernel releases
 	// the lock when the process exits.
 	Lock(name string) (Lock, error)
+
+	// Locked reports whether any process on this machine holds the lock of a directory. It takes no lock itself, so it
+	// cannot make a concurrent Lock fail.
+	Locked(dir string) (bool, error)
 }
 
 // File is an open file. ReadAt, WriteAt and Sync are safe for concurrent use; the other methods are

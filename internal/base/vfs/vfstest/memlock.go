@@ -27,6 +27,16 @@ func (m *Mem) Lock(name string) (l vfs.Lock, err error) {
 	return l, err
 }
 
+// Locked implements [vfs.FS].
+func (m *Mem) Locked(dir string) (locked bool, err error) {
+	err = m.do("test lock", dir, func() error {
+		n, err := m.find(dir)
+		locked = m.locks[n]
+		return err
+	})
+	return locked, err
+}
+
 // memLock locks a node, not a name.
 type memLock struct {
 	m      *Mem
