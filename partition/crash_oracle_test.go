@@ -21,6 +21,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/reader"
 )
 
 // promise describes what a log must hold after a crash: a prefix of the records that were sent, with at least atLeast
@@ -161,10 +162,14 @@ func (l crashLog) requireSurvived(t anyT, open *opened, after *vfstest.Mem, owed
 		return l.requireRolled(t, open, after, owed, sync, what)
 	}
 	was := readDisk(t, after)
+	early, whole := l.readUnrecovered(t, was)
 	p := open.must(t, l, after, sync, what)
 	now := readDisk(t, after)
 	l.requireSyncedIndex(t, was, what)
 	lines := l.requireFiles(t, was, now, p.Recovery(), what)
+	if whole {
+		requireLines(t, lines, early, func() string { return what() + ": read before the recovery" })
+	}
 	l.requireOwed(t, lines, owed, what)
 	l.requireSaved(t, now, owed.torn, what)
 	require.Equal(t, uint64(len(lines)), p.Durable(), "%s: what was opened is on the disk", lazy(what))
@@ -182,6 +187,32 @@ func (l crashLog) requireSurvived(t anyT, open *opened, after *vfstest.Mem, owed
 	open.drop(p)
 	l.requireStable(t, open, again, owed, sync, what)
 	return lines
+}
+
+// readUnrecovered reads a partition that no writer has opened since a crash. whole is set unless the read reports a problem.
+func (l crashLog) readUnrecovered(t anyT, left disk) (lines []string, whole bool) {
+	if l.plain {
+		return nil, false
+	}
+	// The reader gets a copy, because its sync would spare the recovery some of its work.
+	fsys := vfstest.NewMem()
+	require.NoError(t, fsys.Mkdir(l.path, 0o700))
+	for name, content := range left {
+		require.NoError(t, vfs.ReplaceFile(fsys, name, []byte(content), 0o600))
+	}
+	whole = true
+	log, err := reader.Open(l.path, &reader.Options{FS: fsys, RejectNUL: true, Notify: func(*reader.Notice) { whole = false }})
+	if err != nil {
+		return nil, false
+	}
+	defer func() { require.NoError(t, log.Close()) }()
+	for rec, err := range log.Records(0) {
+		if err != nil {
+			return nil, false
+		}
+		lines = append(lines, string(rec.Data))
+	}
+	return lines, whole
 }
 
 // requireStable recovers the log after a second power loss. It then closes and reopens the log, and checks that nothing

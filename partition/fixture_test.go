@@ -439,3 +439,8 @@ func taken(t testing.TB, fsys vfs.FS) map[string]string {
 	}
 	return files
 }
+
+// isReaderOp reports whether a reader may do op. It syncs the lines that a crash has left after the index.
+func isReaderOp(op vfstest.Op) bool {
+	return op.Kind == vfstest.OpOpen || op.Kind == vfstest.OpSync || !op.Kind.Changes() && op.Kind != vfstest.OpLock
+}

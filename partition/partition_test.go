@@ -119,14 +119,14 @@ func readerWritesNothing(t *testing.T) {
 	counted := vfstest.NewFault(mem, nil)
 	p, err = OpenReader("p", &Options{FS: counted})
 	require.NoError(t, err)
-	require.Equal(t, []string{"1", "2"}, read(t, p, 0))
+	require.Equal(t, []string{"1", "2", "3"}, read(t, p, 0))
 	for _, err := range p.Verify(t.Context()) {
 		require.NoError(t, err)
 	}
 	p.Stats()
 	require.NoError(t, p.Close())
 	for _, op := range counted.Ops() {
-		require.False(t, op.Kind.Changes() && op.Kind != vfstest.OpOpen || op.Kind == vfstest.OpLock, "%v", op)
+		require.True(t, isReaderOp(op), "%v", op)
 	}
 }
 

@@ -165,7 +165,7 @@ func readState(t *testing.T, fsys vfs.FS, log string) string {
 	}
 	require.NoError(t, p.Close())
 	for _, op := range counted.Ops() {
-		require.False(t, op.Kind.Changes() && op.Kind != vfstest.OpOpen || op.Kind == vfstest.OpLock, "reading does %v", op)
+		require.True(t, isReaderOp(op), "reading does %v", op)
 	}
 	return b.String()
 }

@@ -1,10 +1,8 @@
 package query
 
 import (
-	"fmt"
 	"slices"
 
-	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/jsonl"
@@ -112,49 +110,38 @@ func (in *input) linesOfLast(n uint64) uint64 {
 	return n + min(blank, unlimited-n)
 }
 
-// countBlankLines returns the number of blank lines in spans of a plain file, for a warning that a count includes
-// them. It returns 0 if the query gives no such warning.
+// countsRecords reports whether the query counts all records of its range. Blank lines are then left out even though
+// no record is parsed. With [Skip], they are reported as skipped instead.
+func (r *run) countsRecords() bool {
+	return r.form.dropsLines() && r.everyRecord() && !r.frontEnd.countsBlank && !r.paging.interactive
+}
+
+// countsByOffsets reports whether the query is a count that can subtract offsets instead of scanning its range. A
+// range of times in a plain file is scanned, because finding its blank lines otherwise means reading the whole file.
+func (r *run) countsByOffsets(bulk bool) bool {
+	subtractsBlank := r.blank != omitEveryBlank || r.countsRecords() && !(r.timed() && r.source.hasPlainFile())
+	return bulk && r.form.countOnly && r.everyRecord() && subtractsBlank && r.frontEnd.onMismatch != reader.MismatchFail
+}
+
+// countBlankLines returns the number of blank lines in spans, apart from erased records, if the query must subtract them
+// from a count. Otherwise it returns 0.
 func (in *input) countBlankLines(spans ...reader.Span) (uint64, error) {
-	if !in.run.countsLines() {
+	if r := in.run; !r.countsRecords() || !r.countsByOffsets(r.bulk) {
 		return 0, nil
 	}
 	return private.Of(in.log).BlankLines(spans)
 }
 
-// countsLines reports whether the query is an unfiltered count whose caller has set Query.Notify.
-func (r *run) countsLines() bool {
-	return r.form.countOnly && r.bulk && r.everyRecord() && r.blank == keepBlank && !r.notices.unheard
-}
-
-// settleBlankLines removes trailing blank lines from the part of the input to read or, if the query keeps them,
-// warns that its count includes blank lines.
+// settleBlankLines removes trailing blank lines from the part of the input to read, unless the query keeps them or
+// leaves them out anyway.
 func (in *input) settleBlankLines() error {
 	r := in.run
 	filtersAll := r.access.does&doesScan != 0 && r.Filter != nil && r.wholeRange() && !r.timed()
 	if filtersAll && r.blank == omitEveryBlank && r.OnBad == Report && !r.Explain {
 		return nil // The scan omits each blank line anyway, and finding the last line can mean counting all of them.
 	}
-	if r.blank != keepBlank {
-		return in.trimBlankLines()
-	}
-	if in.sequential() { // This input is tested record by record, and its blank lines are counted during that read.
+	if r.blank == keepBlank || r.countsRecords() && r.countsByOffsets(r.bulk) {
 		return nil
 	}
-	if !in.source.plain {
-		return in.reportErased()
-	}
-	n, err := in.countBlankLines(in.spans...)
-	in.reportBlankLines(n)
-	return err
-}
-
-// reportBlankLines warns that a count includes n blank lines, if n is not 0.
-func (in *input) reportBlankLines(n uint64) {
-	if n > 0 && in.run.Take.kind == takeAll {
-		remedy := notice.Remedyf("to count only records, %s", notice.Add(notice.Option("where", "true")))
-		if in.run.OnBad == Fail && !in.run.frontEnd.passBlank {
-			remedy = notice.Remedyf("to count only records, replace %s with %s", notice.Option("on-bad", "fail"), notice.Option("where", "true"))
-		}
-		in.warn(notice.BlankLine, notice.Advise(fmt.Errorf("%s: the count includes %s", in.path, human.Count(n, "blank line")), remedy))
-	}
+	return in.trimBlankLines()
 }

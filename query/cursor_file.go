@@ -137,7 +137,7 @@ func (r *run) startInFile(s *Source) (offset uint64, err error) {
 		}
 		q = Query{Range: r.Range, Times: r.Times, Take: First(1)}
 	}
-	end, err := s.Count(r.ctx, &Query{Notify: func(Event) {}})
+	end, err := s.Count(r.ctx, &Query{Notify: func(Event) {}, frontEnd: frontEndOptions{countsBlank: true}})
 	if err != nil {
 		return 0, err
 	}

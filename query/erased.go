@@ -1,11 +1,8 @@
 package query
 
 import (
-	"fmt"
 	"slices"
 
-	"example.com/jlq/internal/base/human"
-	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/reader"
@@ -79,17 +76,4 @@ func (in *input) countErased() (n uint64, pending bool, err error) {
 		n += erasure.Count(list.Within(s.From, s.To).Records)
 	}
 	return n, list.Pending() != nil, nil
-}
-
-// reportErased warns if a count of all lines includes erased records.
-func (in *input) reportErased() error {
-	if !in.run.countsLines() || in.run.omitsErased() || in.run.Take.kind != takeAll {
-		return nil
-	}
-	n, _, err := in.countErased()
-	if n > 0 {
-		remedy := notice.Remedyf("to count only the others, %s", notice.Add(notice.Option("where", "true")))
-		in.warn(notice.BlankLine, notice.Advise(fmt.Errorf("%s: the count includes %s", in.path, human.Count(n, "erased record")), remedy))
-	}
-	return err
 }

@@ -88,12 +88,9 @@ func TestErasedRecords(t *testing.T) {
 		})
 	}
 
-	var warnings []error
-	n, err := erased.Count(t.Context(), &query.Query{Notify: func(e query.Event) { warnings = append(warnings, e.Err) }})
+	n, err := erased.Count(t.Context(), &query.Query{Notify: func(e query.Event) { t.Errorf("event: %v", e.Err) }})
 	require.NoError(t, err)
-	require.Equal(t, uint64(40), n)
-	require.Len(t, warnings, 1)
-	require.ErrorContains(t, warnings[0], "the count includes 7 erased records")
+	require.Equal(t, uint64(33), n)
 
 	stats, err := erased.Run(t.Context(), nil, func(*query.Record) error { return nil })
 	require.NoError(t, err)

@@ -61,17 +61,22 @@ func (r *run) followStart(in *input) (records, error) {
 		if errors.Is(err, reader.ErrNoTime) {
 			err = nil // A log without timestamps is no error here, because records that arrive later may have them.
 		}
-		return in.log.Follow(r.ctx, in.floating(in.firstOffset())), err
+		if err != nil {
+			return nil, err
+		}
+		return in.followFrom(in.firstOffset())
 	case r.frontEnd.nth > 1 && r.Cursor == nil:
 		return in.followWhenReached(from.N)
 	case !search && (from.Kind != BeforeEnd || !r.OptionalOffsets):
 		offset, err := in.offset(from)
+		if err != nil {
+			return nil, err
+		}
 		if r.source.plain {
-			// Locate counts the lines before the offset. Do that now, before the timer of Query.IdleTimeout starts. Its error
-			// is ignored, because Follow meets it again.
+			// Locate opens the file that now has the path. Its error is ignored, because the follower meets it again.
 			_, _, _, _ = in.log.Locate(offset)
 		}
-		return in.log.Follow(r.ctx, in.floating(offset)), err
+		return in.followFrom(offset)
 	}
 
 	if err := in.selectAll(); err != nil {
@@ -99,9 +104,30 @@ func (r *run) followStart(in *input) (records, error) {
 	case search:
 		start.offset -= min(before, start.offset-in.start)
 		in.found = slices.DeleteFunc(in.found, func(rec reader.Record) bool { return rec.Offset >= start.offset })
-		return in.log.Follow(r.ctx, in.floating(start.offset)), nil
+		return in.followFrom(start.offset)
 	}
 	return in.log.FollowTail(r.ctx, before), nil
+}
+
+// followFrom follows the log from offset. A plain file is held open from now on, so that a rotation cannot make the
+// offset refer to another file. If its last line has no newline, the follower waits for the rest of that line.
+func (in *input) followFrom(offset uint64) (records, error) {
+	if !in.source.plain {
+		return in.log.Follow(in.ctx, in.floating(offset)), nil
+	}
+	file, err := private.Of(in.log).FollowFile(in.ctx, offset)
+	if err != nil {
+		return nil, err
+	}
+	if offset > file.End {
+		file.Close()
+		return in.log.Follow(in.ctx, offset), nil // The first read reports that the offset does not exist.
+	}
+	in.run.cleanup = append(in.run.cleanup, func() error { file.Close(); return nil })
+	if from, _ := in.bounds(); from.Kind == AtOffset && file.Start < offset {
+		in.run.awaited = reader.Span{From: file.Start, To: offset}
+	}
+	return file.Records, nil
 }
 
 // findLastMatches searches backward from end. The follower must then read the records from start on, and the number of
@@ -137,19 +163,28 @@ func (in *input) findLastMatches(end place) (start place, before uint64, err err
 }
 
 // followWhenReached follows the log from offset. If the log ends earlier, it warns, and sets in.run.awaited.
-func (in *input) followWhenReached(offset uint64) (records, error) {
-	if err := in.loadBounds(); err != nil {
-		return nil, err
+func (in *input) followWhenReached(offset uint64) (live records, err error) {
+	var start, end uint64
+	if in.source.plain {
+		// The follower counts the lines itself. Otherwise a rotation could make it apply the count to another file.
+		file, err := private.Of(in.log).FollowFile(in.ctx, offset)
+		if err != nil {
+			return nil, err
+		}
+		in.run.cleanup = append(in.run.cleanup, func() error { file.Close(); return nil })
+		live, start, end = file.Records, file.Start, file.End
+	} else {
+		if err := in.loadBounds(); err != nil {
+			return nil, err
+		}
+		start, end = min(offset, in.next), in.next
+		live = in.log.Follow(in.ctx, start)
 	}
-	if offset > in.next {
-		in.warn(notice.RangeBeyondEnd, fmt.Errorf("%s: the log ends before record %d; skipping the next %s", in.path, offset+1, human.Count(offset-in.next, "record")))
+	if offset > end {
+		in.warn(notice.RangeBeyondEnd, fmt.Errorf("%s: the log ends before record %d; skipping the next %s", in.path, offset+1, human.Count(offset-end, "record")))
 	}
-	end := in.next
-	if in.source.plain && end > 0 {
-		end-- // The last line may lack its newline, and a follower cannot start after such a line.
-	}
-	in.run.awaited = reader.Span{From: min(offset, end), To: offset}
-	return in.log.Follow(in.ctx, in.run.awaited.From), nil
+	in.run.awaited = reader.Span{From: start, To: offset}
+	return live, nil
 }
 
 // precedesNth reports whether the next record of a follower is in r.awaited, and removes it from there. Any other record

@@ -172,18 +172,14 @@ func (r *run) fed(yield func(arrival, error) bool) {
 	for i, s := range r.source.sources() {
 		members[s.path] = i
 	}
-	taken := map[string]bool{}
-	for _, name := range r.names {
-		taken[filepath.Base(name)] = true
-	}
 	for d := range deliveries {
 		member, ok := members[d.path]
 		if !ok {
-			member = r.join(d.path, d.source, taken)
+			member = r.join(d.path, d.source)
 			members[d.path] = member
 		}
 		if d.Origin.Name == cmp.Or(d.ID.Topic, filepath.Base(d.source.path)) {
-			d.Origin.Name = "" // Use the union's name for the log, which is its path if the short name is ambiguous.
+			d.Origin.Name = "" // Use the union's name for the log, which is its path.
 		}
 		stored := reader.Record{Offset: d.ID.Offset, Position: d.Position, Data: d.Data}
 		if !yield(arrival{Record: topic.Record{Record: stored, ID: d.ID}, member: member, lineOrigin: new(jsonl.Origin(d.Origin))}, nil) {
@@ -193,17 +189,12 @@ func (r *run) fed(yield func(arrival, error) bool) {
 	yield(arrival{}, err)
 }
 
-// join adds the log at path to the union r.source, and returns its index. taken holds the short
-// names in use. If the log's name is among them, it is named by its path.
-func (r *run) join(path string, s *Source, taken map[string]bool) int {
-	member := &Source{path: path, topic: s.topic, log: Input{ID: s.log.ID}} // This source is never read. It only supplies names.
-	name := member.names()[0]
-	if taken[name] {
-		name = path
-	}
-	taken[filepath.Base(name)] = true
+// join adds the log at path to the union r.source, and returns its index.
+func (r *run) join(path string, s *Source) int {
+	// This source is never read. It only supplies names.
+	member := &Source{path: path, topic: s.topic, log: Input{ID: s.log.ID}, listed: true}
 	r.frontEnd.feed.Joined(path, member)
-	return r.addMember(member, name)
+	return r.addMember(member, member.names()[0])
 }
 
 // addMember adds a log to the union r.source, and returns its index.

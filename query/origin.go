@@ -33,8 +33,8 @@ func (q *Query) timeOf(rec *Record) (time.Time, bool) {
 	return (*jsonl.Origin)(&rec.Origin).TimeOf(rec.Data, q.Times.Field)
 }
 
-// names returns a name for each log that s combines: that of its topic or file, or its path if another of the logs has
-// the same name. A record gets it as Origin.Name, unless its line names a pod or service.
+// names returns a name for each log that s combines: that of its topic or file, or its path if it was listed or another
+// of the logs has the same name. A record gets it as Origin.Name, unless its line names a pod or service.
 func (s *Source) names() []string {
 	sources := s.sources()
 	names, paths := make([]string, len(sources)), map[string]string{}
@@ -54,7 +54,7 @@ func (s *Source) names() []string {
 		names[i], paths[name], shared[name] = name, path, shared[name] || seen && other != path
 	}
 	for i, name := range names {
-		if shared[name] {
+		if shared[name] || sources[i].listed {
 			name = sources[i].path
 		}
 		names[i] = strings.ToValidUTF8(name, "\uFFFD")

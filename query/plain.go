@@ -42,7 +42,7 @@ func (s *Source) pin(workers int) (_ *Source, release func(), err error) {
 	return Union(members...), release, nil
 }
 
-// reportUnread warns of each plain file that ends with an unfinished line within the query's range. Such a line is not
+// reportUnread warns of each plain file that ends with unfinished JSON within the query's range. Such a line is not
 // an error, because a query on a live log would then fail or succeed depending on when the writer flushes.
 func reportUnread(inputs []*input) error {
 	for _, in := range inputs {

@@ -3,6 +3,7 @@ package query
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/reader"
@@ -43,11 +45,43 @@ func TestUnreadLastLine(t *testing.T) {
 	for i, q := range []Query{{Take: First(1)}, {Range: to(2)}, {Times: until(10)}, {Spans: map[int]reader.Span{0: {To: 1}}}} {
 		require.Empty(t, warnings(torn, q, func() {}), i)
 	}
-	for _, text := range []string{"", whole, whole + `{"a":1}`, whole + " \r", jsonl.BOM} {
+	for _, text := range []string{"", whole, whole + `{"a":1}`, whole + " \r", whole + "out of memory", jsonl.BOM} {
 		require.Empty(t, warnings(fileSource(t, text), Query{}, func() {}), text)
 	}
-	require.Contains(t, warnings(fileSource(t, "text \x1b"+strings.Repeat("x", 99)), Query{}, func() {})[0], "105 bytes, `text \\x1bxxx")
+	require.Contains(t, warnings(fileSource(t, `{"a":"`+strings.Repeat("x", 99)), Query{}, func() {})[0], "105 bytes, `{\"a\":\"xxx")
 	require.Empty(t, warnings(torn, Query{}, func() { extendFile(t, torn.path, "1") }), "the writer is at work")
+}
+
+// A follower that starts at the nth line counts and reads the same file, although that is rotated in between.
+func TestRotationAsFollowerStarts(t *testing.T) {
+	const old, next = "a1\na2\na3\na4\n", "b1\nb2\nb3\nb4\nb5\n"
+	for _, copied := range []bool{false, true} {
+		for _, nth := range []uint64{1, 3, 5, 7} {
+			s := fileSource(t, old)
+			q := &Query{Follow: true, Notify: func(e Event) {
+				switch {
+				case e.Kind != Following:
+					return
+				case copied:
+					require.NoError(t, os.WriteFile(s.path+".1", []byte(old), 0o600))
+				default:
+					require.NoError(t, os.Rename(s.path, s.path+".1"))
+				}
+				require.NoError(t, os.WriteFile(s.path, []byte(next), 0o600))
+			}}
+			private.Of(q).StartAtNth(nth)
+			var got []string
+			_, err := s.Run(t.Context(), q, func(rec *Record) error {
+				got = append(got, string(rec.Data))
+				if string(rec.Data) == "b5" {
+					return io.EOF
+				}
+				return nil
+			})
+			require.ErrorIs(t, err, io.EOF)
+			require.Equal(t, strings.Fields(old + next)[min(nth-1, 4):], got, "copied %v, line %d", copied, nth)
+		}
+	}
 }
 
 func TestRotationDuringQuery(t *testing.T) {

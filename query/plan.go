@@ -118,7 +118,7 @@ func (r *run) chooseAccess(bulk bool) accessPath {
 		return accessPath{"sample in one pass", needStart, r.reservoir, doesScan}
 	case r.samples():
 		return accessPath{"sample by offset", needOffsets, r.bad.screen(r.draw), 0}
-	case bulk && r.form.countOnly && r.everyRecord() && r.blank != omitEveryBlank && r.frontEnd.onMismatch != reader.MismatchFail:
+	case r.countsByOffsets(bulk):
 		return accessPath{"count the range", needEnd, r.countAll, 0}
 	case r.Step >= minStride && r.everyRecord() && !r.sparse() && r.source.seekable() && r.Context == nil && !r.timed() && r.inputs[0].indexed():
 		return accessPath{"read single records by offset", needOffsets, r.bad.screen(r.inputs[0].stride(r.Step)), doesStep}

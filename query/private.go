@@ -30,6 +30,7 @@ type frontEndOptions struct {
 	onMismatch   reader.MismatchPolicy // overrides what Query.OnBad implies for checksum mismatches, unless it is zero
 	omitErased   bool                  // erased records are omitted even if no record is examined
 	passBlank    bool                  // a query that omits trailing blank lines also omits those between records
+	countsBlank  bool                  // a count includes blank lines, because it stands for an offset
 	reads        []string              // the fields that the caller takes from the results
 	cache        *tally.Cache          // counts that CountBy may reuse and add to, or nil
 	defersGroups bool                  // CountBy leaves Counts.Groups empty, and groups are built on demand
@@ -83,6 +84,10 @@ func (q *privateQuery) OnStreamTimes(observe func(times ...time.Time)) {
 
 // SetPartition sets the partition number that s, a single file, has in record IDs and in Query.Spans.
 func (s *privateSource) SetPartition(n int) { s.log.ID.Partition = n }
+
+// SetListed says that a search of a tree or a wildcard has found s, or the logs of its selection. Their records are then
+// named by path, so that a name does not depend on which other files exist.
+func (s *privateSource) SetListed() { s.listed = true }
 
 // SetUnopened makes s the plain file at path, which need not exist. Only a query with a saved Query.Cursor can read it.
 func (s *privateSource) SetUnopened(path string, opts *Options) {

@@ -38,8 +38,9 @@
 // partition, or cuts short the search for [Last] or a reverse read of Query.Spans. Its result then has a gap.
 //
 // Unless it follows them, a query reads the plain files that their paths name when it starts,
-// even if they are rotated meanwhile. A last line without a newline is a record only if it is a
-// complete object or array. Otherwise a query that reaches it reports a [Warning] event.
+// even if they are rotated meanwhile. A last line without a newline is a record too, unless it is
+// unfinished JSON in a file that has not been rotated. A query that reaches such a line reports a
+// [Warning] event. Cursors and followers wait for the rest of a line.
 //
 // # Streams
 //

@@ -157,7 +157,8 @@ func (s *Source) Print(ctx context.Context, q *Query, w io.Writer, fork func() F
 
 // Count returns the number of records that q selects. It ignores JQ and Context, and uses Order only for Latest. Unless
 // q.OnBad is [Skip], counting a range of an indexed log reads no records, so the only damage that it finds is a segment
-// that is missing or cut short. With [ErrSkipped], the count covers all other records.
+// that is missing or cut short. With [ErrSkipped], the count covers all other records. Blank lines and erased records
+// do not count, so use [reader.Log.Bounds] for the next offset.
 func (s *Source) Count(ctx context.Context, q *Query) (uint64, error) {
 	r := newRun(q)
 	r.JQ, r.Context = nil, nil

@@ -15,7 +15,6 @@ import (
 	"example.com/jlq/internal/base/idle"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
-	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/words"
 	"example.com/jlq/reader"
 )
@@ -218,6 +217,9 @@ func (r *run) open(ctx context.Context, s *Source) error {
 	}
 	r.prepareKeys()
 	r.blank = chooseBlankRule(&r.Query, s)
+	if r.countsRecords() {
+		r.blank = omitEveryBlank
+	}
 
 	// A stream can only be read forward, once. A query that needs random access or several passes reads a temporary copy.
 	randomAccess := r.Reverse || r.Range.From.Kind == BeforeEnd || r.Range.To.Kind == BeforeEnd || r.Shuffle && r.Take.kind == takeFraction
@@ -355,48 +357,6 @@ func (r *run) forwardIn(inputs []*input) stream {
 			}
 		}, false, emit)
 	}
-}
-
-// countAll emits the number of records in the range as rows that each stand for many records. It subtracts offsets
-// where it can, and reads only the inputs whose offsets are unknown or whose files are incomplete.
-func (r *run) countAll(emit func(*row) error) error {
-	var n uint64
-	for _, in := range r.inputs {
-		var erased uint64
-		var erasing bool
-		if r.omitsErased() && !in.sequential() {
-			var err error
-			if erased, erasing, err = in.countErased(); err != nil {
-				return err
-			}
-		}
-		switch {
-		case in.sequential():
-			var blank uint64
-			for parts, err := range in.selectedParts {
-				if err != nil {
-					return err
-				}
-				for _, part := range parts {
-					n += uint64(max(part.Count, 1))
-					blank += uint64(jsonl.CountBlank(part.Data))
-				}
-			}
-			in.reportBlankLines(blank)
-		// These inputs must be read: a byte range has no offsets to subtract, and only a read reports the records that a
-		// short file lacks, or shows how far an erasure has come.
-		case in.byteRanges != nil || erasing || !in.complete():
-			if err := in.copyBlocks(emit); err != nil {
-				return err
-			}
-		default:
-			n += in.size() - erased
-		}
-	}
-	if n > 0 {
-		return emit(&row{count: n})
-	}
-	return nil
 }
 
 // complete reports whether the files of the log are large enough to hold every record in in.spans.

@@ -231,7 +231,7 @@ func (p *setProgress) inputOf(place *rotation.Place, log *Source) *input {
 		}
 	}
 	name := place.LogName()
-	if dir, _ := filepath.Split(place.Path); p.homes[name] == "" && place.Listed() {
+	if dir, _ := filepath.Split(place.Path); r.source.listed || p.homes[name] == "" && place.Listed() {
 		name = dir + name
 	} else if log != nil {
 		name = log.names()[0]

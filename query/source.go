@@ -66,6 +66,8 @@ type Source struct {
 	plain   bool         // the log, or any member, is a plain file or a stream
 	format  frame.Format // the compression and framing of a regular file
 
+	listed bool // the log was found in a tree or by a wildcard, so its records are named by its path
+
 	// set is not nil if the source is logs that come and go. It is then a union, to which its one query adds members.
 	set selection
 	// unopened is set if the source is only the path of a plain file, which need not exist. Only a cursor can read such a
@@ -248,7 +250,7 @@ func (s *Source) narrow(r Range) (*Source, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Source{path: p.Log().Path(), opts: s.opts, log: Input{Log: p.Log(), ID: *id}}, nil
+	return &Source{path: p.Log().Path(), opts: s.opts, listed: s.listed, log: Input{Log: p.Log(), ID: *id}}, nil
 }
 
 // pathOf returns the path of the log that holds the record id. s must not be a union.

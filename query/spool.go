@@ -112,7 +112,7 @@ func newSpoolFile(from *Source) (*spoolFile, error) {
 // a query must be limited to the records that exist when it starts, as a query for one page is. Later records may lack
 // their [Origin].
 func (f *spoolFile) Source() *Source {
-	return &Source{path: f.from.path, plain: true, opts: f.from.opts, origins: f.origins, log: Input{Log: f.log, ID: f.from.log.ID}}
+	return &Source{path: f.from.path, plain: true, listed: f.from.listed, opts: f.from.opts, origins: f.origins, log: Input{Log: f.log, ID: f.from.log.ID}}
 }
 
 // Piped reports whether the stream comes from a pipe. Fill may then wait for another program even if its parameter follow

@@ -2,7 +2,6 @@ package query
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -194,14 +193,12 @@ func TestBlankLineBetweenRecords(t *testing.T) {
 	}
 }
 
-func TestCountReportsBlankLinesAcrossBlocks(t *testing.T) {
+func TestCountOmitsBlankLinesAcrossBlocks(t *testing.T) {
 	long := strings.Repeat(" ", 300<<10)
 	text := "{}\n{}\n" + long + "\n1" + long + "\n" + strings.Repeat("{}\n \n", 100_000)
 	file := fileSource(t, text)
 	for _, s := range []*Source{file, file, textSource(text)} { // a file remembers the result
-		var warning error
-		require.EqualValues(t, 200_004, must(s.Count(t.Context(), &Query{Notify: func(e Event) { warning = cmp.Or(warning, e.Err) }})))
-		require.ErrorContains(t, warning, "includes 100001 blank lines")
+		require.EqualValues(t, 100_003, must(s.Count(t.Context(), nil)))
 	}
 }
 

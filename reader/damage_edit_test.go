@@ -233,6 +233,7 @@ func TestRolledBackBatch(t *testing.T) {
 	first := []string{`{"n":0}`, `{"n":1}`}
 	lost, kept := []string{`{"a":2}`, `{"a":3}`}, []string{`{"b":2}`, `{"b":3}`}
 	d := osDisk(t)
+	d.lock(t)
 	d.pair(t, 0, text(first...))
 	log := d.open(t, "", Options{})
 	r := log.Reader(0)

@@ -226,8 +226,8 @@ func TestIndexTail(t *testing.T) {
 		{"the same again", recs, more(end, end), 100, 0},
 		{"an earlier entry", recs, more(17), 100, 0},
 		{"beyond any position", recs, more(-1, -5), 100, 0},
-		{"zeros in place of the last ten", recs, append(bytes.Clone(idx[:8*91]), make([]byte, 80)...), 90, 0},
-		{"all zeros", recs, make([]byte, 8*101), 0, 0},
+		{"zeros in place of the last ten", recs, append(bytes.Clone(idx[:8*91]), make([]byte, 80)...), 100, 0},
+		{"all zeros", recs, make([]byte, 8*101), 100, 0},
 		{"beyond the file", recs, more(end+9, end+18), 100, 2},
 		{"noise", recs, more(1<<50, 3, 1<<40, 1<<41, 0, 0), 100, 4},
 		{"within a line", append(bytes.Clone(recs), `{"n":100}`...), more(end + 4), 100, 1},
@@ -250,13 +250,13 @@ func checkTail(t *testing.T, d disk, records []string, bad uint64) {
 	log, count := d.open(t, "", Options{}), uint64(len(records))
 	st, err := d.fs.Stat(d.path(indexName))
 	require.NoError(t, err)
+	_, next, err := log.Bounds(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, count, next)
 	ahead, err := log.Ahead()
 	require.NoError(t, err)
 	require.Equal(t, index.Count(st.Size)-count, ahead)
 	require.Equal(t, count, log.Info().Segments[0].Count)
-	_, next, err := log.Bounds(t.Context())
-	require.NoError(t, err)
-	require.Equal(t, count, next)
 	r := log.Tail(5)
 	for i := count - min(count, 5); i < count; i++ {
 		rec, err := r.Next()
@@ -288,6 +288,7 @@ func checkTail(t *testing.T, d disk, records []string, bad uint64) {
 // An open log that has ignored zeros at the end of its index sees the entries that later replace them.
 func TestIndexTailGrows(t *testing.T) {
 	d := osDisk(t)
+	d.lock(t)
 	recs := text(numbered(0, 100)...)
 	idx := entries(recs)
 	d.write(t, recordsName, recs)

@@ -92,8 +92,9 @@
 // the [Waiter].
 //
 // Reading locks, writes and creates no files, so a crash leaves nothing to clean up.
-// In a partition, lines after the end of the index belong to a running or crashed
-// writer and are not read; see [Log.Behind].
+// In a partition, lines after the end of the index are not read while a writer is
+// running. Otherwise a read syncs and returns those that recovery will keep, so a
+// power loss hides no acknowledged record. If it cannot, it raises a [Notice].
 //
 // # Source files
 //

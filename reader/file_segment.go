@@ -21,6 +21,8 @@ import (
 // openSegment is the open files of a segment and the cached facts about them. It is safe for concurrent use.
 type openSegment struct {
 	*segment.Handle
+	// stored is Handle without the entries of slot.unindexed. It is nil if Handle never includes those.
+	stored *segment.Handle
 	slot   *slot
 	counts *segmentCounts // the read statistics, which the slot keeps after the files are closed
 
@@ -49,6 +51,7 @@ type openSegment struct {
 	// found that would point to a crash or a disk fault.
 	stale        atomic.Bool
 	indexChecked atomic.Pointer[indexCheck] // lets a Get skip the search for a new index; may be nil
+	rotated      atomic.Pointer[bool]       // whether the file is an older one of its log; nil until that matters
 
 	// The cache of open files uses these fields.
 	used           atomic.Bool   // the segment was read since the last eviction pass
@@ -161,6 +164,9 @@ func (l *fileSource) openSlot(s *slot) (*openSegment, error) {
 	l.stats.opens.Add(1)
 	s.misses.Add(missesPerOpen)
 	seg := &openSegment{Handle: h, slot: s, counts: loadOrNew(&s.counts), isPlain: l.isPlain, opened: time.Now()}
+	if !l.isPlain && l.live == nil && !l.opts.asStored && h.Idx != nil && h.Derived == nil && !h.IsCompressed {
+		seg.stored, seg.Handle = h, h.Extended(&s.unindexed)
+	}
 	seg.counts.size.Store(h.RecInfo.Size)
 	if err := l.checkIndex(seg); err != nil {
 		return nil, errors.Join(err, h.Close())

@@ -186,6 +186,9 @@ type slot struct {
 	seg     atomic.Pointer[openSegment]        // nil if the files are not open
 	counts  atomic.Pointer[segmentCounts]      // the read statistics; nil before the first read
 	derived atomic.Pointer[segment.LineCounts] // outlasts the open files of a segment that has no index file
+
+	unindexed atomic.Pointer[segment.Unindexed] // the entries that a crash has left out of the index; may be nil
+	surveying sync.Mutex                        // held while unindexed is updated
 }
 
 // last returns the slot of the active segment, or nil if the log has no segment yet.
@@ -478,7 +481,13 @@ func (l *fileSource) overlaps(before, pair segment.Pair) (bool, error) {
 	if err != nil {
 		return false, ignoreMissing(err)
 	}
-	within := before.Base+index.Count(info.Size) > pair.Base
+	records := index.Count(info.Size)
+	if ly := l.layout.Load(); ly != nil && empty {
+		if s, _ := ly.find(max(before.Base, ly.start)); s != nil && s.Base == before.Base {
+			records = max(records, s.unindexed.Load().Records())
+		}
+	}
+	within := before.Base+records > pair.Base
 	if !within || empty {
 		return within, nil
 	}

@@ -116,6 +116,14 @@ func (d disk) checkedPair(t testing.TB, base uint64, data []byte) checksum.Block
 	return sums
 }
 
+// lock takes the writer's lock of the partition d until the test ends, so that lines after the index are not read.
+func (d disk) lock(t testing.TB) {
+	t.Helper()
+	lock, err := d.fs.Lock(d.dir)
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, lock.Close()) })
+}
+
 func (d disk) open(t testing.TB, name string, opts Options) *Log {
 	t.Helper()
 	opts.FS = d.fs

@@ -1,6 +1,7 @@
 package reader
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -50,7 +51,7 @@ func (l *Log) Follow(ctx context.Context, from uint64) iter.Seq2[Record, error] 
 // FollowOn is [Log.Follow]. If underway is set, it continues the work of an earlier follower, so even its first read
 // waits for a free file descriptor.
 func (l *privateLog) FollowOn(ctx context.Context, from uint64, underway bool) iter.Seq2[Record, error] {
-	return (*Log)(l).follow(ctx, underway, l.source.newReader, func(r *Reader) error {
+	return (*Log)(l).follow(ctx, underway, l.source.newReader, nil, func(r *Reader) error {
 		r.startAt(from)
 		return nil
 	})
@@ -59,7 +60,7 @@ func (l *privateLog) FollowOn(ctx context.Context, from uint64, underway bool) i
 // FollowTail is like [Log.Follow] but starts with the last n records. Offsets may be
 // unknown, as with [Log.Tail].
 func (l *Log) FollowTail(ctx context.Context, n uint64) iter.Seq2[Record, error] {
-	return l.follow(ctx, false, l.source.newReader, func(r *Reader) error {
+	return l.follow(ctx, false, l.source.newReader, nil, func(r *Reader) error {
 		r.tail = &n
 		return nil
 	})
@@ -73,7 +74,7 @@ func (l *Log) FollowAt(ctx context.Context, position int64) iter.Seq2[Record, er
 		return func(yield func(Record, error) bool) { yield(Record{}, err) }
 	}
 	newReader := func(p purpose) *Reader { return &files.newPlainCursor(p).Reader }
-	return l.follow(ctx, false, newReader, func(reader *Reader) error {
+	return l.follow(ctx, false, newReader, nil, func(reader *Reader) error {
 		r := reader.cursor.(*plainCursor)
 		_, size, err := r.openFile()
 		if err != nil {
@@ -90,7 +91,8 @@ func (l *privateLog) FollowInBlocks(block *Lines) { l.opts.followedBlock = block
 
 // follow yields records and waits for more until ctx ends or the log is closed. newReader makes its Reader,
 // and start moves that to the first record. underway makes even the first read wait for a free file descriptor.
-func (l *Log) follow(ctx context.Context, underway bool, newReader func(purpose) *Reader, start func(*Reader) error) iter.Seq2[Record, error] {
+// file is the follower of that Reader if it has already opened its plain file, and otherwise nil.
+func (l *Log) follow(ctx context.Context, underway bool, newReader func(purpose) *Reader, file *fileFollower, start func(*Reader) error) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
 		ctx, cancel := context.WithCancelCause(ctx)
 		defer cancel(nil)
@@ -102,7 +104,7 @@ func (l *Log) follow(ctx context.Context, underway bool, newReader func(purpose)
 		f.r.startFollowing(ctx)
 		read, release := f.read, f.r.recycle
 		if r, ok := f.r.cursor.(*plainCursor); ok {
-			f.file = &fileFollower{log: r.files, current: &generation{r: r}}
+			f.file = cmp.Or(file, &fileFollower{log: r.files, current: &generation{r: r}})
 			read, release = f.file.read, f.file.close
 		}
 		defer func() {

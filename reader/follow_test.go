@@ -126,6 +126,7 @@ func (f *following) told(what string) {
 // index.
 func TestFollowPartition(t *testing.T) {
 	disks(t, func(t *testing.T, d disk) {
+		d.lock(t)
 		d.pair(t, 0, nil)
 		f := follow(t, d, "", 0)
 		f.quiet()
@@ -394,6 +395,7 @@ func TestFollowIndexGone(t *testing.T) {
 			d := osDisk(t)
 			d.pair(t, 0, text(records[:100]...))
 			d.write(t, "partition.json.id", []byte("7c1e5a90d3b2f846\n")) // The log has a writer, and is no copy.
+			d.lock(t)
 			f := follow(t, d, "", 0)
 			f.wants(0, records[:100]...)
 			c.gone(d)

@@ -26,8 +26,9 @@ type Options struct {
 	// memory.
 	Retain bool
 
-	// WholeLines ignores an unterminated last line of a plain file, even if it is
-	// complete JSON. Follow always does so.
+	// WholeLines ignores a last line without a newline in a plain file. Follow always
+	// does so. Otherwise that line is a record, unless it is blank, or is unfinished JSON
+	// in a file that has not been rotated.
 	WholeLines bool
 
 	// OnMismatch is the policy for records of a partition that do not match their checksum.
@@ -79,6 +80,7 @@ type Options struct {
 	followedBlock *Lines // receives the blocks of a follower; see FollowInBlocks
 	omitErased    bool   // blocks of lines leave out the erased records
 	showUnerased  bool   // old bytes are delivered as stored, although a finished erasure lists them
+	asStored      bool   // only the records that a writer has finished count; see AsStored
 	smallBlocks   bool   // every read uses the small blocks of a follower
 	// omitFile selects files that a follower of a plain file does not take for a part of the log. It may be nil.
 	omitFile func(path string) bool

@@ -98,7 +98,7 @@ func (l *partitionSource) lastSegmentEnd(ly *layout) (next uint64, more bool, er
 		return 0, false, err
 	}
 	defer seg.release()
-	n, err := seg.recount()
+	n, err := l.recountLast(seg)
 	if err != nil {
 		return 0, false, err
 	}
@@ -171,6 +171,15 @@ func (l *partitionSource) endsWithLeftover(ly *layout) (bool, error) {
 	last := len(ly.slots) - 1
 	if last < 1 || ly.known && ly.slots[last].Base <= ly.synced.Base {
 		return false, nil
+	}
+	// A power loss may have removed the index entries of all records that the previous segment got after that roll.
+	before, err := l.acquire(ly.slots[last-1])
+	if err == nil {
+		_, err = l.recountLast(before)
+		before.release()
+	}
+	if ignoreMissing(err) != nil {
+		return false, err
 	}
 	return l.overlaps(ly.slots[last-1].Pair, ly.slots[last].Pair)
 }

@@ -102,12 +102,23 @@ func (l *Log) reportEnd(err error) error {
 // truncated returns an error that matches ErrTruncated if the index of the last segment ends before the
 // durable watermark. The caller must have loaded the bounds of the log just before. The check then needs no I/O if the
 // log is intact.
+//
+// Otherwise it raises a notice if lines after the index cannot be read.
 func (l *Log) truncated() error {
 	files, ok := l.externalPartition()
 	if !ok {
 		return nil
 	}
-	s, synced := files.layout.Load().last(), files.synced.Load()
+	err := files.checkWatermark()
+	if s := files.layout.Load().last(); s != nil && err == nil {
+		files.reportUnindexed(s)
+	}
+	return err
+}
+
+// checkWatermark returns an error if the last segment ends before the durable watermark.
+func (l *partitionSource) checkWatermark() error {
+	s, synced := l.layout.Load().last(), l.synced.Load()
 	if s == nil {
 		return nil
 	}
@@ -123,11 +134,11 @@ func (l *Log) truncated() error {
 	// The cached values may be outdated, so read both again. The durable watermark is read before the index, because a
 	// writer advances it last, so a concurrent append cannot look like a loss. A repair may also have lowered the
 	// watermark.
-	meta, known, err := files.readMeta()
+	meta, known, err := l.readMeta()
 	if err != nil || !known || meta.Synced.Base != s.Base {
 		return err
 	}
-	seg, err := files.acquireFresh(s)
+	seg, err := l.acquireFresh(s)
 	if err != nil {
 		return ignoreMissing(err) // A missing segment was trimmed, or is reported by the read that needs it.
 	}
@@ -267,10 +278,10 @@ const settle = 20 * time.Millisecond
 // their writer has crashed. A running writer may have to sync 32 MiB before it indexes them.
 const settleAtomic = 2 * time.Second
 
-// Behind returns the number and total size of the complete lines after the end of
-// the index of a partition's last segment. A crashed writer leaves such lines. They
-// become records when the partition is next opened for writing. The lines of a
-// partly written atomic batch never do, and are not counted.
+// Behind returns the number and total size of the complete lines after the last record that can be read in a
+// partition's last segment. Reads include the valid lines that a crashed writer has left after the index, so these are
+// lines that are invalid or cannot be examined, or those of a writer that is slow to index them. The lines of a
+// partly written atomic batch are not counted.
 //
 // If it finds any, Behind waits 20 ms to exclude lines that a running writer is about to add to the index. For an
 // atomic batch it waits until the lines are 2 s old. If size equals [BehindLimit], there may be more. Both results are

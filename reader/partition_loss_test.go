@@ -42,6 +42,7 @@ func TestLostEnd(t *testing.T) {
 	}{{"records", true, false, 40}, {"index", false, true, 0}, {"both", true, true, 0}} {
 		t.Run(c.name, func(t *testing.T) {
 			d := osDisk(t)
+			d.lock(t) // Without a writer, the lines after a short index would be read.
 			d.pair(t, 0, text(lines...))
 			d.write(t, filename.Partition, fmt.Appendf(nil, `{"format":1,"sync":"always","validate":"strict","synced":{"base":0,"position":%d}}`, len(text(lines...))))
 			before := d.open(t, "", Options{})
@@ -160,6 +161,7 @@ func TestIndexAfterLastSegment(t *testing.T) {
 // Behind counts the complete lines that the index does not list yet, and their bytes.
 func TestBehind(t *testing.T) {
 	disks(t, func(t *testing.T, d disk) {
+		d.lock(t)
 		hundreds(t, d, 0, 100)
 		name := "00000000000000000100.jsonl"
 		log := d.open(t, "", Options{})
@@ -187,6 +189,7 @@ func TestBehind(t *testing.T) {
 func TestBehindWriter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := osDisk(t)
+		d.lock(t)
 		w := newFakeWriter(t, d, 0, 10)
 		log := d.open(t, "", Options{})
 		w.add(5, written)

@@ -337,6 +337,7 @@ func TestManySegments(t *testing.T) {
 // An open log sees the further records of an index that was replaced by a rename.
 func TestRebuiltIndex(t *testing.T) {
 	disks(t, func(t *testing.T, d disk) {
+		d.lock(t)
 		hundreds(t, d, 0)
 		whole := entries(text(numbered(0, 100)...))
 		d.write(t, indexName, whole[:8*51])

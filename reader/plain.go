@@ -42,7 +42,7 @@ func (l *plainSource) bounds(ctx context.Context) (start, next uint64, err error
 	if err != nil || l.opts.WholeLines {
 		return 0, line.Offset, err
 	}
-	unterminated, err := l.isWholeValue(seg, line.Position, size)
+	unterminated, err := l.isLastRecord(seg, line.Position, size)
 	if unterminated {
 		line.Offset++
 	}
@@ -227,7 +227,7 @@ func (l *Log) LastAt(parts []Stretch, n uint64) ([]Stretch, error) {
 		if err != nil {
 			return nil, err
 		}
-		unterminated, err := files.isWholeValue(seg, last, end)
+		unterminated, err := files.isLastRecord(seg, last, end)
 		if err != nil {
 			return nil, err
 		}
@@ -438,11 +438,16 @@ func (p *privateLog) AssumeLines(info vfs.Info, starts iter.Seq2[uint64, int64])
 // releases wrote none.
 const maxSurveyed = 1 << 20
 
-// BlankLines returns the number of blank lines of a plain file within the given spans of offsets, or 0 for any other log.
-// It also raises a notice if the file has lines in UTF-16. The first call reads the file and also counts its lines, which
+// BlankLines returns the number of blank lines within the given spans of offsets, apart from erased records. It finds none
+// in a remote log.
+//
+// For a plain file, it also raises a notice if the file has lines in UTF-16. The first call reads the file and also counts its lines, which
 // saves [Log.Bounds] that work. It reads a large indexed part only if the builder of the index found such lines there.
 // A span is read again only if the file has blank lines.
 func (p *privateLog) BlankLines(spans []Span) (uint64, error) {
+	if partition, ok := p.source.(*partitionSource); ok {
+		return partition.countBlank(spans)
+	}
 	l, ok := p.source.(*plainSource)
 	if !ok {
 		return 0, nil
@@ -522,7 +527,7 @@ func (l *privateLog) Rotated() (bool, error) {
 }
 
 // Unread returns the size and the first bytes of the last line of the file that Pin keeps open, if that line
-// is not a record because it has no newline. The size is 0 if the line is blank, or if the file
+// has no newline and does not count as a record. The size is 0 if the line is blank, or if the file
 // has changed in size since it was pinned, which shows that its writer is at work.
 func (l *privateLog) Unread() (size int64, start []byte, err error) {
 	if l.pin == nil || l.pin.size == 0 {
@@ -539,7 +544,7 @@ func (l *privateLog) Unread() (size int64, start []byte, err error) {
 	if err != nil {
 		return 0, nil, err
 	}
-	if record, err := files.isWholeValue(seg, from, end); record && !l.opts.WholeLines || err != nil {
+	if record, err := files.isLastRecord(seg, from, end); record && !l.opts.WholeLines || err != nil {
 		return 0, nil, err
 	}
 	start = make([]byte, min(end-from, smallRead))

@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/rotation"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/reader/internal/linesearch"
 )
@@ -380,18 +381,37 @@ func (r *plainCursor) hasUnterminated(seg *openSegment, pos int64) (bool, error)
 	if err != nil {
 		return false, err
 	}
-	return r.files.isWholeValue(seg, pos, min(size, r.end))
+	return r.files.isLastRecord(seg, pos, min(size, r.end))
 }
 
-// isWholeValue reports whether the bytes [start, end) are one complete JSON object or array. A last line
-// without a newline counts as a record only if it is.
-func (l *fileSource) isWholeValue(seg *openSegment, start, end int64) (bool, error) {
+// isLastRecord reports whether the bytes [start, end), a last line without a newline, count as a record.
+func (l *fileSource) isLastRecord(seg *openSegment, start, end int64) (bool, error) {
 	if end <= start || end-start > l.recordLimit() {
 		return false, nil
 	}
 	tail := make([]byte, end-start)
 	n, err := seg.ReadUpTo(tail, start)
-	return err == nil && n == len(tail) && jsonl.Complete(tail), err
+	return err == nil && n == len(tail) && l.acceptsLastLine(seg, tail), err
+}
+
+// acceptsLastLine reports whether line, which ends seg without a newline, counts as a record. A program that dies often
+// leaves its last words that way. Unfinished JSON waits for its rest, until the file is rotated.
+func (l *fileSource) acceptsLastLine(seg *openSegment, line []byte) bool {
+	if whole := jsonl.Complete(line); whole || l.opts.asStored {
+		return whole
+	}
+	line = bytes.TrimRight(line, "\x00") // A power loss or a preallocation leaves NUL bytes at the end.
+	if jsonl.IsBlank(line) {
+		return false
+	}
+	if !jsonl.Unfinished(line) {
+		return true
+	}
+	// The answer is kept, so that the steps of one read agree.
+	if seg.rotated.Load() == nil {
+		seg.rotated.CompareAndSwap(nil, new(rotation.IsOlderFile(l.opts.FS, l.path)))
+	}
+	return *seg.rotated.Load()
 }
 
 // loadLines loads the block of lines that starts at r.line.pos. r.block.n stays 0 if the file has no whole line there yet.
@@ -505,12 +525,12 @@ func (r *plainCursor) advanceLines(open bool) {
 	r.block.unterminated = open
 }
 
-// loadUnterminated makes tail, the bytes after the last newline, the current block if they are a complete record.
+// loadUnterminated makes tail, the bytes after the last newline, the current block if they count as a record.
 func (r *plainCursor) loadUnterminated(tail []byte) error {
 	if r.wholeLines() || len(tail) == 0 || r.lineLimit() == 0 {
 		return nil
 	}
-	if int64(len(tail)) > r.files.recordLimit() || !jsonl.Complete(tail) {
+	if int64(len(tail)) > r.files.recordLimit() || !r.files.acceptsLastLine(r.lease.seg, tail) {
 		return nil
 	}
 	r.block.positions = append(r.positions[:0], r.line.pos, r.line.pos+int64(len(tail))+1)

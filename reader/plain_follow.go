@@ -2,14 +2,17 @@ package reader
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
+	"iter"
 	"path/filepath"
 	"slices"
 	"time"
 
+	"example.com/jlq/index"
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/rotation"
@@ -46,6 +49,82 @@ type generation struct {
 	size  int64
 	grown time.Time // when that size was first seen
 	late  bool      // the file has grown since the follower moved on to a newer one
+}
+
+// openFollower is a follower of a plain file that has found its start, and holds the file open.
+type openFollower struct {
+	// Start is the offset at which Records begins. End is one more if only a record without a newline follows there.
+	Start, End uint64
+	// Records is like the result of [Log.Follow], but can be iterated only once.
+	Records iter.Seq2[Record, error]
+	// Close releases the file. It must be called after any iteration has ended.
+	Close func()
+}
+
+// FollowFile prepares to follow a plain file from offset, or from the end of its whole lines if it has fewer. Unlike
+// [Log.Follow], it opens the file and counts the lines at once. The start therefore refers to the file that is read, even if
+// that is rotated before the first record.
+func (l *privateLog) FollowFile(ctx context.Context, offset uint64) (o openFollower, err error) {
+	files, err := (*Log)(l).plainFile()
+	if err != nil {
+		return o, err
+	}
+	r := files.newPlainCursor(forFollow)
+	r.startFollowing(ctx)
+	f := &fileFollower{log: files, current: &generation{r: r}}
+	if o.Start, o.End, err = f.begin(offset); err != nil {
+		f.close()
+		return o, err
+	}
+	iterated := false
+	o.Records = (*Log)(l).follow(ctx, false, func(purpose) *Reader { return &r.Reader }, f, func(*Reader) error {
+		iterated = true
+		return nil
+	})
+	o.Close = func() {
+		if !iterated {
+			f.close()
+		}
+	}
+	return o, nil
+}
+
+// begin takes over the file that the log has open, and moves to offset or to the end of the whole lines. start is where
+// it has moved. end is one more if a last record without a newline follows.
+func (f *fileFollower) begin(offset uint64) (start, end uint64, err error) {
+	l, r := f.log, f.current.r
+	seg, err := l.acquire(l.layout.Load().last())
+	if err != nil {
+		return 0, 0, err
+	}
+	r.holdFile(seg)
+	if err := f.adopt(f.current); err != nil {
+		return 0, 0, err
+	}
+	seg = r.lease.seg
+	size, err := seg.size()
+	if err != nil {
+		return 0, 0, err
+	}
+	line := linesearch.Line{Offset: offset}
+	if offset > 0 && offset <= r.indexed {
+		line.Position, err = index.Entry(seg.Idx, offset)
+	} else {
+		line, err = l.search(seg).Seek(r.ctx, offset, size)
+	}
+	if err != nil {
+		return 0, 0, err
+	}
+	// With the position, the cursor can continue in the copy if the file is copied and truncated.
+	r.next, r.line.pos = line.Offset, line.Position
+	if line.Offset == offset {
+		return offset, offset, nil
+	}
+	unterminated, err := l.isLastRecord(seg, line.Position, size)
+	if unterminated {
+		return line.Offset, line.Offset + 1, err
+	}
+	return line.Offset, line.Offset, err
 }
 
 // read returns the next record of any of the files. It returns io.EOF if the caller should wait, and

@@ -1,6 +1,8 @@
 package reader
 
 import (
+	"context"
+
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/jsonl"
@@ -33,6 +35,19 @@ func (o *privateOptions) SetName(name string) { o.name = name }
 // ShowUnerased makes reads deliver what a file still holds of a finished erasure, as after an old copy of it was put
 // back. Otherwise they may hide that, as they do while an erasure is in progress.
 func (o *privateOptions) ShowUnerased() { o.showUnerased = true }
+
+// AsStored is for a caller that copies, checks or changes the files of a log. A partition then ends with its index, even
+// after a crash. The last line of a plain file needs its newline, unless it is a whole JSON object or array.
+func (o *privateOptions) AsStored() { o.asStored = true }
+
+// NextAppend returns the offset that the next append would get. In a plain file, an append replaces a last line without
+// a newline, unless that is whole JSON, so the result can be one less than the end that [Log.Bounds] returns.
+func (l *privateLog) NextAppend(ctx context.Context) (uint64, error) {
+	v := *(*Log)(l)
+	v.isView, v.opts.asStored = true, l.Local().Plain
+	_, next, err := l.source.view(v).Bounds(ctx)
+	return next, err
+}
 
 // SetOrigins is for a log that is a temporary copy of a decoded stream. Decoding removed the text or wrapper, such as
 // Docker's, that the stream had around each record. origins supplies the timestamps that were in it.

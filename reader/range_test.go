@@ -231,7 +231,8 @@ func TestSampleData(t *testing.T) {
 		last := lines[len(lines)-1]
 		lines = lines[:len(lines)-1]
 		whole := data[:len(data)-len(last)]
-		f := fixture{open: len(last) > 0 && jsonl.Complete(last)}
+		written := bytes.TrimRight(last, "\x00")
+		f := fixture{open: !jsonl.IsBlank(written) && !jsonl.Unfinished(written)}
 		if f.open {
 			lines = append(lines, last)
 		}

@@ -36,10 +36,9 @@ func (a *app) countCmd() *cobra.Command {
 records. For a topic it counts all partitions that are visible to consumers. Several logs
 are counted together.
 
-A file without an index is read completely. A last line without a newline counts if it is a
-complete JSON object or array. A plain count includes blank lines and erased records, and
---where true omits them. count reports the number of erased records, and of blank lines in a
-plain file. It reads an indexed file that has any blank lines.
+Blank lines and erased records do not count. A file without an index is read completely, and
+so is an indexed file that has blank lines. A last line without a newline counts, unless it
+is unfinished JSON in a file that has not been rotated.
 
 --where and --grep read the range and count the matches (see 'jlq help filter'). --on-bad also
 reads the range, and so finds damage that the index does not show.
@@ -93,8 +92,9 @@ name of another column gets a leading dot, as in ".count".
 count fails if it finds more than 1,000,000 groups or if they need more than about 256 MiB,
 even with --top.
 
---next prints the offset of the next append instead. After a trim, this is larger than the
-count. For a topic it prints a record ID for each partition, including hidden ones.
+--next prints the offset of the next append instead. After a trim or an erasure, this is
+larger than the count. For a topic it prints a record ID for each partition, including hidden
+ones.
 
 ` + logsHelp,
 		Example: `  jlq count orders
@@ -204,7 +204,7 @@ func (c *countCommand) printNext(ctx context.Context, s *source) error {
 		return usagef("count: --next requires a log that can be appended to, but %s is read as a stream", s.path)
 	}
 	printEnd := func(prefix string, log *reader.Log) error {
-		_, next, err := log.Bounds(ctx)
+		next, err := private.Of(log).NextAppend(ctx)
 		if err = cmp.Or(err, log.CheckEnd()); err != nil {
 			return err
 		}

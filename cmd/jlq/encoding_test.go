@@ -76,11 +76,11 @@ func TestMarkOnLaterLineIsNoDamage(t *testing.T) {
 }
 
 // The file is large enough for a parallel scan, and for a count to trust its index.
-func TestOddLinesAreReportedWithAndWithoutIndex(t *testing.T) {
+func TestOddLinesAreFoundWithAndWithoutIndex(t *testing.T) {
 	t.Parallel()
 	half := windowsLines(0, 10_000)
 	for odd, want := range map[string]string{
-		"\r\n" + strings.Repeat(" ", 99) + "\n": "the count includes 2 blank lines",
+		"\r\n" + strings.Repeat(" ", 99) + "\n": "",
 		utf16Of(windowsLines(0, 1)):             "some lines are in UTF-16",
 	} {
 		for _, appended := range []bool{false, true} {
@@ -99,8 +99,11 @@ func TestOddLinesAreReportedWithAndWithoutIndex(t *testing.T) {
 			}
 			count, warning := jlq(t, code, "count", path)
 			require.Contains(t, warning, want)
-			_, missed := jlq(t, code, "grep", "-c", "backup", path)
-			require.Equal(t, strings.Contains(want, "UTF-16"), missed == warning, missed)
+			matches, missed := jlq(t, code, "grep", "-c", "backup", path)
+			require.Equal(t, warning, missed)
+			if want == "" { // Blank lines do not count.
+				require.Equal(t, matches, count)
+			}
 
 			jlq(t, 0, "index", path)
 			indexedCount, indexedWarning := jlq(t, code, "count", path)
@@ -123,12 +126,11 @@ func TestGoldenRecountFile(t *testing.T) {
 	path, more := filepath.Join(dir, "blank.jsonl"), filepath.Join(t.TempDir(), "more.jsonl")
 	require.NoError(t, os.WriteFile(more, []byte(windowsLines(0, 20_000)), 0o600))
 	jlq(t, 0, "append", path, more)
-	count, warning := jlq(t, 0, "count", path)
-	require.Equal(t, "20004\n", count)
-	require.Contains(t, warning, "the count includes 2 blank lines")
+	count, _ := jlq(t, 0, "count", path)
+	require.Equal(t, "20002\n", count)
 }
 
-func TestCountAfterRepairReportsBlankLines(t *testing.T) {
+func TestCountAfterRepairOmitsBlankLines(t *testing.T) {
 	t.Parallel()
 	lines := windowsLines(0, 20_000)
 	for _, rebuild := range []bool{false, true} {
@@ -141,8 +143,9 @@ func TestCountAfterRepairReportsBlankLines(t *testing.T) {
 		}
 		require.NoError(t, os.WriteFile(path, []byte(changed), 0o600))
 		jlq(t, 0, "repair", "--execute", "--renumber", path)
-		_, warning := jlq(t, 0, "count", path)
-		require.Contains(t, warning, "the count includes 1 blank line")
+		count, _ := jlq(t, 0, "count", path)
+		records, _ := jlq(t, 0, "count", "--where", "true", path)
+		require.Equal(t, records, count)
 	}
 }
 
@@ -208,7 +211,7 @@ func TestLongNameNeedsNoRecountFile(t *testing.T) {
 	jlq(t, 0, "index", path)
 	require.NoError(t, os.WriteFile(path, []byte(large+"\n"), 0o600))
 	jlq(t, 0, "index", path)
-	_, warning := jlq(t, 0, "count", path)
-	require.Contains(t, warning, "the count includes 1 blank line")
+	count, _ := jlq(t, 0, "count", path)
+	require.Equal(t, "1\n", count)
 	jlq(t, 0, "index", "--drop", path)
 }

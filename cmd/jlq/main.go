@@ -116,6 +116,8 @@ type app struct {
 	excludeAdvice    string              // how this command leaves out lines, for a user who has tried --exclude; may be empty
 	hintedAtPatterns bool                // the patterns that match no file have been reported
 
+	listsLogs bool // a wildcard or --recursive has supplied the logs, so source() is the path of each
+
 	pendingTimes *timeCheck // a check of the TIME arguments that waits until the command has read its streams, or nil
 
 	fromEnv []string // the environment variables that set flags

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io/fs"
 	"log/slog"
@@ -21,7 +20,6 @@ import (
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/query"
-	"example.com/jlq/reader"
 	"example.com/jlq/topic"
 )
 
@@ -86,6 +84,9 @@ func (a *app) openAll(paths []string, id *topic.ID, f readFlags) (_ *source, err
 		if err != nil {
 			return nil, withExpressionHint(noLog(loc, err), paths[i:])
 		}
+		if a.listsLogs {
+			private.Of(log).SetListed()
+		}
 		s.names, s.opened, s.counting = append(s.names, path), append(s.opened, log), append(s.counting, counting)
 		if log.Topic() != nil {
 			meta := log.Topic().Meta()
@@ -106,11 +107,6 @@ func (a *app) openAll(paths []string, id *topic.ID, f readFlags) (_ *source, err
 		if i := slices.IndexFunc(s.inputs, func(in query.Input) bool { return in.Log != nil && !private.Of(in.Log).Local().Plain }); i >= 0 {
 			path := s.names[s.inputs[i].Source]
 			a.warn(notice.InputAmbiguous, path, "ignoring --input, which does not apply to partitions and topics; use: jlq cat %s | jlq ... --input %s", human.ShellPath(path), kind)
-		}
-	}
-	for _, in := range s.inputs {
-		if !s.opened[in.Source].Streamed() {
-			a.warnOfUnindexed(in.Log)
 		}
 	}
 	return s, nil
@@ -217,23 +213,6 @@ func (s *source) size() (n int64) {
 		}
 	}
 	return n
-}
-
-// warnOfUnindexed reports the lines that a crashed writer left after the end of the index.
-// They are not records yet. A read reports any damage or I/O error that affects it.
-func (a *app) warnOfUnindexed(log *reader.Log) {
-	lines, size, err := log.Behind()
-	if _, system := errors.AsType[*fs.PathError](err); system && !errors.Is(err, fs.ErrNotExist) {
-		a.warn(notice.LinesUnindexed, log.Path(), "cannot check that the index covers all records: %v", err)
-	}
-	if err != nil || lines == 0 || log.CheckEnd() != nil {
-		return
-	}
-	extra := fmt.Sprintf("%s (%s)", ui.Count(lines, "line"), ui.Count(size, "byte"))
-	if size >= reader.BehindLimit {
-		extra = "at least " + extra
-	}
-	a.warn(notice.LinesUnindexed, log.Path(), "not showing %s after the end of the index; the next append indexes the valid lines", extra)
 }
 
 const (

@@ -59,6 +59,9 @@ func (a *app) openSet(args []string, f *selectFlags, q *query.Query) *source {
 		}
 		s.isSet = true
 		private.Of(s.Source).SetLogs(s.path, &logSelection{app: a, source: s, args: args, flags: f, follow: q.Follow, since: saved}, opts)
+		if f.recursive || slices.ContainsFunc(args, isWildcard) {
+			private.Of(s.Source).SetListed()
+		}
 	case !saved.IsZero() && !exists(only) && !a.excludes(only):
 		// A rotation may have yet to create the current file again.
 		dir, _ := filepath.Split(only)

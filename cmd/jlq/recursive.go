@@ -38,6 +38,7 @@ func (a *app) findLogs(paths []string, f readFlags, follow bool) (*discover.Sear
 	if err != nil {
 		return nil, err
 	}
+	a.listsLogs = true
 	a.reportOthers(found)
 	switch {
 	case len(found.Paths) > 0:

@@ -91,8 +91,8 @@ func TestRivals(t *testing.T) {
 	t.Run("python", func(t *testing.T) { likePython(t, files) })
 }
 
-// likeWC: count is wc -l, and one more where the last line has no newline and
-// is a record.
+// likeWC: count --next is wc -l, and one more where the last line has no newline
+// and is whole JSON.
 func likeWC(t *testing.T, files []sampleFile) {
 	has(t, "wc")
 	for _, f := range files {
@@ -103,7 +103,7 @@ func likeWC(t *testing.T, files []sampleFile) {
 		if rest := content[bytes.LastIndexByte(content, '\n')+1:]; isComplete(rest) {
 			newlines++
 		}
-		require.Equal(t, fmt.Sprintln(newlines), said(t, "count", f.path))
+		require.Equal(t, fmt.Sprintln(newlines), said(t, "count", "--next", f.path))
 	}
 }
 

@@ -351,8 +351,8 @@ func TestSourceNamesEachFileOfFamily(t *testing.T) {
 	d := logFolder{t, t.TempDir()}
 	d.log("worker-1.log", 1)
 	d.log("worker-2.log", 2)
-	d.prints(`cat --cursor-file @cursor --where source()=="worker-2.log" @worker-*.log`, minutes(2))
-	expect := d.follow(`worker-*.log --where source()=="worker-1.log"`, "worker-1.log")
+	d.prints(`cat --cursor-file @cursor --where endswith(source(),"worker-2.log") @worker-*.log`, minutes(2))
+	expect := d.follow(`worker-*.log --where endswith(source(),"worker-1.log")`, "worker-1.log")
 	expect(minutes(1))
 	d.log("worker-2.log", 3)
 	d.log("worker-1.log", 4)

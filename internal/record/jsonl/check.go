@@ -78,7 +78,7 @@ func checkFrame(rec []byte) error {
 	return nil
 }
 
-// ErrUnterminated is matched by the warning about a last line that is not [Complete].
+// ErrUnterminated is matched by the warning about a last line that was left for a later read.
 var ErrUnterminated = errors.New("did not read the last line, which has no newline and may be unfinished")
 
 // Complete reports whether rec is one JSON object or array of any size. A last line

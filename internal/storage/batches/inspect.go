@@ -20,14 +20,23 @@ func Check(fsys vfs.FS, dir string) error {
 	return errors.Join(j.scan(0, j.header.committed, func(Entry) {}), j.Close())
 }
 
+// ReadIntent returns the atomic append that is or was in flight in the partition in dir, or zero. Like recovery, it
+// finds none in a damaged journal. It takes no lock and writes nothing.
+func ReadIntent(fsys vfs.FS, dir string) (segment.Intent, error) {
+	j := NewJournal(fsys, dir, 0)
+	if err := j.open(os.O_RDONLY); err != nil && !errors.Is(err, ErrDamaged) {
+		return segment.Intent{}, err
+	}
+	return j.Intent(), j.Close()
+}
+
 // Predict returns what recovery would do with an interrupted atomic append in h, the last segment of a
 // partition. recSize is the size of its records file. Predict takes no lock and writes nothing. A journal that
 // is damaged, or that the user may not read, is treated as having no such append.
 func Predict(fsys vfs.FS, h *segment.Handle, recSize int64, meta *segment.Meta) (segment.Outcome, error) {
-	j := NewJournal(fsys, filepath.Dir(h.Records), 0)
-	if err := j.open(os.O_RDONLY); err != nil && !errors.Is(err, ErrDamaged) && !errors.Is(err, fs.ErrPermission) {
+	intent, err := ReadIntent(fsys, filepath.Dir(h.Records))
+	if err != nil && !errors.Is(err, fs.ErrPermission) {
 		return segment.Outcome{}, err
 	}
-	outcome, err := j.Intent().Predict(h, recSize, meta)
-	return outcome, errors.Join(err, j.Close())
+	return intent.Predict(h, recSize, meta)
 }

@@ -4,6 +4,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"example.com/jlq/internal/base/vfs"
 )
 
 // Sets divides the sorted names of the files in a directory into logs. A log is a file, such as app.log, with the older
@@ -81,14 +83,36 @@ func logOf(name string, exists func(name string) bool, loosely bool) (base strin
 	return base, s
 }
 
-// RotatedFrom returns the name that selects accepts, and of which name is a rotated file, or "". A number as high as that
-// in app.log.8080 is not a rotation's.
+// maxRotations is the highest number that a rotation gives a file. The one in app.log.8080 means something else.
+const maxRotations = 999
+
+// RotatedFrom returns the name that selects accepts, and of which name is a rotated file, or "".
 func RotatedFrom(name string, selects func(name string) bool) string {
-	const maxNumber = 999
-	if base, s := logOf(name, selects, true); base != "" && selects(base) && s.number() <= maxNumber {
+	if base, s := logOf(name, selects, true); base != "" && selects(base) && s.number() <= maxRotations {
 		return base
 	}
 	return ""
+}
+
+// IsOlderFile reports whether the names in its directory show that the file at path has been rotated. That is so for
+// app.log.1, and for a file with a date if its log has a current file or a later date. It is false if the directory cannot
+// be listed.
+func IsOlderFile(fsys vfs.FS, path string) bool {
+	name := filepath.Base(path)
+	exists := func(name string) bool {
+		_, err := fsys.Lstat(filepath.Join(filepath.Dir(path), name))
+		return name != "" && err == nil
+	}
+	if base, s := logOf(name, exists, false); base != "" && s.number() <= maxRotations && (s.number() >= 0 || exists(base)) {
+		return true
+	}
+	log := Dated(name)
+	if log == "" {
+		return false
+	}
+	names, err := fsys.List(filepath.Dir(path))
+	upTo := UpTo(log, []string{name})
+	return err == nil && slices.ContainsFunc(names, func(other string) bool { return !upTo(other) })
 }
 
 // hasExtension reports whether a name ends in an extension that is not a number.

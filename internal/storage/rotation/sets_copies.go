@@ -226,9 +226,10 @@ func Backups(log string, names []string) (backups []string) {
 	return backups
 }
 
-// KeptOriginal returns a warning if an archive shares lines with the file of its plain name, as after 'gzip -k app.log'.
-// Otherwise it returns nil, as it does if either file cannot be read.
-func KeptOriginal(fsys vfs.FS, archive string) *notice.Notice {
+// KeptOriginal compares an archive with the file of its plain name, as 'gzip -k app.log' leaves them. It returns a finding,
+// by path, for the one that has no lines of its own, or a warning if that is in doubt. It returns nil if they are separate
+// files, or if either cannot be read.
+func KeptOriginal(fsys vfs.FS, archive string) map[string]Finding {
 	plain := plainName(archive)
 	files := new(Copies).examine(fsys, []string{archive, plain})
 	if len(files) < 2 || len(files[0].head) == 0 || len(files[1].head) == 0 {
@@ -236,11 +237,38 @@ func KeptOriginal(fsys vfs.FS, archive string) *notice.Notice {
 	}
 	// Either file may be the longer one, because a transfer can leave an earlier state of a file beside its archive.
 	for i, f := range files {
+		other := files[1-i]
+		if f.compare(fsys, other, true) >= contained && f.isOtherForm(fsys, other) {
+			return map[string]Finding{f.path: {Omit: true}}
+		}
+	}
+	for i, f := range files {
 		if finding, ok := f.judge(fsys, plain, files[1-i]); ok {
-			return finding.Notice
+			return map[string]Finding{archive: finding}
 		}
 	}
 	return nil
+}
+
+// isOtherForm reports whether f is the compressed or decompressed form of other, which begins with all its lines. The
+// alternative is that a program has written the same header to a new file. Two of three signs must speak against that:
+// the files are equal, f has several lines, and the uncompressed file was not begun after the archive was written.
+func (f *setFile) isOtherForm(fsys vfs.FS, other *setFile) bool {
+	isPlain, compressed := f.path == f.plain, f
+	if isPlain {
+		compressed = other
+	}
+	archive, errArchive := describeNamed(fsys, compressed.path)
+	plain, errPlain := describeNamed(fsys, f.plain)
+	if cmp.Or(ignoreEnd(errArchive), ignoreEnd(errPlain)) != nil {
+		return false
+	}
+	if isPlain && plain.modified() > archive.modified() {
+		return false // A program may still be writing the file, so it is not the one to leave out.
+	}
+	equal, several := other.compare(fsys, f, true) >= contained, lineCount(f.head) > 1
+	begunLater := plain.created <= plain.modified() && archive.modified() < plain.created
+	return equal && several || (equal || several) && !begunLater
 }
 
 // plainName returns a name without the extension of a compression format.

@@ -66,25 +66,45 @@ func TestCopies(t *testing.T) {
 }
 
 func TestKeptOriginal(t *testing.T) {
-	for _, test := range []struct{ plain, archive, want string }{
-		{"a\nb\n", "a\nb\n", "x.log begins with all the lines of x.log.gz"},
-		{"a\nb\nc\n", "a\nb\n", "x.log begins with all the lines of x.log.gz"},
-		{"a\n", "a\nb\n", "x.log.gz begins with all the lines of x.log"},
-		{"a\nB\nc\n", "a\nb\nc\n", "x.log.gz shares many lines with x.log"},
-		{"banner\n" + linesFrom(21, 40), "banner\n" + linesFrom(1, 20), ""},
-		{"a\n", "", ""},
-		{"", "a\n", ""},
+	for _, test := range []struct{ plain, archive, omitted, warning string }{
+		{"a\nb\n", "a\nb\n", "x.log.gz", ""},
+		{"a\n", "a\n", "x.log.gz", ""},
+		{"a\nb\nc\n", "a\nb\n", "x.log.gz", ""},
+		{"a\nb\n", "a\nb\nc\n", "x.log", ""},
+		{"header\na\n", "header\n", "", "x.log begins with all the lines of x.log.gz"},
+		{"header\n", "header\nb\n", "", "x.log.gz begins with all the lines of x.log"},
+		{"a\nB\nc\n", "a\nb\nc\n", "", "x.log.gz shares many lines with x.log"},
+		{"banner\n" + linesFrom(21, 40), "banner\n" + linesFrom(1, 20), "", ""},
+		{"a\n", "", "", ""},
+		{"", "a\n", "", ""},
 	} {
 		placeTest(t, func(t *testing.T, c *placeClient) {
 			c.deliver("x.log", test.plain)
 			c.deliver("x.log.gz", test.archive)
-			if warning := KeptOriginal(c.fsys, "x.log.gz"); test.want == "" {
-				require.Nil(t, warning, test)
-			} else {
-				require.NotNil(t, warning, test)
-				require.ErrorContains(t, warning, test.want)
+			switch found := KeptOriginal(c.fsys, "x.log.gz"); {
+			case test.omitted != "":
+				require.Equal(t, map[string]Finding{test.omitted: {Omit: true}}, found, test)
+			case test.warning != "":
+				require.False(t, found["x.log.gz"].Omit, test)
+				require.ErrorContains(t, found["x.log.gz"].Notice, test.warning)
+			default:
+				require.Empty(t, found, test)
 			}
 		})
+	}
+}
+
+func TestIsOlderFile(t *testing.T) {
+	older := map[string]bool{
+		"a.log": false, "a.log.1": true, "a.log-20260301": true, "a.log.8080": false, "b.log.2": true, "worker.1.log": false,
+		"c-2026-03-01.log": true, "c-2026-03-02.log": false, "d.log.2026-03-01": true, "d.log.2026-03-02": false,
+	}
+	mem := vfstest.NewMem()
+	for name := range older {
+		require.NoError(t, vfs.ReplaceFile(mem, name, nil, 0o600))
+	}
+	for name, want := range older {
+		require.Equal(t, want, IsOlderFile(mem, name), name)
 	}
 }
 

@@ -1,0 +1,80 @@
+package reader
+
+import (
+	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/checksum"
+	"example.com/jlq/internal/storage/segment"
+)
+
+// countBlank returns the number of blank lines in the ascending spans, apart from erased records. A repair leaves such a
+// line for each lost record. Only the parts of the log that may have one are read.
+func (l *partitionSource) countBlank(spans []Span) (n uint64, err error) {
+	if len(spans) == 0 {
+		return 0, nil
+	}
+	suspects, err := l.mayBeBlank(spans[0].From, spans[len(spans)-1].To)
+	if err != nil {
+		return 0, err
+	}
+	// A count does not examine the other records for damage, so it passes over damage here too.
+	opts := ViewOptions{OnMismatch: MismatchIgnore, Notify: func(*Notice) {}, Skip: func(Damage) error { return nil }}
+	log := (*privateLog)(l.View(l.ctx, opts)).WithoutErased()
+	for _, suspect := range suspects {
+		for _, s := range spans {
+			from, to := max(s.From, suspect.From), min(s.To, suspect.To)
+			if from >= to {
+				continue
+			}
+			for lines, err := range log.Blocks(from, to) {
+				if err != nil {
+					return 0, err
+				}
+				n += uint64(jsonl.CountBlank(lines.Data))
+			}
+		}
+	}
+	return n, nil
+}
+
+// mayBeBlank returns the parts of the segments that hold the offsets [from, to) in which a repair may have left blank
+// lines. The checksums mark each block that is not strict JSON. Such a block is no suspect if the mode frame or an erasure
+// explains the mark, unless a repair has left its evidence beside the segment.
+func (l *partitionSource) mayBeBlank(from, to uint64) (suspects []Span, err error) {
+	if l.isPlain {
+		return nil, nil
+	}
+	meta, _, err := l.readMeta()
+	if err != nil {
+		return nil, err
+	}
+	erasures, err := (*privateLog)(&l.Log).Erasures()
+	if err != nil {
+		return nil, err
+	}
+	// A mirror stores a blank line in the mode frame, and then returns to the mode strict.
+	if meta.Mirror {
+		meta.Unchecked = segment.Boundary{}
+	}
+	for ly := l.layout.Load(); from < to; {
+		s, end := ly.find(from)
+		if s == nil {
+			break
+		}
+		from = end
+		_, err := l.opts.FS.Lstat(s.Index + filename.RecountExt)
+		repaired := err == nil
+		if !repaired && meta.Validate != segment.ValidateStrictName {
+			continue
+		}
+		blocks, _ := checksum.ReadAll(l.opts.FS, s.Checksums()) // Checksums are optional, so a count must not fail without them.
+		for _, b := range blocks {
+			first, next := s.Base+b.First, s.Base+b.Next
+			explained := !meta.Strict(s.Base, b.Start) || erasures.Changes(first, next)
+			if !b.JSON && (repaired || !explained) {
+				suspects = append(suspects, Span{From: first, To: next})
+			}
+		}
+	}
+	return suspects, nil
+}

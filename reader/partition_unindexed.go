@@ -1,0 +1,129 @@
+package reader
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"sync"
+	"time"
+
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/batches"
+	"example.com/jlq/internal/storage/erasure"
+	"example.com/jlq/internal/storage/segment"
+)
+
+// This file lets reads reach the records that a crash has left after the end of the index, while no writer is running.
+
+// recountLast returns the number of records in seg, the last segment that has any. That includes those after the end
+// of its index which recovery would keep.
+func (l *partitionSource) recountLast(seg *openSegment) (uint64, error) {
+	n, err := seg.recount()
+	if err != nil || seg.stored == nil {
+		return n, err
+	}
+	if seg.slot.unindexed.Load() == nil {
+		if size, err := seg.size(); err != nil || size == 0 || n > 0 && size <= seg.indexedTo.Load() {
+			return n, err
+		}
+	}
+	if err := l.updateUnindexed(seg); err != nil {
+		return 0, err
+	}
+	return seg.recount()
+}
+
+// updateUnindexed examines the lines after the index of seg, unless its files are unchanged since the last call.
+func (l *partitionSource) updateUnindexed(seg *openSegment) error {
+	s := seg.slot
+	s.surveying.Lock()
+	defer s.surveying.Unlock()
+	old := s.unindexed.Load()
+	if old != nil {
+		if current, err := old.Describes(seg.stored); current || err != nil {
+			return err
+		}
+	}
+	stored := &openSegment{Handle: seg.stored, useIndex: true, counts: seg.counts}
+	listed, err := stored.recount()
+	if err != nil {
+		return err
+	}
+	found, err := segment.FindUnindexed(l.opts.FS, seg.stored, listed, func() (segment.RecoverOptions, error) { return l.recoveryOptions(seg) })
+	if errors.Is(err, segment.ErrWriting) {
+		if old == nil {
+			return nil
+		}
+		// Records that were read must not vanish while the new writer recovers the log.
+		var keep bool
+		if keep, err = old.Outstanding(seg.stored); keep {
+			return nil
+		}
+	}
+	if found != nil && found.Err != nil {
+		// Invalid entries at the end of the index are damage, which reads report more precisely.
+		var valid uint64
+		if valid, err = l.validRecords(stored); valid < listed {
+			found.Err = nil
+		}
+	}
+	if err == nil {
+		s.unindexed.Store(found)
+	}
+	return err
+}
+
+// recoveryOptions returns what decides which lines of seg the next recovery keeps.
+func (l *partitionSource) recoveryOptions(seg *openSegment) (opts segment.RecoverOptions, err error) {
+	if err := l.refuseNetwork(seg); err != nil {
+		return opts, err
+	}
+	meta, known, err := segment.ReadMeta(l.opts.FS, l.path)
+	if err != nil {
+		return opts, err
+	}
+	opts.MaxLine = jsonl.DefaultMaxBytes
+	if known {
+		opts.Meta, opts.MaxLine = &meta, int(min(meta.Batch-1, math.MaxInt))
+	}
+	opts.Strict = func(rec []byte) error { return jsonl.CheckStrict(rec, opts.MaxLine) }
+	erasures := sync.OnceValues(func() (*erasure.List, error) { return erasure.Load(l.loc) })
+	opts.Erased = func(offset uint64) (bool, error) {
+		list, err := erasures()
+		return list.Changes(offset, offset+1), err
+	}
+	opts.Intent, err = batches.ReadIntent(l.opts.FS, l.path)
+	return opts, err
+}
+
+// refuseNetwork returns an error on a network file system, which does not show the lock of a writer on another machine.
+// While the records are new enough for that writer to index them, the error is segment.ErrWriting.
+func (l *partitionSource) refuseNetwork(seg *openSegment) error {
+	fsys, ok := l.opts.FS.(vfs.Networker)
+	if !ok {
+		return nil
+	}
+	kind, err := fsys.Network(l.path)
+	if kind == "" || err != nil {
+		return err
+	}
+	info, err := seg.Rec.Stat()
+	switch {
+	case err != nil:
+		return err
+	case time.Since(info.ModTime) < settleAtomic:
+		return segment.ErrWriting
+	}
+	return fmt.Errorf("a writer on another machine cannot be ruled out on %s", kind)
+}
+
+// reportUnindexed raises a notice if the last segment has lines after its index that cannot be read.
+func (l *partitionSource) reportUnindexed(s *slot) {
+	if u := s.unindexed.Load(); u != nil && u.Err != nil {
+		cause := fmt.Errorf("%s: cannot read the lines after the end of the index, which may be acknowledged records: %w", l.loc, u.Err)
+		l.notify(*notice.New(notice.LinesUnindexed, l.path, notice.Advise(cause, notice.Remedyf("start its writer, or run 'jlq repair %s'", human.ShellPath(l.path)))))
+	}
+}
