@@ -41,6 +41,7 @@ func (j *job) writerOptions(key *partition.SigningKey) *partition.Options {
 func (j *job) read(dir string, use func(*reader.Log) error) error {
 	opts := reader.Options{MaxRecordBytes: -1, OnMismatch: reader.MismatchFail, Logger: j.Logger, FS: j.fs}
 	private.Of(&opts).ShowUnerased()
+	private.Of(&opts).AsStored()
 	log, err := reader.Open(dir, &opts)
 	if err != nil {
 		return err

@@ -210,6 +210,7 @@ func (j *job) read(e endpoint, opts *reader.Options) (*openLog, error) {
 	opts = cmp.Or(opts, &reader.Options{})
 	opts.FS, opts.MaxRecordBytes, opts.Logger = j.fs, math.MaxInt32, j.Logger
 	opts.OnMismatch = cmp.Or(opts.OnMismatch, reader.MismatchWarn) // A mirror gives its own verdict on changed records.
+	private.Of(opts).AsStored()
 	r, err := reader.Open(e.Path(), opts)
 	if err != nil {
 		return nil, err

@@ -75,7 +75,9 @@ type content struct {
 }
 
 func load(fsys vfs.FS, path string) (c content, err error) {
-	log, err := reader.Open(path, &reader.Options{FS: fsys, MaxRecordBytes: -1})
+	opts := &reader.Options{FS: fsys, MaxRecordBytes: -1}
+	private.Of(opts).AsStored()
+	log, err := reader.Open(path, opts)
 	if err != nil {
 		return c, err
 	}

@@ -344,7 +344,7 @@ func (t *target) sealedEnd(end uint64) (uint64, error) {
 	if end <= meta.Synced.Base {
 		return meta.Synced.Base, nil
 	}
-	log, err := reader.Open(t.local.Path, t.opts.reader())
+	log, err := reader.Open(t.local.Path, t.opts.storedReader())
 	if err != nil {
 		return 0, err
 	}

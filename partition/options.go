@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/offsets"
@@ -240,6 +241,13 @@ func (o *Options) reader() *reader.Options {
 		MaxRecordBytes: o.MaxRecordBytes, Retain: o.Retain, Poll: o.Poll, OnMismatch: o.OnMismatch, Notify: o.Notify,
 		Skip: o.Skip, RejectNUL: o.Skip != nil, Logger: o.Logger, FS: o.FS,
 	}
+}
+
+// storedReader returns the options for a reader that checks or changes the files, and so must see only what the index lists.
+func (o *Options) storedReader() *reader.Options {
+	opts := o.reader()
+	private.Of(opts).AsStored()
+	return opts
 }
 
 // filePerm is the permission of the first file of a new log.

@@ -377,7 +377,7 @@ func repairSearch(ctx context.Context, t *target, execute bool, report *RepairRe
 	if searchable, err := t.hasSearchIndex(); !searchable {
 		return err
 	}
-	log, err := reader.Open(t.local.Path, t.opts.reader())
+	log, err := reader.Open(t.local.Path, t.opts.storedReader())
 	if err != nil {
 		return err
 	}

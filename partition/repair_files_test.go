@@ -2,6 +2,7 @@ package partition
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -24,6 +25,7 @@ import (
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/reader"
 )
 
 // unsyncedNames syncs no directory.
@@ -191,9 +193,11 @@ func diagnoseKeyed(t *testing.T, fsys vfs.FS) (kinds []string, behind uint64) {
 				kinds = append(kinds, problem.Kind)
 			}
 		}
-		behind, _, err = p.Log().Behind()
-		require.NoError(t, err)
 		require.NoError(t, p.Close())
+		log, err := reader.Open("/p", (&Options{FS: fsys}).storedReader())
+		require.NoError(t, err)
+		behind, _, err = log.Behind()
+		require.NoError(t, errors.Join(err, log.Close()))
 	})
 	return kinds, behind
 }

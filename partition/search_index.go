@@ -147,7 +147,7 @@ func (t *target) searchSettings() (timeField string, searchable bool, err error)
 	if searchable, err = t.hasSearchIndex(); !searchable {
 		return "", false, err
 	}
-	log, err := reader.Open(t.local.Path, t.opts.reader())
+	log, err := reader.Open(t.local.Path, t.opts.storedReader())
 	if err != nil {
 		return "", false, err
 	}
@@ -165,7 +165,7 @@ func (t *target) hasSearchIndex() (bool, error) {
 
 // rebuildSearchIndex builds the search index of the given segments, and reads no other.
 func (t *target) rebuildSearchIndex(ctx context.Context, segments []affectedSegment, timeField string) error {
-	log, err := reader.Open(t.local.Path, t.opts.reader())
+	log, err := reader.Open(t.local.Path, t.opts.storedReader())
 	if err != nil {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/integrity"
 	"example.com/jlq/internal/service/discover"
 	"example.com/jlq/internal/service/ui"
@@ -197,7 +198,9 @@ func (c *indexCommand) runSearch(ctx context.Context, loc store.Location) error 
 		} else if dir != "" && dir != path {
 			return &usageError{fmt.Errorf("index %s: the file is part of a partition", path), "run 'jlq index --search " + human.ShellPath(dir) + "'"}
 		}
-		log, err := reader.Open(path, &reader.Options{Logger: c.logger()})
+		stored := &reader.Options{Logger: c.logger()}
+		private.Of(stored).AsStored()
+		log, err := reader.Open(path, stored)
 		if err != nil {
 			return noLog(loc, err)
 		}

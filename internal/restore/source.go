@@ -49,7 +49,9 @@ func (refusal) Is(target error) bool { return target == fs.ErrInvalid }
 func refuse(format string, args ...any) error { return refusal{fmt.Errorf(format, args...)} }
 
 func openReader(fsys vfs.FS, path string, maxLine int) (*reader.Log, error) {
-	return reader.Open(path, &reader.Options{FS: fsys, MaxRecordBytes: maxLine, Logger: slog.New(slog.DiscardHandler), Notify: func(*reader.Notice) {}})
+	opts := &reader.Options{FS: fsys, MaxRecordBytes: maxLine, Logger: slog.New(slog.DiscardHandler), Notify: func(*reader.Notice) {}}
+	private.Of(opts).AsStored()
+	return reader.Open(path, opts)
 }
 
 // openSource opens the copy, and refuses one of another log.

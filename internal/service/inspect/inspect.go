@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/segment"
@@ -37,7 +38,9 @@ type Options struct {
 func (o *Options) open(loc store.Location) (*reader.Log, error) {
 	o = cmp.Or(o, &Options{})
 	logger := cmp.Or(o.Logger, slog.New(slog.DiscardHandler)) // with nil, each poll would log any damage again
-	return reader.Open(loc.Path(), &reader.Options{MaxRecordBytes: o.MaxRecordBytes, OnMismatch: reader.MismatchWarn, Logger: logger, FS: loc.FS()})
+	opts := &reader.Options{MaxRecordBytes: o.MaxRecordBytes, OnMismatch: reader.MismatchWarn, Logger: logger, FS: loc.FS()}
+	private.Of(opts).AsStored()
+	return reader.Open(loc.Path(), opts)
 }
 
 // gauge is a way of measuring logs.
