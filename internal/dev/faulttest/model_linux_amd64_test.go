@@ -265,9 +265,13 @@ func (m *model) observe() {
 		p := &m.parts[i]
 		require.GreaterOrEqual(m, stat.Start, p.start, "trimmed records of partition %d came back", i)
 		require.LessOrEqual(m, stat.Start, p.maxStart, "partition %d was trimmed too far", i)
-		require.GreaterOrEqual(m, stat.Next, p.next, "partition %d lost records", i)
-		require.LessOrEqual(m, stat.Next, len(p.sent), "partition %d has records that were not sent", i)
-		p.start, p.maxStart, p.next = stat.Start, stat.Start, stat.Next
+		var next int
+		_, err := fmt.Sscan(m.read("count", "--next", m.dir(i)), &next)
+		require.NoError(m, err)
+		require.True(m, stat.Next == next || m.dirty && stat.Next < next, "partition %d ends at %d, and its index at %d", i, next, stat.Next)
+		require.GreaterOrEqual(m, next, p.next, "partition %d lost records", i)
+		require.LessOrEqual(m, next, len(p.sent), "partition %d has records that were not sent", i)
+		p.start, p.maxStart, p.next = stat.Start, stat.Start, next
 	}
 }
 

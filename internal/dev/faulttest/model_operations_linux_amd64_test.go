@@ -261,8 +261,8 @@ func (m *model) updateMirror(flags ...string) {
 	m.finish(append([]string{"mirror", "--no-hold", "--groups=false", m.log, m.mirror}, flags...)...)
 	m.dirty = dirty // only the mirror was interrupted
 	m.copied, m.copiedAudit = nil, m.audit
-	for _, p := range m.parts {
-		m.copied = append(m.copied, p.next)
+	for _, stat := range m.stat(m.log) { // A mirror copies only the records that the index lists.
+		m.copied = append(m.copied, stat.Next)
 	}
 }
 
@@ -279,7 +279,7 @@ func (m *model) copyToMirror() {
 	found := m.offsets(m.read("cat", "--ids", m.mirror))
 	for i, stat := range m.stat(m.mirror) {
 		require.LessOrEqual(m, stat.Start, m.parts[i].start)
-		require.Equal(m, m.parts[i].next, stat.Next)
+		require.Equal(m, m.copied[i], stat.Next)
 		require.Len(m, found[i], stat.Next-stat.Start)
 	}
 	m.verify(m.mirror)

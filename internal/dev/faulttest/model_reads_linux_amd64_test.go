@@ -96,7 +96,7 @@ func (m *model) checkReads() {
 		agree(joined(lines[max(len(lines)-n, 0):], nil), "tail", "-n", strconv.Itoa(n))
 	}
 	require.Equal(m, joined(reversed, nil), withoutBlanks(m.read("cat", "-r", m.log)))
-	agree(fmt.Sprintln(len(lines)), "count")
+	agree(fmt.Sprintln(len(all)), "count")
 	agree(errorLines, "cat", "--where", `.level == "error"`)
 	require.Equal(m, recent, withoutBlanks(m.read("cat", "--since", since, m.log)))
 	agree(joined(all, func(e entry) bool { return e.serial == serial }), "grep", "-w", fmt.Sprint("r", serial))

@@ -97,6 +97,8 @@ func (r *reading) wantEnd(run *traced, f *fault, stdout string) error {
 		*r.whole = stdout
 	case run.status.ExitStatus() == 0 && r.args[0] == "stat" && strings.Contains(run.stderr, f.errno.Error()):
 		// It tells of a log whose index cannot be read.
+	case strings.Contains(run.stderr, "cannot read the lines after the end of the index") && strings.Contains(run.stderr, f.errno.Error()):
+		// It reads the indexed records, and tells why it has left out the others.
 	case run.status.ExitStatus() == 2 && r.args[0] == "stat" && stdout != "":
 		return r.wantRest(f, stdout, run.stderr)
 	case run.status.ExitStatus() == 0 && f.at.file == filename.ID && f.errno == unix.EACCES &&
