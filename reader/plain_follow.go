@@ -72,7 +72,8 @@ func (l *privateLog) FollowFile(ctx context.Context, offset uint64) (o openFollo
 	r := files.newPlainCursor(forFollow)
 	r.startFollowing(ctx)
 	f := &fileFollower{log: files, current: &generation{r: r}}
-	if o.Start, o.End, err = f.begin(offset); err != nil {
+	o.Start, o.End, err = f.begin(offset)
+	if err != nil {
 		f.close()
 		return o, err
 	}

@@ -60,7 +60,8 @@ var ErrWriting = errors.New("a writer is running")
 func FindUnindexed(fsys vfs.FS, h *Handle, listed uint64, load func() (RecoverOptions, error)) (*Unindexed, error) {
 	u := new(Unindexed)
 	var err error
-	if u.rec, u.idx, err = statBoth(h); err != nil {
+	u.rec, u.idx, err = statBoth(h)
+	if err != nil {
 		return nil, err
 	}
 	if end, err := index.Entry(h.Idx, index.Count(u.idx.Size)); err == nil && end >= u.rec.Size {
