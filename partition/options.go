@@ -199,6 +199,7 @@ type Options struct {
 	mirror mirrorOptions
 
 	parentSynced bool // the caller of Open syncs the directory above the log
+	asStored     bool // reads end with the index, even after a crash
 	postpone     bool // syncs that only a change to the log needs wait for that change
 
 	topicUsed *atomic.Bool // is set before Close if another partition of the topic has stored a record; may be nil
@@ -237,11 +238,18 @@ func (o *Options) writer() writer.Options {
 
 // reader returns the options for the log's reader.
 func (o *Options) reader() *reader.Options {
-	return &reader.Options{
+	opts := &reader.Options{
 		MaxRecordBytes: o.MaxRecordBytes, Retain: o.Retain, Poll: o.Poll, OnMismatch: o.OnMismatch, Notify: o.Notify,
 		Skip: o.Skip, RejectNUL: o.Skip != nil, Logger: o.Logger, FS: o.FS,
 	}
+	if o.asStored {
+		private.Of(opts).AsStored()
+	}
+	return opts
 }
+
+// AsStored makes [OpenReader] see only the records that the index lists, as it would while the log is locked.
+func (o *privateOptions) AsStored() { o.asStored = true }
 
 // storedReader returns the options for a reader that checks or changes the files, and so must see only what the index lists.
 func (o *Options) storedReader() *reader.Options {

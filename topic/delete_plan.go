@@ -292,7 +292,9 @@ func (d *deletion) measure(part *DeletedPart, holds []offsets.Hold) (lines uint6
 	if err != nil {
 		return 0, err
 	}
-	p, err := partition.OpenReader(at.Path(), &d.o.Partition)
+	opts := d.o.Partition
+	private.Of(&opts).AsStored() // A preview must see what the deletion sees under its locks.
+	p, err := partition.OpenReader(at.Path(), &opts)
 	if err != nil {
 		return 0, err
 	}

@@ -103,7 +103,7 @@ func TestDeleteRules(t *testing.T) {
 			_, err = f.Write([]byte("{}\n"))
 			require.NoError(t, err)
 			require.NoError(t, f.Close())
-		}, "partition 1 was not consumed by group billing, which is at offset 3 of 4"},
+		}, "partition 1 has 1 line after the end of its index that no consumer has read"},
 		"its directory is away": {func(t *testing.T, m *vfstest.Mem, o *Options) {
 			hideAll(t, o, 1)
 			require.NoError(t, m.Rename("orders/1", "elsewhere"))
