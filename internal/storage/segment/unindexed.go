@@ -64,8 +64,8 @@ func FindUnindexed(fsys vfs.FS, h *Handle, listed uint64, load func() (RecoverOp
 	if err != nil {
 		return nil, err
 	}
-	if end, err := index.Entry(h.Idx, index.Count(u.idx.Size)); err == nil && end >= u.rec.Size {
-		return nil, nil // Any other last entry is left to the survey.
+	if end, err := index.Entry(h.Idx, index.Count(u.idx.Size)); err == nil && end == u.rec.Size {
+		return nil, nil // An entry beyond the file may be garbage, so it is left to the survey.
 	}
 	locked, err := fsys.Locked(filepath.Dir(h.Records))
 	if locked {
