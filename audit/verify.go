@@ -47,10 +47,6 @@ type VerifyOptions struct {
 	// such as added lines and trims, then pass, and Verify does not wait for a running writer's signature.
 	NoStrict bool
 
-	// Strict asks for the default, which fails for each change that the key holder did not authorize. It is an
-	// error to set it with NoStrict, or without PublicKeys.
-	Strict bool
-
 	// SignedWithin, unless it is 0, is the greatest age that the latest signature of each
 	// partition may have. Ages are in whole seconds. It needs PublicKeys.
 	SignedWithin time.Duration
@@ -109,11 +105,8 @@ func (o *privateOptions) OnUnfinished(receive func(Problem)) { o.onUnfinished = 
 func Verify(ctx context.Context, path string, opts *VerifyOptions) (r Report, err error) {
 	o := *cmp.Or(opts, &VerifyOptions{})
 	o.FS = cmp.Or(o.FS, vfs.OS)
-	if len(o.PublicKeys) == 0 && (!o.UseLogKey || o.Strict || o.SignedWithin != 0) || slices.Contains(o.PublicKeys, nil) {
+	if len(o.PublicKeys) == 0 && (!o.UseLogKey || o.SignedWithin != 0) || slices.Contains(o.PublicKeys, nil) {
 		return r, fmt.Errorf("verify %s: %w: a public key is required", path, fs.ErrInvalid)
-	}
-	if o.Strict && o.NoStrict {
-		return r, fmt.Errorf("verify %s: %w: Strict and NoStrict are both set", path, fs.ErrInvalid)
 	}
 	saved, err := openSaved(&o)
 	if err != nil {

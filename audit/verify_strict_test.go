@@ -258,30 +258,23 @@ func TestIdleSigning(t *testing.T) {
 	})
 }
 
-func TestStrictNeedsATrustedKey(t *testing.T) {
+func TestSignedWithinNeedsATrustedKey(t *testing.T) {
 	l := newLedger(t, 1)
-	for _, opts := range []VerifyOptions{{Strict: true}, {SignedWithin: time.Hour}} {
-		opts.FS, opts.UseLogKey = l.opts.FS, true
-		_, err := Verify(t.Context(), ledgerDir, &opts)
-		require.ErrorIs(t, err, fs.ErrInvalid)
-	}
+	_, err := Verify(t.Context(), ledgerDir, &VerifyOptions{SignedWithin: time.Hour, UseLogKey: true, FS: l.opts.FS})
+	require.ErrorIs(t, err, fs.ErrInvalid)
 }
 
 func TestOnlyNoStrictPassesUnauthorizedChanges(t *testing.T) {
 	l := newLedger(t, 1)
 	l.extend(ledgerPair(0).Records, "{}\n")
 	l.append(2, 3)
-	for _, opts := range []VerifyOptions{{}, {Strict: true}} {
-		_, err := l.verifyWith(opts)
-		require.ErrorIs(t, err, ErrMismatch)
-	}
-	_, err := Verify(t.Context(), ledgerDir, &VerifyOptions{FS: l.opts.FS, UseLogKey: true})
+	_, err := l.verifyWith(VerifyOptions{})
+	require.ErrorIs(t, err, ErrMismatch)
+	_, err = Verify(t.Context(), ledgerDir, &VerifyOptions{FS: l.opts.FS, UseLogKey: true})
 	require.ErrorIs(t, err, ErrMismatch)
 	r, err := l.verifyWith(VerifyOptions{NoStrict: true})
 	require.NoError(t, err)
 	require.Len(t, r.Partitions[0].Unauthorized, 1)
-	_, err = l.verifyWith(VerifyOptions{Strict: true, NoStrict: true})
-	require.ErrorIs(t, err, fs.ErrInvalid)
 }
 
 // A writer on a slow disk needs three signatures, two seconds apart, for the lines that Verify has read.

@@ -73,7 +73,7 @@ func (j *job) warn(n *notice.Notice) {
 // if a record is selected because of a field, a type, a time or a level that is in doubt.
 func onlyOmits(code notice.Code) bool {
 	switch code {
-	case notice.FieldAbsent, notice.FilterDoubtful, notice.TimeUncertain, notice.LevelUncertain:
+	case notice.FieldAbsent, notice.FilterDoubtful, notice.TimeUncertain, notice.LevelUncertain, notice.LevelUnusable, notice.ValuesOmitted:
 		return true
 	}
 	return false

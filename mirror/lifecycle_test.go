@@ -47,7 +47,7 @@ func TestLifecycleNeedsAuthority(t *testing.T) {
 	require.Empty(t, warnings(t, from, url))
 	requireSigned(t, from, url, opts.SigningKey)
 
-	strict := &audit.VerifyOptions{PublicKeys: []*audit.PublicKey{opts.SigningKey.Public()}, Strict: true}
+	strict := &audit.VerifyOptions{PublicKeys: []*audit.PublicKey{opts.SigningKey.Public()}}
 	_, err := audit.Verify(t.Context(), url, strict)
 	require.ErrorContains(t, err, "trimmed without a signature")
 	require.NoError(t, audit.SignPolicy(t.Context(), from, opts, func(p *audit.Policy) error { p.MaxRecords = 600; return nil }))

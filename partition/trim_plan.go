@@ -35,7 +35,7 @@ type TrimPlan struct {
 	// of records. Their Bytes are estimates, which include the servers' overhead.
 	Ranges bool `json:"ranges,omitempty"`
 	// Unauthorized reports that the trim drops records of an audit log although its signed policy does not allow that
-	// and the trim is not signed. A strict verification then fails.
+	// and the trim is not signed. Verification then fails.
 	Unauthorized bool `json:"unauthorized,omitempty"`
 
 	awaitsPolicy bool // the trim stopped at a segment that the signed policy of an audit log keeps

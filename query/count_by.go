@@ -359,7 +359,6 @@ type Group struct {
 
 	// Summaries has an element for each field of Grouping.Stats, which is nil if the group has no number there.
 	Summaries []*Summary
-	Stats     *Summary // the first of Summaries, or nil
 
 	Distinct  uint64 // the number of values of Grouping.Distinct
 	Estimated bool   // Distinct is an estimate
@@ -412,9 +411,6 @@ func (c *Counts) describe(dst []Group, groups tally.Sorted, start int) {
 			if numbers := groups.Stats(&from, field); numbers != nil {
 				group.Summaries[field] = (*Summary)(numbers.Summary())
 			}
-		}
-		if summarized > 0 {
-			group.Stats = group.Summaries[0]
 		}
 	}
 }

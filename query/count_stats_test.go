@@ -39,9 +39,8 @@ func TestStatsOfSeveralFields(t *testing.T) {
 		one, _ := summarize(t, data, &query.Grouping{By: []string{"m"}, Stats: field})
 		require.Equal(t, []string{"m", "count", "sum", "min", "mean", "max", "p50", "p95", "p99"}, one.Columns)
 		for j, group := range all.Groups {
-			require.Equal(t, one.Groups[j].Stats, group.Summaries[i])
+			require.Equal(t, one.Groups[j].Summaries[0], group.Summaries[i])
 			require.Equal(t, one.Row(j)[2:], all.Row(j)[2+7*i:][:7])
-			require.Equal(t, group.Summaries[0], group.Stats)
 		}
 	}
 

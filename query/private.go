@@ -64,8 +64,7 @@ func (q *privateQuery) OmitFiles(omit func(path string) bool) { q.frontEnd.omitF
 
 // StartAtNth makes a query without a Range start at the nth record, which has offset n-1 even after a trim. A trim of
 // that record is a gap, unless n is 1. The query warns if it lies beyond the end, where a follower waits for it.
-// If n is above 1, the source
-// must be one partition, file or stream.
+// If n is above 1, the source must be one partition, file or stream.
 func (q *privateQuery) StartAtNth(n uint64) { q.frontEnd.nth = n }
 
 // SetCache lets [Source.CountBy] keep in c the counts that it groups by time and by log level, so that later queries

@@ -56,12 +56,11 @@ func (s *Server) verifyAudit(c *call) error {
 		OK         bool                    `json:"ok"`
 		Problems   []string                `json:"problems"`
 		StrictOK   bool                    `json:"strict_ok"`
-		Trusted    bool                    `json:"trusted"`
 		Caveat     string                  `json:"caveat"`
 		Findings   []audit.Problem         `json:"findings"`
 		Omitted    int                     `json:"omitted"`
 		Partitions []audit.PartitionReport `json:"partitions"`
-	}{err == nil, problems, err == nil, false, ownKeyCaveat, orEmpty(findings[:shown]), omitted, orEmpty(report.Partitions)})
+	}{err == nil, problems, err == nil, ownKeyCaveat, orEmpty(findings[:shown]), omitted, orEmpty(report.Partitions)})
 }
 
 func (s *Server) proof(c *call) error {

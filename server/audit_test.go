@@ -74,7 +74,7 @@ func TestAuditReportsUnauthorizedChanges(t *testing.T) {
 	require.False(t, reply.StrictOK)
 	require.Len(t, reply.Findings, 1)
 	require.Equal(t, audit.KindAfterClose, reply.Findings[0].Kind)
-	require.Contains(t, f.get("ledger/audit"), `"trusted":false,"caveat":"checked with the log's own key`)
+	require.Contains(t, f.get("ledger/audit"), `"caveat":"checked with the log's own key`)
 
 	f.expect(http.StatusConflict, "GET ledger/proof?offset=3", "")
 	_, err = audit.Check([]byte(f.get("ledger/proof?offset=4")), []byte(records(4, 5)), key.Public())

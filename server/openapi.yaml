@@ -636,12 +636,11 @@ paths:
             application/json:
               schema:
                 type: object
-                required: [ok, problems, strict_ok, trusted, caveat, findings, omitted, partitions]
+                required: [ok, problems, strict_ok, caveat, findings, omitted, partitions]
                 properties:
                   ok: {type: boolean, description: "The signed records are intact, and the log has no unauthorized change, such as a trim or an added line."}
                   problems: {type: array, items: {type: string}, description: The first 100 reasons why `ok` is false.}
                   strict_ok: {type: boolean, description: The same as `ok`.}
-                  trusted: {type: boolean, description: "Always false, because the key came from the log itself."}
                   caveat: {type: string, description: A sentence that says so.}
                   findings: {type: array, items: {type: object}, description: "The first 1,000 problems and notes, with the keys of `jlq verify --json`."}
                   omitted: {type: integer, description: The number of further findings.}

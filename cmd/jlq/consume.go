@@ -121,8 +121,9 @@ an error: without -f after the other partitions, and with -f after a few seconds
 
 If a block of records does not match its checksum, consume delivers none of them, commits
 nothing past them, and exits with code 4. Restore it with 'jlq repair --from', or accept
-an intended edit with 'jlq repair', which an audit log does not allow. With --on-mismatch warn,
-consume reports the block and delivers its records. It omits records that 'jlq erase' erased.
+an intended edit with 'jlq repair --accept-edits', which an audit log does not allow. With
+--on-mismatch warn, consume reports the block and delivers its records. It omits records that
+'jlq erase' erased.
 
 If retention removed records before the group consumed them, consume reports them, continues,
 and exits with code 2.

@@ -76,7 +76,7 @@ inside an array or object, and one time in two spellings or units.
 A regular expression gets the warnings of 'jlq help grep', and one for "\b", a backspace.
 A search index can skip the records that would cause a warning.
 For records whose level is missing, unknown or ambiguous, see 'jlq help loggers'.
-Warnings do not change the results, and change the exit code only with --fail-on-warning.
+For the warnings that change the exit code, see 'jlq help warnings'.
 
 Lines that are not JSON or exceed --max-record are skipped and counted, and the exit code
 is 4. With --on-bad skip they do not affect the exit code. With --on-bad fail the first one
