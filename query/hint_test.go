@@ -110,7 +110,7 @@ func TestAcrossTypes(t *testing.T) {
 			source, err := query.FromReader("log", strings.NewReader(records), nil)
 			require.NoError(t, err)
 			var notices []string
-			q := &query.Query{Notify: func(e query.Event) {
+			q := &query.Query{OnBad: query.Skip, Notify: func(e query.Event) { // A value that cannot be compared would fail the query.
 				if n := e.Notice(); n != nil {
 					notices = append(notices, n.Error())
 				}

@@ -19,7 +19,7 @@ import (
 )
 
 // SortKey is one key of Query.Sort. Numbers are ordered by value, also those in strings such as "900", and so are
-// RFC 3339 times. "" and "-" are less than any other value. Other values are ordered as in a [Filter]. Records in which
+// RFC 3339 times. Blank strings and "-" are less than any other value. Other values are ordered as in a [Filter]. Records in which
 // the key is missing or null come last, in both directions.
 type SortKey struct {
 	// Field is named as in Grouping.By, or is one of these:

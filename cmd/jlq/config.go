@@ -43,8 +43,9 @@ config drops and compresses nothing itself, but reports the records that exceed 
 limits. A writer starts to drop and compress once it has stored a record, has met a
 full disk or has run for a minute. To do it now, run 'jlq trim' or 'jlq compress'.
 
-'jlq mirror' and 'jlq trim' do not apply a limit that was copied to a backup. They apply those that
-config stores in the backup, which a restore leaves out. config marks each limit that they ignore.
+'jlq mirror' and 'jlq trim' do not apply a limit that was copied to a backup. They apply those
+that config stores in the backup, which a restore leaves out. config marks each limit that they
+ignore.
 
 A topic has one set of settings. The limits apply to each of its partitions separately,
 including those that are added later.
@@ -61,7 +62,7 @@ again. Stop the writers first, unless they are shared. The signed policy is show
 in the key signed_policy.
 
 In an audit log without a policy, config refuses to add or lower a retention limit without
---signing-key. To limit its bytes or segments, give that limit to 'jlq trim --signing-key' instead.
+--signing-key. To limit its bytes or segments, give that limit to 'jlq trim --signing-key'.
 A mirror's copy cannot be signed, and accepts any limit.
 
 A log on a cluster has no segments. It accepts --keep-bytes, --keep-records, --max-age,

@@ -17,7 +17,6 @@ import (
 	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/internal/service/grammar"
 	"example.com/jlq/internal/service/ui"
-	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
@@ -303,7 +302,7 @@ func (c *eraseCommand) explain(loc store.Location, err error) error {
 	case hasType[*partition.SegmentAwayError](err), auditHint(loc, err) != "":
 		return damaged(loc, err)
 	case errors.Is(err, partition.ErrChecksum): // A plain repair keeps the checksum of a changed record.
-		return &usageError{err, segment.EditAdvice(loc.FS(), path) + "; then repeat the command"}
+		return &usageError{err, ui.EditHint(loc) + "; then repeat the command"}
 	case ui.Corrupt(err) && lostTopic(err) == "":
 		return &usageError{err, ui.RepairHint(path) + "; then repeat the command"}
 	case errors.Is(err, erase.ErrIncomplete):

@@ -40,9 +40,9 @@ summarizes a record of over 1,000 bytes that it would print as JSON. --format ra
 it whole; see 'jlq help formats'.
 
 -n +N prints everything from the Nth record of one file, stream or partition. It counts from 1,
-and includes records that were trimmed or do not match, so it starts at offset N-1. If that record
-was trimmed, tail prints the others and exits with code 4. If it is beyond the end, tail warns,
-and with -f and no cursor waits for it.
+and includes records that were trimmed or do not match, so it starts at offset N-1. If that
+record was trimmed, tail prints the others and exits with code 4. If it is beyond the end, tail
+warns, and with -f and no cursor waits for it.
 -n +1 prints all records, also of a topic, several LOGs or a range. Without -n, tail says if it
 leaves out the start of a range.
 

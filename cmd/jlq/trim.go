@@ -54,7 +54,8 @@ trim keeps records that a registered consumer group has not consumed, and names 
 group. --max-held-bytes and --max-held-age limit this protection, and --force disables
 it. The dry run shows how many records each group would lose. If offsets.json cannot be
 read, nothing is dropped without --force. In a backup, trim does not wait for copied groups that
-were not used there. A copy counts as a backup once 'jlq mirror' has updated it from the original.
+were not used there. A copy counts as a backup once 'jlq mirror' has updated it from the
+original.
 
 On a topic, the limits apply to each partition separately. --before takes a time or a
 record ID. With an ID, only that partition is trimmed.

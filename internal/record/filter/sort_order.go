@@ -18,13 +18,17 @@ const (
 
 // AppendSortOrder is [AppendOrder] for a sort, which orders some strings by the value that they hold. A string that
 // [Number] can read has the key of that number. An RFC 3339 time sorts among the strings as if it were written in UTC.
-// "" and "-" come before all other values, so that a sort for the greatest number does not begin with them. raw is not null.
+// Blank strings and "-" come before all other values, so that a sort for the greatest number does not begin with them.
+// raw is not null.
 func AppendSortOrder(dst, raw []byte) ([]byte, Held) {
 	if kindOf(raw) != kindString {
 		return AppendOrder(dst, raw), 0
 	}
 	if IsPlaceholder(raw) {
 		return append(dst, byte(kindNull)+1, byte(len(raw))), 0
+	}
+	if raw[1] == ' ' && len(bytes.TrimSpace(inside(raw))) == 0 {
+		return AppendSortOrder(dst, []byte(`""`))
 	}
 	if c := raw[1]; isASCIILetter(c) {
 		return AppendOrder(dst, raw), 0

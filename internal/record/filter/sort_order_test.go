@@ -14,7 +14,7 @@ import (
 )
 
 // sortedValues is in ascending order. The values that | joins are equal.
-var sortedValues = strings.Split(`""
+var sortedValues = strings.Split(`""|" "|"   "
 "-"
 false
 "-2"|-2

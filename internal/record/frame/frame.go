@@ -157,7 +157,7 @@ func (e *AmbiguousError) Render(t notice.Terms) string {
 func (e *AmbiguousError) Remedy() notice.Remedy {
 	other, lines := notice.Option("input", string(e.Maybe)), notice.Option("input", string(Lines))
 	where := notice.Remedy{Parameters: " to the count, fields or records route"}
-	r := notice.Remedyf("%s%s to read the records in it, or %s to silence this warning", notice.Use(other), where, lines)
+	r := notice.Remedyf("%s%s to read the records in it, or %s if each line is one record", notice.Use(other), where, lines)
 	if e.Stored {
 		r = notice.Remedy{Flags: "--input does not apply to a partition, so pipe 'jlq cat' into a command with " + other.Flags}
 	}

@@ -12,6 +12,7 @@ import (
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 )
 
 // shownNotices is how many notices of one kind a command prints, unless it may never end.
@@ -54,6 +55,9 @@ func (c *Console) Describe(n *notice.Notice) (text, hint string) {
 func Corrupt(err error) bool {
 	return errors.As(err, new(*segment.CorruptError)) && !errors.Is(err, segment.ErrStaleIndex) && !errors.Is(err, segment.ErrNoIndex)
 }
+
+// EditHint names the commands that restore or accept changed records of the partition at log.
+func EditHint(log store.Location) string { return segment.EditAdvice(log.FS(), log.Given()) }
 
 // RepairHint names the commands for a damaged log. A restore comes first, because a repair without a copy may give up
 // records. A plain file cannot be restored that way.
