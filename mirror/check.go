@@ -208,12 +208,7 @@ func (c *checker) readGoal(ctx context.Context, l *link) (g goal, err error) {
 	if err != nil {
 		return g, err
 	}
-	// Count the lines without index entries too, because a crash can leave acknowledged records in that state.
-	unpublished, _, err := l.source.Behind()
-	g.next += unpublished
-	if err == nil {
-		g.signed, err = l.source.checkpoint()
-	}
+	g.signed, err = l.source.checkpoint()
 	return g, err
 }
 
@@ -270,7 +265,6 @@ func (c *checker) partition(ctx context.Context, l *link, g goal) error {
 	}
 	c.addRange(Different, l.to.String(), max(l.start, end), l.next, "not in the source")
 	c.addRange(Behind, l.to.String(), max(l.next, start), min(end, g.next), "not copied yet")
-	c.addRange(Behind, l.to.String(), max(l.next, end), g.next, "not copied, because the source lacks the index entries; if its writer crashed, start it or run 'jlq repair' on the source")
 	if l.next >= g.next && !g.covered(l.signed) {
 		c.add(Finding{Verdict: Behind, Path: l.to.String(), Reason: "the latest checkpoint is not copied yet"})
 	}
@@ -288,11 +282,12 @@ func (c *checker) partition(ctx context.Context, l *link, g goal) error {
 }
 
 // noteState records the damage that errs report. It also looks for damage that reading the records of log would not
-// find: an unreadable partition.json, or records that are missing from the end. It returns any other error.
+// find: an unreadable partition.json, or records at the end that are missing or cannot be read. It returns any
+// other error.
 func (c *checker) noteState(log *openLog, errs ...error) error {
 	if log.segmented {
 		_, _, err := segment.ReadMeta(c.fs, log.Path())
-		errs = append(errs, err, log.CheckEnd())
+		errs = append(errs, err, log.CheckEnd(), log.unreadable())
 	}
 	for _, err := range errs {
 		if err := c.note(log.at.String(), err); err != nil {

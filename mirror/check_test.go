@@ -29,7 +29,7 @@ func requireVerdict(t *testing.T, from, to string, verdict Verdict, want ...stri
 	t.Helper()
 	opts := impatient()
 	opts.fs = vfstest.NewFault(vfs.OS, func(op vfstest.Op) error {
-		if op.Kind.Changes() && op.Kind != vfstest.OpOpen || op.Kind == vfstest.OpLock {
+		if op.Kind.Changes() && op.Kind != vfstest.OpOpen && op.Kind != vfstest.OpSync || op.Kind == vfstest.OpLock {
 			t.Errorf("the check changes or locks %s", op.Path)
 		}
 		return nil

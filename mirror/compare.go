@@ -17,6 +17,7 @@ import (
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/partition"
+	"example.com/jlq/reader"
 )
 
 // overlap is how many of the destination's last records are compared with the source before a copy resumes.
@@ -30,7 +31,10 @@ const overlapObjects = 4
 // parameter recovered says that the destination is open for writing, and has therefore been through crash recovery. If
 // it is false, compare accepts a destination that is empty or has lines without index entries.
 func (l *link) compare(ctx context.Context, recovered bool) error {
-	dest, err := l.read(l.to, nil)
+	// Only its writer may sync the lines after the destination's index, or it would miss a failure of that sync.
+	var opts reader.Options
+	private.Of(&opts).AsStored()
+	dest, err := l.read(l.to, &opts)
 	if err != nil {
 		return err
 	}
@@ -259,7 +263,7 @@ func (l *link) resume(ctx context.Context) (start, end uint64, err error) {
 }
 
 // explainShortSource returns the error for a source whose next offset, end, is below that of the
-// destination. It returns nil if the source is a plain file that has the records after all.
+// destination. It returns nil if the source has the records after all.
 func (l *link) explainShortSource(ctx context.Context, end uint64) error {
 	if err := l.source.CheckEnd(); err != nil {
 		return l.source.damaged(err)
@@ -270,10 +274,8 @@ func (l *link) explainShortSource(ctx context.Context, end uint64) error {
 		if next, err := l.nextOffset(ctx, l.from); err != nil || next >= l.next {
 			return err
 		}
-	} else if lines, _, err := l.source.Behind(); err != nil {
+	} else if reaches, err := l.mayReach(ctx, l.next); reaches || err != nil {
 		return err
-	} else if end+lines >= l.next {
-		return fmt.Errorf("%s: a crash left the records from offset %d on without index entries; run 'jlq repair' on it, or start its writer", l.from, end)
 	}
 	reason := fmt.Sprintf("its next offset is %d, but that of the source is only %d", l.next, end)
 	if !l.source.plain && l.start <= end {

@@ -108,10 +108,8 @@ func TestUnsyncedSource(t *testing.T) {
 		require.NoError(t, err)
 
 		after := mem.Crash(vfstest.CrashConfig{})
-		if from == "/from" {
-			_, err = Copy(t.Context(), from, "/to", &Options{fs: after})
-			require.ErrorContains(t, err, "without index entries")
-		}
+		_, err = Copy(t.Context(), from, "/to", &Options{fs: after})
+		require.NoError(t, err)
 		edit(t, from, &partition.Options{FS: after}, func(*partition.Partition) {})
 		requireSame(t, after, from, "/to")
 	}

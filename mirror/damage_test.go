@@ -157,20 +157,12 @@ func TestChecksumsAndRecordsOutOfStep(t *testing.T) {
 			_, err := Copy(t.Context(), from, to, nil)
 			require.ErrorIs(t, err, partition.ErrChecksum)
 			restore()
-			mustCopy(t, from, to)
+			_, err = Copy(t.Context(), from, to, nil)
+			require.NoError(t, err)
+			add(t, from, nil, 0, 0)
+			requireSame(t, nil, from, to)
 		})
 	}
-}
-
-func TestUnpublishedLines(t *testing.T) {
-	from, to := paths(t)
-	add(t, from, nil, 3, 0)
-	rewrite(t, segment.PairAt(from, 0).Records, func(data []byte) []byte { return append(data, "{}\n"...) })
-	var logged bytes.Buffer
-	_, err := Copy(t.Context(), from, to, &Options{Logger: slog.New(slog.NewTextHandler(&logged, nil))})
-	require.NoError(t, err)
-	require.Contains(t, logged.String(), "lines without index entries are not copied")
-	requireVerdict(t, from, to, Behind, "record 3: not copied, because the source lacks the index entries; if its writer crashed, start it or run 'jlq repair'")
 }
 
 func TestChecksumBeingOverwritten(t *testing.T) {
@@ -372,7 +364,6 @@ func TestLostRecords(t *testing.T) {
 	testplan.Concurrent(t)
 	for name, lose := range map[string]func(t *testing.T, from string){
 		"truncated records": func(t *testing.T, from string) { require.NoError(t, os.Truncate(segment.PairAt(from, 20).Records, 20)) },
-		"truncated index":   func(t *testing.T, from string) { require.NoError(t, os.Truncate(segment.PairAt(from, 20).Index, 24)) },
 		"empty segment":     func(t *testing.T, from string) { require.NoError(t, os.Truncate(segment.PairAt(from, 20).Records, 0)) },
 		"truncated sealed":  func(t *testing.T, from string) { require.NoError(t, os.Truncate(segment.PairAt(from, 10).Records, 20)) },
 		"no first segment":  func(t *testing.T, from string) { require.NoError(t, os.Remove(segment.PairAt(from, 0).Records)) },

@@ -210,7 +210,12 @@ func (j *job) read(e endpoint, opts *reader.Options) (*openLog, error) {
 	opts = cmp.Or(opts, &reader.Options{})
 	opts.FS, opts.MaxRecordBytes, opts.Logger = j.fs, math.MaxInt32, j.Logger
 	opts.OnMismatch = cmp.Or(opts.OnMismatch, reader.MismatchWarn) // A mirror gives its own verdict on changed records.
-	private.Of(opts).AsStored()
+	if e.Can(store.Segments) {
+		// The last line of a plain file may be unfinished, and a copy could not take it back. reader.Open reports any error.
+		if local, err := segment.Locate(e.FS(), e.Path()); err != nil || local.Plain {
+			private.Of(opts).AsStored()
+		}
+	}
 	r, err := reader.Open(e.Path(), opts)
 	if err != nil {
 		return nil, err
@@ -221,7 +226,7 @@ func (j *job) read(e endpoint, opts *reader.Options) (*openLog, error) {
 	return log, nil
 }
 
-// nextOffset returns the offset after the last record of the log at e.
+// nextOffset returns the offset after the last record of the log at e. It fails if there may be more that cannot be read.
 func (j *job) nextOffset(ctx context.Context, e endpoint) (uint64, error) {
 	log, err := j.read(e, nil)
 	if err != nil {
@@ -229,6 +234,9 @@ func (j *job) nextOffset(ctx context.Context, e endpoint) (uint64, error) {
 	}
 	defer log.Close() // it was only read
 	_, next, err := log.Bounds(ctx)
+	if err == nil {
+		err = log.unreadable()
+	}
 	return next, err
 }
 

@@ -324,8 +324,11 @@ func (j *job) storeDead(ctx context.Context, paths offsets.Paths, name string, n
 			if err = (&link{job: dead, from: dead.from, to: dead.to}).run(ctx); err != nil || dead.at[0].next >= want.next {
 				break
 			}
+			if err = dead.incomplete(); err != nil {
+				break
+			}
 			if time.Since(began) > j.patience {
-				return fmt.Errorf("%s: a crash left dead letters without index entries; run 'jlq repair' on it, or start a consumer", want.at)
+				return fmt.Errorf("%s: a crash left dead letters without index entries; run 'jlq repair --execute' on it, or start a consumer", want.at)
 			}
 		}
 		j.mu.Lock()

@@ -226,8 +226,7 @@ func (j *job) readDead(ctx context.Context, paths offsets.Paths, group string) (
 			d.erased, err = log.erasures()
 		}
 		if err == nil {
-			// Count the lines without index entries too. A power loss can remove the entry of a dead letter after the
-			// group has committed past the failed record.
+			// Count the lines that cannot be read yet too, because the group may have committed past their failed records.
 			unpublished, _, err = log.Behind()
 			d.next += unpublished
 		}

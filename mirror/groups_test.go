@@ -369,9 +369,13 @@ func TestUnpublishedDeadLetter(t *testing.T) {
 	letter, err := os.ReadFile(files[0])
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(files[0], append(letter, letter...), 0o600))
-	_, err = Copy(t.Context(), from, to, &Options{Groups: true, patience: time.Nanosecond})
-	require.ErrorContains(t, err, "dead letters without index entries")
+	_, err = Copy(t.Context(), from, to, &Options{Groups: true, patience: time.Nanosecond, fs: failingSyncs(g.DeadPath(0))})
+	require.ErrorAs(t, err, new(*partition.CorruptError))
 	require.Empty(t, readOffsets(t, nil, to).Groups)
+	r, err := Copy(t.Context(), from, to, &Options{Groups: true, patience: time.Nanosecond})
+	require.NoError(t, err)
+	require.EqualValues(t, 1, r.DeadLetters)
+	require.Equal(t, 1, r.Groups)
 }
 
 // TestGroupsCrash stops a first copy and an update before each change to the files.

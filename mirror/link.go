@@ -68,7 +68,7 @@ func (l *link) run(ctx context.Context) error {
 		began = time.Now()
 		err := l.openAndCopy(ctx)
 		if err == nil {
-			err = l.warnOfUnindexed(ctx)
+			err = l.noteUnreadable()
 		}
 		// This comes last, so that a backup with a hole still gets the new records.
 		if dest, ok := l.to.backend.(directory); ok && err == nil {
@@ -145,23 +145,6 @@ func (l *link) update(ctx context.Context, awaitSignature bool) error {
 		return l.explainUnreadable(ctx, err)
 	}
 	return l.reconcile(ctx, before)
-}
-
-// warnOfUnindexed warns of lines that a crash has left without index entries. A running writer has such lines too, but
-// indexes them soon, so the warning comes only if the source has not grown after a short wait.
-func (l *link) warnOfUnindexed(ctx context.Context) error {
-	lines, _, err := l.source.Behind()
-	if lines == 0 || err != nil {
-		return err
-	}
-	if err := sleep(ctx, min(l.patience, 4*retry)); err != nil {
-		return err
-	}
-	_, end, err := l.source.Bounds(ctx)
-	if err == nil && end <= l.sourceNext {
-		l.Logger.Warn("lines without index entries are not copied; if the writer crashed, start it or run 'jlq repair'", "log", l.from.String(), "lines", lines)
-	}
-	return err
 }
 
 // report updates the job's progress for this partition, after records of size bytes in total were

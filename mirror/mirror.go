@@ -187,6 +187,9 @@ func diverged(from, to endpoint, format string, args ...any) error {
 // cause an error that matches [example.com/jlq/audit.ErrMismatch]. Records that no writer
 // signs within three seconds are copied without that check, with a warning to the Logger.
 //
+// The records that a crash has left out of the source's index are copied too. If they cannot be read,
+// Copy copies the rest and returns a [*partition.CorruptError], unless Follow is set.
+//
 // If the destination is not an earlier state of the source, the error is a
 // [*DivergedError]. If ctx ends, the error is its cause. The result is valid even after
 // an error. Its records are durable, and another call continues after them.
@@ -248,6 +251,9 @@ func (j *job) copyLog(ctx context.Context) (err error) {
 	}
 	if err == nil || ctx.Err() != nil { // A following copy ends only with its context.
 		err = cmp.Or(err, j.markCopy())
+	}
+	if leftOut := j.incomplete(); leftOut != nil && !j.Follow && ctx.Err() == nil {
+		return errors.Join(leftOut, err)
 	}
 	if err == nil && j.keepsErased.Load() && !j.NoErasures {
 		return fmt.Errorf("%s: %w", j.to, ErrErasedKept)
@@ -383,6 +389,8 @@ type job struct {
 	slots       chan struct{} // has an element for each partition that is being copied
 	started     atomic.Bool   // the destination has passed its checks
 	hasRecords  atomic.Bool   // a log of the destination was found with records
+
+	leftOut atomic.Pointer[error] // why some records of the source are not copied; nil if all are
 
 	// starting counts the partitions of a following job that have yet to catch up since they were opened. The last
 	// one to do so ends the pause.

@@ -65,7 +65,7 @@ func (l *link) sourceCheckpoint() (c *merkle.Checkpoint, history []byte, err err
 func (l *link) copySigned(ctx context.Context, c *merkle.Checkpoint, history []byte) error {
 	switch {
 	case c.Next() > l.sourceNext:
-		return auditError(l.from, "the signed records from offset %d on are missing", l.sourceNext)
+		return cmp.Or(l.source.unreadable(), auditError(l.from, "the signed records from offset %d on are missing", l.sourceNext))
 	case c.Next() < l.start:
 		return auditError(l.from, "the copy starts at offset %d, after the signed records", l.start)
 	case l.partitions > 0 && c.Member.Partitions > l.partitions:
@@ -233,17 +233,22 @@ func (verifiable) verifySigned(ctx context.Context, c *checker, log *openLog) er
 	// cold is set if some records are in an archival storage class. They cannot be read, which fails the verification
 	// but does not show that the logs differ.
 	cold := false
+	// lagging is set if a crash has left lines out of the index. The comparison of records covers those.
+	lagging := false
 	for _, part := range report.Partitions {
 		for _, p := range part.Problems {
 			if p.Kind == audit.KindCold {
 				cold = true
+			} else if p.Kind == partition.KindBehind {
+				lagging = true
 			} else if !p.Note && p.Kind != partition.KindChecksum { // the comparison of records reports bad checksums
 				c.add(Finding{Different, p.Path, p.Offset, p.Records, p.Reason})
 			}
 		}
 		c.Omitted += part.Omitted
 	}
-	if errors.Is(err, audit.ErrMismatch) && !cold {
+	explained := cold || lagging && len(report.Problems) == 0
+	if errors.Is(err, audit.ErrMismatch) && !explained {
 		c.Verdict = Different
 	}
 	return ignore(err, audit.ErrMismatch) // a mismatch is a finding, not a failure of the check

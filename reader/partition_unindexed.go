@@ -99,6 +99,8 @@ func (l *partitionSource) recoveryOptions(seg *openSegment) (opts segment.Recove
 	return opts, err
 }
 
+var errRemoteWriter = errors.New("a writer on another machine cannot be ruled out")
+
 // refuseNetwork returns an error on a network file system, which does not show the lock of a writer on another machine.
 // While the records are new enough for that writer to index them, the error is segment.ErrWriting.
 func (l *partitionSource) refuseNetwork(seg *openSegment) error {
@@ -117,13 +119,50 @@ func (l *partitionSource) refuseNetwork(seg *openSegment) error {
 	case time.Since(info.ModTime) < settleAtomic:
 		return segment.ErrWriting
 	}
-	return fmt.Errorf("a writer on another machine cannot be ruled out on %s", kind)
+	return fmt.Errorf("%w on %s", errRemoteWriter, kind)
 }
 
 // reportUnindexed raises a notice if the last segment has lines after its index that cannot be read.
 func (l *partitionSource) reportUnindexed(s *slot) {
 	if u := s.unindexed.Load(); u != nil && u.Err != nil {
-		cause := fmt.Errorf("%s: cannot read the lines after the end of the index, which may be acknowledged records: %w", l.loc, u.Err)
-		l.notify(*notice.New(notice.LinesUnindexed, l.path, notice.Advise(cause, notice.Remedyf("start its writer, or run 'jlq repair %s'", human.ShellPath(l.path)))))
+		cause := fmt.Errorf("%s: %s: %w", l.loc, cannotReadUnindexed, u.Err)
+		l.notify(*notice.New(notice.LinesUnindexed, l.path, notice.Advise(cause, notice.Remedyf("%s", l.unindexedRemedy(u)))))
 	}
+}
+
+const cannotReadUnindexed = "cannot read the lines after the end of the index, which may be acknowledged records"
+
+// unindexedRemedy says how to make the lines readable that u has failed to read.
+func (l *partitionSource) unindexedRemedy(u *segment.Unindexed) string {
+	flags := "--execute"
+	if errors.Is(u.Err, errRemoteWriter) {
+		flags += " --allow-network"
+	}
+	return fmt.Sprintf("start its writer, or run 'jlq repair %s %s'", flags, human.ShellPath(l.path))
+}
+
+// CheckUnindexed returns a [segment.CorruptError] if a partition has whole lines after its index that may be
+// acknowledged records, but cannot be read. It is for a caller that must fail where a read only raises a notice.
+func (p *privateLog) CheckUnindexed() error {
+	l := (*Log)(p)
+	files, ok := l.externalPartition()
+	if !ok {
+		return nil
+	}
+	_, next, err := files.watermark()
+	s := files.layout.Load().last()
+	if err != nil || s == nil {
+		return err
+	}
+	u := s.unindexed.Load()
+	if u == nil || u.Err == nil {
+		return nil
+	}
+	lines, _, err := l.Behind()
+	if lines == 0 || err != nil {
+		return err
+	}
+	// The cause is not wrapped, because the caller must treat all causes alike.
+	return &segment.CorruptError{Path: l.path, Offset: next, Records: lines, Position: -1,
+		Err: fmt.Errorf("%s: %v; %s", cannotReadUnindexed, u.Err, files.unindexedRemedy(u))}
 }

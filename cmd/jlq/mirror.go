@@ -26,7 +26,9 @@ after it is written. The bucket must have Object Lock. If the oldest objects of 
 expired or are in cold storage, --skip-expired starts a new copy after the last of them.
 
 Only durable records are copied. If the writer of FROM does not use --sync always, mirror
-syncs the file itself. The checkpoints of an audit log are copied too, without a key.
+syncs the file itself. It also copies the records that a crash has left out of the index. If
+it cannot read those, it copies the rest and exits with code 4; -f only warns.
+The checkpoints of an audit log are copied too, without a key.
 Idempotency keys are copied from one directory to another, so a load that is repeated after
 a restore stores nothing twice. A cluster or bucket neither gets nor gives them; mirror warns.
 
