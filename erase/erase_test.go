@@ -279,8 +279,31 @@ func TestRemovalIsDurable(t *testing.T) {
 }
 
 func TestUnindexedLines(t *testing.T) {
+	for _, what := range []Selection{{Text: "arrival"}, at(t, "-1"), where(t, `.late == "arrival"`)} {
+		mem := newLog(t)
+		appendBytes(t, mem, seg6+".jsonl", `{"late":"arrival"}`+"\n")
+		noSync := vfstest.NewFault(mem, func(op vfstest.Op) error {
+			if op.Kind == vfstest.OpSync {
+				return vfstest.ErrCrashed
+			}
+			return nil
+		})
+		_, err := Run(t.Context(), "log", what, &Options{fs: noSync})
+		require.ErrorContains(t, err, "jlq repair --execute")
+
+		preview, err := Run(t.Context(), "log", what, &Options{fs: mem})
+		require.NoError(t, err)
+		done, err := Run(t.Context(), "log", what, &Options{Execute: true, fs: mem})
+		require.NoError(t, err)
+		require.Equal(t, done, preview)
+		require.Empty(t, holders(t, mem, "log", "arrival"))
+	}
+}
+
+// Recovery moves these lines to a quarantine file, which a preview cannot search yet.
+func TestLinesAfterTornOne(t *testing.T) {
 	mem := newLog(t)
-	appendBytes(t, mem, seg6+".jsonl", `{"late":"arrival"}`+"\n")
+	appendBytes(t, mem, seg6+".jsonl", "{\n"+`{"late":"arrival"}`+"\n")
 	report, err := Run(t.Context(), "log", Selection{Text: "arrival"}, &Options{fs: mem})
 	require.NoError(t, err)
 	require.Equal(t, []Unreached{{KindUnindexedLines, "log"}}, report.Unreached)

@@ -41,7 +41,9 @@ func (j *job) writerOptions(key *partition.SigningKey) *partition.Options {
 func (j *job) read(dir string, use func(*reader.Log) error) error {
 	opts := reader.Options{MaxRecordBytes: -1, OnMismatch: reader.MismatchFail, Logger: j.Logger, FS: j.fs}
 	private.Of(&opts).ShowUnerased()
-	private.Of(&opts).AsStored()
+	if j.Execute { // A dry run does not recover the log, so it reads the lines that recovery will keep.
+		private.Of(&opts).AsStored()
+	}
 	log, err := reader.Open(dir, &opts)
 	if err != nil {
 		return err
@@ -59,7 +61,7 @@ func (p *part) prepare(ctx context.Context) error {
 		for _, s := range log.Info().Segments {
 			p.size += s.Bytes
 		}
-		return nil
+		return private.Of(log).CheckUnindexed() // A dry run without those lines would name the wrong records.
 	})
 	if err != nil {
 		return err

@@ -76,7 +76,7 @@ const (
 	KindTrimmedSegment = "segment"      // a segment below the start of the log, as after the restore of a backup
 	KindTrimmedRecords = "trimmed"      // a log that has trimmed records which may be selected; a backup may still have them
 	KindQuarantine     = "quarantine"   // a quarantine file that cannot be searched, or may hold an edited or damaged copy
-	KindUnindexedLines = "unindexed"    // a partition with lines that a crashed writer left; Execute reaches them
+	KindUnindexedLines = "unindexed"    // a partition with lines that a crash left, and that are no records; Execute reaches them
 	KindDeadLetters    = "dead_letters" // dead letters that the selection cannot test, or in which the text cannot be masked
 	KindReason         = "reason"       // a list of erasures in which an earlier reason has the text
 	KindMirror         = "mirror"       // a mirror that has registered a consumer group
