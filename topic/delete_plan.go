@@ -259,13 +259,13 @@ func (d *deletion) part(i int, groups *offsets.File, unreadable error) (DeletedP
 		return part, err
 	}
 	if lines > 0 {
-		against("has %s after the end of its index that no consumer has read", human.Count(lines, "line"))
+		against("has %s after the end of its index", human.Count(lines, "line"))
 	}
 	if unreadable != nil {
 		against("may not have been consumed: %v", unreadable)
 	}
 	for _, h := range holds {
-		if h.Next < part.Next {
+		if h.Next < part.Next-lines { // The lines after the index have their own objection.
 			against("was not consumed by group %s, which is at offset %d of %d", h.Group, h.Next, part.Next)
 		}
 	}
@@ -284,8 +284,8 @@ func unusable(err error) bool {
 	return errors.Is(err, offsets.ErrDamaged) || errors.Is(err, offsets.ErrNewerFormat)
 }
 
-// measure sets the bounds and size of part. It returns the number of complete lines after
-// the end of the index. It moves each hold that belongs to another history to the start of the log.
+// measure sets the bounds and size of part. They include the complete lines after
+// the end of the index, whose number it returns. It moves each hold that belongs to another history to the start of the log.
 func (d *deletion) measure(part *DeletedPart, holds []offsets.Hold) (lines uint64, err error) {
 	at := d.partition(part.Partition)
 	part.Bytes, err = d.backend.size(at)
@@ -303,15 +303,19 @@ func (d *deletion) measure(part *DeletedPart, holds []offsets.Hold) (lines uint6
 	if err != nil {
 		return 0, err
 	}
+	lines, _, err = p.Log().Behind()
+	part.Next += lines // They may be acknowledged records.
 	part.Records = part.Next - part.Start
+	if err != nil {
+		return 0, err
+	}
 	for i, h := range holds {
 		holds[i].Next, err = h.From(private.Of(p.Log()).Resume)
 		if err != nil {
 			return 0, err
 		}
 	}
-	lines, _, err = p.Log().Behind()
-	return lines, err
+	return lines, nil
 }
 
 // partitionNumbers returns the names that are partition numbers, in ascending order.

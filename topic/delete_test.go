@@ -103,7 +103,7 @@ func TestDeleteRules(t *testing.T) {
 			_, err = f.Write([]byte("{}\n"))
 			require.NoError(t, err)
 			require.NoError(t, f.Close())
-		}, "partition 1 has 1 line after the end of its index that no consumer has read"},
+		}, "partition 1 has 1 line after the end of its index"},
 		"its directory is away": {func(t *testing.T, m *vfstest.Mem, o *Options) {
 			hideAll(t, o, 1)
 			require.NoError(t, m.Rename("orders/1", "elsewhere"))
@@ -112,7 +112,7 @@ func TestDeleteRules(t *testing.T) {
 			hideAll(t, o, 1)
 			require.NoError(t, m.Remove("orders/1/00000000000000000000.index"))
 			require.NoError(t, m.Remove("orders/1/partition.json"))
-		}, "partition 1 has 3 lines after the end of its index that no consumer has read"},
+		}, "partition 1 has 3 lines after the end of its index"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			mem, opts := filled(t)
@@ -284,4 +284,20 @@ func TestDeleteRemovesSidecars(t *testing.T) {
 	_, err := Delete("orders", Deletion{}, opts)
 	require.NoError(t, err)
 	requireGone(t, mem, "orders")
+}
+
+func TestDeleteCountsUnindexedLines(t *testing.T) {
+	mem, opts := filled(t)
+	f, err := mem.Open("orders/1/00000000000000000000.jsonl", os.O_WRONLY|os.O_APPEND, 0)
+	require.NoError(t, err)
+	_, err = f.Write([]byte("{}\n{}\n"))
+	require.NoError(t, err)
+	require.NoError(t, f.Close())
+	what := Deletion{Partitions: []int{1}, Force: true}
+	preview, err := PlanDelete("orders", what, opts)
+	require.NoError(t, err)
+	require.EqualValues(t, 5, preview.Partitions[0].Records)
+	done, err := Delete("orders", what, opts)
+	require.NoError(t, err)
+	require.Equal(t, preview.Partitions, done.Partitions)
 }
