@@ -261,8 +261,11 @@ func (m *model) updateMirror(flags ...string) {
 	m.finish(append([]string{"mirror", "--no-hold", "--groups=false", m.log, m.mirror}, flags...)...)
 	m.dirty = dirty // only the mirror was interrupted
 	m.copied, m.copiedAudit = nil, m.audit
-	for _, stat := range m.stat(m.log) { // A mirror copies only the records that the index lists.
-		m.copied = append(m.copied, stat.Next)
+	for i := range m.parts {
+		var next int
+		_, err := fmt.Sscan(m.read("count", "--next", m.dir(i)), &next)
+		require.NoError(m, err)
+		m.copied = append(m.copied, next)
 	}
 }
 
@@ -283,9 +286,7 @@ func (m *model) copyToMirror() {
 		require.Len(m, found[i], stat.Next-stat.Start)
 	}
 	m.verify(m.mirror)
-	if !m.dirty { // lines without index entries count as not copied
-		m.must("mirror", "--check", "--groups=false", m.log, m.mirror)
-	}
+	m.must("mirror", "--check", "--groups=false", m.log, m.mirror)
 
 	// A copy in object storage would hold back the retention of its source, so that is the mirror.
 	if m.bucket == "" {
