@@ -174,6 +174,34 @@ func TestUnindexedOfRunningWriter(t *testing.T) {
 	})
 }
 
+// onNetwork is a file system on which the directory dir is mounted from another machine.
+type onNetwork struct {
+	vfs.FS
+	dir string
+}
+
+func (n onNetwork) Network(dir string) (string, error) {
+	if dir == n.dir {
+		return "nfs", nil
+	}
+	return "", nil
+}
+
+func TestUnindexedOnNetwork(t *testing.T) {
+	from, to := paths(t)
+	addUnindexed(t, from, nil)
+	past := time.Now().Add(-time.Hour)
+	require.NoError(t, os.Chtimes(segment.PairAt(from, 0).Records, past, past))
+	opts := &Options{fs: onNetwork{nosync.FS, from}}
+	r, err := Copy(t.Context(), from, to, opts)
+	require.ErrorContains(t, err, "jlq append --allow-network")
+	require.EqualValues(t, 2, r.Records)
+	add(t, from, &partition.Options{FS: opts.fs, AllowNetwork: true}, 0, 0)
+	r, err = Copy(t.Context(), from, to, opts)
+	require.NoError(t, err)
+	require.EqualValues(t, 3, r.Records)
+}
+
 func TestUnindexedCannotBeRead(t *testing.T) {
 	from, to := paths(t)
 	createTopic(t, from, 2)

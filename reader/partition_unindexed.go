@@ -134,11 +134,10 @@ const cannotReadUnindexed = "cannot read the lines after the end of the index, w
 
 // unindexedRemedy says how to make the lines readable that u has failed to read.
 func (l *partitionSource) unindexedRemedy(u *segment.Unindexed) string {
-	flags := "--execute"
-	if errors.Is(u.Err, errRemoteWriter) {
-		flags += " --allow-network"
+	if errors.Is(u.Err, errRemoteWriter) { // Repair refuses a network file system.
+		return fmt.Sprintf("start its writer, or if none is running, run 'jlq append --allow-network %s </dev/null'", human.ShellPath(l.path))
 	}
-	return fmt.Sprintf("start its writer, or run 'jlq repair %s %s'", flags, human.ShellPath(l.path))
+	return fmt.Sprintf("start its writer, or run 'jlq repair --execute %s'", human.ShellPath(l.path))
 }
 
 // CheckUnindexed returns a [segment.CorruptError] if a partition has whole lines after its index that may be
