@@ -29,6 +29,8 @@ type Filter struct {
 	strict bool     // a match that rests on a guess is an error
 	absent fieldSet // in a strict filter, the fields that are tested for null although no record has them
 
+	onUnusable unusablePolicy
+
 	levelFirst bool                              // the first condition is on level(), so the level alone may decide the result
 	byLevel    [jsonl.LevelFatal + 1]levelResult // the result for each level, where the level alone decides it
 }
@@ -141,16 +143,23 @@ func (f *Filter) decide(line []byte, s *lineScanner, notes *Notes) (bool, error)
 			return false, guess
 		}
 	}
+	var unjudged error
+	if f.onUnusable != unusableIgnored && (d.doubts[unusable] != 0 || f.doubtsLevel(&d)) {
+		unjudged = f.whyUnusable(d, ok)
+	}
+	if unjudged != nil && f.onUnusable == unusableFails {
+		return false, unjudged
+	}
 	if notes != nil {
 		notes.patterns.Add(d.patterns)
 	}
 	if notes != nil && d.doubts.beyond(&notes.known) {
 		notes.addDoubts(f.root, &d)
 	}
-	if notes != nil && d.levelRead && (d.found == 0 || d.rival != 0) && !f.expectsNoLevel {
+	if notes != nil && f.doubtsLevel(&d) {
 		notes.addLevel(f.root, &d, ok)
 	}
-	return ok, nil
+	return ok || unjudged != nil, nil
 }
 
 // broken returns the error for a line that could not be parsed.

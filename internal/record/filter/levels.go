@@ -67,9 +67,14 @@ func statesNumber(record []byte) bool {
 	return err == nil && bytes.ContainsAny(text, "0123456789")
 }
 
-// addLevel counts the record d, whose level is missing or ambiguous, if another level would change the filter's result
-// for it. It overwrites d.found.
-func (n *Notes) addLevel(root *expr, d *doc, result bool) {
+// doubtsLevel reports whether f has read a missing or ambiguous level in the evaluated record d, and does not expect that.
+func (f *Filter) doubtsLevel(d *doc) bool {
+	return d.levelRead && (d.found == 0 || d.rival != 0) && !f.expectsNoLevel
+}
+
+// levelProblem returns the way in which the level of d is uncertain, and whether another level would change the result of
+// root. It overwrites d.found.
+func (d *doc) levelProblem(root *expr, result bool) (problem int, matters bool) {
 	problem, lowest, highest := noLevel, jsonl.LevelTrace, jsonl.LevelFatal
 	if d.rival != 0 {
 		if problem, lowest, highest = ambiguousLevel, d.rival, d.rival; d.hasOtherLevel {
@@ -80,14 +85,21 @@ func (n *Notes) addLevel(root *expr, d *doc, result bool) {
 	}
 	for d.found = highest; root.eval(d) == result; d.found-- {
 		if d.found == lowest {
-			return
+			return problem, false
 		}
-	}
-	if selects := n.watch.Selects; selects != nil && !selects(d.line()) {
-		return
 	}
 	if problem == unknownLevel && statesNumber(d.line()) {
 		problem = unknownNumber
+	}
+	return problem, true
+}
+
+// addLevel counts the record d, whose level is missing or ambiguous, if another level would change the filter's result
+// for it. It overwrites d.found.
+func (n *Notes) addLevel(root *expr, d *doc, result bool) {
+	problem, matters := d.levelProblem(root, result)
+	if selects := n.watch.Selects; !matters || selects != nil && !selects(d.line()) {
+		return
 	}
 	if n.levels.first == nil || problem >= unknownNumber && !n.levels.unusable() {
 		n.levels.first = bytes.Clone(bytes.TrimSpace(d.line()))

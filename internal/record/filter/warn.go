@@ -144,15 +144,7 @@ func (w *Watch) report(known facts, absent []absence, when string) {
 	if better := w.corrected(&known, absent); better != w.filter.edited(nil) {
 		try = "; try " + human.ShellQuote(better)
 	}
-	list := func(set fieldSet) (all []string) {
-		for _, f := range w.filter.fields {
-			if set&f.bit != 0 {
-				all = append(all, f.name)
-			}
-		}
-		return all
-	}
-	names := func(set fieldSet) string { return strings.Join(list(set), " or ") }
+	list, names := w.filter.list, w.filter.names
 	once := func(f fact, text string) {
 		if known[f] != 0 && !w.warned[f] {
 			w.warned[f] = true
@@ -221,6 +213,18 @@ func (w *Watch) report(known facts, absent []absence, when string) {
 	}
 }
 
+// list returns the names of the fields in set.
+func (f *Filter) list(set fieldSet) (all []string) {
+	for _, field := range f.fields {
+		if set&field.bit != 0 {
+			all = append(all, field.name)
+		}
+	}
+	return all
+}
+
+func (f *Filter) names(set fieldSet) string { return strings.Join(f.list(set), " or ") }
+
 // unusableIsTime reports whether the first value that a comparison could not use is a timestamp.
 func (w *Watch) unusableIsTime() bool {
 	_, isTime := jsonl.ValueTime([]byte(w.examples[unusable]))
@@ -233,7 +237,11 @@ func (w *Watch) unusableAdvice(known *facts, try string) string {
 	if try != "" && (known[unusable]&known[arrayAsScalar] != 0 || w.unusableIsTime()) {
 		return try
 	}
-	example := w.examples[unusable]
+	return w.filter.unusableAdvice(known[unusable], w.examples[unusable])
+}
+
+// unusableAdvice says how to compare or omit values of fields that are like example.
+func (f *Filter) unusableAdvice(fields fieldSet, example string) string {
 	advice := "run 'jlq help filter' for the formats"
 	for _, c := range []conversion{toDuration, toSize} {
 		if names := conversionNames[c]; c.apply([]byte(example)) != nil {
@@ -242,10 +250,10 @@ func (w *Watch) unusableAdvice(known *facts, try string) string {
 		}
 	}
 	advice = "; " + typeAdvice(example, advice)
-	for _, f := range w.filter.fields {
-		if f.bit == known[unusable] && len(f.uses[0].rest) == 0 { // A guard cannot be tied to one element.
-			function := conversionNames[cmp.Or(f.uses[0].in.left.convert, toNumber)].function
-			return advice + "; to omit them, put " + human.ShellQuote(function+"("+f.name+") != null &&") + " before the comparison"
+	for _, field := range f.fields {
+		if field.bit == fields && len(field.uses[0].rest) == 0 { // A guard cannot be tied to one element.
+			function := conversionNames[cmp.Or(field.uses[0].in.left.convert, toNumber)].function
+			return advice + "; to omit them, put " + human.ShellQuote(function+"("+field.name+") != null &&") + " before the comparison"
 		}
 	}
 	return advice
