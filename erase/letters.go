@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/deadletter"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/erasure"
@@ -51,7 +52,7 @@ func (p *part) matchesLetter(l *deadletter.Letter) bool {
 	if p.Where == nil || l.Left {
 		return false
 	}
-	match, err := p.Where.Match(l.Data())
+	match, err := private.Of(p.Where).Compiled().Match(l.Data())
 	return match && err == nil
 }
 

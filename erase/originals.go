@@ -8,6 +8,7 @@ import (
 	"sort"
 	"strconv"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/erasure"
@@ -139,7 +140,7 @@ func (o *originals) isCopy(q *quarantine, line []byte) bool {
 	if o.where == nil {
 		return false
 	}
-	match, err := o.where.Match(line)
+	match, err := private.Of(o.where).Compiled().Match(line)
 	if _, guessed := errors.AsType[*filter.GuessError](err); guessed {
 		q.suspect = true
 	}

@@ -194,7 +194,7 @@ func (p *part) eraseLetters(ctx context.Context) error {
 	letters := deadletter.Erasure{Source: list, Time: p.time, Reason: p.Reason, Execute: p.Execute, AllowNetwork: p.AllowNetwork, Logger: p.Logger}
 	if p.Where != nil {
 		letters.Where = func(_ uint64, record []byte) bool {
-			match, err := p.Where.Match(record)
+			match, err := private.Of(p.Where).Compiled().Match(record)
 			missed = missed || err != nil && !jsonl.IsBlank(record)
 			return match && err == nil
 		}

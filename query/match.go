@@ -30,7 +30,8 @@ type Filter struct {
 	filterKey //lint:ignore U1000 private.Of uses it
 
 	compiled *filter.Filter
-	watch    *filter.Watch // collects the data for warnings; set only in a running query's own copy
+	single   *filter.Filter // the form of compiled that Match runs; not set in a running query's own copy
+	watch    *filter.Watch  // collects the data for warnings; set only in a running query's own copy
 }
 
 type (
@@ -44,7 +45,9 @@ func (*privateFilter) Bind(f *Filter) *privateFilter { return (*privateFilter)(f
 func (f *privateFilter) Compiled() *filter.Filter { return f.compiled }
 
 // SetCompiled replaces the expression of f.
-func (f *privateFilter) SetCompiled(compiled *filter.Filter) { f.compiled = compiled }
+func (f *privateFilter) SetCompiled(compiled *filter.Filter) {
+	f.compiled, f.single = compiled, compiled.FailingAtUnusable()
+}
 
 // CompileFilter compiles an expression over the fields of a JSON record:
 //
@@ -65,12 +68,14 @@ func CompileFilter(expr string, now time.Time) (*Filter, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Filter{compiled: compiled}, nil
+	return &Filter{compiled: compiled, single: compiled.FailingAtUnusable()}, nil
 }
 
-// Match reports whether one record matches. It fails if the record is not valid JSON.
+// Match reports whether one record matches. It fails if the record is not valid JSON, or if the result depends on a
+// value or a level that the filter cannot use, such as "12ms" for .ms > 5. As the Where of a consumer group, it therefore
+// makes such a record a dead letter.
 // The filter function source() gives null here, because only a query knows where a record comes from.
-func (f *Filter) Match(record []byte) (bool, error) { return f.compiled.Match(record) }
+func (f *Filter) Match(record []byte) (bool, error) { return f.single.Match(record) }
 
 // Grep is a compiled set of text patterns. It is safe for concurrent use.
 type Grep struct {
