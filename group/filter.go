@@ -27,10 +27,12 @@ import (
 )
 
 // SetFilter selects records by f, in place of Options.Where, and makes the member report its warnings. Blank lines do not
-// match. live is as for [filter.Filter.Watch]. searched receives the size of each run of records that was searched, and
-// the error if f failed on the last one. Call SetFilter before the first iteration.
+// match. A record that f cannot judge is given up like one that it cannot parse. live is as for [filter.Filter.Watch].
+// searched receives the size of each run of records that was searched, and the error if f failed on the last one. Call
+// SetFilter before the first iteration.
 func (m *privateMember) SetFilter(f *filter.Filter, live bool, searched func(bytes int, rejected error)) {
-	m.filters, m.searched = true, searched
+	f = f.FailingAtUnusable()
+	m.filters, m.searched, m.envelopes = true, searched, newEnvelopes(f)
 	d := m.doubts
 	d.where = f.Watch(live, func(warning error) { d.raise(filter.Code(warning), warning) })
 	d.where.WarnLog = func(_ int, warning error) { d.raise(filter.Code(warning), warning) }
@@ -113,8 +115,8 @@ func (s *stream) search(rec *reader.Record) (match bool, rejected error) {
 				s.misses = int64(rec.Offset-first) - tagSearchGap
 			}
 		}
-	case where != nil && len(s.opts.Tags) == 0 && !where.WantsSamples(): // A scan would sample records beyond its match.
-		if lines := s.searchable(rec); lines != nil {
+	case where != nil && len(s.opts.Tags) == 0 && !s.enveloped && !where.WantsSamples(): // A scan would sample records beyond its match.
+		if lines := s.searchable(rec); lines != nil && !s.meetsEnvelope(lines) {
 			stop := len(lines) - 1
 			var notes filter.Notes
 			where.Scan(lines, private.Of(s.cursor.r).BufferedValid(), &notes, func(start, end int, err error) bool {
@@ -126,6 +128,7 @@ func (s *stream) search(rec *reader.Record) (match bool, rejected error) {
 			})
 			where.Observe(&notes)
 			s.skipTo(rec, stop)
+			s.m.doubts.explain(rejected)
 			return match, rejected
 		}
 	}
@@ -187,7 +190,14 @@ func (s *stream) matches(rec reader.Record) (bool, error) {
 		if jsonl.IsBlank(rec.Data) {
 			return false, nil
 		}
-		return where.Match(rec.Data, false, nil)
+		enveloped, err := s.m.envelopes.examine(rec.Data)
+		s.enveloped = s.enveloped || enveloped
+		match := false
+		if err == nil {
+			match, err = where.Match(rec.Data, false, nil)
+		}
+		s.m.doubts.explain(err)
+		return match, err
 	}
 	if s.opts.Where == nil {
 		return true, nil
@@ -244,9 +254,10 @@ type doubts struct {
 	tags  atomic.Pointer[filter.Watch]
 	where *filter.Watch // runs the filter expression that selects the records, or is nil
 
-	mu     sync.Mutex
-	raised bool              // there has been a warning
-	starts map[int]*runStart // has an entry for each partition in which a record was passed over
+	mu        sync.Mutex
+	raised    bool              // there has been a warning
+	explained []notice.Code     // the causes for which a record that the filter cannot judge has been reported
+	starts    map[int]*runStart // has an entry for each partition in which a record was passed over
 }
 
 // runStart is where a member began to read a partition.
@@ -356,6 +367,24 @@ func (d *doubts) raise(code notice.Code, warning error) {
 	d.g.warn(notice.Newf(code, d.g.src.loc.String(), "in this run, %w", warning))
 	d.raised = true
 	d.reportStarts()
+}
+
+// explain reports the first record that the filter cannot judge for each cause. rejected is the filter's error, or nil.
+// The record is not passed over, so there is no need to go back. An ordered member names the cause when it stops.
+func (d *doubts) explain(rejected error) {
+	if rejected == nil || d.g.opts.Ordered {
+		return
+	}
+	code := filter.Code(rejected)
+	if _, wrapped := errors.AsType[wrappedError](rejected); wrapped {
+		code = notice.RecordsWrapped
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if notice.IsGap(code) && !slices.Contains(d.explained, code) {
+		d.explained = append(d.explained, code)
+		d.g.warn(notice.Newf(code, d.g.src.loc.String(), "%w", rejected))
+	}
 }
 
 // reportStarts says how to go back in each partition, once there has been a warning. The caller holds d.mu.

@@ -17,6 +17,7 @@ import (
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/partition"
+	"example.com/jlq/query"
 )
 
 func TestTagsAndWherePassOver(t *testing.T) {
@@ -181,6 +182,44 @@ func TestDoubtfulTagsWarnWithoutALogger(t *testing.T) {
 			}
 			require.Contains(t, beforeClose, tt.warning)
 			require.Contains(t, beforeClose, `jlq group reset log g 1" code=records_passed`)
+		})
+	}
+}
+
+func TestUnjudgedRecordsBecomeDeadLetters(t *testing.T) {
+	const expr, judged = `.ms > 100`, `{"ms":"-"}`
+	for name, tt := range map[string]struct {
+		line, cause string
+		asWhere     bool
+	}{
+		"in a search":   {`{"ms":"1200ms"}`, `cannot compare "1200ms" in .ms`, false},
+		"Options.Where": {`{"ms":"1200ms"}`, `cannot compare "1200ms" in .ms`, true},
+		"wrapped":       {`{"log":"{\"ms\":900}\n","stream":"stdout","time":"2026-01-01T00:00:00Z"}`, `Docker's "log" field`, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			mem := vfstest.NewMem()
+			fillLines(t, mem, append(slices.Repeat([]string{judged}, 40), tt.line, judged, `{"ms":500}`)...)
+			opts := Options{Logger: slog.New(slog.DiscardHandler)}
+			var g *Group
+			var m *Member
+			if tt.asWhere {
+				f, err := query.CompileFilter(expr, time.Now())
+				require.NoError(t, err)
+				opts.Where = f.Match
+				g = open(t, mem, "log", opts)
+				m = join(t, g)
+			} else {
+				g = open(t, mem, "log", opts)
+				m, _ = joinWhere(t, g, expr)
+			}
+			require.Equal(t, `{"ms":500}`, drained(t, m, dataOf))
+			var dead []string
+			for letter, err := range g.DeadLetters(t.Context()) {
+				require.NoError(t, err)
+				require.Contains(t, letter.Error, tt.cause)
+				dead = append(dead, string(letter.Data()))
+			}
+			require.Equal(t, []string{tt.line}, dead)
 		})
 	}
 }

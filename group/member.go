@@ -31,6 +31,7 @@ type Member struct {
 
 	filters    bool                            // Options.Where, Options.Tags or a filter expression selects the records
 	mayHaveTag *grep.Matcher                   // finds the lines that may have one of Options.Tags; nil if any line may
+	envelopes  *envelopes                      // finds the records that a wrapper hides from a filter expression; nil without one
 	searched   func(bytes int, rejected error) // is told the progress of a filter expression; may be nil
 	info       atomic.Pointer[MemberInfo]      // nil with Options.NoCommit
 

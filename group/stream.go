@@ -39,6 +39,8 @@ type stream struct {
 	paused    bool
 	passed    bool   // Options.Where or Options.Tags has rejected a record
 	misses    int64  // the records rejected since the last match; lowered to delay the next search of a block
+	enveloped bool   // a record was in a wrapper such as Docker's, so the filter expression examines each record alone
+	probes    int    // the searched lines that were examined for such a wrapper, up to envelopeProbes
 	stopped   bool   // delivery has ended
 	loopEnded bool   // no iteration is active, so no ack is expected for cur
 	serial    bool   // the iteration takes one message at a time

@@ -50,6 +50,11 @@ Records that --where, --level or --tag reject count as consumed. If the selectio
 mistake, as when no record has its field, consume warns and prints the command that takes
 the group back to where this run started. Use --no-commit to try a selection first.
 
+A record that --where or --level cannot judge becomes a dead letter with the cause. That is a
+line that is not JSON, or a result that depends on a value such as "12ms" in .ms > 5, on an
+unusable level, or on a record inside a wrapper of journald, Docker or OTLP. Without -f, any
+other gap in what consume reads also gives exit code 4 (see 'jlq help warnings').
+
 With --jq, a record on which the program fails becomes a dead letter at once, after any
 output it produced. halt_error ends consume without consuming the record. halt consumes it,
 and so does null | halt_error(0), which means the same.
@@ -81,7 +86,7 @@ last line of the command's stderr. The default attempts take three seconds in al
 service --retry-for, such as 24h. Otherwise a short outage makes dead letters of its backlog.
 
 Dead letters are reported on stderr: on exit, and with -f also as they happen, at most once
-a minute. The exit code is 4 if --jq, --where or -F failed on a record; dead letters from
+a minute. The exit code is 4 if --jq, a filter or -F failed on a record; dead letters from
 --exec leave it 0. Without --fields, -F csv and -F tsv stop with code 4 at a key that the first
 record lacked. That record stays uncommitted, so the next run starts a new table with it.
 

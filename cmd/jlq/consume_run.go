@@ -171,6 +171,9 @@ func (c *consumeCommand) finish(err error) error {
 	if c.invalid > 0 {
 		c.code = max(c.code, exitInvalid)
 	}
+	if !c.follow && c.code == exitOK && c.ui.Notices.Gaps.Cause() != nil { // A notice has named the cause.
+		c.code = exitInvalid
+	}
 	if err == nil && c.code != exitOK {
 		return silent(c.code)
 	}
