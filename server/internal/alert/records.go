@@ -38,7 +38,11 @@ type progress struct {
 	File    rotation.Position `json:"file,omitzero"`
 	Byte    int64             `json:"position,omitempty"` // the position in File at which reading continues
 	Counts  []bucket          `json:"counts,omitempty"`
-	sample  sample            // a recent match; zero if there was none since the server started
+	// unjudged is the cause for which a record that the filter cannot judge was last counted, and unjudgedAt is when that
+	// record arrived. Like sample, they do not outlast the server.
+	unjudged   notice.Code
+	unjudgedAt time.Time
+	sample     sample // a recent match; zero if there was none since the server started
 }
 
 // These are arrays because the stored state has that form.
@@ -90,10 +94,24 @@ func (w *watch) advance(ctx context.Context, now, deadline time.Time, e *entry, 
 		p.Counts[len(p.Counts)-1][1]++
 		return nil
 	}
+	notify := func(event query.Event) {
+		n := event.Notice()
+		if n != nil && (n.Code == notice.ValuesOmitted || n.Code == notice.LevelUnusable) {
+			p.unjudged, p.unjudgedAt = n.Code, arrived
+			// The notice quotes a record, which an erasure could not reach in the server's log.
+			event.Err = notice.Newf(n.Code, l.Name, "the alert rule %s counts the records that its filter cannot judge as matches; run 'jlq count --where' with that filter for an example", w.Name)
+		}
+		w.notify(event)
+	}
 	return l.Use(l.Name, func(path string, s *query.Source) (err error) {
-		q := query.Query{OnBad: query.Skip, Notify: w.notify}
+		q := query.Query{OnBad: query.Skip, Notify: notify}
 		private.Of(&q).SetOnMismatch(reader.MismatchWarn)                   // one changed record must not hide the matches in its block
 		q.Filter, err = grammar.CompileFilter(cmp.Or(w.Where, "true"), now) // relative times move on
+		if err != nil {
+			return err
+		}
+		f := private.Of(q.Filter)
+		f.SetCompiled(f.Compiled().MatchingUnusable()) // a missed match is worse than a false one
 		for first := true; err == nil && p.Behind && (first || time.Now().Before(deadline)); first = false {
 			was := *p
 			p.Counts = slices.Clone(p.Counts)
@@ -110,10 +128,10 @@ func (w *watch) advance(ctx context.Context, now, deadline time.Time, e *entry, 
 	})
 }
 
-// logNotice logs the damage and the losses that the read of a rule meets. A rule reads a few new
+// logNotice logs the damage and the gaps that the read of a rule meets. A rule reads a few new
 // records at a time, so other notices, such as that they lack a field, would be constant noise.
 func (m *Manager) logNotice(e query.Event) {
-	if n := e.Notice(); n != nil && (notice.IsDamage(n.Code) || n.Code == notice.RecordTooLarge || notice.IsLoss(n.Code) || n.Code == notice.RecordsMissed) {
+	if n := e.Notice(); n != nil && (notice.IsDamage(n.Code) || n.Code == notice.RecordTooLarge || notice.IsGap(n.Code) || n.Code == notice.RecordsMissed) {
 		m.notices.Warn(m.logger, n)
 	}
 }
@@ -149,6 +167,9 @@ func (w *watch) measureLog(ctx context.Context, now, deadline time.Time, e entry
 	}
 	if w.window > 0 && w.above(e.Matches, w.MaxMatches, e.State == stateFiring) {
 		text := fmt.Sprintf("%s in the last %s (limit %d)", human.Count(e.Matches, "matching record"), human.Age(w.window), w.MaxMatches)
+		if p.unjudged != "" && now.Sub(p.unjudgedAt) <= w.window {
+			text += fmt.Sprintf(", counting those that the filter cannot judge (%s)", p.unjudged)
+		}
 		if p.sample.name != "" {
 			text += suchAs + p.sample.name
 			e.named = p.sample

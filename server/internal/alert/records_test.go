@@ -313,3 +313,28 @@ func TestHelloName(t *testing.T) {
 		require.Equal(t, c[2], helloName(func() (string, error) { return c[0], nil }, netip.MustParseAddr(c[1])))
 	}
 }
+
+func TestRecordsThatTheFilterCannotJudgeMatch(t *testing.T) {
+	for _, tt := range []struct{ where, judged, unjudged, code string }{
+		{`.ms > 100`, `{"ms":"-"}`, `{"ms":"1200ms"}`, "values_omitted"},
+		{`level() >= "error"`, `{"level":"chatty"}`, `{"level":12345}`, "level_unusable"},
+	} {
+		for _, name := range []string{"a.jsonl", "app"} {
+			t.Run(tt.code+" "+name, func(t *testing.T) {
+				s := newSite(t)
+				s.start(fmt.Sprintf(`{"name":"r","where":%q,"max_matches":0,"window":"5m"}`, tt.where))
+				s.add(name, good)
+				s.expect(name, 0)
+				s.add(name, tt.judged+"\n")
+				s.expect(name, 0)
+				s.add(name, tt.unjudged+"\n")
+				s.expect(name, 1)
+				status := s.measure(name)
+				require.Equal(t, stateFiring, status.Alerts[0].State)
+				require.Contains(t, fmt.Sprintf("%+v", status), "cannot judge ("+tt.code+")")
+				require.NoError(t, s.Close(t.Context()))
+				require.Contains(t, s.log.String(), "code="+tt.code)
+			})
+		}
+	}
+}
