@@ -37,6 +37,8 @@ type Grouping struct {
 	// Values are compared exactly, whatever their spelling: 1 equals 1.0, but not "1".
 	// A missing field is null. The name level() stands for the detected level, such as "warn",
 	// and pattern() for the message with its numbers, IDs, addresses and quoted values masked.
+	// A call of another function than these and source() is an error, also in Stats and Distinct.
+	// A key that looks like one is written as a path: ."duration(x)".
 	//
 	// In a name such as items[].name, [] stands for each element of an array. The groups then
 	// count elements, and a record whose array is missing or empty is in no group. Fields in
@@ -96,6 +98,9 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 	}
 	summarized, err := recordfmt.SplitElementFields(g.Stats)
 	if err != nil {
+		return nil, err
+	}
+	if err := refuseCalls(slices.Concat(g.By, summarized, []string{g.Distinct})...); err != nil {
 		return nil, err
 	}
 	scan := *cmp.Or(q, &Query{})

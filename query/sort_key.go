@@ -137,6 +137,9 @@ func newKeyReader(keys []SortKey, timeField string) (_ *keyReader, err error) {
 		if field == "" && how != asTime {
 			return nil, errors.New("expected the name of a field, such as latency_ms or number(.status):desc")
 		} else if field != "" {
+			if err := refuseCalls(field); err != nil {
+				return nil, err
+			}
 			c.field, err = k.fields.Add(field)
 			if err != nil {
 				return nil, fmt.Errorf("the sort key %q: %w", key.Field, err)

@@ -46,7 +46,8 @@ reads the range, and so finds damage that the index does not show.
 --by counts each combination of values, the most frequent first. Ties are ordered by value.
 Fields are named as for --fields, and a missing field is null. Values are compared exactly,
 whatever their spelling: 1 equals 1.0, but not "1". --by 'level()' counts by the detected
-level, so that 40, "WARNING" and "warn" form one group (see 'jlq help loggers').
+level, so that 40, "WARNING" and "warn" form one group (see 'jlq help loggers'). The only other
+functions are pattern() and source(). Quote a key that looks like a call: '."duration(x)"'.
 
 --by 'pattern()' counts the kinds of message. It is the detected message with its variable
 parts replaced by <n>, <id>, <ip>, <email>, <time>, <duration>, <size>, <query> or, for a
@@ -68,7 +69,10 @@ at midnight and weeks on Monday. A duration that does not divide a day is counte
 --stats adds the sum, min, mean, max, p50, p95 and p99 of each field. With several fields, the
 columns have names such as usage.in_sum. Strings such as "0.25" count as numbers. Null and
 missing values are omitted, and values without digits, such as "-", are omitted with a warning.
-Any other value, such as "12ms", is omitted too, and makes count exit with code 4.
+Any other value, such as "12ms", is omitted too, and makes count exit with code 4. Functions
+such as duration() do not apply here, so remove the unit first:
+
+  jlq cat --jq '(.ms | strings) |= rtrimstr("ms")' LOG | jlq count --stats ms -
 
 The sum, min and max are exact. p95 is the smallest value that 95% of the values do not exceed.
 Percentiles are exact to 15 digits for up to 4,194,304 numbers in all groups and fields
