@@ -91,32 +91,40 @@ func (l *fileSource) acquire(s *slot) (*openSegment, error) {
 // acquireFresh returns the open segment of s, and reopens it if its files were replaced or rewritten.
 // The caller releases it.
 func (l *fileSource) acquireFresh(s *slot) (*openSegment, error) {
-	return l.acquireFreshFor(s, UnknownOffset)
+	seg, _, err := l.acquireFreshFor(s, UnknownOffset)
+	return seg, err
 }
 
+// unknownSize stands for the size of a file that was not examined.
+const unknownSize = -1
+
 // acquireFreshFor is acquireFresh for a read of only the record at offset, or for any read if that is UnknownOffset.
-func (l *fileSource) acquireFreshFor(s *slot, offset uint64) (*openSegment, error) {
-	seg, err := l.acquire(s)
+// size is the size of the records file on disk if the check has shown it, and otherwise unknownSize.
+func (l *fileSource) acquireFreshFor(s *slot, offset uint64) (seg *openSegment, size int64, err error) {
+	seg, err = l.acquire(s)
 	if err != nil || l.pin != nil {
-		return seg, err
+		return seg, unknownSize, err
 	}
 	var fresh bool
+	size = unknownSize
 	if !l.foreign {
-		fresh, err = l.store.Fresh(seg.Handle)
+		fresh, size, err = l.store.FreshSize(seg.Handle)
 	} else if fresh, err = l.plainFresh(seg, offset); errors.Is(err, vfs.ErrGone) {
 		err = nil // The file was rewritten, and is reopened below.
 	}
 	if err == nil && !fresh {
+		size = unknownSize
 		err = l.replace(seg)
 	}
 	if err == nil && (fresh || s.seg.Load() == seg) {
-		return seg, nil
+		return seg, size, nil
 	}
 	seg.release()
 	if err != nil {
-		return nil, err
+		return nil, unknownSize, err
 	}
-	return l.acquire(s)
+	seg, err = l.acquire(s)
+	return seg, unknownSize, err
 }
 
 // replace opens the files that are now at the paths of seg, and makes later reads of that segment use them. If the

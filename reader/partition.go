@@ -86,7 +86,7 @@ func (l *partitionSource) lastSegmentEnd(ly *layout) (next uint64, more bool, er
 		_, err = l.store.Stat(l.store.Pair(ly.start))
 		return ly.start, err == nil, ignoreMissing(err)
 	}
-	seg, err := l.acquireFresh(s)
+	seg, size, err := l.acquireFreshFor(s, UnknownOffset)
 	if errors.Is(err, fs.ErrNotExist) {
 		dangling, err := l.danglingLink(s)
 		if err == nil && dangling {
@@ -98,7 +98,7 @@ func (l *partitionSource) lastSegmentEnd(ly *layout) (next uint64, more bool, er
 		return 0, false, err
 	}
 	defer seg.release()
-	n, err := l.recountLast(seg)
+	n, err := l.recountLast(seg, size)
 	if err != nil {
 		return 0, false, err
 	}
@@ -175,7 +175,7 @@ func (l *partitionSource) endsWithLeftover(ly *layout) (bool, error) {
 	// A power loss may have removed the index entries of all records that the previous segment got after that roll.
 	before, err := l.acquire(ly.slots[last-1])
 	if err == nil {
-		_, err = l.recountLast(before)
+		_, err = l.recountLast(before, unknownSize)
 		before.release()
 	}
 	if ignoreMissing(err) != nil {

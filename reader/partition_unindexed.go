@@ -19,14 +19,18 @@ import (
 // This file lets reads reach the records that a crash has left after the end of the index, while no writer is running.
 
 // recountLast returns the number of records in seg, the last segment that has any. That includes those after the end
-// of its index which recovery would keep.
-func (l *partitionSource) recountLast(seg *openSegment) (uint64, error) {
+// of its index which recovery would keep. size is the size that the caller has just found its records file to have, or
+// unknownSize. A line that was added since then was not acknowledged before the read began.
+func (l *partitionSource) recountLast(seg *openSegment, size int64) (uint64, error) {
 	n, err := seg.recount()
 	if err != nil || seg.stored == nil {
 		return n, err
 	}
 	if seg.slot.unindexed.Load() == nil {
-		if size, err := seg.size(); err != nil || size == 0 || n > 0 && size <= seg.indexedTo.Load() {
+		if size == unknownSize {
+			size, err = seg.size()
+		}
+		if err != nil || size == 0 || n > 0 && size <= seg.indexedTo.Load() {
 			return n, err
 		}
 	}

@@ -75,7 +75,7 @@ func (r *plainCursor) ready() error {
 	if r.purpose.pointRead {
 		only = r.next
 	}
-	seg, err := r.files.acquireFreshFor(r.files.layout.Load().last(), only)
+	seg, _, err := r.files.acquireFreshFor(r.files.layout.Load().last(), only)
 	if err == nil {
 		r.holdFile(seg)
 	}

@@ -222,17 +222,24 @@ func (s Set) OpenIndex(p Pair) (vfs.File, vfs.Info, error) { return vfs.OpenRegu
 // Fresh reports whether h still has the segment's current files open. It reports false after an index rebuild,
 // an editor's save, a compression, a decompression or a trim.
 func (s Set) Fresh(h *Handle) (bool, error) {
+	fresh, _, err := s.FreshSize(h)
+	return fresh, err
+}
+
+// FreshSize is like [Set.Fresh]. If h is fresh, it also returns the size in bytes that its records file has on disk.
+func (s Set) FreshSize(h *Handle) (fresh bool, size int64, err error) {
 	now, _, err := s.StatStored(h.Pair)
 	if h.IsCompressed && (h.Derived != nil || h.Underived != nil) {
 		now, err = s.FS.Stat(h.Path()) // A shorter plain file may lie beside it.
 	}
 	if err != nil || !now.Same(h.RecInfo) {
-		return false, ignoreMissing(err)
+		return false, 0, ignoreMissing(err)
 	}
 	if h.Derived != nil && !h.IsCompressed && !now.Unchanged(h.RecInfo) {
-		return false, nil // A derived index does not grow with its records.
+		return false, 0, nil // A derived index does not grow with its records.
 	}
-	return s.FreshIndex(h)
+	fresh, err = s.FreshIndex(h)
+	return fresh, now.Size, err
 }
 
 // FreshIndex is like [Set.Fresh], but examines only the index.
