@@ -58,7 +58,8 @@ type envelopeWatch struct {
 func (r *run) watchEnvelopes() {
 	uses, keys := map[frame.Kind]frame.Use{}, r.firstKeys()
 	patternKeys := r.patternKeys()
-	decides := len(r.decidingKeys()) > 0
+	deciding := r.decidingKeys()
+	decides := len(deciding) > 0
 	heeded := r.Notify != nil || r.seeksGaps() && decides
 	for _, kind := range [...]frame.Kind{frame.Docker, frame.Journald, frame.OTLP, frame.Logfmt, frame.Array} {
 		if use := r.envelopeUse(kind, keys, patternKeys); use != 0 && heeded {
@@ -78,7 +79,7 @@ func (r *run) watchEnvelopes() {
 		if len(uses) == 0 || r.envelopes[in.member] != nil || chosen {
 			continue
 		}
-		r.envelopes[in.member] = r.newEnvelopeWatch(s, uses, slices.Concat(keys, patternKeys))
+		r.envelopes[in.member] = r.newEnvelopeWatch(s, uses, slices.Concat(keys, patternKeys), deciding)
 		if !onlyText && !s.streamed && private.Of(in.log).Location().Can(store.Segments) {
 			probed = append(probed, in)
 		}
@@ -93,10 +94,10 @@ func (r *run) watchEnvelopes() {
 	}
 }
 
-func (r *run) newEnvelopeWatch(s *Source, uses map[frame.Kind]frame.Use, keys []string) *envelopeWatch {
+func (r *run) newEnvelopeWatch(s *Source, uses map[frame.Kind]frame.Use, keys, deciding []string) *envelopeWatch {
 	report := func(n *reader.Notice) { r.notices.notify(warning(n)) }
 	w := &envelopeWatch{report: report, follows: r.Follow, source: s, uses: uses, keys: keys, grep: r.Grep}
-	w.deciding, w.decidingUses = r.decidingKeys(), map[frame.Kind]frame.Use{}
+	w.deciding, w.decidingUses = deciding, map[frame.Kind]frame.Use{}
 	for _, kind := range [...]frame.Kind{frame.Docker, frame.Journald, frame.OTLP} {
 		w.decidingUses[kind] = r.envelopeUse(kind, w.deciding, nil) & (frame.UseLevel | frame.UseFields)
 	}
@@ -201,6 +202,13 @@ func (w *envelopeWatch) probe(in *input) (doubt *reader.Notice) {
 	opts.SkipLarge = func(reader.Damage) error { return nil }
 	log := in.log.View(in.ctx, opts)
 	if !in.source.plain {
+		// The cached start costs no I/O, but a trim may have passed it. An envelope therefore counts only at the present start.
+		if record, err := log.GetInto(nil, private.Of(log).KnownStart()); err == nil {
+			if kind, _ := frame.Examine(record, w.uses, otlp.IsBatch); kind == frame.Auto {
+				w.examine(record)
+				return nil
+			}
+		}
 		if start, next, err := log.Bounds(in.ctx); err == nil && start < next {
 			if record, err := log.GetInto(nil, start); err == nil {
 				w.examine(record)

@@ -248,7 +248,7 @@ func (p *setProgress) inputOf(place *rotation.Place, log *Source) *input {
 		in.ctx = r.ctx
 		p.inputs[key] = in
 		if w := r.envelopes[0]; w != nil {
-			r.envelopes[in.member] = r.newEnvelopeWatch(member, w.uses, w.keys)
+			r.envelopes[in.member] = r.newEnvelopeWatch(member, w.uses, w.keys, w.deciding)
 		}
 	}
 	return p.inputs[key]
