@@ -39,13 +39,13 @@ func TestSortRelatedAndLatestAgreeWithDuckDB(t *testing.T) {
 	var data []byte
 	for i := range testplan.Count(6000, 20_000, 20_000) {
 		at := time.Unix(1774746000, r.Int64N(1e5)*1e8).In(time.FixedZone("", 3600*(r.IntN(5)-2)))
-		data = fmt.Appendf(data, `{"i":%d,"ts":%q,"k":%s,"big":%d,"text":"%d"%s}`+"\n", i, at.Format(time.RFC3339Nano),
-			one(`"A"`, `"\u0041"`, `"é"`, `"a b"`, `"a"`, "null"), 1<<53+r.Int64N(2000), r.IntN(2000), one("", `,"v":null`, `,"v":1e3`, `,"v":1000`, fmt.Sprintf(`,"v":%.2f`, r.NormFloat64()*900)))
+		data = fmt.Appendf(data, `{"i":%d,"ts":%q,"k":%s,"big":%d,"text":"%d","word":"w%d"%s}`+"\n", i, at.Format(time.RFC3339Nano),
+			one(`"A"`, `"\u0041"`, `"é"`, `"a b"`, `"a"`, "null"), 1<<53+r.Int64N(2000), r.IntN(2000), r.IntN(2000), one("", `,"v":null`, `,"v":1e3`, `,"v":1000`, fmt.Sprintf(`,"v":%.2f`, r.NormFloat64()*900)))
 	}
 	path := filepath.Join(t.TempDir(), "log.jsonl")
 	require.NoError(t, os.WriteFile(path, data, 0o600))
 	src := query.FromLog(openLog(t, path))
-	from := " FROM read_ndjson(" + sqlString(path) + ", columns = {i: 'INT', ts: 'TIMESTAMPTZ', k: 'VARCHAR', big: 'BIGINT', text: 'VARCHAR', v: 'DOUBLE'}) "
+	from := " FROM read_ndjson(" + sqlString(path) + ", columns = {i: 'INT', ts: 'TIMESTAMPTZ', k: 'VARCHAR', big: 'BIGINT', text: 'VARCHAR', word: 'VARCHAR', v: 'DOUBLE'}) "
 	agree := func(q *query.Query, sql string) {
 		rows, err := d.rows("SELECT string_agg(i, ' ' ORDER BY " + sql)
 		require.NoError(t, err)
@@ -59,8 +59,11 @@ func TestSortRelatedAndLatestAgreeWithDuckDB(t *testing.T) {
 		}
 		require.Equal(t, want, got, sql)
 	}
+	// Quoted numbers and RFC 3339 times sort by value. DuckDB converts them itself: text is cast, and ts is read as an instant.
 	for keys, order := range map[string]string{
-		"v": "v NULLS LAST", "v:desc": "v DESC NULLS LAST", "k:desc,big": "k DESC NULLS LAST, big", "text": "text", "number(.text):desc": "text::INT DESC", "time()": "ts",
+		"v": "v NULLS LAST", "v:desc": "v DESC NULLS LAST", "k:desc,big": "k DESC NULLS LAST, big",
+		"text": "text::INT", "number(.text):desc": "text::INT DESC", "ts": "ts", "ts:desc": "ts DESC", "time()": "ts",
+		"word": "word",
 	} {
 		sort, err := query.ParseSort(keys)
 		require.NoError(t, err)
