@@ -22,6 +22,7 @@ import (
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/reader"
 )
 
 // machine compares a log with its model, which is the slice sent[:acked] of the session.
@@ -162,14 +163,14 @@ func (m *machine) edit(t *rapid.T) {
 		m.mem = after
 	}
 	old := m.triple(t)
-	reader, err := OpenReader(m.log.path, m.log.options(m.mem, SyncAlways))
+	r, err := OpenReader(m.log.path, m.log.options(m.mem, SyncAlways))
 	require.NoError(t, err)
-	m.requireLinesOf(t, reader, old.recs)
+	m.requireLinesOf(t, r, old.recs)
 	name, change := drawEdit(t, m.log)
 	now := change(t, old)
 	m.put(t, old, now, rapid.Bool().Draw(t, "by rename"))
-	m.requireLinesOf(t, reader, old.recs, now.recs)
-	require.NoError(t, reader.Close())
+	m.requireLinesOf(t, r, old.recs, now.recs)
+	require.NoError(t, r.Close())
 	m.what = func() string { return name }
 	m.openEdited(t, old, now)
 }
@@ -193,13 +194,53 @@ func (m *machine) openEdited(t *rapid.T, old, now triple) {
 		return
 	}
 	m.took(t, p, was)
+	refused := m.readEdited(t)
 	requireLines(t, strings.SplitAfter(m.log.personSees(t, now), "\n"), strings.SplitAfter(m.log.triple(t, m.mem).recs, "\n"), m.what)
-	if touched && !m.log.plain && !sameShape(old.recs[:promise], now.recs) {
+	if refused || touched && !m.log.plain && !sameShape(old.recs[:promise], now.recs) {
+		require.True(t, touched, "only what was never promised was edited, but a read fails")
 		require.True(t, noticed, "what was promised is not as it was, and nothing tells")
 		// Opening does not look that far back, but a later one may.
 		require.NoError(t, m.opened.close(p))
 		m.undo(t, old)
 	}
+}
+
+// readEdited compares the records of an edited log with the model, and reports whether a read refuses some of them. An
+// ordinary read must fail at the first block that does not match its checksum, or at the first NUL byte in a partition, and
+// nowhere else.
+func (m *machine) readEdited(t *rapid.T) (refused bool) {
+	intact := uint64(m.acked)
+	lenient := m.p.Log().View(context.Background(), reader.ViewOptions{OnMismatch: reader.MismatchWarn, Notify: func(n *reader.Notice) {
+		if errors.Is(n.Err, segment.ErrChecksum) {
+			intact = min(intact, n.From)
+		}
+	}})
+	var got []string
+	for rec, err := range lenient.Records(0) {
+		require.NoError(t, err)
+		got = append(got, string(rec.Data))
+		if !m.log.plain && slices.Contains(rec.Data, 0) {
+			intact = min(intact, rec.Offset)
+		}
+	}
+	requireLines(t, m.want(), got, m.what)
+
+	got = nil
+	var failure error
+	for rec, err := range m.p.Records(0) {
+		failure = err
+		if err == nil {
+			got = append(got, string(rec.Data))
+		}
+	}
+	refused = intact < uint64(m.acked)
+	if refused {
+		require.True(t, errors.Is(failure, segment.ErrChecksum) || errors.Is(failure, jsonl.ErrNUL), "%v", failure)
+	} else {
+		require.NoError(t, failure)
+	}
+	requireLines(t, m.want()[:intact], got, m.what)
+	return refused
 }
 
 // isForeign reports whether err refuses a plain file for its format. An edit that joins
@@ -236,7 +277,6 @@ func (m *machine) took(t *rapid.T, p *Partition, was disk) {
 	m.p, m.mode, m.point = p, p.opts.Sync, &crashPoint{}
 	m.gen++
 	m.sent, m.acked, m.power, m.killed = lines, len(lines), len(lines), len(lines)
-	requireLines(t, lines, read(t, p, 0), m.what)
 }
 
 // undo puts the files back and opens them.
@@ -245,6 +285,7 @@ func (m *machine) undo(t *rapid.T, old triple) {
 	was := readDisk(t, m.mem)
 	p := m.opened.must(t, m.log, m.mem, drawMode(t), m.what)
 	m.took(t, p, was)
+	requireLines(t, m.want(), read(t, p, 0), m.what)
 }
 
 // problems returns the number of problems that Verify finds, without its notes.
