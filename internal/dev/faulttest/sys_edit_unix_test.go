@@ -211,7 +211,8 @@ func checkCopy(path string, all []string) (int, error) {
 
 // TestCopiedInWhichOrder: a copy whose partition.json is older than its records
 // promises too little, which is safe. One that is newer promises records that
-// the copy does not hold: to write to it is refused, to read it is not.
+// the copy does not hold, so an append is refused. The rest of their checksum
+// block cannot be verified, so a read returns it only with --on-mismatch warn.
 func TestCopiedInWhichOrder(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "p")
@@ -230,7 +231,12 @@ func TestCopiedInWhichOrder(t *testing.T) {
 	require.Equal(t, 4, code, stderr)
 	require.Contains(t, stderr, "shorter than its synced size")
 	stdout, stderr, code := runJLQ(t, "", "get", late, "0", "1")
+	require.Equal(t, 4, code, stderr)
+	require.Contains(t, stderr, "checksum mismatch")
+	require.Empty(t, stdout)
+	stdout, stderr, code = runJLQ(t, "", "get", "--on-mismatch", "warn", late, "0", "1")
 	require.Zero(t, code, stderr)
+	require.Contains(t, stderr, "offsets 0 to 2")
 	require.Equal(t, a.s.lines(2), stdout)
 }
 
