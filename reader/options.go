@@ -81,6 +81,7 @@ type Options struct {
 	omitErased    bool   // blocks of lines leave out the erased records
 	showUnerased  bool   // old bytes are delivered as stored, although a finished erasure lists them
 	asStored      bool   // only the records that a writer has finished count; see AsStored
+	anyLastLine   bool   // any bytes after the last newline of a plain file count as a record
 	smallBlocks   bool   // every read uses the small blocks of a follower
 	// omitFile selects files that a follower of a plain file does not take for a part of the log. It may be nil.
 	omitFile func(path string) bool

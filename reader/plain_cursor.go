@@ -397,6 +397,9 @@ func (l *fileSource) isLastRecord(seg *openSegment, start, end int64) (bool, err
 // acceptsLastLine reports whether line, which ends seg without a newline, counts as a record. A program that dies often
 // leaves its last words that way. Unfinished JSON waits for its rest, until the file is rotated.
 func (l *fileSource) acceptsLastLine(seg *openSegment, line []byte) bool {
+	if l.opts.anyLastLine {
+		return len(line) > 0
+	}
 	if whole := jsonl.Complete(line); whole || l.opts.asStored {
 		return whole
 	}

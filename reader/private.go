@@ -40,11 +40,11 @@ func (o *privateOptions) ShowUnerased() { o.showUnerased = true }
 // after a crash. The last line of a plain file needs its newline, unless it is a whole JSON object or array.
 func (o *privateOptions) AsStored() { o.asStored = true }
 
-// NextAppend returns the offset that the next append would get. In a plain file, an append replaces a last line without
-// a newline, unless that is whole JSON, so the result can be one less than the end that [Log.Bounds] returns.
+// NextAppend returns the offset that the next append would get. In a plain file, an append first ends a last line that has
+// no newline, even if that is blank or unfinished, so the result can be one more than the end that [Log.Bounds] returns.
 func (l *privateLog) NextAppend(ctx context.Context) (uint64, error) {
 	v := *(*Log)(l)
-	v.isView, v.opts.asStored = true, l.Local().Plain
+	v.isView, v.opts.anyLastLine = true, l.Local().Plain
 	_, next, err := l.source.view(v).Bounds(ctx)
 	return next, err
 }
