@@ -180,9 +180,7 @@ func indexSample(t *testing.T, content []byte) {
 		return
 	}
 	jlq(t, 0, "index", "--check", "in.jsonl")
-	if last := len(lines) - 1; last >= 0 && !bytes.HasSuffix(content, []byte("\n")) && !isComplete(lines[last]) {
-		lines = lines[:last] // held back until it is complete
-	}
+	lines = recordsOf(content)
 	for i, line := range lines {
 		if i < 3 || i == len(lines)-1 {
 			out, _ := jlq(t, 0, "get", "in.jsonl", strconv.Itoa(i))
@@ -198,8 +196,10 @@ func indexSample(t *testing.T, content []byte) {
 	require.Equal(t, content, after, "reading changes nothing")
 }
 
-// isComplete reports whether a last line without newline is a record.
-func isComplete(line []byte) bool {
-	line = bytes.TrimSpace(unmarked(line))
-	return len(line) > 0 && (line[0] == '{' || line[0] == '[') && valid(line)
+// isLastRecord reports whether a last line without a newline is read. It is, unless the standard library finds it
+// blank or the beginning of a JSON value. NUL bytes at its end are space that was never written.
+func isLastRecord(line []byte) bool {
+	written := bytes.TrimRight(unmarked(line), "\x00")
+	err := json.NewDecoder(bytes.NewReader(written)).Decode(new(json.RawMessage))
+	return err != io.EOF && err != io.ErrUnexpectedEOF
 }

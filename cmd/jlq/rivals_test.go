@@ -41,11 +41,10 @@ func sampleFiles(t *testing.T) (all []sampleFile) {
 	return testplan.Sample(t, all, 15, testplan.All)
 }
 
-// recordsOf are the lines that are records: a last one without newline is held
-// back until it is complete.
+// recordsOf returns the lines of content that a read includes.
 func recordsOf(content []byte) [][]byte {
 	lines := linesOf(content)
-	if last := len(lines) - 1; last >= 0 && !bytes.HasSuffix(content, []byte("\n")) && !isComplete(lines[last]) {
+	if last := len(lines) - 1; last >= 0 && !bytes.HasSuffix(content, []byte("\n")) && !isLastRecord(lines[last]) {
 		lines = lines[:last]
 	}
 	return lines
@@ -91,8 +90,7 @@ func TestRivals(t *testing.T) {
 	t.Run("python", func(t *testing.T) { likePython(t, files) })
 }
 
-// likeWC: count --next is wc -l, and one more where the last line has no newline
-// and is whole JSON.
+// likeWC: count --next is wc -l, and one more where the last line has no newline, because an append keeps that line.
 func likeWC(t *testing.T, files []sampleFile) {
 	has(t, "wc")
 	for _, f := range files {
@@ -100,7 +98,7 @@ func likeWC(t *testing.T, files []sampleFile) {
 		require.NoError(t, err)
 		newlines, err := strconv.Atoi(strings.TrimSpace(asked(t, content, "wc", "-l")))
 		require.NoError(t, err)
-		if rest := content[bytes.LastIndexByte(content, '\n')+1:]; isComplete(rest) {
+		if !bytes.HasSuffix(content, []byte("\n")) {
 			newlines++
 		}
 		require.Equal(t, fmt.Sprintln(newlines), said(t, "count", "--next", f.path))
@@ -129,7 +127,7 @@ func likeSed(t *testing.T, files []sampleFile) {
 	}
 }
 
-// likeJQ: filter prints the stored lines that jq's select keeps.
+// likeJQ: filter prints the stored lines that jq's select keeps, if that compares with a number by value.
 func likeJQ(t *testing.T, files []sampleFile) {
 	has(t, "jq")
 	selected := 0
@@ -180,9 +178,24 @@ func conditions(f sampleFile) (exprs, programs []string) {
 		at := "(try .[" + quoted + "] catch null)"
 		op := []string{"==", "!=", ">", "<="}[len(exprs)%4]
 		exprs = append(exprs, "."+quoted+" "+op+" "+value)
-		programs = append(programs, "("+at+" "+op+" "+value+")")
+		programs = append(programs, comparisonInJQ(at, op, value))
 	}
 	return exprs, programs
+}
+
+// comparisonInJQ returns the jq expression that compares a field with a JSON value as a filter does.
+// The two languages differ only if the value is a number.
+func comparisonInJQ(field, op, value string) string {
+	if !strings.ContainsAny(value[:1], "-0123456789") {
+		return fmt.Sprintf("(%s %s %s)", field, op, value)
+	}
+	if op == "==" || op == "!=" {
+		// A number also equals the string with the same spelling.
+		return fmt.Sprintf("((%s | . == %s or . == %q) %s true)", field, value, value, op)
+	}
+	// Only numbers and decimal strings have an order. No other value matches.
+	const decimal = `^\s*[-+]?([0-9]+\.?[0-9]*|\.[0-9]+)([eE][-+]?[0-9]+)?\s*$`
+	return fmt.Sprintf("any(%s | numbers, (strings | select(test(%q)) | tonumber); . %s %s)", field, decimal, op, value)
 }
 
 // likePython: -F json keeps every number as it is written, every key in its
