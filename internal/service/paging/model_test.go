@@ -276,13 +276,24 @@ func (m *model) checkQuery() {
 	}
 
 	var plain []stored
+	var failure error
 	for rec, err := range s.Source.Records(ctx, &query.Query{
 		Range: q.Range, Times: q.Times, Order: q.Order, Filter: q.Filter, Grep: q.Grep, Latest: q.Latest, Related: q.Related,
 	}) {
-		require.NoError(m, err)
-		plain = append(plain, stored{log: LogOf(&rec), offset: rec.ID.Offset})
+		require.NoError(m, failure, "nothing follows an error")
+		failure = err
+		if err == nil {
+			plain = append(plain, stored{log: LogOf(&rec), offset: rec.ID.Offset})
+		}
 	}
 	require.Equal(m, fmt.Sprint(want), fmt.Sprint(plain))
+	// A query that asks for trimmed records fails after the others. Offset 0 asks only for the start of the log.
+	if from := q.Range.From; from.Kind == query.AtOffset && 0 < from.N && from.N < m.logs[0].start {
+		require.ErrorIs(m, failure, query.ErrSkipped)
+		require.ErrorContains(m, failure, fmt.Sprintf("offset %d was trimmed", from.N))
+	} else {
+		require.NoError(m, failure)
+	}
 
 	after := func(place Place) []stored {
 		return where(want, func(r stored) bool { return r.offset >= place[r.log].Offset })

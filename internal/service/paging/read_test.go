@@ -93,7 +93,7 @@ func TestGaps(t *testing.T) {
 		"cut records":      {1, cutRecords, 0, "......DD...."},
 		"cut last records": {2, cutRecords, 0, ".........."},
 		"cut index":        {1, cutIndex, 0, "......DD...."},
-		"cut last index":   {2, cutIndex, 0, ".........."},
+		"cut last index":   {2, cutIndex, 0, "............"},
 		"no index":         {1, removeIndex, 0, "............"},
 		"no last index":    {2, removeIndex, 0, "............"},
 	} {
