@@ -345,6 +345,19 @@ func TestLaterFileIsNoEarlyCopy(t *testing.T) {
 	}
 }
 
+// The file that was being read is gone, and the new one is still empty. Only its time tells the shorter file from a copy.
+func TestLoneLaterFileIsNoEarlyCopy(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		c.restarts = true
+		c.deliver("app.log", longStart+"a\n"+longStart+"b\n")
+		_, written := c.get("app.log")
+		c.run()
+		c.put("app.log.1", []byte(longStart+"c\n"), written.Add(time.Second))
+		c.deliver("app.log", "")
+		require.Equal(t, wordsOf(longStart+"c"), c.run())
+	})
+}
+
 func TestReplacedFileIsRemembered(t *testing.T) {
 	placeTest(t, func(t *testing.T, c *placeClient) {
 		c.restarts = true
