@@ -80,8 +80,12 @@ var cursorJobs = []cursorJob{
 	{"order-time", cronJob + "--order time app.log*", renameScript},
 
 	{"missing-number", cronJob + "app.log*", "add app.log, run, mv app.log app.log.3, add app.log.1 app.log, run warns, add app.log, run"},
-	{"zipped-day", cronJob + "d-*.log", "add d-2026-03-01.log, run, add d-2026-03-02.log.zip d-2026-03-03.log, run warns, add d-2026-03-03.log, run"},
-	{"zipped-day-at-first", cronJob + "d-*.log", "add d-2026-03-01.log d-2026-03-02.log.zip d-2026-03-03.log, run warns, run"},
+	{"missing-number-named", cronJob + "app.log", "add app.log, run, mv app.log app.log.3, add app.log.1 app.log, run warns, add app.log, run"},
+	{"late-number", cronJob + "app.log*", "add app.log, run, mv app.log app.log.3, add app.log.1 app.log, run warns, add app.log.2, run"},
+	{"zipped-number", cronJob + "*.log", zippedNumberScript},
+	{"zipped-number-named", cronJob + "app.log", zippedNumberScript},
+	{"zipped-day", cronJob + "d-*.log", "add d-2026-03-01.log, run, add d-2026-03-02.log.zip d-2026-03-03.log, run 4, add d-2026-03-03.log, run"},
+	{"zipped-day-at-first", cronJob + "d-*.log", "add d-2026-03-01.log d-2026-03-02.log.zip d-2026-03-03.log, run 4, run"},
 	{"deleted-unread", cronJob + "app*.log", "add app1.log app2.log, run, add app2.log app3.log, rm app2.log, run warns, run"},
 	{"truncated", cronJob + "app.log*", "add app.log app.log, run, empty app.log, add app.log, run 4, run 4"},
 	{"replaced", cronJob + "*.log", "add app.log, run, add new new, mv new app.log, run 4, run 4"},
@@ -114,6 +118,7 @@ const (
 		"add app.log, mv app.log.1 app.log.2.gz, mv app.log app.log.1, add app.log, " +
 		"mv app.log.2.gz app.log.3.gz, mv app.log.1 app.log.2.gz, mv app.log app.log.1, add app.log, run, run"
 	renameScript        = "add app.log, run, add app.log, mv app.log app.log.1, add app.log, run"
+	zippedNumberScript  = "add app.log, run, mv app.log app.log.3, add app.log.2.zip app.log.1 app.log, run 4, add app.log, run"
 	firstRunScript      = "add app1.log app2.log app3.log, run, add app3.log app4.log app4.log, run"
 	followRenameScript  = "add app.log, start, await, add app.log, mv app.log app.log.1, add app.log, await, stop"
 	followDaysScript    = "add d-2026-03-01.log d-2026-03-02.log, start, await, add d-2026-03-02.log d-2026-03-03.log, await, stop"
@@ -127,8 +132,11 @@ var omittedRecords = map[string][2]int{
 	"first-tail": {1, 3}, "first-tail-none": {1, 6}, "first-end": {1, 6}, "first-offset": {1, 1}, "first-from-end": {1, 1},
 	"first-time": {1, 3}, "first-since": {1, 3}, "follow-days": {1, 1}, "follow-days-cursor": {1, 1},
 
-	// The job warns that it cannot read these.
-	"zipped-day": {3, 4}, "zipped-day-at-first": {3, 4}, "deleted-unread": {5, 6},
+	// The job fails once, because it sees the file that has these and cannot read it.
+	"zipped-day": {3, 4}, "zipped-day-at-first": {3, 4}, "zipped-number": {3, 4}, "zipped-number-named": {3, 4},
+
+	// The job only warns, because it cannot know that the deleted file had these.
+	"deleted-unread": {5, 6},
 
 	// The job refuses the file that has these.
 	"truncated": {5, 6}, "replaced": {3, 6}, "replaced-beside-rotated": {5, 6}, "replaced-day": {5, 8},

@@ -99,9 +99,6 @@ func reportGaps(u Update, dir string, places map[string]*Place) {
 				gap := l.unreadableBetween(set[k], set[k+1])
 				if countsDown && from.IsRotated() && l.nextIsMissing(set[k]) {
 					gap = l.missingAfter(set[k])
-					if certain, ok := gap.(loss); ok && from.isNew {
-						gap = certain.error // The log is read from its start, which loses nothing.
-					}
 				}
 				if gap != nil {
 					gaps = append(gaps, gap)

@@ -307,29 +307,47 @@ func (l *listing) gapAfter(at *Sibling, later []*Sibling, ordered bool) error {
 	return nil
 }
 
+// missingAfter returns the warning for a gap in the numbers after s. The gap alone proves no loss, because the missing
+// file may have been empty, or a transfer may yet deliver it. The loss is certain if the file exists in a format that
+// cannot be read.
 func (l *listing) missingAfter(s *Sibling) error {
-	err := fmt.Errorf("%s: a rotated file seems to be missing after %s; its records were not read", l.path, s.name())
-	if s.displaced { // Its number proves no gap.
-		return err
+	next := 0
+	if after := l.after(s); len(after) > 0 {
+		next = after[0].number()
 	}
-	return loss{err}
+	unreadable := filter(l.traces(), func(o *Sibling) bool {
+		return o.infix == s.infix && min(s.number(), next) < o.number() && o.number() < max(s.number(), next)
+	})
+	if len(unreadable) > 0 && !s.displaced {
+		return l.lossOf(unreadable)
+	}
+	return fmt.Errorf("%s: a rotated file seems to be missing after %s; its records were not read", l.path, s.name())
 }
 
-// unreadableBetween returns a warning if a date between those of two files has only a file that cannot be read, such as
-// a zip archive. A gap in numbers needs no such evidence. The parameter next may be the current file.
+// unreadableBetween returns a loss if a date between those of two files has only a file that cannot be read, such as
+// a zip archive. The parameter next may be the current file.
 func (l *listing) unreadableBetween(at, next *Sibling) error {
 	if at == nil || at.tag == "" || at.number() >= 0 {
 		return nil
 	}
-	var names []string
+	var unreadable []*Sibling
 	for _, s := range l.traces() {
-		between := byName(*at, *s) < 0 && (next == l.current || byName(*s, *next) < 0)
+		between := s.number() < 0 && byName(*at, *s) < 0 && (next == l.current || byName(*s, *next) < 0)
 		if between && !slices.ContainsFunc(l.files, func(o *Sibling) bool { return o.tag == s.tag }) {
-			names = append(names, s.name())
+			unreadable = append(unreadable, s)
 		}
 	}
-	if names == nil {
+	if unreadable == nil {
 		return nil
+	}
+	return l.lossOf(unreadable)
+}
+
+// lossOf returns the loss of the records in files whose format cannot be read.
+func (l *listing) lossOf(unreadable []*Sibling) error {
+	var names []string
+	for _, s := range unreadable {
+		names = append(names, s.name())
 	}
 	return loss{fmt.Errorf("%s: missed the records in %s; only plain, gzip, zstd, bzip2 and xz files can be read", l.path, strings.Join(names, ", "))}
 }

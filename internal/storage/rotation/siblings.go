@@ -234,15 +234,15 @@ func findInode(fsys vfs.FS, path string, inode uint64) (*Sibling, error) {
 	return nil, nil
 }
 
-// findTraces returns the files among names that are named like a rotated file of path with a date, followed by one or
-// two unknown extensions, such as .zip or .tar.gz. Only their names are known.
+// findTraces returns the files among names that are named like a rotated file of path, followed by one or two
+// unknown extensions, such as .zip or .tar.gz. Only their names are known.
 func findTraces(path string, names []string) (traces []*Sibling) {
 	dir, base := filepath.Dir(path), filepath.Base(path)
 	for _, name := range names {
 		stem := respell(name, base)
 		for cuts := range 3 {
 			if s, ok := parseName(base, stem); ok {
-				if cuts > 0 && s.number() < 0 {
+				if cuts > 0 {
 					s.Path = filepath.Join(dir, name)
 					traces = append(traces, &s)
 				}
