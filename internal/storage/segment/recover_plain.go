@@ -149,7 +149,6 @@ func buildIndex(fsys vfs.FS, pair Pair, unsynced int64, opts PlainOptions, repor
 		return index.Report{}, err
 	}
 	built, err := index.BuildFile(context.Background(), pair.Records, pair.Index, &index.Options{
-		//lint:ignore SA1019 the file system may be a test's
 		FS: fsys, Progress: opts.Progress, Perm: opts.Perm, Locked: true, Unproven: unsynced,
 	})
 	if err != nil {
