@@ -106,7 +106,8 @@ func TestUnindexedAtomicBatch(t *testing.T) {
 			loadKeyed(t, "/from", &partition.Options{FS: mem}, 0, 1)
 			fsys := vfstest.NewFault(mem, func(op vfstest.Op) error {
 				if armed && op.Kind.Changes() {
-					if left--; left < 0 {
+					left--
+					if left < 0 {
 						return vfstest.ErrCrashed
 					}
 				}
