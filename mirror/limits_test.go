@@ -22,6 +22,7 @@ import (
 	"example.com/jlq/internal/storage/settings"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
+	"example.com/jlq/topic"
 )
 
 // forgetLimits leaves the ledger of a log as release 0.7.0 would have written it, which without --groups is not at all.
@@ -113,7 +114,8 @@ func (h *history) run(steps string) {
 			require.NoError(h, os.CopyFS(h.path(w[2]), os.DirFS(h.path(w[1]))))
 		case "create":
 			if h.topic {
-				createTopic(h.T, h.path(w[1]), 1)
+				// A mirror refuses a topic of another name than its source.
+				require.NoError(h, topic.Create(h.path(w[1]), 1, &topic.Options{Name: "a", Partition: *unsynced(nil)}))
 			}
 		case "edit": // The settings are stored by another program than 'jlq config'.
 			require.NoError(h, partition.WriteConfig(h.path(w[1]), &partition.Options{FS: nosync.FS}, partition.Config{SegmentRecords: 10, MaxRecords: 20}))
@@ -169,16 +171,16 @@ func TestLimits(t *testing.T) {
 		"mirror a b; rm b/jlq-mirror.json; config a keep-records 20":                       warned,
 
 		// Copies of the files.
-		"cp a b":                                                                         warned,
-		"cp a b; config a keep-records 20":                                               warned,
-		"cp a b; rm a/jlq-config.json":                                                   warned,
-		"cp a b; config b keep-records 20":                                               warned,
-		"cp a b; records a b; config a keep-records 20":                                  warned,
-		"cp a b; mirror a b; config b keep-records 20":                                   trimmed,
-		"rm a; create a; config a keep-records 10; cp a b":                               warned,
-		"mirror a c; config c keep-records 20; mirror a c; cp c b":                       warned,
-		"mirror a c; config c keep-records 20; mirror a c; mv c b":                       trimmed,
-		"mv a c; mirror c a; config a keep-records 10; cp a b; config a keep-records 20": warned,
+		"cp a b":                                                                          warned,
+		"cp a b; config a keep-records 20":                                                warned,
+		"cp a b; rm a/jlq-config.json":                                                    warned,
+		"cp a b; config b keep-records 20":                                                warned,
+		"cp a b; records a b; config a keep-records 20":                                   warned,
+		"cp a b; mirror a b; config b keep-records 20":                                    trimmed,
+		"rm a; create a; config a keep-records 10; cp a b":                                warned,
+		"mirror a c; config c keep-records 20; mirror a c; cp c b":                        warned,
+		"mirror a c; config c keep-records 20; mirror a c; mv c b":                        trimmed,
+		"mv a c; records c a; config a keep-records 10; cp a b; config a keep-records 20": warned,
 
 		// Backups of release 0.7.0.
 		"groups a b; old b":                                         kept,

@@ -114,6 +114,7 @@ func TestTornRefillChangesNoRecord(t *testing.T) {
 	w := newWorld(t)
 	w.overwrite(150, 7, nuls(5000))
 	w.repair(acceptLoss)
+	w.remove(100, "index.recount") // Its old checksum would expose a torn record, but not every loss has one.
 	written := false
 	_, err := partition.Repair(t.Context(), "/log", options(vfstest.NewFault(w.fs, func(op vfstest.Op) error {
 		if written && op.Kind == vfstest.OpSync {

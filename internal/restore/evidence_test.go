@@ -322,12 +322,14 @@ func TestRandomLosses(t *testing.T) {
 			if removed == "index" {
 				damaged = damaged[:1]
 			}
+			edited := false // A deleted line is an edit, which a repair accepts only when asked.
 			for _, i := range damaged {
 				at := bytes.Index(w.read(file(100, "jsonl")), record(100+i))
 				switch kind := random.IntN(4); {
 				case at < 0:
 				case kind == 0 && removed == "" && len(damaged) == 1:
 					w.swap(100+i, "")
+					edited = true
 				case kind == 1:
 					w.overwrite(100+i, 7, nuls(1+random.IntN(40_000)))
 				case kind == 2:
@@ -363,7 +365,7 @@ func TestRandomLosses(t *testing.T) {
 				}
 				return len(report.Left) > 0, details.CopyHoldsMore
 			}
-			accept := partition.RepairOptions{Execute: true, Renumber: true}
+			accept := partition.RepairOptions{Execute: true, Renumber: true, AcceptEdits: edited}
 			if random.IntN(2) == 0 {
 				run(diverged)
 			}
