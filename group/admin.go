@@ -26,7 +26,8 @@ type Moved struct {
 }
 
 // Reset sets the committed offsets of the given partitions, or of all partitions
-// visible to consumers if none is given. The change is atomic. It fails with a
+// visible to consumers if none is given. A hidden partition moves only if it is given,
+// or the group was opened on it. The change is atomic. It fails with a
 // [*HeldError] while a member holds one of the partitions. Acks and attempt
 // counts at and above the new offset are discarded, even if the offset stays the
 // same.
@@ -303,9 +304,12 @@ func (g *Group) fileLimitHint(claims int, err error) error {
 }
 
 // selectPartitions validates and sorts partitions. If there are none, it returns all
-// partitions visible to consumers.
+// partitions visible to consumers, or else the one on which the group was opened.
 func (g *Group) selectPartitions(partitions []int) ([]int, error) {
-	numbers, err := g.src.partitions()
+	if _, pinned := g.src.pinned(); !pinned && len(partitions) == 0 {
+		return g.src.partitions()
+	}
+	numbers, _, err := g.src.allPartitions()
 	if err != nil || len(partitions) == 0 {
 		return numbers, err
 	}

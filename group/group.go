@@ -117,21 +117,25 @@ func (s *source) pinned() (number int, ok bool) {
 // partitions returns the numbers of the partitions to consume, in ascending order. It omits those that an operator
 // has hidden from consumers.
 func (s *source) partitions() ([]int, error) {
+	all, hidden, err := s.allPartitions()
+	return slices.DeleteFunc(all, func(n int) bool { return slices.Contains(hidden, n) }), err
+}
+
+// allPartitions returns the numbers of the partitions that are not deleted, in ascending order. hidden lists the
+// partitions of the topic that an operator has hidden from consumers.
+func (s *source) allPartitions() (all, hidden []int, _ error) {
 	if s.paths.Topic == "" {
-		return []int{0}, nil
+		return []int{0}, nil, nil
 	}
 	meta, err := topicfile.Read(s.paths.Dir)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	shown := meta.Consumed()
-	if number, ok := s.pinned(); ok {
-		if !slices.Contains(shown, number) {
-			return nil, nil
-		}
-		return []int{number}, nil
+	all = meta.All()
+	if only, pinned := s.pinned(); pinned {
+		all = slices.DeleteFunc(all, func(n int) bool { return n != only })
 	}
-	return shown, nil
+	return all, meta.Hidden.Consumers, nil
 }
 
 // log returns the location of a partition.

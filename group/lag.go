@@ -32,6 +32,9 @@ type PartitionLag struct {
 	Lag       uint64 `json:"lag"`       // retained records that are not consumed, including erased ones
 	Lost      uint64 `json:"lost"`      // records trimmed before they were consumed
 
+	// Hidden reports that the partition is hidden from consumers. No member gets its records, but they count as lag.
+	Hidden bool `json:"hidden,omitempty"`
+
 	// Acked counts the finished records above Committed. Lag excludes them.
 	Acked uint64 `json:"acked,omitempty"`
 
@@ -61,7 +64,7 @@ func (l PartitionLag) Age(now time.Time) time.Duration {
 	return max(0, now.Sub(l.Oldest))
 }
 
-// Lag returns the group's progress in each partition visible to consumers. It
+// Lag returns the group's progress in each partition, including hidden ones. It
 // claims no partition and writes nothing. PartitionLag.Member is nil if the
 // caller lacks permission to read the group's lock files.
 func (g *Group) Lag(ctx context.Context) ([]PartitionLag, error) {
@@ -90,7 +93,7 @@ func Lags(ctx context.Context, path string, opts *Options) (map[string][]Partiti
 
 // lags computes the lag of one or more groups that have the same options.
 func (s *source) lags(ctx context.Context, file offsets.File, groups []*Group) (map[string][]PartitionLag, error) {
-	numbers, err := s.partitions()
+	numbers, hidden, err := s.allPartitions()
 	if err != nil {
 		return nil, err
 	}
@@ -103,7 +106,7 @@ func (s *source) lags(ctx context.Context, file offsets.File, groups []*Group) (
 		lags := make([]PartitionLag, len(numbers))
 		for i, n := range numbers {
 			e, _ := file.Lookup(g.name, s.key(n))
-			lags[i] = PartitionLag{Partition: n, Committed: e.Next, Attempts: e.Attempts, Held: e.Held}
+			lags[i] = PartitionLag{Partition: n, Committed: e.Next, Attempts: e.Attempts, Held: e.Held, Hidden: slices.Contains(hidden, n)}
 			if h := g.holder(n, members); h.ID != "" {
 				lags[i].Member = &h
 			}
@@ -125,7 +128,11 @@ func (s *source) lags(ctx context.Context, file offsets.File, groups []*Group) (
 			if err == nil {
 				c := g.newClaim(n)
 				c.log = log
-				l.measure(ctx, c, file.Groups[g.name][c.key], now, info)
+				e, registered := file.Lookup(g.name, c.key)
+				if l.Hidden && !registered {
+					e.Next = now.Start // The group will begin at the first retained record, so it has lost none.
+				}
+				l.measure(ctx, c, e, now, info)
 			}
 		}
 		if opened && own {

@@ -13,6 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/partition"
+	"example.com/jlq/topic"
 )
 
 func TestLag(t *testing.T) {
@@ -108,4 +110,29 @@ func TestLagsOpensNoFilePerGroup(t *testing.T) {
 		return n
 	}
 	require.Equal(t, opens(2), opens(20))
+}
+
+func TestLagCountsHiddenPartitions(t *testing.T) {
+	mem := vfstest.NewMem()
+	newTopic(t, mem, 1, 3)
+	g := open(t, mem, "orders", Options{})
+	require.NoError(t, g.Register(t.Context()))
+	_, err := topic.Hide("orders", 0, topic.Consumers, &topic.Options{Partition: partition.Options{FS: mem}})
+	require.NoError(t, err)
+
+	all, err := Lags(t.Context(), "orders", &Options{FS: mem})
+	require.NoError(t, err)
+	lags, err := g.Lag(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, lags, all[g.Name()])
+	require.Len(t, lags, 1)
+	require.True(t, lags[0].Hidden)
+	require.EqualValues(t, 3, lags[0].Lag)
+
+	moved, err := g.Reset(t.Context(), ToEnd())
+	require.NoError(t, err)
+	require.Empty(t, moved)
+	moved, err = g.Reset(t.Context(), ToEnd(), 0)
+	require.NoError(t, err)
+	require.Equal(t, []Moved{{To: 3}}, moved)
 }

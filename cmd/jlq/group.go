@@ -187,7 +187,7 @@ func (a *app) groupShowCmd() *cobra.Command {
 (committed), the next offset of the log, the number of unfinished records (lag), the age
 of the oldest one, and the consuming process. The age comes from the record's time field,
 or else from the last append to its segment, which gives a lower bound. Without GROUP it
-shows all groups.
+shows all groups. A partition that is hidden from consumers is marked, and counts as well.
 
 With --watch it repeats until it is interrupted or has printed -n updates.`,
 		Example: `  jlq group show orders billing
@@ -222,6 +222,9 @@ func lagTable(rows []inspect.GroupLag) *ui.Table {
 		}
 		if r.Member != nil && r.Member.PID > 0 {
 			pid = ui.Int(r.Member.PID)
+		}
+		if note == "" && r.Hidden {
+			note = "hidden from consumers"
 		}
 		if note == "" && r.Acked > 0 {
 			note = ui.Records(r.Acked) + " acknowledged above the committed offset"

@@ -19,8 +19,8 @@ import (
 
 const groupResetLong = `reset sets a group's committed offsets. OFFSET is start, end, N, -N (the last N records)
 or @TIME. Alternatively, --by moves the group forward, or back if N is negative. reset
-applies to all partitions unless --partition or a record ID (orders-0@42) selects one.
-It prints the old and new offsets and their effect.
+applies to all visible partitions, unless --partition or a record ID (orders-0@42) selects
+one, which may be hidden. It prints the old and new offsets and their effect.
 
 Every record from the new offset on is delivered as new: its acknowledgement and attempt
 count are discarded, even if the offset stays the same.

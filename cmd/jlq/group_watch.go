@@ -96,7 +96,7 @@ func (a *app) watchGroup(ctx context.Context, path, name string, alarm inspect.A
 			waits = waits.Observe(time.Now(), rows)
 		}
 		var g inspect.GroupSummary
-		if len(rows) > 0 { // all partitions may be hidden
+		if len(rows) > 0 { // all partitions may be deleted
 			g = inspect.Summarize(rows)[0]
 		}
 		if watch.count == 1 && g.Age <= alarm.MaxAge && alarm.MaxAge > 0 && slices.ContainsFunc(rows, func(r inspect.GroupLag) bool { return r.Estimated }) {

@@ -206,10 +206,11 @@ second.
 
 A partition that is hidden from producers receives no new records. Its keys are sent to
 the other partitions. A partition that is hidden from consumers is not assigned to group
-members. cat, tail and count skip it when they read the topic.
+members, but its unconsumed records still count as lag. cat, tail and count skip it when they
+read the topic.
 
 To retire a partition, hide it from producers and wait until every group has consumed
-it. Then hide it from consumers and delete it.`,
+it. Redrive or skip its dead letters. Then hide it from consumers and delete it.`,
 		Example: fmt.Sprintf("  jlq topic %s orders 2 --from producers\n  jlq topic %s orders 2 3", use, use),
 		Args:    wantArgs(2, -1, "a TOPIC and at least one PARTITION"),
 		RunE: func(_ *cobra.Command, args []string) error {
