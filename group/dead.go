@@ -84,12 +84,20 @@ func (l *Letter) origin() origin {
 // DeadLetter is a pending dead letter: one that has been neither redriven
 // successfully nor dropped.
 type DeadLetter struct {
+	// Name tells the dead letter from all others of its group, which the offset of its record does not. It is the
+	// record's ID, a slash and Number, as in orders-0@42/7.
+	Name string `json:"name"`
+
 	Number    uint64 `json:"number"`          // offset in the dead-letter partition
 	From      int    `json:"from"`            // partition of the original record
 	Redriving bool   `json:"redriving"`       // a redrive was requested and has not finished
 	Tried     int    `json:"tried,omitempty"` // deliveries since the redrive request
 	Path      string `json:"path,omitempty"`  // directory of the dead-letter partition
 	Letter
+
+	// replaces has the numbers of the record's earlier dead letters whose redrive has not finished. They are not
+	// listed, so they must be dropped with this one.
+	replaces []uint64
 }
 
 // DeadLetters yields the pending dead letters, by partition and then oldest
@@ -155,6 +163,7 @@ func (g *Group) lettersOf(ctx context.Context, number int, yield func(DeadLetter
 	if err != nil {
 		return false, err
 	}
+	replaced := map[uint64][]uint64{} // DeadLetter.replaces, by number
 	for rec, err := range p.Records(partition.Earliest) {
 		if err == nil {
 			err = context.Cause(ctx)
@@ -171,9 +180,17 @@ func (g *Group) lettersOf(ctx context.Context, number int, yield func(DeadLetter
 		if err := rec.Decode(&l.Letter); err != nil {
 			return false, fmt.Errorf("%s: dead letter %d: %w", d.dir, rec.Offset, err)
 		}
-		if m.Settled.has(rec.Offset) || last[l.origin()] > rec.Offset {
+		if m.Settled.has(rec.Offset) {
 			continue
 		}
+		if latest := last[l.origin()]; latest > rec.Offset {
+			if m.Wanted.has(rec.Offset) {
+				replaced[latest] = append(replaced[latest], rec.Offset)
+			}
+			continue
+		}
+		l.Name = fmt.Sprintf("%s@%d/%d", l.Partition, l.Offset, l.Number)
+		l.replaces = replaced[rec.Offset]
 		l.Redriving, l.Tried = m.Wanted.has(rec.Offset), m.Tried[rec.Offset]
 		if !yield(l, nil) {
 			return false, nil

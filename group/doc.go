@@ -84,7 +84,8 @@
 // is replaced atomically under redrive.json.lock. A delivery is counted before
 // it happens. If it has not failed when the member releases the partition, the count is
 // taken back. A dead letter is settled once it is acked or a new dead letter for
-// its record is durable.
+// its record is durable. [Group.DropDead] settles it too, so a member reads the
+// file again before each delivery and each retry.
 //
 // # Changed records
 //

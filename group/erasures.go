@@ -105,11 +105,15 @@ func (s *stream) refresh(m *Message) (data []byte, erased bool, err error) {
 }
 
 // storeLetter writes and returns the dead letter of m, without the bytes that were erased since m was read. An erased
-// record gets none. The result is then nil, as it is after an error.
+// record gets none, nor does a redriven one that was skipped meanwhile. The result is then nil, as it is after
+// an error.
 func (s *stream) storeLetter(m *Message, reason error) (*Letter, error) {
 	if s.opts.NoCommit {
 		// NoCommit stores no offset either, so the next run receives the record again and nothing is lost.
 		return s.newLetter(m, m.Data, reason), nil
+	}
+	if skipped, err := s.skipped(m); skipped || err != nil {
+		return nil, err
 	}
 	data, erased, err := s.refresh(m)
 	for err == nil && !erased {

@@ -283,7 +283,9 @@ func (s *stream) writeDead(m *Message, reason error) {
 	if m.session == s.session {
 		if err == nil {
 			s.errs.deadStreak, s.errs.deadResume = streak{}, time.Time{}
-			s.m.deadLettered.Add(1)
+			if letter != nil {
+				s.m.deadLettered.Add(1)
+			}
 			s.clearCurrent(m)
 			s.finish(m)
 		} else {

@@ -17,6 +17,7 @@ import (
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
+	"example.com/jlq/topic"
 )
 
 // ErrNoRecord reports an attempt to redrive a dead letter that stands for
@@ -30,10 +31,22 @@ var ErrNoRecord = errors.New("the dead letter has no record because the log was 
 // seconds. Each message has its original offset and gets Options.MaxAttempts
 // more attempts. If those fail, it is dead-lettered again. Nothing is appended
 // to the consumed log.
+//
+// The dead letters of a hidden partition wait until it is visible again. Those of a deleted
+// partition are refused with a [*topic.PartitionError], and the others are still redriven.
 func (g *Group) Redrive(ctx context.Context, choose func(DeadLetter) bool) (int, error) {
-	return g.updateLetters(ctx, choose, (*redriveState).want, func(l DeadLetter) error {
+	existing, _, err := g.src.allPartitions()
+	if err != nil {
+		return 0, err
+	}
+	want := func(m *redriveState, l letterRef) { m.want(l.number) }
+	return g.updateLetters(ctx, choose, want, func(l DeadLetter) error {
 		if l.Lost > 0 {
-			return fmt.Errorf("%s@%d: %w", l.Partition, l.Offset, ErrNoRecord)
+			return fmt.Errorf("%s: %w", l.Name, ErrNoRecord)
+		}
+		if !slices.Contains(existing, l.From) {
+			deleted := &topic.PartitionError{Path: g.src.paths.Dir.String(), Partition: l.From, Deleted: true}
+			return fmt.Errorf("%w, so dead letter %s can only be skipped", deleted, l.Name)
 		}
 		return nil
 	})
@@ -42,15 +55,30 @@ func (g *Group) Redrive(ctx context.Context, choose func(DeadLetter) bool) (int,
 // DropDead marks dead letters as dealt with, so that they are no longer listed or
 // redriven. It selects and counts them like [Group.Redrive]. They remain in the
 // dead-letter partition until that is trimmed.
+//
+// DropDead also cancels a redrive: once it returns, no member begins a delivery or a retry of these
+// dead letters. A delivery that has begun continues, but leaves no new dead letter if it fails.
 func (g *Group) DropDead(ctx context.Context, choose func(DeadLetter) bool) (int, error) {
-	return g.updateLetters(ctx, choose, (*redriveState).settle, func(DeadLetter) error { return nil })
+	drop := func(m *redriveState, l letterRef) {
+		m.settle(l.number)
+		for _, n := range l.replaces {
+			m.settle(n)
+		}
+	}
+	return g.updateLetters(ctx, choose, drop, func(DeadLetter) error { return nil })
+}
+
+// letterRef is what a change of redrive.json needs to know of a [DeadLetter].
+type letterRef struct {
+	number   uint64
+	replaces []uint64
 }
 
 // updateLetters applies the function do to each dead letter that choose selects, to change its state in redrive.json,
 // and returns their number. It skips those for which refuse returns an error, and joins these errors. It updates one
 // partition at a time.
-func (g *Group) updateLetters(ctx context.Context, choose func(DeadLetter) bool, do func(*redriveState, uint64), refuse func(DeadLetter) error) (n int, err error) {
-	chosen := map[int][]uint64{}
+func (g *Group) updateLetters(ctx context.Context, choose func(DeadLetter) bool, do func(*redriveState, letterRef), refuse func(DeadLetter) error) (n int, err error) {
+	chosen := map[int][]letterRef{}
 	var refused error
 	for l, err := range g.DeadLetters(ctx) {
 		if err != nil {
@@ -63,7 +91,7 @@ func (g *Group) updateLetters(ctx context.Context, choose func(DeadLetter) bool,
 			refused = errors.Join(refused, no)
 			continue
 		}
-		chosen[l.From] = append(chosen[l.From], l.Number)
+		chosen[l.From] = append(chosen[l.From], letterRef{l.Number, l.replaces})
 	}
 	for number, letters := range chosen {
 		err := g.deadLetters(number).updateRedrive(func(m *redriveState) {
@@ -221,24 +249,42 @@ func (s *stream) loadRedrive() error {
 	}
 	s.mu.Lock()
 	same := info.Unchanged(s.redrive.seen)
-	unsaved := len(s.redrive.done) > 0
-	inFlight := maps.Clone(s.redrive.inFlight)
+	delivered := slices.AppendSeq(slices.Clone(s.redrive.done), maps.Keys(s.redrive.inFlight))
 	s.mu.Unlock()
-	if same || unsaved {
+	if same {
 		return nil
 	}
 	m, err := s.dead.readRedrive()
 	if err != nil {
 		return err
 	}
-	for letter := range inFlight {
+	for _, letter := range delivered {
 		m.Wanted.remove(letter)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.redrive.wanted, s.redrive.seen = m.Wanted.all(), info
+	// The retry of a skipped dead letter is dropped when it is due. Until then it would keep an iteration from ending.
+	s.retry.queue.hasten(func(msg *Message) bool {
+		letter, redriven := msg.redriven()
+		return redriven && m.Settled.has(letter)
+	})
 	return nil
 }
+
+// skipped reports whether m is a redriven dead letter that an operator has skipped since it was loaded. It reads
+// redrive.json, because a busy member can deliver many messages between two polls. The caller does not hold s.mu.
+func (s *stream) skipped(m *Message) (bool, error) {
+	letter, redriven := m.redriven()
+	if !redriven {
+		return false, nil
+	}
+	state, err := s.dead.readRedrive()
+	return state.Settled.has(letter), err
+}
+
+// errUnwanted reports that the request to deliver a dead letter again was withdrawn after the member had loaded it.
+var errUnwanted = errors.New("the dead letter is no longer wanted")
 
 // redeliver delivers a dead letter. If that fails, the next poll retries it, and
 // new records continue meanwhile.
@@ -247,6 +293,9 @@ func (s *stream) redeliver(number uint64) (*Message, error) {
 	now := s.session
 	s.mu.Unlock()
 	m, err := s.loadLetter(number, now)
+	if errors.Is(err, errUnwanted) {
+		err = s.loadRedrive() // Thousands of others may have been skipped with it.
+	}
 	s.mu.Lock()
 	if err != nil {
 		s.redrive.seen = store.Info{}        // so that the next poll reloads the requests
@@ -270,7 +319,7 @@ func (s *stream) redeliver(number uint64) (*Message, error) {
 
 // loadLetter returns the message for a dead letter, or nil if it has no attempts
 // left. It saves the attempt first, so that a record that crashes its consumer
-// is not retried forever.
+// is not retried forever. It returns errUnwanted if the dead letter was skipped.
 func (s *stream) loadLetter(number uint64, now *session) (*Message, error) {
 	x := &extra{letter: number + 1}
 	view := func(log *reader.Log) *reader.Log {
@@ -306,8 +355,12 @@ func (s *stream) loadLetter(number uint64, now *session) (*Message, error) {
 		// repair.
 		return nil, withRemedy(unread, s.opts.FS, s.claim.path)
 	}
-	tried, limit := 0, s.opts.MaxAttempts
+	wanted, tried, limit := false, 0, s.opts.MaxAttempts
 	err = s.dead.updateRedrive(func(m *redriveState) {
+		wanted = m.Wanted.has(number)
+		if !wanted {
+			return
+		}
 		tried = m.Tried[number] + 1
 		if limit > 0 && tried > limit {
 			m.unwant(number)
@@ -315,6 +368,9 @@ func (s *stream) loadLetter(number uint64, now *session) (*Message, error) {
 		}
 		m.try(number)
 	})
+	if err == nil && !wanted {
+		return nil, errUnwanted
+	}
 	if err != nil || limit > 0 && tried > limit {
 		return nil, err
 	}

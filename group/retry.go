@@ -100,6 +100,16 @@ func (r *retries) take(now time.Time) *Message {
 	return heap.Pop(r).(retry).msg
 }
 
+// hasten removes the delay of the messages that match selects.
+func (r *retries) hasten(match func(*Message) bool) {
+	for i, x := range *r {
+		if match(x.msg) {
+			(*r)[i].due = noDelay()
+		}
+	}
+	heap.Init(r)
+}
+
 // hasUndelayed reports whether a record that match selects by its offset waits with no delay, as one does that was released.
 func (r *retries) hasUndelayed(match func(offset uint64) bool) bool {
 	return r.due().Equal(noDelay()) && slices.ContainsFunc(*r, func(x retry) bool { return x.due.Equal(noDelay()) && match(x.msg.Offset) })

@@ -226,6 +226,18 @@ func (m *privateMember) Full() (err error) {
 // DeadLettered returns the number of records that the member has made dead letters.
 func (m *privateMember) DeadLettered() uint64 { return m.deadLettered.Load() }
 
+// AwaitsRetry reports whether the record at an offset of a partition waits to be delivered again.
+func (m *privateMember) AwaitsRetry(partition int, offset uint64) bool {
+	for _, s := range *m.list.Load() {
+		if s.claim.number == partition {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			return slices.ContainsFunc(s.retry.queue, func(r retry) bool { return r.msg.Offset == offset })
+		}
+	}
+	return false
+}
+
 // UnwrittenLetters returns an error if any dead letters wait because their write has failed, and otherwise nil.
 func (m *privateMember) UnwrittenLetters() error {
 	var count int

@@ -2,11 +2,10 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"net/http"
-	"slices"
-	"strconv"
 	"strings"
 
 	"example.com/jlq/group"
@@ -76,24 +75,19 @@ func (c *call) changeDead(apply func(*group.Group, context.Context, func(group.D
 		return err
 	}
 	if body.All == (len(body.IDs) > 0) {
-		return failure(http.StatusBadRequest, `send either {"ids":["orders-0@42"]} or {"all":true}`)
+		return failure(http.StatusBadRequest, `send either {"ids":["orders-0@42/7"]} or {"all":true}`)
 	}
-	found := map[string]bool{}
-	for _, id := range body.IDs {
-		found[id] = false
+	named, missing, err := inspect.FindDeadLetters(c.ctx, g, -1, body.IDs)
+	if errors.Is(err, inspect.ErrAmbiguous) {
+		return failure(http.StatusConflict, "nothing was changed: %v", err)
+	} else if err != nil {
+		return err
 	}
-	n, err := apply(g, c.ctx, func(letter group.DeadLetter) bool {
-		id := letter.Partition + "@" + strconv.FormatUint(letter.Offset, 10)
-		_, named := found[id]
-		if named {
-			found[id] = true
-		}
-		return named || body.All
-	})
+	n, err := apply(g, c.ctx, func(letter group.DeadLetter) bool { return body.All || named[letter.Name] })
 	if err != nil {
 		return err
 	}
-	if missing := slices.DeleteFunc(body.IDs, func(id string) bool { return found[id] }); len(missing) > 0 {
+	if len(missing) > 0 {
 		return failure(http.StatusNotFound, "changed %s; these IDs are not pending dead letters: %s", ui.Count(n, "dead letter"), strings.Join(missing, ", "))
 	}
 	return c.reply(counted{n})

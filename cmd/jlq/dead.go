@@ -2,19 +2,19 @@ package main
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
-	"strconv"
 	"time"
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/group"
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/internal/storage/store"
-	"example.com/jlq/topic"
 )
 
 // deadCommand holds the flags of one dead subcommand.
@@ -25,17 +25,21 @@ type deadCommand struct {
 	all, json bool
 }
 
+const deadNameHelp = `NAME is a name that 'jlq dead list' shows, such as orders-0@42/7. The record's ID (orders-0@42)
+or offset (42) is enough if only one pending dead letter has it. Otherwise the command changes
+nothing, prints the names and exits with code 2.`
+
 func (a *app) deadCmd() *cobra.Command {
 	c := &deadCommand{app: a}
 	list := &cobra.Command{
 		Use:   "list LOG",
 		Short: "list pending dead letters",
 		Long: `list prints the pending dead letters of one group or all groups, oldest first. Each row
-shows the record's offset, the number of attempts, the time of the last failure, the
-record and the last error. Dead letters that were skipped or redriven successfully are
-omitted; run 'jlq cat' on the dead-letter partition to read those.`,
+shows the record's offset, the number of attempts, the time of the last failure, the name
+that redrive and skip take, the record and the last error. Dead letters that were skipped or
+redriven successfully are omitted; run 'jlq cat' on the dead-letter partition to read those.`,
 		Example: `  jlq dead list -g billing orders
-  jlq dead list --json orders | jq -c '[.offset, .error]'`,
+  jlq dead list --json orders | jq -c '[.name, .error]'`,
 		Args: wantArgs(1, 1, "one LOG"),
 		RunE: c.list,
 	}
@@ -43,26 +47,31 @@ omitted; run 'jlq cat' on the dead-letter partition to read those.`,
 	list.Flags().BoolVar(&c.json, "json", false, "print one JSON object per line")
 
 	redrive := &cobra.Command{
-		Use:   "redrive LOG -g GROUP {OFFSET… | --all}",
+		Use:   "redrive LOG -g GROUP {NAME… | --all}",
 		Short: "deliver dead letters to their group again",
 		Long: `redrive delivers dead letters again, to the group's current or next consumers. Each record
 keeps its original offset and gets as many attempts as a new record. If they fail, it
-becomes a dead letter again. OFFSET is the record's offset or its ID, such as orders-0@42.
-Nothing is appended to the log.`,
+becomes a dead letter again, with a new name. Nothing is appended to the log. To stop a
+redrive, run 'jlq dead skip'.
+
+` + deadNameHelp,
 		Example: `  jlq dead redrive -g billing --all orders
-  jlq dead redrive -g billing orders orders-0@42`,
+  jlq dead redrive -g billing orders orders-0@42/7`,
 	}
 	skip := &cobra.Command{
-		Use:   "skip LOG -g GROUP {OFFSET… | --all}",
+		Use:   "skip LOG -g GROUP {NAME… | --all}",
 		Short: "dismiss dead letters without delivering them",
-		Long: `skip dismisses dead letters, so that they are no longer listed or redriven. OFFSET is the
-record's offset or its ID, such as orders-0@42. Nothing is removed from the log or from the
-dead-letter partition. To delete dead letters, run 'jlq trim' on that partition.`,
+		Long: `skip dismisses dead letters, so that they are no longer listed or redriven. That also stops
+their redrive and its retries. A consumer that has already received one may still finish it.
+Nothing is removed from the log or from the dead-letter partition. To delete dead letters,
+run 'jlq trim' on that partition.
+
+` + deadNameHelp,
 		Example: `  jlq dead skip -g billing orders 42
   jlq dead skip -g billing --all orders`,
 	}
 	for _, cmd := range []*cobra.Command{redrive, skip} {
-		cmd.Args, cmd.RunE = wantArgs(1, -1, "a LOG, and OFFSETs or --all"), c.redriveOrSkip
+		cmd.Args, cmd.RunE = wantArgs(1, -1, "a LOG, and NAMEs or --all"), c.redriveOrSkip
 		cmd.Flags().StringVarP(&c.group, "group", "g", "", "consumer `GROUP` (required)")
 		cmd.Flags().BoolVar(&c.all, "all", false, "select all pending dead letters")
 		partitionFlag(cmd, &c.partition)
@@ -76,8 +85,9 @@ with the error and the number of attempts. They are stored in a separate partiti
 original records stay in the log. 'jlq erase' on the log also erases or masks these copies.
 An erased dead letter is no longer listed or redriven.
 
-Offsets can repeat after a rotation, a restore or a repair. An OFFSET then selects every
-pending dead letter that has it.`,
+Offsets repeat in the partitions of a topic, and after a rotation, a restore or a repair. Each
+dead letter therefore has a name, such as orders-0@42/7: the ID of its record, and its own
+offset in the dead-letter partition.`,
 		Example: `  jlq dead list orders
   jlq dead redrive -g billing --all orders`,
 	}, list, redrive, skip)
@@ -99,8 +109,8 @@ func (c *deadCommand) list(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	t := ui.NewTable("lrrrllll")
-	t.Add("group", "partition", "offset", "attempts", "time", "record", "error")
+	t := ui.NewTable("lrrrlllll")
+	t.Add("group", "partition", "offset", "attempts", "time", "name", "record", "error")
 	lines := json.NewEncoder(c.out)
 	lines.SetEscapeHTML(false) // keep records as stored
 	for _, name := range names {
@@ -142,24 +152,21 @@ func deadRow(l group.DeadLetter) []string {
 	if l.Redriving {
 		state = "redriving"
 	}
-	return []string{l.Group, ui.Int(l.From), ui.Int(l.Offset), ui.Int(l.Attempts), l.Time.Local().Format(time.RFC3339), record, shorten(l.Error), state}
+	return []string{l.Group, ui.Int(l.From), ui.Int(l.Offset), ui.Int(l.Attempts), l.Time.Local().Format(time.RFC3339), ui.Visible(l.Name), record, shorten(l.Error), state}
 }
 
 func (c *deadCommand) redriveOrSkip(cmd *cobra.Command, args []string) error {
-	path, ids := args[0], args[1:]
+	path, names := args[0], args[1:]
 	switch {
 	case c.group == "":
 		return badUsage(cmd, "-g GROUP is required")
-	case c.all == (len(ids) > 0):
-		return badUsage(cmd, "specify either OFFSETs or --all")
+	case c.all == (len(names) > 0):
+		return badUsage(cmd, "specify either NAMEs or --all")
 	}
-	found := map[string]bool{}
-	for _, id := range ids {
-		_, notOffset := strconv.ParseUint(id, 10, 64)
-		if _, notID := topic.ParseID(id); notOffset != nil && notID != nil {
-			return badUsage(cmd, "%q is not an offset or a record ID", id)
+	for _, name := range names {
+		if !inspect.IsDeadLetterName(name) {
+			return badUsage(cmd, "%q is not an offset, a record ID or a name that 'jlq dead list' shows", name)
 		}
-		found[id] = false
 	}
 	loc := store.Resolve(nil, path)
 	if _, err := c.groups(loc); err != nil {
@@ -173,17 +180,16 @@ func (c *deadCommand) redriveOrSkip(cmd *cobra.Command, args []string) error {
 	if cmd.Name() == "skip" {
 		apply, result = g.DropDead, "%s: %s will no longer be listed for group %s"
 	}
+	named, missing, err := inspect.FindDeadLetters(cmd.Context(), g, c.partition, names)
+	if errors.Is(err, inspect.ErrAmbiguous) {
+		hint := fmt.Sprintf("nothing was changed; 'jlq dead list -g %s %s' shows their records", c.group, human.ShellPath(path))
+		return &usageError{fmt.Errorf("%s: %w", path, err), hint}
+	} else if err != nil {
+		return notice.WithPath(path, err)
+	}
 	n, err := apply(cmd.Context(), func(l group.DeadLetter) bool {
-		if c.partition >= 0 && l.From != c.partition {
-			return false
-		}
-		selected := c.all
-		for _, id := range []string{ui.Int(l.Offset), l.Partition + "@" + ui.Int(l.Offset)} {
-			if _, ok := found[id]; ok {
-				found[id], selected = true, true
-			}
-		}
-		return selected
+		inPartition := c.partition < 0 || l.From == c.partition
+		return inPartition && (c.all || named[l.Name])
 	})
 	if n > 0 || err == nil {
 		c.report(result, path, ui.Records(n), c.group)
@@ -191,11 +197,9 @@ func (c *deadCommand) redriveOrSkip(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return notice.WithPath(path, err)
 	}
-	for _, id := range ids {
-		if !found[id] {
-			c.report("%s: %s is not a dead letter of group %s", path, id, c.group)
-			err = silent(exitMissing)
-		}
+	for _, name := range missing {
+		c.report("%s: %s is not a dead letter of group %s", path, name, c.group)
+		err = silent(exitMissing)
 	}
 	return err
 }

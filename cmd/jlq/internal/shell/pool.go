@@ -43,9 +43,9 @@ type Pool struct {
 	mu         sync.Mutex
 	exited     sync.Cond // signaled when a command exits
 	running    int
-	finished   int64             // the number of records that were acked or became dead letters
-	unfinished map[recordID]bool // the records whose command is running or waits for a retry
-	cannotRun  error             // the last error that matched ErrCannotRun, or nil
+	finished   int64                        // the number of records that were acked or became dead letters
+	unfinished map[recordID]context.Context // the message contexts of the records whose command is running or waits for a retry
+	cannotRun  error                        // the last error that matched ErrCannotRun, or nil
 }
 
 type recordID struct {
@@ -69,7 +69,7 @@ func (p *Pool) Consume(ctx context.Context, m *group.Member, messages func(conte
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	defer private.Of(m).RunJobs(ctx)()
-	p.exited.L, p.unfinished = &p.mu, map[recordID]bool{}
+	p.exited.L, p.unfinished = &p.mu, map[recordID]context.Context{}
 	for p.waitForSlot() {
 		before := p.finished
 		var commands sync.WaitGroup
@@ -83,7 +83,7 @@ func (p *Pool) Consume(ctx context.Context, m *group.Member, messages func(conte
 			if p.Idle != nil {
 				p.Idle.Stop()
 			}
-			p.unfinished[recordID{msg.Partition(), msg.Offset}] = true
+			p.unfinished[recordID{msg.Partition(), msg.Offset}] = msg.Context()
 			p.mu.Unlock()
 			if p.Parallel == 1 {
 				p.process(ctx, stop, m, msg)
@@ -98,10 +98,13 @@ func (p *Pool) Consume(ctx context.Context, m *group.Member, messages func(conte
 		}
 		commands.Wait()
 
-		// A command that failed after the end was reached needs another pass,
-		// unless its partition has moved to another member.
+		// A command that failed after the end was reached needs another pass, unless its partition has moved to another
+		// member, or the member has dropped the retry because the record was erased or its dead letter was skipped.
 		held := m.Partitions()
-		maps.DeleteFunc(p.unfinished, func(id recordID, _ bool) bool { return !slices.Contains(held, id.partition) })
+		maps.DeleteFunc(p.unfinished, func(id recordID, claim context.Context) bool {
+			dropped := claim.Err() == nil && !private.Of(m).AwaitsRetry(id.partition, id.offset)
+			return dropped || !slices.Contains(held, id.partition)
+		})
 		if ctx.Err() != nil || len(p.unfinished) == 0 {
 			break
 		}
