@@ -329,8 +329,21 @@ func testGroupDead(t *testing.T, host newHost) {
 	require.Equal(t, []int{6}, take(t, m, 1))
 	require.NoError(t, m.Close())
 	require.Len(t, deadLetters(t, admin), 1)
-	n, err = admin.DropDead(deadline(t), nil)
+
+	// A skip ends the retries of a redriven dead letter.
+	_, err = admin.Redrive(deadline(t), nil)
 	require.NoError(t, err)
-	require.Equal(t, 1, n)
+	m = join(t, admin)
+	var delivered []uint64
+	for msg, err := range m.MessagesToEnd(deadline(t)) {
+		require.NoError(t, err)
+		delivered = append(delivered, msg.Offset)
+		n, err = admin.DropDead(deadline(t), nil)
+		require.NoError(t, err)
+		require.Equal(t, 1, n)
+		msg.Release()
+	}
+	require.Equal(t, []uint64{3}, delivered)
+	require.NoError(t, m.Close())
 	require.Empty(t, deadLetters(t, admin))
 }

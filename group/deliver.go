@@ -159,6 +159,7 @@ func (s *stream) nextRedelivery() (*Message, deferred) {
 // deliverRetry delivers a message from the retry queue, or returns a step to run without s.mu: a new attempt to store m
 // as a dead letter, or to prepare it for delivery.
 func (s *stream) deliverRetry(m *Message) (*Message, deferred) {
+	_, redriven := m.redriven()
 	switch x := m.extra; {
 	case m.awaitsLetter():
 		m.state.Store(resolved)
@@ -166,9 +167,9 @@ func (s *stream) deliverRetry(m *Message) (*Message, deferred) {
 	case x != nil && x.unprepared:
 		x.unprepared = false
 		return nil, func() (*Message, error) { return s.prepare(m, x.rejected) }
-	case s.mustSaveFirst(), s.m.g.src.restorable():
-		// While m waited, its record may have been erased, or a commit may have cleared the flag in the offsets file that
-		// says that records are in flight. prepare handles both before m is delivered.
+	case s.mustSaveFirst(), s.m.g.src.restorable(), redriven:
+		// While m waited, its record may have been erased, its dead letter may have been skipped, or a commit may have
+		// cleared the flag in the offsets file that says that records are in flight. prepare handles each of these.
 		return nil, func() (*Message, error) { return s.prepare(m, nil) }
 	}
 	s.cur = m
@@ -295,7 +296,7 @@ func (s *stream) postpone(m *Message, due time.Time, rejected error) {
 // prepare does the steps of delivering m that must run without the stream's lock: it stores in the offsets file
 // that the partition has records in flight, and decodes the record. m already counts as in flight. If rejected is
 // not nil or decoding fails, m is given up and prepare returns no message. Nor does it return one for an
-// erased record.
+// erased record or a skipped dead letter.
 func (s *stream) prepare(m *Message, rejected error) (*Message, error) {
 	var err error
 	processed := rejected == nil && !s.m.peeking // only then can the record crash its consumer
@@ -312,7 +313,11 @@ func (s *stream) prepare(m *Message, rejected error) (*Message, error) {
 	if err == nil && m.copied { // the record has been in memory for a while
 		data, erased, err = s.refresh(m)
 	}
-	if err != nil || erased {
+	skipped := false
+	if err == nil {
+		skipped, err = s.skipped(m)
+	}
+	if err != nil || erased || skipped {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if err == nil {

@@ -472,3 +472,18 @@ func untilBoth(t *testing.T, q *Queue[string]) (values []string) {
 	}
 	return values
 }
+
+func TestSkippedDeadLetterIsNotDequeued(t *testing.T) {
+	q := texts(t, newPath(t))
+	put(t, q, "a", "b")
+	take(t, q).Dead(errors.New("no"))
+	take(t, q).Dead(errors.New("no"))
+	_, err := q.Group().Redrive(t.Context(), nil)
+	require.NoError(t, err)
+	take(t, q).Release()
+	n, err := q.Group().DropDead(t.Context(), nil)
+	require.NoError(t, err)
+	require.Equal(t, 2, n)
+	_, err = q.TryDequeue()
+	require.ErrorIs(t, err, ErrEmpty)
+}
