@@ -30,8 +30,9 @@ const (
 )
 
 // Delete deletes partitions, a whole topic or, with [Deletion.Log], any log. Each partition
-// must be hidden from producers and consumers, and fully consumed by every registered group.
-// Otherwise Delete changes nothing and returns a [*RefusedError], unless Force is set.
+// must be hidden from producers and consumers, be fully consumed by every registered group, and
+// have no pending dead letters. Otherwise Delete changes nothing and returns a [*RefusedError],
+// unless Force is set.
 //
 // If a writer or group member is using a partition, Delete waits up to three
 // seconds and then fails with [partition.ErrLocked], even with Force. A cluster has no

@@ -3,18 +3,21 @@ package topic
 import (
 	"fmt"
 	"math"
+	"slices"
 	"sort"
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/deadletter"
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
 
-// findDead adds the pending dead letters of the log to plan.
+// findDead adds the pending dead letters of the partitions to plan. A whole topic also has those of partitions that
+// were deleted earlier.
 func (d *deletion) findDead(plan *DeletePlan) error {
 	groups, err := listGroups(d.paths.Dead)
 	if err != nil {
@@ -26,6 +29,9 @@ func (d *deletion) findDead(plan *DeletePlan) error {
 			return err
 		}
 		for _, n := range partitionNumbers(names) {
+			if !plan.Whole && !slices.Contains(d.numbers, n) {
+				continue
+			}
 			switch records, err := d.countPending(d.paths.DeadDir(group, n)); {
 			case damaged(err):
 				plan.Objections = append(plan.Objections, fmt.Sprintf("the dead letters of group %s from partition %d cannot be read: %v", group, n, err))
@@ -60,8 +66,11 @@ func (d *deletion) countPending(dir store.Location) (uint64, error) {
 	}
 	defer p.Close() // it was only read
 
-	// Only the last dead letter of a record counts.
-	type origin struct{ Rotation, Offset uint64 }
+	// Only the last dead letter of a record counts. After a restore or a repair, different records can have one offset.
+	type origin struct {
+		logID, check string
+		offset       uint64
+	}
 	pending := map[origin]struct{}{}
 	for rec, err := range p.Records(partition.Earliest) {
 		if err != nil {
@@ -72,9 +81,13 @@ func (d *deletion) countPending(dir store.Location) (uint64, error) {
 		} else if erased {
 			continue
 		}
-		var from origin
-		if err := rec.Decode(&from); err != nil {
+		var l deadletter.Letter
+		if err := rec.Decode(&l); err != nil {
 			return 0, &partition.CorruptError{Path: dir.String(), Offset: rec.Offset, Err: err}
+		}
+		from := origin{l.LogID, l.Check, l.Offset}
+		if !l.Left && l.Lost == 0 {
+			from.check = position.Check(l.Data())
 		}
 		i := sort.Search(len(state.Settled), func(i int) bool { return state.Settled[i][1] > rec.Offset })
 		if i < len(state.Settled) && state.Settled[i][0] <= rec.Offset {

@@ -41,7 +41,7 @@ type DeletePlan struct {
 	Topic      string        `json:"topic"` // topic name; "" if there is no usable topic.json
 	Whole      bool          `json:"whole"` // the whole topic is deleted
 	Partitions []DeletedPart `json:"partitions"`
-	Dead       []DeletedDead `json:"dead,omitempty"`    // pending dead letters that are deleted with the topic
+	Dead       []DeletedDead `json:"dead,omitempty"`    // pending dead letters of these partitions, or of the whole topic
 	Unknown    []string      `json:"unknown,omitempty"` // paths of files that jlq did not create
 
 	Objections []string `json:"against,omitempty"` // reasons to refuse that concern no single partition
@@ -234,7 +234,7 @@ func (d *deletion) plan() (plan DeletePlan, err error) {
 		return plan, err
 	}
 	// An interrupted deletion may have removed the record of which dead letters are settled.
-	if plan.Whole && (d.meta.Name != deletedName || len(d.numbers) > 0) {
+	if d.meta.Name != deletedName || len(d.numbers) > 0 {
 		err = d.findDead(&plan)
 	}
 	return plan, err

@@ -110,6 +110,8 @@ func (a *app) runDeletion(loc store.Location, what topic.Deletion, execute, asJS
 			a.hint("if none of it is needed, use --force")
 		case what.Log:
 			a.hint("let the groups finish consuming and settle their dead letters, or use --force")
+		case len(plan.Dead) > 0:
+			a.hint("skip the dead letters, or redrive them before you run 'jlq topic hide' (see 'jlq help dead'), or use --force")
 		default:
 			a.hint("run 'jlq topic hide' and let the groups finish consuming, or use --force")
 		}

@@ -12,11 +12,12 @@ topic, including its consumer offsets and dead letters. By default it is a dry r
 shows the affected data and any reasons to refuse. --execute performs the deletion.
 
 A partition must be hidden from producers and consumers, fully consumed by every
-registered group, and free of files that jlq did not create. A whole topic must also
-have no pending dead letters. Otherwise the exit code is 1. --force overrides these
-checks. If a writer or group member is using the partition, the exit code is 6, even
-with --force. On a cluster, a writer is noticed only if it appends during the second
-before the deletion.
+registered group, and free of pending dead letters and of files that jlq did not create.
+Otherwise the exit code is 1. --force overrides these checks. The dead letters of a deleted
+partition can still be listed and skipped, but not redriven.
+
+If a writer or group member is using the partition, the exit code is 6, even with --force.
+On a cluster, a writer is noticed only if it appends during the second before the deletion.
 
 Deleting the last partition keeps the topic, its offsets and its dead letters. Partition
 numbers are never reused. 'jlq delete' removes a whole topic that is not hidden, or any
@@ -44,7 +45,7 @@ func (a *app) topicDeleteCmd() *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&execute, "execute", false, "perform the deletion instead of showing a dry run")
-	cmd.Flags().BoolVar(&what.Force, "force", false, "also delete visible or unconsumed partitions")
+	cmd.Flags().BoolVar(&what.Force, "force", false, "also delete partitions that are visible, unconsumed or have dead letters")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print one JSON object")
 	return cmd
 }
