@@ -171,7 +171,8 @@ func (c *consumeCommand) finish(err error) error {
 	if c.invalid > 0 {
 		c.code = max(c.code, exitInvalid)
 	}
-	if !c.follow && c.code == exitOK && c.ui.Notices.Gaps.Cause() != nil { // A notice has named the cause.
+	incomplete := c.deadReported > 0 || c.ui.Notices.Gaps.Cause() != nil // A report or a notice has named the cause.
+	if !c.follow && c.code == exitOK && incomplete {
 		c.code = exitInvalid
 	}
 	if err == nil && c.code != exitOK {
@@ -237,6 +238,7 @@ func (c *consumeCommand) print(ctx context.Context) error {
 		default:
 			if halt, ok := errors.AsType[*jq.Halt](err); ok && halt.Code == exitOK && !halt.HasValue {
 				msg.Ack()
+				return nil // The exit code must still show the records that failed earlier.
 			}
 			return cmp.Or(jqError(c.path, rec.ID, err), explainKey(err))
 		}
