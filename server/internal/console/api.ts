@@ -45,6 +45,7 @@ declare namespace API {
       lag: number;
       lost: number;
       age_seconds: number;
+      hidden?: boolean;
       member?: Member;
       problem?: string;
     }[];
@@ -53,6 +54,7 @@ declare namespace API {
   };
   type Moved = { moved: { partition: number; from: number; to: number }[] };
   type DeadLetter = {
+    name: string;
     partition: string;
     offset: number;
     time: string;
@@ -62,7 +64,11 @@ declare namespace API {
     record_b64?: string;
   };
   type Partition = { partition: number; start: number; next: number; bytes: number; hidden?: string };
-  type Deletion = { partitions: { records: number; bytes: number; against?: string[] }[] };
+  type Deletion = {
+    partitions: { records: number; bytes: number; against?: string[] }[];
+    dead?: { group: string; records: number }[];
+    against?: string[];
+  };
   type Log = {
     name: string;
     kind: "topic" | "partition" | "file";

@@ -1,4 +1,5 @@
 // The logs that the tests read, made with the command line.
+import assert from "node:assert/strict";
 import { linkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { jlq, logs, sample, scratch } from "./harness.js";
@@ -25,7 +26,9 @@ export function topic(name) {
 
 /** Turns the first records of a log into dead letters. @param {string} log @param {string} group @param {number} count */
 export const fail = (log, group, count) =>
-  jlq(["consume", log, "-g", group, "-n", `${count}`, "--max-attempts", "1", "--exec", "exit 1"]);
+  assert.throws(() => jlq(["consume", log, "-g", group, "-n", `${count}`, "--max-attempts", "1", "--exec", "exit 1"]), {
+    status: 4,
+  });
 
 /** Makes a log of 100 million records in 20 MB: its 100 segments are hard links to one, so record N is {"n":N % 1e6}. */
 export function hugeLog() {

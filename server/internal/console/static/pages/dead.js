@@ -13,24 +13,25 @@ const shownCharacters = 2000;
 const decode = (base64) =>
   new TextDecoder("utf-8", { ignoreBOM: true }).decode(Uint8Array.from(atob(base64), (c) => c.charCodeAt(0)));
 
-/** @param {string[]} path of the group in the API @param {string} [id] of one dead letter; the default is all */
-function actions(path, id) {
-  const what = id ? `dead letter ${id}` : "all dead letters";
+/** @param {string[]} path of the group in the API @param {string} [name] of one dead letter; the default is all */
+function actions(path, name) {
+  const what = name ? `dead letter ${name}` : "all dead letters";
   /** @param {string} verb @param {string} done */
   const run = (verb, done) => async () => {
+    const body = name ? { ids: [name] } : { all: true };
     /** @type {{count: number}} */
-    const { count } = await call([...path, "dead", verb], { method: "POST", body: id ? { ids: [id] } : { all: true } });
+    const { count } = await call([...path, "dead", verb], { method: "POST", body });
     return `${done} ${plural(count, "dead letter")}.`;
   };
   return h(
     "span",
     "actions",
-    action(id ? "Redrive" : "Redrive all", {
+    action(name ? "Redrive" : "Redrive all", {
       title: `Redrive ${what}`,
       text: "A redriven record is delivered to this group again.",
       run: run("redrive", "Queued"),
     }),
-    action(id ? "Skip" : "Skip all", {
+    action(name ? "Skip" : "Skip all", {
       title: `Skip ${what}`,
       text: "A skipped record is no longer pending, and is not delivered to this group again.",
       run: run("skip", "Skipped"),
@@ -76,8 +77,8 @@ export function deadLettersCard(path, linked, signal) {
     const rows = table(
       letters,
       {
-        Record: ({ id, redriving }) => [
-          linked ? link(id, path.slice(0, 2), { at: id, record: id }) : id,
+        Name: ({ name, id, redriving }) => [
+          linked ? link(name, path.slice(0, 2), { at: id, record: id }) : name,
           redriving && badge("redriving", "warn"),
         ],
         [`Failed (${zone})`]: (letter) => time(letter.time),
@@ -86,7 +87,7 @@ export function deadLettersCard(path, linked, signal) {
           h("div", "problem", error),
           h("code", { class: "excerpt", tabindex: 0 }, data.slice(0, shownCharacters), data.length > shownCharacters && "…"),
         ],
-        ">Actions": ({ id }) => actions(path, id),
+        ">Actions": ({ name }) => actions(path, name),
       },
       empty("No dead letters", "Records that fail every attempt appear here."),
     );

@@ -122,7 +122,7 @@ export function groupTab(name, log, signal) {
     chart.setData([history.map(([at]) => at), history.map(([, lag]) => lag)]);
 
     const partitions = table(group.partitions, {
-      Partition: (p) => [`${p.partition}`, p.problem && h("div", "problem", p.problem)],
+      Partition: (p) => [`${p.partition}`, p.hidden && badge("hidden", "warn"), p.problem && h("div", "problem", p.problem)],
       Member: (p) => p.member?.name || p.member?.id || "–",
       ">Committed": (p) =>
         linked ? link(`${p.committed}`, ["logs", log.name], { at: recordID(log, p.partition, p.committed) }) : `${p.committed}`,

@@ -58,13 +58,20 @@ const deleteAction = (path, partition) =>
     text: "Its records are deleted permanently. Its number is never used again.",
     danger: true,
     fields: () =>
-      field("Delete even if it is visible or not fully consumed", h("input", { name: "force", type: "checkbox", value: "true" })),
+      field(
+        "Delete even if it is visible or not fully consumed, or has dead letters",
+        h("input", { name: "force", type: "checkbox", value: "true" }),
+      ),
     preview: async ({ force }, signal) => {
       /** @type {API.Deletion} */
       const plan = await call([...path, partition], { method: "DELETE", params: { force, dry_run: true }, signal });
       const [{ records, bytes: size, against = [] }] = plan.partitions;
-      const objections = against.map((reason) => `The partition ${reason}.`);
-      if (against.length && !force) throw new Error(objections.join(" "));
+      const objections = [
+        ...against.map((reason) => `The partition ${reason}.`),
+        ...(plan.dead ?? []).map((dead) => `Group ${dead.group} has ${plural(dead.records, "dead letter")} from it.`),
+        ...(plan.against ?? []).map((reason) => `${reason[0].toUpperCase()}${reason.slice(1)}.`),
+      ];
+      if (objections.length && !force) throw new Error(objections.join(" "));
       return [`This deletes ${plural(records, "record")} (${bytes(size)}).`, ...objections].map((text) => notice(text, "warn"));
     },
     run: async ({ force }) => {
