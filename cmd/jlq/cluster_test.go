@@ -63,7 +63,7 @@ func TestClusterLikeLocal(t *testing.T) {
 		0 consume -g billing $LOG
 		1 group reset $LOG billing 9999
 		1 group reset $LOG absent start
-		0 consume -g mailer -o -2 --max-attempts 1 --exec false $LOG
+		4 consume -g mailer -o -2 --max-attempts 1 --exec false $LOG
 		0 dead list --json $LOG
 		0 dead redrive -g mailer --all $LOG
 		0 consume -g mailer --offsets $LOG
@@ -87,6 +87,14 @@ func TestClusterLikeLocal(t *testing.T) {
 		0 consume -g billing -n 4 --ids $TOPIC/1
 		0 group commit --json $TOPIC billing shop-2@9
 		0 group show --json $TOPIC billing
+		4 consume -g mailer -o :1 --max-attempts 1 --exec false $TOPIC/1
+		4 consume -g mailer -o :1 --max-attempts 1 --exec false $TOPIC/2
+		2 dead skip -g mailer $TOPIC 0
+		0 dead skip -g mailer $TOPIC shop-2@0/0
+		0 topic hide $TOPIC 1
+		0 group show --json $TOPIC billing
+		0 group commit --json $TOPIC/1 billing end
+		0 group commit --json $TOPIC/1 mailer end
 	`) {
 		command, stdin, _ := strings.Cut(strings.TrimSpace(line), " < ")
 		if command == "" {

@@ -168,7 +168,7 @@ func fullQueue(t *testing.T, records int) (path, filler string) {
 func TestReserveDrainsFullDisk(t *testing.T) {
 	path, filler := fullQueue(t, 3)
 	_, stderr, code := runJLQ(t, "", "consume", "-g", "w", "--max-attempts", "1", "--exec", "test $JLQ_OFFSET != 2", path)
-	require.Zero(t, code, stderr)
+	require.Equal(t, 4, code, stderr)
 	require.Contains(t, stderr, "1 record dead-lettered")
 	require.ErrorIs(t, appendTo(filler, make([]byte, 512<<10)), unix.ENOSPC)
 	_, stderr, code = runJLQ(t, "", "trim", "--before", "end", "--execute", path)

@@ -16,7 +16,7 @@ func writeBackup(s *site) {
 	s.feed(records(0, 2), "append log")
 	s.jlq("roll log")
 	s.feed(records(2, 4), s.keyedAppend("0.5.0")+" log")
-	s.jlq("consume -g billing -n 1 --max-attempts 1 --exec false log")
+	s.makeLetters("consume -g billing -n 1 --max-attempts 1 --exec false log")
 	s.prints(records(1, 3), "consume -g billing -n 2 log")
 	s.jlq("config --segment-records 2 --keep-records 2 log")
 	update := "mirror log backup"

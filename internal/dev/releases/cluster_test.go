@@ -32,7 +32,7 @@ func writeCluster(s *site) {
 
 	s.jlq("topic create -p 2 " + orders)
 	s.feed(records(0, 1), "append --key user "+orders)
-	s.jlq("consume -g billing.eu -n 1 --max-attempts 1 --exec false " + orders)
+	s.makeLetters("consume -g billing.eu -n 1 --max-attempts 1 --exec false " + orders)
 	s.feed(records(1, 4), "append --key user "+orders)
 	s.jlq("mirror " + orders + " backup")
 

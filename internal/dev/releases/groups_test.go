@@ -26,6 +26,13 @@ func (s *site) hasLetters(log string, want ...letter) {
 	require.ElementsMatch(s.t, want, decode[letter](s.t, s.jlq("dead list --json "+log)))
 }
 
+// makeLetters runs a consume command that makes dead letters. Its exit code is 4, or 0 in releases up to 0.11.0.
+func (s *site) makeLetters(command string) {
+	s.t.Helper()
+	r := s.try("", command)
+	require.Contains(s.t, []int{0, 4}, r.code, "the exit code of jlq %s\n%s", command, r.stderr)
+}
+
 // writeTopic writes a topic with keyed records and a group. Partition 2 is hidden from producers, and 3 is deleted.
 func writeTopic(s *site) {
 	s.jlq("topic create -p 4 orders")
@@ -56,7 +63,7 @@ func checkTopic(s *site) {
 func writeGroups(s *site) {
 	s.feed(records(0, 6), "append log")
 	s.prints(records(0, 4), "consume -g billing -n 4 log")
-	s.jlq("consume -g mail -n 3 --max-attempts 1 --exec false log")
+	s.makeLetters("consume -g mail -n 3 --max-attempts 1 --exec false log")
 	s.jlq("dead redrive -g mail log 0")
 	s.jlq("dead skip -g mail log 1")
 	s.prints(records(0, 4), "consume -g crashed -n 4 log")

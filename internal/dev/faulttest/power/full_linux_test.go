@@ -70,6 +70,9 @@ func TestReserveServesTopic(t *testing.T) {
 					require.NoError(t, errors.Join(seekErr, filler.Truncate(size-kib<<10)))
 					out, err = exec.Command(jlq(t), args...).CombinedOutput()
 				}
+				if exit, ok := errors.AsType[*exec.ExitError](err); ok && args[0] == "consume" && exit.ExitCode() == 4 {
+					continue // It has made dead letters, which are counted below.
+				}
 				require.NoError(t, err, "%v: %s", args, out)
 			}
 			require.Equal(t, "0\n", run(t, jlq(t), "count", path))
