@@ -549,7 +549,7 @@ paths:
                 required: [count, dead]
                 properties:
                   count: {type: integer, description: All pending dead letters.}
-                  dead: {type: array, items: {type: object}, description: "The rows of `jlq dead list --json`. A record's ID is `partition`@`offset`."}
+                  dead: {type: array, items: {type: object}, description: "The rows of `jlq dead list --json`. `name` identifies a dead letter, and its record's ID is `partition`@`offset`."}
         default: {$ref: "#/components/responses/Error"}
   /v1/logs/{log}/groups/{group}/dead/redrive:
     parameters: [{$ref: "#/components/parameters/log"}, {$ref: "#/components/parameters/group"}]
@@ -565,6 +565,7 @@ paths:
     post:
       summary: Dismiss dead letters without delivering them
       operationId: skipDead
+      description: This also stops their redrive. Only a message that a client has already fetched can still be processed.
       requestBody: {$ref: "#/components/requestBodies/DeadLetters"}
       responses:
         "200": {$ref: "#/components/responses/Count"}
@@ -596,7 +597,7 @@ paths:
     delete:
       summary: Delete a partition of a topic and its records
       operationId: deletePartition
-      description: The status is 409 unless the partition is hidden from everyone and consumed by every group, or `force` is set.
+      description: The status is 409 unless the partition is hidden from everyone, is consumed by every group and has no pending dead letters, or `force` is set.
       parameters:
         - {$ref: "#/components/parameters/dry_run"}
         - {name: force, in: query, schema: {type: boolean}}
@@ -718,13 +719,13 @@ components:
       content: {application/json: {schema: {type: object, required: [receipts], properties: {receipts: {type: array, items: {type: string}}}}}}
     DeadLetters:
       required: true
-      description: Either `ids` or `all`. If an ID is not a pending dead letter, the status is 404 and the others are changed.
+      description: Either `ids` or `all`. If an ID is not a pending dead letter, the status is 404 and the others are changed. If one matches several, the status is 409, the error has their names, and nothing is changed.
       content:
         application/json:
           schema:
             type: object
             properties:
-              ids: {type: array, items: {type: string}, description: "Record IDs, such as `orders-0@42`."}
+              ids: {type: array, items: {type: string}, description: "Names of dead letters, such as `orders-0@42/7`. A record ID or an offset is enough if only one pending dead letter has it."}
               all: {type: boolean}
   responses:
     Count:

@@ -86,9 +86,11 @@ last line of the command's stderr. The default attempts take three seconds in al
 service --retry-for, such as 24h. Otherwise a short outage makes dead letters of its backlog.
 
 Dead letters are reported on stderr: on exit, and with -f also as they happen, at most once
-a minute. The exit code is 4 if --jq, a filter or -F failed on a record; dead letters from
---exec leave it 0. Without --fields, -F csv and -F tsv stop with code 4 at a key that the first
-record lacked. That record stays uncommitted, so the next run starts a new table with it.
+a minute. Without -f, the exit code is 4 if the run made a dead letter. With -f, it is 4 only
+if --jq, a filter or -F failed on a record.
+
+Without --fields, -F csv and -F tsv stop with code 4 at a key that the first record lacked.
+That record stays uncommitted, so the next run starts a new table with it.
 
 Keeping the order:
 

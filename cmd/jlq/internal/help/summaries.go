@@ -146,8 +146,8 @@ func summaries() map[string]summary {
 		}},
 		"jlq dead":         {note: letterNote},
 		"jlq dead list":    {letterNote, []commonFlag{{"group", "list only the dead letters of GROUP"}, json}},
-		"jlq dead redrive": {"OFFSET is an offset or record ID that 'jlq dead list' shows.", letters},
-		"jlq dead skip":    {"OFFSET is an offset or record ID that 'jlq dead list' shows.", letters},
+		"jlq dead redrive": {"NAME is a name or an offset that 'jlq dead list' shows.", letters},
+		"jlq dead skip":    {"NAME is a name or an offset that 'jlq dead list' shows.", letters},
 		"jlq delete": {"It also deletes the log's consumer groups, dead letters and settings.", []commonFlag{
 			{"execute", "delete instead of showing a dry run"},
 			{"force", "also delete unconsumed records, dead letters or a damaged log"},
@@ -284,7 +284,7 @@ EXPR tests fields, and joins the tests with && || ! and parentheses:
 		}},
 		"jlq topic delete": {"Without a PARTITION number, it deletes the whole topic.", []commonFlag{
 			{"execute", "delete instead of showing a dry run"},
-			{"force", "also delete visible or unconsumed partitions"},
+			{"force", "override the reasons to refuse, such as unconsumed records"},
 			json,
 		}},
 		"jlq topic hide":   {"No records are deleted. 'jlq topic unhide' reverses the change.", []commonFlag{from}},
