@@ -12,6 +12,7 @@ import (
 	"example.com/jlq/internal/record/recordfmt"
 	"example.com/jlq/internal/service/grammar"
 	"example.com/jlq/internal/service/render"
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/query"
 )
 
@@ -48,7 +49,7 @@ func (s *Server) count(c *call) error {
 	c.reject("by", checkGrouping(&query.Grouping{By: g.By}))
 	c.reject("stats", checkGrouping(&query.Grouping{By: g.By, Every: g.Every, Stats: g.Stats}))
 	c.reject("distinct", checkGrouping(g))
-	_, source, err := c.openInput(q.Range)
+	source, err := c.openBefore(q, parsed(&c.params, "before", nil, parseCursor))
 	if err != nil {
 		return err
 	}
@@ -82,6 +83,36 @@ func (s *Server) count(c *call) error {
 	}
 	reply.notes = q.found.notes()
 	return c.reply(reply)
+}
+
+// openBefore opens the records to count. If before is not nil, it limits q to those that precede this cursor. A partition
+// that the cursor lacks was added later, so none of its records count.
+func (c *call) openBefore(q *selection, before position.Set) (*query.Source, error) {
+	if before == nil {
+		_, source, err := c.openInput(q.Range)
+		return source, err
+	}
+	c.param("input", func(string) error { return errors.New("the parameter cannot be combined with before") })
+	l, err := c.openRange(q.Range)
+	if err != nil {
+		return nil, err
+	}
+	q.Spans, err = l.source.Spans(c.ctx, &q.Query)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := l.carried(before, q.Spans); err != nil {
+		return nil, err
+	}
+	issued := position.Set{}
+	for n, span := range q.Spans {
+		span.To = max(span.From, min(span.To, before[n].Offset))
+		q.Spans[n] = span
+		if isIssued(before[n]) {
+			issued[n] = before[n]
+		}
+	}
+	return l.source, c.confirm(l, issued)
 }
 
 // checkGrouping counts no records, which separates a fault of the request from one of the log.

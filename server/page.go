@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
@@ -135,9 +136,10 @@ func (s *Server) readPage(c *call) error {
 		StartPosition string       `json:"start_position"`
 		EndPosition   string       `json:"end_position"`
 		More          bool         `json:"more"`
+		Now           time.Time    `json:"now"`
 		Filter        *filterParts `json:"filter,omitempty"`
 		notes
-	}{records, offsetsOnly(start), offsetsOnly(end), start.String(), end.String(), page.More, q.parts, q.found.notes()})
+	}{records, offsetsOnly(start), offsetsOnly(end), start.String(), end.String(), page.More, q.now.UTC(), q.parts, q.found.notes()})
 }
 
 // cursorAt returns the cursor of a place and of the hidden partitions. It keeps the checks of saved

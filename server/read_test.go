@@ -206,6 +206,34 @@ func TestCount(t *testing.T) {
 	require.Contains(t, f.get("orders/fields?limit=3"), `"number":{"min":7,"max":9}`)
 }
 
+func TestCountBeforeCursor(t *testing.T) {
+	f := start(t)
+	require.JSONEq(t, `{"count":4}`, f.get("app/count?before=0:4"))
+	require.JSONEq(t, `{"count":2}`, f.get("app/count?before=0:4&offset=2:"))
+	require.JSONEq(t, `{"count":0}`, f.get("app/count?before=0:4&offset=6:"))
+	require.JSONEq(t, `{"count":10}`, f.get("app/count?before=0:99"))
+	require.JSONEq(t, `{"count":2}`, f.get("orders/count?before=0:2"), "the other partitions count as added later")
+	require.Contains(t, f.get("app/count?before=0:4&stats=n"), `"sum":6,`)
+	f.expect(http.StatusBadRequest, "GET app/count?before=7:1", "")
+
+	f.write("grown.jsonl", "{\"n\":1}\n{\"n\":2}\n")
+	end := decode[page](t, f.get("grown.jsonl/page")).EndPosition
+	f.write("grown.jsonl", "{\"n\":1}\n{\"n\":2}\n{\"n\":3}\n")
+	require.JSONEq(t, `{"count":2}`, f.get("grown.jsonl/count?before="+end))
+	f.expect(http.StatusBadRequest, "GET grown.jsonl/count?input=lines&before="+end, "")
+	f.write("grown.jsonl", "{\"n\":4}\n")
+	f.expect(http.StatusConflict, "GET grown.jsonl/count?before="+end, "")
+}
+
+func TestRelativeTimesCountFromNow(t *testing.T) {
+	f := start(t)
+	const now = "2026-01-02T12:10:00Z"
+	require.JSONEq(t, `{"count":4}`, f.get("app/count?since=-4m&now="+now))
+	require.JSONEq(t, `{"count":10}`, f.get("app/count?since=today&now="+now))
+	require.Contains(t, f.get("app/page?limit=0&now="+now), `"now":"`+now+`"`)
+	f.expect(http.StatusBadRequest, "GET app/count?now=today", "")
+}
+
 // Every real file is listed with an error, or is served as it is stored.
 func TestRealFiles(t *testing.T) {
 	paths, err := filepath.Glob(testplan.DataPath("*/*"))

@@ -40,6 +40,15 @@ func (p *params) timeSearch() (now time.Time, search reader.TimeRange) {
 	return now, reader.TimeRange{Field: field, Scan: p.flag("scan")}
 }
 
+// parseNow parses the time from which the relative times of a request count.
+func parseNow(text string) (time.Time, error) {
+	now, err := time.Parse(time.RFC3339, text)
+	if err != nil {
+		return now, errors.New("expected a time with a zone, such as 2026-03-02T08:00:00Z")
+	}
+	return now, nil
+}
+
 func (p *params) offsets(name string, now time.Time) query.Range {
 	all := query.Range{From: query.Bound{Kind: query.AtStart}, To: query.Bound{Kind: query.AtEnd}, Single: true}
 	return parsed(p, name, all, func(text string) (query.Range, error) { return query.ParseRange(text, now) })
@@ -50,6 +59,7 @@ func (p *params) selection() *selection {
 	q := &selection{}
 	q.Notify, p.selected = q.found.add, q
 	q.now, q.Times = p.timeSearch()
+	q.now = parsed(p, "now", q.now, parseNow).In(q.now.Location())
 	q.Range = p.offsets("offset", q.now)
 
 	parseTime := func(text string) (time.Time, error) { return grammar.Time(text, q.now) }
