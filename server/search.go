@@ -116,10 +116,14 @@ func (s *Server) search(c *call) error {
 	} else if len(absent) > 0 {
 		overall.add(newAPINotice("", s.catalog.paths, warningEvent(notice.FieldAbsent, "no record in the searched logs and times has the field %s", strings.Join(absent, " or "))))
 	}
-	return c.reply(map[string]any{
+	reply := map[string]any{
 		"count": count, "skipped": skipped, "searched": total - failed, "failed": failed, "warned": warned, "affected": affected,
 		"logs": logs, "problems": problems, "warnings": orEmpty(overall.Warnings), "notices": orEmpty(overall.Notices), "records": orEmpty(all.cut()),
-	})
+	}
+	if q.parts != nil {
+		reply["filter"] = q.parts
+	}
+	return c.reply(reply)
 }
 
 // searchLog sets r.Name once the log is open. It reads the time of every match, so the order of the log does not matter.
