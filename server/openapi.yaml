@@ -94,7 +94,7 @@ paths:
         {$ref: "#/components/parameters/grep"}, {$ref: "#/components/parameters/fixed"}, {$ref: "#/components/parameters/ignore_case"},
         {$ref: "#/components/parameters/decoded"},
         {$ref: "#/components/parameters/since"}, {$ref: "#/components/parameters/until"},
-        {$ref: "#/components/parameters/time_field"}, {$ref: "#/components/parameters/time_layout"}, {$ref: "#/components/parameters/zone"}, {$ref: "#/components/parameters/scan"},
+        {$ref: "#/components/parameters/time_field"}, {$ref: "#/components/parameters/time_layout"}, {$ref: "#/components/parameters/zone"}, {$ref: "#/components/parameters/now"}, {$ref: "#/components/parameters/scan"},
         {$ref: "#/components/parameters/on_bad"}, {$ref: "#/components/parameters/on_mismatch"}, {$ref: "#/components/parameters/truncate"},
         {$ref: "#/components/parameters/summary"},
         {name: logs, in: query, description: "A name, or a pattern such as `nginx/*`. `*` also matches slashes. The status is 404 if no log matches.", schema: {type: string}},
@@ -116,6 +116,7 @@ paths:
                   logs: {type: array, description: "The logs with matches, by name. `untimed` counts the matches without a time.", items: {required: [name, count], properties: {name: {type: string}, count: {type: integer}, untimed: {type: integer}}}}
                   problems: {type: array, description: "The first 20 logs of each of `failed`, `warned` and `affected`.", items: {allOf: [{$ref: "#/components/schemas/Notes"}], required: [name], properties: {name: {type: string}, error: {type: string}}}}
                   records: {type: array, description: "Newest first, and then those without a time.", items: {allOf: [{$ref: "#/components/schemas/Entry"}], required: [log], properties: {log: {type: string}}}}
+                  filter: {$ref: "#/components/schemas/FilterParts"}
         default: {$ref: "#/components/responses/Error"}
   /v1/logs/{log}:
     parameters: [{$ref: "#/components/parameters/log"}]
@@ -167,6 +168,7 @@ paths:
         - {$ref: "#/components/parameters/time_field"}
         - {$ref: "#/components/parameters/time_layout"}
         - {$ref: "#/components/parameters/zone"}
+        - {$ref: "#/components/parameters/now"}
         - {$ref: "#/components/parameters/scan"}
         - {$ref: "#/components/parameters/on_bad"}
         - {$ref: "#/components/parameters/on_mismatch"}
@@ -248,6 +250,7 @@ paths:
         - {$ref: "#/components/parameters/time_field"}
         - {$ref: "#/components/parameters/time_layout"}
         - {$ref: "#/components/parameters/zone"}
+        - {$ref: "#/components/parameters/now"}
         - {$ref: "#/components/parameters/scan"}
         - {$ref: "#/components/parameters/on_bad"}
         - {$ref: "#/components/parameters/on_mismatch"}
@@ -268,7 +271,7 @@ paths:
                 allOf:
                   - {$ref: "#/components/schemas/Notes"}
                   - type: object
-                    required: [records, start, end, start_position, end_position, more]
+                    required: [records, start, end, start_position, end_position, more, now]
                     properties:
                       records: {type: array, items: {$ref: "#/components/schemas/Entry"}}
                       start: {type: string, description: The cursor at which reading started. It continues in the other direction.}
@@ -276,6 +279,7 @@ paths:
                       start_position: {type: string, description: "`start` as a position."}
                       end_position: {type: string, description: "`end` as a position. Pass it as the `cursor` of the next page."}
                       more: {type: boolean, description: The page ended before the end of the range. The next page can be empty.}
+                      now: {type: string, format: date-time, description: The time from which relative times were counted.}
                       filter: {$ref: "#/components/schemas/FilterParts"}
         default: {$ref: "#/components/responses/Error"}
   /v1/logs/{log}/count:
@@ -299,10 +303,12 @@ paths:
         - {$ref: "#/components/parameters/time_field"}
         - {$ref: "#/components/parameters/time_layout"}
         - {$ref: "#/components/parameters/zone"}
+        - {$ref: "#/components/parameters/now"}
         - {$ref: "#/components/parameters/scan"}
         - {$ref: "#/components/parameters/on_bad"}
         - {$ref: "#/components/parameters/on_mismatch"}
         - {$ref: "#/components/parameters/input"}
+        - {name: before, in: query, description: "Count only the records before this cursor, such as the `end_position` of a page. It cannot be combined with `input`.", schema: {type: string}}
         - {name: by, in: query, description: "Fields to group by, such as `level(),user.id`, `pattern()` or `items[].name`.", schema: {type: string}}
         - {name: every, in: query, description: "The length of time buckets, such as `5m` or `1d`.", schema: {type: string}}
         - {name: top, in: query, description: Keep only this many of the largest groups., schema: {type: integer, minimum: 0}}
@@ -349,6 +355,7 @@ paths:
         - {$ref: "#/components/parameters/time_field"}
         - {$ref: "#/components/parameters/time_layout"}
         - {$ref: "#/components/parameters/zone"}
+        - {$ref: "#/components/parameters/now"}
         - {$ref: "#/components/parameters/scan"}
         - {$ref: "#/components/parameters/on_bad"}
         - {$ref: "#/components/parameters/on_mismatch"}
@@ -678,6 +685,7 @@ components:
     time_field: {name: time_field, in: query, description: The field that holds the timestamp. The default is detected., schema: {type: string}}
     time_layout: {name: time_layout, in: query, description: "The format of the timestamp, for strftime or Go, such as `%d/%m/%Y %H:%M:%S`. Most formats need none.", schema: {type: string}}
     zone: {name: zone, in: query, description: "The zone of times and buckets, such as `Europe/Berlin`.", schema: {type: string, default: UTC}}
+    now: {name: now, in: query, description: "The time from which `-5m`, `today` and other relative times count. Pass the `now` of a page to select the same range again.", schema: {type: string, format: date-time}}
     scan: {name: scan, in: query, description: "Find times by reading every record, which is exact in any order.", schema: {type: boolean}}
     on_bad: {name: on_bad, in: query, description: "Fail at a damaged record or one that a filter cannot parse, or skip it with a warning. `skip` also accepts the gaps that `jlq help warnings` lists. A blank line fails only if a record follows it and `fail` is passed explicitly.", schema: {type: string, enum: [fail, skip], default: fail}}
     on_mismatch: {name: on_mismatch, in: query, description: "`warn` returns records that do not match their checksum, with a notice. `fail` treats their block as damaged, so `on_bad` applies to it.", schema: {type: string, enum: [warn, fail], default: fail}}
