@@ -14,6 +14,9 @@ export const iconButton = (symbol, name, onclick) => button(symbol, onclick, { c
 /** @param {Child} label @param {string[]} path @param {import("./route.js").Params} [params] */
 export const link = (label, path, params) => h("a", { href: href(path, params) }, label);
 
+/** Returns a link to a log. If its name is too long, the end of the path stays in sight. @param {string} name @param {import("./route.js").Params} [params] */
+export const logLink = (name, params) => h("a", { class: "path-end", href: href(["logs", name], params), title: name }, name);
+
 /** @param {Child} label @param {"" | "good" | "warn" | "bad"} [tone] */
 export const badge = (label, tone = "") => h("span", `badge ${tone}`, label);
 
@@ -53,7 +56,10 @@ export function table(rows, columns, none) {
   if (!rows.length) return none;
   const align = (/** @type {string} */ heading) => (heading[0] === ">" ? "right" : "");
   const head = Object.keys(columns).map((heading) => h("th", align(heading), heading.replace(">", "")));
-  const cells = (/** @type {T} */ row) => Object.entries(columns).map(([heading, cell]) => h("td", align(heading), cell(row)));
+  const cells = (/** @type {T} */ row) =>
+    Object.entries(columns).map(([heading, cell]) =>
+      h("td", { class: align(heading), "data-label": heading.replace(">", "") }, cell(row)),
+    );
   const body = rows.map((row) => h("tr", {}, cells(row)));
   return h("div", { class: "table", tabindex: 0 }, h("table", {}, h("thead", {}, h("tr", {}, head)), h("tbody", {}, body)));
 }

@@ -38,7 +38,15 @@ export async function logPage(name, [tab = "", group], signal) {
   });
   const nav = h("nav", { class: "tabs", "aria-label": "Log" }, links);
   return [
-    h("header", "log-header", h("h1", {}, name), h("span", {}, kindBadges(log)), nav, h("span", "grow"), figures),
+    h(
+      "header",
+      "log-header",
+      h("h1", { class: "path-end", title: name }, name),
+      h("span", {}, kindBadges(log)),
+      nav,
+      h("span", "grow"),
+      figures,
+    ),
     tabs.find(({ path }) => path === tab)?.render(log, signal) ?? empty("There is no such page"),
   ];
 }

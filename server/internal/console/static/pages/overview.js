@@ -3,7 +3,7 @@ import { call } from "../api.js";
 import { readOnlyNotice } from "../dialog.js";
 import { h } from "../dom.js";
 import { bytes, number, rate, sum, time, zone } from "../format.js";
-import { badge, card, empty, link, polled, table, tiles } from "../ui.js";
+import { badge, card, empty, link, logLink, polled, table, tiles } from "../ui.js";
 import { createTopicAction } from "./partitions.js";
 
 const maxRows = 200;
@@ -49,7 +49,7 @@ export function overviewPage(signal) {
         table(
           matches.slice(0, maxRows),
           {
-            Name: (log) => [link(log.name, ["logs", log.name]), log.error && h("div", "problem", log.error)],
+            Name: (log) => [logLink(log.name), log.error && h("div", "problem", log.error)],
             Kind: kindBadges,
             ">Partitions": (log) => number(log.kind === "file" ? 1 : log.partitions.length),
             ">Records": (log) => (log.records === null ? "unknown" : number(log.records)),
