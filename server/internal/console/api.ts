@@ -1,7 +1,13 @@
 // The parts of the responses that the console reads. server/openapi.yaml is the contract.
 declare namespace API {
   type Access = { write: boolean; reason?: string };
-  type Notice = { code: string; message: string; affects_result: boolean };
+  type Notice = {
+    code: string;
+    message: string;
+    affects_result: boolean;
+    records?: Range & { partition: number };
+    omitted?: number;
+  };
   type FilterParts = { words: string[]; expression: string };
   type Notes = { skipped?: number; warnings?: string[]; notices?: Notice[]; filter?: FilterParts };
   type Entry = {
@@ -29,10 +35,12 @@ declare namespace API {
     start: string;
     end: string;
     more: boolean;
+    now: string;
   };
   type Found = Notes & { name: string; count: number; untimed?: number; error?: string };
   type Totals = { count: number; searched: number; failed: number; warned: number; warnings: string[] };
-  type Search = Totals & { logs: Found[]; problems: Found[]; records: (Entry & { log: string })[] };
+  type Search = Totals & { logs: Found[]; problems: Found[]; records: Hit[]; filter?: FilterParts };
+  type Hit = Entry & { log: string };
   type Histogram = Notes & { count: number; groups?: { time: string | null; "level()": string | null; count: number }[] };
   type Field = { path: string; coverage: number; types: Record<string, number>; distinct: number };
   type Group = { group: string; lag: number; age_seconds: number; dead_letters: number; active: boolean };

@@ -5,6 +5,8 @@ import "./generated.js";
 import "./explorer.js";
 import "./records.js";
 import "./long.js";
+import "./figures.js";
+import "./phone.js";
 import "./pages.js";
 import "./search.js";
 import "./changing.js";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
+import { appendFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { browserTest, enter, open, see, selected } from "./browser.js";
+import { browserTest, click, enter, open, see, selected } from "./browser.js";
 import { markup } from "./fixtures.js";
 import { logs } from "./harness.js";
 
@@ -45,4 +45,35 @@ browserTest("the search reports a log that it cannot search, and a wrong query",
   await see(page, "h2", "2 matching records");
   await enter(page, "Logs", "nothing*");
   await see(page, ".notice.bad", "no log has a name that matches");
+});
+
+browserTest("each result shows its match on a phone, and Back returns to the same result", async (page) => {
+  const filler = "the pump hums along ".repeat(60);
+  const turn = { id: "c".repeat(300), turn: { parts: [{ say: `${filler}a walrus came ${filler}` }] } };
+  const file = join(logs, "zoo-flat.jsonl");
+  writeFileSync(join(logs, "zoo-chat.jsonl"), `${JSON.stringify(turn)}\n`.repeat(30));
+  writeFileSync(file, `${line(1, "a Walrus")}${line(2, `${filler}walrus`)}${filler}walrus\n`);
+  await page.setViewportSize({ width: 375, height: 800 });
+  await open(page, ["search"], { logs: "zoo-*", where: "walrus" });
+  await page.waitForFunction(() => {
+    const showing = [...document.querySelectorAll(".hits .content")].filter((content) => {
+      const [box, mark] = [content, content.querySelector("mark")].map((element) => element?.getBoundingClientRect());
+      return box && mark && mark.right <= box.right && mark.bottom <= box.bottom;
+    });
+    return showing.length === 33;
+  });
+
+  const row = page.locator(".hits .row").nth(20);
+  await row.scrollIntoViewIfNeeded();
+  const [link, box] = [await row.getAttribute("href"), await row.boundingBox()];
+  await row.click();
+  await see(page, ".detail pre");
+  appendFileSync(file, line(3, "a newer walrus"));
+  await page.goBack();
+  await see(page, ".hits .row[aria-current]:focus");
+  await see(page, "h2", "33 matching records");
+  assert.equal(await page.locator(".hits :focus").getAttribute("href"), link);
+  await page.waitForFunction((y) => Math.abs((document.activeElement?.getBoundingClientRect().y ?? 0) - y) < 1, box?.y ?? 0);
+  await click(page, "Run");
+  await see(page, "h2", "34 matching records");
 });

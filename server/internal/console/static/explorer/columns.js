@@ -3,6 +3,7 @@ import { h } from "../dom.js";
 import { zone } from "../format.js";
 import { leaves, lookup, parse, unquote } from "../json.js";
 import { button, iconButton } from "../ui.js";
+import { mostlyNested } from "./record.js";
 
 // The usual names, in lower case without _ and -, for the action, the outcome, the target, the user and the client.
 // The names in the first group are preferred.
@@ -43,6 +44,9 @@ export function defaultColumns(entries) {
     return { path, needs };
   });
 }
+
+/** Reports whether a log with these records is listed as summaries. A log of requests keeps its fields. @param {API.Entry[]} entries */
+export const needSummaries = (entries) => mostlyNested(entries) && !defaultColumns(entries).length;
 
 /** Returns the characters that automatic columns must leave for the messages, or 0 if there are none. @param {API.Entry[]} entries */
 export function messageWidth(entries) {

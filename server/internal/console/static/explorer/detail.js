@@ -1,5 +1,6 @@
 // One whole record, with the records around it in its partition.
 import { download, page } from "../api.js";
+import { copy } from "../clipboard.js";
 import { fill, h, multiline } from "../dom.js";
 import { bytes, plural, time, zone } from "../format.js";
 import { leaves, parse, unquote } from "../json.js";
@@ -112,7 +113,6 @@ export async function recordDetail(log, id, signal, on) {
   );
   fitColumns(context, records);
 
-  const copy = async () => navigator.clipboard.writeText(entry.data);
   const save = async () => {
     if (await isReplaced(log.name, reference(entry), signal)) throw new Error("The log no longer has this record. Use Copy.");
     const params = { offset: entry.id, limit: 1, on_mismatch: "warn" };
@@ -132,7 +132,9 @@ export async function recordDetail(log, id, signal, on) {
     h(
       "div",
       "actions",
-      button("Copy", () => toast(copy(), altered ? "Copied the record, with invalid UTF-8 replaced." : "Copied the record.")),
+      button("Copy", () =>
+        toast(copy(entry.data), altered ? "Copied the record, with invalid UTF-8 replaced." : "Copied the record."),
+      ),
       button("Download", () => toast(save(), "Downloaded the record.")),
       log.audit && button("Download proof", () => downloadProof(log, entry.id)),
       button("Show without filters", () => on.reveal(reference(entry))),

@@ -7,19 +7,21 @@ import { badge, button, empty, failure, iconButton, load, notice } from "../ui.j
 import { recordDetail } from "./detail.js";
 import { exportRecords } from "./export.js";
 import { fieldsPanel } from "./fields.js";
+import { trackFigures } from "./figures.js";
 import { highlight } from "./highlight.js";
 import { histogram } from "./histogram.js";
 import { isDiverged, isReplaced, reference, withoutChecksum } from "./identity.js";
 import { RecordList } from "./list.js";
+import { notesPanel } from "./notes.js";
 import { patterns } from "./patterns.js";
-import { hiddenRecord, idAt, locate, measure, parseCursor } from "./position.js";
-import { hasQuery, narrow, noQuery, queryForm, selection, zoneParam } from "./query.js";
+import { distance, hiddenRecord, idAt, locate, measure, parseCursor } from "./position.js";
+import { hasQuery, hasRelativeTime, narrow, noQuery, queryForm, selection, zoneParam } from "./query.js";
 import { follow } from "./tail.js";
 import { RecordWindow, rowParams } from "./window.js";
 
 /** @typedef {import("./query.js").View} View */
+/** @typedef {{range: import("./position.js").Extent, figures: ReturnType<typeof trackFigures>}} Measured */
 
-const maxWarnings = 10;
 const sampleSize = 50; // The last records of a log, which decide whether the results of a query get summaries.
 
 /** The parameters that replace the records in their stored order, all unset. */
@@ -30,10 +32,8 @@ export function explorer(log, signal) {
   const path = JSON.stringify(current().path);
   /** What is on the screen. Besides the query and the layout, it has "at" (the top of the list), "record" and "live". @type {View} */
   let view = {};
-  /** @type {Promise<import("./position.js").Extent>} */
-  let extent;
-  /** Aborts when the query changes. @type {AbortSignal} */
-  let querySignal;
+  /** The current query, once its range is measured. @type {Promise<Measured>} */
+  let measured;
   /** @type {RecordWindow | undefined} */
   let records;
   const [newQuery, newPosition, newTail, newRecord, newSave] = Array.from({ length: 5 }, () => latest(signal));
@@ -78,37 +78,14 @@ export function explorer(log, signal) {
     same: (path, json) => search({ ...noQuery, ...inOrder, where: narrow("", path, json, true) }),
   };
 
-  const notes = h("div", "notes");
-  /** The messages of the current query, by their code. @type {Map<string, Set<string>>} */
-  const warnings = new Map();
-  let skipped = 0;
-  /** @param {API.Notes} more */
-  function addNotes(more) {
-    parts ??= more.filter;
-    if (parts) onparts();
-    // Requests overlap to an unknown degree, so the largest count is a lower bound.
-    skipped = Math.max(skipped, more.skipped ?? 0);
-    // Each code has its own limit, so that many invalid lines cannot hide a checksum mismatch.
-    for (const { code, message } of more.notices ?? []) {
-      const shown = warnings.get(code) ?? new Set();
-      if (!shown.has(message)) shown.add(shown.size < maxWarnings ? message : `More warnings of the kind ${code} are not shown.`);
-      warnings.set(code, shown);
-    }
-    const messages = [...warnings.values()].flatMap((shown) => [...shown]);
-    const lines = [...(skipped ? [`Skipped at least ${plural(skipped, "invalid or damaged record")}.`] : []), ...messages];
-    const scan = button("check every record", () => go({ scan: "1" }));
-    const items = lines.map((line) =>
-      h(
-        "p",
-        {},
-        line.split("pass scan=true").map((part, i) => [i > 0 && scan, part]),
-      ),
-    );
-    patch(notes, items.length > 0 && h("div", { class: "notice warn", role: "status", tabindex: 0 }, items));
-  }
+  const notes = notesPanel(() => go({ scan: "1" }));
 
-  /** Shows a warning of the console itself. @param {string} message */
-  const warn = (message) => addNotes({ notices: [{ code: "console", message, affects_result: false }] });
+  /** Takes what the server says about the query along with some records. @param {API.Notes} answer @param {boolean} first of this list */
+  function addNotes(answer, first) {
+    parts ??= answer.filter;
+    if (parts) onparts();
+    notes.addPage(answer, first);
+  }
 
   /** When the list last started again. @type {number[]} */
   let restarts = [];
@@ -126,7 +103,7 @@ export function explorer(log, signal) {
     const effect = log.files
       ? "Its record IDs have changed, so the list starts again."
       : "The list shows only its new records, so the last of the old ones may have been missed.";
-    warn(`${log.name} was rotated or replaced. ${effect}`);
+    notes.warn("rotation", `${log.name} was rotated or replaced. ${effect}`);
   }
 
   const pastEnd = notice("No matching record is that late, so the list shows the end. A time without a date means today.");
@@ -136,7 +113,7 @@ export function explorer(log, signal) {
 
   const form = queryForm(search);
   const fields = fieldsPanel(log, signal, filter, { ...onField, found: form.learn });
-  const chart = histogram(log, signal, { search, jump, filter, notes: addNotes });
+  const chart = histogram(signal, { search, jump, filter });
   const list = new RecordList(signal, {
     select(entry, open) {
       if (view.live) pause();
@@ -147,8 +124,9 @@ export function explorer(log, signal) {
     },
     async seek(fraction) {
       if (view.live) pause();
-      const at = fraction === 0 ? "start" : fraction === 1 ? "" : idAt(log, await extent, fraction);
+      const at = fraction === 0 ? "start" : fraction === 1 ? "" : idAt(log, (await measured).range, fraction);
       save({ at });
+      if (!at && hasRelativeTime(view)) runQuery();
       showRecords(true);
     },
     scroll(entry) {
@@ -156,7 +134,7 @@ export function explorer(log, signal) {
       save({ at: entry && reference(entry) });
     },
     change: go,
-    warn,
+    warn: (message) => notes.warn("columns", message),
   });
 
   const place = h("input", {
@@ -177,7 +155,14 @@ export function explorer(log, signal) {
   const fieldsButton = button("Fields", () => fields.element.classList.toggle("open"), { class: "narrow" });
   const ends = [button("Start", () => jump("start")), button("End", () => jump(""))];
   const toggles = { patterns: button("Patterns", togglePatterns), wrap: button("Wrap", toggleWrap) };
-  const tools = [Object.values(toggles), button("Export", () => exportRecords(log, selection(view), view.sort))];
+  const tools = [Object.values(toggles), button("Export", exportList)];
+  async function exportList() {
+    const now = await measured.then(
+      ({ range }) => range.now,
+      () => undefined, // The export meets the same error, and reports it.
+    );
+    exportRecords(log, { ...selection(view), now }, view.sort);
+  }
   // On a phone, the records come first, and this button shows the chart and the other controls.
   const unfold = button("Tools", toggleTools, { class: "phone", "aria-expanded": "false" });
   function toggleTools() {
@@ -216,42 +201,76 @@ export function explorer(log, signal) {
 
   function runQuery() {
     const signal = newQuery();
-    querySignal = signal;
     const query = selection(view);
     form.show(view);
-    warnings.clear();
-    skipped = 0;
+    notes.clear();
+    chart.wait();
+    fields.wait();
     parts = undefined;
-    addNotes({});
-    const findNow = highlight(panes, view, () => parts?.words ?? [], signal, warn);
+    const fail = (/** @type {string} */ message) => notes.warn("highlight", message);
+    const findNow = highlight(panes, view, () => parts?.words ?? [], signal, { fail });
     /** The words of a filter arrive with the first records. @type {Promise<void>} */
     const wordsKnown = new Promise((resolve) => {
       onparts = resolve;
       if (!view.where) resolve();
     });
     find = findNow && ((texts) => wordsKnown.then(() => findNow(texts)));
-    extent = measure(log, query, signal);
-    extent.then(
-      (extent) => Promise.all([chart.load(query, extent, signal), fields.load(query, signal)]),
-      () => {}, // showRecords reports it.
-    );
+    measured = measure(log, query, signal).then((range) => {
+      const shown = { chart, fields, notes, isLive: () => Boolean(view.live) };
+      return { range, figures: trackFigures(log, { ...query, now: range.now }, range, signal, shown) };
+    });
+    measured.catch(() => {
+      if (signal.aborted) return;
+      // showRecords reports the error.
+      chart.clear();
+      fields.clear();
+    });
+  }
+
+  /**
+   * Brings the figures up to date with what no page of the list shows: a trim, and new records if the list is not in stored order.
+   * @param {Measured} measured @param {AbortSignal} signal
+   */
+  async function checkEnds({ range, figures }, signal) {
+    const start = parseCursor((await page(log.name, { limit: 0 }, signal)).start);
+    if (distance(range.from, start) > 0) {
+      range.from = start;
+      figures.refresh();
+    }
+    if (view.sort || view.patterns) figures.advance(await page(log.name, { limit: 0, reverse: true }, signal));
   }
 
   /** @param {boolean} [roughly] the user has chosen a part of the log, and not a record */
   async function showRecords(roughly) {
     const signal = newPosition();
     const { at, live, sort } = view;
-    const query = selection(view);
+    const selected = selection(view);
     newTail();
+    notes.clearList();
     showLive();
     pastEnd.remove();
     fill(sorting);
     fill(missed);
     list.wait();
     try {
-      const range = await extent;
-      if (view.patterns) return list.replace(await patterns(log, query, signal, choosePattern, addNotes));
-      const loaded = new RecordWindow(log.name, { ...query, sort }, signal, addNotes, replaced);
+      const { range, figures } = await measured;
+      // All requests count relative times from one moment, so that the list and the figures have the same records.
+      const query = { ...selected, now: range.now };
+      if (!at || sort || view.patterns) await checkEnds({ range, figures }, signal);
+      if (view.patterns) {
+        const counted = { ...query, before: figures.before() };
+        return list.replace(await patterns(log, counted, signal, choosePattern, (answer) => addNotes(answer, true)));
+      }
+      let pages = 0;
+      /** @param {API.Page} result */
+      const onpage = (result) => {
+        if (figures.advance(result)) {
+          notes.outdate();
+          pastEnd.remove();
+        }
+        addNotes(result, pages++ === 0);
+      };
+      const loaded = new RecordWindow(log.name, { ...query, sort }, signal, onpage, replaced);
       // A position from before a rotation cannot be located in a set of files.
       if (at && !live && log.files && (await isReplaced(log.name, at, signal))) return replaced();
       const cursor = at && !live && !sort ? await locate(log, range, withoutChecksum(at), signal) : undefined;
@@ -265,14 +284,13 @@ export function explorer(log, signal) {
       if (sort) fill(sorting, notice([`Sorted by ${sort}.${cut || ""}`, unsort], cut ? "warn" : ""));
       while (!loaded.entries.length && loaded.moreBefore) await loaded.extend(true);
       const whole = !loaded.entries.length && (query.since || query.until) ? await measure(log, {}, signal) : undefined;
-      if (cursor?.startsWith("@") && !first && loaded.entries.length) notes.after(pastEnd);
-      if (cursor && !roughly) await explainMiss(withoutChecksum(at), loaded.entries, signal);
+      if (cursor?.startsWith("@") && !first && loaded.entries.length) notes.element.after(pastEnd);
+      if (cursor && !roughly) await explainMiss(query, withoutChecksum(at), loaded.entries, signal);
       records = loaded;
-      if (!at && !sort) range.to = parseCursor(loaded.tail); // The log may have grown.
       list.show(loaded, range, signal, first);
       list.select(view.record);
       if (!loaded.entries.length) list.explain(nothing(whole?.times));
-      if (view.live) await tail(loaded, query);
+      if (view.live) await tail(loaded, query, onpage);
     } catch (error) {
       if (signal.aborted) return;
       if (isDiverged(error)) return replaced();
@@ -296,10 +314,13 @@ export function explorer(log, signal) {
     }
   }
 
-  /** Says so if the query hides the record at a place. @param {string} place @param {API.Entry[]} listed @param {AbortSignal} signal */
-  async function explainMiss(place, listed, signal) {
+  /**
+   * Says so if the query hides the record at a place.
+   * @param {import("../route.js").Params} query @param {string} place @param {API.Entry[]} listed @param {AbortSignal} signal
+   */
+  async function explainMiss(query, place, listed, signal) {
     if (!hasQuery(view)) return;
-    const entry = await hiddenRecord(log, selection(view), place, signal);
+    const entry = await hiddenRecord(log, query, place, signal);
     if (!entry || listed.some(({ id }) => id === entry.id)) return;
     const reveal = button("Show it without filters", () => jump(reference(entry), noQuery));
     fill(missed, notice([`The filter hides record ${place}.`, reveal], "warn"));
@@ -314,24 +335,13 @@ export function explorer(log, signal) {
     return empty("No records match", times && [`${span}A time without a date means today.`, h("br")], clear);
   }
 
-  /** @param {RecordWindow} loaded @param {import("../route.js").Params} query */
-  async function tail(loaded, query) {
+  /** @param {RecordWindow} loaded @param {import("../route.js").Params} query @param {(page: API.Page) => void} onpage */
+  async function tail(loaded, query, onpage) {
     const signal = newTail();
-    let stale = false;
-    const timer = setInterval(async () => {
-      if (!stale || chart.resting() || document.hidden) return;
-      stale = false;
-      // If this fails, so does the tail, which reports it.
-      const grown = await measure(log, selection(view), signal).catch(() => undefined);
-      if (grown) chart.load(query, Object.assign(await extent, grown), querySignal);
-    }, 3000);
-    signal.addEventListener("abort", () => clearInterval(timer));
+    list.follow(signal);
     await follow(log.name, query, loaded, signal, {
-      grown() {
-        stale = true;
-        list.showEnd();
-      },
-      notes: addNotes,
+      grown: () => list.showEnd(),
+      page: onpage,
       connected: (up) => patch(liveState, up ? badge("live", "good") : badge("reconnecting", "warn")),
     });
   }
@@ -342,7 +352,9 @@ export function explorer(log, signal) {
     save({ live: "" });
     showLive();
     fill(liveState, badge("paused"));
-    if (records) records.moreAfter = true;
+    if (!records) return;
+    records.moreAfter = true;
+    if (!records.entries.length) list.explain(nothing());
   }
 
   function showLive() {
@@ -358,10 +370,14 @@ export function explorer(log, signal) {
     view = current().params;
     const changed = (/** @type {string[]} */ names) => names.some((name) => (old[name] || "") !== (view[name] || ""));
     if (view.sort || view.patterns || view.related) view.live = ""; // None of them can follow the log.
-    const queried = reload === "query" || changed(Object.keys(noQuery)) || zoneParam(old) !== zoneParam(view);
+    const moved = Boolean(reload) || changed(["at", "live", "sort", "patterns"]);
+    // The end of a range such as the last five minutes is the present one.
+    const renewed = moved && !view.at && hasRelativeTime(view);
+    const queried = reload === "query" || renewed || changed(Object.keys(noQuery)) || zoneParam(old) !== zoneParam(view);
     for (const [name, toggle] of Object.entries(toggles)) toggle.ariaPressed = `${Boolean(view[name])}`;
     if (queried) runQuery();
-    if (queried || reload || changed(["at", "live", "sort", "patterns"])) showRecords();
+    if (queried || moved) showRecords();
+    if (changed(["columns"])) notes.warn("columns");
     if (queried || changed(["columns", "wrap", "sort"])) list.arrange(view, queried);
     if (queried || changed(["record"])) showRecord();
   }
@@ -377,7 +393,7 @@ export function explorer(log, signal) {
 
   addEventListener("hashchange", () => update(), { signal });
   addEventListener("keydown", onkeydown, { signal });
-  const results = h("div", "results", chart.element, notes, sorting, missed, toolbar, list.element);
+  const results = h("div", "results", chart.element, notes.element, sorting, missed, toolbar, list.element);
   const panes = h("div", "panes", results, recordPanel, fields.element);
   const element = h("div", "explorer", form.element, panes);
   update("query");

@@ -8,7 +8,7 @@ import { h } from "../dom.js";
  */
 
 const patience = 15000; // Milliseconds for one batch of texts.
-const searched = ".sheet .cells, .leaves dt, .leaves .value, .detail pre";
+const searched = ".sheet .cells, .hits :is(.level, .cells), .leaves dt, .leaves .value, .detail pre";
 
 // The content security policy accepts a script's URL only from a policy. This one can name no other script.
 const url = new URL("matcher.js", import.meta.url).href;
@@ -29,17 +29,17 @@ function compile(text, regex, matchCase) {
  * same matches in other texts, or undefined if there is no search.
  * @param {HTMLElement} root @param {import("./query.js").View} view
  * @param {() => string[]} words of the filter, which arrive with the first records
- * @param {AbortSignal} signal @param {(why: string) => void} onfail
+ * @param {AbortSignal} signal @param {{fail: (why: string) => void, marked?: () => void}} on
  * @returns {Find | undefined}
  */
-export function highlight(root, { where, grep, regex, match_case }, words, signal, onfail) {
+export function highlight(root, { where, grep, regex, match_case }, words, signal, on) {
   if (!grep && !where) return;
   /** @type {RegExp[]} */
   let search;
   try {
     search = grep ? [compile(grep, Boolean(regex), Boolean(match_case))] : [];
   } catch {
-    onfail("Matches are not highlighted, because the browser cannot read this regular expression.");
+    on.fail("Matches are not highlighted, because the browser cannot read this regular expression.");
     return;
   }
   const worker = new Worker(script, { type: "module" });
@@ -57,7 +57,7 @@ export function highlight(root, { where, grep, regex, match_case }, words, signa
       worker.postMessage({ patterns, texts });
       const timer = window.setTimeout(() => {
         worker.terminate();
-        onfail("Matches are not highlighted, because the search takes the browser too long.");
+        on.fail("Matches are not highlighted, because the search takes the browser too long.");
       }, patience);
       pending.push({ resolve, timer });
     });
@@ -88,6 +88,7 @@ export function highlight(root, { where, grep, regex, match_case }, words, signa
         match.replaceWith(h("mark", "match", new Text(match.data)));
       }
     }
+    on.marked?.();
     mark();
   }
   const observer = new MutationObserver(mark);

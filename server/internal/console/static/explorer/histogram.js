@@ -1,43 +1,20 @@
-// The number of matching records over time, stacked by level.
-import { call } from "../api.js";
+// The number of matching records, and a chart of them over time, stacked by level.
 import { color, timeChart } from "../chart.js";
-import { fill, h, patch, reserved, visible } from "../dom.js";
+import { fill, h, patch, reserved } from "../dom.js";
 import { number, plural, sum, time, timestamp, zone, zoneOffset } from "../format.js";
 import { button, failure } from "../ui.js";
 import uPlot from "../vendor/uPlot.esm.js";
-import { endRecords } from "./position.js";
+import { steps, units } from "./buckets.js";
 import { levels } from "./query.js";
 
 const stack = ["none", ...levels]; // From the bottom up.
-const maxBars = 120;
 const minShare = 0.025; // Of the tallest bar. A level with fewer records is drawn this high, so that it can be seen.
-const units = { ms: 1, s: 1e3, m: 60e3, h: 3600e3, d: 86400e3 };
-const steps = Object.entries({
-  ms: [1, 10, 50, 200],
-  s: [1, 2, 5, 10, 30],
-  m: [1, 2, 5, 10, 30],
-  h: [1, 3, 6, 12],
-  d: [1, 2, 7, 30, 90, 365, 3650],
-}).flatMap(([unit, sizes]) => sizes.map((n) => ({ every: n + unit, ms: n * units[/** @type {keyof units} */ (unit)] })));
-
-// The user has asked for neither levels nor times, and the summary and the legend count the records that lack them.
-const needless = /no counted record has a recognized level|no time was found in \d+ of \d+ records/;
-
-/** @param {number[]} times */
-const limits = (times) => times.reduce(([min, max], at) => [Math.min(min, at), Math.max(max, at)], [Infinity, -Infinity]);
-
-/** @param {number[]} times */
-function stepFor(times) {
-  const [min, max] = limits(times);
-  return steps.find((step) => (max - min) / step.ms < maxBars) ?? steps[steps.length - 1];
-}
 
 /**
- * @param {API.Log} log @param {AbortSignal} signal
- * @param {{search: (changes: import("./query.js").View) => void, jump: (time: string) => void, filter: import("./record.js").OnFilter,
- *   notes: (notes: API.Notes) => void}} on
+ * @param {AbortSignal} signal
+ * @param {{search: (changes: import("./query.js").View) => void, jump: (time: string) => void, filter: import("./record.js").OnFilter}} on
  */
-export function histogram(log, signal, on) {
+export function histogram(signal, on) {
   /** The count of each level in each bar. @type {number[][]} */
   let bars = [];
   let start = 0;
@@ -45,12 +22,14 @@ export function histogram(log, signal, on) {
   let step = steps[0];
   /** The query that the bars count. @type {import("../route.js").Params} */
   let counted = {};
-  let restUntil = 0;
+  /** Why some records are in no bar. */
+  let remark = "";
   // The bars that the keyboard has selected.
   let anchor = -1;
   let lead = -1;
 
   const summary = h("span", "summary");
+  const problem = h("span", "trouble");
   const legend = h("span", "legend");
   const caption = h("span", "caption");
   const plot = h("div", {
@@ -79,7 +58,7 @@ export function histogram(log, signal, on) {
   const element = h(
     "section",
     { class: "histogram", "aria-label": "Histogram" },
-    h("header", {}, summary, h("span", "grow"), legend, zoomButton),
+    h("header", {}, summary, problem, h("span", "grow"), legend, zoomButton),
     plot,
     caption,
   );
@@ -137,19 +116,18 @@ export function histogram(log, signal, on) {
     event.preventDefault();
   });
 
-  /** @param {NonNullable<API.Histogram["groups"]>} groups with a time @param {number[]} times to cover */
-  function draw(groups, times) {
-    const [min, max] = limits(times);
+  /** @param {import("./buckets.js").Bucket[]} buckets @param {number[]} limits of the times to cover */
+  function draw(buckets, [min, max]) {
     // The server decides where buckets start.
-    const known = Date.parse(groups[0]?.time ?? "");
+    const known = buckets[0]?.start;
     startOffset = zoneOffset(known);
     start = known - Math.ceil((known - min - drift(min)) / step.ms) * step.ms;
-    const last = Math.max((max + drift(max) - start) / step.ms, (Date.parse(groups.at(-1)?.time ?? "") - start) / step.ms + 0.5);
-    bars = Array.from({ length: groups.length && Math.floor(last) + 1 }, () => stack.map(() => 0));
-    for (const group of groups) {
-      bars[Math.round((Date.parse(group.time ?? "") - start) / step.ms)][stack.indexOf(group["level()"] ?? "none")] +=
-        group.count;
-    }
+    const barOf = (/** @type {import("./buckets.js").Bucket} */ bucket) => Math.round((bucket.start - start) / step.ms);
+    const last = buckets.length
+      ? Math.max(Math.floor((max + drift(max) - start) / step.ms), barOf(buckets[buckets.length - 1]))
+      : -1;
+    bars = Array.from({ length: last + 1 }, () => stack.map(() => 0));
+    for (const bucket of buckets) bars[barOf(bucket)][stack.indexOf(bucket.level ?? "none")] += bucket.count;
     plot.hidden = zoomButton.hidden = !bars.length;
     // An empty bar at the end makes room for the last real one.
     const columns = bars.length ? [...bars, []] : [];
@@ -161,50 +139,44 @@ export function histogram(log, signal, on) {
     select(-1, -1);
   }
 
-  /** @param {import("../route.js").Params} query @param {import("./position.js").Extent} extent @param {AbortSignal} signal */
-  async function load(query, extent, signal) {
-    element.ariaBusy = "true";
-    await visible(signal); // A count reads the whole range, and holds one of the browser's six connections meanwhile.
-    const started = performance.now();
-    try {
-      let { times } = extent;
-      let tried;
-      /** @type {API.Histogram} */
-      let result;
-      let groups;
-      // The ends of a log that is out of order understate its time range. The counts then reveal it.
-      do {
-        tried = stepFor(times);
-        const buckets = times.length ? { every: tried.every, by: "level()" } : {};
-        result = await call(["logs", log.name, "count"], { params: { ...query, ...buckets }, signal });
-        groups = result.groups?.filter((group) => group.time) ?? [];
-        if (groups.length) times = limits([...times, ...groups.map((group) => Date.parse(group.time ?? ""))]);
-      } while (stepFor(times).ms > tried.ms * 2);
-      step = tried;
-      counted = query;
-      draw(groups, times);
-      const notices = result.notices?.filter(({ message }) => !needless.test(message));
-      on.notes({ skipped: result.skipped, notices });
-      const untimed = result.count - sum(groups, (group) => group.count);
-      const why = times.length ? `${number(untimed)} without a time` : `no timestamps in the first or last ${endRecords} records`;
-      fill(summary, h("strong", {}, plural(result.count, "record")), untimed > 0 && h("span", "muted", why));
-    } catch (error) {
-      if (signal.aborted) return;
-      clear(failure(error, () => load(query, extent, signal)));
-    }
-    restUntil = performance.now() + 10 * (performance.now() - started);
-    element.ariaBusy = null;
-  }
-
-  /** @param {import("../dom.js").Child} [content] */
-  function clear(content) {
+  function clear() {
     draw([], []);
-    fill(summary, content);
+    fill(summary);
+    fill(problem);
     element.ariaBusy = null;
   }
 
-  /** Reports whether a live tail should defer the next count, which keeps a large log from being read all the time. */
-  const resting = () => Boolean(element.ariaBusy) || performance.now() < restUntil;
+  return {
+    element,
+    clear,
 
-  return { element, load, clear, resting };
+    /** Dims the bars of the last query until the new ones arrive. */
+    wait() {
+      fill(summary);
+      fill(problem);
+      element.ariaBusy = "true";
+    },
+
+    /** @param {import("./buckets.js").Counts} counts @param {import("../route.js").Params} query that they count */
+    show(counts, query) {
+      ({ step, remark } = counts);
+      counted = query;
+      draw(counts.buckets, counts.times);
+      fill(problem);
+      element.ariaBusy = null;
+    },
+
+    /** @param {import("./total.js").Total["value"]} total */
+    showTotal(total) {
+      if (!total) return;
+      const text = `${total.exact ? "" : "At least "}${plural(total.count, "record")}`;
+      patch(summary, h("strong", {}, text), remark && h("span", "muted", remark));
+    },
+
+    /** Reports that a count has failed. The bars of an earlier count of this query stay. @param {unknown} error @param {() => void} retry */
+    fail(error, retry) {
+      if (element.ariaBusy) clear();
+      patch(problem, failure(error, retry));
+    },
+  };
 }

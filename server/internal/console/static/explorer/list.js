@@ -2,7 +2,7 @@
 // moves with it, and a slider takes the place of the scroll bar. Only the rows in sight are in the document.
 import { fill, h, reserved } from "../dom.js";
 import { failure, loading, message } from "../ui.js";
-import { defaultColumns, headings, messageWidth, splitColumns } from "./columns.js";
+import { defaultColumns, headings, messageWidth, needSummaries, splitColumns } from "./columns.js";
 import { reference } from "./identity.js";
 import { distance } from "./position.js";
 import { hasQuery } from "./query.js";
@@ -12,7 +12,6 @@ const rowHeight = 24; // The height of .row in the style sheet. A wrapped row ca
 const characterWidth = 7.25; // In pixels, of the font of .row.
 const margin = 60; // Rows from an end of the window at which the next page is loaded.
 const maxWidth = 80; // Of a column, in characters.
-const liveInterval = 200; // Milliseconds between redraws during a live tail.
 
 /** @typedef {import("./window.js").RecordWindow} RecordWindow */
 
@@ -50,13 +49,15 @@ export class RecordList {
   #logSummarized;
   /** The characters that automatic columns leave for the message. Like the widths, it only grows until the next query. */
   #messageWidth = 0;
-  #scrollTop = 0;
+  /** The scroll position and the height of the list when it was last drawn. */
+  #drawn = { scrollTop: 0, clientHeight: 0 };
+  /** Aborts when the live tail ends. @type {AbortSignal | undefined} */
+  #tail;
   #extending = false;
   #loadingColumns = false;
   #dragging = false;
   /** Whether the last matching record was in sight when the list was last drawn. */
   #atEnd = false;
-  #timer = 0;
   #on;
   #sheet = h("div", "sheet");
   #scroller = h("div", { class: "scroller", role: "listbox", tabindex: 0, "aria-label": "Records" }, this.#sheet);
@@ -69,12 +70,7 @@ export class RecordList {
   /** @param {AbortSignal} signal @param {Handlers} on */
   constructor(signal, on) {
     this.#on = on;
-    this.#scroller.addEventListener("scroll", () => {
-      // The list also scrolls itself. It records where to, so that only the user's scrolling is reported.
-      if (this.#scroller.scrollTop === this.#scrollTop) return;
-      this.#draw();
-      this.#report();
-    });
+    this.#scroller.addEventListener("scroll", () => this.#onscroll());
     this.#scroller.addEventListener("keydown", (event) => this.#key(event));
     this.#slider.addEventListener("input", () => this.#seek(this.#slider.valueAsNumber));
     const ondrag = (/** @type {Event} */ event) => {
@@ -82,7 +78,7 @@ export class RecordList {
       this.#dragging = event.type === "pointerdown" && event.target === this.#slider;
     };
     for (const type of ["pointerdown", "pointerup", "pointercancel"]) addEventListener(type, ondrag, { signal });
-    const observer = new ResizeObserver(() => this.#draw(this.#atEnd));
+    const observer = new ResizeObserver(() => this.#draw(this.#atEnd || this.#following));
     observer.observe(this.#scroller);
     signal.addEventListener("abort", () => observer.disconnect());
   }
@@ -120,7 +116,7 @@ export class RecordList {
   async learnSummaries(sample) {
     if (this.#logSummarized !== undefined || !hasQuery(this.#view)) return;
     const entries = await sample();
-    this.#logSummarized = mostlyNested(entries) && !defaultColumns(entries).length;
+    this.#logSummarized = needSummaries(entries);
     this.#summarized ||= this.#logSummarized;
   }
 
@@ -183,13 +179,32 @@ export class RecordList {
     fill(this.#overlay, content);
   }
 
-  /** Shows the end of the window soon, however often it has changed by then. */
+  /** Keeps the end in sight until the signal aborts, which the user's scrolling must cause. @param {AbortSignal} signal */
+  follow(signal) {
+    this.#tail = signal;
+  }
+
+  get #following() {
+    return this.#tail?.aborted === false;
+  }
+
+  /** Shows the records that the live tail has added. */
   showEnd() {
-    this.#timer ||= window.setTimeout(() => {
-      this.#timer = 0;
-      fill(this.#overlay);
-      this.#draw(true);
-    }, liveInterval);
+    fill(this.#overlay);
+    this.#onscroll(); // The browser reports scrolling only with the next frame.
+    this.#draw(this.#following);
+  }
+
+  /** Reports the user's scrolling. The list also scrolls itself, and the browser scrolls a list that has grown taller. */
+  #onscroll() {
+    const { scrollTop, scrollHeight, clientHeight } = this.#scroller;
+    if (scrollTop === this.#drawn.scrollTop) return;
+    const clamped = scrollTop < this.#drawn.scrollTop && scrollHeight - clientHeight - scrollTop <= 1;
+    // A list that grows and shrinks again within a frame is left short of its end.
+    const resized = clientHeight !== this.#drawn.clientHeight;
+    if (clamped || (resized && this.#following)) return this.#draw(this.#atEnd || this.#following);
+    this.#draw();
+    this.#report();
   }
 
   /** Returns the index of the row at a height, or the number of rows below the last. @param {number} y */
@@ -214,9 +229,6 @@ export class RecordList {
   }
 
   #report() {
-    // The user's scrolling overrides a pending move to the end.
-    clearTimeout(this.#timer);
-    this.#timer = 0;
     if (this.#source) this.#on.scroll(this.#atEnd ? undefined : this.#source.records.entries[this.#sight[0]]);
   }
 
@@ -258,7 +270,7 @@ export class RecordList {
     this.#sheet.style.height = `${tops.at(-1)}px`;
     const top = tops[anchor] + Math.min(within, (tops[anchor + 1] ?? Infinity) - tops[anchor] - 0.01);
     if (Math.abs(top - scroller.scrollTop) >= 0.5) scroller.scrollTop = top; // Needless scrolling would end an animation.
-    this.#scrollTop = scroller.scrollTop;
+    this.#drawn = { scrollTop: scroller.scrollTop, clientHeight: scroller.clientHeight };
     scroller.removeAttribute("aria-activedescendant");
     rows.forEach((row, i) => {
       row.style.top = `${tops[start + i]}px`;
@@ -363,8 +375,7 @@ export class RecordList {
     else if (step === undefined) return;
     event.preventDefault();
     if (step === undefined || !this.#source?.records.entries.length) return;
-    const { records } = this.#source;
-    const { entries } = records;
+    const { entries } = this.#source.records;
 
     // Without a selection in sight, a key starts at the edge of the screen.
     let index = this.#selected ? entries.indexOf(this.#selected) : -1;
@@ -374,9 +385,8 @@ export class RecordList {
     const entry = entries[index];
     this.#selected = entry;
     const { scrollTop, clientHeight } = this.#scroller;
-    const i = index + records.origin - this.#origin; // The live tail may have moved the window since it was drawn.
-    if (i + 1 < this.#tops.length)
-      this.#draw(false, Math.min(Math.max(scrollTop, this.#tops[i + 1] - clientHeight), this.#tops[i]));
+    if (index + 1 < this.#tops.length)
+      this.#draw(false, Math.min(Math.max(scrollTop, this.#tops[index + 1] - clientHeight), this.#tops[index]));
     else this.#draw(true);
     this.#report();
     this.#on.select(entry, event.key === "Enter");

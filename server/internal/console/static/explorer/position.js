@@ -9,6 +9,7 @@ import { sum } from "../format.js";
  * @property {Cursor} from
  * @property {Cursor} to
  * @property {string} position at `to`, which the server refuses once the offsets mean other records
+ * @property {string} now the time from which the relative times of the range were counted
  * @property {number[]} times of some records at each end, in Unix milliseconds
  */
 
@@ -20,7 +21,10 @@ export const parseCursor = (text) =>
   new Map([...text.matchAll(/(\d+):(\d+)/g)].map(([, p, offset]) => [Number(p), Number(offset)]));
 
 /** @param {Cursor} cursor */
-const formatCursor = (cursor) => [...cursor].map((pair) => pair.join(":")).join(",");
+export const formatCursor = (cursor) => [...cursor].map((pair) => pair.join(":")).join(",");
+
+/** Returns the times of the entries that have one, in Unix milliseconds. @param {API.Entry[]} entries */
+export const timesOf = (entries) => entries.map((entry) => Date.parse(entry.time ?? "")).filter(Number.isFinite);
 
 /** Returns the number of records between two cursors. @param {Cursor} from @param {Cursor} to */
 export const distance = (from, to) => sum(to, ([partition, offset]) => Math.max(offset - (from.get(partition) ?? offset), 0));
@@ -34,8 +38,8 @@ export async function measure(log, { since, until, scan, zone }, signal) {
     page(log.name, { since, until, scan, zone, reverse, limit: endRecords, truncate: 1 }, signal),
   );
   const [first, last] = await Promise.all(ends);
-  const times = [...first.records, ...last.records].map((entry) => Date.parse(entry.time ?? "")).filter(Number.isFinite);
-  return { from: parseCursor(first.start), to: parseCursor(last.start), position: last.start_position, times };
+  const times = timesOf([...first.records, ...last.records]);
+  return { from: parseCursor(first.start), to: parseCursor(last.start), position: last.start_position, now: last.now, times };
 }
 
 /** Returns the ID of the record at a fraction of the largest partition. @param {API.Log} log @param {Extent} extent @param {number} fraction */

@@ -12,19 +12,24 @@ export const levels = ["trace", "debug", "info", "notice", "warn", "error", "fat
 /** The parameters of a view that select records, all unset. */
 export const noQuery = { where: "", grep: "", regex: "", match_case: "", level: "", since: "", until: "", scan: "", related: "" };
 
+/** @param {string} filter */
+const withoutStrings = (filter) => filter.replace(/"(\\.|[^"\\])*"/g, "");
+
 /** Reports whether a view selects only some records. @param {View} view */
 export const hasQuery = (view) => Object.keys(noQuery).some((name) => view[name]);
 
-/** Returns the zone in which a view's times are read: that of the URL's author if it matters, or else ours. @param {View} view */
-function zoneOf({ since, until, where = "", at = "", zone: given }) {
-  const times = [
-    since,
-    until,
-    !/^(start|\d+)$|\d@\d/.test(at) && at,
-    /(?<![\w.])@[^-]/.exec(where.replace(/"(\\.|[^"\\])*"/g, ""))?.[0],
-  ];
-  return times.some((text) => text && !/^-\d|:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/.test(text)) ? given || "UTC" : zone;
+/** Reports whether a view has a time that depends on the zone. @param {View} view */
+function hasZonelessTime({ since, until, where = "", at = "" }) {
+  const times = [since, until, !/^(start|\d+)$|\d@\d/.test(at) && at, /(?<![\w.])@[^-]/.exec(withoutStrings(where))?.[0]];
+  return times.some((text) => text && !/^-\d|:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/.test(text));
 }
+
+/** Reports whether a view has a time without a date, such as -5m, whose meaning changes as time passes. @param {View} view */
+export const hasRelativeTime = ({ since, until, where = "" }) =>
+  [since, until].some((text) => text && !/^\d{4}/.test(text)) || /(?<![\w.])@(?!\d{4})/.test(withoutStrings(where));
+
+/** Returns the zone in which a view's times are read: that of the URL's author if it matters, or else ours. @param {View} view */
+const zoneOf = (view) => (hasZonelessTime(view) ? view.zone || "UTC" : zone);
 
 /** Returns the zone as a parameter, which is unset for the default. @param {View} view */
 export const zoneParam = (view) => zoneOf(view).replace(/^UTC$/, "");
@@ -36,7 +41,8 @@ export const selection = ({ where, grep, regex, match_case, level, since, until,
   since,
   until,
   scan,
-  zone: zoneParam({ since, until, where, at, zone }),
+  // A typed time means what the page shows, whatever the zone of the server.
+  zone: hasZonelessTime({ since, until, where, at }) ? zone || "UTC" : zoneParam({}),
   on_bad: "skip",
   on_mismatch: "warn", // The list marks such records instead of hiding them.
   ...(grep && { grep, fixed: !regex, ignore_case: !match_case }),

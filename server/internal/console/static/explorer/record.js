@@ -43,7 +43,8 @@ const shortID = (entry) => entry.id.replace(/^0@/, "");
 
 /** @param {import("../json.js").Value} value @param {number} limit in characters */
 export function showValue({ type, text }, limit) {
-  const whole = text === '""' ? text : unquote(text);
+  if (text === '""') return h("span", "value empty", text);
+  const whole = unquote(text);
   return h("span", `value ${type}`, whole.slice(0, limit), whole.length > limit && h("span", "muted", "…"));
 }
 
@@ -52,6 +53,17 @@ export const filterButton = (path, json, onfilter, include = true) =>
   iconButton(include ? "+" : "−", `${include ? "Include" : "Exclude"} ${path} ${json.slice(0, 80)}`, () =>
     onfilter(path, json, include),
   );
+
+/**
+ * Returns a button with a bar behind its label. Only the bar changes with the share, so a refresh keeps the button.
+ * @param {import("../dom.js").Child} label @param {number} share from 0 to 1 @param {() => void} onclick
+ * @param {import("../dom.js").Attributes} [attributes]
+ */
+export function shareButton(label, share, onclick, attributes) {
+  const bar = h("span", "bar");
+  bar.style.width = `${100 * share}%`;
+  return button([bar, label], onclick, { class: "share", ...attributes });
+}
 
 /** @typedef {Record<"column" | "related", (path: string) => void> & {same: (path: string, json: string) => void}} OnField */
 
@@ -78,7 +90,7 @@ export const mostlyNested = (entries) => 2 * entries.filter(({ nested }) => nest
  * values and the text. A summary of another form is shown as it is.
  * @param {string} summary
  */
-function showSummary(summary) {
+export function showSummary(summary) {
   const [, pairs, label, text = summary, size] = /^((?:[^\s=]+=\S+ )*)(\S+: )(.*)( \[… [^[]+\])$/s.exec(summary) ?? [];
   const values = Array.from(pairs?.matchAll(/([^=]+=)(\S+ )/g) ?? [], ([, key, value]) => [
     h("span", "key minor", key),

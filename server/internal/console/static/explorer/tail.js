@@ -14,16 +14,14 @@ const temporary = [0, 404, 429, 502, 503, 504];
  * is hidden or the server is unreachable, and continues where it left off.
  * @param {string} log @param {import("../route.js").Params} query
  * @param {import("./window.js").RecordWindow} records @param {AbortSignal} signal
- * @param {{grown: () => void, notes: (notes: API.Notes) => void, connected: (up: boolean) => void}} on
+ * @param {{grown: () => void, page: (page: API.Page) => void, connected: (up: boolean) => void}} on
  */
 export async function follow(log, query, records, signal, on) {
-  // A relative time would skip the records that arrived during a rest.
-  const params = { ...query, since: undefined, scan: undefined, limit, ...rowParams() };
+  const params = { ...query, limit, ...rowParams() };
   /** @param {import("../route.js").Params} position */
   const read = async (position) => {
     const result = await page(log, { ...params, ...position }, signal);
-    // An unfinished line is read once its writer has finished it.
-    on.notes({ ...result, notices: result.notices?.filter(({ code }) => code !== "line_unfinished") });
+    on.page(result);
     return result;
   };
   while (!signal.aborted) {

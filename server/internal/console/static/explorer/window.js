@@ -39,10 +39,10 @@ export class RecordWindow {
 
   /**
    * @param {string} log @param {import("../route.js").Params} query
-   * @param {AbortSignal} signal @param {(notes: API.Notes) => void} onnotes
+   * @param {AbortSignal} signal @param {(page: API.Page) => void} onpage
    * @param {() => void} onreplaced must abort the signal
    */
-  constructor(log, query, signal, onnotes, onreplaced) {
+  constructor(log, query, signal, onpage, onreplaced) {
     this.#log = log;
     this.#signal = signal;
     this.sorted = Boolean(query.sort);
@@ -53,7 +53,7 @@ export class RecordWindow {
         if (isDiverged(error) && !signal.aborted) onreplaced();
         throw error;
       });
-      onnotes(result);
+      onpage(result);
       return result;
     };
   }
