@@ -132,7 +132,13 @@ browserTest("dead letters are paged, skipped and redriven after confirmation", a
 });
 
 browserTest("a dead letter that is not JSON is decoded as UTF-8", async (page) => {
-  const letter = { name: "0@0/0", partition: "0", offset: 0, attempts: 1, record_b64: Buffer.from("Größe 🌻").toString("base64") };
+  const letter = {
+    name: "0@0/0",
+    partition: "0",
+    offset: 0,
+    attempts: 1,
+    record_b64: Buffer.from("Größe 🌻").toString("base64"),
+  };
   await page.route(/\/dead\?/, (route) => route.fulfill({ json: { count: 1, dead: [letter] } }));
   await open(page, ["logs", "exact", "groups", "mailer"]);
   await see(page, ".excerpt", "Größe 🌻");
