@@ -167,7 +167,7 @@ func (j *job) storeGroups(ctx context.Context, source *snapshot) error {
 		// Record the digest of the offsets as they were stored. They can differ from those of the source, because an
 		// offsets file that reaches its size limit omits some acknowledgments.
 		if slices.Contains(changed, name) {
-			digests[mirrorfile.OffsetsItem(name)] = mirrorfile.OffsetsDigest(storedOffsets.Groups[name])
+			digests[mirrorfile.OffsetsItem(name)] = mirrorfile.OffsetsDigest(storedOffsets.Groups[name], storedOffsets.IsOrdered(name))
 		}
 		for item, digest := range digests {
 			ledger.Copied[item] = []string{digest}
@@ -272,7 +272,7 @@ func (j *job) planGroup(source, dest *snapshot, name string) (stale bool, err er
 	if !source.hasOffsets && want.entries == nil && have.entries != nil && dest.ledger.Copied[mirrorfile.OffsetsItem(name)] != nil {
 		return false, diverged(j.from, j.to, "the source has lost its offsets, so the copy keeps the group; restore the source, or delete the group in the copy")
 	}
-	if item := mirrorfile.OffsetsItem(name); want.entries == nil && have.entries != nil && !replaceable(source, dest, item, mirrorfile.OffsetsDigest(have.entries)) {
+	if item := mirrorfile.OffsetsItem(name); want.entries == nil && have.entries != nil && !replaceable(source, dest, item, have.offsetsDigest()) {
 		if dest.ledger.Copied[item] != nil {
 			j.Logger.Warn("keeping a group that was deleted in the source, because it was used in the copy", "log", j.to.String(), "group", name)
 		}
@@ -366,10 +366,11 @@ func (j *job) storeOffsets(source, dest *snapshot, names []string) (stored *offs
 		stored, raced = f, nil
 		for _, name := range names {
 			want, old := source.groups[name].entries, f.Groups[name]
-			if mirrorfile.OffsetsDigest(old) == mirrorfile.OffsetsDigest(want) {
+			digest := mirrorfile.OffsetsDigest(old, f.IsOrdered(name))
+			if digest == source.groups[name].offsetsDigest() {
 				continue
 			}
-			if mirrorfile.OffsetsDigest(old) != mirrorfile.OffsetsDigest(dest.groups[name].entries) {
+			if digest != dest.groups[name].offsetsDigest() {
 				raced = append(raced, name)
 				continue
 			}
@@ -377,6 +378,7 @@ func (j *job) storeOffsets(source, dest *snapshot, names []string) (stored *offs
 			if want != nil {
 				f.Register(name)
 			}
+			f.SetOrdered(name, source.groups[name].ordered)
 			for key, e := range want {
 				e.Gen = old[key].Gen + 1 // the new generation rejects commits of a consumer that has just joined
 				f.Set(name, key, e)

@@ -162,7 +162,7 @@ func (j *job) warnErased(source, dest *snapshot, name string) {
 		have := copied.dead[number]
 		want, exists := source.groups[name].dead[number]
 		if !exists {
-			if copied.entries != nil && !replaceable(source, dest, mirrorfile.OffsetsItem(name), mirrorfile.OffsetsDigest(copied.entries)) {
+			if copied.entries != nil && !replaceable(source, dest, mirrorfile.OffsetsItem(name), copied.offsetsDigest()) {
 				continue // a consumer of the copy may have written these dead letters
 			}
 			want.start, want.next = have.next, have.next

@@ -55,6 +55,7 @@ type snapshot struct {
 // of a topic is copied, it becomes a log of its own and has the number 0 here.
 type groupState struct {
 	entries map[string]offsets.Entry // offsets by partition; nil for a deleted group that left dead letters
+	ordered bool                     // the group's members keep the order of each partition
 	dead    map[int]deadState        // dead letters by partition number
 	err     error                    // why the group cannot be copied
 }
@@ -95,10 +96,12 @@ func redriveDigest(data []byte) string {
 	return position.Check(data)
 }
 
+func (g groupState) offsetsDigest() string { return mirrorfile.OffsetsDigest(g.entries, g.ordered) }
+
 // digests returns short hashes of the group's offsets and of each partition's redrive state. The
 // keys are the names that these have in jlq-mirror.json.
 func (g groupState) digests(name string) map[string]string {
-	digests := map[string]string{mirrorfile.OffsetsItem(name): mirrorfile.OffsetsDigest(g.entries)}
+	digests := map[string]string{mirrorfile.OffsetsItem(name): g.offsetsDigest()}
 	for number, d := range g.dead {
 		digests[redriveItem(name, number)] = redriveDigest(d.redrive)
 	}
@@ -151,7 +154,7 @@ func (j *job) snapshot(ctx context.Context, log endpoint) (_ *snapshot, err erro
 				entries["0"] = e
 			}
 		}
-		g := groupState{entries: portable(entries)}
+		g := groupState{entries: portable(entries), ordered: file.IsOrdered(name)}
 		if file := entries["0"].File.Fingerprint; s.paths.Plain && file.Head != "" {
 			// If another program rotates the plain file, only the current file is copied, so the group's offset must
 			// refer to that file.

@@ -14,9 +14,9 @@ import (
 // OffsetsItem returns the key of a group's offsets in Ledger.Copied.
 func OffsetsItem(group string) string { return path.Join(filename.Groups, group) }
 
-// OffsetsDigest returns a short hash of a group's offsets, attempts and acks, or "" if the group is
+// OffsetsDigest returns a short hash of a group's offsets, attempts, acks and order, or "" if the group is
 // not registered.
-func OffsetsDigest(entries map[string]offsets.Entry) string {
+func OffsetsDigest(entries map[string]offsets.Entry, ordered bool) string {
 	if entries == nil {
 		return ""
 	}
@@ -24,6 +24,9 @@ func OffsetsDigest(entries map[string]offsets.Entry) string {
 	for _, key := range slices.Sorted(maps.Keys(entries)) {
 		e := entries[key]
 		text = fmt.Appendln(text, key, e.Next, e.Attempts, e.Progress.Acked, e.Progress.Nacks)
+	}
+	if ordered {
+		text = append(text, "ordered\n"...)
 	}
 	return position.Check(text)
 }
@@ -37,7 +40,7 @@ func CopiedGroups(paths offsets.Paths) (names []string, err error) {
 	}
 	ledger, err := Read(paths)
 	for name, entries := range file.Groups {
-		if ledger.Has(OffsetsItem(name), OffsetsDigest(entries)) {
+		if ledger.Has(OffsetsItem(name), OffsetsDigest(entries, file.IsOrdered(name))) {
 			names = append(names, name)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 
 	"example.com/jlq/internal/base/human"
@@ -58,6 +59,7 @@ func encode(f *File) ([]byte, error) {
 	if f.Groups == nil {
 		f.Groups = map[string]map[string]Entry{}
 	}
+	f.Ordered = slices.DeleteFunc(f.Ordered, func(name string) bool { return f.Groups[name] == nil })
 	f.limitProgress(maxFilePairs)
 	data, err := json.Marshal(f)
 	if err != nil {
@@ -84,6 +86,8 @@ func (f *File) decode(d decoder) error {
 			f.Format, err = number[int](d, 1, Format)
 		case "groups":
 			f.Groups, err = d.groups()
+		case "ordered":
+			f.Ordered, err = d.names()
 		case "trims":
 			f.Trims = map[string]uint64{}
 			err = d.object(func(key string) (err error) {
@@ -116,6 +120,24 @@ func (d decoder) groups() (map[string]map[string]Entry, error) {
 		return err
 	})
 	return groups, err
+}
+
+// names reads an array of group names.
+func (d decoder) names() (names []string, err error) {
+	if err := d.delim('['); err != nil {
+		return nil, err
+	}
+	for d.More() {
+		name, err := value[string](d)
+		if err != nil {
+			return nil, err
+		}
+		if err := CheckName(name); err != nil {
+			return nil, err
+		}
+		names = append(names, name)
+	}
+	return names, d.delim(']')
 }
 
 func (d decoder) entries() (map[string]Entry, error) {

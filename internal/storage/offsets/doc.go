@@ -30,6 +30,14 @@
 // A version that does not know [Progress] delivers those records again. It drops
 // the field whenever it writes the file, so the field is never stale.
 //
+// The optional "ordered":["billing"] follows "groups", and lists the ordered groups. It changes only in an [Update],
+// together with the registration or deletion of the group, and never in the journal:
+//
+//	a crash during                        leaves
+//	the first ordered join                no group, the group as it was, or the ordered group; nothing was delivered yet
+//	the deletion of the group             the ordered group, or neither the group nor its name in the list
+//	a mirror's copy of the group          the old offsets and order, or the new offsets and order
+//
 // # Updates
 //
 // A backend without segments replaces the file by compare-and-swap, and has no lock or previous version. There,

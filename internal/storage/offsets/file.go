@@ -3,6 +3,7 @@ package offsets
 import (
 	"fmt"
 	"math"
+	"slices"
 
 	"example.com/jlq/internal/storage/position"
 )
@@ -18,6 +19,9 @@ type File struct {
 	Format int `json:"format"`
 	// Groups holds the entries by group name and [Paths.Key].
 	Groups map[string]map[string]Entry `json:"groups"`
+	// Ordered lists the groups whose members keep the order of each partition, sorted. A write drops the names that
+	// Groups lacks, so deleting a group ends its order.
+	Ordered []string `json:"ordered,omitempty"`
 	// Trims holds each partition's new start offset, as its latest trim announced it before dropping records, by
 	// [Paths.Key]. Only backends without file locks use it.
 	Trims map[string]uint64 `json:"trims,omitempty"`
@@ -99,5 +103,19 @@ func (f *File) Register(group string) {
 	}
 	if f.Groups[group] == nil {
 		f.Groups[group] = map[string]Entry{}
+	}
+}
+
+// IsOrdered reports whether a group is registered and ordered.
+func (f *File) IsOrdered(group string) bool {
+	return f.Groups[group] != nil && slices.Contains(f.Ordered, group)
+}
+
+// SetOrdered stores whether a group is ordered.
+func (f *File) SetOrdered(group string, ordered bool) {
+	f.Ordered = slices.DeleteFunc(f.Ordered, func(name string) bool { return name == group })
+	if ordered {
+		f.Ordered = append(f.Ordered, group)
+		slices.Sort(f.Ordered)
 	}
 }
