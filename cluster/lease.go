@@ -49,6 +49,12 @@ func (s *backend) Lock(name string, _ store.LockKind, _ fs.FileMode, data []byte
 // server removes an expired lease.
 func (*backend) Present(string, bool) (bool, error) { return true, nil }
 
+// Lease implements [store.Replicated]. Each renewal stores a message with a new sequence number.
+func (s *backend) Lease(name string) (data []byte, revision uint64, err error) {
+	e, err := s.file(name)
+	return e.Data, e.Sequence, err
+}
+
 // write tries once to acquire or renew the lease.
 func (l *lease) write(ctx context.Context) error {
 	sent := time.Now()

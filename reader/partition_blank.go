@@ -1,6 +1,8 @@
 package reader
 
 import (
+	"bytes"
+
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/checksum"
@@ -77,4 +79,45 @@ func (l *partitionSource) mayBeBlank(from, to uint64) (suspects []Span, err erro
 		}
 	}
 	return suspects, nil
+}
+
+// GivenUp reports whether rec, which the caller has read from the log and knows not to be erased, is the blank line that a
+// repair leaves for a lost record. It does I/O only for a line that is empty or has only spaces.
+//
+// A quarantine file proves that, and so does a place where the writer accepted only JSON. A copy of a repaired log has
+// neither proof, and can also have the blank lines that separate the records of a plain file. There the length decides,
+// because a repair keeps the length of the record.
+func (l *privateLog) GivenUp(rec Record) (bool, error) {
+	if len(bytes.TrimLeft(rec.Data, " ")) > 0 {
+		return false, nil
+	}
+	longEnough := len(rec.Data) >= len("{}")
+	if l.Remote() != nil {
+		return longEnough, nil
+	}
+	files, ok := l.source.(*partitionSource)
+	if !ok || files.isPlain {
+		if !longEnough {
+			return false, nil // Empty lines are too common in plain files to list a directory for each.
+		}
+		return l.quarantined(segment.PlainPair(l.path), rec)
+	}
+	s, _ := files.layout.Load().find(rec.Offset)
+	if s == nil { // The segment was just trimmed.
+		return longEnough, nil
+	}
+	meta, _, err := files.readMeta()
+	if err != nil {
+		return false, err
+	}
+	if meta.Strict(s.Base, rec.Position) || meta.Validate == segment.ValidateStrictName && longEnough {
+		return true, nil
+	}
+	return l.quarantined(s.Pair, rec)
+}
+
+// quarantined reports whether a quarantine file of pair covers the position of rec.
+func (l *privateLog) quarantined(pair segment.Pair, rec Record) (bool, error) {
+	saved, err := segment.ListQuarantined(l.loc.FS(), pair)
+	return saved.Gap(rec.Data, rec.Position, rec.Position+int64(len(rec.Data))) != "", err
 }

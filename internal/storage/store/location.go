@@ -241,6 +241,17 @@ func (l Location) Present(reap bool) (bool, error) {
 	return present, l.wrap("lock", err)
 }
 
+// Lease returns the data of the lock at l, and a number that changes whenever its holder renews it. The error matches
+// fs.ErrNotExist if the lock is free. Only a [Replicated] backend supports it.
+func (l Location) Lease() (data []byte, revision uint64, err error) {
+	r, ok := l.backend.(Replicated)
+	if !ok {
+		return nil, 0, l.Error("read", errors.ErrUnsupported)
+	}
+	data, revision, err = r.Lease(l.name)
+	return data, revision, l.wrap("read", err)
+}
+
 // MetaReplicas returns how many copies of the metadata files, such as topic.json, are configured, and how many are up
 // to date. It returns zeros unless the backend is [Replicated].
 func (l Location) MetaReplicas(ctx context.Context) (configured, current int, err error) {

@@ -33,6 +33,9 @@ type Replicated interface {
 	// RootID identifies the log or topic that is or contains name. One that is created again under the same name has
 	// another ID. That holds even after a restore from a mirror, which does not bring back locks and metadata files.
 	RootID(name string) (string, error)
+	// Lease returns the data of the lock of a name, and a number that changes whenever its holder renews it. The error
+	// matches fs.ErrNotExist if the lock is free.
+	Lease(name string) (data []byte, revision uint64, err error)
 }
 
 // MaxBatch is the maximum number of records in one call of [Log.Append].
