@@ -421,7 +421,9 @@ func (m *Member) fail(number int, err error) {
 	}
 	m.failed[number] = f
 	m.mu.Unlock()
-	if !repeated {
+	if _, stuck := errors.AsType[*StuckError](err); stuck {
+		notify(m.wake) // The delivery loop finds the error in m.failed, and ends with it.
+	} else if !repeated {
 		m.report(&PartitionError{Partition: number, Err: err})
 	}
 }

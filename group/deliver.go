@@ -211,9 +211,14 @@ func (s *stream) nextRecord() (*Message, deferred, error) {
 			return nil, nil, errBlocked
 		}
 		omit, err := s.omits(&rec)
-		if err != nil {
+		givenUp := err == errGivenUp
+		if err != nil && !givenUp {
 			s.cursor.unread(rec)
 			return nil, nil, s.fail(err)
+		}
+		if givenUp && s.awaitsBatch() {
+			s.cursor.unread(rec)
+			return nil, nil, errBlocked
 		}
 		if s.errs.streak.count > 0 { // a successful read ends a series of failures, even if the record is skipped
 			s.errs.reset()
@@ -221,6 +226,9 @@ func (s *stream) nextRecord() (*Message, deferred, error) {
 		if omit {
 			s.window.pass(rec.Offset + 1)
 			continue
+		}
+		if givenUp {
+			return s.deliver(rec, errGivenUp)
 		}
 		if !s.m.filters {
 			return s.deliver(rec, nil)
@@ -273,7 +281,9 @@ func (s *stream) deliver(rec reader.Record, rejected error) (*Message, deferred,
 	m.state.Store(current)
 	s.window.deliver(rec.Offset, int64(len(rec.Data)))
 	s.unacked++
-	if crashes := s.chargeCrashes(m); crashes != nil {
+	if rejected == errGivenUp {
+		m.extra = &extra{lost: 1} // A redrive must not deliver the blank line either.
+	} else if crashes := s.chargeCrashes(m); crashes != nil {
 		rejected = crashes
 	}
 	if m.Offset < s.suspects.first && rejected == nil {
@@ -366,14 +376,7 @@ func (s *stream) readFailed(err error) (work deferred, _ error) {
 		return s.atEnd(true)
 	}
 	if e, ok := errors.AsType[*partition.RangeError](err); ok && e.Start > e.Offset {
-		s.window.pass(e.Start)
-		s.cursor.seek(e.Start)
-		if b := &s.claim.backlog; e.Offset == b.From && e.Start <= b.To {
-			b.From = e.Start
-			return nil, errYield
-		}
-		return nil, &PartitionError{Partition: s.claim.number, Err: &LostError{
-			Group: s.m.g.name, Path: s.claim.path, Partition: s.claim.number, From: e.Offset, To: e.Start}}
+		return nil, s.meetGap(e.Offset, e.Start)
 	}
 	if errors.Is(err, reader.ErrClosed) {
 		return nil, err
@@ -385,6 +388,28 @@ func (s *stream) readFailed(err error) (work deferred, _ error) {
 	}
 	s.cursor.seek(s.cursor.r.Offset())
 	return nil, s.fail(withRemedy(err, s.opts.FS, s.claim.path))
+}
+
+// meetGap handles the trimmed records [from, to), which delivery has reached. It moves past them, unless delivery is
+// ordered. It returns the error for the delivery loop.
+func (s *stream) meetGap(from, to uint64) error {
+	c := s.claim
+	lost := &LostError{Group: s.m.g.name, Path: c.path, Partition: c.number, From: from, To: to}
+	neverOwed := from == c.backlog.From && to <= c.backlog.To
+	if c.ordered && !neverOwed {
+		s.cursor.seek(from)
+		if !s.awaitsBatch() {
+			s.m.stuckError.CompareAndSwap(nil, s.stuckBeforeTrim(lost))
+		}
+		return errBlocked
+	}
+	s.window.pass(to)
+	s.cursor.seek(to)
+	if neverOwed {
+		c.backlog.From = to
+		return errYield
+	}
+	return &PartitionError{Partition: c.number, Err: lost}
 }
 
 // cursor is a member's read position in a partition that it has claimed. A seek takes effect at the next read, because

@@ -78,6 +78,7 @@
 //
 // With Options.Ordered, a partition has one unfinished record at most, so a retry holds up the later
 // ones. After the last attempt, the member stops with a [*StuckError] instead of writing a dead letter.
+// It also stops before a gap. The offsets file stores that the group is ordered, and all its members follow that.
 //
 // In the directory of the dead-letter partition, redrive.json lists the dead letters to redrive
 // (wanted), their delivery counts (tried), and those that are done (settled). It

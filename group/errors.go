@@ -67,6 +67,7 @@ func (e *TruncatedError) Is(target error) bool {
 
 // LostError reports that records were trimmed, by retention or manually, before
 // the group consumed them. [Member.Messages] yields it once and continues at To.
+// An ordered member stops at From instead, with a [*StuckError] that wraps it.
 type LostError struct {
 	Group     string
 	Path      string // path of the partition

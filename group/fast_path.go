@@ -4,7 +4,6 @@ import (
 	"sync"
 
 	"example.com/jlq/internal/base/private"
-	"example.com/jlq/internal/storage/erasure"
 )
 
 // fastPath reports whether the next record can take the fast path: the previous
@@ -107,8 +106,8 @@ func (b *burst) next() *Message {
 	if count == 0 || count == b.records {
 		return nil
 	}
-	// A line that may be erased needs the lock.
-	if b.lines[b.positions[count]-b.positions[0]] == erasure.Blank || !m.state.CompareAndSwap(count<<countShift|acked, (count+1)<<countShift) {
+	// A line that may be erased or lost needs the lock.
+	if mayStartBlank(b.lines[b.positions[count]-b.positions[0]]) || !m.state.CompareAndSwap(count<<countShift|acked, (count+1)<<countShift) {
 		return nil
 	}
 	m.Offset, m.Position, m.Data = b.first+uint64(count), b.positions[count], b.data(count)

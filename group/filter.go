@@ -39,28 +39,46 @@ func (m *privateMember) SetFilter(f *filter.Filter, live bool, searched func(byt
 	d.where.Logs = d.newest
 }
 
-// omits reports whether rec is not delivered, because it was erased or is a blank line of a plain file. Any other blank
-// line of a partition is delivered, because it is either a real record, which the validation mode writer.Frame allows,
-// or stands in for a lost one. omits also masks in rec what was erased after the reader had loaded it.
+// omits reports whether rec is not delivered, because it was erased or is a blank line of a plain file. It returns
+// errGivenUp if rec is the blank line that a repair has left for a lost record. Any other blank line of a partition is a
+// real record, which the validation mode writer.Frame allows. omits also masks in rec what was erased after the reader had
+// loaded it.
 func (s *stream) omits(rec *reader.Record) (omit bool, err error) {
-	if s.plain {
-		return jsonl.IsBlank(rec.Data), nil
-	}
-	if rec.Offset < s.erasures.staleTo {
+	if !s.plain && rec.Offset < s.erasures.staleTo {
 		rec.Data, omit = s.claim.withErasures(s.erasures.list, rec.Offset, rec.Data)
 		if omit {
 			return true, nil
 		}
 	}
-	return private.Of(s.claim.log).Erased(rec.Offset, rec.Data)
+	if !s.mayOmit(rec.Data) {
+		return false, nil
+	}
+	log := private.Of(s.claim.log)
+	if !s.plain {
+		if erased, err := log.Erased(rec.Offset, rec.Data); erased || err != nil {
+			return erased, err
+		}
+	}
+	if lost, err := log.GivenUp(*rec); err != nil {
+		return false, err
+	} else if lost {
+		return false, errGivenUp
+	}
+	return s.plain, nil
 }
+
+// errGivenUp is the reason why a blank line that stands in for a lost record is not delivered.
+var errGivenUp = errors.New("the record is a blank line, which a repair leaves in place of a lost record")
+
+// mayStartBlank reports whether a line of a partition that starts with the byte first may be empty or have only spaces.
+func mayStartBlank(first byte) bool { return first <= erasure.Blank }
 
 // mayOmit reports whether line may be blank or erased. The fast paths leave such a line to [stream.omits].
 func (s *stream) mayOmit(line []byte) bool {
 	if s.plain {
 		return jsonl.IsBlank(line)
 	}
-	return len(line) > 0 && line[0] == erasure.Blank
+	return len(line) == 0 || mayStartBlank(line[0])
 }
 
 // beforeBlank returns how many records in the reader's buffer can be delivered in a row, starting with the one that was
@@ -70,17 +88,24 @@ func (s *stream) beforeBlank(most uint64) uint64 {
 	lines, positions := private.Of(s.cursor.r).Buffered()
 	most = min(most, uint64(len(positions)-1))
 	if !s.plain {
-		for i := uint64(1); i < most; i++ {
-			if lines[positions[i]-positions[0]] == erasure.Blank {
-				return i
-			}
-		}
-		return most
+		return s.beforeSpaces(most)
 	}
 	for i := uint64(1); i < most; i++ {
 		// Stop at a blank line. Also stop after roundRobinBatch lines: delivery then moves to another partition,
 		// so checking more of them would be wasted.
 		if i > roundRobinBatch || jsonl.IsBlank(lines[positions[i]-positions[0]:positions[i+1]-1-positions[0]]) {
+			return i
+		}
+	}
+	return most
+}
+
+// beforeSpaces returns how many records in the reader's buffer, starting with the one that was just read, come before the
+// next line that may be empty or have only spaces. The buffer must hold most records, which also limits the count.
+func (s *stream) beforeSpaces(most uint64) uint64 {
+	lines, positions := private.Of(s.cursor.r).Buffered()
+	for i := uint64(1); i < most; i++ {
+		if mayStartBlank(lines[positions[i]-positions[0]]) {
 			return i
 		}
 	}
@@ -128,7 +153,7 @@ func (s *stream) search(rec *reader.Record) (match bool, rejected error) {
 			})
 			where.Observe(&notes)
 			s.skipTo(rec, stop)
-			s.m.doubts.explain(rejected)
+			s.m.doubts.explain(s.claim, rejected)
 			return match, rejected
 		}
 	}
@@ -143,6 +168,7 @@ func (s *stream) searchable(rec *reader.Record) []byte {
 	if len(s.cursor.acked) > 0 {
 		n = min(n, s.cursor.acked[0][0]-rec.Offset)
 	}
+	n = s.beforeSpaces(n) // A search would pass over a lost record.
 	size := positions[n] - positions[0]
 	if n == 0 || rec.Offset < s.erasures.staleTo || !s.window.admits(size, s.opts.MaxInFlight, s.opts.MaxInFlightBytes) {
 		return nil
@@ -196,7 +222,7 @@ func (s *stream) matches(rec reader.Record) (bool, error) {
 		if err == nil {
 			match, err = where.Match(rec.Data, false, nil)
 		}
-		s.m.doubts.explain(err)
+		s.m.doubts.explain(s.claim, err)
 		return match, err
 	}
 	if s.opts.Where == nil {
@@ -330,15 +356,11 @@ func (d *doubts) observeTag(data []byte, found bool) {
 // passOver notes the first record that the tags or the filter reject after c was claimed.
 func (d *doubts) passOver(c *claim, offset uint64) {
 	d.mu.Lock()
-	first := len(d.starts) == 0
+	defer d.mu.Unlock()
 	if d.starts[c.number] == nil {
 		d.starts[c.number] = &runStart{offset: min(c.next, offset), file: c.file} // Seek can lead before c.next.
 	}
 	d.reportStarts()
-	d.mu.Unlock()
-	if first && slices.Contains(d.g.opts.Tags, "") {
-		d.raise(notice.FilterDoubtful, errors.New("a tag is empty, and matches only an empty string"))
-	}
 }
 
 // caughtUp is called whenever the member has read all of its partitions to their ends.
@@ -371,8 +393,8 @@ func (d *doubts) raise(code notice.Code, warning error) {
 
 // explain reports the first record that the filter cannot judge for each cause. rejected is the filter's error, or nil.
 // The record is not passed over, so there is no need to go back. An ordered member names the cause when it stops.
-func (d *doubts) explain(rejected error) {
-	if rejected == nil || d.g.opts.Ordered {
+func (d *doubts) explain(c *claim, rejected error) {
+	if rejected == nil || c.ordered {
 		return
 	}
 	code := filter.Code(rejected)

@@ -122,7 +122,7 @@ func TestSearchAgreesWithSingleRecords(t *testing.T) {
 			lines = append(lines, rapid.SampledFrom(kinds).Draw(r, "line"))
 		}
 		expr := rapid.SampledFrom([]string{`.tag == "ab"`, `.n > 5`, `.n != 1`, `true`}).Draw(r, "filter")
-		tags := rapid.SampledFrom([][]string{nil, nil, {"ab"}, {"5", "a\nb"}, {""}}).Draw(r, "tags")
+		tags := rapid.SampledFrom([][]string{nil, nil, {"ab"}, {"5", "a\nb"}}).Draw(r, "tags")
 		f, err := filter.Compile(expr)
 		require.NoError(r, err)
 		p, err := partition.Open("log", opts)
@@ -153,11 +153,15 @@ func TestSearchAgreesWithSingleRecords(t *testing.T) {
 	})
 }
 
+func TestEmptyTagIsRefused(t *testing.T) {
+	_, err := Open("log", "g", &Options{FS: vfstest.NewMem(), Tags: []string{"mail", ""}})
+	require.ErrorContains(t, err, "empty tag")
+}
+
 func TestDoubtfulTagsWarnWithoutALogger(t *testing.T) {
 	for _, tt := range []struct{ name, field, tag, warning string }{
 		{"misspelled", "tpye", "mail", "no record has the field .tpye; try .type"},
 		{"forgotten", "", "mail", "no record has the field .tag"},
-		{"empty", "type", "", "a tag is empty"},
 		{"correct", "type", "mail", ""},
 		{"as suggested", ".type", "mail", ""},
 		{"without work", "type", "fax", ""},

@@ -42,6 +42,9 @@ func Open(path, name string, opts *Options) (*Group, error) {
 	if o.Ordered && o.Parallel {
 		return nil, fmt.Errorf("group: %w: Ordered cannot be combined with Parallel; set Workers to handle several partitions at once", fs.ErrInvalid)
 	}
+	if slices.Contains(o.Tags, "") {
+		return nil, fmt.Errorf("group: %w: Tags has an empty tag; set no tags to consume all records, or use Where to select an empty field", fs.ErrInvalid)
+	}
 	o.FS = vfs.Anchor(o.FS, path)
 	loc := store.Resolve(o.FS, path)
 	if err := loc.Writable("consume"); err != nil {

@@ -18,7 +18,7 @@ var errIterating = errors.New("group: another loop or Puller is already reading 
 
 // Messages yields the records of the member's partitions, and retries of nacked
 // records. The first attempts of each partition are in offset order, but later records pass
-// one that waits for a retry, unless Options.Ordered is set. Partitions are
+// one that waits for a retry, unless the group is ordered. Partitions are
 // served round-robin. It blocks while no record is available or
 // Options.MaxInFlight is reached. The blank lines of a plain file are passed over.
 //
@@ -42,6 +42,9 @@ func (m *Member) Messages(ctx context.Context) iter.Seq2[*Message, error] {
 // members hold all partitions, it waits until it gets a partition. If another program has rotated a plain file, it also
 // reads the newer files, each once all messages of the previous file are finished. A full disk, a lack of descriptors
 // or an outage is an error here. A partition that is paused counts as finished.
+//
+// On a cluster, the iteration also waits while a member that may be dead has a partition with unconsumed records. It takes
+// the partition over when the lease ends, and leaves it to a member that renews its lease.
 //
 // If a dead letter cannot be written, the iteration yields a [*PartitionError], and ends once it has delivered the other
 // records that Options.MaxInFlight admits. The record of that dead letter stays unconsumed.
@@ -114,8 +117,8 @@ type loop struct {
 	noWait    bool // return ErrNone instead of waiting
 	handles   bool // serve Handle or HandleToEnd, which do not return the error of a partition
 
-	// retryBlocks is set by Puller.Order: a record that waits for its retry blocks its partition, but becomes a dead
-	// letter after its last attempt. Options.Ordered does not set it.
+	// retryBlocks is set by Puller.Order: an ordered partition delivers a batch of records at a time, and a record that
+	// waits for its retry blocks the next batch.
 	retryBlocks bool
 
 	s        *stream          // the partition that is being served
@@ -125,6 +128,7 @@ type loop struct {
 	tails    []reader.Place   // the next offset of each log that has no more records, to wait on
 	due      time.Time        // when to wake up at the latest
 	waiter   reader.Waiter
+	takeover takeover
 }
 
 // next waits for the next message.
@@ -231,15 +235,29 @@ func (p *loop) round() (*Message, error) {
 		}
 		searched = time.Since(now)
 	}
-	if busy || held != p.m.list.Load() {
+	if busy || held != p.m.list.Load() || p.m.stuckError.Load() != nil {
 		return nil, errRetryLater
+	}
+	if len(list) == 0 {
+		if stuck := p.m.stuckClaim(); stuck != nil {
+			return nil, stuck
+		}
 	}
 	maps.DeleteFunc(p.seen, func(s *stream, _ bool) bool { return len(p.seen) > len(list) && !slices.Contains(list, s) })
 	if len(list) > 0 && (pending == 0 && p.toEnd || len(p.tails) == len(list) && !p.m.Rotating()) {
 		p.m.doubts.caughtUp()
 	}
 	if p.toEnd && pending == 0 && (len(list) > 0 || p.m.noneExpected()) {
-		return nil, cmp.Or(p.m.nextReport(), errEnd)
+		switch waits, err := p.takeover.awaits(p.ctx, p.m, list); {
+		case err != nil:
+			return nil, err
+		case waits:
+			p.tails, p.due = nil, time.Now().Add(takeoverPoll) // Records after the end must not wake the loop.
+		case held != p.m.list.Load():
+			return nil, errRetryLater
+		default:
+			return nil, cmp.Or(p.m.nextReport(), errEnd)
+		}
 	}
 	if p.noWait {
 		return nil, ErrNone
@@ -278,7 +296,7 @@ func (p *loop) attach(s *stream) error {
 		}
 	}
 	s.mu.Lock()
-	s.serial, s.retryBlocks, s.loopEnded = p.serial || s.opts.Ordered, p.retryBlocks, false
+	s.serial, s.retryBlocks, s.loopEnded = p.serial || s.claim.ordered, p.retryBlocks, false
 	if p.toEnd {
 		s.errs.deadStreak.last = nil // The dead letters that an earlier iteration gave up must be tried again.
 	}
@@ -288,6 +306,7 @@ func (p *loop) attach(s *stream) error {
 }
 
 func (p *loop) close() {
+	p.m.awaitsTakeover.Store(false)
 	for s := range p.seen {
 		s.mu.Lock()
 		s.until, s.final, s.serial, s.retryBlocks, s.loopEnded = noEnd, false, false, false, true
@@ -336,7 +355,17 @@ func (s *stream) caughtUp(finish bool) bool {
 	if s.onlyFailingLettersWait() {
 		return delivered || s.unacked == 0 && s.atLimit()
 	}
-	return delivered && !s.tail.rotating && len(s.retry.queue) == 0
+	return delivered && !s.tail.rotating && len(s.retry.queue) == 0 && !s.mayGoOnInNewerFile()
+}
+
+// mayGoOnInNewerFile reports whether the iteration must look for the next file of a rotated set before it ends. Serial
+// delivery does not look while the last message of a file is in flight. The caller holds s.mu.
+func (s *stream) mayGoOnInNewerFile() bool {
+	if !s.serial || s.final || s.claim.file == nil {
+		return false
+	}
+	next, err := s.claim.walker.Peek()
+	return next != nil || err != nil // The next pull reports the error.
 }
 
 // letterTries is how many writes of dead letters must fail in a row before an iteration to the end gives them up.

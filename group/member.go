@@ -71,6 +71,8 @@ type Member struct {
 	// unsaved is where to continue in a plain file after reopening it, if Options.NoCommit keeps that from being stored on
 	// disk. commitMu guards it.
 	unsaved offsets.Entry
+	// unsavedOrder is whether the group was ordered when a member with Options.NoCommit joined. It does not change.
+	unsavedOrder bool
 
 	mu      sync.Mutex
 	streams map[int]*stream // the delivery state of each partition that the member holds, by number
@@ -82,7 +84,7 @@ type Member struct {
 	blockedAt    time.Time                 // when the member last warned that delivery is blocked; only the fetching goroutine uses this
 	deadLettered atomic.Uint64             // the number of records that the member has given up
 
-	// These fields serve Options.Ordered.
+	// These fields serve ordered delivery.
 	stuckError atomic.Pointer[StuckError] // stops all delivery until the consumer has received it
 	overtaken  sync.Map                   // has the numbers of the partitions whose out-of-order acks were reported
 
@@ -92,7 +94,8 @@ type Member struct {
 	// returnedShortage is set once a fetch of such a member has failed for lack of disk space or descriptors.
 	returnedShortage atomic.Bool
 
-	rotating atomic.Bool // the member is waiting to move on from a rotated file
+	awaitsTakeover atomic.Bool // an iteration to the end is waiting for the lease of a member that may be dead
+	rotating       atomic.Bool // the member is waiting to move on from a rotated file
 
 	list atomic.Pointer[[]*stream] // sorted snapshot of streams for the delivery loop
 

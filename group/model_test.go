@@ -3,6 +3,7 @@ package group
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -179,6 +180,10 @@ func (m *groupModel) next(t *rapid.T, x *modelMember) bool {
 		return false
 	}
 	if m.g.opts.Ordered && errors.As(err, new(*StuckError)) {
+		if lost, ok := errors.AsType[*LostError](err); ok && slices.Contains(x.Partitions(), lost.Partition) {
+			require.LessOrEqual(t, lost.To, m.parts[lost.Partition].start)
+			require.NoError(t, x.Seek(lost.Partition, lost.To))
+		}
 		return true
 	}
 	if err != nil {

@@ -16,6 +16,7 @@ func (m *Member) joinNoCommit(ctx context.Context) error {
 		return err
 	}
 	file, unread := m.g.readOffsets()
+	m.unsavedOrder = file.IsOrdered(m.g.name)
 	for _, n := range numbers {
 		if unread != nil {
 			m.fail(n, unread)
@@ -33,6 +34,7 @@ func (m *Member) reopenNoCommit() {
 	m.commitMu.Lock()
 	file.Set(m.g.name, m.g.src.key(0), m.unsaved)
 	m.commitMu.Unlock()
+	file.SetOrdered(m.g.name, m.unsavedOrder)
 	m.deliverUnclaimed(m.ctx, file, 0)
 }
 
@@ -74,7 +76,7 @@ func (m *Member) deliverUnclaimed(ctx context.Context, file offsets.File, number
 		e, err = g.startEntry(ctx, number, to, 0)
 	}
 	if err == nil {
-		lost, err = c.resume(ctx, e)
+		lost, err = c.begin(ctx, e, g.deliversInOrder(file))
 	}
 	if err != nil {
 		m.fail(number, errors.Join(err, c.close()))

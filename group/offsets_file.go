@@ -88,6 +88,7 @@ func (g *Group) logFallback(fallback *offsets.Fallback) {
 // Register creates the group at Options.Start if it does not exist. From then
 // on, retention keeps the records that the group has not consumed. [Group.Join]
 // also registers the group; call Register if producers start before consumers.
+// With Options.Ordered, it also makes an existing group ordered.
 func (g *Group) Register(ctx context.Context) error {
 	return g.registerFor(ctx, func() error { return nil })
 }
@@ -146,11 +147,13 @@ func (g *Group) registerIn(ctx context.Context, file offsets.File, numbers []int
 		}
 		fresh[g.src.key(n)] = e
 	}
-	if known && len(fresh) == 0 {
+	becomesOrdered := g.opts.Ordered && !file.IsOrdered(g.name)
+	if known && len(fresh) == 0 && !becomesOrdered {
 		return false, nil
 	}
 	err := g.updateOffsets(func(f *offsets.File) error {
 		created = f.Groups[g.name] == nil
+		f.SetOrdered(g.name, g.opts.Ordered || f.IsOrdered(g.name))
 		f.Register(g.name)
 		for key, e := range fresh {
 			// Another member may have registered the partition first.

@@ -107,9 +107,9 @@ type Options struct {
 
 	// Tags, if not empty, selects the records whose TagField equals one of the tags
 	// or is an array that contains one. Other records are skipped and count as
-	// consumed. The default TagField is "tag".
+	// consumed. The default TagField is "tag". [Open] refuses an empty tag.
 	//
-	// If a tag is empty, or no record that a member reads has TagField, notices say so
+	// If no record that a member reads has TagField, notices say so
 	// and name the offsets at which the member started. [Group.Reset] goes back to them.
 	Tags     []string
 	TagField string
@@ -126,7 +126,8 @@ type Options struct {
 
 	// SkipDamage writes a dead letter for each range of damaged records and
 	// continues after it. By default, Messages yields an error and the partition
-	// waits until it is repaired.
+	// waits until it is repaired. A record that a repair has given up becomes such a dead
+	// letter even without this option, unless the group is ordered.
 	SkipDamage bool
 
 	// OnMismatch is the policy for records that do not match their checksum, including
@@ -156,10 +157,14 @@ type Options struct {
 	// message before you wait for the next one of its partition. [Open] refuses Ordered together with Parallel.
 	//
 	// Where another member would write a dead letter, an ordered member ends the iteration with a [*StuckError], and the
-	// record stays unconsumed. That happens after the last attempt, after an error of Where or Decode, and if the record
-	// keeps crashing its consumer. Only [Message.Dead] and SkipDamage write a dead letter and go on.
+	// record stays unconsumed. That happens after the last attempt, after an error of Where or Decode, and if a repair has
+	// given up the record or it keeps crashing its consumer. Only [Message.Dead] and SkipDamage write a dead letter and go on.
 	//
-	// Order is not stored with the group, so set Ordered in all its members. A redriven dead letter has no place in the
+	// An ordered member also stops with a StuckError before records that were trimmed, or whose rotated file is gone. It
+	// goes on after [Group.Reset].
+	//
+	// The group stays ordered until it is deleted. Every member then acts as if it had this option, even with Parallel. One
+	// that was already running does so from its next claim of a partition. A redriven dead letter has no place in the
 	// order: it is delivered between two records, and becomes a dead letter again if it fails.
 	Ordered bool
 
@@ -195,6 +200,7 @@ type Options struct {
 	FS vfs.FS
 
 	leases     bool // the member passes its records on to HTTP clients
+	unordered  bool // the member ignores that the group is ordered
 	countsDead bool // the caller reports the number of dead letters
 }
 
@@ -208,6 +214,9 @@ func (*privateOptions) Bind(o *Options) *privateOptions { return (*privateOption
 
 // Lease makes the options those of a server, which leases the records to its clients. The records cannot crash such a member.
 func (o *privateOptions) Lease() { o.leases = true }
+
+// Unorder makes the options those of a member that ignores the stored order of its group. The group stays ordered.
+func (o *privateOptions) Unorder() { o.unordered = true }
 
 // CountDead makes the options those of a caller that reports the number of dead letters itself. The member then warns only
 // of a record that crashed its consumer, because nothing else shows that failure.
@@ -232,10 +241,8 @@ func (o *Options) withDefaults() Options {
 	if logger := out.Logger; out.OnError == nil {
 		out.OnError = func(err error) {
 			text := "cannot consume a partition"
-			if _, panicked := errors.AsType[*PanicError](err); panicked && out.Ordered {
-				text = "a record keeps panicking; the later records of its partition wait"
-			} else if panicked {
-				text = "a record keeps panicking; the other records continue"
+			if _, panicked := errors.AsType[*PanicError](err); panicked {
+				text = "a record keeps panicking, and is retried"
 			}
 			notice.OrDefault(logger).Error(text, "error", err)
 		}

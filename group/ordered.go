@@ -1,6 +1,8 @@
 package group
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -8,17 +10,22 @@ import (
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/reader"
 )
 
-// With Options.Ordered, a partition reads no record while an earlier one is unfinished. This file has what happens if
+// In an ordered group, a partition reads no record while an earlier one is unfinished. This file has what happens if
 // that record fails: the partition waits, and after the last attempt the whole member stops. Stopping only the partition
 // would leave it claimed, and an operator cannot skip a record of a claimed partition.
 
-// StuckError reports that a member with Options.Ordered has given up on a record. It ends the iteration. The record stays
+// StuckError reports that an ordered member has given up on a record. It ends the iteration. The record stays
 // unconsumed. The next iteration or member begins its partition with that record, which then has all its attempts again.
 //
-// A StuckError does not wrap Err, because a handler's error could then pass for the end of a context or for a full disk.
+// If Attempts is 0, the member has stopped before a gap: the records from Offset on were trimmed, or their rotated file is
+// gone. Every later iteration stops there too, until the group is reset.
+//
+// A StuckError wraps only the [*LostError] of a trim. It does not wrap another Err, because
+// a handler's error could then pass for the end of a context or for a full disk.
 type StuckError struct {
 	stuckKey //lint:ignore U1000 private.Of uses it
 
@@ -28,7 +35,8 @@ type StuckError struct {
 	Attempts  int
 	Err       error // why the last attempt failed; it wraps a [*PanicError] if the handler panicked
 
-	advice string // how to get past the record
+	advice  string     // how to get past the record
+	trimmed *LostError // the gap, if a trim has caused it
 }
 
 // Error implements error. The message includes a command that skips the record, if there is one. That command moves the
@@ -36,6 +44,14 @@ type StuckError struct {
 func (e *StuckError) Error() string {
 	problem, advice := private.Of(e).Parts()
 	return problem + "; " + advice
+}
+
+// Unwrap returns the [*LostError] if the member has stopped before trimmed records, and otherwise nil.
+func (e *StuckError) Unwrap() error {
+	if e.trimmed == nil {
+		return nil
+	}
+	return e.trimmed
 }
 
 type (
@@ -48,17 +64,79 @@ func (*privateStuck) Bind(e *StuckError) *privateStuck { return (*privateStuck)(
 
 // Parts returns the two parts of the error's message.
 func (e *privateStuck) Parts() (problem, advice string) {
-	problem = fmt.Sprintf("stopped at record %s after %s: %s", e.Record, human.Count(e.Attempts, "attempt"), reasonText(e.Err))
+	switch lost := e.trimmed; {
+	case lost != nil:
+		problem = fmt.Sprintf("stopped at a gap: lost %s starting at %s: trimmed before the ordered group %s consumed them",
+			human.Count(lost.To-lost.From, "record"), e.Record, lost.Group)
+	case e.Attempts == 0:
+		problem = "stopped at a gap, because the group is ordered: " + reasonText(e.Err)
+	default:
+		problem = fmt.Sprintf("stopped at record %s after %s: %s", e.Record, human.Count(e.Attempts, "attempt"), reasonText(e.Err))
+	}
 	return problem, e.advice
 }
 
+// deliversInOrder reports whether the members of g keep the order. file is the content of the offsets file.
+func (g *Group) deliversInOrder(file offsets.File) bool {
+	return g.opts.Ordered || file.IsOrdered(g.name) && !g.opts.unordered
+}
+
+// begin opens the log to which e, an entry of the offsets file, refers, and sets where delivery begins. It returns a
+// LostError if that is after trimmed records. An ordered claim stays before any gap, so that its offset does too.
+func (c *claim) begin(ctx context.Context, e offsets.Entry, ordered bool) (*LostError, error) {
+	c.ordered = ordered
+	lost, err := c.resume(ctx, e)
+	switch {
+	case err != nil || !ordered:
+		return lost, err
+	case c.skippedFile:
+		return nil, c.stuckBeforeMissed(e.Next, c.missed)
+	case lost != nil:
+		c.next = lost.From // The first read finds the gap again, and stops the member.
+	}
+	return nil, nil
+}
+
+// stuckBeforeTrim returns the error with which an ordered member stops before trimmed records.
+func (s *stream) stuckBeforeTrim(lost *LostError) *StuckError {
+	advice := fmt.Sprintf("to go on without them, run 'jlq group reset %s %s %d'", human.ShellPath(lost.Path), lost.Group, lost.To)
+	if s.opts.leases {
+		advice = "to go on without them, reset the group with seek?to=" + s.recordID(lost.To)
+	}
+	return &StuckError{Record: s.recordID(lost.From), Partition: lost.Partition, Offset: lost.From, Err: lost, advice: advice, trimmed: lost}
+}
+
+// stuckBeforeMissed returns the error with which an ordered member stops at offset, because a rotation has removed the
+// records that follow.
+func (c *claim) stuckBeforeMissed(offset uint64, cause error) *StuckError {
+	advice := fmt.Sprintf("restore the file; to go on in the current file instead, which also skips any other rotated ones, run 'jlq group reset %s %s start'",
+		human.ShellPath(c.path), c.g.name)
+	return &StuckError{Record: fmt.Sprintf("%s@%d", c.key, offset), Partition: c.number, Offset: offset, Err: cause, advice: advice}
+}
+
+// stuckClaim returns the [*StuckError] with which the member has failed to claim a partition, or nil.
+func (m *Member) stuckClaim() error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, f := range m.failed {
+		if stuck, ok := errors.AsType[*StuckError](f.last); ok {
+			return stuck
+		}
+	}
+	return nil
+}
+
 // holdsBack reports whether an unfinished record keeps the partition from reading the next one. The caller holds s.mu.
-func (s *stream) holdsBack() bool { return s.opts.Ordered && s.window.open > 0 }
+func (s *stream) holdsBack() bool { return s.claim.ordered && !s.retryBlocks && s.window.open > 0 }
+
+// awaitsBatch reports whether an ordered partition has unfinished records. Their batch must be finished before the
+// member stops at a later record. The caller holds s.mu.
+func (s *stream) awaitsBatch() bool { return s.claim.ordered && s.window.open > 0 }
 
 // keepsPlace reports whether no later record may pass m. A redriven dead letter has been passed already.
 func (m *Message) keepsPlace() bool {
 	_, redriven := m.redriven()
-	return m.stream.opts.Ordered && !redriven
+	return m.stream.claim.ordered && !redriven
 }
 
 // noteWait notes that the record that holds back the partition has failed, and is retried at the time due. Once the wait
@@ -84,14 +162,14 @@ func (s *stream) waitError() error {
 
 // giveUp ends the attempts of m, which the caller has resolved. It writes a dead letter, or stops an ordered member.
 func (s *stream) giveUp(m *Message, reason error) {
-	if !m.keepsPlace() {
+	if !m.keepsPlace() || reason == errGivenUp && s.opts.SkipDamage {
 		s.writeDead(m, reason)
 		return
 	}
 	if reason == nil {
 		reason = errNoReason
 	}
-	stuck := &StuckError{Record: m.String(), Partition: s.claim.number, Offset: m.Offset, Attempts: m.Attempts, Err: reason, advice: s.skipAdvice(m.Offset)}
+	stuck := &StuckError{Record: m.String(), Partition: s.claim.number, Offset: m.Offset, Attempts: m.Attempts, Err: reason, advice: s.skipAdvice(m.Offset, reason == errGivenUp)}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if m.session != s.session {
@@ -105,6 +183,12 @@ func (s *stream) giveUp(m *Message, reason error) {
 	delete(s.retry.panics, m.Offset)
 	s.retry.crashes, s.suspects, s.full = 0, suspects{}, fullState{}
 
+	if s.window.open > 1 || s.window.next > m.Offset+1 {
+		// The record is part of a batch, whose other records must keep their state.
+		s.scheduleRetry(m, noDelay(), 1)
+		notify(s.m.wake)
+		return
+	}
 	// Go back to the record instead of queuing a retry, because the filter and Options.Decode must see it again.
 	s.clearCurrent(m)
 	s.unacked--
@@ -114,13 +198,19 @@ func (s *stream) giveUp(m *Message, reason error) {
 	notify(s.m.wake)
 }
 
-// skipAdvice says how to consume only the record at offset, which is the first unconsumed one. The caller does not hold
-// s.mu.
-func (s *stream) skipAdvice(offset uint64) string {
+// skipAdvice says how to consume only the record at offset, which is the first unconsumed one. lost says that a repair
+// has given it up, so that it cannot be delivered. The caller does not hold s.mu.
+func (s *stream) skipAdvice(offset uint64, lost bool) string {
 	const retried = "the next run tries that record again; "
 	path, name := human.ShellPath(s.claim.path), s.m.g.name
 	if s.opts.NoCommit {
 		return "this run commits nothing, so it cannot skip that record"
+	}
+	if s.opts.leases && lost {
+		return "restore the record with 'jlq repair --from', or skip it with seek?to=" + s.recordID(offset+1)
+	}
+	if s.opts.leases {
+		return `the next fetch delivers that record again; to skip it, nack it with "dead":true`
 	}
 	if !s.plain {
 		return retried + fmt.Sprintf("to skip it, run 'jlq group commit %s %s %d'", path, name, offset+1)
@@ -137,6 +227,9 @@ func (s *stream) skipAdvice(offset uint64) string {
 	if !s.claim.rotated {
 		flags += fmt.Sprintf(" -o :%d", offset+1)
 	}
+	if lost {
+		flags += " --ordered=false"
+	}
 	if s.opts.MaxRecordBytes > jsonl.DefaultMaxBytes {
 		flags += fmt.Sprintf(" --max-record %d", s.opts.MaxRecordBytes)
 	}
@@ -150,7 +243,7 @@ func (s *stream) skipAdvice(offset uint64) string {
 // forgotCrashes reports whether the offsets file counts crashes against a record that has since been given all its
 // attempts again. The caller holds Member.commitMu.
 func (s *stream) forgotCrashes() bool {
-	if !s.opts.Ordered || s.claim.attempts == 0 {
+	if !s.claim.ordered || s.claim.attempts == 0 {
 		return false
 	}
 	s.mu.Lock()
@@ -161,7 +254,7 @@ func (s *stream) forgotCrashes() bool {
 // warnOfOvertaken warns an ordered member, once for each partition, if an earlier consumer has finished records after
 // the one at which c begins.
 func (m *Member) warnOfOvertaken(c *claim) {
-	if !m.g.opts.Ordered || len(c.progress.Acked) == 0 {
+	if !c.ordered || len(c.progress.Acked) == 0 {
 		return
 	}
 	if _, warned := m.overtaken.LoadOrStore(c.number, true); warned {

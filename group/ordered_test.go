@@ -17,8 +17,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/partition"
 )
 
 var errOutage = errors.New("the database is down")
@@ -263,6 +265,129 @@ func TestOrderedWarnsOfOvertakenRecords(t *testing.T) {
 		require.Equal(t, "1/1 3/2", attempts, "the stop keeps the ack of record 2")
 		require.Equal(t, 1, strings.Count(warnings.String(), "'jlq group reset log g 1'"))
 	})
+}
+
+func TestGroupStaysOrderedUntilDeleted(t *testing.T) {
+	plain := Options{MaxAttempts: 1, Logger: slog.New(slog.DiscardHandler)}
+	bubble(t, 4, plain, func(t *testing.T, mem *vfstest.Mem, g *Group) {
+		run := func(opts Options) (string, error) {
+			m := join(t, open(t, mem, "log", opts))
+			attempts, err := handleAttempts(t, m, failAt(1, errOutage))
+			require.NoError(t, m.Close())
+			return attempts, err
+		}
+		require.NoError(t, g.Register(t.Context()))
+		require.NoError(t, open(t, mem, "log", Options{Ordered: true}).Register(t.Context()))
+
+		parallel, dry, suspended := plain, plain, plain
+		parallel.Parallel, parallel.Workers, dry.NoCommit = true, 4, true
+		private.Of(&suspended).Unorder()
+		for _, opts := range []Options{dry, plain, parallel, suspended, plain} {
+			_, err := g.Reset(t.Context(), ToStart())
+			require.NoError(t, err)
+			attempts, err := run(opts)
+			if opts.unordered {
+				require.NoError(t, err)
+				require.Equal(t, "0/1 1/1 2/1 3/1", attempts)
+				continue
+			}
+			requireStuck(t, err, 1)
+			require.Equal(t, "0/1 1/1", attempts)
+		}
+
+		require.NoError(t, g.Unregister(t.Context()))
+		_, err := run(plain)
+		require.NoError(t, err)
+	})
+}
+
+func TestRunningMemberAdoptsTheOrderWithItsNextClaim(t *testing.T) {
+	bubble(t, 3, Options{MaxAttempts: 1}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
+		holder, standby := join(t, g), join(t, g)
+		require.NoError(t, open(t, mem, "log", Options{Ordered: true}).Register(t.Context()))
+		require.NoError(t, holder.Close())
+		_, err := handleAttempts(t, standby, failAt(1, errOutage))
+		requireStuck(t, err, 1)
+		require.NoError(t, standby.Close())
+	})
+}
+
+// Whenever the power fails, a new group is missing or ordered, and an existing one is ordered once a member has joined.
+func TestOrderSurvivesACrash(t *testing.T) {
+	for _, exists := range []bool{false, true} {
+		for n, joined := 1, false; !joined; n++ {
+			mem := vfstest.NewMem()
+			fill(t, mem, "log", 1)
+			require.NoError(t, mem.SyncDir("."))
+			if exists {
+				require.NoError(t, open(t, mem, "log", Options{}).Register(t.Context()))
+			}
+			g, err := Open("log", "g", &Options{FS: vfstest.NewFault(mem, vfstest.CrashAt(n)), Ordered: true})
+			if err == nil {
+				joined = g.Register(t.Context()) == nil
+			}
+			file, err := open(t, mem.Crash(vfstest.CrashConfig{}), "log", Options{}).readOffsets()
+			require.NoError(t, err)
+			if joined || !exists && file.Groups["g"] != nil {
+				require.True(t, file.IsOrdered("g"), "step %d", n)
+			}
+		}
+	}
+}
+
+func TestOrderedStopsBeforeTrimmedRecords(t *testing.T) {
+	for _, running := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			mem := vfstest.NewMem()
+			p, err := partition.Open("log", &partition.Options{FS: mem, SegmentRecords: 2})
+			require.NoError(t, err)
+			for range 8 {
+				_, err := p.Append([]byte("{}"))
+				require.NoError(t, err)
+			}
+			g := open(t, mem, "log", Options{Ordered: true})
+			m := join(t, g)
+			for offset := range 2 {
+				require.EqualValues(t, offset, ackOne(t, m))
+			}
+			if !running {
+				require.NoError(t, m.Close())
+			}
+			_, err = p.ApplyTrim(partition.TrimPolicy{Before: 6, Force: true})
+			require.NoError(t, errors.Join(err, p.Close()))
+			if !running {
+				m = join(t, g)
+			}
+			for range 2 {
+				attempts, err := handleAttempts(t, m, succeed)
+				require.Empty(t, attempts)
+				requireStuck(t, err, 2)
+				require.ErrorAs(t, err, new(*LostError))
+				require.ErrorContains(t, err, "'jlq group reset log g 6'")
+			}
+			puller, err := m.Puller()
+			require.NoError(t, err)
+			_, err = puller.TryNext()
+			requireStuck(t, err, 2)
+			puller.Close()
+			require.NoError(t, m.Close())
+			require.Equal(t, map[int]uint64{0: 2}, committed(t, g))
+
+			_, err = g.Reset(t.Context(), ToOffset(6))
+			require.NoError(t, err)
+			m = join(t, g)
+			require.Equal(t, []uint64{6, 7}, all(t, m))
+			require.NoError(t, m.Close())
+		})
+	}
+}
+
+// ackOne acks the next message of m, and returns its offset.
+func ackOne(t *testing.T, m *Member) uint64 {
+	msg := take(t, m, 1)[0]
+	offset := msg.Offset
+	msg.Ack()
+	return offset
 }
 
 // Workers with several goroutines fail, panic, join, stop and are killed at random. In each partition, the first successes

@@ -68,7 +68,8 @@ type privatePuller Puller
 func (*privatePuller) Bind(p *Puller) *privatePuller { return (*privatePuller)(p) }
 
 // Order makes Next and TryNext skip a partition while one of its messages awaits an ack, a nack
-// or its retry delay. Retries then come first, in offset order. Call it before the first fetch.
+// or its retry delay. Retries then come first, in offset order. Call it before the first fetch of a member with
+// Options.Ordered. TryMore can then add later records to a batch.
 func (p *privatePuller) Order() { p.p.retryBlocks, p.p.serial = true, true }
 
 // Peek is like [Puller.TryNext] for a caller that releases the message without processing it. A crash therefore costs the

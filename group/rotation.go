@@ -246,6 +246,10 @@ func (s *stream) atEnd(changed bool) (work deferred, _ error) {
 	if !next.Settled || len(s.retry.queue) > 0 {
 		return nil, errEnd
 	}
+	if _, doubt := errors.AsType[rotation.Doubt](next.Missed); c.ordered && next.Missed != nil && !doubt {
+		s.m.stuckError.CompareAndSwap(nil, c.stuckBeforeMissed(s.window.next, next.Missed))
+		return nil, errBlocked
+	}
 	// The group is about to leave the current file. Check one last time whether records were appended to the file
 	// before it, because the offsets file remembers only the most recent file that the group has left.
 	if !s.tail.leaving {

@@ -48,8 +48,8 @@ type stream struct {
 	until     uint64 // the iteration stops before this offset
 	final     bool   // the iteration stops at until even if a newer plain file follows
 
-	// retryBlocks is set by an iteration after Puller.Order: a record that waits for its retry blocks the later ones.
-	// Options.Ordered does not set it.
+	// retryBlocks is set by an iteration after Puller.Order: a batch of records can be in flight, and one that waits for
+	// its retry blocks the later ones.
 	retryBlocks bool
 
 	// Delivery takes its fast path only while the next five fields have no pending work.
@@ -134,7 +134,7 @@ func (s *stream) finish(m *Message) {
 	} else {
 		s.window.finish(m.Offset)
 		delete(s.retry.nacks, m.Offset)
-		if s.opts.Ordered {
+		if s.claim.ordered {
 			s.full = fullState{}
 		}
 	}

@@ -43,6 +43,7 @@
 // warning with its error, to [log/slog.Default] if there is no logger.
 //
 // Later values pass one that waits for a retry. To prevent that, set Options.Delivery.Ordered.
+// The queue then stays ordered for every consumer, until its group is deleted.
 // A value that uses up its attempts or cannot be decoded then stays in the queue,
 // and Dequeue or Handle returns a [*group.StuckError].
 //

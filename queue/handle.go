@@ -16,7 +16,8 @@ var errHandling = errors.New("queue: Handle is already consuming the values of t
 // Queue is the consumer, Handle waits.
 //
 // Values are handled one at a time, unless Options.Delivery.Parallel is set. Later values pass one that waits
-// for a retry, unless Options.Delivery.Ordered is set. [group.Member.Handle] describes order, workers, the context
+// for a retry, unless the queue is ordered. Once it was opened with Options.Delivery.Ordered, it stays ordered, and
+// Parallel has no effect. [group.Member.Handle] describes order, workers, the context
 // of fn, shutdown and panics.
 //
 // While Handle runs, Dequeue, TryDequeue, Peek and a second Handle fail. The other methods
@@ -35,7 +36,7 @@ func (q *Queue[T]) Handle(ctx context.Context, fn func(context.Context, *Item[T]
 		q.warnOfWorkers.Do(func() {
 			advice := "set Delivery.Parallel to handle them concurrently and in any order"
 			if d.Ordered {
-				advice = "remove Workers to keep the order, or replace Ordered by Parallel to handle them concurrently and in any order"
+				advice = "remove Workers, because the queue is ordered"
 			}
 			logger.Warn("the values of a queue are handled one at a time, whatever Delivery.Workers is; "+advice, "path", q.Path(), "workers", d.Workers)
 		})

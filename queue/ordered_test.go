@@ -45,7 +45,7 @@ func TestOrderedWithWorkersGetsAdviceThatOpenAccepts(t *testing.T) {
 	q := texts(t, newPath(t), warnTo(&warnings), func(o *Options[string]) { o.Delivery.Ordered, o.Delivery.Workers = true, 4 })
 	put(t, q, "job")
 	handleUntil(t, q, "job", func(*Item[string]) error { return nil })
-	require.Contains(t, warnings.String(), "replace Ordered by Parallel")
+	require.Contains(t, warnings.String(), "remove Workers")
 	require.NotContains(t, warnings.String(), "set Delivery.Parallel")
 }
 
