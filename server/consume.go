@@ -49,7 +49,12 @@ func (s *Server) fetch(c *call) error {
 	limit := int(c.number("limit", 100, 1, 1000))
 	wait := c.duration("wait", 20*time.Second, 0, 5*time.Minute)
 	leaseFor := c.duration("lease", 30*time.Second, time.Millisecond, maxLease)
-	ordered := c.flag("ordered")
+	order := followGroup
+	if c.flag("ordered") {
+		order = keepOrder
+	} else if c.has("ordered") {
+		order = ignoreOrder
+	}
 	onMismatch := reader.MismatchFail
 	if c.choice("on_mismatch", "fail", "warn") == "warn" {
 		onMismatch = reader.MismatchWarn
@@ -66,11 +71,11 @@ func (s *Server) fetch(c *call) error {
 	}
 	c.endAtShutdown()
 	opts := &group.Options{
-		Start: to, Member: inspect.ServerName(ordered), OnMismatch: onMismatch, Logger: s.opts.Logger, MaxAttempts: s.opts.MaxAttempts,
+		Start: to, OnMismatch: onMismatch, Logger: s.opts.Logger, MaxAttempts: s.opts.MaxAttempts,
 		RetryFor: s.opts.RetryFor, RetryDelay: s.opts.RetryDelay, RetryMax: max(s.opts.RetryDelay, 30*time.Second),
 	}
 	private.Of(opts).Lease()
-	m, err := con.join(c.ctx, l.loc.Path(), c.req.PathValue("group"), ordered, opts)
+	m, err := con.join(c.ctx, l.loc, c.req.PathValue("group"), order, opts)
 	if err != nil {
 		c.turnedAway = hasType[*apiError](err)
 		return err
@@ -93,7 +98,9 @@ func (s *Server) fetch(c *call) error {
 	if err == nil && len(leases) == 0 {
 		err = private.Of(m.member).Failing()
 	}
-	if err != nil && !hasType[*group.PartitionError](err) && !store.Shortage(err) { // the member cannot continue
+	// After a stop, the server stays a member, because clients may still be working on other partitions.
+	continues := hasType[*group.PartitionError](err) || hasType[*group.StuckError](err) || store.Shortage(err)
+	if err != nil && !continues {
 		return errors.Join(err, con.leaveIf(m))
 	}
 	if err != nil && len(leases) == 0 {

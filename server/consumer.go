@@ -12,6 +12,8 @@ import (
 	"example.com/jlq/group"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/service/inspect"
+	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
 )
 
@@ -49,6 +51,7 @@ type consumer struct {
 // membership is the server's member of a consumer group, and the messages that it has leased to HTTP clients.
 type membership struct {
 	ordered    bool // each partition is leased to only one fetch at a time, which keeps its order
+	overrides  bool // a client has passed ordered=false, although the group is ordered
 	onMismatch reader.MismatchPolicy
 	member     *group.Member
 	puller     *group.Puller
@@ -127,24 +130,58 @@ func (s *Server) leaveOrWarn(key consumerKey, con *consumer, m *membership) {
 	}
 }
 
+// ordering is what a fetch says about the order of its group.
+type ordering int
+
+const (
+	followGroup ordering = iota // deliver in order if the group is ordered
+	keepOrder                   // deliver in order, and make the group ordered
+	ignoreOrder                 // deliver in any order, even if the group is ordered
+)
+
+// serves reports whether a fetch with the given ordering can use m.
+func (m *membership) serves(order ordering) bool {
+	if order == followGroup {
+		return !m.overrides
+	}
+	return m.ordered == (order == keepOrder)
+}
+
+// mixedModes returns the error for a fetch that cannot join the clients of a group. ordered is their mode.
+func mixedModes(name string, ordered bool) error {
+	return failure(http.StatusConflict, "group %s is being fetched with ordered=%t; pass the same, use another group, "+
+		"or stop the other clients and try again %v after their last lease", name, ordered, idleAfter)
+}
+
+// storedOrder reports whether the named group of the log at loc is ordered.
+func storedOrder(loc store.Location, name string) (bool, error) {
+	paths, err := offsets.Locate(loc)
+	if err != nil {
+		return false, err
+	}
+	file, _, err := offsets.Read(paths) // Joining the group reports a fallback.
+	return file.IsOrdered(name), err
+}
+
 // join returns the membership, and joins the group if there is none. It returns an *apiError if
 // this or another server has joined in the other mode, or if clients are using another
 // policy for mismatches.
-func (con *consumer) join(ctx context.Context, path, name string, ordered bool, opts *group.Options) (*membership, error) {
+func (con *consumer) join(ctx context.Context, loc store.Location, name string, order ordering, opts *group.Options) (*membership, error) {
 	con.mu.RLock()
 	m := con.membership
 	con.mu.RUnlock()
-	if m != nil && m.ordered == ordered && m.onMismatch == opts.OnMismatch {
+	if m != nil && m.serves(order) && m.onMismatch == opts.OnMismatch {
 		return m, nil
 	}
-	mixed := failure(http.StatusConflict, "group %s is being fetched with ordered=%t; pass the same, use another group, "+
-		"or stop the other clients and try again %v after their last lease", name, !ordered, idleAfter)
-	if m != nil && m.ordered != ordered {
-		return nil, mixed
+	if m != nil && !m.serves(order) {
+		return nil, mixedModes(name, m.ordered)
 	}
 	con.mu.Lock()
 	defer con.mu.Unlock()
-	if m := con.membership; m != nil && m.ordered == ordered {
+	if m := con.membership; m != nil {
+		if !m.serves(order) {
+			return nil, mixedModes(name, m.ordered)
+		}
 		if m.onMismatch == opts.OnMismatch {
 			return m, nil
 		}
@@ -157,7 +194,17 @@ func (con *consumer) join(ctx context.Context, path, name string, ordered bool, 
 			return nil, err
 		}
 	}
-	g, err := group.Open(path, name, opts)
+	stored, err := storedOrder(loc, name)
+	if err != nil {
+		return nil, err
+	}
+	ordered := order == keepOrder || order == followGroup && stored
+	overrides := order == ignoreOrder && stored
+	opts.Ordered, opts.Member = ordered, inspect.ServerName(ordered)
+	if overrides {
+		private.Of(opts).Unorder()
+	}
+	g, err := group.Open(loc.Path(), name, opts)
 	if err != nil {
 		return nil, err
 	}
@@ -165,15 +212,15 @@ func (con *consumer) join(ctx context.Context, path, name string, ordered bool, 
 	if err != nil {
 		return nil, err
 	}
-	if con.membership != nil || slices.ContainsFunc(members, func(i group.MemberInfo) bool { return i.Name == inspect.ServerName(!ordered) }) {
-		return nil, mixed
+	if slices.ContainsFunc(members, func(i group.MemberInfo) bool { return i.Name == inspect.ServerName(!ordered) }) {
+		return nil, mixedModes(name, !ordered)
 	}
 	member, err := g.Join(ctx)
 	if err != nil {
 		return nil, err
 	}
 	m = &membership{
-		ordered: ordered, onMismatch: opts.OnMismatch, member: member,
+		ordered: ordered, overrides: overrides, onMismatch: opts.OnMismatch, member: member,
 		turn: make(chan struct{}, 1), prefix: rand.Text()[:10] + "-", leases: map[string]lease{},
 	}
 	m.puller, err = member.Puller()

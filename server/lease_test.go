@@ -17,6 +17,7 @@ import (
 	"example.com/jlq/group"
 	"example.com/jlq/internal/dev/natstest"
 	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
 
@@ -146,6 +147,12 @@ func TestOrderedBatch(t *testing.T) {
 	require.Equal(t, []string{batch[2].Receipt}, e.Expired)
 
 	f.post(g+"nack", receipts(next("1/2"), "")) // the last attempt
+	e = decode[apiError](t, f.expect(http.StatusConflict, "POST "+g+inOrder, ""))
+	require.Equal(t, "stuck", e.Reason)
+	require.Regexp(t, `stopped at record 0@1 after 2 attempts.*"dead":true`, e.Message)
+	batch = next("1/1 2/1 3/1 4/1")
+	f.post(g+"nack", receipts(batch[:1], `,"dead":true`))
+	f.post(g+"seek?to=2", "")
 	batch = next("2/1 3/1 4/1 5/1")
 	f.post(g+"nack", receipts(batch[:1], `,"dead":true`))
 	f.post(g+"ack", receipts(batch[1:2], ""))
@@ -159,6 +166,40 @@ func TestOrderedBatch(t *testing.T) {
 	f.post(g+"ack", receipts(next("4/2"), ""))
 	next("5/1 6/1 7/1 8/1")
 	require.EqualValues(t, 2, f.backlog("app/groups/g").DeadLetters)
+}
+
+func TestGroupRemembersAnOrderedFetch(t *testing.T) {
+	limit := func(o *Options) { o.MaxAttempts = 1 }
+	f := start(t, limit)
+	const g = "app/groups/g/"
+	f.post(g+"ack", receipts(f.fetch(g+inOrder+"&limit=1"), ""))
+	require.NoError(t, f.Server.Close())
+	f = serve(t, f.dir, limit)
+	require.True(t, f.backlog("app/groups/g").Ordered)
+	for range 2 {
+		batch := f.fetch(g + "fetch?limit=3&lease=1h")
+		require.Equal(t, "1/1 2/1 3/1", brief(batch))
+		f.post(g+"nack", receipts(batch, ""))
+		require.Contains(t, f.expect(http.StatusConflict, "POST "+g+"fetch?wait=0s", ""), "stopped at record 0@1 ")
+	}
+	require.Zero(t, f.backlog("app/groups/g").DeadLetters)
+}
+
+func TestOrderedFetchStopsBeforeAGap(t *testing.T) {
+	f := start(t)
+	appendLines(t, f.path("short"), &partition.Options{SegmentRecords: 2}, records(0, 6))
+	const g = "short/groups/g/"
+	f.post(g+"ack", receipts(f.fetch(g+inOrder+"&limit=2"), ""))
+	p, err := partition.Open(f.path("short"), nil)
+	require.NoError(t, err)
+	_, err = p.ApplyTrim(partition.TrimPolicy{Before: 4, Force: true})
+	require.NoError(t, err)
+	require.NoError(t, p.Close())
+	for range 2 {
+		require.Contains(t, f.expect(http.StatusGone, "POST "+g+inOrder, ""), "seek?to=0@4")
+	}
+	f.post(g+"seek?to=0@4", "")
+	require.Equal(t, "4/1 5/1", brief(f.fetch(g+inOrder)))
 }
 
 func TestBlockedPartitionLetsOthersContinue(t *testing.T) {
@@ -182,8 +223,8 @@ func TestModesDoNotMix(t *testing.T) {
 	f.post("app/records", records(0, 3))
 	const g = "app/groups/g/"
 	batch := f.fetch(g + inOrder + "&limit=2")
-	require.Contains(t, f.expect(http.StatusConflict, "POST "+g+"fetch", ""), "ordered=true")
-	require.Contains(t, other.expect(http.StatusConflict, "POST "+g+"fetch", ""), "ordered=true")
+	require.Contains(t, f.expect(http.StatusConflict, "POST "+g+"fetch?ordered=false", ""), "ordered=true")
+	require.Contains(t, other.expect(http.StatusConflict, "POST "+g+"fetch?ordered=false", ""), "ordered=true")
 	f.post(g+"ack", receipts(batch, ""))
 
 	// Refused fetches do not keep the server in the group.
@@ -196,7 +237,10 @@ func TestModesDoNotMix(t *testing.T) {
 		}
 		return true
 	})
-	f.await(func() bool { return strings.Contains(f.async("POST "+g+"fetch?lease=1h", nil)(), `"offset":2`) })
+	f.await(func() bool {
+		return strings.Contains(f.async("POST "+g+"fetch?ordered=false&lease=1h", nil)(), `"offset":2`)
+	})
+	require.Contains(t, f.expect(http.StatusConflict, "POST "+g+"fetch", ""), "ordered=false")
 	require.Contains(t, f.expect(http.StatusConflict, "POST "+g+inOrder, ""), "ordered=false")
 }
 
