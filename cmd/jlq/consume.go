@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -31,6 +32,10 @@ to one consumer of the group. A record is consumed once it is written to stdout 
 The consumers of a group share the partitions of a topic. Each partition has one consumer
 at a time. If other consumers hold all partitions, consume waits. With --no-wait, or
 after --timeout, it names a holder and exits with code 6.
+
+On a cluster, a dead consumer keeps its partitions until its lease ends. Without -f, consume
+waits for that if they have unconsumed records, and then takes them over. It waits for a live
+consumer only until that renews its lease, which takes up to a fifth of --lease.
 
 Start and end:
 
@@ -102,8 +107,12 @@ Where a record would become a dead letter, consume stops instead. It lets the ru
 end, commits, and exits with code 4. The error names the record, its last failure, and a
 command that skips it. Otherwise the next run begins with that record and all its attempts.
 
-The order is not stored with the group, so give --ordered to all its consumers. consume warns
-if an earlier run without that flag has finished records out of order.
+An ordered consumer also stops before a gap, where records were trimmed or a rotated file is
+gone. The error names the reset that accepts the loss.
+
+The group stays ordered until it is deleted, for every consumer: with or without the flag, in Go
+and over HTTP. --ordered=false suspends the order for one run. consume warns if such a run has
+finished records out of order.
 
 Signals and restarts:
 
@@ -130,10 +139,10 @@ If a block of records does not match its checksum, consume delivers none of them
 nothing past them, and exits with code 4. Restore it with 'jlq repair --from', or accept
 an intended edit with 'jlq repair --accept-edits', which an audit log does not allow. With
 --on-mismatch warn, consume reports the block and delivers its records. It omits records that
-'jlq erase' erased.
+'jlq erase' erased. A record that 'jlq repair' has given up becomes a dead letter.
 
 If retention removed records before the group consumed them, consume reports them, continues,
-and exits with code 2.
+and exits with code 2. An ordered consumer stops before them, with code 4.
 
 A full disk or an outage:
 
@@ -218,7 +227,7 @@ func (a *app) consumeCmd() *cobra.Command {
 	addTimeFlags(cmd)
 	f.Var(&c.since, "since", "start time of a new group; same as -o @TIME (see 'jlq help time')")
 	f.Var(&c.until, "until", "stop at the first unconsumed record at or after TIME; same as -o @:TIME")
-	f.BoolVar(&c.opts.Ordered, "ordered", false, "never pass a failing record: wait for its retries, and exit with code 4 after the last")
+	f.BoolVar(&c.opts.Ordered, "ordered", false, "never pass a failing record: wait for its retries, and exit with code 4 after the last; the group remembers it, and =false overrides that for one run")
 	f.VarP(&c.limit, "number", "n", "consume at most N records (default all)")
 	f.BoolVarP(&c.follow, "follow", "f", false, "wait for new records at the end of the log")
 	f.Var(&c.timeout, "timeout", "exit with code 6 if no record arrives for this long")
@@ -245,6 +254,8 @@ func (c *consumeCommand) checkFlags(cmd *cobra.Command) error {
 	switch changed := cmd.Flags().Changed; {
 	case c.timeout > 0 && c.idleTimeout > 0:
 		return errors.New("--timeout (exit code 6) cannot be combined with --idle-timeout (exit code 0)")
+	case slices.Contains(c.opts.Tags, ""):
+		return errors.New("--tag is empty; give a value, or remove --tag to consume all records")
 	case c.exec == "" && changed("parallel"):
 		return errors.New("--parallel requires --exec")
 	case c.exec == "" && changed("retry-delay"):
@@ -307,6 +318,9 @@ func (c *consumeCommand) configure(cmd *cobra.Command) error {
 	}
 	if c.exec != "" {
 		c.opts.Parallel = c.parallel > 1 && !c.opts.Ordered
+	}
+	if cmd.Flags().Changed("ordered") && !c.opts.Ordered {
+		private.Of(&c.opts).Unorder()
 	}
 	if c.onMismatch.value == "warn" {
 		c.opts.OnMismatch = reader.MismatchWarn
