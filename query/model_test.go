@@ -195,7 +195,7 @@ func (f *fixture) randomQuery(rng *rand.Rand) *Query {
 	size := len(f.partitions[0])
 	q := &Query{Order: Order(rng.IntN(3) / 2), OnBad: BadPolicy(rng.IntN(3)), Workers: rng.IntN(4), Positions: oneIn(8)}
 	if f.single() && oneIn(3) {
-		q.Range = must(ParseRange(fmt.Sprintf("%d:%d", rng.IntN(size), rng.IntN(2*size)), noon))
+		q.Range = Range{From: Bound{Kind: AtOffset, N: uint64(rng.IntN(size))}, To: Bound{Kind: AtOffset, N: uint64(rng.IntN(2 * size))}}
 	}
 	if oneIn(3) {
 		q.Times.Since = at(100 + rng.IntN(size))

@@ -114,6 +114,7 @@ func (r *resolver) span(of Range) (reader.Span, error) {
 //
 // TIME is a timestamp, a date, or a relative time such as -3h or yesterday. Relative
 // times count from now. A time without a zone is in now's location.
+// A range that ends before it starts, such as 6:3, is an error.
 func ParseRange(text string, now time.Time) (Range, error) {
 	r := Range{From: Bound{Kind: AtStart}, To: Bound{Kind: AtEnd}}
 	rest := text
@@ -135,11 +136,22 @@ func ParseRange(text string, now time.Time) (Range, error) {
 		if err == nil && right != "" {
 			r.To, err = parseBound(right)
 		}
+		if err == nil && r.reversed() {
+			err = fmt.Errorf("the end (%s) is before the start (%s); B in A:B is an offset, not a count", right, left)
+		}
 	}
 	if err != nil {
 		return Range{}, fmt.Errorf("offset %q: %w", text, err)
 	}
 	return r, nil
+}
+
+// reversed reports whether the offsets of r end before they start, whatever the log is.
+func (r *Range) reversed() bool {
+	if r.From.Kind != r.To.Kind {
+		return false
+	}
+	return r.From.Kind == AtOffset && r.To.N < r.From.N || r.From.Kind == BeforeEnd && r.To.N > r.From.N
 }
 
 // boundSynonyms are the words of other tools for the ends of a log.
