@@ -72,6 +72,9 @@ func (c *consumeCommand) run(cmd *cobra.Command) error {
 	}
 	if c.idle != nil {
 		c.idle.Unless(func() bool {
+			if c.idleTimeout > 0 && private.Of(c.member).AwaitsTakeover() {
+				return true // Exit code 0 would pass for a finished backlog.
+			}
 			return c.member.Rotating() || private.Of(c.member).Paused() || c.exec != "" && private.Of(c.member).WaitsInOrder()
 		})
 	}
