@@ -46,6 +46,8 @@ type PartitionLag struct {
 
 	RotatedOffset uint64 `json:"-"` // committed offset in a rotated file, while such files have unconsumed records
 
+	Ordered bool `json:"ordered,omitempty"` // the group is ordered; see Options.Ordered
+
 	Attempts int         `json:"attempts,omitempty"` // consumer crashes with the record at Committed in flight
 	Held     bool        `json:"held,omitempty"`     // records are in flight, or were when the member crashed
 	Member   *MemberInfo `json:"member,omitempty"`   // holder of the partition, or nil
@@ -107,6 +109,7 @@ func (s *source) lags(ctx context.Context, file offsets.File, groups []*Group) (
 		for i, n := range numbers {
 			e, _ := file.Lookup(g.name, s.key(n))
 			lags[i] = PartitionLag{Partition: n, Committed: e.Next, Attempts: e.Attempts, Held: e.Held, Hidden: slices.Contains(hidden, n)}
+			lags[i].Ordered = file.IsOrdered(g.name)
 			if h := g.holder(n, members); h.ID != "" {
 				lags[i].Member = &h
 			}

@@ -66,6 +66,9 @@ func classify(err error) *apiError {
 	if lost, ok := errors.AsType[*position.Error](err); ok {
 		e.Reason = lost.Verdict.String()
 	}
+	if hasType[*group.StuckError](err) {
+		e.status, e.Reason = http.StatusConflict, "stuck"
+	}
 	if conflict, ok := errors.AsType[*partition.ConflictError](err); ok {
 		e.Next = &conflict.Next
 		return with(http.StatusConflict, "nothing was stored")

@@ -419,7 +419,7 @@ paths:
       operationId: fetch
       description: |
         A message that is neither acked nor nacked before its lease ends counts as nacked. After `--max-attempts` it
-        becomes a dead letter. A retry is alone in its response. Each partition has at most 1,024 unfinished messages. The first fetch creates the group.
+        becomes a dead letter, unless the group is ordered. A retry is alone in its response. Each partition has at most 1,024 unfinished messages. The first fetch creates the group.
       parameters:
         - {name: limit, in: query, description: The maximum number of messages to return. A response also ends after 4 MiB., schema: {type: integer, minimum: 1, maximum: 1000, default: 100}}
         - {name: wait, in: query, description: "How long to wait for the first message, up to `5m`. The rotation of a plain file can add up to 30 seconds.", schema: {type: string, default: 20s}}
@@ -428,9 +428,11 @@ paths:
           in: query
           description: |
             Lease the messages of one partition, and deliver no more of it until they are finished. A retry comes first.
-            After its last attempt, a record becomes a dead letter and the partition continues, whereas `jlq consume --ordered` stops.
+            After the last attempt of a record, one fetch gets 409 with the reason `stuck`, and the next delivers that record again.
+            A nack with `dead` skips it. A fetch also stops before a gap, until the group is moved.
+            `true` makes the group ordered until it is deleted, and `false` suspends that. The default is the group's mode.
             The status is 409 while other clients fetch for the group in the other mode.
-          schema: {type: boolean, default: false}
+          schema: {type: boolean}
         - name: on_mismatch
           in: query
           description: |
@@ -756,7 +758,7 @@ components:
             required: [error]
             properties:
               error: {type: string, description: A message for people. Its wording can change.}
-              reason: {type: string, description: "A stable code: `replaced` or `truncated` for a position that cannot be continued, `erased` for a single erased record, the code of a notice such as `records_trimmed` for a read with a gap, and `key_reused` or `not_atomic` for an append."}
+              reason: {type: string, description: "A stable code: `replaced` or `truncated` for a position that cannot be continued, `erased` for a single erased record, `stuck` for an ordered fetch that has stopped, the code of a notice such as `records_trimmed` for a read with a gap, and `key_reused` or `not_atomic` for an append."}
               parameter: {type: string, description: The invalid query parameter.}
               line: {type: integer, description: "The invalid line of the body, from 1."}
               column: {type: integer, description: "The invalid character of that line, `where` or `share`, from 1."}
@@ -865,6 +867,7 @@ components:
         age_seconds: {type: number, description: The age of the oldest unconsumed record.}
         dead_letters: {type: integer}
         active: {type: boolean, description: A consumer holds a partition.}
+        ordered: {type: boolean, description: The group delivers each partition in order. It is absent otherwise.}
     Log:
       type: object
       required: [name, kind, records, bytes, records_per_second, partitions, groups]

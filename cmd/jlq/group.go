@@ -155,7 +155,7 @@ func (a *app) groupListCmd() *cobra.Command {
 		Use:   "list LOG",
 		Short: "list the consumer groups of a log",
 		Long: `list prints each consumer group of a log with its number of partitions, unconsumed
-records (lag) and active consumers (members).`,
+records (lag) and active consumers (members). It marks each group that is ordered.`,
 		Example: `  jlq group list orders
   jlq group list --json app.jsonl | jq -r .group`,
 		Args: wantArgs(1, 1, "one LOG"),
@@ -165,10 +165,10 @@ records (lag) and active consumers (members).`,
 				return err
 			}
 			groups := inspect.Summarize(rows)
-			t := ui.NewTable("lrrr")
-			t.Add("group", "partitions", "lag", "members")
+			t := ui.NewTable("lrrrl")
+			t.Add("group", "partitions", "lag", "members", "")
 			for _, g := range groups {
-				t.Add(g.Group, ui.Int(g.Partitions), ui.Int(g.Lag), ui.Int(g.Members))
+				t.Add(g.Group, ui.Int(g.Partitions), ui.Int(g.Lag), ui.Int(g.Members), textIf(g.Ordered, "ordered"))
 			}
 			return printRows(a.out, asJSON, groups, t)
 		},
@@ -188,6 +188,7 @@ func (a *app) groupShowCmd() *cobra.Command {
 of the oldest one, and the consuming process. The age comes from the record's time field,
 or else from the last append to its segment, which gives a lower bound. Without GROUP it
 shows all groups. A partition that is hidden from consumers is marked, and counts as well.
+A group that is ordered is marked too (see 'jlq help consume').
 
 With --watch it repeats until it is interrupted or has printed -n updates.`,
 		Example: `  jlq group show orders billing
@@ -228,6 +229,9 @@ func lagTable(rows []inspect.GroupLag) *ui.Table {
 		}
 		if note == "" && r.Acked > 0 {
 			note = ui.Records(r.Acked) + " acknowledged above the committed offset"
+		}
+		if r.Ordered {
+			note = "ordered" + textIf(note != "", "; "+note)
 		}
 		t.Add(r.Group, ui.Int(r.Partition), ui.Int(r.Committed), ui.Int(r.Next), ui.Int(r.Lag), age, pid, note)
 	}

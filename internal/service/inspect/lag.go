@@ -73,7 +73,8 @@ type GroupSummary struct {
 	Partitions int           `json:"partitions"`
 	Lag        uint64        `json:"lag"`
 	Members    int           `json:"members"` // the number of processes that hold a partition
-	Age        time.Duration `json:"-"`       // age of the oldest unconsumed record
+	Ordered    bool          `json:"ordered,omitempty"`
+	Age        time.Duration `json:"-"` // age of the oldest unconsumed record
 }
 
 // Summarize totals the result of [Lag] by group.
@@ -85,7 +86,7 @@ func Summarize(rows []GroupLag) (groups []GroupSummary) {
 	members := map[process]bool{}
 	for i, r := range rows {
 		if i == 0 || rows[i-1].Group != r.Group {
-			groups = append(groups, GroupSummary{Group: r.Group})
+			groups = append(groups, GroupSummary{Group: r.Group, Ordered: r.Ordered})
 			clear(members)
 		}
 		if r.Member != nil && r.Member.PID > 0 {

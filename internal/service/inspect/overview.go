@@ -50,6 +50,7 @@ type Backlog struct {
 	AgeSeconds  float64 `json:"age_seconds"` // the age of the oldest unconsumed record
 	DeadLetters uint64  `json:"dead_letters"`
 	Active      bool    `json:"active"` // some member of the group holds a partition
+	Ordered     bool    `json:"ordered,omitempty"`
 }
 
 // EmptyOverview returns the overview of a log without partitions in the backend of loc.
@@ -144,6 +145,7 @@ func BacklogOf(ctx context.Context, loc store.Location, name string, rows []Grou
 	b := Backlog{Group: name}
 	for _, s := range Summarize(rows) {
 		b.Lag, b.AgeSeconds, b.Active = s.Lag, s.Age.Seconds(), s.Members > 0
+		b.Ordered = s.Ordered
 	}
 	g, err := group.Open(loc.Path(), name, &group.Options{OnMismatch: reader.MismatchIgnore}) // it only counts
 	if err != nil {

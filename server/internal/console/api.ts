@@ -43,7 +43,7 @@ declare namespace API {
   type Hit = Entry & { log: string };
   type Histogram = Notes & { count: number; groups?: { time: string | null; "level()": string | null; count: number }[] };
   type Field = { path: string; coverage: number; types: Record<string, number>; distinct: number };
-  type Group = { group: string; lag: number; age_seconds: number; dead_letters: number; active: boolean };
+  type Group = { group: string; lag: number; age_seconds: number; dead_letters: number; active: boolean; ordered?: boolean };
   type Member = { id: string; name: string; pid: number; host: string; since: string };
   type GroupDetail = Group & {
     partitions: {

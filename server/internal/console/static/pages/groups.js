@@ -144,6 +144,7 @@ export function groupTab(name, log, signal) {
       Lag: number(group.lag),
       "Oldest unconsumed": age(group),
       "Dead letters": number(group.dead_letters),
+      ...(group.ordered && { Delivery: "Ordered" }),
     });
   });
   return h("div", "page", readOnlyNotice(), summary, details);
