@@ -81,3 +81,14 @@ func checkGroups(s *site) {
 	s.jlq("dead redrive -g mail --all log")
 	s.prints(pick(2), "consume -g mail log")
 }
+
+// writeOrdered writes a group that remembers its order.
+func writeOrdered(s *site) {
+	s.feed(records(0, 3), "append log")
+	s.prints(records(0, 1), "consume -g replica --ordered -n 1 log")
+}
+
+func checkOrdered(s *site) {
+	s.exits(4, "", "consume -g replica --max-attempts 1 log --exec", "false")
+	s.prints(records(1, 3), "consume -g replica log")
+}

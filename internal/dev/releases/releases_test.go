@@ -48,6 +48,7 @@ var kinds = []kind{
 	{"search", "0.2.0", writeSearch, checkSearch},
 	{"topic", "0.1.0", writeTopic, checkTopic},
 	{"groups", "0.1.0", writeGroups, checkGroups},
+	{"ordered", "0.12.0", writeOrdered, checkOrdered},
 	{"cursors", "0.4.0", writeCursors, checkCursors},
 	{"audit", "0.2.0", writeAudit, checkAudit},
 	{"adopted", "0.2.0", writeAdopted, checkAdopted},
