@@ -6,16 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
-	"runtime"
-	"syscall"
 	"time"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/position"
-	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
@@ -354,41 +351,12 @@ func (l *link) copyNew(ctx context.Context) error {
 	return l.source.damaged(l.source.CheckEnd())
 }
 
-// syncSource makes the records of the source below end durable, so that a power loss cannot take copied records from
-// it. It cannot leave this to the source's writer, which with SyncOS syncs only every 64 MiB.
+// syncSource makes the records of the source below end durable, so that a power loss cannot take copied records from it.
 func (l *link) syncSource(end uint64) error {
-	if !l.source.local() {
-		return nil // other backends publish only durable records
-	}
-	path := l.from.Path()
-	if l.source.segmented {
-		// With the sync mode SyncAlways, the records are durable already. This holds even if an earlier writer used
-		// another mode: the mode is read after end was, and a writer syncs the existing records before it changes the
-		// mode.
-		meta, ok, err := segment.ReadMeta(l.fs, path)
-		if err != nil || ok && meta.Sync == segment.SyncAlwaysName {
-			return err
-		}
-		// Only the segment of the last record needs a sync, because each earlier one was synced when it was sealed.
-		if path, _, _, err = l.source.Locate(end - 1); err != nil {
-			return err
-		}
-	}
-	flag := os.O_RDONLY
-	if runtime.GOOS == "windows" { // Windows syncs only a file that is open for writing
-		flag = os.O_RDWR
-	}
-	f, err := l.fs.Open(path, flag, 0)
-	if err == nil {
-		err = errors.Join(f.Sync(), f.Close())
-	}
-	switch {
-	case errors.Is(err, fs.ErrNotExist): // the segment was compressed meanwhile, so it was sealed and synced
-	case errors.Is(err, syscall.EROFS), errors.Is(err, syscall.EINVAL): // a read-only medium has nothing to sync
-	case errors.Is(err, fs.ErrPermission):
+	err := private.Of(l.source.Log).SyncBefore(end)
+	if errors.Is(err, fs.ErrPermission) {
 		l.Logger.Warn("cannot sync the source, so the copy may include records that are not durable", "log", l.from.String(), "error", err)
-	default:
-		return err
+		return nil
 	}
-	return nil
+	return err
 }
