@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"hash/maphash"
 	"io/fs"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -153,30 +152,10 @@ func (w *Writer) reopen() error {
 	return nil
 }
 
-// makeDir durably creates dir and its missing ancestors.
-func makeDir(fsys vfs.FS, dir string, perm fs.FileMode) error {
-	_, err := fsys.Stat(dir)
-	if parent := filepath.Dir(dir); errors.Is(err, fs.ErrNotExist) && parent != dir {
-		if err := makeDir(fsys, parent, perm); err != nil {
-			return err
-		}
-		err = fsys.Mkdir(dir, perm)
-	}
-	if err != nil && !errors.Is(err, fs.ErrExist) { // Another process may have created it first.
-		return err
-	}
-	// The name of a directory that existed is synced too, because its creator may have been killed before it did that.
-	// A parent that this user cannot read cannot be synced.
-	if err := vfs.SyncParent(fsys, dir); !errors.Is(err, fs.ErrPermission) {
-		return err
-	}
-	return nil
-}
-
 func (w *Writer) open() error {
 	o := &w.opts.Log
 	if _, err := o.FS.Lstat(w.path); errors.Is(err, fs.ErrNotExist) && !o.NoCreate {
-		if err := makeDir(o.FS, vfs.Parent(w.path), vfs.DirPerm(cmp.Or(o.Mode.Perm(), 0o600))); err != nil {
+		if err := vfs.MakeDirs(o.FS, vfs.Parent(w.path), vfs.DirPerm(cmp.Or(o.Mode.Perm(), 0o600))); err != nil {
 			return err
 		}
 	}
