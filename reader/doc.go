@@ -115,5 +115,6 @@
 //	plain*.go      read plain files, whose lines need not be indexed
 //	backend.go     reads logs on a cluster or in object storage
 //
-// Further ways to read are in range.go, follow.go, time.go, pieces.go and values.go.
+// Further ways to read are in range.go, follow.go, time.go, pieces.go and values.go. Callers that
+// store what they have read use sync.go and whole.go.
 package reader

@@ -30,6 +30,28 @@ func ReadIntent(fsys vfs.FS, dir string) (segment.Intent, error) {
 	return j.Intent(), j.Close()
 }
 
+// Boundary returns an offset that is not inside an atomic batch of the partition in dir. end is the end of the log, as
+// the caller has just read it. That is the result unless a batch ends later. Otherwise the result is the start of the
+// batch in flight, or the end of the last completed one. Boundary takes no lock and writes nothing.
+func Boundary(fsys vfs.FS, dir string, end uint64) (uint64, error) {
+	j := NewJournal(fsys, dir, 0)
+	err := j.open(os.O_RDONLY)
+	if errors.Is(err, ErrDamaged) { // The read may have seen half of a concurrent write.
+		err = j.open(os.O_RDONLY)
+	}
+	switch {
+	case errors.Is(err, ErrDamaged): // No writer stores an atomic batch while the journal is damaged.
+		return end, nil
+	case err != nil:
+		return 0, err
+	case j.header.next <= end:
+		return end, j.Close()
+	case j.Intent() != segment.Intent{}:
+		return j.Intent().First, j.Close()
+	}
+	return j.header.next, j.Close()
+}
+
 // Predict returns what recovery would do with an interrupted atomic append in h, the last segment of a
 // partition. recSize is the size of its records file. Predict takes no lock and writes nothing. A journal that
 // is damaged, or that the user may not read, is treated as having no such append.

@@ -88,6 +88,12 @@ type Log interface {
 	SettleKeys(ctx context.Context) error
 }
 
+// BatchLog is implemented by a [Log] whose state can show the first records of an atomic batch before the others.
+type BatchLog interface {
+	// Boundary returns end, which is the Next of a recent State, or the start of the batch that was being stored there.
+	Boundary(ctx context.Context, end uint64) (uint64, error)
+}
+
 // KeyedLog is implemented by a [Log] that can store idempotency keys.
 type KeyedLog interface {
 	// HasKeys reports whether an append to the log has ever had an idempotency key.
