@@ -66,6 +66,7 @@ var conformance = map[string]func(*testing.T, newHost){
 	"group-ordered": testGroupOrdered,
 	"group-end":     testGroupEnd,
 	"group-dead.v1": testGroupDead,
+	"projection":    testProjection,
 }
 
 func TestConformance(t *testing.T) {

@@ -30,7 +30,7 @@ var layers = [][]string{
 	{"internal/service"},
 	{"bucket", "cluster", "mirror"},
 	{"audit", "erase", "query", "internal/proofs"},
-	{"queue", "group", "topic", "logsink"},
+	{"queue", "group", "topic", "logsink", "projection"},
 	{"internal/deadletter", "internal/mirrorfile"},
 	{"partition"},
 	{"internal/archive", "internal/integrity", "internal/restore"},

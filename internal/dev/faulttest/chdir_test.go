@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -24,6 +25,7 @@ import (
 	"example.com/jlq/logsink"
 	"example.com/jlq/mirror"
 	"example.com/jlq/partition"
+	"example.com/jlq/projection"
 	"example.com/jlq/query"
 	"example.com/jlq/queue"
 	"example.com/jlq/reader"
@@ -145,6 +147,15 @@ func TestChdir(t *testing.T) {
 			leave()
 			_, err = fmt.Fprint(w, "1\n2\n")
 			require.NoError(t, errors.Join(err, w.Sync()))
+		},
+		"projection.Open": func(t *testing.T, home string, leave func()) {
+			appendOneTo(t, "log")
+			p, err := projection.Open("log", "count.json", func(*int, uint64, json.RawMessage) error { return nil }, nil)
+			require.NoError(t, err)
+			leave()
+			appendOneTo(t, filepath.Join(home, "log"))
+			require.NoError(t, errors.Join(p.Wait(t.Context(), 2), p.Close()))
+			require.FileExists(t, filepath.Join(home, "count.json"))
 		},
 		"query.Open": func(t *testing.T, home string, leave func()) {
 			appendOneTo(t, "log.jsonl")

@@ -1,0 +1,169 @@
+package projection
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	"os"
+	"path/filepath"
+
+	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/position"
+	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
+)
+
+const format = 1
+
+// snapshot is the content of a snapshot's file, which is one line of JSON. There, the key "sum" follows the state.
+type snapshot struct {
+	Format      int               `json:"format"`
+	Version     int               `json:"version"`
+	Position    string            `json:"position"`
+	Group       string            `json:"group"`
+	Recent      map[uint64]string `json:"recent,omitempty"` // the hash of the lines from each of these offsets to Position
+	Skipped     []uint64          `json:"skipped,omitempty"`
+	Erasures    string            `json:"erasures,omitempty"`
+	HoldsErased bool              `json:"holds_erased,omitempty"`
+	State       json.RawMessage   `json:"state"`
+
+	at position.Position // Position, once decode has parsed it
+}
+
+func (s *snapshot) origin() origin {
+	return origin{at: s.at, skipped: s.Skipped, erasures: s.Erasures, holdsErased: s.HoldsErased}
+}
+
+const sumKey = `,"sum":"`
+
+// withSum completes body, which is a JSON object without its closing brace.
+func withSum(body []byte) []byte {
+	return fmt.Appendf(body, "%s%s\"}\n", sumKey, position.Check(body))
+}
+
+func (s *snapshot) encode() ([]byte, error) {
+	var b bytes.Buffer
+	e := json.NewEncoder(&b)
+	e.SetEscapeHTML(false)
+	if err := e.Encode(s); err != nil {
+		return nil, err
+	}
+	return withSum(bytes.TrimSuffix(b.Bytes(), []byte("}\n"))), nil
+}
+
+const errDamaged unusable = "the snapshot is damaged or was edited"
+
+func decodeSnapshot(data []byte) (*snapshot, error) {
+	i := bytes.LastIndex(data, []byte(sumKey))
+	intact := i >= 0 && string(bytes.TrimSpace(data[i+len(sumKey):])) == position.Check(data[:i])+`"}`
+	if !intact {
+		return nil, errDamaged
+	}
+	s := new(snapshot)
+	err := json.Unmarshal(data, s)
+	if s.Format > format {
+		return nil, fmt.Errorf("format %d: %w", s.Format, segment.ErrNewerFormat)
+	}
+	if err != nil || s.Format != format {
+		return nil, errDamaged
+	}
+	s.at, err = position.Parse(s.Position)
+	if err != nil {
+		return nil, errDamaged
+	}
+	return s, nil
+}
+
+// snapshotFile is the locked file of a snapshot, which need not exist.
+type snapshotFile struct {
+	fsys           vfs.FS
+	path, absolute string
+	lock           vfs.Lock
+}
+
+// snapshotPerm is the mode of new files. A state can reveal as much as the records do.
+const snapshotPerm = 0o600
+
+// lockSnapshot locks the snapshot at loc, which is for the partition at log. It creates any missing directory.
+func lockSnapshot(loc, log store.Location) (*snapshotFile, error) {
+	if !loc.Can(store.Segments) {
+		return nil, loc.Error("open", fmt.Errorf("%w: a snapshot must be a local file", fs.ErrInvalid))
+	}
+	f := &snapshotFile{fsys: loc.FS(), path: loc.Path(), absolute: filepath.Clean(vfs.Absolute(loc.Path()))}
+	if info, err := f.fsys.Stat(f.path); err == nil && !info.Mode.IsRegular() {
+		return nil, loc.Error("open", fmt.Errorf("%w; name a file for the snapshot", vfs.ErrNotRegular))
+	}
+	dir := filepath.Dir(f.path)
+	if log.Can(store.Segments) && sameFile(f.fsys, dir, log.Path()) {
+		return nil, loc.Error("open", fmt.Errorf("%w: keep the snapshot outside the directory of the log", fs.ErrInvalid))
+	}
+	if err := vfs.MakeDirs(f.fsys, dir, vfs.DirPerm(snapshotPerm)); err != nil {
+		return nil, err
+	}
+	// The snapshot itself cannot carry the lock, because each save replaces it.
+	name := f.path + filename.LockExt
+	file, err := f.fsys.Open(name, os.O_RDWR|os.O_CREATE, snapshotPerm)
+	if err != nil {
+		return nil, err
+	}
+	if err := file.Close(); err != nil {
+		return nil, err
+	}
+	f.lock, err = f.fsys.Lock(name)
+	if errors.Is(err, vfs.ErrLocked) {
+		return nil, fmt.Errorf("%w; give each projection its own snapshot", err)
+	} else if err != nil {
+		return nil, err
+	}
+	// What an interrupted save has left can include records that are erased later.
+	if err := f.fsys.Remove(f.path + filename.TempExt); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, errors.Join(err, f.close())
+	}
+	return f, nil
+}
+
+func sameFile(fsys vfs.FS, a, b string) bool {
+	first, errFirst := fsys.Stat(a)
+	second, errSecond := fsys.Stat(b)
+	return errFirst == nil && errSecond == nil && first.Same(second)
+}
+
+// load reads the snapshot, and decodes its state into the zero value that state points to. The error is of type
+// [unusable] if the snapshot is missing, damaged or of another version.
+func (f *snapshotFile) load(version int, state any) (*snapshot, error) {
+	data, err := vfs.ReadFile(f.fsys, f.path, math.MaxInt)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, errNoSnapshot
+	} else if err != nil {
+		return nil, err
+	}
+	s, err := decodeSnapshot(data)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", f.path, err)
+	}
+	if s.Version != version {
+		return nil, unusable(fmt.Sprintf("the snapshot has version %d instead of %d", s.Version, version))
+	}
+	if err := decodeState(s.State, state); err != nil {
+		return nil, unusable(fmt.Sprintf("the snapshot does not fit the type of the state: %v", err))
+	}
+	return s, nil
+}
+
+// store atomically and durably replaces the snapshot.
+func (f *snapshotFile) store(s *snapshot) error {
+	data, err := s.encode()
+	if err != nil {
+		return err
+	}
+	return vfs.ReplaceFile(f.fsys, f.path, data, snapshotPerm)
+}
+
+// sync makes the name of the snapshot durable.
+func (f *snapshotFile) sync() error { return f.fsys.SyncDir(filepath.Dir(f.path)) }
+
+func (f *snapshotFile) close() error { return f.lock.Close() }
