@@ -59,6 +59,7 @@ type Projection[S any] struct {
 	log      *reader.Log // nil while it has to be opened again
 	waiter   reader.Waiter
 	erasures erasureCache
+	instance string // identifies the directory or stream that the state was restored for
 	saved    string // identifies the origin of the stored snapshot; "" if that does not have the current state
 	locked   bool   // the state is incomplete, so viewing is locked
 	holding  bool   // the last commit of the group has succeeded

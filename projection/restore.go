@@ -25,6 +25,11 @@ const errNoSnapshot unusable = "there is no snapshot"
 
 // restore sets the state to that of the snapshot, or else to the state before offset 0. No view may be running.
 func (p *Projection[S]) restore(ctx context.Context) error {
+	identity, err := p.loc.Identify(ctx)
+	if err != nil {
+		return err
+	}
+	p.instance = identity.Instance
 	state := new(S)
 	stored, err := p.file.load(p.opts.Version, state)
 	var from origin
@@ -108,11 +113,16 @@ func (p *Projection[S]) startOver(ctx context.Context, reason unusable) error {
 	return p.hold(ctx, position.Position{})
 }
 
-// resume compares a position with the log. It also detects a log that has the record again which was erased at the
-// position, and therefore cannot confirm it.
+// resume compares a position with the log. It detects two restores that the position alone would miss: a copy that has
+// taken the place of the log, and a record at the position that is no longer erased.
 func (p *Projection[S]) resume(ctx context.Context, at position.Position) (position.Result, error) {
 	result, err := private.Of(p.log).Resume(ctx, at)
-	if err == nil && !result.Diverged() && at.Check == "" && result.Now.Check != "" {
+	if err != nil || result.Diverged() {
+		return result, err
+	}
+	identity, err := p.loc.Identify(ctx)
+	unerased := at.Check == "" && result.Now.Check != ""
+	if identity.Instance != p.instance || unerased {
 		result.Verdict = position.Truncated
 	}
 	return result, err

@@ -192,6 +192,21 @@ func TestRestoreWhileRunning(t *testing.T) {
 	require.NoError(t, p.Close())
 }
 
+func TestReplacedByCopyWithEqualLastRecord(t *testing.T) {
+	testplan.NeedUnix(t, "it renames a directory that has open files")
+	synctest.Test(t, func(t *testing.T) {
+		s := newService(t, 1)
+		restore := s.backup()
+		s.append(2, 4)
+		p := s.open()
+		s.requireState(p, 1, 2, 4)
+		synctest.Wait() // The projection sleeps, so it does not see the shorter log.
+		restore()
+		s.append(3, 4)
+		s.requireState(p, 1, 3, 4)
+	})
+}
+
 func TestRestoreDuringReplay(t *testing.T) {
 	testplan.NeedUnix(t, "it renames a directory that has open files")
 	s := newService(t, 1)
