@@ -99,8 +99,8 @@ func TestSnapshotIsNotAheadOfLog(t *testing.T) {
 	s.run(1, 2, 3)
 	s.fs = s.fs.(*vfstest.Mem).Crash(vfstest.CrashConfig{})
 	require.Error(t, w.Close())
-	s.append()
-	require.Zero(t, s.run(1, 2, 3))
+	s.write(func(w *partition.Partition) error { return w.AppendAt(3, lines(4)...) })
+	require.Equal(t, 1, s.run(1, 2, 3, 4))
 }
 
 func TestFailedSave(t *testing.T) {
