@@ -61,6 +61,20 @@ func TestColdRunsReadFromTheDisk(t *testing.T) {
 	require.Zero(t, ranges[0].Log.Stats().Maps, "mapped pages cannot be evicted")
 }
 
+func TestColdRunsFailWhileAnotherProgramMapsTheRecords(t *testing.T) {
+	ranges := coldLog(t, diskDir(t))
+	f, err := os.Open(private.Of(ranges[0].Log).Files()[0].Records)
+	require.NoError(t, err)
+	mapped, err := unix.Mmap(int(f.Fd()), 0, coldRecords*coldRecordBytes, unix.PROT_READ, unix.MAP_SHARED|unix.MAP_POPULATE)
+	require.NoError(t, err)
+	require.NoError(t, f.Close())
+	t.Cleanup(func() { require.NoError(t, unix.Munmap(mapped)) })
+
+	b := &Bench{Rounds: 1, Cold: true}
+	require.ErrorIs(t, b.Scan(t.Context(), "sequential", ranges, 1, nil), ErrStillCached)
+	require.ErrorIs(t, b.Random(t.Context(), ranges), ErrStillCached)
+}
+
 func TestColdRunsFailInMemory(t *testing.T) {
 	var fs unix.Statfs_t
 	if err := unix.Statfs("/dev/shm", &fs); err != nil || fs.Type != unix.TMPFS_MAGIC {

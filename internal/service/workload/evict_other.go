@@ -11,3 +11,5 @@ import (
 func Evict(path string) error {
 	return &fs.PathError{Op: "evict", Path: path, Err: errors.ErrUnsupported}
 }
+
+func evictAndProbe(path string) (cached, size int64, err error) { return 0, 0, Evict(path) }

@@ -34,14 +34,20 @@ type Result struct {
 	// The baseline is the bare system calls. Each ratio is Seconds divided by the time before it.
 	BaselineSeconds float64 `json:"baseline_seconds,omitempty"`
 	Ratio           float64 `json:"ratio,omitempty"`
+	RatioRange      Spread  `json:"ratio_range,omitzero"`
 
 	// Only a scan has these.
 	LinesSeconds   float64 `json:"lines_seconds,omitempty"`
 	LinesRatio     float64 `json:"lines_ratio,omitempty"`
+	LinesRange     Spread  `json:"lines_ratio_range,omitzero"`
 	ScannerSeconds float64 `json:"scanner_seconds,omitempty"`
 	ScannerRatio   float64 `json:"scanner_ratio,omitempty"`
+	ScannerRange   Spread  `json:"scanner_ratio_range,omitzero"`
 	CheckedBytes   int64   `json:"checked_bytes,omitempty"` // the part of Bytes that has checksums
 }
+
+// Spread is the lowest and the highest value that a ratio had in any one round.
+type Spread [2]float64
 
 // trial runs a workload once and returns the duration of its timed part.
 type trial func() (time.Duration, error)
@@ -75,18 +81,25 @@ func (b *Bench) measure(ctx context.Context, r Result, trials ...trial) error {
 		}
 	}
 	median := func(s []float64) float64 {
-		slices.Sort(s)
+		s = slices.Sorted(slices.Values(s))
 		return (s[(len(s)-1)/2] + s[len(s)/2]) / 2
+	}
+	compare := func(baseline []float64) (took, ratio float64, spread Spread) {
+		ratios := make([]float64, len(baseline))
+		for round := range ratios {
+			ratios[round] = seconds[0][round] / baseline[round]
+		}
+		took = median(baseline)
+		return took, r.Seconds / took, Spread{slices.Min(ratios), slices.Max(ratios)}
 	}
 	r.Seconds = median(seconds[0])
 	r.RecordsPerSecond, r.BytesPerSecond = float64(r.Records)/r.Seconds, float64(r.Bytes)/r.Seconds
 	if len(trials) > 1 {
-		r.BaselineSeconds = median(seconds[1])
-		r.Ratio = r.Seconds / r.BaselineSeconds
+		r.BaselineSeconds, r.Ratio, r.RatioRange = compare(seconds[1])
 	}
 	if len(trials) > 3 {
-		r.LinesSeconds, r.ScannerSeconds = median(seconds[2]), median(seconds[3])
-		r.LinesRatio, r.ScannerRatio = r.Seconds/r.LinesSeconds, r.Seconds/r.ScannerSeconds
+		r.LinesSeconds, r.LinesRatio, r.LinesRange = compare(seconds[2])
+		r.ScannerSeconds, r.ScannerRatio, r.ScannerRange = compare(seconds[3])
 	}
 	b.Results = append(b.Results, r)
 	return nil

@@ -36,8 +36,6 @@ type extent struct {
 	file     string
 	from, to int64
 	checked  int64 // how many of the bytes have checksums
-	// compressed is set if the file holds those bytes in less space, so that fewer are read from the disk.
-	compressed bool
 }
 
 // tracker returns a function that adds to the progress of trials that each read the
@@ -57,7 +55,6 @@ func (b *Bench) tracker(ctx context.Context, r Result, trials int64) func(bytes 
 func (b *Bench) Scan(ctx context.Context, name string, ranges []Range, readers int, reopen *reader.Options) error {
 	result := Result{Workload: name, Readers: readers}
 	shares, extents := make([][]Range, readers), make([][]extent, readers)
-	var stored int64 // the bytes that lie on the disk as they are
 	for _, r := range ranges {
 		n, parts := r.To-r.From, uint64(readers)
 		result.Records += n
@@ -73,9 +70,6 @@ func (b *Bench) Scan(ctx context.Context, name string, ranges []Range, readers i
 			for _, e := range found {
 				result.Bytes += e.to - e.from
 				result.CheckedBytes += e.checked
-				if !e.compressed {
-					stored += e.to - e.from
-				}
 			}
 			shares[i], extents[i] = append(shares[i], share), append(extents[i], found...)
 		}
@@ -106,8 +100,7 @@ func (b *Bench) Scan(ctx context.Context, name string, ranges []Range, readers i
 	for _, baseline := range baselines {
 		trials = append(trials, concurrently(func(i int) error { return readExtents(extents[i], baseline, buffers[i][:], advance) }))
 	}
-	// A few pages may stay cached, such as those that a live writer is filling.
-	return b.measure(ctx, result, b.cold(ranges, stored-stored/10, trials...)...)
+	return b.measure(ctx, result, b.cold(ranges, trials...)...)
 }
 
 // extents returns the bytes that hold the records of a non-empty range.
@@ -132,8 +125,6 @@ func (r Range) extents() (extents []extent, err error) {
 			return nil, err
 		}
 		e.to = info.Size
-		_, err = vfs.OS.Stat(pair.Records)
-		e.compressed = errors.Is(err, fs.ErrNotExist)
 		if e.file == lastFile || pair.Compressed() == lastFile {
 			e.to = min(e.to, last+int64(length)+1) // a plain file may lack its last newline
 		}
@@ -318,6 +309,5 @@ func (b *Bench) Random(ctx context.Context, ranges []Range) (err error) {
 		}
 		return nil
 	})
-	// Records can be drawn twice and can share pages, so it is unknown how much must come from the disk.
-	return b.measure(ctx, result, b.cold(ranges, 0, own, baseline)...)
+	return b.measure(ctx, result, b.cold(ranges, own, baseline)...)
 }
