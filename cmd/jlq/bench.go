@@ -9,7 +9,6 @@ import (
 	"os"
 	"runtime"
 	"slices"
-	"strconv"
 
 	"github.com/spf13/cobra"
 
@@ -36,10 +35,12 @@ A scan has three baselines, which read the same bytes into a buffer of 256 KiB:
   bufio.Scanner   what a Go program would use without jlq
 
 The baseline of a random read is one pread(2) at a position that is already known. For a
-compressed segment, every baseline includes the decoding. The row of each baseline says
-whether it or jlq is faster, and by what factor. Only jlq compares checksums: in
+compressed segment, every baseline includes the decoding. Only jlq compares checksums: in
 every scan, and in the first random read of each block. Without --json, a line on stderr
 says whether the records have any; those of a plain file do not.
+
+A ratio is jlq's time divided by that of the baseline, so below 1, jlq is faster. Its range
+is the lowest and highest ratio of any round. If that includes 1, it is too close to call.
 Records appended during the run are ignored. Use -o to measure part of a large log.
 bench says on stderr if the records take less than 50 MB, which is too little to measure.
 
@@ -55,7 +56,7 @@ is therefore read from the page cache, not from the disk.
 it evicts the log's own files from the page cache. That needs Linux, but neither root nor
 write access. It slows other readers of a live log, which must then use the disk too. The
 host of a virtual disk may still cache the files. jlq maps no file into memory in this mode.
-If a run does not read its records from the disk, as on tmpfs, bench fails without figures.
+If the records stay in the cache, as on tmpfs, bench fails without figures.
 
 A pipe, a .gz file or another stream is first decoded into a temporary file under $TMPDIR.
 bench then measures that copy, and --cold evicts it instead of LOG.
@@ -63,8 +64,8 @@ bench then measures that copy, and --cold evicts it instead of LOG.
 --json prints one object per workload: workload, readers, records, bytes, seconds,
 records_per_second, bytes_per_second and, with LOG, baseline_seconds and ratio for read(2).
 A scan adds lines_seconds and lines_ratio for read+split, scanner_seconds and scanner_ratio,
-and checked_bytes if any of its bytes have checksums. Each ratio is jlq's time divided by
-that of the baseline, so below 1, jlq is faster.`
+and checked_bytes if any of its bytes have checksums. Each ratio comes with its range, as in
+"ratio_range":[0.59,1.31].`
 
 // maxBenchReaders bounds the buffers and descriptors of the parallel workload.
 const maxBenchReaders = 128
@@ -131,6 +132,14 @@ func (c *benchCommand) run(cmd *cobra.Command, args []string) (err error) {
 	if err := printRows(c.out, c.json, c.bench.Results, t); err != nil || len(args) == 0 {
 		return err
 	}
+	if !c.json {
+		if err := c.out.WriteText("\n" + baselineTable(c.bench.Results).Text("")); err != nil {
+			return err
+		}
+		if err := c.out.Flush(); err != nil {
+			return err
+		}
+	}
 	scan := c.bench.Results[0]
 	switch {
 	case !c.bench.Cold:
@@ -152,39 +161,6 @@ func (c *benchCommand) run(cmd *cobra.Command, args []string) (err error) {
 			args[0], ui.Bytes(scan.Bytes), ui.Bytes(minBenchBytes))
 	}
 	return nil
-}
-
-// benchTable lays out results. Each baseline has a row below its workload, so that the table fits 80 columns.
-func benchTable(results []workload.Result) *ui.Table {
-	figure := func(v float64) string { // A large figure has no decimals, to keep its column narrow.
-		if v >= 100 {
-			return fmt.Sprintf("%.0f", v)
-		}
-		return fmt.Sprintf("%.2f", v)
-	}
-	t := ui.NewTable("lrrrrrr")
-	hasBaselines := results[0].BaselineSeconds > 0
-	t.Add("workload", "readers", "records", "ms", "ns/record", "speed", textIf(hasBaselines, "faster"))
-	for _, r := range results {
-		t.Add(r.Workload, strconv.Itoa(r.Readers), ui.Int(r.Records), figure(r.Seconds*1e3),
-			fmt.Sprintf("%.0f", 1e9/r.RecordsPerSecond), ui.Bytes(int64(r.BytesPerSecond))+"/s")
-		names := []string{"read(2)", "read+split", "bufio.Scanner"}
-		for i, seconds := range []float64{r.BaselineSeconds, r.LinesSeconds, r.ScannerSeconds} {
-			if seconds == 0 {
-				continue
-			}
-			faster := "jlq " + figure(seconds/r.Seconds) + "x"
-			if seconds < r.Seconds {
-				faster = "baseline " + figure(r.Seconds/seconds) + "x"
-			}
-			t.Add("  "+names[i], "", "", "", "", ui.Bytes(int64(float64(r.Bytes)/seconds))+"/s", faster)
-		}
-	}
-	t.Note("A higher speed and a lower time are better.")
-	if hasBaselines {
-		t.Note("The last column says whether jlq or that baseline is faster, and by what factor.")
-	}
-	return t
 }
 
 // benchLog measures reads of the records that path holds when it is opened.

@@ -23,7 +23,7 @@ func TestBenchColdNamesTheCopy(t *testing.T) {
 	for _, flags := range [][]string{nil, {"--json"}} {
 		stderr, code := benchColdPipe(t, dir, flags...)
 		if strings.Contains(stderr, "had no effect") {
-			t.Skip("TMPDIR is in memory or compressed")
+			t.Skip("TMPDIR is in memory")
 		}
 		require.Zero(t, code, stderr)
 		require.Contains(t, stderr, "these figures are for a decoded copy in $TMPDIR ("+dir+"), which was evicted")

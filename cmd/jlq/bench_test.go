@@ -18,11 +18,14 @@ func TestCommandDoesNotLinkTesting(t *testing.T) {
 	require.NotContains(t, strings.Fields(string(out)), "testing")
 }
 
-func TestBenchTableNamesTheFasterSide(t *testing.T) {
-	result := workload.Result{Workload: "sequential", Readers: 1, Records: 1_000_000, Bytes: 250e6, Seconds: 2, RecordsPerSecond: 5e5,
-		BytesPerSecond: 125e6, BaselineSeconds: 0.5, LinesSeconds: 2, ScannerSeconds: 3}
-	text := benchTable([]workload.Result{result}).Text("")
-	require.Regexp(t, `read\(2\) .* baseline 4.00x\n`, text)
-	require.Regexp(t, `bufio.Scanner .* jlq 1.50x\n`, text)
+func TestBenchNamesTheFasterSideOnlyIfAllRoundsAgree(t *testing.T) {
+	result := workload.Result{Workload: "sequential", Bytes: 250e6, Seconds: 2,
+		BaselineSeconds: 0.5, Ratio: 4, RatioRange: workload.Spread{3.5, 12},
+		LinesSeconds: 2.12, LinesRatio: 0.94, LinesRange: workload.Spread{0.59, 1.31},
+		ScannerSeconds: 4, ScannerRatio: 0.5, ScannerRange: workload.Spread{0.4, 0.9}}
+	text := baselineTable([]workload.Result{result}).Text("")
+	require.Regexp(t, `read\(2\) .* 4.00 +3.50 to 12.0 +baseline\n`, text)
+	require.Regexp(t, `read\+split .* 0.94 +0.59 to 1.31 +too close to call\n`, text)
+	require.Regexp(t, `bufio.Scanner .* 0.50 +0.40 to 0.90 +jlq\n`, text)
 	require.NotRegexp(t, `.{81}`, text)
 }
