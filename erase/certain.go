@@ -139,12 +139,24 @@ func (p *part) recordAt(log *reader.Log, times timesearch.Range, first uint64) (
 // checkTimes fails unless the records of span certainly lie in times. A search by time finds only the two ends of a
 // span, so the records between them may have any time, or none.
 func (p *part) checkTimes(ctx context.Context, log *reader.Log, times timesearch.Range, span reader.Span) error {
-	tally := timesearch.NewTally(times.Side(time.Time{}), times.Since, times.Until)
+	tally := timesearch.NewTally(times.Since, times.Until)
+	var timed, timeless uint64 // the numbers of records with a time, and of objects without any
+	trailing := false          // a line without a time follows the last timestamp
 	var problem, path string
 	dated := false
 	err := eachRecord(ctx, log, []erasure.Range{{From: span.From, To: span.To}}, func(rec reader.Record) error {
 		t, kind := times.Classify(rec.Data)
-		tally.Add(kind, 0, rec.Data)
+		tally.Add(kind, rec.Data)
+		switch {
+		case kind <= timesearch.Number:
+			timed++
+			trailing = false
+		case kind == timesearch.Timeless:
+			timeless++
+			trailing = true
+		case kind == timesearch.Text:
+			trailing = true
+		}
 		if kind == timesearch.Dated && !dated {
 			dated, path = true, filter.TimePath(rec.Data, times.Field)
 		}
@@ -156,9 +168,12 @@ func (p *part) checkTimes(ctx context.Context, log *reader.Log, times timesearch
 	if err != nil {
 		return err
 	}
-	tally.Reach(times.Side(timesearch.Never))
 	d := tally.Doubt()
-	if d.Matters || d.Of > 0 && d.Records == d.Of {
+	// A few objects without a time have that of their neighbors. More are probably the records of another program.
+	const handful = 5
+	foreign := timeless > min(timed, max(handful, d.Of/100))
+	unbounded := trailing && (timed == 0 || !times.Until.IsZero()) // No later time shows that the last lines are in the range.
+	if d.Matters || foreign || unbounded {
 		problem = "the range includes records whose time is missing or doubtful"
 	}
 	if d.Kind == timesearch.Rivaled {

@@ -60,7 +60,7 @@ func (g *Group) warn(n *reader.Notice) {
 	}
 	logger := g.opts.Logger
 	switch n.Code {
-	case notice.FieldAbsent, notice.FilterDoubtful, notice.PatternDoubtful, notice.TimeUncertain, notice.RecordsPassed:
+	case notice.FieldAbsent, notice.FilterDoubtful, notice.PatternDoubtful, notice.TimeUncertain, notice.TimeUnreadable, notice.RecordsPassed:
 		logger = notice.OrDefault(logger) // Otherwise the group would skip records in silence.
 	}
 	g.warned.Warn(logger, n)

@@ -117,6 +117,7 @@ func (r *run) resumeCursor(callerResumes bool) (err error) {
 		r.Times.Since = time.Time{}
 	} else if r.timed() {
 		r.Range.From = Bound{Kind: AtTime, Time: r.Times.Since}
+		r.lastInRange = r.Take.kind == takeLast
 	}
 	t := &tracker{moved: true}
 	switch {
@@ -162,11 +163,16 @@ func (q *Query) resumes() bool {
 	return q.frontEnd.places != nil || q.Cursor != nil && *q.Cursor != Cursor{}
 }
 
-// firstOffsets returns the offset of the first result of q in each log of s that has one. It discards all events,
-// because the main query reads those records again and reports their problems.
+// firstOffsets returns the offset of the first result of q in each log of s that has one. It discards the events,
+// because the main query reads those records again and reports their problems. The exception is a time that cannot be
+// read, which may lie before the first result.
 func (r *run) firstOffsets(s *Source, q Query) (map[logKey]uint64, error) {
 	q.Cursor, q.Follow, q.OptionalOffsets = nil, false, false
-	q.Notify = func(Event) {}
+	q.Notify = func(e Event) {
+		if n := e.Notice(); n != nil && n.Code == notice.TimeUnreadable && r.notices.firstTimeWarning(0, n.Code) {
+			r.notices.notify(e)
+		}
+	}
 	first := map[logKey]uint64{}
 	_, err := s.Run(r.ctx, &q, func(rec *Record) error {
 		log := logKey{rec.Source, rec.ID.Partition}
@@ -175,11 +181,16 @@ func (r *run) firstOffsets(s *Source, q Query) (map[logKey]uint64, error) {
 		}
 		return nil
 	})
-	// A log without timestamps is no error when it is followed, because later records may have them.
-	if errors.Is(err, ErrSkipped) || r.Follow && errors.Is(err, reader.ErrNoTime) {
+	if errors.Is(err, ErrSkipped) || r.acceptsNoTime(err) {
 		err = nil
 	}
 	return first, err
+}
+
+// acceptsNoTime reports whether err only says that a log has no timestamps, and the query can start anyway. A followed
+// log may get them later.
+func (q *Query) acceptsNoTime(err error) bool {
+	return (q.Follow || q.OnBad == Skip) && errors.Is(err, reader.ErrNoTime)
 }
 
 // track returns rows unchanged, and moves the query's cursor past each row once the later stages of the query and its

@@ -90,8 +90,7 @@ func (r *run) startPositions() (position.Set, error) {
 		q.Range.From = Bound{Kind: AtEnd}
 	}
 	spans, err := r.source.Spans(r.ctx, &q)
-	// A log without timestamps is no error when it is followed, because later records may have them.
-	if err != nil && !(r.Follow && errors.Is(err, reader.ErrNoTime)) {
+	if err != nil && !r.acceptsNoTime(err) {
 		return nil, err
 	}
 	for n, span := range spans {

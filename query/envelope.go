@@ -155,7 +155,7 @@ func (q *Query) patternKeys() (keys []string) {
 // of its patterns. If one of them is a key of the envelope itself, the user presumably means to count envelopes, so the
 // result omits UseCount.
 func (r *run) envelopeUse(kind frame.Kind, keys, patternKeys []string) (use frame.Use) {
-	timed := r.timed() || r.Range.From.Kind == AtTime || r.Range.To.Kind == AtTime || slices.Contains(keys, timeKey)
+	timed := r.timed() || r.Range.From.Kind == AtTime || slices.Contains(keys, timeKey)
 	if timed && (r.Times.Field == "" || !kind.Owns(r.Times.Field)) {
 		use |= frame.UseTime
 	}

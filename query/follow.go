@@ -59,7 +59,8 @@ func (r *run) followStart(in *input) (records, error) {
 		// The end is fixed first, so that a record appended during the search is not lost.
 		err := in.resolveToPresentEnd()
 		if errors.Is(err, reader.ErrNoTime) {
-			err = nil // A log without timestamps is no error here, because records that arrive later may have them.
+			in.noTime, err = err, nil // That is no error here, because records that arrive later may have timestamps.
+			in.warnOfNoTime("waiting for a record that has one")
 		}
 		if err != nil {
 			return nil, err
@@ -323,7 +324,7 @@ func (r *run) backlog(next map[int]uint64) stream {
 			if row.kind != omitted {
 				next[row.ID.Partition] = row.ID.Offset + 1
 			}
-			if r.timed() && row.kind != omitted { // The search by time may have overlooked a late record.
+			if r.timed() && row.kind != omitted { // A binary search may have overlooked a late record.
 				if at, ok := r.timeOf(&row.Record); ok && !r.Times.Holds(at) {
 					return nil
 				}
@@ -412,13 +413,14 @@ func (r *run) follow(live arrivals) stream {
 			}
 			log := logKey{rec.member, rec.ID.Partition}
 			if r.timed() {
-				if at, ok, rivaled := rec.lineOrigin.ReadTime(rec.Data, r.Times.Field); ok {
+				at, ok, rivaled := rec.lineOrigin.ReadTime(rec.Data, r.Times.Field)
+				if ok {
 					tooEarly[log] = !r.Times.Holds(at)
-					if rivaled {
-						r.notices.warnOfUnusedTime(rec.member, timesearch.Rivaled, rec.Data)
-					}
-				} else if jsonl.HasUnusedTime(rec.Data, r.Times.Field) {
-					r.notices.warnOfUnusedTime(rec.member, timesearch.Unused, rec.Data)
+				} else if _, known := tooEarly[log]; !known {
+					tooEarly[log] = !r.continuesTimes(log, rec.Offset)
+				}
+				if kind := timesearch.KindOf(rec.Data, r.Times.Field, at, ok, rivaled); kind == timesearch.Unused || kind == timesearch.Rivaled {
+					r.warnOfDoubtfulTime(rec.member, kind, rec.Data)
 				}
 			}
 			// Every new line is at the end of the file when it arrives, so a query that omits trailing blank lines
@@ -450,7 +452,7 @@ func (r *run) follow(live arrivals) stream {
 			case rec.block == nil:
 				err = emitOne(&rec)
 			case r.searchesWhole(rec.block):
-				delete(tooEarly, logKey{rec.member, rec.ID.Partition})
+				tooEarly[logKey{rec.member, rec.ID.Partition}] = false
 				err = rec.input.searchBlock(*rec.block, emit)
 			default:
 				for rec.block.Count > 0 && err == nil {
@@ -481,7 +483,7 @@ func (r *run) searchesWhole(c *chunk) bool {
 	}
 	if r.timed() {
 		earliest, _, certain := jsonl.TimeBounds(c.Data, r.Times.Field)
-		return certain && len(c.origins) == 0 && r.Times.Holds(earliest)
+		return certain && len(c.origins) == 0 && r.Times.Holds(earliest) && !timesearch.MayJoinRecords(c.Data)
 	}
 	return true
 }

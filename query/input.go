@@ -38,6 +38,8 @@ type input struct {
 	byteRanges []reader.Stretch
 	postponed  bool // neither is set yet, because the query may not need this input; see [input.resolvePostponed]
 
+	timeSpans []reader.Span // the stored records that Query.Times selects; set only if the query follows the log
+
 	index        *skipindex.Index // the search index, if the query uses one
 	noIndex      string           // the reason why index is nil, for Query.Explain
 	skipped      []reader.Span    // ascending spans that the search index proves need not be read
@@ -49,12 +51,11 @@ type input struct {
 	found []reader.Record // the last matches before the start of live, which the follower has yet to deliver
 	// window tests whether each record is in the query's range of offsets and times. It is nil if a search finds that
 	// range before the read.
-	window     *window
-	decoder    *decoder // set once a stream is being read
-	readBytes  int      // the size of the decoder's reads in a merge of many inputs; 0 means the default
-	disordered bool     // the log was found not to be in time order
-	hidMatch   bool     // a warning has said that the conversion of a line hid a match of Query.Grep
-	noTime     error    // set if the query selects by time, but no record has a timestamp
+	window    *window
+	decoder   *decoder // set once a stream is being read
+	readBytes int      // the size of the decoder's reads in a merge of many inputs; 0 means the default
+	hidMatch  bool     // a warning has said that the conversion of a line hid a match of Query.Grep
+	noTime    error    // set if the query selects by time, but no record has a timestamp
 
 	// fileStart identifies a followed plain file, even after another program renames it. It is nil unless
 	// run.frontEnd.feed is set.
@@ -113,15 +114,6 @@ func (in *input) openViews(log *reader.Log) {
 	} else if r.bad.skipsLarge {
 		opts.SkipLarge = in.skipDamage
 	}
-	// The reader calls this before a search by time falls back to a scan.
-	opts.Unordered = func(reason error) error {
-		in.warn(notice.TimeScanned, reason)
-		in.disordered = true
-		if in.run.canTestEachRecord() {
-			return errSequential
-		}
-		return nil
-	}
 	opts.LostEnd = func(d reader.Damage) error { in.lost.Store(&d); return nil }
 	view := log.View(r.ctx, opts)
 	private.Of(view).OmitFiles(r.frontEnd.omitFile)
@@ -144,6 +136,7 @@ func (in *input) setLog(log *reader.Log) {
 	in.log = private.Of(log).WithTimeNotes(&in.notes)
 	in.notes.Workers = r.Workers
 	in.notes.Harmless = r.harmlessTime
+	in.notes.Progress = in.searchProgress()
 }
 
 func (in *input) pipe() bool       { return in.source.pipe() }

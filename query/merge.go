@@ -205,7 +205,7 @@ func (r *run) sortOldestFirst() {
 		var last time.Time
 		// The tally named excusing ignores the untimed records that the query rejects. It serves only if the sample is the
 		// whole log, because the query may select later ones.
-		tally, excusing := timesearch.NewTally(0), timesearch.NewTally(0)
+		tally, excusing := timesearch.NewTally(), timesearch.NewTally()
 		excusing.Harmless = func(kind timesearch.Kind, line []byte) bool {
 			return kind > timesearch.Number && r.harmlessTime(kind, line)
 		}
@@ -215,8 +215,8 @@ func (r *run) sortOldestFirst() {
 		stats, err := s.Run(r.ctx, peekQuery(sampleRecords), func(rec *Record) error {
 			t, ok, rivaled := (*jsonl.Origin)(&rec.Origin).ReadTime(rec.Data, r.Times.Field)
 			kind := timesearch.KindOf(rec.Data, r.Times.Field, t, ok, rivaled)
-			tally.Add(kind, 0, rec.Data)
-			excusing.Add(kind, 0, rec.Data)
+			tally.Add(kind, rec.Data)
+			excusing.Add(kind, rec.Data)
 			if ok && begins[s].Equal(timesearch.Never) {
 				begins[s], last, exact[s] = t, t, first
 			} else if ok {
@@ -234,6 +234,9 @@ func (r *run) sortOldestFirst() {
 			r.notices.warn(notice.TimeUncertain, s.path, "the first records have no timestamp, so they are ordered before all others; %w", timesearch.Explain(example, r.Times.Field))
 		case trend < 0:
 			r.notices.warn(notice.OrderDoubtful, s.path, "the log starts with its newest records, and merging does not sort it; reverse it first, or %s", notice.Use(notice.Option("sort", "time()")))
+		}
+		if begins[s].Equal(timesearch.Never) {
+			continue // A log without times gets a warning of its own.
 		}
 		if stats.Results < sampleRecords {
 			tally = excusing

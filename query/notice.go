@@ -97,8 +97,7 @@ type notifier struct {
 
 	seen        notice.Collector       // the problems that were reported
 	cursorStart atomic.Pointer[string] // where Query.Cursor started; nil without one, and once that was reported
-	// timesReported is the set of sources whose unusable timestamps were reported. Its keys are their indexes in a
-	// [Union].
+	// timesReported is the set of the warnings about timestamps that were sent. Its keys are of type timeWarning.
 	timesReported sync.Map
 	mergeDoubts   []timesearch.Doubt // for each source in a merge by time, the unusable timestamps in its first records
 
@@ -190,7 +189,7 @@ func (in *input) reportFraming(f frame.Format) {
 		in.run.notices.warn(notice.InputAmbiguous, in.path, "%s", text)
 	}
 	switch opts := in.source.opts; {
-	case f.Maybe == frame.Array && len(in.run.decidingKeys()) > 0:
+	case f.Maybe == frame.Array && (in.run.timed() || len(in.run.decidingKeys()) > 0):
 		in.warn(notice.RecordsWrapped, &frame.AmbiguousError{Path: in.path, Maybe: f.Maybe})
 	case f.Maybe != frame.Auto && !(f.Maybe == frame.Prefixed && opts.KeepPrefixes):
 		in.warn(notice.InputAmbiguous, &frame.AmbiguousError{Path: in.path, Maybe: f.Maybe})

@@ -77,19 +77,17 @@ func (in *input) includesEnd(unread int64) bool {
 	} else if page, ok := in.pageSpan(); ok && !missing(page.To) {
 		return false
 	}
-	until := r.Times.Until
 	switch to := r.Range.To; to.Kind {
 	case AtStart, BeforeEnd:
 		return false
 	case AtOffset:
 		return to.N > 0 && missing(to.N-1)
-	case AtTime:
-		until = to.Time
 	}
+	until := r.Times.Until
 	if until.IsZero() {
 		return true
 	}
 	last, _ := in.lastLine()
 	at, ok := jsonl.Time(last.Data, r.Times.Field)
-	return !ok || at.Before(until) || in.disordered
+	return !ok || at.Before(until)
 }

@@ -24,6 +24,10 @@ type (
 func (*privateQuery) Bind(q *Query) *privateQuery    { return (*privateQuery)(q) }
 func (*privateSource) Bind(s *Source) *privateSource { return (*privateSource)(s) }
 
+// SelectByTime moves the times of Query.Range to Query.Times, as a run of the query does. A caller that resolves the
+// range itself, to read it in pages, must do that first.
+func (q *privateQuery) SelectByTime() { (*Query)(q).selectByTime() }
+
 // frontEndOptions holds the settings of a query that only the jlq command, the server and the
 // viewer can choose. Each has a setter on privateQuery.
 type frontEndOptions struct {

@@ -90,13 +90,15 @@ type Query struct {
 
 	// Times selects records by their timestamps, if Since or Until is set. Its
 	// other fields also apply to the times in Range, and Field applies to Order.
-	// A partition without timestamps is omitted with a [Warning] event. If no
-	// partition has timestamps, the query fails with [reader.ErrNoTime].
-	// Warning events also report records without a usable time that could change the result,
-	// and that a large log's order was assumed; see [reader.TimeRange].
-	// A large log that is not in time order is scanned, with a Warning event. With Range,
-	// Reverse, Follow, Positions, sampling or a merge, that scan uses 16 bytes of memory
-	// for each run of selected records.
+	// The result is exact in any order, unless Slack or SlackTime is set; see [reader.TimeRange].
+	// A record without any time goes with the record before it. A partition without
+	// timestamps is omitted with a [Warning] event.
+	//
+	// Unless OnBad is [Skip], the query fails with [reader.ErrNoTime] if no partition has
+	// timestamps. It fails with [ErrSkipped], after its results, if a time cannot be read or
+	// if the whole range lies before the records that a trim has left.
+	// With Range, Reverse, Follow, Positions, sampling or a merge, the search uses 16 bytes
+	// of memory for each run of selected records.
 	Times reader.TimeRange
 
 	// Order is the order in which partitions and logs are combined.

@@ -23,6 +23,9 @@ var ErrNoPartition = errors.New("an offset in a topic requires a partition")
 
 // Range is the half-open interval [From, To) of a log. A query clamps it to the
 // retained records. The zero value is the whole log.
+//
+// In a query, an [AtTime] bound selects each record by its own time, as Query.Times does. For
+// [Range.Resolve], [Source.Spans] and [Source.Get], it is a position.
 type Range struct {
 	From, To Bound
 
@@ -51,7 +54,7 @@ const (
 	AtEnd                          // the offset after the last record
 	AtOffset                       // offset N
 	BeforeEnd                      // N records before the end, but not before the start
-	AtTime                         // the first record at or after Time
+	AtTime                         // Time, or as a position, the first record at or after it
 )
 
 // normalize gives both bounds an explicit kind.
@@ -67,6 +70,23 @@ func (r *Range) normalize() error {
 		}
 	}
 	return nil
+}
+
+// selectByTime moves the times of q.Range to q.Times. A position cannot stand for a time, because records may be out of
+// order.
+func (q *Query) selectByTime() {
+	if from := q.Range.From; from.Kind == AtTime {
+		q.Range.From = Bound{Kind: AtStart}
+		if q.Times.Since.IsZero() || from.Time.After(q.Times.Since) {
+			q.Times.Since = from.Time
+		}
+	}
+	if to := q.Range.To; to.Kind == AtTime {
+		q.Range.To = Bound{Kind: AtEnd}
+		if q.Times.Until.IsZero() || to.Time.Before(q.Times.Until) {
+			q.Times.Until = to.Time
+		}
+	}
 }
 
 // HasOffset reports whether a bound is AtOffset or BeforeEnd. In a topic, such a range
@@ -108,7 +128,7 @@ func (r *resolver) span(of Range) (reader.Span, error) {
 //	N                from offset N
 //	-N               the last N records
 //	A:B  A:  :B      from A up to, but excluding, B; each is one of the above
-//	@TIME            from the first record at or after TIME
+//	@TIME            from TIME on
 //	@T1:T2           from T1 up to, but excluding, T2; also @T1:@T2 and @T1:end
 //	orders-0@RANGE   any of the above in partition 0 of the topic orders
 //
@@ -227,7 +247,7 @@ type resolver struct {
 	// zonesVary means that notes.Zones, the earliest and latest time of each block of the search index, may have been
 	// merged to suit one time range. Each search by time must then load them again.
 	zonesVary bool
-	notes     timesearch.Notes // the settings for searches by time in log, and what they had to assume
+	notes     timesearch.Notes // the settings for searches by time in log, and the doubtful times that they met
 }
 
 // loadBounds sets r.start and r.next, unless they are already known.
@@ -281,9 +301,10 @@ var errNoSpans = errors.New("query: spans require a log or a topic, not a stream
 // with a [Warning] event. If no partition has timestamps, Spans returns these spans and an
 // error that matches [reader.ErrNoTime].
 //
-// Warning events also report what the search assumed, as for Query.Times.
+// Warning events also report doubtful times, as for Query.Times.
 //
-// To read in pages, pass the result as Query.Spans, and advance it past each result.
+// To read in pages, pass the result as Query.Spans, and advance it past each result. Give the times of such a query in
+// Query.Times, because a time in the range is a position here.
 func (s *Source) Spans(ctx context.Context, q *Query) (map[int]reader.Span, error) {
 	if s.streamed || s.members != nil {
 		return nil, errNoSpans

@@ -3,7 +3,6 @@ package query
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -209,20 +208,25 @@ func setFor[T any](t *testing.T, variable *T, value T) {
 
 func stampedLine(second int) []byte { return fmt.Appendf(nil, `{"ts":%d}`, at(second).Unix()) }
 
-// timeWarnings runs q, and returns the offsets of its results and its warnings.
+// timeWarnings runs q, and returns the offsets of its results and its warnings. The query must fail if, and only if, a
+// warning is a gap.
 func timeWarnings(t *testing.T, s *Source, q Query) (offsets []uint64, warnings []string) {
+	t.Helper()
+	gap := false
 	q.Notify = func(e Event) {
-		if cause, ok := errors.AsType[*notice.Preventable](e.Err); ok {
-			warnings = append(warnings, cause.Error()+": "+cause.Command)
-		} else if e.Kind == Warning && !strings.Contains(e.Err.Error(), "not in time order") {
-			warnings = append(warnings, e.Err.Error())
+		if e.Kind == Warning {
+			warnings, gap = append(warnings, e.Err.Error()), gap || notice.IsGap(e.Notice().Code)
 		}
 	}
 	_, err := s.Run(t.Context(), &q, func(rec *Record) error {
 		offsets = append(offsets, rec.ID.Offset)
 		return nil
 	})
-	require.NoError(t, err)
+	if gap && q.OnBad != Skip {
+		require.ErrorIs(t, err, ErrSkipped)
+	} else {
+		require.NoError(t, err)
+	}
 	return offsets, warnings
 }
 
@@ -249,26 +253,18 @@ func modelLines(seconds []int) (lines [][]byte) {
 // modelRange returns the offsets in [since, until), and the start of the expected notice.
 func modelRange(seconds []int, since, until int) (offsets []uint64, notice string) {
 	count := map[int]int{}
-	side, waiting, matters := -1, false, false
-	for i, s := range append(slices.Clone(seconds), until) {
+	inRange := false
+	for i, s := range seconds {
 		count[min(s, 0)]++
 		if s >= smallNumber {
-			next := 0
-			if s < since {
-				next = -1
-			} else if s >= until {
-				next = 1
-			}
-			side, waiting, matters = next, false, matters || waiting && next != side
+			inRange = s >= since && s < until
 		}
-		if waiting = waiting || s == noTimeField || s == textLine; side == 0 && s != blankLine {
+		if inRange && s != blankLine {
 			offsets = append(offsets, uint64(i))
 		}
 	}
-	dated := count[0] - 1
-	if matters || count[unreadableTime]+count[smallNumber] > 0 || count[noTimeField] > min(dated, 5) {
-		all := len(seconds) - count[blankLine]
-		notice = fmt.Sprintf("no usable time in %d of %d records", all-dated, all)
+	if unusable := count[unreadableTime] + count[smallNumber]; unusable > 0 {
+		notice = fmt.Sprintf("no usable time in %d of %d records", unusable, len(seconds)-count[blankLine])
 	}
 	return offsets, notice
 }
@@ -315,8 +311,6 @@ func TestTimeRangeModel(t *testing.T) {
 				about := fmt.Sprintf("%s, scan %v, reverse %v, %d:%d of %v", name, q.Times.Scan, q.Reverse, since, until, seconds)
 				require.Equal(t, want, got, about)
 				switch {
-				case name == "indexed" && (slices.Contains(seconds, noTimeField) || odd == 70 && !slices.Contains(seconds, unreadableTime)):
-					require.LessOrEqual(t, len(warnings), 1, about) // their number is estimated from a sample
 				case notice == "":
 					require.Empty(t, warnings, about)
 				case name == "indexed" || name == "stream":
@@ -333,65 +327,6 @@ func TestTimeRangeModel(t *testing.T) {
 			}
 		}
 	}
-}
-
-// largeTopic creates a topic of two partitions that a search by time treats as too large to check. Record i of each has
-// the time of second i, except that record 1500 is a line of text.
-func largeTopic(t *testing.T) (dir string) {
-	setFor(t, &timesearch.SmallBytes, 0)
-	seconds := make([]int, 3000)
-	for i := range seconds {
-		seconds[i] = i
-	}
-	seconds[1500] = textLine
-	dir = filepath.Join(t.TempDir(), "log")
-	require.NoError(t, topic.Create(dir, 2, nil))
-	for i := range 2 {
-		appendTo(t, topic.PartitionPath(dir, i), 0, modelLines(seconds)...)
-	}
-	return dir
-}
-
-// A binary search warns once for a topic that it has assumed the order. It does not if the query tests every record or
-// states the order, or if the topic has a search index.
-func TestAssumedOrder(t *testing.T) {
-	dir := largeTopic(t)
-	s := open(t, dir)
-	since, fromTime := reader.TimeRange{Since: at(2900)}, Range{From: Bound{Kind: AtTime, Time: at(2900)}}
-	warningsOf := func(q Query) []string {
-		_, warnings := timeWarnings(t, s, q)
-		return warnings
-	}
-	for name, q := range map[string]Query{
-		"a time range":             {Times: since},
-		"a start at a time":        {Range: fromTime},
-		"the last of a time range": {Times: since, Take: Last(1)},
-	} {
-		warnings := warningsOf(q)
-		require.Len(t, warnings, 1, name)
-		require.Regexp(t, "log: time order was assumed.*jlq index --search ", warnings[0], name)
-
-		scanned, stated := q, q
-		scanned.Times.Scan = true
-		stated.Times.Slack = 5
-		require.Empty(t, warningsOf(scanned), "%s, with Scan", name)
-		require.Empty(t, warningsOf(stated), "%s, with Slack", name)
-	}
-
-	for i := range 2 {
-		indexTiny(t, topic.PartitionPath(dir, i))
-	}
-	require.Empty(t, warningsOf(Query{Times: since}))
-	require.Empty(t, warningsOf(Query{Range: fromTime}))
-	require.Empty(t, warningsOf(Query{Times: since, Follow: true, Take: First(1)}))
-}
-
-// The line of text in each partition comes just before the range, so it could belong to it. A binary search reads only a
-// sample of the records, and its warning says so.
-func TestUnusableTimeAtBoundOfBinarySearch(t *testing.T) {
-	_, warnings := timeWarnings(t, open(t, largeTopic(t)), Query{Times: reader.TimeRange{Since: at(1501), Slack: 5}})
-	require.Len(t, warnings, 1)
-	require.Contains(t, warnings[0], "no usable time in 2 of a sample of ")
 }
 
 // A pipe may never end, so its first unusable time is reported before the next record arrives.

@@ -6,12 +6,8 @@ import (
 	"fmt"
 	"slices"
 
-	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
-	"example.com/jlq/internal/record/jsonl"
-	"example.com/jlq/internal/storage/store"
-	"example.com/jlq/internal/storage/timesearch"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 )
@@ -57,7 +53,7 @@ func (r *run) resolve(n need) (err error) {
 	if r.sequential {
 		return nil // An input that is tested record by record shows only during the read whether it has timestamps.
 	}
-	return reportUntimed(r.inputs)
+	return r.reportUntimed()
 }
 
 // mayBeUnneeded reports whether the input is a plain file that a query for the last records reads only if the logs after
@@ -89,10 +85,6 @@ func (in *input) prepare(n need) error {
 	}
 	switch {
 	case err != nil:
-	case r.Times.Scan && r.canTestEachRecord() && (r.form.newPartial == nil || in.zonesOf(in.index) == nil || in.index.Uncovered > maxUncovered):
-		// errSequential makes the query test each record's time while reading. An aggregate with a usable search index
-		// skips this case, because a search by time is then just as exact, and lets the aggregate run in parallel.
-		err = errSequential
 	case in.source.topic != nil || r.Follow:
 		// Note where every partition ends now, before the first is read.
 		err = in.resolveToPresentEnd()
@@ -176,14 +168,6 @@ func (in *input) resolve(n need) (err error) {
 			return err
 		}
 	}
-	if from.Kind == AtTime && r.OnBad == Skip {
-		// The search by time could not read damaged records, so those just before its result may be in the range. Start at
-		// them, so that they are reported as skipped.
-		span.From, err = private.Of(in.log).DamageBefore(in.ctx, span.From, true)
-		if err != nil {
-			return err
-		}
-	}
 	if to.Kind != AtEnd {
 		span.To, err = in.offset(to)
 		if err != nil {
@@ -192,11 +176,11 @@ func (in *input) resolve(n need) (err error) {
 	}
 	switch {
 	case r.timed():
-		in.spans, err = in.between()
+		err = in.selectTimes(span)
 	case r.paging.interactive && r.paging.page != nil && in.source.plain:
 		// Do not clamp the page to the end of the file, because finding that end means counting all lines.
 		in.spans = []reader.Span{span}
-	case n == needStart && (in.source.plain || !r.paged() && from.Kind != BeforeEnd && from.Kind != AtTime):
+	case n == needStart && (in.source.plain || !r.paged() && from.Kind != BeforeEnd):
 		// Leave the range unclamped. The read then reaches the end of the log, and reports any records that are lost there.
 		in.spans = []reader.Span{span}
 	default:
@@ -255,29 +239,6 @@ func (in *input) lastLine() (reader.Record, bool) {
 	return reader.Record{}, false
 }
 
-// reportUntimed warns of each input that has no timestamps. It fails instead if no input has any.
-func reportUntimed(inputs []*input) error {
-	timed := func(in *input) bool {
-		return in.noTime == nil && (in.next > 0 || !in.known && !in.sequential() && in.fileSize() > 0)
-	}
-	for _, in := range inputs {
-		if in.noTime == nil {
-			continue
-		}
-		if !slices.ContainsFunc(inputs, timed) {
-			return in.noTime
-		}
-		outcome := "skipping this log"
-		if in.sequential() && in.window.started && in.window.inTime {
-			outcome = "its records were included, as older than any time"
-		} else if in.source.topic != nil {
-			outcome = "skipping this partition"
-		}
-		in.warn(notice.TimeUncertain, notice.Errorf("%w; %s", in.noTime, outcome))
-	}
-	return nil
-}
-
 // reportTrimmed warns of a range whose first offsets were trimmed. A range from offset 0 that still
 // has records gets no warning, because 0 may just mean the start, unless the caller counts records.
 // Call it after the first read, which finds the start of each log.
@@ -323,92 +284,4 @@ func (r *run) beyondEnd(path string, from, next uint64) error {
 		return fmt.Errorf("%s: the log ends after record %d, before record %d", path, next, from+1)
 	}
 	return fmt.Errorf("%s: the range starts at offset %d, but the log ends at %d; if that offset was saved earlier, the log was replaced or truncated", path, from, next)
-}
-
-// reportTimes warns once if a search by time assumed, without checking, that any of the logs is in time order. It also
-// warns once for each log or topic in which records without a usable time could change the answer.
-func (n *notifier) reportTimes(q *Query, inputs []*input) {
-	var assumed []*Source
-	doubts := make([]timesearch.Doubt, len(n.source.sources()))
-	indexable := false
-	for _, in := range inputs {
-		if in.notes.Assumed && !in.sequential() && (assumed == nil || assumed[len(assumed)-1] != in.source) {
-			assumed = append(assumed, in.source)
-			// The warning suggests a search index only if the user can build one: for a local log, not for a temporary copy.
-			indexable = indexable || private.Of(in.log).Location().Can(store.Segments) && (in.source.topic != nil || in.source.path == in.log.Path())
-		}
-		d, sum := in.notes.Doubt, &doubts[in.member]
-		if in.sequential() {
-			if q.Follow {
-				continue // A following query has not read this input yet.
-			}
-			d = in.window.doubt()
-		}
-		if in.noTime != nil {
-			continue // A log without any timestamps gets a warning of its own.
-		}
-		if d.Matters && (!sum.Matters || d.Kind < sum.Kind) {
-			sum.Matters, sum.Kind, sum.Example = true, d.Kind, d.Example
-		}
-		sum.Rivaled += d.Rivaled
-		sum.Records, sum.Of, sum.Sampled = sum.Records+d.Records, sum.Of+d.Of, sum.Sampled || d.Sampled
-	}
-
-	if len(assumed) > 0 {
-		path, others := assumed[0].path, ""
-		if len(assumed) > 1 {
-			others = " here and in " + human.Count(len(assumed)-1, "more log")
-		}
-		err := fmt.Errorf("%s: time order was assumed%s, because the log is too large to check", path, others)
-		if indexable && !q.NoSearchIndex {
-			command := "jlq index --search "
-			if n.timeField != "" {
-				command += jsonl.TimeFlags(n.timeField) + " "
-			}
-			err = &notice.Preventable{Err: err, Command: command + human.ShellPath(path)}
-		}
-		n.notify(warning(notice.New(notice.TimeOrderAssumed, path, err)))
-	}
-	for i, d := range doubts {
-		if !d.Matters && n.mergeDoubts != nil {
-			d = n.mergeDoubts[i]
-		}
-		if d.Matters && n.firstTimeWarning(i) {
-			n.warn(notice.TimeUncertain, n.source.sources()[i].path, "%w", d.Describe(n.timeField))
-		}
-	}
-}
-
-// harmlessTime reports whether the doubtful time of a line cannot change the result, because Filter or Grep rejects the
-// line anyway. It is safe for concurrent use.
-func (r *run) harmlessTime(kind timesearch.Kind, line []byte) bool {
-	// The timestamp of a rejected record can still decide where a range starts or ends, and the order of a merge.
-	places := r.Range.From.Kind == AtTime || r.Range.To.Kind == AtTime || r.Cursor != nil || r.merged
-	switch {
-	case r.Context != nil, places && kind <= timesearch.Number:
-		return false
-	case r.Filter == nil || r.Filter.compiled.UsesSource(): // The line alone does not show its source().
-		return !r.Grep.selects(line)
-	}
-	ok, err := r.Filter.compiled.Match(line)
-	if err != nil { // A line that is not JSON is never a result, but it may end the query.
-		return kind == timesearch.Text && r.OnBad != Fail
-	}
-	return !ok || !r.Grep.selects(line)
-}
-
-// firstTimeWarning reports whether no warning about unusable timestamps has been sent for a Source yet, and notes that one
-// is being sent now. member is the index of that Source among those of the query.
-func (n *notifier) firstTimeWarning(member int) bool {
-	_, repeated := n.timesReported.LoadOrStore(member, true)
-	return !repeated
-}
-
-// warnOfUnusedTime warns that the timestamp in line cannot be used. kind says why. It is for a log that may never end,
-// where the warning cannot wait for the end of the query. member is the index of the log's Source among those of the
-// query. Each Source gets at most one warning.
-func (n *notifier) warnOfUnusedTime(member int, kind timesearch.Kind, line []byte) {
-	if n.firstTimeWarning(member) {
-		n.warn(notice.TimeUncertain, n.source.sources()[member].path, "%w", timesearch.Doubt{Kind: kind, Example: line}.Describe(n.timeField))
-	}
 }

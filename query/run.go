@@ -93,6 +93,7 @@ type run struct {
 	awaited reader.Span // the offsets that a follower has yet to pass before the record of [privateQuery.StartAtNth]
 
 	erasures     *bool // the result of hasErasures; nil until it is needed
+	lastInRange  bool  // the query starts a cursor at its last results, so its first record is within Query.Times
 	following    bool  // the Following event was sent
 	ownsPatterns bool  // the run has made frontEnd.patterns, so the search ends with it
 	sequential   bool  // at least one input cannot be searched, so each of its records is tested against the range
@@ -165,6 +166,7 @@ func (r *run) open(ctx context.Context, s *Source) error {
 	if err := r.Range.normalize(); err != nil {
 		return err
 	}
+	r.selectByTime()
 	if err := r.validate(); err != nil {
 		return err
 	}
@@ -295,7 +297,7 @@ func (r *run) conclude(err error) error {
 	}
 	// For an input that was tested record by record, problems with timestamps are known only after the read.
 	if err == nil && r.sequential {
-		err = reportUntimed(r.inputs)
+		err = r.reportUntimed()
 		if !r.Follow {
 			r.notices.reportTimes(&r.Query, r.inputs)
 		}

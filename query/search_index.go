@@ -307,10 +307,6 @@ func keepMergeKeys(parts []part, reverse bool) {
 // That is exact even if the log is out of order. A record without a timestamp inherits that of its
 // predecessor.
 
-// maxUncovered is the most bytes that may lie outside the search index if a search by time is to use
-// it. The search has to read all of them.
-const maxUncovered = 32 << 20
-
 // between returns the offsets of the records in Query.Times. With a search index, it tests only the
 // records of blocks that lie partly within the time range, and those that the index does not cover.
 func (in *input) between() ([]reader.Span, error) {
@@ -346,32 +342,21 @@ func (in *input) between() ([]reader.Span, error) {
 // Query.Times. It is for an input whose records are each tested for their time as they are read.
 func (in *input) skipByTime(parts []part) {
 	times := &in.run.Times
-	if times.Scan && slices.ContainsFunc(parts, func(p part) bool { return p.block != nil && p.block.Flags&skipindex.Dated == 0 }) {
-		return // Skip nothing. With Times.Scan, the warning about records without a time must count every one of them.
+	if times.Scan {
+		return
 	}
 	inTime := times.Since.IsZero() // inTime is set while the previous record may be in the range.
-	undecided := false
 	for i, p := range parts {
 		if p.block == nil {
-			inTime, undecided = true, false
+			inTime = true
 			continue
 		}
-		_, none := holds(times, p.block, inTime)
-		if none {
+		// A block with a doubtful time is read wherever it lies, so that the query reports it.
+		if _, none := holds(times, p.block, inTime); none && p.block.Flags&skipindex.Doubtful == 0 {
 			parts[i].skip = true
-		} else if undecided {
-			// Read the previous block too. It may end with records without a time, which the warning about such records must
-			// count.
-			parts[i-1].skip = false
 		}
-		undecided = none && p.block.Flags&skipindex.Dated == 0
 		if p.block.Flags&skipindex.Timed != 0 {
 			inTime = times.Holds(p.block.Last)
-		}
-	}
-	for _, z := range in.zonesOf(in.index) {
-		if i := sort.Search(len(parts), func(i int) bool { return parts[i].To > z.From }); z.Read && i < len(parts) {
-			parts[i].skip = false
 		}
 	}
 	in.timedByIndex = true
@@ -426,33 +411,20 @@ func (r *resolver) loadZones(times reader.TimeRange) error {
 }
 
 // zonesOf returns the time bounds of the usable blocks of a search index, in the form that a search by
-// time takes. It returns nil if the index lacks the timestamps. Unless Times.Scan is set, it also returns nil if too
-// much of the log lies outside the index.
+// time takes. It returns nil if the index lacks the timestamps, or if Times.Scan is set.
 func (r *resolver) zonesOf(index *skipindex.Index) (zones []timesearch.Zone) {
-	const sampleBlocks = 4 // This many blocks are read only to estimate how many records have no time.
-	if index == nil || index.Uncovered > maxUncovered && !r.times.Scan || r.loadBounds() != nil || !r.hasTimes(index) {
+	if index == nil || r.times.Scan || r.loadBounds() != nil || !r.hasTimes(index) {
 		return nil
 	}
 	r.zonesVary = index.Summarized
-	var undated []int
-	doubtful := false
 	for _, b := range index.Blocks {
 		if b.From < r.start || b.To > r.next || r.mustRead(b) {
 			continue
 		}
-		z := timesearch.Zone{
+		zones = append(zones, timesearch.Zone{
 			Span: timesearch.Span{From: b.From, To: b.To}, Min: b.Min, Max: b.Max,
-			Timed: b.Flags&skipindex.Timed != 0, Dated: b.Flags&skipindex.Dated != 0,
-		}
-		if b.Flags&skipindex.Doubtful != 0 && !doubtful || r.times.Scan && !z.Dated {
-			z.Read, doubtful = true, true
-		} else if !z.Dated {
-			undated = append(undated, len(zones))
-		}
-		zones = append(zones, z)
-	}
-	for i := 0; i < sampleBlocks && len(undated) > 0; i++ {
-		zones[undated[i*(len(undated)-1)/(sampleBlocks-1)]].Read = true
+			Timed: b.Flags&skipindex.Timed != 0, Dated: b.Flags&skipindex.Dated != 0, Read: b.Flags&skipindex.Doubtful != 0,
+		})
 	}
 	return zones
 }

@@ -2,22 +2,19 @@ package query
 
 import (
 	"bytes"
-	"fmt"
 	"time"
 
-	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/timesearch"
 	"example.com/jlq/reader"
 )
 
 // window applies Range and Times record by record, to an input that cannot be searched: a stream, or a
-// log that is not in time order. Such an input is called sequential.
+// log in which the time range is scattered. Such an input is called sequential.
 type window struct {
 	in       *input
 	from, to Bound
 	times    reader.TimeRange
-	timed    bool // a record's timestamp can affect the result
 	// sampled reports whether the record at offset is in the sample that a [Fraction] selects. It is nil if the query
 	// takes no such sample.
 	sampled func(offset uint64) bool
@@ -29,30 +26,17 @@ type window struct {
 
 	earliest, latest time.Time // of the timestamps so far, if sawTime is set
 
-	tally     *timesearch.Tally // counts the records whose missing or doubtful time could change the result
+	tally     *timesearch.Tally // counts the records whose doubtful time could change the result
 	exhausted bool              // the input was read to its end
 }
 
 func newWindow(in *input) *window {
 	r := in.run
 	w := &window{in: in, from: r.Range.From, to: r.Range.To, times: r.Times, inTime: r.Times.Since.IsZero()}
-	w.timed = r.timed() || w.from.Kind == AtTime || w.to.Kind == AtTime
 	w.started, w.ended = w.from.Kind == AtStart, w.to.Kind == AtStart
-	w.tally = timesearch.NewTally(w.side(time.Time{}), w.times.Since, w.times.Until, w.from.Time, w.to.Time)
+	w.tally = timesearch.NewTally(w.times.Since, w.times.Until)
 	w.tally.Harmless = r.harmlessTime
 	return w
-}
-
-// side divides time into intervals at the query's time bounds, and returns the number of the interval that holds t.
-func (w *window) side(t time.Time) int {
-	side := (*timesearch.Range)(&w.times).Side(t)
-	if w.from.Kind == AtTime && !t.Before(w.from.Time) {
-		side++
-	}
-	if w.to.Kind == AtTime && !t.Before(w.to.Time) {
-		side++
-	}
-	return side
 }
 
 // count adds a record to w.tally. t is its time if timed is set, and rivaled says that another
@@ -60,14 +44,14 @@ func (w *window) side(t time.Time) int {
 // once.
 func (w *window) count(line []byte, t time.Time, timed, rivaled bool) {
 	r, kind := w.in.run, timesearch.KindOf(line, w.times.Field, t, timed, rivaled)
-	kind = kind.Within(line, w.times.Field, t, w.times.Since, w.times.Until, w.from.Time, w.to.Time)
-	w.tally.Add(kind, w.side(t), line)
-	if (kind == timesearch.Unused || kind == timesearch.Day || rivaled) && (r.Follow || w.in.pipe() && !r.form.summarizes()) && !r.harmlessTime(kind, line) {
-		r.notices.warnOfUnusedTime(w.in.member, kind, line)
+	kind = kind.Within(line, w.times.Field, t, w.times.Since, w.times.Until)
+	w.tally.Add(kind, line)
+	if (kind == timesearch.Unused || kind == timesearch.Day || rivaled) && (r.Follow || w.in.pipe() && !r.form.summarizes()) {
+		r.warnOfDoubtfulTime(w.in.member, kind, line)
 	}
 }
 
-// doubt describes the records so far that have no usable time.
+// doubt describes the records so far whose time is in doubt.
 func (w *window) doubt() timesearch.Doubt {
 	d := w.tally.Doubt()
 	d.Sampled = !w.exhausted || len(w.in.skipped) > 0
@@ -77,7 +61,7 @@ func (w *window) doubt() timesearch.Doubt {
 // keeps reports whether the next record of the input is within the range. line is empty if the record
 // is oversized.
 func (w *window) keeps(offset uint64, line []byte, lineOrigin *jsonl.Origin) bool {
-	if w.timed {
+	if w.in.run.timed() {
 		t, ok, rivaled := lineOrigin.ReadTime(line, w.times.Field)
 		w.count(line, t, ok, rivaled)
 		if ok {
@@ -88,7 +72,6 @@ func (w *window) keeps(offset uint64, line []byte, lineOrigin *jsonl.Origin) boo
 				w.latest = t
 			}
 			w.sawTime, w.inTime = true, w.times.Holds(t)
-			w.started, w.ended = w.reached(w.from, w.started, t), w.reached(w.to, w.ended, t)
 		} else if !w.sawTime && !bytes.HasPrefix(w.example, []byte{'{'}) {
 			w.example = append(w.example[:0], line...)
 		}
@@ -98,30 +81,14 @@ func (w *window) keeps(offset uint64, line []byte, lineOrigin *jsonl.Origin) boo
 	return w.started && !w.ended && w.inTime && (w.sampled == nil || w.sampled(offset))
 }
 
-// reached reports whether the input has reached the time bound b, now that it has a record at time t. The argument
-// earlier is true if a previous record had reached b. If so, and t is before b, reached warns once that the log is out
-// of order.
-func (w *window) reached(b Bound, earlier bool, t time.Time) bool {
-	if b.Kind == AtTime && earlier && t.Before(b.Time) && !w.in.disordered {
-		w.in.disordered = true
-		w.in.warn(notice.TimeUnordered, fmt.Errorf("%s: the log is not in time order", w.in.path))
-	}
-	return earlier || b.Kind == AtTime && !t.Before(b.Time)
-}
-
-// done reports whether reading can stop. If the range ends at a time, reading normally continues to
-// find out whether the log is out of order. It stops if that is already known, or if reading on could
-// block.
+// done reports whether reading can stop.
 func (w *window) done() bool {
-	if w.to.Kind == AtTime {
-		return w.ended && (w.in.disordered || w.in.pipe() && !w.times.Scan)
-	}
 	return w.ended || w.to.Kind == AtOffset && w.in.next >= w.to.N
 }
 
 // appendSelected appends to parts each run of consecutive lines of c that are within the query's range.
 func (w *window) appendSelected(parts []chunk, c chunk) []chunk {
-	all := w.started && w.to.Kind == AtEnd && !w.timed && w.sampled == nil
+	all := w.started && w.to.Kind == AtEnd && !w.in.run.timed() && w.sampled == nil
 	if all || c.Large != nil && w.keeps(c.First, nil, c.origins.at(c.position)) {
 		return append(parts, c)
 	}
@@ -172,11 +139,11 @@ func (in *input) selectedParts(yield func([]chunk, error) bool) {
 	if observe := in.run.frontEnd.streamTimes; observe != nil && w.sawTime {
 		observe(w.earliest, w.latest)
 	}
-	if len(in.skipped) == 0 || in.skipped[len(in.skipped)-1].To < in.next {
-		w.tally.Reach(w.side(timesearch.Never))
-	}
-	if w.timed && !w.sawTime && in.next > 0 && !in.run.Follow {
-		in.noTime = notice.Errorf("%s: %w: %w", in.path, reader.ErrNoTime, jsonl.ExplainNoTime(w.example, w.times.Field).Err())
+	if in.run.timed() && !w.sawTime && in.next > 0 && !in.run.Follow {
+		if d := w.doubt(); d.Unreadable() {
+			w.example = d.Example
+		}
+		in.noTime = timesearch.NoTimeError(in.path, w.example, w.times.Field)
 	}
 }
 

@@ -53,14 +53,6 @@ func (l *backendSource) files() *fileSource                          { return ni
 func (l *backendSource) addStats(s *Stats)                           { s.Segments = []SegmentStats{} }
 func (l *backendSource) close() error                                { return nil }
 
-// smallRemoteBytes is the size up to which a search by time tests every record of a backend's log. It is
-// lower than for files, because a cluster delivers one record per message.
-const smallRemoteBytes = 8 << 20
-
-func (l *backendSource) isSmall() (bool, error) {
-	return l.remote.KnownBytes() <= min(l.smallBytes, smallRemoteBytes), nil
-}
-
 func (l *backendSource) refresh() error {
 	_, _, err := l.bounds(l.ctx)
 	return err

@@ -152,18 +152,6 @@ func (l *fileSource) close() (err error) {
 	return err
 }
 
-func (l *fileSource) isSmall() (bool, error) {
-	left := l.smallBytes
-	for _, s := range l.layout.Load().slots {
-		info, err := l.store.Stat(s.Pair)
-		left -= info.Size
-		if left < 0 || ignoreMissing(err) != nil {
-			return false, err
-		}
-	}
-	return true, nil
-}
-
 // layout is an immutable snapshot of the segments of a log.
 type layout struct {
 	start uint64 // the first retained offset

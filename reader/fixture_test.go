@@ -130,7 +130,6 @@ func (d disk) open(t testing.TB, name string, opts Options) *Log {
 	log, err := Open(d.path(name), &opts)
 	require.NoError(t, err)
 	t.Cleanup(func() { log.Close() })
-	log.smallBytes = 0 // search by time as in a large log
 	return log
 }
 

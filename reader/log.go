@@ -28,12 +28,11 @@ type Log struct {
 	// pin is nil, reads use the file that is now at the path.
 	pin *pin
 
-	unordered  func(reason error) error // is told that a large log is not in time order; nil raises a notice
-	onMissed   func(reason error)       // is told that a follower may have missed records; nil raises a notice
-	lostEnd    func(Damage) error       // decides about records that are lost at the end; nil fails the read
-	missingEnd func(error)              // is told of a missing last segment; nil fails the read
-	timeNotes  *timesearch.Notes        // collects reasons why a search by time may be inexact; nil raises notices
-	timeZones  []timesearch.Zone        // known time ranges of parts of the log, which a search need not read
+	onMissed   func(reason error) // is told that a follower may have missed records; nil raises a notice
+	lostEnd    func(Damage) error // decides about records that are lost at the end; nil fails the read
+	missingEnd func(error)        // is told of a missing last segment; nil fails the read
+	timeNotes  *timesearch.Notes  // collects reasons why a search by time may be inexact; nil raises notices
+	timeZones  []timesearch.Zone  // known time ranges of parts of the log, which a search need not read
 }
 
 // shared is the state that a Log shares with its views.
@@ -49,10 +48,8 @@ type shared struct {
 
 	metaDamaged atomic.Bool // partition.json was found damaged, and has not been seen intact since
 
-	ordered    atomic.Pointer[timesearch.Checked]  // the last successful check that a large log is in time order
-	surveyed   atomic.Pointer[timesearch.Surveyed] // the summary of a small log's times that the last search made
+	surveyed   atomic.Pointer[timesearch.Surveyed] // the summary of the log's times that the last search made
 	mismatches atomic.Uint64                       // how many blocks were returned although they did not match their checksum
-	smallBytes int64                               // the size of log up to which a search by time tests every record
 
 	// life is canceled by Close, which wakes followers and stops long scans.
 	life   context.Context
@@ -83,7 +80,6 @@ func Open(path string, opts *Options) (*Log, error) {
 func (s *shared) init(loc store.Location, path string, live *segment.Live, opts Options) Log {
 	s.loc, s.path, s.live = loc, path, live
 	s.logger = opts.Logger
-	s.smallBytes = timesearch.SmallBytes
 	s.closed = fs.PathError{Op: "read", Path: loc.String(), Err: ErrClosed}
 	s.life, s.end = context.WithCancelCause(context.Background())
 	return Log{shared: s, opts: opts, ctx: s.life}
@@ -115,15 +111,9 @@ type ViewOptions struct {
 	SkipLarge func(Damage) error
 	RejectNUL bool
 
-	// Unordered is called when a search by time finds that a large log is not in time
-	// order, before it scans the log instead. The reason is a message for the user and
-	// starts with the log's path. If Unordered returns an error, the search stops and
-	// returns it. If Unordered is nil, the reason becomes a [Notice].
-	Unordered func(reason error) error
-
 	// Missed is called when a follower of a plain file may have missed records, because
-	// the file was rewritten or a rotated file is gone. The reason is like that of
-	// Unordered. If Missed is nil, it becomes a [Notice].
+	// the file was rewritten or a rotated file is gone. The reason is a message for the
+	// user and starts with the log's path. If Missed is nil, it becomes a [Notice].
 	Missed func(reason error)
 
 	// LostEnd receives the error of [Log.CheckEnd], in place of its caller or of the sequence
@@ -140,7 +130,7 @@ type ViewOptions struct {
 // View does no I/O, so a program can create one per query. A view is valid until
 // the original Log is closed. Closing a view has no effect.
 func (l *Log) View(ctx context.Context, opts ViewOptions) *Log {
-	v := Log{shared: l.shared, opts: l.opts, ctx: ctx, isView: true, pin: l.pin, unordered: opts.Unordered, onMissed: opts.Missed, lostEnd: opts.LostEnd}
+	v := Log{shared: l.shared, opts: l.opts, ctx: ctx, isView: true, pin: l.pin, onMissed: opts.Missed, lostEnd: opts.LostEnd}
 	v.missingEnd = l.missingEnd
 	v.opts.Skip, v.opts.SkipLarge = opts.Skip, opts.SkipLarge
 	v.opts.RejectNUL = opts.RejectNUL
@@ -227,9 +217,6 @@ type source interface {
 	id(ctx context.Context) (position.ID, error)
 	// recordLimit returns the size in bytes of the largest record that may be read.
 	recordLimit() int64
-	// isSmall reports whether the log is small enough for a search by time to test every record.
-	// Call bounds first.
-	isSmall() (bool, error)
 
 	// watchTarget identifies what watch subscribes to. It may change when the log rolls.
 	watchTarget() target

@@ -1,7 +1,6 @@
 package reader
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -22,16 +21,12 @@ import (
 // TimeRange selects the records with Since ≤ timestamp < Until. A zero time leaves
 // that end of the range open.
 //
-// In a log of up to 256 MiB (uncompressed; 8 MiB on a cluster), a search tests every record in
-// parallel, so the result is exact in any order. An open Log keeps a summary of about 0.2% of
-// that size, and later searches read only the new records and those around their bounds. The same
-// holds for a larger log of up to about 16,000 long records, if all of them are readable.
+// A search is exact in any order of the records, because it tests them all, in parallel. An open
+// Log keeps a summary of at most 0.1% of their size, so later searches read only the new records
+// and those around their bounds.
 //
-// In any other log, a search checks that no record is further out of order than Slack or SlackTime allows.
-// It reads 1,024 records at each end, 64 evenly spaced samples, and more samples around each
-// boundary. It then uses binary search, or scans the log if the check fails, which is reported
-// as [ViewOptions].Unordered describes. Misplaced records that lie between the samples go
-// unnoticed unless Scan is set. An open Log remembers its last successful check.
+// If Slack or SlackTime states the order, the search is a binary search instead. It does not
+// check that statement, and may misplace records that are further out of order.
 type TimeRange struct {
 	Since, Until time.Time
 
@@ -39,17 +34,15 @@ type TimeRange struct {
 	// [TimeField] adds a layout to it.
 	Field string
 
-	// Slack is the tolerance for out-of-order records: the greatest distance, in
-	// records, between a record and the first earlier record with a later timestamp.
-	// The default is 2,048, which is enough if every record is within 1,024 records
-	// of its sorted position.
+	// Slack, if nonzero, is the greatest distance, in records, between a record and the
+	// first earlier record with a later timestamp. [Log.CheckOrder] measures it.
 	Slack uint64
 
 	// SlackTime, if nonzero, replaces Slack. It is the most by which a record may
 	// be older than any record before it.
 	SlackTime time.Duration
 
-	// Scan tests every record instead of searching. The result is exact in any order.
+	// Scan ignores Slack, SlackTime and all stored times, and reads every record.
 	Scan bool
 }
 
@@ -73,13 +66,12 @@ type Span struct{ From, To uint64 }
 // OffsetAt returns the offset of the first record whose timestamp is t or later, or the end of the log if there is
 // none. field is interpreted as in [TimeRange].
 //
-// The search is that of a TimeRange with the default Slack. If older records follow the
-// result, OffsetAt raises a [Notice]; [Log.Between] excludes such records. It also raises
-// one if the order was only sampled, or if records without a usable time could change the result.
+// The search is exact in any order. If older records follow the result, OffsetAt raises a [Notice];
+// [Log.Between] excludes such records. It also raises one if a time is unreadable or doubtful.
 //
 // OffsetAt ignores records without a timestamp and, if Options.Skip is set, unreadable records. It returns [ErrNoTime]
-// if the check for order finds no timestamp. A missing segment is an error only if the result could be in it or within
-// Slack records after it. The same holds for damaged records. If every record is older than t, OffsetAt calls
+// if no record has a timestamp. A missing segment or a damaged record is an error if it lies just before the result,
+// and raises a Notice if it lies further back. If every record is older than t, OffsetAt calls
 // [Log.CheckEnd] to check for records lost from the end of the log.
 func (l *Log) OffsetAt(ctx context.Context, t time.Time, field string) (uint64, error) {
 	return l.OffsetSince(ctx, TimeRange{Since: t, Field: field})
@@ -104,16 +96,18 @@ func (l *Log) OffsetSince(ctx context.Context, r TimeRange) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	if l.timeNotes == nil && s.Notes.Assumed {
-		s.Notify(notice.Newf(notice.TimeOrderAssumed, s.Name, "time order was assumed, because the log is too large to check"))
-	}
-	if l.timeNotes == nil && s.Notes.Doubt.Matters {
-		s.Notify(notice.Newf(notice.TimeUncertain, s.Name, "%s", s.Notes.Doubt.Describe(r.Field)))
-	}
+	l.reportDoubt(s)
 	if l.opts.Notify == nil && !l.logger.Enabled(ctx, slog.LevelWarn) {
 		return offset, nil // The search for older records is skipped, because nobody would receive its notice.
 	}
 	return offset, s.WarnOfOlder(offset)
+}
+
+// reportDoubt raises a notice of the doubtful times that a search has met, unless the caller collects them.
+func (l *Log) reportDoubt(s *timesearch.Search) {
+	if d := s.Notes.Doubt; d.Matters && l.timeNotes == nil {
+		s.Notify(notice.Newf(d.Code(), s.Name, "%w", d.Describe(s.Field)))
+	}
 }
 
 // Between returns the offsets of the records in r, in ascending order. A nil r is the
@@ -123,9 +117,9 @@ func (l *Log) OffsetSince(ctx context.Context, r TimeRange) (uint64, error) {
 // of its predecessor, but damaged records just before the range are included. Records
 // before the first timestamp count as older than any time.
 //
-// The errors are those of [Log.OffsetAt]. A scan also fails if the result would have more than 4,194,304 spans, and
-// raises a [Notice] of unreadable records that it omits. Between checks for records lost from the end of the log, as
-// [Log.CheckEnd] does, unless the log is sorted and its last record is later than r.
+// The errors are those of [Log.OffsetAt]. Between also fails if the result would have more than 4,194,304 spans. It
+// raises a [Notice] of unreadable records that it omits, and of times that are unreadable or doubtful. It checks for
+// records lost from the end of the log, as [Log.CheckEnd] does, unless the result is one span that a later record ends.
 func (l *Log) Between(ctx context.Context, r *TimeRange) ([]Span, error) {
 	start, next, err := l.Bounds(ctx)
 	if err != nil {
@@ -141,6 +135,7 @@ func (l *Log) Between(ctx context.Context, r *TimeRange) ([]Span, error) {
 	if err != nil {
 		return nil, err
 	}
+	l.reportDoubt(s)
 	spans := slices.Grow([]Span(nil), len(found))
 	for _, span := range found {
 		spans = append(spans, Span(span))
@@ -149,7 +144,7 @@ func (l *Log) Between(ctx context.Context, r *TimeRange) ([]Span, error) {
 }
 
 // BetweenPositions is like [Log.Between] but returns byte ranges of a plain file. It
-// needs no offsets, so it is fast even on a very large file without an index.
+// needs no offsets, so it does not count the lines of a file without an index.
 func (l *Log) BetweenPositions(ctx context.Context, r *TimeRange) (parts []Stretch, err error) {
 	s, err := l.searchPositions(ctx, r)
 	if err != nil {
@@ -157,6 +152,9 @@ func (l *Log) BetweenPositions(ctx context.Context, r *TimeRange) (parts []Stret
 	}
 	defer s.File.Close()
 	spans, err := s.Spans()
+	if err == nil {
+		l.reportDoubt(s)
+	}
 	for _, span := range spans {
 		parts = append(parts, Stretch{int64(span.From), int64(span.To)})
 	}
@@ -164,7 +162,7 @@ func (l *Log) BetweenPositions(ctx context.Context, r *TimeRange) (parts []Stret
 }
 
 // TrimOffset returns the offset below which every record is certainly older than r.Since. Use it to delete by time.
-// Unlike [Log.OffsetSince], it tests every readable record before the result, so the log may be in any order.
+// It tests every readable record before the result, even if r states a slack, so the log may be in any order.
 //
 // A record whose time is missing or doubtful counts as older if the last append to its segment was before r.Since. On a
 // cluster, the time at which the record was stored counts instead, and in a bucket that of the upload. It also counts as
@@ -335,9 +333,7 @@ func (t *timeLog) search(r *TimeRange, c timesearch.Config) *timesearch.Search {
 	l := t.log
 	t.mismatches = l.mismatches.Load()
 	c.Log, c.Name = t, l.displayName()
-	c.Plain = private.Of(l).Local().Plain
-	c.Notify, c.Unordered = private.Of(l).Notify, l.unordered
-	c.Checked, c.Surveyed = &l.ordered, &l.surveyed
+	c.Notify, c.Surveyed = private.Of(l).Notify, &l.surveyed
 	c.Origins = l.opts.origins
 	c.Notes = cmp.Or(l.timeNotes, &timesearch.Notes{Zones: l.timeZones})
 	if c.File != nil {
@@ -394,13 +390,13 @@ func (t *timeLog) SkippedBefore(key uint64) (uint64, error) {
 	if t.file != nil || t.log.opts.Skip == nil {
 		return key, nil
 	}
-	return private.Of(t.log).DamageBefore(t.ctx, key, t.log.opts.RejectNUL)
+	return t.log.damageBefore(t.ctx, key)
 }
 
-// DamageBefore returns the start of the run of damaged records that ends at offset, or offset if there is none. A
+// damageBefore returns the start of the run of damaged records that ends at offset, or offset if there is none. A
 // search by time skips damaged records, although they may belong to the time range that it looks for. The read that
 // follows the search must therefore include and report them.
-func (l *privateLog) DamageBefore(ctx context.Context, offset uint64, rejectNUL bool) (uint64, error) {
+func (l *Log) damageBefore(ctx context.Context, offset uint64) (uint64, error) {
 	skip := func(d Damage) error {
 		if errors.Is(d.Err, jsonl.ErrTooLarge) {
 			return d.Err
@@ -408,7 +404,7 @@ func (l *privateLog) DamageBefore(ctx context.Context, offset uint64, rejectNUL 
 		offset -= min(d.Records, offset)
 		return nil
 	}
-	for _, err := range (*Log)(l).View(ctx, ViewOptions{RejectNUL: rejectNUL, Skip: skip}).Backward(offset) {
+	for _, err := range l.View(ctx, ViewOptions{RejectNUL: l.opts.RejectNUL, Skip: skip}).Backward(offset) {
 		if isIOError(err) {
 			return 0, err
 		}
@@ -418,15 +414,6 @@ func (l *privateLog) DamageBefore(ctx context.Context, offset uint64, rejectNUL 
 }
 
 func (t *timeLog) Changed() bool { return t.log.mismatches.Load() != t.mismatches }
-
-func (t *timeLog) WithNotify(notify func(*Notice)) timesearch.Log {
-	v := *t
-	v.log = private.Of(t.log).WithNotices(MismatchDefault, notify)
-	v.files = v.log.source.files()
-	return &v
-}
-
-func (t *timeLog) Small() (bool, error) { return t.log.source.isSmall() }
 
 func (t *timeLog) Size() (size int64) {
 	if backend, ok := t.log.source.(*backendSource); ok {
@@ -477,15 +464,6 @@ func (l *fileSource) statForRead(s *slot) (vfs.Info, error) {
 	return info, err
 }
 
-// ByPosition returns a search by byte position if the log is a plain file, and otherwise nil. A search by offset would
-// have to count a block of the plain file's lines for each record that it samples.
-func (t *timeLog) ByPosition(r timesearch.Range) (*timesearch.Search, error) {
-	if _, plain := t.log.source.(*plainSource); !plain || t.file != nil {
-		return nil, nil
-	}
-	return t.log.searchPositions(t.ctx, (*TimeRange)(&r))
-}
-
 func (t *timeLog) LineEnd(from, to uint64) (uint64, error) {
 	at, err := t.files.search(t.file).LineEnd(t.ctx, int64(from), int64(to))
 	return uint64(at), err
@@ -499,14 +477,6 @@ func (t *timeLog) Back(position, n uint64) (uint64, error) {
 func (t *timeLog) Forward(from, to, n uint64) (uint64, error) {
 	at, err := t.files.search(t.file).CountForward(t.ctx, int64(from), int64(to), n)
 	return uint64(at), err
-}
-
-func (t *timeLog) Count(from, to, most uint64) (n uint64, err error) {
-	err = t.files.search(t.file).Scan(t.ctx, int64(from), int64(to), func(_ int64, p []byte) bool {
-		n += uint64(bytes.Count(p, newline))
-		return n < most
-	})
-	return min(n, most), err
 }
 
 func (t *timeLog) Close() { t.file.release() }

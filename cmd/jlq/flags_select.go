@@ -146,6 +146,7 @@ func (f *selectFlags) times() reader.TimeRange {
 
 func (f *selectFlags) query(cmd *cobra.Command) (q *query.Query, err error) {
 	q = &query.Query{Range: f.offsets.Range, Times: f.times(), Explain: f.explain, NoSearchIndex: f.noSearchIndex}
+	private.Of(q).SelectByTime()
 	q.OnBad = f.badPolicy(cmd)
 	private.Of(q).SetOnMismatch(f.mismatchPolicy())
 	if q.OnBad != query.Fail {
@@ -300,11 +301,11 @@ func (f *selectFlags) addTimeSearch(cmd *cobra.Command) {
 			return fmt.Errorf("%q is neither a number of records nor a duration, such as 10000 or 5m", text)
 		}
 		return nil
-	}), "slack", "how far records may be out of time order, in records or time; see 'jlq seek --check' (default 2048)")
+	}), "slack", "use binary search, given how far records are out of time order; see 'jlq seek --check'")
 	cmd.Flags().BoolVar(&f.slack.Scan, "scan", false, scanHelp)
 }
 
 const (
 	timeFieldHelp = "the `FIELD` that holds the timestamp (default: detected; see 'jlq help time')"
-	scanHelp      = "find times by reading every record, which is exact in any order (see 'jlq help time')"
+	scanHelp      = "ignore stored times, and read every record (see 'jlq help time')"
 )

@@ -23,7 +23,6 @@ import (
 
 	"example.com/jlq/internal/dev/macshell"
 	"example.com/jlq/internal/dev/testplan"
-	"example.com/jlq/internal/storage/timesearch"
 )
 
 func TestMain(m *testing.M) {
@@ -35,12 +34,7 @@ func TestMain(m *testing.M) {
 		panic(err)
 	}
 	completeTime = time.Minute
-	testscript.Main(withDefaultSignals{m}, map[string]func(){"jlq": func() {
-		if size, err := strconv.ParseInt(os.Getenv("SMALL_LOG_BYTES"), 10, 64); err == nil {
-			timesearch.SmallBytes = size
-		}
-		main()
-	}})
+	testscript.Main(withDefaultSignals{m}, map[string]func(){"jlq": main})
 }
 
 // run executes a command line in this process, and returns the exit code.
@@ -73,7 +67,6 @@ func (m withDefaultSignals) Run() int {
 //	nobody N PROG ARGS…        like code, as a user who owns no files
 //
 // $INPUTS is the repository's testdata/inputs. Copy a file before writing to it.
-// $SMALL_LOG_BYTES replaces the size up to which a search by time checks every record.
 //
 // The extra conditions are [root], [nobody] if that user is available, and [ci] at that
 // level of testplan or a higher one.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -24,16 +25,15 @@ earlier, it prints the offset of the next append and exits with code 1. The @ is
 see 'jlq help time' for the syntax. A stream or compressed file is first decoded into a
 temporary file.
 
--o @TIME selects everything from the offset that seek prints. If the log is not in time order,
-that can include older records, and seek prints a note. --since and --until select each
-record by its own timestamp instead.
+The offset is a position. If the log is not in time order, older records can follow it, and
+seek prints a note. In a query, -o @TIME, --since and --until select each record by its own
+timestamp instead.
 
-The result is exact in any order for a log of up to 256 MiB, with a search index, or with
---scan. In a larger log, seek samples the order and uses binary search. It scans the log
-instead if that has few long records, or records further out of order than --slack.
+The result is exact in any order. With --slack, seek trusts the stated order and uses binary
+search.
 
---check reads the whole log and reports how far its records are out of order. It exits with
-code 4 if --slack is too small for binary search.`
+--check reads the whole log and reports how far its records are out of order, which is the
+value for --slack. If --slack is given and too small, it exits with code 4.`
 
 type seekCommand struct {
 	*app
@@ -92,8 +92,14 @@ func (c *seekCommand) run(cmd *cobra.Command, path string, args []string) (err e
 		return err
 	}
 	noTime := map[int]error{} // by partition, each of which needs an offset
+	var bar *ui.Progress
+	var scanned int64
+	size := sync.OnceValue(s.size)
 	q := &query.Query{Times: c.times(), Notify: func(e query.Event) {
-		if errors.Is(e.Err, reader.ErrNoTime) {
+		if e.Kind == query.Scanned {
+			scanned += e.Bytes
+			bar.Set(scanned, size())
+		} else if errors.Is(e.Err, reader.ErrNoTime) {
 			noTime[e.ID.Partition] = errors.Unwrap(e.Notice().Err)
 		} else if e.Kind == query.Warning {
 			c.ui.Warn(e.Notice())
@@ -102,7 +108,9 @@ func (c *seekCommand) run(cmd *cobra.Command, path string, args []string) (err e
 	result := silent(exitMissing)
 	for i, r := range ranges {
 		q.Range = r
+		bar, scanned = c.ui.Progress("search "+s.path), 0
 		spans, err := s.Spans(cmd.Context(), q)
+		bar.Finish()
 		if err != nil && !errors.Is(err, reader.ErrNoTime) {
 			return s.finish(err)
 		}
@@ -192,17 +200,19 @@ func (c *seekCommand) checkOrder(ctx context.Context, loc store.Location) error 
 	}
 	err = c.out.WriteText(text)
 
-	const defaultSlack = 2048 // that of reader.TimeRange
-	records := cmp.Or(c.slack.Slack, defaultSlack)
-	slack, exact := ui.Int(records), order.MostRecords <= records
+	enough := fmt.Sprintf("--slack %d or --slack %s", max(order.MostRecords, 1), max(order.MostTime+time.Second-1, time.Second).Truncate(time.Second))
+	slack, exact := ui.Int(c.slack.Slack), order.MostRecords <= c.slack.Slack
 	if d := c.slack.SlackTime; d > 0 {
 		slack, exact = d.String(), order.MostTime <= d
 	}
-	if exact {
+	switch {
+	case c.slack.Slack == 0 && c.slack.SlackTime == 0:
+		c.report("%s: a binary search is exact with %s", path, enough)
+	case exact:
 		c.report("%s: searches by time are exact with --slack %s", path, slack)
-		return s.finish(err)
+	default:
+		c.report("%s: --slack %s is too small; for exact results, omit it, or use %s", path, slack, enough)
+		err = cmp.Or(err, silent(exitInvalid))
 	}
-	c.report("%s: --slack %s is too small for binary search; for exact results in a log over 256 MiB, use --scan, --slack %d or --slack %s",
-		path, slack, order.MostRecords, (order.MostTime + time.Second - 1).Truncate(time.Second))
-	return s.finish(cmp.Or(err, silent(exitInvalid)))
+	return s.finish(err)
 }

@@ -25,6 +25,7 @@ const (
 	RecordsWrapped  Code = "records_wrapped"
 	EncodingMixed   Code = "encoding_mixed"
 	LevelUnusable   Code = "level_unusable"
+	TimeUnreadable  Code = "time_unreadable"
 	OrderWrong      Code = "order_wrong"
 )
 
@@ -48,7 +49,6 @@ const (
 // The result rests on a guess, or the query may not mean what was intended.
 const (
 	InputAmbiguous     Code = "input_ambiguous"
-	TimeOrderAssumed   Code = "time_order_assumed"
 	TimeUnordered      Code = "time_unordered"
 	TimeUncertain      Code = "time_uncertain"
 	LevelUncertain     Code = "level_uncertain"

@@ -10,7 +10,8 @@ import (
 // notice delivers what it can and then fails, unless its caller skips bad records.
 func IsGap(c Code) bool {
 	switch c {
-	case RecordsTrimmed, RecordsLost, LinesUnindexed, InputIncomplete, ValuesOmitted, RecordsWrapped, EncodingMixed, LevelUnusable, OrderWrong:
+	case RecordsTrimmed, RecordsLost, LinesUnindexed, InputIncomplete, ValuesOmitted, RecordsWrapped, EncodingMixed, LevelUnusable,
+		TimeUnreadable, OrderWrong:
 		return true
 	}
 	return false

@@ -64,7 +64,7 @@ func TestOnlyDamageReachesTheDefaultLogger(t *testing.T) {
 	var out bytes.Buffer
 	defer slog.SetDefault(slog.Default())
 	slog.SetDefault(slog.New(slog.NewTextHandler(&out, nil)))
-	Log(NoLogger, Newf(TimeOrderAssumed, "a", "assumed"))
+	Log(NoLogger, Newf(TimeUncertain, "a", "assumed"))
 	Log(NoLogger, Newf(ChecksumsUnreadable, "a", "unreadable"))
 	Log(slog.New(slog.DiscardHandler), block("a", 0))
 	require.Empty(t, out.String())

@@ -83,12 +83,11 @@ func RemedyFor(n *Notice) (r Remedy) {
 	case IsDamage(n.Code):
 		r.Parameters = VerifyHint
 		r.library = "run 'jlq verify' on the log for details, 'jlq repair --from COPY' to restore a partition's records, or 'jlq repair' to preview a repair"
-	case n.Code == TimeOrderAssumed:
-		r = Remedyf("for an exact result, %s", Add(Switch("scan")))
-		r.library = "for an exact result, set TimeRange.Scan"
+	case n.Code == TimeScanned:
 		if cause, ok := errors.AsType[*Preventable](n); ok {
-			r.Flags += ", or run: " + cause.Command
-			r.options = nil // That command helps even if the running one has no --scan.
+			r.Flags = "if the file is in time order, add --slack (see 'jlq help time'); in any order, run: " + cause.Command
+			r.Parameters = "for faster searches, run: " + cause.Command
+			r.library = "if the file is in time order, set TimeRange.Slack; in any order, run: " + cause.Command
 		}
 	case n.Code == TimeUnordered:
 		const purpose = "to select each record by its own timestamp, "

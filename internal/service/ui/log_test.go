@@ -20,9 +20,9 @@ func TestLoggerDropsOnlyRepeats(t *testing.T) {
 	}
 	require.False(t, c.Notices.Affected())
 
-	assumed := notice.Newf(notice.TimeOrderAssumed, "a", "assumed")
-	notice.Log(logger, assumed)
+	unfinished := notice.Newf(notice.LineUnfinished, "a", "unfinished")
+	notice.Log(logger, unfinished)
 	require.True(t, c.Notices.Affected())
-	c.Warn(assumed)
-	require.Equal(t, "jlq: a: rotated\njlq: b: rotated\njlq: a: assumed; for an exact result, add --scan\n", stderr.String())
+	c.Warn(unfinished)
+	require.Equal(t, "jlq: a: rotated\njlq: b: rotated\njlq: a: unfinished; to read it anyway, pipe the file to jlq\n", stderr.String())
 }

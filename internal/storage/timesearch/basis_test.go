@@ -10,17 +10,16 @@ import (
 	"example.com/jlq/reader"
 )
 
-// Later searches of a small log reuse the summary that the first one made, and read little more than the new records.
+// Later searches of a log reuse the summary that the first one made, and read little more than the new records.
 // The summary is discarded if a plain file was rewritten.
-func TestSavedOrderCheck(t *testing.T) {
+func TestSavedSummary(t *testing.T) {
 	defer func(size int) { timesearch.ZoneBytes = size }(timesearch.ZoneBytes)
 	timesearch.ZoneBytes = 500
 	records, times := shifted(5010, 5005, 5006, -5000)
 	d := newDisk(t)
 	d.pair(t, 0, nil)
-	d.smallBytes = timesearch.SmallBytes
 	log := d.open(t, "", reader.Options{})
-	r := reader.TimeRange{Since: second(100), Slack: 10}
+	r := reader.TimeRange{Since: second(100)}
 	stored := 0
 	growAndSearch := func(n int) (bytesRead uint64) {
 		d.append(t, recordsName, text(records[stored:n]...))
@@ -64,24 +63,21 @@ func TestSavedSearchSeesARestoredSegment(t *testing.T) {
 	defer func(size int) { timesearch.ZoneBytes = size }(timesearch.ZoneBytes)
 	timesearch.ZoneBytes = 500
 	restored, times := shifted(3000, 100, 900, 5000)
-	for _, small := range []int64{0, timesearch.SmallBytes} {
-		for _, inPlace := range []bool{false, true} {
-			d := newDisk(t)
-			stampedSegments(t, d, 3000, 0, 1000, 2000)
-			require.NoError(t, os.Chtimes(d.path(recordsName), epoch, epoch))
-			d.smallBytes = small
-			log, _ := d.openNoting(t, "", reader.Options{})
-			r := reader.TimeRange{Since: second(2990), Slack: 10}
-			_, err := log.Between(t.Context(), &r)
-			require.NoError(t, err)
+	for _, inPlace := range []bool{false, true} {
+		d := newDisk(t)
+		stampedSegments(t, d, 3000, 0, 1000, 2000)
+		require.NoError(t, os.Chtimes(d.path(recordsName), epoch, epoch))
+		log, _ := d.openNoting(t, "", reader.Options{})
+		r := reader.TimeRange{Since: second(2990)}
+		_, err := log.Between(t.Context(), &r)
+		require.NoError(t, err)
 
-			if !inPlace {
-				require.NoError(t, os.Remove(d.path(recordsName)))
-			}
-			require.NoError(t, os.WriteFile(d.path(recordsName), text(restored[:1000]...), 0o600))
-			spans, err := log.Between(t.Context(), &r)
-			require.NoError(t, err)
-			require.Equal(t, inTimes(times, &r), flat(spans))
+		if !inPlace {
+			require.NoError(t, os.Remove(d.path(recordsName)))
 		}
+		require.NoError(t, os.WriteFile(d.path(recordsName), text(restored[:1000]...), 0o600))
+		spans, err := log.Between(t.Context(), &r)
+		require.NoError(t, err)
+		require.Equal(t, inTimes(times, &r), flat(spans))
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"example.com/jlq/internal/base/human"
@@ -77,7 +78,7 @@ func (r *Range) Explain(line []byte) error {
 // storedBefore returns the offset up to which the records from a given offset on were stored that early.
 func (s *Search) Expired(storedBefore func(from uint64) (uint64, error)) (uint64, error) {
 	expired, timed, seemsNew := s.Start, false, false
-	err := s.scan(true, func(p probe) bool {
+	err := s.scanToFirst(func(p probe) bool {
 		kind := s.kindOf(p)
 		seemsNew = seemsNew || kind != Dated && s.newField(p.data) != ""
 		if kind == Dated && p.time.Before(s.Since) && !seemsNew || kind == blank && p.From == expired {
@@ -135,10 +136,14 @@ func (s *Search) Expired(storedBefore func(from uint64) (uint64, error)) (uint64
 			recent, formatTime(stop), human.ShellPath(s.Name), recent))
 		return expired, nil
 	}
-	small, err := s.Log.Small()
-	if err != nil {
-		return 0, err
+	if !s.bisects() && recent < s.End {
+		// Search the rest of the log for old records that have to stay.
+		rest := New(s.ctx, s.Range, s.Config)
+		rest.Start, rest.Surveyed = recent, new(atomic.Pointer[Surveyed]) // Its summaries would lack the start of the log.
+		if err := rest.survey(true); err != nil {
+			return 0, err
+		}
+		s.found = rest.found
 	}
-	s.Scan = s.Scan || small // All the rest of a small log is searched for old records that have to stay.
 	return expired, s.WarnOfOlder(recent)
 }

@@ -11,7 +11,6 @@ import (
 
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/storage/segment"
-	"example.com/jlq/internal/storage/timesearch"
 	"example.com/jlq/reader"
 )
 
@@ -61,7 +60,6 @@ func TestTrimOffsetNeedsCertainty(t *testing.T) {
 	} {
 		t.Run(fmt.Sprint(c.records, c.aged), func(t *testing.T) {
 			d := newDisk(t)
-			d.smallBytes = timesearch.SmallBytes
 			for i, name := range strings.Fields(c.records) {
 				d.pair(t, uint64(i), text(lines[name]))
 				if i < c.aged {

@@ -15,7 +15,6 @@ import (
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/storage/segment"
-	"example.com/jlq/internal/storage/timesearch"
 	"example.com/jlq/reader"
 )
 
@@ -30,12 +29,7 @@ const (
 )
 
 // disk is a temporary directory that holds a partition, plain files, or both.
-type disk struct {
-	dir string
-	// smallBytes is the value of [timesearch.SmallBytes] for the logs that open returns. With 0, they are all searched
-	// as large logs.
-	smallBytes int64
-}
+type disk struct{ dir string }
 
 func newDisk(t *testing.T) disk { return disk{dir: t.TempDir()} }
 
@@ -67,8 +61,6 @@ func (d disk) pair(t testing.TB, base uint64, data []byte) {
 // open opens the named plain file, or the partition if name is empty.
 func (d disk) open(t testing.TB, name string, opts reader.Options) *reader.Log {
 	t.Helper()
-	defer func(size int64) { timesearch.SmallBytes = size }(timesearch.SmallBytes)
-	timesearch.SmallBytes = d.smallBytes
 	log, err := reader.Open(d.path(name), &opts)
 	require.NoError(t, err)
 	t.Cleanup(func() { log.Close() })
@@ -80,11 +72,6 @@ func (d disk) openNoting(t *testing.T, name string, opts reader.Options) (*reade
 	notes := new(strings.Builder)
 	opts.Logger = slog.New(slog.NewTextHandler(notes, nil))
 	return d.open(t, name, opts), notes
-}
-
-// withoutScan returns a view in which a search fails if it cannot use binary search.
-func withoutScan(t *testing.T, log *reader.Log) *reader.Log {
-	return log.View(t.Context(), reader.ViewOptions{Unordered: func(reason error) error { return reason }})
 }
 
 // text returns the records as lines.
@@ -122,8 +109,8 @@ func untimedRecords(n int) []string {
 
 var epoch = time.Date(2024, 5, 1, 0, 0, 0, 0, time.UTC)
 
-// The default slack and the sampling that TimeRange documents.
-const defaultSlack, samples, sampleRecords = 2048, 64, 8
+// wideSlack is enough for a binary search if every record is within 1,024 places of where it belongs.
+const wideSlack = 2048
 
 func second(n int) time.Time { return epoch.Add(time.Duration(n) * time.Second) }
 

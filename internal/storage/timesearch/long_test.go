@@ -23,7 +23,7 @@ func lengthen(records []string, step, size int) []string {
 	return records
 }
 
-// A large log of few records is read once, because the probes of a binary search would read it many times.
+// Dividing a log of long records among the workers does not read it many times.
 func TestLongRecordsAreReadOnce(t *testing.T) {
 	records, times := shifted(100, 0, 0, 0)
 	data := text(lengthen(records, 1, 100<<10)...)
@@ -55,18 +55,18 @@ func withWorkers(log *reader.Log) *reader.Log {
 	return private.Of(log).WithTimeNotes(&timesearch.Notes{Workers: 2})
 }
 
-// That pass is exact, so it finds a misplaced record and assumes no order.
+// A search finds a misplaced record among long ones, also if a line is longer than the piece of a worker.
 func TestLongRecordsInAnyOrder(t *testing.T) {
 	records, times := shifted(200, 50, 51, 1000)
 	d := newDisk(t)
+	lengthen(records[101:102], 1, 5<<20)
 	d.write(t, "app.jsonl", text(lengthen(records, 4, 64<<10)...))
-	log, notes := d.openNoting(t, "app.jsonl", reader.Options{})
-	requireModel(t, withoutScan(t, log), records, times, reader.TimeRange{Since: second(190), Slack: 5})
+	log, _ := d.openNoting(t, "app.jsonl", reader.Options{})
+	requireModel(t, log, records, times, reader.TimeRange{Since: second(190)})
 	requireModel(t, log, records, times, reader.TimeRange{Since: second(20), Until: second(100)})
-	require.NotContains(t, notes.String(), "assumed")
 }
 
-// An oversized record that a binary search passes does not fail the search of a log of long records.
+// An oversized record far from the range does not fail the search of a log of long records.
 func TestLongRecordsWithOversizedOne(t *testing.T) {
 	records, times := shifted(100, 0, 0, 0)
 	lengthen(records, 1, 16<<10)
@@ -97,8 +97,8 @@ func TestLongRecordsWithOldDamage(t *testing.T) {
 	path := longPartition(t, d)
 	data, err := os.ReadFile(path)
 	require.NoError(t, err)
-	at := bytes.Index(data, []byte(`{"n":1240,`)) + 100 // The record lies between two samples of the check for order.
-	r := reader.TimeRange{Since: second(4400), Slack: defaultSlack}
+	at := bytes.Index(data, []byte(`{"n":1240,`)) + 100
+	r := reader.TimeRange{Since: second(4400), Slack: wideSlack}
 	for _, damage := range []byte{'y', 0} {
 		data[at] = damage
 		d.write(t, recordsName, data)
@@ -115,12 +115,12 @@ func TestLongRecordsWithOldDamage(t *testing.T) {
 	}
 
 	log, notes := d.openNoting(t, "", reader.Options{OnMismatch: reader.MismatchWarn})
-	_, err = log.OffsetSince(t.Context(), reader.TimeRange{Since: second(1240), Slack: defaultSlack})
+	_, err = log.OffsetSince(t.Context(), reader.TimeRange{Since: second(1240), Slack: wideSlack})
 	require.NoError(t, err)
 	require.Contains(t, notes.String(), "checksum", "damage at the bound of the range is still reported")
 }
 
-// A small slack makes the probes cheaper than a pass over the log.
+// A small slack makes a binary search cheaper than a pass over the log.
 func TestLongRecordsWithSmallSlack(t *testing.T) {
 	records, _ := shifted(4500, 0, 0, 0)
 	data := text(lengthen(records, 1, 4<<10)...)
@@ -134,17 +134,4 @@ func TestLongRecordsWithSmallSlack(t *testing.T) {
 		require.Equal(t, []reader.Span{{From: 4400, To: 4500}}, spans)
 		require.Less(t, log.Stats().Bytes, uint64(len(data))*3/4, "%+v", r)
 	}
-}
-
-// Long records at the start of a log do not cause a scan of its many short ones.
-func TestLongRecordsOnlyAtTheStart(t *testing.T) {
-	records, times := shifted(40_000, 0, 0, 0)
-	lengthen(records[:64], 1, 16<<10)
-	d := newDisk(t)
-	d.write(t, "app.jsonl", text(records...))
-	var notes timesearch.Notes
-	log := private.Of(d.open(t, "app.jsonl", reader.Options{})).WithTimeNotes(&notes)
-	_, err := log.BetweenPositions(t.Context(), &reader.TimeRange{Since: times[39_000]})
-	require.NoError(t, err)
-	require.True(t, notes.Assumed)
 }

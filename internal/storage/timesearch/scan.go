@@ -7,9 +7,10 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/storage/segment"
 )
 
-// This file searches by time without relying on the order of the records.
+// This file turns the times of records into spans, without relying on their order.
 
 // maxSpans limits the number of separate ranges that a scan can return, so that they take at most 64 MiB.
 const maxSpans = 4 << 20
@@ -21,97 +22,17 @@ type unreadable struct {
 	fatal   error // the first error that the log's options do not skip
 }
 
-// find chooses how to search the log. If the log is small, has few records, has a search index or must be scanned, find
-// runs a survey, which is one pass that works in any order. It then sets s.surveyed, and leaves up to keep spans in
-// s.found. Otherwise, or if the survey meets damage, it checks the time order and calls binary, the caller's binary search.
-// If neither method works, it sets s.Scan, and the caller must test every record.
-func (s *Search) find(keep int, binary func() error) (err error) {
-	survey := func(save bool) error {
-		if s.Damaged {
-			return nil
-		}
-		err := s.survey(keep, save)
-		s.Damaged = err == errUnreadable
-		if s.Damaged {
-			s.found, err = nil, nil
-		}
-		s.surveyed, s.Notes.Zoned = !s.Damaged, !s.Damaged && s.Notes.Zones != nil
-		return err
-	}
-	s.small, err = s.Log.Small()
-	if err != nil {
-		return err
-	}
-	indexed, damaged := s.Notes.Zones != nil, s.Damaged
-	if !s.small && !indexed && !s.Scan {
-		s.long, err = s.hasFewLongRecords()
-		if err != nil {
-			return err
-		}
-	}
-	if s.small || s.long || indexed || s.Scan {
-		if err := survey(!indexed && !s.Scan); err != nil || s.surveyed {
-			return err
-		}
-	}
-	if s.long {
-		// That survey was only a shortcut, so the search continues as in any large log.
-		s.long, s.Damaged = false, damaged
-	}
-	// s.Slack, which says how far records may be out of time order, is counted in records. A search by byte position
-	// therefore cannot check it exactly. If the log is small, scan it instead.
-	s.Scan = s.Scan || s.small && s.File != nil
-	if s.Scan {
-		return nil
-	}
-	if err = s.checkLog(); err == nil {
-		err = binary()
-	}
-	_, s.Scan = errors.AsType[*unorderedError](err)
-	if !s.Scan {
-		s.Notes.Assumed = s.Notes.Assumed || err == nil && !s.small && !s.stated
-		return err
-	}
-	switch {
-	case s.small:
-	case s.Unordered != nil:
-		if err := s.Unordered(err); err != nil {
-			return err
-		}
-	default:
-		s.Notify(notice.New(notice.TimeScanned, s.Name, err))
-	}
-	return survey(false)
+func (u *unreadable) add(more unreadable) {
+	u.records += more.records
+	u.cause, u.fatal = cmp.Or(u.cause, more.cause), cmp.Or(u.fatal, more.fatal)
 }
 
-// hasFewLongRecords reports whether a binary search would read much of a large log. Its probes read some thousand records,
-// whatever their size. In a search by byte position, the number of records is estimated from samples.
-func (s *Search) hasFewLongRecords() (bool, error) {
-	probed := uint64(4 * endRecords)
-	if s.SlackTime <= 0 {
-		probed += 6 * min(s.Slack, defaultSlack) // Several steps each pass over the slack around a bound of the range.
-	}
-	if s.File == nil {
-		records := s.End - s.Start
-		return records <= probed && uint64(s.Log.Size()) > records*shortLine, nil
-	}
-	// The samples cover one byte in share. Each counts only up to a limit, so that one burst of short lines does not
-	// decide, and a log of short lines is recognized after a few small reads.
-	const share, mostPerSample = 64, 32
-	stride, found := s.End/samples, uint64(0)
-	for i := range uint64(samples) {
-		from := i*stride + stride/2
-		n, err := s.File.Count(from, from+stride/share, mostPerSample)
-		if err != nil {
-			return false, err
-		}
-		found += n
-		if found*share > probed {
-			return false, nil
-		}
-	}
-	return s.End > max(found, 1)*share*shortLine, nil
+func isTrimmed(err error) bool {
+	_, trimmed := errors.AsType[*segment.RangeError](err)
+	return trimmed
 }
+
+func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
 
 func (s *Search) errScattered() error {
 	return fmt.Errorf("%s: the time range is scattered over more than %d parts of the log; narrow the range or sort the log", s.Name, maxSpans)
@@ -128,71 +49,126 @@ func (r *Range) Side(t time.Time) int {
 	return 1
 }
 
-// scan sets s.found by testing every record, or with firstOnly, every record up to the
-// first one in the range. It calls usable for each record in order, and ignores the time of those that it rejects.
+// sweep adds the records in the time range to Search.found, as it is told of the timestamps of a log in order.
 //
 // Unreadable records are an error if a bound of the range lies between the readable records around them, because they
-// could then be on either side. Otherwise they count as having the time of the record before them. Those in the range are
-// reported when the caller reads them, and scan warns of the others.
-func (s *Search) scan(firstOnly bool, usable func(probe) bool) error {
-	s.found, s.unreadable = nil, unreadable{}
-	var omitted unreadable
-	at, side, timed := s.Start, s.Side(time.Time{}), false
+// could then be on either side. If the caller skips them, they belong to the range that they touch, so that its read
+// reports them. Elsewhere they count as having the time of the record before them, with a warning if that omits them.
+type sweep struct {
+	s *Search
+	// firstOnly asks only for the first span, from its first readable record. Unreadable records after that do not matter.
+	firstOnly bool
 
-	// advance adds the records from at to key to the result if they are in the range. next says whether the
-	// record at key is before (-1), in (0) or after (1) the range.
-	advance := func(key uint64, next int) error {
-		if side != next && s.unreadable.fatal != nil {
-			return s.unreadable.fatal
-		}
-		if side == 0 {
-			s.add(Span{at, key})
-		} else if s.unreadable.records > 0 {
-			omitted.records += s.unreadable.records
-			omitted.cause = cmp.Or(omitted.cause, s.unreadable.cause)
-		}
-		if len(s.found) > maxSpans {
-			return s.errScattered()
-		}
-		at, side, s.unreadable = key, next, unreadable{}
+	side  int    // the side of the range on which the last timestamp lies; see [Range.Side]
+	from  uint64 // the key at which the records on that side begin
+	timed bool   // there was a timestamp
+
+	pending     unreadable // the unreadable records since the last timestamp
+	pendingFrom uint64     // the key of the first of them
+	omitted     unreadable // the earlier ones that are taken to be outside the range
+}
+
+func (s *Search) newSweep(firstOnly bool) *sweep {
+	s.found = nil
+	return &sweep{s: s, firstOnly: firstOnly, side: s.Side(time.Time{}), from: s.Start}
+}
+
+// skip notes unreadable records that begin at key.
+func (w *sweep) skip(key uint64, u unreadable) {
+	if w.firstOnly && w.side == 0 || u.records == 0 {
+		return
+	}
+	if w.pending.records == 0 {
+		w.pendingFrom = key
+	}
+	w.pending.add(u)
+}
+
+// reach notes that the record at key has a timestamp on the given side of the range.
+func (w *sweep) reach(key uint64, side int) error {
+	w.timed = true
+	switch {
+	case w.pending.records == 0:
+	case side != w.side && w.pending.fatal != nil:
+		return w.pending.fatal
+	case w.side == 0:
+	case side != 0:
+		w.omitted.add(w.pending)
+	case !w.firstOnly:
+		key = w.pendingFrom
+	}
+	w.pending = unreadable{}
+	if side == w.side {
 		return nil
 	}
+	if w.side == 0 {
+		w.s.add(Span{w.from, key})
+	}
+	w.from, w.side = key, side
+	if len(w.s.found) > maxSpans {
+		return w.s.errScattered()
+	}
+	return nil
+}
+
+// finish notes the end of the log, which counts as later than any time.
+func (w *sweep) finish() error {
+	s := w.s
+	if !w.timed && w.pending.fatal != nil {
+		return w.pending.fatal
+	}
+	if !w.timed && !s.allBlank() {
+		return s.NoTime()
+	}
+	if err := w.reach(s.End, s.Side(Never)); err != nil {
+		return err
+	}
+	if w.side == 0 {
+		s.add(Span{w.from, s.End})
+	}
+	if u := w.omitted; u.records > 0 {
+		s.Notify(notice.Newf(notice.RecordsDamaged, s.Name,
+			"the search by time assumes that unreadable records are outside the range (records %d): %w", u.records, u.cause))
+	}
+	return nil
+}
+
+// scanToFirst tests every record up to the first one in the range, with which s.found then begins. It calls usable for
+// each record in order, and ignores the time of those that it rejects.
+func (s *Search) scanToFirst(usable func(probe) bool) error {
+	w, next := s.newSweep(true), s.Start
 	var failed error
 	err := s.walk(s.Start, s.End, true, func(p probe) bool {
+		w.skip(next, s.takeUnreadable())
+		next = p.To
 		if !usable(p) {
 			return true
 		}
-		timed = true
-		failed = advance(p.From, s.Side(p.time))
-		return failed == nil && !(firstOnly && side == 0)
+		failed = w.reach(p.From, s.Side(p.time))
+		return failed == nil && w.side != 0
 	})
 	if err = cmp.Or(err, failed); err != nil {
 		return err
 	}
-	if !timed && s.unreadable.fatal != nil {
-		return s.unreadable.fatal
-	}
-	if !timed && !s.allBlank() {
-		return s.NoTime()
-	}
-	endSide := 1 // The end of the log counts as later than any time.
-	if s.Until.IsZero() {
-		endSide = 0
-	}
-	if err = advance(s.End, endSide); err == nil && omitted.records > 0 {
-		s.Notify(notice.Newf(notice.RecordsDamaged, s.Name,
-			"the search by time assumes that unreadable records are outside the range (records %d): %w", omitted.records, omitted.cause))
-	}
-	return err
+	w.skip(next, s.takeUnreadable())
+	return w.finish()
+}
+
+// takeUnreadable returns the records that were skipped since its last call.
+func (s *Search) takeUnreadable() unreadable {
+	u := s.unreadable
+	s.unreadable = unreadable{}
+	return u
 }
 
 // WarnOfOlder raises a notice if a record older than s.Since comes after the given offset, which is that of the first
-// record at or after s.Since. No single offset then separates the older records from the newer ones.
+// record at or after s.Since. No single offset then separates the older records from the newer ones. Unless the caller
+// has stated the order, s.found must be the result of a survey.
 func (s *Search) WarnOfOlder(offset uint64) error {
 	from, end := offset, s.End
-	if s.surveyed && len(s.found) > 0 {
+	if !s.bisects() && len(s.found) > 0 {
 		from = s.found[0].To // the first older record, if there is one
-	} else if !s.Scan && s.SlackTime <= 0 {
+	} else if s.bisects() && s.SlackTime <= 0 {
 		end = s.reach(offset, s.Slack+1)
 	}
 	return s.walk(from, end, true, func(p probe) bool {
@@ -201,6 +177,6 @@ func (s *Search) WarnOfOlder(offset uint64) error {
 				"the log is not in time order: offset %d is the first record at or after %s, but offset %d is older", offset, formatTime(s.Since), p.From))
 			return false
 		}
-		return s.Scan || s.SlackTime <= 0 || !p.timed || p.time.Sub(s.Since) < s.SlackTime
+		return !s.bisects() || s.SlackTime <= 0 || !p.timed || p.time.Sub(s.Since) < s.SlackTime
 	})
 }

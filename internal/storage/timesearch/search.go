@@ -3,7 +3,6 @@ package timesearch
 import (
 	"bytes"
 	"io"
-	"math"
 	"time"
 
 	"example.com/jlq/internal/base/notice"
@@ -12,7 +11,6 @@ import (
 )
 
 const (
-	defaultSlack = 2048     // default of Range.Slack: by how many records a log may be out of time order
 	probeRecords = 256      // the number of records that are read at one point to find a timestamp
 	bisectBytes  = 64 << 10 // a byte range of this size is read instead of being halved
 	shortLine    = 4 << 10  // a length in bytes that most lines stay below
@@ -27,10 +25,12 @@ type probe struct {
 	data    []byte // the record; valid only until the callback that receives the probe returns
 }
 
-func (p probe) hasTime() bool { return p.timed }
-
-// NoTime returns ErrNoTime with an explanation that is based on the first record that is a JSON object.
+// NoTime returns ErrNoTime with an explanation that is based on a record whose time cannot be read, or else on the
+// first record that is a JSON object.
 func (s *Search) NoTime() error {
+	if d := s.Notes.Doubt; d.Unreadable() {
+		return NoTimeError(s.Name, d.Example, s.Field)
+	}
 	var object []byte
 	left := probeRecords
 	err := s.walk(s.Start, s.reach(s.Start, probeRecords), true, func(p probe) bool {
@@ -43,7 +43,29 @@ func (s *Search) NoTime() error {
 	if err != nil {
 		return err
 	}
-	return notice.Errorf("%s: %w: %w", s.Name, ErrNoTime, jsonl.ExplainNoTime(object, s.Field).Err())
+	return NoTimeError(s.Name, object, s.Field)
+}
+
+// NoTimeError returns the ErrNoTime of the named log, and explains it with an example line, which may be nil.
+func NoTimeError(name string, example []byte, field string) error {
+	return notice.Errorf("%s: %w: %w", name, ErrNoTime, whyNoTime(example, field).Err())
+}
+
+// binary runs a binary search. The lines that it happens to read show whether the log has usable times.
+func (s *Search) binary(search func() error) error {
+	tally := NewTally(s.Since, s.Until)
+	s.seen = tally
+	err := search()
+	s.seen = nil
+	if err != nil || tally.lines() == 0 {
+		return err
+	}
+	d := tally.Doubt()
+	d.Records, d.Rivaled, d.Of = 0, 0, 0 // Some lines were read twice, and most not at all.
+	if err := s.noteDoubt(d); err != nil || tally.timed() > 0 {
+		return err
+	}
+	return s.NoTime()
 }
 
 // allBlank reports whether the log has only blank lines, as when every record is erased. Like an empty log, it then
@@ -150,8 +172,7 @@ func (s *Search) bisect(t time.Time) (uint64, error) {
 	return low, nil
 }
 
-// boundary returns the offset or byte position of the first record at or after t, or the end of the log. The error may be
-// an *unorderedError.
+// boundary returns the offset or byte position of the first record at or after t, or the end of the log.
 func (s *Search) boundary(t time.Time) (uint64, error) {
 	low, err := s.bisect(t.Add(-max(s.SlackTime, 0)))
 	from := low
@@ -169,7 +190,7 @@ func (s *Search) boundary(t time.Time) (uint64, error) {
 	if !p.timed {
 		p.From = s.End
 	}
-	return p.From, s.checkBoundary(low, p.From)
+	return p.From, nil
 }
 
 // search sets s.found to the spans of the records in the time range, by binary search. Only the records near the two ends
@@ -248,51 +269,12 @@ func (s *Search) add(span Span) {
 	}
 }
 
-// EndsBeforeLog reports whether the last readable record is later than the time range. If so, the caller may assume
-// that any records missing from the end of the log are outside the range too.
+// EndsBeforeLog reports whether the last readable record is later than the time range, which is in one piece. If so,
+// the caller may assume that any records missing from the end of the log are outside the range too.
 func (s *Search) EndsBeforeLog() bool {
 	if s.Until.IsZero() || s.Start == s.End {
 		return false
 	}
 	p, err := s.first(s.End-1, s.End, 1, &s.Until)
-	return err == nil && p.timed && !s.Scan
-}
-
-// Spans returns the records in the time range, as spans of offsets or byte positions.
-func (s *Search) Spans() ([]Span, error) {
-	if s.Start == s.End {
-		return nil, nil
-	}
-	err := s.find(math.MaxInt, s.search)
-	if err == nil && s.Scan && !s.surveyed {
-		err = s.scan(false, probe.hasTime)
-	}
-	if err == nil && s.untimed && !s.surveyed {
-		err = s.sampleDoubt(s.found)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return s.found, nil
-}
-
-// Offset returns the offset or byte position of the first record at or after s.Since, or s.End. s.Until must be zero.
-func (s *Search) Offset() (key uint64, err error) {
-	err = s.find(1, func() (err error) {
-		key, err = s.boundary(s.Since)
-		return err
-	})
-	if err == nil && (s.surveyed || s.Scan) {
-		if !s.surveyed {
-			err = s.scan(true, probe.hasTime)
-		}
-		key = s.End
-		if len(s.found) > 0 {
-			key = s.found[0].From
-		}
-	}
-	if err == nil && s.untimed && !s.surveyed {
-		err = s.sampleDoubt([]Span{{key, key}})
-	}
-	return key, err
+	return err == nil && p.timed && !s.Scan && len(s.found) <= 1
 }

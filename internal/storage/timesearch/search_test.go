@@ -15,12 +15,11 @@ import (
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/segment"
-	"example.com/jlq/internal/storage/timesearch"
 	"example.com/jlq/reader"
 )
 
 // Binary search finds the same offset as a test of every record, in a partition and in a plain file, as long as no
-// record is further out of order than the default slack.
+// record is further out of order than the slack.
 func TestOffsetAt(t *testing.T) {
 	rng := rand.New(rand.NewPCG(9, 9))
 	// Blocks of 1,025 records in reverse: none is more than 1,024 places
@@ -53,33 +52,35 @@ func TestOffsetAt(t *testing.T) {
 					d.pair(t, 0, text(records...))
 				}
 				d.write(t, "app.jsonl", text(records...))
-				log := withoutScan(t, d.open(t, name, reader.Options{}))
+				log := d.open(t, name, reader.Options{})
 				for _, s := range []int{-5, 0, 1, c.n / 3, c.n / 2, c.n - 1, c.n, c.n + 9999, rng.IntN(c.n), rng.IntN(c.n)} {
 					at := epoch.Add(time.Duration(s) * time.Second)
-					got, err := log.OffsetAt(t.Context(), at, "")
-					require.NoError(t, err)
-					require.Equal(t, firstAt(times, at), got, "second %d", s)
+					for _, slack := range []uint64{0, wideSlack} {
+						got, err := log.OffsetSince(t.Context(), reader.TimeRange{Since: at, Slack: slack})
+						require.NoError(t, err)
+						require.Equal(t, firstAt(times, at), got, "second %d, slack %d", s, slack)
+					}
 				}
 			})
 		}
 	}
 }
 
-// A search in a large, sorted log reads less than an eighth of it.
-func TestOffsetAtProbes(t *testing.T) {
+// A binary search reads less than an eighth of a log.
+func TestOffsetSinceCost(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	records, _ := stampedRecords(200_000, func(int) (int, bool) { return 0, true })
 	d := newDisk(t)
 	d.pair(t, 0, text(records...))
 	log := d.open(t, "", reader.Options{})
-	got, err := log.OffsetAt(t.Context(), epoch.Add(123_456*time.Second), "ts")
+	got, err := log.OffsetSince(t.Context(), reader.TimeRange{Since: second(123_456), Field: "ts", Slack: wideSlack})
 	require.NoError(t, err)
 	require.EqualValues(t, 123_456, got)
 	require.Less(t, log.Stats().Bytes, uint64(len(text(records...))/8))
 }
 
-// A search uses the time field that the caller names. If no record has a time, it fails with advice, and does not read
-// all of a large file. An empty log is not an error.
+// A search uses the time field that the caller names. If no record has a time, it fails with advice.
+// An empty log is not an error.
 func TestOffsetAtField(t *testing.T) {
 	d := newDisk(t)
 	d.pair(t, 0, text(`{"ts":1000,"my":{"at":1}}`, `{"ts":2000,"created":"2024-01-01"}`, `{"created":"2024-01-02"}`))
@@ -91,12 +92,13 @@ func TestOffsetAtField(t *testing.T) {
 	require.ErrorIs(t, err, reader.ErrNoTime)
 	require.ErrorContains(t, err, `"creatde"`)
 
-	d.write(t, "none.jsonl", text(untimedRecords(100_000)...))
+	d.write(t, "none.jsonl", text(untimedRecords(1000)...))
 	none := d.open(t, "none.jsonl", reader.Options{})
 	_, err = none.OffsetAt(t.Context(), epoch, "")
 	require.ErrorIs(t, err, reader.ErrNoTime)
 	require.ErrorContains(t, err, "--time-field")
-	require.Less(t, none.Stats().Bytes, uint64(4<<20))
+	_, err = none.OffsetSince(t.Context(), reader.TimeRange{Since: epoch, Slack: 1})
+	require.ErrorIs(t, err, reader.ErrNoTime)
 
 	d.write(t, "empty.jsonl", nil)
 	got, err = d.open(t, "empty.jsonl", reader.Options{}).OffsetAt(t.Context(), epoch, "")
@@ -130,7 +132,7 @@ func TestOffsetAtDamage(t *testing.T) {
 	require.ErrorIs(t, err, jsonl.ErrNUL)
 }
 
-// A search finds the times on both sides of each boundary between segments. The amount that it reads depends on the
+// A binary search finds the times on both sides of each boundary between segments. The amount that it reads depends on the
 // number of records and on the slack, but not on the number of segments.
 func TestOffsetAtSegments(t *testing.T) {
 	testplan.From(t, testplan.CI)
@@ -139,22 +141,20 @@ func TestOffsetAtSegments(t *testing.T) {
 	stampedSegments(t, d, n, multiples(each, n/each)...)
 	line := uint64(len(text(`{"n":99999,"ts":"2024-05-01T00:00:00Z"}`)))
 	log := d.open(t, "", reader.Options{})
-	_, err := log.OffsetAt(t.Context(), epoch, "") // only the first search samples the whole log
-	require.NoError(t, err)
 	for at := 0; at <= n; at += each {
 		for _, want := range []int{at - 1, at, at + 1} {
 			if want < 0 || want > n {
 				continue
 			}
 			before := log.Stats()
-			got, err := log.OffsetAt(t.Context(), epoch.Add(time.Duration(want)*time.Second), "")
+			got, err := log.OffsetSince(t.Context(), reader.TimeRange{Since: second(want), Slack: wideSlack})
 			require.NoError(t, err)
 			require.EqualValues(t, want, got)
 			after := log.Stats()
 			read := (after.Bytes - before.Bytes) / line
-			// 17 halvings find one in 100,000; up to 10 samples check the order around it.
-			require.LessOrEqual(t, read, uint64(17+10*sampleRecords+defaultSlack+2), "second %d", want)
-			require.LessOrEqual(t, after.Blocks-before.Blocks, uint64(17+10+2+4), "second %d", want)
+			// 17 halvings find one in 100,000.
+			require.LessOrEqual(t, read, uint64(17+wideSlack+2), "second %d", want)
+			require.LessOrEqual(t, after.Blocks-before.Blocks, uint64(17+2+4), "second %d", want)
 		}
 	}
 }
@@ -168,7 +168,8 @@ func multiples(each, n int) []int {
 	return bases
 }
 
-// A missing segment fails a search only if the result could be in it, or within the slack after it.
+// A missing segment fails a search only if it lies just before the result, or for a binary search, within the slack
+// before it.
 func TestOffsetAtAway(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	const n, each = 50_000, 5000
@@ -184,12 +185,11 @@ func TestOffsetAtAway(t *testing.T) {
 				require.NoError(t, os.Remove(pair.Index))
 				gone[base] = true
 			}
-			log := d.open(t, "", reader.Options{})
+			log, _ := d.openNoting(t, "", reader.Options{})
 			for at := 0; at <= n; at += 500 {
-				got, err := log.OffsetAt(t.Context(), epoch.Add(time.Duration(at)*time.Second), "")
-				// The records from at-2048 on are looked at, and where a segment
-				// begins with the time, the one before must be known to be earlier.
-				needed := gone[at/each*each] || gone[max(0, at-defaultSlack)/each*each]
+				slack := at / 500 % 3 / 2 * wideSlack
+				got, err := log.OffsetSince(t.Context(), reader.TimeRange{Since: second(at), Slack: uint64(slack)})
+				needed := gone[at/each*each] || gone[max(0, at-max(slack, 1))/each*each]
 				if needed {
 					e, ok := errors.AsType[*segment.SegmentAwayError](err)
 					require.True(t, ok, "second %d: %d %v", at, got, err)
@@ -215,10 +215,10 @@ func TestBetween(t *testing.T) {
 		slackTime time.Duration
 		f         func(i int) (int, bool)
 	}{
-		{"in order", 5000, 0, 0, func(int) (int, bool) { return 0, true }},
-		{"one", 1, 0, 0, func(int) (int, bool) { return 0, true }},
-		{"all equal", 3000, 0, 0, func(i int) (int, bool) { return -i, true }},
-		{"reversed blocks", 1025 * 8, 0, 0, func(i int) (int, bool) { return 1024 - 2*(i%1025), true }},
+		{"in order", 5000, 1, 0, func(int) (int, bool) { return 0, true }},
+		{"one", 1, 1, 0, func(int) (int, bool) { return 0, true }},
+		{"all equal", 3000, 1, 0, func(i int) (int, bool) { return -i, true }},
+		{"reversed blocks", 1025 * 8, wideSlack, 0, func(i int) (int, bool) { return 1024 - 2*(i%1025), true }},
 		{"shuffled", 8000, 500, 0, func(int) (int, bool) { return rng.IntN(500), true }},
 		{"shuffled, by time", 8000, 0, 500 * time.Second, func(int) (int, bool) { return rng.IntN(500), true }},
 		{"late ones", 8000, 3000, 0, func(i int) (int, bool) { return -(i / 7919) * 2900, true }},
@@ -231,7 +231,7 @@ func TestBetween(t *testing.T) {
 			records, times := stampedRecords(c.n, c.f)
 			d := newDisk(t)
 			d.write(t, "app.jsonl", text(records...))
-			log := withoutScan(t, d.open(t, "app.jsonl", reader.Options{}))
+			log := d.open(t, "app.jsonl", reader.Options{})
 			second := func() time.Time { return epoch.Add(time.Duration(rng.IntN(c.n+200)-100) * time.Second) }
 			for range testplan.Count(1, 1, 5) {
 				for _, r := range []reader.TimeRange{{Since: second()}, {Until: second()}, {Since: second(), Until: second()}, {}} {
@@ -277,7 +277,7 @@ func TestBetweenRandom(t *testing.T) {
 		}
 		d := newDisk(t)
 		d.write(t, "app.jsonl", text(records...))
-		log := withoutScan(t, d.open(t, "app.jsonl", reader.Options{}))
+		log := d.open(t, "app.jsonl", reader.Options{})
 		for range 6 {
 			from := rng.IntN(second+4) - 2
 			r := reader.TimeRange{Since: epoch.Add(time.Duration(from) * time.Second), Until: epoch.Add(time.Duration(from+rng.IntN(second)) * time.Second), Slack: 1}
@@ -295,7 +295,7 @@ func TestBetweenRandom(t *testing.T) {
 	}
 }
 
-// A search by byte position does not count the lines of a plain file, so it reads only a part of the file.
+// A binary search by byte position does not count the lines of a plain file, so it reads only a part of the file.
 func TestBetweenPositionsCost(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	records, times := stampedRecords(40_000, func(int) (int, bool) { return 0, true })
@@ -313,21 +313,20 @@ func TestBetweenPositionsCost(t *testing.T) {
 	require.Less(t, s.Bytes+s.ScanBytes, uint64(len(text(records...))/3))
 }
 
-// In a sorted log, the result is a single span, and the search reads less than a fifth of the log.
+// In a sorted log, the result is a single span, and a binary search reads less than a fifth of the log.
 func TestBetweenCost(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	records, _ := stampedRecords(200_000, func(int) (int, bool) { return 0, true })
 	d := newDisk(t)
 	d.pair(t, 0, text(records...))
 	log := d.open(t, "", reader.Options{})
-	got, err := log.Between(t.Context(), &reader.TimeRange{Since: epoch.Add(100_000 * time.Second), Until: epoch.Add(150_000 * time.Second)})
+	got, err := log.Between(t.Context(), &reader.TimeRange{Since: epoch.Add(100_000 * time.Second), Until: epoch.Add(150_000 * time.Second), Slack: wideSlack})
 	require.NoError(t, err)
 	require.Equal(t, []reader.Span{{From: 100_000, To: 150_000}}, got)
 	require.Less(t, log.Stats().Bytes, uint64(len(text(records...))/5))
 }
 
-// A small log is searched exactly in any order. So is a large one whose slack is just
-// sufficient. Neither reports a scan.
+// A search is exact in any order. So is a binary search whose slack is just sufficient.
 func TestTimeSearchModel(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	rng := testplan.Rand(t)
@@ -341,17 +340,12 @@ func TestTimeSearchModel(t *testing.T) {
 			return shift, i == n/2 || rng.IntN(4) >= untimed
 		})
 		d.write(t, "app.jsonl", text(records...))
-		small := rng.IntN(2) == 0
-		d.smallBytes = 0
-		if small {
-			d.smallBytes = timesearch.SmallBytes
-		}
-		log, notes := d.openNoting(t, "app.jsonl", reader.Options{})
+		log, _ := d.openNoting(t, "app.jsonl", reader.Options{})
 		order, err := log.CheckOrder(t.Context(), "", nil)
 		require.NoError(t, err)
 		r := reader.TimeRange{Slack: order.MostRecords, SlackTime: order.MostTime * time.Duration(rng.IntN(2))}
-		if small {
-			r.Slack, r.SlackTime = rng.Uint64N(r.Slack+1), r.SlackTime/2
+		if rng.IntN(2) == 0 {
+			r.Slack, r.SlackTime = 0, 0
 		}
 		for range 3 {
 			a, b := second(rng.IntN(n+4)-2), second(rng.IntN(n+4)-2)
@@ -360,12 +354,11 @@ func TestTimeSearchModel(t *testing.T) {
 				requireModel(t, log, records, times, r)
 			}
 		}
-		require.NotContains(t, notes.String(), "scanning")
 		require.NoError(t, log.Close())
 	}
 }
 
-// Unreadable records fail neither the check for order nor a scan, except at a boundary.
+// Unreadable records fail a search only at a boundary. Unless the order is stated, it warns of those that it omits.
 func TestTimeSearchPassesUnreadableRecords(t *testing.T) {
 	records, _ := shifted(1000, 0, 0, 0)
 	for _, cause := range []string{"missing", "NUL", "too large"} {
@@ -376,14 +369,13 @@ func TestTimeSearchPassesUnreadableRecords(t *testing.T) {
 		if data := map[string]string{"NUL": "\x00", "too large": strings.Repeat("1", 200)}[cause]; data != "" {
 			d.pair(t, 100, text(data))
 		}
-		for _, mode := range []string{"small", "large", "scan"} {
+		for _, mode := range []string{"default", "slack", "scan"} {
 			t.Run(fmt.Sprint(cause, " ", mode), func(t *testing.T) {
-				d.smallBytes = 0
-				if mode == "small" {
-					d.smallBytes = timesearch.SmallBytes
-				}
 				log, notes := d.openNoting(t, "", reader.Options{RejectNUL: true, MaxRecordBytes: 100})
-				r := &reader.TimeRange{Until: second(900), Slack: 10, Scan: mode == "scan"}
+				r := &reader.TimeRange{Until: second(900), Scan: mode == "scan"}
+				if mode == "slack" {
+					r.Slack = 10
+				}
 				spans, err := log.Between(t.Context(), r)
 				require.NoError(t, err)
 				require.Equal(t, []reader.Span{{From: 0, To: 900}}, spans)
@@ -393,7 +385,7 @@ func TestTimeSearchPassesUnreadableRecords(t *testing.T) {
 				spans, err = log.Between(t.Context(), r)
 				require.NoError(t, err)
 				require.Equal(t, []reader.Span{{From: 800, To: 900}}, spans)
-				require.Equal(t, r.Scan, strings.Contains(notes.String(), "unreadable records"))
+				require.Equal(t, r.Slack == 0, strings.Contains(notes.String(), "unreadable records"))
 
 				r.Since = second(100)
 				_, err = log.Between(t.Context(), r)

@@ -6,11 +6,10 @@ import (
 	"errors"
 	"runtime"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"example.com/jlq/internal/base/inorder"
-	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // This file implements the survey: one parallel pass that finds a time range in a log of any order. The pass
@@ -21,8 +20,13 @@ import (
 var ZoneBytes = 128 << 10
 
 const (
-	pieceBytes   = 2 << 20  // the most bytes that a worker reads at once in a search by byte position
-	pieceRecords = 16 << 10 // the most records that a worker reads at once in a search by offset
+	// A worker reads between these numbers of bytes at once in a search by byte position, and of records in a search by
+	// offset.
+	minPieceBytes, maxPieceBytes     = 2 << 20, 8 << 20
+	minPieceRecords, maxPieceRecords = 256, 16 << 10
+
+	manyZones     = 16 << 10 // a log that would have more zones gets larger ones, up to the size of a piece
+	progressBytes = 4 << 20  // the least number of bytes that a call of Notes.Progress reports
 
 	// manySpans is the number of separate matching ranges above which it is cheaper for the caller to test each record
 	// than for a search to list the ranges.
@@ -32,17 +36,35 @@ const (
 // Zone summarizes consecutive records, all of which are readable.
 type Zone struct {
 	Span
-	Timed    bool // at least one record has a time
-	Min, Max time.Time
-	Dated    bool // every record has a usable timestamp that no other field contradicts
-	// Read makes the search read the records even if Min and Max would suffice, in order to count those without a usable
-	// time.
+	Timed    bool      // at least one record has a time
+	Min, Max time.Time // no time of a record lies outside these bounds
+	Dated    bool      // every record has a usable timestamp that no other field contradicts
+	// Read makes the search read the records even if Min and Max would suffice, because the time of one is in doubt.
 	Read bool
 
-	lines census // the number of lines of each kind; empty in the zones of a search index
+	lines uint64 // the number of lines that are not blank; 0 in the zones of a search index
 }
 
-// Surveyed holds summaries of the times in each part of a small log, saved so that later searches can skip most parts.
+// add extends z by the next record, which is of the given kind.
+func (z *Zone) add(p *probe, kind Kind) {
+	z.To = p.To
+	z.Dated = z.Dated && kind == Dated
+	z.Read = z.Read || kind.doubtful()
+	if kind != blank {
+		z.lines++
+	}
+	switch {
+	case !p.timed:
+	case !z.Timed:
+		z.Timed, z.Min, z.Max = true, p.time, p.time
+	case p.time.After(z.Max):
+		z.Max = p.time
+	case p.time.Before(z.Min):
+		z.Min = p.time
+	}
+}
+
+// Surveyed holds summaries of the times in each part of a log, so that later searches can skip most parts.
 type Surveyed struct {
 	field   string
 	byBytes bool
@@ -58,115 +80,105 @@ type piece struct {
 	read  bool
 
 	// The worker that reads the records sets these fields.
-	runs  []run
-	zones []Zone
-	err   error
+	marks   []mark
+	zones   []Zone
+	tally   Tally
+	bytes   int64
+	partial bool // some records were unreadable or gone, so zones does not describe the piece
+	err     error
 }
 
-// run is n consecutive records, starting at the offset or byte position key, that have the same kind of timestamp and
-// are all before (side -1), in (0) or after (1) the time range.
-type run struct {
-	key, n   uint64
-	kind     Kind
-	side     int8
-	harmless bool // Notes.Harmless holds for the records
+// mark is a place at which the timestamps of a piece begin or reach another side of the time range, or at which
+// unreadable records begin. key is its offset or byte position.
+type mark struct {
+	key        uint64
+	side       int
+	unreadable *unreadable
 }
-
-// errUnreadable ends the parallel pass over a log (the survey) if it meets damage. The search then falls back to a method
-// that handles damaged records.
-var errUnreadable = errors.New("the log has unreadable records")
 
 // survey sets s.found to the spans of records in the time range, in one parallel pass that works whatever the order of
-// the log. keep limits the number of spans. It also counts the records without a usable time. If save is set, it reuses the
-// last survey's zones, which summarize the times of runs of records, and saves the new ones.
-func (s *Search) survey(keep int, save bool) error {
-	zones := s.Notes.Zones
-	next := &Surveyed{field: s.Field, byBytes: s.File != nil}
-	if save {
+// the log. If firstOnly is set, it stops at the end of the first span. It also notes the records whose time is in doubt.
+// Without a search index, it reuses the zones of the last survey, and saves the new ones.
+func (s *Search) survey(firstOnly bool) error {
+	var zones []Zone
+	next, save := &Surveyed{field: s.Field, byBytes: s.File != nil}, false
+	switch {
+	case s.Scan || s.Damaged:
+	case s.Notes.Zones != nil:
+		zones, s.Notes.Zoned = s.Notes.Zones, true
+	default:
 		var err error
 		next.files, err = s.Log.Files()
 		if err != nil {
 			return err
 		}
-		zones = s.savedZones(next)
+		zones, save = s.savedZones(next), true
 		next.zones = slices.Clip(zones) // Other searches share the array, so an append must copy it.
 	}
 
-	s.found = nil
-	at, side, timed := s.Start, s.Side(time.Time{}), false
-	tally := NewTally(side, s.Since, s.Until)
-	cross := func(key uint64, to int) {
-		if to == side {
-			return
+	w, tally := s.newSweep(firstOnly), NewTally(s.Since, s.Until)
+	var unreported int64
+	whole := true
+	for p := range inorder.EachN(s.ctx, s.Notes.Workers, slices.Values(s.pieces(zones)), s.readPiece) {
+		if err := w.pass(p); err != nil {
+			return err
 		}
-		if side == 0 && len(s.found) < keep {
-			s.add(Span{at, key})
-		}
-		at, side = key, to
-	}
-	pieces := s.pieces(zones)
-	// If a search index spares the read of a block with unusable times, the lines that are read are only a sample.
-	excuses := save || !slices.ContainsFunc(pieces, func(p piece) bool { return !p.read && !p.known.Dated })
-	for p := range inorder.EachN(s.ctx, s.Notes.Workers, slices.Values(pieces), s.readPiece) {
-		if p.err != nil {
-			return errUnreadable
-		}
-		if z := p.known; z != nil && !z.Dated && !save {
-			tally.mixed += z.To - z.From
-			if !p.read {
-				tally.unread += z.To - z.From
-			}
-		}
-		if z := p.known; !p.read {
-			timed = true
-			cross(z.From, s.Side(z.Min))
-			tally.Reach(side)
-			for kind, g := range z.lines {
-				tally.all[kind].add(g)
-			}
-			if z.Dated && !save {
-				tally.all[Dated].n += z.To - z.From
-			}
-		}
-		for _, r := range p.runs {
-			g := group{n: r.n, key: r.key}
-			if r.harmless && excuses {
-				g.harmless = r.n
-			}
-			tally.add(r.kind, int(r.side), g)
-			if r.kind <= Number {
-				timed = true
-				cross(r.key, int(r.side))
-			}
-		}
+		tally.merge(&p.tally)
+		save = save && !p.partial
 		if save && p.known == nil && (len(zones) == 0 || p.From > zones[0].From) {
 			next.zones = append(next.zones, p.zones...)
+		}
+		unreported += p.bytes
+		if unreported >= progressBytes && s.Notes.Progress != nil {
+			s.Notes.Progress(unreported)
+			unreported = 0
+		}
+		if firstOnly && len(s.found) > 0 {
+			whole = p.To == s.End
+			break
 		}
 		// Estimate the final number of spans from the part that is done. If it is too high, stop now: a caller that set
 		// Notes.Scattered then tests each record itself, so the rest of this pass would be wasted.
 		expected := float64(len(s.found)) * float64(s.End-s.Start) / float64(p.To-s.Start)
 		if len(s.found) > manySpans/16 && expected > manySpans && s.Notes.Scattered != nil {
 			return s.Notes.Scattered
-		} else if len(s.found) > maxSpans {
-			return s.errScattered()
 		}
 	}
 	if err := context.Cause(s.ctx); err != nil {
 		return err
 	}
-	cross(s.End, 1)
 	// Save no zones if a record may have failed its checksum. A later search would skip that record and miss the damage.
-	if len(next.zones) > len(zones) && !s.Log.Changed() {
+	if save && len(next.zones) > len(zones) && !s.Log.Changed() {
 		var err error
 		next.basis, err = s.newBasis(next.files)
 		if err == nil { // On an error nothing is saved, and the next search reads the log again.
 			s.Surveyed.Store(next)
 		}
 	}
-	if !timed && !s.allBlank() {
-		return s.NoTime()
+	d := tally.Doubt()
+	d.Sampled = !whole
+	if err := s.noteDoubt(d); err != nil {
+		return err
 	}
-	return s.noteDoubt(tally, tally.unread > 0)
+	return w.finish()
+}
+
+// pass notes the timestamps and the unreadable records of the next piece.
+func (w *sweep) pass(p *piece) error {
+	if z := p.known; !p.read && z.Timed {
+		return w.reach(z.From, w.s.Side(z.Min))
+	}
+	for _, m := range p.marks {
+		if w.firstOnly && len(w.s.found) > 0 {
+			return nil
+		}
+		if m.unreadable != nil {
+			w.skip(m.key, *m.unreadable)
+		} else if err := w.reach(m.key, m.side); err != nil {
+			return err
+		}
+	}
+	return p.err
 }
 
 // savedZones returns the summaries that an earlier search saved, as far as they still describe the log.
@@ -190,115 +202,116 @@ func (s *Search) savedZones(now *Surveyed) []Zone {
 // records, becomes one range. The records between the zones become further ranges. A zone is read only if its summary is
 // not enough.
 func (s *Search) pieces(zones []Zone) (pieces []piece) {
-	size := min(max((s.End-s.Start)/32, probeRecords), pieceRecords)
-	if s.long {
-		// Finding each end of a piece can mean reading a whole record, so there are only a few pieces for each worker.
-		size = (s.End-s.Start)/uint64(2*cmp.Or(max(s.Notes.Workers, 0), runtime.GOMAXPROCS(0))) + 1
-	} else if s.File != nil {
-		size = pieceBytes
-	}
-	at := s.Start
+	at, size := s.Start, s.pieceSize()
 	readUpTo := func(end uint64) {
 		for ; at < end; at = min(at+size, end) {
 			pieces = append(pieces, piece{Span: Span{at, min(at+size, end)}, read: true})
 		}
 	}
-	// lies reports whether zones[i] starts or ends at key, and all its times are on the given side of the
-	// range. An index outside zones stands for the start or the end of the log.
-	lies := func(i int, key uint64, side int) bool {
-		switch {
-		case i < 0:
-			return key == s.Start && side == s.Side(time.Time{})
-		case i == len(zones):
-			return key == s.End && side == s.Side(Never)
-		}
-		z := &zones[i]
-		return (z.From == key || z.To == key) && z.Timed && s.Side(z.Min) == side && s.Side(z.Max) == side
-	}
+	const unknown = 2
+	before := s.Side(time.Time{}) // the side of the range on which the last timestamp before the next zone lies
 	for i := range zones {
 		z := &zones[i]
+		if at < z.From {
+			before = unknown
+		}
 		readUpTo(z.From)
-		// A zone needs no reading if all its times are on one side of the range: before, in or after it. If some of its
-		// records have no time, those at its ends are judged by the adjacent zones, which must then be on that side too.
-		side := s.Side(z.Min)
-		decided := lies(i, z.From, side) && (z.Dated || lies(i-1, z.From, side) && lies(i+1, z.To, side))
-		decided = decided && !dividesDay(z.Max, s.Field, s.Since, s.Until)
-		pieces = append(pieces, piece{Span: z.Span, known: z, read: z.Read || !decided})
+		read := z.Read
+		if z.Timed {
+			side := s.Side(z.Min)
+			if s.Side(z.Max) != side {
+				side = unknown
+			}
+			// Lines without a time at the start of the zone lie on the side of the timestamp before them.
+			read = read || side == unknown || !z.Dated && side != before || dividesDay(z.Max, s.Field, s.Since, s.Until)
+			before = side
+		}
+		pieces = append(pieces, piece{Span: z.Span, known: z, read: read})
 		at = z.To
 	}
 	readUpTo(s.End)
 	return pieces
 }
 
+// pieceSize returns the number of offsets or bytes that a worker reads at once.
+func (s *Search) pieceSize() uint64 {
+	keys := s.End - s.Start
+	if s.File != nil {
+		return min(max(keys/32, minPieceBytes), maxPieceBytes)
+	}
+	if keys/32 < minPieceRecords && uint64(s.Log.Size()) > keys*shortLine {
+		// Finding a piece of a plain file can mean reading the long records before it, so each worker gets only a few.
+		return keys/uint64(2*cmp.Or(max(s.Notes.Workers, 0), runtime.GOMAXPROCS(0))) + 1
+	}
+	return min(max(keys/32, minPieceRecords), maxPieceRecords)
+}
+
 // readPiece copies p to out. If p.read is set, it reads the records in p's range, and adds to out their summaries and
 // which of them are in the time range. Several calls run concurrently.
 func (s *Search) readPiece(ctx context.Context, p piece, out *piece) {
-	p.runs, p.zones = out.runs[:0], out.zones[:0]
+	p.marks, p.zones = out.marks[:0], out.zones[:0]
 	*out = p
-	if !p.read {
+	if z := p.known; !p.read {
+		if s.Notes.Zoned {
+			out.tally.kinds[Dated].n = z.To - z.From
+		} else {
+			out.tally.kinds[Dated].n = z.lines
+		}
 		return
 	}
 	w := &Search{Range: s.Range, Config: s.Config, ctx: ctx}
-	w.Scan = true    // A scan reads in large blocks.
-	w.untimed = true // The records are classified below, so walk can skip its own test for unusable times.
-	var suspect atomic.Bool
-	if s.long {
-		// This survey replaces a binary search, which may never read the damaged records. It must therefore give up
-		// without a warning. The binary search then warns of the damage that it does read.
-		w.Log = s.Log.WithNotify(func(n *notice.Notice) {
-			switch n.Code {
-			case notice.ChecksumMismatch, notice.ChecksumsUnreadable, notice.IndexMismatch, notice.NULByte, notice.EncodingMixed:
-				suspect.Store(true)
-			default: // A later read may not raise the notice again.
-				s.Notify(n)
-			}
-		})
-	}
-	from, err := w.align(p.From, s.End)
-	to, err2 := w.align(p.To, s.End)
-	out.err = errors.Join(err, err2)
-	if out.err != nil {
+	w.Scan = true // A scan reads in large blocks.
+	from, err := w.align(p.From, p.To)
+	if err != nil || from == p.To { // The piece may lie within one long line.
+		out.err = err
 		return
 	}
-	var z *Zone
-	size, next, gap := ZoneBytes, from, false
-	out.err = w.walk(from, to, true, func(p probe) bool {
-		gap = p.From != next
-		if gap || suspect.Load() {
-			return false
+	to, err := w.align(p.To, s.End)
+	for err == nil {
+		from, err = w.readRecords(from, to, out)
+		gone, trimmed := errors.AsType[*segment.RangeError](err)
+		if !trimmed || gone.Start <= from {
+			break
 		}
-		if size >= ZoneBytes {
+		// Retention has overtaken the search, which continues with what remains.
+		from, err, out.partial = gone.Start, nil, true
+	}
+	// A read may stop short at the end of a plain file, whose last line can be incomplete. Anywhere else, the log has shrunk.
+	out.partial = out.partial || from < to && (s.File == nil || to < s.End)
+	out.err = err
+}
+
+// readRecords adds the records of [from, to) to a piece. It returns the key after the last one that it could read.
+func (s *Search) readRecords(from, to uint64, out *piece) (next uint64, err error) {
+	var z *Zone
+	size, leastKeys := 0, (s.End-s.Start)/manyZones
+	markUnreadable := func() {
+		if s.unreadable.records > 0 {
+			out.marks, out.partial = append(out.marks, mark{key: next, unreadable: new(s.takeUnreadable())}), true
+		}
+	}
+	next = from
+	err = s.walk(from, to, true, func(p probe) bool {
+		markUnreadable()
+		out.partial = out.partial || p.From != next
+		if z == nil || size >= ZoneBytes && z.To-z.From >= leastKeys {
 			out.zones = append(out.zones, Zone{Span: p.Span, Dated: true})
 			z, size = &out.zones[len(out.zones)-1], 0
 		}
-		next, z.To, size = p.To, p.To, size+len(p.data)+1
-		kind, side := KindOf(p.data, s.Field, p.time, p.timed, p.rivaled), int8(0)
-		z.Dated = z.Dated && kind == Dated
-		if kind != blank {
-			z.lines[kind].add(group{n: 1, key: p.From})
-		}
+		next = p.To
+		size += len(p.data) + 1
+		out.bytes += int64(len(p.data)) + 1
+		kind, g := s.judge(p)
+		z.add(&p, kind)
+		out.tally.add(kind, g)
 		if p.timed {
-			if !z.Timed {
-				z.Timed, z.Min, z.Max = true, p.time, p.time
-			} else if p.time.After(z.Max) {
-				z.Max = p.time
-			} else if p.time.Before(z.Min) {
-				z.Min = p.time
+			side, last := s.Side(p.time), len(out.marks)-1
+			if last < 0 || out.marks[last].side != side || out.marks[last].unreadable != nil {
+				out.marks = append(out.marks, mark{key: p.From, side: side})
 			}
-			side = int8(s.Side(p.time))
-		}
-		kind = kind.Within(p.data, s.Field, p.time, s.Since, s.Until)
-		harmless := s.Notes.Harmless.holds(kind, p.data)
-		if last := len(out.runs) - 1; last >= 0 && out.runs[last].kind == kind && out.runs[last].side == side && out.runs[last].harmless == harmless {
-			out.runs[last].n++
-		} else {
-			out.runs = append(out.runs, run{p.From, 1, kind, side, harmless})
 		}
 		return true
 	})
-	// Report records that were skipped or not reached. The read may stop short only at the end of a plain file, whose
-	// last line can be incomplete. Anywhere else, a short read means that the log has shrunk.
-	if gap || suspect.Load() || w.unreadable.records > 0 || next < to && (s.File == nil || to < s.End) {
-		out.err = errUnreadable
-	}
+	markUnreadable()
+	return next, err
 }

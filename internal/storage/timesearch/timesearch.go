@@ -1,11 +1,11 @@
 // Package timesearch finds the records of a log that lie in a range of time.
 //
-// A [Search] surveys a log that is small, has few records or has a search index: it tests every record, except where a
-// saved summary of their times settles the answer. That is exact in any order. In any other log, and in a damaged one, it
-// first checks that no record is further out of order than a limit, the slack, allows. If the log is large, it checks only
-// samples. It then finds each end of the range by binary search, and tests the records within the slack around it. If the
-// check fails, it tests every record. The search works on keys, which are offsets, or byte positions in a plain file whose
-// lines are too many to count.
+// A [Search] surveys the log: it tests every record in parallel, except where a summary of their times settles the
+// answer. That is exact in any order. If the caller states how far records may be out of order, which is the slack, it
+// instead finds each end of the range by binary search, and tests the records within the slack around it.
+//
+// A line without a time goes with the record before it. The search works on keys, which are offsets, or byte positions
+// in a plain file whose lines are too many to count.
 package timesearch
 
 import (
@@ -24,10 +24,6 @@ import (
 // ErrNoTime reports that no record has a timestamp.
 var ErrNoTime = errors.New("no record has a timestamp")
 
-// SmallBytes is the size of a local log up to which a search by time tests every record. A change affects only the logs
-// that are opened afterwards. Tests lower it.
-var SmallBytes int64 = 256 << 20
-
 // Never is later than the time of any record.
 var Never = time.Unix(1<<60, 0)
 
@@ -36,20 +32,20 @@ type Notes struct {
 	Zones     []Zone // the time bounds of blocks of records, from a search index, in offset order; nil without one
 	Workers   int    // the most goroutines that read the log at once; 0 means GOMAXPROCS
 	Scattered error  // if not nil, a search may stop with this error when the matches form very many separate spans
-	// Harmless excuses lines without a usable time. Only a search that reads every record uses it, because a sample of
-	// harmless lines says nothing about the others.
+	// Harmless excuses lines whose time is in doubt, and so does an offset outside Wanted, unless that is zero.
 	Harmless Harmless
+	Wanted   Span
+	// Progress, if not nil, is told now and then how many more bytes a long survey has read.
+	Progress func(bytes int64)
 
 	Zoned bool // a search has used Zones
-	// Assumed reports that a search took the log to be in time order after checking only a sample, and that the caller
-	// had not said how far records may be out of order (Range.Slack or Range.SlackTime).
-	Assumed bool
-	Doubt   Doubt
+	Doubt Doubt
 }
 
 // Range selects the records with times in [Since, Until). A zero time leaves that end open. Field names the
 // timestamp field, or is "" to detect it. Slack and SlackTime say how far records may be out of order, in
-// records and in time. Scan makes the search test every record. The fields must match those of reader.Range.
+// records and in time, and select binary search. Scan overrides them, and ignores all summaries of times. The
+// fields must match those of reader.TimeRange.
 type Range struct {
 	Since, Until time.Time
 	Field        string
@@ -79,19 +75,12 @@ type Log interface {
 	// SkippedBefore returns the start of the damaged records that end just before key, if the caller's damage policy
 	// skips them. Otherwise it returns key.
 	SkippedBefore(key uint64) (uint64, error)
-	// Small reports whether the log is small enough to check every record.
-	Small() (bool, error)
 	// Size returns about how many bytes the records have, uncompressed. It is 0 if that is unknown.
 	Size() int64
 	// Files returns a stamp of each records file, in order. Later reads use those files or newer ones.
 	Files() ([]Stamped, error)
 	// Changed reports whether the search may have read records that fail their checksum.
 	Changed() bool
-	// WithNotify returns the same log, except that its reads pass their notices to notify.
-	WithNotify(notify func(*notice.Notice)) Log
-	// ByPosition returns a search of the same log by byte position, if that is the faster way to
-	// sample it, and otherwise nil. The caller closes its File.
-	ByPosition(r Range) (*Search, error)
 }
 
 // File finds lines for a search by byte position.
@@ -102,8 +91,6 @@ type File interface {
 	Back(position, n uint64) (uint64, error)
 	// Forward returns the position after the n-th newline in [from, to), or to. n is at least 1.
 	Forward(from, to, n uint64) (uint64, error)
-	// Count returns the number of newlines in [from, to), or most if that is less.
-	Count(from, to, most uint64) (uint64, error)
 	Close()
 }
 
@@ -126,46 +113,67 @@ type Config struct {
 	Name       string // the name of the log, for messages
 	Notify     func(*notice.Notice)
 	Origins    jsonl.Origins             // supplies the times from line prefixes or wrappers such as Docker's; may be nil
-	Checked    *atomic.Pointer[Checked]  // the last check of time order, shared by the searches of one log
-	Surveyed   *atomic.Pointer[Surveyed] // the saved summaries of the records' times, shared in the same way
+	Surveyed   *atomic.Pointer[Surveyed] // the saved summaries of the records' times, shared by the searches of one log
 	Notes      *Notes                    // must not be nil
-	Plain      bool                      // the log is one file, which another program may rewrite
-	Damaged    bool                      // the log is known to be damaged, so no summaries of times are used or made
-
-	// Unordered is called before a large log is scanned because it is out of order. Its error
-	// ends the search. If it is nil, the reason goes to Notify.
-	Unordered func(reason error) error
+	Damaged    bool                      // the log is known to be damaged, so no summaries of times are used or saved
 }
 
 // Search is one search by time. It is not safe for concurrent use.
 type Search struct {
 	Range
 	Config
-	ctx     context.Context
-	grain   uint64 // the binary search stops at a range of this many offsets or bytes
-	small   bool   // the log is small enough to check every record
-	long    bool   // the log is large, but its records are so long that a binary search would read much of it
-	stated  bool   // the caller said how far records may be out of order, in Slack or SlackTime
-	untimed bool   // a record that was read may have no usable time
-	// surveyed means that found is exact, because it came from a pass over all records or over summaries of their
-	// times.
-	surveyed bool
-
+	ctx        context.Context
 	unreadable unreadable
-	inRange    bool // s.last is in the time range
-	// last is the timestamp that was read most recently while testing the records near one end of the time range.
-	last  time.Time
-	found []Span
+	found      []Span
+
+	// Only a binary search uses these fields.
+	grain   uint64    // it stops halving at a range of this many offsets or bytes
+	seen    *Tally    // the lines that it has read, some of them more than once
+	inRange bool      // last is in the time range
+	last    time.Time // the latest timestamp that it read while testing the records near one end of the time range
 }
 
 // New prepares a search for r, which ctx cancels. It does no I/O.
 func New(ctx context.Context, r Range, c Config) *Search {
-	s := &Search{Range: r, Config: c, ctx: ctx, stated: r.Slack > 0 || r.SlackTime > 0}
+	s := &Search{Range: r, Config: c, ctx: ctx}
 	if c.File != nil {
 		s.grain = bisectBytes
 	}
-	s.Slack = min(cmp.Or(s.Slack, defaultSlack), math.MaxInt64) // The limit keeps sums from overflowing.
+	s.Slack = min(s.Slack, math.MaxInt64) // The limit keeps sums from overflowing.
 	return s
+}
+
+// bisects reports whether the caller has stated the order of the log, which allows a binary search.
+func (s *Search) bisects() bool { return !s.Scan && (s.Slack > 0 || s.SlackTime > 0) }
+
+// Spans returns the records in the time range, as spans of offsets or byte positions.
+func (s *Search) Spans() (_ []Span, err error) {
+	switch {
+	case s.Start == s.End:
+	case s.bisects():
+		err = s.binary(s.search)
+	default:
+		err = s.survey(false)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return s.found, nil
+}
+
+// Offset returns the offset or byte position of the first record at or after s.Since, or s.End. s.Until must be zero.
+func (s *Search) Offset() (key uint64, err error) {
+	if s.bisects() {
+		err = s.binary(func() (err error) {
+			key, err = s.boundary(s.Since)
+			return err
+		})
+		return key, err
+	}
+	if err := s.survey(true); err != nil || len(s.found) == 0 {
+		return s.End, err
+	}
+	return s.found[0].From, nil
 }
 
 // walk calls visit for the records of [from, to) until it returns false. It skips the damage that the caller's damage
@@ -199,7 +207,9 @@ func (s *Search) walk(from, to uint64, lenient bool, visit func(probe) bool) err
 			if err != nil {
 				return err
 			}
-			s.untimed = s.untimed || p.rivaled || !jsonl.Plausible(p.time) || Dated.Within(p.data, s.Field, p.time, s.Since, s.Until) == Day
+			if s.seen != nil {
+				s.seen.add(s.judge(p))
+			}
 			if !visit(p) {
 				return nil
 			}

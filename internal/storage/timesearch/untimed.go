@@ -12,26 +12,31 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 )
 
-// This file decides whether records without a usable time could change an answer.
+// This file finds the records whose time is in doubt.
 
 // Kind says what a line tells about its time.
 type Kind uint8
 
-// These are the kinds of line. A line whose kind is greater than Number has no time, and takes that of the
-// line before it.
+// These are the kinds of line. A line whose kind is greater than Number has no time that can be used.
 const (
 	Dated    Kind = iota // a timestamp
 	Day                  // only a date, and a bound of the query falls within that day
 	Rivaled              // a timestamp that disagrees with another one in the same record
 	Number               // only an implausible number, such as a duration, or an unset time
-	Unused               // a time that is unreadable or ambiguous
+	Unused               // a time that is unreadable or ambiguous, or several records on one line
 	Timeless             // an object that states no time
 	Text                 // not an object
 	blank
 )
 
+// doubtful reports whether a line of this kind states a time that cannot be relied on.
+func (k Kind) doubtful() bool { return k > Dated && k <= Unused }
+
 // KindOf classifies a line, given the results of [jsonl.Origin.ReadTime] for it.
 func KindOf(line []byte, field string, t time.Time, timed, rivaled bool) Kind {
+	if timed && MayJoinRecords(line) && joinsRecords(line, field) { // The time is only that of the first record.
+		return Unused
+	}
 	if rivaled {
 		return Rivaled
 	}
@@ -52,10 +57,37 @@ func KindOf(line []byte, field string, t time.Time, timed, rivaled bool) Kind {
 		return blank
 	case line[0] != '{' || line[len(line)-1] != '}':
 		return Text
-	case jsonl.HasUnusedTime(line, field):
+	case jsonl.HasUnusedTime(line, field), joinsRecords(line, field):
 		return Unused
 	}
 	return Timeless
+}
+
+// MayJoinRecords is a quick test of whether one of the lines may have a record directly after another.
+func MayJoinRecords(lines []byte) bool { return bytes.Contains(lines, []byte("}{")) }
+
+// joinsRecords reports whether line has several objects in a row, of which one has a time.
+func joinsRecords(line []byte, field string) bool {
+	rest := bytes.TrimSpace(jsonl.SkipBOM(line))
+	for first := true; len(rest) > 0 && rest[0] == '{'; first = false {
+		n, whole := jsonl.FirstValue(rest)
+		if !whole || first && n == len(rest) {
+			return false
+		}
+		if _, ok := jsonl.Time(rest[:n], field); ok {
+			return true
+		}
+		rest = bytes.TrimSpace(rest[n:])
+	}
+	return false
+}
+
+// whyNoTime says why a line, which may be nil, has no time.
+func whyNoTime(line []byte, field string) jsonl.NoTime {
+	if joinsRecords(line, field) {
+		return jsonl.NoTime{Cause: "two records are on one line", Remedy: notice.Remedyf("put a newline between them")}
+	}
+	return jsonl.ExplainNoTime(line, field)
 }
 
 // group counts the lines of one kind, and keeps one as an example: the first that is not harmless, or else the first. key
@@ -82,76 +114,73 @@ func (g *group) add(more group) {
 type Harmless func(kind Kind, line []byte) bool
 
 func (h Harmless) holds(kind Kind, line []byte) bool {
-	return h != nil && kind > Dated && kind < blank && h(kind, line)
+	return h != nil && kind.doubtful() && h(kind, line)
 }
 
-// census counts lines by their kind.
-type census [blank]group
+// judge returns the kind of a record for this search, and its contribution to a [Tally].
+func (s *Search) judge(p probe) (Kind, group) {
+	kind := KindOf(p.data, s.Field, p.time, p.timed, p.rivaled).Within(p.data, s.Field, p.time, s.Since, s.Until)
+	g := group{n: 1, key: p.From}
+	if kind.doubtful() {
+		wanted := s.Notes.Wanted
+		unwanted := s.File == nil && wanted != Span{} && (p.From < wanted.From || p.From >= wanted.To)
+		if unwanted || s.Notes.Harmless.holds(kind, p.data) {
+			g.harmless = 1
+		}
+	}
+	return kind, g
+}
 
-// Tally counts the lines of one log, in order, to find out whether those without a time could change a query's result.
-// The query's bounds divide time into intervals, such as before, in and after a range. A line's side is the number of its
-// interval. Lines without a time are harmless if the timestamps before and after them have the same side.
+// Tally counts the lines of one log by their kind, to find out whether a doubtful time could change a query's result.
 type Tally struct {
 	Harmless Harmless // Add uses it to excuse lines
 
-	side int // the side of the last timestamp
-	// all counts every line. run counts the lines after the latest timestamp. open counts the earlier lines without a
-	// time that lay between two timestamps with different sides.
-	all, run, open census
-	inRun          bool // run is not empty
+	kinds [blank]group
 	// calendar is set if a bound of the query is a plausible date. Times that are small numbers then count as unusable,
 	// even if the log has no others.
 	calendar bool
-	// A search index flags each block that has a line without a usable time. mixed counts all lines of those blocks,
-	// and unread counts how many of these lines the search did not read.
-	mixed, unread uint64
 }
 
-// NewTally returns a tally for a query with the given time bounds, of which any may be zero. The bounds divide time
-// into intervals, such as before, in and after a range. side is the number of the interval in which the log starts.
-func NewTally(side int, bounds ...time.Time) *Tally {
-	return &Tally{side: side, calendar: slices.ContainsFunc(bounds, jsonl.Plausible)}
+// NewTally returns a tally for a query with the given time bounds, of which any may be zero.
+func NewTally(bounds ...time.Time) *Tally {
+	return &Tally{calendar: slices.ContainsFunc(bounds, jsonl.Plausible)}
 }
 
-// Add counts the next line, and copies it if it may serve as an example. side is the number of the interval, between the
-// query's bounds, in which the line's time falls. It is ignored for a line without a time.
-func (t *Tally) Add(kind Kind, side int, line []byte) {
+// Add counts the next line, and copies it if it may serve as an example.
+func (t *Tally) Add(kind Kind, line []byte) {
 	g := group{n: 1}
 	if t.Harmless.holds(kind, line) {
 		g.harmless = 1
-	} else if kind > Dated && kind <= Number && !t.all[kind].matters() || kind > Number && kind < blank && !t.run[kind].matters() && !t.open[kind].matters() {
+	} else if kind.doubtful() && !t.kinds[kind].matters() {
 		g.line = bytes.Clone(line)
 	}
-	t.add(kind, side, g)
+	t.add(kind, g)
 }
 
-func (t *Tally) add(kind Kind, side int, g group) {
-	if kind == blank {
-		return
-	}
-	t.all[kind].add(g)
-	if kind > Number {
-		t.run[kind].add(g)
-		t.inRun = true
-	} else {
-		t.Reach(side)
+func (t *Tally) add(kind Kind, g group) {
+	if kind != blank {
+		t.kinds[kind].add(g)
 	}
 }
 
-// Reach tells t that the read has reached a timestamp or the end of the log. The query's bounds divide time into
-// intervals, and side is the number of the interval that was reached. If the previous timestamp was in another interval,
-// any lines without a time since then could belong to either, so they could affect the result.
-func (t *Tally) Reach(side int) {
-	if t.inRun {
-		for kind := Unused; kind < blank && side != t.side; kind++ {
-			t.open[kind].add(t.run[kind])
-		}
-		t.run, t.inRun = census{}, false
+// merge adds the lines of later, which follow those of t.
+func (t *Tally) merge(later *Tally) {
+	for kind, g := range later.kinds {
+		t.kinds[kind].add(g)
 	}
-	t.side = side
 }
 
-// Doubt describes the records of a log that have no usable time.
+// lines returns the number of lines that are not blank.
+func (t *Tally) lines() uint64 {
+	return t.timed() + t.kinds[Unused].n + t.kinds[Timeless].n + t.kinds[Text].n
+}
+
+// timed returns the number of lines from which a time was read.
+func (t *Tally) timed() uint64 {
+	return t.kinds[Dated].n + t.kinds[Day].n + t.kinds[Rivaled].n + t.kinds[Number].n
+}
+
+// Doubt describes the records of a log that state a time which cannot be relied on.
 type Doubt struct {
 	Records, Of uint64 // the number of such records, and of all nonblank lines that were seen
 	Rivaled     uint64 // the number of records with conflicting times, which Records does not include
@@ -164,34 +193,39 @@ type Doubt struct {
 	key uint64 // the offset or byte position of Example
 }
 
-// Doubt summarizes the lines without a usable time among those counted so far. If no line has a time, d.Matters is false,
-// because the search then fails with an error and needs no warning.
-func (t *Tally) Doubt() (d Doubt) {
-	all := t.all
-	for _, g := range all {
-		d.Of += g.n
+// Doubt summarizes the doubtful lines among those counted so far.
+func (t *Tally) Doubt() Doubt {
+	kinds := t.kinds
+	if t.timed() == kinds[Number].n && !t.calendar {
+		kinds[Number] = group{} // All times are small numbers, so the log probably counts from its own start.
 	}
-	d.Rivaled = all[Rivaled].n
-	timed := all[Dated].n + all[Day].n + d.Rivaled + all[Number].n
-	if timed == all[Number].n && !t.calendar {
-		all[Number] = group{} // All times are small numbers, so the log probably counts from its own start.
-	}
-	d.Records = d.Of - timed + all[Number].n
-	// A few objects without a time are assumed to have the time of their neighbors, so they matter only next to a bound
-	// of the query. If there are more, they are probably the records of another program, and all of them matter.
-	const handful = 5
-	timeless := float64(all[Timeless].n) * float64(t.mixed+1) / float64(t.mixed-t.unread+1)
-	if timeless <= float64(min(timed, max(handful, (d.Of+t.unread)/100))) {
-		all[Timeless] = t.open[Timeless]
-	}
-	all[Text] = t.open[Text]
-	for _, kind := range [...]Kind{Rivaled, Unused, Number, Timeless, Text, Day} {
-		if g := all[kind]; g.matters() && timed > 0 {
+	d := Doubt{Records: kinds[Unused].n + kinds[Number].n, Rivaled: kinds[Rivaled].n, Of: t.lines()}
+	for _, kind := range bySeverity {
+		if g := kinds[kind]; g.matters() {
 			d.Matters, d.Kind, d.Example, d.key = true, kind, g.line, g.key
 			break
 		}
 	}
 	return d
+}
+
+// bySeverity lists the doubtful kinds, the worst first.
+var bySeverity = []Kind{Unused, Rivaled, Number, Day}
+
+// Outweighs reports whether d, rather than other, is the doubt to report.
+func (d Doubt) Outweighs(other Doubt) bool {
+	return d.Matters && (!other.Matters || slices.Index(bySeverity, d.Kind) < slices.Index(bySeverity, other.Kind))
+}
+
+// Unreadable reports whether a time that cannot be read could change the result.
+func (d Doubt) Unreadable() bool { return d.Matters && d.Kind == Unused }
+
+// Code returns the code of the notice that reports d for a selection by time.
+func (d Doubt) Code() notice.Code {
+	if d.Unreadable() {
+		return notice.TimeUnreadable
+	}
+	return notice.TimeUncertain
 }
 
 // Describe returns a message for the user. If d.Of, the number of lines seen, is 0, the message gives no count.
@@ -240,74 +274,28 @@ func explain(line []byte, field string, minority bool) error {
 	case Text:
 		return fmt.Errorf("for example, this line is not a JSON object: %s", example)
 	}
-	why := jsonl.ExplainNoTime(line, field)
+	why := whyNoTime(line, field)
 	if minority && why.OtherField {
 		why.Remedy = notice.Remedyf("%s, with a filter for those records, because the others have their time elsewhere", why.Remedy)
 	}
 	return notice.Errorf("for example, %s: %w", example, why.Err())
 }
 
-// sampleDoubt looks for records without a usable time, for a search that has not counted them already, and notes them in
-// s.Notes.Doubt. edges holds the spans that the search found. In a large log, sampleDoubt reads only both ends, evenly
-// spaced samples, and the records around the first and last span of edges.
-func (s *Search) sampleDoubt(edges []Span) error {
-	chosen := []sample{{s.Start, s.End - s.Start}}
-	whole := s.small || s.Scan
-	if !whole {
-		chosen[0].records = endRecords
-		for at := s.Start; at < s.End; at += (s.End-s.Start)/samples + 1 {
-			chosen = append(chosen, sample{at, sampleRecords})
-		}
-		keys := []uint64{s.End}
-		if n := len(edges); n > 0 {
-			keys = append(keys, edges[0].From, edges[0].To, edges[n-1].From, edges[n-1].To)
-		}
-		for _, key := range keys {
-			from, err := s.back(key, endRecords)
-			if err != nil {
-				return err
-			}
-			chosen = append(chosen, sample{from, 2 * endRecords})
-		}
-		sortSamples(chosen)
-	}
-	tally, next := NewTally(s.Side(time.Time{}), s.Since, s.Until), s.Start
-	for _, c := range chosen {
-		from, err := s.align(max(c.at, next), s.End)
-		if err == nil {
-			err = s.walk(from, s.reach(from, c.records), true, func(p probe) bool {
-				kind := KindOf(p.data, s.Field, p.time, p.timed, p.rivaled).Within(p.data, s.Field, p.time, s.Since, s.Until)
-				tally.add(kind, s.Side(p.time), group{n: 1, key: p.From})
-				next, c.records = p.To, c.records-1
-				return c.records > 0
-			})
-		}
-		if err != nil && !isTrimmed(err) {
-			return err
-		}
-	}
-	return s.noteDoubt(tally, !whole)
-}
-
-// noteDoubt stores what t found about records without a usable time in s.Notes.Doubt, with an example line. If an earlier
-// search has already found such records that could change its answer, that finding is kept instead.
-func (s *Search) noteDoubt(t *Tally, sampled bool) error {
-	if s.Notes.Doubt.Matters {
+// noteDoubt stores d in s.Notes.Doubt, with its example line, unless an earlier search has found a worse one.
+func (s *Search) noteDoubt(d Doubt) error {
+	if s.Notes.Doubt.Outweighs(d) {
 		return nil
 	}
-	t.Reach(s.Side(Never))
-	d := t.Doubt()
 	var err error
-	d.Sampled = sampled
 	if d.Matters {
 		err = s.walk(d.key, s.reach(d.key, 1), true, func(p probe) bool {
 			d.Example = bytes.Clone(p.data)
 			return false
 		})
 	}
-	s.Notes.Doubt = d
 	if isTrimmed(err) {
-		s.Notes.Doubt.Matters, err = false, nil
+		d.Matters, err = false, nil
 	}
+	s.Notes.Doubt = d
 	return err
 }
