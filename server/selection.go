@@ -67,6 +67,7 @@ func (p *params) selection() *selection {
 	if !q.Times.Until.IsZero() && q.Times.Until.Before(q.Times.Since) {
 		p.reject("until", errors.New("the time is before since"))
 	}
+	private.Of(&q.Query).SelectByTime()
 	if doubt := grammar.DoubtfulRange(q.now, p.values.Get("since"), p.values.Get("until"), p.values.Get("offset")); doubt != nil {
 		q.Notify(warningEvent(doubt.Code, "%w", doubt.Err))
 	}

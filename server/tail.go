@@ -55,7 +55,7 @@ func (t *tail) run(limit uint64) error {
 		t.reject("related", errors.New("a live tail cannot read the log twice"))
 	case t.has("until"):
 		t.reject("until", errors.New("a live tail has no end"))
-	case t.Range.To.Kind != query.AtEnd:
+	case t.Range.To.Kind != query.AtEnd || !t.Times.Until.IsZero():
 		t.reject("offset", errors.New("a live tail has no end; pass only a start, such as 100 or -10"))
 	}
 	if err := t.reserve(&t.server.waiting, 1); err != nil {

@@ -21,14 +21,18 @@ import (
 func (t *tail) start(l *openLog) (at position.Set, warnings []query.Event, err error) {
 	lastID, saved := t.req.Header.Get("Last-Event-ID"), t.cursor
 	from := query.Query{Range: query.Range{Partition: t.Range.Partition}, Times: t.Times}
-	from.Notify = func(e query.Event) { warnings = append(warnings, e) }
+	from.Notify = func(e query.Event) {
+		if e.Kind != query.Scanned {
+			warnings = append(warnings, e)
+		}
+	}
 	switch {
 	case lastID != "" || saved != nil:
 		t.Times.Since = time.Time{} // a relative time would skip the records since the disconnect
+	case !t.Times.Since.IsZero() && t.Range.From.Kind == query.AtStart:
+		from.Range.From = query.Bound{Kind: query.AtTime, Time: t.Times.Since}
 	case t.has("offset"):
 		from.Range = t.Range
-	case t.has("since"):
-		from.Range.From = query.Bound{Kind: query.AtTime, Time: t.Times.Since}
 	default:
 		from.Range.From.Kind = query.AtEnd
 	}

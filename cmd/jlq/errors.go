@@ -139,9 +139,10 @@ func exitCode(err error) int {
 	case errors.Is(err, partition.ErrIndexMismatch):
 		return exitIndex
 	case hasType[*partition.RangeError](err), hasType[*partition.ConflictError](err), errors.Is(err, partition.ErrKeyReused),
-		hasType[*topic.PartitionError](err), errors.Is(err, reader.ErrNoTime), errors.Is(err, reader.ErrErased), errors.Is(err, audit.ErrUnsigned):
+		hasType[*topic.PartitionError](err), errors.Is(err, reader.ErrErased), errors.Is(err, audit.ErrUnsigned):
 		return exitMissing
-	case hasType[*partition.CorruptError](err), refused(err), errors.Is(err, frame.ErrMalformed), errors.Is(err, batches.ErrDamaged):
+	case hasType[*partition.CorruptError](err), refused(err), errors.Is(err, frame.ErrMalformed), errors.Is(err, batches.ErrDamaged),
+		errors.Is(err, reader.ErrNoTime):
 		return exitInvalid
 	case errors.Is(err, partition.ErrLocked), errors.Is(err, ingest.ErrKeyBusy), errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, store.ErrUnavailable):
 		return exitLocked
