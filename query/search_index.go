@@ -412,21 +412,12 @@ func (r *resolver) loadZones(times reader.TimeRange) error {
 
 // zonesOf returns the time bounds of the usable blocks of a search index, in the form that a search by
 // time takes. It returns nil if the index lacks the timestamps, or if Times.Scan is set.
-func (r *resolver) zonesOf(index *skipindex.Index) (zones []timesearch.Zone) {
+func (r *resolver) zonesOf(index *skipindex.Index) []timesearch.Zone {
 	if index == nil || r.times.Scan || r.loadBounds() != nil || !r.hasTimes(index) {
 		return nil
 	}
 	r.zonesVary = index.Summarized
-	for _, b := range index.Blocks {
-		if b.From < r.start || b.To > r.next || r.mustRead(b) {
-			continue
-		}
-		zones = append(zones, timesearch.Zone{
-			Span: timesearch.Span{From: b.From, To: b.To}, Min: b.Min, Max: b.Max,
-			Timed: b.Flags&skipindex.Timed != 0, Dated: b.Flags&skipindex.Dated != 0, Read: b.Flags&skipindex.Doubtful != 0,
-		})
-	}
-	return zones
+	return index.Zones(reader.Span{From: r.start, To: r.next}, private.Of(r.log).RecordLimit())
 }
 
 // appendSpan appends s to spans, which are in ascending order. If s starts where the last span ends, it extends that

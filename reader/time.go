@@ -23,7 +23,8 @@ import (
 //
 // A search is exact in any order of the records, because it tests them all, in parallel. An open
 // Log keeps a summary of at most 0.1% of their size, so later searches read only the new records
-// and those around their bounds.
+// and those around their bounds. A query, a consumer group and Partition.OffsetAt also use the
+// times that are stored in the log's search index.
 //
 // If Slack or SlackTime states the order, the search is a binary search instead. It does not
 // check that statement, and may misplace records that are further out of order.
