@@ -8,6 +8,7 @@ import (
 
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/skipindex"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 )
@@ -97,6 +98,11 @@ func (s *stream) firstNotEarlier(ctx context.Context, times reader.TimeRange, un
 			g.warn(n)
 		}
 	})
+	times.Until = time.Time{}
+	log, err := skipindex.WithTimes(ctx, log, times)
+	if err != nil {
+		return 0, err
+	}
 	first, err := log.OffsetSince(ctx, times)
 	if err != nil || first >= unread && !acked.has(first) {
 		if disorder != nil {
@@ -105,7 +111,6 @@ func (s *stream) firstNotEarlier(ctx context.Context, times reader.TimeRange, un
 		return first, err
 	}
 	// That record is consumed. If the times are out of order, earlier records can still follow it.
-	times.Until = time.Time{}
 	spans, err := log.Between(ctx, &times)
 	for _, span := range spans {
 		first := acked.skip(max(span.From, unread))

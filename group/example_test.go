@@ -169,7 +169,7 @@ func orders(n int) (path string, remove func()) {
 	}
 }
 
-// With Scan, the offset is exact even if a large log is not in time order.
+// ToSince finds the first record at or after a time, in the field that you name.
 func ExampleToSince() {
 	path, remove := orders(5)
 	defer remove()
@@ -179,7 +179,7 @@ func ExampleToSince() {
 		log.Fatal(err)
 	}
 	// The field n serves as a timestamp in Unix seconds.
-	to := group.ToSince(reader.TimeRange{Since: time.Unix(3, 0), Field: "n", Scan: true})
+	to := group.ToSince(reader.TimeRange{Since: time.Unix(3, 0), Field: "n"})
 	moved, err := g.Reset(context.Background(), to)
 	if err != nil {
 		log.Fatal(err)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"example.com/jlq/internal/skipindex"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
@@ -85,7 +86,13 @@ func (to To) resolve(ctx context.Context, log *reader.Log, committed uint64) (ui
 	case toEnd:
 		return next, nil
 	case toTime:
-		return log.OffsetSince(ctx, to.times)
+		times := to.times
+		times.Until = time.Time{}
+		log, err := skipindex.WithTimes(ctx, log, times)
+		if err != nil {
+			return 0, err
+		}
+		return log.OffsetSince(ctx, times)
 	case toOffset:
 		if to.offset < start || to.offset > next {
 			return 0, &RangeError{Offset: to.offset, Start: start, Next: next}
