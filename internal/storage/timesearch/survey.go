@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/inorder"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -25,6 +26,7 @@ const (
 	minPieceBytes, maxPieceBytes     = 2 << 20, 8 << 20
 	minPieceRecords, maxPieceRecords = 256, 16 << 10
 
+	minBlockLines = 16       // a block of fewer lines is not worth testing as a whole
 	manyZones     = 16 << 10 // a log that would have more zones gets larger ones, up to the size of a piece
 	progressBytes = 4 << 20  // the least number of bytes that a call of Notes.Progress reports
 
@@ -45,22 +47,15 @@ type Zone struct {
 	lines uint64 // the number of lines that are not blank; 0 in the zones of a search index
 }
 
-// add extends z by the next record, which is of the given kind.
-func (z *Zone) add(p *probe, kind Kind) {
-	z.To = p.To
-	z.Dated = z.Dated && kind == Dated
-	z.Read = z.Read || kind.doubtful()
-	if kind != blank {
-		z.lines++
-	}
+// cover widens the bounds of z to include t.
+func (z *Zone) cover(t time.Time) {
 	switch {
-	case !p.timed:
 	case !z.Timed:
-		z.Timed, z.Min, z.Max = true, p.time, p.time
-	case p.time.After(z.Max):
-		z.Max = p.time
-	case p.time.Before(z.Min):
-		z.Min = p.time
+		z.Timed, z.Min, z.Max = true, t, t
+	case t.After(z.Max):
+		z.Max = t
+	case t.Before(z.Min):
+		z.Min = t
 	}
 }
 
@@ -290,28 +285,62 @@ func (s *Search) readRecords(from, to uint64, out *piece) (next uint64, err erro
 			out.marks, out.partial = append(out.marks, mark{key: next, unreadable: new(s.takeUnreadable())}), true
 		}
 	}
-	next = from
-	err = s.walk(from, to, true, func(p probe) bool {
+	// add notes the next lines, which take the given number of bytes and are of one kind.
+	add := func(keys Span, bytes int, kind Kind, g group) {
 		markUnreadable()
-		out.partial = out.partial || p.From != next
+		out.partial = out.partial || keys.From != next
 		if z == nil || size >= ZoneBytes && z.To-z.From >= leastKeys {
-			out.zones = append(out.zones, Zone{Span: p.Span, Dated: true})
+			out.zones = append(out.zones, Zone{Span: keys, Dated: true})
 			z, size = &out.zones[len(out.zones)-1], 0
 		}
-		next = p.To
-		size += len(p.data) + 1
-		out.bytes += int64(len(p.data)) + 1
-		kind, g := s.judge(p)
-		z.add(&p, kind)
+		next, z.To = keys.To, keys.To
+		size += bytes
+		out.bytes += int64(bytes)
+		z.Dated = z.Dated && kind == Dated
+		z.Read = z.Read || kind.doubtful()
+		if kind != blank {
+			z.lines += g.n
+		}
 		out.tally.add(kind, g)
+	}
+	reach := func(key uint64, t time.Time) {
+		z.cover(t)
+		side, last := s.Side(t), len(out.marks)-1
+		if last < 0 || out.marks[last].side != side || out.marks[last].unreadable != nil {
+			out.marks = append(out.marks, mark{key: key, side: side})
+		}
+	}
+	s.takeBlock = func(keys Span, n int, lines []byte) bool {
+		if n < minBlockLines || s.Origins != nil || len(lines) > 4*ZoneBytes { // A zone holds whole blocks.
+			return false
+		}
+		earliest, latest, ok := s.uniform(lines)
+		if !ok {
+			s.takeBlock = nil // The next blocks are probably no better, and each attempt reads the times in vain.
+			return false
+		}
+		add(keys, len(lines), Dated, group{n: uint64(n)})
+		reach(keys.From, earliest)
+		z.cover(latest)
+		return true
+	}
+	next = from
+	err = s.walk(from, to, true, func(p probe) bool {
+		kind, g := s.judge(p)
+		add(p.Span, len(p.data)+1, kind, g)
 		if p.timed {
-			side, last := s.Side(p.time), len(out.marks)-1
-			if last < 0 || out.marks[last].side != side || out.marks[last].unreadable != nil {
-				out.marks = append(out.marks, mark{key: p.From, side: side})
-			}
+			reach(p.From, p.time)
 		}
 		return true
 	})
 	markUnreadable()
 	return next, err
+}
+
+// uniform reports whether all lines are Dated and lie on one side of the range, and returns the bounds of their times. That
+// is true of most blocks, and much faster to find out than the kind of each line.
+func (s *Search) uniform(lines []byte) (earliest, latest time.Time, ok bool) {
+	earliest, latest, certain := jsonl.TimeBounds(lines, s.Field)
+	dated := certain && jsonl.Plausible(earliest) && jsonl.Plausible(latest) && !MayJoinRecords(lines)
+	return earliest, latest, dated && s.Side(earliest) == s.Side(latest) && !dividesDay(latest, s.Field, s.Since, s.Until)
 }

@@ -125,6 +125,8 @@ type Search struct {
 	ctx        context.Context
 	unreadable unreadable
 	found      []Span
+	// takeBlock, if not nil, is offered each block of n lines that walk reads. walk visits them only if it returns false.
+	takeBlock func(keys Span, n int, lines []byte) bool
 
 	// Only a binary search uses these fields.
 	grain   uint64    // it stops halving at a range of this many offsets or bytes
@@ -194,10 +196,18 @@ func (s *Search) walk(from, to uint64, lenient bool, visit func(probe) bool) err
 			err = s.skip(c, failed, lenient)
 			continue
 		}
+		if s.ctx.Err() != nil {
+			return context.Cause(s.ctx)
+		}
+		n := len(positions) - 1
+		keys := Span{offset, offset + uint64(n)}
+		if s.File != nil {
+			keys = Span{uint64(positions[0]), min(uint64(positions[n]), s.End)}
+		}
+		if s.takeBlock != nil && s.takeBlock(keys, n, data) {
+			continue
+		}
 		for i, end := range positions[1:] {
-			if s.ctx.Err() != nil {
-				return context.Cause(s.ctx)
-			}
 			key := offset + uint64(i)
 			p := probe{Span: Span{key, key + 1}, data: data[positions[i]-positions[0] : end-1-positions[0]]}
 			if s.File != nil {
