@@ -125,6 +125,7 @@ func hasPrefix(text []byte, prefix string) bool {
 // that every line has a time, and no field that disagrees with it.
 func TimeBounds(lines []byte, field string) (earliest, latest time.Time, certain bool) {
 	var date lastDate
+	found := false // A record can have the zero time.
 	certain = true
 	for line := range bytes.Lines(lines) {
 		var t time.Time
@@ -138,8 +139,8 @@ func TimeBounds(lines []byte, field string) (earliest, latest time.Time, certain
 		}
 		switch {
 		case raw == nil:
-		case latest.IsZero():
-			earliest, latest = t, t
+		case !found:
+			earliest, latest, found = t, t, true
 		case t.After(latest):
 			latest = t
 		case t.Before(earliest):
