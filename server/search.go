@@ -19,6 +19,7 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/query"
+	"example.com/jlq/reader"
 )
 
 // logResult is what a search found in one log.
@@ -138,7 +139,12 @@ func (s *Server) searchLog(ctx context.Context, name string, q query.Query, r *l
 	if err := found.begin(l, q.OnBad); err != nil {
 		return err
 	}
+	var noTime error // With on_bad=skip, the query only warns of it, but the log was not searched.
 	q.Notify = func(e query.Event) {
+		if errors.Is(e.Err, reader.ErrNoTime) && l.source.Topic() == nil {
+			noTime = errors.Unwrap(e.Notice().Err)
+			return
+		}
 		absent, ok := errors.AsType[*filter.AbsentError](e.Err)
 		if !ok {
 			found.add(e)
@@ -161,6 +167,9 @@ func (s *Server) searchLog(ctx context.Context, name string, q query.Query, r *l
 		r.newest.add(&hit{Log: name, at: at, suspect: found.suspect(rec.ID), rec: query.Record{ID: rec.ID, Origin: rec.Origin, Data: bytes.Clone(rec.Data)}})
 		return nil
 	})
+	if err == nil {
+		err = noTime
+	}
 	if rival.Err != nil {
 		found.add(rival)
 	}

@@ -214,7 +214,13 @@ func (c *trimCommand) run(cmd *cobra.Command, args []string) (err error) {
 	if c.refused && c.job.Execute {
 		return refusal
 	}
-	err = c.eachPartition(cmd.Context(), loc, true, c.trim)
+	err = c.eachPartition(cmd.Context(), loc, true, func(ctx context.Context, loc store.Location) error {
+		err := c.trim(ctx, loc)
+		if errors.Is(err, reader.ErrNoTime) { // Nothing is old enough yet, which is no failure if another partition is trimmed.
+			return &codeError{exitMissing, err}
+		}
+		return err
+	})
 	if code := exitCode(err); c.refused && (code == exitOK || code == exitMissing) {
 		c.complain(err)
 		return refusal
