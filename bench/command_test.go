@@ -24,8 +24,7 @@ import (
 // small is how many records the log has that the others are compared with.
 const small = 100_000
 
-// constant are the commands that may not take longer on a larger log. "since" is
-// constant only above 256 MiB, which needs -big; up to that size it tests every record.
+// constant are the commands that may not take longer on a larger log.
 func constant(dir string, n int) map[string][]string {
 	middle := strconv.Itoa(n / 2)
 	return map[string][]string{
@@ -34,7 +33,7 @@ func constant(dir string, n int) map[string][]string {
 		"get":   {"get", dir, middle},
 		"head":  {"head", dir},
 		"range": {"cat", "-o", middle + ":" + strconv.Itoa(n/2+10), dir},
-		"since": {"count", "-o", "@" + shortTime(n/2).Format(time.RFC3339Nano) + ":", dir},
+		"since": {"count", "--slack", "2048", "--since", shortTime(n / 2).Format(time.RFC3339Nano), dir},
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/partition"
+	"example.com/jlq/reader"
 )
 
 // vast is how many records the log has whose files nobody could store for a
@@ -103,17 +104,15 @@ func (f *vastFile) ReadAt(p []byte, off int64) (int, error) {
 	return n, nil
 }
 
-// TestSeekByTimeAmongAHundredMillion: a time is found by 27 probes, since 2 to
+// TestSeekByTimeAmongAHundredMillion: with a stated slack, a time is found by 27 probes, since 2 to
 // the 27th is more than there are records, and by the 2,048 records before what
 // they find, in case one of them came late.
 func TestSeekByTimeAmongAHundredMillion(t *testing.T) {
 	const (
 		probes    = 27
 		preceding = 2048
-		others    = 3   // whether there is a time at all, and the preceding in two blocks at most
+		others    = 3   // the preceding, and as many after the result, which may be older
 		around    = 260 // a probe reads so many records, in case the first have no time
-		nearby    = 46  // small reads that check the order around the result
-		survey    = 110 // reads that check the order of the whole log, in the first search only
 	)
 	dir := t.TempDir()
 	fs := newVastFS(t, dir)
@@ -121,18 +120,14 @@ func TestSeekByTimeAmongAHundredMillion(t *testing.T) {
 	require.NoError(t, err)
 	_, next := p.Bounds()
 	require.EqualValues(t, vast, next)
-	opening := fs.reads
-	_, err = p.OffsetAt(shortTime(vast/3), "ts")
-	require.NoError(t, err)
-	require.LessOrEqual(t, fs.reads-opening, probes+others+nearby+survey)
 	for _, want := range []int{0, 1, 2048, 54_321_987, vast / 2, vast - 1, vast} {
 		before := *fs
-		got, err := p.OffsetAt(shortTime(want).Add(-time.Microsecond), "ts")
+		got, err := p.Log().OffsetSince(t.Context(), reader.TimeRange{Since: shortTime(want).Add(-time.Microsecond), Field: "ts", Slack: preceding})
 		require.NoError(t, err)
 		require.EqualValues(t, want, got)
 		reads, bytes := fs.reads-before.reads, fs.bytes-before.bytes
 		t.Logf("record %d: %d reads of %d bytes", want, reads, bytes)
-		require.LessOrEqual(t, reads, probes+others+nearby)
+		require.LessOrEqual(t, reads, probes+others)
 		require.LessOrEqual(t, bytes, vastLine*((probes+1)*around+preceding+around))
 	}
 	require.NoError(t, p.Close())
