@@ -100,16 +100,11 @@ browserTest("seven live tails work at once, and a hidden one misses no record", 
   assert.deepEqual(seen, ["98", "99", "100", "101"]);
 });
 
-browserTest("a zoom shows the records of its bar, and an assumed order can be checked", async (page) => {
+browserTest("a zoom shows the records of its bar, including late ones", async (page) => {
   const line = (/** @type {number} */ second, level = "info") => `{"ts":${1772438400 + second},"level":"${level}"}\n`;
   const ordered = Array.from({ length: 6000 }, (_, second) => line(second));
   writeFileSync(join(logs, "late.jsonl"), [...ordered.slice(0, 4000), line(45, "error"), ...ordered.slice(4000)].join(""));
-  // This is how the server answers for a log of more than 256 MiB.
-  const notices = [{ code: "time_order_assumed", message: "time order was assumed; for an exact result, pass scan=true" }];
-  await page.route(/count\?(?!.*scan=).*since=/, (route) => route.fulfill({ json: { count: 0, groups: [], notices } }));
   await open(page, ["logs", "late.jsonl"], { since: "2026-03-02T08:00:30Z" });
-  await see(page, ".notes", "time order was assumed");
-  await click(page, "check every record");
   await see(page, ".summary", "5,971 records");
   await page.getByRole("application").press("ArrowRight");
   await see(page, ".legend", "info30error1");
@@ -119,7 +114,7 @@ browserTest("a zoom shows the records of its bar, and an assumed order can be ch
   await open(page, ["logs", "late.jsonl"], { level: "error" });
   await see(page, ".summary strong", /^1 record$/);
   for (const key of ["ArrowRight", "Enter"]) await page.getByRole("application").press(key);
-  await page.waitForURL(/scan=1/);
+  await page.waitForURL(/until=/);
   await selected(page, 4000);
 });
 

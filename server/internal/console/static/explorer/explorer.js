@@ -78,7 +78,7 @@ export function explorer(log, signal) {
     same: (path, json) => search({ ...noQuery, ...inOrder, where: narrow("", path, json, true) }),
   };
 
-  const notes = notesPanel(() => go({ scan: "1" }));
+  const notes = notesPanel();
 
   /** Takes what the server says about the query along with some records. @param {API.Notes} answer @param {boolean} first of this list */
   function addNotes(answer, first) {

@@ -50,8 +50,7 @@ export function histogram(signal, on) {
     const cut = (/** @type {unknown} */ time) => (typeof time === "string" && /^\d/.test(time) ? time : "");
     const since = (from === 0 && cut(counted.since)) || stamp(from);
     const until = (to === bars.length && cut(counted.until)) || stamp(to);
-    // A bar counts its records wherever they are in the log. Without a scan, a large log is assumed to be in order.
-    on.search({ since, until, scan: "1" });
+    on.search({ since, until });
   }
   const zoomOut = () => zoom(-Math.ceil(bars.length / 2), Math.ceil(bars.length * 1.5));
   const zoomButton = button("Zoom out", zoomOut);

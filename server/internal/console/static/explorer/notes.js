@@ -1,7 +1,6 @@
 // The warnings above the list. Each is shown once, and only while its cause lasts.
 import { h, patch } from "../dom.js";
 import { plural } from "../format.js";
-import { button } from "../ui.js";
 
 /** @typedef {"highlight" | "columns" | "rotation"} Topic of a warning of the console itself */
 
@@ -23,8 +22,7 @@ function firstMessages(notices) {
   return notices.map(({ message }) => message);
 }
 
-/** @param {() => void} onscan the user wants every record checked */
-export function notesPanel(onscan) {
+export function notesPanel() {
   const element = h("div", "notes");
   /** What the latest count of the whole range has found. @type {API.Notes} */
   let counted = {};
@@ -46,10 +44,7 @@ export function notesPanel(onscan) {
       ...(skipped ? [`Skipped at least ${plural(skipped, "invalid or damaged record")}.`] : []),
       ...codes.flatMap((code) => firstMessages(notices.filter((notice) => notice.code === code))),
     ];
-    /** @param {string} line */
-    const withButton = (line) =>
-      line.split("pass scan=true").map((part, i) => [i > 0 && button("check every record", onscan), part]);
-    const items = lines.map((line) => h("p", {}, withButton(line)));
+    const items = lines.map((line) => h("p", {}, line));
     patch(element, items.length > 0 && h("div", { class: "notice warn", role: "status", tabindex: 0 }, items));
   }
 

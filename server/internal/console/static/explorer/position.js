@@ -30,12 +30,12 @@ export const timesOf = (entries) => entries.map((entry) => Date.parse(entry.time
 export const distance = (from, to) => sum(to, ([partition, offset]) => Math.max(offset - (from.get(partition) ?? offset), 0));
 
 /**
- * @param {API.Log} log @param {{since?: string, until?: string, scan?: string, zone?: string}} range
+ * @param {API.Log} log @param {{since?: string, until?: string, zone?: string}} range
  * @param {AbortSignal} signal @returns {Promise<Extent>}
  */
-export async function measure(log, { since, until, scan, zone }, signal) {
+export async function measure(log, { since, until, zone }, signal) {
   const ends = [false, true].map((reverse) =>
-    page(log.name, { since, until, scan, zone, reverse, limit: endRecords, truncate: 1 }, signal),
+    page(log.name, { since, until, zone, reverse, limit: endRecords, truncate: 1 }, signal),
   );
   const [first, last] = await Promise.all(ends);
   const times = timesOf([...first.records, ...last.records]);

@@ -10,7 +10,7 @@ import { completion } from "./complete.js";
 export const levels = ["trace", "debug", "info", "notice", "warn", "error", "fatal"];
 
 /** The parameters of a view that select records, all unset. */
-export const noQuery = { where: "", grep: "", regex: "", match_case: "", level: "", since: "", until: "", scan: "", related: "" };
+export const noQuery = { where: "", grep: "", regex: "", match_case: "", level: "", since: "", until: "", related: "" };
 
 /** @param {string} filter */
 const withoutStrings = (filter) => filter.replace(/"(\\.|[^"\\])*"/g, "");
@@ -35,12 +35,11 @@ const zoneOf = (view) => (hasZonelessTime(view) ? view.zone || "UTC" : zone);
 export const zoneParam = (view) => zoneOf(view).replace(/^UTC$/, "");
 
 /** @param {View} view */
-export const selection = ({ where, grep, regex, match_case, level, since, until, scan, related, at, zone }) => ({
+export const selection = ({ where, grep, regex, match_case, level, since, until, related, at, zone }) => ({
   filter: where, // Unlike the parameter where, it may have words.
   level,
   since,
   until,
-  scan,
   // A typed time means what the page shows, whatever the zone of the server.
   zone: hasZonelessTime({ since, until, where, at }) ? zone || "UTC" : zoneParam({}),
   on_bad: "skip",
