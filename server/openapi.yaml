@@ -674,7 +674,7 @@ components:
     log: {name: log, in: path, required: true, description: "The name of a topic, partition or file. Its slashes need no escaping.", schema: {type: string}}
     group: {name: group, in: path, required: true, schema: {type: string}}
     partition: {name: partition, in: path, required: true, schema: {type: integer, minimum: 0}}
-    offset: {name: offset, in: query, description: "A range, such as `2:8`, `-10`, `@-1h` or `orders-0@5:9`.", schema: {type: string}}
+    offset: {name: offset, in: query, description: "A range, such as `2:8`, `-10`, `@-1h` or `orders-0@5:9`. Its times select as `since` and `until` do.", schema: {type: string}}
     where: {name: where, in: query, description: "An expression such as `.status >= 500`, or pairs such as `service=payments level=error`. If it is repeated, all must match.", schema: {type: array, items: {type: string}}}
     filter: {name: filter, in: query, description: "Like `where`, but it may also have words and quoted phrases that a record must contain, such as `timeout service=payments`.", schema: {type: string}}
     level: {name: level, in: query, description: "The least severe level, such as `warn`.", schema: {type: string}}
@@ -688,7 +688,7 @@ components:
     time_layout: {name: time_layout, in: query, description: "The format of the timestamp, for strftime or Go, such as `%d/%m/%Y %H:%M:%S`. Most formats need none.", schema: {type: string}}
     zone: {name: zone, in: query, description: "The zone of times and buckets, such as `Europe/Berlin`.", schema: {type: string, default: UTC}}
     now: {name: now, in: query, description: "The time from which `-5m`, `today` and other relative times count. Pass the `now` of a page to select the same range again.", schema: {type: string, format: date-time}}
-    scan: {name: scan, in: query, description: "Find times by reading every record, which is exact in any order.", schema: {type: boolean}}
+    scan: {name: scan, in: query, description: "Ignore stored times, and read every record.", schema: {type: boolean}}
     on_bad: {name: on_bad, in: query, description: "Fail at a damaged record or one that a filter cannot parse, or skip it with a warning. `skip` also accepts the gaps that `jlq help warnings` lists. A blank line fails only if a record follows it and `fail` is passed explicitly.", schema: {type: string, enum: [fail, skip], default: fail}}
     on_mismatch: {name: on_mismatch, in: query, description: "`warn` returns records that do not match their checksum, with a notice. `fail` treats their block as damaged, so `on_bad` applies to it.", schema: {type: string, enum: [warn, fail], default: fail}}
     input: {name: input, in: query, description: "Read the records inside the lines of a file, as `--input` does. Offsets then count those records. It is an error for a partition or topic, and with `follow`.", schema: {type: string, enum: [auto, lines, array, docker, journald, otlp, logfmt, python], default: auto}}
