@@ -100,7 +100,7 @@ func seekTime(log jlqStore, set *Set) error {
 	if err != nil {
 		return err
 	}
-	offset, err := log.OffsetAt(at, "ts")
+	offset, err := log.Log().OffsetAt(context.Background(), at, "ts")
 	return firstError(err, mustBe(int(offset), middle))
 }
 
