@@ -13,8 +13,9 @@ import (
 //
 // field is a key or, if there is no such key, a path with dots. A suffix such as
 // @Asia/Kolkata or @+05:30 gives the zone of values that have no zone or an
-// ambiguous abbreviation. [WithLayout] adds a layout to it. If field names no
-// field, Time uses the first of these:
+// ambiguous abbreviation. Without a suffix, a value that has no zone is in that of
+// [ZoneOf]. [WithLayout] adds a layout to field. If field names no field, Time
+// uses the first of these:
 //
 //  1. a timestamp in a field that a known logger writes, preferably the logger's own
 //  2. the only timestamp in a field whose name ends in "time" or "timestamp"
@@ -46,12 +47,19 @@ func findTime(rec []byte, field string) (t time.Time, raw, rival []byte) {
 		}
 		return time.Time{}, nil, nil
 	}
-	if field == "" {
+	if IsDefaultField(field) {
 		if t, raw := leadingTime(obj, new(lastDate)); raw != nil {
 			return t, raw, nil
 		}
 	}
-	d := timeDetector{record: obj, layout: strings.TrimPrefix(field, layoutMark)}
+	_, layout := CutLayout(field)
+	t, raw, rival = detectTime(obj, layout)
+	return inDefaultZone(t, raw, field), raw, rival
+}
+
+// detectTime is [findTime] for an object whose time field is not named. It reads a time without a zone as UTC.
+func detectTime(obj []byte, layout string) (t time.Time, raw, rival []byte) {
+	d := timeDetector{record: obj, layout: layout}
 	switch {
 	case !d.walk(obj, timeFields()):
 	case (d.contested || d.unreadable != nil) && d.known.raw != nil && d.settle(), d.known.raw != nil && d.known.role == timeRole:
@@ -130,7 +138,7 @@ func TimeBounds(lines []byte, field string) (earliest, latest time.Time, certain
 	for line := range bytes.Lines(lines) {
 		var t time.Time
 		var raw, rival []byte
-		if n := len(line); field == "" && n > 2 && string(line[n-2:]) == "}\n" {
+		if n := len(line); IsDefaultField(field) && n > 2 && string(line[n-2:]) == "}\n" {
 			t, raw = leadingTime(line[:n-1], &date)
 		}
 		if raw == nil {
@@ -159,7 +167,7 @@ func refineTime(obj []byte, c *timeCandidate) (time.Time, []byte) {
 		return c.time.Add(nanoseconds(nanos)), c.raw
 	case c.key == "asctime":
 		// Python's asctime is local time without a zone, and created is the same instant.
-		if t, raw, kind := namedTime(obj, "created"); kind == timestamp && t.Sub(c.time).Abs() < 15*time.Hour && t.Second() == c.time.Second() {
+		if t, raw, kind := memberTime(obj, "created", "", time.UTC); kind == timestamp && t.Sub(c.time).Abs() < 15*time.Hour && t.Second() == c.time.Second() {
 			return t, raw
 		}
 	case c.key == "time" && len(c.raw) <= 10 && isDigit(c.raw[0]) && bytes.Contains(obj, []byte("@timestamp")):
@@ -169,7 +177,7 @@ func refineTime(obj []byte, c *timeCandidate) (time.Time, []byte) {
 			(bytes.HasPrefix(next, []byte(`"pid"`)) || bytes.HasPrefix(next, []byte(`"message"`))) {
 			break // pino and zerolog write their own time in this position
 		}
-		if t, raw, kind := namedTime(obj, "@timestamp"); kind == timestamp && t.Sub(c.time).Abs() > 30*24*time.Hour {
+		if t, raw, kind := memberTime(obj, "@timestamp", "", time.UTC); kind == timestamp && t.Sub(c.time).Abs() > 30*24*time.Hour {
 			return t, raw
 		}
 	}
@@ -178,8 +186,17 @@ func refineTime(obj []byte, c *timeCandidate) (time.Time, []byte) {
 
 // namedTime reads the field that the user named. raw is nil if the field is missing.
 func namedTime(obj []byte, field string) (t time.Time, raw []byte, kind timeKind) {
-	field, layout := CutLayout(field)
-	field, loc := cutZone(field)
+	name, layout := CutLayout(field)
+	name, loc := cutZone(name)
+	if loc != nil {
+		return memberTime(obj, name, layout, loc)
+	}
+	t, raw, kind = memberTime(obj, name, layout, time.UTC)
+	return inDefaultZone(t, raw, field), raw, kind
+}
+
+// memberTime reads the time at a key or a path with dots. raw is nil if there is no such member.
+func memberTime(obj []byte, field, layout string, loc *time.Location) (t time.Time, raw []byte, kind timeKind) {
 	done := false
 	visit := func(key, value []byte) {
 		if StringIs(key, field) {

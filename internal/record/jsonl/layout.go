@@ -13,14 +13,32 @@ import (
 	"example.com/jlq/internal/base/notice"
 )
 
-// layoutMark separates FIELD@ZONE from a layout. It is NUL, which no command-line argument or
-// environment variable can contain.
+// layoutMark separates the parts of a time field: FIELD@ZONE, a layout, and the zone of [WithZone]. It is NUL, which no
+// command-line argument or environment variable can contain.
 const layoutMark = "\x00"
 
 // CutLayout splits the result of [WithLayout] into FIELD@ZONE and a strftime layout. Each may be empty.
 func CutLayout(field string) (name, layout string) {
 	name, layout, _ = strings.Cut(field, layoutMark)
+	layout, _, _ = strings.Cut(layout, layoutMark)
 	return name, layout
+}
+
+// zoneName returns the name of the zone that [WithZone] has given to field, or "".
+func zoneName(field string) string {
+	_, rest, _ := strings.Cut(field, layoutMark)
+	_, zone, _ := strings.Cut(rest, layoutMark)
+	return zone
+}
+
+// joinField returns the time field that has the given parts. Each may be empty.
+func joinField(name, layout, zone string) string {
+	return strings.TrimRight(name+layoutMark+layout+layoutMark+zone, layoutMark)
+}
+
+// IsDefaultField reports whether field has neither a name nor a layout. It may have a zone.
+func IsDefaultField(field string) bool {
+	return field == "" || strings.HasPrefix(field, layoutMark+layoutMark)
 }
 
 // DetectsTime reports whether field names no field, so that [Time] detects the time field of each
@@ -88,6 +106,8 @@ func WithLayout(field, layout string) (string, error) {
 	parts, err := layoutParts(converted)
 	switch {
 	case err != nil:
+	case strings.Contains(layout, layoutMark):
+		err = errors.New("it contains a NUL character")
 	case !parts["month"] || !parts["day"]:
 		err = errors.New("it needs a month and a day")
 	case parts["12"] && !parts["AM/PM"]:
@@ -95,8 +115,8 @@ func WithLayout(field, layout string) (string, error) {
 	case parts["minute"] && !parts["hour"]:
 		err = errors.New("it has a minute without an hour")
 	default:
-		field, _ = CutLayout(field)
-		return field + layoutMark + converted, nil
+		name, _ := CutLayout(field)
+		return joinField(name, converted, zoneName(field)), nil
 	}
 	return "", fmt.Errorf("%w (a layout looks like '%%d/%%m/%%Y %%H:%%M:%%S' or '02/01/2006 15:04:05'; see 'jlq help time')", err)
 }

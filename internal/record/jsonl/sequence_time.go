@@ -43,13 +43,13 @@ func (q *Sequence) TimeMember(rec []byte, s *Structure) int {
 // FindTime is like the function [FindTime]. rivaled reports that another field could hold the record's time and
 // disagrees with t.
 func (q *Sequence) FindTime(rec []byte, s *Structure, field string) (t time.Time, raw []byte, rivaled bool) {
-	if i := q.TimeMember(rec, s); i >= 0 && field == "" {
+	if i := q.TimeMember(rec, s); i >= 0 && IsDefaultField(field) {
 		raw = s.Raw(rec, i)
 		if t, ok := q.time.date.parseRFC3339(unquote(raw)); ok && !t.IsZero() {
 			return t, raw, false
 		}
 		if t, kind := fieldTime(s.Key(rec, i), raw, "", time.UTC); kind == timestamp {
-			return t, raw, false
+			return inDefaultZone(t, raw, field), raw, false
 		}
 	}
 	t, raw, rival := findTime(rec, field)

@@ -44,14 +44,14 @@ func abbreviationOffset(name []byte, wall time.Time, loc *time.Location) (time.D
 	return 0, false
 }
 
-// cutZone splits FIELD@ZONE. Without a valid zone, it returns the whole text and UTC.
+// cutZone splits FIELD@ZONE. Without a valid zone, it returns the whole text and nil.
 func cutZone(field string) (string, *time.Location) {
 	if i := strings.LastIndexByte(field, '@'); i > 0 {
 		if loc := loadZone(field[i+1:]); loc != nil {
 			return field[:i], loc
 		}
 	}
-	return field, time.UTC
+	return field, nil
 }
 
 // Loading a zone reads a file, so results are cached. Records supply names too,
