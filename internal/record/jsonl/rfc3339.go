@@ -12,7 +12,7 @@ func parseRFC3339(s []byte) (time.Time, bool) {
 
 // lastDate holds the date of the previous timestamp, which the next one usually shares.
 type lastDate struct {
-	text    [len("2006-01-02T")]byte // the date and the T after it, so that the zero value matches no timestamp
+	text    [len("2006-01-02T")]byte // the date and the byte after it, so that the zero value matches no timestamp
 	seconds int64                    // the Unix time of that date's midnight in UTC
 }
 
@@ -20,15 +20,10 @@ func (d *lastDate) parseRFC3339(s []byte) (time.Time, bool) {
 	if len(s) < len("2006-01-02T15:04:05Z") || s[10] != 'T' {
 		return time.Time{}, false
 	}
-	if date := (*[len(d.text)]byte)(s); *date != d.text && !d.set(date) {
+	seconds, ok := d.wallSeconds(s)
+	if !ok {
 		return time.Time{}, false
 	}
-	clock, ok := threePairs(s[11:19], ':')
-	hour, minute, second := clock&0xff, clock>>24&0xff, clock>>48
-	if !ok || hour > 23 || minute > 59 || second > 59 {
-		return time.Time{}, false
-	}
-	seconds := d.seconds + int64(hour*3600+minute*60+second)
 
 	end := len(s) - 1 // the end of the fraction, where the zone starts
 	if s[end] != 'Z' {
@@ -46,6 +41,34 @@ func (d *lastDate) parseRFC3339(s []byte) (time.Time, bool) {
 	}
 	nanos, ok := parseNanos(s[19:end])
 	return time.Unix(seconds, nanos).UTC(), ok
+}
+
+// parseWall is the fast path for a time without a zone, such as Python's 2006-01-02 15:04:05,000. It reads that as UTC.
+func (d *lastDate) parseWall(s []byte) (time.Time, bool) {
+	if len(s) < len(time.DateTime) || s[10] != 'T' && s[10] != ' ' || !isDigit(s[len(s)-1]) {
+		return time.Time{}, false
+	}
+	var nanos int64
+	if fraction := s[len(time.DateTime):]; len(fraction) > 0 {
+		n, ok := atoi(fraction[1:])
+		if !ok || len(fraction) > len(nanosPerUnit) || fraction[0] != '.' && fraction[0] != ',' {
+			return time.Time{}, false
+		}
+		nanos = int64(n * nanosPerUnit[len(fraction)-1])
+	}
+	seconds, ok := d.wallSeconds(s)
+	return time.Unix(seconds, nanos).UTC(), ok
+}
+
+// wallSeconds reads the date and the time of day in the first 19 bytes of s as a Unix time. The caller checks the byte
+// between them.
+func (d *lastDate) wallSeconds(s []byte) (int64, bool) {
+	if date := (*[len(d.text)]byte)(s); *date != d.text && !d.set(date) {
+		return 0, false
+	}
+	clock, ok := threePairs(s[11:19], ':')
+	hour, minute, second := clock&0xff, clock>>24&0xff, clock>>48
+	return d.seconds + int64(hour*3600+minute*60+second), ok && hour <= 23 && minute <= 59 && second <= 59
 }
 
 // set stores the date in text in d. It returns false, and leaves d unchanged, if the date is

@@ -16,6 +16,11 @@ func checkTimeShortcuts(t *testing.T, text []byte) {
 			t.Fatalf("%q is %v (%t), not %v", text, want, ok, got)
 		}
 	}
+	if got, ok := new(lastDate).parseWall(text); ok {
+		if want, ok := parseClockIn(text, someZone); !ok || got != want.Add(time.Hour) {
+			t.Fatalf("%q is %v (%t) an hour east of UTC, but %v in UTC", text, want, ok, got)
+		}
+	}
 	if !bytes.ContainsAny(text, "eE") {
 		want, wantOK := parseUnix(fmt.Appendf(nil, "%se0", text)) // an exponent rules out the fast path
 		if got, ok := parseUnix(text); got != want || ok != wantOK {
@@ -37,7 +42,9 @@ func TestTimeShortcuts(t *testing.T) {
 		}
 		number := fmt.Appendf(nil, "%d%s", r.Uint64()>>r.IntN(64), ".01234567891"[:r.IntN(2)*r.IntN(13)])
 		checkTimeShortcuts(t, number)
-		for _, text := range [][]byte{stamp, number} {
+		wall := want.UTC().AddDate(1, 0, 0).AppendFormat(nil, []string{"2006-01-02 15:04:05,000", "2006-01-02T15:04:05.999999999"}[r.IntN(2)])
+		checkTimeShortcuts(t, wall)
+		for _, text := range [][]byte{stamp, number, wall} {
 			text[r.IntN(len(text))] = byte([]int{r.IntN(256), '+' + r.IntN(16)}[r.IntN(2)])
 			checkTimeShortcuts(t, text)
 		}
@@ -49,7 +56,7 @@ func TestTimeShortcuts(t *testing.T) {
 }
 
 func FuzzTimeShortcuts(f *testing.F) {
-	for _, seed := range []string{"2024-02-29T23:59:59.5-01:30", "1900-02-29T00:00:00Z", "1772438400.123456", "9772438400123456789"} {
+	for _, seed := range []string{"2024-02-29T23:59:59.5-01:30", "1900-02-29T00:00:00Z", "2026-03-02 08:00:00,701", "1772438400.123456", "9772438400123456789"} {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(checkTimeShortcuts)

@@ -41,6 +41,11 @@ func scalarTime(raw []byte, loc *time.Location) (time.Time, timeKind) {
 	text := unquote(raw)
 	t, ok := parseRFC3339(text)
 	if !ok {
+		if t, ok = new(lastDate).parseWall(text); ok {
+			t = wallTime(t, loc)
+		}
+	}
+	if !ok {
 		var buf [64]byte
 		quoted := len(text) < len(raw)
 		if quoted {
