@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"sort"
 	"strings"
 	"time"
@@ -323,7 +324,7 @@ func (in *input) describeIndex() string {
 		uses = append(uses, "words ("+in.run.words().String()+")")
 	}
 	if uses == nil {
-		if !in.run.matches() {
+		if !in.run.matches() || !in.index.Words {
 			unusable = "it does not cover the timestamps of this log"
 		}
 		return "not used, because " + unusable
@@ -348,6 +349,9 @@ func (in *input) describeIndex() string {
 	text := fmt.Sprintf("skipped %d of %d blocks by %s", skipped, total, strings.Join(uses, " and "))
 	if invalid > 0 {
 		text += fmt.Sprintf("; reading %d to report their invalid lines, which grep -w would skip", invalid)
+	}
+	if unusable == "" && slices.ContainsFunc(in.index.Blocks, func(b skipindex.Block) bool { return b.TimesOnly() }) {
+		text += "; some blocks have only times"
 	}
 	if in.indexLacksForms() {
 		text += "; a text search cannot skip the blocks that an earlier release indexed"

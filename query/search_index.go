@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"sort"
+	"time"
 
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
@@ -23,6 +24,9 @@ import (
 // trialRecords is the most records that a query with First or Last tests to find out whether it can finish without
 // loading the search index or starting workers.
 var trialRecords uint64 = 1000
+
+// noWordsIndexed is the reason why a query cannot skip blocks by their words if the log keeps only their times.
+const noWordsIndexed = "it has only times; run 'jlq index --search' to add words"
 
 // loadIndex sets in.index if the log has a search index that the query can use.
 func (in *input) loadIndex() (err error) {
@@ -55,6 +59,12 @@ func (in *input) loadIndex() (err error) {
 	in.index, err = skipindex.Load(in.ctx, in.log, skipindex.Lookup{Within: within, Times: r.Times, Need: r.words()})
 	if in.index == nil {
 		return err
+	}
+	if !in.index.Words && len(in.index.Ignored) == 0 { // Nobody asked for this index, so its limits are no news.
+		if !r.timed() {
+			in.index, in.noIndex = nil, noWordsIndexed
+		}
+		return nil
 	}
 	if in.index.OldTimes && r.timed() && !r.Times.Scan {
 		in.warn(notice.SearchIndexIgnored, fmt.Errorf("%s: the time range does not use the search index, which an earlier release built; run 'jlq index --search %s' to rebuild it",
@@ -212,6 +222,8 @@ func (in *input) wordsUnusable() string {
 	switch r := in.run; {
 	case r.words() == nil:
 		return r.noWords()
+	case !in.index.Words:
+		return noWordsIndexed
 	case r.Take.kind == takeFraction:
 		return "sampling a fraction cannot skip blocks"
 	case in.byteRanges != nil:
@@ -285,20 +297,40 @@ func keepMergeKeys(parts []part, reverse bool) {
 	if reverse {
 		order = slices.Backward(parts)
 	}
+	// bounds returns the least and the most extreme value that the extreme timestamp of b can have.
+	bounds := func(b *skipindex.Block) (least, most time.Time) {
+		if reverse {
+			return b.Min.Add(b.Margin), b.Min
+		}
+		return b.Max.Add(-b.Margin), b.Max
+	}
+	beyond := func(a, b time.Time) bool { return reverse && a.Before(b) || !reverse && a.After(b) }
 	var extreme, last *part
+	var reached time.Time // the block of extreme has a timestamp that is at least this extreme
+	var rivals []*part    // the blocks with inexact times since the last part that is read
 	for i, p := range order {
 		if !p.skip && extreme != nil {
 			extreme.skip = false
+			for _, rival := range rivals {
+				if _, most := bounds(rival.block); beyond(most, reached) {
+					rival.skip = false
+				}
+			}
+			rivals = rivals[:0]
 		}
 		if !p.skip && last != nil {
 			last.skip = false
 		} else if reverse && last == nil && p.block != nil {
 			last = &parts[i]
 		}
-		switch b := p.block; {
-		case b == nil || b.Flags&skipindex.Timed == 0:
-		case extreme == nil, !reverse && !b.Max.Before(extreme.block.Max), reverse && !b.Min.After(extreme.block.Min):
-			extreme = &parts[i]
+		if p.block == nil || p.block.Flags&skipindex.Timed == 0 {
+			continue
+		}
+		if least, _ := bounds(p.block); extreme == nil || !beyond(reached, least) {
+			extreme, reached = &parts[i], least
+		}
+		if p.block.Margin > 0 {
+			rivals = append(rivals, &parts[i])
 		}
 	}
 }
@@ -356,7 +388,7 @@ func (in *input) skipByTime(parts []part) {
 			parts[i].skip = true
 		}
 		if p.block.Flags&skipindex.Timed != 0 {
-			inTime = times.Holds(p.block.Last)
+			inTime = !outside(times, p.block.Last.Add(-p.block.Margin), p.block.Last)
 		}
 	}
 	in.timedByIndex = true
@@ -378,12 +410,17 @@ func holds(times *reader.TimeRange, b *skipindex.Block, inherited bool) (all, no
 	all, none = true, true
 	if b.Flags&skipindex.Timed != 0 {
 		all = times.Holds(b.Min) && times.Holds(b.Max)
-		none = !times.Since.IsZero() && b.Max.Before(times.Since) || !times.Until.IsZero() && !b.Min.Before(times.Until)
+		none = outside(times, b.Min, b.Max)
 	}
 	if b.Flags&skipindex.Inherits != 0 {
 		all, none = all && inherited, none && !inherited
 	}
 	return all, none
+}
+
+// outside reports whether times holds no instant from earliest to latest.
+func outside(times *reader.TimeRange, earliest, latest time.Time) bool {
+	return !times.Since.IsZero() && latest.Before(times.Since) || !times.Until.IsZero() && !earliest.Before(times.Until)
 }
 
 // timesIndexed reports whether the search index has the timestamps that the query uses.

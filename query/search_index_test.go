@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/skipindex"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
@@ -190,6 +191,101 @@ func TestSearchIndexChangesNoResult(t *testing.T) {
 			require.Greater(t, skipping, rounds/20, "%s: too few queries skip blocks", kind)
 		}
 	}
+}
+
+// zonedLines returns lines whose times span a clock change in Los Angeles. Some are late, and some stretches lack a zone
+// or a time.
+func zonedLines(rng *rand.Rand, n int) (lines [][]byte) {
+	layouts := []string{time.DateTime}
+	for i := range n {
+		if i%40 == 39 {
+			layouts = pick(rng, []string{time.DateTime}, []string{time.RFC3339}, []string{time.DateTime, time.RFC3339, ""})
+		}
+		at := clockChange.Add(time.Duration(i-n/2) * 20 * time.Minute)
+		if rng.IntN(50) == 0 {
+			at = at.Add(-time.Duration(rng.IntN(100)) * time.Hour)
+		}
+		ts := ""
+		if layout := pick(rng, layouts...); layout != "" {
+			ts = fmt.Sprintf(`"ts":%q,`, at.Format(layout))
+		}
+		lines = append(lines, fmt.Appendf(nil, `{%s"v":"w%d"}`, ts, rng.IntN(150)))
+	}
+	return lines
+}
+
+var clockChange = time.Date(2026, 11, 1, 9, 0, 0, 0, time.UTC)
+
+func TestStoredTimesServeEveryZone(t *testing.T) {
+	rng := testplan.Rand(t)
+	const n = 400
+	for _, words := range []bool{false, true} {
+		var members []*Source
+		for range 2 {
+			dir := filepath.Join(t.TempDir(), "log")
+			appendTo(t, dir, 150, zonedLines(rng, n)...)
+			log := must(reader.Open(dir, nil))
+			require.NoError(t, skipindex.UpdateTimes(t.Context(), log, skipindex.TimesOptions{BlockBytes: 300}))
+			require.NoError(t, log.Close())
+			if words {
+				indexTiny(t, dir)
+			}
+			members = append(members, open(t, dir))
+		}
+		skipping, rounds := 0, testplan.Count(40, 200, 2000)
+		for range rounds {
+			zone := must(time.LoadLocation(pick(rng, "America/Los_Angeles", "America/Los_Angeles", "Asia/Kolkata", "UTC")))
+			q := Query{Order: ByTime, Reverse: rng.IntN(3) == 0, Times: reader.TimeRange{Field: jsonl.WithZone("", zone)}}
+			if rng.IntN(2) == 0 {
+				q.Filter = must(CompileFilter(fmt.Sprintf(`.v in ["w%d","w%d"]`, rng.IntN(150), rng.IntN(150)), noon))
+			}
+			if q.Filter == nil || rng.IntN(3) == 0 {
+				q.Times.Since = clockChange.Add(time.Duration(rng.IntN(n)-n/2) * 20 * time.Minute)
+				q.Times.Until = q.Times.Since.Add(time.Duration(1+rng.IntN(600)) * time.Minute)
+			}
+			s := pick(rng, members[0], Union(members...))
+			got, plan := outcome(t, s, q)
+			q.NoSearchIndex = true
+			want, _ := outcome(t, s, q)
+			require.Equal(t, want, got, "%v in %v\n%s", q.Times, zone, plan)
+			if strings.Contains(plan, "skipped") && !strings.Contains(plan, "skipped 0 ") {
+				skipping++
+			}
+		}
+		require.Greater(t, skipping, rounds/4, "too few queries skip blocks")
+	}
+}
+
+// Nobody asked for the times of a partition, so a query that cannot use them gives no warning.
+func TestUnusableTimesCauseNoWarning(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "log")
+	appendTo(t, dir, 0, searchLines(testplan.Rand(t), 200, 0, false)...)
+	log := must(reader.Open(dir, nil))
+	require.NoError(t, skipindex.UpdateTimes(t.Context(), log, skipindex.TimesOptions{BlockBytes: 300}))
+	require.NoError(t, log.Close())
+	count := func(q Query) (n uint64, plan string) {
+		q.Explain, q.Notify = true, func(e Event) {
+			require.NotEqual(t, Warning, e.Kind, e.Err)
+			if e.Kind == Explained {
+				plan += e.Err.Error()
+			}
+		}
+		return must(open(t, dir).Count(t.Context(), &q)), plan
+	}
+	byTime := Query{Times: reader.TimeRange{Since: at(110), Until: at(115)}}
+	n, plan := count(byTime)
+	require.EqualValues(t, 10, n)
+	require.Contains(t, plan, "blocks by time")
+	n, _ = count(Query{Times: reader.TimeRange{Since: at(0), Field: "other"}})
+	require.EqualValues(t, 200, n)
+	_, plan = count(Query{Filter: must(CompileFilter(`.v == "ok"`, noon))})
+	require.Contains(t, plan, "it has only times")
+
+	// A copy has another modification time.
+	require.NoError(t, os.Chtimes(filepath.Join(dir, "00000000000000000000.jsonl"), time.Time{}, time.Now().Add(time.Hour)))
+	n, plan = count(byTime)
+	require.EqualValues(t, 10, n)
+	require.NotContains(t, plan, "skipped")
 }
 
 // Each record holds a known text, which is escaped up to three times, so a search must find what a search of those texts finds.

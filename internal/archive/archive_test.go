@@ -17,6 +17,7 @@ import (
 	"example.com/jlq/internal/archive/archivetest"
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
@@ -202,6 +203,27 @@ func TestTransfers(t *testing.T) {
 	require.NoError(t, err)
 	require.EqualValues(t, 500, rec.ID.Offset)
 	require.Less(t, len(b.Requests()), 10)
+}
+
+// The catalog and the search index store a time without a zone as UTC, and a query converts it.
+func TestTimesWithoutZone(t *testing.T) {
+	b, url := archivetest.New(t)
+	w, err := archive.OpenWriter(t.Context(), store.Resolve(nil, url+"/log"), archive.NewLog{})
+	require.NoError(t, err)
+	line := func(hour int) []byte { return fmt.Appendf(nil, `{"ts":%q}`+"\n", at(3600*hour).Format(time.DateTime)) }
+	for hour := 0; hour < 20; hour += 2 {
+		_, err = w.Append(t.Context(), uint64(hour), append(line(hour), line(hour+1)...), nil)
+		require.NoError(t, err)
+	}
+	for _, ahead := range []int{-8, 0, 5} {
+		b.Requests()
+		field := jsonl.WithZone("", time.FixedZone("", 3600*ahead))
+		got, err := run(t, b.Mount(t)+"/log", &query.Query{Times: reader.TimeRange{Since: at(3600 * 9), Until: at(3600 * 10), Field: field}})
+		require.NoError(t, err)
+		require.Equal(t, string(line(9+ahead)), string(got))
+		objects, _ := transferred(b.Requests(), ".zst")
+		require.LessOrEqual(t, objects, 3)
+	}
 }
 
 func TestDamagedObjects(t *testing.T) {

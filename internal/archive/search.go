@@ -18,15 +18,16 @@ func (l *log) LoadIndex(ctx context.Context, q skipindex.Lookup) (*skipindex.Ind
 		return nil, l.failed(ctx, err)
 	}
 	// The index takes about 200 bytes of memory for each MiB of records.
-	x := &skipindex.Index{Summarized: true}
-	if s.TimeField != q.Times.Field {
+	x := &skipindex.Index{Summarized: true, Words: true}
+	if s.TimeField != skipindex.StoredField(q.Times.Field) {
 		x.OtherTimeField, x.TimeField = true, s.TimeField
 	}
+	zone := skipindex.ZoneFor(q.Times.Field)
 	decided := func(e *entry) bool {
 		if x.OtherTimeField {
 			return q.Need == nil
 		}
-		return e.Summary.Decides(q)
+		return e.Summary.In(zone).Decides(q)
 	}
 	for r := range each(ctx, maxRequests, l.walk(ctx, s.Entries, q.Within.From, q.Within.To, decided), func(ctx context.Context, e *entry) ([]skipindex.Block, error) {
 		if decided(e) {
@@ -53,7 +54,10 @@ func (l *log) LoadIndex(ctx context.Context, q skipindex.Lookup) (*skipindex.Ind
 		} else if r.err != nil {
 			return nil, l.failed(ctx, r.err)
 		}
-		x.Blocks = append(x.Blocks, r.value...)
+		for _, b := range r.value {
+			b.Summary = b.In(zone)
+			x.Blocks = append(x.Blocks, b)
+		}
 	}
 	return x, context.Cause(ctx)
 }

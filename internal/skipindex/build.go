@@ -14,7 +14,6 @@ import (
 	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/words"
-	"example.com/jlq/internal/storage/timesearch"
 )
 
 const (
@@ -98,7 +97,10 @@ type scratch struct {
 	set       wordSet
 	respelled []byte
 	decoder   grep.Decoder
+	times     *jsonl.TimeReader
 }
+
+func newScratch(timeField string) *scratch { return &scratch{times: jsonl.NewTimeReader(timeField)} }
 
 // addForms adds the words of the decoded forms of line. respelled says that those of the first form are present.
 func (s *scratch) addForms(line []byte, respelled bool) {
@@ -114,7 +116,7 @@ func (s *scratch) addForms(line []byte, respelled bool) {
 }
 
 // index computes the summary and the Bloom filter of c's lines, and counts the lines in c.To.
-func (c *chunk) index(s *scratch, timeField string) {
+func (c *chunk) index(s *scratch) {
 	s.set.reset()
 	words.Each(c.lines, s.set.add)
 	escapes := bytes.IndexByte(c.lines, '\\') >= 0
@@ -134,29 +136,7 @@ func (c *chunk) index(s *scratch, timeField string) {
 				c.Flags |= Opaque
 			}
 		}
-		t, ok, rivaled := (*jsonl.Origin)(nil).ReadTime(line, timeField)
-		if c.To == 0 {
-			c.Flags |= Dated
-		}
-		if kind := timesearch.KindOf(line, timeField, t, ok, rivaled); kind != timesearch.Dated && kind <= timesearch.Unused {
-			c.Flags = c.Flags&^Dated | Doubtful
-		} else if kind != timesearch.Dated {
-			c.Flags &^= Dated
-		}
-		switch {
-		case !ok && c.To == 0:
-			c.Flags |= Inherits
-		case !ok:
-		case c.Flags&Timed == 0:
-			c.Min, c.Max, c.Last, c.Flags = t, t, t, c.Flags|Timed
-		default:
-			c.Last = t
-			if t.Before(c.Min) {
-				c.Min = t
-			} else if t.After(c.Max) {
-				c.Max = t
-			}
-		}
+		c.addLine(s.times, line, c.To == 0)
 		c.To++
 	}
 	n := s.set.n // the number of distinct words determines the size of the filter

@@ -21,10 +21,11 @@ import (
 )
 
 // lock waits for the lock of file, the open search index of r, and returns the file's current
-// metadata. It returns errSidecarRemoved if the previous holder of the lock removed the file.
-func (r *recordsFile) lock(ctx context.Context, file vfs.File) (vfs.Lock, vfs.Info, error) {
+// metadata. It returns errSidecarRemoved if the previous holder of the lock removed the file. Unless wait is set, it
+// fails with vfs.ErrLocked instead of waiting.
+func (r *recordsFile) lock(ctx context.Context, file vfs.File, wait bool) (vfs.Lock, vfs.Info, error) {
 	lock, err := r.store.FS.Lock(r.Search())
-	for ; errors.Is(err, vfs.ErrLocked); lock, err = r.store.FS.Lock(r.Search()) {
+	for ; wait && errors.Is(err, vfs.ErrLocked); lock, err = r.store.FS.Lock(r.Search()) {
 		select {
 		case <-ctx.Done():
 			return nil, vfs.Info{}, context.Cause(ctx)

@@ -2,6 +2,9 @@
 // file for each records file. For each block of about 1 MiB of lines, the sidecar holds
 // the time bounds and a Bloom filter of the words, so that a query can skip the block.
 //
+// By default, the blocks of a partition have only times. Blocks with words, which a user asks for, come first in
+// a file. A fault in a file without words is never reported: queries read its records, and a writer rebuilds it.
+//
 // The index is derived data. It may be missing, or cover only the start of its records
 // file. docs/reference/format.md specifies the format.
 //
@@ -17,6 +20,9 @@
 //	                          or a damaged first header          blocks, if any
 //	make the header durable   the old header                     use the old blocks     truncates and continues
 //	sync the records          blocks for records that were lost  find that it is stale  rebuilds it
+//
+// To give words to blocks that have only times, an update also removes the file, and copies the blocks that have words
+// to the new one. A crash before those are committed loses them, as in a rebuild.
 package skipindex
 
 import (
@@ -42,6 +48,7 @@ const (
 	headerBytes   = 256
 	maxFieldBytes = 200
 	entryBytes    = 80
+	probesAt      = 69 // the position of Block.probes in an entry
 )
 
 var (
@@ -127,27 +134,6 @@ func readHeader(f io.ReaderAt) (header, error) {
 	}, nil
 }
 
-// Flags describe the lines of a block.
-type Flags uint8
-
-// The flags of a block.
-const (
-	Invalid  Flags = 1 << iota // a line is not valid JSON
-	Opaque                     // a line is damaged or very long, so the block must be read
-	Timed                      // a line has a timestamp
-	Inherits                   // the first line has no timestamp
-	Dated                      // every line has a real timestamp; release 0.2.0 sets neither Dated nor Doubtful
-	Doubtful                   // the time of a line is unreadable, ambiguous or only an implausible number
-)
-
-// Summary describes consecutive lines.
-type Summary struct {
-	Longest  int64 // length of the longest line, without its newline
-	Flags    Flags
-	Min, Max time.Time // the earliest and latest timestamp, if Flags has Timed
-	Last     time.Time // the last timestamp, which a following line without one inherits
-}
-
 // Block describes consecutive lines of one records file.
 type Block struct {
 	From, To      uint64 // the offsets [From, To) of the lines
@@ -163,7 +149,7 @@ type Block struct {
 
 	sum     uint32 // checksum of the lines
 	buckets int    // the size of the block's Bloom filter, in buckets
-	probes  int    // the number of bits that each word sets in the filter
+	probes  int    // the number of bits that each word sets in the filter; 0 if the block has only times
 	// seed is the checksum of the block's entry in the search index file. The checksum of each bucket of the Bloom
 	// filter starts from it, so a bucket that belongs to another block fails its check.
 	seed   uint32
@@ -195,24 +181,38 @@ func (b *Block) encode(base uint64) []byte {
 
 // readBlocks reads the entry of each block from a search index file. base is the first offset of its segment.
 func readBlocks(f io.ReaderAt, h header, base uint64) (blocks []Block, err error) {
-	p := make([]byte, entryBytes)
+	var p, ahead []byte // ahead holds the bytes of the file from the position at
+	buf := make([]byte, entryBytes)
 	timeAt := func(i int) time.Time { return time.Unix(int64(be.Uint64(p[i:])), int64(be.Uint32(p[i+8:]))).UTC() }
 	b := Block{To: base}
 	for at := int64(headerBytes); at != h.end; {
-		if err := readFull(f, p, at); err != nil {
-			return nil, err
+		if len(ahead) < entryBytes {
+			buf = buf[:entryBytes]
+			if len(blocks) > 0 && b.TimesOnly() { // Entries without words lie close together, so read many at once.
+				n := max(min(h.end-at, 64<<10), entryBytes)
+				buf = slices.Grow(buf[:0], int(n))[:n]
+			}
+			if err := readFull(f, buf, at); err != nil {
+				return nil, err
+			}
+			ahead = buf
 		}
+		p = ahead[:entryBytes]
 		b = Block{
 			From: b.To, To: base + be.Uint64(p), Position: b.End, End: int64(be.Uint64(p[8:])),
 			Summary: Summary{Longest: int64(be.Uint64(p[16:])), Min: timeAt(32), Max: timeAt(44), Last: timeAt(56), Flags: Flags(p[68])},
-			sum:     be.Uint32(p[24:]), buckets: int(be.Uint32(p[28:])), probes: int(p[69]), seed: be.Uint32(p[entryBytes-4:]), filter: at + entryBytes,
+			sum:     be.Uint32(p[24:]), buckets: int(be.Uint32(p[28:])), probes: int(p[probesAt]), seed: be.Uint32(p[entryBytes-4:]), filter: at + entryBytes,
 			AllForms: p[70] == 1,
+		}
+		if !b.AllForms && b.Flags&Invalid != 0 {
+			// Releases up to 0.11.0 took a line with two records for one that has the time of the first.
+			b.Flags = b.Flags&^Dated | Doubtful
 		}
 		at = b.filter + int64(b.buckets)*bucketBytes
 		if !sealed(p, 0) || b.To <= b.From || b.End <= b.Position || b.buckets < 1 || b.buckets > maxBuckets || at > h.end {
 			return nil, errDamaged
 		}
-		blocks = append(blocks, b)
+		blocks, ahead = append(blocks, b), ahead[min(len(ahead), entryBytes+b.buckets*bucketBytes):]
 	}
 	return blocks, nil
 }

@@ -20,7 +20,7 @@ import (
 // Index is the result of looking up one query in the search index of a log. That index has one file, a
 // sidecar, for each records file.
 type Index struct {
-	// Blocks are in ascending order. Records without a usable sidecar leave gaps.
+	// Blocks are in ascending order. Records without a usable sidecar leave gaps. The times are those that the query sees.
 	Blocks []Block
 	// Uncovered is the size in bytes of the records that no block describes.
 	Uncovered int64
@@ -30,7 +30,9 @@ type Index struct {
 	OtherTimeField bool
 	OldTimes       bool
 	TimeField      string
-	// Ignored lists the sidecars that are stale, damaged or unreadable.
+	// Words reports that a block has words, which means that a user asked for the search index.
+	Words bool
+	// Ignored lists the sidecars that a user asked for, and that are stale, damaged or unreadable.
 	Ignored []*Problem
 	// Summarized reports that an element of Blocks may describe many adjacent blocks together. Blocks are merged only
 	// where that does not change the result of this lookup.
@@ -53,7 +55,8 @@ func Load(ctx context.Context, log *reader.Log, q Lookup) (*Index, error) {
 	if stored, ok := private.Of(log).Remote().(Stored); ok {
 		return stored.LoadIndex(ctx, q)
 	}
-	within, timeField, need := q.Within, q.Times.Field, q.Need
+	within, timeField, need := q.Within, StoredField(q.Times.Field), q.Need
+	zone := ZoneFor(q.Times.Field)
 	files, err := filesOf(private.Of(log).OS(), log)
 	if err != nil {
 		return nil, nil // reading the records reports err
@@ -66,7 +69,7 @@ func Load(ctx context.Context, log *reader.Log, q Lookup) (*Index, error) {
 		err := r.read(func(s *opened) (err error) {
 			p := prober{file: s.file}
 			for i := 0; i < len(s.blocks) && err == nil; i++ {
-				if b := &s.blocks[i]; b.To > within.From && b.From < within.To {
+				if b := &s.blocks[i]; !b.TimesOnly() && b.To > within.From && b.From < within.To {
 					b.Lacks, err = p.lacks(b, need)
 				}
 			}
@@ -77,6 +80,10 @@ func Load(ctx context.Context, log *reader.Log, q Lookup) (*Index, error) {
 				})
 			}
 			if err == nil {
+				for i := range s.blocks {
+					b := &s.blocks[i]
+					b.Summary, x.Words = b.In(zone), x.Words || !b.TimesOnly()
+				}
 				x.Blocks = append(x.Blocks, s.blocks...)
 				x.Uncovered += max(0, s.records.RecInfo.Size-s.covered())
 				if s.timeField != timeField || s.oldTimes {
@@ -99,8 +106,8 @@ func Load(ctx context.Context, log *reader.Log, q Lookup) (*Index, error) {
 	return x, nil
 }
 
-// Exists reports whether a log has a search index. It costs one stat or one listing of a directory, however
-// many segments there are.
+// Exists reports whether a log has a search index, with or without words. It costs one stat or one listing of a
+// directory, however many segments there are.
 func Exists(log *reader.Log) bool {
 	if !private.Of(log).Location().Can(store.Segments) {
 		_, ok := private.Of(log).Remote().(Stored)
@@ -137,12 +144,15 @@ type Status struct {
 
 // Check compares the whole search index with the records, so it also finds the edits
 // that a query cannot notice. It writes nothing. To correct a wrong sidecar, call
-// [Update] with Options.Verify.
+// [Update] with Options.Verify. Blocks that have only times count as missing.
 func Check(ctx context.Context, log *reader.Log) (status Status, err error) {
 	files, err := filesOf(private.Of(log).OS(), log)
 	for _, r := range files {
 		var covered int64
 		err := r.read(func(s *opened) error {
+			if s.dropTimesOnly() && len(s.blocks) == 0 {
+				return nil
+			}
 			err := s.verify(ctx, true)
 			if err == nil {
 				status.add(s)

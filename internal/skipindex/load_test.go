@@ -12,6 +12,7 @@ import (
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/words"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/reader"
@@ -76,26 +77,31 @@ func TestDamageNeverHidesAWord(t *testing.T) {
 	require.Equal(t, errDamaged.Error(), update(t, path, Options{}).Rebuilt)
 }
 
-var updateGolden = flag.Bool("update", false, "rewrite the golden sidecar")
+var updateGolden = flag.Bool("update", false, "write the golden sidecars that are missing")
 
 // TestGolden fails if the same records give another sidecar. Such a change needs a new
 // version, because old sidecars would hide records.
 func TestGolden(t *testing.T) {
-	const golden = "../../testdata/search-v2-forms/app.jsonl"
+	const golden = "../../testdata/search-v2-zones/app.jsonl"
 	records, err := os.ReadFile(golden)
 	require.NoError(t, err)
 	path := filepath.Join(t.TempDir(), "app.jsonl")
 	require.NoError(t, os.WriteFile(path, records, 0o644))
 	update(t, path, Options{})
-	got, err := os.ReadFile(path + filename.SearchExt)
+	requireGolden(t, golden+filename.SearchExt, path+filename.SearchExt)
+}
+
+// requireGolden compares the sidecar at path with a golden one.
+func requireGolden(t *testing.T, golden, path string) {
+	got, err := os.ReadFile(path)
 	require.NoError(t, err)
 	clear(got[12:16]) // the version of Unicode
 	clear(got[32:48]) // the time and inode of the copy
 	seal(got[:headerBytes], 0)
-	if *updateGolden {
-		require.NoError(t, os.WriteFile(golden+filename.SearchExt, got, 0o644))
+	if _, err := os.Stat(golden); err != nil && *updateGolden {
+		require.NoError(t, os.WriteFile(golden, got, 0o644))
 	}
-	want, err := os.ReadFile(golden + filename.SearchExt)
+	want, err := os.ReadFile(golden)
 	require.NoError(t, err)
 	require.Equal(t, want, got)
 }
@@ -139,6 +145,21 @@ func TestSidecarWithoutForms(t *testing.T) {
 	require.False(t, lacks(name))
 	require.True(t, lacks(words.InAnyForm(absent)))
 	require.Empty(t, update(t, path, Options{}).Rebuilt)
+}
+
+// The golden sidecar does not say whether its timestamps have a zone, so its bounds must cover both readings.
+func TestSidecarWithoutZoneFlags(t *testing.T) {
+	log := openLog(t, copyGolden(t, "search-v2-forms"))
+	first := func(zone *time.Location) Block {
+		x, err := Load(t.Context(), log, Lookup{Within: reader.Span{To: noNext}, Times: reader.TimeRange{Field: jsonl.WithZone("", zone)}})
+		require.NoError(t, err)
+		require.False(t, x.OtherTimeField)
+		return x.Blocks[0]
+	}
+	want := first(time.UTC)
+	require.Equal(t, Timed, want.Flags&(Timed|zoneFlags))
+	want.Min, want.Margin = want.Min.Add(-time.Hour), time.Hour
+	require.Equal(t, want, first(time.FixedZone("", 3600)))
 }
 
 func TestOldTimes(t *testing.T) {

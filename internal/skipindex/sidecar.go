@@ -7,6 +7,7 @@ import (
 	"hash/crc32"
 	"io"
 	"io/fs"
+	"slices"
 
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/segment"
@@ -28,12 +29,24 @@ func (s *opened) covered() int64 {
 	return s.blocks[len(s.blocks)-1].End
 }
 
+// dropTimesOnly forgets the blocks from the first one without words, and reports whether there were any.
+func (s *opened) dropTimesOnly() bool {
+	i := slices.IndexFunc(s.blocks, func(b Block) bool { return b.TimesOnly() })
+	if i >= 0 {
+		s.end, s.blocks = s.blocks[i].filter-entryBytes, s.blocks[:i]
+	}
+	return i >= 0
+}
+
 // read opens the search index file of r and passes it to use. The error is a [*Problem] if that file is
-// unusable or use fails. It matches fs.ErrNotExist if that file or the records file is missing.
+// unusable or use fails. It matches fs.ErrNotExist if that file or the records file is missing, and in place of a problem
+// with a file that no user asked for.
 func (r *recordsFile) read(use func(*opened) error) (err error) {
 	file, info, err := vfs.OpenRegular(r.store.FS, r.Search())
 	if errors.Is(err, fs.ErrNotExist) {
 		return err
+	} else if err != nil && !r.store.Local.Plain {
+		return fs.ErrNotExist
 	} else if err != nil {
 		if e, ok := errors.AsType[*fs.PathError](err); ok {
 			err = e.Err
@@ -54,7 +67,9 @@ func (r *recordsFile) read(use func(*opened) error) (err error) {
 	if err == nil {
 		err = use(s)
 	}
-	if err != nil {
+	if err != nil && !r.requested(file) {
+		return fs.ErrNotExist
+	} else if err != nil {
 		return &Problem{r.Search(), err}
 	}
 	return nil

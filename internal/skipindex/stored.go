@@ -17,16 +17,16 @@ type Stored interface {
 }
 
 // Build returns the content of a search index file for lines that never change, and a summary of all the
-// lines. The first line has the offset base.
+// lines. The first line has the offset base. timeField is a result of [StoredField].
 func Build(ctx context.Context, lines []byte, base uint64, timeField string) (sidecar []byte, all Summary, err error) {
 	sidecar = make([]byte, headerBytes)
-	var work scratch
+	work := newScratch(timeField)
 	next := base
 	for c := range split(ctx, bytes.NewReader(lines), 0, int64(len(lines)), BlockBytes, false) {
 		if c.err != nil {
 			return nil, all, c.err
 		}
-		c.index(&work, timeField)
+		c.index(work)
 		if next == base {
 			all = c.Summary
 		}
@@ -41,7 +41,7 @@ func Build(ctx context.Context, lines []byte, base uint64, timeField string) (si
 }
 
 // Probe returns the blocks of a search index file that [Build] made, and sets Lacks on those
-// that cannot satisfy need.
+// that cannot satisfy need. Their summaries are as stored.
 func Probe(sidecar []byte, base uint64, need *words.Need) ([]Block, error) {
 	p := prober{file: bytes.NewReader(sidecar)}
 	head, err := readHeader(p.file)
@@ -55,25 +55,11 @@ func Probe(sidecar []byte, base uint64, need *words.Need) ([]Block, error) {
 	return blocks, err
 }
 
-// Add extends s by the summary of the following lines. Adding s to itself changes nothing.
-func (s *Summary) Add(next Summary) {
-	if next.Flags&Timed != 0 {
-		if s.Flags&Timed == 0 || next.Min.Before(s.Min) {
-			s.Min = next.Min
-		}
-		if s.Flags&Timed == 0 || next.Max.After(s.Max) {
-			s.Max = next.Max
-		}
-		s.Last = next.Last
-	}
-	s.Longest = max(s.Longest, next.Longest)
-	s.Flags = (s.Flags|next.Flags)&^(Inherits|Dated) | s.Flags&Inherits | s.Flags&next.Flags&Dated
-}
-
 // Decides reports whether s alone answers q, so that the entries of its blocks need not be read. That is
-// so if all records are outside q.Times, or if all are inside and q needs no words.
-func (s *Summary) Decides(q Lookup) bool {
-	if s.Flags&(Dated|Opaque) != Dated {
+// so if all records are outside q.Times, or if all are inside and q needs no words. s is a result of [Summary.In].
+func (s Summary) Decides(q Lookup) bool {
+	// Only the entries show whether the release that built them looked for two records on an invalid line.
+	if s.Flags&(Dated|Doubtful|Opaque|Invalid) != Dated {
 		return false
 	}
 	since, until := q.Times.Since, q.Times.Until
@@ -87,11 +73,14 @@ type summaryJSON struct {
 	Longest int64       `json:"longest"`
 	Flags   Flags       `json:"flags"`
 	Times   [3][2]int64 `json:"times,omitzero"` // Min, Max and Last, in Unix seconds and nanoseconds
+	// Zones holds AllZoned and AllLocal. Releases up to 0.11.0 drop an unknown key when they merge summaries, but would
+	// keep an unknown flag even if it held for only some of the lines.
+	Zones Flags `json:"zones,omitzero"`
 }
 
 // MarshalJSON implements [json.Marshaler].
 func (s Summary) MarshalJSON() ([]byte, error) {
-	stored := summaryJSON{Longest: s.Longest, Flags: s.Flags}
+	stored := summaryJSON{Longest: s.Longest, Flags: s.Flags &^ zoneFlags, Zones: s.Flags & zoneFlags}
 	for i, t := range []time.Time{s.Min, s.Max, s.Last} {
 		if s.Flags&Timed != 0 {
 			stored.Times[i] = [2]int64{t.Unix(), int64(t.Nanosecond())}
@@ -105,6 +94,6 @@ func (s *Summary) UnmarshalJSON(data []byte) error {
 	var stored summaryJSON
 	err := json.Unmarshal(data, &stored)
 	at := func(i int) time.Time { return time.Unix(stored.Times[i][0], stored.Times[i][1]).UTC() }
-	*s = Summary{Longest: stored.Longest, Flags: stored.Flags, Min: at(0), Max: at(1), Last: at(2)}
+	*s = Summary{Longest: stored.Longest, Flags: stored.Flags&^zoneFlags | stored.Zones&zoneFlags, Min: at(0), Max: at(1), Last: at(2)}
 	return err
 }

@@ -1,6 +1,7 @@
 package skipindex
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -65,13 +66,10 @@ func (r *Report) add(s *opened) {
 // Update builds or extends the search index of a partition or a plain file of lines, and
 // removes the sidecars of segments that no longer exist. It may run alongside queries, a
 // writer, a trim and a conversion, and it waits for another Update. A segment that fails
-// does not stop the others. If ctx ends, Update keeps the blocks that are done.
+// does not stop the others. If ctx ends, Update keeps the blocks that are done. It replaces the
+// blocks that have only times.
 func Update(ctx context.Context, log *reader.Log, opts *Options) (Report, error) {
-	u := &updater{Options: *cmp.Or(opts, &Options{}), ctx: ctx, log: log}
-	u.FS, u.BlockBytes = cmp.Or(u.FS, private.Of(log).OS()), cmp.Or(u.BlockBytes, BlockBytes)
-	if u.Workers <= 0 {
-		u.Workers = min(runtime.GOMAXPROCS(0), 4) // each one holds up to about 20 MiB
-	}
+	u := newUpdater(ctx, log, *cmp.Or(opts, &Options{}))
 	if len(u.TimeField) > maxFieldBytes {
 		return Report{}, fmt.Errorf("%s: the name of the time field, with its layout, is longer than %d bytes", log.Path(), maxFieldBytes)
 	}
@@ -94,10 +92,7 @@ func Update(ctx context.Context, log *reader.Log, opts *Options) (Report, error)
 		sizes[i], u.total = info.Size, u.total+info.Size
 	}
 	for i := range files {
-		failed := u.update(&files[i])
-		for failed == errSidecarRemoved {
-			failed = u.update(&files[i])
-		}
+		failed := u.updateFile(&files[i])
 		if ctx.Err() != nil {
 			return u.report, context.Cause(ctx)
 		}
@@ -135,6 +130,18 @@ type updater struct {
 	log         *reader.Log
 	report      Report
 	done, total int64 // bytes of records in the finished files, and in all files
+
+	times *TimesOptions // nil unless the update adds only times
+	spent int64         // the bytes of records that it has indexed
+}
+
+func newUpdater(ctx context.Context, log *reader.Log, opts Options) *updater {
+	u := &updater{Options: opts, ctx: ctx, log: log}
+	u.FS, u.BlockBytes, u.TimeField = cmp.Or(u.FS, private.Of(log).OS()), cmp.Or(u.BlockBytes, BlockBytes), StoredField(u.TimeField)
+	if u.Workers <= 0 {
+		u.Workers = min(runtime.GOMAXPROCS(0), 4) // each one holds up to about 20 MiB
+	}
+	return u
 }
 
 func (u *updater) progress(position int64) {
@@ -146,8 +153,17 @@ func (u *updater) progress(position int64) {
 // errSidecarRemoved reports that a search index file was removed during its update, which must then start again.
 var errSidecarRemoved = errors.New("the sidecar was removed")
 
-// update brings the sidecar of one records file up to date.
-func (u *updater) update(r *recordsFile) (err error) {
+// updateFile brings the sidecar of one records file up to date.
+func (u *updater) updateFile(r *recordsFile) error {
+	for {
+		if err := u.update(r, nil); err != errSidecarRemoved {
+			return err
+		}
+	}
+}
+
+// update is one attempt of updateFile. old, if not nil, is a removed sidecar whose blocks a new one starts with.
+func (u *updater) update(r *recordsFile, old *opened) (err error) {
 	closing := func(c io.Closer) {
 		if closeErr := c.Close(); err == nil {
 			err = closeErr
@@ -160,13 +176,19 @@ func (u *updater) update(r *recordsFile) (err error) {
 	}
 	if info, err := fsys.Lstat(path); err == nil && !info.Mode.IsRegular() {
 		return &fs.PathError{Op: "open", Path: path, Err: vfs.ErrNotRegular}
+	} else if err != nil && u.times != nil {
+		if records, err := r.store.Stat(r.Pair); err != nil {
+			return err
+		} else if u.overBudget(records.Size) {
+			return errOverBudget
+		}
 	}
 	file, err := vfs.Like(fsys, r.Records, r.Compressed()).Open(path, os.O_RDWR|os.O_CREATE, 0)
 	if err != nil {
 		return err
 	}
 	defer closing(file)
-	lock, info, err := r.lock(u.ctx, file)
+	lock, info, err := r.lock(u.ctx, file, u.times == nil)
 	if err != nil {
 		return err
 	}
@@ -181,13 +203,23 @@ func (u *updater) update(r *recordsFile) (err error) {
 	if info.Size == 0 {
 		s.header = header{end: headerBytes, timeField: u.TimeField}
 		_, err = file.WriteAt(s.header.encode(), 0)
+		if err == nil && old != nil {
+			err = s.copyBlocks(old)
+		}
 	} else if reason := u.reuse(r, s, info); u.ctx.Err() != nil {
 		return context.Cause(u.ctx)
+	} else if reason != nil && u.times != nil && r.requested(file) {
+		return nil // Queries tell the user to rebuild it, with its words.
 	} else if reason != nil {
 		// Queries that have the old file open can finish with it.
-		u.report.Rebuilt = cmp.Or(u.report.Rebuilt, reason.Error())
+		if reason != errTimesOnly {
+			u.report.Rebuilt = cmp.Or(u.report.Rebuilt, reason.Error())
+		}
 		if err := r.removeSidecar(); err != nil {
 			return err
+		}
+		if reason == errTimesOnly && len(s.blocks) > 0 {
+			return u.update(r, s)
 		}
 		return errSidecarRemoved
 	} else if info.Size > s.end {
@@ -200,7 +232,31 @@ func (u *updater) update(r *recordsFile) (err error) {
 	return err
 }
 
-// reuse reads an existing search index file into s. An error is the reason why the file must be rebuilt.
+// copyBlocks commits the blocks of old to s, which has none.
+func (s *opened) copyBlocks(old *opened) error {
+	blocks := io.NewSectionReader(old.file, headerBytes, old.end-headerBytes)
+	if _, err := io.Copy(io.NewOffsetWriter(s.file, headerBytes), blocks); err != nil {
+		return err
+	}
+	return s.commit(old.header, old.blocks)
+}
+
+// commit adds blocks, which have been written, to the file of s, and replaces its header.
+func (s *opened) commit(head header, blocks []Block) error {
+	if err := s.file.Sync(); err != nil {
+		return err
+	}
+	if _, err := s.file.WriteAt(head.encode(), 0); err != nil {
+		return err
+	}
+	s.header, s.blocks = head, append(s.blocks, blocks...)
+	return nil
+}
+
+var errTimesOnly = errors.New("some of its blocks had no words")
+
+// reuse reads an existing search index file into s. An error is the reason why the file must be rebuilt. After
+// errTimesOnly, s has the blocks that can be kept.
 func (u *updater) reuse(r *recordsFile, s *opened, info vfs.Info) (err error) {
 	// Each update of a growing file can add a short block. spareBlocks is how many extra blocks are
 	// tolerated before a rebuild.
@@ -211,12 +267,15 @@ func (u *updater) reuse(r *recordsFile, s *opened, info vfs.Info) (err error) {
 		wider |= info.Mode.Perm() &^ (records.Mode.Perm() << 3) & 0o040
 	}
 	s.header, s.blocks, err = r.readSidecar(s.file, s.records)
+	timesOnly := u.times == nil && s.dropTimesOnly()
 	switch {
 	case err != nil:
 		return err
+	case timesOnly && len(s.blocks) == 0:
+		return errTimesOnly
 	case s.oldTimes:
 		return errors.New("an earlier release built it, which read timestamps differently")
-	case LacksForms(s.blocks):
+	case u.times == nil && LacksForms(s.blocks):
 		return errors.New("an earlier release built it, which left out words that are escaped twice")
 	case s.timeField != u.TimeField:
 		return errors.New("it was built for another time field")
@@ -224,18 +283,24 @@ func (u *updater) reuse(r *recordsFile, s *opened, info vfs.Info) (err error) {
 		return errors.New("its permissions were wider than those of the records")
 	case int64(len(s.blocks)) > 3*s.covered()/int64(u.BlockBytes)+spareBlocks:
 		return errors.New("it had many short blocks")
-	case u.WholeBlocks && !u.Verify:
-		return nil
+	case !u.WholeBlocks || u.Verify:
+		err = s.verify(u.ctx, u.Verify)
 	}
-	return s.verify(u.ctx, u.Verify)
+	if err == nil && timesOnly {
+		return errTimesOnly
+	}
+	return err
 }
 
-// intact reports whether the records [from, to) match the log's checksums. If they do not, their words and times are
+// intact reports whether the records of c have no NUL and match the log's checksums. Otherwise their words and times are
 // not the original ones, so a query must read the block and report the damage.
-func (u *updater) intact(from, to uint64) bool {
+func (u *updater) intact(c *chunk) bool {
+	if u.times != nil && bytes.IndexByte(c.lines, 0) >= 0 { // The validation of a block with words finds a NUL.
+		return false
+	}
 	// A cancellation must not be stored as damage.
 	log := u.log.View(context.WithoutCancel(u.ctx), reader.ViewOptions{OnMismatch: reader.MismatchWarn, SkipLarge: func(reader.Damage) error { return nil }})
-	for lines, err := range log.Blocks(from, to) {
+	for lines, err := range log.Blocks(c.From, c.To) {
 		if err != nil || lines.Changed {
 			return false
 		}
@@ -250,6 +315,10 @@ func (u *updater) extend(r *recordsFile, s *opened) error {
 	if err != nil || to <= s.covered() {
 		return err
 	}
+	if u.overBudget(to - s.covered()) {
+		return errOverBudget
+	}
+	u.spent += to - s.covered()
 	next, end, pending := r.Base, s.end, []Block(nil)
 	if len(s.blocks) > 0 {
 		next = s.blocks[len(s.blocks)-1].To
@@ -259,27 +328,28 @@ func (u *updater) extend(r *recordsFile, s *opened) error {
 			return nil
 		}
 		head := header{end: end, stamp: r.stamp(s.records.RecInfo), timeField: s.timeField}
-		if err := s.file.Sync(); err != nil {
-			return err
-		}
-		if _, err := s.file.WriteAt(head.encode(), 0); err != nil {
+		if err := s.commit(head, pending); err != nil {
 			return err
 		}
 		u.report.Added += next - pending[0].From
-		s.header, s.blocks, pending = head, append(s.blocks, pending...), nil
+		pending = nil
 		return nil
 	}
 
 	idle := make(chan *scratch, u.Workers)
 	for range u.Workers {
-		idle <- new(scratch)
+		idle <- newScratch(u.TimeField)
 	}
 	input := split(u.ctx, s.records.Rec, s.covered(), to, u.BlockBytes, u.WholeBlocks && r.next == noNext)
 	for result := range inorder.EachN(u.ctx, u.Workers, input, func(_ context.Context, c *chunk, result **chunk) {
 		*result = c
 		if c.err == nil {
 			work := <-idle
-			c.index(work, u.TimeField)
+			if u.times != nil {
+				c.indexTimes(work.times)
+			} else {
+				c.index(work)
+			}
 			idle <- work
 		}
 	}) {
@@ -289,7 +359,7 @@ func (u *updater) extend(r *recordsFile, s *opened) error {
 			// Offsets are counted here by newlines, but queries take them from the offset index.
 			if at, err := index.Entry(s.records.Idx, c.To-r.Base); err != nil || at != c.End || c.To > r.next {
 				c.err = fmt.Errorf("the records after offset %d do not match their offset index; run 'jlq verify'", c.From)
-			} else if !u.intact(c.From, c.To) {
+			} else if !u.isFresh(c.From) && !u.intact(c) {
 				c.Flags |= Opaque
 			}
 		}

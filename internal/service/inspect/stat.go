@@ -12,6 +12,7 @@ import (
 
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/integrity"
+	"example.com/jlq/internal/skipindex"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/segment"
@@ -323,12 +324,7 @@ func describe(ctx context.Context, loc store.Location, log *reader.Log, info rea
 			Compressed: s.Compressed, StoredBytes: s.StoredBytes,
 		})
 	}
-	for _, pair := range private.Of(log).Files() {
-		// Queries report a search index that cannot be read, and work without it.
-		if file, err := loc.FS().Stat(pair.Search()); err == nil {
-			l.SearchBytes += file.Size
-		}
-	}
+	l.SearchBytes = skipindex.RequestedBytes(loc.FS(), log)
 	l.Bytes, l.IndexBytes, l.LastAppend = totalOf(info.Segments)
 	l.Compression = compressionOf(Partition{Log: l})
 	return l
