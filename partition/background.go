@@ -16,6 +16,7 @@ type background struct {
 	// These jobs have work left after stop. Each is nil if it does not run.
 	retainer *retainer
 	indexer  *indexer
+	times    *timeKeeper
 }
 
 // start runs job in a goroutine. job must return soon after its context ends.
@@ -40,6 +41,9 @@ func (b *background) finish() {
 	// Indexing comes first, because uncompressed segments are faster to read.
 	if b.indexer != nil {
 		b.indexer.finish()
+	}
+	if b.times != nil {
+		b.times.finish()
 	}
 	if r := b.retainer; r != nil && r.compressor != nil && r.started {
 		r.compressor.finish()

@@ -490,10 +490,8 @@ func (t *target) finishErasures(ctx context.Context, list *erasure.List) error {
 	if err := list.Finished().Save(t.loc, t.opts.Mode.Perm()); err != nil {
 		return err
 	}
-	if searchable {
-		if err := t.rebuildSearchIndex(ctx, affected, timeField); err != nil {
-			t.warn(fmt.Sprintf("the erasure is complete, but the search index is not: %v; run 'jlq index --search %s'", err, human.ShellPath(t.local.Path)))
-		}
+	if err := t.rebuildSearchIndex(ctx, affected, timeField, searchable); err != nil {
+		t.warn(fmt.Sprintf("the erasure is complete, but the search index is not: %v; run 'jlq index --search %s'", err, human.ShellPath(t.local.Path)))
 	}
 	return nil
 }

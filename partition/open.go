@@ -142,6 +142,11 @@ func (p *Partition) openFiles(lockWaiter *handoff) error {
 	p.owner.live = live
 	p.owner.log = p.log
 
+	b := &p.background
+	if t.keepsTimes() && !t.opts.SearchIndex {
+		b.times = newTimeKeeper(t, live, r.active.End())
+	}
+
 	// Start the signer and the writer.
 	renewal := merkle.Never
 	if s := p.audit.signing; s != nil {
@@ -166,7 +171,6 @@ func (p *Partition) openFiles(lockWaiter *handoff) error {
 	p.trimmer.live = live
 
 	// Start the background jobs.
-	b := &p.background
 	if renewal != merkle.Never {
 		b.start(func(ctx context.Context) { p.audit.renewWhileIdle(ctx, w, renewal) })
 	}
@@ -181,6 +185,9 @@ func (p *Partition) openFiles(lockWaiter *handoff) error {
 		b.indexer = &indexer{target: t, live: live, stats: &p.stats}
 		b.indexer.lastEnd = b.indexer.logEnd()
 		b.start(b.indexer.run)
+	}
+	if b.times != nil {
+		b.start(b.times.run)
 	}
 	return nil
 }

@@ -91,6 +91,10 @@ type Options struct {
 	// the end stay unindexed until more records follow. Close releases the lock and then
 	// indexes for up to two seconds; later writers continue any remaining work. Logger and
 	// [Partition.Stats] report errors. It also works for a plain file.
+	//
+	// Without it, a partition of 16 MiB or more keeps only the earliest and latest time of each
+	// block, for searches by time. Close releases the lock and then stores those of the records
+	// that this writer has appended.
 	SearchIndex bool
 
 	// SigningKey signs the records of an audit log: within a second of an append, and
@@ -206,6 +210,8 @@ type Options struct {
 
 	// batch is the maximum size of a batch in bytes, for tests. 0 means 4 MiB.
 	batch int64
+	// timesAnyFS, for tests, keeps the times of blocks on any file system.
+	timesAnyFS bool
 }
 
 // withDefaults returns a copy of o with FS and Logger set.

@@ -226,7 +226,8 @@ func (p *Partition) Sync() error {
 
 // Close syncs all records, closes the files and releases the lock. With the key of an audit
 // log, it signs that the log was closed cleanly. Followers end with [fs.ErrClosed], which a second
-// Close also returns.
+// Close also returns. After it has released the lock, it stores the times of the new blocks of a
+// large partition; see [Options.SearchIndex].
 func (p *Partition) Close() error {
 	if p.closed.Swap(true) {
 		return errClosed

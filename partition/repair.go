@@ -372,9 +372,9 @@ func isDamagedTopic(err error) bool {
 }
 
 // repairSearch adds the stale or damaged files of the search index to report, and rebuilds them if
-// execute is set.
+// execute is set. It leaves those that have only times to the next writer.
 func repairSearch(ctx context.Context, t *target, execute bool, report *RepairReport) (err error) {
-	if searchable, err := t.hasSearchIndex(); !searchable {
+	if _, searchable, err := t.searchSettings(); !searchable || err != nil {
 		return err
 	}
 	log, err := reader.Open(t.local.Path, t.opts.storedReader())
@@ -435,8 +435,8 @@ func (t *target) repairFrom(ctx context.Context, from store.Location, how Repair
 	if err == nil && len(result.Left) == 0 && (how.Execute || len(changed) == 0) {
 		err = t.repairDerived(ctx, how.Execute, &report)
 	}
-	if err == nil && how.Execute && searchable && len(changed) > 0 && len(report.Left) == 0 {
-		if err := t.rebuildSearchIndex(ctx, changed, timeField); err != nil {
+	if err == nil && how.Execute && len(changed) > 0 && len(report.Left) == 0 {
+		if err := t.rebuildSearchIndex(ctx, changed, timeField, searchable); err != nil {
 			t.warn(fmt.Sprintf("the records are restored, but the search index is not: %v; run 'jlq index --search %s'", err, human.ShellPath(t.local.Path)))
 		}
 	}

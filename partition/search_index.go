@@ -142,19 +142,19 @@ func (x *indexer) finish() {
 	}
 }
 
-// searchSettings reports whether the log has a search index, and for which time field.
+// searchSettings reports whether the log has a search index with words, and for which time field.
 func (t *target) searchSettings() (timeField string, searchable bool, err error) {
-	if searchable, err = t.hasSearchIndex(); !searchable {
+	if exists, err := t.hasSearchIndex(); !exists {
 		return "", false, err
 	}
 	log, err := reader.Open(t.local.Path, t.opts.storedReader())
 	if err != nil {
 		return "", false, err
 	}
-	return skipindex.TimeField(t.opts.FS, log), true, log.Close()
+	return skipindex.TimeField(t.opts.FS, log), skipindex.RequestedBytes(t.opts.FS, log) > 0, log.Close()
 }
 
-// hasSearchIndex reports whether any segment has a search index.
+// hasSearchIndex reports whether any segment has a search index, with or without words.
 func (t *target) hasSearchIndex() (bool, error) {
 	if !vfs.IsOS(t.opts.FS) { // queries use a search index only on the real file system
 		return false, nil
@@ -163,14 +163,22 @@ func (t *target) hasSearchIndex() (bool, error) {
 	return slices.ContainsFunc(names, func(name string) bool { return filename.Classify(name).Kind == filename.Search }), err
 }
 
-// rebuildSearchIndex builds the search index of the given segments, and reads no other.
-func (t *target) rebuildSearchIndex(ctx context.Context, segments []affectedSegment, timeField string) error {
+// rebuildSearchIndex builds the search index of the given segments, and reads no other. Without words, it stores only
+// their times, and never fails.
+func (t *target) rebuildSearchIndex(ctx context.Context, segments []affectedSegment, timeField string, words bool) error {
+	affected := func(base uint64) bool {
+		return slices.ContainsFunc(segments, func(s affectedSegment) bool { return s.Base == base })
+	}
+	if !words {
+		if t.keepsTimes() {
+			t.updateTimes(ctx, skipindex.TimesOptions{Only: affected})
+		}
+		return nil
+	}
 	log, err := reader.Open(t.local.Path, t.opts.storedReader())
 	if err != nil {
 		return err
 	}
-	_, err = skipindex.Update(ctx, log, &skipindex.Options{TimeField: timeField, Workers: 1, FS: t.opts.FS, Only: func(base uint64) bool {
-		return slices.ContainsFunc(segments, func(s affectedSegment) bool { return s.Base == base })
-	}})
+	_, err = skipindex.Update(ctx, log, &skipindex.Options{TimeField: timeField, Workers: 1, FS: t.opts.FS, Only: affected})
 	return errors.Join(err, log.Close())
 }

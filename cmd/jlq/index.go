@@ -46,6 +46,9 @@ FILE.search, or beside each segment, and it can be built while a writer is runni
 have writers maintain it, run 'jlq config --search-index LOG' or pass --search-index to
 append. Their index omits up to 2 MiB at the end, which queries read in full.
 
+Without --search, the writer of a partition of 16 MiB or more keeps only the times of its
+blocks, in the same files. --search adds the words, and --check counts only blocks with words.
+
 --check compares the index with the records and changes nothing. The exit code is 0 if the
 index is correct and complete, 1 if it is missing, outdated or lacks lines, and 5 if it
 is wrong.

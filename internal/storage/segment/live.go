@@ -21,6 +21,7 @@ type Live struct {
 	tailCache tailCache
 	tail      tail
 	wake      waitList
+	onPublish func(from, to int64) // may be nil
 }
 
 // tail holds the positions of the records that are not in the index file yet.
@@ -51,6 +52,10 @@ func (l *Live) Base() uint64 { return l.base.Load() }
 
 // SetCacheSize sets the memory limit of the cache of recent lines. Call it before the first append.
 func (l *Live) SetCacheSize(bytes int) { l.tailCache.init(int64(bytes)) }
+
+// OnPublish makes the writer call f with the byte range of the records that it has added to the index file of the active
+// segment. f must not block. Call OnPublish before the first append.
+func (l *Live) OnPublish(f func(from, to int64)) { l.onPublish = f }
 
 // Next returns the offset after the last record that readers in this process may read.
 func (l *Live) Next() uint64 { return l.next.Load() }
@@ -210,6 +215,9 @@ func (l *Live) SetPublished(n int) {
 	l.published.Add(uint64(n))
 	l.tail.mu.Lock()
 	defer l.tail.mu.Unlock()
+	if l.onPublish != nil && n > 0 {
+		l.onPublish(l.tail.positions[0], l.tail.positions[n])
+	}
 	l.tail.first += uint64(n)
 	kept := copy(l.tail.positions, l.tail.positions[n:])
 	l.tail.positions = l.tail.positions[:kept]
