@@ -122,6 +122,12 @@ func (d dataset) variable(tb testing.TB, name string) string {
 		return d.file(tb)
 	case "partition":
 		return d.partition(tb)
+	case "parquet":
+		return d.get(tb, d.name(name), func(path string) {
+			const columns = "{ts: 'TIMESTAMP', level: 'VARCHAR', msg: 'VARCHAR', amount: 'DOUBLE', trace: 'VARCHAR'}"
+			sql := fmt.Sprintf("COPY (FROM read_ndjson(%s, columns = %s)) TO %s (FORMAT parquet)", sqlString(d.file(tb)), columns, sqlString(path))
+			mustRun(tb, "duckdb", "-no-init", "-c", sql)
+		})
 	case "unconsumed": // the partition without the groups of earlier commands
 		path := filepath.Join(string(d.fixtures), d.name(name))
 		require.NoError(tb, linkFiles(d.partition(tb), path))
