@@ -109,7 +109,7 @@ func (k *timeKeeper) run(ctx context.Context) {
 // and takes no slot, because another partition may hold that for a long time.
 func (k *timeKeeper) finish() {
 	if k.due.Load() || k.live.Base() != k.base {
-		k.update(context.Background(), false, 0)
+		k.update(context.Background(), false, 2)
 	}
 }
 

@@ -341,7 +341,8 @@ func (u *updater) extend(r *recordsFile, s *opened) error {
 		idle <- newScratch(u.TimeField)
 	}
 	input := split(u.ctx, s.records.Rec, s.covered(), to, u.BlockBytes, u.WholeBlocks && r.next == noNext)
-	for result := range inorder.EachN(u.ctx, u.Workers, input, func(_ context.Context, c *chunk, result **chunk) {
+	// A cancellation ends the input. The chunks that were read are still stored, and return to their pool.
+	for result := range inorder.EachN(context.WithoutCancel(u.ctx), u.Workers, input, func(_ context.Context, c *chunk, result **chunk) {
 		*result = c
 		if c.err == nil {
 			work := <-idle
