@@ -258,5 +258,6 @@ func TestCommandMemory(t *testing.T) {
 		}
 	}
 	compare(constant(smallLog, few), constant(largeLog, many), 5*mib)
-	compare(whole(smallLog, scratchFor(t, smallLog)), whole(largeLog, scratchFor(t, largeLog)), 24*mib)
+	// An append takes about 8 MiB of this for the blocks whose times it stores.
+	compare(whole(smallLog, scratchFor(t, smallLog)), whole(largeLog, scratchFor(t, largeLog)), 30*mib)
 }
