@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"time"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/query"
@@ -16,9 +16,6 @@ import (
 // ErrWarned is matched by the error of a [Run] that has erased nothing, because the selection may not be what was meant.
 // Options.IgnoreWarnings prevents it.
 var ErrWarned = errors.New("nothing was changed")
-
-// zeroAge matches the end of a time such as @-0d.
-var zeroAge = regexp.MustCompile(`(-0[a-z]+|\b0 ?[a-z]+ ago)"?$`)
 
 // refuseSlips rejects the selections that an empty or wrong variable turns into one of every record.
 func (j *job) refuseSlips() error {
@@ -44,7 +41,7 @@ func (j *job) refuseSlips() error {
 		return fmt.Errorf("%w: the filter searches for an empty text, which is in every string", ErrWarned)
 	}
 	for text, t := range compiled.Cutoffs() {
-		if zeroAge.MatchString(text) {
+		if human.EndsInZeroAge(text) {
 			return fmt.Errorf("%w: %s has an age of zero, so it includes the newest records; if you mean that, write @now", ErrWarned, text)
 		}
 		if err := refuseFuture(t); err != nil {

@@ -120,7 +120,7 @@ func TestParseRangeRefuses(t *testing.T) {
 		"@lately:end":            "is not a time",
 		"@lately":                "is not a time",
 		"@-5":                    "is not a duration",
-		"@--5h":                  "is not a duration",
+		"@--5h":                  "want a positive duration",
 		"@-":                     "is not a duration",
 		"@-9999999w":             "is not a duration",
 		"@2026-13-01":            "is not a time",

@@ -13,7 +13,6 @@ import (
 
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/record/filter"
-	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/service/ui"
 )
 
@@ -139,7 +138,7 @@ func (p *params) number(name string, fallback, least, most uint64) uint64 {
 
 func (p *params) duration(name string, fallback, least, most time.Duration) time.Duration {
 	return parsed(p, name, fallback, func(text string) (time.Duration, error) {
-		d, err := jsonl.ParseAge(text)
+		d, err := human.ParseAge(text)
 		if err != nil || d < least || d > most {
 			err = fmt.Errorf("expected a duration such as 30s or 5m, from %s to %s", human.Age(least), human.Age(most))
 		}

@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/private"
-	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/recordfmt"
 	"example.com/jlq/internal/service/render"
 	"example.com/jlq/internal/service/ui"
@@ -250,7 +250,7 @@ func (f *groupingFlags) add(cmd *cobra.Command) {
 		return err
 	}), "by", "count by the values of FIELDS, such as level,user.id (repeatable)")
 	flags.Var(parsed("DURATION", func(text string) (err error) {
-		f.Every, err = jsonl.ParseAge(text)
+		f.Every, err = human.ParseAge(text)
 		if err != nil || f.Every <= 0 {
 			return errors.New("expected a positive duration, such as 30s, 5m, 1h, 1d or 1w")
 		}

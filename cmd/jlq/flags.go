@@ -140,7 +140,7 @@ type watchFlags struct {
 }
 
 func (f *watchFlags) add(cmd *cobra.Command, usage string) {
-	cmd.Flags().DurationVar(&f.interval, "watch", 0, usage+" every `INTERVAL` (such as 1s)")
+	cmd.Flags().Var((*ageFlag)(&f.interval), "watch", usage+" every `INTERVAL` (such as 1s)")
 	cmd.Flags().IntVarP(&f.count, "number", "n", 0, "with --watch, stop after `N` updates")
 }
 

@@ -50,7 +50,7 @@ func (a *app) warnOfCutoff(text string, t time.Time) {
 	}
 	if t.After(time.Now()) {
 		a.report("%s is in the future, so it includes the newest records; 30 days ago is @-30d, and the present is @now", text)
-	} else if regexp.MustCompile(`(-0[a-z]+|\b0 ?[a-z]+ ago)"?$`).MatchString(text) {
+	} else if human.EndsInZeroAge(text) {
 		a.report("%s has an age of zero, so it includes the newest records; for the present, write @now", text)
 	}
 }

@@ -295,7 +295,7 @@ func (f *selectFlags) addTimeSearch(cmd *cobra.Command) {
 	cmd.Flags().Var(parsed("N|DURATION", func(text string) error {
 		if n, err := strconv.ParseUint(text, 10, 32); err == nil && n > 0 {
 			f.slack.Slack, f.slack.SlackTime = n, 0
-		} else if d, err := jsonl.ParseAge(text); err == nil && d > 0 {
+		} else if d, err := human.ParseAge(text); err == nil && d > 0 {
 			f.slack.Slack, f.slack.SlackTime = 0, d
 		} else {
 			return fmt.Errorf("%q is neither a number of records nor a duration, such as 10000 or 5m", text)

@@ -43,12 +43,12 @@ func TestAgeFlag(t *testing.T) {
 	var f ageFlag
 	require.Empty(t, f.String())
 	for text, want := range map[string]time.Duration{
-		"90s": 90 * time.Second, "7d": 7 * 24 * time.Hour, "1d12h": 36 * time.Hour, "50ms": 50 * time.Millisecond,
+		"90s": 90 * time.Second, "7d": 7 * 24 * time.Hour, "1d12h": 36 * time.Hour, "50ms": 50 * time.Millisecond, "1w": 7 * 24 * time.Hour,
 	} {
 		require.NoError(t, f.Set(text))
 		require.Equal(t, want, time.Duration(f), text)
 	}
-	for _, text := range []string{"", "0", "0s", "-1h", "1", "d", "1.5d", "12h1d", "99999d", "9h9"} {
+	for _, text := range []string{"", "0", "0s", "-1h", "1", "d", "1.5.d", "12h1d", "999999d", "9h9"} {
 		require.ErrorContains(t, f.Set(text), text, text)
 	}
 }

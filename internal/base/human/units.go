@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -35,40 +37,62 @@ func Size(n int64) string {
 	return strconv.FormatInt(n, 10) + units[0]
 }
 
-// ParseAge parses a duration in the syntax of [ParseDuration], optionally preceded by a number of days: 90s, 7d,
-// 1d12h. The result is not negative.
+// ParseAge parses a duration such as 90s, 30min, 1.5d or 1w2d3h. It is the syntax of [time.ParseDuration], optionally
+// preceded by weeks and by days of 24 hours. The unit min is m, but cannot be mistaken for months. The result is not negative.
 func ParseAge(text string) (time.Duration, error) {
-	days, rest, found := strings.Cut(text, "d")
-	if !found {
-		days, rest = "0", text
+	rest, negative := strings.CutPrefix(text, "-")
+	if !negative {
+		rest = strings.TrimPrefix(rest, "+")
 	}
-	n, daysErr := strconv.ParseUint(days, 10, 16)
-	d, err := ParseDuration(cmp.Or(rest, "0"))
-	if daysErr != nil || err != nil || text == "" {
-		return 0, fmt.Errorf("%q is not a duration, such as 90s, 30min, 24h or 7d; give months and years in days", text)
-	}
-	d += time.Duration(n) * day
-	if d < 0 {
+	age, ok := parseUnsignedAge(rest)
+	switch {
+	case !ok:
+		return 0, fmt.Errorf("%q is not a duration, such as 90s, 30min, 24h, 7d or 2w; give months and years in days", text)
+	case negative && age != 0:
 		return 0, fmt.Errorf("%q: want a positive duration", text)
 	}
-	return d, nil
+	return age, nil
 }
 
-// ParseDuration is [time.ParseDuration], but also accepts the unit min, which cannot be mistaken for months.
-func ParseDuration(text string) (time.Duration, error) {
+// parseUnsignedAge is [ParseAge] for a text without a sign. It fails if the result would overflow.
+func parseUnsignedAge(text string) (age time.Duration, ok bool) {
+	if text == "" || strings.ContainsAny(text, "+-") {
+		return 0, false
+	}
+	for _, unit := range [...]struct {
+		name  string
+		hours time.Duration
+	}{{"w", 7 * 24}, {"d", 24}} {
+		number, rest, found := strings.Cut(text, unit.name)
+		if !found {
+			continue
+		}
+		asHours, err := time.ParseDuration(number + "h")
+		if err != nil || strings.Trim(number, "0123456789.") != "" || asHours > (math.MaxInt64-age)/unit.hours {
+			return 0, false
+		}
+		age += asHours * unit.hours
+		text = rest
+	}
 	// Only a number may follow the unit. Otherwise 6mins would become 6ms.
-	if before, after, ok := strings.Cut(text, "min"); ok && (after == "" || '0' <= after[0] && after[0] <= '9') {
+	if before, after, found := strings.Cut(text, "min"); found && (after == "" || '0' <= after[0] && after[0] <= '9') {
 		text = before + "m" + after
 	}
-	return time.ParseDuration(text)
+	short, err := time.ParseDuration(cmp.Or(text, "0"))
+	return age + short, err == nil && short <= math.MaxInt64-age
 }
+
+var zeroAge = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(-0[a-z]+|\b0 ?[a-z]+ ago)"?$`) })
+
+// EndsInZeroAge reports whether text ends with a relative time such as -0d or "0 days ago", as after an empty variable.
+func EndsInZeroAge(text string) bool { return zeroAge().MatchString(text) }
 
 // Age is the inverse of [ParseAge].
 func Age(d time.Duration) string {
 	switch {
 	case d == 0:
 		return "0"
-	case d%day == 0 && d/day <= math.MaxUint16:
+	case d%day == 0 && d/day <= math.MaxUint16: // Earlier releases, which read stored ages too, accept no more days.
 		return fmt.Sprintf("%dd", d/day)
 	case d%time.Hour == 0:
 		return fmt.Sprintf("%dh", d/time.Hour)

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/record/jsonl"
 )
 
@@ -34,7 +35,7 @@ func (c conversion) quantity(value []byte) []byte {
 		text = strings.ReplaceAll(text, " ", "")
 		d, err := time.ParseDuration(text) // unlike ParseAge, this accepts a negative duration
 		if err != nil && strings.ContainsAny(text, "wd") {
-			d, err = jsonl.ParseAge(text)
+			d, err = human.ParseAge(text)
 		}
 		if err == nil {
 			return strconv.AppendInt(nil, int64(d), 10)

@@ -182,45 +182,11 @@ func isShortDate(text string, unix time.Time) bool {
 	return yearLast || fitsLayout(text, "060102", "020106", "010206", "060102150405")
 }
 
-// parseAgo subtracts a duration in the syntax of [ParseAge] from now.
+// parseAgo subtracts a duration in the syntax of [human.ParseAge] from now.
 func parseAgo(text string, now time.Time) (time.Time, error) {
-	d, err := ParseAge(text)
+	d, err := human.ParseAge(text)
 	if err != nil {
 		return time.Time{}, err
 	}
 	return now.Add(-d), nil
-}
-
-// ParseAge parses a duration such as 90s, 3h or 1w2d3h. It is [human.ParseDuration] with
-// optional leading weeks and days of 24 hours.
-func ParseAge(text string) (time.Duration, error) {
-	var total time.Duration
-	rest := text
-	wrong := fmt.Errorf("%q is not a duration; use a value such as 3h, 90m or 2d", text)
-	for _, unit := range []struct {
-		name string
-		d    time.Duration
-	}{{"w", 7 * 24 * time.Hour}, {"d", 24 * time.Hour}} {
-		number, after, ok := strings.Cut(rest, unit.name)
-		if !ok {
-			continue
-		}
-		d, err := time.ParseDuration(number + "h")
-		if err != nil || d < 0 || d > 200*365*24*time.Hour/unit.d*time.Hour {
-			return 0, wrong
-		}
-		total += d * (unit.d / time.Hour)
-		rest = after
-	}
-	if rest != "" || text == "" {
-		d, err := human.ParseDuration(rest)
-		if err != nil || d < 0 {
-			return 0, wrong
-		}
-		total += d
-	}
-	if total < 0 {
-		return 0, wrong
-	}
-	return total, nil
 }

@@ -17,7 +17,7 @@ import (
 // Time parses a TIME, with or without the @ of the offset syntax. A duration without
 // a sign means that long before now, as in kubectl and docker. One with a plus sign is refused, because it could mean earlier or later.
 func Time(text string, now time.Time) (time.Time, error) {
-	if age, err := jsonl.ParseAge(text); err == nil && age > 0 {
+	if age, err := human.ParseAge(text); err == nil && age > 0 {
 		if unsigned, plus := strings.CutPrefix(text, "+"); plus {
 			return time.Time{}, fmt.Errorf("%q can mean an earlier or a later time; for %s ago, write -%[2]s; a later time needs a date or a time of day", text, unsigned)
 		}

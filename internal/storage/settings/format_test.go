@@ -40,7 +40,7 @@ var invalidConfigs = map[string]string{
 	`{"max_age":"9d","max_age":"1d"}`: `appears twice`,
 	`{"max_age":30}`:                  `max_age: "30" is not a duration`,
 	`{"max_age":""}`:                  `not a duration`,
-	`{"max_age":"65535d2000000h"}`:    `positive`,
+	`{"max_age":"65535d2000000h"}`:    `not a duration`,
 	`{"keep_bytes":"1.5G"}`:           `not a size`,
 	`{"keep_bytes":"16777217T"}`:      `want 0 to`,
 	`{"keep_records":1e6}`:            `not a number`,
