@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/filter"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/timesearch"
 	"example.com/jlq/query"
@@ -101,6 +103,22 @@ func (s scope) advise(ctx context.Context, refusal error, f *filter.Filter) erro
 		}
 	}
 	return refusal
+}
+
+// checkZones fails if the ranges have a time, and the time of any record depends on a zone that is only assumed. Records
+// outside the ranges count too, because the wrong zone also leaves records out.
+func (p *part) checkZones(ctx context.Context, log *reader.Log) error {
+	check := jsonl.ZoneCheck(p.Times.Field)
+	timed := func(r query.Range) bool { return r.From.Kind == query.AtTime || r.To.Kind == query.AtTime }
+	if check == nil || !slices.ContainsFunc(p.ranges, timed) {
+		return nil
+	}
+	return eachRecord(ctx, log, []erasure.Range{{From: p.trimmed.start, To: math.MaxUint64}}, func(rec reader.Record) error {
+		if err := check(rec.Data); err != nil {
+			return fmt.Errorf("%s: nothing was erased: at offset %d, %w", p.Path, rec.Offset, err)
+		}
+		return nil
+	})
 }
 
 // recordAt returns the span of the only record with the time times.Since, or an empty span if there is none. first is
@@ -194,7 +212,7 @@ func (p *part) checkTimes(ctx context.Context, log *reader.Log, times timesearch
 	if !times.Until.IsZero() {
 		conditions = append(conditions, path+" < @"+times.Until.Format(time.RFC3339Nano))
 	}
-	f, err := filter.Compile(strings.Join(conditions, " && "))
+	f, err := filter.CompileAt(strings.Join(conditions, " && "), time.Now().In(jsonl.ZoneOf(times.Field)))
 	if err != nil {
 		return fmt.Errorf("%w; %w", refusal, err)
 	}

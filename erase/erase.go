@@ -87,6 +87,9 @@ type Options struct {
 // another type, or because of a doubtful time or level. The error then suggests a filter that states the intent,
 // if Run finds one. A string such as "7" is of another type than 7, unless the filter reads it with number().
 //
+// If [time.Local] is not UTC, Run does not assume that it is the zone of a record's time. It fails at a time without a
+// zone, unless opts.Times.Field is FIELD@ZONE for a range, or the filter was compiled with a time in another location.
+//
 // Unless opts.IgnoreWarnings is set, Run fails with [ErrWarned] if the selection looks like a slip: a range with two zero
 // bounds, a search for an empty text, or a cutoff that lies in the future or has an age of zero. It does the same if
 // the search warns that it may have selected the wrong records. The report is then that of a dry run. If it may only

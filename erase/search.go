@@ -79,6 +79,9 @@ func (p *part) search(ctx context.Context) error {
 // searchOffsets reads only the selected records. The list alone cannot tell that they are erased already, because
 // someone may have put an old segment back.
 func (p *part) searchOffsets(ctx context.Context, log *reader.Log) error {
+	if err := p.checkZones(ctx, log); err != nil {
+		return err
+	}
 	source := query.FromLog(log)
 	var wanted erasure.Entry
 	for _, r := range p.ranges {

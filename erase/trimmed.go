@@ -1,6 +1,7 @@
 package erase
 
 import (
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/timesearch"
 	"example.com/jlq/query"
@@ -46,6 +47,9 @@ func (t *trimmed) add(r query.Range, span reader.Span, times timesearch.Range) {
 func (t *trimmed) byTime(record []byte) (selected, certain bool) {
 	certain = !t.unknown
 	for _, times := range t.times {
+		if check := jsonl.ZoneCheck(times.Field); check != nil && check(record) != nil {
+			return false, false
+		}
 		at, kind := times.Classify(record)
 		if kind == timesearch.Dated && times.Holds(at) {
 			return true, true

@@ -52,7 +52,7 @@ type Grouping struct {
 	// Buckets follow the wall clock of Zone, so a day may have 23 or 25 hours. They are
 	// counted from midnight on 1970-01-01, except that whole weeks start on a Monday.
 	Every time.Duration
-	Zone  *time.Location // nil means UTC
+	Zone  *time.Location // nil means time.Local
 
 	// Stats names the fields to summarize in each group, separated by commas, as in "usage.in,usage.out".
 	// A key that contains a comma is written as a path: ."a,b". Strings that hold a number count as numbers.
@@ -134,7 +134,7 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
 	opts := &tally.Options{
-		By: g.By, Stats: summarized, Distinct: g.Distinct, TimeField: scan.Times.Field, Clock: tally.NewClock(g.Every, cmp.Or(g.Zone, time.UTC)),
+		By: g.By, Stats: summarized, Distinct: g.Distinct, TimeField: scan.Times.Field, Clock: tally.NewClock(g.Every, cmp.Or(g.Zone, time.Local)),
 		MaxGroups: cmp.Or(g.MaxGroups, 1_000_000), MaxBytes: cmp.Or(g.MaxBytes, 256<<20), Abort: abort,
 		Workers: cmp.Or(max(0, scan.Workers), runtime.GOMAXPROCS(0)),
 	}

@@ -200,7 +200,7 @@ func (d *decoder) decode(raw io.Reader) error {
 	if s.pipe() && s.consumed.Swap(true) {
 		return errors.New("the stream has already been read; use Source.Spool to query it more than once")
 	}
-	opts := frame.Options{Kind: frame.Kind(s.opts.Framing), KeepPrefixes: s.opts.KeepPrefixes, Stored: !s.pipe(), Origins: true, MaxBytes: s.opts.MaxRecordBytes}
+	opts := frame.Options{Kind: frame.Kind(s.opts.Framing), KeepPrefixes: s.opts.KeepPrefixes, Stored: !s.pipe(), Origins: true, MaxBytes: s.opts.MaxRecordBytes, Zone: s.opts.Zone}
 	opts.Batches = new(otlp.Reader)
 	if q := d.query.searcher(); q != nil && (opts.Kind == frame.Auto || opts.Kind == frame.Logfmt) {
 		opts.Originals = q.Grep.occursIn

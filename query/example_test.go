@@ -67,7 +67,7 @@ func ExampleSource_CountBy() {
 	}
 	defer src.Close()
 
-	counts, err := src.CountBy(context.Background(), nil, &query.Grouping{By: []string{"level"}, Every: time.Hour})
+	counts, err := src.CountBy(context.Background(), nil, &query.Grouping{By: []string{"level"}, Every: time.Hour, Zone: time.UTC})
 	if err != nil {
 		log.Fatal(err)
 	}

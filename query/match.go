@@ -61,7 +61,7 @@ func (f *privateFilter) SetCompiled(compiled *filter.Filter) {
 //
 // A comparison with a number is exact and by value, so .status >= 500 matches "503", and
 // .ms < 5 matches no record without ms. Other values compare as in jq. A missing field is null.
-// Relative times count from now, and a time without a zone is in now's location.
+// Relative times count from now, and a time without a zone, in expr or in a record, is in now's location.
 // "jlq help filter" describes the whole language.
 func CompileFilter(expr string, now time.Time) (*Filter, error) {
 	compiled, err := filter.CompileAt(expr, now)

@@ -134,7 +134,8 @@ func (r *resolver) span(of Range) (reader.Span, error) {
 //
 // TIME is a timestamp, a date, or a relative time such as -3h or yesterday. Relative
 // times count from now. A time without a zone is in now's location.
-// A range that ends before it starts, such as 6:3, is an error.
+// A range that ends before it starts, such as 6:3, is an error. So are the same date at both
+// ends, and an end without a date after a start on another date than today.
 func ParseRange(text string, now time.Time) (Range, error) {
 	r := Range{From: Bound{Kind: AtStart}, To: Bound{Kind: AtEnd}}
 	rest := text
@@ -227,8 +228,12 @@ func (r *Range) parseTimes(text string, now time.Time) error {
 	if t, err := jsonl.ParseMoment(to, now); err == nil {
 		r.To = Bound{Kind: AtTime, Time: t}
 	}
+	if err := jsonl.CheckEnds(from, to, now); err != nil {
+		return err
+	}
 	if r.From.Kind == AtTime && r.To.Kind == AtTime && r.To.Time.Before(r.From.Time) {
-		return fmt.Errorf("the end (%s) is before the start (%s)", r.To.Time.UTC().Format(time.RFC3339), r.From.Time.UTC().Format(time.RFC3339))
+		start, end := r.From.Time.In(now.Location()), r.To.Time.In(now.Location())
+		return &jsonl.EndsError{Reason: fmt.Sprintf("the end (%s) is before the start (%s)", end.Format(time.RFC3339), start.Format(time.RFC3339))}
 	}
 	return nil
 }

@@ -87,11 +87,11 @@ func (k SortKey) reading() (_ reading, field string) {
 }
 
 // append interprets raw, a JSON value other than null, as how says, and appends its sort key to dst. It appends nothing
-// if the value cannot be interpreted in that way. how is not asStored.
-func (how reading) append(dst, raw []byte) []byte {
+// if the value cannot be interpreted in that way. how is not asStored. zone reads a time, and may be nil.
+func (how reading) append(dst, raw []byte, zone *jsonl.DefaultZone) []byte {
 	switch how {
 	case asTime:
-		if t, ok := jsonl.ValueTime(raw); ok {
+		if t, ok := zone.ValueTime(raw); ok {
 			return appendTimeOrder(dst, t)
 		}
 	default:
@@ -113,6 +113,7 @@ type keyReader struct {
 	columns   []keyColumn
 	fields    filter.Fields
 	timeField string
+	zone      *jsonl.DefaultZone // that of timeField
 	key       []byte
 }
 
@@ -130,7 +131,7 @@ type keyColumn struct {
 }
 
 func newKeyReader(keys []SortKey, timeField string) (_ *keyReader, err error) {
-	k := &keyReader{timeField: timeField}
+	k := &keyReader{timeField: timeField, zone: jsonl.NewDefaultZone(jsonl.ZoneOf(timeField))}
 	for _, key := range keys {
 		how, field := key.reading()
 		c := keyColumn{name: field, descending: key.Descending, detected: field == "" || field == filter.LevelField, how: how, field: -1}
@@ -174,7 +175,7 @@ func (k *keyReader) read(rec *Record, checked bool) error {
 			case c.how == asStored:
 				k.key, c.held = filter.AppendSortOrder(k.key, c.value)
 			default:
-				k.key, c.rivaled = c.how.append(k.key, c.value), c.detected && k.fields.RivalLevel
+				k.key, c.rivaled = c.how.append(k.key, c.value, k.zone), c.detected && k.fields.RivalLevel
 			}
 		}
 		c.unread = nil
@@ -317,7 +318,7 @@ func (p *keyProfile) classify(raw, rec []byte) {
 	var scratch [96]byte
 	p.previous = append(p.previous[:0], raw...)
 	p.how = asDuration
-	for p.how < asLevel && (p.how == asVersion && !filter.SuggestsVersion(raw) || len(p.how.append(scratch[:0], raw)) == 0) {
+	for p.how < asLevel && (p.how == asVersion && !filter.SuggestsVersion(raw) || len(p.how.append(scratch[:0], raw, nil)) == 0) {
 		p.how++
 	}
 	if p.how == asLevel && !bytes.Equal(jsonl.Detect(rec).RawLevel, raw) {

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
@@ -47,6 +48,9 @@ type Options struct {
 	// KeepPrefixes reads input that is detected as [Prefixed] or [CRI] as [Lines], so
 	// that a text search also covers the prefixes.
 	KeepPrefixes bool
+
+	// Zone is the zone of a time without one in a line's prefix. Nil means [time.Local].
+	Zone *time.Location
 }
 
 // Source is a log, topic, stream or [Union] that can be queried. Any number of queries

@@ -32,6 +32,7 @@ type TimeRange struct {
 	Since, Until time.Time
 
 	// Field names the timestamp field. If it is empty, the field is detected in each record.
+	// A timestamp without a zone is in [time.Local], unless Field is FIELD@ZONE, such as ts@UTC.
 	// [TimeField] adds a layout to it.
 	Field string
 
@@ -172,6 +173,8 @@ func (l *Log) BetweenPositions(ctx context.Context, r *TimeRange) (parts []Stret
 //
 // The errors are those of [Log.OffsetAt]. Records that do not match their checksum count as damaged, unless OnMismatch
 // is set.
+//
+// If [time.Local] is not UTC, TrimOffset fails at a timestamp without a zone, unless r.Field is FIELD@ZONE.
 func (l *Log) TrimOffset(ctx context.Context, r TimeRange) (uint64, error) {
 	l = (*privateLog)(l).WithNotices(cmp.Or(l.opts.OnMismatch, MismatchFail), nil)
 	start, next, err := l.Bounds(ctx)

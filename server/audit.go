@@ -64,7 +64,7 @@ func (s *Server) verifyAudit(c *call) error {
 }
 
 func (s *Server) proof(c *call) error {
-	position := c.offsets("offset", time.Now().UTC())
+	position := c.offsets("offset", time.Now())
 	if !position.Single || !c.has("offset") {
 		c.reject("offset", errors.New("a proof covers one record; pass its offset or ID"))
 	}

@@ -59,7 +59,7 @@ func (s *Server) fetch(c *call) error {
 	if c.choice("on_mismatch", "fail", "warn") == "warn" {
 		onMismatch = reader.MismatchWarn
 	}
-	start := c.offsets("start", time.Now().UTC())
+	start := c.offsets("start", time.Now())
 	to, err := grammar.GroupOffset(start, c.values.Get("start"), reader.TimeRange{})
 	c.reject("start", err)
 	if start.Partition != nil {

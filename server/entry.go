@@ -44,7 +44,7 @@ func newEntry(rec *query.Record, timeField string, truncate int) entry {
 		Message: strings.Clone(prefix(detected.Message, truncate)), Data: string(prefix(rec.Data, truncate)), Truncated: len(rec.Data) > truncate,
 	}
 	e.Checksum = fmt.Sprintf("%08x", crc32.ChecksumIEEE(rec.Data))
-	if timeField == "" {
+	if jsonl.IsDefaultField(timeField) {
 		detected.Time = cmp.Or(detected.Time, rec.Origin.Time)
 	}
 	if year := detected.Time.Year(); year >= 0 && year <= 9999 { // the range of RFC 3339

@@ -193,7 +193,7 @@ func TestCount(t *testing.T) {
 	require.JSONEq(t, `{"count":4}`, f.get("orders/count?level=error"))
 	require.JSONEq(t, `{"count":10,"columns":["level","count"],"groups":[{"level":"info","count":6}],"omitted":1}`, f.get("app/count?by=level&top=1"))
 	require.JSONEq(t, `{"count":10,"columns":["time","count"],"groups":[{"time":"2026-01-02T12:00:00Z","count":6},{"time":"2026-01-02T12:06:00Z","count":4}]}`,
-		f.get("orders/count?every=6m"))
+		f.get("orders/count?every=6m&zone=UTC"))
 	require.JSONEq(t, `{"count":0,"columns":["level","count"],"groups":[]}`, f.get("app/count?by=level&sample=0"))
 	require.JSONEq(t, `{"count":10,"columns":["count","distinct","share"],"groups":[{"count":10,"distinct":2,"share":0.3}]}`, f.get("app/count?distinct=level&share=.n<3"))
 	require.Contains(t, f.get("app/count?stats=n"), `"sum":45`)

@@ -34,8 +34,8 @@ type filterParts struct {
 
 // timeSearch parses the parameters that determine how a time is read and found.
 func (p *params) timeSearch() (now time.Time, search reader.TimeRange) {
-	now = time.Now().In(parsed(p, "zone", time.UTC, grammar.Zone))
-	field := p.field("time_field")
+	now = time.Now().In(parsed(p, "zone", time.Local, grammar.Zone))
+	field := jsonl.WithZone(p.field("time_field"), now.Location())
 	field = parsed(p, "time_layout", field, func(layout string) (string, error) { return reader.TimeField(field, layout) })
 	return now, reader.TimeRange{Field: field, Scan: p.flag("scan")}
 }
@@ -64,13 +64,11 @@ func (p *params) selection() *selection {
 
 	parseTime := func(text string) (time.Time, error) { return grammar.Time(text, q.now) }
 	q.Times.Since, q.Times.Until = parsed(p, "since", time.Time{}, parseTime), parsed(p, "until", time.Time{}, parseTime)
+	p.reject("until", grammar.CheckEnds(q.now, p.values.Get("since"), p.values.Get("until"), p.values.Get("offset")))
 	if !q.Times.Until.IsZero() && q.Times.Until.Before(q.Times.Since) {
 		p.reject("until", errors.New("the time is before since"))
 	}
 	private.Of(&q.Query).SelectByTime()
-	if doubt := grammar.DoubtfulRange(q.now, p.values.Get("since"), p.values.Get("until"), p.values.Get("offset")); doubt != nil {
-		q.Notify(warningEvent(doubt.Code, "%w", doubt.Err))
-	}
 
 	var err error
 	where := grammar.Where{Exprs: p.texts("where"), Level: parsed(p, "level", 0, jsonl.ParseLevel)}
@@ -138,7 +136,11 @@ func (c *call) openInput(r query.Range) (name string, _ *query.Source, _ error) 
 		c.reject("input", errors.New("the parameter applies only to files, not to partitions and topics"))
 		return "", nil, c.checkParams()
 	}
-	source, err := query.Open(cmp.Or(l.copy, l.loc.Path()), &query.Options{Logger: c.server.catalog.opts.Logger, Framing: framing})
+	opts := &query.Options{Logger: c.server.catalog.opts.Logger, Framing: framing}
+	if c.selected != nil {
+		opts.Zone = c.selected.now.Location()
+	}
+	source, err := query.Open(cmp.Or(l.copy, l.loc.Path()), opts)
 	if err == nil {
 		c.onReturn(func() { _ = source.Close() }) // it was only read
 	}

@@ -190,7 +190,7 @@ func (c *browseCommand) config(cmd *cobra.Command, logs []string) (config browse
 	}
 	return browse.Config{
 		Logs: logs, Query: *q, Where: c.where.Text(), Range: c.offsets.text, Flags: c.catFlags(cmd, len(logs)), Start: start, Columns: c.columns,
-		Follow: c.follow, Zone: zoneOf(cmd).now().Location(), SpoolLimit: c.spoolLimit, Console: c.ui,
+		Follow: c.follow, Zone: zoneOf(cmd).location(), SpoolLimit: c.spoolLimit, Console: c.ui,
 		Open: c.openLog, Edit: c.edit,
 	}, nil
 }
@@ -211,7 +211,7 @@ func (c *browseCommand) catFlags(cmd *cobra.Command, logs int) (args []string) {
 			}
 			return
 		case "since", "until": // a relative time would move
-			value = stamp(f.Value.(*momentFlag).time)
+			value = zoneOf(cmd).stamp(f.Value.(*momentFlag).time)
 		case "time-field":
 			value, _ = jsonl.CutLayout(value)
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -43,7 +44,7 @@ func (c *consumeCommand) configureRange(cmd *cobra.Command) error {
 	case to.Kind != query.AtEnd && c.follow && !c.exitAtEnd:
 		return &usageError{errors.New("consume: -f cannot be combined with --until, or with an -o that has an end"), "remove -f; consume never waits for an end"}
 	case from.Kind == query.AtTime && to.Kind == query.AtTime && to.Time.Before(from.Time):
-		return badUsage(cmd, "the end (%s) is before the start (%s)", stamp(to.Time), stamp(from.Time))
+		return badUsage(cmd, "the end (%s) is before the start (%s)", zoneOf(cmd).stamp(to.Time), zoneOf(cmd).stamp(from.Time))
 	}
 	c.opts.Start, c.end = grammar.GroupBound(from, timeSearchOf(cmd)), grammar.GroupBound(to, timeSearchOf(cmd))
 	return c.refuseOffsetsOfTopic()
@@ -87,7 +88,7 @@ func boundText(b query.Bound) string {
 	case query.BeforeEnd:
 		return "-" + strconv.FormatUint(b.N, 10)
 	case query.AtTime:
-		return "@" + stamp(b.Time)
+		return "@" + b.Time.UTC().Format(time.RFC3339Nano)
 	}
 	return "start"
 }
@@ -107,8 +108,11 @@ func (c *consumeCommand) warnOfIgnoredStart(cmd *cobra.Command) {
 	} else if !c.offsets.Single {
 		ignored = "the start of -o"
 	}
-	timeFlags := textIf(c.since.text != "" || c.offsets.From.Kind == query.AtTime, jsonl.TimeFlags(timeFieldOf(cmd)))
-	position := strings.TrimSpace(human.ShellQuote(c.start) + " " + timeFlags)
+	position := human.ShellQuote(c.start)
+	if c.since.text != "" || c.offsets.From.Kind == query.AtTime {
+		position = strings.TrimSpace(position + " " + jsonl.TimeFlags(timeFieldOf(cmd)))
+		position += textIf(zoneOf(cmd).named != nil, " --zone "+human.ShellQuote(zoneOf(cmd).text))
+	}
 	c.warn(notice.FlagIgnored, c.path, "group %s already exists, so %s is ignored; run 'jlq group reset %s %[1]s %[4]s' to move it",
 		c.group, ignored, human.ShellPath(c.path), position)
 }

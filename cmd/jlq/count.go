@@ -59,9 +59,9 @@ for each element. --where and --share test the whole record. If only --stats or 
 has [], it takes the values of all elements, and the count is still of records. Arrays may be
 nested, but two unrelated arrays are an error.
 
---every counts in time buckets, in time order. Buckets follow the clock in --zone: days start
-at midnight and weeks on Monday. A duration that does not divide a day is counted from
-1970-01-01. Records without a time come last, with the time null.
+--every counts in time buckets, in time order. Buckets follow the clock in --zone, or else the
+machine's: days start at midnight and weeks on Monday. A duration that does not divide a day is
+counted from 1970-01-01. Records without a time come last, with the time null.
 
 --top keeps the N largest groups. With --by and --every it keeps N in each bucket. With
 --every alone it keeps the N busiest buckets.
@@ -130,7 +130,7 @@ ones.
 
 func (c *countCommand) run(cmd *cobra.Command, args []string) error {
 	g := &c.groups.Grouping
-	g.Zone = zoneOf(cmd).Location
+	g.Zone = zoneOf(cmd).location()
 	divided := g.By != nil || g.Every > 0
 	grouped := divided || g.Stats != "" || g.Distinct != "" || c.groups.share.Given()
 	if !grouped && slices.Contains(c.fromEnv, envPrefix+"JSON") {

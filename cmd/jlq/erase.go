@@ -15,7 +15,7 @@ import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/grep"
-	"example.com/jlq/internal/service/grammar"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
@@ -39,6 +39,8 @@ say so, as in '!exists(.ts) || .ts < @-30d'. --where takes only a full expressio
 such as customer=c-17, erase prints their full form and exits with code 3.
 erase also refuses a record that is selected only by reading a string as a number, such as "7"
 for .id == 7. To select it, write number(.id) == 7, or .id in [7, "7"] to leave out "007".
+On a machine outside UTC, erase needs --zone if a TIME, or a record's time that it compares, has
+no zone.
 
 With --text or --text-file, each occurrence in a JSON string or key becomes as many * as it
 had bytes, however it is escaped, and the record stays valid. Case matters. An accented letter
@@ -186,7 +188,7 @@ func (c *eraseCommand) selection(cmd *cobra.Command, loc store.Location, args []
 		}
 		compiled := private.Of(what.Where).Compiled()
 		if compiled.HasTime() && strings.LastIndex(timeSearchOf(cmd).Field, "@") > 0 {
-			return what, badUsage(cmd, "--where would ignore the zone in --time-field; select a range instead, such as @:2026-01-31")
+			return what, badUsage(cmd, "--where would ignore the zone in --time-field; give it with --zone, or select a range such as @:2026-01-31")
 		}
 		for text, t := range compiled.Cutoffs() {
 			c.warnOfCutoff(text, t)
@@ -210,9 +212,6 @@ func (c *eraseCommand) selection(cmd *cobra.Command, loc store.Location, args []
 		r, err := query.ParseRange(text, zoneOf(cmd).now())
 		if err != nil {
 			return what, &usageError{err: err}
-		}
-		if doubt := grammar.DoubtfulRange(zoneOf(cmd).now(), "", "", text); doubt != nil {
-			return what, badUsage(cmd, "%w", doubt)
 		}
 		if _, whole, err := within(loc, r.Partition); err != nil {
 			return what, err
@@ -287,6 +286,8 @@ func (c *eraseCommand) explain(loc store.Location, err error) error {
 			fmt.Errorf("%s is a plain file, and erase works only on a partition or topic", path),
 			"copy it with 'jlq append NEW " + log + "', erase in NEW, and delete the file",
 		}
+	case errors.Is(err, jsonl.ErrNoZone):
+		return &usageError{err, zoneHint}
 	case hasType[*grep.Doubt](err): // It has its own advice.
 		return &usageError{err: err}
 	case hasType[*filter.GuessError](err):

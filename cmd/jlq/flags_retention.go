@@ -12,6 +12,7 @@ import (
 
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/service/grammar"
 	"example.com/jlq/internal/storage/settings"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
@@ -177,13 +178,20 @@ func (f *beforeFlags) parse(cmd *cobra.Command, loc store.Location) (log store.L
 		}
 	}
 	f.bound = before.From
-	if f.field != "" && f.bound.Kind != query.AtTime {
+	if !jsonl.IsDefaultField(string(f.field)) && f.bound.Kind != query.AtTime {
 		flags := jsonl.TimeFlags(string(f.field))
 		err = fmt.Errorf("%s: %s requires --before @TIME", cmd.Name(), strings.Fields(flags)[0])
 		if cmd.Flags().Lookup("max-age") != nil {
 			err = fmt.Errorf("%w; --max-age uses the time of the last append to a segment", err)
 		}
 		return loc, &usageError{err, fmt.Sprintf("for example: jlq %s --before @-24h %s LOG", cmd.Name(), flags)}
+	}
+	if cmd.Name() != "trim" && zoneOf(cmd).named == nil { // Nothing is deleted, so the machine's zone is good enough.
+		local, err := grammar.Zone("local")
+		if err != nil {
+			return loc, err
+		}
+		f.field = fieldFlag(jsonl.WithZone(string(f.field), local))
 	}
 	log, whole, err := within(loc, before.Partition)
 	if err == nil && whole && f.bound.Kind == query.AtOffset {

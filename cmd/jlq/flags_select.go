@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,7 +9,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/private"
@@ -30,6 +28,8 @@ type readFlags struct {
 	onBad      choice // --on-bad; empty in commands without that flag
 	onMismatch choice // --on-mismatch; empty in commands without that flag
 	input      choice // --input; empty in commands without that flag
+
+	command *cobra.Command // the command that has the flags, and perhaps --zone; may be nil
 
 	partial      bool                       // of several logs, those that may not be opened are reported and left out
 	keepPrefixes bool                       // keep the Compose or CRI prefix of each line, so that a text search covers it
@@ -74,11 +74,15 @@ func (f *readFlags) badPolicy(cmd *cobra.Command) query.BadPolicy {
 }
 
 func (f *readFlags) add(cmd *cobra.Command) {
+	f.command = cmd
 	cmd.Flags().VarPF(&f.max, "max-record", "", "the maximum size of a record to read (default 16M, or the writer's limit if that is larger)").DefValue = ""
 }
 
 func (f *readFlags) options() *query.Options {
 	opts := &query.Options{MaxRecordBytes: int(f.max), KeepPrefixes: f.keepPrefixes, Counting: f.counting, OnMismatch: f.mismatchPolicy()}
+	if f.command != nil {
+		opts.Zone = zoneOf(f.command).named
+	}
 	if f.input.value != "auto" {
 		opts.Framing = query.Framing(f.input.value)
 	}
@@ -164,7 +168,8 @@ func (f *selectFlags) query(cmd *cobra.Command) (q *query.Query, err error) {
 		q.Grep, err = compileGrep(f.patterns, &query.GrepOptions{}, grep.Plain, `put literal text between \Q and \E`)
 	}
 	if err == nil && f.until.text != "" && f.until.time.Before(f.since.time) {
-		err = &usageError{fmt.Errorf("%s: --until (%s) is before --since (%s)", cmd.Name(), stamp(f.until.time), stamp(f.since.time)), seeHelp(cmd)}
+		zone := zoneOf(cmd)
+		err = &usageError{fmt.Errorf("%s: --until (%s) is before --since (%s)", cmd.Name(), zone.stamp(f.until.time), zone.stamp(f.since.time)), seeHelp(cmd)}
 	}
 	return q, err
 }
@@ -181,7 +186,10 @@ func (f *rangeFlag) Type() string   { return "RANGE" }
 
 func (f *rangeFlag) Set(text string) error {
 	f.text, f.given = text, true
-	return f.inZone(time.Now().UTC())
+	if err := f.inZone(time.Now()); !hasType[*jsonl.EndsError](err) { // settleZone judges the ends, once --zone is known.
+		return err
+	}
+	return nil
 }
 
 func (f *rangeFlag) inZone(now time.Time) (err error) {
@@ -221,52 +229,11 @@ func (f *momentFlag) Type() string   { return "TIME" }
 
 func (f *momentFlag) Set(text string) error {
 	f.text = text
-	return f.inZone(time.Now().UTC())
+	return f.inZone(time.Now())
 }
 
 func (f *momentFlag) inZone(now time.Time) (err error) {
 	f.time, err = grammar.Time(f.text, now)
-	return err
-}
-
-// zoneFlag is --zone. A nil Location means UTC.
-type zoneFlag struct {
-	*time.Location
-	text string
-}
-
-func (f *zoneFlag) String() string { return f.text }
-func (f *zoneFlag) Type() string   { return "ZONE" }
-
-func (f *zoneFlag) Set(text string) (err error) {
-	f.text = text
-	f.Location, err = grammar.Zone(text)
-	return err
-}
-
-func (f *zoneFlag) add(cmd *cobra.Command) {
-	cmd.Flags().Var(f, "zone", "the time zone for TIME arguments and printed times: UTC, local, Europe/Berlin, +02:00 (default UTC)")
-}
-
-func (f *zoneFlag) now() time.Time { return time.Now().In(cmp.Or(f.Location, time.UTC)) }
-
-func zoneOf(cmd *cobra.Command) *zoneFlag {
-	if f := cmd.Flags().Lookup("zone"); f != nil {
-		return f.Value.(*zoneFlag)
-	}
-	return &zoneFlag{}
-}
-
-// settleZone parses the time flags again, because --zone may come after them.
-func settleZone(cmd *cobra.Command) (err error) {
-	now := zoneOf(cmd).now()
-	cmd.Flags().Visit(func(f *pflag.Flag) {
-		if value, ok := f.Value.(interface{ inZone(time.Time) error }); ok && err == nil {
-			if err = value.inZone(now); err != nil {
-				err = flagError(cmd, fmt.Errorf("invalid argument %q for %q flag: %w", f.Value, "--"+f.Name, err))
-			}
-		}
-	})
 	return err
 }
 
@@ -283,9 +250,6 @@ func timeSearchOf(cmd *cobra.Command) reader.TimeRange {
 }
 
 func timeFieldOf(cmd *cobra.Command) string { return cmd.Flags().Lookup("time-field").Value.String() }
-
-// stamp formats a time for a message.
-func stamp(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
 
 // addTimeSearch registers the flags that a search by time needs.
 func (f *selectFlags) addTimeSearch(cmd *cobra.Command) {

@@ -31,11 +31,12 @@ func (c *timeCheck) observe(times ...time.Time) {
 	c.times = append(c.times, times...)
 }
 
-// checkTimes says how a TIME argument was read if it was probably meant differently. If a log is a stream, its times are
-// known only after the command has read it, so the check is left in l.pendingTimes.
-func (l commandLine) checkTimes() {
+// checkTimes refuses a range whose ends do not fit together. It says how a TIME argument was read if that rests on the
+// machine's zone, or if it was probably meant differently. If a log is a stream, its times are known only after the command
+// has read it, so the comparison with them is left in l.pendingTimes.
+func (l commandLine) checkTimes() error {
 	if !takes(l.cmd, "zone") {
-		return
+		return nil
 	}
 	logs, positions := l.splitOperands()
 	if l.cmd.Name() == "seek" {
@@ -45,15 +46,15 @@ func (l commandLine) checkTimes() {
 	}
 	now, since, until := zoneOf(l.cmd).now(), l.value("since"), l.value("until")
 	ranges := append(positions, l.value("offset"), l.value("before"))
-	if doubt := grammar.DoubtfulRange(now, since, until, ranges...); doubt != nil {
-		if l.cmd.Name() != "erase" { // erase refuses such a range.
-			l.ui.Warn(doubt)
-		}
-		return
+	if err := grammar.CheckEnds(now, since, until, ranges...); err != nil {
+		return badUsage(l.cmd, "%w", err)
+	}
+	if err := assumeZone(l.cmd, grammar.TimeTexts(now, since, until, ranges...)); err != nil {
+		return err
 	}
 	check := &timeCheck{arguments: grammar.AmbiguousTimes(now, since, until, ranges...)}
 	if len(check.arguments) == 0 {
-		return
+		return nil
 	}
 	if l.cmd.Name() == "seek" {
 		for i := range check.arguments {
@@ -77,6 +78,7 @@ func (l commandLine) checkTimes() {
 	if l.pendingTimes == nil {
 		l.remarkOnTimes(check)
 	}
+	return nil
 }
 
 // remarkOnTimes reports the first argument that does not fit the times of the logs.

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/service/grammar"
@@ -38,7 +39,10 @@ func (f *whereFlag) addLevel(cmd *cobra.Command) {
 
 func (f whereFlag) compile(cmd *cobra.Command) (*query.Filter, error) {
 	compiled, err := f.Compile(zoneOf(cmd).now())
-	return compiled, filterError(cmd, err)
+	if err != nil {
+		return nil, filterError(cmd, err)
+	}
+	return compiled, assumeZone(cmd, private.Of(compiled).Compiled().TimeTexts())
 }
 
 // compileFull is like compile, but refuses the short form. A pair stands for several types and paths, which the user

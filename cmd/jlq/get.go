@@ -109,7 +109,7 @@ func (c *getCommand) run(cmd *cobra.Command, path string, args []string) (err er
 	if err != nil {
 		return err
 	}
-	c.printer, err = c.newPrinter(path, &c.format, recordfmt.Options{NoNewline: c.noNewline, TimeField: c.times.Field, Zone: zone.Location})
+	c.printer, err = c.newPrinter(path, &c.format, recordfmt.Options{NoNewline: c.noNewline, TimeField: c.times.Field, Zone: zone.location()})
 	if err != nil {
 		return err
 	}

@@ -128,7 +128,7 @@ func (a *app) printQuery(cmd *cobra.Command, f *printFlags, patterns *query.Grep
 	if lineNumbers && (f.format.format == "csv" || f.format.format == "tsv") {
 		return nil, nil, &usageError{errors.New("line numbers cannot be printed in a csv or tsv table"), "remove --format, or use --offsets instead"}
 	}
-	opts := recordfmt.Options{TimeField: string(f.field), Zone: zoneOf(cmd).Location, Human: !lineNumbers}
+	opts := recordfmt.Options{TimeField: string(f.field), Zone: zoneOf(cmd).location(), Human: !lineNumbers}
 	q.Grep = cmp.Or(patterns, q.Grep)
 	if q.Grep != nil {
 		opts.Find = q.Grep.Find

@@ -79,7 +79,7 @@ func (a *app) rootWith(commands ...*cobra.Command) *cobra.Command {
 		SilenceUsage:  true,
 		PersistentPreRunE: func(cmd *cobra.Command, args []string) error {
 			unguard(args)
-			if err := cmp.Or(settleZone(cmd), settleLayout(cmd), a.checkEmpty(cmd, args), a.warnOfRepeats(cmd, a.args)); err != nil {
+			if err := cmp.Or(a.settleZone(cmd), settleLayout(cmd), a.checkEmpty(cmd, args), a.warnOfRepeats(cmd, a.args)); err != nil {
 				return err
 			}
 			line := commandLine{a, cmd, args}
@@ -96,8 +96,7 @@ func (a *app) rootWith(commands ...*cobra.Command) *cobra.Command {
 			if err := a.connect(cmd, args); err != nil {
 				return err
 			}
-			line.checkTimes()
-			return nil
+			return line.checkTimes()
 		},
 		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true},
 		RunE: func(*cobra.Command, []string) error {

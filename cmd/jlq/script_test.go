@@ -47,6 +47,11 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 type withDefaultSignals struct{ *testing.M }
 
 func (m withDefaultSignals) Run() int {
+	// The commands run in UTC, in this process and in its children. A script that tests another zone sets TZ.
+	time.Local = time.UTC
+	if err := os.Setenv("TZ", "UTC"); err != nil {
+		panic(err)
+	}
 	for _, sig := range []os.Signal{syscall.SIGHUP, os.Interrupt} {
 		if signal.Ignored(sig) {
 			signal.Notify(make(chan os.Signal, 1), sig)
@@ -90,6 +95,7 @@ func TestScripts(t *testing.T) {
 			env.Values[started{}] = map[string]*exec.Cmd{}
 			env.Setenv("INPUTS", inputs)
 			env.Setenv("NO_COLOR", "1")
+			env.Setenv("TZ", "UTC")
 			env.Setenv("GORACE", os.Getenv("GORACE"))
 			limitToMacOS(env.T().(scriptT).T, env)
 			return nil

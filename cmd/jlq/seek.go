@@ -39,6 +39,7 @@ type seekCommand struct {
 	*app
 	selectFlags
 	check, verbose bool
+	zone           *zoneFlag
 }
 
 func (a *app) seekCmd() *cobra.Command {
@@ -59,6 +60,7 @@ func (a *app) seekCmd() *cobra.Command {
 			return wantArgs(2, -1, "a LOG and at least one @TIME")(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
+			c.zone = zoneOf(cmd)
 			if c.check {
 				return c.eachPartition(cmd.Context(), store.Resolve(nil, args[0]), false, c.checkOrder)
 			}
@@ -79,7 +81,7 @@ func (c *seekCommand) run(cmd *cobra.Command, path string, args []string) (err e
 	if err := turned(cmd, "@TIME", path, args); err != nil {
 		return err
 	}
-	now := zoneOf(cmd).now()
+	now := c.zone.now()
 	ranges := make([]query.Range, len(args))
 	for i, arg := range args {
 		ranges[i], err = query.ParseRange("@"+strings.TrimPrefix(arg, "@"), now)
@@ -124,12 +126,12 @@ func (c *seekCommand) run(cmd *cobra.Command, path string, args []string) (err e
 				result = nil
 			}
 			if span.From >= next {
-				c.report("%s: no record at or after %s", in.Path, stamp(r.From.Time))
+				c.report("%s: no record at or after %s", in.Path, c.zone.stamp(r.From.Time))
 			} else if c.verbose {
-				c.report("%s: %s is %s; offset %d has %s", in.Path, args[i], stampIn(r.From.Time, now.Location()), span.From, c.timestampAt(cmd.Context(), s, in.ID, span.From))
+				c.report("%s: %s is %s; offset %d has %s", in.Path, args[i], c.zone.stamp(r.From.Time), span.From, c.timestampAt(cmd.Context(), s, in.ID, span.From))
 			}
 			if c.verbose && r.To.Kind == query.AtTime {
-				c.report("%s: up to %s, offset %d", in.Path, stampIn(r.To.Time, now.Location()), span.To)
+				c.report("%s: up to %s, offset %d", in.Path, c.zone.stamp(r.To.Time), span.To)
 			}
 			text := ui.Int(span.From)
 			in.ID.Offset = span.From
@@ -147,21 +149,13 @@ func (c *seekCommand) run(cmd *cobra.Command, path string, args []string) (err e
 	return s.finish(result)
 }
 
-// stampIn formats a time in UTC and, if that differs, in zone.
-func stampIn(t time.Time, zone *time.Location) string {
-	if local := t.In(zone).Format(time.RFC3339Nano); local != stamp(t) {
-		return fmt.Sprintf("%s (%s in %s)", stamp(t), local, zone)
-	}
-	return stamp(t)
-}
-
 func (c *seekCommand) timestampAt(ctx context.Context, s *source, id topic.ID, offset uint64) string {
 	rec, err := s.Get(ctx, &query.Query{Range: query.Range{From: query.Bound{Kind: query.AtOffset, N: offset}, Partition: &id}}, nil)
 	if err != nil {
 		return "no readable timestamp: " + err.Error()
 	}
 	if t, ok := (*jsonl.Origin)(&rec.Origin).TimeOf(rec.Data, string(c.field)); ok {
-		return stamp(t)
+		return c.zone.stamp(t)
 	}
 	return "no timestamp"
 }
@@ -185,7 +179,7 @@ func (c *seekCommand) checkOrder(ctx context.Context, loc store.Location) error 
 
 	text := fmt.Sprintf("log       %s\nrecords   %d, %d without a time\n", path, order.Records, order.Timeless)
 	if order.Records > order.Timeless {
-		text += fmt.Sprintf("times     %s to %s\n", stamp(order.First), stamp(order.Last))
+		text += fmt.Sprintf("times     %s to %s\n", c.zone.stamp(order.First), c.zone.stamp(order.Last))
 	}
 	text += fmt.Sprintf("late      %d\n", order.Late)
 	if order.Late > 0 {
@@ -193,7 +187,7 @@ func (c *seekCommand) checkOrder(ctx context.Context, loc store.Location) error 
 	}
 	for _, late := range order.Places {
 		text += fmt.Sprintf("  offset %d has %s: out of order by %s, and %s before %s\n",
-			late.Offset, stamp(late.Time), ui.Records(late.Behind), late.Latest.Sub(late.Time).Round(time.Microsecond), stamp(late.Latest))
+			late.Offset, c.zone.stamp(late.Time), ui.Records(late.Behind), late.Latest.Sub(late.Time).Round(time.Microsecond), c.zone.stamp(late.Latest))
 	}
 	if more := order.Late - uint64(len(order.Places)); more > 0 {
 		text += fmt.Sprintf("  and %d more\n", more)

@@ -12,6 +12,7 @@ import (
 	"example.com/jlq/audit"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/mirrorfile"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/service/trim"
 	"example.com/jlq/internal/service/ui"
@@ -49,6 +50,8 @@ To use the timestamps in the records, pass --before @TIME; see --time-field.
 trim then reads the records that it would drop and stops at the first one at or after
 TIME, so it is safe on a log that is not in time order. It drops a record whose time is
 missing or doubtful only if a later record, or the last append to its segment, is before TIME.
+On a machine outside UTC, trim needs --zone if TIME, or a record's time that it reads, has no
+zone.
 
 trim keeps records that a registered consumer group has not consumed, and names the
 group. --max-held-bytes and --max-held-age limit this protection, and --force disables
@@ -105,7 +108,7 @@ type trimCommand struct {
 	key    signingKeyFlag
 	// variables is the clause that ends a message about dropped records if environment variables selected them.
 	variables string
-	zone      *time.Location // the zone in which the table shows times
+	zone      *zoneFlag
 
 	job      trim.Job
 	json     bool
@@ -145,10 +148,7 @@ func (a *app) trimCmd() *cobra.Command {
 func (c *trimCommand) run(cmd *cobra.Command, args []string) (err error) {
 	loc := store.Resolve(nil, args[0])
 	c.variables = c.namingVariables(cmd, append(deletingFlags(), "time-field", "time-layout", "zone")...)
-	c.zone = time.Local
-	if cmd.Flags().Changed("zone") {
-		c.zone = zoneOf(cmd).now().Location()
-	}
+	c.zone = zoneOf(cmd)
 	for _, s := range []partition.Setting{partition.SettingMaxBytes, partition.SettingMaxAge} {
 		if c.keep.zero(s) {
 			return &usageError{err: fmt.Errorf("trim: --%v must be greater than 0", s), hint: "to drop all records, use --keep-records 0"}
@@ -279,7 +279,7 @@ func (c *trimCommand) resolveBefore(ctx context.Context, log *reader.Log) (offse
 	offset, err = c.before.offset(ctx, log)
 	switch {
 	case c.before.bound.Kind == query.AtTime:
-		keptBecause = "has or follows a record that is not known to be older than " + stamp(c.before.bound.Time.Truncate(time.Second))
+		keptBecause = "has or follows a record that is not known to be older than " + c.zone.stamp(c.before.bound.Time.Truncate(time.Second))
 	case offset == 0:
 		keptBecause = "is not below offset 0"
 	}
@@ -296,6 +296,8 @@ func (c *trimCommand) runJob(ctx context.Context, job trim.Job, loc store.Locati
 	switch {
 	case err == nil, result.Done:
 		return result, err
+	case errors.Is(err, jsonl.ErrNoZone):
+		return result, &usageError{err, zoneHint}
 	case errors.Is(err, partition.ErrLocked):
 		return result, &usageError{err, "stop the writer first, or let it trim: store limits with 'jlq config' and restart it"}
 	case loc.Can(store.Segments), auditHint(loc, err) != "": // Only a local log can be repaired.
@@ -369,7 +371,7 @@ func (c *trimCommand) printResult(ctx context.Context, loc store.Location, resul
 			CopiesUnknown string         `json:"copies_unknown,omitempty"`
 		}{path, n, records, bytes, plan, copies, copiesUnknown})
 	} else {
-		err = cmp.Or(c.out.WriteText(trimTable(plan, c.zone)), c.out.Flush())
+		err = cmp.Or(c.out.WriteText(trimTable(plan, c.zone.location())), c.out.Flush())
 	}
 	if err != nil {
 		return err

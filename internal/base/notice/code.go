@@ -57,7 +57,6 @@ const (
 	PatternDoubtful    Code = "pattern_doubtful"
 	OrderDoubtful      Code = "order_doubtful"
 	TypesMixed         Code = "types_mixed"
-	RangeDoubtful      Code = "range_doubtful"
 	RangeBeyondEnd     Code = "range_beyond_end"
 	PositionUnverified Code = "position_unverified"
 	CountEstimated     Code = "count_estimated"

@@ -86,6 +86,8 @@ type operand struct {
 	small  bool // the literal is a number that fits in the field number
 	isTime bool
 	time   time.Time
+	moment string             // with isTime, the time as it was written, without @ and quotes
+	zone   *jsonl.DefaultZone // with isTime, reads the values that are compared with it
 }
 
 // value returns the operand's value in a record, or nil if it is missing.
@@ -317,7 +319,7 @@ func (e *expr) comparesTime(d *doc, left []byte) bool {
 	if len(left) == len(e.right.raw) && kindOf(left) == kindNumber {
 		return e.op.holds(CompareNumbers(left, e.right.raw))
 	}
-	t, ok := jsonl.ValueTime(left)
+	t, ok := e.right.zone.ValueTime(left)
 	if !ok {
 		return !(kindOf(left) != kindNull && d.doubtValue(notTime, &e.left, left)) && e.op == opNotEqual
 	}

@@ -21,10 +21,10 @@ type Filter struct {
 
 	doubts []*grep.Doubt // the signs that a regular expression in the filter was meant differently
 
-	calls          []call       // the functions, such as source(), whose values the filter needs
-	origin         jsonl.Origin // supplies the value of source()
-	timed          bool         // the expression contains a time, such as @-3h
-	expectsNoLevel bool         // a condition tests whether the record has a level, so records without one cause no warning
+	calls          []call             // the functions, such as source(), whose values the filter needs
+	origin         jsonl.Origin       // supplies the value of source()
+	zone           *jsonl.DefaultZone // reads the values that are compared with a time, such as @-3h; nil if the expression has none
+	expectsNoLevel bool               // a condition tests whether the record has a level, so records without one cause no warning
 
 	strict bool     // a match that rests on a guess is an error
 	absent fieldSet // in a strict filter, the fields that are tested for null although no record has them
@@ -37,10 +37,10 @@ type Filter struct {
 
 // Compile compiles an expression. Times such as @-3h are relative to now. The
 // error is an [*Error].
-func Compile(expr string) (*Filter, error) { return CompileAt(expr, time.Now().UTC()) }
+func Compile(expr string) (*Filter, error) { return CompileAt(expr, time.Now()) }
 
 // CompileAt is like Compile with a given current time. Times without a zone use
-// its zone.
+// its zone, both in the expression and in the records.
 func CompileAt(text string, now time.Time) (*Filter, error) {
 	p := &parser{src: text, now: now}
 	if p.rest() == "" {
@@ -53,7 +53,7 @@ func CompileAt(text string, now time.Time) (*Filter, error) {
 	if p.rest() != "" {
 		return nil, p.unexpected()
 	}
-	f := &Filter{text: text, now: now, root: root, slots: len(p.paths), calls: p.calls, doubts: p.doubts, timed: p.timed}
+	f := &Filter{text: text, now: now, root: root, slots: len(p.paths), calls: p.calls, doubts: p.doubts, zone: p.zone}
 	for slot, path := range p.paths {
 		if !slices.ContainsFunc(f.calls, func(c call) bool { return c.slot == slot }) {
 			f.tree.add(path, slot)
@@ -132,6 +132,11 @@ func (f *Filter) decide(line []byte, s *lineScanner, notes *Notes) (bool, error)
 	ok := f.root.eval(&d)
 	if d.broken {
 		return false, broken(line)
+	}
+	if f.strict && f.zone != nil && f.zone.Assumed() {
+		if guess := f.findLocalTime(&d); guess != nil {
+			return false, guess
+		}
 	}
 	if f.strict && d.patterns.Missed != 0 {
 		if err := f.missedByGuess(&d); err != nil {

@@ -24,6 +24,8 @@ type GuessError struct {
 func (g *GuessError) Error() string {
 	const matches = "the record matches only because "
 	switch g.cause {
+	case lacksZone:
+		return g.Unwrap().Error()
 	case lacksLevel:
 		return matches + "it has no known level"
 	case hasRivalLevel:
@@ -43,6 +45,14 @@ func (g *GuessError) Error() string {
 		wrongType:    ", which was tested by its type, not by its content",
 		misread:      ", which was compared as written, not by what it means",
 	}[g.cause]
+}
+
+// Unwrap returns an error that matches [jsonl.ErrNoZone] if that is the cause, and otherwise nil.
+func (g *GuessError) Unwrap() error {
+	if g.cause != lacksZone {
+		return nil
+	}
+	return jsonl.RequireValueZone(g.value)
 }
 
 // name returns the operand that caused the error, as the user wrote it.
@@ -69,6 +79,8 @@ func (g *GuessError) Corrected(has HasField) (*Filter, error) {
 	f, e := g.filter, g.in
 	compile := func(edits ...edit) (*Filter, error) { return CompileAt(f.edited(edits), f.now) }
 	switch {
+	case g.cause == lacksZone:
+		return nil, nil
 	case g.cause == doubtedPattern:
 		return nil, e.pattern.doubt
 	case g.cause == hasRivalLevel:

@@ -223,9 +223,11 @@ func (p *parser) time() (operand, error) {
 	if err != nil {
 		return operand{}, p.fail(start, "%v", err)
 	}
-	p.timed = true
-	o := operand{isTime: true, time: t, start: start, end: p.pos}
-	if text == t.Format("20060102") || text == t.Format("200601021504") {
+	if p.zone == nil {
+		p.zone = jsonl.NewDefaultZone(p.now.Location())
+	}
+	o := operand{isTime: true, time: t, zone: p.zone, moment: text, start: start, end: p.pos}
+	if wall := t.In(p.now.Location()); text == wall.Format("20060102") || text == wall.Format("200601021504") {
 		o.raw = []byte(text)
 	}
 	return o, nil

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/record/grep"
+	"example.com/jlq/internal/record/jsonl"
 )
 
 // maxNesting limits the depth of parentheses and negations, and the length of a path, so
@@ -23,7 +24,7 @@ type parser struct {
 	depth int
 	paths [][]step
 	calls []call
-	timed bool // the expression so far contains a time, such as @-3h
+	zone  *jsonl.DefaultZone // that of now; nil unless the expression so far contains a time, such as @-3h
 
 	doubts []*grep.Doubt // the signs that a regular expression so far was meant differently
 }

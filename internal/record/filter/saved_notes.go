@@ -6,7 +6,7 @@ import "unsafe"
 
 // HasTime reports whether the expression has a time, such as @-3h. Its text then does not
 // determine which records match.
-func (f *Filter) HasTime() bool { return f.timed }
+func (f *Filter) HasTime() bool { return f.zone != nil }
 
 // knownTo returns the facts that notes need not record. Complete notes are reused by other queries,
 // so they cannot rely on what this query has learned.

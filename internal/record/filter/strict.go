@@ -16,7 +16,8 @@ type HasField func(path string) (bool, error)
 
 // Strict returns a filter that matches the same records as f, but fails with a [*GuessError] for a record that matches
 // only because a field is missing, null or of another type, because a string was read as a number without number(), or
-// because a time or a level is doubtful. A doubt that leaves a record out is no error.
+// because a time or a level is doubtful. A doubt that leaves a record out is no error, except that the zone of
+// a time is only assumed; see [jsonl.DefaultZone.Assumed].
 //
 // A test such as .a == null or !.a deliberately selects records without the field. If no record has the field, however,
 // its name is probably wrong, and such a match is an error too. For !exists(.a), it is an error only if the record has
@@ -25,6 +26,9 @@ type HasField func(path string) (bool, error)
 func (f *Filter) Strict(has HasField) (*Filter, error) {
 	strict := *f
 	strict.strict = true
+	if f.zone != nil && f.zone.Assumed() {
+		strict.required = nil // The prefilter would skip the records that the assumed zone leaves out.
+	}
 	for e, want := range f.conditions() {
 		if !e.testsNull() && !e.isExists() || e.left.path == nil || e.test(new(doc), nil, e.right.raw) != want {
 			continue
@@ -51,6 +55,32 @@ func (f *Filter) Cutoffs() iter.Seq2[string, time.Time] {
 			}
 		}
 	}
+}
+
+// TimeTexts returns the times in the filter as they are written, without @ and quotes.
+func (f *Filter) TimeTexts() (texts []string) {
+	for e := range f.conditions() {
+		if e.right.isTime {
+			texts = append(texts, e.right.moment)
+		}
+	}
+	return texts
+}
+
+// findLocalTime returns an error if the filter compares a time with a value of the record d that has no zone. The record
+// need not match, because the wrong zone also leaves records out.
+func (f *Filter) findLocalTime(d *doc) *GuessError {
+	for e := range f.conditions() {
+		if !e.right.isTime {
+			continue
+		}
+		for _, value := range appendValues(nil, e.left.value(d), e.left.rest) {
+			if jsonl.RequireValueZone(value) != nil {
+				return &GuessError{flaw: flaw{lacksZone, &e.left, bytes.Clone(value)}, filter: f, in: e}
+			}
+		}
+	}
+	return nil
 }
 
 // SearchesEmpty reports whether the filter selects by a search for an empty text, which is in every string. That includes
@@ -175,6 +205,7 @@ const (
 	lacksValue           // the value is missing or null, or is a placeholder in a comparison of order
 	notConverted         // a function such as number() cannot read the value
 	notDated             // the value is compared with a time, but is not a plausible time
+	lacksZone            // the value is a time without a zone, and only the machine supplies one
 	quotedField          // two literals are compared, and the first is the name of a field
 	doubtedPattern       // the regular expression was probably meant differently
 	quotedNumber         // a string was read as a number, although the filter does not say number()

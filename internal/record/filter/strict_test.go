@@ -39,6 +39,7 @@ func guessOf(t *testing.T, f *Filter, has HasField, record string) *GuessError {
 }
 
 func TestStrict(t *testing.T) {
+	testplan.InZone(t, "UTC")
 	const certain, advice = "certain", "advice instead of a filter"
 	for _, c := range [][3]string{
 		{`.timestamp < "2026-03"`, `{"ts":"2026-03-12T08:00:00Z"}`, `.ts < "2026-03"`},
@@ -139,6 +140,7 @@ func TestStrict(t *testing.T) {
 // A certain match of a record without a field must hold for every value of that field, and corrections must come to an
 // end for any record.
 func TestStrictRandom(t *testing.T) {
+	testplan.InZone(t, "UTC")
 	rng := testplan.Rand(t)
 	pick := func(from ...string) string { return from[rng.IntN(len(from))] }
 	values := []string{`null`, `true`, `1`, `7`, `"5"`, `"7"`, `"12ms"`, `"x"`, `""`, `[1]`, `{}`, `"2026-01-02"`, `"0001-01-01T00:00:00Z"`}

@@ -84,7 +84,7 @@ func (l *criLines) convert(dst, data []byte, atEOF bool) ([]byte, int, error) {
 		l.header = parseCRI(line)
 		held, starts := &l.held[l.header.stream], &l.starts[l.header.stream]
 		if l.header.length > 0 && (len(*held) == 0 && l.writing != held || bytes.HasSuffix(*held, newline)) {
-			start := Mark{Position: int64(len(*held)), Origin: jsonl.Origin{Time: stampTime(line[:bytes.IndexByte(line, ' ')])}}
+			start := Mark{Position: int64(len(*held)), Origin: jsonl.Origin{Time: stampTime(line[:bytes.IndexByte(line, ' ')], nil)}}
 			if l.originals != nil && l.originals(line) {
 				start.Original = bytes.Clone(line)
 			}

@@ -25,9 +25,10 @@ type Batches interface {
 // logging tool has put around the records. Blank lines are omitted, and other lines that are not envelopes are copied.
 type envelopes struct {
 	kind    Kind
-	mark    marker // reports the origin of each line that is written
-	addTime bool   // add the envelope's time to a record that has none
-	limit   int    // the most bytes in one line, and in all unfinished messages together
+	mark    marker             // reports the origin of each line that is written
+	zone    *jsonl.DefaultZone // reads the time in a prefix
+	addTime bool               // add the envelope's time to a record that has none
+	limit   int                // the most bytes in one line, and in all unfinished messages together
 	// found receives two counts. Opaque counts the envelopes that were not unwrapped, and Unfinished counts the split
 	// messages that were cut short.
 	found *Format
@@ -40,7 +41,7 @@ type envelopes struct {
 }
 
 func newEnvelopes(kind Kind, opts Options, mark marker, found *Format) *envelopes {
-	e := &envelopes{kind: kind, mark: mark, addTime: opts.AddTime, limit: max(opts.MaxBytes, minEnvelopeBytes), found: found, batches: opts.Batches}
+	e := &envelopes{kind: kind, mark: mark, zone: opts.zone(), addTime: opts.AddTime, limit: max(opts.MaxBytes, minEnvelopeBytes), found: found, batches: opts.Batches}
 	if opts.MaxBytes < 0 {
 		e.limit = math.MaxInt
 	}
@@ -119,7 +120,7 @@ func (e *envelopes) appendRecord(dst, object []byte, origin jsonl.Origin) []byte
 		object = jsonl.AppendCompact(nil, object)
 	}
 	if e.addTime && !origin.Time.IsZero() {
-		if own, timed := jsonl.Time(object, ""); origin.Replaces(object, "", own, timed) {
+		if own, timed := jsonl.Time(object, jsonl.DetectedInUTC); origin.Replaces(object, "", own, timed) {
 			for _, key := range [...]string{"time", "@timestamp", "logged_at"} {
 				if _, taken := jsonl.Field(object, key); !taken {
 					dst = append(dst, bytes.TrimRight(object[:len(object)-1], blanks)...)

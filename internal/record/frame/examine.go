@@ -78,7 +78,10 @@ func examineMessage(kind Kind, use Use, entry, text []byte, mayBeSplit bool) str
 	}
 	m, ok := parseMessage(kind, entry, nil)
 	record := m.record(kind, nil)
-	own, timed := jsonl.Time(record, "")
+	// The application may run in a container that is in UTC, or in the zone of this machine.
+	own, timed := jsonl.Time(record, jsonl.DetectedInUTC)
+	local, _ := jsonl.Time(record, "")
+	differs := func(t time.Time) bool { return t.Sub(m.origin.Time).Abs() >= time.Minute }
 	switch {
 	case !ok:
 	case m.split() && use&(UseCount|UseLevel|UseFields) != 0:
@@ -87,7 +90,7 @@ func examineMessage(kind Kind, use Use, entry, text []byte, mayBeSplit bool) str
 		return "source() is the name of the log, not the unit or service of each entry"
 	case record != nil && use&hidden != 0:
 		return reason
-	case timed && !m.origin.Replaces(record, "", own, timed) && own.Sub(m.origin.Time).Abs() >= time.Minute:
+	case timed && !m.origin.Replaces(record, "", own, timed) && differs(own) && differs(local):
 		return use.reason(UseTime, "the time of an entry differs from that of the application's record in it")
 	}
 	return ""

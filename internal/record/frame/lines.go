@@ -41,8 +41,9 @@ func (l *crLines) convert(dst, data []byte, _ bool) ([]byte, int, error) {
 type prefixedLines struct {
 	// mark is called with the source name and the time that a line's prefix holds, before that line is output.
 	mark    marker
-	anyText bool // remove any text before an object, not only the prefixes of Docker and kubectl
-	midLine bool // the current line is too long to buffer, and its start has been converted
+	zone    *jsonl.DefaultZone // reads the time in a prefix
+	anyText bool               // remove any text before an object, not only the prefixes of Docker and kubectl
+	midLine bool               // the current line is too long to buffer, and its start has been converted
 	// last is the latest recognized prefix, followed by the two bytes {". A line that starts with the same bytes has the
 	// same prefix, so it need not be matched against the regular expression for prefixes.
 	last []byte
@@ -81,9 +82,9 @@ func (l *prefixedLines) convert(dst, data []byte, atEOF bool) ([]byte, int, erro
 }
 
 func (l *prefixedLines) markLine(dst, line []byte) {
-	origin, _ := prefixOrigin(line, l.name)
+	origin, _ := prefixOrigin(line, l.name, l.zone)
 	if origin.Name == "" && l.anyText {
-		if other, _ := otherOrigin(line); other != (jsonl.Origin{}) {
+		if other, _ := otherOrigin(line, l.zone); other != (jsonl.Origin{}) {
 			origin = other
 		}
 	}

@@ -12,7 +12,7 @@ import (
 // text, after a prefix such as that of Docker or syslog.
 func (e *envelopes) appendLogfmt(dst, line []byte, origin jsonl.Origin) []byte {
 	e.logfmt = line
-	known, text := prefixOrigin(line, "")
+	known, text := prefixOrigin(line, "", e.zone)
 	if known == (jsonl.Origin{}) {
 		text = line // with its indentation
 	}
@@ -20,7 +20,7 @@ func (e *envelopes) appendLogfmt(dst, line []byte, origin jsonl.Origin) []byte {
 	if known.Name != "" {
 		from = text
 	}
-	other, n := otherOrigin(from)
+	other, n := otherOrigin(from, e.zone)
 	if n > 0 {
 		// Plain text keeps this prefix unless it ends in a syslog tag, because it may be the start of the message itself.
 		if content = from[n:]; bytes.HasSuffix(from[:n], []byte("]: ")) {

@@ -41,7 +41,7 @@ func appendColored(dst, line []byte) []byte {
 	dst = append(dst, '{')
 	if m := levelHeader().FindSubmatch(text); m != nil && jsonl.NamedLevel(wholeLevel(m[2])) != 0 {
 		for _, stamp := range [][]byte{m[1], m[3]} {
-			if !stampTime(stamp).IsZero() {
+			if !stampTime(stamp, nil).IsZero() {
 				dst = appendText(appendKey(dst, "time"), stamp)
 			} else if stamp != nil { // a time of day, or the seconds since the start
 				dst = appendText(appendKey(dst, "clock"), stamp)

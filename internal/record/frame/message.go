@@ -51,7 +51,7 @@ func criMessage(line []byte) message {
 	h := parseCRI(line)
 	m := message{text: bytes.TrimSuffix(line[h.length:], []byte("\r")), stream: strconv.Itoa(h.stream), partial: h.partial}
 	if h.length > 0 {
-		m.origin.Time = stampTime(line[:bytes.IndexByte(line, ' ')])
+		m.origin.Time = stampTime(line[:bytes.IndexByte(line, ' ')], nil)
 	}
 	return m
 }

@@ -12,7 +12,7 @@ import (
 // prefixOrigin parses the prefix that Docker or kubectl puts before a line. It returns the time and the pod or service
 // in that prefix, and the rest of the line, which need not be JSON. name is the previous line's pod or service, which
 // is reused to avoid an allocation.
-func prefixOrigin(line []byte, name string) (o jsonl.Origin, content []byte) {
+func prefixOrigin(line []byte, name string, zone *jsonl.DefaultZone) (o jsonl.Origin, content []byte) {
 	for rest := skipGap(line); ; {
 		content = rest
 		end := bytes.IndexAny(rest, " \x1b")
@@ -25,7 +25,7 @@ func prefixOrigin(line []byte, name string) (o jsonl.Origin, content []byte) {
 			named, _, _ = bytes.Cut(pod, []byte("/"))
 		} else if hasPrefix(rest, "|") && !bytes.ContainsAny(word, `{":=`) {
 			named, rest = word, skipGap(rest[1:])
-		} else if at := stampTime(word); !at.IsZero() && o.Time.IsZero() {
+		} else if at := stampTime(word, zone); !at.IsZero() && o.Time.IsZero() {
 			o.Time = at
 			continue
 		}
@@ -47,10 +47,10 @@ func skipGap(text []byte) []byte {
 	return text
 }
 
-// stampTime parses a date with a time of day. The result is zero for any other text.
-func stampTime(text []byte) time.Time {
+// stampTime parses a date with a time of day. The result is zero for any other text. zone may be nil for UTC.
+func stampTime(text []byte, zone *jsonl.DefaultZone) time.Time {
 	if len(text) >= len("2006-01-02T15:04:05") && text[13] == ':' {
-		if at, ok := jsonl.ValueTime(text); ok {
+		if at, ok := zone.ValueTime(text); ok {
 			return at
 		}
 	}
@@ -66,9 +66,9 @@ var otherPrefix = sync.OnceValue(func() *regexp.Regexp {
 
 // otherOrigin returns the time and the program's name in a prefix such as that of syslog or Heroku, which is never
 // detected automatically. n is the length of the prefix, or 0 if line has none.
-func otherOrigin(line []byte) (o jsonl.Origin, n int) {
+func otherOrigin(line []byte, zone *jsonl.DefaultZone) (o jsonl.Origin, n int) {
 	if m := otherPrefix().FindSubmatch(line); m != nil {
-		o, n = jsonl.Origin{Name: string(m[2]) + string(m[3]) + string(m[4]), Time: stampTime(m[1])}, len(m[0])
+		o, n = jsonl.Origin{Name: string(m[2]) + string(m[3]) + string(m[4]), Time: stampTime(m[1], zone)}, len(m[0])
 	}
 	return o, n
 }

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // origins returns "LINE <- NAME TIME" for each marked line of the output.
@@ -24,6 +26,7 @@ func origins(t *testing.T, in string, kind Kind) (all []string) {
 }
 
 func TestPrefixOrigins(t *testing.T) {
+	testplan.InZone(t, "UTC")
 	for prefix, want := range map[string]string{
 		"web-1  | ": "web-1 00:00:00",
 		"\x1b[36mweb-1  |\x1b[0m 2026-03-02T08:00:01.5Z ":   "web-1 08:00:01",

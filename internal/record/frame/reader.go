@@ -40,11 +40,15 @@ type Options struct {
 	// unless it is a whole object or array. The kinds Lines and CR do not check this, so their caller must.
 	MayBeCut bool
 
+	Zone *time.Location // the zone of a time in a prefix that has none; nil means time.Local
+
 	Batches Batches // required if Kind is OTLP; one Reader owns it
 
 	// Buffer, if not nil, saves allocations. It requires Stored, and the Reader owns it until the last Read has returned.
 	Buffer *Buffer
 }
+
+func (o *Options) zone() *jsonl.DefaultZone { return jsonl.NewDefaultZone(cmp.Or(o.Zone, time.Local)) }
 
 // Mark gives the origin of one line of the output: the name and time that a tool such as Docker had put before or around
 // its record.
@@ -243,7 +247,7 @@ func (r *Reader) begin() {
 	case Docker, Logfmt:
 		use(newEnvelopes(f.Kind, r.opts, r.mark, &r.found))
 	case Prefixed:
-		use(&prefixedLines{mark: r.mark, anyText: r.opts.Kind == Prefixed && !r.opts.Detected})
+		use(&prefixedLines{mark: r.mark, zone: r.opts.zone(), anyText: r.opts.Kind == Prefixed && !r.opts.Detected})
 	case CRI:
 		use(&criLines{found: &r.found, mark: r.mark, originals: r.opts.Originals})
 	}

@@ -1,10 +1,14 @@
 package jsonl
 
 import (
+	"errors"
+	"fmt"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"example.com/jlq/internal/base/human"
 )
 
 // WithZone returns field with loc as the zone of times that have none. It returns field unchanged if that has the form
@@ -25,6 +29,10 @@ func WithZone(field string, loc *time.Location) string {
 	}
 	return joinField(name, layout, loc.String())
 }
+
+// DetectedInUTC is the time field that detects each record's time, and reads one without a zone as UTC. It is for results
+// that are stored, and so must not depend on the machine.
+const DetectedInUTC = layoutMark + layoutMark + "Z"
 
 // ZoneOf returns the zone in which [Time] reads a time that has none: that of FIELD@ZONE, that of [WithZone], or else
 // [time.Local]. Every zone that always equals UTC is returned as [time.UTC].
@@ -50,11 +58,11 @@ func simplify(loc *time.Location) *time.Location {
 	return loc
 }
 
-// wallZone converts wall-clock times to instants. It is safe for concurrent use.
-type wallZone struct {
-	name  string         // as in a field; empty for the machine's zone
-	local *time.Location // the value of time.Local that the machine's zone stands for
-	loc   *time.Location
+// DefaultZone reads the times that have no zone in one location. It is safe for concurrent use.
+type DefaultZone struct {
+	name  string         // as in a field; empty for any other zone
+	given *time.Location // the argument of NewDefaultZone
+	loc   *time.Location // given, or time.UTC if that is the same
 	// days caches the offsets of days that are far from any clock change, because a time after the last listed change of
 	// a zone makes package time parse the zone's rule again. An entry is day<<32 | 1<<31 | (offset + secondsPerDay).
 	days [512]atomic.Int64
@@ -63,18 +71,67 @@ type wallZone struct {
 const secondsPerDay = 24 * 60 * 60
 
 var (
-	machineZone atomic.Pointer[wallZone]
-	latestZone  atomic.Pointer[wallZone] // the named zone that was used last
-	wallZones   sync.Map                 // by name
+	machineZone atomic.Pointer[DefaultZone]
+	latestZone  atomic.Pointer[DefaultZone] // the named zone that was used last
+	namedZones  sync.Map                    // by name
 )
 
+// NewDefaultZone returns a DefaultZone for loc.
+func NewDefaultZone(loc *time.Location) *DefaultZone {
+	return &DefaultZone{given: loc, loc: simplify(loc)}
+}
+
+// ValueTime is like the function [ValueTime], but reads a time without a zone in z. A nil z means UTC.
+func (z *DefaultZone) ValueTime(raw []byte) (time.Time, bool) {
+	t, ok := ValueTime(raw)
+	if ok && z != nil && z.loc != time.UTC && lacksZone(t, raw, "") {
+		t = z.instant(t)
+	}
+	return t, ok
+}
+
+// Assumed reports whether z is [time.Local] and differs from UTC. Programs write times without a zone in either of
+// the two, so a step that cannot be undone must not rely on such a zone.
+func (z *DefaultZone) Assumed() bool { return z.given == time.Local && z.loc != time.UTC }
+
+// ErrNoZone is matched by the refusal to delete by a time that has no zone, if only the machine supplies one.
+var ErrNoZone = errors.New("has no zone, and this machine is not in UTC")
+
+// RequireValueZone returns an error that matches [ErrNoZone] if a raw JSON value is a time without a zone.
+func RequireValueZone(raw []byte) error {
+	if t, ok := ValueTime(raw); ok && lacksZone(t, raw, "") {
+		return noZoneError(raw)
+	}
+	return nil
+}
+
+// ZoneCheck returns a function whose error matches [ErrNoZone] if the [Time] of a record depends on the machine's zone.
+// It returns nil if no time can, because field has a zone or the machine is in UTC.
+func ZoneCheck(field string) func(rec []byte) error {
+	name, _ := CutLayout(field)
+	if _, own := cutZone(name); own != nil || zoneName(field) != "" || !defaultZone("").Assumed() {
+		return nil
+	}
+	inUTC := WithZone(field, time.UTC)
+	return func(rec []byte) error {
+		if t, raw := FindTime(rec, inUTC); lacksZone(t, raw, field) {
+			return noZoneError(raw)
+		}
+		return nil
+	}
+}
+
+func noZoneError(raw []byte) error {
+	return fmt.Errorf("the time %s %w", human.Excerpt(raw), ErrNoZone)
+}
+
 // defaultZone returns the zone that [WithZone] has given to field.
-func defaultZone(field string) *wallZone {
+func defaultZone(field string) *DefaultZone {
 	name := zoneName(field)
 	if name == "" {
 		z := machineZone.Load()
-		if z == nil || z.local != time.Local { // A program may assign to time.Local.
-			z = &wallZone{local: time.Local, loc: simplify(time.Local)}
+		if z == nil || z.given != time.Local { // A program may assign to time.Local.
+			z = NewDefaultZone(time.Local)
 			machineZone.Store(z)
 		}
 		return z
@@ -82,31 +139,33 @@ func defaultZone(field string) *wallZone {
 	if z := latestZone.Load(); z != nil && z.name == name {
 		return z
 	}
-	cached, ok := wallZones.Load(name)
+	cached, ok := namedZones.Load(name)
 	if !ok {
 		loc := loadZone(name)
 		if loc == nil {
 			return defaultZone("")
 		}
-		z := &wallZone{name: strings.Clone(name), loc: simplify(loc)}
-		cached, _ = wallZones.LoadOrStore(z.name, z)
+		z := NewDefaultZone(loc)
+		z.name = strings.Clone(name)
+		cached, _ = namedZones.LoadOrStore(z.name, z)
 	}
-	z := cached.(*wallZone)
+	z := cached.(*DefaultZone)
 	latestZone.Store(z)
 	return z
 }
 
 // instant is [wallTime] in z.
-func (z *wallZone) instant(wall time.Time) time.Time {
+func (z *DefaultZone) instant(wall time.Time) time.Time {
 	day := wall.Unix() / secondsPerDay
 	slot := &z.days[uint64(day)%uint64(len(z.days))]
 	if entry := slot.Load(); entry>>32 == day && entry&(1<<31) != 0 {
 		return wall.Add(-time.Duration(entry&(1<<31-1)-secondsPerDay) * time.Second)
 	}
 	t := wallTime(wall, z.loc)
-	const margin = 3 * secondsPerDay * time.Second
-	if start, end := t.In(z.loc).ZoneBounds(); (start.IsZero() || t.Sub(start) > margin) && (end.IsZero() || end.Sub(t) > margin) {
-		slot.Store(day<<32 | 1<<31 | (int64(wall.Sub(t)/time.Second) + secondsPerDay))
+	_, before := t.Add(-48 * time.Hour).In(z.loc).Zone()
+	_, after := t.Add(48 * time.Hour).In(z.loc).Zone()
+	if before == after && wall.Sub(t) == time.Duration(after)*time.Second {
+		slot.Store(day<<32 | 1<<31 | int64(after+secondsPerDay))
 	}
 	return t
 }

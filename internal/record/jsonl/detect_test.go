@@ -146,6 +146,7 @@ var loggerRecords = map[string]map[string]Level{
 }
 
 func TestDetectLoggers(t *testing.T) {
+	testplan.InZone(t, "UTC")
 	for logger, records := range loggerRecords {
 		t.Run(logger, func(t *testing.T) {
 			for members, level := range records {
@@ -187,6 +188,7 @@ func TestParseLevel(t *testing.T) {
 }
 
 func TestTimeChoice(t *testing.T) {
+	testplan.InZone(t, "UTC")
 	for members, field := range map[string]string{
 		`"time":12.5,"@timestamp":$T`:                 "",
 		`"time":1500000000,"@timestamp":$T`:           "",

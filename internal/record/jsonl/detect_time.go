@@ -54,7 +54,14 @@ func findTime(rec []byte, field string) (t time.Time, raw, rival []byte) {
 	}
 	_, layout := CutLayout(field)
 	t, raw, rival = detectTime(obj, layout)
-	return inDefaultZone(t, raw, field), raw, rival
+	t = inDefaultZone(t, raw, field)
+	if rival != nil { // In the right zone, a local time agrees with one that has a zone.
+		other, kind := fieldTime(nil, rival, layout, time.UTC)
+		if kind == timestamp && !lacksZone(other, rival, field) && other.Sub(t).Abs() < timeTolerance-time.Second {
+			rival = nil
+		}
+	}
+	return t, raw, rival
 }
 
 // detectTime is [findTime] for an object whose time field is not named. It reads a time without a zone as UTC.

@@ -227,12 +227,13 @@ func namesTime(name string) bool {
 		func(suffix string) bool { return strings.HasSuffix(lower, suffix) })
 }
 
-// FieldWithTime returns the name of a top-level field of rec that holds a timestamp in [from, to], or "".
-func FieldWithTime(rec []byte, from, to time.Time) (name string) {
+// FieldWithTime returns the name of a top-level field of rec that holds a timestamp in [from, to], or "". A time
+// without a zone is in that of the time field field.
+func FieldWithTime(rec []byte, field string, from, to time.Time) (name string) {
 	obj, _ := soleValue(SkipBOM(rec))
 	found := false
 	membersUntil(obj, &found, func(key, value []byte) {
-		if t, kind := fieldTime(key, value, "", time.UTC); kind == timestamp && !t.Before(from) && !t.After(to) {
+		if t, kind := fieldTime(key, value, "", ZoneOf(field)); kind == timestamp && !t.Before(from) && !t.After(to) {
 			name, found = string(AppendUnescaped(nil, key)), true
 		}
 	})

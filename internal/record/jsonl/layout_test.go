@@ -7,11 +7,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
+
+	"example.com/jlq/internal/dev/testplan"
 )
 
 func stamped(text string) []byte { return []byte(`{"time":` + strconv.Quote(text) + `}`) }
 
 func TestTimeSpellings(t *testing.T) {
+	testplan.InZone(t, "UTC")
 	want := time.Date(2026, 3, 2, 20, 5, 9, 0, time.UTC)
 	for _, text := range []string{
 		"2026-03-02 08:05:09.000 PM", "2026-3-2 20:5:9", "2026/3/2 8:05:09pm", "2026.03.02 20:05:09", "2026-03-02, 8:05:09 p.m.",
@@ -47,6 +50,7 @@ func TestTimeIsNotGuessed(t *testing.T) {
 }
 
 func TestLayout(t *testing.T) {
+	testplan.InZone(t, "UTC")
 	for _, c := range []struct{ field, layout, text string }{
 		{"", "%d/%m/%Y %H:%M:%S", "2/3/2026 8:00:00.000"},
 		{"", "%-m/%-d/%y %l:%M %p", "3/2/26  8:00\u202fam"},
@@ -74,6 +78,7 @@ func TestLayout(t *testing.T) {
 }
 
 func TestLayoutWithoutYear(t *testing.T) {
+	testplan.InZone(t, "UTC")
 	field, err := WithLayout("", time.Stamp)
 	require.NoError(t, err)
 	require.True(t, GuessesYear(field))
@@ -99,6 +104,7 @@ func TestBadLayout(t *testing.T) {
 
 // What time.Format writes is read as time.Parse reads it: with its layout, and without one if it has one meaning.
 func TestLayoutProperty(t *testing.T) {
+	testplan.InZone(t, "UTC")
 	plain := []string{time.ANSIC, time.RubyDate, time.RFC1123Z, time.RFC3339Nano, time.DateTime, "January 2, 2006 3:04:05.000 PM", "2.1.2006 15:4:5"}
 	all := append([]string{time.RFC822Z, time.Layout, "1/2/06 3:04pm Z0700", "2006 002 15h04"}, plain...)
 	rapid.Check(t, func(t *rapid.T) {

@@ -14,7 +14,7 @@ const noZone = time.Duration(math.MinInt64)
 // LocalTime checks whether the [LoggedTime] of object is a local time, without a zone. If so, raw is its value, which
 // shares memory with object. Otherwise raw is nil. shipped is the time that a log shipper gives to the same event.
 //
-// offset is the offset from UTC that makes both times the same instant. It is 0 if they agree or raw is nil, and noZone if
+// offset is the offset from UTC that makes both times the same instant. It is 0 if they agree in UTC or raw is nil, and noZone if
 // no zone fits. One entry does not prove a zone, because a line that the shipper has read an hour late looks the same.
 // Pass the offset to [Zones.Add].
 func LocalTime(object []byte, shipped time.Time) (raw []byte, offset time.Duration) {
@@ -72,7 +72,8 @@ func (z *Zones) Add(s Sender, offset time.Duration) {
 	z.offsets[s] = offset
 }
 
-// Local reports whether all entries of s so far are in one zone other than UTC.
+// Local reports whether all entries of s so far are in one zone other than UTC. An entry whose offset is 0 needs no such
+// evidence, because its two times agree as they are written.
 func (z *Zones) Local(s Sender) bool {
 	offset := z.offsets[s]
 	return offset != 0 && offset != noZone

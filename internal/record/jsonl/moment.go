@@ -1,10 +1,13 @@
 package jsonl
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"example.com/jlq/internal/base/human"
@@ -12,11 +15,15 @@ import (
 
 const momentHelp = "use RFC 3339 (2026-01-02T15:04:05Z), a date, a time of day (15:04), unix seconds, ms, µs or ns, a relative time (-3h, 3h ago), now, today or yesterday"
 
+// namedDays has the distance of each day from today.
+var namedDays = map[string]int{"yesterday": -1, "today": 0, "tomorrow": 1}
+
 var shortUnits = map[string]string{"second": "s", "sec": "s", "minute": "m", "min": "m", "hour": "h", "hr": "h", "day": "d", "week": "w"}
 
 // ParseMoment parses a time on a command line: any format of [Time], a time of day, a
 // relative time (-3h, 2d ago, 1 week ago), now, or the midnight that starts today,
-// yesterday or tomorrow. The default zone is that of now. It refuses a text that has two readings, such as 10.03.26.
+// yesterday or tomorrow. The default zone is that of now. It refuses a text that has two readings, such as 10.03.26
+// or 02/03/2026, and a date without a year.
 func ParseMoment(text string, now time.Time) (time.Time, error) {
 	switch {
 	case text == "":
@@ -33,14 +40,14 @@ func ParseMoment(text string, now time.Time) (time.Time, error) {
 		}
 		return parseAgo(text, now)
 	case isYear(text):
-		return time.Time{}, fmt.Errorf("%q looks like a year; use %s-01-01, or %s.0 for the unix second", text, text, text)
+		return time.Time{}, refuseGuess("%q looks like a year; use %s-01-01, or %s.0 for the unix second", text, text, text)
 	}
 	if err := checkDotted(text); err != nil {
 		return time.Time{}, err
 	}
 	year, month, day := now.Date()
 	midnight := time.Date(year, month, day, 0, 0, 0, 0, time.UTC) // as a wall-clock time
-	if days, ok := map[string]int{"yesterday": -1, "today": 0, "tomorrow": 1}[text]; ok {
+	if days, ok := namedDays[text]; ok {
 		return wallTime(midnight.AddDate(0, 0, days), now.Location()), nil
 	}
 	if t, ok := parseBasic([]byte(text), now.Location()); ok {
@@ -48,7 +55,7 @@ func ParseMoment(text string, now time.Time) (time.Time, error) {
 	}
 	if t, ok := parseUnix([]byte(text)); ok {
 		if resemblesDate(text, t, now) || isShortDate(text, t) {
-			return time.Time{}, fmt.Errorf("%q looks like an incomplete or invalid date; use a form such as 2026-01-02T15:04, or %s.0 for the unix time", text, text)
+			return time.Time{}, refuseGuess("%q looks like an incomplete or invalid date; use a form such as 2026-01-02T15:04, or %s.0 for the unix time", text, text)
 		}
 		return t, nil
 	}
@@ -58,7 +65,74 @@ func ParseMoment(text string, now time.Time) (time.Time, error) {
 	if since, ok := timeOfDay(text); ok {
 		return wallTime(midnight.Add(since), now.Location()), nil
 	}
-	return time.Time{}, fmt.Errorf("%q is not a time; %s", text, momentHelp)
+	return time.Time{}, cmp.Or(explainGuess(text, now), fmt.Errorf("%q is not a time; %s", text, momentHelp))
+}
+
+// NeedsZone reports whether text is valid for [ParseMoment], and means another instant in another zone.
+func NeedsZone(text string, now time.Time) bool {
+	here, err := ParseMoment(text, now.UTC())
+	there, _ := ParseMoment(text, now.In(someZone)) // It is valid in both zones or in none.
+	return err == nil && !here.Equal(there)
+}
+
+// guessError refuses a text that is meant as a time, but could be read only by guessing.
+type guessError struct{ error }
+
+func refuseGuess(format string, args ...any) error { return guessError{fmt.Errorf(format, args...)} }
+
+// unclearForms matches the start of 02/03/2026, the start of a numeric date without a year, and the end of 9.30pm.
+var unclearForms = sync.OnceValue(func() (forms struct{ yearLast, noYear, dottedClock *regexp.Regexp }) {
+	forms.yearLast = regexp.MustCompile(`^(\d\d?)[/-](\d\d?)[/-](\d{4}|\d\d)($|[ ,T:])`)
+	forms.noYear = regexp.MustCompile(`^\d\d?([/-]\d\d?|\.\d\d?\.)($|[ ,T])`)
+	forms.dottedClock = regexp.MustCompile(`(?i)(?:^|[ T])(\d\d?)\.([0-5]\d)( ?[ap]m)?$`)
+	return forms
+})
+
+// explainGuess returns the reason why a text that resembles a date or a time of day cannot be read, or nil.
+func explainGuess(text string, now time.Time) error {
+	forms := unclearForms()
+	if m := forms.yearLast.FindStringSubmatch(text); m != nil {
+		if len(m[3]) == 2 {
+			return refuseGuess("%q is ambiguous, because the order of day, month and year differs between countries; write a date as in 2026-01-31", text)
+		}
+		var dates []string
+		for _, layout := range []string{"2 1 2006", "1 2 2006"} {
+			if date, err := time.Parse(layout, strings.Join(m[1:4], " ")); err == nil {
+				dates = append(dates, date.Format(time.DateOnly))
+			}
+		}
+		if dates != nil {
+			return refuseGuess("%q has an ambiguous form, because the order of day and month differs between countries; write %s", text, strings.Join(slices.Compact(dates), " or "))
+		}
+	}
+	if forms.noYear.MatchString(text) || namesDayWithoutYear(text) {
+		return refuseGuess("%q has no year; write a date as in %s", text, now.Format(time.DateOnly))
+	}
+	if m := forms.dottedClock.FindStringSubmatch(text); m != nil {
+		return refuseGuess("%q has a dot in its time of day; write %s:%s%s", text, m[1], m[2], m[3])
+	}
+	return nil
+}
+
+// namesDayWithoutYear reports whether text is a date such as "Mar 2" or "Monday, 2nd March", with an optional time of day.
+func namesDayWithoutYear(text string) bool {
+	const gap = " ,./-"
+	c := clock{text: plainSpaces([]byte(text))}
+	c.name(weekdayNames)
+	c.takeAll(gap)
+	month := c.name(monthNames)
+	c.takeAll(gap)
+	c.dayOfMonth()
+	if month == 0 && !c.bad {
+		c.takeAll(gap)
+		month = c.name(monthNames)
+	}
+	if month == 0 || c.bad {
+		return false
+	}
+	c.takeAll(gap + "T")
+	c.word("at ")
+	return c.end() || IsTimeOfDay(string(c.text[c.pos:]))
 }
 
 // checkDotted refuses numbers with dots that can be read in two ways. Dots separate the parts of a date in much of Europe,
@@ -70,10 +144,10 @@ func checkDotted(text string) error {
 	// A colon may separate a date from its time of day, or the two ends of a range.
 	last := text[strings.LastIndexByte(text, ':')+1:]
 	if _, isClock := timeOfDay(last); isClock && fitsLayout(last, "2.1.06", "1.2.06", "06.1.2") {
-		return fmt.Errorf("%q can be a date or a time of day; write a date as in 2026-01-31, and a time of day as in 15:04:05", last)
+		return refuseGuess("%q can be a date or a time of day; write a date as in 2026-01-31, and a time of day as in 15:04:05", last)
 	}
 	if fitsLayout(text, "2.01", "15.04", "2006.01") && (len(text) <= len("15.04") || isYear(text[:4])) {
-		return fmt.Errorf("%q can be a part of a date, a time of day or a unix time; use a form such as 2026-01-31 or 15:04, or %s0 for the unix time", text, text)
+		return refuseGuess("%q can be a part of a date, a time of day or a unix time; use a form such as 2026-01-31 or 15:04, or %s0 for the unix time", text, text)
 	}
 	return nil
 }
@@ -97,54 +171,6 @@ func timeOfDay(text string) (time.Duration, bool) {
 func IsTimeOfDay(text string) bool {
 	_, ok := timeOfDay(text)
 	return ok
-}
-
-// ErrNoRange means that a text is not two times with a colon between them.
-var ErrNoRange = errors.New("not a range of times")
-
-// SplitMoments divides T1:T2 or T1:@T2 into two texts, each of which is empty or valid for [ParseMoment]. Times contain
-// colons, so the separator is a colon that has a time, or nothing, on each side. T1:end is the same as T1:. The error is
-// [ErrNoRange] if there is no such colon. If several give a range that does not end before it starts, the error lists two.
-func SplitMoments(text string, now time.Time) (from, to string, err error) {
-	parse := func(side string) (t time.Time, valid bool) {
-		t, err := ParseMoment(side, now)
-		return t, side == "" || err == nil && len(side) > 2 // One or two digits are part of a time of day, not seconds since 1970.
-	}
-	if strings.HasSuffix(text, ":end") {
-		text = strings.TrimSuffix(text, "end")
-	}
-	err = ErrNoRange
-	foundOrdered := false
-	for i := strings.LastIndexByte(text, ':'); i >= 0 && text != ":"; i = strings.LastIndexByte(text[:i], ':') {
-		left, right := text[:i], text[i+1:]
-		if right != "@" {
-			right = strings.TrimPrefix(right, "@")
-		}
-		start, leftValid := parse(left)
-		end, rightValid := parse(right)
-		ordered := right == "" || !end.Before(start)
-		switch {
-		case !leftValid || !rightValid:
-		case ordered && foundOrdered:
-			return "", "", fmt.Errorf("the range has two readings; write @%s:@%s or @%s:@%s", left, right, from, to)
-		case ordered || err != nil:
-			from, to, err = left, right, nil
-			foundOrdered = ordered
-		}
-	}
-	return from, to, err
-}
-
-// CheckRangeEnd returns a warning if a range starts on a past date and ends with a time of day. That time is today's, but
-// was probably meant on the same date. from and to are as for [ParseMoment].
-func CheckRangeEnd(from, to string, now time.Time) error {
-	start, err := ParseMoment(from, now)
-	isAge := strings.HasPrefix(from, "-") || strings.HasSuffix(from, " ago")
-	date, today := start.In(now.Location()).Format(time.DateOnly), now.Format(time.DateOnly)
-	if err != nil || !IsTimeOfDay(to) || isAge || date >= today {
-		return nil
-	}
-	return fmt.Errorf("the range starts on %s, but %s means today; write the end with its date, as in '%[1]s %[2]s' or '%[3]s %[2]s'", date, to, today)
 }
 
 // isYear reports whether text is a year from 1900 to 2099. As Unix seconds it would be

@@ -54,7 +54,7 @@ func (find Origins) ReadTime(rec []byte, field string, position int64) (t time.T
 
 // LoggedTime is like [Time], but accepts only a timestamp that a logger wrote. A field such as created_at or
 // expire_time may not be the time of the event, so a caller should prefer the time that came with the record's
-// protocol.
+// protocol. A timestamp without a zone is read as UTC, so that what is stored does not depend on the machine.
 func LoggedTime(object []byte) (time.Time, bool) {
 	t, _, certain := loggedTime(object)
 	return t, certain

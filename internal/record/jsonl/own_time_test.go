@@ -17,6 +17,7 @@ import (
 
 // An attribute, placed where each logger would place it, never replaces its time silently.
 func TestOwnTimeBeatsAttributes(t *testing.T) {
+	testplan.InZone(t, "UTC")
 	const nanos = `"2026-03-02T08:00:00.000000123Z"`
 	loggers := map[string]string{ // $A is the attribute; without it, the keys are sorted
 		"slog":        `"time":$T,"level":"INFO","msg":"m",$A`,
@@ -142,6 +143,7 @@ func TestHasUnusedTime(t *testing.T) {
 }
 
 func TestTimeOfSharedLoggers(t *testing.T) {
+	testplan.InZone(t, "UTC")
 	paths, err := filepath.Glob(testplan.NeedData(t, "../loggers") + "/*.jsonl")
 	require.NoError(t, err)
 	require.NotEmpty(t, paths)

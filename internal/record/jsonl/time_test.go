@@ -7,9 +7,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
+
+	"example.com/jlq/internal/dev/testplan"
 )
 
 func TestTimeFormats(t *testing.T) {
+	testplan.InZone(t, "UTC")
 	const noon = "2024-03-01T12:00:00Z"
 	for _, c := range []struct{ raw, want string }{
 		{`"2024-03-01T12:00:00Z"`, noon},

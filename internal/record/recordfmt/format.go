@@ -50,7 +50,7 @@ type Options struct {
 	Fields    string // the fields to show, separated by commas; "" means all
 	Prefix    Prefix
 	TimeField string         // the field that holds a record's time; "" detects it
-	Zone      *time.Location // the zone in which the log format and %t show times; nil means UTC
+	Zone      *time.Location // the zone in which the log format and %t show times; nil means time.Local
 	Visible   bool           // escape terminal control characters
 	Terminal  bool           // the output is a terminal, so the format "pretty" decodes the escapes of printable characters
 	Human     bool           // if Format is "", use the format "log" for records that look like a service's log
@@ -97,7 +97,7 @@ func New(opts Options) (*Layout, error) {
 		l.end = ""
 	}
 	if l.opts.Zone == nil {
-		l.opts.Zone = time.UTC
+		l.opts.Zone = time.Local
 	}
 	fields, err := SplitElementFields(opts.Fields)
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/record/filter"
 )
 
@@ -94,6 +95,7 @@ func TestParseFields(t *testing.T) {
 
 // TestLogRoles: fields have the place that their name and value are fit for.
 func TestLogRoles(t *testing.T) {
+	testplan.InZone(t, "UTC")
 	for in, want := range map[string]string{
 		`{"ts":"soon","time":1,"msg":"m"}`:                                         "1970-01-01 00:00:01.000Z m ts=soon",
 		`{"t":{"$date":"2026-01-02T03:04:05.6+01:00"},"s":"W","msg":"m"}`:          "2026-01-02 02:04:05.600Z WARN  m",

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -91,7 +92,7 @@ func plainLog(o *Options, rec []byte) string {
 func logChecker(t *testing.T) func(rec []byte) {
 	var layouts []*Layout
 	for _, o := range []Options{{}, {Visible: true}, {Visible: true, Palette: Colors}} {
-		o.Format = "log"
+		o.Format, o.Zone = "log", time.UTC
 		l, err := New(o)
 		require.NoError(t, err)
 		layouts = append(layouts, l)
@@ -159,6 +160,7 @@ func FuzzLog(f *testing.F) {
 }
 
 func TestLogFields(t *testing.T) {
+	testplan.InZone(t, "UTC")
 	const record = `{"ts":1772409600,"level":"warn","msg":"slow","host":"a","user":{"id":7,"tags":[{"n":"x"},{"n":"y"}]}}`
 	for fields, want := range map[string]string{
 		"host,msg,level,ts":  "2026-03-02 00:00:00.000Z WARN  slow host=a",
@@ -173,6 +175,7 @@ func TestLogFields(t *testing.T) {
 
 // TestLogWithoutMessage checks that such a record is shown as pairs only if the user asks for the format on a terminal.
 func TestLogWithoutMessage(t *testing.T) {
+	testplan.InZone(t, "UTC")
 	long := strings.Repeat("x", maxShown+1)
 	record := `{"ts":1772409600,"n":[1,2],"parts":[{"who":"a","say":"one\ntwo"},"` + long + `"]}`
 	terminal := Options{Format: "log", Terminal: true, Visible: true}

@@ -44,6 +44,7 @@ const (
 )
 
 func TestBriefRows(t *testing.T) {
+	testplan.InZone(t, "UTC")
 	for name, c := range map[string]struct{ record, pattern, want string }{
 		"two texts of one object": {toolCall, "", "2026-03-04 05:06:07Z role=assistant type=tool_use name=shell [… 237 B]\n" +
 			"    command: ls -l\n    description: List the files"},
@@ -120,6 +121,7 @@ func TestBriefChoices(t *testing.T) {
 }
 
 func TestBriefAfterLongPrefix(t *testing.T) {
+	testplan.InZone(t, "UTC")
 	l, err := New(Options{Format: "brief", Width: 50})
 	require.NoError(t, err)
 	for margin, want := range map[int]string{10: "2026-03-04 05:06:07Z ", 30: "\n2026-03-04 05:06:07Z "} {
@@ -133,6 +135,7 @@ func TestBriefAfterLongPrefix(t *testing.T) {
 }
 
 func TestSummaryLine(t *testing.T) {
+	testplan.InZone(t, "UTC")
 	var s Summarizer
 	line := func(record string, width int, pattern string) string {
 		return string(s.AppendLine(nil, []byte(record), width, finder(pattern)))

@@ -15,10 +15,12 @@ import (
 	"example.com/jlq/reader"
 )
 
-// Zone parses "local", the name of a time zone, or an offset from UTC.
+// Zone parses "local", the name of a time zone, or an offset from UTC. It never returns [time.Local] itself, which stands
+// for a zone that nobody has named.
 func Zone(text string) (*time.Location, error) {
 	if strings.EqualFold(text, "local") {
-		return time.Local, nil
+		_ = time.Local.String() // This loads the zone, which must happen before it is copied.
+		return new(*time.Local), nil
 	}
 	if named, err := time.LoadLocation(text); err == nil && text != "" {
 		return named, nil

@@ -8,10 +8,8 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/human"
-	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/query"
-	"example.com/jlq/reader"
 )
 
 // Time parses a TIME, with or without the @ of the offset syntax. A duration without
@@ -49,15 +47,23 @@ func intervals(now time.Time, since, until string, ranges []string) []interval {
 	return all
 }
 
-// DoubtfulRange returns a warning if the times since and until, or those in one of the ranges, probably select more than was
-// meant. Otherwise it returns nil. Texts that are empty or have no times are ignored.
-func DoubtfulRange(now time.Time, since, until string, ranges ...string) *reader.Notice {
+// CheckEnds applies [jsonl.CheckEnds] to the times since and until, and to the ranges whose open ends they complete. Texts
+// that are empty, invalid or have no times are ignored.
+func CheckEnds(now time.Time, since, until string, ranges ...string) error {
 	for _, i := range intervals(now, since, until, ranges) {
-		if doubt := jsonl.CheckRangeEnd(i.from, i.to, now); doubt != nil {
-			return notice.New(notice.RangeDoubtful, "", doubt)
+		if err := jsonl.CheckEnds(i.from, i.to, now); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// TimeTexts returns each time among the arguments, which are as for [CheckEnds], as it was written. Some may be empty or repeated.
+func TimeTexts(now time.Time, since, until string, ranges ...string) (texts []string) {
+	for _, i := range intervals(now, since, until, ranges) {
+		texts = append(texts, i.from, i.to)
+	}
+	return texts
 }
 
 // Ambiguous is a TIME argument that may have been meant differently: a small number or a time of day.
@@ -74,7 +80,7 @@ type Ambiguous struct {
 // firstLikelyYear is the first year of an ordinary timestamp. A Unix time before it has at most nine digits.
 const firstLikelyYear = 1990
 
-// AmbiguousTimes returns the ambiguous times among the arguments, which are as for [DoubtfulRange].
+// AmbiguousTimes returns the ambiguous times among the arguments, which are as for [CheckEnds].
 func AmbiguousTimes(now time.Time, since, until string, ranges ...string) (found []Ambiguous) {
 	for n, i := range intervals(now, since, until, ranges) {
 		asOffset := "for offset %[1]s, leave out the @"
@@ -134,7 +140,7 @@ func (a Ambiguous) Remark(times []time.Time) string {
 		}
 		meaning, advice = "today", "give each time its date, as in "+human.ShellQuote(date(day)+" "+a.text)
 		if date(day) == date(a.read) {
-			advice = "if the time is not in " + zone.String() + ", give its zone with --zone, such as --zone local"
+			advice = "if the time is meant in another zone, give that with --zone"
 		}
 	}
 	return fmt.Sprintf("%s was read as %s (%s)%s; %s", a.text, meaning, format(a.read), span, advice)

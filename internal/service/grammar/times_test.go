@@ -27,8 +27,8 @@ func TestAmbiguousTimes(t *testing.T) {
 		"a log that counts from 0":  {since: "1500", times: []time.Time{time.Unix(3, 0), time.Unix(9, 0)}},
 		"a time in an unknown log":  {since: "08:40"},
 		"a number in such a log":    {since: "1500", want: "Unix time (1970-01-01T00:25:00Z); for an age"},
-		"after today's last record": {since: "14:00", times: today, want: "if the time is not in UTC"},
-		"before today's first one":  {until: "08:00", times: today, want: "if the time is not in UTC"},
+		"after today's last record": {since: "14:00", times: today, want: "if the time is meant in another zone"},
+		"before today's first one":  {until: "08:00", times: today, want: "if the time is meant in another zone"},
 		"on the last day":           {since: "05:00", times: twoDays, want: "'2026-03-03 05:00'"},
 		"on the day before":         {until: "20:00", times: twoDays, want: "'2026-03-02 20:00'"},
 	} {

@@ -219,7 +219,7 @@ func CountsTable(w io.Writer, c *query.Counts, g *query.Grouping, width int) err
 		writeLine(line + bar(n, largest, room))
 	}
 	writeRow(heading, 0)
-	clock := tally.NewClock(g.Every, cmp.Or(g.Zone, time.UTC))
+	clock := tally.NewClock(g.Every, cmp.Or(g.Zone, time.Local))
 	for i, group := range c.Groups {
 		// The buckets that Top removed are not empty.
 		if i > 0 && group.HasTime && (c.Omitted == 0 || len(g.By) > 0) {

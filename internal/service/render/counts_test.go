@@ -9,11 +9,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/query"
 )
 
 func TestCountsTable(t *testing.T) {
+	testplan.InZone(t, "UTC")
 	path := filepath.Join(t.TempDir(), "log.jsonl")
 	require.NoError(t, os.WriteFile(path, []byte(`{"ts":"2026-03-02T08:00:00Z","k":"京都","v":0.123456}
 {"ts":"2026-03-02T08:30:00Z","k":"京都","v":1000}

@@ -46,13 +46,13 @@ func (r *Range) kindOf(p probe) Kind {
 // cutoff returns the last bound of r.
 func (r *Range) cutoff() time.Time { return cmp.Or(r.Until, r.Since) }
 
-// ahead is how far in the future a correct time can seem, because a local time is read as UTC.
+// ahead is how far in the future a correct time can seem, if it is read in the wrong zone.
 const ahead = 15 * time.Hour
 
 // newField returns a field of line with a time between the cutoff and now, or "". A time in the future, such as that of
 // an expiry, says nothing about the age of a record.
 func (r *Range) newField(line []byte) string {
-	return jsonl.FieldWithTime(line, r.cutoff(), time.Now().Add(ahead))
+	return jsonl.FieldWithTime(line, r.Field, r.cutoff(), time.Now().Add(ahead))
 }
 
 // Explain says why the time of a line that is neither Dated nor blank is in doubt, and what to do.
@@ -78,7 +78,12 @@ func (r *Range) Explain(line []byte) error {
 // storedBefore returns the offset up to which the records from a given offset on were stored that early.
 func (s *Search) Expired(storedBefore func(from uint64) (uint64, error)) (uint64, error) {
 	expired, timed, seemsNew := s.Start, false, false
+	checkZone := jsonl.ZoneCheck(s.Field)
+	var noZone error
 	err := s.scanToFirst(func(p probe) bool {
+		if checkZone != nil && noZone == nil {
+			noZone = checkZone(p.data)
+		}
 		kind := s.kindOf(p)
 		seemsNew = seemsNew || kind != Dated && s.newField(p.data) != ""
 		if kind == Dated && p.time.Before(s.Since) && !seemsNew || kind == blank && p.From == expired {
@@ -87,6 +92,9 @@ func (s *Search) Expired(storedBefore func(from uint64) (uint64, error)) (uint64
 		timed = timed || p.timed
 		return kind < Number // A stray number must not stop retention, even if it reads as a time in the future.
 	})
+	if noZone != nil {
+		return 0, fmt.Errorf("%s: %w", s.Name, noZone)
+	}
 	// If no record has the time field that the user named, using the age of the segments would hide that mistake.
 	if err != nil && (!errors.Is(err, ErrNoTime) || !timed && !jsonl.DetectsTime(s.Field)) {
 		return 0, err

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/reader"
 )
@@ -68,7 +69,7 @@ func TestTrimOffsetNeedsCertainty(t *testing.T) {
 			}
 			warned := false
 			log := d.open(t, "", reader.Options{Notify: func(n *reader.Notice) { warned = warned || n.Code == notice.TimeUncertain }})
-			offset, err := log.TrimOffset(t.Context(), reader.TimeRange{Since: cutoff})
+			offset, err := log.TrimOffset(t.Context(), reader.TimeRange{Since: cutoff, Field: jsonl.DetectedInUTC})
 			require.NoError(t, err)
 			require.Equal(t, c.want, offset)
 			require.Equal(t, c.warns, warned)

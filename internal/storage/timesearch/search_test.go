@@ -85,7 +85,7 @@ func TestOffsetAtField(t *testing.T) {
 	d := newDisk(t)
 	d.pair(t, 0, text(`{"ts":1000,"my":{"at":1}}`, `{"ts":2000,"created":"2024-01-01"}`, `{"created":"2024-01-02"}`))
 	log := d.open(t, "", reader.Options{})
-	got, err := log.OffsetAt(t.Context(), time.Date(2024, 1, 2, 0, 0, 0, 0, time.UTC), "created")
+	got, err := log.OffsetAt(t.Context(), time.Date(2024, 1, 2, 0, 0, 0, 0, time.Local), "created")
 	require.NoError(t, err)
 	require.EqualValues(t, 2, got)
 	_, err = log.OffsetAt(t.Context(), epoch, "creatde")

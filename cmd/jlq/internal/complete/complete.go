@@ -162,7 +162,7 @@ func withoutShellSyntax(names []string) []string {
 
 func times() []string {
 	return []string{"-15m\t15 minutes ago", "-1h\tan hour ago", "-1d\ta day ago", "now",
-		"today\tthe start of today", "yesterday\tthe start of yesterday", time.Now().UTC().Format(time.DateOnly) + "\ttoday in UTC"}
+		"today\tthe start of today", "yesterday\tthe start of yesterday", time.Now().Format(time.DateOnly) + "\ttoday's date"}
 }
 
 // offsets returns the keywords of the range syntax, and the bounds or partitions

@@ -34,7 +34,7 @@ func summaries() map[string]summary {
 		json    = commonFlag{"json", "print JSON instead of text"}
 
 		timeField = commonFlag{"time-field", "take times from FIELD (default: detected)"}
-		zone      = commonFlag{"zone", "use a time zone other than UTC, such as local"}
+		zone      = commonFlag{"zone", "use this time zone instead of the machine's"}
 
 		segmentBytes = commonFlag{"segment-bytes", "limit each segment to BYTES, such as 64M"}
 		keepBytes    = commonFlag{"keep-bytes", "drop old segments but keep BYTES, such as 20G"}

@@ -1,0 +1,32 @@
+package server
+
+import (
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestZoneOfRequest(t *testing.T) {
+	f := start(t)
+	appendLines(t, f.path("local"), nil, `{"ts":"2026-03-02 09:30:00"}`+"\n")
+	const page = "/v1/logs/local/page?"
+	berlin := time.FixedZone("", 3600)
+	for params, zone := range map[string]*time.Location{
+		"since=2026-03-02T09:00&until=2026-03-02T10:00":                    time.Local,
+		"since=2026-03-02T09:00&until=2026-03-02T10:00&zone=Europe/Berlin": berlin,
+		"where=.ts==@2026-03-02T08:30Z&zone=Europe/Berlin":                 berlin,
+		"since=2026-03-02T10:15&time_field=ts@UTC&zone=Europe/Berlin":      time.UTC,
+	} {
+		records := decode[struct{ Records []entry }](t, f.get(page+params)).Records
+		require.Len(t, records, 1, params)
+		require.WithinDuration(t, time.Date(2026, 3, 2, 9, 30, 0, 0, zone), records[0].Time, 0, params)
+	}
+	for params, cause := range map[string]string{
+		"since=2026-03-02&until=2026-03-02": "both ends", "offset=@2026-03-02:2026-03-02": "both ends",
+		"since=2026-03-02&until=17:00": "has no date", "since=02/03/2026": "day and month", "cursor=@Mar-2": "has no year",
+	} {
+		require.Contains(t, f.expect(http.StatusBadRequest, "GET "+page+params, ""), cause)
+	}
+}
