@@ -88,7 +88,7 @@ func (r *Reader) flatten(record []byte) jsonl.Origin {
 	}
 	r.line = append(r.line, '}')
 	if times.doubted && !r.LocalTimes {
-		detected, _ := jsonl.Time(r.line, "")
+		detected, _ := jsonl.Time(r.line, jsonl.DetectedInUTC)
 		r.LocalTimes = !detected.Equal(times.origin.Time)
 	}
 	return times.origin

@@ -21,8 +21,8 @@ type lineTimes struct {
 func (r *Reader) chooseTime(record, structured, at, observed []byte) lineTimes {
 	t := lineTimes{at: unixNano(at), observed: unixNano(observed)}
 	t.origin = jsonl.Origin{Name: r.service, Time: cmp.Or(t.at, t.observed, r.Received)}
-	// A time without a zone would be read as UTC. yields reports whether object has one that the shipper's time should
-	// replace, because all records of the sender so far imply the same zone.
+	// A time without a zone would be read in the zone of each reader. yields reports whether object has one that the
+	// shipper's time should replace, because the two agree in UTC, or all records of the sender so far imply the same zone.
 	yields := func(object []byte) bool {
 		local, offset := jsonl.LocalTime(object, t.origin.Time)
 		if local == nil {
@@ -33,8 +33,8 @@ func (r *Reader) chooseTime(record, structured, at, observed []byte) lineTimes {
 		if r.zones.Local(sender) && !r.surveyed {
 			r.survey()
 		}
-		agreed := r.zones.Local(sender)
-		t.doubted = t.doubted || !agreed && offset != 0
+		agreed := offset == 0 || r.zones.Local(sender)
+		t.doubted = t.doubted || !agreed
 		return agreed
 	}
 	untimed := func(object []byte) bool {
@@ -42,7 +42,7 @@ func (r *Reader) chooseTime(record, structured, at, observed []byte) lineTimes {
 			_, logged := jsonl.LoggedTime(object)
 			return !logged || yields(object)
 		}
-		own, ok := jsonl.Time(object, "")
+		own, ok := jsonl.Time(object, jsonl.DetectedInUTC)
 		return t.origin.Replaces(object, "", own, ok)
 	}
 	// A time that the logger wrote in the body or in an attribute is closer to the event than the time of collection,

@@ -106,7 +106,7 @@ func (b *bulk) add(action string, metadata, document []byte, out *Events) error 
 	// better than a guess.
 	arrival := jsonl.Origin{Time: out.Received}
 	reported, _ := jsonl.ValueTime(findPair(b.fields, []byte("timereported")))
-	own, raw := jsonl.FindTime(document, "")
+	own, raw := jsonl.FindTime(document, jsonl.DetectedInUTC)
 	stamp, rawStamp := own, findPair(b.fields, []byte("@timestamp"))
 	stampWins := raw != nil && bytes.Equal(raw, rawStamp)
 	if !stampWins {

@@ -152,9 +152,13 @@ func TestLoggerTimeBeatsTimeOfReading(t *testing.T) {
 				r.Shuffle(len(members), func(i, j int) { members[i], members[j] = members[j], members[i] })
 				records = append(records, pushStamped(t, logged.Add(late), members))
 			}
+			want := logged
+			if late < time.Minute && strings.Contains(c.members, "12:00:00,000") { // It has no zone, and agrees with the shipper's.
+				want = logged.Add(late)
+			}
 			for _, record := range records {
-				got, _, rivaled := new(jsonl.Origin).ReadTime(record, "")
-				require.Equal(t, logged, got, "%s", record)
+				got, _, rivaled := new(jsonl.Origin).ReadTime(record, jsonl.DetectedInUTC)
+				require.Equal(t, want, got, "%s", record)
 				require.Equal(t, late > time.Minute, rivaled, "%s", record)
 			}
 		}

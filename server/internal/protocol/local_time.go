@@ -8,8 +8,8 @@ import (
 )
 
 // LocalTimesWarning describes [Events.LocalTimes] to the shipper and to the operator.
-const LocalTimesWarning = "records keep a time without a zone, which is read as UTC; no single offset explains how these times differ from the shipper's; " +
-	"if they are local times, make the logger write a zone, or query with the time field FIELD@ZONE"
+const LocalTimesWarning = "records keep a time without a zone, which a query reads in its own zone; no single offset explains how these times differ from the shipper's; " +
+	"make the logger write a zone, or query with the time field FIELD@ZONE"
 
 // decodeAgreed calls decode, which adds all events of a request to out. If a later entry has contradicted the offset by
 // which a time was replaced, it discards the events and calls decode again. All offsets are known by then.
@@ -32,8 +32,8 @@ func (m *merger) decodeAgreed(out *Events, decode func() error) error {
 	return decode()
 }
 
-// zoneAgreed notes the offset of an entry's local time from its shipper's time. It reports whether all entries of that
-// sender so far have this offset, and it is that of a zone other than UTC. The shipper's time is then the better one.
+// zoneAgreed notes the offset of an entry's local time from its shipper's time. It reports whether the offset is 0, or
+// all entries of that sender so far have it and it is that of a zone. The shipper's time is then the better one.
 //
 // Entries have one sender if they share:
 //
@@ -48,12 +48,12 @@ func (m *merger) zoneAgreed(from jsonl.Sender, offset time.Duration, out *Events
 	}
 	m.contradicted = m.contradicted || agreedEarlier
 	out.LocalTimes = out.LocalTimes || offset != 0
-	return false
+	return offset == 0
 }
 
 // replaceLocalTime gives the record the time shipped, if its logger wrote the same instant as a local time without a
-// zone, and all entries of its sender so far have that offset. Every query would read the local time as UTC. It must be
-// called before any field is added.
+// zone, and [merger.zoneAgreed] accepts the offset. A query would read the local time in its own zone. It must be called
+// before any field is added.
 //
 // The value is replaced, and kept as local_time. An added field would not do, because a logger's own field is preferred.
 func (m *merger) replaceLocalTime(shipped time.Time, sender func() jsonl.Sender, out *Events) error {

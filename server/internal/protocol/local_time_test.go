@@ -9,10 +9,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/record/jsonl"
 )
 
 func TestLocalTimesMustAgree(t *testing.T) {
+	testplan.InZone(t, "America/Los_Angeles") // What is stored must not depend on it.
 	loki := func(entries []string) (*Events, error) {
 		return pushLoki("application/json", []byte(`{"streams":[`+strings.Join(entries, ",")+`]}`))
 	}
@@ -46,13 +48,13 @@ func TestLocalTimesMustAgree(t *testing.T) {
 		// Each entry is a source and a time, and was shipped at noon. A star marks a time that must be replaced.
 		for entries, warned := range map[string]bool{
 			"a07:00:00* a06:59:30*":                     false,
-			"a07:00:00* b14:00:00* c12:00:00":           false,
+			"a07:00:00* b14:00:00* c12:00:00*":          false,
 			"a07:00:00* a12:00:00Z":                     false,
 			"a07:00:00 a07:07:00":                       true,
 			"a06:53:00 a07:00:00":                       true,
 			"a07:00:00 a08:00:00 a07:00:00":             true,
-			"a11:00:00 a12:00:00":                       true,
-			"a12:00:00 a11:00:00":                       true,
+			"a11:00:00 a12:00:00*":                      true,
+			"a12:00:00* a11:00:00":                      true,
 			"a07:00:00 b07:00:00* a07:07:00 b07:00:00*": true,
 		} {
 			var body []string
@@ -72,7 +74,7 @@ func TestLocalTimesMustAgree(t *testing.T) {
 			out, err := p.push(body)
 			require.NoError(t, err)
 			for _, record := range out.Records {
-				at, _ := jsonl.Time(record, "")
+				at, _ := jsonl.Time(record, jsonl.DetectedInUTC)
 				got = append(got, at)
 			}
 			require.Equal(t, want, got, "%s: %s", name, out.Records)

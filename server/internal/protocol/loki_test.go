@@ -335,7 +335,7 @@ func TestLocalTimeYieldsToTheShipper(t *testing.T) {
 			}{
 				{logged: "2026-01-02 06:59:59", yields: true},
 				{logged: "2026-01-02T17:45:00.000", yields: true},
-				{logged: "2026-01-02 11:59:58"},
+				{logged: "2026-01-02 11:59:58", yields: true},
 				{logged: "2026-01-02T07:00:00Z"},
 				{logged: "2026-01-02 07:07:00", doubted: true},
 				{logged: "2026-01-02 08:30:00", yields: true},
@@ -351,7 +351,7 @@ func TestLocalTimeYieldsToTheShipper(t *testing.T) {
 				if c.yields {
 					want = lokiNoon
 				}
-				got, _ := jsonl.Time(record, "")
+				got, _ := jsonl.Time(record, jsonl.DetectedInUTC)
 				require.Equal(t, want, got, "%s: %s", name, record)
 				require.Equal(t, c.doubted, out.LocalTimes, "%s: %s", name, record)
 				require.Contains(t, string(record), c.logged, name)
