@@ -185,7 +185,7 @@ func (p *setProgress) merge(places []*rotation.Place, yield func(arrival) bool) 
 	advance := func(i int, at *time.Time) (err error) {
 		if waiting[i] {
 			waiting[i] = false
-			*at = places[i].Began(p.update.FS)
+			*at = places[i].Began(p.update.FS, p.run.Times.Field)
 			return nil
 		}
 		if c := blocks[i].block; c == nil || c.Count == 0 {

@@ -260,7 +260,7 @@ func (s *Sibling) sampleTimes() []time.Time {
 	lines := slices.Collect(bytes.Lines(text[:bytes.LastIndexByte(text, '\n')+1]))
 	times, step := []time.Time{s.began}, len(lines)/samples+1
 	for i := max(0, len(lines)-2)%step + 1; i < len(lines); i += step {
-		if at := firstTimeIn(lines[i]); !at.IsZero() {
+		if at := firstTimeIn(lines[i], ""); !at.IsZero() {
 			times = append(times, at)
 		}
 	}

@@ -3,7 +3,6 @@ package timesearch
 import (
 	"bytes"
 	"slices"
-	"strings"
 	"time"
 
 	"example.com/jlq/internal/record/jsonl"
@@ -33,11 +32,11 @@ func (k Kind) Within(line []byte, field string, t time.Time, bounds ...time.Time
 // query's time bounds falls inside that day. field is the name of the timestamp field, which may include its time zone.
 func dividesDay(start time.Time, field string, bounds ...time.Time) bool {
 	const quarterHour, day = 15 * 60, 24 * 60 * 60
-	// A field can end in @ and a time zone. Midnight is then at some multiple of a quarter of an hour in UTC.
-	if start.Unix()%quarterHour != 0 || start.Unix()%day != 0 && strings.LastIndexByte(field, '@') <= 0 {
+	// In any zone, midnight is at some multiple of a quarter of an hour in UTC.
+	if start.Unix()%quarterHour != 0 || start.Unix()%day != 0 && jsonl.ZoneOf(field) == time.UTC {
 		return false
 	}
 	// A bound at 23:59 is meant as the end of the day, so it does not divide the day.
-	end := start.Add(24*time.Hour - time.Minute)
+	end := start.In(jsonl.ZoneOf(field)).AddDate(0, 0, 1).Add(-time.Minute)
 	return slices.ContainsFunc(bounds, func(b time.Time) bool { return b.After(start) && b.Before(end) })
 }
