@@ -1,4 +1,5 @@
 // Talks to the server, and holds the token.
+import { zone } from "./format.js";
 import { queryString } from "./route.js";
 
 /** @typedef {{params?: import("./route.js").Params, signal?: AbortSignal, method?: string, body?: object, headers?: Record<string, string>}} Options */
@@ -70,7 +71,7 @@ export async function call(path, options) {
 
 /** @param {string} log @param {import("./route.js").Params} params @param {AbortSignal} signal @returns {Promise<API.Page>} */
 export const page = (log, params, signal) =>
-  call(["logs", log, "page"], { params: { on_bad: "skip", on_mismatch: "warn", ...params }, signal });
+  call(["logs", log, "page"], { params: { on_bad: "skip", on_mismatch: "warn", zone, ...params }, signal });
 
 /** Returns the ID of a record. @param {API.Log} log @param {number} partition @param {number} offset */
 export const recordID = (log, partition, offset) => `${log.topic ? `${log.topic}-` : ""}${partition}@${offset}`;

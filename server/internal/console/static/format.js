@@ -1,9 +1,11 @@
 // Formats values for people. Sizes are in powers of 1,000, as on the command line.
 
 const localTimeKey = "jlq.localTime";
-export const localTime = Boolean(localStorage.getItem(localTimeKey));
-/** The zone of all displayed times. It changes only when the page loads. */
-export const zone = localTime ? Intl.DateTimeFormat().resolvedOptions().timeZone : "UTC";
+const browserZone = Intl.DateTimeFormat().resolvedOptions().timeZone;
+/** Whether times are in the browser's zone. They are unless the user has chosen UTC, or the browser cannot name its zone. */
+export const localTime = localStorage.getItem(localTimeKey) !== "" && Boolean(browserZone) && browserZone !== "Etc/Unknown";
+/** The zone of all displayed times, and of times without one. It changes only when the page loads. */
+export const zone = localTime ? browserZone : "UTC";
 /** Returns the milliseconds by which that zone is ahead of UTC at a time. @param {number} at */
 export const zoneOffset = (at) => (localTime ? new Date(at).getTimezoneOffset() * -60e3 : 0);
 

@@ -9,6 +9,8 @@ import { setTimeout } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { chromium } from "playwright-core";
 
+process.env.TZ = "UTC"; // The server and the browser inherit it.
+
 export const root = fileURLToPath(new URL("../../../..", import.meta.url));
 export const sample = join(root, "testdata/sample/shop.jsonl");
 

@@ -273,8 +273,6 @@ browserTest("local time applies to rows, buckets and entered times, and a URL ke
   // The clocks change on 29 March. The last record is in the first hour of its day.
   write("spring.jsonl", [{ ts: "2026-02-01T12:00:00Z" }, { ts: "2026-04-10T21:30:00Z" }, { ts: "2026-04-10T22:30:00Z" }]);
   await open(page, ["logs", "spring.jsonl"]);
-  await see(page, ".sheet time", "2026-04-10 22:30");
-  await click(page, "Local time");
   await see(page, ".sheet time", "2026-04-11 00:30");
   await see(page, ".caption", "Europe/Berlin · 1d per bar");
   for (const key of ["ArrowLeft", "Enter"]) await page.getByRole("application").press(key);

@@ -31,7 +31,7 @@ export const hasRelativeTime = ({ since, until, where = "" }) =>
 /** Returns the zone in which a view's times are read: that of the URL's author if it matters, or else ours. @param {View} view */
 const zoneOf = (view) => (hasZonelessTime(view) ? view.zone || "UTC" : zone);
 
-/** Returns the zone as a parameter, which is unset for the default. @param {View} view */
+/** Returns the zone as a parameter of the view, which is unset for UTC. @param {View} view */
 export const zoneParam = (view) => zoneOf(view).replace(/^UTC$/, "");
 
 /** @param {View} view */
@@ -40,8 +40,7 @@ export const selection = ({ where, grep, regex, match_case, level, since, until,
   level,
   since,
   until,
-  // A typed time means what the page shows, whatever the zone of the server.
-  zone: hasZonelessTime({ since, until, where, at }) ? zone || "UTC" : zoneParam({}),
+  zone: zoneOf({ since, until, where, at, zone }), // The server would use its own.
   on_bad: "skip",
   on_mismatch: "warn", // The list marks such records instead of hiding them.
   ...(grep && { grep, fixed: !regex, ignore_case: !match_case }),
