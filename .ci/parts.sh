@@ -29,6 +29,7 @@ step_parts=(
 	'versions   newest latest nats'
 	'platforms  systems narrow'
 	'inputs     fuzz outage'
+	'zones      zones'
 )
 rest=checks
 for name in $steps $static $light; do

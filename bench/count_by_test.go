@@ -93,7 +93,7 @@ func TestCountByAgreesWithDuckDB(t *testing.T) {
 	requireCounts(t, d, src, &query.Query{Filter: negative}, query.Grouping{By: []string{"k", "u.id"}, Stats: "v"},
 		from+"to_json(k), u.id, "+statsSQL+" WHERE v < 0 GROUP BY 1, 2")
 	requireCounts(t, d, src, nil, query.Grouping{By: id, Top: 5}, from+"u.id, count(*) GROUP BY 1 ORDER BY 2 DESC, 1 LIMIT 5")
-	requireCounts(t, d, src, nil, query.Grouping{By: id, Every: 90 * time.Minute, Top: 2},
+	requireCounts(t, d, src, nil, query.Grouping{By: id, Every: 90 * time.Minute, Zone: time.UTC, Top: 2},
 		"FROM ("+from+"epoch(time_bucket(INTERVAL 90 MINUTE, ts, 'UTC')) t, u.id id, count(*) n GROUP BY 1, 2) QUALIFY row_number() OVER (PARTITION BY t ORDER BY n DESC, id) <= 2")
 	for _, name := range []string{"Europe/Berlin", "Asia/Kolkata"} {
 		zone, err := time.LoadLocation(name)

@@ -73,7 +73,7 @@ func TestDistinctShareAndElementsAgreeWithDuckDB(t *testing.T) {
 		"FROM (" + items + "level, item, item.qty v) SELECT to_json(level), to_json(item.name), " + statsSQL + ", count(DISTINCT v) GROUP BY 1, 2": {
 			By: []string{"level", ".items[].name"}, Stats: "items[].qty", Distinct: "items[].qty"},
 		"FROM (" + items + "ts, item, unnest(item.tags) tag) SELECT ts // 600 * 600, to_json(tag), item.qty, count(*), count(DISTINCT item.name) GROUP BY 1, 2, 3": {
-			Every: 10 * time.Minute, By: []string{"items[].tags[]", "items[].qty"}, Distinct: "items[].name"},
+			Every: 10 * time.Minute, Zone: time.UTC, By: []string{"items[].tags[]", "items[].qty"}, Distinct: "items[].name"},
 	} {
 		requireCounts(t, d, src, nil, g, sql)
 	}

@@ -48,7 +48,7 @@ func BenchmarkHistogram(b *testing.B) {
 					Count int
 				}
 			}
-			body := s.open(http.MethodGet, fmt.Sprintf("v1/logs/%s/count?by=level()&every=%ds&on_bad=skip", filepath.Base(log), width), nil)
+			body := s.open(http.MethodGet, fmt.Sprintf("v1/logs/%s/count?by=level()&every=%ds&zone=UTC&on_bad=skip", filepath.Base(log), width), nil)
 			must(b, firstError(json.NewDecoder(body).Decode(&reply), body.Close()))
 			for _, g := range reply.Groups {
 				rows = append(rows, []string{strconv.FormatInt(g.Time.Unix(), 10), g.Level, strconv.Itoa(g.Count)})

@@ -108,7 +108,7 @@ var tasks = []task{
 		duckDB(csvOutput, "ts: 'VARCHAR', level: 'VARCHAR', msg: 'VARCHAR'", "COPY (FROM records) TO '/dev/stdout' (FORMAT csv, USE_TMP_FILE false)"),
 		jlqCommand("jlq-csv", csvOutput, "cat", "-F", "csv", "--fields", "ts,level,msg", "$partition"),
 	}},
-	{"log", []command{simdjson("log"), jlqCommand("jlq", exactOutput, "cat", "-F", "log", "$partition")}},
+	{"log", []command{simdjson("log"), jlqCommand("jlq", exactOutput, "cat", "-F", "log", "--zone", "UTC", "$partition")}},
 	{"topic", []command{
 		jlqCommand("jlq-partition", exactOutput, "grep", "-c", "-F", `"level":"error"`, "$partition"),
 		jlqCommand("jlq", exactOutput, "grep", "-c", "-F", `"level":"error"`, "$topic4"),

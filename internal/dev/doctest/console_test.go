@@ -52,7 +52,7 @@ func newShellWith(t *testing.T, tree fs.FS, path string, process func(context.Co
 	require.NoError(t, os.CopyFS(filepath.Join(dir, "inputs"), inputs))
 	// The developer's JLQ_ variables would act as flags.
 	env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "JLQ_") })
-	return shell{dir, append(env, "PATH="+path, "TZ=UTC", "LC_ALL=C.UTF-8"), process}
+	return shell{dir, append(env, "PATH="+path, "LC_ALL=C.UTF-8"), process}
 }
 
 // serve starts a server for the directory, and gives the commands its URL and TOKEN.

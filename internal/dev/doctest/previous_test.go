@@ -38,6 +38,7 @@ func TestPreviousRelease(t *testing.T) {
 			require.NoError(t, err)
 			newDir := func(t *testing.T) compat.Dir {
 				sh := newShellWith(t, manual, path, macshell.Bash)
+				sh.env = append(sh.env, "TZ=UTC") // The manual of 0.11.0 shows the results for UTC.
 				if bytes.Contains(page, []byte(`"$URL/`)) {
 					sh.serve(t)
 				}
