@@ -17,8 +17,8 @@ info:
     Log shippers use their own protocols, which docs/13-ingest.md describes: `POST /v1/logs` (OTLP), `POST /loki/api/v1/push`,
     and `POST /_bulk`, `/INDEX/_bulk`, `/INDEX/_doc` or `/INDEX/events`. These store in the log `inbox`, or in NAME under
     the prefix `/ingest/NAME`. docs/reference/http-api.md lists the probes that the server answers, such as `GET /_license`.
-    The shipper's time replaces a logger's time without a zone only if all entries of that source in the request agree on one
-    offset. If a record keeps such a time although it differs, the response has its usual status and the header `Jlq-Warning`,
+    The shipper's time replaces a logger's time without a zone if the two agree in UTC, or if all entries of that source in the
+    request agree on one offset. If a record keeps such a time although it differs, the response has its usual status and the header `Jlq-Warning`,
     with a quoted message. OTLP also has the message in a partial success that rejects no record.
   license: {name: Apache-2.0}
 security:
@@ -686,9 +686,9 @@ components:
     until: {name: until, in: query, description: Select records before this time., schema: {type: string}}
     time_field: {name: time_field, in: query, description: The field that holds the timestamp. The default is detected., schema: {type: string}}
     time_layout: {name: time_layout, in: query, description: "The format of the timestamp, for strftime or Go, such as `%d/%m/%Y %H:%M:%S`. Most formats need none.", schema: {type: string}}
-    zone: {name: zone, in: query, description: "The zone of times and buckets, such as `Europe/Berlin`.", schema: {type: string, default: UTC}}
     now: {name: now, in: query, description: "The time from which `-5m`, `today` and other relative times count. Pass the `now` of a page to select the same range again.", schema: {type: string, format: date-time}}
     scan: {name: scan, in: query, description: "Ignore stored times, and read every record.", schema: {type: boolean}}
+    zone: {name: zone, in: query, description: "The zone of buckets, and of times without one in parameters and records, such as `Europe/Berlin`. The default is the server's zone.", schema: {type: string}}
     on_bad: {name: on_bad, in: query, description: "Fail at a damaged record or one that a filter cannot parse, or skip it with a warning. `skip` also accepts the gaps that `jlq help warnings` lists. A blank line fails only if a record follows it and `fail` is passed explicitly.", schema: {type: string, enum: [fail, skip], default: fail}}
     on_mismatch: {name: on_mismatch, in: query, description: "`warn` returns records that do not match their checksum, with a notice. `fail` treats their block as damaged, so `on_bad` applies to it.", schema: {type: string, enum: [warn, fail], default: fail}}
     input: {name: input, in: query, description: "Read the records inside the lines of a file, as `--input` does. Offsets then count those records. It is an error for a partition or topic, and with `follow`.", schema: {type: string, enum: [auto, lines, array, docker, journald, otlp, logfmt, python], default: auto}}

@@ -93,7 +93,7 @@ var foreignFlags = []struct{ flags, with, hint string }{
 	{"b broker brokers bootstrap-server", "--offset append create list", "jlq needs no broker; give the directory of the log or topic as an argument"},
 	{"no-pager", "--pager", "did you mean --pager never?"},
 	{"no-color", "--color", "did you mean --color never?"},
-	{"utc", "--zone", "times are in UTC unless --zone is given"},
+	{"utc", "--zone", "times are in the machine's zone; for UTC, pass --zone UTC"},
 	{"C", "jlq", "use 'jlq cat LOG' to read a log, or 'jlq consume -g GROUP LOG' to resume where a group stopped"},
 	{"P", "jlq", "use 'jlq append LOG' to store the lines of stdin"},
 	{"L", "jlq", "use 'jlq topic list' to list the topics"},
@@ -193,7 +193,6 @@ func invalidValueHint(cmd *cobra.Command, f *pflag.Flag, value string) string {
 // expectedValues describes the types of flags that pflag parses itself.
 var expectedValues = map[string]string{
 	"bool": "true or false", "int": "a whole number", "int64": "a whole number", "uint64": "a whole number from 0",
-	"duration": "a duration such as 500ms, 30s or 2h",
 }
 
 // whyInvalid returns the reason why a flag rejected a value. It rewords those of pflag, which do not say if a
