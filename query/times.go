@@ -84,7 +84,7 @@ func (in *input) searchProgress() func(bytes int64) {
 		}
 		advised = true
 		command := "jlq index --search "
-		if r.Times.Field != "" {
+		if !jsonl.IsDefaultField(r.Times.Field) {
 			command += jsonl.TimeFlags(r.Times.Field) + " "
 		}
 		cause := fmt.Errorf("%s: the search by time is reading every record", in.path)

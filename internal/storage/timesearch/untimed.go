@@ -265,7 +265,7 @@ func explain(line []byte, field string, minority bool) error {
 		advice := notice.Remedyf("%s to name the timestamp field", notice.Use(notice.Option("time-field", "FIELD")))
 		if layout := jsonl.DigitsLayout(raw); layout != "" {
 			advice = notice.Remedyf("if it spells a date, add %s", notice.Option("time-layout", layout))
-		} else if field != "" {
+		} else if !jsonl.IsDefaultField(field) {
 			advice = notice.Remedyf("the named field does not seem to hold a date")
 		}
 		return notice.Advise(fmt.Errorf("for example, %s has only %s, which is read as %s", example, human.Excerpt(raw), formatTime(t)), advice)
