@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"example.com/jlq/internal/base/cells"
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/recordfmt"
@@ -138,7 +139,7 @@ func (f *rowFormat) measure(rows []*row, several bool) {
 			f.sourceWidth = max(f.sourceWidth, sourceOf(r).Width())
 		}
 		for i, cell := range f.cells(r) {
-			_, used := prefixOf(cell.text, f.width)
+			_, used := cells.Start(cell.text, f.width)
 			f.columns[i].widest = max(f.columns[i].widest, used)
 		}
 	}

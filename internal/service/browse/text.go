@@ -4,8 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/clipperhouse/displaywidth"
-
+	"example.com/jlq/internal/base/cells"
 	"example.com/jlq/internal/service/ui"
 )
 
@@ -48,7 +47,7 @@ type Span struct {
 func (s Span) Text() string { return s.text }
 
 // Width returns the number of cells that the text takes.
-func (s Span) Width() int { return displaywidth.String(s.text) }
+func (s Span) Width() int { return cells.Width(s.text) }
 
 // styled escapes the characters of text that could control a terminal.
 func styled(text string, style Style) Span { return Span{ui.Visible(text), style} }
@@ -88,20 +87,12 @@ func (l Line) slice(from, to int) (part Line) {
 	return part
 }
 
-// prefixOf returns the length in bytes and the width of the longest start of text that fits width.
-func prefixOf(text string, width int) (length, used int) {
-	for g := displaywidth.StringGraphemes(text); g.Next() && used+g.Width() <= width; {
-		length, used = length+len(g.Value()), used+g.Width()
-	}
-	return length, used
-}
-
 // skip removes the first n cells. A space replaces the second half of a wide character.
 func (l Line) skip(n int) Line {
 	text := l.String()
-	length, used := prefixOf(text, n)
+	length, used := cells.Start(text, n)
 	if used < n {
-		length, used = prefixOf(text, n+1)
+		length, used = cells.Start(text, n+1)
 	}
 	return append(Line{spaces(used - n)}, l.slice(length, len(text))...)
 }
@@ -112,11 +103,11 @@ func (l Line) fit(width int) Line {
 		return nil
 	}
 	text := l.String()
-	length, used := prefixOf(text, width)
+	length, used := cells.Start(text, width)
 	if length == len(text) {
 		return append(slices.Clip(l), spaces(width-used))
 	}
-	length, used = prefixOf(text, width-1)
+	length, used = cells.Start(text, width-1)
 	return append(l.slice(0, length), spaces(width-1-used), styled("…", faint))
 }
 
@@ -124,7 +115,7 @@ func (l Line) fit(width int) Line {
 func (l Line) wrap(width int) (lines []Line) {
 	text := l.String()
 	for start := 0; start < len(text) || lines == nil; {
-		length, _ := prefixOf(text[start:], max(width, 2)) // any character fits
+		length, _ := cells.Start(text[start:], max(width, 2)) // any character fits
 		if space := strings.LastIndexByte(text[start:start+length], ' '); start+length < len(text) && space > length/2 {
 			length = space + 1
 		}

@@ -1,10 +1,9 @@
 package ui
 
 import (
-	"slices"
 	"strconv"
-	"unicode"
 
+	"example.com/jlq/internal/base/cells"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/record/recordfmt"
 )
@@ -42,46 +41,16 @@ func TruncateLeft(text string, most int) string {
 	return "…" + string(letters[len(letters)-most+1:])
 }
 
-// wide covers the main blocks of East Asian characters and emoji, which take two columns.
-var wide = [][2]rune{
-	{0x1100, 0x115f}, {0x26a1, 0x26a1}, {0x2705, 0x2705}, {0x2728, 0x2728}, {0x274c, 0x274c}, {0x2e80, 0xa4cf}, {0xac00, 0xd7a3},
-	{0xf900, 0xfaff}, {0xfe30, 0xfe6f}, {0xff01, 0xff60}, {0xffe0, 0xffe6}, {0x1f300, 0x1faff}, {0x20000, 0x3fffd},
-}
-
-func runeWidth(r rune) int {
-	switch {
-	case r < 0x300:
-	case unicode.In(r, unicode.Mn, unicode.Me, unicode.Cf):
-		return 0
-	case slices.ContainsFunc(wide, func(block [2]rune) bool { return block[0] <= r && r <= block[1] }):
-		return 2
-	}
-	return 1
-}
-
 // Width estimates the number of terminal columns that printable text takes.
-func Width(text string) (n int) {
-	for _, r := range text {
-		n += runeWidth(r)
-	}
-	return n
-}
+func Width(text string) int { return cells.Width(text) }
 
 // Fit shortens text to at most width columns. It replaces the middle with an ellipsis,
 // because paths and messages often differ only at one end.
 func Fit(text string, width int) string {
-	total := Width(text)
-	if total <= width {
+	if Width(text) <= width {
 		return text
 	}
-	head, column, tail := 0, 0, width/3
-	for i, r := range text {
-		if column < width-tail {
-			head = i
-		} else if total-column <= tail && runeWidth(r) > 0 {
-			return text[:head] + "…" + text[i:]
-		}
-		column += runeWidth(r)
-	}
-	return text[:head] + "…"
+	tail := width / 3
+	head, _ := cells.Start(text, width-tail-1)
+	return text[:head] + "…" + text[len(text)-cells.End(text, tail):]
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/gdamore/tcell/v3/color"
 	"golang.org/x/text/encoding/unicode"
 
+	"example.com/jlq/internal/base/cells"
 	"example.com/jlq/internal/service/browse"
 )
 
@@ -227,8 +228,10 @@ func (t *terminal) draw() {
 			if s.Color != browse.DefaultColor && colored {
 				style = style.Foreground(color.PaletteColor(int(s.Color)))
 			}
-			t.screen.PutStrStyled(x, y, span.Text(), style)
-			x += span.Width()
+			for glyph, width := range cells.Glyphs(span.Text()) { // tcell would give a whole syllable of Hindi one cell.
+				t.screen.PutStrStyled(x, y, glyph, style)
+				x += width
+			}
 		}
 	}
 	t.screen.ShowCursor(frame.CursorX, frame.CursorY)
