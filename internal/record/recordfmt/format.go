@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"example.com/jlq/internal/record/filter"
@@ -64,7 +65,8 @@ type Options struct {
 	// Width is the number of columns for the rows of the format "brief". If it is 0, a summary is one line.
 	Width int
 	// Summarize selects the format "brief" for each long record that would be shown as JSON, unless it has a level and a
-	// message and is not huge. Format and Fields must be "".
+	// message and is not huge. Once the layout has met such a record, that also applies to each that takes more than three
+	// rows. Format and Fields must be "".
 	Summarize bool
 	// OnSummary, if not nil, is called for each summary. The forks of a layout may call it concurrently.
 	OnSummary func()
@@ -72,6 +74,9 @@ type Options struct {
 	CutHuge bool
 	// OnCut, if not nil, is called for each cut that CutHuge causes. The forks of a layout may call it concurrently.
 	OnCut func()
+
+	locate    bool // a summary on a terminal ends with the record's offset or ID
+	nextWhole bool // Summarize and CutHuge do not apply to the next record
 }
 
 // form is one of the formats.
@@ -104,7 +109,7 @@ func New(opts Options) (*Layout, error) {
 		return l, err
 	}
 	o := &l.opts
-	l.brief.opts = o
+	l.brief = brief{opts: o, metLong: new(atomic.Bool)}
 	switch o.Format {
 	case "", "raw", "json", "pretty":
 		style := map[string]style{"json": compact, "pretty": indented}[o.Format]
@@ -161,6 +166,7 @@ func (l *Layout) Fork() (*Layout, error) {
 		fork.form.(*value).log.chosen = true
 	}
 	fork.began = true
+	fork.brief.metLong = l.brief.metLong
 	if l.ColumnsAreKeys() {
 		t := fork.table
 		t.isFork, t.shared, t.growing = true, l.table.shared, l.table.growing
@@ -250,11 +256,25 @@ func (l *Layout) Append(dst []byte, rec *Record) ([]byte, error) {
 		return dst[:begin], err
 	}
 	l.began = true
+	if l.opts.nextWhole { // Fork reads the options concurrently once the first record is written.
+		l.opts.nextWhole = false
+	}
 	if growing {
 		return dst, nil
 	}
 	return append(dst, l.end...), nil
 }
+
+// Sample shows l a record of the log without printing it, so that [Options.Summarize] treats the first records like the later
+// ones. It must be called before Append.
+func (l *Layout) Sample(record []byte) { l.brief.noteLong(&Record{Data: record}) }
+
+// KeepFirstWhole exempts the first record from [Options.Summarize] and [Options.CutHuge]. It must be called before Append.
+func (l *Layout) KeepFirstWhole() { l.opts.nextWhole = true }
+
+// LocateSummaries ends the heading of each summary on a terminal with the record's offset, or its ID in a topic. That
+// does not apply if the offset is unknown, or if a prefix shows it. It must be called before Append.
+func (l *Layout) LocateSummaries() { l.opts.locate = true }
 
 // Summarized reports whether the latest call of Append has used the format "brief", which colors the match itself.
 func (l *Layout) Summarized() bool { return l.brief.used }

@@ -18,7 +18,7 @@ const (
 // cutsHuge reports whether a value must be cut, although values of its kind are normally shown whole. If so, it calls
 // [Options.OnCut].
 func (v *logView) cutsHuge(value []byte) bool {
-	if !v.opts.CutHuge || len(value) <= hugeText {
+	if !v.opts.CutHuge || v.opts.nextWhole || len(value) <= hugeText {
 		return false
 	}
 	if v.opts.OnCut != nil {

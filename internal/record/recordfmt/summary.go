@@ -6,8 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/clipperhouse/displaywidth"
-
+	"example.com/jlq/internal/base/cells"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/record/jsonl"
 )
@@ -88,15 +87,14 @@ func (s *Summarizer) load(record []byte, find Finder) {
 		for _, text := range o.texts {
 			s.excerpts = append(s.excerpts, o.excerpt(text))
 		}
+		if argument := o.argumentAfterText(); argument != none {
+			s.excerpts = append(s.excerpts, o.excerpt(argument))
+		}
 	default:
 		// A message may be one word, and the arguments of a call one path.
-		word := o.deepestWord()
-		switch {
-		case word != none && o.inArray(word):
+		if word := o.deepestWord(o.words); word != none && (o.inArray(word) || len(record) > briefLine) {
 			s.excerpts = append(s.excerpts, o.excerpt(word))
-		case word != none && len(record) > briefLine: // the start of the JSON may not reach the word
-			s.excerpts = append(s.excerpts, o.excerpt(word), whole)
-		default:
+		} else {
 			s.excerpts = append(s.excerpts, whole)
 		}
 	}
@@ -149,17 +147,17 @@ func (s *Summarizer) appendLine(dst []byte, width int) []byte {
 		return dst
 	}
 	size := s.sizeMark()
-	room := width - displaywidth.String(size) - 1
-	dst, used := s.appendValues(dst, s.near[0], room*2/5)
+	room := width - cells.Width(size) - 1
+	dst, used := s.appendValues(dst, s.wordsOfLine(), room*2/5)
 	room -= used
 
 	// The short values describe the first text. A second one must belong to the same object, be the message of the whole
-	// record, or be a reply, whose label then names its own speaker.
+	// record, or be a later turn, whose label then names its own speaker.
 	const gap, minText = "  ", 30
 	second, isReply, reserved := len(s.excerpts) > 1 && !s.apart(), false, 0
-	if len(s.excerpts) > 1 && s.excerpts[1].node != none {
+	if len(s.excerpts) > 1 {
 		id := s.excerpts[1].node
-		isReply = s.apart() && o.follows(id, o.nodes[s.excerpts[0].node])
+		isReply = s.apart() && o.inLaterElement(id, o.nodes[s.excerpts[0].node])
 		second = second || isReply || id == o.message
 		if id == o.message && room >= 3*minText {
 			reserved = room/3 + len(gap)
@@ -173,16 +171,20 @@ func (s *Summarizer) appendLine(dst []byte, width int) []byte {
 	return s.palette.paint(append(dst, ' '), metaText, size)
 }
 
-// appendRows appends the summary as a heading of at most room columns, and one or two rows of at most width columns.
-func (s *Summarizer) appendRows(dst []byte, room, width int) []byte {
+// appendRows appends the summary as a heading of at most room columns, and one or two rows of at most width columns. The
+// heading ends with place, which may be "", if there is room for it.
+func (s *Summarizer) appendRows(dst []byte, place string, room, width int) []byte {
 	words, apart := s.near[0], s.apart()
 	if apart {
 		// A value near only one of the texts, such as its speaker, would seem to describe the other too.
 		words = s.wordsOf(0, true)
 	}
-	size := s.sizeMark()
-	dst, _ = s.appendValues(dst, words, room-displaywidth.String(size))
-	dst = s.palette.paint(dst, metaText, size)
+	end := s.sizeMark()
+	if longer := end + " " + place; place != "" && cells.Width(longer) <= room {
+		end = longer
+	}
+	dst, _ = s.appendValues(dst, words, room-cells.Width(end))
+	dst = s.palette.paint(dst, metaText, end)
 
 	width -= len(rowIndent)
 	if len(s.excerpts) == 1 && s.excerpts[0].start == s.excerpts[0].end {
@@ -202,13 +204,13 @@ func (s *Summarizer) fitsWhole(width int) bool {
 	}
 	var more bool
 	s.flat, more = appendFlat(s.flat[:0], e.raw, false, width)
-	return !more && displaywidth.Bytes(s.flat) <= width
+	return !more && cells.Width(s.flat) <= width
 }
 
 // apart reports whether there are two excerpts from different objects or arrays.
 func (s *Summarizer) apart() bool {
 	e := s.excerpts
-	return len(e) > 1 && e[1].node != none && s.outline.parent(e[0].node) != s.outline.parent(e[1].node)
+	return len(e) > 1 && s.outline.parent(e[0].node) != s.outline.parent(e[1].node)
 }
 
 func (s *Summarizer) sizeMark() string {
@@ -224,7 +226,7 @@ func (s *Summarizer) appendValues(dst []byte, words []int, room int) (_ []byte, 
 	s.chosen = s.chosen[:0]
 	for _, id := range words {
 		key, value := s.pair(id)
-		if n := displaywidth.Bytes(key) + displaywidth.Bytes(value) + len("= "); used+n <= room {
+		if n := cells.Width(key) + cells.Width(value) + len("= "); used+n <= room {
 			s.chosen, used = append(s.chosen, id), used+n
 		}
 		if len(s.chosen) == maxValues {
@@ -238,71 +240,6 @@ func (s *Summarizer) appendValues(dst []byte, words []int, room int) (_ []byte, 
 		dst = append(append(dst, value...), ' ')
 	}
 	return dst, used
-}
-
-// appendWordsNear appends the words in the objects around the node text, the best first. It omits those that the summary
-// already shows. dst must be empty.
-func (s *Summarizer) appendWordsNear(dst []int, text int) []int {
-	o := &s.outline
-	// A nearer member hides a word with the same key, even if it is no word itself. The text of a reply must not stand
-	// under the author of the post.
-	var around []int // the innermost first
-	for id := o.parent(text); id != none; id = o.nodes[id].parent {
-		around = append(around, id)
-	}
-	for _, object := range slices.Backward(around) {
-		dst = s.dropHidden(dst, object)
-		for _, id := range o.words {
-			if o.nodes[id].parent == object && !s.shows(id) && o.suitsHeading(id, s.excerpts[0].node) {
-				dst = append(dst, id)
-			}
-		}
-	}
-	slices.SortFunc(dst, o.compareWords)
-	return dst
-}
-
-// dropHidden removes each of words whose key is also that of a member of object.
-func (s *Summarizer) dropHidden(words []int, object int) []int {
-	o := &s.outline
-	if len(words) == 0 || o.value(object)[0] != '{' {
-		return words
-	}
-	hidden := make(map[string]bool)
-	for _, id := range words {
-		hidden[string(o.nodes[id].key)] = false
-	}
-	jsonl.Members(o.value(object), func(key, value []byte) {
-		if was, ok := hidden[string(key)]; ok && !was && !s.namesExcerpt(value) {
-			hidden[string(key)] = true
-		}
-	})
-	return slices.DeleteFunc(words, func(id int) bool { return hidden[string(o.nodes[id].key)] })
-}
-
-// wordsOf returns the words near excerpt i that describe the other excerpt too, or else those that do not. The two
-// excerpts must be apart. The next call overwrites the result.
-func (s *Summarizer) wordsOf(i int, shared bool) []int {
-	s.words = s.words[:0]
-	for _, id := range s.near[i] {
-		if _, found := slices.BinarySearchFunc(s.near[1-i], id, s.outline.compareWords); found == shared {
-			s.words = append(s.words, id)
-		}
-	}
-	return s.words
-}
-
-// shows reports whether a word is an excerpt or the level, or only repeats the key of an excerpt.
-func (s *Summarizer) shows(word int) bool {
-	raw := s.outline.value(word)
-	return first(raw) == first(s.entry.RawLevel) || s.namesExcerpt(raw) || slices.ContainsFunc(s.excerpts, func(e excerpt) bool { return e.node == word })
-}
-
-// namesExcerpt reports whether a stored value is the key of an excerpt, as in "type":"text".
-func (s *Summarizer) namesExcerpt(raw []byte) bool {
-	return len(raw) > len(`""`) && raw[0] == '"' && slices.ContainsFunc(s.excerpts, func(e excerpt) bool {
-		return e.node != none && bytes.Equal(s.outline.nodes[e.node].key, raw[1:len(raw)-1])
-	})
 }
 
 // pair returns the key and the value of a short value, as they are shown. The next call overwrites both.
@@ -337,7 +274,7 @@ func (s *Summarizer) appendLabel(dst []byte, i int, apart bool, width int) (_ []
 			// A word in an object around both texts would seem to tell them apart. It does so only if it is beside this one.
 			p := o.parent(id)
 			aroundBoth := p != o.parent(e.node) && o.nodes[p].start <= other && other < o.nodes[p].end
-			return aroundBoth || o.value(id)[0] != '"' || len(o.value(id)) > maxShortWord
+			return aroundBoth || o.value(id)[0] != '"' || len(o.value(id)) > maxShortWord && !isName(o.value(id))
 		})
 		words = words[:min(len(words), maxWords)]
 		slices.Sort(words)
@@ -354,7 +291,7 @@ func (s *Summarizer) appendLabel(dst []byte, i int, apart bool, width int) (_ []
 		return dst, 0
 	}
 	s.label = keepEnd(s.label, 0, width-len(": "))
-	return append(s.palette.paint(dst, keyText, string(s.label)), ": "...), displaywidth.Bytes(s.label) + len(": ")
+	return append(s.palette.paint(dst, keyText, string(s.label)), ": "...), cells.Width(s.label) + len(": ")
 }
 
 // appendPath appends the path of a node. Unless whole is set, the path starts at its last key.

@@ -5,8 +5,7 @@ import (
 	"slices"
 	"unicode/utf8"
 
-	"github.com/clipperhouse/displaywidth"
-
+	"example.com/jlq/internal/base/cells"
 	"example.com/jlq/internal/record/jsonl"
 )
 
@@ -32,10 +31,10 @@ func (s *Summarizer) appendExcerpt(dst []byte, e *excerpt, width int) (_ []byte,
 	if start < end {
 		// The match stands a third from the left, unless the text ends soon or the match needs the space.
 		const minLead = 8
-		rest, match := displaywidth.Bytes(text[start:]), displaywidth.Bytes(text[start:end])
+		rest, match := cells.Width(text[start:]), cells.Width(text[start:end])
 		lead := max(min(width/3, width-match-1), min(width/3, minLead), width-rest-1)
-		if cut := e.continued || e.start > lookBack(width); cut || displaywidth.Bytes(text[:start]) > lead {
-			from := len(text[:start]) - fittingEnd(text[:start], lead-1)
+		if cut := e.continued || e.start > lookBack(width); cut || cells.Width(text[:start]) > lead {
+			from := len(text[:start]) - cells.End(text[:start], lead-1)
 			text = slices.Replace(text, 0, from, []byte(ellipsis)...)
 			start, end = start-from+len(ellipsis), end-from+len(ellipsis)
 		}
@@ -43,7 +42,7 @@ func (s *Summarizer) appendExcerpt(dst []byte, e *excerpt, width int) (_ []byte,
 	text = keepStart(text, 0, width, more)
 	s.flat = text
 	if start == end || start >= len(text) {
-		return append(dst, text...), displaywidth.Bytes(text)
+		return append(dst, text...), cells.Width(text)
 	}
 	for end = min(end, len(text)); end < len(text) && !utf8.RuneStart(text[end]); { // the ellipsis may be there now
 		end++
@@ -52,7 +51,7 @@ func (s *Summarizer) appendExcerpt(dst []byte, e *excerpt, width int) (_ []byte,
 		start--
 	}
 	dst = s.palette.paint(append(dst, text[:start]...), matchText, string(text[start:end]))
-	return append(dst, text[end:]...), displaywidth.Bytes(text)
+	return append(dst, text[end:]...), cells.Width(text)
 }
 
 // appendWrapped appends the label and the start of the only excerpt in up to two rows of at most width columns.
@@ -60,7 +59,7 @@ func (s *Summarizer) appendWrapped(dst []byte, width int) []byte {
 	const maxRagged = 20 // how many bytes a row may end early, in order to end at a space
 	dst, used := s.appendLabel(dst, 0, false, width/2)
 	text, _, _, more := s.flatten(&s.excerpts[0], 2*width)
-	if n := fittingStart(text, width-used); n < len(text) {
+	if n, _ := cells.Start(text, width-used); n < len(text) {
 		if space := bytes.LastIndexByte(text[:n+1], ' '); space > max(0, n-maxRagged) {
 			n = space
 		}
@@ -160,33 +159,17 @@ func charStart(raw []byte, from, at int) int {
 // keepStart cuts the end of text[begin:] so that it takes at most width columns, and marks the cut. more reports that
 // the text is already cut.
 func keepStart(text []byte, begin, width int, more bool) []byte {
-	if !more && displaywidth.Bytes(text[begin:]) <= width {
+	if !more && cells.Width(text[begin:]) <= width {
 		return text
 	}
-	return append(text[:begin+fittingStart(text[begin:], width-1)], ellipsis...)
+	n, _ := cells.Start(text[begin:], width-1)
+	return append(text[:begin+n], ellipsis...)
 }
 
 // keepEnd cuts the start of text[begin:] so that it takes at most width columns, and marks the cut.
 func keepEnd(text []byte, begin, width int) []byte {
-	if displaywidth.Bytes(text[begin:]) <= width {
+	if cells.Width(text[begin:]) <= width {
 		return text
 	}
-	return slices.Replace(text, begin, len(text)-fittingEnd(text[begin:], width-1), []byte(ellipsis)...)
-}
-
-// fittingStart returns the length of the longest start of text that takes at most width columns.
-func fittingStart(text []byte, width int) (n int) {
-	for g := displaywidth.BytesGraphemes(text); g.Next() && g.Width() <= width; {
-		n, width = n+len(g.Value()), width-g.Width()
-	}
-	return n
-}
-
-// fittingEnd returns the length of the longest end of text that takes at most width columns.
-func fittingEnd(text []byte, width int) int {
-	n, excess := len(text), displaywidth.Bytes(text)-width
-	for g := displaywidth.BytesGraphemes(text); excess > 0 && g.Next(); {
-		n, excess = n-len(g.Value()), excess-g.Width()
-	}
-	return n
+	return slices.Replace(text, begin, len(text)-cells.End(text[begin:], width-1), []byte(ellipsis)...)
 }

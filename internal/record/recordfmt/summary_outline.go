@@ -210,7 +210,13 @@ func (o *outline) isReply(id int) bool {
 // follows reports whether a node has the key and the depth of text, and is in a later element of the same array.
 func (o *outline) follows(id int, text node) bool {
 	n := &o.nodes[id]
-	if n.start <= text.start || n.depth != text.depth || !bytes.Equal(n.key, text.key) {
+	return n.depth == text.depth && bytes.Equal(n.key, text.key) && o.inLaterElement(id, text)
+}
+
+// inLaterElement reports whether a node and text are in different elements of one array, and text is in the earlier one.
+func (o *outline) inLaterElement(id int, text node) bool {
+	n := &o.nodes[id]
+	if n.start <= text.start {
 		return false
 	}
 	for o.nodes[n.parent].start > text.start {
@@ -336,10 +342,23 @@ func (o *outline) inArray(id int) bool {
 	return id != none
 }
 
-// deepestWord returns the longest of the most deeply nested strings among the words. It returns none if no string is
+// argumentAfterText returns the word that stands for a call after the only text, as when a sentence announces that a file
+// will be read. Such a word is in a later element of the text's array, and is nested more deeply. It returns none if
+// there is no such word.
+func (o *outline) argumentAfterText() int {
+	if len(o.texts) != 1 || o.message != none {
+		return none
+	}
+	text := o.nodes[o.texts[0]]
+	return o.deepestWord(slices.DeleteFunc(slices.Clone(o.words), func(id int) bool {
+		return o.nodes[id].depth <= text.depth || !o.inLaterElement(id, text)
+	}))
+}
+
+// deepestWord returns the longest of the most deeply nested strings among words. It returns none if no string is
 // nested, or if the record has a list of numbers, which is then its real content.
-func (o *outline) deepestWord() int {
-	words := slices.DeleteFunc(slices.Clone(o.words), func(id int) bool { return o.nodes[id].depth < 2 || o.value(id)[0] != '"' })
+func (o *outline) deepestWord(words []int) int {
+	words = slices.DeleteFunc(slices.Clone(words), func(id int) bool { return o.nodes[id].depth < 2 || o.value(id)[0] != '"' })
 	if o.numbers || len(words) == 0 {
 		return none
 	}
@@ -353,30 +372,4 @@ func (o *outline) deepestWord() int {
 	return slices.MaxFunc(words, func(a, b int) int {
 		return cmp.Or(cmp.Compare(o.nodes[a].depth, o.nodes[b].depth), cmp.Compare(length(a), length(b)))
 	})
-}
-
-// suitsHeading reports whether a word is short, or is a path beside the node main, such as the file that a text is for.
-func (o *outline) suitsHeading(word, main int) bool {
-	raw := o.value(word)
-	return len(raw) <= maxShortWord || isPath(raw) && o.parent(word) == o.parent(main)
-}
-
-// compareWords orders the words around one text, the most telling first. Numbers come last. Otherwise a word that is
-// nearer to the text wins, then true, which often marks an error, and then a word that is short enough for a category.
-func (o *outline) compareWords(a, b int) int {
-	rank := func(id int) (rank int) {
-		const maxCategory = 18
-		const perLevel = 3
-		raw := o.value(id)
-		switch {
-		case isNumber(raw[0]):
-			rank = perLevel * (maxDepth + 1)
-		case len(raw) > maxCategory:
-			rank = 2
-		case raw[0] == '"':
-			rank = 1
-		}
-		return rank - perLevel*o.nodes[id].depth
-	}
-	return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a, b))
 }

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"github.com/clipperhouse/displaywidth"
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/cells"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/record/jsonl"
 )
@@ -111,6 +111,15 @@ func TestBriefChoices(t *testing.T) {
 		"and its reply":      {`{"f":[{"d":"x y"},{"d":"y z"}],"t":[{"say":"` + long + `"},{"say":"ok"}]}`, "", "\n t[0].say: the \n t[1].say: ok"},
 		"a title":            {`{"title":"Needle Pickup","n":1}`, "", "n=1 \n title: Needle Pickup"},
 		"short code stays":   {`{"a":"x y","b":"y z\n","c":"` + long + `"}`, "", "\n a: x y\n b: y z"},
+		"an envelope":        {`{"app":"chat","kind":"m","m":{"who":"ann","say":"x y"},"n":1}`, "", "who=ann n=1 \n say: x y"},
+		"no envelope":        {`{"who":"ann","p":[{"type":"plain","say":"x y"}]}`, "", "who=ann type=plain \n say: x y"},
+		"a mere detail":      {`{"user":"ann","e":{"say":"x y","code":"bad"}}`, "", "user=ann code=bad \n say: x y"},
+		"a call at the root": {`{"app":"chat","tool":"find","in":{"mode":"all","q":"x y"}}`, "", "tool=find mode=all \n q: x y"},
+		"many arguments":     {`{"m":{"who":"bot","p":[{"is":"call","f":"find","in":{"a":"b","c":true,"d":"e","q":"x y"}}]}}`, "", "who=bot f=find d=e \n q: x y"},
+		"sorted keys":        {`[{"id":"c1","in":{"a":"b","c":"d","e":true,"q":"x y"},"name":"find","type":"call"}]`, "", "c=d e=true name=find \n q: x y"},
+		"a long name":        {`[{"f":"get_the_forecast_for_tomorrow","in":{"q":"x y"}}]`, "", "f=get_the_forecast_for_tomorrow \n q: x y"},
+		"an announced call":  {`[{"say":"I look."},{"f":"read","in":{"path":"a/b"}}]`, "", "\n [0].say: I look.\n [1].in.path (read): a/b"},
+		"a word among IDs":   {`{"id":"` + strings.Repeat("7f", 100) + `","m":{"who":"ann","say":"continue"}}`, "", "who=ann \n say: continue"},
 		"two long texts":     {`{"a":"x y","b":"y z","c":"` + long + `","d":"` + long + `"}`, "", "\n a: x y\n b: y z"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -129,7 +138,7 @@ func TestBriefAfterLongPrefix(t *testing.T) {
 		require.NoError(t, err)
 		require.True(t, strings.HasPrefix(string(out), want), "%s", out)
 		for row := range strings.SplitSeq(strings.Repeat(" ", margin)+string(out), "\n") {
-			require.LessOrEqual(t, displaywidth.String(row), 50, row)
+			require.LessOrEqual(t, cells.Width(row), 50, row)
 		}
 	}
 }
@@ -144,6 +153,8 @@ func TestSummaryLine(t *testing.T) {
 	require.Equal(t, "set=train who=person say: Is it on?  turns[2].say (robot): It is. [… 126 B]", line(dialogue, 120, ""))
 	require.Equal(t, "who=person q: Is it on? [… 72 B]", line(`{"a":{"who":"person","q":"Is it on?"},"b":{"who":"robot","r":"It is."}}`+" ", 120, ""),
 		"another speaker's text is left out unless it is a reply")
+	announced := `{"who":"bot","p":[{"say":"` + strings.Repeat("I look. ", 30) + `"},{"f":"read","in":{"path":"a/b"}}]}`
+	require.Regexp(t, `^who=bot f=read say: I look\. `, line(announced, 80, ""))
 	trace := `{"level":50,"err":{"stack":"leak` + strings.Repeat(" at pump", 50) + `"},"msg":"failed"}`
 	require.Regexp(t, `^ERROR stack: leak at .*…  msg: failed \[`, line(trace, 120, "leak"))
 	require.Equal(t, "set=train who=robot say: It is. [… 126 B]", line(dialogue, 120, "It is"))
@@ -195,6 +206,61 @@ func TestSummarize(t *testing.T) {
 	}
 }
 
+// TestSummarizeTallRecords checks that a log with long records has no record that is taller than a summary.
+func TestSummarizeTallRecords(t *testing.T) {
+	sized := func(size int) string { return `{"a":"` + strings.Repeat("x", size-len(`{"a":""}`)) + `"}` }
+	open := func() *Layout {
+		l, err := New(Options{Summarize: true, Terminal: true, Visible: true, Width: 80})
+		require.NoError(t, err)
+		return l
+	}
+	summarized := func(l *Layout, record string) bool {
+		_, err := l.Append(nil, &Record{Data: []byte(record)})
+		require.NoError(t, err)
+		return l.Summarized()
+	}
+	printed, sampled := open(), open()
+	require.False(t, summarized(printed, sized(longRecord)))
+	fork, err := printed.Fork()
+	require.NoError(t, err)
+	require.True(t, summarized(printed, sized(longRecord+1)))
+	sampled.Sample([]byte(sized(longRecord + 1)))
+	for _, l := range []*Layout{printed, fork, sampled} {
+		require.True(t, summarized(l, sized(241)))
+		require.False(t, summarized(l, sized(240)))
+		require.False(t, summarized(l, `{"a":"`+strings.Repeat("é", 200)+`"}`))
+		require.False(t, summarized(l, `{"level":"warn","msg":`+sized(500)[5:]))
+		require.False(t, summarized(l, strings.Repeat("text ", 100)))
+	}
+
+	l := open()
+	l.KeepFirstWhole()
+	require.False(t, summarized(l, sized(2000)))
+	require.True(t, summarized(l, sized(2000)))
+}
+
+func TestLocateSummaries(t *testing.T) {
+	for want, c := range map[string]struct {
+		opts Options
+		rec  Record
+	}{
+		`B\] offset 7\n`:   {Options{Width: 80}, Record{Offset: 7}},
+		`B\] chat-2@7\n`:   {Options{Width: 80}, Record{Topic: "chat", Partition: 2, Offset: 7}},
+		`shell .* B\]\n`:   {Options{Width: 80}, Record{Offset: UnknownOffset}},
+		`^7\t.* B\]\n`:     {Options{Width: 80, Prefix: OffsetPrefix}, Record{Offset: 7}},
+		`Z \[… 237 B\]\n`:  {Options{Width: 40}, Record{Offset: 7000}},
+		`files .* B\]\n\z`: {Options{}, Record{Offset: 7}},
+	} {
+		c.opts.Format, c.rec.Data = "brief", []byte(toolCall)
+		l, err := New(c.opts)
+		require.NoError(t, err)
+		l.LocateSummaries()
+		out, err := l.Append(nil, &c.rec)
+		require.NoError(t, err)
+		require.Regexp(t, want, string(out))
+	}
+}
+
 // TestSummaryMemory checks that no shape of record makes a summary hold memory for each of its values.
 func TestSummaryMemory(t *testing.T) {
 	const n = 100_000
@@ -219,13 +285,13 @@ func TestSummaryMemory(t *testing.T) {
 func checkSummary(t *testing.T, reused *Summarizer, record []byte, width int, find Finder) {
 	line := string(reused.AppendLine([]byte(">"), record, width, find))
 	require.Equal(t, ">"+string(new(Summarizer).AppendLine(nil, record, width, find)), line)
-	require.LessOrEqual(t, displaywidth.String(line[1:]), max(width, minWidth), "%s\n%s", record, line)
+	require.LessOrEqual(t, cells.Width(line[1:]), max(width, minWidth), "%s\n%s", record, line)
 
 	width = max(width, 40)
 	rows := strings.Split(layOut(t, Options{Format: "brief", Width: width, Find: find, NoNewline: true}, string(record)), "\n")
 	require.LessOrEqual(t, len(rows), 3)
 	for _, row := range append(rows, line[1:]) {
-		require.LessOrEqual(t, displaywidth.String(row), width, "%s\n%s", record, row)
+		require.LessOrEqual(t, cells.Width(row), width, "%s\n%s", record, row)
 		require.Equal(t, row, string(AppendVisible(nil, []byte(row))))
 	}
 	require.True(t, utf8.ValidString(layOut(t, Options{Format: "brief", Width: width, Find: find, Palette: marks}, string(record))))
@@ -237,7 +303,7 @@ func randomNested(rng *rand.Rand, depth int) string {
 	text := func(most int) string {
 		var b strings.Builder
 		for range rng.IntN(most) {
-			b.WriteString(pick("pump", "a/b", " ", " ", "漢字", "e\u0301", "👩‍🔧", `\n`, `\"`, `\\`, `\u00e9`, `\ud83d\ude00`, `\u001b`, "\u202e"))
+			b.WriteString(pick("pump", "a/b", " ", " ", "漢字", "क्यों", "กำ", "e\u0301", "👩‍🔧", `\n`, `\"`, `\\`, `\u00e9`, `\ud83d\ude00`, `\u001b`, "\u202e"))
 		}
 		return `"` + b.String() + `"`
 	}

@@ -164,7 +164,10 @@ func (p *Printer) margin(prefix []byte) int {
 func (p *Printer) AppendSummary(dst, prefix []byte, rec *query.Record) (_ []byte, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.own.rec = recordfmt.Record{Data: rec.Data, Origin: jsonl.Origin(rec.Origin), Margin: p.margin(prefix)}
+	p.own.rec = recordfmt.Record{
+		Topic: rec.ID.Topic, Partition: rec.ID.Partition, Offset: rec.ID.Offset,
+		Data: rec.Data, Origin: jsonl.Origin(rec.Origin), Margin: p.margin(prefix),
+	}
 	return p.Layout.AppendSummary(dst, &p.own.rec)
 }
 
