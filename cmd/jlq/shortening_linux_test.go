@@ -1,7 +1,11 @@
 package main
 
 import (
+	"bufio"
+	"bytes"
+	"compress/gzip"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -29,7 +33,9 @@ func TestSummariesOnTerminal(t *testing.T) {
 	for _, args := range [][]string{{"tail"}, {"tail", "-f", "-e"}, {"tail", "-f", "--idle-timeout", "1ms"}, {"grep", "-v", "absent"}} {
 		shown := onTerminal(t, plainTerminal, append(args, path)...)
 		require.Contains(t, shown, `{"note":"new gasket"}`+"\n", "%q", args)
-		require.Equal(t, 2, strings.Count(shown, "who=robot [… 3.3 kB]\n    words: Valve open. the pump"), "%q:\n%s", args, shown)
+		for _, offset := range []string{"1", "2"} {
+			require.Contains(t, shown, "who=robot [… 3.3 kB] offset "+offset+"\n    words: Valve open. the pump", "%q", args)
+		}
 		require.Equal(t, 1, strings.Count(shown, summaryHint), "%q:\n%s", args, shown)
 	}
 
@@ -43,10 +49,74 @@ func TestSummariesOnTerminal(t *testing.T) {
 	for _, args := range [][]string{{"grep", "-n", "cracked"}, {"grep", "-n", "--format", "brief", "cracked"}} {
 		shown := onTerminal(t, plainTerminal, append(args, path, writeChat(t))...)
 		// A long path puts the heading on a row of its own.
-		require.Contains(t, strings.ReplaceAll(shown, ":\n", ":"), path+":3:who=robot [… 3.3 kB]\n    words: …", "%q", args)
+		require.Contains(t, strings.ReplaceAll(shown, ":\n", ":"), path+":3:who=robot [… 3.3 kB] offset 2\n    words: …", "%q", args)
 		require.Equal(t, len(args) == 3, strings.Count(shown, summaryHint) == 1, "%q:\n%s", args, shown)
 	}
 	require.Regexp(t, `^(.*:\d:1665:who=robot words: ….* cracked gasket .*\n){2}$`, onTerminal(t, plainTerminal, "grep", "--vimgrep", "--format", "brief", "gasket the", path))
+}
+
+func TestTallRecordsOnTerminal(t *testing.T) {
+	tall := `{"say":"` + strings.Repeat("hum ", 150) + `Finis"}` + "\n"
+	long := `{"say":"` + strings.Repeat("hum ", 500) + `"}` + "\n"
+	path := filepath.Join(t.TempDir(), "chat.jsonl")
+	for content, summaries := range map[string]int{tall + tall: 0, tall + long + tall: 3} {
+		require.NoError(t, os.WriteFile(path, []byte(content), 0o600))
+		for _, args := range [][]string{{"tail"}, {"tail", "-f", "-e"}, {"grep", "hum"}} {
+			shown := onTerminal(t, plainTerminal, append(args, path)...)
+			require.Equal(t, summaries, strings.Count(shown, "    say: hum"), "%q:\n%s", args, shown)
+			require.Equal(t, summaries == 0, strings.Contains(shown, "Finis"), "%q:\n%s", args, shown)
+		}
+
+		var packed bytes.Buffer
+		w := gzip.NewWriter(&packed)
+		_, err := w.Write([]byte(content))
+		require.NoError(t, err)
+		require.NoError(t, w.Close())
+		require.NoError(t, os.WriteFile(path+".gz", packed.Bytes(), 0o600))
+		require.Equal(t, summaries, strings.Count(onTerminal(t, plainTerminal, "tail", path+".gz"), "    say: hum"))
+	}
+}
+
+func TestOffsetsOfSummariesSuitGet(t *testing.T) {
+	path := writeChat(t)
+	t.Chdir(t.TempDir())
+	stdoutOf(t, "topic create -p 1 chats")
+	stdoutOf(t, "append chats "+path)
+	require.Contains(t, onTerminal(t, plainTerminal, "tail", "chats"), "kB] chats-0@2\n")
+	require.Contains(t, stdoutOf(t, "get chats chats-0@2"), "Finis")
+	require.Contains(t, onTerminal(t, plainTerminal, "tail", "-n", "2", "-F", "brief", path), "kB] offset 2\n")
+	require.NotContains(t, onTerminal(t, plainTerminal, "tail", path, writeChat(t)), "offset", "the log is not named")
+}
+
+func TestFollowFromLastRecordSummarizesLaterOnes(t *testing.T) {
+	path := writeChat(t)
+	records, err := os.ReadFile(path)
+	require.NoError(t, err)
+	terminal, program := openTerminal(t)
+	exe, err := os.Executable()
+	require.NoError(t, err)
+	args := []string{"jlq", "tail", "-f", "-n", "1", "--idle-timeout", "1m", path}
+	cmd := &exec.Cmd{Path: exe, Args: args, Env: append(os.Environ(), plainTerminal...), Stdout: program}
+	require.NoError(t, cmd.Start())
+	defer func() {
+		require.NoError(t, cmd.Process.Kill())
+		require.Error(t, cmd.Wait())
+	}()
+	require.NoError(t, program.Close())
+	rows := bufio.NewScanner(terminal)
+	next := func() string {
+		require.True(t, rows.Scan(), rows.Err())
+		return rows.Text()
+	}
+	require.Contains(t, next(), "Finis")
+
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
+	require.NoError(t, err)
+	_, err = file.Write(records)
+	require.NoError(t, err)
+	require.NoError(t, file.Close())
+	require.Equal(t, `{"note":"new gasket"}`, next())
+	require.Equal(t, "who=robot [… 3.3 kB] offset 4", next())
 }
 
 func TestWholeRecordsOnTerminal(t *testing.T) {
