@@ -217,6 +217,7 @@ func (a *app) printLogs(cmd *cobra.Command, logs []string, f *printFlags, adjust
 			a.hint("reading the logs in the order given; add --order time to merge them by timestamp")
 		}
 		ctx := cmd.Context()
+		a.prepareSummaries(ctx, f, s, q, p.Layout, false)
 		if !f.recursive && s.allowsBatches(q) {
 			var release func()
 			ctx, release = pace.Allow(ctx)

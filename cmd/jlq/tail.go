@@ -36,8 +36,8 @@ func (a *app) tailCmd() *cobra.Command {
 		Long: `tail prints the last 10 records of a log or of a range. With --where or --grep it searches
 backward for the last 10 matches; -n 0 avoids that search. For a topic it prints the newest
 records (see --order). It starts no pager unless --pager asks for one. On a terminal, it
-summarizes a record of over 1,000 bytes that it would print as JSON. --format raw prints
-it whole; see 'jlq help formats'.
+summarizes long records that it would print as JSON. --format raw prints them whole;
+see 'jlq help formats'.
 
 -n +N prints everything from the Nth record of one file, stream or partition. It counts from 1,
 and includes records that were trimmed or do not match, so it starts at offset N-1. If that
@@ -136,7 +136,8 @@ func (c *tailCommand) run(cmd *cobra.Command, args []string) error {
 			return err
 		}
 	}
-	c.shortening = &shortening{app: c.app, whole: c.limit == 1}
+	single, endless := c.limit == 1, c.follow && !c.atEnd
+	c.shortening = &shortening{app: c.app, whole: single && !endless, wholeFirst: single && endless && !c.matches(), shown: int(c.limit)}
 	defer c.shortening.hint()
 	return c.printLogs(cmd, args, &c.printFlags, func(q *query.Query) {
 		q.Take = query.Last(uint64(c.limit))
