@@ -73,7 +73,6 @@ var foreignFlags = []struct{ flags, with, hint string }{
 	{"P perl-regexp", "grep", "patterns are RE2, which is Perl syntax without look-around and back-references"},
 	{"G basic-regexp", "grep", "patterns are RE2, in which ( ) { } | + ? need no backslash"},
 	{"z null-data", "grep", `records end with a newline and never contain \x00`},
-	{"R dereference-recursive", "grep", "use --recursive instead, which follows no symbolic links"},
 	{"b byte-offset", "grep", "use --offsets to print record offsets for 'jlq get'"},
 	{"U multiline", "grep", "a record is one line"},
 	{"sort", "tail", "for the greatest values, run: jlq cat --sort FIELD:desc -n 10 LOG"},

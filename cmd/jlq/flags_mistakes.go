@@ -40,13 +40,9 @@ func (a *app) warnOfRepeats(cmd *cobra.Command, args []string) error {
 
 // remarkOnHabits says how an argument was read if it means something else in a better-known program.
 func (l commandLine) remarkOnHabits() {
-	const reversed = "-r was read as --reverse, which prints the last record first; "
-	switch {
-	case l.given("reverse") == "" || !l.onCommandLine(l.cmd, "reverse") || slices.Contains(l.args, "--reverse"):
-	case l.given("jq") != "" && l.given("raw-output") == "":
-		l.report(reversed + "for strings without quotes, as with jq -r, use --raw-output")
-	case l.cmd.Name() == "grep" && l.given("recursive "+grepSummaries) == "":
-		l.report(reversed + "a log needs no flag, and --recursive searches all logs beneath a directory")
+	shortReverse := l.given("reverse") != "" && l.onCommandLine(l.cmd, "reverse") && !slices.Contains(l.args, "--reverse")
+	if shortReverse && l.given("jq") != "" && l.given("raw-output") == "" {
+		l.report("-r was read as --reverse, which prints the last record first; for strings without quotes, as with jq -r, use --raw-output")
 	}
 	logs, _ := l.splitOperands()
 	for _, arg := range logs {

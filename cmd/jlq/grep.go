@@ -33,8 +33,13 @@ return is part of the line, but a byte order mark is not. To test the value of a
 --where. For a long list of IDs, use -F -f FILE: their number barely affects its speed. To
 follow a log or to count by field, give the PATTERN to tail or count with --grep.
 
-On a terminal, a record of over 1,000 bytes is summarized with the text around its first
-match. --format raw prints it whole; see 'jlq help formats'.
+On a terminal, a long record is summarized with the text around its first match.
+--format raw prints it whole; see 'jlq help formats'.
+
+-r searches the logs beneath each directory, or without a LOG or a pipe, beneath the current
+one. It fails if every LOG is itself a log, because -r means --reverse in other commands.
+-R is --recursive too. It follows only the symbolic links that are arguments, and warns of
+others; see 'jlq help input'.
 
 grep warns if a pattern matches nothing but would match as literal text, or with the operators
 of GNU grep, such as \|. [|] is a literal bar without that doubt. Text such as file(s) or [main]
@@ -47,9 +52,9 @@ escaped newline then matches . and \s, and separates words. -v selects the lines
 neither way. grep always prints the stored text; if that matches, --only-matching and columns
 show only its matches. --decoded=false matches only the stored text, as GNU grep does.
 
-grep has the common flags of GNU grep. However, -o takes a RANGE (use --only-matching), and -r
-reads backward. Unlike in other commands, -f reads patterns from a file, -F selects
-fixed strings (use --format), and -n prints line numbers (use -m N to stop after N).
+grep has the common flags of GNU grep. However, -o takes a RANGE (use --only-matching).
+Unlike in other commands, -f reads patterns from a file, -F selects fixed strings (use
+--format), and -n prints line numbers (use -m N to stop after N).
 
 --offsets and --ids start each line with the offset or record ID, followed by ":" for a
 match or "-" for context. In a topic, both print IDs. With several LOGs, each line starts
@@ -85,7 +90,7 @@ func (a *app) grepCmd() *cobra.Command {
   jlq grep -c -F '"level":"error"' -o @-3h: orders
   jlq grep --vimgrep --fields ts,msg timeout orders
   jlq grep -l -e panic -e fatal *.jsonl`,
-		RunE: c.run,
+		RunE: c.runWithFormatHint,
 	}
 	c.addFlags(cmd)
 	return cmd
@@ -103,11 +108,18 @@ func (c *grepCommand) run(cmd *cobra.Command, logs []string) error {
 	if positional {
 		c.expressions, logs = logs[:1], logs[1:]
 	}
-	if logs = c.orStdin(logs); len(logs) == 0 || !positional && !given {
+	logs = c.orStdin(logs)
+	if len(logs) == 0 && c.recursive {
+		logs = []string{"."}
+	}
+	if len(logs) == 0 || !positional && !given {
 		return &usageError{errors.New("grep: expected a PATTERN and a LOG, or -e PATTERN and a LOG"), seeHelp(cmd)}
 	}
 	logs, err := c.selectLogs(logs)
 	if err != nil {
+		return err
+	}
+	if err := c.refuseReverseHabit(cmd, logs); err != nil {
 		return err
 	}
 	dialect := grep.Plain
@@ -229,6 +241,9 @@ func (c *grepCommand) search(cmd *cobra.Command, logs []string, patterns *query.
 			}
 			return err
 		}
+		if !c.noNames {
+			c.prepareSummaries(ctx, &c.printFlags, s, q, p.Layout, c.names)
+		}
 		ctx, cancel := liveOutput(ctx, c.out, c.lineBuffered || s.hasPipe())
 		defer cancel(nil)
 		if lineNumbers {
@@ -316,7 +331,7 @@ func (c *grepCommand) addFlags(cmd *cobra.Command) {
 	flags.BoolVarP(&c.names, "with-filename", "H", false, "start each line with the path of its LOG")
 	flags.BoolVarP(&c.noNames, "no-filename", "h", false, "do not start lines with a path")
 	flags.BoolVarP(&c.null, "null", "Z", false, "end each path with a NUL byte instead of a colon or newline, as for xargs -0")
-	flags.BoolVarP(&c.reverse, "reverse", "r", false, reverseUsage)
+	flags.BoolVar(&c.reverse, "reverse", false, reverseUsage)
 	flags.VarP(&c.limit, "max-count", "m", "stop after N selected records in each LOG")
 	flags.BoolVarP(&c.lineNumber, "line-number", "n", false, "print the line number of each record in its file or segment")
 	flags.BoolVar(&c.vimgrep, "vimgrep", false, vimgrepUsage)
@@ -327,6 +342,7 @@ func (c *grepCommand) addFlags(cmd *cobra.Command) {
 	// The common flags lose the short forms that mean something else in grep.
 	common := &cobra.Command{Use: "grep"}
 	c.add(common, "the range to search", "")
+	common.Flags().Lookup("recursive").Shorthand = "r"
 	common.Flags().VisitAll(func(f *pflag.Flag) {
 		if flags.ShorthandLookup(f.Shorthand) != nil {
 			f.Shorthand = ""
@@ -335,6 +351,7 @@ func (c *grepCommand) addFlags(cmd *cobra.Command) {
 			flags.AddFlag(f)
 		}
 	})
+	addDereferenceRecursive(cmd)
 	// These flags of GNU grep ask for what jlq always does.
 	flags.BoolP("extended-regexp", "E", false, "")
 	flags.BoolP("text", "a", false, "")

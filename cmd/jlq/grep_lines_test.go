@@ -45,7 +45,7 @@ func TestLocationsPointAtTheRecords(t *testing.T) {
 	files := map[string][]string{}
 	for _, log := range []string{"plain", "indexed", "log", "top", "top/1"} {
 		for _, search := range []string{"grep refused %s", "grep --where .amount>9 refused %s", `filter %s .msg=~"refused"`} {
-			for _, flags := range []string{"", "-r", "-o -900", "-r -o -900", "--since 2026-03-02T08:42", "-r --since 2026-03-02T08:42", "--on-bad skip", "--jq ."} {
+			for _, flags := range []string{"", "--reverse", "-o -900", "--reverse -o -900", "--since 2026-03-02T08:42", "--reverse --since 2026-03-02T08:42", "--on-bad skip", "--jq ."} {
 				if log == "top" && strings.Contains(flags, "-900") {
 					continue
 				}

@@ -178,6 +178,7 @@ EXPR tests fields, and joins the tests with && || ! and parentheses:
 			{"word-regexp", "match whole words only"},
 			{"invert-match", "select the records that do not match"},
 			{"regexp", "search for PATTERN (repeatable)"},
+			{"recursive", "search the logs beneath a directory"},
 			{"count", "print only the number of matching records"},
 			{"max-count", "stop after N matching records in each LOG"},
 			context,
