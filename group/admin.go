@@ -137,20 +137,29 @@ func (g *Group) PlanReset(ctx context.Context, to To, partitions ...int) (moved 
 // preview returns how the committed offsets would move, without claiming the partitions. With
 // create, an unknown group is taken to be at Options.Start.
 func (g *Group) preview(ctx context.Context, to To, partitions []int, create bool) (moved []Moved, err error) {
+	err = g.withLogs(partitions, func(claims []*claim) (err error) {
+		moved, err = g.plan(ctx, to, claims, create)
+		return err
+	})
+	return moved, err
+}
+
+// withLogs calls do with a claim for each selected partition. Its log is open, but its lock is not taken.
+func (g *Group) withLogs(partitions []int, do func([]*claim) error) (err error) {
 	numbers, err := g.selectPartitions(partitions)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	var claims []*claim
 	defer func() { err = errors.Join(err, closeAll(claims)) }()
 	for _, n := range numbers {
 		c := g.newClaim(n)
 		if err := c.openLog(); err != nil {
-			return nil, err
+			return err
 		}
 		claims = append(claims, c)
 	}
-	return g.plan(ctx, to, claims, create)
+	return do(claims)
 }
 
 // plan returns, for the partition of each claim, its committed offset and the new offset that the argument to selects.
@@ -180,7 +189,13 @@ func (g *Group) plan(ctx context.Context, to To, claims []*claim, create bool) (
 				return nil, &PartitionError{Partition: c.number, Err: err}
 			}
 		}
-		next, err := to.resolve(ctx, g.forSearch(c.log), e.Next)
+		c.fileState = e.File
+		var next uint64
+		if to.plan != nil {
+			next, err = to.plan.resolve(ctx, c, e.Next)
+		} else {
+			next, err = to.resolve(ctx, g.forSearch(c.log), e.Next)
+		}
 		if err != nil {
 			return nil, &PartitionError{Partition: c.number, Err: err}
 		}

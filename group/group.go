@@ -23,6 +23,8 @@ import (
 // Group is a handle for joining and administering a consumer group. It keeps no
 // files open and needs no Close. It is safe for concurrent use.
 type Group struct {
+	groupKey //lint:ignore U1000 private.Of uses it
+
 	name      string
 	opts      Options
 	src       source

@@ -18,6 +18,7 @@ type To struct {
 	offset uint64           // the offset of ToOffset, or the count of ToLast
 	by     int64            // the distance of ToBy
 	times  reader.TimeRange // the time of ToTime or ToSince
+	plan   *resetPlan       // if not nil, it has the offset of each partition, and the other fields are unused
 }
 
 type toKind int

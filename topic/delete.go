@@ -91,6 +91,11 @@ func Delete(dir string, what Deletion, opts *Options) (plan DeletePlan, err erro
 	if plan, err = d.plan(); err != nil {
 		return plan, err
 	}
+	if what.Confirm != nil {
+		if err := what.Confirm(plan); err != nil {
+			return plan, err
+		}
+	}
 	if len(plan.Against()) > 0 && !what.Force {
 		return plan, &RefusedError{Path: d.dir.Path(), Plan: plan}
 	}

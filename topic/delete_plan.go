@@ -32,6 +32,9 @@ type Deletion struct {
 	// be hidden from producers and consumers. Files that jlq did not create are kept, even with Force. A plain file and
 	// a single partition of a topic are refused.
 	Log bool
+	// Confirm, if not nil, receives the final plan while [Delete] holds its locks. If it returns an error, Delete
+	// changes nothing and returns that error, even with Force. Use it to check that a preview still holds.
+	Confirm func(DeletePlan) error
 }
 
 // DeletePlan describes the data that a deletion removes and any reasons to refuse
