@@ -31,6 +31,15 @@ func (c *call) openDead(found *findings) (*group.Group, error) {
 	return group.Open(l.loc.Path(), name, &opts)
 }
 
+// lastNumbers has, by partition, the number of the last dead letter of a listing. Later dead letters have higher numbers.
+type lastNumbers map[int]uint64
+
+// covers reports whether a dead letter existed at the time of the listing. A nil map stands for no listing, and covers all.
+func (last lastNumbers) covers(letter group.DeadLetter) bool {
+	number, listed := last[letter.From]
+	return last == nil || listed && letter.Number <= number
+}
+
 func (s *Server) listDead(c *call) error {
 	limit, skip := int(c.number("limit", 100, 0, 10_000)), c.number("skip", 0, 0, math.MaxInt64)
 	var found findings
@@ -39,16 +48,18 @@ func (s *Server) listDead(c *call) error {
 		return err
 	}
 	reply := struct {
-		Count uint64             `json:"count"`
-		Dead  []group.DeadLetter `json:"dead"`
+		Count   uint64             `json:"count"`
+		Dead    []group.DeadLetter `json:"dead"`
+		Through lastNumbers        `json:"through,omitempty"`
 		notes
-	}{Dead: []group.DeadLetter{}}
+	}{Dead: []group.DeadLetter{}, Through: lastNumbers{}}
 	size := 0
 	for letter, err := range g.DeadLetters(c.ctx) {
 		if err != nil {
 			return err
 		}
 		reply.Count++
+		reply.Through[letter.From] = letter.Number
 		if reply.Count > skip && len(reply.Dead) < limit && size < maxReplyBytes {
 			letter.Path = s.catalog.paths.apply(letter.Path)
 			reply.Dead = append(reply.Dead, letter)
@@ -68,8 +79,9 @@ func (c *call) changeDead(apply func(*group.Group, context.Context, func(group.D
 		return err
 	}
 	var body struct {
-		IDs []string
-		All bool
+		IDs     []string
+		All     bool
+		Through lastNumbers
 	}
 	if err := c.decode(&body); err != nil {
 		return err
@@ -83,7 +95,9 @@ func (c *call) changeDead(apply func(*group.Group, context.Context, func(group.D
 	} else if err != nil {
 		return err
 	}
-	n, err := apply(g, c.ctx, func(letter group.DeadLetter) bool { return body.All || named[letter.Name] })
+	n, err := apply(g, c.ctx, func(letter group.DeadLetter) bool {
+		return (body.All || named[letter.Name]) && body.Through.covers(letter)
+	})
 	if err != nil {
 		return err
 	}

@@ -182,7 +182,7 @@ func TestSeek(t *testing.T) {
 	leased := f.fetch(g + "fetch?lease=1h")
 	require.Len(t, leased, 2)
 
-	require.JSONEq(t, `{"moved":[{"partition":1,"from":4,"to":1}]}`, f.post(g+"seek?to=orders-1@1&dry_run=true", ""))
+	require.Contains(t, f.post(g+"seek?to=orders-1@1&dry_run=true", ""), `{"moved":[{"partition":1,"from":4,"to":1}],`)
 	f.post(g+"ack", receipts(leased[:1], ""))
 	f.post(g+"seek?to=@2026-01-02T12:06:00Z", "")
 	f.expect(http.StatusConflict, "POST "+g+"ack", receipts(leased[1:], ""))

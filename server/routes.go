@@ -62,7 +62,7 @@ func (s *Server) routes() []route {
 		{"POST " + group + "/ack", mayWrite, nil, anyBody, s.ack},
 		{"POST " + group + "/nack", mayWrite, nil, anyBody, s.nack},
 		{"POST " + group + "/renew", mayWrite, nil, anyBody, s.renew},
-		{"POST " + group + "/seek", mayWrite, &s.queries, noBody, s.seek},
+		{"POST " + group + "/seek", mayWrite, &s.queries, anyBody, s.seek},
 		{"GET " + group + "/dead", mayRead, &s.queries, noBody, s.listDead},
 		{"POST " + group + "/dead/redrive", mayWrite, &s.queries, anyBody, s.redriveDead},
 		{"POST " + group + "/dead/skip", mayWrite, &s.queries, anyBody, s.skipDead},

@@ -2,12 +2,14 @@ package server
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
 	"strconv"
 	"strings"
 
 	"example.com/jlq/internal/service/ingest"
 	"example.com/jlq/internal/service/inspect"
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
@@ -120,7 +122,8 @@ func (c *call) changeVisibility(change func(string, int, topic.Audience, *topic.
 }
 
 func (s *Server) deletePartition(c *call) error {
-	remove, force := topic.Delete, c.flag("force")
+	what, previewed := topic.Deletion{Force: c.flag("force")}, c.text("plan")
+	remove := topic.Delete
 	if c.flag("dry_run") {
 		remove = topic.PlanDelete
 	}
@@ -128,12 +131,28 @@ func (s *Server) deletePartition(c *call) error {
 	if err != nil {
 		return err
 	}
-	plan, err := remove(l.loc.Path(), topic.Deletion{Partitions: []int{number}, Force: force}, opts)
+	what.Partitions = []int{number}
+	what.Confirm = func(plan topic.DeletePlan) error {
+		if previewed != "" && previewed != digestOf(plan) {
+			return failure(http.StatusConflict, "partition %d changed after the preview, so nothing was deleted; check the new preview", number)
+		}
+		return nil
+	}
+	plan, err := remove(l.loc.Path(), what, opts)
 	if errors.Is(err, partition.ErrLocked) {
 		return failure(http.StatusConflict, "%v; hide the partition first, so that it is released", err)
 	}
 	if err != nil {
 		return err
 	}
-	return c.replyReport(plan)
+	return c.replyReport(struct {
+		topic.DeletePlan
+		Plan string `json:"plan"`
+	}{plan, digestOf(plan)})
+}
+
+// digestOf identifies what the deletion of one partition loses: its records up to their end, and whatever speaks against
+// it. The start and the size are left out, because retention and compression change them without adding to the loss.
+func digestOf(plan topic.DeletePlan) string {
+	return position.Check(fmt.Appendf(nil, "%d %q", plan.Partitions[0].Next, plan.Against()))
 }
