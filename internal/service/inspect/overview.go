@@ -8,6 +8,7 @@ import (
 
 	"example.com/jlq/group"
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/internal/storage/topicfile"
@@ -97,7 +98,7 @@ func Describe(ctx context.Context, loc store.Location, s *query.Source, waits Wa
 			o.Kind = KindFile
 		} else if loc.Can(store.Verification) {
 			checkpoint, auditErr := readAudit(loc)
-			o.Audit = checkpoint != nil
+			o.Audit = checkpoint != nil || errors.Is(merkle.AsMismatch(auditErr), merkle.ErrMismatch) // it may be missing or damaged
 			err = cmp.Or(err, auditErr)
 		}
 	}
