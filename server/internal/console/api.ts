@@ -45,25 +45,30 @@ declare namespace API {
   type Field = { path: string; coverage: number; types: Record<string, number>; distinct: number };
   type Group = { group: string; lag: number; age_seconds: number; dead_letters: number; active: boolean; ordered?: boolean };
   type Member = { id: string; name: string; pid: number; host: string; since: string };
+  type PartitionLag = {
+    partition: number;
+    start: number;
+    committed: number;
+    next: number;
+    lag: number;
+    lost: number;
+    acked?: number;
+    age_seconds: number;
+    hidden?: boolean;
+    member?: Member;
+    problem?: string;
+  };
   type GroupDetail = Group & {
-    partitions: {
-      partition: number;
-      committed: number;
-      next: number;
-      lag: number;
-      lost: number;
-      age_seconds: number;
-      hidden?: boolean;
-      member?: Member;
-      problem?: string;
-    }[];
+    partitions: PartitionLag[];
     members: Member[];
     history: { time: string; lag: number }[];
   };
-  type Moved = { moved: { partition: number; from: number; to: number }[] };
+  type Move = { partition: number; from: number; to: number };
+  type Reset = Notes & { moved: Move[]; plan?: object };
   type DeadLetter = {
     name: string;
     partition: string;
+    from: number;
     offset: number;
     time: string;
     attempts: number;
@@ -71,8 +76,12 @@ declare namespace API {
     redriving: boolean;
     record_b64?: string;
   };
-  type Partition = { partition: number; start: number; next: number; bytes: number; hidden?: string };
+  type DeadLetters = Notes & { count: number; dead: DeadLetter[]; through?: Record<string, number> };
+  type Hidden = "from all" | "from producers" | "from consumers";
+  type Partition = { partition: number; start: number; next: number; bytes: number; hidden?: Hidden };
   type Deletion = {
+    plan: string;
+    unknown?: string[];
     partitions: { records: number; bytes: number; against?: string[] }[];
     dead?: { group: string; records: number }[];
     against?: string[];

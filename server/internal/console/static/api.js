@@ -2,7 +2,15 @@
 import { zone } from "./format.js";
 import { queryString } from "./route.js";
 
-/** @typedef {{params?: import("./route.js").Params, signal?: AbortSignal, method?: string, body?: object, headers?: Record<string, string>}} Options */
+/**
+ * @typedef {object} Options
+ * @property {import("./route.js").Params} [params]
+ * @property {AbortSignal} [signal]
+ * @property {string} [method]
+ * @property {object} [body] is sent as JSON
+ * @property {Record<string, string>} [headers]
+ * @property {string} [candidate] a token to try instead of the stored one; its refusal does not end the session
+ */
 
 // Servers under different prefixes of one origin share the storage.
 const tokenKey = `jlq.token:${location.pathname}`;
@@ -42,9 +50,10 @@ export const delay = (ms, signal) =>
   });
 
 /** Returns a successful response or throws. @param {(string | number)[]} path below /v1 @param {Options} [options] */
-export async function request(path, { params = {}, signal, method, body, headers } = {}) {
+export async function request(path, { params = {}, signal, method, body, headers, candidate } = {}) {
   const url = `v1/${path.map(encodeURIComponent).join("/")}${queryString(params)}`;
-  headers = { ...headers, Authorization: `Bearer ${token()}`, ...(body && { "Content-Type": "application/json" }) };
+  const sent = candidate ?? token();
+  headers = { ...headers, Authorization: `Bearer ${sent}`, ...(body && { "Content-Type": "application/json" }) };
   for (let attempt = 1; ; attempt++) {
     const response = await fetch(url, { signal, method, headers, body: JSON.stringify(body), cache: "no-store" }).catch(() => {
       signal?.throwIfAborted();
@@ -53,7 +62,8 @@ export async function request(path, { params = {}, signal, method, body, headers
     if (response.ok) return response;
     // A proxy may answer with something other than JSON.
     const failure = await response.json().catch(() => ({ error: `The server answered with status ${response.status}.` }));
-    if (response.status === 401) events.dispatchEvent(new Event("unauthorized"));
+    const stillInUse = !candidate && sent === token(); // The user may have signed in again meanwhile.
+    if (response.status === 401 && stillInUse) events.dispatchEvent(new Event("unauthorized"));
     if (response.status !== 429 || attempt === 4) throw new APIError(response.status, failure);
     await delay(250 * 2 ** attempt, signal);
   }

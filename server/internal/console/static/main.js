@@ -1,5 +1,5 @@
 // Signs in, draws the navigation and shows the page that the URL names.
-import { access, call, events, setToken, token } from "./api.js";
+import { access, events, setToken, token } from "./api.js";
 import { dialog, field } from "./dialog.js";
 import { fill, h, latest, reserved } from "./dom.js";
 import { localTime, toggleLocalTime } from "./format.js";
@@ -8,8 +8,9 @@ import { logPage } from "./pages/log.js";
 import { overviewPage } from "./pages/overview.js";
 import { searchPage } from "./pages/search.js";
 import { current } from "./route.js";
+import { signIn, takeLinkToken } from "./session.js";
 import { toggleTheme } from "./theme.js";
-import { badge, button, empty, iconButton, link, load, notice, table } from "./ui.js";
+import { badge, button, empty, iconButton, link, load, notice, table, toast } from "./ui.js";
 
 const shortcuts = [
   ["/", "Edit the filter; plain words search the text"],
@@ -57,8 +58,7 @@ function signOut(problem) {
   const input = h("input", { type: "password", required: true, pattern: "[ -~]+", autocomplete: "current-password" });
   const onsubmit = (/** @type {Event} */ event) => {
     event.preventDefault();
-    setToken(input.value.trim());
-    start();
+    start(input.value.trim());
   };
   const advice = h("p", {}, "Open the link that jlq serve printed, or enter the token from its token file.");
   const content = [problem && notice(problem, "bad"), field("Token", input), h("button", "primary", "Sign in")];
@@ -75,22 +75,24 @@ async function render([section, name, ...rest], signal) {
   return empty("There is no such page", link("Show the logs", []));
 }
 
-function start() {
-  const given = /^#token=([!-~]+)/.exec(location.hash);
-  if (given) {
-    setToken(new URLSearchParams(location.hash.slice(1).replaceAll("+", "%2B")).get("token"));
-    history.replaceState(null, "", "#/");
-  }
-  if (!token()) return signOut();
+/** @param {string | null} offered a token from a link or from the form */
+function start(offered) {
+  if (!offered && !token()) return signOut();
   const session = newSession();
-  showHeader();
+  const leave = button("Sign out", () => signOut());
+  showHeader(null, leave); // It must be there even if no page can be shown.
   load(main, session, async () => {
-    Object.assign(access, { reason: undefined }, await call(["access"], { signal: session }));
+    const { accepted, problem } = await signIn(offered, session);
+    if (!accepted) {
+      signOut(problem);
+      return null;
+    }
+    if (problem) toast("The link's token was not accepted, so you are still signed in with the earlier one.");
     const alerts = link(["Alerts", firingBadge(session)], ["alerts"]);
     const tabs = { Logs: link("Logs", []), Search: link("Search", ["search"]), Alerts: alerts };
     showHeader(h("nav", { class: "tabs", "aria-label": "Main" }, Object.values(tabs)), [
       !access.write && h("span", { title: access.reason }, badge("Read-only")),
-      button("Sign out", () => signOut()),
+      leave,
     ]);
 
     const view = h("div", "view");
@@ -115,6 +117,6 @@ function start() {
 }
 
 events.addEventListener("unauthorized", () => signOut("The server did not accept the token."));
-addEventListener("hashchange", () => location.hash.startsWith("#token=") && start());
+addEventListener("hashchange", () => location.hash.startsWith("#token=") && start(takeLinkToken()));
 addEventListener("keydown", (event) => event.key === "?" && !reserved(event) && showShortcuts());
-start();
+start(takeLinkToken());

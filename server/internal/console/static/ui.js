@@ -23,6 +23,9 @@ export const badge = (label, tone = "") => h("span", `badge ${tone}`, label);
 /** @param {Child} text @param {"" | "good" | "warn" | "bad"} [tone] */
 export const notice = (text, tone = "") => h("div", { class: `notice ${tone}`, role: tone === "bad" ? "alert" : "status" }, text);
 
+/** Returns the notices of a response that affect its result. @param {API.Notes} notes */
+export const resultNotices = ({ notices = [] }) => notices.filter((n) => n.affects_result).map((n) => notice(n.message, "warn"));
+
 /** @param {string} title @param {Child[]} advice */
 export const empty = (title, ...advice) => h("div", "state", h("strong", {}, title), h("p", {}, advice));
 

@@ -14,8 +14,17 @@ const edit = (path, old, text) => writeFileSync(path, readFileSync(path, "utf8")
 /** @param {string} log */
 const forge = (log) => appendFileSync(segment(log), '{"refund":9000}\n');
 
+/** Creates an audit log with four records. It is a topic if its name starts with "topic". @param {string} log */
+function create(log) {
+  if (log.startsWith("topic")) {
+    jlq(["topic", "create", log, "--partitions", "2"]);
+    jlq(["audit", "init", log, ...signing]);
+  }
+  jlq(["append", log, ...signing], numbered(0, 4));
+}
+
 /**
- * Each case names a kind of finding that it must cause, if any. A log whose name starts with "topic" is one.
+ * Each case names a kind of finding that it must cause, if any.
  * @type {[string, string, (log: string) => unknown][]}
  */
 const cases = [
@@ -51,11 +60,7 @@ const cases = [
 browserTest("Verify shows the findings of jlq verify, and is green only if that passes", async (page) => {
   for (const [name, kind, tamper] of cases) {
     const log = `${name}-audit`;
-    if (name.startsWith("topic")) {
-      jlq(["topic", "create", log, "--partitions", "2"]);
-      jlq(["audit", "init", log, ...signing]);
-    }
-    jlq(["append", log, ...signing], numbered(0, 4));
+    create(log);
     tamper(log);
     await open(page, ["logs", log, "audit"]);
     await see(page, "h1", log);
@@ -77,5 +82,21 @@ browserTest("Verify shows the findings of jlq verify, and is green only if that 
       .evaluateAll((rows) => rows.map((row) => `${row.firstChild?.textContent} ${row.lastChild?.textContent}`));
     assert.deepEqual(shown.sort(), want.sort(), name);
     assert.equal(await card.locator(".notice").getAttribute("class"), status === 0 ? "notice good" : "notice bad", name);
+  }
+});
+
+browserTest("an audit log without a usable checkpoint keeps its tab, and nothing on it is green", async (page) => {
+  /** @type {Record<string, (file: string) => void>} */
+  const damages = { unsigned: rmSync, garbled: (file) => writeFileSync(file, "x"), "topic-unsigned": rmSync };
+  for (const [log, damage] of Object.entries(damages)) {
+    create(log);
+    damage(join(logs, log, log.startsWith("topic") ? "1" : "", "audit.checkpoint"));
+    await open(page, ["logs", log, "segments"]);
+    await see(page, "h1", log);
+    await page.getByRole("link", { name: "Audit" }).click();
+    await see(page, "main :is(.problem, .notice.bad)", "audit.checkpoint");
+    await click(page, "Verify");
+    await see(page, ".notice.bad", /failed verification at \d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC/);
+    assert.equal(await page.locator("main .good").count(), 0);
   }
 });

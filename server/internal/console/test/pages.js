@@ -137,6 +137,7 @@ browserTest("a dead letter that is not JSON is decoded as UTF-8", async (page) =
     partition: "0",
     offset: 0,
     attempts: 1,
+    error: "failed",
     record_b64: Buffer.from("Größe 🌻").toString("base64"),
   };
   await page.route(/\/dead\?/, (route) => route.fulfill({ json: { count: 1, dead: [letter] } }));
@@ -197,7 +198,7 @@ browserTest("an audit log is verified, gives proofs and reveals tampering", asyn
   await open(page, ["logs", "ledger", "audit"]);
   await see(page, "td", "0 to 2999");
   await click(page, "Verify");
-  await see(page, ".notice.good", "The records match");
+  await see(page, ".notice.good", /^The records matched .* at \d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC/);
   const saved = page.waitForEvent("download");
   await enter(page, "Record to prove", "42");
   assert.equal((await saved).suggestedFilename(), "ledger-42.tlog-proof");
@@ -214,7 +215,7 @@ browserTest("a firing alert appears in the navigation and links to its group", a
   await page.getByRole("link", { name: "1 firing" }).click();
   await see(page, '[aria-label="Rules"] td', "lag > 100");
   await see(page, '[aria-label="Rules"] td', "matches > 0 in 5m");
-  await see(page, '[aria-label="Recent changes"] td', "firing");
+  await see(page, '[aria-label="Recent changes"] tr', "firingbehindorders / billing");
   await page.getByRole("link", { name: "orders / billing" }).first().click();
   await see(page, ".tiles div", "Lag2,500");
 

@@ -67,6 +67,7 @@ export function alertsPage(signal) {
       {
         [`Time (${zone})`]: (event) => time(event.time),
         State: state,
+        Rule: (event) => event.rule,
         "Log or group": linkTo,
         Summary: (event) => h("div", "wrap", event.summary),
         Notifications: (event) =>

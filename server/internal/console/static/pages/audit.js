@@ -16,15 +16,16 @@ export const downloadProof = (log, offset) =>
 
 /** @param {API.Log} log @param {AbortSignal} signal */
 async function verify(log, signal) {
+  const began = `${time(Date.now())} ${zone}`;
   /** @type {API.Audit} */
   const { ok, findings, omitted, partitions } = await call(["logs", log.name, "audit"], { signal });
   return [
     ok
       ? notice(
-          "The records match a checkpoint signed with the log's own key. To check who signed them, run jlq verify --public-key.",
+          `The records matched a checkpoint signed with the log's own key at ${began}. To check who signed them, run jlq verify --public-key.`,
           "good",
         )
-      : notice("The log failed verification.", "bad"),
+      : notice(`The log failed verification at ${began}.`, "bad"),
     table(findings, {
       Finding: ({ kind, note }) => (note ? badge(`note: ${kind}`) : badge(kind, "bad")),
       Records: ({ offset, records }) => offsets({ from: offset, to: offset + records }),
@@ -47,6 +48,8 @@ export function auditTab(log, signal) {
   const checkpoints = async (signal) => {
     /** @type {API.Stat} */
     const stat = await call(["logs", log.name, "stat"], { signal });
+    // The heading of the page has the problem of a log that is not a topic.
+    const problems = stat.partitions?.flatMap((partition) => partition.problems ?? []).map((text) => notice(text, "bad"));
     const rows = table(
       (stat.partitions ?? [stat]).flatMap((partition) => partition.audit ?? []),
       {
@@ -56,7 +59,7 @@ export function auditTab(log, signal) {
       },
       empty("No checkpoint", "Verify the log to find out why."),
     );
-    return card("Checkpoints", null, rows);
+    return card("Checkpoints", null, problems, rows);
   };
 
   const report = h("div", {}, empty("Not verified yet", "Verification reads every record and compares it with the checkpoint."));

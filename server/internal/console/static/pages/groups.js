@@ -1,13 +1,14 @@
 // The consumer groups of a log, and the progress of one.
+import { action, readOnlyNotice } from "../action.js";
 import { call, recordID } from "../api.js";
 import { color, timeChart } from "../chart.js";
-import { action, field, readOnlyNotice } from "../dialog.js";
 import { fill, h, patch } from "../dom.js";
 import { duration, number, plural, time, zone } from "../format.js";
 import { href } from "../route.js";
 import { badge, card, empty, link, notice, polled, table, tiles } from "../ui.js";
 import { deadLettersCard } from "./dead.js";
 import { deadLetters } from "./overview.js";
+import { resetAction } from "./reset.js";
 
 /** @param {API.Group} group */
 const state = (group) => (group.active ? badge("active", "good") : badge("idle"));
@@ -29,20 +30,21 @@ function deleteAction(log, group) {
     title: `Delete group ${group}`,
     text: "Its offsets are deleted permanently, and retention no longer keeps records for it. A later consumer with this name starts a new group.",
     danger: true,
-    preview: async (_, signal) => {
+    plan: async (_, signal) => {
       /** @type {API.GroupDetail} */
       const { lag, dead_letters, members } = await call(path, { signal });
       const kept = "They are kept, and a new group with this name inherits them. Until then, only jlq dead list shows them.";
-      return [
+      const effects = [
         members.length > 0 && "The group has an active consumer. It cannot be deleted until that has stopped.",
         lag > 0 && `It has not consumed ${plural(lag, "record")}.`,
         dead_letters > 0 && `It has ${plural(dead_letters, "dead letter")}. ${kept}`,
       ].map((text) => text && notice(text, "warn"));
-    },
-    run: async () => {
-      await call(path, { method: "DELETE" });
-      location.hash = href(path.slice(0, -1));
-      return `Deleted group ${group}.`;
+      const run = async () => {
+        await call(path, { method: "DELETE" });
+        location.hash = href(path.slice(0, -1));
+        return `Deleted group ${group}.`;
+      };
+      return { effects, run };
     },
   });
 }
@@ -65,27 +67,6 @@ export function groupsTab({ name }, signal) {
     return card("Consumer groups", null, rows);
   });
   return h("div", "page", readOnlyNotice(), content);
-}
-
-/** @param {string} group @param {string[]} path of the group in the API */
-function resetAction(group, path) {
-  /** @param {string} to @param {boolean} dry_run @param {AbortSignal} [signal] @returns {Promise<API.Moved>} */
-  const seek = (to, dry_run, signal) => call([...path, "seek"], { method: "POST", params: { to, dry_run, zone }, signal });
-  return action("Reset", {
-    title: `Reset the offsets of ${group}`,
-    text: `Moving back delivers records again, and moving forward skips them. All leases end. Times are in ${zone}.`,
-    fields: () =>
-      field("New position: start, end, N, -N, @TIME or a record ID", h("input", { name: "to", value: "start", required: true })),
-    preview: async ({ to }, signal) =>
-      table((await seek(to, true, signal)).moved, {
-        Partition: (move) => `${move.partition}`,
-        ">From": (move) => `${move.from}`,
-        ">To": (move) => `${move.to}`,
-        Effect: ({ from, to }) =>
-          from === to ? "none" : `${to < from ? "repeats" : "skips"} ${plural(Math.abs(to - from), "record")}`,
-      }),
-    run: async ({ to }) => `Reset ${plural((await seek(to, false)).moved.length, "partition")}.`,
-  });
 }
 
 /** @param {string} name @param {API.Log} log @param {AbortSignal} signal */

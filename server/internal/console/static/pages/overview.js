@@ -1,6 +1,6 @@
 // The list of all logs.
+import { readOnlyNotice } from "../action.js";
 import { call } from "../api.js";
-import { readOnlyNotice } from "../dialog.js";
 import { h } from "../dom.js";
 import { bytes, number, rate, sum, time, zone } from "../format.js";
 import { badge, card, empty, link, logLink, polled, table, tiles } from "../ui.js";
@@ -13,7 +13,7 @@ export const kindBadges = (log) => [
   badge((log.files ?? 0) > 1 ? `${log.files} files` : log.kind),
   log.cluster && badge("cluster"),
   log.archive && badge("object storage"),
-  log.audit && badge("audit", "good"),
+  log.audit && badge("audit"), // It has no color, because only a verification shows whether the log is intact.
 ];
 
 /** @param {number} count */
