@@ -52,7 +52,7 @@ async function inPage(run, t) {
     // Chromium reports violations here, but also every response with an error status, which tests provoke.
     if (message.type() === "error" && !message.text().startsWith("Failed to load resource")) problems.push(message.text());
   });
-  page.on("request", (request) => /^(blob:)?http:\/\/127\.0\.0\.1:/.test(request.url()) || problems.push(request.url()));
+  page.on("request", (request) => /^(blob:)?https?:\/\/127\.0\.0\.1:/.test(request.url()) || problems.push(request.url()));
   try {
     await run(page, t);
   } finally {

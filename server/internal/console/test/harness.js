@@ -22,8 +22,8 @@ export const scratch = mkdtempSync(join(tmpdir(), "jlq-console-"));
 export const logs = join(scratch, "logs");
 mkdirSync(logs);
 
-/** @type {import("node:child_process").ChildProcess[]} */
-const servers = [];
+/** The processes to kill at the end. @type {import("node:child_process").ChildProcess[]} */
+export const servers = [];
 process.on("exit", () => {
   for (const server of servers) server.kill("SIGKILL");
   rmSync(scratch, { recursive: true, force: true, maxRetries: 5 });
@@ -35,10 +35,13 @@ if (!process.env.JLQ) execFileSync("go", ["build", "-o", binary, "./cmd/jlq"], {
 /** Runs a command in the directory of the logs, and returns its output. @param {string[]} args @param {string | Buffer} [input] */
 export const jlq = (args, input) => execFileSync(binary, args, { cwd: logs, input, encoding: "utf8", stdio: "pipe" });
 
-/** Starts a server, and returns the link that it prints. @param {string[]} flags */
-export async function serve(...flags) {
+/** Starts a server for the directory of the logs. @param {string[]} flags */
+export const serve = (...flags) => serveLocation(logs, ...flags);
+
+/** Starts a server, and returns the link that it prints. @param {string} location a directory or a URL @param {string[]} flags */
+export async function serveLocation(location, ...flags) {
   const listen = flags.includes("--listen") ? [] : ["--listen", "127.0.0.1:0"];
-  const server = spawn(binary, ["serve", ...listen, "--measure-every", "200ms", ...flags, logs]);
+  const server = spawn(binary, ["serve", ...listen, "--measure-every", "200ms", ...flags, location]);
   servers.push(server);
   let errors = "";
   server.stderr.on("data", (text) => {
