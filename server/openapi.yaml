@@ -512,9 +512,14 @@ paths:
     post:
       summary: Set the offsets of a group, as `jlq group reset` does
       operationId: seek
-      description: All leases end. The status is 409 while a consumer outside this server holds one of the partitions.
+      description: >-
+        All leases end. The status is 409 while a consumer outside this server holds one of the partitions.
+        Pass either `to`, or a body with the `plan` of a dry run. A plan sets the offsets of that dry run, even if more records have arrived.
+        It is refused with 409 if the log was rotated or replaced since, or if the group was moved back so that it would skip more records.
+      requestBody:
+        content: {application/json: {schema: {type: object, properties: {plan: {type: object}}}}}
       parameters:
-        - {name: to, in: query, required: true, description: "`start`, `end`, N, -N or @TIME. A prefix such as `orders-0@` selects one partition.", schema: {type: string}}
+        - {name: to, in: query, description: "`start`, `end`, N, -N or @TIME. A prefix such as `orders-0@` selects one partition.", schema: {type: string}}
         - {name: create, in: query, description: Create the group if it does not exist., schema: {type: boolean}}
         - {$ref: "#/components/parameters/dry_run"}
         - {$ref: "#/components/parameters/time_field"}
@@ -530,6 +535,7 @@ paths:
                 allOf: [{$ref: "#/components/schemas/Notes"}]
                 required: [moved]
                 properties:
+                  plan: {type: object, description: Only in a dry run. Its content is opaque.}
                   moved:
                     type: array
                     items:
@@ -558,6 +564,7 @@ paths:
                 required: [count, dead]
                 properties:
                   count: {type: integer, description: All pending dead letters.}
+                  through: {type: object, additionalProperties: {type: integer}, description: "The `number` of each partition's last pending dead letter, whatever `limit` is."}
                   dead: {type: array, items: {type: object}, description: "The rows of `jlq dead list --json`. `name` identifies a dead letter, and its record's ID is `partition`@`offset`."}
         default: {$ref: "#/components/responses/Error"}
   /v1/logs/{log}/groups/{group}/dead/redrive:
@@ -610,8 +617,9 @@ paths:
       parameters:
         - {$ref: "#/components/parameters/dry_run"}
         - {name: force, in: query, schema: {type: boolean}}
+        - {name: plan, in: query, description: "The `plan` of a dry run. The status is 409 if records have arrived since, or the objections have changed, even with `force`.", schema: {type: string}}
       responses:
-        "200": {description: The output of `jlq topic delete --json`., content: {application/json: {schema: {type: object, required: [done, partitions]}}}}
+        "200": {description: "The output of `jlq topic delete --json`, and `plan`.", content: {application/json: {schema: {type: object, required: [done, partitions, plan], properties: {plan: {type: string}}}}}}
         default: {$ref: "#/components/responses/Error"}
   /v1/logs/{log}/partitions/{partition}/hide:
     parameters: [{$ref: "#/components/parameters/log"}, {$ref: "#/components/parameters/partition"}]
@@ -737,6 +745,7 @@ components:
             properties:
               ids: {type: array, items: {type: string}, description: "Names of dead letters, such as `orders-0@42/7`. A record ID or an offset is enough if only one pending dead letter has it."}
               all: {type: boolean}
+              through: {type: object, additionalProperties: {type: integer}, description: The `through` of a listing. Dead letters that came after that listing are not changed.}
   responses:
     Count:
       description: The number of messages or dead letters that were changed.

@@ -56,7 +56,9 @@ func TestEveryOperationMatchesItsSchema(t *testing.T) {
 		for _, key := range keys {
 			req.Header.Add("Idempotency-Key", key)
 		}
-		req.Header.Set("Content-Type", "application/json")
+		if body != "" {
+			req.Header.Set("Content-Type", "application/json")
+		}
 		if strings.Contains(path, "/records") {
 			req.Header.Set("Content-Type", "application/x-ndjson")
 		}
@@ -111,7 +113,7 @@ func TestEveryOperationMatchesItsSchema(t *testing.T) {
 	call(409, "POST "+g+"/ack", receipt(0)+"}")
 	call(200, "POST "+g+"/nack", receipt(1)+`,"dead":true,"error":"no"}`)
 	require.Eventually(t, func() bool { return strings.Contains(call(200, "GET /v1/alerts", ""), `"summary"`) }, 2*time.Minute, time.Millisecond)
-	ok("GET "+g, "GET "+g+"/dead", "POST "+g+"/seek?to=end")
+	ok("GET "+g, "GET "+g+"/dead", "POST "+g+"/seek?to=end", "POST "+g+"/seek?to=end&dry_run=true")
 	call(200, "POST "+g+"/dead/redrive", `{"all":true}`)
 	call(200, "POST "+g+"/dead/skip", `{"all":true}`)
 	ok("DELETE "+g, "POST created/topic?partitions=2")
