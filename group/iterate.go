@@ -258,6 +258,8 @@ func (p *loop) round() (*Message, error) {
 		default:
 			return nil, cmp.Or(p.m.nextReport(), errEnd)
 		}
+	} else if err := p.takeover.watch(p.ctx, p.m, list, now); err != nil {
+		return nil, err
 	}
 	if p.noWait {
 		return nil, ErrNone

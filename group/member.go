@@ -94,8 +94,9 @@ type Member struct {
 	// returnedShortage is set once a fetch of such a member has failed for lack of disk space or descriptors.
 	returnedShortage atomic.Bool
 
-	awaitsTakeover atomic.Bool // an iteration to the end is waiting for the lease of a member that may be dead
-	rotating       atomic.Bool // the member is waiting to move on from a rotated file
+	watchesTakeover bool        // every iteration keeps awaitsTakeover up to date
+	awaitsTakeover  atomic.Bool // the lease of a member that may be dead stands before unconsumed records
+	rotating        atomic.Bool // the member is waiting to move on from a rotated file
 
 	list atomic.Pointer[[]*stream] // sorted snapshot of streams for the delivery loop
 

@@ -22,6 +22,7 @@ const takeoverPoll = 250 * time.Millisecond
 // takeover watches the leases of the other members for one iteration. The zero value is ready for use.
 type takeover struct {
 	first map[leaseKey]uint64 // the revision that each lease had when it was first read
+	due   time.Time           // when watch next looks at the leases
 	since time.Time           // when the wait began; zero if there is none
 }
 
@@ -49,7 +50,7 @@ func (t *takeover) renewed(file store.Location) (data string, renewed bool, err 
 // awaits reports whether m, which has finished the partitions in streams, may yet have to take over unconsumed records.
 // It warns if the wait is long.
 func (t *takeover) awaits(ctx context.Context, m *Member, streams []*stream) (bool, error) {
-	if m.g.opts.NoCommit || !m.g.src.loc.Can(store.Replication) {
+	if !m.sharesByLease() {
 		return false, nil
 	}
 	doubtful, err := t.doubtful(ctx, m, streams)
@@ -64,6 +65,22 @@ func (t *takeover) awaits(ctx context.Context, m *Member, streams []*stream) (bo
 		m.warnBlocked(fmt.Errorf("partition %d has unconsumed records, and waits until the lease of another member is renewed or has ended", doubtful[0]))
 	}
 	return waits, err
+}
+
+// watch keeps [privateMember.AwaitsTakeover] up to date while a loop waits for something other than a takeover, such as
+// its first partition or new records.
+func (t *takeover) watch(ctx context.Context, m *Member, streams []*stream, now time.Time) error {
+	if !m.watchesTakeover || now.Before(t.due) {
+		return nil
+	}
+	t.due = now.Add(maxSleep)
+	_, err := t.awaits(ctx, m, streams)
+	return err
+}
+
+// sharesByLease reports whether a dead member can keep partitions from m.
+func (m *Member) sharesByLease() bool {
+	return !m.g.opts.NoCommit && m.g.src.loc.Can(store.Replication)
 }
 
 // doubtful returns the partitions outside streams that have unconsumed records, and are not known to be left to a live
@@ -137,5 +154,13 @@ func (t *takeover) sharesSettled(m *Member, numbers, held []int) (bool, error) {
 	return settled, nil
 }
 
-// AwaitsTakeover reports whether an iteration to the end is waiting for the lease of a member that may be dead.
+// WatchTakeover makes every iteration look at the leases of the other members while it waits, for the sake of
+// AwaitsTakeover. Call it before the first iteration.
+func (m *privateMember) WatchTakeover() {
+	m.watchesTakeover = true
+	m.awaitsTakeover.Store((*Member)(m).sharesByLease()) // Nothing is known before the first look.
+}
+
+// AwaitsTakeover reports whether the lease of a member that may be dead stands before unconsumed records. It needs
+// WatchTakeover.
 func (m *privateMember) AwaitsTakeover() bool { return m.awaitsTakeover.Load() }

@@ -36,6 +36,7 @@ after --timeout, it names a holder and exits with code 6.
 On a cluster, a dead consumer keeps its partitions until its lease ends. Without -f, consume
 waits for that if they have unconsumed records, and then takes them over. It waits for a live
 consumer only until that renews its lease, which takes up to a fifth of --lease.
+--idle-timeout does not end such a wait, even with -f.
 
 Start and end:
 

@@ -70,6 +70,9 @@ func (c *consumeCommand) run(cmd *cobra.Command) error {
 			}
 		})
 	}
+	if c.idleTimeout > 0 {
+		private.Of(c.member).WatchTakeover()
+	}
 	if c.idle != nil {
 		c.idle.Unless(func() bool {
 			if c.idleTimeout > 0 && private.Of(c.member).AwaitsTakeover() {
