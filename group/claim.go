@@ -32,9 +32,9 @@ type claim struct {
 	gen     uint64      // the generation; 0 until it is taken
 	lastGen uint64      // the generation of the member's previous claim of the partition, or 0
 
-	// ordered means that no record may pass an unfinished one. Each claim looks that up, because another member can make
-	// the group ordered at any time.
-	ordered bool
+	// ordered means that no record may pass an unfinished one. Another member can make the group ordered at any time,
+	// so the flag can be set while the claim delivers. It is never cleared.
+	ordered atomic.Bool
 
 	id    position.ID       // the ID of the log when it was claimed
 	began position.Position // where delivery began
@@ -126,7 +126,7 @@ func (g *Group) activate(ctx context.Context, claims []*claim) []claimResult {
 		var e offsets.Entry
 		e, out[i].err = c.registered(file)
 		if out[i].err == nil {
-			out[i].lost, out[i].err = c.begin(ctx, e, g.deliversInOrder(file))
+			out[i].lost, out[i].err = c.begin(ctx, e, g.deliversInOrder(&file))
 		}
 	}
 

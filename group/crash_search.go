@@ -93,7 +93,7 @@ func newSuspects(c *claim) (x suspects) {
 	}
 	if x.Turn != "" && x.Offset < x.End {
 		x.isolateTo = max(x.isolateTo, x.Offset+1)
-		if c.g.opts.Parallel && !c.ordered {
+		if c.g.opts.Parallel && !c.ordered.Load() {
 			x.first = x.Offset
 		}
 	}
@@ -402,7 +402,7 @@ func (s *stream) chargeCrashes(m *Message) error {
 	switch {
 	case limit < 0 || crashes == 0:
 		return nil
-	case used >= limit && (blamed || limit == 1 && !s.claim.ordered): // An ordered member must not stop at an innocent record.
+	case used >= limit && (blamed || limit == 1 && !s.claim.ordered.Load()): // An ordered member must not stop at an innocent record.
 		// This record explains the crashes, so they must not add up against the other suspects.
 		x.Crashes = min(x.Crashes, isolateAfter)
 		m.Attempts--

@@ -396,7 +396,7 @@ func (s *stream) meetGap(from, to uint64) error {
 	c := s.claim
 	lost := &LostError{Group: s.m.g.name, Path: c.path, Partition: c.number, From: from, To: to}
 	neverOwed := from == c.backlog.From && to <= c.backlog.To
-	if c.ordered && !neverOwed {
+	if c.ordered.Load() && !neverOwed {
 		s.cursor.seek(from)
 		if !s.awaitsBatch() {
 			s.m.stuckError.CompareAndSwap(nil, s.stuckBeforeTrim(lost))

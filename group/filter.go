@@ -394,7 +394,7 @@ func (d *doubts) raise(code notice.Code, warning error) {
 // explain reports the first record that the filter cannot judge for each cause. rejected is the filter's error, or nil.
 // The record is not passed over, so there is no need to go back. An ordered member names the cause when it stops.
 func (d *doubts) explain(c *claim, rejected error) {
-	if rejected == nil || c.ordered {
+	if rejected == nil || c.ordered.Load() {
 		return
 	}
 	code := filter.Code(rejected)

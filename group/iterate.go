@@ -298,7 +298,7 @@ func (p *loop) attach(s *stream) error {
 		}
 	}
 	s.mu.Lock()
-	s.serial, s.retryBlocks, s.loopEnded = p.serial || s.claim.ordered, p.retryBlocks, false
+	s.serial, s.retryBlocks, s.loopEnded = p.serial || s.claim.ordered.Load(), p.retryBlocks, false
 	if p.toEnd {
 		s.errs.deadStreak.last = nil // The dead letters that an earlier iteration gave up must be tried again.
 	}

@@ -76,7 +76,7 @@ func (m *Member) deliverUnclaimed(ctx context.Context, file offsets.File, number
 		e, err = g.startEntry(ctx, number, to, 0)
 	}
 	if err == nil {
-		lost, err = c.begin(ctx, e, g.deliversInOrder(file))
+		lost, err = c.begin(ctx, e, g.deliversInOrder(&file))
 	}
 	if err != nil {
 		m.fail(number, errors.Join(err, c.close()))

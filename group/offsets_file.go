@@ -40,13 +40,18 @@ func (g *Group) updateOffsets(change func(*offsets.File) error) error {
 type saver func(change func(offsets.Entries) error) error
 
 // updateClaims durably changes the entries of the member's partitions in the offsets file. save
-// chooses between replacing the file and appending to its journal.
+// chooses between replacing the file and appending to its journal. The caller holds the lock of no stream.
 func (m *Member) updateClaims(save saver, change func(offsets.Entries) error) error {
 	var refused error
+	ordered := false
 	err := save(func(f offsets.Entries) error {
+		ordered = m.g.deliversInOrder(f)
 		refused = change(f)
 		return refused
 	})
+	if ordered {
+		m.adoptOrder()
+	}
 	if err == nil {
 		m.unstarted.Store(false)
 	}

@@ -164,8 +164,8 @@ type Options struct {
 	// goes on after [Group.Reset].
 	//
 	// The group stays ordered until it is deleted. Every member then acts as if it had this option, even with Parallel. One
-	// that was already running does so from its next claim of a partition. A redriven dead letter has no place in the
-	// order: it is delivered between two records, and becomes a dead letter again if it fails.
+	// that was already running does so from its next write of the offsets file, such as a commit. A redriven dead letter has
+	// no place in the order: it is delivered between two records, and becomes a dead letter again if it fails.
 	Ordered bool
 
 	// OnError receives each [*PartitionError] during [Member.Handle], one at a time. With

@@ -77,14 +77,37 @@ func (e *privateStuck) Parts() (problem, advice string) {
 }
 
 // deliversInOrder reports whether the members of g keep the order. file is the content of the offsets file.
-func (g *Group) deliversInOrder(file offsets.File) bool {
+func (g *Group) deliversInOrder(file offsets.Entries) bool {
 	return g.opts.Ordered || file.IsOrdered(g.name) && !g.opts.unordered
+}
+
+// adoptOrder makes the partitions ordered that m has held since before the group became so. Each then reads no further
+// record until those in flight are finished.
+func (m *Member) adoptOrder() {
+	for _, s := range *m.list.Load() {
+		if s.claim.ordered.Load() {
+			continue
+		}
+		s.mu.Lock()
+		s.claim.ordered.Store(true)
+		s.serial, s.orderedFrom = true, s.window.next
+		s.mu.Unlock()
+	}
+}
+
+// hasOvertaken reports whether m was read before the group became ordered, and an earlier record is still unfinished.
+// The member cannot stop at such a record, because the command that skips it would skip the earlier one too.
+func (s *stream) hasOvertaken(m *Message) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.finishAcked()
+	return s.window.frontier() < m.Offset && m.Offset < s.orderedFrom
 }
 
 // begin opens the log to which e, an entry of the offsets file, refers, and sets where delivery begins. It returns a
 // LostError if that is after trimmed records. An ordered claim stays before any gap, so that its offset does too.
 func (c *claim) begin(ctx context.Context, e offsets.Entry, ordered bool) (*LostError, error) {
-	c.ordered = ordered
+	c.ordered.Store(ordered)
 	lost, err := c.resume(ctx, e)
 	switch {
 	case err != nil || !ordered:
@@ -109,8 +132,11 @@ func (s *stream) stuckBeforeTrim(lost *LostError) *StuckError {
 // stuckBeforeMissed returns the error with which an ordered member stops at offset, because a rotation has removed the
 // records that follow.
 func (c *claim) stuckBeforeMissed(offset uint64, cause error) *StuckError {
-	advice := fmt.Sprintf("restore the file; to go on in the current file instead, which also skips any other rotated ones, run 'jlq group reset %s %s start'",
-		human.ShellPath(c.path), c.g.name)
+	unordered, reset := "run consume once with --ordered=false", fmt.Sprintf("run 'jlq group reset %s %s start'", human.ShellPath(c.path), c.g.name)
+	if c.g.opts.leases {
+		unordered, reset = "fetch with ordered=false", "reset the group with seek?to=start"
+	}
+	advice := fmt.Sprintf("restore the file, or %s to go on in the next one; to skip all rotated files instead, %s", unordered, reset)
 	return &StuckError{Record: fmt.Sprintf("%s@%d", c.key, offset), Partition: c.number, Offset: offset, Err: cause, advice: advice}
 }
 
@@ -127,16 +153,18 @@ func (m *Member) stuckClaim() error {
 }
 
 // holdsBack reports whether an unfinished record keeps the partition from reading the next one. The caller holds s.mu.
-func (s *stream) holdsBack() bool { return s.claim.ordered && !s.retryBlocks && s.window.open > 0 }
+func (s *stream) holdsBack() bool {
+	return s.claim.ordered.Load() && !s.retryBlocks && s.window.open > 0
+}
 
 // awaitsBatch reports whether an ordered partition has unfinished records. Their batch must be finished before the
 // member stops at a later record. The caller holds s.mu.
-func (s *stream) awaitsBatch() bool { return s.claim.ordered && s.window.open > 0 }
+func (s *stream) awaitsBatch() bool { return s.claim.ordered.Load() && s.window.open > 0 }
 
 // keepsPlace reports whether no later record may pass m. A redriven dead letter has been passed already.
 func (m *Message) keepsPlace() bool {
 	_, redriven := m.redriven()
-	return m.stream.claim.ordered && !redriven
+	return m.stream.claim.ordered.Load() && !redriven
 }
 
 // noteWait notes that the record that holds back the partition has failed, and is retried at the time due. Once the wait
@@ -162,7 +190,7 @@ func (s *stream) waitError() error {
 
 // giveUp ends the attempts of m, which the caller has resolved. It writes a dead letter, or stops an ordered member.
 func (s *stream) giveUp(m *Message, reason error) {
-	if !m.keepsPlace() || reason == errGivenUp && s.opts.SkipDamage {
+	if !m.keepsPlace() || s.hasOvertaken(m) || reason == errGivenUp && s.opts.SkipDamage {
 		s.writeDead(m, reason)
 		return
 	}
@@ -243,7 +271,7 @@ func (s *stream) skipAdvice(offset uint64, lost bool) string {
 // forgotCrashes reports whether the offsets file counts crashes against a record that has since been given all its
 // attempts again. The caller holds Member.commitMu.
 func (s *stream) forgotCrashes() bool {
-	if !s.claim.ordered || s.claim.attempts == 0 {
+	if !s.claim.ordered.Load() || s.claim.attempts == 0 {
 		return false
 	}
 	s.mu.Lock()
@@ -254,7 +282,7 @@ func (s *stream) forgotCrashes() bool {
 // warnOfOvertaken warns an ordered member, once for each partition, if an earlier consumer has finished records after
 // the one at which c begins.
 func (m *Member) warnOfOvertaken(c *claim) {
-	if !c.ordered || len(c.progress.Acked) == 0 {
+	if !c.ordered.Load() || len(c.progress.Acked) == 0 {
 		return
 	}
 	if _, warned := m.overtaken.LoadOrStore(c.number, true); warned {

@@ -312,6 +312,42 @@ func TestRunningMemberAdoptsTheOrderWithItsNextClaim(t *testing.T) {
 	})
 }
 
+func TestRunningMemberAdoptsTheOrder(t *testing.T) {
+	for _, journals := range []bool{false, true} {
+		bubble(t, 4, Options{MaxAttempts: 2, Parallel: true}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
+			m := join(t, g)
+			m.journaling.Store(journals)
+			require.NoError(t, open(t, mem, "log", Options{Ordered: true}).Register(t.Context()))
+			attempts, err := handleAttempts(t, m, failAt(1, errOutage))
+			requireStuck(t, err, 1)
+			require.Equal(t, "0/1 1/1 1/2", attempts)
+			require.NoError(t, m.Close())
+			require.Equal(t, map[int]uint64{0: 1}, committed(t, g))
+		})
+	}
+}
+
+// Of the records that are in flight when the group becomes ordered, only the first can stop the member.
+func TestAdoptedOrderStopsAtTheFirstUnfinishedRecord(t *testing.T) {
+	bubble(t, 5, Options{MaxAttempts: 1}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
+		m := join(t, g)
+		running := take(t, m, 3)
+		require.NoError(t, open(t, mem, "log", Options{Ordered: true}).Register(t.Context()))
+		running[1].Ack()
+		require.NoError(t, m.CommitSync())
+		running[2].Nack(errOutage)
+		running[0].Nack(errOutage)
+
+		attempts, err := handleAttempts(t, m, succeed)
+		requireStuck(t, err, 0)
+		require.Empty(t, attempts)
+		attempts, err = handleAttempts(t, m, succeed)
+		require.NoError(t, errors.Join(err, m.Close()))
+		require.Equal(t, "0/1 3/1 4/1", attempts)
+		require.Len(t, listed(t, g), 1)
+	})
+}
+
 // Whenever the power fails, a new group is missing or ordered, and an existing one is ordered once a member has joined.
 func TestOrderSurvivesACrash(t *testing.T) {
 	for _, exists := range []bool{false, true} {
@@ -378,6 +414,38 @@ func TestOrderedStopsBeforeTrimmedRecords(t *testing.T) {
 			m = join(t, g)
 			require.Equal(t, []uint64{6, 7}, all(t, m))
 			require.NoError(t, m.Close())
+		})
+	}
+}
+
+func TestOrderedStopsBeforeAMissingRotatedFile(t *testing.T) {
+	// The first file is the one that the group has begun, and the second one is in the middle of the set.
+	for gone, delivered := range map[string]int{"app.log.3": 0, "app.log.2": 1} {
+		synctest.Test(t, func(t *testing.T) {
+			a := newApp(t, vfstest.NewMem(), 2)
+			g := open(t, a.fs, "app.log", Options{Ordered: true})
+			_, err := consumeOnce(t, g)
+			require.NoError(t, err)
+			for range 3 {
+				a.write("app.log", 1)
+				a.rotate("create")
+			}
+			a.write("app.log", 1)
+			require.NoError(t, a.fs.Remove(gone))
+
+			got, err := consumeOnce(t, g)
+			require.ElementsMatch(t, a.written[2:2+delivered], got, gone)
+			require.ErrorAs(t, err, new(*StuckError), gone)
+			got, err = consumeOnce(t, g)
+			require.Empty(t, got, gone)
+			require.ErrorContains(t, err, "--ordered=false to go on in the next one", gone)
+			require.ErrorContains(t, err, "'jlq group reset app.log g start'", gone)
+
+			var suspended Options
+			private.Of(&suspended).Unorder()
+			got, err = consumeOnce(t, open(t, a.fs, "app.log", suspended))
+			require.ErrorAs(t, err, new(*PartitionError), gone)
+			require.Equal(t, a.written[3+delivered:], got, gone)
 		})
 	}
 }

@@ -246,7 +246,7 @@ func (s *stream) atEnd(changed bool) (work deferred, _ error) {
 	if !next.Settled || len(s.retry.queue) > 0 {
 		return nil, errEnd
 	}
-	if _, doubt := errors.AsType[rotation.Doubt](next.Missed); c.ordered && next.Missed != nil && !doubt {
+	if _, doubt := errors.AsType[rotation.Doubt](next.Missed); c.ordered.Load() && next.Missed != nil && !doubt {
 		s.m.stuckError.CompareAndSwap(nil, c.stuckBeforeMissed(s.window.next, next.Missed))
 		return nil, errBlocked
 	}

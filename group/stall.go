@@ -155,7 +155,7 @@ const (
 
 // fullError describes a partition whose next record waits because too many are in flight. The caller holds s.mu.
 func (s *stream) fullError() error {
-	if s.claim.ordered {
+	if s.claim.ordered.Load() {
 		return &PartitionError{Partition: s.claim.number, Err: s.waitError()}
 	}
 	return &PartitionError{Partition: s.claim.number, Err: fmt.Errorf(
@@ -166,7 +166,7 @@ func (s *stream) fullError() error {
 // reportFull warns once of a partition that has been at its limit of records in flight for the given time.
 func (m *Member) reportFull(least time.Duration) {
 	for _, s := range *m.list.Load() {
-		if s.claim.ordered && m.jobLoops.Load() > 0 {
+		if s.claim.ordered.Load() && m.jobLoops.Load() > 0 {
 			continue // Waiting for a slow job is no fault, and Nack warns of a failing one.
 		}
 		var err error

@@ -48,6 +48,9 @@ type stream struct {
 	until     uint64 // the iteration stops before this offset
 	final     bool   // the iteration stops at until even if a newer plain file follows
 
+	// orderedFrom is the next offset to read at the time when the group became ordered, if that happened during the claim.
+	orderedFrom uint64
+
 	// retryBlocks is set by an iteration after Puller.Order: a batch of records can be in flight, and one that waits for
 	// its retry blocks the later ones.
 	retryBlocks bool
@@ -134,7 +137,7 @@ func (s *stream) finish(m *Message) {
 	} else {
 		s.window.finish(m.Offset)
 		delete(s.retry.nacks, m.Offset)
-		if s.claim.ordered {
+		if s.claim.ordered.Load() {
 			s.full = fullState{}
 		}
 	}

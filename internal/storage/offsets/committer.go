@@ -30,6 +30,7 @@ var errReplace = errors.New("the offsets file must be replaced")
 type Entries interface {
 	Lookup(group, key string) (e Entry, ok bool)
 	Set(group, key string, e Entry)
+	IsOrdered(group string) bool
 }
 
 // Committer stores the commits of one member of a consumer group, for the partitions that it has claimed. It
@@ -45,6 +46,7 @@ type Committer struct {
 	turn        chan struct{}    // a lock for the fields below; a mutex would stop the clock of testing/synctest
 	open        *openJournal     // nil until Append needs it
 	stored      map[string]Entry // the group's entries when the journal was opened, by key
+	ordered     bool             // whether the group was ordered when the journal was opened
 	pending     map[string]Entry // the entries that were appended to the journal but are not in offsets.json yet, by key
 	fold        *time.Timer      // moves the journal into offsets.json; nil unless that file may lack a commit
 	mustReplace bool             // the next change must replace offsets.json
@@ -161,6 +163,7 @@ func (c *Committer) reopen(fsys vfs.FS) error {
 	c.loads.Add(1)
 	c.prunePending(&s.file)
 	c.stored, c.open.version = s.file.Groups[c.group], versionOf(s.data, info.ModTime)
+	c.ordered = s.file.IsOrdered(c.group)
 	if c.fold == nil {
 		c.fold = time.AfterFunc(foldAfter, c.foldInBackground)
 	}
@@ -304,3 +307,5 @@ func (b batch) Lookup(_, key string) (Entry, bool) {
 }
 
 func (b batch) Set(_, key string, e Entry) { b.entries[key] = e }
+
+func (b batch) IsOrdered(string) bool { return b.c.ordered }
