@@ -46,6 +46,21 @@ func TestAgeWithoutUsableTimestamps(t *testing.T) {
 	}
 }
 
+func TestHidingAPartitionResolvesNoAlert(t *testing.T) {
+	f := start(t)
+	f.post("orders/groups/g/seek?to=-1&create=true", "")
+	f.write("alerts.json", `{"rules":[{"name":"behind","log":"orders","max_lag":1}]}`)
+	f = serve(t, f.dir, func(o *Options) { o.AlertsFile, o.Every = f.path("alerts.json"), 5*time.Millisecond })
+	status := func() alert.Status { return decode[alert.Status](t, f.get("/v1/alerts")) }
+	f.await(func() bool { return len(status().Events) == 1 })
+
+	f.post("orders/partitions/0/hide?from=consumers", "")
+	f.post("orders/partitions/1/hide?from=consumers", "")
+	f.post("orders/records", `{"n":1}`) // The higher lag shows that the rule was evaluated after the hiding.
+	f.await(func() bool { a := status().Alerts; return len(a) == 1 && a[0].Lag == 3 })
+	require.Len(t, status().Events, 1)
+}
+
 func TestRulesFollowDiscoveredSets(t *testing.T) {
 	t.Parallel()
 	dir := plant(t, map[string]string{"0.log": criLines(0, 2), "a-2026-01-01.log": records(0, 2),
