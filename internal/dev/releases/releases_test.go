@@ -82,7 +82,10 @@ func TestStoredData(t *testing.T) {
 					versions = append(versions, release.Name())
 				}
 			}
-			require.NotEmpty(t, versions)
+			if len(versions) == 0 {
+				require.NotEmpty(t, releases)
+				t.Skipf("release %s has stored no data yet, so only TestWriteRelease checks this kind", k.since)
+			}
 			for _, version := range testplan.Sample(t, versions, 1, testplan.All) {
 				t.Run(version, func(t *testing.T) {
 					t.Parallel()
