@@ -242,15 +242,29 @@ func Beside(name string) (plain string, n Name) {
 		if n = Classify(name[i+1:]); n.Owner == OfGroups && n.created() {
 			return name[:i], n
 		}
+		ofIndex := strings.HasPrefix(name[i:], IndexExt) || strings.HasPrefix(name[i:], SearchExt)
+		if !ofIndex && !mayBeQuarantine(name[i:]) {
+			continue
+		}
 		// The plain file's name stands where a segment has its base offset.
 		n = Classify(string(AppendBase(nil, 0)) + name[i:])
-		ofIndex := strings.HasPrefix(name[i:], IndexExt) || strings.HasPrefix(name[i:], SearchExt)
 		if n.Kind == Quarantine || ofIndex && n.created() {
 			n.HasBase = false
 			return name[:i], n
 		}
 	}
 	return "", Name{}
+}
+
+// mayBeQuarantine reports whether the rest of a name after a base offset starts like that of a quarantine file. It is
+// much faster than [Classify].
+func mayBeQuarantine(rest string) bool {
+	for i := range table {
+		if r := &table[i]; r.kind == Quarantine && strings.HasPrefix(rest, r.text) {
+			return true
+		}
+	}
+	return false
 }
 
 // IsSegment reports whether the file shows that a segment exists: it is its records or its index.

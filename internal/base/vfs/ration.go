@@ -72,16 +72,26 @@ func (r rationedFS) Open(name string, flag int, perm fs.FileMode) (File, error) 
 	if err != nil || flag != os.O_RDONLY {
 		return file, err
 	}
+	info, err := statOpened(file)
+	if err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	return r.admit(file, info)
+}
+
+// admit takes over a read-only file that was opened just now, and that info describes.
+func (r rationedFS) admit(file File, info Info) (File, error) {
 	f := &rationedFile{File: file, fsys: r.urlFS, ration: r.ration}
 	if r.kept.Add(1) <= r.most {
-		f.own.Store(&file)
+		f.own.Store(&f.File)
 		return f, nil
 	}
 	r.kept.Add(-1)
-	f.info, err = statOpened(file)
-	if err == nil && f.info.Mode.IsRegular() {
-		f.stamp, f.born = f.info.Stamp(), BirthTime(r, name, f.info.Ino)
-		f.head, err = headSum(file, f.info.Size)
+	var err error
+	f.identity = &identity{stamp: info.Stamp()}
+	if info.Mode.IsRegular() {
+		f.born = BirthTime(r, file.Name(), info.Ino)
+		f.head, err = headSum(file, info.Size)
 	}
 	f.seat = &r.seats[r.turn.Add(1)%uint32(len(r.seats))]
 	return f, errors.Join(err, file.Close())
@@ -99,17 +109,24 @@ type rationedFile struct {
 	closed atomic.Bool
 	seat   *seat // the shared descriptor; nil if the file has always had its own
 
-	// These fields recognize the file when it is reopened. The inode number is not enough, because a
-	// new file often gets that of a removed one.
-	info  Info
-	stamp Stamp
+	*identity // nil if the file has always had its own descriptor
+}
+
+// identity recognizes a file when it is reopened. The inode number is not enough, because a new file often gets that of a
+// removed one.
+type identity struct {
+	stamp Stamp  // also has the device, the inode number and the size
 	born  int64  // the creation time, from BirthTime
 	head  uint32 // the checksum of the first KiB
 }
 
+var headBuffers = sync.Pool{New: func() any { return new([1 << 10]byte) }}
+
 // headSum returns the checksum of the start of a file that had the given size.
 func headSum(f File, size int64) (uint32, error) {
-	head := make([]byte, min(size, 1<<10))
+	buf := headBuffers.Get().(*[1 << 10]byte)
+	defer headBuffers.Put(buf)
+	head := buf[:min(size, int64(len(buf)))]
 	n, err := f.ReadAt(head, 0)
 	if err == io.EOF {
 		err = nil
@@ -196,7 +213,7 @@ func (f *rationedFile) reopen() (File, error) {
 		return file, err
 	}
 	// One search serves all the files of a rotation.
-	r, id := f.ration, [2]uint64{f.info.Dev, f.info.Ino}
+	r, id := f.ration, [2]uint64{f.stamp.dev, f.stamp.ino}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if file, err := f.openIfSame(r.renamed[id]); file != nil || err != nil {
@@ -224,16 +241,16 @@ func (f *rationedFile) reopen() (File, error) {
 
 // openIfSame returns nil and no error if name is missing or is another file.
 func (f *rationedFile) openIfSame(name string) (File, error) {
-	file, info, err := OpenRegular(f.fsys, name)
+	file, info, err := reopenLike(f.File, f.fsys, name)
 	if name == "" || errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	} else if err != nil {
 		return nil, err
 	}
-	same := info.Same(f.info)
+	same := info.Dev == f.stamp.dev && info.Ino == f.stamp.ino
 	if same && f.stamp.Compare(info.Stamp()) != Unchanged {
 		var head uint32
-		head, err = headSum(file, f.info.Size)
+		head, err = headSum(file, f.stamp.size)
 		same = err == nil && head == f.head && BirthTime(f.fsys, name, info.Ino) == f.born
 	}
 	if !same {

@@ -40,6 +40,13 @@ func Detect(r io.ReaderAt, size int64) (Format, error) {
 	return d.format, nil
 }
 
+// BeginsWithLines reports whether a file that starts with head is certainly ordinary JSON lines. [Detect] then finds
+// Lines and nothing else, but takes several times as long.
+func BeginsWithLines(head []byte) bool {
+	first, rest, _ := bytes.Cut(head, newline)
+	return hasPrefix(first, `{"`) && hasPrefix(rest, `{"`) && jsonl.Complete(first)
+}
+
 // detector finds the Kind of UTF-8 text. If the first record is a line of valid JSON,
 // the kind is Lines. Otherwise the first records vote, so that damage at the start of
 // JSON lines does not change how they are read. A tie goes to Lines.

@@ -46,13 +46,16 @@ func Examine(line []byte, uses map[Kind]Use, isBatch func([]byte) bool) (kind Ki
 		mayBeSplit := !bytes.Contains(line, []byte(`\n","stream":"`))
 		return Docker, examineMessage(Docker, uses[Docker], line, line[skip(line, len(`{"log"`), `: "`):], mayBeSplit)
 	// A search that starts with a quote is slow in JSON, so one that starts with a rare letter precedes it.
-	case bytes.Contains(line, []byte("REALTIME_")) && bytes.Contains(line, []byte(`"__REALTIME_TIMESTAMP"`)):
+	case MayBeJournal(line) && bytes.Contains(line, []byte(`"__REALTIME_TIMESTAMP"`)):
 		_, text, _ := bytes.Cut(line, []byte(`"MESSAGE"`))
 		mayBeSplit := bytes.Contains(line, []byte(`"line-max"`)) || bytes.Contains(line, []byte(`_PARTIAL_MESSAGE"`))
 		return Journald, examineMessage(Journald, uses[Journald], line, text[skip(text, 0, `: "[`):], mayBeSplit)
 	}
 	return Auto, ""
 }
+
+// MayBeJournal reports whether [Examine] could find an entry of journald among lines. It is much faster.
+func MayBeJournal(lines []byte) bool { return bytes.Contains(lines, []byte("REALTIME_")) }
 
 // reason returns text if u includes any use in affected, and otherwise "".
 func (u Use) reason(affected Use, text string) string {
