@@ -37,6 +37,9 @@ func isDated(path string) bool { return strings.Contains(filepath.Base(path), da
 // cutDate returns the name of the dated log for an uncompressed file's name, and the tag that orders the file in that
 // log. Both are empty if the name has no date.
 func cutDate(name string) (log, tag string) {
+	if !strings.Contains(name, "20") { // This saves most of the time for a name without a date.
+		return "", ""
+	}
 	parts := datedPattern().FindStringSubmatch(name)
 	if parts == nil {
 		return "", ""

@@ -7,10 +7,13 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"example.com/jlq/internal/base/inorder"
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/listed"
 )
 
 // Order sorts the files of each family among paths from oldest to newest, in the places that they occupy. Timestamps
@@ -22,6 +25,9 @@ func Order(fsys vfs.FS, paths []string) { order(fsys, paths, false) }
 // order implements [Order]. recent says that the files were all written since a reader last looked at them. They are
 // then no copy, so their ages show their order if they lack timestamps.
 func order(fsys vfs.FS, paths []string, recent bool) {
+	if len(paths) < 2 {
+		return
+	}
 	families := map[string][]int{} // the indexes of the paths
 	for i, path := range paths {
 		dir, name := filepath.Split(path)
@@ -39,9 +45,7 @@ func orderFamily(fsys vfs.FS, paths []string, members []int, recent bool) {
 	var files []*Sibling
 	var slots []int
 	for _, i := range members {
-		if info, err := fsys.Stat(paths[i]); err == nil && info.Mode.IsRegular() {
-			s := &Sibling{Path: paths[i], Info: info, Compressed: plainName(paths[i]) != paths[i]}
-			s.attach(fsys)
+		if s := toOrder(fsys, paths[i]); s != nil {
 			files, slots = append(files, s), append(slots, i)
 		}
 	}
@@ -57,6 +61,21 @@ func orderFamily(fsys vfs.FS, paths []string, members []int, recent bool) {
 	for n, i := range slots {
 		paths[i] = files[n].Path
 	}
+}
+
+// toOrder describes the file at path, apart from its creation time. It returns nil unless that is a regular file. If
+// fsys lists the file, toOrder uses what its first bytes have shown.
+func toOrder(fsys vfs.FS, path string) *Sibling {
+	s := &Sibling{Path: path, Compressed: plainName(path) != path}
+	if f := listed.In(fsys, path); f != nil {
+		s.Info, s.began, s.started = f.Info, f.Began, !f.Began.IsZero()
+	} else if info, err := fsys.Stat(path); err == nil && info.Mode.IsRegular() {
+		s.Info = info
+	} else {
+		return nil
+	}
+	s.attachContent(fsys)
+	return s
 }
 
 // untimed reports whether s has records, but no timestamp near its start.
@@ -119,6 +138,9 @@ func sortRotated(log string, files []*Sibling, minAge time.Duration) []*Sibling 
 		return files
 	}
 	if files[0].Info.ModTime.Sub(files[len(files)-1].Info.ModTime) >= minAge {
+		for _, s := range files {
+			s.readCreated()
+		}
 		return inOrder(files)
 	}
 	return files
@@ -173,9 +195,7 @@ func sortByTime(files []*Sibling, jitter float64) {
 			filled = append(filled, s)
 		}
 	}
-	// Late first records can make a few files seem sorted, but not many, for which a sample would take long.
-	const many = 16
-	if len(filled) < 2 || len(filled) > many && slices.IsSortedFunc(filled, func(a, b *Sibling) int { return a.began.Compare(b.began) }) {
+	if len(filled) < 2 || followEachOther(filled) {
 		return
 	}
 	spans := map[*Sibling]timeSpan{}
@@ -200,6 +220,51 @@ func sortByTime(files []*Sibling, jitter float64) {
 	}
 }
 
+// followEachOther reports whether the ends of files show that they are in order already, so that they need no sample.
+// Each must have a first timestamp.
+func followEachOther(files []*Sibling) bool {
+	if !slices.IsSortedFunc(files, func(a, b *Sibling) int { return a.began.Compare(b.began) }) {
+		return false
+	}
+	// Late first records can make a few files seem sorted, but not many.
+	const many = 16
+	if len(files) > many {
+		return true
+	}
+	for i, s := range files {
+		ended := s.lastTime()
+		if ended.Before(s.began) || i+1 < len(files) && !ended.Before(files[i+1].began) {
+			return false
+		}
+	}
+	return true
+}
+
+// lastTime returns the timestamp of the last whole line of s. It is zero if that line has none or is long, or if s is
+// compressed.
+func (s *Sibling) lastTime() time.Time {
+	if s.Compressed {
+		return time.Time{}
+	}
+	file, err := s.open(s.fsys)
+	if err != nil {
+		return time.Time{} // The attempt to read the file reports the error.
+	}
+	defer file.Close() // The file was only read, so the error does not matter.
+	buf := sampleBuffers.Get().(*[sampleBytes]byte)
+	defer sampleBuffers.Put(buf)
+	size := min(s.Info.Size, 4<<10)
+	if _, err := file.ReadAt(buf[:size], s.Info.Size-size); err != nil {
+		return time.Time{}
+	}
+	lines := buf[:max(bytes.LastIndexByte(buf[:size], '\n'), 0)]
+	start := bytes.LastIndexByte(lines, '\n') + 1
+	if at, ok := jsonl.Time(lines[start:], ""); ok && (start > 0 || size == s.Info.Size) {
+		return at
+	}
+	return time.Time{}
+}
+
 // timeSpan describes a sample of the timestamps in a file. It leaves out the earliest and the latest eighth, so that a
 // few late records or absurd times do not count.
 type timeSpan struct {
@@ -210,9 +275,15 @@ type timeSpan struct {
 // span describes the timestamps of s, which must have a first one.
 func (s *Sibling) span() timeSpan {
 	times := s.sampleTimes()
-	sorted := slices.SortedFunc(slices.Values(times), time.Time.Compare)
+	sorted, ascending := times, slices.IsSortedFunc(times, time.Time.Compare)
+	if !ascending {
+		sorted = slices.SortedFunc(slices.Values(times), time.Time.Compare)
+	}
 	outliers := (len(times) + 4) / 8
 	span := timeSpan{from: sorted[outliers], middle: sorted[len(times)/2], to: sorted[len(times)-1-outliers]}
+	if ascending {
+		return span // Without falls, the number of rises decides nothing.
+	}
 	times = slices.DeleteFunc(times, func(at time.Time) bool { return at.Before(span.from) || at.After(span.to) })
 	for i, at := range times {
 		for _, later := range times[i+1:] {
@@ -251,34 +322,62 @@ func (t timeSpan) newestFirst() bool {
 // sampleTimes returns s.began, and then some of the timestamps at the start and the end of s. Only the start of a
 // compressed file is sampled, because reaching its end takes as long as reading it.
 func (s *Sibling) sampleTimes() []time.Time {
-	const blockBytes, samples = 64 << 10, 32
-	text := s.read(0, blockBytes)
-	if off := max(s.Info.Size-s.hole-blockBytes, blockBytes); !s.Compressed && max(int64(len(text)), s.Info.Size) >= blockBytes {
-		_, end, _ := bytes.Cut(s.read(off, blockBytes), []byte("\n"))
-		text = append(text[:bytes.LastIndexByte(text, '\n')+1], end...)
-	}
-	lines := slices.Collect(bytes.Lines(text[:bytes.LastIndexByte(text, '\n')+1]))
-	times, step := []time.Time{s.began}, len(lines)/samples+1
-	for i := max(0, len(lines)-2)%step + 1; i < len(lines); i += step {
-		if at := firstTimeIn(lines[i], ""); !at.IsZero() {
+	const samples = 32
+	buf := sampleBuffers.Get().(*[sampleBytes]byte)
+	defer sampleBuffers.Put(buf)
+	text := s.sampleText(buf[:])
+	text = text[:bytes.LastIndexByte(text, '\n')+1]
+	lines := bytes.Count(text, []byte("\n"))
+	times, step := append(make([]time.Time, 0, min(lines, samples)+1), s.began), lines/samples+1
+	skip := max(0, lines-2)%step + 1 // The sample ends with the last line.
+	for line := range bytes.Lines(text) {
+		if skip > 0 {
+			skip--
+			continue
+		}
+		skip = step - 1
+		if at := firstTimeIn(line, ""); !at.IsZero() {
 			times = append(times, at)
 		}
 	}
 	return times
 }
 
+// sampleBytes is how much of each end of a file is sampled for timestamps.
+const sampleBytes = 64 << 10
+
+var sampleBuffers = sync.Pool{New: func() any { return new([sampleBytes]byte) }}
+
+// sampleText returns the first lines of s and, unless it is compressed, its last ones. It may use buf, which has
+// sampleBytes.
+func (s *Sibling) sampleText(buf []byte) []byte {
+	// A file whose first line has a timestamp needs no decoding, and begins with no hole.
+	if f := listed.In(s.fsys, s.Path); f != nil && !f.Began.IsZero() && f.Info.Size < sampleBytes {
+		if n, err := f.ReadAt(buf[:f.Info.Size], 0); err == nil {
+			return buf[:n]
+		}
+	}
+	text := s.read(0, sampleBytes)
+	if off := max(s.Info.Size-s.hole-sampleBytes, sampleBytes); !s.Compressed && max(int64(len(text)), s.Info.Size) >= sampleBytes {
+		_, end, _ := bytes.Cut(s.read(off, sampleBytes), []byte("\n"))
+		text = append(text[:bytes.LastIndexByte(text, '\n')+1], end...)
+	}
+	return text
+}
+
 // CompareNames is like strings.Compare, but compares runs of digits by their values.
 func CompareNames(a, b string) int {
-	const digits = "0123456789"
 	// Paths often share a long start, which can be skipped up to a number that they may only partly share.
 	shared := 0
 	for shared < min(len(a), len(b)) && a[shared] == b[shared] {
 		shared++
 	}
-	shared = len(strings.TrimRight(a[:shared], digits))
+	for shared > 0 && digitsAt(a[:shared], shared-1) > 0 {
+		shared--
+	}
 	a, b = a[shared:], b[shared:]
 	for a != "" && b != "" {
-		i, j := len(a)-len(strings.TrimLeft(a, digits)), len(b)-len(strings.TrimLeft(b, digits))
+		i, j := digitsAt(a, 0), digitsAt(b, 0)
 		x, y := strings.TrimLeft(a[:i], "0"), strings.TrimLeft(b[:j], "0")
 		if i == 0 || j == 0 {
 			i, j = 1, 1

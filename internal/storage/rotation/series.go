@@ -2,7 +2,6 @@ package rotation
 
 import (
 	"cmp"
-	"fmt"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -22,15 +21,7 @@ import (
 // name is more likely a port or a process ID, as in app.log.8080.
 const maxStep = 9
 
-// reasonPattern matches the cause of a rotation, which Caddy adds after the date.
-const reasonPattern = `(?:-size|-time)?`
-
 var (
-	// tagPattern matches the number or date in a rotated file's name. If logrotate finds a file in the way of one that it
-	// creates, it renames that file with a date and .backup. The group leaves out any reason for the rotation.
-	tagPattern = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`^((?:[._-]|__)\d[\d._:TZ-]*(?:\.backup)?)` + reasonPattern + `$`)
-	})
 	// datePattern matches a tag that starts with a year and a month, or with a Unix time.
 	datePattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(20\d\d[._-]?(0[1-9]|1[0-2])|[12]\d{9})`) })
 	digits      = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\d+`) })
@@ -59,13 +50,12 @@ func parseName(base, name string) (s Sibling, ok bool) {
 	if !ok {
 		return s, false
 	}
-	parts := tagPattern().FindStringSubmatch(tag)
-	if parts == nil {
+	tag, ok = cutTag(tag)
+	if !ok {
 		return s, false
 	}
-	tag = parts[1]
 	s.tag = strings.TrimLeft(tag, "._-")
-	s.series = fmt.Sprint(s.infix, s.number() < 0, digits().ReplaceAllString(tag, "0"))
+	s.series = strconv.FormatBool(s.infix) + " " + strconv.FormatBool(s.number() < 0) + zeroNumbers(tag)
 	if s.number() < 0 {
 		return s, datePattern().MatchString(s.tag)
 	}

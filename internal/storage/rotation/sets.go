@@ -27,14 +27,16 @@ func Sequences(names []string) map[string][]string {
 // divide implements [Sequences] if loosely is set, and otherwise [Sets].
 func divide(names []string, apart func(name string) bool, loosely bool) map[string][]string {
 	exists := func(name string) bool { _, ok := slices.BinarySearch(names, name); return ok }
-	sets, rotated := map[string][]string{}, map[string][]Sibling{}
+	sets, rotated := make(map[string][]string, len(names)), map[string][]Sibling{}
 	archives := map[string][]string{} // the compressed files, by the name of their uncompressed form
 	for _, name := range names {
 		plain := plainName(name)
 		base, s := logOf(name, exists, loosely)
-		if dated := Dated(name); loosely && dated != "" && dated != name && (!exists(base) || Dated(base) == dated) {
-			base = dated
-			s, _ = parseName(dated, name)
+		if loosely {
+			if dated := Dated(name); dated != "" && dated != name && (!exists(base) || Dated(base) == dated) {
+				base = dated
+				s, _ = parseName(dated, name)
+			}
 		}
 		s.Path = name
 		if base == "" || apart(base) || apart(name) || apart(plain) {
@@ -68,6 +70,9 @@ func divide(names []string, apart func(name string) bool, loosely bool) map[stri
 func logOf(name string, exists func(name string) bool, loosely bool) (base string, s Sibling) {
 	plain := plainName(name)
 	for i := strings.LastIndexAny(plain, "._-"); i > 0; i = strings.LastIndexAny(plain[:i], "._-") {
+		if !endsWithTag(plain[i:]) {
+			continue
+		}
 		for _, try := range []string{plain[:i] + filepath.Ext(plain), plain[:i]} {
 			found, ok := parseName(try, name)
 			if !ok || found.infix && found.number() >= 0 && !(loosely && exists(try)) {
