@@ -47,8 +47,12 @@ func (p portion) before(end place) portion {
 
 // backward reads the offsets or bytes that the query selects in every input, last record first.
 func (r *run) backward(emit func(*row) error) error {
-	slots := make(chan struct{}, r.Workers)
-	return r.combine(r.inputs, func(in *input) stream {
+	return r.combine(r.inputs, r.backwardRows(make(chan struct{}, r.Workers)), true, emit)
+}
+
+// backwardRows returns a function that gives the rows of an input, last record first. slots is as in [input.serial].
+func (r *run) backwardRows(slots chan struct{}) func(*input) stream {
+	return func(in *input) stream {
 		if err := in.resolvePostponed(); err != nil {
 			return func(func(*row) error) error { return err }
 		}
@@ -56,7 +60,7 @@ func (r *run) backward(emit func(*row) error) error {
 			return in.rows(in.whole().records)
 		}
 		return func(emit func(*row) error) error { return in.whole().search(slots, emit) }
-	}, true, emit)
+	}
 }
 
 // serialBytes is how far a backward search goes before it uses all workers, which read about that much ahead.

@@ -62,7 +62,7 @@ func TestUnreadableRecordInATimeRangeIsReported(t *testing.T) {
 }
 
 func TestDamageBeforeTheRangeIsNotReported(t *testing.T) {
-	in := &input{run: newRun(&Query{OnBad: Skip}), spans: []reader.Span{{From: 10, To: 20}}}
+	in := &input{resolver: new(resolver), run: newRun(&Query{OnBad: Skip}), spans: []reader.Span{{From: 10, To: 20}}}
 	in.run.bind(t.Context(), Union())
 	require.NoError(t, in.skipDamage(reader.Damage{Offset: 8, Records: 3}))
 	require.NoError(t, in.skipDamage(reader.Damage{Offset: 7, Records: 1}))

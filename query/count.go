@@ -4,18 +4,16 @@ import "example.com/jlq/internal/record/jsonl"
 
 // countAll emits the number of records in the range as rows that each stand for many records.
 func (r *run) countAll(emit func(*row) error) error {
-	var total uint64
-	for _, in := range r.inputs {
-		n, err := in.count(emit)
-		if err != nil {
-			return err
+	open := func(in *input) stream {
+		return func(emit func(*row) error) error {
+			n, err := in.count(emit)
+			if err != nil || n == 0 {
+				return err
+			}
+			return emit(&row{count: n})
 		}
-		total += n
 	}
-	if total > 0 {
-		return emit(&row{count: total})
-	}
-	return nil
+	return r.inTurn(r.inputs, false, open, func(_ *input, rows stream) error { return rows(emit) })
 }
 
 // count returns the number of records in the part of the input to read. It subtracts offsets where it can. If it must read

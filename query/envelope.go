@@ -32,15 +32,9 @@ const (
 // reports a gap if they hide a field that selects or groups the records. Only one goroutine may call block and
 // end. The other methods are safe for concurrent use.
 type envelopeWatch struct {
-	report  func(*reader.Notice) // receives the warning
-	follows bool                 // the query has Follow
-	source  *Source
-	uses    map[frame.Kind]frame.Use // for each kind of envelope, what the query would take from the records inside
-	keys    []string                 // the top-level keys and the functions that the query names
-	grep    *Grep
-
-	deciding     []string                 // the result of [run.decidingKeys]
-	decidingUses map[frame.Kind]frame.Use // the part of uses that comes from those keys
+	*envelopeConcerns
+	report func(*reader.Notice) // receives the warning
+	source *Source
 
 	patience atomic.Int32 // the number of lines still to examine before the source counts as having no envelope
 	found    atomic.Bool  // some line was an envelope
@@ -53,8 +47,23 @@ type envelopeWatch struct {
 	listHides bool // that array has a field that selects or groups the records
 }
 
+// envelopeConcerns says in which ways envelopes could change the result of a query.
+type envelopeConcerns struct {
+	follows bool                     // the query has Follow
+	uses    map[frame.Kind]frame.Use // for each kind of envelope, what the query would take from the records inside
+	keys    []string                 // the top-level keys and the functions that the query names
+	grep    *Grep
+
+	deciding     []string                 // the result of [run.decidingKeys]
+	decidingUses map[frame.Kind]frame.Use // the part of uses that comes from those keys
+
+	// onlyText is set if the only possible warning is about the text of journald's messages. A query that uses that text
+	// reads the records anyway, so it needs no probe in advance.
+	onlyText bool
+}
+
 // watchEnvelopes prepares r.envelopes, which warn if records are wrapped in another format, such as Docker's. It
-// examines the start of each log now. The query examines the rest as it reads it.
+// examines the start of each open log now. The query examines the rest as it reads it.
 func (r *run) watchEnvelopes() {
 	uses, keys := map[frame.Kind]frame.Use{}, r.firstKeys()
 	patternKeys := r.patternKeys()
@@ -66,21 +75,43 @@ func (r *run) watchEnvelopes() {
 			uses[kind] = use
 		}
 	}
-	// onlyText is set if the only possible warning is about the text of journald's messages. A query that uses that text
-	// reads the records anyway, so it needs no probe in advance.
-	onlyText := len(uses) == 1 && uses[frame.Journald] == frame.UseText
 	r.envelopes = make([]*envelopeWatch, len(r.source.sources()))
+	if len(uses) == 0 {
+		return
+	}
+	r.concerns = &envelopeConcerns{
+		follows: r.Follow, uses: uses, keys: slices.Concat(keys, patternKeys), grep: r.Grep,
+		deciding: deciding, decidingUses: map[frame.Kind]frame.Use{},
+		onlyText: len(uses) == 1 && uses[frame.Journald] == frame.UseText,
+	}
+	for _, kind := range [...]frame.Kind{frame.Docker, frame.Journald, frame.OTLP} {
+		r.concerns.decidingUses[kind] = r.envelopeUse(kind, deciding, nil) & (frame.UseLevel | frame.UseFields)
+	}
+	r.watchInputs(r.inputs)
+}
+
+// mayHaveEnvelopes reports whether the query must look for envelopes in s, which is no union.
+func (r *run) mayHaveEnvelopes(s *Source) bool {
+	if r.concerns == nil {
+		return false
+	}
+	if s.opts == nil || s.opts.Framing == "" {
+		return true
+	}
+	ignored := !s.plain && frame.Kind(s.opts.Framing).Envelope() // A partition is never unwrapped.
+	return ignored && len(r.concerns.deciding) > 0
+}
+
+// watchInputs sets the elements of r.envelopes for those of inputs that are open, and examines the start of their logs.
+func (r *run) watchInputs(inputs []*input) {
 	var probed []*input
-	for _, in := range r.inputs {
+	for _, in := range inputs {
 		s := in.source
-		framing := frame.Kind(cmp.Or(s.opts, &Options{}).Framing)
-		ignored := !s.plain && framing.Envelope() // A partition is never unwrapped.
-		chosen := framing != "" && !(ignored && decides)
-		if len(uses) == 0 || r.envelopes[in.member] != nil || chosen {
+		if in.unopened() || r.envelopes[in.member] != nil || !r.mayHaveEnvelopes(s) {
 			continue
 		}
-		r.envelopes[in.member] = r.newEnvelopeWatch(s, uses, slices.Concat(keys, patternKeys), deciding)
-		if !onlyText && !s.streamed && private.Of(in.log).Location().Can(store.Segments) {
+		r.envelopes[in.member] = r.newEnvelopeWatch(s)
+		if !r.concerns.onlyText && !s.streamed && private.Of(in.log).Location().Can(store.Segments) {
 			probed = append(probed, in)
 		}
 	}
@@ -94,15 +125,24 @@ func (r *run) watchEnvelopes() {
 	}
 }
 
-func (r *run) newEnvelopeWatch(s *Source, uses map[frame.Kind]frame.Use, keys, deciding []string) *envelopeWatch {
-	report := func(n *reader.Notice) { r.notices.notify(warning(n)) }
-	w := &envelopeWatch{report: report, follows: r.Follow, source: s, uses: uses, keys: keys, grep: r.Grep}
-	w.deciding, w.decidingUses = deciding, map[frame.Kind]frame.Use{}
-	for _, kind := range [...]frame.Kind{frame.Docker, frame.Journald, frame.OTLP} {
-		w.decidingUses[kind] = r.envelopeUse(kind, w.deciding, nil) & (frame.UseLevel | frame.UseFields)
-	}
+func (r *run) newEnvelopeWatch(s *Source) *envelopeWatch {
+	w := &envelopeWatch{envelopeConcerns: r.concerns, source: s}
+	w.report = func(n *reader.Notice) { r.notices.notify(warning(n)) }
 	w.patience.Store(64)
 	return w
+}
+
+// examineWhole returns the warnings about envelopes in lines, which are all those of a small file.
+func (in *input) examineWhole(lines reader.Lines) (doubts warnings) {
+	r := in.run
+	if !r.mayHaveEnvelopes(in.source) || r.concerns.onlyText && !frame.MayBeJournal(lines.Data) {
+		return nil
+	}
+	w := r.newEnvelopeWatch(in.source)
+	w.report = func(n *reader.Notice) { doubts = append(doubts, n) }
+	w.block(lines, true)
+	w.end(in.source.format)
+	return doubts
 }
 
 // decidingKeys returns the top-level keys by which the query selects or groups records, and level() if it uses that.

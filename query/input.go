@@ -20,7 +20,8 @@ import (
 
 // input is one log of a running query, with the part of it to read.
 type input struct {
-	resolver
+	*resolver // The inputs that have no log yet share one, and never change it.
+
 	run    *run
 	source *Source // the log, topic or stream that this input belongs to; never a union
 	member int     // the index of source in a union
@@ -39,6 +40,9 @@ type input struct {
 	postponed  bool // neither is set yet, because the query may not need this input; see [input.resolvePostponed]
 
 	timeSpans []reader.Span // the stored records that Query.Times selects; set only if the query follows the log
+
+	unpin    func() // releases the log of a small file; nil unless the input has opened one
+	examined bool   // the records of a small file have been examined for envelopes
 
 	index        *skipindex.Index // the search index, if the query uses one
 	noIndex      string           // the reason why index is nil, for Query.Explain
@@ -81,13 +85,22 @@ func (r *run) openInputs() error {
 	// needs Query.Positions.
 	r.Positions = r.Positions || slices.ContainsFunc(r.source.sources(), func(s *Source) bool { return !s.origins.empty() })
 	r.names = r.source.names()
-	logs, err := r.source.Inputs()
+	logs, err := r.source.inputs()
+	r.inputs = slices.Grow(r.inputs, len(logs))
+	var unopened *resolver
 	for _, l := range logs {
 		in := &input{run: r, source: r.source.sources()[l.Source], member: l.Source, path: l.Path, id: l.ID, name: r.names[l.Source]}
 		r.inputs = append(r.inputs, in)
 		if in.source.streamed {
-			in.ctx = r.ctx
+			in.resolver = &resolver{ctx: r.ctx}
 			in.window = newWindow(in)
+			continue
+		}
+		if in.source.small != nil {
+			if unopened == nil {
+				unopened = &resolver{ctx: r.ctx}
+			}
+			in.resolver, in.spans = unopened, []reader.Span{{To: unlimited}}
 			continue
 		}
 		if loc := private.Of(l.Log).Location(); r.Positions && !loc.Can(store.Positions) {
@@ -98,6 +111,9 @@ func (r *run) openInputs() error {
 		if err := private.Of(in.log).RecheckMeta(); err != nil {
 			return err
 		}
+	}
+	if err == nil {
+		err = r.openSmallFiles()
 	}
 	if err == nil && r.frontEnd.feed != nil {
 		return identifyFiles(r.inputs)
@@ -132,7 +148,7 @@ func (in *input) openViews(log *reader.Log) {
 // setLog makes the input read log, and discards any bounds that were found before.
 func (in *input) setLog(log *reader.Log) {
 	r := in.run
-	in.resolver = resolver{ctx: r.ctx, times: r.Times, noSearchIndex: r.NoSearchIndex}
+	in.resolver = &resolver{ctx: r.ctx, times: r.Times, noSearchIndex: r.NoSearchIndex}
 	in.log = private.Of(log).WithTimeNotes(&in.notes)
 	in.notes.Workers = r.Workers
 	in.notes.Harmless = r.harmlessTime
@@ -187,7 +203,7 @@ func reportLost(inputs []*input) error {
 }
 
 // indexed reports whether the log has an index, so that reading by offset is cheap.
-func (in *input) indexed() bool { return !in.source.plain || in.log.Info().HasIndex }
+func (in *input) indexed() bool { return !in.source.plain || !in.unopened() && in.log.Info().HasIndex }
 
 // checkRetained fails if a trim has removed the start of s, the i-th span that the query reads. The reader would
 // otherwise skip to the first retained record and leave a hole in the results. The first span is exempt, because a

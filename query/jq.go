@@ -59,7 +59,7 @@ type jqStage struct {
 	topic   string // the topic in the IDs of all records; empty for a union
 	workers int
 
-	unbatched     bool // the query follows, reads a pipe or has a cursor, so no record may wait for a batch to fill
+	unbatched     bool // no record may wait for a batch to fill, as in a query that follows, reads a pipe or has a cursor
 	countsResults bool // First and Last ignore the records for which the program has no result
 
 	notices *notifier
@@ -75,7 +75,7 @@ func newJQStage(r *run) *jqStage {
 	}
 	j := &jqStage{
 		JQ: r.JQ, ctx: r.ctx, cancel: r.cancel, source: r.source, workers: r.Workers,
-		unbatched:     r.Follow || r.Cursor != nil || slices.ContainsFunc(r.inputs, (*input).pipe),
+		unbatched:     r.Follow || r.Cursor != nil || r.frontEnd.logEnded != nil || slices.ContainsFunc(r.inputs, (*input).pipe),
 		countsResults: r.countsResults(),
 		notices:       r.notices, bad: &r.bad, results: &r.results,
 	}

@@ -147,6 +147,9 @@ func (in *input) followsStream() bool {
 // returns the last ones before the error.
 func (r *run) lastInOnePass(inputs []*input) ([]Record, error) {
 	for _, in := range inputs {
+		if in.unopened() && r.searchesLast() && r.Take.n > 0 {
+			continue // It is scanned as a whole.
+		}
 		if err := in.resolvePostponed(); err != nil {
 			return nil, err
 		}
@@ -216,6 +219,9 @@ func (r *run) lastRecords(emit func(*row) error) error {
 			if err := in.keepLast(in.linesOfLast(n)); err != nil {
 				return err
 			}
+		}
+		if n == 0 && group[0].unopened() {
+			continue
 		}
 		if size := totalSize(group); r.source.members == nil && (size <= n || r.OnBad != Skip && !sparse) {
 			total += size

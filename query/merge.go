@@ -18,34 +18,47 @@ import (
 
 // combine emits the rows of inputs, concatenated or merged as the plan says. open returns the rows
 // of one input.
-func (r *run) combine(inputs []*input, open func(*input) stream, reverse bool, emit func(*row) error) (err error) {
+func (r *run) combine(inputs []*input, open func(*input) stream, reverse bool, emit func(*row) error) error {
+	// A trim can overtake the inputs that are not read first. A backward read notices that when it ends early.
+	waited := func(first *input) bool { return !reverse && (first != r.inputs[0] || r.ends != nil) }
+	if !r.merged {
+		if reverse {
+			inputs = slices.Clone(inputs)
+			slices.Reverse(inputs)
+		}
+		return r.inTurn(inputs, reverse, open, func(in *input, rows stream) error {
+			if waited(in) {
+				in.warnIfOvertaken()
+			}
+			return rows(emit)
+		})
+	}
 	groups := mergeGroups(inputs, r.Order)
 	if reverse {
 		slices.Reverse(groups)
 	}
-	for i := 0; i < len(groups) && err == nil; i++ {
-		if !reverse && (groups[i][0] != r.inputs[0] || r.ends != nil) { // A backward read notices a trim when it ends early.
-			for _, in := range groups[i] {
+	for _, group := range groups {
+		if waited(group[0]) {
+			for _, in := range group {
 				in.warnIfOvertaken()
 			}
 		}
-		if r.merged {
-			err = r.merge(groups[i], open, reverse, emit)
-		} else {
-			err = open(groups[i][0])(emit)
+		if err := r.merge(group, open, reverse, emit); err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
 // mergeGroups divides the inputs into groups that are read one after another. The inputs within a
-// group are merged by time.
+// group are merged by time. The groups are parts of inputs.
 func mergeGroups(inputs []*input, order Order) (groups [][]*input) {
-	for i, in := range inputs {
-		if i == 0 || order == ByPartition || order == BySource && in.member != inputs[i-1].member {
-			groups = append(groups, nil)
+	start := 0
+	groups = make([][]*input, 0, len(inputs))
+	for end := 1; end <= len(inputs); end++ {
+		if end == len(inputs) || order == ByPartition || order == BySource && inputs[end].member != inputs[end-1].member {
+			groups, start = append(groups, inputs[start:end:end]), end
 		}
-		groups[len(groups)-1] = append(groups[len(groups)-1], in)
 	}
 	return groups
 }

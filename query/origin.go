@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"sort"
 	"strings"
 	"sync"
@@ -39,6 +40,13 @@ func (s *Source) names() []string {
 	sources := s.sources()
 	names, paths := make([]string, len(sources)), map[string]string{}
 	shared := map[string]bool{}
+	// Comparing the names takes long for the many files of a tree, which are named by their paths anyway.
+	if !slices.ContainsFunc(sources, func(s *Source) bool { return !s.listed }) {
+		for i, s := range sources {
+			names[i] = strings.ToValidUTF8(s.path, "\uFFFD")
+		}
+		return names
+	}
 	for i, s := range sources {
 		path := s.path
 		if base := filepath.Base(path); base == "." || base == ".." {

@@ -30,7 +30,7 @@ func (s *Source) pin(workers int) (_ *Source, release func(), err error) {
 		}
 	}
 	inorder.All(min(workers, vfs.Workers()), len(members), func(i int) {
-		if m := members[i]; m.plain && !m.streamed {
+		if m := members[i]; m.plain && !m.streamed && m.small == nil {
 			members[i] = new(*m)
 			members[i].log.Log, pins[i], errs[i] = private.Of(m.log.Log).Pin()
 		}
@@ -48,7 +48,7 @@ func reportUnread(inputs []*input) error {
 	for _, in := range inputs {
 		// A temporary copy of a stream needs no warning, because an unfinished line there is still being copied.
 		spooled := in.source.origins != nil
-		if !in.source.plain || in.source.streamed || spooled || in.stopped {
+		if !in.source.plain || in.source.streamed || spooled || in.stopped || in.unopened() {
 			continue
 		}
 		size, start, err := private.Of(in.log).Unread()

@@ -28,8 +28,10 @@ type plan struct {
 }
 
 // rows returns the results of the plan, which are the rows of its access path after all stages.
-func (p *plan) rows() stream {
-	rows := p.access.rows
+func (p *plan) rows() stream { return p.after(p.access.rows) }
+
+// after returns rows after all stages of the plan.
+func (p *plan) after(rows stream) stream {
 	for _, s := range p.stages {
 		if s.apply != nil {
 			rows = s.apply(rows)
@@ -54,6 +56,7 @@ const (
 	doesContext duties = 1 << iota // the accessPath applies Query.Context
 	doesStep                       // the accessPath applies Query.Step
 	doesScan                       // the accessPath reads each input forward once, in the way that scanMethod chooses
+	doesCount                      // the accessPath counts the records of a log without scanning them
 )
 
 // stage transforms the rows of the step before it.
@@ -120,7 +123,7 @@ func (r *run) chooseAccess(bulk bool) accessPath {
 	case r.samples():
 		return accessPath{"sample by offset", needOffsets, r.bad.screen(r.draw), 0}
 	case r.countsByOffsets(bulk):
-		return accessPath{"count the range", needEnd, r.countAll, 0}
+		return accessPath{"count the range", needEnd, r.countAll, doesCount}
 	case r.Step >= minStride && r.everyRecord() && !r.sparse() && r.source.seekable() && r.Context == nil && !r.timed() && r.inputs[0].indexed():
 		return accessPath{"read single records by offset", needOffsets, r.bad.screen(r.inputs[0].stride(r.Step)), doesStep}
 	case r.Reverse:
@@ -221,6 +224,9 @@ func (in *input) scansAhead() bool {
 	return false
 }
 
+// blocksInParallel describes the scan in which each worker reads its own blocks.
+const blocksInParallel = "blocks in parallel"
+
 // scanMethod chooses how to read an input forward, once the part to read is known. It returns a description for
 // Query.Explain, and the rows. The capacity of slots limits how many inputs of a merge work at once. A case with an
 // empty body selects the read of one record at a time.
@@ -248,7 +254,7 @@ func (in *input) scanMethod(slots chan struct{}) (name string, rows stream) {
 	case r.parent.histogram != nil && r.bulk:
 		return "blocks in parallel, unless their counts are cached", in.scan(in.cachedTasks)
 	case r.matches() || r.JQ != nil && !short || r.bulk && (r.form.format != nil || r.form.newPartial != nil || r.blank == omitEveryBlank):
-		return "blocks in parallel", in.scan(in.parallel(in.readSpans(), 0))
+		return blocksInParallel, in.scan(in.parallel(in.readSpans(), 0))
 	case r.bulk && r.OnBad != Skip:
 		return "whole blocks, without splitting them", in.copyBlocks
 	}

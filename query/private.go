@@ -11,7 +11,7 @@ import (
 	"example.com/jlq/reader"
 )
 
-// privateQuery and privateSource have the methods that only the other packages of this module may
+// privateQuery, privateSource and privateOptions have the methods that only the other packages of this module may
 // call. Those packages reach them with [private.Of].
 type (
 	privateQuery Query
@@ -19,10 +19,14 @@ type (
 
 	privateSource Source
 	sourceKey     = private.Key[*privateSource]
+
+	privateOptions Options
+	optionsKey     = private.Key[*privateOptions]
 )
 
-func (*privateQuery) Bind(q *Query) *privateQuery    { return (*privateQuery)(q) }
-func (*privateSource) Bind(s *Source) *privateSource { return (*privateSource)(s) }
+func (*privateQuery) Bind(q *Query) *privateQuery       { return (*privateQuery)(q) }
+func (*privateSource) Bind(s *Source) *privateSource    { return (*privateSource)(s) }
+func (*privateOptions) Bind(o *Options) *privateOptions { return (*privateOptions)(o) }
 
 // SelectByTime moves the times of Query.Range to Query.Times, as a run of the query does. A caller that resolves the
 // range itself, to read it in pages, must do that first.
@@ -48,6 +52,9 @@ type frontEndOptions struct {
 	reportsKept  bool                  // the query warns of the first invalid line among its results
 	acceptsLoss  bool                  // records that no longer exist are reported, but do not make the query fail
 	verifies     bool                  // the query warns of the input's format as a count does
+
+	// logEnded receives the outcome for each log of a union, if those have separate results; otherwise it is nil.
+	logEnded func(member int, matched uint64, err error) error
 }
 
 // SetReads lists the fields that the caller takes from the results, named as in Grouping.By. If the

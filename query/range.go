@@ -330,7 +330,7 @@ func (s *Source) Spans(ctx context.Context, q *Query) (map[int]reader.Span, erro
 	var noTime error
 	r.bind(ctx, s)
 	for _, in := range inputs {
-		bounds := &input{run: r, source: s, path: in.Path, id: in.ID}
+		bounds := &input{resolver: new(resolver), run: r, source: s, path: in.Path, id: in.ID}
 		bounds.ctx = ctx
 		if r.paging.interactive { // In a viewer, damage must not stop a search by time.
 			bounds.openViews(in.Log)

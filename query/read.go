@@ -124,7 +124,7 @@ func (r *run) emitRecord(out *row, id topic.ID, rec reader.Record, emit func(*ro
 
 // copyBlocks reads an input in blocks of lines, and emits each block unchanged as one row.
 func (in *input) copyBlocks(emit func(*row) error) error {
-	out := row{Record: Record{ID: in.id}}
+	out := row{Record: Record{ID: in.id, Source: in.member}}
 	for lines, err := range read(in, in.blockLog().Blocks, in.log.BlocksAt) {
 		if err = cmp.Or(err, context.Cause(in.ctx)); err != nil {
 			return in.readError(err)

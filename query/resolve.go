@@ -35,7 +35,7 @@ func (r *run) resolve(n need) (err error) {
 		return err
 	}
 	for _, in := range r.inputs {
-		if in.source.streamed {
+		if in.source.streamed || in.unopened() {
 			continue
 		}
 		in.postponed = in.mayBeUnneeded()
@@ -50,10 +50,11 @@ func (r *run) resolve(n need) (err error) {
 	if r.Follow || !r.sequential {
 		r.notices.reportTimes(&r.Query, r.inputs)
 	}
-	if r.sequential {
-		return nil // An input that is tested record by record shows only during the read whether it has timestamps.
+	r.timesPending = r.sequential || r.timed() && slices.ContainsFunc(r.inputs, (*input).unopened)
+	if r.timesPending {
+		return nil
 	}
-	return r.reportUntimed()
+	return r.reportUntimed(r.inputs)
 }
 
 // mayBeUnneeded reports whether the input is a plain file that a query for the last records reads only if the logs after
@@ -67,6 +68,9 @@ func (in *input) mayBeUnneeded() bool {
 
 // resolvePostponed finds the part of the input to read, if that was left until the query needs the input.
 func (in *input) resolvePostponed() error {
+	if in.unopened() {
+		return in.openInTurn()
+	}
 	if !in.postponed {
 		return nil
 	}

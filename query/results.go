@@ -143,6 +143,9 @@ const maxFormatters = 8
 func (s *Source) Print(ctx context.Context, q *Query, w io.Writer, fork func() Formatter, each func(rec *Record, valid bool) error) (Stats, error) {
 	r := newRun(q)
 	r.form = resultForm{acceptsBulk: r.Take.kind == takeAll, format: fork, prints: true}
+	if r.frontEnd.logEnded != nil {
+		r.form.acceptsBulk = false // The format's state begins anew with each log, and the workers run ahead of that.
+	}
 	if r.JQ == nil && !r.matches() {
 		r.Workers = min(r.Workers, maxFormatters)
 	}
@@ -263,7 +266,11 @@ func (s *Source) Get(ctx context.Context, q *Query, dst []byte) (rec Record, err
 	if q.Notify != nil {
 		notify = s.pointNotices(q.Notify)
 	}
-	log := private.Of(s.log.Log).WithNotices(q.mismatchPolicy(), notify)
+	log, err := s.logOf()
+	if err != nil {
+		return rec, err
+	}
+	log = private.Of(log).WithNotices(q.mismatchPolicy(), notify)
 	if err := private.Of(log).RecheckMeta(); err != nil {
 		return rec, err
 	}

@@ -85,6 +85,7 @@ type run struct {
 	// envelopes has an element for each of names, which may be nil. It warns if the records of that source are wrapped
 	// in another format, such as Docker's.
 	envelopes []*envelopeWatch
+	concerns  *envelopeConcerns // what the elements of envelopes look for; nil if they are all nil
 	// ends is set if the query reads its logs more than once. It holds the range of offsets that each log had when the
 	// first pass began.
 	ends  map[logKey]reader.Span
@@ -94,6 +95,7 @@ type run struct {
 
 	erasures     *bool // the result of hasErasures; nil until it is needed
 	lastInRange  bool  // the query starts a cursor at its last results, so its first record is within Query.Times
+	timesPending bool  // only the read shows the problems with timestamps, as in a sequential input or a small file
 	following    bool  // the Following event was sent
 	ownsPatterns bool  // the run has made frontEnd.patterns, so the search ends with it
 	sequential   bool  // at least one input cannot be searched, so each of its records is tested against the range
@@ -103,8 +105,6 @@ type run struct {
 	busy       atomic.Int32
 	background sync.WaitGroup // the goroutines that exit when ctx ends
 	cleanup    closers        // releases the plain files that the run holds open, and its temporary copies
-
-	spareTask atomic.Pointer[task] // lets the scans of small files share their buffers; nil while one uses it
 
 	// results is written for every result. It is last so that it shares no cache line with the fields that workers read.
 	results results
@@ -151,9 +151,11 @@ func (r *run) execute(ctx context.Context, s *Source, each func(*row) error) (st
 	}
 
 	// Step 4: run the plan, unless the query is First(0).
-	if r.first > 0 {
-		r.results.each = each
-		r.results.countedByJQ = r.JQ != nil
+	r.results.each = each
+	r.results.countedByJQ = r.JQ != nil
+	if r.frontEnd.logEnded != nil {
+		err = r.concludeEachLog(r.deliverEachLog())
+	} else if r.first > 0 {
 		err = r.results.deliver(r.plan.rows(), func() { reportTrimmed(r.inputs) })
 		err = r.conclude(err)
 	}
@@ -193,7 +195,10 @@ func (r *run) open(ctx context.Context, s *Source) error {
 	} else if n > 1 && !r.resumes() { // A saved cursor replaces the start anyway.
 		return ambiguousNth(path, n)
 	}
-	s, err := s.narrow(r.Range)
+	var err error
+	if r.frontEnd.logEnded == nil || r.Range.Partition != nil { // Otherwise an offset applies to each log.
+		s, err = s.narrow(r.Range)
+	}
 	if err != nil {
 		return err
 	}
@@ -282,7 +287,7 @@ func (r *run) conclude(err error) error {
 		if r.results.matched == 0 {
 			reportBeyondEnd(r.inputs, r.Range.From)
 		}
-		err = confirmEnds(r.inputs)
+		err = cmp.Or(r.examineUnreached(), confirmEnds(r.inputs))
 		if err == nil {
 			err = reportUnread(r.inputs)
 		}
@@ -295,9 +300,8 @@ func (r *run) conclude(err error) error {
 	if err == nil && !r.Follow { // A following query needs no such report, because it meets lost records as it reads on.
 		err = reportLost(r.inputs)
 	}
-	// For an input that was tested record by record, problems with timestamps are known only after the read.
-	if err == nil && r.sequential {
-		err = r.reportUntimed()
+	if err == nil && r.timesPending {
+		err = r.reportUntimed(r.inputs)
 		if !r.Follow {
 			r.notices.reportTimes(&r.Query, r.inputs)
 		}
@@ -346,18 +350,22 @@ func (r *run) forward(emit func(*row) error) error { return r.forwardIn(r.inputs
 // forwardIn returns the rows of the given inputs, first record first.
 func (r *run) forwardIn(inputs []*input) stream {
 	return func(emit func(*row) error) error {
-		slots := make(chan struct{}, r.Workers)
 		for _, in := range inputs {
 			in.stopped = true
 		}
-		return r.combine(inputs, func(in *input) stream {
-			return func(emit func(*row) error) error {
-				_, rows := in.scanMethod(slots)
-				err := rows(emit)
-				in.stopped = err != nil
-				return err
-			}
-		}, false, emit)
+		return r.combine(inputs, r.forwardRows(make(chan struct{}, r.Workers)), false, emit)
+	}
+}
+
+// forwardRows returns a function that gives the rows of an input, first record first. slots is as in [input.scanMethod].
+func (r *run) forwardRows(slots chan struct{}) func(*input) stream {
+	return func(in *input) stream {
+		return func(emit func(*row) error) error {
+			_, rows := in.scanMethod(slots)
+			err := rows(emit)
+			in.stopped = err != nil
+			return err
+		}
 	}
 }
 

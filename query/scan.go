@@ -41,7 +41,7 @@ func (in *input) scan(tasks iter.Seq[*task]) stream {
 }
 
 // parallel scans in.byteRanges and the given spans of offsets on all workers, and yields the results in order. done is
-// the number of spans of this input that were read before these. A small file is scanned on the calling goroutine.
+// the number of spans of this input that were read before these.
 func (in *input) parallel(spans []reader.Span, done int) iter.Seq[*task] {
 	r, log := in.run, in.blockLog()
 	pieces := func(yield func(reader.Piece) bool) {
@@ -64,13 +64,6 @@ func (in *input) parallel(spans []reader.Span, done int) iter.Seq[*task] {
 			}
 		}
 	}
-	workers := r.Workers
-	if r.JQ != nil && !r.bulk && !r.matches() {
-		// Use few workers. They only copy records here, and their buffers count against the jq program's memory limit.
-		workers = min(workers, 2)
-	} else if r.JQ != nil && r.bulk {
-		workers = min(workers, r.JQ.maxScanWorkers())
-	}
 	work := func(ctx context.Context, blocks reader.Piece, t *task) {
 		t.reset(in)
 		for lines, err := range blocks {
@@ -87,27 +80,20 @@ func (in *input) parallel(spans []reader.Span, done int) iter.Seq[*task] {
 			r.sorter.dropOutranked(t)
 		}
 	}
-	if size, pinned := private.Of(in.log).PinnedSize(); !pinned || size > smallFileBytes {
-		return inorder.EachN(in.ctx, workers, pieces, work)
-	}
-	return func(yield func(*task) bool) {
-		t := r.spareTask.Swap(nil)
-		if t == nil {
-			t = new(task)
-		}
-		defer r.spareTask.Store(t)
-		for blocks := range pieces {
-			work(in.ctx, blocks, t)
-			if !yield(t) {
-				return
-			}
-		}
-	}
+	return inorder.EachN(in.ctx, r.scanWorkers(), pieces, work)
 }
 
-// smallFileBytes is the size up to which a plain file is read as one block. Only one worker could scan it, and starting
-// the workers would take about as long as the scan.
-const smallFileBytes = 256 << 10
+// scanWorkers returns the number of workers of a parallel scan.
+func (r *run) scanWorkers() int {
+	switch {
+	case r.JQ != nil && r.bulk:
+		return min(r.Workers, r.JQ.maxScanWorkers())
+	case r.JQ != nil && !r.matches():
+		// They only copy records here, and their buffers count against the jq program's memory limit.
+		return min(r.Workers, 2)
+	}
+	return r.Workers
+}
 
 // serial scans blocks one after another, as a merge needs for each of its inputs. It works on its own goroutine, one task
 // ahead of its consumer. slots is a semaphore that limits how many inputs do so at once.

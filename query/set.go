@@ -245,10 +245,10 @@ func (p *setProgress) inputOf(place *rotation.Place, log *Source) *input {
 		}
 		r.source.set.Joined(place.Path, member)
 		in := &input{run: r, source: member, member: r.addMember(member, key[1]), path: place.Path, name: key[1]}
-		in.ctx = r.ctx
+		in.resolver = &resolver{ctx: r.ctx}
 		p.inputs[key] = in
-		if w := r.envelopes[0]; w != nil {
-			r.envelopes[in.member] = r.newEnvelopeWatch(member, w.uses, w.keys, w.deciding)
+		if r.envelopes[0] != nil {
+			r.envelopes[in.member] = r.newEnvelopeWatch(member)
 		}
 	}
 	return p.inputs[key]

@@ -3,6 +3,7 @@ package query
 import (
 	"cmp"
 
+	"example.com/jlq/internal/storage/listed"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/rotation"
 )
@@ -22,12 +23,22 @@ func (p *setProgress) start() (err error) {
 	defer func() { err = cmp.Or(err, opened.Close()) }()
 	var logs []*Source
 	var places []*rotation.Place
-	for _, place := range p.places.Unread(p.update) {
+	unread := p.places.Unread(p.update)
+	files := new(listed.Files)
+	opened = append(opened, files.Close)
+	if !atEnd && len(unread) > 1 {
+		paths := make([]string, len(unread))
+		for i, place := range unread {
+			paths[i] = place.Path
+		}
+		files.Add(paths)
+	}
+	for _, place := range unread {
 		if atEnd && place.Kind != rotation.Partition {
 			place.Skip()
 			continue
 		}
-		if log, err := Open(place.Path, r.source.opts); err == nil { // Otherwise the read reports the error.
+		if log, err := openAmong(files, place.Path, r.source.opts); err == nil { // Otherwise the read reports the error.
 			logs, places, opened = append(logs, log), append(places, place), append(opened, log.Close)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -26,6 +27,8 @@ import (
 
 // Options configures [Open]. Nil is the same as the zero value.
 type Options struct {
+	optionsKey //lint:ignore U1000 private.Of uses it
+
 	// MaxRecordBytes is the size of the largest record to read, as in [reader.Options].
 	MaxRecordBytes int
 
@@ -71,6 +74,8 @@ type Source struct {
 	format  frame.Format // the compression and framing of a regular file
 
 	listed bool // the log was found in a tree or by a wildcard, so its records are named by its path
+
+	small *smallFile // if not nil, the source is that file, and log has no Log
 
 	// set is not nil if the source is logs that come and go. It is then a union, to which its one query adds members.
 	set selection
@@ -142,7 +147,7 @@ func Open(path string, opts *Options) (*Source, error) {
 
 // openLog is [Open] for a partition or a regular file.
 func openLog(path string, opts *Options) (*Source, error) {
-	log, err := reader.Open(path, &reader.Options{MaxRecordBytes: opts.MaxRecordBytes, Counting: opts.Counting, Logger: opts.Logger, OnMismatch: opts.OnMismatch, RejectNUL: true})
+	log, err := opts.openReader(nil, path)
 	if err != nil {
 		return nil, err
 	}
@@ -154,6 +159,11 @@ func openLog(path string, opts *Options) (*Source, error) {
 		}
 	}
 	return s, nil
+}
+
+// openReader opens a partition or a regular file in fsys, which may be nil.
+func (o *Options) openReader(fsys vfs.FS, path string) (*reader.Log, error) {
+	return reader.Open(path, &reader.Options{FS: fsys, MaxRecordBytes: o.MaxRecordBytes, Counting: o.Counting, Logger: o.Logger, OnMismatch: o.OnMismatch, RejectNUL: true})
 }
 
 // isNullDevice reports whether info describes [os.DevNull].
@@ -207,6 +217,21 @@ func (s *Source) Topic() *topic.Topic { return s.topic }
 // Inputs returns the logs of s. For a topic, these are its partitions in ascending order, except those that
 // [topic.Hide] has hidden from consumers.
 func (s *Source) Inputs() (inputs []Input, err error) {
+	inputs, err = s.inputs()
+	for i, in := range inputs {
+		if member := s.sources()[in.Source]; member.small != nil {
+			inputs[i].Log, err = member.logOf()
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return inputs, err
+}
+
+// inputs is like [Source.Inputs], but leaves the Log of a small file nil.
+func (s *Source) inputs() (inputs []Input, err error) {
+	inputs = slices.Grow(inputs, len(s.sources()))
 	for n, s := range s.sources() {
 		if s.topic == nil {
 			inputs = append(inputs, Input{s.log.Log, s.log.ID, s.path, n})
@@ -276,7 +301,7 @@ func (s *Source) pathOfRecord(rec *Record) string { return s.sources()[rec.Sourc
 // is in use, further files are closed and reopened on demand. A query then fails if such a file was removed or
 // rewritten.
 func Union(sources ...*Source) *Source {
-	u := &Source{members: []*Source{}}
+	u := &Source{members: make([]*Source, 0, len(sources))}
 	for _, s := range sources {
 		u.members = append(u.members, s.sources()...)
 		u.plain, u.streamed = u.plain || s.plain, u.streamed || s.streamed

@@ -105,18 +105,26 @@ func (s *Source) detectFormat() error {
 
 // formatOf returns the format in which s reads a file.
 func (s *Source) formatOf(file io.ReaderAt, size int64) (frame.Format, error) {
-	f, err := frame.Detect(file, size)
-	switch {
-	case s.opts.Framing != "":
-		f.Kind, f.Maybe, f.Binary = frame.Kind(s.opts.Framing), frame.Auto, ""
-	case f.Plain() && f.Maybe == frame.Auto:
-	case s.opts.KeepPrefixes && (f.Kind == frame.Prefixed || f.Kind == frame.CRI):
-		f.Kind = frame.Lines
-	case s.log.Log != nil && s.log.Log.Info().HasIndex:
+	detected, err := frame.Detect(file, size)
+	f := s.opts.formatFor(detected)
+	doubtful := !detected.Plain() || detected.Maybe != frame.Auto
+	overridden := s.opts.Framing != "" || f != detected
+	if doubtful && !overridden && s.log.Log != nil && s.log.Log.Info().HasIndex {
 		// The file has an index of its stored lines, so read those as the records, whatever was detected.
 		f.Kind, f.Maybe, f.Binary = frame.Lines, frame.Auto, ""
 	}
 	return f, err
+}
+
+// formatFor returns the format in which a file without an index is read, given the one that was detected.
+func (o *Options) formatFor(f frame.Format) frame.Format {
+	switch {
+	case o.Framing != "":
+		f.Kind, f.Maybe, f.Binary = frame.Kind(o.Framing), frame.Auto, ""
+	case o.KeepPrefixes && (f.Kind == frame.Prefixed || f.Kind == frame.CRI):
+		f.Kind = frame.Lines
+	}
+	return f
 }
 
 // headBytes is how much of a pipe is kept to detect its format. Detection looks at 1 MiB of decoded text, which

@@ -410,6 +410,9 @@ func (t *task) addLine(start, end int, kind rowKind, err error) {
 		t.counted = end
 	}
 	t.rec.Data = t.block[start:end:end]
+	if t.placed {
+		t.rec.Position = t.position + int64(start)
+	}
 	t.seekOrigin(start)
 	if r.form.prints && r.bulk && len(t.data) > maxTaskText/16 && cap(t.data) < maxTaskText {
 		// Allocate the full buffer at once. Growing it step by step would leave garbage of several times its final size.

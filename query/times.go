@@ -1,6 +1,7 @@
 package query
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"time"
@@ -27,6 +28,35 @@ func (in *input) selectTimes(wanted reader.Span) (err error) {
 	}
 	in.reportExpired()
 	return nil
+}
+
+// appendTimed appends to parts each run of consecutive lines that are within Query.Times. text holds all lines of a file,
+// each with its newline. ok is false if none has a time, or if a time is in doubt, which only a search of a log reports.
+func (r *run) appendTimed(parts []chunk, text []byte) (_ []chunk, ok bool) {
+	times := &r.Times
+	inTime, adjacent := times.Since.IsZero(), false // A line without a time goes with the one before it.
+	var offset uint64
+	var position int
+	for line := range bytes.Lines(text) {
+		record := line[:len(line)-1]
+		t, timed, rivaled := (*jsonl.Origin)(nil).ReadTime(record, times.Field)
+		switch timesearch.KindOf(record, times.Field, t, timed, rivaled).Within(record, times.Field, t, times.Since, times.Until) {
+		case timesearch.Day, timesearch.Rivaled, timesearch.Number, timesearch.Unused:
+			return parts, false
+		}
+		if timed {
+			inTime, ok = times.Holds(t), true
+		}
+		if inTime && !adjacent {
+			parts = append(parts, chunk{Lines: reader.Lines{First: offset}, position: int64(position)})
+		}
+		offset, position, adjacent = offset+1, position+len(line), inTime
+		if inTime {
+			part := &parts[len(parts)-1]
+			part.Data, part.Count = text[part.position:position], part.Count+1
+		}
+	}
+	return parts, ok
 }
 
 // reportExpired warns if a trim has removed the whole time range, because that ends before the first retained record.
@@ -102,15 +132,18 @@ func (in *input) doubt() timesearch.Doubt {
 
 // reportUntimed warns of each input that has no timestamps. It fails instead if no input has any, unless the query
 // skips bad records.
-func (r *run) reportUntimed() error {
+func (r *run) reportUntimed(inputs []*input) error {
 	timed := func(in *input) bool {
+		if in.unopened() { // A small file without timestamps gets a log.
+			return in.source.small.Info.Size > 0
+		}
 		return in.noTime == nil && (in.next > 0 || !in.known && !in.sequential() && in.fileSize() > 0)
 	}
-	for _, in := range r.inputs {
+	for _, in := range inputs {
 		if in.noTime == nil {
 			continue
 		}
-		if r.OnBad != Skip && !slices.ContainsFunc(r.inputs, timed) {
+		if r.OnBad != Skip && !slices.ContainsFunc(inputs, timed) {
 			return in.noTime
 		}
 		outcome := "skipping this log"

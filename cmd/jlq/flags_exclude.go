@@ -70,6 +70,9 @@ func (a *app) withoutExcluded(args []string) []string {
 // selectLogs expands the wildcards among LOGs and applies --exclude. It fails if that leaves none of them.
 func (a *app) selectLogs(args []string) ([]string, error) {
 	logs := a.expandWildcards(args)
+	if len(args) > 1 { // The matches of a wildcard are open already.
+		a.openFiles(logs)
+	}
 	if !a.exclusion.Applied() {
 		return logs, nil
 	}

@@ -34,7 +34,7 @@ type readFlags struct {
 	partial      bool                       // of several logs, those that may not be opened are reported and left out
 	keepPrefixes bool                       // keep the Compose or CRI prefix of each line, so that a text search covers it
 	counting     func(position, size int64) // reports progress while a file's lines are counted; nil selects a progress bar
-	early        *earlyFile                 // the next LOG, if it was opened during the previous query; may be nil
+	selected     bool                       // the LOGs are listed files, which need no expansion or selection
 }
 
 // addInput registers --input, for a command that reads other programs' logs.

@@ -64,7 +64,7 @@ func (l commandLine) checkTimes() error {
 
 	logs = without(l.expandWildcards(l.orStdin(logs)), discover.IsOwnFile)
 	if l.given("recursive") != "" {
-		if found, err := discover.NewSearch(logs, frame.Auto, false, nil, l.exclusion, func(*reader.Notice) {}); err == nil { // The command reports any error.
+		if found, err := discover.NewSearch(logs, frame.Auto, false, nil, nil, l.exclusion, func(*reader.Notice) {}); err == nil { // The command reports any error.
 			logs = found.Paths
 		}
 	}

@@ -5,11 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"slices"
 	"strings"
-	"syscall"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -22,7 +20,6 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/service/render"
 	"example.com/jlq/internal/service/ui"
-	"example.com/jlq/partition"
 	"example.com/jlq/query"
 )
 
@@ -104,17 +101,18 @@ func (c *grepCommand) run(cmd *cobra.Command, logs []string) error {
 		return silent(exitUsage)
 	}
 	given := cmd.Flags().Changed("regexp") || cmd.Flags().Changed("file")
-	positional := !given && len(logs) > 0
-	if positional {
+	c.positional = !given && len(logs) > 0
+	if c.positional {
 		c.expressions, logs = logs[:1], logs[1:]
 	}
 	logs = c.orStdin(logs)
 	if len(logs) == 0 && c.recursive {
 		logs = []string{"."}
 	}
-	if len(logs) == 0 || !positional && !given {
+	if len(logs) == 0 || !c.positional && !given {
 		return &usageError{errors.New("grep: expected a PATTERN and a LOG, or -e PATTERN and a LOG"), seeHelp(cmd)}
 	}
+	c.keepFiles(logs, c.recursive)
 	logs, err := c.selectLogs(logs)
 	if err != nil {
 		return err
@@ -156,50 +154,31 @@ func (c *grepCommand) run(cmd *cobra.Command, logs []string) error {
 	c.shortening = &shortening{app: c.app, whole: c.limit == 1 || c.only || c.null}
 	defer c.shortening.hint()
 
-	worst, found := exitOK, false
-	together := 1
-	if cmd.Flags().Changed("order") && c.order.value == "time" && !c.summary() && !c.offsets.HasOffset() {
-		together = len(logs)
+	byTime := cmd.Flags().Changed("order") && c.order.value == "time" && !c.summary() && !c.offsets.HasOffset()
+	if c.valueFlag() != "" && len(logs) > 1 && c.summary() {
+		return &usageError{fmt.Errorf("grep: %s reads several LOGs as one, but -c, -l, -L and -q report on each", c.valueFlag()), "use 'jlq count --where EXPR " + c.valueFlag() + " FIELD' for a total"}
 	}
-	if c.valueFlag() != "" && len(logs) > 1 {
-		together = len(logs)
-		if c.summary() {
-			return &usageError{fmt.Errorf("grep: %s reads several LOGs as one, but -c, -l, -L and -q report on each", c.valueFlag()), "use 'jlq count --where EXPR " + c.valueFlag() + " FIELD' for a total"}
-		}
+	if len(logs) == 1 {
+		c.outcome.only = logs[0]
 	}
-	searched := c.withoutNonLogs(logs)
+	logs = c.withoutNonLogs(logs)
 	if !c.summary() { // a summary lists every file, even a copy
-		searched = c.withoutCopies(searched)
+		logs = c.withoutCopies(logs)
 	}
-	for group := range c.groupsAhead(searched, together, &c.readFlags) {
+	c.merges = len(logs) > 1 && (byTime || c.valueFlag() != "")
+	timed := c.ranged() && !c.offsets.HasOffset() || c.merges
+	parses := c.where.Given() || c.valueFlag() != "" || c.jq.text != "" || c.format.needsJSON()
+	c.keepPrefixes = !timed && !parses
+	for group := range c.queries(logs) {
 		matches, err := c.search(cmd, group, patterns)
-		denied := errors.Is(err, fs.ErrPermission)
-		unreadable := denied || errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || errors.Is(err, partition.ErrNotLog)
-		if c.noMessages && unreadable && exitCode(err) == exitUsage && !hasType[*partition.SegmentAwayError](err) {
-			err = silent(exitUsage) // -s does not hide damage
+		if !c.outcome.ended {
+			c.settle(matches, err)
 		}
-		found = found || matches > 0
-		if c.quiet && found {
-			c.failsAtGaps = false // No other record could change the answer.
-		}
-		switch {
-		case len(logs) == 1 && positional && errors.Is(err, fs.ErrNotExist) && exists(c.expressions[0]) && strings.Trim(c.expressions[0], ".") != "":
-			return &usageError{err, fmt.Sprintf("the PATTERN comes before the LOG: jlq grep %s %s", human.ShellQuote(logs[0]), human.ShellPath(c.expressions[0]))}
-		case len(logs) == 1 && err != nil, exitCode(err) >= exitSignal:
-			return err
-		}
-		c.complain(err)
-		if c.quiet && found {
-			return nil
-		}
-		if !denied || c.onBad.value != "skip" {
-			worst = max(worst, exitCode(err))
+		if c.outcome.ended {
+			break
 		}
 	}
-	if !found {
-		worst = max(worst, exitMissing)
-	}
-	return silent(worst)
+	return c.outcome.result()
 }
 
 // summary reports whether grep prints one line, or none, for each log.
@@ -207,7 +186,8 @@ func (c *grepCommand) summary() bool {
 	return c.count || c.quiet || c.filesWithMatches || c.filesWithoutMatch
 }
 
-// search searches logs as one and returns the number of matches.
+// search runs one query on logs, and returns the number of matches. Unless c.merges is set, several logs are small files,
+// and search settles each of them itself.
 func (c *grepCommand) search(cmd *cobra.Command, logs []string, patterns *query.Grep) (matches uint64, err error) {
 	ctx, lineNumbers := cmd.Context(), c.lineNumber || c.vimgrep
 	q, p, err := c.printQuery(cmd, &c.printFlags, patterns, lineNumbers)
@@ -215,7 +195,8 @@ func (c *grepCommand) search(cmd *cobra.Command, logs []string, patterns *query.
 		return 0, err
 	}
 	private.Of(q).SharePatternWatch(c.watch)
-	if q.JQ == nil && !c.options.Invert && c.useColor(c.format.color.value) {
+	highlights := q.JQ == nil && !c.options.Invert && c.useColor(c.format.color.value)
+	if highlights {
 		p.Highlight(patterns)
 	}
 	if c.context.largest() >= 0 && !c.only && c.valueFlag() == "" {
@@ -224,22 +205,32 @@ func (c *grepCommand) search(cmd *cobra.Command, logs []string, patterns *query.
 			return 0, err
 		}
 	}
-	if c.limit >= 0 {
+	c.selected = len(logs) > 1 && !c.merges
+	if c.selected {
+		q.Order = query.BySource
+	} else if c.limit >= 0 {
 		q.Take = query.FirstOfEach(uint64(c.limit))
 	}
 	style := &render.Grep{
 		Patterns: patterns, Invert: c.options.Invert, OnlyMatching: c.only, ShowPath: c.names, Null: c.null, Column: c.vimgrep,
 		Color: c.useColor(c.format.color.value), Escape: c.out.Terminal || c.format.color.value == "always",
 	}
-	timed := c.ranged() && !c.offsets.HasOffset() || len(logs) > 1
-	c.keepPrefixes = q.Filter == nil && c.valueFlag() == "" && q.JQ == nil && !timed && !c.format.needsJSON()
 	err = c.queryLogs(logs, &c.selectFlags, q, !c.summary(), func(s *source) (err error) {
 		style.Paths = s.names
 		if c.summary() {
-			if matches, err = s.Count(ctx, q); err == nil || errors.Is(err, query.ErrSkipped) {
-				err = cmp.Or(c.printSummary(style, matches), err)
+			summarize := func(log int, matches uint64, err error) error {
+				if err == nil || errors.Is(err, query.ErrSkipped) {
+					err = cmp.Or(c.printSummary(style, log, matches), err)
+				}
+				return err
 			}
-			return err
+			if c.selected {
+				c.settleEachLog(s, q, summarize)
+			}
+			if matches, err = s.Count(ctx, q); c.selected {
+				return err
+			}
+			return summarize(0, matches, err)
 		}
 		if !c.noNames {
 			c.prepareSummaries(ctx, &c.printFlags, s, q, p.Layout, c.names)
@@ -256,12 +247,30 @@ func (c *grepCommand) search(cmd *cobra.Command, logs []string, patterns *query.
 		if c.format.format == "brief" && c.names { // Unlike the other formats, it is not read by programs.
 			p.Prefix = style.Prefix
 		}
-		var stats query.Stats
-		switch {
-		case q.JQ != nil:
+		if q.JQ != nil {
 			style.Patterns = nil // they do not apply to the program's results
-			fallthrough
-		case cmp.Or(c.format.format, "raw") != "raw" || c.format.fields != "":
+		}
+		if c.selected {
+			c.settleEachLog(s, q, nil)
+		}
+		var stats query.Stats
+		switch formatted := q.JQ != nil || cmp.Or(c.format.format, "raw") != "raw" || c.format.fields != ""; {
+		case formatted && c.selected && !copiesLines(p):
+			return c.printEachLog(ctx, s, q, func() (*render.Printer, error) {
+				own, err := c.printerFor(cmd, &c.printFlags, q, lineNumbers)
+				if err != nil {
+					return nil, err
+				}
+				if highlights {
+					own.Highlight(patterns)
+				}
+				if !c.noNames {
+					c.prepareSummaries(ctx, &c.printFlags, s, q, own.Layout, c.names)
+				}
+				own.Prefix = p.Prefix
+				return own, nil
+			})
+		case formatted:
 			stats, err = s.print(ctx, q, p)
 		default:
 			style.Offsets, style.ID = c.format.offsets, c.format.ids || c.format.offsets && s.Topic() != nil
@@ -279,15 +288,15 @@ func (c *grepCommand) search(cmd *cobra.Command, logs []string, patterns *query.
 	return matches, err
 }
 
-// printSummary prints the output of -l, -L or -c for one log.
-func (c *grepCommand) printSummary(style *render.Grep, matches uint64) error {
+// printSummary prints the output of -l, -L or -c for the log with the given index in style.Paths.
+func (c *grepCommand) printSummary(style *render.Grep, log int, matches uint64) error {
 	switch list := c.filesWithMatches || c.filesWithoutMatch; {
 	case c.quiet, list && c.filesWithMatches != (matches > 0):
 		return nil
 	case list:
-		return c.out.WriteLine(style.AppendPath(nil, ""), textIf(!c.null, "\n"))
+		return c.out.WriteLine(style.AppendPath(nil, log, ""), textIf(!c.null, "\n"))
 	case c.names:
-		return c.out.WriteLine(style.AppendPath(nil, ":"), ui.Int(matches)+"\n")
+		return c.out.WriteLine(style.AppendPath(nil, log, ":"), ui.Int(matches)+"\n")
 	}
 	return c.out.WriteText(ui.Int(matches))
 }
@@ -300,6 +309,9 @@ type grepCommand struct {
 	expressions                         []string    // PATTERN, or those of -e
 	fromFiles                           []string    // the lines of the files of -f, with any carriage returns
 	watch                               *grep.Watch // warns once for all LOGs if a pattern was meant differently
+	positional                          bool        // PATTERN is the first argument
+	merges                              bool        // several LOGs are searched as one
+	outcome                             grepOutcome
 	decoded, count, quiet               bool
 	filesWithMatches, filesWithoutMatch bool
 	only, names, noNames, lineNumber    bool

@@ -18,6 +18,9 @@ func (a *app) locate(ctx context.Context, s *source, shown render.Shown) (lines 
 	}
 	return lines, func() {
 		for _, in := range s.inputs {
+			if s.isSmall(in) {
+				continue // Its stored lines are its records.
+			}
 			if n := lines.Notice(in, s.names[in.Source], formats[in.Source], shown); n != nil {
 				// An editor reads stdout and stderr from one pipe, and the notice must not split an entry.
 				_ = a.out.Flush() // the error is sticky

@@ -31,14 +31,16 @@ import (
 
 	"example.com/jlq/cmd/jlq/internal/complete"
 	"example.com/jlq/cmd/jlq/internal/help"
-	_ "example.com/jlq/cmd/jlq/internal/startup" // postpones the first garbage collection
+	"example.com/jlq/cmd/jlq/internal/startup" // also postpones the first garbage collection
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/service/discover"
 	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/internal/storage/listed"
 )
 
 func main() {
 	a := newApp(os.Stdin, os.Stdout, os.Stderr)
+	a.expectFiles = startup.ExpectFiles
 	slog.SetDefault(a.logger()) // A library that was given no logger warns of damage through the default one.
 	os.Exit(a.run(os.Args[1:]))
 }
@@ -73,7 +75,7 @@ func (a *app) run(args []string) int {
 		commandLine{a, cmd, cmd.Flags().Args()}.remarkOnPair()
 	}
 	err = a.settleWarnings(cmd, err)
-	err = cmp.Or(err, a.cluster.close(), a.buckets.close())
+	err = cmp.Or(err, a.files.Close(), a.cluster.close(), a.buckets.close())
 	if closed := a.out.Close(); closed != nil && !errors.Is(err, closed) {
 		// Incomplete output takes precedence over any other failure.
 		a.complain(err)
@@ -101,6 +103,8 @@ type app struct {
 	out          *ui.Output       // stdout, buffered
 	ui           *ui.Console      // stderr: messages and progress bars
 	output       *discover.Output // keeps the file that is stdout from being read; nil if there is no need
+	files        *listed.Files    // the plain files that were opened to select them; nil unless the command reads them once
+	expectFiles  func()           // prepares the process for a listing of many files; nil if the process is not the command's own
 	cleanCopies  []string         // the files that hints have proposed for clean copies
 	lastReported error
 	reported     atomic.Bool // report has printed a message

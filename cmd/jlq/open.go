@@ -53,11 +53,13 @@ func (a *app) openAll(paths []string, id *topic.ID, f readFlags) (_ *source, err
 			err = cmp.Or(err, s.close())
 		}
 	}()
-	for i, early := range a.openAhead(paths, f) {
-		path := paths[i]
-		loc := store.Resolve(nil, path)
+	logger := a.logger()
+	ofSmall := f.options() // Small files share these options, because counting their lines needs no progress bar.
+	ofSmall.Logger = logger
+	for i, path := range paths {
 		if len(paths) == 1 && path != stdinArg && (id != nil || !hasFiles(path)) {
-			if loc, _, err = within(loc, id); err != nil {
+			loc, _, err := within(store.Resolve(nil, path), id)
+			if err != nil {
 				return nil, err
 			}
 			path = loc.Given()
@@ -68,27 +70,24 @@ func (a *app) openAll(paths []string, id *topic.ID, f readFlags) (_ *source, err
 		if a.isStdin(path) && slices.Contains(paths[:i], stdinArg) {
 			return nil, errStdinTwice
 		}
-		var log *query.Source
-		var counting *ui.Counting
-		if early != nil {
-			counting = early.counting
-			log, err = early.take()
-		} else {
-			counting = a.ui.Counting(path)
-			path, log, err = a.openInTurn(s, path, f.optionsWith(a.logger(), counting))
+		opts := ofSmall
+		if !a.isSmall(path, ofSmall) {
+			counting := a.ui.Counting(path)
+			opts, s.counting = f.optionsWith(logger, counting), append(s.counting, counting)
 		}
+		name, log, err := a.openLog(s, path, opts)
 		othersRemain := len(s.opened) > 0 || i < len(paths)-1
 		if f.partial && othersRemain && errors.Is(err, fs.ErrPermission) && hasFiles(paths[i]) {
 			a.leaveOut(paths[i], err)
 			continue
 		}
 		if err != nil {
-			return nil, withExpressionHint(noLog(loc, err), paths[i:])
+			return nil, withExpressionHint(noLog(store.Resolve(nil, path), err), paths[i:])
 		}
 		if a.listsLogs {
 			private.Of(log).SetListed()
 		}
-		s.names, s.opened, s.counting = append(s.names, path), append(s.opened, log), append(s.counting, counting)
+		s.names, s.opened = append(s.names, name), append(s.opened, log)
 		if log.Topic() != nil {
 			meta := log.Topic().Meta()
 			for _, i := range meta.Hidden.Consumers {
@@ -97,10 +96,11 @@ func (a *app) openAll(paths []string, id *topic.ID, f readFlags) (_ *source, err
 		}
 	}
 	s.Source, s.path = query.Union(s.opened...), ui.Count(len(s.opened), "log")
-	if len(s.opened) == 1 {
-		s.path = s.names[0]
+	inputs := private.Of(s.Source).Inputs
+	if len(s.opened) == 1 { // A command may use the Log of its only input.
+		s.path, inputs = s.names[0], s.Inputs
 	}
-	s.inputs, err = s.Inputs()
+	s.inputs, err = inputs()
 	if err != nil {
 		return nil, s.explain(err)
 	}
@@ -123,8 +123,17 @@ func (f *readFlags) optionsWith(logger *slog.Logger, counting *ui.Counting) *que
 	return opts
 }
 
-// openInTurn opens any kind of LOG, and also returns its name in messages. If it is a pipe, s gets that pipe to close.
-func (a *app) openInTurn(s *source, path string, opts *query.Options) (name string, log *query.Source, err error) {
+// isSmall reports whether a LOG is a file that a query with opts scans as a whole.
+func (a *app) isSmall(path string, opts *query.Options) bool {
+	return private.Of(opts).IsSmall(a.files.Get(path))
+}
+
+// openLog opens any kind of LOG, and also returns its name in messages. If it is a pipe, s gets that pipe to close.
+func (a *app) openLog(s *source, path string, opts *query.Options) (name string, log *query.Source, err error) {
+	if file := a.files.Get(path); file != nil {
+		log = new(query.Source)
+		return path, log, private.Of(log).OpenListed(file, opts)
+	}
 	switch pipe := a.openPipe(path); {
 	case pipe != nil:
 		name, s.pipes = pipe.name, append(s.pipes, pipe)
@@ -190,7 +199,13 @@ func (s *source) close() (err error) {
 
 // hasPipe reports whether reading may wait for another program.
 func (s *source) hasPipe() bool {
-	return slices.ContainsFunc(s.inputs, func(in query.Input) bool { return in.Log == nil })
+	return slices.ContainsFunc(s.inputs, func(in query.Input) bool { return in.Log == nil && !s.isSmall(in) })
+}
+
+// isSmall reports whether an input is a small file, which may have no Log although it is no pipe.
+func (s *source) isSmall(in query.Input) bool {
+	_, small := private.Of(s.opened[in.Source]).SmallBytes()
+	return small
 }
 
 // finish closes the source and returns the command's result, given that of the read.
@@ -209,6 +224,10 @@ func (s *source) size() (n int64) {
 		return -1
 	}
 	for _, in := range s.inputs {
+		if size, small := private.Of(s.opened[in.Source]).SmallBytes(); small {
+			n += size
+			continue
+		}
 		for _, segment := range in.Log.Info().Segments {
 			n += segment.Bytes
 		}

@@ -85,6 +85,12 @@ func (a *app) openSelected(args []string, f *selectFlags, q *query.Query) (*sour
 	if s := a.openSet(args, f, q); s != nil {
 		return s, nil
 	}
+	if f.selected {
+		return a.openAll(args, nil, f.readFlags)
+	}
+	if !q.Follow && q.Cursor == nil && !q.Range.Single {
+		a.keepFiles(args, f.recursive)
+	}
 	f.partial = true
 	paths, err := a.selectLogs(args)
 	if err != nil {
@@ -96,7 +102,7 @@ func (a *app) openSelected(args []string, f *selectFlags, q *query.Query) (*sour
 		if q.Follow && wildcard >= 0 && !slices.Contains(paths, args[wildcard]) {
 			a.report("%s: following only the logs that match now; for new ones, use --recursive with their directory", args[wildcard])
 		}
-		return a.openAll(a.withoutCopies(withoutAliases(paths, q.Follow)), q.Range.Partition, f.readFlags)
+		return a.openAll(a.withoutCopies(a.withoutAliases(paths, q.Follow)), q.Range.Partition, f.readFlags)
 	}
 	found, err := a.findLogs(paths, f.readFlags, q.Follow)
 	if err != nil {
@@ -128,27 +134,18 @@ func (a *app) printQuery(cmd *cobra.Command, f *printFlags, patterns *query.Grep
 	if lineNumbers && (f.format.format == "csv" || f.format.format == "tsv") {
 		return nil, nil, &usageError{errors.New("line numbers cannot be printed in a csv or tsv table"), "remove --format, or use --offsets instead"}
 	}
-	opts := recordfmt.Options{TimeField: string(f.field), Zone: zoneOf(cmd).location(), Human: !lineNumbers}
 	q.Grep = cmp.Or(patterns, q.Grep)
-	if q.Grep != nil {
-		opts.Find = q.Grep.Find
-	}
-	if f.shortening != nil {
-		f.shortening.apply(&opts, f)
-	}
-	f.format.oneLine = f.vimgrep
-	p, err := a.newPrinter("", &f.format, opts)
+	q.Sort = f.sort
+	p, err := a.printerFor(cmd, f, q, lineNumbers)
 	if err != nil {
 		return nil, nil, err
 	}
-	q.Sort = f.sort
 	if f.context.largest() > 0 && (q.Sort != nil || f.valueFlag() != "") {
 		return nil, nil, &usageError{fmt.Errorf("-A, -B and -C cannot be combined with %s", cmp.Or(f.valueFlag(), "--sort")), "add --offsets, and print the records around one with 'jlq cat -o A:B'"}
 	}
 	if q.JQ == nil {
 		private.Of(q).SetReads(p.Layout.Reads())
 	}
-	p.Valid, p.RawText = (q.Filter != nil || q.Sort != nil || q.JQ != nil) && !f.jq.raw, f.jq.raw
 	q.Reverse, q.Step = f.reverse, f.step
 	q.TrimBlankLines = f.format.needsJSON()
 	if !f.format.needsJSON() {
@@ -165,6 +162,24 @@ func (a *app) printQuery(cmd *cobra.Command, f *printFlags, patterns *query.Grep
 	}
 	a.out.Paginate(f.pager)
 	return q, p, nil
+}
+
+// printerFor returns the printer that the flags describe, for the results of q.
+func (a *app) printerFor(cmd *cobra.Command, f *printFlags, q *query.Query, lineNumbers bool) (*render.Printer, error) {
+	opts := recordfmt.Options{TimeField: string(f.field), Zone: zoneOf(cmd).location(), Human: !lineNumbers}
+	if q.Grep != nil {
+		opts.Find = q.Grep.Find
+	}
+	if f.shortening != nil {
+		f.shortening.apply(&opts, f)
+	}
+	f.format.oneLine = f.vimgrep
+	p, err := a.newPrinter("", &f.format, opts)
+	if err != nil {
+		return nil, err
+	}
+	p.Valid, p.RawText = (q.Filter != nil || q.Sort != nil || q.JQ != nil) && !f.jq.raw, f.jq.raw
+	return p, nil
 }
 
 // orderOf returns the order that --order selects.
@@ -274,46 +289,57 @@ func liveOutput(ctx context.Context, out *ui.Output, live bool) (context.Context
 }
 
 // print runs q and prints its results.
-func (s *source) print(ctx context.Context, q *query.Query, p *render.Printer) (stats query.Stats, err error) {
+func (s *source) print(ctx context.Context, q *query.Query, p *render.Printer) (query.Stats, error) {
 	p.Path = s.path
-	if p.Layout.Raw() && p.Prefix == nil {
+	if copiesLines(p) {
 		return s.Copy(ctx, q, p.Console.Out)
 	}
-	each := func(rec *query.Record, valid bool) error {
-		if rec.Gap && p.Prefix == nil {
-			if err := p.Separate(); err != nil {
-				return err
-			}
-		}
-		p.Path = s.names[rec.Source]
-		err := p.Print(rec, valid)
-		if _, ok := err.(*render.FormatError); !ok {
+	stats, err := s.withAllColumns(ctx, q, p, func() (query.Stats, error) {
+		defer func() { p.Path = s.path }()
+		return s.Print(ctx, q, p, p.Fork, func(rec *query.Record, valid bool) error { return s.printResult(q, p, rec, valid) })
+	})
+	return stats, finishPrinting(q, p, err)
+}
+
+// copiesLines reports whether p prints each result unchanged.
+func copiesLines(p *render.Printer) bool { return p.Layout.Raw() && p.Prefix == nil }
+
+// printResult prints one result of q. valid reports that it is known to be valid JSON.
+func (s *source) printResult(q *query.Query, p *render.Printer, rec *query.Record, valid bool) error {
+	if rec.Gap && p.Prefix == nil {
+		if err := p.Separate(); err != nil {
 			return err
 		}
-		// --on-bad also covers invalid JSON that only the output format notices.
-		path := p.Path
-		if s.opened[rec.Source].Topic() != nil {
-			path = topic.PartitionPath(path, rec.ID.Partition)
-		}
-		switch _, invalid := errors.AsType[*partition.SyntaxError](err); {
-		case invalid && q.OnBad == query.Fail:
-			return &query.RecordError{Path: path, ID: rec.ID, Err: fmt.Errorf("not valid JSON: %w", err)}
-		case invalid && rec.Context && q.Filter != nil: // the query has reported it
-		case invalid && q.OnBad == query.Skip:
-			q.Notify(query.Event{Kind: query.Invalid, Path: path, ID: rec.ID, Records: 1, Bytes: int64(len(rec.Data)) + 1, Err: err})
-		default:
-			p.Reject(rec, err)
-		}
-		return nil
 	}
-	stats, err = s.withAllColumns(ctx, q, p, func() (query.Stats, error) {
-		defer func() { p.Path = s.path }()
-		return s.Print(ctx, q, p, p.Fork, each)
-	})
+	p.Path = s.names[rec.Source]
+	err := p.Print(rec, valid)
+	if _, ok := err.(*render.FormatError); !ok {
+		return err
+	}
+	// --on-bad also covers invalid JSON that only the output format notices.
+	path := p.Path
+	if s.opened[rec.Source].Topic() != nil {
+		path = topic.PartitionPath(path, rec.ID.Partition)
+	}
+	switch _, invalid := errors.AsType[*partition.SyntaxError](err); {
+	case invalid && q.OnBad == query.Fail:
+		return &query.RecordError{Path: path, ID: rec.ID, Err: fmt.Errorf("not valid JSON: %w", err)}
+	case invalid && rec.Context && q.Filter != nil: // the query has reported it
+	case invalid && q.OnBad == query.Skip:
+		q.Notify(query.Event{Kind: query.Invalid, Path: path, ID: rec.ID, Records: 1, Bytes: int64(len(rec.Data)) + 1, Err: err})
+	default:
+		p.Reject(rec, err)
+	}
+	return nil
+}
+
+// finishPrinting completes the output of q, which has ended with err, and returns the final error.
+func finishPrinting(q *query.Query, p *render.Printer, err error) error {
 	if err == nil || errors.Is(err, query.ErrSkipped) {
-		err = cmp.Or(p.Finish(), err)
-	} else if q.Follow { // Ctrl-C is the usual end of a follower.
+		return cmp.Or(p.Finish(), err)
+	}
+	if q.Follow { // Ctrl-C is the usual end of a follower.
 		p.ReportMissingFields()
 	}
-	return stats, err
+	return err
 }

@@ -34,7 +34,7 @@ func (a *app) findLogs(paths []string, f readFlags, follow bool) (*discover.Sear
 	if follow && slices.ContainsFunc(paths, a.isPipe) {
 		return nil, &usageError{errors.New("tail: -f --recursive cannot read a pipe"), "name a directory, or remove --recursive"}
 	}
-	found, err := discover.NewSearch(paths, frame.Kind(f.options().Framing), follow, a.output, a.exclusion, a.ui.Warn)
+	found, err := discover.NewSearch(paths, frame.Kind(f.options().Framing), follow, a.files, a.output, a.exclusion, a.ui.Warn)
 	if err != nil {
 		return nil, err
 	}

@@ -16,17 +16,19 @@ import (
 	"sync/atomic"
 	"time"
 
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/compress"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/otlp"
+	"example.com/jlq/internal/storage/listed"
 	"example.com/jlq/internal/storage/store"
 )
 
 // File describes a file that may be a log, as judged from its first records.
 type File struct {
 	Path         string
-	Info         fs.FileInfo
+	Info         fs.FileInfo // may be nil in a search that is not followed
 	Err          error
 	IsLog, Empty bool
 	Format       frame.Format
@@ -34,9 +36,11 @@ type File struct {
 	// Counted is a cache for the caller's count of the records; later Files for the same growing file share it.
 	Counted *atomic.Pointer[Count]
 
+	size       int64
 	stamp      store.Stamp
 	began      time.Time // the first timestamp in the file; zero if there is none
 	sums       []uint32  // the checksums of the file's first JSON objects, by which copies are recognized
+	alone      bool      // the listing of its directory has shown the file to be [listed.Entries.Alone]
 	unfinished bool      // the file has only the start of its first line so far
 	plausible  bool      // the file starts like JSON lines, even if IsLog is false
 }
@@ -90,15 +94,65 @@ func Examine(path string, named bool, known []*File, opts Options) *File {
 	if f.Err != nil {
 		return f
 	}
-	data := opts.datasets && (named || jsonName(path))
-	f.judge(file, frame.Auto, named, data)
-	if !f.IsLog && opts.input != frame.Auto {
-		f.judge(file, opts.input, named, data)
-	}
+	f.size = f.Info.Size()
+	f.judgeInputs(file, named, opts)
 	if i := slices.IndexFunc(known, f.Continues); i >= 0 { // the format and head are known only now
 		f.Counted = known[i].Counted
 	}
 	return f
+}
+
+// examineOnce is like [Examine] for a search that does not come back to the file, which must be [listed.Entries.Alone]. If the
+// file is a log or is empty, opts.files keeps it open. The result is nil for the command's own output.
+func examineOnce(path string, named bool, opts Options) *File {
+	f, isOutput := &File{Path: path}, false
+	err := opts.files.Open(path, func(opened *listed.File, head []byte, content io.ReaderAt) bool {
+		isOutput = opts.output.IsListed(opened)
+		f.Format, f.size = opened.Format(), opened.Info.Size
+		f.IsLog = named && f.Format.Plain() && beginsWithEvents(head)
+		if !f.IsLog && !isOutput {
+			f.judgeInputs(content, named, opts)
+		}
+		return !isOutput && (f.IsLog || f.Empty)
+	})
+	switch {
+	case errors.Is(err, vfs.ErrLink), errors.Is(err, vfs.ErrNotRegular):
+		return &File{Path: path, Err: ErrShifted}
+	case err != nil:
+		return &File{Path: path, Err: err}
+	case isOutput:
+		opts.output.Report(path)
+		return nil
+	}
+	return f
+}
+
+// maxObjects is the number of records by which a file is judged.
+const maxObjects = 16
+
+// beginsWithEvents reports whether head starts with so many timed objects that they are most of a file's sample. A file
+// with the name of a log is then one, whatever follows them.
+func beginsWithEvents(head []byte) bool {
+	for range maxObjects/2 + 1 {
+		line, rest, ended := bytes.Cut(head, []byte("\n"))
+		if !ended || !bytes.HasPrefix(line, []byte("{")) || !jsonl.Complete(line) {
+			return false
+		}
+		if _, timed := jsonl.Time(line, ""); !timed {
+			return false
+		}
+		head = rest
+	}
+	return true
+}
+
+// judgeInputs judges the file in its detected format and, unless it is a log then, in that of opts.
+func (f *File) judgeInputs(file io.ReaderAt, named bool, opts Options) {
+	data := opts.datasets && (named || jsonName(f.Path))
+	f.judge(file, frame.Auto, named, data)
+	if !f.IsLog && opts.input != frame.Auto {
+		f.judge(file, opts.input, named, data)
+	}
 }
 
 // sampleBuffer is the memory in which the first records of a file are read, unless they are long.
@@ -111,12 +165,12 @@ var sampleBuffers = sync.Pool{New: func() any { return new(sampleBuffer) }}
 
 // judge sets the fields of f that depend on its first records. With data, they need not be events.
 func (f *File) judge(file io.ReaderAt, input frame.Kind, named, data bool) {
-	const maxBytes, maxLines, maxObjects = 1 << 20, 2000, 16
+	const maxBytes, maxLines = 1 << 20, 2000
 	buf := sampleBuffers.Get().(*sampleBuffer)
 	defer sampleBuffers.Put(buf)
 	var raw io.Reader = io.NewSectionReader(file, 0, math.MaxInt64)
 	opts := frame.Options{Kind: input, Stored: true, Batches: new(otlp.Reader), Buffer: &buf.frame}
-	if f.Format.Plain() && f.Info.Size() > 0 {
+	if f.Format.Plain() && f.size > 0 {
 		opts.Kind = cmp.Or(input, frame.Lines) // The format is known, and need not be detected again.
 	} else {
 		raw = compress.NewReader(raw)
@@ -169,7 +223,7 @@ func (f *File) judge(file io.ReaderAt, input frame.Kind, named, data bool) {
 	case objects*2 >= lines && (named || begins): // a script or a note can quote some records
 		f.IsLog = f.IsLog || mostlyEvents || secrets == 0 && mostlyTimed
 	}
-	f.unfinished = lines == 1 && begins && objects == 0 && !endsLine(file, f.Info.Size())
+	f.unfinished = lines == 1 && begins && objects == 0 && !endsLine(file, f.size)
 	f.plausible = f.plausible || begins && input == frame.Auto && kind != frame.Array && (objects > 1 || objects == 0 && data && kind == frame.Lines)
 	f.Empty = lines == 0 && sample.Err() == nil
 	if !errors.Is(sample.Err(), frame.ErrMalformed) { // the records before damage still count
@@ -217,6 +271,18 @@ func (f *File) Read(from int64, use func(io.Reader) error) error {
 		return cmp.Or(err, ErrShifted)
 	}
 	return use(compress.NewReader(io.NewSectionReader(file, from, f.Info.Size()-from)))
+}
+
+// OpenIn adds the file that f describes to files, for one query. It returns nil if the file has an index, cannot be
+// opened, or has been replaced or rewritten. The caller then opens the log by its path, which reports any error.
+func (f *File) OpenIn(files *listed.Files) *listed.File {
+	same := func(opened *listed.File, _ []byte, _ io.ReaderAt) bool {
+		return f.stamp.Compare(opened.Info.Stamp()) != store.Replaced
+	}
+	if !f.alone || files.Open(f.Path, same) != nil {
+		return nil
+	}
+	return files.Get(f.Path)
 }
 
 // openSame opens the file that Lstat has described. It returns ErrShifted if a link or another

@@ -225,7 +225,7 @@ func (f *follower) tailOf(file *File) *tail {
 	}
 	// A listing during a rotation can show the new file at a path, but not yet where the old one is.
 	wasRead := func(old seenFile) bool { return old.became(file) && old.startsLike(file) }
-	if t == nil && !slices.ContainsFunc(f.displaced, wasRead) && !file.isArchivedCopy() {
+	if t == nil && !slices.ContainsFunc(f.displaced, wasRead) && !file.isArchivedCopy(vfs.OS) {
 		return f.add(file.Path)
 	}
 	return t

@@ -24,7 +24,7 @@ type stepped struct {
 func newStepped(t *testing.T, path string) *stepped {
 	t.Chdir(t.TempDir())
 	s := &stepped{t: t}
-	search, err := NewSearch([]string{path}, frame.Auto, true, nil, nil, func(n *notice.Notice) { s.notices = append(s.notices, n.Error()) })
+	search, err := NewSearch([]string{path}, frame.Auto, true, nil, nil, nil, func(n *notice.Notice) { s.notices = append(s.notices, n.Error()) })
 	require.NoError(t, err)
 	s.follower = follower{Search: search, tails: map[string]*tail{}, known: map[string]seenFile{}}
 	s.all.Notify = func(query.Event) {}

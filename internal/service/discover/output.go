@@ -1,7 +1,6 @@
 package discover
 
 import (
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -10,14 +9,16 @@ import (
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/service/inspect"
+	"example.com/jlq/internal/storage/listed"
 	"example.com/jlq/internal/storage/store"
 )
 
 // Output recognizes the file that a command prints to. A command that read it would repeat its own results, and never
 // end if it followed the file. A nil Output recognizes nothing. It is safe for concurrent use.
 type Output struct {
-	info   fs.FileInfo
+	info   vfs.Info
 	notify func(*notice.Notice)
 
 	dirs     sync.Map // the result of Holds for each directory, which costs a system call for each segment
@@ -27,28 +28,34 @@ type Output struct {
 // NewOutput returns nil unless stdout is a regular file, because a terminal, pipe or device can serve in both
 // directions. notify is told once about each log that is left out.
 func NewOutput(stdout any, notify func(*notice.Notice)) *Output {
-	info := regularFile(stdout)
-	if info == nil {
+	info, ok := regularFile(stdout)
+	if !ok {
 		return nil
 	}
 	return &Output{info: info, notify: notify}
 }
 
-// regularFile describes stream if it is a regular file, and otherwise returns nil.
-func regularFile(stream any) fs.FileInfo {
+// regularFile describes stream. ok is false unless it is a regular file.
+func regularFile(stream any) (info vfs.Info, ok bool) {
 	file, ok := stream.(*os.File)
 	if !ok {
-		return nil
+		return info, false
 	}
-	info, err := file.Stat()
-	if err != nil || !info.Mode().IsRegular() {
-		return nil
+	if kind, err := file.Stat(); err != nil || !kind.Mode().IsRegular() {
+		return info, false
 	}
-	return info
+	info, err := vfs.StatOS(file)
+	return info, err == nil
 }
 
 // Is reports whether an open stream, such as stdin, is the output file.
-func (o *Output) Is(stream any) bool { return o != nil && os.SameFile(o.info, regularFile(stream)) }
+func (o *Output) Is(stream any) bool {
+	info, ok := regularFile(stream)
+	return o != nil && ok && info.Same(o.info)
+}
+
+// IsListed reports whether f is the output file.
+func (o *Output) IsListed(f *listed.File) bool { return o != nil && f.Info.Same(o.info) }
 
 // Holds reports whether path leads to the output file, or to a partition or topic with that file as a segment. It is
 // false for a path that cannot be examined, so that the attempt to read it reports the cause.
@@ -56,9 +63,9 @@ func (o *Output) Holds(path string) bool {
 	if o == nil {
 		return false
 	}
-	info, err := os.Stat(path)
-	if err != nil || !info.IsDir() {
-		return err == nil && os.SameFile(o.info, info)
+	info, err := vfs.OS.Stat(path)
+	if err != nil || !info.Mode.IsDir() {
+		return err == nil && info.Same(o.info)
 	}
 	if holds, known := o.dirs.Load(path); known {
 		return holds.(bool)

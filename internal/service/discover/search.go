@@ -17,6 +17,7 @@ import (
 	"example.com/jlq/internal/record/compress"
 	"example.com/jlq/internal/record/foreign"
 	"example.com/jlq/internal/record/frame"
+	"example.com/jlq/internal/storage/listed"
 	"example.com/jlq/internal/storage/rotation"
 )
 
@@ -53,13 +54,14 @@ type root struct {
 // NewSearch finds the logs beneath each of paths that is a directory, and takes any other path for
 // a log. It tells notify, once, about each possible log that it leaves out. input is how the files
 // will be read. follow means that an unfinished first line can wait for [Search.Follow]. output and exclusion, which may be
-// nil, apply to the contents of every directory.
-func NewSearch(paths []string, input frame.Kind, follow bool, output *Output, exclusion *Exclusion, notify func(*notice.Notice)) (*Search, error) {
+// nil, apply to the contents of every directory. files keeps the plain files open for a query. It may be nil, and must be
+// nil if follow is set.
+func NewSearch(paths []string, input frame.Kind, follow bool, files *listed.Files, output *Output, exclusion *Exclusion, notify func(*notice.Notice)) (*Search, error) {
 	s := &Search{notify: notify, follow: follow, inSet: map[string]bool{}, rotated: map[string]bool{}}
-	if err := s.begin(paths, Options{datasets: true, input: input, output: output, exclusion: exclusion}); err != nil {
+	if err := s.begin(paths, Options{datasets: true, input: input, once: !follow, files: files, output: output, exclusion: exclusion}); err != nil {
 		return nil, err
 	}
-	var files []string // the paths of the files that were found, which unlike the given ones may be reordered
+	var found []string // the paths of the files that were found, which unlike the given ones may be reordered
 	var slots []int
 	for _, log := range s.logs {
 		s.Copies = append(s.Copies, log.Copies...)
@@ -67,19 +69,21 @@ func NewSearch(paths []string, input frame.Kind, follow bool, output *Output, ex
 			s.Paths = append(s.Paths, log.Path)
 		}
 		for _, f := range log.Files {
-			if !f.isArchivedCopy() {
-				files, slots = append(files, f.Path), append(slots, len(s.Paths))
+			if !f.isArchivedCopy(files.FS()) {
+				found, slots = append(found, f.Path), append(slots, len(s.Paths))
 				s.Paths = append(s.Paths, f.Path)
-				s.inSet[f.Path] = len(log.Files) > 1 || f.Path != log.Path
-				s.rotated[f.Path] = f.Path != log.Path && log.current() != nil
+				if len(log.Files) > 1 || f.Path != log.Path {
+					s.inSet[f.Path] = true
+					s.rotated[f.Path] = f.Path != log.Path && log.current() != nil
+				}
 			} else {
 				s.Copies = append(s.Copies, f.Path)
 			}
 		}
 	}
-	rotation.Order(vfs.OS, files)
+	rotation.Order(files.FS(), found)
 	for n, i := range slots {
-		s.Paths[i] = files[n]
+		s.Paths[i] = found[n]
 	}
 	return s, nil
 }
@@ -92,7 +96,7 @@ func (s *Search) Again(paths []string, input frame.Kind, output *Output, exclusi
 	if s != nil {
 		next.warned = s.warned
 	}
-	err := next.begin(paths, Options{datasets: true, input: input, output: output, exclusion: exclusion, known: known})
+	err := next.begin(paths, Options{datasets: true, input: input, once: true, output: output, exclusion: exclusion, known: known})
 	for _, log := range next.logs {
 		if log.Whole {
 			next.Paths = append(next.Paths, log.Path)
@@ -148,7 +152,7 @@ func (l *Log) current() *File {
 }
 
 // isArchivedCopy reports whether f has only records of the plain file beside it, as after 'gzip -k'.
-func (f *File) isArchivedCopy() bool {
+func (f *File) isArchivedCopy(fsys vfs.FS) bool {
 	plain := compress.PlainName(f.Path)
 	if plain == f.Path {
 		return false
@@ -156,7 +160,7 @@ func (f *File) isArchivedCopy() bool {
 	if info, err := os.Lstat(plain); err != nil || !info.Mode().IsRegular() {
 		return false
 	}
-	copied, err := rotation.IsCopy(vfs.OS, f.Path, plain)
+	copied, err := rotation.IsCopy(fsys, f.Path, plain)
 	return err == nil && copied // the read reports the error
 }
 
@@ -199,9 +203,17 @@ func (s *Search) list() (logs []*Log, _ error) {
 			s.leaveOut(notice.InputIncomplete, found.Beyond, fmt.Errorf("the search ends after %d levels or %d directories; name this and any further ones as arguments", maxDepth, maxFolders))
 		}
 		links = append(links, found.Links...)
-		slices.SortStableFunc(found.Logs, func(a, b *Log) int { return rotation.CompareNames(a.Name, b.Name) })
+		slices.SortFunc(found.Logs, func(a, b *Log) int {
+			if order := rotation.CompareNames(a.Name, b.Name); order != 0 {
+				return order
+			}
+			return strings.Compare(a.Name, b.Name) // The names differ only in leading zeros.
+		})
 		for _, log := range found.Logs {
 			repeated := func(path string) bool {
+				if len(s.roots) == 1 {
+					return false
+				}
 				real := filepath.Join(r.real, filepath.Dir(log.Name), filepath.Base(path))
 				was := taken[real]
 				taken[real] = true

@@ -24,6 +24,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/service/inspect"
+	"example.com/jlq/internal/storage/listed"
 	"example.com/jlq/internal/storage/rotation"
 	"example.com/jlq/internal/storage/store"
 )
@@ -53,6 +54,11 @@ type Options struct {
 	// then finds the copies and the order of the files itself.
 	known func(path string) bool
 
+	// once says that the tree is listed only once, by one goroutine, so that nothing needs a stamp. files, which may be
+	// nil, keeps the logs open for the command's query.
+	once  bool
+	files *listed.Files
+
 	output *Output // the file that the command prints to, which is never a log; may be nil
 
 	exclusion *Exclusion // the files and directories that are treated as absent; may be nil
@@ -72,8 +78,10 @@ func NewTree(dir string, opts Options) *Tree { return &Tree{opts: opts, top: fol
 // its entries are not listed.
 type folder struct {
 	path           string
+	prefix         string // path as the start of the path of an entry
 	modified, read time.Time
 	isLog          bool
+	attended       map[string]bool // the files for which [listed.Entries.Alone] is false
 	folders        map[string]*folder
 	links          []string
 	known          []string            // the names of the files that Options.known accepts, which are in no set
@@ -111,6 +119,9 @@ func (t *Tree) folder(name string) (f *folder, err error) {
 		}
 		f = f.folders[path.Base(name)]
 	}
+	if t.opts.once && !f.modified.IsZero() {
+		return f, nil
+	}
 	info, err := os.Lstat(f.path)
 	if err != nil || !info.IsDir() {
 		return nil, cmp.Or(err, fs.ErrNotExist)
@@ -121,50 +132,80 @@ func (t *Tree) folder(name string) (f *folder, err error) {
 		return f, nil
 	}
 	now := folder{path: f.path, modified: info.ModTime(), read: time.Now(), folders: map[string]*folder{}, examined: map[string][]*File{}, managed: map[string]bool{}, ranks: map[string]map[string]int{}}
-	kind, err := inspect.DirKind(store.Local(nil, f.path))
-	now.isLog = kind != ""
+	now.prefix = strings.TrimSuffix(filepath.Join(f.path, "x"), "x")
+	entries, isLog, err := t.entriesOf(f.path)
+	if err != nil {
+		return nil, err
+	}
+	now.isLog = isLog
 	if now.isLog {
 		*f = now
 		return f, nil
 	}
-	entries, readErr := os.ReadDir(f.path)
-	if cmp.Or(err, readErr) != nil {
-		return nil, cmp.Or(err, readErr)
-	}
-	has := func(name string) bool {
-		_, ok := slices.BinarySearchFunc(entries, name, func(e fs.DirEntry, name string) int { return strings.Compare(e.Name(), name) })
-		return ok
-	}
+	now.attended = map[string]bool{}
+	has := entries.Has
 	mayBeOwn := func(name string) bool { // it saves a system call for most files
 		plain, _ := filename.Beside(name)
 		return plain != "" || has(strings.TrimSuffix(name, filename.LockExt)+filename.LockExt)
 	}
 	var files []string
-	for _, entry := range entries {
+	for i, entry := range entries {
 		switch name := entry.Name(); {
 		case t.excludes(f, name):
 		case t.opts.known != nil && entry.Type().IsRegular() && t.opts.known(filepath.Join(f.path, name)):
 			now.known = append(now.known, name)
 		case !PlainName(name), name == filename.LostAndFound, filepath.Ext(name) == filename.IndexExt:
 		case filename.IsDesktop(name) && !entry.IsDir():
+		case entries.Alone(i):
+			files = append(files, name)
 		case mayBeOwn(name) && IsOwnFile(filepath.Join(f.path, name)):
 		case entry.Type()&fs.ModeSymlink != 0:
 			now.links = append(now.links, filepath.Join(f.path, name))
 		case entry.IsDir() && !now.managed[strings.TrimSuffix(name, "."+filename.Dead)]:
 			now.folders[name] = cmp.Or(f.folders[name], &folder{path: filepath.Join(f.path, name)})
 		case entry.Type().IsRegular():
-			files = append(files, name)
+			files, now.attended[name] = append(files, name), true
 			now.managed[name] = has(filename.IndexOf(name)) || has(name+"."+filename.Offsets)
 		}
 	}
 	now.sets = t.sets(&now, files)
 	now.copies = map[string]*rotation.Copies{}
-	for name := range now.sets {
-		now.copies[name] = cmp.Or(f.copies[name], new(rotation.Copies))
-		now.examined[name] = f.examined[name]
+	for name, members := range now.sets {
+		if len(members) > 1 {
+			now.copies[name] = cmp.Or(f.copies[name], new(rotation.Copies))
+		}
+		if known := f.examined[name]; known != nil {
+			now.examined[name] = known
+		}
 	}
 	*f = now
 	return f, nil
+}
+
+// entriesOf lists a directory, unless it is a partition or a topic.
+func (t *Tree) entriesOf(dir string) (entries listed.Entries, isLog bool, err error) {
+	// A server asks for each request, and must not list the many files of a partition.
+	if t.opts.once {
+		entries, err = os.ReadDir(dir)
+		if err == nil && !slices.ContainsFunc(entries, mayBePartOfLog) {
+			return entries, false, nil
+		}
+	}
+	kind, err := inspect.DirKind(store.Local(nil, dir))
+	if kind != "" {
+		return nil, true, nil
+	}
+	if err == nil {
+		entries, err = os.ReadDir(dir)
+	}
+	return entries, false, err
+}
+
+// mayBePartOfLog reports whether an entry may make its directory a partition or a topic.
+func mayBePartOfLog(e fs.DirEntry) bool {
+	name := e.Name()
+	isFirstPartition := name == "0"
+	return isFirstPartition || name == filename.Topic || name == filename.Partition || listed.MayBeSegment(name)
 }
 
 // excludes reports whether the exclusion leaves out an entry of f.
@@ -216,7 +257,7 @@ func (t *Tree) findIn(f *folder, name string, examined []*File) (*Log, error) {
 // findOnce returns ErrShifted if a rotation may have hidden a file.
 func (t *Tree) findOnce(f *folder, name string, examined []*File) (*Log, error) {
 	base := path.Base(name)
-	log := &Log{Name: name, Path: filepath.Join(f.path, base)}
+	log := &Log{Name: name, Path: f.prefix + base}
 	managed := f.managed[base] && LogName(base)
 	switch {
 	case f.folders[base] != nil, managed && t.opts.ManagedApart:
@@ -232,7 +273,7 @@ func (t *Tree) findOnce(f *folder, name string, examined []*File) (*Log, error) 
 		if examined != nil {
 			file = examined[i]
 		} else {
-			file = t.examine(filepath.Join(f.path, member), base, f.examined[base])
+			file = t.examine(f, member, base, f.examined[base])
 		}
 		if file == nil {
 			continue
@@ -245,12 +286,17 @@ func (t *Tree) findOnce(f *folder, name string, examined []*File) (*Log, error) 
 		}
 		files = append(files, file)
 	}
-	f.examined[base] = files
+	if !t.opts.once {
+		f.examined[base] = files
+	}
 	if t.opts.known != nil {
 		logs = nil
 	}
 	// Only logs are compared, so that a notice reveals nothing about any other file.
-	copies := f.copies[base].Find(store.Local(nil, f.path).FS(), log.Path, logs)
+	var copies map[string]rotation.Finding
+	if len(logs) > 1 {
+		copies = f.copies[base].Find(t.opts.files.FS(), log.Path, logs)
+	}
 	if t.shifted(f, base, files) {
 		return nil, ErrShifted
 	}
@@ -267,9 +313,9 @@ func (t *Tree) findOnce(f *folder, name string, examined []*File) (*Log, error) 
 			log.Others = append(log.Others, file)
 		}
 	}
-	if len(f.ranks[base]) != len(logs) {
+	if len(logs) > 1 && len(f.ranks[base]) != len(logs) {
 		f.ranks[base] = map[string]int{}
-		rotation.Order(vfs.OS, logs)
+		rotation.Order(t.opts.files.FS(), logs)
 		for i, path := range logs {
 			f.ranks[base][path] = i
 		}
@@ -283,17 +329,22 @@ func (t *Tree) findOnce(f *folder, name string, examined []*File) (*Log, error) 
 	return log, nil
 }
 
-// examine judges the file at path, which belongs to the log called base. known holds the earlier results for that log. It
-// returns nil for the command's own output. It needs no lock.
-func (t *Tree) examine(path, base string, known []*File) *File {
-	if t.opts.output.LeavesOut(path) {
-		return nil
-	}
+// examine judges the file with the given name in f, which belongs to the log called base. known holds the earlier results
+// for that log. It returns nil for the command's own output. It needs no lock if f is a copy.
+func (t *Tree) examine(f *folder, name, base string, known []*File) *File {
 	if t.opts.datasets {
 		base = strings.ToLower(base)
 	}
-	named := LogName(base) || LogName(strings.TrimSuffix(base, filepath.Ext(base)))
-	return Examine(path, named, known, t.opts)
+	path, named := f.prefix+name, LogName(base) || LogName(strings.TrimSuffix(base, filepath.Ext(base)))
+	switch {
+	case t.opts.once && !f.attended[name]:
+		return examineOnce(path, named, t.opts)
+	case t.opts.output.LeavesOut(path):
+		return nil
+	}
+	file := Examine(path, named, known, t.opts)
+	file.alone = !f.attended[name]
+	return file
 }
 
 // shifted reports whether a set no longer has the files that were listed for it.
@@ -337,8 +388,14 @@ func (t *Tree) List() (*Listing, error) {
 			l.Unreadable[filepath.Join(top, name)] = err
 		}
 	}
-	var candidates []*candidate
+	var byFolder [][]candidate
+	ahead := 0 // how many directories of the queue listAhead has seen
 	for queue, visited := []string{"."}, 0; len(queue) > 0; queue = queue[1:] {
+		if t.opts.once && ahead == 0 {
+			ahead = len(queue)
+			t.listAhead(queue[:min(ahead, maxFolders-visited)])
+		}
+		ahead--
 		dir := queue[0]
 		if visited == maxFolders || strings.Count(dir, "/") == maxDepth {
 			l.Beyond = filepath.Join(top, dir)
@@ -346,10 +403,12 @@ func (t *Tree) List() (*Listing, error) {
 		}
 		t.mu.Lock()
 		f, err := t.folder(dir)
-		now := *cmp.Or(f, &folder{}) // its sets and folders do not change
+		now := &listedFolder{folder: *cmp.Or(f, &folder{}), name: dir, live: f} // its sets and folders do not change
+		found := make([]candidate, 0, len(now.sets))
 		for base, members := range now.sets {
-			candidates = append(candidates, &candidate{name: path.Join(dir, base), folder: f, dir: now.path, listed: now.read, members: members, known: now.examined[base]})
+			found = append(found, candidate{base: base, dir: now, members: members, known: now.examined[base]})
 		}
+		byFolder = append(byFolder, found)
 		t.mu.Unlock()
 		switch {
 		case err != nil && visited == 0:
@@ -371,19 +430,22 @@ func (t *Tree) List() (*Listing, error) {
 			l.Logs = append(l.Logs, &Log{Name: path.Join(dir, name), Path: file.Path, Files: []*File{file}})
 		}
 	}
+	candidates := slices.Concat(byFolder...)
+	l.Logs = slices.Grow(l.Logs, len(candidates))
 	// A server takes one log after another under the lock instead, so that concurrent requests share the results.
 	if t.opts.datasets {
 		t.examineAll(candidates)
 	}
 	for _, c := range candidates {
+		name := path.Join(c.dir.name, c.base)
 		t.mu.Lock()
-		if !c.folder.read.Equal(c.listed) { // The directory was listed again, and the log may have other files now.
+		if !c.dir.live.read.Equal(c.dir.read) { // The directory was listed again, and the log may have other files now.
 			c.examined = nil
 		}
-		log, err := t.findIn(c.folder, c.name, c.examined)
+		log, err := t.findIn(c.dir.live, name, c.examined)
 		t.mu.Unlock()
 		if err != nil {
-			note(c.name, err)
+			note(name, err)
 		} else {
 			l.Logs = append(l.Logs, log)
 		}
@@ -392,32 +454,45 @@ func (t *Tree) List() (*Listing, error) {
 	return l, nil
 }
 
+// listAhead lists directories of the same depth on several goroutines, so that [Tree.folder] finds them listed. It leaves
+// any error to that call. Options.once must be set: each call then changes only its own folder, and needs no lock.
+func (t *Tree) listAhead(dirs []string) {
+	inorder.All(vfs.Workers(), len(dirs), func(i int) { _, _ = t.folder(dirs[i]) })
+}
+
+// listedFolder is a copy of a folder, as one listing shows it.
+type listedFolder struct {
+	folder
+	name string  // the path relative to the searched directory, with slashes
+	live *folder // the original, which may be listed again
+}
+
 // candidate is a possible log, as one listing of its directory shows it.
 type candidate struct {
-	name     string // as in Log
-	folder   *folder
-	dir      string    // the path of folder
-	listed   time.Time // when that listing was read
-	members  []string  // the names of its files
-	known    []*File   // the earlier results for the log
-	examined []*File   // the result of [Tree.examine] for each of members; nil until they are examined
+	base     string // the name of the log in dir
+	dir      *listedFolder
+	members  []string // the names of its files
+	known    []*File  // the earlier results for the log
+	examined []*File  // the result of [Tree.examine] for each of members; nil until they are examined
 }
 
 // examineAll examines the files of all candidates, several at once. It needs no lock.
-func (t *Tree) examineAll(candidates []*candidate) {
+func (t *Tree) examineAll(candidates []candidate) {
 	type member struct {
 		of    *candidate
 		index int
 	}
-	var members []member
-	for _, c := range candidates {
+	members := make([]member, 0, len(candidates))
+	for n := range candidates {
+		c := &candidates[n]
 		c.examined = make([]*File, len(c.members))
 		for i := range c.members {
 			members = append(members, member{c, i})
 		}
 	}
+	t.opts.files.Expect(len(members))
 	inorder.All(vfs.Workers(), len(members), func(n int) {
 		c, i := members[n].of, members[n].index
-		c.examined[i] = t.examine(filepath.Join(c.dir, c.members[i]), path.Base(c.name), c.known)
+		c.examined[i] = t.examine(&c.dir.folder, c.members[i], c.base, c.known)
 	})
 }

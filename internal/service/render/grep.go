@@ -74,9 +74,9 @@ func (g *Grep) Prefix(rec query.Record) []byte {
 	return g.appendPrefix(nil, &rec, g.firstMatch(&rec))
 }
 
-// AppendPath appends the path of the first log, followed by separator or, if Null is set, by a NUL byte.
-func (g *Grep) AppendPath(dst []byte, separator string) []byte {
-	return g.appendPath(dst, g.Paths[0], []byte(separator))
+// AppendPath appends Paths[log], followed by separator or, if Null is set, by a NUL byte.
+func (g *Grep) AppendPath(dst []byte, log int, separator string) []byte {
+	return g.appendPath(dst, g.Paths[log], []byte(separator))
 }
 
 func (g *Grep) appendPath(dst []byte, path string, separator []byte) []byte {

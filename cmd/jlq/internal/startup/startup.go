@@ -18,5 +18,9 @@ func init() {
 	}
 	usual := debug.SetGCPercent(200) // The first collection is then due at 8 MiB.
 	// The first collection frees this pointer, so a long command keeps the usual setting.
-	runtime.AddCleanup(new(*byte), func(percent int) { debug.SetGCPercent(percent) }, usual)
+	runtime.AddCleanup(new(*byte), func(percent int) {
+		if !steady.Load() {
+			debug.SetGCPercent(percent)
+		}
+	}, usual)
 }
