@@ -129,11 +129,11 @@ func (s *Server) search(c *call) error {
 
 // searchLog sets r.Name once the log is open. It reads the time of every match, so the order of the log does not matter.
 func (s *Server) searchLog(ctx context.Context, name string, q query.Query, r *logResult) error {
-	l, err := s.catalog.acquire(name)
+	l, release, err := s.catalog.acquireOnce(name)
 	if err != nil {
 		return err
 	}
-	defer s.catalog.release(l)
+	defer release()
 	r.Name, q.Order = name, query.ByPartition
 	var found findings
 	if err := found.begin(l, q.OnBad); err != nil {

@@ -200,3 +200,26 @@ func TestSearchStopsWaitingForUnavailableLogs(t *testing.T) {
 	require.Equal(t, 30, decode[searchResult](t, w.Body.String()).Failed)
 	require.LessOrEqual(t, space.waits.Load(), int32(10))
 }
+
+func TestSearchLeavesSmallDiscoveredFilesOutOfTheCatalog(t *testing.T) {
+	f := start(t, func(o *Options) { o.Discover = true })
+	require.NoError(t, os.Mkdir(filepath.Join(f.dir, "jobs"), 0o700))
+	f.write("jobs/a.log", records(0, 4))
+	f.write("jobs/b.log", records(0, 4)+"{broken\n"+records(6, 7))
+	f.write("jobs/c.log.1", records(0, 1))
+	f.write("jobs/c.log", records(3, 4))
+
+	r := f.searchAll("level=error&logs=jobs/*")
+	require.Equal(t, []logResult{{Name: "jobs/a.log", Count: 2}, {Name: "jobs/c.log", Count: 2}}, r.Logs)
+	require.Len(t, r.Problems, 1)
+	require.Contains(t, r.Problems[0].Error, "on_bad=skip")
+	require.Contains(t, r.Problems[0].Error, "b.log: offset 4")
+	require.Contains(t, r.ids(), "jobs/a.log 0@3")
+
+	r = f.searchAll("level=error&logs=jobs/*&on_bad=skip")
+	require.Equal(t, []int{7, 1}, []int{r.Count, r.Skipped})
+	f.catalog.mu.Lock()
+	defer f.catalog.mu.Unlock()
+	require.NotContains(t, f.catalog.logs, "jobs/a.log")
+	require.Contains(t, f.catalog.logs, "jobs/c.log")
+}
