@@ -68,8 +68,8 @@ func TestCountUsesEachHourlyFileLittle(t *testing.T) {
 	wildcard := writeHourlyFiles(t, files)
 	total := jlq.run(0, "count", wildcard).beneath(filepath.Dir(wildcard))
 	t.Logf("%d files: %+v", files, total)
-	require.LessOrEqual(t, total.opens, 9*files/2)
-	require.LessOrEqual(t, total.stats, 37*files)
+	require.LessOrEqual(t, total.opens, 11*files/10)
+	require.LessOrEqual(t, total.stats, 6*files)
 }
 
 // BenchmarkVerifyInvalid verifies a file in which every fifth line is cut short. That should take at most 8 times the CPU
@@ -123,6 +123,39 @@ func BenchmarkSmallFiles(b *testing.B) {
 	}
 }
 
+// BenchmarkSmallFileQueries compares the other queries of that tree: a count by field with DuckDB, a count by time with
+// the count by field, and tail with grep.
+func BenchmarkSmallFileQueries(b *testing.B) {
+	f := newFixtures(b)
+	dir := f.get(b, "small-files", func(path string) { writeSmallFiles(b, path, 100) })
+	jlq := func(args ...string) []string {
+		return slices.Concat([]string{f.jlq(b)}, args, []string{"--recursive", dir})
+	}
+	by, levels := jlq("count", "--by", "level"), "info\t1980000\nerror\t20000\n"
+	sql := fmt.Sprintf("select level, count(*) from read_ndjson('%s', columns = {level: 'varchar'}) group by 1 order by 2 desc", filepath.Join(dir, "*", "*"))
+	for _, c := range []struct {
+		name, output string
+		args         []string
+	}{
+		{"by", levels, by},
+		{"duckdb", levels, append(duckDBArgs(), "-c", sql)},
+		{"since", "1000000\n", jlq("count", "--since", time.Unix(1771000000, 0).UTC().Format(time.RFC3339))},
+		{"tail", string(requestLines(2_000_000-10, 10)), jlq("tail")},
+		{"grep", string(requestLines(1_000_000, 1)), jlq("grep", "--no-filename", `"ts":1771000000,`)},
+	} {
+		b.Run(c.name, func(b *testing.B) {
+			if _, err := exec.LookPath(c.args[0]); err != nil {
+				b.Skip(c.args[0], "is not installed")
+			}
+			// This run also loads the files into the page cache.
+			var got bytes.Buffer
+			pipeTo(b, &got, c.args...)
+			require.Equal(b, c.output, got.String())
+			runJLQ(b, c.args[0], c.args[1:], nil)
+		})
+	}
+}
+
 // sumOfLines adds up the numbers in output, which has one on each line.
 func sumOfLines(tb testing.TB, output *bytes.Buffer) (sum int) {
 	for line := range strings.FieldsSeq(output.String()) {
@@ -138,11 +171,17 @@ func TestSearchUsesEachSmallFileLittle(t *testing.T) {
 	const width, files = 2, 2 * 100
 	dir := t.TempDir()
 	writeSmallFiles(t, dir, width)
-	total := jlq.run(0, "cat", "--level", "error", "--recursive", dir).beneath(dir)
-	t.Logf("%d files of %d bytes: %+v", files, treeSize(t, dir), total)
-	require.LessOrEqual(t, total.opens, 9*files/2)
-	require.LessOrEqual(t, total.stats, 29*files)
-	require.LessOrEqual(t, total.bytes, 7*treeSize(t, dir)/2)
+	named, err := filepath.Glob(filepath.Join(dir, "*", "*"))
+	require.NoError(t, err)
+	for _, command := range []string{"cat --level error", "grep -c -m 1 error", "grep -C 1 error", "count --since 2026-02-02T05:00:00Z", "tail"} {
+		for _, logs := range [][]string{{"--recursive", dir}, {filepath.Join(dir, "*", "*")}, named} {
+			total := jlq.run(0, append(strings.Fields(command), logs...)...).beneath(dir)
+			t.Logf("%s %s: %d files of %d bytes: %+v", command, logs[0], files, treeSize(t, dir), total)
+			require.LessOrEqual(t, total.opens, 11*files/10, command)
+			require.LessOrEqual(t, total.stats, 3*files, command)
+			require.LessOrEqual(t, total.bytes, 3*treeSize(t, dir)/2, command)
+		}
+	}
 }
 
 // exitInvalid is the exit code of jlq for a log with invalid records.

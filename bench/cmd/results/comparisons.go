@@ -28,6 +28,7 @@ var roundSteps = []step{
 	{false, "Regexp$/standard", "3x"},
 	{false, "LongLines$", "5x"},
 	{false, "SmallFiles$", "3x"},
+	{false, "SmallFileQueries$", "3x"},
 	{false, "ManyGroups$", commandTime},
 	{false, "Sort$/sort-(top|all)/^(duckdb|jlq-file)$", commandTime},
 	{false, "HourOfFile$", commandTime},
@@ -182,6 +183,9 @@ var sections = []section{
 			{"Small files: `grep --recursive`", "ripgrep", "SmallFiles/grep", "jlq", "rg", perRun},
 			{"Small files: `count`", "`rg --count`", "SmallFiles/count", "jlq", "rg", perRun},
 			{"Small files: `cat --level error`", "ripgrep", "SmallFiles/level", "jlq", "rg", perRun},
+			{"Small files: `count --by level`", "DuckDB", "SmallFileQueries", "by", "duckdb", perRun},
+			{"Small files: `count --since`", "`count --by level`", "SmallFileQueries", "since", "by", perRun},
+			{"Small files: `tail`", "`grep`", "SmallFileQueries", "tail", "grep", perRun},
 		},
 	},
 	{

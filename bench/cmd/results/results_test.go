@@ -182,7 +182,7 @@ func TestStepsSelectEveryComparison(t *testing.T) {
 func TestOneSection(t *testing.T) {
 	c, err := parseFlags([]string{"-section", "Long lines and small files"})
 	require.NoError(t, err)
-	require.Equal(t, []step{{false, "LongLines$", "5x"}, {false, "SmallFiles$", "3x"}}, c.needed(slices.Concat(roundSteps, largeSteps)))
+	require.Equal(t, []step{{false, "LongLines$", "5x"}, {false, "SmallFiles$", "3x"}, {false, "SmallFileQueries$", "3x"}}, c.needed(slices.Concat(roundSteps, largeSteps)))
 
 	const small = "BenchmarkSmallFiles/grep/jlq-2 3 900 ms/run\nBenchmarkSmallFiles/grep/rg-2 3 100 ms/run\n"
 	earlier, later := page{samples: parsed(t, adapt(output))}, page{config: c, samples: parsed(t, adapt(small))}
