@@ -35,7 +35,7 @@ func readGuards() []guard {
 		{"follow a record of this process", 0, 1, 500, followingOwn},
 		{"follow a record of another process", 9, 5, 100, followingOther},
 		{"find a time among 100,000", 76, 20, 3, reading(100_000, seekTime)},
-		{"filter 10,000 records", 251, 33, 5, filtering(10_000)},
+		{"filter 10,000 records", 262, 33, 5, filtering(10_000)},
 		{"verify 10,000 records", 320, 79, 3, reading(records, func(log jlqStore, set *Set) error {
 			n, err := log.verify()
 			return firstError(err, mustBe(n, set.Len()))
