@@ -5,7 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -16,20 +19,53 @@ import (
 	"example.com/jlq/internal/storage/topicfile"
 )
 
-// group returns the name of the consumer group that keeps the records after the snapshot.
-func (p *Projection[S]) group() string {
-	if p.opts.Group != "" {
-		return p.opts.Group
+// chooseGroup names the consumer group that keeps the records after the snapshot. stored is nil if there is no intact
+// snapshot. chooseGroup warns of groups that this projection may have left behind. It does not delete them, because
+// they may belong to a service that is stopped.
+func (p *Projection[S]) chooseGroup(stored *snapshot) error {
+	paths, err := offsets.Locate(p.loc)
+	if err != nil {
+		return err
 	}
-	// The hash tells apart the snapshots of two services that have the same file name.
-	name := strings.ToLower(filepath.Base(p.file.path))
+	prefix := groupPrefix(p.file.path, paths)
+	isDefault := regexp.MustCompile("^" + regexp.QuoteMeta(prefix) + "[0-9a-f]{8}$").MatchString
+	switch {
+	case p.opts.Group != "":
+		p.group = p.opts.Group
+	case stored != nil && isDefault(stored.Group):
+		// The snapshot may have been moved or copied, as by a deploy. Nothing else would advance its group.
+		p.group = stored.Group
+	default:
+		// The hash tells apart the snapshots of two services that have the same file name.
+		p.group = prefix + position.Check([]byte(p.file.absolute))[:8]
+	}
+	file, _, err := offsets.Read(paths)
+	if err != nil || file.Groups[p.group] != nil {
+		return err
+	}
+	for _, name := range slices.Sorted(maps.Keys(file.Groups)) {
+		if isDefault(name) || stored != nil && name == stored.Group {
+			p.warn(fmt.Sprintf("this projection gets the new group %s, and group %s still holds back retention; unless another projection uses that one, run 'jlq group delete %s %[2]s'",
+				p.group, name, human.ShellPath(paths.Dir.String())))
+		}
+	}
+	return nil
+}
+
+// groupPrefix returns the name of a default group without its hash. In a topic it includes the partition's number,
+// because a default group is committed at the end of all other partitions.
+func groupPrefix(snapshot string, paths offsets.Paths) string {
+	name := strings.ToLower(filepath.Base(snapshot))
 	name = strings.Map(func(r rune) rune {
 		if offsets.CheckName(string(r)) != nil {
 			return '-'
 		}
 		return r
 	}, strings.TrimSuffix(name, filepath.Ext(name)))
-	return fmt.Sprintf("projection-%.40s-%.8s", name, position.Check([]byte(p.file.absolute)))
+	if paths.Topic != "" {
+		return fmt.Sprintf("projection-%.32s-%d-", name, paths.Partition)
+	}
+	return fmt.Sprintf("projection-%.32s-", name)
 }
 
 // hold commits the group at a position, and registers it if necessary. It writes offsets.json directly, because a reset
@@ -45,12 +81,11 @@ func (p *Projection[S]) hold(ctx context.Context, at position.Position) error {
 			return err
 		}
 	}
-	name := p.group()
 	change := func(f *offsets.File) (changed bool) {
 		for number, at := range held {
-			old, known := f.Lookup(name, paths.Key(number))
+			old, known := f.Lookup(p.group, paths.Key(number))
 			if !known || old.Next != at.Offset || old.Check != at.Check || old.Log != at.Log {
-				f.Set(name, paths.Key(number), offsets.Entry{Next: at.Offset, Check: at.Check, Log: at.Log, Gen: old.Gen})
+				f.Set(p.group, paths.Key(number), offsets.Entry{Next: at.Offset, Check: at.Check, Log: at.Log, Gen: old.Gen})
 				changed = true
 			}
 		}
@@ -76,7 +111,7 @@ func (p *Projection[S]) hold(ctx context.Context, at position.Position) error {
 		p.readOnly = true
 		return nil
 	} else if err != nil {
-		return fmt.Errorf("group %s: %w", name, err)
+		return fmt.Errorf("group %s: %w", p.group, err)
 	}
 	return nil
 }
@@ -104,22 +139,4 @@ func (p *Projection[S]) addOtherEnds(ctx context.Context, paths offsets.Paths, h
 		}
 	}
 	return nil
-}
-
-// warnOfEarlierGroup warns if the snapshot was saved with another group that still exists, as after its file was moved.
-// That group is not deleted, because the snapshot may be a copy of one that is in use.
-func (p *Projection[S]) warnOfEarlierGroup(earlier string) error {
-	if earlier == p.group() {
-		return nil
-	}
-	paths, err := offsets.Locate(p.loc)
-	if err != nil {
-		return err
-	}
-	file, _, err := offsets.Read(paths)
-	if file.Groups[earlier] != nil {
-		p.warn(fmt.Sprintf("the snapshot was saved with group %s, which still holds back retention; unless another projection uses it, run 'jlq group delete %s %[1]s'",
-			earlier, human.ShellPath(paths.Dir.String())))
-	}
-	return err
 }

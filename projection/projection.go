@@ -32,7 +32,8 @@ type Options struct {
 
 	// Group names the consumer group that keeps the records after the snapshot from retention, and shows them as its
 	// lag. Nothing else may use it in the same partition. The default is projection-NAME-HASH, from the name and the
-	// absolute path of the snapshot. Projections on several hosts that use the same path therefore need names.
+	// absolute path of a new snapshot. A snapshot keeps that group if it is moved or copied to another directory.
+	// Projections therefore need names if they run side by side from copies, or from the same path on several hosts.
 	//
 	// In a topic, a named group keeps the records of every partition, so give that name to a projection of each.
 	Group string
@@ -53,6 +54,7 @@ type Projection[S any] struct {
 	opts   Options
 	loc    store.Location
 	file   *snapshotFile
+	group  string // the consumer group that keeps the records after the snapshot
 	replay func(ctx context.Context, log *reader.Log, state *S, from *uint64, to uint64) error
 
 	// After Open, these fields belong to the goroutine of run, and then to Close.

@@ -218,18 +218,75 @@ func TestSnapshotsAtIntervals(t *testing.T) {
 	})
 }
 
-func TestDefaultGroups(t *testing.T) {
-	s := newService(t, 1)
-	s.run(1)
-	moved := filepath.Join(t.TempDir(), "total.json")
-	require.NoError(t, os.Rename(s.snapshot, moved))
-	s.snapshot = moved
-	require.Zero(t, s.run(1))
+func (s *service) groups() []string {
 	names, err := group.List(s.log, nil)
-	require.NoError(t, err)
-	require.Len(t, names, 2)
-	require.Regexp(t, `^projection-total-[0-9a-f]{8}$`, names[0])
-	require.Regexp(t, `jlq group delete .*ledger.* projection-total-`, s.warned())
+	require.NoError(s, err)
+	return names
+}
+
+// TestDeploys runs each release in a directory of its own, with a copy of the last snapshot.
+func TestDeploys(t *testing.T) {
+	s := newService(t)
+	var amounts []int
+	for release := range 4 {
+		s.opts.Version = release / 2
+		s.append(1)
+		amounts = append(amounts, 1)
+		s.run(amounts...)
+		next := t.TempDir()
+		require.NoError(t, os.CopyFS(next, os.DirFS(filepath.Dir(s.snapshot))))
+		s.snapshot = filepath.Join(next, "total.json")
+	}
+	require.Len(t, s.groups(), 1)
+	require.Regexp(t, `^projection-total-[0-9a-f]{8}$`, s.groups()[0])
+	require.GreaterOrEqual(t, s.trim(math.MaxUint64, false), uint64(3))
+	require.NotContains(t, s.warned(), "group")
+}
+
+func TestSecondGroup(t *testing.T) {
+	for name, change := range map[string]func(s *service){
+		"another directory without the snapshot": func(s *service) { s.snapshot = filepath.Join(s.TempDir(), "total.json") },
+		"a name in the options":                  func(s *service) { s.opts.Group = "second" },
+		"another file name": func(s *service) {
+			require.NoError(s, os.Rename(s.snapshot, s.snapshot+".second"))
+			s.snapshot += ".second"
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newService(t, 1)
+			s.run(1)
+			first := s.groups()[0]
+			change(s)
+			s.append(2, 3)
+			s.run(1, 2, 3)
+			require.Len(t, s.groups(), 2)
+			require.EqualValues(t, 1, s.trim(math.MaxUint64, false))
+			require.Regexp(t, `jlq group delete .*ledger.* `+first, s.warned())
+
+			s.warnings.Reset()
+			s.run(1, 2, 3)
+			require.Empty(t, s.warned())
+		})
+	}
+}
+
+// TestSamePathInTopic gives two partitions the same path for their snapshots, as two containers would.
+func TestSamePathInTopic(t *testing.T) {
+	s := serviceIn(t, nosync.FS, t.TempDir())
+	orders := s.log
+	require.NoError(t, topic.Create(orders, 2, nil))
+	s.log = filepath.Join(orders, "0")
+	s.append(1)
+	s.run(1)
+	s.append(2, 3)
+	require.NoError(t, os.Remove(s.snapshot))
+
+	other := serviceIn(t, nosync.FS, "")
+	other.log, other.snapshot = filepath.Join(orders, "1"), s.snapshot
+	other.append(7)
+	other.run(7)
+	require.Empty(t, other.warned())
+	require.EqualValues(t, 1, s.trim(math.MaxUint64, false))
 }
 
 func TestPartitionOfTopic(t *testing.T) {

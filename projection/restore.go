@@ -30,8 +30,16 @@ func (p *Projection[S]) restore(ctx context.Context) error {
 		return err
 	}
 	p.instance = identity.Instance
+	stored, err := p.file.load()
+	if p.group == "" {
+		if err := p.chooseGroup(stored); err != nil {
+			return err
+		}
+	}
 	state := new(S)
-	stored, err := p.file.load(p.opts.Version, state)
+	if err == nil {
+		err = stored.decode(p.opts.Version, state)
+	}
 	var from origin
 	if err == nil {
 		from, err = p.validate(ctx, stored)
@@ -42,9 +50,6 @@ func (p *Projection[S]) restore(ctx context.Context) error {
 		return err
 	}
 	p.state, p.origin, p.saved = state, from, stored.origin().key()
-	if err := p.warnOfEarlierGroup(stored.Group); err != nil {
-		return err
-	}
 	// The process that stored the snapshot may have been killed before it synced the directory.
 	if err := p.file.sync(); err != nil {
 		return err

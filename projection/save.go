@@ -38,7 +38,7 @@ func (p *Projection[S]) store(ctx context.Context, start uint64) error {
 	}
 	from, next := p.origin, p.origin.at.Offset
 	s := &snapshot{
-		Format: format, Version: p.opts.Version, Position: from.at.String(), Group: p.group(),
+		Format: format, Version: p.opts.Version, Position: from.at.String(), Group: p.group,
 		Skipped: from.skipped, Erasures: from.erasures, HoldsErased: from.holdsErased, State: state,
 	}
 	// If the last applied record was trimmed, its segment was sealed and synced.

@@ -31,11 +31,22 @@ type snapshot struct {
 	HoldsErased bool              `json:"holds_erased,omitempty"`
 	State       json.RawMessage   `json:"state"`
 
-	at position.Position // Position, once decode has parsed it
+	at position.Position // Position, once decodeSnapshot has parsed it
 }
 
 func (s *snapshot) origin() origin {
 	return origin{at: s.at, skipped: s.Skipped, erasures: s.Erasures, holdsErased: s.HoldsErased}
+}
+
+// decode stores the state in the zero value that state points to. The error is of type [unusable].
+func (s *snapshot) decode(version int, state any) error {
+	if s.Version != version {
+		return unusable(fmt.Sprintf("the snapshot has version %d instead of %d", s.Version, version))
+	}
+	if err := decodeState(s.State, state); err != nil {
+		return unusable(fmt.Sprintf("the snapshot does not fit the type of the state: %v", err))
+	}
+	return nil
 }
 
 const sumKey = `,"sum":"`
@@ -132,9 +143,8 @@ func sameFile(fsys vfs.FS, a, b string) bool {
 	return errFirst == nil && errSecond == nil && first.Same(second)
 }
 
-// load reads the snapshot, and decodes its state into the zero value that state points to. The error is of type
-// [unusable] if the snapshot is missing, damaged or of another version.
-func (f *snapshotFile) load(version int, state any) (*snapshot, error) {
+// load reads the snapshot. The error is of type [unusable] if it is missing or damaged.
+func (f *snapshotFile) load() (*snapshot, error) {
 	data, err := vfs.ReadFile(f.fsys, f.path, math.MaxInt)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, errNoSnapshot
@@ -144,12 +154,6 @@ func (f *snapshotFile) load(version int, state any) (*snapshot, error) {
 	s, err := decodeSnapshot(data)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", f.path, err)
-	}
-	if s.Version != version {
-		return nil, unusable(fmt.Sprintf("the snapshot has version %d instead of %d", s.Version, version))
-	}
-	if err := decodeState(s.State, state); err != nil {
-		return nil, unusable(fmt.Sprintf("the snapshot does not fit the type of the state: %v", err))
 	}
 	return s, nil
 }
