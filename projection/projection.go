@@ -97,6 +97,7 @@ type origin struct {
 // Open restores the state from the file snapshot, if that is valid for the partition at path, and returns. The later
 // records are applied in the background, and the log is then followed. The partition must exist, and may be on a
 // cluster. The snapshot is a local file outside the log, and Open creates its directory. Only its owner can read a new one.
+// If snapshot is a symbolic link, its target is used.
 //
 // A snapshot has one user at a time. For a second one, the error matches partition.ErrLocked. The error is a
 // [*TrimmedError] if records are gone that the state needs.

@@ -270,6 +270,34 @@ func TestSecondGroup(t *testing.T) {
 	}
 }
 
+// TestLinkedSnapshot gives each release a symbolic link to a shared file, which does not exist at first.
+func TestLinkedSnapshot(t *testing.T) {
+	testplan.NeedUnix(t, "it creates symbolic links")
+	s := newService(t, 1)
+	root := t.TempDir()
+	release := func(name string) {
+		dir, current := filepath.Join(root, "releases", name), filepath.Join(root, "current-"+name)
+		require.NoError(t, os.MkdirAll(dir, 0o700))
+		require.NoError(t, os.Symlink("../../shared/total.json", filepath.Join(dir, "total.json")))
+		require.NoError(t, os.Symlink(dir, current))
+		s.snapshot = filepath.Join(current, "total.json")
+	}
+	release("1")
+	p := s.open()
+	s.requireState(p, 1)
+	release("2")
+	_, err := Open(s.log, s.snapshot, add, s.options())
+	require.ErrorIs(t, err, partition.ErrLocked)
+	require.NoError(t, p.Close())
+	require.Zero(t, s.run(1))
+
+	require.NoError(t, os.Remove(filepath.Join(root, "shared", "total.json")))
+	require.NoError(t, os.Symlink("shared", filepath.Join(root, "data")))
+	s.snapshot = filepath.Join(root, "data", "total.json")
+	require.Equal(t, 1, s.run(1))
+	require.Len(t, s.groups(), 1)
+}
+
 // TestSamePathInTopic gives two partitions the same path for their snapshots, as two containers would.
 func TestSamePathInTopic(t *testing.T) {
 	s := serviceIn(t, nosync.FS, t.TempDir())

@@ -104,7 +104,7 @@ func lockSnapshot(loc, log store.Location) (*snapshotFile, error) {
 	if !loc.Can(store.Segments) {
 		return nil, loc.Error("open", fmt.Errorf("%w: a snapshot must be a local file", fs.ErrInvalid))
 	}
-	f := &snapshotFile{fsys: loc.FS(), path: loc.Path(), absolute: filepath.Clean(vfs.Absolute(loc.Path()))}
+	f := &snapshotFile{fsys: loc.FS(), path: followLinks(loc.FS(), loc.Path())}
 	if info, err := f.fsys.Stat(f.path); err == nil && !info.Mode.IsRegular() {
 		return nil, loc.Error("open", fmt.Errorf("%w; name a file for the snapshot", vfs.ErrNotRegular))
 	}
@@ -115,6 +115,7 @@ func lockSnapshot(loc, log store.Location) (*snapshotFile, error) {
 	if err := vfs.MakeDirs(f.fsys, dir, vfs.DirPerm(snapshotPerm)); err != nil {
 		return nil, err
 	}
+	f.absolute = filepath.Join(realDir(vfs.Absolute(vfs.Reach(f.fsys, dir))), filepath.Base(f.path))
 	// The snapshot itself cannot carry the lock, because each save replaces it.
 	name := f.path + filename.LockExt
 	file, err := f.fsys.Open(name, os.O_RDWR|os.O_CREATE, snapshotPerm)
@@ -135,6 +136,31 @@ func lockSnapshot(loc, log store.Location) (*snapshotFile, error) {
 		return nil, errors.Join(err, f.close())
 	}
 	return f, nil
+}
+
+// followLinks returns the file that path names, because a save would replace a symbolic link. That file need not exist.
+func followLinks(fsys vfs.FS, path string) string {
+	const maxLinks = 40 // ends a cycle, which reading the snapshot then reports
+	for range maxLinks {
+		link := vfs.Reach(fsys, path)
+		target, err := os.Readlink(link)
+		if err != nil {
+			break // It is not a link, or opening it fails too.
+		}
+		if !filepath.IsAbs(target) {
+			target = filepath.Join(realDir(filepath.Dir(link)), target)
+		}
+		path = vfs.LocalPath(target)
+	}
+	return path
+}
+
+// realDir returns dir without symbolic links, or else as it is.
+func realDir(dir string) string {
+	if target, err := filepath.EvalSymlinks(dir); err == nil {
+		return target
+	}
+	return dir
 }
 
 func sameFile(fsys vfs.FS, a, b string) bool {
