@@ -1,6 +1,7 @@
 package projection
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -11,6 +12,7 @@ import (
 	"slices"
 
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/reader"
@@ -82,8 +84,11 @@ func (p *Projection[S]) validate(ctx context.Context, stored *snapshot) (origin,
 		if first < result.Now.Start || erasures != from.erasures {
 			continue
 		}
-		// Damage in these records is no reason to give up a state that has them.
-		if recent, err := hashRecords(ctx, p.log, first, from.at.Offset); err == nil && recent != stored.Recent[first] {
+		recent, err := hashRecords(ctx, p.log, first, from.at.Offset)
+		if err != nil {
+			continue // Damage in these records is no reason to give up a state that has them.
+		}
+		if recent != stored.Recent[first] {
 			return origin{}, errOtherHistory
 		}
 		break
@@ -141,8 +146,13 @@ func (p *Projection[S]) warnOfErased() {
 // events are often equal, so a restored log that has grown again could pass that check by chance.
 const recentRecords = 256
 
-// hashRecords returns the start of the SHA-256 of the lines [from, to).
+// hashRecords returns the start of the SHA-256 of the lines [from, to). It fails if a repair has left a blank line in
+// place of one of those records.
 func hashRecords(ctx context.Context, log *reader.Log, from, to uint64) (string, error) {
+	erasures, err := private.Of(log).Erasures()
+	if err != nil {
+		return "", err
+	}
 	sum, next := sha256.New(), from
 	for lines, err := range log.View(ctx, reader.ViewOptions{}).Blocks(from, to) {
 		if err != nil {
@@ -151,8 +161,13 @@ func hashRecords(ctx context.Context, log *reader.Log, from, to uint64) (string,
 		if lines.First != next {
 			break
 		}
-		sum.Write(lines.Data)
-		next += uint64(lines.Count)
+		for line := range bytes.Lines(lines.Data) {
+			if jsonl.IsBlank(line) && !erasures.Erased(next) {
+				return "", fmt.Errorf("the record at offset %d was lost", next)
+			}
+			sum.Write(line)
+			next++
+		}
 	}
 	if next != to {
 		return "", fmt.Errorf("the record at offset %d: %w", next, fs.ErrNotExist)

@@ -299,3 +299,16 @@ func FuzzSnapshot(f *testing.F) {
 		require.ErrorIs(t, err, errDamaged)
 	})
 }
+
+// TestRepairKeepsSnapshot lets a repair give up a record that the snapshot includes. No rebuild could bring that back.
+func TestRepairKeepsSnapshot(t *testing.T) {
+	s := newService(t, 1, 2, 3, 4)
+	s.run(1, 2, 3, 4)
+	s.trim(1, false)
+	require.NoError(t, os.WriteFile(filepath.Join(s.log, "00000000000000000002.jsonl"), []byte("{\"n\"\x00\x00}\n"), 0o600))
+	_, err := partition.Repair(t.Context(), s.log, nil, partition.RepairOptions{Execute: true})
+	require.NoError(t, err)
+	s.append(5)
+	require.Equal(t, 1, s.run(1, 2, 3, 4, 5))
+	require.Zero(t, s.run(1, 2, 3, 4, 5))
+}
