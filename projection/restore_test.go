@@ -6,6 +6,8 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"sync"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/erase"
+	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/partition"
@@ -311,4 +314,62 @@ func TestRepairKeepsSnapshot(t *testing.T) {
 	s.append(5)
 	require.Equal(t, 1, s.run(1, 2, 3, 4, 5))
 	require.Zero(t, s.run(1, 2, 3, 4, 5))
+}
+
+// TestOpenDuringRecovery saves a snapshot of records that a failed writer has left without index entries. While the next
+// writer recovers them, a new reader finds the log shorter, although nothing is lost.
+func TestOpenDuringRecovery(t *testing.T) {
+	s := inMemory(t, 1)
+	mem := s.fs
+	writesIndex := func(op vfstest.Op) bool {
+		return op.Kind == vfstest.OpWrite && filepath.Ext(op.Path) == ".index" && op.Size > 1
+	}
+	armed, failed := false, false
+	w, err := partition.Open(s.log, &partition.Options{SegmentRecords: 100, FS: vfstest.NewFault(mem, func(op vfstest.Op) error {
+		failed = failed || armed && writesIndex(op)
+		if failed && op.Kind.Changes() {
+			return syscall.EIO
+		}
+		return nil
+	})})
+	require.NoError(t, err)
+	armed = true
+	_, err = w.AppendAtomic(lines(2, 3), nil)
+	require.ErrorIs(t, err, syscall.EIO)
+	require.Error(t, w.Close())
+	s.run(1, 2, 3)
+
+	reached, proceed, recovered := make(chan struct{}), make(chan struct{}), make(chan error)
+	pause := sync.OnceFunc(func() {
+		close(reached)
+		<-proceed
+	})
+	go func() {
+		w, err := partition.Open(s.log, &partition.Options{FS: vfstest.NewFault(mem, func(op vfstest.Op) error {
+			if writesIndex(op) {
+				pause()
+			}
+			return nil
+		})})
+		if err == nil {
+			err = w.Close()
+		}
+		recovered <- err
+	}()
+	<-reached
+	// The comparison with the snapshot reads the ID of the log after its end.
+	finish := sync.OnceFunc(func() {
+		close(proceed)
+		require.NoError(t, <-recovered)
+	})
+	loaded := false
+	s.fs = vfstest.NewFault(mem, func(op vfstest.Op) error {
+		loaded = loaded || op.Path == s.snapshot && op.Kind == vfstest.OpOpen
+		if loaded && filepath.Ext(op.Path) == ".id" {
+			finish()
+		}
+		return nil
+	})
+	require.Zero(t, s.run(1, 2, 3))
+	require.Empty(t, s.warned())
 }

@@ -74,6 +74,10 @@ func (l *privateLog) Resume(ctx context.Context, saved position.Position) (posit
 			behind := fmt.Errorf("%s: %w", l.loc, mismatch("a crash left the records from offset %d on without index entries", next))
 			return position.Result{}, cmp.Or(err, notice.Advise(behind, notice.Remedyf("run 'jlq repair --execute' on the log, or start its writer")))
 		}
+		// A writer that recovers such lines hides them at first, and may have indexed them since next was read.
+		if _, later, err := log.Bounds(ctx); err == nil && later >= saved.Offset {
+			return l.Resume(ctx, saved)
+		}
 	}
 	return result, nil
 }
