@@ -140,7 +140,8 @@ func (p *Projection[S]) update(ctx context.Context, pause *shortage.Pause) (err 
 		if target, err = p.target(ctx); err != nil {
 			return err
 		}
-		if err := p.restore(ctx); err != nil {
+		stored, loadErr := p.file.load()
+		if err := p.restore(ctx, stored, loadErr); err != nil {
 			return err
 		}
 	}

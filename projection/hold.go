@@ -20,12 +20,12 @@ import (
 )
 
 // chooseGroup names the consumer group that keeps the records after the snapshot. stored is nil if there is no intact
-// snapshot. chooseGroup warns of groups that this projection may have left behind. It does not delete them, because
-// they may belong to a service that is stopped.
-func (p *Projection[S]) chooseGroup(stored *snapshot) error {
+// snapshot. If that group is new, chooseGroup returns a warning for each one that this projection may have left behind.
+// It does not delete those, because they may belong to a service that is stopped.
+func (p *Projection[S]) chooseGroup(stored *snapshot) (warnings []string, err error) {
 	paths, err := offsets.Locate(p.loc)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	prefix := groupPrefix(p.file.path, paths)
 	isDefault := regexp.MustCompile("^" + regexp.QuoteMeta(prefix) + "[0-9a-f]{8}$").MatchString
@@ -41,15 +41,15 @@ func (p *Projection[S]) chooseGroup(stored *snapshot) error {
 	}
 	file, _, err := offsets.Read(paths)
 	if err != nil || file.Groups[p.group] != nil {
-		return err
+		return nil, err
 	}
 	for _, name := range slices.Sorted(maps.Keys(file.Groups)) {
 		if isDefault(name) || stored != nil && name == stored.Group {
-			p.warn(fmt.Sprintf("this projection gets the new group %s, and group %s still holds back retention; unless another projection uses that one, run 'jlq group delete %s %[2]s'",
+			warnings = append(warnings, fmt.Sprintf("this projection has the new group %s, and group %s still holds back retention; unless another projection uses that one, run 'jlq group delete %s %[2]s'",
 				p.group, name, human.ShellPath(paths.Dir.String())))
 		}
 	}
-	return nil
+	return warnings, nil
 }
 
 // groupPrefix returns the name of a default group without its hash. In a topic it includes the partition's number,

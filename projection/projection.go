@@ -143,7 +143,7 @@ func Open[S, E any](path, snapshot string, apply func(state *S, offset uint64, e
 	if err != nil {
 		return nil, errors.Join(err, p.closeLog())
 	}
-	if err := p.restore(context.Background()); err != nil {
+	if err := p.start(context.Background()); err != nil {
 		return nil, errors.Join(err, p.closeLog(), p.file.close())
 	}
 	work, abandon := context.WithCancel(context.Background())

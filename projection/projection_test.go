@@ -270,6 +270,17 @@ func TestSecondGroup(t *testing.T) {
 	}
 }
 
+func TestMisplacedSnapshot(t *testing.T) {
+	s := newService(t, 1, 2)
+	s.run(1, 2)
+	s.trim(1, false)
+	s.snapshot = filepath.Join(t.TempDir(), "total.json")
+	_, err := s.tryOpen()
+	require.ErrorAs(t, err, new(*TrimmedError))
+	require.Len(t, s.groups(), 1)
+	require.Empty(t, s.warned(), "the real snapshot still needs its group")
+}
+
 // TestLinkedSnapshot gives each release a symbolic link to a shared file, which does not exist at first.
 func TestLinkedSnapshot(t *testing.T) {
 	testplan.NeedUnix(t, "it creates symbolic links")

@@ -25,20 +25,32 @@ func (u unusable) Error() string { return string(u) }
 
 const errNoSnapshot unusable = "there is no snapshot"
 
-// restore sets the state to that of the snapshot, or else to the state before offset 0. No view may be running.
-func (p *Projection[S]) restore(ctx context.Context) error {
+// start chooses the group, and restores the first state.
+func (p *Projection[S]) start(ctx context.Context) error {
+	stored, loadErr := p.file.load()
+	warnings, err := p.chooseGroup(stored)
+	if err != nil {
+		return err
+	}
+	// If this fails, the snapshot may only be misplaced, and its group must not be deleted.
+	if err := p.restore(ctx, stored, loadErr); err != nil {
+		return err
+	}
+	for _, warning := range warnings {
+		p.warn(warning)
+	}
+	return nil
+}
+
+// restore sets the state to that of the snapshot, or else to the state before offset 0. stored and loadErr are the
+// results of [snapshotFile.load]. No view may be running.
+func (p *Projection[S]) restore(ctx context.Context, stored *snapshot, loadErr error) error {
 	identity, err := p.loc.Identify(ctx)
 	if err != nil {
 		return err
 	}
 	p.instance = identity.Instance
-	stored, err := p.file.load()
-	if p.group == "" {
-		if err := p.chooseGroup(stored); err != nil {
-			return err
-		}
-	}
-	state := new(S)
+	state, err := new(S), loadErr
 	if err == nil {
 		err = stored.decode(p.opts.Version, state)
 	}
