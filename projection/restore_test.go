@@ -248,6 +248,18 @@ func TestLogGoneForAWhile(t *testing.T) {
 	})
 }
 
+func TestOpenKeepsAnotherProgramsFile(t *testing.T) {
+	s := newService(t, 1, 2)
+	const settings = `{"port": 8080}`
+	require.NoError(t, os.MkdirAll(filepath.Dir(s.snapshot), 0o700))
+	require.NoError(t, os.WriteFile(s.snapshot, []byte(settings), 0o600))
+	_, err := s.tryOpen()
+	require.ErrorContains(t, err, "is not a snapshot")
+	kept, err := os.ReadFile(s.snapshot)
+	require.NoError(t, err)
+	require.Equal(t, settings, string(kept))
+}
+
 func TestDamageStops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newService(t, 1, 2, 3)

@@ -71,6 +71,9 @@ const errDamaged unusable = "the snapshot is damaged or was edited"
 func decodeSnapshot(data []byte) (*snapshot, error) {
 	i := bytes.LastIndex(data, []byte(sumKey))
 	intact := i >= 0 && string(bytes.TrimSpace(data[i+len(sumKey):])) == position.Check(data[:i])+`"}`
+	if !intact && isOtherJSON(data) {
+		return nil, fmt.Errorf("%w: this file is not a snapshot, and would be overwritten; name another file, or delete it", fs.ErrInvalid)
+	}
 	if !intact {
 		return nil, errDamaged
 	}
@@ -87,6 +90,15 @@ func decodeSnapshot(data []byte) (*snapshot, error) {
 		return nil, errDamaged
 	}
 	return s, nil
+}
+
+// isOtherJSON reports whether data is a JSON object of another program, such as its settings. Damage does not produce that.
+func isOtherJSON(data []byte) bool {
+	var keys map[string]json.RawMessage
+	if json.Unmarshal(data, &keys) != nil {
+		return false
+	}
+	return len(keys) > 0 && keys["position"] == nil && keys["sum"] == nil
 }
 
 // snapshotFile is the locked file of a snapshot, which need not exist.
