@@ -26,6 +26,7 @@ type Origin struct {
 	Name string
 	// Time is the time in the prefix or envelope, in UTC, or zero if there is none. A query
 	// uses it for a record that has no time of its own, unless Query.Times names a field.
+	// It also shows whether a record's own time without a zone is in UTC.
 	Time time.Time
 }
 

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"cmp"
 	"fmt"
 	"hash/crc32"
 	"math"
@@ -44,8 +43,12 @@ func newEntry(rec *query.Record, timeField string, truncate int) entry {
 		Message: strings.Clone(prefix(detected.Message, truncate)), Data: string(prefix(rec.Data, truncate)), Truncated: len(rec.Data) > truncate,
 	}
 	e.Checksum = fmt.Sprintf("%08x", crc32.ChecksumIEEE(rec.Data))
-	if jsonl.IsDefaultField(timeField) {
-		detected.Time = cmp.Or(detected.Time, rec.Origin.Time)
+	if origin := (*jsonl.Origin)(&rec.Origin); !origin.Time.IsZero() {
+		if own, raw := jsonl.FindTime(rec.Data, timeField); raw != nil {
+			detected.Time = origin.Rezone(own, raw, timeField)
+		} else if jsonl.IsDefaultField(timeField) {
+			detected.Time = origin.Time
+		}
 	}
 	if year := detected.Time.Year(); year >= 0 && year <= 9999 { // the range of RFC 3339
 		e.Time = detected.Time

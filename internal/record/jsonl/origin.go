@@ -9,7 +9,8 @@ type Origin struct {
 	Time time.Time // in UTC; zero if there is none
 }
 
-// TimeOf is like [Time], but gives the origin's time to a record that has none. o may be nil.
+// TimeOf is like [Time], but gives the origin's time to a record that has none, and applies [Origin.Rezone] to any other.
+// o may be nil.
 func (o *Origin) TimeOf(rec []byte, field string) (time.Time, bool) {
 	t, ok, _ := o.ReadTime(rec, field)
 	return t, ok
@@ -22,7 +23,33 @@ func (o *Origin) ReadTime(rec []byte, field string) (t time.Time, ok, rivaled bo
 	if o.Replaces(rec, field, t, raw != nil) {
 		return o.Time, true, false
 	}
-	return t, raw != nil, rival != nil
+	return o.Rezone(t, raw, field), raw != nil, rival != nil
+}
+
+// Rezone takes the results of [FindTime] for field. It returns t, unless raw has no zone and the origin's time shows that it
+// is in UTC, as it is in most containers. The zone of FIELD@ZONE is never replaced. o may be nil.
+func (o *Origin) Rezone(t time.Time, raw []byte, field string) time.Time {
+	if o == nil || o.Time.IsZero() || len(raw) <= len(`"2006-01-02"`) {
+		return t
+	}
+	z := defaultZone(field)
+	if z.loc == time.UTC {
+		return t
+	}
+	name, layout := CutLayout(field)
+	if _, own := cutZone(name); own != nil {
+		return t
+	}
+	wall, _ := fieldTime(nil, raw, layout, time.UTC)
+	if !lacksZone(wall, raw, field) {
+		return t
+	}
+	// The origin's time is taken after the record is written, and much later if the application buffers its output.
+	offset := wall.Sub(z.instant(wall))
+	if delay := o.Time.Sub(wall); delay > -timeTolerance && delay < offset.Abs()/2 {
+		return t.Add(offset)
+	}
+	return t
 }
 
 // Replaces reports whether the origin's time should be used for rec, instead of the results t and ok that [Time]

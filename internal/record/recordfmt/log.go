@@ -85,7 +85,7 @@ func (v *logView) look(rec *Record) bool {
 func (v *logView) findTime(rec *Record) {
 	text, s := v.walker.text, &v.walker.structure
 	v.at, v.rawTime, _ = v.keys.FindTime(text, s, v.opts.TimeField)
-	v.timed = v.rawTime != nil
+	v.at, v.timed = rec.Origin.Rezone(v.at, v.rawTime, v.opts.TimeField), v.rawTime != nil
 	if rec.Origin.Replaces(text, v.opts.TimeField, v.at, v.timed) {
 		v.at, v.rawTime, v.timed = rec.Origin.Time, nil, true
 	}

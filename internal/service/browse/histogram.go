@@ -81,7 +81,7 @@ func (h *histogram) Add(record []byte) {
 		}
 		var raw []byte
 		at, raw, _ = keys.FindTime(record, &h.structure, h.timeField)
-		timed = raw != nil
+		at, timed = h.origin.Rezone(at, raw, h.timeField), raw != nil
 	}
 	if h.origin.Replaces(record, h.timeField, at, timed) {
 		at, timed = h.origin.Time, true
