@@ -141,7 +141,11 @@ func defaultZone(field string) *DefaultZone {
 	}
 	cached, ok := namedZones.Load(name)
 	if !ok {
-		loc := loadZone(name)
+		// CET, EET, MET and WET have summer time as locations, but loadZone takes them for abbreviations, which have none.
+		loc, err := time.LoadLocation(name)
+		if err != nil {
+			loc = loadZone(name)
+		}
 		if loc == nil {
 			return defaultZone("")
 		}

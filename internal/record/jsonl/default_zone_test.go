@@ -37,6 +37,15 @@ func TestDefaultZone(t *testing.T) {
 	require.Zero(t, testing.AllocsPerRun(10, func() { Time(record, field) }))
 }
 
+func TestDefaultZoneNamedLikeAbbreviation(t *testing.T) {
+	for _, name := range []string{"CET", "EET", "MET", "WET", "EST"} {
+		zone, err := time.LoadLocation(name)
+		require.NoError(t, err)
+		got, _ := Time([]byte(`{"ts":"2026-07-01 12:00:00"}`), WithZone("", zone))
+		require.Equal(t, time.Date(2026, 7, 1, 12, 0, 0, 0, zone).UTC(), got, name)
+	}
+}
+
 func TestCachedOffsets(t *testing.T) {
 	for _, name := range []string{"America/Los_Angeles", "Australia/Lord_Howe", "Pacific/Apia", "-03:30"} {
 		z := defaultZone(WithZone("", loadZone(name)))
