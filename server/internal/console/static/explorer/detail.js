@@ -91,14 +91,16 @@ function contents(entry, on) {
  * @param {API.Log} log @param {string} id or reference @param {AbortSignal} signal
  * @param {{filter: import("./record.js").OnFilter, open: (id: string) => void, reveal: (id: string) => void,
  *   find?: import("./highlight.js").Find} & import("./record.js").OnField} on
+ * @param {string} queryZone the zone in which the list reads a time without one
  */
-export async function recordDetail(log, id, signal, on) {
+export async function recordDetail(log, id, signal, on, queryZone) {
   if (log.files && (await isReplaced(log.name, id, signal))) return gone();
-  const [entry] = (await page(log.name, { offset: withoutChecksum(id), limit: 1, on_bad: "fail" }, signal)).records;
+  const one = { offset: withoutChecksum(id), limit: 1, on_bad: "fail", zone: queryZone };
+  const [entry] = (await page(log.name, one, signal)).records;
   // A range is clamped to the log, so the server answers with a later record if this one was trimmed.
   if (!entry || !isNamed(entry, id)) return gone();
   const around = `${entry.id.replace(/\d+$/, "")}${Math.max(entry.offset - contextRecords, 0)}:${entry.offset + contextRecords + 1}`;
-  const { records } = await page(log.name, { offset: around, ...rowParams() }, signal);
+  const { records } = await page(log.name, { offset: around, zone: queryZone, ...rowParams() }, signal);
   if (!records.some((other) => isNamed(other, reference(entry)))) return gone();
   const context = h(
     "div",

@@ -195,7 +195,7 @@ export function explorer(log, signal) {
       open: (record) => go({ record }),
       reveal: (at) => jump(at, { ...noQuery, record: id }),
     };
-    if (id) load(recordBody, signal, () => recordDetail(log, id, signal, on));
+    if (id) load(recordBody, signal, () => recordDetail(log, id, signal, on, selection(view).zone));
     else fill(recordBody);
   }
 
