@@ -105,8 +105,9 @@ func (k *timeKeeper) run(ctx context.Context) {
 	}
 }
 
-// finish stores the times of the records that this writer has appended. It runs after the writer's lock is released,
-// and takes no slot, because another partition may hold that for a long time.
+// finish stores the times of the records that this writer has appended, and of a bounded part of any backlog, so that a
+// log with only short-lived writers catches up too. It runs after the writer's lock is released, and takes no slot,
+// because another partition may hold that for a long time.
 func (k *timeKeeper) finish() {
 	if k.due.Load() || k.live.Base() != k.base {
 		k.update(context.Background(), false, 2)

@@ -84,7 +84,7 @@ func TestTimesOfShortLivedWriters(t *testing.T) {
 	}
 }
 
-func TestCloseLeavesBacklogOfTimes(t *testing.T) {
+func TestTimesOfOlderSegments(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const perSegment = 22 * quartersPerBlock
 		mem := vfstest.NewMem()
@@ -92,12 +92,28 @@ func TestCloseLeavesBacklogOfTimes(t *testing.T) {
 		writeTimed(t, o, perSegment)
 		o.timesAnyFS = true
 		writeTimed(t, o, perSegment+2*quartersPerBlock)
-		require.Equal(t, []int{0, 22, 2}, []int{storedBlocks(t, mem, 0), storedBlocks(t, mem, perSegment), storedBlocks(t, mem, 2*perSegment)})
+		require.Equal(t, []int{22, 2}, []int{storedBlocks(t, mem, perSegment), storedBlocks(t, mem, 2*perSegment)})
 
+		require.NoError(t, mem.Remove(firstPair.Search()))
 		p := mustOpen(t, "p", &o)
 		elapse(2 * searchPoll)
 		require.Equal(t, 22, storedBlocks(t, mem, 0), "a writer that stays fills in older segments")
 		require.NoError(t, p.Close())
+	})
+}
+
+// Each short-lived writer that completes a block also covers a part of the backlog, in the active and in older segments.
+func TestShortLivedWritersCatchUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const perSegment = 26 * quartersPerBlock
+		mem := vfstest.NewMem()
+		o := Options{FS: mem, Sync: SyncOS, SegmentRecords: perSegment}
+		writeTimed(t, o, 2*perSegment+21*quartersPerBlock)
+		o.timesAnyFS = true
+		for _, want := range [][]int{{0, 0, 21}, {0, 19, 23}, {13, 26, 24}, {26, 26, 25}} {
+			writeTimed(t, o, quartersPerBlock)
+			require.Equal(t, want, []int{storedBlocks(t, mem, 0), storedBlocks(t, mem, perSegment), storedBlocks(t, mem, 2*perSegment)})
+		}
 	})
 }
 

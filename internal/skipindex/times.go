@@ -4,10 +4,11 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"io"
+	"math"
 	"slices"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/jsonl"
@@ -31,9 +32,9 @@ const (
 
 // TimesOptions configures [UpdateTimes].
 type TimesOptions struct {
-	// Budget, if positive, limits the update to the end of the log. It ends at the first segment whose missing blocks
-	// would bring the work above this many bytes of records, or that is complete and starts at or before the offset Fresh.
-	// The segments that lie wholly before Fresh get at most MinBudget of it.
+	// Budget, if positive, limits the update to this many bytes of records, and the next update continues from there. The
+	// segments that lie wholly before Fresh get at most MinBudget of it. Such an update does not examine every segment, so
+	// it may miss an older file that is stale or damaged.
 	Budget int64
 
 	// Fresh, if not nil, is the offset from which the records have just been written. Those are not compared with the log's
@@ -46,8 +47,6 @@ type TimesOptions struct {
 	BlockBytes int
 	FS         vfs.FS
 }
-
-var errOverBudget = errors.New("the segment lacks the times of too many records")
 
 // UpdateTimes adds blocks without words to the search index of a partition, starting with the newest segment, and
 // rebuilds those that are stale or damaged. It leaves out a small partition, tiny segments, and the short block at the end.
@@ -66,7 +65,22 @@ func UpdateTimes(ctx context.Context, log *reader.Log, opts TimesOptions) error 
 		return err
 	}
 	u.TimeField = TimeField(u.FS, log)
-	for _, r := range slices.Backward(files) {
+	names, err := u.FS.List(log.Path())
+	if err != nil {
+		return err
+	}
+	stored := make(map[uint64]bool)
+	for _, name := range names {
+		if file := filename.Classify(name); file.Kind == filename.Search {
+			stored[file.Base] = true
+		}
+	}
+	caughtUp := false // An update with a budget has passed the new records, and met a complete segment.
+	for i, r := range slices.Backward(files) {
+		// Updates work backward, so the segment at which the last one stopped follows a segment without times, or is the first.
+		if caughtUp && i > 0 && stored[r.Base] && stored[files[i-1].Base] {
+			continue
+		}
 		// Scanning a tiny segment is as fast as opening a second file.
 		least := int64(u.BlockBytes) / 16
 		if r.next == noNext {
@@ -78,19 +92,18 @@ func UpdateTimes(ctx context.Context, log *reader.Log, opts TimesOptions) error 
 		if opts.Budget > 0 && opts.Fresh != nil && r.next <= *opts.Fresh {
 			opts.Budget = min(opts.Budget, u.spent+MinBudget)
 		}
+		if u.allowance() < int64(u.BlockBytes) {
+			break
+		}
 		before := u.report.Added
 		failed := u.updateFile(&r)
 		if ctx.Err() != nil {
 			err = context.Cause(ctx)
 			break
 		}
-		if failed == errOverBudget {
-			break
-		}
 		err = cmp.Or(err, unlessMissing(failed)) // A missing segment was trimmed.
-		if complete := r.next != noNext && u.report.Added == before; opts.Budget > 0 && complete && (opts.Fresh == nil || r.Base <= *opts.Fresh) {
-			break
-		}
+		complete := r.next != noNext && u.report.Added == before
+		caughtUp = caughtUp || opts.Budget > 0 && complete && (opts.Fresh == nil || r.Base <= *opts.Fresh)
 	}
 	return cmp.Or(err, removeSegments(u.FS, log, true))
 }
@@ -105,9 +118,12 @@ func hasBytes(files []recordsFile, n int64) bool {
 	return n <= 0
 }
 
-// overBudget reports whether indexing n more bytes of records would exceed the budget of the update.
-func (u *updater) overBudget(n int64) bool {
-	return u.times != nil && u.times.Budget > 0 && u.spent+n > u.times.Budget
+// allowance returns how many more bytes of records the update may index.
+func (u *updater) allowance() int64 {
+	if u.times == nil || u.times.Budget <= 0 {
+		return math.MaxInt64
+	}
+	return u.times.Budget - u.spent
 }
 
 // isFresh reports whether the records from an offset on have just been written.

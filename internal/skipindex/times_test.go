@@ -77,8 +77,8 @@ func TestTimesAndWords(t *testing.T) {
 
 	appendRecords(t, vfs.OS, dir, timedLines(155, 165))
 	updateTimes(t, dir, TimesOptions{Budget: 15 * testBlockBytes})
-	require.NoFileExists(t, pair.Search())
-	updateTimes(t, dir, TimesOptions{})
+	require.Len(t, lookUp(t, dir, "absent").Blocks, 15)
+	updateTimes(t, dir, TimesOptions{Budget: 15 * testBlockBytes})
 	x := lookUp(t, dir, "absent")
 	require.Equal(t, strings.Repeat("t", 16), kinds(x))
 	require.Len(t, candidates(x), 16)
@@ -93,7 +93,7 @@ func TestTimesAndWords(t *testing.T) {
 	// Times follow the words, and a later update replaces only those times.
 	appendRecords(t, vfs.OS, dir, timedLines(165, 195))
 	updateTimes(t, dir, TimesOptions{Budget: 2 * testBlockBytes})
-	require.Equal(t, strings.Repeat("w", 17), kinds(lookUp(t, dir, "absent")))
+	require.Equal(t, strings.Repeat("w", 17)+"tt", kinds(lookUp(t, dir, "absent")))
 	updateTimes(t, dir, TimesOptions{})
 	require.Equal(t, strings.Repeat("w", 17)+"ttt", kinds(lookUp(t, dir, "absent")))
 	require.EqualValues(t, 30*24, check(t, dir).Behind)

@@ -176,12 +176,6 @@ func (u *updater) update(r *recordsFile, old *opened) (err error) {
 	}
 	if info, err := fsys.Lstat(path); err == nil && !info.Mode.IsRegular() {
 		return &fs.PathError{Op: "open", Path: path, Err: vfs.ErrNotRegular}
-	} else if err != nil && u.times != nil {
-		if records, err := r.store.Stat(r.Pair); err != nil {
-			return err
-		} else if u.overBudget(records.Size) {
-			return errOverBudget
-		}
 	}
 	file, err := vfs.Like(fsys, r.Records, r.Compressed()).Open(path, os.O_RDWR|os.O_CREATE, 0)
 	if err != nil {
@@ -315,8 +309,9 @@ func (u *updater) extend(r *recordsFile, s *opened) error {
 	if err != nil || to <= s.covered() {
 		return err
 	}
-	if u.overBudget(to - s.covered()) {
-		return errOverBudget
+	whole := u.WholeBlocks && r.next == noNext
+	if allowed := u.allowance(); to-s.covered() > allowed {
+		to, whole = s.covered()+allowed, true
 	}
 	u.spent += to - s.covered()
 	next, end, pending := r.Base, s.end, []Block(nil)
@@ -340,7 +335,7 @@ func (u *updater) extend(r *recordsFile, s *opened) error {
 	for range u.Workers {
 		idle <- newScratch(u.TimeField)
 	}
-	input := split(u.ctx, s.records.Rec, s.covered(), to, u.BlockBytes, u.WholeBlocks && r.next == noNext)
+	input := split(u.ctx, s.records.Rec, s.covered(), to, u.BlockBytes, whole)
 	// A cancellation ends the input. The chunks that were read are still stored, and return to their pool.
 	for result := range inorder.EachN(context.WithoutCancel(u.ctx), u.Workers, input, func(_ context.Context, c *chunk, result **chunk) {
 		*result = c
