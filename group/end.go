@@ -99,10 +99,7 @@ func (s *stream) firstNotEarlier(ctx context.Context, times reader.TimeRange, un
 		}
 	})
 	times.Until = time.Time{}
-	log, err := skipindex.WithTimes(ctx, log, times)
-	if err != nil {
-		return 0, err
-	}
+	log = skipindex.WithTimes(log)
 	first, err := log.OffsetSince(ctx, times)
 	if err != nil || first >= unread && !acked.has(first) {
 		if disorder != nil {

@@ -89,11 +89,7 @@ func (to To) resolve(ctx context.Context, log *reader.Log, committed uint64) (ui
 	case toTime:
 		times := to.times
 		times.Until = time.Time{}
-		log, err := skipindex.WithTimes(ctx, log, times)
-		if err != nil {
-			return 0, err
-		}
-		return log.OffsetSince(ctx, times)
+		return skipindex.WithTimes(log).OffsetSince(ctx, times)
 	case toOffset:
 		if to.offset < start || to.offset > next {
 			return 0, &RangeError{Offset: to.offset, Start: start, Next: next}

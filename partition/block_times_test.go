@@ -117,6 +117,39 @@ func TestShortLivedWritersCatchUp(t *testing.T) {
 	})
 }
 
+// The reader of a partition skips blocks by their stored times.
+func TestLogUsesStoredTimes(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "p")
+	p := mustOpen(t, dir, &Options{FS: vfs.OS, Sync: SyncOS})
+	appendTimed(t, p, 17*quartersPerBlock)
+	require.NoError(t, p.Close())
+
+	// Only a search that reads the first block can notice this change, which keeps the file's size and time.
+	records := segment.PairAt(dir, 0).Records
+	info, err := os.Stat(records)
+	require.NoError(t, err)
+	f, err := os.OpenFile(records, os.O_WRONLY, 0)
+	require.NoError(t, err)
+	_, err = f.WriteAt([]byte("y"), 100)
+	require.NoError(t, errors.Join(err, f.Close(), os.Chtimes(records, time.Time{}, info.ModTime())))
+
+	p, err = OpenReader(dir, &Options{FS: vfs.OS})
+	require.NoError(t, err)
+	defer func() { require.NoError(t, p.Close()) }()
+	for _, scan := range []bool{false, true} {
+		var noticed atomic.Bool
+		log := p.Log().View(t.Context(), reader.ViewOptions{OnMismatch: reader.MismatchWarn, Notify: func(*reader.Notice) { noticed.Store(true) }})
+		times := reader.TimeRange{Since: time.Unix(1767225600+41, 0), Until: time.Unix(1767225600+50, 0), Scan: scan}
+		spans, err := log.Between(t.Context(), &times)
+		require.NoError(t, err)
+		require.Equal(t, []reader.Span{{From: 41, To: 50}}, spans)
+		offset, err := log.OffsetSince(t.Context(), times)
+		require.NoError(t, err)
+		require.EqualValues(t, 41, offset)
+		require.Equal(t, scan, noticed.Load())
+	}
+}
+
 // No failure of the times reaches the writer or its logger, and a later update catches up.
 func TestTimesInBackground(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

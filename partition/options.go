@@ -10,6 +10,7 @@ import (
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/skipindex"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/reader"
@@ -248,6 +249,7 @@ func (o *Options) reader() *reader.Options {
 		MaxRecordBytes: o.MaxRecordBytes, Retain: o.Retain, Poll: o.Poll, OnMismatch: o.OnMismatch, Notify: o.Notify,
 		Skip: o.Skip, RejectNUL: o.Skip != nil, Logger: o.Logger, FS: o.FS,
 	}
+	private.Of(opts).UseZones(skipindex.LoadZones)
 	if o.asStored {
 		private.Of(opts).AsStored()
 	}

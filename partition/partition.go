@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"example.com/jlq/internal/record/codec"
-	"example.com/jlq/internal/skipindex"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
@@ -188,14 +187,9 @@ func (p *Partition) Writer() *writer.Writer {
 
 // OffsetAt returns the offset of the first record whose timestamp in field is at
 // or after t. If field is "", the timestamp is detected. The result is exact in any
-// order, as for [reader.Log.OffsetAt], but the search skips blocks by their stored times.
+// order, as for [reader.Log.OffsetAt], and the search skips blocks by their stored times.
 func (p *Partition) OffsetAt(t time.Time, field string) (uint64, error) {
-	ctx := context.Background()
-	log, err := skipindex.WithTimes(ctx, p.log, reader.TimeRange{Since: t, Field: field})
-	if err != nil {
-		return 0, err
-	}
-	return log.OffsetAt(ctx, t, field)
+	return p.log.OffsetAt(context.Background(), t, field)
 }
 
 // Bounds returns the log's offsets as a half-open range: start is the first

@@ -281,7 +281,10 @@ func (r *resolver) offset(b Bound) (uint64, error) {
 		if err := r.loadZones(times); err != nil {
 			return 0, err
 		}
-		return private.Of(r.log).WithZones(r.notes.Zones).OffsetSince(r.ctx, times)
+		loaded := func(context.Context, *reader.Log, reader.TimeRange, reader.Span) ([]timesearch.Zone, error) {
+			return r.notes.Zones, nil
+		}
+		return private.Of(r.log).WithZones(loaded).OffsetSince(r.ctx, times)
 	case AtEnd:
 		err := r.loadBounds()
 		return r.next, err

@@ -32,7 +32,6 @@ type Log struct {
 	lostEnd    func(Damage) error // decides about records that are lost at the end; nil fails the read
 	missingEnd func(error)        // is told of a missing last segment; nil fails the read
 	timeNotes  *timesearch.Notes  // collects reasons why a search by time may be inexact; nil raises notices
-	timeZones  []timesearch.Zone  // known time ranges of parts of the log, which a search need not read
 }
 
 // shared is the state that a Log shares with its views.

@@ -88,6 +88,8 @@ type Options struct {
 	// origins supplies timestamps that decoding removed from the records of a stream, because they were in a text
 	// prefix or in a wrapper such as Docker's. It may be nil.
 	origins jsonl.Origins
+	// loadZones supplies the stored times of blocks to searches by time. It may be nil.
+	loadZones zoneLoader
 }
 
 // filled returns a copy of o with its defaults; o may be nil.

@@ -23,8 +23,9 @@ import (
 //
 // A search is exact in any order of the records, because it tests them all, in parallel. An open
 // Log keeps a summary of at most 0.1% of their size, so later searches read only the new records
-// and those around their bounds. A query, a consumer group and Partition.OffsetAt also use the
-// times that are stored in the log's search index.
+// and those around their bounds. A query, a consumer group and the Log of a Partition also skip
+// blocks by the times that are stored in the log's search index, so prefer partition.OpenReader
+// to [Open] for a large log.
 //
 // If Slack or SlackTime states the order, the search is a binary search instead. It does not
 // check that statement, and may misplace records that are further out of order.
@@ -90,7 +91,10 @@ func (l *Log) OffsetSince(ctx context.Context, r TimeRange) (uint64, error) {
 		return next, l.skipEnd(l.opts.quietSkip())
 	}
 	r.Until = time.Time{}
-	s := l.searchOffsets(ctx, &r, start, next)
+	s, err := l.searchZones(ctx, &r, start, next)
+	if err != nil {
+		return 0, err
+	}
 	offset, err := s.Offset()
 	if err == nil && offset == next {
 		err = l.skipEnd(l.opts.quietSkip())
@@ -127,7 +131,10 @@ func (l *Log) Between(ctx context.Context, r *TimeRange) ([]Span, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := l.searchOffsets(ctx, r, start, next)
+	s, err := l.searchZones(ctx, r, start, next)
+	if err != nil {
+		return nil, err
+	}
 	lost := l.checkEnd() != nil
 	s.Damaged = lost
 	found, err := s.Spans()
@@ -299,12 +306,28 @@ func (l *privateLog) WithTimeNotes(notes *timesearch.Notes) *Log {
 	return l.source.view(v)
 }
 
-// WithZones returns a view of l whose searches by time rely on the given zones, the known time ranges of parts of the
-// log. A view made by WithTimeNotes ignores them, and uses Notes.Zones instead.
-func (l *privateLog) WithZones(zones []timesearch.Zone) *Log {
+// zoneLoader returns the known time ranges of parts of the offsets retained, for a search of times. It comes from a
+// higher package, because the search index is built on this one.
+type zoneLoader = func(ctx context.Context, log *Log, times TimeRange, retained Span) ([]timesearch.Zone, error)
+
+// UseZones makes the searches by time of the logs that are opened with o rely on the zones that load returns.
+func (o *privateOptions) UseZones(load zoneLoader) { o.loadZones = load }
+
+// WithZones returns a view of l whose searches by time rely on the zones that load returns. A view made by WithTimeNotes
+// ignores them, and uses Notes.Zones instead.
+func (l *privateLog) WithZones(load zoneLoader) *Log {
 	v := *(*Log)(l)
-	v.isView, v.timeZones = true, zones
+	v.isView, v.opts.loadZones = true, load
 	return l.source.view(v)
+}
+
+// searchZones is like searchOffsets, but the search skips records by their stored times, if l has any.
+func (l *Log) searchZones(ctx context.Context, r *TimeRange, start, next uint64) (s *timesearch.Search, err error) {
+	s = l.searchOffsets(ctx, r, start, next)
+	if l.timeNotes == nil && l.opts.loadZones != nil {
+		s.Notes.Zones, err = l.opts.loadZones(ctx, l, TimeRange(s.Range), Span{From: start, To: next})
+	}
+	return s, err
 }
 
 // searchOffsets prepares a search of the offsets [start, next). r may be nil.
@@ -339,7 +362,7 @@ func (t *timeLog) search(r *TimeRange, c timesearch.Config) *timesearch.Search {
 	c.Log, c.Name = t, l.displayName()
 	c.Notify, c.Surveyed = private.Of(l).Notify, &l.surveyed
 	c.Origins = l.opts.origins
-	c.Notes = cmp.Or(l.timeNotes, &timesearch.Notes{Zones: l.timeZones})
+	c.Notes = cmp.Or(l.timeNotes, &timesearch.Notes{})
 	if c.File != nil {
 		c.Notes.Zones = nil // Zones are ranges of offsets, which a search by position cannot use.
 	}

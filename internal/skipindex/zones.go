@@ -28,20 +28,17 @@ func (x *Index) Zones(retained reader.Span, recordLimit int64) (zones []timesear
 	return zones
 }
 
-// WithTimes returns a view of log whose searches for times use the stored times of its blocks, or log itself if it has
-// none. The view serves only that range of times, and should be used at once.
-func WithTimes(ctx context.Context, log *reader.Log, times reader.TimeRange) (*reader.Log, error) {
+// LoadZones returns the [Index.Zones] of log for a search of times in the offsets retained, or nil if it has none.
+func LoadZones(ctx context.Context, log *reader.Log, times reader.TimeRange, retained reader.Span) ([]timesearch.Zone, error) {
 	if times.Scan || !Exists(log) {
-		return log, nil
+		return nil, nil
 	}
 	index, err := Load(ctx, log, Lookup{Within: reader.Span{To: math.MaxUint64}, Times: times})
 	if index == nil {
-		return log, err
-	}
-	start, next, err := log.Bounds(ctx)
-	if err != nil {
 		return nil, err
 	}
-	zones := index.Zones(reader.Span{From: start, To: next}, private.Of(log).RecordLimit())
-	return private.Of(log).WithZones(zones), nil
+	return index.Zones(retained, private.Of(log).RecordLimit()), nil
 }
+
+// WithTimes returns a view of log whose searches by time use the stored times of its blocks.
+func WithTimes(log *reader.Log) *reader.Log { return private.Of(log).WithZones(LoadZones) }
