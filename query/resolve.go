@@ -132,6 +132,7 @@ func (in *input) resolveToPresentEnd() error {
 func (in *input) resolve(n need) (err error) {
 	r := in.run
 	from, to := in.bounds()
+	in.notes.Last = r.lastInTimes()
 
 	if page := in.pageBytes(); page != nil {
 		in.byteRanges = []reader.Stretch{*page}

@@ -59,6 +59,16 @@ func (r *run) appendTimed(parts []chunk, text []byte) (_ []chunk, ok bool) {
 	return parts, ok
 }
 
+// lastInTimes returns n if the query reads only the last n records in Query.Times, or else 0. A range with an end is left
+// out, because it usually lies further back.
+func (r *run) lastInTimes() uint64 {
+	onlyLast := r.Take.kind == takeLast && !r.searchesLast() && r.Context == nil && r.Step <= 1 && r.sorter == nil && !r.rereads()
+	if onlyLast && r.wholeRange() && r.Times.Until.IsZero() && !r.Follow && r.Cursor == nil && !r.Reverse {
+		return r.Take.n
+	}
+	return 0
+}
+
 // reportExpired warns if a trim has removed the whole time range, because that ends before the first retained record.
 // A range that reaches the retained records gets no warning, because its start may just mean "everything". in.spans
 // must hold all records in the range.

@@ -2,6 +2,7 @@ package query
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -89,4 +90,46 @@ func TestUnreadableTimeOutsideOffsets(t *testing.T) {
 	offsets, warnings := timeWarnings(t, s, Query{Range: Range{From: Bound{Kind: AtOffset, N: 1}}, Times: reader.TimeRange{Since: time.Unix(1, 0)}})
 	require.Equal(t, []uint64{1}, offsets)
 	require.Empty(t, warnings)
+}
+
+// The last records since a time are those of a scan, and are found without reading the start of the log if they are near its end.
+func TestLastSinceTime(t *testing.T) {
+	const n, first = 20_000, 1772438400
+	var lines strings.Builder
+	for i := range n {
+		switch {
+		case i%7 == 3:
+			fmt.Fprintf(&lines, "text %d\n", i)
+		case i%5 == 0 && i > n/2:
+			fmt.Fprintf(&lines, `{"ts":%d,"late":%d}`+"\n", first, i)
+		default:
+			fmt.Fprintf(&lines, `{"ts":%d,"pad":"%s"}`+"\n", first+i, strings.Repeat("x", 300))
+		}
+	}
+	path := writeFile(t, lines.String())
+	for _, optional := range []bool{false, true} {
+		for _, c := range []struct {
+			recent, last int
+			nearEnd      bool
+		}{{100, 10, true}, {n, 10, true}, {2000, 400, true}, {5, 10, false}, {0, 1, false}, {n, 5000, false}} {
+			run := func(scan bool) (got []string, scanned int64) {
+				q := &Query{Take: Last(uint64(c.last)), OptionalOffsets: optional, Times: reader.TimeRange{Since: time.Unix(int64(first+n-c.recent), 0), Scan: scan}}
+				q.Notify = func(e Event) {
+					if e.Kind == Scanned {
+						scanned += e.Bytes
+					}
+				}
+				_, err := open(t, path).Run(t.Context(), q, func(rec *Record) error {
+					got = append(got, string(rec.Data))
+					return nil
+				})
+				require.NoError(t, err)
+				return got, scanned
+			}
+			want, _ := run(true)
+			got, scanned := run(false)
+			require.Equal(t, want, got, "%+v", c)
+			require.Equal(t, c.nearEnd, scanned < 1<<20, "%+v: %d bytes", c, scanned)
+		}
+	}
 }

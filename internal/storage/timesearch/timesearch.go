@@ -35,6 +35,8 @@ type Notes struct {
 	// Harmless excuses lines whose time is in doubt, and so does an offset outside Wanted, unless that is zero.
 	Harmless Harmless
 	Wanted   Span
+	// Last, if nonzero, says that only the last so many records of the range are needed. [Search.Spans] may omit others.
+	Last uint64
 	// Progress, if not nil, is told now and then how many more bytes a long survey has read.
 	Progress func(bytes int64)
 
@@ -154,6 +156,7 @@ func (s *Search) Spans() (_ []Span, err error) {
 	case s.Start == s.End:
 	case s.bisects():
 		err = s.binary(s.search)
+	case s.foundNearEnd():
 	default:
 		err = s.survey(false)
 	}
