@@ -349,7 +349,7 @@ func (in *input) between() ([]reader.Span, error) {
 		if err := in.loadZones(r.Times); err != nil {
 			return nil, err
 		}
-	} else if in.notes.Zones != nil && in.log.View(in.ctx, peekOptions()).CheckEnd() == nil {
+	} else if readsTwice := !r.countsByOffsets(r.bulk); readsTwice && in.notes.Zones != nil && in.log.View(in.ctx, peekOptions()).CheckEnd() == nil {
 		mixed := int64(0)
 		for _, b := range in.index.Blocks {
 			if b.Flags&skipindex.Timed != 0 && b.From >= in.start {

@@ -12,6 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/skipindex"
+	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 )
 
@@ -132,4 +134,21 @@ func TestLastSinceTime(t *testing.T) {
 			require.Equal(t, c.nearEnd, scanned < 1<<20, "%+v: %d bytes", c, scanned)
 		}
 	}
+}
+
+// A count finds its range in parallel however many blocks have a late record, because it does not read that range again.
+func TestCountSearchesMixedBlocks(t *testing.T) {
+	pad := strings.Repeat("x", 256<<10)
+	path := writeFile(t, strings.Repeat(`{"ts":1772438400,"pad":"`+pad+"\"}\n"+`{"ts":1772438500}`+"\n", 40))
+	dir := filepath.Join(t.TempDir(), "p")
+	p := must(partition.Open(dir, nil))
+	f := must(os.Open(path))
+	_, err := p.ReadFrom(f)
+	require.NoError(t, errors.Join(err, f.Close()))
+	_, err = skipindex.Update(t.Context(), p.Log(), nil)
+	require.NoError(t, errors.Join(err, p.Close()))
+	var plan strings.Builder
+	q := &Query{Explain: true, Times: reader.TimeRange{Since: time.Unix(1772438450, 0)}, Notify: func(e Event) { fmt.Fprintln(&plan, e.Err) }}
+	require.EqualValues(t, 40, must(open(t, dir).Count(t.Context(), q)))
+	require.Contains(t, plan.String(), "40 spans")
 }

@@ -310,15 +310,22 @@ func (s *Search) readRecords(from, to uint64, out *piece) (next uint64, err erro
 			out.marks = append(out.marks, mark{key: key, side: side})
 		}
 	}
+	failures := 0 // how many blocks in a row were not uniform
 	s.takeBlock = func(keys Span, n int, lines []byte) bool {
 		if n < minBlockLines || s.Origins != nil || len(lines) > 4*ZoneBytes { // A zone holds whole blocks.
 			return false
 		}
 		earliest, latest, ok := s.uniform(lines)
 		if !ok {
-			s.takeBlock = nil // The next blocks are probably no better, and each attempt reads the times in vain.
+			// One such block may just hold a bound of the range. After two, the next are probably no better, and each attempt
+			// reads the times in vain.
+			failures++
+			if failures == 2 {
+				s.takeBlock = nil
+			}
 			return false
 		}
+		failures = 0
 		add(keys, len(lines), Dated, group{n: uint64(n)})
 		reach(keys.From, earliest)
 		z.cover(latest)
