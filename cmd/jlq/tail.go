@@ -161,7 +161,7 @@ func (c *tailCommand) reportLeftOut(ctx context.Context, s *source, q query.Quer
 		return
 	}
 	if !s.Streamed() { // A pipe cannot be read again, and a compressed file would take twice as long.
-		q.Take, q.Context, q.Explain, q.Notify = query.First(defaultRecords+1), nil, false, func(query.Event) {}
+		q.Take, q.Context, q.Explain, q.Notify = query.Last(defaultRecords+1), nil, false, func(query.Event) {}
 		// The first read has reported any error that affects the result.
 		if more, _ := s.Run(ctx, &q, func(*query.Record) error { return nil }); more.Matched <= defaultRecords {
 			return
