@@ -107,7 +107,7 @@ func TestRoutesAgreeOnPositions(t *testing.T) {
 			require.NotEqual(t, first.End, at)
 			require.Equal(t, at, decode[page](t, f.get(log+"/page?truncate=1&limit="+limit)).EndPosition, log)
 			require.Equal(t, at, decode[page](t, f.get(log+"/page?reverse=true&cursor="+first.End)).StartPosition, log)
-			require.Equal(t, f.get(log+"/page?cursor="+first.End), f.get(log+"/page?cursor="+at))
+			require.Equal(t, decode[page](t, f.get(log+"/page?cursor="+first.End)), decode[page](t, f.get(log+"/page?cursor="+at)))
 			require.Equal(t, at, f.follow(log+"/records?entries=true&offset=start&limit="+limit).finish(), log)
 			require.Contains(t, f.get(log+"/records?follow=true&positions=true&offset=start&limit="+limit), "id: "+at+"\ndata: ")
 			require.Contains(t, f.follow(log+"/records", "Last-Event-ID", at).next(), `"cursor":"`+first.End+`"`)
@@ -179,7 +179,7 @@ func TestPositionOfAMirrorInABucket(t *testing.T) {
 	local, remote := serve(t, dir), serve(t, prefix)
 	for _, log := range []string{"App.v1", "orders"} {
 		next := log + "/page?cursor=" + decode[page](t, local.get(log+"/page?limit=3")).EndPosition
-		require.Equal(t, local.get(next), remote.get(next))
+		require.Equal(t, decode[page](t, local.get(next)), decode[page](t, remote.get(next)))
 	}
 	local.post("other/records", records(0, 3))
 	remote.refuses("App.v1", decode[page](t, local.get("other/page")).EndPosition, "replaced")
