@@ -221,6 +221,9 @@ func readDamaged(t *testing.T, read, dir, intact string, web http.Handler) (r da
 	var stdout, stderr bytes.Buffer
 	switch args[0] {
 	case "GET":
+		if strings.HasPrefix(args[1], "/page?") { // A page states the present time, which would differ between reads.
+			args[1] += "&now=2030-01-01T00:00:00Z"
+		}
 		return requestDamaged(t, web, args[1])
 	case "GO":
 		if id != "" {
