@@ -121,7 +121,7 @@ func (f *Filter) collectFields() {
 		visit(e.b, negated)
 		e.numeric = e.comparesWith(func(o *operand) bool { return o.kind == kindNumber })
 		e.onLevel = suggestsLevel(formatPath(e.left.path))
-		e.readings = e.findReadings()
+		e.readings = e.findReadings(f.now.Location())
 		e.quick = e.readings == nil && e.comparesWith(func(o *operand) bool { return o.small })
 		e.plainKinds = e.findPlainKinds()
 		if e.op.orders() {

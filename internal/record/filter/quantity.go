@@ -81,26 +81,28 @@ func (c conversion) quantity(value []byte) []byte {
 type reading struct {
 	conversion
 	number []byte
+	zone   *jsonl.DefaultZone // with toTime, reads the times that have no zone
 }
 
 // findReadings returns the meanings, likeliest first, of the value that e compares a field with.
-func (e *expr) findReadings() (all []reading) {
+func (e *expr) findReadings(loc *time.Location) (all []reading) {
 	literal := &e.right
 	if e.op < opEqual || e.op > opGreaterEqual || !e.left.isPath || e.left.convert != asIs || literal.isTime {
 		return nil
 	}
-	t, isTime := jsonl.ValueTime(literal.raw)
+	_, isTime := jsonl.ValueTime(literal.raw)
 	switch {
 	case literal.isPath,
 		isTime && literal.kind == kindString && Number(literal.raw) == nil && (e.op.orders() || strings.Contains(literal.text, ":")),
 		isTime && UnixUnit(literal.raw) != 0 && NamesTime(formatPath(e.left.path)):
-		literal.time = t
-		return []reading{{conversion: toTime}}
+		zone := jsonl.NewDefaultZone(loc)
+		literal.time, _ = zone.ValueTime(literal.raw)
+		return []reading{{conversion: toTime, zone: zone}}
 	case !e.op.orders() || literal.kind != kindString:
 		return nil
 	}
 	if _, err := jsonl.ParseLevel(literal.text); err == nil {
-		return []reading{{toNamedLevel, toNamedLevel.apply(literal.raw)}}
+		return []reading{{conversion: toNamedLevel, number: toNamedLevel.apply(literal.raw)}}
 	}
 	likely := []conversion{toNumber, toDuration, toSize, toVersion}
 	if versionKey().MatchString(formatPath(e.left.path)) { // "1.10" is also a number
@@ -108,7 +110,7 @@ func (e *expr) findReadings() (all []reading) {
 	}
 	for _, c := range likely {
 		if number := c.apply(literal.raw); number != nil && (c != toVersion || SuggestsVersion(literal.raw)) {
-			all = append(all, reading{c, number})
+			all = append(all, reading{conversion: c, number: number})
 		}
 	}
 	return all
@@ -132,7 +134,7 @@ func (e *expr) meantOrder(value, right []byte) (conversion, int) {
 	}
 	for _, r := range e.readings {
 		if r.conversion == toTime {
-			if t, ok := jsonl.ValueTime(value); ok {
+			if t, ok := r.zone.ValueTime(value); ok {
 				return toTime, t.Compare(e.right.time)
 			}
 		} else if kindOf(value) == kindString {
@@ -158,8 +160,9 @@ func (e *expr) meantOrderOfFields(a, b []byte) (conversion, int) {
 			return toNumber, CompareNumbers(x, y)
 		}
 	}
-	if x, ok := jsonl.ValueTime(a); ok {
-		if y, ok := jsonl.ValueTime(b); ok {
+	zone := e.readings[0].zone
+	if x, ok := zone.ValueTime(a); ok {
+		if y, ok := zone.ValueTime(b); ok {
 			return toTime, x.Compare(y)
 		}
 	}

@@ -35,3 +35,20 @@ func TestStrictDoesNotAssumeZone(t *testing.T) {
 		}
 	}
 }
+
+func TestTextOrderOfTimesIsJudgedInTheZone(t *testing.T) {
+	record := []byte(`{"ts":"2026-03-02T09:30:00","due":"2026-03-02T04:10:00Z"}` + "\n")
+	for _, expr := range []string{`.ts > "2026-03-02T04:10:00Z"`, `.ts > .due`} {
+		for zone, misread := range map[*time.Location]bool{time.UTC: false, time.FixedZone("", 5*3600+1800): true} {
+			f, err := CompileAt(expr, time.Now().In(zone))
+			require.NoError(t, err)
+			strict, err := f.Strict(nil)
+			require.NoError(t, err)
+			strict.Scan(record, true, func(_, _ int, rejected error) bool {
+				err = rejected
+				return true
+			})
+			require.Equal(t, misread, err != nil, "%s in %s: %v", expr, zone, err)
+		}
+	}
+}
