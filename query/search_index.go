@@ -262,10 +262,8 @@ func (in *input) parts(s reader.Span) (parts []part) {
 	return parts
 }
 
-// mustRead reports whether b may have a damaged or oversized record. Skipping such a block would hide
-// its error.
 func (r *resolver) mustRead(b skipindex.Block) bool {
-	return b.Flags&skipindex.Opaque != 0 || b.Longest > private.Of(r.log).RecordLimit()
+	return b.MustRead(private.Of(r.log).RecordLimit())
 }
 
 // sampleFields runs the filter on the first records that will be skipped, only so that the filter can warn of fields

@@ -82,7 +82,9 @@ func TestLostEnd(t *testing.T) {
 
 				require.Len(t, collect(t, log.Range(0, 60)), 60)
 				require.Len(t, collect(t, log.Backward(60)), 60)
-				spans, err := log.Between(ctx, &TimeRange{Since: at(10), Until: at(20)})
+				_, err := log.Between(ctx, &TimeRange{Since: at(10), Until: at(20)})
+				require.ErrorIs(t, err, segment.ErrIndexMismatch, "a lost record may have been late")
+				spans, err := log.Between(ctx, &TimeRange{Since: at(10), Until: at(20), Slack: 1})
 				require.NoError(t, err)
 				require.Equal(t, []Span{{10, 20}}, spans)
 			}

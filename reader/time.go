@@ -125,7 +125,7 @@ func (l *Log) reportDoubt(s *timesearch.Search) {
 //
 // The errors are those of [Log.OffsetAt]. Between also fails if the result would have more than 4,194,304 spans. It
 // raises a [Notice] of unreadable records that it omits, and of times that are unreadable or doubtful. It checks for
-// records lost from the end of the log, as [Log.CheckEnd] does, unless the result is one span that a later record ends.
+// records lost from the end of the log, as [Log.CheckEnd] does, unless r has a slack and a later record ends the only span.
 func (l *Log) Between(ctx context.Context, r *TimeRange) ([]Span, error) {
 	start, next, err := l.Bounds(ctx)
 	if err != nil {
@@ -498,11 +498,6 @@ func (t *timeLog) LineEnd(from, to uint64) (uint64, error) {
 
 func (t *timeLog) Back(position, n uint64) (uint64, error) {
 	at, err := t.files.search(t.file).LineStart(int64(position), 0, n)
-	return uint64(at), err
-}
-
-func (t *timeLog) Forward(from, to, n uint64) (uint64, error) {
-	at, err := t.files.search(t.file).CountForward(t.ctx, int64(from), int64(to), n)
 	return uint64(at), err
 }
 

@@ -42,7 +42,7 @@ func (s *Summary) addLine(times *jsonl.TimeReader, line []byte, first bool) {
 	if first {
 		s.Flags |= Dated | zoneFlags
 	}
-	if kind := timesearch.KindOf(line, times.Field(), t, ok, rivaled); kind != timesearch.Dated && kind <= timesearch.Unused {
+	if kind := timesearch.KindOf(line, times.Field(), t, ok, rivaled); kind.Doubtful() {
 		s.Flags = s.Flags&^Dated | Doubtful
 	} else if kind != timesearch.Dated {
 		s.Flags &^= Dated

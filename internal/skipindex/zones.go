@@ -10,14 +10,13 @@ import (
 )
 
 // Zones returns the times of the blocks that lie wholly within retained, in the form that a search by time takes. It
-// leaves out a block that may have a damaged record, or one of more than recordLimit bytes, because skipping that would
-// hide its error. It returns nil if the index has the times of another field.
+// leaves out those for which [Block.MustRead] is true. It returns nil if the index has the times of another field.
 func (x *Index) Zones(retained reader.Span, recordLimit int64) (zones []timesearch.Zone) {
 	if x.OtherTimeField {
 		return nil
 	}
 	for _, b := range x.Blocks {
-		if b.From < retained.From || b.To > retained.To || b.Flags&Opaque != 0 || b.Longest > recordLimit {
+		if b.From < retained.From || b.To > retained.To || b.MustRead(recordLimit) {
 			continue
 		}
 		zones = append(zones, timesearch.Zone{
@@ -26,6 +25,12 @@ func (x *Index) Zones(retained reader.Span, recordLimit int64) (zones []timesear
 		})
 	}
 	return zones
+}
+
+// MustRead reports whether b may have a damaged record, or one of more than recordLimit bytes. Skipping such a block
+// would hide its error.
+func (b *Block) MustRead(recordLimit int64) bool {
+	return b.Flags&Opaque != 0 || b.Longest > recordLimit
 }
 
 // LoadZones returns the [Index.Zones] of log for a search of times in the offsets retained, or nil if it has none.

@@ -104,14 +104,6 @@ func (s *Search) back(key, n uint64) (uint64, error) {
 	return s.File.Back(key, n+1)
 }
 
-// forward returns the offset or byte position that is n records after key, or the end of the log. n is at least 1.
-func (s *Search) forward(key, n uint64) (uint64, error) {
-	if s.File == nil {
-		return s.reach(key, n), nil
-	}
-	return s.File.Forward(key, s.End, n)
-}
-
 // reach returns the offset up to which to read in order to see n records from key. In a search by byte position their
 // length is unknown, so it returns the end of the log.
 func (s *Search) reach(key, n uint64) uint64 {
@@ -269,12 +261,12 @@ func (s *Search) add(span Span) {
 	}
 }
 
-// EndsBeforeLog reports whether the last readable record is later than the time range, which is in one piece. If so,
-// the caller may assume that any records missing from the end of the log are outside the range too.
+// EndsBeforeLog reports whether the caller has stated that the log is in order, and its last readable record is later than
+// the time range, which is in one piece. If so, any records missing from the end of the log are outside the range too.
 func (s *Search) EndsBeforeLog() bool {
-	if s.Until.IsZero() || s.Start == s.End {
+	if !s.bisects() || s.Until.IsZero() || s.Start == s.End {
 		return false
 	}
 	p, err := s.first(s.End-1, s.End, 1, &s.Until)
-	return err == nil && p.timed && !s.Scan && len(s.found) <= 1
+	return err == nil && p.timed && len(s.found) <= 1
 }

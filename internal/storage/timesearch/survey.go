@@ -297,7 +297,7 @@ func (s *Search) readRecords(from, to uint64, out *piece) (next uint64, err erro
 		size += bytes
 		out.bytes += int64(bytes)
 		z.Dated = z.Dated && kind == Dated
-		z.Read = z.Read || kind.doubtful()
+		z.Read = z.Read || kind.Doubtful()
 		if kind != blank {
 			z.lines += g.n
 		}

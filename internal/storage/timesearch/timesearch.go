@@ -91,8 +91,6 @@ type File interface {
 	LineEnd(from, to uint64) (uint64, error)
 	// Back returns the position after the n-th newline before position, or 0.
 	Back(position, n uint64) (uint64, error)
-	// Forward returns the position after the n-th newline in [from, to), or to. n is at least 1.
-	Forward(from, to, n uint64) (uint64, error)
 	Close()
 }
 

@@ -29,8 +29,8 @@ const (
 	blank
 )
 
-// doubtful reports whether a line of this kind states a time that cannot be relied on.
-func (k Kind) doubtful() bool { return k > Dated && k <= Unused }
+// Doubtful reports whether a line of this kind states a time that cannot be relied on.
+func (k Kind) Doubtful() bool { return k > Dated && k <= Unused }
 
 // KindOf classifies a line, given the results of [jsonl.Origin.ReadTime] for it.
 func KindOf(line []byte, field string, t time.Time, timed, rivaled bool) Kind {
@@ -114,14 +114,14 @@ func (g *group) add(more group) {
 type Harmless func(kind Kind, line []byte) bool
 
 func (h Harmless) holds(kind Kind, line []byte) bool {
-	return h != nil && kind.doubtful() && h(kind, line)
+	return h != nil && kind.Doubtful() && h(kind, line)
 }
 
 // judge returns the kind of a record for this search, and its contribution to a [Tally].
 func (s *Search) judge(p probe) (Kind, group) {
 	kind := KindOf(p.data, s.Field, p.time, p.timed, p.rivaled).Within(p.data, s.Field, p.time, s.Since, s.Until)
 	g := group{n: 1, key: p.From}
-	if kind.doubtful() {
+	if kind.Doubtful() {
 		wanted := s.Notes.Wanted
 		unwanted := s.File == nil && wanted != Span{} && (p.From < wanted.From || p.From >= wanted.To)
 		if unwanted || s.Notes.Harmless.holds(kind, p.data) {
@@ -151,7 +151,7 @@ func (t *Tally) Add(kind Kind, line []byte) {
 	g := group{n: 1}
 	if t.Harmless.holds(kind, line) {
 		g.harmless = 1
-	} else if kind.doubtful() && !t.kinds[kind].matters() {
+	} else if kind.Doubtful() && !t.kinds[kind].matters() {
 		g.line = bytes.Clone(line)
 	}
 	t.add(kind, g)

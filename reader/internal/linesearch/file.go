@@ -123,20 +123,6 @@ func (f File) LineEnd(ctx context.Context, pos, end int64) (int64, error) {
 	return found, err
 }
 
-// CountForward returns the position after the n-th newline in [pos, end), or end if there are fewer.
-func (f File) CountForward(ctx context.Context, pos, end int64, n uint64) (int64, error) {
-	found := end
-	err := f.Scan(ctx, pos, end, func(at int64, p []byte) bool {
-		if lines := uint64(bytes.Count(p, newline)); lines < n {
-			n -= lines
-			return true
-		}
-		found = at + int64(NthNewline(p, n)) + 1
-		return false
-	})
-	return found, err
-}
-
 // LineStart returns the position after the n-th newline before position end, or floor if the bytes
 // [floor, end) have fewer newlines.
 func (f File) LineStart(end, floor int64, n uint64) (int64, error) {
