@@ -31,7 +31,7 @@ var roundSteps = []step{
 	{false, "SmallFileQueries$", "3x"},
 	{false, "ManyGroups$", commandTime},
 	{false, "Sort$/sort-(top|all)/^(duckdb|jlq-file)$", commandTime},
-	{false, "HourOfFile$", commandTime},
+	{false, "TimeSearch$", "9x"},
 	{false, "Latest$/count-trace/^(duckdb|jlq-file)$", commandTime},
 	{false, "JQ$/standard/./^(tsv|delete)$", "1x"},
 	{false, "Start$/^(empty|jlq)$", "50x"},
@@ -158,7 +158,6 @@ var sections = []section{
 			{"`count --by`", "DuckDB", "Query/*/count", "jlq", "duckdb", perRun},
 			{"`count --by --every --stats`", "DuckDB", "Query/*/stats", "jlq", "duckdb", perRun},
 			{"`count --by`, a million groups", "DuckDB", "ManyGroups/groups", "jlq", "duckdb", perRun},
-			{"`count --since --until`, one hour of a plain file", "DuckDB", "HourOfFile/hour", "jlq-file", "duckdb", perRun},
 			{"`count --latest`, unique values", "DuckDB", "Latest/latest-count-trace", "jlq-file", "duckdb", perRun},
 			{"`--sort`, the first 10", "DuckDB", "Sort/sort-top", "jlq-file", "duckdb", perRun},
 			{"`--sort`, all records", "DuckDB", "Sort/sort-all", "jlq-file", "duckdb", perRun},
@@ -169,6 +168,14 @@ var sections = []section{
 			{"`grep`, worst of 12 regexps", "ripgrep", "Regexp/standard/worst", "jlq", "rg", perRun},
 			{"`grep -Ff`, 300 IDs", "ripgrep", "Query/*/ids300", "jlq", "rg", perRun},
 			{"Start-up", "empty Go program", "Start", "jlq", "empty", perRun},
+		},
+	},
+	{
+		title: "Searches by time",
+		note:  "`count --since --until` finds one hour in a million records, of which 300 are ten hours late. Every result is exact.",
+		comparisons: []comparison{
+			{"A partition", "DuckDB on Parquet", "TimeSearch/partition", "jlq", "duckdb", perRun},
+			{"A plain file", "DuckDB on JSON", "TimeSearch/file", "jlq", "duckdb", perRun},
 		},
 	},
 	{
