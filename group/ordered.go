@@ -39,8 +39,7 @@ type StuckError struct {
 	trimmed *LostError // the gap, if a trim has caused it
 }
 
-// Error implements error. The message includes a command that skips the record, if there is one. That command moves the
-// group, so it does not help a program that resets its group at each start.
+// Error implements error. The message includes a command that skips the record, if there is one.
 func (e *StuckError) Error() string {
 	problem, advice := private.Of(e).Parts()
 	return problem + "; " + advice

@@ -249,7 +249,6 @@ EXPR tests fields, and joins the tests with && || ! and parentheses:
 		}},
 		"jlq seek": {"It prints the record's offset. TIME is like -3h or 2026-01-02T09:00:00Z.\nTo move a consumer group, use 'jlq group reset'.", []commonFlag{
 			timeField, zone,
-			{"scan", "read every record, which is exact in any order"},
 			{"check", "report the records that are out of time order"},
 			{"verbose", "also show the parsed TIME and the record's time"},
 		}},
