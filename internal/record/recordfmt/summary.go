@@ -179,11 +179,11 @@ func (s *Summarizer) appendRows(dst []byte, place string, room, width int) []byt
 		// A value near only one of the texts, such as its speaker, would seem to describe the other too.
 		words = s.wordsOf(0, true)
 	}
-	end := s.sizeMark()
-	if longer := end + " " + place; place != "" && cells.Width(longer) <= room {
-		end = longer
+	end, full := s.headingEnds(place, room)
+	dst, used := s.appendValues(dst, words, room-cells.Width(end))
+	if used+cells.Width(full) <= room {
+		end = full
 	}
-	dst, _ = s.appendValues(dst, words, room-cells.Width(end))
 	dst = s.palette.paint(dst, metaText, end)
 
 	width -= len(rowIndent)
@@ -194,6 +194,20 @@ func (s *Summarizer) appendRows(dst []byte, place string, room, width int) []byt
 		dst, _ = s.appendLabeled(append(dst, "\n"+rowIndent...), i, apart, width)
 	}
 	return dst
+}
+
+// headingEnds returns two ends for a heading of room columns: the one for which the values must leave room, and the one
+// with both the size and place. The size of a short record says less than a value such as its error, so it gives way.
+func (s *Summarizer) headingEnds(place string, room int) (least, full string) {
+	size := s.sizeMark()
+	if place == "" || cells.Width(place) > room {
+		return size, size
+	}
+	full = size + " " + place
+	if len(s.outline.text) <= longRecord || cells.Width(full) > room {
+		return place, full
+	}
+	return full, full
 }
 
 // fitsWhole reports whether the only excerpt is the stored line, and has at most width columns. Nothing is then left out.

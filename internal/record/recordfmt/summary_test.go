@@ -244,11 +244,12 @@ func TestLocateSummaries(t *testing.T) {
 		opts Options
 		rec  Record
 	}{
-		`B\] offset 7\n`:   {Options{Width: 80}, Record{Offset: 7}},
-		`B\] chat-2@7\n`:   {Options{Width: 80}, Record{Topic: "chat", Partition: 2, Offset: 7}},
+		`B\] offset 7\n`:   {Options{Width: 100}, Record{Offset: 7}},
+		`B\] chat-2@7\n`:   {Options{Width: 100}, Record{Topic: "chat", Partition: 2, Offset: 7}},
 		`shell .* B\]\n`:   {Options{Width: 80}, Record{Offset: UnknownOffset}},
 		`^7\t.* B\]\n`:     {Options{Width: 80, Prefix: OffsetPrefix}, Record{Offset: 7}},
-		`Z \[… 237 B\]\n`:  {Options{Width: 40}, Record{Offset: 7000}},
+		`Z offset 7000\n`:  {Options{Width: 40}, Record{Offset: 7000}},
+		`Z \[… 237 B\]\n`:  {Options{Width: 40}, Record{Topic: "a-topic-with-a-long-name", Offset: 7}},
 		`files .* B\]\n\z`: {Options{}, Record{Offset: 7}},
 	} {
 		c.opts.Format, c.rec.Data = "brief", []byte(toolCall)
@@ -259,6 +260,23 @@ func TestLocateSummaries(t *testing.T) {
 		require.NoError(t, err)
 		require.Regexp(t, want, string(out))
 	}
+}
+
+// TestOffsetDisplacesNoValue checks that the offset takes the place of a short record's size, and not of its error.
+func TestOffsetDisplacesNoValue(t *testing.T) {
+	heading := func(width, stackBytes int) string {
+		l, err := New(Options{Format: "brief", Width: width})
+		require.NoError(t, err)
+		l.LocateSummaries()
+		record := `{"level":"error","logger":"app","caller":"shop/main.go:17","msg":"no reply","error":"EOF","stack":"` + strings.Repeat("x", stackBytes) + `"}`
+		out, err := l.Append(nil, &Record{Data: []byte(record), Offset: 3})
+		require.NoError(t, err)
+		line, _, _ := strings.Cut(string(out), "\n")
+		return line
+	}
+	require.Equal(t, "ERROR logger=app caller=shop/main.go:17 error=EOF [… 301 B] offset 3", heading(80, 200))
+	require.Equal(t, "ERROR logger=app caller=shop/main.go:17 error=EOF offset 3", heading(60, 200))
+	require.Equal(t, "ERROR logger=app caller=shop/main.go:17 [… 2.1 kB] offset 3", heading(60, 2000))
 }
 
 // TestSummaryMemory checks that no shape of record makes a summary hold memory for each of its values.
