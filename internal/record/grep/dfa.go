@@ -2,9 +2,7 @@ package grep
 
 import (
 	"bytes"
-	"encoding/binary"
 	"regexp/syntax"
-	"slices"
 	"unicode/utf8"
 
 	"example.com/jlq/internal/record/rare"
@@ -17,14 +15,9 @@ import (
 // settles this. A newline leads back to the start state, so one search covers
 // many lines.
 type dfa struct {
-	m      *nfa
-	next   []int32          // the rows of transitions; each entry is the index of a row, or a special value of 0 or less
-	states []state          // the state of each row
-	known  map[string]int32 // the row of each state, by the state's encoding
-	first  int32            // row of the state at the start of a line
-	within [2]int32         // rows of the states within a line while no match is under way; the second follows a word character
-	bytes  int              // memory used by the states
-	stateBuilder
+	stateTable
+	first  int32    // row of the state at the start of a line
+	within [2]int32 // rows of the states within a line while no match is under way; the second follows a word character
 
 	read     int  // the bytes searched since the states were last discarded
 	disabled bool // the states filled their memory too quickly, so the caller must search another way
@@ -48,17 +41,15 @@ const (
 )
 
 func newDFA(m *nfa) *dfa {
-	n := len(m.prog.Inst)
-	t := &dfa{m: m, stateBuilder: stateBuilder{of: m, now: newSparseSet(n), then: newSparseSet(n)}}
+	t := &dfa{stateTable: newStateTable(m)}
 	t.reset()
 	return t
 }
 
 // reset discards all states except those in which a search can start.
 func (t *dfa) reset() {
-	t.next = append(t.next[:0], make([]int32, 1<<t.m.shift)...) // row 0 is reserved for unknown
-	t.states = append(t.states[:0], state{})
-	t.known, t.bytes, t.read = map[string]int32{}, 0, 0
+	t.clear()
+	t.read = 0
 	t.first = t.row(t.begin(true, false))
 	t.within[0] = t.row(t.begin(false, false))
 	t.within[1] = t.row(t.begin(false, true))
@@ -70,32 +61,6 @@ func (t *dfa) startAt(block []byte, at int) int32 {
 		return t.first
 	}
 	return t.within[bit(syntax.IsWordChar(rune(block[at-1])))]
-}
-
-// row returns the row of the state s, and adds one if s is new. It returns full if there is no room for that. If mark
-// is not unknown, there is no state, and row returns mark.
-func (t *dfa) row(s state, mark int32) int32 {
-	if mark != unknown {
-		return mark
-	}
-	t.key = append(t.key[:0], bit(s.first)|bit(s.isWord)<<1)
-	for _, pc := range s.insts {
-		t.key = binary.LittleEndian.AppendUint32(t.key, pc)
-	}
-	if row, ok := t.known[string(t.key)]; ok {
-		return row
-	}
-	t.bytes += 4<<t.m.shift + 8*len(s.insts) + 64
-	const fixedRows = 4 // row 0 and the three states in which a search can start
-	if t.bytes > maxDFABytes && len(t.states) > fixedRows {
-		return full
-	}
-	s.insts = slices.Clone(s.insts)
-	row := int32(len(t.next))
-	t.known[string(t.key)] = row
-	t.states = append(t.states, s)
-	t.next = append(t.next, make([]int32, 1<<t.m.shift)...)
-	return row
 }
 
 // find searches for a match from position at, which must start a line, or a character in the last line of block.

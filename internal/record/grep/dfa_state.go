@@ -5,13 +5,18 @@ import (
 	"slices"
 )
 
-// state is a DFA state: a sorted set of NFA instructions that consume a character
-// or make an empty-width assertion.
+// state is a state of an automaton. In a dfa, insts is a sorted set of NFA instructions that consume a character or make
+// an empty-width assertion. In a locator, it has the next instruction of each match that is under way, the preferred one
+// first, and the state always waits.
 type state struct {
 	insts  []uint32
 	waits  bool // one of the assertions depends on the next character
 	first  bool // the state is at the start of a line; set only if waits is true
 	isWord bool // the previous character is a word character; set only if waits is true
+
+	// Only a locator sets these.
+	restarts   bool // a match may also begin at the next character
+	afterMatch bool // a match ended before the previous character
 }
 
 // stateBuilder computes DFA states by subset construction.
@@ -82,8 +87,8 @@ func (k *stateBuilder) between(s state, class uint8) (is syntax.EmptyOp) {
 	return is | syntax.EmptyNoWordBoundary
 }
 
-// closure adds to set the epsilon closure of pc under the assertions in is. It
-// reports whether the closure contains a match.
+// closure adds to set the epsilon closure of pc under the assertions in is, in the order in which the expression prefers
+// its instructions. It stops at a match, and reports whether it found one.
 func (k *stateBuilder) closure(set *sparseSet, pc uint32, is syntax.EmptyOp) bool {
 	k.stack = append(k.stack[:0], pc)
 	for len(k.stack) > 0 {
@@ -96,7 +101,7 @@ func (k *stateBuilder) closure(set *sparseSet, pc uint32, is syntax.EmptyOp) boo
 		case syntax.InstMatch:
 			return true
 		case syntax.InstAlt, syntax.InstAltMatch:
-			k.stack = append(k.stack, inst.Out, inst.Arg)
+			k.stack = append(k.stack, inst.Arg, inst.Out)
 		case syntax.InstCapture, syntax.InstNop:
 			k.stack = append(k.stack, inst.Out)
 		case syntax.InstEmptyWidth:

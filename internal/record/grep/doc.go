@@ -45,5 +45,7 @@
 // A search skips the prefilter if a sample of the data shows that it would be
 // slower. It switches to package regexp if the DFA's state cache fills too often.
 //
+// [Matcher.Find] needs the bounds of each match, which the DFA does not know. A second automaton finds them.
+//
 // A Matcher is immutable and safe for concurrent use.
 package grep

@@ -37,10 +37,24 @@ func (m *Matcher) find(line []byte, each func(start, end int) bool) {
 	case m.word:
 		m.findWords(line, each)
 	default:
-		for _, at := range m.re.FindAllIndex(line, -1) {
-			if at[0] < at[1] && !each(at[0], at[1]) {
-				return
-			}
+		m.findRegexp(line, each)
+	}
+}
+
+// findRegexp is Find for a regular expression. Package regexp finds the matches that the locator leaves.
+func (m *Matcher) findRegexp(line []byte, each func(start, end int) bool) {
+	s := m.acquire()
+	defer m.release(s)
+	from := 0
+	if l := s.locatorFor(line); l != nil {
+		from = l.findAll(line, each)
+	}
+	if from >= len(line) {
+		return
+	}
+	for _, at := range m.re.FindAllIndex(line, -1) {
+		if from <= at[0] && at[0] < at[1] && !each(at[0], at[1]) {
+			return
 		}
 	}
 }
@@ -74,10 +88,26 @@ func (m *Matcher) findLiterals(line []byte, each func(start, end int) bool) {
 
 // findWords is Find for whole words. The expression consumes the characters
 // around a word, so each search resumes at the last character of the previous
-// match.
+// match. The locator skips to the next match, and package regexp finds the word in it.
 func (m *Matcher) findWords(line []byte, each func(start, end int) bool) {
-	from := 0
-	for at := m.re.FindSubmatchIndex(line); at != nil; at = m.rest.FindSubmatchIndex(line[from:]) {
+	s := m.acquire()
+	defer m.release(s)
+	l := s.locatorFor(line)
+	for from, re := 0, m.re; ; re = m.rest {
+		if l != nil {
+			switch start, end, ok := l.find(line, from); {
+			case !ok:
+				l = nil
+			case end < 0:
+				return
+			case start > from:
+				from, re = start, m.rest
+			}
+		}
+		at := re.FindSubmatchIndex(line[from:])
+		if at == nil {
+			return
+		}
 		start, end := from+at[2], from+at[3]
 		from = end
 		if start == end {

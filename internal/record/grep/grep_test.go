@@ -24,10 +24,15 @@ func compile(t testing.TB, opts Options, patterns ...string) checked {
 	m, err := Compile(patterns, &opts)
 	require.NoError(t, err, "%q", patterns)
 	if m.set == nil {
-		return checked{m, m}
+		oracle := *m
+		oracle.nfa = nil
+		oracle.idle = oracle.newPool()
+		return checked{m, &oracle}
 	}
 	oracle := &Matcher{opts: m.opts, word: m.word}
 	require.NoError(t, oracle.compileRegexp(strings.Split(strings.Join(patterns, "\n"), "\n"), m.set.folder != nil, &opts, new(alphabet)))
+	oracle.nfa = nil
+	oracle.idle = oracle.newPool()
 	return checked{m, oracle}
 }
 
@@ -213,9 +218,7 @@ func requireAgree(t testing.TB, m checked, block []byte) {
 		line = bytes.TrimSuffix(line, newline)
 		match := m.oracle.re.Match(line)
 		require.Equal(t, match, m.Matches(line), "%q %q", m.oracle.re, line)
-		if m.set != nil {
-			require.Equal(t, spans(m.oracle, line), spans(m.Matcher, line), "%q %q", m.oracle.re, line)
-		}
+		require.Equal(t, spans(m.oracle, line), spans(m.Matcher, line), "%q %q", m.oracle.re, line)
 		if match != m.opts.Invert {
 			want = append(want, string(line))
 		}

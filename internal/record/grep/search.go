@@ -13,6 +13,7 @@ import (
 type search struct {
 	m         *Matcher
 	dfa       *dfa      // nil if the patterns are all literals or are too large for a DFA
+	locator   *locator  // nil until the bounds of a match are needed
 	counting  bool      // matching lines are only counted, so their starts need not be found
 	prefilter prefilter // finds the lines that may match
 	filtered  bool      // prefilter is in use for the current block
