@@ -8,6 +8,7 @@ import (
 	"context"
 	"io"
 	"iter"
+	"slices"
 	"sync"
 )
 
@@ -46,22 +47,48 @@ func (f File) Seek(ctx context.Context, offset uint64, end int64) (Line, error) 
 	if err := f.Table.Confirm(f.Data); err != nil {
 		return Line{}, err
 	}
-	found := f.Table.before(offset)
+	found, next, stride := f.Table.around(offset)
 	if found.Offset == offset {
 		return found, nil
 	}
-	err := f.scanWithProgress(ctx, found.Position, end, func(at int64, p []byte) bool {
-		lines := uint64(bytes.Count(p, newline))
-		if lines == 0 {
-			return true
+	if next.Offset > offset {
+		line, err := f.recount(ctx, found, next, offset, end, stride)
+		if err != nil || line.Offset == offset {
+			return line, err
 		}
-		if found.Offset+lines >= offset {
-			found = Line{offset, at + int64(NthNewline(p, offset-found.Offset)) + 1}
-			return false
+	}
+	return f.count(ctx, found, offset, end, blockBytes, f.Table.Add)
+}
+
+// recount is Seek between the known lines from and next. It stops short of offset if those no longer fit the file. A
+// search among counted lines suggests random reads, so it saves a line every stride bytes for later ones.
+func (f File) recount(ctx context.Context, from, next Line, offset uint64, end, stride int64) (Line, error) {
+	f.Progress = nil
+	var passed []Line
+	found, err := f.count(ctx, from, offset, min(end, next.Position), stride, func(line Line, _ []byte) { passed = append(passed, line) })
+	if err == nil && found.Offset == offset {
+		f.Table.insert(from, next, passed)
+	}
+	return found, err
+}
+
+// count is Seek from the line found, which is before offset. It counts step bytes at a time. After each step that ends
+// short of offset, it calls passed with the last line that it has reached, and with some bytes before that line.
+func (f File) count(ctx context.Context, found Line, offset uint64, end, step int64, passed func(Line, []byte)) (Line, error) {
+	err := f.scanWithProgress(ctx, found.Position, end, func(at int64, block []byte) bool {
+		for p := range slices.Chunk(block, int(min(step, blockBytes))) {
+			lines := uint64(bytes.Count(p, newline))
+			if found.Offset+lines >= offset {
+				found = Line{offset, at + int64(NthNewline(p, offset-found.Offset)) + 1}
+				return false
+			}
+			if lines > 0 {
+				last := LastNewline(p)
+				found = Line{found.Offset + lines, at + int64(last) + 1}
+				passed(found, p[:last+1])
+			}
+			at += int64(len(p))
 		}
-		last := LastNewline(p)
-		found = Line{found.Offset + lines, at + int64(last) + 1}
-		f.Table.Add(found, p[:last+1])
 		return true
 	})
 	return found, err

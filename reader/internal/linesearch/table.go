@@ -2,14 +2,15 @@ package linesearch
 
 import (
 	"bytes"
+	"slices"
 	"sort"
 	"sync"
 )
 
 const (
-	// initialStride is the initial distance in bytes between saved lines. It doubles whenever there
-	// are maxSaved of them, first at 16 GiB, which limits a table to 1 MiB.
-	initialStride = 256 << 10
+	// initialStride is the initial distance in bytes below which lines are too close to be saved. It doubles whenever more
+	// than maxSaved lines are saved, which limits a table to about 1 MiB.
+	initialStride = 8 << 10
 	maxSaved      = 64 << 10
 
 	// checkBytes is the number of bytes before the last known line that must be unchanged
@@ -28,7 +29,7 @@ type Line struct {
 type Table struct {
 	mu     sync.Mutex
 	first  Line   // the first line that the file's index does not cover
-	saved  []Line // later lines in increasing order, at least stride bytes apart
+	saved  []Line // later lines in increasing order, about stride bytes apart or more
 	last   Line   // the furthest line known
 	check  []byte // the bytes before last, which reveal a rewrite of the file
 	stride int64  // in bytes
@@ -81,38 +82,65 @@ func (t *Table) Add(line Line, before []byte) {
 	if line.Position-previous.Position >= t.stride {
 		t.saved = append(t.saved, line)
 	}
-	if len(t.saved) > maxSaved {
+	t.thin()
+}
+
+// insert saves lines, which are in increasing order between from and next. It does nothing unless those two are still
+// neighbors in the table, because another search may have filled the gap, or have found that the file was rewritten.
+func (t *Table) insert(from, next Line, lines []Line) {
+	if len(lines) == 0 {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if i, before, after := t.neighbors(from.Offset); before == from && after == next {
+		t.saved = slices.Insert(t.saved, i, lines...)
 		t.thin()
 	}
 }
 
-// thin drops every other saved line. The caller holds t.mu.
+// thin doubles the stride until at most maxSaved lines are that far apart, and drops the others. The caller holds t.mu.
 func (t *Table) thin() {
-	t.stride *= 2
-	kept := t.saved[:0]
-	for i, line := range t.saved {
-		if i%2 == 1 {
-			kept = append(kept, line)
+	for len(t.saved) > maxSaved {
+		t.stride *= 2
+		kept, previous := t.saved[:0], t.first
+		for _, line := range t.saved {
+			if line.Position-previous.Position >= t.stride {
+				kept, previous = append(kept, line), line
+			}
 		}
+		t.saved = kept
 	}
-	t.saved = kept
 }
 
-// before returns the last known line that is not after offset.
-func (t *Table) before(offset uint64) Line {
+// around returns the last known line that is not after offset, the next known line, and the distance in bytes at which
+// lines between them are worth saving. next is zero if no line after offset is known.
+func (t *Table) around(offset uint64) (before, next Line, stride int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	switch {
 	case offset < t.first.Offset:
-		return Line{} // The index has shrunk, so the count starts at the beginning of the file.
+		// The index has shrunk, so the count starts at the beginning of the file.
 	case t.last.Offset <= offset:
-		return t.last
+		before = t.last
+	default:
+		_, before, next = t.neighbors(offset)
 	}
-	i := sort.Search(len(t.saved), func(i int) bool { return t.saved[i].Offset > offset })
-	if i == 0 {
-		return t.first
+	return before, next, t.stride
+}
+
+// neighbors returns the index of the first saved line after offset, and the known lines on both sides of that place. The
+// caller holds t.mu.
+func (t *Table) neighbors(offset uint64) (i int, before, after Line) {
+	i = sort.Search(len(t.saved), func(i int) bool { return t.saved[i].Offset > offset })
+	before, after = t.first, t.last
+	if i > 0 {
+		before = t.saved[i-1]
 	}
-	return t.saved[i-1]
+	if i < len(t.saved) {
+		after = t.saved[i]
+	}
+	return i, before, after
 }
 
 // beforePosition returns a known line that starts at or shortly before pos.
