@@ -79,21 +79,35 @@ func Glyphs(text string) iter.Seq2[string, int] {
 // clusters yields the grapheme clusters of text, with their widths.
 func clusters(text string) iter.Seq2[string, int] {
 	return func(yield func(string, int) bool) {
-		for g := displaywidth.StringGraphemes(text); g.Next(); {
-			cluster, width := g.Value(), g.Width() // This is the width of the first character alone.
-			if width < 2 && len(cluster) > 1 {
-				width = 0
-				for _, r := range cluster {
-					if takesCell(r) {
-						width++
-					}
+		for len(text) > 0 {
+			for ; startsWithLoneASCII(text); text = text[1:] {
+				if !yield(text[:1], 1) {
+					return
 				}
 			}
-			if !yield(cluster, width) {
-				return
+			for g := displaywidth.StringGraphemes(text); !startsWithLoneASCII(text) && g.Next(); {
+				cluster, width := g.Value(), g.Width() // This is the width of the first character alone.
+				if width < 2 && len(cluster) > 1 {
+					width = 0
+					for _, r := range cluster {
+						if takesCell(r) {
+							width++
+						}
+					}
+				}
+				if !yield(cluster, width) {
+					return
+				}
+				text = text[len(cluster):]
 			}
 		}
 	}
+}
+
+// startsWithLoneASCII reports whether text starts with printable ASCII that more ASCII follows. Nothing is then joined to
+// that character, so it needs no lookup in Unicode's tables.
+func startsWithLoneASCII(text string) bool {
+	return len(text) > 1 && ' ' <= text[0] && text[0] < unicode.MaxASCII && text[1] <= unicode.MaxASCII
 }
 
 func takesCell(r rune) bool { return r < 0x300 || !unicode.In(r, unicode.Mn, unicode.Me, unicode.Cf) }

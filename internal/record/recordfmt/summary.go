@@ -5,6 +5,7 @@ import (
 	"iter"
 	"slices"
 	"strconv"
+	"unicode/utf8"
 
 	"example.com/jlq/internal/base/cells"
 	"example.com/jlq/internal/base/human"
@@ -34,6 +35,7 @@ type Summarizer struct {
 const (
 	minWidth  = 24 // the fewest columns that hold a size and some text
 	maxValues = 3  // the most short values in a heading
+	maxKey    = 40 // the most columns of a key
 	rowIndent = "    "
 )
 
@@ -147,7 +149,7 @@ func (s *Summarizer) appendLine(dst []byte, width int) []byte {
 		return dst
 	}
 	size := s.sizeMark()
-	room := width - cells.Width(size) - 1
+	room := width - utf8.RuneCountInString(size) - 1 // Each of its characters takes one column.
 	dst, used := s.appendValues(dst, s.wordsOfLine(), room*2/5)
 	room -= used
 
@@ -256,14 +258,23 @@ func (s *Summarizer) appendValues(dst []byte, words []int, room int) (_ []byte, 
 	return dst, used
 }
 
-// pair returns the key and the value of a short value, as they are shown. The next call overwrites both.
+// pair returns the key and the value of a short value, as they are shown. Both are read-only, and valid until the next call.
 func (s *Summarizer) pair(id int) (key, value []byte) {
 	const maxValue = 32 // columns; only a path is longer, and its end says the most
-	s.flat = appendKey(s.flat[:0], s.outline.nodes[id].key)
+	key, value = s.outline.nodes[id].key, s.outline.excerpt(id).raw
+	if showsAsStored(key, maxKey) && showsAsStored(value, maxValue) {
+		return key, value
+	}
+	s.flat = appendKey(s.flat[:0], key)
 	n := len(s.flat)
-	s.flat, _ = appendFlat(s.flat, s.outline.excerpt(id).raw, true, 2*maxWord)
+	s.flat, _ = appendFlat(s.flat, value, true, 2*maxWord)
 	s.flat = keepEnd(append(s.flat[:n], bytes.Trim(s.flat[n:], lineBreak)...), n, maxValue)
 	return s.flat[:n], s.flat[n:]
+}
+
+// showsAsStored reports whether raw fits in width columns and has nothing to decode, escape or trim.
+func showsAsStored(raw []byte, width int) bool {
+	return len(raw) <= width && wordPrefix(raw) == len(raw)
 }
 
 // appendLabeled appends the label and the text of excerpt i in at most width columns, and returns the columns that they take.
@@ -325,7 +336,6 @@ func (s *Summarizer) appendPath(dst []byte, id int, whole bool) []byte {
 
 // appendKey appends a stored key as it is shown.
 func appendKey(dst, key []byte) []byte {
-	const maxKey = 40 // columns
 	begin := len(dst)
 	dst, more := appendFlat(dst, key, true, maxKey)
 	return keepStart(dst, begin, maxKey, more)

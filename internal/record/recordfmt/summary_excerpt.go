@@ -105,6 +105,10 @@ func (s *Summarizer) flatten(e *excerpt, width int) (text []byte, start, end int
 func appendFlat(dst, raw []byte, decode bool, width int) (_ []byte, more bool) {
 	var char [utf8.UTFMax]byte
 	for limit := len(dst) + utf8.UTFMax*(width+1); len(raw) > 0 && len(dst) < limit; {
+		if n := wordPrefix(raw[:min(len(raw), limit-len(dst))]); n > 0 {
+			dst, raw = append(dst, raw[:n]...), raw[n:]
+			continue
+		}
 		if !decode {
 			_, size := utf8.DecodeRune(raw)
 			dst, raw = AppendVisible(dst, raw[:size]), raw[size:]

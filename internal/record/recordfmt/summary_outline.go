@@ -237,7 +237,9 @@ func isEmpty(raw []byte) bool {
 	return true
 }
 
-func isNumber(first byte) bool { return first == '-' || '0' <= first && first <= '9' }
+func isNumber(first byte) bool { return first == '-' || isDigit(first) }
+
+func isDigit(c byte) bool { return '0' <= c && c <= '9' }
 
 // isText reports whether a JSON string is a text. It examines only the string's start.
 func isText(raw []byte) bool {
@@ -246,13 +248,17 @@ func isText(raw []byte) bool {
 	const maxLabel = 12 // a name such as José, or four Chinese characters
 	seen, spaced, ascii := 0, false, true
 	for rest := raw[1 : len(raw)-1]; len(rest) > 0 && seen < examined; {
-		r, size := decodeChar(rest)
-		rest = rest[size:]
-		if isBlank(r) {
-			spaced = seen > 0
-			continue
+		if n := wordPrefix(rest[:min(len(rest), examined-seen)]); n > 0 {
+			rest, seen = rest[n:], seen+n
+		} else {
+			r, size := decodeChar(rest)
+			rest = rest[size:]
+			if isBlank(r) {
+				spaced = seen > 0
+				continue
+			}
+			seen, ascii = seen+utf8.RuneLen(r), ascii && r < utf8.RuneSelf
 		}
-		seen, ascii = seen+utf8.RuneLen(r), ascii && r < utf8.RuneSelf
 		if spaced || !ascii && seen > maxLabel {
 			return !isTime(raw)
 		}
@@ -273,18 +279,44 @@ var properName = sync.OnceValue(func() *regexp.Regexp {
 // isTime reports whether a JSON string is a date or a Unix time.
 func isTime(raw []byte) bool {
 	const minTime, maxTime = len("2026-01-02"), 48 // a shorter number is a count, even if blanks pad it
+	if len(raw) < minTime || len(raw) > maxTime || !slices.ContainsFunc(raw, isDigit) {
+		return false
+	}
 	var buf [maxTime]byte
-	if len(raw) > maxTime || len(bytes.TrimSpace(jsonl.AppendUnescaped(buf[:0], raw[1:len(raw)-1]))) < minTime {
+	if len(bytes.TrimSpace(jsonl.AppendUnescaped(buf[:0], raw[1:len(raw)-1]))) < minTime {
 		return false
 	}
 	_, ok := jsonl.ValueTime(raw)
 	return ok
 }
 
-// generatedID matches a UUID, or a long run of letters and digits that ends an ID such as call_9f8a7b6c5d4e3f2a.
-var generatedID = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f]{4}-|[0-9][A-Za-z0-9]{15}|[A-Za-z0-9]{8}[0-9][A-Za-z0-9]{7}|[A-Za-z0-9]{15}[0-9]`)
-})
+// hasGeneratedID reports whether raw has the start of a UUID, or a long run of letters and digits as in
+// call_9f8a7b6c5d4e3f2a. Such a run has 16 characters of which the first, the ninth or the last is a digit.
+func hasGeneratedID(raw []byte) bool {
+	const long, uuidStart = 16, len("01234567-89ab-")
+	run := 0 // the letters and digits that end at i
+	for i, c := range raw {
+		if isDigit(c) || 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' {
+			run++
+			if run >= long && slices.ContainsFunc([]byte{raw[i+1-long], raw[i+1-long/2], c}, isDigit) {
+				return true
+			}
+			continue
+		}
+		run = 0
+		if c == '-' && i+1 >= uuidStart {
+			id := raw[i+1-uuidStart : i]
+			if id[8] == '-' && isLowerHex(id[:8]) && isLowerHex(id[9:]) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func isLowerHex(text []byte) bool {
+	return !slices.ContainsFunc(text, func(c byte) bool { return !isDigit(c) && (c < 'a' || c > 'f') })
+}
 
 // isWord reports whether a value that is not a text is a word.
 func isWord(raw []byte) bool {
@@ -296,7 +328,7 @@ func isWord(raw []byte) bool {
 	case len(raw) > maxWord || isEmpty(raw) || isTime(raw):
 		return false
 	}
-	return len(raw) < minID || isPath(raw) || !generatedID().Match(raw)
+	return len(raw) < minID || isPath(raw) || !hasGeneratedID(raw)
 }
 
 func isPath(raw []byte) bool { return bytes.IndexByte(raw, '/') >= 0 }

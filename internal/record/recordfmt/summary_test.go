@@ -367,6 +367,33 @@ func TestSummaryShowsMatch(t *testing.T) {
 	}
 }
 
+func TestHasGeneratedID(t *testing.T) {
+	want := regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f]{4}-|[0-9][A-Za-z0-9]{15}|[A-Za-z0-9]{8}[0-9][A-Za-z0-9]{7}|[A-Za-z0-9]{15}[0-9]`)
+	pieces := []string{"a", "F", "z", "7", "-", "-", "_", "é", "beef", "beef-", "12ab34cd-", "Pumping"}
+	rng := rand.New(rand.NewPCG(4, 4))
+	for range 20_000 {
+		var raw []byte
+		for range rng.IntN(12) {
+			raw = append(raw, pieces[rng.IntN(len(pieces))]...)
+		}
+		require.Equal(t, want.Match(raw), hasGeneratedID(raw), "%s", raw)
+	}
+}
+
+func TestWordPrefix(t *testing.T) {
+	const length = 19 // two whole words, and a rest
+	for c := range 256 {
+		for at := range length {
+			text, want := []byte(strings.Repeat("!~", length)[:length]), at
+			text[at] = byte(c)
+			if c > ' ' && c < 0x7f && c != '\\' {
+				want = length
+			}
+			require.Equal(t, want, wordPrefix(text), "%q", text)
+		}
+	}
+}
+
 func FuzzSummary(f *testing.F) {
 	f.Add([]byte(toolCall), uint8(80), uint16(0), uint8(0))
 	f.Add([]byte(jsonl.BOM+dialogue), uint8(30), uint16(50), uint8(9))

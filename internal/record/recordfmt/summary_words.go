@@ -16,7 +16,7 @@ func (s *Summarizer) appendWordsNear(dst []int, text int) []int {
 	if len(o.nodes) == 0 {
 		return dst
 	}
-	path := []int{text} // from the record's own member down to the text
+	path := append(make([]int, 0, maxDepth+1), text) // from the record's own member down to the text
 	for path[0] > 0 && o.parent(path[0]) != 0 {
 		path = slices.Insert(path, 0, o.parent(path[0]))
 	}
@@ -32,8 +32,11 @@ func (s *Summarizer) appendWordsNear(dst []int, text int) []int {
 				dst = append(dst, id)
 			}
 		}
+		if object == 0 {
+			continue
+		}
 		leader := o.leader(dst[begin:], member)
-		if object == 0 || leader == none {
+		if leader == none {
 			continue
 		}
 		leaders = append(leaders, leader)
@@ -66,24 +69,25 @@ func (o *outline) leader(words []int, member int) int {
 	if member <= 0 {
 		return none
 	}
-	words = slices.DeleteFunc(slices.Clone(words), func(id int) bool { return o.value(id)[0] != '"' })
-	if len(words) == 0 {
-		return none
-	}
 	m := &o.nodes[member]
-	rank := func(id int) (rank int) {
-		if bytes.ContainsAny(o.value(id), "0123456789") {
+	best, bestRank, bestDistance := none, 0, 0
+	for _, id := range words {
+		n, raw := &o.nodes[id], o.value(id)
+		if raw[0] != '"' {
+			continue
+		}
+		rank, distance := 0, max(m.from-n.end, n.from-m.end)
+		if slices.ContainsFunc(raw, isDigit) {
 			rank += 2
 		}
-		if o.nodes[id].start > m.start {
+		if n.start > m.start {
 			rank++
 		}
-		return rank
+		if best == none || rank < bestRank || rank == bestRank && distance < bestDistance {
+			best, bestRank, bestDistance = id, rank, distance
+		}
 	}
-	distance := func(id int) int { return max(m.from-o.nodes[id].end, o.nodes[id].from-m.end) }
-	return slices.MinFunc(words, func(a, b int) int {
-		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(distance(a), distance(b)))
-	})
+	return best
 }
 
 // dropEnvelope removes the strings of the record's root from words. The root wraps the object inner, which describes the

@@ -47,6 +47,21 @@ func plainPrefix(text []byte) int {
 	return i
 }
 
+// wordPrefix counts the leading bytes that are printable ASCII other than a space or a backslash.
+func wordPrefix(text []byte) int {
+	i := 0
+	for ; i+8 <= len(text); i += 8 {
+		w := binary.LittleEndian.Uint64(text[i : i+8 : i+8])
+		if m := below(w, ' '+1) | equal(w, '\\') | equal(w, 0x7f) | w&highBits; m != 0 {
+			return i + bits.TrailingZeros64(m)/8
+		}
+	}
+	for i < len(text) && text[i] > ' ' && text[i] < 0x7f && text[i] != '\\' {
+		i++
+	}
+	return i
+}
+
 // skipBare returns the first position from i whose byte cannot stand without quotes in
 // key=value, or len(text). That includes the quote that ends a JSON string, and any escape.
 func skipBare(text []byte, i int) int {
