@@ -25,17 +25,21 @@ func BenchmarkBrief(b *testing.B) {
 		for _, command := range [][]string{{"cat"}, {"grep", "gasket"}} {
 			b.Run(shape.name+"/"+command[0], func(b *testing.B) {
 				run := slices.Clip(slices.Concat([]string{jlq}, command, []string{file}))
-				var m Meter
-				for b.Loop() {
-					fieldsTook, fieldsCPU, _ := runToStatus(b, 0, append(run, "--fields", "time,turn.role"))
-					took, cpu, _ := runToStatus(b, 0, append(run, "--format", "brief"))
-					m.add("ms/run", millis(took))
-					m.add("x-fields", float64(took)/float64(fieldsTook))
-					m.add("x-fields-cpu", float64(cpu)/float64(fieldsCPU))
-				}
-				m.Report(b)
+				compareCommands(b, append(run, "--format", "brief"), "fields", append(run, "--fields", "time,turn.role"))
 			})
 		}
+	}
+}
+
+// BenchmarkBriefOfShapes summarizes every record of each shape, against the format log, which also reads every value.
+func BenchmarkBriefOfShapes(b *testing.B) {
+	f := newFixtures(b)
+	for _, s := range shapes {
+		d := newDataset(f, s, *queryRecords)
+		b.Run(s.name, func(b *testing.B) {
+			cat := slices.Clip([]string{d.jlq(b), "cat", d.file(b), "--format"})
+			compareCommands(b, append(cat, "brief"), "log", append(cat, "log"))
+		})
 	}
 }
 

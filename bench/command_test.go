@@ -152,6 +152,19 @@ func runToStatus(tb testing.TB, status int, args []string) (took, cpu time.Durat
 	return took, cpu, peak
 }
 
+// compareCommands alternates two commands, and reports the ratios x-NAME for time and x-NAME-cpu for CPU time.
+func compareCommands(b *testing.B, own []string, name string, peer []string) {
+	var m Meter
+	for b.Loop() {
+		peerTook, peerCPU, _ := runToStatus(b, 0, peer)
+		took, cpu, _ := runToStatus(b, 0, own)
+		m.add("ms/run", millis(took))
+		m.add("x-"+name, float64(took)/float64(peerTook))
+		m.add("x-"+name+"-cpu", float64(cpu)/float64(peerCPU))
+	}
+	m.Report(b)
+}
+
 // addCommand counts the results of [runToStatus].
 func (m *Meter) addCommand(took, cpu time.Duration, peak int64) {
 	m.add("ms/run", millis(took))

@@ -80,6 +80,34 @@ var regexps = []struct{ name, pattern string }{
 	{"absent-address", `\d{1,3}\.\d{1,3}\.\d{1,3}\.\d{1,3}`},
 }
 
+// BenchmarkOnlyMatching prints the matches of regular expressions, against ripgrep. Highlighting finds them in the same way.
+func BenchmarkOnlyMatching(b *testing.B) {
+	if !ripgrep().installed() {
+		b.Skip("rg is not installed")
+	}
+	f := newFixtures(b)
+	for _, s := range shapes {
+		d := newDataset(f, s, *queryRecords)
+		for _, r := range []struct{ name, pattern string }{{"words", `(?i)error|warn`}, {"classes", `[0-9a-f]{12,}`}} {
+			b.Run(s.name+"/"+r.name, func(b *testing.B) {
+				own := []string{d.jlq(b), "grep", "--only-matching", r.pattern, d.file(b)}
+				peer := d.expand(b, ripgrep("--only-matching", r.pattern).args)
+				requireSameOutput(b, own, peer)
+				compareCommands(b, own, "rg", peer)
+			})
+		}
+	}
+}
+
+// requireSameOutput runs two commands, and returns the size of their output.
+func requireSameOutput(tb testing.TB, own, peer []string) int64 {
+	got, want := sha256.New(), sha256.New()
+	size := pipeTo(tb, got, own...)
+	pipeTo(tb, want, peer...)
+	require.Equal(tb, want.Sum(nil), got.Sum(nil), "%v and %v give different answers", own, peer)
+	return size
+}
+
 // BenchmarkRegexp alternates jlq grep and ripgrep on a plain file of every shape. They print
 // to a pipe, because a search may stop at its first match if it prints to /dev/null.
 func BenchmarkRegexp(b *testing.B) {
@@ -92,10 +120,7 @@ func BenchmarkRegexp(b *testing.B) {
 		for _, r := range regexps {
 			b.Run(s.name+"/"+r.name, func(b *testing.B) {
 				own, peer := []string{d.jlq(b), "grep", r.pattern, d.file(b)}, d.expand(b, ripgrep(r.pattern).args)
-				got, want := sha256.New(), sha256.New()
-				size := pipeTo(b, got, own...)
-				pipeTo(b, want, peer...)
-				require.Equal(b, want.Sum(nil), got.Sum(nil), "jlq and ripgrep give different answers")
+				size := requireSameOutput(b, own, peer)
 				var m Meter
 				for b.Loop() {
 					m.Beside("ms/run", func() { pipeTo(b, io.Discard, own...) })
