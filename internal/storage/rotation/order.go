@@ -232,37 +232,41 @@ func followEachOther(files []*Sibling) bool {
 		return true
 	}
 	for i, s := range files {
-		ended := s.lastTime()
-		if ended.Before(s.began) || i+1 < len(files) && !ended.Before(files[i+1].began) {
+		// The first and the last line alone could be the header and the footer of an export, with times of their own.
+		late, ended := s.lastTimes()
+		if late.Before(s.began) || ended.Before(late) || i+1 < len(files) && !ended.Before(files[i+1].began) {
 			return false
 		}
 	}
 	return true
 }
 
-// lastTime returns the timestamp of the last whole line of s. It is zero if that line has none or is long, or if s is
-// compressed.
-func (s *Sibling) lastTime() time.Time {
-	if s.Compressed {
-		return time.Time{}
+// lastTimes returns the timestamps of a line some way before the end of s, and of its last whole line. Either is zero if
+// that line has none or is long, or if s is compressed or so short that a sample takes no longer.
+func (s *Sibling) lastTimes() (late, ended time.Time) {
+	const endBytes = 4 << 10
+	if s.Compressed || s.Info.Size <= endBytes {
+		return late, ended
 	}
 	file, err := s.open(s.fsys)
 	if err != nil {
-		return time.Time{} // The attempt to read the file reports the error.
+		return late, ended // The attempt to read the file reports the error.
 	}
 	defer file.Close() // The file was only read, so the error does not matter.
 	buf := sampleBuffers.Get().(*[sampleBytes]byte)
 	defer sampleBuffers.Put(buf)
-	size := min(s.Info.Size, 4<<10)
-	if _, err := file.ReadAt(buf[:size], s.Info.Size-size); err != nil {
-		return time.Time{}
+	if _, err := file.ReadAt(buf[:endBytes], s.Info.Size-endBytes); err != nil {
+		return late, ended
 	}
-	lines := buf[:max(bytes.LastIndexByte(buf[:size], '\n'), 0)]
-	start := bytes.LastIndexByte(lines, '\n') + 1
-	if at, ok := jsonl.Time(lines[start:], ""); ok && (start > 0 || size == s.Info.Size) {
-		return at
+	_, lines, _ := bytes.Cut(buf[:max(bytes.LastIndexByte(buf[:endBytes], '\n'), 0)], []byte("\n"))
+	first, rest, _ := bytes.Cut(lines, []byte("\n"))
+	if at, ok := jsonl.Time(first, ""); ok {
+		late = at
 	}
-	return time.Time{}
+	if at, ok := jsonl.Time(rest[bytes.LastIndexByte(rest, '\n')+1:], ""); ok {
+		ended = at
+	}
+	return late, ended
 }
 
 // timeSpan describes a sample of the timestamps in a file. It leaves out the earliest and the latest eighth, so that a

@@ -252,3 +252,18 @@ func TestShardsAndPagesKeepTheirOrder(t *testing.T) {
 		}
 	}
 }
+
+// TestHeaderAndFooterDecideNoOrder: the first and last records of two exports follow each other, but their contents do not.
+func TestHeaderAndFooterDecideNoOrder(t *testing.T) {
+	dir := t.TempDir()
+	paths := []string{filepath.Join(dir, "export-2.log"), filepath.Join(dir, "export-1.log")}
+	for day, path := range paths {
+		exported := orderEpoch.Add(-time.Duration(day) * time.Minute)
+		times := []time.Time{exported}
+		for i := range 200 {
+			times = append(times, orderEpoch.AddDate(0, -1, day).Add(time.Duration(i)*time.Second))
+		}
+		writeTimes(t, path, append(times, exported.Add(time.Second)), orderEpoch)
+	}
+	requireOrder(t, paths)
+}
