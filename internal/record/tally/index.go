@@ -57,8 +57,10 @@ func (x *index) reset() {
 		x.chunks[0] = x.chunks[0][:0]
 	}
 	for i := range x.shards {
-		clear(x.shards[i].slots)
-		x.shards[i].used = 0
+		if sh := &x.shards[i]; sh.used > 0 {
+			clear(sh.slots)
+			sh.used = 0
+		}
 	}
 }
 
@@ -131,7 +133,9 @@ func (x *index) merge(other *index, workers int) []destination {
 	x.destinations = slices.Grow(x.destinations[:0], int(other.n))[:other.n]
 	inParallel(len(x.shards), min(workers, int(other.n/minParallel)), func(from, to int) {
 		for i := from; i < to; i++ {
-			x.mergeShard(&x.shards[i], &other.shards[i], other)
+			if other.shards[i].used > 0 { // The table of a small file has few keys, and is merged for each file.
+				x.mergeShard(&x.shards[i], &other.shards[i], other)
+			}
 		}
 	})
 	// Numbering the new keys afterwards keeps the result independent of the workers.
