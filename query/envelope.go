@@ -335,6 +335,13 @@ func (w *envelopeWatch) examine(lines []byte) {
 	if w.journal.Load() && w.uses[frame.Journald] == frame.UseText && !frame.MayEncodeMessage(lines) {
 		return
 	}
+	if !w.found.Load() {
+		var plain int
+		lines, plain = frame.SkipPlain(lines, int(w.patience.Load()))
+		if w.patience.Add(int32(-plain)) <= 0 {
+			return
+		}
+	}
 	for line := range bytes.Lines(lines) {
 		switch kind, reason := frame.Examine(line, w.uses, otlp.IsBatch); {
 		case kind == frame.Auto:

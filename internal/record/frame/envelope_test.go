@@ -220,6 +220,29 @@ func TestLargeEnvelopes(t *testing.T) {
 	}
 }
 
+func TestSkipPlain(t *testing.T) {
+	const plain = `{"level":"info","msg":"started"}` + "\n"
+	rest, n := SkipPlain([]byte(strings.Repeat(plain, 5)), 3)
+	require.Equal(t, plain+plain, string(rest))
+	require.Equal(t, 3, n)
+	rest, n = SkipPlain([]byte(plain+"{"), 3)
+	require.Equal(t, "{", string(rest))
+	require.Equal(t, 1, n)
+	requireSkipsNoEnvelope(t, plain+`{"resourceLogs":[{"scopeLogs":[{"logRecords":[{}]}]}]}`+"\n")
+	requireSkipsNoEnvelope(t, plain+"level=info msg=started\n")
+	for _, c := range envelopeCases {
+		requireSkipsNoEnvelope(t, plain+c.in+"\n")
+	}
+}
+
+func requireSkipsNoEnvelope(t *testing.T, in string) {
+	rest, _ := SkipPlain([]byte(in), len(in))
+	for line := range strings.Lines(in[:len(in)-len(rest)]) {
+		kind, _ := Examine([]byte(line), nil, otlp.IsBatch)
+		require.Equal(t, Auto, kind, line)
+	}
+}
+
 func FuzzEnvelopes(f *testing.F) {
 	for _, c := range envelopeCases {
 		f.Add(c.in)
@@ -227,6 +250,7 @@ func FuzzEnvelopes(f *testing.F) {
 	f.Fuzz(func(t *testing.T, in string) {
 		Examine([]byte(in), map[Kind]Use{Docker: ^Use(0), Journald: UseTime}, otlp.IsBatch)
 		ListKey([]byte(in), false)
+		requireSkipsNoEnvelope(t, in)
 		for _, kind := range []Kind{Docker, Journald, OTLP, Logfmt, Array} {
 			got, _, err := read(t, in, Options{Kind: kind, AddTime: true}, 3)
 			if err != nil {

@@ -33,7 +33,7 @@ func Examine(line []byte, uses map[Kind]Use, isBatch func([]byte) bool) (kind Ki
 		if jsonl.ResemblesLogfmt(line) {
 			return Logfmt, uses[Logfmt].reason(^UseCount, "lines of key=value pairs are not JSON")
 		}
-	case bytes.Contains(line[:min(len(line), 24)], []byte(`"resourceLogs"`)):
+	case bytes.Contains(line[:min(len(line), batchKeyBytes)], []byte(`"resourceLogs"`)):
 		const batch = "each line is an OpenTelemetry batch, and is read as one record"
 		if bytes.Count(line, []byte(`"logRecords"`)) == 1 && soleLogRecord(line) {
 			// A batch of one record is counted correctly. Its time still counts as affected, because a search by time reads
@@ -42,7 +42,7 @@ func Examine(line []byte, uses map[Kind]Use, isBatch func([]byte) bool) (kind Ki
 		} else if isBatch(line) {
 			return OTLP, uses[OTLP].reason(^Use(0), batch)
 		}
-	case bytes.Contains(line[:min(len(line), 8)], []byte(`"log"`)) && bytes.Contains(line, []byte(`"stream"`)):
+	case bytes.Contains(line[:min(len(line), dockerKeyBytes)], []byte(`"log"`)) && bytes.Contains(line, []byte(`"stream"`)):
 		mayBeSplit := !bytes.Contains(line, []byte(`\n","stream":"`))
 		return Docker, examineMessage(Docker, uses[Docker], line, line[skip(line, len(`{"log"`), `: "`):], mayBeSplit)
 	// A search that starts with a quote is slow in JSON, so one that starts with a rare letter precedes it.
@@ -53,6 +53,28 @@ func Examine(line []byte, uses map[Kind]Use, isBatch func([]byte) bool) (kind Ki
 	}
 	return Auto, ""
 }
+
+// SkipPlain passes over up to limit whole lines at the start of lines in which [Examine] would find no envelope, and
+// returns the rest and their number. It is much faster than Examine, but may stop earlier than necessary.
+func SkipPlain(lines []byte, limit int) (rest []byte, n int) {
+	for rest = lines; n < limit; n++ {
+		line := rest[:bytes.IndexByte(rest, '\n')+1]
+		mayBeBatch := bytes.IndexByte(line[:min(len(line), batchKeyBytes)], 'L') >= 0
+		mayBeDocker := bytes.IndexByte(line[:min(len(line), dockerKeyBytes)], 'o') >= 0
+		if !hasPrefix(line, "{") || mayBeBatch || mayBeDocker {
+			break
+		}
+		rest = rest[len(line):]
+	}
+	if MayBeJournal(lines[:len(lines)-len(rest)]) {
+		return lines, 0
+	}
+	return rest, n
+}
+
+// The key "resourceLogs" of an OpenTelemetry batch, and the key "log" of Docker, lie within this many bytes from the start
+// of the line.
+const batchKeyBytes, dockerKeyBytes = 24, 8
 
 // MayBeJournal reports whether [Examine] could find an entry of journald among lines. It is much faster.
 func MayBeJournal(lines []byte) bool { return bytes.Contains(lines, []byte("REALTIME_")) }
