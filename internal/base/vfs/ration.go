@@ -20,8 +20,8 @@ var ErrGone = errors.New("the file was removed or rewritten before it was read t
 // Rationed returns a file system in which any number of files can be open for reading. It
 // returns fsys itself unless [IsOS] holds for that.
 //
-// Files keep their descriptors until they have used half of [OpenLimit]. Further files share a
-// few descriptors, and are opened again when they are read. Such a file is found after a rename
+// Files keep their descriptors until they have used half of [OpenLimit], or less if that is very low.
+// Further files share a few descriptors, and are opened again when they are read. Such a file is found after a rename
 // within its directory. If it was removed or rewritten, reads fail with [ErrGone].
 func Rationed(fsys FS) FS {
 	if u, ok := fsys.(urlFS); ok {
@@ -62,8 +62,10 @@ type seat struct {
 }
 
 func newRation(limit int) *ration {
+	// Half of a very low limit would not suffice for the standard streams, the runtime and the shared descriptors.
+	const reserved = 16
 	limit = cmp.Or(limit, math.MaxInt32)
-	return &ration{most: int64(limit / 2), seats: make([]seat, min(limit/16+1, 32))}
+	return &ration{most: int64(max(0, min(limit/2, limit-reserved))), seats: make([]seat, min(limit/16+1, 32))}
 }
 
 // Open implements [FS].

@@ -13,7 +13,7 @@ import (
 
 // rationedFiles opens n files, of which the first two keep their descriptors.
 func rationedFiles(t *testing.T, n int) (r rationedFS, files []File) {
-	r, dir := rationedFS{ration: newRation(4)}, t.TempDir()
+	r, dir := rationedFS{ration: &ration{most: 2, seats: make([]seat, 1)}}, t.TempDir()
 	for i := range n {
 		path := filepath.Join(dir, fmt.Sprint(i))
 		require.NoError(t, os.WriteFile(path, fmt.Appendf(nil, "file %d", i), 0o600))
