@@ -143,7 +143,7 @@ browserTest("numbers, key order and duplicate keys stay exact", async (page) => 
   await see(page, ".summary", "1 record");
   await open(page, ["logs", "exact", "groups", "mailer"]);
   await see(page, ".excerpt", exactRecord);
-  await page.getByRole("link", { name: /@0$/ }).click();
+  await page.getByRole("link", { name: "0@0/0" }).click();
   await selected(page, 0);
   await see(page, ".detail pre", exactRecord);
 });
