@@ -42,7 +42,12 @@ func Compile(expr string) (*Filter, error) { return CompileAt(expr, time.Now()) 
 // CompileAt is like Compile with a given current time. Times without a zone use
 // its zone, both in the expression and in the records.
 func CompileAt(text string, now time.Time) (*Filter, error) {
-	p := &parser{src: text, now: now}
+	return CompileForZone(text, now, now.Location())
+}
+
+// CompileForZone is like CompileAt, but reads the records' times without a zone in recordZone.
+func CompileForZone(text string, now time.Time, recordZone *time.Location) (*Filter, error) {
+	p := &parser{src: text, now: now, recordZone: recordZone}
 	if p.rest() == "" {
 		return nil, p.fail(p.pos, `the expression is empty; use true to match every record`)
 	}

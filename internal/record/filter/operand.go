@@ -224,7 +224,7 @@ func (p *parser) time() (operand, error) {
 		return operand{}, p.fail(start, "%v", err)
 	}
 	if p.zone == nil {
-		p.zone = jsonl.NewDefaultZone(p.now.Location())
+		p.zone = jsonl.NewDefaultZone(p.recordZone)
 	}
 	o := operand{isTime: true, time: t, zone: p.zone, moment: text, start: start, end: p.pos}
 	if wall := t.In(p.now.Location()); text == wall.Format("20060102") || text == wall.Format("200601021504") {

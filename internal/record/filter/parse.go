@@ -24,7 +24,9 @@ type parser struct {
 	depth int
 	paths [][]step
 	calls []call
-	zone  *jsonl.DefaultZone // that of now; nil unless the expression so far contains a time, such as @-3h
+	zone  *jsonl.DefaultZone // that of recordZone; nil unless the expression so far contains a time, such as @-3h
+
+	recordZone *time.Location // the zone of the records' times that have none
 
 	doubts []*grep.Doubt // the signs that a regular expression so far was meant differently
 }
