@@ -30,7 +30,7 @@ func (s *Server) count(c *call) error {
 		Top:      int(c.number("top", 0, 0, maxGroups)),
 		Stats:    c.text("stats"),
 		Distinct: c.text("distinct"),
-		Share:    parsed(&c.params, "share", nil, func(text string) (*query.Filter, error) { return grammar.CompileFilter(text, q.now) }),
+		Share:    parsed(&c.params, "share", nil, func(text string) (*query.Filter, error) { return q.compile(grammar.Where{Exprs: []string{text}}) }),
 		Zone:     q.now.Location(), MaxGroups: maxGroups, MaxBytes: maxGroupBytes,
 	}
 	c.param("sample", func(text string) error {

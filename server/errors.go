@@ -106,10 +106,13 @@ func classify(err error) *apiError {
 	case hasType[*query.RecordError](err), errors.Is(err, partition.ErrTooLarge):
 		return with(http.StatusUnprocessableEntity, "pass on_bad=skip to skip such records")
 	case errors.Is(err, query.ErrTooManyGroups):
+		e.Reason = "too_many_groups"
 		return with(http.StatusUnprocessableEntity, "use fewer fields or longer buckets, or select fewer records")
 	case errors.Is(err, query.ErrMemoryLimit):
 		return with(http.StatusUnprocessableEntity, "narrow the range with since or offset; for sort or related, add where; for sort, pass a smaller limit")
-	case errors.Is(err, reader.ErrNoTime), errors.Is(err, partition.ErrForeignFormat):
+	case errors.Is(err, reader.ErrNoTime):
+		e.status, e.Reason = http.StatusUnprocessableEntity, "no_time"
+	case errors.Is(err, partition.ErrForeignFormat):
 		e.status = http.StatusUnprocessableEntity
 	case hasType[*partition.SegmentAwayError](err): // Its message names the remedy.
 		e.status = http.StatusInternalServerError

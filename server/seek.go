@@ -13,7 +13,7 @@ import (
 
 // seek resets a group to the position in the parameter to, or else to the offsets of an earlier dry run, whose plan is the body.
 func (s *Server) seek(c *call) error {
-	now, search := c.timeSearch()
+	now, _, search := c.timeSearch()
 	position, dryRun, create := c.offsets("to", now), c.flag("dry_run"), c.flag("create")
 	to, err := grammar.GroupOffset(position, c.values.Get("to"), search)
 	c.reject("to", err)

@@ -9,6 +9,7 @@ import (
 
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/service/grammar"
 	"example.com/jlq/internal/service/inspect"
@@ -23,6 +24,8 @@ type selection struct {
 	now   time.Time // the time from which relative times count, in the request's time zone
 	found findings
 	parts *filterParts // nil unless the request has the parameter filter
+
+	recordZone *time.Location // the zone of the records' times that have none
 }
 
 // filterParts tells a client how the parameter filter was read, so that it needs no parser to highlight the words or
@@ -33,11 +36,12 @@ type filterParts struct {
 }
 
 // timeSearch parses the parameters that determine how a time is read and found.
-func (p *params) timeSearch() (now time.Time, search reader.TimeRange) {
+func (p *params) timeSearch() (now time.Time, recordZone *time.Location, search reader.TimeRange) {
 	now = time.Now().In(parsed(p, "zone", time.Local, grammar.Zone))
-	field := jsonl.WithZone(p.field("time_field"), now.Location())
+	recordZone = parsed(p, "record_zone", now.Location(), grammar.Zone)
+	field := jsonl.WithZone(p.field("time_field"), recordZone)
 	field = parsed(p, "time_layout", field, func(layout string) (string, error) { return reader.TimeField(field, layout) })
-	return now, reader.TimeRange{Field: field, Scan: p.flag("scan")}
+	return now, recordZone, reader.TimeRange{Field: field, Scan: p.flag("scan")}
 }
 
 // parseNow parses the time from which the relative times of a request count.
@@ -58,7 +62,7 @@ func (p *params) offsets(name string, now time.Time) query.Range {
 func (p *params) selection() *selection {
 	q := &selection{}
 	q.Notify, p.selected = q.found.add, q
-	q.now, q.Times = p.timeSearch()
+	q.now, q.recordZone, q.Times = p.timeSearch()
 	q.now = parsed(p, "now", q.now, parseNow).In(q.now.Location())
 	q.Range = p.offsets("offset", q.now)
 
@@ -83,7 +87,7 @@ func (p *params) selection() *selection {
 		where.Exprs = append(slices.Clip(where.Exprs), condition)
 	}
 	if where.Given() {
-		q.Filter, err = where.Compile(q.now)
+		q.Filter, err = q.compile(where)
 		p.reject("where", err)
 	}
 	pattern := p.text("grep")
@@ -114,6 +118,20 @@ func (p *params) selection() *selection {
 	return q
 }
 
+// compile returns a filter that reads times as the rest of the selection does.
+func (q *selection) compile(where grammar.Where) (*query.Filter, error) {
+	f, err := where.Compile(q.now)
+	if err != nil || q.recordZone == q.now.Location() || !private.Of(f).Compiled().HasTime() {
+		return f, err
+	}
+	compiled, err := filter.CompileForZone(where.Text(), q.now, q.recordZone)
+	if err != nil {
+		return nil, err
+	}
+	private.Of(f).SetCompiled(compiled)
+	return f, nil
+}
+
 // order parses the parameters that order records.
 func (p *params) order(q *selection) {
 	q.Reverse = p.flag("reverse")
@@ -138,7 +156,7 @@ func (c *call) openInput(r query.Range) (name string, _ *query.Source, _ error) 
 	}
 	opts := &query.Options{Logger: c.server.catalog.opts.Logger, Framing: framing}
 	if c.selected != nil {
-		opts.Zone = c.selected.now.Location()
+		opts.Zone = c.selected.recordZone
 	}
 	source, err := query.Open(cmp.Or(l.copy, l.loc.Path()), opts)
 	if err == nil {

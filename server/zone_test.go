@@ -18,6 +18,10 @@ func TestZoneOfRequest(t *testing.T) {
 		"since=2026-03-02T09:00&until=2026-03-02T10:00&zone=Europe/Berlin": berlin,
 		"where=.ts==@2026-03-02T08:30Z&zone=Europe/Berlin":                 berlin,
 		"since=2026-03-02T10:15&time_field=ts@UTC&zone=Europe/Berlin":      time.UTC,
+
+		"since=2026-03-02T17:00&until=2026-03-02T18:00&zone=Asia/Tokyo&record_zone=Europe/Berlin": berlin,
+		"where=.ts==@2026-03-02T17:30&zone=Asia/Tokyo&record_zone=Europe/Berlin":                  berlin,
+		"zone=Asia/Tokyo&record_zone=local":                                                       time.Local,
 	} {
 		records := decode[struct{ Records []entry }](t, f.get(page+params)).Records
 		require.Len(t, records, 1, params)
@@ -29,4 +33,10 @@ func TestZoneOfRequest(t *testing.T) {
 	} {
 		require.Contains(t, f.expect(http.StatusBadRequest, "GET "+page+params, ""), cause)
 	}
+}
+
+func TestLogWithoutTimesHasAReason(t *testing.T) {
+	f := start(t)
+	appendLines(t, f.path("untimed"), nil, `{"n":1}`+"\n")
+	require.Contains(t, f.expect(http.StatusUnprocessableEntity, "GET untimed/count?every=1m", ""), `"reason":"no_time"`)
 }
