@@ -94,7 +94,7 @@ paths:
         {$ref: "#/components/parameters/grep"}, {$ref: "#/components/parameters/fixed"}, {$ref: "#/components/parameters/ignore_case"},
         {$ref: "#/components/parameters/decoded"},
         {$ref: "#/components/parameters/since"}, {$ref: "#/components/parameters/until"},
-        {$ref: "#/components/parameters/time_field"}, {$ref: "#/components/parameters/time_layout"}, {$ref: "#/components/parameters/zone"}, {$ref: "#/components/parameters/now"}, {$ref: "#/components/parameters/scan"},
+        {$ref: "#/components/parameters/time_field"}, {$ref: "#/components/parameters/time_layout"}, {$ref: "#/components/parameters/zone"}, {$ref: "#/components/parameters/record_zone"}, {$ref: "#/components/parameters/now"}, {$ref: "#/components/parameters/scan"},
         {$ref: "#/components/parameters/on_bad"}, {$ref: "#/components/parameters/on_mismatch"}, {$ref: "#/components/parameters/truncate"},
         {$ref: "#/components/parameters/summary"},
         {name: logs, in: query, description: "A name, or a pattern such as `nginx/*`. `*` also matches slashes. The status is 404 if no log matches.", schema: {type: string}},
@@ -168,6 +168,7 @@ paths:
         - {$ref: "#/components/parameters/time_field"}
         - {$ref: "#/components/parameters/time_layout"}
         - {$ref: "#/components/parameters/zone"}
+        - {$ref: "#/components/parameters/record_zone"}
         - {$ref: "#/components/parameters/now"}
         - {$ref: "#/components/parameters/scan"}
         - {$ref: "#/components/parameters/on_bad"}
@@ -250,6 +251,7 @@ paths:
         - {$ref: "#/components/parameters/time_field"}
         - {$ref: "#/components/parameters/time_layout"}
         - {$ref: "#/components/parameters/zone"}
+        - {$ref: "#/components/parameters/record_zone"}
         - {$ref: "#/components/parameters/now"}
         - {$ref: "#/components/parameters/scan"}
         - {$ref: "#/components/parameters/on_bad"}
@@ -303,6 +305,7 @@ paths:
         - {$ref: "#/components/parameters/time_field"}
         - {$ref: "#/components/parameters/time_layout"}
         - {$ref: "#/components/parameters/zone"}
+        - {$ref: "#/components/parameters/record_zone"}
         - {$ref: "#/components/parameters/now"}
         - {$ref: "#/components/parameters/scan"}
         - {$ref: "#/components/parameters/on_bad"}
@@ -355,6 +358,7 @@ paths:
         - {$ref: "#/components/parameters/time_field"}
         - {$ref: "#/components/parameters/time_layout"}
         - {$ref: "#/components/parameters/zone"}
+        - {$ref: "#/components/parameters/record_zone"}
         - {$ref: "#/components/parameters/now"}
         - {$ref: "#/components/parameters/scan"}
         - {$ref: "#/components/parameters/on_bad"}
@@ -525,6 +529,7 @@ paths:
         - {$ref: "#/components/parameters/time_field"}
         - {$ref: "#/components/parameters/time_layout"}
         - {$ref: "#/components/parameters/zone"}
+        - {$ref: "#/components/parameters/record_zone"}
         - {$ref: "#/components/parameters/scan"}
       responses:
         "200":
@@ -697,6 +702,7 @@ components:
     now: {name: now, in: query, description: "The time from which `-5m`, `today` and other relative times count. Pass the `now` of a page to select the same range again.", schema: {type: string, format: date-time}}
     scan: {name: scan, in: query, description: "Ignore stored times, and read every record.", schema: {type: boolean}}
     zone: {name: zone, in: query, description: "The zone of buckets, and of times without one in parameters and records, such as `Europe/Berlin`. The default is the server's zone.", schema: {type: string}}
+    record_zone: {name: record_zone, in: query, description: "The zone of the records' times that have none, if it differs from `zone`. `local` is the server's zone.", schema: {type: string}}
     on_bad: {name: on_bad, in: query, description: "Fail at a damaged record or one that a filter cannot parse, or skip it with a warning. `skip` also accepts the gaps that `jlq help warnings` lists. A blank line fails only if a record follows it and `fail` is passed explicitly.", schema: {type: string, enum: [fail, skip], default: fail}}
     on_mismatch: {name: on_mismatch, in: query, description: "`warn` returns records that do not match their checksum, with a notice. `fail` treats their block as damaged, so `on_bad` applies to it.", schema: {type: string, enum: [warn, fail], default: fail}}
     input: {name: input, in: query, description: "Read the records inside the lines of a file, as `--input` does. Offsets then count those records. It is an error for a partition or topic, and with `follow`.", schema: {type: string, enum: [auto, lines, array, docker, journald, otlp, logfmt, python], default: auto}}
@@ -767,7 +773,7 @@ components:
             required: [error]
             properties:
               error: {type: string, description: A message for people. Its wording can change.}
-              reason: {type: string, description: "A stable code: `replaced` or `truncated` for a position that cannot be continued, `erased` for a single erased record, `stuck` for an ordered fetch that has stopped, the code of a notice such as `records_trimmed` for a read with a gap, and `key_reused` or `not_atomic` for an append."}
+              reason: {type: string, description: "A stable code: `replaced` or `truncated` for a position that cannot be continued, `erased` for a single erased record, `stuck` for an ordered fetch that has stopped, `no_time` if no record has the time that a request needs, `too_many_groups` for a count that exceeds the limits, the code of a notice such as `records_trimmed` for a read with a gap, and `key_reused` or `not_atomic` for an append."}
               parameter: {type: string, description: The invalid query parameter.}
               line: {type: integer, description: "The invalid line of the body, from 1."}
               column: {type: integer, description: "The invalid character of that line, `where` or `share`, from 1."}
