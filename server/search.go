@@ -142,7 +142,7 @@ func (s *Server) searchLog(ctx context.Context, name string, q query.Query, r *l
 	var noTime error // With on_bad=skip, the query only warns of it, but the log was not searched.
 	q.Notify = func(e query.Event) {
 		if errors.Is(e.Err, reader.ErrNoTime) && l.source.Topic() == nil {
-			noTime = errors.Unwrap(e.Notice().Err)
+			noTime = e.Notice().Err
 			return
 		}
 		absent, ok := errors.AsType[*filter.AbsentError](e.Err)

@@ -96,7 +96,7 @@ func TestSearchReportsProblems(t *testing.T) {
 	require.Equal(t, []int{6, 1, 3, 1, 1}, []int{r.Count, r.Skipped, r.Searched, r.Failed, r.Warned})
 	require.Contains(t, strings.Join(r.Problems[0].Warnings, "\n"), "skipped 1 record at 0@1")
 	require.Equal(t, "untimed.jsonl", r.Problems[1].Name)
-	require.Contains(t, r.Problems[1].Error, "no record has a timestamp")
+	require.Regexp(t, "no record has a timestamp.*time_field=", r.Problems[1].Error)
 
 	f.write("rival.jsonl", `{"time":"2026-01-02T12:00:00Z","timestamp":"2025-01-02T12:00:00Z"}`+"\n")
 	require.Contains(t, f.searchAll("logs=rival*").Problems[0].Warnings[0], "times disagree")
