@@ -1,5 +1,5 @@
 // Talks to the server, and holds the token.
-import { zone } from "./format.js";
+import { zones } from "./format.js";
 import { queryString } from "./route.js";
 
 /**
@@ -23,7 +23,7 @@ export const setToken = (value) => (value ? localStorage.setItem(tokenKey, value
 /** What the token may do. It is set before the first page is shown. @type {API.Access} */
 export const access = { write: false };
 
-/** Emits "unauthorized" when the server refuses the token, and "change" after the user has changed something. */
+/** Emits "unauthorized" when the server refuses the token, and "change" after the user has changed or verified something. */
 export const events = new EventTarget();
 
 export class APIError extends Error {
@@ -81,7 +81,7 @@ export async function call(path, options) {
 
 /** @param {string} log @param {import("./route.js").Params} params @param {AbortSignal} signal @returns {Promise<API.Page>} */
 export const page = (log, params, signal) =>
-  call(["logs", log, "page"], { params: { on_bad: "skip", on_mismatch: "warn", zone, ...params }, signal });
+  call(["logs", log, "page"], { params: { on_bad: "skip", on_mismatch: "warn", ...zones, ...params }, signal });
 
 /** Returns the ID of a record. @param {API.Log} log @param {number} partition @param {number} offset */
 export const recordID = (log, partition, offset) => `${log.topic ? `${log.topic}-` : ""}${partition}@${offset}`;

@@ -4,8 +4,10 @@ const localTimeKey = "jlq.localTime";
 const browserZone = Intl.DateTimeFormat().resolvedOptions().timeZone;
 /** Whether times are in the browser's zone. They are unless the user has chosen UTC, or the browser cannot name its zone. */
 export const localTime = localStorage.getItem(localTimeKey) !== "" && Boolean(browserZone) && browserZone !== "Etc/Unknown";
-/** The zone of all displayed times, and of times without one. It changes only when the page loads. */
+/** The zone of all displayed and typed times. It changes only when the page loads. */
 export const zone = localTime ? browserZone : "UTC";
+/** The zones of a request. A record's time without a zone is in the server's, so that it is one instant for every viewer. */
+export const zones = { zone, record_zone: "local" };
 /** Returns the milliseconds by which that zone is ahead of UTC at a time. @param {number} at */
 export const zoneOffset = (at) => (localTime ? new Date(at).getTimezoneOffset() * -60e3 : 0);
 

@@ -6,6 +6,7 @@ import "./explorer.js";
 import "./records.js";
 import "./long.js";
 import "./figures.js";
+import "./zones.js";
 import "./phone.js";
 import "./pages.js";
 import "./search.js";

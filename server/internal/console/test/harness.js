@@ -9,7 +9,7 @@ import { setTimeout } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { chromium } from "playwright-core";
 
-process.env.TZ = "UTC"; // The server and the browser inherit it.
+process.env.TZ = "UTC"; // Commands and the browser inherit it.
 
 export const root = fileURLToPath(new URL("../../../..", import.meta.url));
 export const sample = join(root, "testdata/sample/shop.jsonl");
@@ -39,9 +39,14 @@ export const jlq = (args, input) => execFileSync(binary, args, { cwd: logs, inpu
 export const serve = (...flags) => serveLocation(logs, ...flags);
 
 /** Starts a server, and returns the link that it prints. @param {string} location a directory or a URL @param {string[]} flags */
-export async function serveLocation(location, ...flags) {
+export const serveLocation = (location, ...flags) => serveInZone("UTC", location, ...flags);
+
+/** @param {string} TZ the zone of the server's machine @param {string} location @param {string[]} flags */
+export async function serveInZone(TZ, location, ...flags) {
   const listen = flags.includes("--listen") ? [] : ["--listen", "127.0.0.1:0"];
-  const server = spawn(binary, ["serve", ...listen, "--measure-every", "200ms", ...flags, location]);
+  const server = spawn(binary, ["serve", ...listen, "--measure-every", "200ms", ...flags, location], {
+    env: { ...process.env, TZ },
+  });
   servers.push(server);
   let errors = "";
   server.stderr.on("data", (text) => {

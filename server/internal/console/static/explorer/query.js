@@ -1,7 +1,7 @@
 // The form that selects records, and its translation to parameters of the API.
 import { APIError } from "../api.js";
 import { fill, h } from "../dom.js";
-import { zone } from "../format.js";
+import { zone, zones } from "../format.js";
 import { button, notice } from "../ui.js";
 import { completion } from "./complete.js";
 
@@ -40,7 +40,8 @@ export const selection = ({ where, grep, regex, match_case, level, since, until,
   level,
   since,
   until,
-  zone: zoneOf({ since, until, where, at, zone }), // The server would use its own.
+  ...zones,
+  zone: zoneOf({ since, until, where, at, zone }),
   on_bad: "skip",
   on_mismatch: "warn", // The list marks such records instead of hiding them.
   ...(grep && { grep, fixed: !regex, ignore_case: !match_case }),

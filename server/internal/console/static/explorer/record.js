@@ -15,7 +15,8 @@ const levelNumbers = { 10: "trace", 20: "debug", 30: "info", 40: "warn", 50: "er
 /** Reports whether a date, or a Unix time in seconds to nanoseconds, is a given time. @param {string} text @param {string} time */
 function isTime(text, time) {
   const readings = [1e3, 1, 1e-3, 1e-6].map((scale) => Number(text) * scale);
-  readings.push(Date.parse(/(Z|[+-]\d\d:?\d\d)$/.test(text) ? text : `${text}Z`));
+  // A time without a zone stays visible if the server's zone is neither UTC nor the browser's.
+  readings.push(Date.parse(text), Date.parse(`${text}Z`));
   return readings.some((ms) => Math.abs(ms - Date.parse(time)) <= 1);
 }
 

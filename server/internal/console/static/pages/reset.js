@@ -3,7 +3,7 @@ import { action } from "../action.js";
 import { call } from "../api.js";
 import { field } from "../dialog.js";
 import { h } from "../dom.js";
-import { plural, zone } from "../format.js";
+import { plural, zone, zones } from "../format.js";
 import { notice, resultNotices, table } from "../ui.js";
 
 /** @param {string} group @param {string[]} path of the group in the API */
@@ -17,7 +17,7 @@ export const resetAction = (group, path) =>
       const seek = [...path, "seek"];
       /** @type {[API.Reset, API.GroupDetail]} */
       const [preview, { partitions }] = await Promise.all([
-        call(seek, { method: "POST", params: { to: position(to), dry_run: true, zone }, signal }),
+        call(seek, { method: "POST", params: { to: position(to), dry_run: true, ...zones }, signal }),
         call(path, { signal }),
       ]);
       const backlogs = new Map(partitions.map((backlog) => [backlog.partition, backlog]));
