@@ -79,7 +79,7 @@ export async function countByTime(log, query, known, signal) {
     throw error;
   });
   if (grouped instanceof APIError) {
-    const untimed = grouped.message.includes("no record has a timestamp");
+    const untimed = grouped.reason === "no_time";
     return withoutChart((count) => (untimed ? `${number(count)} without a time` : `no chart: ${grouped.message}`));
   }
 

@@ -24,7 +24,7 @@ export async function countValues(log, query, path, signal) {
   try {
     text = await (await request(["logs", log.name, "count"], { params: { ...query, by: path, top: topValues }, signal })).text();
   } catch (error) {
-    if (error instanceof APIError && error.message.includes("use fewer fields")) return undefined;
+    if (error instanceof APIError && error.reason === "too_many_groups") return undefined;
     throw error;
   }
   /** @type {API.Notes & {count: number, elements?: number, omitted?: number}} */
