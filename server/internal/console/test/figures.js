@@ -192,3 +192,10 @@ browserTest("only the user's scrolling pauses the live tail", async (page) => {
   await page.mouse.wheel(0, -100);
   await see(page, ".toolbar .badge", "paused");
 });
+
+browserTest("a time range in a log without times says why nothing matches", async (page) => {
+  await open(page, ["logs", "exact"], { since: "-1h" });
+  await total(page, 0);
+  await see(page, ".list .state", /^No records matchClear the query$/);
+  assert.match((await texts(page, ".notes p")).join("\n"), /^.*no record has a timestamp.*$/);
+});

@@ -331,8 +331,9 @@ export function explorer(log, signal) {
     if (view.live) return empty("Waiting for records", "Matching records appear here as they are appended.");
     if (!hasQuery(view)) return empty("This log is empty", "Start the live tail to wait for records.");
     const clear = button("Clear the query", () => search(noQuery));
-    const span = times?.length ? `The log runs from ${time(Math.min(...times))} to ${time(Math.max(...times))} ${zone}. ` : "";
-    return empty("No records match", times && [`${span}A time without a date means today.`, h("br")], clear);
+    if (!times?.length) return empty("No records match", clear);
+    const span = `The log runs from ${time(Math.min(...times))} to ${time(Math.max(...times))} ${zone}.`;
+    return empty("No records match", `${span} A time without a date means today.`, h("br"), clear);
   }
 
   /** @param {RecordWindow} loaded @param {import("../route.js").Params} query @param {(page: API.Page) => void} onpage */
