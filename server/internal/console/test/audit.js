@@ -82,6 +82,7 @@ browserTest("Verify shows the findings of jlq verify, and is green only if that 
       .evaluateAll((rows) => rows.map((row) => `${row.firstChild?.textContent} ${row.lastChild?.textContent}`));
     assert.deepEqual(shown.sort(), want.sort(), name);
     assert.equal(await card.locator(".notice").getAttribute("class"), status === 0 ? "notice good" : "notice bad", name);
+    assert.equal(await page.locator(".log-header .badge").last().textContent(), status === 0 ? "audit" : "audit failed", name);
   }
 });
 
@@ -99,4 +100,18 @@ browserTest("an audit log without a usable checkpoint keeps its tab, and nothing
     await see(page, ".notice.bad", /failed verification at \d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC/);
     assert.equal(await page.locator("main .good").count(), 0);
   }
+});
+
+browserTest("the badge shows a failed verification on other pages too, until the log passes", async (page) => {
+  create("restored");
+  edit(segment("restored"), '"n":1', '"n":7');
+  await open(page, ["logs", "restored", "audit"]);
+  await click(page, "Verify");
+  await see(page, ".log-header .badge.bad", "audit failed");
+  await open(page, []);
+  await see(page, "tr", /^restoredpartitionaudit failed/);
+  edit(segment("restored"), '"n":7', '"n":1');
+  await page.goBack();
+  await click(page, "Verify");
+  await see(page, ".log-header .badge", /^audit$/);
 });

@@ -1,5 +1,5 @@
 // The checkpoints of an audit log, its verification and proofs.
-import { call, download, recordID } from "../api.js";
+import { call, download, events, recordID } from "../api.js";
 import { h, latest } from "../dom.js";
 import { plural, time, zone } from "../format.js";
 import { badge, button, card, empty, load, notice, polled, table, toast } from "../ui.js";
@@ -14,11 +14,23 @@ export const downloadProof = (log, offset) =>
     "Downloaded the proof.",
   );
 
+/** When each log failed its latest verification on this page, by name. @type {Map<string, string>} */
+const failures = new Map();
+
+/** It is never green, because a log can be changed at any time after it has passed. @param {API.Log} log */
+export function auditBadge({ name }) {
+  const failed = failures.get(name);
+  return failed ? h("span", { title: `Verified at ${failed}` }, badge("audit failed", "bad")) : badge("audit");
+}
+
 /** @param {API.Log} log @param {AbortSignal} signal */
 async function verify(log, signal) {
   const began = `${time(Date.now())} ${zone}`;
   /** @type {API.Audit} */
   const { ok, findings, omitted, partitions } = await call(["logs", log.name, "audit"], { signal });
+  if (ok) failures.delete(log.name);
+  else failures.set(log.name, began);
+  events.dispatchEvent(new Event("change"));
   return [
     ok
       ? notice(

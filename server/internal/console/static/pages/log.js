@@ -1,6 +1,6 @@
 // The heading and tabs of one log.
-import { call } from "../api.js";
-import { h } from "../dom.js";
+import { call, events } from "../api.js";
+import { fill, h } from "../dom.js";
 import { explorer } from "../explorer/explorer.js";
 import { bytes, plural, rate } from "../format.js";
 import { href } from "../route.js";
@@ -36,17 +36,11 @@ export async function logPage(name, [tab = "", group], signal) {
     const text = `${count} · ${bytes(now.bytes)} · ${rate(now.records_per_second)}`;
     return h("span", now.error ? "problem" : "muted", now.error ?? text);
   });
+  const badges = h("span", {}, kindBadges(log));
+  events.addEventListener("change", () => fill(badges, kindBadges(log)), { signal });
   const nav = h("nav", { class: "tabs", "aria-label": "Log" }, links);
   return [
-    h(
-      "header",
-      "log-header",
-      h("h1", { class: "path-end", title: name }, name),
-      h("span", {}, kindBadges(log)),
-      nav,
-      h("span", "grow"),
-      figures,
-    ),
+    h("header", "log-header", h("h1", { class: "path-end", title: name }, name), badges, nav, h("span", "grow"), figures),
     tabs.find(({ path }) => path === tab)?.render(log, signal) ?? empty("There is no such page"),
   ];
 }

@@ -4,6 +4,7 @@ import { call } from "../api.js";
 import { h } from "../dom.js";
 import { bytes, number, rate, sum, time, zone } from "../format.js";
 import { badge, card, empty, link, logLink, polled, table, tiles } from "../ui.js";
+import { auditBadge } from "./audit.js";
 import { createTopicAction } from "./partitions.js";
 
 const maxRows = 200;
@@ -13,7 +14,7 @@ export const kindBadges = (log) => [
   badge((log.files ?? 0) > 1 ? `${log.files} files` : log.kind),
   log.cluster && badge("cluster"),
   log.archive && badge("object storage"),
-  log.audit && badge("audit"), // It has no color, because only a verification shows whether the log is intact.
+  log.audit && auditBadge(log),
 ];
 
 /** @param {number} count */
