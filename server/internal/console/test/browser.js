@@ -74,6 +74,10 @@ export async function open(page, path, params, as = { base, token }) {
   await page.goto(as.base + href(path, params));
 }
 
+/** Shortens the two seconds between the refreshes of a page, for a test that waits for one. @param {Page} page */
+export const pollSooner = (page) =>
+  page.addInitScript("{ const wait = setTimeout; window.setTimeout = (run, ms) => wait(run, ms === 2000 ? 400 : ms); }");
+
 /** Waits for an element with some text. @param {Page} page @param {string} selector @param {string | RegExp} [hasText] */
 export const see = (page, selector, hasText) => page.locator(selector, { hasText }).first().waitFor();
 

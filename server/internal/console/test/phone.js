@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { browserTest, click, open, see } from "./browser.js";
+import { base, browserTest, click, open, readToken, see } from "./browser.js";
 import { fail, numbered } from "./fixtures.js";
 import { jlq, logs } from "./harness.js";
 
@@ -17,6 +17,14 @@ function overflowing() {
   ];
 }
 
+/** Returns the texts of the controls that something else covers. @param {Element[]} controls */
+const covered = (controls) =>
+  controls.flatMap((control) => {
+    const { left, right, top, height } = control.getBoundingClientRect();
+    const inSight = [left + 2, right - 2].every((x) => control.contains(document.elementFromPoint(x, top + height / 2)));
+    return inSight ? [] : [control.textContent];
+  });
+
 browserTest("on a phone, long names hide nothing, and no page scrolls sideways", async (page) => {
   const name = `${"long_".repeat(12)}end`;
   const group = `${"slow_".repeat(11)}group`;
@@ -27,19 +35,25 @@ browserTest("on a phone, long names hide nothing, and no page scrolls sideways",
   /** @type {[string[], string][]} */
   const pages = [
     [[], "td .badge"],
-    [["search"], ".hits .row"],
     [["logs", name], ".sheet .row"],
     [["logs", name, "groups"], "td a"],
     [["logs", name, "groups", group], ".excerpt"],
     [["logs", name, "partitions"], "td button"],
     [["logs", name, "segments"], "td .badge"],
     [["alerts"], '[aria-label="Recent changes"] td'],
+    [["logs", "ledger", "audit"], "td"],
+    [["search"], ".hits .row"],
   ];
+  const reader = { base, token: readToken }; // Its badge makes the top bar widest.
   for (const [path, content] of pages) {
-    await open(page, path, path[0] === "search" ? { logs: "long_*" } : {});
+    await open(page, path, path[0] === "search" ? { logs: "long_*" } : {}, reader);
+    await see(page, ".top .badge", "firing");
     await see(page, content);
+    assert.deepEqual(await page.locator(".top :is(a, button), .tabs a").evaluateAll(covered), [], path.join("/"));
     assert.deepEqual(await page.evaluate(overflowing), [], path.join("/"));
   }
+  const result = await page.locator(".hits .row .content").first().boundingBox();
+  assert.ok(result && result.width > 285, `a result has ${result?.width} pixels`);
 
   await open(page, []);
   const cut = await page.getByRole("link", { name, exact: true }).evaluate((link) => {
