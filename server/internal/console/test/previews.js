@@ -68,7 +68,7 @@ browserTest("a reset to the same offset says that it repeats acknowledged record
   await see(page, "dialog td", /^repeats 2 records$/);
 });
 
-browserTest("the reset field takes a time as the page prints it, and spaces around a value", async (page) => {
+browserTest("the reset field takes printed and relative times, and spaces around a value", async (page) => {
   jlq(["append", "hourly"], Array.from({ length: 9 }, (_, hour) => `{"time":"2026-03-02T0${hour}:00:00Z"}\n`).join(""));
   jlq(["consume", "hourly", "-g", "g"]);
   await open(page, ["logs", "hourly", "groups", "g"]);
@@ -81,6 +81,8 @@ browserTest("the reset field takes a time as the page prints it, and spaces arou
     " -6": 6,
     "2 ": 7,
     "2026-03-02": 9,
+    "0@1": 8,
+    "-30000d": 9,
   };
   for (const [text, count] of Object.entries(repeated)) {
     await page.getByLabel("New position").fill(text);

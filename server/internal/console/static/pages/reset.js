@@ -44,10 +44,10 @@ export const resetAction = (group, path) =>
     },
   });
 
-/** Converts a time as the pages print it, with or without the name of the zone, to a position. @param {string} text */
+/** Takes all but an offset or an ID for a time, as Since accepts it or as the pages print it. @param {string} text */
 function position(text) {
-  const time = /^(?:@\s*|(?=\d{4}-\d\d-\d\d(?:[ T]|$)))(.*)/.exec(text)?.[1];
-  return time === undefined ? text : `@${time.replace(` ${zone}`, "")}`;
+  if (/^(|start|end|-?\d+|.+@.*)$/.test(text)) return text;
+  return text.replace(/^@?\s*/, "@").replace(` ${zone}`, "");
 }
 
 /**
