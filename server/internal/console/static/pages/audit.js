@@ -20,7 +20,7 @@ const failures = new Map();
 /** It is never green, because a log can be changed at any time after it has passed. @param {API.Log} log */
 export function auditBadge({ name }) {
   const failed = failures.get(name);
-  return failed ? h("span", { title: `Verified at ${failed}` }, badge("audit failed", "bad")) : badge("audit");
+  return failed ? h("span", { class: "badge bad", title: `Verified at ${failed}` }, "audit failed") : badge("audit");
 }
 
 /** @param {API.Log} log @param {AbortSignal} signal */
