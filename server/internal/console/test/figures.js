@@ -199,3 +199,10 @@ browserTest("a time range in a log without times says why nothing matches", asyn
   await see(page, ".list .state", /^No records matchClear the query$/);
   assert.match((await texts(page, ".notes p")).join("\n"), /^.*no record has a timestamp.*$/);
 });
+
+browserTest("a field with more values than the server counts shows examples", async (page) => {
+  writeFileSync(join(logs, "distinct.jsonl"), numbered(0, 100_001));
+  await open(page, ["logs", "distinct.jsonl"]);
+  await page.locator("summary", { hasText: ".n" }).click();
+  await see(page, ".values", "Too many values to count");
+});
