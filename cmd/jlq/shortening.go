@@ -56,8 +56,8 @@ func (a *app) prepareSummaries(ctx context.Context, f *printFlags, src *source, 
 			q.OptionalOffsets = false
 		}
 	}
-	// A pipe cannot be read twice. A search of many logs would take twice as long.
-	if s != nil && (s.summarizes || s.wholeFirst) && !src.isSet && !src.hasPipe() && !named && f.cursorFile == "" {
+	// A pipe cannot be read twice.
+	if s != nil && (s.summarizes || s.wholeFirst) && !src.isSet && !src.hasPipe() && f.cursorFile == "" {
 		s.sample(ctx, src, layout)
 	}
 }

@@ -67,6 +67,11 @@ func TestTallRecordsOnTerminal(t *testing.T) {
 			require.Equal(t, summaries == 0, strings.Contains(shown, "Finis"), "%q:\n%s", args, shown)
 		}
 
+		other := filepath.Join(t.TempDir(), "other.jsonl")
+		require.NoError(t, os.WriteFile(other, []byte(strings.Replace(tall, "Finis", "Other", 1)), 0o600))
+		shown := onTerminal(t, plainTerminal, "grep", "hum", other, path)
+		require.Equal(t, summaries == 0, strings.Contains(shown, "Other"), "files that are searched together look alike:\n%s", shown)
+
 		var packed bytes.Buffer
 		w := gzip.NewWriter(&packed)
 		_, err := w.Write([]byte(content))
