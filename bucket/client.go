@@ -181,9 +181,9 @@ func (c *client) receive(r request, resp *http.Response, keys credentials.Value)
 	if err != nil {
 		return fmt.Errorf("the reply was cut off: %w", err)
 	}
-	// Amazon S3 can fail after it has sent the status 200.
+	// Amazon S3 can fail after it has sent the status 200, and its error document can be cut short too.
 	var reply errorReply
-	if xml.Unmarshal(data, &reply) == nil || !success {
+	if xml.Unmarshal(data, &reply) == nil || reply.XMLName.Local == "Error" || !success {
 		return c.replyError(r, resp, reply, keys)
 	}
 	resp.Body = io.NopCloser(bytes.NewReader(data))

@@ -191,7 +191,7 @@ func TestWrongRange(t *testing.T) {
 
 func TestReplyOfAnotherService(t *testing.T) {
 	for _, page := range []string{
-		"", "<html><body>Sign in</body></html>", "<ListBucketResult><IsTruncated>true</IsTruncated></ListBucketResult>",
+		"OK", "<html><body>Sign in</body></html>", "<ListBucketResult><IsTruncated>true</IsTruncated></ListBucketResult>",
 		"<ListVersionsResult><IsTruncated>true</IsTruncated></ListVersionsResult>",
 	} {
 		synctest.Test(t, func(t *testing.T) {

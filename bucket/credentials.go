@@ -59,6 +59,12 @@ func (c *config) findCredentials(p profile, getenv func(string) string) error {
 		return failf(fs.ErrPermission, "no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE")
 	case getenv("AWS_WEB_IDENTITY_TOKEN_FILE") != "":
 		c.roleEndpoint = cmp.Or(getenv("AWS_ENDPOINT_URL_STS"), getenv("AWS_ENDPOINT_URL"))
+		if c.roleEndpoint == "" {
+			c.roleEndpoint, err = stsURL(cmp.Or(getenv("AWS_REGION"), c.Region), p, getenv)
+			if err != nil {
+				return err
+			}
+		}
 	case getenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI")+getenv("AWS_CONTAINER_CREDENTIALS_FULL_URI") != "":
 	case strings.EqualFold(getenv("AWS_EC2_METADATA_DISABLED"), "true"):
 		return failf(fs.ErrPermission, "no credentials: AWS_EC2_METADATA_DISABLED forbids the use of the instance role")

@@ -21,6 +21,11 @@
 //	             AWS_SECRET_ACCESS_KEY                  aws_secret_access_key
 //	             AWS_SESSION_TOKEN                      aws_session_token
 //	CAs          AWS_CA_BUNDLE                          ca_bundle               the system's
+//	FIPS         AWS_USE_FIPS_ENDPOINT                  use_fips_endpoint       false
+//	dual-stack   AWS_USE_DUALSTACK_ENDPOINT             use_dualstack_endpoint  false
+//
+// FIPS and dual-stack select among Amazon's endpoints of S3 and STS. They do not change a configured endpoint.
+// For S3, use_dualstack_endpoint beneath the profile's key s3 takes precedence, as in the AWS CLI.
 //
 // AWS_PROFILE names the profile, which is "default" otherwise. Its keys are in AWS_SHARED_CREDENTIALS_FILE
 // (~/.aws/credentials) and then in AWS_CONFIG_FILE (~/.aws/config).
@@ -50,6 +55,8 @@
 //
 //	To read                                   s3:GetObject, s3:ListBucket
 //	To mirror, also                           s3:PutObject
+//	With the header x-amz-tagging, also       s3:PutObjectTagging
+//	With x-amz-acl or x-amz-grant-*, also     s3:PutObjectAcl
 //	With Options.ObjectLock, also             s3:PutObjectRetention, s3:GetBucketObjectLockConfiguration
 //	To read deleted or overwritten objects    s3:ListBucketVersions, s3:GetObjectVersion
 //

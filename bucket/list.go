@@ -1,8 +1,12 @@
 package bucket
 
 import (
+	"bytes"
 	"context"
 	"encoding/xml"
+	"errors"
+	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 	"slices"
@@ -23,21 +27,24 @@ func (c *client) List(ctx context.Context, dir string, each func(name string) er
 
 // listPrefix passes to each what follows prefix in the keys, up to and including the next slash.
 func (c *client) listPrefix(ctx context.Context, prefix string, each func(rest string) error) error {
-	query := url.Values{"list-type": {"2"}, "prefix": {prefix}, "delimiter": {"/"}, "max-keys": {strconv.Itoa(c.pageSize)}}
+	type listing struct {
+		XMLName               xml.Name `xml:"ListBucketResult"` // makes any other XML reply an error, not an empty page
+		Keys                  []string `xml:"Contents>Key"`
+		Prefixes              []string `xml:"CommonPrefixes>Prefix"`
+		EncodingType          keyEncoding
+		IsTruncated           bool
+		NextContinuationToken string
+	}
+	query := url.Values{"list-type": {"2"}, "prefix": {prefix}, "delimiter": {"/"}, "encoding-type": {urlEncoding}, "max-keys": {strconv.Itoa(c.pageSize)}}
 	for {
-		var page struct {
-			XMLName               xml.Name `xml:"ListBucketResult"` // makes any other XML reply an error, not an empty page
-			Keys                  []string `xml:"Contents>Key"`
-			Prefixes              []string `xml:"CommonPrefixes>Prefix"`
-			IsTruncated           bool
-			NextContinuationToken string
-		}
-		if err := c.getXML(ctx, query, &page); err != nil {
+		page, err := getXML[listing](ctx, c, query)
+		if err != nil {
 			return err
 		}
-		for _, key := range slices.Concat(page.Keys, page.Prefixes) {
+		for _, listed := range slices.Concat(page.Keys, page.Prefixes) {
+			key, err := page.EncodingType.decode(listed)
 			name, ok := strings.CutPrefix(key, prefix)
-			if !ok {
+			if err != nil || !ok {
 				return c.notS3()
 			}
 			if err := each(name); err != nil {
@@ -54,18 +61,19 @@ func (c *client) listPrefix(ctx context.Context, prefix string, each func(rest s
 }
 
 func (c *client) Versions(ctx context.Context, key string) (ids []string, _ error) {
-	unversioned := false // a bucket without versions lists the object itself
-	query := url.Values{"versions": {""}, "prefix": {key}, "max-keys": {strconv.Itoa(c.pageSize)}}
-	for {
-		var page struct {
-			Version []struct { // excludes delete markers, which have another element name
-				Key, VersionId string
-				IsLatest       bool
-			}
-			IsTruncated                        bool
-			NextKeyMarker, NextVersionIdMarker string
+	type listing struct {
+		Version []struct { // excludes delete markers, which have another element name
+			Key, VersionId string
+			IsLatest       bool
 		}
-		err := c.getXML(ctx, query, &page)
+		EncodingType                       keyEncoding
+		IsTruncated                        bool
+		NextKeyMarker, NextVersionIdMarker string
+	}
+	unversioned := false // a bucket without versions lists the object itself
+	query := url.Values{"versions": {""}, "prefix": {key}, "encoding-type": {urlEncoding}, "max-keys": {strconv.Itoa(c.pageSize)}}
+	for {
+		page, err := getXML[listing](ctx, c, query)
 		if status, code := refusal(err); code == "AccessDenied" || status == http.StatusNotImplemented {
 			return nil, nil
 		}
@@ -73,7 +81,11 @@ func (c *client) Versions(ctx context.Context, key string) (ids []string, _ erro
 			return nil, err
 		}
 		for _, v := range page.Version {
-			if v.Key == key && v.VersionId != "" {
+			listed, err := page.EncodingType.decode(v.Key)
+			if err != nil {
+				return nil, c.notS3()
+			}
+			if listed == key && v.VersionId != "" {
 				ids = append(ids, v.VersionId)
 				unversioned = v.VersionId == "null" && v.IsLatest && len(ids) == 1
 			}
@@ -84,12 +96,31 @@ func (c *client) Versions(ctx context.Context, key string) (ids []string, _ erro
 		if !page.IsTruncated || len(ids) >= archive.MaxVersions {
 			return ids[:min(len(ids), archive.MaxVersions)], nil
 		}
-		nextKey := advance(query, "key-marker", page.NextKeyMarker)
+		marker, err := page.EncodingType.decode(page.NextKeyMarker)
+		if err != nil {
+			return nil, c.notS3()
+		}
+		nextKey := advance(query, "key-marker", marker)
 		nextVersion := advance(query, "version-id-marker", page.NextVersionIdMarker)
 		if !nextKey && !nextVersion {
 			return nil, c.notS3()
 		}
 	}
+}
+
+// keyEncoding is the encoding that a listing says its keys have.
+type keyEncoding string
+
+// urlEncoding is requested for every listing, because a key can have control characters, and XML cannot.
+const urlEncoding = "url"
+
+// decode returns the key that a listing means. A store may ignore the request for an encoding, and then
+// a percent or plus sign stands for itself.
+func (e keyEncoding) decode(listed string) (string, error) {
+	if e != urlEncoding {
+		return listed, nil
+	}
+	return url.QueryUnescape(listed)
 }
 
 // advance sets the position of the next page, and reports whether it is a new one.
@@ -99,12 +130,27 @@ func advance(query url.Values, name, position string) bool {
 	return position != "" && position != old
 }
 
-// getXML decodes the reply to a query about the bucket.
-func (c *client) getXML(ctx context.Context, query url.Values, into any) error {
-	return c.do(ctx, request{method: http.MethodGet, query: query, read: func(resp *http.Response) error {
-		if xml.NewDecoder(resp.Body).Decode(into) != nil {
-			return c.notS3()
+// getXML decodes the reply to a query about the bucket. It retries after broken XML, because Amazon S3
+// sends the status 200 before it has the whole document.
+func getXML[T any](ctx context.Context, c *client, query url.Values) (T, error) {
+	var result T
+	err := c.do(ctx, request{method: http.MethodGet, query: query, read: func(resp *http.Response) error {
+		data, err := io.ReadAll(resp.Body)
+		if err != nil {
+			return err
 		}
-		return nil
+		var reply T // a broken document must leave no keys in the result
+		err = xml.Unmarshal(data, &reply)
+		_, malformed := errors.AsType[*xml.SyntaxError](err)
+		data = bytes.TrimSpace(data)
+		switch {
+		case err == nil:
+			result = reply
+			return nil
+		case len(data) == 0, data[0] == '<' && (malformed || err == io.EOF):
+			return fmt.Errorf("the reply is incomplete or invalid XML: %w", err)
+		}
+		return c.notS3()
 	}})
+	return result, err
 }

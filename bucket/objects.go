@@ -162,8 +162,7 @@ func (c *client) checkLockable(ctx context.Context) error {
 	if c.lockable.Load() {
 		return nil
 	}
-	var lock struct{ ObjectLockEnabled string }
-	err := c.getXML(ctx, url.Values{"object-lock": {""}}, &lock)
+	lock, err := getXML[struct{ ObjectLockEnabled string }](ctx, c, url.Values{"object-lock": {""}})
 	status, code := refusal(err)
 	if err == nil && lock.ObjectLockEnabled != "Enabled" || code == "ObjectLockConfigurationNotFoundError" || status == http.StatusNotImplemented {
 		return errors.New("the bucket does not have Object Lock, so the objects would be unprotected; use a bucket that was created with it")
@@ -180,5 +179,5 @@ func (c *client) notS3() error {
 	return failf(nil, "the reply from %s is not that of an S3 store; check the endpoint and any proxy", c.Endpoint)
 }
 
-// Store returns the URL of the bucket.
-func (c *client) Store() string { return c.Endpoint }
+// Store returns the URL that identifies the bucket.
+func (c *client) Store() string { return c.identity }

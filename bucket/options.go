@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -48,6 +47,7 @@ type Options struct {
 // config is Options, completed from the environment. Its Endpoint is the URL of the bucket itself.
 type config struct {
 	Options
+	identity     string // Endpoint without FIPS or dual-stack, so that a mirror keeps its consumer group if they change
 	caBundle     string
 	source       keySource
 	files        profileFiles // the AWS files to read again, if the credentials come from a profile
@@ -63,6 +63,8 @@ func (c config) lasting() config {
 	return c
 }
 
+var errInvalidRegion = errors.New("invalid region: want a name such as eu-west-1 in AWS_REGION or the profile")
+
 // configure completes the options for a bucket, with the precedence of the AWS CLI.
 func configure(bucket string, o Options, getenv func(string) string) (config, error) {
 	if o.Timeout < 0 || o.ObjectLock < 0 {
@@ -76,39 +78,13 @@ func configure(bucket string, o Options, getenv func(string) string) (config, er
 	c.Timeout = cmp.Or(o.Timeout, DefaultTimeout)
 	c.Region = cmp.Or(o.Region, getenv("AWS_REGION"), getenv("AWS_DEFAULT_REGION"), p["region"], "us-east-1")
 	if !isWord(c.Region) {
-		return config{}, errors.New("invalid region: want a name such as eu-west-1 in AWS_REGION or the profile")
+		return config{}, errInvalidRegion
 	}
-	endpoint := cmp.Or(o.Endpoint, getenv("AWS_ENDPOINT_URL_S3"), getenv("AWS_ENDPOINT_URL"), p["s3.endpoint_url"], p["endpoint_url"])
-	c.Endpoint, err = bucketURL(bucket, endpoint, c.Region, p["s3.addressing_style"])
-	if err != nil {
+	if err := c.findEndpoint(bucket, p, getenv); err != nil {
 		return config{}, err
 	}
 	err = c.findCredentials(p, getenv)
 	return c, err
-}
-
-// bucketURL returns the URL beneath which the objects of a bucket are. An empty endpoint means Amazon S3.
-func bucketURL(bucket, endpoint, region, style string) (string, error) {
-	virtual := style == "virtual"
-	if endpoint == "" {
-		endpoint = "https://s3." + region + ".amazonaws.com"
-		if strings.HasPrefix(region, "cn-") {
-			endpoint += ".cn"
-		}
-		// Amazon's certificate covers one more label, and old names are not valid in a host name.
-		virtual = style != "path" && !strings.ContainsAny(bucket, "._") && bucket == strings.ToLower(bucket)
-	}
-	u, err := url.Parse(endpoint)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || strings.ContainsAny(endpoint, "@?#") {
-		// The endpoint and err may contain a password.
-		return "", errors.New("invalid endpoint: want http[s]://HOST[:PORT], without credentials, in AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL or the profile")
-	}
-	if virtual {
-		u.Host = bucket + "." + u.Host
-	} else {
-		u = u.JoinPath(bucket)
-	}
-	return strings.TrimRight(u.String(), "/"), nil
 }
 
 // uploadHeaders parses Options.UploadHeaders. It accepts only headers that leave an object readable by

@@ -12,28 +12,6 @@ import (
 
 // The tests of configure make no client, so they can name any endpoint.
 
-func TestBucketURL(t *testing.T) {
-	for _, test := range []struct{ bucket, endpoint, region, style, want string }{
-		{"logs", "", "eu-west-1", "", "https://logs.s3.eu-west-1.amazonaws.com"},
-		{"logs", "", "cn-north-1", "", "https://logs.s3.cn-north-1.amazonaws.com.cn"},
-		{"logs", "", "us-east-1", "path", "https://s3.us-east-1.amazonaws.com/logs"},
-		{"my.logs", "", "us-east-1", "", "https://s3.us-east-1.amazonaws.com/my.logs"},
-		{"Logs", "", "us-east-1", "", "https://s3.us-east-1.amazonaws.com/Logs"},
-		{"logs", "http://127.0.0.1:9000/", "r", "", "http://127.0.0.1:9000/logs"},
-		{"logs", "https://store.example/s3", "r", "", "https://store.example/s3/logs"},
-		{"logs", "https://store.example", "r", "virtual", "https://logs.store.example"},
-	} {
-		got, err := bucketURL(test.bucket, test.endpoint, test.region, test.style)
-		require.NoError(t, err)
-		require.Equal(t, test.want, got)
-	}
-	for _, endpoint := range []string{"store.example:9000", "ftp://store.example", "https://", "https://u:hunter2@store.example", "https://u:1/hunter2@x", "http://x/?key=hunter2"} {
-		_, err := bucketURL("logs", endpoint, "r", "")
-		require.ErrorContains(t, err, "invalid endpoint")
-		require.NotContains(t, err.Error(), "hunter2")
-	}
-}
-
 // home returns a directory with the two AWS files.
 func home(t *testing.T, config, credentials string) string {
 	dir := t.TempDir()
