@@ -23,7 +23,7 @@ import (
 type backend struct {
 	address string
 	objects Objects
-	cache   cache
+	cache   *cache
 	// hidden, if not nil, is called when the current version of an object is faulty and an earlier version is read
 	// instead.
 	hidden      func(*store.Damage)
@@ -34,7 +34,7 @@ type backend struct {
 
 // Mount makes objects serve the URLs that start with address, such as s3://bucket. See [store.Mount].
 func Mount(address string, objects Objects) (unmount func(), ok bool) {
-	return store.Mount(address, &backend{address: address, objects: objects})
+	return store.Mount(address, &backend{address: address, objects: objects, cache: newCache()})
 }
 
 // StoreOf calls [Objects.Store] for a location whose backend has [store.Archival].

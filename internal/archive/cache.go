@@ -1,8 +1,10 @@
 package archive
 
 import (
-	"container/list"
+	"math"
 	"sync"
+
+	"github.com/hashicorp/golang-lru/v2/simplelru"
 )
 
 const (
@@ -10,49 +12,45 @@ const (
 	itemBytes  = 256 // the overhead of an item
 )
 
-// cache keeps the most recently used values, up to cacheBytes. Its zero value is empty.
+// cache keeps the most recently used values, up to cacheBytes. The library limits only the number
+// of items, so cache adds up their sizes.
 type cache struct {
 	mu    sync.Mutex
-	items map[any]*list.Element
-	order list.List // holds *item values, the most recently used first
+	items *simplelru.LRU[any, item]
 	size  int
 }
 
 type item struct {
-	key, value any
-	size       int
+	value any
+	size  int
+}
+
+func newCache() *cache {
+	c := new(cache)
+	items, err := simplelru.NewLRU(math.MaxInt, func(_ any, old item) { c.size -= old.size })
+	if err != nil {
+		panic(err) // Only a limit below 1 is refused.
+	}
+	c.items = items
+	return c
 }
 
 // get returns the value of key, or nil.
 func (c *cache) get(key any) any {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	e := c.items[key]
-	if e == nil {
-		return nil
-	}
-	c.order.MoveToFront(e)
-	return e.Value.(*item).value
+	found, _ := c.items.Get(key)
+	return found.value
 }
 
 // put stores a value that takes about size bytes.
 func (c *cache) put(key, value any, size int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.items == nil {
-		c.items = map[any]*list.Element{}
+	c.items.Remove(key) // Add would replace an item without subtracting its size.
+	c.items.Add(key, item{value, size + itemBytes})
+	c.size += size + itemBytes
+	for c.size > cacheBytes {
+		c.items.RemoveOldest()
 	}
-	if e := c.items[key]; e != nil {
-		c.remove(e)
-	}
-	c.items[key] = c.order.PushFront(&item{key, value, size + itemBytes})
-	for c.size += size + itemBytes; c.size > cacheBytes; {
-		c.remove(c.order.Back())
-	}
-}
-
-func (c *cache) remove(e *list.Element) {
-	old := c.order.Remove(e).(*item)
-	delete(c.items, old.key)
-	c.size -= old.size
 }

@@ -53,7 +53,7 @@ func goldenCatalog(t testing.TB) []byte {
 
 // checkCatalog reads a log whose catalog has a right checksum, but any content. Only damage may result.
 func checkCatalog(t *testing.T, catalog []byte) {
-	b := &backend{objects: golden{head: fmt.Appendf(nil, `{"format":1,"crc32c":%d,"catalog":%s}`, checksum(catalog), catalog)}}
+	b := &backend{cache: newCache(), objects: golden{head: fmt.Appendf(nil, `{"format":1,"crc32c":%d,"catalog":%s}`, checksum(catalog), catalog)}}
 	requireDamage := func(err error) {
 		if err != nil && err != segment.ErrTopic {
 			require.NotNil(t, asDamage(err), "%v in %s", err, catalog)

@@ -24,7 +24,7 @@ func (l *log) Verify(ctx context.Context, lines func(first uint64, lines []byte)
 	const maxHidden = 1000
 	var mu sync.Mutex
 	hidden := map[string]*store.Damage{} // by path
-	fresh := &backend{address: l.address, objects: l.objects, hidden: func(d *store.Damage) {
+	fresh := &backend{address: l.address, objects: l.objects, cache: newCache(), hidden: func(d *store.Damage) {
 		mu.Lock()
 		defer mu.Unlock()
 		if len(hidden) < maxHidden {
