@@ -74,6 +74,7 @@ var owners = map[string][]string{
 	"github.com/nats-io":            {"cluster"},
 	"github.com/minio":              {"bucket", "internal/dev/s3test"},
 	"gopkg.in/ini.v1":               {"bucket"},
+	"github.com/wneessen/go-mail":   {"server/internal/alert"},
 	"github.com/itchyny/gojq":       {"internal/record/jq"},
 	"github.com/ulikunitz/xz":       {"internal/record/compress"},
 	"github.com/klauspost/compress": {"internal/record/compress", "internal/storage/seekable", "server", "server/internal/protocol"},

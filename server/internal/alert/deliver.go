@@ -19,7 +19,8 @@ const (
 // receiver sends notifications to one destination.
 type receiver interface {
 	// send makes one attempt, and returns soon after ctx is done. Its errors hold no secrets.
-	send(ctx context.Context, n notification) error
+	// ctx ends after attemptTimeout, unless send calls allow, which sets the time that remains.
+	send(ctx context.Context, n notification, allow func(time.Duration)) error
 }
 
 // permanentError is a failure that another attempt would repeat.
@@ -31,6 +32,11 @@ type partialError struct {
 	error
 	rest receiver
 }
+
+// timeoutError is the failure of an attempt that has waited so long for an answer.
+type timeoutError time.Duration
+
+func (e timeoutError) Error() string { return fmt.Sprintf("no answer within %v", time.Duration(e)) }
 
 // notification is what a receiver learns of an event. The JSON is part of the webhook body.
 type notification struct {
@@ -75,17 +81,9 @@ func (m *Manager) deliver(ctx context.Context, to receiver, j job) {
 	m.mu.Unlock()
 	for attempt := 1; ctx.Err() == nil; attempt++ {
 		n := m.quoted(ctx, j) // The record may have been erased since the last attempt.
-		limited, cancel := context.WithTimeout(ctx, attemptTimeout)
-		err := to.send(limited, n)
-		if partial, ok := errors.AsType[partialError](err); ok {
-			to = partial.rest
-		}
+		next, err := sendOnce(ctx, to, n)
+		to = next
 		_, permanent := errors.AsType[permanentError](err)
-		if err != nil && !permanent && errors.Is(limited.Err(), context.DeadlineExceeded) {
-			err = fmt.Errorf("no answer within %v", attemptTimeout)
-		}
-		cancel()
-
 		retry := err != nil && !permanent && attempt < maxAttempts
 		m.mu.Lock()
 		j.progress.Attempts = attempt
@@ -126,6 +124,27 @@ func (m *Manager) deliver(ctx context.Context, to receiver, j job) {
 		reason += " after: " + j.progress.Error
 	}
 	m.fail(j, reason)
+}
+
+// sendOnce makes one attempt within its time limit. It also returns the receiver for the next attempt.
+func sendOnce(ctx context.Context, to receiver, n notification) (receiver, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	timer := time.AfterFunc(attemptTimeout, func() { cancel(timeoutError(attemptTimeout)) })
+	err := to.send(ctx, n, func(limit time.Duration) {
+		timer.Stop()
+		timer = time.AfterFunc(limit, func() { cancel(timeoutError(limit)) })
+	})
+	timer.Stop()
+
+	if partial, ok := errors.AsType[partialError](err); ok {
+		to = partial.rest
+	}
+	_, permanent := errors.AsType[permanentError](err)
+	if timeout, ok := context.Cause(ctx).(timeoutError); ok && err != nil && !permanent {
+		return to, timeout
+	}
+	return to, err
 }
 
 // forget removes j from the jobs that are saved for the next start. The caller holds m.mu.

@@ -22,6 +22,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -40,15 +41,7 @@ func serveLines(t *testing.T, greeting string, answer func(line string) string) 
 			if err != nil {
 				return
 			}
-			for lines, reply := bufio.NewScanner(conn), greeting; ; reply = answer(lines.Text()) {
-				if reply != "" {
-					_, err = io.WriteString(conn, reply+"\r\n")
-				}
-				if err != nil || !lines.Scan() {
-					break
-				}
-			}
-			conn.Close()
+			answerLines(conn, greeting, answer)
 		}
 	})
 	t.Cleanup(func() {
@@ -56,6 +49,27 @@ func serveLines(t *testing.T, greeting string, answer func(line string) string) 
 		wg.Wait()
 	})
 	return l.Addr().String()
+}
+
+// answerLines serves one connection for serveLines, and closes it.
+func answerLines(conn net.Conn, greeting string, answer func(line string) string) {
+	defer conn.Close()
+	for lines, reply := bufio.NewScanner(conn), greeting; ; reply = answer(lines.Text()) {
+		if reply != "" {
+			if _, err := io.WriteString(conn, reply+"\r\n"); err != nil {
+				return
+			}
+		}
+		if !lines.Scan() {
+			return
+		}
+	}
+}
+
+// acceptAll answers a line as an SMTP server that takes every message.
+func acceptAll(line string) string {
+	command, _, _ := strings.Cut(line, " ")
+	return map[string]string{"EHLO": "250 ok", "MAIL": "250 ok", "RCPT": "250 ok", "DATA": "354 ok", ".": "250 ok", "QUIT": "221 ok"}[command]
 }
 
 // TestSMTPReplies covers the replies that Mailpit does not give.
@@ -72,6 +86,7 @@ func TestSMTPReplies(t *testing.T) {
 		{"EHLO", "250 no authentication", "failed", 1},
 		{encode(secret), "535 wrong password " + secret, "failed", 1},
 		{encode(secret), secret, "failed", maxAttempts},
+		{encode(secret), "334 " + encode(secret), "failed", maxAttempts},
 	} {
 		replies := map[string]string{
 			"EHLO": "250-hello\r\n250 AUTH LOGIN", "AUTH": "334 " + encode("Username:"), encode("jlq"): "334 " + encode("Password:"),
@@ -118,7 +133,7 @@ func TestOnlyDeferredRecipientsAreRetried(t *testing.T) {
 				accepted = nil
 				return "250 ok"
 			}
-			return map[string]string{"EHLO": "250 ok", "MAIL": "250 ok", "DATA": "354 ok", "QUIT": "221 ok"}[strings.Split(line, " ")[0]]
+			return acceptAll(line)
 		})
 		for name := range strings.FieldsSeq(c.to) {
 			to = append(to, name+"@example.com")
@@ -133,16 +148,119 @@ func TestOnlyDeferredRecipientsAreRetried(t *testing.T) {
 	}
 }
 
+func TestAddresses(t *testing.T) {
+	for _, c := range []struct {
+		extension, from, to string
+		want                []string // parts of what the server reads
+		problem             string
+	}{
+		{"HELP", `"jlq 1"@example.com`, `Ops <"on call"@example.com>`, []string{`MAIL FROM:<"jlq 1"@example.com>`, `RCPT TO:<"on call"@example.com>`, `"Ops" <"on call"@example.com>`}, "^$"},
+		{"HELP", "jlq@example.com", `"a@b> \"%s"@[127.0.0.1]`, []string{`RCPT TO:<"a@b> \"%s"@[127.0.0.1]>`}, "^$"},
+		{"HELP", "jlq@Bücher.example", "Zoë <zoe@müller.example>", []string{"MAIL FROM:<jlq@xn--bcher-kva.example>", "RCPT TO:<zoe@xn--mller-kva.example>"}, "^$"},
+		{"SMTPUTF8", "jlq@example.com", "zoë@example.com", []string{"MAIL FROM:<jlq@example.com> SMTPUTF8", "RCPT TO:<zoë@example.com>"}, "^$"},
+		{"HELP", "jlq@example.com", "zoë@example.com", []string{"To: <ops@example.com>\n"}, "^sent only to the other recipients: SMTP recipient zoë@example.com: .*SMTPUTF8"},
+		{"HELP", "zoë@example.com", "dev@example.com", nil, "^SMTP sender zoë@example.com: .*SMTPUTF8"},
+	} {
+		var mu sync.Mutex
+		var session string
+		server := serveLines(t, "220 ready", func(line string) string {
+			mu.Lock()
+			defer mu.Unlock()
+			session += line + "\n"
+			if strings.HasPrefix(line, "EHLO") {
+				return "250-hello\r\n250 " + c.extension
+			}
+			return acceptAll(line)
+		})
+		d := fire(t, "email", map[string]any{"server": server, "tls": "none", "from": c.from, "to": []string{"ops@example.com", c.to}})
+		require.Regexp(t, c.problem, d.Error)
+		require.Equal(t, 1, d.Attempts)
+		mu.Lock()
+		got := session
+		mu.Unlock()
+		for _, want := range c.want {
+			require.Contains(t, got, want)
+		}
+		require.Equal(t, c.extension != "SMTPUTF8", isASCII(got), got)
+	}
+}
+
+func TestInternationalServerName(t *testing.T) {
+	e, err := newEmail(&emailSpec{Server: "smtp.müller.example:587", From: "jlq@example.com", To: []string{"ops@example.com"}}, new(loader))
+	require.NoError(t, err)
+	require.Equal(t, "smtp.xn--mller-kva.example:587", e.server)
+	require.Equal(t, "smtp.xn--mller-kva.example", e.tls.ServerName)
+}
+
+// pipedEmail is an email receiver without sockets, so that a synctest bubble can advance its clock.
+type pipedEmail struct {
+	*email
+	answer func(line string) string
+}
+
+func (p pipedEmail) send(ctx context.Context, n notification, allow func(time.Duration)) error {
+	near, far := net.Pipe()
+	go answerLines(far, "220 ready", p.answer)
+	return p.submit(ctx, loopbackPipe{near}, n, allow)
+}
+
+type loopbackPipe struct{ net.Conn }
+
+func (loopbackPipe) LocalAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)} }
+
+func TestSlowSMTPServer(t *testing.T) {
+	e, err := newEmail(&emailSpec{Server: "127.0.0.1:1", TLS: "none", From: "jlq@example.com", To: []string{"ops@example.com"}}, new(loader))
+	require.NoError(t, err)
+	for _, c := range []struct {
+		line            string // the server is slow to answer it
+		delay, shutdown time.Duration
+		want            Delivery
+	}{
+		{".", 9 * time.Minute, 10 * time.Minute, Delivery{"a", "sent", 1, ""}},
+		{".", time.Hour, 11 * time.Minute, Delivery{"a", "failed", 2, "stopped by shutdown after: no answer within 10m0s"}},
+		{".", time.Hour, 5 * time.Second, Delivery{"a", "failed", 1, "stopped by shutdown"}},
+		{"DATA", time.Hour, 45 * time.Second, Delivery{"a", "failed", 2, "stopped by shutdown after: no answer within 30s"}},
+		{"QUIT", time.Hour, time.Minute, Delivery{"a", "sent", 1, ""}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			to := pipedEmail{e, func(line string) string {
+				if line == c.line {
+					time.Sleep(c.delay)
+				}
+				return acceptAll(line)
+			}}
+			rules := []rule{{Rule: Rule{Name: "r", Log: "*", Group: "*", MaxLag: 1, Notify: []string{"a"}}}}
+			m := NewManager(&Config{rules: rules, receivers: map[string]receiver{"a": to}}, nil)
+			report(m, 2)
+
+			begun := time.Now()
+			ctx, cancel := context.WithTimeout(t.Context(), c.shutdown)
+			defer cancel()
+			err := m.Close(ctx)
+			require.Equal(t, c.want, m.Status().Events[0].Deliveries[0])
+			if c.want.State == "sent" {
+				require.NoError(t, err)
+				require.Less(t, time.Since(begun), c.shutdown)
+			} else {
+				require.Error(t, err)
+				require.Equal(t, c.shutdown, time.Since(begun))
+			}
+			time.Sleep(c.delay) // The server's goroutines end.
+		})
+	}
+}
+
 func TestNamesStayText(t *testing.T) {
 	from := &mail.Address{Name: "Größe", Address: "jlq@example.com"}
 	for _, name := range []string{"plain", awkward, "=?utf-8?q?a=0Ab?=", "\xff\x00", strings.Repeat("x", 2000), strings.Repeat("日本🙂", 300)} {
 		n := notification{ID: "ID", Time: epoch, State: "firing", Rule: "r", Log: "l", Group: name, Summary: fmt.Sprintf("%q", name)}
-		data, err := compose(from, []*mail.Address{from, from}, n)
+		var data bytes.Buffer
+		_, err := compose(from, []*mail.Address{from, from}, n).WriteTo(&data)
 		require.NoError(t, err)
-		for line := range strings.SplitSeq(string(data), "\r\n") {
+		for line := range strings.SplitSeq(data.String(), "\r\n") {
 			require.Regexp(t, `^[ -~]{0,76}$`, line)
 		}
-		m, err := mail.ReadMessage(bytes.NewReader(data))
+		m, err := mail.ReadMessage(&data)
 		require.NoError(t, err)
 		require.Len(t, m.Header, 9)
 		require.Equal(t, "<ID@example.com>", m.Header.Get("Message-ID"))

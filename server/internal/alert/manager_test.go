@@ -128,7 +128,9 @@ func TestFailedAndRemovedGroups(t *testing.T) {
 
 type sendFunc func(context.Context, notification) error
 
-func (f sendFunc) send(ctx context.Context, n notification) error { return f(ctx, n) }
+func (f sendFunc) send(ctx context.Context, n notification, _ func(time.Duration)) error {
+	return f(ctx, n)
+}
 
 func hang(ctx context.Context, _ notification) error {
 	<-ctx.Done()

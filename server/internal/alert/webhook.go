@@ -163,7 +163,7 @@ func (w *webhook) render(n notification) ([]byte, error) {
 	return []byte(strings.NewReplacer(pairs...).Replace(w.body)), nil
 }
 
-func (w *webhook) send(ctx context.Context, n notification) error {
+func (w *webhook) send(ctx context.Context, n notification, _ func(time.Duration)) error {
 	body, err := w.render(n)
 	if err != nil {
 		return permanentError{err}

@@ -160,6 +160,6 @@ func TestSilentServerIsInterrupted(t *testing.T) {
 		})
 		c, err := parseText(`{"receivers":[{"name":"to",` + fmt.Sprintf(spec, address) + `}]}`)
 		require.NoError(t, err)
-		require.Error(t, c.receivers["to"].send(ctx, notification{}))
+		require.Error(t, c.receivers["to"].send(ctx, notification{}, nil))
 	}
 }
