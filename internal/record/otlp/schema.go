@@ -1,6 +1,17 @@
 // Package otlp converts a batch of OpenTelemetry logs to one flat JSON line for each log record.
 // It reads protobuf, whose length prefixes let it find a resource and a scope without scanning
 // their records. JSON is converted to protobuf first, so both encodings give the same lines.
+//
+// The package does not use the generated types of go.opentelemetry.io/proto/otlp. These figures compare it
+// with version 1.12.0 of those types, with the same flattening, in a server that stores the records in a log:
+//
+//	                                      this package   generated types
+//	CPU time for 1,000 records, protobuf  4.5 ms         6.8 ms with proto.Unmarshal
+//	CPU time for 1,000 records, JSON      6.8 ms         19 ms with protojson
+//	peak memory, 8 MiB of empty records   106 MiB        687 MiB, or 768 MiB for JSON
+//
+// Both of the library's decoders build the whole batch before its memory can be reserved, which breaks the server's
+// limit for one request. Both also refuse a whole batch for one byte that is not UTF-8, which jlq stores as \xNN.
 package otlp
 
 import "google.golang.org/protobuf/encoding/protowire"
