@@ -81,3 +81,10 @@ func TestOTLPReadsSnakeCase(t *testing.T) {
 	f.expect(http.StatusOK, "POST /v1/logs", `{"resourceLogs":[{"scope_logs":[{"logRecords":[`+record+`]}]}]}`, "Content-Type", "application/json")
 	require.JSONEq(t, `{"time":"2026-09-21T14:13:20Z","level":"ERROR","message":"snake"}`, f.get("inbox/records"))
 }
+
+func TestTimesWithAnExponentAreExact(t *testing.T) {
+	f := start(t)
+	f.export(http.StatusOK, "/v1/logs", otlpLogs("web", `{"timeUnixNano":1.772441390123e+18}`))
+	f.pushJSON(http.StatusNoContent, "", `{"streams":[{"values":[[1.772441390123e+18,"a"],["1.772441390123e+18","b"]]}]}`)
+	require.Equal(t, 4, strings.Count(f.get("inbox/records"), `"time":"2026-03-02T08:49:50.123Z"`), f.get("inbox/records"))
+}

@@ -127,51 +127,42 @@ func (c *converter) field(parent kind, n int) {
 
 // scalar appends a value, and reports whether it is valid. A number may be in a string.
 func (c *converter) scalar(k kind, raw []byte) bool {
-	var n uint64
-	var err error
-	switch value := wire.Unquote(raw); {
-	case k.wireType() == protowire.BytesType && raw[0] != '"':
+	if k.wireType() == protowire.BytesType && raw[0] != '"' {
 		return false
+	}
+	value := wire.Unquote(raw)
+	if k != text && raw[0] == '"' && bytes.IndexByte(value, '\\') >= 0 {
+		value = jsonl.AppendUnescaped(nil, value) // some encoders escape the = and / of base64, or the + of an exponent
+	}
+	var err error
+	switch {
 	case k == text:
 		c.out = jsonl.AppendUnescaped(c.out, value)
 	case k == id && !bytes.HasSuffix(value, []byte("=")): // generic protobuf libraries write IDs in base64
 		c.out, err = hex.AppendDecode(c.out, value)
 	case k == id || k == blob:
-		value = bytes.TrimRight(jsonl.AppendUnescaped(nil, value), "=")
+		value = bytes.TrimRight(value, "=")
 		value = bytes.ReplaceAll(bytes.ReplaceAll(value, []byte("-"), []byte("+")), []byte("_"), []byte("/")) // the URL alphabet
 		c.out, err = base64.RawStdEncoding.AppendDecode(c.out, value)
 	case k == boolean:
 		c.out = protowire.AppendVarint(c.out, protowire.EncodeBool(string(raw) == "true"))
 		return string(raw) == "true" || string(raw) == "false"
 	case k == integer:
-		n, err = parseInteger(value)
-		c.out = protowire.AppendVarint(c.out, n)
+		n, err := parseSigned(value)
+		c.out = protowire.AppendVarint(c.out, uint64(n))
+		return err == nil
 	case k == double:
 		x, err := strconv.ParseFloat(string(value), 64)
 		c.out = protowire.AppendFixed64(c.out, math.Float64bits(x))
 		return err == nil
 	case k == flags:
-		n, err = strconv.ParseUint(string(value), 10, 32)
+		n, err := parseUnsigned(value, 32)
 		c.out = protowire.AppendFixed32(c.out, uint32(n))
+		return err == nil
 	case k == nanos:
-		n, err = strconv.ParseUint(string(value), 10, 64)
+		n, err := parseUnsigned(value, 64)
 		c.out = protowire.AppendFixed64(c.out, n)
+		return err == nil
 	}
 	return err == nil
-}
-
-// parseInteger parses a decimal integer, or the name of a severity such as SEVERITY_NUMBER_WARN2. An
-// unknown severity is 0.
-func parseInteger(value []byte) (uint64, error) {
-	name, ok := bytes.CutPrefix(value, []byte("SEVERITY_NUMBER_"))
-	if !ok {
-		n, err := strconv.ParseInt(string(value), 10, 64)
-		return uint64(n), err
-	}
-	for i, group := range severities {
-		if suffix, ok := bytes.CutPrefix(name, []byte(group)); ok {
-			return uint64(1 + 4*i + max(0, slices.Index([]string{"", "2", "3", "4"}, string(suffix)))), nil
-		}
-	}
-	return 0, nil
 }

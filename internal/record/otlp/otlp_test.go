@@ -70,7 +70,12 @@ var cases = map[string][2]string{
 	"strings":  {batch(`{"body":{"stringValue":"\u003c\/\"\\\n\t\u0000é` + "\xff" + `"}}`), `{"message":"</\"\\\n\t\u0000é\\xff"}`},
 	"indented": {"\ufeff" + strings.NewReplacer(":", " : ", "{", "{\n ", "[", "[ ", "}", "\r\n} ", ",", " , ").Replace(batch(`{"flags":1,"x":1,"attributes":[]}`)), `{"flags":1}`},
 	"object":   {batch(`{"severityNumber":17,"body":{"stringValue":" {\"level\":\n 30, \"msg\":\"x\"}\n"}}`), `{"level":"ERROR","severity_number":17,"body.level":30,"msg":"x"}`},
-	"torn":     {batch(`{"body":{"stringValue":"{\"a\":"}}`), `{"message":"{\"a\":"}`},
+	"exponents": {batch(`{"timeUnixNano":1.772438400000000001e+18,"severityNumber":1.7E1,"droppedAttributesCount":"20e-1","flags":1.0,"body":{"intValue":9.007199254740993e15}}`),
+		`{"time":"2026-03-02T08:00:00.000000001Z","level":"ERROR","body":9007199254740993,"severity_number":17,"droppedAttributesCount":2,"flags":1}`},
+	"escapes": {batch(`{"severityNumber":"SEVERITY\u005fNUMBER_INFO","flags":"1e\u002b0","traceId":"\u0061b","spanId":"7uGbfsPBsXQ\u003d","body":{"doubleValue":"1e\u002b3"}}`),
+		`{"level":"INFO","body":1000,"severity_number":9,"flags":1,"trace_id":"ab","span_id":"eee19b7ec3c1b174"}`},
+	"last value": {batch(`{"flags":1,"flags":0,"eventName":"a","eventName":"b"}`), `{"eventName":"b"}`},
+	"torn":       {batch(`{"body":{"stringValue":"{\"a\":"}}`), `{"message":"{\"a\":"}`},
 	"repeated keys": {batch(`{"body":{"stringValue":"x"},` + attributes(pair("msg", one), pair("a", one), pair("a", one), pair("a", one), pair("a", one)) + "}"),
 		`{"message":"x","attributes.msg":1,"a":1,"attributes.a":1,"attributes.a.2":1,"attributes.a.3":1}`},
 }

@@ -92,6 +92,8 @@ func (r *Reader) fields(message []byte, k kind) (values [eventField + 1][]byte) 
 		f := &schema[k][n]
 		if f.repeated || len(value) > 0 && (f.kind.wireType() == protowire.BytesType || number(f.kind, value) != 0) {
 			values[n] = value
+		} else if schema[f.kind] == nil { // in protobuf, a default replaces an earlier scalar, but not an earlier message
+			values[n] = nil
 		}
 	}
 	return values
