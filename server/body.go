@@ -2,7 +2,6 @@ package server
 
 import (
 	"bytes"
-	"compress/gzip"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -31,32 +30,7 @@ func (c *call) body(limit int, memory *quota) ([]byte, error) {
 	if c.req.ContentLength > int64(limit) {
 		return nil, bodyTooLarge(limit)
 	}
-	var r io.Reader = http.MaxBytesReader(c.ResponseWriter, io.NopCloser(c), int64(limit))
-	var err error
-	most := limit
-	if c.req.ContentLength >= 0 {
-		most = int(c.req.ContentLength)
-	}
-	encoding := strings.ToLower(c.req.Header.Get("Content-Encoding"))
-	if encoding == "snappy" && strings.HasSuffix(c.req.Pattern, "/loki/api/v1/push") {
-		encoding = "" // Loki's protobuf is in a snappy block, with or without this header
-	}
-	switch encoding {
-	case "", "identity", "zstd":
-	case "gzip", "x-gzip":
-		r, err = gzip.NewReader(r)
-		most = limit
-	default:
-		return nil, failure(http.StatusUnsupportedMediaType, "the content encoding %q is not supported; use gzip, zstd or none", encoding)
-	}
-
-	var body []byte
-	if err == nil {
-		body, err = c.readAll(r, most, limit, memory)
-	}
-	if err == nil && encoding == "zstd" {
-		body, err = c.decodeZstd(body, limit, memory)
-	}
+	body, err := c.readDecompressed(http.MaxBytesReader(c.ResponseWriter, io.NopCloser(c), int64(limit)), limit, memory)
 	switch {
 	case hasType[*apiError](err):
 		return nil, err
@@ -102,29 +76,6 @@ func (c *call) readAll(r io.Reader, most, limit int, memory *quota) ([]byte, err
 			return nil, err
 		}
 	}
-}
-
-// zstdDecoders is the number of bodies that are decoded at a time. Each decoder keeps a window of
-// many megabytes, which no quota counts.
-const zstdDecoders = 2
-
-// decodeZstd takes a complete body, so that a slow client cannot hold a decoder.
-func (c *call) decodeZstd(body []byte, limit int, memory *quota) (_ []byte, err error) {
-	d := <-c.server.decoders
-	defer func() { c.server.decoders <- d }()
-	if d == nil {
-		const usualWindow = 32 << 20
-		window := uint64(max(c.server.opts.MaxBodyBytes, usualWindow))
-		if d, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(window)); err != nil {
-			return nil, err
-		}
-	}
-	source := bytes.NewReader(body)
-	defer source.Reset(nil) // the idle decoder must not keep the body
-	if err := d.Reset(source); err != nil {
-		return nil, err
-	}
-	return c.readAll(d, limit, limit, memory)
 }
 
 // refuseBody fails unless the request has no body, or one that says nothing: generated clients send {} or null. Any other

@@ -197,7 +197,8 @@ paths:
       summary: Append records
       operationId: appendRecords
       description: |
-        The body is one JSON value per line, optionally with `Content-Encoding: gzip` or `zstd`. The response is sent once
+        The body is one JSON value per line, optionally with `Content-Encoding: gzip`, `deflate` (a zlib stream,
+        also under the name `zlib`), `snappy` (one block) or `zstd`. The response is sent once
         all records are durable. If a line is invalid, the status is 400 and nothing is stored, unless `on_bad` or `wrap_text`
         is set. An append token is sufficient. A log that does not exist is created: a plain file if the name ends in .jsonl, .ndjson or .records, otherwise a partition.
 

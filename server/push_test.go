@@ -72,7 +72,6 @@ func TestLokiPush(t *testing.T) {
 	f.expect(http.StatusNoContent, "POST /loki/api/v1/push", block, "Content-Encoding", "snappy")
 	f.expect(http.StatusNoContent, "POST /loki/api/v1/push", gzipped(t, block), "Content-Encoding", "gzip")
 	f.expect(http.StatusRequestEntityTooLarge, "POST /loki/api/v1/push", string(snappy.Encode(nil, make([]byte, 1001))))
-	f.expect(http.StatusUnsupportedMediaType, "POST /_bulk", block, "Content-Encoding", "snappy")
 
 	// After any failure, winston-loki sends the whole batch again.
 	require.Contains(t, f.pushJSON(http.StatusOK, "", `{"streams":[{"values":[["1","four"],[]]}]}`), "refused 1 of 2 entries; entry 2: expected")
