@@ -6,7 +6,7 @@ replace example.com/jlq => ../..
 
 require (
 	example.com/jlq v0.0.0-00010101000000-000000000000
-	filippo.io/torchwood v0.6.1
+	filippo.io/torchwood v0.9.0
 	github.com/stretchr/testify v1.12.1
 	github.com/transparency-dev/formats v0.1.1
 	github.com/transparency-dev/merkle v0.0.2
