@@ -103,16 +103,10 @@
 // On amd64 and arm64, the codec is [sonic], unless the Go version is newer than sonic
 // supports, or an amd64 processor lacks SSSE3, PCLMULQDQ or POPCNT. Decoding falls back
 // to the slower encoding/json if the destination is not a zero value or contains a map
-// with non-string keys. sonic is known to differ from encoding/json in these cases:
+// with non-string keys. sonic differs from encoding/json in rare cases, such as negative
+// zero and repeated keys. This command lists them:
 //
-//   - It does not escape U+2028, and writes a backspace as \u0008 instead of \b.
-//   - If the values of a repeated key decode into maps, it merges the maps instead
-//     of keeping the last. A null does not replace an earlier value of its key.
-//   - It decodes -0 as 0.
-//   - It rounds a float32 twice, which in rare cases changes the last bit.
-//   - It encodes an empty map with bool keys instead of returning an error.
-//   - After a type mismatch or invalid UTF-8, custom marshal methods may be called
-//     twice.
+//	go doc example.com/jlq/internal/record/codec
 //
 // Build with -tags jlq_nosonic to use encoding/json everywhere. A program needs that where
 // it may not make memory executable, as under systemd's MemoryDenyWriteExecute=yes.

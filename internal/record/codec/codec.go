@@ -3,6 +3,26 @@
 // It is the only package that imports sonic, so a program that handles records only as
 // bytes does not link sonic. Package jsonl validates the records in both directions,
 // because sonic accepts some invalid input. All functions are safe for concurrent use.
+//
+// # Differences from encoding/json
+//
+// sonic runs on amd64 and arm64, unless the build has the tag jlq_nosonic. When it encodes:
+//
+//   - It does not escape U+2028 and U+2029. It writes \u0008 and \u000c instead of \b and \f.
+//   - The option omitempty does not omit a negative zero. On arm64, a negative zero is written as 0.
+//   - An empty map with bool keys is encoded, and is not an error.
+//
+// When it decodes:
+//
+//   - If the values of a repeated key decode into maps, it merges the maps instead
+//     of keeping the last. A null may leave an earlier value of its key in place.
+//   - The number -0 may lose its sign.
+//   - It rounds a float32 twice, which in rare cases changes the last bit.
+//   - In a key, ſ does not match the S of a field's name, and ς does not match Σ.
+//   - A field with the option "string" may not get its UnmarshalText method called. On amd64, the
+//     value can be stored without that call. On arm64, decoding fails.
+//
+// After a type mismatch or invalid UTF-8, a custom method for encoding or decoding may be called twice.
 package codec
 
 import (
