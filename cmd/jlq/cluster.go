@@ -177,3 +177,8 @@ func (f *clusterFlags) close() (err error) {
 	}
 	return err
 }
+
+// localPaths returns the LOGs that are neither URLs nor the standard input.
+func localPaths(logs []string) []string {
+	return slices.DeleteFunc(slices.Clone(logs), func(log string) bool { return log == stdinArg || store.IsURL(log) })
+}

@@ -91,7 +91,7 @@ func (s *Files) Add(paths []string) {
 	}
 	byDir := map[string][]string{}
 	for _, path := range paths {
-		if _, _, isURL := vfs.SplitURL(path); !isURL && s.Get(path) == nil {
+		if s.Get(path) == nil {
 			dir, name := filepath.Split(path)
 			byDir[dir] = append(byDir[dir], name)
 		}

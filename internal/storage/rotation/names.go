@@ -8,16 +8,16 @@ import (
 // This file scans the numbers and dates in file names. A tree has thousands of names, for which regular expressions
 // would take longer than reading the files.
 
-// reasons are the causes of a rotation that Caddy adds after the date.
-var reasons = [...]string{"-size", "-time"}
+// triggers are the causes of a rotation that Caddy adds after the date.
+var triggers = [...]string{"-size", "-time"}
 
 // cutTag reports whether text is the number or date in a rotated file's name, with the punctuation before it. tag is text
-// without any reason for the rotation. If logrotate finds a file in the way of one that it creates, it renames that file
+// without any trigger of the rotation. If logrotate finds a file in the way of one that it creates, it renames that file
 // with a date and .backup.
 func cutTag(text string) (tag string, ok bool) {
 	tag = text
-	for _, reason := range reasons {
-		if rest, found := strings.CutSuffix(text, reason); found {
+	for _, trigger := range triggers {
+		if rest, found := strings.CutSuffix(text, trigger); found {
 			tag = rest
 		}
 	}
@@ -61,7 +61,7 @@ func zeroNumbers(text string) string {
 	return string(zeroed)
 }
 
-// withoutNumbers removes each number or date from a name, with the punctuation before it and any reason after it.
+// withoutNumbers removes each number or date from a name, with the punctuation before it and any trigger after it.
 func withoutNumbers(name string) string {
 	kept := make([]byte, 0, 64)
 	for name != "" {
@@ -73,8 +73,8 @@ func withoutNumbers(name string) string {
 			continue
 		}
 		name = rest[n:]
-		for _, reason := range reasons {
-			if after, found := strings.CutPrefix(rest[n:], reason); found {
+		for _, trigger := range triggers {
+			if after, found := strings.CutPrefix(rest[n:], trigger); found {
 				name = after
 			}
 		}
