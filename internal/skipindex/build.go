@@ -10,8 +10,6 @@ import (
 	"slices"
 	"sync"
 
-	"example.com/jlq/internal/record/filter"
-	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/words"
 )
@@ -96,7 +94,7 @@ func (c *chunk) read(ctx context.Context, records io.ReaderAt, to int64, size in
 type scratch struct {
 	set       wordSet
 	respelled []byte
-	decoder   grep.Decoder
+	decoder   words.Decoder
 	times     *jsonl.TimeReader
 }
 
@@ -128,7 +126,7 @@ func (c *chunk) index(s *scratch) {
 			s.addForms(line, valid)
 		}
 		if valid {
-			s.respelled = filter.AppendRespelled(s.respelled[:0], line)
+			s.respelled = words.AppendRespelled(s.respelled[:0], line)
 			words.Each(s.respelled, s.set.add)
 		} else {
 			c.Flags |= Invalid

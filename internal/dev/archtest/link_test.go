@@ -15,17 +15,28 @@ import (
 // TestOnlyBucketLinksS3 checks that a program pays for the S3 client only if it imports package bucket.
 func TestOnlyBucketLinksS3(t *testing.T) {
 	const s3 = `(?m)minio|ini\.v1|/jlq/bucket$`
-	linked := func(packages ...string) string {
-		cmd := exec.Command(testplan.Program(t, "go"), "list", "-deps")
-		for _, pkg := range packages {
-			cmd.Args = append(cmd.Args, module+"/"+pkg)
-		}
-		out, err := cmd.CombinedOutput()
-		require.NoError(t, err, "%s", out)
-		return string(out)
+	require.NotRegexp(t, s3, linked(t, "partition", "mirror", "query", "server", "cluster"))
+	require.Regexp(t, s3, linked(t, "bucket"))
+}
+
+// TestPartitionLinksNoMatcher checks that a program that only stores records does not pay for the code that selects them.
+func TestPartitionLinksNoMatcher(t *testing.T) {
+	ofPartition, ofQuery := strings.Fields(linked(t, "partition")), strings.Fields(linked(t, "query"))
+	for _, matcher := range []string{"filter", "grep", "pattern"} {
+		require.NotContains(t, ofPartition, module+"/internal/record/"+matcher)
+		require.Contains(t, ofQuery, module+"/internal/record/"+matcher)
 	}
-	require.NotRegexp(t, s3, linked("partition", "mirror", "query", "server", "cluster"))
-	require.Regexp(t, s3, linked("bucket"))
+}
+
+// linked returns the packages that a program gets by importing the given ones, one on each line.
+func linked(t *testing.T, packages ...string) string {
+	cmd := exec.Command(testplan.Program(t, "go"), "list", "-deps")
+	for _, pkg := range packages {
+		cmd.Args = append(cmd.Args, module+"/"+pkg)
+	}
+	out, err := cmd.CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	return string(out)
 }
 
 // linkedModules lists the modules that a program gets by importing one package, on every system.
@@ -45,7 +56,7 @@ var linkedModules = map[string][]string{
 		"github.com/klauspost/compress",
 		"github.com/klauspost/cpuid/v2",
 		"github.com/twitchyliquid64/golang-asm",
-		"github.com/ulikunitz/xz",
+		"github.com/ulikunitz/xz", // A follower of a plain file finishes its rotated copies, even if they are compressed.
 		"golang.org/x/arch",
 		"golang.org/x/mod",
 		"golang.org/x/sync",

@@ -2,11 +2,10 @@ package filter
 
 import (
 	"bytes"
-	"regexp"
 	"slices"
-	"sync"
 
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/numeral"
 )
 
 // conversion is a function that turns a value into a number before it is compared.
@@ -116,7 +115,7 @@ var digits = []byte("0123456789")
 func (c conversion) apply(value []byte) []byte {
 	switch c {
 	case toNumber:
-		return Number(value)
+		return numeral.Of(value)
 	case toLevel:
 		return value
 	case toNamedLevel:
@@ -142,56 +141,6 @@ func levelNumber(l jsonl.Level) []byte {
 	return digits[l : l+1]
 }
 
-// looseNumber captures the minus sign, integer part, fraction and exponent.
-var looseNumber = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(?:\+|(-))?(\d*)\.?(\d*)([eE][+-]?\d+)?$`) })
-
-// Number returns the JSON number that a raw value is or, as a string, contains. It
-// returns nil for other values. A string may have surrounding white space, a plus sign,
-// leading zeros, and no digit on one side of the point. The result may be part of value.
-func Number(value []byte) []byte {
-	if k := kindOf(value); k == kindNumber {
-		return value
-	} else if k != kindString {
-		return nil
-	}
-	text := inside(value)
-	if isPlainNumber(text) {
-		return text
-	}
-	if bytes.IndexByte(text, '\\') >= 0 {
-		text = jsonl.AppendUnescaped(nil, text)
-	}
-	text = bytes.TrimSpace(text)
-	if !slices.ContainsFunc(text, isDigit) || len(bytes.TrimLeft(text, "0123456789+-.eE")) > 0 {
-		return nil
-	}
-	if jsonl.CheckStrict(text, -1) == nil {
-		return text
-	}
-	m := looseNumber().FindSubmatch(text)
-	if m == nil || len(m[2])+len(m[3]) == 0 {
-		return nil
-	}
-	whole := bytes.TrimLeft(m[2], "0")
-	if len(whole) == 0 {
-		whole = digits[:1]
-	}
-	if len(m[3]) == 0 {
-		return slices.Concat(m[1], whole, m[4])
-	}
-	return slices.Concat(m[1], whole, []byte("."), m[3], m[4])
-}
-
-// isPlainNumber reports whether text is a JSON number without a sign or an exponent, as most quoted numbers are.
-func isPlainNumber(text []byte) bool {
-	n := leadingDigits(text)
-	if n == 0 || n > 1 && text[0] == '0' {
-		return false
-	}
-	rest := text[n:]
-	return len(rest) == 0 || len(rest) > 1 && rest[0] == '.' && leadingDigits(rest[1:]) == len(rest)-1
-}
-
 // hasDigits reports whether a raw value has a digit, apart from those that spell an escape such as \u00e9.
 func hasDigits(value []byte) bool {
 	if bytes.IndexByte(value, '\\') >= 0 {
@@ -202,3 +151,5 @@ func hasDigits(value []byte) bool {
 }
 
 func isDigit(c byte) bool { return '0' <= c && c <= '9' }
+
+func isASCIILetter(c byte) bool { return 'a' <= c|0x20 && c|0x20 <= 'z' }

@@ -4,6 +4,8 @@ import (
 	"math"
 	"slices"
 	"unicode/utf8"
+
+	"example.com/jlq/internal/record/numeral"
 )
 
 // A doubt is a comparison whose result follows from the types of its values, so that
@@ -207,7 +209,7 @@ func (e *expr) doubtOrder(d *doc, left, right []byte) bool {
 // doubtSpelling is called when the string left has failed a test for equality with numbers. It records a doubt in d if
 // only the spelling differs, as in "5.0" == 5, and reports whether the comparison must count as false.
 func (e *expr) doubtSpelling(d *doc, left []byte) bool {
-	n := Number(left)
+	n := numeral.Of(left)
 	return n != nil && e.equalsAny(d, n, e.right.raw) && d.doubtValue(otherSpelling, &e.left, left)
 }
 

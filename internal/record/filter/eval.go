@@ -6,6 +6,7 @@ import (
 
 	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/numeral"
 )
 
 type op uint8
@@ -228,7 +229,7 @@ func (e *expr) mixesNumber(left, right []byte) bool {
 
 // asNumber reads value, which is that of o, as number() does. It returns nil if value holds no number.
 func (e *expr) asNumber(d *doc, o *operand, value []byte) []byte {
-	n := Number(value)
+	n := numeral.Of(value)
 	if n == nil && d.whole(value) && hasDigits(value) {
 		d.doubtValue(unusable, o, value)
 	}

@@ -1,10 +1,9 @@
 package filter
 
 import (
-	"cmp"
-	"math/big"
 	"math/bits"
-	"strconv"
+
+	"example.com/jlq/internal/record/numeral"
 )
 
 // number is a JSON number that fits in machine words, as most do: ±mantissa / 10^scale.
@@ -104,88 +103,5 @@ func CompareNumbers(a, b []byte) int {
 			return n.compare(m)
 		}
 	}
-	return parseDecimal(a).compare(parseDecimal(b))
-}
-
-// decimal is a JSON number of any size: ±0.d1d2d3… × 10^point, where d1 is not
-// zero. The digits are those of the spelling and may end in zeros.
-type decimal struct {
-	sign   int      // -1, 0 or 1
-	digits []byte   // may contain a decimal point, which is ignored
-	point  int64    // unused if huge is set
-	huge   *big.Int // replaces point if the exponent is too large for it; otherwise nil
-}
-
-func parseDecimal(raw []byte) (d decimal) {
-	d.sign = 1
-	if len(raw) > 0 && raw[0] == '-' {
-		d.sign, raw = -1, raw[1:]
-	}
-	var exponent []byte
-	whole, first := -1, -1 // the positions of the point and of d1
-	for i := 0; i < len(raw); i++ {
-		switch c := raw[i]; {
-		case c == '.':
-			whole = i
-		case c|0x20 == 'e':
-			raw, exponent = raw[:i], raw[i+1:]
-		case c != '0' && first < 0:
-			first = i
-		}
-	}
-	if whole < 0 {
-		whole = len(raw)
-	}
-	if first < 0 {
-		return decimal{}
-	}
-	d.digits = raw[first:]
-	d.point = int64(whole - first)
-	if first > whole {
-		d.point++ // the decimal point is not a digit
-	}
-	if len(exponent) == 0 {
-		return d
-	}
-	if e, err := strconv.ParseInt(string(exponent), 10, 62); err == nil {
-		d.point += e
-	} else if e, ok := new(big.Int).SetString(string(exponent), 10); ok { // valid JSON always parses
-		d.huge = e.Add(e, big.NewInt(d.point))
-	}
-	return d
-}
-
-func (d decimal) compare(e decimal) int {
-	if d.sign != e.sign || d.sign == 0 {
-		return cmp.Compare(d.sign, e.sign)
-	}
-	c := cmp.Compare(d.point, e.point)
-	if d.huge != nil || e.huge != nil {
-		c = d.bigPoint().Cmp(e.bigPoint())
-	}
-	for a, b := d.digits, e.digits; c == 0 && len(a)+len(b) > 0; {
-		var x, y byte
-		x, a = nextDigit(a)
-		y, b = nextDigit(b)
-		c = cmp.Compare(x, y)
-	}
-	return d.sign * c
-}
-
-func (d decimal) bigPoint() *big.Int {
-	if d.huge != nil {
-		return d.huge
-	}
-	return big.NewInt(d.point)
-}
-
-// nextDigit skips the decimal point, and returns zeros after the last digit.
-func nextDigit(d []byte) (byte, []byte) {
-	if len(d) > 0 && d[0] == '.' {
-		d = d[1:]
-	}
-	if len(d) == 0 {
-		return '0', nil
-	}
-	return d[0], d[1:]
+	return numeral.Parse(a).Compare(numeral.Parse(b))
 }

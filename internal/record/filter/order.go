@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/numeral"
 	"example.com/jlq/internal/record/words"
 )
 
@@ -15,7 +16,7 @@ func AppendOrder(dst, raw []byte) []byte {
 	k := kindOf(raw)
 	switch dst = append(dst, byte(k)+1); k {
 	case kindNumber:
-		return parseDecimal(raw).appendOrder(dst)
+		return appendNumberOrder(dst, numeral.Parse(raw))
 	case kindString:
 		text := inside(raw)
 		if bytes.IndexByte(text, '\\') < 0 { // only an escape can stand for a control character
@@ -52,31 +53,31 @@ func appendTextOrder(dst, text []byte) []byte {
 	return append(dst, 0)
 }
 
-// appendOrder appends a key that sorts as d does among numbers. It consists of the sign, the
+// appendNumberOrder appends a key that sorts as d does among numbers. It consists of the sign, the
 // position of the decimal point, and the digits.
-func (d decimal) appendOrder(dst []byte) []byte {
-	if dst = append(dst, byte(d.sign+1)); d.sign == 0 {
+func appendNumberOrder(dst []byte, d numeral.Decimal) []byte {
+	if dst = append(dst, byte(d.Sign+1)); d.Sign == 0 {
 		return dst
 	}
 	start := len(dst)
-	if d.huge == nil && -100 < d.point && d.point < 100 {
-		dst = append(dst, byte(128+d.point))
+	if d.Huge == nil && -100 < d.Point && d.Point < 100 {
+		dst = append(dst, byte(128+d.Point))
 	} else {
-		point := d.bigPoint()
+		point := d.BigPoint()
 		dst = append(binary.BigEndian.AppendUint32(append(dst, 255), uint32(point.BitLen())), point.Bytes()...)
 		if point.Sign() < 0 {
 			ReverseOrder(dst[start:])
 		}
 	}
 	end := len(dst) // will be the end of the last digit that is not zero
-	for _, digit := range d.digits {
+	for _, digit := range d.Digits {
 		if digit != '.' {
 			if dst = append(dst, digit); digit != '0' {
 				end = len(dst)
 			}
 		}
 	}
-	if dst = append(dst[:end], 0); d.sign < 0 {
+	if dst = append(dst[:end], 0); d.Sign < 0 {
 		ReverseOrder(dst[start:])
 	}
 	return dst

@@ -12,6 +12,7 @@ import (
 
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/numeral"
 )
 
 var (
@@ -93,7 +94,7 @@ func (e *expr) findReadings(loc *time.Location) (all []reading) {
 	_, isTime := jsonl.ValueTime(literal.raw)
 	switch {
 	case literal.isPath,
-		isTime && literal.kind == kindString && Number(literal.raw) == nil && (e.op.orders() || strings.Contains(literal.text, ":")),
+		isTime && literal.kind == kindString && numeral.Of(literal.raw) == nil && (e.op.orders() || strings.Contains(literal.text, ":")),
 		isTime && UnixUnit(literal.raw) != 0 && NamesTime(formatPath(e.left.path)):
 		zone := jsonl.NewDefaultZone(loc)
 		literal.time, _ = zone.ValueTime(literal.raw)
@@ -156,7 +157,7 @@ func (e *expr) meantOrderOfFields(a, b []byte) (conversion, int) {
 		return asIs, 0
 	}
 	if !hasClock {
-		if x, y := Number(a), Number(b); x != nil && y != nil {
+		if x, y := numeral.Of(a), numeral.Of(b); x != nil && y != nil {
 			return toNumber, CompareNumbers(x, y)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/numeral"
 )
 
 // Held says what a string holds, if a sort orders it by that value and not as text.
@@ -17,7 +18,7 @@ const (
 )
 
 // AppendSortOrder is [AppendOrder] for a sort, which orders some strings by the value that they hold. A string that
-// [Number] can read has the key of that number. An RFC 3339 time sorts among the strings as if it were written in UTC.
+// [numeral.Of] can read has the key of that number. An RFC 3339 time sorts among the strings as if it were written in UTC.
 // Blank strings and "-" come before all other values, so that a sort for the greatest number does not begin with them.
 // raw is not null.
 func AppendSortOrder(dst, raw []byte) ([]byte, Held) {
@@ -42,7 +43,7 @@ func AppendSortOrder(dst, raw []byte) ([]byte, Held) {
 		dst[len(dst)-1] = 0 // This replaces the Z, which would put a whole second after its fractions.
 		return dst, HeldTime
 	}
-	if n := Number(raw); n != nil {
+	if n := numeral.Of(raw); n != nil {
 		return AppendOrder(dst, n), HeldNumber
 	}
 	return AppendOrder(dst, raw), 0

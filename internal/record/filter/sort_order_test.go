@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/numeral"
 )
 
 // sortedValues is in ascending order. The values that | joins are equal.
@@ -77,7 +78,7 @@ func FuzzAppendSortOrder(f *testing.F) {
 		x, _ := AppendSortOrder(nil, a)
 		y, _ := AppendSortOrder(nil, b)
 		require.Equal(t, bytes.Equal(x, y), bytes.HasPrefix(x, y) || bytes.HasPrefix(y, x))
-		if m, n := Number(a), Number(b); m != nil && n != nil {
+		if m, n := numeral.Of(a), numeral.Of(b); m != nil && n != nil {
 			require.Equal(t, CompareNumbers(m, n), bytes.Compare(x, y))
 		}
 	})

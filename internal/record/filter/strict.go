@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/numeral"
 )
 
 // This file decides whether a match is certain enough for a step that cannot be undone.
@@ -267,7 +268,7 @@ func (e *expr) unquotes(value, other []byte) bool {
 	case kindOf(other) != kindNumber:
 		return false
 	case e.op.orders():
-		return Number(value) != nil
+		return numeral.Of(value) != nil
 	}
 	return spells(value, other)
 }
@@ -347,7 +348,7 @@ func (e *expr) unsetTime(value []byte) bool {
 		return false
 	}
 	t, ok := jsonl.ValueTime(value)
-	if n := Number(value); ok && n != nil {
+	if n := numeral.Of(value); ok && n != nil {
 		return t.Year() < 1990 && len(n) != len(e.right.raw) && string(n) != t.Format("20060102")
 	}
 	return ok && (t.IsZero() || t.UTC().Year() == 1970 && bytes.IndexByte(value, ':') >= 0) // A date alone comes from no clock.

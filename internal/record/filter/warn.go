@@ -12,6 +12,7 @@ import (
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/numeral"
 )
 
 // absence is a field that no record had, and the field that the user may have meant.
@@ -294,7 +295,7 @@ func (w *Watch) corrected(known *facts, absent []absence) string {
 			case is(otherLevels):
 				text = LevelField
 			case is(textOrder) && e.right.isPath:
-				if Number([]byte(w.examples[textOrder])) != nil {
+				if numeral.Of([]byte(w.examples[textOrder])) != nil {
 					text = "number(" + text + ")"
 				}
 			case is(textOrder) && e.readings != nil:
@@ -305,7 +306,7 @@ func (w *Watch) corrected(known *facts, absent []absence) string {
 				case c == toTime:
 					edits = append(edits, edit{e.right.start, e.right.end, "@" + e.right.time.UTC().Format(time.RFC3339Nano)})
 				case c == toNumber:
-					edits = append(edits, edit{e.right.start, e.right.end, string(Number(e.right.raw))})
+					edits = append(edits, edit{e.right.start, e.right.end, string(numeral.Of(e.right.raw))})
 					fallthrough
 				default:
 					text = conversionNames[c].function + "(" + text + ")"
@@ -314,7 +315,7 @@ func (w *Watch) corrected(known *facts, absent []absence) string {
 				edits = append(edits, edit{e.right.start, e.right.start, "@"})
 			case is(numberAsString):
 				for _, o := range e.others() {
-					edits = append(edits, edit{o.start, o.end, string(Number(o.raw))})
+					edits = append(edits, edit{o.start, o.end, string(numeral.Of(o.raw))})
 				}
 				fallthrough
 			case is(otherSpelling) && e.numeric:

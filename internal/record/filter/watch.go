@@ -11,6 +11,7 @@ import (
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/numeral"
 	"example.com/jlq/internal/record/rare"
 )
 
@@ -196,7 +197,7 @@ func (f *field) firstValue(line, block []byte) (found facts, value []byte) {
 		value = s.child(value) // [] selects the first element here
 	}
 	quotesNumber := func(e *expr) bool {
-		return e.comparesWith(func(o *operand) bool { return o.kind == kindString && Number(o.raw) != nil })
+		return e.comparesWith(func(o *operand) bool { return o.kind == kindString && numeral.Of(o.raw) != nil })
 	}
 	wantsScalar := func(e *expr) bool {
 		return e.op == opMatch || e.op == opPrefix || e.op == opSuffix || e.left.convert != asIs ||

@@ -8,15 +8,6 @@ import (
 	"example.com/jlq/internal/record/words"
 )
 
-func TestPlainNumber(t *testing.T) {
-	for raw, want := range map[string]string{
-		"100": "100", "1e2": "100", "-100.00": "100", "0.10E+3": "100", "10.50": "10.5", "105e-1": "10.5", "5e-3": "0.005", "0.5": "0.5",
-		"-0.0e9": "0", "1e400": "", "1e-400": "", "1e99999999999999999999": "",
-	} {
-		require.Equal(t, want, string(appendPlainNumber(nil, []byte(raw))), raw)
-	}
-}
-
 // FuzzWords checks that a value has the words of every literal that it equals.
 func FuzzWords(f *testing.F) {
 	values := []string{`100`, `1e2`, `"100"`, `"1e2"`, `"0.250"`, `"-\u0030"`, `"\t+0100.\u00a0"`, `0.250`, `".25"`, `25E-2`, `-0`, `0`, `"a\nb"`, `"a\u000ab"`, `"\ud800x"`, `"\ufffdx"`, `true`}
@@ -34,7 +25,7 @@ func FuzzWords(f *testing.F) {
 			}
 			if ok, _ := filter.Match(record); ok {
 				has := map[words.Hash]bool{}
-				for _, text := range [][]byte{record, AppendRespelled(nil, record)} {
+				for _, text := range [][]byte{record, words.AppendRespelled(nil, record)} {
 					words.Each(text, func(h words.Hash, _, _ int) { has[h] = true })
 				}
 				require.True(t, filter.Words().Holds(func(h words.Hash) bool { return has[h] }), "%s matches %s", expr, record)

@@ -51,6 +51,7 @@ var jsonEscape = regexp.MustCompile(`\\u[dD][89abAB][[:xdigit:]]{2}\\u[dD][c-fC-
 
 // naiveForms returns line and its decoded forms. It leaves the meaning of each escape to encoding/json.
 func naiveForms(t testing.TB, line string) []string {
+	const maxDecodings = 16
 	forms := []string{line}
 	for again := true; again && len(forms) <= maxDecodings; {
 		again = false
@@ -99,8 +100,9 @@ func requireAgreeDecoded(t testing.TB, pattern string, opts Options, block []byt
 		}
 		for _, text := range found(m.Matcher, line) {
 			for range depth {
-				decoded, _ := appendDecoded(nil, []byte(text))
-				text = string(decoded)
+				if decoded := naiveForms(t, text); len(decoded) > 1 {
+					text = decoded[1]
+				}
 			}
 			gotFound = append(gotFound, text)
 		}

@@ -16,7 +16,7 @@
 //
 // # Escapes
 //
-// A line matches if its stored text does, or one of the forms that [Decoder.Forms]
+// A line matches if its stored text does, or one of the forms that [words.Decoder.Forms]
 // gives by replacing JSON escapes. The stored text is searched first. Of the other
 // lines, only those are decoded whose escapes and literals could make them match.
 // Options.Stored turns decoding off.

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"example.com/jlq/internal/record/rare"
+	"example.com/jlq/internal/record/words"
 )
 
 // This file derives what a stored line must contain if it matches only once it is decoded, so that few lines need be.
@@ -28,7 +29,7 @@ func usuallyEscaped(r rune) bool {
 // hides the escapes of JSON in a string: \u005cn does not contain \n.
 var unusualEscapes = rare.NewEscapes(func(r rune) bool { return !usuallyEscaped(r) || r == '\\' })
 
-// The characters that have an escape of two bytes, and the second byte of each. An escaped newline becomes lineBreak.
+// The characters that have an escape of two bytes, and the second byte of each. An escaped newline becomes words.LineBreak.
 const (
 	shortEscaped = "\"\\/\b\f\f\r\t"
 	shortEscapes = `"\/bfnrt`
@@ -141,7 +142,7 @@ func escapesOf(chars []rune) []literal {
 			short.add(shortEscapes[i])
 		}
 	}
-	if slices.Contains(chars, lineBreak) {
+	if slices.Contains(chars, words.LineBreak) {
 		chars = append(slices.Clip(chars), '\n')
 	}
 	all := []literal{longEscape(chars)}
@@ -228,7 +229,7 @@ func (s *byteSet) escapeEnds() (first, last byteSet) {
 			first.add('\\')
 			last.addSet(hexDigit(rune(c)))
 		}
-		if c == lineBreak {
+		if c == words.LineBreak {
 			last.addSet(hexDigit('\n'))
 		}
 		for i := range len(shortEscaped) {

@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"example.com/jlq/internal/record/rare"
+	"example.com/jlq/internal/record/words"
 )
 
 // search is the state of one goroutine's search.
@@ -23,7 +24,7 @@ type search struct {
 	unmarked  []byte    // a buffer for a line or block without its byte order marks
 
 	escaped escapedSearch // finds the lines that may match once they are decoded
-	decoder Decoder
+	decoder words.Decoder
 	inner   *search // matches the decoded forms of a line during the search of a block; nil until it is needed
 }
 

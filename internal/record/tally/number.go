@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"strconv"
 
-	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/numeral"
 )
 
 // number is an exact number and the nearest float64, which decides most comparisons. It is
@@ -23,7 +23,7 @@ var powers = [limbDigits + 1]int64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e
 // parseNumber reads a JSON number, or a string that holds one. It fails if the number is larger,
 // or has more decimal places, than any float64. This also bounds the size of a sum.
 func parseNumber(raw []byte, scratch *decimal) (n number, ok bool) {
-	text := filter.Number(raw)
+	text := numeral.Of(raw)
 	if value, units, places, ok := jsonl.ShortDecimal(text); ok {
 		if units == 0 {
 			return number{}, true
