@@ -63,7 +63,7 @@ func BenchmarkIngest(b *testing.B) {
 		{"loki-json", "loki/api/v1/push", "application/json", func(records [][]byte) []byte {
 			var values [][2]string
 			for _, record := range records {
-				at, _ := jsonl.Time(record, "")
+				at, _ := jsonl.Time(record, jsonl.TimeField{})
 				values = append(values, [2]string{strconv.FormatInt(at.UnixNano(), 10), string(record)})
 			}
 			text, err := json.Marshal(values)
@@ -73,7 +73,7 @@ func BenchmarkIngest(b *testing.B) {
 		{"loki-protobuf", "loki/api/v1/push", "application/x-protobuf", func(records [][]byte) []byte {
 			stream := nested(nil, 1, []byte(`{job="shop", env="production"}`))
 			for _, record := range records {
-				at, _ := jsonl.Time(record, "")
+				at, _ := jsonl.Time(record, jsonl.TimeField{})
 				stamp := protowire.AppendVarint(protowire.AppendTag(nil, 1, protowire.VarintType), uint64(at.Unix()))
 				stamp = protowire.AppendVarint(protowire.AppendTag(stamp, 2, protowire.VarintType), uint64(at.Nanosecond()))
 				stream = nested(stream, 2, nested(nested(nil, 1, stamp), 2, record))

@@ -108,7 +108,7 @@ func (s scope) advise(ctx context.Context, refusal error, f *filter.Filter) erro
 // checkZones fails if the ranges have a time, and the time of any record depends on a zone that is only assumed. Records
 // outside the ranges count too, because the wrong zone also leaves records out.
 func (p *part) checkZones(ctx context.Context, log *reader.Log) error {
-	check := jsonl.ZoneCheck(p.Times.Field)
+	check := jsonl.ZoneCheck(timesearch.Range(p.Times).TimeField())
 	timed := func(r query.Range) bool { return r.From.Kind == query.AtTime || r.To.Kind == query.AtTime }
 	if check == nil || !slices.ContainsFunc(p.ranges, timed) {
 		return nil
@@ -176,7 +176,7 @@ func (p *part) checkTimes(ctx context.Context, log *reader.Log, times timesearch
 			trailing = true
 		}
 		if kind == timesearch.Dated && !dated {
-			dated, path = true, filter.TimePath(rec.Data, times.Field)
+			dated, path = true, filter.TimePath(rec.Data, timesearch.Range(times).TimeField())
 		}
 		if kind == timesearch.Dated && !times.Holds(t) && problem == "" {
 			problem = fmt.Sprintf("the log is not in time order, so the range includes offset %d, whose time is %s", rec.Offset, t.UTC().Format(time.RFC3339Nano))
@@ -212,7 +212,7 @@ func (p *part) checkTimes(ctx context.Context, log *reader.Log, times timesearch
 	if !times.Until.IsZero() {
 		conditions = append(conditions, path+" < @"+times.Until.Format(time.RFC3339Nano))
 	}
-	f, err := filter.CompileAt(strings.Join(conditions, " && "), time.Now().In(jsonl.ZoneOf(times.Field)))
+	f, err := filter.CompileAt(strings.Join(conditions, " && "), time.Now().In(jsonl.ZoneOf(timesearch.Range(times).TimeField())))
 	if err != nil {
 		return fmt.Errorf("%w; %w", refusal, err)
 	}

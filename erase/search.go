@@ -90,7 +90,7 @@ func (p *part) searchOffsets(ctx context.Context, log *reader.Log) error {
 		if err != nil {
 			return err
 		}
-		times := timesearch.Range{Since: r.From.Time, Until: r.To.Time, Field: p.Times.Field}
+		times := timesearch.Range{Since: r.From.Time, Until: r.To.Time, Field: p.Times.Field, Format: p.Times.Format}
 		if r.Single && r.From.Kind == query.AtTime {
 			span, err = p.recordAt(log, times, span.From)
 			if err != nil {

@@ -189,7 +189,7 @@ func (l *PartitionLag) measure(ctx context.Context, c *claim, e offsets.Entry, n
 		}
 	}
 	if err == nil {
-		if t, ok := jsonl.Time(data, ""); ok && !t.After(time.Now()) {
+		if t, ok := jsonl.Time(data, jsonl.TimeField{}); ok && !t.After(time.Now()) {
 			l.Oldest = t
 			return
 		}

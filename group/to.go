@@ -45,8 +45,8 @@ func ToOffset(offset uint64) To { return To{kind: toOffset, offset: offset} }
 // timestamp field; if it is empty, the field is detected.
 func ToTime(t time.Time, field string) To { return ToSince(reader.TimeRange{Since: t, Field: field}) }
 
-// ToSince is like [ToTime] for the time r.Since. The search also uses r.Field, r.Slack, r.SlackTime and r.Scan, and
-// ignores r.Until. If records with earlier timestamps follow the selected one, the group receives them too, and the
+// ToSince is like [ToTime] for the time r.Since. The search also uses r.Field, r.Format, r.Slack, r.SlackTime and
+// r.Scan, and ignores r.Until. If records with earlier timestamps follow the selected one, the group receives them too, and the
 // log's Logger receives a warning.
 func ToSince(r reader.TimeRange) To { return To{kind: toTime, times: r} }
 

@@ -22,6 +22,7 @@ import (
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/skipindex"
 	"example.com/jlq/internal/storage/checksum"
 	"example.com/jlq/internal/storage/erasure"
@@ -235,7 +236,7 @@ func TestEraseRenewsSearchIndex(t *testing.T) {
 	log, err := reader.Open(dir, nil)
 	require.NoError(t, err)
 	defer log.Close()
-	_, err = skipindex.Update(t.Context(), log, &skipindex.Options{TimeField: "n"})
+	_, err = skipindex.Update(t.Context(), log, &skipindex.Options{TimeField: jsonl.TimeField{Name: "n"}})
 	require.NoError(t, err)
 	require.NoError(t, os.Remove(segment.PairAt(dir, 5).Search()))
 
@@ -245,7 +246,7 @@ func TestEraseRenewsSearchIndex(t *testing.T) {
 	require.True(t, done > 0 && done == total)
 	require.FileExists(t, segment.PairAt(dir, 0).Search())
 	require.NoFileExists(t, segment.PairAt(dir, 5).Search(), "another segment was read")
-	require.Equal(t, "n", skipindex.TimeField(nil, log))
+	require.Equal(t, "n", skipindex.TimeField(nil, log).Name)
 	status, err := skipindex.Check(t.Context(), log)
 	require.NoError(t, err)
 	require.Empty(t, status.Wrong)

@@ -9,6 +9,7 @@ import (
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/skipindex"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/reader"
@@ -143,13 +144,13 @@ func (x *indexer) finish() {
 }
 
 // searchSettings reports whether the log has a search index with words, and for which time field.
-func (t *target) searchSettings() (timeField string, searchable bool, err error) {
+func (t *target) searchSettings() (timeField jsonl.TimeField, searchable bool, err error) {
 	if exists, err := t.hasSearchIndex(); !exists {
-		return "", false, err
+		return jsonl.TimeField{}, false, err
 	}
 	log, err := reader.Open(t.local.Path, t.opts.storedReader())
 	if err != nil {
-		return "", false, err
+		return jsonl.TimeField{}, false, err
 	}
 	return skipindex.TimeField(t.opts.FS, log), skipindex.RequestedBytes(t.opts.FS, log) > 0, log.Close()
 }
@@ -165,7 +166,7 @@ func (t *target) hasSearchIndex() (bool, error) {
 
 // rebuildSearchIndex builds the search index of the given segments, and reads no other. Without words, it stores only
 // their times, and never fails.
-func (t *target) rebuildSearchIndex(ctx context.Context, segments []affectedSegment, timeField string, words bool) error {
+func (t *target) rebuildSearchIndex(ctx context.Context, segments []affectedSegment, timeField jsonl.TimeField, words bool) error {
 	affected := func(base uint64) bool {
 		return slices.ContainsFunc(segments, func(s affectedSegment) bool { return s.Base == base })
 	}

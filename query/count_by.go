@@ -134,7 +134,7 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
 	opts := &tally.Options{
-		By: g.By, Stats: summarized, Distinct: g.Distinct, TimeField: scan.Times.Field, Clock: tally.NewClock(g.Every, cmp.Or(g.Zone, time.Local)),
+		By: g.By, Stats: summarized, Distinct: g.Distinct, TimeField: scan.timeField(), Clock: tally.NewClock(g.Every, cmp.Or(g.Zone, time.Local)),
 		MaxGroups: cmp.Or(g.MaxGroups, 1_000_000), MaxBytes: cmp.Or(g.MaxBytes, 256<<20), Abort: abort,
 		Workers: cmp.Or(max(0, scan.Workers), runtime.GOMAXPROCS(0)),
 	}
@@ -158,12 +158,12 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 
 	if counted := stats.Matched - table.Empty; table.Untimed > 0 {
 		if table.Untimed == counted {
-			return nil, notice.Errorf("%s: %w: %w", s.path, reader.ErrNoTime, jsonl.ExplainNoTime(table.Timeless, scan.Times.Field).Err())
+			return nil, notice.Errorf("%s: %w: %w", s.path, reader.ErrNoTime, jsonl.ExplainNoTime(table.Timeless, scan.timeField()).Err())
 		}
-		warn(notice.TimeUncertain, "no time was found in %d of %d records; they are counted last, with the time null; %w", table.Untimed, counted, timesearch.Explain(table.Timeless, scan.Times.Field))
+		warn(notice.TimeUncertain, "no time was found in %d of %d records; they are counted last, with the time null; %w", table.Untimed, counted, timesearch.Explain(table.Timeless, scan.timeField()))
 	}
 	if table.Rivaled > 0 && !scan.timed() { // A query with a time range has already warned of these records.
-		warn(notice.TimeUncertain, "%w", timesearch.Doubt{Kind: timesearch.Rivaled, Rivaled: table.Rivaled, Of: stats.Matched, Example: table.Rival}.Describe(scan.Times.Field))
+		warn(notice.TimeUncertain, "%w", timesearch.Doubt{Kind: timesearch.Rivaled, Rivaled: table.Rivaled, Of: stats.Matched, Example: table.Rival}.Describe(scan.timeField()))
 	}
 	for _, field := range table.Missing() {
 		if field == filter.LevelField && !slices.Contains(summarized, field) {

@@ -53,7 +53,7 @@ func newHistogram(q *Query, opts *tally.Options) *histogram {
 	}
 	// A query that does not watch its filter caches no data for warnings, so it must not share a cache key with one that does.
 	watched := q.watchesFilter()
-	return &histogram{opts, digest(q.Filter.compiled.String(), patterns, q.Times.Field, watched)}
+	return &histogram{opts, digest(q.Filter.compiled.String(), patterns, q.timeField(), watched)}
 }
 
 func digest(values ...any) tally.Digest { return sha256.Sum256(fmt.Appendf(nil, "%#v", values)) }

@@ -45,7 +45,7 @@ type Entry struct {
 func Detect(record []byte, timeField string) Entry {
 	found := jsonl.Detect(record)
 	e := Entry{Level: Level(found.Level)}
-	e.Time, _ = jsonl.FindTime(record, timeField)
+	e.Time, _ = jsonl.FindTime(record, jsonl.TimeField{Name: timeField})
 	if m := found.Message; m != nil {
 		text, _ := jsonl.AppendMessage(nil, m)
 		e.Message = string(text)

@@ -196,7 +196,7 @@ func (q *Query) patternKeys() (keys []string) {
 // result omits UseCount.
 func (r *run) envelopeUse(kind frame.Kind, keys, patternKeys []string) (use frame.Use) {
 	timed := r.timed() || r.Range.From.Kind == AtTime || slices.Contains(keys, timeKey)
-	if name, _ := jsonl.CutLayout(r.Times.Field); timed && (name == "" || !kind.Owns(name)) {
+	if name := r.Times.Field; timed && (name == "" || !kind.Owns(name)) {
 		use |= frame.UseTime
 	}
 	counts := r.form.summarizes() || r.frontEnd.verifies

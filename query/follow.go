@@ -378,6 +378,7 @@ func (r *run) topicArrivals(member int, from map[int]uint64) arrivals {
 		OnMismatch:  r.mismatchPolicy(),
 		ByPartition: r.Order == ByPartition,
 		TimeField:   r.Times.Field,
+		TimeFormat:  r.Times.Format,
 		Skip:        func(i int, d reader.Damage) error { return r.bad.skipDamage(s.pathOf(id(i)), id(i), d) },
 		Dropped:     func(i int, gone *partition.RangeError) { r.notices.notifyTrimmed(s.pathOf(id(i)), id(i), gone) },
 	}
@@ -413,13 +414,13 @@ func (r *run) follow(live arrivals) stream {
 			}
 			log := logKey{rec.member, rec.ID.Partition}
 			if r.timed() {
-				at, ok, rivaled := rec.lineOrigin.ReadTime(rec.Data, r.Times.Field)
+				at, ok, rivaled := rec.lineOrigin.ReadTime(rec.Data, r.timeField())
 				if ok {
 					tooEarly[log] = !r.Times.Holds(at)
 				} else if _, known := tooEarly[log]; !known {
 					tooEarly[log] = !r.continuesTimes(log, rec.Offset)
 				}
-				if kind := timesearch.KindOf(rec.Data, r.Times.Field, at, ok, rivaled); kind == timesearch.Unused || kind == timesearch.Rivaled {
+				if kind := timesearch.KindOf(rec.Data, r.timeField(), at, ok, rivaled); kind == timesearch.Unused || kind == timesearch.Rivaled {
 					r.warnOfDoubtfulTime(rec.member, kind, rec.Data)
 				}
 			}
@@ -482,7 +483,7 @@ func (r *run) searchesWhole(c *chunk) bool {
 		return false
 	}
 	if r.timed() {
-		earliest, _, certain := jsonl.TimeBounds(c.Data, r.Times.Field)
+		earliest, _, certain := jsonl.TimeBounds(c.Data, r.timeField())
 		return certain && len(c.origins) == 0 && r.Times.Holds(earliest) && !timesearch.MayJoinRecords(c.Data)
 	}
 	return true

@@ -130,7 +130,7 @@ func (r *run) memberQuery() Query {
 	q := Query{OnBad: r.OnBad, Order: r.Order, Positions: r.Positions}
 	q.parent = parentOptions{parsedLater: r.parses(), forFeed: true}
 	q.frontEnd.omitFile = r.frontEnd.omitFile
-	q.Times.Field = r.Times.Field
+	q.Times.Field, q.Times.Format = r.Times.Field, r.Times.Format
 	q.Notify = func(e Event) {
 		if e.Kind != Scanned && e.Kind != Following {
 			r.notices.notify(e)

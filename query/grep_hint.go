@@ -101,7 +101,7 @@ func (in *input) examineOriginals(c chunk) {
 		if q.Grep.occursIn(record) || !q.filterSelects(record, cmp.Or(m.Name, in.name)) {
 			continue
 		}
-		if at, ok := m.TimeOf(record, q.Times.Field); ok && !q.Times.Holds(at) {
+		if at, ok := m.TimeOf(record, q.timeField()); ok && !q.Times.Holds(at) {
 			continue
 		}
 		in.hidMatch = true

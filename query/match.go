@@ -236,7 +236,7 @@ func (r *run) watchFilter(ctx context.Context) {
 			return false
 		}
 		if r.timed() && r.merged { // A merge also reads records outside the time range.
-			at, ok := jsonl.Time(line, r.Times.Field)
+			at, ok := jsonl.Time(line, r.timeField())
 			return !ok || r.Times.Holds(at)
 		}
 		return true

@@ -226,8 +226,8 @@ func (r *run) sortOldestFirst() {
 		first := true
 		var example []byte
 		stats, err := s.Run(r.ctx, peekQuery(sampleRecords), func(rec *Record) error {
-			t, ok, rivaled := (*jsonl.Origin)(&rec.Origin).ReadTime(rec.Data, r.Times.Field)
-			kind := timesearch.KindOf(rec.Data, r.Times.Field, t, ok, rivaled)
+			t, ok, rivaled := (*jsonl.Origin)(&rec.Origin).ReadTime(rec.Data, r.timeField())
+			kind := timesearch.KindOf(rec.Data, r.timeField(), t, ok, rivaled)
 			tally.Add(kind, rec.Data)
 			excusing.Add(kind, rec.Data)
 			if ok && begins[s].Equal(timesearch.Never) {
@@ -244,7 +244,7 @@ func (r *run) sortOldestFirst() {
 		switch {
 		case err != nil: // The query itself reports any error that affects it.
 		case stats.Results > 0 && begins[s].Equal(timesearch.Never) && !r.timed():
-			r.notices.warn(notice.TimeUncertain, s.path, "the first records have no timestamp, so they are ordered before all others; %w", timesearch.Explain(example, r.Times.Field))
+			r.notices.warn(notice.TimeUncertain, s.path, "the first records have no timestamp, so they are ordered before all others; %w", timesearch.Explain(example, r.timeField()))
 		case trend < 0:
 			r.notices.warn(notice.OrderDoubtful, s.path, "the log starts with its newest records, and merging does not sort it; reverse it first, or %s", notice.Use(notice.Option("sort", "time()")))
 		}
@@ -315,7 +315,7 @@ func (t *task) arrange(lines reader.Lines, first int, origins lineOrigins) {
 
 // advanceKey makes t.key cover the whole lines t.block[from:to].
 func (t *task) advanceKey(from, to int, origins *lineOrigins) {
-	field := t.run.Times.Field
+	field := t.run.timeField()
 	for from < to && len(*origins) > 0 { // Only a stream has origins, and it is read forward.
 		end := from + bytes.IndexByte(t.block[from:], '\n')
 		if at, ok := origins.at(t.position+int64(from)).TimeOf(t.block[from:end], field); ok && at.After(t.key) {
@@ -328,7 +328,7 @@ func (t *task) advanceKey(from, to int, origins *lineOrigins) {
 
 // date makes t.key cover whole lines that have no origins.
 func (t *task) date(lines []byte) {
-	switch earliest, latest, _ := jsonl.TimeBounds(lines, t.run.Times.Field); {
+	switch earliest, latest, _ := jsonl.TimeBounds(lines, t.run.timeField()); {
 	case latest.IsZero():
 	case !t.backward && latest.After(t.key):
 		t.key = latest

@@ -9,6 +9,7 @@ import (
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/frame"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/timesearch"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
@@ -78,9 +79,9 @@ func (e Event) Notice() *reader.Notice {
 // notifier delivers the events of one run to Query.Notify. It drops repeated problems, and counts
 // the records that were skipped or failed. Its methods are safe for concurrent use.
 type notifier struct {
-	callback  func(Event) // Query.Notify; may be nil
-	source    *Source     // supplies the paths in events
-	timeField string      // Query.Times.Field, which warnings about timestamps name
+	callback  func(Event)     // Query.Notify; may be nil
+	source    *Source         // supplies the paths in events
+	timeField jsonl.TimeField // Query.Times.Field, which warnings about timestamps name
 
 	// unheard is set if the caller takes no events. Damage is then reported to each log's own
 	// logger, and checks that could only produce a warning are left out.

@@ -30,9 +30,14 @@ type Origin struct {
 	Time time.Time
 }
 
+// timeField returns the field from which the query takes the time of a record.
+func (q *Query) timeField() jsonl.TimeField {
+	return jsonl.TimeField{Name: q.Times.Field, Format: q.Times.Format}
+}
+
 // timeOf returns the time by which the query selects and merges a record.
 func (q *Query) timeOf(rec *Record) (time.Time, bool) {
-	return (*jsonl.Origin)(&rec.Origin).TimeOf(rec.Data, q.Times.Field)
+	return (*jsonl.Origin)(&rec.Origin).TimeOf(rec.Data, q.timeField())
 }
 
 // names returns a name for each log that s combines: that of its topic or file, or its path if it was listed or another

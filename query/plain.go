@@ -88,6 +88,6 @@ func (in *input) includesEnd(unread int64) bool {
 		return true
 	}
 	last, _ := in.lastLine()
-	at, ok := jsonl.Time(last.Data, r.Times.Field)
+	at, ok := jsonl.Time(last.Data, r.timeField())
 	return !ok || at.Before(until)
 }

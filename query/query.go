@@ -61,6 +61,7 @@ import (
 	"fmt"
 	"time"
 
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
 )
@@ -380,7 +381,7 @@ func (q *Query) validate() error {
 	case q.Follow && kind == takeLast && (!q.wholeRange() || q.timed()):
 		return errors.New("query: Follow starts at either a range or the Last records; set only one")
 	}
-	_, err := newKeyReader(q.Sort, "")
+	_, err := newKeyReader(q.Sort, jsonl.TimeField{})
 	return err
 }
 

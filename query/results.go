@@ -237,7 +237,7 @@ func (s *Source) Get(ctx context.Context, q *Query, dst []byte) (rec Record, err
 	}
 	if s.streamed && position.From.Kind != BeforeEnd {
 		r := newRun(&Query{
-			Range: Range{From: position.From}, Times: reader.TimeRange{Field: q.Times.Field}, Take: First(1),
+			Range: Range{From: position.From}, Times: reader.TimeRange{Field: q.Times.Field, Format: q.Times.Format}, Take: First(1),
 			Positions: true, Explain: q.Explain, Notify: q.Notify,
 		})
 		stats, err := r.execute(ctx, s, func(row *row) error {

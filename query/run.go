@@ -266,7 +266,7 @@ func (r *run) bind(ctx context.Context, s *Source) {
 	r.notices = &notifier{
 		callback:    r.Notify,
 		source:      s,
-		timeField:   r.Times.Field,
+		timeField:   r.timeField(),
 		unheard:     r.Notify == nil || r.parent.unheard,
 		rereads:     r.rereads(),
 		acceptsLoss: r.frontEnd.acceptsLoss,

@@ -71,9 +71,9 @@ func (in *input) loadIndex() (err error) {
 			in.path, human.ShellPath(in.path)))
 	} else if in.index.OtherTimeField && r.timed() && !r.Times.Scan {
 		built := notice.Remedyf("without %s", notice.Option("time-field", ""))
-		if field := in.index.TimeField; field != "" {
+		if field := in.index.TimeField; !jsonl.IsDefaultField(field) {
 			built = notice.Remedyf("with %s", jsonl.TimeOptions(field))
-		} else if _, layout := jsonl.CutLayout(r.Times.Field); layout != "" {
+		} else if r.timeField().Layout() != "" {
 			built = notice.Remedyf("%s and %s", built, notice.Option("time-layout", ""))
 		}
 		in.warn(notice.SearchIndexIgnored, notice.Errorf("%s: the time range does not use the search index, which was built %s; run the query %[2]s, or %s",

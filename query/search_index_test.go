@@ -235,7 +235,7 @@ func TestStoredTimesServeEveryZone(t *testing.T) {
 		skipping, rounds := 0, testplan.Count(40, 200, 2000)
 		for range rounds {
 			zone := must(time.LoadLocation(pick(rng, "America/Los_Angeles", "America/Los_Angeles", "Asia/Kolkata", "UTC")))
-			q := Query{Order: ByTime, Reverse: rng.IntN(3) == 0, Times: reader.TimeRange{Field: jsonl.WithZone("", zone)}}
+			q := Query{Order: ByTime, Reverse: rng.IntN(3) == 0, Times: reader.TimeRange{Format: jsonl.WithZone(jsonl.TimeField{}, zone).Format}}
 			if rng.IntN(2) == 0 {
 				q.Filter = must(CompileFilter(fmt.Sprintf(`.v in ["w%d","w%d"]`, rng.IntN(150), rng.IntN(150)), noon))
 			}

@@ -43,8 +43,8 @@ func newWindow(in *input) *window {
 // timestamp in the record disagrees. If the input may never end, count warns of an unusable time at
 // once.
 func (w *window) count(line []byte, t time.Time, timed, rivaled bool) {
-	r, kind := w.in.run, timesearch.KindOf(line, w.times.Field, t, timed, rivaled)
-	kind = kind.Within(line, w.times.Field, t, w.times.Since, w.times.Until)
+	r, kind := w.in.run, timesearch.KindOf(line, w.in.run.timeField(), t, timed, rivaled)
+	kind = kind.Within(line, w.in.run.timeField(), t, w.times.Since, w.times.Until)
 	w.tally.Add(kind, line)
 	if (kind == timesearch.Unused || kind == timesearch.Day || rivaled) && (r.Follow || w.in.pipe() && !r.form.summarizes()) {
 		r.warnOfDoubtfulTime(w.in.member, kind, line)
@@ -62,7 +62,7 @@ func (w *window) doubt() timesearch.Doubt {
 // is oversized.
 func (w *window) keeps(offset uint64, line []byte, lineOrigin *jsonl.Origin) bool {
 	if w.in.run.timed() {
-		t, ok, rivaled := lineOrigin.ReadTime(line, w.times.Field)
+		t, ok, rivaled := lineOrigin.ReadTime(line, w.in.run.timeField())
 		w.count(line, t, ok, rivaled)
 		if ok {
 			if !w.sawTime || t.Before(w.earliest) {
@@ -143,7 +143,7 @@ func (in *input) selectedParts(yield func([]chunk, error) bool) {
 		if d := w.doubt(); d.Unreadable() {
 			w.example = d.Example
 		}
-		in.noTime = timesearch.NoTimeError(in.path, w.example, w.times.Field)
+		in.noTime = timesearch.NoTimeError(in.path, w.example, w.in.run.timeField())
 	}
 }
 

@@ -185,7 +185,7 @@ func (p *setProgress) merge(places []*rotation.Place, yield func(arrival) bool) 
 	advance := func(i int, at *time.Time) (err error) {
 		if waiting[i] {
 			waiting[i] = false
-			*at = places[i].Began(p.update.FS, p.run.Times.Field)
+			*at = places[i].Began(p.update.FS, p.run.timeField())
 			return nil
 		}
 		if c := blocks[i].block; c == nil || c.Count == 0 {
@@ -200,7 +200,7 @@ func (p *setProgress) merge(places []*rotation.Place, yield func(arrival) bool) 
 			next.lineOrigin, next.ID.Offset = c.origins.at(next.Position), next.Offset
 		}
 		records[i] = &next
-		if t, ok := next.lineOrigin.TimeOf(next.Data, p.run.Times.Field); ok && at != nil {
+		if t, ok := next.lineOrigin.TimeOf(next.Data, p.run.timeField()); ok && at != nil {
 			*at = t
 		}
 		return nil

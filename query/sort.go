@@ -143,7 +143,7 @@ type sieve struct {
 // unless checked is set.
 func (s *sorter) keyOf(v **sieve, rec *Record, checked bool) ([]byte, error) {
 	if *v == nil {
-		keys, err := newKeyReader(s.keys, s.run.Times.Field)
+		keys, err := newKeyReader(s.keys, s.run.timeField())
 		if err != nil {
 			return nil, err
 		}
@@ -199,7 +199,7 @@ func (s *sorter) reportDoubts(samples [][]byte) {
 		for _, profiles := range s.profiles {
 			all.merge(&profiles[i])
 		}
-		if doubt := all.doubt(key, s.run.Times.Field, samples); doubt != nil && len(samples) > 0 {
+		if doubt := all.doubt(key, s.run.timeField(), samples); doubt != nil && len(samples) > 0 {
 			s.run.notices.warn(notice.OrderDoubtful, s.run.source.path, "%w", doubt)
 		}
 	}

@@ -50,7 +50,7 @@ func ParseSort(text string) (keys []SortKey, err error) {
 	for _, m := range sortKeyText().FindAllStringSubmatch(text+",", -1) {
 		keys = append(keys, SortKey{strings.TrimSpace(m[1]), strings.EqualFold(m[2], "desc")})
 	}
-	if _, err := newKeyReader(keys, ""); err != nil {
+	if _, err := newKeyReader(keys, jsonl.TimeField{}); err != nil {
 		return nil, err
 	}
 	return keys, nil
@@ -112,7 +112,7 @@ func appendTimeOrder(dst []byte, t time.Time) []byte {
 type keyReader struct {
 	columns   []keyColumn
 	fields    filter.Fields
-	timeField string
+	timeField jsonl.TimeField
 	zone      *jsonl.DefaultZone // that of timeField
 	key       []byte
 }
@@ -130,7 +130,7 @@ type keyColumn struct {
 	unread     []byte      // the value that could not be interpreted or, for time() and level(), the whole record; otherwise nil
 }
 
-func newKeyReader(keys []SortKey, timeField string) (_ *keyReader, err error) {
+func newKeyReader(keys []SortKey, timeField jsonl.TimeField) (_ *keyReader, err error) {
 	k := &keyReader{timeField: timeField, zone: jsonl.NewDefaultZone(jsonl.ZoneOf(timeField))}
 	for _, key := range keys {
 		how, field := key.reading()
@@ -368,7 +368,7 @@ func (p *keyProfile) merge(other *keyProfile) {
 
 // doubt returns a warning if sorting by key probably does not give the order that the user means, or else nil. samples
 // are the first records, from which it suggests a similar field name.
-func (p *keyProfile) doubt(key SortKey, timeField string, samples [][]byte) error {
+func (p *keyProfile) doubt(key SortKey, timeField jsonl.TimeField, samples [][]byte) error {
 	how, field := key.reading()
 	unread := fmt.Sprintf("%d of %d records have no usable %s, and were sorted last", p.unread.count, p.unread.count+p.values, readingNames[how])
 	byLayout := func(example []byte) notice.Remedy {

@@ -160,7 +160,7 @@ func FuzzParseSort(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		if keys, err := ParseSort(text); err == nil {
 			require.NotEmpty(t, keys)
-			require.NoError(t, must(newKeyReader(keys, "")).read(&Record{Data: []byte(`{"level":"info","t":1,"d":"1s"}`)}, true))
+			require.NoError(t, must(newKeyReader(keys, jsonl.TimeField{})).read(&Record{Data: []byte(`{"level":"info","t":1,"d":"1s"}`)}, true))
 		}
 	})
 }

@@ -33,14 +33,14 @@ func (in *input) selectTimes(wanted reader.Span) (err error) {
 // appendTimed appends to parts each run of consecutive lines that are within Query.Times. text holds all lines of a file,
 // each with its newline. ok is false if none has a time, or if a time is in doubt, which only a search of a log reports.
 func (r *run) appendTimed(parts []chunk, text []byte) (_ []chunk, ok bool) {
-	times := &r.Times
+	times, field := &r.Times, r.timeField()
 	inTime, adjacent := times.Since.IsZero(), false // A line without a time goes with the one before it.
 	var offset uint64
 	var position int
 	for line := range bytes.Lines(text) {
 		record := line[:len(line)-1]
-		t, timed, rivaled := (*jsonl.Origin)(nil).ReadTime(record, times.Field)
-		switch timesearch.KindOf(record, times.Field, t, timed, rivaled).Within(record, times.Field, t, times.Since, times.Until) {
+		t, timed, rivaled := (*jsonl.Origin)(nil).ReadTime(record, field)
+		switch timesearch.KindOf(record, field, t, timed, rivaled).Within(record, field, t, times.Since, times.Until) {
 		case timesearch.Day, timesearch.Rivaled, timesearch.Number, timesearch.Unused:
 			return parts, false
 		}
@@ -86,7 +86,7 @@ func (in *input) reportExpired() {
 		if err != nil {
 			return // The search has reported any damage.
 		}
-		first, ok := jsonl.Time(rec.Data, times.Field)
+		first, ok := jsonl.Time(rec.Data, timesearch.Range(times).TimeField())
 		if ok && !first.Before(times.Until) {
 			in.warn(notice.RecordsTrimmed, fmt.Errorf("%s: the time range ends before the first retained record, of %s; the %s before it were trimmed",
 				in.path, first.In(times.Until.Location()).Format(time.RFC3339Nano), human.Count(in.start, "record")))
@@ -124,8 +124,8 @@ func (in *input) searchProgress() func(bytes int64) {
 		}
 		advised = true
 		command := "jlq index --search "
-		if !jsonl.IsDefaultField(r.Times.Field) {
-			command += jsonl.TimeFlags(r.Times.Field) + " "
+		if !jsonl.IsDefaultField(r.timeField()) {
+			command += jsonl.TimeFlags(r.timeField()) + " "
 		}
 		cause := fmt.Errorf("%s: the search by time is reading every record", in.path)
 		in.warn(notice.TimeScanned, &notice.Preventable{Err: cause, Command: command + human.ShellPath(in.path)})

@@ -17,6 +17,7 @@ import (
 	"example.com/jlq/erase"
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/skipindex"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
@@ -152,7 +153,7 @@ func (m *timeModel) change(blockBytes int) string {
 	case "index":
 		log, err := reader.Open(m.dir, nil)
 		require.NoError(t, err)
-		_, err = skipindex.Update(ctx, log, &skipindex.Options{BlockBytes: blockBytes, TimeField: m.field})
+		_, err = skipindex.Update(ctx, log, &skipindex.Options{BlockBytes: blockBytes, TimeField: jsonl.TimeField{Name: m.field}})
 		require.NoError(t, errors.Join(err, log.Close()))
 	default:
 		files, err := filepath.Glob(filepath.Join(m.dir, "*.search"))

@@ -75,7 +75,7 @@ func TestLostEnd(t *testing.T) {
 				_, failed["WriteTo"] = log.Reader(0).WriteTo(io.Discard)
 				_, failed["OffsetAt"] = log.OffsetAt(ctx, at(80), "")
 				_, failed["Between"] = log.Between(ctx, &TimeRange{Since: at(10)})
-				_, failed["CheckOrder"] = log.CheckOrder(ctx, "", nil)
+				_, failed["CheckOrder"] = log.CheckOrder(ctx, TimeRange{}, nil)
 				for name, err := range failed {
 					require.ErrorIs(t, err, segment.ErrIndexMismatch, name)
 				}

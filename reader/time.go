@@ -34,8 +34,10 @@ type TimeRange struct {
 
 	// Field names the timestamp field. If it is empty, the field is detected in each record.
 	// A timestamp without a zone is in [time.Local], unless Field is FIELD@ZONE, such as ts@UTC.
-	// [TimeField] adds a layout to it.
 	Field string
+
+	// Format gives the layout of the timestamps. The zero value detects it.
+	Format TimeFormat
 
 	// Slack, if nonzero, is the greatest distance, in records, between a record and the
 	// first earlier record with a later timestamp. [Log.CheckOrder] measures it.
@@ -52,13 +54,18 @@ type TimeRange struct {
 // Holds reports whether t is in the range.
 func (r *TimeRange) Holds(t time.Time) bool { return (*timesearch.Range)(r).Holds(t) }
 
-// TimeField combines a field with the layout of its timestamps. The result is valid wherever
-// a time field is named, as in [TimeRange]. field may be FIELD@ZONE, or empty to detect the field.
+// TimeFormat says how the timestamps of a [TimeRange] are read. It is a result of [TimeLayout], or zero. It is immutable.
+type TimeFormat = jsonl.TimeFormat
+
+// TimeLayout returns the format of timestamps that have a layout.
 //
 // layout is a format of strftime, such as "%d/%m/%Y %H:%M:%S", or else of [time.Parse]. A value
 // that does not fit it is read as if there were no layout. Without a year, a date is the latest
 // one that is at most two days ahead. The error describes an invalid layout.
-func TimeField(field, layout string) (string, error) { return jsonl.WithLayout(field, layout) }
+func TimeLayout(layout string) (TimeFormat, error) {
+	field, err := jsonl.WithLayout(jsonl.TimeField{}, layout)
+	return field.Format, err
+}
 
 // ErrNoTime is returned by searches by time when no record has a timestamp.
 var ErrNoTime = timesearch.ErrNoTime
@@ -80,7 +87,7 @@ func (l *Log) OffsetAt(ctx context.Context, t time.Time, field string) (uint64, 
 	return l.OffsetSince(ctx, TimeRange{Since: t, Field: field})
 }
 
-// OffsetSince is like [Log.OffsetAt] for r.Since, with the field, slack and Scan setting
+// OffsetSince is like [Log.OffsetAt] for r.Since, with the field, format, slack and Scan setting
 // of r. It ignores r.Until.
 func (l *Log) OffsetSince(ctx context.Context, r TimeRange) (uint64, error) {
 	start, next, err := l.Bounds(ctx)
@@ -112,7 +119,7 @@ func (l *Log) OffsetSince(ctx context.Context, r TimeRange) (uint64, error) {
 // reportDoubt raises a notice of the doubtful times that a search has met, unless the caller collects them.
 func (l *Log) reportDoubt(s *timesearch.Search) {
 	if d := s.Notes.Doubt; d.Matters && l.timeNotes == nil {
-		s.Notify(notice.Newf(d.Code(), s.Name, "%w", d.Describe(s.Field)))
+		s.Notify(notice.Newf(d.Code(), s.Name, "%w", d.Describe(s.TimeField())))
 	}
 }
 
@@ -250,12 +257,12 @@ type LateRecord struct {
 const lateShown = 10
 
 // CheckOrder reads the whole log and measures how far its timestamps are out of
-// order. Use it to choose the Slack or SlackTime of a [TimeRange]. field names the timestamp
-// field, as in TimeRange. progress, if not nil, is called periodically with record
-// counts.
-func (l *Log) CheckOrder(ctx context.Context, field string, progress func(done, total uint64)) (Order, error) {
+// order. Use it to choose the Slack or SlackTime of a [TimeRange]. It uses only the Field
+// and Format of r. progress, if not nil, is called periodically with record counts.
+func (l *Log) CheckOrder(ctx context.Context, r TimeRange, progress func(done, total uint64)) (Order, error) {
 	var o Order
 	var order timesearch.Order
+	field := timesearch.Range(r).TimeField()
 	start, next, err := l.Bounds(ctx)
 	if err != nil {
 		return o, err
@@ -293,7 +300,7 @@ func (l *Log) CheckOrder(ctx context.Context, field string, progress func(done, 
 		return o, err
 	}
 	if o.Records > 0 && o.Timeless == o.Records {
-		return o, l.searchOffsets(ctx, &TimeRange{Field: field}, start, next).NoTime()
+		return o, l.searchOffsets(ctx, &TimeRange{Field: r.Field, Format: r.Format}, start, next).NoTime()
 	}
 	return o, nil
 }

@@ -53,7 +53,7 @@ func TestBetweenPositionsLines(t *testing.T) {
 				require.NoError(t, err)
 				n++
 				if len(rec.Data) > 0 {
-					at, _ := jsonl.Time(rec.Data, "")
+					at, _ := jsonl.Time(rec.Data, jsonl.TimeField{})
 					require.True(t, r.Holds(at))
 				}
 			}
@@ -108,9 +108,9 @@ func TestCheckOrderErrors(t *testing.T) {
 	d := osDisk(t)
 	d.write(t, "none.jsonl", text(`{"n":1}`, `{"n":2}`))
 	d.write(t, "empty.jsonl", nil)
-	_, err := d.open(t, "none.jsonl", Options{}).CheckOrder(t.Context(), "", nil)
+	_, err := d.open(t, "none.jsonl", Options{}).CheckOrder(t.Context(), TimeRange{}, nil)
 	require.ErrorIs(t, err, ErrNoTime)
-	o, err := d.open(t, "empty.jsonl", Options{}).CheckOrder(t.Context(), "", nil)
+	o, err := d.open(t, "empty.jsonl", Options{}).CheckOrder(t.Context(), TimeRange{}, nil)
 	require.NoError(t, err)
 	require.Zero(t, o.Records)
 }

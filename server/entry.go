@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"math"
-	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -36,25 +35,28 @@ type entry struct {
 
 func (p *params) truncate() int { return int(p.number("truncate", math.MaxInt32, 0, math.MaxInt32)) }
 
-func newEntry(rec *query.Record, timeField string, truncate int) entry {
-	detected := query.Detect(rec.Data, timeField)
+func newEntry(rec *query.Record, timeField jsonl.TimeField, truncate int) entry {
+	detected := jsonl.Detect(rec.Data)
+	var message []byte
+	if detected.Message != nil {
+		message, _ = jsonl.AppendMessage(nil, detected.Message)
+	}
 	e := entry{
 		ID: rec.ID.String(), Partition: rec.ID.Partition, Offset: rec.ID.Offset, Size: len(rec.Data),
-		Message: strings.Clone(prefix(detected.Message, truncate)), Data: string(prefix(rec.Data, truncate)), Truncated: len(rec.Data) > truncate,
+		Message: string(prefix(message, truncate)), Data: string(prefix(rec.Data, truncate)), Truncated: len(rec.Data) > truncate,
 	}
 	e.Checksum = fmt.Sprintf("%08x", crc32.ChecksumIEEE(rec.Data))
-	if origin := (*jsonl.Origin)(&rec.Origin); !origin.Time.IsZero() {
-		if own, raw := jsonl.FindTime(rec.Data, timeField); raw != nil {
-			detected.Time = origin.Rezone(own, raw, timeField)
-		} else if jsonl.IsDefaultField(timeField) {
-			detected.Time = origin.Time
-		}
+	at, raw := jsonl.FindTime(rec.Data, timeField)
+	if origin := (*jsonl.Origin)(&rec.Origin); raw != nil {
+		at = origin.Rezone(at, raw, timeField)
+	} else if jsonl.IsDefaultField(timeField) && !origin.Time.IsZero() {
+		at = origin.Time
 	}
-	if year := detected.Time.Year(); year >= 0 && year <= 9999 { // the range of RFC 3339
-		e.Time = detected.Time
+	if year := at.Year(); year >= 0 && year <= 9999 { // the range of RFC 3339
+		e.Time = at
 	}
 	if detected.Level != 0 {
-		e.Level = detected.Level.String()
+		e.Level = query.Level(detected.Level).String()
 	}
 	return e
 }

@@ -101,7 +101,7 @@ func (s *Server) readPage(c *call) error {
 	page, err := snapshot.Read(c.ctx, request, func(item *paging.Item) bool {
 		full = uint64(len(records)) == limit
 		if !full {
-			e := newEntry(&item.Record, q.Times.Field, truncate)
+			e := newEntry(&item.Record, q.timeField(), truncate)
 			e.Suspect, e.Erased = q.found.suspect(item.ID), item.Erased
 			summaries.addTo(&e, item.Data)
 			for _, col := range columns {

@@ -18,6 +18,7 @@ import (
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/timesearch"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
 )
@@ -38,7 +39,7 @@ func (s *Server) search(c *call) error {
 	const maxOpen, maxProblems, maxOutages = 8, 20, 3 // logs; each outage costs a timeout
 	q := c.selection()
 	c.accepted = slices.DeleteFunc(c.accepted, func(name string) bool { return name == "offset" || name == "latest" || name == "related" })
-	none := newest{limit: int(c.number("limit", 100, 0, 10_000)), truncate: c.truncate(), timeField: q.Times.Field, summaries: c.summaries(q)}
+	none := newest{limit: int(c.number("limit", 100, 0, 10_000)), truncate: c.truncate(), timeField: q.timeField(), summaries: c.summaries(q)}
 	pattern := cmp.Or(c.text("logs"), "*")
 	flat := strings.NewReplacer("/", "\x00").Replace // so that * matches slashes
 	_, err := path.Match(flat(pattern), "")
@@ -155,14 +156,15 @@ func (s *Server) searchLog(ctx context.Context, name string, q query.Query, r *l
 			found.add(warningEvent(notice.FilterDoubtful, "%w", absent.Matched))
 		}
 	}
+	timeField := timesearch.Range(q.Times).TimeField()
 	var rival query.Event // about the first record with two times
 	_, err = l.source.Run(ctx, &q, func(rec *query.Record) error {
-		at, timed, rivaled := (*jsonl.Origin)(&rec.Origin).ReadTime(rec.Data, q.Times.Field)
+		at, timed, rivaled := (*jsonl.Origin)(&rec.Origin).ReadTime(rec.Data, timeField)
 		r.Count++
 		if !timed {
 			r.Untimed++
 		} else if rivaled && rival.Err == nil {
-			rival = warningEvent(notice.TimeUncertain, "times disagree, so the order may be wrong; at %v, %s", rec.ID, jsonl.ExplainRival(rec.Data, q.Times.Field))
+			rival = warningEvent(notice.TimeUncertain, "times disagree, so the order may be wrong; at %v, %s", rec.ID, jsonl.ExplainRival(rec.Data, timeField))
 		}
 		r.newest.add(&hit{Log: name, at: at, suspect: found.suspect(rec.ID), rec: query.Record{ID: rec.ID, Origin: rec.Origin, Data: bytes.Clone(rec.Data)}})
 		return nil
@@ -201,7 +203,7 @@ type newest struct {
 	truncate int // the most bytes of each record to send
 	// added is the number of bytes that were added to hits since that list was last shortened to fit in a response.
 	added     int
-	timeField string
+	timeField jsonl.TimeField
 	summaries summaries
 	hits      []*hit
 }

@@ -13,6 +13,7 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/service/grammar"
 	"example.com/jlq/internal/service/inspect"
+	"example.com/jlq/internal/storage/timesearch"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
@@ -39,10 +40,13 @@ type filterParts struct {
 func (p *params) timeSearch() (now time.Time, recordZone *time.Location, search reader.TimeRange) {
 	now = time.Now().In(parsed(p, "zone", time.Local, grammar.Zone))
 	recordZone = parsed(p, "record_zone", now.Location(), grammar.Zone)
-	field := jsonl.WithZone(p.field("time_field"), recordZone)
-	field = parsed(p, "time_layout", field, func(layout string) (string, error) { return reader.TimeField(field, layout) })
-	return now, recordZone, reader.TimeRange{Field: field, Scan: p.flag("scan")}
+	field := jsonl.WithZone(jsonl.TimeField{Name: p.field("time_field")}, recordZone)
+	field = parsed(p, "time_layout", field, func(layout string) (jsonl.TimeField, error) { return jsonl.WithLayout(field, layout) })
+	return now, recordZone, reader.TimeRange{Field: field.Name, Format: field.Format, Scan: p.flag("scan")}
 }
+
+// timeField returns the field from which the selection takes the time of a record.
+func (s *selection) timeField() jsonl.TimeField { return timesearch.Range(s.Times).TimeField() }
 
 // parseNow parses the time from which the relative times of a request count.
 func parseNow(text string) (time.Time, error) {

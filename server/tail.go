@@ -146,7 +146,7 @@ func (t *tail) run(limit uint64) error {
 			}
 		}
 		if t.entries {
-			e := newEntry(rec, t.Times.Field, t.truncate)
+			e := newEntry(rec, t.timeField(), t.truncate)
 			e.Suspect = t.found.suspect(rec.ID)
 			if l.kind != inspect.KindFile {
 				e.Erased, err = private.Of(l.source).Erased(rec)

@@ -45,6 +45,9 @@ type ReadOptions struct {
 	// record.
 	TimeField string
 
+	// TimeFormat gives the layout of the timestamps. The zero value detects it.
+	TimeFormat reader.TimeFormat
+
 	// Backward reads the last record first.
 	Backward bool
 
@@ -193,7 +196,7 @@ func (t *Topic) scan(o ReadOptions, yield func(Record, error) bool) error {
 		case err != nil:
 			return t.explain(in.partition, err)
 		}
-		if stamp, ok := jsonl.Time(in.head.Data, o.TimeField); ok {
+		if stamp, ok := jsonl.Time(in.head.Data, jsonl.TimeField{Name: o.TimeField, Format: o.TimeFormat}); ok {
 			*at = stamp
 		}
 		return nil

@@ -18,7 +18,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"example.com/jlq/internal/base/human"
-	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/recordfmt"
 	"example.com/jlq/internal/service/browse"
 	"example.com/jlq/internal/service/browse/screen"
@@ -212,8 +211,6 @@ func (c *browseCommand) catFlags(cmd *cobra.Command, logs int) (args []string) {
 			return
 		case "since", "until": // a relative time would move
 			value = zoneOf(cmd).stamp(f.Value.(*momentFlag).time)
-		case "time-field":
-			value, _ = jsonl.CutLayout(value)
 		}
 		if f.Value.Type() != "bool" {
 			args = append(args, "--"+f.Name, value)

@@ -291,7 +291,7 @@ func (c *consumeCommand) configure(cmd *cobra.Command) error {
 	}
 	c.runner, err = c.jqRunner(cmd, c.path, &c.jq, &c.format)
 	if err == nil && c.exec == "" {
-		c.printer, err = c.newPrinter(c.path, &c.format, recordfmt.Options{TimeField: timeFieldOf(cmd), Zone: zoneOf(cmd).location(), Human: true})
+		c.printer, err = c.newPrinter(c.path, &c.format, recordfmt.Options{TimeField: timeFieldOf(cmd).TimeField, Zone: zoneOf(cmd).location(), Human: true})
 	}
 	if err != nil {
 		return err

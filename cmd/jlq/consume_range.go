@@ -110,7 +110,7 @@ func (c *consumeCommand) warnOfIgnoredStart(cmd *cobra.Command) {
 	}
 	position := human.ShellQuote(c.start)
 	if c.since.text != "" || c.offsets.From.Kind == query.AtTime {
-		position = strings.TrimSpace(position + " " + jsonl.TimeFlags(timeFieldOf(cmd)))
+		position = strings.TrimSpace(position + " " + jsonl.TimeFlags(timeFieldOf(cmd).TimeField))
 		position += textIf(zoneOf(cmd).named != nil, " --zone "+human.ShellQuote(zoneOf(cmd).text))
 	}
 	c.warn(notice.FlagIgnored, c.path, "group %s already exists, so %s is ignored; run 'jlq group reset %s %[1]s %[4]s' to move it",

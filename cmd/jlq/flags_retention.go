@@ -147,14 +147,14 @@ func retentionOf(c settings.Values) partition.Retention {
 // beforeFlags select the oldest segments of a log, for trim and compress.
 type beforeFlags struct {
 	text  string
-	field fieldFlag
+	field timeFieldFlag
 	scan  bool
 	bound query.Bound // the offset or time of --before, once text has been parsed
 }
 
 func (f *beforeFlags) add(cmd *cobra.Command, usage string) {
 	cmd.Flags().StringVar(&f.text, "before", "", usage)
-	f.field.addTime(cmd, "timestamp `FIELD` for --before @TIME (default: detected; see 'jlq help loggers')")
+	f.field.add(cmd, "timestamp `FIELD` for --before @TIME (default: detected; see 'jlq help loggers')")
 	cmd.Flags().BoolVar(&f.scan, "scan", false, scanHelp)
 	new(zoneFlag).add(cmd)
 }
@@ -178,8 +178,8 @@ func (f *beforeFlags) parse(cmd *cobra.Command, loc store.Location) (log store.L
 		}
 	}
 	f.bound = before.From
-	if !jsonl.IsDefaultField(string(f.field)) && f.bound.Kind != query.AtTime {
-		flags := jsonl.TimeFlags(string(f.field))
+	if !jsonl.IsDefaultField(f.field.TimeField) && f.bound.Kind != query.AtTime {
+		flags := jsonl.TimeFlags(f.field.TimeField)
 		err = fmt.Errorf("%s: %s requires --before @TIME", cmd.Name(), strings.Fields(flags)[0])
 		if cmd.Flags().Lookup("max-age") != nil {
 			err = fmt.Errorf("%w; --max-age uses the time of the last append to a segment", err)
@@ -191,7 +191,7 @@ func (f *beforeFlags) parse(cmd *cobra.Command, loc store.Location) (log store.L
 		if err != nil {
 			return loc, err
 		}
-		f.field = fieldFlag(jsonl.WithZone(string(f.field), local))
+		f.field.TimeField = jsonl.WithZone(f.field.TimeField, local)
 	}
 	log, whole, err := within(loc, before.Partition)
 	if err == nil && whole && f.bound.Kind == query.AtOffset {
@@ -206,7 +206,7 @@ func (f *beforeFlags) offset(ctx context.Context, log *reader.Log) (uint64, erro
 	case f.text == "", f.bound.Kind == query.AtOffset:
 		return f.bound.N, nil
 	case f.bound.Kind == query.AtTime:
-		return log.TrimOffset(ctx, reader.TimeRange{Since: f.bound.Time, Field: string(f.field), Scan: f.scan})
+		return log.TrimOffset(ctx, reader.TimeRange{Since: f.bound.Time, Field: f.field.Name, Format: f.field.Format, Scan: f.scan})
 	}
 	span, err := query.Range{From: f.bound}.Resolve(ctx, log, reader.TimeRange{})
 	return span.From, err

@@ -106,7 +106,7 @@ type selectFlags struct {
 	readFlags
 	offsets      rangeFlag
 	since, until momentFlag
-	field        fieldFlag
+	field        timeFieldFlag
 	slack        reader.TimeRange // --slack and --scan; only the fields Slack, SlackTime and Scan are set
 	where        whereFlag        // --where and --level, or the EXPR argument of 'jlq filter'
 	patterns     []string         // --grep
@@ -144,7 +144,8 @@ func (f *selectFlags) ranged() bool {
 
 func (f *selectFlags) times() reader.TimeRange {
 	times := f.slack
-	times.Since, times.Until, times.Field = f.since.time, f.until.time, string(f.field)
+	times.Since, times.Until = f.since.time, f.until.time
+	times.Field, times.Format = f.field.Name, f.field.Format
 	return times
 }
 
@@ -239,22 +240,22 @@ func (f *momentFlag) inZone(now time.Time) (err error) {
 
 // addTimeFlags registers the flags of a command whose argument may be @TIME.
 func addTimeFlags(cmd *cobra.Command) {
-	new(fieldFlag).addTime(cmd, timeFieldHelp)
+	new(timeFieldFlag).add(cmd, timeFieldHelp)
 	new(zoneFlag).add(cmd)
 	cmd.Flags().Bool("scan", false, scanHelp)
 }
 
 // timeSearchOf returns the settings of the flags that addTimeFlags registers.
 func timeSearchOf(cmd *cobra.Command) reader.TimeRange {
-	return reader.TimeRange{Field: timeFieldOf(cmd), Scan: cmd.Flags().Lookup("scan").Value.String() == "true"}
+	times := timeFieldOf(cmd).timeRange()
+	times.Scan = cmd.Flags().Lookup("scan").Value.String() == "true"
+	return times
 }
-
-func timeFieldOf(cmd *cobra.Command) string { return cmd.Flags().Lookup("time-field").Value.String() }
 
 // addTimeSearch registers the flags that a search by time needs.
 func (f *selectFlags) addTimeSearch(cmd *cobra.Command) {
 	f.readFlags.add(cmd)
-	f.field.addTime(cmd, timeFieldHelp)
+	f.field.add(cmd, timeFieldHelp)
 	new(zoneFlag).add(cmd)
 	cmd.Flags().Var(parsed("N|DURATION", func(text string) error {
 		if n, err := strconv.ParseUint(text, 10, 32); err == nil && n > 0 {

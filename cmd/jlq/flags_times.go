@@ -12,6 +12,7 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/service/discover"
 	"example.com/jlq/internal/service/grammar"
+	"example.com/jlq/internal/storage/timesearch"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
 )
@@ -111,13 +112,13 @@ func (l commandLine) timesAtEnds(ctx context.Context, path string) (times []time
 	}
 	for _, take := range []query.Take{query.First(recordsPerEnd), query.Last(recordsPerEnd)} {
 		q := &query.Query{Take: take, OnBad: query.Skip, OptionalOffsets: true, Notify: func(query.Event) {}}
-		q.Times.Field = timeFieldOf(l.cmd)
+		q.Times.Field, q.Times.Format = timeFieldOf(l.cmd).Name, timeFieldOf(l.cmd).Format
 		private.Of(q).SetOnMismatch(reader.MismatchIgnore)
 		for rec, err := range log.Records(ctx, q) {
 			if err != nil {
 				break
 			}
-			if t, ok := (*jsonl.Origin)(&rec.Origin).TimeOf(rec.Data, q.Times.Field); ok {
+			if t, ok := (*jsonl.Origin)(&rec.Origin).TimeOf(rec.Data, timesearch.Range(q.Times).TimeField()); ok {
 				times = append(times, t)
 			}
 		}

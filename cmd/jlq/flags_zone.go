@@ -54,14 +54,14 @@ func zoneOf(cmd *cobra.Command) *zoneFlag {
 	return &zoneFlag{}
 }
 
-// settleZone adds --zone to the value of --time-field, which carries both from here on. It also parses the time flags
+// settleZone gives the zone of --zone to --time-field. It also parses the time flags
 // again, because --zone may come after them.
 func (a *app) settleZone(cmd *cobra.Command) (err error) {
 	zone := zoneOf(cmd)
 	zone.console = a.ui
 	if f := cmd.Flags().Lookup("time-field"); f != nil {
-		field := f.Value.(*fieldFlag)
-		*field = fieldFlag(jsonl.WithZone(string(*field), zone.named))
+		field := f.Value.(*timeFieldFlag)
+		field.TimeField = jsonl.WithZone(field.TimeField, zone.named)
 	}
 	now := zone.now()
 	cmd.Flags().Visit(func(f *pflag.Flag) {
@@ -83,7 +83,7 @@ func assumeZone(cmd *cobra.Command, texts []string) error {
 	}
 	for _, text := range texts {
 		now := f.now()
-		if text == "" || jsonl.ZoneOf("") == time.UTC || slices.Contains(f.explained, text) || !jsonl.NeedsZone(text, now) {
+		if text == "" || jsonl.ZoneOf(jsonl.TimeField{}) == time.UTC || slices.Contains(f.explained, text) || !jsonl.NeedsZone(text, now) {
 			continue
 		}
 		if cmd.Name() == "trim" || cmd.Name() == "erase" {

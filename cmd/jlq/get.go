@@ -18,6 +18,7 @@ import (
 	"example.com/jlq/internal/record/recordfmt"
 	"example.com/jlq/internal/service/render"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/timesearch"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
@@ -109,7 +110,7 @@ func (c *getCommand) run(cmd *cobra.Command, path string, args []string) (err er
 	if err != nil {
 		return err
 	}
-	c.printer, err = c.newPrinter(path, &c.format, recordfmt.Options{NoNewline: c.noNewline, TimeField: c.times.Field, Zone: zone.location()})
+	c.printer, err = c.newPrinter(path, &c.format, recordfmt.Options{NoNewline: c.noNewline, TimeField: timesearch.Range(c.times).TimeField(), Zone: zone.location()})
 	if err != nil {
 		return err
 	}

@@ -27,7 +27,7 @@ type indexCommand struct {
 	*app
 	check, drop, search, verify bool
 	recursive                   bool
-	timeField                   fieldFlag
+	timeField                   timeFieldFlag
 }
 
 func (a *app) indexCmd() *cobra.Command {
@@ -65,7 +65,7 @@ is wrong.
 	cmd.Flags().BoolVar(&c.drop, "drop", false, "remove the index; the records are then read sequentially")
 	cmd.Flags().BoolVar(&c.search, "search", false, "act on the search index instead of the offset index")
 	cmd.Flags().BoolVar(&c.verify, "verify", false, "with --search, also reread the indexed records, and rebuild the index if they have changed")
-	c.timeField.addTime(cmd, "with --search, index the timestamp in `FIELD` (default: that of the existing index, or detected)")
+	c.timeField.add(cmd, "with --search, index the timestamp in `FIELD` (default: that of the existing index, or detected)")
 	return cmd
 }
 
@@ -223,7 +223,7 @@ func (c *indexCommand) buildSearch(ctx context.Context, log *reader.Log) error {
 	begun := time.Now()
 	bar := c.ui.Progress("index " + log.Path())
 	r, err := skipindex.Update(ctx, log, &skipindex.Options{
-		Progress: bar.Set, TimeField: cmp.Or(string(c.timeField), skipindex.TimeField(nil, log)), Verify: c.verify,
+		Progress: bar.Set, TimeField: cmp.Or(c.timeField.TimeField, skipindex.TimeField(nil, log)), Verify: c.verify,
 	})
 	bar.Finish()
 	if err != nil {

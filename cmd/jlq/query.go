@@ -166,7 +166,7 @@ func (a *app) printQuery(cmd *cobra.Command, f *printFlags, patterns *query.Grep
 
 // printerFor returns the printer that the flags describe, for the results of q.
 func (a *app) printerFor(cmd *cobra.Command, f *printFlags, q *query.Query, lineNumbers bool) (*render.Printer, error) {
-	opts := recordfmt.Options{TimeField: string(f.field), Zone: zoneOf(cmd).location(), Human: !lineNumbers}
+	opts := recordfmt.Options{TimeField: f.field.TimeField, Zone: zoneOf(cmd).location(), Human: !lineNumbers}
 	if q.Grep != nil {
 		opts.Find = q.Grep.Find
 	}

@@ -154,7 +154,7 @@ func (c *seekCommand) timestampAt(ctx context.Context, s *source, id topic.ID, o
 	if err != nil {
 		return "no readable timestamp: " + err.Error()
 	}
-	if t, ok := (*jsonl.Origin)(&rec.Origin).TimeOf(rec.Data, string(c.field)); ok {
+	if t, ok := (*jsonl.Origin)(&rec.Origin).TimeOf(rec.Data, c.field.TimeField); ok {
 		return c.zone.stamp(t)
 	}
 	return "no timestamp"
@@ -169,7 +169,7 @@ func (c *seekCommand) checkOrder(ctx context.Context, loc store.Location) error 
 	}
 	path = s.inputs[0].Path
 	bar, size := c.ui.Progress("check "+path), s.size()
-	order, err := s.inputs[0].Log.CheckOrder(ctx, string(c.field), func(done, total uint64) {
+	order, err := s.inputs[0].Log.CheckOrder(ctx, c.field.timeRange(), func(done, total uint64) {
 		bar.Set(int64(float64(size)*float64(done)/float64(total)), size)
 	})
 	bar.Finish()

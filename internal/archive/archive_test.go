@@ -217,8 +217,8 @@ func TestTimesWithoutZone(t *testing.T) {
 	}
 	for _, ahead := range []int{-8, 0, 5} {
 		b.Requests()
-		field := jsonl.WithZone("", time.FixedZone("", 3600*ahead))
-		got, err := run(t, b.Mount(t)+"/log", &query.Query{Times: reader.TimeRange{Since: at(3600 * 9), Until: at(3600 * 10), Field: field}})
+		field := jsonl.WithZone(jsonl.TimeField{}, time.FixedZone("", 3600*ahead))
+		got, err := run(t, b.Mount(t)+"/log", &query.Query{Times: reader.TimeRange{Since: at(3600 * 9), Until: at(3600 * 10), Format: field.Format}})
 		require.NoError(t, err)
 		require.Equal(t, string(line(9+ahead)), string(got))
 		objects, _ := transferred(b.Requests(), ".zst")

@@ -44,7 +44,7 @@ type head struct {
 	Start      uint64      `json:"start"`
 	Next       uint64      `json:"next"`
 	Last       string      `json:"last,omitempty"`       // the position.Check of the last record, which stays available after its object expires
-	TimeField  string      `json:"time_field,omitempty"` // the time field of the search index
+	TimeField  string      `json:"time_field,omitempty"` // the time field of the search index, from jsonl.TimeField.Encode
 	Checkpoint string      `json:"checkpoint,omitempty"`
 	Frontier   []byte      `json:"frontier,omitempty"` // the right edge of the checkpoint's Merkle tree, from which the tree can be extended
 	Entries    []entry     `json:"entries,omitempty"`  // the top nodes of the catalog, by ascending offset and descending Level

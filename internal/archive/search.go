@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/skipindex"
 	"example.com/jlq/internal/storage/store"
 )
@@ -19,10 +20,10 @@ func (l *log) LoadIndex(ctx context.Context, q skipindex.Lookup) (*skipindex.Ind
 	}
 	// The index takes about 200 bytes of memory for each MiB of records.
 	x := &skipindex.Index{Summarized: true, Words: true}
-	if s.TimeField != skipindex.StoredField(q.Times.Field) {
-		x.OtherTimeField, x.TimeField = true, s.TimeField
+	if built := jsonl.DecodeTimeField(s.TimeField); built != skipindex.StoredField(q.TimeField()) {
+		x.OtherTimeField, x.TimeField = true, built
 	}
-	zone := skipindex.ZoneFor(q.Times.Field)
+	zone := skipindex.ZoneFor(q.TimeField())
 	decided := func(e *entry) bool {
 		if x.OtherTimeField {
 			return q.Need == nil

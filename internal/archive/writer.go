@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/skipindex"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/position"
@@ -48,9 +49,9 @@ func (e *TakenError) Error() string {
 
 // NewLog describes a log that has no records yet.
 type NewLog struct {
-	ID        position.ID // the ID of the source log, or ""
-	Start     uint64      // the offset of its first record
-	TimeField string      // the time field of its search index
+	ID        position.ID     // the ID of the source log, or ""
+	Start     uint64          // the offset of its first record
+	TimeField jsonl.TimeField // the time field of its search index
 	InTopic   bool
 }
 
@@ -60,7 +61,7 @@ func OpenWriter(ctx context.Context, loc store.Location, first NewLog) (*Writer,
 	b, name := loc.Backend().(*backend), loc.Name()
 	s, err := b.open(ctx, name, b.currentHead)
 	if errors.Is(err, fs.ErrNotExist) {
-		h := &head{ID: rand.Uint32(), LogID: first.ID, InTopic: first.InTopic, Start: first.Start, Next: first.Start, TimeField: first.TimeField}
+		h := &head{ID: rand.Uint32(), LogID: first.ID, InTopic: first.InTopic, Start: first.Start, Next: first.Start, TimeField: first.TimeField.Encode()}
 		s, err = b.putHead(ctx, name, h, Condition{Absent: true})
 	}
 	if errors.Is(err, store.ErrConflict) { // another writer has just created it
@@ -167,7 +168,7 @@ func (w *Writer) Append(ctx context.Context, first uint64, lines []byte, c *merk
 		err     error
 	}
 	build := func(lines []byte) (x index) {
-		x.data, x.summary, x.err = skipindex.Build(ctx, lines, first, w.next.TimeField)
+		x.data, x.summary, x.err = skipindex.Build(ctx, lines, first, jsonl.DecodeTimeField(w.next.TimeField))
 		return x
 	}
 	built := make(chan index)

@@ -98,7 +98,9 @@ type scratch struct {
 	times     *jsonl.TimeReader
 }
 
-func newScratch(timeField string) *scratch { return &scratch{times: jsonl.NewTimeReader(timeField)} }
+func newScratch(timeField jsonl.TimeField) *scratch {
+	return &scratch{times: jsonl.NewTimeReader(timeField)}
+}
 
 // addForms adds the words of the decoded forms of line. respelled says that those of the first form are present.
 func (s *scratch) addForms(line []byte, respelled bool) {

@@ -35,6 +35,7 @@ import (
 	"time"
 	"unicode"
 
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -83,7 +84,7 @@ func readFull(f io.ReaderAt, p []byte, at int64) error {
 type header struct {
 	end       int64 // the position in the file at which the committed blocks end
 	stamp     stamp
-	timeField string
+	timeField jsonl.TimeField
 	// oldTimes means that an earlier release computed the blocks' earliest and latest times. Those are ignored, and
 	// only the index of words is used.
 	oldTimes bool
@@ -107,7 +108,8 @@ func (h *header) encode() []byte {
 	for _, n := range []uint64{uint64(h.end), uint64(h.stamp.size), uint64(h.stamp.modTime), h.stamp.identity} {
 		p = be.AppendUint64(p, n)
 	}
-	p = append(append(p, byte(len(h.timeField))), h.timeField...)[:headerBytes]
+	field := h.timeField.Encode()
+	p = append(append(p, byte(len(field))), field...)[:headerBytes]
 	seal(p, 0)
 	return p
 }
@@ -129,7 +131,7 @@ func readHeader(f io.ReaderAt) (header, error) {
 	return header{
 		end:       int64(be.Uint64(p[16:])),
 		stamp:     stamp{int64(be.Uint64(p[24:])), int64(be.Uint64(p[32:])), be.Uint64(p[40:])},
-		timeField: string(p[49:][:p[48]]),
+		timeField: jsonl.DecodeTimeField(string(p[49:][:p[48]])),
 		oldTimes:  be.Uint32(p[8:]) == oldTimesVersion,
 	}, nil
 }

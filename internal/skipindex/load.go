@@ -11,9 +11,11 @@ import (
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/words"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/timesearch"
 	"example.com/jlq/reader"
 )
 
@@ -29,7 +31,7 @@ type Index struct {
 	// rules. OldTimes reports the second case.
 	OtherTimeField bool
 	OldTimes       bool
-	TimeField      string
+	TimeField      jsonl.TimeField
 	// Words reports that a block has words, which means that a user asked for the search index.
 	Words bool
 	// Ignored lists the sidecars that a user asked for, and that are stale, damaged or unreadable.
@@ -46,6 +48,9 @@ type Lookup struct {
 	Need   *words.Need      // the words that a matching record must have; nil if any record may match
 }
 
+// TimeField returns the field from which the query takes the time of a record.
+func (q Lookup) TimeField() jsonl.TimeField { return timesearch.Range(q.Times).TimeField() }
+
 // Load reads the search index of the files that hold the offsets q.Within, and sets Lacks on each block in that range
 // that cannot satisfy q.Need. For a plain file, it also passes the positions of the blocks to log, so that reads need
 // not count lines. It returns nil if ctx ends or the files of log cannot be listed.
@@ -55,8 +60,8 @@ func Load(ctx context.Context, log *reader.Log, q Lookup) (*Index, error) {
 	if stored, ok := private.Of(log).Remote().(Stored); ok {
 		return stored.LoadIndex(ctx, q)
 	}
-	within, timeField, need := q.Within, StoredField(q.Times.Field), q.Need
-	zone := ZoneFor(q.Times.Field)
+	within, timeField, need := q.Within, StoredField(q.TimeField()), q.Need
+	zone := ZoneFor(q.TimeField())
 	files, err := filesOf(private.Of(log).OS(), log)
 	if err != nil {
 		return nil, nil // reading the records reports err

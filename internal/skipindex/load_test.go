@@ -151,7 +151,7 @@ func TestSidecarWithoutForms(t *testing.T) {
 func TestSidecarWithoutZoneFlags(t *testing.T) {
 	log := openLog(t, copyGolden(t, "search-v2-forms"))
 	first := func(zone *time.Location) Block {
-		x, err := Load(t.Context(), log, Lookup{Within: reader.Span{To: noNext}, Times: reader.TimeRange{Field: jsonl.WithZone("", zone)}})
+		x, err := Load(t.Context(), log, Lookup{Within: reader.Span{To: noNext}, Times: reader.TimeRange{Format: jsonl.WithZone(jsonl.TimeField{}, zone).Format}})
 		require.NoError(t, err)
 		require.False(t, x.OtherTimeField)
 		return x.Blocks[0]

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"time"
 
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/words"
 )
 
@@ -18,7 +19,7 @@ type Stored interface {
 
 // Build returns the content of a search index file for lines that never change, and a summary of all the
 // lines. The first line has the offset base. timeField is a result of [StoredField].
-func Build(ctx context.Context, lines []byte, base uint64, timeField string) (sidecar []byte, all Summary, err error) {
+func Build(ctx context.Context, lines []byte, base uint64, timeField jsonl.TimeField) (sidecar []byte, all Summary, err error) {
 	sidecar = make([]byte, headerBytes)
 	work := newScratch(timeField)
 	next := base

@@ -86,11 +86,11 @@ func (s *Summary) Add(next Summary) {
 }
 
 // StoredField returns the form of a time field that a search index stores. It lacks the reader's default zone.
-func StoredField(field string) string { return jsonl.WithZone(field, nil) }
+func StoredField(field jsonl.TimeField) jsonl.TimeField { return jsonl.WithZone(field, nil) }
 
 // ZoneFor returns the zone to pass to [Summary.In] for a query of field.
-func ZoneFor(field string) *time.Location {
-	if stored := StoredField(field); jsonl.WithZone(stored, time.UTC) == stored {
+func ZoneFor(field jsonl.TimeField) *time.Location {
+	if field.HasOwnZone() {
 		return time.UTC // The stored times of FIELD@ZONE were read in that zone already.
 	}
 	return jsonl.ZoneOf(field)

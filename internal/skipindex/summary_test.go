@@ -12,7 +12,7 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 )
 
-func summarize(field string, lines ...string) (s Summary) {
+func summarize(field jsonl.TimeField, lines ...string) (s Summary) {
 	times := jsonl.NewTimeReader(field)
 	for i, line := range lines {
 		s.addLine(times, []byte(line), i == 0)
@@ -26,7 +26,7 @@ func TestSummaryInZone(t *testing.T) {
 	for _, name := range []string{"America/Los_Angeles", "Asia/Kolkata", "Australia/Lord_Howe", "Pacific/Apia"} {
 		zone, err := time.LoadLocation(name)
 		require.NoError(t, err)
-		field, exact := jsonl.WithZone("", zone), 0
+		field, exact := jsonl.WithZone(jsonl.TimeField{}, zone), 0
 		for day := range 3 * 366 {
 			at := time.Date([]int{2011, 2026, 2040}[day%3], 1, 1+day/3, 0, rng.IntN(24*60), 0, 0, time.UTC)
 			layouts := [][]string{{time.DateTime}, {time.RFC3339}, {time.DateTime, time.RFC3339}}[rng.IntN(3)]
@@ -41,7 +41,7 @@ func TestSummaryInZone(t *testing.T) {
 			}
 			stored := summarize(field, lines[:3]...)
 			stored.Add(summarize(field, lines[3:]...))
-			require.Equal(t, summarize(jsonl.WithZone("", time.UTC), lines...), stored)
+			require.Equal(t, summarize(jsonl.WithZone(jsonl.TimeField{}, time.UTC), lines...), stored)
 			older := stored
 			older.Flags &^= zoneFlags
 			for _, s := range []Summary{stored.In(zone), older.In(zone)} {
@@ -59,15 +59,15 @@ func TestSummaryInZone(t *testing.T) {
 
 func TestFieldWithZoneIsNotConverted(t *testing.T) {
 	const field, line = "ts@Asia/Shanghai", `{"ts":"2026-03-02 08:00:00"}`
-	query := jsonl.WithZone(field, time.FixedZone("", 3600))
-	require.Equal(t, field, StoredField(query))
-	require.Equal(t, time.Date(2026, 3, 2, 0, 0, 0, 0, time.UTC), summarize(field, line).In(ZoneFor(query)).Min)
+	query := jsonl.WithZone(jsonl.TimeField{Name: field}, time.FixedZone("", 3600))
+	require.Equal(t, field, StoredField(query).Encode())
+	require.Equal(t, time.Date(2026, 3, 2, 0, 0, 0, 0, time.UTC), summarize(jsonl.TimeField{Name: field}, line).In(ZoneFor(query)).Min)
 }
 
 // Releases up to 0.11.0 combine the flags of summaries with OR, so the zone flags must not be among them.
 func TestStoredSummary(t *testing.T) {
 	const golden = `{"longest":0,"flags":20,"times":[[1772438400,0],[1772438400,0],[1772438400,0]],"zones":128}`
-	want := summarize("", `{"ts":"2026-03-02 08:00:00"}`)
+	want := summarize(jsonl.TimeField{}, `{"ts":"2026-03-02 08:00:00"}`)
 	data, err := json.Marshal(want)
 	require.NoError(t, err)
 	require.Equal(t, golden, string(data))

@@ -26,9 +26,9 @@ type Options struct {
 	// Progress, if not nil, receives the bytes of records that are done, and their total.
 	Progress func(done, total int64)
 
-	// TimeField names the timestamp, as in [reader.TimeRange]. A search index file that was built for another field is
+	// TimeField says how the timestamp is read. A search index file that was built for another field is
 	// replaced.
-	TimeField string
+	TimeField jsonl.TimeField
 
 	// WholeBlocks is for frequent updates in the background. It leaves a short last block
 	// of a growing file unindexed, and does not check the existing filters for damage.
@@ -70,13 +70,13 @@ func (r *Report) add(s *opened) {
 // blocks that have only times.
 func Update(ctx context.Context, log *reader.Log, opts *Options) (Report, error) {
 	u := newUpdater(ctx, log, *cmp.Or(opts, &Options{}))
-	if len(u.TimeField) > maxFieldBytes {
+	if len(u.TimeField.Encode()) > maxFieldBytes {
 		return Report{}, fmt.Errorf("%s: the name of the time field, with its layout, is longer than %d bytes", log.Path(), maxFieldBytes)
 	}
 	if jsonl.GuessesYear(u.TimeField) {
 		return Report{}, fmt.Errorf("%s: a search index cannot use a time layout without a year, whose meaning changes; omit the layout", log.Path())
 	}
-	if name, _ := jsonl.CutLayout(u.TimeField); strings.HasSuffix(name, "@Local") {
+	if strings.HasSuffix(u.TimeField.Name, "@Local") {
 		return Report{}, fmt.Errorf("%s: a search index cannot use the zone Local, which differs between readers; name a zone such as Europe/Berlin", log.Path())
 	}
 	files, err := filesOf(u.FS, log)
@@ -109,8 +109,8 @@ func Update(ctx context.Context, log *reader.Log, opts *Options) (Report, error)
 
 // TimeField returns the time field of a log's search index, with which [Update] extends the index instead of
 // rebuilding it. It reads the oldest readable file, because an interrupted change of the field has reached that file
-// first. The result is "" if no file is readable. fsys may be nil.
-func TimeField(fsys vfs.FS, log *reader.Log) string {
+// first. The result is zero if no file is readable. fsys may be nil.
+func TimeField(fsys vfs.FS, log *reader.Log) jsonl.TimeField {
 	for _, pair := range private.Of(log).Files() {
 		file, _, err := vfs.OpenRegular(cmp.Or(fsys, private.Of(log).OS()), pair.Search())
 		if err != nil {
@@ -121,7 +121,7 @@ func TimeField(fsys vfs.FS, log *reader.Log) string {
 			return head.timeField
 		}
 	}
-	return ""
+	return jsonl.TimeField{}
 }
 
 type updater struct {

@@ -289,7 +289,7 @@ func (f *Fields) read(rec []byte) bool {
 }
 
 // Time is [jsonl.Origin.ReadTime] for rec, which must be the record of the latest call of Find.
-func (f *Fields) Time(rec []byte, field string) (t time.Time, ok, rivaled bool) {
+func (f *Fields) Time(rec []byte, field jsonl.TimeField) (t time.Time, ok, rivaled bool) {
 	if f.sequence == nil || !f.Origin.Time.IsZero() {
 		return f.Origin.ReadTime(rec, field)
 	}

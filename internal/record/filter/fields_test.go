@@ -41,7 +41,7 @@ func TestFieldsAgreeWithField(t *testing.T) {
 				}
 				require.Equal(t, want, values[j], "%s in %s", name, rec)
 			}
-			require.Equal(t, fmt.Sprint(f.Origin.ReadTime(rec, "")), fmt.Sprint(f.Time(rec, "")), "%s", rec)
+			require.Equal(t, fmt.Sprint(f.Origin.ReadTime(rec, jsonl.TimeField{})), fmt.Sprint(f.Time(rec, jsonl.TimeField{})), "%s", rec)
 		}
 	}
 }

@@ -183,7 +183,7 @@ func namesLevel(literal *operand) bool {
 // replacement returns the field of record that the user may have meant by the missing one, or nil.
 func replacement(missing []step, record []byte) []step {
 	if _, logged := jsonl.LoggedTime(bytes.TrimSpace(record)); logged && isGeneralTime(missing) {
-		if path := timePath(record, ""); path != nil {
+		if path := timePath(record, jsonl.TimeField{}); path != nil {
 			return path
 		}
 	}
@@ -240,14 +240,14 @@ var typeGuards = map[Types]string{
 
 // TimePath returns the path at which a filter finds the timestamp of record, or "" if a filter would not read the same
 // time there. field is as for [jsonl.FindTime].
-func TimePath(record []byte, field string) string {
+func TimePath(record []byte, field jsonl.TimeField) string {
 	if path := timePath(record, field); path != nil {
 		return formatPath(path)
 	}
 	return ""
 }
 
-func timePath(record []byte, field string) []step {
+func timePath(record []byte, field jsonl.TimeField) []step {
 	t, raw := jsonl.FindTime(record, field)
 	if plain, ok := jsonl.ValueTime(raw); !ok || !plain.Equal(t) {
 		return nil

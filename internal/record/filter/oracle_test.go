@@ -229,7 +229,7 @@ func oracleSpells(text, number any) bool {
 func (e *expr) oracleTime(t require.TestingT, left any) bool {
 	raw, err := json.Marshal(map[string]any{"t": left})
 	require.NoError(t, err)
-	at, ok := jsonl.Time(raw, "t")
+	at, ok := jsonl.Time(raw, jsonl.TimeField{Name: "t"})
 	if left == (absent{}) || !ok {
 		return e.op == opNotEqual
 	}

@@ -145,7 +145,7 @@ func (f *Filter) findGuess(e *expr, d *doc, result bool) *GuessError {
 	case e.op == opMatch && e.pattern.doubt != nil && (e.pattern.doubt.Certain() || !result && d.patterns.Missed&e.pattern.bit != 0):
 		return &GuessError{flaw: flaw{cause: doubtedPattern}, filter: f, in: e, result: result}
 	case e.isExists() && !result && f.absent&e.left.field != 0:
-		_, timed := jsonl.Time(d.line(), "")
+		_, timed := jsonl.Time(d.line(), jsonl.TimeField{})
 		if !(timed && isGeneralTime(e.left.path)) && replacement(e.left.path, d.line()) == nil {
 			return nil
 		}

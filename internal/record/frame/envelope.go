@@ -120,7 +120,7 @@ func (e *envelopes) appendRecord(dst, object []byte, origin jsonl.Origin) []byte
 		object = jsonl.AppendCompact(nil, object)
 	}
 	if e.addTime && !origin.Time.IsZero() {
-		if own, timed := jsonl.Time(object, jsonl.DetectedInUTC); origin.Replaces(object, "", own, timed) {
+		if own, timed := jsonl.Time(object, jsonl.DetectedInUTC); origin.Replaces(object, jsonl.TimeField{}, own, timed) {
 			for _, key := range [...]string{"time", "@timestamp", "logged_at"} {
 				if _, taken := jsonl.Field(object, key); !taken {
 					dst = append(dst, bytes.TrimRight(object[:len(object)-1], blanks)...)

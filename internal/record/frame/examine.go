@@ -105,7 +105,7 @@ func examineMessage(kind Kind, use Use, entry, text []byte, mayBeSplit bool) str
 	record := m.record(kind, nil)
 	// The application may run in a container that is in UTC, or in the zone of this machine.
 	own, timed := jsonl.Time(record, jsonl.DetectedInUTC)
-	local, _ := jsonl.Time(record, "")
+	local, _ := jsonl.Time(record, jsonl.TimeField{})
 	differs := func(t time.Time) bool { return t.Sub(m.origin.Time).Abs() >= time.Minute }
 	switch {
 	case !ok:
@@ -115,7 +115,7 @@ func examineMessage(kind Kind, use Use, entry, text []byte, mayBeSplit bool) str
 		return "source() is the name of the log, not the unit or service of each entry"
 	case record != nil && use&hidden != 0:
 		return reason
-	case timed && !m.origin.Replaces(record, "", own, timed) && differs(own) && differs(local):
+	case timed && !m.origin.Replaces(record, jsonl.TimeField{}, own, timed) && differs(own) && differs(local):
 		return use.reason(UseTime, "the time of an entry differs from that of the application's record in it")
 	}
 	return ""
@@ -195,7 +195,7 @@ func ListKey(record []byte, alone bool) string {
 	}
 	entry, page := jsonl.Detect(record), lists[0].rank == namedList
 	jsonl.Members(record, func(key, _ []byte) { page = page && (bytes.Equal(key, unquote(lists[0].key)) || pageKey().Match(key)) })
-	if _, timed := jsonl.Time(record, ""); timed || entry.Level != 0 || entry.Message != nil || !alone && !page {
+	if _, timed := jsonl.Time(record, jsonl.TimeField{}); timed || entry.Level != 0 || entry.Message != nil || !alone && !page {
 		return ""
 	}
 	return string(unquote(lists[0].key))

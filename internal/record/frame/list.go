@@ -98,7 +98,7 @@ func findLists(data []byte, i, depth int) (best []list, whole bool) {
 // isEvent reports whether the object that begins data is a logger's record, whatever arrays it has.
 func isEvent(data []byte) bool {
 	object := data[:jsonl.SkipValue(data, 0)]
-	_, timed := jsonl.Time(object, "")
+	_, timed := jsonl.Time(object, jsonl.TimeField{})
 	return timed && jsonl.Detect(object).Level != 0
 }
 

@@ -58,7 +58,7 @@ func BenchmarkLook(b *testing.B) {
 	for name, f := range map[string]func(){
 		"Field":   func() { Field(rec, "level") },
 		"Nested":  func() { Field(rec, "user", "name") },
-		"Time":    func() { Time(rec, "") },
+		"Time":    func() { Time(rec, TimeField{}) },
 		"Compact": func() { Compact(make([]byte, 0, 255), rec) },
 		"Indent":  func() { Indent(make([]byte, 0, 1024), rec, "  ") },
 	} {

@@ -12,33 +12,41 @@ import (
 )
 
 // WithZone returns field with loc as the zone of times that have none. It returns field unchanged if that has the form
-// FIELD@ZONE. field may be empty, and may have a layout or an earlier zone. loc is nil or [time.Local] for the machine's
+// FIELD@ZONE. field may have an earlier zone. loc is nil or [time.Local] for the machine's
 // zone, which every field has by default. Any other loc is a fixed offset in whole minutes, or comes from [time.LoadLocation].
 //
 // The zone never decides which field holds the time, or whether that can be read. A time without a zone is the one that
 // UTC gives, taken as a wall-clock time in loc.
-func WithZone(field string, loc *time.Location) string {
-	name, layout := CutLayout(field)
-	switch _, own := cutZone(name); {
-	case own != nil:
-		return field
+func WithZone(field TimeField, loc *time.Location) TimeField {
+	switch {
+	case field.HasOwnZone():
 	case loc == nil || loc == time.Local:
-		return joinField(name, layout, "")
+		field.Format.zone = nil
 	case isFixed(loc):
-		return joinField(name, layout, time.Time{}.In(loc).Format("Z07:00"))
+		field.Format.zone = namedZone(time.Time{}.In(loc).Format("Z07:00"))
+	default:
+		field.Format.zone = namedZone(loc.String())
 	}
-	return joinField(name, layout, loc.String())
+	return field
 }
 
 // DetectedInUTC is the time field that detects each record's time, and reads one without a zone as UTC. It is for results
 // that are stored, and so must not depend on the machine.
-const DetectedInUTC = layoutMark + layoutMark + "Z"
+var DetectedInUTC = TimeField{Format: TimeFormat{zone: utcZone}}
+
+// ownZone returns the zone of a name of the form FIELD@ZONE, or nil.
+func (f TimeField) ownZone() *time.Location {
+	_, loc := cutZone(f.Name)
+	return loc
+}
+
+// HasOwnZone reports whether the name of f has the form FIELD@ZONE.
+func (f TimeField) HasOwnZone() bool { return f.ownZone() != nil }
 
 // ZoneOf returns the zone in which [Time] reads a time that has none: that of FIELD@ZONE, that of [WithZone], or else
 // [time.Local]. Every zone that always equals UTC is returned as [time.UTC].
-func ZoneOf(field string) *time.Location {
-	name, _ := CutLayout(field)
-	if _, own := cutZone(name); own != nil {
+func ZoneOf(field TimeField) *time.Location {
+	if own := field.ownZone(); own != nil {
 		return simplify(own)
 	}
 	return defaultZone(field).loc
@@ -60,7 +68,6 @@ func simplify(loc *time.Location) *time.Location {
 
 // DefaultZone reads the times that have no zone in one location. It is safe for concurrent use.
 type DefaultZone struct {
-	name  string         // as in a field; empty for any other zone
 	given *time.Location // the argument of NewDefaultZone
 	loc   *time.Location // given, or time.UTC if that is the same
 	// days caches the offsets of days that are far from any clock change, because a time after the last listed change of
@@ -72,8 +79,8 @@ const secondsPerDay = 24 * 60 * 60
 
 var (
 	machineZone atomic.Pointer[DefaultZone]
-	latestZone  atomic.Pointer[DefaultZone] // the named zone that was used last
-	namedZones  sync.Map                    // by name
+	utcZone     = &DefaultZone{given: time.UTC, loc: time.UTC}
+	namedZones  sync.Map // by name
 )
 
 // NewDefaultZone returns a DefaultZone for loc.
@@ -84,7 +91,7 @@ func NewDefaultZone(loc *time.Location) *DefaultZone {
 // ValueTime is like the function [ValueTime], but reads a time without a zone in z. A nil z means UTC.
 func (z *DefaultZone) ValueTime(raw []byte) (time.Time, bool) {
 	t, ok := ValueTime(raw)
-	if ok && z != nil && z.loc != time.UTC && lacksZone(t, raw, "") {
+	if ok && z != nil && z.loc != time.UTC && lacksZone(t, raw, TimeField{}) {
 		t = z.instant(t)
 	}
 	return t, ok
@@ -99,7 +106,7 @@ var ErrNoZone = errors.New("has no zone, and this machine is not in UTC")
 
 // RequireValueZone returns an error that matches [ErrNoZone] if a raw JSON value is a time without a zone.
 func RequireValueZone(raw []byte) error {
-	if t, ok := ValueTime(raw); ok && lacksZone(t, raw, "") {
+	if t, ok := ValueTime(raw); ok && lacksZone(t, raw, TimeField{}) {
 		return noZoneError(raw)
 	}
 	return nil
@@ -107,9 +114,8 @@ func RequireValueZone(raw []byte) error {
 
 // ZoneCheck returns a function whose error matches [ErrNoZone] if the [Time] of a record depends on the machine's zone.
 // It returns nil if no time can, because field has a zone or the machine is in UTC.
-func ZoneCheck(field string) func(rec []byte) error {
-	name, _ := CutLayout(field)
-	if _, own := cutZone(name); own != nil || zoneName(field) != "" || !defaultZone("").Assumed() {
+func ZoneCheck(field TimeField) func(rec []byte) error {
+	if field.HasOwnZone() || field.Format.zone != nil || !defaultZone(field).Assumed() {
 		return nil
 	}
 	inUTC := WithZone(field, time.UTC)
@@ -125,19 +131,24 @@ func noZoneError(raw []byte) error {
 	return fmt.Errorf("the time %s %w", human.Excerpt(raw), ErrNoZone)
 }
 
-// defaultZone returns the zone that [WithZone] has given to field.
-func defaultZone(field string) *DefaultZone {
-	name := zoneName(field)
-	if name == "" {
-		z := machineZone.Load()
-		if z == nil || z.given != time.Local { // A program may assign to time.Local.
-			z = NewDefaultZone(time.Local)
-			machineZone.Store(z)
-		}
+// defaultZone returns the zone that [WithZone] has given to field, or else the machine's.
+func defaultZone(field TimeField) *DefaultZone {
+	if z := field.Format.zone; z != nil {
 		return z
 	}
-	if z := latestZone.Load(); z != nil && z.name == name {
-		return z
+	z := machineZone.Load()
+	if z == nil || z.given != time.Local { // A program may assign to time.Local.
+		z = NewDefaultZone(time.Local)
+		machineZone.Store(z)
+	}
+	return z
+}
+
+// namedZone returns the zone with a name or an offset, or nil if there is none. A name always gives the same pointer, so
+// that a cache which is keyed by a [TimeField] serves every caller who has loaded that zone.
+func namedZone(name string) *DefaultZone {
+	if name == "Z" {
+		return utcZone
 	}
 	cached, ok := namedZones.Load(name)
 	if !ok {
@@ -147,15 +158,11 @@ func defaultZone(field string) *DefaultZone {
 			loc = loadZone(name)
 		}
 		if loc == nil {
-			return defaultZone("")
+			return nil
 		}
-		z := NewDefaultZone(loc)
-		z.name = strings.Clone(name)
-		cached, _ = namedZones.LoadOrStore(z.name, z)
+		cached, _ = namedZones.LoadOrStore(strings.Clone(name), NewDefaultZone(loc))
 	}
-	z := cached.(*DefaultZone)
-	latestZone.Store(z)
-	return z
+	return cached.(*DefaultZone)
 }
 
 // instant is [wallTime] in z.
@@ -175,7 +182,7 @@ func (z *DefaultZone) instant(wall time.Time) time.Time {
 }
 
 // inDefaultZone returns the instant of a time that was read from raw as if the default zone of field were UTC.
-func inDefaultZone(t time.Time, raw []byte, field string) time.Time {
+func inDefaultZone(t time.Time, raw []byte, field TimeField) time.Time {
 	z := defaultZone(field)
 	if z.loc == time.UTC || !lacksZone(t, raw, field) {
 		return t
@@ -184,12 +191,12 @@ func inDefaultZone(t time.Time, raw []byte, field string) time.Time {
 }
 
 // lacksZone reports whether raw, which is the time t in UTC, is another instant in another zone.
-func lacksZone(t time.Time, raw []byte, field string) bool {
+func lacksZone(t time.Time, raw []byte, field TimeField) bool {
 	if raw == nil || t.IsZero() {
 		return false
 	}
 	// The most common forms need not be parsed again.
-	_, layout := CutLayout(field)
+	layout := field.Layout()
 	if n := len(raw); layout == "" && n >= len(`"2006-01-02T15:04:05"`) && raw[5] == '-' && raw[8] == '-' && raw[14] == ':' && raw[17] == ':' {
 		switch rest := raw[len(`"2006-01-02T15:04:05`) : n-1]; {
 		case len(rest) == 0, (rest[0] == '.' || rest[0] == ',') && digits(rest, 1) == len(rest):

@@ -150,7 +150,7 @@ func TestDetectLoggers(t *testing.T) {
 	for logger, records := range loggerRecords {
 		t.Run(logger, func(t *testing.T) {
 			for members, level := range records {
-				at, _ := Time(expand(members), "")
+				at, _ := Time(expand(members), TimeField{})
 				require.Equal(t, eventTime, at, members)
 				e := Detect(expand(members))
 				require.Equal(t, level, e.Level, members)
@@ -212,7 +212,7 @@ func TestTimeChoice(t *testing.T) {
 		`"at":"2026-03-02 16:00 CST"`:                 "at@Asia/Shanghai",
 		`"at":"2026-03-02 13:30 IST"`:                 "at@+05:30",
 	} {
-		got, _ := Time(expand(members), field)
+		got, _ := Time(expand(members), TimeField{Name: field})
 		require.Equal(t, eventTime, got, members)
 	}
 	for members, field := range map[string]string{
@@ -225,7 +225,7 @@ func TestTimeChoice(t *testing.T) {
 		`"at":"2026-03-02 13:30 IST"`:                             "at@Europe/Paris",
 		`"at":"2026-03-02 13:00 AM"`:                              "at@+01:00",
 	} {
-		_, ok := Time(expand(members), field)
+		_, ok := Time(expand(members), TimeField{Name: field})
 		require.False(t, ok, members)
 	}
 }
@@ -240,7 +240,7 @@ func TestTimeChoiceProperty(t *testing.T) {
 			noise := rapid.SampledFrom([]string{`"ts":7`, `"time":0.5`, `"x":{"ts":$OTHER}`, `"y":"\""`, `"z":1`, `"tsx":1`}).Draw(t, "noise")
 			members = append(members, noise, fmt.Sprintf(`%*q:$S%03d`, rapid.IntRange(0, 20).Draw(t, "width"), names[rank], i))
 		}
-		got, _ := Time(expand(strings.Join(members, ",")), "")
+		got, _ := Time(expand(strings.Join(members, ",")), TimeField{})
 		require.EqualValues(t, slices.Index(ranks, slices.Min(ranks)), got.Sub(eventTime).Milliseconds())
 	})
 }
@@ -284,11 +284,11 @@ func TestTimeInSharedData(t *testing.T) {
 					stamps = append(stamps, string(rec[i:end]))
 				}
 			}
-			_, raw := FindTime(rec, "")
+			_, raw := FindTime(rec, TimeField{})
 			switch {
 			case len(stamps) == 0:
 			case strings.Contains(path, "boston311"): // not a log: a case has up to three dates
-				require.Contains(t, ExplainNoTime(rec, "").Err().Error(), "try --time-field open_dt")
+				require.Contains(t, ExplainNoTime(rec, TimeField{}).Err().Error(), "try --time-field open_dt")
 			default:
 				require.True(t, slices.ContainsFunc(stamps, func(s string) bool { return bytes.Contains(raw, []byte(s)) }), "%s: %.900s", path, rec)
 				timed++
@@ -308,9 +308,9 @@ func FuzzDetect(f *testing.F) {
 		if m := Detect(rec).Message; m != nil {
 			require.Len(t, unquote(m), len(m)-2)
 		}
-		if at, raw := FindTime(rec, ""); raw == nil {
+		if at, raw := FindTime(rec, TimeField{}); raw == nil {
 			require.Zero(t, at)
 		}
-		require.NotContains(t, ExplainNoTime(rec, "").Err().Error(), "\x1b")
+		require.NotContains(t, ExplainNoTime(rec, TimeField{}).Err().Error(), "\x1b")
 	})
 }

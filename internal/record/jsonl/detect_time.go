@@ -11,11 +11,8 @@ import (
 // Time returns the time of rec in UTC. See [ValueTime] for the formats. Time does
 // not validate rec, and may stop reading once it has found the time.
 //
-// field is a key or, if there is no such key, a path with dots. A suffix such as
-// @Asia/Kolkata or @+05:30 gives the zone of values that have no zone or an
-// ambiguous abbreviation. Without a suffix, a value that has no zone is in that of
-// [ZoneOf]. [WithLayout] adds a layout to field. If field names no field, Time
-// uses the first of these:
+// A value that has no zone is in that of [ZoneOf]. If field has no name, Time uses
+// the first of these:
 //
 //  1. a timestamp in a field that a known logger writes, preferably the logger's own
 //  2. the only timestamp in a field whose name ends in "time" or "timestamp"
@@ -23,20 +20,20 @@ import (
 //
 // A number counts as a timestamp if it falls in the years 1990 to 2099. Of duplicates
 // of a named field, the first with a timestamp wins, or else the last.
-func Time(rec []byte, field string) (time.Time, bool) {
+func Time(rec []byte, field TimeField) (time.Time, bool) {
 	t, raw := FindTime(rec, field)
 	return t, raw != nil
 }
 
 // FindTime is like [Time], but also returns the raw value, which shares memory
 // with rec. The value is nil if rec has no time.
-func FindTime(rec []byte, field string) (time.Time, []byte) {
+func FindTime(rec []byte, field TimeField) (time.Time, []byte) {
 	t, raw, _ := findTime(rec, field)
 	return t, raw
 }
 
 // findTime is [FindTime], and also returns a value in another field that could be the time instead.
-func findTime(rec []byte, field string) (t time.Time, raw, rival []byte) {
+func findTime(rec []byte, field TimeField) (t time.Time, raw, rival []byte) {
 	obj, ok := soleValue(SkipBOM(rec))
 	if !ok || obj[len(obj)-1] != '}' {
 		return time.Time{}, nil, nil
@@ -52,7 +49,7 @@ func findTime(rec []byte, field string) (t time.Time, raw, rival []byte) {
 			return t, raw, nil
 		}
 	}
-	_, layout := CutLayout(field)
+	layout := field.Layout()
 	t, raw, rival = detectTime(obj, layout)
 	t = inDefaultZone(t, raw, field)
 	if rival != nil { // In the right zone, a local time agrees with one that has a zone.
@@ -138,7 +135,7 @@ func hasPrefix(text []byte, prefix string) bool {
 
 // TimeBounds returns the earliest and the latest [Time] of whole lines, or zero times if no line has one. certain reports
 // that every line has a time, and no field that disagrees with it.
-func TimeBounds(lines []byte, field string) (earliest, latest time.Time, certain bool) {
+func TimeBounds(lines []byte, field TimeField) (earliest, latest time.Time, certain bool) {
 	var date lastDate
 	found := false // A record can have the zero time.
 	certain = true
@@ -192,9 +189,9 @@ func refineTime(obj []byte, c *timeCandidate) (time.Time, []byte) {
 }
 
 // namedTime reads the field that the user named. raw is nil if the field is missing.
-func namedTime(obj []byte, field string) (t time.Time, raw []byte, kind timeKind) {
-	name, layout := CutLayout(field)
-	name, loc := cutZone(name)
+func namedTime(obj []byte, field TimeField) (t time.Time, raw []byte, kind timeKind) {
+	layout := field.Layout()
+	name, loc := cutZone(field.Name)
 	if loc != nil {
 		return memberTime(obj, name, layout, loc)
 	}

@@ -11,8 +11,8 @@ import (
 
 // requireLeadingTimeAgrees compares the shortcut with the walk, which a layout that fits nothing enforces.
 func requireLeadingTimeAgrees(t *testing.T, rec []byte) {
-	at, raw, rival := findTime(rec, "")
-	wantAt, wantRaw, wantRival := findTime(rec, layoutMark+"\x01%Y\x01")
+	at, raw, rival := findTime(rec, TimeField{})
+	wantAt, wantRaw, wantRival := findTime(rec, layoutField("", "\x01%Y\x01"))
 	require.Equal(t, []any{wantAt, wantRaw, wantRival}, []any{at, raw, rival}, "%s", rec)
 }
 

@@ -29,13 +29,13 @@ func resemblesTime(raw []byte) bool { return len(raw) <= 200 && datePattern().Ma
 
 // HasUnusedTime reports whether a record in which [Time] finds no time appears to have one anyway. That time is either
 // in a format that cannot be read, or in one of several fields among which Time cannot choose.
-func HasUnusedTime(rec []byte, field string) (unused bool) {
+func HasUnusedTime(rec []byte, field TimeField) (unused bool) {
 	obj, _ := soleValue(SkipBOM(rec))
 	if !DetectsTime(field) {
 		_, raw, _ := namedTime(obj, field)
 		return raw != nil && raw[0] != 'n'
 	}
-	_, layout := CutLayout(field)
+	layout := field.Layout()
 	d := timeDetector{record: obj, layout: layout}
 	if !d.walk(obj, timeFields()) {
 		return false
@@ -69,19 +69,19 @@ func (n NoTime) Err() error { return notice.Advise(errors.New(n.Cause), n.Remedy
 
 // ExplainNoTime says why [Time] finds no time in a sample record, and which options would find one. It quotes a value
 // that cannot be parsed, and suggests layouts for it and fields that hold a timestamp. sample may be nil.
-func ExplainNoTime(sample []byte, field string) NoTime {
+func ExplainNoTime(sample []byte, field TimeField) NoTime {
 	obj, _ := soleValue(SkipBOM(sample))
-	named, layout := CutLayout(field)
-	var candidates []string // the fields to suggest, each with its layout, in the form that Time accepts
-	var badField string     // the field that should hold the time, but whose badValue cannot be parsed
+	named, layout := field.Name, field.Layout()
+	var candidates []TimeField // the fields to suggest, each with its layout
+	var badField string        // the field that should hold the time, but whose badValue cannot be parsed
 	var badValue []byte
 	suggest := func(name, layout string) {
-		candidate := name + layoutMark + layout
+		candidate := layoutField(name, layout)
 		if human.Printable(TimeFlags(candidate)) && len(name) <= 100 && len(candidates) < maxCandidates && !slices.Contains(candidates, candidate) {
 			candidates = append(candidates, candidate)
 		}
 	}
-	var dates []string // the candidates that lack a time of day
+	var dates []TimeField // the candidates that lack a time of day
 	var search func(obj []byte, prefix string, depth int)
 	search = func(obj []byte, prefix string, depth int) {
 		Members(obj, func(key, value []byte) {
@@ -118,7 +118,7 @@ func ExplainNoTime(sample []byte, field string) NoTime {
 			badValue = raw
 		}
 		if i := strings.LastIndexByte(badField, '@'); i > 0 && badField[i-1] != '.' && badValue == nil {
-			example := TimeFlags(badField[:i] + "@+01:00")
+			example := TimeFlags(TimeField{Name: badField[:i] + "@+01:00"})
 			return NoTime{Cause: cause, Remedy: notice.Remedyf("%q is not a known zone; use a name such as Europe/Berlin or an offset, as in %s", badField[i+1:], example)}
 		}
 	}
@@ -138,13 +138,13 @@ func ExplainNoTime(sample []byte, field string) NoTime {
 		if regexp.MustCompile(`^\[?\d\d?:\d\d[\d:.,]* ?[A-Za-z]*([+-][\d:]+)?\]?$`).MatchString(text) {
 			cause += ": a time of day needs a date"
 			advice = notice.Remedyf("%s to name a field that has both", useField)
-			candidates = slices.DeleteFunc(candidates, func(c string) bool { return slices.Contains(dates, c) })
+			candidates = slices.DeleteFunc(candidates, func(c TimeField) bool { return slices.Contains(dates, c) })
 		}
 		fields := candidates
 		candidates = nil
 		if _, kind := fieldTime(nil, badValue, layout, someZone); kind != notTime {
 			cause += ": the zone abbreviation is ambiguous or unknown"
-			advice = notice.Remedyf("give the zone or UTC offset, as in %s", TimeOptions(badField+"@+01:00"+layoutMark+layout))
+			advice = notice.Remedyf("give the zone or UTC offset, as in %s", TimeOptions(layoutField(badField+"@+01:00", layout)))
 			for word := range strings.FieldsSeq(text) {
 				for _, zone := range ambiguousZones[word] {
 					suggest(badField+"@"+zone, layout)
@@ -178,7 +178,7 @@ func SuggestLayouts(field string, raw []byte) notice.Remedy {
 	if layouts == nil {
 		layouts = []string{"LAYOUT"}
 	}
-	options := TimeOptions(field + layoutMark + layouts[0])
+	options := TimeOptions(layoutField(field, layouts[0]))
 	for _, layout := range layouts[1:] {
 		options = notice.Remedyf("%s or %s", options, human.ShellQuote(layout))
 	}
@@ -229,7 +229,7 @@ func namesTime(name string) bool {
 
 // FieldWithTime returns the name of a top-level field of rec that holds a timestamp in [from, to], or "". A time
 // without a zone is in that of the time field field.
-func FieldWithTime(rec []byte, field string, from, to time.Time) (name string) {
+func FieldWithTime(rec []byte, field TimeField, from, to time.Time) (name string) {
 	obj, _ := soleValue(SkipBOM(rec))
 	found := false
 	membersUntil(obj, &found, func(key, value []byte) {

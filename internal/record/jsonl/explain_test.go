@@ -16,14 +16,15 @@ func TestExplainNoTime(t *testing.T) {
 		{`"time":"03/02/2026 8:00:00 PM"`, "", `; try --time-layout '%d/%m/%Y %I:%M:%S %p' or --time-layout '%m/%d/%Y %I:%M:%S %p'`},
 		{`"at":"25/02/2026 08:00"`, "at@CET", `; try --time-field at@CET --time-layout '%d/%m/%Y %H:%M'`},
 		{`"start_time":"Mar  2 08:00:00"`, "", `; try --time-field start_time --time-layout '%b %d %H:%M:%S'`},
-		{`"time":"02/25/2026"`, "\x00%d/%m/%Y", `with the layout "%d/%m/%Y"; try --time-layout '%m/%d/%Y'`},
 		{`"start_time":$T,"end_time":$T`, "", `several fields hold a time; try --time-field start_time or --time-field end_time`},
 		{`"at":"soon"`, "at", `cannot parse "soon" in field "at"`},
 		{`"ts":"2026-03-02 08:00 CST"`, "", "try --time-field ts@America/Chicago or --time-field ts@Asia/Shanghai"},
 		{`"ts":"2026-03-02 08:00 XYZ"`, "", "unknown; give the zone or UTC offset"},
 		{`"ts":$T`, "ts@Europe/Pariss", `"Europe/Pariss" is not a known zone`},
 	} {
-		require.Contains(t, ExplainNoTime(expand(c.members), c.field).Err().Error(), c.want)
+		require.Contains(t, ExplainNoTime(expand(c.members), TimeField{Name: c.field}).Err().Error(), c.want)
 	}
-	require.Contains(t, ExplainNoTime(nil, "").Err().Error(), "looked for ts")
+	require.ErrorContains(t, ExplainNoTime(expand(`"time":"02/25/2026"`), layoutField("", "%d/%m/%Y")).Err(),
+		`with the layout "%d/%m/%Y"; try --time-layout '%m/%d/%Y'`)
+	require.Contains(t, ExplainNoTime(nil, TimeField{}).Err().Error(), "looked for ts")
 }

@@ -80,12 +80,12 @@ func TestFieldAllocatesNothing(t *testing.T) {
 	rec := []byte(`{"x":{"y":"z"},"\u0061\n":1,"ts":"2024-03-01T12:00:00\u002b01:00"}`)
 	long := []byte(`{"ts":"` + strings.Repeat(`\u0032`, 1000) + `"}`)
 	require.Zero(t, testing.AllocsPerRun(10, func() {
-		if _, ok := Time(long, ""); ok {
+		if _, ok := Time(long, TimeField{}); ok {
 			t.Fail()
 		}
 		_, ok := Field(rec, "x", "y")
 		_, ok2 := Field(rec, "a\n")
-		_, ok3 := Time(rec, "")
+		_, ok3 := Time(rec, TimeField{})
 		if !ok || !ok2 || !ok3 {
 			t.Fail()
 		}

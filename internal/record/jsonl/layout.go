@@ -9,64 +9,7 @@ import (
 	"strings"
 	"time"
 	"unicode/utf8"
-
-	"example.com/jlq/internal/base/notice"
 )
-
-// layoutMark separates the parts of a time field: FIELD@ZONE, a layout, and the zone of [WithZone]. It is NUL, which no
-// command-line argument or environment variable can contain.
-const layoutMark = "\x00"
-
-// CutLayout splits the result of [WithLayout] into FIELD@ZONE and a strftime layout. Each may be empty.
-func CutLayout(field string) (name, layout string) {
-	name, layout, _ = strings.Cut(field, layoutMark)
-	layout, _, _ = strings.Cut(layout, layoutMark)
-	return name, layout
-}
-
-// zoneName returns the name of the zone that [WithZone] has given to field, or "".
-func zoneName(field string) string {
-	_, rest, _ := strings.Cut(field, layoutMark)
-	_, zone, _ := strings.Cut(rest, layoutMark)
-	return zone
-}
-
-// joinField returns the time field that has the given parts. Each may be empty.
-func joinField(name, layout, zone string) string {
-	return strings.TrimRight(name+layoutMark+layout+layoutMark+zone, layoutMark)
-}
-
-// IsDefaultField reports whether field has neither a name nor a layout. It may have a zone.
-func IsDefaultField(field string) bool {
-	return field == "" || strings.HasPrefix(field, layoutMark+layoutMark)
-}
-
-// DetectsTime reports whether field names no field, so that [Time] detects the time field of each
-// record.
-func DetectsTime(field string) bool { return field == "" || field[0] == layoutMark[0] }
-
-// TimeFlags returns the flags that select field, quoted for a shell.
-func TimeFlags(field string) string { return TimeOptions(field).Flags }
-
-// TimeOptions returns the options that select field, for use in advice.
-func TimeOptions(field string) notice.Remedy {
-	var options []notice.Remedy
-	name, layout := CutLayout(field)
-	if name != "" {
-		options = append(options, notice.Option("time-field", name))
-	}
-	if layout != "" {
-		options = append(options, notice.Option("time-layout", layout))
-	}
-	return notice.Join(options, " ")
-}
-
-// GuessesYear reports whether field has a layout without a year, whose times depend on today's date.
-func GuessesYear(field string) bool {
-	_, layout := CutLayout(field)
-	parts, _ := layoutParts(layout) // WithLayout has checked it
-	return layout != "" && !parts["year"]
-}
 
 var (
 	// directives maps each conversion of strftime to the parts of a time that it gives.
@@ -90,10 +33,9 @@ var (
 // layoutFlags may follow a %. They affect only how strftime pads.
 const layoutFlags = "-_^:0369"
 
-// WithLayout attaches layout to field, so that [Time] reads values in that layout when it is given
-// the result. layout is a format of strftime or, if it has no %, of [time.Parse]. field and layout
-// may be empty.
-func WithLayout(field, layout string) (string, error) {
+// WithLayout returns field with a layout in which [Time] reads its values. layout is a format of strftime or, if it has
+// no %, of [time.Parse]. An empty layout leaves field unchanged.
+func WithLayout(field TimeField, layout string) (TimeField, error) {
 	if layout == "" {
 		return field, nil
 	}
@@ -106,7 +48,7 @@ func WithLayout(field, layout string) (string, error) {
 	parts, err := layoutParts(converted)
 	switch {
 	case err != nil:
-	case strings.Contains(layout, layoutMark):
+	case strings.Contains(layout, "\x00"):
 		err = errors.New("it contains a NUL character")
 	case !parts["month"] || !parts["day"]:
 		err = errors.New("it needs a month and a day")
@@ -115,10 +57,10 @@ func WithLayout(field, layout string) (string, error) {
 	case parts["minute"] && !parts["hour"]:
 		err = errors.New("it has a minute without an hour")
 	default:
-		name, _ := CutLayout(field)
-		return joinField(name, converted, zoneName(field)), nil
+		field.Format.layout = converted
+		return field, nil
 	}
-	return "", fmt.Errorf("%w (a layout looks like '%%d/%%m/%%Y %%H:%%M:%%S' or '02/01/2006 15:04:05'; see 'jlq help time')", err)
+	return TimeField{}, fmt.Errorf("%w (a layout looks like '%%d/%%m/%%Y %%H:%%M:%%S' or '02/01/2006 15:04:05'; see 'jlq help time')", err)
 }
 
 // layoutParts returns the parts of a time that a strftime layout gives.

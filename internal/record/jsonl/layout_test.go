@@ -26,11 +26,11 @@ func TestTimeSpellings(t *testing.T) {
 		"Mon Mar  2 20:05:09 2026", "Mon Mar  2 09:05:09 PM CET 2026", "Mon Mar 02 21:05:09 +0100 2026", "Mon Mar 2 21:05:09 2026 +0100",
 		"Mon Mar 02 20:05:09.000000 2026", "Mon 02 Mar 2026 08:05:09 PM UTC", "Mar 3 2026 1:35:09 AM UTC+05:30",
 	} {
-		got, _ := Time(stamped(text), "")
+		got, _ := Time(stamped(text), TimeField{})
 		require.Equal(t, want, got, text)
 	}
 	for text, hour := range map[string]int{"2026-03-02 12:00 AM": 0, "2026-03-02 12:00 PM": 12, "2 March 2026": 0} {
-		got, _ := Time(stamped(text), "")
+		got, _ := Time(stamped(text), TimeField{})
 		require.Equal(t, time.Date(2026, 3, 2, hour, 0, 0, 0, time.UTC), got, text)
 	}
 }
@@ -42,10 +42,10 @@ func TestTimeIsNotGuessed(t *testing.T) {
 		"26/03/02 08:00:00", "02-MAR-26 08.00.00.000000 AM +01:00", "Mar  2 08:00:00", "Mon Mar 2 08:00:00.123", "02 Mar 26 08:00 UTC",
 		"Monday, 02-Mar-26 08:00:00 GMT", "0302 08:00:00.123456", "03-02 08:00:00.123", "3/2/26, 8:00 AM", "03/02/2026 08:00:00 +01:00",
 	} {
-		_, ok := Time(stamped(text), "")
+		_, ok := Time(stamped(text), TimeField{})
 		require.False(t, ok, text)
-		require.True(t, HasUnusedTime(stamped(text), ""), text)
-		require.Regexp(t, `; try --time-layout \S*%`, ExplainNoTime(stamped(text), "").Err().Error())
+		require.True(t, HasUnusedTime(stamped(text), TimeField{}), text)
+		require.Regexp(t, `; try --time-layout \S*%`, ExplainNoTime(stamped(text), TimeField{}).Err().Error())
 	}
 }
 
@@ -64,22 +64,22 @@ func TestLayout(t *testing.T) {
 		{"time@Asia/Tokyo", "02/01/2006 15:04", "02/03/2026 17:00"},
 		{"time@America/Chicago", "%D %T %Z", "03/02/26 02:00:00 CST"},
 	} {
-		field, err := WithLayout(c.field, c.layout)
+		field, err := WithLayout(TimeField{Name: c.field}, c.layout)
 		require.NoError(t, err)
 		got, _ := Time(stamped(c.text), field)
 		require.Equal(t, eventTime, got, c)
 	}
 	for _, text := range []string{"31/04/2026", "02/13/2026", "02/03/26", "02/03/2026 8", ""} {
-		_, ok := Time(stamped(text), layoutMark+"%d/%m/%Y")
+		_, ok := Time(stamped(text), layoutField("", "%d/%m/%Y"))
 		require.False(t, ok, text)
 	}
-	got, _ := (&Origin{Time: eventTime}).TimeOf([]byte(`{}`), layoutMark+"%F")
+	got, _ := (&Origin{Time: eventTime}).TimeOf([]byte(`{}`), layoutField("", "%F"))
 	require.Equal(t, eventTime, got)
 }
 
 func TestLayoutWithoutYear(t *testing.T) {
 	testplan.InZone(t, "UTC")
-	field, err := WithLayout("", time.Stamp)
+	field, err := WithLayout(TimeField{}, time.Stamp)
 	require.NoError(t, err)
 	require.True(t, GuessesYear(field))
 	for _, days := range []int{-300, -1, 0, 1} {
@@ -97,7 +97,7 @@ func TestBadLayout(t *testing.T) {
 		"dd/MM/yyyy": "needs a month and a day", "%T": "needs a month and a day", "%F %I:%M": "without AM or PM", "%F %M": "without an hour",
 		"2026-03-02": "a second time",
 	} {
-		_, err := WithLayout("", layout)
+		_, err := WithLayout(TimeField{}, layout)
 		require.ErrorContains(t, err, want)
 	}
 }
@@ -114,13 +114,12 @@ func TestLayoutProperty(t *testing.T) {
 			text := at.Format(layout)
 			want, err := time.Parse(layout, text)
 			require.NoError(t, err)
-			field, err := WithLayout("", layout)
+			field, err := WithLayout(TimeField{}, layout)
 			require.NoError(t, err)
-			_, converted := CutLayout(field)
-			got, _ := parseLayout([]byte(text), converted, time.UTC)
+			got, _ := parseLayout([]byte(text), field.Layout(), time.UTC)
 			require.Equal(t, want.UTC(), got, text)
 			if i >= len(all)-len(plain) {
-				got, _ = Time(stamped(text), "")
+				got, _ = Time(stamped(text), TimeField{})
 				require.Equal(t, want.UTC(), got, text)
 			}
 		}
@@ -132,7 +131,7 @@ func FuzzLayout(f *testing.F) {
 	f.Add("Jan _2 15:04:05", "Mon Mar  2 08:00:00 CET 2026")
 	f.Fuzz(func(t *testing.T, layout, text string) {
 		rec := stamped(text)
-		for _, field := range []string{"", layoutMark + layout, "time" + layoutMark + layout} {
+		for _, field := range []TimeField{{}, layoutField("", layout), layoutField("time", layout)} {
 			if at, ok := Time(rec, field); ok {
 				require.Equal(t, time.UTC, at.Location())
 			} else if HasUnusedTime(rec, field) {

@@ -11,14 +11,14 @@ type Origin struct {
 
 // TimeOf is like [Time], but gives the origin's time to a record that has none, and applies [Origin.Rezone] to any other.
 // o may be nil.
-func (o *Origin) TimeOf(rec []byte, field string) (time.Time, bool) {
+func (o *Origin) TimeOf(rec []byte, field TimeField) (time.Time, bool) {
 	t, ok, _ := o.ReadTime(rec, field)
 	return t, ok
 }
 
 // ReadTime is like [Origin.TimeOf]. rivaled reports that another field could hold the record's time and disagrees with
 // t. [ExplainRival] describes that conflict.
-func (o *Origin) ReadTime(rec []byte, field string) (t time.Time, ok, rivaled bool) {
+func (o *Origin) ReadTime(rec []byte, field TimeField) (t time.Time, ok, rivaled bool) {
 	t, raw, rival := findTime(rec, field)
 	if o.Replaces(rec, field, t, raw != nil) {
 		return o.Time, true, false
@@ -28,19 +28,15 @@ func (o *Origin) ReadTime(rec []byte, field string) (t time.Time, ok, rivaled bo
 
 // Rezone takes the results of [FindTime] for field. It returns t, unless raw has no zone and the origin's time shows that it
 // is in UTC, as it is in most containers. The zone of FIELD@ZONE is never replaced. o may be nil.
-func (o *Origin) Rezone(t time.Time, raw []byte, field string) time.Time {
+func (o *Origin) Rezone(t time.Time, raw []byte, field TimeField) time.Time {
 	if o == nil || o.Time.IsZero() || len(raw) <= len(`"2006-01-02"`) {
 		return t
 	}
 	z := defaultZone(field)
-	if z.loc == time.UTC {
+	if z.loc == time.UTC || field.HasOwnZone() {
 		return t
 	}
-	name, layout := CutLayout(field)
-	if _, own := cutZone(name); own != nil {
-		return t
-	}
-	wall, _ := fieldTime(nil, raw, layout, time.UTC)
+	wall, _ := fieldTime(nil, raw, field.Layout(), time.UTC)
 	if !lacksZone(wall, raw, field) {
 		return t
 	}
@@ -56,7 +52,7 @@ func (o *Origin) Rezone(t time.Time, raw []byte, field string) time.Time {
 // returned for it. That is the case if rec has no time, or only an implausible number under the key time, which is
 // probably a duration. Such a number under ts is kept, because it is the logger's own clock. A field that the user
 // named is never replaced.
-func (o *Origin) Replaces(rec []byte, field string, t time.Time, ok bool) bool {
+func (o *Origin) Replaces(rec []byte, field TimeField, t time.Time, ok bool) bool {
 	if o == nil || o.Time.IsZero() || !DetectsTime(field) || ok && Plausible(t) {
 		return false
 	}
@@ -70,7 +66,7 @@ func (o *Origin) Replaces(rec []byte, field string, t time.Time, ok bool) bool {
 type Origins func(position int64) (*Origin, error)
 
 // ReadTime is like [Origin.ReadTime] for the record at position. find may be nil.
-func (find Origins) ReadTime(rec []byte, field string, position int64) (t time.Time, ok, rivaled bool, err error) {
+func (find Origins) ReadTime(rec []byte, field TimeField, position int64) (t time.Time, ok, rivaled bool, err error) {
 	var o *Origin
 	if find != nil {
 		o, err = find(position)

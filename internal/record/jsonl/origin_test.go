@@ -27,7 +27,7 @@ func TestOriginShowsThatTimeIsInUTC(t *testing.T) {
 		var o Origin
 		o.Time, err = time.Parse(time.DateTime, "2026-03-02 "+c.origin)
 		require.NoError(t, err)
-		got, ok := o.TimeOf([]byte(`{"asctime":`+c.value+`}`), WithZone(c.field, zone))
+		got, ok := o.TimeOf([]byte(`{"asctime":`+c.value+`}`), WithZone(TimeField{Name: c.field}, zone))
 		require.True(t, ok, c.name)
 		require.Equal(t, "2026-03-02T"+c.want+"Z", got.Format(time.RFC3339Nano), c.name)
 	}

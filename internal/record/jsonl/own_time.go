@@ -152,16 +152,15 @@ func ownTime(rec []byte, members []timeMember) *timeMember {
 
 // ExplainRival names the field that [Time] uses in rec and the one that disagrees with it, and
 // ends in the options that choose one. The text is safe to print on a terminal.
-func ExplainRival(rec []byte, field string) error {
+func ExplainRival(rec []byte, field TimeField) error {
 	_, raw, rival := findTime(rec, field)
-	_, layout := CutLayout(field)
 	var values [2]string
 	var options [2]notice.Remedy
 	Members(bytes.TrimSpace(SkipBOM(rec)), func(key, value []byte) {
 		for i, wanted := range [...][]byte{raw, rival} {
 			if f := timeFields().child(key); f != nil && values[i] == "" && bytes.Contains(value, wanted) {
 				values[i] = fmt.Sprintf("%s (%+.40q)", f.key, unquote(wanted))
-				options[i] = TimeOptions(f.key + layoutMark + layout)
+				options[i] = TimeOptions(layoutField(f.key, field.Layout()))
 			}
 		}
 	})

@@ -60,7 +60,7 @@ func TestOwnTimeBeatsAttributes(t *testing.T) {
 					continue // the others keep their keys in a map
 				}
 				for _, rec := range []string{rec, strings.NewReplacer(`,"`, `, "`, `":`, `": `).Replace(rec)} {
-					got, raw, rival := findTime(expand(rec), "")
+					got, raw, rival := findTime(expand(rec), TimeField{})
 					require.NotNil(t, raw, "%s: %s", logger, rec)
 					if rival == nil || slices.Contains([]string{"slog", "zap", "pino", "bunyan", "zerolog", "structlog", "Serilog"}, logger) {
 						require.Equal(t, eventTime.Unix(), got.Unix(), "%s: %s", logger, rec)
@@ -81,7 +81,7 @@ func TestOwnTimeLimits(t *testing.T) {
 		`"asctime":"2026-03-02 09:00:00,000","levelname":"INFO","message":"m","timestamp":$T`,
 		`"timestamp":$OTHER,"ts":$T`, // no logger
 	} {
-		got, _ := Time(expand(members), "")
+		got, _ := Time(expand(members), TimeField{})
 		require.Equal(t, eventTime, got, members)
 	}
 }
@@ -109,11 +109,11 @@ func TestRivalTimes(t *testing.T) {
 		`"receiveTimestamp":$OTHER,"timestamp":$T`:                   "",
 		`"created":$OTHER,"message":"m","time":$T`:                   "",
 	} {
-		_, ok, rivaled := (*Origin)(nil).ReadTime(expand(members), "")
+		_, ok, rivaled := (*Origin)(nil).ReadTime(expand(members), TimeField{})
 		require.True(t, ok, members)
 		require.Equal(t, want != "", rivaled, members)
 		if used, rival, _ := strings.Cut(want, " "); rivaled {
-			require.Regexp(t, fmt.Sprintf(`^%s \(.* not %s \(.* --time-field %[1]s or --time-field %[2]s$`, used, rival), ExplainRival(expand(members), "").Error())
+			require.Regexp(t, fmt.Sprintf(`^%s \(.* not %s \(.* --time-field %[1]s or --time-field %[2]s$`, used, rival), ExplainRival(expand(members), TimeField{}).Error())
 		}
 	}
 }
@@ -136,9 +136,9 @@ func TestHasUnusedTime(t *testing.T) {
 		``: false, `"id":$S`: false, `"time":null`: false, `"time":"12.5 ms ago"`: false, `"run_time":"00:00:01.5"`: false,
 		`"response_time":1500000000`: false, `"msg":"due 3/2/26"`: false,
 	} {
-		_, ok := Time(expand(members), "")
+		_, ok := Time(expand(members), TimeField{})
 		require.False(t, ok, members)
-		require.Equal(t, want, HasUnusedTime(expand(members), ""), members)
+		require.Equal(t, want, HasUnusedTime(expand(members), TimeField{}), members)
 	}
 }
 
@@ -153,7 +153,7 @@ func TestTimeOfSharedLoggers(t *testing.T) {
 		for decoder := json.NewDecoder(bytes.NewReader(data)); decoder.More(); {
 			var rec json.RawMessage
 			require.NoError(t, decoder.Decode(&rec))
-			got, _ := Time(rec, "")
+			got, _ := Time(rec, TimeField{})
 			require.Equal(t, "2026-12-26 07:52", got.Format("2006-01-02 15:04"), "%s: %s", path, rec)
 		}
 	}

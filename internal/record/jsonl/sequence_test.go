@@ -22,10 +22,10 @@ func checkSequence(t *testing.T, c *Sequences, rec []byte) *Sequence {
 	if r := q.Roles(rec, &s); r != nil {
 		require.True(t, r.HasRaw == (raw != nil) && r.HasOther == (other != nil), "%s", rec)
 	}
-	at, raw, other := findTime(rec, "")
+	at, raw, other := findTime(rec, TimeField{})
 	want := []any{Detect(rec), level, rival, at, raw, other != nil}
 	level, rival = q.Level(rec, &s)
-	at, raw, rivaled := q.FindTime(rec, &s, "")
+	at, raw, rivaled := q.FindTime(rec, &s, TimeField{})
 	if got := []any{q.Detect(rec, &s), level, rival, at, raw, rivaled}; !reflect.DeepEqual(want, got) {
 		require.Equal(t, want, got, "%s", rec)
 	}

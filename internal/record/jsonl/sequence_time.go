@@ -42,7 +42,7 @@ func (q *Sequence) TimeMember(rec []byte, s *Structure) int {
 
 // FindTime is like the function [FindTime]. rivaled reports that another field could hold the record's time and
 // disagrees with t.
-func (q *Sequence) FindTime(rec []byte, s *Structure, field string) (t time.Time, raw []byte, rivaled bool) {
+func (q *Sequence) FindTime(rec []byte, s *Structure, field TimeField) (t time.Time, raw []byte, rivaled bool) {
 	if i := q.TimeMember(rec, s); i >= 0 && IsDefaultField(field) {
 		raw = s.Raw(rec, i)
 		if t, ok := q.time.date.parseRFC3339(unquote(raw)); ok && !t.IsZero() {

@@ -24,7 +24,7 @@ func BenchmarkTime(b *testing.B) {
 		b.Run(c.name, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				Time(rec, "")
+				Time(rec, TimeField{})
 			}
 		})
 	}

@@ -10,12 +10,12 @@ import (
 	"example.com/jlq/internal/dev/testplan"
 )
 
-// checkTimeBounds compares the shortcut for a leading time with the walk through all members, which an empty layout selects.
+// checkTimeBounds compares the shortcut for a leading time with the walk through all members, which a layout that fits nothing selects.
 func checkTimeBounds(t *testing.T, lines string) {
 	var earliest, latest time.Time
 	certain := true
 	for line := range strings.Lines(lines) {
-		at, raw, rival := findTime([]byte(line), layoutMark)
+		at, raw, rival := findTime([]byte(line), layoutField("", "\x01%Y\x01"))
 		certain = certain && raw != nil && rival == nil
 		if raw != nil && (earliest.IsZero() || at.Before(earliest)) {
 			earliest = at
@@ -27,7 +27,7 @@ func checkTimeBounds(t *testing.T, lines string) {
 			return // The zero time also means that there is none.
 		}
 	}
-	gotEarliest, gotLatest, gotCertain := TimeBounds([]byte(lines), "")
+	gotEarliest, gotLatest, gotCertain := TimeBounds([]byte(lines), TimeField{})
 	require.Equal(t, []any{earliest, latest, certain}, []any{gotEarliest, gotLatest, gotCertain}, lines)
 }
 

@@ -5,21 +5,21 @@ import "time"
 // TimeReader reads the times of consecutive records independently of the reader's zone, so that they can be stored. It is
 // faster than [Time], because neighbors usually share their keys and their date. It is not safe for concurrent use.
 type TimeReader struct {
-	field     string // the time field, with UTC as its default zone
-	detects   bool   // field has neither a name nor a layout
-	late      bool   // the previous record had its time after the members in which leadingTime looks
+	field     TimeField // the time field, with UTC as its default zone
+	detects   bool      // field has neither a name nor a layout
+	late      bool      // the previous record had its time after the members in which leadingTime looks
 	date      lastDate
 	structure Structure
 	keys      Sequences
 }
 
 // NewTimeReader returns a reader of the times in field. It ignores the zone of [WithZone].
-func NewTimeReader(field string) *TimeReader {
+func NewTimeReader(field TimeField) *TimeReader {
 	return &TimeReader{field: WithZone(field, time.UTC), detects: IsDefaultField(field)}
 }
 
 // Field returns the field for which [Time] gives the same times as r.
-func (r *TimeReader) Field() string { return r.field }
+func (r *TimeReader) Field() TimeField { return r.field }
 
 // Read is like [Origin.ReadTime] without an origin. local reports that the time has no zone. It is then read as UTC,
 // unless the field has the form FIELD@ZONE.

@@ -12,10 +12,10 @@ import (
 // checkTimeReader compares a TimeReader with Time, in UTC and in another zone.
 func checkTimeReader(t *testing.T, lines []byte) {
 	for _, field := range []string{"", "ts"} {
-		r := NewTimeReader(WithZone(field, someZone))
+		r := NewTimeReader(WithZone(TimeField{Name: field}, someZone))
 		for line := range bytes.SplitSeq(lines, []byte("\n")) {
-			want, raw, rival := findTime(line, WithZone(field, time.UTC))
-			east, _ := Time(line, WithZone(field, someZone))
+			want, raw, rival := findTime(line, WithZone(TimeField{Name: field}, time.UTC))
+			east, _ := Time(line, WithZone(TimeField{Name: field}, someZone))
 			got, ok, rivaled, local := r.Read(line)
 			if !got.Equal(want) || ok != (raw != nil) || rivaled != (rival != nil) || local == east.Equal(want) {
 				t.Fatalf("%s with field %q gives %v, %t, %t, %t; its time is %v in UTC and %v further east", line, field, got, ok, rivaled, local, want, east)

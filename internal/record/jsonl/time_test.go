@@ -74,7 +74,7 @@ func TestTimeFormats(t *testing.T) {
 		{`100000000000000000`, "1973-03-03T09:46:40Z"},
 		{`9999999999999999999`, "2286-11-20T17:46:39.999999999Z"},
 	} {
-		got, ok := Time([]byte(`{"x":0,"at":`+c.raw+`}`), "at")
+		got, ok := Time([]byte(`{"x":0,"at":`+c.raw+`}`), TimeField{Name: "at"})
 		require.True(t, ok, c.raw)
 		require.Equal(t, c.want, got.Format(time.RFC3339Nano), c.raw)
 		require.Equal(t, time.UTC, got.Location())
@@ -91,7 +91,7 @@ func TestTimeRefuses(t *testing.T) {
 		`"2024-03-01T12:00:00+01:00 cet"`, `"2024-03-01x12:00:00Z"`, `"2024-03-01Z"`, `"20240301T12000Z"`, `"-024-03-01"`,
 		strings.Repeat("9", 100), `10000000000000000000`, `1e20`, `1e100`, `1e999999999999999999999`, `1e-100`,
 	} {
-		_, ok := Time([]byte(`{"at":`+raw+`}`), "at")
+		_, ok := Time([]byte(`{"at":`+raw+`}`), TimeField{Name: "at"})
 		require.False(t, ok, raw)
 	}
 }
@@ -108,12 +108,12 @@ func TestTimeFields(t *testing.T) {
 		`{"ts":1,"t\u0073":6}`:                  6,
 		BOM + ` {"level":"info","ts":7}` + "\r": 7,
 	} {
-		got, ok := Time([]byte(rec), "")
+		got, ok := Time([]byte(rec), TimeField{})
 		require.True(t, ok, rec)
 		require.Equal(t, want, got.Unix(), rec)
 	}
 	for _, rec := range []string{`{"TS":1}`, `{}`, `1`, ``, `[{"ts":1}]`, `{"x":{"ts":1}}`, `{"ts":1`, `{"ts":1,`, `{"ts":1} x`, `{"ts":true}`} {
-		_, ok := Time([]byte(rec), "")
+		_, ok := Time([]byte(rec), TimeField{})
 		require.False(t, ok, rec)
 	}
 }
@@ -124,11 +124,11 @@ func TestTimeNested(t *testing.T) {
 		`{"event.created":1,"event":{"created":2}}`: 1,
 		`{"event":{"created":2}}`:                   2,
 	} {
-		got, ok := Time([]byte(rec), "event.created")
+		got, ok := Time([]byte(rec), TimeField{Name: "event.created"})
 		require.True(t, ok, rec)
 		require.Equal(t, want, got.Unix(), rec)
 	}
-	_, ok := Time([]byte(`{"event":2}`), "event.created")
+	_, ok := Time([]byte(`{"event":2}`), TimeField{Name: "event.created"})
 	require.False(t, ok)
 }
 
@@ -141,7 +141,7 @@ func TestTimeProperty(t *testing.T) {
 		want := time.Unix(sec, nsec).In(zone)
 		for _, layout := range []string{time.RFC3339Nano, "2006-01-02 15:04:05.000000000 -0700", "2006-01-02T15:04:05.999999999Z0700"} {
 			text := want.Format(layout)
-			got, ok := Time([]byte(`{"ts":"`+text+`"}`), "")
+			got, ok := Time([]byte(`{"ts":"`+text+`"}`), TimeField{})
 			require.True(t, ok, text)
 			require.True(t, want.Equal(got), "%s: %s", text, got)
 		}
@@ -156,8 +156,8 @@ func FuzzTime(f *testing.F) {
 		f.Add([]byte(rec), "ts")
 	}
 	f.Fuzz(func(t *testing.T, d []byte, field string) {
-		Time(d, "")
-		Time(d, field)
+		Time(d, TimeField{})
+		Time(d, TimeField{Name: field})
 		ValueTime(d)
 		if got, err := time.Parse(time.RFC3339Nano, string(d)); err == nil {
 			mine, ok := ValueTime([]byte(`"` + string(d) + `"`))

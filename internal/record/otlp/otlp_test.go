@@ -97,7 +97,7 @@ func TestDetection(t *testing.T) {
 	rivals := attributes(pair("ts", one), pair("levelname", `{"stringValue":"INFO"}`), pair("msg", `{"stringValue":"other"}`))
 	for _, level := range []string{`"severityNumber":18`, `"severityText":"error"`, `"severityText":"OOPS","severityNumber":17`} {
 		line := []byte(fromJSON(t, batch(`{"timeUnixNano":1772438400000000000,"body":{"stringValue":"x"},`+level+","+rivals+"}"), new(Reader))[0])
-		at, _ := jsonl.Time(line, "")
+		at, _ := jsonl.Time(line, jsonl.TimeField{})
 		entry := jsonl.Detect(line)
 		require.Equal(t, []any{int64(1772438400), jsonl.LevelError, `"x"`}, []any{at.Unix(), entry.Level, string(entry.Message)}, "%s", line)
 	}

@@ -43,7 +43,7 @@ func (r *Reader) chooseTime(record, structured, at, observed []byte) lineTimes {
 			return !logged || yields(object)
 		}
 		own, ok := jsonl.Time(object, jsonl.DetectedInUTC)
-		return t.origin.Replaces(object, "", own, ok)
+		return t.origin.Replaces(object, jsonl.TimeField{}, own, ok)
 	}
 	// A time that the logger wrote in the body or in an attribute is closer to the event than the time of collection,
 	// so the latter is used only as a last resort.

@@ -50,11 +50,11 @@ type Options struct {
 	Format    string // one of Names, or a template; "" means raw, unless Human selects log
 	Fields    string // the fields to show, separated by commas; "" means all
 	Prefix    Prefix
-	TimeField string         // the field that holds a record's time; "" detects it
-	Zone      *time.Location // the zone in which the log format and %t show times; nil means time.Local
-	Visible   bool           // escape terminal control characters
-	Terminal  bool           // the output is a terminal, so the format "pretty" decodes the escapes of printable characters
-	Human     bool           // if Format is "", use the format "log" for records that look like a service's log
+	TimeField jsonl.TimeField // the field that holds a record's time; the zero value detects it
+	Zone      *time.Location  // the zone in which the log format and %t show times; nil means time.Local
+	Visible   bool            // escape terminal control characters
+	Terminal  bool            // the output is a terminal, so the format "pretty" decodes the escapes of printable characters
+	Human     bool            // if Format is "", use the format "log" for records that look like a service's log
 	Palette   Palette
 	RawCells  bool // csv and tsv cells are not made safe for spreadsheets
 	NoNewline bool // omit the newline after each record

@@ -9,6 +9,7 @@ import (
 
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/record/filter"
+	"example.com/jlq/internal/record/jsonl"
 )
 
 // layOut is what a new layout makes of lines.
@@ -116,7 +117,7 @@ func TestLogRoles(t *testing.T) {
 	} {
 		require.Equal(t, want+"\n", layOut(t, Options{Format: "log"}, in), in)
 	}
-	require.Equal(t, "1970-01-01 00:00:02.000Z m ts=1 at.x=2\n", layOut(t, Options{Format: "log", TimeField: "at.y"}, `{"ts":1,"msg":"m","at":{"x":2,"y":2}}`))
+	require.Equal(t, "1970-01-01 00:00:02.000Z m ts=1 at.x=2\n", layOut(t, Options{Format: "log", TimeField: jsonl.TimeField{Name: "at.y"}}, `{"ts":1,"msg":"m","at":{"x":2,"y":2}}`))
 	long := `{"msg":"m","a":"` + strings.Repeat("x", 3000) + `"}`
 	require.Len(t, layOut(t, Options{Format: "log"}, long), 3005)
 	require.Len(t, layOut(t, Options{Format: "log", Visible: true}, long), 2008)

@@ -37,7 +37,7 @@ func plainLog(o *Options, rec []byte) string {
 		}
 	}
 
-	at, rawTime := jsonl.FindTime(rec, "")
+	at, rawTime := jsonl.FindTime(rec, jsonl.TimeField{})
 	if rawTime != nil {
 		parts = append(parts, show(timeText, at.Format("2006-01-02 15:04:05.000Z07:00")))
 	}

@@ -23,7 +23,7 @@ var ErrTooManyGroups = errors.New("too many groups")
 type Options struct {
 	By        []string
 	Clock     Clock // the zero value means no time buckets
-	TimeField string
+	TimeField jsonl.TimeField
 	Stats     []string      // the fields to summarize
 	Distinct  string        // the field whose distinct values are counted, if any
 	Share     *filter.Watch // the filter whose matches are counted, if any

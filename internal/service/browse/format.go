@@ -11,6 +11,7 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/recordfmt"
 	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/internal/storage/timesearch"
 )
 
 // rowFormat lays out the rows of the record list. A row has a gutter with the offset, then any columns, and
@@ -49,7 +50,7 @@ const (
 )
 
 func newLogLayout(c *Config, palette recordfmt.Palette) (*recordfmt.Layout, error) {
-	return recordfmt.New(recordfmt.Options{Format: "log", TimeField: c.Query.Times.Field, Zone: c.Zone, Visible: true, Palette: palette, NoNewline: true})
+	return recordfmt.New(recordfmt.Options{Format: "log", TimeField: timesearch.Range(c.Query.Times).TimeField(), Zone: c.Zone, Visible: true, Palette: palette, NoNewline: true})
 }
 
 func newRowFormat(c *Config) (*rowFormat, error) {

@@ -8,6 +8,7 @@ import (
 
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/service/paging"
+	"example.com/jlq/internal/storage/timesearch"
 	"example.com/jlq/query"
 )
 
@@ -48,13 +49,13 @@ type histogram struct {
 	fields  fieldSet
 	samples int
 
-	timeField string
+	timeField jsonl.TimeField
 	origin    jsonl.Origin
 	structure jsonl.Structure
 	sequences jsonl.Sequences
 }
 
-func newHistogram(timeField string) *histogram {
+func newHistogram(timeField jsonl.TimeField) *histogram {
 	h := &histogram{timeField: timeField, buckets: map[int64]bandCounts{}, fields: fieldSet{}}
 	h.Reset()
 	return h
@@ -188,7 +189,7 @@ func (m *Model) planSurvey() {
 			return nil, err
 		}
 		t.query.Workers = max(1, t.query.Workers/2) // the others stay free for keys
-		h, _, err := query.Aggregate(t.ctx, t.snap.Source, &t.query, func() *histogram { return newHistogram(t.query.Times.Field) })
+		h, _, err := query.Aggregate(t.ctx, t.snap.Source, &t.query, func() *histogram { return newHistogram(timesearch.Range(t.query.Times).TimeField()) })
 		if err != nil {
 			return nil, err
 		}

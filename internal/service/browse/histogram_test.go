@@ -4,11 +4,13 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/record/jsonl"
 )
 
 func TestHistogramStaysBoundedAndEven(t *testing.T) {
 	const records, width = 3 * maxBuckets, 64
-	total, part := newHistogram(""), newHistogram("")
+	total, part := newHistogram(jsonl.TimeField{}), newHistogram(jsonl.TimeField{})
 	part.Add([]byte("no time"))
 	for n := range records {
 		part.Add([]byte(logLine(n)))

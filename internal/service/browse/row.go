@@ -15,6 +15,7 @@ import (
 	"example.com/jlq/internal/record/recordfmt"
 	"example.com/jlq/internal/service/paging"
 	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/internal/storage/timesearch"
 	"example.com/jlq/query"
 	"example.com/jlq/topic"
 )
@@ -89,7 +90,7 @@ func trimmedRow(log paging.Log, id topic.ID, from, to paging.Point) *row {
 
 // rowMaker turns the items of a task's query into rows.
 type rowMaker struct {
-	timeField string
+	timeField jsonl.TimeField
 	room      summaryRoom
 	find      recordfmt.Finder
 
@@ -99,7 +100,7 @@ type rowMaker struct {
 
 // newRowMaker must be called before t.query is copied or narrowed.
 func (t *task) newRowMaker() *rowMaker {
-	rm := &rowMaker{timeField: t.query.Times.Field, room: t.room, suspect: map[paging.Log][]*notice.Notice{}}
+	rm := &rowMaker{timeField: timesearch.Range(t.query.Times).TimeField(), room: t.room, suspect: map[paging.Log][]*notice.Notice{}}
 	if t.query.Grep != nil {
 		rm.find = t.query.Grep.Find
 	}

@@ -13,6 +13,7 @@ import (
 	"example.com/jlq/internal/record/recordfmt"
 	"example.com/jlq/internal/service/grammar"
 	"example.com/jlq/internal/service/paging"
+	"example.com/jlq/internal/storage/timesearch"
 	"example.com/jlq/query"
 )
 
@@ -82,7 +83,7 @@ func (m *Model) searchAgain(opposite bool, n int) {
 			return
 		}
 		var short, text []byte
-		summaries, room, timeField := m.format.summaries, m.format.summaryRoom(), m.config.Query.Times.Field
+		summaries, room, timeField := m.format.summaries, m.format.summaryRoom(), timesearch.Range(m.config.Query.Times).TimeField()
 		wanted.narrow = nil
 		wanted.matches = func(rec *query.Record) (Line, bool) {
 			value := jsonValue(rec.Data)

@@ -138,7 +138,7 @@ func beginsWithEvents(head []byte) bool {
 		if !ended || !bytes.HasPrefix(line, []byte("{")) || !jsonl.Complete(line) {
 			return false
 		}
-		if _, timed := jsonl.Time(line, ""); !timed {
+		if _, timed := jsonl.Time(line, jsonl.TimeField{}); !timed {
 			return false
 		}
 		head = rest
@@ -196,7 +196,7 @@ func (f *File) judge(file io.ReaderAt, input frame.Kind, named, data bool) {
 		}
 		f.sums = append(f.sums[:objects], crc32.ChecksumIEEE(line))
 		objects++
-		at, hasTime := jsonl.Time(line, "")
+		at, hasTime := jsonl.Time(line, jsonl.TimeField{})
 		if hasTime {
 			timed++
 			f.began = cmp.Or(f.began, at)

@@ -38,7 +38,7 @@ func (d *decoder) untimed(items []item) (n uint64) {
 		return 0
 	}
 	for _, it := range items {
-		if _, timed := jsonl.Time(it.data, ""); !timed && bytes.HasPrefix(it.data, []byte("{")) && jsonl.Complete(it.data) {
+		if _, timed := jsonl.Time(it.data, jsonl.TimeField{}); !timed && bytes.HasPrefix(it.data, []byte("{")) && jsonl.Complete(it.data) {
 			n++
 		}
 	}

@@ -161,7 +161,7 @@ func (f *File) examine(judge Judge) (wanted bool, err error) {
 	}
 	line := c.head[:bytes.IndexByte(c.head, '\n')+1]
 	if f.Format().Plain() && len(line) > 0 && line[0] != 0 { // A truncation can leave NUL bytes before the first line.
-		if at, ok := jsonl.Time(jsonl.SkipBOM(line), ""); ok {
+		if at, ok := jsonl.Time(jsonl.SkipBOM(line), jsonl.TimeField{}); ok {
 			f.Began = at
 		}
 	}

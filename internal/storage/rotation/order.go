@@ -260,10 +260,10 @@ func (s *Sibling) lastTimes() (late, ended time.Time) {
 	}
 	_, lines, _ := bytes.Cut(buf[:max(bytes.LastIndexByte(buf[:endBytes], '\n'), 0)], []byte("\n"))
 	first, rest, _ := bytes.Cut(lines, []byte("\n"))
-	if at, ok := jsonl.Time(first, ""); ok {
+	if at, ok := jsonl.Time(first, jsonl.TimeField{}); ok {
 		late = at
 	}
-	if at, ok := jsonl.Time(rest[bytes.LastIndexByte(rest, '\n')+1:], ""); ok {
+	if at, ok := jsonl.Time(rest[bytes.LastIndexByte(rest, '\n')+1:], jsonl.TimeField{}); ok {
 		ended = at
 	}
 	return late, ended
@@ -340,7 +340,7 @@ func (s *Sibling) sampleTimes() []time.Time {
 			continue
 		}
 		skip = step - 1
-		if at := firstTimeIn(line, ""); !at.IsZero() {
+		if at := firstTimeIn(line, jsonl.TimeField{}); !at.IsZero() {
 			times = append(times, at)
 		}
 	}

@@ -47,7 +47,7 @@ func TestCheckOrder(t *testing.T) {
 			d := newDisk(t)
 			d.write(t, "app.jsonl", text(records...))
 			told := uint64(0)
-			got, err := d.open(t, "app.jsonl", reader.Options{}).CheckOrder(t.Context(), "", func(_, total uint64) { told = total })
+			got, err := d.open(t, "app.jsonl", reader.Options{}).CheckOrder(t.Context(), reader.TimeRange{}, func(_, total uint64) { told = total })
 			require.NoError(t, err)
 			require.Equal(t, orderOf(times), got)
 			require.Equal(t, uint64(2000), told)

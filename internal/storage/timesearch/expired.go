@@ -18,7 +18,7 @@ import (
 // Classify returns the time of a line and its kind. Only the kind Dated shows on which side of the range the line is.
 func (r *Range) Classify(line []byte) (time.Time, Kind) {
 	p := probe{data: line}
-	p.time, p.timed, p.rivaled = new(jsonl.Origin).ReadTime(line, r.Field)
+	p.time, p.timed, p.rivaled = new(jsonl.Origin).ReadTime(line, r.TimeField())
 	return p.time, r.kindOf(p)
 }
 
@@ -28,14 +28,14 @@ func (r *Range) Classify(line []byte) (time.Time, Kind) {
 // A detected time that no logger wrote, such as created_at, is Rivaled if it makes a record old that also has a new time.
 // That happens after a program has renamed its time field.
 func (r *Range) kindOf(p probe) Kind {
-	kind := KindOf(p.data, r.Field, p.time, p.timed, p.rivaled).Within(p.data, r.Field, p.time, r.Since, r.Until)
+	kind := KindOf(p.data, r.TimeField(), p.time, p.timed, p.rivaled).Within(p.data, r.TimeField(), p.time, r.Since, r.Until)
 	calendar := jsonl.Plausible(r.Since) || jsonl.Plausible(r.Until)
 	switch {
 	case kind == Number && !calendar:
 		return Dated
 	case kind == Dated && calendar && !jsonl.Plausible(p.time) && p.time.UTC().Year() == 1970:
 		return Number
-	case kind == Dated && jsonl.DetectsTime(r.Field) && p.time.Before(r.cutoff()):
+	case kind == Dated && jsonl.DetectsTime(r.TimeField()) && p.time.Before(r.cutoff()):
 		if _, logged := jsonl.LoggedTime(bytes.TrimSpace(jsonl.SkipBOM(p.data))); !logged && r.newField(p.data) != "" {
 			return Rivaled
 		}
@@ -52,22 +52,22 @@ const ahead = 15 * time.Hour
 // newField returns a field of line with a time between the cutoff and now, or "". A time in the future, such as that of
 // an expiry, says nothing about the age of a record.
 func (r *Range) newField(line []byte) string {
-	return jsonl.FieldWithTime(line, r.Field, r.cutoff(), time.Now().Add(ahead))
+	return jsonl.FieldWithTime(line, r.TimeField(), r.cutoff(), time.Now().Add(ahead))
 }
 
 // Explain says why the time of a line that is neither Dated nor blank is in doubt, and what to do.
 func (r *Range) Explain(line []byte) error {
 	_, kind := r.Classify(line)
-	_, _, rivaled := new(jsonl.Origin).ReadTime(line, r.Field)
+	_, _, rivaled := new(jsonl.Origin).ReadTime(line, r.TimeField())
 	switch {
 	case rivaled:
-		return notice.Errorf("for example, %w", jsonl.ExplainRival(line, r.Field))
+		return notice.Errorf("for example, %w", jsonl.ExplainRival(line, r.TimeField()))
 	case kind == Rivaled:
 		return fmt.Errorf("for example, %s has a newer time in %q; name the right field with --time-field", human.Excerpt(line), r.newField(line))
 	case kind == Day:
 		return errors.New("the first has only a date, and that time divides its day")
 	}
-	return Explain(line, r.Field)
+	return Explain(line, r.TimeField())
 }
 
 // Expired returns the offset below which all records are certainly older than s.Since. It tests each of them, so the
@@ -78,7 +78,7 @@ func (r *Range) Explain(line []byte) error {
 // storedBefore returns the offset up to which the records from a given offset on were stored that early.
 func (s *Search) Expired(storedBefore func(from uint64) (uint64, error)) (uint64, error) {
 	expired, timed, seemsNew := s.Start, false, false
-	checkZone := jsonl.ZoneCheck(s.Field)
+	checkZone := jsonl.ZoneCheck(s.TimeField())
 	var noZone error
 	err := s.scanToFirst(func(p probe) bool {
 		if checkZone != nil && noZone == nil {
@@ -96,7 +96,7 @@ func (s *Search) Expired(storedBefore func(from uint64) (uint64, error)) (uint64
 		return 0, fmt.Errorf("%s: %w", s.Name, noZone)
 	}
 	// If no record has the time field that the user named, using the age of the segments would hide that mistake.
-	if err != nil && (!errors.Is(err, ErrNoTime) || !timed && !jsonl.DetectsTime(s.Field)) {
+	if err != nil && (!errors.Is(err, ErrNoTime) || !timed && !jsonl.DetectsTime(s.TimeField())) {
 		return 0, err
 	}
 	noTime := err

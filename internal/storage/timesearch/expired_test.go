@@ -69,7 +69,7 @@ func TestTrimOffsetNeedsCertainty(t *testing.T) {
 			}
 			warned := false
 			log := d.open(t, "", reader.Options{Notify: func(n *reader.Notice) { warned = warned || n.Code == notice.TimeUncertain }})
-			offset, err := log.TrimOffset(t.Context(), reader.TimeRange{Since: cutoff, Field: jsonl.DetectedInUTC})
+			offset, err := log.TrimOffset(t.Context(), reader.TimeRange{Since: cutoff, Format: jsonl.DetectedInUTC.Format})
 			require.NoError(t, err)
 			require.Equal(t, c.want, offset)
 			require.Equal(t, c.warns, warned)

@@ -29,7 +29,7 @@ type probe struct {
 // first record that is a JSON object.
 func (s *Search) NoTime() error {
 	if d := s.Notes.Doubt; d.Unreadable() {
-		return NoTimeError(s.Name, d.Example, s.Field)
+		return NoTimeError(s.Name, d.Example, s.TimeField())
 	}
 	var object []byte
 	left := probeRecords
@@ -43,11 +43,11 @@ func (s *Search) NoTime() error {
 	if err != nil {
 		return err
 	}
-	return NoTimeError(s.Name, object, s.Field)
+	return NoTimeError(s.Name, object, s.TimeField())
 }
 
 // NoTimeError returns the ErrNoTime of the named log, and explains it with an example line, which may be nil.
-func NoTimeError(name string, example []byte, field string) error {
+func NoTimeError(name string, example []byte, field jsonl.TimeField) error {
 	return notice.Errorf("%s: %w: %w", name, ErrNoTime, whyNoTime(example, field).Err())
 }
 

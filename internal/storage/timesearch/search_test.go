@@ -341,7 +341,7 @@ func TestTimeSearchModel(t *testing.T) {
 		})
 		d.write(t, "app.jsonl", text(records...))
 		log, _ := d.openNoting(t, "app.jsonl", reader.Options{})
-		order, err := log.CheckOrder(t.Context(), "", nil)
+		order, err := log.CheckOrder(t.Context(), reader.TimeRange{}, nil)
 		require.NoError(t, err)
 		r := reader.TimeRange{Slack: order.MostRecords, SlackTime: order.MostTime * time.Duration(rng.IntN(2))}
 		if rng.IntN(2) == 0 {

@@ -61,7 +61,7 @@ func (z *Zone) cover(t time.Time) {
 
 // Surveyed holds summaries of the times in each part of a log, so that later searches can skip most parts.
 type Surveyed struct {
-	field   string
+	field   jsonl.TimeField
 	byBytes bool
 	zones   []Zone // adjacent, and not empty
 	basis
@@ -96,7 +96,7 @@ type mark struct {
 // Without a search index, it reuses the zones of the last survey, and saves the new ones.
 func (s *Search) survey(firstOnly bool) error {
 	var zones []Zone
-	next, save := &Surveyed{field: s.Field, byBytes: s.File != nil}, false
+	next, save := &Surveyed{field: s.TimeField(), byBytes: s.File != nil}, false
 	switch {
 	case s.Scan || s.Damaged:
 	case s.Notes.Zones != nil:
@@ -218,7 +218,7 @@ func (s *Search) pieces(zones []Zone) (pieces []piece) {
 				side = unknown
 			}
 			// Lines without a time at the start of the zone lie on the side of the timestamp before them.
-			read = read || side == unknown || !z.Dated && side != before || dividesDay(z.Max, s.Field, s.Since, s.Until)
+			read = read || side == unknown || !z.Dated && side != before || dividesDay(z.Max, s.TimeField(), s.Since, s.Until)
 			before = side
 		}
 		pieces = append(pieces, piece{Span: z.Span, known: z, read: read})
@@ -347,7 +347,7 @@ func (s *Search) readRecords(from, to uint64, out *piece) (next uint64, err erro
 // uniform reports whether all lines are Dated and lie on one side of the range, and returns the bounds of their times. That
 // is true of most blocks, and much faster to find out than the kind of each line.
 func (s *Search) uniform(lines []byte) (earliest, latest time.Time, ok bool) {
-	earliest, latest, certain := jsonl.TimeBounds(lines, s.Field)
+	earliest, latest, certain := jsonl.TimeBounds(lines, s.TimeField())
 	dated := certain && jsonl.Plausible(earliest) && jsonl.Plausible(latest) && !MayJoinRecords(lines)
-	return earliest, latest, dated && s.Side(earliest) == s.Side(latest) && !dividesDay(latest, s.Field, s.Since, s.Until)
+	return earliest, latest, dated && s.Side(earliest) == s.Side(latest) && !dividesDay(latest, s.TimeField(), s.Since, s.Until)
 }

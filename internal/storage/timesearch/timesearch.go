@@ -44,17 +44,21 @@ type Notes struct {
 	Doubt Doubt
 }
 
-// Range selects the records with times in [Since, Until). A zero time leaves that end open. Field names the
-// timestamp field, or is "" to detect it. Slack and SlackTime say how far records may be out of order, in
+// Range selects the records with times in [Since, Until). A zero time leaves that end open. Field and Format
+// are the parts of a [jsonl.TimeField]. Slack and SlackTime say how far records may be out of order, in
 // records and in time, and select binary search. Scan overrides them, and ignores all summaries of times. The
 // fields must match those of reader.TimeRange.
 type Range struct {
 	Since, Until time.Time
 	Field        string
+	Format       jsonl.TimeFormat
 	Slack        uint64
 	SlackTime    time.Duration
 	Scan         bool
 }
+
+// TimeField returns the field from which r takes the time of a record.
+func (r Range) TimeField() jsonl.TimeField { return jsonl.TimeField{Name: r.Field, Format: r.Format} }
 
 // Holds reports whether t is in the range.
 func (r *Range) Holds(t time.Time) bool {
@@ -214,7 +218,7 @@ func (s *Search) walk(from, to uint64, lenient bool, visit func(probe) bool) err
 			if s.File != nil {
 				p.Span = Span{uint64(positions[i]), min(uint64(end), s.End)}
 			}
-			p.time, p.timed, p.rivaled, err = s.Origins.ReadTime(p.data, s.Field, positions[i])
+			p.time, p.timed, p.rivaled, err = s.Origins.ReadTime(p.data, s.TimeField(), positions[i])
 			if err != nil {
 				return err
 			}

@@ -33,7 +33,7 @@ const (
 func (k Kind) Doubtful() bool { return k > Dated && k <= Unused }
 
 // KindOf classifies a line, given the results of [jsonl.Origin.ReadTime] for it.
-func KindOf(line []byte, field string, t time.Time, timed, rivaled bool) Kind {
+func KindOf(line []byte, field jsonl.TimeField, t time.Time, timed, rivaled bool) Kind {
 	if timed && MayJoinRecords(line) && joinsRecords(line, field) { // The time is only that of the first record.
 		return Unused
 	}
@@ -67,7 +67,7 @@ func KindOf(line []byte, field string, t time.Time, timed, rivaled bool) Kind {
 func MayJoinRecords(lines []byte) bool { return bytes.Contains(lines, []byte("}{")) }
 
 // joinsRecords reports whether line has several objects in a row, of which one has a time.
-func joinsRecords(line []byte, field string) bool {
+func joinsRecords(line []byte, field jsonl.TimeField) bool {
 	rest := bytes.TrimSpace(jsonl.SkipBOM(line))
 	for first := true; len(rest) > 0 && rest[0] == '{'; first = false {
 		n, whole := jsonl.FirstValue(rest)
@@ -83,7 +83,7 @@ func joinsRecords(line []byte, field string) bool {
 }
 
 // whyNoTime says why a line, which may be nil, has no time.
-func whyNoTime(line []byte, field string) jsonl.NoTime {
+func whyNoTime(line []byte, field jsonl.TimeField) jsonl.NoTime {
 	if joinsRecords(line, field) {
 		return jsonl.NoTime{Cause: "two records are on one line", Remedy: notice.Remedyf("put a newline between them")}
 	}
@@ -119,7 +119,7 @@ func (h Harmless) holds(kind Kind, line []byte) bool {
 
 // judge returns the kind of a record for this search, and its contribution to a [Tally].
 func (s *Search) judge(p probe) (Kind, group) {
-	kind := KindOf(p.data, s.Field, p.time, p.timed, p.rivaled).Within(p.data, s.Field, p.time, s.Since, s.Until)
+	kind := KindOf(p.data, s.TimeField(), p.time, p.timed, p.rivaled).Within(p.data, s.TimeField(), p.time, s.Since, s.Until)
 	g := group{n: 1, key: p.From}
 	if kind.Doubtful() {
 		wanted := s.Notes.Wanted
@@ -229,7 +229,7 @@ func (d Doubt) Code() notice.Code {
 }
 
 // Describe returns a message for the user. If d.Of, the number of lines seen, is 0, the message gives no count.
-func (d Doubt) Describe(field string) error {
+func (d Doubt) Describe(field jsonl.TimeField) error {
 	if d.Kind == Day {
 		_, raw := jsonl.FindTime(d.Example, field)
 		return fmt.Errorf("some records have only a date, such as %s, and the range divides that day, so the result may be wrong; "+
@@ -254,11 +254,11 @@ func (d Doubt) Describe(field string) error {
 
 // Explain quotes a line that has no usable time, and says why and what to do. The text is safe
 // to print on a terminal.
-func Explain(line []byte, field string) error { return explain(line, field, false) }
+func Explain(line []byte, field jsonl.TimeField) error { return explain(line, field, false) }
 
 // explain implements [Explain]. minority says that most other records of the log have a usable time, so that reading the
 // time from another field would be wrong for them.
-func explain(line []byte, field string, minority bool) error {
+func explain(line []byte, field jsonl.TimeField, minority bool) error {
 	example := human.Excerpt(bytes.TrimSpace(jsonl.SkipBOM(line)))
 	switch t, raw := jsonl.FindTime(line, field); KindOf(line, field, t, raw != nil, false) {
 	case Number:

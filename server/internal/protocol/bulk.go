@@ -121,7 +121,7 @@ func (b *bulk) add(action string, metadata, document []byte, out *Events) error 
 	}
 	if !reported.IsZero() {
 		b.putTime(reported)
-	} else if arrival.Replaces(document, "", own, raw != nil) {
+	} else if arrival.Replaces(document, jsonl.TimeField{}, own, raw != nil) {
 		b.putTime(out.Received)
 	}
 	b.putLevel(findPair(b.fields, []byte("priority")))

@@ -182,7 +182,7 @@ func TestOwnTimestampStays(t *testing.T) {
 	} {
 		record := pushStamped(t, lokiNoon, members)
 		require.True(t, bytes.HasSuffix(record, []byte(members[len(members)-1]+"}")), "a field was added: %s", record)
-		got, _ := jsonl.Time(record, "")
+		got, _ := jsonl.Time(record, jsonl.TimeField{})
 		require.Equal(t, lokiNoon, got, "%s", record)
 	}
 }

@@ -250,7 +250,7 @@ func TestLokiMergeProperty(t *testing.T) {
 		if !logged {
 			wantTime = lokiNoon
 		}
-		gotTime, _ := jsonl.Time(record, "")
+		gotTime, _ := jsonl.Time(record, jsonl.TimeField{})
 		require.Equal(t, wantTime, gotTime, "%s", record)
 	}
 }
