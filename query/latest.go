@@ -160,17 +160,17 @@ func (l *latest) collect(table *latestTable) {
 // one, unless reported has the code of that warning. The times are in µs since 1970, or 0 if they are unknown.
 func (l *latest) doubtOrder(notices *notifier, reported map[notice.Code]bool, old, next *survivors, oldTime, nextTime int64) {
 	timed := oldTime != 0 && nextTime != 0
-	code, text := notice.OrderWrong, ""
+	code, text := notice.OrderWrong, notice.Remedy{}
 	switch {
 	case timed && nextTime > oldTime:
 		return
 	case old.member == next.member, l.order == ByTime && (!timed || nextTime < oldTime):
-		code, text = notice.OrderDoubtful, "the timestamps do not show which record is the latest"
+		code, text = notice.OrderDoubtful, notice.Remedyf("the timestamps do not show which record is the latest")
 	case timed && nextTime < oldTime:
-		text = "an older record counts as the latest, because its log is read later; add --order time"
+		text = notice.Remedyf("an older record counts as the latest, because its log is read later; %s", notice.Add(notice.Option("order", "time")))
 	// The shell lists app.log before the older app.log.1.
 	case !timed && strings.HasPrefix(filepath.Base(next.path), filepath.Base(old.path)+"."):
-		text = "the rotated file is read later, so its record counts as the latest; name the oldest file first"
+		text = notice.Remedyf("the rotated file is read later, so its record counts as the latest; name the oldest file first")
 	default:
 		return
 	}

@@ -40,3 +40,10 @@ func TestLogWithoutTimesHasAReason(t *testing.T) {
 	appendLines(t, f.path("untimed"), nil, `{"n":1}`+"\n")
 	require.Contains(t, f.expect(http.StatusUnprocessableEntity, "GET untimed/count?every=1m", ""), `"reason":"no_time"`)
 }
+
+func TestUnknownZoneOfFieldNamesAParameter(t *testing.T) {
+	f := start(t)
+	appendLines(t, f.path("local"), nil, `{"ts":"2026-03-02 09:30:00"}`+"\n")
+	refusal := f.expect(http.StatusUnprocessableEntity, "GET local/count?every=1m&time_field=ts@Europe/Pariss", "")
+	require.Contains(t, refusal, "as in time_field=ts@+01:00")
+}

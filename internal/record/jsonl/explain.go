@@ -118,7 +118,7 @@ func ExplainNoTime(sample []byte, field TimeField) NoTime {
 			badValue = raw
 		}
 		if i := strings.LastIndexByte(badField, '@'); i > 0 && badField[i-1] != '.' && badValue == nil {
-			example := TimeFlags(TimeField{Name: badField[:i] + "@+01:00"})
+			example := TimeOptions(TimeField{Name: badField[:i] + "@+01:00"})
 			return NoTime{Cause: cause, Remedy: notice.Remedyf("%q is not a known zone; use a name such as Europe/Berlin or an offset, as in %s", badField[i+1:], example)}
 		}
 	}
