@@ -15,6 +15,7 @@ import (
 	"golang.org/x/mod/sumdb/note"
 
 	"example.com/jlq/internal/dev/nosync"
+	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
 )
@@ -114,7 +115,7 @@ func writeGoldenPolicy(t *testing.T, path string, key *SigningKey) {
 func goldenKey(t testing.TB, name string) *SigningKey {
 	private, _, err := note.GenerateKey(strings.NewReader(strings.Repeat(name, 32)), "example.com/"+name)
 	require.NoError(t, err)
-	key, err := ParseSigningKey(private)
+	key, err := merkle.ParseKey(private)
 	require.NoError(t, err)
 	return key
 }

@@ -23,7 +23,7 @@ type SigningKey = merkle.Key
 // PublicKey verifies the signatures of one [SigningKey]. It is safe for concurrent
 // use. Its methods are:
 //
-//	String() string // the text that ParsePublicKey accepts
+//	String() string // the text of a public key file
 //	ID() string     // the name and a short hash, for messages
 type PublicKey = merkle.PublicKey
 
@@ -71,17 +71,11 @@ func generateKey(fsys vfs.FS, name, path string) (_ *SigningKey, err error) {
 	return merkle.ParseKey(secret)
 }
 
-// ParseSigningKey parses the content of a secret key file. An error never includes the input.
-func ParseSigningKey(text string) (*SigningKey, error) { return merkle.ParseKey(text) }
-
-// ParsePublicKey parses the content of a public key file. An error never includes the input.
-func ParsePublicKey(text string) (*PublicKey, error) { return merkle.ParsePublicKey(text) }
-
 // LoadSigningKey reads a secret key from a file or named pipe.
-func LoadSigningKey(path string) (*SigningKey, error) { return loadKey(path, ParseSigningKey) }
+func LoadSigningKey(path string) (*SigningKey, error) { return loadKey(path, merkle.ParseKey) }
 
 // LoadPublicKey reads a public key from a file or named pipe.
-func LoadPublicKey(path string) (*PublicKey, error) { return loadKey(path, ParsePublicKey) }
+func LoadPublicKey(path string) (*PublicKey, error) { return loadKey(path, merkle.ParsePublicKey) }
 
 func loadKey[K any](path string, parse func(string) (*K, error)) (*K, error) {
 	if strings.Contains(path, merkle.SecretPrefix) { // the error of Open would quote it

@@ -8,6 +8,7 @@ import (
 
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/storage/merkle"
 )
 
 func memoryKey(t testing.TB) *SigningKey {
@@ -23,7 +24,7 @@ func TestGenerateKeyIsDurable(t *testing.T) {
 	mem = mem.Crash(vfstest.CrashConfig{Data: vfstest.DataLost, Names: vfstest.NamesLost})
 	secret, err := vfs.ReadFile(mem, "k", maxKeyBytes)
 	require.NoError(t, err)
-	parsed, err := ParseSigningKey(string(secret))
+	parsed, err := merkle.ParseKey(string(secret))
 	require.NoError(t, err)
 	require.Equal(t, key.Public().String(), parsed.Public().String())
 	public, err := vfs.ReadFile(mem, "k.pub", maxKeyBytes)

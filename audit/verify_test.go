@@ -233,7 +233,7 @@ func TestVerifyNamesTheFirstAffectedRecord(t *testing.T) {
 		"renumbered": {func(l *ledger) {
 			private, _, err := merkle.GenerateKey("earlier")
 			require.NoError(l, err)
-			next, err := ParseSigningKey(private)
+			next, err := merkle.ParseKey(private)
 			require.NoError(l, err)
 			l.with(func(p *partition.Partition) error { return p.RotateKey(next) })
 			l.opts.SigningKey = next
