@@ -40,7 +40,7 @@ func accepted(t *testing.T, address string, opts cluster.Options) {
 	data, err := p.Get(offset)
 	require.NoError(t, err)
 	require.Equal(t, record(0), data)
-	_, err = c.OpenReader("absent", nil)
+	_, err = partition.OpenReader(c.Path("absent"), nil)
 	require.ErrorIs(t, err, fs.ErrNotExist)
 	require.NotContains(t, err.Error(), secret)
 }

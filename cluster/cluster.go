@@ -110,11 +110,6 @@ func (c *Cluster) Open(name string, opts *partition.Options) (*partition.Partiti
 	return partition.Open(c.Path(name), opts)
 }
 
-// OpenReader is [partition.OpenReader] for the log with a name.
-func (c *Cluster) OpenReader(name string, opts *partition.Options) (*partition.Partition, error) {
-	return partition.OpenReader(c.Path(name), opts)
-}
-
 // Close closes the connection, unless another Cluster shares it. Close logs and group members
 // first, because their later calls fail. A second call has no effect.
 func (c *Cluster) Close() error {

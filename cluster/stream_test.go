@@ -270,7 +270,7 @@ func TestNeedsFiles(t *testing.T) {
 		_, err := c.Open("new", &opts)
 		require.ErrorIs(t, err, cluster.ErrNeedsFiles)
 	}
-	_, err = c.OpenReader("new", nil)
+	_, err = partition.OpenReader(c.Path("new"), nil)
 	require.ErrorIs(t, err, fs.ErrNotExist)
 	for rec, err := range p.Records(0) {
 		require.NoError(t, err)
