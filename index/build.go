@@ -229,7 +229,7 @@ func (p *pair) rebuild(ctx context.Context, o *Options, why string) (Report, err
 		if err := p.scan(ctx, o, b, 0); err != nil {
 			return err
 		}
-		r.Records, r.End, r.Tail = b.Records(), b.End(), r.Size-b.End()
+		r.Records, r.End, r.Tail = b.Records(), b.End(), r.size-b.End()
 		return p.checkUnchanged()
 	})
 	if !started && (errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS)) {

@@ -83,14 +83,14 @@ func TestBuildFile(t *testing.T) {
 			require.NoError(t, err)
 			lines, end := uint64(strings.Count(records, "\n")), int64(strings.LastIndexByte(records, '\n')+1)
 			size := int64(len(records))
-			require.Equal(t, Report{Records: lines, End: end, Size: size, Tail: size - end,
+			require.Equal(t, Report{Records: lines, End: end, size: size, Tail: size - end,
 				Added: lines, Rebuilt: true, Reason: "there is no index"}, r)
 			l.requireFits()
 
 			inode := l.inode(l.idx)
 			r, err = l.build(nil)
 			require.NoError(t, err)
-			require.Equal(t, Report{Records: lines, End: end, Size: size, Tail: size - end}, r)
+			require.Equal(t, Report{Records: lines, End: end, size: size, Tail: size - end}, r)
 			require.Equal(t, inode, l.inode(l.idx))
 			l.requireFits()
 		})

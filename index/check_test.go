@@ -160,13 +160,13 @@ func TestCheckFile(t *testing.T) {
 		report   Report
 		problems []Problem
 	}{
-		{"fits", entries(0, 8, 16, 24), Report{Records: 3, End: 24, Size: 27, Tail: 3}, nil},
-		{"behind", entries(0, 8), Report{Records: 1, End: 8, Size: 27, Behind: 2, Tail: 3}, nil},
-		{"empty", nil, Report{Size: 27, Behind: 3, Tail: 3}, nil},
-		{"partial", append(entries(0, 8), 1, 2, 3), Report{Records: 1, End: 8, Size: 27, Behind: 2, Tail: 3}, []Problem{partial}},
-		{"wrong", entries(0, 9), Report{Records: 1, End: 9, Size: 27}, []Problem{
+		{"fits", entries(0, 8, 16, 24), Report{Records: 3, End: 24, size: 27, Tail: 3}, nil},
+		{"behind", entries(0, 8), Report{Records: 1, End: 8, size: 27, Behind: 2, Tail: 3}, nil},
+		{"empty", nil, Report{size: 27, Behind: 3, Tail: 3}, nil},
+		{"partial", append(entries(0, 8), 1, 2, 3), Report{Records: 1, End: 8, size: 27, Behind: 2, Tail: 3}, []Problem{partial}},
+		{"wrong", entries(0, 9), Report{Records: 1, End: 9, size: 27}, []Problem{
 			{InnerNewline, 0, 7, "record 0 (0 to 9) contains a newline at 7"}}},
-		{"huge", append(entries(0), huge...), Report{Records: 1, Size: 27}, []Problem{
+		{"huge", append(entries(0), huge...), Report{Records: 1, size: 27}, []Problem{
 			{PastEnd, 0, 0, "entry 1 (18446744073709551615) is past the end of the records (27)"}}},
 	} {
 		t.Run(test.name, func(t *testing.T) {

@@ -53,7 +53,7 @@ func (p *pair) check(ctx context.Context, o *Options, r *Report) ([]Problem, err
 	// If an entry is wrong, the last one may not be where the unindexed lines begin.
 	if err == nil && (len(problems) == 0 || problems[len(problems)-1].Kind == Partial) {
 		unindexed, last, err := w.lines(end)
-		r.Behind, r.Tail = unindexed, r.Size-last
+		r.Behind, r.Tail = unindexed, r.size-last
 		if err != nil {
 			return problems, err
 		}

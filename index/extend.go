@@ -30,7 +30,7 @@ func (p *pair) extend(ctx context.Context, o *Options) (Report, error) {
 		return r, err
 	}
 	r.Records, r.Added = p.count()+b.Records(), b.Records()
-	r.End, r.Tail = b.End(), r.Size-b.End()
+	r.End, r.Tail = b.End(), r.size-b.End()
 	r.Extended = a.end > a.start
 	return r, nil
 }

@@ -69,7 +69,6 @@ func (o *Options) stepper(ctx context.Context, size int64) func(int64) error {
 type Report struct {
 	Records uint64 // records in the index
 	End     int64  // position after the last indexed line
-	Size    int64  // size of the records file
 	Tail    int64  // bytes after the last newline of the records file
 
 	// Behind is the number of complete lines after End. It is always 0 after BuildFile.
@@ -83,4 +82,6 @@ type Report struct {
 
 	// Stopped reports that CheckFile reached MaxProblems before the end of the index.
 	Stopped bool
+
+	size int64 // size of the records file
 }

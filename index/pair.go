@@ -62,7 +62,7 @@ func (p *pair) close() {
 
 // report returns the fields that are known before the records are read.
 func (p *pair) report() Report {
-	return Report{Size: p.recsInfo.Size}
+	return Report{size: p.recsInfo.Size}
 }
 
 // count returns the number of records in the index.
