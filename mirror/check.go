@@ -84,7 +84,7 @@ func (g goal) covered(c *merkle.Checkpoint) bool {
 func (c *checker) note(path string, err error) error {
 	f := Finding{Verdict: Different, Path: path}
 	if e, ok := errors.AsType[*DivergedError](err); ok {
-		f.Path, f.Reason = e.To, e.Reason
+		f.Path, f.Reason = e.to, e.reason
 	} else if e, ok := errors.AsType[*merkle.MismatchError](err); ok {
 		f.Path, f.Reason = cmp.Or(e.Path, path), e.Reason
 	} else if e, ok := errors.AsType[*partition.CorruptError](err); ok {
@@ -122,7 +122,7 @@ func (c *checker) run(ctx context.Context) error {
 			return err
 		}
 		if e, ok := errors.AsType[*DivergedError](c.compareTopics(&old, &m)); ok {
-			c.add(Finding{Verdict: Different, Path: c.to.String(), Reason: e.Reason})
+			c.add(Finding{Verdict: Different, Path: c.to.String(), Reason: e.reason})
 		} else if !reflect.DeepEqual(&old, want) {
 			c.add(Finding{Verdict: Behind, Path: c.to.String(), Reason: "its topic.json lacks a change of the source: " + topicChange(&old, want)})
 		}

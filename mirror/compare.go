@@ -70,7 +70,7 @@ func (l *link) compare(ctx context.Context, recovered bool) error {
 			continue // retention trimmed one of the logs during the comparison, so start again
 		}
 		if e, ok := errors.AsType[*DivergedError](err); ok && replaced(l.destID, l.identity.Log) {
-			e.Reason += "; " + l.otherID()
+			e.reason += "; " + l.otherID()
 		}
 		if err != nil {
 			return err
@@ -229,7 +229,7 @@ func (l *link) differs(ctx context.Context, offset uint64) error {
 
 func (l *link) gap(start uint64) error {
 	reason := fmt.Sprintf("its next offset is %d, but the source was trimmed to offset %d, and a copy cannot have a gap", l.next, start)
-	return &DivergedError{From: l.from.String(), To: l.to.String(), Reason: reason, Gap: true}
+	return &DivergedError{from: l.from.String(), to: l.to.String(), reason: reason, Gap: true}
 }
 
 // resume returns the bounds of the source, and checks that the copy can continue at the end of the

@@ -48,7 +48,7 @@ func (o *objects) follow(ctx context.Context, l *link, began time.Time) (err err
 	plain := l.source.plain
 	defer func() {
 		if e, ok := errors.AsType[*DivergedError](err); ok && plain {
-			e.Reason += "; if the file was rotated, mirror the rotated file to this copy, and the new file to another prefix"
+			e.reason += "; if the file was rotated, mirror the rotated file to this copy, and the new file to another prefix"
 		}
 	}()
 	update := func() error { return o.update(ctx, l) }

@@ -154,7 +154,7 @@ func (j *job) storeGroups(ctx context.Context, source *snapshot) error {
 	copied := 0
 	for _, name := range groupNames(source, dest) {
 		if used, ok := errors.AsType[usedError](refused[name]); ok && !j.Groups {
-			j.warnOnce(fmt.Sprintf("group %s is not copied: %s", name, used.Reason), "log", j.to.String())
+			j.warnOnce(fmt.Sprintf("group %s is not copied: %s", name, used.reason), "log", j.to.String())
 			j.warnOfErasedLetters(source, dest, name)
 			continue
 		}
@@ -242,7 +242,7 @@ type usedError struct{ *DivergedError }
 func (e usedError) Unwrap() error { return e.DivergedError }
 
 func (j *job) used(format string, args ...any) error {
-	return usedError{&DivergedError{From: j.from.String(), To: j.to.String(), Reason: fmt.Sprintf(format, args...)}}
+	return usedError{&DivergedError{from: j.from.String(), to: j.to.String(), reason: fmt.Sprintf(format, args...)}}
 }
 
 // usedInCopy reports whether a copy of the named group would overwrite changes that were made in the destination.

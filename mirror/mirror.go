@@ -158,21 +158,21 @@ var ErrNoHold = errors.New("the copy is up to date, but the consumer group that 
 
 // DivergedError reports a destination that cannot be continued from the source.
 type DivergedError struct {
-	From, To string // the logs; in a topic, the partitions if their records differ
-	Reason   string // what differs, and at which offset
+	from, to string // the logs; in a topic, the partitions if their records differ
+	reason   string // what differs, and at which offset
 	Gap      bool   // no record differs, but the source has dropped records that the destination lacks
 }
 
 // Error implements error.
 func (e *DivergedError) Error() string {
 	if e.Gap {
-		return fmt.Sprintf("%s cannot be updated from %s: %s", e.To, e.From, e.Reason)
+		return fmt.Sprintf("%s cannot be updated from %s: %s", e.to, e.from, e.reason)
 	}
-	return fmt.Sprintf("%s has diverged from %s: %s", e.To, e.From, e.Reason)
+	return fmt.Sprintf("%s has diverged from %s: %s", e.to, e.from, e.reason)
 }
 
 func diverged(from, to endpoint, format string, args ...any) error {
-	return &DivergedError{From: from.String(), To: to.String(), Reason: fmt.Sprintf(format, args...)}
+	return &DivergedError{from: from.String(), to: to.String(), reason: fmt.Sprintf(format, args...)}
 }
 
 // Copy brings the destination log, at the path to, up to date with the source log, at the path from. It appends the
