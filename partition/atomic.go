@@ -15,10 +15,6 @@ import (
 	"example.com/jlq/writer"
 )
 
-// MaxAtomicBytes limits the records of one [Partition.AppendAtomic], counting a newline for each.
-// A single record is limited only by [Options.MaxRecordBytes].
-const MaxAtomicBytes = batches.MaxBytes
-
 var (
 	// ErrKeyReused means that an idempotency key was already used for other records.
 	ErrKeyReused = batches.ErrKeyReused
@@ -50,8 +46,8 @@ type AppendOptions struct {
 //
 // An error is a [*ConflictError] or a [*BatchError]. Nothing was stored, unless the latter has Unknown
 // set. In that case, open the log again and repeat the call with the same key. The error matches
-// [ErrNotAtomic] for a plain file, for more than [MaxAtomicBytes], and on a cluster for more than
-// 1,000 records or the server's lower limit.
+// [ErrNotAtomic] for a plain file, for several records that exceed 32 MiB with their newlines, and on a
+// cluster for more than 1,000 records or the server's lower limit.
 func (p *Partition) AppendAtomic(data [][]byte, opts *AppendOptions) (first uint64, err error) {
 	opts = cmp.Or(opts, &AppendOptions{})
 	internal, ctx := private.Of(p), context.Background()

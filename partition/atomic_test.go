@@ -19,6 +19,7 @@ import (
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/storage/batches"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -84,7 +85,7 @@ func TestAppendAtomic(t *testing.T) {
 
 func TestAppendAtomicRefusals(t *testing.T) {
 	opts := &Options{FS: vfstest.NewMem(), Validate: Frame}
-	half := bytes.Repeat([]byte("x"), MaxAtomicBytes/2-1)
+	half := bytes.Repeat([]byte("x"), batches.MaxBytes/2-1)
 	for path, data := range map[string][][]byte{"/plain.jsonl": command(0), "/p": {half, half, []byte("x")}} {
 		withLog(t, path, opts, func(p *Partition) {
 			_, err := p.AppendAtomic(data, nil)

@@ -16,7 +16,7 @@ import (
 
 // Errors to test for with [errors.Is].
 var (
-	// ErrLocked means that another writer has the log open. See [LockedError].
+	// ErrLocked means that another writer has the log open. The message names its process, if that is known.
 	ErrLocked = vfs.ErrLocked
 	// ErrPoisoned means that the writer has failed permanently. Close the log and
 	// open it again.
@@ -96,13 +96,6 @@ type SegmentAwayError = segment.SegmentAwayError
 //	Reason   string // one-line description without control characters
 //	Err      error  // the kind of error, such as ErrNewline, or nil; Unwrap returns it
 type SyntaxError = jsonl.SyntaxError
-
-// LockedError reports which process holds a lock. It matches [ErrLocked]. Its
-// fields are:
-//
-//	Path string // the locked file or directory
-//	PID  int    // the process that holds the lock; 0 if unknown
-type LockedError = vfs.LockedError
 
 // BatchError reports how many records a failed append stored. See
 // [writer.BatchError] for its fields.

@@ -52,7 +52,7 @@ func TestLockedByAnotherProcess(t *testing.T) {
 		holder := startHolder(t, path)
 		_, err := Open(path, nil)
 		require.ErrorIs(t, err, ErrLocked)
-		locked, ok := errors.AsType[*LockedError](err)
+		locked, ok := errors.AsType[*vfs.LockedError](err)
 		require.True(t, ok)
 		if locked.PID != 0 { // known on Linux only
 			require.Equal(t, holder.Process.Pid, locked.PID)

@@ -139,7 +139,7 @@ type Options struct {
 	Shared bool
 
 	// LockWait is how long a shared writer waits for the lock, in Open and in each
-	// append. After that, the call stores nothing and returns a [*LockedError].
+	// append. After that, the call stores nothing and fails with [ErrLocked].
 	// Appends that are batched together use the deadline of the first. 0 means one
 	// minute, and a negative value means no limit.
 	LockWait time.Duration
@@ -160,10 +160,6 @@ type Options struct {
 	// addition to file system notifications. 0 means 100 ms, or a second where
 	// notifications announce every append, as they do for a local log on Linux.
 	Poll time.Duration
-
-	// Retain copies each record that is read, so that its Data remains valid. This
-	// makes reading slower.
-	Retain bool
 
 	// Skip, if not nil, is called for each run of damaged records that Records,
 	// Backward or Follow encounters. If it returns nil, reading continues past them.
@@ -246,7 +242,7 @@ func (o *Options) writer() writer.Options {
 // reader returns the options for the log's reader.
 func (o *Options) reader() *reader.Options {
 	opts := &reader.Options{
-		MaxRecordBytes: o.MaxRecordBytes, Retain: o.Retain, Poll: o.Poll, OnMismatch: o.OnMismatch, Notify: o.Notify,
+		MaxRecordBytes: o.MaxRecordBytes, Poll: o.Poll, OnMismatch: o.OnMismatch, Notify: o.Notify,
 		Skip: o.Skip, RejectNUL: o.Skip != nil, Logger: o.Logger, FS: o.FS,
 	}
 	private.Of(opts).UseZones(skipindex.LoadZones)

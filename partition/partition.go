@@ -41,7 +41,7 @@ const Earliest = reader.Earliest
 
 // Record is a record with its Offset, byte Position and Data. Data is valid only
 // until the next iteration, because its buffer is reused. To keep it, call Clone
-// or Decode, or set [Options.Retain]. See [reader.Record].
+// or Decode. See [reader.Record].
 type Record = reader.Record
 
 // Damage is a run of unreadable records, as passed to [Options.Skip]. See

@@ -147,7 +147,7 @@ func TestSharedAndAlone(t *testing.T) {
 
 		_, err = shared.Append([]byte(`"never"`))
 		require.ErrorIs(t, err, ErrLocked)
-		locked, ok := errors.AsType[*LockedError](err)
+		locked, ok := errors.AsType[*vfs.LockedError](err)
 		require.True(t, ok)
 		require.Contains(t, []int{0, os.Getpid()}, locked.PID)
 		_, err = Open(path, &Options{Shared: true, LockWait: time.Millisecond})
@@ -597,7 +597,7 @@ func TestTurnWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		told := 0
 		h := newHandoff(10*time.Second, func(error) { told++ })
-		busy := func() error { return &LockedError{Path: "p", PID: 1} }
+		busy := func() error { return &vfs.LockedError{Path: "p", PID: 1} }
 		begin := time.Now()
 		err := h.wait(busy)
 		require.ErrorIs(t, err, ErrLocked)

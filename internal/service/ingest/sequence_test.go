@@ -255,7 +255,7 @@ func TestAtomicLimit(t *testing.T) {
 	a := toPartition(t)
 	a.Atomic, a.To.opts.Log.MaxRecordBytes = true, 0
 	line := `"` + strings.Repeat("x", 1<<20-3) + "\"\n"
-	require.NoError(t, appendText(t, a, strings.Repeat(line, partition.MaxAtomicBytes>>20)))
+	require.NoError(t, appendText(t, a, strings.Repeat(line, batches.MaxBytes>>20)))
 	require.ErrorIs(t, appendText(t, a, "1\n"), partition.ErrNotAtomic)
 	require.Empty(t, contents(t, a.To))
 }
