@@ -112,7 +112,7 @@ func (r *backendCursor) releaseSegment()        {}
 func (r *backendCursor) Alive() error { return r.log.alive() }
 
 // Buffer implements [remote.Caller].
-func (r *backendCursor) Buffer(n int) []byte { return r.bytes(n, 0, r.log.opts.Retain) }
+func (r *backendCursor) Buffer(n int) []byte { return r.bytes(n, 0) }
 
 // TooLargeError implements [remote.Caller].
 func (r *backendCursor) TooLargeError(offset uint64) error {

@@ -65,7 +65,6 @@ func BenchmarkScan(b *testing.B) {
 		{"floor", func(b *testing.B) int { return scanFloor(b, records) }},
 		{"records", scanRecords(openBench(b, dir, nil))},
 		{"next", scanNext(openBench(b, dir, nil))},
-		{"retain", scanRecords(openBench(b, dir, &Options{Retain: true}))},
 		{"backward", scanBackward(openBench(b, dir, nil))},
 		{"plain", scanRecords(openBench(b, plain, nil))},
 		{"writeto", scanWriteTo(openBench(b, dir, nil))},

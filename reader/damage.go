@@ -97,20 +97,20 @@ func damageOf(e *segment.CorruptError) Damage {
 
 // skip returns the function that decides whether a sequence continues after damage, or nil if it never does.
 func (o *Options) skip() func(Damage) error {
-	if o.Skip != nil || o.SkipLarge == nil {
+	if o.Skip != nil || o.skipLarge == nil {
 		return o.Skip
 	}
-	return onlyLarge(o.SkipLarge)
+	return onlyLarge(o.skipLarge)
 }
 
-// quietSkip returns a function that skips the damage that o.Skip or o.SkipLarge would receive, without calling them. A
+// quietSkip returns a function that skips the damage that o.Skip or o.skipLarge would receive, without calling them. A
 // search by time needs that, because the search visits records that the caller did not ask for, often more than once.
 func (o *Options) quietSkip() func(Damage) error {
 	ignore := func(Damage) error { return nil }
 	switch {
 	case o.Skip != nil:
 		return ignore
-	case o.SkipLarge != nil:
+	case o.skipLarge != nil:
 		return onlyLarge(ignore)
 	}
 	return nil

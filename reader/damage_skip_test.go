@@ -313,7 +313,7 @@ func TestSkipLostIndex(t *testing.T) {
 	}
 }
 
-// With Options.SkipLarge, reads in both directions skip records that exceed MaxRecordBytes, with or without an index.
+// With ViewOptions.SkipLarge, reads in both directions skip records that exceed MaxRecordBytes, with or without an index.
 // Pieces yields such a record in its place instead of calling SkipLarge.
 func TestSkipLarge(t *testing.T) {
 	records := []string{`{"n":0}`, `"` + strings.Repeat("x", 99) + `"`, `{"n":2}`, `"` + strings.Repeat("y", 99) + `"`, `{"n":4}`}
@@ -327,7 +327,7 @@ func TestSkipLarge(t *testing.T) {
 			d.write(t, name, text(records...))
 		}
 		var told []uint64
-		log := d.open(t, name, Options{MaxRecordBytes: 50, SkipLarge: func(d Damage) error {
+		log := d.open(t, name, Options{MaxRecordBytes: 50, skipLarge: func(d Damage) error {
 			told = append(told, d.Offset)
 			return nil
 		}})
@@ -351,12 +351,12 @@ func TestSkipLarge(t *testing.T) {
 	}
 }
 
-// Options.SkipLarge does not skip damaged records.
+// ViewOptions.SkipLarge does not skip damaged records.
 func TestSkipLargeOnly(t *testing.T) {
 	d := osDisk(t)
 	d.write(t, recordsName, text("0", "1", "2"))
 	d.write(t, indexName, entries(text("0", "11", "2")))
-	log := d.open(t, "", Options{SkipLarge: func(Damage) error { return nil }})
+	log := d.open(t, "", Options{skipLarge: func(Damage) error { return nil }})
 	for _, err := range log.Records(0) {
 		if err != nil {
 			require.ErrorIs(t, err, segment.ErrIndexMismatch)

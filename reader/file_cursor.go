@@ -201,7 +201,7 @@ func (r *fileCursor) readBytes(seg *openSegment, start, end int64) (err error) {
 	if seg.Frames == nil && end-start <= followBytes/2 { // Next to a larger block, a separate read costs little.
 		lead = min(int64(r.lead), at)
 	}
-	buf := r.bytes(int(lead+end-at), at-lead, r.log.opts.Retain)
+	buf := r.bytes(int(lead+end-at), at-lead)
 	var got int
 	if seg.Frames != nil {
 		got, err = seg.readFrames(buf, at, start)

@@ -61,27 +61,3 @@ func TestWaiterIsWokenByFile(t *testing.T) {
 	require.NoError(t, os.WriteFile(name, []byte("1\n2\n"), 0o600))
 	require.NoError(t, private.Of(&w).WaitFile(t.Context(), name, info, 2))
 }
-
-func TestReplacedTellsAnotherFile(t *testing.T) {
-	name := filepath.Join(t.TempDir(), "a.jsonl")
-	require.NoError(t, os.WriteFile(name, []byte("1\n"), 0o600))
-	log, err := reader.Open(name, nil)
-	require.NoError(t, err)
-	defer func() { require.NoError(t, log.Close()) }()
-	r := log.Reader(0)
-	_, err = r.Next()
-	require.NoError(t, err)
-	for _, step := range []struct {
-		do   func() error
-		want bool
-	}{
-		{func() error { return nil }, false},
-		{func() error { return os.Rename(name, name+".1") }, false}, // gone, and not replaced
-		{func() error { return os.WriteFile(name, []byte("2\n"), 0o600) }, true},
-	} {
-		require.NoError(t, step.do())
-		replaced, err := r.Replaced()
-		require.NoError(t, err)
-		require.Equal(t, step.want, replaced)
-	}
-}

@@ -28,7 +28,6 @@ type Log struct {
 	// pin is nil, reads use the file that is now at the path.
 	pin *pin
 
-	onMissed   func(reason error) // is told that a follower may have missed records; nil raises a notice
 	lostEnd    func(Damage) error // decides about records that are lost at the end; nil fails the read
 	missingEnd func(error)        // is told of a missing last segment; nil fails the read
 	timeNotes  *timesearch.Notes  // collects reasons why a search by time may be inexact; nil raises notices
@@ -107,13 +106,11 @@ type ViewOptions struct {
 
 	// These replace the Options of the same names, even if they are zero.
 	Skip      func(Damage) error
-	SkipLarge func(Damage) error
 	RejectNUL bool
 
-	// Missed is called when a follower of a plain file may have missed records, because
-	// the file was rewritten or a rotated file is gone. The reason is a message for the
-	// user and starts with the log's path. If Missed is nil, it becomes a [Notice].
-	Missed func(reason error)
+	// SkipLarge is like Skip for oversized records only, and is ignored if Skip is set.
+	// Blocks and Pieces yield these records in [Lines].Large instead of calling it.
+	SkipLarge func(Damage) error
 
 	// LostEnd receives the error of [Log.CheckEnd], in place of its caller or of the sequence
 	// or search that found it. If LostEnd returns nil, they treat the last readable record as
@@ -129,9 +126,9 @@ type ViewOptions struct {
 // View does no I/O, so a program can create one per query. A view is valid until
 // the original Log is closed. Closing a view has no effect.
 func (l *Log) View(ctx context.Context, opts ViewOptions) *Log {
-	v := Log{shared: l.shared, opts: l.opts, ctx: ctx, isView: true, pin: l.pin, onMissed: opts.Missed, lostEnd: opts.LostEnd}
+	v := Log{shared: l.shared, opts: l.opts, ctx: ctx, isView: true, pin: l.pin, lostEnd: opts.LostEnd}
 	v.missingEnd = l.missingEnd
-	v.opts.Skip, v.opts.SkipLarge = opts.Skip, opts.SkipLarge
+	v.opts.Skip, v.opts.skipLarge = opts.Skip, opts.SkipLarge
 	v.opts.RejectNUL = opts.RejectNUL
 	v.opts.OnMismatch = cmp.Or(opts.OnMismatch, l.opts.OnMismatch)
 	if opts.Notify != nil {

@@ -21,11 +21,6 @@ type Options struct {
 	// limit.
 	MaxRecordBytes int
 
-	// Retain keeps the Data of sequential reads valid indefinitely, by allocating each
-	// block. A retained record keeps its whole block (256 KiB, or its own size) in
-	// memory.
-	Retain bool
-
 	// WholeLines ignores a last line without a newline in a plain file. Follow always
 	// does so. Otherwise that line is a record, unless it is blank, or is unfinished JSON
 	// in a file that has not been rotated.
@@ -50,10 +45,6 @@ type Options struct {
 	// error; see [Reader.Skip].
 	Skip func(Damage) error
 
-	// SkipLarge is like Skip for oversized records only, and is ignored if Skip is set.
-	// Blocks and Pieces yield these records in [Lines].Large instead of calling it.
-	SkipLarge func(Damage) error
-
 	// Counting receives progress, in bytes, while the unindexed lines of a plain file
 	// are counted. The last call has position == size. It may be nil, and may be called
 	// concurrently.
@@ -72,6 +63,8 @@ type Options struct {
 
 	// FS replaces the operating system's file system in jlq's own tests. Other programs leave it nil.
 	FS vfs.FS
+
+	skipLarge func(Damage) error // see ViewOptions.SkipLarge
 
 	name          string // replaces the path of a temporary copy in messages
 	pollGiven     bool   // the caller set Poll, so it applies even to a log that is watched

@@ -267,8 +267,8 @@ func (l *fileSource) validRecords(seg *openSegment) (uint64, error) {
 	return l.countValid(seg, n)
 }
 
-// BehindLimit is the maximum number of bytes that [Log.Behind] reads.
-const BehindLimit = 64 << 20
+// behindLimit is the maximum number of bytes that [Log.Behind] reads.
+const behindLimit = 64 << 20
 
 // settle is how long lines at the end of a segment must remain outside the index before Log.Behind reports them. It is
 // well above the 2 ms for which a running writer may defer their index entries.
@@ -284,7 +284,7 @@ const settleAtomic = 2 * time.Second
 // partly written atomic batch are not counted.
 //
 // If it finds any, Behind waits 20 ms to exclude lines that a running writer is about to add to the index. For an
-// atomic batch it waits until the lines are 2 s old. If size equals [BehindLimit], there may be more. Both results are
+// atomic batch it waits until the lines are 2 s old. It reads at most 64 MiB, so there may be more. Both results are
 // 0 for a plain file and in the writer's process.
 func (l *Log) Behind() (lines uint64, size int64, err error) {
 	lines, size, _, err = (*privateLog)(l).Unpublished()
@@ -344,7 +344,7 @@ func (l *privateLog) Unpublished() (lines uint64, size, unfinished int64, err er
 	if err != nil {
 		return 0, 0, 0, err
 	}
-	from, end := end, min(fileSize-outcome.Bytes, end+BehindLimit)
+	from, end := end, min(fileSize-outcome.Bytes, end+behindLimit)
 	err = files.search(seg).Scan(l.ctx, from, end, func(at int64, p []byte) bool {
 		lines += uint64(bytes.Count(p, newline))
 		if last := bytes.LastIndexByte(p, '\n'); last >= 0 {
@@ -352,33 +352,10 @@ func (l *privateLog) Unpublished() (lines uint64, size, unfinished int64, err er
 		}
 		return true
 	})
-	if end-from == BehindLimit && lines > 0 {
-		size = BehindLimit
+	if end-from == behindLimit && lines > 0 {
+		size = behindLimit
 	}
 	return lines, size, outcome.Bytes, err
-}
-
-// Unindexed reports whether a partition's index ends before the data that its writer
-// synced, because the index was truncated, or removed beneath a writer. The remaining records are
-// invisible until the partition is opened for writing. The result is false for a
-// plain file and in the writer's process. [Log.CheckEnd] reports this and other losses.
-func (l *Log) Unindexed() (bool, error) {
-	files, ok := l.externalPartition()
-	if !ok {
-		return false, nil
-	}
-	ly := files.layout.Load()
-	s := ly.last()
-	if s == nil || s.Base != ly.synced.Base {
-		return false, nil
-	}
-	seg, err := files.acquireFresh(s)
-	if err != nil {
-		return false, err
-	}
-	defer seg.release()
-	end, err := seg.indexEnd()
-	return err == nil && end < ly.synced.Position, err
 }
 
 // hasUnindexed reports whether the last segment may have data after the end of its index.

@@ -97,7 +97,7 @@ func (r *partitionCursor) tooLarge(h segment.Held, offset uint64) error {
 func (r *partitionCursor) copyRecent(h segment.Held, from, to uint64) {
 	size, position := h.Size(from, to), h.Position(from)
 	positions := r.positionBuffer(int(to-from) + 1)
-	buf := r.bytes(size, position, r.log.opts.Retain)
+	buf := r.bytes(size, position)
 	h.Copy(buf, positions, from)
 	r.block = block{n: int(to - from), positions: positions, buf: buf, at: position, nulFree: true}
 	if seg := r.lease.seg; seg != nil && seg.Base != h.Base() {

@@ -472,7 +472,7 @@ func (r *plainCursor) readBody(want int) (body []byte, atEnd bool, err error) {
 	if r.end-at < int64(n) {
 		n = int(max(0, r.end-at))
 	}
-	buf := r.bytes(n, at, r.log.opts.Retain)
+	buf := r.bytes(n, at)
 	got, err := seg.ReadUpTo(buf, at)
 	if err != nil {
 		return nil, false, err

@@ -368,7 +368,6 @@ func (f *fileFollower) moveTo(next *rotation.Successor) error {
 	}
 	switch {
 	case state.Copied && inPlace:
-		// A loss is possible but not known, so this raises a notice and does not call ViewOptions.Missed.
 		l.notify(*notice.Newf(notice.RecordsMissed, l.path,
 			"file was copied and truncated, which loses any lines written between the two steps; following it from the beginning"))
 	case !inPlace && !state.Rewritten:
@@ -392,12 +391,5 @@ func (f *fileFollower) close() {
 	}
 }
 
-// missed passes reason, which says why a follower may have missed records, to ViewOptions.Missed, or else
-// raises a notice. The text of reason starts with the path of the log.
-func (l *Log) missed(reason error) {
-	if l.onMissed != nil {
-		l.onMissed(reason)
-	} else {
-		l.notify(*rotation.MissedNotice(l.path, reason))
-	}
-}
+// missed raises a notice that a follower may have missed records. The text of reason starts with the path of the log.
+func (l *Log) missed(reason error) { l.notify(*rotation.MissedNotice(l.path, reason)) }

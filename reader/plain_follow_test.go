@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/dev/testplan"
 )
 
@@ -26,7 +27,13 @@ type steps struct {
 
 func followSteps(t *testing.T, d disk) *steps {
 	s := &steps{t: t}
-	log := d.open(t, "app.jsonl", Options{}).View(t.Context(), ViewOptions{Missed: func(err error) { s.missed = append(s.missed, err.Error()) }})
+	log := d.open(t, "app.jsonl", Options{Notify: func(n *Notice) {
+		// Every copy and truncation raises a notice, whether or not the follower has missed a record.
+		routine := strings.Contains(n.Error(), "loses any lines written between the two steps")
+		if !routine && (n.Code == notice.RecordsMissed || n.Code == notice.RecordsLost) {
+			s.missed = append(s.missed, n.Error())
+		}
+	}})
 	r := log.source.newReader(forFollow).cursor.(*plainCursor)
 	r.startFollowing(t.Context())
 	s.f = &fileFollower{log: r.files, current: &generation{r: r}}

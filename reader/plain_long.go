@@ -111,7 +111,6 @@ func (r *plainCursor) joinLine() error {
 	if !bytes.Equal(known[:got], b.buf[:len(known)]) {
 		return errRewritten
 	}
-	r.retainLong()
 	return nil
 }
 
@@ -156,7 +155,6 @@ func (r *plainCursor) joinLineBack(lowest int64) error {
 		b.buf, b.at = buf, b.at-int64(step)
 		found = bytes.IndexByte(buf[:step], '\n') >= 0
 	}
-	r.retainLong()
 	return nil
 }
 
@@ -187,14 +185,6 @@ func (r *Reader) longBuffer(n int) []byte {
 		*r.long = make([]byte, r.longBytes)
 	}
 	return *r.long
-}
-
-// retainLong moves a block that was joined in a shared buffer to memory of its own, if the caller may keep its records.
-func (r *Reader) retainLong() {
-	if r.log.opts.Retain {
-		r.block.buf = bytes.Clone(r.block.buf)
-		r.releaseLong()
-	}
 }
 
 // releaseLong gives up the buffer in which the block was joined, if there is one.

@@ -35,7 +35,7 @@ func TestLongLines(t *testing.T) {
 		}
 		d, f := osDisk(t), fixture{want: sized(sizes...)}
 		d.write(t, "app.jsonl", text(f.want...))
-		log := d.open(t, "app.jsonl", Options{Retain: rng.IntN(3) == 0})
+		log := d.open(t, "app.jsonl", Options{})
 		for _, w := range ways() {
 			checkRecords(t, &f, fmt.Sprint(w.name, sizes), w.read(t, log, &f))
 		}

@@ -201,7 +201,7 @@ func (r *Reader) fillBack() error {
 	return err
 }
 
-// Lines is a block of complete lines as they are stored. With Options.SkipLarge it
+// Lines is a block of complete lines as they are stored. With ViewOptions.SkipLarge it
 // can instead stand for an oversized record; then only First and Large are set.
 type Lines struct {
 	First uint64  // offset of the first line, or UnknownOffset
@@ -232,7 +232,7 @@ func (l *Log) Blocks(from, to uint64) iter.Seq2[Lines, error] {
 // blocks yields blocks of lines up to the offset at which r is set to stop. err is the result of the caller's attempt
 // to set that offset. If err is not nil, blocks yields only that error, or nothing for io.EOF.
 func (r *Reader) blocks(err error, yield func(Lines, error) bool) {
-	if o := &r.log.opts; o.Skip == nil && o.SkipLarge != nil {
+	if o := &r.log.opts; o.Skip == nil && o.skipLarge != nil {
 		r.skip = onlyLarge(func(d Damage) error {
 			if !yield(Lines{First: d.Offset, Large: &d}, nil) {
 				return errStopped
@@ -434,7 +434,7 @@ func (r *partitionCursor) boundPage(to uint64) bool {
 	p.source, p.next = l, to
 	ly := l.layout.Load()
 	s, segEnd := ly.find(r.next)
-	if !follows || s == nil || to <= r.next || to-r.next > blockEntries || l.opts.Retain || l.alive() != nil || l.nearEnd(ly, to) {
+	if !follows || s == nil || to <= r.next || to-r.next > blockEntries || l.alive() != nil || l.nearEnd(ly, to) {
 		p.layout = nil
 		return false
 	}

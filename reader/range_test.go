@@ -112,27 +112,6 @@ func TestWaysWhole(t *testing.T) {
 	}
 }
 
-// With Options.Retain, the data of earlier records stays valid in every kind of log.
-func TestWaysRetain(t *testing.T) {
-	for _, f := range testplan.Sample(t, fixtures(), 6, testplan.All) {
-		t.Run(f.name, func(t *testing.T) {
-			d := osDisk(t)
-			log := d.open(t, f.build(t, d), Options{Retain: true})
-			var data [][]byte
-			for rec, err := range log.Records(f.start) {
-				keep(t, rec, err)
-				data = append(data, rec.Data)
-			}
-			require.Len(t, data, len(f.want))
-			for i := range data {
-				if string(data[i]) != f.want[i] {
-					t.Fatalf("record %d: got %.60q, want %.60q", i, data[i], f.want[i])
-				}
-			}
-		})
-	}
-}
-
 // Range, Blocks and Pieces limit a range to the bounds of the log.
 func TestRangeClamps(t *testing.T) {
 	for _, f := range testplan.Sample(t, fixtures(), 6, testplan.All) {

@@ -25,7 +25,7 @@ import (
 // Record is one record of a log.
 //
 // Data is valid only until the next iteration, or the next call to a method of the
-// [Reader]. To keep it, use [Record.Clone], [Record.Decode] or Options.Retain.
+// [Reader]. To keep it, use [Record.Clone] or [Record.Decode].
 // Builds with the race detector overwrite expired data with 0xCC to expose mistakes.
 //
 // Data excludes the newline, has no spare capacity, and must not be modified. It
@@ -217,18 +217,6 @@ func (r *Reader) Seek(offset uint64) error {
 	r.bad = badRange{}
 	r.cursor.seek()
 	return nil
-}
-
-// Replaced reports whether the path of a plain file now names a different file than
-// the one being read. Saved offsets do not apply to the new file. The result is
-// false for a removed file and for a partition.
-func (r *Reader) Replaced() (bool, error) {
-	seg := r.cursor.current()
-	if seg == nil || !seg.isPlain {
-		return false, nil
-	}
-	info, err := r.log.source.files().store.Stat(seg.slot.Pair)
-	return err == nil && !info.Same(seg.RecInfo), ignoreMissing(err)
 }
 
 // fill loads the next block. It returns io.EOF if there is nothing to read now. If a trim has removed
@@ -503,14 +491,10 @@ type buffers struct {
 // several times as long if source and destination are at different offsets in a cache line.
 const cacheLine = 64
 
-// bytes returns a buffer of n bytes, aligned in a cache line like the file's data at position. If fresh is set, the
-// buffer is newly allocated and never reused.
-func (b *buffers) bytes(n int, position int64, fresh bool) []byte {
+// bytes returns a buffer of n bytes, aligned in a cache line like the file's data at position.
+func (b *buffers) bytes(n int, position int64) []byte {
 	skew := int(position % cacheLine)
 	n += skew
-	if fresh {
-		return make([]byte, n)[skew:]
-	}
 	if cap(b.buf) < n || cap(b.buf) > 4*blockBytes && n <= blockBytes+overlapBytes {
 		b.buf = make([]byte, n, roomFor(n))
 	}
@@ -543,7 +527,7 @@ func grown[E any](s []E, n int) []E { return slices.Grow(s[:0], n)[:n] }
 // endBlock drops the current block. If the debugging constant invariants is true, the block's memory is overwritten and
 // never reused, so that a caller that kept a slice notices.
 func (r *Reader) endBlock() {
-	if invariants && r.log != nil && !r.log.opts.Retain {
+	if invariants {
 		poison(r.buf[:cap(r.buf)])
 		r.buf = nil
 	}
@@ -554,7 +538,7 @@ func (r *Reader) endBlock() {
 // poisonLine overwrites line i if the debugging constant invariants is true, so that a caller that kept the record too
 // long notices.
 func (r *Reader) poisonLine(i int) {
-	if invariants && i >= 0 && i < r.block.n && !r.log.opts.Retain {
+	if invariants && i >= 0 && i < r.block.n {
 		poison(r.block.data(i))
 	}
 }

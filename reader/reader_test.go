@@ -54,10 +54,10 @@ type shortWriter struct{}
 func (shortWriter) Write(p []byte) (int, error) { return len(p) / 2, nil }
 
 // retained reads a log, and returns each Record.Data without copying it, together with a copy.
-func retained(t *testing.T, opts Options) (slices, copies [][]byte) {
+func retained(t *testing.T) (slices, copies [][]byte) {
 	d := osDisk(t)
 	d.pair(t, 0, text(numbered(0, 5000)...))
-	for rec, err := range d.open(t, "", opts).Records(0) {
+	for rec, err := range d.open(t, "", Options{}).Records(0) {
 		require.NoError(t, err)
 		slices = append(slices, rec.Data)
 		copies = append(copies, rec.Clone().Data)
@@ -70,7 +70,7 @@ func TestLifetime(t *testing.T) {
 	if !invariants {
 		t.Skip("needs -race or -tags invariants")
 	}
-	slices, copies := retained(t, Options{})
+	slices, copies := retained(t)
 	for i := range slices {
 		want := bytes.Repeat([]byte{0xCC}, len(copies[i]))
 		if !bytes.Equal(want, slices[i]) {
@@ -94,12 +94,6 @@ func TestLifetimeNext(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "\xcc\xcc\xcc\xcc\xcc", string(first.Data))
 	require.Equal(t, "second", string(second.Data))
-}
-
-// With Options.Retain, record data is never overwritten.
-func TestLifetimeRetain(t *testing.T) {
-	slices, copies := retained(t, Options{Retain: true})
-	require.Equal(t, copies, slices)
 }
 
 // Decode skips a byte order mark, and its result shares no memory with the record.

@@ -70,7 +70,7 @@ func (l *privateLog) Resume(ctx context.Context, saved position.Position) (posit
 	if result.Verdict == position.Truncated && saved.Offset > next {
 		// The records may still exist, because a power loss can leave durable lines without index entries. If those
 		// lines may reach the saved offset, ask for a repair instead of reporting a truncation.
-		if lines, size, err := log.Behind(); err != nil || next+lines >= saved.Offset || size == BehindLimit {
+		if lines, size, err := log.Behind(); err != nil || next+lines >= saved.Offset || size == behindLimit {
 			behind := fmt.Errorf("%s: %w", l.loc, mismatch("a crash left the records from offset %d on without index entries", next))
 			return position.Result{}, cmp.Or(err, notice.Advise(behind, notice.Remedyf("run 'jlq repair --execute' on the log, or start its writer")))
 		}

@@ -264,13 +264,12 @@ type Info struct {
 
 // SegmentInfo describes one segment.
 type SegmentInfo struct {
-	Base       uint64    // offset of its first record
-	Records    string    // path of its records file
-	Index      string    // path of its index, which may not exist
-	Bytes      int64     // size of the records, before any compression
-	IndexBytes int64     // size of the index, or 0 if it is missing
-	ModTime    time.Time // modification time of the records file
-	// LastAppend is when the segment was last appended to, which determines its age. Unlike ModTime, it does not change
+	Base       uint64 // offset of its first record
+	Records    string // path of its records file
+	Index      string // path of its index, which may not exist
+	Bytes      int64  // size of the records, before any compression
+	IndexBytes int64  // size of the index, or 0 if it is missing
+	// LastAppend is when the segment was last appended to, which determines its age. It does not change
 	// when an editor saves the records file.
 	LastAppend time.Time
 	// Count is the number of records in the index, up to its last valid entry. It is 0 if the index is not used.
@@ -328,7 +327,7 @@ func (l *fileSource) segmentInfo(s *slot, info *Info) SegmentInfo {
 	}
 	info.note(err)
 	if err == nil {
-		si.Bytes, si.ModTime = st.Size, st.ModTime
+		si.Bytes = st.Size
 	}
 	idx, err := l.store.StatIndex(s.Pair)
 	info.note(err)

@@ -416,10 +416,10 @@ func TestValuesEndWithTheLog(t *testing.T) {
 func TestValuesSkipNothingAfterBreak(t *testing.T) {
 	path := writeFile(t, "1", "2", `"too large"`, "4")
 	skipped := 0
-	opts := reader.Options{MaxRecordBytes: 5, SkipLarge: func(reader.Damage) error {
+	opts := reader.Options{MaxRecordBytes: 5}.WithSkipLarge(func(reader.Damage) error {
 		skipped++
 		return errors.New("refused")
-	}}
+	})
 	for range reader.Values[int](openLog(t, path, &opts), 0) {
 		break
 	}

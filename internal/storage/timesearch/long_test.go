@@ -73,8 +73,8 @@ func TestLongRecordsWithOversizedOne(t *testing.T) {
 	lengthen(records[3:4], 1, 64<<10)
 	d := newDisk(t)
 	d.write(t, "app.jsonl", text(records...))
-	skipsLarge := reader.Options{MaxRecordBytes: 32 << 10, SkipLarge: func(d reader.Damage) error { return d.Err }}
-	requireModel(t, d.open(t, "app.jsonl", skipsLarge), records, times, reader.TimeRange{Since: second(90)})
+	skipsLarge := reader.ViewOptions{SkipLarge: func(d reader.Damage) error { return d.Err }}
+	requireModel(t, d.open(t, "app.jsonl", reader.Options{MaxRecordBytes: 32 << 10}).View(t.Context(), skipsLarge), records, times, reader.TimeRange{Since: second(90)})
 	requireModel(t, d.open(t, "app.jsonl", reader.Options{MaxRecordBytes: 32 << 10}), records, times, reader.TimeRange{Since: second(90), Slack: 5})
 }
 
