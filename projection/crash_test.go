@@ -54,7 +54,7 @@ func TestCrashMatrix(t *testing.T) {
 					for n, finished := 1, false; !finished; n++ {
 						s := inMemory(t, 1, 2)
 						mem := s.fs.(*vfstest.Mem)
-						s.opts.SnapshotEvery = -1
+						s.opts.snapshotEvery = -1
 						if start == "later" {
 							s.run(1, 2)
 						}

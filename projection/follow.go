@@ -45,7 +45,7 @@ func (p *Projection[S]) run(life, work context.Context) {
 
 // follow updates the state whenever the log may have changed, and saves it at intervals. It returns nil when life ends.
 func (p *Projection[S]) follow(life, work context.Context) error {
-	every := cmp.Or(p.opts.SnapshotEvery, defaultSnapshotEvery)
+	every := cmp.Or(p.opts.snapshotEvery, defaultSnapshotEvery)
 	due := time.Now().Add(every)
 	pause := shortage.Pause{Logger: p.opts.Logger, Log: p.loc.String(), Underway: true}
 	var failingSince time.Time // when the current run of errors began, or zero
@@ -96,7 +96,7 @@ func (p *Projection[S]) follow(life, work context.Context) error {
 				p.warn("cannot save the snapshot, so the next start has more records to apply", "error", err)
 			}
 			wait := every
-			if p.opts.SnapshotEvery == 0 {
+			if p.opts.snapshotEvery == 0 {
 				wait = max(every, 10*time.Since(began))
 			}
 			due = time.Now().Add(wait)

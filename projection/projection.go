@@ -26,10 +26,6 @@ type Options struct {
 	// type of the state changes in a way that gives the applied records another result.
 	Version int
 
-	// SnapshotEvery is the time between two snapshots of a state that keeps changing. The default is ten seconds, or
-	// ten times the duration of the last save if that is longer. With a negative value, only Close saves.
-	SnapshotEvery time.Duration
-
 	// Group names the consumer group that keeps the records after the snapshot from retention, and shows them as its
 	// lag. Nothing else may use it in the same partition. The default is projection-NAME-HASH, from the name and the
 	// absolute path of a new snapshot. A snapshot keeps that group if it is moved or copied to another directory.
@@ -47,6 +43,9 @@ type Options struct {
 
 	// FS replaces the operating system's file system in jlq's own tests. Other programs leave it nil.
 	FS vfs.FS
+
+	// snapshotEvery lets tests replace the time between two snapshots. With a negative value, only Close saves.
+	snapshotEvery time.Duration
 }
 
 // Projection is a state of type S that follows a partition. It is safe for concurrent use, and must be closed.

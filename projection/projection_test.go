@@ -392,7 +392,7 @@ func TestHalfPublishedBatch(t *testing.T) {
 func TestTransfers(t *testing.T) {
 	testplan.Concurrent(t)
 	s := newService(t)
-	s.opts.SnapshotEvery = time.Millisecond
+	s.opts.snapshotEvery = time.Millisecond
 	w, err := partition.Open(s.log, &partition.Options{FS: s.fs, SegmentRecords: 50})
 	require.NoError(t, err)
 	defer w.Close()

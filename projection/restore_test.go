@@ -106,7 +106,7 @@ func TestTrimmedAfterSnapshot(t *testing.T) {
 func TestRebuildHoldsAllRecords(t *testing.T) {
 	s := newService(t, 1, 2, 3)
 	s.run(1, 2, 3)
-	s.opts = Options{Version: 1, SnapshotEvery: -1}
+	s.opts = Options{Version: 1, snapshotEvery: -1}
 	s.open()
 	require.Zero(t, s.trim(math.MaxUint64, false))
 }
@@ -181,7 +181,7 @@ func TestRestoreWhileRunning(t *testing.T) {
 	s.run(1, 2)
 	s.trim(1, false)
 	first, second := s.backup(), s.backup()
-	s.opts.SnapshotEvery = -1
+	s.opts.snapshotEvery = -1
 	p := s.open()
 	s.append(3, 4)
 	s.requireState(p, 1, 2, 3, 4)
