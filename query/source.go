@@ -121,7 +121,7 @@ func Open(path string, opts *Options) (*Source, error) {
 		if err != nil {
 			return nil, err
 		}
-		s := FromTopic(t)
+		s := fromTopic(t)
 		s.opts, s.owned = new(*opts), t
 		return s, nil
 	}
@@ -195,9 +195,9 @@ func FromLog(log *reader.Log) *Source {
 	return s
 }
 
-// FromTopic returns a source that borrows an open topic. Query.OnBad overrides the
-// topic's Skip option.
-func FromTopic(t *topic.Topic) *Source { return &Source{path: t.Path(), topic: t} }
+// fromTopic returns a source that borrows an open topic. Query.OnBad overrides the
+// Skip option of its partitions.
+func fromTopic(t *topic.Topic) *Source { return &Source{path: t.Path(), topic: t} }
 
 // files returns the operating system's file system, in which a relative s.path keeps the meaning that it had when s was
 // opened.

@@ -127,7 +127,7 @@ func TestTrimDuringAQueryLeavesNoSilentHole(t *testing.T) {
 		trim := sync.OnceFunc(func() { must(must(tp.Partition(0)).ApplyTrim(partition.TrimPolicy{Before: 80})) })
 		var lost uint64
 		q.Notify = func(e Event) { lost += e.Records }
-		stats, err := FromTopic(tp).Run(t.Context(), &q, func(rec *Record) error {
+		stats, err := fromTopic(tp).Run(t.Context(), &q, func(rec *Record) error {
 			trim()
 			if rec.ID.Offset == 99 {
 				return io.EOF
@@ -142,7 +142,7 @@ func TestTrimDuringAQueryLeavesNoSilentHole(t *testing.T) {
 			require.NotNil(t, trimmed(err), "%v", err)
 		}
 		fromEarliest := Range{From: Bound{Kind: AtOffset, N: partition.Earliest}}
-		require.EqualValues(t, 20, must(FromTopic(tp).Count(t.Context(), &Query{Range: fromEarliest})))
+		require.EqualValues(t, 20, must(fromTopic(tp).Count(t.Context(), &Query{Range: fromEarliest})))
 		require.NoError(t, tp.Close())
 	}
 }
