@@ -171,7 +171,7 @@ func (w *Writer) publish() {
 	k, err := w.active.Publish(pending)
 	w.live.SetPublished(k)
 	if k > 0 {
-		w.stats.indexEntries.Observe(uint64(k))
+		w.stats.indexEntries.observe(uint64(k))
 	}
 	switch {
 	case errors.Is(err, segment.ErrUncertain):

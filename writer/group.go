@@ -227,7 +227,7 @@ func (w *Writer) finishGroup(g *group, stored int, err error) {
 	w.noSpace.Store(vfs.NoSpace(err))
 	if stored > 0 {
 		w.accept(g.ends[:stored], g.buf, start)
-		w.stats.group.Observe(uint64(max(0, time.Since(g.since))))
+		w.stats.group.observe(uint64(max(0, time.Since(g.since))))
 	}
 	if g.borrowed {
 		w.spare = groupBuffers{ends: g.ends}
@@ -255,7 +255,7 @@ func (w *Writer) accept(ends []int64, lines []byte, start int64) {
 		w.dirty.since = time.Now()
 	}
 	w.stats.batch(len(ends), int(n))
-	w.stats.indexEntries.Observe(uint64(len(ends)))
+	w.stats.indexEntries.observe(uint64(len(ends)))
 	w.syncIfDue()
 }
 

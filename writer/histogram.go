@@ -33,8 +33,8 @@ func (b Buckets) MarshalJSON() ([]byte, error) {
 	return json.Marshal(b[:n])
 }
 
-// Observe counts one value.
-func (h *Histogram) Observe(v uint64) {
+// observe counts one value.
+func (h *Histogram) observe(v uint64) {
 	h.Count++
 	h.Sum += v
 	h.Max = max(h.Max, v)

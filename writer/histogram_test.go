@@ -12,7 +12,7 @@ import (
 
 func histogramOf(values ...uint64) (h Histogram) {
 	for _, v := range values {
-		h.Observe(v)
+		h.observe(v)
 	}
 	return h
 }
@@ -50,7 +50,7 @@ func TestHistogramAgainstSorting(t *testing.T) {
 		var part Histogram
 		for range 1 + r.IntN(200) {
 			v := r.Uint64() >> r.IntN(64)
-			part.Observe(v / 2) // below 2^63: the last bucket is open
+			part.observe(v / 2) // below 2^63: the last bucket is open
 			values = append(values, v/2)
 		}
 		all.Add(part)

@@ -73,15 +73,23 @@ func (t Turn) Roll() error {
 	return t.w.rollExclusive()
 }
 
-// Sync is like [Writer.Sync].
-func (t Turn) Sync() error { return t.w.syncNow() }
+// sync is like [Writer.Sync].
+func (t Turn) sync() error { return t.w.syncNow() }
 
 // SyncRecords blocks until every accepted record is durable. It does not update
 // partition.json, so it needs no free disk space for that file.
 func (t Turn) SyncRecords() error { return t.w.syncRecords() }
 
-// CheckNames is like [Writer.CheckNames].
-func (t Turn) CheckNames() error { return t.w.CheckNames() }
+// CheckNames returns an error if the paths of the active segment no longer refer to the open files, for example because
+// the directory was replaced. Call it before changing other files in that directory.
+func (t Turn) CheckNames() error {
+	t.w.mu.Lock()
+	defer t.w.mu.Unlock()
+	if t.w.err != nil {
+		return t.w.err
+	}
+	return t.w.active.CheckNames()
+}
 
 // Alone calls do while no other process can append, and returns its error. On a log that several processes append to,
 // it also blocks appends from this process.
@@ -184,7 +192,7 @@ func (w *Writer) presync() error {
 }
 
 // syncAll makes every record that was accepted before the call durable.
-func (w *Writer) syncAll() error { return w.Alone(Turn.Sync) }
+func (w *Writer) syncAll() error { return w.Alone(Turn.sync) }
 
 // syncAtClose makes this writer's records durable before its files are closed. The caller has
 // exclusive access.

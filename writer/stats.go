@@ -58,8 +58,8 @@ type counts struct {
 
 // batch counts one batch.
 func (c *counts) batch(records, bytes int) {
-	c.batchRecords.Observe(uint64(records))
-	c.batchBytes.Observe(uint64(bytes))
+	c.batchRecords.observe(uint64(records))
+	c.batchBytes.observe(uint64(bytes))
 }
 
 // segment returns the statistics of the active segment, which starts at base.

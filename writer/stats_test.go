@@ -213,8 +213,8 @@ func BenchmarkStatsShareOfGroups(b *testing.B) {
 	for range rounds {
 		since := time.Now()
 		c.batch(64, 64*len(record))
-		c.indexEntries.Observe(64)
-		c.group.Observe(uint64(time.Since(since)))
+		c.indexEntries.observe(64)
+		c.group.observe(uint64(time.Since(since)))
 	}
 	counting := float64(time.Since(start)) / rounds / s.BatchRecords.Mean()
 	b.ReportMetric(100*counting/appends, "%-counting")

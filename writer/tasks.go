@@ -291,6 +291,6 @@ func (w *Writer) fsync() error {
 	took := time.Since(start)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.stats.fsync.Observe(uint64(took))
+	w.stats.fsync.observe(uint64(took))
 	return err
 }

@@ -175,18 +175,6 @@ func (w *Writer) Err() error {
 	return w.err
 }
 
-// CheckNames returns an error if the paths of the active segment no longer refer
-// to the open files, for example because the directory was replaced. Call it
-// before changing other files in that directory.
-func (w *Writer) CheckNames() error {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.err != nil {
-		return w.err
-	}
-	return w.active.CheckNames()
-}
-
 // Sync blocks until every record acknowledged before the call is durable.
 func (w *Writer) Sync() error { return w.syncAll() }
 
