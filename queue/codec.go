@@ -48,15 +48,15 @@ func (jsonCodec[T]) Decode(record []byte) (v T, err error) {
 // members of the object.
 func Text() Codec[string] { return textCodec{} }
 
-// ErrNotUTF8 is returned by the [Text] codec for a string that is not valid
+// errNotUTF8 is returned by the [Text] codec for a string that is not valid
 // UTF-8.
-var ErrNotUTF8 = errors.New("not UTF-8: use the Bytes codec")
+var errNotUTF8 = errors.New("not UTF-8: use the Bytes codec")
 
 type textCodec struct{}
 
 func (textCodec) AppendRecord(dst []byte, v string) ([]byte, error) {
 	if !utf8.ValidString(v) {
-		return dst, ErrNotUTF8
+		return dst, errNotUTF8
 	}
 	quoted, err := codec.Marshal(v)
 	if err != nil {

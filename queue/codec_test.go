@@ -80,7 +80,7 @@ func TestCodecsRefuse(t *testing.T) {
 		require.Error(t, err, record)
 	}
 	_, err := Text().AppendRecord(nil, "\xff")
-	require.ErrorIs(t, err, ErrNotUTF8)
+	require.ErrorIs(t, err, errNotUTF8)
 	_, err = JSON[float64]().AppendRecord(nil, math.NaN())
 	require.Error(t, err)
 	_, err = JSON[any]().AppendRecord(nil, func() {})

@@ -384,7 +384,7 @@ func TestFeatureErrorDirectory(t *testing.T) {
 	}
 	require.Equal(t, []int{0, 2}, takeAll(t, q, 2))
 	requireEmpty(t, q)
-	dead, err := partition.OpenReader(filepath.Join(path, "dead", DefaultGroup, "0"), nil)
+	dead, err := partition.OpenReader(filepath.Join(path, "dead", defaultGroup, "0"), nil)
 	require.NoError(t, err)
 	defer dead.Close()
 	first, err := dead.Get(0)

@@ -30,7 +30,7 @@ func (q *Queue[T]) Handle(ctx context.Context, fn func(context.Context, *Item[T]
 	d := &q.opts.Delivery
 	logger := notice.OrDefault(d.Logger)
 	if n := q.InFlight(); n > 0 && !d.Parallel {
-		logger.Warn("Handle waits until the items that were dequeued before are acked, nacked or released", "path", q.Path(), "items", n)
+		logger.Warn("Handle waits until the items that were dequeued before are acked, nacked or released", "path", q.p.Path(), "items", n)
 	}
 	if d.Workers > 1 && !d.Parallel {
 		q.warnOfWorkers.Do(func() {
@@ -38,7 +38,7 @@ func (q *Queue[T]) Handle(ctx context.Context, fn func(context.Context, *Item[T]
 			if d.Ordered {
 				advice = "remove Workers, because the queue is ordered"
 			}
-			logger.Warn("the values of a queue are handled one at a time, whatever Delivery.Workers is; "+advice, "path", q.Path(), "workers", d.Workers)
+			logger.Warn("the values of a queue are handled one at a time, whatever Delivery.Workers is; "+advice, "path", q.p.Path(), "workers", d.Workers)
 		})
 	}
 	err := q.member.Load().Handle(ctx, func(ctx context.Context, msg *group.Message) error {

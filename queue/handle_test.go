@@ -56,7 +56,7 @@ func TestHandleOutcomes(t *testing.T) {
 	require.Equal(t, []string{"good", "fails", "dead", "acked", "last"}, got)
 	require.Zero(t, q.InFlight())
 	var dead []uint64
-	for letter, err := range q.Group().DeadLetters(t.Context()) {
+	for letter, err := range q.group.DeadLetters(t.Context()) {
 		require.NoError(t, err)
 		dead = append(dead, letter.Offset)
 	}
@@ -173,7 +173,7 @@ func TestJobUsesTheQueueDuringClose(t *testing.T) {
 			time.Sleep(3 * time.Second)
 			put(t, q, "ship")
 			require.NoError(t, q.Sync())
-			lags, err := q.Group().Lag(t.Context())
+			lags, err := q.group.Lag(t.Context())
 			require.NoError(t, err)
 			require.EqualValues(t, 3, lags[0].Lag, "Sync has committed the first ack")
 			n, err := q.Len()

@@ -11,12 +11,12 @@ import (
 	"example.com/jlq/partition"
 )
 
-// DefaultGroup is the default value of Options.Group.
-const DefaultGroup = "queue"
+// defaultGroup is the default value of Options.Group.
+const defaultGroup = "queue"
 
-// DefaultSegmentBytes is the segment size used with Options.DropConsumed if
+// defaultSegmentBytes is the segment size used with Options.DropConsumed if
 // neither Options.Log nor the log's [partition.Config] sets a segment limit.
-const DefaultSegmentBytes = 16 << 20
+const defaultSegmentBytes = 16 << 20
 
 // Options configures a queue. A nil *Options selects the defaults, which are the
 // safest settings. [Open] copies the options.
@@ -25,7 +25,7 @@ type Options[T any] struct {
 	Codec Codec[T]
 
 	// Group is the consumer group that stores the queue's offset. The default is
-	// [DefaultGroup]. Queues with different groups on the same log each receive
+	// "queue". Queues with different groups on the same log each receive
 	// every value.
 	Group string
 
@@ -55,7 +55,7 @@ func (o *Options[T]) withDefaults() (out Options[T], err error) {
 	if out.Codec == nil {
 		out.Codec = JSON[T]()
 	}
-	out.Group = cmp.Or(out.Group, DefaultGroup)
+	out.Group = cmp.Or(out.Group, defaultGroup)
 	if out.ConsumeOnly && out.DropConsumed {
 		return out, fmt.Errorf("%w: DropConsumed cannot be combined with ConsumeOnly; set it in the process that enqueues", fs.ErrInvalid)
 	}
@@ -85,7 +85,7 @@ func dropConsumed(path string, log *partition.Options) error {
 		return err
 	}
 	if log.SegmentBytes == 0 && log.SegmentRecords == 0 && log.SegmentAge == 0 && !stored.Has(partition.SegmentLimits) {
-		log.SegmentBytes = DefaultSegmentBytes
+		log.SegmentBytes = defaultSegmentBytes
 	}
 	log.Retention.MaxSegments = cmp.Or(log.Retention.MaxSegments, stored.MaxSegments, 1)
 	return nil

@@ -118,16 +118,9 @@ func registerExisting[T any](path string, o *Options[T]) error {
 	return err
 }
 
-// Path returns the directory or file of the queue.
-func (q *Queue[T]) Path() string { return q.p.Path() }
-
 // Log returns the underlying partition, for reading records and statistics. The
 // caller must not close it.
 func (q *Queue[T]) Log() *partition.Partition { return q.p }
-
-// Group returns the queue's consumer group, for reading lag, resetting the
-// offset and managing dead letters.
-func (q *Queue[T]) Group() *group.Group { return q.group }
 
 // Sync makes all earlier enqueues, acks and nacks durable against power loss.
 // It also works while Close waits for items in flight.

@@ -127,9 +127,9 @@ func TestBatch(t *testing.T) {
 func TestRefusedValuesChangeNothing(t *testing.T) {
 	q := open(t, newPath(t), &Options[string]{Codec: Text(), Log: partition.Options{Sync: partition.SyncOS, MaxRecordBytes: 100}})
 	_, err := q.Enqueue("\xff")
-	require.ErrorIs(t, err, ErrNotUTF8)
+	require.ErrorIs(t, err, errNotUTF8)
 	_, err = q.EnqueueBatch([]string{"a", "\xff"})
-	require.ErrorIs(t, err, ErrNotUTF8)
+	require.ErrorIs(t, err, errNotUTF8)
 	require.ErrorContains(t, err, "value 1 of 2")
 	_, err = q.Enqueue(string(make([]byte, 200)))
 	require.ErrorIs(t, err, partition.ErrTooLarge)
@@ -237,7 +237,7 @@ func TestDeadValuesGoToTheDeadLetters(t *testing.T) {
 // deadRecords are the records of the dead letters, as they were stored.
 func deadRecords[T any](t testing.TB, q *Queue[T]) (records []string) {
 	t.Helper()
-	dead, err := partition.OpenReader(q.Group().DeadPath(0), nil)
+	dead, err := partition.OpenReader(q.group.DeadPath(0), nil)
 	require.NoError(t, err)
 	defer dead.Close()
 	for record, err := range dead.Records(0) {
@@ -336,7 +336,7 @@ func TestSyncCommits(t *testing.T) {
 	require.NoError(t, err)
 	file, _, err := offsets.Read(place)
 	require.NoError(t, err)
-	require.Equal(t, uint64(1), file.Groups[DefaultGroup]["0"].Next)
+	require.Equal(t, uint64(1), file.Groups[defaultGroup]["0"].Next)
 }
 
 func TestConsumeOnly(t *testing.T) {
@@ -447,9 +447,9 @@ func TestPeekedValueIsGivenUpWithTheClaim(t *testing.T) {
 	place, err := offsets.Locate(store.Resolve(nil, path))
 	require.NoError(t, err)
 	_, err = offsets.Update(place, 0, func(f *offsets.File) error {
-		e, _ := f.Lookup(DefaultGroup, "0")
+		e, _ := f.Lookup(defaultGroup, "0")
 		e.Gen++
-		f.Set(DefaultGroup, "0", e)
+		f.Set(defaultGroup, "0", e)
 		return nil
 	})
 	require.NoError(t, err)
@@ -478,10 +478,10 @@ func TestSkippedDeadLetterIsNotDequeued(t *testing.T) {
 	put(t, q, "a", "b")
 	take(t, q).Dead(errors.New("no"))
 	take(t, q).Dead(errors.New("no"))
-	_, err := q.Group().Redrive(t.Context(), nil)
+	_, err := q.group.Redrive(t.Context(), nil)
 	require.NoError(t, err)
 	take(t, q).Release()
-	n, err := q.Group().DropDead(t.Context(), nil)
+	n, err := q.group.DropDead(t.Context(), nil)
 	require.NoError(t, err)
 	require.Equal(t, 2, n)
 	_, err = q.TryDequeue()
