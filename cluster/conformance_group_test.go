@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/group"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
@@ -76,7 +77,7 @@ func testGroupResume(t *testing.T, host newHost) {
 	require.Equal(t, [3]uint64{30, 100, 70}, [3]uint64{l.Committed, l.Next, l.Lag})
 	require.True(t, l.Oldest.Equal(at(30)))
 	require.NotNil(t, l.Member)
-	require.Equal(t, m.Info().ID, l.Member.ID)
+	require.Equal(t, private.Of(m).ID(), l.Member.ID)
 
 	// An ack above an unfinished record survives the restart.
 	for msg, err := range m.Messages(deadline(t)) {
@@ -198,7 +199,7 @@ func testGroupHeld(t *testing.T, host newHost) {
 	require.ErrorIs(t, err, partition.ErrLocked)
 	require.Equal(t, "first", as[*group.HeldError](t, err).Holder.Name)
 	_, err = g.Reset(deadline(t), group.ToEnd())
-	require.Equal(t, m.Info().ID, as[*group.HeldError](t, err).Holder.ID)
+	require.Equal(t, private.Of(m).ID(), as[*group.HeldError](t, err).Holder.ID)
 	as[*group.HeldError](t, g.Unregister(deadline(t)))
 
 	require.NoError(t, m.Close())
@@ -229,24 +230,10 @@ func testGroupReset(t *testing.T, host newHost) {
 		from = c.want
 	}
 	_, err := g.Reset(deadline(t), group.ToOffset(101))
-	as[*group.RangeError](t, err)
+	as[*partition.RangeError](t, err)
 	_, err = g.Commit(deadline(t), group.ToOffset(50))
 	require.NoError(t, err)
 	require.Equal(t, []int{50}, take(t, join(t, openGroup(t, host(), nil)), 1))
-}
-
-func testGroupSeek(t *testing.T, host newHost) {
-	fill(t, open(t, host(), nil), 0, 100)
-	g := openGroup(t, host(), nil)
-	m := join(t, g)
-	require.Equal(t, span(0, 10), take(t, m, 10))
-	require.NoError(t, m.Seek(0, 3))
-	require.Equal(t, span(3, 6), take(t, m, 3))
-	as[*group.RangeError](t, m.Seek(0, 101))
-	require.NoError(t, m.Seek(0, 90))
-	require.Equal(t, span(90, 95), take(t, m, 5))
-	require.NoError(t, m.Close())
-	require.EqualValues(t, 95, lag(t, g).Committed)
 }
 
 func testGroupRetry(t *testing.T, host newHost) {
@@ -321,7 +308,7 @@ func testGroupDead(t *testing.T, host newHost) {
 		want.LogID = letters[0].LogID
 		require.Equal(t, want, letters[i].Letter)
 	}
-	require.Len(t, contents(t, openReader(t, admin.DeadPath(0), nil)), 2)
+	require.Len(t, contents(t, openReader(t, private.Of(admin).DeadPath(0), nil)), 2)
 
 	n, err := admin.Redrive(deadline(t), func(l group.DeadLetter) bool { return l.Offset == 6 })
 	require.NoError(t, err)

@@ -61,7 +61,6 @@ var conformance = map[string]func(*testing.T, newHost){
 	"group-leave":   testGroupLeave,
 	"group-held":    testGroupHeld,
 	"group-reset":   testGroupReset,
-	"group-seek":    testGroupSeek,
 	"group-retry":   testGroupRetry,
 	"group-ordered": testGroupOrdered,
 	"group-end":     testGroupEnd,

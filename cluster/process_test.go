@@ -15,6 +15,7 @@ import (
 
 	"example.com/jlq/cluster"
 	"example.com/jlq/group"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/dev/natstest"
 	"example.com/jlq/internal/dev/testplan"
 )
@@ -237,7 +238,7 @@ func TestPausedConsumerIsFenced(t *testing.T) {
 	l := lag(t, g)
 	require.EqualValues(t, 15, l.Committed)
 	require.NotNil(t, l.Member)
-	require.Equal(t, m.Info().ID, l.Member.ID)
+	require.Equal(t, private.Of(m).ID(), l.Member.ID)
 
 	// The old owner is still a member, so it takes over in turn.
 	require.NoError(t, m.Close())

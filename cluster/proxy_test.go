@@ -16,6 +16,7 @@ import (
 
 	"example.com/jlq/cluster"
 	"example.com/jlq/group"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/dev/natstest"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/partition"
@@ -186,7 +187,7 @@ func TestLostRepliesToGroup(t *testing.T) {
 	l := lag(t, g)
 	require.EqualValues(t, 10, l.Committed)
 	require.Nil(t, l.Member)
-	require.Len(t, contents(t, openReader(t, g.DeadPath(0), nil)), 1)
+	require.Len(t, contents(t, openReader(t, private.Of(g).DeadPath(0), nil)), 1)
 }
 
 // A member must not deliver the records of a read that outlasted its lease.

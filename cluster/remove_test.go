@@ -21,6 +21,7 @@ import (
 
 	"example.com/jlq/cluster"
 	"example.com/jlq/group"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/dev/natstest"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/offsets"
@@ -226,7 +227,7 @@ func testDeleteLog(t *testing.T, path string) {
 		requireRefused(t, path, what, "was not consumed by group billing")
 		g := consumeAll(t, path)
 		requireRefused(t, path, what, "group billing has 1 dead letter")
-		_, err = topic.Delete(g.DeadPath(0), topic.Deletion{Log: true, Force: true}, brief)
+		_, err = topic.Delete(private.Of(g).DeadPath(0), topic.Deletion{Log: true, Force: true}, brief)
 		require.ErrorContains(t, err, "holds the dead letters of another log")
 		if partitions > 0 {
 			_, err = topic.Delete(topic.PartitionPath(path, 0), topic.Deletion{Log: true, Force: true}, brief)

@@ -37,7 +37,7 @@ func (g *Group) Reset(ctx context.Context, to To, partitions ...int) (moved []Mo
 
 // Commit counts every record before an offset as consumed, for callers that read without a
 // [Member]. Unlike [Group.Reset], it never moves the group back, keeps later acks, and always
-// registers a new group, at Options.Start. It fails with a [*TruncatedError] if a partition no
+// registers a new group, at Options.Start. It fails with [ErrLogTruncated] if a partition no
 // longer has the records that the group consumed, because it was truncated, rewritten or created
 // again.
 func (g *Group) Commit(ctx context.Context, to To, partitions ...int) (moved []Moved, err error) {

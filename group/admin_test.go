@@ -16,6 +16,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/position"
+	"example.com/jlq/partition"
 )
 
 // place is the group's committed offset in partition 0.
@@ -51,7 +52,7 @@ func TestReset(t *testing.T) {
 		require.Equal(t, check, after.Check)
 	}
 	_, err := g.Reset(t.Context(), ToOffset(11))
-	var beyond *RangeError
+	var beyond *partition.RangeError
 	require.ErrorAs(t, err, &beyond)
 	require.Equal(t, uint64(10), place(t, g), "an error changes nothing")
 	_, err = g.Reset(t.Context(), ToStart(), 1)
@@ -77,7 +78,7 @@ func TestGroupCommit(t *testing.T) {
 		require.Equal(t, c.want, place(t, g))
 	}
 	_, err := g.Commit(t.Context(), ToOffset(11))
-	var beyond *RangeError
+	var beyond *partition.RangeError
 	require.ErrorAs(t, err, &beyond)
 	m := join(t, g)
 	_, err = g.Commit(t.Context(), ToEnd())
@@ -103,7 +104,7 @@ func TestResetNeedsTheClaim(t *testing.T) {
 	var held *HeldError
 	_, err = g.Reset(t.Context(), ToEnd())
 	require.ErrorAs(t, err, &held)
-	require.Equal(t, m.Info().ID, held.Holder.ID)
+	require.Equal(t, m.identity().ID, held.Holder.ID)
 	require.ErrorContains(t, err, "group g: partition 0 is held by worker, process "+strconv.Itoa(os.Getpid()))
 	require.ErrorAs(t, g.Unregister(t.Context()), &held)
 	require.Zero(t, place(t, g))

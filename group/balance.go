@@ -35,8 +35,6 @@ func (m *Member) run() {
 		select {
 		case <-m.ctx.Done():
 			return
-		case <-m.commitRequest:
-			m.reportOnce(taskCommit, m.commit(*m.list.Load()))
 		case <-due:
 			m.reportOnce(taskCommit, m.commit(*m.list.Load()))
 		case <-m.claimRequest:
@@ -153,7 +151,7 @@ func (m *Member) balance(ctx context.Context) error {
 			m.report(err)
 		}
 	}
-	s := shareOf(m.Info().ID, numbers, m.roster.staying(members))
+	s := shareOf(m.identity().ID, numbers, m.roster.staying(members))
 	surplus := s.surplus(m.inKeepingOrder())
 	for _, held := range *m.list.Load() {
 		switch n := held.claim.number; {
@@ -196,7 +194,7 @@ func (m *Member) liveMembers() ([]MemberInfo, error) {
 	if err != nil {
 		return nil, err
 	}
-	if slices.ContainsFunc(members, func(i MemberInfo) bool { return i.ID == m.Info().ID }) {
+	if slices.ContainsFunc(members, func(i MemberInfo) bool { return i.ID == m.identity().ID }) {
 		return members, nil
 	}
 	if _, err := m.g.readRegistered(); err != nil {
@@ -207,10 +205,10 @@ func (m *Member) liveMembers() ([]MemberInfo, error) {
 		return nil, err
 	}
 	if old == nil {
-		return append(members, m.Info()), nil
+		return append(members, m.identity()), nil
 	}
 	// The mark of a leaving member has the old ID. The next rebalance creates it again.
-	return append(members, m.Info()), errors.Join(old.Close(), m.announceLeaving(false), m.handOver(m.orphans()))
+	return append(members, m.identity()), errors.Join(old.Close(), m.announceLeaving(false), m.handOver(m.orphans()))
 }
 
 // orphans returns the held partitions whose locks no longer exclude other members, for example
@@ -352,7 +350,7 @@ func (m *Member) claimable(numbers []int, count int) int {
 	room := max(0, most-held)
 	if !m.limitReported {
 		m.limitReported = true
-		m.report(&PartitionError{Partition: numbers[room], Err: &CrowdedError{
+		m.report(&PartitionError{Partition: numbers[room], Err: &crowdedError{
 			Group: m.g.name, Held: held + room, Left: count - room, Files: m.g.fileLimit}})
 	}
 	return room
@@ -372,7 +370,7 @@ func (m *Member) lockSome(ctx context.Context, numbers []int, count int) (locked
 		}
 		c := m.g.newClaim(n)
 		c.floating, c.lastGen = m.floating, m.lastGen[n]
-		switch err := c.acquire(m.Info().ID); {
+		switch err := c.acquire(m.identity().ID); {
 		case errors.Is(err, fs.ErrExist):
 			m.mu.Lock()
 			// Another member holds the partition, so this member's earlier failure to claim it no longer matters.

@@ -85,7 +85,7 @@ func TestStoppedMemberKeepsItsClaims(t *testing.T) {
 		_, err := g.Reset(t.Context(), ToEnd())
 		var held *HeldError
 		require.ErrorAs(t, err, &held)
-		require.Equal(t, stopped.Info().ID, held.Holder.ID)
+		require.Equal(t, stopped.identity().ID, held.Holder.ID)
 		require.NoError(t, stopped.Close())
 		require.Equal(t, []int{4}, settle(t, 4, other))
 		require.NoError(t, other.Close())
@@ -169,7 +169,7 @@ func TestSecondOnALonePartition(t *testing.T) {
 		var held *HeldError
 		require.ErrorAs(t, err, &held)
 		require.ErrorIs(t, err, partition.ErrLocked)
-		require.Equal(t, a.Info().ID, held.Holder.ID)
+		require.Equal(t, a.identity().ID, held.Holder.ID)
 		b := join(t, g)
 		require.Equal(t, []int{1, 0}, settle(t, 1, a, b))
 		require.NoError(t, a.Close())
@@ -294,9 +294,9 @@ func TestMemberLeavesFilesFree(t *testing.T) {
 		a := join(t, g)
 		require.Len(t, a.Partitions(), 4)
 		err := a.nextReport()
-		var fileLimitHint *CrowdedError
+		var fileLimitHint *crowdedError
 		require.ErrorAs(t, err, &fileLimitHint)
-		require.Equal(t, &CrowdedError{Group: "g", Held: 4, Left: 6, Files: 8}, fileLimitHint)
+		require.Equal(t, &crowdedError{Group: "g", Held: 4, Left: 6, Files: 8}, fileLimitHint)
 		var one *PartitionError
 		require.ErrorAs(t, err, &one, "the loop goes on")
 		require.ErrorIs(t, err, syscall.EMFILE)

@@ -55,7 +55,7 @@ func BenchmarkConsume(b *testing.B) {
 		m, err := g.Join(b.Context())
 		require.NoError(b, err)
 		for b.Loop() {
-			require.NoError(b, m.Seek(0, 0))
+			m.streamOf(0).moveTo(0)
 			for msg, err := range m.MessagesToEnd(b.Context()) {
 				if err != nil {
 					b.Fatal(err)

@@ -186,14 +186,14 @@ func (c *claim) validate(ctx context.Context, e offsets.Entry) (*LostError, erro
 		return nil, err
 	}
 	lost, err := c.adopt(e, now)
-	if t, ok := errors.AsType[*TruncatedError](err); ok && !t.replaced && c.file == nil && c.g.src.loc.Can(store.Segments) {
+	if t, ok := errors.AsType[*truncatedError](err); ok && !t.replaced && c.file == nil && c.g.src.loc.Can(store.Segments) {
 		t.advice = c.adviseOffset(ctx, e.Position(), now)
 	}
 	return lost, err
 }
 
 // adopt makes the claim resume at the committed offset in e, with its later acks and nacks. now is
-// the state of the log. It fails with a [*TruncatedError] if the log was replaced or rewritten
+// the state of the log. It fails with a [*truncatedError] if the log was replaced or rewritten
 // since the commit, and returns a LostError if unconsumed records were trimmed.
 func (c *claim) adopt(e offsets.Entry, now position.State) (*LostError, error) {
 	result, err := c.compare(e.Position(), now)
@@ -205,7 +205,7 @@ func (c *claim) adopt(e offsets.Entry, now position.State) (*LostError, error) {
 	if err := c.restore(e, now); err != nil || result.Verdict != position.Trimmed {
 		return nil, err
 	}
-	return &LostError{Group: c.g.name, Path: c.path, Partition: c.number, From: e.Next, To: c.next}, nil
+	return &LostError{group: c.g.name, path: c.path, Partition: c.number, From: e.Next, To: c.next}, nil
 }
 
 // restore adopts the acks and nacks that e has above the committed offset, if the log still holds

@@ -80,7 +80,7 @@ func TestStartPosition(t *testing.T) {
 	mem := vfstest.NewMem()
 	fill(t, mem, "log", 3)
 	_, err := open(t, mem, "log", Options{Start: ToOffset(4)}).Join(t.Context())
-	var beyond *RangeError
+	var beyond *partition.RangeError
 	require.ErrorAs(t, err, &beyond)
 	names, err := List("log", &Options{FS: mem})
 	require.NoError(t, err)
@@ -201,9 +201,9 @@ func TestTruncatedLogIsSaid(t *testing.T) {
 	gen := entry(t, g).Gen
 	change(t, g, func(e *offsets.Entry) { e.Next, e.Check = 5, record(5) })
 	_, _, err = taken(t, g)
-	var truncated *TruncatedError
+	var truncated *truncatedError
 	require.ErrorAs(t, err, &truncated)
-	require.Equal(t, &TruncatedError{Group: "g", Path: "log", Committed: 5, Next: 10, advice: truncated.advice}, truncated)
+	require.Equal(t, &truncatedError{Group: "g", Path: "log", Committed: 5, Next: 10, advice: truncated.advice}, truncated)
 	require.ErrorContains(t, err, "record 4 differs from the one that the group consumed")
 	require.Equal(t, gen, entry(t, g).Gen)
 	lags, err := g.Lag(t.Context())
@@ -247,7 +247,7 @@ func TestTrimmedBehindAGroup(t *testing.T) {
 	change(t, g, func(e *offsets.Entry) { e.Next, e.Check, e.Attempts = 5, "", 2 })
 	c, lost, err = taken(t, g)
 	require.NoError(t, err)
-	require.Equal(t, &LostError{Group: "g", Path: "log", From: 5, To: 8}, lost)
+	require.Equal(t, &LostError{group: "g", path: "log", From: 5, To: 8}, lost)
 	require.EqualError(t, lost, "log: lost 3 records starting at offset 5: trimmed before group g consumed them; continuing at offset 8")
 	require.Equal(t, uint64(8), c.next)
 	require.Zero(t, c.attempts, "those were of a record that is gone")
@@ -336,6 +336,6 @@ func TestReleaseLeavesTheSuccessors(t *testing.T) {
 	require.NoError(t, m.Close())
 	lags, err := g.Lag(t.Context())
 	require.NoError(t, err)
-	require.Equal(t, successor.Info().ID, lags[0].Member.ID)
+	require.Equal(t, successor.identity().ID, lags[0].Member.ID)
 	require.NoError(t, successor.Close())
 }

@@ -5,13 +5,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"example.com/jlq/internal/storage/offsets"
 )
-
-// Commit requests a background commit of the finished records. It does not wait.
-func (m *Member) Commit() { notify(m.commitRequest) }
 
 // CommitSync commits the finished records, including dead letters that were delivered again (redriven), and returns once
 // the commit is durable. Concurrent calls share one commit, and its error.
@@ -170,9 +166,6 @@ func (s *stream) progress() (next uint64, p offsets.Progress, suspects offsets.S
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.finishAcked()
-	if s.window.open > 0 {
-		s.stuckSince(s.window.frontier(), time.Now())
-	}
 	acked := s.finished()
 	next = acked.skip(s.window.frontier())
 	acked = acked[acked.at(next):]

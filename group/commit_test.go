@@ -22,7 +22,6 @@ import (
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/offsets"
-	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/partition"
 )
 
@@ -180,33 +179,6 @@ func registerOthers(t *testing.T, g *Group, n int) {
 		}
 		return nil
 	}))
-}
-
-// Going back delivers again, and what was committed stays until that is passed.
-func TestSeekBackCommitsNothing(t *testing.T) {
-	mem := vfstest.NewMem()
-	fill(t, mem, "log", 5)
-	g := open(t, mem, "log", Options{CommitEvery: -1})
-	m := join(t, g)
-	consume := func(n int) {
-		for msg, err := range m.Messages(t.Context()) {
-			require.NoError(t, err)
-			msg.Ack()
-			n--
-			if n == 0 {
-				break
-			}
-		}
-		require.NoError(t, m.CommitSync())
-	}
-	consume(3)
-	require.NoError(t, m.Seek(0, 0))
-	consume(1)
-	require.Equal(t, uint64(3), place(t, g))
-	require.Equal(t, position.Check([]byte(`{"n":2}`)), entry(t, g).Check)
-	consume(4)
-	require.Equal(t, uint64(5), place(t, g))
-	require.NoError(t, m.Close())
 }
 
 // TestCloseSettles: a file that is cut while nobody consumes costs no commit.
@@ -498,12 +470,7 @@ func TestProgressAfterMovingTheGroup(t *testing.T) {
 		require.Equal(t, everything, runOnce(t, g, 0))
 
 		require.NoError(t, g.Unregister(t.Context()))
-		require.Equal(t, everything, runOnce(t, g, 0))
-
-		m := join(t, g)
-		require.NoError(t, m.Seek(0, 0))
-		require.Equal(t, everything, answerDue(t, m, 0, 2))
-		require.NoError(t, m.Close())
+		require.Equal(t, everything, runOnce(t, g, 0, 2))
 
 		_, err = g.Commit(t.Context(), ToOffset(1))
 		require.NoError(t, err)

@@ -303,23 +303,6 @@ func TestCrashSearchWithManualCommits(t *testing.T) {
 	})
 }
 
-func TestCrashSearchAfterSeek(t *testing.T) {
-	bubble(t, 20, Options{}, func(t *testing.T, mem *vfstest.Mem, _ *Group) {
-		dead := crashLoop(t, mem, Options{}, func(m *Member) bool {
-			require.NoError(t, m.Seek(0, 3))
-			for msg, err := range m.MessagesToEnd(t.Context()) {
-				require.NoError(t, err)
-				if msg.Offset == 10 {
-					return true
-				}
-				msg.Ack()
-			}
-			return false
-		})
-		require.Equal(t, []uint64{10}, dead)
-	})
-}
-
 func TestCrashAfterPeekBlamesNoOtherRecord(t *testing.T) {
 	bubble(t, 10, Options{}, func(t *testing.T, mem *vfstest.Mem, _ *Group) {
 		require.Empty(t, crashLoop(t, mem, Options{}, func(m *Member) bool {

@@ -127,9 +127,9 @@ func (s *stream) reuse(m *Message) {
 	}
 }
 
-// blocked reports whether delivery waits for an event, such as an ack or Resume.
+// blocked reports whether delivery waits for an event, such as an ack.
 func (s *stream) blocked() bool {
-	return s.stopped || s.paused || s.draining.active() || s.serial && s.unacked > 0 || s.claim.expired() || s.m.stuckError.Load() != nil
+	return s.stopped || s.draining.active() || s.serial && s.unacked > 0 || s.claim.expired() || s.m.stuckError.Load() != nil
 }
 
 // nextRedelivery returns a retry that is due, or else a step that delivers a dead letter whose redelivery was
@@ -394,7 +394,7 @@ func (s *stream) readFailed(err error) (work deferred, _ error) {
 // ordered. It returns the error for the delivery loop.
 func (s *stream) meetGap(from, to uint64) error {
 	c := s.claim
-	lost := &LostError{Group: s.m.g.name, Path: c.path, Partition: c.number, From: from, To: to}
+	lost := &LostError{group: s.m.g.name, path: c.path, Partition: c.number, From: from, To: to}
 	neverOwed := from == c.backlog.From && to <= c.backlog.To
 	if c.ordered.Load() && !neverOwed {
 		s.cursor.seek(from)

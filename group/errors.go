@@ -11,10 +11,9 @@ import (
 	"example.com/jlq/partition"
 )
 
-// RangeError reports an offset outside the log. See [partition.RangeError].
-type RangeError = partition.RangeError
-
-// ErrLogTruncated is matched by every [*TruncatedError].
+// ErrLogTruncated reports that a partition no longer contains the records that the group consumed, because it was
+// truncated or rewritten. Other partitions are not affected. To resume, set a new offset with [Group.Reset] or
+// jlq group reset.
 var ErrLogTruncated = errors.New("the log was truncated or rewritten")
 
 // ErrFenced reports that another member or a reset took over the partition. The
@@ -24,14 +23,10 @@ var ErrFenced = offsets.ErrFenced
 // ErrNotRegistered reports that the group is not in the offsets file.
 var ErrNotRegistered = errors.New("no such group")
 
-// TruncatedError reports that a partition no longer contains the records that
-// the group consumed, because it was truncated or rewritten. Other partitions
-// are not affected. To resume, set a new offset with [Group.Reset] or jlq group
-// reset.
-type TruncatedError struct {
+// truncatedError has the details of [ErrLogTruncated].
+type truncatedError struct {
 	Group     string
 	Path      string // path of the partition
-	Partition int
 	Committed uint64 // the group's committed offset, or the one up to which a member has read
 	Next      uint64 // the log's next offset
 
@@ -41,7 +36,7 @@ type TruncatedError struct {
 }
 
 // Error implements error.
-func (e *TruncatedError) Error() string {
+func (e *truncatedError) Error() string {
 	what := fmt.Sprintf("record %d differs from the one that the group consumed", e.Committed-1)
 	if e.replaced {
 		what = "another log has taken the name"
@@ -61,7 +56,7 @@ func (e *TruncatedError) Error() string {
 
 // Is reports whether target is [ErrLogTruncated]. If the log
 // changed under a running member, the error also matches [partition.ErrReplaced].
-func (e *TruncatedError) Is(target error) bool {
+func (e *truncatedError) Is(target error) bool {
 	return target == ErrLogTruncated || e.running && target == partition.ErrReplaced
 }
 
@@ -69,8 +64,8 @@ func (e *TruncatedError) Is(target error) bool {
 // the group consumed them. [Member.Messages] yields it once and continues at To.
 // An ordered member stops at From instead, with a [*StuckError] that wraps it.
 type LostError struct {
-	Group     string
-	Path      string // path of the partition
+	group     string
+	path      string // path of the partition
 	Partition int
 	From, To  uint64 // records [From, To) were trimmed
 }
@@ -78,7 +73,7 @@ type LostError struct {
 // Error implements error.
 func (e *LostError) Error() string {
 	return fmt.Sprintf("%s: lost %s starting at offset %d: trimmed before group %s consumed them; continuing at offset %d",
-		e.Path, human.Count(e.To-e.From, "record"), e.From, e.Group, e.To)
+		e.path, human.Count(e.To-e.From, "record"), e.From, e.group, e.To)
 }
 
 // HeldError reports that another member holds a partition, or that a group still
@@ -102,22 +97,22 @@ func (e *HeldError) Is(target error) bool { return target == partition.ErrLocked
 
 // SaveError reports that a group's offsets could not be saved.
 type SaveError struct {
-	Group string
-	Path  string // the offsets file
+	group string
+	path  string // the offsets file
 	Err   error
 }
 
 // Error implements error.
 func (e *SaveError) Error() string {
-	return fmt.Sprintf("group %s: cannot save offsets in %s: %v", e.Group, e.Path, e.Err)
+	return fmt.Sprintf("group %s: cannot save offsets in %s: %v", e.group, e.path, e.Err)
 }
 
 // Unwrap returns Err.
 func (e *SaveError) Unwrap() error { return e.Err }
 
-// CrowdedError reports that a member cannot claim more partitions because of the
+// crowdedError reports that a member cannot claim more partitions because of the
 // process's open-file limit. The remaining partitions wait for another member.
-type CrowdedError struct {
+type crowdedError struct {
 	Group string
 	Held  int // partitions that the member holds
 	Left  int // partitions that it could not claim
@@ -125,13 +120,13 @@ type CrowdedError struct {
 }
 
 // Error implements error.
-func (e *CrowdedError) Error() string {
+func (e *crowdedError) Error() string {
 	return fmt.Sprintf("group %s: this member holds %s and cannot claim %d more because the open-file limit is %d; raise it with ulimit -n, or start more members",
 		e.Group, human.Count(e.Held, "partition"), e.Left, e.Files)
 }
 
 // Is reports whether target is [syscall.EMFILE].
-func (e *CrowdedError) Is(target error) bool { return target == syscall.EMFILE }
+func (e *crowdedError) Is(target error) bool { return target == syscall.EMFILE }
 
 // PartitionError is an error that affects one partition. Delivery from the other
 // partitions continues.

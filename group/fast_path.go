@@ -18,7 +18,7 @@ func (s *stream) fastPath() bool {
 // idle reports whether the delivery of this partition has nothing to do but read the next record.
 func (s *stream) idle() bool {
 	return s.cursor.idle() && s.retry.idle() && !s.m.search.active() && s.redrive.idle() && s.errs.idle() &&
-		!s.stopped && !s.paused && !s.draining.active() && !s.m.filters && s.opts.Decode == nil && s.window.next < s.until &&
+		!s.stopped && !s.draining.active() && !s.m.filters && s.opts.Decode == nil && s.window.next < s.until &&
 		s.window.next >= s.erasures.staleTo && s.claim.mayDeliver.Load() && !s.claim.expired()
 }
 

@@ -27,18 +27,9 @@ func TestBurstIsInterrupted(t *testing.T) {
 			msg.Nack(errors.New("later"))
 			return nil
 		}, []uint64{11, 12, 13, 10}, 14},
-		"pause": {func(m *Member, msg *Message) error {
-			msg.Ack()
-			m.Pause()
-			return nil
-		}, []uint64{}, 11},
-		"seek": {func(m *Member, msg *Message) error {
-			msg.Ack()
-			return m.Seek(0, 13)
-		}, []uint64{13}, 14},
 		"inspect": {func(m *Member, msg *Message) error {
 			defer msg.Ack()
-			if f := m.InFlight()[0]; f.Done != 10 || f.Next != 11 || f.Bytes != int64(len(msg.Data)) {
+			if f := private.Of(m).InFlight(0); f.Done != 10 || f.Next != 11 || f.Bytes != int64(len(msg.Data)) {
 				return fmt.Errorf("in flight: %+v", f)
 			}
 			return nil

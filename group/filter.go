@@ -358,7 +358,7 @@ func (d *doubts) passOver(c *claim, offset uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.starts[c.number] == nil {
-		d.starts[c.number] = &runStart{offset: min(c.next, offset), file: c.file} // Seek can lead before c.next.
+		d.starts[c.number] = &runStart{offset: min(c.next, offset), file: c.file}
 	}
 	d.reportStarts()
 }

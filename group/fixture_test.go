@@ -16,10 +16,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/partition"
+	"example.com/jlq/reader"
 	"example.com/jlq/topic"
 )
 
@@ -203,7 +205,7 @@ func committed(t *testing.T, g *Group) map[int]uint64 {
 
 func lettersOf(t *testing.T, fsys vfs.FS, g *Group) (out []Letter) {
 	t.Helper()
-	p, err := partition.OpenReader(g.DeadPath(0), &partition.Options{FS: fsys})
+	p, err := partition.OpenReader(private.Of(g).DeadPath(0), &partition.Options{FS: fsys})
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -480,4 +482,28 @@ func (s *service) crashAfter(life context.Context, d time.Duration) error {
 		s.kill(life)
 	}
 	return life.Err()
+}
+
+// streamOf returns the stream of a partition that m holds.
+func (m *Member) streamOf(partition int) *stream {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.streams[partition]
+}
+
+// moveTo continues delivery at offset, which saves a test from leaving the group, resetting it and joining again. Acks
+// and nacks of the messages in flight are ignored.
+func (s *stream) moveTo(offset uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.invalidate()
+	s.retry.crashes = 0
+	s.cursor.acked = nil
+	clear(s.retry.nacks)
+	clear(s.retry.panics)
+	s.cursor.seek(offset)
+	s.window = newWindow(offset)
+	s.suspects.first, s.full = 0, fullState{}
+	s.claim.backlog = reader.Span{}
+	s.errs.reset()
 }

@@ -73,9 +73,6 @@ func OpenOn(p *partition.Partition, name string, opts *Options) (*Group, error) 
 	return g, nil
 }
 
-// Name returns the name of the group.
-func (g *Group) Name() string { return g.name }
-
 // holderFile returns the file that names the process that has claimed a partition. Locking this file locks the
 // partition for the group. Like all files that the group creates, it gets the owner, group and mode of the log.
 func (g *Group) holderFile(number int) store.Location {
@@ -86,9 +83,9 @@ func (g *Group) membersDir() store.Location {
 	return g.src.paths.MembersDir(g.name).Like(g.src.paths.Model())
 }
 
-// DeadPath returns the directory that holds the group's dead letters for a
+// DeadPath lets tests find the directory that holds the group's dead letters for a
 // partition. The directory may not exist.
-func (g *Group) DeadPath(number int) string { return g.src.paths.DeadDir(g.name, number).Path() }
+func (g *privateGroup) DeadPath(number int) string { return g.src.paths.DeadDir(g.name, number).Path() }
 
 // source is the topic, partition or plain file that a group consumes.
 type source struct {

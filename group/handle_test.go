@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/offsets"
 )
@@ -53,7 +54,7 @@ func TestHandleWorkers(t *testing.T) {
 					mu.Unlock()
 					time.Sleep(time.Second * time.Duration(1+msg.Offset%3))
 					require.Equal(t, fmt.Sprintf(`{"n":%d}`, msg.Offset), string(msg.Data))
-					require.LessOrEqual(t, m.InFlight()[0].Done, msg.Offset)
+					require.LessOrEqual(t, private.Of(m).InFlight(0).Done, msg.Offset)
 					mu.Lock()
 					now--
 					mu.Unlock()

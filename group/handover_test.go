@@ -306,11 +306,11 @@ func TestMarkOfAMemberThatDiedWhileLeavingIsRemoved(t *testing.T) {
 	bubble(t, 1, Options{}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
 		dead := join(t, g)
 		die(t, dead)
-		require.NoError(t, vfs.ReplaceFile(mem, g.membersDir().Join(dead.Info().ID+filename.LeavingSuffix).Path(), nil, 0o600))
+		require.NoError(t, vfs.ReplaceFile(mem, g.membersDir().Join(dead.identity().ID+filename.LeavingSuffix).Path(), nil, 0o600))
 		m := join(t, g)
 		names, err := g.membersDir().List()
 		require.NoError(t, err)
-		require.Equal(t, []string{m.Info().ID}, names)
+		require.Equal(t, []string{m.identity().ID}, names)
 		require.NoError(t, m.Close())
 	})
 }

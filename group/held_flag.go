@@ -102,7 +102,7 @@ func (m *Member) aboutToDeliver(c *claim) (all []*claim) {
 func (s *stream) readAhead() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.stopped || s.paused || s.draining.active() || s.m.filters || s.cursor.seeking || s.errs.streak.count > 0 || s.cur != nil || s.window.open > 0 || s.window.next >= s.until {
+	if s.stopped || s.draining.active() || s.m.filters || s.cursor.seeking || s.errs.streak.count > 0 || s.cur != nil || s.window.open > 0 || s.window.next >= s.until {
 		return false
 	}
 	if s.cursor.buffered {

@@ -41,7 +41,7 @@ func (m *Member) Messages(ctx context.Context) iter.Seq2[*Message, error] {
 // partition had when the iteration first read it. It ends without an error once no retries are pending. If other
 // members hold all partitions, it waits until it gets a partition. If another program has rotated a plain file, it also
 // reads the newer files, each once all messages of the previous file are finished. A full disk, a lack of descriptors
-// or an outage is an error here. A partition that is paused counts as finished.
+// or an outage is an error here.
 //
 // On a cluster, the iteration also waits while a member that may be dead has a partition with unconsumed records. It takes
 // the partition over when the lease ends, and leaves it to a member that renews its lease.
@@ -330,7 +330,7 @@ func (s *stream) due(before time.Time) time.Time {
 	at := s.errs.resume
 	switch {
 	case s.blocked():
-		return before // an ack, a nack or Resume wakes the loop
+		return before // an ack or a nack wakes the loop
 	case at.IsZero():
 		at = s.retry.queue.due()
 	}
@@ -344,13 +344,13 @@ func (s *stream) due(before time.Time) time.Time {
 }
 
 // caughtUp reports whether the partition has delivered all records of the iteration, and no retry or redelivery of a
-// dead letter is pending. If finish is set, the records must also be acked or nacked. A stopped, paused or failing
+// dead letter is pending. If finish is set, the records must also be acked or nacked. A stopped or failing
 // partition counts as caught up. So does one that can go no further because its dead letters cannot be written.
 func (s *stream) caughtUp(finish bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.finishAcked()
-	if s.stopped || s.paused || !s.errs.resume.IsZero() {
+	if s.stopped || !s.errs.resume.IsZero() {
 		return true
 	}
 	delivered := s.window.next >= s.until && s.redrive.idle() && (!finish || s.unacked == 0)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/partition"
@@ -197,8 +198,8 @@ func TestInFlightIsBounded(t *testing.T) {
 		for _, err := range m.Messages(ctx) {
 			require.ErrorIs(t, err, context.DeadlineExceeded, "a fourth record is given out")
 		}
-		require.Equal(t, 3, m.InFlight()[0].Records)
-		require.Equal(t, uint64(0), m.InFlight()[0].Done)
+		require.Equal(t, 3, private.Of(m).InFlight(0).Records)
+		require.Equal(t, uint64(0), private.Of(m).InFlight(0).Done)
 		time.AfterFunc(time.Second, msgs[1].Ack) // the puller is woken
 		require.Equal(t, []uint64{3}, offsetsOf(take(t, m, 1)))
 		require.NoError(t, m.Close())
@@ -332,57 +333,19 @@ func TestPanicInDecodeLosesNothing(t *testing.T) {
 	})
 }
 
-func TestSeekMakesWhatIsInFlightVoid(t *testing.T) {
+func TestAbortMakesWhatIsInFlightVoid(t *testing.T) {
 	bubble(t, 10, Options{}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
 		m := join(t, g)
 		old := take(t, m, 3)
-		require.NoError(t, m.Seek(0, 5))
+		m.streamOf(0).abort()
 		<-old[0].Context().Done()
 		old[0].Ack()
 		old[1].Nack(errors.New("late"))
 		old[2].Dead(errors.New("late"))
 		require.Equal(t, `{"n":0}`, string(old[0].Data), "its data is still its own")
-		require.Equal(t, []uint64{5, 6, 7, 8, 9}, all(t, m))
-		require.NoError(t, m.Seek(0, 1))
-		require.Equal(t, []uint64{1, 2, 3, 4, 5, 6, 7, 8, 9}, all(t, m))
-		require.Error(t, m.Seek(1, 0), "the partition is not this member's")
 		require.NoError(t, m.Close())
-		require.Equal(t, uint64(10), entry(t, g).Next)
+		require.Zero(t, entry(t, g).Next)
 		require.Empty(t, listed(t, g), "what is void does not become a dead letter")
-	})
-}
-
-// What lies beyond the end is no place to go on at: a commit there would have the
-// next holder find that the log was cut.
-func TestSeekBeyondTheEndChangesNothing(t *testing.T) {
-	bubble(t, 3, Options{}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
-		m := join(t, g)
-		var out *RangeError
-		require.ErrorAs(t, m.Seek(0, 4), &out)
-		require.Equal(t, RangeError{Offset: 4, Start: 0, Next: 3}, *out)
-		require.NoError(t, m.CommitSync())
-		require.Equal(t, []uint64{0, 1, 2}, all(t, m))
-		require.NoError(t, m.Seek(0, 3), "the end is one")
-		require.Empty(t, all(t, m))
-		require.NoError(t, m.Close())
-		require.Equal(t, uint64(3), entry(t, g).Next)
-	})
-}
-
-func TestPauseStopsAndResumeGoesOn(t *testing.T) {
-	bubble(t, 2, Options{}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
-		m := join(t, g)
-		m.Pause()
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-		defer cancel()
-		for _, err := range m.Messages(ctx) {
-			require.ErrorIs(t, err, context.DeadlineExceeded)
-		}
-		time.AfterFunc(time.Hour, func() { m.Resume(0) })
-		begun := time.Now()
-		require.Equal(t, []uint64{0}, offsetsOf(take(t, m, 1)))
-		require.Equal(t, time.Hour, time.Since(begun), "it is woken by Resume")
-		require.NoError(t, m.Close())
 	})
 }
 
@@ -390,17 +353,10 @@ func TestPauseStopsAndResumeGoesOn(t *testing.T) {
 // would go round without sleeping else.
 func TestNothingIsDueThatCannotBeGivenOut(t *testing.T) {
 	for name, block := range map[string]func(*stream){
-		"paused":                     func(s *stream) { s.pause(true) },
 		"another is in flight":       func(s *stream) { s.serial, s.unacked = true, s.unacked+1 },
 		"stopped":                    func(s *stream) { s.stopped = true },
 		"it rests because it failed": func(s *stream) { _ = s.lockAndFail(errors.New("no")); s.errs.resume = time.Now().Add(time.Hour) },
 		"it failed, and goes on":     func(s *stream) { s.retry.queue = nil; _ = s.lockAndFail(errors.New("no")); time.Sleep(time.Hour) },
-		"it was moved while it rested": func(s *stream) {
-			_ = s.lockAndFail(errors.New("no"))
-			time.Sleep(time.Hour)
-			synctest.Wait()
-			s.seek(1)
-		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, 1, Options{}, func(t *testing.T, mem *vfstest.Mem, g *Group) {

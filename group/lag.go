@@ -52,8 +52,7 @@ type PartitionLag struct {
 	Held     bool        `json:"held,omitempty"`     // records are in flight, or were when the member crashed
 	Member   *MemberInfo `json:"member,omitempty"`   // holder of the partition, or nil
 
-	// Err is non-nil if the partition cannot be consumed. It may be a
-	// [*TruncatedError].
+	// Err is non-nil if the partition cannot be consumed. It may match [ErrLogTruncated].
 	Err error `json:"-"`
 }
 

@@ -28,7 +28,7 @@ func TestLag(t *testing.T) {
 	l := lags[0]
 	require.True(t, l.Estimated, "these records have no time")
 	require.NotZero(t, l.Oldest)
-	require.Equal(t, m.Info().ID, l.Member.ID)
+	require.Equal(t, m.identity().ID, l.Member.ID)
 	require.Equal(t, PartitionLag{Committed: 4, Next: 10, Lag: 6, Oldest: l.Oldest, Estimated: true, Member: l.Member}, l)
 	require.NoError(t, m.Close())
 	_, err = g.Reset(t.Context(), ToEnd())
@@ -96,7 +96,7 @@ func TestLagsOpensNoFilePerGroup(t *testing.T) {
 			g, err := Open("orders", fmt.Sprint("g", i), &Options{FS: mem, Start: ToOffset(uint64(i))})
 			require.NoError(t, err)
 			require.NoError(t, g.Register(t.Context()))
-			want[g.Name()], err = g.Lag(t.Context())
+			want[g.name], err = g.Lag(t.Context())
 			require.NoError(t, err)
 		}
 		got, err := Lags(t.Context(), "orders", &Options{FS: vfstest.NewFault(mem, func(op vfstest.Op) error {
@@ -124,7 +124,7 @@ func TestLagCountsHiddenPartitions(t *testing.T) {
 	require.NoError(t, err)
 	lags, err := g.Lag(t.Context())
 	require.NoError(t, err)
-	require.Equal(t, lags, all[g.Name()])
+	require.Equal(t, lags, all[g.name])
 	require.Len(t, lags, 1)
 	require.True(t, lags[0].Hidden)
 	require.EqualValues(t, 3, lags[0].Lag)

@@ -35,14 +35,13 @@ type Member struct {
 	searched   func(bytes int, rejected error) // is told the progress of a filter expression; may be nil
 	info       atomic.Pointer[MemberInfo]      // nil with Options.NoCommit
 
-	ctx           context.Context // canceled by Close or by a fatal error
-	cancel        context.CancelCauseFunc
-	done          chan struct{} // closed when the background goroutine has ended
-	commitRequest chan struct{} // signaled by Commit
-	claimRequest  chan struct{} // signaled when a rotated or edited plain file must be claimed again
-	handoverDue   chan struct{} // signaled when a handover may be able to begin or end
-	iterating     atomic.Bool   // an iteration or Puller is active
-	wake          chan struct{} // wakes the delivery loop
+	ctx          context.Context // canceled by Close or by a fatal error
+	cancel       context.CancelCauseFunc
+	done         chan struct{} // closed when the background goroutine has ended
+	claimRequest chan struct{} // signaled when a rotated or edited plain file must be claimed again
+	handoverDue  chan struct{} // signaled when a handover may be able to begin or end
+	iterating    atomic.Bool   // an iteration or Puller is active
+	wake         chan struct{} // wakes the delivery loop
 	// quota is how many more records the current partition may deliver before delivery moves to another partition.
 	quota    int
 	search   crashSearch
@@ -139,7 +138,7 @@ func (g *Group) Join(ctx context.Context) (*Member, error) {
 	}
 	m := &Member{
 		filters: g.opts.Where != nil || len(g.opts.Tags) > 0, mayHaveTag: tagMatcher(g.opts.Tags),
-		g: g, doubts: doubts, done: make(chan struct{}), commitRequest: make(chan struct{}, 1), wake: make(chan struct{}, 1),
+		g: g, doubts: doubts, done: make(chan struct{}), wake: make(chan struct{}, 1),
 		claimRequest: make(chan struct{}, 1), streams: map[int]*stream{}, failed: map[int]failure{},
 		roundTurn: make(chan struct{}, 1), handoverDue: make(chan struct{}, 1), lastGen: map[int]uint64{},
 		commitMu: make(chanMutex, 1), closeMu: make(chanMutex, 1),
@@ -194,16 +193,16 @@ func (m *Member) join(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if s := shareOf(m.Info().ID, numbers, members); len(s.Own)+s.Any == 0 {
+		if s := shareOf(m.identity().ID, numbers, members); len(s.Own)+s.Any == 0 {
 			return &HeldError{Group: m.g.name, Partition: numbers[0], Holder: m.g.holder(numbers[0], members)}
 		}
 	}
 	return m.balance(ctx)
 }
 
-// Info identifies the member. The ID is empty with Options.NoCommit. It changes
+// identity describes the member. The ID is empty with Options.NoCommit. It changes
 // if the member rejoins because the group's lock directory was removed.
-func (m *Member) Info() MemberInfo {
+func (m *Member) identity() MemberInfo {
 	if info := m.info.Load(); info != nil {
 		return *info
 	}
@@ -341,3 +340,6 @@ type privateMember Member
 
 // Bind implements [private.Of].
 func (*privateMember) Bind(m *Member) *privateMember { return (*privateMember)(m) }
+
+// ID lets tests recognize the member in a [MemberInfo].
+func (m *privateMember) ID() string { return (*Member)(m).identity().ID }

@@ -102,14 +102,14 @@ func TestMembersLiveWhileTheirLockDoes(t *testing.T) {
 	a, b := join(t, g), join(t, g)
 	members, err = g.Members()
 	require.NoError(t, err)
-	require.Equal(t, []string{a.Info().ID, b.Info().ID}, ids(members), "the oldest first")
+	require.Equal(t, []string{a.identity().ID, b.identity().ID}, ids(members), "the oldest first")
 	require.Equal(t, "worker", members[0].Name)
 	require.Equal(t, os.Getpid(), members[0].PID)
 
 	require.NoError(t, a.dropPresence(), "as if it had died")
 	members, err = g.Members()
 	require.NoError(t, err)
-	require.Equal(t, []string{b.Info().ID}, ids(members))
+	require.Equal(t, []string{b.identity().ID}, ids(members))
 	names, err := mem.List(g.membersDir().Path())
 	require.NoError(t, err)
 	require.Len(t, names, 2, "who only looks removes nothing")
@@ -117,7 +117,7 @@ func TestMembersLiveWhileTheirLockDoes(t *testing.T) {
 	require.NoError(t, err)
 	names, err = mem.List(g.membersDir().Path())
 	require.NoError(t, err)
-	require.Equal(t, []string{b.Info().ID}, names, "a member clears away what a dead one left")
+	require.Equal(t, []string{b.identity().ID}, names, "a member clears away what a dead one left")
 	require.NoError(t, b.Close())
 	require.ErrorIs(t, a.Close(), os.ErrClosed)
 	names, err = mem.List(g.membersDir().Path())
@@ -144,7 +144,7 @@ func TestMemberThatBeginsIsTakenForDead(t *testing.T) {
 	require.Equal(t, 3, cleared)
 	members, err := m.roster.live()
 	require.NoError(t, err)
-	require.Equal(t, []string{other.Info().ID, m.Info().ID}, ids(members))
+	require.Equal(t, []string{other.identity().ID, m.identity().ID}, ids(members))
 	require.NoError(t, errors.Join(m.Close(), other.Close()))
 }
 
@@ -158,13 +158,13 @@ func TestForeignFilesAmongMembers(t *testing.T) {
 	for _, name := range []string{"README", ".hidden", "lock", "zzzzzzzzzzzzzzzz-1-1"} {
 		require.NoError(t, vfs.ReplaceFile(mem, g.membersDir().Path()+"/"+name, nil, 0o600))
 	}
-	f, err := mem.Open(m.g.membersDir().Join(m.Info().ID).Path(), os.O_RDWR, 0)
+	f, err := mem.Open(m.g.membersDir().Join(m.identity().ID).Path(), os.O_RDWR, 0)
 	require.NoError(t, err)
 	require.NoError(t, f.Truncate(0))
 	require.NoError(t, f.Close())
 	members, err := g.Members()
 	require.NoError(t, err)
-	require.Equal(t, []MemberInfo{{ID: m.Info().ID}}, members)
+	require.Equal(t, []MemberInfo{{ID: m.identity().ID}}, members)
 	require.NoError(t, m.Close())
 	names, err := mem.List(g.membersDir().Path())
 	require.NoError(t, err)
@@ -178,16 +178,16 @@ func TestInfoWhileAMemberAppearsAgain(t *testing.T) {
 	mem := vfstest.NewMem()
 	fill(t, mem, "log", 1)
 	m := join(t, open(t, mem, "log", Options{}))
-	was := m.Info()
-	require.NoError(t, mem.Remove(m.g.membersDir().Join(m.Info().ID).Path()))
-	require.Eventually(t, func() bool { return m.Info().ID != was.ID }, time.Minute, time.Millisecond)
-	require.Equal(t, was.Name, m.Info().Name)
+	was := m.identity()
+	require.NoError(t, mem.Remove(m.g.membersDir().Join(m.identity().ID).Path()))
+	require.Eventually(t, func() bool { return m.identity().ID != was.ID }, time.Minute, time.Millisecond)
+	require.Equal(t, was.Name, m.identity().Name)
 	require.NoError(t, m.Close())
 }
 
 // dropPresence unlocks the membership file but leaves it, as the end of a process does.
 func (m *Member) dropPresence() error {
-	fsys, path := m.g.src.fs, m.g.membersDir().Join(m.Info().ID).Path()
+	fsys, path := m.g.src.fs, m.g.membersDir().Join(m.identity().ID).Path()
 	away := m.g.membersDir().Join("away").Path()
 	return errors.Join(fsys.Rename(path, away), m.presence.Close(), fsys.Rename(away, path))
 }

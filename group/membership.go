@@ -70,7 +70,7 @@ func (m *Member) announce() error {
 	for attempt := 1; ; attempt++ {
 		info.ID = newID(info.Since)
 		if attempt == 1 && m.presence == nil && m.roster != nil {
-			info = m.Info() // the member's claims name this ID
+			info = m.identity() // the member's claims name this ID
 		}
 		data, err := json.Marshal(info)
 		if err != nil {
@@ -90,7 +90,7 @@ func (m *Member) announce() error {
 		// Retry with a new ID if the file vanished or was taken. Between its creation and its locking, another
 		// member can mistake it for the file of a dead member and remove it.
 		if attempt == maxNewMember || !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrExist) {
-			return &SaveError{Group: g.name, Path: g.src.paths.File, Err: err}
+			return &SaveError{group: g.name, path: g.src.paths.File, Err: err}
 		}
 	}
 }
@@ -103,9 +103,9 @@ func (m *Member) announceLeaving(leaving bool) error {
 		m.leavingMark = nil
 		return mark.Close()
 	case leaving && mark == nil && m.presence != nil && m.presence.Intact(): // the directories of a deleted log must not return
-		lock, err := m.g.membersDir().Join(m.Info().ID+filename.LeavingSuffix).Lock(store.Presence, m.g.opts.Mode, []byte("{}"))
+		lock, err := m.g.membersDir().Join(m.identity().ID+filename.LeavingSuffix).Lock(store.Presence, m.g.opts.Mode, []byte("{}"))
 		if err != nil && !m.g.diskFull(err) { // without the mark, the others only take over later
-			return &SaveError{Group: m.g.name, Path: m.g.src.paths.File, Err: err}
+			return &SaveError{group: m.g.name, path: m.g.src.paths.File, Err: err}
 		}
 		m.leavingMark = lock
 	}

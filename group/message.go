@@ -18,8 +18,7 @@ import (
 
 // Message is a record delivered to a member. Call one of Ack, Nack, Dead or
 // Release, from any goroutine. Further calls are ignored. A call is also ignored
-// after the member has lost the partition or called Seek on it; the record is
-// then delivered again.
+// after the member has lost the partition; the record is then delivered again.
 //
 // A message and its Data are valid until one of these methods has been called
 // and the next message is requested. The memory is then reused. In builds with
@@ -195,8 +194,7 @@ func (m *Message) Keep() {
 func (m *Message) Partition() int { return m.stream.claim.number }
 
 // Context returns a context that is canceled when the member loses or
-// releases the partition, or seeks in it. After that, Ack, Nack and Dead have no
-// effect.
+// releases the partition. After that, Ack, Nack and Dead have no effect.
 func (m *Message) Context() context.Context { return m.ctx }
 
 // String returns the record's ID, such as orders-0@42.
@@ -395,7 +393,7 @@ func (m *Message) limit() int {
 // recentAttempts is m.Attempts without those that came before a dead letter was redriven. Its limit is raised by that many.
 func (m *Message) recentAttempts() int { return m.Attempts - max(0, m.limit()-m.stream.maxAttempts) }
 
-// session is the state that the messages of one partition share until the member seeks in that partition or gives it up.
+// session is the state that the messages of one partition share until the member gives that partition up.
 type session struct {
 	stream *stream
 	ctx    context.Context

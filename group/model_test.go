@@ -182,7 +182,7 @@ func (m *groupModel) next(t *rapid.T, x *modelMember) bool {
 	if m.g.opts.Ordered && errors.As(err, new(*StuckError)) {
 		if lost, ok := errors.AsType[*LostError](err); ok && slices.Contains(x.Partitions(), lost.Partition) {
 			require.LessOrEqual(t, lost.To, m.parts[lost.Partition].start)
-			require.NoError(t, x.Seek(lost.Partition, lost.To))
+			x.streamOf(lost.Partition).moveTo(lost.To)
 		}
 		return true
 	}

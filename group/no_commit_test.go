@@ -47,7 +47,7 @@ func TestReadOnlyLog(t *testing.T) {
 	_, err := open(t, readOnly(mem), "log", Options{}).Join(t.Context())
 	var save *SaveError
 	require.ErrorAs(t, err, &save)
-	require.Equal(t, "log/offsets.json", filepath.ToSlash(save.Path))
+	require.Equal(t, "log/offsets.json", filepath.ToSlash(save.path))
 	require.ErrorIs(t, err, syscall.EROFS)
 	require.ErrorContains(t, err, filepath.FromSlash("group g: cannot save offsets in log/offsets.json: "))
 

@@ -64,7 +64,7 @@ func (g *Group) saveError(err, refused error) error {
 	if err == nil || refused != nil || errors.Is(err, offsets.ErrDamaged) {
 		return err
 	}
-	return &SaveError{Group: g.name, Path: g.src.paths.File, Err: err}
+	return &SaveError{group: g.name, path: g.src.paths.File, Err: err}
 }
 
 // settleOffsets merges the commits in the journal into the offsets file. It then updates that file's backup copy,
@@ -81,7 +81,7 @@ func (m *Member) settleOffsets() error {
 	if ifExists(err) == nil || errors.Is(err, offsets.ErrDamaged) { // the topic may have been deleted
 		return nil
 	}
-	return &SaveError{Group: g.name, Path: g.src.paths.File, Err: err}
+	return &SaveError{group: g.name, path: g.src.paths.File, Err: err}
 }
 
 func (g *Group) logFallback(fallback *offsets.Fallback) {

@@ -66,7 +66,7 @@ func (e *privateStuck) Parts() (problem, advice string) {
 	switch lost := e.trimmed; {
 	case lost != nil:
 		problem = fmt.Sprintf("stopped at a gap: lost %s starting at %s: trimmed before the ordered group %s consumed them",
-			human.Count(lost.To-lost.From, "record"), e.Record, lost.Group)
+			human.Count(lost.To-lost.From, "record"), e.Record, lost.group)
 	case e.Attempts == 0:
 		problem = "stopped at a gap, because the group is ordered: " + reasonText(e.Err)
 	default:
@@ -121,7 +121,7 @@ func (c *claim) begin(ctx context.Context, e offsets.Entry, ordered bool) (*Lost
 
 // stuckBeforeTrim returns the error with which an ordered member stops before trimmed records.
 func (s *stream) stuckBeforeTrim(lost *LostError) *StuckError {
-	advice := fmt.Sprintf("to go on without them, run 'jlq group reset %s %s %d'", human.ShellPath(lost.Path), lost.Group, lost.To)
+	advice := fmt.Sprintf("to go on without them, run 'jlq group reset %s %s %d'", human.ShellPath(lost.path), lost.group, lost.To)
 	if s.opts.leases {
 		advice = "to go on without them, reset the group with seek?to=" + s.recordID(lost.To)
 	}

@@ -152,7 +152,7 @@ const redrivePoll = time.Second
 // once.
 func (s *stream) pollRedrive(now time.Time) error {
 	s.mu.Lock()
-	due := !s.opts.NoCommit && !s.stopped && !s.paused && !now.Before(s.redrive.nextPoll)
+	due := !s.opts.NoCommit && !s.stopped && !now.Before(s.redrive.nextPoll)
 	if due {
 		s.redrive.nextPoll = now.Add(redrivePoll)
 	}

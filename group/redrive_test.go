@@ -15,6 +15,7 @@ import (
 	"pgregory.net/rapid"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/deadletter"
 	"example.com/jlq/internal/record/codec"
@@ -290,7 +291,7 @@ func TestDeadLettersIgnoreStoredSettings(t *testing.T) {
 	mem := vfstest.NewMem()
 	fill(t, mem, "log", 6)
 	g := open(t, mem, "log", Options{MaxAttempts: 1})
-	for i, path := range []string{"log", g.DeadPath(0)} {
+	for i, path := range []string{"log", private.Of(g).DeadPath(0)} {
 		require.NoError(t, partition.WriteConfig(path, &partition.Options{FS: mem}, partition.Config{SegmentRecords: 1, MaxSegments: 1}))
 		m := join(t, g)
 		for msg, err := range m.MessagesToEnd(t.Context()) {

@@ -114,7 +114,7 @@ func (c *claim) recheck(p position.Position) (string, error) {
 // and a replaced plain file is detected in the same way as one that log rotation has renamed.
 func (s *source) restorable() bool { return s.loc.Can(store.Segments) && !s.paths.Plain }
 
-// confirm returns a [*TruncatedError] if the files at the log's path, which a restore may have
+// confirm returns a [*truncatedError] if the files at the log's path, which a restore may have
 // replaced, do not have the record before p. It reads the log's ID and bounds only if the hash of
 // that record does not match.
 func (c *claim) confirm(p position.Position) error {
@@ -133,7 +133,7 @@ func (c *claim) confirm(p position.Position) error {
 	return c.diverged(result)
 }
 
-// confirmEntry returns a [*TruncatedError] if the partition with the given key no longer has the
+// confirmEntry returns a [*truncatedError] if the partition with the given key no longer has the
 // records that e says were consumed. It opens the log itself, because the claim that committed e
 // may have ended.
 func (g *Group) confirmEntry(key string, e offsets.Entry) error {
@@ -152,7 +152,7 @@ func (g *Group) confirmEntry(key string, e offsets.Entry) error {
 	return errors.Join(c.confirm(e.Furthest()), c.closeLog())
 }
 
-// diverged returns a [*TruncatedError] if r says that the log was replaced or rewritten, and nil
+// diverged returns a [*truncatedError] if r says that the log was replaced or rewritten, and nil
 // otherwise.
 func (c *claim) diverged(r position.Result) error {
 	if !r.Diverged() {
@@ -162,8 +162,8 @@ func (c *claim) diverged(r position.Result) error {
 		// MaxUint64 means that the log's end is unknown. Keep that placeholder out of the error.
 		r.Now.Next = r.Saved.Offset
 	}
-	return &TruncatedError{
-		Group: c.g.name, Path: c.path, Partition: c.number,
+	return &truncatedError{
+		Group: c.g.name, Path: c.path,
 		Committed: r.Saved.Offset, Next: r.Now.Next,
 		replaced: r.Verdict == position.Replaced, running: c.gen > 0 && c.g.src.restorable(),
 	}
@@ -171,7 +171,7 @@ func (c *claim) diverged(r position.Result) error {
 
 // truncated returns the error for a committed offset that is no longer valid in a log that ends at next.
 func (c *claim) truncated(committed, next uint64) error {
-	return &TruncatedError{Group: c.g.name, Path: c.path, Partition: c.number, Committed: committed, Next: next}
+	return &truncatedError{Group: c.g.name, Path: c.path, Committed: committed, Next: next}
 }
 
 // These limit the search for a record that has moved, because a failed claim is repeated.

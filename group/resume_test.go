@@ -75,7 +75,7 @@ func TestRestoredUnderAMember(t *testing.T) {
 		"commit": func(_ *testing.T, m *Member) error { return m.CommitSync() },
 		"read":   nextError,
 		"seek": func(t *testing.T, m *Member) error {
-			require.NoError(t, m.Seek(0, 10))
+			m.streamOf(0).moveTo(10)
 			return nextError(t, m)
 		},
 	} {

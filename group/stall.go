@@ -88,7 +88,7 @@ const pauseEndsAfter = claimBackoff + time.Second
 
 // isShortage reports whether err can pass without an operator, and without harm to the consumer's results.
 func isShortage(err error) bool {
-	_, crowded := errors.AsType[*CrowdedError](err)
+	_, crowded := errors.AsType[*crowdedError](err)
 	_, unflushed := errors.AsType[flushError](err)
 	return shortage.Is(err) && !crowded && !unflushed
 }

@@ -33,10 +33,9 @@ type stream struct {
 	cur     *Message // the most recently delivered message
 	spare   *Message // reused for the next message
 	unacked int      // delivered messages awaiting an ack or nack
-	// session is shared by the messages whose acks and nacks still count. Seeking or releasing the partition replaces
+	// session is shared by the messages whose acks and nacks still count. Releasing the partition replaces
 	// it, which invalidates them.
 	session   *session
-	paused    bool
 	passed    bool   // Options.Where or Options.Tags has rejected a record
 	misses    int64  // the records rejected since the last match; lowered to delay the next search of a block
 	enveloped bool   // a record was in a wrapper such as Docker's, so the filter expression examines each record alone
@@ -72,9 +71,6 @@ type stream struct {
 	tail tailState
 	// notices holds the reader's warnings that records may be wrong, for records that the consumer has not finished.
 	notices []*reader.Notice
-
-	stuckAt   uint64    // the offset of the first unfinished record when it was last sampled
-	stuckSeen time.Time // when stuckAt was first seen to have this value
 
 	removed atomic.Bool // the member is releasing the partition, so its commits no longer include this stream
 }
@@ -144,34 +140,13 @@ func (s *stream) finish(m *Message) {
 	s.wakeDrain()
 }
 
-// Causes for canceling a message's context.
-var (
-	errSeek     = errors.New("group: the message was invalidated by Seek")
-	errReleased = errors.New("group: the member released the partition")
-)
+// errReleased is the cause with which the context of a message is canceled.
+var errReleased = errors.New("group: the member released the partition")
 
-// seek continues at offset. It invalidates the messages in flight, so their acks and
-// nacks are ignored.
-func (s *stream) seek(offset uint64) {
-	s.mu.Lock()
-	s.invalidate(errSeek)
-	s.retry.crashes = 0
-	s.cursor.acked = nil
-	clear(s.retry.nacks)
-	clear(s.retry.panics)
-	s.cursor.seek(offset)
-	s.window = newWindow(offset)
-	s.suspects.first, s.full = 0, fullState{}
-	s.claim.backlog = reader.Span{}
-	s.errs.reset()
-	s.mu.Unlock()
-	notify(s.m.wake)
-}
-
-// invalidate causes the acks and nacks of the partition's messages in flight to be ignored. It cancels their context,
-// with the parameter why as the cause. It does not clear s.cur, the most recently delivered message, because the
-// consumer may use its Data until it asks for the next one.
-func (s *stream) invalidate(why error) {
+// invalidate causes the acks and nacks of the partition's messages in flight to be ignored. It cancels their context.
+// It does not clear s.cur, the most recently delivered message, because the consumer may use its Data until it asks
+// for the next one.
+func (s *stream) invalidate() {
 	s.cursor.buffered = false
 	s.retry.queue = nil
 	s.unacked = 0
@@ -180,17 +155,9 @@ func (s *stream) invalidate(why error) {
 	// Save the acks for the next commit, because s.window, which tracks the records in flight, is reset below.
 	s.cursor.acked = s.finished()
 	s.window = newWindow(s.window.frontier())
-	s.session.cancel(why)
+	s.session.cancel(errReleased)
 	s.session = newSession(s)
 	s.wakeDrain()
-}
-
-// pause suspends or resumes delivery.
-func (s *stream) pause(on bool) {
-	s.mu.Lock()
-	s.paused = on
-	s.mu.Unlock()
-	notify(s.m.wake)
 }
 
 // abort ends delivery and invalidates unfinished messages, which the next holder delivers again.
@@ -200,7 +167,7 @@ func (s *stream) abort() {
 	defer s.mu.Unlock()
 	s.stopped = true
 	s.finishAcked()
-	s.invalidate(errReleased)
+	s.invalidate()
 }
 
 // stop ends delivery after the last record. Unlike abort, it leaves the contexts of the

@@ -123,7 +123,7 @@ func (t *takeover) doubtful(ctx context.Context, m *Member, streams []*stream) (
 		} else if err != nil {
 			return nil, err
 		}
-		if !served || strings.TrimSpace(holder) == m.Info().ID {
+		if !served || strings.TrimSpace(holder) == m.identity().ID {
 			doubtful = append(doubtful, l.Partition)
 		}
 	}
@@ -138,7 +138,7 @@ func (t *takeover) sharesSettled(m *Member, numbers, held []int) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	self := m.Info().ID
+	self := m.identity().ID
 	own, _, count := shareOf(self, numbers, roster.staying(members)).missing(held)
 	settled := len(own)+count == 0
 	for _, member := range members {

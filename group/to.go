@@ -8,6 +8,7 @@ import (
 	"example.com/jlq/internal/skipindex"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 )
 
@@ -92,7 +93,7 @@ func (to To) resolve(ctx context.Context, log *reader.Log, committed uint64) (ui
 		return skipindex.WithTimes(log).OffsetSince(ctx, times)
 	case toOffset:
 		if to.offset < start || to.offset > next {
-			return 0, &RangeError{Offset: to.offset, Start: start, Next: next}
+			return 0, &partition.RangeError{Offset: to.offset, Start: start, Next: next}
 		}
 		return to.offset, nil
 	case toBy:

@@ -17,6 +17,7 @@ import (
 	"example.com/jlq/cluster"
 	"example.com/jlq/group"
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/natstest"
@@ -364,12 +365,12 @@ func TestUnpublishedDeadLetter(t *testing.T) {
 	add(t, from, nil, 3, 0)
 	g := openGroup(t, nil, from, "g")
 	consume(t, g, 1, 0)
-	files, err := filepath.Glob(g.DeadPath(0) + "/*" + filename.RecordsExt)
+	files, err := filepath.Glob(private.Of(g).DeadPath(0) + "/*" + filename.RecordsExt)
 	require.NoError(t, err)
 	letter, err := os.ReadFile(files[0])
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(files[0], append(letter, letter...), 0o600))
-	_, err = Copy(t.Context(), from, to, &Options{Groups: true, patience: time.Nanosecond, fs: failingSyncs(g.DeadPath(0))})
+	_, err = Copy(t.Context(), from, to, &Options{Groups: true, patience: time.Nanosecond, fs: failingSyncs(private.Of(g).DeadPath(0))})
 	require.ErrorAs(t, err, new(*partition.CorruptError))
 	require.Empty(t, readOffsets(t, nil, to).Groups)
 	r, err := Copy(t.Context(), from, to, &Options{Groups: true, patience: time.Nanosecond})

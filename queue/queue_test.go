@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/group"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
@@ -237,7 +238,7 @@ func TestDeadValuesGoToTheDeadLetters(t *testing.T) {
 // deadRecords are the records of the dead letters, as they were stored.
 func deadRecords[T any](t testing.TB, q *Queue[T]) (records []string) {
 	t.Helper()
-	dead, err := partition.OpenReader(q.group.DeadPath(0), nil)
+	dead, err := partition.OpenReader(private.Of(q.group).DeadPath(0), nil)
 	require.NoError(t, err)
 	defer dead.Close()
 	for record, err := range dead.Records(0) {

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/group"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/dev/natstest"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/partition"
@@ -98,7 +99,7 @@ func TestRenew(t *testing.T) {
 	e := decode[apiError](t, f.expect(http.StatusConflict, "POST "+g+"renew", receipts(batch, "")))
 	require.Equal(t, []string{batch[0].Receipt}, e.Expired)
 	f.age(time.Hour) // the server is idle now, apart from the leases
-	f.await(func() bool { return f.joined().member.InFlight()[0].Waiting == 1 })
+	f.await(func() bool { return private.Of(f.joined().member).InFlight(0).Waiting == 1 })
 	require.Equal(t, "0/2", brief(f.fetch(g+"fetch?wait=5m&lease=1h")))
 	f.post(g+"ack", receipts(batch[1:2], ""))
 
@@ -213,7 +214,7 @@ func TestBlockedPartitionLetsOthersContinue(t *testing.T) {
 		f.post(g+"ack", receipts(batch, ""))
 	}
 	require.Empty(t, f.fetch(g+inOrder+"&wait=0s"))
-	require.Equal(t, 2, f.joined().member.InFlight()[blocked[0].Partition].Records, "nothing was read ahead")
+	require.Equal(t, 2, private.Of(f.joined().member).InFlight(blocked[0].Partition).Records, "nothing was read ahead")
 }
 
 func TestModesDoNotMix(t *testing.T) {

@@ -74,7 +74,7 @@ func TestPoolReleasesRecordsIfTheCommandCannotRun(t *testing.T) {
 	p := Pool{Runner: &Runner{Command: "exit 127", Stderr: io.Discard}, Parallel: 2, Limit: -1}
 	err := p.Consume(t.Context(), m, m.MessagesToEnd)
 	require.ErrorIs(t, err, ErrCannotRun)
-	flight := m.InFlight()[0]
+	flight := private.Of(m).InFlight(0)
 	require.Equal(t, flight.Records, flight.Waiting, "Close would wait for the others")
 	require.NoError(t, m.Close())
 	lags, err := g.Lag(t.Context())

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/group"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/partition"
 )
@@ -137,8 +138,8 @@ func (c *consumed) check(t *testing.T, said string) {
 	}
 	require.NoError(t, err, said)
 	require.NoError(t, lags[0].Err, said)
-	if _, err := os.Stat(g.DeadPath(0)); err == nil { // as the next member would
-		p, err := partition.Open(g.DeadPath(0), nil)
+	if _, err := os.Stat(private.Of(g).DeadPath(0)); err == nil { // as the next member would
+		p, err := partition.Open(private.Of(g).DeadPath(0), nil)
 		require.NoError(t, err, said)
 		require.NoError(t, p.Close(), said)
 	}
