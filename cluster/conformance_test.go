@@ -450,7 +450,7 @@ func testProducers(t *testing.T, host newHost) {
 // fillTopic creates a topic and appends the records in [0, n), each with one of 7 keys.
 func fillTopic(t *testing.T, path string, partitions, n int) (*topic.Topic, []topic.ID) {
 	t.Helper()
-	opts := &topic.Options{Reload: 50 * time.Millisecond, Partition: partition.Options{FS: nosync.BelowCI()}}
+	opts := private.Of(&topic.Options{Partition: partition.Options{FS: nosync.BelowCI()}}).WithReload(50 * time.Millisecond)
 	require.NoError(t, topic.Create(path, partitions, opts))
 	top, err := topic.Open(path, opts)
 	require.NoError(t, err)
@@ -522,7 +522,7 @@ func testTopic(t *testing.T, host newHost) {
 
 func testTopicFollow(t *testing.T, host newHost) {
 	top, _ := fillTopic(t, host(), 1, 1)
-	r, err := topic.OpenReader(host(), &topic.Options{Reload: 50 * time.Millisecond})
+	r, err := topic.OpenReader(host(), private.Of(&topic.Options{}).WithReload(50*time.Millisecond))
 	require.NoError(t, err)
 	defer r.Close()
 	var want, got []topic.ID

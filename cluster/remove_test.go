@@ -32,7 +32,7 @@ import (
 )
 
 // brief shortens the time for which a deletion watches for appends.
-var brief = &topic.Options{Reload: time.Millisecond}
+var brief = private.Of(&topic.Options{}).WithReload(time.Millisecond)
 
 // deletions lists the behavior of a deletion that does not depend on where a log is.
 var deletions = map[string]func(t *testing.T, path string){

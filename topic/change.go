@@ -64,7 +64,7 @@ func (d directory) addPartitions(m *Meta, n int) error {
 
 // Hide hides a partition from producers, consumers or both, and returns the new
 // metadata. Producers then append to the other partitions. Open topics apply the
-// change within [Options.Reload].
+// change within a second.
 func Hide(dir string, partition int, from Audience, opts *Options) (Meta, error) {
 	o := opts.withDefaults()
 	return setHidden(store.Resolve(o.fs(), dir), partition, from, &o, func(list []int) []int {

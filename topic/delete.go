@@ -37,7 +37,7 @@ const (
 // If a writer or group member is using a partition, Delete waits up to three
 // seconds and then fails with [partition.ErrLocked], even with Force. A cluster has no
 // writer's lock, so there Delete watches for appends for a little longer than
-// [Options.Reload]. Deleting the last partition does not delete the topic.
+// a second. Deleting the last partition does not delete the topic.
 //
 // After an error, plan.Done reports whether the deletion is known to have taken effect. The
 // next change to the topic removes any remaining partitions. A power loss leaves one of
@@ -97,7 +97,7 @@ func Delete(dir string, what Deletion, opts *Options) (plan DeletePlan, err erro
 		}
 	}
 	if len(plan.Against()) > 0 && !what.Force {
-		return plan, &RefusedError{Path: d.dir.Path(), Plan: plan}
+		return plan, &RefusedError{path: d.dir.Path(), Plan: plan}
 	}
 	if err := d.refuseAppendOnly(&plan); err != nil {
 		return plan, fmt.Errorf("nothing was deleted: %w", err)

@@ -100,13 +100,13 @@ func (p *DeletePlan) Lost() (records uint64, bytes int64) {
 
 // RefusedError reports a deletion that requires Force.
 type RefusedError struct {
-	Path string     // topic directory
+	path string     // topic directory
 	Plan DeletePlan // Plan.Against lists the reasons
 }
 
 // Error implements error.
 func (e *RefusedError) Error() string {
-	return fmt.Sprintf("%s: not deleted: %s", e.Path, strings.Join(e.Plan.Against(), "; "))
+	return fmt.Sprintf("%s: not deleted: %s", e.path, strings.Join(e.Plan.Against(), "; "))
 }
 
 // PlanDelete is a dry run of [Delete]. It takes no lock and changes nothing.

@@ -114,7 +114,7 @@ func (s streams) lockUsers(d *deletion, _ *segment.Locks) (release func() error,
 		if !first && (busy == nil || !time.Now().Before(deadline)) {
 			return release, busy
 		}
-		time.Sleep(d.o.Reload + d.o.Reload/4)
+		time.Sleep(d.o.reload + d.o.reload/4)
 	}
 }
 

@@ -234,7 +234,7 @@ func TestDeleteOpen(t *testing.T) {
 		}
 		_, err = producer.Partition(1)
 		require.EqualError(t, err, "orders: partition 1 was deleted")
-		for _, err := range reader.Records(&ReadOptions{Spans: map[int]Span{1: {0, 3}}}) {
+		for _, err := range reader.Records(&ReadOptions{spans: map[int]Span{1: {0, 3}}}) {
 			require.EqualError(t, err, "orders: partition 1 was deleted")
 		}
 		requireGone(t, mem, "orders/1")

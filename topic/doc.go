@@ -36,7 +36,7 @@
 //
 // [Create], [AddPartitions], [Hide], [Unhide] and [Delete] do not need an open
 // topic. They lock topic.json and replace it atomically. Producers and followers
-// apply the change within [Options.Reload]. Access to a deleted partition fails
+// apply the change within a second. Access to a deleted partition fails
 // with a [*PartitionError]. Partition numbers are never reused, so an [ID] always
 // refers to the same record.
 //

@@ -7,7 +7,6 @@ import (
 
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/storage/offsets"
-	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/topicfile"
 )
 
@@ -16,8 +15,6 @@ var (
 	ErrNotTopic = topicfile.ErrNotTopic
 	// ErrExists is returned by [Create] if the topic already exists.
 	ErrExists = errors.New("topic already exists")
-	// ErrNewerFormat reports a topic.json in a format that requires a newer jlq.
-	ErrNewerFormat = segment.ErrNewerFormat
 	// ErrName reports an invalid topic name.
 	ErrName = offsets.ErrName
 	// ErrNoPartition reports that every partition is deleted or hidden from producers.
@@ -45,21 +42,21 @@ func (e *PartitionError) Is(target error) bool { return target == fs.ErrNotExist
 
 // GoneError reports that an open topic was deleted or moved.
 type GoneError struct {
-	Path string // topic directory
+	path string // topic directory
 	Err  error  // the error from reading topic.json
 }
 
 // Error implements error.
 func (e *GoneError) Error() string {
-	return fmt.Sprintf("%s: the topic was deleted or moved: %v", e.Path, e.Err)
+	return fmt.Sprintf("%s: the topic was deleted or moved: %v", e.path, e.Err)
 }
 
 // Unwrap returns e.Err.
 func (e *GoneError) Unwrap() error { return e.Err }
 
-// CrowdedError reports that the open-file limit is too low to open every partition
+// crowdedError reports that the open-file limit is too low to open every partition
 // for appending.
-type CrowdedError struct {
+type crowdedError struct {
 	Path       string // topic directory
 	Partitions int    // the number of partitions that accept appends
 	Opened     int    // partitions opened before the limit was reached
@@ -68,10 +65,10 @@ type CrowdedError struct {
 }
 
 // Error implements error.
-func (e *CrowdedError) Error() string {
+func (e *crowdedError) Error() string {
 	return fmt.Sprintf("%s: only %d of %d partitions could be opened for appending: %v; raise the limit of %d open files (ulimit -n), or use shared mode (--shared), which opens partitions on demand",
 		e.Path, e.Opened, e.Partitions, e.Err, e.Files)
 }
 
 // Unwrap returns Err.
-func (e *CrowdedError) Unwrap() error { return e.Err }
+func (e *crowdedError) Unwrap() error { return e.Err }

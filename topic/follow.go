@@ -22,7 +22,7 @@ import (
 //
 // from maps partitions to start offsets. Other partitions, including those added
 // later, start at their first retained record. Existing records come in the order
-// that opts selects; its Spans and Backward are ignored. New records come in order
+// that opts selects; Backward is ignored. New records come in order
 // of arrival. Follow runs one goroutine per partition until the loop ends. It pauses
 // at a lack of disk space or file descriptors and in an outage, as [reader.Log.Follow] does.
 func (t *Topic) Follow(ctx context.Context, from map[int]uint64, opts *ReadOptions) iter.Seq2[Record, error] {
@@ -53,16 +53,16 @@ func (t *Topic) Follow(ctx context.Context, from map[int]uint64, opts *ReadOptio
 // catchUp yields the existing records and advances next past them. It adds to ends the position
 // at which each partition ended before the first record, because the caller can pause for any time.
 func (t *Topic) catchUp(ctx context.Context, next map[int]uint64, ends position.Set, o ReadOptions, yield func(Record, error) bool) (err error) {
-	o.Spans, err = t.spans(ctx, nil)
+	o.spans, err = t.spans(ctx, nil)
 	if err != nil {
 		return err
 	}
-	for i, s := range o.Spans {
+	for i, s := range o.spans {
 		if from, known := next[i]; known && from < s.From && o.Dropped != nil {
 			o.Dropped(i, &partition.RangeError{Offset: from, Start: s.From, Next: s.To})
 		}
 		next[i] = max(s.From, next[i])
-		o.Spans[i] = Span{next[i], s.To}
+		o.spans[i] = Span{next[i], s.To}
 		if _, known := ends[i]; known {
 			continue
 		}
@@ -86,7 +86,7 @@ func (t *Topic) catchUp(ctx context.Context, next map[int]uint64, ends position.
 			return errStopped
 		}
 	}
-	for i, s := range o.Spans {
+	for i, s := range o.spans {
 		next[i] = max(s.To, next[i])
 	}
 	return nil
@@ -140,7 +140,7 @@ func (t *Topic) follow(ctx context.Context, next map[int]uint64, ends position.S
 		return nil
 	}
 
-	tick := time.NewTicker(t.opts.Reload)
+	tick := time.NewTicker(t.opts.reload)
 	defer tick.Stop()
 	name, err := t.Meta().Name, pause.Retry(ctx, reconcile)
 	for err == nil {

@@ -13,9 +13,6 @@ import (
 )
 
 const (
-	// Format is the version of topic.json that this package writes.
-	Format = topicfile.Format
-
 	// MaxPartitions limits the partitions of a topic, including deleted ones.
 	MaxPartitions = topicfile.MaxPartitions
 )

@@ -100,7 +100,7 @@ func TestMetaNewer(t *testing.T) {
 	mem, opts := newTopic(t, 2)
 	require.NoError(t, vfs.ReplaceFile(mem, "orders/topic.json", []byte(`{"format":2,"name":{"en":"orders"}}`), 0o600))
 	for what, err := range everyCall(opts) {
-		require.ErrorIs(t, err, ErrNewerFormat, what)
+		require.ErrorIs(t, err, partition.ErrNewerFormat, what)
 		require.ErrorContains(t, err, filepath.FromSlash("orders/topic.json"))
 	}
 }

@@ -22,12 +22,9 @@ type Options struct {
 	// part of every record [ID].
 	Name string
 
-	// Skip replaces Partition.Skip and also receives the partition number.
-	Skip func(partition int, d partition.Damage) error
-
-	// Reload is how often producers and followers check topic.json for partitions that were added, deleted, or hidden
+	// reload is how often producers and followers check topic.json for partitions that were added, deleted, or hidden
 	// from them; 0 means one second.
-	Reload time.Duration
+	reload time.Duration
 }
 
 type privateKey = private.Key[*privateOptions]
@@ -36,6 +33,13 @@ type privateKey = private.Key[*privateOptions]
 type privateOptions Options
 
 func (*privateOptions) Bind(o *Options) *privateOptions { return (*privateOptions)(o) }
+
+// WithReload returns a copy of o with another interval between the checks of topic.json, so that tests need not wait.
+func (o *privateOptions) WithReload(every time.Duration) *Options {
+	c := Options(*o)
+	c.reload = every
+	return &c
+}
 
 // withDefaults returns a copy with the defaults filled in. o may be nil.
 func (o *Options) withDefaults() Options {
@@ -46,8 +50,8 @@ func (o *Options) withDefaults() Options {
 	if c.Partition.FS == nil {
 		c.Partition.FS = vfs.OS
 	}
-	if c.Reload <= 0 {
-		c.Reload = time.Second
+	if c.reload <= 0 {
+		c.reload = time.Second
 	}
 	// A partition is created before topic.json lists it. A missing one was therefore deleted
 	// or lost, and must not restart at offset 0.

@@ -51,11 +51,6 @@ type ReadOptions struct {
 	// Backward reads the last record first.
 	Backward bool
 
-	// Spans maps each partition to read to a range of offsets. Offsets that the
-	// partition does not hold are ignored. Nil selects all records of all
-	// partitions that are visible to consumers.
-	Spans map[int]Span
-
 	// Dropped is called by Follow when records were trimmed before they were read.
 	// Follow then continues after them. If Dropped is nil, Follow fails instead.
 	// Records does likewise for a partition that is trimmed before its turn, but fails only at its end.
@@ -70,6 +65,11 @@ type ReadOptions struct {
 	// Follow may call Notify from several goroutines at once.
 	OnMismatch reader.MismatchPolicy
 	Notify     func(partition int, n *reader.Notice)
+
+	// spans maps each partition to read to a range of offsets. Offsets that the
+	// partition does not hold are ignored. Nil selects all records of all
+	// partitions that are visible to consumers.
+	spans map[int]Span
 }
 
 // view applies OnMismatch and Notify to the log of partition i.
@@ -110,7 +110,7 @@ func (t *Topic) Records(opts *ReadOptions) iter.Seq2[Record, error] {
 }
 
 func (t *Topic) scan(o ReadOptions, yield func(Record, error) bool) error {
-	spans, err := t.spans(context.Background(), o.Spans)
+	spans, err := t.spans(context.Background(), o.spans)
 	if err != nil {
 		return err
 	}
@@ -222,36 +222,6 @@ func trimmedFrom(log *reader.Log, s Span) *partition.RangeError {
 // skipping returns a view of log that behaves as if skip were partition.Options.Skip.
 func skipping(log *reader.Log, skip func(partition.Damage) error) *reader.Log {
 	return log.View(context.Background(), reader.ViewOptions{Skip: skip, RejectNUL: true})
-}
-
-// Tail returns the last n of the records that Records yields, in the same
-// order. It also returns the end offset of each partition that it read.
-func (t *Topic) Tail(ctx context.Context, n int, opts *ReadOptions) (last []Record, next map[int]uint64, err error) {
-	o := opts.orDefault()
-	o.Spans, err = t.spans(ctx, o.Spans)
-	if err != nil {
-		return nil, nil, err
-	}
-	next = map[int]uint64{}
-	for i, s := range o.Spans {
-		next[i] = s.To
-		// A partition contributes at most n records.
-		s.From = max(s.From, s.To-min(uint64(max(n, 0)), s.To))
-		o.Spans[i] = s
-	}
-	for rec, err := range t.Records(&o) {
-		if err == nil {
-			err = context.Cause(ctx)
-		}
-		if err != nil {
-			return nil, nil, err
-		}
-		if len(last) >= 2*n {
-			last = slices.Delete(last, 0, len(last)-n)
-		}
-		last = append(last, rec.Clone())
-	}
-	return last[max(0, len(last)-n):], next, nil
 }
 
 // spans clamps the requested spans to the current bounds of their partitions.

@@ -67,17 +67,7 @@ func TestRecordsOrder(t *testing.T) {
 	require.Equal(t, []string{"i=2@1", "d=0@3", "c=0@2", "b=0@1", "late=1@3", "g=1@2", "f=1@1", "e=1@0", "a=0@0", "h=2@0"},
 		names(t, top.Records(&ReadOptions{Backward: true})))
 	require.Equal(t, []string{"b=0@1", "f=1@1", "c=0@2"},
-		names(t, top.Records(&ReadOptions{Spans: map[int]Span{0: {1, 3}, 1: {1, 2}, 2: {5, 9}}})))
-	for _, n := range []int{0, 1, 4, 10, 11} {
-		last, next, err := top.Tail(t.Context(), n, nil)
-		require.NoError(t, err)
-		var got []string
-		for _, rec := range last {
-			got = append(got, nameOf(t, rec))
-		}
-		require.Equal(t, append([]string(nil), byTime[max(0, len(byTime)-n):]...), got)
-		require.Equal(t, map[int]uint64{0: 4, 1: 4, 2: 2}, next)
-	}
+		names(t, top.Records(&ReadOptions{spans: map[int]Span{0: {1, 3}, 1: {1, 2}, 2: {5, 9}}})))
 	_, err = Hide("orders", 1, Consumers, opts)
 	require.NoError(t, err)
 	require.Equal(t, []string{"h=2@0", "a=0@0", "b=0@1", "c=0@2", "d=0@3", "i=2@1"}, names(t, top.Records(nil)), "what is hidden is left out")

@@ -17,7 +17,7 @@ import (
 // watchMeta reloads topic.json until the topic is closed. Even an idle producer must
 // release a partition that is about to be deleted.
 func (t *Topic) watchMeta() {
-	tick := time.NewTicker(t.opts.Reload)
+	tick := time.NewTicker(t.opts.reload)
 	defer tick.Stop()
 	for failing := false; ; {
 		select {
@@ -61,7 +61,7 @@ func (t *Topic) Refresh() error {
 	}
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, ErrNotTopic) || errors.Is(err, partition.ErrReplaced) {
 		c := newView(v.meta)
-		c.gone = &GoneError{Path: t.dir.String(), Err: err}
+		c.gone = &GoneError{path: t.dir.String(), Err: err}
 		t.current.Store(c)
 		return errors.Join(c.gone, closeAll(v.parts))
 	} else if err != nil {

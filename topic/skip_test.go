@@ -44,6 +44,7 @@ func TestReadOptionsSkip(t *testing.T) {
 	})
 	require.Equal(t, []string{"a=0@0", "c=1@1"}, names(t, top.Records(read)))
 	require.Equal(t, []ID{{Partition: 1}, {Partition: 1}}, skipped)
-	_, _, err = top.Tail(t.Context(), 5, nil)
+	for _, err = range top.Records(nil) { // The sequence ends with its error.
+	}
 	require.ErrorIs(t, err, partition.ErrIndexMismatch)
 }

@@ -76,7 +76,7 @@ func (v *view) with(i int, p *partition.Partition, writes bool) *view {
 // For an audit topic without its key, the error matches [partition.ErrNoKey].
 // A partition that needs no repair and keeps its modes is not synced until it changes.
 //
-// If the partitions exceed the open-file limit, Open returns a [*CrowdedError]. A
+// If the partitions exceed the open-file limit, Open fails with an error that says how to raise it. A
 // shared topic instead opens partitions on demand and closes the one that has been
 // open longest.
 func Open(dir string, opts *Options) (*Topic, error) {
@@ -122,7 +122,7 @@ func (t *Topic) openWriters(files int) (*Topic, error) {
 		for k, i := range targets {
 			_, err := t.open(i, true, opts)
 			if vfs.Exhausted(err) {
-				err = &CrowdedError{Path: t.dir.String(), Partitions: len(targets), Opened: k, Files: vfs.OpenLimit(), Err: err}
+				err = &crowdedError{Path: t.dir.String(), Partitions: len(targets), Opened: k, Files: vfs.OpenLimit(), Err: err}
 			}
 			if err != nil {
 				return nil, errors.Join(err, t.Close())
@@ -230,9 +230,6 @@ func (t *Topic) open(i int, writes bool, opts partition.Options) (*partition.Par
 	do := partition.OpenReader
 	if writes {
 		do = partition.Open
-	}
-	if skip := t.opts.Skip; skip != nil {
-		opts.Skip = func(d partition.Damage) error { return skip(i, d) }
 	}
 	p, err := do(t.dir.Join(strconv.Itoa(i)).Path(), &opts)
 	if errors.Is(err, fs.ErrNotExist) {

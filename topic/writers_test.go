@@ -142,7 +142,7 @@ func TestCrowded(t *testing.T) {
 		return nil
 	})
 	_, err := Open("orders", opts)
-	e, ok := errors.AsType[*CrowdedError](err)
+	e, ok := errors.AsType[*crowdedError](err)
 	require.True(t, ok, "%v", err)
 	require.Equal(t, 5, e.Partitions)
 	require.Equal(t, 3, e.Opened)

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/audit"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/partition"
@@ -69,7 +70,7 @@ func (c yearCase) run(t *testing.T, key *audit.SigningKey) {
 			require.NoError(t, err)
 			return p, p.Close
 		}
-		whole, err := topic.Open("log", &topic.Options{Partition: opts, Reload: day})
+		whole, err := topic.Open("log", private.Of(&topic.Options{Partition: opts}).WithReload(day))
 		require.NoError(t, err)
 		p, err := whole.Partition(1)
 		require.NoError(t, err)
