@@ -16,6 +16,7 @@ import (
 	"golang.org/x/mod/sumdb/tlog"
 
 	"example.com/jlq/internal/proofs"
+	"example.com/jlq/internal/record/charset"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
@@ -216,7 +217,7 @@ type consistencyProof struct {
 
 // parseConsistency never quotes text in an error, because it could be a secret key.
 func parseConsistency(text []byte) (parsed []consistencyProof, err error) {
-	if err := merkle.CheckEncoding(text); err != nil {
+	if text, err = charset.Decode(text); err != nil {
 		return nil, err
 	}
 	rest, ok := strings.CutPrefix(merkle.Normalize(text), oldPrefix)

@@ -1,15 +1,14 @@
 package audit
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"strings"
 
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/charset"
 	"example.com/jlq/internal/storage/merkle"
 )
 
@@ -86,13 +85,15 @@ func loadKey[K any](path string, parse func(string) (*K, error)) (*K, error) {
 		return nil, err
 	}
 	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, maxKeyBytes))
-	if err != nil {
+	text, err := charset.ReadAll(f, maxKeyBytes)
+	if errors.Is(err, charset.ErrUnsupported) {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	} else if err != nil {
 		return nil, err
 	}
 	key, err := parse(string(text))
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, cmp.Or(merkle.CheckEncoding(text), err))
+		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	return key, nil
 }

@@ -116,7 +116,7 @@ func TestConcatenatedCheckpoints(t *testing.T) {
 	require.ErrorContains(t, err, "start on a new line")
 }
 
-func TestUTF16InputIsNamed(t *testing.T) {
+func TestUTF16Input(t *testing.T) {
 	encode := func(text []byte) (out []byte) {
 		for _, unit := range utf16.Encode([]rune("\ufeff" + string(text))) {
 			out = binary.LittleEndian.AppendUint16(out, unit)
@@ -128,17 +128,25 @@ func TestUTF16InputIsNamed(t *testing.T) {
 	c, err := merkle.ReadCheckpoint(mem, "log")
 	require.NoError(t, err)
 
-	_, proofErr := Check(encode(proof), record, key.Public())
-	_, recordErr := Check(proof, encode(append(record, '\n')), key.Public())
-	_, savedErr := Verify(t.Context(), "log", &VerifyOptions{FS: mem, UseLogKey: true, Checkpoint: encode(c.Note)})
-	for _, err := range []error{proofErr, recordErr, savedErr} {
-		require.ErrorIs(t, err, ErrMismatch)
-		require.ErrorContains(t, err, "UTF-16LE")
-	}
+	_, err = Check(encode(proof), record, key.Public())
+	require.NoError(t, err)
+	report, err := Verify(t.Context(), "log", &VerifyOptions{FS: mem, UseLogKey: true, Checkpoint: encode(c.Note), CheckpointReader: bytes.NewReader(encode(c.Note))})
+	require.NoError(t, err)
+	require.NoError(t, report.Err())
 	path := filepath.Join(t.TempDir(), "key.pub")
 	require.NoError(t, os.WriteFile(path, encode([]byte(key.Public().String())), 0o600))
-	_, err = LoadPublicKey(path)
-	require.ErrorContains(t, err, "UTF-16LE")
+	loaded, err := LoadPublicKey(path)
+	require.NoError(t, err)
+	require.Equal(t, key.Public().String(), loaded.String())
+
+	const mark = 2
+	_, proofErr := Check(encode(proof)[mark:], record, key.Public())
+	_, recordErr := Check(proof, encode(append(record, '\n')), key.Public())
+	_, savedErr := Verify(t.Context(), "log", &VerifyOptions{FS: mem, UseLogKey: true, Checkpoint: encode(c.Note)[mark:]})
+	for _, err := range []error{proofErr, recordErr, savedErr} {
+		require.ErrorIs(t, err, ErrMismatch)
+		require.ErrorContains(t, err, "iconv")
+	}
 }
 
 func TestChangedDashIsNamed(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/inorder"
+	"example.com/jlq/internal/record/charset"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/topicfile"
 )
@@ -56,7 +57,8 @@ func (in *savedInput) all(yield func(*merkle.Checkpoint) bool) {
 func openSaved(o *VerifyOptions) (*savedInput, error) {
 	switch {
 	case o.CheckpointReader != nil:
-		return readSaved(io.MultiReader(bytes.NewReader(o.Checkpoint), strings.NewReader("\n"), o.CheckpointReader))
+		first, second := charset.NewReader(bytes.NewReader(o.Checkpoint)), charset.NewReader(o.CheckpointReader)
+		return readSaved(io.MultiReader(first, strings.NewReader("\n"), second))
 	case o.Checkpoint != nil:
 		return readSaved(bytes.NewReader(o.Checkpoint))
 	}

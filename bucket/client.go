@@ -17,7 +17,6 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
-	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -25,6 +24,8 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 	"github.com/minio/minio-go/v7/pkg/signer"
+
+	"example.com/jlq/internal/record/charset"
 )
 
 const (
@@ -62,7 +63,7 @@ func newClient(conf config) (*client, error) {
 		ExpectContinueTimeout: time.Second,
 	}}
 	if conf.caBundle != "" {
-		pem, err := os.ReadFile(conf.caBundle)
+		pem, err := charset.ReadFile(conf.caBundle)
 		if err != nil {
 			return nil, fmt.Errorf("cannot read the CA bundle: %v", err)
 		}

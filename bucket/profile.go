@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"os"
 	"path/filepath"
 	"runtime"
 	"strings"
@@ -14,6 +13,8 @@ import (
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"gopkg.in/ini.v1"
+
+	"example.com/jlq/internal/record/charset"
 )
 
 // profile holds the settings of one profile in the AWS files. A key that is indented beneath
@@ -93,7 +94,7 @@ func (f profileFiles) read() (profile, error) {
 
 // readSections reads an AWS file, whose path the variable can change. A missing file has no sections.
 func readSections(path, variable string) (map[string]profile, error) {
-	data, err := os.ReadFile(path)
+	data, err := charset.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
 		return nil, nil
 	}

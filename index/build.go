@@ -274,7 +274,7 @@ func (p *pair) scan(ctx context.Context, o *Options, b *Builder, from int64) err
 		}
 		if !p.needsRecount {
 			lines.Add(block)
-			if lines.Blank > 0 || lines.UTF16 {
+			if lines.Blank > 0 || lines.Misencoded {
 				p.needsRecount = true
 				if err := recount.Mark(p.fs, p.indexPath, p.recordPath); err != nil {
 					return err

@@ -32,7 +32,7 @@
 //
 // Every newline ends a record, so blank lines count. A carriage return or a byte order
 // mark is part of its record. Bytes after the last newline are not yet a record. If lines are
-// blank or in UTF-16, [BuildFile] also creates an empty file, named like the index plus ".recount".
+// blank or not in UTF-8, [BuildFile] also creates an empty file, named like the index plus ".recount".
 //
 // On Linux, the writer of a plain file also sets the extended attribute "user.jlq" on the
 // index. It records how far the file was synced, which saves the next writer work. It is

@@ -19,7 +19,7 @@ type pair struct {
 	recordPath string
 	indexPath  string
 
-	needsRecount bool // a scan has found lines that are blank or in UTF-16
+	needsRecount bool // a scan has found lines that are blank or misencoded
 }
 
 // openPair opens the index before the records, so that every entry within its size refers to

@@ -247,6 +247,7 @@ func (p *fileProgress) readFile(yield func(chunk) bool) (err error) {
 		if ctx.Err() != nil {
 			return
 		}
+		p.in.reportEncoding(c)
 		if stopped = p.deliver(c, yield); stopped != nil {
 			stop(stopped)
 		}

@@ -16,6 +16,7 @@ import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/shortage"
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/charset"
 	"example.com/jlq/internal/record/compress"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
@@ -32,10 +33,11 @@ const (
 // chunk is a group of whole lines from a log or a decoder. They are valid until the next chunk is received.
 type chunk struct {
 	reader.Lines
-	position int64       // the position of the first line in the file or the decoded text, or -1
-	origins  lineOrigins // the source names and times of these lines, and possibly of later ones
-	warnings warnings    // what the reader of a log noticed while it read these lines
-	caughtUp bool        // the chunk has no lines, and signals that a followed file was read to its current end
+	position   int64       // the position of the first line in the file or the decoded text, or -1
+	origins    lineOrigins // the source names and times of these lines, and possibly of later ones
+	warnings   warnings    // what the reader of a log noticed while it read these lines
+	misencoded bool        // these are the first lines of a stream that are in another encoding than UTF-8
+	caughtUp   bool        // the chunk has no lines, and signals that a followed file was read to its current end
 }
 
 // take removes the first line from c, and returns it as a record.
@@ -102,6 +104,7 @@ type decoder struct {
 	err     error
 	format  frame.Format
 
+	misencoded bool // a chunk with misencoded lines has been sent
 	unfinished bool // the input ended with an error in the middle of a line
 }
 
@@ -133,6 +136,7 @@ func (in *input) decoded(yield func(chunk, error) bool) {
 			yield(chunk{}, context.Cause(r.ctx))
 			return
 		}
+		in.reportEncoding(c)
 		if open && !c.caughtUp {
 			r.envelopes[in.member].block(c.Lines, c.First == 0)
 		}
@@ -146,6 +150,13 @@ func (in *input) decoded(yield func(chunk, error) bool) {
 		in.warn(notice.InputIncomplete, skippedRest(err))
 	} else if err != nil {
 		yield(chunk{}, err)
+	}
+}
+
+// reportEncoding warns if c has the first misencoded lines of a stream, which a search would miss.
+func (in *input) reportEncoding(c chunk) {
+	if c.misencoded {
+		in.notify(charset.Notice(in.path))
 	}
 }
 
@@ -311,6 +322,9 @@ func (d *decoder) sendLines(data []byte) {
 			n = cmp.Or(bytes.IndexByte(data, '\n')+1, len(data))
 			err := fmt.Errorf("%s: record at offset %d: %w: more than %d bytes", d.source.path, c.First, jsonl.ErrTooLarge, d.limit)
 			c.Large = &reader.Damage{Offset: c.First, Records: 1, Position: c.position, Err: err}
+		}
+		if !d.misencoded && charset.HasMisencoded(c.Data) {
+			c.misencoded, d.misencoded = true, true
 		}
 		c.origins = d.next.origins
 		// The method at is called for its side effect. It drops the origins before the position, which belong to this

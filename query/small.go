@@ -287,8 +287,8 @@ func (r *run) examineUnreached() error {
 }
 
 // readListed reads the file of an input that has no log into buf, which must be longer than the file. Each line of text
-// ends with a newline. ok is false if the file needs the rules of a log: it cannot be read, has changed in size, may be in
-// UTF-16, or ends with a line that is unfinished, or that is blank and must be trimmed.
+// ends with a newline. ok is false if the file needs the rules of a log: it cannot be read, has changed in size, has a NUL
+// byte, or ends with a line that is unfinished, or that is blank and must be trimmed.
 func (in *input) readListed(buf []byte) (text []byte, ok bool) {
 	file := in.source.small
 	n, err := file.ReadAt(buf[:file.Info.Size+1], 0)

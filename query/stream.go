@@ -112,6 +112,14 @@ func (s *Source) formatOf(file io.ReaderAt, size int64) (frame.Format, error) {
 	if doubtful && !overridden && s.log.Log != nil && s.log.Log.Info().HasIndex {
 		// The file has an index of its stored lines, so read those as the records, whatever was detected.
 		f.Kind, f.Maybe, f.Binary = frame.Lines, frame.Auto, ""
+		if f.Encoding != "" {
+			// A record that was stored without validation can start like a byte order mark, but never has a NUL byte.
+			head, err := io.ReadAll(io.NewSectionReader(file, 0, 4<<10))
+			if bytes.IndexByte(head, 0) < 0 {
+				f.Encoding = ""
+			}
+			return f, err
+		}
 	}
 	return f, err
 }

@@ -9,7 +9,7 @@ import (
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/base/vfs"
-	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/charset"
 	"example.com/jlq/internal/record/rare"
 	"example.com/jlq/reader/internal/linesearch"
 )
@@ -315,8 +315,8 @@ func (c *chunkRelay) read(buf *chunkBuffer, at int64, previous func()) Lines {
 	}
 	end := linesearch.LastNewline(text) + 1
 	lines := Lines{First: r.next, Count: count, Data: text[overlapBytes:end]}
-	if hasNUL && jsonl.HasUTF16(lines.Data) {
-		r.log.warnOfUTF16()
+	if hasNUL && charset.HasMisencoded(lines.Data) {
+		r.log.warnOfEncoding()
 	}
 	c.seen = append(c.seen[:0], text[end-overlapBytes:]...)
 	copy(r.line.overlap, c.seen)

@@ -441,7 +441,7 @@ const maxSurveyed = 1 << 20
 // BlankLines returns the number of blank lines within the given spans of offsets, apart from erased records. It finds none
 // in a remote log.
 //
-// For a plain file, it also raises a notice if the file has lines in UTF-16. The first call reads the file and also counts its lines, which
+// For a plain file, it also raises a notice if the file has misencoded lines. The first call reads the file and also counts its lines, which
 // saves [Log.Bounds] that work. It reads a large indexed part only if the builder of the index found such lines there.
 // A span is read again only if the file has blank lines.
 func (p *privateLog) BlankLines(spans []Span) (uint64, error) {
@@ -468,8 +468,8 @@ func (p *privateLog) BlankLines(spans []Span) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	if found.UTF16 {
-		(*Log)(p).warnOfUTF16()
+	if found.Misencoded {
+		(*Log)(p).warnOfEncoding()
 	}
 	var sum uint64
 	for _, s := range spans {

@@ -15,6 +15,7 @@ import (
 
 	"example.com/jlq/internal/base/idle"
 	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/record/charset"
 	"example.com/jlq/internal/record/codec"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/checksum"
@@ -294,8 +295,8 @@ func (r *Reader) noteBlock(offset uint64) {
 	r.log.stats.blocks.Add(1)
 	r.log.stats.bytes.Add(uint64(r.block.positions[r.block.n] - r.block.positions[0]))
 	r.warnOfNUL(offset)
-	if seg := r.cursor.current(); seg != nil && seg.isPlain && r.block.hasUTF16() {
-		r.log.warnOfUTF16()
+	if seg := r.cursor.current(); seg != nil && seg.isPlain && r.block.hasMisencoded() {
+		r.log.warnOfEncoding()
 	}
 }
 
@@ -318,11 +319,8 @@ func (r *Reader) warnOfNUL(offset uint64) {
 	r.log.notify(Notice{Code: notice.NULByte, From: from, To: to, AffectsResult: true, Err: err})
 }
 
-// warnOfUTF16 raises the notice for a plain file that has lines in UTF-16. Its offsets and positions refer to
-// the stored bytes, so it cannot be converted as a stream is.
-func (l *Log) warnOfUTF16() {
-	l.notify(*notice.Newf(notice.EncodingMixed, l.displayName(), "some lines are in UTF-16, and are not read correctly; to convert them, pipe the file to jlq"))
-}
+// warnOfEncoding raises the notice for a plain file that has lines in another encoding than UTF-8.
+func (l *Log) warnOfEncoding() { l.notify(*charset.Notice(l.displayName())) }
 
 // startAt sets the offset of the next record, which may be Earliest.
 func (r *Reader) startAt(from uint64) {

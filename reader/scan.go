@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"sort"
 
-	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/charset"
 	"example.com/jlq/internal/record/rare"
 	"example.com/jlq/internal/storage/checksum"
 )
@@ -159,15 +159,15 @@ func (b *block) lines(i int) []byte {
 	return b.buf[b.positions[i]-b.at : end]
 }
 
-// hasUTF16 reports whether a line of the block, or the line before it, is in UTF-16. That line matters because the
-// second byte of its newline can start the block. The search runs only if a line ends in a NUL byte, as those in UTF-16 do.
-func (b *block) hasUTF16() bool {
+// hasMisencoded reports whether a line of the block, or the line before it, is misencoded. That line matters because the
+// padding of its newline can start the block. The search runs only if a line ends in a NUL byte, as misencoded ones do.
+func (b *block) hasMisencoded() bool {
 	if b.nulFree {
 		return false
 	}
 	for _, end := range b.positions[:b.n+1] {
 		if last := end - b.at - 2; last >= 0 && b.buf[last] == 0 {
-			return jsonl.HasUTF16(b.buf)
+			return charset.HasMisencoded(b.buf)
 		}
 	}
 	return false

@@ -40,7 +40,7 @@ func (s *Server) appendRecords(c *call) error {
 	if err := c.checkParams(); err != nil {
 		return err
 	}
-	body, err := c.body(s.opts.MaxBodyBytes, &s.bodyBytes)
+	body, err := c.textBody(s.opts.MaxBodyBytes, &s.bodyBytes)
 	if err != nil {
 		return err
 	}
@@ -54,9 +54,6 @@ func (s *Server) appendRecords(c *call) error {
 			e.Line, e.Column = 1, 1
 			return e
 		}
-	}
-	if body, err = c.toUTF8(body, wrap); err != nil {
-		return err
 	}
 	if array {
 		if body, err = c.elements(body); err != nil {

@@ -43,22 +43,6 @@ func (c *call) wrapText(events *protocol.Events, b *ingest.Batch) (wrapped int, 
 	return wrapped, nil
 }
 
-// toUTF8 converts the lines of a body that are in UTF-16 or UTF-32. anyText says that lines need not be JSON.
-func (c *call) toUTF8(body []byte, anyText bool) ([]byte, error) {
-	if bytes.IndexByte(body, 0) < 0 {
-		return body, nil
-	}
-	most := len(body)*3/2 + bytes.MinRead                                        // two bytes of UTF-16 take up to three in UTF-8
-	if err := c.reserveMemory(&c.server.bodyBytes, most+len(body)); err != nil { // the reader has buffers too
-		return nil, err
-	}
-	out := bytes.NewBuffer(make([]byte, 0, most))
-	if _, err := out.ReadFrom(frame.NewReader(bytes.NewReader(body), frame.Options{Kind: frame.Lines, Stored: true, Text: anyText})); err != nil {
-		return nil, failure(http.StatusBadRequest, "%v; nothing was stored", err)
-	}
-	return out.Bytes(), nil
-}
-
 // elements converts a body with JSON arrays to a line for each element. An object counts as an
 // array if that is its only member. Any other is a record, because its members must not be lost.
 func (c *call) elements(body []byte) ([]byte, error) {

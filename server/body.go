@@ -84,7 +84,7 @@ func (c *call) refuseBody() error {
 	if c.req.ContentLength == 0 {
 		return nil
 	}
-	body, err := c.body(1<<10, &c.server.commandBytes)
+	body, err := c.textBody(1<<10, &c.server.commandBytes)
 	if err != nil && classify(err).status != http.StatusRequestEntityTooLarge {
 		return err
 	}
@@ -102,10 +102,11 @@ func saysNothing(body []byte) bool {
 
 // decode reads a body of one JSON object into the struct that v points to.
 func (c *call) decode(v any) error {
-	body, err := c.body(1<<20, &c.server.commandBytes)
+	body, err := c.textBody(1<<20, &c.server.commandBytes)
 	if err != nil {
 		return err
 	}
+	body = jsonl.SkipBOM(body)
 	decoder := json.NewDecoder(bytes.NewReader(body))
 	decoder.DisallowUnknownFields()
 	if decoder.Decode(v) != nil || len(bytes.TrimSpace(body[decoder.InputOffset():])) > 0 {

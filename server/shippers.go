@@ -60,6 +60,9 @@ func (c *call) ship() error {
 		return c.invalid
 	}
 	body, err := c.body(c.server.opts.MaxBodyBytes, &c.server.bodyBytes)
+	if err == nil && !protocol.StartsWithLength(c.exchange) {
+		body, err = c.toUTF8(body, &c.server.bodyBytes)
+	}
 	if err != nil {
 		return err
 	}

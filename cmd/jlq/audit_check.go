@@ -15,6 +15,8 @@ import (
 	"example.com/jlq/audit"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/proofs"
+	"example.com/jlq/internal/record/charset"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/topic"
 )
@@ -79,9 +81,9 @@ func (a *app) checkRecords(cmd *cobra.Command, name string, keys []*audit.Public
 		return err
 	}
 	defer file.Close() // It was only read.
-	text := bufio.NewReader(file)
+	text := bufio.NewReader(charset.NewReader(file))
 	// The check itself reports a failed read or a short file.
-	if start, _ := text.Peek(len("old ")); bytes.Equal(start, []byte("old ")) {
+	if start, _ := text.Peek(len(jsonl.BOM + "old ")); bytes.HasPrefix(jsonl.SkipBOM(start), []byte("old ")) {
 		return badUsage(cmd, "%s is a consistency proof; pass the file with the saved checkpoint after it", name)
 	}
 

@@ -13,6 +13,7 @@ import (
 	"example.com/jlq/audit"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/proofs"
+	"example.com/jlq/internal/record/charset"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/internal/storage/store"
 )
@@ -100,12 +101,12 @@ func (a *app) checkConsistency(name, old string, keys []*audit.PublicKey) error 
 	return a.out.WriteText(text.String())
 }
 
-// readAtMost returns the first n bytes of a file or pipe.
+// readAtMost returns the first n bytes of the text in a file or pipe.
 func readAtMost(path string, n int64) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close() // it was only read
-	return io.ReadAll(io.LimitReader(f, n))
+	return io.ReadAll(io.LimitReader(charset.NewReader(f), n))
 }

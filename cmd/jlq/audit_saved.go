@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"example.com/jlq/audit"
+	"example.com/jlq/internal/record/charset"
 )
 
 // A checkpoint that is saved while verify reads the log would look like a rollback. So a file is
@@ -54,6 +55,7 @@ func (c *checkpointFiles) add(path string) (io.Reader, error) {
 	if info.Mode().IsRegular() {
 		content, ahead = io.LimitReader(f, info.Size()), fileAheadBytes
 	}
+	content = charset.NewReader(content) // Each file has its own encoding.
 	head, err := io.ReadAll(io.LimitReader(content, ahead))
 	switch {
 	case err != nil:

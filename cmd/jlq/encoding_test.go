@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -47,9 +48,8 @@ cat @/log`
 		text   string
 		inputs []string
 	}{
-		"marks":        {"\ufeff" + a + "\ufeff\ufeff" + b + "\ufeff" + c, append(streams, "@/plain.jsonl", "@/indexed.jsonl")},
-		"UTF-8 first":  {a + utf16Of(b) + c, streams},
-		"UTF-16 first": {"\xff\xfe" + utf16Of(a) + "\ufeff" + b + "\xff\xfe" + utf16Of(c), append(streams, "@/plain.jsonl")},
+		"marks":  {"\ufeff" + a + "\ufeff\ufeff" + b + "\ufeff" + c, append(streams, "@/plain.jsonl", "@/indexed.jsonl")},
+		"UTF-16": {"\xff\xfe" + utf16Of(a+b) + "\xff\xfe" + utf16Of(c), append(streams, "@/plain.jsonl")},
 	} {
 		onClean, onJoined := runnerOn(t, a+b+c), runnerOn(t, joined.text)
 		var commands string
@@ -81,7 +81,7 @@ func TestOddLinesAreFoundWithAndWithoutIndex(t *testing.T) {
 	half := windowsLines(0, 10_000)
 	for odd, want := range map[string]string{
 		"\r\n" + strings.Repeat(" ", 99) + "\n": "",
-		utf16Of(windowsLines(0, 1)):             "some lines are in UTF-16",
+		utf16Of(windowsLines(0, 1)):             "iconv",
 	} {
 		for _, appended := range []bool{false, true} {
 			path := filepath.Join(t.TempDir(), "a.jsonl")
@@ -94,7 +94,7 @@ func TestOddLinesAreFoundWithAndWithoutIndex(t *testing.T) {
 				require.NoError(t, os.WriteFile(path, []byte(half+odd+half), 0o600))
 			}
 			code := exitOK
-			if strings.Contains(want, "UTF-16") {
+			if want != "" {
 				code = exitInvalid
 			}
 			count, warning := jlq(t, code, "count", path)
@@ -149,24 +149,71 @@ func TestCountAfterRepairOmitsBlankLines(t *testing.T) {
 	}
 }
 
-func TestRepairTellsHowToKeepUTF16(t *testing.T) {
+func TestRepairNamesTheEncodingOfLines(t *testing.T) {
 	t.Parallel()
-	first, wide := windowsLines(0, 3), windowsLines(3, 6)
+	first, wide := windowsLines(0, 3), utf16Of(windowsLines(3, 6))
 	for _, last := range []string{"", windowsLines(6, 9)} {
-		dir := t.TempDir()
-		path, converted := filepath.Join(dir, "a.jsonl"), filepath.Join(dir, "new")
-		require.NoError(t, os.WriteFile(path, []byte(first+utf16Of(wide)+last), 0o600))
-		_, advice := jlq(t, exitInvalid, "repair", path)
-		require.Contains(t, advice, "run 'jlq append NEW ")
-		jlq(t, 0, "append", converted, path)
-		got, _ := jlq(t, 0, "cat", converted)
-		require.Equal(t, first+wide+last, got)
+		path := filepath.Join(t.TempDir(), "a.jsonl")
+		require.NoError(t, os.WriteFile(path, []byte(first+wide+last), 0o600))
+		preview, _ := jlq(t, exitInvalid, "repair", path)
+		require.Contains(t, preview, "iconv")
 
-		_, advice = jlq(t, 0, "repair", "--execute", "--renumber", path)
-		saved := fmt.Sprint(path, ".torn-", len(first))
-		require.Regexp(t, "'jlq cat .*"+filepath.Base(saved), advice)
-		got, _ = jlq(t, 0, "cat", saved)
-		require.Equal(t, wide, got)
+		jlq(t, 0, "repair", "--execute", "--renumber", path)
+		saved, err := os.ReadFile(fmt.Sprint(path, ".torn-", len(first)))
+		require.NoError(t, err)
+		require.True(t, strings.HasPrefix(string(saved), wide), "%q", saved)
+	}
+}
+
+// No command may silently miss the records of a file in an encoding that jlq does not convert.
+func TestUnmarkedUTF16IsRefused(t *testing.T) {
+	t.Parallel()
+	wide := utf16Of(windowsLines(3, 6))
+	for _, text := range []string{wide, windowsLines(0, 3) + wide} {
+		dir := t.TempDir()
+		path := filepath.Join(dir, "a.jsonl")
+		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
+		for _, input := range []string{path, "-"} {
+			for _, args := range [][]string{{"cat"}, {"count"}, {"grep", "backup"}, {"count", "--where", ".n>0"}, {"append", filepath.Join(dir, "log")}} {
+				var stderr strings.Builder
+				code := run(append(args, input), strings.NewReader(text), io.Discard, &stderr)
+				require.Equal(t, exitInvalid, code, "%s %s: %s", args, input, &stderr)
+				require.Contains(t, stderr.String(), "iconv", "%s %s", args, input)
+			}
+		}
+	}
+}
+
+func TestStoredRecordMayStartLikeAMark(t *testing.T) {
+	t.Parallel()
+	const lines = "\xff\xfe odd\nnext\n"
+	path := filepath.Join(t.TempDir(), "a.jsonl")
+	require.NoError(t, os.WriteFile(path, []byte(lines), 0o600))
+	require.NoError(t, os.WriteFile(path+".index", []byte("\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x07\x00\x00\x00\x00\x00\x00\x00\x0c"), 0o600))
+	got, _ := jlq(t, 0, "cat", path)
+	require.Equal(t, lines, got)
+}
+
+// Windows saves lists with a byte order mark, and PowerShell in UTF-16.
+func TestListsInEveryEncoding(t *testing.T) {
+	t.Parallel()
+	const list = "1\r\n3\r\n"
+	log := filepath.Join(t.TempDir(), "a.jsonl")
+	require.NoError(t, os.WriteFile(log, []byte("0\n1\n2\n3\n"), 0o600))
+	for text, supported := range map[string]bool{
+		"\ufeff" + list: true, "\xff\xfe" + utf16Of(list): true, "\xfe\xff\x00" + strings.TrimSuffix(utf16Of(list), "\x00"): true, utf16Of(list): false,
+	} {
+		for _, args := range [][]string{{"get", log, "-"}, {"grep", "-f", "-", log}} {
+			var stdout, stderr strings.Builder
+			code := run(args, strings.NewReader(text), &stdout, &stderr)
+			if supported {
+				require.Equal(t, exitOK, code, stderr.String())
+				require.Equal(t, "1\n3\n", stdout.String())
+			} else {
+				require.NotEqual(t, exitOK, code)
+				require.Contains(t, stderr.String(), "iconv")
+			}
+		}
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"strings"
 
@@ -13,6 +12,7 @@ import (
 	"example.com/jlq/erase"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/record/charset"
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/internal/record/jsonl"
@@ -243,7 +243,7 @@ func (c *eraseCommand) readText(ctx context.Context, name string) (string, error
 			defer file.Close() // it is only read
 			from = file
 		}
-		data, err = io.ReadAll(io.LimitReader(from, limit+1))
+		data, err = charset.ReadAll(from, limit+1)
 		return err
 	}
 	done := make(chan error, 1)
@@ -259,8 +259,8 @@ func (c *eraseCommand) readText(ctx context.Context, name string) (string, error
 	if len(data) > limit {
 		return "", fmt.Errorf("the text is longer than %d bytes", limit)
 	}
-	// An editor may add a byte order mark and end the line with CRLF. No record would match with those.
-	text, ended := strings.CutSuffix(strings.TrimPrefix(string(data), "\uFEFF"), "\n")
+	// An editor may end the line with CRLF. No record would match with that.
+	text, ended := strings.CutSuffix(string(data), "\n")
 	if ended {
 		text = strings.TrimSuffix(text, "\r")
 	}

@@ -13,6 +13,7 @@ import (
 
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/record/charset"
 	"example.com/jlq/internal/record/jq"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/recordfmt"
@@ -305,15 +306,17 @@ func parseRequests(args []string, zone *zoneFlag, requests chan<- getRequest) er
 // interrupted.
 func readRequests(ctx context.Context, stdin io.Reader, zone *zoneFlag, requests chan<- getRequest) {
 	defer close(requests)
-	lines := bufio.NewScanner(stdin)
+	lines := bufio.NewScanner(charset.NewReader(stdin))
 	var req getRequest
 	for n := 1; req.err == nil && (lines.Scan() || lines.Err() != nil); n++ {
-		req.text, _, _ = strings.Cut(lines.Text(), "\t")
+		req.text, _, _ = strings.Cut(string(jsonl.SkipBOM(lines.Bytes())), "\t")
 		req.text = strings.TrimSpace(req.text)
 		req.err = lines.Err()
 		switch {
 		case req.err == bufio.ErrTooLong:
 			req.err = fmt.Errorf("not an offset: the line is longer than %d bytes", bufio.MaxScanTokenSize)
+		case req.err == nil && strings.Contains(req.text, "\x00"):
+			req.err = charset.ErrUnsupported
 		case req.err == nil && req.text == "":
 			continue
 		case req.err == nil:

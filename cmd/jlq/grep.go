@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"slices"
 	"strings"
@@ -15,7 +14,7 @@ import (
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
-	"example.com/jlq/internal/record/frame"
+	"example.com/jlq/internal/record/charset"
 	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/service/render"
@@ -377,7 +376,7 @@ func (c *grepCommand) addFlags(cmd *cobra.Command) {
 	})
 }
 
-// readPatterns reads a file of patterns. One from Windows may be in UTF-16, or have byte order marks.
+// readPatterns reads a file of patterns.
 func (c *grepCommand) readPatterns(path string) error {
 	const maxBytes = 8 << 20 // 100,000 SHA-256 digests fit
 	in := c.stdin
@@ -389,14 +388,17 @@ func (c *grepCommand) readPatterns(path string) error {
 		defer file.Close() // read-only
 		in = file
 	}
-	data, err := io.ReadAll(io.LimitReader(frame.NewReader(in, frame.Options{Kind: frame.Lines, Text: true}), maxBytes+1))
+	data, err := charset.ReadAll(in, maxBytes+1)
+	if err != nil {
+		return err
+	}
 	if len(data) > maxBytes {
 		return fmt.Errorf("%s: more than %s of patterns", path, human.Size(maxBytes))
 	}
 	if text := strings.TrimSuffix(string(jsonl.SkipBOM(data)), "\n"); text != "" {
 		c.fromFiles = append(c.fromFiles, strings.Split(text, "\n")...)
 	}
-	return err
+	return nil
 }
 
 // addFromFiles adds the lines of the files of -f to the patterns, without the carriage returns of Windows line endings.

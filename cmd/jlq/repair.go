@@ -283,7 +283,6 @@ func (c *repairCommand) summarize(path string, r partition.RepairReport, details
 			flags += " --checkpoint " + human.ShellPath(file)
 		}
 	}
-	var utf16Hint string
 	var cut int64 // bytes that the index does not list
 	for _, a := range details.Actions {
 		if a.Action == partition.ActionCut && a.Lost == 0 {
@@ -297,7 +296,6 @@ func (c *repairCommand) summarize(path string, r partition.RepairReport, details
 			lost += a.Lost
 		}
 		uncounted = uncounted || a.Cause == integrity.LostEnd
-		utf16Hint = cmp.Or(utf16Hint, integrity.UTF16Hint(a))
 		// An editor's change can be undone only before the repair.
 		if editorHint == "" && !a.Done && a.Position == 0 && (a.Action == partition.ActionFill || a.Action == partition.ActionIndex) {
 			editorHint = integrity.EditorHint(path, a.Offset)
@@ -324,7 +322,6 @@ func (c *repairCommand) summarize(path string, r partition.RepairReport, details
 		c.hint(render.MissingSegmentHint(path, r.Missing[0]))
 	}
 	c.hint(editorHint)
-	c.hint(utf16Hint)
 	if n > 0 || len(details.Unaccepted) > 0 {
 		for _, hint := range integrity.UnsavedHints(path) {
 			c.hint(hint)

@@ -154,7 +154,7 @@ func (c *serveCommand) run(cmd *cobra.Command, args []string) (err error) {
 	}
 	scheme := "http"
 	if c.certFile != "" {
-		cert, err := tls.LoadX509KeyPair(c.certFile, c.keyFile)
+		cert, err := loadCertificate(c.certFile, c.keyFile)
 		if err != nil {
 			return fmt.Errorf("serve: --tls-cert and --tls-key: %w", err)
 		}

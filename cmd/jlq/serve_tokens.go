@@ -2,14 +2,16 @@ package main
 
 import (
 	"bufio"
+	"bytes"
+	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/internal/record/charset"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/server"
 )
@@ -26,12 +28,15 @@ func readToken(cmd *cobra.Command, flag string) (string, error) {
 	}
 	defer f.Close() // read-only
 	const maxBytes = 4096
-	text, err := io.ReadAll(io.LimitReader(f, maxBytes+1))
-	token := strings.TrimSpace(string(jsonl.SkipBOM(text)))
-	if err == nil && (token == "" || len(text) > maxBytes) {
+	text, err := charset.ReadAll(f, maxBytes+1)
+	if err != nil {
+		return "", fmt.Errorf("serve: --%s: %s: %w", flag, path, err)
+	}
+	token := strings.TrimSpace(string(text))
+	if token == "" || len(text) > maxBytes {
 		return "", &usageError{fmt.Errorf("serve: --%s: %s does not hold one token", flag, path), "create one with 'openssl rand -hex 16 > FILE'"}
 	}
-	return token, err
+	return token, nil
 }
 
 // readAppendTokens parses a file in which each line has a token and the patterns of its logs.
@@ -41,8 +46,11 @@ func readAppendTokens(path string) (tokens []server.AppendToken, err error) {
 		return nil, fmt.Errorf("serve: --append-token-file: %w", err)
 	}
 	defer f.Close() // read-only
-	lines := bufio.NewScanner(f)
+	lines := bufio.NewScanner(charset.NewReader(f))
 	for lines.Scan() {
+		if bytes.IndexByte(lines.Bytes(), 0) >= 0 {
+			return nil, fmt.Errorf("serve: --append-token-file: %s: %w", path, charset.ErrUnsupported)
+		}
 		words := strings.Fields(string(jsonl.SkipBOM(lines.Bytes())))
 		if len(words) > 0 && !strings.HasPrefix(words[0], "#") {
 			tokens = append(tokens, server.AppendToken{Token: words[0], Logs: words[1:]})
@@ -57,4 +65,17 @@ func readAppendTokens(path string) (tokens []server.AppendToken, err error) {
 		return nil, &usageError{fmt.Errorf("serve: --append-token-file: %s holds no token", path), "add one with 'openssl rand -hex 16 >> FILE'"}
 	}
 	return tokens, nil
+}
+
+// loadCertificate is [tls.LoadX509KeyPair] for files that may have a byte order mark.
+func loadCertificate(certFile, keyFile string) (tls.Certificate, error) {
+	chain, err := charset.ReadFile(certFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	key, err := charset.ReadFile(keyFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(chain, key)
 }

@@ -178,18 +178,6 @@ func EditorHint(dir string, base uint64) string {
 	return ""
 }
 
-// UTF16Hint tells how to keep the records that an action removes because they are in UTF-16. It returns "" if the
-// action has another cause.
-func UTF16Hint(a Action) string {
-	switch {
-	case a.Cause != UTF16Text:
-		return ""
-	case a.Done:
-		return "the lines in UTF-16 may be intact; jlq converts the saved bytes when it reads them, as in 'jlq cat " + human.ShellPath(a.Saved) + "'"
-	}
-	return "the lines in UTF-16 may be intact; to keep them, run 'jlq append NEW " + human.ShellPath(a.Path) + "' instead, which converts the file to a new log"
-}
-
 // editCommand returns a command that runs a Perl statement on each line of a file, and keeps the
 // file's permissions. No form of sed does that on both Linux and macOS without leaving a copy.
 func editCommand(statement, path string) string {

@@ -232,7 +232,7 @@ func (r *repairer) writeIndex(p *plan, rec segment.Blob, src io.ReaderAt) error 
 			return err
 		}
 		if r.Local.Plain && lines.Blank > 0 {
-			// The mark makes a count of the records warn of these blank lines. Lines in UTF-16 would need it too, but
+			// The mark makes a count of the records warn of these blank lines. Misencoded lines would need it too, but
 			// the repair has replaced those, because they contain NUL bytes.
 			if err := recount.Mark(r.FS, p.Index, p.Records); err != nil {
 				return err

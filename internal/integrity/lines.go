@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"io"
 	"runtime"
-	"slices"
 	"sync"
 
 	"golang.org/x/mod/sumdb/tlog"
 
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/inorder"
+	"example.com/jlq/internal/record/charset"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/merkle"
@@ -155,9 +155,8 @@ func (c *classifier) lineProblem(l *segment.Line, data []byte) (Problem, error) 
 	case l.NUL():
 		p.Kind, p.Position, p.Length = kindNUL, l.NULStart, l.NULEnd-l.NULStart
 		p.Reason = human.Count(p.Length, "NUL byte")
-		if jsonl.HasUTF16(append(slices.Clip(data), '\n')) {
-			p.Cause = UTF16Text
-			p.Reason += " (the text looks like UTF-16)"
+		if charset.Misencoded(data) {
+			p.Reason += " (" + charset.Advice + ")"
 		}
 	case !l.Whole:
 		p.Kind, p.Reason = kindTail, "the last line has no newline"

@@ -43,8 +43,7 @@ type Cause int
 
 // Values of Cause.
 const (
-	UTF16Text       Cause = iota + 1 // the NUL bytes of a line seem to be halves of UTF-16 characters
-	UnfinishedBatch                  // an atomic append was interrupted, and recovery would drop its lines
+	UnfinishedBatch Cause = iota + 1 // an atomic append was interrupted, and recovery would drop its lines
 	NoChecksum                       // records never had a checksum, so computing one accepts no change
 	LostEnd                          // partition.json names a segment that does not exist as the last synced one
 

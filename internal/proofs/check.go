@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/mod/sumdb/tlog"
 
+	"example.com/jlq/internal/record/charset"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/topic"
 )
@@ -82,11 +83,11 @@ func invalid(cause error) error {
 
 // whyNot names the likely reason why p does not prove record.
 func (p *proof) whyNot(record []byte) string {
-	switch encodingErr := merkle.CheckEncoding(record); {
+	switch {
 	case len(record) == 0:
 		return "the input is empty"
-	case encodingErr != nil:
-		return encodingErr.Error()
+	case bytes.IndexByte(record, 0) >= 0: // A proof covers exact bytes, so a record is never converted.
+		return charset.Advice
 	case bytes.Contains(record, []byte("\n")):
 		return "the input has several lines; pass one record exactly as it is stored"
 	case p.proves(bytes.TrimSuffix(record, []byte("\r"))):

@@ -25,6 +25,7 @@ import (
 
 	"golang.org/x/mod/sumdb/tlog"
 
+	"example.com/jlq/internal/record/charset"
 	"example.com/jlq/internal/storage/merkle"
 )
 
@@ -45,7 +46,7 @@ type proof struct {
 func IsOfRecord(text []byte) bool { return strings.HasPrefix(merkle.Normalize(text), header+"\n") }
 
 // HoldsCheckpoint reports whether the first mebibyte of r has the size and the root of a checkpoint on consecutive lines,
-// which no lines of JSON have. The checkpoint may be damaged, in UTF-16, or among other text.
+// which no lines of JSON have. The checkpoint may be damaged, in any encoding, or among other text.
 func HoldsCheckpoint(r io.Reader) (bool, error) {
 	text, err := io.ReadAll(io.LimitReader(r, 1<<20))
 	sizeAndRoot := regexp.MustCompile(`\d[ \t]*[\r\n][>\s]*[A-Za-z0-9+/]{43}=`) // Mail quotes a line with ">".
@@ -54,7 +55,8 @@ func HoldsCheckpoint(r io.Reader) (bool, error) {
 
 // parse parses one proof. It never quotes text in an error, because it could be a secret key.
 func parse(text []byte) (*proof, error) {
-	if err := merkle.CheckEncoding(text); err != nil {
+	text, err := charset.Decode(text)
+	if err != nil {
 		return nil, err
 	}
 	head, note, complete := strings.Cut(merkle.Normalize(text), "\n\n")

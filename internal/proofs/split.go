@@ -5,6 +5,8 @@ import (
 	"bytes"
 	"errors"
 	"io"
+
+	"example.com/jlq/internal/record/charset"
 )
 
 // errTooLarge means that a proof has more than [MaxBytes].
@@ -22,7 +24,7 @@ type splitter struct {
 }
 
 func newSplitter(r io.Reader) *splitter {
-	lines := bufio.NewScanner(r)
+	lines := bufio.NewScanner(charset.NewReader(r))
 	lines.Buffer(make([]byte, bufio.MaxScanTokenSize), MaxBytes+1)
 	lines.Split(func(data []byte, atEOF bool) (int, []byte, error) { // Unlike bufio.ScanLines, it keeps the end of each line.
 		if i := bytes.IndexByte(data, '\n'); i >= 0 {

@@ -65,7 +65,7 @@ const (
 	JournalExt    = ".journal" // the changes since the file was written
 	BadExt        = ".bad"     // a damaged file that was replaced
 	AheadInfix    = ".ahead-"  // a replaced checkpoint, followed by the number of records that it signed
-	RecountExt    = ".recount" // an empty file that marks an index as covering lines that are blank or in UTF-16
+	RecountExt    = ".recount" // an empty file that marks an index as covering lines that are blank or misencoded
 	AlertStateExt = ".state"   // the state of the alerts of a server
 	SeenExt       = ".seen"    // what the monitor of an audit log has reported
 )

@@ -1,5 +1,5 @@
 // Package recount keeps the empty file beside the index of a plain file, which says that some indexed lines are blank
-// or in UTF-16. The entries cannot show that. A count reads the records only if this file exists, and can then warn
+// or misencoded. The entries cannot show that. A count reads the records only if this file exists, and can then warn
 // of such lines.
 package recount
 

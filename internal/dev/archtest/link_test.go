@@ -44,6 +44,7 @@ func linked(t *testing.T, packages ...string) string {
 var linkedModules = map[string][]string{
 	"index": {
 		"golang.org/x/sys",
+		"golang.org/x/text",
 	},
 	"partition": {
 		"github.com/SaveTheRbtz/zstd-seekable-format-go/pkg",
@@ -61,6 +62,7 @@ var linkedModules = map[string][]string{
 		"golang.org/x/mod",
 		"golang.org/x/sync",
 		"golang.org/x/sys",
+		"golang.org/x/text",
 	},
 }
 

@@ -26,6 +26,7 @@ import (
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/charset"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
 )
@@ -35,6 +36,9 @@ const sampleBytes = 64 << 10
 
 // ErrFormat matches every [*Error].
 var ErrFormat = errors.New("not a JSON-lines file")
+
+// Misencoded is the value of Format.Binary for text in an encoding that jlq does not convert.
+const Misencoded = "an unsupported text"
 
 // Error names the format of a refused file.
 type Error struct {
@@ -47,6 +51,9 @@ func (e *Error) Error() string {
 	if e.Format.Plain() {
 		what = "text without JSON records, such as CSV"
 	}
+	if e.Format.Binary == Misencoded {
+		return fmt.Sprintf("%s: %v: %s", e.Path, ErrFormat, charset.Advice)
+	}
 	return fmt.Sprintf("%s: %v: it is %s", e.Path, ErrFormat, what)
 }
 
@@ -57,7 +64,7 @@ type Use int
 
 // The comment on each Use lists the formats that it is the first to refuse.
 const (
-	AppendText  Use = iota // compression, UTF-16 and known binary formats
+	AppendText  Use = iota // compression, other encodings than UTF-8, and known binary formats
 	Verify                 // JSON that is not one value per line, unless it has an index
 	AppendLines            // one array on one line, and other binary data
 	ReadLines              // prefixed JSON
@@ -93,6 +100,9 @@ func CheckOpen(ctx context.Context, path string, r io.ReaderAt, size int64, idx 
 	format, err := frame.Detect(r, f.size)
 	if err != nil {
 		return err
+	}
+	if format.Plain() && f.startsMisencoded() {
+		format.Binary = Misencoded
 	}
 	encoded := format.Compression != "" || format.Encoding != "" || format.Binary != ""
 	if encoded && bytes.IndexByte(f.sample(0), 0) >= 0 {
@@ -183,6 +193,16 @@ func (f *file) read(position, length int64) []byte {
 		f.err, n = err, 0
 	}
 	return f.buf[:n]
+}
+
+// startsMisencoded reports whether the first line is in an encoding that jlq does not convert. A writer would otherwise
+// take its NUL bytes for the damage of a crash. Most files need only a short read.
+func (f *file) startsMisencoded() bool {
+	if bytes.Count(f.read(0, 4), []byte{0}) < 2 {
+		return false
+	}
+	line, _, _ := bytes.Cut(f.sample(0), []byte("\n"))
+	return charset.Misencoded(line)
 }
 
 // fits reports whether the index may belong to f, which it does if it says correctly where the first line

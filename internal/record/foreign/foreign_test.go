@@ -34,7 +34,9 @@ func firstRefusal(t *testing.T, content string) Use {
 
 func TestUses(t *testing.T) {
 	for content, want := range map[string]Use{
-		"\xff\xfe{\x00}\x00":                 AppendText,
+		"\xff\xfe{\x00}\x00":                       AppendText,
+		"{\x00}\x00\n\x00":                         AppendText,
+		"\x00\x00\x00{\x00\x00\x00}\x00\x00\x00\n": AppendText,
 		"{}{}":                               Verify,
 		"{}\x00{}\x00":                       AppendLines,
 		"{\n  a: 1\n}\n":                     AppendLines,

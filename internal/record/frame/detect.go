@@ -3,10 +3,10 @@ package frame
 import (
 	"bytes"
 	"cmp"
-	"errors"
 	"io"
 	"sync"
 
+	"example.com/jlq/internal/record/charset"
 	"example.com/jlq/internal/record/jsonl"
 )
 
@@ -23,20 +23,16 @@ var detectBuffers = sync.Pool{New: func() any { return new(Buffer) }}
 func Detect(r io.ReaderAt, size int64) (Format, error) {
 	buf := detectBuffers.Get().(*Buffer)
 	defer detectBuffers.Put(buf)
-	p := pump{src: io.NewSectionReader(r, 0, size)}
-	encoding := p.decodeText(false, buf)
+	text := charset.NewReader(io.NewSectionReader(r, 0, size))
+	p := newPump(text, buf)
 	var d detector
 	for !d.scan(p.peek()) {
-		switch {
-		case p.err == nil:
-			p.fill(nil)
-		case errors.Is(p.err, ErrMalformed):
-			p.err = io.EOF
-		default:
+		if p.err != nil {
 			return Format{}, p.err
 		}
+		p.fill(nil)
 	}
-	d.format.Encoding = encoding
+	d.format.Encoding = text.Encoding()
 	return d.format, nil
 }
 

@@ -60,7 +60,7 @@ var Kinds = []string{
 // uncompressed UTF-8 with one record per line.
 type Format struct {
 	Compression string // "gzip", "zstd", "bzip2", "xz" or ""; compressed content is not examined further
-	Encoding    string // the encoding of the first line, such as "UTF-16LE"; empty for UTF-8
+	Encoding    string // the encoding that a byte order mark names; empty for UTF-8
 	Kind        Kind   // Auto for compressed and binary input
 	Maybe       Kind   // another kind that the input may have, although it is read as Kind; Auto if there is none
 	Binary      string // a format that cannot be read, such as "zip"

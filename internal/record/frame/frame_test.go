@@ -46,7 +46,8 @@ var cases = map[string]struct {
 	"torn at a bracket": {in: "[\n@\n@\n"},
 	"torn head":         {in: "b\":@\n@\n"},
 	"NUL":               {in: "\x00\x00\x00\x00@\n@\n"},
-	"false mark":        {in: "\xff\xfe\n@\n"},
+	"later UTF-16":      {in: "@\n\xff\xfe{\x00}\x00\n\x00"},
+	"invalid UTF-8":     {in: "\xff\n\"caf\xe9\"\n@\n"},
 	"glued first":       {in: "@@\n@\n"},
 	"glued later":       {in: "@\n@@@@\n"},
 	"indented first":    {in: "{\n \"a\": 1\n}\n@\n@\n"},
@@ -189,19 +190,11 @@ func randomRecord(rng *rand.Rand) string {
 	return fmt.Sprintf(`{"n":%s,"v":%s}`, values[rng.IntN(len(values))], values[rng.IntN(len(values))])
 }
 
-func encode(t *testing.T, e encoding, text string) string {
-	var order binary.ByteOrder = binary.LittleEndian
-	if e.bigEndian {
-		order = binary.BigEndian
-	}
-	var units any = []rune(text)
-	if e.width == 2 {
-		units = utf16.Encode([]rune(text))
-	}
-	data, err := binary.Append(nil, order, units)
-	require.NoError(t, err)
-	return string(data)
-}
+// encodings are those that a byte order mark can name.
+var encodings = []struct {
+	name  string
+	order binary.ByteOrder
+}{{"UTF-16LE", binary.LittleEndian}, {"UTF-16BE", binary.BigEndian}}
 
 func TestRoundTrip(t *testing.T) {
 	rng := testplan.Rand(t)
@@ -212,92 +205,18 @@ func TestRoundTrip(t *testing.T) {
 			record := randomRecord(rng)
 			in, want = in+l.item(t, i, record), want+record+"\n"
 		}
-		var e encoding
+		var encoding string
 		in += l.closer
 		if rng.IntN(2) == 0 {
-			e = encodings[rng.IntN(len(encodings))]
-			in = encode(t, e, strings.Repeat(jsonl.BOM, rng.IntN(2))+in)
+			e := encodings[rng.IntN(len(encodings))]
+			data, err := binary.Append(nil, e.order, utf16.Encode([]rune(jsonl.BOM+in)))
+			require.NoError(t, err)
+			in, encoding = string(data), e.name
 		}
 		got, f, err := read(t, in, Options{}, 1+rng.IntN(50))
 		require.NoError(t, err)
-		require.Equal(t, Format{Kind: l.kind, Encoding: e.name}, f, "%q", in)
+		require.Equal(t, Format{Kind: l.kind, Encoding: encoding}, f, "%q", in)
 		require.Equal(t, want, got)
-	}
-}
-
-func TestMixedEncodings(t *testing.T) {
-	rng := testplan.Rand(t)
-	for range testplan.Count(200, 3000, 3000) {
-		var in, want string
-		wide := encodings[rng.IntN(len(encodings))]
-		for part, isWide := 0, rng.IntN(2) == 0; part < 4; part, isWide = part+1, !isWide {
-			var text string
-			for range 1 + rng.IntN(3) {
-				text += randomRecord(rng) + []string{"\n", "\r\n", "\r\n\r\n"}[rng.IntN(3)]
-			}
-			text = rec + "\n" + text
-			want += text
-			if isWide {
-				text = encode(t, wide, strings.Repeat(jsonl.BOM, rng.IntN(2))+text)
-			}
-			in += text
-		}
-		got, _, err := read(t, in, Options{}, 1+rng.IntN(9))
-		require.NoError(t, err)
-		require.Equal(t, want, got, "%q", in)
-	}
-}
-
-func TestChangeOfEncoding(t *testing.T) {
-	little := func(text string) string { return encode(t, encodings[2], expand(text)) }
-	big := func(text string) string { return encode(t, encodings[3], expand(text)) }
-	const chinese = "@\n上\n中上《登上\r\nということですが上\n{}中上\n"
-	for in, want := range map[string]string{
-		little("@\n") + big("\ufeff@\n") + little("\ufeff@\n"): "@\n@\n@\n",
-		little("@\n") + "started\r\n" + little("@\n"):          "@\nstarted\r\n@\n",
-		little("@\n") + "started\n":                            "@\nstarted\n",
-		little("@\n@") + rec + "\n":                            "@\n@@\n",
-		rec + "\n" + little("\r\n@\r\n"):                       "@\n\r\n@\r\n",
-		rec + "\n{\x00\x00\x00\n\xff\xfe\n" + rec:              "@\n{\x00\x00\x00\n\xff\xfe\n@",
-		little(chinese):                                        chinese,
-		big(chinese):                                           chinese,
-	} {
-		got, _, err := read(t, in, Options{}, 1)
-		require.NoError(t, err)
-		require.Equal(t, expand(want), got, "%q", in)
-	}
-}
-
-func TestLookalikesKeepTheirEncoding(t *testing.T) {
-	little := func(text string) string { return encode(t, encodings[2], text) }
-	for _, size := range []int{1, 1 << 16} {
-		for _, line := range []string{"1\x002\x003\x004\x005\x006\x007\n", little("wsl output") + "\n", "\xff\xfeab\x00junk\n"} {
-			for _, rest := range []string{"", "next line\n", rec + "\n", line + line, strings.Repeat("next line\n", 500)} {
-				in := rec + "\n" + line + rest
-				got, _, err := read(t, in, Options{}, size)
-				require.NoError(t, err)
-				require.Equal(t, in, got)
-			}
-		}
-		for _, text := range []string{"上海", `{"m":"{x}笢一≻一"}` + "\n", `{"m":"{x}上` + strings.Repeat("海", 3000) + "\"}\n"} {
-			for _, e := range encodings {
-				got, _, err := read(t, encode(t, e, rec+"\n"+text), Options{Kind: Lines}, size)
-				require.NoError(t, err)
-				require.Equal(t, rec+"\n"+text, got, e.name)
-			}
-		}
-	}
-}
-
-func TestTornUTF16LosesNoLaterRecord(t *testing.T) {
-	later := strings.Repeat(rec+"\n", 3)
-	for _, e := range encodings[2:] {
-		wide := encode(t, e, rec+"\n"+`{"msg":"torn`)
-		for cut := range 4 {
-			got, _, err := read(t, rec+"\n"+wide[:len(wide)-cut]+rec+"\n"+later, Options{}, 1+cut)
-			require.NoError(t, err)
-			require.True(t, strings.HasSuffix(got, "\n"+later), "%q", got)
-		}
 	}
 }
 
@@ -394,7 +313,6 @@ func TestMalformed(t *testing.T) {
 	for _, c := range []struct{ in, want, message string }{
 		{"[\n@,\n12", "@\n", "array is truncated"},
 		{"[\n@,\n{\"a\":", "@\n", "array is truncated"},
-		{"1\x00\n\x002", "1\n", "UTF-16LE text is truncated"},
 		{"PK\x03\x04\n@\n", "", "in zip format"},
 		{"app.log" + strings.Repeat("\x00", 250) + "ustar\x00@\n@\n", "", "in tar format"},
 	} {
@@ -437,11 +355,7 @@ func checkAnyInput(t *testing.T, in string, kind, size uint8) {
 	if first, _, _ := strings.Cut(in, "\n"); opts.Kind == Auto && jsonl.CheckStrict([]byte(first), 0) == nil {
 		require.True(t, f.Plain(), "%q", in)
 	}
-	// Only a later line of UTF-16 is converted, and such a line has a byte order mark or several NUL bytes.
-	_, later, _ := strings.Cut(in, "\n")
-	nuls := strings.Count(later, "\x00")
-	mayBeMixed := nuls >= 6 || nuls > 0 && (strings.Contains(later, "\xff\xfe") || strings.Contains(later, "\xfe\xff"))
-	if f.Plain() && opts.Kind != Python && !mayBeMixed {
+	if f.Plain() && opts.Kind != Python {
 		require.Equal(t, in, got)
 	}
 }

@@ -16,9 +16,9 @@ const window = 1 << 20
 // firstRead is the size of a pump's first read. It is small, because it is all that [Detect] usually needs.
 const firstRead = 4 << 10
 
-// Buffer holds the first read of an input at each step of its conversion. A caller that reads the start of many files
+// Buffer holds the first read of an input, and the records in it. A caller that reads the start of many files
 // can use one Buffer for them in turn.
-type Buffer struct{ raw, converted, text, records [firstRead]byte }
+type Buffer struct{ text, records [firstRead]byte }
 
 // converter consumes n bytes from the start of data and appends their conversion to dst. To ask for more input, it
 // consumes and appends nothing. It may do so only if data is empty, or is shorter than a window and not the end of the input.
@@ -30,12 +30,9 @@ func canGrow(data []byte, atEOF bool) bool { return !atEOF && len(data) < window
 // pump is a reader that applies a converter. It reads its source only when it has no
 // output, so a blocked source never delays a record.
 type pump struct {
-	src     io.Reader
-	convert converter // nil copies the input
-	// unchanged, if not nil, consumes the leading bytes that convert would only copy, and returns their number.
-	// Read can then leave them in the caller's buffer.
-	unchanged func(data []byte) int
-	dropsRest bool // if src fails, discard the unconverted input instead of passing it on
+	src       io.Reader
+	convert   converter // nil copies the input
+	dropsRest bool      // if src fails, discard the unconverted input instead of passing it on
 
 	buf     []byte
 	in      []byte          // the part of buf that is not yet converted
@@ -55,6 +52,14 @@ type pump struct {
 // the value for Mark.Original, and need be valid only during the call.
 type marker func(dst []byte, origin jsonl.Origin, original []byte)
 
+// newPump returns a pump that copies src. It uses buf, unless that is nil, until it needs more room.
+func newPump(src io.Reader, buf *Buffer) pump {
+	if buf == nil {
+		return pump{src: src}
+	}
+	return pump{src: src, buf: buf.text[:], in: buf.text[:0], out: buf.records[:0]}
+}
+
 type readResult struct {
 	n   int
 	err error
@@ -63,15 +68,8 @@ type readResult struct {
 func (p *pump) Read(b []byte) (int, error) {
 	for p.sent == len(p.out) && len(b) > 0 {
 		p.out, p.sent, p.before = p.out[:0], 0, p.before+int64(p.sent)
-		if len(p.in) == 0 && p.err == nil && p.pending == nil {
-			if p.convert == nil {
-				return p.src.Read(b)
-			}
-			if p.unchanged != nil {
-				if n, err := p.readUnchanged(b); n > 0 || len(p.in) == 0 {
-					return n, err
-				}
-			}
+		if p.convert == nil && len(p.in) == 0 && p.err == nil && p.pending == nil {
+			return p.src.Read(b)
 		}
 		p.drain()
 		if len(p.out) > 0 {
@@ -90,19 +88,6 @@ func (p *pump) Read(b []byte) (int, error) {
 	n := copy(b, p.out[p.sent:])
 	p.sent += n
 	return n, nil
-}
-
-// readUnchanged reads from the source into b, and returns the length of the part that needs no conversion. The rest
-// becomes p.in, which must be empty, and an error of the source is returned only after that rest.
-func (p *pump) readUnchanged(b []byte) (int, error) {
-	read, err := p.src.Read(b)
-	n := p.unchanged(b[:read])
-	p.in, p.err = append(p.buf[:0], b[n:read]...), err
-	p.buf = p.in[:cap(p.in)]
-	if n < read {
-		return n, nil
-	}
-	return n, err
 }
 
 // peek returns up to a window of input.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"example.com/jlq/internal/record/charset"
 	"example.com/jlq/internal/record/jsonl"
 )
 
@@ -19,7 +20,7 @@ const grace = 100 * time.Millisecond
 
 // Options configure a [Reader].
 type Options struct {
-	Kind Kind // how records are delimited; the encoding is always detected
+	Kind Kind // how records are delimited
 	// KeepPrefixes keeps the text before each record, if Kind is Auto and the input turns out to be Prefixed or CRI.
 	KeepPrefixes bool
 	// Detected means that Kind was detected, not chosen by the user. If Kind is Prefixed, the text before a record is then
@@ -27,7 +28,7 @@ type Options struct {
 	Detected bool
 	Stored   bool // the input never pauses, unlike a pipe, so detection waits for slow reads instead of timing out
 	Growing  bool // the input is a followed file; Kind Python then assumes one record per line instead of detecting that
-	Text     bool // the lines may hold any bytes, such as NUL, so UTF-16 and UTF-32 are detected only on stronger evidence
+	Text     bool // the lines may hold any bytes, so the signature of another format is no error if Kind is given
 	Origins  bool // collect each line's source name and time; the caller must call [Reader.Marks] after each Read
 	// Originals, if not nil, selects the lines of the input that Mark.Original keeps. It requires Origins.
 	Originals func(line []byte) bool
@@ -68,7 +69,8 @@ type Mark struct {
 type Reader struct {
 	pump     pump
 	opts     Options
-	encoding string
+	text     *charset.Reader
+	encoding string // a copy, because a pending read may still be using text
 	detector detector
 	// found collects what the conversion reports about the input, in its fields Opaque, Unfinished and Omitted.
 	found Format
@@ -85,7 +87,8 @@ type Reader struct {
 // NewReader returns a Reader for r, which must already be decompressed. It needs no Close.
 // With Auto, one read of r may still be blocked after Read has returned the first records.
 func NewReader(r io.Reader, opts Options) *Reader {
-	return &Reader{pump: pump{src: r}, opts: opts, detector: detector{keepPrefixes: opts.KeepPrefixes}}
+	text := charset.NewReader(r)
+	return &Reader{pump: newPump(text, opts.Buffer), text: text, opts: opts, detector: detector{keepPrefixes: opts.KeepPrefixes}}
 }
 
 // Format returns what is known about the input. Kind is Lines until the input shows
@@ -129,11 +132,12 @@ func (r *Reader) mark(dst []byte, origin jsonl.Origin, original []byte) {
 func (r *Reader) Read(b []byte) (int, error) {
 	p := &r.pump
 	if !r.started {
-		r.started, r.encoding = true, p.decodeText(r.opts.Text, r.opts.Buffer)
+		r.started = true
 		// Read past the leading byte order marks, so that the result does not depend on how they arrive.
 		for p.err == nil && len(p.in) < sniffBytes && bytes.HasPrefix([]byte(jsonl.BOM), jsonl.SkipBOM(p.in)) {
 			p.fill(nil)
 		}
+		r.encoding = r.text.Encoding()
 		if r.opts.Kind == Python { // the framing of the corrected text is then detected
 			p.in, p.convert = jsonl.SkipBOM(p.in), new(pythonLines).convert
 			corrected := *p

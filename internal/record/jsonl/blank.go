@@ -1,6 +1,10 @@
 package jsonl
 
-import "bytes"
+import (
+	"bytes"
+
+	"example.com/jlq/internal/record/charset"
+)
 
 // IsBlank reports whether a line is empty or only JSON white space, apart from a byte order mark.
 // Such a line separates records and is not one itself. It may include its newline.
@@ -23,8 +27,8 @@ func CountBlank(block []byte) int {
 // Survey finds the lines that make a count of newlines differ from the number of records. The zero value is at
 // the start of a line.
 type Survey struct {
-	Blank uint64 // the number of blank lines that have ended
-	UTF16 bool   // some lines are in UTF-16
+	Blank      uint64 // the number of blank lines that have ended
+	Misencoded bool   // some lines are in another encoding than UTF-8
 
 	hasText bool // the unfinished line is not blank
 }
@@ -34,7 +38,7 @@ type Survey struct {
 func (s *Survey) Add(block []byte) {
 	suspect := false
 	for rest := block; len(rest) > 0; {
-		// In UTF-16, a newline is followed by a NUL byte or a byte order mark.
+		// A misencoded line starts with a NUL byte or a byte order mark.
 		suspect = suspect || rest[0] == 0 || rest[0] >= 0xfe
 		end := bytes.IndexByte(rest, '\n')
 		if end < 0 {
@@ -54,26 +58,11 @@ func (s *Survey) Add(block []byte) {
 		}
 		rest = rest[end+next+1:]
 	}
-	s.UTF16 = s.UTF16 || suspect && HasUTF16(block)
+	s.Misencoded = s.Misencoded || suspect && charset.HasMisencoded(block)
 }
 
 // Write is [Survey.Add] as an [io.Writer]. It never fails.
 func (s *Survey) Write(block []byte) (int, error) {
 	s.Add(block)
 	return len(block), nil
-}
-
-// HasUTF16 reports whether a line of block ends as JSON does in UTF-16 of either byte order: with two characters that
-// have a NUL byte each. The NUL bytes that a crash leaves are adjacent instead.
-func HasUTF16(block []byte) bool {
-	for {
-		line, rest, found := bytes.Cut(block, []byte("\x00\n"))
-		if !found {
-			return false
-		}
-		if n := len(line); n >= 3 && line[n-1] != 0 && line[n-2] == 0 && line[n-3] != 0 {
-			return true
-		}
-		block = rest
-	}
 }

@@ -30,13 +30,13 @@ func TestSurveyInBlocks(t *testing.T) {
 	}
 }
 
-func TestSurveyFindsUTF16(t *testing.T) {
+func TestSurveyFindsMisencodedLines(t *testing.T) {
 	ordinary := strings.Repeat("{}\n", 50)
 	for line, want := range map[string]bool{
 		"{\x00}\x00\n\x00": true, "\xfe\xff\x00{\x00}\x00\r\x00\n": true, "\x00\x00\x00\x00\n": false, "\x00\n": false, "\xff\xfe{}\n": false,
 	} {
 		var s Survey
 		s.Add([]byte(ordinary + line + ordinary))
-		require.Equal(t, want, s.UTF16, "%q", line)
+		require.Equal(t, want, s.Misencoded, "%q", line)
 	}
 }

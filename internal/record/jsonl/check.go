@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+
+	"example.com/jlq/internal/record/charset"
 )
 
 const (
@@ -70,8 +72,8 @@ func checkFrame(rec []byte) error {
 	}
 	if i := bytes.IndexByte(rec, 0); i >= 0 {
 		reason := "NUL byte"
-		if bytes.HasPrefix(rec, []byte("\xff\xfe")) || bytes.HasPrefix(rec, []byte("\xfe\xff")) || len(rec) > 1 && (rec[0] == 0) != (rec[1] == 0) {
-			reason += " (the text looks like UTF-16)"
+		if charset.Misencoded(rec) {
+			reason += " (" + charset.Advice + ")"
 		}
 		return &SyntaxError{i, reason, ErrNUL}
 	}

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strconv"
 	"unicode/utf8"
+
+	"example.com/jlq/internal/record/charset"
 )
 
 // Reasons for rejecting a record. All except [ErrTooLarge] are wrapped in a
@@ -65,6 +67,8 @@ func syntaxError(d []byte, pos int, reason string) *SyntaxError {
 	}
 	if cause := likelyCause(d, pos, reason); cause != "" {
 		err.Reason += " (" + cause + ")"
+	} else if err.Err == ErrUTF8 && reason == inString { // Elsewhere, the byte is more likely damage.
+		err.Reason += " (" + charset.Advice + ")"
 	}
 	return err
 }

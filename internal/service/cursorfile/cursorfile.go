@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"path/filepath"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/charset"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/rotation"
 	"example.com/jlq/query"
@@ -65,6 +67,9 @@ func (f *File) read() error {
 	case err == nil:
 		text, err = vfs.ReadFile(vfs.OS, f.Path, maxBytes)
 	}
+	if err == nil {
+		text, err = charset.Decode(text)
+	}
 	text = bytes.TrimSpace(text)
 	if err == nil && string(text) != f.Text {
 		f.Text, f.Cursor, f.Places = string(text), query.Cursor{}, nil
@@ -91,12 +96,11 @@ func Peek(path string) (saved time.Time, ofSet bool) {
 		return saved, false
 	}
 	defer file.Close() // It was only read.
-	var start [16]byte
-	n, _ := file.ReadAt(start[:], 0)
-	if n > 0 {
+	start, err := charset.ReadAll(io.NewSectionReader(file, 0, info.Size), 16)
+	if err == nil && len(start) > 0 {
 		saved = info.ModTime
 	}
-	return saved, bytes.HasPrefix(bytes.TrimSpace(start[:n]), placesStart)
+	return saved, bytes.HasPrefix(bytes.TrimSpace(start), placesStart)
 }
 
 // Owns reports whether path names a cursor file, or a file that is kept beside it.

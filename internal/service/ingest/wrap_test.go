@@ -38,7 +38,7 @@ func TestWrapTextInLivePipe(t *testing.T) {
 		`web | {"a":1}`:   `web | {"a":1}`,
 		"PK\x03\x04":      "PK\x03\x04",
 		"a\x00b\x00":      "a\x00b\x00",
-		"\xff\xfe odd":    `\xff\xfe odd`,
+		"\xff odd":        `\xff odd`,
 		"caf\xe9 é\ufffd": `caf\xe9 é` + "\ufffd",
 		"10%\r50%\r":      "10%\r50%",
 		"\x1b[1m\"\\\t":   "\x1b[1m\"\\\t",

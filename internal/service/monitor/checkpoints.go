@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/charset"
 )
 
 // checkpointFile is the file of saved checkpoints. It can be of any size.
@@ -80,9 +81,10 @@ func (c checkpointFile) add(checkpoints []byte, create bool) error {
 			separator = []byte("\n")
 		}
 		if p, ok := c.fsys.(vfs.Protector); ok && p.AppendOnly(c.path) {
-			return c.append(append(separator, checkpoints...))
+			return c.append(old, append(separator, checkpoints...))
 		}
-		content = io.MultiReader(old, bytes.NewReader(separator), content)
+		// The copy is in UTF-8, as the new checkpoints are.
+		content = io.MultiReader(charset.NewReader(old), bytes.NewReader(separator), content)
 	}
 	err := vfs.Replace(c.fsys, c.path, fileMode, func(w io.Writer) error {
 		_, err := io.Copy(w, content)
@@ -95,7 +97,15 @@ func (c checkpointFile) add(checkpoints []byte, create bool) error {
 }
 
 // append durably adds text with one write. It is for a file with the attribute of 'chattr +a', which cannot be replaced.
-func (c checkpointFile) append(text []byte) error {
+// Such a file cannot be converted either, so its old content must be in UTF-8.
+func (c checkpointFile) append(old io.Reader, text []byte) error {
+	start, err := io.ReadAll(io.LimitReader(old, 2))
+	if err != nil {
+		return err
+	}
+	if charset.Of(start) != "" {
+		return fmt.Errorf("%s: %w", c.path, charset.ErrUnsupported)
+	}
 	f, err := c.fsys.Open(c.path, os.O_WRONLY|os.O_APPEND, 0)
 	if err != nil {
 		return err

@@ -2,6 +2,7 @@ package monitor
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -11,6 +12,7 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+	"unicode/utf16"
 
 	"github.com/stretchr/testify/require"
 
@@ -19,6 +21,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/record/charset"
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/partition"
@@ -170,6 +173,26 @@ func TestFileWithoutALastNewline(t *testing.T) {
 	second := l.append()
 	require.Empty(t, l.pass(mem))
 	require.Equal(t, first+second, contentOf(t, mem, savedPath))
+}
+
+func TestFileInUTF16GetsNoSecondEncoding(t *testing.T) {
+	for _, appendOnly := range []bool{false, true} {
+		l, fsys := newLedger(t), vfstest.NewMem()
+		first := l.checkpoint()
+		wide, err := binary.Append(nil, binary.BigEndian, utf16.Encode([]rune("\ufeff"+first)))
+		require.NoError(t, err)
+		store(t, fsys, savedPath, string(wide))
+		require.NoError(t, fsys.SetAppendOnly(savedPath, appendOnly))
+		second := l.append()
+		err = l.monitor(fsys, new([]string)).Run(t.Context())
+		if appendOnly {
+			require.ErrorIs(t, err, charset.ErrUnsupported)
+			require.Equal(t, string(wide), contentOf(t, fsys, savedPath))
+		} else {
+			require.NoError(t, err)
+			require.Equal(t, first+second, contentOf(t, fsys, savedPath))
+		}
+	}
 }
 
 func TestFailedOutputLosesNoReport(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"io"
 	"strings"
 
-	"example.com/jlq/internal/record/frame"
+	"example.com/jlq/internal/record/charset"
 )
 
 // Normalize undoes what editors and mail programs do to checkpoints and proofs. jlq signs
@@ -26,16 +26,6 @@ func Normalize(text []byte) string {
 // trimLine normalizes one line. Concatenated files can have a byte order mark on any line.
 func trimLine(line []byte) []byte {
 	return bytes.TrimRight(bytes.TrimPrefix(line, []byte("\ufeff")), " \t\r\n")
-}
-
-// CheckEncoding returns an error if text is UTF-16 or UTF-32. Converting the text to UTF-8 would not help: a shell that
-// saved it as UTF-16 may also have changed its non-ASCII characters.
-func CheckEncoding(text []byte) error {
-	format, err := frame.Detect(bytes.NewReader(text), int64(len(text)))
-	if err == nil && format.Encoding != "" {
-		err = fmt.Errorf("the text is %s, not UTF-8; save it again with a program that keeps the bytes unchanged", format.Encoding)
-	}
-	return err
 }
 
 // signatureDash starts each signature. Unless a key's name has one, it is the only character of a checkpoint that is not ASCII.
@@ -79,7 +69,7 @@ type SavedReader struct {
 
 // NewSavedReader returns a SavedReader that reads from r.
 func NewSavedReader(r io.Reader) *SavedReader {
-	lines := bufio.NewScanner(r)
+	lines := bufio.NewScanner(charset.NewReader(r))
 	lines.Buffer(make([]byte, bufio.MaxScanTokenSize), maxCheckpointBytes)
 	return &SavedReader{lines: lines}
 }
@@ -115,8 +105,8 @@ func (r *SavedReader) Next() (*Checkpoint, error) {
 	if err == nil {
 		return c, nil
 	}
-	if err := CheckEncoding(note); err != nil {
-		return nil, mismatch("", "saved checkpoint: %v", err)
+	if charset.HasMisencoded(note) {
+		return nil, mismatch("", "saved checkpoint %d: %v", r.count, charset.ErrUnsupported)
 	}
 	if errors.Is(err, errChangedDash) {
 		return nil, fmt.Errorf("saved checkpoint %d: %w", r.count, err)

@@ -1,7 +1,6 @@
 package offsets
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -12,6 +11,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"example.com/jlq/internal/record/charset"
 )
 
 // ErrRegistered reports that an imported group already exists with a different
@@ -37,8 +38,12 @@ func (f Flat) Next() uint64 { return uint64(f.Consumed + 1) }
 //
 // The result is sorted.
 func DecodeFlat(data []byte) ([]Flat, error) {
+	text, err := charset.Decode(data)
+	if err != nil {
+		return nil, err
+	}
 	var all []Flat
-	err := decodeAll(bytes.TrimPrefix(data, []byte("\xef\xbb\xbf")), func(d decoder) error {
+	err = decodeAll(text, func(d decoder) error {
 		return d.object(func(group string) error {
 			return d.object(func(key string) error {
 				found, err := d.flat(group, key)

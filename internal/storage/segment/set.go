@@ -165,7 +165,7 @@ func (s Set) Lstat(p Pair) (vfs.Info, error) {
 // StatIndex describes a segment's index file.
 func (s Set) StatIndex(p Pair) (vfs.Info, error) { return s.FS.Stat(p.Index) }
 
-// NeedsRecount reports whether the index of a plain file may cover lines that are blank or in UTF-16. The builder of
+// NeedsRecount reports whether the index of a plain file may cover lines that are blank or misencoded. The builder of
 // the index marks that with an empty file, unless the name of that file would be too long.
 func (s Set) NeedsRecount(p Pair) (bool, error) {
 	marked, err := exists(s.FS, p.Index+filename.RecountExt)

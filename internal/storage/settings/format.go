@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/record/charset"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -36,9 +37,12 @@ func Encode(c Values) []byte {
 // Parse parses jlq-config.json. Unknown and repeated keys are errors, unlike in the other metadata files: people edit
 // this file, and a mistake in its retention settings could delete records.
 func Parse(data []byte) (Values, error) {
-	data = bytes.TrimPrefix(data, []byte("\ufeff"))
+	data, err := charset.Decode(data)
+	if err != nil {
+		return Values{}, err
+	}
 	var values map[string]json.RawMessage
-	err := json.Unmarshal(data, &values)
+	err = json.Unmarshal(data, &values)
 	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
 		return Values{}, fmt.Errorf("line %d: %w", 1+bytes.Count(data[:max(syntax.Offset-1, 0)], []byte("\n")), err)
 	}

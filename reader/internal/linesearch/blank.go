@@ -9,9 +9,9 @@ import (
 
 // Survey is the result of examining a file up to some line.
 type Survey struct {
-	Next  Line   // the first line that was not examined
-	Blank uint64 // the number of blank lines that were found
-	UTF16 bool   // some lines are in UTF-16
+	Next       Line   // the first line that was not examined
+	Blank      uint64 // the number of blank lines that were found
+	Misencoded bool   // some lines are in another encoding than UTF-8
 }
 
 // Survey examines the whole lines in the first size bytes of the file. It passes over those that the file's index covers,
@@ -53,7 +53,7 @@ func (f File) CountBlank(ctx context.Context, from, to uint64, size int64) (uint
 
 // extend examines the lines from found.Next up to position end, and returns found with those added.
 func (f File) extend(ctx context.Context, found Survey, end int64) (Survey, error) {
-	lines := jsonl.Survey{Blank: found.Blank, UTF16: found.UTF16}
+	lines := jsonl.Survey{Blank: found.Blank, Misencoded: found.Misencoded}
 	err := f.scanWithProgress(ctx, found.Next.Position, end, func(at int64, block []byte) bool {
 		lines.Add(block)
 		if whole := LastNewline(block) + 1; whole > 0 {
@@ -62,6 +62,6 @@ func (f File) extend(ctx context.Context, found Survey, end int64) (Survey, erro
 		}
 		return true
 	})
-	found.Blank, found.UTF16 = lines.Blank, lines.UTF16
+	found.Blank, found.Misencoded = lines.Blank, lines.Misencoded
 	return found, err
 }

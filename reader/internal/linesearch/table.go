@@ -33,7 +33,7 @@ type Table struct {
 	last   Line   // the furthest line known
 	check  []byte // the bytes before last, which reveal a rewrite of the file
 	stride int64  // in bytes
-	survey Survey // what is known of blank lines and UTF-16; it never extends beyond last
+	survey Survey // what is known of blank and misencoded lines; it never extends beyond last
 }
 
 // Reset empties the table. first is the first line that the file's index does not cover.

@@ -7,13 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"unicode"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/record/charset"
 )
 
 // Config holds checked rules and receivers, with their secrets.
@@ -39,7 +39,7 @@ type fileSpec struct {
 // Load reads a configuration file and the files that it names. It contacts no receiver.
 // An error gives the path, and the line and column or the name of the rule or receiver.
 func Load(path string) (*Config, error) {
-	data, err := os.ReadFile(path)
+	data, err := charset.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}
@@ -47,7 +47,7 @@ func Load(path string) (*Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	c, err := parse(data, &loader{dir: filepath.Dir(abs), readFile: os.ReadFile, files: []string{abs}})
+	c, err := parse(data, &loader{dir: filepath.Dir(abs), readFile: charset.ReadFile, files: []string{abs}})
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
@@ -146,7 +146,7 @@ func (l *loader) read(key, name string) (string, error) {
 	if !slices.Contains(l.files, name) {
 		l.files = append(l.files, name)
 	}
-	text := strings.TrimRight(strings.TrimPrefix(string(data), byteOrderMark), "\r\n")
+	text := strings.TrimRight(string(data), "\r\n")
 	if text == "" {
 		return "", fmt.Errorf("%s: %s is empty; put the value in it", key, name)
 	}

@@ -13,11 +13,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/record/charset"
 	"example.com/jlq/internal/service/inspect"
 )
 
 // secret stands for every value that must not appear in errors, logs or a Status.
-const secret = "s3cr3t"
+const (
+	secret        = "s3cr3t"
+	byteOrderMark = "\ufeff"
+)
 
 // parseText parses a configuration without touching the disk.
 func parseText(text string) (*Config, error) {
@@ -25,7 +29,11 @@ func parseText(text string) (*Config, error) {
 		"smtp-password": secret + "\r\n", "sms-authorization": "Bearer " + secret + "\n",
 		"chat-url": "https://chat.example.com/" + secret + "\n", "empty": "\n", "two-lines": secret + "\nb",
 	}
-	return parse([]byte(text), &loader{dir: ".", readFile: func(name string) ([]byte, error) {
+	data, err := charset.Decode([]byte(text))
+	if err != nil {
+		return nil, err
+	}
+	return parse(data, &loader{dir: ".", readFile: func(name string) ([]byte, error) {
 		if text, ok := files[name]; ok {
 			return []byte(text), nil
 		}
@@ -50,7 +58,7 @@ func TestLoadExample(t *testing.T) {
 		"alerts.json":       byteOrderMark + strings.ReplaceAll(example(t), "\n", "\r\n"),
 		"smtp-password":     byteOrderMark + " pass word \r\n",
 		"chat-url":          "https://chat.example.com/hook\n",
-		"sms-authorization": "Bearer x",
+		"sms-authorization": "\xff\xfeB\x00e\x00a\x00r\x00e\x00r\x00 \x00x\x00",
 	} {
 		paths = append(paths, filepath.Join(dir, name))
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
@@ -81,7 +89,7 @@ func TestConfigErrors(t *testing.T) {
 	for _, c := range [][2]string{
 		{"", "the file is empty"},
 		{byteOrderMark + " \r\n", "the file is empty"},
-		{"\xff\xfe{\x00}\x00", "line 1, column 1: invalid UTF-8"},
+		{"{\"caf\xe9\"}", "line 1, column 6: the text is not UTF-8"},
 		{"{\r\n  \"rules\": [],\r\n}", "line 3, column 1: '}' where"},
 		{`{"rules":[`, "line 1, column 11: unexpected end"},
 		{`{"state_file":"C:\users"}`, "line 1, column 20: 's' "},
@@ -158,7 +166,9 @@ func checkParse(t *testing.T, text string) {
 		}
 		return
 	}
-	require.True(t, json.Valid([]byte(strings.TrimPrefix(text, byteOrderMark))), text)
+	data, err := charset.Decode([]byte(text))
+	require.NoError(t, err)
+	require.True(t, json.Valid(data), text)
 	for _, r := range c.rules {
 		require.Empty(t, r.exceeded(inspect.Backlog{}, true), "an idle group must resolve, for %q", text)
 	}

@@ -11,16 +11,14 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"example.com/jlq/internal/record/charset"
 	"example.com/jlq/internal/record/jsonl"
 )
-
-const byteOrderMark = "\ufeff"
 
 // decodeStrict is json.Unmarshal with a line and column in each error. It also refuses
 // what Unmarshal lets pass: null, and keys that are unknown, repeated or in another case.
 // Errors quote no values, because these may be secrets.
 func decodeStrict(data []byte, v any) error {
-	data = bytes.TrimPrefix(data, []byte(byteOrderMark))
 	if len(bytes.TrimSpace(data)) == 0 {
 		return errors.New(`the file is empty; write a JSON object with "rules" and "receivers"`)
 	}
@@ -28,7 +26,7 @@ func decodeStrict(data []byte, v any) error {
 	for i := 0; i < len(data); {
 		r, size := utf8.DecodeRune(data[i:])
 		if r == utf8.RuneError && size == 1 {
-			return c.errorAt(i, "invalid UTF-8; save the file as UTF-8")
+			return c.errorAt(i, charset.Advice)
 		}
 		i += size
 	}

@@ -25,7 +25,7 @@ func Loki(req *http.Request) Exchange { return &loki{req: req} }
 func (l *loki) Decode(body []byte, out *Events) error {
 	l.budget.Reserve = out.Reserve
 	decode := l.decodeProtobuf
-	if strings.HasPrefix(strings.ToLower(l.req.Header.Get("Content-Type")), "application/json") {
+	if l.isJSON() {
 		decode = l.decodeJSON
 	}
 	err := l.decodeAgreed(out, func() error { return decode(body, out) })
@@ -33,6 +33,17 @@ func (l *loki) Decode(body []byte, out *Events) error {
 		return fmt.Errorf("the body has no entries; %w", errLokiShape)
 	}
 	return err
+}
+
+func (l *loki) isJSON() bool {
+	return strings.HasPrefix(strings.ToLower(l.req.Header.Get("Content-Type")), "application/json")
+}
+
+// StartsWithLength reports whether the body of x is a snappy block. That starts with its length, which can have the
+// same bytes as a byte order mark. No other valid body starts with those unless it is text.
+func StartsWithLength(x Exchange) bool {
+	l, ok := x.(*loki)
+	return ok && !l.isJSON()
 }
 
 // add stores an entry. sent is zero if its timestamp, whose JSON is stamp, is not a time.

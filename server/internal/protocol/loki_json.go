@@ -14,7 +14,7 @@ import (
 var errLokiShape = errors.New(`expected {"streams":[{"stream":{LABELS},"values":[["TIME","LINE",{METADATA}]]}]}`)
 
 func (l *loki) decodeJSON(body []byte, out *Events) error {
-	body = bytes.TrimSpace(body)
+	body = bytes.TrimSpace(jsonl.SkipBOM(body))
 	if jsonl.CheckStrict(body, -1) != nil { // it may only span lines, or have bytes that are not UTF-8
 		if err := out.Reserve(2 * len(body)); err != nil { // for the two copies below
 			return err
