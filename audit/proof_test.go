@@ -164,7 +164,6 @@ func TestChangedDashIsNamed(t *testing.T) {
 		for _, err := range []error{proofErr, verify(change(c.Note)), verify(slices.Concat(c.Note, change(c.Note), c.Note))} {
 			require.ErrorIs(t, err, ErrMismatch, dash)
 			require.ErrorContains(t, err, "em dash", dash)
-			require.NotContains(t, err.Error(), "complete", dash)
 		}
 	}
 

@@ -1,7 +1,6 @@
 package merkle
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -121,11 +120,7 @@ func openUnverified(data []byte) (*note.Note, error) {
 	if unverified, ok := errors.AsType[*note.UnverifiedNoteError](err); ok {
 		return unverified.Note, nil
 	}
-	_, signatures, _ := bytes.Cut(data, []byte("\n\n"))
-	if first, _, _ := bytes.Cut(signatures, []byte("\n")); hasChangedDash(first) {
-		return nil, errChangedDash
-	}
-	return nil, mismatch("", "not a signed checkpoint")
+	return nil, mismatch("", "not a signed checkpoint, which ends with a blank line and signatures that start with an em dash (U+2014) in UTF-8")
 }
 
 // ParseCheckpoint parses a checkpoint without verifying its signatures. It retains

@@ -3,8 +3,6 @@ package merkle
 import (
 	"bufio"
 	"bytes"
-	"encoding/base64"
-	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -30,21 +28,6 @@ func trimLine(line []byte) []byte {
 
 // signatureDash starts each signature. Unless a key's name has one, it is the only character of a checkpoint that is not ASCII.
 const signatureDash = "— "
-
-var errChangedDash = mismatch("", "a signature does not start with an em dash (U+2014) in UTF-8, probably because a mail program or a code page "+
-	"has changed that character; put the dash back, or transfer the file again in a way that keeps its bytes, such as in a zip archive")
-
-// hasChangedDash reports whether a line is a signature except for its dash, which may have become any text or be missing.
-// It accepts the start of a signature, because mail can wrap the line.
-func hasChangedDash(line []byte) bool {
-	const shortest = 32 // the characters of base64 that tell a signature from a word
-	space := bytes.LastIndexByte(line, ' ')
-	if space < 0 || len(line)-space <= shortest || bytes.HasPrefix(line, []byte(signatureDash)) {
-		return false
-	}
-	_, err := base64.StdEncoding.DecodeString(string(line[space+1:][:shortest]))
-	return err == nil
-}
 
 // SplitCheckpoints parses one or more concatenated checkpoints. It does not check
 // their signatures.
@@ -81,9 +64,7 @@ func (r *SavedReader) Next() (*Checkpoint, error) {
 	r.ahead = nil
 	for len(note) <= maxCheckpointBytes && r.lines.Scan() {
 		line := trimLine(r.lines.Bytes())
-		// A signature whose dash was changed stays in its checkpoint, so that the error can name that cause.
-		changed := bytes.HasSuffix(note, []byte("\n\n")) && hasChangedDash(line)
-		if signatures && !bytes.HasPrefix(line, []byte(signatureDash)) && !changed {
+		if signatures && !bytes.HasPrefix(line, []byte(signatureDash)) {
 			r.ahead = appendLine(nil, line)
 			break
 		}
@@ -107,9 +88,6 @@ func (r *SavedReader) Next() (*Checkpoint, error) {
 	}
 	if charset.HasMisencoded(note) {
 		return nil, mismatch("", "saved checkpoint %d: %v", r.count, charset.ErrUnsupported)
-	}
-	if errors.Is(err, errChangedDash) {
-		return nil, fmt.Errorf("saved checkpoint %d: %w", r.count, err)
 	}
 	return nil, fmt.Errorf("saved checkpoint %d: %w; each one must be complete and start on a new line", r.count, err)
 }
