@@ -3,11 +3,8 @@ package query
 import (
 	"bytes"
 	"cmp"
-	"fmt"
-	"regexp"
 	"slices"
 	"sort"
-	"sync"
 
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
@@ -15,7 +12,7 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 )
 
-// This file warns if the patterns of Query.Grep were meant differently.
+// This file warns if a pattern of Query.Grep matches nothing, but would match as literal text.
 // It also warns if they match a line of the input, but not the record that is made from it by removing a prefix or by
 // converting logfmt.
 
@@ -24,7 +21,7 @@ import (
 func (q *privateQuery) SharePatternWatch(w *grep.Watch) { q.frontEnd.patterns = w }
 
 // Watch returns a new watch of g for [privateQuery.SharePatternWatch].
-func (g *privateGrep) Watch(dialect grep.Dialect) *grep.Watch { return g.matcher.Watch(dialect) }
+func (g *privateGrep) Watch() *grep.Watch { return g.matcher.Watch() }
 
 // watchPatterns sets r.frontEnd.patterns, unless the caller or the query of which r is a pass has done that.
 func (r *run) watchPatterns() {
@@ -33,9 +30,8 @@ func (r *run) watchPatterns() {
 		typed = typed.and
 	}
 	if r.frontEnd.patterns == nil && typed != nil && !r.notices.unheard {
-		r.frontEnd.patterns, r.ownsPatterns = typed.matcher.Watch(grep.Plain), true
+		r.frontEnd.patterns, r.ownsPatterns = typed.matcher.Watch(), true
 	}
-	r.reportPatterns(r.source.path, false) // Some doubts need no evidence.
 	if slices.ContainsFunc(r.inputs, (*input).pipe) {
 		r.endlessPatterns()
 	}
@@ -75,8 +71,8 @@ func (r *run) reportPatterns(path string, ended bool) {
 	if r.frontEnd.patterns == nil {
 		return
 	}
-	for _, doubt := range r.frontEnd.patterns.Due(ended && r.ownsPatterns) {
-		r.notices.warn(doubt.Code(), path, "%w", doubt)
+	if doubt := r.frontEnd.patterns.Due(ended && r.ownsPatterns); doubt != nil {
+		r.notices.warn(notice.PatternDoubtful, path, "%w", doubt)
 		r.notices.reportCursorStart()
 	}
 }
@@ -106,7 +102,8 @@ func (in *input) examineOriginals(c chunk) {
 		}
 		in.hidMatch = true
 		if in.source.opts.Framing == Logfmt {
-			in.run.notices.warn(notice.PatternLogfmt, in.path, "patterns are matched against the JSON form of each line of logfmt, %s", q.Grep.source.adviseJSON(record))
+			in.run.notices.warn(notice.PatternLogfmt, in.path, `patterns are matched against the JSON form of each line of logfmt, so they miss some records; `+
+				`write a pair as "key":"value", to match a record such as %s`, human.Excerpt(record))
 			return
 		}
 		advice := notice.Remedyf("run a plain text search first and pipe its output")
@@ -131,25 +128,3 @@ func (r *run) searcher() *Query {
 
 // occursIn reports whether a pattern of g matches line, even if g selects the lines without a match.
 func (g *Grep) occursIn(line []byte) bool { return g.matcher.Selects(line) != g.source.opts.Invert }
-
-// logfmtPair matches a pattern that consists of one pair of logfmt. Its groups are the key and the value.
-var logfmtPair = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^([\w.-]+)="?([^="|]*)"?$`) })
-
-// adviseJSON completes the sentence that the patterns are matched against JSON. It names the pattern that finds record
-// in place of one such as user=bob. If there is none, it quotes the record.
-func (s *grepSource) adviseJSON(record []byte) string {
-	for _, pattern := range s.patterns {
-		pair := logfmtPair().FindStringSubmatch(pattern)
-		if pair == nil {
-			continue
-		}
-		for _, layout := range [...]string{`"%s":"%s"`, `"%s":%s`, `"%s":"%s`} {
-			meant := fmt.Sprintf(layout, pair[1], pair[2])
-			m, err := grep.Compile([]string{meant}, &s.opts)
-			if err == nil && m.Selects(record) != s.opts.Invert {
-				return fmt.Sprintf("so %s misses some records; try %s", human.ShellQuote(pattern), human.ShellQuote(meant))
-			}
-		}
-	}
-	return `so they miss some records; write a pair as "key":"value", to match a record such as ` + human.Excerpt(record)
-}

@@ -129,9 +129,8 @@ type GrepOptions struct {
 // such as \u00e9 and \", decoded. JSON within a string is decoded too. An escaped newline
 // then matches . and \s. Results and positions always refer to the stored line.
 //
-// A query reports a [Warning] of a pattern that was probably meant as literal text or for
-// GNU grep, or that has \b beside a letter that is not ASCII. The warnings never change
-// the results.
+// A query reports a [Warning] of a pattern that matches nothing, but would match as literal
+// text. The warning never changes the results.
 func CompileGrep(patterns []string, opts *GrepOptions) (*Grep, error) {
 	o := cmp.Or(opts, &GrepOptions{})
 	source := grepSource{patterns: slices.Clone(patterns), opts: grep.Options{

@@ -14,7 +14,6 @@ import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/charset"
 	"example.com/jlq/internal/record/filter"
-	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/internal/storage/store"
@@ -288,8 +287,6 @@ func (c *eraseCommand) explain(loc store.Location, err error) error {
 		}
 	case errors.Is(err, jsonl.ErrNoZone):
 		return &usageError{err, zoneHint}
-	case hasType[*grep.Doubt](err): // It has its own advice.
-		return &usageError{err: err}
 	case hasType[*filter.GuessError](err):
 		guess, _ := errors.AsType[*filter.GuessError](err)
 		test := guess.ExplicitTest()

@@ -73,7 +73,7 @@ Strings are ordered as text. A warning says if that gives a level, number, time,
 size or version the wrong result, or if a value that is compared with @TIME is not a time.
 Warnings also cover "5" against the number 5, 5 against "5.0", true against "true", a value
 inside an array or object, and one time in two spellings or units.
-A regular expression gets the warnings of 'jlq help grep', and one for "\b", a backspace.
+A regular expression gets the warning of 'jlq help grep', and one for "\b", a backspace.
 A search index can skip the records that would cause a warning.
 For records whose level is missing, unknown or ambiguous, see 'jlq help loggers'.
 For the warnings that change the exit code, see 'jlq help warnings'.

@@ -24,9 +24,8 @@ func (f *selectFlags) addMatch(cmd *cobra.Command) {
 // matches reports whether a flag selects records by their content.
 func (f *selectFlags) matches() bool { return f.where.Given() || f.patterns != nil }
 
-// compileGrep compiles patterns. If one is invalid, the hint is its likely correction, or else quoting, which tells how to
-// search for literal text.
-func compileGrep(patterns []string, opts *query.GrepOptions, dialect grep.Dialect, quoting string) (*query.Grep, error) {
+// compileGrep compiles patterns. If one is invalid, the hint is quoting, which tells how to search for literal text.
+func compileGrep(patterns []string, opts *query.GrepOptions, quoting string) (*query.Grep, error) {
 	compiled, err := query.CompileGrep(patterns, opts)
 	invalid, ok := errors.AsType[*grep.Error](err)
 	if !ok {
@@ -35,8 +34,6 @@ func compileGrep(patterns []string, opts *query.GrepOptions, dialect grep.Dialec
 	hint := quoting + "; patterns are RE2: https://github.com/google/re2/wiki/Syntax"
 	if opts.Fixed {
 		hint = "use 'LC_ALL=C grep -a PATTERN FILE' to search for arbitrary bytes"
-	} else if doubt := grep.Suspect(invalid.Pattern, dialect); doubt != nil && doubt.Text == nil { // Pasted text needs quoting.
-		hint = doubt.Error()
 	}
 	return nil, &usageError{errors.New(invalid.String()), hint}
 }

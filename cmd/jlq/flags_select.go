@@ -13,7 +13,6 @@ import (
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/frame"
-	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/service/grammar"
 	"example.com/jlq/query"
@@ -166,7 +165,7 @@ func (f *selectFlags) query(cmd *cobra.Command) (q *query.Query, err error) {
 		q.Filter, err = f.where.compile(cmd)
 	}
 	if err == nil && f.patterns != nil {
-		q.Grep, err = compileGrep(f.patterns, &query.GrepOptions{}, grep.Plain, `put literal text between \Q and \E`)
+		q.Grep, err = compileGrep(f.patterns, &query.GrepOptions{}, `put literal text between \Q and \E`)
 	}
 	if err == nil && f.until.text != "" && f.until.time.Before(f.since.time) {
 		zone := zoneOf(cmd)

@@ -37,10 +37,9 @@ one. It fails if every LOG is itself a log, because -r means --reverse in other 
 -R is --recursive too. It follows only the symbolic links that are arguments, and warns of
 others; see 'jlq help input'.
 
-grep warns if a pattern matches nothing but would match as literal text, or with the operators
-of GNU grep, such as \|. [|] is a literal bar without that doubt. Text such as file(s) or [main]
-gets the warning even if it matches other records. \w and \b know only ASCII letters, and grep
-warns if another letter is beside \b; -w knows all letters.
+grep warns if a pattern matches nothing but would match as literal text. As with grep -E, the
+operators ( ) { } | + ? have no backslash, so \| is a literal bar. For \< and \>, write \b.
+\w and \b know only ASCII letters; -w knows all letters.
 
 Some loggers store "é" as "\u00e9", "<" as "\u003c" or "/" as "\/". A line therefore also
 matches if it does with its JSON escapes decoded, including those of JSON within a string. An
@@ -119,20 +118,16 @@ func (c *grepCommand) run(cmd *cobra.Command, logs []string) error {
 	if err := c.refuseReverseHabit(cmd, logs); err != nil {
 		return err
 	}
-	dialect := grep.Plain
-	if cmd.Flags().Changed("extended-regexp") {
-		dialect = grep.Extended
-	}
 	c.addFromFiles()
 	c.options.Stored = !c.decoded
-	patterns, err := compileGrep(c.expressions, &c.options, dialect, "use -F for a literal string")
+	patterns, err := compileGrep(c.expressions, &c.options, "use -F for a literal string")
 	if err != nil {
 		return err
 	}
-	c.watch = private.Of(patterns).Watch(dialect)
+	c.watch = private.Of(patterns).Watch()
 	defer func() {
-		for _, doubt := range c.watch.Due(true) {
-			c.ui.Warn(notice.New(doubt.Code(), "", doubt))
+		if doubt := c.watch.Due(true); doubt != nil {
+			c.ui.Warn(notice.New(notice.PatternDoubtful, "", doubt))
 		}
 	}()
 	if c.quiet { // it prints nothing that it could read
@@ -307,7 +302,7 @@ type grepCommand struct {
 	options                             query.GrepOptions
 	expressions                         []string    // PATTERN, or those of -e
 	fromFiles                           []string    // the lines of the files of -f, with any carriage returns
-	watch                               *grep.Watch // warns once for all LOGs if a pattern was meant differently
+	watch                               *grep.Watch // warns once for all LOGs if a pattern matches only as literal text
 	positional                          bool        // PATTERN is the first argument
 	merges                              bool        // several LOGs are searched as one
 	outcome                             grepOutcome

@@ -86,9 +86,8 @@ const PatternLogfmt Code = "pattern_logfmt"
 
 // These are remarks on a result that is as documented, but may be unexpected.
 const (
-	PatternEscape Code = "pattern_escape" // \< or \> has matched a bracket, whereas GNU grep would match the edge of a word
-	RecordKept    Code = "record_kept"    // a line that is not JSON is part of the result, because nothing parses it
-	CellsQuoted   Code = "cells_quoted"   // cells of a table got a leading quote
+	RecordKept  Code = "record_kept"  // a line that is not JSON is part of the result, because nothing parses it
+	CellsQuoted Code = "cells_quoted" // cells of a table got a leading quote
 )
 
 // OutputOmitted means that a command does not read a log because it prints to it.
@@ -104,7 +103,7 @@ const ErasedKept Code = "erased_kept"
 func (c Code) harmless() bool {
 	switch c {
 	case ChecksumsUnreadable, BlankLine, IndexIgnored, IndexAwaited, SearchIndexIgnored, TimeScanned, FileRotated, ColumnRenamed, FlagIgnored,
-		DeadLettersKept, ErasedKept, LocationIndirect, OutputOmitted, PatternLogfmt, PatternEscape, RecordKept, CellsQuoted:
+		DeadLettersKept, ErasedKept, LocationIndirect, OutputOmitted, PatternLogfmt, RecordKept, CellsQuoted:
 		return true
 	}
 	return false

@@ -19,7 +19,8 @@ type Filter struct {
 	required []literal // every matching line contains one of these, so other lines are skipped; nil skips none
 	fields   []field   // the distinct paths, which warnings refer to
 
-	doubts []*grep.Doubt // the signs that a regular expression in the filter was meant differently
+	doubts    []*grep.Doubt // the signs that a regular expression in the filter is literal text
+	backspace bool          // one of them has \b with a single backslash
 
 	calls          []call             // the functions, such as source(), whose values the filter needs
 	origin         jsonl.Origin       // supplies the value of source()
@@ -58,7 +59,7 @@ func CompileForZone(text string, now time.Time, recordZone *time.Location) (*Fil
 	if p.rest() != "" {
 		return nil, p.unexpected()
 	}
-	f := &Filter{text: text, now: now, root: root, slots: len(p.paths), calls: p.calls, doubts: p.doubts, zone: p.zone}
+	f := &Filter{text: text, now: now, root: root, slots: len(p.paths), calls: p.calls, doubts: p.doubts, backspace: p.backspace, zone: p.zone}
 	for slot, path := range p.paths {
 		if !slices.ContainsFunc(f.calls, func(c call) bool { return c.slot == slot }) {
 			f.tree.add(path, slot)

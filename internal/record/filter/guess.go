@@ -14,10 +14,11 @@ import (
 // GuessError is the error of a [Filter.Strict] for a record whose match is not certain.
 type GuessError struct {
 	flaw
-	filter *Filter
-	in     *expr // the single condition whose result is not certain
-	result bool
-	record []byte
+	filter  *Filter
+	in      *expr // the single condition whose result is not certain
+	result  bool
+	record  []byte
+	pattern error // what is ambiguous about a regular expression, if that is the cause
 }
 
 // Error says why the record matches. The text is safe to print on a terminal.
@@ -62,6 +63,8 @@ func (g *GuessError) name() string { return g.filter.text[g.operand.start:g.oper
 // strict filter would refuse that too.
 func (g *GuessError) ExplicitTest() string {
 	switch {
+	case g.cause == doubtedPattern:
+		return ""
 	case g.cause == quotedNumber:
 		return "number()"
 	case g.operand == nil || g.filter.absent&g.operand.field == 0:
@@ -82,7 +85,7 @@ func (g *GuessError) Corrected(has HasField) (*Filter, error) {
 	case g.cause == lacksZone:
 		return nil, nil
 	case g.cause == doubtedPattern:
-		return nil, e.pattern.doubt
+		return nil, g.pattern
 	case g.cause == hasRivalLevel:
 		return nil, errors.New("a level has two readings" + f.levelAdvice(bytes.TrimSpace(g.record)))
 	case e.isExists() && replacement(e.left.path, g.record) == nil:

@@ -28,7 +28,8 @@ type parser struct {
 
 	recordZone *time.Location // the zone of the records' times that have none
 
-	doubts []*grep.Doubt // the signs that a regular expression so far was meant differently
+	doubts    []*grep.Doubt // the signs that a regular expression so far is literal text
+	backspace bool          // one of them has \b with a single backslash
 }
 
 func (p *parser) fail(pos int, format string, args ...any) error {

@@ -7,6 +7,9 @@ import (
 	"regexp/syntax"
 	"strconv"
 	"strings"
+	"sync"
+	"unicode"
+	"unicode/utf8"
 
 	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/internal/record/jsonl"
@@ -16,10 +19,17 @@ import (
 // regularExpr is the right side of =~.
 type regularExpr struct {
 	*regexp.Regexp
-	doubt *grep.Doubt    // the sign that the pattern was meant differently, or nil
+	doubt *grep.Doubt    // the sign that the pattern is literal text, or nil
 	bit   grep.DoubtSet  // identifies doubt among those of the filter
 	meant *regexp.Regexp // the correction that doubt proposes, or nil
+
+	backspace bool // the string of the pattern has \b with a single backslash
 }
+
+// patternWarning is a warning about a regular expression.
+type patternWarning struct{ error }
+
+var errBackspace = errors.New(`\b in a string is a backspace; write \\b for a word boundary, or \u0008 for a backspace`)
 
 // regexp reads a pattern.
 func (p *parser) regexp() (*regularExpr, error) {
@@ -37,26 +47,24 @@ func (p *parser) regexp() (*regularExpr, error) {
 		return nil, p.fail(start, "%v", err)
 	}
 	r := &regularExpr{Regexp: re}
-	if !strings.Contains(p.src[start:p.pos], `\u0008`) { // That spelling of a backspace is deliberate.
-		p.suspect(r)
-	}
+	r.backspace = strings.Contains(text, "\b") && !strings.Contains(p.src[start:p.pos], `\u0008`)
+	p.backspace = p.backspace || r.backspace
+	p.suspect(r)
 	return r, nil
 }
 
-// suspect looks for a sign that r was meant differently. It stores any such doubt in r, and adds it to p.doubts.
+// suspect looks for a sign that r is literal text. It stores any such doubt in r, and adds it to p.doubts.
 func (p *parser) suspect(r *regularExpr) {
-	doubt := grep.Suspect(r.String(), grep.Quoted)
+	doubt := grep.Suspect(r.String())
 	if doubt == nil || len(p.doubts) == grep.MaxDoubts {
 		return
 	}
-	if !doubt.Certain() {
-		meant, err := regexp.Compile(doubt.Meant)
-		if err != nil {
-			return // No record can be evidence for an invalid correction.
-		}
-		r.meant = meant
+	meant, err := regexp.Compile(doubt.Meant)
+	if err != nil {
+		return // No record can be evidence for an invalid correction.
 	}
-	r.doubt, r.bit = doubt, 1<<len(p.doubts)
+	doubt.Quoted = true
+	r.doubt, r.meant, r.bit = doubt, meant, 1<<len(p.doubts)
 	p.doubts = append(p.doubts, doubt)
 }
 
@@ -67,9 +75,7 @@ func (r *regularExpr) matches(text []byte, evidence *grep.Evidence) bool {
 		text = jsonl.AppendUnescaped(nil, text)
 	}
 	if r.Match(text) {
-		if r.doubt != nil && r.doubt.Clearable() {
-			evidence.Matched |= r.bit
-		}
+		evidence.Matched |= r.bit
 		return true
 	}
 	if r.meant != nil && bytes.Contains(text, r.doubt.Text) && r.meant.Match(text) {
@@ -88,12 +94,30 @@ func (r *regularExpr) words() *words.Need {
 	return need
 }
 
-// missedByGuess returns an error if the record d shows that a pattern was meant as literal text, and no match can clear that
-// doubt. The records that the pattern does match are then the wrong ones.
+// gnuEscape matches an escape that is an operator in GNU grep, but a literal character in RE2.
+var gnuEscape = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(^|[^\\])(\\\\)*\\[|+?{<>]`) })
+
+// ambiguity returns the reason why a strict filter must not select a record for which r has the given result, or nil.
+// A pattern that matches less than its author expects selects too much under a negation.
+func (r *regularExpr) ambiguity(result bool) error {
+	wideLetter := func(c rune) bool { return c >= utf8.RuneSelf && unicode.IsLetter(c) }
+	switch pattern := r.String(); {
+	case r.backspace:
+		return errBackspace
+	case strings.Contains(pattern, `\b`) && strings.ContainsFunc(pattern, wideLetter):
+		return errors.New(`\\b knows only ASCII letters; write (^|\\PL) before a word and (\\PL|$) after it`)
+	case !result && strings.Contains(pattern, `\`) && gnuEscape().MatchString(pattern):
+		return errors.New(`unlike in GNU grep, a backslash makes | + ? { < > literal; write an operator without it, and a literal character in brackets, such as [|]`)
+	}
+	return nil
+}
+
+// missedByGuess returns an error if the record d has the text of a pattern that does not match it. The records that
+// the pattern does match may then be the wrong ones.
 func (f *Filter) missedByGuess(d *doc) error {
 	for e := range f.conditions() {
-		if e.op == opMatch && d.patterns.Missed&e.pattern.bit != 0 && !e.pattern.doubt.Clearable() {
-			return &GuessError{flaw: flaw{cause: doubtedPattern}, filter: f, in: e}
+		if e.op == opMatch && d.patterns.Missed&e.pattern.bit != 0 {
+			return &GuessError{flaw: flaw{cause: doubtedPattern}, filter: f, in: e, pattern: e.pattern.doubt}
 		}
 	}
 	return nil
@@ -101,9 +125,13 @@ func (f *Filter) missedByGuess(d *doc) error {
 
 // reportPatterns gives the pending warnings about regular expressions. ended says that there are no more records.
 func (w *Watch) reportPatterns(ended bool) {
-	for _, doubt := range w.patterns.Due(ended) {
-		w.mu.Lock()
-		w.warn(doubt)
-		w.mu.Unlock()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.filter.backspace && !w.warnedBackspace {
+		w.warnedBackspace = true
+		w.warn(patternWarning{errBackspace})
+	}
+	if doubt := w.patterns.Due(ended); doubt != nil {
+		w.warn(patternWarning{doubt})
 	}
 }

@@ -142,8 +142,8 @@ func (f *Filter) findGuess(e *expr, d *doc, result bool) *GuessError {
 			return nil
 		}
 		return guess
-	case e.op == opMatch && e.pattern.doubt != nil && (e.pattern.doubt.Certain() || !result && d.patterns.Missed&e.pattern.bit != 0):
-		return &GuessError{flaw: flaw{cause: doubtedPattern}, filter: f, in: e, result: result}
+	case e.op == opMatch && e.pattern.ambiguity(result) != nil:
+		return &GuessError{flaw: flaw{cause: doubtedPattern}, filter: f, in: e, result: result, pattern: e.pattern.ambiguity(result)}
 	case e.isExists() && !result && f.absent&e.left.field != 0:
 		_, timed := jsonl.Time(d.line(), jsonl.TimeField{})
 		if !(timed && isGeneralTime(e.left.path)) && replacement(e.left.path, d.line()) == nil {

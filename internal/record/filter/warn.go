@@ -10,7 +10,6 @@ import (
 
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
-	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/numeral"
 )
@@ -47,8 +46,8 @@ func Code(err error) notice.Code {
 	} else if ok {
 		return notice.LevelUncertain
 	}
-	if doubt, ok := errors.AsType[*grep.Doubt](err); ok {
-		return doubt.Code()
+	if _, ok := errors.AsType[patternWarning](err); ok {
+		return notice.PatternDoubtful
 	}
 	return notice.FilterDoubtful
 }

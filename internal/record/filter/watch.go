@@ -56,14 +56,15 @@ type findings struct {
 	known   atomic.Pointer[facts] // what the records so far have shown about each field
 	sampled atomic.Bool           // no more sample records are needed
 
-	mu           sync.Mutex // guards the fields below
-	samples      [][]byte   // the first records, from which a replacement for an absent field is suggested
-	budget       sampleBudget
-	examples     [factCount]string   // for each kind of warning about a value's type, the first value that caused it
-	levels       map[int]*levelTally // the records with an uncertain level, by the number of their log
-	warned       [factCount]bool
-	warnedAbsent fieldSet // the fields that have been reported as absent
-	optional     fieldSet // the fields that only records outside the query have
+	mu              sync.Mutex // guards the fields below
+	samples         [][]byte   // the first records, from which a replacement for an absent field is suggested
+	budget          sampleBudget
+	examples        [factCount]string   // for each kind of warning about a value's type, the first value that caused it
+	levels          map[int]*levelTally // the records with an uncertain level, by the number of their log
+	warned          [factCount]bool
+	warnedBackspace bool
+	warnedAbsent    fieldSet // the fields that have been reported as absent
+	optional        fieldSet // the fields that only records outside the query have
 }
 
 // sampleBudget counts sample records and their bytes.
@@ -289,7 +290,7 @@ func (w *Watch) Observe(notes *Notes) {
 	if notes.levels.first != nil {
 		w.observeLevels(notes)
 	}
-	if w.filter.doubts != nil {
+	if notes.patterns != (grep.Evidence{}) || w.filter.backspace {
 		w.patterns.Observe(notes.patterns)
 		w.reportPatterns(false)
 	}

@@ -23,8 +23,8 @@
 //
 // # Mistaken patterns
 //
-// A pattern always keeps its meaning. [Suspect] finds the signs that it was meant
-// differently, and a [Watch] decides from the records whether to warn of them.
+// A pattern always keeps its meaning. A [Watch] warns of one that matches nothing, but
+// would match as literal text.
 //
 // # Search strategies
 //

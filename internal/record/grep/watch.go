@@ -1,6 +1,7 @@
 package grep
 
 import (
+	"math/bits"
 	"sync/atomic"
 
 	"example.com/jlq/internal/record/words"
@@ -24,68 +25,46 @@ func (e *Evidence) Add(other Evidence) {
 	e.Missed |= other.Missed
 }
 
-// Watch decides which doubts about the patterns of a search deserve a warning. A doubt is a sign that a pattern was
-// meant differently. It deserves a warning if it is certain, or if a record matches only the corrected pattern. Some
-// doubts are cleared by any record that matches the pattern as written, so their warnings must wait for the end of the
-// search. A Watch is safe for concurrent use.
+// Watch warns of a pattern that matches nothing, but would match as literal text. Any match clears the doubt about its
+// pattern, so the warning must wait for the end of the search. A Watch is safe for concurrent use.
 type Watch struct {
 	doubts   []*Doubt
 	searches []doubtSearch // one for each doubt; nil if the caller finds the evidence itself
 	matcher  *Matcher      // the user's patterns; nil if searches is
 
 	matched, missed atomic.Uint32 // each is a DoubtSet
-	reported        atomic.Uint32 // has a bit for each kind of slip that Due has returned
+	reported        atomic.Bool   // Due has returned a doubt
 	endless         atomic.Bool
 }
 
-// doubtSearch finds the evidence about one doubt in lines. Both matchers are nil for a certain doubt, which needs no
-// evidence.
+// doubtSearch finds the evidence about one doubt in lines.
 type doubtSearch struct {
 	written *Matcher // the pattern as written; nil if a match does not clear the doubt
 	meant   *Matcher // the corrected pattern
 }
 
 // NewWatch returns a Watch for up to [MaxDoubts] doubts, whose evidence the caller finds.
-func NewWatch(doubts []*Doubt) *Watch {
-	w := &Watch{doubts: doubts}
-	for i, d := range doubts {
-		if d.Certain() {
-			w.missed.Or(1 << i)
-		}
-	}
-	return w
-}
+func NewWatch(doubts []*Doubt) *Watch { return &Watch{doubts: doubts} }
 
 // Watch returns a Watch for the patterns of m, whose evidence [Watch.Examine] finds.
-func (m *Matcher) Watch(dialect Dialect) *Watch {
-	// One doubt is reserved for all further pasted texts.
-	const maxSingle = MaxDoubts - 1
-	var doubts []*Doubt
-	var pasted []string // the corrections of the pasted texts that have no doubt of their own
+func (m *Matcher) Watch() *Watch {
+	const maxSingle = MaxDoubts - 1 // One doubt is reserved for all further patterns.
+	w := &Watch{matcher: m}
+	var further []string // the corrections of the patterns that have no doubt of their own
 	for i := 0; i < len(m.patterns) && !m.opts.Fixed; i++ {
-		switch d := Suspect(m.patterns[i], dialect); {
+		switch d := Suspect(m.patterns[i]); {
 		case d == nil:
-		case len(doubts) < maxSingle:
-			doubts = append(doubts, d)
-		case d.slip == pastedText:
-			pasted = append(pasted, d.Meant)
+		case len(w.doubts) < maxSingle:
+			w.doubts = append(w.doubts, d)
+			w.searches = append(w.searches, doubtSearch{written: m.with(d.pattern), meant: m.with(d.Meant)})
+		default:
+			further = append(further, d.Meant)
 		}
 	}
-	searches := make([]doubtSearch, len(doubts))
-	for i, d := range doubts {
-		if !d.Certain() {
-			searches[i].meant = m.with(d.Meant)
-		}
-		if d.clearable {
-			searches[i].written = m.with(d.pattern)
-		}
+	if further != nil { // These share one doubt, which no match clears: a match of one says nothing about the others.
+		w.doubts = append(w.doubts, &Doubt{})
+		w.searches = append(w.searches, doubtSearch{meant: m.with(further...)})
 	}
-	if pasted != nil { // These share one doubt, which no match clears: a match of one says nothing about the others.
-		doubts = append(doubts, &Doubt{slip: pastedText})
-		searches = append(searches, doubtSearch{meant: m.with(pasted...)})
-	}
-	w := NewWatch(doubts)
-	w.searches, w.matcher = searches, m
 	return w
 }
 
@@ -105,9 +84,7 @@ func (m *Matcher) with(patterns ...string) *Matcher {
 func (w *Watch) OrMissed(need *words.Need) *words.Need {
 	needs := []*words.Need{need}
 	for _, s := range w.searches {
-		if s.meant != nil {
-			needs = append(needs, Words(s.meant.patterns, s.meant.opts))
-		}
+		needs = append(needs, Words(s.meant.patterns, s.meant.opts))
 	}
 	return words.Any(needs...)
 }
@@ -120,7 +97,7 @@ func (w *Watch) Examine(block []byte, selected, again bool, wanted func(line []b
 	matched, missed := DoubtSet(w.matched.Load()), DoubtSet(w.missed.Load())
 	for i, s := range w.searches {
 		bit := DoubtSet(1) << i
-		if matched&bit != 0 || w.doubts[i].Certain() {
+		if matched&bit != 0 {
 			continue
 		}
 		if s.written != nil && (selected || w.matcher.opts.Invert) && s.written.selectsAny(block) {
@@ -167,20 +144,12 @@ func (w *Watch) Observe(e Evidence) {
 // Endless says that the search may never end, so that no warning can wait for the end.
 func (w *Watch) Endless() { w.endless.Store(true) }
 
-// Due returns the doubts that deserve a warning now. It returns only one of each kind, even in several calls. ended says
-// that there are no more records. A match does not clear a doubt about \< or \>, but reduces it to a remark.
-func (w *Watch) Due(ended bool) (due []*Doubt) {
-	matched, missed := w.matched.Load(), w.missed.Load()
-	for i := 0; (matched|missed)>>i != 0; i++ {
-		d := w.doubts[i]
-		warns := (missed&^matched)>>i&1 != 0 && (ended || w.endless.Load() || !d.clearable)
-		if matched>>i&1 != 0 && (d.detail == `\<` || d.detail == `\>`) {
-			d, warns = new(*d), true
-			d.slip = angleBracket
-		}
-		if kind := uint32(1) << d.slip; warns && w.reported.Or(kind)&kind == 0 {
-			due = append(due, d)
-		}
+// Due returns the first doubt that deserves a warning now, or nil. Once it has returned one, it returns no other. ended
+// says that there are no more records.
+func (w *Watch) Due(ended bool) *Doubt {
+	unmatched := w.missed.Load() &^ w.matched.Load()
+	if unmatched == 0 || !ended && !w.endless.Load() || w.reported.Swap(true) {
+		return nil
 	}
-	return due
+	return w.doubts[bits.TrailingZeros32(unmatched)]
 }
