@@ -20,43 +20,31 @@ import (
 	"example.com/jlq/reader"
 )
 
-// This file refuses a selection that rests on a guess, and finds a filter that does not.
+// This file refuses a selection that rests on a guess.
 
 // scope is the partitions in which a filter is tried.
 type scope []*part
 
-// count returns the number of records that f selects, and stops at limit unless that is 0. It passes over lines that
-// are not JSON, and fails at the first guess of a strict filter.
-func (s scope) count(ctx context.Context, f *filter.Filter, limit uint64) (n uint64, err error) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	q := query.Query{Filter: new(query.Filter), NoSearchIndex: true, Notify: func(e query.Event) {
-		if guess, ok := errors.AsType[*filter.GuessError](e.Err); ok {
-			cancel(guess)
-		}
-	}}
+// matchesAny reports whether f selects a record. It passes over lines that are not JSON.
+func (s scope) matchesAny(ctx context.Context, f *filter.Filter) (found bool, err error) {
+	q := query.Query{Filter: new(query.Filter), NoSearchIndex: true, Take: query.First(1), Notify: func(query.Event) {}}
 	private.Of(q.Filter).SetCompiled(f)
-	if limit > 0 {
-		q.Take = query.First(limit)
-	}
 	for _, p := range s {
 		err := p.read(p.Path, func(log *reader.Log) error {
 			_, err := query.FromLog(log).Run(ctx, &q, func(*query.Record) error {
-				n++
+				found = true
 				return nil
 			})
 			return err
 		})
-		switch {
-		case ctx.Err() != nil:
-			return n, context.Cause(ctx)
-		case err != nil && !errors.Is(err, query.ErrSkipped):
-			return n, err
-		case limit > 0 && n >= limit:
-			return n, nil
+		if err != nil && !errors.Is(err, query.ErrSkipped) {
+			return false, err
+		}
+		if found {
+			return true, nil
 		}
 	}
-	return n, nil
+	return false, nil
 }
 
 // hasField returns a function that searches the partitions for a field, and warns if no record has it.
@@ -66,43 +54,12 @@ func (s scope) hasField(ctx context.Context) filter.HasField {
 		if err != nil {
 			return false, err
 		}
-		n, err := s.count(ctx, f, 1)
-		if err == nil && n == 0 && len(s) > 0 {
+		found, err := s.matchesAny(ctx, f)
+		if err == nil && !found && len(s) > 0 {
 			s[0].warn(notice.Newf(notice.FieldAbsent, s[0].paths.Dir.Path(), "no record has the field %s; use 'jlq stat --fields' to list the fields", path))
 		}
-		return n > 0, err
+		return found, err
 	}
-}
-
-// advise adds to refusal a filter that [Run] accepts, if it finds one. It corrects f for the first uncertain match, and
-// searches again until every match is certain.
-func (s scope) advise(ctx context.Context, refusal error, f *filter.Filter) error {
-	const maxCorrections = 16
-	has := s.hasField(ctx)
-	for i := 0; f != nil && i < maxCorrections; i++ {
-		strict, err := f.Strict(has)
-		if err != nil {
-			return fmt.Errorf("%w; %w", refusal, err)
-		}
-		n, err := s.count(ctx, strict, 0)
-		if err == nil && n == 0 {
-			return fmt.Errorf("%w; no record matches with certainty", refusal)
-		}
-		if err == nil {
-			selected := human.Count(n, "record")
-			if len(s) == 1 && s[0].Path != s[0].paths.Dir.Path() {
-				selected += " of " + s[0].Path // The filter would select more in the whole topic.
-			}
-			return fmt.Errorf("%w; for a filter that selects %s with certainty, try %s", refusal, selected, human.ShellQuote(f.String()))
-		}
-		if guess, ok := errors.AsType[*filter.GuessError](err); ok {
-			f, err = guess.Corrected(has)
-		}
-		if err != nil {
-			return fmt.Errorf("%w; %w", refusal, err)
-		}
-	}
-	return refusal
 }
 
 // checkZones fails if the ranges have a time, and the time of any record depends on a zone that is only assumed. Records
@@ -212,9 +169,5 @@ func (p *part) checkTimes(ctx context.Context, log *reader.Log, times timesearch
 	if !times.Until.IsZero() {
 		conditions = append(conditions, path+" < @"+times.Until.Format(time.RFC3339Nano))
 	}
-	f, err := filter.CompileAt(strings.Join(conditions, " && "), time.Now().In(jsonl.ZoneOf(timesearch.Range(times).TimeField())))
-	if err != nil {
-		return fmt.Errorf("%w; %w", refusal, err)
-	}
-	return scope{p}.advise(ctx, refusal, f)
+	return fmt.Errorf("%w; to select by the stored time, use the filter %s", refusal, human.ShellQuote(strings.Join(conditions, " && ")))
 }

@@ -19,7 +19,7 @@ func TestGuessChangesNothing(t *testing.T) {
 		return err
 	}
 	before := holders(t, mem, "log", secret)
-	require.ErrorContains(t, run(`.uesr != "bob"`), `selects 3 records with certainty, try '.user != "bob"'`)
+	require.ErrorContains(t, run(`.uesr != "bob"`), ".uesr is missing; the record has .user")
 	require.Equal(t, before, holders(t, mem, "log", secret))
 
 	require.NoError(t, run(`.user != "bob"`))

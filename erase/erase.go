@@ -84,8 +84,8 @@ type Options struct {
 // the report covers what was done before it.
 //
 // Run also fails before any change, even in a dry run, if a record is selected only because a field is missing or has
-// another type, or because of a doubtful time or level. The error then suggests a filter that states the intent,
-// if Run finds one. A string such as "7" is of another type than 7, unless the filter reads it with number().
+// another type, or because of a doubtful time or level. The error then says how a filter can state the
+// intent. A string such as "7" is of another type than 7, unless the filter reads it with number().
 //
 // If [time.Local] is not UTC, Run does not assume that it is the zone of a record's time. It fails at a time without a
 // zone, unless opts.Times.Field is FIELD@ZONE for a range, or the filter was compiled with a time in another location.

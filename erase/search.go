@@ -39,8 +39,8 @@ func (j *job) searchAll(ctx context.Context, parts scope) error {
 	}
 	for _, p := range parts {
 		err := p.search(ctx)
-		if _, guessed := errors.AsType[*filter.GuessError](err); guessed {
-			return parts.advise(ctx, err, given)
+		if guess, guessed := errors.AsType[*filter.GuessError](err); guessed && guess.Advice() != "" {
+			return fmt.Errorf("%w; %s", err, guess.Advice())
 		} else if err != nil {
 			return err
 		}

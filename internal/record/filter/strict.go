@@ -143,13 +143,13 @@ func (f *Filter) findGuess(e *expr, d *doc, result bool) *GuessError {
 		}
 		return guess
 	case e.op == opMatch && e.pattern.ambiguity(result) != nil:
-		return &GuessError{flaw: flaw{cause: doubtedPattern}, filter: f, in: e, result: result, pattern: e.pattern.ambiguity(result)}
+		return &GuessError{flaw: flaw{cause: doubtedPattern}, filter: f, in: e, pattern: e.pattern.ambiguity(result)}
 	case e.isExists() && !result && f.absent&e.left.field != 0:
 		_, timed := jsonl.Time(d.line(), jsonl.TimeField{})
 		if !(timed && isGeneralTime(e.left.path)) && replacement(e.left.path, d.line()) == nil {
 			return nil
 		}
-		return &GuessError{flaw: flaw{lacksValue, &e.left, nil}, filter: f, in: e, result: result, record: bytes.Clone(d.line())}
+		return &GuessError{flaw: flaw{lacksValue, &e.left, nil}, filter: f, in: e, record: bytes.Clone(d.line())}
 	case e.op == opExists, !e.indirect && e.isOrdinary(e.left.value(d)) && d.doubts == facts{}:
 		return nil
 	}
@@ -174,7 +174,7 @@ func (f *Filter) findGuess(e *expr, d *doc, result bool) *GuessError {
 		return nil
 	}
 	found.value = bytes.Clone(found.value)
-	return &GuessError{flaw: found, filter: f, in: e, result: result, record: bytes.Clone(d.line())}
+	return &GuessError{flaw: found, filter: f, in: e, record: bytes.Clone(d.line())}
 }
 
 // isOrdinary reports whether value has the form that the single condition e expects. It is a shortcut for the common

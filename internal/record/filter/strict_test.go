@@ -40,65 +40,65 @@ func guessOf(t *testing.T, f *Filter, has HasField, record string) *GuessError {
 
 func TestStrict(t *testing.T) {
 	testplan.InZone(t, "UTC")
-	const certain, advice = "certain", "advice instead of a filter"
+	const certain, refused = "certain", "refused"
 	for _, c := range [][3]string{
-		{`.timestamp < "2026-03"`, `{"ts":"2026-03-12T08:00:00Z"}`, `.ts < "2026-03"`},
-		{`.expires_at < "2026-03"`, `{"ts":"2026-03-12T08:00:00Z"}`, `exists(.expires_at) && .expires_at < "2026-03"`},
-		{`.levle != "error"`, `{"level":"error"}`, `.level != "error"`},
-		{`.uesr == null`, `{"user":1}`, `.user == null`},
-		{`!.kepe`, `{"keep":true}`, `!.keep`},
-		{`.a < "m"`, `{}`, `exists(.a) && .a < "m"`},
-		{`.a < "m"`, `{"a":null}`, `.a != null && .a < "m"`},
-		{`.a != "x"`, `{}`, `exists(.a) && .a != "x"`},
-		{`!(.a >= 5)`, `{}`, `!((!(exists(.a)) || .a >= 5))`},
-		{`.a > 5`, `{"a":"7"}`, `number(.a) > 5`},
-		{`!(.a > 5)`, `{"a":"3"}`, `!(number(.a) > 5)`},
-		{`.a == 5`, `{"a":"5"}`, `number(.a) == 5`},
-		{`!(.a != 5)`, `{"a":"5"}`, `!(number(.a) != 5)`},
-		{`.a != 5`, `{"a":"05"}`, `number(.a) != 5`},
-		{`.a in [4, 5]`, `{"a":"5"}`, `number(.a) in [4, 5]`},
-		{`.a in [5, "x"]`, `{"a":"5"}`, `.a in ["5", 5, "x"]`},
-		{`.a < .b`, `{"a":1,"b":"2"}`, `.a < number(.b)`},
-		{`.a == .b`, `{"a":"2","b":2}`, `number(.a) == .b`},
-		{`.a != "x"`, `{"a":{"name":"x"}}`, `.a =~ "^" && .a != "x"`},
-		{`.a != "keep"`, `{"a":["keep","x"]}`, `!(.a[] == "keep")`},
-		{`"level" != "error"`, `{"level":"error"}`, `.level != "error"`},
-		{`.a < "@-30d"`, `{"a":"2026-03-12T08:00:00Z"}`, `.a < @-30d`},
-		{`.a > ""`, `{"a":"2026-03-12T08:00:00Z"}`, advice},
-		{`.ts > 20261201`, `{"ts":1767225600000}`, `.ts > @2026-12-01T00:00:00Z`},
+		{`.timestamp < "2026-03"`, `{"ts":"2026-03-12T08:00:00Z"}`, refused},
+		{`.expires_at < "2026-03"`, `{"ts":"2026-03-12T08:00:00Z"}`, refused},
+		{`.levle != "error"`, `{"level":"error"}`, refused},
+		{`.uesr == null`, `{"user":1}`, refused},
+		{`!.kepe`, `{"keep":true}`, refused},
+		{`.a < "m"`, `{}`, refused},
+		{`.a < "m"`, `{"a":null}`, refused},
+		{`.a != "x"`, `{}`, refused},
+		{`!(.a >= 5)`, `{}`, refused},
+		{`.a > 5`, `{"a":"7"}`, refused},
+		{`!(.a > 5)`, `{"a":"3"}`, refused},
+		{`.a == 5`, `{"a":"5"}`, refused},
+		{`!(.a != 5)`, `{"a":"5"}`, refused},
+		{`.a != 5`, `{"a":"05"}`, refused},
+		{`.a in [4, 5]`, `{"a":"5"}`, refused},
+		{`.a in [5, "x"]`, `{"a":"5"}`, refused},
+		{`.a < .b`, `{"a":1,"b":"2"}`, refused},
+		{`.a == .b`, `{"a":"2","b":2}`, refused},
+		{`.a != "x"`, `{"a":{"name":"x"}}`, refused},
+		{`.a != "keep"`, `{"a":["keep","x"]}`, refused},
+		{`"level" != "error"`, `{"level":"error"}`, refused},
+		{`.a < "@-30d"`, `{"a":"2026-03-12T08:00:00Z"}`, refused},
+		{`.a > ""`, `{"a":"2026-03-12T08:00:00Z"}`, refused},
+		{`.ts > 20261201`, `{"ts":1767225600000}`, refused},
 		{`.ts > 20261201`, `{"ts":20261230}`, certain},
 		{`.a < "2027"`, `{"a":"2026-03-12T08:00:00Z"}`, certain},
-		{`.a != true`, `{"a":"yes"}`, `.a in [true, false] && .a != true`},
-		{`.a`, `{"a":"false"}`, `.a == true && .a`},
-		{`.a < "9"`, `{"a":"10"}`, `number(.a) < 9`},
-		{`number(.a) != 5`, `{"a":"5 kg"}`, `number(.a) != null && number(.a) != 5`},
-		{`.a < "2026-03"`, `{"a":1790000000}`, `.a < @2026-03-01T00:00:00Z`},
-		{`.a < "2026-03"`, `{"a":""}`, `!(.a in ["", "-"]) && .a < "2026-03"`},
-		{`.a < "2026-03"`, `{"a":"12/31/2026"}`, advice},
-		{`.a < "2026-6"`, `{"a":"2026-12-12T08:00:00Z"}`, advice},
-		{`.a < "2026-15-03"`, `{"a":"2026-12-12T08:00:00Z"}`, advice},
-		{`.a > "2026-"`, `{"a":"2026-12-12T08:00:00Z"}`, advice},
+		{`.a != true`, `{"a":"yes"}`, refused},
+		{`.a`, `{"a":"false"}`, refused},
+		{`.a < "9"`, `{"a":"10"}`, refused},
+		{`number(.a) != 5`, `{"a":"5 kg"}`, refused},
+		{`.a < "2026-03"`, `{"a":1790000000}`, refused},
+		{`.a < "2026-03"`, `{"a":""}`, refused},
+		{`.a < "2026-03"`, `{"a":"12/31/2026"}`, refused},
+		{`.a < "2026-6"`, `{"a":"2026-12-12T08:00:00Z"}`, refused},
+		{`.a < "2026-15-03"`, `{"a":"2026-12-12T08:00:00Z"}`, refused},
+		{`.a > "2026-"`, `{"a":"2026-12-12T08:00:00Z"}`, refused},
 		{`.a < "2026-12-12T09"`, `{"a":"2026-12-12T08:00:00Z"}`, certain},
-		{`.level < "wran"`, `{"level":"error"}`, advice},
-		{`.timestamp < "2026-03"`, `{"created_at":"2020-01-01T00:00:00Z"}`, `exists(.timestamp) && .timestamp < "2026-03"`},
-		{`!exists(.ts) || .ts < @2026-03-01`, `{"time":"2026-03-12T08:00:00Z"}`, `!exists(.time) || .time < @2026-03-01`},
-		{`!exists(.ts) || .ts < @2026-03-01`, `{"created_at":"2026-03-12T08:00:00Z"}`, advice},
-		{`.a > "2026-06-05 12"`, `{"a":"2026-06-05T08:00:00Z"}`, advice},
-		{`.a < "2026-06-05T9"`, `{"a":"2026-06-05T20:00:00Z"}`, advice},
-		{`.a < "2026-06-05Z"`, `{"a":"2026-06-05T20:00:00Z"}`, advice},
+		{`.level < "wran"`, `{"level":"error"}`, refused},
+		{`.timestamp < "2026-03"`, `{"created_at":"2020-01-01T00:00:00Z"}`, refused},
+		{`!exists(.ts) || .ts < @2026-03-01`, `{"time":"2026-03-12T08:00:00Z"}`, refused},
+		{`!exists(.ts) || .ts < @2026-03-01`, `{"created_at":"2026-03-12T08:00:00Z"}`, refused},
+		{`.a > "2026-06-05 12"`, `{"a":"2026-06-05T08:00:00Z"}`, refused},
+		{`.a < "2026-06-05T9"`, `{"a":"2026-06-05T20:00:00Z"}`, refused},
+		{`.a < "2026-06-05Z"`, `{"a":"2026-06-05T20:00:00Z"}`, refused},
 		{`.a < "2026-06-05 21:00"`, `{"a":"2026-06-05 20:00:00"}`, certain},
 		{`.a < "2026-06-06"`, `{"a":"2026-06-05 20:00:00"}`, certain},
-		{`!exists(.hodl)`, `{"hold":true}`, `!exists(.hold)`},
-		{`.a < "12/31/2025"`, `{"a":"01/02/2026"}`, advice},
-		{`.a < @2026-03-01`, `{"a":12}`, `.a >= @1990-01-01 && .a < @2026-03-01`},
-		{`.a < @2026-03-01`, `{"a":"0001-01-01T00:00:00Z"}`, `.a >= @1990-01-01 && .a < @2026-03-01`},
-		{`.a < @2026-03-01`, `{"a":"1970-01-01T00:05:00Z"}`, `.a >= @1990-01-01 && .a < @2026-03-01`},
-		{`.a[].n < 5`, `{"a":[{"n":7},{"n":"3"}]}`, `number(.a[].n) < 5`},
-		{`.level != "error"`, `{"level":"ERROR"}`, `level() != "error"`},
-		{`.level != "error"`, `{"levelname":"INFO"}`, `level() != "error"`},
-		{`.level < "warn"`, `{"level":"error"}`, `level() < "warn"`},
-		{`level() != "error"`, `{}`, `level() >= "trace" && level() != "error"`},
-		{`level() <= "info"`, `{"level":"info","severity":"ERROR"}`, advice},
+		{`!exists(.hodl)`, `{"hold":true}`, refused},
+		{`.a < "12/31/2025"`, `{"a":"01/02/2026"}`, refused},
+		{`.a < @2026-03-01`, `{"a":12}`, refused},
+		{`.a < @2026-03-01`, `{"a":"0001-01-01T00:00:00Z"}`, refused},
+		{`.a < @2026-03-01`, `{"a":"1970-01-01T00:05:00Z"}`, refused},
+		{`.a[].n < 5`, `{"a":[{"n":7},{"n":"3"}]}`, refused},
+		{`.level != "error"`, `{"level":"ERROR"}`, refused},
+		{`.level != "error"`, `{"levelname":"INFO"}`, refused},
+		{`.level < "warn"`, `{"level":"error"}`, refused},
+		{`level() != "error"`, `{}`, refused},
+		{`level() <= "info"`, `{"level":"info","severity":"ERROR"}`, refused},
 
 		{`number(.a) == 5`, `{"a":"5"}`, certain},
 		{`.a in [5, "5"]`, `{"a":"5"}`, certain},
@@ -124,21 +124,15 @@ func TestStrict(t *testing.T) {
 			require.NoError(t, err)
 			has, got := fieldsOf(c[1], `{"a":1}`), certain
 			if guess := guessOf(t, f, has, c[1]); guess != nil {
-				better, err := guess.Corrected(has)
-				require.Equal(t, better == nil, err != nil)
-				got = advice
-				if better != nil {
-					got = better.String()
-					require.Nil(t, guessOf(t, better, has, c[1]), got)
-				}
+				require.NotEmpty(t, guess.Advice())
+				got = refused
 			}
 			require.Equal(t, c[2], got, c[1])
 		})
 	}
 }
 
-// A certain match of a record without a field must hold for every value of that field, and corrections must come to an
-// end for any record.
+// A certain match of a record without a field must hold for every value of that field.
 func TestStrictRandom(t *testing.T) {
 	testplan.InZone(t, "UTC")
 	rng := testplan.Rand(t)
@@ -165,13 +159,6 @@ func TestStrictRandom(t *testing.T) {
 			completed, err := f.Match(fmt.Appendf(nil, `{"a":%s,"b":%s}`, a, b))
 			require.NoError(t, err)
 			require.True(t, completed || !matches || guess != nil, "%s on %s with %s", f, record, b)
-		}
-		for round := 0; guess != nil; round++ {
-			require.Less(t, round, 16, "%s on %s", f, record)
-			better, err := guess.Corrected(has)
-			require.NoError(t, err)
-			require.NotNil(t, better, "%s on %s", f, record)
-			f, guess = better, guessOf(t, better, has, record)
 		}
 	}
 }
