@@ -33,7 +33,7 @@ ones, and get reports them.
 
 erase changes nothing if a record is selected only because a field is missing, null or of
 another type, or because of a doubtful time or level. It then exits with code 2, also in a dry
-run, and prints a filter that needs no guess if it finds one. To select records without a field,
+run, and says how the filter can avoid the guess. To select records without a field,
 say so, as in '!exists(.ts) || .ts < @-30d'. --where takes only a full expression. For pairs
 such as customer=c-17, erase prints their full form and exits with code 3.
 erase also refuses a record that is selected only by reading a string as a number, such as "7"
@@ -122,9 +122,6 @@ func (a *app) eraseCmd() *cobra.Command {
 }
 
 func (c *eraseCommand) run(cmd *cobra.Command, path string, args []string) error {
-	if err := turned(cmd, "OFFSET", path, args); err != nil {
-		return err
-	}
 	loc := store.Resolve(nil, path)
 	what, err := c.selection(cmd, loc, args)
 	if err != nil {

@@ -4,24 +4,17 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"example.com/jlq/audit"
 	"example.com/jlq/cmd/jlq/internal/help"
-	"example.com/jlq/internal/base/human"
-	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/recordfmt"
-	"example.com/jlq/internal/service/grammar"
 	"example.com/jlq/internal/storage/store"
-	"example.com/jlq/query"
 )
 
 func seeHelp(cmd *cobra.Command) string { return "run '" + cmd.CommandPath() + " --help' for usage" }
@@ -38,10 +31,6 @@ func unknownCommand(parent *cobra.Command, args []string) error {
 		hint = "did you mean " + near + "?"
 	case parent.HasParent():
 		hint = seeHelp(parent)
-	case strings.HasPrefix(given, ".") && !strings.ContainsAny(given, `/\'`):
-		hint = fmt.Sprintf("use jlq cat LOG --jq '%s' to run a jq program, or 'jlq filter LOG EXPR' to select records", given)
-	case exists(given):
-		hint = fmt.Sprintf("run 'jlq cat %s' to print it, or 'jlq help' to list the commands", human.ShellPath(given))
 	}
 	return &usageError{fmt.Errorf("unknown command %q", given), hint}
 }
@@ -113,10 +102,7 @@ func flagError(cmd *cobra.Command, err error) error {
 		if f.Shorthand != "" {
 			name = "-" + f.Shorthand + ", " + name
 		}
-		err = fmt.Errorf("invalid argument %q for %q flag: %w", e.GetValue(), name, whyInvalid(e))
-		hint = invalidValueHint(cmd, f, e.GetValue())
-	} else if e, ok := errors.AsType[*pflag.ValueRequiredError](err); ok && isTailFormat(cmd, e.GetFlag()) {
-		hint = followHint(cmd.Flags().Arg(0))
+		err = fmt.Errorf("invalid argument %.200q for %q flag: %w", e.GetValue(), name, whyInvalid(e))
 	}
 	if cmd.HasParent() {
 		err = fmt.Errorf("%s: %w", cmd.Name(), err)
@@ -147,51 +133,10 @@ func unknownFlagHint(cmd *cobra.Command, name string) string {
 	return ""
 }
 
-// keyWithoutTopicHint returns the hint for 'append --key field path' if path is not a topic.
-func keyWithoutTopicHint(field, path string) string {
-	for _, file := range []string{field, "." + field} { // The flag drops a leading dot, as that of ./shop.key.
-		if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() { // Opening a named pipe could block.
-			continue
-		}
-		if _, err := audit.LoadSigningKey(file); err == nil {
-			return "--key names the field that selects a partition; did you mean --signing-key " + human.ShellPath(file) + "?"
-		}
-	}
-	return "run '" + createTopicCommand(path) + "' to create a topic"
-}
-
-// foreignFormats maps the output formats of programs such as journalctl and kubectl to those of jlq.
-var foreignFormats = map[string]string{
-	"json-pretty": "pretty", "verbose": "pretty", "yaml": "pretty", "jsonl": "json", "ndjson": "json",
-	"short": "log", "short-iso": "log", "cat": "log", "wide": "log", "text": "log",
-}
-
-// invalidValueHint returns what to use instead of a value that a flag rejects, or "".
-func invalidValueHint(cmd *cobra.Command, f *pflag.Flag, value string) string {
-	format := cmp.Or(foreignFormats[value], value)
-	switch isFormat := slices.Contains(recordfmt.Names, format); {
-	case f.Name == "offset" && isFormat && takes(cmd, "format"):
-		return "-o takes a range of offsets; did you mean --format " + format + "?"
-	case f.Name == "offset" && isFormat && takes(cmd, "json"):
-		return "-o takes a range of offsets; did you mean --json?"
-	case f.Name == "offset" && strings.HasPrefix(value, "s@"): // as in kcat
-		return "did you mean -o " + human.ShellQuote(value[1:]) + "?"
-	case f.Name == "number" && cmd.Name() == "head" && strings.HasPrefix(value, "-"):
-		return "for all but the last records, use 'jlq cat -o :" + value + "'"
-	case f.Name == "format" && isFormat && !exists(value):
-		return "did you mean --format " + format + "?"
-	case f.Name == "follow":
-		return "-f takes no value; it follows the name of a file across rotation"
-	case !isTailFormat(cmd, f):
-	case exists(value), !strings.Contains(value, "%") && (strings.ContainsAny(value, "./") || human.Nearest(value, recordfmt.Names) == ""):
-		return followHint(value)
-	}
-	return ""
-}
-
 // expectedValues describes the types of flags that pflag parses itself.
 var expectedValues = map[string]string{
-	"bool": "true or false", "int": "a whole number", "int64": "a whole number", "uint64": "a whole number from 0",
+	"bool": "true or false", "boolfunc": "true or false",
+	"int": "a whole number", "int64": "a whole number", "uint64": "a whole number from 0",
 }
 
 // whyInvalid returns the reason why a flag rejected a value. It rewords those of pflag, which do not say if a
@@ -206,74 +151,6 @@ func whyInvalid(e *pflag.InvalidValueError) error {
 		return errors.New("the number is too large")
 	default:
 		return errors.New("want " + expected)
-	}
-}
-
-func isTailFormat(cmd *cobra.Command, f *pflag.Flag) bool {
-	return cmd.Name() == "tail" && f.Name == "format"
-}
-
-// followHint gives the equivalent of "tail -F log" in coreutils. log may be empty or a flag.
-func followHint(log string) string {
-	if log == "" || log[0] == '-' {
-		log = "LOG"
-	}
-	return "-F sets the output format; to follow a log across rotation, run: jlq tail -f --retry " + human.ShellPath(log)
-}
-
-// argsHint returns the hint for a wrong number of arguments.
-func argsHint(cmd *cobra.Command, args []string) string {
-	switch {
-	case cmd.Name() == "filter" && len(args) == 1 && !exists(args[0]):
-		return "use 'jlq filter LOG EXPR', where LOG is a file or directory, or pipe the records to stdin"
-	case cmd.Name() == "get" && len(args) == 1 && !exists(args[0]): // as in kubectl
-		return "use 'jlq get LOG OFFSET' to print a record, or 'jlq topic list' to list the topics"
-	case cmd.Name() == "tail" && len(args) == 0 && exists(cmd.Flag("format").Value.String()):
-		return followHint(cmd.Flag("format").Value.String())
-	case !strings.Contains(cmd.Use, " LOG") || len(args) != 2 || !takes(cmd, "offset"):
-		return seeHelp(cmd)
-	case exists(args[1]) && strings.Trim(args[0], textIf(cmd.Name() == "tail", "+")+"0123456789") == "" && takes(cmd, "number"):
-		return fmt.Sprintf("did you mean '%s -n %s %s'?", cmd.CommandPath(), args[0], human.ShellPath(args[1]))
-	}
-	if _, err := query.ParseRange(args[1], time.Now()); err == nil && exists(args[0]) {
-		return fmt.Sprintf("did you mean '%s -o %s %s'?", cmd.CommandPath(), human.ShellQuote(args[1]), human.ShellPath(args[0]))
-	}
-	return seeHelp(cmd)
-}
-
-// withExpressionHint adds a hint to err, from opening the log args[0], if that argument is a filter or a jq program.
-// Later arguments may continue a filter of pairs.
-func withExpressionHint(err error, args []string) error {
-	if !errors.Is(err, fs.ErrNotExist) || hasType[*usageError](err) {
-		return err
-	}
-	text := args[0]
-	if isPairs(text) {
-		text = strings.Join(without(args, func(arg string) bool { return !isPairs(arg) }), " ")
-	}
-	if _, invalid := grammar.CompileFilter(text, time.Now()); invalid == nil && strings.ContainsAny(text, "=<>(") {
-		return withRemedies(err, "", notice.Remedyf("to select records, %s", notice.Use(notice.Option("where", text))))
-	}
-	if isProgram(text) {
-		return withRemedies(err, "", notice.Remedyf("to run a jq program, %s", notice.Use(notice.Option("jq", text))))
-	}
-	return err
-}
-
-// isProgram reports whether text is a jq program. It excludes file names that are valid programs too, such as error.log.
-func isProgram(text string) bool {
-	_, err := query.CompileJQ(text, nil)
-	return err == nil && (strings.IndexAny(text, ".{") == 0 && !strings.Contains(text, "/") || strings.ContainsAny(text, "|("))
-}
-
-// turned returns an error if the log and the argument after it were swapped.
-func turned(cmd *cobra.Command, what, log string, rest []string) error {
-	if len(rest) != 1 || exists(log) || !exists(rest[0]) {
-		return nil
-	}
-	return &usageError{
-		err:  fmt.Errorf("%s: the LOG comes before the %s", cmd.Name(), what),
-		hint: fmt.Sprintf("did you mean '%s %s %s'?", cmd.CommandPath(), human.ShellPath(rest[0]), human.ShellQuote(log)),
 	}
 }
 

@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -26,45 +25,31 @@ func failure(t *testing.T, args ...string) string {
 func TestHintsForHabits(t *testing.T) {
 	t.Chdir(t.TempDir())
 	require.NoError(t, os.WriteFile("app", []byte("{}\n"), 0o600))
-	require.Zero(t, newApp(nil, io.Discard, io.Discard).run([]string{"audit", "keygen", "example.com/shop", "shop.key"}))
 	for command, hint := range map[string]string{
 		"tail -i app":                       "--grep '(?i)timeout'",
 		"tail -v app":                       "jlq grep -v PATTERN",
 		"grep --exclude-dir x a app":        "--exclude leaves out directories",
 		"tail --filter x app":               "did you mean --where?",
 		"tail -r app":                       "jlq cat -r",
-		"tail +5 app":                       "jlq tail -n +5 app",
-		"tail --follow=descriptor app":      "-f takes no value",
 		"tail --from-beginning app":         "-n +1",
 		"consume --from-beginning -g g app": "jlq group reset LOG GROUP start",
 		"audit verify app":                  "did you mean 'jlq verify'?",
 		"group seek app g 5":                "did you mean 'jlq group reset'?",
 		"group describe app":                "did you mean show?",
-		"cat -o json app":                   "did you mean --format json?",
-		"cat -o json-pretty app":            "did you mean --format pretty?",
-		"count -o json app":                 "did you mean --json?",
 		"group show -o json app":            "did you mean --json?",
 		"cat --output json app":             "did you mean --format?",
 		"cat --tail=5 app":                  "jlq tail -n N",
 		"cat --no-pager app":                "--pager never",
-		"count app .status>=500":            "use --where '.status>=500'",
-		"tail app level=error n=1":          "use --where 'level=error n=1'",
 		"dedup app":                         "did you mean cat --latest FIELD?",
 		"validate app":                      "did you mean verify?",
 		"shuffle app":                       "did you mean sample -p 100% --shuffle?",
 		"convert app":                       "did you mean cat --format csv?",
 		"logs --tail=2 app":                 "did you mean cat or tail?",
-		"tail --format yaml app":            "did you mean --format pretty?",
-		"head -n -2 app":                    "jlq cat -o :-2",
-		"cat app .user.id":                  "use --jq .user.id",
 		"tail --folow app":                  "did you mean --follow?",
 		"verify --key shop.key.pub app":     "did you mean --public-key?",
 		"trim --key shop.key app":           "did you mean --signing-key?",
 		"serve --key shop.key .":            "use --tls-key for HTTPS, or --signing-key",
-		"append --key shop.key log":         "did you mean --signing-key shop.key?",
-		"append --key ./shop.key log":       "did you mean --signing-key ./shop.key?",
-		"append --key user.key log":         "jlq topic create log",
-		"append --key app log":              "jlq topic create log",
+		"append --key shop.key log":         "use --signing-key",
 		"seek -g g app 0":                   "jlq group reset LOG GROUP OFFSET",
 		"consume -g g --from 0 app":         "-o OFFSET or --since TIME",
 		"cat --from 5 app":                  "--since TIME to start at a time, or -o N:",

@@ -128,7 +128,7 @@ func (a *app) filterCmd() *cobra.Command {
 			_, err := f.where.compile(cmd)
 			if err == nil && exists(expr) { // A file such as day=1.jsonl is not a pair.
 				_, err = query.CompileFilter(expr, zoneOf(cmd).now())
-				err = filterError(cmd, err)
+				err = filterError(err)
 			}
 			if err != nil {
 				return err

@@ -3,8 +3,6 @@ package main
 import (
 	"errors"
 	"fmt"
-	"regexp"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -40,7 +38,7 @@ func (f *whereFlag) addLevel(cmd *cobra.Command) {
 func (f whereFlag) compile(cmd *cobra.Command) (*query.Filter, error) {
 	compiled, err := f.Compile(zoneOf(cmd).now())
 	if err != nil {
-		return nil, filterError(cmd, err)
+		return nil, filterError(err)
 	}
 	return compiled, assumeZone(cmd, private.Of(compiled).Compiled().TimeTexts())
 }
@@ -62,20 +60,9 @@ func (f whereFlag) compileFull(cmd *cobra.Command) (*query.Filter, error) {
 }
 
 // filterError gives a syntax error its caret, its exit code and a hint. It returns any other err unchanged.
-func filterError(cmd *cobra.Command, err error) error {
+func filterError(err error) error {
 	if e, ok := errors.AsType[*filter.Error](err); ok {
-		hint := "run 'jlq help filter' for the syntax"
-		program, logs := e.Expr, ""
-		condition := regexp.MustCompile(`[<>]|[=!]=|\b(test|startswith|endswith|contains|has|any|all|not|and|or)\b`)
-		if !strings.Contains(program, "select(") && condition.MatchString(program) { // By itself, a condition would print true or false.
-			program = "select(" + program + ")"
-		}
-		for _, arg := range cmd.Flags().Args() {
-			logs += textIf(namesLog(arg), human.ShellPath(arg)+" ")
-		}
-		if isProgram(e.Expr) && (strings.Contains(e.Expr, "select(") || strings.Contains(e.Expr, " | ")) {
-			hint = "to run it with jq, use: jlq cat " + logs + "--jq " + human.ShellQuote(program)
-		}
+		const hint = "run 'jlq help filter' for the syntax; a jq program needs --jq"
 		return &codeError{exitFilter, &usageError{errors.New(e.String()), hint}}
 	}
 	return err

@@ -97,9 +97,6 @@ func (a *app) getCmd() *cobra.Command {
 }
 
 func (c *getCommand) run(cmd *cobra.Command, path string, args []string) (err error) {
-	if err := turned(cmd, "OFFSET", path, args); err != nil {
-		return err
-	}
 	ctx, cancel := context.WithCancelCause(cmd.Context())
 	defer cancel(nil)
 	zone := zoneOf(cmd)

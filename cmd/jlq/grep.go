@@ -85,7 +85,7 @@ func (a *app) grepCmd() *cobra.Command {
   jlq grep -c -F '"level":"error"' -o @-3h: orders
   jlq grep --vimgrep --fields ts,msg timeout orders
   jlq grep -l -e panic -e fatal *.jsonl`,
-		RunE: c.runWithFormatHint,
+		RunE: c.run,
 	}
 	c.addFlags(cmd)
 	return cmd
@@ -99,15 +99,15 @@ func (c *grepCommand) run(cmd *cobra.Command, logs []string) error {
 		return silent(exitUsage)
 	}
 	given := cmd.Flags().Changed("regexp") || cmd.Flags().Changed("file")
-	c.positional = !given && len(logs) > 0
-	if c.positional {
+	positional := !given && len(logs) > 0
+	if positional {
 		c.expressions, logs = logs[:1], logs[1:]
 	}
 	logs = c.orStdin(logs)
 	if len(logs) == 0 && c.recursive {
 		logs = []string{"."}
 	}
-	if len(logs) == 0 || !c.positional && !given {
+	if len(logs) == 0 || !positional && !given {
 		return &usageError{errors.New("grep: expected a PATTERN and a LOG, or -e PATTERN and a LOG"), seeHelp(cmd)}
 	}
 	c.keepFiles(logs, c.recursive)
@@ -303,7 +303,6 @@ type grepCommand struct {
 	expressions                         []string    // PATTERN, or those of -e
 	fromFiles                           []string    // the lines of the files of -f, with any carriage returns
 	watch                               *grep.Watch // warns once for all LOGs if a pattern matches only as literal text
-	positional                          bool        // PATTERN is the first argument
 	merges                              bool        // several LOGs are searched as one
 	outcome                             grepOutcome
 	decoded, count, quiet               bool

@@ -4,14 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"iter"
 	"slices"
-	"strings"
 	"syscall"
 
-	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/service/render"
 	"example.com/jlq/internal/storage/store"
@@ -71,13 +68,9 @@ func (c *grepCommand) settle(matches uint64, err error) {
 	denied, absent := errors.Is(err, fs.ErrPermission), errors.Is(err, fs.ErrNotExist)
 	unreadable := denied || absent || errors.Is(err, syscall.ENOTDIR) || errors.Is(err, partition.ErrNotLog)
 	if c.noMessages && unreadable && exitCode(err) == exitUsage && !hasType[*partition.SegmentAwayError](err) {
-		err, absent = silent(exitUsage), false // -s does not hide damage
+		err = silent(exitUsage) // -s does not hide damage
 	}
 	switch {
-	case o.only != "" && absent && c.positional && exists(c.expressions[0]) && strings.Trim(c.expressions[0], ".") != "":
-		o.ended = true
-		o.err = &usageError{err, fmt.Sprintf("the PATTERN comes before the LOG: jlq grep %s %s", human.ShellQuote(o.only), human.ShellPath(c.expressions[0]))}
-		return
 	case o.only != "", exitCode(err) >= exitSignal:
 		o.ended, o.err = true, err
 		return

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"log/slog"
 	"os"
@@ -82,7 +81,7 @@ func (a *app) openAll(paths []string, id *topic.ID, f readFlags) (_ *source, err
 			continue
 		}
 		if err != nil {
-			return nil, withExpressionHint(noLog(store.Resolve(nil, path), err), paths[i:])
+			return nil, noLog(store.Resolve(nil, path), err)
 		}
 		if a.listsLogs {
 			private.Of(log).SetListed()
@@ -267,16 +266,6 @@ func (a *app) logName(path string) string {
 
 // wantLogs accepts any number of logs, or none if stdin is piped.
 func (a *app) wantLogs(cmd *cobra.Command, args []string) error {
-	if len(args) == 2 && args[0] != stdinArg && args[1] != stdinArg && !(exists(args[0]) && exists(args[1])) {
-		// As in 'jlq head 5 LOG'.
-		if hint := argsHint(cmd, args); hint != seeHelp(cmd) {
-			absent := args[0]
-			if exists(absent) {
-				absent = args[1]
-			}
-			return &usageError{fmt.Errorf("%s: no such log", absent), hint}
-		}
-	}
 	return wantArgs(1, -1, "a LOG or piped input")(cmd, a.orStdin(args))
 }
 

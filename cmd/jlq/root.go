@@ -162,7 +162,7 @@ func wantArgs(least, most int, what string) cobra.PositionalArgs {
 		}
 		return &usageError{
 			err:  fmt.Errorf("%s: want %s, got %s", cmd.Name(), what, ui.Count(len(args), "argument")),
-			hint: argsHint(cmd, args),
+			hint: seeHelp(cmd),
 		}
 	}
 }

@@ -78,9 +78,6 @@ func (a *app) seekCmd() *cobra.Command {
 }
 
 func (c *seekCommand) run(cmd *cobra.Command, path string, args []string) (err error) {
-	if err := turned(cmd, "@TIME", path, args); err != nil {
-		return err
-	}
 	now := c.zone.now()
 	ranges := make([]query.Range, len(args))
 	for i, arg := range args {

@@ -70,10 +70,7 @@ func (a *app) viewCmd() *cobra.Command {
 }
 
 func (c *viewCommand) run(cmd *cobra.Command, args []string) error {
-	path, position := args[0], "end"
-	if err := turned(cmd, "OFFSET", path, args[1:]); err != nil {
-		return err
-	}
+	position := "end"
 	if len(args) == 2 {
 		position = args[1]
 	}
