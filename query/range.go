@@ -136,7 +136,12 @@ func (r *resolver) span(of Range) (reader.Span, error) {
 // times count from now. A time without a zone is in now's location.
 // A range that ends before it starts, such as 6:3, is an error. So are the same date at both
 // ends, and an end without a date after a start on another date than today.
+// text can have at most 1,024 bytes.
 func ParseRange(text string, now time.Time) (Range, error) {
+	const maxBytes = 1024 // Each colon is tried as the separator of two times.
+	if len(text) > maxBytes {
+		return Range{}, fmt.Errorf("the range is longer than %d bytes; use a form such as 10:20 or @T1:T2", maxBytes)
+	}
 	r := Range{From: Bound{Kind: AtStart}, To: Bound{Kind: AtEnd}}
 	rest := text
 	if key, after, _ := strings.Cut(text, "@"); key != "" && after != "" {

@@ -15,6 +15,7 @@ import (
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/recordfmt"
 	"example.com/jlq/internal/storage/timesearch"
 )
 
@@ -48,6 +49,9 @@ var sortKeyText = sync.OnceValue(func() *regexp.Regexp {
 // Each is FIELD, FIELD:asc or FIELD:desc.
 func ParseSort(text string) (keys []SortKey, err error) {
 	for _, m := range sortKeyText().FindAllStringSubmatch(text+",", -1) {
+		if err := recordfmt.CheckFieldLimits(len(keys), m[1]); err != nil {
+			return nil, err
+		}
 		keys = append(keys, SortKey{strings.TrimSpace(m[1]), strings.EqualFold(m[2], "desc")})
 	}
 	if _, err := newKeyReader(keys, jsonl.TimeField{}); err != nil {

@@ -24,7 +24,7 @@ type Inclusion struct {
 
 // Check validates one proof against a record, which may end in one newline. Its errors are documented in audit.Check.
 func Check(text, record []byte, keys []*merkle.PublicKey) (Inclusion, error) {
-	result, err := newChecker(keys).check(text, record)
+	result, err := newChecker(keys).check(text, candidateOf(record))
 	return result.Inclusion, err
 }
 
@@ -46,7 +46,7 @@ func newChecker(keys []*merkle.PublicKey) *checker {
 	return &checker{keys, map[string][]byte{}}
 }
 
-func (k *checker) check(text, record []byte) (checked, error) {
+func (k *checker) check(text []byte, record candidate) (checked, error) {
 	p, err := parse(text)
 	if err != nil {
 		return checked{}, invalid(err)
@@ -61,9 +61,8 @@ func (k *checker) check(text, record []byte) (checked, error) {
 		k.verified[c.Origin] = c.Note
 	}
 	offset := c.First + uint64(p.index)
-	record = bytes.TrimSuffix(record, []byte("\n"))
-	if !p.proves(record) {
-		return checked{}, &merkle.MismatchError{Reason: fmt.Sprintf("the record does not match the proof for offset %d: %s", offset, p.whyNot(record))}
+	if !p.provesHash(record.hash) {
+		return checked{}, &merkle.MismatchError{Reason: fmt.Sprintf("the record does not match the proof for offset %d: %s", offset, p.whyNot(record.start))}
 	}
 	if _, found := c.Unaccepted.Find(offset); found {
 		return checked{}, &merkle.MismatchError{Reason: fmt.Sprintf("record %d may be forged: a writer found it unsigned and adopted it, "+

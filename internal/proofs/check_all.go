@@ -15,9 +15,6 @@ import (
 	"example.com/jlq/internal/storage/merkle"
 )
 
-// maxLineBytes is the size of the largest record that any log accepts, with its newline.
-const maxLineBytes int64 = 1<<31 + 1
-
 // Proved lists the records of one partition that have passed a check.
 type Proved struct {
 	Origin    string
@@ -72,14 +69,14 @@ func CheckAll(proofs, records io.Reader, keys []*merkle.PublicKey) ([]*Proved, e
 		} else if err != nil {
 			return nil, err
 		}
-		record, err := readLine(lines)
+		record, err := readCandidate(lines)
 		if err != nil {
 			return nil, err
 		}
 		if proofCount == 1 && !split.more() {
 			return checkOnly(checker, text, record, lines)
 		}
-		if len(record) == 0 { // The records have ended. The remaining proofs are only counted.
+		if record.size == 0 { // The records have ended. The remaining proofs are only counted.
 			continue
 		}
 		lineCount++
@@ -102,15 +99,17 @@ func CheckAll(proofs, records io.Reader, keys []*merkle.PublicKey) ([]*Proved, e
 }
 
 // checkOnly checks a file's only proof against all of the input, of which record is the first line.
-func checkOnly(k *checker, text, record []byte, rest *bufio.Reader) ([]*Proved, error) {
+func checkOnly(k *checker, text []byte, record candidate, rest *bufio.Reader) ([]*Proved, error) {
 	// One more byte is enough to reject several lines, without holding a whole log in memory. After a line without a
 	// newline there is none, and a terminal would wait for a second end of input.
-	if len(record) > 0 && record[len(record)-1] == '\n' {
+	if record.ended {
 		more, err := rest.Peek(1)
 		if err != nil && err != io.EOF {
 			return nil, err
 		}
-		record = append(record, more...)
+		if len(more) > 0 {
+			record = candidateOf(slices.Concat(record.start, []byte("\n"), more, []byte("\n")))
+		}
 	}
 	var result tally
 	in, err := k.check(text, record)
@@ -121,21 +120,6 @@ func checkOnly(k *checker, text, record []byte, rest *bufio.Reader) ([]*Proved, 
 		result.fail(err)
 	}
 	return result.finish()
-}
-
-// readLine returns the next line with its newline, if it has one. The result is empty at the end of the input. A line
-// that is too long to be a record is cut, and then matches no proof.
-func readLine(r *bufio.Reader) (line []byte, err error) {
-	for {
-		piece, err := r.ReadSlice('\n')
-		line = append(line, piece...)
-		switch {
-		case err == nil, err == io.EOF, int64(len(line)) > maxLineBytes:
-			return line, nil
-		case !errors.Is(err, bufio.ErrBufferFull):
-			return nil, err
-		}
-	}
 }
 
 // tally collects the results of the pairs.

@@ -115,6 +115,8 @@ func AppendPath(text []byte, hashes []tlog.Hash, checkpoint []byte) []byte {
 }
 
 // proves reports whether the hashes lead from record to the checkpoint's root.
-func (p *proof) proves(record []byte) bool {
-	return tlog.CheckRecord(p.hashes, p.checkpoint.Size, p.checkpoint.Root, p.index, tlog.RecordHash(record)) == nil
+func (p *proof) proves(record []byte) bool { return p.provesHash(tlog.RecordHash(record)) }
+
+func (p *proof) provesHash(leaf tlog.Hash) bool {
+	return tlog.CheckRecord(p.hashes, p.checkpoint.Size, p.checkpoint.Root, p.index, leaf) == nil
 }

@@ -7,6 +7,9 @@ import (
 	"unicode/utf8"
 )
 
+// MaxBytes is the length of the longest pattern that a caller should accept. It is that of a path on Linux.
+const MaxBytes = 4096
+
 // Match is like [path.Match], but reads a bracket expression as a shell does:
 //
 //	[!a], [^a]    any character but a
@@ -25,9 +28,11 @@ func Match(pattern, name string) (bool, error) {
 		n := tokenLen(pattern)
 		text, rest := pattern[:n], pattern[n:]
 		if text == "[" {
-			if class, after, ok := cutBrackets(rest); ok {
-				text, rest = class, after
+			class, after, ok := cutBrackets(rest)
+			if !ok { // No later bracket has an end either, so the rest needs no translation.
+				class, after = pattern, ""
 			}
+			text, rest = class, after
 		}
 		translated.WriteString(text)
 		pattern = rest
@@ -46,24 +51,25 @@ func tokenLen(text string) int {
 // cutBrackets translates the bracket expression whose [ precedes text into the syntax of [path.Match], and returns the
 // text after it. ok is false if the expression has no end.
 func cutBrackets(text string) (class, rest string, ok bool) {
-	class = "["
+	translated := []byte("[")
 	if strings.HasPrefix(text, "!") || strings.HasPrefix(text, "^") {
-		class, text = "[^", text[1:]
+		translated, text = append(translated, '^'), text[1:]
 	}
 	for first := true; text != ""; first = false {
 		if text[0] == ']' && !first {
-			return class + "]", text[1:], true
+			return string(translated) + "]", text[1:], true
 		}
-		if end := strings.Index(text, ":]") + len(":]"); end > 1 && namedClasses[text[:end]] != "" {
-			class, text = class+namedClasses[text[:end]], text[end:]
+		longestName := text[:min(len(text), len("[:xdigit:]"))]
+		if end := strings.Index(longestName, ":]") + len(":]"); end > 1 && namedClasses[text[:end]] != "" {
+			translated, text = append(translated, namedClasses[text[:end]]...), text[end:]
 			continue
 		}
 		var member string
 		member, text = cutMember(text)
-		class += member
+		translated = append(translated, member...)
 		if len(text) > 1 && text[0] == '-' && text[1] != ']' {
 			member, text = cutMember(text[1:])
-			class += "-" + member
+			translated = append(translated, "-"+member...)
 		}
 	}
 	return "", "", false

@@ -1,6 +1,7 @@
 package human
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -16,4 +17,10 @@ func TestNearest(t *testing.T) {
 	require.Empty(t, Nearest("x", names))
 	require.Empty(t, Nearest("", names))
 	require.Equal(t, "; did you mean os?", DidYouMean("os"))
+}
+
+func TestLongNameHasNoNearest(t *testing.T) {
+	name := strings.Repeat("k", MaxSpelled)
+	require.Equal(t, name, Nearest(name[1:], []string{name}))
+	require.Empty(t, Nearest(name+"k", []string{name}))
 }

@@ -2,8 +2,19 @@ package human
 
 import "slices"
 
-// Distance returns the Levenshtein distance of a and b, in bytes.
+// MaxSpelled is the length in bytes of the longest name that is compared with others for a suggestion. The time of a
+// comparison grows with the product of the two lengths.
+const MaxSpelled = 256
+
+// Distance returns the Levenshtein distance of a and b, in bytes. If they differ and one is longer than [MaxSpelled],
+// it returns the greater length, as if they had nothing in common.
 func Distance(a, b string) int {
+	if a == b {
+		return 0
+	}
+	if longer := max(len(a), len(b)); longer > MaxSpelled {
+		return longer
+	}
 	row := make([]int, len(b)+1)
 	for j := range row {
 		row[j] = j

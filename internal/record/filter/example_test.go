@@ -35,7 +35,7 @@ func ExampleError() {
 		fmt.Println(wrong)
 	}
 	// Output:
-	// filter: unknown operator =; use == to compare, column 8
+	// filter: unexpected '='; the operators are == != < <= > >= =~ in && || and a leading !, column 8
 }
 
 func ExampleFilter_Scan() {

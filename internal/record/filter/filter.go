@@ -48,6 +48,9 @@ func CompileAt(text string, now time.Time) (*Filter, error) {
 
 // CompileForZone is like CompileAt, but reads the records' times without a zone in recordZone.
 func CompileForZone(text string, now time.Time, recordZone *time.Location) (*Filter, error) {
+	if err := CheckLength(text); err != nil {
+		return nil, err
+	}
 	p := &parser{src: text, now: now, recordZone: recordZone}
 	if p.rest() == "" {
 		return nil, p.fail(p.pos, `the expression is empty; use true to match every record`)

@@ -35,15 +35,10 @@ func (p *parser) operand() (operand, error) {
 	case "true", "false", "null":
 		return p.json()
 	case "":
-	case "not":
-		return operand{}, p.fail(p.pos, "unknown operator not; use !")
 	default:
 		return operand{}, p.fail(p.pos, "unexpected %s; use .%s for a field or \"%s\" for a string", quoted(rest), word, word)
 	}
-	if rest[0] == '\'' {
-		return operand{}, p.fail(p.pos, "strings need double quotes")
-	}
-	return operand{}, p.fail(p.pos, "unexpected %s; expected a path or a value", quoted(rest))
+	return operand{}, p.fail(p.pos, `unexpected %s; expected a path such as .a, or a JSON value such as "text"`, quoted(rest))
 }
 
 // quoted returns the next word or character in quotes, for a message.
@@ -157,7 +152,11 @@ func (p *parser) bracket() (step, bool, error) {
 
 // json reads a literal.
 func (p *parser) json() (operand, error) {
-	raw := []byte(p.rest())
+	p.space()
+	if p.bytes == nil {
+		p.bytes = []byte(p.src)
+	}
+	raw := p.bytes[p.pos:]
 	end := jsonl.SkipValue(raw, 0)
 	if strings.IndexByte("\"[{", raw[0]) < 0 {
 		end = scalarEnd(raw)

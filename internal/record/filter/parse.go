@@ -8,23 +8,39 @@ import (
 	"strings"
 	"time"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/internal/record/jsonl"
 )
 
-// maxNesting limits the depth of parentheses and negations, and the length of a path, so
-// that recursion is bounded.
-const maxNesting = 200
+// These limits bound the time and memory that an expression takes to compile.
+const (
+	MaxBytes      = 256 << 10 // the length of an expression
+	maxConditions = 4096      // each is compared with the paths of those before it
+	maxNesting    = 200       // the depth of parentheses and negations, and the length of a path
+)
+
+// CheckLength returns an [*Error] if text is too long for a filter.
+func CheckLength(text string) error {
+	if len(text) <= MaxBytes {
+		return nil
+	}
+	return &Error{Expr: text, Reason: "longer than " + human.Size(MaxBytes) + "; to search for many values, use 'jlq grep -F -f FILE'"}
+}
 
 // parser reads an expression from left to right.
 type parser struct {
 	src   string
+	bytes []byte // a copy of src for the JSON scanner; nil until the first literal
 	pos   int
 	now   time.Time
 	depth int
 	paths [][]step
 	calls []call
 	zone  *jsonl.DefaultZone // that of recordZone; nil unless the expression so far contains a time, such as @-3h
+
+	conditions int // the number of single conditions so far
+	steps      int // the size of the regular expressions so far, as [grep.Steps] counts it
 
 	recordZone *time.Location // the zone of the records' times that have none
 
@@ -78,13 +94,25 @@ func (p *parser) and() (*expr, error) { return p.chain(opAnd, "&&", "and", p.not
 
 // chain reads conditions joined by mark or word.
 func (p *parser) chain(op op, mark, word string, next func() (*expr, error)) (*expr, error) {
-	e, err := next()
-	for err == nil && (p.take(mark) || p.takeWord(word)) {
-		var right *expr
-		right, err = next()
-		e = &expr{op: op, a: e, b: right}
+	var parts []*expr
+	for parts == nil || p.take(mark) || p.takeWord(word) {
+		e, err := next()
+		if err != nil {
+			return nil, err
+		}
+		parts = append(parts, e)
 	}
-	return e, err
+	return join(op, parts), nil
+}
+
+// join combines parts, in their order, into a balanced tree. A strict filter evaluates a subtree again at each level,
+// which would take quadratic time in a chain.
+func join(op op, parts []*expr) *expr {
+	if len(parts) == 1 {
+		return parts[0]
+	}
+	half := (len(parts) + 1) / 2
+	return &expr{op: op, a: join(op, parts[:half]), b: join(op, parts[half:])}
 }
 
 // nested calls read, and fails instead if the expression is already nested maxNesting
@@ -118,6 +146,10 @@ func (p *parser) condition() (*expr, error) {
 		return e, err
 	}
 	start := p.pos
+	p.conditions++
+	if p.conditions > maxConditions {
+		return nil, p.fail(start, "more than %d conditions; for many values of one field, write .a in [1, 2]", maxConditions)
+	}
 	e, err := p.call()
 	if e == nil && err == nil {
 		var left operand
@@ -247,9 +279,6 @@ func (p *parser) call() (*expr, error) {
 	}
 	op, known := functions[word]
 	if !known {
-		if instead := functionHints[word]; instead != "" {
-			return nil, p.fail(p.pos, "%s is not supported; %s", word, instead)
-		}
 		return nil, p.fail(p.pos, "unknown function %s; 'jlq help filter' lists the functions", word)
 	}
 	p.pos += len(word)

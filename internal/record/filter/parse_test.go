@@ -13,20 +13,16 @@ func TestCompileRefuses(t *testing.T) {
 		{``, `^`, `the expression is empty; use true to match every record`},
 		{`  `, `  ^`, `the expression is empty; use true to match every record`},
 		{`.a ==`, `     ^`, `unexpected end; expected a path or a value`},
-		{`.a = 1`, `   ^`, `unknown operator =; use == to compare`},
-		{`1 = .a`, `  ^`, `unknown operator =; use == to compare`},
-		{`.a == 1 & .b`, `        ^`, `unknown operator &; use &&`},
-		{`.a | length`, `   ^`, `pipes are not supported; use || for "or", or pass the field as an argument: contains(.a, "x")`},
-		{`.a !~ "x"`, `   ^`, `unknown operator !~; use !(.a =~ "re")`},
-		{`.a not`, `   ^`, `unknown operator not; use !(...) to negate a condition`},
-		{`not .a`, `^`, `unknown operator not; use !`},
-		{`.a == 'x'`, `      ^`, `strings need double quotes`},
+		{`.a = 1`, `   ^`, `unexpected '='; the operators are == != < <= > >= =~ in && || and a leading !`},
+		{`1 = .a`, `  ^`, `unexpected '='; the operators are == != < <= > >= =~ in && || and a leading !`},
+		{`.a == 1 & .b`, `        ^`, `unexpected '&'; the operators are == != < <= > >= =~ in && || and a leading !`},
+		{`.a == 'x'`, `      ^`, `unexpected '\''; expected a path such as .a, or a JSON value such as "text"`},
 		{`level == "x"`, `^`, `unexpected "level"; use .level for a field or "level" for a string`},
 		{`.a == error`, `      ^`, `unexpected "error"; use .error for a field or "error" for a string`},
 		{`.a == 1)`, `       ^`, `unmatched )`},
 		{`(.a == 1`, `^`, `unmatched (`},
-		{`(.a == 1 .b`, `         ^`, `unexpected '.'; expected &&, || or the end of the filter`},
-		{`.a == 1 .b`, `        ^`, `unexpected '.'; expected &&, || or the end of the filter`},
+		{`(.a == 1 .b`, `         ^`, `unexpected '.'; the operators are == != < <= > >= =~ in && || and a leading !`},
+		{`.a == 1 .b`, `        ^`, `unexpected '.'; the operators are == != < <= > >= =~ in && || and a leading !`},
 		{`.user-id == 1`, `     ^`, `a key that contains - must be quoted: ."user-..."`},
 		{`.@timestamp`, ` ^`, `expected a key; quote a key that has characters other than letters, digits and _: ."odd key"`},
 		{`..a`, ` ^`, `expected a key; quote a key that has characters other than letters, digits and _: ."odd key"`},
@@ -57,26 +53,21 @@ func TestCompileRefuses(t *testing.T) {
 		{`.a in 1`, `      ^`, `expected a list such as [1, 2] after in`},
 		{`.a in [1 2]`, `         ^`, `expected , or ] in the list`},
 		{`.a in [.b]`, `       ^`, `a list may contain only JSON values`},
-		{`.a in [1,]`, `         ^`, `unexpected ']'; expected a path or a value`},
+		{`.a in [1,]`, `         ^`, `unexpected ']'; expected a path such as .a, or a JSON value such as "text"`},
 		{`7`, `^`, `a value is not a condition; compare it with a path`},
 		{`"a" && .b`, `^`, `a value is not a condition; compare it with a path`},
 		{`@now`, `^`, `a value is not a condition; compare it with a path`},
 		{`@now < 5`, `^`, `a time can only be compared with a path`},
 		{`@now < @-3h`, `^`, `a time can only be compared with a path`},
 		{`.ts < @lately`, `      ^`, `"lately" is not a time; use RFC 3339 (2026-01-02T15:04:05Z), a date, a time of day (15:04), unix seconds, ms, µs or ns, a relative time (-3h, 3h ago), now, today or yesterday`},
-		{`.a ~ "x"`, `   ^`, `unknown operator ~; use =~ "re" to match a regular expression`},
-		{`select(.a == 1)`, `^`, `select is not supported; write the condition by itself`},
-		{`has("a")`, `^`, `has is not supported; use exists(.a) to test for a field`},
-		{`test(.a; "x")`, `^`, `test is not supported; use .a =~ "re" to match a regular expression`},
-		{`.a | test("x")`, `   ^`, `pipes are not supported; use || for "or", or pass the field as an argument: contains(.a, "x")`},
 		{`length(.a)`, `^`, `unknown function length; 'jlq help filter' lists the functions`},
 		{`exists("a")`, `       ^`, `the first argument of exists must be a path such as .a`},
 		{`exists(.a, "b")`, `         ^`, `expected ) after the arguments of exists`},
 		{`startswith(.a)`, `             ^`, `startswith takes a path and a string: startswith(.a, "x")`},
 		{`contains(.a, 1)`, `             ^`, `expected a string in double quotes`},
-		{`.é == "ü" & 1`, `          ^`, `unknown operator &; use &&`},
-		{"\t.a = 1", `    ^`, `unknown operator =; use == to compare`},
-		{`#`, `^`, `unexpected '#'; expected a path or a value`},
+		{`.é == "ü" & 1`, `          ^`, `unexpected '&'; the operators are == != < <= > >= =~ in && || and a leading !`},
+		{"\t.a = 1", `    ^`, `unexpected '='; the operators are == != < <= > >= =~ in && || and a leading !`},
+		{`#`, `^`, `unexpected '#'; expected a path such as .a, or a JSON value such as "text"`},
 	} {
 		_, err := Compile(c.expr)
 		e, ok := errors.AsType[*Error](err)
@@ -93,7 +84,7 @@ func TestErrorOfManyLines(t *testing.T) {
 	_, err := Compile(".a == 1 &&\n  .b = 2 &&\n.c")
 	e, ok := errors.AsType[*Error](err)
 	require.True(t, ok)
-	require.Equal(t, "filter: unknown operator =; use == to compare, column 6\n      .b = 2 &&\n         ^", e.String())
+	require.Equal(t, "filter: unexpected '='; the operators are == != < <= > >= =~ in && || and a leading !, column 6\n      .b = 2 &&\n         ^", e.String())
 }
 
 // The stack is bounded by the expression's nesting, which is.

@@ -39,10 +39,21 @@ func (p *parser) regexp() (*regularExpr, error) {
 	if err != nil {
 		return nil, err
 	}
-	re, err := regexp.Compile(text)
+	if err := grep.CheckSize(text); err != nil {
+		return nil, p.fail(start, "in the regular expression: %v", err)
+	}
+	tree, err := syntax.Parse(text, syntax.Perl)
 	if e, ok := errors.AsType[*syntax.Error](err); ok {
 		return nil, p.fail(start, "%s in the regular expression: %s; for literal text, use contains()", e.Code, strconv.Quote(e.Expr))
 	}
+	if err != nil {
+		return nil, p.fail(start, "%v", err)
+	}
+	p.steps += grep.Steps(tree)
+	if p.steps > grep.MaxSteps {
+		return nil, p.fail(start, "the regular expressions have %v", grep.ErrTooManySteps)
+	}
+	re, err := regexp.Compile(text)
 	if err != nil {
 		return nil, p.fail(start, "%v", err)
 	}

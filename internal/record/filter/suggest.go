@@ -34,6 +34,9 @@ func suggest(want []step, samples [][]byte) (meant []step, how similarity) {
 	const maxDepth = 16
 	budget := 100_000 // the number of values that may still be visited
 
+	if len(formatPath(want)) > human.MaxSpelled {
+		return nil, unrelated
+	}
 	wantKeys, indexes := splitPath(want)
 	best := []int{int(unrelated)}
 	var visit func(path []step, value []byte)
@@ -48,7 +51,9 @@ func suggest(want []step, samples [][]byte) (meant []step, how similarity) {
 			best, meant = rank, slices.Clone(path)
 		}
 		jsonl.Members(value, func(key, v []byte) {
-			visit(append(path, step{key: string(jsonl.AppendUnescaped(nil, key))}), v)
+			if len(key) <= human.MaxSpelled {
+				visit(append(path, step{key: string(jsonl.AppendUnescaped(nil, key))}), v)
+			}
 		})
 		if kindOf(value) == kindArray {
 			for v := range jsonl.Elements(value) {

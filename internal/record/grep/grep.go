@@ -11,6 +11,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/record/jsonl"
 )
 
@@ -32,7 +33,7 @@ type Error struct {
 	at      int // the byte position of the error in Pattern, or -1 if it is unknown
 }
 
-func (e *Error) Error() string { return fmt.Sprintf("pattern %q: %v", e.Pattern, e.Err) }
+func (e *Error) Error() string { return fmt.Sprintf("pattern %.200q: %v", e.Pattern, e.Err) }
 
 // Unwrap returns Err.
 func (e *Error) Unwrap() error { return e.Err }
@@ -42,7 +43,7 @@ func (e *Error) String() string {
 	if e.at < 0 {
 		return e.Error()
 	}
-	return fmt.Sprintf("%v\n  %s\n  %s^", e.Err, e.Pattern, strings.Repeat(" ", utf8.RuneCountInString(e.Pattern[:e.at])))
+	return e.Err.Error() + "\n" + human.Caret("  ", e.Pattern, e.at)
 }
 
 // Matcher finds the lines that match at least one of its patterns.
@@ -79,6 +80,11 @@ func Compile(patterns []string, opts *Options) (*Matcher, error) {
 	all := make([]string, 0, len(patterns))
 	for _, p := range patterns {
 		all = slices.AppendSeq(all, strings.SplitSeq(p, "\n"))
+	}
+	for i := 0; i < len(all) && !opts.Fixed; i++ {
+		if err := CheckSize(all[i]); err != nil {
+			return nil, &Error{Pattern: all[i], Err: err, at: -1}
+		}
 	}
 	fold := opts.IgnoreCase || opts.SmartCase && !slices.ContainsFunc(all, func(p string) bool { return hasUpper(p, opts.Fixed) })
 	m := &Matcher{patterns: all, opts: *opts, never: len(all) == 0, word: opts.Word && !opts.Line}
@@ -130,6 +136,8 @@ func (m *Matcher) compileRegexp(patterns []string, fold bool, opts *Options, cha
 			p = regexp.QuoteMeta(p)
 		} else if tree, err := syntax.Parse(p, syntax.Perl); err != nil {
 			return patternError(p, err)
+		} else if Steps(tree) > MaxSteps {
+			return &Error{Pattern: p, Err: ErrTooManySteps, at: -1}
 		} else if anyNode(tree, namesNewline) {
 			return &Error{Pattern: p, Err: errors.New(`\n cannot match, because each record is a single line`), at: strings.Index(p, `\n`)}
 		} else if anyNode(tree, isLineStart) {

@@ -350,7 +350,7 @@ func TestManyPatterns(t *testing.T) {
 	require.NotNil(t, m.nfa)
 	require.True(t, m.Matches([]byte("a word77x")))
 	require.False(t, m.Matches([]byte("a word78x")))
-	require.Nil(t, compile(t, Options{}, strings.Repeat(`\pL{500}`, 60)).nfa, "too large for a table")
+	require.Nil(t, compile(t, Options{}, strings.Repeat(`[a-z]{500}`, 60)).nfa, "too large for a table")
 }
 
 func FuzzAgree(f *testing.F) {

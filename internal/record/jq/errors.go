@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"unicode/utf8"
+
+	"example.com/jlq/internal/base/human"
 )
 
 // Error reports where and why a program does not compile.
@@ -27,8 +29,7 @@ func (e *Error) Error() string {
 // String returns the error, the program line, and a caret under the position.
 func (e *Error) String() string {
 	line, _, at := e.line()
-	line = strings.ReplaceAll(line, "\t", " ")
-	return fmt.Sprintf("%s\n    %s\n    %s^", e.Error(), line, strings.Repeat(" ", utf8.RuneCountInString(line[:at])))
+	return e.Error() + "\n" + human.Caret("    ", line, at)
 }
 
 // line returns the line that contains the error, its number, and the byte position of

@@ -3,6 +3,7 @@ package jq
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -24,6 +25,13 @@ type Program struct {
 // wholeProgram is the index of the program itself in Program.parts.
 const wholeProgram = 0
 
+// These limits bound the time of compilation. Both gojq and the analysis here examine an expression again for each one
+// that encloses it.
+const (
+	maxProgramBytes = 32 << 10
+	maxNesting      = 1000
+)
+
 // variables lists the predefined variables.
 var variables = []string{"$offset", "$partition", "$id"}
 
@@ -32,6 +40,9 @@ var variables = []string{"$offset", "$partition", "$id"}
 func Compile(text string, memory int64) (*Program, error) {
 	if strings.TrimSpace(text) == "" {
 		return nil, &Error{Text: text, Position: len(text), Reason: "the program is empty; use . for the whole record"}
+	}
+	if len(text) > maxProgramBytes {
+		return nil, &Error{Text: text, Reason: fmt.Sprintf("the program is longer than %d KiB; pipe the records to jq instead", maxProgramBytes>>10)}
 	}
 	query, err := gojq.Parse(text)
 	if err != nil {
@@ -43,6 +54,9 @@ func Compile(text string, memory int64) (*Program, error) {
 			}
 		}
 		return nil, wrong
+	}
+	if nesting(reflect.ValueOf(query)) > maxNesting {
+		return nil, &Error{Text: text, Reason: fmt.Sprintf("the program nests or chains more than %d expressions; pipe the records to jq instead", maxNesting)}
 	}
 	p := &Program{text: text, uses: usesOf(query)}
 	if hasUnknownField(query) {

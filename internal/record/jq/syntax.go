@@ -3,6 +3,8 @@ package jq
 import (
 	"reflect"
 	"slices"
+
+	"github.com/itchyny/gojq"
 )
 
 // knownFields lists, by the name of each node type of gojq's syntax tree, the fields whose meaning the
@@ -71,4 +73,28 @@ func visit(v reflect.Value, fn func(any)) {
 			visit(v.Index(i), fn)
 		}
 	}
+}
+
+// nesting returns the greatest number of expressions in a syntax tree that enclose each other. Each operator of a chain
+// such as a | b | c encloses the next. Commas do not count, so that a list can be long.
+func nesting(v reflect.Value) (depth int) {
+	switch v.Kind() {
+	case reflect.Pointer:
+		if v.IsNil() || !v.CanInterface() {
+			return 0
+		}
+		depth = nesting(v.Elem())
+		if q, ok := v.Interface().(*gojq.Query); ok && q.Op != gojq.OpComma {
+			depth++
+		}
+	case reflect.Struct:
+		for i := range v.NumField() {
+			depth = max(depth, nesting(v.Field(i)))
+		}
+	case reflect.Slice:
+		for i := range v.Len() {
+			depth = max(depth, nesting(v.Index(i)))
+		}
+	}
+	return depth
 }

@@ -118,8 +118,10 @@ func isStringLiteral(q *gojq.Query) bool {
 }
 
 func unique(names []string) (once []string) {
+	seen := map[string]bool{}
 	for _, name := range names {
-		if !slices.Contains(once, name) {
+		if !seen[name] {
+			seen[name] = true
 			once = append(once, name)
 		}
 	}

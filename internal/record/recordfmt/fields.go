@@ -9,6 +9,23 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 )
 
+// The limits on the fields that a user names. Each field is compared with those before it.
+const (
+	maxFields     = 2000
+	MaxFieldBytes = 4096 // the length of one name or path
+)
+
+// CheckFieldLimits fails if a list that has count fields cannot take the field text.
+func CheckFieldLimits(count int, text string) error {
+	switch {
+	case count >= maxFields:
+		return fmt.Errorf("more than %d fields", maxFields)
+	case len(text) > MaxFieldBytes:
+		return fmt.Errorf("the name of a field is longer than %d bytes", MaxFieldBytes)
+	}
+	return nil
+}
+
 // SplitFields splits a list in the syntax of Options.Fields, such as ts,user.id,."a,b".
 func SplitFields(list string) ([]string, error) { return splitFields(list, false) }
 
@@ -34,6 +51,9 @@ func splitFields(list string, elements bool) (fields []string, err error) {
 		text := strings.TrimSpace(list[from:end])
 		if text == "" {
 			return nil, &SpotError{Expr: list, Position: from, Reason: "expected a field name", What: "fields"}
+		}
+		if err := CheckFieldLimits(len(fields), text); err != nil {
+			return nil, &SpotError{Expr: list, Position: from, Reason: err.Error(), What: "fields"}
 		}
 		if strings.HasPrefix(text, ".") {
 			if _, err := parse(text); err != nil {

@@ -12,6 +12,9 @@ import (
 // Tokens describes the syntax of a template.
 const Tokens = `%o offset, %p partition, %i id (orders-0@42), %t time, %b position, %S size, %v stored bytes, %{field}, %%; \n \t \r \\ \0 \e \xHH`
 
+// maxTemplateBytes limits the length of a template.
+const maxTemplateBytes = 64 << 10
+
 // newTemplate parses o.Format.
 func newTemplate(o *Options) (*template, error) {
 	t := &template{opts: o}
@@ -19,6 +22,11 @@ func newTemplate(o *Options) (*template, error) {
 	fail := func(format string, args ...any) (*template, error) {
 		return nil, &SpotError{Expr: o.Format, Position: min(pos, len(o.Format)), Reason: fmt.Sprintf(format, args...), What: "template"}
 	}
+	if len(o.Format) > maxTemplateBytes {
+		return fail("longer than %d KiB", maxTemplateBytes>>10)
+	}
+	var literal strings.Builder // the text since the last token
+	fields := 0
 	for pos < len(o.Format) {
 		first, rest := o.Format[pos], o.Format[pos+1:]
 		r, _ := utf8.DecodeRuneInString(rest)
@@ -36,6 +44,10 @@ func newTemplate(o *Options) (*template, error) {
 				if n < 0 {
 					return fail("unmatched %%{")
 				}
+				if err := CheckFieldLimits(fields, rest[1:1+n]); err != nil {
+					return fail("%v", err)
+				}
+				fields++
 				field, err := t.fields.AddPrinted(rest[1 : 1+n])
 				if e, ok := err.(*filter.Error); ok {
 					pos += len("%{") + e.Position
@@ -73,11 +85,16 @@ func newTemplate(o *Options) (*template, error) {
 			p.text = o.Format[pos : pos+size]
 		}
 		pos += size
-		if last := len(t.parts) - 1; p.token == 0 && last >= 0 && t.parts[last].token == 0 {
-			t.parts[last].text += p.text
+		if p.token != 0 {
+			literal.Reset()
 		} else {
-			t.parts = append(t.parts, p)
+			if literal.Len() > 0 { // The last part is text too, so p replaces it with the longer text.
+				t.parts = t.parts[:len(t.parts)-1]
+			}
+			literal.WriteString(p.text)
+			p.text = literal.String()
 		}
+		t.parts = append(t.parts, p)
 	}
 	return t, nil
 }

@@ -149,7 +149,7 @@ func Regexp(expr string, whole bool) *Need {
 // templates returns one or more texts, in which [Wildcard] stands for anything. Each match of re
 // fits one of them.
 func templates(re *syntax.Regexp) (all []string) {
-	const maxProduct, maxClass = 256, 4
+	const maxProduct, maxClass, maxParts = 256, 4, 256
 	switch re.Op {
 	case syntax.OpLiteral:
 		return []string{string(re.Rune)}
@@ -177,7 +177,11 @@ func templates(re *syntax.Regexp) (all []string) {
 		}
 	case syntax.OpConcat:
 		all = []string{""}
-		for _, sub := range re.Sub {
+		subs := re.Sub
+		if len(subs) > maxParts { // Each part copies the texts so far, so the rest counts as any text.
+			subs = append(subs[:maxParts:maxParts], &syntax.Regexp{Op: syntax.OpAnyChar})
+		}
+		for _, sub := range subs {
 			heads, tails := all, templates(sub)
 			if len(heads)*len(tails) > maxProduct {
 				tails = []string{Wildcard}

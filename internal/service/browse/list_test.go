@@ -127,7 +127,7 @@ func TestPrompt(t *testing.T) {
 	v := view(t, newFile(t, logLines(0, 20)))
 	v.typed("&.t").press("Tab").shows(`^\.tags  \.tags\[\]  \.ts$`)
 	v.press("Ctrl-U").typed("é && us").press("Tab").typed(".").press("Tab").enter(" = 1")
-	v.shows(`^&é && \.user\.id = 1\n {15}\^\nunknown operator`)
+	v.shows(`^&é && \.user\.id = 1\n {15}\^\nunexpected '='`)
 	v.typed("=").press("Home", "Delete").enter("event").shows("2 of 20")
 	v.enter("&level == 1").shows("an expression starts with").press("Up").shows(`^&event && \.user\.id == 1$`)
 	v.press("Down", "Ctrl-W", "Backspace").shows("^&level ==$").press("Esc")

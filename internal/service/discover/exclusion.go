@@ -2,6 +2,7 @@ package discover
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -48,6 +49,9 @@ type Unmatched struct {
 func CheckPattern(pattern string) error {
 	if pattern == "" {
 		return errors.New("expected a name or a pattern, such as debug.log or '*.gz'")
+	}
+	if len(pattern) > glob.MaxBytes {
+		return fmt.Errorf("the pattern is longer than %d bytes; repeat the flag for several patterns", glob.MaxBytes)
 	}
 	// Other programs read *.{gz,zip} as two patterns.
 	if _, list, found := strings.Cut(strings.ReplaceAll(pattern, "[{]", ""), "{"); found && strings.Contains(list, ",") {

@@ -22,6 +22,9 @@ func Glob(pattern string) []string { return GlobChecked(pattern, func(string, er
 
 // GlobChecked is like [Glob], and calls unreadable for each directory that may have matches but cannot be read.
 func GlobChecked(pattern string, unreadable func(dir string, err error)) (matches []string) {
+	if len(pattern) > glob.MaxBytes {
+		return nil // The caller then opens the pattern as a path, which the system refuses as too long.
+	}
 	dir, base := filepath.Split(pattern)
 	for _, dir := range globDirs(dir, unreadable) {
 		_, err := os.Lstat(dir + base)

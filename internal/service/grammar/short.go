@@ -37,6 +37,11 @@ type Short struct {
 	firstWord int // the position of Words[0] in the text
 }
 
+// maxTerms limits the pairs and words of a filter. Each word is a search of its own, and a pair is up to 32 conditions.
+const maxTerms = 128
+
+var tooManyTerms = fmt.Sprintf("more than %d pairs and words; put a long text in double quotes", maxTerms)
+
 const spaces = " \t\r\n"
 
 var operators = []string{"==", "=", "!=", "<", "<=", ">", ">=", "=~", "&&", "||"}
@@ -45,10 +50,19 @@ var operators = []string{"==", "=", "!=", "<", "<=", ">", ">=", "=~", "&&", "||"
 // expression is not checked. known holds the sorted paths of fields that records have, and may be nil. An error is a
 // [*filter.Error], and comes with the terms before it.
 func ParseShort(text string, known []string) (s Short, _ error) {
-	whole := strings.TrimLeft(text, spaces)
+	if err := filter.CheckLength(text); err != nil {
+		return s, err
+	}
+	terms, whole := 0, strings.TrimLeft(text, spaces)
 	for rest := whole; rest != ""; rest = strings.TrimLeft(rest, spaces) {
 		problem := func(reason string) *filter.Error {
 			return &filter.Error{Expr: text, Position: len(text) - len(rest), Reason: reason}
+		}
+		if !strings.HasPrefix(rest, "&& ") {
+			terms++
+		}
+		if terms > maxTerms {
+			return s, problem(tooManyTerms)
 		}
 		if p, doubt, ok := cutPair(rest, known); ok {
 			conflicts := func(earlier Pair) bool { return earlier.Label == p.Label && earlier.Text != p.Text }
@@ -264,7 +278,11 @@ var dottedKeys = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompil
 // records have. Only they can have any label, such as "user agent". doubt says why the pair is probably a mistyped
 // expression, or is "".
 func cutPair(text string, known []string) (p Pair, doubt string, ok bool) {
-	key, rest, _ := strings.Cut(text, "=")
+	equals := strings.IndexByte(text[:min(len(text), recordfmt.MaxFieldBytes+1)], '=')
+	if equals < 0 {
+		return p, "", false
+	}
+	key, rest := text[:equals], text[equals+1:]
 	value := firstWord(rest)
 	if value == "" {
 		return p, "", false
@@ -309,26 +327,19 @@ func cutPair(text string, known []string) (p Pair, doubt string, ok bool) {
 	}
 	p.Values = slices.Compact(p.Values)
 
-	switch operator := strings.IndexAny(value, "=~>") == 0 || value[0] == '<' && strings.IndexAny(value, "0123456789") == 1; {
-	case typed:
-	case value[0] == '=' && len(value) > 1:
-		doubt = fmt.Sprintf("only = makes a pair, as in %s%s; a field in an expression starts with a dot", key, value)
-	case operator:
-		doubt = fmt.Sprintf("only = makes a pair; write an expression such as .status >= 500, or quote the value: %s=%s", key, p.Values[0])
-	case value[0] == '\'':
-		doubt = "strings need double quotes"
-	case value[0] == '"':
-		doubt = "the value has no closing quote, an invalid escape, or no space after it"
-	case strings.Contains(value, ",") && strings.Contains(value, "="): // as in a selector of kubectl
-		doubt = fmt.Sprintf("separate pairs with spaces, as in '%s', or quote the value", strings.ReplaceAll(p.Text, ",", " "))
-	case strings.ContainsAny(value, `="`) || strings.Contains(value, "&&") || strings.Contains(value, "||"):
-		doubt = fmt.Sprintf("separate pairs with spaces, or quote the value: %s=%s", key, p.Values[0])
-	case strings.HasSuffix(value, ","), strings.Count(value, "(") != strings.Count(value, ")"):
-		doubt = fmt.Sprintf("separate pairs with spaces only, or quote the value: %s=%s", key, p.Values[0])
-	case strings.ContainsAny(value, ",|*"):
-		doubt = fmt.Sprintf(`a pair has one exact value; write an expression such as %s =~ "a|b", or quote the value: %s=%s`, p.Paths[0], key, p.Values[0])
+	if !typed && hasSyntax(value) {
+		doubt = `only = makes a pair, which has one exact value; separate pairs with spaces, put a value with symbols in double quotes, ` +
+			`or write an expression such as .status >= 500`
 	}
 	return p, doubt, true
+}
+
+// hasSyntax reports whether the unquoted value of a pair has what other languages read as an operator, a quote, a list
+// or a wildcard. Comparing with such a text would select nothing, without a sign of the mistake.
+func hasSyntax(value string) bool {
+	operator := strings.IndexAny(value, "~>'") == 0 || value[0] == '<' && strings.IndexAny(value, "0123456789") == 1
+	unbalanced := strings.Count(value, "(") != strings.Count(value, ")")
+	return operator || unbalanced || strings.ContainsAny(value, `=",|*`) || strings.Contains(value, "&&")
 }
 
 // The limits on the keys of a pair. Each key doubles the ways in which a record can spell the name.

@@ -79,6 +79,14 @@ func TestWords(t *testing.T) {
 	}
 }
 
+func TestTooManyWords(t *testing.T) {
+	words := strings.Repeat("ab ", maxTerms)
+	_, err := ParseFilter(words, true, time.Now())
+	require.NoError(t, err)
+	_, err = ParseFilter(words+"ab", true, time.Now())
+	require.ErrorContains(t, err, tooManyTerms)
+}
+
 func TestRemarks(t *testing.T) {
 	for text, word := range map[string]string{
 		`level:error`: "level:error", `NOT timeout`: "NOT", `timeout OR refused`: "OR", `a AND b`: "AND", `a=1 NOT b`: "NOT",

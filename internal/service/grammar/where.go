@@ -18,6 +18,9 @@ type Where struct {
 	Level jsonl.Level
 }
 
+// maxFilters limits Where.Exprs, each of which is compiled several times.
+const maxFilters = 64
+
 // Given reports whether there is a condition.
 func (w Where) Given() bool { return len(w.Exprs) > 0 || w.Level != 0 }
 
@@ -39,11 +42,23 @@ func (w Where) Text() string {
 	return strings.Join(terms, " && ")
 }
 
-// Compile compiles all conditions. The position of a syntax error refers to one of Exprs.
+// Compile compiles all conditions. The position of a syntax error refers to one of Exprs, and that of an
+// exceeded limit may refer to their conjunction.
 func (w Where) Compile(now time.Time) (*query.Filter, error) {
-	for _, text := range w.Exprs {
+	if len(w.Exprs) > maxFilters {
+		reason := fmt.Sprintf("more than %d filters; join them with &&", maxFilters)
+		return nil, &filter.Error{Expr: w.Exprs[maxFilters], Reason: reason}
+	}
+	for i, text := range w.Exprs {
 		if _, err := ParseFilter(text, false, now); err != nil {
 			return nil, err
+		}
+		// The filters share the limits of one expression. Checking them together whenever their number has doubled refuses
+		// too much early, and keeps the time linear.
+		if n := i + 1; n > 1 && n&(n-1) == 0 && n < len(w.Exprs) {
+			if _, err := filter.CompileAt(Where{Exprs: w.Exprs[:n]}.Text(), now); err != nil {
+				return nil, err
+			}
 		}
 	}
 	return query.CompileFilter(w.Text(), now)
@@ -62,7 +77,10 @@ func ParseFilter(text string, words bool, now time.Time) (Short, error) {
 		return Short{Expr: text}, nil
 	}
 	s, err := ParseShort(text, nil)
+	syntax, _ := errors.AsType[*filter.Error](err)
 	switch {
+	case words && syntax != nil && syntax.Reason == tooManyTerms:
+		return Short{}, err
 	case s.Pairs == nil && (s.Words == nil || !words || err != nil):
 		return Short{}, notExpression
 	case s.Doubt != nil:

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -39,7 +40,7 @@ type fileSpec struct {
 // Load reads a configuration file and the files that it names. It contacts no receiver.
 // An error gives the path, and the line and column or the name of the rule or receiver.
 func Load(path string) (*Config, error) {
-	data, err := charset.ReadFile(path)
+	data, err := readLimited(path)
 	if err != nil {
 		return nil, err
 	}
@@ -47,7 +48,7 @@ func Load(path string) (*Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	c, err := parse(data, &loader{dir: filepath.Dir(abs), readFile: charset.ReadFile, files: []string{abs}})
+	c, err := parse(data, &loader{dir: filepath.Dir(abs), readFile: readLimited, files: []string{abs}})
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
@@ -60,6 +61,24 @@ func Load(path string) (*Config, error) {
 	}
 	c.files = append(c.files, c.stateFile)
 	return c, nil
+}
+
+// readLimited reads a file of the configuration. It refuses a huge one, such as a log that was named by mistake.
+func readLimited(path string) ([]byte, error) {
+	const maxBytes = 16 << 20
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close() // It was only read.
+	data, err := charset.ReadAll(f, maxBytes+1)
+	if err != nil {
+		return nil, &fs.PathError{Op: "read", Path: path, Err: err}
+	}
+	if len(data) > maxBytes {
+		return nil, &fs.PathError{Op: "read", Path: path, Err: fmt.Errorf("a file of the alert configuration can have at most %d MiB", maxBytes>>20)}
+	}
+	return data, nil
 }
 
 // Files returns the absolute paths of the configuration file, the state file and every file that
