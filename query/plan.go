@@ -56,7 +56,6 @@ const (
 	doesContext duties = 1 << iota // the accessPath applies Query.Context
 	doesStep                       // the accessPath applies Query.Step
 	doesScan                       // the accessPath reads each input forward once, in the way that scanMethod chooses
-	doesCount                      // the accessPath counts the records of a log without scanning them
 )
 
 // stage transforms the rows of the step before it.
@@ -123,7 +122,7 @@ func (r *run) chooseAccess(bulk bool) accessPath {
 	case r.samples():
 		return accessPath{"sample by offset", needOffsets, r.bad.screen(r.draw), 0}
 	case r.countsByOffsets(bulk):
-		return accessPath{"count the range", needEnd, r.countAll, doesCount}
+		return accessPath{"count the range", needEnd, r.countAll, 0}
 	case r.Step >= minStride && r.everyRecord() && !r.sparse() && r.source.seekable() && r.Context == nil && !r.timed() && r.inputs[0].indexed():
 		return accessPath{"read single records by offset", needOffsets, r.bad.screen(r.inputs[0].stride(r.Step)), doesStep}
 	case r.Reverse:

@@ -173,7 +173,7 @@ func (in *input) wholeBytes(backward bool) int64 {
 		return -1
 	}
 	size, pinned := private.Of(in.log).PinnedSize()
-	if !pinned || size > smallFileBytes || r.access.does&doesCount != 0 {
+	if !pinned || size > smallFileBytes || r.access.does&doesScan == 0 {
 		return -1
 	}
 	if method, _ := in.scanMethod(nil); method != blocksInParallel {

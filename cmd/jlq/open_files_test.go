@@ -170,13 +170,17 @@ func TestSmallFilesAreReadAsLogsAre(t *testing.T) {
 		"count --since 2026-05-04T10:00:40Z", "cat --since 2026-05-04T10:00:05Z --until 2026-05-04T10:01:30Z --level error -C 1",
 		"head -n 1 --since 2026-05-04T10:00:05Z", "tail --until 2026-05-04T10:01:00Z", "tail --grep Needle --until 2026-05-04T10:03:00Z",
 		"count --since 2026-01-01 --time-field absent",
+		"sample -n 3 --seed 1", "sample -n 3 --seed 1 --jq .k0", "sample -n 3 --seed 1 --level error", "sample -p 20% --seed 1 --where .k1>2",
+		"sample -p 20% --seed 1 --grep Needle --shuffle", "cat --step 20 --jq .k0", "cat -o 2:9 --jq .k0", "tail -f -e -n 40 --level error",
 	} {
-		t.Chdir(locked)
-		want, wantCode := runOn(command, names...)
-		t.Chdir(small)
-		got, code := runOn(command, names...)
-		require.Equal(t, want, got, command)
-		require.Equal(t, wantCode, code, command)
+		for _, logs := range [][]string{names, names[:1]} {
+			t.Chdir(locked)
+			want, wantCode := runOn(command, logs...)
+			t.Chdir(small)
+			got, code := runOn(command, logs...)
+			require.Equal(t, want, got, "%s of %d files", command, len(logs))
+			require.Equal(t, wantCode, code, "%s of %d files", command, len(logs))
+		}
 	}
 }
 
