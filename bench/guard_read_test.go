@@ -34,7 +34,7 @@ func readGuards() []guard {
 		{"get what was appended before", 0, 1, 500, gettingYoung},
 		{"follow a record of this process", 0, 1, 500, followingOwn},
 		{"follow a record of another process", 9, 5, 100, followingOther},
-		{"find a time among 100,000", 76, 20, 3, reading(100_000, seekTime)},
+		{"find a time among 100,000", 170, 13, 3, reading(100_000, seekTime)},
 		{"filter 10,000 records", 262, 33, 5, filtering(10_000)},
 		{"verify 10,000 records", 320, 79, 3, reading(records, func(log jlqStore, set *Set) error {
 			n, err := log.verify()

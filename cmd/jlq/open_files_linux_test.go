@@ -42,8 +42,8 @@ func TestSmallFileCalls(t *testing.T) {
 			}
 		}
 		t.Logf("%s: %d opens, %d stats and %d reads", command, opens, stats, reads)
-		require.Equal(t, 2*files, opens, "%s opens each file once to find the logs, and once to read it", command)
-		require.LessOrEqual(t, stats, 18*files, command)
-		require.LessOrEqual(t, reads, 11*files, command)
+		require.Equal(t, files, opens, "%s opens each file once", command)
+		require.LessOrEqual(t, stats, 2*files, command)
+		require.LessOrEqual(t, reads, 3*files, command)
 	}
 }
