@@ -7,7 +7,10 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"path"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -15,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/audit"
+	"example.com/jlq/internal/dev/nosync"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
@@ -68,10 +72,16 @@ func plantTroubledLogs(t *testing.T) string {
 	appendLines(t, "logs/gap", &partition.Options{Sync: partition.SyncOS, SegmentRecords: 1}, records(0, 3))
 	require.NoError(t, os.Remove("logs/gap/00000000000000000001.jsonl"))
 
+	require.NoError(t, os.CopyFS("logs/shop", os.DirFS("logs/orders")))
+	write("logs/shop/offsets.json", "{")
 	require.NoError(t, os.CopyFS("logs/unreadable", os.DirFS("logs/orders/0")))
 	write("logs/unreadable/partition.json", "{")
 	require.NoError(t, os.CopyFS("logs/offsets", os.DirFS("logs/orders/0")))
 	write("logs/offsets/offsets.json", "{")
+	require.NoError(t, os.CopyFS("logs/locked", os.DirFS("logs/orders/0")))
+	require.NoError(t, os.CopyFS("logs/denied", os.DirFS("logs/orders/0")))
+	require.NoError(t, os.CopyFS("logs/settings", os.DirFS("logs/orders/0")))
+	write("logs/settings/jlq-config.json", "{")
 	write("logs/app.jsonl", records(0, 3)+"text\n{")
 	write("logs/app.jsonl.offsets.json", "{")
 	write("alerts.json", `{"rules":[{"name":"a","unreadable":true},{"name":"b","max_lag":1},{"name":"c","max_matches":0,"window":"1m"}]}`)
@@ -97,28 +107,77 @@ func (f *fixture) whole(request, body string, headers ...string) string {
 	return fmt.Sprint(resp.StatusCode, resp.Header, resp.Trailer, string(text))
 }
 
+// obstructLogs adds the troubles that a copy of a directory does not keep. It returns whether a file is now unreadable,
+// which is not so for the superuser or on Windows.
+func obstructLogs(t *testing.T) (denied bool) {
+	writer, err := partition.Open("logs/locked", &partition.Options{FS: nosync.FS})
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, writer.Close()) })
+
+	const file = "logs/denied/00000000000000000000.jsonl"
+	require.NoError(t, os.Chmod(file, 0o200))
+	_, err = os.ReadFile(file)
+	return err != nil
+}
+
+// acceptedBody returns a body with which a request gets as far as its log.
+func acceptedBody(r route) string {
+	switch name := path.Base(r.pattern); {
+	case r.body == noBody, name == "seek":
+		return ""
+	case name == "ack", name == "nack", name == "renew":
+		return `{"receipts":["UNKNOWN-1"]}`
+	}
+	return `{"all":true}`
+}
+
 func TestNoResponseNamesADirectoryAboveTheRoot(t *testing.T) {
 	planted := plantTroubledLogs(t)
-	for _, c := range []struct {
-		root     string
+	for name, c := range map[string]struct {
+		workDir  string   // relative to the planted directory
+		target   string   // if not "", the first root is a symbolic link to this path in the planted directory
+		roots    []string // relative to workDir
 		logs     []string
 		discover bool
+		leave    bool     // the process changes its working directory once the server has started
+		want     []string // patterns that some response must match, which shows that the test reaches messages with paths
 	}{
-		{"logs", []string{"ledger", "orders", "gap", "unreadable", "offsets", "app.jsonl"}, false},
-		{"./logs/", []string{"gap", "unreadable", "app.jsonl"}, true},
-		{"logs/gap", []string{"gap"}, false},
-		{"link", []string{"gap"}, false},
-		{"logs/orders/0", []string{"0"}, false},
-		{"logs/app.jsonl", []string{"app.jsonl"}, false},
+		"directory": {
+			roots: []string{"logs"},
+			logs:  []string{"ledger", "orders", "gap", "unreadable", "offsets", "app.jsonl", "Missing", "locked", "denied", "settings"},
+			want:  []string{`COPY logs/gap'`, `no log is named`, `logs/locked[^"]*lock`, `logs/settings/jlq-config.json`, `logs/offsets/offsets.json`},
+		},
+		"discovered":        {roots: []string{"./logs/"}, logs: []string{"gap", "unreadable", "app.jsonl"}, discover: true, want: []string{`logs/gap`}},
+		"left":              {roots: []string{"logs"}, logs: []string{"gap", "ledger"}, leave: true, want: []string{`COPY logs/gap'`, `logs/ledger`}},
+		"partition":         {roots: []string{"logs/gap"}, logs: []string{"gap"}, want: []string{`logs/gap`}},
+		"part of a topic":   {roots: []string{"logs/orders/0"}, logs: []string{"0"}, want: []string{`logs/orders/0`}},
+		"file":              {roots: []string{"logs/app.jsonl"}, logs: []string{"app.jsonl"}, want: []string{`logs/app.jsonl`}},
+		"nested":            {roots: []string{".", "logs/gap"}, logs: []string{"gap"}, want: []string{`logs/gap`}},
+		"dot":               {workDir: "logs", roots: []string{"."}, logs: []string{"gap"}, want: []string{`COPY gap'`}},
+		"dot in a topic":    {workDir: "logs/shop/0", roots: []string{"."}, logs: []string{"0"}, want: []string{`\.\./offsets.json`}},
+		"link to partition": {target: "logs/gap", roots: []string{"link"}, logs: []string{"gap"}, want: []string{`COPY link'`}},
+		"link into a topic": {target: "logs/shop/0", roots: []string{"link"}, logs: []string{"0"}, want: []string{`offsets.json: `}},
+		"link to file":      {target: "logs/app.jsonl", roots: []string{"link"}, logs: []string{"app.jsonl"}, want: []string{`app.jsonl.offsets.json`}},
+		"link to directory": {target: "logs", roots: []string{"link"}, logs: []string{"gap"}, want: []string{`COPY link/gap'`}},
 	} {
-		t.Run(c.root, func(t *testing.T) {
+		t.Run(name, func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), aboveRoot)
 			require.NoError(t, os.CopyFS(dir, os.DirFS(planted)))
 			t.Chdir(dir)
-			if c.root == "link" {
-				testplan.Symlink(t, filepath.Join(dir, "logs", "gap"), "link")
+			if slices.Contains(c.logs, "locked") && obstructLogs(t) {
+				c.want = append(c.want, `logs/denied/0+.jsonl: permission denied`)
 			}
-			f := serve(t, c.root, func(o *Options) { o.Discover, o.AlertsFile, o.lockWait = c.discover, "alerts.json", time.Millisecond })
+			if c.target != "" {
+				testplan.Symlink(t, filepath.Join(dir, c.target), c.roots[0])
+			}
+			t.Chdir(filepath.Join(dir, c.workDir))
+			f := serve(t, c.roots[0], func(o *Options) {
+				o.MorePaths, o.Discover = c.roots[1:], c.discover
+				o.AlertsFile, o.lockWait = filepath.Join(dir, "alerts.json"), time.Millisecond
+			})
+			if c.leave {
+				t.Chdir(t.TempDir())
+			}
 			f.await(func() bool { return len(f.alerts.Status().Alerts) > 0 })
 			routes := f.routes()
 			for _, r := range shipperRoutes() {
@@ -141,15 +200,24 @@ func TestNoResponseNamesADirectoryAboveTheRoot(t *testing.T) {
 				check("GET "+at+"/proof?offset=1", "")
 				check("POST "+at+"/groups/g/fetch?wait=1s", "")
 				check("DELETE "+at+"/partitions/1?dry_run=true", "")
+				check("POST "+at+"/groups/g/seek?to=start&create=true", "")
 				fill := strings.NewReplacer("{log}", log, "{group}", "g", "{partition}", "7", "{index}", log, "{file...}", "x", "{$}", "", "/fetch", "/fetch?wait=0s")
 				for _, r := range routes {
 					// One shipper's route stands for the others that would store a record, because each costs syncs.
-					if r.needs != mayShip || strings.HasPrefix(r.pattern, "GET") || strings.HasSuffix(r.pattern, "{log}/{index}/_doc") {
-						check(fill.Replace(r.pattern), `{"all":true}`)
+					if r.needs == mayShip && !strings.HasPrefix(r.pattern, "GET") && !strings.HasSuffix(r.pattern, "{log}/{index}/_doc") {
+						continue
+					}
+					// The routes for all logs come last, when the other requests have had their effect.
+					if strings.Contains(r.pattern, "{log}") || log == c.logs[len(c.logs)-1] {
+						check(fill.Replace(r.pattern), acceptedBody(r))
 					}
 				}
 			}
-			require.Regexp(t, `logs[/\\]+(gap|orders|app)|link[/\\]+0`, seen.String(), "some responses must have paths")
+			for _, pattern := range c.want {
+				matched, err := regexp.MatchString(strings.ReplaceAll(pattern, "/", `[/\\]+`), seen.String())
+				require.NoError(t, err)
+				require.True(t, matched, "no response matches %s", pattern)
+			}
 		})
 	}
 }
