@@ -46,7 +46,8 @@ type rich struct {
 	Hidden   map[string]hidden
 	Stamped  stamped
 	List     *node
-	Dash     string `json:"-,"`
+	//lint:ignore SA5008 The tag names the key "-", which must not be taken for an omitted field.
+	Dash string `json:"-,"`
 }
 
 func TestStateRoundTrip(t *testing.T) {
