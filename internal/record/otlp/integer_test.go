@@ -1,6 +1,8 @@
 package otlp
 
 import (
+	"fmt"
+	"math/big"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -19,23 +21,31 @@ var hardNumbers = strings.Fields(`0 -0 -0.0e5 0e99999999999 1.0 1.5 15e-1 10e-1 
 
 // requireLikeProtojson compares the parsers with protojson, for each size of integer that OTLP has.
 func requireLikeProtojson(t testing.TB, number string) {
+	check := func(got any, err error, want any, refusal error) {
+		switch {
+		case refusal == nil:
+			require.NoError(t, err, number)
+			require.Equal(t, want, got, number)
+		case err == nil: // protojson counts leading zeros as digits, and so refuses an integer such as 0.001e21.
+			exact, ok := new(big.Rat).SetString(number)
+			require.True(t, ok, number)
+			require.Equal(t, exact.RatString(), fmt.Sprint(got), number)
+		}
+	}
 	var signed wrapperspb.Int64Value
 	refusal := protojson.Unmarshal([]byte(number), &signed)
 	n, err := parseSigned([]byte(number))
-	require.Equal(t, refusal == nil, err == nil, "int64 %s", number)
-	require.True(t, err != nil || n == signed.Value, "int64 %s: got %d", number, n)
+	check(n, err, signed.Value, refusal)
 
 	var long wrapperspb.UInt64Value
 	refusal = protojson.Unmarshal([]byte(number), &long)
 	u, err := parseUnsigned([]byte(number), 64)
-	require.Equal(t, refusal == nil, err == nil, "uint64 %s", number)
-	require.True(t, err != nil || u == long.Value, "uint64 %s: got %d", number, u)
+	check(u, err, long.Value, refusal)
 
 	var short wrapperspb.UInt32Value
 	refusal = protojson.Unmarshal([]byte(number), &short)
 	u, err = parseUnsigned([]byte(number), 32)
-	require.Equal(t, refusal == nil, err == nil, "uint32 %s", number)
-	require.True(t, err != nil || u == uint64(short.Value), "uint32 %s: got %d", number, u)
+	check(u, err, uint64(short.Value), refusal)
 }
 
 // randomNumber returns a JSON number with many zeros, so that it is often an integer.
@@ -79,7 +89,7 @@ func FuzzInteger(f *testing.F) {
 		if strings.Trim(text, "0123456789+-.eE") == "" && jsonl.CheckText([]byte(text)) == nil {
 			requireLikeProtojson(t, text)
 		} else {
-			require.Empty(t, plainInteger(text))
+			require.Empty(t, plainNumber([]byte(text)))
 		}
 	})
 }
