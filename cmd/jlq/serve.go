@@ -20,6 +20,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/record/charset"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/server"
 )
@@ -229,4 +230,17 @@ func (c *serveCommand) run(cmd *cobra.Command, args []string) (err error) {
 		err = web.Close()
 	}
 	return err
+}
+
+// loadCertificate is [tls.LoadX509KeyPair] for files that may have a byte order mark.
+func loadCertificate(certFile, keyFile string) (tls.Certificate, error) {
+	chain, err := charset.ReadFile(certFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	key, err := charset.ReadFile(keyFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(chain, key)
 }

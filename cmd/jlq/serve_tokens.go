@@ -3,7 +3,6 @@ package main
 import (
 	"bufio"
 	"bytes"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"os"
@@ -29,8 +28,11 @@ func readToken(cmd *cobra.Command, flag string) (string, error) {
 	defer f.Close() // read-only
 	const maxBytes = 4096
 	text, err := charset.ReadAll(f, maxBytes+1)
+	if errors.Is(err, charset.ErrUnsupported) {
+		err = fmt.Errorf("%s: %w", path, err)
+	}
 	if err != nil {
-		return "", fmt.Errorf("serve: --%s: %s: %w", flag, path, err)
+		return "", fmt.Errorf("serve: --%s: %w", flag, err)
 	}
 	token := strings.TrimSpace(string(text))
 	if token == "" || len(text) > maxBytes {
@@ -65,17 +67,4 @@ func readAppendTokens(path string) (tokens []server.AppendToken, err error) {
 		return nil, &usageError{fmt.Errorf("serve: --append-token-file: %s holds no token", path), "add one with 'openssl rand -hex 16 >> FILE'"}
 	}
 	return tokens, nil
-}
-
-// loadCertificate is [tls.LoadX509KeyPair] for files that may have a byte order mark.
-func loadCertificate(certFile, keyFile string) (tls.Certificate, error) {
-	chain, err := charset.ReadFile(certFile)
-	if err != nil {
-		return tls.Certificate{}, err
-	}
-	key, err := charset.ReadFile(keyFile)
-	if err != nil {
-		return tls.Certificate{}, err
-	}
-	return tls.X509KeyPair(chain, key)
 }

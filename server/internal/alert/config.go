@@ -72,13 +72,13 @@ func readLimited(path string) ([]byte, error) {
 	}
 	defer f.Close() // It was only read.
 	data, err := charset.ReadAll(f, maxBytes+1)
-	if err != nil {
+	switch {
+	case errors.Is(err, charset.ErrUnsupported):
 		return nil, &fs.PathError{Op: "read", Path: path, Err: err}
-	}
-	if len(data) > maxBytes {
+	case len(data) > maxBytes:
 		return nil, &fs.PathError{Op: "read", Path: path, Err: fmt.Errorf("a file of the alert configuration can have at most %d MiB", maxBytes>>20)}
 	}
-	return data, nil
+	return data, err
 }
 
 // Files returns the absolute paths of the configuration file, the state file and every file that
