@@ -133,7 +133,7 @@ func (p *part) checkTimes(ctx context.Context, log *reader.Log, times timesearch
 			trailing = true
 		}
 		if kind == timesearch.Dated && !dated {
-			dated, path = true, filter.TimePath(rec.Data, timesearch.Range(times).TimeField())
+			dated, path = true, filter.TimePath(rec.Data, times.TimeField())
 		}
 		if kind == timesearch.Dated && !times.Holds(t) && problem == "" {
 			problem = fmt.Sprintf("the log is not in time order, so the range includes offset %d, whose time is %s", rec.Offset, t.UTC().Format(time.RFC3339Nano))

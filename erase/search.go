@@ -20,9 +20,8 @@ var errTooMany = fmt.Errorf("the selection has more than %d separate ranges or o
 
 // searchAll searches every partition. It replaces j.Where by a filter that fails where it would have to guess.
 func (j *job) searchAll(ctx context.Context, parts scope) error {
-	var given *filter.Filter
 	if j.Where != nil {
-		given = private.Of(j.Where).Compiled()
+		given := private.Of(j.Where).Compiled()
 		// Strict asks for the fields whose absence selects a record. If such a name is misspelled, all records lack it.
 		strict, err := given.Strict(func(path string) (bool, error) {
 			found, err := parts.hasField(ctx)(path)
@@ -41,7 +40,8 @@ func (j *job) searchAll(ctx context.Context, parts scope) error {
 		err := p.search(ctx)
 		if guess, guessed := errors.AsType[*filter.GuessError](err); guessed && guess.Advice() != "" {
 			return fmt.Errorf("%w; %s", err, guess.Advice())
-		} else if err != nil {
+		}
+		if err != nil {
 			return err
 		}
 		if err := p.checkLetters(ctx); err != nil {

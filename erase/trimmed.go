@@ -47,7 +47,7 @@ func (t *trimmed) add(r query.Range, span reader.Span, times timesearch.Range) {
 func (t *trimmed) byTime(record []byte) (selected, certain bool) {
 	certain = !t.unknown
 	for _, times := range t.times {
-		if check := jsonl.ZoneCheck(timesearch.Range(times).TimeField()); check != nil && check(record) != nil {
+		if check := jsonl.ZoneCheck(times.TimeField()); check != nil && check(record) != nil {
 			return false, false
 		}
 		at, kind := times.Classify(record)

@@ -43,8 +43,9 @@ func newWindow(in *input) *window {
 // timestamp in the record disagrees. If the input may never end, count warns of an unusable time at
 // once.
 func (w *window) count(line []byte, t time.Time, timed, rivaled bool) {
-	r, kind := w.in.run, timesearch.KindOf(line, w.in.run.timeField(), t, timed, rivaled)
-	kind = kind.Within(line, w.in.run.timeField(), t, w.times.Since, w.times.Until)
+	r := w.in.run
+	field := r.timeField()
+	kind := timesearch.KindOf(line, field, t, timed, rivaled).Within(line, field, t, w.times.Since, w.times.Until)
 	w.tally.Add(kind, line)
 	if (kind == timesearch.Unused || kind == timesearch.Day || rivaled) && (r.Follow || w.in.pipe() && !r.form.summarizes()) {
 		r.warnOfDoubtfulTime(w.in.member, kind, line)

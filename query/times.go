@@ -86,7 +86,7 @@ func (in *input) reportExpired() {
 		if err != nil {
 			return // The search has reported any damage.
 		}
-		first, ok := jsonl.Time(rec.Data, timesearch.Range(times).TimeField())
+		first, ok := jsonl.Time(rec.Data, in.run.timeField())
 		if ok && !first.Before(times.Until) {
 			in.warn(notice.RecordsTrimmed, fmt.Errorf("%s: the time range ends before the first retained record, of %s; the %s before it were trimmed",
 				in.path, first.In(times.Until.Location()).Format(time.RFC3339Nano), human.Count(in.start, "record")))

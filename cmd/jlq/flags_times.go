@@ -12,7 +12,6 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/service/discover"
 	"example.com/jlq/internal/service/grammar"
-	"example.com/jlq/internal/storage/timesearch"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
 )
@@ -110,15 +109,15 @@ func (l commandLine) timesAtEnds(ctx context.Context, path string) (times []time
 	if log.Streamed() {
 		return nil, false
 	}
+	field := timeFieldOf(l.cmd)
 	for _, take := range []query.Take{query.First(recordsPerEnd), query.Last(recordsPerEnd)} {
-		q := &query.Query{Take: take, OnBad: query.Skip, OptionalOffsets: true, Notify: func(query.Event) {}}
-		q.Times.Field, q.Times.Format = timeFieldOf(l.cmd).Name, timeFieldOf(l.cmd).Format
+		q := &query.Query{Times: field.timeRange(), Take: take, OnBad: query.Skip, OptionalOffsets: true, Notify: func(query.Event) {}}
 		private.Of(q).SetOnMismatch(reader.MismatchIgnore)
 		for rec, err := range log.Records(ctx, q) {
 			if err != nil {
 				break
 			}
-			if t, ok := (*jsonl.Origin)(&rec.Origin).TimeOf(rec.Data, timesearch.Range(q.Times).TimeField()); ok {
+			if t, ok := (*jsonl.Origin)(&rec.Origin).TimeOf(rec.Data, field.TimeField); ok {
 				times = append(times, t)
 			}
 		}

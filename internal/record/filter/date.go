@@ -8,6 +8,7 @@ import (
 
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/numeral"
 )
 
 // looseDate matches a JSON string that is a date, with or without a time of day, unless the date starts with a year of
@@ -38,7 +39,7 @@ var sortableDate = sync.OnceValue(func() *regexp.Regexp {
 func NeedsLayout(field string, raw []byte) bool {
 	// Filters call this for each record, so rule out most strings without the regular expression.
 	const shortest, longest = len(`"1/2/26"`), 64
-	if len(raw) < shortest || len(raw) > longest || raw[0] != '"' || leadingDigits(raw[1:]) > 2 ||
+	if len(raw) < shortest || len(raw) > longest || raw[0] != '"' || numeral.LeadingDigits(raw[1:]) > 2 ||
 		!bytes.ContainsAny(raw[2:min(len(raw), len(`"Wednesday, `))], "/-. ") || !bytes.ContainsAny(raw, "0123456789") {
 		return false
 	}
@@ -52,7 +53,7 @@ func NeedsLayout(field string, raw []byte) bool {
 
 // startsWithYear reports whether a raw value is a string that starts like "2026-03". Such dates sort as text.
 func startsWithYear(raw []byte) bool {
-	return kindOf(raw) == kindString && len(raw) > 5 && leadingDigits(raw[1:]) == 4 && raw[5] == '-'
+	return kindOf(raw) == kindString && len(raw) > 5 && numeral.LeadingDigits(raw[1:]) == 4 && raw[5] == '-'
 }
 
 // findDate returns the time that the right operand of the comparison e spells, as "2026-03-12T08:00:00Z" and "2026-03"

@@ -56,7 +56,8 @@ func appendTextOrder(dst, text []byte) []byte {
 // appendNumberOrder appends a key that sorts as d does among numbers. It consists of the sign, the
 // position of the decimal point, and the digits.
 func appendNumberOrder(dst []byte, d numeral.Decimal) []byte {
-	if dst = append(dst, byte(d.Sign+1)); d.Sign == 0 {
+	dst = append(dst, byte(d.Sign+1))
+	if d.Sign == 0 {
 		return dst
 	}
 	start := len(dst)
@@ -72,12 +73,14 @@ func appendNumberOrder(dst []byte, d numeral.Decimal) []byte {
 	end := len(dst) // will be the end of the last digit that is not zero
 	for _, digit := range d.Digits {
 		if digit != '.' {
-			if dst = append(dst, digit); digit != '0' {
+			dst = append(dst, digit)
+			if digit != '0' {
 				end = len(dst)
 			}
 		}
 	}
-	if dst = append(dst[:end], 0); d.Sign < 0 {
+	dst = append(dst[:end], 0)
+	if d.Sign < 0 {
 		ReverseOrder(dst[start:])
 	}
 	return dst

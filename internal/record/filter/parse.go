@@ -15,17 +15,17 @@ import (
 
 // These limits bound the time and memory that an expression takes to compile.
 const (
-	MaxBytes      = 256 << 10 // the length of an expression
-	maxConditions = 4096      // each is compared with the paths of those before it
-	maxNesting    = 200       // the depth of parentheses and negations, and the length of a path
+	maxFilterBytes = 256 << 10 // the length of an expression
+	maxConditions  = 4096      // each is compared with the paths of those before it
+	maxNesting     = 200       // the depth of parentheses and negations, and the length of a path
 )
 
 // CheckLength returns an [*Error] if text is too long for a filter.
 func CheckLength(text string) error {
-	if len(text) <= MaxBytes {
+	if len(text) <= maxFilterBytes {
 		return nil
 	}
-	return &Error{Expr: text, Reason: "longer than " + human.Size(MaxBytes) + "; to search for many values, use 'jlq grep -F -f FILE'"}
+	return &Error{Expr: text, Reason: "longer than " + human.Size(maxFilterBytes) + "; to search for many values, use 'jlq grep -F -f FILE'"}
 }
 
 // parser reads an expression from left to right.

@@ -152,7 +152,7 @@ func (e *expr) meantOrderOfFields(a, b []byte) (conversion, int) {
 	if kindOf(a) != kindString || kindOf(b) != kindString {
 		return asIs, 0
 	}
-	hasClock := leadingDigits(a[1:]) > 0 && bytes.IndexByte(a, ':') >= 0
+	hasClock := numeral.LeadingDigits(a[1:]) > 0 && bytes.IndexByte(a, ':') >= 0
 	if !hasClock && (!e.op.orders() || !bytes.ContainsAny(a, "0123456789")) {
 		return asIs, 0
 	}

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/numeral"
 )
 
 // This file decides when values of different types may mean the same. Filters, sorts, joins and
@@ -29,21 +30,14 @@ func Unquoted(raw []byte) []byte {
 		return text
 	}
 	digits := bytes.TrimPrefix(text, []byte("-"))
-	n := leadingDigits(digits)
+	n := numeral.LeadingDigits(digits)
 	if n == 0 || n > 1 && digits[0] == '0' || string(text) == "-0" {
 		return raw
 	}
-	if rest := digits[n:]; len(rest) == 0 || rest[0] == '.' && leadingDigits(rest[1:]) == len(rest)-1 && rest[len(rest)-1] > '0' {
+	if rest := digits[n:]; len(rest) == 0 || rest[0] == '.' && numeral.LeadingDigits(rest[1:]) == len(rest)-1 && rest[len(rest)-1] > '0' {
 		return text
 	}
 	return raw
-}
-
-func leadingDigits(text []byte) (n int) {
-	for n < len(text) && text[n]-'0' <= 9 {
-		n++
-	}
-	return n
 }
 
 // IsPlaceholder reports whether a raw value is missing, null, or what loggers write in place of that.
@@ -125,7 +119,7 @@ func NamesTime(field string) bool { return timeName().MatchString(field) }
 // UnixUnit guesses the unit of a raw Unix time from its number of digits. It returns 1 for seconds,
 // 2 for ms, 4 for µs and 8 for ns. It returns 0 for a value that cannot be a recent Unix time.
 func UnixUnit(raw []byte) uint8 {
-	switch n := leadingDigits(raw); n {
+	switch n := numeral.LeadingDigits(raw); n {
 	case 10, 13, 16, 19:
 		return 1 << ((n - 10) / 3)
 	}

@@ -37,8 +37,8 @@ const sampleBytes = 64 << 10
 // ErrFormat matches every [*Error].
 var ErrFormat = errors.New("not a JSON-lines file")
 
-// Misencoded is the value of Format.Binary for text in an encoding that jlq does not convert.
-const Misencoded = "an unsupported text"
+// misencoded is the value of Format.Binary for text in an encoding that jlq does not convert.
+const misencoded = "an unsupported text"
 
 // Error names the format of a refused file.
 type Error struct {
@@ -51,7 +51,7 @@ func (e *Error) Error() string {
 	if e.Format.Plain() {
 		what = "text without JSON records, such as CSV"
 	}
-	if e.Format.Binary == Misencoded {
+	if e.Format.Binary == misencoded {
 		return fmt.Sprintf("%s: %v: %s", e.Path, ErrFormat, charset.Advice)
 	}
 	return fmt.Sprintf("%s: %v: it is %s", e.Path, ErrFormat, what)
@@ -102,7 +102,7 @@ func CheckOpen(ctx context.Context, path string, r io.ReaderAt, size int64, idx 
 		return err
 	}
 	if format.Plain() && f.startsMisencoded() {
-		format.Binary = Misencoded
+		format.Binary = misencoded
 	}
 	encoded := format.Compression != "" || format.Encoding != "" || format.Binary != ""
 	if encoded && bytes.IndexByte(f.sample(0), 0) >= 0 {

@@ -1,7 +1,6 @@
 package grep
 
 import (
-	"bytes"
 	"slices"
 	"unicode/utf8"
 
@@ -9,8 +8,6 @@ import (
 )
 
 // This file maps the matches in the decoded forms of a line back to the stored bytes.
-
-func hasEscapes(text []byte) bool { return bytes.IndexByte(text, '\\') >= 0 }
 
 // findDecoded is Find for a line in whose stored text there is nothing to report. It reports the matches of the first
 // form that has any, even an empty one.

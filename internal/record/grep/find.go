@@ -24,7 +24,7 @@ func (m *Matcher) Find(line []byte, each func(start, end int) bool) {
 		found = true
 		return each(start, end)
 	})
-	if !found && m.decodes() && hasEscapes(line) {
+	if !found && m.decodes() && bytes.IndexByte(line, '\\') >= 0 {
 		m.findDecoded(line, each)
 	}
 }

@@ -106,7 +106,9 @@ func AppendPlain(dst, raw []byte) []byte {
 	}
 	left := int(d.Point) // digits before the point
 	if left <= 0 {
-		dst, left = append(append(dst, "0."...), zeros[:-left]...), -1
+		dst = append(dst, "0."...)
+		dst = append(dst, zeros[:-left]...)
+		left = -1
 	}
 	for _, digit := range bytes.TrimRight(d.Digits, "0.") {
 		if digit == '.' {
@@ -115,7 +117,8 @@ func AppendPlain(dst, raw []byte) []byte {
 		if left == 0 {
 			dst = append(dst, '.')
 		}
-		dst, left = append(dst, digit), left-1
+		dst = append(dst, digit)
+		left--
 	}
 	return append(dst, zeros[:max(left, 0)]...)
 }

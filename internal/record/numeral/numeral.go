@@ -14,8 +14,6 @@ import (
 // looseNumber captures the minus sign, integer part, fraction and exponent.
 var looseNumber = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(?:\+|(-))?(\d*)\.?(\d*)([eE][+-]?\d+)?$`) })
 
-var zero = []byte("0")
-
 // Of returns the JSON number that a raw value is or, as a string, contains. It
 // returns nil for other values. A string may have surrounding white space, a plus sign,
 // leading zeros, and no digit on one side of the point. The result may be part of value.
@@ -53,7 +51,7 @@ func inString(text []byte) []byte {
 	}
 	whole := bytes.TrimLeft(m[2], "0")
 	if len(whole) == 0 {
-		whole = zero
+		whole = []byte("0")
 	}
 	if len(m[3]) == 0 {
 		return slices.Concat(m[1], whole, m[4])
@@ -63,15 +61,16 @@ func inString(text []byte) []byte {
 
 // isPlainNumber reports whether text is a JSON number without a sign or an exponent, as most quoted numbers are.
 func isPlainNumber(text []byte) bool {
-	n := leadingDigits(text)
+	n := LeadingDigits(text)
 	if n == 0 || n > 1 && text[0] == '0' {
 		return false
 	}
 	rest := text[n:]
-	return len(rest) == 0 || len(rest) > 1 && rest[0] == '.' && leadingDigits(rest[1:]) == len(rest)-1
+	return len(rest) == 0 || len(rest) > 1 && rest[0] == '.' && LeadingDigits(rest[1:]) == len(rest)-1
 }
 
-func leadingDigits(text []byte) (n int) {
+// LeadingDigits returns the number of ASCII digits at the start of text.
+func LeadingDigits(text []byte) (n int) {
 	for n < len(text) && isDigit(text[n]) {
 		n++
 	}

@@ -89,7 +89,8 @@ func (e *email) submit(ctx context.Context, conn net.Conn, n notification, allow
 		case reply.Code >= 500:
 			rest.refused = append(rest.refused, err)
 		default:
-			rest.pending, deferred = append(rest.pending, to), append(deferred, err)
+			rest.pending = append(rest.pending, to)
+			deferred = append(deferred, err)
 		}
 	}
 	if accepted {
@@ -136,9 +137,13 @@ func (e *email) greet(conn net.Conn) (*smtp.Client, error) {
 // (RFC 5321, 4.1.4). It does not ask DNS, which may be what has failed.
 func helloName(hostname func() (string, error), local netip.Addr) string {
 	name, err := hostname()
-	if valid := strings.Trim(strings.ToLower(name), "abcdefghijklmnopqrstuvwxyz0123456789.-") == ""; err == nil && valid && strings.Contains(strings.Trim(name, "."), ".") && !strings.HasPrefix(name, "localhost.") {
+	valid := err == nil && strings.Trim(strings.ToLower(name), "abcdefghijklmnopqrstuvwxyz0123456789.-") == ""
+	qualified := strings.Contains(strings.Trim(name, "."), ".") && !strings.HasPrefix(name, "localhost.")
+	if valid && qualified {
 		return strings.Trim(name, ".")
-	} else if local = local.Unmap().WithZone(""); local.Is6() {
+	}
+	local = local.Unmap().WithZone("")
+	if local.Is6() {
 		return "[IPv6:" + local.String() + "]"
 	}
 	return "[" + local.String() + "]"
