@@ -26,7 +26,8 @@
 //
 //  1. The file has the inode of the place.
 //  2. The file is an archive with the modification time of the place, and a rotation has given it another name.
-//  3. The file has the path of the place, apart from the extension of a compression format.
+//  3. The file has the path of the place, apart from the extension of a compression format. That does not count if only
+//     a header was read there, and the file holds all that was read under another name of its log.
 //  4. The file has any path.
 //  5. As 3, for a place of which nothing was read. Claims 3 and 4 leave out such a place.
 //  6. As 4, for such a place.

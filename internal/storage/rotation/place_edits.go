@@ -63,8 +63,10 @@ func (v *survey) isInPlaceOf(q, p *Place, logs *families) bool {
 // would use it again: too few days have passed, and an older file of the family is still unchanged.
 func (v *survey) isOutOfTurn(q, p *Place, logs *families) bool {
 	const mostOfWeek = 5 * 24 * time.Hour
+	// A transfer that does not keep times gives its files about the same one, in any order.
+	const longestTransfer = time.Hour
 	return p.hasDayName() && time.Duration(q.Modified-p.Modified) < mostOfWeek && slices.ContainsFunc(v.old, func(o *Place) bool {
-		return o.listed != nil && o.Modified < p.Modified && logs.of(o.Path) == logs.of(p.Path)
+		return o.listed != nil && time.Duration(p.Modified-o.Modified) > longestTransfer && logs.of(o.Path) == logs.of(p.Path)
 	})
 }
 

@@ -236,6 +236,7 @@ func TestEditOfWeekdayIsReported(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			placeTest(t, func(t *testing.T, c *placeClient) {
 				for _, day := range []string{"Mon", "Tue", "Wed"} {
+					time.Sleep(24 * time.Hour)
 					c.deliver("app-"+day+".log", day+"\nlast\n")
 					c.run()
 				}
@@ -246,6 +247,21 @@ func TestEditOfWeekdayIsReported(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The first transfer goes by the order of the names, and keeps no times, so Monday's file seems older than Sunday's.
+func TestWeekdayIsUsedAgainAfterTransferWithoutTimes(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		for _, day := range []string{"Mon", "Sun", "Tue"} {
+			c.deliver("app-"+day+".log", "header\n"+day+"\n")
+		}
+		c.run()
+		for _, day := range []string{"Wed", "Thu", "Fri", "Sat", "Sun"} {
+			time.Sleep(23 * time.Hour)
+			c.deliver("app-"+day+".log", "header\nnext\n"+day+"\n")
+			require.Equal(t, "header next "+day, c.quiet())
+		}
+	})
 }
 
 func TestDeletionOfOpenFileIsReportedUnlessItHasDayName(t *testing.T) {

@@ -1,6 +1,7 @@
 package rotation
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"strings"
@@ -418,5 +419,75 @@ func TestWorkerKeepsItsPlaceBesideItsCopy(t *testing.T) {
 		require.Equal(t, "b", c.quiet())
 		c.deliver("worker-1.log", "c\n")
 		require.Equal(t, "c", c.quiet())
+	})
+}
+
+// A run sees app-1.log with only a header, and the next transfer shifts app-0.log to that name.
+func TestHeaderClaimsNoShiftedFile(t *testing.T) {
+	for _, header := range []string{"header\n", linesFrom(1, 60)} { // The second is more than MaxHeadBytes.
+		for _, next := range []string{"", "d\n", "d\ne\nf\n"} {
+			placeTest(t, func(t *testing.T, c *placeClient) {
+				c.deliver("app-0.log", header+"a\nb\n")
+				c.run()
+				earlier := time.Now().Add(-time.Hour)
+				c.put("app-1.log", []byte(header), earlier)
+				require.Equal(t, wordsOf(header), c.quiet())
+
+				c.deliver("app-0.log", header+next)
+				c.deliver("app-1.log", header+"a\nb\nc\n")
+				c.put("app-2.log", []byte(header), earlier)
+				require.ElementsMatch(t, strings.Fields("c\n"+header+next), strings.Fields(c.quiet()))
+			})
+		}
+	}
+}
+
+// The file of the new worker had only a header when it was read. Its next lines equal those that the other one has lost.
+func TestWorkerKeepsItsPlaceBesideReplacedFile(t *testing.T) {
+	for name, files := range map[string]map[string]string{
+		"repeated lines": {"worker-1.log": "start\nping\n"},
+		"no header":      {"worker-1.log": "other\n"},
+		"rotated file":   {"worker-1.log": "start\nother\n", "worker-1.log.1": "start\nping\nping\n"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			placeTest(t, func(t *testing.T, c *placeClient) {
+				c.deliver("worker-1.log", "start\nping\nping\n")
+				c.deliver("worker-2.log", "start\n")
+				c.run()
+				for path, text := range files {
+					c.deliver(path, text)
+				}
+				c.deliver("worker-2.log", "start\nping\nping\nlast\n")
+				require.Contains(t, c.run(), "ping ping last")
+			})
+		})
+	}
+}
+
+// An archive with only a header passes for a copy of the current file. A transfer delivers the next current file first.
+func TestHeaderIsNoEarlyCopy(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		c.deliver("app.log-20260302.gz", "header\n")
+		c.deliver("app.log", "header\na\n")
+		require.Equal(t, "header a", c.quiet())
+
+		c.deliver("app.log", "header\nc\n")
+		require.Empty(t, c.run())
+		require.ErrorIs(t, errors.Join(c.failures...), ErrReplaced)
+
+		c.deliver("app.log-20260303.gz", "header\na\nb\n")
+		require.Equal(t, "b header c", c.quiet())
+	})
+}
+
+// The only record is written between the two steps of copytruncate.
+func TestHeaderIsEarlyCopyOfTruncatedFile(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		c.add("app.log", "header\n")
+		c.add("app.log.1", "header\n")
+		c.add("app.log", "a\n")
+		require.Equal(t, "header a", c.quiet())
+		c.put("app.log", []byte("header\nb\n"), time.Now())
+		require.Equal(t, "header b", c.quiet())
 	})
 }

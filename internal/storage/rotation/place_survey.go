@@ -28,6 +28,8 @@ type survey struct {
 	moving  map[string]bool     // the directories in which a file moved while it was examined
 	// unsure holds the places in use that have no file, perhaps only because a rotation has hidden it.
 	unsure map[*Place]bool
+	// displaced has the results of [survey.displacedBeside], by family. It is nil until the first call.
+	displaced map[string][]*Place
 	// unselected has the results of [survey.unselectedIn], by directory.
 	unselected map[string][]*Sibling
 	failures   []error
