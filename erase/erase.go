@@ -132,7 +132,7 @@ func Run(ctx context.Context, path string, what Selection, opts *Options) (Repor
 			return Report{}, err
 		}
 	}
-	errs = append(errs, j.findTopicStrays())
+	errs = append(errs, j.findTopicStrays(), j.findGroupNames())
 
 	// A failure in one partition does not keep the secret in the others.
 	var report Report

@@ -359,6 +359,27 @@ func TestTextInEarlierReason(t *testing.T) {
 	require.Equal(t, []Unreached{{KindReason, filepath.FromSlash("log/partition.json.erasures")}}, report.Unreached)
 }
 
+func TestTextInNameOfGroup(t *testing.T) {
+	mem := newLog(t)
+	named := `{"format":1,"groups":{"billing":{},"export-` + secret + `":{}}}`
+	put(t, mem, "log/offsets.json", named)
+	report, err := Run(t.Context(), "log", Selection{Text: secret}, &Options{Execute: true, fs: mem})
+	require.ErrorIs(t, err, ErrIncomplete)
+	require.NotContains(t, err.Error(), secret)
+	require.Equal(t, []Unreached{{KindGroup, filepath.FromSlash("log/offsets.json")}}, report.Unreached)
+	require.NotContains(t, content(t, mem, seg3+".jsonl"), secret)
+
+	// The group has been deleted.
+	put(t, mem, "log/offsets.json.prev", named)
+	put(t, mem, "log/offsets.json", `{"format":1,"groups":{"billing":{}}}`)
+	for _, execute := range []bool{false, true} {
+		report, err = Run(t.Context(), "log", Selection{Text: secret}, &Options{Execute: execute, fs: mem})
+		require.NoError(t, err)
+		require.Empty(t, report.Unreached)
+		require.Equal(t, !execute, strings.Contains(content(t, mem, "log/offsets.json.prev"), secret))
+	}
+}
+
 func TestDeadLettersOfTrimmedRange(t *testing.T) {
 	for text, want := range map[string]uint64{"1:2": 1, ":2": 2, "1:5": 4, "1:": 8, "2:-5": 2, "0:-8": 0, "-7:5": 2, "4:5": 1, "end:": 0} {
 		mem := newMessyLog(t)

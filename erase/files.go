@@ -196,11 +196,43 @@ func (j *job) findTopicStrays() error {
 	return err
 }
 
+// findGroupNames reports the offsets file if the name of a group has the text. The name of a deleted group stays in the
+// previous version of that file, which is therefore replaced.
+func (j *job) findGroupNames() error {
+	if j.Text == "" {
+		return nil
+	}
+	file, _, err := offsets.Read(j.paths)
+	if err != nil {
+		return err
+	}
+	for name := range file.Groups {
+		if mentions(name, j.Text) && !strings.HasPrefix(name, mirrorPrefix) {
+			j.miss(KindGroup, j.paths.File)
+			j.incomplete = j.incomplete || j.Execute
+			return nil
+		}
+	}
+	if !j.Execute {
+		return nil
+	}
+	previous, err := vfs.ReadFile(j.fs, j.paths.Prev(), math.MaxInt32)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil || !mentions(string(previous), j.Text) {
+		return err
+	}
+	return offsets.Settle(j.paths)
+}
+
+// mirrorPrefix begins the name of the group that a mirror registers. The rest of that name is a hash.
+const mirrorPrefix = "mirror-"
+
 // findMirrors reports the mirrors that have registered a consumer group.
 func (j *job) findMirrors() error {
 	file, _, err := offsets.Read(j.paths)
 	for _, name := range slices.Sorted(maps.Keys(file.Groups)) {
-		if strings.HasPrefix(name, "mirror-") {
+		if strings.HasPrefix(name, mirrorPrefix) {
 			j.miss(KindMirror, name)
 		}
 	}

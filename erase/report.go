@@ -79,5 +79,6 @@ const (
 	KindUnindexedLines = "unindexed"    // a partition with lines that a crash left, and that are no records; Execute reaches them
 	KindDeadLetters    = "dead_letters" // dead letters that the selection cannot test, or in which the text cannot be masked
 	KindReason         = "reason"       // a list of erasures in which an earlier reason has the text
+	KindGroup          = "group"        // a file of offsets in which the name of a consumer group has the text
 	KindMirror         = "mirror"       // a mirror that has registered a consumer group
 )

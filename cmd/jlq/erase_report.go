@@ -19,6 +19,7 @@ var unreachedText = map[string]string{
 	erase.KindUnindexedLines: "%[1]s has lines after the end of its index, which only --execute searches",
 	erase.KindDeadLetters:    "some dead letters in %[1]s cannot be tested or masked, or no longer agree with their offsets; check them with 'jlq dead list %[2]s', and try another form of selection",
 	erase.KindReason:         "%[1]s keeps the text in the reason of an earlier erasure, which jlq cannot change",
+	erase.KindGroup:          "%[1]s keeps the text in the name of a consumer group; run 'jlq group delete' for that group, and erase again",
 	erase.KindMirror:         "the mirror with the consumer group %[1]s keeps the old content; for a directory, run 'jlq mirror --erasures %[2]s COPY'",
 }
 
