@@ -229,6 +229,9 @@ func (c *indexCommand) buildSearch(ctx context.Context, log *reader.Log) error {
 	if err != nil {
 		return err
 	}
+	if err := skipindex.RequireIndexes(log); err != nil {
+		return err
+	}
 	what := "up to date"
 	switch {
 	case r.Rebuilt != "":
@@ -244,6 +247,9 @@ func (c *indexCommand) buildSearch(ctx context.Context, log *reader.Log) error {
 
 func (c *indexCommand) checkSearch(ctx context.Context, log *reader.Log) error {
 	path := log.Path()
+	if err := skipindex.RequireIndexes(log); err != nil {
+		return err
+	}
 	status, err := skipindex.Check(ctx, log)
 	if err != nil {
 		return err

@@ -130,6 +130,25 @@ func filesOf(fsys vfs.FS, log *reader.Log) ([]recordsFile, error) {
 	return files, nil
 }
 
+// RequireIndexes fails with [segment.ErrNoIndex] if a segment of log has records but no offset index. [Update] and [Check]
+// pass over such a segment, because nothing shows which of its lines are published.
+func RequireIndexes(log *reader.Log) error {
+	files, err := filesOf(private.Of(log).OS(), log)
+	if err != nil || private.Of(log).Local().Plain {
+		return err
+	}
+	for _, r := range files {
+		if _, err := r.store.StatIndex(r.Pair); !errors.Is(err, fs.ErrNotExist) {
+			continue // Update and Check report any other error.
+		}
+		// A trim removes the records before the index, so they are examined last.
+		if info, _, err := r.store.StatStored(r.Pair); err == nil && info.Size > 0 {
+			return &segment.CorruptError{Path: r.Index, Offset: r.Base, Err: segment.ErrNoIndex}
+		}
+	}
+	return nil
+}
+
 // published returns the position up to which the records in h may be indexed. In a segment, that excludes the
 // lines that are not in the offset index yet, because a writer can still roll them back.
 func (r *recordsFile) published(h *segment.Handle) (int64, error) {
