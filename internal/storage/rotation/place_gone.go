@@ -123,7 +123,7 @@ func (v *survey) fateOf(p *Place, s *Sibling, logs *families) fate {
 	mayHaveShifted := isOtherUndatedFile && (family.old > 1 || v.hasEmptySuccessor(p, logs))
 	mayBeRecompressed := p.Kind == Skipped && s.content != nil && p.matches(s)
 	switch {
-	case p.isDone() && namesAreReused, mayBeRecompressed:
+	case p.isDone() && namesAreReused, mayBeRecompressed, heldByOlderFile && v.hasReplacedEqualFile(p):
 		return retired
 	case newUnderOtherName, rotated, heldByOlderFile, mayHaveShifted, v.isOfLastWeek(p, logs): // Each is a sign of a rotation.
 		return lost
@@ -145,6 +145,15 @@ func (v *survey) hasExpiredInTurn(p *Place, logs *families) bool {
 	}
 	// A search of a directory does not select empty rotated files.
 	return log != "" && (slices.ContainsFunc(v.files, isLaterEmptyFile) || slices.ContainsFunc(v.unselectedIn(dir), isLaterEmptyFile))
+}
+
+// hasReplacedEqualFile reports whether the file of p was read, and a rotation has shifted it to the name of an equal,
+// finished file, whose place it continues. That happens to files with only a header. Only the finished one is gone.
+func (v *survey) hasReplacedEqualFile(p *Place) bool {
+	return !p.Unread && slices.ContainsFunc(v.old, func(q *Place) bool {
+		tookTime := q.Modified == p.Modified && q.previousTime != q.Modified
+		return q.listed != nil && q.isDone() && tookTime && q.Size == p.Size && q.Head == p.Head
+	})
 }
 
 // hasEmptySuccessor reports whether an empty file of the family of p was begun after the last write to the file of p.

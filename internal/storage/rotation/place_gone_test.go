@@ -249,6 +249,29 @@ func TestEditOfWeekdayIsReported(t *testing.T) {
 	}
 }
 
+// Two files in a row have only a header, and a transfer shifts the later one to the name of the earlier.
+func TestShiftOntoEqualFileIsNoLoss(t *testing.T) {
+	for keepsTime, warnings := range map[bool]int{true: 0, false: 1} {
+		placeTest(t, func(t *testing.T, c *placeClient) {
+			c.deliver("app-0.log", "header\na\n")
+			c.run()
+			later := time.Now().Add(-time.Hour)
+			c.put("app-2.log", []byte("header\n"), later.Add(-time.Hour))
+			c.put("app-1.log", []byte("header\n"), later)
+			require.Equal(t, "header header", c.quiet())
+
+			c.deliver("app-0.log", "header\nb\n")
+			c.deliver("app-1.log", "header\na\n")
+			c.deliver("app-2.log", "header\n")
+			if keepsTime {
+				c.put("app-2.log", []byte("header\n"), later)
+			}
+			require.Equal(t, "header b", c.run())
+			require.Len(t, c.warnings, warnings)
+		})
+	}
+}
+
 // The first transfer goes by the order of the names, and keeps no times, so Monday's file seems older than Sunday's.
 func TestWeekdayIsUsedAgainAfterTransferWithoutTimes(t *testing.T) {
 	placeTest(t, func(t *testing.T, c *placeClient) {
