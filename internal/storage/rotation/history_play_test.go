@@ -31,6 +31,9 @@ type cursorHistory struct {
 	overlaps []bool
 	// lostLine says that retention has deleted a line that no run could reach.
 	lostLine bool
+	// seemedStale says that a run has met app.log with only its banner, after a transfer without times. That file passes for
+	// a stale beginning of app.log.1, so nothing shows that the program has left the rotated file that arrived last.
+	seemedStale bool
 	// serialAtStart is the serial number of the last line that was written before the first run.
 	serialAtStart int
 }
@@ -107,6 +110,7 @@ func (h *cursorHistory) run(arriving []logLine) {
 	h.lostLine = h.lostLine || h.lacksUnseenLine()
 	h.note("run %d, with %d lines due: %s", h.runs, len(n.due), h.describeFiles())
 	h.ignoreLoneBanner()
+	h.seemedStale = h.seemedStale || h.dropsTimes && h.hasOnlyBanner(jobRoot+logDir+"app.log")
 	if h.follows {
 		h.catchUpFollower(n)
 	} else {
@@ -199,15 +203,17 @@ func (h *cursorHistory) lacksUnseenLine() bool {
 // ignoreLoneBanner stops counting banners once a run meets a file that has nothing else, under a name that is used again.
 // No reader can tell whether the next file of that name is the same one.
 func (h *cursorHistory) ignoreLoneBanner() {
-	onlyBanner := func(path string) bool {
-		return slices.EqualFunc(h.tree.files[path], h.log.banner, func(line logLine, text string) bool { return line.text == text })
-	}
-	if !h.naming.reusesNames() || !slices.ContainsFunc(h.tree.below(jobRoot), onlyBanner) {
+	if !h.naming.reusesNames() || !slices.ContainsFunc(h.tree.below(jobRoot), h.hasOnlyBanner) {
 		return
 	}
 	for _, text := range h.log.banner {
 		h.job.ignored[text] = true
 	}
+}
+
+func (h *cursorHistory) hasOnlyBanner(path string) bool {
+	lines := h.tree.files[path]
+	return len(lines) > 0 && slices.EqualFunc(lines, h.log.banner, func(line logLine, text string) bool { return line.text == text })
 }
 
 func (h *cursorHistory) describeFiles() string {

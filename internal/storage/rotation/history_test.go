@@ -92,7 +92,7 @@ func checkHistory(t *testing.T, r *rand.Rand, traits logTraits) {
 		t.Error("the job ends stuck")
 	}
 	// A follower, or a job whose log keeps only one rotated file, can see a file vanish without proof that it has read all of it.
-	mayFearLoss := h.follows || h.keep == 2
+	mayFearLoss := h.follows || h.keep == 2 || h.seemedStale
 	for i, run := range h.job.runs {
 		if run.repeats > 0 && !h.mayRepeat() {
 			t.Errorf("the job repeats %d lines in run %d", run.repeats, i+1)
