@@ -78,6 +78,28 @@ func TestLoadExample(t *testing.T) {
 	require.Empty(t, (*Config)(nil).Files())
 }
 
+func TestLoadLimitsFileSize(t *testing.T) {
+	const limit = 16 << 20
+	const config = `{"receivers":[{"name":"chat","webhook":{"url":"https://example.com/","header_files":{"X-Key":"key"}}}]}`
+	t.Chdir(t.TempDir())
+	write := func(name, text string, size int) {
+		require.NoError(t, os.WriteFile(name, []byte(text+strings.Repeat(" ", size-len(text))), 0o600))
+	}
+	write("alerts.json", config, limit)
+	write("key", secret, limit)
+	_, err := Load("alerts.json")
+	require.NoError(t, err)
+
+	write("alerts.json", config, len(config))
+	write("key", secret, limit+1)
+	_, err = Load("alerts.json")
+	require.ErrorContains(t, err, `alerts.json: receiver "chat": header_files: a file of the alert configuration can have at most 16 MiB`)
+
+	write("alerts.json", config, limit+1)
+	_, err = Load("alerts.json")
+	require.EqualError(t, err, "read alerts.json: a file of the alert configuration can have at most 16 MiB")
+}
+
 func TestConfigErrors(t *testing.T) {
 	rule := func(keys string) string { return `{"rules":[{"name":"r",` + keys + `}]}` }
 	hook := func(keys string) string { return `{"receivers":[{"name":"w","webhook":{` + keys + `}}]}` }
