@@ -16,7 +16,7 @@ func TestInputParameter(t *testing.T) {
 
 	warned := f.expect(http.StatusUnprocessableEntity, "GET docker.log/count?by=n", "")
 	require.Contains(t, warned, "pass input=docker")
-	require.NotContains(t, warned, f.dir)
+	require.Contains(t, decode[apiError](t, warned).Message, f.path("docker.log"))
 
 	for _, request := range []string{
 		"app/count?input=docker", "docker.log/count?input=xml", "docker.log/page?input=docker", "docker.log/records?input=docker&follow=true",

@@ -6,10 +6,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"unicode/utf16"
 
@@ -192,9 +190,6 @@ func newAPINotice(log string, paths spellings, e query.Event) apiNotice {
 // eventText describes an event that has an error, and ends in remedy.
 func eventText(e query.Event, remedy notice.Remedy) string {
 	text := notice.Terms{Parameters: true}.Render(notice.Advise(e.Err, remedy))
-	if dir, _ := filepath.Split(e.Path); len(dir) > 1 { // it means nothing to a client
-		text = strings.ReplaceAll(text, dir, "")
-	}
 	if e.Kind == query.Warning || e.Kind == query.Trimmed || e.ID.Offset == reader.UnknownOffset {
 		return text
 	}

@@ -29,7 +29,7 @@ func TestEveryReadCarriesItsNotices(t *testing.T) {
 		t.Helper()
 		require.Len(t, found, 1)
 		require.Contains(t, found[0].Message, "jlq verify")
-		require.NotContains(t, found[0].Message, f.dir)
+		require.Contains(t, found[0].Message, f.path("orders/1"+firstSegment))
 		found[0].Message = ""
 		require.Equal(t, apiNotice{Code: notice.ChecksumMismatch, AffectsResult: true, Log: "orders", Records: &recordSpan{1, 0, 5}}, found[0])
 	}
@@ -63,7 +63,7 @@ func TestEveryReadCarriesItsNotices(t *testing.T) {
 	skipped := decode[notes](t, f.get(log+"page?on_bad=skip"))
 	require.EqualValues(t, 5, skipped.Skipped)
 	require.Equal(t, notice.RecordsDamaged, skipped.Notices[0].Code)
-	require.NotContains(t, skipped.Warnings[0], f.dir)
+	require.Contains(t, skipped.Warnings[0], f.path("orders/1"+firstSegment))
 }
 
 func TestGapIsAnErrorStatus(t *testing.T) {

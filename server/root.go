@@ -43,19 +43,20 @@ func newRoot(loc store.Location, opts *Options, paths *spellings) (*root, error)
 		if err != nil {
 			return nil, err
 		}
-		// The operator chose this path, so it may be a link.
-		path, err := filepath.EvalSymlinks(loc.Path())
-		if err == nil {
-			path, err = filepath.Abs(path)
-		}
+		// The operator chose this path and the working directory, so either may be a link.
+		path, err := filepath.EvalSymlinks(store.Absolute(loc.Path()))
 		if err != nil {
 			return nil, err
 		}
-		loc, isDir = store.Local(loc.FS(), path), info.IsDir()
-		if !discover.PlainName(r.label) { // such as "."
-			r.label = filepath.Base(path)
+		if !discover.PlainName(r.label) { // A path such as "." gets the name that the shell shows.
+			shown, err := filepath.Abs(loc.Path())
+			if err != nil {
+				return nil, err
+			}
+			r.label = filepath.Base(shown)
 		}
-		paths.add(path, given)
+		loc, isDir = store.Local(loc.FS(), path), info.IsDir()
+		paths.addRoot(path, given)
 	}
 	if isDir {
 		if kind, err := inspect.DirKind(r.dir); kind == "" {
@@ -64,7 +65,7 @@ func newRoot(loc store.Location, opts *Options, paths *spellings) (*root, error)
 			} else if loc.Can(store.Segments) {
 				// Requests open logs by their paths, long after the working directory may have changed.
 				r.dir = store.Local(loc.FS(), store.Absolute(r.dir.Path()))
-				paths.add(r.dir.Path(), given)
+				paths.addRoot(r.dir.Path(), given)
 			}
 			return r, err
 		}
@@ -72,7 +73,7 @@ func newRoot(loc store.Location, opts *Options, paths *spellings) (*root, error)
 	r.dir, r.only = loc.Dir(), filepath.Base(loc.Name())
 	if loc.Can(store.Segments) { // The index and the groups of a log can lie beside it.
 		parent := filepath.Join(given, "..")
-		if r.label != r.only { // The operator gave a link, and no path to the directory of its target.
+		if !sameFile(r.dir.Path(), parent) { // The operator gave a link, and no path to the directory of its target.
 			parent = "."
 		}
 		paths.add(r.dir.Path(), parent)
@@ -85,8 +86,12 @@ func (r *root) hasOther(name string, loc store.Location) bool {
 	if _, err := r.dir.Join(name).Stat(); err != nil {
 		return false
 	}
-	// SameFile is false after an error.
-	own, _ := os.Stat(loc.Path())
-	entry, _ := os.Stat(r.dir.Join(name).Path())
-	return !os.SameFile(own, entry)
+	return !sameFile(loc.Path(), r.dir.Join(name).Path())
+}
+
+// sameFile reports whether two local paths lead to the same file. It is false if either cannot be examined.
+func sameFile(a, b string) bool {
+	first, firstErr := os.Stat(a)
+	second, secondErr := os.Stat(b)
+	return firstErr == nil && secondErr == nil && os.SameFile(first, second)
 }

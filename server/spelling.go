@@ -1,3 +1,7 @@
+// Messages are respelled on their way out, because the library needs the real path of a log to derive its topic and its
+// groups. A file system that maps display names to real paths would save no code, and any call that omitted it would
+// bypass the fence against symbolic links.
+
 package server
 
 import (
@@ -11,6 +15,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/record/jsonl"
 )
 
@@ -36,6 +41,23 @@ func (s *spellings) add(used, given string) {
 		*s = append(*s, spelling{given, given})
 	}
 	slices.SortStableFunc(*s, func(a, b spelling) int { return cmp.Compare(len(b.used), len(a.used)) })
+}
+
+// addRoot is like [spellings.add] for the path of a root. The advice for damaged dead letters names the log that owns
+// them, so addRoot also adds that log if the root is OWNER/dead, OWNER/dead/GROUP or OWNER/dead/GROUP/PARTITION.
+func (s *spellings) addRoot(used, given string) {
+	s.add(used, given)
+	dir, way := filepath.Clean(used), given
+	for range 3 {
+		holdsDead := filepath.Base(dir) == filename.Dead
+		dir, way = filepath.Dir(dir), filepath.Join(way, "..")
+		switch {
+		case holdsDead && sameFile(dir, way):
+			s.add(dir, way)
+		case holdsDead: // The operator gave a link, and no path to the owner. A repair accepts the link too.
+			s.add(dir, given)
+		}
+	}
 }
 
 // apply respells the paths in text, which is a path or a message.

@@ -72,6 +72,9 @@ func plantTroubledLogs(t *testing.T) string {
 	appendLines(t, "logs/gap", &partition.Options{Sync: partition.SyncOS, SegmentRecords: 1}, records(0, 3))
 	require.NoError(t, os.Remove("logs/gap/00000000000000000001.jsonl"))
 
+	require.NoError(t, topic.Create("logs/jobs", 1, nil))
+	require.NoError(t, os.CopyFS("logs/jobs/dead/g/0", os.DirFS("logs/gap")))
+
 	require.NoError(t, os.CopyFS("logs/shop", os.DirFS("logs/orders")))
 	write("logs/shop/offsets.json", "{")
 	require.NoError(t, os.CopyFS("logs/unreadable", os.DirFS("logs/orders/0")))
@@ -131,16 +134,20 @@ func acceptedBody(r route) string {
 	return `{"all":true}`
 }
 
+// restoreAdvice matches the path in a command that the operator is to paste in the server's working directory.
+var restoreAdvice = regexp.MustCompile(`--from COPY '?([^']+)'`)
+
 func TestNoResponseNamesADirectoryAboveTheRoot(t *testing.T) {
 	planted := plantTroubledLogs(t)
 	for name, c := range map[string]struct {
-		workDir  string   // relative to the planted directory
-		target   string   // if not "", the first root is a symbolic link to this path in the planted directory
-		roots    []string // relative to workDir
-		logs     []string
-		discover bool
-		leave    bool     // the process changes its working directory once the server has started
-		want     []string // patterns that some response must match, which shows that the test reaches messages with paths
+		workDir       string   // relative to the planted directory
+		target        string   // if not "", the first root is a symbolic link to this path in the planted directory
+		roots         []string // relative to workDir
+		logs          []string
+		linkedWorkDir bool // the shell has entered workDir through a symbolic link
+		discover      bool
+		leave         bool     // the process changes its working directory once the server has started
+		want          []string // patterns that some response must match, which shows that the test reaches messages with paths
 	}{
 		"directory": {
 			roots: []string{"logs"},
@@ -159,6 +166,15 @@ func TestNoResponseNamesADirectoryAboveTheRoot(t *testing.T) {
 		"link into a topic": {target: "logs/shop/0", roots: []string{"link"}, logs: []string{"0"}, want: []string{`offsets.json: `}},
 		"link to file":      {target: "logs/app.jsonl", roots: []string{"link"}, logs: []string{"app.jsonl"}, want: []string{`app.jsonl.offsets.json`}},
 		"link to directory": {target: "logs", roots: []string{"link"}, logs: []string{"gap"}, want: []string{`COPY link/gap'`}},
+
+		"dead letters":                       {workDir: "logs/jobs/dead/g", roots: []string{"0"}, logs: []string{"0"}, want: []string{`COPY \.\./\.\.'`}},
+		"dead letters from above":            {roots: []string{"logs/jobs/dead/g/0"}, logs: []string{"0"}, want: []string{`COPY logs/jobs'`}},
+		"dead letters of a group":            {workDir: "logs/jobs/dead", roots: []string{"g"}, logs: []string{"0"}, want: []string{`COPY \.\.'`}},
+		"link to dead letters":               {target: "logs/jobs/dead/g/0", roots: []string{"link"}, logs: []string{"0"}, want: []string{`COPY link'`}},
+		"dead letters in a linked directory": {workDir: "logs/jobs/dead/g", linkedWorkDir: true, roots: []string{"0"}, logs: []string{"0"}, want: []string{`COPY \.\./\.\.'`}},
+		"dot as a linked directory":          {workDir: "logs/gap", linkedWorkDir: true, roots: []string{"."}, logs: []string{"gap"}, want: []string{`COPY \.'`}},
+		"beside a linked directory":          {workDir: "logs/orders", linkedWorkDir: true, roots: []string{"../gap"}, logs: []string{"gap"}, want: []string{`COPY \.\./gap'`}},
+		"topic as a linked directory":        {workDir: "logs/shop", linkedWorkDir: true, roots: []string{"0"}, logs: []string{"0"}, want: []string{`offsets.json: `}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), aboveRoot)
@@ -170,7 +186,13 @@ func TestNoResponseNamesADirectoryAboveTheRoot(t *testing.T) {
 			if c.target != "" {
 				testplan.Symlink(t, filepath.Join(dir, c.target), c.roots[0])
 			}
-			t.Chdir(filepath.Join(dir, c.workDir))
+			workDir := filepath.Join(dir, c.workDir)
+			if c.linkedWorkDir {
+				link := filepath.Join(dir, "entrance")
+				testplan.Symlink(t, workDir, link)
+				workDir = link
+			}
+			t.Chdir(workDir)
 			f := serve(t, c.roots[0], func(o *Options) {
 				o.MorePaths, o.Discover = c.roots[1:], c.discover
 				o.AlertsFile, o.lockWait = filepath.Join(dir, "alerts.json"), time.Millisecond
@@ -187,6 +209,11 @@ func TestNoResponseNamesADirectoryAboveTheRoot(t *testing.T) {
 			check := func(request, body string, headers ...string) {
 				response := f.whole(request, body, headers...)
 				require.NotContains(t, response, aboveRoot, request)
+				for _, advice := range restoreAdvice.FindAllStringSubmatch(response, -1) {
+					// Joining the paths would resolve ".." without regard to a link. JSON doubles the separator of Windows.
+					_, err := os.Stat(workDir + string(filepath.Separator) + strings.ReplaceAll(advice[1], `\\`, `\`))
+					require.NoError(t, err, "%s: %s", request, response)
+				}
 				seen.WriteString(response)
 			}
 			for _, log := range c.logs {

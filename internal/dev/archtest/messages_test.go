@@ -23,7 +23,6 @@ var messageReaders = map[string]string{
 	"mirror/check.go note":                    "a finding has the path in a field of its own",
 	"internal/base/notice/render.go WithPath": "it avoids naming the log twice",
 	"query/notice.go Notice":                  "it avoids naming the log twice",
-	"server/notices.go eventText":             "it hides the server's directories from clients",
 
 	"partition/repair.go String":                  "RepairAction is public, so it cannot gain a field for the cause",
 	"internal/record/jsonl/cause.go Cause":        "SyntaxError is public, so it cannot gain a field for the cause",
