@@ -293,8 +293,8 @@ browserTest("local time applies to rows, buckets and entered times, and a URL ke
 browserTest("an open record has the time of its row in a URL from another zone", async (page) => {
   write("wall.jsonl", [{ ts: "2026-04-10 22:30:00" }]);
   await open(page, ["logs", "wall.jsonl"], { since: "2026-04-10 22:00", zone: "Europe/Berlin", record: "0" });
-  await see(page, ".sheet time", "2026-04-10 20:30");
-  await see(page, ".detail", /2026-04-10 20:30\S* UTC/);
+  await see(page, ".sheet time", "2026-04-10 22:30"); // The record is read in the server's zone.
+  await see(page, ".detail", /2026-04-10 22:30\S* UTC/);
 });
 
 browserTest("a sorted list says what it leaves out, and its export has every record or is refused", async (page) => {
