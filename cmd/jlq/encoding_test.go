@@ -169,7 +169,7 @@ func TestRepairNamesTheEncodingOfLines(t *testing.T) {
 func TestUnmarkedUTF16IsRefused(t *testing.T) {
 	t.Parallel()
 	wide := utf16Of(windowsLines(3, 6))
-	for _, text := range []string{wide, windowsLines(0, 3) + wide} {
+	for _, text := range []string{wide, windowsLines(0, 3) + wide, "\xff\xfe" + wide + windowsLines(6, 7), "\xff\xfe" + wide + "{\"n\":10}\n"} {
 		dir := t.TempDir()
 		path := filepath.Join(dir, "a.jsonl")
 		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))

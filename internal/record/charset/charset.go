@@ -44,7 +44,7 @@ func NewReader(r io.Reader) *Reader { return &Reader{src: r} }
 // Encoding returns the result of [Of] for the stream. It is final once Read has returned data or an error.
 func (r *Reader) Encoding() string { return r.encoding }
 
-// Read returns no errors other than those of the stream.
+// Read returns the errors of the stream, and [ErrUnsupported] at the end of one that starts in UTF-16 and ends in UTF-8.
 //
 // Only a stream with a mark goes through the library, which copies all input in pieces of 4 KiB, and would hold back
 // the line "1\n" of a live pipe until a third byte arrives.
@@ -68,7 +68,7 @@ func (r *Reader) Read(p []byte) (int, error) {
 	r.src = io.MultiReader(bytes.NewReader(head), r.src)
 	r.encoding = Of(head)
 	if r.encoding != "" {
-		r.src = decode(r.src)
+		r.src = decode(&wholeUTF16{src: r.src})
 	}
 	return r.src.Read(p)
 }

@@ -46,6 +46,11 @@ func read(t *testing.T, data []byte) (text, encoding string) {
 }
 
 func checkAnyBytes(t *testing.T, data []byte) {
+	if n := len(data); Of(data) != "" && data[n-1] == '\n' && data[n-2] != 0 {
+		_, err := io.ReadAll(NewReader(iotest.OneByteReader(bytes.NewReader(data))))
+		require.ErrorIs(t, err, ErrUnsupported)
+		return
+	}
 	text, encoding := read(t, data)
 	require.Equal(t, Of(data), encoding)
 	if encoding == "" {

@@ -3,6 +3,8 @@ package charset
 import (
 	"bytes"
 	"errors"
+	"fmt"
+	"io"
 
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/rare"
@@ -59,4 +61,23 @@ func HasMisencoded(block []byte) bool {
 		}
 		block = block[end+1:]
 	}
+}
+
+// wholeUTF16 passes on the bytes of UTF-16, and fails if they end with a newline of UTF-8. That happens when a program
+// appends to a file that PowerShell has created. Its lines would be converted to nonsense, which no search finds.
+type wholeUTF16 struct {
+	src  io.Reader
+	last [2]byte
+}
+
+func (w *wholeUTF16) Read(p []byte) (int, error) {
+	n, err := w.src.Read(p)
+	for _, b := range p[max(n-2, 0):n] {
+		w.last = [2]byte{w.last[1], b}
+	}
+	// A newline of UTF-16 has a NUL byte before or after it, and so does each ASCII character.
+	if err == io.EOF && w.last[1] == '\n' && w.last[0] != 0 {
+		return n, fmt.Errorf("lines in UTF-8 follow a first part in which %w", ErrUnsupported)
+	}
+	return n, err
 }
