@@ -76,7 +76,8 @@ func messages(t *testing.T, line string) string {
 func TestIgnoredOrderAndStartAreReported(t *testing.T) {
 	t.Chdir(t.TempDir())
 	messages(t, "append log")
-	require.Contains(t, messages(t, "cat log --order=time"), "--order has no effect on one file or partition, because it only merges logs; to sort")
+	require.Contains(t, messages(t, "cat log --order=time"), "jlq: log: --order has no effect on one file or partition, because it only merges logs; to sort")
+	require.Contains(t, messages(t, "cat - --order=time"), "jlq: stdin: --order has no effect")
 	require.NotContains(t, messages(t, "cat log log --order=time"), "no effect")
 
 	require.NotContains(t, messages(t, "consume log -g g -o 0"), "ignored")

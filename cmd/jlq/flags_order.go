@@ -29,7 +29,7 @@ func (l commandLine) remarkOnOrder() {
 	if l.value("latest") != "" {
 		advice = "; to keep the records with the latest times, sort first: " + l.sortedPipeline(logs[0])
 	}
-	l.warn(notice.FlagIgnored, "", "--order has no effect on one file or partition, because it only merges logs%s", advice)
+	l.warn(notice.FlagIgnored, l.logName(logs[0]), "--order has no effect on one file or partition, because it only merges logs%s", advice)
 }
 
 // mayBeTopic reports whether path can stand for several partitions or files.
