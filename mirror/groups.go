@@ -87,7 +87,7 @@ func (j *job) storeGroups(ctx context.Context, source *snapshot) error {
 	saved := dest.ledger
 	ledger := saved
 	ledger.Copied = maps.Clone(saved.Copied)
-	ledger.Backup = j.toBackup && len(source.groups) > 0
+	ledger.Backup = j.toBackup && (len(source.groups) > 0 || source.hasSettings)
 	save := func() error {
 		if reflect.DeepEqual(ledger, saved) {
 			return nil

@@ -384,7 +384,7 @@ type job struct {
 	from, to    endpoint
 	ofTopic     bool          // the source is a topic
 	withGroups  bool          // groups, dead letters and settings are copied or compared too
-	toBackup    bool          // the retention of the destination need not wait for the copied groups
+	toBackup    bool          // the destination is a backup, to which copied groups and limits do not apply
 	keepsErased atomic.Bool   // the destination was found to hold records or dead letters that were erased
 	slots       chan struct{} // has an element for each partition that is being copied
 	started     atomic.Bool   // the destination has passed its checks

@@ -258,7 +258,7 @@ func (c *configCommand) store(cmd *cobra.Command, loc store.Location) error {
 	unapplied := mirrorfile.Unapplied(loc, partition.Config(config))
 	backup := unapplied != 0
 	if backup {
-		c.report("%s: a mirror to this log does not apply %v, which may come from its source; nor does trim, but append does", path, unapplied)
+		c.report("%s: a mirror to this log does not apply %v, which may come from its source; nor does trim, but other writers can", path, unapplied)
 	}
 	var excess uint64
 	err = c.eachPartition(cmd.Context(), loc, false, func(ctx context.Context, part store.Location) error {

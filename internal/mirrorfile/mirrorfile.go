@@ -46,8 +46,8 @@ type Ledger struct {
 	// Next is the sum of the next offsets of all partitions when a mirror last ended. A higher sum shows that another
 	// program has appended since. It is stored only where [LastWriter] cannot tell, and is nil while a mirror appends.
 	Next *uint64 `json:"next,omitempty"`
-	// Backup means that the groups were last copied by an update from an original, without --groups. A restore or a
-	// migration is a first copy, has a copy as its source, or has that flag.
+	// Backup means that the groups and settings were last copied by an update from an original, without --groups. A
+	// restore or a migration is a first copy, has a copy as its source, or has that flag.
 	Backup bool `json:"backup,omitempty"`
 	// Hold is the consumer group that a mirror last advanced in its source for this log.
 	Hold Claim `json:"hold,omitzero"`
