@@ -126,7 +126,18 @@ func (j *job) needsHold(ctx context.Context) bool {
 			return false
 		}
 	}
-	return j.updatesBackup(ctx) && !j.lostOffsets(paths)
+	return (j.updatesBackup(ctx) || j.wasHeld()) && !j.lostOffsets(paths)
+}
+
+// wasHeld reports whether the destination is a copy for which an earlier update has registered the job's consumer group.
+// The source lacks that group after a restore, and its first writer would drop records that are not copied yet.
+func (j *job) wasHeld() bool {
+	name, _, err := j.locateHold()
+	if err != nil {
+		return false
+	}
+	dest, err := j.readSettings(j.to)
+	return err == nil && dest.ledger.Hold.Value == name && dest.ledger.Role(dest.paths) == mirrorfile.Copy
 }
 
 // lostOffsets reports whether the source, whose group files are at paths, has no offsets file although the destination

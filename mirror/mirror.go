@@ -70,8 +70,9 @@ type Options struct {
 
 	// NoHold registers no consumer group with the source. Otherwise Copy registers one, so that retention keeps the
 	// records that are not copied yet. It does so with Follow, for a destination in object storage, and whenever it
-	// updates an existing copy, unless the source is a plain file or itself a mirror's destination. The group remains
-	// after Copy returns; see [Result]. A group that exists already is advanced even with NoHold.
+	// updates an existing copy, unless the source is a plain file or itself a mirror's destination. A local backup also
+	// gets its group back in a restored source. The group remains after Copy returns; see [Result].
+	// A group that exists already is advanced even with NoHold.
 	NoHold bool
 
 	// Erasures applies the source's erasures to the records that the destination already has, and to its dead letters

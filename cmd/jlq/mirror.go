@@ -41,10 +41,10 @@ of TO waits for the copied groups too.
 
 An update of an existing copy registers a consumer group named mirror-ID with FROM, so that
 retention keeps the records that are not copied yet. With -f or a bucket as TO, the first copy
-does so too. Otherwise nothing is registered if FROM is a plain file or itself a copy, as in a
-restore. The group outlives the command: run 'jlq group delete' when you retire TO. If FROM
-has a stored limit and the group cannot be registered, mirror copies and exits with code 2.
---no-hold registers no group.
+does so too. Otherwise nothing is registered if FROM is a plain file or itself a copy, unless a
+local TO had that group before. The group outlives the command: run 'jlq group delete' when you
+retire TO. If FROM has a stored limit and the group cannot be registered, mirror copies and
+exits with code 2. --no-hold registers no group.
 
 Records that 'jlq erase' has changed are copied as they are now. If TO already has their old
 content, it keeps that, so that one mistake cannot destroy the backup too. Each run then names
