@@ -34,15 +34,15 @@ From cron, 'jlq audit monitor' verifies the log and saves its checkpoint in one 
 
 append, import and 'topic add-partition' need the secret key. Pass the path of its file with
 --signing-key or JLQ_SIGNING_KEY. A log or topic that is created with a key is an audit log.
-Reading, consume, roll, trim and compress need no key.
+Reading, consume, roll and compress need no key.
 
 A crash can leave records that are stored but not signed. The next writer cannot distinguish
 them from lines that were added by hand. It adopts them: it signs them, reports them, and
 records their offsets under the signature.
 
 Adopted records have no proof, and fail 'jlq verify', until the key holder runs
-'jlq audit accept'. A trim fails it too, unless that had --signing-key or follows a policy that
-'jlq config' signed.
+'jlq audit accept'. A trim needs --signing-key, unless it follows a policy that 'jlq config'
+has signed.
 
 'jlq erase' needs the secret key too, and signs which records it turns into blank lines. Saved
 checkpoints and the proofs of other records stay valid. The log keeps the hash of an erased

@@ -27,9 +27,8 @@ again to continue. It skips damaged segments and symbolic links.
 groups. On a topic, it takes a time or a record ID. Size limits such as --keep-bytes count
 uncompressed bytes, so compression does not change which records are kept.
 
---undo restores the original files byte for byte. Use it before you go back to a version
-of jlq without compression. A writer with --compress, or with that setting stored by
-'jlq config', compresses them again.
+--undo restores the original files byte for byte. A writer with --compress, or with that
+setting stored by 'jlq config', compresses them again.
 
 --json prints one object per partition, with the keys log, undo, segments, bytes,
 compressed_bytes, unchanged, excluded and, if there are any, skipped.

@@ -45,7 +45,8 @@ full disk or has run for a minute. To do it now, run 'jlq trim' or 'jlq compress
 
 'jlq mirror' and 'jlq trim' do not apply a limit that was copied to a backup. They apply those
 that config stores in the backup, which a restore leaves out. config marks each limit that they
-ignore.
+ignore. append and import refuse a local backup that exceeds such a limit, until you store that
+limit again or unset it. Other writers apply it.
 
 A topic has one set of settings. The limits apply to each of its partitions separately,
 including those that are added later.

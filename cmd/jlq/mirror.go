@@ -52,9 +52,8 @@ them and exits with code 1; -f only warns. --erasures erases them in TO, with it
 and quarantine files. On a cluster or in a bucket that is impossible: mirror to a new
 destination, delete the old one, and run 'jlq group delete' for its group mirror-ID in FROM.
 TO remembers the erasures that it has not applied, and a restore from it applies them. With
---erasures=false, an update exits with code 0, and a restore brings the records back. To keep
-those for good, remove every partition.json.unapplied from the restored log, also among its
-dead letters.
+--erasures=false, an update exits with code 0, and a restore brings the records back.
+docs/11-erase.md shows how to undo an erasure for good.
 
 mirror drops records from a local TO only by a retention limit that 'jlq config' has set there,
 and reports each drop. A limit that mirror has copied does not apply. Neither does one that came

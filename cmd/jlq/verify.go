@@ -72,8 +72,8 @@ Partitions and topics:
 Records are validated in the mode that partition.json names.
 A partition has a checksum for each block of about 64 KiB, so verify also finds an edit
 that leaves valid JSON, and names the block's records. The summary says how many bytes
-have no checksum: the latest records of a running writer, or those of an earlier version
-of jlq (see 'jlq repair --add-checksums'). A plain file has no checksums.
+have no checksum: the latest records of a running writer, or those that lack a .crc file
+(see 'jlq repair --add-checksums'). A plain file has no checksums.
 In object storage, verify reads every object, and reports each one that is missing or changed.
 
 Records that 'jlq erase' has changed are notes of the kind "erased", with the time and reason.
