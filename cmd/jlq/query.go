@@ -97,6 +97,9 @@ func (a *app) openSelected(args []string, f *selectFlags, q *query.Query) (*sour
 		return nil, err
 	}
 	paths = a.withoutNonLogs(paths)
+	if q.Order == query.BySource {
+		a.orderRotated(paths)
+	}
 	if !f.recursive {
 		wildcard := slices.IndexFunc(args, isWildcard)
 		if q.Follow && wildcard >= 0 && !slices.Contains(paths, args[wildcard]) {
@@ -229,7 +232,7 @@ func (a *app) printLogs(cmd *cobra.Command, logs []string, f *printFlags, adjust
 	}
 	return a.queryLogs(logs, &f.selectFlags, q, true, func(s *source) error {
 		if (len(logs) > 1 || f.recursive) && q.Order == query.BySource && q.Sort == nil && a.out.Terminal && (cmd.Name() == "head" || cmd.Name() == "tail") {
-			a.hint("reading the logs in the order given; add --order time to merge them by timestamp")
+			a.hint("reading the logs one after another; add --order time to merge them by timestamp")
 		}
 		ctx := cmd.Context()
 		a.prepareSummaries(ctx, f, s, q, p.Layout, false)

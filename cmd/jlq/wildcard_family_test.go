@@ -164,6 +164,29 @@ func TestNamingSchemes(t *testing.T) {
 	}
 }
 
+// A shell lists the current file of a log before its rotated files.
+func TestRotatedFilesInTheOrderOfAShell(t *testing.T) {
+	d := logFolder{t, t.TempDir()}
+	d.log("app.log.10", 1)
+	d.log("app.log.2", 2)
+	d.log("app.log.1", 3)
+	d.log("app.log", 4)
+	d.log("web.log-20260301", 5)
+	d.log("web.log", 6)
+	const expanded = "@app.log @app.log.1 @app.log.10 @app.log.2"
+	d.prints("tail -n 1 "+expanded, minutes(4))
+	d.prints("head -n 1 "+expanded, minutes(1))
+	d.prints("tail -n 1 --recursive "+expanded, minutes(4))
+	d.prints("cat @web.log @web.log-20260301 "+expanded, minutes(5, 6, 1, 2, 3, 4))
+
+	// Any other order is the user's choice.
+	d.prints("cat --order partition "+expanded, minutes(4, 3, 1, 2))
+	d.prints("cat @app.log.1 @app.log.2 @app.log", minutes(3, 2, 4))
+	d.log("part1", 8)
+	d.log("part10", 7)
+	d.prints("cat @part1 @part10", minutes(8, 7))
+}
+
 func TestFollowNamingSchemes(t *testing.T) {
 	testplan.Concurrent(t)
 	testplan.NeedUnix(t, "it deletes files that are open")
