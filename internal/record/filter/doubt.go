@@ -31,9 +31,9 @@ const (
 	otherLevels                // the field's first value is a level such as 30 or "INFO", but is compared with "error"
 	textOrder                  // the order of two values differs from that of the levels, numbers or times in them
 	holdsLevel                 // the value that caused textOrder was the record's level
-	notTime                    // a value that is not a time was compared with a time
+	notTime                    // a value without digits was compared with a time
 	otherType                  // a value's type decided a condition in any other way
-	unusable                   // a comparison with a number, or a function such as duration(), could not read a value that has digits
+	unusable                   // a comparison with a number or a time, or a function such as duration(), could not read a value that has digits
 	unconverted                // level(PATH) could not read a value, or number() could not in a test for equality
 	dateOrder                  // a date that only a layout can read was ordered as text
 	factCount

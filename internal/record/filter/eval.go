@@ -321,10 +321,17 @@ func (e *expr) comparesTime(d *doc, left []byte) bool {
 		return e.op.holds(CompareNumbers(left, e.right.raw))
 	}
 	t, ok := e.right.zone.ValueTime(left)
-	if !ok {
-		return !(kindOf(left) != kindNull && d.doubtValue(notTime, &e.left, left)) && e.op == opNotEqual
+	if ok {
+		return e.op.holds(t.Compare(e.right.time))
 	}
-	return e.op.holds(t.Compare(e.right.time))
+	doubt := notTime
+	if hasDigits(left) { // A value such as "03/02/2026" is probably a time, on either side of the bound.
+		doubt = unusable
+	}
+	if kindOf(left) != kindNull && d.doubtValue(doubt, &e.left, left) {
+		return false
+	}
+	return e.op == opNotEqual
 }
 
 // searches reports whether value satisfies e, which is =~, startswith, endswith or contains. Only contains also accepts

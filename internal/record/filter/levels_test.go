@@ -35,6 +35,8 @@ func TestWarningsAboutMeaning(t *testing.T) {
 		{`.t >= "2026-03-02T10:00:00Z"`, `{"t":"2026-03-02T10:00:00.5Z"}`, `try '.t >= @2026-03-02T10:00:00Z'`},
 		{`.t >= "2026-03-02"`, `{"t":1772438400}`, `try '.t >= @2026-03-02T00:00:00Z'`},
 		{`.t >= @2026-03-02`, `{"t":"soon"}`, `values in .t, such as "soon", are not readable as times`},
+		{`.t >= @2026-03-02`, `{"t":"03/02/2026"}`, `cannot compare values in .t, such as "03/02/2026", so the result may be wrong; run 'jlq help time'`},
+		{`.t != "0000-00-00" && .t >= @2026-03-02`, `{"t":"0000-00-00"}`, ``},
 		{`.t >= @2026-03-02 && .a`, `{"t":"soon"} {"t":null,"a":1} {"a":1}`, ``},
 		{`.t >= "2026-03-02T10:00:00Z"`, `{"t":"2026-03-02T09:00:00Z"} {"t":"2026-03-02T10:00:00Z"}`, ``},
 		{`.d >= "01/01/2026"`, `{"d":"12/31/2025"}`, `such as "12/31/2025", were compared as text, not as dates; to select by date, use --since or --until with --time-field d --time-layout `},

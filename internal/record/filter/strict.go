@@ -239,7 +239,7 @@ func (f *Filter) flawOf(e *expr, left, right []byte, result, doubted bool) flaw 
 	}
 	switch {
 	case e.isOrdinary(left) && again.doubts == facts{}:
-	case again.doubts[notTime] != 0, e.unsetTime(left), !e.date.IsZero() && !startsWithYear(left), e.ordersTimeByText(left):
+	case e.right.isTime && again.doubts != facts{}, e.unsetTime(left), !e.date.IsZero() && !startsWithYear(left), e.ordersTimeByText(left):
 		return flaw{notDated, &e.left, left}
 	case e.left.convert != asIs, e.right.isTime:
 	case e.unquotes(left, right):

@@ -242,6 +242,12 @@ func (w *Watch) unusableAdvice(known *facts, try string) string {
 
 // unusableAdvice says how to compare or omit values of fields that are like example.
 func (f *Filter) unusableAdvice(fields fieldSet, example string) string {
+	comparesTime := func(u use) bool { return u.in.right.isTime }
+	for _, field := range f.fields {
+		if field.bit&fields != 0 && slices.ContainsFunc(field.uses, comparesTime) {
+			return "; " + typeAdvice(example, "run 'jlq help time' for the formats and layouts")
+		}
+	}
 	advice := "run 'jlq help filter' for the formats"
 	for _, c := range []conversion{toDuration, toSize} {
 		if names := conversionNames[c]; c.apply([]byte(example)) != nil {

@@ -114,6 +114,8 @@ func TestCodeOfUnreadableValues(t *testing.T) {
 		`!(.a > 5)`:           notice.ValuesOmitted,
 		`number(.a) > 5`:      notice.ValuesOmitted,
 		`size(.a) == "1kB"`:   notice.ValuesOmitted,
+		`.a >= @2026-03-02`:   notice.ValuesOmitted,
+		`.a != @2026-03-02`:   notice.ValuesOmitted,
 		`number(.a) == 5`:     notice.FilterDoubtful,
 		`level(.a) >= "warn"`: notice.FilterDoubtful,
 	} {
