@@ -36,13 +36,12 @@ A scan has three baselines, which read the same bytes into a buffer of 256 KiB:
 
 The baseline of a random read is one pread(2) at a position that is already known. For a
 compressed segment, every baseline includes the decoding. Only jlq compares checksums: in
-every scan, and in the first random read of each block. Without --json, a line on stderr
-says whether the records have any; those of a plain file do not.
+every scan, and in the first random read of each block. A plain file has none.
 
 A ratio is jlq's time divided by that of the baseline, so below 1, jlq is faster. Its range
 is the lowest and highest ratio of any round. If that includes 1, it is too close to call.
 Records appended during the run are ignored. Use -o to measure part of a large log.
-bench says on stderr if the records take less than 50 MB, which is too little to measure.
+Stable figures need at least 50 MB of records.
 
 Without LOG, bench runs the five workloads of the original Haskell queue, in a
 temporary directory under $TMPDIR. They use 10,000 records of 11 bytes, appended one at a

@@ -51,8 +51,8 @@ cat fails if the values need more than 256 MiB.
 Values compare as for --related. Records in which FIELD is missing, null or "" are all kept.
 -o, --since and --until apply first, so --until gives the state at a time. Filters and all
 other flags apply afterwards. In a topic, the last record is that of the merge by timestamp.
-Several LOGs count in the order given, unless --order time merges them. If a record is older
-than the one that it replaces in another log, the exit code is 4. If it only may be, cat warns.
+Several LOGs count in the order in which they are read. If a record is older than the one that
+it replaces in another log, the exit code is 4. If it only may be, cat warns.
 Each value takes about 100 bytes more than its length. cat fails above 1 GiB, which holds
 7 million UUIDs.
 
@@ -68,7 +68,7 @@ Both flags read the logs twice, and first copy a pipe or compressed file to $TMP
   jlq cat --latest user.id app.jsonl
   jlq cat --cursor-file export.cursor orders >>export.jsonl
   jlq cat -o orders-0@42: orders
-  jlq cat --order time --since -1d app.jsonl*
+  jlq cat --since -1d app.jsonl*
   kubectl logs -f pod | jlq cat -F log
   jlq cat -F csv --fields ts,level,user.id app.jsonl
   jlq cat -F '%i %{customer} %{total}\n' orders`,

@@ -59,29 +59,21 @@ version() reads up to four numbers and a suffix: "1.9" < "v1.10.0-rc1" < "1.10".
 
 If the result depends on a value with digits that cannot be read, such as "12ms" in .ms > 5,
 the command prints the other matches, names the value, and exits with code 4. That applies to
-< <= > >= with a number, and to any comparison through duration(), size() or version().
-To accept this, put number(.ms) != null && before the comparison, or use --on-bad skip.
+< <= > >= with a number, and to any comparison with @TIME or through duration(), size() or
+version(). To accept this, put a guard such as number(.ms) != null && before the comparison.
 
 Each [] chooses its own element, so .a[].x == 1 && .a[].y == 2 may match two different ones.
 .a[] != 1 means that some element is not 1, and !(.a[] == 1) means that none is 1.
 
-A warning on stderr suggests a corrected expression if a field is in no record, if it has
-another type than it is compared with, or if records match < or <= only because it is missing
-or null. A guard such as exists(.a) && ... turns off the first and the last of these.
-A warning also suggests level() if you compare a level such as 30 or "INFO" with "error".
-Strings are ordered as text. A warning says if that gives a level, number, time, duration,
-size or version the wrong result, or if a value that is compared with @TIME is not a time.
-Warnings also cover "5" against the number 5, 5 against "5.0", true against "true", a value
-inside an array or object, and one time in two spellings or units.
+Strings are ordered as text, so use the functions above for levels, numbers and quantities.
+A warning suggests a corrected expression if a field is in no record, or if a comparison does
+not fit its values. A guard such as exists(.a) && ... turns off the warnings that .a is missing.
 A regular expression gets the warning of 'jlq help grep', and one for "\b", a backspace.
 A search index can skip the records that would cause a warning.
 For records whose level is missing, unknown or ambiguous, see 'jlq help loggers'.
-For the warnings that change the exit code, see 'jlq help warnings'.
 
 Lines that are not JSON or exceed --max-record are skipped and counted, and the exit code
-is 4. With --on-bad skip they do not affect the exit code. With --on-bad fail the first one
-stops the command. Every line is validated, unless its checksum shows that it is unchanged
-since the writer validated it.
+is 4; see 'jlq help warnings'.
 
 ` + logsHelp + "\n\n" + vimgrepHelp + `
   :set grepprg=jlq\ filter\ --vimgrep grepformat=%f:%l:%c:%m

@@ -239,9 +239,7 @@ const (
 	stdinName = "stdin"
 
 	logsHelp = `LOG may be compressed, a FIFO, or - for stdin, which is the default if stdin is piped.
-Several LOGs are read as one log, in the order given or merged with --order time.
---recursive reads the logs beneath a directory, and --exclude leaves files out. See
-'jlq help input' for both, and for the formats.`
+Several LOGs are read as one log. See 'jlq help input' for their order and the formats.`
 )
 
 // piped reports whether stdin supplies data, unlike a terminal or /dev/null.

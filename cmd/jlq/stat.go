@@ -33,8 +33,7 @@ segments and consumer groups (see 'jlq help group show'). For a topic it prints 
 partition, like 'jlq topic show'.
 
 The ID tells a partition from an earlier one with its name. Copies and mirrors share it.
-For a topic, --json shows the ID of each partition.
-A plain file has none, and the log of an older release gets one at its next append.
+For a topic, --json shows the ID of each partition. A plain file has none.
 
 Record sizes are in bytes and exclude the newline. They come from the index, and are
 sampled above 16 million records. A file without an index is scanned. A segment is active
@@ -56,8 +55,7 @@ For a compressed file or other stream (see 'jlq help input'), stat describes the
 records.
 
 If the log is damaged, stat prints what it can, reports the problems and exits with code 4.
-If an index does not match, stat scans its segment for the cause. It does so for the active
-segment and up to three sealed ones per partition. Only 'jlq verify' checks every byte.
+Only 'jlq verify' checks every byte.
 
 --fields reads all records, or those selected by -o and --where, and describes each field:
 how many records have it, its types, and its number of distinct values. From 256 values on,
@@ -72,11 +70,9 @@ and counts the values that it skips. With --fields, stat accepts several LOGs.
 --watch prints a row for each segment that grew in the interval: records and bytes per
 second, next offset, size, and time since the last append. It shows the last segment if
 none grew, and adds a total if several did. For a topic it shows each partition that grew
-and a total. It reads only file metadata and the last index entry, so its cost does not
-depend on the size of the log. It continues when the log is rolled, trimmed or replaced.
-Record counts come from the index, and are shown as - if the index does not grow with the
-file. Units and headings appear only on a terminal. Stop it with -n or an interrupt (exit
-code 130).`
+and a total. Its cost does not depend on the size of the log, and it continues when the log is
+rolled, trimmed or replaced. Record counts come from the index, and are shown as - if the index
+does not grow with the file. Units and headings appear only on a terminal.`
 
 type statCommand struct {
 	*app

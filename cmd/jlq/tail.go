@@ -53,8 +53,7 @@ and continues. With -o or --since, -f prints everything from that position. With
 log is replaced, or restored to an earlier state.
 
 -f reads a busy local partition in batches, so that followers do not slow its writer. That
-delays a record by at most 100 ms. The first record after a quiet second is not delayed.
-Plain files, topics and several LOGs are not read in batches.
+delays a record by at most 100 ms.
 
 If a plain file is rotated, tail finishes it, reads any files that were rotated after it, and
 continues with the new one. It also prints lines that are added to the old file later. If lines
@@ -77,7 +76,7 @@ With --retry, it does so for each LOG that was missing, and follows the others m
   jlq tail -n +101 app.jsonl
   jlq tail -f app.jsonl
   jlq tail -f --grep 'timed? out' app.jsonl
-  jlq tail --order time app.jsonl*
+  jlq tail app.jsonl*
   jlq tail -f --retry --idle-timeout 1m \
     --where 'level() == "error"' -B 5 app.jsonl
   jlq tail -f --cursor-file ship.cursor orders | consumer`,
