@@ -125,13 +125,14 @@ func (p *params) selection() *selection {
 // compile returns a filter that reads times as the rest of the selection does.
 func (q *selection) compile(where grammar.Where) (*query.Filter, error) {
 	f, err := where.Compile(q.now)
-	if err != nil || q.recordZone == q.now.Location() || !private.Of(f).Compiled().HasTime() {
+	if err != nil || !private.Of(f).Compiled().HasTime() {
 		return f, err
 	}
 	compiled, err := filter.CompileForZone(where.Text(), q.now, q.recordZone)
 	if err != nil {
 		return nil, err
 	}
+	compiled.UseZoneOf(jsonl.TimeField{Name: q.Times.Field})
 	private.Of(f).SetCompiled(compiled)
 	return f, nil
 }

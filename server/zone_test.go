@@ -16,6 +16,7 @@ func TestZoneOfRequest(t *testing.T) {
 	for params, zone := range map[string]*time.Location{
 		"since=2026-03-02T09:00&until=2026-03-02T10:00":                    time.Local,
 		"since=2026-03-02T09:00&until=2026-03-02T10:00&zone=Europe/Berlin": berlin,
+		"where=.ts==@2026-03-02T08:30Z&time_field=ts@Europe/Berlin":        berlin,
 		"where=.ts==@2026-03-02T08:30Z&zone=Europe/Berlin":                 berlin,
 		"since=2026-03-02T10:15&time_field=ts@UTC&zone=Europe/Berlin":      time.UTC,
 

@@ -307,15 +307,12 @@ func (c *consumeCommand) configure(cmd *cobra.Command) error {
 		return err
 	}
 	if c.where.Given() {
-		if _, err := c.where.compile(cmd); err != nil {
-			return err
-		}
-		// A group is not read by a query, so its member watches the filter.
-		f, err := filter.CompileAt(c.where.Text(), zoneOf(cmd).now())
+		f, err := c.where.compile(cmd)
 		if err != nil {
 			return err
 		}
-		c.filter = f.From(c.sourceName())
+		// A group is not read by a query, so its member watches the filter.
+		c.filter = private.Of(f).Compiled().From(c.sourceName())
 	}
 	if c.exec != "" {
 		c.opts.Parallel = c.parallel > 1 && !c.opts.Ordered

@@ -184,7 +184,7 @@ func (c *eraseCommand) selection(cmd *cobra.Command, loc store.Location, args []
 		}
 		compiled := private.Of(what.Where).Compiled()
 		if compiled.HasTime() && strings.LastIndex(timeSearchOf(cmd).Field, "@") > 0 {
-			return what, badUsage(cmd, "--where would ignore the zone in --time-field; give it with --zone, or select a range such as @:2026-01-31")
+			return what, badUsage(cmd, "--where would ignore the zone in --time-field for its other fields; give it with --zone, or select a range such as @:2026-01-31")
 		}
 		for text, t := range compiled.Cutoffs() {
 			c.warnOfCutoff(text, t)

@@ -40,7 +40,11 @@ func (f whereFlag) compile(cmd *cobra.Command) (*query.Filter, error) {
 	if err != nil {
 		return nil, filterError(err)
 	}
-	return compiled, assumeZone(cmd, private.Of(compiled).Compiled().TimeTexts())
+	expression := private.Of(compiled).Compiled()
+	if cmd.Flags().Lookup("time-field") != nil {
+		expression.UseZoneOf(timeFieldOf(cmd).TimeField)
+	}
+	return compiled, assumeZone(cmd, expression.TimeTexts())
 }
 
 // compileFull is like compile, but refuses the short form. A pair stands for several types and paths, which the user

@@ -3,6 +3,7 @@ package filter
 import (
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"example.com/jlq/internal/record/grep"
@@ -76,6 +77,24 @@ func CompileForZone(text string, now time.Time, recordZone *time.Location) (*Fil
 		f.byLevel[l] = root.resultFor(l)
 	}
 	return f, nil
+}
+
+// UseZoneOf makes f read the times of field in its own zone, if its name has the form FIELD@ZONE. It changes f and all
+// its copies, so call it before the first record.
+func (f *Filter) UseZoneOf(field jsonl.TimeField) {
+	name, loc := field.CutZone()
+	if loc == nil {
+		return
+	}
+	for e := range f.conditions() {
+		var keys []string
+		for _, s := range e.left.path {
+			keys = append(keys, s.key)
+		}
+		if e.right.isTime && strings.Join(keys, ".") == name {
+			e.right.zone = jsonl.NewDefaultZone(loc)
+		}
+	}
 }
 
 // String returns the source text of the expression.

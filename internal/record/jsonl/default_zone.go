@@ -40,6 +40,9 @@ func (f TimeField) ownZone() *time.Location {
 	return loc
 }
 
+// CutZone returns the two parts of a name of the form FIELD@ZONE. For any other name, the zone is nil.
+func (f TimeField) CutZone() (string, *time.Location) { return cutZone(f.Name) }
+
 // HasOwnZone reports whether the name of f has the form FIELD@ZONE.
 func (f TimeField) HasOwnZone() bool { return f.ownZone() != nil }
 

@@ -70,6 +70,9 @@ func (s *selection) compile(c *Config) (err error) {
 	if s.pairs != nil && err == nil {
 		q.Filter, err = query.CompileFilter(s.condition(), s.now)
 	}
+	if q.Filter != nil {
+		private.Of(q.Filter).Compiled().UseZoneOf(jsonl.TimeField{Name: q.Times.Field})
+	}
 	return err
 }
 
