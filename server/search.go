@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"path"
 	"runtime"
@@ -31,10 +32,12 @@ type logResult struct {
 	Error   string `json:"error,omitempty"`
 	notes
 	newest newest
-	lacks  []string // the fields that the filter names but no record has; nil if the log has no record in the range
+	cause  *apiError // the failure whose message is Error
+	lacks  []string  // the fields that the filter names but no record has; nil if the log has no record in the range
 }
 
-// search runs one query for each log. A union would hold all logs open, and fail with any of them.
+// search runs one query for each log. A union would hold all logs open, and could not go on without one that fails, as
+// on_bad=skip asks for.
 func (s *Server) search(c *call) error {
 	const maxOpen, maxProblems, maxOutages = 8, 20, 3 // logs; each outage costs a timeout
 	q := c.selection()
@@ -64,12 +67,14 @@ func (s *Server) search(c *call) error {
 			return
 		}
 		if outages.Load() >= maxOutages {
-			*r = logResult{Name: name, Error: "not searched, because several logs are unavailable; select it with logs"}
+			cause := failure(http.StatusServiceUnavailable, "not searched, because several logs are unavailable; select it with logs")
+			*r = logResult{Name: name, Error: cause.Message, cause: cause}
 			return
 		}
 		err := s.searchLog(ctx, name, q.Query, r)
 		if err != nil && (r.Name != "" || classify(err).status != http.StatusNotFound) {
-			*r = logResult{Name: name, Error: s.catalog.paths.explain(err).Message, lacks: r.lacks} // a partial count would pass for an exact one
+			cause := s.catalog.paths.explain(err)
+			*r = logResult{Name: name, Error: cause.Message, cause: cause, lacks: r.lacks} // a partial count would pass for an exact one
 			if errors.Is(err, store.ErrUnavailable) {
 				outages.Add(1)
 			}
@@ -82,6 +87,10 @@ func (s *Server) search(c *call) error {
 	for r := range inorder.EachN(c.ctx, min(runtime.GOMAXPROCS(0), maxOpen), slices.Values(names), work) {
 		if r.Name == "" {
 			continue // not selected, or not a log
+		}
+		if r.cause != nil && q.OnBad != query.Skip && c.ctx.Err() == nil {
+			r.cause.Message = fmt.Sprintf("the log %q fails the search, unless logs leaves it out or you pass on_bad=skip: %s", r.Name, r.Error)
+			return r.cause
 		}
 		total++
 		count += r.Count

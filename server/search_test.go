@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -87,12 +88,13 @@ func TestSearchReportsProblems(t *testing.T) {
 	f.write("bad.jsonl", records(0, 1)+`{"n":`+"\n"+records(1, 2))
 	f.write("untimed.jsonl", `{"n":1}`+"\n")
 
-	r := f.searchAll("where=.n<2")
-	require.Equal(t, []int{5, 3, 1}, []int{r.Count, r.Searched, r.Failed})
-	require.Contains(t, r.Problems[0].Error, "on_bad=skip")
-	require.NotContains(t, r.ids(), "bad.jsonl 0@0")
+	refusal := decode[apiError](t, f.expect(http.StatusUnprocessableEntity, "GET /v1/search?where=.n<2", ""))
+	require.Regexp(t, `^the log "bad.jsonl" fails the search.*on_bad=skip: .*bad.jsonl: offset 1`, refusal.Message)
+	refusal = decode[apiError](t, f.expect(http.StatusUnprocessableEntity, "GET /v1/search?logs=un*&since=2026-01-01", ""))
+	require.Equal(t, "no_time", refusal.Reason)
+	require.Equal(t, 2, f.searchAll("where=.n<2&logs=app").Count)
 
-	r = f.searchAll("where=.n<2&on_bad=skip&since=2026-01-01")
+	r := f.searchAll("where=.n<2&on_bad=skip&since=2026-01-01")
 	require.Equal(t, []int{6, 1, 3, 1, 1}, []int{r.Count, r.Skipped, r.Searched, r.Failed, r.Warned})
 	require.Contains(t, strings.Join(r.Problems[0].Warnings, "\n"), "skipped 1 record at 0@1")
 	require.Equal(t, "untimed.jsonl", r.Problems[1].Name)
@@ -129,7 +131,7 @@ func TestSearchReportsFieldsThatNoLogHas(t *testing.T) {
 		require.Empty(t, r.Problems, params)
 	}
 	f.write("bad.jsonl", `{"rare":`+"\n"+`{"rare":1}`+"\n")
-	require.Empty(t, f.searchAll("where=.rare==1").Warnings, "the log that failed has the field")
+	require.Empty(t, f.searchAll("where=.rare==1&on_bad=skip").Warnings, "the log with the invalid line has the field")
 	require.NoError(t, os.Remove(f.path("bad.jsonl")))
 
 	require.Equal(t, 1, f.searchAll("where=.status<300").Count)
@@ -196,9 +198,13 @@ func TestSearchStopsWaitingForUnavailableLogs(t *testing.T) {
 	space, w := &unavailableNames{namespace: logs.space}, httptest.NewRecorder()
 	logs.space = space
 	s := &Server{catalog: logs}
-	require.NoError(t, s.search(&call{ResponseWriter: w, server: s, req: &http.Request{}, ctx: t.Context(), control: http.NewResponseController(w)}))
+	search := func(values url.Values) error {
+		return s.search(&call{ResponseWriter: w, server: s, req: &http.Request{}, params: params{values: values}, ctx: t.Context(), control: http.NewResponseController(w)})
+	}
+	require.NoError(t, search(url.Values{"on_bad": {"skip"}}))
 	require.Equal(t, 30, decode[searchResult](t, w.Body.String()).Failed)
 	require.LessOrEqual(t, space.waits.Load(), int32(10))
+	require.Equal(t, http.StatusServiceUnavailable, classify(search(nil)).status)
 }
 
 func TestSearchLeavesSmallDiscoveredFilesOutOfTheCatalog(t *testing.T) {
@@ -209,14 +215,11 @@ func TestSearchLeavesSmallDiscoveredFilesOutOfTheCatalog(t *testing.T) {
 	f.write("jobs/c.log.1", records(0, 1))
 	f.write("jobs/c.log", records(3, 4))
 
-	r := f.searchAll("level=error&logs=jobs/*")
-	require.Equal(t, []logResult{{Name: "jobs/a.log", Count: 2}, {Name: "jobs/c.log", Count: 2}}, r.Logs)
-	require.Len(t, r.Problems, 1)
-	require.Contains(t, r.Problems[0].Error, "on_bad=skip")
-	require.Contains(t, r.Problems[0].Error, "b.log: offset 4")
-	require.Contains(t, r.ids(), "jobs/a.log 0@3")
+	require.Contains(t, f.expect(http.StatusUnprocessableEntity, "GET /v1/search?level=error&logs=jobs/*", ""), "b.log: offset 4")
 
-	r = f.searchAll("level=error&logs=jobs/*&on_bad=skip")
+	r := f.searchAll("level=error&logs=jobs/*&on_bad=skip")
+	require.Equal(t, []logResult{{Name: "jobs/a.log", Count: 2}, {Name: "jobs/b.log", Count: 3}, {Name: "jobs/c.log", Count: 2}}, r.Logs)
+	require.Contains(t, r.ids(), "jobs/a.log 0@3")
 	require.Equal(t, []int{7, 1}, []int{r.Count, r.Skipped})
 	f.catalog.mu.Lock()
 	defer f.catalog.mu.Unlock()
