@@ -67,9 +67,6 @@ cat @/log @/rejects.jsonl
 topic create --partitions 2 @/topic
 append --key a @/topic -
 cat --order partition @/topic
-import @/old.records @/imported
-import @/old.records @/imported
-cat @/imported
 mirror @/plain.jsonl @/copy
 count --by a @/copy
 consume -g jq --jq .n @/copy
@@ -92,7 +89,7 @@ func runnerOn(t *testing.T, text string) func(command string) (string, int) {
 	_, err := w.Write([]byte(text))
 	require.NoError(t, err)
 	require.NoError(t, w.Close())
-	for name, content := range map[string]string{"plain.jsonl": text, "other.jsonl": text, "indexed.jsonl": text, "old.records": text, "packed.jsonl.gz": packed.String()} {
+	for name, content := range map[string]string{"plain.jsonl": text, "other.jsonl": text, "indexed.jsonl": text, "packed.jsonl.gz": packed.String()} {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600))
 	}
 	if !strings.Contains(text, "\x00") { // UTF-16 cannot be indexed

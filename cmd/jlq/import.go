@@ -34,10 +34,9 @@ Records are first validated and compared with their index. Nothing is stored if 
 index does not match or a record is not JSON. --wrap stores each record as a JSON
 string. --validate frame stores non-JSON records unchanged, but tools such as jq cannot
 read them. If a crash left the index too short, all complete lines are imported. A last
-line without a newline is skipped. Without --wrap, blank lines are ignored, and import
-warns if that lowers the offsets of later records.
+line without a newline is skipped. A blank line before a record needs --wrap.
 
-Other records keep their offsets, so LOG must be new or start with the same records. To resume
+Records keep their offsets, so LOG must be new or start with the same records. To resume
 an interrupted import, run it again. Exit code 0 means that all records are durable.
 FROM is never modified. Stored settings apply as in 'jlq append'; see 'jlq help config'.
 JLQ_ variables do not set the flags of import that replace those settings.
@@ -159,6 +158,9 @@ func (c *importCommand) importRecords(ctx context.Context, from string, loc stor
 		c.report("%s: %s imported", to, ui.Records(n.Stored))
 	case errors.Is(err, ingest.ErrSourceIndex):
 		return &codeError{exitInvalid, &usageError{err: err, hint: "if the records are correct, rename " + index.Path(from) + " to import every line"}}
+	case errors.Is(err, ingest.ErrBlankLine):
+		hint := fmt.Sprintf("--wrap stores each line as a JSON string; if the offsets may change, run 'jlq append %s %s'", human.ShellPath(to), human.ShellPath(from))
+		return &codeError{exitInvalid, &usageError{err: err, hint: hint}}
 	case errors.Is(err, ingest.ErrNotUTF8):
 		return withRemedies(err, "", notice.Remedyf("use %s instead of --wrap to store the record unchanged", notice.Option("validate", "frame")))
 	case hasType[*partition.CorruptError](err), hasType[*partition.SegmentAwayError](err), auditHint(loc, err) != "":

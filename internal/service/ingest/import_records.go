@@ -26,6 +26,7 @@ import (
 var (
 	ErrSourceIndex = errors.New("the index does not match the records")
 	ErrNotUTF8     = errors.New("invalid UTF-8 cannot be stored in a JSON string")
+	ErrBlankLine   = errors.New("a blank line cannot be stored, and without it the later records would get lower offsets")
 )
 
 // ImportOptions configure [ImportRecords].
@@ -42,7 +43,7 @@ type ImportOptions struct {
 type Imported struct{ Existing, Stored, Dropped uint64 }
 
 // ImportRecords copies a two-file partition (x.records and x.index) to the log at
-// to, preserving offsets up to the first blank line. It validates the whole source before it opens the log.
+// to, preserving offsets. It validates the whole source before it opens the log.
 // The log must be new or hold a prefix of the source, so an interrupted import
 // can be resumed. The result is nil if the log was not opened.
 func ImportRecords(ctx context.Context, from string, to store.Location, opts ImportOptions) (*Imported, error) {
@@ -70,7 +71,7 @@ func ImportRecords(ctx context.Context, from string, to store.Location, opts Imp
 		return nil, err
 	}
 
-	var total, invalid, blank, moved uint64
+	var total, invalid, blank uint64
 	var first error
 	tail, err := src.scan(ctx, "check", func(items []item) error {
 		for i := range items {
@@ -78,13 +79,13 @@ func ImportRecords(ctx context.Context, from string, to store.Location, opts Imp
 				blank++
 				continue
 			}
-			if blank > 0 {
-				moved++
+			if blank > 0 { // A group whose offset is imported later would skip records.
+				return fmt.Errorf("%s: record %d: %w; nothing was imported", from, total, ErrBlankLine)
 			}
 			if err := opts.Log.Validate.Check(items[i].data, opts.Log.MaxRecordBytes); err != nil {
 				invalid++
 				if first == nil {
-					first = fmt.Errorf("%s: record %d: %w", from, total+blank, err)
+					first = fmt.Errorf("%s: record %d: %w", from, total, err)
 				}
 			}
 			total++
@@ -98,10 +99,6 @@ func ImportRecords(ctx context.Context, from string, to store.Location, opts Imp
 		return nil, fmt.Errorf("%w; nothing was imported (%d of %s invalid)", first, invalid, human.Count(total, "record"))
 	case tail > 0:
 		notice(&opts.Log, "%s: skipped the last %s, an incomplete line; a writer may have crashed", from, human.Count(tail, "byte"))
-	}
-	if moved > 0 {
-		notice(&opts.Log, "%s: ignoring %s lowers the offsets of the last %s; lower any consumer offsets after %d to match",
-			from, human.Count(blank, "blank line"), human.Count(moved, "record"), total-moved)
 	}
 
 	d := NewDestination(to, Options{Log: opts.Log})

@@ -140,12 +140,14 @@ func TestImportResumes(t *testing.T) {
 	require.ErrorAs(t, err, new(*partition.SyntaxError))
 	_, err = run("\xff\n", ImportOptions{Wrap: true})
 	require.ErrorIs(t, err, ErrNotUTF8)
+	_, err = run("1\n\n2\n", ImportOptions{})
+	require.ErrorIs(t, err, ErrBlankLine)
 	require.NoFileExists(t, to)
 
 	frame := ImportOptions{Log: partition.Options{Validate: partition.Frame}}
 	_, err = run(half, frame)
 	require.NoError(t, err)
-	got, err := run(half+half+"torn", frame)
+	got, err := run(half+half+"\ntorn", frame) // A blank line at the end moves no record.
 	require.NoError(t, err)
 	require.Equal(t, &Imported{Existing: 1500, Stored: 1500}, got)
 	data, err := os.ReadFile(to)
