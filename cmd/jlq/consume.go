@@ -33,10 +33,9 @@ The consumers of a group share the partitions of a topic. Each partition has one
 at a time. If other consumers hold all partitions, consume waits. With --no-wait, or
 after --timeout, it names a holder and exits with code 6.
 
-On a cluster, a dead consumer keeps its partitions until its lease ends. Without -f, consume
-waits for that if they have unconsumed records, and then takes them over. It waits for a live
-consumer only until that renews its lease, which takes up to a fifth of --lease.
---idle-timeout does not end such a wait, even with -f.
+On a cluster, a dead consumer keeps its partitions until its lease ends. If they have unconsumed
+records, consume waits for that and takes them over, even without -f or after --idle-timeout.
+It waits for a live consumer only until that renews its lease, for up to a fifth of --lease.
 
 Start and end:
 
@@ -62,8 +61,7 @@ unusable level, or on a record inside a wrapper of journald, Docker or OTLP. Wit
 other gap in what consume reads also gives exit code 4 (see 'jlq help warnings').
 
 With --jq, a record on which the program fails becomes a dead letter at once, after any
-output it produced. halt_error ends consume without consuming the record. halt consumes it,
-and so does null | halt_error(0), which means the same.
+output it produced. halt_error ends consume without consuming the record. halt consumes it.
 
 Running a command:
 
@@ -79,10 +77,8 @@ in any order. To keep the order, use --ordered.
 --timeout and --idle-timeout count only the time during which no command runs. To limit
 a command's run time, use "timeout 10 CMD" on Linux, or "perl -e 'alarm 10; exec @ARGV' CMD".
 
-A command's stdin is a pipe, and a kill of consume cannot cut the record short. On Unix, a
-separate cat feeds a large record from a file without a name: in memory on Linux, and in
-$TMPDIR on macOS. If that cat fails, consume ends the command and stops without an ack. If
-the file cannot be written, consume warns once, and feeds such records itself.
+A command's stdin is a pipe, and a kill of consume cannot cut the record short. For that, a
+large record needs room in memory on Linux, or in $TMPDIR on macOS. Otherwise consume warns.
 
 Retries and dead letters:
 
