@@ -88,7 +88,7 @@ paths:
   /v1/search:
     get:
       summary: Count the matches in each log, and get the newest matches of all logs
-      description: If a log cannot be searched, the request fails with that log's error, unless you pass `on_bad=skip`.
+      description: If a log cannot be searched, the request fails with that log's error, unless you pass `on_bad=skip`. A log without timestamps is only reported, if another has some.
       operationId: search
       parameters: [
         {$ref: "#/components/parameters/where"}, {$ref: "#/components/parameters/filter"}, {$ref: "#/components/parameters/level"},
@@ -111,7 +111,7 @@ paths:
                 properties:
                   count: {type: integer, description: All matches.}
                   searched: {type: integer, description: The logs that were read to their end.}
-                  failed: {type: integer, description: The logs that could not be searched. It is 0 without `on_bad=skip`.}
+                  failed: {type: integer, description: The logs that could not be searched. Without `on_bad=skip` these are only logs without timestamps.}
                   warned: {type: integer, description: The searched logs that have warnings.}
                   affected: {type: integer, description: The searched logs that have a notice with `affects_result`.}
                   logs: {type: array, description: "The logs with matches, by name. `untimed` counts the matches without a time.", items: {required: [name, count], properties: {name: {type: string}, count: {type: integer}, untimed: {type: integer}}}}

@@ -31,9 +31,10 @@ type logResult struct {
 	Untimed uint64 `json:"untimed,omitempty"`
 	Error   string `json:"error,omitempty"`
 	notes
-	newest newest
-	cause  *apiError // the failure whose message is Error
-	lacks  []string  // the fields that the filter names but no record has; nil if the log has no record in the range
+	newest   newest
+	cause    *apiError // the failure whose message is Error
+	timeless bool      // the cause is that no record has a timestamp
+	lacks    []string  // the fields that the filter names but no record has; nil if the log has no record in the range
 }
 
 // search runs one query for each log. A union would hold all logs open, and could not go on without one that fails, as
@@ -75,6 +76,7 @@ func (s *Server) search(c *call) error {
 		if err != nil && (r.Name != "" || classify(err).status != http.StatusNotFound) {
 			cause := s.catalog.paths.explain(err)
 			*r = logResult{Name: name, Error: cause.Message, cause: cause, lacks: r.lacks} // a partial count would pass for an exact one
+			r.timeless = errors.Is(err, reader.ErrNoTime)
 			if errors.Is(err, store.ErrUnavailable) {
 				outages.Add(1)
 			}
@@ -82,6 +84,7 @@ func (s *Server) search(c *call) error {
 	}
 	var count, skipped, total, failed, warned, affected uint64
 	var absent []string
+	var timeless *apiError // As in the commands, a log without timestamps fails the search only if no log has any.
 	overall := q.found.notes()
 	logs, problems, all := []logResult{}, []logResult{}, none
 	for r := range inorder.EachN(c.ctx, min(runtime.GOMAXPROCS(0), maxOpen), slices.Values(names), work) {
@@ -90,7 +93,10 @@ func (s *Server) search(c *call) error {
 		}
 		if r.cause != nil && q.OnBad != query.Skip && c.ctx.Err() == nil {
 			r.cause.Message = fmt.Sprintf("the log %q fails the search, unless logs leaves it out or you pass on_bad=skip: %s", r.Name, r.Error)
-			return r.cause
+			if !r.timeless {
+				return r.cause
+			}
+			timeless = cmp.Or(timeless, r.cause)
 		}
 		total++
 		count += r.Count
@@ -122,6 +128,8 @@ func (s *Server) search(c *call) error {
 	}
 	if err := context.Cause(c.ctx); err != nil {
 		return err
+	} else if timeless != nil && failed == total {
+		return timeless
 	} else if total == 0 && pattern != "*" {
 		return failure(http.StatusNotFound, "no log has a name that matches %q; * stands for any text", pattern)
 	} else if len(absent) > 0 {

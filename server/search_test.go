@@ -100,6 +100,10 @@ func TestSearchReportsProblems(t *testing.T) {
 	require.Equal(t, "untimed.jsonl", r.Problems[1].Name)
 	require.Regexp(t, "no record has a timestamp.*time_field=", r.Problems[1].Error)
 
+	f.write("timed.jsonl", records(0, 2))
+	r = f.searchAll("logs=*timed.jsonl&since=2026-01-01")
+	require.Equal(t, []int{2, 1, 1}, []int{r.Count, r.Searched, r.Failed}, "a log without timestamps is only reported")
+
 	f.write("rival.jsonl", `{"time":"2026-01-02T12:00:00Z","timestamp":"2025-01-02T12:00:00Z"}`+"\n")
 	require.Contains(t, f.searchAll("logs=rival*").Problems[0].Warnings[0], "times disagree")
 
