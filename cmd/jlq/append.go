@@ -353,7 +353,7 @@ func (c *appendCommand) openDestination() (err error) {
 	case ingest.ErrNeedsPartition:
 		return &usageError{err: fmt.Errorf("append --expect-offset: %s is a topic", path), hint: "specify one of its partitions, such as " + topic.PartitionPath(path, 0)}
 	case ingest.ErrNeedsTopic:
-		return &usageError{err: fmt.Errorf("append: --key requires a topic, and %s is not one", path), hint: "run '" + createTopicCommand(path) + "' to create a topic, or use --signing-key for the key of an audit log"}
+		return &usageError{err: fmt.Errorf("append: --key requires a topic, and %s is not one", path), hint: "run '" + createTopicCommand(path) + "' to create a topic; the key of an audit log belongs in --signing-key"}
 	}
 	if err := c.To.CheckLog(c.Routing); err != nil {
 		return err

@@ -137,7 +137,7 @@ func TestBrowseColors(t *testing.T) {
 func TestBrowseCommand(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ args, filter, want string }{
-		"layout":    {args: `--time-field at --time-layout '%d/%m/%Y %H:%M' --zone +02:00 --since 2026-01-02T05:02 --until 2026-01-02T05:04 --scan ./-*`, want: "2 3"},
+		"layout":    {args: `--time-field at --time-layout '%d/%m/%Y %H:%M' --zone +02:00 --since 2026-01-02T01:02Z --until 2026-01-02T03:04 --scan ./-*`, want: "2 3"},
 		"related":   {args: `--level error --where '.n > 0' --where '.n < 3 || .n == 9' --related k --max-record 32M --no-search-index -- -*`, want: "1 4"},
 		"latest":    {args: `--latest k -o :5 --fields k ./-*`, want: "2 3 4"},
 		"from end":  {args: `-o -2 -f --input lines --slack 5m --spool-limit 1M app.jsonl`, want: "98 99"},

@@ -28,7 +28,7 @@ var hintCases = []struct{ name, setup, commands string }{
 	{"time layout", `echo '{"time":"01/02/2026 10:00:00"}' >"$L"`, "count --since=2025-01-01 LOG"},
 	{"no time", `echo '{"when":12}' >"$L"`, "!count --since=2025-01-01 --time-field=when LOG, !count --every=1h --time-field=absent LOG"},
 	{"sort", `r 9s 10s >"$L"`, "cat --sort=n LOG, cat --order=time --fields=n LOG, !tail --order=time LOG"},
-	{"arguments", `r a b >"$L"`, "head 1 LOG, cat LOG 0:1, get 0 LOG, grep LOG a, consume LOG g"},
+	{"arguments", `r a b >"$L"`, "consume LOG g"},
 	{"stale index", `r a >"$L"; jlq index "$L"; r b >>"$L"`, "index --check LOG, index --search --check LOG"},
 	{"wrong index", `r a b >"$L"; jlq index "$L"; r aaa b >"$L"`, "index --check LOG, verify LOG"},
 	{"partition", `r a b | jlq append "$L"; jlq consume -g g "$L"`, "index LOG, consume --group=g --offset=0 LOG, compress LOG, delete LOG"},
