@@ -327,6 +327,7 @@ var headlines = []comparison{
 	{"Random read", "tidwall/wal, a log library", "Random/n=1000000", "jlq", "tidwall", perRecord},
 	{"Fsync append, 1 goroutine", "raft-wal, HashiCorp's Raft log", "SyncOne", "jlq", "raft-wal", perRecord},
 	{"Fsync append, 64 goroutines", "bbolt, a key-value store", "SyncMany", "jlq", "bbolt", perRecord},
+	{"Exact search by time, with late records", "DuckDB on Parquet", "TimeSearch/partition", "jlq", "duckdb", perRun},
 	{"Filter", "DuckDB, an SQL engine", "Query/*/filter", "jlq-file", "duckdb", perRun},
 	{"`grep`", "ripgrep, a text searcher", "Query/*/literal", "jlq-file", "rg", perRun},
 	{"`grep` of 10,000 files of 25 KB", "ripgrep", "SmallFiles/grep", "jlq", "rg", perRun},
