@@ -177,7 +177,11 @@ func TestUnmarkedUTF16IsRefused(t *testing.T) {
 			for _, args := range [][]string{{"cat"}, {"count"}, {"grep", "backup"}, {"count", "--where", ".n>0"}, {"append", filepath.Join(dir, "log")}} {
 				var stderr strings.Builder
 				code := run(append(args, input), strings.NewReader(text), io.Discard, &stderr)
-				require.Equal(t, exitInvalid, code, "%s %s: %s", args, input, &stderr)
+				want := exitInvalid
+				if args[0] == "append" && strings.HasPrefix(text, "\xff\xfe") {
+					want = exitUsage // The input is malformed, so --on-bad cannot skip a record of it.
+				}
+				require.Equal(t, want, code, "%s %s: %s", args, input, &stderr)
 				require.Contains(t, stderr.String(), "iconv", "%s %s", args, input)
 			}
 		}

@@ -15,7 +15,6 @@ import (
 	"example.com/jlq/audit"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
-	"example.com/jlq/internal/record/charset"
 	"example.com/jlq/internal/record/foreign"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
@@ -143,7 +142,7 @@ func exitCode(err error) int {
 		hasType[*topic.PartitionError](err), errors.Is(err, reader.ErrErased), errors.Is(err, audit.ErrUnsigned):
 		return exitMissing
 	case hasType[*partition.CorruptError](err), refused(err), errors.Is(err, frame.ErrMalformed), errors.Is(err, batches.ErrDamaged),
-		errors.Is(err, reader.ErrNoTime), errors.Is(err, charset.ErrUnsupported):
+		errors.Is(err, reader.ErrNoTime):
 		return exitInvalid
 	case errors.Is(err, partition.ErrLocked), errors.Is(err, ingest.ErrKeyBusy), errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, store.ErrUnavailable):
 		return exitLocked

@@ -49,7 +49,7 @@ func TestHintsForHabits(t *testing.T) {
 		"verify --key shop.key.pub app":     "did you mean --public-key?",
 		"trim --key shop.key app":           "did you mean --signing-key?",
 		"serve --key shop.key .":            "use --tls-key for HTTPS, or --signing-key",
-		"append --key shop.key log":         "use --signing-key",
+		"append --key shop.key log":         "belongs in --signing-key",
 		"seek -g g app 0":                   "jlq group reset LOG GROUP OFFSET",
 		"consume -g g --from 0 app":         "-o OFFSET or --since TIME",
 		"cat --from 5 app":                  "--since TIME to start at a time, or -o N:",

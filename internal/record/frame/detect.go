@@ -3,6 +3,7 @@ package frame
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"io"
 	"sync"
 
@@ -31,6 +32,9 @@ func Detect(r io.ReaderAt, size int64) (Format, error) {
 			return Format{}, p.err
 		}
 		p.fill(nil)
+		if errors.Is(p.err, charset.ErrUnsupported) { // A Reader reports it after the records.
+			p.err = io.EOF
+		}
 	}
 	d.format.Encoding = text.Encoding()
 	return d.format, nil

@@ -254,7 +254,7 @@ func FuzzEnvelopes(f *testing.F) {
 		for _, kind := range []Kind{Docker, Journald, OTLP, Logfmt, Array} {
 			got, _, err := read(t, in, Options{Kind: kind, AddTime: true}, 3)
 			if err != nil {
-				requireRefusal(t, err)
+				require.ErrorIs(t, err, ErrMalformed)
 			} else if jsonl.CheckStrict([]byte(strings.TrimSuffix(in, "\n")), 0) == nil {
 				for line := range strings.Lines(got) {
 					require.NoError(t, jsonl.CheckStrict([]byte(line[:len(line)-1]), 0), "%s: %q", kind, got)

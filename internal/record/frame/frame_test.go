@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -20,7 +19,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/dev/testplan"
-	"example.com/jlq/internal/record/charset"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/otlp"
 )
@@ -344,11 +342,6 @@ func TestRecordsLargerThanTheWindow(t *testing.T) {
 	require.True(t, got == "["+huge+"]")
 }
 
-// requireRefusal asserts that err is one of the errors that bad input may cause.
-func requireRefusal(t *testing.T, err error) {
-	require.True(t, errors.Is(err, ErrMalformed) || errors.Is(err, charset.ErrUnsupported), err)
-}
-
 // checkAnyInput asserts what holds for all bytes.
 func checkAnyInput(t *testing.T, in string, kind, size uint8) {
 	var opts Options
@@ -357,7 +350,7 @@ func checkAnyInput(t *testing.T, in string, kind, size uint8) {
 	}
 	got, f, err := read(t, in, opts, int(size)+1)
 	if err != nil {
-		requireRefusal(t, err)
+		require.ErrorIs(t, err, ErrMalformed)
 	}
 	if first, _, _ := strings.Cut(in, "\n"); opts.Kind == Auto && jsonl.CheckStrict([]byte(first), 0) == nil {
 		require.True(t, f.Plain(), "%q", in)

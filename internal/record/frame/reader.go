@@ -3,6 +3,7 @@ package frame
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -88,7 +89,18 @@ type Reader struct {
 // With Auto, one read of r may still be blocked after Read has returned the first records.
 func NewReader(r io.Reader, opts Options) *Reader {
 	text := charset.NewReader(r)
-	return &Reader{pump: newPump(text, opts.Buffer), text: text, opts: opts, detector: detector{keepPrefixes: opts.KeepPrefixes}}
+	return &Reader{pump: newPump(decoded{text}, opts.Buffer), text: text, opts: opts, detector: detector{keepPrefixes: opts.KeepPrefixes}}
+}
+
+// decoded is the text of an input. An encoding that changes on the way makes the input malformed.
+type decoded struct{ text *charset.Reader }
+
+func (d decoded) Read(b []byte) (int, error) {
+	n, err := d.text.Read(b)
+	if errors.Is(err, charset.ErrUnsupported) {
+		err = fmt.Errorf("%w: %w", ErrMalformed, err)
+	}
+	return n, err
 }
 
 // Format returns what is known about the input. Kind is Lines until the input shows
