@@ -9,7 +9,7 @@
 # writer on its bind mounts.
 
 # The tag selects the latest patch release of Go, which has its security fixes.
-FROM golang:1.26-alpine AS build
+FROM golang:1.27-alpine AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download

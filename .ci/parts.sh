@@ -26,7 +26,7 @@ test_parts=(
 step_parts=(
 	'race       race'
 	'mutants    mutants'
-	'versions   newest latest nats'
+	'versions   latest nats'
 	'platforms  systems narrow'
 	'inputs     fuzz outage'
 	'zones      zones'

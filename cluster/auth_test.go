@@ -118,7 +118,12 @@ type identity struct {
 }
 
 func newIdentity(t *testing.T, kind nkeys.PrefixByte) identity {
-	pair, err := nkeys.CreatePair(kind)
+	_, key, err := ed25519.GenerateKey(nil)
+	require.NoError(t, err)
+	der, err := x509.MarshalPKCS8PrivateKey(key)
+	require.NoError(t, err)
+	// Unlike CreatePair, this function is the same in nkeys 0.5 and 1.0.
+	pair, err := nkeys.FromPrivateKeyPEM(kind, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}))
 	require.NoError(t, err)
 	public, err := pair.PublicKey()
 	require.NoError(t, err)

@@ -120,7 +120,8 @@ func TestBuildsUseLatestPatchOfGo(t *testing.T) {
 	version := regexp.MustCompile(`(?m)^go (\d+\.\d+)`).FindStringSubmatch(read(t, "go.mod"))[1]
 	require.Contains(t, read(t, "Dockerfile"), "FROM golang:"+version+"-")
 	workflow := read(t, ".github/workflows/test.yml")
-	require.Contains(t, workflow, "go: ["+strconv.Quote(version)+", stable]")
+	require.Contains(t, workflow, "go-version: "+strconv.Quote(version))
+	require.Contains(t, workflow, "image: golang:"+version+"-")
 	require.Contains(t, workflow, "check-latest: true")
 }
 

@@ -10,7 +10,7 @@
 # The servers share one disk and have no authentication, so use them only for a trial.
 set -euo pipefail
 
-server=github.com/nats-io/nats-server/v2@v2.15.3
+server=github.com/nats-io/nats-server/v2@v2.15.4
 
 say() { echo "trial-cluster: $*" >&2; }
 

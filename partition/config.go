@@ -174,22 +174,22 @@ func (t *target) storeLimits() (Retention, Setting, error) {
 // o.Override. It returns the settings that it copied.
 func (c Config) apply(o *Options) Setting {
 	r := &o.Retention
-	return fillOption(o, SettingSegmentBytes, &o.SegmentBytes, c.SegmentBytes) |
-		fillOption(o, SettingSegmentRecords, &o.SegmentRecords, c.SegmentRecords) |
-		fillOption(o, SettingSegmentAge, &o.SegmentAge, c.SegmentAge) |
-		fillOption(o, SettingMaxBytes, &r.MaxBytes, c.MaxBytes) |
-		fillOption(o, SettingMaxRecords, &r.MaxRecords, c.MaxRecords) |
-		fillOption(o, SettingMaxSegments, &r.MaxSegments, c.MaxSegments) |
-		fillOption(o, SettingMaxAge, &r.MaxAge, c.MaxAge) |
-		fillOption(o, SettingMaxHeldBytes, &r.MaxHeldBytes, c.MaxHeldBytes) |
-		fillOption(o, SettingMaxHeldAge, &r.MaxHeldAge, c.MaxHeldAge) |
-		fillOption(o, SettingCompress, &o.Compress, c.Compress) |
-		fillOption(o, SettingSearchIndex, &o.SearchIndex, c.SearchIndex)
+	return o.fillOption(SettingSegmentBytes, &o.SegmentBytes, c.SegmentBytes) |
+		o.fillOption(SettingSegmentRecords, &o.SegmentRecords, c.SegmentRecords) |
+		o.fillOption(SettingSegmentAge, &o.SegmentAge, c.SegmentAge) |
+		o.fillOption(SettingMaxBytes, &r.MaxBytes, c.MaxBytes) |
+		o.fillOption(SettingMaxRecords, &r.MaxRecords, c.MaxRecords) |
+		o.fillOption(SettingMaxSegments, &r.MaxSegments, c.MaxSegments) |
+		o.fillOption(SettingMaxAge, &r.MaxAge, c.MaxAge) |
+		o.fillOption(SettingMaxHeldBytes, &r.MaxHeldBytes, c.MaxHeldBytes) |
+		o.fillOption(SettingMaxHeldAge, &r.MaxHeldAge, c.MaxHeldAge) |
+		o.fillOption(SettingCompress, &o.Compress, c.Compress) |
+		o.fillOption(SettingSearchIndex, &o.SearchIndex, c.SearchIndex)
 }
 
 // fillOption sets *option to stored and returns s, unless stored is zero, the option is already
 // set, or o overrides s. In those cases it returns 0.
-func fillOption[T comparable](o *Options, s Setting, option *T, stored T) Setting {
+func (o *Options) fillOption[T comparable](s Setting, option *T, stored T) Setting {
 	var zero T
 	if stored == zero || *option != zero || o.Override&s != 0 {
 		return 0

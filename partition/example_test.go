@@ -357,7 +357,7 @@ func ExamplePartition_Roll() {
 func ExamplePartition_PlanTrim() {
 	p, done := rolled(partition.Options{})
 	defer done()
-	plan, err := p.PlanTrim(partition.TrimPolicy{Retention: partition.Retention{MaxRecords: 12}})
+	plan, err := p.PlanTrim(partition.TrimPolicy{MaxRecords: 12})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -69,8 +69,8 @@ func (s *snapshot) encode() ([]byte, error) {
 const errDamaged unusable = "the snapshot is damaged or was edited"
 
 func decodeSnapshot(data []byte) (*snapshot, error) {
-	i := bytes.LastIndex(data, []byte(sumKey))
-	intact := i >= 0 && string(bytes.TrimSpace(data[i+len(sumKey):])) == position.Check(data[:i])+`"}`
+	body, sum, found := bytes.CutLast(data, []byte(sumKey))
+	intact := found && string(bytes.TrimSpace(sum)) == position.Check(body)+`"}`
 	if !intact && isOtherJSON(data) {
 		return nil, fmt.Errorf("%w: this file is not a snapshot, and would be overwritten; name another file, or delete it", fs.ErrInvalid)
 	}

@@ -210,7 +210,7 @@ func (in *input) scansAhead() bool {
 	opts := peekOptions()
 	opts.OnMismatch = reader.MismatchFail // The sample then reads a whole checksum block, so the scan can reuse its buffer.
 	log, room, sampled := in.log.View(in.ctx, opts), mergeBytes/2/n, 0
-	for rec, err := range read(in, log.Range, log.RecordsAt) {
+	for rec, err := range in.read(log.Range, log.RecordsAt) {
 		room -= len(rec.Data)
 		if err != nil || room < 0 { // The read itself reports any error.
 			return false
@@ -257,7 +257,7 @@ func (in *input) scanMethod(slots chan struct{}) (name string, rows stream) {
 	case r.bulk && r.OnBad != Skip:
 		return "whole blocks, without splitting them", in.copyBlocks
 	}
-	return byRecord, in.rows(read(in, in.log.Range, in.log.RecordsAt))
+	return byRecord, in.rows(in.read(in.log.Range, in.log.RecordsAt))
 }
 
 // explainPlan reports the plan and, for each input, what is read and how.

@@ -22,7 +22,7 @@ type records = iter.Seq2[reader.Record, error]
 
 // read returns the records or blocks of the part of an input that the query selects, in forward order. It reads spans
 // of offsets with byOffset, and byte ranges with byPosition.
-func read[T any](in *input, byOffset func(from, to uint64) iter.Seq2[T, error], byPosition func(reader.Stretch) iter.Seq2[T, error]) iter.Seq2[T, error] {
+func (in *input) read[T any](byOffset func(from, to uint64) iter.Seq2[T, error], byPosition func(reader.Stretch) iter.Seq2[T, error]) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		for _, s := range in.byteRanges {
 			for item, err := range byPosition(s) {
@@ -125,7 +125,7 @@ func (r *run) emitRecord(out *row, id topic.ID, rec reader.Record, emit func(*ro
 // copyBlocks reads an input in blocks of lines, and emits each block unchanged as one row.
 func (in *input) copyBlocks(emit func(*row) error) error {
 	out := row{Record: Record{ID: in.id, Source: in.member}}
-	for lines, err := range read(in, in.blockLog().Blocks, in.log.BlocksAt) {
+	for lines, err := range in.read(in.blockLog().Blocks, in.log.BlocksAt) {
 		if err = cmp.Or(err, context.Cause(in.ctx)); err != nil {
 			return in.readError(err)
 		}

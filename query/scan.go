@@ -195,7 +195,7 @@ func (in *input) fillTasks(blocks chunks, backward bool, yield func(*task) bool)
 // blocks yields the blocks of the part of the input to read, without their positions. log is a view of the input's log.
 func (in *input) blocks(log *reader.Log) chunks {
 	return func(yield func(chunk, error) bool) {
-		for lines, err := range read(in, log.Blocks, log.BlocksAt) {
+		for lines, err := range in.read(log.Blocks, log.BlocksAt) {
 			if !yield(chunk{Lines: lines, position: -1}, err) {
 				return
 			}

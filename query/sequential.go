@@ -113,7 +113,7 @@ func (in *input) selectedParts(yield func([]chunk, error) bool) {
 	chunks, w := in.decoded, in.window
 	if !in.source.streamed {
 		chunks = func(yield func(chunk, error) bool) { // These chunks have no positions.
-			for lines, err := range read(in, in.blockLog().Blocks, in.log.BlocksAt) {
+			for lines, err := range in.read(in.blockLog().Blocks, in.log.BlocksAt) {
 				if !yield(chunk{Lines: lines}, err) {
 					return
 				}

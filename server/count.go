@@ -25,12 +25,12 @@ const (
 func (s *Server) count(c *call) error {
 	q := c.selection()
 	g := &query.Grouping{
-		By:       parsed(&c.params, "by", nil, recordfmt.SplitElementFields),
+		By:       c.parsed("by", nil, recordfmt.SplitElementFields),
 		Every:    c.duration("every", 0, time.Nanosecond, 100*365*24*time.Hour),
 		Top:      int(c.number("top", 0, 0, maxGroups)),
 		Stats:    c.text("stats"),
 		Distinct: c.text("distinct"),
-		Share:    parsed(&c.params, "share", nil, func(text string) (*query.Filter, error) { return q.compile(grammar.Where{Exprs: []string{text}}) }),
+		Share:    c.parsed("share", nil, func(text string) (*query.Filter, error) { return q.compile(grammar.Where{Exprs: []string{text}}) }),
 		Zone:     q.now.Location(), MaxGroups: maxGroups, MaxBytes: maxGroupBytes,
 	}
 	c.param("sample", func(text string) error {
@@ -49,7 +49,7 @@ func (s *Server) count(c *call) error {
 	c.reject("by", checkGrouping(&query.Grouping{By: g.By}))
 	c.reject("stats", checkGrouping(&query.Grouping{By: g.By, Every: g.Every, Stats: g.Stats}))
 	c.reject("distinct", checkGrouping(g))
-	source, err := c.openBefore(q, parsed(&c.params, "before", nil, parseCursor))
+	source, err := c.openBefore(q, c.parsed("before", nil, parseCursor))
 	if err != nil {
 		return err
 	}

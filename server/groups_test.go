@@ -306,7 +306,7 @@ func TestFetchedEncoding(t *testing.T) {
 	require.Equal(t, "not JSON", string(decoded.Messages[2].RecordB64))
 	want, err := encodeJSON(decoded)
 	require.NoError(t, err)
-	// Go 1.27 escapes U+2028 even in a json.RawMessage, whereas a fetch sends it as it is stored.
+	// encoding/json escapes U+2028 even in a json.RawMessage, whereas a fetch sends it as it is stored.
 	require.Equal(t, strings.ReplaceAll(strings.TrimSpace(string(want)), `\u2028`, "\u2028"), strings.TrimSpace(reply))
 }
 

@@ -199,7 +199,7 @@ func (s *Server) readRecords(c *call) error {
 	}
 	q.Follow = c.flag("follow") || strings.Contains(c.req.Header.Get("Accept"), "text/event-stream")
 	t := &tail{
-		call: c, selection: q, cursor: parsed(&c.params, "cursor", nil, parseCursor),
+		call: c, selection: q, cursor: c.parsed("cursor", nil, parseCursor),
 		entries: c.flag("entries"), positions: c.flag("positions"), truncate: c.truncate(),
 	}
 	if q.Follow {

@@ -77,7 +77,7 @@ func (p *params) checkParams() error {
 func (p *params) has(name string) bool { return p.values.Has(name) }
 
 // parsed returns a parameter as parse converts it, or else fallback.
-func parsed[T any](p *params, name string, fallback T, parse func(string) (T, error)) T {
+func (p *params) parsed[T any](name string, fallback T, parse func(string) (T, error)) T {
 	p.param(name, func(text string) error {
 		value, err := parse(text)
 		if err == nil {
@@ -89,7 +89,7 @@ func parsed[T any](p *params, name string, fallback T, parse func(string) (T, er
 }
 
 func (p *params) text(name string) string {
-	return parsed(p, name, "", func(text string) (string, error) { return text, nil })
+	return p.parsed(name, "", func(text string) (string, error) { return text, nil })
 }
 
 // texts returns the values of a parameter that can be repeated.
@@ -106,7 +106,7 @@ func (p *params) field(name string) string { return strings.TrimPrefix(p.text(na
 
 // choice returns one of values. The first is the default.
 func (p *params) choice(name string, values ...string) string {
-	return parsed(p, name, values[0], func(text string) (string, error) {
+	return p.parsed(name, values[0], func(text string) (string, error) {
 		if !slices.Contains(values, text) {
 			return "", fmt.Errorf("expected %s", strings.Join(values, " or "))
 		}
@@ -117,7 +117,7 @@ func (p *params) choice(name string, values ...string) string {
 func (p *params) flag(name string) bool { return p.flagOr(name, false) }
 
 func (p *params) flagOr(name string, fallback bool) bool {
-	return parsed(p, name, fallback, func(text string) (bool, error) {
+	return p.parsed(name, fallback, func(text string) (bool, error) {
 		on, err := strconv.ParseBool(text)
 		if err != nil {
 			err = errors.New("expected true or false")
@@ -127,7 +127,7 @@ func (p *params) flagOr(name string, fallback bool) bool {
 }
 
 func (p *params) number(name string, fallback, least, most uint64) uint64 {
-	return parsed(p, name, fallback, func(text string) (uint64, error) {
+	return p.parsed(name, fallback, func(text string) (uint64, error) {
 		n, err := strconv.ParseUint(text, 10, 64)
 		if err != nil || n < least || n > most {
 			err = fmt.Errorf("expected an integer from %d to %d", least, most)
@@ -137,7 +137,7 @@ func (p *params) number(name string, fallback, least, most uint64) uint64 {
 }
 
 func (p *params) duration(name string, fallback, least, most time.Duration) time.Duration {
-	return parsed(p, name, fallback, func(text string) (time.Duration, error) {
+	return p.parsed(name, fallback, func(text string) (time.Duration, error) {
 		d, err := human.ParseAge(text)
 		if err != nil || d < least || d > most {
 			err = fmt.Errorf("expected a duration such as 30s or 5m, from %s to %s", human.Age(least), human.Age(most))

@@ -38,10 +38,10 @@ type filterParts struct {
 
 // timeSearch parses the parameters that determine how a time is read and found.
 func (p *params) timeSearch() (now time.Time, recordZone *time.Location, search reader.TimeRange) {
-	now = time.Now().In(parsed(p, "zone", time.Local, grammar.Zone))
-	recordZone = parsed(p, "record_zone", now.Location(), grammar.Zone)
+	now = time.Now().In(p.parsed("zone", time.Local, grammar.Zone))
+	recordZone = p.parsed("record_zone", now.Location(), grammar.Zone)
 	field := jsonl.WithZone(jsonl.TimeField{Name: p.field("time_field")}, recordZone)
-	field = parsed(p, "time_layout", field, func(layout string) (jsonl.TimeField, error) { return jsonl.WithLayout(field, layout) })
+	field = p.parsed("time_layout", field, func(layout string) (jsonl.TimeField, error) { return jsonl.WithLayout(field, layout) })
 	return now, recordZone, reader.TimeRange{Field: field.Name, Format: field.Format, Scan: p.flag("scan")}
 }
 
@@ -59,7 +59,7 @@ func parseNow(text string) (time.Time, error) {
 
 func (p *params) offsets(name string, now time.Time) query.Range {
 	all := query.Range{From: query.Bound{Kind: query.AtStart}, To: query.Bound{Kind: query.AtEnd}, Single: true}
-	return parsed(p, name, all, func(text string) (query.Range, error) { return query.ParseRange(text, now) })
+	return p.parsed(name, all, func(text string) (query.Range, error) { return query.ParseRange(text, now) })
 }
 
 // selection parses the parameters that select records.
@@ -67,11 +67,11 @@ func (p *params) selection() *selection {
 	q := &selection{}
 	q.Notify, p.selected = q.found.add, q
 	q.now, q.recordZone, q.Times = p.timeSearch()
-	q.now = parsed(p, "now", q.now, parseNow).In(q.now.Location())
+	q.now = p.parsed("now", q.now, parseNow).In(q.now.Location())
 	q.Range = p.offsets("offset", q.now)
 
 	parseTime := func(text string) (time.Time, error) { return grammar.Time(text, q.now) }
-	q.Times.Since, q.Times.Until = parsed(p, "since", time.Time{}, parseTime), parsed(p, "until", time.Time{}, parseTime)
+	q.Times.Since, q.Times.Until = p.parsed("since", time.Time{}, parseTime), p.parsed("until", time.Time{}, parseTime)
 	p.reject("until", grammar.CheckEnds(q.now, p.values.Get("since"), p.values.Get("until"), p.values.Get("offset")))
 	if !q.Times.Until.IsZero() && q.Times.Until.Before(q.Times.Since) {
 		p.reject("until", errors.New("the time is before since"))
@@ -79,8 +79,8 @@ func (p *params) selection() *selection {
 	private.Of(&q.Query).SelectByTime()
 
 	var err error
-	where := grammar.Where{Exprs: p.texts("where"), Level: parsed(p, "level", 0, jsonl.ParseLevel)}
-	short := parsed(p, "filter", grammar.Short{}, func(text string) (grammar.Short, error) { return grammar.ParseFilter(text, true, q.now) })
+	where := grammar.Where{Exprs: p.texts("where"), Level: p.parsed("level", 0, jsonl.ParseLevel)}
+	short := p.parsed("filter", grammar.Short{}, func(text string) (grammar.Short, error) { return grammar.ParseFilter(text, true, q.now) })
 	if p.has("filter") {
 		q.parts = &filterParts{orEmpty(short.Words), short.Expr}
 	}
@@ -102,7 +102,7 @@ func (p *params) selection() *selection {
 	}
 	p.reject("filter", short.AddWords(&q.Query))
 	q.MaxBytes = maxGroupBytes
-	q.Latest, q.Related = parsed(p, "latest", "", grammar.Field), parsed(p, "related", "", grammar.Field)
+	q.Latest, q.Related = p.parsed("latest", "", grammar.Field), p.parsed("related", "", grammar.Field)
 	if q.Related != "" && q.Filter == nil && q.Grep == nil {
 		p.reject("related", errors.New("the parameter requires where, level or grep"))
 	}
@@ -143,7 +143,7 @@ func (p *params) order(q *selection) {
 	if p.choice("order", "time", "partition") == "partition" {
 		q.Order = query.ByPartition
 	}
-	q.Sort = parsed(p, "sort", nil, query.ParseSort)
+	q.Sort = p.parsed("sort", nil, query.ParseSort)
 }
 
 // openInput is like openRange, but returns the records that the parameter input finds in a file.

@@ -1,4 +1,4 @@
-# Runs the README's test command on each system, with two releases of Go.
+# Runs the README's test command on each system.
 # Once a week, it runs that command with the latest versions of all dependencies instead,
 # and also govulncheck and each part of the full run.
 # This workflow has never run: it has only been checked with actionlint.
@@ -20,8 +20,6 @@ jobs:
       fail-fast: false
       matrix:
         os: [ubuntu-latest, macos-latest, windows-latest]
-        # The oldest release that go.mod accepts, and the newest one.
-        go: ["1.26", stable]
     runs-on: ${{ matrix.os }}
     timeout-minutes: 30
     steps:
@@ -29,7 +27,7 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           # go.mod names the oldest release that works, not the latest patch.
-          go-version: ${{ matrix.go }}
+          go-version: "1.27"
           check-latest: true
       - run: go test ./...
 
@@ -85,7 +83,7 @@ jobs:
     timeout-minutes: 180
     # The script installs Debian's packages as root. Tests mount loop devices, and leave orphans for init to reap.
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged --init --volume /dev:/dev
     steps:
       - uses: actions/checkout@v5
@@ -94,7 +92,7 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-node@v5
         with:
-          node-version: lts/*
+          node-version: 26
       - uses: mamba-org/setup-micromamba@v2
       # The checkout belongs to the runner's user.
       - run: git config --system --add safe.directory '*'

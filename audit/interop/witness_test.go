@@ -54,7 +54,7 @@ func TestWitness(t *testing.T) {
 		// Checkpoint.Verify assumes the origin of a Sigsum log, so its two steps are made here.
 		head, key := &request.Checkpoint, (*crypto.PublicKey)(public[1:])
 		require.Equal(t, checkpoint.NewLogKeyId(head.Origin, key), head.KeyId)
-		require.True(t, crypto.Verify(key, []byte(head.FormatCheckpoint(head.Origin)), &head.Signature))
+		require.True(t, key.Verify([]byte(head.FormatCheckpoint(head.Origin)), &head.Signature))
 		require.Equal(t, known.Size, request.OldSize)
 		require.NoError(t, request.Proof.Verify(&known, &request.Checkpoint.TreeHead))
 		known = request.Checkpoint.TreeHead

@@ -36,7 +36,7 @@ const development = "v0.12.0-dev"
 var release string
 
 // versionText returns a line such as
-// "jlq v1.2.0 (0a1b2c3d4e5f, modified) go1.26.0 linux/amd64".
+// "jlq v1.2.0 (0a1b2c3d4e5f, modified) go1.27.0 linux/amd64".
 func versionText() string {
 	version, revision := buildVersion()
 	if revision != "" {

@@ -48,8 +48,8 @@ func Redact(path string) string {
 		return path
 	}
 	scheme, rest, _ := strings.Cut(path, ":/")
-	if at := strings.LastIndexByte(rest, '@'); at >= 0 {
-		return scheme + "://" + rest[at+1:]
+	if _, host, found := strings.CutLast(rest, "@"); found {
+		return scheme + "://" + host
 	}
 	return path
 }

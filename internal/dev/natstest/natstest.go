@@ -61,7 +61,7 @@ type Node struct {
 func Need(t testing.TB) {
 	t.Helper()
 	if _, err := exec.LookPath("nats-server"); err != nil {
-		testplan.Missing(t, "nats-server: go install github.com/nats-io/nats-server/v2@v2.15.3")
+		testplan.Missing(t, "nats-server: go install github.com/nats-io/nats-server/v2@v2.15.4")
 	}
 }
 

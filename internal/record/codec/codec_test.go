@@ -54,10 +54,9 @@ func TestMarshal(t *testing.T) {
 		require.NoError(t, jsonl.CheckStrict(got, 0))
 	}
 
-	// Go 1.26 escapes the replacement character, and Go 1.27 does not.
 	got, err := Marshal("bad\xff")
 	require.NoError(t, err)
-	require.Contains(t, []string{`"bad\ufffd"`, "\"bad\ufffd\""}, string(got))
+	require.Equal(t, "\"bad\ufffd\"", string(got))
 }
 
 func TestMarshalRefuses(t *testing.T) {

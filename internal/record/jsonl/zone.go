@@ -46,9 +46,9 @@ func abbreviationOffset(name []byte, wall time.Time, loc *time.Location) (time.D
 
 // cutZone splits FIELD@ZONE. Without a valid zone, it returns the whole text and nil.
 func cutZone(field string) (string, *time.Location) {
-	if i := strings.LastIndexByte(field, '@'); i > 0 {
-		if loc := loadZone(field[i+1:]); loc != nil {
-			return field[:i], loc
+	if name, zone, found := strings.CutLast(field, "@"); found && name != "" {
+		if loc := loadZone(zone); loc != nil {
+			return name, loc
 		}
 	}
 	return field, nil

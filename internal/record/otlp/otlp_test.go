@@ -30,8 +30,8 @@ func attributes(pairs ...string) string { return `"attributes":[` + strings.Join
 
 // nest returns content as a field of nested messages, the outermost first.
 func nest(content []byte, numbers ...protowire.Number) []byte {
-	for i := len(numbers) - 1; i >= 0; i-- {
-		content = protowire.AppendBytes(protowire.AppendTag(nil, numbers[i], protowire.BytesType), content)
+	for _, number := range slices.Backward(numbers) {
+		content = protowire.AppendBytes(protowire.AppendTag(nil, number, protowire.BytesType), content)
 	}
 	return content
 }

@@ -69,11 +69,11 @@ func (d decoder) flat(group, key string) (found []Flat, err error) {
 		return nil, err
 	}
 	if n, ok := t.(json.Number); ok {
-		i := strings.LastIndexByte(key, '-')
-		if i <= 0 {
+		topic, number, found := strings.CutLast(key, "-")
+		if !found || topic == "" {
 			return nil, errors.New("key does not have the form TOPIC-NUMBER")
 		}
-		one, err := parseFlat(group, key[:i], key[i+1:], n)
+		one, err := parseFlat(group, topic, number, n)
 		return []Flat{one}, err
 	}
 	if t != json.Delim('{') {

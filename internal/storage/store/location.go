@@ -182,8 +182,8 @@ func (l Location) isFile() bool {
 
 // IsFile reports whether a name in a URL is that of a small file, such as orders/topic.json.
 func IsFile(name string) bool {
-	slash := strings.LastIndexByte(name, '/')
-	return slash >= 0 && strings.Contains(name[slash:], ".")
+	_, base, _ := strings.CutLast(name, "/")
+	return strings.Contains(base, ".")
 }
 
 // wrap adds the URL to an error of the backend. Local errors already name their path.

@@ -108,8 +108,8 @@ func parseAddress(text string) (*mail.Address, error) {
 
 // splitAddress splits at the last @, because a quoted local part can have others.
 func splitAddress(a *mail.Address) (local, domain string) {
-	at := strings.LastIndexByte(a.Address, '@')
-	return a.Address[:at], a.Address[at+1:]
+	local, domain, _ = strings.CutLast(a.Address, "@")
+	return local, domain
 }
 
 // asciiDomain returns the form of a domain that DNS and SMTP use (RFC 5890).

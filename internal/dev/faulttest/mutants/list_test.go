@@ -6,6 +6,7 @@ import (
 	"go/token"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -62,10 +63,8 @@ func (c packageCache) apply(t *testing.T, m *Mutant) (name, mutated string) {
 }
 
 func requireMatch(t *testing.T, test Test, pattern *regexp.Regexp, names []string) {
-	for _, name := range names {
-		if pattern.MatchString(name) {
-			return
-		}
+	if slices.ContainsFunc(names, pattern.MatchString) {
+		return
 	}
 	t.Errorf("there is no test %s", test)
 }

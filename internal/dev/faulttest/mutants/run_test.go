@@ -15,7 +15,7 @@ import (
 
 // fake is a module with one line that matters.
 var fake = map[string]string{
-	"go.mod": "module example.com/fake\n\ngo 1.26\n",
+	"go.mod": "module example.com/fake\n\ngo 1.27\n",
 	"p/p.go": `package p
 
 func Double(n int) int {
