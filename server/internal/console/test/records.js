@@ -259,7 +259,8 @@ browserTest("the filter takes words and pairs, as browse does", async (page) => 
   await see(page, ".query .notice.bad", "only = makes a pair");
   await see(page, ".pointer mark", "n");
   await enter(page, "Filter", "user=bob=");
-  await see(page, ".query .notice.bad", "quote the value");
+  await see(page, ".pointer mark", "u");
+  await see(page, ".query .notice.bad", "in double quotes");
   await enter(page, "Filter", '"user=bob"');
   await see(page, ".sheet mark", "user=bob");
   await enter(page, "Filter", ": no connection, or !");
