@@ -68,17 +68,13 @@ browserTest("the figures follow the list after End, in a live tail, after a paus
 browserTest("a count that is slower than the live tail of a topic counts each record once, and notices a trim", async (page) => {
   jlq(["topic", "create", "racing", "--partitions", "2"]);
   jlq(["append", "racing"], numbered(0, 4));
-  /** @type {(value?: unknown) => void} */
-  let release = () => {};
-  const released = new Promise((resolve) => {
-    release = resolve;
-  });
+  const { promise: released, resolve: release } = Promise.withResolvers();
   await page.route(/\/count\?/, (route) => released.then(() => route.continue()));
   await open(page, ["logs", "racing"], { live: 1, where: ".n != 5" });
   await see(page, ".toolbar .badge", "live");
   jlq(["append", "racing"], numbered(4, 8));
   for (const n of [4, 6, 7]) await see(page, ".row", `n=${n}`);
-  release();
+  release(null);
   assert.equal(await page.locator(".summary strong").textContent(), "7 records");
 
   jlq(["append", "--segment-records", "10", "shrinking"], numbered(0, 30));

@@ -1,32 +1,19 @@
 // Uses the server through a client that @hey-api/openapi-ts generates from openapi.yaml.
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { pathToFileURL } from "node:url";
-import { promisify } from "node:util";
-import ts from "typescript";
+// The generator imports the compiler API of TypeScript 6, which version 7 lacks. So package.json installs
+// version 6 as "typescript", and version 7, which provides tsc, as "@typescript/native".
+import { createClient } from "@hey-api/openapi-ts";
 import { jlq, root, scratch, serve, timeout } from "./harness.js";
 
-/** Generates the client, compiles it to JavaScript, and returns a function that imports one of its modules. */
-async function generate() {
-  const dir = join(scratch, "client");
-  const generator = join(root, "server/internal/console/node_modules/.bin/openapi-ts");
-  await promisify(execFile)(generator, ["-i", join(root, "server/openapi.yaml"), "-o", dir, "--no-log-file"], { cwd: scratch });
-  // The generated imports have no extensions, which Node accepts only in CommonJS.
-  const compilerOptions = { module: ts.ModuleKind.CommonJS, target: ts.ScriptTarget.ES2022 };
-  writeFileSync(join(dir, "package.json"), `{"type":"commonjs"}`);
-  for (const name of readdirSync(dir, { recursive: true, encoding: "utf8" }).filter((name) => name.endsWith(".ts"))) {
-    const { outputText } = ts.transpileModule(readFileSync(join(dir, name), "utf8"), { compilerOptions });
-    writeFileSync(join(dir, name.replace(/ts$/, "js")), outputText);
-  }
-  return (/** @type {string} */ name) => import(pathToFileURL(join(dir, name)).href);
-}
-
 test("a generated client appends, reads and consumes records", { timeout }, async (t) => {
-  const load = await generate();
-  const [api, { client }] = [await load("sdk.gen.js"), await load("client.gen.js")];
+  // Node runs the generated TypeScript itself, if the imports have extensions.
+  const output = { path: join(scratch, "client"), module: { extension: ".ts" } };
+  await createClient({ input: join(root, "server/openapi.yaml"), output, logs: { file: false, level: "silent" } });
+  const load = (/** @type {string} */ name) => import(pathToFileURL(join(output.path, name)).href);
+  const [api, { client }] = [await load("sdk.gen.ts"), await load("client.gen.ts")];
   const server = await serve("--write");
   t.after(server.stop);
   const [baseUrl, auth] = server.link.split("/#token=");

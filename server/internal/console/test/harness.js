@@ -6,12 +6,11 @@ import { tmpdir } from "node:os";
 import { delimiter, join, resolve } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
 import { chromium } from "playwright-core";
 
 process.env.TZ = "UTC"; // Commands and the browser inherit it.
 
-export const root = fileURLToPath(new URL("../../../..", import.meta.url));
+export const root = join(import.meta.dirname, "../../../..");
 export const sample = join(root, "testdata/sample/shop.jsonl");
 
 /** The limit of any wait, in milliseconds. It only ends hangs: a command run by one test also stalls the others. */

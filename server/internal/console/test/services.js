@@ -66,7 +66,7 @@ export async function bucket(t) {
     return ["server", "--address", `127.0.0.1:${port}`, join(dir, "data")];
   };
   const endpoint = `http://127.0.0.1:${await start(t, "minio", /API: /, args, env)}`;
-  for (const signal = AbortSignal.timeout(timeout); !(await fetch(`${endpoint}/minio/health/cluster`, { signal })).ok; )
+  for (const signal = AbortSignal.timeout(timeout); !(await fetch(`${endpoint}/minio/health/cluster`, { signal })).ok;)
     await setTimeout(100);
   for (const name of Object.keys(process.env).filter((name) => name.startsWith("AWS_"))) delete process.env[name];
   Object.assign(process.env, {

@@ -25,7 +25,7 @@ export const steps = Object.entries({
   m: [1, 2, 5, 10, 30],
   h: [1, 3, 6, 12],
   d: [1, 2, 7, 30, 90, 365, 3650],
-}).flatMap(([unit, sizes]) => sizes.map((n) => ({ every: n + unit, ms: n * units[/** @type {keyof units} */ (unit)] })));
+}).flatMap(([unit, sizes]) => sizes.map((n) => ({ every: n + unit, ms: n * units[/** @type {keyof typeof units} */ (unit)] })));
 
 // The user has asked for neither levels nor times, and the summary and the legend count the records that lack them.
 const needless = /no counted record has a recognized level|no time was found in \d+ of \d+ records/;
