@@ -130,6 +130,8 @@ func TestConfigErrors(t *testing.T) {
 		{rule(`"max_matches":0,"window":"0s"`), "window must be more than 0"},
 		{rule(`"max_matches":0,"window":"1m","where":".a =="`), `rule "r": where: `},
 		{rule(`"max_matches":0,"window":"1m","where":"level=error timeout"`), "expected KEY=VALUE"},
+		{rule(`"max_matches":1,"window":"5m","on_bad":"fail"`), `on_bad must be "match" or "skip"`},
+		{rule(`"max_lag":1,"on_bad":"skip"`), "set both max_matches and window"},
 		{rule(`"max_silence":"soon"`), "max_silence: "},
 		{rule(`"max_silence":"1m","max_lag":1`), "use a separate rule"},
 		{rule(`"unreadable":true,"group":"g"`), "use a separate rule"},

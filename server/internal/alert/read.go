@@ -143,7 +143,7 @@ func (p *progress) moveTo(at rotation.Position, err error) error {
 }
 
 // readStep returns about stepBytes of whole lines from a byte of a file. A line that exceeds
-// the limit is cut, and so skipped as invalid.
+// the limit is cut, and so is not JSON.
 func readStep(file io.ReaderAt, at int64) (lines []byte, more bool, err error) {
 	const limit = 64 << 20
 	r := io.NewSectionReader(file, at, limit)

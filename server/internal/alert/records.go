@@ -83,18 +83,34 @@ func (w *watch) advance(ctx context.Context, now, deadline time.Time, e *entry, 
 	if live && e.State != "" { // or a window shorter than the interval would miss matches
 		arrived = now
 	}
-	sampled := false
-	count := func(r *query.Record) error {
+	add := func(matches uint64) {
 		if n := len(p.Counts); n == 0 || arrived.Sub(p.Counts[n-1].began()) > w.window/60+time.Millisecond {
 			p.Counts = append(p.Counts, bucket{arrived.UnixMilli(), 0})
 		}
+		p.Counts[len(p.Counts)-1][1] += int64(matches)
+	}
+	sampled := false
+	count := func(r *query.Record) error {
 		if !sampled {
 			p.sample, sampled = newSample(l, r), true
 		}
-		p.Counts[len(p.Counts)-1][1]++
+		add(1)
 		return nil
 	}
+	var bad uint64 // the lines of a step that the query has skipped; notify can run at the same time as count
 	notify := func(event query.Event) {
+		switch event.Kind {
+		case query.Invalid, query.Damaged, query.TooLarge, query.Missing:
+			if !w.skipsBad {
+				bad += event.Records
+				p.unjudged, p.unjudgedAt = event.Notice().Code, arrived
+				if event.Kind == query.Invalid { // The notice would differ for each line, and can quote it.
+					event.Err = notice.Newf(notice.RecordInvalid, l.Name, `the alert rule %s counts the lines that are not JSON as matches; to leave them out, add "on_bad": "skip" to it`, w.Name)
+				}
+			} else if event.Kind == query.Invalid {
+				return
+			}
+		}
 		n := event.Notice()
 		if n != nil && (n.Code == notice.ValuesOmitted || n.Code == notice.LevelUnusable) {
 			p.unjudged, p.unjudgedAt = n.Code, arrived
@@ -114,7 +130,7 @@ func (w *watch) advance(ctx context.Context, now, deadline time.Time, e *entry, 
 		f.SetCompiled(f.Compiled().MatchingUnusable()) // a missed match is worse than a false one
 		for first := true; err == nil && p.Behind && (first || time.Now().Before(deadline)); first = false {
 			was := *p
-			p.Counts = slices.Clone(p.Counts)
+			p.Counts, bad = slices.Clone(p.Counts), 0
 			if l.Kind == inspect.KindFile {
 				err = p.readFile(ctx, l.Name, path, s.Streamed(), &q, skip, count)
 			} else {
@@ -122,6 +138,8 @@ func (w *watch) advance(ctx context.Context, now, deadline time.Time, e *entry, 
 			}
 			if err != nil {
 				*p = was // the next measurement repeats the step
+			} else if bad > 0 {
+				add(bad)
 			}
 		}
 		return err
@@ -131,7 +149,7 @@ func (w *watch) advance(ctx context.Context, now, deadline time.Time, e *entry, 
 // logNotice logs the damage and the gaps that the read of a rule meets. A rule reads a few new
 // records at a time, so other notices, such as that they lack a field, would be constant noise.
 func (m *Manager) logNotice(e query.Event) {
-	if n := e.Notice(); n != nil && (notice.IsDamage(n.Code) || n.Code == notice.RecordTooLarge || notice.IsGap(n.Code) || n.Code == notice.RecordsMissed) {
+	if n := e.Notice(); n != nil && (notice.IsDamage(n.Code) || n.Code == notice.RecordInvalid || n.Code == notice.RecordTooLarge || notice.IsGap(n.Code) || n.Code == notice.RecordsMissed) {
 		m.notices.Warn(m.logger, n)
 	}
 }

@@ -213,7 +213,7 @@ func TestMatchesAcrossRotation(t *testing.T) {
 	s.add(name, `{"file":1}`+"\n"+bad)
 	s.start(errorRule)
 	s.expect(name, 0)
-	s.add(name, "panic: oops\n{\n\xff\n"+bad+bad[:9])
+	s.add(name, "\n"+bad+bad[:9])
 	s.expect(name, 1)
 	s.add(name, bad[9:])
 	rename(name, "a.log.1")
@@ -337,4 +337,42 @@ func TestRecordsThatTheFilterCannotJudgeMatch(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestLinesThatAreNotJSONMatch(t *testing.T) {
+	for keys, matches := range map[string]int{
+		`"where":"level() >= \"error\"",`:                 5,
+		`"where":".level == \"error\"","on_bad":"match",`: 5,
+		`"where":".level == \"error\"","on_bad":"skip",`:  1,
+		``: 6,
+	} {
+		t.Run(keys, func(t *testing.T) {
+			s := newSite(t)
+			s.add("a.log", "an old line\n")
+			s.start(`{"name":"r",` + keys + `"max_matches":0,"window":"5m"}`)
+			s.expect("a.log", 0)
+			s.add("a.log", "\n \n"+bad[:9])
+			s.expect("a.log", 0) // Blank lines are no records, and the last line may still be finished.
+			s.add("a.log", "\npanic: secret\n\xff\n\x00\x00\n"+good+bad)
+			s.expect("a.log", matches)
+			s.expect("a.log", matches)
+			require.Equal(t, matches > 1, strings.Contains(s.Status().Events[0].Summary, "cannot judge (record"))
+			require.NoError(t, s.Close(t.Context()))
+			require.Equal(t, matches > 1, strings.Contains(s.log.String(), "code=record_invalid"))
+			require.NotContains(t, s.log.String(), "secret")
+		})
+	}
+}
+
+func TestDamagedRecordsMatch(t *testing.T) {
+	s := newSite(t)
+	s.add("app", good)
+	s.start(errorRule)
+	s.expect("app", 0)
+	s.add("app", good+bad+good)
+	segment := s.path("app/00000000000000000000.jsonl")
+	data, err := os.ReadFile(segment)
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(segment, bytes.Replace(data, []byte(`"error"`), []byte(`?error?`), 1), 0o600))
+	s.expect("app", 1)
 }

@@ -22,6 +22,7 @@ type ruleSpec struct {
 	MaxAge         *string  `json:"max_age"`
 	MaxDeadLetters *uint64  `json:"max_dead_letters"`
 	Where          string   `json:"where"`
+	OnBad          string   `json:"on_bad"`
 	MaxMatches     *uint64  `json:"max_matches"`
 	Window         *string  `json:"window"`
 	MaxSilence     *string  `json:"max_silence"`
@@ -34,6 +35,7 @@ type ruleSpec struct {
 type rule struct {
 	Rule
 	maxAge, window, maxSilence time.Duration
+	skipsBad                   bool // lines that are not JSON or cannot be read do not count as matches
 }
 
 func newRule(s ruleSpec, receivers map[string]receiver) (r rule, err error) {
@@ -42,6 +44,7 @@ func newRule(s ruleSpec, receivers map[string]receiver) (r rule, err error) {
 		MaxDeadLetters: s.MaxDeadLetters, Below: *cmp.Or(s.Below, new(uint64(80))), Notify: s.Notify,
 		Where: s.Where, MaxMatches: *cmp.Or(s.MaxMatches, new(uint64)), Unreadable: s.Unreadable,
 	}
+	r.skipsBad = s.OnBad == "skip"
 	for _, pattern := range []string{r.Log, r.Group} {
 		if _, err := path.Match(pattern, ""); err != nil {
 			return r, fmt.Errorf(`%q is not a pattern; close each [ and put \ before a literal one`, pattern)
@@ -50,8 +53,10 @@ func newRule(s ruleSpec, receivers map[string]receiver) (r rule, err error) {
 	onGroups := s.MaxLag != nil || s.MaxAge != nil || s.MaxDeadLetters != nil
 	onRecords := s.MaxMatches != nil || s.MaxSilence != nil || s.Unreadable
 	switch {
-	case (s.MaxMatches == nil) != (s.Window == nil) || s.Where != "" && s.Window == nil:
+	case (s.MaxMatches == nil) != (s.Window == nil) || (s.Where != "" || s.OnBad != "") && s.Window == nil:
 		return r, errors.New(`to count records, set both max_matches and window, such as 10 and "5m"`)
+	case s.OnBad != "" && s.OnBad != "match" && s.OnBad != "skip":
+		return r, fmt.Errorf(`on_bad must be "match" or "skip", not %q`, s.OnBad)
 	case !onGroups && !onRecords:
 		return r, errors.New("no limit; set max_lag, max_age, max_dead_letters, max_matches, max_silence or unreadable")
 	case onRecords && (onGroups || s.Group != ""):
