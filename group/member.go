@@ -131,7 +131,13 @@ var errMemberClosed = fmt.Errorf("group: the member was closed: %w", fs.ErrClose
 //
 // A new group is removed again if Join fails. Close also removes it if an iteration or a [Puller] has returned an error
 // for lack of disk space or descriptors, and the member still cannot begin. It stays if another member has joined.
+//
+// Offsets belong to the target of a symbolic link. Join refuses to register a group in a new target while the group has
+// unread records in an earlier one, which it recognizes by a path that differs only in its numbers.
 func (g *Group) Join(ctx context.Context) (*Member, error) {
+	if err := g.checkEarlierTargets(ctx); err != nil {
+		return nil, err
+	}
 	doubts, err := newDoubts(g)
 	if err != nil {
 		return nil, err

@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
-	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/storage/offsets"
@@ -36,11 +34,6 @@ func (c *claim) resume(ctx context.Context, e offsets.Entry) (*LostError, error)
 		return c.validate(ctx, e)
 	}
 	c.fileState = e.File
-	if e.Next == 0 && e.File.Rotations == 0 {
-		if err := c.warnOfSwitchedLink(); err != nil {
-			return nil, err
-		}
-	}
 	if e.File.Head == "" && e.Next <= 1 {
 		guess := e
 		var err error
@@ -165,24 +158,6 @@ func (c *claim) guessFile(e offsets.Entry) (file rotation.Fingerprint, err error
 		c.g.warnOfMissed(c.path, "the group's offset does not identify its file; reading only the rotated files that are newer than the offsets file")
 	}
 	return rotation.EmptyAt(current, saved.ModTime), nil
-}
-
-// warnOfSwitchedLink warns if the log is named by a symbolic link, and a file to which the link may have led
-// earlier has its own offsets file. The group starts afresh in the link's current target, so it would miss the
-// rest of that file.
-func (c *claim) warnOfSwitchedLink() error {
-	src := c.g.src
-	if src.loc.Path() == src.paths.Path {
-		return nil
-	}
-	set, err := rotation.Siblings(src.fs, src.loc.Path())
-	for _, s := range slices.Backward(set) {
-		if _, err := src.fs.Stat(s.Path + "." + filename.Offsets); err == nil {
-			c.g.warnOfMissed(src.loc.Path(), fmt.Sprintf("%s has its own offsets; if the link led there before, consume the rest of it by that name", s.Path))
-			break
-		}
-	}
-	return err
 }
 
 // tailState is the state of delivery at the end of a plain file, which another program may rotate. It belongs to the

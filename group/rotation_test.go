@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -19,7 +18,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/testplan"
@@ -631,19 +629,6 @@ func TestFrequentRotations(t *testing.T) {
 		require.NoError(t, errors.Join(err, m.Close()))
 		require.Equal(t, a.written, got)
 	})
-}
-
-func TestLinkSwitchedBetweenRuns(t *testing.T) {
-	link := filepath.Join(t.TempDir(), "app.log")
-	var warnings []string
-	for _, target := range []string{link + ".20260301", link + ".20260302"} {
-		require.NoError(t, os.WriteFile(target, []byte("{}\n"), 0o600))
-		testplan.Symlink(t, target, link)
-		_, err := consumeOnce(t, open(t, vfs.OS, link, Options{Notify: func(n *notice.Notice) { warnings = append(warnings, n.Error()) }}))
-		require.NoError(t, errors.Join(err, os.Remove(link)))
-	}
-	require.Len(t, warnings, 1)
-	require.Contains(t, warnings[0], "app.log.20260301 has its own offsets")
 }
 
 // The program writes to its file after logrotate has compressed and deleted it.

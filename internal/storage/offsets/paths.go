@@ -100,7 +100,7 @@ func Locate(log store.Location) (Paths, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		// The path may be a plain file that was just rotated and not yet created again. Accept it if it has an offsets
 		// file and rotated files.
-		paths := plainAt(fsys, path)
+		paths := PlainAt(fsys, path)
 		if _, err := fsys.Stat(paths.File); err == nil {
 			if set, err := rotation.Siblings(fsys, path); err == nil && len(set) > 0 {
 				return paths, nil
@@ -155,11 +155,11 @@ func locatePlain(fsys vfs.FS, path string) (Paths, error) {
 	if err != nil {
 		return Paths{}, err
 	}
-	paths := plainAt(fsys, target)
+	paths := PlainAt(fsys, target)
 	if target == path {
 		return paths, nil
 	}
-	left := plainAt(fsys, path).File
+	left := PlainAt(fsys, path).File
 	beside, err := fsys.Stat(left)
 	if errors.Is(err, fs.ErrNotExist) {
 		return paths, nil
@@ -182,7 +182,8 @@ func dirAt(dir store.Location, topic topicMeta, partition int) Paths {
 	}
 }
 
-func plainAt(fsys vfs.FS, path string) Paths {
+// PlainAt returns the paths for a plain file. Unlike [Locate] it reads nothing, so the file may be missing.
+func PlainAt(fsys vfs.FS, path string) Paths {
 	file := path + "." + filename.Offsets
 	return Paths{
 		Dir: store.Local(fsys, path).Dir(), Groups: store.Local(fsys, path+"."+filename.Groups), Dead: store.Local(fsys, path+"."+filename.Dead),
