@@ -92,8 +92,8 @@ type Options struct {
 //
 // Unless opts.IgnoreWarnings is set, Run fails with [ErrWarned] if the selection looks like a slip: a range with two zero
 // bounds, a search for an empty text, or a cutoff that lies in the future or has an age of zero. It does the same if
-// the search warns that it may have selected the wrong records. The report is then that of a dry run. If it may only
-// have missed some, Run erases the others and fails with [ErrIncomplete].
+// the search warns that it may have selected the wrong records, or if it would sign a mirror's backup. The report is then
+// that of a dry run. If the search may only have missed some records, Run erases the others and fails with [ErrIncomplete].
 //
 // Readers, shared writers and consumers can keep running. If another kind of writer has selected records in its active
 // segment, Run erases the others, and returns an error that matches [partition.ErrLocked].

@@ -33,7 +33,11 @@ type part struct {
 func (p *part) location() store.Location { return store.Local(p.fs, p.Path) }
 
 func (j *job) writerOptions(key *partition.SigningKey) *partition.Options {
-	return &partition.Options{SigningKey: key, AllowNetwork: j.AllowNetwork, Logger: j.Logger, Progress: j.Progress, FS: j.fs}
+	opts := &partition.Options{SigningKey: key, AllowNetwork: j.AllowNetwork, Logger: j.Logger, Progress: j.Progress, FS: j.fs}
+	if j.IgnoreWarnings {
+		private.Of(opts).SetSignsBackup()
+	}
+	return opts
 }
 
 // read opens the partition in dir for the duration of use. Damage is an error and no record is too large, because a

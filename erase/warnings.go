@@ -10,6 +10,7 @@ import (
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/mirrorfile"
 	"example.com/jlq/query"
 )
 
@@ -76,15 +77,26 @@ func onlyOmits(code notice.Code) bool {
 	return false
 }
 
-// heedWarnings returns an error if the search of parts may have selected the wrong records. If it may only have missed
-// some, the job goes on, but counts as incomplete. Neither applies if no record is selected, because the repeat of an
-// interrupted erasure must reach the dead letters, although the search may then warn that the erased fields are absent.
+// heedWarnings returns an error if the search of parts may have selected the wrong records, or if the erasure would
+// sign a backup. If the search may only have missed some records, the job goes on, but counts as incomplete. None of this
+// applies if no record is selected, because the repeat of an interrupted erasure must reach the dead letters, although
+// the search may then warn that the erased fields are absent.
 func (j *job) heedWarnings(parts scope) error {
 	if j.IgnoreWarnings || !slices.ContainsFunc(parts, func(p *part) bool { return !p.entry.Empty() }) {
 		return nil
 	}
 	if j.doubt != "" {
 		return fmt.Errorf("%w, because the selection caused the warning %s", ErrWarned, j.doubt)
+	}
+	if j.SigningKey != nil {
+		_, isBackup, err := mirrorfile.FindBackup(j.paths.Dir)
+		if err != nil {
+			return err
+		}
+		if isBackup {
+			return fmt.Errorf("%w, because this is a backup, and a signature would fork it from its source, so that mirror could no longer update it; "+
+				"if the source has the records, erase them there, and run 'jlq mirror --erasures'", ErrWarned)
+		}
 	}
 	j.incomplete = j.incomplete || j.mayHaveMissed
 	return nil

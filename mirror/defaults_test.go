@@ -334,10 +334,10 @@ func TestGrowingCopyAppliesNoCopiedLimit(t *testing.T) {
 		mustCopy(t, from, to)
 		add(t, from, frames, 1, 0)
 		var during settings.Mask
-		_, err := Copy(t.Context(), from, to, &Options{Progress: func(Result) { during = mirrorfile.Unapplied(store.Resolve(nil, to), config) }})
+		_, err := Copy(t.Context(), from, to, &Options{Progress: func(Result) { during = mirrorfile.Unapplied(store.Resolve(nil, to), settings.Values(config)) }})
 		require.NoError(t, err)
 		require.Equal(t, partition.SettingMaxRecords, during)
 		add(t, to, frames, 1, 0)
-		require.Zero(t, mirrorfile.Unapplied(store.Resolve(nil, to), config))
+		require.Zero(t, mirrorfile.Unapplied(store.Resolve(nil, to), settings.Values(config)))
 	})
 }

@@ -111,8 +111,8 @@
 // opens a writer, Copy lists every other limit as inert. One that no mirror has stored is also doubtful. Every Copy then
 // warns, until 'jlq config' stores the limit again or removes it.
 //
-// 'jlq trim' ignores the inert limits too, until another program appends. A copy from a backup omits the backup's own
-// limits, unless Options.Groups is set.
+// 'jlq trim' ignores the inert limits too, until another program appends. partition.Open refuses a backup that exceeds
+// them. A copy from a backup omits the backup's own limits, unless Options.Groups is set.
 //
 // Retention in the source waits for the mirror's consumer group; see [Options].NoHold. An update registers none in a
 // source that is itself a destination, because it may be a restore, unless the local destination had such a group before.

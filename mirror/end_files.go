@@ -23,6 +23,7 @@ import (
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/settings"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
@@ -105,7 +106,7 @@ func (f *files) openWriter(l *link, start uint64, size int) error {
 	opts := l.writer
 	f.dropLog, f.dropped = nil, partition.RetentionStats{}
 	if l.limits.mask&partition.RetentionLimits != 0 {
-		opts = partition.Options{Override: mirrorfile.AllLimits &^ l.limits.mask}
+		opts = partition.Options{Override: settings.Limits &^ l.limits.mask}
 		f.dropLog = l.Logger
 		if !l.Groups {
 			private.Of(&opts).WaiveHolds(mirrorfile.CopiedGroups)

@@ -87,7 +87,11 @@ func (j *job) storeGroups(ctx context.Context, source *snapshot) error {
 	saved := dest.ledger
 	ledger := saved
 	ledger.Copied = maps.Clone(saved.Copied)
-	ledger.Backup = j.toBackup && (len(source.groups) > 0 || source.hasSettings)
+	signed, err := exists(dest.paths.Dir.Join(filename.Checkpoint))
+	if err != nil {
+		return err
+	}
+	ledger.Backup = j.toBackup && (len(source.groups) > 0 || source.hasSettings || signed || dest.paths.Audit)
 	save := func() error {
 		if reflect.DeepEqual(ledger, saved) {
 			return nil

@@ -39,7 +39,7 @@ var holdPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompi
 type snapshot struct {
 	paths       offsets.Paths // where the log keeps the files of its groups
 	groups      map[string]groupState
-	settings    partition.Config
+	settings    settings.Values
 	settingsErr error // why the settings are unknown
 	// ledger records which offsets and settings a mirror has stored in this log.
 	ledger mirrorfile.Ledger
@@ -127,14 +127,13 @@ func (j *job) snapshot(ctx context.Context, log endpoint) (_ *snapshot, err erro
 	if err != nil {
 		return nil, err
 	}
-	var settingsFile string
-	s.settings, settingsFile, s.settingsErr = partition.ReadConfig(log.Path(), &partition.Options{FS: j.fs})
+	s.readConfig(j.fs, log)
 	s.findBackupLimits()
 	_, err = s.paths.Dir.Join(filepath.Base(s.paths.File)).Stat()
 	if ignore(err, fs.ErrNotExist) != nil {
 		return nil, err
 	}
-	s.hasOffsets, s.hasSettings = err == nil, settingsFile != ""
+	s.hasOffsets = err == nil
 	file, fallback, err := offsets.Read(s.paths)
 	if err != nil {
 		return nil, err

@@ -14,7 +14,6 @@ import (
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/mirrorfile"
 	"example.com/jlq/internal/storage/offsets"
-	"example.com/jlq/internal/storage/settings"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/internal/storage/topicfile"
 	"example.com/jlq/partition"
@@ -166,7 +165,7 @@ func (j *job) unheld(cause error) error {
 	if j.Follow || err != nil {
 		return nil // A source whose ledger cannot be read is a copy.
 	}
-	if !settings.Values(source.settings).Has(partition.RetentionLimits &^ mirrorfile.Unapplied(j.from.Location, source.settings)) {
+	if !source.settings.Has(partition.RetentionLimits &^ mirrorfile.Unapplied(j.from.Location, source.settings)) {
 		return nil
 	}
 	// The cause is not wrapped, because the copy has not failed for that reason.

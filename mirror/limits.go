@@ -14,7 +14,6 @@ import (
 	"example.com/jlq/internal/mirrorfile"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/settings"
-	"example.com/jlq/partition"
 )
 
 // ownLimits holds the limits by which a job may drop records from a local destination.
@@ -39,7 +38,7 @@ func (l *link) decideLimits(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if settings.Values(dest.settings).Has(mirrorfile.AllLimits) {
+	if dest.settings.Has(settings.Limits) {
 		// Leave no ledger in a directory that the writer may refuse because it is not a log.
 		if _, err := j.fs.Stat(dest.paths.Model()); err != nil {
 			return ignore(err, fs.ErrNotExist)
@@ -71,7 +70,7 @@ func (j *job) recordLimits(dest *snapshot, claimAll bool) (own settings.Mask, er
 	known := &dest.ledger.Limits
 	own = known.Owned(dest.settings, here)
 	if claimAll {
-		own = settings.Values(dest.settings).Among(mirrorfile.AllLimits)
+		own = dest.settings.Among(settings.Limits)
 	}
 	// A limit is doubtful if neither 'jlq config' nor a mirror is known to have stored it.
 	var doubtful settings.Mask
@@ -87,7 +86,7 @@ func (j *job) recordLimits(dest *snapshot, claimAll bool) (own settings.Mask, er
 	}
 
 	want := mirrorfile.Limits{Checked: here}
-	for s, value := range mirrorfile.Each(dest.settings, mirrorfile.AllLimits) {
+	for s, value := range mirrorfile.Each(dest.settings, settings.Limits) {
 		if own&s != 0 {
 			want.Claim(s, value, here)
 		} else {
@@ -96,7 +95,7 @@ func (j *job) recordLimits(dest *snapshot, claimAll bool) (own settings.Mask, er
 	}
 	if !reflect.DeepEqual(want, *known) {
 		err = mirrorfile.Update(dest.paths, func(l *mirrorfile.Ledger) {
-			for s := range mirrorfile.Each(dest.settings, mirrorfile.AllLimits) {
+			for s := range mirrorfile.Each(dest.settings, settings.Limits) {
 				if claim, ok := l.Limits.Own[s.String()]; ok && claim != known.Own[s.String()] { // A user has just confirmed it.
 					want.Claim(s, claim.Value, claim.Place)
 				}
@@ -117,7 +116,7 @@ func (j *job) recordLimits(dest *snapshot, claimAll bool) (own settings.Mask, er
 	for s := range mirrorfile.Each(dest.settings, doubtful) {
 		message := fmt.Sprintf("mirror does not apply %[1]v, because 'jlq config' is not known to have set it in this copy; "+
 			"to drop records here by that limit, confirm it with 'jlq config --%[1]v %[2]s %[3]s', or else remove it with 'jlq config --unset %[1]v %[3]s'",
-			s, settings.Values(dest.settings).Text(s), human.ShellPath(dest.paths.Dir.String()))
+			s, dest.settings.Text(s), human.ShellPath(dest.paths.Dir.String()))
 		if _, repeated := j.warned.LoadOrStore(message, true); !repeated { // A follower of many logs reopens them.
 			notice.OrDefault(j.Logger).Warn(message, "log", j.to.String())
 		}
@@ -127,10 +126,10 @@ func (j *job) recordLimits(dest *snapshot, claimAll bool) (own settings.Mask, er
 
 // listCopiedLimits records that the limits of a destination are all copied, and have the values of one of the
 // given versions of its settings. No writer that is opened later applies any limit.
-func (j *job) listCopiedLimits(paths offsets.Paths, versions ...partition.Config) error {
+func (j *job) listCopiedLimits(paths offsets.Paths, versions ...settings.Values) error {
 	var want mirrorfile.Limits
 	for _, c := range versions {
-		for s, value := range mirrorfile.Each(c, mirrorfile.AllLimits) {
+		for s, value := range mirrorfile.Each(c, settings.Limits) {
 			want.AddInert(s, value, false)
 		}
 	}

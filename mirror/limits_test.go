@@ -61,7 +61,7 @@ func configure(t *testing.T, path, flag, value string) {
 		after = *c
 		return err
 	}))
-	_, err := mirrorfile.Confirm(store.Resolve(nosync.FS, path), s, before, after)
+	_, err := mirrorfile.Confirm(store.Resolve(nosync.FS, path), s, settings.Values(before), settings.Values(after))
 	require.NoError(t, err)
 }
 
@@ -225,7 +225,7 @@ func TestLimits(t *testing.T) {
 				const warning = "mirror does not apply keep-records"
 				c, _, err := partition.ReadConfig(h.path("b"), nil)
 				require.NoError(t, err)
-				marked := mirrorfile.Unapplied(store.Resolve(nil, h.path("b")), c)&partition.SettingMaxRecords != 0
+				marked := mirrorfile.Unapplied(store.Resolve(nil, h.path("b")), settings.Values(c))&partition.SettingMaxRecords != 0
 				require.Equal(t, want != trimmed && c.MaxRecords > 0, marked)
 				if want != warned {
 					require.NotContains(t, h.logged.String(), warning)
@@ -282,7 +282,7 @@ func TestUnappliedBeforeTheNextMirror(t *testing.T) {
 		h.run("config a keep-records 1000; " + steps)
 		c, _, err := partition.ReadConfig(h.path("b"), nil)
 		require.NoError(t, err)
-		require.Equal(t, want, mirrorfile.Unapplied(store.Resolve(nil, h.path("b")), c), steps)
+		require.Equal(t, want, mirrorfile.Unapplied(store.Resolve(nil, h.path("b")), settings.Values(c)), steps)
 	}
 }
 

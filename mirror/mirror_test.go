@@ -259,7 +259,7 @@ func TestDiverged(t *testing.T) {
 		"an event that the source lacks": func(t *testing.T, from, to string) {
 			opts := &partition.Options{SigningKey: newKey(t)}
 			require.NoError(t, audit.Init(t.Context(), from, opts))
-			mustCopy(t, from, to)
+			copyGroups(t, from, to)
 			edit(t, to, opts, func(p *partition.Partition) { require.NoError(t, p.RotateKey(newKey(t))) })
 		},
 	} {
@@ -426,6 +426,10 @@ func TestAudit(t *testing.T) {
 	require.ErrorIs(t, err, context.Canceled)
 	requireSigned(t, from, to, opts.SigningKey)
 
+	_, err = topic.Open(to, &topic.Options{Partition: *opts})
+	require.ErrorContains(t, err, "is a backup")
+	_, err = Copy(t.Context(), from, to, withGroups)
+	require.NoError(t, err)
 	add(t, topic.PartitionPath(to, 0), opts, 300, 0)
 	_, err = verify(nil, to, opts.SigningKey)
 	require.NoError(t, err)

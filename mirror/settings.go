@@ -11,6 +11,7 @@ import (
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/mirrorfile"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/settings"
@@ -20,9 +21,9 @@ import (
 
 // settingsPlan says what becomes of the settings of a source.
 type settingsPlan struct {
-	all            partition.Config // the settings to copy, even those that have no effect in the source
-	withheld       settings.Mask    // the limits of the source that are left out, because they are those of a backup
-	usable, unused partition.Config // those that do and do not have an effect in the destination
+	all            settings.Values // the settings to copy, even those that have no effect in the source
+	withheld       settings.Mask   // the limits of the source that are left out, because they are those of a backup
+	usable, unused settings.Values // those that do and do not have an effect in the destination
 	// own means that the destination's settings differ from usable and are left alone, because someone other than a
 	// mirror chose them.
 	own   bool
@@ -32,15 +33,15 @@ type settingsPlan struct {
 }
 
 // settingNames returns the flag names of the settings that c has.
-func settingNames(c partition.Config) string {
-	return cmp.Or(settings.Values(c).Among(partition.AllSettings).String(), "none")
+func settingNames(c settings.Values) string {
+	return cmp.Or(c.Among(partition.AllSettings).String(), "none")
 }
 
 // settingFlags returns the flags of 'jlq config' that store those settings of c that mask selects.
-func settingFlags(c partition.Config, mask settings.Mask) string {
+func settingFlags(c settings.Values, mask settings.Mask) string {
 	var words []string
 	for s := settings.Mask(1); s <= partition.SettingSearchIndex; s <<= 1 {
-		switch value := settings.Values(c).Text(s & mask); value {
+		switch value := c.Text(s & mask); value {
 		case "":
 		case "true":
 			words = append(words, "--"+s.String())
@@ -49,11 +50,6 @@ func settingFlags(c partition.Config, mask settings.Mask) string {
 		}
 	}
 	return strings.Join(words, " ")
-}
-
-// mixSettings returns c, with the settings that mask selects taken from other.
-func mixSettings(c partition.Config, mask settings.Mask, other partition.Config) partition.Config {
-	return partition.Config(settings.Values(c).With(mask, settings.Values(other)))
 }
 
 // findBackupLimits sets s.backupLimits from the settings and the ledger.
@@ -66,7 +62,7 @@ func (s *snapshot) findBackupLimits() {
 // lostSettings reports whether the source s has lost its settings file: it has none, yet a mirror stored the settings
 // of dest.
 func (s *snapshot) lostSettings(dest *snapshot) bool {
-	none := partition.Config{}
+	none := settings.Values{}
 	return !s.hasSettings && s.settings == none && s.ledger.Unused == none && dest.settings != none && dest.ledger.Has(filename.Config, mirrorfile.Digest(dest.settings))
 }
 
@@ -82,10 +78,10 @@ func (j *job) planSettings(source, dest *snapshot) (p settingsPlan) {
 	if !j.Groups {
 		p.withheld = source.backupLimits
 	}
-	p.all = mixSettings(source.settings, j.from.inertSettings, source.ledger.Unused)
-	p.all = mixSettings(p.all, p.withheld, partition.Config{})
-	p.usable = mixSettings(p.all, j.to.inertSettings, partition.Config{})
-	p.unused = mixSettings(partition.Config{}, j.to.inertSettings, p.all)
+	p.all = source.settings.With(j.from.inertSettings, source.ledger.Unused)
+	p.all = p.all.With(p.withheld, settings.Values{})
+	p.usable = p.all.With(j.to.inertSettings, settings.Values{})
+	p.unused = settings.Values{}.With(j.to.inertSettings, p.all)
 	if p.usable != dest.settings {
 		// Replace only settings that a mirror stored, or fill in those of a copy that never had any. If someone removed
 		// the settings from the copy, do not store them again, because their retention limits would delete records.
@@ -114,7 +110,7 @@ func (j *job) storeSettings(p settingsPlan, source, dest *snapshot, l *mirrorfil
 	if p.err != nil {
 		return fmt.Errorf("%s: the settings are not copied: %w", j.to, p.err)
 	}
-	if p.unused != l.Unused && p.unused != (partition.Config{}) {
+	if p.unused != l.Unused && p.unused != (settings.Values{}) {
 		j.Logger.Info("some settings have no effect on a cluster; they are kept for a copy to local files", "log", j.to.String(), "names", settingNames(p.unused))
 	}
 	l.Unused = p.unused
@@ -131,7 +127,7 @@ func (j *job) storeSettings(p settingsPlan, source, dest *snapshot, l *mirrorfil
 			j.Logger.Warn("the settings are not copied, because the copy has its own; change them with 'jlq config'", "log", j.to.String())
 			l.Declined = digest
 		}
-	case p.all == partition.Config{}:
+	case p.all == settings.Values{}:
 		delete(l.Copied, filename.Config)
 	case p.all == p.usable:
 		l.Copied[filename.Config] = []string{mirrorfile.Digest(p.all)}
@@ -153,7 +149,7 @@ func (j *job) storeSettings(p settingsPlan, source, dest *snapshot, l *mirrorfil
 // writer of a restored log drops records by them.
 func (j *job) reportSettings(p settingsPlan, dest *snapshot) {
 	message := "copied the settings: " + cmp.Or(settingFlags(p.usable, partition.AllSettings), "none")
-	if _, local := j.to.backend.(directory); local && settings.Values(p.usable).Has(partition.RetentionLimits) {
+	if _, local := j.to.backend.(directory); local && p.usable.Has(partition.RetentionLimits) {
 		message += "; mirror drops no records by these limits, but any other writer of this log does"
 	}
 	j.Logger.Info(message, "log", j.to.String())
@@ -170,10 +166,10 @@ func lostLimitsText(dest *snapshot, lost settings.Mask) string {
 }
 
 // replaceSettings gives the destination the settings want, unless its own have changed since dest was read.
-func (j *job) replaceSettings(dest *snapshot, want partition.Config) error {
-	hadLimits := settings.Values(dest.settings).Has(mirrorfile.AllLimits)
+func (j *job) replaceSettings(dest *snapshot, want settings.Values) error {
+	hadLimits := dest.settings.Has(settings.Limits)
 	// List the limits first. After a crash, the next run would ask the user to confirm an unlisted value.
-	if hadLimits || settings.Values(want).Has(mirrorfile.AllLimits) {
+	if hadLimits || want.Has(settings.Limits) {
 		if err := j.listCopiedLimits(dest.paths, dest.settings, want); err != nil {
 			return err
 		}
@@ -181,10 +177,10 @@ func (j *job) replaceSettings(dest *snapshot, want partition.Config) error {
 	opts := &partition.Options{NoCreate: true, AllowNetwork: j.AllowNetwork, FS: j.fs}
 	private.Of(opts).SetCopiesConfig()
 	err := partition.UpdateConfig(j.to.Path(), opts, func(c *partition.Config) error {
-		if *c != dest.settings && *c != want {
+		if now := settings.Values(*c); now != dest.settings && now != want {
 			return errors.New("they were changed during the copy")
 		}
-		*c = want
+		*c = partition.Config(want)
 		return nil
 	})
 	if err != nil || !hadLimits {
@@ -205,12 +201,16 @@ func (j *job) readSettings(log endpoint) (s *snapshot, err error) {
 		s.settingsErr = ignore(err, fs.ErrNotExist)
 		return s, nil
 	}
-	var file string
-	s.settings, file, s.settingsErr = partition.ReadConfig(log.Path(), &partition.Options{FS: j.fs})
-	s.hasSettings = file != ""
+	s.readConfig(j.fs, log)
 	s.ledger, err = mirrorfile.Read(s.paths)
 	s.findBackupLimits()
 	return s, err
+}
+
+// readConfig sets the fields of s that describe the settings of log.
+func (s *snapshot) readConfig(fsys vfs.FS, log endpoint) {
+	c, file, err := partition.ReadConfig(log.Path(), &partition.Options{FS: fsys})
+	s.settings, s.hasSettings, s.settingsErr = settings.Values(c), file != "", err
 }
 
 // chooseWriter sets j.writer, the options with which the destination is written unless it has retention limits of its
@@ -222,14 +222,14 @@ func (*files) chooseWriter(j *job) error {
 	if err != nil {
 		return err
 	}
-	j.writer.Override = mirrorfile.AllLimits
-	j.writer.SegmentBytes = settings.Values(dest.settings).SegmentBytesOrDefault()
+	j.writer.Override = settings.Limits
+	j.writer.SegmentBytes = dest.settings.SegmentBytesOrDefault()
 	if !j.withGroups {
 		return nil
 	}
 	source, err := j.readSettings(j.from)
 	if p := j.planSettings(source, dest); err == nil && p.err == nil && !p.own {
-		c := settings.Values(p.usable)
+		c := p.usable
 		j.writer = partition.Options{
 			Override: partition.AllSettings, SegmentBytes: c.SegmentBytesOrDefault(), SegmentRecords: c.SegmentRecords, SegmentAge: c.SegmentAge,
 			Compress: c.Compress, SearchIndex: c.SearchIndex,

@@ -73,6 +73,9 @@ func (p *Partition) openStore() (err error) {
 	p.audit.audited.Store(a.audited)
 
 	limits, configured, err := p.storeLimits()
+	if err == nil {
+		err = p.protectBackup(configured)
+	}
 	if err != nil {
 		return errors.Join(err, p.log.Close())
 	}

@@ -71,9 +71,6 @@ const (
 	AllSettings     = ^Setting(0)
 )
 
-// dropLimits are the settings that decide what a trim drops.
-const dropLimits = RetentionLimits | SettingMaxHeldBytes | SettingMaxHeldAge
-
 // ConfigError reports an invalid jlq-config.json. It stops writers, but not readers.
 // Correct the file, or replace it with [WriteConfig].
 type ConfigError struct {

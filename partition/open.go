@@ -34,7 +34,8 @@ import (
 // [ErrForeignFormat].
 //
 // Open applies the log's stored [Config]. If that is invalid, the error is a
-// [*ConfigError].
+// [*ConfigError]. Open refuses a backup that package mirror keeps current if it would sign it, or drop records by a
+// limit that the backup has copied from its source.
 //
 // A relative path keeps its meaning if the process later changes its working directory.
 // path may also be a URL; see [example.com/jlq/cluster].
@@ -100,6 +101,9 @@ func (p *Partition) openFiles(lockWaiter *handoff) error {
 	}
 	configured, err := t.applyConfig()
 	if err != nil {
+		return err
+	}
+	if err := t.protectBackup(configured); err != nil {
 		return err
 	}
 	t.opts.deriveSegmentLimits()

@@ -193,6 +193,7 @@ type Options struct {
 	policy *merkle.Policy // the policy to sign; may be nil
 
 	copiesConfig bool // the settings to store are those of another log
+	signsBackup  bool // see SetSignsBackup
 
 	waived func(offsets.Paths) ([]string, error) // returns the consumer groups for which no trim waits; may be nil
 

@@ -157,7 +157,7 @@ func (r *retainer) run(ctx context.Context) {
 	}
 	r.started = true
 	opened := r.opts.Retention
-	policy := TrimPolicy{Retention: opened, brief: true, routine: true, reread: r.configured & dropLimits}
+	policy := TrimPolicy{Retention: opened, brief: true, routine: true, reread: r.configured & settings.Limits}
 	for closing := false; ; {
 		wait := time.Duration(math.MaxInt64)
 		if opened.any() {

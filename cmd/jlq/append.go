@@ -205,9 +205,6 @@ func (c *appendCommand) run(cmd *cobra.Command, args []string) error {
 	if err := c.refuseRejectsAsInput(files); err != nil {
 		return err
 	}
-	if err := c.refuseCopiedLimits(cmd.Context(), c.loc, c.settings.given); err != nil {
-		return err
-	}
 	c.RejectBlank = c.onBad == "fail" && cmd.Flags().Changed("on-bad")
 	pipes := make([]*pipeInput, len(files))
 	for i, name := range files {

@@ -45,8 +45,8 @@ full disk or has run for a minute. To do it now, run 'jlq trim' or 'jlq compress
 
 'jlq mirror' and 'jlq trim' do not apply a limit that was copied to a backup. They apply those
 that config stores in the backup, which a restore leaves out. config marks each limit that they
-ignore. append and import refuse a local backup that exceeds such a limit, until you store that
-limit again or unset it. Other writers apply it.
+ignore. A writer refuses a backup that exceeds such a limit, until you store that limit again or
+unset it.
 
 A topic has one set of settings. The limits apply to each of its partitions separately,
 including those that are added later.
@@ -159,7 +159,7 @@ func (c *configCommand) show(loc store.Location) (settings.Values, error) {
 	} else {
 		t := ui.NewTable("lll")
 		segments := loc.Can(store.Segments)
-		unapplied := mirrorfile.Unapplied(loc, stored)
+		unapplied := mirrorfile.Unapplied(loc, settings.Values(stored))
 		for _, s := range settingUsage {
 			if unapplied&s.Setting != 0 {
 				t.Add(s.String(), settingText(config, s.Setting), "(not applied by mirror)")
@@ -221,7 +221,7 @@ func (c *configCommand) store(cmd *cobra.Command, loc store.Location) error {
 	if err != nil {
 		return err
 	}
-	confirmed, confirmErr := mirrorfile.Confirm(loc, given, before, after) // This changes the marks that show prints.
+	confirmed, confirmErr := mirrorfile.Confirm(loc, given, settings.Values(before), settings.Values(after)) // This changes the marks that show prints.
 	config, err := c.show(loc)
 	if err != nil {
 		return err
@@ -256,7 +256,7 @@ func (c *configCommand) store(cmd *cobra.Command, loc store.Location) error {
 		}
 		return nil
 	}
-	unapplied := mirrorfile.Unapplied(loc, partition.Config(config))
+	unapplied := mirrorfile.Unapplied(loc, config)
 	backup := unapplied != 0
 	if backup {
 		c.report("%s: a mirror to this log does not apply %v, which may come from its source; nor does trim, but other writers can", path, unapplied)

@@ -94,7 +94,7 @@ func (c *configCommand) refuseUnsigned(loc store.Location) error {
 // unprovableAdvice says how to keep the audit log at loc within the limits that mask selects, which no policy can have.
 func unprovableAdvice(loc store.Location, limits settings.Values, mask settings.Mask) string {
 	var flags []string
-	for s := range mirrorfile.Each(partition.Config(limits), mask) {
+	for s := range mirrorfile.Each(limits, mask) {
 		flags = append(flags, fmt.Sprintf("--%v %s", s, limits.Text(s)))
 	}
 	return fmt.Sprintf("run 'jlq trim %s --signing-key FILE --execute %s' regularly, which signs each drop, or store --max-age or --keep-records with --signing-key",

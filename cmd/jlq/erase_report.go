@@ -26,7 +26,7 @@ var unreachedText = map[string]string{
 // trimmedAuditText replaces the text for [erase.KindTrimmedRecords] in an audit log. Erasing in its backup signs an event
 // that the log lacks, which forks the two.
 const trimmedAuditText = "the records that %[1]s has trimmed; if a backup still has them, mirror to a new destination, " +
-	"and then delete the old backup or run 'jlq erase' on it; that signs it, so mirror can no longer update it; " +
+	"and then delete the old backup or run 'jlq erase --fail-on-warning=false' on it; that signs it, so mirror can no longer update it; " +
 	"either way, remove its group mirror-ID with 'jlq group delete'"
 
 // print prints what is erased on stdout, and what is left on stderr.

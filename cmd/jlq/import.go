@@ -130,9 +130,6 @@ func (c *importCommand) importRecords(ctx context.Context, from string, loc stor
 	if err := c.settings.configure("import", loc, &opts); err != nil {
 		return err
 	}
-	if err := c.refuseCopiedLimits(ctx, loc, c.settings.given); err != nil {
-		return err
-	}
 	opts.SigningKey, err = c.key.load(c.app)
 	if err != nil {
 		return err

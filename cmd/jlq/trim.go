@@ -171,7 +171,7 @@ func (c *trimCommand) run(cmd *cobra.Command, args []string) (err error) {
 		if err = cmp.Or(err, destErr); err != nil {
 			return noLog(loc, err)
 		}
-		inert := dest.Inert(stored)
+		inert := dest.Inert(settings.Values(stored))
 		stored = partition.Config(settings.Values(stored).With(inert, settings.Values{}))
 		if err := c.keep.overlay(&stored); err != nil {
 			return err

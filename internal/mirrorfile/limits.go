@@ -9,11 +9,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/settings"
 	"example.com/jlq/internal/storage/store"
-	"example.com/jlq/partition"
 )
-
-// AllLimits selects the settings that let retention drop records, or more of them.
-const AllLimits = partition.RetentionLimits | partition.SettingMaxHeldBytes | partition.SettingMaxHeldAge
 
 // Limits records who set each limit of a log. The keys of its maps are flag names, and values are written as
 // flags take them.
@@ -60,10 +56,10 @@ func PlaceOf(loc store.Location) (Place, error) {
 func (p Place) Is(q Place) bool { return p.Path == q.Path || p.Inode != 0 && p.Inode == q.Inode }
 
 // Each returns the limits among mask that c has, with their values.
-func Each(c partition.Config, mask settings.Mask) iter.Seq2[settings.Mask, string] {
+func Each(c settings.Values, mask settings.Mask) iter.Seq2[settings.Mask, string] {
 	return func(yield func(settings.Mask, string) bool) {
-		for s := settings.Mask(1); s <= AllLimits; s <<= 1 {
-			if value := settings.Values(c).Get(s & mask & AllLimits); value != "" && !yield(s, value) {
+		for s := settings.Mask(1); s <= settings.Limits; s <<= 1 {
+			if value := c.Get(s & mask & settings.Limits); value != "" && !yield(s, value) {
 				return
 			}
 		}
@@ -71,8 +67,8 @@ func Each(c partition.Config, mask settings.Mask) iter.Seq2[settings.Mask, strin
 }
 
 // Owned returns the limits of c that a user is known to have set in the log at here.
-func (l *Limits) Owned(c partition.Config, here Place) (own settings.Mask) {
-	for s, value := range Each(c, AllLimits) {
+func (l *Limits) Owned(c settings.Values, here Place) (own settings.Mask) {
+	for s, value := range Each(c, settings.Limits) {
 		if claim := l.Own[s.String()]; claim.Value == value && claim.Is(here) {
 			own |= s
 		}
@@ -81,8 +77,8 @@ func (l *Limits) Owned(c partition.Config, here Place) (own settings.Mask) {
 }
 
 // Claimed returns the limits of c that a user is known to have set, in this log or in one whose files it copies.
-func (l *Limits) Claimed(c partition.Config) (claimed settings.Mask) {
-	for s, value := range Each(c, AllLimits) {
+func (l *Limits) Claimed(c settings.Values) (claimed settings.Mask) {
+	for s, value := range Each(c, settings.Limits) {
 		if l.Own[s.String()].Value == value {
 			claimed |= s
 		}
@@ -116,7 +112,7 @@ func (l *Limits) AddInert(s settings.Mask, value string, doubtful bool) {
 }
 
 // Inert returns those limits of c, the settings of d, by which neither a mirror nor a trim drops records.
-func (d Destination) Inert(c partition.Config) (inert settings.Mask) {
+func (d Destination) Inert(c settings.Values) (inert settings.Mask) {
 	if d.role == Original {
 		return 0
 	}
@@ -132,7 +128,7 @@ func (d Destination) Inert(c partition.Config) (inert settings.Mask) {
 }
 
 // Unapplied is [Destination.Inert] for the log at loc. It is for advice, and returns none after an error.
-func Unapplied(loc store.Location, c partition.Config) settings.Mask {
+func Unapplied(loc store.Location, c settings.Values) settings.Mask {
 	d, _ := Find(loc)
 	return d.Inert(c)
 }
@@ -140,8 +136,8 @@ func Unapplied(loc store.Location, c partition.Config) settings.Mask {
 // Confirm notes that a user has stored the settings given in the log at loc, which changed its settings from before to
 // after. The limits among them become the log's own. The result has those that were not its own before. Confirm does
 // nothing unless the log is a mirror's destination.
-func Confirm(loc store.Location, given settings.Mask, before, after partition.Config) (confirmed settings.Mask, err error) {
-	if given&AllLimits == 0 {
+func Confirm(loc store.Location, given settings.Mask, before, after settings.Values) (confirmed settings.Mask, err error) {
+	if given&settings.Limits == 0 {
 		return 0, nil
 	}
 	d, err := Find(loc)

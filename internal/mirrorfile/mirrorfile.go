@@ -3,8 +3,6 @@
 // Offsets and settings can go down as well as up, so their values do not show which side is newer, or who chose them.
 // Only the ledger tells an outdated copy from one that someone else has changed, and a retention limit that was copied
 // from one that a user set.
-//
-// The ledger stores a [partition.Config]. The package therefore cannot be in internal/storage, which partition imports.
 package mirrorfile
 
 import (
@@ -18,9 +16,9 @@ import (
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/position"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/settings"
 	"example.com/jlq/internal/storage/store"
-	"example.com/jlq/partition"
 )
 
 const (
@@ -35,7 +33,7 @@ type Ledger struct {
 	// the offsets of a group, the redrive state of its dead letters, or the settings.
 	Copied map[string][]string `json:"copied"`
 	// Unused holds the settings of the source that have no meaning in this log.
-	Unused partition.Config `json:"unused,omitzero"`
+	Unused settings.Values `json:"unused,omitzero"`
 	// Chosen is the digest of the last settings that a mirror found in this log, and that no mirror had stored.
 	Chosen string `json:"chosen,omitempty"`
 	// Declined is the digest of the source's settings, if a mirror has warned that this log keeps its own instead.
@@ -59,11 +57,11 @@ type Ledger struct {
 func (l *Ledger) Has(item, digest string) bool { return slices.Contains(l.Copied[item], digest) }
 
 // Digest returns a short hash of c, or "" if it has no settings.
-func Digest(c partition.Config) string {
-	if c == (partition.Config{}) {
+func Digest(c settings.Values) string {
+	if c == (settings.Values{}) {
 		return ""
 	}
-	return position.Check(settings.Encode(settings.Values(c)))
+	return position.Check(settings.Encode(c))
 }
 
 // Read returns the ledger of a log, which is empty if there is no file. Ledger.Copied is not nil.
@@ -102,7 +100,7 @@ func parse(file store.Location, data []byte) (Ledger, error) {
 	l := Ledger{Format: format}
 	if data != nil {
 		if err := human.Unmarshal(data, &l); l.Format > format {
-			return l, file.Error("read", partition.ErrNewerFormat)
+			return l, file.Error("read", segment.ErrNewerFormat)
 		} else if err != nil {
 			return l, file.Error("read", fmt.Errorf("%w; remove the file, which only records what mirror has copied", err))
 		}

@@ -107,5 +107,26 @@ func Find(loc store.Location) (d Destination, err error) {
 	return d, nil
 }
 
+// FindBackup is like [Find], but finds only a log that is or may still be a backup. It is cheap for any other log.
+func FindBackup(loc store.Location) (d Destination, found bool, err error) {
+	paths, err := offsets.Locate(loc)
+	if err != nil && loc.Can(store.Segments) && !errors.Is(err, syscall.EIO) {
+		return Destination{}, false, nil // A partition must remain writable if its topic.json is damaged.
+	} else if err != nil {
+		return Destination{}, false, err
+	}
+	if ledger, err := Read(paths); err == nil && !ledger.Backup {
+		return Destination{}, false, nil
+	}
+	d, err = Find(loc)
+	return d, d.role != Original && d.ledger.Backup, err
+}
+
+// Dir returns the log, or its topic if it has one.
+func (d Destination) Dir() store.Location { return d.paths.Dir }
+
+// Partitions returns the log, or all partitions of its topic.
+func (d Destination) Partitions() []store.Location { return partitions(d.paths) }
+
 // IsBackup reports whether the log is known to be a backup, and not a restored or migrated log that awaits its consumers.
 func (d Destination) IsBackup() bool { return d.role == Copy && d.ledger.Backup }

@@ -1,7 +1,6 @@
 package mirrorfile
 
 import (
-	"path/filepath"
 	"slices"
 	"strconv"
 
@@ -26,18 +25,9 @@ func LastWriter(paths offsets.Paths) Writer {
 	if paths.Plain || !paths.Dir.Can(store.Segments) {
 		return UnknownWriter
 	}
-	var dirs []string
-	if paths.Topic == "" {
-		dirs = append(dirs, paths.Dir.Path())
-	}
-	for i := range paths.Partitions {
-		if !slices.Contains(paths.Deleted, i) {
-			dirs = append(dirs, filepath.Join(paths.Dir.Path(), strconv.Itoa(i)))
-		}
-	}
 	last := MirrorWriter
-	for _, dir := range dirs {
-		switch meta, found, err := segment.ReadMeta(paths.Dir.FS(), dir); {
+	for _, part := range partitions(paths) {
+		switch meta, found, err := segment.ReadMeta(part.FS(), part.Path()); {
 		case err != nil, !found, meta.Validate != segment.ValidateStrictName:
 			last = UnknownWriter
 		case !meta.Mirror:
@@ -45,6 +35,19 @@ func LastWriter(paths offsets.Paths) Writer {
 		}
 	}
 	return last
+}
+
+// partitions returns the log at paths, or all partitions of its topic.
+func partitions(paths offsets.Paths) (parts []store.Location) {
+	if paths.Topic == "" {
+		parts = append(parts, paths.Dir)
+	}
+	for i := range paths.Partitions {
+		if !slices.Contains(paths.Deleted, i) {
+			parts = append(parts, paths.Dir.Join(strconv.Itoa(i)))
+		}
+	}
+	return parts
 }
 
 // MayBeCopy reports whether the audit log or topic at loc may be a mirror's copy, to which no other program has appended.

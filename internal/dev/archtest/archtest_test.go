@@ -31,9 +31,9 @@ var layers = [][]string{
 	{"bucket", "cluster", "mirror"},
 	{"audit", "erase", "query", "internal/proofs"},
 	{"queue", "group", "topic", "logsink", "projection"},
-	{"internal/deadletter", "internal/mirrorfile"},
+	{"internal/deadletter"},
 	{"partition"},
-	{"internal/archive", "internal/integrity", "internal/restore"},
+	{"internal/archive", "internal/integrity", "internal/mirrorfile", "internal/restore"},
 	{"internal/skipindex"},
 	{"reader", "writer"}, // with reader/internal/filewatch, linesearch and remote
 	{"internal/storage"},

@@ -15,19 +15,20 @@ import (
 )
 
 // Values holds the segment limits and retention settings of a log. Zero means that a setting is unset. The
-// fields must match those of partition.Config, so that the two types are convertible.
+// fields must match those of partition.Config, so that the two types are convertible. So must the JSON keys, which
+// jlq-mirror.json stores.
 type Values struct {
-	SegmentBytes   int64
-	SegmentRecords uint64
-	SegmentAge     time.Duration
-	MaxBytes       int64
-	MaxRecords     uint64
-	MaxSegments    int
-	MaxAge         time.Duration
-	MaxHeldBytes   int64
-	MaxHeldAge     time.Duration
-	Compress       bool
-	SearchIndex    bool
+	SegmentBytes   int64         `json:"segment_bytes"`
+	SegmentRecords uint64        `json:"segment_records"`
+	SegmentAge     time.Duration `json:"segment_age_ns"`
+	MaxBytes       int64         `json:"keep_bytes"`
+	MaxRecords     uint64        `json:"keep_records"`
+	MaxSegments    int           `json:"keep_segments"`
+	MaxAge         time.Duration `json:"max_age_ns"`
+	MaxHeldBytes   int64         `json:"max_held_bytes"`
+	MaxHeldAge     time.Duration `json:"max_held_age_ns"`
+	Compress       bool          `json:"compress"`
+	SearchIndex    bool          `json:"search_index"`
 }
 
 // Mask is a set of settings. Bit i stands for field i of [Values].
@@ -38,6 +39,10 @@ const all = ^Mask(0)
 // NeedSegments selects the settings that have no meaning in a log without segments: the three segment limits,
 // keep-segments, compress and search-index.
 const NeedSegments Mask = 1<<0 | 1<<1 | 1<<2 | 1<<5 | 1<<9 | 1<<10
+
+// Limits selects the settings that let retention drop records, or more of them: the three keep limits, max-age and the
+// two max-held limits.
+const Limits Mask = 1<<3 | 1<<4 | 1<<5 | 1<<6 | 1<<7 | 1<<8
 
 // field is a setting's flag name and a pointer to its value.
 type field struct {
