@@ -115,7 +115,7 @@
 // them. A copy from a backup omits the backup's own limits, unless Options.Groups is set.
 //
 // Retention in the source waits for the mirror's consumer group; see [Options].NoHold. An update registers none in a
-// source that is itself a destination, because it may be a restore, unless the local destination had such a group before.
+// source that is itself a destination, because it may be a restore, unless the destination had such a group before.
 // partition.json shows that a mirror wrote a log last.
 // On a cluster or in the validation mode frame it cannot, so jlq-mirror.json has the end that the last Copy left.
 // The group is named after the destination's path. A local destination remembers it, so that Copy can delete it after a

@@ -273,7 +273,7 @@ func (j *job) planGroup(source, dest *snapshot, name string) (stale bool, err er
 	if _, ok := source.groups[name]; !ok && have.entries == nil {
 		return false, nil
 	}
-	if !source.hasOffsets && want.entries == nil && have.entries != nil && dest.ledger.Copied[mirrorfile.OffsetsItem(name)] != nil {
+	if j.lostGroup(source, dest, name) {
 		return false, diverged(j.from, j.to, "the source has lost its offsets, so the copy keeps the group; restore the source, or delete the group in the copy")
 	}
 	if item := mirrorfile.OffsetsItem(name); want.entries == nil && have.entries != nil && !replaceable(source, dest, item, have.offsetsDigest()) {
@@ -308,6 +308,27 @@ func (j *job) planGroup(source, dest *snapshot, name string) (stale bool, err er
 		return false, j.used("the group has a consumer in the copy (%s), and is left as it is", members[0])
 	}
 	return true, err
+}
+
+// lostGroup reports whether dest has offsets of the named group that source has lost, rather than deleted or reset.
+func (j *job) lostGroup(source, dest *snapshot, name string) bool {
+	want, have := source.groups[name].entries, dest.groups[name].entries
+	if have == nil || dest.ledger.Copied[mirrorfile.OffsetsItem(name)] == nil {
+		return false
+	}
+	if !source.hasOffsets {
+		return want == nil
+	}
+	// Any consumer creates a lost offsets file again. Only the absence of the mirror's own group then shows the loss.
+	if hold := dest.ledger.Hold.Value; hold == "" || j.NoHold || !j.withGroups || slices.Contains(source.holds, hold) {
+		return false
+	}
+	for key, e := range have {
+		if want[key].Next < e.Next {
+			return true
+		}
+	}
+	return want == nil
 }
 
 // storeDead copies the dead letters of one group and partition, and then the file that says which of them were redriven

@@ -11,6 +11,7 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"sync"
 
@@ -45,6 +46,9 @@ type snapshot struct {
 	ledger mirrorfile.Ledger
 	// backupLimits are the limits that a user set in this log while it is a copy. They are not meant for a restored log.
 	backupLimits settings.Mask
+
+	// holds are the consumer groups of mirrors, which groups omits.
+	holds []string
 
 	// These report whether the offsets file and the settings file exist. Removing the last group or
 	// setting leaves its file, so a missing file never existed or was lost.
@@ -144,6 +148,7 @@ func (j *job) snapshot(ctx context.Context, log endpoint) (_ *snapshot, err erro
 	}
 	for name, entries := range file.Groups {
 		if holdPattern().MatchString(name) {
+			s.holds = append(s.holds, name)
 			continue
 		}
 		if isPartition(s.paths) {
@@ -165,6 +170,7 @@ func (j *job) snapshot(ctx context.Context, log endpoint) (_ *snapshot, err erro
 		}
 		s.groups[name] = g
 	}
+	slices.Sort(s.holds) // Snapshots are compared.
 
 	names, err := s.paths.Dead.List()
 	if ignore(err, fs.ErrNotExist) != nil {

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -73,7 +73,7 @@ func (j *job) retirement() string {
 // replaceEarlierHold deletes the group that the source, whose group files are at paths, has for another path of a local
 // destination. Nothing would advance that group. It then records the current group, name, in the destination's ledger.
 func (j *job) replaceEarlierHold(name string, paths offsets.Paths) error {
-	if _, local := j.to.backend.(directory); !local {
+	if _, ok := j.to.backend.(groupStore); !ok {
 		return nil
 	}
 	dest, err := offsets.Locate(j.to.Location)
@@ -93,7 +93,8 @@ func (j *job) replaceEarlierHold(name string, paths offsets.Paths) error {
 	was := store.Local(j.fs, earlier.Path)
 	_, err = was.Stat()
 	renamed := errors.Is(err, fs.ErrNotExist) && earlier.Is(here)
-	if earlier.Value != name && holdPattern().MatchString(earlier.Value) && (renamed || sameDir(was, dest.Dir)) {
+	_, local := j.to.backend.(directory)
+	if local && earlier.Value != name && holdPattern().MatchString(earlier.Value) && (renamed || sameDir(was, dest.Dir)) {
 		_, err := offsets.Update(paths, 0, func(f *offsets.File) error {
 			delete(f.Groups, earlier.Value)
 			return nil
@@ -125,7 +126,7 @@ func (j *job) needsHold(ctx context.Context) bool {
 			return false
 		}
 	}
-	return (j.updatesBackup(ctx) || j.wasHeld()) && !j.lostOffsets(paths)
+	return (j.updatesBackup(ctx) || j.wasHeld()) && !j.lostOffsets(ctx)
 }
 
 // wasHeld reports whether the destination is a copy for which an earlier update has registered the job's consumer group.
@@ -139,23 +140,24 @@ func (j *job) wasHeld() bool {
 	return err == nil && dest.ledger.Hold.Value == name && dest.ledger.Role(dest.paths) == mirrorfile.Copy
 }
 
-// lostOffsets reports whether the source, whose group files are at paths, has no offsets file although the destination
-// has groups from it. A hold would create that file, and those groups would then seem to be deleted and not lost.
-func (j *job) lostOffsets(paths offsets.Paths) bool {
-	if found, err := exists(paths.Dir.Join(filepath.Base(paths.File))); found || err != nil {
+// lostOffsets reports whether the source may have lost groups that the destination has copied. After a new hold, those
+// groups would seem to be deleted and not lost.
+func (j *job) lostOffsets(ctx context.Context) bool {
+	if j.storedHold() != nil {
 		return false
 	}
 	dest, err := j.readSettings(j.to)
-	if err != nil || dest.paths.File == "" {
+	if err != nil || len(dest.ledger.Copied) == 0 {
 		return false
 	}
-	file, _, err := offsets.Read(dest.paths)
-	for name := range file.Groups {
-		if dest.ledger.Copied[mirrorfile.OffsetsItem(name)] != nil {
-			return true
-		}
+	if dest, err = j.snapshot(ctx, j.to); err != nil {
+		return true
 	}
-	return err != nil
+	source, err := j.snapshot(ctx, j.from)
+	if err != nil {
+		return false // The update of the hold reports a source that cannot be read.
+	}
+	return slices.ContainsFunc(groupNames(source, dest), func(name string) bool { return j.lostGroup(source, dest, name) })
 }
 
 // unheld returns the error for a copy whose consumer group could not be registered, because of cause. It returns nil if
@@ -234,6 +236,9 @@ func (j *job) hold(registers bool) (stop func() error) {
 		// Stop if the source was deleted and created again, because the offsets belong to the old log.
 		if err := sameSource(); err != nil {
 			return err
+		}
+		if j.lostOffsets(context.Background()) {
+			return errors.New("the log has lost its offsets")
 		}
 		_, err := offsets.Update(paths, 0, func(f *offsets.File) error {
 			// If the group is missing because the whole source was deleted, do not register it again.

@@ -109,6 +109,43 @@ func TestGroupsOutliveOffsetsOfSource(t *testing.T) {
 	require.EqualValues(t, 2, readOffsets(t, nil, to).Groups["g"]["0"].Next)
 }
 
+// A consumer that starts again creates the lost offsets file, as after the loss of a cluster's key-value bucket.
+func TestGroupsOutliveNewOffsetsOfSource(t *testing.T) {
+	eachStore(t, func(t *testing.T, path func(string) string) {
+		from, _ := paths(t)
+		to := path("backup")
+		add(t, from, nil, 3, 0)
+		consume(t, openGroup(t, nil, from, "restarted"), 3)
+		consume(t, openGroup(t, nil, from, "idle"), 2)
+		backUp(t, from, to)
+		for _, name := range []string{filename.Offsets, filename.Offsets + filename.PrevExt, filename.Groups} {
+			require.NoError(t, os.RemoveAll(filepath.Join(from, name)))
+		}
+		consume(t, openGroup(t, nil, from, "restarted"), 1)
+
+		requireKept := func() {
+			_, err := Copy(t.Context(), from, to, nil)
+			requireDiverged(t, err, "the source has lost its offsets")
+			kept := readOffsets(t, nil, to).Groups
+			require.EqualValues(t, 3, kept["restarted"]["0"].Next)
+			require.EqualValues(t, 2, kept["idle"]["0"].Next)
+		}
+		requireKept()
+		add(t, from, nil, 1, 0)
+		wait := follow(t, from, to, Options{})
+		awaitNext(t, to, 4)
+		_, _ = wait(true) // It ends with the error of its context.
+		requireKept()
+
+		require.NoError(t, openGroup(t, nil, from, "restarted").Unregister(t.Context()))
+		mustCopy(t, to, from)
+		require.NotEmpty(t, mustCopy(t, from, to).Group)
+		require.NoError(t, openGroup(t, nil, from, "idle").Unregister(t.Context()))
+		mustCopy(t, from, to)
+		require.NotContains(t, readOffsets(t, nil, to).Groups, "idle")
+	})
+}
+
 // Moving the start renames the records file, which would give another writer's record a wrong offset.
 func TestMoveStartKeepsOtherRecords(t *testing.T) {
 	mem := vfstest.NewMem()
