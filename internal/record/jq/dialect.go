@@ -9,14 +9,35 @@ import (
 	"github.com/itchyny/gojq"
 )
 
-// This file gives programs the results of jq 1.6 where gojq 0.12.21 treats them differently.
+// This file gives programs the results of jq 1.6 where gojq 0.12.22 treats them differently.
 
-// lenientBase64 makes @base64d and format("base64d") ignore what follows the padding, such as the newline
-// that many encoders add. gojq compiles @base64d to a call of _tobase64d, which these definitions shadow.
+// lenientBase64 makes format("base64d") ignore what follows the padding, such as the newline that many encoders add.
 const lenientBase64 = `
 	def _format($name): format($name);
 	def _tobase64d: tostring | .[:index("=")] | _format("base64d");
 	def format($name): if $name == "base64d" then _tobase64d else _format($name) end;`
+
+// decodeLeniently rewrites each @base64d to a call of the definition in lenientBase64, because nothing can shadow a format.
+func decodeLeniently(query *gojq.Query) {
+	visit(reflect.ValueOf(query), func(node any) {
+		switch n := node.(type) {
+		case *gojq.Term:
+			if n.Type == gojq.TermTypeFormat && n.Format == "@base64d" {
+				n.Type, n.Format, n.Func = gojq.TermTypeFunc, "", &gojq.Func{Name: "_tobase64d"}
+			}
+		case *gojq.String:
+			if n.Format != "@base64d" {
+				return
+			}
+			n.Format = ""
+			for _, part := range n.Queries {
+				if part.Term.Type == gojq.TermTypeQuery {
+					part.Term.Query = operation(part.Term.Query, gojq.OpPipe, call("_tobase64d"))
+				}
+			}
+		}
+	})
+}
 
 // exactRounding returns definitions that make the called functions among floor and its relatives keep the digits of
 // an integer above 2^53. gojq rounds it to a float, which it then finds unequal to the integer. Adding 0 gives the

@@ -265,8 +265,6 @@ func (e *evaluator) operate(op gojq.Operator, a, b []byte) {
 	switch base := len(e.stack); {
 	case op != gojq.OpAdd || isNumber(a):
 		e.calculate(op, e.number(a), e.number(b))
-	case isNull(a) && isNumber(b):
-		e.pushNumber(e.number(b))
 	case isNull(a):
 		e.push(b)
 	case a[0] == '"' && b[0] == '"':

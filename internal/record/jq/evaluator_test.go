@@ -3,8 +3,6 @@ package jq
 import (
 	"fmt"
 	"math/rand/v2"
-	"reflect"
-	"slices"
 	"strings"
 	"testing"
 
@@ -28,12 +26,6 @@ func evaluates(t testing.TB, r *Runner, record string) bool {
 	return r.Start(t.Context(), Record{Data: []byte(record)}) == nil && r.running == nil
 }
 
-// withoutMerges returns an equivalent program that gojq compiles correctly. gojq 0.12.21 merges the end of a branch with a
-// filter that ignores its input, so that select((.a or 1) | {}) yields true. A filter that changes nothing keeps them apart.
-func withoutMerges(program string) string {
-	return strings.ReplaceAll(program, " | ", " | (., empty) | ")
-}
-
 // agree checks that the results and the error of r are those of gojq. It reports whether
 // r found them directly.
 func agree(t testing.TB, r *Runner, record string) (direct bool) {
@@ -43,11 +35,6 @@ func agree(t testing.TB, r *Runner, record string) (direct bool) {
 		r.Raw, reference.Raw = raw, raw
 		want, wantErr := runs(t, reference, record)
 		got, err := runs(t, r, record)
-		if !slices.Equal(want, got) || !reflect.DeepEqual(wantErr, err) {
-			unmerged := oracle(compile(t, withoutMerges(r.program.String())))
-			unmerged.Raw = raw
-			want, wantErr = runs(t, unmerged, record)
-		}
 		require.Equal(t, wantErr, err, "%s on %s", r.program, record)
 		require.Equal(t, want, got, "%s on %s, raw %v", r.program, record, raw)
 	}

@@ -73,6 +73,7 @@ func Compile(text string, memory int64) (*Program, error) {
 	bindValueParameters(query)
 	definitions := addSizeChecks(query, p.uses.called) + exactRounding(p.uses.called)
 	if slices.Contains(p.uses.formats, "@base64d") || p.uses.called["format"] {
+		decodeLeniently(query)
 		definitions += lenientBase64
 	}
 	prelude, err := gojq.Parse(definitions + ".")

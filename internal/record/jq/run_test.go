@@ -70,6 +70,8 @@ func TestRun(t *testing.T) {
 		{`{"a":"x; y"}`, `@sh "echo \(.a)", @sh "a b", (.a | @sh)`, `"echo 'x; y'"|"a b"|"'x; y'"`},
 		{`{"a":"x","eA==":1}`, `{@base64 "\(.a)": 2}, .@base64 "\(.a)", .[@base64 "\(.a)"], .[@base64 "a"]`, `{"eA==":2}|1|1|"x"`},
 		{`["YQ==","YQ==\n","YQ== ","YWJj\n","YQ==YQ==","YWI=é","=YQ","","é=","Y=Q"]`, `map(try @base64d catch "bad"), @base64d "<\(.[1])>"`, `["a","a","a","abc","a","ab","","","bad","bad"]|"<a>"`},
+		{`{"b":"WzFd\n","s":"YQ==\n"}`, `(.s | @base64d[0:1]), {(.s | @base64d): @base64d "\(.s, .b)"}`, `"a"|{"a":"a"}|{"a":"[1]"}`},
+		{`{"n":1.10,"big":1e1000}`, `.n + .none, .none + .big`, `1.10|1e1000`},
 		{`"YQ==\n"`, `format("base64d", "uri")`, `"a"|"YQ%3D%3D%0A"`},
 		// Rounding keeps the digits of an integer.
 		{`[9007199254740993,-1767225600123456789,123456789012345678901234567890]`, `map(. == (floor, ceil, round, trunc, rint, nearbyint), abs == fabs) | all`, `true`},
