@@ -27,7 +27,7 @@ func TestLimitsOfTypedInputs(t *testing.T) {
 		{flag("--where", ".a", "||.a", ""), 4095, "more than 4096 conditions"},
 		{flag("--where", "", "a=1 ", ""), 128, "more than 128 pairs and words"},
 		{func(n int) []string { return slices.Repeat([]string{"--where", ".a"}, n) }, 64, "more than 64 filters"},
-		{flag("--where", ".a", `||.b=~"\\pL{999}"`, ""), 7, "more than 300000 steps"},
+		{flag("--where", ".a", `||.b=~"\\pL{999}"`, ""), 6, "more than 300000 steps"}, // A class counts by its size in Unicode 17.
 		{flag("--grep", "", "a{1000}", ""), 299, "more than 300000 steps"},
 		{flag("--grep", "", "a", ""), 256 << 10, "longer than 256 KiB"},
 		{flag("--grep", "", `\pL`, ""), 1000, "more than 1000 Unicode classes"},

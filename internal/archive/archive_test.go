@@ -211,7 +211,9 @@ func TestTimesWithoutZone(t *testing.T) {
 	w, err := archive.OpenWriter(t.Context(), store.Resolve(nil, url+"/log"), archive.NewLog{})
 	require.NoError(t, err)
 	// A block that ends on the hour is read, because that time could be a date without a time of day.
-	line := func(hour int) []byte { return fmt.Appendf(nil, `{"ts":%q}`+"\n", at(3600*hour+1).Format(time.DateTime)) }
+	line := func(hour int) []byte {
+		return fmt.Appendf(nil, `{"ts":%q}`+"\n", at(3600*hour+1).Format(time.DateTime))
+	}
 	for hour := 0; hour < 20; hour += 2 {
 		_, err = w.Append(t.Context(), uint64(hour), append(line(hour), line(hour+1)...), nil)
 		require.NoError(t, err)
