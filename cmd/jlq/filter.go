@@ -65,7 +65,11 @@ version(). To accept this, put a guard such as number(.ms) != null && before the
 Each [] chooses its own element, so .a[].x == 1 && .a[].y == 2 may match two different ones.
 .a[] != 1 means that some element is not 1, and !(.a[] == 1) means that none is 1.
 
-Strings are ordered as text, so use the functions above for levels, numbers and quantities.
+If a field is named like a level, .level >= "warn" means level(.level) >= "warn". Other strings
+are ordered as text, so use the functions above. If text order contradicts the level, duration,
+size, version or time of day that the filter names, as for "900ms" in .took > "1s", the exit
+code is 4 too. Quoted digits, a date alone and a second field get only a warning.
+
 A warning suggests a corrected expression if a field is in no record, or if a comparison does
 not fit its values. A guard such as exists(.a) && ... turns off the warnings that .a is missing.
 A regular expression gets the warning of 'jlq help grep', and one for "\b", a backspace.

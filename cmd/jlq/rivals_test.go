@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/record/jsonl"
 )
 
 // sampleFile is one real file, and its lines.
@@ -177,6 +178,9 @@ func conditions(f sampleFile) (exprs, programs []string) {
 		quoted, value := strconv.Quote(key), string(fields[key])
 		at := "(try .[" + quoted + "] catch null)"
 		op := []string{"==", "!=", ">", "<="}[len(exprs)%4]
+		if jsonl.NamedLevel(fields[key]) != 0 {
+			op = "==" // jq orders the names of levels as text.
+		}
 		exprs = append(exprs, "."+quoted+" "+op+" "+value)
 		programs = append(programs, comparisonInJQ(at, op, value))
 	}

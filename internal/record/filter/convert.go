@@ -62,6 +62,9 @@ func (p *parser) conversion(c conversion) (operand, error) {
 // a conversion of either one applies to both.
 func (p *parser) checkConversion(e *expr) error {
 	c := max(e.left.convert, e.right.convert)
+	if c == asIs && e.ordersLevels() {
+		c = toNamedLevel
+	}
 	e.left.convert = c
 	if c == asIs || e.op == opTruthy || e.op == opExists {
 		return nil
@@ -94,6 +97,16 @@ func (p *parser) checkConversion(e *expr) error {
 		}
 	}
 	return nil
+}
+
+// ordersLevels reports whether e is like .level >= "warn", which means level(.level) >= "warn". In the order of the
+// alphabet, "error" would be below "warn".
+func (e *expr) ordersLevels() bool {
+	if !e.op.orders() || e.right.kind != kindString || !suggestsLevel(formatPath(e.left.path)) {
+		return false
+	}
+	_, err := jsonl.ParseLevel(e.right.text)
+	return err == nil
 }
 
 // others returns the operands that the left one is compared with. For a condition

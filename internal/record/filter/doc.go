@@ -28,6 +28,9 @@
 // the same way, so 7 equals "7" but not "007". The number is a literal, or the value of
 // one of two paths. A path is not converted for a literal string.
 //
+// If the path suggests a level, < <= > and >= with the name of a level compare by severity,
+// so .level >= "warn" means level(.level) >= "warn".
+//
 // Other values are ordered as in jq: null < false < true < numbers < strings < arrays
 // < objects. Strings compare by code point, arrays element by element, and objects
 // by their sorted keys and then by their values. The last of duplicate keys wins.

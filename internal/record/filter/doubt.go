@@ -3,6 +3,7 @@ package filter
 import (
 	"math"
 	"slices"
+	"strings"
 	"unicode/utf8"
 
 	"example.com/jlq/internal/record/numeral"
@@ -29,11 +30,10 @@ const (
 	numberAsString             // the field's first value is a number, but is compared with a string such as "500"
 	arrayAsScalar              // the field's first value is an array, but is compared with a scalar
 	otherLevels                // the field's first value is a level such as 30 or "INFO", but is compared with "error"
-	textOrder                  // the order of two values differs from that of the levels, numbers or times in them
-	holdsLevel                 // the value that caused textOrder was the record's level
+	textOrder                  // the order of two values differs from that of the numbers or times in them, but may be intended
 	notTime                    // a value without digits was compared with a time
 	otherType                  // a value's type decided a condition in any other way
-	unusable                   // a comparison with a number or a time, or a function such as duration(), could not read a value that has digits
+	unusable                   // a comparison with a number or a time, or a function such as duration(), could not read a value that has digits; or text order is wrong
 	unconverted                // level(PATH) could not read a value, or number() could not in a test for equality
 	dateOrder                  // a date that only a layout can read was ordered as text
 	factCount
@@ -213,11 +213,21 @@ func (e *expr) doubtSpelling(d *doc, left []byte) bool {
 	return n != nil && e.equalsAny(d, n, e.right.raw) && d.doubtValue(otherSpelling, &e.left, left)
 }
 
-// misreads reports whether the comparison e would have another result if its values were compared by their meaning,
-// such as a level or a time, and not as they are written.
-func (e *expr) misreads(d *doc, left, right []byte) bool {
+// doubtText records a doubt in d if the comparison e would have another result if its values were compared by their
+// meaning, such as a duration or a time, and not as they are written. found reports that, and omit reports whether the
+// comparison must count as false.
+func (e *expr) doubtText(d *doc, left, right []byte) (found, omit bool) {
 	c, order := e.meantOrder(left, right)
-	return c != asIs && e.op.holds(order) != e.op.holds(d.order(left, right, &e.right))
+	if c == asIs || e.op.holds(order) == e.op.holds(d.order(left, right, &e.right)) {
+		return false, false
+	}
+	// Text may be what the user wants for two fields, for digits such as those of an ID, and for a date, which then selects
+	// by the day that the record states. A test for equality must not fail a query, because a search index skips records.
+	isDay := c == toTime && e.right.kind == kindString && !strings.Contains(e.right.text, ":")
+	if e.right.isPath || c == toNumber || isDay || !e.op.orders() {
+		return true, d.doubtValue(textOrder, &e.left, left)
+	}
+	return true, d.doubtValue(unusable, &e.left, left)
 }
 
 // doubtMiss is called when an equality or a search has failed. It records a doubt in d if only the type of a value
@@ -267,6 +277,8 @@ func (e *expr) doubtUnconverted(d *doc, o *operand, value []byte) bool {
 		return hasDigits(value) && d.doubtValue(unusable, o, value)
 	case kindOf(value) == kindNull:
 		return d.levelRead && d.found == 0 && d.doubtValue(unconverted, o, []byte("null"))
+	case e.op.orders() && numeral.Of(value) != nil: // Only level() knows the scales of the loggers.
+		return d.doubtValue(unusable, o, value)
 	}
 	return d.doubtValue(unconverted, o, value)
 }

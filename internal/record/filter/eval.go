@@ -189,9 +189,12 @@ func (e *expr) test(d *doc, left, right []byte) bool {
 			return false
 		}
 	}
+	if e.readings != nil {
+		if found, omit := e.doubtText(d, left, right); found {
+			return !omit && e.op.holds(d.order(left, right, &e.right))
+		}
+	}
 	switch {
-	case e.readings != nil && e.misreads(d, left, right):
-		return !d.doubtValue(textOrder, &e.left, left) && e.op.holds(d.order(left, right, &e.right))
 	case e.op.orders():
 		if (kindOf(left) != kindNumber || e.right.kind != kindNumber) && e.doubtOrder(d, left, right) {
 			return false

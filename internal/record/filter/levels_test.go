@@ -1,11 +1,14 @@
 package filter
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
+
+	"example.com/jlq/internal/base/notice"
 )
 
 func TestWarningsAboutMeaning(t *testing.T) {
@@ -23,8 +26,9 @@ func TestWarningsAboutMeaning(t *testing.T) {
 		{`!level() || level() >= "warn"`, `{"level":30}`, ``},
 		{`level() >= "warn"`, `text {"level":30,"time":1,"msg":""}`, ``},
 
-		{`.level >= "warn"`, `{"level":"error"}`, `such as "error", were compared as written, not by what they mean; try 'level() >= "warn"'`},
-		{`.level >= "warn"`, `{"level":"INFO"} {"level":"ERROR"}`, `try 'level() >= "warn"'`},
+		{`.level >= "warn"`, `{"level":"INFO"} {"level":"ERROR"}`, ``},
+		{`.level >= "warn"`, `{"level":50}`, `such as 50, so the result may be wrong; use level() in place of the field`},
+		{`.level >= "warn"`, `{"level":"audit"}`, `name no known level`},
 		{`.alarm < "WARN"`, `{"level":"info","alarm":"ERROR"}`, `try 'level(.alarm) < "WARN"'`},
 		{`.s >= "500"`, `{"s":"1000"}`, `try 'number(.s) >= 500'`},
 		{`"1s" < .a[].took`, `{"a":[{"took":"900ms"}]}`, `try '"1s" < duration(.a[].took)'`},
@@ -55,6 +59,40 @@ func TestWarningsAboutMeaning(t *testing.T) {
 		got := warnings(t, compile(t, c.expr), false, strings.Fields(c.records))
 		require.Len(t, got, min(len(c.want), 1), "%s %s", c.expr, got)
 		require.Contains(t, strings.Join(got, ""), c.want)
+	}
+}
+
+// A comparison whose order as text is wrong either has the right result or cannot be judged.
+func TestOrderByMeaning(t *testing.T) {
+	const yes, no, unjudged = "true", "false", "unjudged"
+	for _, c := range [][3]string{
+		{`.level >= "warn"`, `{"level":"error"}`, yes},
+		{`.level >= "error"`, `{"level":"info"}`, no},
+		{`"WARNING" < .log.severity`, `{"log":{"severity":"Critical"}}`, yes},
+		{`.a[].lvl < "info"`, `{"a":[{"lvl":"error"},{"lvl":"trace"}]}`, yes},
+		{`.level < "warn"`, `{}`, no},
+		{`.level == "warn"`, `{"level":"warning"}`, no},
+		{`.level < "m"`, `{"level":"error"}`, yes},
+		{`.level >= "warn"`, `{"level":50}`, unjudged},
+		{`level(.level) != null && .level >= "warn"`, `{"level":50}`, no},
+		{`.alarm >= "warn"`, `{"alarm":"error"}`, unjudged},
+		{`.alarm >= "warn" || .a`, `{"alarm":"error","a":1}`, yes},
+		{`.took > "1s"`, `{"took":"900ms"}`, unjudged},
+		{`.took > "1s"`, `{"took":"2s"}`, yes},
+		{`.mem > "1GB"`, `{"mem":"512MiB"}`, unjudged},
+		{`.version < "1.9"`, `{"version":"1.10"}`, unjudged},
+		{`.t >= "2026-03-02T10:00:00Z"`, `{"t":"2026-03-02T10:30:00+01:00"}`, unjudged},
+		{`.ts < 1772438450`, `{"ts":1772438400000}`, unjudged},
+		{`.t >= "2026-03-02"`, `{"t":"2026-03-01T23:30:00-20:00"}`, no},
+		{`.hash < "8"`, `{"hash":"1234"}`, yes},
+	} {
+		matches, err := compile(t, c[0]).FailingAtUnusable().Match([]byte(c[1]))
+		got := strconv.FormatBool(matches)
+		if err != nil {
+			require.Equal(t, notice.ValuesOmitted, Code(err))
+			got = unjudged
+		}
+		require.Equal(t, c[2], got, "%s on %s", c[0], c[1])
 	}
 }
 

@@ -96,7 +96,7 @@ func TestStrict(t *testing.T) {
 		{`.a[].n < 5`, `{"a":[{"n":7},{"n":"3"}]}`, refused},
 		{`.level != "error"`, `{"level":"ERROR"}`, refused},
 		{`.level != "error"`, `{"levelname":"INFO"}`, refused},
-		{`.level < "warn"`, `{"level":"error"}`, refused},
+		{`.alarm < "warn"`, `{"alarm":"error"}`, refused},
 		{`level() != "error"`, `{}`, refused},
 		{`level() <= "info"`, `{"level":"info","severity":"ERROR"}`, refused},
 

@@ -242,6 +242,19 @@ func (w *Watch) unusableAdvice(known *facts, try string) string {
 
 // unusableAdvice says how to compare or omit values of fields that are like example.
 func (f *Filter) unusableAdvice(fields fieldSet, example string) string {
+	var edits []edit
+	for _, field := range f.fields {
+		for _, u := range field.uses {
+			if e := u.in; field.bit&fields != 0 && e.readings != nil && !e.right.isPath {
+				if c, _ := e.meantOrder([]byte(example), e.right.raw); c != asIs {
+					edits = append(edits, u.byMeaning(c, f.text[u.start:u.end])...)
+				}
+			}
+		}
+	}
+	if edits != nil {
+		return "; values are compared as written, not by what they mean; try " + human.ShellQuote(f.edited(edits))
+	}
 	comparesTime := func(u use) bool { return u.in.right.isTime }
 	for _, field := range f.fields {
 		if field.bit&fields != 0 && slices.ContainsFunc(field.uses, comparesTime) {
@@ -254,6 +267,10 @@ func (f *Filter) unusableAdvice(fields fieldSet, example string) string {
 			advice = fmt.Sprintf("use %s() to compare them with a string such as %s", names.function, names.example)
 			break
 		}
+	}
+	namesLevel := func(u use) bool { return u.convert == toNamedLevel }
+	if slices.ContainsFunc(f.fields, func(f field) bool { return f.bit == fields && slices.ContainsFunc(f.uses, namesLevel) }) {
+		advice = "use level() in place of the field, which also reads the numbers of loggers"
 	}
 	advice = "; " + typeAdvice(example, advice)
 	for _, field := range f.fields {
@@ -305,17 +322,8 @@ func (w *Watch) corrected(known *facts, absent []absence) string {
 				}
 			case is(textOrder) && e.readings != nil:
 				c, _ := e.meantOrder([]byte(w.examples[textOrder]), e.right.raw)
-				switch c = cmp.Or(c, e.readings[0].conversion); {
-				case c == toNamedLevel && is(holdsLevel):
-					text = LevelField
-				case c == toTime:
-					edits = append(edits, edit{e.right.start, e.right.end, "@" + e.right.time.UTC().Format(time.RFC3339Nano)})
-				case c == toNumber:
-					edits = append(edits, edit{e.right.start, e.right.end, string(numeral.Of(e.right.raw))})
-					fallthrough
-				default:
-					text = conversionNames[c].function + "(" + text + ")"
-				}
+				edits = append(edits, u.byMeaning(cmp.Or(c, e.readings[0].conversion), text)...)
+				continue
 			case isTime && known[unusable] == field.bit && isMoment(e.right.raw):
 				edits = append(edits, edit{e.right.start, e.right.start, "@"})
 			case is(numberAsString):
@@ -334,6 +342,20 @@ func (w *Watch) corrected(known *facts, absent []absence) string {
 		}
 	}
 	return f.edited(edits)
+}
+
+// byMeaning returns the edits that make the comparison of u with a literal use the conversion c. path replaces the text
+// of u.
+func (u use) byMeaning(c conversion, path string) []edit {
+	literal := &u.in.right
+	if c == toTime {
+		return []edit{{u.start, u.end, path}, {literal.start, literal.end, "@" + literal.time.UTC().Format(time.RFC3339Nano)}}
+	}
+	edits := []edit{{u.start, u.end, conversionNames[c].function + "(" + path + ")"}}
+	if c == toNumber {
+		edits = append(edits, edit{literal.start, literal.end, string(numeral.Of(literal.raw))})
+	}
+	return edits
 }
 
 // edit replaces a part of an expression.

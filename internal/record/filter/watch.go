@@ -276,9 +276,6 @@ func (n *Notes) addDoubts(root *expr, d *doc) {
 		}
 		d.without = doubtClass(class)
 		if v := root.judge(d); v.doubts.beyond(&n.known) {
-			if d.without == textDoubts && sameBytes(v.example, jsonl.Detect(d.line()).RawLevel) {
-				v.doubts[holdsLevel] = v.doubts[textOrder]
-			}
 			n.add(note{position: n.position, facts: v.doubts, example: human.Excerpt(v.example)})
 		}
 	}
