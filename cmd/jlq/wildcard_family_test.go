@@ -164,7 +164,7 @@ func TestNamingSchemes(t *testing.T) {
 	}
 }
 
-// A shell lists the current file of a log before its rotated files.
+// A shell lists the files of a rotated log by name.
 func TestRotatedFilesInTheOrderOfAShell(t *testing.T) {
 	d := logFolder{t, t.TempDir()}
 	d.log("app.log.10", 1)
@@ -178,10 +178,20 @@ func TestRotatedFilesInTheOrderOfAShell(t *testing.T) {
 	d.prints("head -n 1 "+expanded, minutes(1))
 	d.prints("tail -n 1 --recursive "+expanded, minutes(4))
 	d.prints("cat @web.log @web.log-20260301 "+expanded, minutes(5, 6, 1, 2, 3, 4))
+	d.prints("cat @app.log.1 @app.log.10 @app.log.2", minutes(1, 2, 3))
+	d.prints("cat @app.log.1 @app.log.10 @app.log.2 @app.log", minutes(1, 2, 3, 4))
+	d.log("db.10.log", 11)
+	d.log("db.2.log", 12)
+	d.log("db.1.log", 13)
+	d.log("db.log", 14)
+	d.prints("cat @db.1.log @db.10.log @db.2.log @db.log", minutes(11, 12, 13, 14))
+	d.prints("cat @db.10.log @db.1.log @db.2.log @db.log", minutes(11, 12, 13, 14))
+	d.prints("tail -n 1 @db.1.log @db.10.log @db.2.log", minutes(13))
+	d.prints("cat @db.1.log @web.log @db.2.log @db.log", minutes(12, 6, 13, 14))
 
 	// Any other order is the user's choice.
 	d.prints("cat --order partition "+expanded, minutes(4, 3, 1, 2))
-	d.prints("cat @app.log.1 @app.log.2 @app.log", minutes(3, 2, 4))
+	d.prints("cat @db.log @db.2.log", minutes(14, 12))
 	d.log("part1", 8)
 	d.log("part10", 7)
 	d.prints("cat @part1 @part10", minutes(8, 7))
