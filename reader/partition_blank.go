@@ -2,6 +2,7 @@ package reader
 
 import (
 	"bytes"
+	"context"
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/record/jsonl"
@@ -9,19 +10,25 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
+// summarized is a remote log that knows which of its parts have lines that are not JSON.
+type summarized interface {
+	// MayBeBlank returns those parts that overlap the offsets [from, to).
+	MayBeBlank(ctx context.Context, from, to uint64) ([]Span, error)
+}
+
 // countBlank returns the number of blank lines in the ascending spans, apart from erased records. A repair leaves such a
-// line for each lost record. Only the parts of the log that may have one are read.
-func (l *partitionSource) countBlank(spans []Span) (n uint64, err error) {
+// line for each lost record. Only the parts of the log that mayBeBlank returns are read.
+func (l *privateLog) countBlank(spans []Span, mayBeBlank func(from, to uint64) ([]Span, error)) (n uint64, err error) {
 	if len(spans) == 0 {
 		return 0, nil
 	}
-	suspects, err := l.mayBeBlank(spans[0].From, spans[len(spans)-1].To)
+	suspects, err := mayBeBlank(spans[0].From, spans[len(spans)-1].To)
 	if err != nil {
 		return 0, err
 	}
 	// A count does not examine the other records for damage, so it passes over damage here too.
 	opts := ViewOptions{OnMismatch: MismatchIgnore, Notify: func(*Notice) {}, Skip: func(Damage) error { return nil }}
-	log := (*privateLog)(l.View(l.ctx, opts)).WithoutErased()
+	log := (*privateLog)((*Log)(l).View(l.ctx, opts)).WithoutErased()
 	for _, suspect := range suspects {
 		for _, s := range spans {
 			from, to := max(s.From, suspect.From), min(s.To, suspect.To)

@@ -439,14 +439,17 @@ func (p *privateLog) AssumeLines(info vfs.Info, starts iter.Seq2[uint64, int64])
 const maxSurveyed = 1 << 20
 
 // BlankLines returns the number of blank lines within the given spans of offsets, apart from erased records. It finds none
-// in a remote log.
+// on a cluster, where only a download of all records could.
 //
 // For a plain file, it also raises a notice if the file has misencoded lines. The first call reads the file and also counts its lines, which
 // saves [Log.Bounds] that work. It reads a large indexed part only if the builder of the index found such lines there.
 // A span is read again only if the file has blank lines.
 func (p *privateLog) BlankLines(spans []Span) (uint64, error) {
 	if partition, ok := p.source.(*partitionSource); ok {
-		return partition.countBlank(spans)
+		return p.countBlank(spans, partition.mayBeBlank)
+	}
+	if stored, ok := p.Remote().(summarized); ok {
+		return p.countBlank(spans, func(from, to uint64) ([]Span, error) { return stored.MayBeBlank(p.ctx, from, to) })
 	}
 	l, ok := p.source.(*plainSource)
 	if !ok {

@@ -12,7 +12,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/archive/archivetest"
 	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/mirror"
+	"example.com/jlq/query"
 	"example.com/jlq/server"
 )
 
@@ -34,6 +37,12 @@ cat --fields n --step 16 IN
 cat --sort a -n 9 IN
 cat --since 2026-01-01T00:00:20Z --fail-on-warning IN
 cat --until 2026-01-01T00:00:20Z --scan -n 5 IN
+head -n 4 IN
+tail -n 4 IN
+tail -n 4 --order time IN IN2
+tail -f -e -n 4 IN
+sample -n 40 IN
+sample -p 100% IN
 head -n 4 -F csv IN
 tail -n 4 -F csv IN
 tail -n 4 -F csv --order time IN IN2
@@ -144,6 +153,35 @@ func TestBlankLinesChangeNoResult(t *testing.T) {
 			require.Equal(t, wantCode, code, got)
 			require.Equal(t, want, got)
 		})
+	}
+}
+
+func TestBlankLinesInCopies(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	file := filepath.Join(dir, "a.jsonl")
+	require.NoError(t, os.WriteFile(file, []byte("\n[1]\n \n\n[2]\n\n\n\n[3]\n\n"), 0o600))
+	_, url := archivetest.New(t)
+	for _, log := range []string{file, filepath.Join(dir, "copy"), url + "/copy"} {
+		if log != file {
+			_, err := mirror.Copy(t.Context(), file, log, nil)
+			require.NoError(t, err)
+		}
+		s, err := query.Open(log, nil)
+		require.NoError(t, err)
+		defer s.Close()
+		for to, want := range map[uint64]uint64{1: 0, 5: 2, 10: 3} {
+			n, err := s.Count(t.Context(), &query.Query{Range: query.Range{To: query.Bound{Kind: query.AtOffset, N: to}}})
+			require.NoError(t, err)
+			require.Equal(t, want, n, "%s before offset %d", log, to)
+		}
+		if strings.HasPrefix(log, url) {
+			continue // A command connects to a real store.
+		}
+		for command, want := range map[string]string{"head -n 2": "[1]\n[2]\n", "tail -n 2": "[2]\n[3]\n", "sample -n 3": "[1]\n[2]\n[3]\n"} {
+			got, _ := jlq(t, 0, append(strings.Fields(command), log)...)
+			require.Equal(t, want, got, "%s %s", command, log)
+		}
 	}
 }
 

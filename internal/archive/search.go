@@ -9,6 +9,7 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/skipindex"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/reader"
 )
 
 // LoadIndex implements [skipindex.Stored]. An entry whose summary decides the lookup is one block,
@@ -61,6 +62,26 @@ func (l *log) LoadIndex(ctx context.Context, q skipindex.Lookup) (*skipindex.Ind
 		}
 	}
 	return x, context.Cause(ctx)
+}
+
+// MayBeBlank returns the offsets of the objects that overlap [from, to) and may have a line that is not JSON. A count
+// reads only those to find the blank lines. It passes over a damaged page, as it does over damaged records.
+func (l *log) MayBeBlank(ctx context.Context, from, to uint64) (suspects []reader.Span, err error) {
+	s, err := l.refresh(ctx)
+	if err != nil {
+		return nil, l.failed(ctx, err)
+	}
+	allJSON := func(e *entry) bool { return e.Summary.Flags&(skipindex.Invalid|skipindex.Opaque) == 0 }
+	for e, err := range l.walk(ctx, s.Entries, from, to, allJSON) {
+		switch {
+		case asDamage(err) != nil:
+		case err != nil:
+			return nil, l.failed(ctx, err)
+		case !allJSON(e):
+			suspects = append(suspects, reader.Span{From: e.From, To: e.To})
+		}
+	}
+	return suspects, nil
 }
 
 // failed adds the URL of the log to the error of a read.
