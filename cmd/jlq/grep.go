@@ -85,7 +85,7 @@ func (a *app) grepCmd() *cobra.Command {
   jlq grep -c -F '"level":"error"' -o @-3h: orders
   jlq grep --vimgrep --fields ts,msg timeout orders
   jlq grep -l -e panic -e fatal *.jsonl`,
-		RunE: c.run,
+		RunE: c.runWithFormatHint,
 	}
 	c.addFlags(cmd)
 	return cmd

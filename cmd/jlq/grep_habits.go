@@ -8,10 +8,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/internal/record/recordfmt"
 	"example.com/jlq/internal/service/discover"
 )
 
-// In grep, -r has the meaning of GNU grep, although it means --reverse in the other commands.
+// In grep, -r and -F have the meanings of GNU grep, although they mean --reverse and --format in the other commands.
 
 // addDereferenceRecursive registers -R as another name of --recursive.
 func addDereferenceRecursive(cmd *cobra.Command) {
@@ -39,4 +40,24 @@ func (c *grepCommand) refuseReverseHabit(cmd *cobra.Command, logs []string) erro
 		}
 	}
 	return &usageError{errors.New("grep: -r searches the logs beneath a directory, but each LOG is itself a log"), "name a directory such as ., remove -r, or use --reverse to print the last match first"}
+}
+
+// runWithFormatHint runs the command. If that fails and -F precedes the name of a format, it says how to select the format.
+func (c *grepCommand) runWithFormatHint(cmd *cobra.Command, args []string) error {
+	err := c.run(cmd, args)
+	if exitCode(err) != exitUsage {
+		return err
+	}
+	for i, arg := range c.args {
+		name, ok := strings.CutPrefix(arg, "-F")
+		if ok && name == "" && i+1 < len(c.args) {
+			name = c.args[i+1]
+		}
+		if ok && slices.Contains(recordfmt.Names, name) {
+			c.complain(err)
+			c.hint("in grep, -F means --fixed-strings; to select the output format, use --format " + name)
+			return silent(exitUsage)
+		}
+	}
+	return err
 }
