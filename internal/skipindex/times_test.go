@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -176,14 +177,15 @@ func TestTimesCrash(t *testing.T) {
 					appendRecords(t, mem, dir, timedLines(160+20*i, 180+20*i))
 				}
 				crash := vfstest.CrashAt(step)
-				done = true
+				var crashed atomic.Bool // An update reads in several goroutines.
 				err := run(mem, vfstest.NewFault(mem, func(op vfstest.Op) error {
 					err := crash(op)
 					if err != nil {
-						done = false
+						crashed.Store(true)
 					}
 					return err
 				}), updates[last])
+				done = !crashed.Load()
 				require.True(t, err == nil || !done, "%v", err)
 				for loss := vfstest.DataLost; loss <= vfstest.DataSubset; loss++ {
 					after := mem.Crash(vfstest.CrashConfig{Data: loss, Names: vfstest.NamesSubset, Seed: uint64(step)})
