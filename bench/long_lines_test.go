@@ -25,7 +25,7 @@ func BenchmarkLongLines(b *testing.B) {
 		return command{name: name, args: slices.Concat([]string{f.jlq(b)}, args, []string{file})}
 	}
 	since := func(record int) []command {
-		return []command{jlq("filter", "count", "--where", "time() >= @"+longLineTime(record)), jlq("jlq", "count", "--since", longLineTime(record))}
+		return []command{jlq("filter", "count", "--where", ".ts >= @"+longLineTime(record)), jlq("jlq", "count", "--since", longLineTime(record))}
 	}
 	byRole := duckDB(exactOutput, "role: 'VARCHAR'", "SELECT role, count(*) FROM records GROUP BY 1 ORDER BY 2 DESC, 1")
 	byRole.args[len(byRole.args)-1] = strings.Replace(byRole.args[len(byRole.args)-1], "$file", file, 1)

@@ -172,7 +172,7 @@ var sections = []section{
 	},
 	{
 		title: "Searches by time",
-		note:  "`count --since --until` finds one hour in a million records, of which 300 are ten hours late. Every result is exact.",
+		note:  "`count --since --until` finds one hour in ten million records, of which 300 are ten hours late. Every result is exact.",
 		comparisons: []comparison{
 			{"A partition", "DuckDB on Parquet", "TimeSearch/partition", "jlq", "duckdb", perRun},
 			{"A plain file", "DuckDB on JSON", "TimeSearch/file", "jlq", "duckdb", perRun},
