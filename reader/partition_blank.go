@@ -70,13 +70,15 @@ func (l *partitionSource) mayBeBlank(from, to uint64) (suspects []Span, err erro
 		if s == nil {
 			break
 		}
+		start := from
 		from = end
 		_, err := l.opts.FS.Lstat(s.Index + filename.RecountExt)
 		repaired := err == nil
 		if !repaired && meta.Validate != segment.ValidateStrictName {
 			continue
 		}
-		blocks, _ := checksum.ReadAll(l.opts.FS, s.Checksums()) // Checksums are optional, so a count must not fail without them.
+		// Checksums are optional, so a count must not fail without them.
+		blocks, _ := checksum.ReadRange(l.opts.FS, s.Checksums(), max(start, s.Base)-s.Base, max(to, s.Base)-s.Base)
 		for _, b := range blocks {
 			first, next := s.Base+b.First, s.Base+b.Next
 			explained := !meta.Strict(s.Base, b.Start) || erasures.Changes(first, next)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"sort"
 	"testing"
 
@@ -80,6 +81,15 @@ func TestPage(t *testing.T) {
 			require.LessOrEqual(t, len(page), pageEntries+1)
 			after := sort.Search(len(intact), func(i int) bool { return intact[i].Next > n })
 			require.Subset(t, page, intact[max(after-1, 0):min(after+1, len(intact))])
+			if n%37 != 0 {
+				continue
+			}
+			for _, to := range []uint64{n + 1, n + 3*pageEntries, math.MaxUint64} {
+				outside := func(b Block) bool { return b.Next <= n || b.First >= to }
+				got, err := ReadRange(mem, "crc", n, to)
+				require.NoError(t, err)
+				require.True(t, slices.Equal(slices.DeleteFunc(slices.Clone(intact), outside), slices.DeleteFunc(got, outside)), "%d:%d", n, to)
+			}
 		}
 	}
 }

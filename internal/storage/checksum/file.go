@@ -190,6 +190,28 @@ func ReadAll(fsys vfs.FS, path string) (Blocks, error) {
 	return f.All()
 }
 
+// ReadRange is like [ReadAll], but reads little more than the blocks of the records [from, to).
+func ReadRange(fsys vfs.FS, path string, from, to uint64) (blocks Blocks, err error) {
+	f, err := Open(fsys, path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close() // it was only read
+	first, err := f.search(from)
+	if err != nil {
+		return nil, err
+	}
+	last, err := f.search(to)
+	// The first read usually suffices. It ends too early if the search has met a damaged entry.
+	size := max(last-first, 0) + pageEntries
+	for i := first; err == nil && i < f.entries && (len(blocks) == 0 || blocks[len(blocks)-1].Next < to); i += size {
+		var more Blocks
+		more, err = f.read(i, size)
+		blocks = slices.Insert(more, 0, blocks...)
+	}
+	return blocks, err
+}
+
 // Renew stores new checksums for existing blocks, and syncs the file. The blocks must be in ascending order, and each
 // replaces the entry with the same positions. Renew writes in place, so it needs no free space, and a crash leaves each
 // entry old, new or invalid. The segment must be sealed, and the caller must have locked it.

@@ -196,8 +196,9 @@ func (s *Search) savedZones(now *Surveyed) []Zone {
 // pieces divides the log into ranges for parallel workers. Each element of zones, a summary of the times of consecutive
 // records, becomes one range. The records between the zones become further ranges. A zone is read only if its summary is
 // not enough.
-func (s *Search) pieces(zones []Zone) (pieces []piece) {
+func (s *Search) pieces(zones []Zone) []piece {
 	at, size := s.Start, s.pieceSize()
+	pieces := make([]piece, 0, len(zones)+2) // The zones of a partition usually leave only its ends uncovered.
 	readUpTo := func(end uint64) {
 		for ; at < end; at = min(at+size, end) {
 			pieces = append(pieces, piece{Span: Span{at, min(at+size, end)}, read: true})
