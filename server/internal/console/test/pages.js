@@ -14,6 +14,7 @@ browserTest("the link signs in and leaves no token in the history", async (page,
   const { entries } = await (await page.context().newCDPSession(page)).send("Page.getNavigationHistory");
   assert.doesNotMatch(entries.map((entry) => entry.url).join(), /token/);
 
+  await see(page, "td", "shop"); // The header appears before the list, which must have arrived to stay.
   await server.stop();
   await see(page, ".notice.bad", "The server cannot be reached.");
   await see(page, "td", "shop");
