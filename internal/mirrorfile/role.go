@@ -115,8 +115,9 @@ func FindBackup(loc store.Location) (d Destination, found bool, err error) {
 	} else if err != nil {
 		return Destination{}, false, err
 	}
-	if ledger, err := Read(paths); err == nil && !ledger.Backup {
-		return Destination{}, false, nil
+	// After any other error, Find decides whether the ledger matters.
+	if ledger, err := Read(paths); err == nil && !ledger.Backup || errors.Is(err, syscall.EIO) {
+		return Destination{}, false, err
 	}
 	d, err = Find(loc)
 	return d, d.role != Original && d.ledger.Backup, err
