@@ -79,21 +79,11 @@ func (in *input) trimBlankLines() error {
 	return nil
 }
 
-// sparse reports whether a span may have fewer records than offsets, because the query omits erased records or blank
-// lines. The other blank lines of partitions are so rare that it considers them only for the last records, which are
-// cheap to check.
+// sparse reports whether a span may have fewer records than offsets, because the query omits erased records or the
+// blank lines of a plain file. It ignores the other blank lines of partitions, which are so rare that the query still
+// counts records by subtracting offsets.
 func (r *run) sparse() bool {
-	checksEnd := r.Take.kind == takeLast && !r.Follow
-	return r.blank == omitEveryBlank && (checksEnd || r.source.hasPlainFile()) || r.omitsErased() && r.hasErasures()
-}
-
-// hasBlankLines reports whether the query omits blank lines, and the part to read may have some. If that cannot be
-// found out, the read reports why.
-func (r *run) hasBlankLines() bool {
-	return r.blank == omitEveryBlank && slices.ContainsFunc(r.inputs, func(in *input) bool {
-		n, err := private.Of(in.log).BlankLines(in.spans)
-		return n > 0 || err != nil
-	})
+	return r.blank == omitEveryBlank && r.source.hasPlainFile() || r.omitsErased() && r.hasErasures()
 }
 
 // linesOfLast returns how many lines at the end of the range hold its last n records. That is more

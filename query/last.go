@@ -223,9 +223,6 @@ func (r *run) lastRecords(emit func(*row) error) error {
 		if n == 0 && group[0].unopened() {
 			continue
 		}
-		if sparse && r.source.seekable() {
-			break // The only input now has at most n records, so there is no surplus.
-		}
 		if size := totalSize(group); r.source.members == nil && (size <= n || r.OnBad != Skip && !sparse) {
 			total += size
 			continue

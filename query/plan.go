@@ -75,7 +75,7 @@ func (r *run) newPlan() plan {
 	} else if r.Take.kind == takeFirst {
 		p.first = r.Take.n
 	}
-	simpleTail := r.Take.kind == takeLast && r.source.seekable() && !r.matches()
+	simpleTail := r.Take.kind == takeLast && r.source.seekable() && !r.matches() && !r.sparse()
 	// If Query.Take is First, a row of many matches must be cut at the limit. That works only for plain lines, not for
 	// formatted text or a summary.
 	simpleHead := r.Take.kind == takeFirst && r.form.format == nil && r.form.newPartial == nil

@@ -51,7 +51,7 @@ func (r *run) reservoir(emit func(*row) error) error {
 // the sample would be short, so it reads the whole range and samples from that instead. Both methods choose uniformly,
 // so the sample is uniform either way.
 func (r *run) draw(emit func(*row) error) error {
-	if r.Take.kind == takeSample && r.Take.n < totalSize(r.inputs) && (r.sparse() || r.hasBlankLines()) {
+	if r.Take.kind == takeSample && r.sparse() && r.Take.n < totalSize(r.inputs) {
 		r.notices.quiet.Store(true)
 		err := r.readChosen(func(row *row) error {
 			if jsonl.IsBlank(row.Data) {

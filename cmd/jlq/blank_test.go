@@ -37,12 +37,6 @@ cat --fields n --step 16 IN
 cat --sort a -n 9 IN
 cat --since 2026-01-01T00:00:20Z --fail-on-warning IN
 cat --until 2026-01-01T00:00:20Z --scan -n 5 IN
-head -n 4 IN
-tail -n 4 IN
-tail -n 4 --order time IN IN2
-tail -f -e -n 4 IN
-sample -n 40 IN
-sample -p 100% IN
 head -n 4 -F csv IN
 tail -n 4 -F csv IN
 tail -n 4 -F csv --order time IN IN2
@@ -174,13 +168,6 @@ func TestBlankLinesInCopies(t *testing.T) {
 			n, err := s.Count(t.Context(), &query.Query{Range: query.Range{To: query.Bound{Kind: query.AtOffset, N: to}}})
 			require.NoError(t, err)
 			require.Equal(t, want, n, "%s before offset %d", log, to)
-		}
-		if strings.HasPrefix(log, url) {
-			continue // A command connects to a real store.
-		}
-		for command, want := range map[string]string{"head -n 2": "[1]\n[2]\n", "tail -n 2": "[2]\n[3]\n", "sample -n 3": "[1]\n[2]\n[3]\n"} {
-			got, _ := jlq(t, 0, append(strings.Fields(command), log)...)
-			require.Equal(t, want, got, "%s %s", command, log)
 		}
 	}
 }

@@ -230,11 +230,6 @@ func (a *app) printLogs(cmd *cobra.Command, logs []string, f *printFlags, adjust
 	if adjust != nil {
 		adjust(q)
 	}
-	// head, tail and sample choose among records, as count counts them. A follower or a cursor keeps each line, so that its
-	// output can be copied offset by offset.
-	if cmd.Name() != "cat" && q.Take != (query.Take{}) && !q.Follow && q.Cursor == nil {
-		q.TrimBlankLines = true
-	}
 	return a.queryLogs(logs, &f.selectFlags, q, true, func(s *source) error {
 		if (len(logs) > 1 || f.recursive) && q.Order == query.BySource && q.Sort == nil && a.out.Terminal && (cmd.Name() == "head" || cmd.Name() == "tail") {
 			a.hint("reading the logs one after another; add --order time to merge them by timestamp")

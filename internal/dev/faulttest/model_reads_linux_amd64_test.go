@@ -90,10 +90,11 @@ func (m *model) checkReads() {
 	}
 	if m.topic() && len(all) < len(lines) {
 		require.Equal(m, joined(all, nil), withoutBlanks(m.read("cat", m.log)))
+		agree(joined(all[max(len(all)-n, 0):], nil), "tail", "-n", strconv.Itoa(n), "--where", "true")
 	} else {
 		agree(joined(lines, nil), "cat")
+		agree(joined(lines[max(len(lines)-n, 0):], nil), "tail", "-n", strconv.Itoa(n))
 	}
-	agree(joined(all[max(len(all)-n, 0):], nil), "tail", "-n", strconv.Itoa(n))
 	require.Equal(m, joined(reversed, nil), withoutBlanks(m.read("cat", "-r", m.log)))
 	agree(fmt.Sprintln(len(all)), "count")
 	agree(errorLines, "cat", "--where", `.level == "error"`)
