@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -33,7 +34,8 @@ type placeClient struct {
 	bytesRead int
 	warnings  []string
 	failures  []error
-	onAccess  func() // if not nil, it is called before each opening of a file, and before each read
+	onAccess  func()     // if not nil, it is called before each opening of a file, and before each read
+	access    sync.Mutex // held during each opening and read, because several goroutines order the files
 
 	skips    bool   // the next run skips all that is new, as -o end does
 	restarts bool   // the client keeps its places in memory and goes on in a replaced file, as a follower without a cursor does
@@ -53,6 +55,8 @@ type openRecorder struct {
 }
 
 func (f openRecorder) Open(name string, flag int, perm fs.FileMode) (vfs.File, error) {
+	f.client.access.Lock()
+	defer f.client.access.Unlock()
 	if f.client.onAccess != nil {
 		f.client.onAccess()
 	}
@@ -73,6 +77,8 @@ type readCounter struct {
 }
 
 func (f readCounter) ReadAt(p []byte, off int64) (int, error) {
+	f.client.access.Lock()
+	defer f.client.access.Unlock()
 	if f.client.onAccess != nil {
 		f.client.onAccess()
 	}
