@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"time"
 	"unicode/utf8"
 
 	"github.com/stretchr/testify/require"
@@ -252,7 +253,7 @@ func TestLocateSummaries(t *testing.T) {
 		`Z \[… 237 B\]\n`:  {Options{Width: 40}, Record{Topic: "a-topic-with-a-long-name", Offset: 7}},
 		`files .* B\]\n\z`: {Options{}, Record{Offset: 7}},
 	} {
-		c.opts.Format, c.rec.Data = "brief", []byte(toolCall)
+		c.opts.Format, c.opts.Zone, c.rec.Data = "brief", time.UTC, []byte(toolCall)
 		l, err := New(c.opts)
 		require.NoError(t, err)
 		l.LocateSummaries()
