@@ -90,7 +90,9 @@ func (h *history) run(steps string) {
 		case "mirror", "groups", "records": // The source first gets records, because a writer without any drops none.
 			opts := h.options
 			opts.FS = nosync.FS
-			add(h.T, h.records(w[1]), &opts, 30, 0)
+			if w[1] != "b" || opts.SigningKey == nil { // Nothing may sign in the backup b.
+				add(h.T, h.records(w[1]), &opts, 30, 0)
+			}
 			_, err := Copy(h.Context(), h.path(w[1]), h.path(w[2]), &Options{Groups: w[0] == "groups", NoGroups: w[0] == "records", fs: nosync.FS, Logger: slog.New(slog.NewTextHandler(&h.logged, nil))})
 			require.NoError(h, err, step)
 		case "append":
