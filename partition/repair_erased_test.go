@@ -135,9 +135,10 @@ func TestRepairMovesErasures(t *testing.T) {
 		return lines
 	})
 	counted := vfstest.NewFault(copyOf(start), nil)
-	how := RepairOptions{Execute: true, Renumber: true}
-	_, err := Repair(t.Context(), "p", &Options{FS: counted}, how)
+	how := RepairOptions{Execute: true, Renumber: true, AcceptEdits: true}
+	report, err := Repair(t.Context(), "p", &Options{FS: counted}, how)
 	require.NoError(t, err)
+	require.Empty(t, report.Left, "a refused repair has no step to crash in")
 	for _, op := range counted.Ops() {
 		if op.Kind != vfstest.OpRename && op.Kind != vfstest.OpSyncDir {
 			continue
@@ -146,7 +147,7 @@ func TestRepairMovesErasures(t *testing.T) {
 		_, err := Repair(t.Context(), "p", &Options{FS: vfstest.NewFault(mem, vfstest.CrashAt(op.N))}, how)
 		require.Error(t, err)
 		mem = mem.Kill()
-		require.NotContains(t, repairActions(t, mem, RepairOptions{Renumber: true}), ActionFill)
+		require.NotContains(t, repairActions(t, mem, RepairOptions{Renumber: true, AcceptEdits: true}), ActionFill)
 		require.Equal(t, want, recordsIn(t, mem))
 		require.Equal(t, []string{"erased 1+2", "erased 5+1", "erased 11+1", "erased 12+1"}, findings(t, mem, true))
 	}
