@@ -146,6 +146,47 @@ func TestUnindexedCannotBeSynced(t *testing.T) {
 	require.Equal(t, 1, fsys.Syncs(), "a failed sync is not retried")
 }
 
+// An inserted line pushes the last record beyond the index, and all entries still fit if the lines have equal lengths.
+func TestUnindexedAfterInsertedLine(t *testing.T) {
+	for _, n := range []int{5, 200} { // The second log has several checksum blocks.
+		mem := vfstest.NewMem()
+		w := openWriterOn(t, mem)
+		var batch [][]byte
+		for i := range n {
+			batch = append(batch, fmt.Appendf(nil, `"%01000d"`, i))
+		}
+		_, err := w.AppendBatch(batch)
+		require.NoError(t, errors.Join(err, w.Close()))
+		edited := string(batch[0]) + "\n" + fileText(t, mem, unindexedFiles.Records)
+		saveInPlace(t, mem, unindexedFiles.Records, edited)
+
+		var notices []*reader.Notice
+		log := openReaderOn(t, &Options{FS: mem, Notify: func(n *reader.Notice) { notices = append(notices, n) }}).Log()
+		_, next, err := log.Bounds(t.Context())
+		require.NoError(t, err)
+		require.EqualValues(t, n, next)
+		require.ErrorIs(t, log.CheckEnd(), segment.ErrChecksum)
+		require.Empty(t, notices, "a notice would also fail a query that stops early")
+
+		require.NoError(t, log.View(t.Context(), reader.ViewOptions{OnMismatch: reader.MismatchWarn}).CheckEnd())
+		require.NotEmpty(t, notices)
+		require.Equal(t, notice.LinesUnindexed, notices[0].Code)
+		require.ErrorIs(t, notices[0], segment.ErrChecksum)
+		require.ErrorContains(t, notices[0], "--accept-edits")
+	}
+}
+
+// A copy of a growing log can have the index of one moment, the records of a later one, and the checksums of a third.
+func TestUnindexedWithNewerChecksums(t *testing.T) {
+	mem, want := crashedWithUnindexed(t, vfstest.DataLost)
+	later, _ := crashedWithUnindexed(t, vfstest.DataLost)
+	w := openWriterOn(t, later)
+	appendOne(t, w, 5)
+	require.NoError(t, w.Close())
+	require.NoError(t, vfs.ReplaceFile(mem, unindexedFiles.Checksums(), []byte(fileText(t, later, unindexedFiles.Checksums())), 0o600))
+	require.Equal(t, want, read(t, openReaderOn(t, &Options{FS: mem, Notify: func(n *reader.Notice) { t.Error(n) }}), 0))
+}
+
 func TestUnindexedAfterFailedRoll(t *testing.T) {
 	mem, want := crashedWithUnindexed(t, vfstest.DataLost)
 	leftover := segment.PairAt("/p", 2)

@@ -103,7 +103,7 @@ func (l *Log) reportEnd(err error) error {
 // durable watermark. The caller must have loaded the bounds of the log just before. The check then needs no I/O if the
 // log is intact.
 //
-// Otherwise it raises a notice if lines after the index cannot be read.
+// Otherwise it reports any lines after the index that cannot be read.
 func (l *Log) truncated() error {
 	files, ok := l.externalPartition()
 	if !ok {
@@ -111,7 +111,7 @@ func (l *Log) truncated() error {
 	}
 	err := files.checkWatermark()
 	if s := files.layout.Load().last(); s != nil && err == nil {
-		files.reportUnindexed(s)
+		return files.reportUnindexed(s, l.opts.mismatchPolicy())
 	}
 	return err
 }

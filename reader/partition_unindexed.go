@@ -126,12 +126,24 @@ func (l *partitionSource) refuseNetwork(seg *openSegment) error {
 	return fmt.Errorf("%w on %s", errRemoteWriter, kind)
 }
 
-// reportUnindexed raises a notice if the last segment has lines after its index that cannot be read.
-func (l *partitionSource) reportUnindexed(s *slot) {
-	if u := s.unindexed.Load(); u != nil && u.Err != nil {
-		cause := fmt.Errorf("%s: %s: %w", l.loc, cannotReadUnindexed, u.Err)
-		l.notify(*notice.New(notice.LinesUnindexed, l.path, notice.Advise(cause, notice.Remedyf("%s", l.unindexedRemedy(u)))))
+// reportUnindexed raises a notice if the last segment has lines after its index that cannot be read. If the cause is a
+// checksum mismatch that policy treats as damage, it returns an error instead. Like other damage at the end of the log,
+// that fails only the reads which get there.
+func (l *partitionSource) reportUnindexed(s *slot, policy MismatchPolicy) error {
+	u := s.unindexed.Load()
+	if u == nil || u.Err == nil {
+		return nil
 	}
+	if errors.Is(u.Err, segment.ErrChecksum) && policy != MismatchWarn && policy != MismatchIgnore {
+		_, next, err := l.watermark()
+		if err != nil {
+			return err
+		}
+		return &segment.CorruptError{Path: l.path, Offset: next, Position: -1, Err: fmt.Errorf("%s: %w", cannotReadUnindexed, u.Err)}
+	}
+	cause := fmt.Errorf("%s: %s: %w", l.loc, cannotReadUnindexed, u.Err)
+	l.notify(*notice.New(notice.LinesUnindexed, l.path, notice.Advise(cause, notice.Remedyf("%s", l.unindexedRemedy(u)))))
+	return nil
 }
 
 const cannotReadUnindexed = "cannot read the lines after the end of the index, which may be acknowledged records"
@@ -140,6 +152,9 @@ const cannotReadUnindexed = "cannot read the lines after the end of the index, w
 func (l *partitionSource) unindexedRemedy(u *segment.Unindexed) string {
 	if errors.Is(u.Err, errRemoteWriter) { // Repair refuses a network file system.
 		return fmt.Sprintf("start its writer, or if none is running, run 'jlq append --allow-network %s </dev/null'", human.ShellPath(l.path))
+	}
+	if errors.Is(u.Err, segment.ErrChecksum) { // A writer would index the lines, even if they are old records.
+		return segment.EditAdvice(l.opts.FS, l.path)
 	}
 	return fmt.Sprintf("start its writer, or run 'jlq repair --execute %s'", human.ShellPath(l.path))
 }

@@ -63,7 +63,9 @@ func (s *source) explain(err error) error {
 	case corrupt && !loc.Can(store.Segments): // verify and repair do not apply
 		skippable = true
 	case missing != nil || corrupt && !skippable:
-		skippable = !errors.Is(err, reader.ErrTruncated)
+		// Damage at the end of a log cannot be skipped if its number of records is unknown.
+		e, ok := errors.AsType[*partition.CorruptError](err)
+		skippable = !errors.Is(err, reader.ErrTruncated) && !(ok && e.Records == 0 && errors.Is(e, partition.ErrChecksum))
 		hint = ui.RepairHint(path)
 	}
 	var remedies []notice.Remedy

@@ -8,11 +8,14 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"sync/atomic"
 	"syscall"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/checksum"
 )
 
 // A writer does not sync an index entry before it acknowledges the record, so a power loss can leave acknowledged records
@@ -25,6 +28,7 @@ import (
 //	all lines of an atomic append               indexes them           syncs and reads them
 //	a part of an atomic append                  drops it               reads none of it
 //	damage below the durable watermark          fails                  reports that it cannot read them
+//	valid lines, after a changed block          indexes them           reports that it cannot read them
 //	anything, while a writer holds the lock     does not run           reads none, because they may be rolled back
 //
 // A reader takes these steps:
@@ -33,6 +37,7 @@ import (
 //	note the state of the files
 //	test the writer's lock        lines that a running writer has yet to acknowledge or roll back
 //	survey the lines              those that recovery would drop
+//	check the last indexed block  old records that an inserted line has pushed beyond the index
 //	sync the records              a power loss that removes records after they were read, so that their offsets are reused
 //	compare the state             a writer that has started meanwhile, and has put new lines in place of a torn tail
 //
@@ -81,6 +86,9 @@ func FindUnindexed(fsys vfs.FS, h *Handle, listed uint64, load func() (RecoverOp
 	}
 	if err == nil {
 		err = u.survey(h, listed, opts)
+	}
+	if err == nil && len(u.entries) > 0 {
+		err = u.checkLastBlock(fsys, h, listed)
 	}
 	if err == nil && len(u.entries) > 0 {
 		err = syncForReader(fsys, h)
@@ -135,6 +143,40 @@ func (u *Unindexed) survey(h *Handle, listed uint64, opts RecoverOptions) error 
 		}
 		u.entries = index.AppendEntry(u.entries, l.End)
 	}
+}
+
+// checkLastBlock returns [ErrChecksum] if the last checksum block that begins among the first listed records has changed.
+// Among lines of equal length, an inserted line leaves every index entry at a newline, so only a checksum tells it
+// from an append. It moves all later lines, so one block is enough.
+func (u *Unindexed) checkLastBlock(fsys vfs.FS, h *Handle, listed uint64) error {
+	var page checksum.Blocks
+	f, err := checksum.Open(fsys, h.Checksums())
+	if err == nil {
+		page, err = f.Page(listed, false)
+		err = errors.Join(err, f.Close())
+	}
+	if vfs.Exhausted(err) {
+		return err // After any other error, reads go on without the checksums, and report that.
+	}
+	for _, b := range slices.Backward(page) {
+		if b.First >= listed {
+			continue
+		}
+		// The index knows where the block is now, even if it was rebuilt after an earlier edit.
+		start, err := index.Entry(h.Idx, b.First)
+		if err != nil {
+			return err
+		}
+		if b.Len() > u.rec.Size-start {
+			continue // A copy of a growing log can have checksums that are newer than its records.
+		}
+		data := make([]byte, b.Len())
+		if _, err := io.ReadFull(io.NewSectionReader(h.Rec, start, b.Len()), data); err != nil || b.Matches(data) {
+			return err
+		}
+		return fmt.Errorf("%s: %w", human.RecordRange(h.Base+b.First, b.Next-b.First), ErrChecksum)
+	}
+	return nil
 }
 
 // syncForReader makes the records of h durable.
