@@ -340,32 +340,32 @@ func TestArchiveDoesNotTakePlaceOfEarlierFile(t *testing.T) {
 	}
 }
 
-// The only rotated file had nothing but a header when the next rotation replaced it.
+// The only rotated file had nothing but a header when the next rotation replaced it. If that rotation leaves the current
+// file empty, no other file shows that the header is common to the log.
 func TestHeaderOfDeletedFileClaimsNoOther(t *testing.T) {
 	for _, compress := range []bool{false, true} {
-		placeTest(t, func(t *testing.T, c *placeClient) {
-			rotate := func() {
-				_, modified := c.get("app.log")
-				c.must(c.fsys.Rename("app.log", "app.log.1"))
-				if compress {
-					c.zip("app.log.1")
-					packed, _ := c.get("app.log.1.gz")
-					c.put("app.log.1.gz", packed, modified)
+		for _, next := range []string{"header\n", ""} {
+			placeTest(t, func(t *testing.T, c *placeClient) {
+				rotate := func(text string) {
+					_, modified := c.get("app.log")
+					c.must(c.fsys.Rename("app.log", "app.log.1"))
+					if compress {
+						c.zip("app.log.1")
+						packed, _ := c.get("app.log.1.gz")
+						c.put("app.log.1.gz", packed, modified)
+					}
+					time.Sleep(time.Second)
+					c.add("app.log", text)
 				}
-				time.Sleep(time.Second)
 				c.add("app.log", "header\n")
-			}
-			c.add("app.log", "header\n")
-			require.Equal(t, "header", c.run())
-			rotate()
-			c.add("app.log", "a\n")
-			require.Equal(t, "header a", c.run())
-			c.add("app.log", "b\n")
-			rotate()
-			require.Equal(t, "b header", c.run())
-			require.Empty(t, c.failures)
-			require.Empty(t, c.warnings)
-		})
+				require.Equal(t, "header", c.run())
+				rotate("header\na\n")
+				require.Equal(t, "header a", c.run())
+				c.add("app.log", "b\n")
+				rotate(next)
+				require.Equal(t, wordsOf("b\n"+next), c.quiet())
+			})
+		}
 	}
 }
 
