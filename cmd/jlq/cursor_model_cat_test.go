@@ -8,6 +8,7 @@ import (
 	"io"
 	"math"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -69,16 +70,20 @@ func (m *cursorModel) cat(c catRun) {
 
 	out := m.newOutput()
 	out.add(stdout.text[:strings.LastIndex(stdout.text, "\n")+1])
+	reportsUnread := m.checkUnreadReports(stderr.String(), c.absent)
 	switch {
 	case stdout.failed:
 		m.note("\tstdout failed after %d bytes", c.failAfter)
 		require.NotEqual(m.t, exitOK, code)
 		out.killed()
+		m.leftUnread(present)
 		return
 	case len(present) == 0:
 		require.Equal(m.t, exitUsage, code)
 		return
-	case m.deleted && strings.Contains(stderr.String(), "(records_lost)"):
+	case reportsUnread && m.selection == "several" && strings.Contains(stderr.String(), "no such log"):
+		require.Equal(m.t, exitUsage, code, "an argument that names nothing outranks a gap")
+	case reportsUnread:
 		require.Equal(m.t, exitInvalid, code)
 	case c.absent != "" && m.selection == "several":
 		require.Contains(m.t, []int{exitOK, exitUsage}, code, "an argument that names nothing may be an error")
@@ -106,9 +111,37 @@ func (m *cursorModel) cat(c catRun) {
 	out.save()
 	if complete {
 		m.caughtUp(present)
-	} else if out.headers > 0 {
+		return
+	}
+	m.leftUnread(present)
+	if out.headers > 0 {
 		// If only the header of a file has been read, no reader could tell its copy from the other files of the log.
 		m.cat(catRun{})
+	}
+}
+
+// checkUnreadReports reports whether a run has said that a file is gone with unread records. That must be true of each
+// file that it names. The run cannot know that the absent directory will return, so its result has a gap.
+func (m *cursorModel) checkUnreadReports(stderr, absent string) (found bool) {
+	for line := range strings.Lines(stderr) {
+		path, ok := strings.CutSuffix(line, ": the file is gone, with records that had not been read\n")
+		if !ok {
+			continue
+		}
+		path = filepath.ToSlash(strings.TrimPrefix(path, "jlq: "+m.dir+string(filepath.Separator)))
+		require.True(m.t, absent != "" && strings.HasPrefix(path, absent+"/"), "%s was not hidden", path)
+		require.Contains(m.t, m.unread, path, "no run has left records of the file unread")
+		found = true
+	}
+	return found
+}
+
+// leftUnread records that a run has seen the given files, and may have saved its cursor before their ends.
+func (m *cursorModel) leftUnread(files []*modelFile) {
+	for _, f := range files {
+		if f.saved < f.written || f.rest != "" {
+			m.unread = append(m.unread, f.path)
+		}
 	}
 }
 
@@ -121,6 +154,7 @@ func (m *cursorModel) mayWarn() bool {
 
 // caughtUp records that a run has read the given files to their ends, and remembers that.
 func (m *cursorModel) caughtUp(files []*modelFile) {
+	m.unread = nil
 	for _, f := range files {
 		f.saved = f.written
 		if f.log != nil {
@@ -153,7 +187,9 @@ func (m *cursorModel) replaceAndCat() {
 	text := stdout.String()
 	if f.log.rotations > 0 && code == exitOK {
 		// In a log that rotates, the file may also be taken for the successor of one that was rotated and deleted.
-		require.NotEmpty(m.t, stderr.String())
+		if !m.passesForRotated(f) {
+			require.NotEmpty(m.t, stderr.String())
+		}
 		require.Equal(m.t, lines, strings.Count(text, replacement))
 		text = strings.ReplaceAll(text, replacement, "")
 	} else {
@@ -162,6 +198,14 @@ func (m *cursorModel) replaceAndCat() {
 	out := m.newOutput()
 	out.add(text)
 	require.Empty(m.t, out.missing(m.files), "lines were not printed")
+}
+
+// passesForRotated reports whether f has a name such as app.log.4, and only another directory has app.log. That is what
+// logrotate's olddir leaves, and a rotation gives such a name to another file as a matter of routine.
+func (m *cursorModel) passesForRotated(f *modelFile) bool {
+	name := strings.TrimSuffix(filepath.Base(f.path), filepath.Ext(f.path))
+	hasName := func(o *modelFile) bool { return filepath.Base(o.path) == name }
+	return !slices.ContainsFunc(f.log.files, hasName) && slices.ContainsFunc(m.logs, func(l *modelLog) bool { return hasName(l.current()) })
 }
 
 // cutOutput is a stdout that fails once it has accepted some bytes.

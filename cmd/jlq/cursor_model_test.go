@@ -87,6 +87,7 @@ type cursorModel struct {
 	stores  []*modelFile // the partition, and the keys of the topic
 	clock   int64        // the Unix time of the latest change
 	deleted bool         // a file was deleted since the last complete run
+	unread  []string     // the paths at which runs have left records unread since the last complete one
 	history []string
 
 	// Headers are alike, so they are only counted. Those that a killed run printed may come again.
