@@ -327,3 +327,22 @@ func TestRotationOfFilesWithBannerIsNoEdit(t *testing.T) {
 		})
 	}
 }
+
+// A run has read the last record without its newline. The next one lists the file, but stops before it, as with -n.
+func TestUnreadNewlineIsNoLostRecord(t *testing.T) {
+	for rest, warning := range map[string]string{"\n": "the log is gone", "\nb\n": "the file is gone, with records"} {
+		placeTest(t, func(t *testing.T, c *placeClient) {
+			c.add("app.log", "first\na")
+			require.Equal(t, "first a", c.quiet())
+			c.add("app.log", rest)
+			_, err := c.places.Update(Update{FS: c.fsys, List: func() ([]Entry, error) { return c.list("") }})
+			c.must(err)
+			c.stored = c.places.String()
+
+			c.delete("app.log")
+			c.run()
+			require.Len(t, c.warnings, 1)
+			require.Contains(t, c.warnings[0], warning)
+		})
+	}
+}
