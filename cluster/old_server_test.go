@@ -134,6 +134,7 @@ func TestKeysWithoutPermissionToUpdate(t *testing.T) {
 }
 
 // nats-server 2.12 skips the large records that exceed the account's limit, and stores the small one after them.
+// Release 2.15.4 refuses the whole batch instead.
 func TestBatchWithGap(t *testing.T) {
 	testplan.From(t, testplan.Full)
 	t.Parallel()
@@ -148,8 +149,8 @@ func TestBatchWithGap(t *testing.T) {
 			_, err := p.AppendBatch(data)
 			require.ErrorIs(t, err, syscall.ENOSPC)
 			failed := as[*partition.BatchError](t, err)
-			require.True(t, failed.Unknown)
 			stored := contents(t, p)[20:]
+			require.Equal(t, len(stored) > 0, failed.Unknown, "%d records are stored", len(stored))
 			require.True(t, slices.EqualFunc(data[:failed.Stored], stored[:failed.Stored], bytes.Equal))
 		})
 	}
