@@ -42,9 +42,10 @@ func TestBackupModel(t *testing.T) {
 	testplan.SkipRace(t)
 	testplan.NeedUnix(t, "it copies logs with cp")
 	binary := jlqtest.Binary(t)
+	dropped := false
 	for i := range testplan.Count(3, 3, 20) {
 		t.Run(strconv.Itoa(i), func(t *testing.T) {
-			dir, script, dropped := t.TempDir(), "", false
+			dir, script := t.TempDir(), ""
 			for _, s := range randomHistory(testplan.Rand(t)) {
 				script += s.command + "\n"
 				require.NoError(t, s.apply(t, binary, dir), "after:\n%s", script)
@@ -55,9 +56,10 @@ func TestBackupModel(t *testing.T) {
 					dropped = dropped || got.from > 0
 				}
 			}
-			require.True(t, dropped, "no limit has applied in:\n%s", script)
 		})
 	}
+	// A single history may rightly drop nothing, because it can raise or remove each limit in time.
+	require.True(t, dropped, "no limit has applied in any history")
 }
 
 // randomHistory returns the commands of eight days. Each day has an append, an update of the backups,
