@@ -138,7 +138,7 @@ func TestParseMomentZone(t *testing.T) {
 
 // What is a time in a record is the same time on the command line.
 func FuzzParseMoment(f *testing.F) {
-	for _, text := range []string{"now", "-1w2d3h", "15:04:05.1", "02/Jan/2026:15:04:05 -0700", "Fri, 02 Jan 2026 15:04:05 GMT", "17e8", "2026/01/02", "20260102", "20262026"} {
+	for _, text := range []string{"now", "-1w2d3h", "15:04:05.1", "02/Jan/2026:15:04:05 -0700", "Fri, 02 Jan 2026 15:04:05 GMT", "17e8", "2026/01/02", "20260102", "20262026", "122222"} {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
@@ -148,7 +148,7 @@ func FuzzParseMoment(f *testing.F) {
 		}
 		// Digits that are, or resemble, a date are a Unix time only in a record.
 		_, date := parseBasic([]byte(text), moment.Location())
-		if unix, ok := parseUnix([]byte(text)); date || ok && resemblesDate(text, unix, moment) {
+		if unix, ok := parseUnix([]byte(text)); date || ok && (resemblesDate(text, unix, moment) || isShortDate(text, unix)) {
 			return
 		}
 		if want, ok := ValueTime([]byte(text)); ok && !strings.HasPrefix(text, "-") && !isYear(text) && text != "" && text[0] != '"' {
