@@ -31,6 +31,10 @@ const appendLong = `append reads JSON lines from files or stdin, validates them 
 record. The last line does not need a newline. Blank lines are ignored, but an explicit
 --on-bad fail rejects one that comes before a record.
 
+FILEs are stored in the order given, except that the files of a rotated log, as a shell lists
+them for app.log*, are stored oldest first. That is the order in which 'jlq cat' reads them.
+For another order, pipe them in from 'jlq cat --order partition'.
+
 Input can be compressed, in UTF-16, or in any framing of 'jlq help input'. With --compact,
 --wrap-text, --validate frame or an --on-bad other than fail, the framing is not detected:
 pass --input. An array on one line is one record unless you pass --input array. Where records
@@ -61,9 +65,9 @@ with "partial":true if the pipe has closed, or if its start is stored because it
 
 --ack prints one line for each input record, in input order: its offset, or - if it was
 blank, skipped or not confirmed as stored. For JSON lines, output line N therefore belongs
-to input line N, counted across all FILEs without the blank lines at the end of each. After a
-failure the output ends early, and the remaining records are not acknowledged. A line that
---wrap-text splits gets the offset of its last record.
+to input line N, counted across all FILEs in the order in which they are stored, without the
+blank lines at the end of each. After a failure the output ends early, and the remaining records
+are not acknowledged. A line that --wrap-text splits gets the offset of its last record.
 
 --sync selects which failures a record survives once --ack has acknowledged it:
   always    A process crash or a power loss. This is the default.
@@ -204,6 +208,10 @@ func (c *appendCommand) run(cmd *cobra.Command, args []string) error {
 	}
 	if err := c.refuseRejectsAsInput(files); err != nil {
 		return err
+	}
+	// A log that is among its own inputs is refused in its turn, and must not receive its rotated files before that.
+	if !slices.Contains(files, path) {
+		c.orderRotated(files, args[1:])
 	}
 	c.RejectBlank = c.onBad == "fail" && cmd.Flags().Changed("on-bad")
 	pipes := make([]*pipeInput, len(files))
