@@ -146,8 +146,13 @@ func checkDotted(text string) error {
 	if _, isClock := timeOfDay(last); isClock && fitsLayout(last, "2.1.06", "1.2.06", "06.1.2") {
 		return refuseGuess("%q can be a date or a time of day; write a date as in 2026-01-31, and a time of day as in 15:04:05", last)
 	}
-	if fitsLayout(text, "2.01", "15.04", "2006.01") && (len(text) <= len("15.04") || isYear(text[:4])) {
-		return refuseGuess("%q can be a part of a date, a time of day or a unix time; use a form such as 2026-01-31 or 15:04, or %s0 for the unix time", text, text)
+	// A day need not exist in its month, because a mistyped date is no Unix time either.
+	left, right, _ := strings.Cut(text, ".")
+	isDay := func(part string) bool { return fitsLayout(part, "2") }
+	isMonth := func(part string) bool { return fitsLayout(part, "1") }
+	if isDay(left) && isDay(right) || isYear(left) && isMonth(right) || isMonth(left) && isYear(right) || len(right) == 2 && fitsLayout(text, "15.04") {
+		unix := text + strings.Repeat("0", max(1, 3-len(right)))
+		return refuseGuess("%q can be a part of a date, a time of day or a unix time; use a form such as 2026-01-31 or 15:04, or %s for the unix time", text, unix)
 	}
 	return nil
 }

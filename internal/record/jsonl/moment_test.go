@@ -47,6 +47,9 @@ func TestParseMoment(t *testing.T) {
 		"10.03.2026":                    "2026-03-10T00:00:00Z",
 		"2026-03-10-10.03.26":           "2026-03-10T10:03:26Z",
 		"10.030":                        "1970-01-01T00:00:10.03Z",
+		"2.300":                         "1970-01-01T00:00:02.3Z",
+		"3.20260":                       "1970-01-01T00:00:03.2026Z",
+		"45.5":                          "1970-01-01T00:00:45.5Z",
 		"260310.0":                      "1970-01-04T00:18:30Z",
 		"2026.0":                        "1970-01-01T00:33:46Z",
 	} {
@@ -65,6 +68,13 @@ func TestParseMomentRefuses(t *testing.T) {
 		"03.25.26":            "a date or a time of day",
 		"2026-03-01:10.03.26": "a date or a time of day",
 		"10.03":               "or 10.030 for the unix time",
+		"2.3":                 "or 2.300 for the unix time",
+		"24.3":                "for the unix time",
+		"02.3":                "for the unix time",
+		"31.4":                "for the unix time",
+		"2026.3":              "or 2026.300 for the unix time",
+		"3.2026":              "or 3.20260 for the unix time",
+		"03.2026":             "for the unix time",
 		"17.30":               "for the unix time",
 		"2026.03":             "for the unix time",
 		"260310":              "or 260310.0 for the unix time",
@@ -138,7 +148,7 @@ func TestParseMomentZone(t *testing.T) {
 
 // What is a time in a record is the same time on the command line.
 func FuzzParseMoment(f *testing.F) {
-	for _, text := range []string{"now", "-1w2d3h", "15:04:05.1", "02/Jan/2026:15:04:05 -0700", "Fri, 02 Jan 2026 15:04:05 GMT", "17e8", "2026/01/02", "20260102", "20262026", "122222"} {
+	for _, text := range []string{"now", "-1w2d3h", "15:04:05.1", "02/Jan/2026:15:04:05 -0700", "Fri, 02 Jan 2026 15:04:05 GMT", "17e8", "2026/01/02", "20260102", "20262026", "122222", "2.3"} {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
@@ -148,7 +158,7 @@ func FuzzParseMoment(f *testing.F) {
 		}
 		// Digits that are, or resemble, a date are a Unix time only in a record.
 		_, date := parseBasic([]byte(text), moment.Location())
-		if unix, ok := parseUnix([]byte(text)); date || ok && (resemblesDate(text, unix, moment) || isShortDate(text, unix)) {
+		if unix, ok := parseUnix([]byte(text)); date || checkDotted(text) != nil || ok && (resemblesDate(text, unix, moment) || isShortDate(text, unix)) {
 			return
 		}
 		if want, ok := ValueTime([]byte(text)); ok && !strings.HasPrefix(text, "-") && !isYear(text) && text != "" && text[0] != '"' {
