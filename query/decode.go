@@ -117,7 +117,11 @@ func (in *input) decoded(yield func(chunk, error) bool) {
 		if !r.Follow { // Stop the decoder on return, so that an unfinished stream frees its buffers while other inputs are read.
 			var cancel context.CancelFunc
 			ctx, cancel = context.WithCancel(ctx)
-			defer cancel()
+			defer func() {
+				if !in.awaitsTime() { // Otherwise [run.readToFirstTimes] may read on, and the decoder stops with the query.
+					cancel()
+				}
+			}()
 		}
 		in.decoder = in.newDecoder(ctx)
 		if s.pipe() {

@@ -291,6 +291,9 @@ func (r *run) conclude(err error) error {
 		if err == nil {
 			err = reportUnread(r.inputs)
 		}
+		if err == nil {
+			err = r.readToFirstTimes()
+		}
 	}
 	r.cancel(nil)
 	r.background.Wait()

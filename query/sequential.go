@@ -136,6 +136,12 @@ func (in *input) selectedParts(yield func([]chunk, error) bool) {
 			return
 		}
 	}
+	w.finish()
+}
+
+// finish notes that the input has ended, and whether it lacks timestamps.
+func (w *window) finish() {
+	in := w.in
 	w.exhausted = true
 	if observe := in.run.frontEnd.streamTimes; observe != nil && w.sawTime {
 		observe(w.earliest, w.latest)
@@ -146,6 +152,38 @@ func (in *input) selectedParts(yield func([]chunk, error) bool) {
 		}
 		in.noTime = timesearch.NoTimeError(in.path, w.example, w.in.run.timeField())
 	}
+}
+
+// awaitsTime reports whether in is a stream whose rest decides if the query fails for lack of timestamps.
+func (in *input) awaitsTime() bool {
+	r, w := in.run, in.window
+	mayFail := r.timed() && r.OnBad != Skip && !r.Follow && r.Cursor == nil
+	return mayFail && in.decoder != nil && w != nil && !w.sawTime && !w.exhausted
+}
+
+// readToFirstTimes reads on in each stream that a limit or an offset has stopped before any timestamp. Lines before the
+// first timestamp count as older than any time, so they are valid results only if one follows.
+func (r *run) readToFirstTimes() error {
+	limited := r.Take.kind == takeFirst && r.results.matched >= r.Take.n
+	for _, in := range r.inputs {
+		if !in.awaitsTime() || !limited && !in.window.done() {
+			continue
+		}
+		for c, err := range in.decoded {
+			if err != nil {
+				return in.readError(err)
+			}
+			r.notices.notify(Event{Kind: Scanned, Bytes: int64(len(c.Data))})
+			in.window.appendSelected(nil, c)
+			if in.window.sawTime {
+				break
+			}
+		}
+		if !in.window.sawTime {
+			in.window.finish()
+		}
+	}
+	return nil
 }
 
 // sequentialTasks scans an input that is tested record by record. It yields a task for each chunk, so that no

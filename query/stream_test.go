@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/iotest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -353,4 +355,16 @@ func TestSpoolKeepsOffsetsAfterAnOversizedRecord(t *testing.T) {
 	}, nil))
 	require.Equal(t, []uint64{1, 3}, skipped)
 	require.Equal(t, "{}\n\n{}\n", must(copyText(t, f.Source(), nil)))
+}
+
+// Lines before the first timestamp are older than any time, so a limit cannot end the query before it has seen one.
+func TestLimitBeforeFirstTimeOfStream(t *testing.T) {
+	for last, want := range map[string]error{`{"ts":"2026-03-02T09:00:00Z"}`: nil, `{}`: reader.ErrNoTime} {
+		text := strings.Repeat("{}\n", 100_000) + last + "\n"
+		s := must(FromReader("text", iotest.HalfReader(strings.NewReader(text)), nil))
+		q := &Query{Take: First(2), Times: reader.TimeRange{Until: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}}
+		stats, err := s.Run(t.Context(), q, func(*Record) error { return nil })
+		require.ErrorIs(t, err, want, last)
+		require.EqualValues(t, 2, stats.Results, last)
+	}
 }
