@@ -421,7 +421,7 @@ func (r *run) follow(live arrivals) stream {
 					tooEarly[log] = !r.continuesTimes(log, rec.Offset)
 				}
 				if kind := timesearch.KindOf(rec.Data, r.timeField(), at, ok, rivaled); kind == timesearch.Unused || kind == timesearch.Rivaled {
-					r.warnOfDoubtfulTime(rec.member, kind, rec.Data)
+					r.warnOfDoubtfulTime(rec.member, kind, rec.Data, rec.lineOrigin)
 				}
 			}
 			// Every new line is at the end of the file when it arrives, so a query that omits trailing blank lines

@@ -54,7 +54,7 @@ func (r *run) examinePatterns(lines []byte, source string, selected bool) grep.E
 	// A Source.CountBy that caches its counts keeps looking even after the warning, unless a match clears the doubt. It
 	// must not cache a block with a missed line, because later queries would skip that block and give no warning.
 	again := r.parent.histogram != nil
-	return r.frontEnd.patterns.Examine(lines, selected, again, func(line []byte) bool { return r.filterSelects(line, source) })
+	return r.frontEnd.patterns.Examine(lines, selected, again, func(line []byte) bool { return r.filterSelects(line, Origin{Name: source}) })
 }
 
 // observePatterns takes the evidence from the source with the given index, and sends the warnings that are due.
@@ -94,7 +94,7 @@ func (in *input) examineOriginals(c chunk) {
 			continue
 		}
 		record, _, _ := bytes.Cut(c.Data[start:], newline)
-		if q.Grep.occursIn(record) || !q.filterSelects(record, cmp.Or(m.Name, in.name)) {
+		if q.Grep.occursIn(record) || !q.filterSelects(record, originOf(&m.Origin, in.name)) {
 			continue
 		}
 		if at, ok := m.TimeOf(record, q.timeField()); ok && !q.Times.Holds(at) {

@@ -13,6 +13,7 @@ import (
 	"example.com/jlq/internal/skipindex"
 	"example.com/jlq/internal/storage/rotation"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/storage/timesearch"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
@@ -151,7 +152,7 @@ func (in *input) setLog(log *reader.Log) {
 	in.resolver = &resolver{ctx: r.ctx, times: r.Times, noSearchIndex: r.NoSearchIndex}
 	in.log = private.Of(log).WithTimeNotes(&in.notes)
 	in.notes.Workers = r.Workers
-	in.notes.Harmless = r.harmlessTime
+	in.notes.Harmless = func(kind timesearch.Kind, line []byte) bool { return r.harmlessTime(kind, line, nil) }
 	in.notes.Progress = in.searchProgress()
 }
 

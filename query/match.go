@@ -62,6 +62,7 @@ func (f *privateFilter) SetCompiled(compiled *filter.Filter) {
 // A comparison with a number is exact and by value, so .status >= 500 matches "503", and
 // .ms < 5 matches no record without ms. Other values compare as in jq. A missing field is null.
 // Relative times count from now, and a time without a zone, in expr or in a record, is in now's location.
+// A query reads a record's times in UTC instead if the time of its [Origin] shows that.
 // "jlq help filter" describes the whole language.
 func CompileFilter(expr string, now time.Time) (*Filter, error) {
 	compiled, err := filter.CompileAt(expr, now)
@@ -157,13 +158,13 @@ func (g *Grep) selects(line []byte) bool {
 	return g == nil
 }
 
-// filterSelects reports whether a line passes q.Filter, which may be nil. source is the value of the filter function
-// source(). It collects nothing for the warnings about the filter.
-func (q *Query) filterSelects(line []byte, source string) bool {
+// filterSelects reports whether a line passes q.Filter, which may be nil. origin is that of the line. It
+// collects nothing for the warnings about the filter.
+func (q *Query) filterSelects(line []byte, origin Origin) bool {
 	if q.Filter == nil {
 		return true
 	}
-	ok, err := q.Filter.compiled.From(source).Match(line)
+	ok, err := q.Filter.compiled.From(jsonl.Origin(origin)).Match(line)
 	return ok && err == nil
 }
 
@@ -174,10 +175,10 @@ func (r *run) validatesOnlyMatches() bool {
 	return implied && r.OnBad == Report && r.Context == nil && r.ends == nil
 }
 
-// classify applies Filter and Grep to one line, and returns its kind of row. source is the value of the filter function
-// source(), and valid says that the line is known to be JSON. The filter adds the data for its warnings to notes. An
-// error means that the line is a bad record, to which the caller must apply Query.OnBad.
-func (r *run) classify(line []byte, source string, valid bool, notes *filter.Notes) (rowKind, error) {
+// classify applies Filter and Grep to one line, and returns its kind of row. origin is that of the line, and valid says
+// that the line is known to be JSON. The filter adds the data for its warnings to notes. An error means that the line is
+// a bad record, to which the caller must apply Query.OnBad.
+func (r *run) classify(line []byte, origin Origin, valid bool, notes *filter.Notes) (rowKind, error) {
 	if err := r.bad.blankOrNULError(line); err != nil || r.omits(line) {
 		return excluded, err
 	}
@@ -188,7 +189,7 @@ func (r *run) classify(line []byte, source string, valid bool, notes *filter.Not
 	var err error
 	ok := true
 	if r.Filter != nil {
-		ok, err = r.Filter.from(source).match(line, valid, notes)
+		ok, err = r.Filter.from(origin).match(line, valid, notes)
 	}
 	switch {
 	case ok && (searched || r.Grep.selects(line)):
@@ -279,15 +280,18 @@ func (r *run) finishFilterWatch(err error) {
 	}
 }
 
-// from returns a filter like f in which the filter function source() gives name.
-func (f *Filter) from(name string) *Filter {
+// usesOrigin reports whether the result of f can depend on the name or the time that a wrapper gives to a line.
+func (f *Filter) usesOrigin() bool { return f.compiled.UsesSource() || f.compiled.HasTime() }
+
+// from returns a filter like f for the records of origin.
+func (f *Filter) from(origin Origin) *Filter {
 	switch {
-	case !f.compiled.UsesSource():
+	case !f.usesOrigin(), origin.Time.IsZero() && !f.compiled.UsesSource():
 		return f
 	case f.watch != nil:
-		return &Filter{compiled: f.compiled, watch: f.watch.From(name)}
+		return &Filter{compiled: f.compiled, watch: f.watch.From(jsonl.Origin(origin))}
 	}
-	return &Filter{compiled: f.compiled.From(name)}
+	return &Filter{compiled: f.compiled.From(jsonl.Origin(origin))}
 }
 
 // observe passes notes, which the filter collected on some records of one log, to the filter.Watch that turns them into

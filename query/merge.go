@@ -220,7 +220,7 @@ func (r *run) sortOldestFirst() {
 		// whole log, because the query may select later ones.
 		tally, excusing := timesearch.NewTally(), timesearch.NewTally()
 		excusing.Harmless = func(kind timesearch.Kind, line []byte) bool {
-			return kind > timesearch.Number && r.harmlessTime(kind, line)
+			return kind > timesearch.Number && r.harmlessTime(kind, line, nil)
 		}
 		trend := 0 // the number of times that the timestamp rises, minus the number that it falls
 		first := true

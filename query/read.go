@@ -109,7 +109,7 @@ func (r *run) emitRecord(out *row, id topic.ID, rec reader.Record, emit func(*ro
 	if r.Filter != nil { // This allocation would be a fifth of the time of a text search.
 		notes = new(filter.Notes)
 	}
-	out.kind, out.err = r.classify(rec.Data, out.Origin.Name, false, notes)
+	out.kind, out.err = r.classify(rec.Data, out.Origin, false, notes)
 	r.observe(out.Source, notes)
 	r.observePatterns(out.Source, r.examinePatterns(rec.Data, out.Origin.Name, out.kind == match))
 	if out.kind == match && r.relation != nil {

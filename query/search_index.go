@@ -134,7 +134,7 @@ func (in *input) endsEarly() bool {
 		}
 		ok := r.Grep.selects(rec.Data)
 		if ok && r.Filter != nil {
-			ok, err = r.Filter.compiled.From(in.name).Match(rec.Data)
+			ok, err = r.Filter.compiled.From(jsonl.Origin{Name: in.name}).Match(rec.Data)
 		}
 		if ok && err == nil {
 			matches++

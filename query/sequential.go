@@ -27,6 +27,7 @@ type window struct {
 	earliest, latest time.Time // of the timestamps so far, if sawTime is set
 
 	tally     *timesearch.Tally // counts the records whose doubtful time could change the result
+	origin    *jsonl.Origin     // that of the record that is being counted, or nil
 	exhausted bool              // the input was read to its end
 }
 
@@ -35,7 +36,7 @@ func newWindow(in *input) *window {
 	w := &window{in: in, from: r.Range.From, to: r.Range.To, times: r.Times, inTime: r.Times.Since.IsZero()}
 	w.started, w.ended = w.from.Kind == AtStart, w.to.Kind == AtStart
 	w.tally = timesearch.NewTally(w.times.Since, w.times.Until)
-	w.tally.Harmless = r.harmlessTime
+	w.tally.Harmless = func(kind timesearch.Kind, line []byte) bool { return r.harmlessTime(kind, line, w.origin) }
 	return w
 }
 
@@ -48,7 +49,7 @@ func (w *window) count(line []byte, t time.Time, timed, rivaled bool) {
 	kind := timesearch.KindOf(line, field, t, timed, rivaled).Within(line, field, t, w.times.Since, w.times.Until)
 	w.tally.Add(kind, line)
 	if (kind == timesearch.Unused || kind == timesearch.Day || rivaled) && (r.Follow || w.in.pipe() && !r.form.summarizes()) {
-		r.warnOfDoubtfulTime(w.in.member, kind, line)
+		r.warnOfDoubtfulTime(w.in.member, kind, line, w.origin)
 	}
 }
 
@@ -64,6 +65,7 @@ func (w *window) doubt() timesearch.Doubt {
 func (w *window) keeps(offset uint64, line []byte, lineOrigin *jsonl.Origin) bool {
 	if w.in.run.timed() {
 		t, ok, rivaled := lineOrigin.ReadTime(line, w.in.run.timeField())
+		w.origin = lineOrigin
 		w.count(line, t, ok, rivaled)
 		if ok {
 			if !w.sawTime || t.Before(w.earliest) {

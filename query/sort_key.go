@@ -178,6 +178,10 @@ func (k *keyReader) read(rec *Record, checked bool) error {
 			case c.value == nil || c.value[0] == 'n':
 			case c.how == asStored:
 				k.key, c.held = filter.AppendSortOrder(k.key, c.value)
+			case c.how == asTime && !k.timeField.HasOwnZone():
+				if t, ok := k.fields.Origin.ValueTime(c.value, rec.Data, k.zone); ok {
+					k.key = appendTimeOrder(k.key, t)
+				}
 			default:
 				k.key, c.rivaled = c.how.append(k.key, c.value, k.zone), c.detected && k.fields.RivalLevel
 			}

@@ -233,7 +233,7 @@ func (t *task) add(lines reader.Lines) {
 	needsAll := r.Context != nil && (r.merged || r.bad.skipsFiller)
 	grepsBlock := !needsAll && r.Grep != nil && r.Grep.and == nil && !r.bad.skipsFiller
 	onlyGrep := grepsBlock && r.Filter == nil
-	onlyFilter := r.latest == nil && r.Filter != nil && r.Grep == nil && !needsAll && (len(t.origins) == 0 || !r.Filter.compiled.UsesSource())
+	onlyFilter := r.latest == nil && r.Filter != nil && r.Grep == nil && !needsAll && (len(t.origins) == 0 || !r.Filter.usesOrigin())
 	table, isTable := t.partial.(*tally.Table)
 
 	switch {
@@ -267,7 +267,7 @@ func (t *task) add(lines reader.Lines) {
 		}
 	case onlyFilter:
 		previous := 0
-		r.Filter.from(t.in.name).scan(block, lines.Valid, &t.notes, func(start, end int, err error) bool {
+		r.Filter.from(Origin{Name: t.in.name}).scan(block, lines.Valid, &t.notes, func(start, end int, err error) bool {
 			kind := match
 			if err != nil && r.Context != nil {
 				kind = candidate
@@ -325,7 +325,7 @@ func (t *task) addEachLine(lines reader.Lines, from, to int) {
 		line := block[start:end:end]
 		t.seekOrigin(start)
 		if r.latest == nil || kept.keeps(offset, line, t.rec.Origin, t.latest) {
-			if kind, err := r.classify(line, t.rec.Origin.Name, lines.Valid, &t.notes); kind != excluded || err != nil {
+			if kind, err := r.classify(line, t.rec.Origin, lines.Valid, &t.notes); kind != excluded || err != nil {
 				t.addLine(start, end, kind, err)
 			}
 		}

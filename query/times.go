@@ -199,8 +199,8 @@ func (n *notifier) reportTimes(q *Query, inputs []*input) {
 }
 
 // harmlessTime reports whether the doubtful time of a line cannot change the result, because Filter or Grep rejects the
-// line anyway. It is safe for concurrent use.
-func (r *run) harmlessTime(kind timesearch.Kind, line []byte) bool {
+// line anyway. lineOrigin may be nil. It is safe for concurrent use.
+func (r *run) harmlessTime(kind timesearch.Kind, line []byte, lineOrigin *jsonl.Origin) bool {
 	// The timestamp of a rejected record can still decide where a range starts or ends, and the order of a merge.
 	places := r.Range.From.Kind == AtTime || r.Range.To.Kind == AtTime || r.Cursor != nil || r.merged
 	switch {
@@ -209,7 +209,7 @@ func (r *run) harmlessTime(kind timesearch.Kind, line []byte) bool {
 	case r.Filter == nil || r.Filter.compiled.UsesSource(): // The line alone does not show its source().
 		return !r.Grep.selects(line)
 	}
-	ok, err := r.Filter.compiled.Match(line)
+	ok, err := r.Filter.compiled.From(jsonl.Origin(originOf(lineOrigin, ""))).Match(line)
 	return err == nil && !ok || !r.Grep.selects(line)
 }
 
@@ -228,10 +228,10 @@ func (n *notifier) firstTimeWarning(member int, code notice.Code) bool {
 
 // warnOfDoubtfulTime warns that the timestamp in line cannot be relied on, unless that is harmless. kind says why. It is
 // for a log that may never end, where the warning cannot wait for the end of the query. member is the index of the
-// log's Source among those of the query.
-func (r *run) warnOfDoubtfulTime(member int, kind timesearch.Kind, line []byte) {
+// log's Source among those of the query. lineOrigin may be nil.
+func (r *run) warnOfDoubtfulTime(member int, kind timesearch.Kind, line []byte, lineOrigin *jsonl.Origin) {
 	d, n := timesearch.Doubt{Matters: true, Kind: kind, Example: line}, r.notices
-	if !r.harmlessTime(kind, line) && n.firstTimeWarning(member, d.Code()) {
+	if !r.harmlessTime(kind, line, lineOrigin) && n.firstTimeWarning(member, d.Code()) {
 		n.warn(d.Code(), n.source.sources()[member].path, "%w", d.Describe(n.timeField))
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/jq"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/recordfmt"
 	"example.com/jlq/internal/service/render"
 	groupfiles "example.com/jlq/internal/storage/offsets"
@@ -308,7 +309,7 @@ func (c *consumeCommand) configure(cmd *cobra.Command) error {
 			return err
 		}
 		// A group is not read by a query, so its member watches the filter.
-		c.filter = private.Of(f).Compiled().From(c.sourceName())
+		c.filter = private.Of(f).Compiled().From(jsonl.Origin{Name: c.sourceName()})
 	}
 	if c.exec != "" {
 		c.opts.Parallel = c.parallel > 1 && !c.opts.Ordered

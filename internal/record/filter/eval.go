@@ -89,6 +89,8 @@ type operand struct {
 	time   time.Time
 	moment string             // with isTime, the time as it was written, without @ and quotes
 	zone   *jsonl.DefaultZone // with isTime, reads the values that are compared with it
+	// ownZone means that zone is that of FIELD@ZONE, which the record's origin does not replace.
+	ownZone bool
 }
 
 // value returns the operand's value in a record, or nil if it is missing.
@@ -323,7 +325,13 @@ func (e *expr) comparesTime(d *doc, left []byte) bool {
 	if len(left) == len(e.right.raw) && kindOf(left) == kindNumber {
 		return e.op.holds(CompareNumbers(left, e.right.raw))
 	}
-	t, ok := e.right.zone.ValueTime(left)
+	var t time.Time
+	var ok bool
+	if d.origin == nil || e.right.ownZone {
+		t, ok = e.right.zone.ValueTime(left)
+	} else {
+		t, ok = d.origin.ValueTime(left, d.line(), e.right.zone)
+	}
 	if ok {
 		return e.op.holds(t.Compare(e.right.time))
 	}

@@ -24,7 +24,7 @@ type Filter struct {
 	backspace bool          // one of them has \b with a single backslash
 
 	calls          []call             // the functions, such as source(), whose values the filter needs
-	origin         jsonl.Origin       // supplies the value of source()
+	origin         jsonl.Origin       // supplies the value of source(), and can show that times are in UTC
 	zone           *jsonl.DefaultZone // reads the values that are compared with a time, such as @-3h; nil if the expression has none
 	expectsNoLevel bool               // a condition tests whether the record has a level, so records without one cause no warning
 
@@ -92,7 +92,7 @@ func (f *Filter) UseZoneOf(field jsonl.TimeField) {
 			keys = append(keys, s.key)
 		}
 		if e.right.isTime && strings.Join(keys, ".") == name {
-			e.right.zone = jsonl.NewDefaultZone(loc)
+			e.right.zone, e.right.ownZone = jsonl.NewDefaultZone(loc), true
 		}
 	}
 }
@@ -150,7 +150,7 @@ func (f *Filter) decide(line []byte, s *lineScanner, notes *Notes) (bool, error)
 		slots = make([][]byte, f.slots+1)
 	}
 	slots[len(slots)-1] = line
-	d := doc{slots: slots, scanner: s}
+	d := doc{slots: slots, scanner: s, origin: &f.origin}
 	if f.slots > len(f.calls) && !d.read(&f.tree, line, &s.structure) {
 		return false, broken(line)
 	}

@@ -35,13 +35,13 @@ func (f *Filter) UsesSource() bool {
 	return slices.ContainsFunc(f.calls, func(c call) bool { return c.name == SourceField })
 }
 
-// From returns a copy of f for which source() is name. In a filter that was not made by From,
-// source() is null.
-func (f *Filter) From(name string) *Filter {
+// From returns a copy of f for the records of origin, which supplies source() and can show that their times are in UTC.
+// In a filter that was not made by From, source() is null.
+func (f *Filter) From(origin jsonl.Origin) *Filter {
 	bound := *f
-	bound.origin = jsonl.Origin{Name: name}
+	bound.origin = origin
 	return &bound
 }
 
 // From is like [Filter.From]. The result shares its findings with w.
-func (w *Watch) From(name string) *Watch { return &Watch{w.filter.From(name), w.findings} }
+func (w *Watch) From(origin jsonl.Origin) *Watch { return &Watch{w.filter.From(origin), w.findings} }

@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/record/jsonl"
 )
 
 func TestSource(t *testing.T) {
@@ -19,7 +21,7 @@ func TestSource(t *testing.T) {
 		f, err := Compile(expr)
 		require.NoError(t, err)
 		w := f.Watch(false, func(warning error) { t.Errorf("%s: %v", expr, warning) })
-		got, err := w.From("web-1").Match([]byte(line), false, nil)
+		got, err := w.From(jsonl.Origin{Name: "web-1"}).Match([]byte(line), false, nil)
 		require.NoError(t, err)
 		require.Equal(t, want, got, expr)
 		w.Finish(true)

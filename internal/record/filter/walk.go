@@ -14,6 +14,8 @@ type doc struct {
 	plain  bool     // the line has no backslash, so each key has only one encoding
 	broken bool     // a value that was evaluated is not valid JSON
 
+	origin *jsonl.Origin // can show that the record's times are in UTC; may be nil
+
 	doubts  facts  // the doubts that evaluation has met
 	example []byte // the record's value in the latest doubtful comparison that was treated as false
 	// without selects doubtful comparisons to treat as false, in order to test whether the filter's result depends on

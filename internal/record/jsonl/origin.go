@@ -37,15 +37,38 @@ func (o *Origin) Rezone(t time.Time, raw []byte, field TimeField) time.Time {
 		return t
 	}
 	wall, _ := fieldTime(nil, raw, field.Layout(), time.UTC)
-	if !lacksZone(wall, raw, field) {
-		return t
-	}
-	// The origin's time is taken after the record is written, and much later if the application buffers its output.
-	offset := wall.Sub(z.instant(wall))
-	if delay := o.Time.Sub(wall); delay > -timeTolerance && delay < offset.Abs()/2 {
-		return t.Add(offset)
+	if lacksZone(wall, raw, field) && o.showsUTC(wall, z) {
+		return t.Add(wall.Sub(z.instant(wall)))
 	}
 	return t
+}
+
+// ValueTime is like [DefaultZone.ValueTime] for the value raw of rec, but reads it in UTC if the origin's time shows that
+// rec is written in UTC. The record's own time decides that if it has no zone, because another value may be far from
+// the moment of writing. Otherwise raw itself decides. z may be nil.
+func (o *Origin) ValueTime(raw, rec []byte, z *DefaultZone) (time.Time, bool) {
+	if o.Time.IsZero() || z == nil || z.loc == time.UTC || len(raw) <= len(`"2006-01-02"`) {
+		return z.ValueTime(raw)
+	}
+	wall, ok := ValueTime(raw)
+	if !ok || !lacksZone(wall, raw, TimeField{}) {
+		return wall, ok
+	}
+	written, own := FindTime(rec, DetectedInUTC)
+	if len(own) <= len(`"2006-01-02"`) || !lacksZone(written, own, TimeField{}) {
+		written = wall
+	}
+	if o.showsUTC(written, z) {
+		return wall, true
+	}
+	return z.instant(wall), true
+}
+
+// showsUTC reports whether wall, a time without a zone that was read as UTC, fits the origin's time better than in z.
+func (o *Origin) showsUTC(wall time.Time, z *DefaultZone) bool {
+	// The origin's time is taken after the record is written, and much later if the application buffers its output.
+	delay := o.Time.Sub(wall)
+	return delay > -timeTolerance && delay < wall.Sub(z.instant(wall)).Abs()/2
 }
 
 // Replaces reports whether the origin's time should be used for rec, instead of the results t and ok that [Time]

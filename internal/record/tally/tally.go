@@ -49,7 +49,7 @@ type Table struct {
 	clock  Clock
 	names  []string // the fields to extract: opts.By, then opts.Stats, then opts.Distinct if it is set
 	fields *filter.Elements
-	// share is the filter opts.Share, in which the filter function source() returns the name of the current input.
+	// share is the filter opts.Share, bound to the origin of the current record.
 	share  *filter.Watch
 	notes  filter.Notes // that filter's findings that have not been reported yet
 	bytes  int64        // estimated memory, which opts.MaxBytes limits
@@ -143,8 +143,8 @@ func (t *Table) Reset() {
 // Options.Share identify their log. That number must not change in a table that is merged into another.
 func (t *Table) SetOrigin(o jsonl.Origin, log int) {
 	if share := t.opts.Share; share != nil {
-		if o.Name != t.fields.Origin.Name {
-			t.share = share.From(o.Name)
+		if o.Name != t.fields.Origin.Name || share.HasTime() && !o.Time.Equal(t.fields.Origin.Time) {
+			t.share = share.From(o)
 		}
 		if log != t.notes.Log {
 			t.observe()
