@@ -20,8 +20,19 @@ import (
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
+	"example.com/jlq/query"
 	"example.com/jlq/topic"
 )
+
+// countRecords returns what 'jlq count' prints for the log at path.
+func countRecords(t *testing.T, path string) uint64 {
+	source, err := query.Open(path, nil)
+	require.NoError(t, err)
+	defer source.Close()
+	n, err := source.Count(t.Context(), nil)
+	require.NoError(t, err)
+	return n
+}
 
 func TestCluster(t *testing.T) {
 	testplan.From(t, testplan.CI)
@@ -60,6 +71,34 @@ func TestCluster(t *testing.T) {
 
 	t.Run("unapplied erasures", func(t *testing.T) { testRemembered(t, c.Path("unapplied"), partition.Options{}) })
 	t.Run("erasures", func(t *testing.T) { testErasedBeforeCopy(t, c.Path("erased")) })
+
+	t.Run("blank lines", func(t *testing.T) {
+		from, restored := paths(t)
+		from += ".jsonl"
+		first, second := c.Path("blank1"), c.Path("blank2")
+		var lines string
+		for i, more := range []string{"{}\n", "\n{}\n", strings.Repeat("{}\n", 2*store.MaxBatch) + " \t\r\n{}\n", "{}\n"} {
+			lines += more
+			require.NoError(t, os.WriteFile(from, []byte(lines), 0o600))
+			mustCopy(t, from, first)
+			mustCopy(t, first, second)
+			mustCopy(t, second, restored)
+			for _, path := range []string{from, first, second} {
+				require.EqualValues(t, strings.Count(lines, "{}"), countRecords(t, path), "%s, update %d", path, i)
+			}
+		}
+	})
+
+	t.Run("erased records need no download", func(t *testing.T) {
+		from, _ := paths(t)
+		add(t, from, nil, 5, 0)
+		eraseIn(t, from, partition.Options{}, blanked(1, 3))
+		to := c.Path("blanked")
+		mustCopy(t, from, to)
+		require.EqualValues(t, 3, countRecords(t, to))
+		_, err := store.Resolve(nil, to).Join(filename.Blanks).Stat()
+		require.ErrorIs(t, err, fs.ErrNotExist)
+	})
 
 	t.Run("keys", func(t *testing.T) {
 		testKeysNotCarried(t, c.Path("keyed"))

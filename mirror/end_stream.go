@@ -6,12 +6,16 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"slices"
 	"strings"
 	"time"
 
 	"golang.org/x/mod/sumdb/tlog"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/blanks"
+	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/segment"
@@ -104,13 +108,39 @@ func (s *stream) moveStart(ctx context.Context, l *link, start uint64) error {
 }
 
 func (s *stream) append(ctx context.Context, l *link, _ []byte, records [][]byte, _ *merkle.Checkpoint) (stored int, err error) {
+	records = records[:min(len(records), store.MaxBatch)]
+	if err := s.markBlanks(l, records); err != nil {
+		return 0, err
+	}
 	expect := l.next
-	_, stored, err = s.log.Append(&expect, records[:min(len(records), store.MaxBatch)])
+	_, stored, err = s.log.Append(&expect, records)
 	next := l.next + uint64(stored)
 	if errors.Is(err, store.ErrConflict) { // a log that was created again has another next offset too
 		return stored, cmp.Or(s.check(ctx), l.otherWriter(next))
 	}
 	return stored, l.notStored(next, err)
+}
+
+// markBlanks notes which of the records, which are about to be stored at l.next, are blank lines. A count would otherwise
+// have to download the whole log to leave them out. It already leaves out erased records by their list.
+func (s *stream) markBlanks(l *link, records [][]byte) error {
+	if !slices.ContainsFunc(records, jsonl.IsBlank) {
+		return nil
+	}
+	erased, err := erasure.Load(s.Location)
+	if err != nil && !isDamage(err) { // A damaged list explains no blank line.
+		return err
+	}
+	var offsets []uint64
+	for i, record := range records {
+		if offset := l.next + uint64(i); jsonl.IsBlank(record) && !erased.Explains(offset, record) {
+			offsets = append(offsets, offset)
+		}
+	}
+	if len(offsets) == 0 {
+		return nil
+	}
+	return blanks.Include(s.Location, offsets[0], offsets[len(offsets)-1]+1)
 }
 
 func (s *stream) signedTree(l *link, _ *merkle.Checkpoint) (*merkle.Frontier, error) {

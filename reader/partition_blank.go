@@ -6,6 +6,7 @@ import (
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/blanks"
 	"example.com/jlq/internal/storage/checksum"
 	"example.com/jlq/internal/storage/segment"
 )
@@ -44,6 +45,12 @@ func (l *privateLog) countBlank(spans []Span, mayBeBlank func(from, to uint64) (
 		}
 	}
 	return n, nil
+}
+
+// markedBlank returns the part of a log on a cluster in which a mirror has stored blank lines.
+func (l *privateLog) markedBlank(_, _ uint64) ([]Span, error) {
+	from, to, err := blanks.Load(l.loc)
+	return []Span{{From: from, To: to}}, err
 }
 
 // mayBeBlank returns the parts of the segments that hold the offsets [from, to) in which a repair may have left blank

@@ -438,8 +438,7 @@ func (p *privateLog) AssumeLines(info vfs.Info, starts iter.Seq2[uint64, int64])
 // releases wrote none.
 const maxSurveyed = 1 << 20
 
-// BlankLines returns the number of blank lines within the given spans of offsets, apart from erased records. It finds none
-// on a cluster, where only a download of all records could.
+// BlankLines returns the number of blank lines within the given spans of offsets, apart from erased records.
 //
 // For a plain file, it also raises a notice if the file has misencoded lines. The first call reads the file and also counts its lines, which
 // saves [Log.Bounds] that work. It reads a large indexed part only if the builder of the index found such lines there.
@@ -453,7 +452,7 @@ func (p *privateLog) BlankLines(spans []Span) (uint64, error) {
 	}
 	l, ok := p.source.(*plainSource)
 	if !ok {
-		return 0, nil
+		return p.countBlank(spans, p.markedBlank)
 	}
 	seg, size, err := l.openFile()
 	if err != nil {

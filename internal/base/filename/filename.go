@@ -17,6 +17,7 @@ const (
 	Batches   = Partition + ".batches"
 	Erasures  = Partition + ".erasures"
 	Unapplied = Partition + ".unapplied" // the erasures that a mirror remembers, but has not applied
+	Blanks    = Partition + ".blanks"    // on a cluster only: where the log may have blank lines
 	Topic     = "topic.json"
 	TopicLock = Topic + LockExt   // is created before topic.json, and stays
 	Config    = "jlq-config.json" // users may keep their own config.json with a log

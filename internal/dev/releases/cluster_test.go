@@ -45,6 +45,11 @@ func writeCluster(s *site) {
 	}
 	s.jlq("mirror ledger " + server + "/ledger")
 
+	if s.since("0.12.0") {
+		s.write("spaced.jsonl", pick(0)+"\n"+pick(1))
+		s.jlq("mirror spaced.jsonl " + server + "/spaced")
+	}
+
 	s.write(streamsFile, dumpStreams(s.t, server))
 }
 
@@ -77,6 +82,10 @@ func checkCluster(s *site) {
 	s.prints(pick(0), "consume -g billing.eu "+orders)
 	s.jlq("mirror --groups " + orders + " backup")
 	s.printsUnordered(records(0, 8), "cat backup")
+
+	if s.since("0.12.0") {
+		s.prints("2\n", "count "+server+"/spaced")
+	}
 
 	// The first restore has only what the release stored, and the second follows an update.
 	verify := "verify --public-key shop.key.pub --strict=false "
