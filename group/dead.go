@@ -50,6 +50,9 @@ type Letter struct {
 	// Left reports that the record was too large to include. Read it from the
 	// original partition.
 	Left bool `json:"left,omitempty"`
+	// Unjudged reports that the consumer's filter failed on the record. A redrive
+	// then delivers it only if the filter of that later consumer selects it.
+	Unjudged bool `json:"unjudged,omitempty"`
 
 	// LogID is the ID of the original partition, if it had one.
 	LogID string `json:"log_id,omitempty"`
@@ -258,7 +261,7 @@ func (s *stream) newLetter(m *Message, data []byte, reason error) *Letter {
 		Offset: m.Offset, Attempts: m.Attempts, Error: reasonText(reason), Rotation: s.claim.fileState.Rotations, LogID: string(s.claim.id),
 	}
 	if m.extra != nil {
-		l.Lost = m.extra.lost
+		l.Lost, l.Unjudged = m.extra.lost, m.extra.unjudged
 	}
 	if _, redriven := m.redriven(); redriven {
 		l.Rotation, l.LogID = m.extra.rotation, m.extra.logID

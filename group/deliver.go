@@ -167,9 +167,10 @@ func (s *stream) deliverRetry(m *Message) (*Message, deferred) {
 	case x != nil && x.unprepared:
 		x.unprepared = false
 		return nil, func() (*Message, error) { return s.prepare(m, x.rejected) }
-	case s.mustSaveFirst(), s.m.g.src.restorable(), redriven:
+	case s.mustSaveFirst(), s.m.g.src.restorable(), redriven, m.unjudged():
 		// While m waited, its record may have been erased, its dead letter may have been skipped, or a commit may have
-		// cleared the flag in the offsets file that says that records are in flight. prepare handles each of these.
+		// cleared the flag in the offsets file that says that records are in flight. prepare handles each of these, and
+		// applies a filter that has failed.
 		return nil, func() (*Message, error) { return s.prepare(m, nil) }
 	}
 	s.cur = m
@@ -270,7 +271,7 @@ func (s *stream) admits(rec reader.Record) bool {
 func (s *stream) mustSaveFirst() bool { return !s.claim.mayDeliver.Load() || s.m.search.active() }
 
 // deliver creates the message for a record. The record is in flight from here on, so no
-// commit can pass it. If rejected is not nil, the record is given up.
+// commit can pass it. If rejected is not nil, the record is given up. It is errGivenUp or an error of the filter.
 func (s *stream) deliver(rec reader.Record, rejected error) (*Message, deferred, error) {
 	m := s.spare
 	s.spare = nil
@@ -283,8 +284,13 @@ func (s *stream) deliver(rec reader.Record, rejected error) (*Message, deferred,
 	s.unacked++
 	if rejected == errGivenUp {
 		m.extra = &extra{lost: 1} // A redrive must not deliver the blank line either.
-	} else if crashes := s.chargeCrashes(m); crashes != nil {
-		rejected = crashes
+	} else {
+		if rejected != nil {
+			m.extra = &extra{unjudged: true}
+		}
+		if crashes := s.chargeCrashes(m); crashes != nil {
+			rejected = crashes
+		}
 	}
 	if m.Offset < s.suspects.first && rejected == nil {
 		s.postpone(m, noDelay(), nil)
@@ -306,7 +312,7 @@ func (s *stream) postpone(m *Message, due time.Time, rejected error) {
 // prepare does the steps of delivering m that must run without the stream's lock: it stores in the offsets file
 // that the partition has records in flight, and decodes the record. m already counts as in flight. If rejected is
 // not nil or decoding fails, m is given up and prepare returns no message. Nor does it return one for an
-// erased record or a skipped dead letter.
+// erased record, a skipped dead letter, or a record on which the filter has failed before and that it now leaves out.
 func (s *stream) prepare(m *Message, rejected error) (*Message, error) {
 	var err error
 	processed := rejected == nil && !s.m.peeking // only then can the record crash its consumer
@@ -341,6 +347,12 @@ func (s *stream) prepare(m *Message, rejected error) (*Message, error) {
 	}
 	if m.copied && rejected == nil && !bytes.Equal(data, m.Data) {
 		m.Data, m.Value = data, nil
+	}
+	if rejected == nil && m.unjudged() {
+		var match bool
+		if match, rejected = s.judgeAgain(m); !match && rejected == nil {
+			return nil, nil
+		}
 	}
 	// A record that is rejected or does not decode is given up at once, because a retry would not help.
 	if rejected == nil && s.opts.Decode != nil && m.Value == nil {

@@ -231,6 +231,22 @@ func (s *stream) matches(rec reader.Record) (bool, error) {
 	return s.opts.Where(rec.Data)
 }
 
+// judgeAgain applies the filters to m, on which a filter has failed before. It finishes m if they leave it out. The caller
+// does not hold s.mu.
+func (s *stream) judgeAgain(m *Message) (match bool, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	match, err = s.matches(m.Record)
+	switch {
+	case err != nil:
+	case match:
+		m.extra = m.extraWith(func(x *extra) { x.unjudged = false })
+	default:
+		s.finish(m)
+	}
+	return match, err
+}
+
 // tagField returns a field of a record. A name with dots is tried first as one key, and then as a path, which may
 // start with a dot.
 func tagField(data []byte, field string) (raw []byte, found bool) {

@@ -353,6 +353,7 @@ type extra struct {
 	deadReason error  // if set, dead-letter the message instead of delivering it
 	deadError  error  // why the last write of that dead letter failed
 	unprepared bool   // the delivery was postponed, so the consumer never got the message
+	unjudged   bool   // the filter failed on the record, and must select it before it is delivered
 	// rejected is used only if unprepared is set. If it is not nil, the message is given up with this reason
 	// once the offsets file has been written.
 	rejected error
@@ -378,6 +379,9 @@ func (m *Message) redriven() (number uint64, ok bool) {
 	}
 	return m.extra.letter - 1, true
 }
+
+// unjudged reports whether the filter has failed on the record of m, and has not selected it since.
+func (m *Message) unjudged() bool { return m.extra != nil && m.extra.unjudged }
 
 // awaitsLetter reports whether m stands for a dead letter that could not be written.
 func (m *Message) awaitsLetter() bool { return m.extra != nil && m.extra.deadReason != nil }

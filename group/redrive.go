@@ -30,7 +30,8 @@ var ErrNoRecord = errors.New("the dead letter has no record because the log was 
 // The current or next holder of each partition delivers them within about two
 // seconds. Each message has its original offset and gets Options.MaxAttempts
 // more attempts. If those fail, it is dead-lettered again. Nothing is appended
-// to the consumed log.
+// to the consumed log. The member's filters apply only if [Letter.Unjudged] is
+// set, because they have already selected the other records.
 //
 // The dead letters of a hidden partition wait until it is visible again. Those of a deleted
 // partition are refused with a [*topic.PartitionError], and the others are still redriven.
@@ -377,7 +378,7 @@ func (s *stream) loadLetter(number uint64, now *session) (*Message, error) {
 	if unread != nil {
 		return nil, unread
 	}
-	x.rotation, x.logID = letter.Rotation, letter.LogID
+	x.rotation, x.logID, x.unjudged = letter.Rotation, letter.LogID, letter.Unjudged
 	if s.maxAttempts > 0 {
 		x.limit = letter.Attempts + s.maxAttempts
 	}

@@ -2,8 +2,10 @@ package group
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"os"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -137,6 +139,61 @@ func TestTwoLettersOfOneRecordAreOne(t *testing.T) {
 		require.Len(t, letters, 1)
 		require.Equal(t, uint64(1), letters[0].Number, "the last one counts")
 	})
+}
+
+func TestRedriveFiltersOnlyWhatNoFilterHasSelected(t *testing.T) {
+	only := func(record string, others error) func([]byte) (bool, error) {
+		return func(data []byte) (bool, error) {
+			if string(data) == record {
+				return true, nil
+			}
+			return false, others
+		}
+	}
+	undecided := errors.New("cannot judge")
+	bubble(t, 4, Options{}, func(t *testing.T, mem *vfstest.Mem, _ *Group) {
+		// run redrives all dead letters to a consumer that fails at each record that it gets. It returns those offsets,
+		// and for each dead letter that is then pending, whether it is unjudged.
+		run := func(where func([]byte) (bool, error)) (delivered []uint64, unjudged map[uint64]bool) {
+			g := open(t, mem, "log", Options{Where: where})
+			_, err := g.Redrive(t.Context(), nil)
+			require.NoError(t, err)
+			m := join(t, g)
+			for msg, err := range m.MessagesToEnd(t.Context()) {
+				require.NoError(t, err)
+				delivered = append(delivered, msg.Offset)
+				msg.Dead(errors.New("no good"))
+			}
+			require.NoError(t, m.Close())
+			unjudged = map[uint64]bool{}
+			for _, l := range listed(t, g) {
+				unjudged[l.Offset] = l.Unjudged
+			}
+			return delivered, unjudged
+		}
+		delivered, unjudged := run(only(`{"n":0}`, undecided))
+		require.Equal(t, []uint64{0}, delivered)
+		require.Equal(t, map[uint64]bool{0: false, 1: true, 2: true, 3: true}, unjudged)
+
+		delivered, unjudged = run(only(`{"n":1}`, undecided))
+		require.ElementsMatch(t, []uint64{0, 1}, delivered)
+		require.Equal(t, map[uint64]bool{0: false, 1: false, 2: true, 3: true}, unjudged)
+
+		delivered, unjudged = run(only(`{"n":3}`, nil))
+		require.ElementsMatch(t, []uint64{0, 1, 3}, delivered)
+		require.Equal(t, map[uint64]bool{0: false, 1: false, 3: false}, unjudged)
+	})
+}
+
+func TestFormatOfUnjudgedLetter(t *testing.T) {
+	golden, err := os.ReadFile("testdata/unjudged1.golden")
+	require.NoError(t, err)
+	var l Letter
+	require.NoError(t, json.Unmarshal(golden, &l))
+	require.True(t, l.Unjudged)
+	line, err := l.line(deadletter.MaxBytes)
+	require.NoError(t, err)
+	require.Equal(t, string(golden), string(line)+"\n")
 }
 
 // A letter that kills its consumer each time is given up, not tried for ever.

@@ -52,7 +52,8 @@ redriven successfully are omitted; run 'jlq cat' on the dead-letter partition to
 		Long: `redrive delivers dead letters again, to the group's current or next consumers. Each record
 keeps its original offset and gets as many attempts as a new record. If they fail, it
 becomes a dead letter again, with a new name. Nothing is appended to the log. To stop a
-redrive, run 'jlq dead skip'.
+redrive, run 'jlq dead skip'. A record that a filter could not judge is delivered only if the
+consumer's filter now selects it.
 
 ` + deadNameHelp,
 		Example: `  jlq dead redrive -g billing --all orders

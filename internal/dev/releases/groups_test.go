@@ -92,3 +92,14 @@ func checkOrdered(s *site) {
 	s.exits(4, "", "consume -g replica --max-attempts 1 log --exec", "false")
 	s.prints(records(1, 3), "consume -g replica log")
 }
+
+// writeUnjudged writes dead letters of records that a filter could not judge.
+func writeUnjudged(s *site) {
+	s.feed(`{"ms":"12ms"}`+"\n"+`{"ms":"500ms"}`+"\n", "append log")
+	s.exits(4, "", "consume -g slow log --where", ".ms > 100")
+}
+
+func checkUnjudged(s *site) {
+	s.jlq("dead redrive -g slow --all log")
+	require.Equal(s.t, `{"ms":"500ms"}`+"\n", s.jlq("consume -g slow log --where", `duration(.ms) > "100ms"`))
+}

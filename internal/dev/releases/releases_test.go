@@ -49,6 +49,7 @@ var kinds = []kind{
 	{"topic", "0.1.0", writeTopic, checkTopic},
 	{"groups", "0.1.0", writeGroups, checkGroups},
 	{"ordered", "0.12.0", writeOrdered, checkOrdered},
+	{"unjudged", "0.12.0", writeUnjudged, checkUnjudged},
 	{"cursors", "0.4.0", writeCursors, checkCursors},
 	{"audit", "0.2.0", writeAudit, checkAudit},
 	{"adopted", "0.2.0", writeAdopted, checkAdopted},
