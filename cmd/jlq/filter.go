@@ -67,7 +67,7 @@ Each [] chooses its own element, so .a[].x == 1 && .a[].y == 2 may match two dif
 
 If a field is named like a level, .level >= "warn" means level(.level) >= "warn". Other strings
 are ordered as text, so use the functions above. If text order contradicts the level, duration,
-size, version or time of day that the filter names, as for "900ms" in .took > "1s", the exit
+size, version or timestamp that the filter names, as for "900ms" in .took > "1s", the exit
 code is 4 too. Quoted digits, a date alone and a second field get only a warning.
 
 A warning suggests a corrected expression if a field is in no record, or if a comparison does
