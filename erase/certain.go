@@ -93,11 +93,9 @@ func (p *part) recordAt(log *reader.Log, times timesearch.Range, first uint64) (
 			return found, err
 		}
 		t, kind := times.Classify(rec.Data)
-		if kind > timesearch.Number {
-			continue // It has no time.
-		}
-		if t.Before(times.Since) || t.Sub(times.Since) >= precision {
-			break
+		// The search goes on after a later time, because the log may be out of order.
+		if kind > timesearch.Number || t.Before(times.Since) || t.Sub(times.Since) >= precision {
+			continue
 		}
 		if found.From < found.To {
 			return found, fmt.Errorf("%s: nothing was erased: more than one record has the time %s, such as those at offsets %d and %d; give offsets or a range",
@@ -109,6 +107,29 @@ func (p *part) recordAt(log *reader.Log, times timesearch.Range, first uint64) (
 		p.warn(notice.Newf(notice.TimeUncertain, p.Path, "the search for %s found no record with exactly that time; give an offset, or a range such as @:%[1]s for the older records", wanted))
 	}
 	return found, nil
+}
+
+// lateRecords returns the records from offset from on whose times lie in times. A log that is out of order has them
+// after the first record that is too new. A record whose time is in doubt is left out, with a warning.
+func (p *part) lateRecords(ctx context.Context, log *reader.Log, times timesearch.Range, from uint64) ([]erasure.Range, error) {
+	var late erasure.Entry
+	warned := false
+	err := eachRecord(ctx, log, []erasure.Range{{From: from, To: math.MaxUint64}}, func(rec reader.Record) error {
+		t, kind := times.Classify(rec.Data)
+		switch {
+		case kind >= timesearch.Number || !times.Holds(t):
+		case kind == timesearch.Dated:
+			late.Add(rec.Offset)
+		case !warned:
+			warned = true
+			p.warn(notice.Newf(notice.TimeUncertain, p.Path, "offset %d was left out, because its time is in doubt; to erase it, give its offset", rec.Offset))
+		}
+		if len(late.Records) > erasure.MaxItems {
+			return errTooMany
+		}
+		return nil
+	})
+	return late.Records, err
 }
 
 // checkTimes fails unless the records of span certainly lie in times. A search by time finds only the two ends of a

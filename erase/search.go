@@ -104,6 +104,13 @@ func (p *part) searchOffsets(ctx context.Context, log *reader.Log) error {
 			span.To = min(span.To, span.From+1)
 		}
 		p.trimmed.add(r, span, times)
+		if r.To.Kind == query.AtTime && !r.Single {
+			late, err := p.lateRecords(ctx, log, times, span.To)
+			if err != nil {
+				return err
+			}
+			wanted.Records = append(wanted.Records, late...)
+		}
 		if span.From == span.To {
 			continue
 		}
