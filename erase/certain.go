@@ -81,27 +81,28 @@ func (p *part) checkZones(ctx context.Context, log *reader.Log) error {
 // recordAt returns the span of the only record with the time times.Since, or an empty span if there is none. first is
 // the first record at or after that time. A read would take that record, but it may have any later time, and it is
 // another one after each erasure.
-func (p *part) recordAt(log *reader.Log, times timesearch.Range, first uint64) (reader.Span, error) {
+func (p *part) recordAt(ctx context.Context, log *reader.Log, times timesearch.Range, first uint64) (reader.Span, error) {
 	// A time may be given in seconds, milliseconds or microseconds, although the record has more digits.
 	precision := time.Second
 	for time.Duration(times.Since.Nanosecond())%precision != 0 {
 		precision /= 1000
 	}
 	found, wanted := reader.Span{From: first, To: first}, times.Since.UTC().Format(time.RFC3339Nano)
-	for rec, err := range log.Range(first, math.MaxUint64) {
-		if err != nil {
-			return found, err
-		}
+	// The search goes on after a later time, because the log may be out of order.
+	err := eachRecord(ctx, log, []erasure.Range{{From: first, To: math.MaxUint64}}, func(rec reader.Record) error {
 		t, kind := times.Classify(rec.Data)
-		// The search goes on after a later time, because the log may be out of order.
 		if kind > timesearch.Number || t.Before(times.Since) || t.Sub(times.Since) >= precision {
-			continue
+			return nil
 		}
 		if found.From < found.To {
-			return found, fmt.Errorf("%s: nothing was erased: more than one record has the time %s, such as those at offsets %d and %d; give offsets or a range",
+			return fmt.Errorf("%s: nothing was erased: more than one record has the time %s, such as those at offsets %d and %d; give offsets or a range",
 				p.Path, wanted, found.From, rec.Offset)
 		}
 		found = reader.Span{From: rec.Offset, To: rec.Offset + 1}
+		return nil
+	})
+	if err != nil {
+		return found, err
 	}
 	if found.From == found.To {
 		p.warn(notice.Newf(notice.TimeUncertain, p.Path, "the search for %s found no record with exactly that time; give an offset, or a range such as @:%[1]s for the older records", wanted))
@@ -110,19 +111,22 @@ func (p *part) recordAt(log *reader.Log, times timesearch.Range, first uint64) (
 }
 
 // lateRecords returns the records from offset from on whose times lie in times. A log that is out of order has them
-// after the first record that is too new. A record whose time is in doubt is left out, with a warning.
+// after the first record that is too new. It leaves out the records that only may be in the range, and warns of the first.
+// Those have a doubtful time, or have none and follow a late record, as a stack trace does.
 func (p *part) lateRecords(ctx context.Context, log *reader.Log, times timesearch.Range, from uint64) ([]erasure.Range, error) {
 	var late erasure.Entry
-	warned := false
+	inside, warned := false, false // inside says that the last time so far is in the range
 	err := eachRecord(ctx, log, []erasure.Range{{From: from, To: math.MaxUint64}}, func(rec reader.Record) error {
 		t, kind := times.Classify(rec.Data)
+		if kind < timesearch.Number {
+			inside = times.Holds(t)
+		}
 		switch {
-		case kind >= timesearch.Number || !times.Holds(t):
-		case kind == timesearch.Dated:
+		case kind == timesearch.Dated && inside:
 			late.Add(rec.Offset)
-		case !warned:
+		case !warned && (inside || kind == timesearch.Day) && !jsonl.IsBlank(rec.Data):
 			warned = true
-			p.warn(notice.Newf(notice.TimeUncertain, p.Path, "offset %d was left out, because its time is in doubt; to erase it, give its offset", rec.Offset))
+			p.warn(notice.Newf(notice.TimeUncertain, p.Path, "offset %d was left out, because its time is missing or doubtful; to erase it, give its offset", rec.Offset))
 		}
 		if len(late.Records) > erasure.MaxItems {
 			return errTooMany
@@ -133,8 +137,8 @@ func (p *part) lateRecords(ctx context.Context, log *reader.Log, times timesearc
 }
 
 // checkTimes fails unless the records of span certainly lie in times. A search by time finds only the two ends of a
-// span, so the records between them may have any time, or none.
-func (p *part) checkTimes(ctx context.Context, log *reader.Log, times timesearch.Range, span reader.Span) error {
+// span, so the records between them may have any time, or none. late is the number of records in times after the span.
+func (p *part) checkTimes(ctx context.Context, log *reader.Log, times timesearch.Range, span reader.Span, late uint64) error {
 	tally := timesearch.NewTally(times.Since, times.Until)
 	var timed, timeless uint64 // the numbers of records with a time, and of objects without any
 	trailing := false          // a line without a time follows the last timestamp
@@ -180,6 +184,9 @@ func (p *part) checkTimes(ctx context.Context, log *reader.Log, times timesearch
 	}
 
 	refusal := fmt.Errorf("%s: nothing was erased: %s; to erase all of it anyway, give the offsets %d:%d for %[1]s", p.Path, problem, span.From, span.To)
+	if late > 0 {
+		refusal = fmt.Errorf("%w, and then give these times again, to erase %s", refusal, human.Count(late, "late record"))
+	}
 	if path == "" || d.Kind == timesearch.Day { // A filter would take a date for its midnight.
 		return refusal
 	}

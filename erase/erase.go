@@ -38,6 +38,8 @@ type Selection struct {
 	// Ranges selects whole records by offset. A range is clamped to the log, unless it is Single: it then names one
 	// record, which must exist. A Single time selects only a record with that time, if there is one. A range of offsets
 	// or times also selects the dead letters of its trimmed records. In a topic, each range must name its partition.
+	// In a log that is out of order, a range of times also selects the records that were stored late. If the time of
+	// such a record is in doubt, it stays, and the erasure counts as incomplete.
 	Ranges []query.Range
 
 	// Where selects the whole records that match.

@@ -76,8 +76,8 @@ func (p *part) search(ctx context.Context) error {
 	})
 }
 
-// searchOffsets reads only the selected records. The list alone cannot tell that they are erased already, because
-// someone may have put an old segment back.
+// searchOffsets finds the records of p.ranges. It reads each of them, because someone may have put an old segment back,
+// so that the list alone cannot tell that they are erased already.
 func (p *part) searchOffsets(ctx context.Context, log *reader.Log) error {
 	if err := p.checkZones(ctx, log); err != nil {
 		return err
@@ -86,13 +86,13 @@ func (p *part) searchOffsets(ctx context.Context, log *reader.Log) error {
 	var wanted erasure.Entry
 	for _, r := range p.ranges {
 		r.Partition = nil
-		span, err := r.Resolve(ctx, log, p.Times)
+		span, err := r.Resolve(ctx, log.View(ctx, reader.ViewOptions{Notify: p.logUnlessOrder}), p.Times)
 		if err != nil {
 			return err
 		}
 		times := timesearch.Range{Since: r.From.Time, Until: r.To.Time, Field: p.Times.Field, Format: p.Times.Format}
 		if r.Single && r.From.Kind == query.AtTime {
-			span, err = p.recordAt(log, times, span.From)
+			span, err = p.recordAt(ctx, log, times, span.From)
 			if err != nil {
 				return err
 			}
@@ -104,9 +104,9 @@ func (p *part) searchOffsets(ctx context.Context, log *reader.Log) error {
 			span.To = min(span.To, span.From+1)
 		}
 		p.trimmed.add(r, span, times)
-		if r.To.Kind == query.AtTime && !r.Single {
-			late, err := p.lateRecords(ctx, log, times, span.To)
-			if err != nil {
+		var late []erasure.Range
+		if r.To.Kind == query.AtTime && !times.Until.IsZero() && !r.Single { // To times, a zero end would mean no end.
+			if late, err = p.lateRecords(ctx, log, times, span.To); err != nil {
 				return err
 			}
 			wanted.Records = append(wanted.Records, late...)
@@ -115,7 +115,7 @@ func (p *part) searchOffsets(ctx context.Context, log *reader.Log) error {
 			continue
 		}
 		if r.From.Kind == query.AtTime || r.To.Kind == query.AtTime {
-			if err := p.checkTimes(ctx, log, times, span); err != nil {
+			if err := p.checkTimes(ctx, log, times, span, erasure.Count(late)); err != nil {
 				return err
 			}
 		}
@@ -133,6 +133,14 @@ func (p *part) searchOffsets(ctx context.Context, log *reader.Log) error {
 		}
 		return p.add(&p.entry, rec.Offset)
 	})
+}
+
+// logUnlessOrder logs a notice of the search for the ends of a range. That the log is out of order needs none, because
+// each record that this could affect is then judged by its own time.
+func (p *part) logUnlessOrder(n *notice.Notice) {
+	if n.Code != notice.TimeUnordered && p.Logger != nil {
+		notice.Log(p.Logger, n)
+	}
 }
 
 // eachRecord calls use for the records in ranges.
