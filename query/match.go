@@ -281,7 +281,7 @@ func (r *run) finishFilterWatch(err error) {
 }
 
 // usesOrigin reports whether the result of f can depend on the name or the time that a wrapper gives to a line.
-func (f *Filter) usesOrigin() bool { return f.compiled.UsesSource() || f.compiled.HasTime() }
+func (f *Filter) usesOrigin() bool { return f.compiled.UsesSource() || f.compiled.UsesOriginTime() }
 
 // from returns a filter like f for the records of origin.
 func (f *Filter) from(origin Origin) *Filter {

@@ -35,6 +35,13 @@ func (f *Filter) UsesSource() bool {
 	return slices.ContainsFunc(f.calls, func(c call) bool { return c.name == SourceField })
 }
 
+// UsesOriginTime reports whether the time of a record's origin can change the result. It can only show that times are in
+// UTC, so it does not matter to a filter that reads them in UTC anyway.
+func (f *Filter) UsesOriginTime() bool { return !f.zone.IsUTC() }
+
+// UsesOriginTime is like [Filter.UsesOriginTime].
+func (w *Watch) UsesOriginTime() bool { return w.filter.UsesOriginTime() }
+
 // From returns a copy of f for the records of origin, which supplies source() and can show that their times are in UTC.
 // In a filter that was not made by From, source() is null.
 func (f *Filter) From(origin jsonl.Origin) *Filter {

@@ -8,9 +8,6 @@ import "unsafe"
 // determine which records match.
 func (f *Filter) HasTime() bool { return f.zone != nil }
 
-// HasTime is like [Filter.HasTime].
-func (w *Watch) HasTime() bool { return w.filter.HasTime() }
-
 // knownTo returns the facts that notes need not record. Complete notes are reused by other queries,
 // so they cannot rely on what this query has learned.
 func (w *Watch) knownTo(notes *Notes) *facts {

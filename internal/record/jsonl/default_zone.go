@@ -94,11 +94,14 @@ func NewDefaultZone(loc *time.Location) *DefaultZone {
 // ValueTime is like the function [ValueTime], but reads a time without a zone in z. A nil z means UTC.
 func (z *DefaultZone) ValueTime(raw []byte) (time.Time, bool) {
 	t, ok := ValueTime(raw)
-	if ok && z != nil && z.loc != time.UTC && lacksZone(t, raw, TimeField{}) {
+	if ok && !z.IsUTC() && lacksZone(t, raw, TimeField{}) {
 		t = z.instant(t)
 	}
 	return t, ok
 }
+
+// IsUTC reports whether z reads times in UTC, as a nil z does.
+func (z *DefaultZone) IsUTC() bool { return z == nil || z.loc == time.UTC }
 
 // Assumed reports whether z is [time.Local] and differs from UTC. Programs write times without a zone in either of
 // the two, so a step that cannot be undone must not rely on such a zone.

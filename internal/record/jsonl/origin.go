@@ -47,7 +47,7 @@ func (o *Origin) Rezone(t time.Time, raw []byte, field TimeField) time.Time {
 // rec is written in UTC. The record's own time decides that if it has no zone, because another value may be far from
 // the moment of writing. Otherwise raw itself decides. z may be nil.
 func (o *Origin) ValueTime(raw, rec []byte, z *DefaultZone) (time.Time, bool) {
-	if o.Time.IsZero() || z == nil || z.loc == time.UTC || len(raw) <= len(`"2006-01-02"`) {
+	if o.Time.IsZero() || z.IsUTC() || len(raw) <= len(`"2006-01-02"`) {
 		return z.ValueTime(raw)
 	}
 	wall, ok := ValueTime(raw)

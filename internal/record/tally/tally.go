@@ -143,7 +143,7 @@ func (t *Table) Reset() {
 // Options.Share identify their log. That number must not change in a table that is merged into another.
 func (t *Table) SetOrigin(o jsonl.Origin, log int) {
 	if share := t.opts.Share; share != nil {
-		if o.Name != t.fields.Origin.Name || share.HasTime() && !o.Time.Equal(t.fields.Origin.Time) {
+		if o.Name != t.fields.Origin.Name || share.UsesOriginTime() && !o.Time.Equal(t.fields.Origin.Time) {
 			t.share = share.From(o)
 		}
 		if log != t.notes.Log {
