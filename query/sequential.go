@@ -2,6 +2,7 @@ package query
 
 import (
 	"bytes"
+	"slices"
 	"time"
 
 	"example.com/jlq/internal/record/jsonl"
@@ -159,13 +160,16 @@ func (w *window) finish() {
 // awaitsTime reports whether in is a stream whose rest decides if the query fails for lack of timestamps.
 func (in *input) awaitsTime() bool {
 	r, w := in.run, in.window
-	mayFail := r.timed() && r.OnBad != Skip && !r.Follow && r.Cursor == nil
+	mayFail := r.timed() && r.OnBad != Skip && !r.Follow && r.Cursor == nil && r.frontEnd.logEnded == nil
 	return mayFail && in.decoder != nil && w != nil && !w.sawTime && !w.exhausted
 }
 
 // readToFirstTimes reads on in each stream that a limit or an offset has stopped before any timestamp. Lines before the
 // first timestamp count as older than any time, so they are valid results only if one follows.
 func (r *run) readToFirstTimes() error {
+	if slices.ContainsFunc(r.inputs, func(in *input) bool { return in.window != nil && in.window.sawTime }) {
+		return nil // The query cannot fail, so a mere warning is no reason to wait for a pipe.
+	}
 	limited := r.Take.kind == takeFirst && r.results.matched >= r.Take.n
 	for _, in := range r.inputs {
 		if !in.awaitsTime() || !limited && !in.window.done() {
