@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -131,16 +132,16 @@ func (s *stream) markBlanks(l *link, records [][]byte) error {
 	if err != nil && !isDamage(err) { // A damaged list explains no blank line.
 		return err
 	}
-	var offsets []uint64
+	from, to := uint64(math.MaxUint64), uint64(0)
 	for i, record := range records {
 		if offset := l.next + uint64(i); jsonl.IsBlank(record) && !erased.Explains(offset, record) {
-			offsets = append(offsets, offset)
+			from, to = min(from, offset), offset+1
 		}
 	}
-	if len(offsets) == 0 {
+	if from >= to {
 		return nil
 	}
-	return blanks.Include(s.Location, offsets[0], offsets[len(offsets)-1]+1)
+	return blanks.Include(s.Location, from, to)
 }
 
 func (s *stream) signedTree(l *link, _ *merkle.Checkpoint) (*merkle.Frontier, error) {

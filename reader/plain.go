@@ -438,7 +438,8 @@ func (p *privateLog) AssumeLines(info vfs.Info, starts iter.Seq2[uint64, int64])
 // releases wrote none.
 const maxSurveyed = 1 << 20
 
-// BlankLines returns the number of blank lines within the given spans of offsets, apart from erased records.
+// BlankLines returns the number of blank lines within the given spans of offsets, apart from erased records. On a cluster,
+// it finds only those that a mirror has marked.
 //
 // For a plain file, it also raises a notice if the file has misencoded lines. The first call reads the file and also counts its lines, which
 // saves [Log.Bounds] that work. It reads a large indexed part only if the builder of the index found such lines there.

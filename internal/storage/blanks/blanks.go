@@ -33,8 +33,8 @@ type document struct {
 	To     uint64 `json:"to"`
 }
 
-// Load returns the offsets [from, to) outside which the log at dir has no blank lines, apart from erased records.
-// The range is empty if it has none, and covers every offset if the file cannot be understood.
+// Load returns the offsets [from, to) that hold the blank lines which mirrors have marked in the log at dir.
+// The range is empty if there are none, and covers every offset if the file cannot be understood.
 func Load(dir store.Location) (from, to uint64, err error) {
 	data, err := dir.Join(filename.Blanks).Read(maxFileBytes)
 	switch {
