@@ -242,10 +242,18 @@ func (s *stream) judgeAgain(m *Message) (match bool, err error) {
 	case match:
 		m.extra = m.extraWith(func(x *extra) { x.unjudged = false })
 	default:
+		s.m.leftOutLetter.Store(true)
+		if _, redriven := m.redriven(); !redriven || m.extra.rotation == s.claim.fileState.Rotations {
+			s.m.doubts.passOver(s.claim, m.Offset)
+		}
 		s.finish(m)
 	}
 	return match, err
 }
+
+// LeftOutLetter reports whether the filters have left out a redriven dead letter since the previous call. That takes a
+// sync for each one, during which the member is not idle. It is safe for concurrent use.
+func (m *privateMember) LeftOutLetter() bool { return m.leftOutLetter.Swap(false) }
 
 // tagField returns a field of a record. A name with dots is tried first as one key, and then as a path, which may
 // start with a dot.
@@ -369,11 +377,11 @@ func (d *doubts) observeTag(data []byte, found bool) {
 	}
 }
 
-// passOver notes the first record that the tags or the filter reject after c was claimed.
+// passOver notes the earliest record that the tags or the filter reject after c was claimed.
 func (d *doubts) passOver(c *claim, offset uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.starts[c.number] == nil {
+	if start := d.starts[c.number]; start == nil || start.file == c.file && offset < start.offset {
 		d.starts[c.number] = &runStart{offset: min(c.next, offset), file: c.file}
 	}
 	d.reportStarts()

@@ -29,6 +29,8 @@ type Member struct {
 	g      *Group
 	doubts *doubts
 
+	leftOutLetter atomic.Bool // the filters have left out a redriven dead letter since that was last asked
+
 	filters    bool                            // Options.Where, Options.Tags or a filter expression selects the records
 	mayHaveTag *grep.Matcher                   // finds the lines that may have one of Options.Tags; nil if any line may
 	envelopes  *envelopes                      // finds the records that a wrapper hides from a filter expression; nil without one

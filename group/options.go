@@ -116,7 +116,8 @@ type Options struct {
 
 	// Where, if set, selects the records to deliver. It must not retain data or call
 	// methods of the member. If it returns an error, the record becomes a dead
-	// letter. Rejected records count as consumed, without a notice.
+	// letter, and Where runs again when that is redriven. Rejected records count as
+	// consumed, without a notice.
 	Where func(data []byte) (bool, error)
 
 	// Decode, if set, computes Message.Value. It must not retain data. If it returns

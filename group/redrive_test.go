@@ -152,6 +152,7 @@ func TestRedriveFiltersOnlyWhatNoFilterHasSelected(t *testing.T) {
 	}
 	undecided := errors.New("cannot judge")
 	bubble(t, 4, Options{}, func(t *testing.T, mem *vfstest.Mem, _ *Group) {
+		var leftOut bool
 		// run redrives all dead letters to a consumer that fails at each record that it gets. It returns those offsets,
 		// and for each dead letter that is then pending, whether it is unjudged.
 		run := func(where func([]byte) (bool, error)) (delivered []uint64, unjudged map[uint64]bool) {
@@ -164,6 +165,8 @@ func TestRedriveFiltersOnlyWhatNoFilterHasSelected(t *testing.T) {
 				delivered = append(delivered, msg.Offset)
 				msg.Dead(errors.New("no good"))
 			}
+			leftOut = private.Of(m).LeftOutLetter()
+			require.False(t, private.Of(m).LeftOutLetter())
 			require.NoError(t, m.Close())
 			unjudged = map[uint64]bool{}
 			for _, l := range listed(t, g) {
@@ -178,10 +181,12 @@ func TestRedriveFiltersOnlyWhatNoFilterHasSelected(t *testing.T) {
 		delivered, unjudged = run(only(`{"n":1}`, undecided))
 		require.ElementsMatch(t, []uint64{0, 1}, delivered)
 		require.Equal(t, map[uint64]bool{0: false, 1: false, 2: true, 3: true}, unjudged)
+		require.False(t, leftOut)
 
 		delivered, unjudged = run(only(`{"n":3}`, nil))
 		require.ElementsMatch(t, []uint64{0, 1, 3}, delivered)
 		require.Equal(t, map[uint64]bool{0: false, 1: false, 3: false}, unjudged)
+		require.True(t, leftOut)
 	})
 }
 

@@ -78,6 +78,9 @@ func (c *consumeCommand) run(cmd *cobra.Command) error {
 			if c.idleTimeout > 0 && private.Of(c.member).AwaitsTakeover() {
 				return true // Exit code 0 would pass for a finished backlog.
 			}
+			if private.Of(c.member).LeftOutLetter() {
+				return true
+			}
 			return c.member.Rotating() || private.Of(c.member).Paused() || c.exec != "" && private.Of(c.member).WaitsInOrder()
 		})
 	}
