@@ -32,7 +32,7 @@ record. The last line does not need a newline. Blank lines are ignored, but an e
 --on-bad fail rejects one that comes before a record.
 
 FILEs are stored in the order given, except that the files of a rotated log, as a shell lists
-them for app.log*, are stored oldest first. That is the order in which 'jlq cat' reads them.
+them for app.log*, are stored oldest first if app.log exists. 'jlq cat' reads them in that order.
 For another order, pipe them in from 'jlq cat --order partition'.
 
 Input can be compressed, in UTF-16, or in any framing of 'jlq help input'. With --compact,
@@ -210,8 +210,8 @@ func (c *appendCommand) run(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	// A log that is among its own inputs is refused in its turn, and must not receive its rotated files before that.
-	if !slices.Contains(files, path) {
-		c.orderRotated(files, args[1:])
+	if !includesFile(files, path) {
+		c.orderRotated(files, args[1:], true) // The order is stored for good, so it must be no guess.
 	}
 	c.RejectBlank = c.onBad == "fail" && cmd.Flags().Changed("on-bad")
 	pipes := make([]*pipeInput, len(files))
@@ -432,4 +432,13 @@ func (c *appendCommand) appendFile(ctx context.Context, name string, pipe *pipeI
 	bar := c.ui.Progress("append " + name)
 	defer bar.Finish()
 	return c.Append(ctx, name, r, bar.Set)
+}
+
+// includesFile reports whether one of the names refers to the existing file at path, however it is spelled.
+func includesFile(names []string, path string) bool {
+	file, err := os.Stat(path)
+	return err == nil && slices.ContainsFunc(names, func(name string) bool {
+		other, err := os.Stat(name)
+		return err == nil && os.SameFile(file, other)
+	})
 }

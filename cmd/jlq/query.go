@@ -98,7 +98,7 @@ func (a *app) openSelected(args []string, f *selectFlags, q *query.Query) (*sour
 	}
 	paths = a.withoutNonLogs(paths)
 	if q.Order == query.BySource {
-		a.orderRotated(paths, args)
+		a.orderRotated(paths, args, false)
 	}
 	if !f.recursive {
 		wildcard := slices.IndexFunc(args, isWildcard)
