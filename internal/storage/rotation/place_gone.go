@@ -87,8 +87,7 @@ func (p *Place) hadUnreadLines() bool {
 	if p.Compressed() { // Its size says nothing about the position.
 		return p.Unread && p.Byte == 0 && p.Offset == 0
 	}
-	// A single byte may be the newline of a record that was read without it.
-	return p.Unread && p.Kind == Lines && p.Byte+1 < p.Size
+	return p.Unread && p.Kind == Lines && p.Byte < p.Size
 }
 
 // fateOf judges the place p, whose file was not found. s is the file that now has its path, or nil.

@@ -328,21 +328,51 @@ func TestRotationOfFilesWithBannerIsNoEdit(t *testing.T) {
 	}
 }
 
-// A run has read the last record without its newline. The next one lists the file, but stops before it, as with -n.
-func TestUnreadNewlineIsNoLostRecord(t *testing.T) {
-	for rest, warning := range map[string]string{"\n": "the log is gone", "\nb\n": "the file is gone, with records"} {
-		placeTest(t, func(t *testing.T, c *placeClient) {
-			c.add("app.log", "first\na")
-			require.Equal(t, "first a", c.quiet())
-			c.add("app.log", rest)
-			_, err := c.places.Update(Update{FS: c.fsys, List: func() ([]Entry, error) { return c.list("") }})
-			c.must(err)
-			c.stored = c.places.String()
+// A run has read the start of a file. The next one lists the file, but stops before it, as with -n.
+func TestUnreadLineEndIsNoLostRecord(t *testing.T) {
+	const missed, lost = "the log is gone", "the file is gone, with records"
+	long := strings.Repeat("a", 2*MaxHeadBytes)
+	for _, test := range []struct {
+		read, rest string
+		offset     uint64 // is 0 if the start was only skipped
+		last       string // is set if the file is decoded
+		warning    string
+	}{
+		{"first\na", "\n", 2, "", missed},
+		{"first\na", "\r\n", 2, "", missed},
+		{"first\na", "\r", 2, "", missed},
+		{"first\na\r", "\n", 2, "", missed},
+		{"first\n" + long, "\r\n", 2, "", missed},
+		{"first\na", "\nb\n", 2, "", lost},
+		{"first\na", "\n1", 2, "", lost},
+		{"first\n", "1\n", 1, "", lost},
+		{"first\n", "1", 1, "", lost},
+		{"first\na", "\n", 0, "", lost},
+		{"{}\n{}", "\r\n", 2, "check", missed},
+		{"a=1\na=2", "\n", 1, "check", lost},
+	} {
+		for _, deleted := range []bool{false, true} {
+			t.Run(fmt.Sprintf("%.10q %q %d %t", test.read, test.rest, test.offset, deleted), func(t *testing.T) {
+				placeTest(t, func(t *testing.T, c *placeClient) {
+					c.add("app.log", test.read)
+					c.quiet()
+					c.places.All[0].Offset, c.places.All[0].Last = test.offset, test.last
+					c.add("app.log", test.rest)
+					_, err := c.places.Update(Update{FS: c.fsys, List: func() ([]Entry, error) { return c.list("") }})
+					c.must(err)
+					c.stored = c.places.String()
 
-			c.delete("app.log")
-			c.run()
-			require.Len(t, c.warnings, 1)
-			require.Contains(t, c.warnings[0], warning)
-		})
+					if !deleted {
+						c.add("app.log", "\nnext\n")
+						require.Equal(t, wordsOf(test.rest+"\nnext\n"), c.quiet())
+						return
+					}
+					c.delete("app.log")
+					c.run()
+					require.Len(t, c.warnings, 1)
+					require.Contains(t, c.warnings[0], test.warning)
+				})
+			})
+		}
 	}
 }
