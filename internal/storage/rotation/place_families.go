@@ -3,6 +3,7 @@ package rotation
 import (
 	"cmp"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -104,7 +105,7 @@ func (f *families) size(path string) familySize {
 func (v *survey) markFinished(places []*Place, logs *families) {
 	// Some programs start a directory for each day.
 	familyOf := func(p *Place) string { return withoutDates(logs.of(p.Path)) }
-	newest := map[string]*Place{}
+	added := map[string][]*Place{} // the new files that are not rotated ones
 	// A reader that runs directly after each rotation never sees a new file under its first name.
 	lastRotated := map[string]int64{} // the latest modification time of the rotated files that are new or have moved
 	for _, p := range places {
@@ -114,12 +115,20 @@ func (v *survey) markFinished(places []*Place, logs *families) {
 		family := familyOf(p)
 		if logs.isRotated(p) {
 			lastRotated[family] = max(lastRotated[family], p.Modified)
-		} else if q := newest[family]; q == nil || cmp.Or(byCompressionAndAge(p.listed, q.listed), CompareNames(p.Path, q.Path)) > 0 {
-			newest[family] = p
+		} else {
+			added[family] = append(added[family], p)
 		}
 	}
-	if len(newest)+len(lastRotated) == 0 {
+	if len(added)+len(lastRotated) == 0 {
 		return
+	}
+	newest := map[string]*Place{}
+	lastAdded := map[string]int64{} // the modification time of the new file that was written or delivered last
+	for family, files := range added {
+		slices.SortFunc(files, func(a, b *Place) int {
+			return cmp.Or(byCompressionAndAge(a.listed, b.listed), CompareNames(a.Path, b.Path))
+		})
+		newest[family], lastAdded[family] = v.newestOf(files), files[len(files)-1].Modified
 	}
 	for _, p := range places {
 		if p.Finished || p.Kind == Partition {
@@ -127,7 +136,7 @@ func (v *survey) markFinished(places []*Place, logs *families) {
 		}
 		family, rotated := familyOf(p), logs.isRotated(p)
 		q, successor := newest[family], v.placeOf[v.byPath[p.previous]]
-		followed := q != nil && q != p && (p.Modified <= q.Modified || p.Compressed() || rotated)
+		followed := q != nil && q != p && (p.Modified <= lastAdded[family] || p.Compressed() || rotated)
 		gaveUpPath := successor != nil && successor != p && successor.Kind == Lines
 		p.Finished = followed || gaveUpPath || rotated && p.Modified < lastRotated[family]
 		// A decoder holds back the first part of a message until the rest arrives, and only now is it known that it will not.
@@ -135,6 +144,22 @@ func (v *survey) markFinished(places []*Place, logs *families) {
 			p.Unread = true
 		}
 	}
+}
+
+// newestOf returns the place whose file was begun last. places must be listed, and sorted by the ages of their files. The
+// timestamps of the records overrule those ages, because a transfer that keeps no times can deliver the oldest file last.
+func (v *survey) newestOf(places []*Place) *Place {
+	if len(places) == 1 {
+		return places[0]
+	}
+	var files []*Sibling
+	for _, p := range places {
+		s := *p.listed // A failure to read the timestamps must not count as a failure of the listed file.
+		s.attachContent(v.FS)
+		files = append(files, &s)
+	}
+	sortByTime(files, shardJitter)
+	return v.placeOf[v.byPath[files[len(files)-1].Path]]
 }
 
 // markQuiet sets SeenUntil in the listed places. Empty files have no places, and Places.empty records them only if

@@ -376,3 +376,33 @@ func TestUnreadLineEndIsNoLostRecord(t *testing.T) {
 		}
 	}
 }
+
+// The names do not look rotated, and a transfer that keeps no times delivers the oldest file last.
+func TestTimestampsShowNewestFileAfterTransferWithoutTimes(t *testing.T) {
+	record := func(hour int) string { return fmt.Sprintf(`{"time":"2026-03-01T%02d:00:00Z"}`+"\n", hour) }
+	transfer := func(c *placeClient, newest int) {
+		for n := range 3 {
+			c.deliver(fmt.Sprintf("app-%d.log", n), record(newest-n))
+		}
+	}
+	t.Run("the oldest expires", func(t *testing.T) {
+		placeTest(t, func(t *testing.T, c *placeClient) {
+			transfer(c, 3)
+			c.quiet()
+			for hour := 4; hour < 8; hour++ {
+				transfer(c, hour)
+				require.Equal(t, wordsOf(record(hour)), c.quiet())
+			}
+		})
+	})
+	t.Run("the newest is deleted", func(t *testing.T) {
+		placeTest(t, func(t *testing.T, c *placeClient) {
+			transfer(c, 3)
+			c.quiet()
+			c.delete("app-0.log")
+			c.run()
+			require.Len(t, c.warnings, 1)
+			require.Contains(t, c.warnings[0], "app-0.log: the log is gone")
+		})
+	})
+}
