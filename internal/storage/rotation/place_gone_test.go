@@ -249,7 +249,8 @@ func TestEditOfWeekdayIsReported(t *testing.T) {
 	}
 }
 
-// Two files in a row have only a header, and a transfer shifts the later one to the name of the earlier.
+// Two files in a row have only a header, and a transfer shifts the later one to the name of the earlier. No new file shows
+// that there was a rotation.
 func TestShiftOntoEqualFileIsNoLoss(t *testing.T) {
 	for keepsTime, warnings := range map[bool]int{true: 0, false: 1} {
 		placeTest(t, func(t *testing.T, c *placeClient) {
@@ -260,13 +261,12 @@ func TestShiftOntoEqualFileIsNoLoss(t *testing.T) {
 			c.put("app-1.log", []byte("header\n"), later)
 			require.Equal(t, "header header", c.quiet())
 
-			c.deliver("app-0.log", "header\nb\n")
-			c.deliver("app-1.log", "header\na\n")
+			c.move("app-0.log", "app-1.log")
 			c.deliver("app-2.log", "header\n")
 			if keepsTime {
 				c.put("app-2.log", []byte("header\n"), later)
 			}
-			require.Equal(t, "header b", c.run())
+			require.Empty(t, c.run())
 			require.Len(t, c.warnings, warnings)
 		})
 	}
@@ -405,4 +405,20 @@ func TestTimestampsShowNewestFileAfterTransferWithoutTimes(t *testing.T) {
 			require.Contains(t, c.warnings[0], "app-0.log: the log is gone")
 		})
 	})
+}
+
+// As the records have no timestamps, only the rotation shows which of the files was the oldest.
+func TestShiftShowsOldestFileAfterTransferWithoutTimes(t *testing.T) {
+	for rotations, warnings := range map[int]int{1: 0, 2: 0, 4: 1} {
+		placeTest(t, func(t *testing.T, c *placeClient) {
+			for _, newest := range []int{3, 3 + rotations} {
+				for n := range 3 {
+					c.deliver(fmt.Sprintf("app-%d.log", n), linesFrom(newest-n, newest-n))
+				}
+				c.run()
+			}
+			require.Len(t, c.warnings, warnings, "after %d rotations", rotations)
+			require.Empty(t, c.failures)
+		})
+	}
 }
