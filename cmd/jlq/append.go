@@ -32,8 +32,8 @@ record. The last line does not need a newline. Blank lines are ignored, but an e
 --on-bad fail rejects one that comes before a record.
 
 FILEs are stored in the order given, except that the files of a rotated log, as a shell lists
-them for app.log*, are stored oldest first if app.log exists. 'jlq cat' reads them in that order.
-For another order, pipe them in from 'jlq cat --order partition'.
+them for app.log*, are stored oldest first if app.log exists. 'jlq cat' reads them in that
+order too. For another order, pipe them in from 'jlq cat --order partition'.
 
 Input can be compressed, in UTF-16, or in any framing of 'jlq help input'. With --compact,
 --wrap-text, --validate frame or an --on-bad other than fail, the framing is not detected:

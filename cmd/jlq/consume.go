@@ -59,7 +59,8 @@ the group back to where this run started. Use --no-commit to try a selection fir
 A record that --where or --level cannot judge becomes a dead letter with the cause. That is a
 line that is not JSON, or a result that depends on a value such as "12ms" in .ms > 5, on a
 level number that fits no scale, or on a record inside a wrapper of journald, Docker or OTLP.
-Without -f, any other gap in what consume reads also gives exit code 4 (see 'jlq help warnings').
+Without -f, any other gap in what consume reads also gives exit code 4 (see
+'jlq help warnings').
 
 With --jq, a record on which the program fails becomes a dead letter at once, after any
 output it produced. halt_error ends consume without consuming the record. halt consumes it.
