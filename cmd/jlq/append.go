@@ -210,7 +210,7 @@ func (c *appendCommand) run(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	// A log that is among its own inputs is refused in its turn, and must not receive its rotated files before that.
-	if !includesFile(files, path) {
+	if !slices.ContainsFunc(files, func(name string) bool { return filepath.Clean(name) == filepath.Clean(path) }) {
 		c.orderRotated(files, args[1:], true) // The order is stored for good, so it must be no guess.
 	}
 	c.RejectBlank = c.onBad == "fail" && cmd.Flags().Changed("on-bad")
@@ -432,13 +432,4 @@ func (c *appendCommand) appendFile(ctx context.Context, name string, pipe *pipeI
 	bar := c.ui.Progress("append " + name)
 	defer bar.Finish()
 	return c.Append(ctx, name, r, bar.Set)
-}
-
-// includesFile reports whether one of the names refers to the existing file at path, however it is spelled.
-func includesFile(names []string, path string) bool {
-	file, err := os.Stat(path)
-	return err == nil && slices.ContainsFunc(names, func(name string) bool {
-		other, err := os.Stat(name)
-		return err == nil && os.SameFile(file, other)
-	})
 }
