@@ -278,7 +278,8 @@ func TestUnusableTimesCauseNoWarning(t *testing.T) {
 	require.Contains(t, plan, "blocks by time")
 	n, _ = count(Query{Times: reader.TimeRange{Since: at(0), Field: "other"}})
 	require.EqualValues(t, 200, n)
-	_, plan = count(Query{Filter: must(CompileFilter(`.v == "ok"`, noon))})
+	// The values of .v have random types, which could cause a warning about the filter.
+	_, plan = count(Query{Filter: must(CompileFilter(fmt.Sprintf(`.other == %d`, at(110).Unix()), noon))})
 	require.Contains(t, plan, "it has only times")
 
 	// A copy has another modification time.
