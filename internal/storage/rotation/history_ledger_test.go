@@ -81,14 +81,14 @@ func (l *ledger) enter(n news, r result) string {
 
 // skipped counts the lines that are still owed, and those of them that became due at a run without a warning.
 func (l *ledger) skipped() (all, silently int) {
-	warnedLate := slices.ContainsFunc(l.runs, func(r ledgerRun) bool { return r.late && r.stderr != "" })
+	warnsLate := func(r ledgerRun) bool { return r.late && r.stderr != "" }
 	for text, runs := range l.owed {
 		if l.ignored[text] {
 			continue
 		}
 		for _, run := range runs {
 			all++
-			if l.runs[run].stderr == "" && !warnedLate {
+			if l.runs[run].stderr == "" && !slices.ContainsFunc(l.runs[run:], warnsLate) {
 				silently++
 			}
 		}

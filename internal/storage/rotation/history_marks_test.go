@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"strings"
 	"time"
 )
 
@@ -33,7 +34,13 @@ func (h *cursorHistory) catchUpFollower(n news) {
 		h.follower.await(markLine(h.marks))
 	}
 	h.follower.signal("STOP")
-	h.enter(n, withoutMarks(h.follower.take()))
+	r := withoutMarks(h.follower.take())
+	h.enter(n, r)
+	// A follower with a cursor holds back an edited file while it waits for a rotated one. If retention deletes that file
+	// meanwhile, its lines are lost only then, and so the warning comes only then.
+	if !h.cursorless && h.edit != unedited && strings.Contains(r.stderr, "the log is gone") {
+		h.job.runs[len(h.job.runs)-1].late = true
+	}
 }
 
 // startFollower returns once the follower has chosen where it starts.

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"example.com/jlq/internal/dev/testplan"
 )
 
@@ -74,6 +76,19 @@ func TestCursorHistories(t *testing.T) {
 		start(fmt.Sprint("follower-", i), 2*i+1, func(t *testing.T, r *rand.Rand) { checkHistory(t, r, randomFollowerTraits(r)) })
 	}
 	running.Wait()
+}
+
+// In this history, retention deletes an edited file while a follower waits for its rotated file.
+func TestHistoryWithLossDuringWait(t *testing.T) {
+	testplan.From(t, testplan.Full)
+	testplan.SkipRace(t)
+	testplan.NeedUnix(t, "it sends signals, and deletes files that are open")
+	t.Parallel()
+	r := rand.New(rand.NewPCG(67185503, 81))
+	traits := randomFollowerTraits(r)
+	require.Equal(t, 2, traits.keep, "the generator has changed, so find this history again")
+	require.NotEqual(t, unedited, traits.edit)
+	checkHistory(t, r, traits)
 }
 
 // checkHistory plays one history. The job must never skip a line in silence or end stuck.
