@@ -318,7 +318,7 @@ func TestErasureAdviceNamesHold(t *testing.T) {
 	add(t, from, nil, 2, 0)
 	advice := "jlq group delete " + human.ShellPath(from) + " " + mustCopy(t, from, bucket+"/log").Group
 	eraseIn(t, from, partition.Options{}, blanked(0, 1))
-	require.Contains(t, copyKeeping(t, from, bucket+"/log", Options{}), strings.ReplaceAll(advice, `\`, `\\`))
+	require.Contains(t, copyKeeping(t, from, bucket+"/log", Options{}), advice)
 	_, err := Copy(t.Context(), from, bucket+"/log", &Options{Erasures: true})
 	require.ErrorContains(t, err, advice)
 }

@@ -229,7 +229,8 @@ func TestSourceChangesDuringCopy(t *testing.T) {
 			spell(t, from, "23456", 0)
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
-			_, err := Copy(ctx, from, to, &Options{Follow: true, batch: 1, Progress: func(r Result) {
+			// A hold would be written to the source in the background, while the test removes that directory.
+			_, err := Copy(ctx, from, to, &Options{Follow: true, NoHold: true, batch: 1, Progress: func(r Result) {
 				if r.Records == c.after {
 					c.change(t, from)
 				} else if r.Records > 6 {
