@@ -22,6 +22,7 @@ import (
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/checksum"
 	"example.com/jlq/internal/storage/segment"
 )
@@ -119,6 +120,9 @@ func (d disk) checkedPair(t testing.TB, base uint64, data []byte) checksum.Block
 // lock takes the writer's lock of the partition d until the test ends, so that lines after the index are not read.
 func (d disk) lock(t testing.TB) {
 	t.Helper()
+	if d.fs == vfs.OS {
+		testplan.SkipWine(t, "a lock does not block reads, so a reader cannot detect it")
+	}
 	lock, err := d.fs.Lock(d.dir)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, lock.Close()) })
