@@ -241,7 +241,9 @@ func TestNoResponseNamesADirectoryAboveTheRoot(t *testing.T) {
 				}
 			}
 			for _, pattern := range c.want {
-				matched, err := regexp.MatchString(strings.ReplaceAll(pattern, "/", `[/\\]+`), seen.String())
+				// On Windows, a path has another separator, which can also need quotes.
+				portable := strings.NewReplacer("/", `[/\\]+`, "COPY ", "COPY '?").Replace(pattern)
+				matched, err := regexp.MatchString(portable, seen.String())
 				require.NoError(t, err)
 				require.True(t, matched, "no response matches %s", pattern)
 			}
