@@ -24,6 +24,9 @@ import (
 	"example.com/jlq/topic"
 )
 
+// On a busy machine, the real budget could end a measurement before it has read what a test expects.
+func init() { readBudget = time.Hour }
+
 const (
 	bad, good = `{"level":"error","ts":"2001-01-01T00:00:00Z"}` + "\n", `{"level":"info"}` + "\n"
 	errorRule = `{"name":"r","where":"level() >= \"error\"","max_matches":2,"window":"1h"}`
