@@ -8,6 +8,7 @@ package cells
 import (
 	"iter"
 	"unicode"
+	"unicode/utf8"
 
 	"github.com/clipperhouse/displaywidth"
 )
@@ -86,14 +87,9 @@ func clusters(text string) iter.Seq2[string, int] {
 				}
 			}
 			for g := displaywidth.StringGraphemes(text); !startsWithLoneASCII(text) && g.Next(); {
-				cluster, width := g.Value(), g.Width() // This is the width of the first character alone.
-				if width < 2 && len(cluster) > 1 {
-					width = 0
-					for _, r := range cluster {
-						if takesCell(r) {
-							width++
-						}
-					}
+				cluster, width := g.Value(), g.Width()
+				if first, size := utf8.DecodeRuneInString(cluster); size < len(cluster) && displaywidth.Rune(first) < 2 {
+					width = max(width, countCells(cluster)) // The library gives the joined consonants of a syllable one column.
 				}
 				if !yield(cluster, width) {
 					return
@@ -108,6 +104,15 @@ func clusters(text string) iter.Seq2[string, int] {
 // that character, so it needs no lookup in Unicode's tables.
 func startsWithLoneASCII(text string) bool {
 	return len(text) > 1 && ' ' <= text[0] && text[0] < unicode.MaxASCII && text[1] <= unicode.MaxASCII
+}
+
+func countCells(cluster string) (n int) {
+	for _, r := range cluster {
+		if takesCell(r) {
+			n++
+		}
+	}
+	return n
 }
 
 func takesCell(r rune) bool { return r < 0x300 || !unicode.In(r, unicode.Mn, unicode.Me, unicode.Cf) }

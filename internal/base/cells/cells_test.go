@@ -10,7 +10,7 @@ func TestWidth(t *testing.T) {
 	for text, want := range map[string]int{
 		"": 0, "pump": 4, "e\u0301": 1, "漢字": 4, "\u1112\u1161\u11ab": 2, "👩‍🔧": 2, "🇮🇳": 2, "ｶﾞ": 2,
 		"का": 2, "क्योंकि": 5, "भुगतान": 5, "กำลัง": 4, "ซ้ำ": 2, "தமிழ்": 4, "বাংলা": 5,
-		"a pump ↵ 漢字 cafe\u0301 hums…": 24, "🇮🇳ab🇮🇳": 6,
+		"a pump ↵ 漢字 cafe\u0301 hums…": 24, "🇮🇳ab🇮🇳": 6, "\u2764\ufe0f": 2, "1\ufe0f\u20e3": 2, "🏳\ufe0f\u200d🌈": 2,
 	} {
 		require.Equal(t, want, Width(text), text)
 		require.Equal(t, want, Width([]byte(text)), text)
