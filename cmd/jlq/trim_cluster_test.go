@@ -80,3 +80,18 @@ func runSteps(t *testing.T, root, steps string) {
 		require.Contains(t, string(output), want, command)
 	}
 }
+
+// The command that deletes the dead letters of trimmed records must spare the newer ones.
+func TestTrimOnClusterNamesDeadLetters(t *testing.T) {
+	testplan.From(t, testplan.CI)
+	testplan.NeedUnix(t, "--exec needs a POSIX shell")
+	t.Parallel()
+	runSteps(t, natstest.Start(t, 1).Address(), `
+		0 append $C/log
+		4 consume -g a -n 3 --max-attempts 1 --exec false $C/log
+		0 dead redrive -g a $C/log 0
+		4 consume -g a -n 2 --max-attempts 1 --exec false $C/log
+		0 trim --before 1 --execute $C/log => those and 2 other dead letters, stop the group's consumers and run: jlq trim --before 4 --execute $C/log/dead/a/0
+		0 trim --before 4 --execute $C/log/dead/a/0
+		0 dead list --json $C/log => "offset":3,`)
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"path/filepath"
 	"slices"
 
@@ -62,8 +63,7 @@ func Copies(ctx context.Context, loc store.Location, start uint64) (copies []Cop
 	groups, err := DeadLetterGroups(loc)
 	for _, name := range groups {
 		c := Copy{Kind: CopyDeadLetters, Path: paths.DeadDir(name, paths.Partition).Path(), Group: name}
-		c.Remove = "jlq trim --keep-records 0 --execute " + human.ShellPath(c.Path)
-		if err = errors.Join(err, c.countDeadLetters(ctx, start)); c.Records > 0 {
+		if err = errors.Join(err, c.findDeadLetters(ctx, start, loc.Can(store.Segments))); c.Records > 0 {
 			copies = append(copies, c)
 		}
 	}
@@ -96,8 +96,9 @@ func restoredSegments(path string, names []string) (copies []Copy, err error) {
 	return copies, err
 }
 
-// countDeadLetters sets c.Records and c.Others.
-func (c *Copy) countDeadLetters(ctx context.Context, start uint64) error {
+// findDeadLetters sets c.Records, c.Others and c.Remove. That command spares newer dead letters, even those that arrive
+// before it runs. Only a local log can be erased, so any other is trimmed up to its last copy.
+func (c *Copy) findDeadLetters(ctx context.Context, start uint64, local bool) error {
 	p, err := partition.OpenReader(c.Path, &partition.Options{OnMismatch: reader.MismatchWarn})
 	if deadletter.None(err) {
 		return nil
@@ -106,6 +107,7 @@ func (c *Copy) countDeadLetters(ctx context.Context, start uint64) error {
 		return err
 	}
 	defer p.Close()
+	var between uint64 // the number of other dead letters since the last copy
 	for rec, err := range p.Records(partition.Earliest) {
 		var letter group.Letter
 		var erased bool
@@ -120,9 +122,19 @@ func (c *Copy) countDeadLetters(ctx context.Context, start uint64) error {
 		if err != nil {
 			return err
 		}
-		if letter.Offset < start && letter.Data() != nil {
+		switch {
+		case letter.Offset < start && letter.Data() != nil:
 			c.Records++
-		} else {
+			c.Others += between
+			between = 0
+			if local {
+				c.Remove = fmt.Sprintf("jlq erase --where '.offset < %d' --execute %s", start, human.ShellPath(c.Path))
+			} else {
+				c.Remove = fmt.Sprintf("jlq trim --before %d --execute %s", rec.Offset+1, human.ShellPath(c.Path))
+			}
+		case !local:
+			between++
+		case letter.Offset < start:
 			c.Others++
 		}
 	}
