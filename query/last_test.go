@@ -101,7 +101,8 @@ func TestLastInTimeRangeEndsInLogWithoutTimes(t *testing.T) {
 	q.Times.Until = at(1)
 	records, warnings := resultsOf(t, set, q)
 	require.Len(t, records, 1)
-	require.Contains(t, warnings, "its records were included")
+	require.Contains(t, string(records[0].Data), "2026-05-04T12:00:00Z")
+	require.Contains(t, warnings, "skipping this log")
 }
 
 // restFeed ends a follower, and keeps the queries with which it would have continued.

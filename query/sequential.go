@@ -2,7 +2,7 @@ package query
 
 import (
 	"bytes"
-	"slices"
+	"context"
 	"time"
 
 	"example.com/jlq/internal/record/jsonl"
@@ -123,15 +123,24 @@ func (in *input) selectedParts(yield func([]chunk, error) bool) {
 			}
 		}
 	}
+	// Lines before the first timestamp are results only if one follows. A file can be read ahead to find out.
+	r := in.run
+	canLookAhead := r.timed() && in.source.streamed && !in.pipe() && !r.Follow
 	var parts []chunk
 	for c, err := range chunks {
 		if err != nil {
 			yield(nil, err)
 			return
 		}
-		in.run.notices.notify(Event{Kind: Scanned, Bytes: int64(len(c.Data))})
+		r.notices.notify(Event{Kind: Scanned, Bytes: int64(len(c.Data))})
 		in.next = c.First + uint64(max(c.Count, 1))
 		parts = w.appendSelected(parts[:0], c)
+		if canLookAhead && len(parts) > 0 && !w.sawTime {
+			canLookAhead = false
+			if in.lacksTimes() {
+				parts, w.inTime = parts[:0], false
+			}
+		}
 		for _, part := range parts {
 			in.examineOriginals(part)
 		}
@@ -140,6 +149,24 @@ func (in *input) selectedParts(yield func([]chunk, error) bool) {
 		}
 	}
 	w.finish()
+}
+
+// lacksTimes decodes a streamed file from its start, and reports whether it ends without any timestamp. If it cannot be
+// decoded, the query's own read reports why.
+func (in *input) lacksTimes() bool {
+	ctx, stop := context.WithCancel(in.run.ctx)
+	defer stop()
+	field := in.run.timeField()
+	d := in.newDecoder(ctx)
+	d.deliver = func(c chunk) {
+		for c.Count > 0 && ctx.Err() == nil {
+			rec := c.take()
+			if _, timed, _ := c.origins.at(rec.Position).ReadTime(rec.Data, field); timed {
+				stop()
+			}
+		}
+	}
+	return d.decode(nil) == nil && ctx.Err() == nil
 }
 
 // finish notes that the input has ended, and whether it lacks timestamps.
@@ -167,9 +194,6 @@ func (in *input) awaitsTime() bool {
 // readToFirstTimes reads on in each stream that a limit or an offset has stopped before any timestamp. Lines before the
 // first timestamp count as older than any time, so they are valid results only if one follows.
 func (r *run) readToFirstTimes() error {
-	if slices.ContainsFunc(r.inputs, func(in *input) bool { return in.window != nil && in.window.sawTime }) {
-		return nil // The query cannot fail, so a mere warning is no reason to wait for a pipe.
-	}
 	limited := r.Take.kind == takeFirst && r.results.matched >= r.Take.n
 	for _, in := range r.inputs {
 		if !in.awaitsTime() || !limited && !in.window.done() {

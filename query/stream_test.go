@@ -368,3 +368,18 @@ func TestLimitBeforeFirstTimeOfStream(t *testing.T) {
 		require.EqualValues(t, 2, stats.Results, last)
 	}
 }
+
+// The first timestamp of a file may follow many chunks, or never come. Compression must not change the result.
+func TestLinesBeforeFirstTimeOfCompressedFile(t *testing.T) {
+	const lines = 100_000
+	for last, want := range map[string]struct {
+		count uint64
+		err   error
+	}{`{"ts":"2026-03-02T09:00:00Z"}`: {lines, nil}, `{}`: {0, reader.ErrNoTime}} {
+		s := fileSource(t, gzipped(t, strings.Repeat("{}\n", lines)+last+"\n"))
+		q := &Query{Times: reader.TimeRange{Until: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}}
+		stats, err := s.Run(t.Context(), q, func(*Record) error { return nil })
+		require.ErrorIs(t, err, want.err, last)
+		require.Equal(t, want.count, stats.Results, last)
+	}
+}

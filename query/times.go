@@ -156,13 +156,14 @@ func (r *run) reportUntimed(inputs []*input) error {
 		if r.OnBad != Skip && !slices.ContainsFunc(inputs, timed) {
 			return in.noTime
 		}
-		outcome := "skipping this log"
-		if in.sequential() && in.window.started && in.window.inTime {
-			outcome = "its records were included, as older than any time"
-		} else if in.source.topic != nil {
-			outcome = "skipping this partition"
+		switch {
+		case in.sequential() && in.window.started && in.window.inTime: // A pipe cannot be read ahead, so the result may be wrong.
+			in.warn(notice.TimeUnreadable, notice.Errorf("%w; its records were included, as older than any time", in.noTime))
+		case in.source.topic != nil:
+			in.warnOfNoTime("skipping this partition")
+		default:
+			in.warnOfNoTime("skipping this log")
 		}
-		in.warnOfNoTime(outcome)
 	}
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
+	"example.com/jlq/reader"
 )
 
 // This file gives each LOG of grep a result of its own: its matches, its limit and its error.
@@ -56,7 +57,8 @@ func (c *grepCommand) queries(logs []string) iter.Seq[[]string] {
 // settle adds the result of a LOG to c.outcome, and reports its error.
 func (c *grepCommand) settle(matches uint64, err error) {
 	o := &c.outcome
-	o.found = o.found || matches > 0
+	// A stream shows only at its end that it has no timestamps, and then its matches may be outside the range of times.
+	o.found = o.found || matches > 0 && !errors.Is(err, reader.ErrNoTime)
 	answered := c.quiet && o.found
 	if answered {
 		c.failsAtGaps = false // No other record could change the answer.
