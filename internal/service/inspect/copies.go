@@ -96,47 +96,66 @@ func restoredSegments(path string, names []string) (copies []Copy, err error) {
 	return copies, err
 }
 
-// findDeadLetters sets c.Records, c.Others and c.Remove. That command spares newer dead letters, even those that arrive
-// before it runs. Only a local log can be erased, so any other is trimmed up to its last copy.
+// findDeadLetters sets c.Records, c.Others and c.Remove, also after an error. That command spares newer dead letters, even
+// those that arrive before it runs.
 func (c *Copy) findDeadLetters(ctx context.Context, start uint64, local bool) error {
-	p, err := partition.OpenReader(c.Path, &partition.Options{OnMismatch: reader.MismatchWarn})
+	tally, err := countDeadLetters(ctx, c.Path, start)
+	c.Records = tally.copies
+	// A trim frees the space, but drops only whole segments of a local log. No other log can be erased.
+	if local && (err != nil || tally.between+tally.after > 0) {
+		c.Others = tally.empty
+		c.Remove = fmt.Sprintf("jlq erase --where '.offset < %d' --execute %s", start, human.ShellPath(c.Path))
+	} else {
+		c.Others = tally.between
+		c.Remove = fmt.Sprintf("jlq trim --before %d --execute %s", tally.end, human.ShellPath(c.Path))
+	}
+	return err
+}
+
+// letterTally counts the dead letters of a partition, apart from erased ones.
+type letterTally struct {
+	copies         uint64 // those that hold a trimmed record
+	between, after uint64 // the others, before and after the last copy
+	empty          uint64 // the others that stand for a trimmed record without holding it
+	end            uint64 // the offset after the last copy, and after the erased dead letters that follow it directly
+}
+
+// countDeadLetters reads the dead-letter partition at path. The records below offset start are trimmed.
+func countDeadLetters(ctx context.Context, path string, start uint64) (tally letterTally, err error) {
+	p, err := partition.OpenReader(path, &partition.Options{OnMismatch: reader.MismatchWarn})
 	if deadletter.None(err) {
-		return nil
+		return tally, nil
 	}
 	if err != nil {
-		return err
+		return tally, err
 	}
 	defer p.Close()
-	var between uint64 // the number of other dead letters since the last copy
 	for rec, err := range p.Records(partition.Earliest) {
 		var letter group.Letter
 		var erased bool
 		if err == nil {
 			erased, err = private.Of(p.Log()).Erased(rec.Offset, rec.Data)
 		}
-		if erased {
-			continue
-		} else if err == nil {
+		if err == nil && !erased {
 			err = errors.Join(rec.Decode(&letter), context.Cause(ctx))
 		}
-		if err != nil {
-			return err
-		}
 		switch {
-		case letter.Offset < start && letter.Data() != nil:
-			c.Records++
-			c.Others += between
-			between = 0
-			if local {
-				c.Remove = fmt.Sprintf("jlq erase --where '.offset < %d' --execute %s", start, human.ShellPath(c.Path))
-			} else {
-				c.Remove = fmt.Sprintf("jlq trim --before %d --execute %s", rec.Offset+1, human.ShellPath(c.Path))
-			}
-		case !local:
-			between++
-		case letter.Offset < start:
-			c.Others++
+		case err != nil:
+			return tally, err
+		case erased:
+		case letter.Offset >= start:
+			tally.after++
+		case letter.Data() == nil:
+			tally.after++
+			tally.empty++
+		default:
+			tally.copies++
+			tally.between += tally.after
+			tally.after = 0
+		}
+		if tally.after == 0 {
+			tally.end = rec.Offset + 1
 		}
 	}
-	return nil
+	return tally, nil
 }
