@@ -3,6 +3,7 @@ package query
 import (
 	"bytes"
 	"context"
+	"errors"
 	"time"
 
 	"example.com/jlq/internal/record/jsonl"
@@ -151,8 +152,8 @@ func (in *input) selectedParts(yield func([]chunk, error) bool) {
 	w.finish()
 }
 
-// lacksTimes decodes a streamed file from its start, and reports whether it ends without any timestamp. If it cannot be
-// decoded, the query's own read reports why.
+// lacksTimes decodes a streamed file from its start, and reports whether it ends without any timestamp. Malformed
+// data ends it too. The query's own read reports that, and any other error.
 func (in *input) lacksTimes() bool {
 	ctx, stop := context.WithCancel(in.run.ctx)
 	defer stop()
@@ -166,7 +167,8 @@ func (in *input) lacksTimes() bool {
 			}
 		}
 	}
-	return d.decode(nil) == nil && ctx.Err() == nil
+	err := d.decode(nil)
+	return ctx.Err() == nil && (err == nil || errors.Is(err, ErrMalformed))
 }
 
 // finish notes that the input has ended, and whether it lacks timestamps.

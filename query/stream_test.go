@@ -383,3 +383,11 @@ func TestLinesBeforeFirstTimeOfCompressedFile(t *testing.T) {
 		require.Equal(t, want.count, stats.Results, last)
 	}
 }
+
+func TestTruncatedFileWithoutTimesIsSkipped(t *testing.T) {
+	packed := gzipped(t, linesOf(0, 1000))
+	q := Query{OnBad: Skip, Times: reader.TimeRange{Until: at(1)}}
+	records, warnings := resultsOf(t, fileSource(t, packed[:len(packed)/2]), q)
+	require.Empty(t, records)
+	require.Contains(t, warnings, "skipping this log")
+}
