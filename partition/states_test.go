@@ -488,6 +488,9 @@ func (l crashLog) requireReadsLines(t anyT, fsys vfs.FS, recs string) {
 	}
 	defer r.Close()
 	check := func(data []byte) {
+		if !l.plain && strings.Contains(recs, "\x00"+string(data)+"\n") {
+			return // A crash that zeroed the previous record may have zeroed its newline too.
+		}
 		line := "\n" + string(data)
 		if l.plain && strings.HasSuffix("\n"+recs, line) {
 			return // the last one may have no newline

@@ -537,20 +537,21 @@ func FuzzLog(f *testing.F) {
 		d.write(t, indexName, idx)
 		d.write(t, "app.jsonl", records)
 		d.write(t, "app.jsonl.index", idx)
-		checkAny(t, d.open(t, "", Options{MaxRecordBytes: 1 << 10}), records)
-		checkAny(t, d.open(t, "app.jsonl", Options{MaxRecordBytes: 1 << 10}), records)
+		// In a partition, a crash that zeroed a record may have zeroed its newline too. The next record is still intact.
+		checkAny(t, d.open(t, "", Options{MaxRecordBytes: 1 << 10}), records, "\n\x00")
+		checkAny(t, d.open(t, "app.jsonl", Options{MaxRecordBytes: 1 << 10}), records, "\n")
 	})
 }
 
-// checkAny reads a log in all directions.
-func checkAny(t *testing.T, log *Log, records []byte) {
+// checkAny reads a log in all directions. separators holds the bytes that may precede a record.
+func checkAny(t *testing.T, log *Log, records []byte, separators string) {
 	r := log.Reader(0)
 	for range 200 {
 		rec, err := r.Next()
 		if err == io.EOF {
 			break
 		}
-		checkOne(t, records, rec, err)
+		checkOne(t, records, separators, rec, err)
 		if err != nil && r.Skip() != nil {
 			break
 		}
@@ -559,7 +560,7 @@ func checkAny(t *testing.T, log *Log, records []byte) {
 		log.Records(0), log.Range(1, 50), log.Backward(UnknownOffset), log.Tail(5).Records(),
 	} {
 		for rec, err := range seq {
-			checkOne(t, records, rec, err)
+			checkOne(t, records, separators, rec, err)
 		}
 	}
 	for offset := range uint64(5) {
@@ -575,7 +576,7 @@ func checkAny(t *testing.T, log *Log, records []byte) {
 	checkKind(t, err)
 }
 
-func checkOne(t *testing.T, records []byte, rec Record, err error) {
+func checkOne(t *testing.T, records []byte, separators string, rec Record, err error) {
 	if err != nil {
 		checkKind(t, err)
 		return
@@ -585,7 +586,7 @@ func checkOne(t *testing.T, records []byte, rec Record, err error) {
 	case bytes.IndexByte(rec.Data, '\n') >= 0, len(rec.Data) != cap(rec.Data),
 		rec.Position < 0, end > int64(len(records)),
 		string(records[rec.Position:end]) != string(rec.Data),
-		rec.Position > 0 && records[rec.Position-1] != '\n',
+		rec.Position > 0 && strings.IndexByte(separators, records[rec.Position-1]) < 0,
 		end < int64(len(records)) && records[end] != '\n':
 		t.Fatalf("record %d at %d is %q", rec.Offset, rec.Position, rec.Data)
 	}
