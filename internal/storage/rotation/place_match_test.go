@@ -491,3 +491,25 @@ func TestHeaderIsEarlyCopyOfTruncatedFile(t *testing.T) {
 		require.Equal(t, "header b", c.quiet())
 	})
 }
+
+// A run has listed the file of one log, but stopped before it. That file is then lost while another log is being rotated.
+func TestCopyOfOtherLogIsNoUnreadFile(t *testing.T) {
+	for _, name := range []string{"a/app.log.1", "a/app.log-20260302.gz"} {
+		t.Run(name, func(t *testing.T) {
+			placeTest(t, func(t *testing.T, c *placeClient) {
+				c.deliver("a/app.log", "header\na\n")
+				require.Equal(t, "header a", c.quiet())
+				c.deliver("b/app.log", "header\n")
+				_, err := c.places.Update(Update{FS: c.fsys, List: func() ([]Entry, error) { return c.list("") }})
+				c.must(err)
+				c.stored = c.places.String()
+
+				c.deliver(name, "header\na\n")
+				c.delete("b/app.log")
+				require.Empty(t, c.run())
+				require.Len(t, c.warnings, 1)
+				require.Contains(t, c.warnings[0], "the file is gone, with records")
+			})
+		})
+	}
+}
