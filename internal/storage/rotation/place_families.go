@@ -109,13 +109,17 @@ func (v *survey) markFinished(places []*Place, logs *families) {
 	// A reader that runs directly after each rotation never sees a new file under its first name.
 	lastRotated := map[string]int64{} // the latest modification time of the rotated files that are new or have moved
 	for _, p := range places {
-		if p.Kind == Copy || p.Kind == Partition || !p.isNew && (p.Path == p.previous || !p.IsRotated()) {
+		if p.Kind == Partition || !p.isNew && (p.Path == p.previous || !p.IsRotated()) {
 			continue
 		}
-		family := familyOf(p)
-		if logs.isRotated(p) {
+		// A rotated file with only a header passes for a copy of the current one, but it is still a later file. An archive
+		// beside its own original is not.
+		isSecondForm := p.Kind == Copy && p.Compressed() && v.byPath[plainName(p.Path)] != nil
+		switch family := familyOf(p); {
+		case isSecondForm:
+		case logs.isRotated(p):
 			lastRotated[family] = max(lastRotated[family], p.Modified)
-		} else {
+		case p.Kind != Copy:
 			added[family] = append(added[family], p)
 		}
 	}

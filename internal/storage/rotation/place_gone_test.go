@@ -422,3 +422,23 @@ func TestShiftShowsOldestFileAfterTransferWithoutTimes(t *testing.T) {
 		})
 	}
 }
+
+// The log is rotated twice while it has only a header, so the second archive passes for a copy of the current file. It
+// still shows that the log has moved on from the first.
+func TestArchiveOfHeaderFollowsEarlierArchive(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		c.deliver("app.log", "header\n")
+		require.Equal(t, "header", c.quiet())
+		c.deliver("app.log-20260307.gz", "header\na\n")
+		c.deliver("app.log", "header\n")
+		require.Equal(t, "header a", c.quiet())
+		c.deliver("app.log-20260308.gz", "header\n")
+		c.deliver("app.log", "header\nb\n")
+		require.Equal(t, "b", c.quiet())
+
+		c.deliver("app.log-20260309.gz", "header\nb\nc\n")
+		c.deliver("app.log", "header\nd\n")
+		c.delete("app.log-20260307.gz")
+		require.Equal(t, "c header d", c.quiet())
+	})
+}
