@@ -13,6 +13,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/nosync"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
@@ -167,6 +168,7 @@ func TestUnindexedThatRecoveryDrops(t *testing.T) {
 }
 
 func TestUnindexedOfRunningWriter(t *testing.T) {
+	testplan.SkipWine(t, "a lock does not block reads, so a reader cannot detect it")
 	from, to := paths(t)
 	add(t, from, nil, 3, 0)
 	edit(t, from, nil, func(*partition.Partition) {
