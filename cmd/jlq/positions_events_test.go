@@ -79,13 +79,13 @@ var positionEvents = []positionEvent{
 			require.NoError(c.t, os.Truncate(c.log, int64(backupRecords*positionRecordBytes)))
 		} else {
 			require.NoError(c.t, os.Truncate(c.segment(secondSegment, ".jsonl"), int64((backupRecords-secondSegment)*positionRecordBytes)))
-			c.jlq("repair --execute LOG")
+			c.repair()
 		}
 		c.append("b", backupRecords, finalRecords)
 	}},
 	{name: "repair-index", except: "file", breaks: true, apply: func(c *positionCell) {
 		require.NoError(c.t, os.Remove(c.segment(secondSegment, ".index")))
-		c.jlq("repair --execute LOG")
+		c.repair()
 		c.append("a", savedOffset, finalRecords)
 	}},
 	{name: "repair-record", effect: doubtful, except: "file", breaks: true, apply: func(c *positionCell) {
@@ -94,7 +94,7 @@ var positionEvents = []positionEvent{
 		require.NoError(c.t, err)
 		_, err = f.WriteAt(make([]byte, 4), int64((savedOffset-1-secondSegment)*positionRecordBytes))
 		require.NoError(c.t, errors.Join(err, f.Close()))
-		c.jlq("repair --execute LOG")
+		c.repair()
 		c.append("a", savedOffset+1, finalRecords)
 	}},
 	{name: "trim-read", except: "file", apply: func(c *positionCell) {

@@ -185,6 +185,18 @@ func (c *positionCell) jlq(command string) string {
 	return stdout.String()
 }
 
+// repair repairs the log. A running holder may commit meanwhile, and repair then asks to be run again.
+func (c *positionCell) repair() {
+	for {
+		var output sharedText
+		code := run(c.args("repair --execute LOG"), nil, &output, &output)
+		if !strings.Contains(output.String(), "has moved during the repair") {
+			require.Zero(c.t, code, "repair: %s", &output)
+			return
+		}
+	}
+}
+
 func runsOnce(command string) func(*positionCell) {
 	return func(c *positionCell) {
 		if code := run(c.args(command), nil, &c.output, &c.report); code != exitOK {
