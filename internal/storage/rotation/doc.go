@@ -36,8 +36,8 @@
 //  8. The file is a rotation's copy that lacks the last lines that were read.
 //
 // Claims 1 to 7 also require that the file holds the bytes that were read, and that the names do not tell the two files
-// apart. Within one claim, the place that was read furthest goes first. A place without a selected file then looks among
-// the files that are not selected.
+// apart or link the file to another place. Within one claim, the place that was read furthest goes first. A place without
+// a selected file then looks among the files that are not selected.
 //
 // # No further guesses
 //

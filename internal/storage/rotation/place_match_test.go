@@ -513,3 +513,70 @@ func TestCopyOfOtherLogIsNoUnreadFile(t *testing.T) {
 		})
 	}
 }
+
+// A run has listed the file of one log, but stopped before it. That file is then lost while another log begins a new one.
+func TestNewFileOfOtherLogIsNoUnreadFile(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		c.deliver("api.log", "header\na\n")
+		require.Equal(t, "header a", c.quiet())
+		c.deliver("web.log", "header\n")
+		_, err := c.places.Update(Update{FS: c.fsys, List: func() ([]Entry, error) { return c.list("") }})
+		c.must(err)
+		c.stored = c.places.String()
+
+		c.move("api.log", "api.log.1")
+		c.deliver("api.log", "header\n")
+		c.delete("web.log")
+		require.Equal(t, "header", c.run())
+		require.Len(t, c.warnings, 1)
+		require.Contains(t, c.warnings[0], "web.log: the file is gone, with records")
+	})
+}
+
+// Retention has deleted the file of a quiet day, which had only the header. A run then falls into a rotation, while the
+// current file and its copy both exist. The copy must not pass for the deleted file.
+func TestCopyDoesNotContinueDeletedHeader(t *testing.T) {
+	for name, text := range map[string]string{"records": "header\nb\n", "header": "header\n"} {
+		t.Run("archive of "+name, func(t *testing.T) {
+			placeTest(t, func(t *testing.T, c *placeClient) {
+				expireHeader(c)
+				c.add("app.log", strings.TrimPrefix(text, "header\n"))
+				c.quiet()
+				c.move("app.log.1.gz", "app.log.2.gz")
+				c.move("app.log", "app.log.1")
+				c.add("app.log", "")
+				require.Empty(t, c.quiet())
+
+				c.deliver("app.log.1.gz", text)
+				require.Empty(t, c.quiet())
+				c.delete("app.log.1")
+				c.add("app.log", "header\nc\n")
+				require.Equal(t, "header c", c.quiet())
+			})
+		})
+	}
+	t.Run("copytruncate", func(t *testing.T) {
+		placeTest(t, func(t *testing.T, c *placeClient) {
+			expireHeader(c)
+			c.add("app.log", "b\n")
+			require.Equal(t, "b", c.quiet())
+			c.move("app.log.1.gz", "app.log.2.gz")
+			c.deliver("app.log.1", "header\nb\n")
+			require.Empty(t, c.quiet())
+		})
+	})
+}
+
+// expireHeader leaves app.log with a header, one archive, and the place of a deleted app.log.1 that had only the header.
+func expireHeader(c *placeClient) {
+	c.deliver("app.log", "header\n")
+	require.Equal(c.t, "header", c.quiet())
+	c.move("app.log", "app.log.1")
+	c.deliver("app.log", "header\na\n")
+	require.Equal(c.t, "header a", c.quiet())
+	c.delete("app.log.1")
+	require.Empty(c.t, c.quiet())
+	c.deliver("app.log.1.gz", "header\na\n")
+	c.deliver("app.log", "header\n")
+	require.Equal(c.t, "header", c.quiet())
+}
