@@ -442,3 +442,45 @@ func TestArchiveOfHeaderFollowsEarlierArchive(t *testing.T) {
 		require.Equal(t, "c header d", c.quiet())
 	})
 }
+
+// The current file had only its header at the last run, so any later file seems to continue it.
+func TestHeaderDoesNotHideExpiredFiles(t *testing.T) {
+	rotate := func(c *placeClient, text string) {
+		if c.exists("app.log.1.gz") {
+			c.move("app.log.1.gz", "app.log.2.gz")
+		}
+		c.deliver("app.log.1.gz", text)
+		c.deliver("app.log", "header\n")
+	}
+	begin := func(c *placeClient) {
+		rotate(c, "header\na\n")
+		require.Equal(c.t, "header a header", c.quiet())
+	}
+	t.Run("an older file remains", func(t *testing.T) {
+		placeTest(t, func(t *testing.T, c *placeClient) {
+			begin(c)
+			rotate(c, "header\nb\n")
+			require.Contains(t, c.quiet(), "b")
+		})
+	})
+	t.Run("the older file is deleted by hand", func(t *testing.T) {
+		placeTest(t, func(t *testing.T, c *placeClient) {
+			begin(c)
+			c.delete("app.log.1.gz")
+			c.add("app.log", "b\n")
+			require.Equal(t, "b", c.quiet())
+		})
+	})
+	t.Run("retention overtakes the reader", func(t *testing.T) {
+		placeTest(t, func(t *testing.T, c *placeClient) {
+			begin(c)
+			for _, word := range []string{"lost", "x", "y"} {
+				rotate(c, "header\n"+word+"\n")
+			}
+			require.Equal(t, "x y", strings.Join(strings.Fields(strings.ReplaceAll(c.run(), "header", "")), " "))
+			require.Len(t, c.warnings, 1)
+			require.Contains(t, c.warnings[0], "app.log: the file that was last read begins like")
+			require.Empty(t, c.quiet())
+		})
+	})
+}
