@@ -200,7 +200,11 @@ func (s *sorter) reportDoubts(samples [][]byte) {
 			all.merge(&profiles[i])
 		}
 		if doubt := all.doubt(key, s.run.timeField(), samples); doubt != nil && len(samples) > 0 {
-			s.run.notices.warn(notice.OrderDoubtful, s.run.source.path, "%w", doubt)
+			code := notice.OrderDoubtful
+			if all.misordered() {
+				code = notice.OrderWrong
+			}
+			s.run.notices.warn(code, s.run.source.path, "%w", doubt)
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/numeral"
 	"example.com/jlq/internal/record/recordfmt"
 	"example.com/jlq/internal/storage/timesearch"
 )
@@ -30,7 +31,7 @@ type SortKey struct {
 	//	time()           the detected time, or that of Query.Times.Field
 	//	time(FIELD)      a timestamp in any zone and precision
 	//	number(FIELD)    only numbers, also those in strings
-	//	duration(FIELD)  a string such as "1.5s" or "20ms"
+	//	duration(FIELD)  a string such as "1.5s", "20ms" or "9:30:00"
 	//	size(FIELD)      a string such as "10MB" or "4 KiB"
 	//	version(FIELD)   a string such as "v1.10.2"
 	//
@@ -214,6 +215,7 @@ type keyProfile struct {
 	unread  stringProfile // values or records that the key's function, such as time(), cannot read
 	rivaled stringProfile // records with two fields that give different times or levels
 	dates   stringProfile // strings that are dates, but that only a time layout can read
+	tested  uint64        // the number of strings that were tested for being such dates
 	// strings has a profile for each kind of value that a string can hold, such as a duration or a size. The one at index
 	// asStored is for all other text.
 	strings [asLevel + 1]stringProfile
@@ -228,8 +230,8 @@ type stringProfile struct {
 	// example is the string that sorts first. Unlike the first one seen, it does not depend on how the records were
 	// divided among the workers.
 	example []byte
-	// shape is roughly the first string with each digit replaced by 0. Strings of different shapes, such as "9s" and
-	// "10s", may be in the wrong order if they are sorted as text.
+	// shape is roughly the longest string with each digit replaced by 0. Strings of different shapes, such as "9s" and
+	// "10s", may be in the wrong order if they are sorted as text, unless one shape is the beginning of the other.
 	shape string
 	mixed bool // sorting these strings as text may give the wrong order
 }
@@ -280,8 +282,11 @@ func (p *keyProfile) add(c *keyColumn, rec []byte) {
 		p.classify(raw, rec)
 	}
 	// Only the first strings are tested, which is enough to tell a field of dates.
-	if p.values <= enoughText && filter.NeedsLayout(c.name, raw) {
-		p.dates.add(raw)
+	if p.values <= enoughText && !filter.IsPlaceholder(raw) {
+		p.tested++
+		if filter.NeedsLayout(c.name, raw) {
+			p.dates.add(raw)
+		}
 	}
 	p.strings[p.how].add(raw[:min(len(raw), maxLength)])
 }
@@ -301,7 +306,16 @@ func (s *stringProfile) merge(from stringProfile) {
 		if bytes.Compare(from.example, s.example) < 0 {
 			s.example = from.example
 		}
-		s.mixed = s.mixed || from.mixed || s.shape != from.shape
+		s.addShape([]byte(from.shape), !from.mixed)
+	}
+}
+
+// addShape notes the results of [appendShape] for another string.
+func (s *stringProfile) addShape(shape []byte, ordered bool) {
+	n := min(len(shape), len(s.shape))
+	s.mixed = s.mixed || !ordered || s.shape[:n] != string(shape[:n])
+	if len(shape) > n {
+		s.shape = string(shape)
 	}
 }
 
@@ -332,11 +346,7 @@ func (p *keyProfile) classify(raw, rec []byte) {
 	if p.how == asLevel && !bytes.Equal(jsonl.Detect(rec).RawLevel, raw) {
 		p.how = asStored
 	} else if s := &p.strings[p.how]; !s.mixed {
-		shape, ordered := appendShape(scratch[:0], raw, p.how)
-		if s.count == 0 {
-			s.shape = string(shape)
-		}
-		s.mixed = !ordered || s.shape != string(shape)
+		s.addShape(appendShape(scratch[:0], raw, p.how))
 	}
 }
 
@@ -344,19 +354,23 @@ func (p *keyProfile) classify(raw, rec []byte) {
 // their values. ordered is false if even that is not enough.
 func appendShape(dst, raw []byte, how reading) (_ []byte, ordered bool) {
 	ordered = raw[1] != '-'
+	if how == asTime || bytes.IndexByte(raw, ':') >= 0 {
+		raw = raw[:len(raw)-1] // Without its closing quote, the shape is the beginning of that of a more precise time.
+	}
+	if how == asTime {
+		// Times sort as text only if they start with the year, have neither AM nor PM, and are in one zone.
+		ordered = numeral.LeadingDigits(raw[1:]) >= len("2006") && !bytes.ContainsAny(bytes.TrimSuffix(raw, []byte("GMT")), "Mm")
+		zone := bytes.LastIndexAny(raw, "+-")
+		if zone < len(`"2006-01-02`) {
+			zone = bytes.LastIndexAny(raw, "0123456789") + 1 // The zone is a name, or there is none.
+		}
+		dst, raw = append(dst, raw[zone:]...), bytes.TrimSpace(raw[:zone])
+	}
 	for _, c := range raw {
 		if '0' <= c && c <= '9' {
 			c = '0'
 		}
 		dst = append(dst, c)
-	}
-	if how == asTime {
-		const date = `"0000-00-00`
-		if ordered = bytes.HasPrefix(dst, []byte(date)) && !bytes.ContainsAny(raw, "Mm"); ordered { // Times with AM or PM do not sort as text.
-			if zone := bytes.LastIndexAny(raw[len(date):], "+-"); zone >= 0 {
-				dst = append(dst, raw[len(date)+zone:]...)
-			}
-		}
 	}
 	return dst, ordered
 }
@@ -364,6 +378,7 @@ func appendShape(dst, raw []byte, how reading) (_ []byte, ordered bool) {
 func (p *keyProfile) merge(other *keyProfile) {
 	p.values, p.numbers, p.blanks = p.values+other.values, p.numbers+other.numbers, p.blanks+other.blanks
 	p.times += other.times
+	p.tested += other.tested
 	p.types |= other.types
 	p.units |= other.units
 	p.unread.merge(other.unread)
@@ -407,12 +422,7 @@ func (p *keyProfile) doubt(key SortKey, timeField jsonl.TimeField, samples [][]b
 		return fmt.Errorf("no selected record has a value for %s, so it does not sort them%s", field, similarField(field, samples))
 	}
 
-	how, most := asStored, p.strings[asStored].count-p.blanks
-	for other := asDuration; other <= asLevel; other++ {
-		if n := p.strings[other].count; n > most {
-			how, most = other, n
-		}
-	}
+	how, most := p.commonest()
 	s := p.strings[how]
 	switch {
 	case how != asStored, most == 0 && key.Descending: // In descending order, "-" comes last, as a missing value does.
@@ -446,4 +456,30 @@ func (p *keyProfile) doubt(key SortKey, timeField jsonl.TimeField, samples [][]b
 	}
 	remedy := notice.Remedyf("to sort by %s, %s", readingNames[how], notice.Use(notice.Option("sort", better)))
 	return notice.Advise(fmt.Errorf("%s has %s", field, problem), remedy)
+}
+
+// misordered reports whether the key's strings are times, durations or sizes whose text order is not that of their values.
+// Versions and levels get only a warning, because an IP address looks like a version, and text order groups the levels.
+func (p *keyProfile) misordered() bool {
+	how, most := p.commonest()
+	switch s := &p.strings[how]; {
+	case p.dates.count > 1 && p.dates.count > p.tested/2:
+		return true
+	case how == asTime && p.times > 0 && strings.Contains(s.shape, ":"):
+		return true // RFC 3339 times are sorted in UTC, which need not be the zone of the other times of day.
+	case how == asTime, how == asDuration, how == asSize:
+		return s.mixed && most > 1 && most > p.numbers // A few hexadecimal IDs, such as "12d", are durations by chance.
+	}
+	return false
+}
+
+// commonest returns the kind of value that most of the strings that are sorted as text hold, and their number.
+func (p *keyProfile) commonest() (how reading, most uint64) {
+	most = p.strings[asStored].count - p.blanks
+	for other := asDuration; other <= asLevel; other++ {
+		if n := p.strings[other].count; n > most {
+			how, most = other, n
+		}
+	}
+	return how, most
 }

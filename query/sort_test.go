@@ -11,8 +11,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/topic"
@@ -95,11 +97,53 @@ func TestSortKeysAndHints(t *testing.T) {
 		{"v", `[1]|[0]`, "v[]", "01", "[] works only in filters, counts and printed fields"},
 		{"v", `2|1`, "time()", "01", "--time-field"},
 	} {
-		got, warnings := resultsOf(t, valuesLog(t, c.field, c.values), Query{Sort: must(ParseSort(c.key))})
+		got, warnings := resultsOf(t, valuesLog(t, c.field, c.values), Query{Sort: must(ParseSort(c.key)), OnBad: Skip})
 		require.Equal(t, c.want, offsetsOf(got), "%+v", c)
 		require.Contains(t, warnings, c.warning, "%+v", c)
 		require.Equal(t, c.warning == "", warnings == "", "%+v: %s", c, warnings)
 	}
+}
+
+func TestSortFailsIfTextOrderDoesNotFit(t *testing.T) {
+	for _, c := range []struct{ values, advice string }{
+		{`"2026-03-01 10:00:00"|"2026-03-01T09:00:00"`, "time(.v)"},
+		{`"2026-03-01 10:00:00"|"2026-03-01 9:30:00"`, "time(.v)"},
+		{`"2026-03-01T10:00:00"|"2026-03-01T09:30:00Z"`, "time(.v)"},
+		{`"2026-03-01T10:00:00+0100"|"2026-03-01T09:30:00+0000"`, "time(.v)"},
+		{`"2026-03-01T10:00:00"|"2026-03-01T10:30:00+0100"`, "time(.v)"},
+		{`"2026-03-01"|"2026-03-01 10:00:00"|"2026-03-01T09:00:00"`, "time(.v)"},
+		{`"Mar 1 2026 10:00:00"|"Apr 1 2026 10:00:00"`, "time(.v)"},
+		{`"12/31/2025"|"01/15/2026"`, "--time-layout"},
+		{`"10:00:00"|"9:30:00"`, "duration(.v)"},
+		{`"900ms"|"1s"`, "duration(.v)"},
+		{`"10MB"|"9kB"`, "size(.v)"},
+
+		// Text order is right for these values, or it may be meant.
+		{`"2026-03-01 10:00:00.5"|"2026-03-01 10:00:00"|"2026-03-01"|"2026-03-01 10:00"|"-"`, ""},
+		{`"2026-03-01 10:00:00.5 +0100 CET"|"2026-03-01 10:00:00 +0100 CET"`, ""},
+		{`"2026-03-01 10:00:00.5 GMT"|"2026-03-01 10:00:00 GMT"`, ""},
+		{`"2026/03/01 10:00:00"|"2026/03/01 09:00:00"`, ""},
+		{`"2026-03-01"|"2026-03-01T09:30:00Z"`, ""},
+		{`"2026-03-01 10:00:00"|"never"|"2026-03-01 09:00:00"`, ""},
+		{`"10:00:00"|"09:30:00.25"`, ""},
+		{`"20ms"|"10ms"`, ""},
+		{`"Mar 1 2026 10:00:00"`, ""},
+		{`"12/31/2025"|"ann"|"bob"`, ""},
+		{`"10.0.0.1"|"9.0.0.1"`, ""},
+	} {
+		s := valuesLog(t, "v", c.values)
+		stats, err := s.Copy(t.Context(), &Query{Sort: []SortKey{{Field: "v"}}}, io.Discard)
+		require.EqualValues(t, strings.Count(c.values, "|")+1, stats.Results, c.values)
+		if c.advice == "" {
+			assert.NoError(t, err, c.values)
+		} else if assert.ErrorContains(t, err, c.advice, c.values) {
+			require.Equal(t, notice.OrderWrong, gapOf(t, err))
+		}
+	}
+
+	got, warnings := resultsOf(t, valuesLog(t, "v", `"100:00:00"|"10:00:00"|"9:30:00.5"|"9:30:00"|"1h"`), Query{Sort: must(ParseSort("duration(.v)"))})
+	require.Equal(t, "43210", offsetsOf(got))
+	require.Empty(t, warnings)
 }
 
 func TestSortMemory(t *testing.T) {

@@ -54,7 +54,8 @@ A missing field is null, so .name < "m" matches records without a name, unless y
 
 number() reads decimal strings such as "500", "007" and "1.5e3". It is null for other values,
 and then satisfies none of < <= > >=. Nor does level() in a record without a level.
-duration() reads the units ns to w. In size(), kB and k are 1000, and KiB and Ki are 1024.
+duration() reads the units ns to w, and H:MM:SS, which also orders times of day.
+In size(), kB and k are 1000, and KiB and Ki are 1024.
 version() reads up to four numbers and a suffix: "1.9" < "v1.10.0-rc1" < "1.10".
 
 If the result depends on a value with digits that cannot be read, such as "12ms" in .ms > 5,

@@ -85,7 +85,8 @@ func TestHintsWork(t *testing.T) {
 					if takesValue(cmd, flag) {
 						flag += " " + m[2]
 					}
-					out, code := shell(with(flag))
+					// A suggested key replaces the old one, which would otherwise still decide the order.
+					out, code := shell(strings.Replace(with(flag), "--sort=n --sort ", "--sort ", 1))
 					require.Zero(t, code, "%s: %s", with(flag), out)
 					require.NotContains(t, out, m[0], with(flag))
 				}

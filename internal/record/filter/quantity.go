@@ -20,8 +20,9 @@ var (
 	versionPattern = sync.OnceValue(func() *regexp.Regexp {
 		return regexp.MustCompile(`^[vV]?(\d{1,15}(?:\.\d{1,15}){0,3})(-[\w.-]+)?(?:\+[\w.-]+)?$`)
 	})
-	versionPart = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\d{1,15}|.`) })
-	versionKey  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?i)version|release|(\b|_)v(er)?\b`) })
+	clockPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\d+:[0-5]\d:[0-5]\d(?:\.\d+)?$`) })
+	versionPart  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\d{1,15}|.`) })
+	versionKey   = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?i)version|release|(\b|_)v(er)?\b`) })
 )
 
 // quantity returns a JSON number that has the order of the duration, size or version in a raw
@@ -34,6 +35,10 @@ func (c conversion) quantity(value []byte) []byte {
 	switch c {
 	case toDuration:
 		text = strings.ReplaceAll(text, " ", "")
+		// Two parts, as in 9:30, are not read, because they may be hours and minutes, or minutes and seconds.
+		if hours, rest, _ := strings.Cut(text, ":"); rest != "" && clockPattern().MatchString(text) {
+			text = hours + "h" + rest[:2] + "m" + rest[3:] + "s"
+		}
 		d, err := time.ParseDuration(text) // unlike ParseAge, this accepts a negative duration
 		if err != nil && strings.ContainsAny(text, "wd") {
 			d, err = human.ParseAge(text)
