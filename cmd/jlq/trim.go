@@ -69,7 +69,8 @@ number of dropped records and the new first offset.
 Dead letters, including dismissed ones, quarantine files such as BASE.torn-POSITION, and
 trimmed segments that were restored from a backup keep their copies of dropped records. trim
 names them, with a command that deletes them, also if there is nothing more to drop. With
---json, the key "copies" lists them.
+--json, the key "copies" lists them. On a cluster, the command leaves the copies that follow a
+pending dead letter of a newer record, and "blocker" names that dead letter.
 
 A log on a cluster has no segments, so trim drops exactly the records that exceed the
 limits, also while writers are running. --keep-segments does not apply. --max-age counts
@@ -407,6 +408,9 @@ func (c *trimCommand) printResult(ctx context.Context, loc store.Location, resul
 		}
 		c.report("%s: the dead letters of group %s, including dismissed ones, keep %s from below offset %d; to delete those%s, stop the group's consumers and run: %s",
 			path, kept.Group, ui.Records(kept.Records), plan.NewStart, others, kept.Remove)
+		if kept.Blocker != "" {
+			c.report("%s: that command leaves the copies that follow the pending dead letter %s; redrive or skip it, and run trim again", path, kept.Blocker)
+		}
 	}
 	if copiesErr != nil {
 		c.report("%s: cannot determine whether dead letters or other files keep dropped records: %v", path, copiesErr)

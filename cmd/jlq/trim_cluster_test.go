@@ -81,7 +81,7 @@ func runSteps(t *testing.T, root, steps string) {
 	}
 }
 
-// The command that deletes the dead letters of trimmed records must spare the newer ones.
+// The command that deletes the dead letters of trimmed records must spare the pending ones of other records.
 func TestTrimOnClusterNamesDeadLetters(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	testplan.NeedUnix(t, "--exec needs a POSIX shell")
@@ -91,7 +91,22 @@ func TestTrimOnClusterNamesDeadLetters(t *testing.T) {
 		4 consume -g a -n 3 --max-attempts 1 --exec false $C/log
 		0 dead redrive -g a $C/log 0
 		4 consume -g a -n 2 --max-attempts 1 --exec false $C/log
-		0 trim --before 1 --execute $C/log => those and 2 other dead letters, stop the group's consumers and run: jlq trim --before 4 --execute $C/log/dead/a/0
+		0 trim --before 1 --execute $C/log => to delete those, stop the group's consumers and run: jlq trim --before 1 --execute $C/log/dead/a/0
+		1 trim --before 1 --execute $C/log => that command leaves the copies that follow the pending dead letter 0@1/1; redrive or skip it
+		0 trim --before 1 --execute $C/log/dead/a/0
+		0 dead skip -g a $C/log 0@1/1
+		1 trim --before 1 --execute $C/log => the pending dead letter 0@2/2
+		0 dead skip -g a $C/log 2
+		1 trim --before 1 --execute $C/log => those and 2 other dead letters, stop the group's consumers and run: jlq trim --before 4 --execute $C/log/dead/a/0
 		0 trim --before 4 --execute $C/log/dead/a/0
-		0 dead list --json $C/log => "offset":3,`)
+		0 dead list --json $C/log => "offset":3,
+		0 topic create -p 2 $C/topic
+		0 append $C/topic
+		4 consume -g a -n 3 --max-attempts 1 --exec false $C/topic/0
+		0 dead redrive -g a $C/topic topic-0@0
+		4 consume -g a -n 2 --max-attempts 1 --exec false $C/topic/0
+		0 trim --before topic-0@1 --execute $C/topic => the pending dead letter topic-0@1/1
+		0 dead skip -g a $C/topic topic-0@1 topic-0@2
+		4 consume -g a -n 3 --max-attempts 1 --exec false $C/topic/1
+		1 trim --before topic-0@1 --execute $C/topic => those and 2 other dead letters`)
 }

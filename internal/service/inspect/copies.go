@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"path/filepath"
 	"slices"
 
@@ -36,6 +37,9 @@ type Copy struct {
 	Records uint64 `json:"records,omitempty"` // the number of dead letters, pending or not, that hold a trimmed record
 	Others  uint64 `json:"others,omitempty"`  // the number of other dead letters at Path, which Remove also deletes
 	Remove  string `json:"remove"`            // a shell command that deletes the copies
+
+	// Blocker names a pending dead letter on a cluster that Remove must spare, if copies follow it. Remove leaves those too.
+	Blocker string `json:"blocker,omitempty"`
 }
 
 // Copies lists the dead letters, quarantine files and restored segments that hold records from
@@ -63,7 +67,7 @@ func Copies(ctx context.Context, loc store.Location, start uint64) (copies []Cop
 	groups, err := DeadLetterGroups(loc)
 	for _, name := range groups {
 		c := Copy{Kind: CopyDeadLetters, Path: paths.DeadDir(name, paths.Partition).Path(), Group: name}
-		if err = errors.Join(err, c.findDeadLetters(ctx, start, loc.Can(store.Segments))); c.Records > 0 {
+		if err = errors.Join(err, c.findDeadLetters(ctx, loc, start)); c.Records > 0 {
 			copies = append(copies, c)
 		}
 	}
@@ -96,20 +100,44 @@ func restoredSegments(path string, names []string) (copies []Copy, err error) {
 	return copies, err
 }
 
-// findDeadLetters sets c.Records, c.Others and c.Remove, also after an error. That command spares newer dead letters, even
-// those that arrive before it runs.
-func (c *Copy) findDeadLetters(ctx context.Context, start uint64, local bool) error {
-	tally, err := countDeadLetters(ctx, c.Path, start)
+// findDeadLetters completes c for the partition at loc, also after an error. The command c.Remove spares the pending dead
+// letters of newer records, even those that arrive before it runs.
+func (c *Copy) findDeadLetters(ctx context.Context, loc store.Location, start uint64) error {
+	tally, err := countDeadLetters(ctx, c.Path, start, math.MaxUint64)
 	c.Records = tally.copies
 	// A trim frees the space, but drops only whole segments of a local log. No other log can be erased.
-	if local && (err != nil || tally.between+tally.after > 0) {
+	if loc.Can(store.Segments) && (err != nil || tally.between+tally.after > 0) {
 		c.Others = tally.empty
 		c.Remove = fmt.Sprintf("jlq erase --where '.offset < %d' --execute %s", start, human.ShellPath(c.Path))
-	} else {
-		c.Others = tally.between
-		c.Remove = fmt.Sprintf("jlq trim --before %d --execute %s", tally.end, human.ShellPath(c.Path))
+		return err
 	}
+	if tally.between > 0 {
+		// A trim cannot leave a hole, so it must end before the first dead letter that is still needed. If that is unknown,
+		// its number is 0, and the command deletes nothing.
+		needed, found, pendingErr := firstPending(ctx, loc, c.Group, start)
+		if pendingErr != nil || found && needed.Number < tally.end {
+			var countErr error
+			tally, countErr = countDeadLetters(ctx, c.Path, start, needed.Number)
+			c.Blocker, err = needed.Name, cmp.Or(err, pendingErr, countErr)
+		}
+	}
+	c.Others = tally.between
+	c.Remove = fmt.Sprintf("jlq trim --before %d --execute %s", tally.end, human.ShellPath(c.Path))
 	return err
+}
+
+// firstPending returns the group's oldest pending dead letter of a record from offset start on, in the partition at loc.
+func firstPending(ctx context.Context, loc store.Location, name string, start uint64) (_ group.DeadLetter, found bool, _ error) {
+	g, err := group.Open(loc.Path(), name, &group.Options{OnMismatch: reader.MismatchIgnore})
+	if err != nil {
+		return group.DeadLetter{}, false, err
+	}
+	for letter, err := range g.DeadLetters(ctx) {
+		if err != nil || letter.Offset >= start {
+			return letter, err == nil, err
+		}
+	}
+	return group.DeadLetter{}, false, nil
 }
 
 // letterTally counts the dead letters of a partition, apart from erased ones.
@@ -120,8 +148,9 @@ type letterTally struct {
 	end            uint64 // the offset after the last copy, and after the erased dead letters that follow it directly
 }
 
-// countDeadLetters reads the dead-letter partition at path. The records below offset start are trimmed.
-func countDeadLetters(ctx context.Context, path string, start uint64) (tally letterTally, err error) {
+// countDeadLetters reads the dead-letter partition at path, up to its offset limit. The records below offset start are
+// trimmed.
+func countDeadLetters(ctx context.Context, path string, start, limit uint64) (tally letterTally, err error) {
 	p, err := partition.OpenReader(path, &partition.Options{OnMismatch: reader.MismatchWarn})
 	if deadletter.None(err) {
 		return tally, nil
@@ -131,6 +160,9 @@ func countDeadLetters(ctx context.Context, path string, start uint64) (tally let
 	}
 	defer p.Close()
 	for rec, err := range p.Records(partition.Earliest) {
+		if err == nil && rec.Offset >= limit {
+			break
+		}
 		var letter group.Letter
 		var erased bool
 		if err == nil {
