@@ -215,7 +215,6 @@ type keyProfile struct {
 	unread  stringProfile // values or records that the key's function, such as time(), cannot read
 	rivaled stringProfile // records with two fields that give different times or levels
 	dates   stringProfile // strings that are dates, but that only a time layout can read
-	tested  uint64        // the number of strings that were tested for being such dates
 	// strings has a profile for each kind of value that a string can hold, such as a duration or a size. The one at index
 	// asStored is for all other text.
 	strings [asLevel + 1]stringProfile
@@ -233,7 +232,9 @@ type stringProfile struct {
 	// shape is roughly the longest string with each digit replaced by 0. Strings of different shapes, such as "9s" and
 	// "10s", may be in the wrong order if they are sorted as text, unless one shape is the beginning of the other.
 	shape string
-	mixed bool // sorting these strings as text may give the wrong order
+	mixed bool // the strings have different shapes
+	// doubtful says that even strings of one shape may be in the wrong order, as times that start with the day may.
+	doubtful bool
 }
 
 // add adds the value that c has just read from rec to the profile.
@@ -282,11 +283,8 @@ func (p *keyProfile) add(c *keyColumn, rec []byte) {
 		p.classify(raw, rec)
 	}
 	// Only the first strings are tested, which is enough to tell a field of dates.
-	if p.values <= enoughText && !filter.IsPlaceholder(raw) {
-		p.tested++
-		if filter.NeedsLayout(c.name, raw) {
-			p.dates.add(raw)
-		}
+	if p.values <= enoughText && filter.NeedsLayout(c.name, raw) {
+		p.dates.add(raw)
 	}
 	p.strings[p.how].add(raw[:min(len(raw), maxLength)])
 }
@@ -306,14 +304,16 @@ func (s *stringProfile) merge(from stringProfile) {
 		if bytes.Compare(from.example, s.example) < 0 {
 			s.example = from.example
 		}
-		s.addShape([]byte(from.shape), !from.mixed)
+		s.mixed = s.mixed || from.mixed
+		s.addShape([]byte(from.shape), !from.doubtful)
 	}
 }
 
 // addShape notes the results of [appendShape] for another string.
 func (s *stringProfile) addShape(shape []byte, ordered bool) {
 	n := min(len(shape), len(s.shape))
-	s.mixed = s.mixed || !ordered || s.shape[:n] != string(shape[:n])
+	s.mixed = s.mixed || s.shape[:n] != string(shape[:n])
+	s.doubtful = s.doubtful || !ordered
 	if len(shape) > n {
 		s.shape = string(shape)
 	}
@@ -358,8 +358,9 @@ func appendShape(dst, raw []byte, how reading) (_ []byte, ordered bool) {
 		raw = raw[:len(raw)-1] // Without its closing quote, the shape is the beginning of that of a more precise time.
 	}
 	if how == asTime {
+		raw, _, _ = bytes.Cut(raw, []byte(" m=")) // Go prints its monotonic clock after the zone.
 		// Times sort as text only if they start with the year, have neither AM nor PM, and are in one zone.
-		ordered = numeral.LeadingDigits(raw[1:]) >= len("2006") && !bytes.ContainsAny(bytes.TrimSuffix(raw, []byte("GMT")), "Mm")
+		ordered = numeral.LeadingDigits(raw[1:]) >= len("2006") && !bytes.ContainsAny(raw, "Mm")
 		zone := bytes.LastIndexAny(raw, "+-")
 		if zone < len(`"2006-01-02`) {
 			zone = bytes.LastIndexAny(raw, "0123456789") + 1 // The zone is a name, or there is none.
@@ -378,7 +379,6 @@ func appendShape(dst, raw []byte, how reading) (_ []byte, ordered bool) {
 func (p *keyProfile) merge(other *keyProfile) {
 	p.values, p.numbers, p.blanks = p.values+other.values, p.numbers+other.numbers, p.blanks+other.blanks
 	p.times += other.times
-	p.tested += other.tested
 	p.types |= other.types
 	p.units |= other.units
 	p.unread.merge(other.unread)
@@ -435,7 +435,7 @@ func (p *keyProfile) doubt(key SortKey, timeField jsonl.TimeField, samples [][]b
 	switch {
 	case p.types&filter.Objects != 0:
 		return fmt.Errorf("%s has objects, which were sorted as a whole, after any other type; sort by one of their members", field)
-	case s.count > 0 && how != asStored && (s.mixed || s.count != p.values):
+	case s.count > 0 && how != asStored && (s.mixed || s.doubtful || s.count != p.values):
 		problem = fmt.Sprintf("strings, such as %q, that were sorted as text (%d of %d values)", bytes.Trim(s.example, `"`), s.count, p.values)
 	case p.types.Mixed():
 		return fmt.Errorf("%s has %v, which were sorted by type first", field, p.types)
@@ -458,13 +458,12 @@ func (p *keyProfile) doubt(key SortKey, timeField jsonl.TimeField, samples [][]b
 	return notice.Advise(fmt.Errorf("%s has %s", field, problem), remedy)
 }
 
-// misordered reports whether the key's strings are times, durations or sizes whose text order is not that of their values.
-// Versions and levels get only a warning, because an IP address looks like a version, and text order groups the levels.
+// misordered reports whether the key's strings are times, durations or sizes in forms that text order cannot compare.
+// Other doubts get only a warning: an IP address looks like a version, a switch port like a date, and text order groups
+// the levels.
 func (p *keyProfile) misordered() bool {
 	how, most := p.commonest()
 	switch s := &p.strings[how]; {
-	case p.dates.count > 1 && p.dates.count > p.tested/2:
-		return true
 	case how == asTime && p.times > 0 && strings.Contains(s.shape, ":"):
 		return true // RFC 3339 times are sorted in UTC, which need not be the zone of the other times of day.
 	case how == asTime, how == asDuration, how == asSize:
