@@ -86,18 +86,25 @@ func (v *survey) reportGone(logs *families) (gone []*Place) {
 // continues its place. If only a header was read, every later file does. Retention deletes the oldest files first, so any
 // older file that remains rules that out. It must run before the places have moved.
 func (v *survey) reportOvertaken() {
+	changed := map[string][]*Sibling{} // by family
+	for _, s := range v.files {
+		if s.content != nil {
+			dir, name := filepath.Split(s.Path)
+			changed[dir+Family(name)] = append(changed[dir+Family(name)], s)
+		}
+	}
 	lostOlder, keptOlder := map[string]bool{}, map[string]bool{} // by the path of the log
 	for _, p := range v.old {
 		switch dir, _ := filepath.Split(p.Path); {
 		case !p.IsRotated() || p.Gone != 0:
-		case v.isSetAside(p) || v.isSurelyFound(p):
+		case v.isSetAside(p) || v.isSurelyFound(p, changed):
 			keptOlder[dir+p.RotatedFrom] = true
 		case p.Kind != Copy:
 			lostOlder[dir+p.RotatedFrom] = true
 		}
 	}
 	for _, p := range v.old {
-		if lostOlder[p.Path] && !keptOlder[p.Path] && p.Gone == 0 && v.fileOf[p] != nil && !v.isSurelyFound(p) {
+		if lostOlder[p.Path] && !keptOlder[p.Path] && p.Gone == 0 && v.fileOf[p] != nil && !v.isSurelyFound(p, changed) {
 			v.Notify(notice.Newf(notice.RecordsMissed, p.Path,
 				"the file that was last read begins like the later ones, and no older file remains; if it was rotated and deleted, its other records were missed"))
 		}
@@ -105,8 +112,8 @@ func (v *survey) reportOvertaken() {
 }
 
 // isSurelyFound reports whether p has a file, and more than a header shows that it is the right one. An inode shows that
-// only under a new name, because copytruncate keeps it.
-func (v *survey) isSurelyFound(p *Place) bool {
+// only under a new name, because copytruncate keeps it. changed has the files that have changed, by directory and family.
+func (v *survey) isSurelyFound(p *Place, changed map[string][]*Sibling) bool {
 	s := v.fileOf[p]
 	switch {
 	case s == nil:
@@ -114,9 +121,7 @@ func (v *survey) isSurelyFound(p *Place) bool {
 	case s.modified() == p.Modified, s.Path != p.Path && p.hasInode(s), s.Path == p.Path && Dated(s.name()) != "":
 		return true
 	}
-	return !slices.ContainsFunc(v.files, func(o *Sibling) bool {
-		return o != s && o.content != nil && (o.Path == p.Path || Holds(o.name(), p.LogName())) && p.heldBy(o)
-	})
+	return !slices.ContainsFunc(changed[familyKey(p)], func(o *Sibling) bool { return o != s && p.heldBy(o) })
 }
 
 // hadUnreadLines reports whether reading stopped before the end that the file of p had when it was last seen.

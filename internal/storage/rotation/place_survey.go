@@ -16,6 +16,7 @@ import (
 type survey struct {
 	Update
 	old     []*Place
+	oldAt   map[string][]*Place // the same by path
 	files   []*Sibling          // all listed logs, in order
 	byPath  map[string]*Sibling // the same by path
 	taken   map[string]bool     // their paths without the extensions of compression formats
@@ -48,11 +49,14 @@ func newSurvey(u Update, old []*Place, entries []Entry) *survey {
 	v := &survey{
 		Update: u, old: old, byPath: map[string]*Sibling{}, taken: map[string]bool{}, implied: map[*Sibling]bool{},
 		placeOf: map[*Sibling]*Place{}, fileOf: map[*Place]*Sibling{}, rests: map[*Sibling]rest{}, copies: map[*Sibling]bool{},
-		moving: map[string]bool{}, unsure: map[*Place]bool{}, unselected: map[string][]*Sibling{},
+		moving: map[string]bool{}, unsure: map[*Place]bool{}, unselected: map[string][]*Sibling{}, oldAt: map[string][]*Place{},
 	}
 	v.stat(entries)
 	for _, s := range v.files {
 		v.byPath[s.Path], v.taken[plainName(s.Path)] = s, true
+	}
+	for _, p := range old {
+		v.oldAt[p.Path] = append(v.oldAt[p.Path], p)
 	}
 	v.match()
 	v.confirmHeads()
