@@ -141,7 +141,7 @@ type Query struct {
 	// Sort orders the matches by its first key, then by the next, and then in reading order.
 	// Reverse inverts that order, except that missing values stay last. [Warning] events report
 	// a key that no record has, and strings whose text order is probably not meant. If those are times, durations or
-	// sizes, the query delivers its results and then fails with [ErrSkipped], unless OnBad is [Skip].
+	// sizes in different forms, the query delivers its results and then fails with [ErrSkipped], unless OnBad is [Skip].
 	// Sort cannot be combined with Follow, Context or any Take but [First].
 	Sort []SortKey
 

@@ -232,7 +232,7 @@ type stringProfile struct {
 	// shape is roughly the longest string with each digit replaced by 0. Strings of different shapes, such as "9s" and
 	// "10s", may be in the wrong order if they are sorted as text, unless one shape is the beginning of the other.
 	shape string
-	mixed bool // the strings have different shapes
+	mixed bool // two shapes differ, and neither is the beginning of the other
 	// doubtful says that even strings of one shape may be in the wrong order, as times that start with the day may.
 	doubtful bool
 }

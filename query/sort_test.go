@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/base/notice"
@@ -138,8 +137,9 @@ func TestSortFailsIfTextOrderDoesNotFit(t *testing.T) {
 		stats, err := s.Copy(t.Context(), &Query{Sort: []SortKey{{Field: "v"}}}, io.Discard)
 		require.EqualValues(t, strings.Count(c.values, "|")+1, stats.Results, c.values)
 		if c.advice == "" {
-			assert.NoError(t, err, c.values)
-		} else if assert.ErrorContains(t, err, c.advice, c.values) {
+			require.NoError(t, err, c.values)
+		} else {
+			require.ErrorContains(t, err, c.advice, c.values)
 			require.Equal(t, notice.OrderWrong, gapOf(t, err))
 		}
 	}
@@ -147,6 +147,10 @@ func TestSortFailsIfTextOrderDoesNotFit(t *testing.T) {
 	got, warnings := resultsOf(t, valuesLog(t, "v", `"100:00:00"|"10:00:00"|"9:30:00.5"|"9:30:00"|"1h"`), Query{Sort: must(ParseSort("duration(.v)"))})
 	require.Equal(t, "43210", offsetsOf(got))
 	require.Empty(t, warnings)
+
+	// Django writes the days before the hours. They must not become further digits of the hours.
+	_, warnings = resultsOf(t, valuesLog(t, "v", `"1 10:00:00"|"40:00:00"`), Query{Sort: must(ParseSort("duration(.v)"))})
+	require.Contains(t, fmt.Sprint(warnings), "1 of 2 records have no usable duration")
 }
 
 func TestSortMemory(t *testing.T) {

@@ -715,7 +715,8 @@ components:
       in: query
       description: |
         Sort by these keys, such as `latency_ms:desc,user.id`. Ties keep their order, and missing values come last.
-        Quoted numbers and RFC 3339 times are ordered by value.
+        Quoted numbers and RFC 3339 times are ordered by value. For other times, durations or sizes in different forms,
+        the status is 422, unless the key is a function such as `duration(.took)`, or `on_bad` is `skip`.
         `reverse` inverts the keys and the ties. The status is 422 if the records to return need more than 32 MiB.
         A sorted page is the only one: its cursors and positions are empty, and `cursor` is refused. So is `follow`.
       schema: {type: string}

@@ -26,8 +26,8 @@ record IDs that select one partition: orders-0@42 or orders-0@42:50.
 
 --sort orders records by the values of fields, as filters order them. Quoted numbers such as
 "900" and RFC 3339 times are ordered by value, and "" and "-" are less than any other value.
-Other strings are ordered as text. If they are times, durations or sizes in forms that text
-order does not fit, such as "900ms" and "1s", cat names the key to use and exits with code 4.
+Other strings are ordered as text. If they are times, durations or sizes in different forms,
+such as "900ms" and "1s", cat names the key to use and exits with code 4.
 Missing and null values come last in both directions. Ties keep their order.
 -r inverts the keys and the ties.
 Sorting precedes -n, --step and --jq. Besides a field, a key can be:

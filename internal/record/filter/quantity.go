@@ -34,11 +34,11 @@ func (c conversion) quantity(value []byte) []byte {
 	text := string(jsonl.AppendUnescaped(nil, inside(value)))
 	switch c {
 	case toDuration:
-		text = strings.ReplaceAll(text, " ", "")
 		// Two parts, as in 9:30, are not read, because they may be hours and minutes, or minutes and seconds.
 		if hours, rest, _ := strings.Cut(text, ":"); rest != "" && clockPattern().MatchString(text) {
 			text = hours + "h" + rest[:2] + "m" + rest[3:] + "s"
 		}
+		text = strings.ReplaceAll(text, " ", "")
 		d, err := time.ParseDuration(text) // unlike ParseAge, this accepts a negative duration
 		if err != nil && strings.ContainsAny(text, "wd") {
 			d, err = human.ParseAge(text)
@@ -139,6 +139,11 @@ func (e *expr) meantOrder(value, right []byte) (conversion, int) {
 		}
 	}
 	for _, r := range e.readings {
+		if r.conversion == toDuration && len(value) == len(right) {
+			if colon := bytes.IndexByte(right, ':'); colon > 0 && value[colon] == ':' {
+				return asIs, 0 // Times of day in one form have the order of their text, which is much faster to compare.
+			}
+		}
 		if r.conversion == toTime {
 			if t, ok := r.zone.ValueTime(value); ok {
 				return toTime, t.Compare(e.right.time)
