@@ -548,6 +548,9 @@ func TestCopyDoesNotContinueDeletedHeader(t *testing.T) {
 				require.Empty(t, c.quiet())
 
 				c.deliver("app.log.1.gz", text)
+				archive, _ := c.get("app.log.1.gz")
+				_, modified := c.get("app.log.1")
+				c.put("app.log.1.gz", archive, modified) // logrotate keeps the time.
 				require.Empty(t, c.quiet())
 				c.delete("app.log.1")
 				c.add("app.log", "header\nc\n")
