@@ -29,6 +29,9 @@ type cursorHistory struct {
 	// overlaps says for each run whether a file still had a line that an earlier run could reach. If none had, the lines
 	// do not show whether retention has deleted others between them.
 	overlaps []bool
+	// bannerOverlaps says by the index of a run whether all such lines were banners. Every file begins with those, so a
+	// reader cannot tell this history from one in which retention has deleted a further file.
+	bannerOverlaps map[int]bool
 	// lostLine says that retention has deleted a line that no run could reach.
 	lostLine bool
 	// seemedStale says that a run has met app.log with only its banner, after a transfer without times. That file passes for
@@ -39,7 +42,7 @@ type cursorHistory struct {
 }
 
 func newCursorHistory(t *testing.T, r *rand.Rand, traits logTraits) *cursorHistory {
-	h := &cursorHistory{logTraits: traits, t: t, r: r, job: newLedger(), seen: map[logLine]bool{}}
+	h := &cursorHistory{logTraits: traits, t: t, r: r, job: newLedger(), seen: map[logLine]bool{}, bannerOverlaps: map[int]bool{}}
 	h.tree = &logTree{t: t, dir: t.TempDir(), files: map[string][]logLine{}}
 	h.log = newLogger(traits, r, h.tree)
 	t.Cleanup(func() {
@@ -102,9 +105,10 @@ func (h *cursorHistory) maybeWrite() {
 
 // run lets the job read what is new. In the middle of a transfer, arriving has the lines of its temporary file.
 func (h *cursorHistory) run(arriving []logLine) {
-	h.overlaps = append(h.overlaps, slices.ContainsFunc(h.tree.below(jobRoot), func(path string) bool {
-		return slices.ContainsFunc(h.tree.files[path], func(line logLine) bool { return h.seen[line] })
-	}))
+	overlaps := h.hasLine(func(line logLine) bool { return h.seen[line] })
+	recordOverlaps := h.hasLine(func(line logLine) bool { return h.seen[line] && !slices.Contains(h.log.banner, line.text) })
+	h.overlaps = append(h.overlaps, overlaps)
+	h.bannerOverlaps[h.runs] = overlaps && !recordOverlaps
 	n := h.takeNews(arriving)
 	h.runs++
 	h.lostLine = h.lostLine || h.lacksUnseenLine()
@@ -116,6 +120,11 @@ func (h *cursorHistory) run(arriving []logLine) {
 	} else {
 		h.enter(n, h.cat())
 	}
+}
+
+// hasLine reports whether one of the job's files has a line that matches.
+func (h *cursorHistory) hasLine(matches func(logLine) bool) bool {
+	return slices.ContainsFunc(h.tree.below(jobRoot), func(path string) bool { return slices.ContainsFunc(h.tree.files[path], matches) })
 }
 
 func (h *cursorHistory) enter(n news, r result) { h.note("\t%s", h.job.enter(n, r)) }

@@ -91,9 +91,23 @@ func TestHistoryWithLossDuringWait(t *testing.T) {
 	checkHistory(t, r, traits)
 }
 
-// checkHistory plays one history. The job must never skip a line in silence or end stuck.
+// In this history, the first run meets app.log with only its banner, and that file is the oldest one at the second run.
+// One more rotation would leave files that look the same, and would lose records. The job must therefore warn.
+func TestHistoryWithBannerInOldestFile(t *testing.T) {
+	testplan.From(t, testplan.CI)
+	testplan.SkipRace(t)
+	testplan.NeedUnix(t, "it deletes files that are open")
+	t.Parallel()
+	r := rand.New(rand.NewPCG(50088049, 166))
+	h := checkHistory(t, r, randomTraits(r))
+	require.True(t, h.bannerOverlaps[1], "the generator has changed, so find this history again")
+	require.Contains(t, h.job.runs[1].stderr, "begins like the later ones")
+	require.Empty(t, h.job.flaw())
+}
+
+// checkHistory plays one history, and returns it. The job must never skip a line in silence or end stuck.
 // It must print each line once, unless the history gives it a reason.
-func checkHistory(t *testing.T, r *rand.Rand, traits logTraits) {
+func checkHistory(t *testing.T, r *rand.Rand, traits logTraits) *cursorHistory {
 	h := newCursorHistory(t, r, traits)
 	h.play()
 	undisturbed := h.edit == unedited && h.interruption == uninterrupted && !h.overtaken()
@@ -112,7 +126,7 @@ func checkHistory(t *testing.T, r *rand.Rand, traits logTraits) {
 		if run.repeats > 0 && !h.mayRepeat() {
 			t.Errorf("the job repeats %d lines in run %d", run.repeats, i+1)
 		}
-		fearsLoss := mayFearLoss && strings.Contains(run.stderr, "were missed")
+		fearsLoss := (mayFearLoss || h.bannerOverlaps[i]) && strings.Contains(run.stderr, "were missed")
 		switch {
 		case !undisturbed:
 		case run.code != 0:
@@ -121,6 +135,7 @@ func checkHistory(t *testing.T, r *rand.Rand, traits logTraits) {
 			t.Errorf("the job warns in run %d", i+1)
 		}
 	}
+	return h
 }
 
 // overtaken reports whether retention has deleted a line that no run could reach, or all lines that the earlier runs could.
