@@ -27,7 +27,7 @@ func Append(dst, message []byte) []byte {
 	for len(s) > 0 {
 		if s[0] <= ' ' {
 			if s[0] == '\x1b' && at(s, 1) == '[' {
-				s = s[min(3+span(s[2:], digit, ";"), len(s)):]
+				s = s[colorCode(s):]
 			} else if s = s[1:]; previous != ' ' {
 				dst, previous = append(dst, ' '), ' '
 			}
@@ -51,6 +51,17 @@ func Append(dst, message []byte) []byte {
 		s, previous = s[n:], dst[len(dst)-1]
 	}
 	return append(bytes.TrimSuffix(dst, []byte(" ")), '"')
+}
+
+// colorCode returns the length of the color code at the start of s. A logger that shortens a message
+// can cut off the final letter, and a character outside ASCII that follows must then stay whole.
+func colorCode(s []byte) int {
+	n := len("\x1b[")
+	n += span(s[n:], digit, ";")
+	if n < len(s) && s[n] < utf8.RuneSelf {
+		n++
+	}
+	return n
 }
 
 // next returns the length of the token at the start of s, and the placeholder that replaces it, or

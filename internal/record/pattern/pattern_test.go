@@ -37,6 +37,7 @@ func TestPattern(t *testing.T) {
 		"用户<n>登录":         {"用户123登录"},
 		"GET https://a.com:<n>/v1/u/<n>?<query> ok": {"GET https://a.com:8443/v1/u/12?q=x&y=1 ok"},
 		"a b c": {" a\r\n\tb \x1b[0;32mc\x1b[0m\n"},
+		"cut…":  {"cut\x1b[…", "cut\x1b[0;3…", "cut…\x1b[", "cut…\x1b[0"},
 
 		`don't use utf8, HTTP2, s3-bucket or x86_64; the café's users' C:\dir isn't "std::bad?`: nil,
 	} {
