@@ -121,8 +121,12 @@ func TestQuantityOrder(t *testing.T) {
 
 func checkQuantity(t require.TestingT, text string) {
 	for c := toNamedLevel; c <= toVersion; c++ {
+		want := `^(0|[1-9]\d*)(\.\d+)?$`
+		if c == toDuration { // Only a duration can be negative.
+			want = `^(0|-?[1-9]\d*)$`
+		}
 		if number := c.apply([]byte(`"` + text + `"`)); number != nil {
-			require.Regexp(t, `^(0|[1-9]\d*)(\.\d+)?$`, string(number))
+			require.Regexp(t, want, string(number))
 		}
 	}
 }
@@ -134,7 +138,7 @@ func TestQuantityProperty(t *testing.T) {
 }
 
 func FuzzQuantity(f *testing.F) {
-	for _, text := range []string{"1.5 GiB", "1h2m", "v1.2.3-rc.1+x", "WARN"} {
+	for _, text := range []string{"1.5 GiB", "1h2m", "-2h", "v1.2.3-rc.1+x", "WARN"} {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) { checkQuantity(t, text) })
