@@ -105,6 +105,18 @@ func TestHistoryWithBannerInOldestFile(t *testing.T) {
 	require.Empty(t, h.job.flaw())
 }
 
+// In this history, a transfer without times gives the name of the oldest file to one with only a banner.
+func TestHistoryWithBannerShiftedOntoOldestFile(t *testing.T) {
+	testplan.From(t, testplan.CI)
+	testplan.SkipRace(t)
+	testplan.NeedUnix(t, "it deletes files that are open")
+	t.Parallel()
+	r := rand.New(rand.NewPCG(147168406, 120))
+	traits := randomTraits(r)
+	require.True(t, traits.naming == shiftedInfix && traits.dropsTimes, "the generator has changed, so find this history again")
+	checkHistory(t, r, traits)
+}
+
 // checkHistory plays one history, and returns it. The job must never skip a line in silence or end stuck.
 // It must print each line once, unless the history gives it a reason.
 func checkHistory(t *testing.T, r *rand.Rand, traits logTraits) *cursorHistory {

@@ -167,7 +167,7 @@ func (v *survey) fateOf(p *Place, s *Sibling, logs *families) fate {
 	switch {
 	case p.isDone() && namesAreReused, mayBeRecompressed, heldByOlderFile && v.hasReplacedEqualFile(p):
 		return retired
-	case heldByOlderFile && v.wasShiftedOut(p, v.placeOf[s], logs):
+	case v.wasShiftedOut(p, logs):
 		return retired
 	case newUnderOtherName, rotated, heldByOlderFile, mayHaveShifted, v.isOfLastWeek(p, logs): // Each is a sign of a rotation.
 		return lost
@@ -200,11 +200,13 @@ func (v *survey) hasReplacedEqualFile(p *Place) bool {
 	})
 }
 
-// wasShiftedOut reports whether the file of p was read, and a rotation has shifted the file of q from a lower number to its
-// path. That shows that the log had already moved on at the last update, even if the modification times did not.
-func (v *survey) wasShiftedOut(p, q *Place, logs *families) bool {
-	shifted := q.wasListed && v.byPath[q.previous] != nil && CompareNames(q.previous, p.Path) < 0
-	return !p.Unread && shifted && logs.of(q.previous) == logs.of(p.Path)
+// wasShiftedOut reports whether the file of p was read, and a rotation has shifted another one up to its number or toward
+// it. That shows that the log had already moved on at the last update, even if the modification times did not.
+func (v *survey) wasShiftedOut(p *Place, logs *families) bool {
+	return !p.Unread && slices.ContainsFunc(v.old, func(q *Place) bool {
+		shifted := q.wasListed && q.listed != nil && v.byPath[q.previous] != nil && CompareNames(q.previous, q.Path) < 0
+		return shifted && (q.Path == p.Path || hasLowerLastNumber(q.Path, p.Path)) && logs.of(q.previous) == logs.of(p.Path)
+	})
 }
 
 // hasEmptySuccessor reports whether an empty file of the family of p was begun after the last write to the file of p.

@@ -484,3 +484,34 @@ func TestHeaderDoesNotHideExpiredFiles(t *testing.T) {
 		})
 	})
 }
+
+// The oldest file's name goes to one with only a header, which no place can claim. The other files show the shift.
+func TestShiftOfLowerNumbersShowsOldestFile(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		files := []string{"header\n", "header\nc\n", "header\nb\n", "header\n", "header\n", "header\na\n"}
+		for _, kept := range [][]string{files[1:], files[:5]} {
+			for n, text := range kept {
+				c.deliver(fmt.Sprintf("app-%d.log", n), text)
+			}
+			c.quiet()
+		}
+	})
+}
+
+// The names of these files sort after the shifted ones, but they are in use, and may have had unread records.
+func TestShiftDoesNotHideLossOfCurrentFile(t *testing.T) {
+	for _, current := range []string{"web1.log", "web2-0.log", "web2-5.log"} {
+		placeTest(t, func(t *testing.T, c *placeClient) {
+			c.deliver("web1-1.log", "a\n")
+			c.deliver(current, "b\n")
+			c.put(current, []byte("b\n"), time.Now().Add(time.Hour))
+			require.Equal(t, "a b", c.quiet())
+
+			c.move("web1-1.log", "web1-2.log")
+			c.deliver("web1-1.log", "c\n")
+			c.deliver(current, "d\n")
+			c.run()
+			require.Len(t, c.warnings, 1, current)
+		})
+	}
+}

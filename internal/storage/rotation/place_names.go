@@ -101,6 +101,14 @@ func dayIn(name string) string {
 
 func numbersIn(name string) []string { return digits().FindAllString(name, -1) }
 
+// hasLowerLastNumber reports whether the last number in the path a is lower than that in b, and the others are equal.
+// Those may tell the logs of different hosts apart, as in web1-0.log and web2-0.log.
+func hasLowerLastNumber(a, b string) bool {
+	x, y := numbersIn(a), numbersIn(b)
+	last := len(x) - 1
+	return last >= 0 && len(x) == len(y) && slices.Equal(x[:last], y[:last]) && CompareNames(x[last], y[last]) < 0
+}
+
 // differInDate reports whether two directories are those of different days, as some programs start them.
 func differInDate(a, b string) bool { return a != b && withoutDates(a) == withoutDates(b) }
 
