@@ -37,6 +37,8 @@ type cursorHistory struct {
 	// seemedStale says that a run has met app.log with only its banner, after a transfer without times. That file passes for
 	// a stale beginning of app.log.1, so nothing shows that the program has left the rotated file that arrived last.
 	seemedStale bool
+	// started says that the job has found a log. Until then it saves no cursor, so each run is a first one.
+	started bool
 	// serialAtStart is the serial number of the last line that was written before the first run.
 	serialAtStart int
 }
@@ -127,7 +129,10 @@ func (h *cursorHistory) hasLine(matches func(logLine) bool) bool {
 	return slices.ContainsFunc(h.tree.below(jobRoot), func(path string) bool { return slices.ContainsFunc(h.tree.files[path], matches) })
 }
 
-func (h *cursorHistory) enter(n news, r result) { h.note("\t%s", h.job.enter(n, r)) }
+func (h *cursorHistory) enter(n news, r result) {
+	h.started = h.started || !strings.Contains(r.stderr, "found no logs")
+	h.note("\t%s", h.job.enter(n, r))
+}
 
 func (h *cursorHistory) cat() result {
 	args := strings.Fields(cronJob)
@@ -153,7 +158,7 @@ func (h *cursorHistory) selection() []string {
 
 // takeNews returns the lines that no run could reach so far, and counts those in the job's files as seen.
 func (h *cursorHistory) takeNews(arriving []logLine) (n news) {
-	first := h.runs == 0
+	first := !h.started
 	paths := h.tree.below(jobRoot)
 	// A first run need not read the rotated files that its wildcard misses.
 	asked := func(path string) bool { return !first || h.wildcard != "*.log" || filepath.Ext(path) == ".log" }

@@ -105,16 +105,30 @@ func TestHistoryWithBannerInOldestFile(t *testing.T) {
 	require.Empty(t, h.job.flaw())
 }
 
-// In this history, a transfer without times gives the name of the oldest file to one with only a banner.
-func TestHistoryWithBannerShiftedOntoOldestFile(t *testing.T) {
+// These generated histories are rare, so few seeds would reach them.
+func TestRareHistories(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	testplan.SkipRace(t)
 	testplan.NeedUnix(t, "it deletes files that are open")
 	t.Parallel()
-	r := rand.New(rand.NewPCG(147168406, 120))
-	traits := randomTraits(r)
-	require.True(t, traits.naming == shiftedInfix && traits.dropsTimes, "the generator has changed, so find this history again")
-	checkHistory(t, r, traits)
+	for _, c := range []struct {
+		name         string
+		seed, stream uint64
+		naming       logNaming
+		keep         int
+	}{
+		{"a transfer shifts a banner onto the oldest file", 147168406, 120, shiftedInfix, 5},
+		{"the archive of a quiet day expires", 1007, 528, shifted, 3},
+		{"the same in an old directory", 1010, 360, shifted, 3},
+		{"the first runs find no logs", 1007, 584, dated, 2},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := rand.New(rand.NewPCG(c.seed, c.stream))
+			traits := randomTraits(r)
+			require.True(t, traits.naming == c.naming && traits.keep == c.keep, "the generator has changed, so find this history again")
+			checkHistory(t, r, traits)
+		})
+	}
 }
 
 // checkHistory plays one history, and returns it. The job must never skip a line in silence or end stuck.

@@ -200,12 +200,16 @@ func (v *survey) hasReplacedEqualFile(p *Place) bool {
 	})
 }
 
-// wasShiftedOut reports whether the file of p was read, and a rotation has shifted another one up to its number or toward
-// it. That shows that the log had already moved on at the last update, even if the modification times did not.
+// wasShiftedOut reports whether the file of p was read, and a rotation has shifted a later file of its log, which remains.
+// That shows that the log had already moved on at the last update, even if the modification times did not.
 func (v *survey) wasShiftedOut(p *Place, logs *families) bool {
 	return !p.Unread && slices.ContainsFunc(v.old, func(q *Place) bool {
-		shifted := q.wasListed && q.listed != nil && v.byPath[q.previous] != nil && CompareNames(q.previous, q.Path) < 0
-		return shifted && (q.Path == p.Path || hasLowerLastNumber(q.Path, p.Path)) && logs.of(q.previous) == logs.of(p.Path)
+		if !q.wasListed || q.listed == nil || q.Path == q.previous || v.byPath[q.previous] == nil {
+			return false
+		}
+		wasCurrent := q.RotatedFrom == p.RotatedFrom && filepath.Base(q.previous) == p.RotatedFrom
+		wasLower := CompareNames(q.previous, q.Path) < 0 && (q.Path == p.Path || hasLowerLastNumber(q.Path, p.Path))
+		return (wasCurrent || wasLower) && logs.of(q.previous) == logs.of(p.Path)
 	})
 }
 
