@@ -583,3 +583,21 @@ func expireHeader(c *placeClient) {
 	c.deliver("app.log", "header\n")
 	require.Equal(c.t, "header", c.quiet())
 }
+
+// A run meets the copy that copytruncate has made. At the next run, the archive of a later file has its name and length.
+func TestLaterArchiveIsNotTakenForCopy(t *testing.T) {
+	banner := strings.Repeat("banner\n", MaxHeadBytes)
+	for _, shifted := range []string{"app.log.2", "app.log.2.gz"} {
+		placeTest(t, func(t *testing.T, c *placeClient) {
+			c.deliver("app.log", banner+"a\n")
+			c.deliver("app.log.1", banner+"a\n")
+			require.Equal(t, wordsOf(banner+"a\n"), c.quiet())
+
+			c.delete("app.log.1")
+			c.deliver(shifted, banner+"a\n")
+			c.deliver("app.log.1.gz", banner+"b\n")
+			c.deliver("app.log", banner+"c\n")
+			require.ElementsMatch(t, []string{"b", "c"}, strings.Fields(strings.ReplaceAll(c.quiet(), "banner", "")), shifted)
+		})
+	}
+}
