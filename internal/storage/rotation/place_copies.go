@@ -12,11 +12,12 @@ import (
 )
 
 // releaseCopies takes the place from each copy whose original has lost its lines, so that the copy is examined again. That
-// original was truncated after the copy was made. It has kept its own place only because it begins as before.
+// original was truncated after the copy was made. Its place has stayed, or has passed to a later file, only because that
+// begins as before.
 func (v *survey) releaseCopies() {
-	changed := map[string][]*Sibling{} // the plain originals that have changed, by their first lines
+	changed := map[string][]*Sibling{} // the originals that have changed, by their first lines
 	for _, s := range v.files {
-		if p := v.placeOf[s]; p != nil && p.Kind == Lines && s.content != nil && !s.Compressed && s.Path == p.Path {
+		if p := v.placeOf[s]; p != nil && p.Kind == Lines && s.content != nil {
 			changed[p.First] = append(changed[p.First], s)
 		}
 	}
@@ -26,14 +27,16 @@ func (v *survey) releaseCopies() {
 			continue
 		}
 		lacksCopy := func(o *Sibling) bool {
-			if !slices.Contains(originalNames(filepath.Base(p.Path)), o.name()) {
+			original := v.placeOf[o]
+			if !slices.Contains(originalNames(filepath.Base(p.Path)), filepath.Base(original.Path)) {
 				return false
 			}
 			own := *s
 			v.examine(&own)
 			if p.Compressed() { // The end of its text is costly to reach, so only the beginning is compared.
 				_, all := common(&own, o)
-				return o.Info.Size < v.placeOf[o].Size || !all && ignoreEnd(own.err) == nil && o.err == nil
+				shrunk := !o.Compressed && o.Info.Size < original.Size
+				return shrunk || !all && ignoreEnd(own.err) == nil && o.err == nil
 			}
 			end := p.Size - own.hole
 			n := min(end, checkBytes)

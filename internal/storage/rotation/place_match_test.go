@@ -500,9 +500,7 @@ func TestCopyOfOtherLogIsNoUnreadFile(t *testing.T) {
 				c.deliver("a/app.log", "header\na\n")
 				require.Equal(t, "header a", c.quiet())
 				c.deliver("b/app.log", "header\n")
-				_, err := c.places.Update(Update{FS: c.fsys, List: func() ([]Entry, error) { return c.list("") }})
-				c.must(err)
-				c.stored = c.places.String()
+				c.listOnly()
 
 				c.deliver(name, "header\na\n")
 				c.delete("b/app.log")
@@ -600,4 +598,43 @@ func TestLaterArchiveIsNotTakenForCopy(t *testing.T) {
 			require.ElementsMatch(t, []string{"b", "c"}, strings.Fields(strings.ReplaceAll(c.quiet(), "banner", "")), shifted)
 		})
 	}
+}
+
+// listOnly is a run that stops before it reads anything, as one with -n can.
+func (c *placeClient) listOnly() {
+	_, err := c.places.Update(Update{FS: c.fsys, List: func() ([]Entry, error) { return c.list("") }})
+	c.must(err)
+	c.stored = c.places.String()
+}
+
+// A run has listed a file and the copy that copytruncate has made. The place of that file then passes to a later one.
+func TestCopyOfUnreadFileIsRead(t *testing.T) {
+	banner := strings.Repeat("banner\n", MaxHeadBytes)
+	for _, later := range []string{"app.log-20260302", "app.log-20260302.gz"} {
+		placeTest(t, func(t *testing.T, c *placeClient) {
+			require.Empty(t, c.quiet())
+			c.deliver("app.log", banner+"a\n")
+			c.deliver("app.log-20260301", banner+"a\n")
+			c.listOnly()
+
+			c.deliver(later, banner+"b\n")
+			c.deliver("app.log", "")
+			require.ElementsMatch(t, []string{"a", "b"}, strings.Fields(strings.ReplaceAll(c.quiet(), "banner", "")), later)
+		})
+	}
+}
+
+// The name that the unread file gets has had a place, but that is no other log's.
+func TestUnreadFileIsFoundInOldDir(t *testing.T) {
+	placeTest(t, func(t *testing.T, c *placeClient) {
+		c.deliver("old/app.log.1", "a\n")
+		require.Equal(t, "a", c.quiet())
+		c.deliver("live/app.log", "b\n")
+		c.listOnly()
+
+		c.move("old/app.log.1", "old/app.log.2")
+		c.deliver("old/app.log.1", "b\n")
+		c.deliver("live/app.log", "c\n")
+		require.ElementsMatch(t, []string{"b", "c"}, strings.Fields(c.quiet()))
+	})
 }
